@@ -99,21 +99,21 @@ func TestACLsSurviveARestart(t *testing.T) {
 	}
 }
 
-// BenchmarkCreateRules stores 10,000 ACLs durably, both in one change and one at a time.
+// BenchmarkCreateRules stores 10,000 ACLs durably, in changes of 10,000 ACLs, of 100 ACLs and of a single ACL.
 func BenchmarkCreateRules(b *testing.B) {
-	const many = 10_000
-	for _, size := range []int{many, 100, 1} {
+	const total = 10_000
+	for _, size := range []int{total, 100, 1} {
 		b.Run(fmt.Sprintf("batch=%d", size), func(b *testing.B) {
 			for n := 0; b.Loop(); n++ {
 				b.StopTimer()
 				s := open(b, Options{Dir: b.TempDir(), NodeID: 1})
 				b.StartTimer()
-				for from := 0; from < many; from += size {
-					add := make([]Record, size)
-					for i := range add {
-						add[i] = AddACL{Binding: aclForHost(fmt.Sprintf("10.%d.%d.0/24", (from+i)/256, (from+i)%256))}
+				for from := 0; from < total; from += size {
+					records := make([]Record, size)
+					for i := range records {
+						records[i] = AddACL{Binding: aclForHost(fmt.Sprintf("10.%d.%d.0/24", (from+i)/256, (from+i)%256))}
 					}
-					if err := s.Append(b.Context(), add...); err != nil {
+					if err := s.Append(b.Context(), records...); err != nil {
 						b.Fatal(err)
 					}
 				}
@@ -125,22 +125,22 @@ func BenchmarkCreateRules(b *testing.B) {
 
 // BenchmarkLoadRules opens a log of a million ACLs.
 func BenchmarkLoadRules(b *testing.B) {
-	const many, size = 1_000_000, 10_000
+	const total, size = 1_000_000, 10_000
 	dir := b.TempDir()
 	s, err := Open(b.Context(), Options{Dir: dir, NodeID: 1})
 	if err != nil {
 		b.Fatal(err)
 	}
-	for from := 0; from < many; from += size {
-		add := make([]Record, size)
-		for i := range add {
+	for from := 0; from < total; from += size {
+		records := make([]Record, size)
+		for i := range records {
 			n := from + i
 			rule := aclForHost(fmt.Sprintf("10.%d.%d.%d/32", n>>16&255, n>>8&255, n&255))
 			rule.Name = fmt.Sprintf("topic-%d", n%1000)
 			rule.Principal = fmt.Sprintf("User:u%d", n%97)
-			add[i] = AddACL{Binding: rule}
+			records[i] = AddACL{Binding: rule}
 		}
-		if err := s.Append(b.Context(), add...); err != nil {
+		if err := s.Append(b.Context(), records...); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -155,8 +155,8 @@ func BenchmarkLoadRules(b *testing.B) {
 			b.Fatal(err)
 		}
 		b.ReportMetric(time.Since(began).Seconds(), "s/load")
-		b.ReportMetric(float64(liveHeapBytes()-before)/many, "B/rule")
-		if s.ACLs().Len() != many {
+		b.ReportMetric(float64(liveHeapBytes()-before)/total, "B/rule")
+		if s.ACLs().Len() != total {
 			b.Fatalf("%d rules", s.ACLs().Len())
 		}
 		if err := s.Close(); err != nil {
@@ -172,7 +172,8 @@ func liveHeapBytes() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// Both sets allow User:a and cover the topic, but they have no ACL in common.
+// The test swaps two sets of ACLs back and forth. Both allow only User:a to use the topic, but they have no ACL in
+// common. At every moment, User:a must be allowed and User:b denied.
 func TestReplacingACLsKeepsTheDecisionsOnWhichBothSetsAgree(t *testing.T) {
 	var sets [2]map[acl.Binding]struct{}
 	for i, kind := range []acl.PatternType{acl.Literal, acl.Prefixed} {

@@ -31,21 +31,26 @@ type imageBuilder struct {
 	writers            map[int32]writerMark
 	brokers            map[int32]Broker
 	acls               *acl.Index // the store's index, modified in place
-	aclDigest          digest     // digest of the ACLs in the index
+	aclDigest          digest     // order-independent hash of the ACLs in the index
 	snapshot           snapshotMark
 	bytesSinceSnapshot int64
 	pendingACLs        []aclChange // ACL changes of the current entry, not yet in the index
-	// the net effect of pendingACLs[:pendingIndexed]: whether each ACL exists afterwards
+	// pendingByBinding holds, for each ACL in pendingACLs[:pendingIndexed], whether it exists after those changes.
+	// hasACL brings both fields up to date when it is called.
 	pendingByBinding map[acl.Binding]bool
 	pendingIndexed   int
 
-	ownedConfigs map[Resource]bool // inner maps that no image shares, which may be modified in place
+	// ownedConfigs and ownedQuotas mark the resources and entities whose map of values belongs to this builder alone.
+	// Such a map may be modified in place. Any other map must be copied first, because an image may share it.
+	ownedConfigs map[Resource]bool
 	ownedQuotas  map[string]bool
-	ownsBrokers  bool // no image shares the map of brokers
+	ownsBrokers  bool // no image shares the brokers map, so it may be modified without copying it first
 
-	quotasChanged bool     // may be true even if the change was rejected and undone
+	quotasChanged bool     // a quota record was applied; stays true even if its entry was then rejected and undone
 	undo          []func() // functions that undo the records of the current entry
-	keepUndo      bool     // false for an entry with one record, which is rejected before it changes anything
+	// keepUndo makes the put methods add to undo. It is false for an entry with a single record, because that record is
+	// checked before anything changes.
+	keepUndo bool
 }
 
 func newImageBuilder(from *Image, acls *acl.Index) *imageBuilder {
@@ -93,8 +98,9 @@ func (b *imageBuilder) image() *Image {
 	return i
 }
 
-// apply applies all records of an entry, or none if one of them is rejected. repeated is true, and nothing changes, if
-// the entry is not newer than the last one from its node: it is a duplicate, or comes from an older incarnation.
+// apply applies all records of an entry, or none if one of them is rejected. In both cases the entry becomes the last
+// one of its node. If the entry is not newer than the last one of its node, it is a duplicate or comes from an older
+// incarnation. Then nothing changes, and the repeated result is true.
 func (b *imageBuilder) apply(e *entry) (repeated bool, rejected *RejectedError) {
 	mark := b.writers[e.node]
 	if e.incarnation < mark.incarnation || e.incarnation == mark.incarnation && e.sequence <= mark.sequence {
@@ -126,11 +132,14 @@ type aclChange struct {
 	add     bool
 }
 
-// flushACLs applies the pending ACL changes to the index, once the whole entry has been accepted.
+// flushACLs applies the pending ACL changes to the index and to aclDigest. It is called once the whole entry has been
+// accepted.
 func (b *imageBuilder) flushACLs() {
 	var scratch writer
 	for _, c := range b.pendingACLs {
-		before := b.acls.Len() // stable, because only the builder modifies the index
+		// Comparing the index's length before and after shows whether the change had an effect. That is safe, because
+		// no other goroutine modifies the index.
+		before := b.acls.Len()
 		if c.add {
 			b.acls.Add(c.binding)
 		} else {
@@ -210,12 +219,12 @@ func (b *imageBuilder) check(r Record) *RejectedError {
 	return nil
 }
 
-// checkACL validates an ACL against the metadata.version that is finalized at this point of the log. So an ACL with a
-// CIDR range cannot race with the version change that allows such ranges.
+// checkACL validates an ACL against the metadata.version that is finalized at this point of the log. So all brokers
+// agree on whether a CIDR range is allowed, even if the version is changed at about the same time.
 func (b *imageBuilder) checkACL(r AddACL) *RejectedError {
 	binding := r.Binding
 	if r.Ungated && acl.IsCIDR(binding.Host) {
-		binding.Host = acl.AnyHost // skip the host check, but validate the rest as usual
+		binding.Host = acl.AnyHost // An ungated ACL may have any host, so validate only its other fields.
 	}
 	refusal := acl.Validate(binding, b.features[MetadataVersion])
 	if refusal == nil {
@@ -228,7 +237,8 @@ func (b *imageBuilder) checkACL(r AddACL) *RejectedError {
 	return rejected
 }
 
-// put applies a record without checking it.
+// put applies a record without checking it. ACL changes are only queued, until flushACLs is called. A registered broker
+// gets the current offset as its epoch, and is unfenced.
 func (b *imageBuilder) put(r Record) {
 	switch r := r.(type) {
 	case SetScram:
@@ -261,16 +271,20 @@ func (b *imageBuilder) put(r Record) {
 	}
 }
 
-func (b *imageBuilder) putScram(user, mechanism string, c *ScramCredential) {
+// putScram sets a user's credential for a mechanism, or removes it if credential is nil. A user without any credential
+// is removed.
+func (b *imageBuilder) putScram(user, mechanism string, credential *ScramCredential) {
 	old, _ := b.scram.get(user)
 	next := old
-	next[scramIndex(mechanism)] = c
+	next[scramIndex(mechanism)] = credential
 	if b.keepUndo {
 		b.undo = append(b.undo, func() { setOrRemove(b.scram, user, old, old != userScram{}) })
 	}
 	setOrRemove(b.scram, user, next, next != userScram{})
 }
 
+// putConfig sets or removes one config. It first copies the resource's map of configs if an image may share it. A
+// resource without any config is removed.
 func (b *imageBuilder) putConfig(r SetConfig) {
 	configs, _ := b.configs.get(r.Resource)
 	if !b.ownedConfigs[r.Resource] {
@@ -292,6 +306,8 @@ func (b *imageBuilder) putConfig(r SetConfig) {
 	store()
 }
 
+// putQuota sets or removes one quota value. It first copies the entity's map of values if an image may share it. An
+// entity without any value is removed.
 func (b *imageBuilder) putQuota(r SetQuota) {
 	b.quotasChanged = true
 	key := r.Entity.Identity()
@@ -339,6 +355,7 @@ func (b *imageBuilder) putCluster(r setCluster) {
 	b.clusterID = r.ID
 }
 
+// setOrRemove sets key k to v if keep is true, and otherwise removes k.
 func setOrRemove[K comparable, V any](e *tableEdit[K, V], k K, v V, keep bool) {
 	if keep {
 		e.set(k, v)

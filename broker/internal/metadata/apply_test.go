@@ -20,15 +20,15 @@ func scramLevel() []Record {
 func applyChanges(t *testing.T, changes ...[]Record) (*Image, *RejectedError) {
 	t.Helper()
 	b := newImageBuilder(emptyImage(), acl.NewIndex())
-	var verdict *RejectedError
+	var rejected *RejectedError
 	for n, records := range changes {
 		e := &entry{node: 1, incarnation: 1, sequence: uint64(n + 1), records: records}
 		var repeated bool
-		if repeated, verdict = b.apply(e); repeated {
+		if repeated, rejected = b.apply(e); repeated {
 			t.Fatalf("change %d counts as repeated", n)
 		}
 	}
-	return b.image(), verdict
+	return b.image(), rejected
 }
 
 func TestChangeIsAppliedWholeOrNotAtAll(t *testing.T) {
@@ -41,7 +41,7 @@ func TestChangeIsAppliedWholeOrNotAtAll(t *testing.T) {
 		},
 	}
 	refused := []Record{
-		SetConfig{Resource: broker1, Name: "a"}, // the resource is briefly removed
+		SetConfig{Resource: broker1, Name: "a"}, // removes the resource's only config, and with it the resource
 		SetConfig{Resource: broker1, Name: "b", Value: new("2")},
 		SetConfig{Resource: Resource{Type: ResourceGroup, Name: "g"}, Name: "c", Value: new("3")},
 		SetQuota{Entity: Entity{{Type: EntityUser}}, Name: "producer_byte_rate"},
@@ -50,9 +50,9 @@ func TestChangeIsAppliedWholeOrNotAtAll(t *testing.T) {
 		RemoveScram{User: "alice", Mechanism: ScramSHA256},
 		RemoveScram{User: "alice", Mechanism: ScramSHA256},
 	}
-	got, verdict := applyChanges(t, append(before, refused)...)
-	if !errors.Is(verdict, ErrNotFound) || verdict.Index != len(refused)-1 {
-		t.Fatalf("verdict = %v, want %v on the last record", verdict, ErrNotFound)
+	got, rejected := applyChanges(t, append(before, refused)...)
+	if !errors.Is(rejected, ErrNotFound) || rejected.Index != len(refused)-1 {
+		t.Fatalf("verdict = %v, want %v on the last record", rejected, ErrNotFound)
 	}
 	if c := got.Configs(broker1); !maps.Equal(c, map[string]string{"a": "1"}) {
 		t.Errorf("configs of broker 1 = %v", c)

@@ -5,9 +5,9 @@ import (
 	"sync"
 )
 
-// CatchUp waits until the image has every change that any broker acknowledged before the call. Without it, a decision
-// could rely on something that another broker has already removed. With a private log it returns immediately. While the
-// log is unreachable, it waits until ctx ends.
+// CatchUp waits until the image has every change that any broker acknowledged before the call. Without it, a caller
+// could base a decision on metadata that another broker has already changed. With a private log it returns immediately.
+// While the log is unreachable, it waits until ctx ends or the store stops.
 func (s *Store) CatchUp(ctx context.Context) error {
 	if s.log.remote == nil {
 		return nil

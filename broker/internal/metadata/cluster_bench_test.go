@@ -19,11 +19,11 @@ import (
 // appendMillionACLs appends a million ACLs to the log, 10,000 per entry.
 func appendMillionACLs(b *testing.B, s *Store) {
 	b.Helper()
-	const entries, each = 100, 10_000
+	const entries, perEntry = 100, 10_000
 	for n := range entries {
-		records := make([]Record, each)
+		records := make([]Record, perEntry)
 		for i := range records {
-			id := n*each + i
+			id := n*perEntry + i
 			records[i] = AddACL{Binding: acl.Binding{
 				Pattern:   acl.Pattern{Type: acl.Topic, Name: fmt.Sprint("topic-", id%5000), Kind: acl.Literal},
 				Principal: fmt.Sprint("User:u-", id/5000%40), Host: fmt.Sprintf("10.%d.%d.0/24", id/200_000, id%256),
@@ -41,11 +41,12 @@ func appendMillionACLs(b *testing.B, s *Store) {
 	}
 }
 
-// joinEnv is the environment variable with the servers of the cluster that a child process joins.
+// joinEnv is the environment variable that makes a child process join a cluster. It holds the comma-separated bootstrap
+// servers.
 const joinEnv = "METADATA_TEST_JOIN"
 
-// joinChild joins a cluster. It prints its number of ACLs, their digest, the milliseconds until the store was open and
-// until it had joined, its CPU time in milliseconds, and its peak RSS in kB.
+// joinChild runs in a child process, and joins a cluster. It prints its number of ACLs, their digest, the milliseconds
+// until the store was open and until it had joined, its CPU time in milliseconds, and its peak RSS in kB.
 func joinChild(servers []string, stdout io.Writer) {
 	ctx := context.Background()
 	began := time.Now()
@@ -60,35 +61,36 @@ func joinChild(servers []string, stdout io.Writer) {
 		return
 	}
 	joined := time.Since(began)
-	var used unix.Rusage
-	_ = unix.Getrusage(unix.RUSAGE_SELF, &used) // cannot fail for this process
-	// Maxrss would be at least the parent's, because it is kept across exec.
-	status, _ := os.ReadFile("/proc/self/status") // without it the parent fails on the missing figure
+	var usage unix.Rusage
+	_ = unix.Getrusage(unix.RUSAGE_SELF, &usage) // cannot fail for this process
+	// The peak RSS is read from /proc. Rusage.Maxrss is kept across exec, so it would be at least the parent's peak.
+	// If the read fails, the peak RSS is missing from the output, and the parent reports that.
+	status, _ := os.ReadFile("/proc/self/status")
 	_, peak, _ := strings.Cut(string(status), "VmHWM:")
 	peakKB, _, _ := strings.Cut(peak, "kB")
 	printLine(stdout, s.ACLs().Len(), fmt.Sprintf("%x", s.Image().aclDigest), opened.Milliseconds(), joined.Milliseconds(),
-		time.Duration(used.Utime.Nano()+used.Stime.Nano()).Milliseconds(), strings.TrimSpace(peakKB))
-	_ = s.Leave(ctx) // the parent already has the measurements
+		time.Duration(usage.Utime.Nano()+usage.Stime.Nano()).Milliseconds(), strings.TrimSpace(peakKB))
+	_ = s.Leave(ctx) // errors do not matter, because the measurements have been printed
 	_ = s.Close()
 }
 
 // BenchmarkJoin measures a process that joins a cluster with a million ACLs, both from the full log and from a
 // snapshot.
 func BenchmarkJoin(b *testing.B) {
-	for name, every := range map[string]snapshotThresholds{
+	for name, thresholds := range map[string]snapshotThresholds{
 		"log":      {entries: 1 << 40, bytes: 1 << 40},
 		"snapshot": {entries: 100_000, bytes: 20 << 20},
 	} {
 		b.Run(name, func(b *testing.B) {
 			c := newSharedCluster(b, 3)
 			o := remoteOptions(c, 1)
-			o.thresholds = every
+			o.thresholds = thresholds
 			first := open(b, o)
 			appendMillionACLs(b, first)
 			join(b, first, longSession)
 			testenv.Eventually(b, "snapshots are done", func() bool { return !first.snapshotting.Load() })
 			want := fmt.Sprintf("%d %x", first.ACLs().Len(), first.Image().aclDigest)
-			var opened, joined, used, memory float64
+			var openMillis, joinMillis, cpuMillis, peakKB float64
 			for b.Loop() {
 				cmd := exec.CommandContext(b.Context(), os.Args[0])
 				cmd.Env = append(os.Environ(), joinEnv+"="+strings.Join(c.ListenAddrs(), ","))
@@ -97,19 +99,19 @@ func BenchmarkJoin(b *testing.B) {
 				if err != nil {
 					b.Fatalf("%v: %s", err, out)
 				}
-				rest, ok := strings.CutPrefix(string(out), want)
+				measurements, ok := strings.CutPrefix(string(out), want)
 				var o, j, u, m float64
-				if _, err := fmt.Sscan(rest, &o, &j, &u, &m); !ok || err != nil {
+				if _, err := fmt.Sscan(measurements, &o, &j, &u, &m); !ok || err != nil {
 					b.Fatalf("a child says %q, want %s first", out, want)
 				}
-				opened, joined, used, memory = opened+o, joined+j, used+u, max(memory, m)
+				openMillis, joinMillis, cpuMillis, peakKB = openMillis+o, joinMillis+j, cpuMillis+u, max(peakKB, m)
 			}
 			b.ReportMetric(float64(first.ACLs().Len()), "rules")
 			b.ReportMetric(float64(first.Image().snapshot.bytes>>20), "snapshot-MB")
-			b.ReportMetric(opened/float64(b.N), "ms/open")
-			b.ReportMetric(joined/float64(b.N), "ms/join")
-			b.ReportMetric(used/float64(b.N), "cpu-ms")
-			b.ReportMetric(memory*1024/1e6, "rss-MB")
+			b.ReportMetric(openMillis/float64(b.N), "ms/open")
+			b.ReportMetric(joinMillis/float64(b.N), "ms/join")
+			b.ReportMetric(cpuMillis/float64(b.N), "cpu-ms")
+			b.ReportMetric(peakKB*1024/1e6, "rss-MB")
 		})
 	}
 }
@@ -118,7 +120,7 @@ func BenchmarkJoin(b *testing.B) {
 // image.
 func BenchmarkPropagation(b *testing.B) {
 	c := newSharedCluster(b, 3)
-	writes := open(b, remoteOptions(c, 1))
+	writingStore := open(b, remoteOptions(c, 1))
 	images := make(chan int64, 1<<16)
 	o := remoteOptions(c, 2)
 	o.Changed = func(i *Image) { images <- i.Offset() }
@@ -126,11 +128,11 @@ func BenchmarkPropagation(b *testing.B) {
 	var acknowledged, visible time.Duration
 	for b.Loop() {
 		began := time.Now()
-		if err := writes.Append(b.Context(), alice()); err != nil {
+		if err := writingStore.Append(b.Context(), alice()); err != nil {
 			b.Fatal(err)
 		}
 		acknowledged += time.Since(began)
-		for <-images < writes.Image().Offset() {
+		for <-images < writingStore.Image().Offset() {
 		}
 		visible += time.Since(began)
 	}

@@ -31,7 +31,8 @@ func remoteOptions(c *kfake.Cluster, id int32) Options {
 	return Options{NodeID: id, Remote: &Remote{Servers: c.ListenAddrs(), Topic: sharedTopic}}
 }
 
-// newRegistration returns a registration with a new incarnation, for a broker that supports levels 7 to 33.
+// newRegistration returns a registration with a new incarnation, for a broker that supports metadata.version levels 7
+// to 33.
 func newRegistration(id int32) Broker {
 	return Broker{
 		ID: id, Incarnation: newClusterID(), MinLevel: 7, MaxLevel: 33,
@@ -39,13 +40,13 @@ func newRegistration(id int32) Broker {
 	}
 }
 
-// A short session can expire during a test, and a long one cannot.
+// Tests use shortSession if a broker's session should be able to expire, and longSession otherwise.
 var (
 	shortSession = JoinOptions{Heartbeat: 100 * time.Millisecond, Session: 2 * time.Second}
 	longSession  = JoinOptions{Heartbeat: 100 * time.Millisecond, Session: 5 * time.Minute}
 )
 
-// testTimeout bounds every wait in a test.
+// testTimeout is the timeout of the contexts from testContext.
 const testTimeout = 60 * time.Second
 
 // testContext returns a context that ends after testTimeout.
@@ -186,11 +187,11 @@ func TestBrokerThatDiesIsFencedAndItsNextIncarnationJoins(t *testing.T) {
 	a, b := open(t, remoteOptions(c, 1)), open(t, remoteOptions(c, 2))
 	join(t, a, shortSession)
 	first := join(t, b, shortSession)
-	if err := b.Close(); err != nil { // without leaving
+	if err := b.Close(); err != nil { // no call of Leave, so the broker stays registered, as after a crash
 		t.Fatal(err)
 	}
-	again := open(t, remoteOptions(c, 2))
-	second := join(t, again, shortSession)
+	restarted := open(t, remoteOptions(c, 2))
+	second := join(t, restarted, shortSession)
 	got, ok := a.Image().Broker(2)
 	testenv.Eventually(t, "broker 1 knows the new incarnation", func() bool {
 		got, ok = a.Image().Broker(2)
@@ -236,7 +237,8 @@ func TestLevelThatALiveBrokerDoesNotSupportIsRejected(t *testing.T) {
 	}
 }
 
-// A change that one broker has acknowledged is visible to a decision at another broker, however soon that follows.
+// Once one broker has acknowledged a change, a call of Update at another broker sees it, however soon that call
+// follows.
 func TestUpdateSeesChangesAcknowledgedByOtherBrokers(t *testing.T) {
 	t.Parallel()
 	c := newSharedCluster(t, 1)

@@ -70,12 +70,12 @@ func appendFramedRecord(w, body *writer, r Record) {
 	body.buf = body.buf[:0]
 	kind := appendRecordBody(body, r)
 	w.uvarint(uint64(kind))
-	w.uvarint(0) // version
+	w.uvarint(0) // the record's version, which is 0 for all types
 	w.bytes(body.buf)
 }
 
-// minRecordSize is the size of the shortest record: its type, version and length. It bounds the allocation that a
-// corrupt record count can cause.
+// minRecordSize is a lower bound for the size of an encoded record: one byte each for its type, version and length. It
+// bounds the allocation that a corrupt record count can cause.
 const minRecordSize = 3
 
 // decodeEntry decodes the output of appendHeader and appendRecords. The result does not alias b. An unknown format,

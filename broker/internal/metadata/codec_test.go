@@ -104,8 +104,8 @@ func TestTruncatedEntriesAreErrors(t *testing.T) {
 	}
 }
 
-// Any input that decodes must round-trip and apply without a panic. Two seeds claim huge counts, which must not cause
-// huge allocations.
+// Any input that decodes must survive being encoded and decoded again, and must be applied without a panic. Two of the
+// seed inputs have huge element counts, which must not cause huge allocations.
 func FuzzDecodeEntry(f *testing.F) {
 	f.Add((&entry{node: 1, incarnation: 2, sequence: 3, records: everyRecord()}).encode())
 	f.Add([]byte{0, 2, 4, 3, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1})

@@ -22,8 +22,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// childEnv is the environment variable with the directory in which a child process appends changes until it is killed.
-// The child prints a line for each acknowledged change.
+// Environment variables for a child process. If childEnv is set, the child appends changes to a log in that directory
+// until it is killed or reaches the file size limit. It prints a line for each acknowledged change.
 const (
 	childEnv = "METADATA_TEST_CHILD"
 	limitEnv = "METADATA_TEST_FILE_LIMIT" // largest file the child may write, in bytes
@@ -41,6 +41,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
+// runAppendingChild is the main function of a child process. Eight goroutines append changes to a log in dir, each
+// until it gets an error. The child then lifts its file size limit, and appends one more change.
 func runAppendingChild(dir string, stdout io.Writer) {
 	if limit, err := strconv.ParseUint(os.Getenv(limitEnv), 10, 64); err == nil {
 		signal.Ignore(unix.SIGXFSZ)
@@ -59,7 +61,7 @@ func runAppendingChild(dir string, stdout io.Writer) {
 		printLine(stdout, "open", err)
 		return
 	}
-	var out sync.Mutex
+	var stdoutMu sync.Mutex
 	var wg sync.WaitGroup
 	for w := range 8 {
 		wg.Go(func() {
@@ -67,18 +69,18 @@ func runAppendingChild(dir string, stdout io.Writer) {
 				name, value := fmt.Sprintf("w%d-%d", w, i), strings.Repeat("v", 100)
 				err := s.Append(context.Background(),
 					SetConfig{Resource: Resource{Type: ResourceBroker}, Name: name, Value: &value}, AddACL{Binding: childACL(name)})
-				out.Lock()
+				stdoutMu.Lock()
 				if err != nil {
 					printLine(stdout, "refused", strconv.Quote(err.Error()))
-					out.Unlock()
+					stdoutMu.Unlock()
 					return
 				}
 				printLine(stdout, "acked", name)
-				out.Unlock()
+				stdoutMu.Unlock()
 			}
 		})
 	}
-	wg.Wait() // every writer has hit the file size limit; lift it now
+	wg.Wait() // Each writer returns on its first error, which the file size limit causes.
 	if err := unix.Setrlimit(unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: unix.RLIM_INFINITY, Max: unix.RLIM_INFINITY}); err != nil {
 		printLine(stdout, "setrlimit", err)
 		return
@@ -141,20 +143,20 @@ func TestAcknowledgedChangesSurviveKill(t *testing.T) {
 	acked := map[string]bool{}
 	for round := range 3 {
 		cmd, lines := startChild(t, dir)
-		enough := len(acked) + 50
+		killAtCount := len(acked) + 50
 		for lines.Scan() {
 			word, name, _ := strings.Cut(lines.Text(), " ")
 			if word != "acked" {
 				t.Fatalf("child says %q", lines.Text())
 			}
 			acked[name] = true
-			if len(acked) == enough {
+			if len(acked) == killAtCount {
 				if err := cmd.Process.Kill(); err != nil {
 					t.Fatal(err)
 				}
 			}
 		}
-		_ = cmd.Wait() // killed
+		_ = cmd.Wait() // the error only reports that the child was killed
 		s := open(t, Options{Dir: dir, NodeID: 1})
 		configs := s.Image().Configs(Resource{Type: ResourceBroker})
 		for name := range acked {
@@ -169,7 +171,7 @@ func TestAcknowledgedChangesSurviveKill(t *testing.T) {
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
-		// The next round writes the same names again, and must not lose those of this round.
+		// The next round uses the same directory, and acked is kept, so it checks this round's changes again.
 	}
 }
 
@@ -179,14 +181,14 @@ func TestKillAtAnyMomentLeavesALogThatOpens(t *testing.T) {
 		after := time.Duration(millis) * time.Millisecond
 		dir := t.TempDir()
 		cmd, lines := startChild(t, dir)
-		time.AfterFunc(after, func() { _ = cmd.Process.Kill() }) // it is still running, because it appends forever
+		time.AfterFunc(after, func() { _ = cmd.Process.Kill() }) // the child never exits on its own, so Kill succeeds
 		acked := 0
 		for lines.Scan() {
 			if strings.HasPrefix(lines.Text(), "acked") {
 				acked++
 			}
 		}
-		_ = cmd.Wait() // killed
+		_ = cmd.Wait() // the error only reports that the child was killed
 		s, err := Open(t.Context(), Options{Dir: dir, NodeID: 1})
 		if err != nil {
 			t.Fatalf("Open() after a kill at %v = %v", after, err)
@@ -201,7 +203,7 @@ func TestKillAtAnyMomentLeavesALogThatOpens(t *testing.T) {
 	}
 }
 
-// A batch that was being written during a crash is dropped, however much of it reached the disk.
+// If a crash leaves the end of the log file damaged, the log still opens, and loses at most its last batch.
 func TestTornTailIsCutOff(t *testing.T) {
 	t.Parallel()
 	for _, torn := range []struct {
@@ -237,10 +239,10 @@ func TestTornTailIsCutOff(t *testing.T) {
 					acked = append(acked, name)
 				}
 				if len(acked) == 30 {
-					_ = cmd.Process.Kill() // it appends forever
+					_ = cmd.Process.Kill() // the child never exits on its own
 				}
 			}
-			_ = cmd.Wait() // killed
+			_ = cmd.Wait() // the error only reports that the child was killed
 			segments, err := filepath.Glob(filepath.Join(dir, "partitions", "*", "*.dat"))
 			if err != nil || len(segments) != 1 {
 				t.Fatalf("segments = %v, %v, want one", segments, err)
@@ -259,7 +261,7 @@ func TestTornTailIsCutOff(t *testing.T) {
 			}
 			s := open(t, Options{Dir: dir, NodeID: 1})
 			configs := s.Image().Configs(Resource{Type: ResourceBroker})
-			const oneBatch = 8 // changes of the child's eight goroutines
+			const oneBatch = 8 // a batch has at most one change from each of the child's eight goroutines
 			missing := 0
 			for _, name := range acked {
 				if configs[name] == "" {

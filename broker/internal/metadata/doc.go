@@ -58,6 +58,6 @@
 // The log rejects a snapshot that is not newer than the last announced one. Otherwise a slow broker could delete parts
 // of the snapshot that a faster one relies on. The log is never truncated to empty, because kfake restarts the offsets
 // of an empty topic at 0. A store whose next entry has been deleted reloads its image from the snapshot. It adds new
-// DENY ACLs first and new ALLOW ACLs last, so that the ACLs in between never grant access that neither the old nor the
-// new ACLs grant.
+// DENY ACLs first and removes old DENY ACLs last, so that during the reload no access is granted that neither the old
+// nor the new ACLs grant.
 package metadata

@@ -25,11 +25,12 @@ func TestProcessWithADuplicateNodeIDWritesNothing(t *testing.T) {
 	if err := dead.Close(); err != nil {
 		t.Fatal(err)
 	}
-	o.thresholds = snapshotThresholds{entries: 1, bytes: 1 << 30} // a snapshot is due immediately
-	twin := open(t, o)
+	// makes a snapshot due immediately, which the duplicate process must not write
+	o.thresholds = snapshotThresholds{entries: 1, bytes: 1 << 30}
+	duplicate := open(t, o)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*shortSession.Session)
 	defer cancel()
-	if err := twin.Join(ctx, newRegistration(1), shortSession); !errors.Is(err, ErrDuplicateBroker) {
+	if err := duplicate.Join(ctx, newRegistration(1), shortSession); !errors.Is(err, ErrDuplicateBroker) {
 		t.Errorf("Join() of the twin = %v, want %v", err, ErrDuplicateBroker)
 	}
 	if err := first.Append(testContext(t), alice()); err != nil {

@@ -132,7 +132,7 @@ func TestLogOutageFencesAllBrokersOnlyUntilItEnds(t *testing.T) {
 	dir := t.TempDir()
 	c := startRestartableKafka(t, dir, 0)
 	_, port, _ := strings.Cut(c.ListenAddrs()[0], ":")
-	number, err := strconv.Atoi(port)
+	portNumber, err := strconv.Atoi(port)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,12 +145,12 @@ func TestLogOutageFencesAllBrokersOnlyUntilItEnds(t *testing.T) {
 	if len(a.Image().Brokers()) != 2 {
 		t.Errorf("broker 1 knows %d brokers, want 2", len(a.Image().Brokers()))
 	}
-	waits := make(chan error, 1)
-	go func() { waits <- a.Append(testContext(t), alice()) }() // blocks until the log is back
-	c = startRestartableKafka(t, dir, number)
+	appendResult := make(chan error, 1)
+	go func() { appendResult <- a.Append(testContext(t), alice()) }() // blocks until the log is back
+	c = startRestartableKafka(t, dir, portNumber)
 	t.Cleanup(c.Close)
 	testenv.Eventually(t, "both are back", func() bool { return !a.Fenced() && !b.Fenced() })
-	if err := <-waits; err != nil {
+	if err := <-appendResult; err != nil {
 		t.Errorf("Append() while the log is gone = %v", err)
 	}
 	waitForSameImage(t, a, b)
@@ -201,27 +201,29 @@ func TestStoreThatFellBehindReadsTheSnapshot(t *testing.T) {
 	}
 }
 
-// A hundred writers at three brokers compete to remove the same things, while one broker's connection breaks
+// A hundred writers at three brokers compete to remove the same ten users, while one broker's connection breaks
 // repeatedly. Every change is applied once, however often it was retried, and all brokers agree.
 func TestWritersAtSeveralBrokersAgree(t *testing.T) {
 	t.Parallel()
 	c := newSharedCluster(t, 3)
-	way := newRelay(t)
-	stores := []*Store{open(t, remoteOptions(c, 1)), open(t, remoteOptions(c, 2)), open(t, way.through(remoteOptions(c, 3)))}
-	breaking, stop := context.WithCancel(t.Context())
-	var breaks sync.WaitGroup
-	breaks.Go(func() {
-		for span := 60 * time.Millisecond; breaking.Err() == nil; span += span / 2 { // on a slow machine even one request takes long
-			sleep(breaking, span)
-			way.cut(true)
-			sleep(breaking, 20*time.Millisecond)
-			way.heal()
+	flakyRelay := newRelay(t)
+	stores := []*Store{open(t, remoteOptions(c, 1)), open(t, remoteOptions(c, 2)), open(t, flakyRelay.through(remoteOptions(c, 3)))}
+	breakerCtx, stop := context.WithCancel(t.Context())
+	var breaker sync.WaitGroup
+	breaker.Go(func() {
+		// The time between two breaks grows, so that requests eventually get through even on a slow machine.
+		for uptime := 60 * time.Millisecond; breakerCtx.Err() == nil; uptime += uptime / 2 {
+			sleep(breakerCtx, uptime)
+			flakyRelay.cut(true)
+			sleep(breakerCtx, 20*time.Millisecond)
+			flakyRelay.heal()
 		}
 	})
-	const writers, things = 100, 10
-	var removed, added [things]atomic.Int64 // successes
+	const writers, users = 100, 10
+	// for each user, how many removals and how many of the subsequent changes succeeded
+	var removed, added [users]atomic.Int64
 	user := func(n int) SetScram { u := alice(); u.User = "user-" + strconv.Itoa(n); return u }
-	for n := range things {
+	for n := range users {
 		if err := stores[0].Append(testContext(t), user(n)); err != nil {
 			t.Fatal(err)
 		}
@@ -230,8 +232,9 @@ func TestWritersAtSeveralBrokersAgree(t *testing.T) {
 	for w := range writers {
 		wg.Go(func() {
 			s := stores[w%len(stores)]
-			n := w % things
-			// The writer that removes the user adds it back, together with its own marker.
+			n := w % users
+			// Ten writers try to remove each user, and exactly one must succeed. Each writer then adds an ACL, and a
+			// config that is unique to it.
 			err := s.Append(testContext(t), RemoveScram{User: user(n).User, Mechanism: ScramSHA256})
 			switch {
 			case err == nil:
@@ -239,8 +242,8 @@ func TestWritersAtSeveralBrokersAgree(t *testing.T) {
 			case !errors.Is(err, ErrNotFound):
 				t.Error(err)
 			}
-			own, value := fmt.Sprint("mark-", w), "1"
-			if err := s.Append(testContext(t), AddACL{Binding: aclForHost(fmt.Sprintf("10.0.%d.0/24", n))}, SetConfig{Resource: broker1, Name: own, Value: &value}); err != nil {
+			markerName, value := fmt.Sprint("mark-", w), "1"
+			if err := s.Append(testContext(t), AddACL{Binding: aclForHost(fmt.Sprintf("10.0.%d.0/24", n))}, SetConfig{Resource: broker1, Name: markerName, Value: &value}); err != nil {
 				t.Error(err)
 				return
 			}
@@ -249,17 +252,17 @@ func TestWritersAtSeveralBrokersAgree(t *testing.T) {
 	}
 	wg.Wait()
 	stop()
-	breaks.Wait()
-	way.heal()
+	breaker.Wait()
+	flakyRelay.heal()
 	waitForSameImage(t, stores...)
-	for n := range things {
-		if removed[n].Load() != 1 || added[n].Load() != writers/things {
-			t.Errorf("user %d was removed %d times and %d marks were set, want 1 and %d", n, removed[n].Load(), added[n].Load(), writers/things)
+	for n := range users {
+		if removed[n].Load() != 1 || added[n].Load() != writers/users {
+			t.Errorf("user %d was removed %d times and %d marks were set, want 1 and %d", n, removed[n].Load(), added[n].Load(), writers/users)
 		}
 	}
 	for _, s := range stores {
-		if marks := s.Image().Configs(broker1); len(marks) != writers || s.ACLs().Len() != things || len(s.Image().Users()) != 0 {
-			t.Errorf("broker %d has %d marks, %d rules and %d users, want %d, %d and 0", s.node, len(marks), s.ACLs().Len(), len(s.Image().Users()), writers, things)
+		if marks := s.Image().Configs(broker1); len(marks) != writers || s.ACLs().Len() != users || len(s.Image().Users()) != 0 {
+			t.Errorf("broker %d has %d marks, %d rules and %d users, want %d, %d and 0", s.node, len(marks), s.ACLs().Len(), len(s.Image().Users()), writers, users)
 		}
 	}
 }
@@ -271,7 +274,7 @@ func TestCIDRACLsDoNotRaceWithMetadataVersionChanges(t *testing.T) {
 	c := newSharedCluster(t, 1)
 	stores := []*Store{open(t, remoteOptions(c, 1)), open(t, remoteOptions(c, 2)), open(t, remoteOptions(c, 3))}
 	const rounds = 20
-	var taken, refused atomic.Int64
+	var accepted, refused atomic.Int64
 	var wg sync.WaitGroup
 	for w, s := range stores[1:] {
 		wg.Go(func() {
@@ -279,7 +282,7 @@ func TestCIDRACLsDoNotRaceWithMetadataVersionChanges(t *testing.T) {
 				err := s.Append(testContext(t), AddACL{Binding: aclForHost(fmt.Sprintf("10.%d.%d.0/24", w, n))})
 				switch {
 				case err == nil:
-					taken.Add(1)
+					accepted.Add(1)
 				case errors.Is(err, ErrUnsupported):
 					refused.Add(1)
 				default:
@@ -298,10 +301,10 @@ func TestCIDRACLsDoNotRaceWithMetadataVersionChanges(t *testing.T) {
 	})
 	wg.Wait()
 	waitForSameImage(t, stores...)
-	t.Logf("%d ranges taken, %d refused", taken.Load(), refused.Load())
+	t.Logf("%d ranges taken, %d refused", accepted.Load(), refused.Load())
 	for _, s := range stores {
-		if n := int64(s.ACLs().Len()); n != taken.Load() {
-			t.Errorf("broker %d has %d rules, want %d", s.node, n, taken.Load())
+		if n := int64(s.ACLs().Len()); n != accepted.Load() {
+			t.Errorf("broker %d has %d rules, want %d", s.node, n, accepted.Load())
 		}
 	}
 }

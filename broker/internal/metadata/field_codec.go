@@ -24,7 +24,7 @@ func (w *writer) bytes(s []byte) {
 	w.buf = append(w.buf, s...)
 }
 
-// bool appends v as one byte, and returns v.
+// bool appends v as one byte. It returns v, so that the caller can write a presence flag and branch on it.
 func (w *writer) bool(v bool) bool {
 	if v {
 		w.buf = append(w.buf, 1)
@@ -117,9 +117,9 @@ func (r *reader) string() string { return string(r.take(r.uvarint())) }
 func (r *reader) credential() ScramCredential {
 	c := ScramCredential{Mechanism: r.mechanism()}
 	salt, stored, server := r.take(r.uvarint()), r.take(r.uvarint()), r.take(r.uvarint())
-	all := slices.Concat(salt, stored, server)
+	joined := slices.Concat(salt, stored, server)
 	saltEnd, storedEnd := len(salt), len(salt)+len(stored)
-	c.Salt, c.StoredKey, c.ServerKey = all[:saltEnd:saltEnd], all[saltEnd:storedEnd:storedEnd], all[storedEnd:]
+	c.Salt, c.StoredKey, c.ServerKey = joined[:saltEnd:saltEnd], joined[saltEnd:storedEnd:storedEnd], joined[storedEnd:]
 	c.Iterations = r.int32()
 	return c
 }

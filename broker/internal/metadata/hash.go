@@ -54,8 +54,8 @@ func (i *Image) computeHash() string {
 	return hex.EncodeToString(b)
 }
 
-// records iterates over the image's contents, except ACLs, as records. Putting them into an empty image without checks
-// restores those contents.
+// records iterates over the image's contents, except ACLs, as records. Snapshots and the image's hash are made from
+// them.
 func (i *Image) records() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		for _, group := range []iter.Seq[Record]{i.clusterRecords(), i.scramRecords(), i.configRecords(), i.quotaRecords()} {
@@ -70,17 +70,17 @@ func (i *Image) records() iter.Seq[Record] {
 
 // clusterRecords returns the records for the cluster ID, the features and the broker registrations.
 func (i *Image) clusterRecords() iter.Seq[Record] {
-	var all []Record
+	var records []Record
 	if i.clusterID != "" {
-		all = append(all, setCluster{ID: i.clusterID})
+		records = append(records, setCluster{ID: i.clusterID})
 	}
 	for name, level := range i.features {
-		all = append(all, SetFeature{Name: name, Level: level})
+		records = append(records, SetFeature{Name: name, Level: level})
 	}
 	for _, b := range i.brokers {
-		all = append(all, RegisterBroker{Broker: b})
+		records = append(records, RegisterBroker{Broker: b})
 	}
-	return slices.Values(all)
+	return slices.Values(records)
 }
 
 func (i *Image) scramRecords() iter.Seq[Record] {

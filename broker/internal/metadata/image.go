@@ -25,11 +25,11 @@ type Image struct {
 	configs            *table[Resource, map[string]string]
 	quotas             *table[string, Quota] // keyed by Entity.Identity
 	features           map[string]int16
-	featureEpoch       int64                // number of feature changes so far
+	featureEpoch       int64                // number of SetFeature records applied so far
 	writers            map[int32]writerMark // the last entry of each node, to detect duplicates
 	brokers            map[int32]Broker
-	aclDigest          digest        // digest of the ACLs, which are themselves in the store's index
-	hash               func() string // computeHash, cached
+	aclDigest          digest        // order-independent hash of the ACLs; the ACLs themselves are in the store's index
+	hash               func() string // calls computeHash once, and caches the result
 	snapshot           snapshotMark
 	bytesSinceSnapshot int64 // total size of the entries since the last snapshot
 }
@@ -82,13 +82,13 @@ func (i *Image) Users() []string {
 // UserScram returns the credentials of user, at most one per mechanism, sorted by mechanism.
 func (i *Image) UserScram(user string) []ScramCredential {
 	u, _ := i.scram.get(user)
-	var all []ScramCredential
+	var credentials []ScramCredential
 	for _, c := range u {
 		if c != nil {
-			all = append(all, *c)
+			credentials = append(credentials, *c)
 		}
 	}
-	return all
+	return credentials
 }
 
 // Configs returns the dynamic configs of a resource, keyed by name, or nil if it has none.
@@ -99,14 +99,14 @@ func (i *Image) Configs(r Resource) map[string]string {
 
 // Resources returns every resource of type t that has dynamic configs, sorted by name.
 func (i *Image) Resources(t ResourceType) []Resource {
-	var all []Resource
+	var resources []Resource
 	for r := range i.configs.all() {
 		if r.Type == t {
-			all = append(all, r)
+			resources = append(resources, r)
 		}
 	}
-	slices.SortFunc(all, func(a, b Resource) int { return cmp.Compare(a.Name, b.Name) })
-	return all
+	slices.SortFunc(resources, func(a, b Resource) int { return cmp.Compare(a.Name, b.Name) })
+	return resources
 }
 
 // Quota returns the quotas that are set on exactly this entity, keyed by name, or nil if it has none.
@@ -118,11 +118,11 @@ func (i *Image) Quota(e Entity) map[string]float64 {
 // Quotas returns all entities that have quotas, in a stable order.
 func (i *Image) Quotas() []Quota {
 	byEntity := maps.Collect(i.quotas.all())
-	all := make([]Quota, 0, len(byEntity))
+	quotas := make([]Quota, 0, len(byEntity))
 	for _, k := range slices.Sorted(maps.Keys(byEntity)) {
-		all = append(all, byEntity[k])
+		quotas = append(quotas, byEntity[k])
 	}
-	return all
+	return quotas
 }
 
 // Feature returns the finalized level of a feature, or 0 if it has none.

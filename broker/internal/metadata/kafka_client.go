@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// kafkaClient reads and writes single-partition topics with raw requests, and leaves retrying to the caller. kgo's own
-// producer and consumer would retry in the background, which would hide that the cluster is unreachable. It is safe for
-// concurrent use.
+// kafkaClient reads and writes single-partition topics with raw requests, and leaves all but a single immediate retry
+// to the caller. kgo's own producer and consumer would keep retrying in the background, which would hide that the
+// cluster is unreachable. It is safe for concurrent use.
 type kafkaClient struct {
 	client *kgo.Client
 
@@ -36,15 +36,17 @@ type partitionLeader struct {
 
 // Request timeouts.
 const (
-	produceTimeout = 10 * time.Second // for the cluster to replicate a write
-	remoteOverhead = 5 * time.Second  // added for the network round trip
-	// the same for a private log, where the process may be suspended or the machine busy
+	produceTimeout = 10 * time.Second // how long the cluster may take to replicate a write
+	remoteOverhead = 5 * time.Second  // added to each request's timeout, to allow for the network round trip
+	// inProcessOverhead replaces remoteOverhead for a private log. It is long, because the process may be suspended or
+	// the machine busy.
 	inProcessOverhead = time.Minute
 )
 
 func newKafkaClient(overhead time.Duration, opts ...kgo.Opt) (*kafkaClient, error) {
 	versions := kversion.Stable()
-	// from v13 on, topics are named by ID, so a request cannot hit another cluster's topic
+	// From v13 on, Produce and Fetch identify topics by ID, so they cannot reach a topic of the same name in another
+	// cluster.
 	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 13)
 	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), 13)
 	client, err := kgo.NewClient(append([]kgo.Opt{
@@ -52,10 +54,10 @@ func newKafkaClient(overhead time.Duration, opts ...kgo.Opt) (*kafkaClient, erro
 		kgo.DialTimeout(overhead),
 	}, append(opts,
 		kgo.RequestTimeoutOverhead(overhead),
-		kgo.RequestRetries(1), // the caller retries
+		kgo.RequestRetries(1), // further retries are up to the caller
 		kgo.RetryTimeout(overhead),
 		kgo.MaxVersions(versions),
-		kgo.RequiredAcks(kgo.AllISRAcks()), // kgo also sets this in raw Produce requests
+		kgo.RequiredAcks(kgo.AllISRAcks()), // kgo overwrites the acks of raw Produce requests with this value
 		kgo.DisableIdempotentWrite(),       // the entries' own sequence numbers make duplicates harmless
 	)...)...)
 	if err != nil {
@@ -64,48 +66,49 @@ func newKafkaClient(overhead time.Duration, opts ...kgo.Opt) (*kafkaClient, erro
 	return &kafkaClient{client: client, leaders: map[string]partitionLeader{}}, nil
 }
 
-// findLeader returns the leader of a topic, from the cache if possible. If the topic's ID has changed, it returns a
-// [permanentError], because the re-created topic has a different history.
+// findLeader returns the leader of a topic's only partition, from the cache if possible. It returns a logMissingError
+// if a topic that it found earlier is missing now. It returns a [permanentError] if the topic does not have exactly one
+// partition, or if its ID has changed, because a re-created topic has a different history.
 func (k *kafkaClient) findLeader(ctx context.Context, topic string) (partitionLeader, error) {
 	k.mu.Lock()
-	known, ok := k.leaders[topic]
+	cached, wasCached := k.leaders[topic]
 	k.mu.Unlock()
-	if ok && known.node >= 0 {
-		return known, nil
+	if wasCached && cached.node >= 0 {
+		return cached, nil
 	}
-	t, err := k.describe(ctx, topic)
-	if ok && errors.Is(err, kerr.UnknownTopicOrPartition) {
+	topicMetadata, err := k.describe(ctx, topic)
+	if wasCached && errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return partitionLeader{}, k.missingTopicError(topic, err)
 	}
 	if err != nil {
 		return partitionLeader{}, err
 	}
-	if len(t.Partitions) != 1 {
+	if len(topicMetadata.Partitions) != 1 {
 		return partitionLeader{}, permanentError{
-			fmt.Errorf("topic %s has %d partitions, but the metadata log needs 1", topic, len(t.Partitions)),
+			fmt.Errorf("topic %s has %d partitions, but the metadata log needs 1", topic, len(topicMetadata.Partitions)),
 		}
 	}
-	if ok && known.topicID != t.TopicID {
+	if wasCached && cached.topicID != topicMetadata.TopicID {
 		return partitionLeader{}, permanentError{fmt.Errorf("topic %s was deleted and re-created while in use", topic)}
 	}
-	p := t.Partitions[0]
+	p := topicMetadata.Partitions[0]
 	if p.ErrorCode != 0 || p.Leader < 0 {
 		return partitionLeader{}, fmt.Errorf("find leader of topic %s: %w",
 			topic, errors.Join(kerr.ErrorForCode(p.ErrorCode), kerr.LeaderNotAvailable))
 	}
-	found := partitionLeader{node: p.Leader, topicID: t.TopicID}
+	found := partitionLeader{node: p.Leader, topicID: topicMetadata.TopicID}
 	k.mu.Lock()
 	k.leaders[topic] = found
 	k.mu.Unlock()
 	return found, nil
 }
 
-// copyIdentityFrom copies the cluster ID and the topic IDs from other, so that k accepts only the same cluster and
-// topics.
-func (k *kafkaClient) copyIdentityFrom(other *kafkaClient) {
-	other.mu.Lock()
-	cluster, leaders := other.clusterID, maps.Clone(other.leaders)
-	other.mu.Unlock()
+// copyIdentityFrom copies the cluster ID and the topic IDs from source, so that k accepts only the same cluster and
+// topics. The leaders are looked up again.
+func (k *kafkaClient) copyIdentityFrom(source *kafkaClient) {
+	source.mu.Lock()
+	cluster, leaders := source.clusterID, maps.Clone(source.leaders)
+	source.mu.Unlock()
 	k.mu.Lock()
 	k.clusterID, k.leaders = cluster, leaders
 	k.mu.Unlock()
@@ -153,8 +156,8 @@ func (k *kafkaClient) describe(ctx context.Context, topic string) (*kmsg.Metadat
 	return &resp.Topics[0], nil
 }
 
-// checkClusterID remembers the cluster ID of the first response. It returns a logMissingError for a response from any
-// other cluster.
+// checkClusterID remembers the first cluster ID that it sees, and returns a logMissingError for a response with any
+// other ID. A response without a cluster ID is accepted.
 func (k *kafkaClient) checkClusterID(resp *kmsg.MetadataResponse) error {
 	if resp.ClusterID == nil || *resp.ClusterID == "" {
 		return nil
@@ -249,7 +252,7 @@ func encodeBatch(values [][]byte) []byte {
 		records = binary.AppendVarint(records, int64(len(head)+len(v)+1))
 		records = append(records, head...)
 		records = append(records, v...)
-		records = binary.AppendVarint(records, 0) // headers
+		records = binary.AppendVarint(records, 0) // number of headers
 	}
 	now := time.Now().UnixMilli()
 	b := kmsg.RecordBatch{
@@ -264,15 +267,17 @@ func encodeBatch(values [][]byte) []byte {
 		NumRecords:           int32(len(values)),
 		Records:              records,
 	}
-	const lengthAt, crcAt = 8, 17 // byte offsets in a batch; each of the two fields covers the bytes after it
+	// The positions of the length and CRC fields in a batch. Each is 4 bytes long, and is computed from the bytes that
+	// follow it.
+	const lengthAt, crcAt = 8, 17
 	raw := b.AppendTo(make([]byte, 0, len(records)+64))
 	binary.BigEndian.PutUint32(raw[lengthAt:], uint32(len(raw)-lengthAt-4))
 	binary.BigEndian.PutUint32(raw[crcAt:], crc32.Checksum(raw[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
 	return raw
 }
 
-// fetch reads records from a topic, starting at offset from, and waits up to wait for records to arrive. end is the
-// partition's high watermark.
+// fetch reads records from a topic, starting at the given offset. If there are none, it waits for at most the given
+// time for some to arrive. The end result is the partition's high-water mark.
 func (k *kafkaClient) fetch(
 	ctx context.Context, topic string, from int64, wait time.Duration,
 ) (records []*kgo.Record, end int64, err error) {
@@ -343,7 +348,8 @@ func (k *kafkaClient) listOffset(ctx context.Context, topic string, timestamp in
 	return resp.Topics[0].Partitions[0].Offset, nil
 }
 
-// deleteBefore deletes a topic's records before offset. It is not an error if they are deleted already.
+// deleteBefore deletes a topic's records before offset. It ignores OFFSET_OUT_OF_RANGE, so it is not an error if they
+// are deleted already.
 func (k *kafkaClient) deleteBefore(ctx context.Context, topic string, offset int64) error {
 	leader, err := k.findLeader(ctx, topic)
 	if err != nil {
@@ -381,16 +387,17 @@ func isUnanswered(err error) bool {
 // permanentError wraps an error that retrying cannot fix.
 type permanentError struct{ error }
 
-func (f permanentError) Unwrap() error { return f.error }
+func (e permanentError) Unwrap() error { return e.error }
 
-// isRetriable reports whether the same request may succeed later. That is true of every error except a permanentError
-// and most Kafka errors that are not marked retriable.
+// isRetriable reports whether the same request may succeed later. It returns false for a permanentError, and for Kafka
+// error codes that are not marked retriable, except INVALID_REPLICATION_FACTOR. It returns true for all other errors.
 func isRetriable(err error) bool {
 	var kafkaErr *kerr.Error
 	switch {
 	case errors.As(err, new(permanentError)):
 		return false
-	case errors.Is(err, kerr.InvalidReplicationFactor): // a broker that was counted as a replica has just gone away
+	// A broker went down between counting the brokers and creating the topic. The next attempt counts them again.
+	case errors.Is(err, kerr.InvalidReplicationFactor):
 		return true
 	}
 	return !errors.As(err, &kafkaErr) || kafkaErr.Retriable

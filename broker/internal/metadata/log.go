@@ -29,7 +29,7 @@ type topicLog struct {
 	kafka *kafkaClient
 	topic string
 
-	remote *Remote // nil for a private log, which uses the fields below instead
+	remote *Remote // the location of a shared log; nil for a private log
 
 	lock    *flock.Flock // lock on the log's directory; nil for an in-memory log
 	cluster *kfake.Cluster
@@ -45,7 +45,7 @@ func openPrivate(dir string, log *slog.Logger) (*topicLog, error) {
 	opts := []kfake.Opt{
 		kfake.NumBrokers(1),
 		kfake.SyncWrites(),
-		// 100 years: its cleaner must never run
+		// The interval is 100 years, so that kfake's log cleaner never runs.
 		kfake.BrokerConfigs(map[string]string{"log.cleaner.backoff.ms": "3153600000000"}),
 		kfake.WithLogger(kfakeLogger{log}),
 	}
@@ -80,7 +80,7 @@ func openPrivate(dir string, log *slog.Logger) (*topicLog, error) {
 // lockDir creates dir and locks it against other processes. The lock lasts until the log is closed or this process
 // ends, however it ends.
 func (l *topicLog) lockDir(dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil { // the log holds SCRAM keys
+	if err := os.MkdirAll(dir, 0o700); err != nil { // only the owner has access, because the log holds SCRAM keys
 		return fmt.Errorf("create metadata directory: %w", err)
 	}
 	lock := flock.New(filepath.Join(dir, ".lock"), flock.SetFlag(os.O_CREATE|os.O_RDWR))
@@ -106,8 +106,8 @@ func (l *topicLog) append(ctx context.Context, values [][]byte) error {
 	return err
 }
 
-// poll returns entries from offset from on, and waits up to pollWait for some to arrive. end is the offset after the
-// log's last entry.
+// poll returns entries of the log, starting at the given offset. If there are none, it waits up to pollWait for some to
+// arrive. The end result is the offset after the log's last entry.
 func (l *topicLog) poll(ctx context.Context, from int64) (records []*kgo.Record, end int64, err error) {
 	return l.kafka.fetch(ctx, l.topic, from, pollWait)
 }

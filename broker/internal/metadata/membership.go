@@ -37,19 +37,21 @@ type member struct {
 	id          int32
 	incarnation string
 	ctx         context.Context // cancelled by stop
-	stop        func()          // stops the heartbeats
+	stop        func()          // stops the heartbeats and the session timer, and closes the client
 	workers     sync.WaitGroup
-	wake        chan struct{} // wakes run
+	wake        chan struct{} // makes run start the next round without waiting for the heartbeat interval
 	fenced      atomic.Bool
 
 	mu             sync.Mutex  // guards the fields below
-	self           Broker      // the desired registration
+	self           Broker      // the registration that this broker should have in the log
 	sessionTimer   *time.Timer // fires when the session expires
 	sessionExpired bool        // the session has expired and has not been renewed
 	expiredAt      time.Time   // when the session last expired
-	quiet          bool        // suppresses the log lines about fencing while the broker is joining or leaving
+	// while the broker is joining or leaving, keeps updateFenced from logging and from waking run
+	quiet bool
 
-	// The fields below belong to the goroutine that calls runRound: first Join's, and then run's.
+	// The fields below are used only by the goroutine that calls runRound. That is the caller of Join at first, and the
+	// goroutine of run afterwards.
 	heartbeatOffset int64                     // offset of the next heartbeat to read; -1 means the end of the topic
 	lastHeartbeats  map[brokerEpoch]time.Time // when each broker's last heartbeat was read
 	lastPoll        time.Time                 // when the heartbeat topic was last read
@@ -74,12 +76,12 @@ func (s *Store) Join(ctx context.Context, b Broker, o JoinOptions) error {
 	case o.Heartbeat <= 0 || o.Session <= o.Heartbeat:
 		return fmt.Errorf("join cluster: invalid session timeout %v for heartbeat interval %v", o.Session, o.Heartbeat)
 	}
-	k, err := s.log.remote.connect()
+	client, err := s.log.remote.connect()
 	if err != nil {
 		return fmt.Errorf("join cluster: %w", err)
 	}
 	m := &member{
-		store: s, kafka: k, topic: s.log.heartbeatTopic(), JoinOptions: o,
+		store: s, kafka: client, topic: s.log.heartbeatTopic(), JoinOptions: o,
 		id: b.ID, incarnation: b.Incarnation,
 		wake: make(chan struct{}, 1), self: b, quiet: true,
 		heartbeatOffset: -1, lastHeartbeats: map[brokerEpoch]time.Time{},
@@ -98,7 +100,7 @@ func (s *Store) Join(ctx context.Context, b Broker, o JoinOptions) error {
 		m.stop()
 		return errors.New("join cluster: this broker has joined already")
 	}
-	k.copyIdentityFrom(s.log.kafka)
+	client.copyIdentityFrom(s.log.kafka)
 	if err := m.join(ctx); err != nil {
 		s.member.Store(nil)
 		m.stop()
@@ -108,7 +110,8 @@ func (s *Store) Join(ctx context.Context, b Broker, o JoinOptions) error {
 	return nil
 }
 
-// join calls runRound until the broker is registered and unfenced.
+// join calls runRound until the broker is registered and unfenced. It gives up if ctx ends, the store stops, or the
+// registration is invalid or does not support the cluster's metadata.version.
 func (m *member) join(ctx context.Context) error {
 	var lastErr error // error of the last round that ctx did not interrupt
 	for {
@@ -150,7 +153,8 @@ func (m *member) run() {
 		}
 		var rejected *RejectedError
 		switch {
-		case errors.As(err, &rejected), errors.Is(err, ErrDuplicateBroker): // the next round retries
+		// Only log the rejection, because the next round tries again.
+		case errors.As(err, &rejected), errors.Is(err, ErrDuplicateBroker):
 			m.store.logger.Warn("the cluster rejected this broker", slog.Any("error", err))
 		case err != nil:
 			m.store.health.recordFailure(opHeartbeat, err)
@@ -160,13 +164,15 @@ func (m *member) run() {
 	}
 }
 
-// runRound sends a heartbeat, reads those of the other brokers, and fences the silent ones. It then catches up and
-// registers this broker if necessary, and renews its session.
+// runRound sends a heartbeat if this broker is registered, reads those of the other brokers, and fences the silent
+// ones. If this broker is fenced or its registration is missing or outdated, it then catches up with the log, and
+// registers if needed. Finally it renews the session.
 func (m *member) runRound(ctx context.Context) error {
-	// Leave time to retry within the session, perhaps on another connection.
+	// A round may take a third of the session. That leaves time for another round, perhaps on a new connection, before
+	// the session expires.
 	ctx, cancel := context.WithTimeout(ctx, m.Session/3)
 	defer cancel()
-	sent := time.Now()
+	sessionStart := time.Now()
 	if err := m.waitForRecentLogRead(ctx); err != nil {
 		return err
 	}
@@ -182,10 +188,11 @@ func (m *member) runRound(ctx context.Context) error {
 	m.mu.Unlock()
 	registrationCurrent := registered && registration.sameRegistration(self)
 	if registrationCurrent && !m.fenced.Load() {
-		if readAt := m.store.health.upToDateAt(); readAt.Before(sent) {
-			sent = readAt
+		// While reads of the log fail, the session counts from the last successful read, not from the heartbeat.
+		if readAt := m.store.health.upToDateAt(); readAt.Before(sessionStart) {
+			sessionStart = readAt
 		}
-		m.renewSession(sent)
+		m.renewSession(sessionStart)
 		return nil
 	}
 	if err := m.catchUp(ctx); err != nil {
@@ -196,7 +203,7 @@ func (m *member) runRound(ctx context.Context) error {
 			return err
 		}
 	}
-	m.renewSession(sent)
+	m.renewSession(sessionStart)
 	return nil
 }
 
@@ -216,8 +223,10 @@ func (m *member) waitForRecentLogRead(ctx context.Context) error {
 	}
 }
 
-// exchangeHeartbeats sends a heartbeat, if the broker is registered, and reads those of the other brokers. The
-// heartbeat topic holds no lasting data, so it is re-created if it is missing while the log still exists.
+// exchangeHeartbeats sends a heartbeat, if the broker is registered, and reads those of the other brokers. If the
+// heartbeat topic is missing or was replaced while the log still exists, it creates or adopts a new heartbeat topic,
+// since old heartbeats are not needed. It still returns an error then, because this round's heartbeat was not
+// exchanged.
 func (m *member) exchangeHeartbeats(ctx context.Context, registration Broker, registered bool) error {
 	var err error
 	if registered {
@@ -246,13 +255,14 @@ func (m *member) exchangeHeartbeats(ctx context.Context, registration Broker, re
 // register appends this broker's registration, unless another incarnation is registered and unfenced.
 func (m *member) register(ctx context.Context, self Broker) error {
 	// Check first, because the log would reject the entry but still store it.
-	if other, ok := m.store.Image().liveBroker(m.id); ok && other.Incarnation != m.incarnation {
-		return fmt.Errorf("broker %d %w: %s", m.id, ErrDuplicateBroker, other.Incarnation)
+	if existing, ok := m.store.Image().liveBroker(m.id); ok && existing.Incarnation != m.incarnation {
+		return fmt.Errorf("broker %d %w: %s", m.id, ErrDuplicateBroker, existing.Incarnation)
 	}
 	return m.store.Append(ctx, RegisterBroker{Broker: self})
 }
 
-// registration returns this broker's registration, and reports whether it is unfenced and belongs to this incarnation.
+// registration returns the image's registration for this broker's ID. The second result reports whether it exists, is
+// unfenced and belongs to this incarnation.
 func (m *member) registration() (Broker, bool) {
 	b, ok := m.store.Image().liveBroker(m.id)
 	return b, ok && b.Incarnation == m.incarnation
@@ -261,7 +271,9 @@ func (m *member) registration() (Broker, bool) {
 // readHeartbeats reads the heartbeat topic up to its end, and updates lastHeartbeats.
 func (m *member) readHeartbeats(ctx context.Context) error {
 	if time.Since(m.lastPoll) > m.Session/2 {
-		clear(m.lastHeartbeats) // after such a gap, it is unknown which brokers were silent
+		// After a long gap in reading, it is unknown which brokers were silent. Forgetting their heartbeats restarts
+		// their sessions.
+		clear(m.lastHeartbeats)
 	}
 	for {
 		if m.heartbeatOffset < 0 {
@@ -272,7 +284,8 @@ func (m *member) readHeartbeats(ctx context.Context) error {
 			m.heartbeatOffset = end
 		}
 		records, end, err := m.kafka.fetch(ctx, m.topic, m.heartbeatOffset, 0)
-		if errors.Is(err, kerr.OffsetOutOfRange) { // heartbeats are retained for only a few minutes
+		// Retention has deleted the next heartbeat to read, so continue at the end of the topic.
+		if errors.Is(err, kerr.OffsetOutOfRange) {
 			m.heartbeatOffset = -1
 			continue
 		}
@@ -301,8 +314,8 @@ func (m *member) readHeartbeats(ctx context.Context) error {
 func (m *member) fenceSilentBrokers(ctx context.Context, registered bool) error {
 	now := time.Now()
 	lastSeen := map[brokerEpoch]time.Time{}
-	lowest := m.id
-	var live []Broker
+	lowestLiveID := m.id
+	var unfenced []Broker
 	for _, b := range m.store.Image().Brokers() {
 		if b.Fenced || b.ID == m.id && b.Incarnation == m.incarnation {
 			continue
@@ -313,18 +326,18 @@ func (m *member) fenceSilentBrokers(ctx context.Context, registered bool) error 
 			last = now // no heartbeat seen yet, so its session starts now
 		}
 		lastSeen[key] = last
-		live = append(live, b)
+		unfenced = append(unfenced, b)
 		if now.Sub(last) < m.Session {
-			lowest = min(lowest, b.ID)
+			lowestLiveID = min(lowestLiveID, b.ID)
 		}
 	}
 	m.lastHeartbeats = lastSeen
-	timeout := m.Session
-	if lowest != m.id {
-		timeout += m.Session / 2
+	peerTimeout := m.Session
+	if lowestLiveID != m.id {
+		peerTimeout += m.Session / 2
 	}
-	for _, b := range live {
-		silence, limit := now.Sub(lastSeen[brokerEpoch{b.ID, b.Epoch}]), timeout
+	for _, b := range unfenced {
+		silence, limit := now.Sub(lastSeen[brokerEpoch{b.ID, b.Epoch}]), peerTimeout
 		switch {
 		case b.ID == m.id:
 			limit = m.Session
@@ -375,11 +388,12 @@ func (m *member) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// renewSession starts a new session at sent, the time at which an acknowledged heartbeat was sent. After an expired
-// session it does so only if the log has been read since the expiry.
-func (m *member) renewSession(sent time.Time) {
+// renewSession starts a new session that counts from sessionStart, and unfences the broker if it is registered. It does
+// nothing if that session would already be over, or if the last session has expired and the log has not been read
+// since.
+func (m *member) renewSession(sessionStart time.Time) {
 	m.mu.Lock()
-	remaining := m.Session - time.Since(sent)
+	remaining := m.Session - time.Since(sessionStart)
 	if remaining <= 0 || m.sessionExpired && m.store.health.lastRead().Before(m.expiredAt) {
 		m.mu.Unlock()
 		return
@@ -399,7 +413,7 @@ func (m *member) expireSession() {
 }
 
 // updateFenced recomputes whether the broker is fenced. If that has changed, it logs the change, and wakes run if the
-// broker must register again.
+// broker must register again. It does neither while m.quiet is set.
 func (m *member) updateFenced() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -425,8 +439,8 @@ func (m *member) updateFenced() {
 	}
 }
 
-// Reregister updates this broker's registration, for example its listeners. If the broker is fenced or the call fails,
-// the update takes effect once the log can be written again.
+// Reregister updates this broker's registration, for example its listeners. If the broker is fenced in the log or the
+// write fails, a later heartbeat round writes the update. It returns an error if the broker has not joined a cluster.
 func (s *Store) Reregister(ctx context.Context, b Broker) error {
 	m := s.member.Load()
 	if m == nil {
@@ -446,7 +460,8 @@ func (s *Store) Reregister(ctx context.Context, b Broker) error {
 	return nil
 }
 
-// Leave undoes [Store.Join]. It stops the heartbeats and fences the broker immediately.
+// Leave undoes [Store.Join]. It stops the heartbeats and appends a FenceBroker record, so that the other brokers need
+// not wait for the session to expire. It does nothing if the broker has not joined.
 func (s *Store) Leave(ctx context.Context) error {
 	m := s.member.Load()
 	if m == nil {

@@ -77,11 +77,11 @@ func topicEndOffsets(tb testing.TB, c *kfake.Cluster) string {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	all := map[string]int64{}
+	endOffsets := map[string]int64{}
 	for _, t := range meta.Topics {
-		all[*t.Topic] = c.PartitionInfo(*t.Topic, 0).HighWatermark
+		endOffsets[*t.Topic] = c.PartitionInfo(*t.Topic, 0).HighWatermark
 	}
-	return fmt.Sprint(all)
+	return fmt.Sprint(endOffsets)
 }
 
 // A cluster at the log's address that does not have the log counts as unreachable. Whatever it contains, the store does
@@ -89,9 +89,9 @@ func topicEndOffsets(tb testing.TB, c *kfake.Cluster) string {
 func TestWrongClusterAtTheLogsAddressCountsAsUnreachable(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		cluster string
-		holds   int // entries of another log
-		told    string
+		cluster   string
+		entries   int // number of entries in the log that the wrong cluster holds
+		wantError string
 	}{
 		"another cluster, empty":           {"other", 0, "its address now serves cluster other"},
 		"another cluster with its own log": {"other", 40, "its address now serves cluster other"},
@@ -99,53 +99,54 @@ func TestWrongClusterAtTheLogsAddressCountsAsUnreachable(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			own, foreign := t.TempDir(), t.TempDir()
-			if c.holds > 0 {
-				other := startKafkaWithID(t, foreign, 0, c.cluster)
-				s := open(t, remoteOptions(other, 1))
-				fill(t, s, 0, c.holds)
+			originalDir, foreignDir := t.TempDir(), t.TempDir()
+			if c.entries > 0 {
+				foreignCluster := startKafkaWithID(t, foreignDir, 0, c.cluster)
+				s := open(t, remoteOptions(foreignCluster, 1))
+				fill(t, s, 0, c.entries)
 				if err := s.Close(); err != nil {
 					t.Fatal(err)
 				}
-				other.Close()
+				foreignCluster.Close()
 			}
-			log := startKafkaWithID(t, own, 0, "own")
-			port := portOf(t, log)
-			var said logBuffer
-			o := remoteOptions(log, 1)
-			o.Log = said.logger()
+			cluster := startKafkaWithID(t, originalDir, 0, "own")
+			port := portOf(t, cluster)
+			var logs logBuffer
+			o := remoteOptions(cluster, 1)
+			o.Log = logs.logger()
 			s := open(t, o)
 			join(t, s, shortSession)
 			if err := s.Append(testContext(t), alice()); err != nil {
 				t.Fatal(err)
 			}
-			log.Close()
+			cluster.Close()
 
-			log = startKafkaWithID(t, foreign, port, c.cluster)
-			before := topicEndOffsets(t, log)
-			waits := make(chan error, 1)
-			go func() { waits <- s.Append(testContext(t), AddACL{Binding: aclForHost("10.0.0.0/8")}) }() // until the log is back
+			cluster = startKafkaWithID(t, foreignDir, port, c.cluster)
+			before := topicEndOffsets(t, cluster)
+			appendResult := make(chan error, 1)
+			// blocks until the log is back
+			go func() { appendResult <- s.Append(testContext(t), AddACL{Binding: aclForHost("10.0.0.0/8")}) }()
 			testenv.Eventually(t, "the broker is fenced", s.Fenced)
 			testenv.Eventually(t, "the store says why", func() bool {
 				status := s.Status()
-				return !status.Connected && strings.Contains(status.Err.Error(), c.told)
+				return !status.Connected && strings.Contains(status.Err.Error(), c.wantError)
 			})
 			for end := time.Now().Add(shortSession.Session); time.Now().Before(end); sleep(t.Context(), shortSession.Heartbeat) {
 				if !s.Fenced() || s.Err() != nil || s.ACLs().Len() != 0 {
 					t.Fatalf("fenced %v, error %v, %d rules, want a store that goes on as it was, fenced", s.Fenced(), s.Err(), s.ACLs().Len())
 				}
 			}
-			if after := topicEndOffsets(t, log); after != before {
+			if after := topicEndOffsets(t, cluster); after != before {
 				t.Errorf("there is %s, want what was there before: %s", after, before)
 			}
-			if n := said.count(c.told); n != 1 {
-				t.Errorf("the log says %d times that %s, want once", n, c.told)
+			if n := logs.count(c.wantError); n != 1 {
+				t.Errorf("the log says %d times that %s, want once", n, c.wantError)
 			}
-			log.Close()
+			cluster.Close()
 
-			startKafkaWithID(t, own, port, "own")
+			startKafkaWithID(t, originalDir, port, "own")
 			testenv.Eventually(t, "the broker is let in again", func() bool { return !s.Fenced() })
-			if err := <-waits; err != nil {
+			if err := <-appendResult; err != nil {
 				t.Errorf("Append() while the log was elsewhere = %v", err)
 			}
 			if !s.ACLs().Has(aclForHost("10.0.0.0/8")) {
@@ -160,41 +161,43 @@ func TestWrongClusterAtTheLogsAddressCountsAsUnreachable(t *testing.T) {
 func TestHeartbeatsAloneDoNotKeepABrokerUnfenced(t *testing.T) {
 	t.Parallel()
 	c := newSharedCluster(t, 1)
-	reads := newRelay(t)
-	var said logBuffer
-	o := reads.through(remoteOptions(c, 2))
-	o.Log = said.logger()
+	logRelay := newRelay(t)
+	var logs logBuffer
+	o := logRelay.through(remoteOptions(c, 2))
+	o.Log = logs.logger()
 	a, b := open(t, remoteOptions(c, 1)), open(t, o)
-	signs := newRelay(t)
-	o.Remote.Client = []kgo.Opt{kgo.Dialer(signs.dial)} // clients created from here on, for heartbeats, use this relay
+	heartbeatRelay := newRelay(t)
+	// Only clients that are created after this line use heartbeatRelay. Join creates the client for heartbeats.
+	o.Remote.Client = []kgo.Opt{kgo.Dialer(heartbeatRelay.dial)}
 	join(t, a, shortSession)
 	join(t, b, shortSession)
 
-	reads.cut(true)
+	logRelay.cut(true)
 	testenv.Eventually(t, "broker 2 fences itself, though its signs of life arrive", b.Fenced)
 	testenv.Eventually(t, "broker 1 fences broker 2, which gives no more", func() bool { got, _ := a.Image().Broker(2); return got.Fenced })
-	reads.heal()
+	logRelay.heal()
 	testenv.Eventually(t, "broker 2 is back", func() bool { return !b.Fenced() })
 
-	signs.cut(true)
-	reads.cut(true)
+	heartbeatRelay.cut(true)
+	logRelay.cut(true)
 	testenv.Eventually(t, "broker 2 is fenced", b.Fenced)
-	signs.heal()
-	// Broker 2 must stay fenced, although it lacks no entry: broker 1 has written nothing in the meantime.
+	heartbeatRelay.heal()
+	// Broker 2 can send heartbeats again, but cannot read the log. So it must stay fenced, even if its image happens to
+	// be up to date.
 	for end := time.Now().Add(2 * shortSession.Session); time.Now().Before(end); sleep(t.Context(), 10*time.Millisecond) {
 		if !b.Fenced() {
 			t.Fatal("broker 2 is let in before it has read the log")
 		}
 	}
-	before := said.count(`reachable again" to=read`)
-	reads.heal()
+	before := logs.count(`reachable again" to=read`)
+	logRelay.heal()
 	testenv.Eventually(t, "broker 2 is back", func() bool { return !b.Fenced() })
-	if said.count(`reachable again" to=read`) == before {
+	if logs.count(`reachable again" to=read`) == before {
 		t.Error("broker 2 is back, and does not say that it reads the log")
 	}
 }
 
-// A copy of the log that is older than a broker's image stops its store, and does not unfence the broker first.
+// If the log is replaced by a copy that is older than a broker's image, the store stops, and the broker stays fenced.
 func TestOlderCopyOfTheLogStopsTheStore(t *testing.T) {
 	t.Parallel()
 	dir, copied := t.TempDir(), t.TempDir()

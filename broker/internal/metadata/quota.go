@@ -75,22 +75,22 @@ func (e Entity) validate() error {
 	if len(e) == 0 {
 		return errors.New("quota entity must not be empty")
 	}
-	seen := make(map[EntityType]bool, len(e))
+	hasType := make(map[EntityType]bool, len(e))
 	for _, p := range e {
 		switch p.Type {
 		case EntityUser, EntityClientID, EntityIP:
 		default:
 			return fmt.Errorf("unknown quota entity type %q", p.Type)
 		}
-		if seen[p.Type] {
+		if hasType[p.Type] {
 			return fmt.Errorf("quota entity has two parts of type %s", p.Type)
 		}
-		seen[p.Type] = true
+		hasType[p.Type] = true
 		if p.Name != nil && *p.Name == "" {
 			return fmt.Errorf("quota entity has an empty %s", p.Type)
 		}
 	}
-	if seen[EntityIP] && len(e) > 1 {
+	if hasType[EntityIP] && len(e) > 1 {
 		return errors.New("an ip cannot be combined with another quota entity")
 	}
 	return nil

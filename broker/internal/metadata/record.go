@@ -6,8 +6,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// Record is one modification of the metadata. Only this package can implement it. A new record needs a type here, a
-// number and cases in codec.go, a case in apply.go, and a field in [Image] that Image.records covers.
+// Record is one modification of the metadata. Only this package can implement it. To add a kind of record, define its
+// type here, add a type number and its encoding in codec.go, and apply it in apply.go. Store its state in [Image], and
+// include that in Image.records.
 type Record interface {
 	// validate checks the record on its own, without regard to the image.
 	validate() error

@@ -41,11 +41,11 @@ func (b Broker) sameRegistration(other Broker) bool {
 
 // Brokers returns all registrations, including fenced ones, sorted by ID. It is empty if no broker has registered.
 func (i *Image) Brokers() []Broker {
-	all := make([]Broker, 0, len(i.brokers))
+	brokers := make([]Broker, 0, len(i.brokers))
 	for _, id := range slices.Sorted(maps.Keys(i.brokers)) {
-		all = append(all, i.brokers[id])
+		brokers = append(brokers, i.brokers[id])
 	}
-	return all
+	return brokers
 }
 
 // Broker returns the registration of a broker, which may be fenced.

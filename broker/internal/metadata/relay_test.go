@@ -13,7 +13,7 @@ import (
 // or close every connection.
 type relay struct {
 	mu        sync.Mutex
-	open      chan struct{} // closed while data may flow
+	open      chan struct{} // a closed channel while data may flow; replaced by an open channel to stall the data
 	refuse    bool          // new connections are closed immediately
 	listeners map[string]net.Listener
 	conns     map[net.Conn]struct{}

@@ -32,7 +32,8 @@ func (r *Remote) connect() (*kafkaClient, error) {
 	return newKafkaClient(remoteOverhead, append([]kgo.Opt{kgo.SeedBrokers(r.Servers...)}, r.Client...)...)
 }
 
-// openRemote connects to a shared log and creates any missing topics. It retries until ctx ends.
+// openRemote connects to a shared log and creates any missing topics. After retriable errors it tries again until ctx
+// ends.
 func openRemote(ctx context.Context, r *Remote, log *slog.Logger) (*topicLog, error) {
 	k, err := r.connect()
 	if err != nil {
@@ -46,8 +47,9 @@ func openRemote(ctx context.Context, r *Remote, log *slog.Logger) (*topicLog, er
 	return l, nil
 }
 
-// retryUntilReachable calls attempt until it succeeds, fails with an error that is not retriable, or ctx ends. When ctx
-// ends, it returns the last error of attempt.
+// retryUntilReachable calls the attempt function until it succeeds, fails with an error that is not retriable, or ctx
+// ends. If ctx ends, it returns the last error that was not caused by that, if there is one. It must be used only for a
+// shared log.
 func (l *topicLog) retryUntilReachable(
 	ctx context.Context, log *slog.Logger, attempt func(context.Context) error,
 ) error {
@@ -62,7 +64,7 @@ func (l *topicLog) retryUntilReachable(
 			return fmt.Errorf("metadata log at %s: %w", strings.Join(l.remote.Servers, ","), cmp.Or(lastErr, err))
 		}
 		lastErr = err
-		// not in the first second, because a new topic takes a moment to become available
+		// Warn once a minute, but not in the first second, because a new topic takes a moment to become available.
 		if time.Now().After(nextWarning) {
 			nextWarning = nextWarning.Add(time.Minute)
 			log.Warn("waiting for the metadata log", slog.String("servers", strings.Join(l.remote.Servers, ",")),
@@ -127,7 +129,7 @@ func (l *topicLog) ensureTopics(ctx context.Context, log *slog.Logger) error {
 func (l *topicLog) ensureTopic(ctx context.Context, log *slog.Logger, name string, configs map[string]string) error {
 	_, err := l.kafka.describe(ctx, name)
 	if err == nil && name == l.heartbeatTopic() {
-		return nil // it may lose records, so its configs do not matter
+		return nil // the heartbeat topic may lose records, so its configs are not checked
 	}
 	if err == nil {
 		return l.checkTopic(ctx, name, configs)
@@ -136,7 +138,7 @@ func (l *topicLog) ensureTopic(ctx context.Context, log *slog.Logger, name strin
 		return err
 	}
 	metaReq := kmsg.NewPtrMetadataRequest()
-	metaReq.Topics = []kmsg.MetadataRequestTopic{} // no topics, only the brokers
+	metaReq.Topics = []kmsg.MetadataRequestTopic{} // an empty list requests no topics, only the brokers
 	meta, err := metaReq.RequestWith(ctx, l.kafka.client)
 	if err != nil {
 		return fmt.Errorf("find the brokers of the metadata log: %w", err)
@@ -166,7 +168,7 @@ func (l *topicLog) ensureTopic(ctx context.Context, log *slog.Logger, name strin
 	switch err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); {
 	case err == nil:
 		log.Info("created metadata topic", slog.String("topic", name), slog.Int("replicas", replicas))
-	case errors.Is(err, kerr.TopicAlreadyExists): // another broker was first
+	case errors.Is(err, kerr.TopicAlreadyExists): // another broker has just created the topic
 	default:
 		if m := resp.Topics[0].ErrorMessage; m != nil {
 			return fmt.Errorf("create topic %s: %w: %s", name, err, *m)
@@ -176,7 +178,8 @@ func (l *topicLog) ensureTopic(ctx context.Context, log *slog.Logger, name strin
 	return nil
 }
 
-// checkTopic returns a permanentError if an existing topic has a cleanup policy or a retention that could lose records.
+// checkTopic returns a permanentError if an existing topic's cleanup policy or retention differs from the given
+// configs, because the topic could then lose records.
 func (l *topicLog) checkTopic(ctx context.Context, name string, configs map[string]string) error {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	r := kmsg.NewDescribeConfigsRequestResource()

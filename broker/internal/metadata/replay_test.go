@@ -11,12 +11,12 @@ func BenchmarkReplay(b *testing.B) {
 	dir := b.TempDir()
 	s := open(b, Options{Dir: dir})
 	began := time.Now()
-	const entries, each = 100, 10_000
+	const entries, perEntry = 100, 10_000
 	for n := range entries {
-		records := make([]Record, each)
+		records := make([]Record, perEntry)
 		for i := range records {
 			r := alice()
-			r.User = fmt.Sprint("user-", n*each+i)
+			r.User = fmt.Sprint("user-", n*perEntry+i)
 			records[i] = r
 		}
 		if err := s.Append(b.Context(), records...); err != nil {
@@ -32,8 +32,8 @@ func BenchmarkReplay(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		if n := s.Image().scram.len; n != entries*each {
-			b.Fatalf("replayed %d users, want %d", n, entries*each)
+		if n := s.Image().scram.len; n != entries*perEntry {
+			b.Fatalf("replayed %d users, want %d", n, entries*perEntry)
 		}
 		if err := s.Close(); err != nil {
 			b.Fatal(err)

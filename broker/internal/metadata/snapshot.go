@@ -15,14 +15,15 @@ import (
 // A snapshot is an image that is stored in the snapshot topic, as several parts followed by an end marker. Each of them
 // is one Kafka record:
 //
-//	part = format(0) 0 writer attempt offset index count record…
-//	end  = format(0) 1 writer attempt offset parts epoch marks mark… last size
-//	writer = node incarnation
-//	mark   = node incarnation sequence
-//	last   = offset first bytes
+//	part     = format(0) kind(0) id partIndex recordCount record…
+//	end      = format(0) kind(1) id partCount featureEpoch markCount mark… previous bytesSinceSnapshot
+//	id       = node incarnation attempt offset
+//	mark     = node incarnation sequence
+//	previous = offset firstPart bytes
 //
-// attempt distinguishes the snapshots of one writer. A part holds records, encoded as in an entry. Putting them into an
-// empty image without checks restores the image. A snapshot is ignored if its end marker or any part is missing.
+// The "id" is a snapshotID, each "mark" is a node's writerMark, and "previous" is the snapshotMark of the snapshot
+// before this one. The records of a part are encoded as in a log entry. A snapshot is ignored if its end marker or any
+// part is missing.
 const (
 	snapshotFormat = 0
 	snapshotPart   = 0
@@ -39,7 +40,7 @@ const (
 // threshold is enough.
 type snapshotThresholds struct {
 	entries int64
-	bytes   int64 // the size of the last snapshot is used instead, if that is larger
+	bytes   int64 // if the last snapshot is larger than this, its size is the threshold instead
 }
 
 // snapshotMark describes the last snapshot that was announced in the log.
@@ -115,7 +116,7 @@ func (s *Store) maybeSnapshot() {
 		var rejected *RejectedError
 		switch {
 		case s.ctx.Err() != nil:
-		case errors.As(err, &rejected): // another broker was faster
+		case errors.As(err, &rejected): // another broker has announced a snapshot that is at least as new
 		case err != nil:
 			s.nextSnapshot = time.Now().Add(snapshotRetryBackoff)
 			s.logger.Warn("snapshot of the metadata log failed",
@@ -130,9 +131,9 @@ func (s *Store) maybeSnapshot() {
 // snapshotRetryBackoff is the minimum wait after a failed snapshot.
 const snapshotRetryBackoff = 10 * time.Second
 
-// isSnapshotWriter reports whether this process is responsible for snapshots, which is the job of the live broker with
-// the lowest ID. The incarnation must match too. If a second process with the same node ID wrote to the log, the
-// registered broker's later changes would be ignored as outdated.
+// isSnapshotWriter reports whether this process is responsible for snapshots. That is the job of the unfenced broker
+// with the lowest ID or, if no broker is registered, of every store. The incarnation must match too: if a second
+// process with the same node ID wrote to the log, the registered broker's later changes would be ignored as outdated.
 func (s *Store) isSnapshotWriter(image *Image) bool {
 	brokers := image.Brokers()
 	for _, b := range brokers {
@@ -270,7 +271,7 @@ func (w *snapshotWriter) flush() {
 type snapshot struct {
 	snapshotID
 
-	parts              [][]byte // each holds a record count and the encoded records
+	parts              [][]byte // each part holds a record count and the encoded records
 	featureEpoch       int64
 	writers            map[int32]writerMark
 	previous           snapshotMark
@@ -280,7 +281,7 @@ type snapshot struct {
 // snapshotReader finds the newest complete snapshot among the records of the snapshot topic.
 type snapshotReader struct {
 	pending map[int32]*pendingSnapshot // keyed by node; a node's later attempt replaces its earlier, abandoned one
-	last    *snapshot
+	newest  *snapshot
 }
 
 // pendingSnapshot collects the parts of a snapshot whose end marker has not been read yet.
@@ -323,10 +324,11 @@ func (l *topicLog) readSnapshots(ctx context.Context) (*snapshot, error) {
 			}
 		}
 	}
-	return collector.last, nil
+	return collector.newest, nil
 }
 
-// add processes one record of the snapshot topic: a part or an end marker.
+// add processes one record of the snapshot topic. It keeps a part until the end marker of its snapshot arrives. At an
+// end marker, the snapshot replaces s.newest if it has all its parts and is newer.
 func (s *snapshotReader) add(value []byte) error {
 	r := reader{buf: value}
 	format, kind := r.byte(), r.byte()
@@ -337,23 +339,23 @@ func (s *snapshotReader) add(value []byte) error {
 	case format != snapshotFormat || kind != snapshotPart && kind != snapshotEnd:
 		return fmt.Errorf("%w: snapshot format %d, kind %d", ErrUnknownRecord, format, kind)
 	}
-	p := s.pending[id.node]
-	if p == nil || p.snapshotID != id {
-		p = &pendingSnapshot{snapshotID: id, parts: map[uint64][]byte{}}
-		s.pending[id.node] = p
+	pending := s.pending[id.node]
+	if pending == nil || pending.snapshotID != id {
+		pending = &pendingSnapshot{snapshotID: id, parts: map[uint64][]byte{}}
+		s.pending[id.node] = pending
 	}
-	index := r.uvarint()
+	index := r.uvarint() // a part's index or, in an end marker, the number of parts
 	if kind == snapshotPart {
-		p.parts[index] = r.buf
+		pending.parts[index] = r.buf
 		return nil
 	}
 	delete(s.pending, id.node)
-	if uint64(len(p.parts)) != index || s.last != nil && s.last.offset >= id.offset {
+	if uint64(len(pending.parts)) != index || s.newest != nil && s.newest.offset >= id.offset {
 		return nil
 	}
 	found := &snapshot{snapshotID: id, featureEpoch: r.varint(), writers: map[int32]writerMark{}}
 	for i := range index {
-		part, ok := p.parts[i]
+		part, ok := pending.parts[i]
 		if !ok {
 			return nil
 		}
@@ -368,12 +370,12 @@ func (s *snapshotReader) add(value []byte) error {
 	if r.failed || len(r.buf) > 0 {
 		return errMalformed
 	}
-	s.last = found
+	s.newest = found
 	return nil
 }
 
 // restore loads a snapshot into an empty builder. It does not modify the ACL index, but passes the ACLs of each part to
-// addACLs.
+// addACLs, which must not keep the slice.
 func (b *imageBuilder) restore(s *snapshot, addACLs func([]acl.Binding)) error {
 	var bindings []acl.Binding
 	var scratch writer
@@ -389,7 +391,7 @@ func (b *imageBuilder) restore(s *snapshot, addACLs func([]acl.Binding)) error {
 				bindings = append(bindings, r.Binding)
 				b.aclDigest.add(recordDigest(&scratch, r))
 			case RegisterBroker:
-				b.putBroker(r.Broker)
+				b.putBroker(r.Broker) // unlike put, this keeps the recorded epoch and fenced state
 			default:
 				b.put(r)
 			}
@@ -429,29 +431,30 @@ func (s *Store) reload(ctx context.Context) error {
 	return err
 }
 
-// truncatedLogError returns the error for a log that starts after entry from. The error is retriable, because another
-// broker may just have taken a snapshot.
+// truncatedLogError returns the error for a log that no longer has the entry at the given offset. The error is
+// retriable, because another broker may just have taken a snapshot that covers the entry.
 func truncatedLogError(from int64) error {
 	return fmt.Errorf("metadata log no longer has entry %d, and no snapshot covers it", from)
 }
 
 // replaceACLs changes the index to hold exactly the wanted ACLs. Requests are authorized meanwhile, so the order
-// matters. DENY ACLs are added first and removed last, so nothing is allowed that neither set allows. ACLs are added
-// before any is removed, so a resource never lacks ACLs, which allow.everyone.if.no.acl.found would open to everyone.
+// matters. DENY ACLs are added first and removed last, so nothing is allowed that neither the old nor the new set
+// allows. All additions precede the removals, so a resource that has ACLs in both sets is never without any. Otherwise
+// allow.everyone.if.no.acl.found could open it to everyone.
 func (s *Store) replaceACLs(wanted map[acl.Binding]struct{}) {
 	var add, remove [2][]acl.Binding // index 0 holds DENY ACLs, and index 1 ALLOW ACLs
-	kind := func(r acl.Binding) int {
-		if r.Permission == acl.Allow {
+	permissionIndex := func(binding acl.Binding) int {
+		if binding.Permission == acl.Allow {
 			return 1
 		}
 		return 0
 	}
-	for r := range wanted {
-		add[kind(r)] = append(add[kind(r)], r)
+	for binding := range wanted {
+		add[permissionIndex(binding)] = append(add[permissionIndex(binding)], binding)
 	}
-	for r := range s.acls.All() {
-		if _, ok := wanted[r]; !ok {
-			remove[kind(r)] = append(remove[kind(r)], r)
+	for binding := range s.acls.All() {
+		if _, ok := wanted[binding]; !ok {
+			remove[permissionIndex(binding)] = append(remove[permissionIndex(binding)], binding)
 		}
 	}
 	s.acls.Add(add[0]...)

@@ -82,7 +82,8 @@ func TestSnapshotBoundsTheReplay(t *testing.T) {
 	}
 }
 
-// For entries in any order, a snapshot restores the image that it was taken from.
+// Restoring a snapshot yields an image with the same hash, offset and number of ACLs as the image that it was taken
+// from.
 func TestSnapshotRestoresTheSameImageAsTheLog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -120,16 +121,16 @@ var stages = []string{"parts written", "end written", "log told", "log shortened
 
 // killAtStageOptions returns options that make a child process kill itself at the given stage of its second snapshot.
 func killAtStageOptions(stage string) Options {
-	times := 0
+	timesReached := 0
 	return Options{
 		thresholds: snapshotThresholds{entries: 20, bytes: 1 << 30},
-		onSnapshotStage: func(now string) {
-			if now != stage {
+		onSnapshotStage: func(currentStage string) {
+			if currentStage != stage {
 				return
 			}
-			times++
-			if times == 2 {
-				_ = unix.Kill(os.Getpid(), unix.SIGKILL) // it does not return
+			timesReached++
+			if timesReached == 2 {
+				_ = unix.Kill(os.Getpid(), unix.SIGKILL) // the process dies here
 				select {}
 			}
 		},
@@ -190,15 +191,16 @@ func TestSnapshotsOfSeveralBrokersDoNotInterfere(t *testing.T) {
 		o.thresholds = snapshotThresholds{entries: 5, bytes: 1 << 30}
 		stores = append(stores, open(t, o))
 	}
-	const each = 60
+	const perStore = 60
 	var wg sync.WaitGroup
 	for n, s := range stores {
 		wg.Go(func() {
-			for i := range each {
+			for i := range perStore {
 				err := ErrResultLost
-				// such a small log may be truncated before a broker has read it, so retry
+				// Snapshots are so frequent here that an entry may be deleted before its writer has read it back. Retry
+				// in that case.
 				for errors.Is(err, ErrResultLost) {
-					err = s.Append(testContext(t), fillRecords(n*each+i)...)
+					err = s.Append(testContext(t), fillRecords(n*perStore+i)...)
 				}
 				if err != nil {
 					t.Error(err)
@@ -216,11 +218,11 @@ func TestSnapshotsOfSeveralBrokersDoNotInterfere(t *testing.T) {
 		}
 	}
 	wg.Wait()
-	testenv.Eventually(t, "the log was shortened", func() bool { return logStart(t, stores[0]) > each })
+	testenv.Eventually(t, "the log was shortened", func() bool { return logStart(t, stores[0]) > perStore })
 	fresh := open(t, remoteOptions(c, 10))
 	waitForSameImage(t, append(stores, fresh)...)
-	if n := fresh.ACLs().Len(); n != len(stores)*each {
-		t.Errorf("a new broker has %d rules, want %d", n, len(stores)*each)
+	if n := fresh.ACLs().Len(); n != len(stores)*perStore {
+		t.Errorf("a new broker has %d rules, want %d", n, len(stores)*perStore)
 	}
 }
 
@@ -231,14 +233,14 @@ func TestAnotherBrokerTakesOverAfterAnInterruptedSnapshot(t *testing.T) {
 		t.Run(stage, func(t *testing.T) {
 			t.Parallel()
 			c := newSharedCluster(t, 1)
-			dying := make(chan struct{})
+			stageReached := make(chan struct{})
 			var once sync.Once
 			o := remoteOptions(c, 1)
 			o.thresholds = snapshotThresholds{entries: 20, bytes: 1 << 30}
 			var first *Store
-			o.onSnapshotStage = func(now string) {
-				if now == stage {
-					once.Do(func() { close(dying) })
+			o.onSnapshotStage = func(currentStage string) {
+				if currentStage == stage {
+					once.Do(func() { close(stageReached) })
 					<-first.ctx.Done() // blocks here until the store is closed
 				}
 			}
@@ -250,7 +252,7 @@ func TestAnotherBrokerTakesOverAfterAnInterruptedSnapshot(t *testing.T) {
 			join(t, second, longSession)
 			fill(t, first, 0, 20)
 			select {
-			case <-dying:
+			case <-stageReached:
 			case <-testContext(t).Done():
 				t.Fatal("broker 1 takes no snapshot")
 			}
@@ -281,28 +283,28 @@ func FuzzSnapshot(f *testing.F) {
 	part.buf = appendRecords(part.buf, everyRecord())
 	end.snapshotHeader(snapshotEnd, id)
 	end.uvarint(1)
-	end.varint(7)    // epoch
-	end.uvarint(1)   // marks
-	end.varint(1)    // node
-	end.varint(2)    // incarnation
-	end.uvarint(9)   // sequence
-	end.varint(1)    // last snapshot
-	end.varint(0)    // first
-	end.varint(10)   // bytes
-	end.varint(1000) // size
+	end.varint(7)    // feature epoch
+	end.uvarint(1)   // number of writer marks
+	end.varint(1)    // the mark's node
+	end.varint(2)    // the mark's incarnation
+	end.uvarint(9)   // the mark's sequence number
+	end.varint(1)    // offset of the previous snapshot
+	end.varint(0)    // first part of the previous snapshot
+	end.varint(10)   // size of the previous snapshot
+	end.varint(1000) // bytes since the previous snapshot
 	f.Add(part.buf, end.buf)
 	f.Add(end.buf, part.buf)
 	f.Fuzz(func(_ *testing.T, first, second []byte) {
-		read := snapshotReader{pending: map[int32]*pendingSnapshot{}}
+		collector := snapshotReader{pending: map[int32]*pendingSnapshot{}}
 		for _, value := range [][]byte{first, second} {
-			if err := read.add(value); err != nil {
+			if err := collector.add(value); err != nil {
 				return
 			}
 		}
-		if read.last == nil {
+		if collector.newest == nil {
 			return
 		}
 		index := acl.NewIndex()
-		_ = newImageBuilder(emptyImage(), index).restore(read.last, func(rules []acl.Binding) { index.Add(rules...) })
+		_ = newImageBuilder(emptyImage(), index).restore(collector.newest, func(rules []acl.Binding) { index.Add(rules...) })
 	})
 }

@@ -13,7 +13,7 @@ import (
 type Status struct {
 	Offset      int64     // offset of the next entry to apply
 	End         int64     // the log's end offset when it was last read
-	Connected   bool      // the last read, write and heartbeat all succeeded
+	Connected   bool      // the latest read, the latest write and the latest heartbeat did not fail to reach the log
 	LastContact time.Time // when the log last responded
 	Err         error     // the failure, if Connected is false
 	Fenced      bool      // see [Store.Fenced]
@@ -40,7 +40,7 @@ func (s *Store) Status() Status {
 }
 
 // Fenced reports whether the broker is fenced, either by a record in the log or because its session has expired. A
-// store that has not joined a cluster is not fenced. The call costs two atomic loads.
+// store on which Join has not been called is not fenced. The call is cheap and takes no lock.
 func (s *Store) Fenced() bool {
 	m := s.member.Load()
 	return m != nil && m.fenced.Load()
@@ -65,12 +65,13 @@ type logHealth struct {
 	log     *slog.Logger
 	servers []string
 
-	mu              sync.Mutex // guards the fields below
-	lastContact     time.Time
-	readAt          time.Time // when the log was last read
-	end             int64
-	errs            [opCount]error  // error of each operation's last attempt; nil after a success
-	missingMessages [opCount]string // each operation's last logMissingError text; "" after a success
+	mu          sync.Mutex // guards the fields below
+	lastContact time.Time
+	readAt      time.Time // when the log was last read successfully
+	end         int64
+	errs        [opCount]error // error of each operation's last attempt; nil after a success
+	// text of each operation's last logMissingError, so that it is logged only once; "" after a success
+	missingMessages [opCount]string
 }
 
 // recordSuccess records that an operation has succeeded.
@@ -96,12 +97,13 @@ func (h *logHealth) recordRead(end int64) {
 	h.end = end
 }
 
-// recordFailure records that an operation has failed. It logs the first failure, but not its repeats.
+// recordFailure records that an operation has failed. It logs a logMissingError unless the same message is already
+// recorded for any operation. It logs any other error only if the operation's previous attempt did not fail.
 func (h *logHealth) recordFailure(op logOperation, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if missing := new(logMissingError); errors.As(err, &missing) {
-		if !slices.Contains(h.missingMessages[:], missing.text) { // not yet logged for any operation
+		if !slices.Contains(h.missingMessages[:], missing.text) {
 			h.log.Error("metadata log was lost or replaced: continuing with the last known metadata",
 				slog.String("servers", strings.Join(h.servers, ",")), slog.String("error", missing.text))
 		}

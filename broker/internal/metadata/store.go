@@ -25,7 +25,8 @@ type Options struct {
 	Dir string
 	// Remote is the location of a shared log. If it is nil, the store uses a private log in Dir.
 	Remote *Remote
-	// Supported is the range of metadata.version that the broker supports. A log at any other level causes [ErrLevel].
+	// Supported is the range of metadata.version that the broker supports. If the log finalizes a level outside it,
+	// Open fails or the store stops, with [ErrLevel].
 	Supported Levels
 	// NodeID is the ID of the broker that uses this store.
 	NodeID int32
@@ -73,9 +74,9 @@ const (
 
 // Store holds the current metadata image and appends changes to the log. It is safe for concurrent use.
 //
-// It runs two goroutines. appendLoop writes waiting changes to the log in batches. applyLoop reads and applies the log,
-// and delivers the results to the callers of Append. A third goroutine sends heartbeats once the broker has joined a
-// cluster.
+// Two goroutines run for as long as the store does. appendLoop writes waiting changes to the log in batches. applyLoop
+// reads and applies the log, and delivers the results to the callers of Append. Further goroutines write snapshots and,
+// once the broker has joined a cluster, send heartbeats.
 type Store struct {
 	node            int32
 	incarnation     int64
@@ -94,8 +95,9 @@ type Store struct {
 	onSnapshotStage func(string)
 	member          atomic.Pointer[member] // nil until the broker joins
 
-	snapshotting   atomic.Bool // a snapshot is in progress; the goroutine that sets it owns the next two fields
-	nextSnapshot   time.Time   // earliest time for the next attempt
+	// true while a snapshot is in progress; also acts as the lock for nextSnapshot and snapshotNumber
+	snapshotting   atomic.Bool
+	nextSnapshot   time.Time // after a failed snapshot, the earliest time for the next attempt
 	snapshotNumber uint64
 
 	mu      sync.Mutex         // guards the fields below
@@ -115,7 +117,7 @@ type change struct {
 	encoded []byte          // the encoded records
 	result  chan error      // buffered, so that sending the result never blocks
 
-	sequence uint64 // assigned by appendLoop, like entry
+	sequence uint64 // appendLoop assigns the sequence number, and builds entry from a header and the encoded records.
 	entry    []byte
 }
 
@@ -184,6 +186,8 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	return s, nil
 }
 
+// start builds the first image from the log, and starts appendLoop and applyLoop. It then initializes the log if that
+// is new, and checks the cluster ID.
 func (s *Store) start(ctx context.Context, o Options) error {
 	replay := s.replay
 	if s.log.remote != nil {
@@ -211,7 +215,7 @@ func (s *Store) start(ctx context.Context, o Options) error {
 
 // replay builds the first image from the newest snapshot and the log entries after it.
 func (s *Store) replay(ctx context.Context) error {
-	s.acls.Remove(s.acls.Select(acl.AnyFilter())...) // left over from a failed attempt
+	s.acls.Remove(s.acls.Select(acl.AnyFilter())...) // remove the ACLs that an earlier, failed replay may have loaded
 	b := newImageBuilder(emptyImage(), s.acls)
 	snapshot, err := s.log.latestSnapshot(ctx)
 	if err != nil {
@@ -252,11 +256,11 @@ func (s *Store) bootstrap(ctx context.Context, o Options) error {
 	if id == "" {
 		id = newClusterID()
 	}
-	first := o.Bootstrap
-	if first == nil {
-		first = []Record{SetFeature{Name: MetadataVersion, Level: newClusterLevel}}
+	initialRecords := o.Bootstrap
+	if initialRecords == nil {
+		initialRecords = []Record{SetFeature{Name: MetadataVersion, Level: newClusterLevel}}
 	}
-	err := s.Append(ctx, append([]Record{setCluster{ID: id}}, first...)...)
+	err := s.Append(ctx, append([]Record{setCluster{ID: id}}, initialRecords...)...)
 	var rejected *RejectedError
 	if errors.As(err, &rejected) && s.Image().clusterID != "" {
 		return nil
@@ -283,8 +287,8 @@ func newClusterID() string {
 func (s *Store) Image() *Image { return s.image.Load() }
 
 // ACLs returns the index of the current ACLs. Unlike an image, the index is modified in place, and is the same object
-// for the life of the store. It holds every change for which Append has returned, and may hold part of a change that is
-// being applied. Only the store may modify it.
+// for the life of the store. It reflects every change for which Append has returned nil, and may hold part of a change
+// that is being applied. Only the store may modify it.
 func (s *Store) ACLs() *acl.Index { return s.acls }
 
 // Append writes records as one atomic change, and returns once that is durable and in the image. If a record is
@@ -323,10 +327,10 @@ func (s *Store) Append(ctx context.Context, records ...Record) error {
 // maxUpdateAttempts bounds the attempts of Update. Each retry follows a rejected change.
 const maxUpdateAttempts = 16
 
-// Update catches up with the log ([Store.CatchUp]), calls admit with the image, and appends the records that admit
-// returns. If the change is rejected and the log has advanced since that image, Update calls admit again with the new
-// image, for up to maxUpdateAttempts attempts. An entry that the log rejects advances the log too. An error from admit
-// is returned unchanged. If admit returns no records, nothing is written.
+// Update catches up with the log ([Store.CatchUp]), calls the admit function with the image, and appends the records
+// that it returns. If the change is rejected and the log has advanced since that image, Update calls the function again
+// with the new image, for up to maxUpdateAttempts attempts. A rejected entry advances the log too. An error from the
+// function is returned unchanged. If it returns no records, nothing is written.
 func (s *Store) Update(ctx context.Context, admit func(*Image) ([]Record, error)) error {
 	if err := s.CatchUp(ctx); err != nil {
 		return err
@@ -350,33 +354,34 @@ func (s *Store) appendLoop() {
 	defer s.panics.Stop()
 	var sequence uint64
 	for {
-		var group []*change
+		var batch []*change
 		select {
 		case c := <-s.queue:
-			group = s.collectBatch(c)
+			batch = s.collectBatch(c)
 		case <-s.ctx.Done():
 			return
 		}
-		for _, c := range group {
+		for _, c := range batch {
 			sequence++
 			head := entry{node: s.node, incarnation: s.incarnation, sequence: sequence}
 			c.sequence = sequence
 			c.entry = append(head.appendHeader(make([]byte, 0, len(c.encoded)+maxHeaderSize)), c.encoded...)
 		}
-		if !s.addPending(group) {
+		if !s.addPending(batch) {
 			return
 		}
-		s.writeBatch(group)
+		s.writeBatch(batch)
 	}
 }
 
-// writeBatch writes a group of changes to the log. It retries while a shared log is unreachable, or if a private log
-// did not respond, for example because the process was suspended. A retry omits the changes whose callers have given
-// up. It is harmless if a failed attempt was in fact written, because duplicate entries are ignored.
-func (s *Store) writeBatch(group []*change) {
-	for len(group) > 0 {
-		values := make([][]byte, len(group))
-		for i, c := range group {
+// writeBatch writes a batch of changes to the log. For a shared log it retries after retriable errors. For a private
+// log it retries only if there was no response, for example because the process was suspended. Any other error fails
+// all changes of the batch. A retry omits the changes whose callers have given up. It is harmless if a failed attempt
+// was in fact written, because duplicate entries are ignored.
+func (s *Store) writeBatch(batch []*change) {
+	for len(batch) > 0 {
+		values := make([][]byte, len(batch))
+		for i, c := range batch {
 			values[i] = c.entry
 		}
 		err := s.log.append(s.ctx, values)
@@ -388,14 +393,14 @@ func (s *Store) writeBatch(group []*change) {
 			return
 		}
 		if !isRetriable(err) || s.log.remote == nil && !isUnanswered(err) {
-			for _, c := range group {
+			for _, c := range batch {
 				s.complete(c.sequence, err)
 			}
 			return
 		}
 		s.health.recordFailure(opWrite, err)
 		sleep(s.ctx, retryBackoff)
-		group = slices.DeleteFunc(group, func(c *change) bool {
+		batch = slices.DeleteFunc(batch, func(c *change) bool {
 			if err := c.ctx.Err(); err != nil {
 				s.complete(c.sequence, err)
 			}
@@ -411,26 +416,27 @@ func (s *Store) isPending(c *change) bool {
 	return s.pending[c.sequence] == c
 }
 
-// collectBatch returns c together with as many already waiting changes as fit into one batch.
+// collectBatch returns c together with the changes that are already waiting in the queue. It stops at maxBatchChanges,
+// or once another change of the maximum size might no longer fit into maxBatchBytes.
 func (s *Store) collectBatch(c *change) []*change {
-	group, size := []*change{c}, len(c.encoded)
-	for len(group) < maxBatchChanges && size < maxBatchBytes-maxEntryBytes-batchHeaderReserve {
+	batch, size := []*change{c}, len(c.encoded)
+	for len(batch) < maxBatchChanges && size < maxBatchBytes-maxEntryBytes-batchHeaderReserve {
 		select {
 		case c := <-s.queue:
-			group, size = append(group, c), size+len(c.encoded)
+			batch, size = append(batch, c), size+len(c.encoded)
 		default:
-			return group
+			return batch
 		}
 	}
-	return group
+	return batch
 }
 
-// addPending adds a group of changes to s.pending, so that their results can be delivered. If the store has stopped, it
+// addPending adds a batch of changes to s.pending, so that their results can be delivered. If the store has stopped, it
 // fails them instead and returns false.
-func (s *Store) addPending(group []*change) bool {
+func (s *Store) addPending(batch []*change) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, c := range group {
+	for _, c := range batch {
 		if s.err != nil {
 			c.result <- s.err
 			continue
@@ -451,7 +457,9 @@ func (s *Store) complete(sequence uint64, result error) {
 	}
 }
 
-// applyLoop reads and applies the log. It publishes one new image for all entries of a fetch.
+// applyLoop reads and applies the log until the store stops. After each fetch it publishes one new image for all
+// fetched entries, starts a snapshot if one is due, and delivers the results of this store's own changes. An error that
+// retrying cannot fix stops the store.
 func (s *Store) applyLoop() {
 	defer s.panics.Stop()
 	for {
@@ -479,8 +487,8 @@ func (s *Store) applyLoop() {
 	}
 }
 
-// handleReadError handles a failed read of the log. It returns nil if the read should be retried, or an error that
-// stops the store.
+// handleReadError handles a failed read of the log. If the read should be retried, it returns nil, after a backoff or
+// after reloading from a snapshot. Otherwise it returns the error that stops the store.
 func (s *Store) handleReadError(err error) error {
 	switch {
 	case errors.Is(err, kerr.OffsetOutOfRange):
@@ -534,10 +542,11 @@ func (s *Store) applyAll(records []*kgo.Record) (results map[uint64]error, err e
 		switch {
 		case err != nil:
 			return results, err
-		case e.node != s.node || e.incarnation != s.incarnation:
+		case e.node != s.node || e.incarnation != s.incarnation: // another process wrote the entry
 		case repeated:
-			// for a duplicate of an entry from an earlier fetch, the change is already complete and this result is
-			// ignored
+			// The entry is a duplicate, or a newer process has written with this node's ID. For a duplicate, the first
+			// copy's result counts: it is either in results already, or was delivered after an earlier fetch, in which
+			// case this one is ignored.
 			if _, ok := results[e.sequence]; !ok {
 				results[e.sequence] = ErrSuperseded
 			}

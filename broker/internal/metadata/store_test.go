@@ -160,10 +160,10 @@ func TestUpdateRetriesAfterAConflictingChange(t *testing.T) {
 	if err := s.Append(t.Context(), alice()); err != nil {
 		t.Fatal(err)
 	}
-	asked := 0
+	calls := 0
 	err := s.Update(t.Context(), func(i *Image) ([]Record, error) {
-		asked++
-		if asked == 1 { // another writer removes the user between admit and Append
+		calls++
+		if calls == 1 { // simulate another writer that removes the user after Update has read the image
 			if err := s.Append(t.Context(), RemoveScram{User: "alice", Mechanism: ScramSHA256}); err != nil {
 				t.Fatal(err)
 			}
@@ -172,8 +172,8 @@ func TestUpdateRetriesAfterAConflictingChange(t *testing.T) {
 		}
 		return []Record{RemoveScram{User: "alice", Mechanism: ScramSHA256}}, nil
 	})
-	if !errors.Is(err, errNobody) || asked != 2 {
-		t.Errorf("Update() = %v after asking %d times, want %v after 2", err, asked, errNobody)
+	if !errors.Is(err, errNobody) || calls != 2 {
+		t.Errorf("Update() = %v after asking %d times, want %v after 2", err, calls, errNobody)
 	}
 	err = s.Update(t.Context(), func(*Image) ([]Record, error) {
 		return []Record{RemoveScram{User: "alice", Mechanism: ScramSHA256}}, nil

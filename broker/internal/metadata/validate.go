@@ -89,7 +89,7 @@ func (r setCluster) validate() error {
 	return nil
 }
 
-// validate makes the checks that apply at every metadata.version. checkACL makes those that depend on the image.
+// validate makes the checks that apply at every metadata.version. checkACL makes the remaining checks.
 func (r AddACL) validate() error {
 	if r.Host == "" || r.Name == "" {
 		return errors.New("an ACL needs a host and a resource name")
