@@ -9,7 +9,7 @@ import (
 // AcceptQueue describes the kernel's queue of established connections that the acceptor has not accepted yet.
 type AcceptQueue struct {
 	Length  int64 // connections in the queue
-	Backlog int64 // the configured limit; Linux queues one connection more
+	Backlog int64 // the listen backlog; Linux lets the queue grow to Backlog+1 connections
 }
 
 // AcceptQueue returns the exact state of a listener's accept queue, or an error for an unknown listener. It needs no

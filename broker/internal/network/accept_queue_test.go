@@ -24,7 +24,8 @@ func TestAcceptQueueCountsConnectionsNotYetAccepted(t *testing.T) {
 	for range 4 {
 		s.dial(t)
 	}
-	want := AcceptQueue{3, 7} // the acceptor holds one of the four
+	// Of the four new connections, the acceptor has accepted one and waits for a slot for it. Three remain queued.
+	want := AcceptQueue{3, 7}
 	testenv.Eventually(t, fmt.Sprintf("the kernel to have %+v", want), func() bool {
 		got, err := s.AcceptQueue("PLAINTEXT")
 		return err == nil && got == want
@@ -36,7 +37,7 @@ func TestAcceptQueueCountsConnectionsNotYetAccepted(t *testing.T) {
 	})
 }
 
-// Only the kernel knows how long a connection has been in the accept queue.
+// The Established time includes the wait in the accept queue, which only the kernel can measure.
 func TestTimelineStartsAtTheTCPHandshakeNotAtAccept(t *testing.T) {
 	c := quota.Default()
 	c.MaxConnections = 1
@@ -48,28 +49,28 @@ func TestTimelineStartsAtTheTCPHandshakeNotAtAccept(t *testing.T) {
 	before := time.Now()
 	queued := s.dial(t)
 	after := time.Now()
-	const long = 700 * time.Millisecond
-	testenv.Eventually(t, "some time to pass", func() bool { return time.Since(after) > long })
+	const queueTime = 700 * time.Millisecond
+	testenv.Eventually(t, "some time to pass", func() bool { return time.Since(after) > queueTime })
 	_ = first.Close()
 	roundTrip(t, held, []byte("second"))
 	_ = held.Close()
 	roundTrip(t, queued, []byte("third"))
-	remembered := func(n int) func() bool {
-		return func() bool { all, _, _ := s.ClosedConnections(0); return len(all) == n }
+	historyHas := func(n int) func() bool {
+		return func() bool { records, _, _ := s.ClosedConnections(0); return len(records) == n }
 	}
-	testenv.Eventually(t, "the others to be gone", remembered(2))
-	line := s.firstConn().Timeline()
+	testenv.Eventually(t, "the others to be gone", historyHas(2))
+	timeline := s.firstConn().Timeline()
 	const tick = 50 * time.Millisecond // a kernel tick, plus a margin for a busy machine
-	if line.Established.Before(before.Add(-tick)) || line.Established.After(after.Add(tick)) {
-		t.Errorf("established at %v, want between %v and %v", line.Established, before, after)
+	if timeline.Established.Before(before.Add(-tick)) || timeline.Established.After(after.Add(tick)) {
+		t.Errorf("established at %v, want between %v and %v", timeline.Established, before, after)
 	}
-	if waited := line.Accepted.Sub(line.Established); waited < long-tick {
-		t.Errorf("accepted %v after that, want %v or more", waited, long)
+	if waited := timeline.Accepted.Sub(timeline.Established); waited < queueTime-tick {
+		t.Errorf("accepted %v after that, want %v or more", waited, queueTime)
 	}
 	_ = queued.Close()
-	testenv.Eventually(t, "all to be remembered", remembered(3))
-	all, _, _ := s.ClosedConnections(0)
-	if got := all[2].Timeline(); !got.Established.Equal(line.Established) {
-		t.Errorf("remembered as established at %v, want %v", got.Established, line.Established)
+	testenv.Eventually(t, "all to be remembered", historyHas(3))
+	records, _, _ := s.ClosedConnections(0)
+	if got := records[2].Timeline(); !got.Established.Equal(timeline.Established) {
+		t.Errorf("remembered as established at %v, want %v", got.Established, timeline.Established)
 	}
 }

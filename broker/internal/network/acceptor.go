@@ -38,14 +38,15 @@ type listener struct {
 	loops     atomic.Pointer[[]*loop] // the loops that take new connections; the slice is immutable
 	// throttled holds the sockets of addresses that exceed their connection rate quota.
 	throttled throttledSockets
-	ctx       context.Context //nolint:containedctx // the acceptor's lifetime, which outlasts the call that starts it
+	ctx       context.Context //nolint:containedctx // the acceptor outlives the call that starts it
 	cancel    context.CancelFunc
 	// removed is set by Server.Remove. The listener is then missing from Server.Counts and from Options.Limits.
 	removed atomic.Bool
 
-	mu            sync.Mutex // guards retiringLoops and retiredBytes
-	retiringLoops []*loop    // removed by Resize; they still have connections, but take no new ones
-	retiredBytes  [2]uint64  // bytes in and bytes out of the retired loops that have stopped
+	mu sync.Mutex // guards retiringLoops and retiredBytes
+	// loops that Resize has taken out of use; they keep their connections until they are stopped
+	retiringLoops []*loop
+	retiredBytes  [2]uint64 // total bytes read (index 0) and written (index 1) by the retiring loops that have stopped
 
 	established, handshaking, queued, held      atomic.Int64
 	accepted, admitted, ended, descriptorPauses atomic.Uint64
@@ -81,7 +82,7 @@ func (l *listener) bind() error {
 	return nil
 }
 
-// listen calls listen(2), after which the kernel completes connections.
+// listen calls listen(2). From then on, the kernel completes TCP handshakes and queues the connections.
 func (l *listener) listen() error {
 	var err error
 	if controlErr := l.raw.Control(func(fd uintptr) { err = unix.Listen(int(fd), l.Backlog) }); controlErr != nil {
@@ -93,7 +94,9 @@ func (l *listener) listen() error {
 	return nil
 }
 
-// runAcceptor accepts and admits connections until the listener stops. It runs on its own goroutine.
+// runAcceptor accepts and admits connections until the listener stops, and pauses while descriptors or kernel memory
+// are short. On exit it closes the throttled sockets, and those that are queued at stopping loops. It runs on its own
+// goroutine.
 func (l *listener) runAcceptor(ctx context.Context) {
 	defer l.server.running.Done()
 	defer l.drainStoppedLoops()
@@ -107,6 +110,7 @@ func (l *listener) runAcceptor(ctx context.Context) {
 			l.admit(ctx, fd, unmapped(peer))
 			l.held.Store(0)
 			l.throttled.closeDue()
+			// The kernel assigns the lowest free number, so a high descriptor means that all lower ones were in use.
 			if fd >= l.server.options.MaxFiles {
 				l.pauseAccepting(ctx, nil)
 			}
@@ -118,8 +122,8 @@ func (l *listener) runAcceptor(ctx context.Context) {
 		case errors.Is(err, os.ErrClosed):
 			return
 		default:
-			// The client went away before it was accepted (ECONNABORTED), or accept(2) returned a network error of the
-			// new socket.
+			// The error concerns only one connection, so keep accepting. For example, the client went away before it
+			// was accepted (ECONNABORTED).
 			l.server.log.DebugContext(ctx, "accept", slog.String("listener", l.Name), slog.String("error", err.Error()))
 		}
 	}
@@ -156,8 +160,8 @@ func (l *listener) acceptSocket() (fd int, peer netip.AddrPort, err error) {
 	return fd, peer, err
 }
 
-// pauseAccepting logs a warning, at most once per pauseLogInterval, and blocks until file descriptors are free again.
-// cause is the error from accept(2), or nil if the process has reached Options.MaxFiles.
+// pauseAccepting logs a warning, at most once per pauseLogInterval, and blocks until file descriptors are free again or
+// ctx ends. The cause parameter is the error from accept(2), or nil if the process has reached Options.MaxFiles.
 func (l *listener) pauseAccepting(ctx context.Context, cause error) {
 	l.descriptorPauses.Add(1)
 	defer l.waitForDescriptors(ctx)
@@ -188,7 +192,8 @@ func (l *listener) waitForDescriptors(ctx context.Context) {
 	}
 }
 
-// localAddr returns the local address of an accepted socket.
+// localAddr returns the local address of an accepted socket. It asks the kernel only if the listener is bound to a
+// wildcard address, and falls back to that address on an error.
 func (l *listener) localAddr(fd int) netip.AddrPort {
 	if !l.boundAddr.Addr().IsUnspecified() {
 		return unmapped(l.boundAddr)

@@ -21,8 +21,9 @@ type acceptedSocket struct {
 	timestamps timestamps
 }
 
-// admit acquires a slot for an accepted socket and queues the socket at a loop, or refuses it. It may block until a
-// slot is free, and again until a queue has room.
+// admit acquires a slot for an accepted socket and queues the socket at a loop. It refuses the socket if the broker is
+// fenced or no slot is granted. It may block for a rate limit's delay, until a slot is free, and until a queue has
+// room.
 func (l *listener) admit(ctx context.Context, fd int, remote netip.AddrPort) {
 	socket := acceptedSocket{fd: fd, remote: remote}
 	socket.timestamps.markAccepted(l.server.clock.now())
@@ -46,7 +47,8 @@ func (l *listener) admit(ctx context.Context, fd int, remote netip.AddrPort) {
 	l.enqueue(ctx, socket)
 }
 
-// enqueue queues a socket at the next loop, in round-robin order, whose queue has room.
+// enqueue queues a socket at the next loop, in round-robin order, whose queue has room. If all queues are full, it
+// blocks, and records the wait as the acceptor's blocked time. If ctx ends during that wait, it closes the socket.
 func (l *listener) enqueue(ctx context.Context, socket acceptedSocket) {
 	l.queued.Add(1)
 	loops := *l.loops.Load()
@@ -85,12 +87,12 @@ func (l *loop) notifyQueued() {
 // errFenced is the cause for refusing a socket while the broker is fenced.
 var errFenced = errors.New("the broker is fenced from its cluster")
 
-// refuse closes a socket that was not admitted, without sending anything. If its address is throttled, the close is
-// delayed by the throttle time.
+// refuse closes a socket that was not admitted, without sending anything, and counts and logs the refusal. If its
+// address is throttled, the close is delayed by the throttle time.
 func (l *listener) refuse(ctx context.Context, socket acceptedSocket, cause error) {
 	var tooManyErr *quota.TooManyError
 	var throttledErr *quota.ThrottledError
-	reason := l.stopReason() // the default: the wait for a slot was cancelled
+	reason := l.stopReason() // applies if no case below matches: the listener stopped before the socket got a slot
 	switch {
 	case errors.Is(cause, errFenced):
 		reason = ReasonFenced
@@ -122,14 +124,15 @@ func (l *listener) refuse(ctx context.Context, socket acceptedSocket, cause erro
 			"Rejected connection from /%s, address already has the configured maximum of %d connections.",
 			JavaAddr(tooManyErr.Addr), tooManyErr.Max,
 		)
-		l.server.log.LogAttrs(ctx, slog.LevelInfo, text, attrs...) //nolint:sloglint // Kafka's text
+		l.server.log.LogAttrs(ctx, slog.LevelInfo, text, attrs...) //nolint:sloglint // the message copies Kafka's
 	default:
 		l.server.log.LogAttrs(ctx, slog.LevelInfo, "connection refused",
 			append(attrs, slog.String("error", cause.Error()))...)
 	}
 }
 
-// closeRefused closes a refused socket and adds it to the history of closed connections.
+// closeRefused closes a refused socket, releases its slot if it has one, and adds it to the history of closed
+// connections.
 func (l *listener) closeRefused(socket *acceptedSocket, reason Reason) {
 	_ = unix.Close(socket.fd)
 	record := &Closed{
@@ -143,7 +146,7 @@ func (l *listener) closeRefused(socket *acceptedSocket, reason Reason) {
 	l.server.closedHistory.add(record, func() { l.release(socket, reason) })
 }
 
-// closeUnregistered closes a socket that was admitted, but never registered with epoll.
+// closeUnregistered closes a socket that was admitted but never registered with epoll, and releases its slot.
 func (l *listener) closeUnregistered(socket *acceptedSocket, reason Reason) {
 	_ = unix.Close(socket.fd)
 	l.release(socket, reason)

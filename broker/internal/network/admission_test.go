@@ -22,7 +22,7 @@ func startWithBlockedLoop(t *testing.T) (s *testServer, unblock func()) {
 		c.Reply(framed(frame))
 	}}, Listener{Threads: 1, Backlog: 100}, withLimits(quota.Default()))
 	unblock = sync.OnceFunc(func() { close(stuck) })
-	t.Cleanup(unblock) // before the server's shutdown
+	t.Cleanup(unblock) // cleanups run in reverse order, so this unblocks the loop before the server is shut down
 	send(t, s.dial(t), framed([]byte("holds the loop")))
 	testenv.Eventually(t, "the loop to be busy", func() bool { return s.counts().BytesIn > 0 })
 	for range connectionQueueSize + 1 {
@@ -34,29 +34,30 @@ func startWithBlockedLoop(t *testing.T) (s *testServer, unblock func()) {
 
 func (s *testServer) blockedNanos() uint64 { return s.limits.State().Listeners[0].Blocked.Count }
 
-// Follows a case of Kafka's own tests.
+// As in Kafka's own tests, the acceptor's wait for room in a loop's queue counts as blocked time, once that wait has
+// ended.
 func TestTheTimeInWhichAllQueuesAreFullIsBlockedTime(t *testing.T) {
-	s, free := startWithBlockedLoop(t)
+	s, unblock := startWithBlockedLoop(t)
 	if n := s.blockedNanos(); n != 0 {
 		t.Errorf("blocked for %d ns before the wait has ended, want 0", n)
 	}
-	free()
+	unblock()
 	s.wantEstablished(t, connectionQueueSize+2)
 	testenv.Eventually(t, "the wait to be counted", func() bool { return s.blockedNanos() > 0 })
 }
 
-// Follows a case of Kafka's own tests.
+// As in Kafka's own tests, a shutdown interrupts an acceptor that is waiting for room in a loop's queue.
 func TestAnAcceptorThatIsBlockedByAFullQueueStops(t *testing.T) {
-	s, free := startWithBlockedLoop(t)
-	shut := make(chan error, 1)
+	s, unblock := startWithBlockedLoop(t)
+	shutdownResult := make(chan error, 1)
 	go func() {
 		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		defer cancel()
-		shut <- s.Shutdown(ctx)
+		shutdownResult <- s.Shutdown(ctx)
 	}()
 	testenv.Eventually(t, "the acceptor to give up its socket while the loop is stuck", func() bool { return s.counts().Closed[ReasonShutdown] > 0 })
-	free()
-	if err := <-shut; err != nil {
+	unblock()
+	if err := <-shutdownResult; err != nil {
 		t.Errorf("Shutdown() = %v", err)
 	}
 }
@@ -85,8 +86,8 @@ func TestAsManyAsTheBacklogAreConnectedBeforeTheServerStarts(t *testing.T) {
 	}
 }
 
-// As in Kafka's own tests, a socket that cannot be registered is counted until it is closed, and the loop keeps
-// running.
+// As in Kafka's own tests, a socket that cannot be registered with epoll is closed and releases its slot, and the
+// server keeps running.
 func TestFailedRegistrationReleasesTheSlot(t *testing.T) {
 	options := Options{Handler: &echoHandler{}}
 	withLimits(quota.Default())(&options)
@@ -95,7 +96,8 @@ func TestFailedRegistrationReleasesTheSlot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// once the loop is parked, only registration uses this field
+	// Make every registration at the first loop fail. That loop still waits for events, because a blocking wait uses
+	// epoll.Raw and not epoll.FD.
 	(*(*server.listenerSnapshot.Load())[0].loops.Load())[0].epoll.FD = -1
 	server.Start()
 	s := &testServer{Server: server, addr: addr, limits: options.Limits}
@@ -122,17 +124,17 @@ func TestFullListenerCanBeRemovedAndAddedWithAnotherProtocol(t *testing.T) {
 	var finishes []func()
 	slots, ssl := 0, 0
 	for round, l := range []Listener{plain, secure, plain, secure} {
-		x := s.addListener(t, l)
+		added := s.addListener(t, l)
 		for range 2 {
 			if l.Protocol.TLS() {
-				roundTrip(t, x.dialTLS(t, keys.clientConfig()), []byte("in"))
+				roundTrip(t, added.dialTLS(t, keys.clientConfig()), []byte("in"))
 				ssl++
 			} else {
-				roundTrip(t, x.dial(t), []byte("in"))
+				roundTrip(t, added.dial(t), []byte("in"))
 			}
 			slots++
 		}
-		held, queued := x.dial(t), x.dial(t)
+		held, queued := added.dial(t), added.dial(t)
 		testenv.Eventually(t, fmt.Sprintf("the acceptor to hold one in round %d", round), func() bool { return s.Counts()[1].Held == 1 })
 		s.wantSlots(t, slots, ssl) // the connections of earlier rounds are still open
 		finish, err := s.Remove("X")
@@ -154,7 +156,8 @@ func TestFullListenerCanBeRemovedAndAddedWithAnotherProtocol(t *testing.T) {
 	}
 }
 
-// Any kind of connection may free the slot.
+// A slot goes to the next waiting connection, whether its previous holder closed normally, was reset, or had
+// disconnected while it was still waiting.
 func TestReleasedSlotAdmitsTheWaitingConnection(t *testing.T) {
 	c := quota.Default()
 	c.MaxConnections = 2

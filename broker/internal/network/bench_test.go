@@ -32,11 +32,11 @@ func BenchmarkAccept(b *testing.B) {
 	c := quota.Default()
 	c.MaxConnections, c.MaxSSLConnections, c.MaxPerIP, c.CreationRate = 1e6, 1e6, 1e6, math.MaxInt32-1
 	c.Listeners = map[string]quota.ListenerConfig{"BENCH": {MaxConnections: 1e6, CreationRate: math.MaxInt32 - 1}}
-	all := quota.New(quota.Window{}, c)
-	all.SetIPRates(math.MaxInt32-1, nil)
-	servers := []*testServer{startBenchmarkServer(b, nil), startBenchmarkServer(b, all)}
+	limits := quota.New(quota.Window{}, c)
+	limits.SetIPRates(math.MaxInt32-1, nil)
+	servers := []*testServer{startBenchmarkServer(b, nil), startBenchmarkServer(b, limits)}
 	frame := framed([]byte("x"))
-	var spent [2]int64
+	var cpuNanos [2]int64
 	const batch = 50
 	turns := 0
 	for b.Loop() {
@@ -60,12 +60,12 @@ func BenchmarkAccept(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			spent[i] += after.CPU - before.CPU
+			cpuNanos[i] += after.CPU - before.CPU
 		}
 		turns++
 	}
-	per := float64(turns * batch * 1000)
-	b.ReportMetric(float64(spent[0])/per, "cpu-us/unlimited")
-	b.ReportMetric(float64(spent[1])/per, "cpu-us/limited")
-	b.ReportMetric(float64(spent[1])/float64(spent[0]), "ratio")
+	divisor := float64(turns * batch * 1000)
+	b.ReportMetric(float64(cpuNanos[0])/divisor, "cpu-us/unlimited")
+	b.ReportMetric(float64(cpuNanos[1])/divisor, "cpu-us/limited")
+	b.ReportMetric(float64(cpuNanos[1])/float64(cpuNanos[0]), "ratio")
 }

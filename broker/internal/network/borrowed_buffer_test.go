@@ -9,20 +9,20 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// The test overwrites the buffer as soon as it is returned, so an intact response shows that it was not returned too
-// early.
+// The test clears the response buffer as soon as the connection gives it back. So an intact response shows that the
+// buffer was not given back too early.
 func TestBorrowedBufferIsReturnedAfterItIsWritten(t *testing.T) {
 	keys := newPKI(t)
 	for _, l := range []Listener{{Protocol: Plaintext}, keys.tlsListener()} {
 		for _, size := range []int{1 << 10, 8 << 20} {
 			t.Run(l.Protocol.String(), func(t *testing.T) {
-				var back atomic.Int64
+				var buffersReturned atomic.Int64
 				want := bytes.Repeat([]byte("lent"), size/4)
 				s := startServer(t, &echoHandler{onFrame: func(c *Conn, _ []byte) {
-					answer := framed(want)
-					c.ReplyFrom(answer, func() {
-						clear(answer)
-						back.Add(1)
+					response := framed(want)
+					c.ReplyFrom(response, func() {
+						clear(response)
+						buffersReturned.Add(1)
 					})
 				}}, l)
 				var conn io.ReadWriter
@@ -35,7 +35,7 @@ func TestBorrowedBufferIsReturnedAfterItIsWritten(t *testing.T) {
 					send(t, conn, framed([]byte("more")))
 					wantFrame(t, conn, want)
 				}
-				testenv.Eventually(t, "all memory is back", func() bool { return back.Load() == 3 })
+				testenv.Eventually(t, "all memory is back", func() bool { return buffersReturned.Load() == 3 })
 			})
 		}
 	}

@@ -76,8 +76,9 @@ func (p *bufferPool) grow(buf *buffer, n int) *buffer {
 	return grown
 }
 
-// shrinkToFit replaces buf with a buffer of the smallest size class that holds data, and copies data into it. data may
-// be a slice of buf. It returns nil if data is empty.
+// shrinkToFit returns a buffer of the smallest size class that holds data, with a copy of data, which may be a slice of
+// buf. If buf has that size class, it is reused. Otherwise it goes back to the pool. The result is nil if data is
+// empty.
 func (p *bufferPool) shrinkToFit(buf *buffer, data []byte) *buffer {
 	if len(data) == 0 {
 		p.put(buf)

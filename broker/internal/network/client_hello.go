@@ -24,12 +24,12 @@ type helloState uint8
 const (
 	helloIncomplete helloState = iota
 	helloComplete
-	helloPlaintext // does not start like a TLS record
-	helloInvalid   // starts like a TLS record, but is not a valid ClientHello
+	helloPlaintext // does not start like a TLS handshake or alert record
+	helloInvalid   // starts like a TLS handshake or alert record, but is not a valid ClientHello
 )
 
-// internalErrorAlert returns the fatal internal_error alert. Java's TLS sends it to a plaintext client after reading
-// five bytes.
+// internalErrorAlert returns a TLS record with the fatal internal_error alert. Java's TLS implementation sends this
+// alert when the first five bytes from a client are not a TLS record header.
 func internalErrorAlert() []byte { return []byte{recordAlert, 3, 3, 0, 2, 2, 80} }
 
 // looksLikeTLS reports whether b starts with a handshake record of SSL 3.0 to TLS 1.3. It needs the record type and
@@ -43,14 +43,14 @@ var errInvalidHello = errors.New("the first TLS record is not a valid ClientHell
 // proxyVersion returns the version of the PROXY protocol header that b starts with, or 0. A prefix of the signature is
 // enough, but for version 2 it must be longer than the two empty lines that begin it.
 func proxyVersion(b []byte) int {
-	starts := func(signature string, minBytes int) bool {
+	startsWith := func(signature string, minBytes int) bool {
 		n := min(len(b), len(signature))
 		return n >= minBytes && string(b[:n]) == signature[:n]
 	}
 	switch {
-	case starts("PROXY ", sizePrefixLen):
+	case startsWith("PROXY ", sizePrefixLen):
 		return 1
-	case starts("\r\n\r\n\x00\r\nQUIT\n", sizePrefixLen+1):
+	case startsWith("\r\n\r\n\x00\r\nQUIT\n", sizePrefixLen+1):
 		return 2
 	}
 	return 0
@@ -65,8 +65,8 @@ func scanHello(b []byte) helloState {
 	if (b[0] != recordHandshake && b[0] != recordAlert) || b[1] != 3 {
 		return helloPlaintext
 	}
-	var head [4]byte // type and length of the handshake message
-	received, needed, lengthKnown := 0, len(head), false
+	var head [4]byte // the handshake message's header: one byte for its type, and three for its length
+	received, messageSize, lengthKnown := 0, len(head), false
 	for len(b) >= recordHeaderSize {
 		size := int(b[3])<<8 | int(b[4])
 		if b[0] != recordHandshake || b[1] != 3 || size == 0 || size > maxRecordPlaintext {
@@ -79,12 +79,12 @@ func scanHello(b []byte) helloState {
 		received += len(body)
 		if received >= len(head) && !lengthKnown {
 			lengthKnown = true
-			needed += int(head[1])<<16 | int(head[2])<<8 | int(head[3])
+			messageSize += int(head[1])<<16 | int(head[2])<<8 | int(head[3])
 		}
-		if received > 0 && head[0] != typeClientHello || needed > maxHelloSize {
+		if received > 0 && head[0] != typeClientHello || messageSize > maxHelloSize {
 			return helloInvalid
 		}
-		if lengthKnown && received >= needed {
+		if lengthKnown && received >= messageSize {
 			return helloComplete
 		}
 		b = b[recordHeaderSize+len(body):]

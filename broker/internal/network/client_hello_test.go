@@ -32,8 +32,8 @@ func TestScanHelloClassifiesEveryPrefixOfAClientHello(t *testing.T) {
 	}
 }
 
-// FuzzReadHello checks that scanHello never panics, that more bytes never change a decision, and that it does not wait
-// for data beyond the size limit.
+// FuzzReadHello checks that scanHello never panics, that more bytes never change a result other than helloIncomplete,
+// and that it does not keep waiting for data far beyond the size limit.
 func FuzzReadHello(f *testing.F) {
 	f.Add([]byte("\x16\x03\x01\x00\x05\x01\x00\x00\x01\x00"), 3)
 	f.Add([]byte("\x16\x03\x01\x00\x01\x01\x16\x03\x01\x00\x04\x00\x00\x01\x00"), 8)

@@ -36,8 +36,8 @@ func establishedOn(port uint16) (peers []string, err error) {
 	return peers, nil
 }
 
-// While the test holds the quota mutex, no slot can be released, but the socket must still get closed. If the slot were
-// released first, the close would block.
+// While the test holds the quota mutex, no slot can be released, but the socket must still get closed. If the server
+// released the slot first, it would block on the mutex and leave the socket open.
 func TestSlotIsReleasedAfterTheKernelHasClosedTheSocket(t *testing.T) {
 	keys := newPKI(t)
 	for _, l := range []Listener{{Protocol: Plaintext}, keys.tlsListener()} {
@@ -45,7 +45,7 @@ func TestSlotIsReleasedAfterTheKernelHasClosedTheSocket(t *testing.T) {
 			l.IdleTimeout = 2 * time.Second
 			s := startServer(t, &echoHandler{}, l, withLimits(quota.Default()))
 			lock := quotaMutex(s.limits)
-			for _, way := range []struct {
+			for _, ending := range []struct {
 				name string
 				end  func(net.Conn)
 			}{
@@ -61,8 +61,8 @@ func TestSlotIsReleasedAfterTheKernelHasClosedTheSocket(t *testing.T) {
 				}
 				roundTrip(t, conn, []byte("served"))
 				lock.Lock()
-				way.end(conn)
-				testenv.Eventually(t, fmt.Sprintf("the kernel to close the socket after %s, its slot being taken", way.name), func() bool {
+				ending.end(conn)
+				testenv.Eventually(t, fmt.Sprintf("the kernel to close the socket after %s, its slot being taken", ending.name), func() bool {
 					open, err := establishedOn(s.addr.Port())
 					return err == nil && len(open) == 0
 				})

@@ -26,10 +26,10 @@ type Closed struct {
 	Opened            bool // Handler.Open was called, so any TLS handshake had succeeded
 	processor, index  int32
 	timestamps        timestamps
-	lastActive        int64 // on the server's clock
+	lastActive        int64 // time of the last activity, on the server's clock; 0 for a refused socket
 
-	// These fields are from the connection's last [Identity]. A value longer than 256 bytes is truncated and ends in an
-	// ellipsis.
+	// These fields are from the connection's last [Identity]. Except for Type, a value longer than 256 bytes is
+	// truncated and ends in an ellipsis.
 	Type, Name, Software, SoftwareVersion, ClientID string
 	// Failure has the details of a failure, or is nil if there is nothing to add to Reason. It must not be modified.
 	Failure *protocol.ConnectionFailure
@@ -51,9 +51,9 @@ type closedRing struct {
 	sequence uint64   // sequence number of the latest entry; guarded by mu
 }
 
-// add calls release and records c, replacing the oldest entry once the ring is full. The two are one step for readers:
-// a reader that has seen an effect of release, such as a free slot, finds the record, and a reader that finds the
-// record sees every effect.
+// add calls the release function and records c, replacing the oldest entry once the ring is full. It does both under
+// r.mu. So a reader that has seen an effect of the release, such as a free slot, also finds the record, and the other
+// way round.
 func (r *closedRing) add(c *Closed, release func()) {
 	c.At = time.Now()
 	r.mu.Lock()
@@ -67,25 +67,26 @@ func (r *closedRing) add(c *Closed, release func()) {
 	r.entries[(r.sequence-1)%ClosedHistorySize] = *c
 }
 
-// after implements [Server.ClosedConnections].
+// after returns the records with a sequence number greater than the given one. [Server.ClosedConnections] describes the
+// results.
 func (r *closedRing) after(sequence uint64) (records []Closed, latest uint64, completeSince time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	first := sequence
+	firstIndex := sequence
 	if r.sequence > ClosedHistorySize {
 		completeSince = r.entries[r.sequence%ClosedHistorySize].At
-		first = max(first, r.sequence-ClosedHistorySize)
+		firstIndex = max(firstIndex, r.sequence-ClosedHistorySize)
 	}
-	for s := first; s < r.sequence; s++ {
+	for s := firstIndex; s < r.sequence; s++ {
 		records = append(records, r.entries[s%ClosedHistorySize])
 	}
 	return records, r.sequence, completeSince
 }
 
-// ClosedConnections returns copies of the records whose sequence number is greater than after, oldest first. Only the
-// last [ClosedHistorySize] records are available. latest is the number of connections closed since the server was
-// created. The history has every connection that closed later than completeSince, which is the zero time until a record
-// has been overwritten.
+// ClosedConnections returns copies of the records whose sequence number is greater than the given one, oldest first.
+// Only the last [ClosedHistorySize] records are available. The second result is the latest sequence number, which is
+// the number of records so far. The history has every record that was added later than completeSince, which is the zero
+// time until a record has been overwritten.
 func (s *Server) ClosedConnections(after uint64) (records []Closed, latest uint64, completeSince time.Time) {
 	return s.closedHistory.after(after)
 }

@@ -44,7 +44,7 @@ func TestClosedRingKeepsTheLatestRecordsInOrder(t *testing.T) {
 	}
 }
 
-// Bounds the memory of a full history, excluding its strings.
+// A full history of closed connections takes at most 1.5 MiB, not counting its strings.
 func TestClosedRingUsesLittleMemory(t *testing.T) {
 	t.Parallel()
 	if size := unsafe.Sizeof(Closed{}) * ClosedHistorySize; size > 1<<20+1<<19 {

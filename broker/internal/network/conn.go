@@ -20,14 +20,15 @@ const (
 	phaseClosed
 )
 
-// The values of Conn.runState.
+// The values of Conn.runState, which coordinates the loop with the goroutine that completes a response.
 const (
-	// runIdle means that there is nothing to do until the socket has an event. Only the loop changes the state from
-	// runIdle.
+	// runIdle means that there is nothing to do until the socket has an event or a mute ends. Only the loop changes the
+	// state away from runIdle.
 	runIdle uint32 = iota
 	// runBusy means that the loop is reading, or that a request awaits its response.
 	runBusy
-	// runPending is like runBusy, but there is more to read afterwards.
+	// runPending is like runBusy, but more input may be waiting. So completing the response must post a task that
+	// resumes reading.
 	runPending
 )
 
@@ -46,14 +47,15 @@ type Conn struct {
 	generation    uint32
 	index         int32
 
-	runState        atomic.Uint32
-	closeReason     atomic.Uint32 // the Reason for closing; ReasonNone until that is decided
-	phase           phase
-	drained         bool // the last read emptied the socket
-	peerHungUp      bool // epoll reported one of hangUpEvents
-	sawEOF          bool // a read reached the end of the stream
-	opened          bool // Handler.Open was called
-	removedFromIdle bool // has left the idle list permanently; guarded by idleList.mu
+	runState    atomic.Uint32
+	closeReason atomic.Uint32 // the Reason for closing; ReasonNone until that is decided
+	phase       phase
+	drained     bool // the socket has no more data to read, until epoll reports new input
+	peerHungUp  bool // epoll reported one of hangUpEvents
+	sawEOF      bool // a read reached the end of the stream
+	opened      bool // Handler.Open was called
+	// set when the connection closes, so that idleList.touch does not add it again; guarded by idleList.mu
+	removedFromIdle bool
 	authenticated   atomic.Bool
 
 	frameCount     uint32  // number of frames passed to the handler
@@ -61,14 +63,15 @@ type Conn struct {
 	frameSize      int     // size of the request that awaits its response, with prefix; 0 if none
 	inOffset       int     // offset of the first unconsumed byte of in
 	in             *buffer // bytes read but not consumed; nil if none
-	frameBuf       *buffer // holds the request that awaits its response, while readingAhead
-	readingAhead   bool    // the next frame may be read before the current one is answered
-	nextPreviewed  bool    // the next frame is complete in the input, and was passed to Handler.Ahead
-	credit         int64   // bytes of Server.credit reserved for the frame that is being read
+	// holds the request that awaits its response, if that was moved out of the input buffer to allow reading ahead
+	frameBuf      *buffer
+	readingAhead  bool  // the next frame may be read before the current one is answered
+	nextPreviewed bool  // the next frame is complete in the input, and was passed to Handler.Ahead
+	credit        int64 // bytes of Server.credit reserved for the frame that is being read
 
 	bytesIn, bytesOut atomic.Int64
-	lastActive        atomic.Int64 // on the server's clock
-	older, newer      *Conn        // guarded by idleList.mu
+	lastActive        atomic.Int64 // time of the last activity, on the server's clock
+	older, newer      *Conn        // neighbours in the loop's idleList; guarded by idleList.mu
 	identity          atomic.Pointer[Identity]
 	tlsInfo           atomic.Pointer[TLSInfo]
 	failure           atomic.Pointer[protocol.ConnectionFailure]
@@ -79,7 +82,7 @@ type Conn struct {
 	mu     sync.Mutex
 	closed bool    // fd is closed, and its number may have been reused; guarded by mu
 	out    *output // nil if there is nothing to send; guarded by mu
-	state  any     // guarded by mu
+	state  any     // the handler's value from SetState; guarded by mu
 }
 
 // ID returns Kafka's connection ID. It consists of the local and the remote address and port, the loop's processor
@@ -164,7 +167,8 @@ func (c *Conn) SetAuthenticated(authenticated bool) {
 func (c *Conn) Reply(frame []byte) { c.respond(frame, len(frame), nil, ReasonNone) }
 
 // ReplyFrom is like [Conn.Reply], but only borrows frame. It calls onSent once the whole frame is written, after which
-// the caller may reuse it. onSent is not called if the connection closes first.
+// the caller may reuse it. onSent is not called if the connection closes first. It runs with the connection's lock
+// held, so it must not reply or use the connection's state.
 func (c *Conn) ReplyFrom(frame []byte, onSent func()) {
 	c.respond(frame, len(frame), onSent, ReasonNone)
 }
@@ -172,8 +176,8 @@ func (c *Conn) ReplyFrom(frame []byte, onSent func()) {
 // NoReply completes the current request without a response, as for a Produce with acks=0.
 func (c *Conn) NoReply() { c.respond(nil, 0, nil, ReasonNone) }
 
-// ReplyThenClose sends the response after delay, and closes the connection with reason once the response is written.
-// With a nil frame it only closes. No further request is passed to the handler.
+// ReplyThenClose sends the response after the given delay, and closes the connection for the given reason once the
+// response is written. With a nil frame it only closes. No further request is passed to the handler.
 func (c *Conn) ReplyThenClose(frame []byte, delay time.Duration, reason Reason) {
 	if delay <= 0 {
 		c.respond(frame, len(frame), nil, reason)
@@ -193,9 +197,10 @@ func (c *Conn) closeWithError(reason Reason, err error) {
 	}
 }
 
-// respond completes the current request and starts to send the response in frame, of which the first ready bytes are
-// filled in. onSent, if not nil, is called once all of it is written. Unless closeAfter is ReasonNone, the connection
-// is then closed with that reason.
+// respond completes the current request and starts to send the response in frame. The ready parameter is the number of
+// bytes at the start of frame that are filled in already. onSent, if not nil, is called once the whole frame is
+// written. Unless closeAfter is ReasonNone, the connection is then closed with that reason. respond does nothing if no
+// request awaits a response.
 func (c *Conn) respond(frame []byte, ready int, onSent func(), closeAfter Reason) {
 	c.mu.Lock()
 	if c.closed || c.frameSize == 0 {
@@ -203,8 +208,8 @@ func (c *Conn) respond(frame []byte, ready int, onSent func(), closeAfter Reason
 		return
 	}
 	c.releaseFrame()
-	// Record the activity before the client can see the response, so that a connection that was answered later also
-	// counts as active later.
+	// Record the activity before the client can see the response. Then the idle list has the connections in the order
+	// in which their clients got responses.
 	c.loop.idle.touch(c, c.loop.server.clock.now())
 	done, err := c.startResponse(frame, ready, onSent, closeAfter)
 	c.mu.Unlock()
@@ -216,8 +221,9 @@ func (c *Conn) respond(frame []byte, ready int, onSent func(), closeAfter Reason
 	}
 }
 
-// afterResponse closes the connection or resumes reading, once a response is written. The loop owns c again after this
-// call, so the caller must not touch its fields.
+// afterResponse runs once a response is written. It closes the connection if closeAfter is not ReasonNone. Otherwise it
+// marks the connection as idle or, if more input may be waiting, asks the loop to resume reading. The loop owns c again
+// after this call, so the caller must not touch its fields.
 func (c *Conn) afterResponse(closeAfter Reason) {
 	switch {
 	case closeAfter != ReasonNone:

@@ -24,7 +24,7 @@ type ListenerCounts struct {
 	RefusedFor []uint64
 	// Ended counts admitted connections that have closed, for any reason.
 	Ended uint64
-	// Queued counts accepted sockets that no loop has registered yet.
+	// Queued counts admitted sockets that no loop has registered yet.
 	Queued int64
 	// Held is 1 while the acceptor is admitting or queueing a socket, and otherwise 0.
 	Held int64
@@ -33,8 +33,8 @@ type ListenerCounts struct {
 	Throttled int64
 	// FilePauses counts the times that the acceptor paused because it ran out of file descriptors.
 	FilePauses uint64
-	// Handshakes counts successful TLS handshakes. HandshakeFailures counts failed ones, excluding those in which the
-	// client disconnected.
+	// Handshakes counts successful TLS handshakes. HandshakeFailures counts those that began with a complete
+	// ClientHello and then failed with a TLS error. A client that disconnects is not counted as a failure.
 	Handshakes, HandshakeFailures uint64
 	// Closed counts closed connections and refused sockets, indexed by [Reason].
 	Closed []uint64
@@ -46,7 +46,7 @@ type ListenerCounts struct {
 type LoopCounts struct {
 	Processor   int32
 	Connections int64
-	// Idle is the fraction of the last 30 to 60 seconds in which the loop was idle, from 0 to 1.
+	// Idle is the fraction of time in which the loop was idle, from 0 to 1, over roughly the last 30 to 60 seconds.
 	Idle float64
 }
 

@@ -9,8 +9,9 @@ import (
 // evictInterval is the longest that a loop waits for events while a connection limit is exceeded, as in Kafka.
 const evictInterval = 300 * time.Millisecond
 
-// evict closes one of the loop's connections if a broker-wide limit is exceeded. As in Kafka, it runs once per
-// iteration of the loop.
+// evict closes one of the loop's connections if a broker-wide limit is exceeded, unless the listener is protected or
+// removed. It also sets l.evicting, which makes the loop check again within evictInterval. As in Kafka, it runs once
+// per iteration of the loop.
 func (l *loop) evict() {
 	limits := l.server.options.Limits
 	l.evicting = limits != nil && l.conns.Load() > 0 && !l.listener.removed.Load() && limits.Exceeded(l.listener.Name)
@@ -19,7 +20,7 @@ func (l *loop) evict() {
 	}
 	c := l.evictionCandidate()
 	switch limit, ok := c.quotaSlot.Evict(); {
-	case !ok: // another loop has already claimed the excess
+	case !ok: // Other loops have already chosen enough connections to get back to the limit.
 	case limit == quota.MaxSSLConnections:
 		l.close(c, ReasonEvictedSSLConnections, nil)
 	default:

@@ -22,17 +22,17 @@ func (s *testServer) addListener(t *testing.T, l Listener) *testServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	other := *s
-	other.addr = addr
-	return &other
+	added := *s
+	added.addr = addr
+	return &added
 }
 
 // portsClosedFor returns the client ports of the connections that were closed with reason, in order of closing.
 func (s *testServer) portsClosedFor(reason Reason) (ports []uint16) {
-	all, _, _ := s.ClosedConnections(0)
-	for i := range all {
-		if all[i].Reason == reason {
-			ports = append(ports, all[i].Remote.Port())
+	records, _, _ := s.ClosedConnections(0)
+	for i := range records {
+		if records[i].Reason == reason {
+			ports = append(ports, records[i].Remote.Port())
 		}
 	}
 	return ports
@@ -100,28 +100,28 @@ func TestAnEvictionIsRecordedOnceItsSlotIsFree(t *testing.T) {
 	}
 }
 
-// KIP-1015 requires this.
+// As KIP-1015 requires, lowering max.ssl.connections evicts TLS connections, and leaves plaintext connections alone.
 func TestLoweredTLSLimitEvictsOnlyTLSConnections(t *testing.T) {
 	keys := newPKI(t)
-	secured := keys.tlsListener()
-	secured.Threads = 1
-	s := startServer(t, &echoHandler{}, secured, withLimits(quota.Default()))
+	tlsListener := keys.tlsListener()
+	tlsListener.Threads = 1
+	s := startServer(t, &echoHandler{}, tlsListener, withLimits(quota.Default()))
 	plain := s.addListener(t, Listener{Name: "PLAIN", Threads: 1})
 	sasl := keys.tlsListener()
 	sasl.Name, sasl.Protocol, sasl.Threads = "SASL", SASLSSL, 1
-	login := s.addListener(t, sasl)
+	saslServer := s.addListener(t, sasl)
 
 	oldest := plain.dial(t)
 	roundTrip(t, oldest, []byte("plaintext"))
-	var secure []net.Conn
+	var tlsConns []net.Conn
 	for range 2 {
 		conn := s.dialTLS(t, keys.clientConfig())
 		roundTrip(t, conn, []byte("tls"))
-		secure = append(secure, conn)
+		tlsConns = append(tlsConns, conn)
 	}
-	last := login.dialTLS(t, keys.clientConfig())
+	last := saslServer.dialTLS(t, keys.clientConfig())
 	roundTrip(t, last, []byte("sasl"))
-	secure = append(secure, last)
+	tlsConns = append(tlsConns, last)
 	s.wantSlots(t, 4, 3)
 
 	c := quota.Default()
@@ -133,7 +133,7 @@ func TestLoweredTLSLimitEvictsOnlyTLSConnections(t *testing.T) {
 	if len(evicted) != 2 {
 		t.Errorf("%d connections were evicted, want 2", len(evicted))
 	}
-	for _, conn := range secure {
+	for _, conn := range tlsConns {
 		if !slices.Contains(evicted, portOf(conn)) {
 			roundTrip(t, conn, []byte("stays"))
 		} else if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
@@ -146,7 +146,7 @@ func TestLoweredTLSLimitEvictsOnlyTLSConnections(t *testing.T) {
 	s.wantSlots(t, 3, 2)
 }
 
-// The broker has unread input from the client, and a response is pending.
+// An evicted client reads EOF and not a reset, even if the broker has unread input from it and a response is pending.
 func TestAnEvictedClientReadsTheEndOfTheStream(t *testing.T) {
 	s := startServer(t, &echoHandler{onFrame: func(*Conn, []byte) {}}, Listener{Threads: 1}, withLimits(quota.Default()))
 	conn := s.dial(t)
@@ -185,14 +185,15 @@ func TestHalfClosedConnectionIsEvictedFirst(t *testing.T) {
 	roundTrip(t, older, []byte("stays"))
 }
 
-// Follows a case of Kafka's own tests.
+// As in Kafka's own tests, the inter-broker listener admits connections beyond max.connections, and those of other
+// listeners are evicted to make room.
 func TestConnectionOnAProtectedListenerEvictsOthers(t *testing.T) {
 	c := quota.Default()
 	c.MaxConnections, c.InterBroker = 4, "BROKERS"
 	s := startServer(t, &echoHandler{}, Listener{Threads: 2}, withLimits(c))
 	brokers := s.addListener(t, Listener{Name: "BROKERS", Threads: 2})
-	dial := func(on *testServer) *net.TCPConn {
-		conn := on.dial(t)
+	dial := func(server *testServer) *net.TCPConn {
+		conn := server.dial(t)
 		roundTrip(t, conn, []byte("in"))
 		return conn
 	}

@@ -13,7 +13,8 @@ import (
 )
 
 // Explain records why the connection is about to fail, for the history and the log. The explanation is kept even if the
-// client closes first. Only the first call has an effect, and a nil f is ignored. The strings are truncated and copied.
+// client closes first. A nil f is ignored, and so is any call after an explanation has been recorded. Detail and
+// ClaimedName are truncated and copied.
 func (c *Conn) Explain(f *protocol.ConnectionFailure) {
 	if f == nil {
 		return
@@ -65,7 +66,9 @@ func (c *Conn) closeFailure(reason Reason, err error) *protocol.ConnectionFailur
 	return &protocol.ConnectionFailure{Cause: cause, Detail: err.Error()}
 }
 
-// firstBytes returns the first bytes that the client sent, or nil once the handshake or the handler has consumed them.
+// firstBytes returns the first bytes that the client sent. It returns nil once the TLS handshake has started, or a
+// frame has been passed to the handler. After a TLS handshake and before the first frame, it returns the first
+// decrypted bytes.
 func (c *Conn) firstBytes() []byte {
 	switch {
 	case c.phase == phaseHello:
@@ -76,17 +79,17 @@ func (c *Conn) firstBytes() []byte {
 	return nil
 }
 
-// handshakeFailure explains the error of a TLS handshake. crypto/tls has no types for most of its errors, so their
-// texts are matched; a test covers each.
+// handshakeFailure derives the cause, a detail and the subject of the client's certificate from the error of a TLS
+// handshake. crypto/tls has no types for most of its errors, so it matches their texts.
 func (s *tlsSession) handshakeFailure(err error) *protocol.ConnectionFailure {
-	subject := s.conn.loop.server.options.Subject
+	formatSubject := s.conn.loop.server.options.Subject
 	failure := &protocol.ConnectionFailure{Cause: protocol.CauseTLSError, Detail: err.Error()}
 	presented := s.tls.ConnectionState().PeerCertificates
 	verifyErr, unverified := errors.AsType[*tls.CertificateVerificationError](err)
 	switch alert := s.clientAlert(err); {
 	case unverified:
 		presented = verifyErr.UnverifiedCertificates
-		failure.Cause, failure.Detail = certificateFailure(verifyErr.Err, presented[0], subject)
+		failure.Cause, failure.Detail = certificateFailure(verifyErr.Err, presented[0], formatSubject)
 	case alert != "":
 		failure.Detail = "the client sent the alert: " + alert
 		if strings.Contains(alert, "certificate") {
@@ -99,17 +102,19 @@ func (s *tlsSession) handshakeFailure(err error) *protocol.ConnectionFailure {
 	case strings.HasPrefix(failure.Detail, "tls: no cipher suite"),
 		strings.HasPrefix(failure.Detail, "tls: no key exchanges"):
 		failure.Cause = protocol.CauseNoCommonCipher
-	// it cannot be parsed, so its subject is unknown
+	// crypto/x509 refuses to parse such a certificate, so the failure has no subject.
 	case strings.HasSuffix(failure.Detail, "x509: negative serial number"):
 		failure.Cause, failure.Detail = protocol.CauseNegativeSerial, "unlike Kafka, brokerlab refuses a certificate with a negative serial number"
 	case strings.Contains(failure.Detail, "client certificate"):
 		failure.Cause = protocol.CauseCertificateInvalid
-		if inner := errors.Unwrap(err); inner != nil { // without the subject, which could fill the detail
+		// Use the inner error, because the outer one may include a long certificate subject that would crowd out the
+		// rest.
+		if inner := errors.Unwrap(err); inner != nil {
 			failure.Detail = inner.Error()
 		}
 	}
 	if len(presented) > 0 {
-		failure.ClaimedType, failure.ClaimedName = protocol.ClaimedSubject, subject(presented[0])
+		failure.ClaimedType, failure.ClaimedName = protocol.ClaimedSubject, formatSubject(presented[0])
 	}
 	return failure
 }
@@ -128,26 +133,27 @@ func (s *tlsSession) clientAlert(err error) string {
 
 // certificateFailure returns the cause and the detail for an error from verifying a client's certificate chain.
 func certificateFailure(
-	err error, leaf *x509.Certificate, subject func(*x509.Certificate) string,
+	err error, leaf *x509.Certificate, formatSubject func(*x509.Certificate) string,
 ) (cause, detail string) {
-	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
-		cause, detail = protocol.CauseCertificateNotYetValid, "valid from "+invalid.Cert.NotBefore.UTC().
+	if invalidErr, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalidErr.Reason == x509.Expired {
+		cause, detail = protocol.CauseCertificateNotYetValid, "valid from "+invalidErr.Cert.NotBefore.UTC().
 			Format(time.RFC3339)
-		if time.Now().After(invalid.Cert.NotAfter) {
-			cause, detail = protocol.CauseCertificateExpired, "valid until "+invalid.Cert.NotAfter.UTC().
+		if time.Now().After(invalidErr.Cert.NotAfter) {
+			cause, detail = protocol.CauseCertificateExpired, "valid until "+invalidErr.Cert.NotAfter.UTC().
 				Format(time.RFC3339)
 		}
-		if !invalid.Cert.Equal(leaf) {
-			return protocol.CauseCANotValid, "a CA is " + detail + ": " + subject(invalid.Cert)
+		if !invalidErr.Cert.Equal(leaf) {
+			return protocol.CauseCANotValid, "a CA is " + detail + ": " + formatSubject(invalidErr.Cert)
 		}
 		return cause, detail
 	}
-	unknown, ok := errors.AsType[x509.UnknownAuthorityError](err)
+	authorityErr, ok := errors.AsType[x509.UnknownAuthorityError](err)
 	if !ok {
 		return protocol.CauseCertificateInvalid, err.Error()
 	}
-	// crypto/x509 also reports an unknown authority if it found the CA and rejected it. Only the text says why.
-	issuer := subject(&x509.Certificate{Subject: unknown.Cert.Issuer, RawSubject: unknown.Cert.RawIssuer})
+	// crypto/x509 also reports an unknown authority if it found the CA but rejected it. The reason is available only as
+	// a hint in the error's text.
+	issuer := formatSubject(&x509.Certificate{Subject: authorityErr.Cert.Issuer, RawSubject: authorityErr.Cert.RawIssuer})
 	_, hint, _ := strings.Cut(err.Error(), `(possibly because of "`)
 	hint, _, _ = strings.Cut(hint, `" while trying`)
 	switch _, algorithm, insecure := strings.Cut(hint, "insecure algorithm "); {

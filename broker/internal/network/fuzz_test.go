@@ -24,13 +24,13 @@ func FuzzConnection(f *testing.F) {
 	keys := newPKI(f)
 	s := New(Options{Handler: handler})
 	const limit = 1000
-	plain, err := s.Listen(Listener{Host: "127.0.0.1", MaxFrame: limit, Threads: 1})
+	plainAddr, err := s.Listen(Listener{Host: "127.0.0.1", MaxFrame: limit, Threads: 1})
 	if err != nil {
 		f.Fatal(err)
 	}
-	secure := keys.tlsListener()
-	secure.Host, secure.Threads = "127.0.0.1", 1
-	secured, err := s.Listen(secure)
+	tlsListener := keys.tlsListener()
+	tlsListener.Host, tlsListener.Threads = "127.0.0.1", 1
+	tlsAddr, err := s.Listen(tlsListener)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -40,15 +40,15 @@ func FuzzConnection(f *testing.F) {
 		if len(stream) > 4096 {
 			return
 		}
-		at := min(int(cut), len(stream))
-		shouldLog := func(addr string) {
+		cutAt := min(int(cut), len(stream))
+		sendStream := func(addr string) {
 			t.Helper()
 			conn, err := net.Dial("tcp", addr)
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, _ = conn.Write(stream[:at])
-			_, _ = conn.Write(stream[at:])
+			_, _ = conn.Write(stream[:cutAt])
+			_, _ = conn.Write(stream[cutAt:])
 			_ = conn.(*net.TCPConn).CloseWrite()
 			_ = conn.SetReadDeadline(time.Now().Add(testTimeout))
 			for {
@@ -61,9 +61,9 @@ func FuzzConnection(f *testing.F) {
 			}
 			_ = conn.Close()
 		}
-		shouldLog(plain.String())
+		sendStream(plainAddr.String())
 		reason := <-closed
-		want, whole := splitFrames(stream, limit)
+		want, valid := splitFrames(stream, limit)
 		for len(frames) > 0 {
 			got := <-frames
 			if len(want) == 0 || !bytes.Equal(got, want[0]) {
@@ -74,16 +74,17 @@ func FuzzConnection(f *testing.F) {
 		if reason == ReasonNone || reason.String() == "unknown" {
 			t.Errorf("closed for %v", reason)
 		}
-		// An invalid stream may be closed before all frames are answered.
-		if whole && len(want) > 0 && reason == ReasonClientClosed {
+		// All frames of a valid stream must reach the handler. An invalid stream may be closed before that.
+		if valid && len(want) > 0 && reason == ReasonClientClosed {
 			t.Errorf("%d frames were not handed over", len(want))
 		}
-		shouldLog(secured.String())
+		sendStream(tlsAddr.String())
 		testenv.Eventually(t, "the TLS connection to end", func() bool { return s.Counts()[1].Established == 0 })
 	})
 }
 
-// splitFrames is a simple reference parser. valid is false if the stream has an invalid frame size.
+// splitFrames is a simple reference parser that returns the complete frames of a stream. It stops at the first invalid
+// frame size, and then returns false.
 func splitFrames(stream []byte, limit int) (frames [][]byte, valid bool) {
 	for len(stream) >= sizePrefixLen {
 		size := int(int32(binary.BigEndian.Uint32(stream)))

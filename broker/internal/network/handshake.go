@@ -23,8 +23,9 @@ func (s *tlsSession) bufferedCiphertext() []byte {
 	return s.buffered.data
 }
 
-// startHandshake runs the TLS handshake on a new goroutine, as soon as the handshake limiter has a token. c.runState
-// stays busy until the connection returns to the loop.
+// startHandshake runs the TLS handshake on a new goroutine, as soon as the handshake limiter has a token. That
+// goroutine posts the result to the loop, and c.runState stays busy until then. If the listener has no TLS
+// configuration, it closes the connection instead.
 func (l *loop) startHandshake(c *Conn) {
 	var config *tls.Config
 	if l.listener.TLS != nil {
@@ -61,7 +62,7 @@ func (s *tlsSession) runHandshake() error {
 	if !closed {
 		func() {
 			defer s.conn.loop.server.options.Panics.Catch(&err)
-			err = s.tls.Handshake() //nolint:noctx // a context would cost a goroutine; the loop ends a handshake by closing its socket
+			err = s.tls.Handshake() //nolint:noctx // HandshakeContext would cost a goroutine. The loop interrupts a handshake by closing its socket.
 		}()
 	}
 	if s.handshake.holdsToken {

@@ -36,7 +36,7 @@ const testTimeout = 20 * time.Second
 type echoHandler struct {
 	opened, closed atomic.Int64
 	onOpen         func(*Conn, *tls.ConnectionState)
-	onFrame        func(*Conn, []byte) // replaces the echo
+	onFrame        func(*Conn, []byte) // if set, called instead of echoing the frame
 	onAhead        func(*Conn, []byte)
 	onClosed       func(*Conn, Reason)
 
@@ -89,7 +89,7 @@ type testServer struct {
 	handler *echoHandler
 	addr    netip.AddrPort
 	log     *lockedBuffer
-	limits  *quota.Connections // nil: none
+	limits  *quota.Connections // nil if the server has no limits
 }
 
 type lockedBuffer struct {
@@ -109,8 +109,8 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// startServer starts a server with the listener l, whose Host defaults to 127.0.0.1. When the test ends, the server is
-// shut down and checked for leaks.
+// startServer starts a server with the listener l. An empty Host means 127.0.0.1, and "*" means all addresses. When the
+// test ends, the server is shut down and checked for leaks.
 func startServer(t *testing.T, handler *echoHandler, l Listener, change ...func(*Options)) *testServer {
 	t.Helper()
 	before := countOpenDescriptors(t)
@@ -172,12 +172,13 @@ func withLimits(c quota.Config) func(*Options) {
 	return func(o *Options) { o.Limits = quota.New(quota.Window{Samples: 2, Size: time.Second}, c) }
 }
 
-// wantSlots waits until the number of slots in use is all, of which ssl belong to TLS connections.
-func (s *testServer) wantSlots(t *testing.T, all, ssl int) {
+// wantSlots waits until the given total number of slots is in use, with the given number of them belonging to TLS
+// connections.
+func (s *testServer) wantSlots(t *testing.T, total, ssl int) {
 	t.Helper()
-	testenv.Eventually(t, fmt.Sprintf("%d slots to be taken, %d of them by TLS; there are %+v", all, ssl, s.limits.State()), func() bool {
+	testenv.Eventually(t, fmt.Sprintf("%d slots to be taken, %d of them by TLS; there are %+v", total, ssl, s.limits.State()), func() bool {
 		n := s.limits.State()
-		return n.Connections == all && n.SSL == ssl
+		return n.Connections == total && n.SSL == ssl
 	})
 }
 
@@ -229,7 +230,7 @@ func (s *testServer) dial(t *testing.T) *net.TCPConn {
 	return conn
 }
 
-// send writes p.
+// send writes p to conn, and fails the test on an error.
 func send(t *testing.T, conn io.Writer, p []byte) {
 	t.Helper()
 	if _, err := conn.Write(p); err != nil {
@@ -344,7 +345,7 @@ func (p *pki) clientConfig() *tls.Config {
 	return &tls.Config{RootCAs: p.pool, ServerName: "broker.test", CurvePreferences: []tls.CurveID{tls.X25519}}
 }
 
-// tlsListener returns a TLS listener with the server config, modified by change.
+// tlsListener returns a TLS listener with the server's TLS config, after applying the given functions to that config.
 func (p *pki) tlsListener(change ...func(*tls.Config)) Listener {
 	config := p.serverConfig()
 	for _, f := range change {

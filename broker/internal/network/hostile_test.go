@@ -388,7 +388,8 @@ func TestConnectAndResetLeavesNothing(t *testing.T) {
 	wg.Wait()
 	testenv.Eventually(t, fmt.Sprintf("every accepted connection to end, counts %+v", s.counts()), func() bool {
 		n := s.counts()
-		// Linux may drop a connection that was reset before it was accepted.
+		// Compare with the number of accepted connections, not of dialled ones: Linux may drop a connection that is
+		// reset before it is accepted.
 		ended := n.Closed[ReasonClientClosed] + n.Closed[ReasonClientReset]
 		return n.Established == 0 && n.Handshaking == 0 && n.Accepted == ended
 	})
@@ -401,11 +402,11 @@ func TestAClientThatDoesNotReadIsMutedAndBounded(t *testing.T) {
 	for _, l := range []Listener{{Protocol: Plaintext}, keys.tlsListener()} {
 		t.Run(l.Protocol.String(), func(t *testing.T) {
 			handler := &echoHandler{}
-			answer := framed(make([]byte, 16<<20))
+			response := framed(make([]byte, 16<<20))
 			var frames int // written on the loop's goroutine, and read after the server has closed the connection
 			handler.onFrame = func(c *Conn, _ []byte) {
 				frames++
-				c.Reply(answer)
+				c.Reply(response)
 			}
 			s := startServer(t, handler, l)
 			var conn io.ReadWriter = s.dial(t)
@@ -433,12 +434,12 @@ func TestAClientThatDoesNotReadIsMutedAndBounded(t *testing.T) {
 			if held > 256<<10 {
 				t.Errorf("a stuck response holds %d bytes of ciphertext", held)
 			}
-			if got := s.Unsent(); got != int64(len(answer)) {
-				t.Errorf("Unsent() = %d, want the stuck response's %d", got, len(answer))
+			if got := s.Unsent(); got != int64(len(response)) {
+				t.Errorf("Unsent() = %d, want the stuck response's %d", got, len(response))
 			}
 			// The server resumes once the client reads.
 			for range 3 {
-				wantFrame(t, conn, answer[4:])
+				wantFrame(t, conn, response[4:])
 			}
 			c.Close(ReasonKilled)
 			s.wantClosed(t, ReasonKilled, 1)
@@ -461,9 +462,9 @@ func TestKeyUpdatesAreAnswered(t *testing.T) {
 	}
 	// Send several key updates in one write, between the two halves of a frame.
 	frame := framed([]byte("cut by new keys"))
-	all := append(raw.seal(23, frame[:7]), raw.keyUpdate(t)...)
-	all = append(all, raw.keyUpdate(t)...)
-	send(t, raw.conn, append(all, raw.seal(23, frame[7:])...))
+	records := append(raw.seal(23, frame[:7]), raw.keyUpdate(t)...)
+	records = append(records, raw.keyUpdate(t)...)
+	send(t, raw.conn, append(records, raw.seal(23, frame[7:])...))
 	raw.wantFrame(t, frame[4:])
 }
 
@@ -484,7 +485,8 @@ func TestKeyUpdatesOfAClientThatDoesNotReadCannotPileUp(t *testing.T) {
 		}
 		var batch []byte
 		for range 50 {
-			// Add one byte of a frame after each, because crypto/tls limits consecutive key updates.
+			// After each key update, send one byte of the frame, because crypto/tls limits the number of consecutive
+			// key updates.
 			batch = append(append(batch, raw.keyUpdate(t)...), raw.seal(23, []byte{0})...)
 		}
 		if _, err := raw.conn.Write(batch); err != nil {

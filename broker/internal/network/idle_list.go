@@ -13,13 +13,13 @@ type idleList struct {
 }
 
 // touch records activity at the given time on the server's clock, and moves or adds c to the end of the list.
-func (l *idleList) touch(c *Conn, at int64) {
+func (l *idleList) touch(c *Conn, now int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c.removedFromIdle {
 		return
 	}
-	c.lastActive.Store(at)
+	c.lastActive.Store(now)
 	if l.tail == c {
 		return
 	}
@@ -48,14 +48,14 @@ func (l *idleList) first() *Conn {
 	return l.head
 }
 
-// inactiveSince returns the connections that have had no activity after cutoff. next is the last activity of the first
-// remaining connection, and ok is false if none remains.
-func (l *idleList) inactiveSince(cutoff int64) (inactive []*Conn, next int64, ok bool) {
+// inactiveSince returns the connections that have had no activity after cutoff. nextLastActive is the last activity of
+// the least recently active other connection. The last result is false if there is no other connection.
+func (l *idleList) inactiveSince(cutoff int64) (inactive []*Conn, nextLastActive int64, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for c := l.head; c != nil; c = c.newer {
-		if at := c.lastActive.Load(); at > cutoff {
-			return inactive, at, true
+		if lastActive := c.lastActive.Load(); lastActive > cutoff {
+			return inactive, lastActive, true
 		}
 		inactive = append(inactive, c)
 	}
@@ -85,4 +85,4 @@ type clock struct{ base time.Time }
 
 func (c clock) now() int64 { return int64(time.Since(c.base)) }
 
-func (c clock) time(at int64) time.Time { return c.base.Add(time.Duration(at)) }
+func (c clock) time(nanos int64) time.Time { return c.base.Add(time.Duration(nanos)) }

@@ -10,9 +10,9 @@ import "encoding/binary"
 //     allows it. A connection's part of that budget is called its credit.
 //   - The next frame is read while the current one is being handled, so the handler need not wait for the network.
 const (
-	// largeFrameSize is the size, including the prefix, from which a frame counts as large.
+	// largeFrameSize is the smallest size, including the prefix, at which a frame counts as large.
 	largeFrameSize = 64 << 10
-	// readAheadThreshold is the frame size from which the following frame is read ahead. It is half of the Java
+	// readAheadThreshold is the smallest frame size at which the following frame is read ahead. It is half of the Java
 	// producer's default batch size.
 	readAheadThreshold = 8 << 10
 	// creditThreshold is how many bytes of a large frame must have arrived before it gets credit.
@@ -40,9 +40,10 @@ func (l *loop) nextFrameSize(c *Conn) int {
 	return sizePrefixLen + size
 }
 
-// growForLargeFrame grows c's input buffer for the rest of a large frame: to the full size if credit is available, and
-// otherwise only if the buffer is full. It returns the number of missing bytes. It returns 0 if the input does not
-// start with an incomplete large frame, or has less than creditThreshold bytes of it.
+// growForLargeFrame makes room in c's input buffer for more of a large frame. If the frame has or gets credit, the
+// buffer grows to the frame's full size. Otherwise it grows only if it is full. The result is the number of bytes of
+// the frame that are still missing. It is 0, and nothing changes, if the input does not start with an incomplete large
+// frame, or has less than creditThreshold bytes of it.
 func (l *loop) growForLargeFrame(c *Conn) (missing int) {
 	frameSize, received := l.nextFrameSize(c), len(c.unread())
 	if frameSize < largeFrameSize || received < creditThreshold || received >= frameSize {
@@ -57,8 +58,9 @@ func (l *loop) growForLargeFrame(c *Conn) (missing int) {
 	return frameSize - received
 }
 
-// largeFrameSpace returns the part of c's input buffer into which the next bytes of a large frame can be read directly.
-// It never extends past the frame's end. It returns nil if no large frame is being read.
+// largeFrameSpace grows c's input buffer if needed, and returns the part of it into which the next bytes of a large
+// frame can be read directly. That part never extends past the frame's end. It returns nil if no large frame is being
+// read, or fewer than creditThreshold bytes of it have arrived.
 func (l *loop) largeFrameSpace(c *Conn) []byte {
 	missing := l.growForLargeFrame(c)
 	if missing == 0 {
@@ -68,8 +70,9 @@ func (l *loop) largeFrameSpace(c *Conn) []byte {
 	return b[len(b):min(len(b)+min(missing, maxReadSize), cap(b))]
 }
 
-// scratchBuffer returns the loop's buffer for a read whose bytes are then copied to c's input. If another large frame
-// is likely, the buffer is cut to creditThreshold, which is just enough for that frame to get its own buffer.
+// scratchBuffer returns the loop's buffer for a read whose bytes are then copied to c's input. At the start of a frame
+// that follows a big one, the buffer is cut to creditThreshold bytes. That frame is probably big too, and after that
+// many bytes the rest of it can be read without copying.
 func (l *loop) scratchBuffer(c *Conn) []byte {
 	if c.readingAhead && len(c.unread()) < creditThreshold {
 		return l.plainBuf[:creditThreshold]
@@ -100,21 +103,22 @@ func (l *loop) releaseCredit(c *Conn) {
 	c.credit = 0
 }
 
-// detachFrame moves the current frame's buffer to c.frameBuf, so that the next frame can be read ahead into a new input
-// buffer. A frame smaller than readAheadThreshold stays in the input. c.mu must be held.
+// detachFrame decides whether to read ahead, which it does if the current frame has at least readAheadThreshold bytes.
+// If so, it releases the frame's credit, moves the frame's buffer to c.frameBuf, and copies the bytes after the frame
+// to a new input buffer. c.mu must be held.
 func (l *loop) detachFrame(c *Conn) {
 	if c.readingAhead = c.frameSize >= readAheadThreshold; !c.readingAhead {
 		return
 	}
 	l.releaseCredit(c)
-	rest := c.unread()[c.frameSize:]
+	following := c.unread()[c.frameSize:]
 	c.frameBuf, c.in, c.inOffset = c.in, nil, 0
-	c.appendInput(rest)
+	c.appendInput(following)
 }
 
-// readAhead reads the next frame while the current one awaits its response. It continues on later socket events, but
-// the frame is not passed to Handler.Frame before that response. c.runState is runPending whenever there may be more
-// input, so the response posts a task that resumes the loop.
+// readAhead reads the next frame while the current one awaits its response, and previews it once it is complete. It
+// does nothing unless c.readingAhead is set. The frame is not passed to Handler.Frame before that response. c.runState
+// is runPending whenever there may be more input, so the response posts a task that resumes the loop.
 func (l *loop) readAhead(c *Conn) {
 	for reads := 0; c.readingAhead && c.phase == phaseOpen && !c.drained && !c.sawEOF && l.shouldReadAhead(c); reads++ {
 		if reads == maxReadsPerTurn {
@@ -141,7 +145,8 @@ func (l *loop) previewNextFrame(c *Conn) {
 	}
 }
 
-// shouldReadAhead reports whether more bytes of c's next frame should be read ahead.
+// shouldReadAhead reports whether more bytes of c's next frame should be read ahead. Beyond its first creditThreshold
+// bytes, a large frame needs credit for that, which this function tries to acquire.
 func (l *loop) shouldReadAhead(c *Conn) bool {
 	frameSize, received := l.nextFrameSize(c), len(c.unread())
 	switch {

@@ -56,22 +56,22 @@ func TestFrameAfterALargeOneIsReadAheadButDispatchedAfterTheResponse(t *testing.
 				_, _ = conn.Write(framed(body))
 			}
 		}()
-		one := <-arrived
+		current := <-arrived
 		testenv.Eventually(t, "both to be read", func() bool { return s.counts().BytesIn >= 2*size })
 		if len(arrived) != 0 {
 			t.Error("the second was handed over before the first had its answer")
 		}
-		if !bytes.Equal(one.frame, first) {
+		if !bytes.Equal(current.frame, first) {
 			t.Error("the first is not what was sent, now that the second is there")
 		}
 		for _, want := range [][]byte{first, second, small} {
-			if !bytes.Equal(one.frame, want) {
+			if !bytes.Equal(current.frame, want) {
 				t.Errorf("a frame of %d bytes is not what was sent", len(want))
 			}
-			one.conn.Reply(framed([]byte("answer")))
+			current.conn.Reply(framed([]byte("answer")))
 			wantFrame(t, conn, []byte("answer"))
 			if &want[0] != &small[0] {
-				one = <-arrived
+				current = <-arrived
 			}
 		}
 	})
@@ -94,17 +94,18 @@ func TestFrameStaysValidAfterItsConnectionCloses(t *testing.T) {
 	runOverPlaintextAndTLS(t, handler, func(t *testing.T, s *testServer, dial func() io.ReadWriteCloser) {
 		t.Helper()
 		body := randomBytes(1 << 20)
-		gone := dial()
-		send(t, gone, framed(body))
-		kept := <-frames
-		send(t, gone, framed(randomBytes(1 << 20))[:100_000]) // a part that is read ahead
-		_ = gone.Close()
+		closedConn := dial()
+		send(t, closedConn, framed(body))
+		retainedFrame := <-frames
+		// the start of a second frame, which the server reads ahead
+		send(t, closedConn, framed(randomBytes(1 << 20))[:100_000])
+		_ = closedConn.Close()
 		s.wantEstablished(t, 0)
-		other := dial()
+		laterConn := dial()
 		for range 4 {
-			roundTrip(t, other, randomBytes(1<<20))
+			roundTrip(t, laterConn, randomBytes(1<<20))
 		}
-		if !bytes.Equal(kept, body) {
+		if !bytes.Equal(retainedFrame, body) {
 			t.Error("its memory was used again")
 		}
 	})
@@ -185,7 +186,7 @@ func TestFramesOfAllSizesArriveWholeAndInOrder(t *testing.T) {
 		for n := range 25 {
 			size := sizes[random.IntN(len(sizes))]
 			if n == 20 {
-				size = maxFrameCredit // with its prefix, too large for credit
+				size = maxFrameCredit // together with its prefix, this frame is too large to get credit
 			}
 			bodies = append(bodies, randomBytes(size))
 			stream = append(stream, framed(bodies[n])...)

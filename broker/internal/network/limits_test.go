@@ -32,11 +32,12 @@ func TestSlotIsAcquiredBeforeAnyIOAndReleasedAfterTheClose(t *testing.T) {
 	_ = served[0].Close()
 	wantFrame(t, waiting, []byte("early"))
 	s.wantSlots(t, 3, 0)
-	s.dial(t) // held by the acceptor at shutdown
+	s.dial(t) // the acceptor is still waiting for a slot for this connection when the server shuts down
 	testenv.Eventually(t, "the acceptor to hold one", func() bool { return s.counts().Held == 1 })
 }
 
-// Follows cases of Kafka's own tests.
+// As in Kafka's own tests, connections beyond an address's maximum are closed, and an override takes precedence over
+// max.connections.per.ip.
 func TestAddressAtItsMaximumGetsEOFUntilAConnectionCloses(t *testing.T) {
 	c := quota.Default()
 	c.MaxPerIP = 0
@@ -53,19 +54,19 @@ func TestAddressAtItsMaximumGetsEOFUntilAConnectionCloses(t *testing.T) {
 	s.wantSlots(t, 5, 0)
 	const rejected = "Rejected connection from /127.0.0.1, address already has the configured maximum of 5 connections."
 	testenv.Eventually(t, fmt.Sprintf("the log to say %q", rejected), func() bool { return strings.Contains(s.log.String(), rejected) })
-	if all, _, _ := s.ClosedConnections(0); len(all) != 1 || !all[0].Refused || all[0].ID() != "" || all[0].Remote.Port() == 0 {
-		t.Errorf("remembered = %+v, want the refused socket", all)
+	if records, _, _ := s.ClosedConnections(0); len(records) != 1 || !records[0].Refused || records[0].ID() != "" || records[0].Remote.Port() == 0 {
+		t.Errorf("remembered = %+v, want the refused socket", records)
 	}
 	_ = served[0].Close()
 	s.wantSlots(t, 4, 0)
 	roundTrip(t, s.dial(t), []byte("after"))
 
-	other, err := net.DialTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}, net.TCPAddrFromAddrPort(s.addr))
+	fromOtherAddr, err := net.DialTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}, net.TCPAddrFromAddrPort(s.addr))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = other.Close() }()
-	wantEnd(t, other, "")
+	defer func() { _ = fromOtherAddr.Close() }()
+	wantEnd(t, fromOtherAddr, "")
 	if got := s.counts(); got.Refused != 2 || got.RefusedFor[ReasonPerIPLimit] != 2 || got.Admitted != 6 || got.Accepted != 8 {
 		t.Errorf("counts = %+v, want two of eight refused", got)
 	}

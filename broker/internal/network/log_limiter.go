@@ -20,17 +20,17 @@ type LogLimiter struct {
 
 // Allow reports whether a failure may be logged now. If so, it also returns the number of failures suppressed since the
 // last logged one. now is in nanoseconds, on any monotonic clock.
-func (c *LogLimiter) Allow(now int64) (shouldLog bool, suppressed uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if now-c.windowStart >= int64(time.Second) {
-		c.windowStart, c.logged = now, 0
+func (l *LogLimiter) Allow(now int64) (shouldLog bool, suppressed uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now-l.windowStart >= int64(time.Second) {
+		l.windowStart, l.logged = now, 0
 	}
-	if c.logged >= maxLogLinesPerSecond {
-		c.suppressed++
+	if l.logged >= maxLogLinesPerSecond {
+		l.suppressed++
 		return false, 0
 	}
-	c.logged++
-	suppressed, c.suppressed = c.suppressed, 0
+	l.logged++
+	suppressed, l.suppressed = l.suppressed, 0
 	return true, suppressed
 }

@@ -25,7 +25,8 @@ const (
 	epollEventMask = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET
 	// hangUpEvents are the events that signal a half-close, a close or an error. A read then shows which it was.
 	hangUpEvents = unix.EPOLLRDHUP | unix.EPOLLHUP | unix.EPOLLERR
-	// wakeSlot takes the place of a table slot in the events of the loop's own eventfd.
+	// wakeSlot marks the epoll events of the loop's own eventfd. The events of a connection have its table slot in the
+	// same field.
 	wakeSlot = -1
 )
 
@@ -72,9 +73,11 @@ type loop struct {
 	cipherBuf    []byte // scratch buffer for ciphertext; nil without TLS
 	runningTasks []task
 	nextIndex    int32
-	// connections whose client half-closed while a response was pending; allocated on first use
+	// halfClosed holds the connections whose client half-closed while a response was pending. They are evicted first.
+	// It is allocated on first use.
 	halfClosed map[*Conn]struct{}
-	evicting   bool // a connection limit was exceeded in the last iteration
+	// a connection limit was exceeded in the last iteration, so the next wait lasts at most evictInterval
+	evicting bool
 
 	mu            sync.Mutex // guards the fields below
 	tasks         []task
@@ -125,7 +128,8 @@ func (l *loop) run() {
 	defer l.server.options.Panics.Stop()
 	l.iterate()
 	l.mu.Lock()
-	l.parked = false // a panic may have left it set, and the eventfd must not be written after it is closed
+	// A panic may have left parked set. Clear it, so that wake does not write to the eventfd after that is closed.
+	l.parked = false
 	l.mu.Unlock()
 	l.closeAll()
 }
@@ -166,7 +170,8 @@ func (l *loop) wait() int {
 		poll(uintptr(l.epoll.FD))
 		return max(n, 0)
 	}
-	// A deadline error only means that it is time to expire or evict connections.
+	// The error is ignored. It normally means that the deadline has passed, so that it is time to expire or evict
+	// connections.
 	_ = l.epoll.Raw.Read(poll)
 	return max(n, 0)
 }
@@ -206,7 +211,9 @@ func (l *loop) stop() {
 	l.wake()
 }
 
-// handleEvent handles one epoll event.
+// handleEvent handles one epoll event. If the socket is writable, it continues any pending output. On input or a
+// hang-up, it wakes the handshake if that is running, and serves the connection if that is idle. If a request awaits
+// its response, it marks that input is pending, and may read ahead.
 func (l *loop) handleEvent(event unix.EpollEvent) {
 	if event.Fd == wakeSlot {
 		var count [8]byte
@@ -226,7 +233,7 @@ func (l *loop) handleEvent(event unix.EpollEvent) {
 	switch {
 	case !c.isMuted():
 		l.idle.touch(c, l.server.clock.now())
-	// a muted connection is not read, so no read would detect the reset
+	// The connection is muted and has been reset. It is not being read, so the reset must be handled here.
 	case event.Events&(unix.EPOLLHUP|unix.EPOLLERR) != 0:
 		l.handleHangUp(c, event.Events)
 		return
@@ -241,16 +248,17 @@ func (l *loop) handleEvent(event unix.EpollEvent) {
 		l.serve(c)
 		return
 	}
+	// A request awaits its response. Mark the new input, so that completing the response resumes reading.
 	c.runState.CompareAndSwap(runBusy, runPending)
 	if !c.runState.CompareAndSwap(runIdle, runBusy) {
 		l.handleHangUp(c, event.Events)
 		l.readAhead(c)
 		return
 	}
-	l.serve(c) // the response was completed concurrently, after the first check
+	l.serve(c) // another goroutine completed the response between the two checks for runIdle
 }
 
-// runTasks runs the posted tasks, and reports whether the loop must stop.
+// runTasks marks the loop as awake, runs the posted tasks, and reports whether the loop must stop.
 func (l *loop) runTasks() (stopping bool) {
 	l.mu.Lock()
 	l.parked, l.checkEviction = false, false
@@ -263,7 +271,7 @@ func (l *loop) runTasks() (stopping bool) {
 		l.runningTasks[i] = task{}
 	}
 	if cap(l.runningTasks) > 4096 {
-		l.runningTasks = nil
+		l.runningTasks = nil // free the memory that a burst of tasks has used
 	}
 	return stopping
 }
@@ -298,12 +306,12 @@ func (l *loop) expireIdle() {
 	now := l.server.clock.now()
 	wakeAt := int64(math.MaxInt64)
 	if timeout := int64(l.listener.IdleTimeout); timeout > 0 {
-		expired, next, ok := l.idle.inactiveSince(now - timeout)
+		expired, nextLastActive, ok := l.idle.inactiveSince(now - timeout)
 		for _, c := range expired {
 			l.close(c, ReasonIdle, nil)
 		}
 		if ok {
-			wakeAt = next + timeout
+			wakeAt = nextLastActive + timeout
 		}
 	}
 	if l.evicting {
@@ -311,7 +319,7 @@ func (l *loop) expireIdle() {
 	}
 	switch {
 	case wakeAt == l.deadline, l.deadline > now && l.deadline <= wakeAt && wakeAt != math.MaxInt64:
-		return // the current deadline is early enough
+		return // the deadline is unchanged, or an earlier one is still ahead, which only wakes the loop early
 	case wakeAt == math.MaxInt64:
 		_ = l.epoll.File.SetReadDeadline(time.Time{})
 	default:

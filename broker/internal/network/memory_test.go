@@ -24,9 +24,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// The memory of an idle connection is measured in separate processes. A server only holds the connections, and a client
-// sends one 16 KB request on each and then stays idle. The test binary runs as either one, depending on this
-// environment variable.
+// roleVariable is the environment variable that makes the test binary act as a server or a client, so that the memory
+// of idle connections can be measured in a separate process. The server only holds the connections. The client sends
+// one 16 KB request on each, and then stays idle.
 const roleVariable = "BROKERLAB_MEMORY_ROLE"
 
 const memoryRequest = 16 << 10
@@ -106,7 +106,7 @@ func startMemoryServer(kind string) (addr string, err error) {
 	return bound.String(), nil
 }
 
-// goroutinePerConnection is the conventional Go server, for comparison.
+// goroutinePerConnection runs a conventional Go echo server, with one goroutine per connection, for comparison.
 func goroutinePerConnection(ln net.Listener) {
 	for {
 		conn, err := ln.Accept()
@@ -230,7 +230,8 @@ func startRole(ctx context.Context, tb testing.TB, name string, args ...string) 
 	return stdin, json.NewDecoder(stdout)
 }
 
-// bytesPerConnection is the growth of a server's resident memory per idle connection, after garbage collection.
+// bytesPerConnection measures by how much a server's resident memory grows per idle connection, after garbage
+// collection.
 func bytesPerConnection(tb testing.TB, kind string, n int) int64 {
 	tb.Helper()
 	receive := func(from *json.Decoder, v any) {

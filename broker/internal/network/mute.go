@@ -28,7 +28,8 @@ type timedMute struct {
 }
 
 // Mute holds back the connection's next frame for d (KIP-219). Call it before the current frame is answered; the
-// response is not delayed. A muted connection keeps its slot, holds no goroutine, and can expire as idle.
+// response is not delayed. It does nothing if the connection is already muted or closed. A muted connection keeps its
+// slot, holds no goroutine, and can expire as idle.
 //
 // Reading stops at the first bytes of the next frame. So if a client closes with nothing pending, that is noticed
 // immediately. Requests that it sent before closing are still served, in order.
@@ -82,7 +83,8 @@ func (m *muteTable) remove(c *Conn) {
 	}
 }
 
-// unmute serves what arrived during the mute. A connection that is still sending its response continues by itself.
+// unmute serves the requests that arrived during a mute that has ended. It does nothing if the connection is busy,
+// because reading then resumes once the response is written.
 func (l *loop) unmute(c *Conn) {
 	if !c.runState.CompareAndSwap(runIdle, runBusy) {
 		return

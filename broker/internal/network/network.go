@@ -13,12 +13,12 @@
 //     response.
 //   - To close the connection, the loop removes the socket from epoll, closes it, and only then releases the slot.
 //
-// While a broker-wide connection limit is exceeded, each loop evicts its least recently active connection, one per
-// iteration.
+// While a broker-wide connection limit is exceeded, each loop to which that limit applies evicts one connection per
+// iteration: a half-closed one if it has any, and otherwise the least recently active one.
 //
-// An idle connection holds no goroutine and no buffer. Buffers grow as bytes arrive, not according to the size that a
-// client claims, except within a bounded budget (see large_frames.go). The package knows no Kafka API; the handler
-// interprets the requests.
+// An idle connection holds no goroutine, and no buffer unless it has unconsumed input. Buffers grow as bytes arrive,
+// not according to the size that a client claims, except within a bounded budget (see large_frames.go). The package
+// knows no Kafka API; the handler interprets the requests.
 //
 // Locks are taken in this order: first Conn.mu (one connection's socket, TLS state and output) or closedRing.mu, and
 // then the mutex of the limits, of a loop or of the table. The handler is called with none of them held.
@@ -66,13 +66,13 @@ type Listener struct {
 // Handler processes the requests of connections. For one connection, all methods are called sequentially on its loop's
 // goroutine, so they must not block.
 type Handler interface {
-	// Open is called once a connection is registered and, on a TLS listener, has finished its handshake. state is nil
-	// on a plaintext listener. The handler sets the connection's identity and its own state here. It may keep state and
-	// its certificates, at their cost in memory; the connection does not keep them.
+	// Open is called once a connection is registered and, on a TLS listener, has finished its handshake. The state
+	// parameter is nil on a plaintext listener. The handler calls SetIdentity and SetState here. The connection does
+	// not keep the TLS state or its certificates. The handler may keep them, but that costs memory.
 	Open(c *Conn, state *tls.ConnectionState)
-	// Frame delivers one request, without its size prefix. The handler must complete it with exactly one call of a
-	// Reply method, NoReply or Close, and gets no other frame before that. It may use the memory of frame until that
-	// call, but not afterwards.
+	// Frame delivers one request, without its size prefix. The handler must complete it with exactly one call of Reply,
+	// ReplyFrom, ReplyInParts, ReplyThenClose, NoReply or Close, and gets no other frame before that. It may use the
+	// memory of frame until that call, but not afterwards.
 	Frame(c *Conn, frame []byte)
 	// Ahead previews the next frame, if all of it was read while the current one awaits its response. It is called at
 	// most once per frame. The handler may use the frame's memory from then on, but must not answer it before Frame
@@ -88,7 +88,7 @@ type Options struct {
 	// NodeID is the broker's ID.
 	NodeID  int32
 	Handler Handler
-	// Log may be nil.
+	// Log receives the server's log lines. If it is nil, they are discarded.
 	Log *slog.Logger
 	// Panics handles panics of the server's goroutines. If it is nil, a panic ends the process.
 	Panics *panics.Handler

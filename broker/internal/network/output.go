@@ -22,8 +22,8 @@ type output struct {
 	// cipher holds encrypted TLS records, of which cipherSent bytes are already written.
 	cipher     *buffer
 	cipherSent int
-	// remaining is the part of the response that has not been written or, with TLS, encrypted yet. Only its first ready
-	// bytes are filled in.
+	// remaining is the part of the response that has not been written or, with TLS, encrypted yet. The ready field is
+	// the number of bytes at its start that are filled in and may be sent.
 	remaining []byte
 	ready     int
 	// responseSize is the size of the whole response, which stays in memory until all of it is written. It is counted
@@ -39,10 +39,12 @@ type output struct {
 	writable chan struct{}
 }
 
-// startResponse starts to write frame, of which the first ready bytes are filled in, and reports whether all of it was
-// written. c.mu must be held, and the connection must not be closed.
+// startResponse starts to write frame, and reports whether all of it was written. The ready parameter is the number of
+// bytes at the start of frame that are filled in already. Whatever cannot be written now is kept in c.out. c.mu must be
+// held, and the connection must not be closed.
 func (c *Conn) startResponse(frame []byte, ready int, onSent func(), closeAfter Reason) (done bool, err error) {
 	size := int64(len(frame))
+	// Fast path: write a complete plaintext response directly, which usually saves allocating an output.
 	if c.out == nil && c.session == nil && ready == len(frame) && ready <= maxWritePerTurn {
 		n, writeErr := c.writeSocket(frame)
 		if writeErr != nil || n == len(frame) {
@@ -113,7 +115,7 @@ func (c *Conn) writeOutput() (done bool, err error) {
 	return true, nil
 }
 
-// advance consumes n ready bytes that have been written or encrypted.
+// advance drops the first n bytes of o.remaining, after they have been written or encrypted.
 func (o *output) advance(n int) { o.remaining, o.ready = o.remaining[n:], o.ready-n }
 
 // signalWritable wakes a waiting ReplySplice, because the socket may accept more data or has been closed.
@@ -124,7 +126,7 @@ func (o *output) signalWritable() {
 	}
 }
 
-// finishOutput releases an output that has been written completely. c.mu must be held.
+// finishOutput releases an output that has been written completely, and calls its onSent function. c.mu must be held.
 func (c *Conn) finishOutput() {
 	out := c.out
 	c.loop.server.unsent.Add(-out.responseSize)

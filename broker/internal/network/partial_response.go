@@ -34,9 +34,10 @@ func (c *Conn) ReplyMore(n int) {
 	}
 }
 
-// ReplySplice sends the next n bytes of a response that [Conn.ReplyInParts] began. It moves them from pipe to the
+// ReplySplice sends the next n bytes of a response that [Conn.ReplyInParts] began. It moves them from the pipe to the
 // socket with splice(2), without copying. They must not be the last bytes of the response, and the connection must not
-// use TLS. ReplySplice waits for a slow client until deadline, and returns the number of bytes taken from the pipe.
+// use TLS. It returns the number of bytes taken from the pipe. That is less than n if the deadline passes while it
+// waits for a slow client, or if the connection fails, in which case it is closed.
 func (c *Conn) ReplySplice(pipe, n int, deadline time.Time) (sent int) {
 	for sent < n {
 		moved, writable, err := c.splice(pipe, n-sent)

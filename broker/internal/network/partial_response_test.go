@@ -38,11 +38,11 @@ func replyInRandomParts(t *testing.T, c *Conn, want []byte, random *rand.Rand) {
 	frame := framed(make([]byte, len(want)))
 	c.ReplyInParts(frame, func() { clear(frame) })
 	const prefix = 4
-	for have := prefix; have < len(frame); {
-		n := min(1+random.IntN(random.IntN(400_000)+1), len(frame)-have)
-		part := want[have-prefix : have-prefix+n]
-		if !c.Listener().Protocol.TLS() && random.IntN(2) == 0 && have+n < len(frame) {
-			c.ReplyMore(have)
+	for supplied := prefix; supplied < len(frame); {
+		n := min(1+random.IntN(random.IntN(400_000)+1), len(frame)-supplied)
+		part := want[supplied-prefix : supplied-prefix+n]
+		if !c.Listener().Protocol.TLS() && random.IntN(2) == 0 && supplied+n < len(frame) {
+			c.ReplyMore(supplied)
 			pipe := filledPipe(t, part)
 			sent := c.ReplySplice(pipe, n, time.Now().Add(testTimeout))
 			if sent < n {
@@ -50,35 +50,36 @@ func replyInRandomParts(t *testing.T, c *Conn, want []byte, random *rand.Rand) {
 			}
 			_ = unix.Close(pipe)
 		} else {
-			copy(frame[have:], part)
+			copy(frame[supplied:], part)
 		}
-		have += n
-		c.ReplyMore(have)
+		supplied += n
+		c.ReplyMore(supplied)
 		if random.IntN(10) == 0 {
 			<-time.After(time.Duration(random.IntN(2000)) * time.Microsecond)
 		}
 	}
 }
 
-// The next frame is answered only after a response in parts, however slowly that is supplied and read.
+// Each response in parts arrives intact, and the connection then serves the next request, however slowly the parts are
+// supplied and read.
 func TestAResponseInPartsArrivesWholeAndBeforeTheNext(t *testing.T) {
-	answer := func(question []byte) []byte { return bytes.Repeat(question, 1+3_000_000/len(question)/len(question)) }
-	parts := func() *echoHandler {
+	responseFor := func(request []byte) []byte { return bytes.Repeat(request, 1+3_000_000/len(request)/len(request)) }
+	newHandler := func() *echoHandler {
 		return &echoHandler{onFrame: func(c *Conn, frame []byte) {
-			want, seed := answer(frame), uint64(len(frame))
+			want, seed := responseFor(frame), uint64(len(frame))
 			go replyInRandomParts(t, c, want, rand.New(rand.NewPCG(seed, seed)))
 		}}
 	}
-	runOverPlaintextAndTLS(t, parts, func(t *testing.T, s *testServer, dial func() io.ReadWriteCloser) {
+	runOverPlaintextAndTLS(t, newHandler, func(t *testing.T, s *testServer, dial func() io.ReadWriteCloser) {
 		t.Helper()
 		conn := dial()
 		for n := 1; n <= 12; n++ {
-			question := randomBytes(n * 8)
-			send(t, conn, framed(question))
+			request := randomBytes(n * 8)
+			send(t, conn, framed(request))
 			if n%3 == 0 {
 				<-time.After(20 * time.Millisecond) // so that the response fills the socket buffers
 			}
-			wantFrame(t, conn, answer(question))
+			wantFrame(t, conn, responseFor(request))
 		}
 		testenv.Eventually(t, "nothing is unsent", func() bool { return s.Unsent() == 0 })
 	})
@@ -88,24 +89,24 @@ func TestAResponseInPartsArrivesWholeAndBeforeTheNext(t *testing.T) {
 // usual way.
 func TestReplySpliceWaitsForASlowClientOnlyUntilItsDeadline(t *testing.T) {
 	want := randomBytes(16 << 20)
-	sent, left := make(chan int, 1), make(chan struct{})
+	sent, allWritten := make(chan int, 1), make(chan struct{})
 	s := startServer(t, &echoHandler{onFrame: func(c *Conn, _ []byte) {
 		frame := framed(make([]byte, len(want)))
-		c.ReplyInParts(frame, func() { close(left) })
+		c.ReplyInParts(frame, func() { close(allWritten) })
 		c.ReplyMore(4)
 		go func() {
-			at := 0
-			for until := time.Now().Add(200 * time.Millisecond); ; {
-				n := min(1<<20, len(want)-1-at)
-				pipe := filledPipe(t, want[at:at+n])
-				k := c.ReplySplice(pipe, n, until)
+			offset := 0
+			for deadline := time.Now().Add(200 * time.Millisecond); ; {
+				n := min(1<<20, len(want)-1-offset)
+				pipe := filledPipe(t, want[offset:offset+n])
+				spliced := c.ReplySplice(pipe, n, deadline)
 				_ = unix.Close(pipe)
-				if at += k; k < n {
+				if offset += spliced; spliced < n {
 					break
 				}
 			}
-			sent <- at
-			copy(frame[4+at:], want[at:])
+			sent <- offset
+			copy(frame[4+offset:], want[offset:])
 			c.ReplyMore(len(frame))
 		}()
 	}}, Listener{Protocol: Plaintext})
@@ -119,30 +120,30 @@ func TestReplySpliceWaitsForASlowClientOnlyUntilItsDeadline(t *testing.T) {
 		t.Errorf("the pipe waited %v, want at least 200ms", took)
 	}
 	wantFrame(t, conn, want)
-	<-left
+	<-allWritten
 }
 
 // ReplySplice does not wait for its deadline once the client has disconnected.
 func TestReplySpliceReturnsWhenTheClientDisconnects(t *testing.T) {
-	for name, leave := range map[string]func(*Conn, *net.TCPConn){
+	for name, disconnect := range map[string]func(*Conn, *net.TCPConn){
 		"reset":               func(_ *Conn, conn *net.TCPConn) { reset(conn) },
 		"closed":              func(_ *Conn, conn *net.TCPConn) { _ = conn.Close() },
 		"ended by the broker": func(c *Conn, _ *net.TCPConn) { c.Close(ReasonEngineUnavailable) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			full, done := make(chan *Conn, 1), make(chan struct{})
+			serverConn, done := make(chan *Conn, 1), make(chan struct{})
 			s := startServer(t, &echoHandler{onFrame: func(c *Conn, _ []byte) {
 				frame := framed(make([]byte, 64<<20))
 				c.ReplyInParts(frame, func() { t.Error("all has left") })
 				c.ReplyMore(4)
 				go func() {
 					defer close(done)
-					full <- c
+					serverConn <- c
 					for {
 						pipe := filledPipe(t, make([]byte, 1<<20))
-						k := c.ReplySplice(pipe, 1<<20, time.Now().Add(testTimeout))
+						spliced := c.ReplySplice(pipe, 1<<20, time.Now().Add(testTimeout))
 						_ = unix.Close(pipe)
-						if k < 1<<20 {
+						if spliced < 1<<20 {
 							break
 						}
 					}
@@ -151,9 +152,9 @@ func TestReplySpliceReturnsWhenTheClientDisconnects(t *testing.T) {
 			}}, Listener{Protocol: Plaintext})
 			conn := s.dial(t)
 			send(t, conn, framed([]byte("more")))
-			c := <-full
+			c := <-serverConn
 			testenv.Eventually(t, "some of the answer has left", func() bool { return c.BytesOut() > 0 })
-			leave(c, conn)
+			disconnect(c, conn)
 			select {
 			case <-done:
 			case <-time.After(testTimeout / 2):

@@ -37,7 +37,7 @@ func newRawTLS(t *testing.T, conn *tls.Conn) *rawTLS {
 	if got := conn.ConnectionState().CipherSuite; got != tls.TLS_AES_128_GCM_SHA256 {
 		t.Skipf("cipher suite is %s, and this client knows TLS_AES_128_GCM_SHA256 alone", tls.CipherSuiteName(got))
 	}
-	half := func(name string) direction {
+	copyDirection := func(name string) direction {
 		v := reflect.ValueOf(conn).Elem().FieldByName(name)
 		seq := v.FieldByName("seq")
 		var n [8]byte
@@ -47,10 +47,10 @@ func newRawTLS(t *testing.T, conn *tls.Conn) *rawTLS {
 		return d
 	}
 	raw := reflect.ValueOf(conn).Elem().FieldByName("rawInput")
-	left := (*bytes.Buffer)(unsafe.Pointer(raw.UnsafeAddr())).Bytes()
+	bufferedInput := (*bytes.Buffer)(unsafe.Pointer(raw.UnsafeAddr())).Bytes()
 	return &rawTLS{
-		conn: conn.NetConn(), reader: io.MultiReader(bytes.NewReader(bytes.Clone(left)), conn.NetConn()),
-		in: half("in"), out: half("out"),
+		conn: conn.NetConn(), reader: io.MultiReader(bytes.NewReader(bytes.Clone(bufferedInput)), conn.NetConn()),
+		in: copyDirection("in"), out: copyDirection("out"),
 	}
 }
 
@@ -97,7 +97,7 @@ func expandLabel(t *testing.T, secret []byte, label string, size int) []byte {
 	return key
 }
 
-// seal returns one encrypted record.
+// seal returns one encrypted TLS record with the given content type and data.
 func (r *rawTLS) seal(kind byte, data []byte) []byte {
 	inner := append(bytes.Clone(data), kind)
 	header := []byte{23, 3, 3, 0, 0}
@@ -113,7 +113,7 @@ func (r *rawTLS) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// record reads one record.
+// record reads and decrypts one TLS record, and returns its content type and data.
 func (r *rawTLS) record(t *testing.T) (kind byte, data []byte) {
 	t.Helper()
 	header := make([]byte, recordHeaderSize)

@@ -10,7 +10,7 @@ const (
 	ReasonNone Reason = iota
 	// ReasonClientClosed: the client sent FIN, or close_notify over TLS.
 	ReasonClientClosed
-	// ReasonClientReset: the client sent RST, or vanished and TCP gave up.
+	// ReasonClientReset: the client sent RST, or the socket failed in another way, for example with a TCP timeout.
 	ReasonClientReset
 	// ReasonIdle: nothing was sent or received for connections.max.idle.ms.
 	ReasonIdle
@@ -39,7 +39,7 @@ const (
 	ReasonMalformedRequest
 	// ReasonKilled: closed by an operator's request.
 	ReasonKilled
-	// ReasonListenerChanged: its listener was removed or reconfigured.
+	// ReasonListenerChanged: the connection's listener was removed or reconfigured.
 	ReasonListenerChanged
 	// ReasonPrincipalNotMappable: no principal mapping rule matches the certificate's subject.
 	ReasonPrincipalNotMappable
@@ -95,14 +95,15 @@ func (r Reason) String() string {
 
 // Reasons returns every reason that a closed connection can have, in a fixed order.
 func Reasons() []Reason {
-	all := make([]Reason, 0, reasonCount-1)
+	reasons := make([]Reason, 0, reasonCount-1)
 	for r := ReasonNone + 1; r < reasonCount; r++ {
-		all = append(all, r)
+		reasons = append(reasons, r)
 	}
-	return all
+	return reasons
 }
 
-// isFailure reports whether a close with this reason is logged at INFO instead of DEBUG.
+// isFailure reports whether this reason is a failure rather than a routine close. Failures are logged at INFO instead
+// of DEBUG.
 func (r Reason) isFailure() bool {
 	switch r {
 	case ReasonClientClosed, ReasonClientReset, ReasonIdle, ReasonShutdown, ReasonSessionExpired:
@@ -112,5 +113,6 @@ func (r Reason) isFailure() bool {
 	}
 }
 
-// isClientClose reports whether the client closed or reset the connection, so that a graceful shutdown is pointless.
+// isClientClose reports whether the client closed or reset the connection. The broker then has no need to send
+// close_notify or to call shutdown(2).
 func (r Reason) isClientClose() bool { return r == ReasonClientClosed || r == ReasonClientReset }

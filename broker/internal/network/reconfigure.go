@@ -52,7 +52,8 @@ func (b *Bound) Serve() error {
 	}
 	if s.started {
 		b.listener.start()
-		s.requestEvictionCheck() // the new listener may change which one is protected
+		// with a second listener, the inter-broker listener becomes protected, which changes where to evict
+		s.requestEvictionCheck()
 	}
 	return nil
 }
@@ -67,13 +68,14 @@ func (b *Bound) Discard() {
 }
 
 // setListeners replaces the list of listeners. s.mu must be held.
-func (s *Server) setListeners(all []*listener) {
-	s.listeners = all
-	s.listenerSnapshot.Store(&all)
+func (s *Server) setListeners(listeners []*listener) {
+	s.listeners = listeners
+	s.listenerSnapshot.Store(&listeners)
 }
 
 // Remove closes a listener's socket and removes the listener from the server's counts and limits, which frees its name
-// and port. Its connections stay open until the caller calls finish, which closes them with [ReasonListenerChanged].
+// and port. Its connections stay open until the caller calls the returned function, which closes them with
+// [ReasonListenerChanged].
 func (s *Server) Remove(name string) (finish func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,8 +88,10 @@ func (s *Server) Remove(name string) (finish func(), err error) {
 	l.removed.Store(true)
 	defer func() {
 		if limits := s.options.Limits; limits != nil {
-			limits.RemoveListener(name) // deferred, so that a waiting acceptor is cancelled first
-			s.requestEvictionCheck()    // the inter-broker listener may no longer be protected
+			// This runs last, after l.cancel, so that an acceptor that waits for a slot is cancelled before it can get
+			// ErrNoListener.
+			limits.RemoveListener(name)
+			s.requestEvictionCheck() // the inter-broker listener may no longer be protected
 		}
 	}()
 	if !s.started {
@@ -109,15 +113,16 @@ func (s *Server) Remove(name string) (finish func(), err error) {
 // stopLoops asks all loops of the listener to close their connections and exit.
 func (l *listener) stopLoops() {
 	l.mu.Lock()
-	all := slices.Concat(*l.loops.Load(), l.retiringLoops)
+	loops := slices.Concat(*l.loops.Load(), l.retiringLoops)
 	l.mu.Unlock()
-	for _, lp := range all {
+	for _, lp := range loops {
 		lp.stop()
 	}
 }
 
-// Resize changes a listener's number of loops (num.network.threads). Surplus loops take no new connections. Calling
-// finish stops them and closes their connections, as Kafka does. finish is never nil.
+// Resize changes a listener's number of loops (num.network.threads). Surplus loops take no new connections. Calling the
+// returned function stops them and closes their connections, as Kafka does. That function is never nil, even with an
+// error.
 func (s *Server) Resize(name string, threads int) (finish func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -138,8 +143,8 @@ func (s *Server) Resize(name string, threads int) (finish func(), err error) {
 				go lp.run()
 			}
 		}
-		all := slices.Concat(loops, added)
-		l.loops.Store(&all)
+		grown := slices.Concat(loops, added)
+		l.loops.Store(&grown)
 		return func() {}, nil
 	}
 	kept, retiring := slices.Clone(loops[:threads]), loops[threads:]
@@ -161,8 +166,8 @@ func (s *Server) Resize(name string, threads int) (finish func(), err error) {
 	}, nil
 }
 
-// loopStopped removes a stopped loop from l.retiringLoops, if it is there, and keeps its byte counts in the listener's
-// totals.
+// loopStopped does nothing unless lp is a retiring loop. In that case it removes lp from l.retiringLoops, and adds its
+// byte counts to l.retiredBytes, so that the listener's totals keep them.
 func (l *listener) loopStopped(lp *loop) {
 	l.mu.Lock()
 	i := slices.Index(l.retiringLoops, lp)

@@ -24,7 +24,7 @@ func TestResizeClosesOnlyTheConnectionsOfRetiredLoops(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, conn := range conns {
-		roundTrip(t, conn, []byte("until")) // nothing is closed before finish
+		roundTrip(t, conn, []byte("until")) // no connection is closed until the finish function is called
 	}
 	finish()
 	s.wantClosed(t, ReasonListenerChanged, 6)
@@ -38,33 +38,35 @@ func TestResizeClosesOnlyTheConnectionsOfRetiredLoops(t *testing.T) {
 	if _, err = s.Resize(s.counts().Listener.Name, 2); err != nil {
 		t.Fatal(err)
 	}
-	seen := map[int32]bool{}
+	usedProcessors := map[int32]bool{}
 	for range 4 {
 		roundTrip(t, s.dial(t), []byte("more"))
 	}
 	for c := range s.Connections() {
-		seen[c.loop.processor] = true
+		usedProcessors[c.loop.processor] = true
 	}
-	if !seen[0] || !seen[4] || len(seen) != 2 {
-		t.Errorf("connections are at loops %v, want 0 and 4", seen)
+	if !usedProcessors[0] || !usedProcessors[4] || len(usedProcessors) != 2 {
+		t.Errorf("connections are at loops %v, want 0 and 4", usedProcessors)
 	}
 }
 
-// Whenever it arrives, each connection is served or closed, and no slot, socket or goroutine leaks.
+// Connections that arrive while the listener is being resized are either served or closed, and no slot, socket or
+// goroutine leaks.
 func TestConnectionsMayArriveDuringResizes(t *testing.T) {
 	s := startServer(t, &echoHandler{}, Listener{Threads: 2}, withLimits(quota.Default()))
 	name := s.counts().Listener.Name
-	stop, cancel := context.WithCancel(t.Context())
+	dialCtx, cancel := context.WithCancel(t.Context())
 	var dialing sync.WaitGroup
 	for range 4 {
 		dialing.Go(func() {
-			for stop.Err() == nil {
+			for dialCtx.Err() == nil {
 				conn, err := net.DialTCP("tcp", nil, net.TCPAddrFromAddrPort(s.addr))
 				if err != nil {
 					t.Errorf("dial: %v", err)
 					return
 				}
-				_, _ = conn.Write(framed([]byte("hello"))) // it may be closed already
+				// the error is ignored, because a resize may have closed the connection already
+				_, _ = conn.Write(framed([]byte("hello")))
 				_, _ = conn.Read(make([]byte, 16))
 				_ = conn.Close()
 			}

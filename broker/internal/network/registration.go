@@ -51,7 +51,8 @@ func (l *loop) discardQueuedIfStopping() {
 	}
 }
 
-// register creates a Conn for an admitted socket, and adds it to the connection table and to epoll.
+// register creates a Conn for an admitted socket, and adds it to the connection table, the idle list and epoll. A
+// plaintext connection is then passed to Handler.Open. If epoll rejects the socket, the connection is closed.
 func (l *loop) register(socket acceptedSocket) {
 	c := &Conn{
 		loop:       l,
@@ -89,8 +90,11 @@ func (l *loop) register(socket acceptedSocket) {
 	}
 }
 
-// close closes a connection. Observers that count sockets in the kernel rely on the order: remove the socket from
-// epoll, close it, and only then release the slot. A socket that a thread is waiting on in epoll would outlive
+// close closes a connection, frees its buffers, records it in the history, logs it, and calls Handler.Closed if it was
+// opened. If a close reason was set earlier, that reason is used instead of the given one.
+//
+// Observers that count sockets in the kernel rely on this order: remove the socket from epoll, close it, and only then
+// release the slot. Without the first step, a thread that is waiting in epoll could keep the socket alive after
 // close(2).
 func (l *loop) close(c *Conn, reason Reason, err error) {
 	if c.phase == phaseClosed {
@@ -115,7 +119,8 @@ func (l *loop) close(c *Conn, reason Reason, err error) {
 	}
 	_ = unix.Close(int(c.fd))
 	c.closed = true
-	// otherwise the handler may still read c.in; c.frameBuf is not pooled for the same reason
+	// Return the input buffer to the pool only if the handler has no frame in it. The handler may keep reading a frame
+	// after the close, which is also why c.frameBuf is left to the garbage collector.
 	if !c.nextPreviewed && (c.frameSize == 0 || c.frameBuf != nil) {
 		l.server.buffers.put(c.in)
 	}
@@ -160,7 +165,8 @@ func (l *loop) release(c *Conn, previousPhase phase, reason Reason) {
 	l.listener.ended.Add(1)
 }
 
-// sendCloseNotify sends the TLS close_notify alert, unless other output is pending. c.mu must be held.
+// sendCloseNotify sends the TLS close_notify alert. It does nothing on a plaintext connection, or if other output is
+// pending. c.mu must be held.
 func (c *Conn) sendCloseNotify() {
 	if c.session == nil || c.out != nil {
 		return
@@ -178,16 +184,16 @@ func (l *loop) open(c *Conn, state *tls.ConnectionState) {
 
 // closeAll closes every connection of a stopping loop.
 func (l *loop) closeAll() {
-	all, _, _ := l.idle.inactiveSince(math.MaxInt64)
-	for _, c := range all {
+	conns, _, _ := l.idle.inactiveSince(math.MaxInt64)
+	for _, c := range conns {
 		l.close(c, l.listener.stopReason(), nil)
 	}
 	// Also close the sockets that the acceptor has queued.
 	l.discardQueued()
 }
 
-// logClose logs a closed connection, at INFO for a failure and at DEBUG otherwise. Lines for failures are rate-limited,
-// but the per-reason counters include every close.
+// logClose logs a closed connection. If the reason is a failure, or the connection has an explanation from Explain, it
+// logs at INFO, with a rate limit. Otherwise it logs at DEBUG.
 func (l *loop) logClose(c *Conn, reason Reason, err error) {
 	failure := c.failure.Load()
 	failed := reason.isFailure() || failure != nil
@@ -222,7 +228,7 @@ func (l *loop) logClose(c *Conn, reason Reason, err error) {
 	l.server.log.LogAttrs(ctx, level, "connection closed", attrs...)
 }
 
-// appendFailure adds what is known of a failure to a log line. f and err may be nil.
+// appendFailure appends log attributes that describe f or, if f is nil, err. Both may be nil.
 func appendFailure(attrs []slog.Attr, f *protocol.ConnectionFailure, err error) []slog.Attr {
 	if f == nil {
 		if err != nil {

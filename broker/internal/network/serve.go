@@ -16,8 +16,8 @@ const (
 	// maxReadsPerTurn is how many reads one connection gets before other connections get a turn.
 	maxReadsPerTurn = 16
 	// halfCloseTimeout is how long a connection stays open for a pending response after the client has sent its FIN. A
-	// client that only half-closed still gets a response that is ready in time, and the connection of a client that has
-	// gone does not linger.
+	// FIN does not show whether the client has only half-closed or is gone. In the first case it still gets a response
+	// that is ready in time, and in the second its connection does not linger.
 	halfCloseTimeout = time.Second
 	// maxUnsent bounds the queued output that crypto/tls generates itself (replies to key updates) for a client that
 	// does not read.
@@ -30,8 +30,9 @@ var (
 	errNotReading      = errors.New("client is not reading pending TLS data")
 )
 
-// serve reads from c until it can dispatch a frame or start the TLS handshake, the connection closes, the socket is
-// drained, or c's turn is over. c.runState must not be runIdle.
+// serve reads from c until it can dispatch a frame or start the TLS handshake, or the connection closes. It also stops,
+// and marks c as idle, if the socket has no more data, or if c is muted and has input. After maxReadsPerTurn reads, it
+// posts a task to continue later. c.runState must not be runIdle.
 func (l *loop) serve(c *Conn) {
 	for reads := 0; c.closeReason.Load() == uint32(ReasonNone); reads++ {
 		switch {
@@ -143,8 +144,9 @@ func (l *loop) frameLimit(c *Conn) (limit int, unauthenticated bool) {
 	return l.listener.MaxFrame, false
 }
 
-// refuseFrame closes a connection whose next frame has an invalid size. For an unauthenticated SASL client, it waits
-// for FailureDelay first, as after a wrong password, unless the size is zero. No frame is dispatched during the delay.
+// refuseFrame closes a connection whose next frame has an invalid size. If the client has yet to authenticate with SASL
+// and the size is not zero, the close is delayed by FailureDelay, as after a wrong password. No frame is dispatched
+// during the delay.
 func (l *loop) refuseFrame(c *Conn, data []byte, size, limit int, unauthenticated bool) {
 	reason, err := ReasonOversizeFrame, fmt.Errorf("%w: %d bytes of %d", errOversize, size, limit)
 	switch {
@@ -186,8 +188,8 @@ func (l *loop) readOnce(c *Conn) (Reason, error) {
 	return ReasonNone, nil
 }
 
-// recordRead updates c.drained and c.sawEOF from the result of a read of up to want bytes. It returns a close reason if
-// the read failed.
+// recordRead updates c.drained and c.sawEOF from the result of a read into a buffer of the given size. It returns
+// ReasonClientReset if the read failed, and otherwise ReasonNone.
 func (c *Conn) recordRead(n int, err error, want int) Reason {
 	switch {
 	case n > 0:
@@ -205,7 +207,8 @@ func (c *Conn) recordRead(n int, err error, want int) Reason {
 }
 
 // readOnceTLS reads from the socket once, and decrypts every complete record. A trailing partial record is kept in the
-// session's buffer.
+// session's buffer. Decrypting can make crypto/tls queue replies, such as key updates. readOnceTLS writes those unless
+// a response is being sent, and fails with errNotReading if too many pile up.
 func (l *loop) readOnceTLS(c *Conn) (Reason, error) {
 	s := c.session
 	c.mu.Lock()
@@ -240,7 +243,8 @@ func (l *loop) readOnceTLS(c *Conn) (Reason, error) {
 	return reason, err
 }
 
-// decrypt decrypts the complete records in c.session.raw into c's input. c.mu must be held.
+// decrypt decrypts the complete records in c.session.raw into c's input. It sets c.sawEOF on a close_notify alert, and
+// returns ReasonTLSFailed on a TLS error. c.mu must be held.
 func (l *loop) decrypt(c *Conn) (reason Reason, err error) {
 	s, fields := c.session, &l.server.tlsFields
 	for {
@@ -281,7 +285,8 @@ func (l *loop) readRecord(c *Conn) error {
 	return err
 }
 
-// flush continues to write c's pending output, when the socket may accept more.
+// flush continues to write c's pending output, when the socket may accept more. If that completes a response, it calls
+// afterResponse. On a write error it closes the connection.
 func (l *loop) flush(c *Conn) {
 	c.mu.Lock()
 	if c.closed || c.out == nil {
@@ -302,6 +307,7 @@ func (l *loop) flush(c *Conn) {
 }
 
 // handleHangUp handles hang-up and error events on a connection that is busy or muted, where no read would detect them.
+// It closes a connection that was reset, and starts the half-close timer if the client has only sent a FIN.
 func (l *loop) handleHangUp(c *Conn, events uint32) {
 	switch {
 	case events&(unix.EPOLLHUP|unix.EPOLLERR) != 0:
@@ -311,8 +317,8 @@ func (l *loop) handleHangUp(c *Conn, events uint32) {
 	}
 }
 
-// startHalfCloseTimer gives the current request of a half-closed connection halfCloseTimeout to be answered. It starts
-// at most one timer per request.
+// startHalfCloseTimer starts a timer that closes a half-closed connection unless its current request is answered within
+// halfCloseTimeout. It also adds the connection to l.halfClosed. It starts at most one timer per request.
 func (l *loop) startHalfCloseTimer(c *Conn) {
 	if c.halfCloseFrame == c.frameCount {
 		return

@@ -40,15 +40,16 @@ type Server struct {
 
 	// running counts the goroutines of acceptors, loops and handshakes.
 	running sync.WaitGroup
-	ctx     context.Context //nolint:containedctx // the acceptors' lifetime, which outlasts the call that starts them
+	ctx     context.Context //nolint:containedctx // the acceptors outlive the calls that start them
 	cancel  context.CancelFunc
 
 	// listenerSnapshot lets requestEvictionCheck read the listeners without mu. The slice is immutable.
 	listenerSnapshot atomic.Pointer[[]*listener]
 
-	mu            sync.Mutex // guards the fields below
-	listeners     []*listener
-	removed       []*listener // removed listeners for which Remove's finish has not been called yet
+	mu        sync.Mutex // guards the fields below
+	listeners []*listener
+	// listeners that were removed, but whose loops still run because Remove's finish function has not been called
+	removed       []*listener
 	nextProcessor int32
 	started       bool
 	stopped       bool
@@ -97,6 +98,8 @@ func (s *Server) Listen(l Listener) (netip.AddrPort, error) {
 	return bound.Addr(), bound.Serve()
 }
 
+// bind applies the defaults to l, and creates a listener with a listening socket and loops, none of which is running
+// yet.
 func (s *Server) bind(l Listener) (*listener, error) {
 	l.Backlog = cmp.Or(l.Backlog, 50)
 	l.Threads = cmp.Or(l.Threads, 3)
@@ -141,15 +144,15 @@ func (l *listener) newLoops(n int) ([]*loop, error) {
 	return loops, nil
 }
 
-// prepare creates the loops and starts to listen. Server.mu must be held.
+// prepare creates the loops, calls Options.BeforeListen, and starts to listen. Server.mu must be held.
 func (l *listener) prepare() error {
 	loops, err := l.newLoops(l.Threads)
 	if err != nil {
 		return err
 	}
 	l.loops.Store(&loops)
-	if before := l.server.options.BeforeListen; before != nil {
-		if err := before(l.boundAddr); err != nil {
+	if beforeListen := l.server.options.BeforeListen; beforeListen != nil {
+		if err := beforeListen(l.boundAddr); err != nil {
 			return fmt.Errorf("before listening on port %d: %w", l.boundAddr.Port(), err)
 		}
 	}
@@ -217,7 +220,7 @@ func (s *Server) stop() {
 			l.closeUnstarted()
 			continue
 		}
-		_ = l.socket.Close() // already closed if the listener was removed
+		_ = l.socket.Close() // for a removed listener this fails harmlessly, because its socket is already closed
 		l.stopLoops()
 	}
 }
@@ -262,7 +265,8 @@ func (s *Server) Close(id string) bool {
 	return c != nil
 }
 
-// hasFreeDescriptors reports whether the next file descriptor would be below Options.MaxFiles.
+// hasFreeDescriptors reports whether the next file descriptor would be below Options.MaxFiles. The kernel assigns the
+// lowest free number, so it finds out by opening and closing an eventfd.
 func (s *Server) hasFreeDescriptors() bool {
 	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC)
 	if err != nil {
@@ -272,8 +276,8 @@ func (s *Server) hasFreeDescriptors() bool {
 	return fd < s.options.MaxFiles
 }
 
-// defaultMaxFiles raises the soft RLIMIT_NOFILE to the hard limit. It returns that limit minus a reserve for
-// descriptors other than client connections.
+// defaultMaxFiles tries to raise the soft RLIMIT_NOFILE to the hard limit. It returns the resulting soft limit, minus a
+// reserve for descriptors other than client connections.
 func defaultMaxFiles() int {
 	const unlimited = 1 << 30
 	var limit unix.Rlimit

@@ -322,11 +322,12 @@ func TestShutdownEndsConnectionsInEveryState(t *testing.T) {
 	keys := newPKI(t)
 	hello := clientHello(t, keys.clientConfig())
 	s := startServer(t, &echoHandler{onFrame: func(*Conn, []byte) {}}, keys.tlsListener())
-	s.dial(t)                                                                // silent
-	send(t, s.dial(t), hello[:100])                                          // half a hello
-	send(t, s.dial(t), hello)                                                // in its handshake
-	send(t, s.dialTLS(t, keys.clientConfig()), framed([]byte("unanswered"))) // with a request in flight
-	s.dialTLS(t, keys.clientConfig())                                        // idle
+	s.dial(t) // a client that sends nothing
+	// a client that has sent part of its ClientHello
+	send(t, s.dial(t), hello[:100])
+	send(t, s.dial(t), hello)                                                // a client in the middle of its handshake
+	send(t, s.dialTLS(t, keys.clientConfig()), framed([]byte("unanswered"))) // a client with a request in flight
+	s.dialTLS(t, keys.clientConfig())                                        // an idle client
 	s.wantEstablished(t, 5)
 	testenv.Eventually(t, "two handshakes", func() bool { return s.counts().Handshakes == 2 })
 	if err := s.Shutdown(t.Context()); err != nil {

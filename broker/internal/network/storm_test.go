@@ -36,13 +36,13 @@ func TestSlotsAreExactAfterAThousandConnectionsThatAreReset(t *testing.T) {
 	c := quota.Default()
 	c.MaxConnections, c.MaxSSLConnections, c.MaxPerIP = 50, 30, 40
 	s := startServer(t, &echoHandler{}, keys.tlsListener(), withLimits(c))
-	stays := s.dialTLS(t, keys.clientConfig())
-	roundTrip(t, stays, []byte("in"))
+	longLived := s.dialTLS(t, keys.clientConfig())
+	roundTrip(t, longLived, []byte("in"))
 	const cycles, clients = 1000, 20
 	var storm, watch sync.WaitGroup
-	over, end := context.WithCancel(t.Context())
+	watchCtx, stopWatching := context.WithCancel(t.Context())
 	watch.Go(func() {
-		for over.Err() == nil {
+		for watchCtx.Err() == nil {
 			if n := s.limits.State(); n.Connections < 1 || n.Connections > c.MaxSSLConnections || n.SSL != n.Connections {
 				t.Errorf("%d slots are taken, %d of them by TLS, with %d in all", n.Connections, n.SSL, c.MaxSSLConnections)
 				return
@@ -56,7 +56,7 @@ func TestSlotsAreExactAfterAThousandConnectionsThatAreReset(t *testing.T) {
 				if conn == nil {
 					continue
 				}
-				if i%2 == 0 { // in its handshake
+				if i%2 == 0 { // Every second connection is reset in the middle of its TLS handshake.
 					_, _ = conn.Write(hello)
 					_, _ = conn.Read(make([]byte, 100))
 				}
@@ -65,27 +65,28 @@ func TestSlotsAreExactAfterAThousandConnectionsThatAreReset(t *testing.T) {
 		})
 	}
 	storm.Wait()
-	end()
+	stopWatching()
 	watch.Wait()
 	s.wantSlots(t, 1, 1)
 	if n := s.limits.IP(netip.MustParseAddr("127.0.0.1")).Connections; n != 1 {
 		t.Errorf("the address has %d slots, want 1", n)
 	}
-	roundTrip(t, stays, []byte("still in"))
+	roundTrip(t, longLived, []byte("still in"))
 	testenv.Eventually(t, "the kernel to have one connection", func() bool {
 		open, err := establishedOn(s.addr.Port())
 		return err == nil && len(open) == 1
 	})
 }
 
-// Covers KAFKA-13457.
+// Regression test for the leak of KAFKA-13457: connections that are reset while in the accept queue must leave no slot
+// or socket behind.
 func TestConnectionsThatAreResetBeforeTheyAreAcceptedLeaveNothing(t *testing.T) {
 	for _, bytes := range []string{"", "\x00\x00\x00\x01x"} {
 		c := quota.Default()
 		c.MaxConnections = 1
 		s := startServer(t, &echoHandler{}, Listener{Backlog: 200}, withLimits(c))
-		stays := s.dial(t)
-		roundTrip(t, stays, []byte("takes the slot"))
+		slotHolder := s.dial(t)
+		roundTrip(t, slotHolder, []byte("takes the slot"))
 		for range 200 {
 			conn := s.tryDialFrom("127.0.0.1")
 			_, _ = conn.Write([]byte(bytes))
@@ -93,7 +94,7 @@ func TestConnectionsThatAreResetBeforeTheyAreAcceptedLeaveNothing(t *testing.T) 
 		}
 		last := s.dial(t)
 		send(t, last, framed([]byte("waits")))
-		_ = stays.Close()
+		_ = slotHolder.Close()
 		wantFrame(t, last, []byte("waits"))
 		s.wantSlots(t, 1, 0)
 		s.wantEstablished(t, 1)
@@ -107,24 +108,24 @@ func TestNoSlotIsLeftAfterAStormOfEverything(t *testing.T) {
 	hello := clientHello(t, keys.clientConfig())
 	c := quota.Default()
 	c.MaxConnections = 40
-	sameClass := func(c *Conn, _ *tls.ConnectionState) {
+	checkSlotTLS := func(c *Conn, _ *tls.ConnectionState) {
 		if l := c.Listener(); c.quotaSlot.TLS() != l.Protocol.TLS() {
 			t.Errorf("a connection of %s, which is %v, has a slot with TLS = %t", l.Name, l.Protocol, c.quotaSlot.TLS())
 		}
 	}
-	s := startServer(t, &echoHandler{onOpen: sameClass}, Listener{Threads: 2, IdleTimeout: 500 * time.Millisecond}, withLimits(c))
+	s := startServer(t, &echoHandler{onOpen: checkSlotTLS}, Listener{Threads: 2, IdleTimeout: 500 * time.Millisecond}, withLimits(c))
 	secure := keys.tlsListener()
 	secure.Name, secure.Host, secure.Port = "SECURE", "127.0.0.1", freePort(t)
 	plain := secure
 	plain.Protocol, plain.TLS = Plaintext, nil
 	changing := s.addListener(t, secure)
 
-	over, end := context.WithCancel(t.Context())
+	clientCtx, stopClients := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
 	for i := range 16 {
 		from := netip.AddrFrom4([4]byte{127, 0, 0, byte(1 + i%4)}).String()
 		clients.Go(func() {
-			for over.Err() == nil {
+			for clientCtx.Err() == nil {
 				if rand.IntN(2) == 0 {
 					misbehave(s.tryDialFrom(from), keys, nil)
 				} else {
@@ -143,8 +144,8 @@ func TestNoSlotIsLeftAfterAStormOfEverything(t *testing.T) {
 		}
 		s.limits.Configure(limits)
 		s.limits.SetIPRates(quota.Unlimited, map[netip.Addr]int{netip.MustParseAddr("127.0.0.3"): 20 * (round % 3)})
-		if threads, err := s.Resize("PLAINTEXT", 1+round%4); err == nil {
-			threads()
+		if finishResize, err := s.Resize("PLAINTEXT", 1+round%4); err == nil {
+			finishResize()
 		}
 		if round%4 == 3 {
 			finish, err := s.Remove("SECURE")
@@ -156,14 +157,14 @@ func TestNoSlotIsLeftAfterAStormOfEverything(t *testing.T) {
 		}
 		testenv.Eventually(t, "some time to pass", func() bool { return rand.IntN(10) == 0 })
 	}
-	end()
+	stopClients()
 	s.limits.Configure(quota.Default()) // admits the waiting connections
 	clients.Wait()
 	s.wantSlots(t, 0, 0)
 	s.wantEstablished(t, 0)
 }
 
-// misbehave uses and closes a connection in a randomly chosen way.
+// misbehave uses and closes a connection in a randomly chosen way. It does nothing if conn is nil.
 func misbehave(conn *net.TCPConn, keys *pki, hello []byte) {
 	if conn == nil {
 		return

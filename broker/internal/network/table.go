@@ -18,10 +18,10 @@ type chunk [chunkSize]atomic.Pointer[Conn]
 type table struct {
 	chunks atomic.Pointer[[]*chunk]
 
-	mu         sync.Mutex // guards the fields below, and the growth of chunks
-	free       []int32
-	used       int32
-	generation uint32
+	mu          sync.Mutex // guards the fields below, and the growth of chunks
+	freeSlots   []int32
+	nextNewSlot int32
+	generation  uint32
 }
 
 // add inserts c, and sets its table slot and generation. Together they identify c in epoll events: a slot is reused,
@@ -31,11 +31,11 @@ func (t *table) add(c *Conn) {
 	defer t.mu.Unlock()
 	t.generation++
 	c.generation = t.generation
-	if n := len(t.free); n > 0 {
-		c.tableSlot, t.free = t.free[n-1], t.free[:n-1]
+	if n := len(t.freeSlots); n > 0 {
+		c.tableSlot, t.freeSlots = t.freeSlots[n-1], t.freeSlots[:n-1]
 	} else {
-		c.tableSlot = t.used
-		t.used++
+		c.tableSlot = t.nextNewSlot
+		t.nextNewSlot++
 	}
 	chunks := t.load()
 	if int(c.tableSlot)/chunkSize == len(chunks) {
@@ -50,7 +50,7 @@ func (t *table) remove(c *Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.load()[c.tableSlot/chunkSize][c.tableSlot%chunkSize].Store(nil)
-	t.free = append(t.free, c.tableSlot)
+	t.freeSlots = append(t.freeSlots, c.tableSlot)
 }
 
 // find returns the connection that an epoll event refers to, or nil if it has been removed.

@@ -62,15 +62,15 @@ func TestIdleListKeepsTheOrderOfActivity(t *testing.T) {
 	}
 	want := slices.Clone(conns)
 	rng := rand.New(rand.NewPCG(3, 4))
-	for at := int64(100); at < 1000; at++ {
+	for now := int64(100); now < 1000; now++ {
 		c := conns[rng.IntN(len(conns))]
 		i := slices.Index(want, c)
-		if at%10 == 0 && i >= 0 {
+		if now%10 == 0 && i >= 0 {
 			list.remove(c)
 			want = slices.Delete(want, i, i+1)
 			continue
 		}
-		list.touch(c, at) // has no effect on a removed connection
+		list.touch(c, now) // has no effect on a removed connection
 		if i >= 0 {
 			want = append(slices.Delete(want, i, i+1), c)
 		}

@@ -16,11 +16,11 @@ const throttleCheckInterval = 500 * time.Millisecond
 // connection, and by a timer every throttleCheckInterval, even while the acceptor is blocked. It is safe for concurrent
 // use.
 type throttledSockets struct {
-	listener *listener // set before use
+	listener *listener // set once, when the listener is created
 
 	mu    sync.Mutex // guards the fields below
 	held  heldSocketHeap
-	timer *time.Timer // runs while held is not empty; nil until first needed
+	timer *time.Timer // calls closeDue while any socket is held; nil until first needed
 }
 
 // heldSocket is a throttled socket, with the time on the server's clock at which it is due to be closed.
@@ -29,7 +29,8 @@ type heldSocket struct {
 	due int64
 }
 
-// hold keeps a socket open for delay. A later closeDue closes it.
+// hold keeps a socket open for at least the given delay. The first call of closeDue after that closes it. If no other
+// socket is held, hold starts the timer.
 func (t *throttledSockets) hold(socket acceptedSocket, delay time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,7 +71,7 @@ func (t *throttledSockets) closeAll() {
 
 func (t *throttledSockets) closeUntil(now int64) {
 	for len(t.held) > 0 && t.held[0].due <= now {
-		socket := heap.Pop(&t.held).(heldSocket) //nolint:forcetypeassert // nothing else is pushed
+		socket := heap.Pop(&t.held).(heldSocket) //nolint:forcetypeassert // The heap holds only heldSocket values.
 		t.listener.closeRefused(&socket.acceptedSocket, ReasonPerIPRate)
 	}
 }
@@ -90,7 +91,7 @@ func (h *heldSocketHeap) Less(i, j int) bool { return (*h)[i].due < (*h)[j].due 
 func (h *heldSocketHeap) Swap(i, j int)      { (*h)[i], (*h)[j] = (*h)[j], (*h)[i] }
 
 // Push is part of [heap.Interface].
-func (h *heldSocketHeap) Push(x any) { *h = append(*h, x.(heldSocket)) } //nolint:forcetypeassert // hold pushes only heldSocket values
+func (h *heldSocketHeap) Push(x any) { *h = append(*h, x.(heldSocket)) } //nolint:forcetypeassert // Only heldSocket values are pushed.
 
 // Pop is part of [heap.Interface].
 func (h *heldSocketHeap) Pop() any {

@@ -42,7 +42,8 @@ func (s *testServer) dialFrom(t *testing.T, from string) *net.TCPConn {
 	return conn
 }
 
-// Follows a case of Kafka's own tests.
+// As in Kafka's own tests, a connection beyond its address's rate quota is held without a slot and then closed, and
+// later connections are served again.
 func TestThrottledSocketIsHeldThenClosed(t *testing.T) {
 	s := startServer(t, &echoHandler{}, Listener{}, withIPRates(time.Second, 5, nil))
 	var served []*net.TCPConn
@@ -63,9 +64,9 @@ func TestThrottledSocketIsHeldThenClosed(t *testing.T) {
 	wantEnd(t, held, "")
 	s.wantClosed(t, ReasonPerIPRate, 1)
 	s.wantThrottled(t, 0)
-	all, _, _ := s.ClosedConnections(0)
-	if line := all[0].Timeline(); !all[0].Refused || all[0].Remote.Port() != portOf(held) || line.Closed.Sub(line.Accepted) <= 0 || !line.Admitted.IsZero() {
-		t.Errorf("remembered = %+v, want the held socket", all[0])
+	records, _, _ := s.ClosedConnections(0)
+	if timeline := records[0].Timeline(); !records[0].Refused || records[0].Remote.Port() != portOf(held) || timeline.Closed.Sub(timeline.Accepted) <= 0 || !timeline.Admitted.IsZero() {
+		t.Errorf("remembered = %+v, want the held socket", records[0])
 	}
 	testenv.Eventually(t, "a connection to be served again", func() bool {
 		conn := s.dial(t)
@@ -77,54 +78,57 @@ func TestThrottledSocketIsHeldThenClosed(t *testing.T) {
 	})
 }
 
-// As in Kafka's own tests, they are closed although their throttle time has not ended.
+// As in Kafka's own tests, held sockets are closed when their listener stops, although their throttle time has not
+// ended.
 func TestHeldSocketsAreClosedImmediatelyOnRemoveAndShutdown(t *testing.T) {
 	s := startServer(t, &echoHandler{}, Listener{}, withIPRates(time.Hour, 0, nil))
 	other := s.addListener(t, Listener{Name: "OTHER"})
-	here, there := s.dial(t), other.dial(t)
+	onKeptListener, onRemovedListener := s.dial(t), other.dial(t)
 	testenv.Eventually(t, "two sockets to be held", func() bool { n := s.Counts(); return n[0].Throttled+n[1].Throttled == 2 })
 	s.wantSlots(t, 0, 0)
 	finish, err := s.Remove("OTHER")
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantEnd(t, there, "") // closed before finish, which only registered connections wait for
+	// A held socket is closed by Remove itself. Only registered connections stay open until the finish function is
+	// called.
+	wantEnd(t, onRemovedListener, "")
 	finish()
 	s.wantThrottled(t, 1)
-	_ = here // held until the shutdown, which must not leak it
+	_ = onKeptListener // stays held until the shutdown, whose leak check verifies that it is closed
 }
 
-// Kafka closes the socket with the latest due time first, and so may hold an earlier one for as long as others keep
-// arriving.
+// This differs from Kafka, which closes the socket with the latest due time first, and so may hold an earlier one for
+// as long as others keep arriving.
 func TestTheHeldSocketThatIsDueFirstIsClosedFirst(t *testing.T) {
 	s := startServer(t, &echoHandler{}, Listener{})
 	l := (*s.listenerSnapshot.Load())[0]
-	ours := make([]int, 4)
+	peerFDs := make([]int, 4)
 	for i, delay := range []time.Duration{3 * time.Hour, 0, 2 * time.Hour, 0} {
 		pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		ours[i] = pair[0]
+		peerFDs[i] = pair[0]
 		t.Cleanup(func() { _ = unix.Close(pair[0]) })
 		l.throttled.hold(acceptedSocket{fd: pair[1]}, delay)
 	}
 	closed := func(fd int) bool { n, err := unix.Read(fd, make([]byte, 1)); return n == 0 && err == nil }
 	l.throttled.closeDue()
 	for i, want := range []bool{false, true, false, true} {
-		if got := closed(ours[i]); got != want {
+		if got := closed(peerFDs[i]); got != want {
 			t.Errorf("socket %d closed = %t, want %t", i, got, want)
 		}
 	}
 	l.throttled.closeUntil(l.server.clock.now() + int64(2*time.Hour) + int64(time.Minute))
-	if closed(ours[0]) || !closed(ours[2]) {
+	if closed(peerFDs[0]) || !closed(peerFDs[2]) {
 		t.Error("the one that is due later was closed first")
 	}
-	l.accepted.Add(4) // as if accepted and refused
+	l.accepted.Add(4) // The sockets bypassed the acceptor, so set the counters that the check at shutdown expects.
 	l.refused[ReasonPerIPRate].Add(4)
 }
 
-// The acceptor may be blocked for any length of time.
+// The acceptor may be blocked for any length of time, so a timer must close the held sockets.
 func TestHeldSocketsAreClosedWhileTheAcceptorWaits(t *testing.T) {
 	s := startServer(t, &echoHandler{}, Listener{}, withIPRates(200*time.Millisecond, math.MaxInt32, map[netip.Addr]int{netip.MustParseAddr("127.0.0.2"): 0}))
 	c := quota.Default()
@@ -133,7 +137,7 @@ func TestHeldSocketsAreClosedWhileTheAcceptorWaits(t *testing.T) {
 	held := s.dialFrom(t, "127.0.0.2")
 	s.wantThrottled(t, 1)
 	roundTrip(t, s.dial(t), []byte("takes the slot"))
-	s.dial(t) // the acceptor blocks on this one
+	s.dial(t) // the acceptor blocks, waiting for a slot for this connection
 	testenv.Eventually(t, "the acceptor to hold one", func() bool { return s.counts().Held == 1 })
 	wantEnd(t, held, "")
 	if n := s.counts(); n.Held != 1 {

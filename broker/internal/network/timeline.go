@@ -80,7 +80,7 @@ type timestamps struct {
 	accepted      int64           // time of the accept, on the server's clock
 	inAcceptQueue compactDuration // how long before the accept the connection was established
 	admitted      compactDuration
-	rateWait      compactDuration // this and the next two fields hold a quota.Waited
+	rateWait      compactDuration // rateWait, slotWait and waitLimit hold the fields of a quota.Waited.
 	slotWait      compactDuration
 	waitLimit     quota.Limit
 
@@ -143,22 +143,22 @@ func (s *timestamps) since() time.Time {
 
 // timeline converts s to a Timeline, without LastActive and Closed.
 func (s *timestamps) timeline() Timeline {
-	at := func(a compactDuration) time.Time {
-		if a == unset {
+	stageTime := func(sinceAccept compactDuration) time.Time {
+		if sinceAccept == unset {
 			return time.Time{}
 		}
-		return time.Unix(0, s.acceptedUnix).Add(a.duration())
+		return time.Unix(0, s.acceptedUnix).Add(sinceAccept.duration())
 	}
 	var established time.Time
 	if s.inAcceptQueue != unset {
 		established = time.Unix(0, s.acceptedUnix).Add(-s.inAcceptQueue.duration())
 	}
 	return Timeline{
-		Established: established, Accepted: time.Unix(0, s.acceptedUnix), Admitted: at(s.admitted), Waited: s.waited(),
-		Registered:    at(atomicLoadDuration(&s.registered)),
-		HandshakeDone: at(atomicLoadDuration(&s.handshakeDone)),
-		Authenticated: at(atomicLoadDuration(&s.authenticated)),
-		FirstRequest:  at(atomicLoadDuration(&s.firstRequest)),
+		Established: established, Accepted: time.Unix(0, s.acceptedUnix), Admitted: stageTime(s.admitted), Waited: s.waited(),
+		Registered:    stageTime(atomicLoadDuration(&s.registered)),
+		HandshakeDone: stageTime(atomicLoadDuration(&s.handshakeDone)),
+		Authenticated: stageTime(atomicLoadDuration(&s.authenticated)),
+		FirstRequest:  stageTime(atomicLoadDuration(&s.firstRequest)),
 	}
 }
 

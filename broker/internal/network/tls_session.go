@@ -44,8 +44,8 @@ type handshakeState struct {
 	wake chan struct{}
 	// holdsToken is true while the handshake's goroutine holds a token of the handshakeLimiter.
 	holdsToken bool
-	// plainAlert is the latest record if that was an unencrypted alert. OpenSSL rejects a certificate that way in TLS
-	// 1.3, and crypto/tls reports only a bad record MAC.
+	// plainAlert is the alert in the latest record if that was an unencrypted alert, and otherwise 0. In TLS 1.3,
+	// OpenSSL rejects a certificate with such an alert, for which crypto/tls reports only a bad record MAC.
 	plainAlert tls.AlertError
 }
 
@@ -69,8 +69,8 @@ func (s *tlsSession) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Write queues ciphertext, and during the handshake also sends it. After the handshake, the caller of crypto/tls must
-// hold Conn.mu and call writeOutput afterwards.
+// Write queues ciphertext. During the handshake it also takes Conn.mu and sends the ciphertext. After the handshake,
+// code that calls into crypto/tls must hold Conn.mu itself, and call writeOutput afterwards.
 func (s *tlsSession) Write(p []byte) (int, error) {
 	c := s.conn
 	if s.handshake == nil {
@@ -194,7 +194,7 @@ func (s *tlsSession) LocalAddr() net.Addr { return net.TCPAddrFromAddrPort(s.con
 // RemoteAddr returns the client's address.
 func (s *tlsSession) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(s.conn.remote) }
 
-// SetDeadline does nothing: idle expiry closes the connection.
+// SetDeadline does nothing. The loop's idle timeout closes a connection that stalls.
 func (*tlsSession) SetDeadline(time.Time) error { return nil }
 
 // SetReadDeadline does nothing.

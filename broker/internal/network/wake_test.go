@@ -20,7 +20,7 @@ func TestStoppedLoopIsNeverWoken(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// With a deadline in the past, the loop parks and wakes by itself all the time.
+		// With a deadline in the past, each wait returns immediately, so the loop keeps parking and waking up.
 		if err = lp.epoll.File.SetReadDeadline(time.Unix(1, 0)); err != nil {
 			t.Fatal(err)
 		}
@@ -35,14 +35,15 @@ func TestStoppedLoopIsNeverWoken(t *testing.T) {
 			})
 		}
 		lp.run()
-		var next [2]int // they get the numbers of the loop's two descriptors
-		for i := range next {
-			if next[i], err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err != nil {
+		// two new descriptors, which get the numbers that the loop's epoll instance and eventfd had
+		var reusedFDs [2]int
+		for i := range reusedFDs {
+			if reusedFDs[i], err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err != nil {
 				t.Fatal(err)
 			}
 		}
 		wakers.Wait()
-		for _, fd := range next {
+		for _, fd := range reusedFDs {
 			if _, err = unix.Read(fd, make([]byte, 8)); !errors.Is(err, unix.EAGAIN) {
 				t.Errorf("round %d: read of a file that was opened after the loop ended = %v, want EAGAIN", round, err)
 			}
