@@ -21,7 +21,8 @@ func connectAddresses(b *testing.B, q *Connections, n int) {
 // connection. They must not allocate.
 func benchmarkAdmissions(b *testing.B, c Config, ipRate, addresses int) {
 	b.Helper()
-	q := New(Window{Size: 10 * time.Millisecond}, c) // so that all samples are in use
+	// a short sample size, so that the ring of samples fills up during the benchmark
+	q := New(Window{Size: 10 * time.Millisecond}, c)
 	q.AddListener(external, true)
 	q.AddListener(internal, false)
 	q.SetIPRates(ipRate, nil)
@@ -57,7 +58,7 @@ func BenchmarkAcquire(b *testing.B) {
 	b.Run("limits=all/addresses=10000", func(b *testing.B) { benchmarkAdmissions(b, all, Unlimited-1, 10_000) })
 }
 
-// Each core uses its own listener.
+// All cores acquire and release slots on the same listener, from the same address.
 func BenchmarkAcquireParallel(b *testing.B) {
 	q := New(Window{}, configWith(func(c *Config) { c.MaxPerIP = 1000 }))
 	q.AddListener(external, false)
@@ -74,7 +75,7 @@ func BenchmarkAcquireParallel(b *testing.B) {
 	})
 }
 
-// A network loop calls Exceeded in every iteration.
+// Measures Exceeded, which a network loop calls in every iteration, both below and above the limit.
 func BenchmarkExceeded(b *testing.B) {
 	for name, maximum := range map[string]int{"below": 100, "above": 1} {
 		b.Run(name, func(b *testing.B) {
@@ -90,7 +91,7 @@ func BenchmarkExceeded(b *testing.B) {
 	}
 }
 
-// A released slot goes to a waiter on another listener.
+// Measures the hand-over of the only slot from a closing connection to a waiting one.
 func BenchmarkHandOver(b *testing.B) {
 	q := New(Window{}, configWith(func(c *Config) { c.MaxConnections = 1 }))
 	q.AddListener(external, false)
@@ -162,7 +163,8 @@ func TestAdmissionsAllocateNothing(t *testing.T) {
 	}); got != 0 {
 		t.Errorf("%v allocations an admission, want none", got)
 	}
-	// An address that connects and disconnects does not allocate either.
+	// Without rate quotas, an address that repeatedly connects and disconnects does not allocate either, because its
+	// entry is reused.
 	q.SetIPRates(Unlimited, nil)
 	if got := testing.AllocsPerRun(1000, func() {
 		slot, _, _ := q.Acquire(ctx, external, addr("192.0.2.7"))

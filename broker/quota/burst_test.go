@@ -39,7 +39,7 @@ func admissionsPerSecond(t *testing.T, q *Connections, seconds int) []int {
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(seconds)*time.Second-1)
 	defer cancel()
-	clients := make(chan int, 8) // stands for the kernel's accept queue
+	clients := make(chan int, 8) // simulates the kernel's accept queue
 	for i := range cap(clients) {
 		clients <- i
 	}

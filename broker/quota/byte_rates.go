@@ -11,33 +11,36 @@ import (
 )
 
 const (
-	// sensorBudget bounds the memory of the sensors of one [ByteRates]: about 100,000 groups with short names.
+	// sensorBudget is the memory budget, in bytes, for the sensors of one [ByteRates]. It is enough for about 100,000
+	// groups with short names.
 	sensorBudget = 64 << 20
-	// sensorCost is the estimated size of a sensor with the default window, without its names.
+	// sensorCost is the estimated size in bytes of a sensor with the default window, without its user name and client
+	// ID.
 	sensorCost = 640
 )
 
 // ByteRates enforces one kind of client quota, producer_byte_rate or consumer_byte_rate (KIP-13). While any quota is
-// set, it measures every client. A new quota counts what its clients sent just before, unless it changes their
-// [Group]. Safe for concurrent use.
+// set, it also measures the clients that have none. So a new quota counts what its clients sent just before, unless it
+// changes their [Group]. It is safe for concurrent use.
 //
-// Clients choose their client IDs, so memory is bounded. At the bound, sensors with an empty window are dropped. If
-// that frees nothing, new groups that match a default share one sensor per entity: together they get the quota once.
-// Groups without a quota may fill only half of the memory, and are not measured beyond that.
+// Each group is measured by a sensor. Clients can create any number of groups by changing their client IDs, so the
+// sensors have a memory budget. When that is used up, sensors without recent use are dropped. If that frees too little,
+// new groups whose quota comes from a default entity share one sensor per entity, and so share one quota. A new group
+// without a quota is measured only while less than half of the budget is in use.
 type ByteRates struct {
 	window window
 	start  time.Time
 	budget int
-	limits atomic.Pointer[byteLimits] // nil: no quota is set
+	limits atomic.Pointer[byteLimits] // nil while no quota is set
 
 	mu       sync.Mutex // guards the fields below
 	sensors  map[Group]*list.Element
-	byUse    list.List // of *byteSensor, the least recently used first
+	byUse    list.List // holds *byteSensor values, the least recently used first
 	used     int       // bytes of the budget in use
 	overflow map[ClientEntity]*byteSensor
 }
 
-// byteSensor measures one group.
+// byteSensor measures the byte rate and the throttle time of one group, or of the groups that share an overflow sensor.
 type byteSensor struct {
 	group        Group
 	bytes        rate
@@ -57,7 +60,8 @@ func NewByteRates(w Window) *ByteRates {
 	}
 }
 
-// SetLimits replaces all quotas, in bytes per second. They apply from the next request on, and measured rates are kept.
+// SetLimits replaces all quotas, in bytes per second. They apply from the next request on. Measured rates are kept,
+// except for the shared overflow sensors of entities that no longer have a quota.
 func (b *ByteRates) SetLimits(limits map[ClientEntity]float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -75,14 +79,14 @@ func (b *ByteRates) Record(user, clientID string, bytes int) time.Duration {
 	return b.record(user, clientID, bytes, true)
 }
 
-// Reserve is Record for bytes that are still to be sent. If the throttle time is not zero they are not counted, and the
-// caller must not send them.
+// Reserve is like Record, for bytes that have not been sent yet. If it returns a throttle time above zero, the bytes
+// are not counted, and the caller must not send them.
 func (b *ByteRates) Reserve(user, clientID string, bytes int) time.Duration {
 	return b.record(user, clientID, bytes, false)
 }
 
-// Burst returns the most bytes that a client with an empty window can transfer in one go without being throttled.
-// limited is false if no quota applies to the client.
+// Burst returns the most bytes that a client with no recent traffic can transfer at once without being throttled. The
+// second result is false if no quota applies to the client.
 func (b *ByteRates) Burst(user, clientID string) (bytes float64, limited bool) {
 	limits := b.limits.Load()
 	if limits == nil {
@@ -128,8 +132,9 @@ func (b *ByteRates) record(user, clientID string, bytes int, countIfThrottled bo
 
 func (b *ByteRates) now() int64 { return time.Since(b.start).Milliseconds() }
 
-// sensor returns the sensor that measures a group, creating it if needed. It returns nil if the group has no quota and
-// there is no memory for a new sensor.
+// sensor drops expired sensors, and returns the sensor that measures a group, creating it if needed. If there is no
+// memory for a new sensor, it returns nil for a group without a quota, and the entity's shared overflow sensor for a
+// group whose quota comes from a default entity.
 func (b *ByteRates) sensor(group Group, entity ClientEntity, now int64) *byteSensor {
 	b.expire(now)
 	if e := b.sensors[group]; e != nil {
@@ -148,11 +153,14 @@ func (b *ByteRates) sensor(group Group, entity ClientEntity, now int64) *byteSen
 			}
 			return b.overflow[entity]
 		}
-	default: // one group per configured entity, so clients cannot multiply these
+	// An entity without defaults has only one group, so clients cannot create more sensors this way. Skip the budget
+	// check.
+	default:
 	}
 	s := &byteSensor{group: group}
 	if shared := b.overflow[entity]; shared != nil && b.hasRecentUse(shared, now) {
-		// The group may have been counted in the shared sensor. An empty window would give it a second burst.
+		// Start with a copy of the shared sensor's samples, because the group may have been counted there. With empty
+		// samples it could send a second burst.
 		s.bytes = shared.bytes
 		s.bytes.ring = slices.Clone(shared.bytes.ring)
 	}
@@ -166,8 +174,8 @@ func (b *ByteRates) hasRecentUse(s *byteSensor, now int64) bool {
 	return now-s.lastUse < b.window.expireAge()
 }
 
-// makeRoom drops sensors with an empty window until at most target bytes are in use, and reports whether that
-// succeeded.
+// makeRoom drops sensors that have recorded nothing within their window, least recently used first, until b.used is at
+// most the target. It reports whether it reached the target.
 func (b *ByteRates) makeRoom(target int, now int64) bool {
 	for e := b.byUse.Front(); e != nil && b.used > target && !b.hasRecentUse(sensorOf(e), now); e = b.byUse.Front() {
 		b.drop(e)
@@ -177,8 +185,8 @@ func (b *ByteRates) makeRoom(target int, now int64) bool {
 
 // expire drops the sensors that have been unused for sensorExpiryMs, or for the whole window if that is longer.
 func (b *ByteRates) expire(now int64) {
-	life := max(sensorExpiryMs, b.window.expireAge())
-	for e := b.byUse.Front(); e != nil && now-sensorOf(e).lastUse >= life; e = b.byUse.Front() {
+	maxIdleMs := max(sensorExpiryMs, b.window.expireAge())
+	for e := b.byUse.Front(); e != nil && now-sensorOf(e).lastUse >= maxIdleMs; e = b.byUse.Front() {
 		b.drop(e)
 	}
 }
@@ -190,16 +198,17 @@ func (b *ByteRates) drop(e *list.Element) {
 	b.used -= group.cost()
 }
 
-func sensorOf(e *list.Element) *byteSensor { return e.Value.(*byteSensor) } //nolint:forcetypeassert // byUse holds nothing else
+func sensorOf(e *list.Element) *byteSensor { return e.Value.(*byteSensor) } //nolint:forcetypeassert // byUse holds only *byteSensor values.
 
 // Usage is the measured rate of one group.
 type Usage struct {
 	Group Group
 	// Entity is the entity whose quota applies to the group. It is the zero value if no quota applies.
 	Entity ClientEntity
-	// Overflow marks the sensor that groups of Entity share because memory is full. Group is then empty.
+	// Overflow is true for the sensor that the groups of Entity share because the memory budget is used up. Group is
+	// then empty.
 	Overflow     bool
-	PerSecond    float64 // bytes
+	PerSecond    float64 // bytes per second
 	ThrottleTime float64 // recent average in milliseconds; NaN if the group was not throttled
 }
 
@@ -208,16 +217,16 @@ func (b *ByteRates) Usage() []Usage {
 	b.mu.Lock()
 	now := b.now()
 	b.expire(now)
-	all := make([]Usage, 0, len(b.sensors)+len(b.overflow))
+	usages := make([]Usage, 0, len(b.sensors)+len(b.overflow))
 	add := func(s *byteSensor, u Usage) {
 		u.PerSecond, _ = s.bytes.measure(b.window, now)
 		u.ThrottleTime = s.throttleTime.measure(now)
-		all = append(all, u)
+		usages = append(usages, u)
 	}
 	for group, e := range b.sensors {
 		add(sensorOf(e), Usage{Group: group})
 	}
-	groupCount := len(all)
+	groupCount := len(usages)
 	for entity, s := range b.overflow {
 		if b.hasRecentUse(s, now) {
 			add(s, Usage{Entity: entity, Overflow: true})
@@ -225,9 +234,9 @@ func (b *ByteRates) Usage() []Usage {
 	}
 	b.mu.Unlock()
 	if limits := b.limits.Load(); limits != nil {
-		for i := range all[:groupCount] {
-			all[i].Entity, _, _ = limits.quota(all[i].Group)
+		for i := range usages[:groupCount] {
+			usages[i].Entity, _, _ = limits.quota(usages[i].Group)
 		}
 	}
-	return all
+	return usages
 }

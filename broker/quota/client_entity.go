@@ -2,11 +2,11 @@ package quota
 
 // Name is the user or the client ID of a [ClientEntity]. The zero value means that the entity has no such part.
 type Name struct {
-	Value   string // "" for the default
+	Value   string // the user name or client ID; "" if Default is set
 	Default bool
 }
 
-// ClientEntity is what a byte-rate quota is set on: a user, a client ID, or both.
+// ClientEntity is the entity on which a byte-rate quota is set: a user, a client ID, or both.
 type ClientEntity struct{ User, ClientID Name }
 
 // Group identifies the clients that share one measured rate, as Kafka's metric tags do. An empty field stands for any
@@ -54,7 +54,8 @@ func (l *byteLimits) group(user, clientID string) Group {
 	return Group{ClientID: clientID}
 }
 
-// quota returns the entity whose quota applies to a group. As in Kafka, a default does not match an empty name.
+// quota returns the most specific entity with a quota that matches a group, and that quota. The last result is false if
+// there is none. As in Kafka, a default does not match an empty name.
 func (l *byteLimits) quota(g Group) (entity ClientEntity, limit float64, limited bool) {
 	for _, u := range [...]Name{{Value: g.User}, {Default: g.User != ""}} {
 		for _, c := range [...]Name{{Value: g.ClientID}, {Default: g.ClientID != ""}} {

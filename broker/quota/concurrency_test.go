@@ -24,15 +24,15 @@ func TestConcurrentUseLeaksNoSlots(t *testing.T) {
 	}
 	ctx, stop := context.WithTimeout(t.Context(), 700*time.Millisecond)
 	defer stop()
-	var all sync.WaitGroup
+	var workers sync.WaitGroup
 	var open sync.Map // maps each *Slot to its listener's name
 	for i, name := range names {
-		all.Go(func() { runAcceptor(ctx, t, q, name, &open, rand.New(rand.NewPCG(1, uint64(i)))) })
-		all.Go(func() { runCloser(ctx, q, name, &open, rand.New(rand.NewPCG(2, uint64(i)))) })
+		workers.Go(func() { runAcceptor(ctx, t, q, name, &open, rand.New(rand.NewPCG(1, uint64(i)))) })
+		workers.Go(func() { runCloser(ctx, q, name, &open, rand.New(rand.NewPCG(2, uint64(i)))) })
 	}
-	all.Go(func() { runReconfigurer(ctx, q, rand.New(rand.NewPCG(3, 0))) })
-	all.Go(func() { runStateReader(ctx, q) })
-	all.Wait()
+	workers.Go(func() { runReconfigurer(ctx, q, rand.New(rand.NewPCG(3, 0))) })
+	workers.Go(func() { runStateReader(ctx, q) })
+	workers.Wait()
 	n := 0
 	open.Range(func(slot, _ any) bool {
 		n++
@@ -51,14 +51,14 @@ func runAcceptor(ctx context.Context, t *testing.T, q *Connections, name string,
 		attemptCtx, cancel := context.WithTimeout(ctx, time.Duration(1+r.IntN(20))*time.Millisecond)
 		slot, _, err := q.Acquire(attemptCtx, name, netip.AddrFrom4([4]byte{10, 0, 0, byte(r.IntN(20))}))
 		cancel()
-		var many *TooManyError
-		var held *ThrottledError
+		var tooMany *TooManyError
+		var throttled *ThrottledError
 		switch {
 		case err == nil:
 			open.Store(&slot, name)
-		case errors.As(err, &many):
+		case errors.As(err, &tooMany):
 			slot.Release()
-		case errors.As(err, &held), errors.Is(err, ErrNoListener), errors.Is(err, context.DeadlineExceeded):
+		case errors.As(err, &throttled), errors.Is(err, ErrNoListener), errors.Is(err, context.DeadlineExceeded):
 		default:
 			t.Error(err)
 			return
@@ -66,7 +66,7 @@ func runAcceptor(ctx context.Context, t *testing.T, q *Connections, name string,
 	}
 }
 
-// runCloser acts as a listener's network loops. It evicts excess connections, and closes others at random.
+// runCloser simulates a listener's network loops. It evicts excess connections, and closes others at random.
 func runCloser(ctx context.Context, q *Connections, name string, open *sync.Map, r *rand.Rand) {
 	for ctx.Err() == nil {
 		open.Range(func(slot, listenerName any) bool {

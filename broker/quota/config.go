@@ -13,7 +13,8 @@ const Unlimited = math.MaxInt32
 // Config holds the connection limits. A maximum of zero admits no connection, and [Unlimited] turns a limit off. Start
 // from [Default], not from the zero value.
 type Config struct {
-	MaxConnections    int // broker-wide; a protected listener is exempt, but its connections count
+	// maximum for the whole broker; a protected listener is exempt from it, but its connections count towards it
+	MaxConnections    int
 	MaxSSLConnections int // like MaxConnections, for TLS listeners only
 	MaxPerIP          int // per address, across all listeners
 	CreationRate      int // new connections per second, broker-wide, excluding a protected listener

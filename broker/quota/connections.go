@@ -14,7 +14,7 @@ type Connections struct {
 	window   window
 	start    time.Time // origin of the millisecond timestamps of the rates
 	onExcess func()
-	excess   atomic.Int64 // connections above the limits that are not yet claimed for eviction
+	excess   atomic.Int64 // result of unclaimedExcess, kept here so that Exceeded can read it without the lock
 
 	mu           sync.Mutex // guards the fields below
 	config       Config
@@ -41,9 +41,9 @@ func New(w Window, c Config) *Connections {
 	return q
 }
 
-// OnExcess sets the callback that runs when connections may have to be evicted. In response, each network loop should
-// soon check [Connections.Exceeded]. f runs on the goroutine that caused the excess, with no lock of this package held.
-// It may run concurrently, and must not block. Call OnExcess once, before any other use of q.
+// OnExcess sets the callback that runs when the number of connections to evict has grown. In response, each network
+// loop should soon check [Connections.Exceeded]. f runs on the goroutine that caused the excess, with no lock of this
+// package held. It may run concurrently, and must not block. Call OnExcess once, before q is used concurrently.
 func (q *Connections) OnExcess(f func()) { q.onExcess = f }
 
 // Configure replaces all limits except the per-IP rates. Waiting connections are admitted if the new limits allow it. A
@@ -60,7 +60,8 @@ func (q *Connections) Configure(c Config) {
 }
 
 // SetIPRates replaces the per-IP connection rate quotas (KIP-612), in connections per second. An override takes
-// precedence over byDefault. [Unlimited] means no quota. Zero throttles every connection for one [Window.Size].
+// precedence over byDefault. [Unlimited] means no quota. With a quota of zero, every connection is held for one
+// [Window.Size] and then closed.
 func (q *Connections) SetIPRates(byDefault int, overrides map[netip.Addr]int) {
 	overrides = canonicalKeys(overrides)
 	q.mu.Lock()
@@ -71,7 +72,8 @@ func (q *Connections) SetIPRates(byDefault int, overrides map[netip.Addr]int) {
 // millisSinceStart converts now to the timestamp that the rates use.
 func (q *Connections) millisSinceStart(now time.Time) int64 { return now.Sub(q.start).Milliseconds() }
 
-// beginUpdate locks q.mu for a change that may end a wait. It first records the limit that blocks each waiter.
+// beginUpdate locks q.mu for a change that may end a wait. Before that change is made, it records the limit that blocks
+// each waiter.
 func (q *Connections) beginUpdate() {
 	q.mu.Lock()
 	q.recordBlockingLimits()

@@ -17,8 +17,9 @@ func (q *Connections) Exceeded(name string) bool {
 }
 
 // Evict tries to claim the connection for eviction. If it returns true, the caller must close the connection now,
-// because the returned limit is exceeded. The claim ends when the slot is released. A claimed connection no longer
-// counts towards the excess, so several loops together evict no more connections than necessary.
+// because the returned limit is exceeded. It returns false if no limit requires the eviction, or the connection is
+// claimed already. The claim ends when the slot is released. A claimed connection no longer counts towards the excess,
+// so several loops together evict no more connections than necessary.
 func (s *Slot) Evict() (Limit, bool) {
 	if s.listener == nil || s.claimed {
 		return None, false
@@ -60,8 +61,8 @@ func (q *Connections) exceededLimit(l *listener, tls bool) Limit {
 	}
 }
 
-// unclaimedExcess returns the number of connections above the broker-wide limits, not counting those that are already
-// claimed.
+// unclaimedExcess returns by how many connections the broker exceeds max.connections or max.ssl.connections, whichever
+// is more. Connections that are already claimed for eviction do not count.
 func (q *Connections) unclaimedExcess() int64 {
 	total := q.total - q.claims - q.config.MaxConnections
 	ssl := q.ssl - q.sslClaims - q.config.MaxSSLConnections

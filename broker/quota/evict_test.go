@@ -15,13 +15,13 @@ func TestLoopsEvictTogetherNoMoreThanTheExcess(t *testing.T) {
 	for _, tls := range []bool{false, true} {
 		q := New(Window{}, Default())
 		q.AddListener(external, tls)
-		shares := make([][]*Slot, loops)
+		slotsByLoop := make([][]*Slot, loops)
 		for i := range connections {
 			s, _, err := q.Acquire(t.Context(), external, netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}))
 			if err != nil {
 				t.Fatal(err)
 			}
-			shares[i%loops] = append(shares[i%loops], &s)
+			slotsByLoop[i%loops] = append(slotsByLoop[i%loops], &s)
 		}
 		c := Default()
 		c.MaxConnections = limit
@@ -32,11 +32,11 @@ func TestLoopsEvictTogetherNoMoreThanTheExcess(t *testing.T) {
 		q.Configure(c)
 		var evicted atomic.Int64
 		var running sync.WaitGroup
-		for i, share := range shares {
+		for i, loopSlots := range slotsByLoop {
 			running.Go(func() {
 				r := rand.New(rand.NewPCG(1, uint64(i)))
-				var closing []*Slot // claimed, and closed only later
-				for _, s := range share {
+				var closing []*Slot // slots that are claimed for eviction, but not released yet
+				for _, s := range loopSlots {
 					if !q.Exceeded(external) {
 						break
 					}
@@ -68,22 +68,22 @@ func TestLoopsEvictTogetherNoMoreThanTheExcess(t *testing.T) {
 func TestAnotherCloseDoesNotEndAClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(Default())
-		in := open(t, q, external, 4)
+		admitted := open(t, q, external, 4)
 		q.Configure(configWith(func(c *Config) { c.MaxConnections = 2 }))
-		if limit, ok := in[0].slot.Evict(); !ok || limit != MaxConnections {
+		if limit, ok := admitted[0].slot.Evict(); !ok || limit != MaxConnections {
 			t.Fatalf("Evict() = %v, %v", limit, ok)
 		}
-		if _, ok := in[0].slot.Evict(); ok {
+		if _, ok := admitted[0].slot.Evict(); ok {
 			t.Error("a connection was claimed twice")
 		}
-		in[1].slot.Release()
+		admitted[1].slot.Release()
 		if q.Exceeded(external) {
 			t.Error("Exceeded() although one has closed and the other is claimed")
 		}
-		if _, ok := in[2].slot.Evict(); ok {
+		if _, ok := admitted[2].slot.Evict(); ok {
 			t.Error("more was claimed than the excess")
 		}
-		in[0].slot.Release()
+		admitted[0].slot.Release()
 		if got := q.State().Connections; got != 2 || q.Exceeded(external) {
 			t.Errorf("connections = %d, want 2", got)
 		}
@@ -94,12 +94,12 @@ func TestAnotherCloseDoesNotEndAClaim(t *testing.T) {
 func TestOneEvictionCountsForBothLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withTLS(Default(), false)
-		in, plain := open(t, q, secure, 2), open(t, q, external, 2)
+		tlsConns, plain := open(t, q, secure, 2), open(t, q, external, 2)
 		q.Configure(configWith(func(c *Config) { c.MaxConnections, c.MaxSSLConnections = 3, 1 }))
-		if _, ok := in[0].slot.Evict(); !ok {
+		if _, ok := tlsConns[0].slot.Evict(); !ok {
 			t.Fatal("no claim")
 		}
-		for _, a := range append(plain, in[1]) {
+		for _, a := range append(plain, tlsConns[1]) {
 			if limit, ok := a.slot.Evict(); ok {
 				t.Errorf("another was claimed for %v", limit)
 			}
@@ -134,9 +134,9 @@ func TestLoopsAreWokenWhenThereIsMoreExcess(t *testing.T) {
 		woken := 0
 		q.OnExcess(func() {
 			woken++
-			q.State() // no lock is held
+			q.State() // would deadlock if the callback ran with the lock held
 		})
-		in := open(t, q, external, 2)
+		admitted := open(t, q, external, 2)
 		if woken != 0 {
 			t.Errorf("woken %d times without an excess", woken)
 		}
@@ -145,8 +145,8 @@ func TestLoopsAreWokenWhenThereIsMoreExcess(t *testing.T) {
 		if woken != 2 {
 			t.Errorf("woken %d times by two inter-broker connections, want 2", woken)
 		}
-		in[0].slot.Evict()
-		in[0].slot.Release()
+		admitted[0].slot.Evict()
+		admitted[0].slot.Release()
 		if woken != 2 || !q.Exceeded(external) {
 			t.Errorf("woken %d times, exceeded %v", woken, q.Exceeded(external))
 		}

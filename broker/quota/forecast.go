@@ -38,15 +38,15 @@ func (q *Connections) Forecast(name string, addr netip.Addr) (Forecast, error) {
 		forecast.Delay, forecast.Rate = listenerDelay, ListenerConnectionRate
 	}
 	connected := 0
-	var measured rate
+	var ipRate rate
 	if e := q.ips.entries[addr]; e != nil {
 		connected = e.count
 		if e.sensor != nil {
-			measured = e.sensor.rate
+			ipRate = e.sensor.rate
 		}
 	}
 	if limit, _ := q.ips.rateLimit(addr); limit != Unlimited {
-		forecast.IPDelay = measured.predictThrottle(q.window, limit, nowMs)
+		forecast.IPDelay = ipRate.predictThrottle(q.window, limit, nowMs)
 	}
 	limit, _ := q.config.maxForIP(addr)
 	forecast.TooMany = connected >= limit

@@ -73,18 +73,19 @@ func (f Forecast) checkAgainstAcquire(t *testing.T, q *Connections, name string,
 		t.Fatalf("waited = %+v, want %+v of %+v", waited, want, f)
 	}
 	var throttled *ThrottledError
-	var many *TooManyError
+	var tooMany *TooManyError
 	switch {
 	case f.Slot != None:
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("without a slot: %v", err)
 		}
-	case f.Delay > 0: // the address's rate has changed during the delay
+	// The address's rate changes during the delay, so the forecast for the per-IP limits cannot be checked.
+	case f.Delay > 0:
 	case f.IPDelay > 0:
 		if !errors.As(err, &throttled) || throttled.Delay != f.IPDelay {
 			t.Fatalf("over the address's rate: %v, want %v", err, f.IPDelay)
 		}
-	case f.TooMany != errors.As(err, &many):
+	case f.TooMany != errors.As(err, &tooMany):
 		t.Fatalf("error = %v, foretold %+v", err, f)
 	case !f.TooMany && err != nil:
 		t.Fatal(err)

@@ -25,7 +25,8 @@ func clientAddr(listener string) netip.Addr {
 	return netip.AddrFrom4([4]byte{10, 0, 0, listener[0]})
 }
 
-// configWith returns the default config with INTERNAL as the inter-broker listener, modified by change.
+// configWith returns the default config with INTERNAL as the inter-broker listener, after applying the given function
+// to it.
 func configWith(change func(c *Config)) Config {
 	c := Default()
 	c.InterBroker = internal
@@ -79,15 +80,15 @@ func (a *attempt) isWaiting() bool {
 // open opens n connections, each of which must be admitted without waiting.
 func open(t *testing.T, q *Connections, listener string, n int) []*attempt {
 	t.Helper()
-	all := make([]*attempt, n)
-	for i := range all {
-		all[i] = connect(t, q, listener, clientAddr(listener))
-		if all[i].isWaiting() || all[i].err != nil || all[i].waited != (Waited{}) {
+	attempts := make([]*attempt, n)
+	for i := range attempts {
+		attempts[i] = connect(t, q, listener, clientAddr(listener))
+		if attempts[i].isWaiting() || attempts[i].err != nil || attempts[i].waited != (Waited{}) {
 			t.Fatalf("connection %d on %s: waits %v, error %v, waited %v; want it open at once",
-				i+1, listener, all[i].isWaiting(), all[i].err, all[i].waited)
+				i+1, listener, attempts[i].isWaiting(), attempts[i].err, attempts[i].waited)
 		}
 	}
-	return all
+	return attempts
 }
 
 func (a *attempt) mustWait(t *testing.T, why string) {
@@ -97,10 +98,10 @@ func (a *attempt) mustWait(t *testing.T, why string) {
 	}
 }
 
-func (a *attempt) mustBeAdmitted(t *testing.T, why string) {
+func (a *attempt) mustBeAdmitted(t *testing.T, description string) {
 	t.Helper()
 	if a.isWaiting() || a.err != nil {
-		t.Fatalf("%s: waits %v, error %v, want it open", why, a.isWaiting(), a.err)
+		t.Fatalf("%s: waits %v, error %v, want it open", description, a.isWaiting(), a.err)
 	}
 }
 
@@ -135,7 +136,7 @@ func advanceTime(d time.Duration) {
 
 // acceptConnections mirrors the helper of that name in Kafka's tests. It opens n connections, one per interval, or more
 // slowly if the limits require it. It returns how many were throttled by the per-IP rate, and the elapsed time.
-func acceptConnections(t *testing.T, q *Connections, listener string, from netip.Addr, n int, interval time.Duration) (held int, took time.Duration) {
+func acceptConnections(t *testing.T, q *Connections, listener string, from netip.Addr, n int, interval time.Duration) (throttledCount int, took time.Duration) {
 	t.Helper()
 	start := time.Now()
 	next := start.Add(interval)
@@ -144,7 +145,7 @@ func acceptConnections(t *testing.T, q *Connections, listener string, from netip
 		var throttled *ThrottledError
 		switch {
 		case errors.As(err, &throttled):
-			held++
+			throttledCount++
 		case err != nil:
 			t.Error(err)
 		}
@@ -153,5 +154,5 @@ func acceptConnections(t *testing.T, q *Connections, listener string, from netip
 		}
 		next = next.Add(interval)
 	}
-	return held, time.Since(start)
+	return throttledCount, time.Since(start)
 }

@@ -11,8 +11,8 @@ const (
 	sensorExpiryMs = int64(time.Hour / time.Millisecond)
 	// maxSpareEntries bounds the unused entries that are kept for reuse.
 	maxSpareEntries = 256
-	// expiriesPerAdmission bounds the expired sensors that one admission drops. An admission creates at most one
-	// sensor, so expiry keeps up.
+	// expiriesPerAdmission is the most expired sensors that one admission drops. An admission creates at most one
+	// sensor, so expired sensors are dropped faster than new ones are created.
 	expiriesPerAdmission = 2
 	// shrinkThreshold is the peak number of addresses above which the map is rebuilt once most of them are gone. A Go
 	// map never shrinks by itself.
@@ -44,7 +44,7 @@ type ipTable struct {
 	connected     int // number of entries with connections
 	defaultRate   int
 	rateOverrides map[netip.Addr]int
-	sensors       ipSensor // root of the list of sensors
+	sensors       ipSensor // sentinel of the circular list of sensors
 	spare         []*ipEntry
 }
 
@@ -71,7 +71,8 @@ func (t *ipTable) getOrCreate(addr netip.Addr) *ipEntry {
 	return e
 }
 
-// dropIfUnused removes the entry if it has neither connections nor a sensor.
+// dropIfUnused removes the entry if it has neither connections nor a sensor, and may keep it for reuse. It also
+// rebuilds the map, to free memory, once that has shrunk far below a large peak.
 func (t *ipTable) dropIfUnused(e *ipEntry) {
 	if e.count > 0 || e.sensor != nil {
 		return
@@ -105,7 +106,7 @@ func (t *ipTable) touchSensor(e *ipEntry, now int64) *ipSensor {
 		e.sensor = s
 	} else {
 		s.prev.next, s.next.prev = s.next, s.prev
-		if now-s.lastUse > sensorExpiryMs { // expired, but not dropped yet
+		if now-s.lastUse > sensorExpiryMs { // The sensor has expired but was not dropped yet, so start it empty.
 			s.rate = rate{}
 		}
 	}
@@ -116,8 +117,8 @@ func (t *ipTable) touchSensor(e *ipEntry, now int64) *ipSensor {
 	return s
 }
 
-// expireSensors drops up to budget sensors that have been unused for an hour. It returns false if it used up the
-// budget, so that expired sensors may remain.
+// expireSensors drops sensors that have been unused for over an hour, but no more than the given number. It returns
+// false if it dropped that many, in which case expired sensors may remain.
 func (t *ipTable) expireSensors(now int64, budget int) bool {
 	for ; budget > 0; budget-- {
 		s := t.sensors.next

@@ -57,7 +57,7 @@ func TestUnusedAddressesAreDropped(t *testing.T) {
 		q := withListeners(configWith(func(c *Config) { c.MaxPerIP = 1 }))
 		var slots []*Slot
 		for i := range 1000 {
-			for range 2 { // the second is refused
+			for range 2 { // The second connection exceeds the per-IP maximum, but still gets a slot.
 				s, _, _ := q.Acquire(t.Context(), external, netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}))
 				slots = append(slots, &s)
 			}
@@ -74,7 +74,7 @@ func TestUnusedAddressesAreDropped(t *testing.T) {
 	})
 }
 
-// The memory for a burst of addresses is freed.
+// After 200,000 addresses have connected and disconnected, the memory for tracking them is freed.
 func TestMemoryOfManyAddressesIsFreed(t *testing.T) {
 	heap := func() int64 {
 		runtime.GC()
@@ -84,7 +84,7 @@ func TestMemoryOfManyAddressesIsFreed(t *testing.T) {
 	}
 	q := New(Window{}, Default())
 	q.AddListener(external, false)
-	stays, _, err := q.Acquire(t.Context(), external, addr("192.0.2.1"))
+	longLived, _, err := q.Acquire(t.Context(), external, addr("192.0.2.1"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,19 +102,19 @@ func TestMemoryOfManyAddressesIsFreed(t *testing.T) {
 	if kept := after - before; kept > 1<<20 {
 		t.Errorf("%d bytes are kept of %d", kept, full-before)
 	}
-	stays.Release()
+	longLived.Release()
 	if len(q.ips.entries) != 0 {
 		t.Errorf("%d entries are left", len(q.ips.entries))
 	}
 }
 
 func measuredIPRates(q *Connections) map[netip.Addr]float64 {
-	all := map[netip.Addr]float64{}
+	rates := map[netip.Addr]float64{}
 	q.EachIPRate(func(a netip.Addr, perSecond float64) bool {
-		all[a] = perSecond
+		rates[a] = perSecond
 		return true
 	})
-	return all
+	return rates
 }
 
 // An address's rate is measured from its first connection under a quota until
@@ -134,7 +134,7 @@ func TestSensorsOfAddressesExpire(t *testing.T) {
 		}
 		advanceTime(30 * time.Minute)
 		q.SetIPRates(Unlimited, nil)
-		c := open(t, q, external, 1)[0] // not measured any more
+		c := open(t, q, external, 1)[0] // the address has no quota now, so this connection does not refresh its sensor
 		q.SetIPRates(10, map[netip.Addr]int{clientAddr(external): Unlimited})
 		d := connect(t, q, admin, clientAddr(admin))
 		advanceTime(30 * time.Minute)
@@ -153,7 +153,8 @@ func TestSensorsOfAddressesExpire(t *testing.T) {
 			t.Errorf("entries = %d, want the one with a sensor", got)
 		}
 		advanceTime(time.Hour)
-		connect(t, q, external, clientAddr(external)).slot.Release() // any admission drops expired sensors
+		// any admission drops expired sensors, even those of other addresses
+		connect(t, q, external, clientAddr(external)).slot.Release()
 		if got := len(q.ips.entries); got != 0 {
 			t.Errorf("entries = %d, want none", got)
 		}
@@ -171,7 +172,8 @@ func TestExpiredSensorIsReset(t *testing.T) {
 			connect(t, q, external, a)
 		}
 		advanceTime(time.Hour + time.Millisecond)
-		last := addrs[len(addrs)-1] // an admission drops only two sensors, so this one is still there
+		// One admission drops only the two oldest expired sensors, so this address's sensor is not dropped.
+		last := addrs[len(addrs)-1]
 		connect(t, q, external, last)
 		if got, want := q.IP(last).CreationRate, 1/(3*time.Hour).Seconds(); got != want {
 			t.Errorf("rate = %v, want one connection in a window: %v", got, want)
@@ -204,11 +206,11 @@ func TestEachIPListsAddressesWithConnections(t *testing.T) {
 		q.SetIPRates(Unlimited, map[netip.Addr]int{addr("192.0.2.1"): 5})
 		open(t, q, external, 2)
 		open(t, q, admin, 3)
-		connect(t, q, external, addr("192.0.2.1")).slot.Release() // a sensor is left
+		connect(t, q, external, addr("192.0.2.1")).slot.Release() // this address keeps a sensor, but has no connection
 		got := map[netip.Addr]int{}
 		q.EachIP(func(a netip.Addr, n int) bool {
 			got[a] = n
-			q.IP(a) // no lock is held
+			q.IP(a) // would deadlock if the callback ran with the lock held
 			return true
 		})
 		if len(got) != 2 || got[clientAddr(external)] != 2 || got[clientAddr(admin)] != 3 {

@@ -26,7 +26,7 @@ func TestLimitsHaveKafkasNames(t *testing.T) {
 	}
 }
 
-// Modifying the caller's maps afterwards has no effect.
+// New and SetIPRates copy their maps, so the caller's later changes to them have no effect.
 func TestConfigsAreCopied(t *testing.T) {
 	c := configWith(func(c *Config) { c.PerIP = map[netip.Addr]int{clientAddr(external): 1} })
 	q := New(Window{}, c)

@@ -13,7 +13,8 @@ type listener struct {
 	count   int
 
 	creationRate rate
-	// average delays imposed by the broker and listener rates, and by the per-IP rates
+	// throttleTime averages the delays from the broker's and the listener's rate limits. ipThrottleTime averages those
+	// from the per-IP rate quotas.
 	throttleTime, ipThrottleTime average
 	blocked                      meter
 }
@@ -49,8 +50,8 @@ func (q *Connections) removeListenerLocked(name string) {
 	q.failWaitersOf(l)
 }
 
-// isProtected reports whether l is exempt from the broker-wide limits. Kafka protects inter-broker traffic from
-// clients, so the exemption applies only if there is another listener for clients.
+// isProtected reports whether l is exempt from the broker-wide limits. As in Kafka, that is true of the inter-broker
+// listener, but only while there is another listener for clients to use.
 func (q *Connections) isProtected(l *listener) bool {
 	return l.name == q.config.InterBroker && len(q.listeners) > 1
 }

@@ -23,8 +23,8 @@ const (
 type meter struct {
 	start     time.Time
 	ticks     int64  // ticks applied so far
-	count     uint64 // ns
-	sinceTick uint64 // ns since the last tick
+	count     uint64 // total blocked time, in nanoseconds
+	sinceTick uint64 // blocked time marked since the last tick, in nanoseconds
 	rates     [movingRates]float64
 }
 
@@ -38,8 +38,8 @@ func (m *meter) mark(d time.Duration, now time.Time) {
 	m.sinceTick += uint64(max(d, 0))
 }
 
-// catchUp applies the ticks that are due by now. The first of them gets the time that was marked since the previous
-// tick, and the others get zero.
+// catchUp applies the ticks that are due by now to the exponentially weighted moving averages. The first of those ticks
+// gets the time that was marked since the previous tick. The others get zero, so they only decay the averages.
 func (m *meter) catchUp(now time.Time) {
 	ticks := int64(now.Sub(m.start) / tickInterval)
 	missed := ticks - m.ticks

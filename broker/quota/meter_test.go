@@ -15,24 +15,24 @@ func TestMovingRatesMatchYammer(t *testing.T) {
 	start := time.Now()
 	m := meter{start: start}
 	m.mark(3*time.Second, start.Add(time.Second))
-	for _, at := range []struct {
+	for _, step := range []struct {
 		after              time.Duration
 		one, five, fifteen float64
 	}{
-		{4999 * time.Millisecond, 0, 0, 0}, // not ticked yet
+		{4999 * time.Millisecond, 0, 0, 0}, // just before the first tick
 		{5 * time.Second, 0.6, 0.6, 0.6},
 		{65 * time.Second, 0.22072766, 0.49123845, 0.56130419},
 		{125 * time.Second, 0.08120117, 0.40219203, 0.52510399},
 		{185 * time.Second, 0.02987224, 0.32928698, 0.49123845},
 	} {
-		got := m.read(start.Add(at.after))
-		for i, pair := range [][2]float64{{got.OneMinute, at.one}, {got.FiveMinute, at.five}, {got.FifteenMinute, at.fifteen}} {
+		got := m.read(start.Add(step.after))
+		for i, pair := range [][2]float64{{got.OneMinute, step.one}, {got.FiveMinute, step.five}, {got.FifteenMinute, step.fifteen}} {
 			if math.Abs(pair[0]-pair[1]) > 1e-8 {
-				t.Errorf("after %v: rate %d = %v, want %v", at.after, i, pair[0], pair[1])
+				t.Errorf("after %v: rate %d = %v, want %v", step.after, i, pair[0], pair[1])
 			}
 		}
-		if want := 3 * float64(time.Second) / float64(at.after); got.Count != 3e9 || math.Abs(got.Mean-want) > 1e-12 {
-			t.Errorf("after %v: count %d, mean %v, want 3e9 and %v", at.after, got.Count, got.Mean, want)
+		if want := 3 * float64(time.Second) / float64(step.after); got.Count != 3e9 || math.Abs(got.Mean-want) > 1e-12 {
+			t.Errorf("after %v: count %d, mean %v, want 3e9 and %v", step.after, got.Count, got.Mean, want)
 		}
 	}
 }
@@ -57,18 +57,18 @@ func TestMeterMatchesRecordedYammerMeter(t *testing.T) {
 	m := meter{start: start}
 	reads := 0
 	for line := range strings.Lines(string(text)) {
-		var what string
+		var operation string
 		var ms, n int64
 		var want [1 + movingRates]float64
-		if _, err := fmt.Sscan(line, &what, &ms, &n); err != nil {
+		if _, err := fmt.Sscan(line, &operation, &ms, &n); err != nil {
 			t.Fatalf("%q: %v", line, err)
 		}
 		now := start.Add(time.Duration(ms) * time.Millisecond)
-		if what == "mark" {
+		if operation == "mark" {
 			m.mark(time.Duration(n)*time.Millisecond, now)
 			continue
 		}
-		if _, err := fmt.Sscan(line, &what, &ms, &n, &want[0], &want[1], &want[2], &want[3]); err != nil {
+		if _, err := fmt.Sscan(line, &operation, &ms, &n, &want[0], &want[1], &want[2], &want[3]); err != nil {
 			t.Fatalf("%q: %v", line, err)
 		}
 		reads++

@@ -53,17 +53,19 @@ func FuzzConnections(f *testing.F) {
 
 // scriptRunner applies the operations of a script to a Connections and to the reference model.
 type scriptRunner struct {
-	t       *testing.T
-	script  []byte
-	actual  *Connections
-	model   *reference
-	pending []*refConn // connections whose outcome has not been compared yet
-	closed  []*refConn // some of the released connections
-	woken   atomic.Int64
-	steps   int
+	t        *testing.T
+	script   []byte
+	actual   *Connections
+	model    *reference
+	pending  []*refConn // connections whose outcome has not been compared yet
+	released []*refConn // the first 8 released connections, kept to test a second Release
+	woken    atomic.Int64
+	steps    int
 }
 
-func (r *scriptRunner) next(n int) int {
+// nextChoice consumes one byte of the script, and returns a number from 0 to n-1. It returns 0 at the end of the
+// script.
+func (r *scriptRunner) nextChoice(n int) int {
 	if len(r.script) == 0 {
 		return 0
 	}
@@ -72,7 +74,7 @@ func (r *scriptRunner) next(n int) int {
 	return int(b) % n
 }
 
-func pickOne[T any](r *scriptRunner, values ...T) T { return values[r.next(len(values))] }
+func pickOne[T any](r *scriptRunner, values ...T) T { return values[r.nextChoice(len(values))] }
 
 func modelListeners() []string { return []string{"PLAIN", "SSL", "SASL_SSL", internal} }
 
@@ -87,7 +89,7 @@ func runScript(t *testing.T, script []byte) {
 	c := r.config()
 	r.actual, r.model = New(w, c), newReference(w, c)
 	r.actual.OnExcess(func() { r.woken.Add(1) })
-	for i, name := range modelListeners()[:2+r.next(3)] {
+	for i, name := range modelListeners()[:2+r.nextChoice(3)] {
 		r.actual.AddListener(name, i%2 == 1)
 		r.model.addListener(name, i%2 == 1)
 	}
@@ -104,10 +106,10 @@ func (r *scriptRunner) config() Config {
 		MaxConnections: limit(), MaxSSLConnections: limit(), MaxPerIP: pickOne(r, Unlimited, Unlimited, 3, 1, 0), CreationRate: rate(),
 		InterBroker: pickOne(r, internal, internal, "SSL", ""), PerIP: map[netip.Addr]int{}, Listeners: map[string]ListenerConfig{},
 	}
-	for range r.next(3) {
+	for range r.nextChoice(3) {
 		c.PerIP[pickOne(r, modelAddrs()...)] = pickOne(r, 0, 2, 9, Unlimited)
 	}
-	for range r.next(4) {
+	for range r.nextChoice(4) {
 		c.Listeners[pickOne(r, modelListeners()...)] = ListenerConfig{limit(), rate()}
 	}
 	return c
@@ -116,8 +118,8 @@ func (r *scriptRunner) config() Config {
 // step applies one operation and compares the results.
 func (r *scriptRunner) step() {
 	r.steps++
-	before, woken, stateBefore := r.model.excess(), r.woken.Load(), r.actual.State()
-	switch op := r.next(32); {
+	excessBefore, wokenBefore, stateBefore := r.model.excess(), r.woken.Load(), r.actual.State()
+	switch op := r.nextChoice(32); {
 	case op < 11:
 		r.connect()
 	case op < 17:
@@ -126,8 +128,8 @@ func (r *scriptRunner) step() {
 		r.evict()
 	case op < 20:
 		r.cancel()
-	case op < 21 && len(r.closed) > 0:
-		r.closed[r.next(len(r.closed))].real.slot.Release() // once more
+	case op < 21 && len(r.released) > 0:
+		r.released[r.nextChoice(len(r.released))].real.slot.Release() // a second Release must have no effect
 	case op < 22:
 		c := r.config()
 		r.model.configure(c)
@@ -135,7 +137,7 @@ func (r *scriptRunner) step() {
 	case op < 23:
 		r.setIPRates()
 	case op < 24:
-		name, tls := pickOne(r, modelListeners()...), r.next(2) == 1
+		name, tls := pickOne(r, modelListeners()...), r.nextChoice(2) == 1
 		r.model.addListener(name, tls)
 		r.actual.AddListener(name, tls)
 	case op < 25:
@@ -148,8 +150,8 @@ func (r *scriptRunner) step() {
 		advanceTime(time.Duration(d) * time.Millisecond)
 	}
 	synctest.Wait()
-	if r.model.excess() > before && r.woken.Load() == woken {
-		r.t.Errorf("the excess went from %d to %d and nobody was woken", before, r.model.excess())
+	if r.model.excess() > excessBefore && r.woken.Load() == wokenBefore {
+		r.t.Errorf("the excess went from %d to %d and nobody was woken", excessBefore, r.model.excess())
 	}
 	r.compare()
 	r.checkInvariants(stateBefore)
@@ -171,18 +173,18 @@ func (r *scriptRunner) connect() {
 
 func (r *scriptRunner) release() {
 	if n := len(r.model.conns); n > 0 {
-		c := r.model.conns[r.next(n)]
+		c := r.model.conns[r.nextChoice(n)]
 		r.model.release(c)
 		c.real.slot.Release()
-		if len(r.closed) < 8 {
-			r.closed = append(r.closed, c)
+		if len(r.released) < 8 {
+			r.released = append(r.released, c)
 		}
 	}
 }
 
 func (r *scriptRunner) evict() {
 	if n := len(r.model.conns); n > 0 {
-		c := r.model.conns[r.next(n)]
+		c := r.model.conns[r.nextChoice(n)]
 		want := None
 		if !c.claimed {
 			want = r.model.exceeded(c.listener, c.listener.tls)
@@ -196,7 +198,7 @@ func (r *scriptRunner) evict() {
 
 func (r *scriptRunner) cancel() {
 	if n := len(r.model.waiting); n > 0 {
-		c := r.model.waiting[r.next(n)]
+		c := r.model.waiting[r.nextChoice(n)]
 		r.model.abort(c, isAborted)
 		c.real.cancel()
 	}
@@ -204,7 +206,7 @@ func (r *scriptRunner) cancel() {
 
 func (r *scriptRunner) setIPRates() {
 	byDefault, rates := pickOne(r, Unlimited, Unlimited, 0, 2, 10), map[netip.Addr]int{}
-	for range r.next(3) {
+	for range r.nextChoice(3) {
 		rates[pickOne(r, modelAddrs()...)] = pickOne(r, 0, 1, 6, Unlimited)
 	}
 	r.model.ipDefault, r.model.ipRates = byDefault, rates
@@ -335,13 +337,14 @@ func (r *scriptRunner) checkInvariants(before State) {
 		if grown[l.Name] && l.Connections > limits.MaxConnections {
 			r.t.Errorf("step %d: %s grew to %d over its limit of %d", r.steps, l.Name, l.Connections, limits.MaxConnections)
 		}
-		room := l.Connections < limits.MaxConnections &&
+		hasFreeSlot := l.Connections < limits.MaxConnections &&
 			(l.Protected || (s.Connections < s.Config.MaxConnections && (!l.TLS || s.SSL < s.Config.MaxSSLConnections)))
-		if l.Waiting != nil && room && time.Since(l.Waiting.Since) >= l.Waiting.Delay {
+		if l.Waiting != nil && hasFreeSlot && time.Since(l.Waiting.Since) >= l.Waiting.Delay {
 			r.t.Errorf("step %d: %s waits although there is room: %+v", r.steps, l.Name, s)
 		}
 	}
-	// A connection on a protected listener may have been admitted, either a new one or one that was waiting.
+	// The broker-wide limits may be exceeded if this step may have admitted a connection, new or waiting, on a
+	// protected listener.
 	exempt := slices.ContainsFunc(s.Listeners, func(l ListenerState) bool { return l.Protected && grown[l.Name] }) ||
 		slices.ContainsFunc(before.Listeners, func(l ListenerState) bool { return l.Name == s.Config.InterBroker && l.Waiting != nil })
 	if s.Connections > before.Connections && s.Connections > s.Config.MaxConnections && !exempt {

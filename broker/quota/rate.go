@@ -21,8 +21,8 @@ type sample struct {
 	events      int64 // number of recorded values
 }
 
-// sampledStat is Kafka's SampledStat: a ring of up to window.samples+1 samples, which are allocated as needed. The zero
-// value is empty.
+// sampledStat is the equivalent of Kafka's SampledStat: a ring of up to window.samples+1 samples, which are allocated
+// as needed. The zero value is empty.
 type sampledStat struct {
 	ring      []sample
 	current   int
@@ -69,8 +69,8 @@ func (s *sampledStat) purge(w window, now int64) {
 	}
 }
 
-// measure sums the samples in the window, and returns the start time of the oldest one. It modifies nothing, so reading
-// a metric cannot affect throttling.
+// measure returns the sum of the values and the number of events of the samples in the window, and the start time of
+// the oldest of those samples. It modifies nothing, so reading a metric cannot affect throttling.
 func (s *sampledStat) measure(w window, now int64) (value, events, oldest int64) {
 	oldest = now
 	for i := range s.ring {
@@ -87,12 +87,13 @@ func (s *sampledStat) measure(w window, now int64) (value, events, oldest int64)
 type rate struct{ sampledStat }
 
 // measure returns the rate per second, and the period in milliseconds over which it was measured. The period starts
-// with the oldest sample. If it spans fewer than w.samples-1 whole samples, the missing whole samples are added to it.
+// with the oldest sample. As in Kafka, it is padded to at least w.samples-1 whole samples, so that a few early events
+// do not look like a high rate.
 func (r *rate) measure(w window, now int64) (perSecond float64, elapsed int64) {
 	value, _, oldest := r.sampledStat.measure(w, now)
 	elapsed = now - oldest
-	if full, least := elapsed/w.size, int64(w.samples-1); full < least {
-		elapsed += (least - full) * w.size
+	if wholeSamples, minSamples := elapsed/w.size, int64(w.samples-1); wholeSamples < minSamples {
+		elapsed += (minSamples - wholeSamples) * w.size
 	}
 	elapsed = max(elapsed, 1)
 	return float64(value) / (float64(elapsed) / 1000), elapsed
@@ -115,7 +116,8 @@ func (r *rate) throttle(w window, limit int, now int64) time.Duration {
 	return time.Duration(delay) * time.Millisecond
 }
 
-// excessMillis returns how long a rate that was measured over elapsed milliseconds takes to fall to bound.
+// excessMillis returns Kafka's throttle time, in milliseconds: how much longer the measured period must become, without
+// new events, for the rate to fall to the bound. The elapsed parameter is that period, in milliseconds.
 func excessMillis(perSecond, bound float64, elapsed int64) float64 {
 	return math.Floor((perSecond-bound)/bound*float64(elapsed) + 0.5)
 }
@@ -124,7 +126,7 @@ func excessMillis(perSecond, bound float64, elapsed int64) float64 {
 // negative.
 func (r *rate) unrecord(w window, now int64) { r.record(w, -1, now) }
 
-// average is Kafka's Avg, over the default metrics window of two 30-second samples.
+// average is the equivalent of Kafka's Avg, over the default metrics window of two 30-second samples.
 type average struct{ sampledStat }
 
 func averageWindow() window { return window{samples: 2, size: 30_000} }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// javaStat is Kafka's SampledStat, line for line, with the sums of WindowedSum.
+// javaStat is a line-for-line port of Kafka's SampledStat, which sums values like WindowedSum.
 type javaStat struct {
 	samples  int
 	windowMs int64
@@ -44,7 +44,7 @@ func (s *javaStat) purge(now int64) {
 	}
 }
 
-// rate is Kafka's Rate.measure. It also returns the window size that it used.
+// rate is a port of Kafka's Rate.measure. It also returns the period, in milliseconds, over which it measured.
 func (s *javaStat) rate(now int64) (perSecond float64, windowSize int64) {
 	s.purge(now)
 	if len(s.all) == 0 {
@@ -56,14 +56,15 @@ func (s *javaStat) rate(now int64) (perSecond float64, windowSize int64) {
 		oldest = min(oldest, sample.startTime)
 	}
 	elapsed := now - oldest
-	if full, least := elapsed/s.windowMs, int64(s.samples-1); full < least {
-		elapsed += (least - full) * s.windowMs
+	if wholeSamples, minSamples := elapsed/s.windowMs, int64(s.samples-1); wholeSamples < minSamples {
+		elapsed += (minSamples - wholeSamples) * s.windowMs
 	}
 	elapsed = max(elapsed, 1)
 	return total / (float64(elapsed) / 1000), elapsed
 }
 
-// throttleMs is Sensor.record and QuotaUtils.boundedThrottleTime.
+// throttleMs records one event and returns the delay in milliseconds. It is a port of Kafka's Sensor.record and
+// QuotaUtils.boundedThrottleTime.
 func (s *javaStat) throttleMs(limit int, now int64) int64 {
 	s.record(1, now)
 	value, windowSize := s.rate(now)
@@ -74,7 +75,7 @@ func (s *javaStat) throttleMs(limit int, now int64) int64 {
 	return int64(min(math.Floor(exact+0.5), float64(s.windowMs)))
 }
 
-// avg is Avg.combine.
+// avg returns the average of the recorded values, or NaN if there are none. It is a port of Kafka's Avg.combine.
 func (s *javaStat) avg(now int64) float64 {
 	s.purge(now)
 	total, count := 0.0, int64(0)
@@ -123,14 +124,14 @@ type refSensor struct {
 	last int64
 }
 
-// refConn is a connection that waits, is open, or has ended.
+// refConn is the reference model's record of a connection, which may be waiting, open or ended.
 type refConn struct {
 	listener *refListener
 	addr     netip.Addr
 	since    time.Time
 	delay    time.Duration
 	rate     Limit
-	onBroker bool // recorded on the broker's rate
+	onBroker bool // the connection was recorded on the broker's creation rate
 	claimed  bool
 
 	outcome outcome
@@ -227,16 +228,16 @@ func (m *reference) connect(name string, addr netip.Addr) *refConn {
 		return nil
 	}
 	c := &refConn{listener: l, addr: addr, since: m.now, outcome: waits}
-	broker := int64(0)
+	brokerDelay := int64(0)
 	if c.onBroker = !m.protected(l); c.onBroker {
-		broker = m.created.throttleMs(m.config.CreationRate, m.ms())
+		brokerDelay = m.created.throttleMs(m.config.CreationRate, m.ms())
 	}
-	own := l.created.throttleMs(m.limits(l).CreationRate, m.ms())
-	delay := max(broker, own)
+	listenerDelay := l.created.throttleMs(m.limits(l).CreationRate, m.ms())
+	delay := max(brokerDelay, listenerDelay)
 	if delay > 0 {
 		l.throttle.record(float64(delay), m.ms())
 		c.rate = ConnectionRate
-		if own > broker {
+		if listenerDelay > brokerDelay {
 			c.rate = ListenerConnectionRate
 		}
 	}
@@ -297,7 +298,7 @@ func (m *reference) admit(c *refConn) {
 	m.end(c, isOpen)
 }
 
-// end ends the wait of a connection.
+// end ends the wait of a connection with outcome o, and computes the expected Waited value.
 func (m *reference) end(c *refConn, o outcome) {
 	c.outcome = o
 	spent := m.now.Sub(c.since)
@@ -355,8 +356,8 @@ func (m *reference) advanceTime(d time.Duration) {
 	for {
 		next := target
 		for _, c := range m.waiting {
-			if over := c.since.Add(c.delay); over.After(m.now) && over.Before(next) {
-				next = over
+			if delayEnd := c.since.Add(c.delay); delayEnd.After(m.now) && delayEnd.Before(next) {
+				next = delayEnd
 			}
 		}
 		m.now = next
@@ -370,13 +371,13 @@ func (m *reference) advanceTime(d time.Duration) {
 
 // exceeded returns the limit that requires evicting a connection of l, or None.
 func (m *reference) exceeded(l *refListener, tls bool) Limit {
-	left := slices.DeleteFunc(slices.Clone(m.conns), isClaimed)
+	unclaimed := slices.DeleteFunc(slices.Clone(m.conns), isClaimed)
 	switch {
 	case m.protected(l):
 		return None
-	case len(left) > m.config.MaxConnections:
+	case len(unclaimed) > m.config.MaxConnections:
 		return MaxConnections
-	case tls && count(left, isTLS) > m.config.MaxSSLConnections:
+	case tls && count(unclaimed, isTLS) > m.config.MaxSSLConnections:
 		return MaxSSLConnections
 	}
 	return None
@@ -384,6 +385,6 @@ func (m *reference) exceeded(l *refListener, tls bool) Limit {
 
 // excess returns the number of unclaimed connections above the limits.
 func (m *reference) excess() int {
-	left := slices.DeleteFunc(slices.Clone(m.conns), isClaimed)
-	return max(0, len(left)-m.config.MaxConnections, count(left, isTLS)-m.config.MaxSSLConnections)
+	unclaimed := slices.DeleteFunc(slices.Clone(m.conns), isClaimed)
+	return max(0, len(unclaimed)-m.config.MaxConnections, count(unclaimed, isTLS)-m.config.MaxSSLConnections)
 }

@@ -20,7 +20,8 @@ func TestRule01AListenerThatWasNeverAddedFailsAndDoesNotHang(t *testing.T) {
 	}
 }
 
-// Kafka refuses to decrement the count of an address without connections. Here the caller has no slot to release.
+// Kafka refuses to decrement the count of an address without connections. The equivalent here is that releasing the
+// zero slot, or a slot that is already released, has no effect.
 func TestRule02WhatWasNotAdmittedCannotBeReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(Default())
@@ -125,7 +126,7 @@ func TestRule07AConnectionOverTheBrokersMaximumWaitsForAnyClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 800 }))
 		open(t, q, external, 799)
-		other := open(t, q, admin, 1)[0]
+		onAdmin := open(t, q, admin, 1)[0]
 		a := connect(t, q, external, clientAddr(external))
 		a.mustWait(t, "connection 801")
 		advanceTime(7 * time.Second)
@@ -134,7 +135,7 @@ func TestRule07AConnectionOverTheBrokersMaximumWaitsForAnyClose(t *testing.T) {
 			t.Errorf("waiting = %+v, want it for max.connections since seven seconds", w)
 		}
 		mustNotHaveBlocked(t, q) // blocked time is recorded only when the wait is over
-		other.slot.Release()
+		onAdmin.slot.Release()
 		<-a.done
 		a.mustBeAdmitted(t, "after a close on another listener")
 		if want := (Waited{Slot: 7 * time.Second, Limit: MaxConnections}); a.waited != want {
@@ -164,17 +165,17 @@ func TestRule08InterBrokerConnectionIsAdmittedAtTheBrokerMaximum(t *testing.T) {
 func TestRule09AfterAnOvershootEnoughHaveToClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 800 }))
-		in := open(t, q, external, 800)
+		admitted := open(t, q, external, 800)
 		open(t, q, internal, 1)
 		a := connect(t, q, admin, clientAddr(admin))
 		a.mustWait(t, "a client")
-		open(t, q, internal, 1) // although another waits
+		open(t, q, internal, 1) // the inter-broker listener admits a connection although a client is waiting
 		for i := range 2 {
-			in[i].slot.Release()
+			admitted[i].slot.Release()
 			synctest.Wait()
 			a.mustWait(t, "too few have closed")
 		}
-		in[2].slot.Release()
+		admitted[2].slot.Release()
 		<-a.done
 		a.mustBeAdmitted(t, "the third close")
 	})

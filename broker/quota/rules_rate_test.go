@@ -16,16 +16,16 @@ func acceptOnAllListeners(t *testing.T, q *Connections, n int, interval time.Dur
 	t.Helper()
 	var mu sync.Mutex
 	took := map[string]time.Duration{}
-	var all sync.WaitGroup
+	var acceptors sync.WaitGroup
 	for _, name := range []string{external, admin, internal} {
-		all.Go(func() {
+		acceptors.Go(func() {
 			_, d := acceptConnections(t, q, name, clientAddr(name), n, interval)
 			mu.Lock()
 			defer mu.Unlock()
 			took[name] = d
 		})
 	}
-	all.Wait()
+	acceptors.Wait()
 	for _, name := range []string{external, admin, internal} {
 		if got := q.IP(clientAddr(name)).Connections; got != n {
 			t.Errorf("%s has %d connections, want %d", name, got, n)
@@ -161,8 +161,8 @@ func TestRule16IPThrottledConnectionCountsInNoRate(t *testing.T) {
 		q.SetIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 0, clientAddr(internal): 0})
 		for _, name := range []string{external, internal} {
 			a := connect(t, q, name, clientAddr(name))
-			var held *ThrottledError
-			if !errors.As(a.err, &held) || *held != (ThrottledError{Addr: clientAddr(name), Listener: name, Delay: time.Second, Rate: 0}) {
+			var throttled *ThrottledError
+			if !errors.As(a.err, &throttled) || *throttled != (ThrottledError{Addr: clientAddr(name), Listener: name, Delay: time.Second, Rate: 0}) {
 				t.Fatalf("%s: %v, want it held for a window", name, a.err)
 			}
 			l := listenerState(t, q, name)
@@ -173,7 +173,7 @@ func TestRule16IPThrottledConnectionCountsInNoRate(t *testing.T) {
 			if l.IPThrottleTime != 1000 {
 				t.Errorf("%s: IP throttle time = %v, want 1000", name, l.IPThrottleTime)
 			}
-			a.slot.Release() // the zero slot
+			a.slot.Release() // a throttled connection has the zero slot, so this does nothing
 		}
 	})
 }
@@ -191,7 +191,7 @@ func TestRule18AListenersRateCanBeLiftedAndSetWhileItRuns(t *testing.T) {
 			t.Errorf("1000 connections took %v", took)
 		}
 		mustNotHaveBlocked(t, q)
-		advanceTime(2 * time.Second) // a new limit would count the earlier burst
+		advanceTime(2 * time.Second) // let the burst leave the window, because the new limit would otherwise count it
 		q.Configure(rate(10))
 		if _, took := acceptConnections(t, q, external, clientAddr(external), 200, 5*time.Millisecond); !isRateNear(200, took, 10, 3) {
 			t.Errorf("200 connections took %v, want about 10 a second", took)
@@ -257,7 +257,7 @@ func TestRule20IPRateOverrideTakesPrecedenceOverTheDefault(t *testing.T) {
 func TestRule21ChangedIPRateAppliesToTheNextConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(Default())
-		upTo := func(name string, want int) {
+		connectUntilThrottled := func(name string, want int) {
 			t.Helper()
 			for range 40 {
 				if a := connect(t, q, name, clientAddr(name)); a.err != nil {
@@ -269,14 +269,16 @@ func TestRule21ChangedIPRateAppliesToTheNextConnection(t *testing.T) {
 			}
 		}
 		q.SetIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 20})
-		upTo(external, 20)
+		connectUntilThrottled(external, 20)
 		q.SetIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 30})
-		upTo(external, 30)
+		connectUntilThrottled(external, 30)
 		q.SetIPRates(Unlimited, nil)
-		upTo(external, 70)
-		upTo(admin, 40)
-		q.SetIPRates(20, nil) // the first quota of that address: its sensor is new
-		upTo(admin, 60)
+		connectUntilThrottled(external, 70)
+		connectUntilThrottled(admin, 40)
+		// The ADMIN address gets its first quota, so its 40 earlier connections were not measured, and 20 more are
+		// admitted.
+		q.SetIPRates(20, nil)
+		connectUntilThrottled(admin, 60)
 		mustNotHaveBlocked(t, q)
 	})
 }

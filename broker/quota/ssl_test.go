@@ -175,7 +175,7 @@ func TestLoweringTheTLSLimitEvictsAndRaisingItAdmits(t *testing.T) {
 func TestATLSWaiterNeedsBothLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withTLS(configWith(func(c *Config) { c.MaxConnections, c.MaxSSLConnections = 4, 2 }), false)
-		in := open(t, q, secure, 2)
+		tlsConns := open(t, q, secure, 2)
 		plain := open(t, q, external, 2)
 		a := connect(t, q, secure, clientAddr(secure))
 		if w := listenerState(t, q, secure).Waiting; w.Limit != MaxConnections {
@@ -187,7 +187,7 @@ func TestATLSWaiterNeedsBothLimits(t *testing.T) {
 		if w := listenerState(t, q, secure).Waiting; w.Limit != MaxSSLConnections {
 			t.Errorf("waits for %v, want the TLS limit now", w.Limit)
 		}
-		in[0].slot.Release()
+		tlsConns[0].slot.Release()
 		<-a.done
 		a.mustBeAdmitted(t, "a TLS connection closed")
 		if a.waited.Limit != MaxSSLConnections {

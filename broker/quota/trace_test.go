@@ -78,36 +78,36 @@ func number(s string) int {
 }
 
 // runLine executes one line, and returns it with the results that Connections produced.
-func (r *traceReplayer) runLine(f []string) string {
-	switch f[0] {
+func (r *traceReplayer) runLine(fields []string) string {
+	switch fields[0] {
 	case "scenario":
 		r.config = Default()
-		r.config.CreationRate, r.config.MaxPerIP, r.config.InterBroker = number(f[3]), number(f[4]), internal
+		r.config.CreationRate, r.config.MaxPerIP, r.config.InterBroker = number(fields[3]), number(fields[4]), internal
 		r.config.Listeners = map[string]ListenerConfig{}
-		r.q = New(Window{Samples: number(f[1]), Size: time.Duration(number(f[2])) * time.Millisecond}, r.config)
+		r.q = New(Window{Samples: number(fields[1]), Size: time.Duration(number(fields[2])) * time.Millisecond}, r.config)
 		for _, name := range []string{external, admin, internal} {
 			r.q.AddListener(name, false)
 		}
 	case "pass":
-		advanceTime(time.Duration(number(f[1])) * time.Millisecond)
+		advanceTime(time.Duration(number(fields[1])) * time.Millisecond)
 	case "rate":
-		r.config.CreationRate = number(f[1])
+		r.config.CreationRate = number(fields[1])
 		r.q.Configure(r.config)
 	case "listener-rate":
-		r.config.Listeners[f[1]] = ListenerConfig{MaxConnections: Unlimited, CreationRate: number(f[2])}
+		r.config.Listeners[fields[1]] = ListenerConfig{MaxConnections: Unlimited, CreationRate: number(fields[2])}
 		r.q.Configure(r.config)
 	case "ip-rate":
-		r.ipRate(f[1], number(f[2]))
+		r.ipRate(fields[1], number(fields[2]))
 	case "close":
-		at := number(f[1])
-		r.open[at].Release()
-		r.open = append(r.open[:at], r.open[at+1:]...)
+		index := number(fields[1])
+		r.open[index].Release()
+		r.open = append(r.open[:index], r.open[index+1:]...)
 	case "connect":
-		return r.connect(f[1], f[2])
+		return r.connect(fields[1], fields[2])
 	default:
-		return r.metric(f)
+		return r.metric(fields)
 	}
-	return strings.Join(f, " ")
+	return strings.Join(fields, " ")
 }
 
 func (r *traceReplayer) ipRate(name string, perSecond int) {
@@ -132,60 +132,61 @@ func (r *traceReplayer) connect(listener, from string) string {
 		r.t.Errorf("waited = %v, but it took %v", waited, took)
 	}
 	outcome := "open"
-	var held *ThrottledError
-	var many *TooManyError
+	var throttled *ThrottledError
+	var tooMany *TooManyError
 	switch {
-	case errors.As(err, &held):
-		outcome = fmt.Sprintf("held %d", held.Delay.Milliseconds())
-	case errors.As(err, &many):
-		outcome = fmt.Sprintf("many %d", many.Max)
+	case errors.As(err, &throttled):
+		outcome = fmt.Sprintf("held %d", throttled.Delay.Milliseconds())
+	case errors.As(err, &tooMany):
+		outcome = fmt.Sprintf("many %d", tooMany.Max)
 	case err != nil:
 		r.t.Fatal(err)
 	}
-	if held == nil {
+	if throttled == nil {
 		r.open = append(r.open, &slot)
 	}
 	return fmt.Sprintf("connect %s %s waits %d %s", listener, from, took.Milliseconds(), outcome)
 }
 
-// metric returns a metric line with the current values. A number that equals Kafka's keeps Kafka's formatting.
-func (r *traceReplayer) metric(f []string) string {
-	same := func(at int, got float64) {
-		want, err := strconv.ParseFloat(f[at], 64)
-		if err != nil && f[at] != "none" {
+// metric returns a metric line of the trace with the current values filled in. A number that equals Kafka's is left as
+// it is, so that it keeps Kafka's formatting.
+func (r *traceReplayer) metric(fields []string) string {
+	replaceIfDifferent := func(index int, got float64) {
+		want, err := strconv.ParseFloat(fields[index], 64)
+		if err != nil && fields[index] != "none" {
 			r.t.Fatal(err)
 		}
 		equal := got == want || (math.IsNaN(got) && math.IsNaN(want))
-		if f[at] == "none" { // no sensor: nothing was measured
+		if fields[index] == "none" { // Kafka had no sensor for this metric, which corresponds to a value of 0 here.
 			equal = got == 0
 		}
 		if !equal {
-			f[at] = strconv.FormatFloat(got, 'g', -1, 64)
+			fields[index] = strconv.FormatFloat(got, 'g', -1, 64)
 		}
 	}
-	switch f[0] {
+	switch fields[0] {
 	case "broker-rate":
-		same(1, r.q.State().CreationRate)
+		replaceIfDifferent(1, r.q.State().CreationRate)
 	case "listener":
-		l := listenerState(r.t, r.q, f[1])
-		same(3, l.CreationRate)
-		same(5, l.ThrottleTime)
-		same(7, l.IPThrottleTime)
-		f[9] = strconv.FormatUint(l.Blocked.Count, 10)
+		l := listenerState(r.t, r.q, fields[1])
+		replaceIfDifferent(3, l.CreationRate)
+		replaceIfDifferent(5, l.ThrottleTime)
+		replaceIfDifferent(7, l.IPThrottleTime)
+		fields[9] = strconv.FormatUint(l.Blocked.Count, 10)
 	case "ip":
-		s := r.q.IP(addr(f[1]))
-		f[3], f[7] = strconv.Itoa(s.Connections), strconv.Itoa(s.Rate)
-		same(5, s.CreationRate)
+		s := r.q.IP(addr(fields[1]))
+		fields[3], fields[7] = strconv.Itoa(s.Connections), strconv.Itoa(s.Rate)
+		replaceIfDifferent(5, s.CreationRate)
 		measured := false
 		r.q.EachIPRate(func(a netip.Addr, _ float64) bool {
-			measured = measured || a == addr(f[1])
+			measured = measured || a == addr(fields[1])
 			return true
 		})
-		if measured != (f[5] != "none") {
-			r.t.Errorf("address %s has a sensor: %v, want %v", f[1], measured, !measured)
+		if measured != (fields[5] != "none") {
+			r.t.Errorf("address %s has a sensor: %v, want %v", fields[1], measured, !measured)
 		}
 	default:
-		r.t.Fatalf("unknown line %v", f)
+		r.t.Fatalf("unknown line %v", fields)
 	}
-	return strings.Join(f, " ")
+	return strings.Join(fields, " ")
 }

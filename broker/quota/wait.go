@@ -14,18 +14,19 @@ type waiter struct {
 	addr      netip.Addr
 	since     time.Time
 	delay     time.Duration
-	rateLimit Limit // the rate limit that imposed delay
+	rateLimit Limit // the rate limit that imposed the delay
 	slotLimit Limit // the limit that most recently left no free slot after the delay
-	exempt    bool  // not recorded on the broker's rate
+	exempt    bool  // the listener was protected, so the connection was not recorded on the broker's rate
 
-	done   bool // ready is closed, and the fields below are final
+	done   bool // the wait is over: the ready channel is closed, and slot, err and waited are final
 	ready  chan struct{}
 	slot   Slot
 	err    error
 	waited Waited
 }
 
-// wait blocks until w is admitted or refused, or ctx ends. When the delay of w is over, it runs admitWaiters itself.
+// wait blocks until w is admitted or refused, or ctx ends. When the rate delay of w is over, it calls admitWaiters,
+// because no other goroutine would notice that.
 func (q *Connections) wait(ctx context.Context, w *waiter) (Slot, Waited, error) {
 	var delayOver <-chan time.Time
 	if w.delay > 0 {
@@ -87,8 +88,8 @@ func (q *Connections) admitWaiters() {
 	q.waiters = stillWaiting
 }
 
-// tryAdmit ends the wait of w if its delay is over and a slot is free, and reports whether it did. The per-IP limits
-// may still refuse w. The caller removes w from q.waiters.
+// tryAdmit ends the wait of w if its delay is over and a slot is free, and reports whether it did. It then records the
+// wait as the acceptor's blocked time. The per-IP limits may still refuse w. The caller removes w from q.waiters.
 func (q *Connections) tryAdmit(w *waiter, now time.Time) bool {
 	if now.Sub(w.since) < w.delay || q.blockingLimit(w.listener) != None {
 		return false
@@ -116,7 +117,8 @@ func (q *Connections) failWaiter(w *waiter, err error, now time.Time) {
 	w.complete(Slot{}, err, now)
 }
 
-// complete stores the result and wakes the waiting acceptor.
+// complete stores the result, splits the time waited into a rate delay and a wait for a slot, and wakes the waiting
+// acceptor.
 func (w *waiter) complete(slot Slot, err error, now time.Time) {
 	w.slot, w.err, w.done = slot, err, true
 	total := now.Sub(w.since)

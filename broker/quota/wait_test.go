@@ -22,7 +22,8 @@ func TestAWaitEndsWithItsContext(t *testing.T) {
 		if s := q.State(); s.Connections != 0 || listenerState(t, q, external).Waiting != nil {
 			t.Errorf("state = %+v, want nothing of it left", s)
 		}
-		mustNotHaveBlocked(t, q) // as in Kafka, because the acceptor is stopping
+		// as in Kafka, a cancelled wait does not count as blocked time, because the acceptor is stopping
+		mustNotHaveBlocked(t, q)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if _, _, err := q.Acquire(ctx, external, clientAddr(external)); !errors.Is(err, context.Canceled) {
@@ -64,7 +65,7 @@ func TestAReplacedListenerEndsItsWaits(t *testing.T) {
 	})
 }
 
-// A delay that was imposed does not change with the rate limit.
+// Once a connection has been given a delay, changing the rate limit does not change that delay.
 func TestARateChangeDoesNotShortenADelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(configWith(func(c *Config) { c.CreationRate = 0 }))
@@ -142,9 +143,9 @@ func TestASlotThatComesFreeDuringADelayIsNotWaitedFor(t *testing.T) {
 func TestWaitersAreAdmittedInOrderOfArrival(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 1 }))
-		in := open(t, q, external, 1)[0]
+		slotHolder := open(t, q, external, 1)[0]
 		a, b := connect(t, q, external, clientAddr(external)), connect(t, q, admin, clientAddr(admin))
-		in.slot.Release()
+		slotHolder.slot.Release()
 		late := connect(t, q, admin, clientAddr(admin))
 		a.mustBeAdmitted(t, "first come")
 		b.mustWait(t, "second come")
@@ -164,10 +165,10 @@ func TestIPThrottledWaiterLeavesItsSlotToTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 1 }))
 		q.SetIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 0})
-		in := open(t, q, admin, 1)[0]
+		slotHolder := open(t, q, admin, 1)[0]
 		a, b := connect(t, q, external, clientAddr(external)), connect(t, q, admin, clientAddr(admin))
 		advanceTime(time.Minute)
-		in.slot.Release()
+		slotHolder.slot.Release()
 		synctest.Wait()
 		if _, ok := errors.AsType[*ThrottledError](a.err); !ok {
 			t.Fatalf("error = %v, want it held", a.err)
@@ -186,14 +187,14 @@ func TestIPThrottledWaiterLeavesItsSlotToTheNext(t *testing.T) {
 func TestARefusedConnectionHasWaitedAndHoldsItsSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(configWith(func(c *Config) { c.MaxConnections, c.MaxPerIP = 2, 1 }))
-		in := open(t, q, external, 1)
-		other := open(t, q, admin, 1)[0]
+		onExternal := open(t, q, external, 1)
+		onAdmin := open(t, q, admin, 1)[0]
 		a := connect(t, q, external, clientAddr(external))
 		a.mustWait(t, "no slot")
-		other.slot.Release()
+		onAdmin.slot.Release()
 		<-a.done
-		var many *TooManyError
-		if !errors.As(a.err, &many) || a.waited.Limit != MaxConnections {
+		var tooMany *TooManyError
+		if !errors.As(a.err, &tooMany) || a.waited.Limit != MaxConnections {
 			t.Fatalf("Acquire() = %+v, %v, want too many after a wait", a.waited, a.err)
 		}
 		b := connect(t, q, admin, clientAddr(admin))
@@ -201,7 +202,7 @@ func TestARefusedConnectionHasWaitedAndHoldsItsSlot(t *testing.T) {
 		a.slot.Release()
 		<-b.done
 		b.mustBeAdmitted(t, "it is closed now")
-		in[0].slot.Release()
+		onExternal[0].slot.Release()
 	})
 }
 
