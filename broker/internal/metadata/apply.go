@@ -107,7 +107,8 @@ func (b *imageBuilder) apply(e *entry) (repeated bool, rejected *RejectedError) 
 		return true, nil
 	}
 	b.writers[e.node] = writerMark{incarnation: e.incarnation, sequence: e.sequence}
-	b.undo, b.keepUndo = b.undo[:0], len(e.records) > 1
+	b.undo = b.undo[:0]
+	b.keepUndo = len(e.records) > 1
 	for i, r := range e.records {
 		err := b.check(r)
 		if err == nil {

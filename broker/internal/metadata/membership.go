@@ -236,8 +236,9 @@ func (m *member) exchangeHeartbeats(ctx context.Context, registration Broker, re
 	if err == nil {
 		err = m.readHeartbeats(ctx)
 	}
-	if !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID) &&
-		!errors.As(err, new(permanentError)) {
+	topicLost := errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID) ||
+		errors.As(err, new(permanentError))
+	if !topicLost {
 		return err
 	}
 	m.kafka.invalidateLeader(m.store.log.topic)
@@ -337,7 +338,8 @@ func (m *member) fenceSilentBrokers(ctx context.Context, registered bool) error 
 		peerTimeout += m.Session / 2
 	}
 	for _, b := range unfenced {
-		silence, limit := now.Sub(lastSeen[brokerEpoch{b.ID, b.Epoch}]), peerTimeout
+		silence := now.Sub(lastSeen[brokerEpoch{b.ID, b.Epoch}])
+		limit := peerTimeout
 		switch {
 		case b.ID == m.id:
 			limit = m.Session

@@ -350,7 +350,9 @@ func (s *snapshotReader) add(value []byte) error {
 		return nil
 	}
 	delete(s.pending, id.node)
-	if uint64(len(pending.parts)) != index || s.newest != nil && s.newest.offset >= id.offset {
+	incomplete := uint64(len(pending.parts)) != index
+	outdated := s.newest != nil && s.newest.offset >= id.offset
+	if incomplete || outdated {
 		return nil
 	}
 	found := &snapshot{snapshotID: id, featureEpoch: r.varint(), writers: map[int32]writerMark{}}
@@ -398,7 +400,11 @@ func (b *imageBuilder) restore(s *snapshot, addACLs func([]acl.Binding)) error {
 		}
 		addACLs(bindings)
 	}
-	b.offset, b.featureEpoch, b.writers, b.snapshot, b.bytesSinceSnapshot = s.offset, s.featureEpoch, s.writers, s.previous, s.bytesSinceSnapshot
+	b.offset = s.offset
+	b.featureEpoch = s.featureEpoch
+	b.writers = s.writers
+	b.snapshot = s.previous
+	b.bytesSinceSnapshot = s.bytesSinceSnapshot
 	return nil
 }
 
