@@ -65,8 +65,10 @@ func scanHello(b []byte) helloState {
 	if (b[0] != recordHandshake && b[0] != recordAlert) || b[1] != 3 {
 		return helloPlaintext
 	}
-	var head [4]byte // the handshake message's header: one byte for its type, and three for its length
-	received, messageSize, lengthKnown := 0, len(head), false
+	var head [4]byte         // the handshake message's header: one byte for its type, and three for its length
+	received := 0            // bytes of the handshake message, without record headers
+	messageSize := len(head) // grows by the body's length once the header is complete
+	lengthKnown := false
 	for len(b) >= recordHeaderSize {
 		size := int(b[3])<<8 | int(b[4])
 		if b[0] != recordHandshake || b[1] != 3 || size == 0 || size > maxRecordPlaintext {

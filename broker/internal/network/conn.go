@@ -240,9 +240,12 @@ func (c *Conn) releaseFrame() {
 	if c.frameBuf != nil {
 		pool.put(c.frameBuf)
 		c.frameBuf = nil
-	} else if c.inOffset += c.frameSize; c.inOffset == len(c.in.data) {
-		pool.put(c.in)
-		c.in, c.inOffset = nil, 0
+	} else {
+		c.inOffset += c.frameSize
+		if c.inOffset == len(c.in.data) {
+			pool.put(c.in)
+			c.in, c.inOffset = nil, 0
+		}
 	}
 	c.frameSize = 0
 }

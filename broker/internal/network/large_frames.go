@@ -107,12 +107,14 @@ func (l *loop) releaseCredit(c *Conn) {
 // If so, it releases the frame's credit, moves the frame's buffer to c.frameBuf, and copies the bytes after the frame
 // to a new input buffer. c.mu must be held.
 func (l *loop) detachFrame(c *Conn) {
-	if c.readingAhead = c.frameSize >= readAheadThreshold; !c.readingAhead {
+	c.readingAhead = c.frameSize >= readAheadThreshold
+	if !c.readingAhead {
 		return
 	}
 	l.releaseCredit(c)
 	following := c.unread()[c.frameSize:]
-	c.frameBuf, c.in, c.inOffset = c.in, nil, 0
+	c.frameBuf = c.in
+	c.in, c.inOffset = nil, 0
 	c.appendInput(following)
 }
 

@@ -317,8 +317,9 @@ func (l *loop) expireIdle() {
 	if l.evicting {
 		wakeAt = min(wakeAt, now+int64(evictInterval))
 	}
+	earlierDeadlineAhead := l.deadline > now && l.deadline <= wakeAt && wakeAt != math.MaxInt64
 	switch {
-	case wakeAt == l.deadline, l.deadline > now && l.deadline <= wakeAt && wakeAt != math.MaxInt64:
+	case wakeAt == l.deadline, earlierDeadlineAhead:
 		return // the deadline is unchanged, or an earlier one is still ahead, which only wakes the loop early
 	case wakeAt == math.MaxInt64:
 		_ = l.epoll.File.SetReadDeadline(time.Time{})

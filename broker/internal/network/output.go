@@ -62,7 +62,11 @@ func (c *Conn) startResponse(frame []byte, ready int, onSent func(), closeAfter 
 			c.out = &output{}
 		}
 	}
-	c.out.remaining, c.out.ready, c.out.onSent, c.out.hasResponse, c.out.closeAfter = frame, ready, onSent, true, closeAfter
+	c.out.remaining = frame
+	c.out.ready = ready
+	c.out.onSent = onSent
+	c.out.hasResponse = true
+	c.out.closeAfter = closeAfter
 	c.out.responseSize += size
 	c.loop.server.unsent.Add(size)
 	return c.writeOutput()
