@@ -16,15 +16,12 @@ type Waited struct {
 // Acquire takes a slot for a connection from addr on the named listener. It follows Kafka's steps:
 //
 //  1. It records the connection on the listener's creation rate and, unless the
-//
-// listener is protected, on the broker's. The records stay even if a rate is exceeded.
+//     listener is protected, on the broker's. The records stay even if a rate is exceeded.
 //  2. It waits until the longer of the two rates' delays is over and a slot is free.
 //  3. If the address has a rate quota, it records the connection on that rate. If
-//
-// the quota is exceeded, it undoes all records and returns a [*ThrottledError].
+//     the quota is exceeded, it undoes all records and returns a [*ThrottledError].
 //  4. It counts the connection. If the address was at its maximum already, it
-//
-// returns a [*TooManyError] and a slot to release once the socket is closed.
+//     returns a [*TooManyError] and a slot to release once the socket is closed.
 //
 // The other errors are [ErrNoListener] and the error of ctx, which ends the wait. The time spent waiting is returned
 // with any error. Acquire does not normally allocate if it admits a connection without waiting, from an address that is
