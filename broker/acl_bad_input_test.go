@@ -20,19 +20,19 @@ func TestStringsTooLongForOldVersionsCloseTheConnection(t *testing.T) {
 	t.Parallel()
 	addr := brokerOrKafkaAddr(t)
 	root := login(t, addr, "root")
-	const longest = 32767
-	if said := root.createACLs(aclCreation(func(c *kmsg.CreateACLsRequestCreation) { c.ResourceName = strings.Repeat("n", longest) })); said[0] != `0 ""` {
-		t.Errorf("a name of %d bytes: %s", longest, said[0])
+	const maxLength = 32767
+	if results := root.createACLs(aclCreation(func(c *kmsg.CreateACLsRequestCreation) { c.ResourceName = strings.Repeat("n", maxLength) })); results[0] != `0 ""` {
+		t.Errorf("a name of %d bytes: %s", maxLength, results[0])
 	}
-	rule := kmsg.NewPtrCreateACLsRequest()
-	rule.Version = 3
-	rule.Creations = append(rule.Creations, aclCreation(func(c *kmsg.CreateACLsRequestCreation) { c.ResourceName = strings.Repeat("n", longest+1) }))
-	host := kmsg.NewPtrDescribeACLsRequest()
-	host.Version, host.ResourceType, host.ResourcePatternType, host.Operation, host.PermissionType = 3, 1, 1, 1, 1
-	host.Host = new(strings.Repeat("h", longest+1))
-	group := kmsg.NewPtrOffsetCommitRequest()
-	group.Version, group.Group, group.Generation = 8, strings.Repeat("g", longest+1), -1
-	for what, req := range map[string]kmsg.Request{"a rule's name": rule, "a filter's host": host, "a group's name": group} {
+	longACLName := kmsg.NewPtrCreateACLsRequest()
+	longACLName.Version = 3
+	longACLName.Creations = append(longACLName.Creations, aclCreation(func(c *kmsg.CreateACLsRequestCreation) { c.ResourceName = strings.Repeat("n", maxLength+1) }))
+	longFilterHost := kmsg.NewPtrDescribeACLsRequest()
+	longFilterHost.Version, longFilterHost.ResourceType, longFilterHost.ResourcePatternType, longFilterHost.Operation, longFilterHost.PermissionType = 3, 1, 1, 1, 1
+	longFilterHost.Host = new(strings.Repeat("h", maxLength+1))
+	longGroupName := kmsg.NewPtrOffsetCommitRequest()
+	longGroupName.Version, longGroupName.Group, longGroupName.Generation = 8, strings.Repeat("g", maxLength+1), -1
+	for what, req := range map[string]kmsg.Request{"a rule's name": longACLName, "a filter's host": longFilterHost, "a group's name": longGroupName} {
 		r := login(t, addr, "root")
 		r.send(req)
 		r.wantClosedWithoutResponse(what)
@@ -40,31 +40,32 @@ func TestStringsTooLongForOldVersionsCloseTheConnection(t *testing.T) {
 	describe := kmsg.NewPtrDescribeACLsRequest()
 	describe.Version, describe.ResourceType, describe.ResourcePatternType, describe.Operation, describe.PermissionType = 1, 1, 1, 1, 1
 	for _, resource := range roundTrip[*kmsg.DescribeACLsResponse](root, describe).Resources {
-		if len(resource.ResourceName) > longest {
+		if len(resource.ResourceName) > maxLength {
 			t.Errorf("a name of %d bytes is there", len(resource.ResourceName))
 		}
 	}
 }
 
-// The broker must not compare each resource of a request with every other one, least of all before it has authorized
-// the request.
+// The broker must not take quadratic time by comparing each resource of a request with every other one, especially not
+// before it has authorized the request.
 func TestAlteringVeryManyResourcesGetsAResponse(t *testing.T) {
 	t.Parallel()
 	r := dial(t, start(t, plainConfig()).Addr("PLAINTEXT"))
-	many := 500_000
+	resourceCount := 500_000
 	if testenv.Race {
-		many = 150_000 // comparing all pairs would still take minutes
+		// the race detector slows the test down; with this count, comparing all pairs would still take minutes
+		resourceCount = 150_000
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version, req.ValidateOnly = 1, true
-	for i := range many {
+	for i := range resourceCount {
 		resource := kmsg.NewIncrementalAlterConfigsRequestResource()
-		resource.ResourceType, resource.ResourceName = 99, strconv.Itoa(i) // no such type
+		resource.ResourceType, resource.ResourceName = 99, strconv.Itoa(i) // 99 is not a valid resource type
 		req.Resources = append(req.Resources, resource)
 	}
 	resp := roundTrip[*kmsg.IncrementalAlterConfigsResponse](r, req)
-	if len(resp.Resources) != many || resp.Resources[many-1].ErrorCode != 42 {
-		t.Errorf("%d results, the last %+v; want %d, each 42", len(resp.Resources), resp.Resources[len(resp.Resources)-1], many)
+	if len(resp.Resources) != resourceCount || resp.Resources[resourceCount-1].ErrorCode != 42 {
+		t.Errorf("%d results, the last %+v; want %d, each 42", len(resp.Resources), resp.Resources[len(resp.Resources)-1], resourceCount)
 	}
 }
 
@@ -88,7 +89,7 @@ func TestMappedAddressesMatchAsIPv4(t *testing.T) {
 		{"::/0", false, true},
 		{"::ffff:127.0.0.1", false, false},
 		{"0:0:0:0:0:ffff:7f00:1", false, false},
-		{"::127.0.0.0/8", false, true}, // all of ::/8
+		{"::127.0.0.0/8", false, true}, // this range is ::/8, which contains ::1
 		{"::1", false, false},
 		{"0:0:0:0:0:0:0:1", false, true},
 		{"0:0:0:0:0:0:0:1%1", false, false},
@@ -105,8 +106,8 @@ func TestMappedAddressesMatchAsIPv4(t *testing.T) {
 		rule := aclCreation(func(c2 *kmsg.CreateACLsRequestCreation) {
 			c2.ResourceName, c2.Host, c2.Principal, c2.Operation = topic, c.host, "User:*", kmsg.ACLOperationDescribe
 		})
-		if said := four.createACLs(rule); said[0] != `0 ""` {
-			t.Fatalf("host %q: %s", c.host, said[0])
+		if results := four.createACLs(rule); results[0] != `0 ""` {
+			t.Fatalf("host %q: %s", c.host, results[0])
 		}
 		for _, family := range []struct {
 			name string
@@ -133,9 +134,9 @@ func TestLookalikeUserNamesGetNoPermissions(t *testing.T) {
 	rule := func(principal string) kmsg.CreateACLsRequestCreation {
 		return aclCreation(func(c *kmsg.CreateACLsRequestCreation) { c.Principal = principal })
 	}
-	for _, said := range login(t, addr, "root").createACLs(rule("User:root"), rule("User:a"), rule("Group:*"), rule("user:*"), rule("User:**")) {
-		if said != `0 ""` {
-			t.Fatalf("a rule: %s", said)
+	for _, results := range login(t, addr, "root").createACLs(rule("User:root"), rule("User:a"), rule("Group:*"), rule("user:*"), rule("User:**")) {
+		if results != `0 ""` {
+			t.Fatalf("a rule: %s", results)
 		}
 	}
 	for _, user := range []string{"*", "root ", "Root", "User:root", "alice;User:root", "a:b"} {
@@ -143,8 +144,8 @@ func TestLookalikeUserNamesGetNoPermissions(t *testing.T) {
 		if code := roundTrip[*kmsg.MetadataResponse](r, metadataRequest("h")).Topics[0].ErrorCode; code != 29 {
 			t.Errorf("user %q describes a topic: %d, want 29", user, code)
 		}
-		if said := r.createACLs(rule("User:" + user)); !strings.HasPrefix(said[0], "31 ") {
-			t.Errorf("user %q changes rules: %s, want 31", user, said[0])
+		if results := r.createACLs(rule("User:" + user)); !strings.HasPrefix(results[0], "31 ") {
+			t.Errorf("user %q changes rules: %s, want 31", user, results[0])
 		}
 	}
 }

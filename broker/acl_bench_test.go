@@ -90,12 +90,12 @@ func (c *benchClient) repeat(b *testing.B) []byte {
 // broker without an authorizer. The ratio shows how much longer the response takes with the ACLs.
 func BenchmarkAuthorizedRequest(b *testing.B) {
 	const million, batch = 1_000_000, 10_000
-	with, without := newBenchClient(b, startBenchBroker(b, broker.StandardAuthorizer)), newBenchClient(b, startBenchBroker(b, ""))
+	withACLs, withoutACLs := newBenchClient(b, startBenchBroker(b, broker.StandardAuthorizer)), newBenchClient(b, startBenchBroker(b, ""))
 	metadata := kmsg.NewPtrMetadataRequest()
 	metadata.Version, metadata.AllowAutoTopicCreation = 9, true
 	metadata.Topics = []kmsg.MetadataRequestTopic{{Topic: new("topic-0")}}
-	with.roundTrip(b, metadata) // creates the topic
-	without.roundTrip(b, metadata)
+	withACLs.roundTrip(b, metadata) // creates the topic automatically
+	withoutACLs.roundTrip(b, metadata)
 	began := time.Now()
 	for i := 0; i < million; i += batch {
 		create := kmsg.NewPtrCreateACLsRequest()
@@ -109,15 +109,15 @@ func BenchmarkAuthorizedRequest(b *testing.B) {
 				}
 			}))
 		}
-		with.roundTrip(b, create)
+		withACLs.roundTrip(b, create)
 	}
-	loaded := time.Since(began)
+	loadTime := time.Since(began)
 	list := kmsg.NewPtrListOffsetsRequest()
 	list.Version, list.ReplicaID = 7, -1
 	partition := kmsg.NewListOffsetsRequestTopicPartition()
 	partition.Timestamp = -2
 	list.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "topic-0", Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}}}
-	for _, a := range []*benchClient{with, without} {
+	for _, a := range []*benchClient{withACLs, withoutACLs} {
 		resp := kmsg.NewPtrListOffsetsResponse()
 		resp.Version = 7
 		if err := resp.ReadFrom(a.roundTrip(b, list)[5:]); err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
@@ -127,13 +127,13 @@ func BenchmarkAuthorizedRequest(b *testing.B) {
 	var took [2]time.Duration
 	b.ResetTimer()
 	for b.Loop() {
-		for i, a := range []*benchClient{with, without} {
+		for i, a := range []*benchClient{withACLs, withoutACLs} {
 			start := time.Now()
 			a.repeat(b)
 			took[i] += time.Since(start)
 		}
 	}
-	b.ReportMetric(loaded.Seconds(), "s/load")
+	b.ReportMetric(loadTime.Seconds(), "s/load")
 	b.ReportMetric(float64(took[0].Nanoseconds())/float64(b.N), "ns/with")
 	b.ReportMetric(float64(took[1].Nanoseconds())/float64(b.N), "ns/without")
 	b.ReportMetric(took[0].Seconds()/took[1].Seconds(), "ratio")

@@ -24,7 +24,7 @@ type activeClient struct {
 	ids             map[string][16]byte
 	classicMemberID string // member ID in the classic group
 	generation      int32
-	memberEpoch     int32 // epoch in the group with the consumer protocol
+	memberEpoch     int32 // member epoch in the group that uses the consumer protocol
 	producerID      int64
 	producerEpoch   int16
 }
@@ -63,8 +63,8 @@ func joinGroupsAndInitProducer(t *testing.T, r *rawConn, ids map[string][16]byte
 	return c
 }
 
-// sendFollowUpRequests sends the next requests of the groups and of a transaction, and a Produce and a Fetch. It
-// returns the error codes per API.
+// sendFollowUpRequests sends heartbeats and offset requests for the client's groups, the requests of one transaction, a
+// Produce and a Fetch. It returns the error codes, keyed by API name, of the requests that failed.
 func (c *activeClient) sendFollowUpRequests() map[string]string {
 	c.t.Helper()
 	producer := fmt.Sprintf(`"TransactionalID":"tx","ProducerEpoch":%d`, c.producerEpoch)
@@ -88,7 +88,7 @@ func (c *activeClient) sendFollowUpRequests() map[string]string {
 	} {
 		req := requestFromJSON(c.t, c.ids, r.api, r.version, r.body)
 		if id := reflect.ValueOf(req).Elem().FieldByName("ProducerID"); id.IsValid() {
-			id.SetInt(c.producerID) // the ID does not fit in a float64 from JSON
+			id.SetInt(c.producerID) // set directly, because a JSON number is a float64 and would lose digits of the ID
 		}
 		c.send(req)
 		resp := req.ResponseKind()
@@ -106,28 +106,29 @@ func (c *activeClient) sendFollowUpRequests() map[string]string {
 	return codes
 }
 
-// Each request is authorized again, even for a group that was joined, its offsets, or a transaction that has begun.
+// Each request is authorized separately, so an ACL change also affects a client that has joined a group or initialized
+// a transactional producer.
 func TestACLChangeAppliesToJoinedGroupsAndOpenTransactions(t *testing.T) {
 	t.Parallel()
 	addr := authorizedBroker(t)
 	root := &superUser{login(t, addr, "root"), map[string][16]byte{}}
 	root.createTopics("one")
-	const everything = "allow ALL Topic *; allow ALL Group *; allow ALL Txn *"
-	root.replaceACLs(parseACLs(t, everything))
-	u := joinGroupsAndInitProducer(t, login(t, addr, "alice"), root.ids)
+	const allowAll = "allow ALL Topic *; allow ALL Group *; allow ALL Txn *"
+	root.replaceACLs(parseACLs(t, allowAll))
+	alice := joinGroupsAndInitProducer(t, login(t, addr, "alice"), root.ids)
 	for _, c := range []struct {
 		when, rules string
 		want        map[string]string
 	}{
-		{"at first", everything, map[string]string{}},
-		{"groups denied", everything + "; deny READ Group *", map[string]string{
+		{"at first", allowAll, map[string]string{}},
+		{"groups denied", allowAll + "; deny READ Group *", map[string]string{
 			"Heartbeat": "ErrorCode=30", "OffsetCommit": "ErrorCode=30", "ConsumerGroupHeartbeat": "ErrorCode=30", "AddOffsetsToTxn": "ErrorCode=30", "TxnOffsetCommit": "ErrorCode=30",
 		}},
-		{"allowed again", everything, map[string]string{}},
-		{"the transaction denied", everything + "; deny WRITE Txn tx", map[string]string{
+		{"allowed again", allowAll, map[string]string{}},
+		{"the transaction denied", allowAll + "; deny WRITE Txn tx", map[string]string{
 			"AddPartitionsToTxn": "ErrorCode=53", "AddOffsetsToTxn": "ErrorCode=53", "TxnOffsetCommit": "ErrorCode=53", "EndTxn": "ErrorCode=53",
 		}},
-		{"the topic denied", everything + "; deny ALL Topic one", map[string]string{
+		{"the topic denied", allowAll + "; deny ALL Topic one", map[string]string{
 			"OffsetCommit": "ErrorCode=29", "OffsetFetch": "ErrorCode=29", "AddPartitionsToTxn": "ErrorCode=29", "TxnOffsetCommit": "ErrorCode=29",
 			"Produce": "ErrorCode=29", "Fetch": "ErrorCode=29",
 		}},
@@ -136,10 +137,10 @@ func TestACLChangeAppliesToJoinedGroupsAndOpenTransactions(t *testing.T) {
 			"AddPartitionsToTxn": "ErrorCode=53", "AddOffsetsToTxn": "ErrorCode=53", "TxnOffsetCommit": "ErrorCode=53", "EndTxn": "ErrorCode=53",
 			"Produce": "ErrorCode=29", "Fetch": "ErrorCode=29",
 		}},
-		{"all allowed again", everything, map[string]string{}},
+		{"all allowed again", allowAll, map[string]string{}},
 	} {
 		root.replaceACLs(parseACLs(t, c.rules))
-		if got := u.sendFollowUpRequests(); !reflect.DeepEqual(got, c.want) {
+		if got := alice.sendFollowUpRequests(); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %v, want %v", c.when, got, c.want)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 
 // authorizerLog is a slog.Handler that collects the lines of kafka.authorizer.logger.
 type authorizerLog struct {
-	mu           sync.Mutex // guards lines
+	mu           sync.Mutex // guards the lines field
 	lines        []string
 	isAuthorizer bool // whether this handler belongs to the authorizer's logger
 	root         *authorizerLog
@@ -54,7 +54,7 @@ func (l *authorizerLog) has(line string) bool {
 	return slices.Contains(l.lines, line)
 }
 
-// await waits until n lines that contain text have been logged.
+// await waits until at least n logged lines contain the given text. It fails the test after a minute.
 func (l *authorizerLog) await(t *testing.T, text string, n int) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)

@@ -15,13 +15,14 @@ import (
 
 // aclWriter creates ACLs, ten per request, until its broker is killed.
 type aclWriter struct {
-	name         string
-	acknowledged []string // the topics of the acknowledged requests; each request uses a new topic
+	name string
+	// one new topic per acknowledged request; the suffix " less" marks an acknowledged deletion of some of its ACLs
+	acknowledged []string
 	requests     int
 }
 
 // aclsPerRequest is the number of ACLs that an aclWriter creates per request, and aclsDeleted the number of them that
-// it may delete.
+// it deletes after every third request.
 const aclsPerRequest, aclsDeleted = 10, 3
 
 // write creates ACLs until the connection breaks. After every third request, it deletes some of that request's ACLs.
@@ -48,7 +49,7 @@ func (w *aclWriter) write(t *testing.T, addr netip.AddrPort) {
 			f.ResourceName, f.Host = &topic, new(fmt.Sprintf("10.0.%d.0/24", i))
 			remove.Filters = append(remove.Filters, f)
 		}
-		// the topic's state is unknown until the deletion is acknowledged
+		// Until the deletion is acknowledged, the topic may have either number of ACLs, so take it off the list.
 		w.acknowledged = w.acknowledged[:len(w.acknowledged)-1]
 		if !r.tryACLRequest(remove) {
 			return
@@ -111,19 +112,19 @@ func TestACLRequestsAreAtomicAndSurviveKill9UnderLoad(t *testing.T) {
 		b := startChild(t, dir, childAuthorizerEnv+"=1")
 		addr := netip.MustParseAddrPort(b.seed)
 		reader := dial(t, addr)
-		there := reader.countACLsPerTopic()
+		aclCounts := reader.countACLsPerTopic()
 		total := 0
-		for topic, n := range there {
+		for topic, n := range aclCounts {
 			total += n
 			if n != aclsPerRequest && n != aclsPerRequest-aclsDeleted {
 				t.Errorf("%d rules of %s are there: a request in part", n, topic)
 			}
 		}
 		for _, w := range writers {
-			for _, said := range w.acknowledged {
-				topic, less := strings.CutSuffix(said, " less")
-				if want := map[bool]int{false: aclsPerRequest, true: aclsPerRequest - aclsDeleted}[less]; there[topic] != want {
-					t.Errorf("%d rules of %s are there, and %d were acknowledged", there[topic], topic, want)
+			for _, entry := range w.acknowledged {
+				topic, partlyDeleted := strings.CutSuffix(entry, " less")
+				if want := map[bool]int{false: aclsPerRequest, true: aclsPerRequest - aclsDeleted}[partlyDeleted]; aclCounts[topic] != want {
+					t.Errorf("%d rules of %s are there, and %d were acknowledged", aclCounts[topic], topic, want)
 				}
 			}
 			if lost := w.requests - len(w.acknowledged); lost > 1 {
@@ -139,7 +140,8 @@ func TestACLRequestsAreAtomicAndSurviveKill9UnderLoad(t *testing.T) {
 			writers = append(writers, w)
 			writing.Go(func() { w.write(t, addr) })
 		}
-		for len(reader.allACLs("")) < total+500 { // kill the broker in the middle of the writes
+		// wait for 500 new ACLs, so that the broker is killed while the writers are busy
+		for len(reader.allACLs("")) < total+500 {
 		}
 		b.kill()
 		writing.Wait()

@@ -14,7 +14,7 @@ import (
 // BROKERLAB_TEST_KAFKA is set, the test sends the hosts to that Kafka again.
 const aclHostsFile = "testdata/acl-hosts.txt"
 
-// aclCreation returns an ACL that allows User:h to read the topic h, after applying change to it.
+// aclCreation returns an ACL that allows User:h to read the topic "h", as modified by the change function.
 func aclCreation(change func(*kmsg.CreateACLsRequestCreation)) kmsg.CreateACLsRequestCreation {
 	c := kmsg.NewCreateACLsRequestCreation()
 	c.ResourceType, c.ResourceName, c.ResourcePatternType = kmsg.ACLResourceTypeTopic, "h", kmsg.ACLResourcePatternTypeLiteral

@@ -19,9 +19,9 @@ func describeBrokerConfigs(r *rawConn, resource string, names ...string) map[str
 	r.t.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Version, req.IncludeSynonyms, req.IncludeDocumentation = 4, true, true
-	one := kmsg.NewDescribeConfigsRequestResource()
-	one.ResourceType, one.ResourceName, one.ConfigNames = kmsg.ConfigResourceTypeBroker, resource, names
-	req.Resources = append(req.Resources, one)
+	brokerResource := kmsg.NewDescribeConfigsRequestResource()
+	brokerResource.ResourceType, brokerResource.ResourceName, brokerResource.ConfigNames = kmsg.ConfigResourceTypeBroker, resource, names
+	req.Resources = append(req.Resources, brokerResource)
 	resp := roundTrip[*kmsg.DescribeConfigsResponse](r, req)
 	if resp.Resources[0].ErrorCode != 0 {
 		r.t.Fatalf("DescribeConfigs of broker %q = %+v", resource, resp.Resources[0])

@@ -11,11 +11,11 @@ func TestEverySupportedAPIVersionRespondsToAnEmptyRequest(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
 	r := dial(t, b.Addr("PLAINTEXT"))
-	served := roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(4)).ApiKeys
-	if len(served) < 60 {
-		t.Errorf("%d APIs are served, want more than 60", len(served))
+	apiKeys := roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(4)).ApiKeys
+	if len(apiKeys) < 60 {
+		t.Errorf("%d APIs are served, want more than 60", len(apiKeys))
 	}
-	for _, k := range served {
+	for _, k := range apiKeys {
 		for version := k.MinVersion; version <= k.MaxVersion; version++ {
 			req := requestFor(k.ApiKey)
 			if produce, ok := req.(*kmsg.ProduceRequest); ok {

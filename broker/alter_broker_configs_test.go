@@ -160,41 +160,42 @@ func TestBrokerConfigChangesGetKafkasResponses(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.Rule, func(t *testing.T) {
 			t.Parallel()
-			b, filled := startAlterableBroker(t)
+			b, placeholders := startAlterableBroker(t)
 			r := dial(t, b.Addr("PLAINTEXT"))
-			// This broker's properties have port 0, whereas Kafka's had fixed ports.
-			static := strings.NewReplacer(filled.Replace("127.0.0.1:$PLAINTEXT"), "127.0.0.1:0", filled.Replace("127.0.0.1:$SECURE"), "127.0.0.1:0",
-				filled.Replace("127.0.0.1:$INTERNAL"), "127.0.0.1:0")
+			// This broker's properties have port 0, whereas Kafka's had fixed ports, so messages are compared with the
+			// ports set to 0.
+			zeroPorts := strings.NewReplacer(placeholders.Replace("127.0.0.1:$PLAINTEXT"), "127.0.0.1:0", placeholders.Replace("127.0.0.1:$SECURE"), "127.0.0.1:0",
+				placeholders.Replace("127.0.0.1:$INTERNAL"), "127.0.0.1:0")
 			for i := range c.Changes {
 				change := &c.Changes[i]
 				want, code := "", change.Code
 				if change.Message != nil {
-					want = filled.Replace(*change.Message)
+					want = placeholders.Replace(*change.Message)
 				}
-				if own, ok := stricterThanKafka()[c.Rule]; ok {
-					want, code = own, 42
+				if stricter, ok := stricterThanKafka()[c.Rule]; ok {
+					want, code = stricter, 42
 				}
 				before := formatDynamicConfigs(r)
 				gotCode, got := sendAlteration(r, change.Legacy, change.ValidateOnly, change.Resource, func(add func(string, kmsg.IncrementalAlterConfigOp, *string)) {
 					for _, config := range change.Configs {
 						value := config.Value
 						if value != nil {
-							value = new(filled.Replace(*value))
+							value = new(placeholders.Replace(*value))
 						}
 						add(config.Name, alterConfigOp(config.Op), value)
 					}
 				})
-				got, want = static.Replace(got), static.Replace(want)
-				same := got == want
+				got, want = zeroPorts.Replace(got), zeroPorts.Replace(want)
+				messageMatches := got == want
 				// Allow two differences: brokerlab appends the reason why a store fails to load, and the cases of
 				// stricterThanKafka have brokerlab's own messages.
 				if loaded, ok := strings.CutSuffix(want, " for configuration Invalid dynamic configuration"); ok && strings.Contains(want, "Failed to load PEM") {
-					same = strings.HasPrefix(got, loaded+": ")
+					messageMatches = strings.HasPrefix(got, loaded+": ")
 				}
-				if _, own := stricterThanKafka()[c.Rule]; own {
-					same = strings.Contains(got, want)
+				if _, stricter := stricterThanKafka()[c.Rule]; stricter {
+					messageMatches = strings.Contains(got, want)
 				}
-				if gotCode != code || !same {
+				if gotCode != code || !messageMatches {
 					t.Errorf("change %d = %d %q, want %d %q", i, gotCode, got, code, want)
 				}
 				if after := formatDynamicConfigs(r); (gotCode != 0 || change.ValidateOnly) && after != before {
@@ -205,9 +206,10 @@ func TestBrokerConfigChangesGetKafkasResponses(t *testing.T) {
 	}
 }
 
-// sendAlteration alters one broker resource, with AlterConfigs if legacy is set and with IncrementalAlterConfigs
-// otherwise. It returns the error code and message.
-func sendAlteration(r *rawConn, legacy, validate bool, resource string, configs func(add func(name string, op kmsg.IncrementalAlterConfigOp, value *string))) (int16, string) {
+// sendAlteration alters one broker resource, with AlterConfigs if the legacy parameter is set and with
+// IncrementalAlterConfigs otherwise. The configs callback supplies the changes by calling its argument once for each.
+// sendAlteration returns the error code and message.
+func sendAlteration(r *rawConn, legacy, validateOnly bool, resource string, configs func(add func(name string, op kmsg.IncrementalAlterConfigOp, value *string))) (int16, string) {
 	r.t.Helper()
 	text := func(s *string) string {
 		if s == nil {
@@ -217,28 +219,28 @@ func sendAlteration(r *rawConn, legacy, validate bool, resource string, configs 
 	}
 	if legacy {
 		req := kmsg.NewPtrAlterConfigsRequest()
-		req.Version, req.ValidateOnly = 2, validate
-		one := kmsg.NewAlterConfigsRequestResource()
-		one.ResourceType, one.ResourceName = kmsg.ConfigResourceTypeBroker, resource
+		req.Version, req.ValidateOnly = 2, validateOnly
+		brokerResource := kmsg.NewAlterConfigsRequestResource()
+		brokerResource.ResourceType, brokerResource.ResourceName = kmsg.ConfigResourceTypeBroker, resource
 		configs(func(name string, _ kmsg.IncrementalAlterConfigOp, value *string) {
 			c := kmsg.NewAlterConfigsRequestResourceConfig()
 			c.Name, c.Value = name, value
-			one.Configs = append(one.Configs, c)
+			brokerResource.Configs = append(brokerResource.Configs, c)
 		})
-		req.Resources = append(req.Resources, one)
+		req.Resources = append(req.Resources, brokerResource)
 		out := roundTrip[*kmsg.AlterConfigsResponse](r, req).Resources[0]
 		return out.ErrorCode, text(out.ErrorMessage)
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Version, req.ValidateOnly = 1, validate
-	one := kmsg.NewIncrementalAlterConfigsRequestResource()
-	one.ResourceType, one.ResourceName = kmsg.ConfigResourceTypeBroker, resource
+	req.Version, req.ValidateOnly = 1, validateOnly
+	brokerResource := kmsg.NewIncrementalAlterConfigsRequestResource()
+	brokerResource.ResourceType, brokerResource.ResourceName = kmsg.ConfigResourceTypeBroker, resource
 	configs(func(name string, op kmsg.IncrementalAlterConfigOp, value *string) {
 		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 		c.Name, c.Op, c.Value = name, op, value
-		one.Configs = append(one.Configs, c)
+		brokerResource.Configs = append(brokerResource.Configs, c)
 	})
-	req.Resources = append(req.Resources, one)
+	req.Resources = append(req.Resources, brokerResource)
 	out := roundTrip[*kmsg.IncrementalAlterConfigsResponse](r, req).Resources[0]
 	return out.ErrorCode, text(out.ErrorMessage)
 }
@@ -266,8 +268,8 @@ func sorted(all []string) []string {
 	return all
 }
 
-// The file holds Kafka 4.4.0's DescribeConfigs response for the properties and changes below, without log.dirs and
-// min.insync.replicas.
+// testdata/describe-broker-4.4.0.txt holds Kafka 4.4.0's DescribeConfigs response for the properties and changes below,
+// without log.dirs and min.insync.replicas.
 func TestAlteredBrokerConfigsAreDescribedAsKafkaDescribesThem(t *testing.T) {
 	t.Parallel()
 	stores := t.TempDir()

@@ -47,7 +47,7 @@ func authorizedBroker(t *testing.T) netip.AddrPort {
 // address instead, so that the test runs against Kafka.
 func brokerOrKafkaAddr(t *testing.T) netip.AddrPort {
 	t.Helper()
-	if kafka, asked := os.LookupEnv(kafkaAddressEnv); asked {
+	if kafka, isSet := os.LookupEnv(kafkaAddressEnv); isSet {
 		return netip.MustParseAddrPort(kafka)
 	}
 	return authorizedBroker(t)
@@ -84,8 +84,8 @@ func login(t *testing.T, addr netip.AddrPort, user string) *rawConn {
 func parseACLs(t *testing.T, text string) []acl.Binding {
 	t.Helper()
 	var out []acl.Binding
-	for one := range strings.SplitSeq(text, ";") {
-		words := strings.Fields(one)
+	for entry := range strings.SplitSeq(text, ";") {
+		words := strings.Fields(entry)
 		if len(words) == 0 {
 			continue
 		}
@@ -107,7 +107,7 @@ func parseACLs(t *testing.T, text string) []acl.Binding {
 			b.Principal = "User:" + words[4]
 		}
 		if b.Operation == 0 || b.Type == 0 {
-			t.Fatalf("rule %q", one)
+			t.Fatalf("rule %q", entry)
 		}
 		out = append(out, b)
 	}
@@ -124,9 +124,9 @@ func (u *superUser) replaceACLs(bindings []acl.Binding) {
 	u.t.Helper()
 	remove := kmsg.NewPtrDeleteACLsRequest()
 	remove.Version = 3
-	every := kmsg.NewDeleteACLsRequestFilter()
-	every.ResourceType, every.ResourcePatternType, every.Operation, every.PermissionType = 1, 1, 1, 1
-	remove.Filters = append(remove.Filters, every)
+	matchAll := kmsg.NewDeleteACLsRequestFilter()
+	matchAll.ResourceType, matchAll.ResourcePatternType, matchAll.Operation, matchAll.PermissionType = 1, 1, 1, 1
+	remove.Filters = append(remove.Filters, matchAll)
 	roundTrip[*kmsg.DeleteACLsResponse](u.rawConn, remove)
 	create := kmsg.NewPtrCreateACLsRequest()
 	create.Version = 3
@@ -141,7 +141,8 @@ func (u *superUser) replaceACLs(bindings []acl.Binding) {
 			u.t.Fatalf("create rule: %d %s", r.ErrorCode, *r.ErrorMessage)
 		}
 	}
-	// A Kafka broker learns of ACLs only after the controller has acknowledged them, so poll.
+	// A Kafka broker learns of ACLs only after the controller has acknowledged them, so poll until it lists as many as
+	// were created.
 	describe := kmsg.NewPtrDescribeACLsRequest()
 	describe.Version, describe.ResourceType, describe.ResourcePatternType, describe.Operation, describe.PermissionType = 3, 1, 1, 1, 1
 	for range 1000 {
@@ -170,7 +171,7 @@ func (u *superUser) createTopics(topics ...string) {
 			u.t.Fatalf("create %s: %d", topic.Topic, topic.ErrorCode)
 		}
 	}
-	// A Kafka broker learns of topics later than the controller, so poll.
+	// A Kafka broker learns of topics later than the controller, so poll until it lists them all.
 	for range 1000 {
 		metadata := kmsg.NewPtrMetadataRequest()
 		metadata.Version = 12
@@ -204,34 +205,35 @@ func (u *superUser) deleteTopics(topics ...string) {
 // request are the sets of ACLs to test it with, and "-" means no ACLs.
 const authorizeCasesFile = "testdata/authorize.txt"
 
-// TestRequestsAreAuthorizedAsInKafka sends each request of authorizeCasesFile with each of its sets of ACLs, and
-// compares the response with that recorded from Kafka 4.4.0.
+// TestRequestsAreAuthorizedAsInKafka sends each request of authorizeCasesFile with each of its sets of ACLs. It
+// compares the response with the one in differencesFile, or else with the one recorded from Kafka 4.4.0. If
+// kafkaAddressEnv or updateDifferencesEnv is set, it records the responses instead.
 func TestRequestsAreAuthorizedAsInKafka(t *testing.T) {
 	t.Parallel()
 	address, recording := os.LookupEnv(kafkaAddressEnv)
 	var addr netip.AddrPort
-	known, ours := map[string]string{}, map[string]string{}
-	_, differing := os.LookupEnv(updateDifferencesEnv)
-	recording = recording || differing
-	kafka := address != ""
-	if kafka {
+	kafkaResponses, differences := map[string]string{}, map[string]string{}
+	_, updateDifferences := os.LookupEnv(updateDifferencesEnv)
+	recording = recording || updateDifferences
+	againstKafka := address != ""
+	if againstKafka {
 		addr = netip.MustParseAddrPort(address)
 	} else {
 		addr = authorizedBroker(t)
 		for line := range dataLines(t, kafkaResponsesFile) {
-			what, answer, _ := strings.Cut(line, " => ")
-			known[what] = answer
+			caseName, response, _ := strings.Cut(line, " => ")
+			kafkaResponses[caseName] = response
 		}
 		for line := range dataLines(t, differencesFile) {
-			what, answer, _ := strings.Cut(line, " => ")
-			ours[what] = answer
+			caseName, response, _ := strings.Cut(line, " => ")
+			differences[caseName] = response
 		}
 	}
 	root := &superUser{login(t, addr, "root"), map[string][16]byte{}}
 	root.createTopics("one", "two")
 	ids := root.ids
-	for _, user := range []string{"commit g1", "commit g2"} { // creates the groups that the cases expect
-		req := requestFromJSON(t, ids, "OffsetCommit", 8, `{"Group":"`+strings.Fields(user)[1]+`","Generation":-1,"Topics":[`+
+	for _, step := range []string{"commit g1", "commit g2"} { // creates the groups that the cases expect
+		req := requestFromJSON(t, ids, "OffsetCommit", 8, `{"Group":"`+strings.Fields(step)[1]+`","Generation":-1,"Topics":[`+
 			`{"Topic":"one","Partitions":[{"Partition":0,"Offset":5}]},{"Topic":"two","Partitions":[{"Partition":0,"Offset":6}]}]}`)
 		for range 1000 {
 			if resp := roundTrip[*kmsg.OffsetCommitResponse](root.rawConn, req); resp.Topics[0].Partitions[0].ErrorCode == 0 {
@@ -269,33 +271,33 @@ func TestRequestsAreAuthorizedAsInKafka(t *testing.T) {
 			api, body = head[0], head[2]
 			continue
 		}
-		what := fmt.Sprintf("%s %d %s [%s]", api, version, body, strings.TrimSpace(line))
-		var rights []acl.Binding
+		caseName := fmt.Sprintf("%s %d %s [%s]", api, version, body, strings.TrimSpace(line))
+		var bindings []acl.Binding
 		if strings.TrimSpace(line) != "-" {
-			rights = parseACLs(t, line)
+			bindings = parseACLs(t, line)
 		}
 		if strings.Contains(body, "gone") {
 			root.createTopics("gone")
 		}
-		root.replaceACLs(rights)
+		root.replaceACLs(bindings)
 		got := responseForAlice(t, addr, requestFromJSON(t, ids, api, version, body), ids)
 		if strings.Contains(body, "gone") || strings.Contains(body, "fresh") {
 			root.deleteTopics("gone", "fresh", "fresh2")
 		}
-		if kafka || differing && got != known[what] {
-			fmt.Fprintf(&record, "%s => %s\n", what, got)
+		if againstKafka || updateDifferences && got != kafkaResponses[caseName] {
+			fmt.Fprintf(&record, "%s => %s\n", caseName, got)
 		}
-		want, ok := ours[what]
+		want, ok := differences[caseName]
 		if !ok {
-			want = known[what]
+			want = kafkaResponses[caseName]
 		}
 		if !recording && got != want {
-			t.Errorf("%s\n got %s\nwant %s", what, got, want)
+			t.Errorf("%s\n got %s\nwant %s", caseName, got, want)
 		}
 	}
 	if recording {
 		name := differencesFile
-		if kafka {
+		if againstKafka {
 			name = kafkaResponsesFile
 		}
 		if err := os.WriteFile(name, []byte(record.String()), 0o644); err != nil {
@@ -324,7 +326,8 @@ func dataLines(t *testing.T, name string) func(func(string) bool) {
 }
 
 // requestFromJSON builds a request from JSON that uses kmsg's field names. Topic IDs are filled in from the topic
-// names, and a name such as "id:one" sends only the ID. Records must be "plain" or "transactional".
+// names, and a name such as "id:one" sends only the ID. A Records field holds the kind of batch to send, "plain" or
+// "transactional".
 func requestFromJSON(t *testing.T, ids map[string][16]byte, api string, version int16, body string) kmsg.Request {
 	t.Helper()
 	var req kmsg.Request
@@ -391,6 +394,9 @@ func fillFromJSON(t *testing.T, v reflect.Value, from any) {
 	}
 }
 
+// fillTopicIDsAndRecords walks a request and replaces the placeholders that [requestFromJSON] describes. The topic name
+// "unknown" stands for an ID that no topic has. A TopicID field without a Topic field beside it gets the ID of the
+// topic "one".
 func fillTopicIDsAndRecords(v reflect.Value, ids map[string][16]byte) {
 	switch v.Kind() {
 	case reflect.Slice:
@@ -409,15 +415,15 @@ func fillTopicIDsAndRecords(v reflect.Value, ids map[string][16]byte) {
 					text = name.Elem()
 				}
 			}
-			bare, alone := strings.CutPrefix(text.String(), "id:")
-			known := ids[bare]
-			if bare == "unknown" {
-				known = [16]byte{1, 2, 3}
+			topic, idOnly := strings.CutPrefix(text.String(), "id:")
+			topicID := ids[topic]
+			if topic == "unknown" {
+				topicID = [16]byte{1, 2, 3}
 			}
-			if alone || name.Kind() == reflect.String {
-				id.Set(reflect.ValueOf(known))
+			if idOnly || name.Kind() == reflect.String {
+				id.Set(reflect.ValueOf(topicID))
 			}
-			if alone {
+			if idOnly {
 				name.SetZero()
 			}
 		} else if id.IsValid() && id.Type() == reflect.TypeFor[[16]byte]() {
@@ -440,7 +446,8 @@ func batchOfKind(kind string) []byte {
 	return b
 }
 
-// responseForAlice sends req as alice, and returns the response as text without the fields that vary between runs.
+// responseForAlice sends req as alice, and returns the response as text without the fields that vary between runs. It
+// returns "closed" if the broker closes the connection, and "no answer" if the read fails otherwise.
 func responseForAlice(t *testing.T, addr netip.AddrPort, req kmsg.Request, ids map[string][16]byte) string {
 	t.Helper()
 	alice := login(t, addr, "alice")
@@ -466,8 +473,9 @@ func responseForAlice(t *testing.T, addr netip.AddrPort, req kmsg.Request, ids m
 // controllerRefusal matches the authorization error of Kafka's controller, which quotes the whole request.
 var controllerRefusal = regexp.MustCompile(`^Request Request\(.*\) needs \w+ permission\.$`)
 
-// formatResponse formats a response for comparison. It omits zero fields and those unrelated to authorization, and
-// sorts the elements of lists.
+// formatResponse formats a response for comparison. It omits the fields that are unrelated to authorization, and zero
+// fields other than a null ErrorMessage. It sorts the elements of lists, and shows topic IDs by their names in the ids
+// map.
 func formatResponse(v reflect.Value, ids map[string][16]byte) string {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -487,12 +495,12 @@ func formatResponse(v reflect.Value, ids map[string][16]byte) string {
 		if v.Type().Elem().Kind() == reflect.Uint8 {
 			return fmt.Sprintf("%d bytes", v.Len())
 		}
-		var all []string
+		var parts []string
 		for i := range v.Len() {
-			all = append(all, formatResponse(v.Index(i), ids))
+			parts = append(parts, formatResponse(v.Index(i), ids))
 		}
-		slices.Sort(all)
-		return "[" + strings.Join(all, " ") + "]"
+		slices.Sort(parts)
+		return "[" + strings.Join(parts, " ") + "]"
 	case reflect.Array:
 		id := v.Interface().([16]byte)
 		for name, known := range ids {
@@ -502,7 +510,7 @@ func formatResponse(v reflect.Value, ids map[string][16]byte) string {
 		}
 		return "id(other)"
 	case reflect.Struct:
-		var all []string
+		var parts []string
 		for field, f := range v.Fields() {
 			name := field.Name
 			switch name {
@@ -510,7 +518,7 @@ func formatResponse(v reflect.Value, ids map[string][16]byte) string {
 				"Configs", "Timestamp", "StartTimestamp", "Documentation", "LogAppendTime", "LogStartOffset", "BaseOffset", "Nodes", "Voters", "Observers",
 				"AcquisitionLockTimeoutMillis", "HighWatermark", "LastStableOffset", "LeaderEpoch", "Epoch", "HeartbeatIntervalMillis", "AssignmentEpoch", "MemberEpoch", "NodeEndpoints", "AbortedTransactions", "RecordBatches", "EndOffset":
 				if name == "Configs" && f.Len() > 0 {
-					all = append(all, "Configs=some")
+					parts = append(parts, "Configs=some")
 				}
 				continue
 			}
@@ -520,9 +528,9 @@ func formatResponse(v reflect.Value, ids map[string][16]byte) string {
 			if f.Kind() == reflect.Pointer && f.IsNil() && name != "ErrorMessage" {
 				continue
 			}
-			all = append(all, name+"="+formatResponse(f, ids))
+			parts = append(parts, name+"="+formatResponse(f, ids))
 		}
-		return "{" + strings.Join(all, " ") + "}"
+		return "{" + strings.Join(parts, " ") + "}"
 	default:
 		return fmt.Sprint(v.Interface())
 	}

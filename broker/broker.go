@@ -45,8 +45,9 @@ type Broker struct {
 	kernel  KernelSource // nil if kernel accounting is off
 	created time.Time
 
-	openKernel func() (KernelSource, error) // if not nil, New calls it to set kernel
-	startCtx   context.Context              //nolint:containedctx // set by WithStart and used only during New
+	// opens a slow kernel source; if it is not nil, New calls it and stores the result in the kernel field
+	openKernel func() (KernelSource, error)
+	startCtx   context.Context //nolint:containedctx // the context given to WithStart, which is used only during New
 
 	connectionQuotas *quota.Connections
 	ipOverrides      ipOverrides
@@ -61,26 +62,29 @@ type Broker struct {
 	handler lateHandler
 	metrics *metricsServer // nil without metrics.listener
 
-	incarnation string                           // random ID of this run, sent with the broker's registration
-	joined      atomic.Bool                      // set once the broker has registered, and never cleared
-	listeners   atomic.Pointer[[]*boundListener] // a config change replaces the whole slice
-	sasl        *sasl.Server
-	serving     atomic.Bool
-	ready       chan struct{}
-	stop        chan struct{}
-	stopOnce    sync.Once
-	stopped     chan struct{}
-	closeErr    error // written before stopped is closed
+	incarnation string // random ID of this run of the broker, sent with its registration
+	// set once the broker has registered in a shared metadata log, and never cleared
+	joined    atomic.Bool
+	listeners atomic.Pointer[[]*boundListener] // the current listeners; a config change replaces the whole slice
+	sasl      *sasl.Server
+	serving   atomic.Bool
+	ready     chan struct{}
+	stop      chan struct{}
+	stopOnce  sync.Once
+	stopped   chan struct{}
+	closeErr  error // the result of Broker.close; written before the stopped channel is closed
 }
 
-// boundListener is a listener's configuration together with the address of its socket. A config change does not modify
-// a boundListener that is in Broker.listeners. It creates a new one, which shares the tls pointer with the old one.
+// boundListener is a listener's configuration together with the address of its socket. A config change replaces it with
+// a new boundListener instead of modifying it. The old and the new value share the pointer in the tls field, from which
+// the network server reads the current TLS configuration.
 type boundListener struct {
 	*ListenerConfig
-	bound      netip.AddrPort
+	bound netip.AddrPort
+	// advertised is the address that clients are given. [Broker.publishListeners] fills it in for a new listener.
 	advertised api.Endpoint
 	tls        *atomic.Pointer[tls.Config]
-	nextTLS    *tls.Config // stored in tls when the config change is committed
+	nextTLS    *tls.Config // the TLS configuration that reconfiguration.commit stores in the tls field
 }
 
 // Option is an optional setting for [New].
@@ -89,8 +93,8 @@ type Option func(*Broker)
 // WithKernel makes the broker use src to count its sockets in the kernel. The broker closes src when it shuts down.
 func WithKernel(src KernelSource) Option { return func(b *Broker) { b.kernel = src } }
 
-// WithKernelFrom is like [WithKernel], for a source that is slow to open. [New] runs open while the broker opens its
-// data, and fails if open returns an error.
+// WithKernelFrom is like [WithKernel], for a source that is slow to open. [New] calls the open function concurrently
+// with opening the engine and the metadata log, and fails if the function returns an error.
 func WithKernelFrom(open func() (KernelSource, error)) Option {
 	return func(b *Broker) { b.openKernel = open }
 }
@@ -119,13 +123,14 @@ func New(cfg *Config, opts ...Option) (*Broker, error) {
 	return b, nil
 }
 
-// open acquires the broker's resources. If it fails, the caller must call close to release those acquired so far.
+// open acquires the broker's resources: the kernel source, the data directory, the engine, the metadata log and the
+// listeners. If it fails, the caller must call [Broker.close] to release those acquired so far.
 func (b *Broker) open() error {
 	if b.cfg.KernelAccounting == "require" && b.kernel == nil && b.openKernel == nil {
 		return errNoKernelSource
 	}
-	for _, w := range b.cfg.Warnings {
-		b.log.Warn("configuration", slog.String("warning", w))
+	for _, warning := range b.cfg.Warnings {
+		b.log.Warn("configuration", slog.String("warning", warning))
 	}
 	if len(b.cfg.Ignored) > 0 {
 		b.log.Info("properties of Kafka that have no use here",
@@ -141,7 +146,8 @@ func (b *Broker) open() error {
 	if b.openKernel != nil {
 		wg.Go(func() {
 			if b.kernel, kernelErr = b.openKernel(); kernelErr != nil {
-				b.kernel = nil // a typed nil pointer would make the interface non-nil
+				// openKernel may return a typed nil pointer with its error, which would make the interface non-nil
+				b.kernel = nil
 			}
 		})
 	}
@@ -154,7 +160,8 @@ func (b *Broker) open() error {
 }
 
 // openDir locks the data directory, if there is one, and returns the cluster ID. knownClusterID is the ID from
-// cluster.id or from a remote engine. If it is empty, openDir uses the ID stored in the directory or generates one.
+// cluster.id or from a remote engine. If knownClusterID is empty, openDir uses the ID stored in the directory or
+// generates one.
 func (b *Broker) openDir(knownClusterID string) (clusterID string, err error) {
 	if len(b.cfg.LogDirs) == 0 {
 		switch {
@@ -232,8 +239,8 @@ func (b *Broker) applyQuotas(image *metadata.Image) {
 	b.clientQuotas.Apply(image)
 }
 
-// newClusterLevel parses the metadata.version of a new cluster. An empty name selects Kafka 4.4's default, the latest
-// level.
+// newClusterLevel returns the feature level of the named metadata.version, with which a new cluster starts. An empty
+// name selects Kafka 4.4's default, the latest level.
 func newClusterLevel(name string) (int16, error) {
 	if name == "" {
 		return feature.Latest, nil
@@ -252,8 +259,8 @@ func (b *Broker) storedConfigs() engine.DynamicConfigs {
 	}
 }
 
-// openListeners creates the network, SASL and API servers and the config push policy. It then binds every listener,
-// including the metrics listener.
+// openListeners creates the network, SASL and API servers and the config push policy, if one is set. It then binds the
+// Kafka listeners and, if metrics.listener is set, the metrics listener.
 func (b *Broker) openListeners(ctx context.Context, clusterID string) error {
 	b.network = network.New(network.Options{
 		NodeID: b.cfg.NodeID, Handler: &b.handler, Log: b.log, Panics: b.panics, Subject: keystore.DistinguishedName,
@@ -305,7 +312,7 @@ func (b *Broker) openListeners(ctx context.Context, clusterID string) error {
 	b.api = api.New(ctx, options)
 	b.handler.server.Store(b.api)
 	b.connectPolicyObserver()
-	if bindErr := b.listenAll(); bindErr != nil { //nolint:contextcheck // binding does not block
+	if bindErr := b.listenAll(); bindErr != nil { //nolint:contextcheck // binding does not block, so listenAll takes no context
 		return bindErr
 	}
 	if b.cfg.MetricsListener == "" {
@@ -358,7 +365,7 @@ func (b *Broker) listenAll() error {
 	}
 	change.planLimits(api.Alteration{}, b.cfg.Properties)
 	change.values = b.cfg.Properties
-	change.commit()()
+	change.commit()() // commit returns a function that finishes the change
 	b.api.Start()
 	return nil
 }
@@ -396,16 +403,17 @@ func (b *Broker) hostName(ctx context.Context) string {
 	return "localhost"
 }
 
-// newSASLServer returns a SASL server that looks up SCRAM users in the metadata image. [Broker.publishListeners] sets
-// each listener's mechanisms and PLAIN users later.
+// newSASLServer returns a SASL server that looks up SCRAM users in the metadata image. Each listener's mechanisms and
+// PLAIN users are set later, by [Broker.publishListeners].
 func (b *Broker) newSASLServer() *sasl.Server {
 	return sasl.NewServer(sasl.Options{Scram: func(mechanism, user string) (salt, storedKey, serverKey []byte, iterations int, ok bool) {
-		c, ok := b.meta.Image().Scram(user, mechanism)
-		return c.Salt, c.StoredKey, c.ServerKey, int(c.Iterations), ok
+		credential, ok := b.meta.Image().Scram(user, mechanism)
+		return credential.Salt, credential.StoredKey, credential.ServerKey, int(credential.Iterations), ok
 	}})
 }
 
-// Addr returns the address that the named listener is bound to, or the zero value if there is no such listener.
+// Addr returns the address that the named listener is bound to, or the zero value if there is no such listener. The
+// name must be spelled as in [ListenerConfig], in upper case.
 func (b *Broker) Addr(listener string) netip.AddrPort {
 	for _, l := range *b.listeners.Load() {
 		if l.Name == listener {
@@ -423,12 +431,15 @@ func (b *Broker) MetricsAddr() netip.AddrPort {
 	return b.metrics.bound
 }
 
-// Ready returns a channel that is closed once the broker serves clients.
+// Ready returns a channel that is closed once the broker serves clients. It stays open if [Broker.Serve] returns before
+// that.
 func (b *Broker) Ready() <-chan struct{} { return b.ready }
 
-// Serve serves clients until ctx ends or [Broker.Shutdown] is called, and then shuts the broker down and waits for its
-// resources to be released. Call it only once. It returns an error if the broker could not keep running or did not shut
-// down cleanly.
+// Serve registers the broker in the shared metadata log, if there is one, and then serves clients. It runs until ctx
+// ends, [Broker.Shutdown] is called or the broker fails. It then shuts the broker down, and waits for up to ten seconds
+// for its resources to be released. Call it only once.
+//
+// It returns an error if the broker could not register, could not keep running or did not shut down cleanly.
 func (b *Broker) Serve(ctx context.Context) error {
 	b.serving.Store(true)
 	if err := b.join(ctx); err != nil || ctx.Err() != nil {
@@ -440,18 +451,18 @@ func (b *Broker) Serve(ctx context.Context) error {
 	if b.metrics != nil {
 		b.metrics.start()
 	}
-	names := make([]string, 0, len(*b.listeners.Load()))
+	listenerURLs := make([]string, 0, len(*b.listeners.Load()))
 	for _, l := range *b.listeners.Load() {
-		names = append(names, fmt.Sprintf("%s://%s", l.Name, l.bound))
+		listenerURLs = append(listenerURLs, fmt.Sprintf("%s://%s", l.Name, l.bound))
 	}
 	b.log.InfoContext(ctx, "started",
 		slog.Int("node_id", int(b.cfg.NodeID)), slog.String("cluster_id", b.api.ClusterID()),
-		slog.String("listeners", strings.Join(names, ",")), slog.Duration("took", time.Since(b.created)))
+		slog.String("listeners", strings.Join(listenerURLs, ",")), slog.Duration("took", time.Since(b.created)))
 	var storeWatcher sync.WaitGroup
 	defer storeWatcher.Wait()
 	if b.cfg.StoreWatch > 0 {
-		states := b.allStoreStates()
-		storeWatcher.Go(func() { b.watchStores(states) })
+		initialStoreStates := b.allStoreStates()
+		storeWatcher.Go(func() { b.watchStores(initialStoreStates) })
 	}
 	close(b.ready)
 
@@ -474,10 +485,12 @@ func (b *Broker) Serve(ctx context.Context) error {
 }
 
 // Shutdown closes every connection with the reason "shutdown" and releases the broker's resources. Unless the data is
-// kept in memory, every acknowledged write is preserved. Shutdown returns when it has finished, or with ctx's error if
-// ctx ends first. It may also be called on a broker that has never served.
+// kept in memory, every acknowledged write is preserved. If ctx ends first, Shutdown returns an error that wraps ctx's
+// error, and the shutdown continues in the background. It may also be called on a broker that has never served.
 func (b *Broker) Shutdown(ctx context.Context) error { return b.shutdown(ctx) }
 
+// shutdown starts [Broker.close] in the background on the first call. Every call waits until that has finished or ctx
+// ends.
 func (b *Broker) shutdown(ctx context.Context) error {
 	b.stopOnce.Do(func() {
 		close(b.stop)
@@ -495,8 +508,9 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	}
 }
 
-// close releases the resources that open has acquired so far. deadlineCtx limits only the wait for the config push
-// policy, which may be third-party code. The engine and the metadata log are closed before that wait.
+// close removes the broker from its cluster and releases the resources that [Broker.open] has acquired so far.
+// deadlineCtx limits only the wait for the config push policy, which may be third-party code. The engine and the
+// metadata log are closed before that wait.
 func (b *Broker) close(deadlineCtx context.Context) error {
 	ctx := context.WithoutCancel(deadlineCtx)
 	var errs []error
@@ -523,7 +537,7 @@ func (b *Broker) close(deadlineCtx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// listenerNames returns the listeners' names, keyed by their bound addresses in the form of [kernelAddr].
+// listenerNames returns the listeners' names, keyed by their bound addresses as [kernelAddr] normalizes them.
 func (b *Broker) listenerNames() map[netip.AddrPort]string {
 	names := map[netip.AddrPort]string{}
 	for _, l := range *b.listeners.Load() {

@@ -17,18 +17,18 @@ import (
 func TestListingDuringChurnIncludesEveryStableConnection(t *testing.T) {
 	t.Parallel()
 	b := start(t, fourProtocols(t, newPKI(t)))
-	me := dial(t, b.Addr("PLAINTEXT_V4"))
-	stay := []*rawConn{me}
+	operator := dial(t, b.Addr("PLAINTEXT_V4"))
+	stableConns := []*rawConn{operator}
 	for range 40 {
-		stay = append(stay, dial(t, b.Addr("PLAINTEXT_V6")))
+		stableConns = append(stableConns, dial(t, b.Addr("PLAINTEXT_V6")))
 	}
-	testenv.Eventually(t, "those who stay are listed", func() bool { return len(listConnections(me, nil, nil, nil).Connections) == len(stay) })
+	testenv.Eventually(t, "those who stay are listed", func() bool { return len(listConnections(operator, nil, nil, nil).Connections) == len(stableConns) })
 	ctx, stop := context.WithCancel(t.Context())
 	var churn sync.WaitGroup
 	for _, listener := range []string{"PLAINTEXT_V4", "SASL_PLAINTEXT_V4", "SSL_V4", "SSL_V6"} {
 		churn.Go(func() {
 			for ctx.Err() == nil {
-				r := dial(t, b.Addr(listener)) //nolint:contextcheck // the test's own is what it needs
+				r := dial(t, b.Addr(listener)) //nolint:contextcheck // dial uses the test's context; ctx only ends this loop
 				if listener == "SASL_PLAINTEXT_V4" {
 					roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
 				}
@@ -37,21 +37,21 @@ func TestListingDuringChurnIncludesEveryStableConnection(t *testing.T) {
 		})
 	}
 	for range 60 {
-		rows := listConnections(me, nil, nil, nil).Connections
-		seen := map[string]int{}
+		rows := listConnections(operator, nil, nil, nil).Connections
+		rowsPerID := map[string]int{}
 		for i := range rows {
-			seen[rows[i].ConnectionID]++
+			rowsPerID[rows[i].ConnectionID]++
 		}
-		for _, r := range stay {
+		for _, r := range stableConns {
 			row := findConnection(rows, r)
-			if row == nil || seen[row.ConnectionID] != 1 {
+			if row == nil || rowsPerID[row.ConnectionID] != 1 {
 				t.Fatalf("a connection that stays is missing or listed twice: %v", row)
 			}
 		}
 	}
 	stop()
 	churn.Wait()
-	testenv.Eventually(t, "only those who stay are left", func() bool { return len(listConnections(me, nil, nil, nil).Connections) == len(stay) })
+	testenv.Eventually(t, "only those who stay are left", func() bool { return len(listConnections(operator, nil, nil, nil).Connections) == len(stableConns) })
 }
 
 func TestIdleConnectionExpiresAndLeavesTheList(t *testing.T) {
@@ -60,10 +60,10 @@ func TestIdleConnectionExpiresAndLeavesTheList(t *testing.T) {
 	cfg.IdleTimeout = 300 * time.Millisecond
 	b := start(t, cfg)
 	silent := dial(t, b.Addr("PLAINTEXT"))
-	me := dial(t, b.Addr("PLAINTEXT"))
+	operator := dial(t, b.Addr("PLAINTEXT"))
 	testenv.Eventually(t, "the silent connection is gone from the list", func() bool {
-		rows := listConnections(me, nil, nil, nil).Connections
-		return findConnection(rows, silent) == nil && findConnection(rows, me) != nil
+		rows := listConnections(operator, nil, nil, nil).Connections
+		return findConnection(rows, silent) == nil && findConnection(rows, operator) != nil
 	})
 	silent.wantClosedWithoutResponse("an idle connection")
 }
@@ -82,7 +82,7 @@ func TestShutdownLeavesNoGoroutine(t *testing.T) {
 	<-b.Ready()
 	r := dial(t, b.Addr("PLAINTEXT_V4"))
 	roundTrip[*kmsg.MetadataResponse](r, autoCreateRequest("t"))
-	dial(t, b.Addr("SSL_V4")) // stays in its TLS handshake
+	dial(t, b.Addr("SSL_V4")) // this connection stays in its TLS handshake during the shutdown
 	if err := b.Shutdown(testContext(t)); err != nil {
 		t.Error(err)
 	}

@@ -16,15 +16,15 @@ func TestPushedConfigurationsAreDescribedPageByPage(t *testing.T) {
 	cfg := loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0,OTHER://127.0.0.1:0\nlistener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT\n"+
 		"client.config.policy.class.name=store\nlog.dirs="+t.TempDir()+"\n")
 	b := start(t, cfg, broker.WithLog(slog.New(slog.DiscardHandler)))
-	me := dial(t, b.Addr("PLAINTEXT"))
-	wantPushResult(me, pushRequest("acks", "all", "ssl.key.password", "secret"), 0)
-	// a second client with the same identity, which makes it ambiguous
+	operator := dial(t, b.Addr("PLAINTEXT"))
+	wantPushResult(operator, pushRequest("acks", "all", "ssl.key.password", "secret"), 0)
+	// A second client with the same identity pushes another configuration, which marks the stored client as ambiguous.
 	wantPushResult(dial(t, b.Addr("PLAINTEXT")), pushRequest("acks", "1\x1b[2J"), 0)
 	wantPushResult(dial(t, b.Addr("OTHER")), pushRequest("acks", "0"), 0)
 	described := func(set func(*protocol.DescribeClientConfigsRequest)) *protocol.DescribeClientConfigsResponse {
 		req := protocol.NewPtrDescribeClientConfigsRequest()
 		set(req)
-		return roundTrip[*protocol.DescribeClientConfigsResponse](me, req)
+		return roundTrip[*protocol.DescribeClientConfigsResponse](operator, req)
 	}
 	first := described(func(req *protocol.DescribeClientConfigsRequest) { req.Most, req.WithEntries = 1, true })
 	if len(first.Clients) != 1 || len(first.Clients[0].Configurations) != 2 || first.NextID != first.Clients[0].ID || first.NodeID != cfg.NodeID {

@@ -17,13 +17,13 @@ func TestClosedConnectionsAreListedWithTheirReason(t *testing.T) {
 	t.Parallel()
 	began := time.Now().UnixMilli()
 	b := start(t, plainConfig())
-	me := dial(t, b.Addr("PLAINTEXT"))
+	operator := dial(t, b.Addr("PLAINTEXT"))
 	closed := func(set func(*protocol.DescribeClosedConnectionsRequest)) *protocol.DescribeClosedConnectionsResponse {
 		req := protocol.NewPtrDescribeClosedConnectionsRequest()
 		if set != nil {
 			set(req)
 		}
-		return roundTrip[*protocol.DescribeClosedConnectionsResponse](me, req)
+		return roundTrip[*protocol.DescribeClosedConnectionsResponse](operator, req)
 	}
 	if first := closed(nil); first.ErrorCode != 0 || first.NodeID != 1 || first.Sequence != 0 || len(first.Connections) != 0 || first.Capacity < 1000 {
 		t.Fatalf("nothing has ended, but the answer is %+v", first)

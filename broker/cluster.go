@@ -16,8 +16,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// Kafka's defaults, which apply to a [Config] that was not loaded from properties. Only leaveTimeout is not
-// configurable.
+// The first three constants are Kafka's defaults of broker.heartbeat.interval.ms, broker.session.timeout.ms and
+// initial.broker.registration.timeout.ms. Each applies if its field of [Config] is zero.
 const (
 	defaultHeartbeat    = 2 * time.Second
 	defaultSession      = 9 * time.Second
@@ -40,7 +40,9 @@ func (c *Config) remoteMetadataLog() *metadata.Remote {
 	}
 }
 
-// connectRemoteEngine connects to the engine at engine.bootstrap.servers and returns its cluster ID.
+// connectRemoteEngine connects to the engine at engine.bootstrap.servers, sets b.engine, and returns the engine's
+// cluster ID. It fails if cluster.id is set to a different ID. If the engine is Apache Kafka and also stores the
+// metadata log, it warns of a session timeout that is too short for a leader election there.
 func (b *Broker) connectRemoteEngine(ctx context.Context) (clusterID string, err error) {
 	client := b.cfg.Engine.Client
 	b.engine, err = engine.Open(ctx, engine.Options{
@@ -68,37 +70,38 @@ func (b *Broker) connectRemoteEngine(ctx context.Context) (clusterID string, err
 }
 
 // engineChanged is called when the remote engine's API versions change. It updates the versions that the broker
-// advertises.
+// advertises. It does nothing before the API server is created.
 func (b *Broker) engineChanged() {
-	if s := b.handler.server.Load(); s != nil {
-		s.RefreshAPIs()
+	if apiServer := b.handler.server.Load(); apiServer != nil {
+		apiServer.RefreshAPIs()
 		b.log.Info("the engine's API versions changed: advertising the new versions")
 	}
 }
 
 // imageChanged is called for each new metadata image. It notifies the API server, which applies changed broker configs.
+// It does nothing before the API server is created.
 func (b *Broker) imageChanged(*metadata.Image) {
-	if s := b.handler.server.Load(); s != nil {
-		s.NotifyMetadataChanged()
+	if apiServer := b.handler.server.Load(); apiServer != nil {
+		apiServer.NotifyMetadataChanged()
 	}
 }
 
 // registration returns the broker's entry for the metadata log, from which other brokers advertise it to their clients.
 func (b *Broker) registration() metadata.Broker {
 	levels := b.cfg.supportedLevels()
-	r := metadata.Broker{
+	entry := metadata.Broker{
 		ID: b.cfg.NodeID, Incarnation: b.incarnation, Rack: b.cfg.Rack, MinLevel: levels.Min, MaxLevel: levels.Max,
 	}
 	for _, l := range *b.listeners.Load() {
-		r.Listeners = append(r.Listeners, metadata.BrokerListener{
+		entry.Listeners = append(entry.Listeners, metadata.BrokerListener{
 			Name: l.Name, Protocol: string(l.Protocol), Host: l.advertised.Host, Port: l.advertised.Port,
 		})
 	}
-	return r
+	return entry
 }
 
-// join registers the broker in the shared metadata log, if there is one. It runs before any client is served. It
-// returns nil if ctx ends or the broker is stopped in the meantime.
+// join registers the broker in the shared metadata log, if there is one. It runs before any client is served. If ctx
+// ends or the broker is stopped in the meantime, it returns nil although the broker may not be registered.
 func (b *Broker) join(ctx context.Context) error {
 	if b.cfg.Metadata == nil {
 		return nil
@@ -132,23 +135,25 @@ func (b *Broker) join(ctx context.Context) error {
 	return nil
 }
 
-// reregister updates the broker's registration if its listeners have changed.
+// reregister updates the broker's registration in the shared metadata log, unless the registered listeners match the
+// current ones. It does nothing before the broker has joined, and a failure is only logged.
 func (b *Broker) reregister() {
 	if !b.joined.Load() {
 		return
 	}
-	r := b.registration()
-	if registered, ok := b.meta.Image().Broker(r.ID); ok && slices.Equal(registered.Listeners, r.Listeners) {
+	entry := b.registration()
+	if registered, ok := b.meta.Image().Broker(entry.ID); ok && slices.Equal(registered.Listeners, entry.Listeners) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(b.cfg.Session, defaultSession))
 	defer cancel()
-	if err := b.meta.Reregister(ctx, r); err != nil {
+	if err := b.meta.Reregister(ctx, entry); err != nil {
 		b.log.Error("cannot register the changed listeners with the cluster yet", slog.Any("error", err))
 	}
 }
 
-// leave records in the metadata log that the broker is stopping, so that other brokers no longer advertise it.
+// leave records in the shared metadata log that the broker is stopping, so that other brokers no longer advertise it.
+// It does nothing if the broker has not joined, and a failure is only logged.
 func (b *Broker) leave(ctx context.Context) {
 	if !b.joined.Load() {
 		return
@@ -161,13 +166,12 @@ func (b *Broker) leave(ctx context.Context) {
 }
 
 // isFencedOn reports whether a listener must refuse new connections because the broker is fenced. The inter-broker
-// listener is exempt if there are other listeners, as it is from broker-wide limits, so that an operator can still
-// connect.
+// listener keeps accepting connections, so that an operator can still connect, unless it is the only listener.
 func (b *Broker) isFencedOn(listener string) bool {
 	return b.meta.Fenced() && (listener != b.cfg.protectedListener() || len(*b.listeners.Load()) == 1)
 }
 
-// collectClusterMetrics sends whether the broker is fenced, and the state of its metadata log.
+// collectClusterMetrics sends the metrics that show whether the broker is fenced, and the state of its metadata log.
 func (b *Broker) collectClusterMetrics(out chan<- prometheus.Metric) {
 	status := b.meta.Status()
 	fenced, connected := 0.0, 0.0

@@ -30,7 +30,8 @@ import (
 // a client.
 const engineHost = "127.0.0.9"
 
-// startEngine runs an engine, by default for three brokers, until the test ends or stop is called.
+// startEngine runs an engine, by default for three brokers, until the test ends or the returned stop function is
+// called.
 func startEngine(t *testing.T, cfg broker.EngineConfig) (bootstrap, metadata string, stop func()) {
 	t.Helper()
 	ready := make(chan [2]string, 1)
@@ -60,28 +61,29 @@ func startEngine(t *testing.T, cfg broker.EngineConfig) (bootstrap, metadata str
 
 // proxyConfig returns the configuration of a broker in front of a remote engine. It has the listeners PLAINTEXT and
 // INTERNAL, which is the inter-broker listener.
-func proxyConfig(t *testing.T, node int, bootstrap, metadata string, more ...string) *broker.Config {
+func proxyConfig(t *testing.T, node int, bootstrap, metadata string, extraProperties ...string) *broker.Config {
 	t.Helper()
 	cfg, err := broker.LoadConfig("", append([]string{
 		fmt.Sprint("node.id=", node), "listeners=PLAINTEXT://127.0.0.1:0,INTERNAL://127.0.0.1:0", "kernel.accounting=off",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,INTERNAL:PLAINTEXT", "inter.broker.listener.name=INTERNAL",
 		fmt.Sprint("broker.rack=r", node), "engine.bootstrap.servers=" + bootstrap, "metadata.bootstrap.servers=" + metadata,
 		"broker.heartbeat.interval.ms=200", "broker.session.timeout.ms=3000", "num.network.threads=1",
-	}, more...), true)
+	}, extraProperties...), true)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return cfg
 }
 
-// startThreeProxies starts an engine and brokers 1, 2 and 3 in front of it. stops[i] stops all[i].
-func startThreeProxies(t *testing.T) (all [3]*broker.Broker, stops [3]func()) {
+// startThreeProxies starts an engine and the proxy brokers 1, 2 and 3 in front of it. It returns the brokers and, at
+// the same indexes, the functions that stop them.
+func startThreeProxies(t *testing.T) (brokers [3]*broker.Broker, stops [3]func()) {
 	t.Helper()
 	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
-	for i := range all {
-		all[i], stops[i] = startStoppable(t, proxyConfig(t, i+1, bootstrap, metadata))
+	for i := range brokers {
+		brokers[i], stops[i] = startStoppable(t, proxyConfig(t, i+1, bootstrap, metadata))
 	}
-	return all, stops
+	return brokers, stops
 }
 
 // startStoppable is like start, but also returns a function that stops the broker before the test ends.
@@ -127,24 +129,24 @@ func fetchMetadata(r *rawConn, topics ...string) *kmsg.MetadataResponse {
 
 func TestClientsGetProxyAddressesOfTheirListener(t *testing.T) {
 	t.Parallel()
-	all, stops := startThreeProxies(t)
+	brokers, stops := startThreeProxies(t)
 	ctx := testContext(t)
-	adm := kadm.NewClient(client(t, all[0].Addr("PLAINTEXT")))
-	// the chance that broker 3 leads no partition is below 1 in 10¹⁰
+	adm := kadm.NewClient(client(t, brokers[0].Addr("PLAINTEXT")))
+	// With 60 partitions, the chance that broker 3 leads none is below 1 in 10¹⁰.
 	if _, err := adm.CreateTopic(ctx, 60, 1, nil, "spread"); err != nil {
 		t.Fatal(err)
 	}
 	for _, listener := range []string{"PLAINTEXT", "INTERNAL"} {
-		for i, b := range all {
+		for i, b := range brokers {
 			r := dial(t, b.Addr(listener))
 			resp := fetchMetadata(r, "spread")
 			if len(resp.Brokers) != 3 || resp.ControllerID < 1 || resp.ControllerID > 3 {
 				t.Fatalf("Metadata of broker %d by %s = %+v, controller %d, want three brokers", i+1, listener, resp.Brokers, resp.ControllerID)
 			}
-			for _, one := range resp.Brokers {
-				want := all[one.NodeID-1].Addr(listener)
-				if one.Host != "127.0.0.1" || one.Port != int32(want.Port()) || *one.Rack != fmt.Sprint("r", one.NodeID) {
-					t.Errorf("Metadata of broker %d by %s has %+v, want %v", i+1, listener, one, want)
+			for _, listed := range resp.Brokers {
+				want := brokers[listed.NodeID-1].Addr(listener)
+				if listed.Host != "127.0.0.1" || listed.Port != int32(want.Port()) || *listed.Rack != fmt.Sprint("r", listed.NodeID) {
+					t.Errorf("Metadata of broker %d by %s has %+v, want %v", i+1, listener, listed, want)
 				}
 			}
 			for _, p := range resp.Topics[0].Partitions {
@@ -156,7 +158,7 @@ func TestClientsGetProxyAddressesOfTheirListener(t *testing.T) {
 	}
 	ledBy3 := func(p kmsg.MetadataResponseTopicPartition) bool { return slices.Equal(p.Replicas, []int32{3}) }
 	stops[2]()
-	r := dial(t, all[0].Addr("PLAINTEXT"))
+	r := dial(t, brokers[0].Addr("PLAINTEXT"))
 	var resp *kmsg.MetadataResponse
 	testenv.Eventually(t, "broker 1 knows that broker 3 has left", func() bool {
 		resp = fetchMetadata(r, "spread")
@@ -166,8 +168,8 @@ func TestClientsGetProxyAddressesOfTheirListener(t *testing.T) {
 		t.Errorf("Metadata = %+v, controller %d, want the brokers 1 and 2", resp.Brokers, resp.ControllerID)
 	}
 	for _, p := range resp.Topics[0].Partitions {
-		homeless := p.Leader == -1 && p.ErrorCode == kerr.LeaderNotAvailable.Code && slices.Equal(p.OfflineReplicas, []int32{3})
-		if homeless != ledBy3(p) || !homeless && p.ErrorCode != 0 {
+		leaderless := p.Leader == -1 && p.ErrorCode == kerr.LeaderNotAvailable.Code && slices.Equal(p.OfflineReplicas, []int32{3})
+		if leaderless != ledBy3(p) || !leaderless && p.ErrorCode != 0 {
 			t.Errorf("partition %+v, want LEADER_NOT_AVAILABLE where broker 3 leads, and nowhere else", p)
 		}
 	}
@@ -209,9 +211,9 @@ func TestClientsGetProxyAddressesOfTheirListener(t *testing.T) {
 
 func TestClientProducesAndConsumesAcrossAllProxies(t *testing.T) {
 	t.Parallel()
-	all, _ := startThreeProxies(t)
+	brokers, _ := startThreeProxies(t)
 	ctx := testContext(t)
-	c := client(t, all[1].Addr("PLAINTEXT"), kgo.ConsumeTopics("wide"), kgo.ConsumerGroup("readers"), kgo.DefaultProduceTopic("wide"),
+	c := client(t, brokers[1].Addr("PLAINTEXT"), kgo.ConsumeTopics("wide"), kgo.ConsumerGroup("readers"), kgo.DefaultProduceTopic("wide"),
 		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if _, err := kadm.NewClient(c).CreateTopic(ctx, 6, 1, nil, "wide"); err != nil {
 		t.Fatal(err)
@@ -254,8 +256,8 @@ func TestMetadataLogTopicsAreHidden(t *testing.T) {
 	}
 	const log = "__brokerlab_metadata"
 	r := dial(t, b.Addr("PLAINTEXT"))
-	if all := fetchMetadata(r).Topics; len(all) != 1 || *all[0].Topic != "seen" {
-		t.Errorf("Metadata of all = %+v, want seen alone", all)
+	if brokers := fetchMetadata(r).Topics; len(brokers) != 1 || *brokers[0].Topic != "seen" {
+		t.Errorf("Metadata of all = %+v, want seen alone", brokers)
 	}
 	if got := fetchMetadata(r, log).Topics[0]; got.ErrorCode != kerr.UnknownTopicOrPartition.Code || len(got.Partitions) != 0 {
 		t.Errorf("Metadata of the log = %+v, want UNKNOWN_TOPIC_OR_PARTITION", got)
@@ -298,7 +300,8 @@ func TestMetadataLogTopicsAreHidden(t *testing.T) {
 	join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	join.Version, join.MemberID, join.RebalanceTimeoutMillis = 1, "AAAAAAAAAAAAAAAAAAAAAQ", 60_000
 	for _, at := range roundTrip[*kmsg.FindCoordinatorResponse](r, find).Coordinators {
-		if at.ErrorCode == 0 { // the other keys belong to nodes without a proxy broker
+		// pick a group whose coordinator is broker 1; the other keys belong to nodes without a proxy broker
+		if at.ErrorCode == 0 {
 			join.Group = at.Key
 		}
 	}
@@ -400,13 +403,13 @@ func TestUnregisteredBrokerIsRemovedUnlessStillRunning(t *testing.T) {
 
 func TestClusterWideChangesApplyToEveryBroker(t *testing.T) {
 	t.Parallel()
-	all, _ := startThreeProxies(t)
-	if code, message := alterBrokerConfigs(dial(t, all[0].Addr("PLAINTEXT")), "", map[string]*string{"max.connections.per.ip": new("1")}); code != 0 {
+	brokers, _ := startThreeProxies(t)
+	if code, message := alterBrokerConfigs(dial(t, brokers[0].Addr("PLAINTEXT")), "", map[string]*string{"max.connections.per.ip": new("1")}); code != 0 {
 		t.Fatalf("alter: %d %s", code, message)
 	}
-	held := dial(t, all[1].Addr("INTERNAL"))
+	held := dial(t, brokers[1].Addr("INTERNAL"))
 	testenv.Eventually(t, "broker 2 to refuse a second connection", func() bool {
-		r := dial(t, all[1].Addr("INTERNAL"))
+		r := dial(t, brokers[1].Addr("INTERNAL"))
 		defer r.close()
 		if _, err := r.conn.Write(encodeFrame(18, 0, false, nil)); err != nil {
 			return true
@@ -423,27 +426,27 @@ func TestFencedBrokerRefusesNewClientsUntilCaughtUp(t *testing.T) {
 	dir := t.TempDir()
 	metadata, _, stopLog := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Dir: dir})
 	b, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, metadata, "metrics.listener=127.0.0.1:0"))
-	served := dial(t, b.Addr("PLAINTEXT"))
-	roundTrip[*kmsg.ApiVersionsResponse](served, versionsRequest(3))
+	openConn := dial(t, b.Addr("PLAINTEXT"))
+	roundTrip[*kmsg.ApiVersionsResponse](openConn, versionsRequest(3))
 	stopLog()
-	answers := func(listener string) bool { return admitsNewClient(t, b, listener) }
-	testenv.Eventually(t, "the broker to be fenced", func() bool { return !answers("PLAINTEXT") })
-	if !answers("INTERNAL") {
+	admits := func(listener string) bool { return admitsNewClient(t, b, listener) }
+	testenv.Eventually(t, "the broker to be fenced", func() bool { return !admits("PLAINTEXT") })
+	if !admits("INTERNAL") {
 		t.Error("the inter-broker listener takes nobody, want it open")
 	}
 	// an open connection is still served from the broker's last metadata
-	if resp := fetchMetadata(served); len(resp.Brokers) != 1 {
+	if resp := fetchMetadata(openConn); len(resp.Brokers) != 1 {
 		t.Errorf("Metadata by who was there = %+v", resp.Brokers)
 	}
 	if text := scrapeMetrics(t, b); !strings.Contains(text, "\nbrokerlab_fenced 1\n") || !strings.Contains(text, `reason="fenced"`) {
 		t.Error("metrics do not say brokerlab_fenced 1 and count the refused")
 	}
-	status := roundTrip[*protocol.DescribeMetadataResponse](served, protocol.NewPtrDescribeMetadataRequest())
+	status := roundTrip[*protocol.DescribeMetadataResponse](openConn, protocol.NewPtrDescribeMetadataRequest())
 	if !status.Fenced || status.Connected || !status.Shared {
 		t.Errorf("DescribeMetadata = %+v, want it fenced and not connected", status)
 	}
 	startEngine(t, broker.EngineConfig{Listen: metadata, Dir: dir})
-	testenv.Eventually(t, "the broker to be let in again", func() bool { return answers("PLAINTEXT") })
+	testenv.Eventually(t, "the broker to be let in again", func() bool { return admits("PLAINTEXT") })
 	if text := scrapeMetrics(t, b); !strings.Contains(text, "\nbrokerlab_fenced 0\n") {
 		t.Error("metrics do not say brokerlab_fenced 0")
 	}
@@ -482,15 +485,15 @@ func TestNoResponseRevealsTheEngineAddress(t *testing.T) {
 	testenv.Long(t, "it waits for requests to a stopped engine")
 	t.Parallel()
 	bootstrap, metadata, stopEngine := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
-	var all [3]*broker.Broker
+	var brokers [3]*broker.Broker
 	var stops [3]func()
-	for i := range all {
+	for i := range brokers {
 		// A fenced broker would refuse the connections whose responses this test reads.
-		all[i], stops[i] = startStoppable(t, proxyConfig(t, i+1, bootstrap, metadata, "broker.session.timeout.ms=300000"))
+		brokers[i], stops[i] = startStoppable(t, proxyConfig(t, i+1, bootstrap, metadata, "broker.session.timeout.ms=300000"))
 	}
 	var capture wiretap
 	ctx := testContext(t)
-	c := client(t, all[0].Addr("PLAINTEXT"), kgo.Dialer(capture.dial), kgo.ConsumeTopics("t"), kgo.ConsumerGroup("consumer"), admin.Versions(),
+	c := client(t, brokers[0].Addr("PLAINTEXT"), kgo.Dialer(capture.dial), kgo.ConsumeTopics("t"), kgo.ConsumerGroup("consumer"), admin.Versions(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(c)
 	if _, err := adm.CreateTopic(ctx, 6, 1, nil, "t"); err != nil {
@@ -513,10 +516,10 @@ func TestNoResponseRevealsTheEngineAddress(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	g := &randomFiller{Rand: rand.New(rand.NewPCG(9, 9)), extraStrings: []string{"t", "t", "t", "consumer", "consumer", "__brokerlab_metadata", "__cluster_metadata"}}
+	filler := &randomFiller{Rand: rand.New(rand.NewPCG(9, 9)), extraStrings: []string{"t", "t", "t", "consumer", "consumer", "__brokerlab_metadata", "__cluster_metadata"}}
 	sweep := func(rounds int) {
-		for _, b := range all[:2] {
-			capture.sendAllRequests(t, b, g, rounds)
+		for _, b := range brokers[:2] {
+			capture.sendAllRequests(t, b, filler, rounds)
 		}
 	}
 	sweep(2)
@@ -532,9 +535,10 @@ func TestNoResponseRevealsTheEngineAddress(t *testing.T) {
 	}
 }
 
-// sendAllRequests sends random requests for every key and version that a broker supports, rounds times each, and
-// records the responses.
-func (w *wiretap) sendAllRequests(t *testing.T, b *broker.Broker, g *randomFiller, rounds int) {
+// sendAllRequests sends the given number of random requests for every key and version that a broker supports. The
+// wiretap records the responses. A request that gets no response within 100 ms is abandoned, and the connection is
+// replaced.
+func (w *wiretap) sendAllRequests(t *testing.T, b *broker.Broker, filler *randomFiller, rounds int) {
 	t.Helper()
 	connect := func() *rawConn {
 		conn, err := w.dial(t.Context(), "tcp", b.Addr("PLAINTEXT").String())
@@ -551,7 +555,7 @@ func (w *wiretap) sendAllRequests(t *testing.T, b *broker.Broker, g *randomFille
 			for range rounds {
 				req := requestFor(k.ApiKey)
 				req.SetVersion(version)
-				g.fill(reflect.ValueOf(req).Elem())
+				filler.fill(reflect.ValueOf(req).Elem())
 				switch req := req.(type) {
 				case *protocol.CloseConnectionsRequest:
 					req.ValidateOnly = true

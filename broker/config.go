@@ -39,18 +39,19 @@ func (p Protocol) SASL() bool { return p == SASLPlaintext || p == SASLSSL }
 // defaults and loads the key stores. [ConfigReference] prints the meaning of each property. A Config must not be
 // modified after it is passed to [New].
 type Config struct {
-	NodeID                   int32
-	ClusterID                string // if empty, the broker generates an ID and stores it
+	NodeID int32
+	// if empty, the ID comes from a remote engine or the data directory, or is generated
+	ClusterID                string
 	Rack                     string
 	Listeners                []ListenerConfig // at least one; controller listeners are omitted
-	InterBrokerListener      string           // name of one of Listeners
-	LogDirs                  []string         // if empty, data is kept in memory only
+	InterBrokerListener      string           // the Name of an element of Listeners
+	LogDirs                  []string         // only the first is used; if empty, the broker stores nothing on disk
 	NumIOThreads             int
-	QueuedRequests           int   // 0 means no limit
-	FetchMaxBytes            int32 // 0 means Kafka's default
+	QueuedRequests           int   // queued.max.requests; 0 means no limit
+	FetchMaxBytes            int32 // fetch.max.bytes; 0 means Kafka's default
 	Backlog                  int
 	MaxRequestBytes          int
-	IdleTimeout              time.Duration      // 0 means no timeout
+	IdleTimeout              time.Duration      // connections.max.idle.ms; 0 means no timeout
 	Window                   quota.Window       // window over which rates are measured; zero means Kafka's default
 	PerIPOverrides           map[netip.Addr]int // max.connections.per.ip.overrides, with host names resolved
 	FailedAuthDelay          time.Duration
@@ -63,36 +64,37 @@ type Config struct {
 	SyncWrites               bool // sync each batch to disk (log.flush.interval.messages=1)
 	MetadataVersion          string
 	MetricsListener          string        // host:port; empty disables the metrics listener
-	KernelAccounting         string        // auto, require, off or lab:<socket>
+	KernelAccounting         string        // "auto", "require", "off" or "lab:<socket>"
 	StoreWatch               time.Duration // how often key and trust store files are checked; 0 means never
 	APIsEnabled              bool
 	ListClientConnectionsKey int16
 	PushConfigKey            int16
 	ConfigPolicy             string        // client.config.policy.class.name; empty disables PushConfig
-	ConfigPolicyTimeout      time.Duration // 0 means the default
+	ConfigPolicyTimeout      time.Duration // how long a push waits for the policy; 0 means the default of five seconds
 
-	Engine         *RemoteCluster // cluster that stores topics and records; nil means an engine in this process
-	Metadata       *RemoteCluster // cluster that stores a shared metadata log; nil means a private log
-	MetadataTopic  string         // topic of a shared metadata log; empty means [DefaultMetadataTopic]
-	Heartbeat      time.Duration  // heartbeat interval; 0 means Kafka's default
-	Session        time.Duration  // broker session timeout; 0 means Kafka's default
-	StartTimeout   time.Duration  // 0 means Kafka's default
-	SupportedLevel int16          // highest supported metadata.version; 0 means the latest
+	Engine        *RemoteCluster // cluster that stores topics and records; nil means an engine in this process
+	Metadata      *RemoteCluster // cluster that stores a shared metadata log; nil means a private log
+	MetadataTopic string         // topic of a shared metadata log; empty means [DefaultMetadataTopic]
+	Heartbeat     time.Duration  // heartbeat interval; 0 means Kafka's default
+	Session       time.Duration  // broker session timeout; 0 means Kafka's default
+	// limits the wait for remote clusters, and then for registration; 0 means Kafka's default
+	StartTimeout   time.Duration
+	SupportedLevel int16 // highest supported metadata.version; 0 means the latest
 
 	Properties map[string]string // every property that was set, with overrides applied
-	Ignored    []string          // sorted Kafka properties that brokerlab ignores
+	Ignored    []string          // the sorted keys of the Kafka properties that are set but that brokerlab ignores
 	Warnings   []string          // logged when the broker starts
-	EmptyFile  bool              // whether the file has no properties
+	EmptyFile  bool              // whether a configuration file was read and contained no properties
 
 	jaas *sasl.JAASFile // the JAAS file, kept for listeners that are changed or added later; may be nil
 }
 
 // ListenerConfig is the configuration of one listener, with its listener.name.<name>.* overrides applied.
 type ListenerConfig struct {
-	Name           string // upper case
+	Name           string // the listener's name, in upper case
 	Protocol       Protocol
-	Host           string // empty means all addresses; IPv6 has no brackets
-	Port           int    // 0 lets the kernel choose
+	Host           string // empty means all addresses; an IPv6 address has no brackets
+	Port           int    // 0 lets the kernel choose the port
 	AdvertisedHost string // empty means Host, or the machine's name if Host is empty or a wildcard
 	AdvertisedPort int    // 0 means the bound port
 	Threads        int
@@ -106,7 +108,7 @@ type ListenerConfig struct {
 
 // PropertyError describes a problem with one property of a configuration.
 type PropertyError struct {
-	Where string // "server.properties:12", "--set", or "" if there is no location
+	Where string // where the key is set, such as "server.properties:12" or "--set"; "" if there is no location
 	Key   string
 	Err   error
 }
@@ -121,15 +123,15 @@ func (e *PropertyError) Error() string {
 func (e *PropertyError) Unwrap() error { return e.Err }
 
 // LoadConfig reads a broker's configuration from the file at path, and then applies the key=value overrides. If path is
-// empty, no file is read. With strict, an unknown key is an error instead of a warning.
+// empty, no file is read. If strict is set, an unknown key is an error instead of a warning.
 //
 // The file is a server.properties, the environment file or Compose file of a Kafka container, or the output of
 // kafka-configs.sh --describe --all. Config providers, variables and the JAAS file of KAFKA_OPTS are resolved in this
 // process. Key and trust stores are loaded too, so a missing store is reported here and not when the broker starts.
 //
-// The error joins all problems, each a [*PropertyError] with its file, line and key. If the file is not a broker
-// configuration, for example a client's properties, the error is a single one that names the kind of file. No error
-// contains a password.
+// The error joins the problems that were found, each a [*PropertyError] with its file, line and key. If the file cannot
+// be read or parsed, or is not a broker configuration (a client's properties, for example), there is a single error
+// that explains this. The values of password properties are left out of errors.
 func LoadConfig(path string, overrides []string, strict bool) (*Config, error) {
 	return LoadServiceConfig(path, "", overrides, strict)
 }
@@ -137,11 +139,11 @@ func LoadConfig(path string, overrides []string, strict bool) (*Config, error) {
 // LoadServiceConfig is like [LoadConfig], for a file with several brokers. service is the name of a Compose service, or
 // a broker ID in the output of kafka-configs.sh.
 func LoadServiceConfig(path, service string, overrides []string, strict bool) (*Config, error) {
-	l, empty := &configLoader{settings: map[string]setting{}}, false
+	l, emptyFile := &configLoader{settings: map[string]setting{}}, false
 	if path != "" {
 		err := l.readFile(path, service)
 		if notBroker, ok := errors.AsType[*serverconfig.NotBrokerError](err); ok && notBroker.Empty {
-			empty = true
+			emptyFile = true
 			l.warnings = append(l.warnings, l.file+" has no properties: only the overrides and the defaults apply")
 		} else if err != nil {
 			return nil, err
@@ -149,14 +151,15 @@ func LoadServiceConfig(path, service string, overrides []string, strict bool) (*
 	}
 	l.readJavaOptions()
 	l.readOverrides(overrides)
-	if !l.resolveValues() { // missing values would only add misleading problems
+	// stop here, because validating without the unresolved values would report misleading problems
+	if !l.resolveValues() {
 		return nil, l.joinProblems()
 	}
 	c := l.load(strict)
 	if len(l.problems) > 0 {
 		return nil, l.joinProblems()
 	}
-	c.EmptyFile = empty
+	c.EmptyFile = emptyFile
 	return c, nil
 }
 
@@ -166,20 +169,22 @@ type configLoader struct {
 	settings map[string]setting
 	problems []*PropertyError
 	warnings []string
-	noEffect map[string]string // for each key that has no effect, the warning about it
+	noEffect map[string]string // maps each key that has no effect to the text of the warning about it
 	offline  bool              // if set, host names are not looked up
 	jaas     *sasl.JAASFile    // the JAAS file, or nil
 	resolved *provider.Result  // the result of resolving config providers, or nil
 }
 
-// load builds a Config from the settings. The Config is valid only if l.problems is empty afterwards.
+// load builds a Config from the settings. The Config is valid only if l.problems is empty afterwards. If strict is set,
+// an unknown key is a problem instead of a warning.
 func (l *configLoader) load(strict bool) *Config {
 	c := &Config{Properties: l.values(), jaas: l.jaas}
 	var p properties
 	l.decode(&p, scope{})
 	c.loadGeneral(l, p)
 	controllers := l.controllerListeners(p)
-	l.decode(&listenerProperties{}, scope{}) // validates these properties even if no listener reads them
+	// validates the listener properties without a prefix, even if every listener overrides them
+	l.decode(&listenerProperties{}, scope{})
 	c.Listeners = l.loadListeners(p, controllers)
 	c.InterBrokerListener = l.interBrokerListener(p, c.Listeners)
 	c.loadLimits(l, p)
@@ -191,21 +196,24 @@ func (l *configLoader) load(strict bool) *Config {
 	return c
 }
 
-// loadGeneral sets the fields of c that need at most a simple conversion, and checks the constraints between them.
+// loadGeneral sets and validates the fields of c that have no loader of their own: the node and cluster IDs, the log
+// directories, request handling, authorization, topic defaults and brokerlab's own settings. It also calls
+// [Config.loadConfigPush]. Problems and warnings are recorded in l.
 func (c *Config) loadGeneral(l *configLoader, p properties) {
 	c.NodeID = p.NodeID
-	if id, given := l.settings["broker.id"]; given {
-		switch _, both := l.settings["node.id"]; {
+	if brokerID, brokerIDSet := l.settings["broker.id"]; brokerIDSet {
+		// broker.id is the deprecated name of node.id, and applies if node.id is not set.
+		switch _, nodeIDSet := l.settings["node.id"]; {
 		case p.BrokerID == -1: // in ZooKeeper mode, -1 made Kafka generate an ID
-			if !both {
+			if !nodeIDSet {
 				l.warn("broker.id", "-1 does not generate an ID: the broker's ID is %d", c.NodeID)
 			}
-		case !both:
+		case !nodeIDSet:
 			c.NodeID = p.BrokerID
 		case p.BrokerID != p.NodeID:
 			l.addProblem("broker.id",
 				"node.id and broker.id must be the same, but are %d and %s; broker.id is deprecated",
-				p.NodeID, id.value)
+				p.NodeID, brokerID.value)
 		}
 	}
 	if c.NodeID < 0 {
@@ -278,8 +286,8 @@ func (l *configLoader) addProblem(key, format string, args ...any) {
 	})
 }
 
-// redact removes the values that a config provider supplied for key from an error. Errors about passwords and JAAS
-// configs are returned unchanged, because they never contain the value.
+// redact returns err without the values that a config provider supplied for key. Errors about passwords and JAAS
+// configs are returned unchanged, because they do not quote the value.
 func (l *configLoader) redact(key string, err error) error {
 	if text := l.resolved.Hide(key, err.Error()); text != err.Error() && !strings.HasSuffix(key, ".password") &&
 		!strings.HasSuffix(key, "sasl.jaas.config") {
@@ -303,7 +311,8 @@ func (l *configLoader) warnNoEffect(key, format string, args ...any) {
 	l.markNoEffect(key)
 }
 
-// markNoEffect records the latest warning as the reason why a key has no effect, unless the key has a reason already.
+// markNoEffect stores the most recently recorded warning in l.noEffect as the reason why key has no effect, unless the
+// key has a reason already.
 func (l *configLoader) markNoEffect(key string) {
 	if l.noEffect == nil {
 		l.noEffect = map[string]string{}
@@ -311,12 +320,13 @@ func (l *configLoader) markNoEffect(key string) {
 	l.noEffect[key] = cmp.Or(l.noEffect[key], l.warnings[len(l.warnings)-1])
 }
 
-// checkAPIKey returns key as an int16, and records a problem with the named property if it is not a valid API key.
-func (l *configLoader) checkAPIKey(name string, key int32) int16 {
-	if key < 1 || key > 1<<15-1 {
-		l.addProblem(name, "invalid API key %d (allowed: 1 to 32767)", key)
+// checkAPIKey returns apiKey as an int16. If it is not between 1 and 32767, it records a problem with the named
+// property.
+func (l *configLoader) checkAPIKey(name string, apiKey int32) int16 {
+	if apiKey < 1 || apiKey > 1<<15-1 {
+		l.addProblem(name, "invalid API key %d (allowed: 1 to 32767)", apiKey)
 	}
-	return int16(key)
+	return int16(apiKey)
 }
 
 // joinProblems returns all problems as one error, sorted by line and without duplicates. It returns nil if there are
@@ -325,19 +335,19 @@ func (l *configLoader) joinProblems() error {
 	slices.SortStableFunc(l.problems, func(a, b *PropertyError) int {
 		return cmp.Or(cmp.Compare(l.settings[a.Key].line, l.settings[b.Key].line), strings.Compare(a.Key, b.Key))
 	})
-	var all []error
-	seen := map[string]bool{}
+	var errs []error
+	seenMessages := map[string]bool{}
 	for _, p := range l.problems {
-		if !seen[p.Error()] {
-			all = append(all, p)
+		if !seenMessages[p.Error()] {
+			errs = append(errs, p)
 		}
-		seen[p.Error()] = true
+		seenMessages[p.Error()] = true
 	}
-	return errors.Join(all...)
+	return errors.Join(errs...)
 }
 
-// parseTimeout converts a timeout in milliseconds to a duration. A negative value means no timeout and returns 0. A
-// value of 0 is recorded as a problem.
+// parseTimeout converts a timeout in milliseconds to a duration, capped at the largest time.Duration. It returns 0 for
+// a negative value, which means no timeout. A value of 0 is recorded as a problem with key.
 func (l *configLoader) parseTimeout(key string, millis int64) time.Duration {
 	const maxMillis = int64(1<<63-1) / int64(time.Millisecond)
 	switch {
@@ -352,8 +362,9 @@ func (l *configLoader) parseTimeout(key string, millis int64) time.Duration {
 // StandardAuthorizer is the class name of Kafka's authorizer. brokerlab's authorizer goes by the same name.
 const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
-// parseAuthorizer validates authorizer.class.name. It returns [StandardAuthorizer] for every supported name, and ""
-// otherwise.
+// parseAuthorizer validates authorizer.class.name. It returns [StandardAuthorizer] for every supported name, with a
+// warning for the ZooKeeper-era names. It returns "" for an empty name, and also for an unsupported name, which it
+// records as a problem.
 func (l *configLoader) parseAuthorizer(class string) string {
 	switch class {
 	case "":
@@ -370,7 +381,7 @@ func (l *configLoader) parseAuthorizer(class string) string {
 	return ""
 }
 
-// parseSuperUsers returns the principals of super.users, sorted.
+// parseSuperUsers returns the principals of super.users, sorted. It records a problem for each line of a parse error.
 func (l *configLoader) parseSuperUsers(text string) []string {
 	users, err := acl.ParseSuperUsers(text)
 	if err != nil {
@@ -385,7 +396,7 @@ func (l *configLoader) parseSuperUsers(text string) []string {
 // mechanism. The zero value selects only the key without a prefix.
 type scope struct{ listener, mechanism string }
 
-// keys returns the keys that can set a property in the scope, in order of precedence.
+// keys returns the keys that can set the named property in the scope, the one with the highest precedence first.
 func (s scope) keys(name string) []string {
 	mechanism := strings.ToLower(s.mechanism)
 	var keys []string
@@ -402,8 +413,8 @@ func (s scope) keys(name string) []string {
 	return append(keys, name)
 }
 
-// lookup returns the key and the setting that determine a property's value in a scope. If none is set, it returns name
-// and false.
+// lookup returns the key and the setting that determine the named property's value in a scope. If none of the scope's
+// keys is set, it returns the property's name as the key, and ok is false.
 func (l *configLoader) lookup(name string, s scope) (key string, value setting, ok bool) {
 	for _, key := range s.keys(name) {
 		if value, ok = l.settings[key]; ok {

@@ -11,9 +11,12 @@ import (
 )
 
 // CheckProperties returns the warnings and problems that [LoadConfig] would find, for a broker that will run later or
-// on another machine. It therefore does not validate key stores, look up host names or resolve config providers. where
-// returns the location of a key for messages, such as "lab.yaml:7". The error joins all problems, each a
-// [*PropertyError].
+// on another machine. It therefore reports no problems with key and trust stores, looks up no host names and resolves
+// no config providers. It also warns of invalid values of properties that brokerlab ignores, with which Apache Kafka
+// would not start.
+//
+// The where function returns the location of a key for messages, such as "lab.yaml:7". The error joins all problems,
+// each a [*PropertyError].
 func CheckProperties(properties map[string]string, where func(key string) string) (warnings []string, err error) {
 	l := checkForBrokerlab(properties, where)
 	return l.warnings, l.joinProblems()
@@ -39,8 +42,8 @@ func checkForBrokerlab(properties map[string]string, where func(key string) stri
 		return isStoreKey(p.Key) || slices.Contains(providerKeys, p.Key)
 	})
 	for _, key := range c.Ignored {
-		if invalid := l.kafkaValueError(key); invalid != nil {
-			l.warn(key, "%w; brokerlab ignores this property, but Apache Kafka would not start", invalid)
+		if valueErr := l.kafkaValueError(key); valueErr != nil {
+			l.warn(key, "%w; brokerlab ignores this property, but Apache Kafka would not start", valueErr)
 		}
 	}
 	return l
@@ -48,7 +51,7 @@ func checkForBrokerlab(properties map[string]string, where func(key string) stri
 
 // CheckKafkaProperties is like [CheckProperties], for properties of an Apache Kafka broker, which may be incomplete. An
 // unknown key may belong to a plugin or to another version, so it causes a warning only if it resembles a known key.
-// listeners holds the names of the broker's listeners.
+// The listeners parameter holds the names of the broker's listeners, in upper case.
 func CheckKafkaProperties(
 	properties map[string]string, listeners []string, where func(key string) string,
 ) (warnings []string, err error) {
@@ -61,8 +64,8 @@ func checkForKafka(properties map[string]string, listeners []string, where func(
 	l := newOfflineLoader(properties, where)
 	l.warnOfProviderKeys()
 	for _, key := range slices.Sorted(maps.Keys(l.settings)) {
-		listener, rest, prefixed := kafkaconfig.SplitListener(key)
-		name, _ := splitMechanism(rest)
+		listener, unprefixed, prefixed := kafkaconfig.SplitListener(key)
+		name, _ := splitMechanism(unprefixed)
 		_, known := kafkaconfig.Lookup(name)
 		_, readByKafka := kafkaconfig.Resolve(key)
 		switch {
@@ -73,17 +76,18 @@ func checkForKafka(properties map[string]string, listeners []string, where func(
 		case prefixed && known && !readByKafka:
 			l.warnNoEffect(key, "has no effect: %s cannot be set per listener", name)
 		case known:
-			if invalid := l.kafkaValueError(key); invalid != nil {
-				l.addProblem(key, "%w", invalid)
+			if valueErr := l.kafkaValueError(key); valueErr != nil {
+				l.addProblem(key, "%w", valueErr)
 			}
-		case nearestName(rest) != "" && nearestName(rest) != rest:
+		case nearestName(unprefixed) != "" && nearestName(unprefixed) != unprefixed:
 			l.warnNoEffect(key, "%s", unknownKeyMessage(key))
 		}
 	}
 	return l
 }
 
-// newOfflineLoader returns a loader that reads properties without looking up host names.
+// newOfflineLoader returns a loader that reads the given properties without looking up host names. The where function
+// returns the location of a key for messages, and the file's name for the empty key.
 func newOfflineLoader(properties map[string]string, where func(key string) string) *configLoader {
 	l := &configLoader{file: where(""), settings: make(map[string]setting, len(properties)), offline: true}
 	for key, value := range properties {
@@ -102,8 +106,9 @@ func (l *configLoader) warnOfProviderKeys() []string {
 	return keys
 }
 
-// kafkaValueError returns the error with which every version of Kafka refuses a key's value, or nil. It skips lists,
-// whose rules differ between versions, and values from config providers, which are not known.
+// kafkaValueError returns the error with which every version of Kafka refuses a key's value, or nil. It returns nil for
+// unknown keys and empty values. It also skips lists, whose rules differ between versions, and values from config
+// providers, which are not known.
 func (l *configLoader) kafkaValueError(key string) error {
 	value := l.settings[key].value
 	c, known := kafkaconfig.Resolve(key)

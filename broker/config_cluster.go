@@ -32,13 +32,16 @@ type RemoteCluster struct {
 	Client  *admin.ClientConfig // TLS and SASL settings
 }
 
-// loadCluster reads the settings of the remote engine, the shared metadata log, heartbeats and metadata.version.
+// loadCluster reads the settings of the remote engine, the shared metadata log, heartbeats, the start timeout and
+// metadata.version. With a remote engine, it also replaces the default replication factor that [Config.loadGeneral] has
+// set.
 func (c *Config) loadCluster(l *configLoader, p properties) {
 	c.Engine = l.loadRemoteCluster("engine.", engineServersKey, p.EngineServers)
 	_, metadataSet := l.settings[metadataServersKey]
 	switch {
 	case !metadataSet:
-		c.Metadata = c.Engine // nil if the engine runs in this process
+		// the engine's cluster stores the log too; both are nil if the engine runs in this process
+		c.Metadata = c.Engine
 	case len(p.MetadataServers) > 0 && len(p.EngineServers) == 0:
 		l.addProblem(metadataServersKey, "a shared metadata log needs a shared engine: set %s too, or leave this empty",
 			engineServersKey)
@@ -58,14 +61,15 @@ func (c *Config) loadCluster(l *configLoader, p properties) {
 	if c.Engine == nil {
 		return
 	}
-	c.DefaultReplicationFactor = -1 // use the engine's default
-	if _, given := l.settings["default.replication.factor"]; given {
+	c.DefaultReplicationFactor = -1 // -1 selects the engine's default
+	if _, factorSet := l.settings["default.replication.factor"]; factorSet {
 		c.DefaultReplicationFactor = int16(p.DefaultReplicationFactor)
 	}
 }
 
-// loadLevels reads the highest metadata.version that the broker supports, and the metadata.version of a new cluster. If
-// the latter is not set, it is capped at the former.
+// loadLevels reads the highest metadata.version that the broker supports, and the metadata.version of a new cluster. A
+// metadata.version above the supported level is a problem if it was set explicitly. If it is the default, it is lowered
+// to the supported level.
 func (c *Config) loadLevels(l *configLoader, p properties) {
 	c.SupportedLevel = feature.Latest
 	if p.SupportedLevel != "" {
@@ -78,12 +82,12 @@ func (c *Config) loadLevels(l *configLoader, p properties) {
 	}
 	c.MetadataVersion = p.MetadataVersion
 	level, err := newClusterLevel(p.MetadataVersion)
-	_, given := l.settings["metadata.version"]
+	_, versionSet := l.settings["metadata.version"]
 	switch {
 	case err != nil:
 		l.addProblem("metadata.version", "%w", err)
-	case level <= c.SupportedLevel:
-	case given:
+	case level <= c.SupportedLevel: // the version is supported
+	case versionSet:
 		l.addProblem("metadata.version", "%s is above %s, which is %s",
 			p.MetadataVersion, supportedLevelKey, feature.Name(c.SupportedLevel))
 	default:
@@ -109,27 +113,29 @@ func checkMetadataTopic(name string) string {
 	return ""
 }
 
-// loadRemoteCluster reads the settings of a remote cluster, which are Kafka's client properties with a prefix. key is
-// the property that lists servers. The result is nil if servers is empty or the client properties are invalid.
-func (l *configLoader) loadRemoteCluster(prefix, key string, servers []string) *RemoteCluster {
+// loadRemoteCluster reads the TLS and SASL settings of a remote cluster, which are Kafka's client properties with the
+// given prefix. serversKey is the name of the property from which the servers were read, for messages. The result is
+// nil if there are no servers or the client properties are invalid. Without servers, each client property that is set
+// causes a warning.
+func (l *configLoader) loadRemoteCluster(prefix, serversKey string, servers []string) *RemoteCluster {
 	for _, s := range servers {
-		l.checkServer(key, s)
+		l.checkServer(serversKey, s)
 	}
-	props := map[string]string{}
+	clientProperties := map[string]string{}
 	for name, s := range l.settings {
-		if rest, ok := strings.CutPrefix(name, prefix); ok && isClientSecurityProperty(rest) {
+		if clientKey, ok := strings.CutPrefix(name, prefix); ok && isClientSecurityProperty(clientKey) {
 			if len(servers) == 0 {
-				l.warnNoEffect(name, "has no effect without %s", key)
+				l.warnNoEffect(name, "has no effect without %s", serversKey)
 			}
-			props[rest] = s.value
+			clientProperties[clientKey] = s.value
 		}
 	}
 	if len(servers) == 0 {
 		return nil
 	}
-	client, err := admin.NewClientConfig(props)
+	client, err := admin.NewClientConfig(clientProperties)
 	for _, e := range splitErrors(err) {
-		name, text := key, e.Error()
+		name, text := serversKey, e.Error()
 		if propertyErr, ok := errors.AsType[*admin.PropertyError](e); ok {
 			name, text = prefix+propertyErr.Key, propertyErr.Err.Error()
 		}
@@ -138,11 +144,12 @@ func (l *configLoader) loadRemoteCluster(prefix, key string, servers []string) *
 	if err != nil {
 		return nil
 	}
-	for _, w := range client.Warnings {
-		if name, _, _ := strings.Cut(w, " "); props[name] != "" {
-			w = prefix + w
+	for _, warning := range client.Warnings {
+		// If the warning starts with a client property's name, restore the prefix that the user wrote.
+		if name, _, _ := strings.Cut(warning, " "); clientProperties[name] != "" {
+			warning = prefix + warning
 		}
-		l.warnings = append(l.warnings, w)
+		l.warnings = append(l.warnings, warning)
 	}
 	return &RemoteCluster{Servers: servers, Client: client}
 }
@@ -164,22 +171,25 @@ func isClientSecurityProperty(name string) bool {
 // isRemoteClientKey reports whether key configures TLS or SASL for the connection to a remote engine or metadata log.
 func isRemoteClientKey(key string) bool {
 	for _, prefix := range []string{"engine.", "metadata."} {
-		if rest, ok := strings.CutPrefix(key, prefix); ok && isClientSecurityProperty(rest) {
+		if clientKey, ok := strings.CutPrefix(key, prefix); ok && isClientSecurityProperty(clientKey) {
 			return true
 		}
 	}
 	return false
 }
 
-// isHiddenTopic reports whether a topic name is reserved for brokerlab's metadata log, and so hidden from clients.
+// isHiddenTopic reports whether a topic name is reserved for brokerlab's metadata log, and so hidden from clients. The
+// reserved names are those that start with [DefaultMetadataTopic], and the configured metadata topic with its heartbeat
+// and snapshot topics.
 func (c *Config) isHiddenTopic(topic string) bool {
-	// Kafka treats "." and "_" as equal. It refuses a colliding name with an error that would reveal the hidden topic.
+	// In Kafka, topic names that differ only in "." and "_" collide. Hide the colliding names too, because Kafka's
+	// error for creating such a topic would reveal the hidden topic.
 	topic = strings.ReplaceAll(topic, ".", "_")
 	if strings.HasPrefix(topic, DefaultMetadataTopic) {
 		return true
 	}
-	rest, ok := strings.CutPrefix(topic, strings.ReplaceAll(c.MetadataTopic, ".", "_"))
-	return ok && c.MetadataTopic != "" && slices.Contains([]string{"", "_heartbeats", "_snapshots"}, rest)
+	suffix, ok := strings.CutPrefix(topic, strings.ReplaceAll(c.MetadataTopic, ".", "_"))
+	return ok && c.MetadataTopic != "" && slices.Contains([]string{"", "_heartbeats", "_snapshots"}, suffix)
 }
 
 // isSensitive reports whether a property holds a secret. Unknown TLS and SASL properties of a remote cluster count as
@@ -188,8 +198,8 @@ func isSensitive(name string) bool {
 	if c, ok := kafkaconfig.Lookup(name); ok {
 		return c.Sensitive()
 	}
-	if _, rest, _ := strings.Cut(name, "."); isRemoteClientKey(name) {
-		c, ok := kafkaconfig.Lookup(rest)
+	if _, clientKey, _ := strings.Cut(name, "."); isRemoteClientKey(name) {
+		c, ok := kafkaconfig.Lookup(clientKey)
 		return !ok || c.Sensitive()
 	}
 	return false

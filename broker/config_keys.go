@@ -18,7 +18,7 @@ import (
 
 // classifyKeys checks every key that is set. An unsupported key that would change who can connect is a problem, and a
 // key without effect causes a warning. Kafka keys that brokerlab does not use are added to c.Ignored. An unknown key is
-// a warning, or a problem if strict is set.
+// a warning, or a problem if strict is set, unless a config push policy has declared it.
 func (l *configLoader) classifyKeys(c *Config, controllers []string, strict bool) {
 	var listenerNames []string
 	for i := range c.Listeners {
@@ -31,24 +31,26 @@ func (l *configLoader) classifyKeys(c *Config, controllers []string, strict bool
 	slices.Sort(keys)
 	for _, key := range keys {
 		value := l.settings[key].value
-		listener, rest, prefixed := kafkaconfig.SplitListener(key)
-		if reason := refusalReason(rest, value); reason != "" {
+		listener, unprefixed, prefixed := kafkaconfig.SplitListener(key)
+		if reason := refusalReason(unprefixed, value); reason != "" {
 			l.addProblem(key, "%s", reason)
 			continue
 		}
-		use, warning := classifyKey(key, value, rest, listener, prefixed, listenerNames, controllers)
+		usage, warning := classifyKey(key, value, unprefixed, listener, prefixed, listenerNames, controllers)
 		switch {
 		case warning != "":
 			l.warnNoEffect(key, "%s", warning)
-		case use == keyIgnored:
+		case usage == keyIgnored:
 			c.Ignored = append(c.Ignored, key)
-		case use == keyUnknown && !slices.Contains(configpush.DeclaredKeys(), key):
+		case usage == keyUnknown && !slices.Contains(configpush.DeclaredKeys(), key):
 			l.reportUnknownKey(key, strict)
 		}
 	}
 }
 
-// reportUnknownKey records a warning about an unknown key, or a problem if strict is set.
+// reportUnknownKey records a warning about an unknown key, or a problem if strict is set. A key from the file that does
+// not look like a property name is reported as a syntax error and is not quoted, because it may be a piece of a secret
+// value from the previous line.
 func (l *configLoader) reportUnknownKey(key string, strict bool) {
 	s := l.settings[key]
 	e := &PropertyError{Where: s.location, Key: key, Err: errors.New(unknownKeyMessage(key))}
@@ -72,33 +74,35 @@ const (
 	keyUsed
 )
 
-// classifyKey returns how the broker uses a key. If the key is known but has no effect as it is written, warning gives
-// the reason. listener, rest and prefixed are the results of [kafkaconfig.SplitListener] for key.
+// classifyKey returns how the broker uses a key. If the key is known but has no effect as it is written, the warning
+// result gives the reason. The listener, unprefixed and prefixed parameters are the results of
+// [kafkaconfig.SplitListener] for the key. The listeners and controllers parameters hold the upper-case names of the
+// client and controller listeners.
 func classifyKey(
-	key, value, rest, listener string, prefixed bool, listeners, controllers []string,
-) (kind keyUse, warning string) {
-	name, mechanism := splitMechanism(rest)
-	perListener, supported := lookupProperty(name)
+	key, value, unprefixed, listener string, prefixed bool, listeners, controllers []string,
+) (usage keyUse, warning string) {
+	name, mechanism := splitMechanism(unprefixed)
+	perListener, readByBroker := lookupProperty(name)
 	if !prefixed {
 		switch {
 		case name == "sasl.jaas.config" && mechanism == "":
 			return keyUsed, "has no effect without a mechanism prefix, as in plain.sasl.jaas.config"
-		case supported, slices.Contains(engine.SupportedConfigNames(), key), isRemoteClientKey(key),
+		case readByBroker, slices.Contains(engine.SupportedConfigNames(), key), isRemoteClientKey(key),
 			strings.HasPrefix(key, "config.providers"):
 			return keyUsed, ""
 		}
 		return classifyUnreadKey(key), unenforcedWarning(key, value)
 	}
-	upper := strings.ToUpper(listener)
+	listenerName := strings.ToUpper(listener)
 	_, kafkaReadsKey := kafkaconfig.Resolve(key)
 	_, kafkaHasName := kafkaconfig.Lookup(name)
 	switch {
-	case slices.Contains(controllers, upper):
+	case slices.Contains(controllers, listenerName):
 		return keyIgnored, ""
-	case !kafkaHasName && !supported:
+	case !kafkaHasName && !readByBroker:
 		return keyUnknown, ""
-	case !slices.Contains(listeners, upper):
-		return keyUsed, "has no effect: there is no listener " + upper
+	case !slices.Contains(listeners, listenerName):
+		return keyUsed, "has no effect: there is no listener " + listenerName
 	case listener != strings.ToLower(listener):
 		return keyUsed, "has no effect: the listener name must be in lower case"
 	case !kafkaReadsKey:
@@ -106,7 +110,7 @@ func classifyKey(
 	case name == "sasl.jaas.config" && mechanism == "":
 		return keyUsed, "has no effect without a mechanism prefix, as in listener.name." + listener +
 			".plain.sasl.jaas.config"
-	case supported && perListener:
+	case readByBroker && perListener:
 		return keyUsed, ""
 	}
 	return keyIgnored, ""
@@ -129,7 +133,8 @@ func unenforcedWarning(name, value string) string {
 }
 
 // splitMechanism splits a key such as plain.sasl.jaas.config into the property's name and the SASL mechanism, in lower
-// case. For a key without a mechanism prefix it returns key and "".
+// case. If the key has no mechanism prefix, or its property cannot be set per mechanism, it returns the whole key and
+// "".
 func splitMechanism(key string) (name, mechanism string) {
 	for _, m := range append(sasl.Supported(), "GSSAPI", "OAUTHBEARER") {
 		lower := strings.ToLower(m)
@@ -142,7 +147,8 @@ func splitMechanism(key string) (name, mechanism string) {
 }
 
 // classifyUnreadKey classifies a key that has no listener prefix and that brokerlab does not read. It returns
-// keyIgnored for a Kafka property, and keyUnknown otherwise.
+// keyIgnored for a current or removed Kafka property and for keys with the prefix of a Kafka plugin or subsystem, and
+// keyUnknown otherwise.
 func classifyUnreadKey(key string) keyUse {
 	if _, ok := kafkaconfig.Resolve(key); ok || isZooKeeperEraKey(key) {
 		return keyIgnored
@@ -187,18 +193,19 @@ func refusalReason(name, value string) string {
 
 // unknownKeyMessage returns the message for an unknown key, with a suggestion if a known name is similar.
 func unknownKeyMessage(key string) string {
-	listener, rest, prefixed := kafkaconfig.SplitListener(key)
+	listener, unprefixed, prefixed := kafkaconfig.SplitListener(key)
 	prefix := ""
 	if prefixed {
 		prefix = "listener.name." + listener + "."
 	}
-	if nearest := nearestName(rest); nearest != "" {
+	if nearest := nearestName(unprefixed); nearest != "" {
 		return fmt.Sprintf("unknown property; did you mean %s%s?", prefix, nearest)
 	}
 	return "unknown property"
 }
 
-// nearestName returns the known property whose name is closest to name, or "" if none is close.
+// nearestName returns the known property whose name has the smallest edit distance from the given name, or "" if none
+// is close enough.
 func nearestName(name string) string {
 	candidates := configpush.DeclaredKeys()
 	for _, t := range []reflect.Type{reflect.TypeFor[properties](), reflect.TypeFor[listenerProperties]()} {

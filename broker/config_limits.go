@@ -16,13 +16,13 @@ import (
 	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
-// loadLimits reads the quota window and resolves the per-IP overrides. The other limits are read when they are applied,
-// because dynamic configs can override them.
+// loadLimits reads the quota window and resolves the per-IP overrides; an offline loader only parses them. The other
+// limits are read when they are applied, because dynamic configs can override them.
 func (c *Config) loadLimits(l *configLoader, p properties) {
 	c.Window = quota.Window{Samples: p.QuotaWindowNum, Size: time.Duration(p.QuotaWindowSize) * time.Second}
 	values := dynamicconfig.Values(c.Properties)
 	if checkKafkaValue(dynamicconfig.MaxPerIP, values.Get(dynamicconfig.MaxPerIP)) != nil {
-		return // the error was reported already
+		return // decode has reported the invalid max.connections.per.ip already
 	}
 	var err error
 	if l.offline {
@@ -37,9 +37,11 @@ func (c *Config) loadLimits(l *configLoader, p properties) {
 	}
 }
 
-// resolvePerIPOverrides parses max.connections.per.ip.overrides and looks up its host names. The error for a host that
-// does not resolve wraps [inetaddress.ErrUnknownHost]; other errors have Kafka's wording. If all hosts resolve, warn is
-// called for each host that has further addresses which no override covers.
+// resolvePerIPOverrides parses max.connections.per.ip.overrides and returns the limit of each address. A host name
+// stands for one of its addresses only. If all hosts resolve, the warn function is called for each host that has
+// further addresses which no override covers.
+//
+// The error for a host that does not resolve wraps [inetaddress.ErrUnknownHost]; other errors have Kafka's wording.
 func resolvePerIPOverrides(
 	ctx context.Context, values dynamicconfig.Values, warn func(string),
 ) (map[netip.Addr]int, error) {
@@ -52,21 +54,21 @@ func resolvePerIPOverrides(
 	defer cancel()
 	byAddress := make(map[netip.Addr]int, len(overrides))
 	var lookupErrs []error
-	first, others := make([]netip.Addr, len(overrides)), make([][]netip.Addr, len(overrides))
-	for i, o := range overrides {
-		first[i], others[i], err = inetaddress.ResolveAll(lookupCtx, o.Host)
+	chosenAddrs, otherAddrs := make([]netip.Addr, len(overrides)), make([][]netip.Addr, len(overrides))
+	for i, override := range overrides {
+		chosenAddrs[i], otherAddrs[i], err = inetaddress.ResolveAll(lookupCtx, override.Host)
 		if err != nil {
 			lookupErrs = append(lookupErrs, err)
 			continue
 		}
-		byAddress[first[i]] = max(o.Count, 0)
+		byAddress[chosenAddrs[i]] = max(override.Count, 0)
 	}
 	if len(lookupErrs) > 0 {
 		return byAddress, errors.Join(lookupErrs...)
 	}
-	for i, o := range overrides {
-		if uncovered := slices.DeleteFunc(others[i], func(a netip.Addr) bool { _, covered := byAddress[a]; return covered }); len(uncovered) > 0 {
-			warn(inetaddress.LeftOut(o.Host, first[i], uncovered))
+	for i, override := range overrides {
+		if uncovered := slices.DeleteFunc(otherAddrs[i], func(a netip.Addr) bool { _, covered := byAddress[a]; return covered }); len(uncovered) > 0 {
+			warn(inetaddress.LeftOut(override.Host, chosenAddrs[i], uncovered))
 		}
 	}
 	return byAddress, nil
@@ -75,19 +77,20 @@ func resolvePerIPOverrides(
 // ipOverrides holds a value of max.connections.per.ip.overrides and the limits that it resolved to. Broker.ipOverrides
 // is the value that was applied last, and is guarded by the API server's lock for config changes.
 type ipOverrides struct {
-	text      string // kept even if a lookup failed, so that later config changes do not repeat the lookups
+	// the config's value; kept even if a lookup failed, so that later config changes do not repeat the lookups
+	text      string
 	addresses map[netip.Addr]int
 }
 
-// protectedListener returns the name of the inter-broker listener, which is exempt from broker-wide limits. As in
-// Kafka, the default is PLAINTEXT. If no listener has that name, none is exempt.
+// protectedListener returns the name of the inter-broker listener, which is exempt from broker-wide limits if there are
+// other listeners. As in Kafka, the default is PLAINTEXT. If no listener has the returned name, none is exempt.
 func (c *Config) protectedListener() string {
 	return strings.ToUpper(cmp.Or(c.Properties["inter.broker.listener.name"],
 		c.Properties["security.inter.broker.protocol"], string(Plaintext)))
 }
 
-// quotaConfig builds the connection limits of the broker and its listeners from the effective config values. A listener
-// without its own limit gets the broker's value, and so does the inter-broker listener.
+// quotaConfig builds the connection limits of the broker and its listeners from the effective config values. Any
+// listener without a limit of its own, even the inter-broker listener, gets the broker-wide value as its limit.
 func (c *Config) quotaConfig(
 	values dynamicconfig.Values, listeners []*boundListener, overrides ipOverrides,
 ) quota.Config {
@@ -108,8 +111,9 @@ func (c *Config) quotaConfig(
 	return config
 }
 
-// nextIPOverrides resolves the per-IP overrides in values, unless they are unchanged. If that fails, it returns the
-// error together with the previous limits, which stay in effect as in Kafka.
+// nextIPOverrides returns the per-IP overrides that the given config values specify. It looks up host names only if the
+// config's text has changed. If that fails, it returns the error together with the previous limits, which stay in
+// effect as in Kafka.
 func (b *Broker) nextIPOverrides(values dynamicconfig.Values) (ipOverrides, error) {
 	next := ipOverrides{text: values.Get(dynamicconfig.PerIPOverrides), addresses: b.ipOverrides.addresses}
 	if next.text == b.ipOverrides.text {
@@ -136,15 +140,15 @@ func (b *Broker) nextIPOverrides(values dynamicconfig.Values) (ipOverrides, erro
 // setIPRates applies the per-IP connection_creation_rate quotas of a metadata image.
 func (b *Broker) setIPRates(image *metadata.Image) {
 	defaultRate, rates := quota.Unlimited, map[netip.Addr]int{}
-	for _, q := range image.Quotas() {
-		rate, ok := q.Values[metadata.ConnectionCreationRate]
-		if !ok || len(q.Entity) != 1 || q.Entity[0].Type != metadata.EntityIP {
+	for _, clientQuota := range image.Quotas() {
+		rate, ok := clientQuota.Values[metadata.ConnectionCreationRate]
+		if !ok || len(clientQuota.Entity) != 1 || clientQuota.Entity[0].Type != metadata.EntityIP {
 			continue
 		}
-		name := q.Entity[0].Name
+		name := clientQuota.Entity[0].Name
 		if name == nil {
 			defaultRate = int(rate)
-		} else if addr, literal := inetaddress.Parse(*name); literal { // host names are resolved before they are stored
+		} else if addr, isAddress := inetaddress.Parse(*name); isAddress { // stored names are IP addresses, because host names are resolved before a quota is stored
 			rates[addr] = int(rate)
 		}
 	}

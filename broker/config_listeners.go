@@ -22,11 +22,11 @@ type endpoint = serverconfig.Endpoint
 
 // parseEndpoints parses the entries of listeners or advertised.listeners, and records errors under key.
 func (l *configLoader) parseEndpoints(key string, texts []string) []endpoint {
-	all, problems := serverconfig.ParseEndpoints(texts)
+	endpoints, problems := serverconfig.ParseEndpoints(texts)
 	for _, err := range problems {
 		l.addProblem(key, "%w", err)
 	}
-	return all
+	return endpoints
 }
 
 // controllerListeners returns the names of the controller listeners, in upper case, which the broker ignores. It also
@@ -55,22 +55,22 @@ func (l *configLoader) parseProtocolMap(text string) map[string]string {
 func (l *configLoader) loadListeners(p properties, controllers []string) []ListenerConfig {
 	protocols := l.parseProtocolMap(p.ProtocolMap)
 	advertised := l.parseEndpoints("advertised.listeners", p.AdvertisedListeners)
-	all := l.parseEndpoints("listeners", p.Listeners)
-	l.checkAdvertised(advertised, all, controllers)
+	endpoints := l.parseEndpoints("listeners", p.Listeners)
+	l.checkAdvertised(advertised, endpoints, controllers)
 	var configs []ListenerConfig
-	var served []endpoint
-	for _, e := range all {
+	var clientEndpoints []endpoint
+	for _, e := range endpoints {
 		if slices.Contains(controllers, e.Name) {
 			l.warn("listeners", "%s is a controller listener (controller.listener.names) and is ignored", e.Name)
 			continue
 		}
-		served = append(served, e)
+		clientEndpoints = append(clientEndpoints, e)
 		protocol, ok := protocols[e.Name]
 		if !ok {
 			l.addProblem("listener.security.protocol.map", "no security protocol defined for listener %s", e.Name)
 			continue
 		}
-		c := ListenerConfig{
+		config := ListenerConfig{
 			Name:           e.Name,
 			Protocol:       Protocol(protocol),
 			Host:           e.Host,
@@ -79,29 +79,29 @@ func (l *configLoader) loadListeners(p properties, controllers []string) []Liste
 			AdvertisedPort: e.Port,
 		}
 		if i := slices.IndexFunc(advertised, func(a endpoint) bool { return a.Name == e.Name }); i >= 0 {
-			c.AdvertisedHost, c.AdvertisedPort = advertised[i].Host, advertised[i].Port
+			config.AdvertisedHost, config.AdvertisedPort = advertised[i].Host, advertised[i].Port
 		} else if isIPv4Wildcard(e.Host) {
 			l.addProblem("advertised.listeners",
 				"listener %s cannot be advertised as the nonroutable meta-address 0.0.0.0: advertise a routable address", e.Name)
 		}
-		l.loadSecurity(&c)
-		configs = append(configs, c)
+		l.loadSecurity(&config)
+		configs = append(configs, config)
 	}
-	if len(all) > 0 && len(served) == 0 {
+	if len(endpoints) > 0 && len(clientEndpoints) == 0 {
 		l.addProblem("listeners", "no client listener: every listener is in controller.listener.names")
 	}
-	l.checkPorts(served)
+	l.checkPorts(clientEndpoints)
 	return configs
 }
 
 func isIPv4Wildcard(host string) bool { return host == "0.0.0.0" }
 
-// checkAdvertised checks that each advertised listener is among all listeners, and is not advertised as 0.0.0.0. It
-// skips controller listeners.
-func (l *configLoader) checkAdvertised(advertised, all []endpoint, controllers []string) {
+// checkAdvertised records a problem for each advertised listener that is not one of the broker's listeners, or that is
+// advertised as 0.0.0.0. It skips controller listeners.
+func (l *configLoader) checkAdvertised(advertised, listeners []endpoint, controllers []string) {
 	const key = "advertised.listeners"
 	var names []string
-	for _, e := range all {
+	for _, e := range listeners {
 		names = append(names, e.Name)
 	}
 	for _, a := range advertised {
@@ -116,11 +116,11 @@ func (l *configLoader) checkAdvertised(advertised, all []endpoint, controllers [
 	}
 }
 
-// checkPorts records a problem if listeners share a port. As an exception, one IPv4 and one IPv6 address may share a
-// port.
-func (l *configLoader) checkPorts(served []endpoint) {
+// checkPorts records a problem if listeners share a port other than 0. As an exception, one IPv4 and one IPv6 address
+// may share a port.
+func (l *configLoader) checkPorts(listeners []endpoint) {
 	byPort := map[int][]endpoint{}
-	for _, e := range served {
+	for _, e := range listeners {
 		if e.Port != 0 {
 			byPort[e.Port] = append(byPort[e.Port], e)
 		}
@@ -163,30 +163,31 @@ func advertisedNames(p properties) []string {
 // interBrokerListener validates and returns the name of the inter-broker listener. If none is configured, it returns
 // PLAINTEXT as in Kafka, or the first listener if no listener has that name.
 func (l *configLoader) interBrokerListener(p properties, listeners []ListenerConfig) string {
-	var names []string
+	var candidates []string
 	for i := range listeners {
-		names = append(names, listeners[i].Name)
+		candidates = append(candidates, listeners[i].Name)
 	}
 	name, key := strings.ToUpper(p.InterBrokerListener), "inter.broker.listener.name"
-	_, byProtocol := l.settings["security.inter.broker.protocol"]
+	_, protocolSet := l.settings["security.inter.broker.protocol"]
 	switch {
-	case name != "" && byProtocol:
+	case name != "" && protocolSet:
 		l.addProblem(key, "only one of inter.broker.listener.name and security.inter.broker.protocol may be set")
 		return ""
-	case byProtocol:
+	case protocolSet:
 		name, key = strings.ToUpper(p.InterBrokerProtocol), "security.inter.broker.protocol"
 	case name == "":
-		if len(names) > 0 && !slices.Contains(names, string(Plaintext)) {
-			return names[0]
+		if len(candidates) > 0 && !slices.Contains(candidates, string(Plaintext)) {
+			return candidates[0]
 		}
 		return string(Plaintext)
 	}
-	if len(p.AdvertisedListeners) > 0 { // the listener must then be advertised
+	// if advertised.listeners is set, the inter-broker listener must be listed there
+	if len(p.AdvertisedListeners) > 0 {
 		advertised := advertisedNames(p)
-		names = slices.DeleteFunc(names, func(n string) bool { return !slices.Contains(advertised, n) })
+		candidates = slices.DeleteFunc(candidates, func(n string) bool { return !slices.Contains(advertised, n) })
 	}
-	if !slices.Contains(names, name) {
-		l.addProblem(key, "%s is not an advertised listener (allowed: %s)", name, strings.Join(names, ", "))
+	if !slices.Contains(candidates, name) {
+		l.addProblem(key, "%s is not an advertised listener (allowed: %s)", name, strings.Join(candidates, ", "))
 	}
 	return name
 }
@@ -211,12 +212,13 @@ func (l *configLoader) loadSecurity(c *ListenerConfig) {
 	}
 }
 
-// loadTLS loads a listener's key and trust stores and builds its TLS configuration. It returns nil after recording a
-// problem with them.
+// loadTLS loads a listener's key and trust stores and builds its TLS configuration. If that fails, it records the
+// problems and returns nil. As in Kafka, ssl.client.auth without the listener's prefix does not apply to a SASL_SSL
+// listener, which causes a warning.
 func (l *configLoader) loadTLS(listener string, protocol Protocol) *tls.Config {
-	s := scope{listener: listener}
+	listenerScope := scope{listener: listener}
 	var p listenerProperties
-	l.decode(&p, s)
+	l.decode(&p, listenerScope)
 	if serverconfig.ClientAuthKey(l.values(), listener, string(protocol)) == "" {
 		if p.ClientAuth != principal.ClientAuthNone {
 			l.warn("ssl.client.auth", "has no effect on the SASL_SSL listener %s; set %sssl.client.auth instead",
@@ -244,11 +246,11 @@ func (l *configLoader) loadTLS(listener string, protocol Protocol) *tls.Config {
 		if storeErr, ok := errors.AsType[*keystore.Error](e); ok {
 			name, reason = storeErr.Property, storeErr.Err
 			if storeErr.Location != "" {
-				l.addStoreProblem(name, s, listener, storeErr.Location+": "+reason.Error())
+				l.addStoreProblem(name, listenerScope, listener, storeErr.Location+": "+reason.Error())
 				continue
 			}
 		}
-		l.addStoreProblem(name, s, listener, reason.Error())
+		l.addStoreProblem(name, listenerScope, listener, reason.Error())
 	}
 	return config
 }
@@ -276,33 +278,34 @@ func splitErrors(err error) []error {
 
 // loadSASL fills in a listener's SASL mechanisms, PLAIN users and session lifetimes.
 func (l *configLoader) loadSASL(c *ListenerConfig, p listenerProperties) {
-	key, _, given := l.lookup("sasl.enabled.mechanisms", scope{listener: c.Name})
+	key, _, mechanismsSet := l.lookup("sasl.enabled.mechanisms", scope{listener: c.Name})
 	c.Mechanisms, c.Plain, c.MaxReauth = p.Mechanisms, map[string]string{}, map[string]time.Duration{}
 	supported := strings.Join(sasl.Supported(), ", ")
 	if len(p.Mechanisms) == 0 {
 		l.addProblem(key, "the %s listener %s needs a mechanism (allowed: %s)", c.Protocol, c.Name, supported)
 	}
-	for _, m := range p.Mechanisms {
+	for _, mechanism := range p.Mechanisms {
 		switch {
-		case slices.Contains(sasl.Supported(), m):
-			l.loadMechanism(c, m)
-		case !given:
+		case slices.Contains(sasl.Supported(), mechanism):
+			l.loadMechanism(c, mechanism)
+		case !mechanismsSet:
 			l.addProblem(
 				key, "the %s listener %s defaults to %s, which is not supported: set a mechanism (allowed: %s)",
-				c.Protocol, c.Name, m, supported,
+				c.Protocol, c.Name, mechanism, supported,
 			)
 		default:
-			l.addProblem(key, "%s is not supported (allowed: %s)", m, supported)
+			l.addProblem(key, "%s is not supported (allowed: %s)", mechanism, supported)
 		}
 	}
 }
 
-// loadMechanism reads the session lifetime and the JAAS config of one SASL mechanism of a listener.
+// loadMechanism reads the session lifetime and the JAAS config of one SASL mechanism of a listener. For PLAIN it also
+// sets the listener's users, from the JAAS config or, if there is none, from the JAAS file.
 func (l *configLoader) loadMechanism(c *ListenerConfig, mechanism string) {
-	s := scope{listener: c.Name, mechanism: mechanism}
+	mechanismScope := scope{listener: c.Name, mechanism: mechanism}
 	var p listenerProperties
-	reauthKey, _, _ := l.lookup("connections.max.reauth.ms", s)
-	l.decode(&p, s)
+	reauthKey, _, _ := l.lookup("connections.max.reauth.ms", mechanismScope)
+	l.decode(&p, mechanismScope)
 	if p.MaxReauth < 0 {
 		l.addProblem(reauthKey, "%d must not be negative; 0 disables it", p.MaxReauth)
 	}
@@ -319,21 +322,22 @@ func (l *configLoader) loadMechanism(c *ListenerConfig, mechanism string) {
 		return
 	}
 	modules, err := sasl.ParseJAAS(jaasConfig.value)
-	want := sasl.LoginModuleFor(mechanism)
+	wantModule := sasl.LoginModuleFor(mechanism)
 	switch {
 	case err != nil:
 		l.addProblem(key, "%s", sasl.WithoutSecrets(err.Error()))
 	case len(modules) != 1:
 		l.addProblem(key, "JAAS config property contains %d login modules, should be 1 module", len(modules))
-	case modules[0].Class != want:
-		l.addProblem(key, "login module %s is not supported for %s (allowed: %s)", modules[0].Class, mechanism, want)
+	case modules[0].Class != wantModule:
+		l.addProblem(key, "login module %s is not supported for %s (allowed: %s)", modules[0].Class, mechanism, wantModule)
 	case mechanism == sasl.Plain:
 		c.Plain = sasl.PlainUsers(modules)
 	}
 }
 
-// loadUsersFromJAASFile reads a listener's PLAIN users from the JAAS file. It uses the listener's own section, or else
-// KafkaServer.
+// loadUsersFromJAASFile reads a listener's PLAIN users from the JAAS file. It uses the section <listener>.KafkaServer,
+// or else the section KafkaServer. It records a problem if there is no file, no such section or no PlainLoginModule in
+// it.
 func (l *configLoader) loadUsersFromJAASFile(c *ListenerConfig) {
 	key := serverconfig.Prefix(c.Name) + "plain.sasl.jaas.config"
 	if l.jaas == nil {

@@ -19,7 +19,8 @@ type properties struct {
 	NodeID int32 `property:"node.id" default:"1"`
 	// BrokerID is the deprecated name of node.id.
 	BrokerID int32 `property:"broker.id"`
-	// ClusterID is the cluster ID that clients see. If unset, the broker generates one and stores it in log.dirs.
+	// ClusterID is the cluster ID that clients see. If unset, the broker uses the ID of its remote engine, or else
+	// generates one and stores it in log.dirs.
 	ClusterID string `property:"cluster.id" default:""`
 	// Rack is the broker's rack, shown in Metadata.
 	Rack string `property:"broker.rack"`
@@ -34,7 +35,7 @@ type properties struct {
 	// share a port if one is IPv4 and the other IPv6.
 	Listeners []string `property:"listeners"`
 	// AdvertisedListeners are the addresses given to clients, by listener name. A listener that is not listed
-	// advertises its own host and port.
+	// advertises its own host and port, with the machine's name in place of an empty host.
 	AdvertisedListeners []string `property:"advertised.listeners" default:""`
 	// ProtocolMap maps each listener name to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. If unset, each of these names
 	// maps to itself.
@@ -46,8 +47,8 @@ type properties struct {
 	// InterBrokerProtocol is an alternative to inter.broker.listener.name.
 	InterBrokerProtocol string `property:"security.inter.broker.protocol"`
 
-	// LogDirs is the directory for topics and metadata. If unset, they are kept in memory and lost on restart. It is
-	// not needed with engine.bootstrap.servers.
+	// LogDirs is the directory for topics and metadata. If several are listed, only the first is used. If unset, topics
+	// and metadata are kept in memory and lost on restart. It is not needed with engine.bootstrap.servers.
 	LogDirs []string `property:"log.dirs" default:""`
 	// LogDir is used if log.dirs is not set.
 	LogDir []string `property:"log.dir" default:""`
@@ -67,8 +68,8 @@ type properties struct {
 	Backlog int `property:"socket.listen.backlog.size"`
 	// MaxRequestBytes is the maximum request size. A larger request closes the connection.
 	MaxRequestBytes int `property:"socket.request.max.bytes"`
-	// IdleTimeout closes connections that have been idle for this many milliseconds. A negative value disables it. As
-	// in Kafka, it cannot be set per listener.
+	// IdleTimeout closes connections that have been idle for this many milliseconds. A negative value disables it, and
+	// 0 is refused. As in Kafka, it cannot be set per listener.
 	IdleTimeout int64 `property:"connections.max.idle.ms"`
 	// FailedAuthDelay is the delay in milliseconds before the broker responds to a failed authentication and closes the
 	// connection.
@@ -270,34 +271,36 @@ func listProperties(t reflect.Type) []property {
 	return list
 }
 
-// lookupProperty reports whether the broker reads the named property (ok), and whether it can be set per listener.
+// lookupProperty looks for the named property among the fields of [properties] and [listenerProperties]. The ok result
+// reports whether it was found, and perListener whether it can be set per listener.
 func lookupProperty(name string) (perListener, ok bool) {
-	named := func(p property) bool { return p.name == name }
-	if slices.ContainsFunc(listProperties(reflect.TypeFor[listenerProperties]()), named) {
+	hasName := func(p property) bool { return p.name == name }
+	if slices.ContainsFunc(listProperties(reflect.TypeFor[listenerProperties]()), hasName) {
 		return true, true
 	}
-	return false, slices.ContainsFunc(listProperties(reflect.TypeFor[properties]()), named)
+	return false, slices.ContainsFunc(listProperties(reflect.TypeFor[properties]()), hasName)
 }
 
-// decode fills target, a pointer to [properties] or [listenerProperties], from the settings in a scope. An invalid
-// value is recorded as a problem. If it violates Kafka's rules, the field gets its default.
+// decode fills target, a pointer to [properties] or [listenerProperties], from the settings in a scope. A property that
+// is not set gets its default. An invalid value is recorded as a problem; if Kafka's rules reject it, the field gets
+// its default too.
 func (l *configLoader) decode(target any, s scope) {
-	v := reflect.ValueOf(target).Elem()
-	for _, p := range listProperties(v.Type()) {
+	fields := reflect.ValueOf(target).Elem()
+	for _, p := range listProperties(fields.Type()) {
 		propertyScope := s
 		if !p.perMechanism {
 			propertyScope.mechanism = ""
 		}
-		key, given, ok := l.lookup(p.name, propertyScope)
+		key, configured, ok := l.lookup(p.name, propertyScope)
 		value := p.defaultValue
 		if ok {
-			if err := checkKafkaValue(p.name, given.value); err != nil {
+			if err := checkKafkaValue(p.name, configured.value); err != nil {
 				l.addProblem(key, "%w", err)
 			} else {
-				value = given.value
+				value = configured.value
 			}
 		}
-		if err := setField(v.Field(p.fieldIndex), value); err != nil {
+		if err := setField(fields.Field(p.fieldIndex), value); err != nil {
 			l.addProblem(key, "%w", err)
 		}
 	}
@@ -306,20 +309,20 @@ func (l *configLoader) decode(target any, s scope) {
 // checkKafkaValue validates a value against Kafka's rules for the named property. It returns nil if Kafka has no such
 // property.
 func checkKafkaValue(name, value string) error {
-	c, ok := kafkaconfig.Lookup(name)
+	definition, ok := kafkaconfig.Lookup(name)
 	if !ok {
 		return nil
 	}
-	err := c.Check(value)
+	err := definition.Check(value)
 	invalid, ok := errors.AsType[*kafkaconfig.InvalidError](err)
 	if !ok || invalid.Reason == "" {
 		return err
 	}
 	text := displayValue(name, value) + ": " + invalid.Reason
-	if c.Min != nil {
-		text += " (allowed: from " + strconv.FormatFloat(*c.Min, 'f', -1, 64)
-		if c.Max != nil {
-			text += " to " + strconv.FormatFloat(*c.Max, 'f', -1, 64)
+	if definition.Min != nil {
+		text += " (allowed: from " + strconv.FormatFloat(*definition.Min, 'f', -1, 64)
+		if definition.Max != nil {
+			text += " to " + strconv.FormatFloat(*definition.Max, 'f', -1, 64)
 		}
 		text += ")"
 	}

@@ -20,20 +20,21 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 )
 
-// The keys of KIP-1324, and log.dirs, which is also passed to policies.
+// Two keys of KIP-1324 (pushed client configurations), and log.dirs, whose value is passed to config push policies.
 const (
 	configMaxBytesKey = "client.config.max.bytes"
 	configPolicyKey   = "client.config.policy.class.name"
 	logDirsKey        = "log.dirs"
 )
 
-// policyDir is the subdirectory of log.dirs that policies may write to. It is not created until a policy needs it.
+// policyDir is the subdirectory of log.dirs that config push policies may write to. It is not created until a policy
+// needs it.
 const policyDir = store.Dir
 
 // loadConfigPush reads and validates the settings for the configurations that clients push (KIP-1324).
 func (c *Config) loadConfigPush(l *configLoader, p properties) {
 	c.ConfigPolicy = strings.TrimSpace(p.ConfigPolicy)
-	// in KIP-1324, "null" disables pushes
+	// In KIP-1324, the value "null" disables pushes. A policy that is registered under that name takes precedence.
 	if _, registered := configpush.Lookup(c.ConfigPolicy); c.ConfigPolicy == "null" && !registered {
 		c.ConfigPolicy = ""
 	}
@@ -97,18 +98,18 @@ func (b *Broker) openPolicy() (configpush.Policy, error) {
 	return nil, fmt.Errorf("%s: configure %s: %w", configPolicyKey, name, err)
 }
 
-// policyProperties returns the properties to pass to a policy: values, defaults for the push limits that values lacks,
-// and log.dirs.
+// policyProperties returns the properties to pass to the config push policy. They are the given values, the defaults of
+// the push limits that are missing from them, and the broker's log.dirs.
 func (b *Broker) policyProperties(values map[string]string) map[string]string {
-	all := map[string]string{
+	merged := map[string]string{
 		configMaxBytesKey:  strconv.Itoa(configpush.DefaultMaxBytes),
 		store.MaxInstances: strconv.Itoa(store.DefaultMaxInstances),
 		"client.config.policy.timeout.ms": strconv.FormatInt(cmp.Or(b.cfg.ConfigPolicyTimeout,
 			api.DefaultPolicyTimeout).Milliseconds(), 10),
 	}
-	maps.Copy(all, values)
-	all[logDirsKey] = strings.Join(b.cfg.LogDirs, ",")
-	return all
+	maps.Copy(merged, values)
+	merged[logDirsKey] = strings.Join(b.cfg.LogDirs, ",")
+	return merged
 }
 
 // connectPolicyObserver gives the policy access to the open connections, if it implements [configpush.Observer].
@@ -120,14 +121,14 @@ func (b *Broker) connectPolicyObserver() {
 	}
 }
 
-// closePolicy waits until the policy has processed its last push, and then closes it. If ctx ends first, the policy is
-// never closed. If ctx has no deadline, shutdownTimeout applies, so that a hanging policy cannot keep the data
-// directory locked.
+// closePolicy waits until the config push policy has processed its last push, and then closes it. If ctx ends first, it
+// returns an error and leaves the policy open. If ctx has no deadline, shutdownTimeout applies, so that a policy that
+// hangs in a push cannot keep the data directory locked.
 func (b *Broker) closePolicy(ctx context.Context) error {
 	if b.policy == nil {
 		return nil
 	}
-	if _, bounded := ctx.Deadline(); !bounded {
+	if _, hasDeadline := ctx.Deadline(); !hasDeadline {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, shutdownTimeout)
 		defer cancel()
@@ -143,11 +144,11 @@ func (b *Broker) closePolicy(ctx context.Context) error {
 	return nil
 }
 
-// applyPushConfigs applies client.config.max.bytes from values. If changed is set, it also passes the new values to the
-// policy.
-func (b *Broker) applyPushConfigs(values dynamicconfig.Values, changed bool) {
+// applyPushConfigs applies client.config.max.bytes from the given config values. If valuesChanged is set, it also
+// passes the values to the config push policy.
+func (b *Broker) applyPushConfigs(values dynamicconfig.Values, valuesChanged bool) {
 	b.api.SetConfigMaxBytes(values.Int(configMaxBytesKey))
-	if changed {
+	if valuesChanged {
 		b.api.Reconfigure(b.policyProperties(values))
 	}
 }

@@ -38,8 +38,9 @@ type recordingPolicy struct {
 	reconfigured []map[string]string
 	pushes       []*configpush.Push
 	closed       int
-	process      func(ctx context.Context, p *configpush.Push) error // if nil, every push is accepted
-	configure    func() error
+	// called for each push; if nil, every push is accepted
+	process   func(ctx context.Context, p *configpush.Push) error
+	configure func() error
 }
 
 func (r *recordingPolicy) Configure(properties map[string]string) error {
@@ -147,7 +148,7 @@ func wantPushResult(r *rawConn, req *protocol.PushConfigRequest, code int16, tex
 	}
 }
 
-// advertisesKey reports whether an ApiVersions response offers a key, in version 0 only.
+// advertisesKey reports whether an ApiVersions response lists the API key with version 0 as its only version.
 func advertisesKey(resp *kmsg.ApiVersionsResponse, key int16) bool {
 	return slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 		return k.ApiKey == key && k.MinVersion == 0 && k.MaxVersion == 0
@@ -178,22 +179,23 @@ func TestPushConfigIsAdvertisedWithAPolicyAndNeverWithout(t *testing.T) {
 	rec := registerRecordingPolicy(t)
 	with, without := fourProtocols(t, pki), fourProtocols(t, pki)
 	with.ConfigPolicy = rec.name
-	for wants, b := range map[bool]*broker.Broker{true: start(t, with), false: start(t, without)} {
+	for wantAdvertised, b := range map[bool]*broker.Broker{true: start(t, with), false: start(t, without)} {
 		for i := range with.Listeners {
 			name := with.Listeners[i].Name
 			for _, version := range []int16{0, 3, 4} {
-				if name[:4] != "SASL" || version == 3 { // SASL listeners are checked with one version only
+				// before authentication, SASL listeners are checked with version 3 only
+				if name[:4] != "SASL" || version == 3 {
 					r := dial(t, b.Addr(name))
 					if strings.Contains(name, "SSL") {
 						r.conn = tls.Client(r.conn, insecureTLS())
 					}
-					if got := advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(version)), 95); got != wants {
-						t.Errorf("%s, before authentication: ApiVersions v%d has PushConfig: %v, want %v", name, version, got, wants)
+					if got := advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(version)), 95); got != wantAdvertised {
+						t.Errorf("%s, before authentication: ApiVersions v%d has PushConfig: %v, want %v", name, version, got, wantAdvertised)
 					}
 				}
 				r := dialAuthenticated(t, pki, name, b.Addr(name))
-				if got := advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(version)), 95); got != wants {
-					t.Errorf("%s: ApiVersions v%d has PushConfig: %v, want %v", name, version, got, wants)
+				if got := advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(version)), 95); got != wantAdvertised {
+					t.Errorf("%s: ApiVersions v%d has PushConfig: %v, want %v", name, version, got, wantAdvertised)
 				}
 			}
 		}
@@ -287,7 +289,7 @@ func TestPushSizeLimitIsExact(t *testing.T) {
 	wantPushResult(r, pushRequest("k", wide), 0)
 	wantPushResult(r, pushRequest("k", wide+"é"), 137, "10240", "10242")
 	wantPushResult(r, pushRequest("é", wide, "k", "v"), 137, "10243")
-	// A duplicate key counts twice, and the size is checked before duplicates are.
+	// A duplicate key counts twice towards the size, and the size is checked before the check for duplicates.
 	wantPushResult(r, pushRequest("k", value[:5120], "k", value[:5120]), 137, "10242")
 	wantPushResult(r, pushRequest("k", "v", "k", "v"), 42, "duplicate key")
 	if n := rec.calls(); n != 2 {
@@ -306,10 +308,11 @@ func TestUnusualPushesGetTheExpectedResponses(t *testing.T) {
 	wantPushResult(r, pushRequest("", "v"), 42, "empty")
 	wantPushResult(r, pushRequest("", ""), 42, "empty")
 	wantPushResult(r, pushRequest("a\x1b[31m", "v", "a\x1b[31m", "w"), 42, `a\x1b[31m`)
-	for typ := -128; typ <= 127; typ++ { // any byte
+	for typ := -128; typ <= 127; typ++ { // every value of the entry's type byte
 		req := pushRequest("k", "v")
 		req.Configs[0].Type = int8(typ)
-		// later pushes exceed the connection's allowance
+		// A connection may send only 100 pushes in a burst. The connection is replaced after type -40, so the types
+		// from -39 to 39 must be accepted.
 		if resp := roundTrip[*protocol.PushConfigResponse](r, req); typ > -40 && typ < 40 && resp.ErrorCode != 0 {
 			t.Errorf("a type of %d is answered %d", typ, resp.ErrorCode)
 		}
@@ -345,7 +348,7 @@ func TestAnUnauthenticatedPushEndsTheConnection(t *testing.T) {
 	r.wantClosedWithoutResponse("PushConfig after ApiVersions")
 	r = dial(t, addr)
 	roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
-	// ILLEGAL_SASL_STATE, as for any request during authentication
+	// 34 is ILLEGAL_SASL_STATE, which any other request gets during authentication too.
 	wantPushResult(r, pushRequest("acks", "all"), 34, "")
 	r.wantClosedWithoutResponse("PushConfig during authentication")
 	if n := rec.calls(); n != 0 {
@@ -401,7 +404,7 @@ func TestBlockedPolicyDoesNotDelayOtherRequests(t *testing.T) {
 	b := start(t, cfg)
 	const clients = 20
 	var pushers []*rawConn
-	for range clients { // more than the number of workers
+	for range clients { // more clients than the four workers that call the policy
 		r := dial(t, b.Addr("PLAINTEXT"))
 		r.send(pushRequest("acks", "all"))
 		pushers = append(pushers, r)
@@ -410,9 +413,9 @@ func TestBlockedPolicyDoesNotDelayOtherRequests(t *testing.T) {
 	testenv.Eventually(t, "the policy has all that it takes at a time", func() bool { return rec.calls() == 4 })
 	roundTrip[*kmsg.ApiVersionsResponse](other, versionsRequest(3)) // other requests are served meanwhile
 	for _, r := range pushers {
-		answer, err := r.readResponse(true)
-		if err != nil || len(answer) < 6 || int16(binary.BigEndian.Uint16(answer[4:])) != -1 || !strings.Contains(string(answer), "300ms") {
-			t.Errorf("a push that takes too long is answered %q, %v, want -1 and the time", answer, err)
+		response, err := r.readResponse(true)
+		if err != nil || len(response) < 6 || int16(binary.BigEndian.Uint16(response[4:])) != -1 || !strings.Contains(string(response), "300ms") {
+			t.Errorf("a push that takes too long is answered %q, %v, want -1 and the time", response, err)
 		}
 		roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3)) // the connection stays open
 	}
@@ -448,62 +451,65 @@ func (b *batchingPolicy) ProcessAll(_ context.Context, pushes []*configpush.Push
 
 func TestBatchingPolicyReceivesQueuedPushesTogether(t *testing.T) {
 	t.Parallel()
-	b := &batchingPolicy{recordingPolicy: &recordingPolicy{}, batches: make(chan pendingBatch)}
-	name := registerPolicy(t, func() configpush.Policy { return b })
-	broke := start(t, loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nmetrics.listener=127.0.0.1:0\nclient.config.policy.timeout.ms=60000\nclient.config.policy.class.name="+name+"\n"))
-	var first []*rawConn
-	var alone []pendingBatch
-	for range 4 { // the number of workers
-		r := dial(t, broke.Addr("PLAINTEXT"))
+	policy := &batchingPolicy{recordingPolicy: &recordingPolicy{}, batches: make(chan pendingBatch)}
+	name := registerPolicy(t, func() configpush.Policy { return policy })
+	server := start(t, loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nmetrics.listener=127.0.0.1:0\nclient.config.policy.timeout.ms=60000\nclient.config.policy.class.name="+name+"\n"))
+	var firstClients []*rawConn
+	var singleBatches []pendingBatch
+	for range 4 { // one push for each of the four workers that call the policy
+		r := dial(t, server.Addr("PLAINTEXT"))
 		r.send(pushRequest("acks", "all"))
-		first = append(first, r)
-		got := <-b.batches
+		firstClients = append(firstClients, r)
+		got := <-policy.batches
 		if len(got.pushes) != 1 {
 			t.Fatalf("the policy is given %d pushes, want the one that there is", len(got.pushes))
 		}
-		alone = append(alone, got)
+		singleBatches = append(singleBatches, got)
 	}
-	const waiting = 300
-	var rest []*rawConn
-	for i := range waiting {
-		r := dial(t, broke.Addr("PLAINTEXT"))
+	const queuedPushes = 300
+	var queuedClients []*rawConn
+	for i := range queuedPushes {
+		r := dial(t, server.Addr("PLAINTEXT"))
 		r.send(pushRequest("n", strconv.Itoa(i)))
-		rest = append(rest, r)
+		queuedClients = append(queuedClients, r)
 	}
-	testenv.Eventually(t, "all wait", func() bool { return metricValue(scrapeMetrics(t, broke), "brokerlab_config_push_queue") == waiting })
-	alone[0].results <- func(int) []error { return []error{nil} }
-	many := <-b.batches
-	if len(many.pushes) != 256 {
-		t.Errorf("the policy is given %d pushes of %d that wait, want 256", len(many.pushes), waiting)
+	testenv.Eventually(t, "all wait", func() bool {
+		return metricValue(scrapeMetrics(t, server), "brokerlab_config_push_queue") == queuedPushes
+	})
+	singleBatches[0].results <- func(int) []error { return []error{nil} }
+	fullSizeBatch := <-policy.batches
+	if len(fullSizeBatch.pushes) != 256 {
+		t.Errorf("the policy is given %d pushes of %d that wait, want 256", len(fullSizeBatch.pushes), queuedPushes)
 	}
-	many.results <- func(n int) []error {
+	fullSizeBatch.results <- func(n int) []error {
 		errs := make([]error, n)
 		errs[7] = errors.New("no room for this one")
 		return errs
 	}
-	last := <-b.batches
-	if len(last.pushes) != waiting-256 {
-		t.Errorf("the policy is given %d pushes, want the other %d", len(last.pushes), waiting-256)
+	lastBatch := <-policy.batches
+	if len(lastBatch.pushes) != queuedPushes-256 {
+		t.Errorf("the policy is given %d pushes, want the other %d", len(lastBatch.pushes), queuedPushes-256)
 	}
-	last.results <- func(int) []error { panic("boom") }
-	for _, it := range alone[1:] {
-		it.results <- func(int) []error { return []error{nil, nil} } // a bug
+	lastBatch.results <- func(int) []error { panic("boom") }
+	for _, pending := range singleBatches[1:] {
+		// simulates a faulty policy, which returns two results for one push
+		pending.results <- func(int) []error { return []error{nil, nil} }
 	}
 	codes := map[int16]int{}
-	for _, r := range append(first, rest...) {
-		answer, err := r.readResponse(true)
+	for _, r := range append(firstClients, queuedClients...) {
+		response, err := r.readResponse(true)
 		if err != nil {
 			t.Fatal(err)
 		}
-		codes[int16(binary.BigEndian.Uint16(answer[4:]))]++
+		codes[int16(binary.BigEndian.Uint16(response[4:]))]++
 	}
-	if want := 1 + 255; codes[0] != want || codes[-1] != 4+waiting-want {
+	if want := 1 + 255; codes[0] != want || codes[-1] != 4+queuedPushes-want {
 		t.Errorf("answers are %v, want %d times 0", codes, want)
 	}
-	body := scrapeMetrics(t, broke)
+	body := scrapeMetrics(t, server)
 	for name, want := range map[string]float64{
-		`brokerlab_config_pushes_total{result="accepted"}`: 256, `brokerlab_config_pushes_total{result="policy_panic"}`: waiting - 256,
-		`brokerlab_config_pushes_total{result="policy_error"}`: 4, "brokerlab_config_push_policy_calls_total": 4 + waiting, "brokerlab_config_push_queue": 0,
+		`brokerlab_config_pushes_total{result="accepted"}`: 256, `brokerlab_config_pushes_total{result="policy_panic"}`: queuedPushes - 256,
+		`brokerlab_config_pushes_total{result="policy_error"}`: 4, "brokerlab_config_push_policy_calls_total": 4 + queuedPushes, "brokerlab_config_push_queue": 0,
 	} {
 		if got := metricValue(body, name); got != want {
 			t.Errorf("%s = %v, want %v", name, got, want)
@@ -511,8 +517,8 @@ func TestBatchingPolicyReceivesQueuedPushesTogether(t *testing.T) {
 	}
 }
 
-// startWithBlockedPolicy starts a broker and sends it a push. The policy blocks in Process until release is called,
-// even after its context has ended. stopping is closed when that context ends.
+// startWithBlockedPolicy starts a broker and sends it a push. The policy blocks in Process until its context has ended
+// and the returned release function has been called. The stopping channel is closed when that context ends.
 func startWithBlockedPolicy(t *testing.T) (b *broker.Broker, rec *recordingPolicy, stopping <-chan struct{}, release func()) {
 	t.Helper()
 	rec = registerRecordingPolicy(t)
@@ -530,7 +536,8 @@ func startWithBlockedPolicy(t *testing.T) (b *broker.Broker, rec *recordingPolic
 		t.Fatal(err)
 	}
 	var served sync.WaitGroup
-	served.Go(func() { _ = b.Serve(t.Context()) }) // Serve returns the same error as Shutdown
+	// the error is ignored, because the tests check the result of Shutdown
+	served.Go(func() { _ = b.Serve(t.Context()) })
 	release = sync.OnceFunc(func() { close(wake) })
 	t.Cleanup(func() { release(); served.Wait() })
 	<-b.Ready()
@@ -642,7 +649,7 @@ func TestAPolicyThatFailsForEveryClientDoesNotFillTheLog(t *testing.T) {
 	cfg := plainConfig()
 	cfg.ConfigPolicy = rec.name
 	b := start(t, cfg, broker.WithLog(slog.New(slog.NewTextHandler(text, nil))))
-	const pushes, aSecond = 2000, 100
+	const pushes, linesPerSecond = 2000, 100
 	begun := time.Now()
 	for range pushes / 100 { // each connection may send 100 pushes
 		r := dial(t, b.Addr("PLAINTEXT"))
@@ -652,8 +659,8 @@ func TestAPolicyThatFailsForEveryClientDoesNotFillTheLog(t *testing.T) {
 	}
 	seconds := int(time.Since(begun)/time.Second) + 2
 	n := strings.Count(text.String(), "the client config policy failed")
-	if n < aSecond || n > seconds*aSecond {
-		t.Errorf("the log has %d lines about %d pushes that failed within %d seconds, want at most %d a second", n, pushes, seconds, aSecond)
+	if n < linesPerSecond || n > seconds*linesPerSecond {
+		t.Errorf("the log has %d lines about %d pushes that failed within %d seconds, want at most %d a second", n, pushes, seconds, linesPerSecond)
 	}
 }
 
@@ -710,7 +717,8 @@ func TestAPolicyThatCannotBeConfiguredFailsTheStart(t *testing.T) {
 		if closed, _, _ := rec.history(); closed != 1 {
 			t.Errorf("a policy that cannot be configured is closed %d times, want once", closed)
 		}
-		start(t, loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nlog.dirs="+dir+"\n")) // nothing holds the directory
+		// this start succeeds only if the failed one has unlocked the directory
+		start(t, loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nlog.dirs="+dir+"\n"))
 	}
 	none := registerPolicy(t, func() configpush.Policy { return nil })
 	if _, err := broker.New(loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.policy.class.name="+none+"\n")); err == nil {
@@ -725,24 +733,25 @@ func TestPushSizeLimitIsDynamicAndSurvivesRestart(t *testing.T) {
 	properties := "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.max.bytes=100\nlog.dirs=" + dir + "\nclient.config.policy.class.name=" + rec.name + "\n"
 	b, stop := startLogged(t, properties, &logText{})
 	r := dial(t, b.Addr("PLAINTEXT"))
-	limited := func(n int) {
+	wantSizeLimit := func(n int) {
 		t.Helper()
 		wantPushResult(r, pushRequest("k", strings.Repeat("x", n-1)), 0)
 		wantPushResult(r, pushRequest("k", strings.Repeat("x", n)), 137, strconv.Itoa(n), strconv.Itoa(n+1))
 	}
-	limited(100)
-	_, configured, before := rec.history() // a new cluster starts with some dynamic configs
+	wantSizeLimit(100)
+	// a new cluster starts with some dynamic configs, so the policy may have been reconfigured already
+	_, configured, before := rec.history()
 	if got := configured[0]; got["log.dirs"] != dir || got["client.config.max.bytes"] != "100" || got["client.config.policy.timeout.ms"] != "5000" ||
 		got["client.config.store.max.instances"] != "10000" {
 		t.Errorf("the policy was configured with %v", got)
 	}
 	mustAlter(r, "", map[string]*string{"client.config.max.bytes": new("200")})
-	limited(200)
+	wantSizeLimit(200)
 	mustAlter(r, "1", map[string]*string{"client.config.max.bytes": new("300")})
-	limited(300)
+	wantSizeLimit(300)
 	_, _, altered := rec.history()
-	if told := altered[len(before):]; len(told) != 2 || told[0]["client.config.max.bytes"] != "200" || told[1]["client.config.max.bytes"] != "300" {
-		t.Errorf("the policy was told of %d alterations: %v, want two", len(told), told)
+	if newCalls := altered[len(before):]; len(newCalls) != 2 || newCalls[0]["client.config.max.bytes"] != "200" || newCalls[1]["client.config.max.bytes"] != "300" {
+		t.Errorf("the policy was told of %d alterations: %v, want two", len(newCalls), newCalls)
 	}
 	for value, want := range map[string]string{"0": "Value must be at least 1", "abc": "Not a number of type INT", "": "Not a number of type INT"} {
 		if code, text := alterBrokerConfigs(r, "1", map[string]*string{"client.config.max.bytes": &value}); code != 42 || !strings.Contains(text, want) {
@@ -757,7 +766,7 @@ func TestPushSizeLimitIsDynamicAndSurvivesRestart(t *testing.T) {
 			t.Errorf("%s = %d %s, want 42", name, code, text)
 		}
 	}
-	described := func(resource, name string) string {
+	describe := func(resource, name string) string {
 		t.Helper()
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		req.Version, req.IncludeSynonyms = 4, true
@@ -776,7 +785,7 @@ func TestPushSizeLimitIsDynamicAndSurvivesRestart(t *testing.T) {
 		{"", key}:                                "200 3 false false: 3 " + key + "=200",
 		{"1", "client.config.policy.class.name"}: rec.name + " 8 true false: 4 client.config.policy.class.name=" + rec.name,
 	} {
-		if got := described(what[0], what[1]); got != want {
+		if got := describe(what[0], what[1]); got != want {
 			t.Errorf("DescribeConfigs of %q %s = %s, want %s", what[0], what[1], got, want)
 		}
 	}
@@ -788,15 +797,15 @@ func TestPushSizeLimitIsDynamicAndSurvivesRestart(t *testing.T) {
 	b, stop = startLogged(t, properties, &logText{})
 	defer stop()
 	r = dial(t, b.Addr("PLAINTEXT"))
-	limited(300)
+	wantSizeLimit(300)
 	_, _, altered = rec.history()
 	if n := len(altered); n == len(before)+2 || altered[n-1]["client.config.max.bytes"] != "300" {
 		t.Errorf("the policy was not told what an earlier run has stored: %v", altered)
 	}
 	mustAlter(r, "1", map[string]*string{"client.config.max.bytes": nil})
-	limited(200)
+	wantSizeLimit(200)
 	mustAlter(r, "", map[string]*string{"client.config.max.bytes": nil})
-	limited(100)
+	wantSizeLimit(100)
 }
 
 func TestPushedConfigurationsSurviveKill9(t *testing.T) {
@@ -817,7 +826,7 @@ func TestPushedConfigurationsSurviveKill9(t *testing.T) {
 		t.Fatal(err)
 	}
 	all, err := p.List(t.Context(), configpush.Filter{Entries: true})
-	// all clients had the same identity, and none stayed connected
+	// All clients had the same identity and none stayed connected, so the store counts them as one client.
 	if err = errors.Join(err, p.Close()); err != nil || len(all) != 1 {
 		t.Fatalf("List() = %d clients, %v, want one", len(all), err)
 	}
@@ -837,20 +846,20 @@ func TestStorePolicyDistinguishesClientsByConnection(t *testing.T) {
 	cfg := fourProtocols(t, pki)
 	dir := t.TempDir()
 	cfg.ConfigPolicy, cfg.LogDirs = configpush.Store, []string{dir}
-	served, err := broker.New(cfg)
+	b, err := broker.New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	done := make(chan error, 1)
-	go func() { done <- served.Serve(t.Context()) }()
-	<-served.Ready()
+	go func() { done <- b.Serve(t.Context()) }()
+	<-b.Ready()
 	for i := range cfg.Listeners {
 		name := cfg.Listeners[i].Name
-		wantPushResult(dialAuthenticated(t, pki, name, served.Addr(name)), pushRequest("listener", name), 0)
+		wantPushResult(dialAuthenticated(t, pki, name, b.Addr(name)), pushRequest("listener", name), 0)
 	}
-	twin := dialAuthenticated(t, pki, "PLAINTEXT_V4", served.Addr("PLAINTEXT_V4"))
+	twin := dialAuthenticated(t, pki, "PLAINTEXT_V4", b.Addr("PLAINTEXT_V4"))
 	wantPushResult(twin, pushRequest("listener", "another"), 0)
-	if err = errors.Join(served.Shutdown(testContext(t)), <-done); err != nil {
+	if err = errors.Join(b.Shutdown(testContext(t)), <-done); err != nil {
 		t.Fatal(err)
 	}
 	p := store.New(slog.New(slog.DiscardHandler))
@@ -887,8 +896,8 @@ func TestThousandsOfConcurrentPushes(t *testing.T) {
 		r.sendBytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(header)+len(body))), append(header, body...)...))
 	}
 	for _, r := range all {
-		if answer, err := r.readResponse(true); err != nil || !bytes.Equal(answer, make([]byte, 8)) {
-			t.Fatalf("a push is answered %x, %v, want success", answer, err)
+		if response, err := r.readResponse(true); err != nil || !bytes.Equal(response, make([]byte, 8)) {
+			t.Fatalf("a push is answered %x, %v, want success", response, err)
 		}
 	}
 	t.Logf("%d clients pushed within %v, on %d processors", clients, time.Since(begun), runtime.NumCPU())
@@ -905,13 +914,13 @@ func FuzzPushConfig(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	go func() { _ = b.Serve(f.Context()) }() // not waited for; it ends with the process
+	go func() { _ = b.Serve(f.Context()) }() // not waited for; Serve returns after the fuzz test's context has ended
 	<-b.Ready()
 	f.Fuzz(func(t *testing.T, body []byte) {
 		r := dial(t, b.Addr("PLAINTEXT"))
 		defer r.close()
 		r.sendFrame(95, 0, true, body)
-		answer, err := r.readResponse(true)
+		response, err := r.readResponse(true)
 		if err != nil {
 			if !isReset(err) && err.Error() != "EOF" {
 				t.Fatalf("%x: %v", body, err)
@@ -919,8 +928,8 @@ func FuzzPushConfig(f *testing.F) {
 			return
 		}
 		resp := protocol.NewPtrPushConfigResponse()
-		if err = resp.ReadFrom(answer); err != nil {
-			t.Fatalf("%x is answered %x: %v", body, answer, err)
+		if err = resp.ReadFrom(response); err != nil {
+			t.Fatalf("%x is answered %x: %v", body, response, err)
 		}
 		if !slices.Contains([]int16{0, 42, 137}, resp.ErrorCode) {
 			t.Fatalf("%x is answered %+v", body, resp)

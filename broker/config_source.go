@@ -17,7 +17,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
-// readFile reads a broker's configuration in any supported format, and refuses a file of another kind.
+// readFile reads a broker's configuration in any supported format into l.settings, and opens the JAAS file that the
+// configuration names, if any. It returns an error for a file that is not a broker configuration.
 func (l *configLoader) readFile(path, service string) error {
 	content, err := javaprops.ReadFile(path)
 	if err != nil {
@@ -43,19 +44,19 @@ func (l *configLoader) readFile(path, service string) error {
 	return nil
 }
 
-// readJavaOptions opens the JAAS file that this process's KAFKA_OPTS names, if any. It replaces the JAAS file of a
-// container.
+// readJavaOptions opens the JAAS file that this process's KAFKA_OPTS names, if any. That file replaces a JAAS file that
+// a container's configuration names, with a warning if their paths differ.
 func (l *configLoader) readJavaOptions() {
-	named := sasl.OpenJAASFile(os.Getenv("KAFKA_OPTS"), "")
-	if named == nil {
+	jaasFile := sasl.OpenJAASFile(os.Getenv("KAFKA_OPTS"), "")
+	if jaasFile == nil {
 		return
 	}
-	if l.jaas != nil && l.jaas.Path != named.Path {
+	if l.jaas != nil && l.jaas.Path != jaasFile.Path {
 		l.warnings = append(l.warnings,
 			fmt.Sprintf("%s: KAFKA_OPTS of this process names the JAAS file %s, which replaces %s",
-				l.file, named.Path, l.jaas.Path))
+				l.file, jaasFile.Path, l.jaas.Path))
 	}
-	l.jaas = named
+	l.jaas = jaasFile
 }
 
 // afterAllLines is the line number given to the first override, so that overrides sort after every line of the file.
@@ -75,10 +76,11 @@ func (l *configLoader) readOverrides(overrides []string) {
 	}
 }
 
-// resolveValues resolves config providers and trims the values. A setting whose value is unknown is a problem if it
-// affects the broker, and is dropped otherwise. The result is false if resolveValues recorded a problem.
+// resolveValues replaces config provider references with their values, and trims the values. Before that, it handles
+// the settings whose value the file does not reveal: such a setting is a problem if it affects the broker, and is
+// dropped otherwise. The result is false if resolveValues recorded a problem.
 func (l *configLoader) resolveValues() bool {
-	before := len(l.problems)
+	problemsBefore := len(l.problems)
 	for _, key := range slices.Sorted(maps.Keys(l.settings)) {
 		switch reason := l.settings[key].unknownReason; {
 		case reason == "":
@@ -100,15 +102,16 @@ func (l *configLoader) resolveValues() bool {
 		l.settings[key] = s
 	}
 	l.resolved = resolved
-	return len(l.problems) == before
+	return len(l.problems) == problemsBefore
 }
 
-// affectsBroker reports whether a key's value can change the broker's behaviour.
+// affectsBroker reports whether a key's value may change the broker's behaviour, or make it refuse to start. The key
+// sasl.jaas.config does not, because it takes effect only with a mechanism prefix.
 func affectsBroker(key string) bool {
-	_, rest, _ := kafkaconfig.SplitListener(key)
-	name, _ := splitMechanism(rest)
+	_, unprefixed, _ := kafkaconfig.SplitListener(key)
+	name, _ := splitMechanism(unprefixed)
 	_, readByBroker := lookupProperty(name)
-	return readByBroker && key != "sasl.jaas.config" || refusalReason(rest, "any") != "" ||
+	return readByBroker && key != "sasl.jaas.config" || refusalReason(unprefixed, "any") != "" ||
 		slices.Contains(engine.SupportedConfigNames(), key) || isRemoteClientKey(key) ||
 		strings.HasPrefix(key, "config.providers")
 }

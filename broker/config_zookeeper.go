@@ -10,8 +10,8 @@ func isZooKeeperAuthorizer(class string) bool {
 	return class == "kafka.security.authorizer.AclAuthorizer" || class == "kafka.security.auth.SimpleAclAuthorizer"
 }
 
-// isZooKeeperEraKey reports whether Kafka removed a property in 3.0, or in 4.0 together with ZooKeeper. Like Kafka 4,
-// the broker ignores such properties.
+// isZooKeeperEraKey reports whether key is one of the properties that Kafka removed in 3.0, or in 4.0 together with
+// ZooKeeper. Like Kafka 4, the broker ignores such properties.
 func isZooKeeperEraKey(key string) bool {
 	return strings.HasPrefix(key, "zookeeper.") || strings.HasPrefix(key, "password.encoder.") ||
 		slices.Contains([]string{
@@ -35,7 +35,7 @@ func (l *configLoader) warnOfZooKeeperSettings() {
 		"port": "listeners", "host.name": "listeners", "advertised.port": "advertised.listeners",
 		"advertised.host.name": "advertised.listeners",
 	} {
-		if _, replaced := l.settings[replacement]; !replaced && l.settings[key].value != "" {
+		if _, replacementSet := l.settings[replacement]; !replacementSet && l.settings[key].value != "" {
 			l.warnNoEffect(key, "has no effect, as in Kafka since 3.0: set %s=PLAINTEXT://HOST:PORT", replacement)
 		}
 	}

@@ -42,7 +42,8 @@ func newFailureFixture(t *testing.T, cfg *broker.Config) *failureFixture {
 	return &failureFixture{b, log, dial(t, b.Addr("PLAINTEXT_V4"))}
 }
 
-// expectedFailure describes why a connection should have been closed. The actual detail must contain detail.
+// expectedFailure describes why a connection should have been closed. The detail field need only be a part of the
+// actual detail. The claimed field is the type and name of the identity that the client claimed, separated by a space.
 type expectedFailure struct{ reason, cause, detail, claimed string }
 
 // wantFailure waits until r is closed, and checks the failure in the list of closed connections, the timeline and the
@@ -51,36 +52,36 @@ func (fixture *failureFixture) wantFailure(t *testing.T, name string, r *rawConn
 	t.Helper()
 	req := protocol.NewPtrDescribeConnectionTimelineRequest()
 	req.ClientPort, req.Most = int32(localAddr(r).Port()), 1
-	var line protocol.DescribeConnectionTimelineResponseConnection
+	var timeline protocol.DescribeConnectionTimelineResponseConnection
 	testenv.Eventually(t, name+" to close", func() bool {
-		if lines := roundTrip[*protocol.DescribeConnectionTimelineResponse](fixture.operator, req).Connections; len(lines) > 0 {
-			line = lines[0]
+		if timelines := roundTrip[*protocol.DescribeConnectionTimelineResponse](fixture.operator, req).Connections; len(timelines) > 0 {
+			timeline = timelines[0]
 		}
-		return line.State == protocol.StateClosed
+		return timeline.State == protocol.StateClosed
 	})
-	f := line.Failure
-	if f == nil || line.Reason != want.reason || f.Cause != want.cause || !strings.Contains(f.Detail, want.detail) ||
-		strings.TrimSpace(f.ClaimedType+" "+f.ClaimedName) != want.claimed || len(f.Detail) > 300 {
-		t.Errorf("%s: timeline has %s, %+v, want %+v", name, line.Reason, f, want)
+	failure := timeline.Failure
+	if failure == nil || timeline.Reason != want.reason || failure.Cause != want.cause || !strings.Contains(failure.Detail, want.detail) ||
+		strings.TrimSpace(failure.ClaimedType+" "+failure.ClaimedName) != want.claimed || len(failure.Detail) > 300 {
+		t.Errorf("%s: timeline has %s, %+v, want %+v", name, timeline.Reason, failure, want)
 		return
 	}
 	rows := roundTrip[*protocol.DescribeClosedConnectionsResponse](fixture.operator, protocol.NewPtrDescribeClosedConnectionsRequest()).Connections
 	row := rows[len(rows)-1]
-	if row.ConnectionID != line.ConnectionID || fmt.Sprint(row.Failure) != fmt.Sprint(f) {
-		t.Errorf("%s: history has %+v, want %+v", name, row.Failure, f)
+	if row.ConnectionID != timeline.ConnectionID || fmt.Sprint(row.Failure) != fmt.Sprint(failure) {
+		t.Errorf("%s: history has %+v, want %+v", name, row.Failure, failure)
 	}
-	if row.Principal != "" && row.Principal != "User:ANONYMOUS" || line.Principal != row.Principal {
-		t.Errorf("%s: principal = %q and %q", name, row.Principal, line.Principal)
+	if row.Principal != "" && row.Principal != "User:ANONYMOUS" || timeline.Principal != row.Principal {
+		t.Errorf("%s: principal = %q and %q", name, row.Principal, timeline.Principal)
 	}
 	filtered := protocol.NewPtrDescribeClosedConnectionsRequest()
-	filtered.PrincipalFilter = new("User:" + f.ClaimedName)
+	filtered.PrincipalFilter = new("User:" + failure.ClaimedName)
 	if got := roundTrip[*protocol.DescribeClosedConnectionsResponse](fixture.operator, filtered).Connections; len(got) > 0 {
 		t.Errorf("%s: the claimed name matches as a principal: %+v", name, got)
 	}
 	testenv.Eventually(t, name+" in the log", func() bool { return fixture.log.has("cause=" + want.cause) })
 }
 
-// clientCertificate issues a client certificate for CN=alice, after applying change to its template.
+// clientCertificate issues a client certificate for CN=alice, from a template that the change function may modify.
 func (p *pki) clientCertificate(t *testing.T, change func(*x509.Certificate)) tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -102,8 +103,8 @@ func (p *pki) clientCertificate(t *testing.T, change func(*x509.Certificate)) tl
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
 }
 
-// chainedCertificate issues a client certificate through an intermediate CA, after applying change to the CA's
-// template.
+// chainedCertificate issues a client certificate through an intermediate CA, whose template the change function may
+// modify.
 func (p *pki) chainedCertificate(t *testing.T, change func(*x509.Certificate)) tls.Certificate {
 	t.Helper()
 	ca := p.clientCertificate(t, func(c *x509.Certificate) {
@@ -316,16 +317,17 @@ func TestAProxyHeaderIsTheCauseOnEveryListener(t *testing.T) {
 	}
 }
 
-// A version 2 PROXY header parses as the length of a 209 MiB frame, which a broker may allow.
+// The first four bytes of a version 2 PROXY header read as the length of a 209 MiB request. A broker that allows that
+// size waits for the rest, so the client is the first to close the connection.
 func TestAProxyHeaderIsTheCauseWhenTheClientClosesFirst(t *testing.T) {
 	t.Parallel()
 	cfg := fourProtocols(t, newPKI(t))
 	cfg.MaxRequestBytes = 1 << 30
-	d := newFailureFixture(t, cfg)
-	r := dial(t, d.Addr("PLAINTEXT_V4"))
+	fixture := newFailureFixture(t, cfg)
+	r := dial(t, fixture.Addr("PLAINTEXT_V4"))
 	r.sendBytes([]byte("\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00"))
 	r.close()
-	d.wantFailure(t, "header", r, expectedFailure{"client_closed", "proxy_header", "(v2)", ""})
+	fixture.wantFailure(t, "header", r, expectedFailure{"client_closed", "proxy_header", "(v2)", ""})
 }
 
 func TestARequestBeforeTheSASLHandshakeIsTheCause(t *testing.T) {

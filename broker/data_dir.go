@@ -25,11 +25,12 @@ type dataDir struct {
 	clusterID string
 }
 
-// metaFile stores the cluster ID and node ID that a directory belongs to, as in Kafka.
+// metaFile is the name of the file that stores the cluster ID and node ID that a log directory belongs to, as in Kafka.
 const metaFile = "meta.properties"
 
-// openDataDir creates a log directory if necessary, locks it, and checks that it belongs to the given cluster and node.
-// If clusterID is empty, the ID stored in the directory is used, or a new one is generated.
+// openDataDir creates a log directory if necessary, locks it, removes leftover temporary files, and checks that the
+// directory belongs to the given cluster and node. It refuses a directory that another program or a later release of
+// brokerlab wrote. If clusterID is empty, the ID stored in the directory is used, or a new one is generated.
 func openDataDir(path, clusterID string, nodeID int32) (*dataDir, error) {
 	if err := checkVersions(path); err != nil {
 		return nil, err
@@ -56,8 +57,8 @@ func openDataDir(path, clusterID string, nodeID int32) (*dataDir, error) {
 // directory is changed.
 func checkVersions(path string) error {
 	file := filepath.Join(path, metaFile)
-	// readOrCreateMeta reports an unreadable file later. Version 0 is written by Kafka's ZooKeeper mode, for which
-	// checkNoForeignFiles has a better message.
+	// A read error is ignored here, because readOrCreateMeta handles it later. Version 0 passes too: Kafka's ZooKeeper
+	// mode writes it, and checkNoForeignFiles has a better message for a Kafka directory.
 	if stored, _ := readMeta(file); !slices.Contains([]string{"", "0", "1"}, stored["version"]) {
 		return fmt.Errorf("%s has version %q, but this release of brokerlab reads only version 1: use the release that wrote it; nothing was changed",
 			file, stored["version"])
@@ -66,6 +67,7 @@ func checkVersions(path string) error {
 		datadir.CheckVersion(filepath.Join(path, "metadata")))
 }
 
+// readMeta parses the key=value lines of a meta.properties file, skipping comments.
 func readMeta(file string) (map[string]string, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -80,8 +82,9 @@ func readMeta(file string) (map[string]string, error) {
 	return stored, nil
 }
 
-// checkNoForeignFiles returns an error if the directory contains an entry that brokerlab did not create. This mainly
-// protects the log directory of an Apache Kafka broker, whose meta.properties has the same format as brokerlab's.
+// checkNoForeignFiles returns an error if the directory contains an entry, other than lost+found, whose name brokerlab
+// does not use. This mainly protects the log directory of an Apache Kafka broker, whose meta.properties has the same
+// format as brokerlab's.
 func checkNoForeignFiles(path string) error {
 	entries, err := os.ReadDir(path)
 	if err != nil {
@@ -150,9 +153,9 @@ func (d *dataDir) unlock() error {
 func randomUUID() string {
 	for {
 		var b [16]byte
-		_, _ = rand.Read(b[:]) // never fails
-		b[6] = b[6]&0x0f | 0x40
-		b[8] = b[8]&0x3f | 0x80
+		_, _ = rand.Read(b[:])  // crypto/rand.Read never returns an error
+		b[6] = b[6]&0x0f | 0x40 // UUID version 4
+		b[8] = b[8]&0x3f | 0x80 // UUID variant of RFC 4122
 		if s := base64.RawURLEncoding.EncodeToString(b[:]); !strings.HasPrefix(s, "-") {
 			return s
 		}

@@ -64,44 +64,44 @@ func admitsNewClient(t *testing.T, b *broker.Broker, listener string) bool {
 // unfenced when the original data is back.
 func TestBrokersAreFencedWhileEngineServesAnotherCluster(t *testing.T) {
 	t.Parallel()
-	for name, apart := range map[string]bool{"log of its own": true, "log beside the topics": false} {
+	for name, separateLog := range map[string]bool{"log of its own": true, "log beside the topics": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const nodes = 3
 			port := freePorts(t, 2+nodes)
 			cfg := broker.EngineConfig{Listen: restartHost + ":" + strconv.Itoa(port)}
-			if apart {
+			if separateLog {
 				cfg.Metadata = restartHost + ":" + strconv.Itoa(port+1+nodes)
 			}
-			right := cfg
-			right.Dir = t.TempDir()
-			bootstrap, metadata, stop := startEngine(t, right)
-			if !apart {
+			withData := cfg
+			withData.Dir = t.TempDir()
+			bootstrap, metadata, stop := startEngine(t, withData)
+			if !separateLog {
 				metadata = bootstrap
 			}
 			var logs [2]logText
-			var all [2]*broker.Broker
-			for i := range all {
-				all[i] = start(t, proxyConfig(t, i+1, bootstrap, metadata, "authorizer.class.name="+broker.StandardAuthorizer, "super.users=User:ANONYMOUS"),
+			var brokers [2]*broker.Broker
+			for i := range brokers {
+				brokers[i] = start(t, proxyConfig(t, i+1, bootstrap, metadata, "authorizer.class.name="+broker.StandardAuthorizer, "super.users=User:ANONYMOUS"),
 					broker.WithLog(slog.New(slog.NewTextHandler(&logs[i], nil))))
 			}
 			ctx := testContext(t)
 			rule := kadm.NewACLs().Allow("User:alice").AllowHosts("*").Topics("orders").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
-			if _, err := kadm.NewClient(client(t, all[0].Addr("PLAINTEXT"))).CreateACLs(ctx, rule); err != nil {
+			if _, err := kadm.NewClient(client(t, brokers[0].Addr("PLAINTEXT"))).CreateACLs(ctx, rule); err != nil {
 				t.Fatal(err)
 			}
 			stop()
 
-			_, _, stop = startEngine(t, cfg) // without its data directory
-			const said = "its address now serves cluster"
-			for i, b := range all {
+			_, _, stop = startEngine(t, cfg) // restart the engine without its data directory
+			const otherClusterMessage = "its address now serves cluster"
+			for i, b := range brokers {
 				testenv.Eventually(t, "the broker to refuse new clients", func() bool { return !admitsNewClient(t, b, "PLAINTEXT") })
-				testenv.Eventually(t, "the broker to log why", func() bool { return strings.Contains(logs[i].String(), said) })
+				testenv.Eventually(t, "the broker to log why", func() bool { return strings.Contains(logs[i].String(), otherClusterMessage) })
 				if !admitsNewClient(t, b, "INTERNAL") {
 					t.Errorf("broker %d refuses whoever looks after it, too", i+1)
 				}
-				if n := strings.Count(logs[i].String(), said); n != 1 {
-					t.Errorf("broker %d says %d times that %s, want once", i+1, n, said)
+				if n := strings.Count(logs[i].String(), otherClusterMessage); n != 1 {
+					t.Errorf("broker %d says %d times that %s, want once", i+1, n, otherClusterMessage)
 				}
 			}
 			for _, at := range []string{bootstrap, metadata} {
@@ -112,12 +112,14 @@ func TestBrokersAreFencedWhileEngineServesAnotherCluster(t *testing.T) {
 			}
 			stop()
 
-			startEngine(t, right)
-			for i, b := range all {
-				const let = "this broker is no longer fenced"
-				testenv.Eventually(t, "the broker to be let in again", func() bool { return admitsNewClient(t, b, "PLAINTEXT") && strings.Contains(logs[i].String(), let) })
+			startEngine(t, withData)
+			for i, b := range brokers {
+				const unfencedMessage = "this broker is no longer fenced"
+				testenv.Eventually(t, "the broker to be let in again", func() bool {
+					return admitsNewClient(t, b, "PLAINTEXT") && strings.Contains(logs[i].String(), unfencedMessage)
+				})
 				lines := slices.Collect(strings.Lines(logs[i].String()))
-				last := func(text string) int {
+				lastLineWith := func(text string) int {
 					at := -1
 					for i, line := range lines {
 						if strings.Contains(line, text) {
@@ -126,9 +128,9 @@ func TestBrokersAreFencedWhileEngineServesAnotherCluster(t *testing.T) {
 					}
 					return at
 				}
-				read, in := last(`msg="metadata log is reachable again" to=read`), last(let)
-				if read < 0 || in < read {
-					t.Errorf("broker %d is let in by line %d of its log and reads the metadata by line %d, want it to read first:\n%s", i+1, in, read, strings.Join(lines, ""))
+				reachableLine, unfencedLine := lastLineWith(`msg="metadata log is reachable again" to=read`), lastLineWith(unfencedMessage)
+				if reachableLine < 0 || unfencedLine < reachableLine {
+					t.Errorf("broker %d is let in by line %d of its log and reads the metadata by line %d, want it to read first:\n%s", i+1, unfencedLine, reachableLine, strings.Join(lines, ""))
 				}
 				found, err := kadm.NewClient(client(t, b.Addr("PLAINTEXT"))).DescribeACLs(ctx, rule)
 				if err != nil || len(found) != 1 || len(found[0].Described) != 1 {

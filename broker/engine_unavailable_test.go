@@ -51,20 +51,20 @@ func TestBrokersAreDescribedWhileEngineIsDown(t *testing.T) {
 	}
 }
 
-// While the engine is down, requests get retriable errors. The test uses one connection throughout, which must stay
-// open.
+// While the engine is down, requests get Kafka's retriable error codes. The requests of the table share one connection,
+// which must stay open. DescribeLogDirs and a Produce with acks=0 close their connection instead.
 func TestClientsGetRetriableErrorsWhileEngineIsDown(t *testing.T) {
 	t.Parallel()
 	bootstrap, metadata, stop := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
-	face := func(node int) *broker.Broker {
+	startProxy := func(node int) *broker.Broker {
 		b, _ := startStoppable(t, proxyConfig(t, node, bootstrap, metadata, "broker.session.timeout.ms=600000"))
 		return b
 	}
-	other := face(2)
+	other := startProxy(2)
 	if _, err := kadm.NewClient(client(t, other.Addr("PLAINTEXT"))).CreateTopic(testContext(t), 6, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	b := face(1)
+	b := startProxy(1)
 	r := dial(t, b.Addr("PLAINTEXT"))
 	before := fetchMetadata(r, "t").Topics
 	id := before[0].TopicID
@@ -73,20 +73,21 @@ func TestClientsGetRetriableErrorsWhileEngineIsDown(t *testing.T) {
 	if now := fetchMetadata(r, "t").Topics; !reflect.DeepEqual(now, before) {
 		t.Errorf("topics = %+v, want them as they were: %+v", now, before)
 	}
-	for _, key := range []string{"e", "f", "g"} { // one key per node; the third node has no proxy broker
-		places := map[string]bool{}
+	// each key maps to a different node; "e" maps to the node without a proxy broker
+	for _, key := range []string{"e", "f", "g"} {
+		coordinators := map[string]bool{}
 		for _, version := range []int16{2, 4} {
-			for _, asked := range []*broker.Broker{b, other} {
-				at := roundTrip[*kmsg.FindCoordinatorResponse](dial(t, asked.Addr("PLAINTEXT")), &kmsg.FindCoordinatorRequest{Version: version, CoordinatorKey: key, CoordinatorKeys: []string{key}})
+			for _, proxy := range []*broker.Broker{b, other} {
+				found := roundTrip[*kmsg.FindCoordinatorResponse](dial(t, proxy.Addr("PLAINTEXT")), &kmsg.FindCoordinatorRequest{Version: version, CoordinatorKey: key, CoordinatorKeys: []string{key}})
 				if version >= 4 {
-					at.NodeID, at.Port, at.ErrorCode = at.Coordinators[0].NodeID, at.Coordinators[0].Port, at.Coordinators[0].ErrorCode
+					found.NodeID, found.Port, found.ErrorCode = found.Coordinators[0].NodeID, found.Coordinators[0].Port, found.Coordinators[0].ErrorCode
 				}
-				places[fmt.Sprint(at.NodeID, at.Port, at.ErrorCode)] = true
+				coordinators[fmt.Sprint(found.NodeID, found.Port, found.ErrorCode)] = true
 			}
 		}
 		none, first, second := fmt.Sprint(-1, -1, kerr.CoordinatorNotAvailable.Code), fmt.Sprint(1, b.Addr("PLAINTEXT").Port(), 0), fmt.Sprint(2, other.Addr("PLAINTEXT").Port(), 0)
-		if want := map[string]string{"e": none, "f": first, "g": second}[key]; len(places) != 1 || !places[want] {
-			t.Errorf("FindCoordinator of %s = %v, want %s whoever is asked", key, places, want)
+		if want := map[string]string{"e": none, "f": first, "g": second}[key]; len(coordinators) != 1 || !coordinators[want] {
+			t.Errorf("FindCoordinator of %s = %v, want %s whoever is asked", key, coordinators, want)
 		}
 	}
 	group, member := "g", "AAAAAAAAAAAAAAAAAAAAAQ"
@@ -142,7 +143,8 @@ func TestClientsGetRetriableErrorsWhileEngineIsDown(t *testing.T) {
 		&kmsg.ProduceRequest{Version: 9, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{}}}}})
 }
 
-// Holding the request lets a client with few retries survive a restart of the engine.
+// The broker delays its response to a Produce request while the engine is down, so that a client with few retries
+// survives a restart of the engine.
 func TestProduceIsHeldWhileEngineIsDown(t *testing.T) {
 	t.Parallel()
 	bootstrap, metadata, stop := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
@@ -150,7 +152,8 @@ func TestProduceIsHeldWhileEngineIsDown(t *testing.T) {
 	stop()
 	const timeout = 600 * time.Millisecond
 	req := &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: int32(timeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{}}}}}
-	// The broker may forward the first request before it notices that the engine has stopped. It then holds only an idempotent batch.
+	// The first request has an idempotent batch. The broker may forward it before it notices that the engine has
+	// stopped, and after such a failure it delays the response only for idempotent batches.
 	for _, records := range [][]byte{idempotentBatch("v", 77, 0, 0), nil} {
 		req.Topics[0].Partitions[0].Records = records
 		began := time.Now()
@@ -159,7 +162,8 @@ func TestProduceIsHeldWhileEngineIsDown(t *testing.T) {
 			t.Errorf("idempotent %t: error %d after %v, want REQUEST_TIMED_OUT after half of %v", records != nil, code, held, timeout)
 		}
 	}
-	// A request that takes much more memory than its size is not held, regardless of its timeout.
+	// A request with this many topics takes much more memory than its size on the wire, so it gets its error without a
+	// delay, regardless of its timeout.
 	many := &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: 600_000, Topics: make([]kmsg.ProduceRequestTopic, 1001)}
 	for i := range many.Topics {
 		many.Topics[i] = req.Topics[0]
@@ -185,14 +189,14 @@ func TestRecordsProducedDuringEngineRestartAreWrittenAfterwards(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := dial(t, b.Addr("PLAINTEXT"))
-	led := slices.IndexFunc(fetchMetadata(r, "t").Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == 1 })
-	partition := fetchMetadata(r, "t").Topics[0].Partitions[led].Partition
+	ledByBroker1 := slices.IndexFunc(fetchMetadata(r, "t").Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == 1 })
+	partition := fetchMetadata(r, "t").Topics[0].Partitions[ledByBroker1].Partition
 	send := func(sequence int32) {
 		r.send(&kmsg.ProduceRequest{Version: 8, Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{
 			{Partition: partition, Records: idempotentBatch("v", 77, 0, sequence)},
 		}}}})
 	}
-	written := func(sequence int32) {
+	wantWritten := func(sequence int32) {
 		t.Helper()
 		body, err := r.readResponse(false)
 		resp := kmsg.ProduceResponse{Version: 8}
@@ -207,19 +211,19 @@ func TestRecordsProducedDuringEngineRestartAreWrittenAfterwards(t *testing.T) {
 		}
 	}
 	send(0)
-	written(0)
+	wantWritten(0)
 	stop()
 	for sequence := range int32(n) {
-		send(1 + sequence) // does not wait for the responses
+		send(1 + sequence) // send does not wait for the response, so the requests are pipelined
 	}
 	startEngine(t, cfg)
 	for sequence := range int32(n) {
-		written(1 + sequence)
+		wantWritten(1 + sequence)
 	}
 }
 
-// After a batch has timed out, the following batches time out too until it is retried. The engine would otherwise
-// refuse them for the gap in sequence numbers.
+// After a batch has timed out, the producer's later batches time out too, until the first one is retried. The engine
+// would otherwise refuse them because of the gap in sequence numbers.
 func TestLaterBatchesTimeOutUntilTimedOutBatchIsRetried(t *testing.T) {
 	t.Parallel()
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
@@ -237,12 +241,12 @@ func TestLaterBatchesTimeOutUntilTimedOutBatchIsRetried(t *testing.T) {
 	if code := produce(0, 0); code != 0 {
 		t.Fatalf("Produce = error %d, want 0", code)
 	}
-	lost := func() {
+	dropNextProduce := func() {
 		kafka.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 			return nil, errors.New("no answer: the connection ends"), true
 		})
 	}
-	lost()
+	dropNextProduce()
 	for _, c := range []struct {
 		sequence int32
 		want     int16
@@ -251,14 +255,14 @@ func TestLaterBatchesTimeOutUntilTimedOutBatchIsRetried(t *testing.T) {
 			t.Errorf("batch %d = error %d, want %d", c.sequence, code, c.want)
 		}
 	}
-	lost()
+	dropNextProduce()
 	if code := produce(0, 4); code != kerr.RequestTimedOut.Code {
 		t.Errorf("Produce without an answer = error %d, want REQUEST_TIMED_OUT", code)
 	}
 	if code := produce(1, 0); code != 0 {
 		t.Errorf("the first batch of another epoch = error %d, want 0", code)
 	}
-	lost()
+	dropNextProduce()
 	if code := produce(1, 1); code != kerr.RequestTimedOut.Code {
 		t.Errorf("Produce without an answer = error %d, want REQUEST_TIMED_OUT", code)
 	}
@@ -295,23 +299,23 @@ func TestProduceWithLostResponseGetsRequestTimedOut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	gone := sync.OnceFunc(kafka.Close)
-	t.Cleanup(gone)
+	stopKafka := sync.OnceFunc(kafka.Close)
+	t.Cleanup(stopKafka)
 	_, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	b, _ := startStoppable(t, proxyConfig(t, 0, kafka.ListenAddrs()[0], metadata))
-	produced := func() int16 {
+	produce := func() int16 {
 		req := &kmsg.ProduceRequest{Version: 9, Acks: -1, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch("v")}}}}}
 		return roundTrip[*kmsg.ProduceResponse](dial(t, b.Addr("PLAINTEXT")), req).Topics[0].Partitions[0].ErrorCode
 	}
-	if code := produced(); code != 0 {
+	if code := produce(); code != 0 {
 		t.Fatalf("Produce = error %d, want 0", code)
 	}
 	kafka.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 		return nil, errors.New("no answer: the connection ends"), true
 	})
-	if code := produced(); code != kerr.RequestTimedOut.Code {
+	if code := produce(); code != kerr.RequestTimedOut.Code {
 		t.Errorf("Produce without an answer = error %d, want REQUEST_TIMED_OUT", code)
 	}
-	gone()
-	testenv.Eventually(t, "the broker knows", func() bool { return produced() == kerr.NotLeaderForPartition.Code })
+	stopKafka()
+	testenv.Eventually(t, "the broker knows", func() bool { return produce() == kerr.NotLeaderForPartition.Code })
 }

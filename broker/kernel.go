@@ -16,7 +16,7 @@ import (
 type KernelSource interface {
 	// Watch starts counting connections to the given ports, in the network namespace of the calling process. The broker
 	// calls it for each socket between bind(2) and listen(2), so that no connection is missed. The ports of all calls
-	// form one group.
+	// are totalled in [KernelReport.Group].
 	Watch(ports []uint16) error
 	// Report returns the kernel's counts for the watched ports.
 	Report(ctx context.Context) (KernelReport, error)
@@ -38,8 +38,8 @@ type KernelListenerSource interface {
 var errNoKernelSource = errors.New("kernel.accounting=require, but the broker has no kernel source: pass kernelcount.Option " +
 	"(github.com/brokerlab/brokerlab/kernelcount) to broker.New")
 
-// watchListener makes the kernel source count a listener's connections. It is called before the listener's socket
-// starts listening.
+// watchListener makes the kernel source, if there is one, count a listener's connections. It is called before the
+// listener's socket starts listening.
 func (b *Broker) watchListener(bound netip.AddrPort) error {
 	switch source := b.kernel.(type) {
 	case nil:
@@ -59,10 +59,13 @@ func kernelAddr(bound netip.AddrPort) netip.AddrPort {
 
 // The values of [KernelReport.Mode], which name the way in which connections are counted.
 const (
-	KernelModeFull = "full" // eBPF programs see every state change and the first bytes of each connection
-	// the kernel's socket table is polled, which misses connections that open and close between two polls
+	// KernelModeFull means that eBPF programs see every state change and the first bytes of each connection.
+	KernelModeFull = "full"
+	// KernelModeSockDiag means that the kernel's socket table is polled, which misses connections that open and close
+	// between two polls.
 	KernelModeSockDiag = "sock_diag"
-	KernelModeOff      = "off" // connections are not counted
+	// KernelModeOff means that connections are not counted.
+	KernelModeOff = "off"
 )
 
 // The values of [KernelReport.Exactness], which rate the accuracy of the counts. Kernel counts are always shown with
@@ -75,8 +78,8 @@ const (
 
 // KernelReport is a snapshot of the kernel's counts of a broker's connections.
 type KernelReport struct {
-	Mode      string            `json:"mode"`      // full, sock_diag or off
-	Exactness string            `json:"exactness"` // exact, lower bound or unavailable
+	Mode      string            `json:"mode"`      // "full", "sock_diag" or "off"
+	Exactness string            `json:"exactness"` // "exact", "lower bound" or "unavailable"
 	Why       string            `json:"why"`       // why the counts are not exact; "" if they are
 	Ports     []KernelPort      `json:"ports"`     // sorted by port, then by address
 	Group     KernelGauge       `json:"group"`     // totals of all ports
@@ -99,7 +102,8 @@ type KernelPort struct {
 	TLS         int64 `json:"tls"`
 	Plaintext   int64 `json:"plaintext"`
 	Undecided   int64 `json:"undecided"` // no payload has arrived yet
-	Unknown     int64 `json:"unknown"`   // the first bytes were not seen, as for seeded sockets
+	// the first bytes were not seen, for example because the socket is older than the counting
+	Unknown int64 `json:"unknown"`
 
 	Opened uint64 `json:"opened"`
 	Closed uint64 `json:"closed"`
@@ -118,7 +122,7 @@ type KernelPort struct {
 	ServedTotal  uint64 `json:"servedTotal"`
 
 	AcceptQueue int64 `json:"acceptQueue"` // established connections that the program has not accepted yet
-	// the part of Established that the program has closed and TCP has not ended yet
+	// Closing is the number of sockets in Established that the program has closed, but that TCP has not ended yet.
 	Closing   int64 `json:"closing"`
 	Backlog   int64 `json:"backlog"`   // capacity of the accept queue
 	Overflows int64 `json:"overflows"` // upper bound of the connection attempts that found the accept queue full
@@ -158,7 +162,7 @@ type KernelSocket struct {
 	BytesOut  uint64         `json:"bytesOut"`
 	RTTMicros uint32         `json:"rttMicros"` // smoothed round-trip time; 0 when not measured
 	State     string         `json:"state"`     // as ss(8) prints it: ESTAB, CLOSE-WAIT …
-	// detected from the first bytes: tls, plaintext, undecided or unknown
+	// Protocol is detected from the first payload bytes: "tls", "plaintext", "undecided" or "unknown".
 	Protocol string    `json:"protocol"`
 	Since    time.Time `json:"since,omitzero"` // when the socket was established; zero if that was not observed
 }

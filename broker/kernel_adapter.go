@@ -31,12 +31,12 @@ func (k kernelAdapter) Report(ctx context.Context) (*protocol.DescribeKernelResp
 func (r *KernelReport) Message() *protocol.DescribeKernelResponse {
 	resp := protocol.NewPtrDescribeKernelResponse()
 	resp.Mode, resp.Exactness, resp.Why = r.Mode, r.Exactness, r.Why
-	g := &r.Group
+	group := &r.Group
 	resp.Group = protocol.DescribeKernelResponseGauge{
-		Established: g.Established, TLS: g.TLS, Plaintext: g.Plaintext, Undecided: g.Undecided, Unknown: g.Unknown,
-		Opened: g.Opened, Closed: g.Closed,
-		Served: g.Served, ServedMax: g.ServedMax, ServedTLS: g.ServedTLS, ServedTLSMax: g.ServedTLSMax,
-		ServedTotal: g.ServedTotal,
+		Established: group.Established, TLS: group.TLS, Plaintext: group.Plaintext, Undecided: group.Undecided, Unknown: group.Unknown,
+		Opened: group.Opened, Closed: group.Closed,
+		Served: group.Served, ServedMax: group.ServedMax, ServedTLS: group.ServedTLS, ServedTLSMax: group.ServedTLSMax,
+		ServedTotal: group.ServedTotal,
 	}
 	for i := range r.Ports {
 		p := &r.Ports[i]
@@ -67,37 +67,41 @@ func (r *KernelReport) Message() *protocol.DescribeKernelResponse {
 	return resp
 }
 
-// namedReport returns the source's report, with the listener's name filled in for each port.
+// namedReport returns the source's report, with the listener's name filled in for each port. The port of a removed
+// listener is left out once it has no established connections.
 func (k kernelAdapter) namedReport(ctx context.Context) (KernelReport, error) {
-	r, err := k.source.Report(ctx)
+	report, err := k.source.Report(ctx)
 	if err != nil {
 		return KernelReport{}, err
 	}
 	names := k.listenerNames()
-	ports := make([]KernelPort, 0, len(r.Ports))
-	for i := range r.Ports {
-		p := r.Ports[i]
-		name, known := findListenerName(names, &p)
-		if !known && p.Established == 0 {
-			continue // the listener was removed
+	ports := make([]KernelPort, 0, len(report.Ports))
+	for i := range report.Ports {
+		port := report.Ports[i]
+		name, known := findListenerName(names, &port)
+		if !known && port.Established == 0 {
+			continue // the listener was removed, and its last connection has ended
 		}
-		p.Listener = cmp.Or(p.Listener, name)
-		if p.Listener == "" &&
-			slices.ContainsFunc(ports, func(q KernelPort) bool { return q.Port == p.Port && q.Listener == "" }) {
-			p.Listener = p.Address.String() // metrics need distinct labels for two removed listeners
+		port.Listener = cmp.Or(port.Listener, name)
+		if port.Listener == "" &&
+			slices.ContainsFunc(ports, func(earlier KernelPort) bool { return earlier.Port == port.Port && earlier.Listener == "" }) {
+			// A second removed listener on this port is named by its address, so that their metrics get distinct
+			// labels.
+			port.Listener = port.Address.String()
 		}
-		ports = append(ports, p)
+		ports = append(ports, port)
 	}
-	r.Ports = ports
-	return r, nil
+	report.Ports = ports
+	return report, nil
 }
 
-// findListenerName returns the name of the listener that p counts. If p covers a whole port with several listeners, it
-// returns the name that sorts first.
-func findListenerName(names map[netip.AddrPort]string, p *KernelPort) (name string, known bool) {
-	for bound, n := range names {
-		if bound.Port() == p.Port && (!p.Address.IsValid() || p.Address == bound.Addr()) && (!known || n < name) {
-			name, known = n, true
+// findListenerName returns the name of the listener whose connections the counts describe. If they cover a whole port
+// with several listeners, it returns the name that sorts first. The known result is false if no current listener
+// matches.
+func findListenerName(names map[netip.AddrPort]string, counts *KernelPort) (name string, known bool) {
+	for bound, candidate := range names {
+		if bound.Port() == counts.Port && (!counts.Address.IsValid() || counts.Address == bound.Addr()) && (!known || candidate < name) {
+			name, known = candidate, true
 		}
 	}
 	return name, known
@@ -138,7 +142,8 @@ func (k kernelAdapter) Established(ctx context.Context, port uint16) (map[uint64
 	return byCookie, nil
 }
 
-// Source returns the kernel counting mode, and the reason why the counts are not exact, if any.
+// Source returns the kernel counting mode, and the reason why the counts are not exact, if any. If the source fails, it
+// returns [KernelModeOff] and the error's text.
 func (k kernelAdapter) Source(ctx context.Context) (mode, reason string) {
 	r, err := k.source.Report(ctx)
 	if err != nil {

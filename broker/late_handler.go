@@ -9,8 +9,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/network"
 )
 
-// lateHandler forwards the network server's callbacks to the API server, which depends on the network server and is
-// therefore created after it. No callback arrives before the network server is started.
+// lateHandler forwards the network server's callbacks to the API server. The indirection is needed because the API
+// server depends on the network server, and is therefore created after it. No callback arrives before the network
+// server is started, and by then the API server is set.
 type lateHandler struct{ server atomic.Pointer[api.Server] }
 
 // Open forwards a new connection to the API server.

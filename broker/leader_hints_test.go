@@ -55,12 +55,12 @@ func TestLeaderHintsAreSentOnlyInVersionsThatSupportThem(t *testing.T) {
 	t.Error("broker 1 leads all partitions: nothing was tried")
 }
 
-// checkLeaderHint checks that a broker that does not lead a partition returned NOT_LEADER_OR_FOLLOWER, with a hint to
-// the leader if and only if want is set.
-func checkLeaderHint(t *testing.T, what string, version int16, want bool, code int16, leader int32, brokers int) {
+// checkLeaderHint checks the response of a broker that does not lead a partition. The error must be
+// NOT_LEADER_OR_FOLLOWER, and the response must name the leader and its address if and only if wantHint is set.
+func checkLeaderHint(t *testing.T, api string, version int16, wantHint bool, code int16, leader int32, brokers int) {
 	t.Helper()
-	if code != kerr.NotLeaderForPartition.Code || (leader > 1) != want || (brokers == 1) != want || !want && brokers != 0 {
+	if code != kerr.NotLeaderForPartition.Code || (leader > 1) != wantHint || (brokers == 1) != wantHint || !wantHint && brokers != 0 {
 		t.Errorf("%s, version %d, of a partition that another leads = %v, leader %d, %d addresses, want NOT_LEADER_OR_FOLLOWER with a hint: %v",
-			what, version, kerr.ErrorForCode(code), leader, brokers, want)
+			api, version, kerr.ErrorForCode(code), leader, brokers, wantHint)
 	}
 }

@@ -19,11 +19,11 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// connectServed connects n clients from source, checks that each is served, and leaves them open.
+// connectServed connects n clients from the source address, checks that each is served, and leaves them open.
 func connectServed(t *testing.T, n int, source string, b *broker.Broker, listener string) []*connectionAttempt {
 	t.Helper()
 	config := insecureTLS()
-	// the other listeners use TLS, and so does ADDED when it is passed here
+	// CLIENT and INSIDE are plaintext listeners. Callers pass any other listener only if it uses TLS.
 	if listener == "CLIENT" || listener == "INSIDE" {
 		config = nil
 	}
@@ -44,19 +44,19 @@ func inUse(admin *rawConn, name, listener string) int {
 
 // An unresponsive DNS server delays the request that sets the overrides, but not the broker's shutdown. The test is not
 // parallel, because it replaces the process's resolver.
-func TestShutdownDoesNotWaitForOverrideLookups(t *testing.T) { //nolint:paralleltest // see above
-	asked := make(chan struct{}, 100)
-	usual := net.DefaultResolver
+func TestShutdownDoesNotWaitForOverrideLookups(t *testing.T) { //nolint:paralleltest // the test replaces net.DefaultResolver
+	lookupStarted := make(chan struct{}, 100)
+	originalResolver := net.DefaultResolver
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		asked <- struct{}{}
+		lookupStarted <- struct{}{}
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}}
-	defer func() { net.DefaultResolver = usual }()
+	defer func() { net.DefaultResolver = originalResolver }()
 	b := startLimitsBroker(t, "")
 	admin := dial(t, b.Addr("INSIDE"))
 	admin.send(alterRequest("1", map[string]*string{"max.connections.per.ip.overrides": new("a.example:1,b.example:1,c.example:1,d.example:1")}))
-	<-asked
+	<-lookupStarted
 	wantShutdownWithin(t, b, 4*time.Second) // shorter than the timeout of a single lookup
 }
 
@@ -64,18 +64,18 @@ func TestAlteredPerIPLimitAppliesToTheNextConnection(t *testing.T) {
 	t.Parallel()
 	b := startLimitsBroker(t, "")
 	admin := dialFrom(t, "127.0.0.9", b.Addr("INSIDE"))
-	inside := connectServed(t, 2, "127.0.0.1", b, "CLIENT")
+	admitted := connectServed(t, 2, "127.0.0.1", b, "CLIENT")
 	mustAlter(admin, "1", map[string]*string{"max.connections.per.ip": new("5")})
-	inside = append(inside, connectServed(t, 3, "127.0.0.1", b, "CLIENT")...)
+	admitted = append(admitted, connectServed(t, 3, "127.0.0.1", b, "CLIENT")...)
 	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).wantRefused("the sixth")
 	mustAlter(admin, "1", map[string]*string{"max.connections.per.ip.overrides": new("localhost:7")})
-	inside = append(inside, connectServed(t, 2, "127.0.0.1", b, "CLIENT")...)
+	admitted = append(admitted, connectServed(t, 2, "127.0.0.1", b, "CLIENT")...)
 	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).wantRefused("the eighth")
 
 	// Lowering the limit closes no connection.
 	mustAlter(admin, "1", map[string]*string{"max.connections.per.ip.overrides": new("localhost:1")})
 	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).wantRefused("one more")
-	for _, a := range inside {
+	for _, a := range admitted {
 		a.wantStillServed("who was there before")
 	}
 	mustAlter(admin, "1", map[string]*string{"max.connections.per.ip.overrides": nil, "max.connections.per.ip": nil})
@@ -117,8 +117,9 @@ func TestWaitingClientIsServedWhenAnotherClosesOrTheLimitIsRaised(t *testing.T) 
 func TestListenersHaveLimitsOfTheirOwn(t *testing.T) {
 	t.Parallel()
 	b := startLimitsBroker(t, "")
-	admin := dial(t, b.Addr("LOGIN")) // closed again without a request, so it holds no slot
-	admin.close()
+	// this connection is closed right away, so it does not count towards the limits below
+	shortLived := dial(t, b.Addr("LOGIN"))
+	shortLived.close()
 	inside := dial(t, b.Addr("INSIDE"))
 	mustAlter(inside, "", map[string]*string{
 		"max.connections": new("10"), "listener.name.inside.max.connections": new("5"), "listener.name.client.max.connections": new("5"),
@@ -136,7 +137,8 @@ func TestListenersHaveLimitsOfTheirOwn(t *testing.T) {
 	last[0].close()
 	eighth.wantServed("the eighth, when one of its listener has gone")
 
-	// That makes twelve connections with a limit of ten, so the broker closes two clients.
+	// There are now twelve connections, and the broker-wide limit is ten, so the broker closes two connections on
+	// CLIENT.
 	testenv.Eventually(t, "the total is ten again", func() bool { return inUse(inside, "max.connections", "") == 10 })
 	if left := inUse(inside, "max.connections", "CLIENT"); left != 3 {
 		t.Errorf("CLIENT has %d connections, want 3", left)
@@ -177,21 +179,21 @@ func TestConnectionRatesCanBeAlteredAtRunTime(t *testing.T) {
 		"max.connection.creation.rate": new("9"), "listener.name.client.max.connection.creation.rate": new("4"),
 		"listener.name.secure.max.connection.creation.rate": new("4"), "listener.name.inside.max.connection.creation.rate": new("1000"),
 	})
-	pass := func(listener string, n int) time.Duration {
+	timeConnections := func(listener string, n int) time.Duration {
 		began := time.Now()
 		for _, a := range connectServed(t, n, "127.0.0.1", b, listener) {
 			a.close()
 		}
 		return time.Since(began)
 	}
-	if took := pass("CLIENT", 16); took < 2*time.Second {
+	if took := timeConnections("CLIENT", 16); took < 2*time.Second {
 		t.Errorf("16 connections at 4 a second took %v, want 2 s at least", took)
 	}
-	if took := pass("INSIDE", 100); took > 10*time.Second {
+	if took := timeConnections("INSIDE", 100); took > 10*time.Second {
 		t.Errorf("100 inter-broker connections above the broker's rate took %v, want no delay", took)
 	}
 	mustAlter(admin, "", map[string]*string{"max.connection.creation.rate": nil, "listener.name.client.max.connection.creation.rate": nil})
-	waited := func() time.Duration {
+	currentDelay := func() time.Duration {
 		for _, l := range describeLimits(admin, nil).Listeners {
 			if l.ListenerName == "CLIENT" && l.Held != nil {
 				return time.Duration(l.Held.DelayMillis) * time.Millisecond
@@ -199,7 +201,7 @@ func TestConnectionRatesCanBeAlteredAtRunTime(t *testing.T) {
 		}
 		return 0
 	}
-	if took := pass("CLIENT", 100); took > 30*time.Second || waited() != 0 {
+	if took := timeConnections("CLIENT", 100); took > 30*time.Second || currentDelay() != 0 {
 		t.Errorf("100 connections without a rate took %v", took)
 	}
 }
@@ -282,30 +284,31 @@ func TestCountsStayCorrectHoweverAConnectionEnds(t *testing.T) {
 	b := startLimitsBroker(t, "max.connections.per.ip.overrides=127.0.0.3:1\n")
 	admin := dial(t, b.Addr("INSIDE"))
 	setIPRate(admin, new("127.0.0.4"), 1e-7)
-	at := func(what string, connections, ssl int) {
+	wantCounts := func(what string, connections, ssl int) {
 		t.Helper()
 		testenv.Eventually(t, what, func() bool {
 			return inUse(admin, "max.connections", "") == connections && inUse(admin, "max.ssl.connections", "") == ssl
 		})
 	}
-	at("the admin alone", 1, 0)
+	wantCounts("the admin alone", 1, 0)
 	secure, plain := connectServed(t, 2, "127.0.0.1", b, "SECURE"), connectServed(t, 2, "127.0.0.1", b, "CLIENT")
-	at("four more", 5, 2)
+	wantCounts("four more", 5, 2)
 	secure[0].close()
 	plain[0].close()
-	at("two gone", 3, 1)
+	wantCounts("two gone", 3, 1)
 	resetConnection(t, connect(t, "127.0.0.1", b.Addr("SECURE"), insecureTLS()))
-	resetConnection(t, &connectionAttempt{rawConn: dialFrom(t, "127.0.0.1", b.Addr("SECURE"))}) // before its handshake
-	at("two reset", 3, 1)
+	// resets a connection before its TLS handshake
+	resetConnection(t, &connectionAttempt{rawConn: dialFrom(t, "127.0.0.1", b.Addr("SECURE"))})
+	wantCounts("two reset", 3, 1)
 	failed := dialFrom(t, "127.0.0.1", b.Addr("SECURE"))
 	failed.sendBytes([]byte("no hello at all, but long enough to be judged"))
-	at("a handshake that failed", 3, 1)
+	wantCounts("a handshake that failed", 3, 1)
 	only := connectServed(t, 1, "127.0.0.3", b, "SECURE")
 	connect(t, "127.0.0.3", b.Addr("SECURE"), insecureTLS()).wantRefused("one too many of an address")
-	at("one refused", 4, 2)
+	wantCounts("one refused", 4, 2)
 	only[0].close()
 	connect(t, "127.0.0.4", b.Addr("SECURE"), insecureTLS()).wantRefused("an address whose rate is nothing, held and never counted")
-	at("one held", 3, 1)
+	wantCounts("one held", 3, 1)
 }
 
 func TestInvalidTLSLimitGetsKafkasErrorMessage(t *testing.T) {
@@ -360,8 +363,8 @@ func TestLoweredBrokerLimitClosesConnectionsButListenerLimitDoesNot(t *testing.T
 	for i, a := range slices.Backward(all) {
 		a.wantStillServed(fmt.Sprintf("client %d of a listener whose limit was lowered", i))
 	}
-	// refreshes these clients; activity is recorded after a response is sent, which may be later than the next client's
-	// request
+	// Make the first 20 clients the most recently active ones. The order of the loop above is not enough, because the
+	// broker records activity after it has sent a response, which may be later than the next client's request.
 	for _, a := range all[:20] {
 		a.wantStillServed("a client that will have been active last")
 	}
@@ -502,12 +505,13 @@ func TestOverridesWithUnknownHostKeepThePreviousOverrides(t *testing.T) {
 		if log := text.String(); !strings.Contains(log, "could not be applied") {
 			t.Errorf("the log of the next start does not say it:\n%s", log)
 		}
-		connectServed(t, 3, "127.0.0.2", b, "CLIENT") // after a restart there are no previous overrides
+		// after a restart there are no previous overrides, so 127.0.0.2 is no longer limited to one connection
+		connectServed(t, 3, "127.0.0.2", b, "CLIENT")
 		stop()
 	}
 }
 
-// startLogged starts a broker that logs to text and runs until stop is called.
+// startLogged starts a broker that logs to the given logText and runs until the returned stop function is called.
 func startLogged(t *testing.T, properties string, text *logText) (b *broker.Broker, stop func()) {
 	t.Helper()
 	log := slog.New(slog.NewTextHandler(text, &slog.HandlerOptions{Level: slog.LevelInfo}))
@@ -565,7 +569,8 @@ func childAddr(t *testing.T, c *childProcess) netip.AddrPort {
 	return addr
 }
 
-// The order of precedence is per-broker, cluster-wide, static and default. A listener's own limit overrides them all.
+// Per-broker values override cluster-wide ones, which override static ones and then defaults. A value with a listener's
+// prefix overrides all of them for that listener.
 func TestLimitWithHighestPrecedenceIsEnforcedAndDescribed(t *testing.T) {
 	t.Parallel()
 	b := startLimitsBroker(t, "max.connections=30\nlistener.name.client.max.connections=3\n")
@@ -590,9 +595,9 @@ func TestLimitWithHighestPrecedenceIsEnforcedAndDescribed(t *testing.T) {
 		"quota.window.num":                     "11 5 true: 5 quota.window.num=11",
 		"max.connections.per.ip.overrides":     " 5 false: 5 max.connections.per.ip.overrides=",
 	} {
-		c, there := configs[name]
+		c, described := configs[name]
 		got := ""
-		if there {
+		if described {
 			got = fmt.Sprintf("%s %d %v: %s", orNil(c.Value), c.Source, c.ReadOnly, synonyms(c))
 		}
 		if got != want {
@@ -672,17 +677,17 @@ func TestLimitedListenerCanBeRemovedAndAddedAgainWithTLS(t *testing.T) {
 	}
 }
 
-// The inter-broker listener is given by its name or by its protocol, and defaults to PLAINTEXT. No listener is exempt
-// if that listener does not exist or is the only one.
+// The inter-broker listener is selected by its name or by its protocol, and defaults to PLAINTEXT. No listener is
+// exempt from broker-wide limits if that listener does not exist or is the only one.
 func TestOnlyTheInterBrokerListenerIsExempt(t *testing.T) {
 	t.Parallel()
-	const two = "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT,PLAINTEXT:PLAINTEXT\nlisteners="
+	const twoListeners = "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT,PLAINTEXT:PLAINTEXT\nlisteners="
 	for _, c := range []struct{ properties, spared string }{
-		{two + "A://127.0.0.1:0,B://127.0.0.1:0\ninter.broker.listener.name=B\n", "B"},
-		{two + "A://127.0.0.1:0,PLAINTEXT://127.0.0.1:0\nsecurity.inter.broker.protocol=PLAINTEXT\n", "PLAINTEXT"},
-		{two + "A://127.0.0.1:0,PLAINTEXT://127.0.0.1:0\n", "PLAINTEXT"},
-		{two + "A://127.0.0.1:0,B://127.0.0.1:0\n", ""},
-		{two + "PLAINTEXT://127.0.0.1:0\n", ""},
+		{twoListeners + "A://127.0.0.1:0,B://127.0.0.1:0\ninter.broker.listener.name=B\n", "B"},
+		{twoListeners + "A://127.0.0.1:0,PLAINTEXT://127.0.0.1:0\nsecurity.inter.broker.protocol=PLAINTEXT\n", "PLAINTEXT"},
+		{twoListeners + "A://127.0.0.1:0,PLAINTEXT://127.0.0.1:0\n", "PLAINTEXT"},
+		{twoListeners + "A://127.0.0.1:0,B://127.0.0.1:0\n", ""},
+		{twoListeners + "PLAINTEXT://127.0.0.1:0\n", ""},
 	} {
 		b := start(t, loadConfig(t, c.properties+"max.connections=2\n"))
 		var spared []string

@@ -33,7 +33,7 @@ func startTwoListenerBroker(t *testing.T, options []broker.Option, properties ..
 	}, properties...), options...)
 }
 
-// setConfig sets a broker config. An empty node sets the cluster-wide default.
+// setConfig sets a dynamic config of the broker with the given node ID, or the cluster-wide default if the ID is "".
 func setConfig(r *rawConn, node, name, value string) {
 	r.t.Helper()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -113,16 +113,16 @@ func dialFrom(t *testing.T, source string, to netip.AddrPort) *rawConn {
 func TestDescribeLimitsReportsValuesSourcesAndUsage(t *testing.T) {
 	t.Parallel()
 	b := startTwoListenerBroker(t, nil, "max.connections=50", "listener.name.client.max.connections=3", "max.connections.per.ip=40", "max.connections.per.ip.overrides=127.0.0.9:2")
-	me := dial(t, b.Addr("INSIDE"))
-	setConfig(me, "", "max.connection.creation.rate", "1000")
-	setConfig(me, "1", "max.ssl.connections", "7")
-	setIPRate(me, nil, 500)
-	setIPRate(me, new("127.0.0.8"), 100)
+	operator := dial(t, b.Addr("INSIDE"))
+	setConfig(operator, "", "max.connection.creation.rate", "1000")
+	setConfig(operator, "1", "max.ssl.connections", "7")
+	setIPRate(operator, nil, 500)
+	setIPRate(operator, new("127.0.0.8"), 100)
 	roundTrip[*kmsg.ApiVersionsResponse](dial(t, b.Addr("CLIENT")), versionsRequest(3))
 	for range 2 {
 		roundTrip[*kmsg.ApiVersionsResponse](dialFrom(t, "127.0.0.9", b.Addr("CLIENT")), versionsRequest(3))
 	}
-	resp := describeLimits(me, nil)
+	resp := describeLimits(operator, nil)
 	if resp.ErrorCode != 0 || resp.NodeID != 1 || resp.Time == 0 {
 		t.Fatalf("answer = %+v", resp)
 	}
@@ -172,7 +172,7 @@ func TestDescribeLimitsReportsValuesSourcesAndUsage(t *testing.T) {
 		t.Errorf("address with a limit of its own = %+v", a)
 	}
 
-	one := describeLimits(me, func(req *protocol.DescribeLimitsRequest) {
+	one := describeLimits(operator, func(req *protocol.DescribeLimitsRequest) {
 		req.ListenerFilter, req.AddressFilter, req.AddressLimit = new("client"), new("127.0.0.8/31"), 1
 	})
 	if len(one.Listeners) != 1 || limitRow(one, "max.connections", "INSIDE").Name != "" || limitRow(one, "max.connections", "").Name == "" ||
@@ -183,7 +183,7 @@ func TestDescribeLimitsReportsValuesSourcesAndUsage(t *testing.T) {
 		"address": func(req *protocol.DescribeLimitsRequest) { req.AddressFilter = new("here\x1b[2J") },
 		"number":  func(req *protocol.DescribeLimitsRequest) { req.AddressLimit = -1 },
 	} {
-		if got := describeLimits(me, set); got.ErrorCode != kerr.InvalidRequest.Code || got.ErrorMessage == nil || len(got.Limits) != 0 {
+		if got := describeLimits(operator, set); got.ErrorCode != kerr.InvalidRequest.Code || got.ErrorMessage == nil || len(got.Limits) != 0 {
 			t.Errorf("wrong %s = %+v, want INVALID_REQUEST and why", name, got)
 		}
 	}
@@ -192,7 +192,7 @@ func TestDescribeLimitsReportsValuesSourcesAndUsage(t *testing.T) {
 func TestDescribeLimitsReportsWaitingConnectionsAndNextOutcome(t *testing.T) {
 	t.Parallel()
 	b := startTwoListenerBroker(t, nil, "listener.name.client.max.connections=2")
-	me := dial(t, b.Addr("INSIDE"))
+	operator := dial(t, b.Addr("INSIDE"))
 	var inside []*rawConn
 	for range 2 {
 		r := dial(t, b.Addr("CLIENT"))
@@ -208,7 +208,7 @@ func TestDescribeLimitsReportsWaitingConnectionsAndNextOutcome(t *testing.T) {
 	}
 	var l protocol.DescribeLimitsResponseListener
 	testenv.Eventually(t, "the acceptor holds one", func() bool {
-		l = limitListener(describeLimits(me, nil), "CLIENT")
+		l = limitListener(describeLimits(operator, nil), "CLIENT")
 		return l.Held != nil
 	})
 	if h := l.Held; h.Address != "127.0.0.5" || h.WaitsFor != "max.connections" || h.Scope != "listener" || h.DelayMillis != 0 || h.Since < began-1000 || h.Since > time.Now().UnixMilli() {
@@ -218,11 +218,11 @@ func TestDescribeLimitsReportsWaitingConnectionsAndNextOutcome(t *testing.T) {
 		t.Errorf("listener = %+v, want two that wait to be accepted", l)
 	}
 
-	shut := protocol.NewPtrCloseConnectionsRequest()
-	shut.ListenerFilter, shut.Most = new("CLIENT"), 1
-	// the other connection is now the least recently active
+	closeRequest := protocol.NewPtrCloseConnectionsRequest()
+	closeRequest.ListenerFilter, closeRequest.Most = new("CLIENT"), 1
+	// Use the first connection, so that the second becomes the least recently active.
 	roundTrip[*kmsg.ApiVersionsResponse](inside[0], versionsRequest(3))
-	closed := roundTrip[*protocol.CloseConnectionsResponse](me, shut)
+	closed := roundTrip[*protocol.CloseConnectionsResponse](operator, closeRequest)
 	if closed.ErrorCode != 0 || closed.Matched != 2 || len(closed.Connections) != 1 || closed.Connections[0].ClientPort != int32(localAddr(inside[1]).Port()) || closed.Pending != 0 {
 		t.Errorf("closed = %+v, want the least recently active one", closed)
 	}
@@ -232,7 +232,7 @@ func TestDescribeLimitsReportsWaitingConnectionsAndNextOutcome(t *testing.T) {
 	}
 	timeline := protocol.NewPtrDescribeConnectionTimelineRequest()
 	timeline.AddressFilter, timeline.ClientPort = new("127.0.0.5"), int32(localAddr(waiting[0]).Port())
-	got := roundTrip[*protocol.DescribeConnectionTimelineResponse](me, timeline)
+	got := roundTrip[*protocol.DescribeConnectionTimelineResponse](operator, timeline)
 	if len(got.Connections) != 1 || got.Matched != 1 {
 		t.Fatalf("timelines = %+v, want that of who waited", got)
 	}
@@ -256,10 +256,10 @@ func findEvent(c protocol.DescribeConnectionTimelineResponseConnection, name str
 func TestDescribeLimitsPredictsRateDelayOfNextConnection(t *testing.T) {
 	t.Parallel()
 	b := startTwoListenerBroker(t, nil, "quota.window.num=2", "quota.window.size.seconds=5", "listener.name.client.max.connection.creation.rate=1")
-	me := dial(t, b.Addr("INSIDE"))
+	operator := dial(t, b.Addr("INSIDE"))
 	var next protocol.DescribeLimitsResponseNext
 	testenv.Eventually(t, "a rate is used up", func() bool {
-		next = limitListener(describeLimits(me, nil), "CLIENT").Next
+		next = limitListener(describeLimits(operator, nil), "CLIENT").Next
 		if next.Outcome == "admitted" {
 			roundTrip[*kmsg.ApiVersionsResponse](dial(t, b.Addr("CLIENT")), versionsRequest(3))
 		}
@@ -275,7 +275,7 @@ func TestDescribeLimitsPredictsRateDelayOfNextConnection(t *testing.T) {
 	}
 	timeline := protocol.NewPtrDescribeConnectionTimelineRequest()
 	timeline.ClientPort = int32(localAddr(waiter).Port())
-	got := roundTrip[*protocol.DescribeConnectionTimelineResponse](me, timeline).Connections[0]
+	got := roundTrip[*protocol.DescribeConnectionTimelineResponse](operator, timeline).Connections[0]
 	rate := findEvent(got, protocol.EventWaitedRate)
 	if rate.Limit != "max.connection.creation.rate" || rate.Scope != "listener" || rate.Micros <= 0 || findEvent(got, protocol.EventWaitedSlot).Name != "" {
 		t.Errorf("events = %+v, want a wait for the listener's rate alone", got.Events)
@@ -287,25 +287,25 @@ func TestDescribeLimitsPredictsRateDelayOfNextConnection(t *testing.T) {
 func TestRateWaitFollowedBySlotWaitIsReportedSeparately(t *testing.T) {
 	t.Parallel()
 	b := startTwoListenerBroker(t, nil, "quota.window.num=2", "listener.name.client.max.connections=1", "listener.name.client.max.connection.creation.rate=1")
-	me := dial(t, b.Addr("INSIDE"))
+	operator := dial(t, b.Addr("INSIDE"))
 	first := dial(t, b.Addr("CLIENT"))
 	roundTrip[*kmsg.ApiVersionsResponse](first, versionsRequest(3))
 	waiter := dial(t, b.Addr("CLIENT"))
 	waiter.send(versionsRequest(3))
-	var for1, for2 *protocol.DescribeLimitsResponseHeld
+	var heldForRate, heldForSlot *protocol.DescribeLimitsResponseHeld
 	testenv.Eventually(t, "it waits for the rate, then for the slot", func() bool {
-		h := limitListener(describeLimits(me, nil), "CLIENT").Held
+		h := limitListener(describeLimits(operator, nil), "CLIENT").Held
 		switch {
 		case h == nil:
 		case h.WaitsFor == "max.connection.creation.rate":
-			for1 = h
+			heldForRate = h
 		default:
-			for2 = h
+			heldForSlot = h
 		}
-		return for2 != nil
+		return heldForSlot != nil
 	})
-	if for1 == nil || for1.DelayMillis <= 0 || for1.DelayMillis > 1000 || for2.WaitsFor != "max.connections" || for2.Since != for1.Since {
-		t.Fatalf("held for %+v, then for %+v", for1, for2)
+	if heldForRate == nil || heldForRate.DelayMillis <= 0 || heldForRate.DelayMillis > 1000 || heldForSlot.WaitsFor != "max.connections" || heldForSlot.Since != heldForRate.Since {
+		t.Fatalf("held for %+v, then for %+v", heldForRate, heldForSlot)
 	}
 	first.close()
 	if _, err := waiter.readResponse(false); err != nil {
@@ -313,24 +313,24 @@ func TestRateWaitFollowedBySlotWaitIsReportedSeparately(t *testing.T) {
 	}
 	timeline := protocol.NewPtrDescribeConnectionTimelineRequest()
 	timeline.ClientPort = int32(localAddr(waiter).Port())
-	got := roundTrip[*protocol.DescribeConnectionTimelineResponse](me, timeline).Connections[0]
+	got := roundTrip[*protocol.DescribeConnectionTimelineResponse](operator, timeline).Connections[0]
 	rate, slot := findEvent(got, protocol.EventWaitedRate), findEvent(got, protocol.EventWaitedSlot)
-	if rate.Limit != "max.connection.creation.rate" || rate.Micros != for1.DelayMillis*1000 || slot.Limit != "max.connections" || slot.Scope != "listener" ||
+	if rate.Limit != "max.connection.creation.rate" || rate.Micros != heldForRate.DelayMillis*1000 || slot.Limit != "max.connections" || slot.Scope != "listener" ||
 		slot.Micros <= 0 || slot.At-slot.Micros != rate.At {
-		t.Errorf("events = %+v, want %d ms for the rate, then the rest for the slot", got.Events, for1.DelayMillis)
+		t.Errorf("events = %+v, want %d ms for the rate, then the rest for the slot", got.Events, heldForRate.DelayMillis)
 	}
 }
 
 func TestExceededIPRateIsReportedInLimitsAndTimeline(t *testing.T) {
 	t.Parallel()
 	b := startTwoListenerBroker(t, nil, "quota.window.num=2")
-	me := dial(t, b.Addr("INSIDE"))
-	setIPRate(me, new("127.0.0.6"), 1)
+	operator := dial(t, b.Addr("INSIDE"))
+	setIPRate(operator, new("127.0.0.6"), 1)
 	for range 3 {
 		_ = dialFrom(t, "127.0.0.6", b.Addr("CLIENT"))
 	}
-	testenv.Eventually(t, "one is held", func() bool { return limitListener(describeLimits(me, nil), "CLIENT").Throttled > 0 })
-	resp := describeLimits(me, func(req *protocol.DescribeLimitsRequest) { req.AddressFilter = new("127.0.0.6") })
+	testenv.Eventually(t, "one is held", func() bool { return limitListener(describeLimits(operator, nil), "CLIENT").Throttled > 0 })
+	resp := describeLimits(operator, func(req *protocol.DescribeLimitsRequest) { req.AddressFilter = new("127.0.0.6") })
 	if len(resp.Addresses) != 1 || resp.Addresses[0].Next.Outcome != "held, then closed" || resp.Addresses[0].Next.Limit != "connection_creation_rate" ||
 		resp.Addresses[0].Next.Millis <= 0 || resp.Addresses[0].Rate != 1 || !resp.Addresses[0].RateOwn {
 		t.Errorf("address = %+v", resp.Addresses)
@@ -339,7 +339,7 @@ func TestExceededIPRateIsReportedInLimitsAndTimeline(t *testing.T) {
 	timeline.AddressFilter = new("127.0.0.6")
 	var refused []protocol.DescribeConnectionTimelineResponseConnection
 	testenv.Eventually(t, "it is closed", func() bool {
-		refused = slices.DeleteFunc(roundTrip[*protocol.DescribeConnectionTimelineResponse](me, timeline).Connections,
+		refused = slices.DeleteFunc(roundTrip[*protocol.DescribeConnectionTimelineResponse](operator, timeline).Connections,
 			func(c protocol.DescribeConnectionTimelineResponseConnection) bool { return c.State != "refused" })
 		return len(refused) > 0
 	})
@@ -378,35 +378,35 @@ func TestCloseConnectionsClosesOnlySelectedConnections(t *testing.T) {
 	t.Parallel()
 	log := &lineLog{}
 	b := startTwoListenerBroker(t, []broker.Option{broker.WithLog(slog.New(slog.NewTextHandler(log, nil)))})
-	me := dial(t, b.Addr("INSIDE"))
+	operator := dial(t, b.Addr("INSIDE"))
 	var clients []*rawConn
 	for i := range 6 {
 		r := dialFrom(t, "127.0.0."+strconv.Itoa(10+i), b.Addr("CLIENT"))
 		roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
 		clients = append(clients, r)
 	}
-	shut := func(set func(*protocol.CloseConnectionsRequest)) *protocol.CloseConnectionsResponse {
+	closeRequest := func(set func(*protocol.CloseConnectionsRequest)) *protocol.CloseConnectionsResponse {
 		req := protocol.NewPtrCloseConnectionsRequest()
 		set(req)
-		return roundTrip[*protocol.CloseConnectionsResponse](me, req)
+		return roundTrip[*protocol.CloseConnectionsResponse](operator, req)
 	}
-	open := func() int { return len(listConnections(me, nil, nil, nil).Connections) }
+	open := func() int { return len(listConnections(operator, nil, nil, nil).Connections) }
 
 	for name, set := range map[string]func(*protocol.CloseConnectionsRequest){
 		"nothing":           func(*protocol.CloseConnectionsRequest) {},
 		"a mistaken filter": func(req *protocol.CloseConnectionsRequest) { req.AddressFilter, req.All = new("10.0.0"), true },
 		"a negative number": func(req *protocol.CloseConnectionsRequest) { req.All, req.Most = true, -1 },
 	} {
-		if got := shut(set); got.ErrorCode != kerr.InvalidRequest.Code || got.ErrorMessage == nil || len(got.Connections) != 0 {
+		if got := closeRequest(set); got.ErrorCode != kerr.InvalidRequest.Code || got.ErrorMessage == nil || len(got.Connections) != 0 {
 			t.Errorf("%s = %+v, want INVALID_REQUEST and why", name, got)
 		}
 	}
-	would := shut(func(req *protocol.CloseConnectionsRequest) { req.All, req.ValidateOnly = true, true })
+	would := closeRequest(func(req *protocol.CloseConnectionsRequest) { req.All, req.ValidateOnly = true, true })
 	if len(would.Connections) != 6 || !would.Spared || would.Matched != 6 || open() != 7 || log.lastLine("closed connections on request") != "" {
 		t.Errorf("what would be closed = %+v, and %d are open; want six of seven, and all still open", would, open())
 	}
 
-	got := shut(func(req *protocol.CloseConnectionsRequest) { req.AddressFilter = new("127.0.0.10/31") })
+	got := closeRequest(func(req *protocol.CloseConnectionsRequest) { req.AddressFilter = new("127.0.0.10/31") })
 	if len(got.Connections) != 2 || got.Spared || got.Pending != 0 || open() != 5 {
 		t.Errorf("closed by address = %+v, and %d are open; want two closed, five left", got, open())
 	}
@@ -420,32 +420,32 @@ func TestCloseConnectionsClosesOnlySelectedConnections(t *testing.T) {
 	}
 
 	id := would.Connections[2].ConnectionID
-	byID := shut(func(req *protocol.CloseConnectionsRequest) {
+	byID := closeRequest(func(req *protocol.CloseConnectionsRequest) {
 		req.ConnectionIDs = []string{id, "gone\x1b[2J", id, got.Connections[0].ConnectionID, "gone\x1b[2J"}
 	})
 	if len(byID.Connections) != 1 || byID.Connections[0].ConnectionID != id || !slices.Equal(byID.NotFound, []string{"gone\x1b[2J", got.Connections[0].ConnectionID}) || open() != 4 {
 		t.Errorf("closed by id = %+v", byID)
 	}
-	if other := shut(func(req *protocol.CloseConnectionsRequest) {
+	if other := closeRequest(func(req *protocol.CloseConnectionsRequest) {
 		req.ConnectionIDs, req.PrincipalFilter = []string{would.Connections[3].ConnectionID}, new("User:bob")
 	}); len(other.Connections) != 0 || len(other.NotFound) != 1 || open() != 4 {
 		t.Errorf("an id whose connection is another's = %+v, want it left", other)
 	}
 
-	if all := shut(func(req *protocol.CloseConnectionsRequest) { req.All = true }); len(all.Connections) != 3 || !all.Spared || open() != 1 {
+	if all := closeRequest(func(req *protocol.CloseConnectionsRequest) { req.All = true }); len(all.Connections) != 3 || !all.Spared || open() != 1 {
 		t.Errorf("all = %+v, want three closed and the one that asks left", all)
 	}
-	own := listConnections(me, nil, nil, nil).Connections[0].ConnectionID
-	suicide := shut(func(req *protocol.CloseConnectionsRequest) { req.ConnectionIDs = []string{own} })
+	own := listConnections(operator, nil, nil, nil).Connections[0].ConnectionID
+	suicide := closeRequest(func(req *protocol.CloseConnectionsRequest) { req.ConnectionIDs = []string{own} })
 	if len(suicide.Connections) != 1 || suicide.Pending != 1 {
 		t.Errorf("the connection that asks, by its id = %+v, want it to be closed after the answer", suicide)
 	}
-	me.wantClosedWithoutResponse("the connection that named itself")
+	operator.wantClosedWithoutResponse("the connection that named itself")
 
-	me = dial(t, b.Addr("INSIDE"))
+	operator = dial(t, b.Addr("INSIDE"))
 	timeline := protocol.NewPtrDescribeConnectionTimelineRequest()
 	timeline.ConnectionID = &id
-	killed := roundTrip[*protocol.DescribeConnectionTimelineResponse](me, timeline).Connections[0]
+	killed := roundTrip[*protocol.DescribeConnectionTimelineResponse](operator, timeline).Connections[0]
 	if killed.Reason != "killed" || killed.ClosedBy != "operator" || killed.ClosedFor != "User:ANONYMOUS from 127.0.0.1" || killed.State != "closed" {
 		t.Errorf("timeline = %+v, want to know who closed it", killed)
 	}
@@ -464,7 +464,8 @@ func TestCloseConnectionsClosesOnlySelectedConnections(t *testing.T) {
 	}
 }
 
-// With eBPF counting, a timeline starts at the time that the kernel observed, and names the kernel as its source.
+// If the kernel source has observed when a connection was established, the timeline starts at that time and rates it as
+// exact. Otherwise the time is rated as rounded, and the response gives the reason.
 func TestTimelineUsesKernelTimeIfAvailable(t *testing.T) {
 	t.Parallel()
 	kernel := &fakeKernel{report: func(ports []uint16) broker.KernelReport {
@@ -475,26 +476,26 @@ func TestTimelineUsesKernelTimeIfAvailable(t *testing.T) {
 		return r
 	}}
 	b := startTwoListenerBroker(t, []broker.Option{broker.WithKernel(kernel)})
-	me := dial(t, b.Addr("INSIDE"))
-	first := func() (protocol.DescribeConnectionTimelineResponseEvent, string) {
+	operator := dial(t, b.Addr("INSIDE"))
+	firstEvent := func() (protocol.DescribeConnectionTimelineResponseEvent, string) {
 		req := protocol.NewPtrDescribeConnectionTimelineRequest()
-		req.ClientPort = int32(localAddr(me).Port())
-		resp := roundTrip[*protocol.DescribeConnectionTimelineResponse](me, req)
+		req.ClientPort = int32(localAddr(operator).Port())
+		resp := roundTrip[*protocol.DescribeConnectionTimelineResponse](operator, req)
 		return resp.Connections[0].Events[0], resp.KernelWhy
 	}
-	if q := limitListener(describeLimits(me, nil), "CLIENT").AcceptQueue; q.Overflows != 4 || q.Exactness != "exact" {
+	if q := limitListener(describeLimits(operator, nil), "CLIENT").AcceptQueue; q.Overflows != 4 || q.Exactness != "exact" {
 		t.Errorf("accept queue = %+v, want the overflows that the kernel counted", q)
 	}
-	if e, why := first(); e.Name != "established" || e.CountedBy != "kernel" || e.Exactness != "rounded" || why != "polled" {
-		t.Errorf("unseen = %+v, %q, want it rounded and why", e, why)
+	if e, reason := firstEvent(); e.Name != "established" || e.CountedBy != "kernel" || e.Exactness != "rounded" || reason != "polled" {
+		t.Errorf("unseen = %+v, %q, want it rounded and why", e, reason)
 	}
-	page := roundTrip[*protocol.DescribeConnectionsResponse](me, protocol.NewPtrDescribeConnectionsRequest())
-	seen := time.Now().Add(-time.Hour)
+	page := roundTrip[*protocol.DescribeConnectionsResponse](operator, protocol.NewPtrDescribeConnectionsRequest())
+	establishedAt := time.Now().Add(-time.Hour)
 	kernel.mu.Lock()
-	kernel.sockets = []broker.KernelSocket{{Cookie: page.Connections[0].SocketCookie, Since: seen}}
+	kernel.sockets = []broker.KernelSocket{{Cookie: page.Connections[0].SocketCookie, Since: establishedAt}}
 	kernel.mu.Unlock()
-	if e, why := first(); e.At != seen.UnixMicro() || e.Exactness != "exact" || why != "" {
-		t.Errorf("seen = %+v, %q, want the kernel's time, exact", e, why)
+	if e, reason := firstEvent(); e.At != establishedAt.UnixMicro() || e.Exactness != "exact" || reason != "" {
+		t.Errorf("seen = %+v, %q, want the kernel's time, exact", e, reason)
 	}
 }
 
@@ -537,7 +538,7 @@ func TestTimelineHasTheStagesOfItsListenersProtocol(t *testing.T) {
 func TestTimelinesOfTheLatestConnectionsComeLastAndAreBounded(t *testing.T) {
 	t.Parallel()
 	b := startTwoListenerBroker(t, nil)
-	me := dial(t, b.Addr("INSIDE"))
+	operator := dial(t, b.Addr("INSIDE"))
 	for range 12 {
 		r := dial(t, b.Addr("CLIENT"))
 		roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
@@ -550,7 +551,7 @@ func TestTimelinesOfTheLatestConnectionsComeLastAndAreBounded(t *testing.T) {
 		if set != nil {
 			set(req)
 		}
-		return roundTrip[*protocol.DescribeConnectionTimelineResponse](me, req)
+		return roundTrip[*protocol.DescribeConnectionTimelineResponse](operator, req)
 	}
 	var all *protocol.DescribeConnectionTimelineResponse
 	testenv.Eventually(t, "all are remembered, and the closes seen", func() bool {
@@ -585,8 +586,8 @@ func TestLimitRequestsNeedClusterPermissionsAndRefusalsRevealNothing(t *testing.
 	root := &superUser{rawConn: login(t, addr, "root")}
 	alice, victim := login(t, addr, "alice"), login(t, addr, "bob")
 	id := findConnection(listConnections(root.rawConn, nil, nil, nil).Connections, victim).ConnectionID
-	limits, timeline, shut := protocol.NewPtrDescribeLimitsRequest(), protocol.NewPtrDescribeConnectionTimelineRequest(), protocol.NewPtrCloseConnectionsRequest()
-	shut.ConnectionIDs, shut.ValidateOnly = []string{id}, true
+	limits, timeline, closeRequest := protocol.NewPtrDescribeLimitsRequest(), protocol.NewPtrDescribeConnectionTimelineRequest(), protocol.NewPtrCloseConnectionsRequest()
+	closeRequest.ConnectionIDs, closeRequest.ValidateOnly = []string{id}, true
 	for _, test := range []struct {
 		rules          string
 		describe, kill bool
@@ -600,7 +601,7 @@ func TestLimitRequestsNeedClusterPermissionsAndRefusalsRevealNothing(t *testing.
 		{"allow ALL Cluster kafka-cluster", true, true},
 	} {
 		root.replaceACLs(parseACLs(t, test.rules))
-		l, tl, c := roundTrip[*protocol.DescribeLimitsResponse](alice, limits), roundTrip[*protocol.DescribeConnectionTimelineResponse](alice, timeline), roundTrip[*protocol.CloseConnectionsResponse](alice, shut)
+		l, tl, c := roundTrip[*protocol.DescribeLimitsResponse](alice, limits), roundTrip[*protocol.DescribeConnectionTimelineResponse](alice, timeline), roundTrip[*protocol.CloseConnectionsResponse](alice, closeRequest)
 		if test.describe != (l.ErrorCode == 0 && len(l.Limits) > 0) || test.describe != (tl.ErrorCode == 0 && len(tl.Connections) > 0) || test.kill != (c.ErrorCode == 0 && len(c.Connections) == 1) {
 			t.Errorf("with %q: limits %+v, timeline %+v, close %+v", test.rules, l, tl, c)
 		}
@@ -614,8 +615,8 @@ func TestLimitRequestsNeedClusterPermissionsAndRefusalsRevealNothing(t *testing.
 		}
 	}
 	root.replaceACLs(parseACLs(t, "allow DESCRIBE Cluster kafka-cluster"))
-	shut.ValidateOnly = false
-	roundTrip[*protocol.CloseConnectionsResponse](alice, shut)
+	closeRequest.ValidateOnly = false
+	roundTrip[*protocol.CloseConnectionsResponse](alice, closeRequest)
 	if findConnection(listConnections(root.rawConn, nil, nil, nil).Connections, victim) == nil {
 		t.Error("who may not has closed a connection")
 	}

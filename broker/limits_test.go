@@ -17,8 +17,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// connectionAttempt is a client that connects, runs a TLS handshake if needed, and sends one request. done receives the
-// result.
+// connectionAttempt is a client that connects, runs a TLS handshake if needed, and sends one request. The done channel
+// receives nil when the response has arrived, or else the error.
 type connectionAttempt struct {
 	*rawConn
 
@@ -115,11 +115,11 @@ func (a *connectionAttempt) wantStillServed(description string) {
 func insecureTLS() *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
 
 // startLimitsBroker starts a broker with the listeners CLIENT (PLAINTEXT), SECURE (SSL), LOGIN (SASL_SSL) and INSIDE,
-// which is the inter-broker listener. Each has one network thread. more holds further properties, which take
-// precedence.
-func startLimitsBroker(t *testing.T, more string) *broker.Broker {
+// which is the inter-broker listener. Each has one network thread. extraProperties is appended to the properties file,
+// and so takes precedence.
+func startLimitsBroker(t *testing.T, extraProperties string) *broker.Broker {
 	t.Helper()
-	return start(t, loadConfig(t, limitsBrokerProperties(t)+more))
+	return start(t, loadConfig(t, limitsBrokerProperties(t)+extraProperties))
 }
 
 func limitsBrokerProperties(t *testing.T) string {
@@ -143,7 +143,7 @@ type limitCase struct {
 	dynamic  map[string]*string // the same limit as dynamic configs
 	listener string
 	clients  int    // number of clients admitted, besides the admin connection on INSIDE from 127.0.0.1
-	outcome  string // outcome of the next connection: waits, delayed or refused
+	outcome  string // outcome of the next connection: "waits", "delayed" or "refused"
 }
 
 // limitCases returns a case for every connection limit, in which only that limit is reached. A rate of one per second
@@ -232,11 +232,11 @@ func TestEachLimitAdmitsExactlyItsValue(t *testing.T) {
 		for _, level := range []string{"static", "dynamic", "dynamic default"} {
 			t.Run(k.name+" "+level, func(t *testing.T) {
 				t.Parallel()
-				more := k.static
+				extraProperties := k.static
 				if level != "static" {
-					more = "quota.window.num=2\nquota.window.size.seconds=10\n"
+					extraProperties = "quota.window.num=2\nquota.window.size.seconds=10\n"
 				}
-				b := startLimitsBroker(t, more)
+				b := startLimitsBroker(t, extraProperties)
 				admin := dial(t, b.Addr("INSIDE"))
 				switch level {
 				case "dynamic":
@@ -266,7 +266,8 @@ func checkLimit(t *testing.T, b *broker.Broker, c *limitCase) {
 	}
 	begin := time.Now()
 	extra := connect(t, "127.0.0.2", addr, config)
-	if c.outcome == "delayed" { // the delay is about a second, which may be over before a busy machine can observe it
+	// measure the total time, because the delay of about a second may be over before a busy machine can observe it
+	if c.outcome == "delayed" {
 		extra.wantServed("one more, after its delay")
 		if took := time.Since(begin); took < waitingThreshold {
 			t.Errorf("one more was served after %v, want it delayed", took)
@@ -315,17 +316,17 @@ func TestIPRateDelaysAndThenClosesExcessConnection(t *testing.T) {
 func TestStaticPerIPOverridesAcceptHostNames(t *testing.T) {
 	t.Parallel()
 	b := startLimitsBroker(t, "max.connections.per.ip=0\nmax.connections.per.ip.overrides=127.0.0.2:1, localhost:9 ,127.2:3\n")
-	dial(t, b.Addr("INSIDE")) // 127.0.0.1
-	var inside []*connectionAttempt
-	for range 3 { // the last entry for the address wins: 127.2:3
+	dial(t, b.Addr("INSIDE")) // comes from 127.0.0.1, which the override for localhost admits
+	var admitted []*connectionAttempt
+	for range 3 { // 127.2 is short for 127.0.0.2, and the last entry for an address wins, so its limit is 3
 		a := connect(t, "127.0.0.2", b.Addr("CLIENT"), nil)
 		a.wantServed("an address with an override")
-		inside = append(inside, a)
+		admitted = append(admitted, a)
 	}
 	connect(t, "127.0.0.2", b.Addr("CLIENT"), nil).wantRefused("one more than the override")
 	connect(t, "127.0.0.3", b.Addr("CLIENT"), nil).wantRefused("an address without one")
 	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).wantServed("an address by its name")
-	for _, a := range inside {
+	for _, a := range admitted {
 		a.wantStillServed("an address with an override")
 	}
 }

@@ -21,7 +21,7 @@ func TestTheListAllocatesNothingPerRow(t *testing.T) {
 	p := newPKI(t)
 	cfg := fourProtocols(t, p)
 	b := start(t, cfg, broker.WithLog(slog.New(slog.DiscardHandler)))
-	me := dial(t, b.Addr("PLAINTEXT_V4"))
+	operator := dial(t, b.Addr("PLAINTEXT_V4"))
 	name := strings.Repeat("b", 40) // the compiler joins up to 32 bytes on the stack
 	certified := p.client(t, pkix.Name{CommonName: name, OrganizationalUnit: []string{"apps"}})
 	connect := func(n int) {
@@ -53,16 +53,16 @@ func TestTheListAllocatesNothingPerRow(t *testing.T) {
 	}
 	connect(few)
 	for i := range cases {
-		cases[i].before = countAllocations(me, &cases[i].req)
+		cases[i].before = countAllocations(operator, &cases[i].req)
 	}
 	connect(many - few)
 	// Slices double a few times more. One allocation per row on a single listener would add 54.
 	const growth = 12
 	for _, c := range cases {
-		if rows := len(roundTrip[*protocol.ListClientConnectionsResponse](me, &c.req).Connections); rows/many != c.listeners {
+		if rows := len(roundTrip[*protocol.ListClientConnectionsResponse](operator, &c.req).Connections); rows/many != c.listeners {
 			t.Errorf("%s: %d rows, want %d of each of %d listeners", c.name, rows, many, c.listeners)
 		}
-		after := countAllocations(me, &c.req)
+		after := countAllocations(operator, &c.req)
 		t.Logf("%s: %d allocations for %d rows, %d for %d", c.name, c.before, few*c.listeners, after, many*c.listeners)
 		if after > c.before+growth {
 			t.Errorf("%s: ten times the rows take %d more allocations, want at most %d", c.name, after-c.before, growth)

@@ -27,7 +27,7 @@ func listConnections(r *rawConn, principal, address, listener *string) *protocol
 
 func localAddr(r *rawConn) netip.AddrPort { return r.conn.LocalAddr().(*net.TCPAddr).AddrPort() }
 
-// findConnection returns the row of r's connection, or nil.
+// findConnection returns the row whose client port is the local port of r, or nil if there is none.
 func findConnection(rows []protocol.ListClientConnectionsResponseConnection, r *rawConn) *protocol.ListClientConnectionsResponseConnection {
 	for i := range rows {
 		if rows[i].ClientPort == int32(localAddr(r).Port()) {
@@ -62,8 +62,8 @@ func TestListShowsConnectionsInEveryAuthenticationState(t *testing.T) {
 	}
 	b := start(t, cfg)
 	began := time.Now()
-	me := dial(t, b.Addr("PLAINTEXT_V4"))
-	roundTrip[*kmsg.ApiVersionsResponse](me, versionsRequest(3))
+	operator := dial(t, b.Addr("PLAINTEXT_V4"))
+	roundTrip[*kmsg.ApiVersionsResponse](operator, versionsRequest(3))
 
 	silent := dial(t, b.Addr("PLAINTEXT_V6"))
 	handshaking := dial(t, b.Addr("SSL_V4"))
@@ -74,7 +74,7 @@ func TestListShowsConnectionsInEveryAuthenticationState(t *testing.T) {
 	roundTrip[*kmsg.SASLHandshakeResponse](halfway, saslHandshakeRequest("SCRAM-SHA-256"))
 
 	want := map[*rawConn][3]string{
-		me:          {"User:ANONYMOUS", "PLAINTEXT_V4", "raw-test"},
+		operator:    {"User:ANONYMOUS", "PLAINTEXT_V4", "raw-test"},
 		silent:      {"User:ANONYMOUS", "PLAINTEXT_V6", ""},
 		handshaking: {"User:ANONYMOUS", "SSL_V4", ""},
 		unmappable:  {"", "SSL_V6", ""},
@@ -83,7 +83,7 @@ func TestListShowsConnectionsInEveryAuthenticationState(t *testing.T) {
 	}
 	var rows []protocol.ListClientConnectionsResponseConnection
 	testenv.Eventually(t, "all six connections are listed as they should be", func() bool {
-		resp := listConnections(me, nil, nil, nil)
+		resp := listConnections(operator, nil, nil, nil)
 		rows = resp.Connections
 		for r, w := range want {
 			row := findConnection(rows, r)
@@ -112,7 +112,7 @@ func TestListShowsConnectionsInEveryAuthenticationState(t *testing.T) {
 	unmappable.wantClosedWithoutResponse("the first request of a certificate that no rule maps")
 	silent.close()
 	testenv.Eventually(t, "rows vanish with their connections", func() bool {
-		rows := listConnections(me, nil, nil, nil).Connections
+		rows := listConnections(operator, nil, nil, nil).Connections
 		return len(rows) == len(want)-2 && findConnection(rows, silent) == nil && findConnection(rows, unmappable) == nil
 	})
 }
@@ -174,7 +174,7 @@ func TestReauthenticationKeepsThePreviousPrincipal(t *testing.T) {
 	cfg.Listeners[0].MaxReauth = map[string]time.Duration{"PLAIN": time.Hour}
 	cfg.Listeners = append(cfg.Listeners, broker.ListenerConfig{Name: "PLAINTEXT", Protocol: broker.Plaintext, Host: "127.0.0.1", Threads: 1})
 	b := start(t, cfg)
-	me := dial(t, b.Addr("PLAINTEXT"))
+	operator := dial(t, b.Addr("PLAINTEXT"))
 	alice := dial(t, b.Addr("SASL"))
 	roundTrip[*kmsg.SASLHandshakeResponse](alice, saslHandshakeRequest("PLAIN"))
 	first := roundTrip[*kmsg.SASLAuthenticateResponse](alice, saslAuthenticateRequest("\x00alice\x00alice-secret"))
@@ -182,7 +182,7 @@ func TestReauthenticationKeepsThePreviousPrincipal(t *testing.T) {
 		t.Errorf("session lifetime = %d ms, want an hour", first.SessionLifetimeMillis)
 	}
 	state := func() (principal, state string) {
-		for _, row := range describeConnections(me, nil).Connections {
+		for _, row := range describeConnections(operator, nil).Connections {
 			if row.ClientPort == int32(localAddr(alice).Port()) {
 				return row.Principal, row.State
 			}
@@ -216,16 +216,16 @@ func describeConnections(r *rawConn, change func(*protocol.DescribeConnectionsRe
 func TestDescribeConnectionsPagesContainEachConnectionOnce(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
-	me := dial(t, b.Addr("PLAINTEXT"))
-	open := []*rawConn{me}
+	operator := dial(t, b.Addr("PLAINTEXT"))
+	open := []*rawConn{operator}
 	for range 24 {
 		open = append(open, dial(t, b.Addr("PLAINTEXT")))
 	}
-	testenv.Eventually(t, "all connections are listed", func() bool { return describeConnections(me, nil).Total == int64(len(open)) })
+	testenv.Eventually(t, "all connections are listed", func() bool { return describeConnections(operator, nil).Total == int64(len(open)) })
 	seen := map[int32]int{}
 	var cursor []byte
 	for pages := 1; ; pages++ {
-		page := describeConnections(me, func(q *protocol.DescribeConnectionsRequest) { q.PageSize, q.Cursor = 7, cursor })
+		page := describeConnections(operator, func(q *protocol.DescribeConnectionsRequest) { q.PageSize, q.Cursor = 7, cursor })
 		if page.ErrorCode != 0 || len(page.Connections) > 7 || page.NodeID != 1 || page.Total != int64(len(open)) {
 			t.Fatalf("page %d = %+v", pages, page)
 		}
@@ -244,11 +244,11 @@ func TestDescribeConnectionsPagesContainEachConnectionOnce(t *testing.T) {
 			t.Errorf("%v was listed %d times, want once", localAddr(r), n)
 		}
 	}
-	bad := describeConnections(me, func(q *protocol.DescribeConnectionsRequest) { q.Cursor = []byte("made up") })
+	bad := describeConnections(operator, func(q *protocol.DescribeConnectionsRequest) { q.Cursor = []byte("made up") })
 	if bad.ErrorCode != 42 || bad.ErrorMessage == nil {
 		t.Errorf("a made-up cursor = %+v, want 42 with a reason", bad)
 	}
-	other := describeConnections(me, func(q *protocol.DescribeConnectionsRequest) {
+	other := describeConnections(operator, func(q *protocol.DescribeConnectionsRequest) {
 		q.Cursor = protocol.Cursor{Incarnation: 1, Slot: 2}.AppendTo(nil)
 	})
 	if other.ErrorCode != 42 {
@@ -269,7 +269,7 @@ func TestDescribeConnectionsPagesContainEachConnectionOnce(t *testing.T) {
 		"unnamed software":    {func(q *protocol.DescribeConnectionsRequest) { q.SoftwareFilter = text("") }, 0, 25},
 		"an anonymous client": {func(q *protocol.DescribeConnectionsRequest) { q.PrincipalFilter = text("User:ANONYMOUS") }, 0, 25},
 	} {
-		if resp := describeConnections(me, c.change); resp.ErrorCode != c.code || len(resp.Connections) != c.want {
+		if resp := describeConnections(operator, c.change); resp.ErrorCode != c.code || len(resp.Connections) != c.want {
 			t.Errorf("%s: error %d and %d rows, want %d and %d", what, resp.ErrorCode, len(resp.Connections), c.code, c.want)
 		}
 	}

@@ -44,7 +44,7 @@ func TestChangesBlockedOnMetadataLogDoNotDelayOtherRequests(t *testing.T) {
 	for i, req := range changes {
 		waiting[i].send(req)
 	}
-	for range 20 { // more than the number of workers
+	for range 20 { // more requests than the broker has I/O threads
 		if resp := fetchMetadata(r); len(resp.Brokers) != 1 {
 			t.Fatalf("Metadata = %+v", resp)
 		}

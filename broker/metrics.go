@@ -29,7 +29,8 @@ type metricsServer struct {
 	log    *slog.Logger
 }
 
-// listenMetrics binds the metrics listener. Requests are not served until [metricsServer.start] is called.
+// listenMetrics binds the metrics listener and sets up its HTTP handlers. The query /metrics?only=connection_count
+// returns just the listeners' connection counts. Requests are not served until [metricsServer.start] is called.
 func listenMetrics(ctx context.Context, address string, b *Broker) (*metricsServer, error) {
 	var lc net.ListenConfig
 	socket, err := lc.Listen(ctx, "tcp", address)
@@ -78,6 +79,7 @@ func (m *metricsServer) start() {
 	}()
 }
 
+// close stops the server. Running requests get at most a second to finish, and then their connections are closed.
 func (m *metricsServer) close(ctx context.Context) error {
 	if m.done == nil {
 		return m.socket.Close()
@@ -112,20 +114,21 @@ func (b *Broker) healthz(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "fenced from its cluster", http.StatusServiceUnavailable)
 			return
 		}
-		_, _ = w.Write([]byte("ok\n")) // the client may have disconnected
+		_, _ = w.Write([]byte("ok\n")) // a write error only means that the client has disconnected
 	}
 }
 
 // collector is a Prometheus collector that reads the broker's counters at each scrape.
 type collector struct {
 	broker     *Broker
-	onlyCounts bool // if set, only [Broker.collectConnectionCounts] is called
+	onlyCounts bool // if set, a scrape returns only the connection count of each listener
 }
 
-// Describe sends no descriptors, because the set of series depends on the current listeners.
+// Describe sends no descriptors, which makes this an unchecked collector, because the set of series depends on the
+// current listeners.
 func (*collector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect sends the current value of every series.
+// Collect sends the current value of every series, or only the connection counts if c.onlyCounts is set.
 func (c *collector) Collect(out chan<- prometheus.Metric) {
 	b := c.broker
 	if c.onlyCounts {
@@ -143,17 +146,17 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	b.collectClientQuotaMetrics(out)
 	collectSoftwareMetrics(out, b.network)
 	b.collectClusterMetrics(out)
-	waiting, busy, workers := b.api.Load()
+	queuedRequests, busyWorkers, workers := b.api.Load()
 	gauge(out, "kafka_network_requestchannel_requestqueuesize_value",
-		"Requests waiting for an I/O thread.", float64(waiting))
+		"Requests waiting for an I/O thread.", float64(queuedRequests))
 	gauge(out, "brokerlab_io_threads_busy",
-		"I/O threads handling a request; a request that waits for the engine holds none.", float64(busy))
+		"I/O threads handling a request; a request that waits for the engine holds none.", float64(busyWorkers))
 	gauge(out, "brokerlab_io_threads", "num.io.threads.", float64(workers))
 	gauge(out, "brokerlab_start_time_seconds",
 		"Broker start time, in Unix seconds.", float64(b.created.UnixMilli())/1000)
-	var limit unix.Rlimit
-	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) == nil {
-		gauge(out, "brokerlab_file_descriptors_limit", "File descriptor limit of the process.", float64(limit.Cur))
+	var descriptorLimit unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &descriptorLimit) == nil {
+		gauge(out, "brokerlab_file_descriptors_limit", "File descriptor limit of the process.", float64(descriptorLimit.Cur))
 	}
 	if b.kernel != nil {
 		b.collectKernelMetrics(out)
@@ -168,7 +171,8 @@ func counter(out chan<- prometheus.Metric, name, help string, value float64, lab
 	sendMetric(out, prometheus.CounterValue, name, help, value, labels...)
 }
 
-// sendMetric sends one sample to out. labels holds alternating names and values.
+// sendMetric sends one sample to the out channel. The labels are alternating names and values. If the sample is
+// invalid, it sends a metric that makes the scrape report the error.
 func sendMetric(
 	out chan<- prometheus.Metric, kind prometheus.ValueType, name, help string, value float64, labels ...string,
 ) {
@@ -235,9 +239,9 @@ func collectListenerMetrics(out chan<- prometheus.Metric, counts *network.Listen
 // a successful authentication on an SSL listener, and a failed handshake counts as a failed authentication on any TLS
 // listener.
 func collectAuthenticationMetrics(
-	out chan<- prometheus.Metric, counts *network.ListenerCounts, sasl api.Authentications,
+	out chan<- prometheus.Metric, counts *network.ListenerCounts, saslCounts api.Authentications,
 ) {
-	succeeded, failed := sasl.Succeeded, sasl.Failed+counts.HandshakeFailures+
+	succeeded, failed := saslCounts.Succeeded, saslCounts.Failed+counts.HandshakeFailures+
 		counts.Closed[network.ReasonPlaintextOnTLS]
 	if counts.Listener.Protocol == network.SSL {
 		succeeded = counts.Handshakes
@@ -246,11 +250,11 @@ func collectAuthenticationMetrics(
 	counter(out, "kafka_server_socket_server_metrics_successful_authentication_total",
 		"Successful authentications: SASL, or the TLS handshake on an SSL listener.", float64(succeeded), labels...)
 	counter(out, "kafka_server_socket_server_metrics_successful_reauthentication_total",
-		"Successful SASL re-authentications.", float64(sasl.ReauthSucceeded), labels...)
+		"Successful SASL re-authentications.", float64(saslCounts.ReauthSucceeded), labels...)
 	counter(out, "kafka_server_socket_server_metrics_failed_authentication_total",
 		"Failed SASL authentications and TLS handshakes.", float64(failed), labels...)
 	counter(out, "kafka_server_socket_server_metrics_failed_reauthentication_total",
-		"Failed SASL re-authentications.", float64(sasl.ReauthFailed), labels...)
+		"Failed SASL re-authentications.", float64(saslCounts.ReauthFailed), labels...)
 }
 
 // collectIdleMetrics sends the idle fraction of each network thread, and their average.

@@ -7,8 +7,9 @@ import (
 
 // metricAlias is an additional name of a kafka_network_* series.
 type metricAlias struct {
-	name  string
-	mbean string // the value of the label "name", which jmx_exporter adds where no rule matches
+	name string
+	// if not empty, the value of an extra label "name", in which jmx_exporter puts the MBean's name if no rule matches
+	mbean string
 }
 
 // metricAliases maps the name of a series to the names under which jmx_exporter exports the same Kafka MBean. These
@@ -63,13 +64,13 @@ func withAliases(g prometheus.Gatherer) prometheus.Gatherer {
 	table := metricAliases()
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		families, err := g.Gather()
-		var added []*dto.MetricFamily
+		var aliasFamilies []*dto.MetricFamily
 		for _, f := range families {
 			for _, a := range table[f.GetName()] {
-				added = append(added, a.copyFamily(f))
+				aliasFamilies = append(aliasFamilies, a.copyFamily(f))
 			}
 		}
-		return append(families, added...), err
+		return append(families, aliasFamilies...), err
 	})
 }
 
@@ -79,7 +80,7 @@ func (a metricAlias) copyFamily(f *dto.MetricFamily) *dto.MetricFamily {
 	for _, m := range f.GetMetric() {
 		var labels []*dto.LabelPair
 		for _, l := range m.GetLabel() {
-			if l.GetName() == "networkprocessor" { // jmx_exporter's rules preserve the case of label names
+			if l.GetName() == "networkprocessor" { // jmx_exporter's rules keep Kafka's camel case in label names
 				l = &dto.LabelPair{Name: new("networkProcessor"), Value: l.Value}
 			}
 			labels = append(labels, l)

@@ -16,15 +16,15 @@ const (
 	// maxAddressSeries limits the number of series with an IP address label, so that clients cannot create unlimited
 	// series. The addresses with the highest connection rates are exported.
 	maxAddressSeries = 100
-	// maxSoftwareSeries limits the number of series with a client software label. The remaining connections are
-	// exported under the name "other", per listener.
+	// maxSoftwareSeries limits the number of series with a client software label. The series with the most connections
+	// are exported, and the remaining connections are summed per listener under the software name "other".
 	maxSoftwareSeries = 100
 )
 
 // collectLimitMetrics sends the counts and rates that are used to enforce connection limits (KIP-402, KIP-612,
 // KIP-1015).
-func collectLimitMetrics(out chan<- prometheus.Metric, q *quota.Connections) {
-	state := q.State()
+func collectLimitMetrics(out chan<- prometheus.Metric, limits *quota.Connections) {
+	state := limits.State()
 	gauge(out, "kafka_network_connectionquotas_connectionscount_value",
 		"Connections that hold a slot, on all listeners.", float64(state.Connections))
 	gauge(out, "kafka_network_connectionquotas_sslconnectionscount_value",
@@ -47,7 +47,7 @@ func collectLimitMetrics(out chan<- prometheus.Metric, q *quota.Connections) {
 		perSecond float64
 	}
 	var addresses []addressRate
-	q.EachIPRate(func(addr netip.Addr, perSecond float64) bool {
+	limits.EachIPRate(func(addr netip.Addr, perSecond float64) bool {
 		addresses = append(addresses, addressRate{addr, perSecond})
 		return true
 	})
@@ -80,16 +80,16 @@ func collectBlockedMetrics(out chan<- prometheus.Metric, listener string, m *quo
 		help+"fifteen-minute moving average, 0 to 1.", m.FifteenMinute, "listener", listener)
 }
 
-// collectAdmissionMetrics sends the number of a listener's accepted sockets per outcome, its throttled sockets, and the
-// connections of each network thread.
+// collectAdmissionMetrics sends three metrics of a listener: its accepted sockets by outcome (admitted, or the reason
+// for refusal), the sockets that are throttled by a per-IP rate, and the connections of each network thread.
 func collectAdmissionMetrics(out chan<- prometheus.Metric, counts *network.ListenerCounts) {
-	outcome := func(reason string, sockets uint64) {
+	sendOutcome := func(reason string, sockets uint64) {
 		counter(out, "brokerlab_connections_outcome_total",
 			"Accepted sockets, by outcome.", float64(sockets), "listener", counts.Listener.Name, "reason", reason)
 	}
-	outcome("admitted", counts.Admitted)
+	sendOutcome("admitted", counts.Admitted)
 	for _, reason := range []network.Reason{network.ReasonPerIPLimit, network.ReasonPerIPRate, network.ReasonFenced, network.ReasonListenerChanged, network.ReasonShutdown} {
-		outcome(reason.String(), counts.RefusedFor[reason])
+		sendOutcome(reason.String(), counts.RefusedFor[reason])
 	}
 	gauge(out, "brokerlab_connections_throttled",
 		"Sockets held open because their IP address exceeds its connection rate.", float64(counts.Throttled),
@@ -103,35 +103,36 @@ func collectAdmissionMetrics(out chan<- prometheus.Metric, counts *network.Liste
 // softwareKey holds the labels by which KIP-511 counts connections.
 type softwareKey struct{ listener, name, version string }
 
-// collectSoftwareMetrics sends the number of open connections per listener, client software name and version.
+// collectSoftwareMetrics sends the number of open connections per listener, client software name and version. Beyond
+// the maxSoftwareSeries largest counts, connections are summed per listener under the name and version "other".
 func collectSoftwareMetrics(out chan<- prometheus.Metric, s *network.Server) {
 	counts := map[softwareKey]int{}
 	for c := range s.Connections() {
-		id := c.Identity()
-		counts[softwareKey{c.Listener().Name, cmp.Or(id.Software, "unknown"), cmp.Or(id.SoftwareVersion, "unknown")}]++
+		identity := c.Identity()
+		counts[softwareKey{c.Listener().Name, cmp.Or(identity.Software, "unknown"), cmp.Or(identity.SoftwareVersion, "unknown")}]++
 	}
-	kinds := make([]softwareKey, 0, len(counts))
-	for kind := range counts {
-		kinds = append(kinds, kind)
+	keys := make([]softwareKey, 0, len(counts))
+	for key := range counts {
+		keys = append(keys, key)
 	}
-	slices.SortFunc(kinds, func(a, b softwareKey) int {
+	slices.SortFunc(keys, func(a, b softwareKey) int {
 		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a.listener, b.listener),
 			cmp.Compare(a.name, b.name), cmp.Compare(a.version, b.version))
 	})
-	send := func(kind softwareKey, n int) {
+	send := func(key softwareKey, n int) {
 		gauge(out, "kafka_server_socket_server_metrics_connections",
 			"Open connections, by client software.", float64(n),
-			"listener", kind.listener, "clientsoftwarename", kind.name, "clientsoftwareversion", kind.version)
+			"listener", key.listener, "clientsoftwarename", key.name, "clientsoftwareversion", key.version)
 	}
-	others := map[softwareKey]int{}
-	for i, kind := range kinds {
+	otherCounts := map[softwareKey]int{}
+	for i, key := range keys {
 		if i < maxSoftwareSeries {
-			send(kind, counts[kind])
+			send(key, counts[key])
 		} else {
-			others[softwareKey{kind.listener, "other", "other"}] += counts[kind]
+			otherCounts[softwareKey{key.listener, "other", "other"}] += counts[key]
 		}
 	}
-	for kind, n := range others {
-		send(kind, n)
+	for key, n := range otherCounts {
+		send(key, n)
 	}
 }

@@ -26,12 +26,12 @@ func metricValue(body, name string) float64 {
 	return -1
 }
 
-// Each step must change exactly the expected series.
+// The test fills and frees the limits step by step, and checks the affected series after each step.
 func TestMetricsReportEffectsOfConnectionLimits(t *testing.T) {
 	t.Parallel()
 	b := start(t, loadConfig(t, limitsBrokerProperties(t)+"metrics.listener=127.0.0.1:0\nquota.window.num=2\nmax.ssl.connections=1\n"+
 		"max.connections.per.ip.overrides=127.0.0.9:0\nlistener.name.client.max.connections=2\n"))
-	wait := func(what string, want map[string]float64) {
+	wantMetrics := func(what string, want map[string]float64) {
 		t.Helper()
 		var wrong []string
 		defer func() {
@@ -51,31 +51,32 @@ func TestMetricsReportEffectsOfConnectionLimits(t *testing.T) {
 		})
 	}
 	const (
-		all, ssl = "kafka_network_connectionquotas_connectionscount_value", "kafka_network_connectionquotas_sslconnectionscount_value"
-		outcome  = `brokerlab_connections_outcome_total{listener="CLIENT",reason="%s"}`
-		blocked  = `kafka_network_acceptor_acceptorblockedpercent_%s{listener="%s"}`
+		totalSeries, sslSeries = "kafka_network_connectionquotas_connectionscount_value", "kafka_network_connectionquotas_sslconnectionscount_value"
+		outcome                = `brokerlab_connections_outcome_total{listener="CLIENT",reason="%s"}`
+		blocked                = `kafka_network_acceptor_acceptorblockedpercent_%s{listener="%s"}`
 	)
 	inside := dial(t, b.Addr("INSIDE"))
 	roundTrip[*kmsg.ApiVersionsResponse](inside, versionsRequest(3))
-	setIPRate(inside, new("127.0.0.3"), 1e-7) // none at all
-	// At rest.
-	wait("the counts at rest", map[string]float64{
-		all: 1, ssl: 0, fmt.Sprintf(outcome, "admitted"): 0, fmt.Sprintf(blocked, "count", "CLIENT"): 0, fmt.Sprintf(blocked, "count", "SECURE"): 0,
+	setIPRate(inside, new("127.0.0.3"), 1e-7) // a rate so low that it admits no connection
+	// So far only the connection on INSIDE is open.
+	wantMetrics("the counts at rest", map[string]float64{
+		totalSeries: 1, sslSeries: 0, fmt.Sprintf(outcome, "admitted"): 0, fmt.Sprintf(blocked, "count", "CLIENT"): 0, fmt.Sprintf(blocked, "count", "SECURE"): 0,
 	})
-	// Two connections are admitted and a third waits. TLS has one slot of its own.
+	// Two connections on CLIENT are admitted and a third waits. One connection on SECURE takes the only slot of
+	// max.ssl.connections.
 	clients := []*connectionAttempt{connect(t, "127.0.0.1", b.Addr("CLIENT"), nil), connect(t, "127.0.0.1", b.Addr("CLIENT"), nil)}
 	secure := dial(t, b.Addr("SECURE"))
 	clients[0].wantServed("the first")
 	clients[1].wantServed("the second")
-	waits := connect(t, "127.0.0.1", b.Addr("CLIENT"), nil)
-	wait("two clients and one that waits", map[string]float64{
-		all: 4, ssl: 1, `brokerlab_connections_held{listener="CLIENT"}`: 1, fmt.Sprintf(outcome, "admitted"): 2,
+	waitingClient := connect(t, "127.0.0.1", b.Addr("CLIENT"), nil)
+	wantMetrics("two clients and one that waits", map[string]float64{
+		totalSeries: 4, sslSeries: 1, `brokerlab_connections_held{listener="CLIENT"}`: 1, fmt.Sprintf(outcome, "admitted"): 2,
 		`kafka_server_socket_server_metrics_connections{clientsoftwarename="raw-test",clientsoftwareversion="1.0",listener="CLIENT"}`:    2,
 		`kafka_server_socket_server_metrics_connections{clientsoftwarename="unknown",clientsoftwareversion="unknown",listener="SECURE"}`: 1,
 		`brokerlab_network_thread_connections{listener="CLIENT",networkprocessor="0"}`:                                                   2,
 	})
 	clients[0].close()
-	waits.wantServed("the third")
+	waitingClient.wantServed("the third")
 	body := scrapeMetrics(t, b)
 	if n := metricValue(body, fmt.Sprintf(blocked, "count", "CLIENT")); n <= 0 {
 		t.Errorf("blocked for %v ns, want some", n)
@@ -86,23 +87,23 @@ func TestMetricsReportEffectsOfConnectionLimits(t *testing.T) {
 	if n := metricValue(body, fmt.Sprintf(blocked, "count", "SECURE")); n != 0 {
 		t.Errorf("the other listener was blocked for %v ns, want 0", n)
 	}
-	// One address is refused by its connection limit, and another by its rate. The latter is not recorded in the accept
-	// rate.
-	waits.close()
+	// The address 127.0.0.9 is refused by its connection limit, and 127.0.0.3 by its connection rate. The refused
+	// connection does not count in the accept rate of 127.0.0.3.
+	waitingClient.close()
 	before := metricValue(scrapeMetrics(t, b), `kafka_server_socket_server_metrics_connection_accept_rate{listener="CLIENT"}`)
 	refused := dialFrom(t, "127.0.0.9", b.Addr("CLIENT"))
 	if _, err := refused.conn.Read(make([]byte, 1)); err == nil {
 		t.Error("a refused client is answered")
 	}
 	held := dialFrom(t, "127.0.0.3", b.Addr("CLIENT"))
-	wait("one refused and one held", map[string]float64{
+	wantMetrics("one refused and one held", map[string]float64{
 		fmt.Sprintf(outcome, "per_ip_limit"): 1, fmt.Sprintf(outcome, "per_ip_rate"): 1, fmt.Sprintf(outcome, "admitted"): 3,
 		`brokerlab_connections_throttled{listener="CLIENT"}`:                          1,
 		`kafka_server_socket_server_metrics_connection_accept_rate{ip="127.0.0.3"}`:   0,
 		`brokerlab_connections_closed_total{listener="CLIENT",reason="per_ip_rate"}`:  0,
 		`brokerlab_connections_closed_total{listener="CLIENT",reason="per_ip_limit"}`: 1,
 		`brokerlab_connections_outcome_total{listener="INSIDE",reason="admitted"}`:    1,
-		// excludes refused and throttled connections
+		// This counter excludes refused and throttled connections.
 		`kafka_server_socket_server_metrics_connection_creation_total{listener="CLIENT"}`: 3,
 	})
 	body = scrapeMetrics(t, b)
@@ -128,8 +129,8 @@ func TestMetricsReportEffectsOfConnectionLimits(t *testing.T) {
 	}
 	secure.close()
 	clients[1].close()
-	wait("all to be gone but the one inside", map[string]float64{
-		all: 1, ssl: 0, `brokerlab_connections_throttled{listener="CLIENT"}`: 0,
+	wantMetrics("all to be gone but the one inside", map[string]float64{
+		totalSeries: 1, sslSeries: 0, `brokerlab_connections_throttled{listener="CLIENT"}`: 0,
 		`brokerlab_connections_closed_total{listener="CLIENT",reason="per_ip_rate"}`: 1,
 	})
 }
@@ -165,7 +166,8 @@ func TestLabelsThatClientsChooseAreBounded(t *testing.T) {
 	}
 }
 
-// As in Kafka, each listener counts one authentication per connection. On an SSL listener, that is the TLS handshake.
+// As in Kafka, a connection on a SASL or TLS listener counts as one authentication. On an SSL listener, that is the TLS
+// handshake. A PLAINTEXT listener counts none.
 func TestMetricsCountAuthentications(t *testing.T) {
 	t.Parallel()
 	b := start(t, loadConfig(t, limitsBrokerProperties(t)+"metrics.listener=127.0.0.1:0\nconnection.failed.authentication.delay.ms=0\n"+

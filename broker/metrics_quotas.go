@@ -19,53 +19,55 @@ const maxQuotaGroupSeries = 100
 
 // collectClientQuotaMetrics sends Kafka's metrics of client quotas (KIP-13).
 func (b *Broker) collectClientQuotaMetrics(out chan<- prometheus.Metric) {
-	muted := map[string]int{}
+	mutedByCause := map[string]int{}
 	for c := range b.network.Connections() {
 		if mute, ok := c.Muted(); ok {
-			muted[mute.Cause]++
+			mutedByCause[mute.Cause]++
 		}
 	}
 	gauge(out, "kafka_server_produce_queue_size",
-		"Connections muted by producer_byte_rate.", float64(muted[protocol.ProducerByteRate]))
+		"Connections muted by producer_byte_rate.", float64(mutedByCause[protocol.ProducerByteRate]))
 	gauge(out, "kafka_server_fetch_queue_size",
-		"Connections muted by consumer_byte_rate.", float64(muted[protocol.ConsumerByteRate]))
+		"Connections muted by consumer_byte_rate.", float64(mutedByCause[protocol.ConsumerByteRate]))
 	collectQuotaGroupMetrics(out, "produce", b.clientQuotas.Produce.Usage())
 	collectQuotaGroupMetrics(out, "fetch", b.clientQuotas.Fetch.Usage())
 }
 
-// collectQuotaGroupMetrics sends the byte rate and throttle time of the busiest quota groups. kind is "produce" or
-// "fetch".
+// collectQuotaGroupMetrics sends the byte rate and throttle time of the busiest quota groups, and sorts usage for that.
+// It also sends the total byte rate of the clients that share a quota because too many groups are tracked. The kind
+// parameter is "produce" or "fetch".
 func collectQuotaGroupMetrics(out chan<- prometheus.Metric, kind string, usage []quota.Usage) {
 	slices.SortFunc(usage, func(a, b quota.Usage) int {
 		return cmp.Or(cmp.Compare(b.PerSecond, a.PerSecond), cmp.Compare(a.Group.User, b.Group.User),
 			cmp.Compare(a.Group.ClientID, b.Group.ClientID))
 	})
-	shown := map[quota.Group]bool{} // shortened names can be equal, and a duplicate series would fail the scrape
-	overflow := 0.0
+	// two groups can have the same shortened names, and a duplicate series would fail the scrape
+	exported := map[quota.Group]bool{}
+	overflowRate := 0.0
 	for _, u := range usage {
 		if u.Overflow {
-			overflow += u.PerSecond
+			overflowRate += u.PerSecond
 		}
-		if u.Overflow || len(shown) == maxQuotaGroupSeries {
+		if u.Overflow || len(exported) == maxQuotaGroupSeries {
 			continue
 		}
-		g := quota.Group{User: api.ShortName(sanitizeUser(u.Group.User)), ClientID: api.ShortName(u.Group.ClientID)}
-		if shown[g] {
+		shortGroup := quota.Group{User: api.ShortName(sanitizeUser(u.Group.User)), ClientID: api.ShortName(u.Group.ClientID)}
+		if exported[shortGroup] {
 			continue
 		}
-		shown[g] = true
-		labels := []string{"user", g.User, "client_id", g.ClientID}
-		const rate, throttle = "Bytes per second over the quota window.", "Average throttle time in milliseconds; NaN if there was none."
+		exported[shortGroup] = true
+		labels := []string{"user", shortGroup.User, "client_id", shortGroup.ClientID}
+		const rateHelp, throttleHelp = "Bytes per second over the quota window.", "Average throttle time in milliseconds; NaN if there was none."
 		if kind == "produce" {
-			gauge(out, "kafka_server_produce_byte_rate", rate, u.PerSecond, labels...)
-			gauge(out, "kafka_server_produce_throttle_time", throttle, u.ThrottleTime, labels...)
+			gauge(out, "kafka_server_produce_byte_rate", rateHelp, u.PerSecond, labels...)
+			gauge(out, "kafka_server_produce_throttle_time", throttleHelp, u.ThrottleTime, labels...)
 		} else {
-			gauge(out, "kafka_server_fetch_byte_rate", rate, u.PerSecond, labels...)
-			gauge(out, "kafka_server_fetch_throttle_time", throttle, u.ThrottleTime, labels...)
+			gauge(out, "kafka_server_fetch_byte_rate", rateHelp, u.PerSecond, labels...)
+			gauge(out, "kafka_server_fetch_throttle_time", throttleHelp, u.ThrottleTime, labels...)
 		}
 	}
 	gauge(out, "brokerlab_quota_overflow_byte_rate",
-		"Bytes per second of clients that share a quota because too many are tracked.", overflow, "type", kind)
+		"Bytes per second of clients that share a quota because too many are tracked.", overflowRate, "type", kind)
 }
 
 // sanitizeUser encodes a user name as Kafka does in metric tags.

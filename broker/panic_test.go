@@ -31,13 +31,13 @@ func (f logFunc) Handle(_ context.Context, r slog.Record) error {
 
 const panicLine = "recovered from a panic"
 
-// panicAt returns an option with a logger that panics at the first message that contains text. It counts the panics
-// that the broker logs in logged.
-func panicAt(text string, logged *atomic.Int32) broker.Option {
+// panicAt returns an option with a logger that panics at the first message that contains the given text. The logger
+// increments loggedPanics for each panic that the broker logs.
+func panicAt(text string, loggedPanics *atomic.Int32) broker.Option {
 	var done atomic.Bool
 	return broker.WithLog(slog.New(logFunc(func(r slog.Record) {
 		if r.Message == panicLine {
-			logged.Add(1)
+			loggedPanics.Add(1)
 		}
 		if strings.Contains(r.Message, text) && !done.Swap(true) {
 			panic("test")

@@ -28,8 +28,8 @@ type slowKafka struct {
 	proxy         netip.AddrPort
 	produces      atomic.Int64 // number of Produce requests that the cluster has processed
 	received      atomic.Int64 // number of bytes that the cluster has read
-	gate          sync.RWMutex // locked while responses are held back
-	dropResponses atomic.Bool  // if set, the connection is closed in place of a response
+	gate          sync.RWMutex // a test locks it to hold back the cluster's responses
+	dropResponses atomic.Bool  // if set, the cluster closes the connection instead of writing a response
 }
 
 func startSlowKafka(t *testing.T) *slowKafka {
@@ -81,13 +81,13 @@ func (c slowConn) Write(p []byte) (int, error) {
 
 // sendWhileResponsesAreHeld sends all frames as alice in one write. It holds back Kafka's responses until Kafka has
 // received the given number of full batches, and returns alice's connection.
-func (k *slowKafka) sendWhileResponsesAreHeld(t *testing.T, arrived int64, frames ...[]byte) *rawConn {
+func (k *slowKafka) sendWhileResponsesAreHeld(t *testing.T, fullBatches int64, frames ...[]byte) *rawConn {
 	t.Helper()
 	r := login(t, k.proxy, "alice")
 	k.gate.Lock()
 	defer k.gate.Unlock()
 	r.sendBytes(bytes.Join(frames, nil))
-	testenv.Eventually(t, "requests arrive before the first is answered", func() bool { return k.received.Load()/fullBatch == arrived })
+	testenv.Eventually(t, "requests arrive before the first is answered", func() bool { return k.received.Load()/fullBatch == fullBatches })
 	return r
 }
 
@@ -184,7 +184,7 @@ func TestPipelinedRequestsKeepTheirOrderAndAreAuthorized(t *testing.T) {
 			decodeResponse[*kmsg.ApiVersionsResponse](r, s.req)
 		}
 	}
-	// its response follows all requests that get no response
+	// Responses arrive in order, so this one shows that the broker has handled the acks=0 requests before it.
 	roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(0))
 	if n := k.produces.Load(); n != int64(written) {
 		t.Errorf("Kafka got %d requests, want the %d that were allowed", n, written)

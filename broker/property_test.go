@@ -63,9 +63,9 @@ func TestLongNoWellFormedRequestPanics(t *testing.T) {
 	}
 }
 
-// sendEveryVersion sends the random requests of one seed, and then restarts the broker on the same data directories. If
-// upstream is not nil, the broker uses a remote engine: the one at that address, or a new brokerlab engine if it is
-// empty.
+// sendEveryVersion sends random requests, generated from the seed, for every API version. It then restarts the broker
+// on the same data directories and checks that a topic has survived. If upstream is not nil, the broker uses a remote
+// engine: the one at that address, or a new brokerlab engine if the address is empty. Even seeds enable the authorizer.
 func sendEveryVersion(t *testing.T, seed uint64, upstream *string) {
 	t.Helper()
 	log := slog.New(logFunc(func(r slog.Record) {
@@ -74,7 +74,7 @@ func sendEveryVersion(t *testing.T, seed uint64, upstream *string) {
 		}
 	}))
 	dir, engineDir := t.TempDir(), t.TempDir()
-	open := func() (addr netip.AddrPort, stop func()) {
+	startBroker := func() (addr netip.AddrPort, stop func()) {
 		properties, stopEngine := []string{"node.id=1", "log.dirs=" + dir}, func() {}
 		if seed%2 == 0 {
 			properties = append(properties, withAuthorizer, "allow.everyone.if.no.acl.found=true")
@@ -93,45 +93,46 @@ func sendEveryVersion(t *testing.T, seed uint64, upstream *string) {
 		b, stopBroker := startStoppable(t, cfg, broker.WithLog(log))
 		return b.Addr("PLAINTEXT"), func() { stopBroker(); stopEngine() }
 	}
-	addr, stop := open()
-	g := &requester{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, addr: addr, r: dial(t, addr), pools: valuePools()}
-	var all []kmsg.Request
-	for _, row := range roundTrip[*kmsg.ApiVersionsResponse](g.r, versionsRequest(3)).ApiKeys {
+	addr, stop := startBroker()
+	sender := &requester{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, addr: addr, conn: dial(t, addr), pools: valuePools()}
+	var requests []kmsg.Request
+	for _, row := range roundTrip[*kmsg.ApiVersionsResponse](sender.conn, versionsRequest(3)).ApiKeys {
 		for version := row.MinVersion; version <= row.MaxVersion; version++ {
 			repeats := 3
 			if version == row.MaxVersion {
 				repeats = 15
 			}
 			for range repeats {
-				all = append(all, requestFor(row.ApiKey))
-				all[len(all)-1].SetVersion(version)
+				requests = append(requests, requestFor(row.ApiKey))
+				requests[len(requests)-1].SetVersion(version)
 			}
 		}
 	}
-	g.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	g.send(&kmsg.CreateACLsRequest{Version: 3, Creations: []kmsg.CreateACLsRequestCreation{{ // denies the topic to this client
+	sender.Shuffle(len(requests), func(i, j int) { requests[i], requests[j] = requests[j], requests[i] })
+	// once the topic has an ACL for alice, allow.everyone.if.no.acl.found no longer lets this client use it
+	sender.send(&kmsg.CreateACLsRequest{Version: 3, Creations: []kmsg.CreateACLsRequestCreation{{
 		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "denied", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 		Principal: "User:alice", Host: "*", Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeAllow,
 	}}})
 	answered, unanswered := 0, map[string]int{}
-	for i, req := range all {
+	for i, req := range requests {
 		if i%100 == 0 {
-			g.recreateResources()
+			sender.recreateResources()
 		}
-		g.fill("", reflect.ValueOf(req).Elem())
-		if g.send(req) != nil {
+		sender.fill("", reflect.ValueOf(req).Elem())
+		if sender.send(req) != nil {
 			answered++
 		} else {
 			unanswered[kmsg.NameForKey(req.Key())]++
 		}
 	}
-	t.Logf("%d of %d requests were answered; the others: %v", answered, len(all), unanswered)
-	if answered < len(all)/2 {
+	t.Logf("%d of %d requests were answered; the others: %v", answered, len(requests), unanswered)
+	if answered < len(requests)/2 {
 		t.Error("too few requests were answered")
 	}
-	g.recreateResources()
+	sender.recreateResources()
 	stop()
-	addr, _ = open()
+	addr, _ = startBroker()
 	if topics := fetchMetadata(dial(t, addr), "live").Topics; len(topics) != 1 || len(topics[0].Partitions) < 2 {
 		t.Errorf("after a restart, Metadata of the topic live = %+v", topics)
 	}
@@ -141,10 +142,11 @@ func sendEveryVersion(t *testing.T, seed uint64, upstream *string) {
 type requester struct {
 	*rand.Rand
 
-	t     *testing.T
-	addr  netip.AddrPort
-	r     *rawConn
-	pools map[string][]any // keyed by field name; "" holds the strings for all other fields
+	t    *testing.T
+	addr netip.AddrPort
+	conn *rawConn
+	// the values to choose from, keyed by field name; the key "" holds the strings for all other fields
+	pools map[string][]any
 }
 
 func valuePools() map[string][]any {
@@ -177,7 +179,8 @@ func valuePools() map[string][]any {
 
 // recreateResources ensures that there are two topics, a deleted topic, and a producer with a transactional ID.
 func (g *requester) recreateResources() {
-	g.send(&kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{ // a random ACL may have denied the topic
+	// a random ACL may have denied access to the topic "live"
+	g.send(&kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
 		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: new("live"), ResourcePatternType: kmsg.ACLResourcePatternTypeMatch,
 		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
 	}}})
@@ -198,8 +201,9 @@ func (g *requester) recreateResources() {
 	g.send(&kmsg.InitProducerIDRequest{Version: 4, TransactionalID: new("tx"), TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1})
 }
 
-// send returns the response to req, or nil if there is none. It waits only briefly, and then reconnects, if the request
-// may block on other clients or gets no response.
+// send returns the response to req, or nil if there is none, in which case it reconnects. It waits only 10 ms for
+// JoinGroup and SyncGroup, which may block on other members, and for a Produce with acks=0. Any other request must get
+// a response or a closed connection within a minute. CloseConnections requests are changed to validate only.
 func (g *requester) send(req kmsg.Request) kmsg.Response {
 	wait := time.Minute
 	switch r := req.(type) {
@@ -212,19 +216,19 @@ func (g *requester) send(req kmsg.Request) kmsg.Response {
 			wait = 10 * time.Millisecond
 		}
 	}
-	if err := g.r.conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+	if err := g.conn.conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		g.t.Fatal(err)
 	}
-	g.r.send(req)
-	_ = g.r.conn.SetReadDeadline(time.Now().Add(wait))
+	g.conn.send(req)
+	_ = g.conn.conn.SetReadDeadline(time.Now().Add(wait))
 	resp := req.ResponseKind()
-	body, err := g.r.readResponse(resp.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16())
+	body, err := g.conn.readResponse(resp.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16())
 	if err != nil {
 		if wait == time.Minute && errors.Is(err, os.ErrDeadlineExceeded) {
 			g.t.Fatalf("no response to %T%+v", req, req)
 		}
-		g.r.close()
-		g.r = dial(g.t, g.addr)
+		g.conn.close()
+		g.conn = dial(g.t, g.addr)
 		return nil
 	}
 	if err := resp.ReadFrom(body); err != nil {
@@ -257,8 +261,8 @@ func (g *requester) trackState(req kmsg.Request, resp kmsg.Response) {
 
 // awaitRegistration waits for a broker that has unregistered itself. It refuses new connections until it has registered again.
 func (g *requester) awaitRegistration() {
-	g.r.close()
-	g.r = dial(g.t, g.addr)
+	g.conn.close()
+	g.conn = dial(g.t, g.addr)
 	testenv.Eventually(g.t, "the broker to accept connections again", func() bool { return g.send(versionsRequest(3)) != nil })
 }
 

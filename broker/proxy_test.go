@@ -16,9 +16,9 @@ import (
 // proxy brokers.
 func TestTransactionsAndGroupsOfBothProtocolsPassThroughProxies(t *testing.T) {
 	t.Parallel()
-	all, _ := startThreeProxies(t)
+	brokers, _ := startThreeProxies(t)
 	ctx := testContext(t)
-	first := client(t, all[0].Addr("PLAINTEXT"), kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	first := client(t, brokers[0].Addr("PLAINTEXT"), kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(first)
 	if _, err := adm.CreateTopics(ctx, 6, 1, nil, "in", "out-classic", "out-consumer"); err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestTransactionsAndGroupsOfBothProtocolsPassThroughProxies(t *testing.T) {
 		}
 	}
 	for name, options := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}} {
-		s, err := kgo.NewGroupTransactSession(append(options, kgo.SeedBrokers(all[1].Addr("PLAINTEXT").String()), kgo.TransactionalID(name), kgo.ConsumerGroup(name),
+		s, err := kgo.NewGroupTransactSession(append(options, kgo.SeedBrokers(brokers[1].Addr("PLAINTEXT").String()), kgo.TransactionalID(name), kgo.ConsumerGroup(name),
 			kgo.ConsumeTopics("in"), kgo.DefaultProduceTopic("out-"+name), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 		if err != nil {
 			t.Fatal(err)
@@ -60,7 +60,7 @@ func TestTransactionsAndGroupsOfBothProtocolsPassThroughProxies(t *testing.T) {
 		if lag, err := adm.Lag(ctx, name); err != nil || lag[name].Lag.Total() != 0 {
 			t.Errorf("group %s lags by %d, %v, want 0", name, lag[name].Lag.Total(), err)
 		}
-		reader := client(t, all[2].Addr("PLAINTEXT"), kgo.ConsumeTopics("out-"+name), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		reader := client(t, brokers[2].Addr("PLAINTEXT"), kgo.ConsumeTopics("out-"+name), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		read := map[string]int{}
 		for len(read) < n {
@@ -81,17 +81,18 @@ func TestTransactionsAndGroupsOfBothProtocolsPassThroughProxies(t *testing.T) {
 // Several requests are pipelined. No acks=0 request may be lost, and none may get a response.
 func TestAcksZeroProducePassesThroughAProxy(t *testing.T) {
 	t.Parallel()
-	all, _ := startThreeProxies(t)
+	brokers, _ := startThreeProxies(t)
 	ctx := testContext(t)
-	if _, err := kadm.NewClient(client(t, all[0].Addr("PLAINTEXT"))).CreateTopic(ctx, 1, 1, nil, "silent"); err != nil {
+	if _, err := kadm.NewClient(client(t, brokers[0].Addr("PLAINTEXT"))).CreateTopic(ctx, 1, 1, nil, "silent"); err != nil {
 		t.Fatal(err)
 	}
-	leader := fetchMetadata(dial(t, all[0].Addr("PLAINTEXT")), "silent").Topics[0].Partitions[0].Leader
-	r := dial(t, all[leader-1].Addr("PLAINTEXT"))
+	leader := fetchMetadata(dial(t, brokers[0].Addr("PLAINTEXT")), "silent").Topics[0].Partitions[0].Leader
+	r := dial(t, brokers[leader-1].Addr("PLAINTEXT"))
 	checkAcksZero(t, r, "silent", 5)
 }
 
-// An upstream cluster may throttle clients, and may use key 93 for an API of its own.
+// An upstream cluster may throttle clients, and the proxy passes its throttle time on. The upstream cluster may also
+// use API key 93 for something other than ListClientConnections, and the proxy must not advertise those versions.
 func TestProxyForwardsThrottleTimeButNotUpstreamKey93(t *testing.T) {
 	t.Parallel()
 	const wait = 1234
@@ -107,27 +108,27 @@ func TestProxyForwardsThrottleTimeButNotUpstreamKey93(t *testing.T) {
 	kafka.ControlKey(kmsg.ApiVersions.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		kafka.KeepControl()
 		resp := &kmsg.ApiVersionsResponse{Version: req.GetVersion(), ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: 93, MaxVersion: 5}}}
-		for key, most := range map[kmsg.Key]int16{kmsg.Metadata: 12, kmsg.ApiVersions: 4, kmsg.ListGroups: 4} {
-			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: most})
+		for key, maxVersion := range map[kmsg.Key]int16{kmsg.Metadata: 12, kmsg.ApiVersions: 4, kmsg.ListGroups: 4} {
+			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: maxVersion})
 		}
 		return resp, nil, true
 	})
 	_, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
-	for _, more := range [][]string{nil, {"list.client.connections.api.key=96"}} {
-		b, stop := startStoppable(t, proxyConfig(t, 0, kafka.ListenAddrs()[0], metadata, more...))
+	for _, extraProperties := range [][]string{nil, {"list.client.connections.api.key=96"}} {
+		b, stop := startStoppable(t, proxyConfig(t, 0, kafka.ListenAddrs()[0], metadata, extraProperties...))
 		r := dial(t, b.Addr("PLAINTEXT"))
 		if resp := roundTrip[*kmsg.ListGroupsResponse](r, &kmsg.ListGroupsRequest{Version: 4}); resp.ThrottleMillis != wait {
 			t.Errorf("ListGroups tells to wait for %d ms, want %d", resp.ThrottleMillis, wait)
 		}
-		most := map[int16]int16{}
+		maxVersion := map[int16]int16{}
 		for _, k := range roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3)).ApiKeys {
-			most[k.ApiKey] = k.MaxVersion
+			maxVersion[k.ApiKey] = k.MaxVersion
 		}
-		if version, offered := most[93]; offered != (more == nil) || version != 0 {
-			t.Errorf("with %q key 93 is offered: %t, up to version %d; want ours or none", more, offered, version)
+		if version, offered := maxVersion[93]; offered != (extraProperties == nil) || version != 0 {
+			t.Errorf("with %q key 93 is offered: %t, up to version %d; want ours or none", extraProperties, offered, version)
 		}
-		if _, offered := most[kmsg.JoinGroup.Int16()]; offered || most[kmsg.ListGroups.Int16()] != 4 {
-			t.Errorf("with %q versions go up to %v, want what the engine has", more, most)
+		if _, offered := maxVersion[kmsg.JoinGroup.Int16()]; offered || maxVersion[kmsg.ListGroups.Int16()] != 4 {
+			t.Errorf("with %q versions go up to %v, want what the engine has", extraProperties, maxVersion)
 		}
 		stop()
 	}

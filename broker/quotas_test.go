@@ -41,7 +41,7 @@ type quotaEntry struct {
 	}
 }
 
-func TestClientQuotaRequestsGetKafkasResponses(t *testing.T) { //nolint:tparallel // one broker is asked by one case after the other
+func TestClientQuotaRequestsGetKafkasResponses(t *testing.T) { //nolint:tparallel // the subtests share one broker, so they must run one after the other
 	t.Parallel()
 	content, err := os.ReadFile("testdata/quotas-4.4.0.json")
 	if err != nil {

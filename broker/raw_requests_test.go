@@ -75,7 +75,8 @@ func (r *rawConn) send(req kmsg.Request) {
 	r.sendBytes(encodeRequest(req))
 }
 
-// readResponse reads one response and returns its body. [io.EOF] means that the broker closed the connection instead.
+// readResponse reads one response and returns its body. The flexible parameter says whether the response header has
+// tagged fields. [io.EOF] means that the broker closed the connection instead of responding.
 func (r *rawConn) readResponse(flexible bool) ([]byte, error) {
 	r.t.Helper()
 	var size [4]byte
@@ -180,7 +181,7 @@ func TestApiVersionsRespondsToUnknownVersions(t *testing.T) {
 		if err != nil {
 			t.Fatalf("ApiVersions v%d: %v", version, err)
 		}
-		// UNSUPPORTED_VERSION (35) with one entry: key 18, versions 0 to 5.
+		// The body is UNSUPPORTED_VERSION (35) with one API entry: key 18, versions 0 to 5.
 		if want := []byte{0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 5}; !bytes.Equal(body, want) {
 			t.Errorf("ApiVersions v%d = %v, want %v", version, body, want)
 		}

@@ -25,15 +25,15 @@ import (
 )
 
 // reconfiguration is a prepared change of the broker's listeners and limits. [Broker.prepareReconfiguration] creates it
-// from a change of dynamic configs, while the API server holds its lock for config changes. It ends with a call of
-// commit or discard.
+// from a change of dynamic configs, while the API server holds its lock for config changes. [Broker.listenAll] creates
+// one for the listeners at startup. Its creator must arrange for either the commit or the discard method to be called.
 type reconfiguration struct {
-	broker   *Broker
-	next     []*boundListener // all listeners after the change, in order
-	added    []*network.Bound // sockets of the new listeners
-	removed  []*boundListener // listeners that the change removes
-	resized  map[string]int   // new number of network threads, keyed by listener name
-	reloaded []string         // names of the listeners whose TLS or SASL settings were reloaded, for the log
+	broker        *Broker
+	nextListeners []*boundListener // all listeners after the change, in order
+	addedSockets  []*network.Bound // sockets of the new listeners
+	removed       []*boundListener // listeners that the change removes
+	resized       map[string]int   // new number of network threads, keyed by listener name
+	reloaded      []string         // names of the listeners whose TLS or SASL settings were reloaded, for the log
 
 	limits              quota.Config
 	ipOverrides         ipOverrides
@@ -55,11 +55,12 @@ func (b *Broker) prepareReconfiguration(change api.Alteration) (api.Prepared, er
 	return api.Prepared{Commit: r.commit, Discard: r.discard}, nil
 }
 
-// isAltered reports whether the change sets or deletes the named config. Setting it to the same value counts too.
+// isAltered reports whether the change sets or deletes the named dynamic config. A request that sets the config to its
+// current value counts too.
 func isAltered(change api.Alteration, name string) bool {
-	oldValue, had := change.Now[name]
-	newValue, has := change.Next[name]
-	return had != has || oldValue != newValue || change.Named[name]
+	oldValue, wasSet := change.Now[name]
+	newValue, isSet := change.Next[name]
+	return wasSet != isSet || oldValue != newValue || change.Named[name]
 }
 
 // alteredProperties returns the names, without prefixes, of the altered properties that apply to a listener. These are
@@ -71,21 +72,22 @@ func alteredProperties(change api.Alteration, listener string) map[string]bool {
 			if !isAltered(change, key) {
 				continue
 			}
-			rest := key
+			keyWithoutListener := key
 			if keyListener, unprefixed, prefixed := kafkaconfig.SplitListener(key); prefixed {
 				if !strings.EqualFold(keyListener, listener) {
 					continue
 				}
-				rest = unprefixed
+				keyWithoutListener = unprefixed
 			}
-			name, _ := splitMechanism(rest)
+			name, _ := splitMechanism(keyWithoutListener)
 			names[name] = true
 		}
 	}
 	return names
 }
 
-// plan computes the listeners and limits after the change, and binds the new listeners.
+// plan computes the listeners, limits and effective config values after the change. It reloads the altered settings of
+// the listeners that stay, and binds the new listeners. If it fails, the caller must discard the reconfiguration.
 func (r *reconfiguration) plan(change api.Alteration) error {
 	b := r.broker
 	merged := dynamicconfig.Merge(b.cfg.Properties, nil, change.Next)
@@ -97,16 +99,18 @@ func (r *reconfiguration) plan(change api.Alteration) error {
 	for i := range wanted {
 		listener := &wanted[i]
 		index := slices.IndexFunc(current, func(l *boundListener) bool { return l.Name == listener.Name })
-		// Once the broker serves clients, an existing listener keeps its address until a restart, as in Kafka.
+		// An existing listener keeps its socket. Once the broker serves clients, it also keeps its address until a
+		// restart, as in Kafka. Before that, a listener whose address has changed is bound again below.
 		if index >= 0 &&
 			(b.serving.Load() || current[index].Host == listener.Host && current[index].Port == listener.Port) {
 			updated, updateErr := r.updateListener(change, merged, current[index])
 			if updateErr != nil {
 				return updateErr
 			}
-			r.next = append(r.next, updated)
+			r.nextListeners = append(r.nextListeners, updated)
 			continue
 		}
+		// A static listener's loaded settings can be used as they are, unless a dynamic config applies to it.
 		if r.isStaticListener(listener) &&
 			len(alteredProperties(api.Alteration{Next: change.Next}, listener.Name)) == 0 {
 			err = r.addListener(*listener)
@@ -117,8 +121,9 @@ func (r *reconfiguration) plan(change api.Alteration) error {
 			return err
 		}
 	}
+	// An updated listener shares its tls pointer with the old one, so a listener without such a successor is removed.
 	for _, l := range current {
-		if !slices.ContainsFunc(r.next, func(n *boundListener) bool { return n.tls == l.tls }) {
+		if !slices.ContainsFunc(r.nextListeners, func(n *boundListener) bool { return n.tls == l.tls }) {
 			r.removed = append(r.removed, l)
 		}
 	}
@@ -127,29 +132,31 @@ func (r *reconfiguration) plan(change api.Alteration) error {
 	return nil
 }
 
-// planLimits computes the connection limits after the change.
+// planLimits computes the connection limits after the change. A failure to resolve the per-IP overrides does not fail
+// the change: it is stored, and [reconfiguration.commit] logs it.
 func (r *reconfiguration) planLimits(change api.Alteration, merged dynamicconfig.Values) {
 	b := r.broker
 	r.ipOverrides, r.overridesErr = b.nextIPOverrides(merged)
-	r.limits = b.cfg.quotaConfig(merged, r.next, r.ipOverrides)
+	r.limits = b.cfg.quotaConfig(merged, r.nextListeners, r.ipOverrides)
 	if r.overridesErr != nil {
 		r.overridesErrMessage = change.UnappliedMessage(dynamicconfig.PerIPOverrides)
 	}
 }
 
-// wantedListeners returns the listeners that should exist after the change. Those that come from a dynamic listeners
-// config have only their name, protocol and addresses filled in.
+// wantedListeners returns the listeners that should exist after the change. These are the current ones if neither the
+// "listeners" config nor the protocol map is altered, and otherwise the static ones if there is no dynamic "listeners"
+// config. Listeners from a dynamic config have only their name, protocol and addresses filled in.
 func (r *reconfiguration) wantedListeners(
 	change api.Alteration, merged dynamicconfig.Values, current []*boundListener,
 ) ([]ListenerConfig, error) {
-	var all []ListenerConfig
+	var wanted []ListenerConfig
 	if !isAltered(change, "listeners") && !isAltered(change, "listener.security.protocol.map") {
 		for _, l := range current {
-			all = append(all, *l.ListenerConfig)
+			wanted = append(wanted, *l.ListenerConfig)
 		}
-		return all, nil
+		return wanted, nil
 	}
-	if _, dynamic := change.Next["listeners"]; !dynamic {
+	if _, hasDynamicListeners := change.Next["listeners"]; !hasDynamicListeners {
 		return r.broker.cfg.Listeners, nil
 	}
 	l := r.newLoader(merged)
@@ -173,17 +180,17 @@ func (r *reconfiguration) wantedListeners(
 		if i := slices.IndexFunc(advertised, func(a endpoint) bool { return a.Name == e.Name }); i >= 0 {
 			c.AdvertisedHost, c.AdvertisedPort = advertised[i].Host, advertised[i].Port
 		}
-		all = append(all, c)
+		wanted = append(wanted, c)
 	}
-	return all, l.singleLineError()
+	return wanted, l.singleLineError()
 }
 
-// isStaticListener reports whether c is a listener of the static configuration, whose TLS and SASL settings are loaded
-// already.
+// isStaticListener reports whether c has the name, address and thread count of a listener of the static configuration,
+// whose TLS and SASL settings are loaded already.
 func (r *reconfiguration) isStaticListener(c *ListenerConfig) bool {
-	all := r.broker.cfg.Listeners
-	return len(all) > 0 && slices.ContainsFunc(all, func(o ListenerConfig) bool {
-		return o.Name == c.Name && o.Host == c.Host && o.Port == c.Port && o.Threads == c.Threads
+	staticListeners := r.broker.cfg.Listeners
+	return len(staticListeners) > 0 && slices.ContainsFunc(staticListeners, func(static ListenerConfig) bool {
+		return static.Name == c.Name && static.Host == c.Host && static.Port == c.Port && static.Threads == c.Threads
 	})
 }
 
@@ -205,13 +212,13 @@ func (l *configLoader) singleLineError() error {
 }
 
 // updateListener returns a copy of an existing listener with the altered thread count, SASL settings and TLS settings
-// applied.
+// applied. It also records the listener in r.resized and r.reloaded, for the commit.
 func (r *reconfiguration) updateListener(
 	change api.Alteration, merged dynamicconfig.Values, old *boundListener,
 ) (*boundListener, error) {
 	altered := alteredProperties(change, old.Name)
 	config := *old.ListenerConfig
-	next := &boundListener{
+	updated := &boundListener{
 		ListenerConfig: &config, bound: old.bound, advertised: old.advertised, tls: old.tls, nextTLS: old.tls.Load(),
 	}
 	l := r.newLoader(merged)
@@ -228,34 +235,35 @@ func (r *reconfiguration) updateListener(
 		r.reloaded = append(r.reloaded, old.Name)
 	}
 	if config.Protocol.TLS() && slices.ContainsFunc(slices.Collect(maps.Keys(altered)), isTLS) {
-		if err := r.renewTLS(l, next); err != nil {
+		if err := r.renewTLS(l, updated); err != nil {
 			return nil, err
 		}
 		r.reloaded = append(r.reloaded, old.Name)
 	}
-	return next, l.singleLineError()
+	return updated, l.singleLineError()
 }
 
-// renewTLS reloads a listener's key and trust stores into next. The new certificate must keep the subject and
-// alternative names of the old one, unless the static configuration sets ssl.allow.dn.changes or ssl.allow.san.changes.
-// Dynamic values of these two have no effect.
-func (r *reconfiguration) renewTLS(l *configLoader, next *boundListener) error {
+// renewTLS reloads a listener's key store, trust store and principal mapping rules, and stores the results in the
+// listener. The new certificate must keep the subject and alternative names of the old one, unless the static
+// configuration sets ssl.allow.dn.changes or ssl.allow.san.changes. Dynamic values of these two properties have no
+// effect.
+func (r *reconfiguration) renewTLS(l *configLoader, listener *boundListener) error {
 	const errorPrefix = "Validation of dynamic config update of SSLFactory failed: org.apache.kafka.common."
-	var static, dynamic listenerProperties
-	l.decode(&dynamic, scope{listener: next.Name})
-	config, err := l.reloadTLS(next.ListenerConfig, dynamic)
+	var static, effective listenerProperties
+	l.decode(&effective, scope{listener: listener.Name})
+	config, err := l.reloadTLS(listener.ListenerConfig, effective)
 	if err != nil {
 		return errors.New(errorPrefix + "errors.InvalidConfigurationException: " + err.Error())
 	}
-	r.newLoader(r.broker.cfg.Properties).decode(&static, scope{listener: next.Name})
-	if err = keystore.CheckRenewals(next.nextTLS.Certificates, config.Certificates, static.AllowDNChanges, static.AllowSANChanges); err != nil {
+	r.newLoader(r.broker.cfg.Properties).decode(&static, scope{listener: listener.Name})
+	if err = keystore.CheckRenewals(listener.nextTLS.Certificates, config.Certificates, static.AllowDNChanges, static.AllowSANChanges); err != nil {
 		return errors.New(errorPrefix + "config.ConfigException: " + err.Error())
 	}
-	rules, err := sasl.ParseRules(dynamic.MappingRules)
+	rules, err := sasl.ParseRules(effective.MappingRules)
 	if err != nil {
 		return err
 	}
-	next.nextTLS, next.TLS, next.Principals = config, config, rules
+	listener.nextTLS, listener.TLS, listener.Principals = config, config, rules
 	return nil
 }
 
@@ -266,21 +274,23 @@ func (l *configLoader) reloadTLS(c *ListenerConfig, p listenerProperties) (*tls.
 	case p.KeystoreLocation != "" && p.KeystoreType == "PEM" && p.KeystorePassword != "":
 		return nil, errors.New("SSL key store password cannot be specified with PEM format, only key password may be specified")
 	case p.KeystoreLocation != "" && p.KeystoreType != "PEM" && p.KeystorePassword == "":
-		return nil, errors.New("SSL key store is specified, but key store password is not specified.") //nolint:revive,staticcheck // Kafka's text
+		return nil, errors.New("SSL key store is specified, but key store password is not specified.") //nolint:revive,staticcheck // the message is Kafka's, with its capital letter and period
 	}
 	config := l.loadTLS(c.Name, c.Protocol)
+	// A problem with a store's file starts with the file's location. Reword it as Kafka does.
 	for _, problem := range l.problems {
 		text := problem.Err.Error()
-		for location, kind := range map[string]string{p.KeystoreLocation: p.KeystoreType, p.TruststoreLocation: p.TruststoreType} {
+		for location, storeType := range map[string]string{p.KeystoreLocation: p.KeystoreType, p.TruststoreLocation: p.TruststoreType} {
 			if location != "" && strings.HasPrefix(text, location+": ") {
-				return nil, fmt.Errorf("Failed to load %s SSL keystore %s", kind, text) //nolint:staticcheck // Kafka's text
+				return nil, fmt.Errorf("Failed to load %s SSL keystore %s", storeType, text) //nolint:staticcheck // the message is Kafka's, with its capital letter
 			}
 		}
 	}
 	return config, l.singleLineError()
 }
 
-// loadAndAddListener loads a new listener's TLS and SASL settings from merged, and then calls addListener.
+// loadAndAddListener loads a new listener's TLS and SASL settings from the merged static and dynamic configs, and then
+// calls addListener.
 func (r *reconfiguration) loadAndAddListener(merged dynamicconfig.Values, config ListenerConfig) error {
 	l := r.newLoader(merged)
 	l.loadSecurity(&config)
@@ -290,7 +300,8 @@ func (r *reconfiguration) loadAndAddListener(merged dynamicconfig.Values, config
 	return r.addListener(config)
 }
 
-// addListener binds a new listener. It does not accept connections before the commit.
+// addListener binds a new listener's socket and adds the listener to the reconfiguration. The listener accepts no
+// connections before the commit.
 func (r *reconfiguration) addListener(config ListenerConfig) error {
 	l := &boundListener{ListenerConfig: &config, tls: &atomic.Pointer[tls.Config]{}, nextTLS: config.TLS}
 	l.tls.Store(config.TLS)
@@ -298,18 +309,20 @@ func (r *reconfiguration) addListener(config ListenerConfig) error {
 	if err != nil {
 		return err
 	}
-	r.added, r.next = append(r.added, socket), append(r.next, l)
+	r.addedSockets, r.nextListeners = append(r.addedSockets, socket), append(r.nextListeners, l)
 	return nil
 }
 
 // discard closes the sockets of the new listeners.
 func (r *reconfiguration) discard() {
-	for _, socket := range r.added {
+	for _, socket := range r.addedSockets {
 		socket.Discard()
 	}
 }
 
-// commit applies the change. The returned function closes the connections of the removed listeners and network threads.
+// commit applies the change: it removes and starts listeners, installs the new TLS and SASL settings, limits and thread
+// counts, and updates the broker's registration. Failures are only logged. The returned function closes the connections
+// of the removed listeners and network threads.
 func (r *reconfiguration) commit() (finish func()) {
 	b := r.broker
 	var closers []func()
@@ -322,10 +335,10 @@ func (r *reconfiguration) commit() (finish func()) {
 		closers = append(closers, closeConnections)
 		b.log.Info("listener removed", slog.String("listener", l.Name), slog.String("address", l.bound.String()))
 	}
-	for _, l := range r.next {
+	for _, l := range r.nextListeners {
 		l.tls.Store(l.nextTLS)
 	}
-	b.listeners.Store(&r.next)
+	b.listeners.Store(&r.nextListeners)
 	if r.overridesErr != nil {
 		b.log.Error(r.overridesErrMessage, slog.Any("error", r.overridesErr)) //nolint:sloglint // the message is Kafka's, and contains config names
 	}
@@ -340,7 +353,7 @@ func (r *reconfiguration) commit() (finish func()) {
 		}
 		closers = append(closers, closeConnections)
 	}
-	for _, socket := range r.added {
+	for _, socket := range r.addedSockets {
 		if err := socket.Serve(); err != nil {
 			b.log.Error("cannot start a listener", slog.Any("error", err))
 		}
@@ -381,12 +394,13 @@ func (b *Broker) bind(l *boundListener) (*network.Bound, error) {
 	return socket, nil
 }
 
-// publishListeners passes the current listeners and their settings to the API and SASL servers. leaving holds removed
-// listeners whose connections are still open and need responses.
-func (b *Broker) publishListeners(leaving []*boundListener) {
-	all := map[string]api.Listener{}
-	mechanisms, plain, lifetimes := map[string][]string{}, map[string]map[string]string{}, map[string]map[string]time.Duration{}
-	for _, l := range slices.Concat(leaving, *b.listeners.Load()) {
+// publishListeners passes the current listeners and their settings to the API and SASL servers. It also determines and
+// logs the advertised address of each new listener. The removed listeners are published too, because their connections
+// are still open and need responses.
+func (b *Broker) publishListeners(removed []*boundListener) {
+	apiListeners := map[string]api.Listener{}
+	mechanisms, plainUsers, lifetimes := map[string][]string{}, map[string]map[string]string{}, map[string]map[string]time.Duration{}
+	for _, l := range slices.Concat(removed, *b.listeners.Load()) {
 		if l.advertised.Port == 0 {
 			host, port := b.advertisedAddress(context.Background(), l)
 			l.advertised = api.Endpoint{Host: host, Port: port}
@@ -394,22 +408,23 @@ func (b *Broker) publishListeners(leaving []*boundListener) {
 				slog.String("address", l.bound.String()), slog.String("advertised",
 					net.JoinHostPort(host, strconv.Itoa(int(port)))))
 		}
-		all[l.Name] = api.Listener{Advertised: l.advertised, Protocol: string(l.Protocol), Principals: l.Principals}
+		apiListeners[l.Name] = api.Listener{Advertised: l.advertised, Protocol: string(l.Protocol), Principals: l.Principals}
 		if l.Protocol.SASL() {
-			mechanisms[l.Name], plain[l.Name], lifetimes[l.Name] = l.Mechanisms, l.Plain, l.MaxReauth
+			mechanisms[l.Name], plainUsers[l.Name], lifetimes[l.Name] = l.Mechanisms, l.Plain, l.MaxReauth
 		}
 	}
-	b.api.SetListeners(all)
-	b.sasl.Update(mechanisms, plain, func(listener, mechanism string) time.Duration {
+	b.api.SetListeners(apiListeners)
+	b.sasl.Update(mechanisms, plainUsers, func(listener, mechanism string) time.Duration {
 		return lifetimes[listener][mechanism]
 	})
 }
 
-// isBrokerlabOnlyProperty reports whether name is a property that brokerlab reads and Kafka does not have. Such
+// isBrokerlabOnlyProperty reports whether the named property is one that brokerlab reads and Kafka does not have. Such
 // properties are read only at startup, and cannot be altered.
 func isBrokerlabOnlyProperty(name string) bool {
 	switch name {
-	// Kafka's authorizer reads these, and its broker treats them as custom configs
+	// These two are missing from Kafka's table of broker configs, but are not brokerlab's own: Kafka's authorizer reads
+	// them, and its broker treats them as custom configs.
 	case "super.users", "allow.everyone.if.no.acl.found":
 		return false
 	}

@@ -28,13 +28,13 @@ import (
 
 // startReconfigurableBroker starts a broker to which the listeners ADDED and SPARE can be added. They are not
 // advertised, because an advertised listener cannot be removed.
-func startReconfigurableBroker(t *testing.T, more string, opts ...broker.Option) *broker.Broker {
+func startReconfigurableBroker(t *testing.T, extraProperties string, opts ...broker.Option) *broker.Broker {
 	t.Helper()
 	return start(t, loadConfig(t, `listeners=PLAINTEXT://127.0.0.1:0
 advertised.listeners=PLAINTEXT://127.0.0.1:0
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,ADDED:PLAINTEXT,SPARE:SASL_PLAINTEXT
 metrics.listener=127.0.0.1:0
-`+more), opts...)
+`+extraProperties), opts...)
 }
 
 func mustAlter(r *rawConn, resource string, configs map[string]*string) {
@@ -72,62 +72,62 @@ func TestListenerIsAddedAndRemovedWhileClientsAreConnected(t *testing.T) {
 		return r
 	}}
 	b := startReconfigurableBroker(t, "", broker.WithKernel(kernel))
-	old := dial(t, b.Addr("PLAINTEXT"))
-	mustAlter(old, "1", map[string]*string{"listeners": new("PLAINTEXT://127.0.0.1:0,ADDED://127.0.0.1:0")})
+	plaintextConn := dial(t, b.Addr("PLAINTEXT"))
+	mustAlter(plaintextConn, "1", map[string]*string{"listeners": new("PLAINTEXT://127.0.0.1:0,ADDED://127.0.0.1:0")})
 
-	at := b.Addr("ADDED")
+	addedAddr := b.Addr("ADDED")
 	kernel.mu.Lock()
-	if !slices.Contains(kernel.watched, at.Port()) {
-		t.Errorf("watched ports %v, want %d among them", kernel.watched, at.Port())
+	if !slices.Contains(kernel.watched, addedAddr.Port()) {
+		t.Errorf("watched ports %v, want %d among them", kernel.watched, addedAddr.Port())
 	}
 	kernel.mu.Unlock()
-	through := dial(t, at)
+	addedConn := dial(t, addedAddr)
 	metadata := kmsg.NewPtrMetadataRequest()
 	metadata.Version = 12
-	if brokers := roundTrip[*kmsg.MetadataResponse](through, metadata).Brokers; len(brokers) != 1 || brokers[0].Port != int32(at.Port()) {
-		t.Errorf("Metadata through ADDED = %+v, want port %d", brokers, at.Port())
+	if brokers := roundTrip[*kmsg.MetadataResponse](addedConn, metadata).Brokers; len(brokers) != 1 || brokers[0].Port != int32(addedAddr.Port()) {
+		t.Errorf("Metadata through ADDED = %+v, want port %d", brokers, addedAddr.Port())
 	}
 	cluster := kmsg.NewPtrDescribeClusterRequest()
-	if brokers := roundTrip[*kmsg.DescribeClusterResponse](through, cluster).Brokers; len(brokers) != 1 || brokers[0].Port != int32(at.Port()) {
-		t.Errorf("DescribeCluster through ADDED = %+v, want port %d", brokers, at.Port())
+	if brokers := roundTrip[*kmsg.DescribeClusterResponse](addedConn, cluster).Brokers; len(brokers) != 1 || brokers[0].Port != int32(addedAddr.Port()) {
+		t.Errorf("DescribeCluster through ADDED = %+v, want port %d", brokers, addedAddr.Port())
 	}
-	if findConnection(listConnections(old, nil, nil, new("ADDED")).Connections, through) == nil {
+	if findConnection(listConnections(plaintextConn, nil, nil, new("ADDED")).Connections, addedConn) == nil {
 		t.Error("the list does not show the connection through ADDED")
 	}
 	if series := `kafka_server_socket_server_metrics_connection_count{listener="ADDED"} 1`; !strings.Contains(scrapeMetrics(t, b), series) {
 		t.Errorf("metrics lack %s", series)
 	}
-	if ports := roundTrip[*protocol.DescribeKernelResponse](old, protocol.NewPtrDescribeKernelRequest()).Ports; len(ports) != 2 {
+	if ports := roundTrip[*protocol.DescribeKernelResponse](plaintextConn, protocol.NewPtrDescribeKernelRequest()).Ports; len(ports) != 2 {
 		t.Errorf("DescribeKernel has ports %+v, want two", ports)
 	}
 
 	// A request that removes its own listener still gets a response.
-	mustAlter(through, "1", map[string]*string{"listeners": nil})
-	through.wantClosedWithoutResponse("a connection of a listener that was removed")
-	testenv.Eventually(t, "the connection leaves the list", func() bool { return len(listConnections(old, nil, nil, new("ADDED")).Connections) == 0 })
+	mustAlter(addedConn, "1", map[string]*string{"listeners": nil})
+	addedConn.wantClosedWithoutResponse("a connection of a listener that was removed")
+	testenv.Eventually(t, "the connection leaves the list", func() bool { return len(listConnections(plaintextConn, nil, nil, new("ADDED")).Connections) == 0 })
 	testenv.Eventually(t, "the connection is remembered as closed by the change", func() bool {
-		closed := roundTrip[*protocol.DescribeClosedConnectionsResponse](old, protocol.NewPtrDescribeClosedConnectionsRequest()).Connections
+		closed := roundTrip[*protocol.DescribeClosedConnectionsResponse](plaintextConn, protocol.NewPtrDescribeClosedConnectionsRequest()).Connections
 		return slices.ContainsFunc(closed, func(c protocol.DescribeClosedConnectionsResponseConnection) bool {
 			return c.ListenerName == "ADDED" && c.Reason == "listener_changed"
 		})
 	})
 	var d net.Dialer
-	if conn, err := d.DialContext(testContext(t), "tcp", at.String()); err == nil {
+	if conn, err := d.DialContext(testContext(t), "tcp", addedAddr.String()); err == nil {
 		_ = conn.Close()
 		t.Error("the removed listener still takes connections")
 	}
 	if strings.Contains(scrapeMetrics(t, b), `listener="ADDED"`) {
 		t.Error("metrics still show ADDED")
 	}
-	if ports := roundTrip[*protocol.DescribeKernelResponse](old, protocol.NewPtrDescribeKernelRequest()).Ports; len(ports) != 1 {
+	if ports := roundTrip[*protocol.DescribeKernelResponse](plaintextConn, protocol.NewPtrDescribeKernelRequest()).Ports; len(ports) != 1 {
 		t.Errorf("DescribeKernel has ports %+v, want one", ports)
 	}
 	if b.Addr("ADDED") != (netip.AddrPort{}) {
 		t.Errorf("Addr(ADDED) = %v, want none", b.Addr("ADDED"))
 	}
 	// The listener's name and port can be used again.
-	mustAlter(old, "1", map[string]*string{"listeners": new("PLAINTEXT://127.0.0.1:0,ADDED://" + at.String())})
-	roundTrip[*kmsg.MetadataResponse](dial(t, at), metadata)
+	mustAlter(plaintextConn, "1", map[string]*string{"listeners": new("PLAINTEXT://127.0.0.1:0,ADDED://" + addedAddr.String())})
+	roundTrip[*kmsg.MetadataResponse](dial(t, addedAddr), metadata)
 }
 
 func TestClientsKeepWorkingWhileThreadCountsChange(t *testing.T) {
@@ -142,8 +142,8 @@ func TestClientsKeepWorkingWhileThreadCountsChange(t *testing.T) {
 		c := client(t, b.Addr("PLAINTEXT"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("carried"), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
 		producing.Go(func() {
 			for stop.Err() == nil {
-				// franz-go gives up if a connection closes before the first response, because it assumes that SASL or
-				// TLS is missing.
+				// If a connection closes before its first response, franz-go assumes that SASL or TLS is missing and
+				// does not retry. Removing a network thread can cause that, so these errors are tolerated.
 				if err := c.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr(); err == nil {
 					sent[i]++
 				} else if ctx.Err() != nil || !strings.Contains(err.Error(), "is SASL missing?") && !strings.Contains(err.Error(), "is TLS missing?") {

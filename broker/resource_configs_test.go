@@ -15,7 +15,7 @@ import (
 
 // resourceStep is one request about the configs of a resource, with Kafka 4.4.0's response.
 type resourceStep struct {
-	Do       string // incremental, legacy, describe or list
+	Do       string // the request to send: "incremental", "legacy", "describe" or "list"
 	Kind     int8
 	Name     string
 	Names    []string
@@ -28,7 +28,7 @@ type resourceStep struct {
 }
 
 // The expected responses were recorded from a real Kafka with one topic, t.
-func TestResourceConfigRequestsGetKafkasResponses(t *testing.T) { //nolint:tparallel // one broker is asked by one case after the other
+func TestResourceConfigRequestsGetKafkasResponses(t *testing.T) { //nolint:tparallel // the subtests share one broker, so they must run one after the other
 	t.Parallel()
 	content, err := os.ReadFile("testdata/resource-configs-4.4.0.json")
 	if err != nil {
@@ -50,8 +50,8 @@ func TestResourceConfigRequestsGetKafkasResponses(t *testing.T) { //nolint:tpara
 	if got := roundTrip[*kmsg.CreateTopicsResponse](r, create).Topics[0]; got.ErrorCode != 0 {
 		t.Fatalf("create topic t: %d", got.ErrorCode)
 	}
-	forget := resourceStep{Do: "incremental", Kind: 16, Name: "m"}
-	if err := json.Unmarshal([]byte(`[{"op": "delete", "name": "interval.ms"}, {"op": "delete", "name": "match"}, {"op": "delete", "name": "metrics"}]`), &forget.Configs); err != nil {
+	resetStep := resourceStep{Do: "incremental", Kind: 16, Name: "m"}
+	if err := json.Unmarshal([]byte(`[{"op": "delete", "name": "interval.ms"}, {"op": "delete", "name": "match"}, {"op": "delete", "name": "metrics"}]`), &resetStep.Configs); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range cases {
@@ -62,7 +62,7 @@ func TestResourceConfigRequestsGetKafkasResponses(t *testing.T) { //nolint:tpara
 					t.Errorf("step %d, %s of %d %q %+v = %q, want %q", i, s.Do, s.Kind, s.Name, s.Configs, got, s.Answer)
 				}
 			}
-			runResourceStep(r, &forget)
+			runResourceStep(r, &resetStep)
 		})
 	}
 }
@@ -148,7 +148,7 @@ func TestGroupConfigsAreLimitedToTheBrokersRanges(t *testing.T) {
 		}
 		return fmt.Sprint(code, " ", *message)
 	}
-	one := func(name, value string) *kmsg.IncrementalAlterConfigsRequest {
+	setRequest := func(name, value string) *kmsg.IncrementalAlterConfigsRequest {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.Version = 1
 		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
@@ -167,11 +167,11 @@ func TestGroupConfigsAreLimitedToTheBrokersRanges(t *testing.T) {
 		{"streams.rack.aware.assignment.tags", "a,a", "40 streams.rack.aware.assignment.tags must not contain duplicate tag keys."},
 		{"no.such", "1", "40 Unknown group config name: no.such"},
 	} {
-		if got := alter(one(c.name, c.value)); got != c.want {
+		if got := alter(setRequest(c.name, c.value)); got != c.want {
 			t.Errorf("%s=%s: %s, want %s", c.name, c.value, got, c.want)
 		}
 	}
-	own := func() map[string]string {
+	groupConfigs := func() map[string]string {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		req.Version = 4
 		req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g"}}
@@ -183,7 +183,7 @@ func TestGroupConfigsAreLimitedToTheBrokersRanges(t *testing.T) {
 		}
 		return set
 	}
-	if got, want := own(), map[string]string{"consumer.session.timeout.ms": "50000", "streams.num.standby.replicas": "1"}; !maps.Equal(got, want) {
+	if got, want := groupConfigs(), map[string]string{"consumer.session.timeout.ms": "50000", "streams.num.standby.replicas": "1"}; !maps.Equal(got, want) {
 		t.Errorf("the group has %v, want %v", got, want)
 	}
 	replace := kmsg.NewPtrAlterConfigsRequest()
@@ -195,7 +195,7 @@ func TestGroupConfigsAreLimitedToTheBrokersRanges(t *testing.T) {
 	if got := alter(replace); got != "0" {
 		t.Errorf("replace the configs of a group: %s, want 0", got)
 	}
-	if got, want := own(), map[string]string{"share.heartbeat.interval.ms": "6000"}; !maps.Equal(got, want) {
+	if got, want := groupConfigs(), map[string]string{"share.heartbeat.interval.ms": "6000"}; !maps.Equal(got, want) {
 		t.Errorf("the group has %v, want %v alone", got, want)
 	}
 }

@@ -17,8 +17,8 @@ import (
 type EngineConfig struct {
 	// Nodes is the number of brokers that the engine serves. Their node IDs are 1 to Nodes.
 	Nodes int
-	// Listen is the host:port to use as engine.bootstrap.servers. The engine's nodes listen on the following ports.
-	// With port 0, the kernel chooses all ports.
+	// Listen is the host:port that brokers use as engine.bootstrap.servers. The engine's nodes listen on the next ports
+	// after this one. With port 0, the kernel chooses all ports.
 	Listen string
 	// Metadata is the host:port to use as metadata.bootstrap.servers. If it is empty, the engine's nodes store the
 	// metadata log, which is then only as durable as records are.
@@ -33,15 +33,16 @@ type EngineConfig struct {
 	// Properties holds broker properties for the engine. A property that the engine does not honour is an error. With
 	// log.flush.interval.messages=1, acknowledged records survive a crash of the machine, as in a standalone broker.
 	Properties map[string]string
-	// Ready, if not nil, is called with the bound addresses once brokers can connect. metadata is empty if Metadata is
-	// empty.
+	// Ready, if not nil, is called with the bound addresses once brokers can connect. Its metadata argument is empty if
+	// the Metadata field is empty.
 	Ready func(bootstrap, metadata string)
 	// Log is the engine's logger. If it is nil, nothing is logged.
 	Log *slog.Logger
 }
 
 // ServeEngine runs an engine and a metadata log that several brokers share. They connect to it with
-// engine.bootstrap.servers and metadata.bootstrap.servers. It returns after ctx has ended and all data is saved.
+// engine.bootstrap.servers and metadata.bootstrap.servers. It runs until ctx ends or the engine fails, and closes the
+// data before it returns.
 //
 // The engine has no authentication: any client that can reach its ports has full access.
 func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
@@ -72,10 +73,10 @@ func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
 	defer cancel()
 	var hosts []*engine.Host
 	serveErrs, panicHandler := make(chan error, 2), panics.New(cfg.Log)
-	serve := func(name string, o engine.HostOptions) (string, error) {
-		o.ClusterID, o.Advertised, o.Log, o.Refuse = clusterID, cfg.Advertised, cfg.Log, api.ErrorResponse
-		o.Panics = panicHandler
-		h, listenErr := engine.Listen(ctx, o)
+	startHost := func(name string, options engine.HostOptions) (string, error) {
+		options.ClusterID, options.Advertised, options.Log, options.Refuse = clusterID, cfg.Advertised, cfg.Log, api.ErrorResponse
+		options.Panics = panicHandler
+		h, listenErr := engine.Listen(ctx, options)
 		if listenErr != nil {
 			return "", fmt.Errorf("%s: %w", name, listenErr)
 		}
@@ -83,25 +84,25 @@ func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
 		go func() { serveErrs <- h.Serve() }()
 		return h.Addr(), nil
 	}
-	metadata := ""
+	metadataAddr := ""
 	if cfg.Metadata != "" {
-		metadata, err = serve("metadata log", engine.HostOptions{
+		metadataAddr, err = startHost("metadata log", engine.HostOptions{
 			Nodes: 1, MetadataLogOnly: true, Listen: cfg.Metadata,
 			Options: engine.Options{Dir: dir.subdir("metadata"), SyncWrites: true},
 		})
 	}
-	bootstrap := ""
+	bootstrapAddr := ""
 	if err == nil {
-		bootstrap, err = serve("engine", engine.HostOptions{
+		bootstrapAddr, err = startHost("engine", engine.HostOptions{
 			Nodes: cfg.Nodes, Listen: cfg.Listen,
 			Options: engine.Options{Dir: dir.subdir("data"), BrokerConfigs: properties, SyncWrites: syncWrites},
 		})
 	}
 	if err == nil {
 		cfg.Log.Info("started", slog.String("cluster_id", clusterID), slog.Int("nodes", cfg.Nodes),
-			slog.String("engine", bootstrap), slog.String("metadata", metadata))
+			slog.String("engine", bootstrapAddr), slog.String("metadata", metadataAddr))
 		if cfg.Ready != nil {
-			cfg.Ready(bootstrap, metadata)
+			cfg.Ready(bootstrapAddr, metadataAddr)
 		}
 		select {
 		case <-ctx.Done():
@@ -117,10 +118,10 @@ func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
 	return err
 }
 
-// extractFlushInterval returns properties without log.flush.interval.messages, which the engine does not accept as a
-// property. syncWrites reports whether the value is 1, which syncs each batch before it is acknowledged. Larger values
-// leave flushing to the kernel.
-func extractFlushInterval(properties map[string]string) (rest map[string]string, syncWrites bool, err error) {
+// extractFlushInterval returns the properties without log.flush.interval.messages, which the engine does not accept as
+// a property. syncWrites reports whether its value is 1, which syncs each batch before it is acknowledged. Larger
+// values leave flushing to the kernel, and any other value is an error.
+func extractFlushInterval(properties map[string]string) (remaining map[string]string, syncWrites bool, err error) {
 	const name = "log.flush.interval.messages"
 	text, ok := properties[name]
 	if !ok {
@@ -130,7 +131,7 @@ func extractFlushInterval(properties map[string]string) (rest map[string]string,
 	if err != nil || n < 1 {
 		return nil, false, fmt.Errorf("%s=%s: must be an integer of at least 1", name, text)
 	}
-	rest = maps.Clone(properties)
-	delete(rest, name)
-	return rest, n == 1, nil
+	remaining = maps.Clone(properties)
+	delete(remaining, name)
+	return remaining, n == 1, nil
 }

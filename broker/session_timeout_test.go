@@ -35,7 +35,7 @@ func TestShortSessionTimeoutInFrontOfKafkaCausesAWarning(t *testing.T) {
 	const warning = "is too short for a leader election"
 	for session, warned := range map[string]bool{"9000": true, "30000": false} {
 		t.Run(session, func(t *testing.T) {
-			// does not identify as a brokerlab engine, so the broker treats it as Kafka
+			// This fake cluster does not identify as a brokerlab engine, so the broker treats it as Kafka.
 			kafka, err := kfake.NewCluster(kfake.NumBrokers(1))
 			if err != nil {
 				t.Fatal(err)

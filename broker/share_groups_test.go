@@ -22,8 +22,8 @@ type shareMember struct {
 	epoch int32
 }
 
-// joinShareGroup makes the connection member join a share group for the topics "one" and "two". The group starts at the
-// earliest record.
+// joinShareGroup joins a share group for the topics "one" and "two" on the given member connection. It first configures
+// the group, as root, to start at the earliest record.
 func joinShareGroup(root *superUser, member *rawConn) *shareMember {
 	root.t.Helper()
 	alter := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -50,13 +50,13 @@ const (
 	shareMemberID = "AAAAAAAAAAAAAAAAAAAAAQ"
 )
 
-// sendShareFetch sends a ShareFetch that adds topics to the session, with wait as its maximum wait time. It does not
-// read the response.
-func (s *shareMember) sendShareFetch(wait time.Duration, topics ...string) *kmsg.ShareFetchRequest {
+// sendShareFetch sends a ShareFetch that adds topics to the session and waits for records for at most maxWait. It does
+// not read the response.
+func (s *shareMember) sendShareFetch(maxWait time.Duration, topics ...string) *kmsg.ShareFetchRequest {
 	s.t.Helper()
 	req := kmsg.NewPtrShareFetchRequest()
 	req.Version, req.GroupID, req.MemberID, req.ShareSessionEpoch = 1, new(shareGroupID), new(shareMemberID), s.epoch
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.MaxRecords, req.BatchSize = int32(wait.Milliseconds()), 1, 1<<20, 100, 100
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.MaxRecords, req.BatchSize = int32(maxWait.Milliseconds()), 1, 1<<20, 100, 100
 	for _, name := range topics {
 		topic := kmsg.NewShareFetchRequestTopic()
 		topic.TopicID, topic.Partitions = s.ids[name], []kmsg.ShareFetchRequestTopicPartition{kmsg.NewShareFetchRequestTopicPartition()}

@@ -15,7 +15,7 @@ type fileState struct {
 // watchStores checks the key and trust store files every [Config].StoreWatch and reloads those that have changed, until
 // the broker stops. It polls, because a store is often a symbolic link whose target is replaced.
 //
-// states holds the initial state of the files, from [Broker.allStoreStates].
+// The states parameter holds the initial state of the files, from [Broker.allStoreStates].
 func (b *Broker) watchStores(states map[string]map[string]fileState) {
 	ticker := time.NewTicker(b.cfg.StoreWatch)
 	defer ticker.Stop()
@@ -41,7 +41,9 @@ func (b *Broker) allStoreStates() map[string]map[string]fileState {
 	return states
 }
 
-// reloadStoresIfChanged reloads a listener's stores if a file differs from its entry in states, and updates states.
+// reloadStoresIfChanged reloads a listener's key and trust stores if a file's state differs from the one recorded in
+// the states map, and records the current states there. A path that was not recorded before does not count as a change.
+// A failed reload is logged, and is not retried until a file changes again.
 func (b *Broker) reloadStoresIfChanged(l *boundListener, states map[string]map[string]fileState) {
 	current, previous := b.storeStates(l), states[l.Name]
 	states[l.Name] = current
@@ -60,8 +62,8 @@ func (b *Broker) reloadStoresIfChanged(l *boundListener, states map[string]map[s
 	}
 }
 
-// storeStates returns the current state of a listener's key and trust store files, keyed by path. A missing file has
-// the zero state.
+// storeStates returns the current state of a listener's key and trust store files, keyed by path. A file that cannot be
+// examined, such as a missing one, has the zero state.
 func (b *Broker) storeStates(l *boundListener) map[string]fileState {
 	states := map[string]fileState{}
 	if !l.Protocol.TLS() {

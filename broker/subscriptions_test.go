@@ -66,7 +66,7 @@ func TestRegexSubscriptionMatchesOnlyDescribableTopics(t *testing.T) {
 	}
 	joined, _ := m.heartbeat("one|two|thr.*")
 	expect("on joining", joined, "one")
-	if again, told := m.heartbeat(""); told {
+	if again, hasAssignment := m.heartbeat(""); hasAssignment {
 		t.Errorf("a heartbeat without news is answered %v", again)
 	}
 	root.replaceACLs(parseACLs(t, "allow READ Group *; allow READ Topic *"))
@@ -79,15 +79,15 @@ func TestRegexSubscriptionMatchesOnlyDescribableTopics(t *testing.T) {
 	fewer, _ := m.heartbeat("")
 	expect("once one is denied", fewer, "one", "three")
 	root.replaceACLs(parseACLs(t, "allow READ Group *"))
-	none, told := m.heartbeat("")
+	none, hasAssignment := m.heartbeat("")
 	expect("once nothing is allowed", none)
-	if !told {
+	if !hasAssignment {
 		t.Error("nothing tells the member that it has no topics any more")
 	}
 }
 
 // A restarted broker does not know the members' regular expressions, and the engine has only the topic names that they
-// resolved to.
+// resolved to. A member must still be assigned a matching topic that is created after the restart.
 func TestRegexSubscriptionMatchesNewTopicsAfterARestart(t *testing.T) {
 	t.Parallel()
 	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
@@ -106,27 +106,28 @@ func TestRegexSubscriptionMatchesNewTopicsAfterARestart(t *testing.T) {
 			t.Fatalf("CreateTopics(%s) = %+v", name, made)
 		}
 	}
-	beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	joinAnew := func() {
-		beat.MemberEpoch, beat.SubscribedTopicRegex, beat.RebalanceTimeoutMillis = 0, new("seen.*"), 60_000
-		beat.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	heartbeat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	rejoin := func() {
+		heartbeat.MemberEpoch, heartbeat.SubscribedTopicRegex, heartbeat.RebalanceTimeoutMillis = 0, new("seen.*"), 60_000
+		heartbeat.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
-	given := func(n int) func() bool { // reports whether the assignment has n topics
+	// returns a condition that sends a heartbeat and reports whether the assignment has n topics
+	isAssigned := func(n int) func() bool {
 		return func() bool {
-			resp := roundTrip[*kmsg.ConsumerGroupHeartbeatResponse](r, beat)
+			resp := roundTrip[*kmsg.ConsumerGroupHeartbeatResponse](r, heartbeat)
 			if resp.ErrorCode == kerr.FencedMemberEpoch.Code {
-				joinAnew()
+				rejoin()
 				return false
 			}
 			if resp.ErrorCode != 0 {
 				t.Fatalf("ConsumerGroupHeartbeat = %+v", resp)
 			}
-			beat.MemberEpoch, beat.SubscribedTopicRegex, beat.RebalanceTimeoutMillis, beat.Topics = resp.MemberEpoch, nil, -1, nil
+			heartbeat.MemberEpoch, heartbeat.SubscribedTopicRegex, heartbeat.RebalanceTimeoutMillis, heartbeat.Topics = resp.MemberEpoch, nil, -1, nil
 			if resp.Assignment == nil {
 				return false
 			}
 			for _, topic := range resp.Assignment.Topics {
-				beat.Topics = append(beat.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: topic.TopicID, Partitions: topic.Partitions})
+				heartbeat.Topics = append(heartbeat.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: topic.TopicID, Partitions: topic.Partitions})
 			}
 			return len(resp.Assignment.Topics) == n
 		}
@@ -139,17 +140,18 @@ func TestRegexSubscriptionMatchesNewTopicsAfterARestart(t *testing.T) {
 		find.CoordinatorKeys = append(find.CoordinatorKeys, fmt.Sprint("group-", i))
 	}
 	for _, at := range roundTrip[*kmsg.FindCoordinatorResponse](r, find).Coordinators {
-		if at.ErrorCode == 0 { // the other keys belong to nodes without a proxy broker
-			beat.Group = at.Key
+		// pick a group whose coordinator is broker 1; the other keys belong to nodes without a proxy broker
+		if at.ErrorCode == 0 {
+			heartbeat.Group = at.Key
 		}
 	}
-	beat.Version, beat.MemberID = 1, "AAAAAAAAAAAAAAAAAAAAAQ"
-	joinAnew()
-	testenv.Eventually(t, "the member to have its topic", given(1))
+	heartbeat.Version, heartbeat.MemberID = 1, "AAAAAAAAAAAAAAAAAAAAAQ"
+	rejoin()
+	testenv.Eventually(t, "the member to have its topic", isAssigned(1))
 	stop()
 	start()
 	makeTopic("seen-2")
-	testenv.Eventually(t, "the member to have the topic that was made after the restart", given(2))
+	testenv.Eventually(t, "the member to have the topic that was made after the restart", isAssigned(2))
 }
 
 // A page's cursor names the first topic of the next page, so it must be a topic that the client may describe.

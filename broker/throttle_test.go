@@ -24,15 +24,16 @@ const (
 	longWindowSeconds = 3600
 )
 
-func startQuotaBroker(t *testing.T, more ...string) (*broker.Broker, *superUser) {
+func startQuotaBroker(t *testing.T, extraProperties ...string) (*broker.Broker, *superUser) {
 	t.Helper()
-	b := admintest.Real(t, authorizedConfig(append(strings.Fields(longWindow), more...)...))
+	b := admintest.Real(t, authorizedConfig(append(strings.Fields(longWindow), extraProperties...)...))
 	root := &superUser{login(t, b.Addr("SASL_PLAINTEXT"), "root"), map[string][16]byte{}}
 	root.replaceACLs(parseACLs(t, "allow ALL Topic *; allow READ Group *"))
 	return b, root
 }
 
-// setByteRate sets a quota of a user, or of the default client ID for "". A rate of 0 removes it.
+// setByteRate sets the quota named by key for a user. If the user is "", it sets the quota of the default client ID
+// instead. A rate of 0 removes the quota.
 func setByteRate(r *rawConn, user, key string, rate float64) {
 	r.t.Helper()
 	entity := kmsg.AlterClientQuotasRequestEntryEntity{Type: "user", Name: &user}
@@ -67,7 +68,7 @@ func clientQuotas(r *rawConn) *protocol.DescribeLimitsResponseClientQuotas {
 	return roundTrip[*protocol.DescribeLimitsResponse](r, protocol.NewPtrDescribeLimitsRequest()).ClientQuotas
 }
 
-// wantThrottled waits until exactly one connection is muted, alice's, for cause.
+// wantThrottled waits until the only throttled connection is one of alice's, muted for the given cause.
 func wantThrottled(r *rawConn, cause string) {
 	r.t.Helper()
 	testenv.Eventually(r.t, "alice to be throttled by "+cause, func() bool {

@@ -20,10 +20,10 @@ func TestTopicJustCreatedByAnotherBrokerIsAuthorizedByID(t *testing.T) {
 	t.Parallel()
 	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	authorizer := "authorizer.class.name=" + broker.StandardAuthorizer
-	one, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, metadata, authorizer, "super.users=User:ANONYMOUS"))
-	two, _ := startStoppable(t, proxyConfig(t, 2, bootstrap, metadata, authorizer, "super.users=User:nobody"))
+	broker1, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, metadata, authorizer, "super.users=User:ANONYMOUS"))
+	broker2, _ := startStoppable(t, proxyConfig(t, 2, bootstrap, metadata, authorizer, "super.users=User:nobody"))
 	ctx := testContext(t)
-	adm := kadm.NewClient(client(t, one.Addr("PLAINTEXT")))
+	adm := kadm.NewClient(client(t, broker1.Addr("PLAINTEXT")))
 	allow := kadm.NewACLs().Allow("User:ANONYMOUS").AllowHosts("*").Groups("*").Topics("*").Operations(kadm.OpDescribe, kadm.OpRead)
 	deny := kadm.NewACLs().Deny("User:ANONYMOUS").DenyHosts("*").Topics("*").Operations(kadm.OpRead, kadm.OpWrite, kadm.OpDelete)
 	for _, rules := range []*kadm.ACLBuilder{deny, allow} {
@@ -31,13 +31,13 @@ func TestTopicJustCreatedByAnotherBrokerIsAuthorizedByID(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := dial(t, two.Addr("PLAINTEXT"))
+	r := dial(t, broker2.Addr("PLAINTEXT"))
 	testenv.Eventually(t, "broker 2 to know the rules", func() bool {
 		return fetchMetadata(r, "none").Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code
 	})
-	maker := dial(t, one.Addr("PLAINTEXT"))
+	creatorConn := dial(t, broker1.Addr("PLAINTEXT"))
 	refused := []int16{kerr.TopicAuthorizationFailed.Code}
-	for name, of := range map[string]func(id [16]byte) kmsg.Request{
+	for name, newRequest := range map[string]func(id [16]byte) kmsg.Request{
 		"produce": func(id [16]byte) kmsg.Request {
 			return &kmsg.ProduceRequest{Version: 13, Acks: 1, Topics: []kmsg.ProduceRequestTopic{{TopicID: id, Partitions: []kmsg.ProduceRequestTopicPartition{{}, {Partition: 1}}}}}
 		},
@@ -53,17 +53,17 @@ func TestTopicJustCreatedByAnotherBrokerIsAuthorizedByID(t *testing.T) {
 			return &kmsg.DeleteTopicsRequest{Version: 6, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: id}}}
 		},
 	} {
-		made := roundTrip[*kmsg.CreateTopicsResponse](maker, &kmsg.CreateTopicsRequest{
+		created := roundTrip[*kmsg.CreateTopicsResponse](creatorConn, &kmsg.CreateTopicsRequest{
 			Version: 7, TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 2, ReplicationFactor: 1}},
 		}).Topics[0]
-		if made.ErrorCode != 0 {
-			t.Fatalf("CreateTopics = %+v", made)
+		if created.ErrorCode != 0 {
+			t.Fatalf("CreateTopics = %+v", created)
 		}
-		resp := roundTrip[kmsg.Response](r, of(made.TopicID))
+		resp := roundTrip[kmsg.Response](r, newRequest(created.TopicID))
 		if codes := innermostErrorCodes(reflect.ValueOf(resp).Elem()); !slices.Equal(codes, refused) {
 			t.Errorf("%s at broker 2 of the topic that broker 1 made = %+v, want TOPIC_AUTHORIZATION_FAILED alone", name, resp)
 		}
-		resp = roundTrip[kmsg.Response](r, of([16]byte{1, 2, 3}))
+		resp = roundTrip[kmsg.Response](r, newRequest([16]byte{1, 2, 3}))
 		if codes := innermostErrorCodes(reflect.ValueOf(resp).Elem()); !slices.Equal(codes, []int16{kerr.UnknownTopicID.Code}) {
 			t.Errorf("%s of an id that is no topic's = %+v, want UNKNOWN_TOPIC_ID alone", name, resp)
 		}

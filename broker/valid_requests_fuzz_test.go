@@ -26,21 +26,21 @@ func FuzzValidRequests(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, seed uint64, n uint8) {
 		b := startInMemoryBroker(t)
-		other := dial(t, b.Addr("PLAINTEXT"))
-		served := roundTrip[*kmsg.ApiVersionsResponse](other, versionsRequest(3)).ApiKeys
+		bystander := dial(t, b.Addr("PLAINTEXT"))
+		apiKeys := roundTrip[*kmsg.ApiVersionsResponse](bystander, versionsRequest(3)).ApiKeys
 		before := heapBytes()
-		g := &randomFiller{Rand: rand.New(rand.NewPCG(seed, 0))}
+		filler := &randomFiller{Rand: rand.New(rand.NewPCG(seed, 0))}
 		r := dial(t, b.Addr("PLAINTEXT"))
 		for range n {
-			row := served[g.IntN(len(served))]
+			row := apiKeys[filler.IntN(len(apiKeys))]
 			req := requestFor(row.ApiKey)
 			if req == nil {
 				t.Fatalf("key %d is served, but the test has no request for it", row.ApiKey)
 			}
-			req.SetVersion(row.MinVersion + int16(g.IntN(int(row.MaxVersion-row.MinVersion)+1)))
-			g.fill(reflect.ValueOf(req).Elem())
-			if shut, ok := req.(*protocol.CloseConnectionsRequest); ok {
-				shut.ValidateOnly = true // otherwise it would legitimately close the other connections
+			req.SetVersion(row.MinVersion + int16(filler.IntN(int(row.MaxVersion-row.MinVersion)+1)))
+			filler.fill(reflect.ValueOf(req).Elem())
+			if closeRequest, ok := req.(*protocol.CloseConnectionsRequest); ok {
+				closeRequest.ValidateOnly = true // otherwise it would legitimately close the other connections
 			}
 			r.sendFrame(req.Key(), req.GetVersion(), req.IsFlexible(), req.AppendTo(nil))
 			// The short deadline ends the wait for a long poll.
@@ -53,18 +53,18 @@ func FuzzValidRequests(f *testing.F) {
 			}
 			// The heap limit is far above what requests of a few hundred bytes need, and far below the sizes that they
 			// can declare.
-			const most = 512 << 20
-			if after := heapBytes(); after > before+most {
+			const maxHeapGrowth = 512 << 20
+			if after := heapBytes(); after > before+maxHeapGrowth {
 				t.Fatalf("after %s v%d the heap = %d MiB, before %d MiB", kmsg.NameForKey(req.Key()), req.GetVersion(), after>>20, before>>20)
 			}
 		}
 		r.close()
-		if resp := roundTrip[*kmsg.ApiVersionsResponse](other, versionsRequest(3)); resp.ErrorCode != 0 {
+		if resp := roundTrip[*kmsg.ApiVersionsResponse](bystander, versionsRequest(3)); resp.ErrorCode != 0 {
 			t.Errorf("afterwards ApiVersions = error %d", resp.ErrorCode)
 		}
 		metadata := kmsg.NewPtrMetadataRequest()
 		metadata.Version = 12
-		if resp := roundTrip[*kmsg.MetadataResponse](other, metadata); len(resp.Brokers) != 1 {
+		if resp := roundTrip[*kmsg.MetadataResponse](bystander, metadata); len(resp.Brokers) != 1 {
 			t.Errorf("afterwards Metadata names %d brokers, want 1", len(resp.Brokers))
 		}
 	})
@@ -128,13 +128,13 @@ func startInMemoryBroker(tb testing.TB) *broker.Broker {
 
 // requestFor returns an empty request for an API key of Kafka or of brokerlab.
 func requestFor(key int16) kmsg.Request {
-	for _, ours := range []kmsg.Request{
+	for _, brokerlabRequest := range []kmsg.Request{
 		protocol.NewPtrListClientConnectionsRequest(), protocol.NewPtrDescribeConnectionsRequest(), protocol.NewPtrDescribeKernelRequest(),
 		protocol.NewPtrDescribeClosedConnectionsRequest(), protocol.NewPtrDescribeLimitsRequest(), protocol.NewPtrCloseConnectionsRequest(),
 		protocol.NewPtrDescribeConnectionTimelineRequest(), protocol.NewPtrDescribeClientConfigsRequest(), protocol.NewPtrDescribeMetadataRequest(),
 	} {
-		if ours.Key() == key {
-			return ours
+		if brokerlabRequest.Key() == key {
+			return brokerlabRequest
 		}
 	}
 	return kmsg.RequestForKey(key)
@@ -147,7 +147,7 @@ func heapBytes() uint64 {
 	return s[0].Value.Uint64()
 }
 
-// randomFiller sets every field of a message to a random value of its type.
+// randomFiller sets the exported fields of a message, except Version and UnknownTags, to random values of their types.
 type randomFiller struct {
 	*rand.Rand
 	extraStrings []string // strings to choose from, in addition to the built-in ones

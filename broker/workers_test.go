@@ -9,14 +9,14 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// The broker has one worker. A request that waits for records or for a group must not occupy it.
+// The broker has one I/O thread. A Fetch request that waits for records must not occupy it.
 func TestALongPollHoldsNoWorker(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	cfg.NumIOThreads = 1
 	b := start(t, cfg)
-	me := dial(t, b.Addr("PLAINTEXT"))
-	roundTrip[*kmsg.MetadataResponse](me, autoCreateRequest("quiet"))
+	operator := dial(t, b.Addr("PLAINTEXT"))
+	roundTrip[*kmsg.MetadataResponse](operator, autoCreateRequest("quiet"))
 	for range 10 {
 		fetch := kmsg.NewPtrFetchRequest()
 		fetch.Version, fetch.MaxWaitMillis, fetch.MinBytes, fetch.MaxBytes = 12, 60_000, 1, 1<<20
@@ -25,9 +25,9 @@ func TestALongPollHoldsNoWorker(t *testing.T) {
 		fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "quiet", Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 		dial(t, b.Addr("PLAINTEXT")).send(fetch)
 	}
-	testenv.Eventually(t, "all eleven are connected", func() bool { return len(listConnections(me, nil, nil, nil).Connections) == 11 })
+	testenv.Eventually(t, "all eleven are connected", func() bool { return len(listConnections(operator, nil, nil, nil).Connections) == 11 })
 	for range 20 {
-		if resp := roundTrip[*kmsg.MetadataResponse](me, autoCreateRequest("quiet")); len(resp.Brokers) != 1 {
+		if resp := roundTrip[*kmsg.MetadataResponse](operator, autoCreateRequest("quiet")); len(resp.Brokers) != 1 {
 			t.Fatalf("Metadata = %+v", resp)
 		}
 	}
