@@ -60,8 +60,9 @@ func (b *Broker) connectRemoteEngine(ctx context.Context) (clusterID string, err
 		return "", fmt.Errorf("cluster.id is %s, but the cluster at %s=%v is %s",
 			id, engineServersKey, b.cfg.Engine.Servers, clusterID)
 	}
-	if session := cmp.Or(b.cfg.Session, defaultSession); b.engine.IsKafka() && b.cfg.Metadata == b.cfg.Engine &&
-		session <= defaultSession {
+	session := cmp.Or(b.cfg.Session, defaultSession)
+	metadataLogInKafka := b.engine.IsKafka() && b.cfg.Metadata == b.cfg.Engine
+	if metadataLogInKafka && session <= defaultSession {
 		b.log.WarnContext(ctx, "broker.session.timeout.ms is too short for a leader election of the metadata topic: this broker may be fenced "+
 			"briefly when a Kafka broker fails; use 30000",
 			slog.Int64(sessionKey, session.Milliseconds()))

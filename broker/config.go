@@ -139,7 +139,8 @@ func LoadConfig(path string, overrides []string, strict bool) (*Config, error) {
 // LoadServiceConfig is like [LoadConfig], for a file with several brokers. service is the name of a Compose service, or
 // a broker ID in the output of kafka-configs.sh.
 func LoadServiceConfig(path, service string, overrides []string, strict bool) (*Config, error) {
-	l, emptyFile := &configLoader{settings: map[string]setting{}}, false
+	l := &configLoader{settings: map[string]setting{}}
+	emptyFile := false
 	if path != "" {
 		err := l.readFile(path, service)
 		if notBroker, ok := errors.AsType[*serverconfig.NotBrokerError](err); ok && notBroker.Empty {
@@ -227,7 +228,10 @@ func (c *Config) loadGeneral(l *configLoader, p properties) {
 		c.LogDirs = p.LogDir
 	}
 	c.FetchMaxBytes = p.FetchMaxBytes
-	c.NumIOThreads, c.QueuedRequests, c.Backlog, c.MaxRequestBytes = p.NumIOThreads, p.QueuedRequests, p.Backlog, p.MaxRequestBytes
+	c.NumIOThreads = p.NumIOThreads
+	c.QueuedRequests = p.QueuedRequests
+	c.Backlog = p.Backlog
+	c.MaxRequestBytes = p.MaxRequestBytes
 	c.FailedAuthDelay = time.Duration(p.FailedAuthDelay) * time.Millisecond
 	c.IdleTimeout = l.parseTimeout("connections.max.idle.ms", p.IdleTimeout)
 	if c.IdleTimeout > 0 && c.FailedAuthDelay >= c.IdleTimeout {
@@ -289,9 +293,10 @@ func (l *configLoader) addProblem(key, format string, args ...any) {
 // redact returns err without the values that a config provider supplied for key. Errors about passwords and JAAS
 // configs are returned unchanged, because they do not quote the value.
 func (l *configLoader) redact(key string, err error) error {
-	if text := l.resolved.Hide(key, err.Error()); text != err.Error() && !strings.HasSuffix(key, ".password") &&
-		!strings.HasSuffix(key, "sasl.jaas.config") {
-		return errors.New(text)
+	redacted := l.resolved.Hide(key, err.Error())
+	isSecret := strings.HasSuffix(key, ".password") || strings.HasSuffix(key, "sasl.jaas.config")
+	if redacted != err.Error() && !isSecret {
+		return errors.New(redacted)
 	}
 	return err
 }

@@ -67,7 +67,11 @@ func resolvePerIPOverrides(
 		return byAddress, errors.Join(lookupErrs...)
 	}
 	for i, override := range overrides {
-		if uncovered := slices.DeleteFunc(otherAddrs[i], func(a netip.Addr) bool { _, covered := byAddress[a]; return covered }); len(uncovered) > 0 {
+		uncovered := slices.DeleteFunc(otherAddrs[i], func(a netip.Addr) bool {
+			_, covered := byAddress[a]
+			return covered
+		})
+		if len(uncovered) > 0 {
 			warn(inetaddress.LeftOut(override.Host, chosenAddrs[i], uncovered))
 		}
 	}

@@ -126,7 +126,12 @@ func (l *configLoader) checkPorts(listeners []endpoint) {
 		}
 	}
 	for port, sharing := range byPort {
-		if len(sharing) == 1 || len(sharing) == 2 && ipFamily(sharing[0].Host)*ipFamily(sharing[1].Host) == 4*6 {
+		if len(sharing) == 1 {
+			continue
+		}
+		family0, family1 := ipFamily(sharing[0].Host), ipFamily(sharing[1].Host)
+		oneOfEachFamily := family0 == 4 && family1 == 6 || family0 == 6 && family1 == 4
+		if len(sharing) == 2 && oneOfEachFamily {
 			continue
 		}
 		var names []string

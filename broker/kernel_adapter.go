@@ -100,7 +100,8 @@ func (k kernelAdapter) namedReport(ctx context.Context) (KernelReport, error) {
 // matches.
 func findListenerName(names map[netip.AddrPort]string, counts *KernelPort) (name string, known bool) {
 	for bound, candidate := range names {
-		if bound.Port() == counts.Port && (!counts.Address.IsValid() || counts.Address == bound.Addr()) && (!known || candidate < name) {
+		matches := bound.Port() == counts.Port && (!counts.Address.IsValid() || counts.Address == bound.Addr())
+		if matches && (!known || candidate < name) {
 			name, known = candidate, true
 		}
 	}

@@ -47,8 +47,8 @@ func listenMetrics(ctx context.Context, address string, b *Broker) (*metricsServ
 	options := promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}
 	countsRegistry := prometheus.NewRegistry()
 	countsRegistry.MustRegister(&collector{broker: b, onlyCounts: true})
-	fullHandler, countsHandler := promhttp.HandlerFor(withAliases(registry),
-		options), promhttp.HandlerFor(countsRegistry, options)
+	fullHandler := promhttp.HandlerFor(withAliases(registry), options)
+	countsHandler := promhttp.HandlerFor(countsRegistry, options)
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("only") == "connection_count" {
 			countsHandler.ServeHTTP(w, r)
@@ -241,8 +241,8 @@ func collectListenerMetrics(out chan<- prometheus.Metric, counts *network.Listen
 func collectAuthenticationMetrics(
 	out chan<- prometheus.Metric, counts *network.ListenerCounts, saslCounts api.Authentications,
 ) {
-	succeeded, failed := saslCounts.Succeeded, saslCounts.Failed+counts.HandshakeFailures+
-		counts.Closed[network.ReasonPlaintextOnTLS]
+	succeeded := saslCounts.Succeeded
+	failed := saslCounts.Failed + counts.HandshakeFailures + counts.Closed[network.ReasonPlaintextOnTLS]
 	if counts.Listener.Protocol == network.SSL {
 		succeeded = counts.Handshakes
 	}

@@ -128,7 +128,8 @@ func (r *reconfiguration) plan(change api.Alteration) error {
 		}
 	}
 	r.planLimits(change, merged)
-	r.values, r.valuesChanged = merged, !maps.Equal(change.Now, change.Next)
+	r.values = merged
+	r.valuesChanged = !maps.Equal(change.Now, change.Next)
 	return nil
 }
 
@@ -309,7 +310,8 @@ func (r *reconfiguration) addListener(config ListenerConfig) error {
 	if err != nil {
 		return err
 	}
-	r.addedSockets, r.nextListeners = append(r.addedSockets, socket), append(r.nextListeners, l)
+	r.addedSockets = append(r.addedSockets, socket)
+	r.nextListeners = append(r.nextListeners, l)
 	return nil
 }
 
@@ -399,7 +401,9 @@ func (b *Broker) bind(l *boundListener) (*network.Bound, error) {
 // are still open and need responses.
 func (b *Broker) publishListeners(removed []*boundListener) {
 	apiListeners := map[string]api.Listener{}
-	mechanisms, plainUsers, lifetimes := map[string][]string{}, map[string]map[string]string{}, map[string]map[string]time.Duration{}
+	mechanisms := map[string][]string{}
+	plainUsers := map[string]map[string]string{}
+	lifetimes := map[string]map[string]time.Duration{}
 	for _, l := range slices.Concat(removed, *b.listeners.Load()) {
 		if l.advertised.Port == 0 {
 			host, port := b.advertisedAddress(context.Background(), l)

@@ -72,7 +72,8 @@ func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var hosts []*engine.Host
-	serveErrs, panicHandler := make(chan error, 2), panics.New(cfg.Log)
+	serveErrs := make(chan error, 2)
+	panicHandler := panics.New(cfg.Log)
 	startHost := func(name string, options engine.HostOptions) (string, error) {
 		options.ClusterID, options.Advertised, options.Log, options.Refuse = clusterID, cfg.Advertised, cfg.Log, api.ErrorResponse
 		options.Panics = panicHandler
