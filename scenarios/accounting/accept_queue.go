@@ -60,10 +60,10 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		thaw := s.Freeze(ctx)
 		g := s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 100)
 		clients := s.NewFleet()
-		done := make(chan struct{})
+		allAdded := make(chan struct{})
 		go func() {
 			defer GinkgoRecover()
-			defer close(done)
+			defer close(allAdded)
 			Expect(clients.Add(ctx, fleet.Plan{Groups: []fleet.Group{g}})).To(Succeed())
 		}()
 		Eventually(func() int { return clients.Stats().Begun }).WithContext(ctx).WithTimeout(20 * time.Second).
@@ -78,7 +78,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 
 		By("the broker resumes and serves them all, and the overflows are counted")
 		thaw()
-		Eventually(done).WithContext(ctx).WithTimeout(time.Minute).Should(BeClosed())
+		Eventually(allAdded).WithContext(ctx).WithTimeout(time.Minute).Should(BeClosed())
 		stage.AllUp(clients)
 		port := s.Port(ctx, "PLAINTEXT")
 		Expect(port.Backlog).To(BeEquivalentTo(20))

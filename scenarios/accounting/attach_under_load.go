@@ -19,16 +19,16 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 	It("includes both existing and new connections when it starts under load", Label(stage.NoTarget), func(ctx SpecContext) {
 		stage.Alone()
 		stage.Need(ctx, kernel.Seeding)
-		program := stage.Listen(ctx, "[::]:0")
-		group := func(count int, host, sources string) fleet.Group {
+		server := stage.Listen(ctx, "[::]:0")
+		silentGroup := func(clientCount int, host, sources string) fleet.Group {
 			return fleet.Group{
-				Count: count, Target: netip.AddrPortFrom(netip.MustParseAddr(host), program.Port()),
+				Count: clientCount, Target: netip.AddrPortFrom(netip.MustParseAddr(host), server.Port()),
 				Protocol:  fleet.Plaintext,
 				Behaviour: fleet.Silent, Source: fleet.Loopback(netip.MustParsePrefix(sources)),
 			}
 		}
-		existing := stage.NewFleet(ctx, group(stage.Scale(300), "127.0.0.1", "127.1.0.0/24"),
-			group(stage.Scale(200), "::1", "::1/128"))
+		existing := stage.NewFleet(ctx, silentGroup(stage.Scale(300), "127.0.0.1", "127.1.0.0/24"),
+			silentGroup(stage.Scale(200), "::1", "::1/128"))
 		stage.AllUp(existing)
 
 		By("starting a churn of short connections")
@@ -36,7 +36,9 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		churnCtx, stop := context.WithCancel(ctx)
 		waitForChurn := suitekit.ChurnInBackground(churnCtx, churning, fleet.Churn{
 			Plan: fleet.Plan{
-				Rate: 200, Groups: []fleet.Group{group(1, "127.0.0.1", "127.2.0.0/24"), group(1, "::1", "::1/128")},
+				Rate: 200, Groups: []fleet.Group{
+					silentGroup(1, "127.0.0.1", "127.2.0.0/24"), silentGroup(1, "::1", "::1/128"),
+				},
 			},
 			Hold: 100 * time.Millisecond, How: []fleet.How{fleet.FIN, fleet.RST}, Seed: uint64(GinkgoRandomSeed()),
 		})
@@ -45,35 +47,35 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 
 		By("attaching the counter during the churn")
 		begin := time.Now()
-		counter := stage.Attach(ctx, program)
-		took := time.Since(begin)
-		connected := churning.Stats().Connected
+		counter := stage.Attach(ctx, server)
+		attachTime := time.Since(begin)
+		connectedAtAttach := churning.Stats().Connected
 		Eventually(func() int { return churning.Stats().Connected }).WithContext(ctx).WithTimeout(20 * time.Second).
-			Should(BeNumerically(">", connected+20))
+			Should(BeNumerically(">", connectedAtAttach+20))
 		stop()
 		waitForChurn()
 
 		By("after the churn, the count equals the existing connections")
 		Eventually(churning.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
-		count := existing.Stats().Up
-		Eventually(program.Held).WithContext(ctx).WithTimeout(20 * time.Second).Should(Equal(count))
-		Eventually(func() int64 { return counter.Port(ctx, program).Established }).
-			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEquivalentTo(count))
-		port := counter.Port(ctx, program)
-		report.Attach(report.Figure{Name: "time to attach", Value: float64(took.Milliseconds()), Unit: "ms"})
+		clientCount := existing.Stats().Up
+		Eventually(server.Held).WithContext(ctx).WithTimeout(20 * time.Second).Should(Equal(clientCount))
+		Eventually(func() int64 { return counter.Port(ctx, server).Established }).
+			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEquivalentTo(clientCount))
+		port := counter.Port(ctx, server)
+		report.Attach(report.Figure{Name: "time to attach", Value: float64(attachTime.Milliseconds()), Unit: "ms"})
 		report.Attach(report.Figure{Name: "connections that existed before attaching", Value: float64(port.Seeded)})
 		report.Attach(report.Figure{
-			Name: "connections lost while attaching", Value: float64(count) - float64(port.Established),
+			Name: "connections lost while attaching", Value: float64(clientCount) - float64(port.Established),
 		})
-		Expect(port.Seeded).To(BeNumerically(">=", count))
-		Expect(port.Seeded + port.Opened - port.Closed).To(BeEquivalentTo(count))
-		Expect(counter.Sockets(ctx, program)).To(HaveLen(count))
+		Expect(port.Seeded).To(BeNumerically(">=", clientCount))
+		Expect(port.Seeded + port.Opened - port.Closed).To(BeEquivalentTo(clientCount))
+		Expect(counter.Sockets(ctx, server)).To(HaveLen(clientCount))
 		Expect(counter.Report(ctx).Lost).To(BeEmpty())
 
 		By("closing the existing connections brings the count to zero")
 		_, err := existing.CloseWhere(nil, fleet.FIN)
 		Expect(err).NotTo(HaveOccurred())
-		Eventually(func() int64 { return counter.Port(ctx, program).Established }).
+		Eventually(func() int64 { return counter.Port(ctx, server).Established }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

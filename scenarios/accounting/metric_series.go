@@ -14,7 +14,7 @@ import (
 var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.Metrics), func() {
 	It("add no series for 1,000 client IDs and addresses, and at most 100 for 1,000 software names", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/16"), stage.Broker("socket.listen.backlog.size=4096"))
-		group := func(i int) fleet.Group {
+		uniqueClient := func(i int) fleet.Group {
 			g := s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, 1)
 			g.Source = s.Network("10.1.0.0/16").At(fmt.Sprintf("10.1.%d.%d", i/250, i%250+1))
 			g.ClientID, g.Software, g.SoftwareVersion = fmt.Sprintf("id-%d", i), fmt.Sprintf("tool-%d",
@@ -23,7 +23,7 @@ var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.
 		}
 
 		By("reading the metrics with one client")
-		firstClient := s.Fleet(ctx, group(0))
+		firstClient := s.Fleet(ctx, uniqueClient(0))
 		stage.AllUp(firstClient)
 		before := s.Metrics(ctx)
 		Expect(before).NotTo(BeEmpty())
@@ -31,14 +31,16 @@ var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.
 		By("connecting many clients, each with its own ID, address and software name")
 		groups := make([]fleet.Group, 0, stage.Scale(1000))
 		for i := range stage.Scale(1000) {
-			groups = append(groups, group(i+1))
+			groups = append(groups, uniqueClient(i+1))
 		}
 		moreClients := s.Fleet(ctx, groups...)
 		stage.AllUp(moreClients)
 
 		By("comparing the number of series")
 		after := s.Metrics(ctx)
-		const maxSoftwareNames = 100 // plus one series for all other names
+		// The broker adds a series for at most this many software names, and one more series for all other names
+		// together.
+		const maxSoftwareNames = 100
 		Expect(len(after)-len(before)).To(BeNumerically("<=",
 			maxSoftwareNames+16), "new series: only for software names and the first use of a reason or an API")
 	}, SpecTimeout(stage.Within(2*time.Minute)))

@@ -27,21 +27,21 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		hello, err := fleet.ClientHello(&tls.Config{ServerName: "broker", MinVersion: tls.VersionTLS12})
 		Expect(err).NotTo(HaveOccurred())
 
-		send := func(p *stage.Program, host string, payload []byte, segment, count int) {
+		send := func(server *stage.Program, host string, payload []byte, segmentSize, count int) {
 			GinkgoHelper()
 			g := fleet.Group{
-				Count: count, Target: netip.AddrPortFrom(netip.MustParseAddr(host), p.Port()),
+				Count: count, Target: netip.AddrPortFrom(netip.MustParseAddr(host), server.Port()),
 				Protocol:  fleet.Plaintext,
-				Behaviour: fleet.Raw, Payload: payload, Segment: segment,
+				Behaviour: fleet.Raw, Payload: payload, Segment: segmentSize,
 			}
 			if payload == nil {
 				g.Behaviour = fleet.Silent
 			}
 			stage.AllUp(stage.NewFleet(ctx, g))
 		}
-		protocolCounts := func(p *stage.Program) func() [4]int64 {
+		protocolCounts := func(server *stage.Program) func() [4]int64 {
 			return func() [4]int64 {
-				port := counter.Port(ctx, p)
+				port := counter.Port(ctx, server)
 				return [4]int64{port.TLS, port.Plaintext, port.Undecided, port.Unknown}
 			}
 		}
@@ -55,7 +55,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 				send(target.program, host, hello, 0, 10)
 				send(target.program, host, hello, 1, 3)                // one byte per segment
 				send(target.program, host, hello[:len(hello)/2], 0, 5) // half a ClientHello still counts as TLS
-				// plaintext, on the same port as the TLS clients
+				// The kernel must recognize plaintext even on a port that also has TLS clients.
 				send(target.program, host, partialKafkaRequest(), 0, 7)
 				send(target.program, host, partialKafkaRequest(), 1, 2)      // one byte per segment
 				send(target.program, host, []byte{22, 3, 1, 0, 80, 2}, 0, 1) // a TLS record, but not a ClientHello
@@ -64,10 +64,11 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 			}
 
 			By("checking how the kernel classified the connections")
-			n := int64(len(target.hosts))
+			hostCount := int64(len(target.hosts))
 			Eventually(protocolCounts(target.program)).WithContext(ctx).WithTimeout(20*time.Second).
-				Should(Equal([4]int64{18 * n, 10 * n, 10 * n, 0}), "TLS, plaintext, undecided, unknown")
-			Expect(counter.Port(ctx, target.program).Established).To(Equal(38 * n))
+				Should(Equal([4]int64{18 * hostCount, 10 * hostCount, 10 * hostCount, 0}),
+					"TLS, plaintext, undecided, unknown")
+			Expect(counter.Port(ctx, target.program).Established).To(Equal(38 * hostCount))
 		}
 		Expect(counter.Report(ctx).Exactness).To(Equal(broker.KernelExact))
 	}, SpecTimeout(stage.Within(2*time.Minute)))
@@ -92,12 +93,12 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		for listener := range users {
 			port := s.Port(ctx, listener)
 			adminCount := s.Own(ctx, listener)
-			expected, other := port.Gauge.Plaintext, port.Gauge.TLS
+			rightProtocol, wrongProtocol := port.Gauge.Plaintext, port.Gauge.TLS
 			if fleet.Protocol(listener).TLS() {
-				expected, other = other, expected
+				rightProtocol, wrongProtocol = wrongProtocol, rightProtocol
 			}
-			Expect(expected-adminCount).To(BeEquivalentTo(25), listener)
-			Expect(other).To(BeZero(), listener)
+			Expect(rightProtocol-adminCount).To(BeEquivalentTo(25), listener)
+			Expect(wrongProtocol).To(BeZero(), listener)
 			Expect(port.Gauge.Undecided).To(BeZero(), listener)
 			Expect(port.Gauge.Served-adminCount).To(BeEquivalentTo(25), "%s: each client got a response", listener)
 		}

@@ -15,19 +15,22 @@ import (
 
 // reconnectResult holds the measurements of clients that reconnected after a restart.
 type reconnectResult struct {
-	// ListenOverflows (accept queue full) and ListenDrops (any cause) of the broker's network namespace
+	// overflows and drops are the increases of ListenOverflows (the accept queue was full) and ListenDrops (any cause)
+	// in the broker's network namespace.
 	overflows, drops int64
-	listenerDrops    int64 // the drops counted on the listening socket itself
-	p50, p99         int64 // time until a client was served again, in microseconds
+	listenerDrops    int64 // the increase of the listening socket's own drop counter
+	// p50 and p99 are percentiles of the time that a client needed to reconnect, in microseconds.
+	p50, p99 int64
 }
 
-// reconnectAfterRestart kills and restarts a broker that has count clients, and measures how they reconnect. The
-// restarted broker is frozen for at least frozenFor, so that connections pile up in its accept queue.
-func reconnectAfterRestart(ctx SpecContext, backlog, count int, frozenFor time.Duration) reconnectResult {
+// reconnectAfterRestart starts a broker with the given listen backlog, connects clientCount clients, and kills and
+// restarts the broker. It measures how the same number of clients reconnect, and adds the figures to the report. The
+// restarted broker is frozen for at least the frozenFor duration, so that connections pile up in its accept queue.
+func reconnectAfterRestart(ctx SpecContext, backlog, clientCount int, frozenFor time.Duration) reconnectResult {
 	GinkgoHelper()
 	const network = "10.1.0.0/16"
 	s := stage.New(ctx, stage.Subnet(network), stage.Broker(fmt.Sprintf("socket.listen.backlog.size=%d", backlog)))
-	group := s.Group(network, "PLAINTEXT", stage.Nobody, count)
+	group := s.Group(network, "PLAINTEXT", stage.Nobody, clientCount)
 	plan := fleet.Plan{Groups: []fleet.Group{group}, Parallel: 32}
 	oldClients := s.Open(ctx, plan)
 	stage.AllUp(oldClients)
@@ -40,25 +43,26 @@ func reconnectAfterRestart(ctx SpecContext, backlog, count int, frozenFor time.D
 
 	By("the clients reconnect while the broker is frozen")
 	s.NeedKernel(ctx)
-	overflows, drops := s.Overflows(ctx)
-	listenerDrops := s.Port(ctx, "PLAINTEXT").Overflows
+	overflowsBefore, dropsBefore := s.Overflows(ctx)
+	listenerDropsBefore := s.Port(ctx, "PLAINTEXT").Overflows
 	thaw := s.Freeze(ctx)
 	reconnecting := s.NewFleet()
-	plan.Parallel, plan.Timeout = 300, time.Minute // a dropped SYN is retransmitted after 1, 3, 7, 15 and 31 s
+	// The timeout is long because the kernel retransmits a dropped SYN only after 1, 3, 7, 15 and 31 seconds.
+	plan.Parallel, plan.Timeout = 300, time.Minute
 	var opening sync.WaitGroup
 	opening.Go(func() {
 		defer GinkgoRecover()
 		Expect(reconnecting.Add(ctx, plan)).To(Succeed())
 	})
-	timer := time.NewTimer(frozenFor)
-	defer timer.Stop()
+	freezeTimer := time.NewTimer(frozenFor)
+	defer freezeTimer.Stop()
 	Eventually(func() bool {
-		now, _ := s.Overflows(ctx)
-		return now > overflows || reconnecting.Stats().Connected >= min(count, plan.Parallel)
+		overflowsNow, _ := s.Overflows(ctx)
+		return overflowsNow > overflowsBefore || reconnecting.Stats().Connected >= min(clientCount, plan.Parallel)
 	}).WithContext(ctx).WithTimeout(20*time.Second).
 		Should(BeTrue(), "the accept queue has overflowed, or holds every client that has started")
 	select {
-	case <-timer.C:
+	case <-freezeTimer.C:
 	case <-ctx.Done():
 	}
 
@@ -66,15 +70,15 @@ func reconnectAfterRestart(ctx SpecContext, backlog, count int, frozenFor time.D
 	thaw()
 	opening.Wait()
 	Eventually(reconnecting.UpCount).WithContext(ctx).WithTimeout(time.Minute).
-		Should(Equal(count), "every client reconnects")
+		Should(Equal(clientCount), "every client reconnects")
 
 	overflowsAfter, dropsAfter := s.Overflows(ctx)
-	ready := reconnecting.Latencies()[fleet.ReadyLatency]
+	readyLatency := reconnecting.Latencies()[fleet.ReadyLatency]
 	label := fmt.Sprintf("backlog %d: ", backlog)
 	result := reconnectResult{
-		overflows: overflowsAfter - overflows, drops: dropsAfter - drops,
-		listenerDrops: s.Port(ctx, "PLAINTEXT").Overflows - listenerDrops,
-		p50:           ready.ValueAtQuantile(50), p99: ready.ValueAtQuantile(99),
+		overflows: overflowsAfter - overflowsBefore, drops: dropsAfter - dropsBefore,
+		listenerDrops: s.Port(ctx, "PLAINTEXT").Overflows - listenerDropsBefore,
+		p50:           readyLatency.ValueAtQuantile(50), p99: readyLatency.ValueAtQuantile(99),
 	}
 	report.Attach(report.Figure{Name: label + "ListenOverflows", Value: float64(result.overflows)})
 	report.Attach(report.Figure{Name: label + "ListenDrops", Value: float64(result.drops)})
@@ -85,7 +89,7 @@ func reconnectAfterRestart(ctx SpecContext, backlog, count int, frozenFor time.D
 		Unit:  "ms",
 		Note:  fmt.Sprintf("the broker was busy for %v", frozenFor),
 	})
-	report.Attach(report.NewLatency(label+"time to reconnect", ready))
+	report.Attach(report.NewLatency(label+"time to reconnect", readyLatency))
 	GinkgoWriter.Printf("backlog %d: %+v\n", backlog, result)
 	return result
 }
@@ -100,8 +104,8 @@ var _ = Describe("After a restart", Label("accounting"), func() {
 			report.Attach(report.Unchecked("overflows: too few clients at this scale"))
 		}
 		Expect(result.drops).To(BeNumerically(">=", result.overflows))
-		// The namespace's counters can lose an increment to a concurrent one on the same CPU. The listener's counter
-		// cannot.
+		// The listener may count more than the namespace, because the namespace's counters can lose an increment to a
+		// concurrent increment on the same CPU. The listener's counter loses none.
 		Expect(result.listenerDrops).To(BeNumerically(">=",
 			result.overflows), "the listener's drops must include all overflows of its network namespace")
 	}, SpecTimeout(stage.Within(2*time.Minute)))

@@ -22,12 +22,12 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		By("clients connect and disconnect immediately, for four seconds")
 		silent := s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, 1)
 		silent.Behaviour = fleet.Silent
-		speaking := s.Group("fd00:1::/64", "PLAINTEXT", stage.Nobody, 1)
+		requesting := s.Group("fd00:1::/64", "PLAINTEXT", stage.Nobody, 1)
 		clients := s.NewFleet()
 		churnCtx, stop := context.WithTimeout(ctx, 4*time.Second)
 		defer stop()
 		Expect(clients.Churn(churnCtx, fleet.Churn{
-			Plan: fleet.Plan{Rate: float64(stage.Scale(800)), Groups: []fleet.Group{silent, speaking}},
+			Plan: fleet.Plan{Rate: float64(stage.Scale(800)), Groups: []fleet.Group{silent, requesting}},
 			Hold: time.Nanosecond, How: []fleet.How{fleet.RST, fleet.FIN}, Seed: uint64(GinkgoRandomSeed()),
 		})).To(Succeed())
 		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())

@@ -76,9 +76,9 @@ var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
 })
 
 func remoteAddresses(sockets []broker.KernelSocket) []netip.AddrPort {
-	all := make([]netip.AddrPort, len(sockets))
+	addresses := make([]netip.AddrPort, len(sockets))
 	for i := range sockets {
-		all[i] = sockets[i].Remote
+		addresses[i] = sockets[i].Remote
 	}
-	return all
+	return addresses
 }

@@ -17,12 +17,12 @@ import (
 // (https://github.com/grafana/beyla/issues/2293).
 var _ = Describe("The kernel's count", Label("accounting"), func() {
 	It("does not affect IPv4 or IPv6 TLS clients", func(ctx SpecContext) {
-		// serve starts a broker with the kernel features in off disabled, and returns how many clients of each group it
-		// serves.
-		serve := func(off string) map[string]int {
-			GinkgoT().Setenv(kernel.EnvOff, off)
+		// countServedClients starts a broker without the given kernel features, connects groups of TLS clients, and
+		// returns how many clients of each group the broker serves.
+		countServedClients := func(disabledFeatures string) map[string]int {
+			GinkgoT().Setenv(kernel.EnvOff, disabledFeatures)
 			s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
-			if off == "" {
+			if disabledFeatures == "" {
 				s.NeedKernel(ctx)
 			}
 
@@ -48,6 +48,6 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		}
 
 		By("comparing a broker with eBPF to one without")
-		Expect(serve("")).To(Equal(serve("bpf")))
+		Expect(countServedClients("")).To(Equal(countServedClients("bpf")))
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })
