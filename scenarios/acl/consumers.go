@@ -27,7 +27,7 @@ var _ = Describe("A consumer group", Label("acl"), func() {
 		By("a consumer on the allowed host reads and commits")
 		consumer := s.Client(net4, "10.1.7.0",
 			"SASL_PLAINTEXT", "alice", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
-		Expect(firstRecord(ctx, consumer)).To(Equal("a"))
+		Expect(pollFirstValue(ctx, consumer)).To(Equal("a"))
 		Expect(consumer.CommitUncommittedOffsets(ctx)).To(Succeed())
 
 		By("group requests are denied from another host, and for another group")
@@ -71,8 +71,9 @@ var _ = Describe("A consumer group", Label("acl"), func() {
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
-// firstRecord polls c once and returns the value of the first record.
-func firstRecord(ctx context.Context, c *kgo.Client) string {
+// pollFirstValue polls the client once and returns the value of the first record. It fails the spec if the poll returns
+// an error or no records.
+func pollFirstValue(ctx context.Context, c *kgo.Client) string {
 	GinkgoHelper()
 	fetches := c.PollFetches(ctx)
 	Expect(fetches.Err()).NotTo(HaveOccurred())
@@ -80,27 +81,29 @@ func firstRecord(ctx context.Context, c *kgo.Client) string {
 	return string(fetches.Records()[0].Value)
 }
 
-// heartbeatProbe sends a Heartbeat for a member that the group does not have. It needs READ on the group.
+// heartbeatProbe returns a probe that sends a Heartbeat for a member that the group does not have. The request needs
+// READ on the group.
 func heartbeatProbe(group string) probe {
 	req := kmsg.NewPtrHeartbeatRequest()
 	req.Version, req.Group, req.MemberID, req.Generation = 4, group, "nobody", 1
 	return probe{req, typedCode(func(r *kmsg.HeartbeatResponse) int16 { return r.ErrorCode })}
 }
 
-// offsetFetchProbe fetches all of a group's committed offsets. It needs DESCRIBE on the group.
+// offsetFetchProbe returns a probe that fetches all of a group's committed offsets. The request needs DESCRIBE on the
+// group.
 func offsetFetchProbe(group string) probe {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Version, req.Group = 7, group
 	return probe{req, typedCode(func(r *kmsg.OffsetFetchResponse) int16 { return r.ErrorCode })}
 }
 
-// consumerHeartbeatProbe joins a group with the consumer protocol (KIP-848). It needs READ on the group and DESCRIBE on
-// the topic.
+// consumerHeartbeatProbe returns a probe that joins a group with the consumer protocol (KIP-848) and subscribes to a
+// topic. The request needs READ on the group and, except on Kafka 3, DESCRIBE on the topic.
 func consumerHeartbeatProbe(group, topic string) probe {
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.Version, req.Group, req.MemberID, req.RebalanceTimeoutMillis = 1, group, "WBfmLrZlQOGZ9cC6TQSQrg", 10_000
 	if isEarlyAccess() {
-		req.Version, req.MemberID = 0, "" // the broker assigns the ID
+		req.Version, req.MemberID = 0, "" // In version 0, the broker assigns the member ID.
 	}
 	req.SubscribedTopicNames, req.Topics = []string{topic}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	return probe{req, typedCode(func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode })}

@@ -13,8 +13,8 @@ import (
 // decisionTable collects expected and actual authorization decisions for a table in the report.
 type decisionTable struct{ rows [][]string }
 
-// check sends the probe from every address, adds a row to the table, and fails the spec unless exactly the addresses in
-// want are allowed.
+// check sends the probe from each of the clients' addresses and adds a row to the table. It fails the spec unless the
+// broker allows exactly the wanted addresses.
 func (table *decisionTable) check(
 	ctx context.Context, description string, clients *userClients, p probe, want ...string,
 ) {
@@ -36,14 +36,14 @@ func (table *decisionTable) attach() {
 }
 
 func asAny(texts []string) []any {
-	all := make([]any, len(texts))
+	values := make([]any, len(texts))
 	for i := range texts {
-		all[i] = texts[i]
+		values[i] = texts[i]
 	}
-	return all
+	return values
 }
 
-// reportDecisionCount adds the number of authorization decisions that a spec checked to the report.
+// reportDecisionCount adds a figure to the report: the number of authorization decisions that the spec checked.
 func reportDecisionCount(n int, note string) {
 	report.Attach(report.Figure{Name: "decisions", Value: float64(n), Note: note})
 }

@@ -17,19 +17,19 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 		s := stage.New(ctx, stage.Authorizer())
 
 		By("creating an invalid ACL and valid ones in one request")
-		cluster := stage.Rule("allow alice DESCRIBE Cluster")
-		cluster.Name = "cluster"
-		good := []string{"10.0.0.5", "10.0.0.05", "badhost", "10.0.0.1-10.0.0.9"}
-		results := s.Create(ctx, append([]acl.Binding{cluster}, bindingsForHosts(good...)...)...)
+		invalidClusterACL := stage.Rule("allow alice DESCRIBE Cluster")
+		invalidClusterACL.Name = "cluster"
+		validHosts := []string{"10.0.0.5", "10.0.0.05", "badhost", "10.0.0.1-10.0.0.9"}
+		results := s.Create(ctx, append([]acl.Binding{invalidClusterACL}, bindingsForHosts(validHosts...)...)...)
 		Expect(results[0]).To(Equal(stage.Refusal{
 			Code: kerr.InvalidRequest.Code, Text: "The only valid name for the CLUSTER resource is kafka-cluster",
 		}))
 		Expect(results[1:]).To(HaveEach(stage.Refusal{}))
-		Expect(s.Create(ctx, bindingsForHosts(good[0], good[0])...)).
+		Expect(s.Create(ctx, bindingsForHosts(validHosts[0], validHosts[0])...)).
 			To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
 
 		By("each valid host is stored as it was written")
-		for _, host := range good {
+		for _, host := range validHosts {
 			Expect(describeHosts(ctx, s, host)).To(Equal([]string{host}))
 		}
 		Expect(describeHosts(ctx, s, "*")).To(BeEmpty(), "the refused ACL is not stored")
@@ -59,19 +59,21 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 		}
 
 		By("valid notations are accepted")
-		good := []string{
+		validHosts := []string{
 			"10.0.0.0/8", "10.0.0.5/8", "010.0.0.0/08", "2001:db8::/32", "2001:000000db8::/032", "::192.168.1.0/24",
 			"::/0", "fe80::1%1/64", "[2001:db8::]/32", "2001:db8::/+64", "badhost", "10.0.0.1-10.0.0.9",
 		}
-		for i, r := range s.Create(ctx, bindingsForHosts(good...)...) {
-			Expect(r).To(Equal(stage.Refusal{}), good[i])
+		for i, r := range s.Create(ctx, bindingsForHosts(validHosts...)...) {
+			Expect(r).To(Equal(stage.Refusal{}), validHosts[i])
 		}
-		untyped := stage.Rule("allow alice READ Topic:orders")
-		untyped.Principal = "alice" // checked here because Kafka 3.7 accepts a principal without a type
-		Expect(s.Create(ctx, untyped)[0].Code).To(BeEquivalentTo(kerr.InvalidRequest.Code))
+		untypedPrincipalACL := stage.Rule("allow alice READ Topic:orders")
+		// This case is in the spec that needs CIDR support, because Kafka 3.7 accepts a principal without a type such
+		// as "User:".
+		untypedPrincipalACL.Principal = "alice"
+		Expect(s.Create(ctx, untypedPrincipalACL)[0].Code).To(BeEquivalentTo(kerr.InvalidRequest.Code))
 
 		By("each spelling of a CIDR range is a separate ACL, found only by that spelling")
-		for _, host := range good {
+		for _, host := range validHosts {
 			Expect(describeHosts(ctx, s, host)).To(Equal([]string{host}))
 		}
 		for _, host := range []string{"10.0.0.1", "*", "10.0.0.0/08"} {
@@ -92,9 +94,9 @@ func describeHosts(ctx SpecContext, s *stage.Stage, host string) []string {
 	filter.Host = &host
 	described, err := admin.ACLs(s.Of(nil)).Describe(ctx, filter)
 	Expect(err).NotTo(HaveOccurred())
-	found := []string{}
+	hosts := []string{}
 	for _, b := range described {
-		found = append(found, b.Host)
+		hosts = append(hosts, b.Host)
 	}
-	return found
+	return hosts
 }

@@ -27,11 +27,11 @@ var _ = Describe("Fifty ACLs for single hosts", Label("acl"), stage.Needs(stage.
 			createTopicProbe("orders"), joinGroupProbe("g"), idempotenceProbe(), listConnectionsProbe())
 		allDecisions := func() []map[string]int16 {
 			GinkgoHelper()
-			var all []map[string]int16
+			var decisions []map[string]int16
 			for _, p := range probes {
-				all = append(all, alice.errorCodes(ctx, p), bob.errorCodes(ctx, p))
+				decisions = append(decisions, alice.errorCodes(ctx, p), bob.errorCodes(ctx, p))
 			}
-			return all
+			return decisions
 		}
 
 		By("recording the decisions with fifty ACLs")

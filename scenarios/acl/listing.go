@@ -12,15 +12,17 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// supportedProbes returns the probes whose requests the target supports.
-func supportedProbes(all ...probe) []probe {
-	return slices.DeleteFunc(all, func(p probe) bool {
+// supportedProbes removes the ListClientConnections probes if the target does not have that request, and notes the
+// omission in the report. It may modify the slice that it is given.
+func supportedProbes(probes ...probe) []probe {
+	return slices.DeleteFunc(probes, func(p probe) bool {
 		_, isListing := p.request.(*protocol.ListClientConnectionsRequest)
 		return isListing && !stage.Checks("ListClientConnections", stage.Listing)
 	})
 }
 
-// listConnectionsProbe sends ListClientConnections (KIP-1329). It needs DESCRIBE on the cluster.
+// listConnectionsProbe returns a probe that sends ListClientConnections (KIP-1329). The request needs DESCRIBE on the
+// cluster.
 func listConnectionsProbe() probe {
 	return probe{
 		protocol.NewPtrListClientConnectionsRequest(),
@@ -32,7 +34,7 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 	It("needs DESCRIBE on the cluster from the client's address; others get CLUSTER_AUTHORIZATION_FAILED (31) and an empty list", stage.Needs(stage.Listing), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
-		both := []string{"10.1.7.0", "10.1.8.0"}
+		bothAddresses := []string{"10.1.7.0", "10.1.8.0"}
 
 		var table decisionTable
 		defer table.attach()
@@ -42,16 +44,19 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 			want  []string
 		}{
 			{"nothing", nil, nil},
-			{"DESCRIBE", []string{"allow alice DESCRIBE Cluster"}, both},
+			{"DESCRIBE", []string{"allow alice DESCRIBE Cluster"}, bothAddresses},
 			{"DESCRIBE for one host", []string{"allow alice DESCRIBE Cluster from 10.1.7.0"}, []string{"10.1.7.0"}},
 			{"ALTER implies it", []string{"allow alice ALTER Cluster from 10.1.8.0"}, []string{"10.1.8.0"}},
-			{"ALL", []string{"allow alice ALL Cluster"}, both},
+			{"ALL", []string{"allow alice ALL Cluster"}, bothAddresses},
 			{
 				"DENY DESCRIBE overrides ALTER",
 				[]string{"allow alice ALTER Cluster", "deny alice DESCRIBE Cluster from 10.1.7.0"},
 				[]string{"10.1.8.0"},
 			},
-			{"DENY ALTER leaves DESCRIBE", []string{"allow alice DESCRIBE Cluster", "deny alice ALTER Cluster"}, both},
+			{
+				"DENY ALTER leaves DESCRIBE", []string{"allow alice DESCRIBE Cluster", "deny alice ALTER Cluster"},
+				bothAddresses,
+			},
 			{"CREATE does not imply it", []string{"allow alice CREATE Cluster"}, nil},
 			{"DESCRIBE for another principal", []string{"allow bob DESCRIBE Cluster"}, nil},
 		} {

@@ -20,8 +20,9 @@ const (
 	unsafeDowngrade = 3
 )
 
-// setLevel requests a level of metadata.version, and returns the error code and message of the response.
-func setLevel(ctx context.Context, s *stage.Stage, level int16, upgradeType int8) (code int16, text string) {
+// setMetadataVersion sends UpdateFeatures to set metadata.version to a feature level, and returns the top-level error
+// code and message of the response.
+func setMetadataVersion(ctx context.Context, s *stage.Stage, level int16, upgradeType int8) (code int16, text string) {
 	GinkgoHelper()
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	update := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
@@ -39,15 +40,15 @@ const (
 	downgradeRefusedPrefix = "The update failed for all features since the following feature had an error: Unsupported metadata.version downgrade from "
 )
 
-// bindingsForHosts returns one ACL for each host. Each allows alice to read the topic orders.
-func bindingsForHosts(texts ...string) []acl.Binding {
-	var all []acl.Binding
-	for _, host := range texts {
+// bindingsForHosts returns one ACL for each host. Each ACL allows alice to read the "orders" topic.
+func bindingsForHosts(hosts ...string) []acl.Binding {
+	var bindings []acl.Binding
+	for _, host := range hosts {
 		b := stage.Rule("allow alice READ Topic:orders")
 		b.Host = host
-		all = append(all, b)
+		bindings = append(bindings, b)
 	}
-	return all
+	return bindings
 }
 
 var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), func() {
@@ -69,11 +70,11 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 
 		By("CIDR hosts are refused at 4.3-IV0 and at 4.4-IV0")
 		expectCIDRRefused()
-		Expect(codeOnly(setLevel(ctx, s, 31, upgrade))).To(BeZero())
+		Expect(dropMessage(setMetadataVersion(ctx, s, 31, upgrade))).To(BeZero())
 		expectCIDRRefused()
 
 		By("they are accepted after the upgrade to 4.4-IV1")
-		Expect(codeOnly(setLevel(ctx, s, 32, upgrade))).To(BeZero())
+		Expect(dropMessage(setMetadataVersion(ctx, s, 32, upgrade))).To(BeZero())
 		Expect(s.Create(ctx, bindingsForHosts("10.1.7.0/24", "bad/path", "10.1.7.1")...)).To(Equal([]stage.Refusal{
 			{}, {
 				Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation 'bad/path': Could not parse [bad/path]",
@@ -88,16 +89,16 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 		expectDowngradesRefused := func() {
 			GinkgoHelper()
 			for _, level := range []int16{32, 31, 30, 29, 7} {
-				code, text := setLevel(ctx, s, level, safeDowngrade)
+				code, text := setMetadataVersion(ctx, s, level, safeDowngrade)
 				Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code), "to %d", level)
 				Expect(text).
 					To(And(HavePrefix(downgradeRefusedPrefix),
 						HaveSuffix("Refusing to perform the requested downgrade because it might delete metadata information.")))
-				code, text = setLevel(ctx, s, level, unsafeDowngrade)
+				code, text = setMetadataVersion(ctx, s, level, unsafeDowngrade)
 				Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code), "to %d", level)
 				Expect(text).To(And(HavePrefix(downgradeRefusedPrefix),
 					HaveSuffix("Unsafe metadata downgrade is not supported in this version.")))
-				code, text = setLevel(ctx, s, level, upgrade)
+				code, text = setMetadataVersion(ctx, s, level, upgrade)
 				Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code), "to %d", level)
 				Expect(text).
 					To(ContainSubstring("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade."))
@@ -112,21 +113,22 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 		expectDowngradesRefused()
 
 		By("requesting an unsupported level, and the current one")
-		code, text := setLevel(ctx, s, 34, upgrade)
+		code, text := setMetadataVersion(ctx, s, 34, upgrade)
 		Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code))
 		Expect(text).To(ContainSubstring("only supports versions 7-33"))
-		Expect(codeOnly(setLevel(ctx, s, 33, safeDowngrade))).To(BeZero(), "the current level is always accepted")
+		Expect(dropMessage(setMetadataVersion(ctx, s, 33, safeDowngrade))).
+			To(BeZero(), "the current level is always accepted")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("can be downgraded between levels without metadata changes", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Broker("metadata.version=4.4-IV0"), stage.Subnet(net4))
-		Expect(codeOnly(setLevel(ctx, s, 30, safeDowngrade))).To(BeZero())
-		code, _ := setLevel(ctx, s, 29, safeDowngrade)
+		Expect(dropMessage(setMetadataVersion(ctx, s, 30, safeDowngrade))).To(BeZero())
+		code, _ := setMetadataVersion(ctx, s, 29, safeDowngrade)
 		Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code))
 		Expect(s.Create(ctx, bindingsForHosts("10.1.7.0/24")...)).
 			To(Equal([]stage.Refusal{{Code: kerr.UnsupportedVersion.Code, Text: cidrUnsupportedText}}))
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
-// codeOnly drops the message from the results of setLevel.
-func codeOnly(code int16, _ string) int16 { return code }
+// dropMessage returns only the error code from the results of [setMetadataVersion].
+func dropMessage(code int16, _ string) int16 { return code }

@@ -22,8 +22,9 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 			return p.errorCode(s.Ask(ctx, p.request))
 		}
 
-		// suffix keeps the topics of two calls apart.
-		check := func(aliceHost, bobHost, suffix string) {
+		// checkCreation allows alice and bob to create topics from the given ACL hosts, and checks who can create which
+		// topics. topicSuffix gives each call its own topic names, because the topics of an earlier call still exist.
+		checkCreation := func(aliceHost, bobHost, topicSuffix string) {
 			s.Grant(ctx, "allow alice DESCRIBE Topic:new*", "allow alice CREATE Topic:new* from "+aliceHost,
 				"allow bob DESCRIBE Topic:new* from *", "allow bob CREATE Cluster from "+bobHost)
 
@@ -33,32 +34,32 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 			}))
 			Expect(metadataCode("secret")).To(BeEquivalentTo(kerr.UnknownTopicOrPartition.Code),
 				"a refused request creates nothing")
-			Expect(alice.errorCodes(ctx, metadataProbe("new-1"+suffix, false))).To(Equal(map[string]int16{
+			Expect(alice.errorCodes(ctx, metadataProbe("new-1"+topicSuffix, false))).To(Equal(map[string]int16{
 				"10.1.8.0": kerr.UnknownTopicOrPartition.Code, "10.1.7.0": kerr.UnknownTopicOrPartition.Code,
 			}))
-			// the denied address goes first, while the topic does not exist
-			codes := alice.errorCodes(ctx, metadataProbe("new-1"+suffix, true))
+			// alice's denied address sends first, so its request arrives while the topic does not exist yet.
+			codes := alice.errorCodes(ctx, metadataProbe("new-1"+topicSuffix, true))
 			Expect(codes["10.1.8.0"]).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code))
 			Expect(isDenied(codes["10.1.7.0"])).To(BeFalse())
-			Eventually(func() int16 { return metadataCode("new-1" + suffix) }).WithContext(ctx).Should(BeZero())
-			codes = bob.errorCodes(ctx, metadataProbe("new-2"+suffix, true))
+			Eventually(func() int16 { return metadataCode("new-1" + topicSuffix) }).WithContext(ctx).Should(BeZero())
+			codes = bob.errorCodes(ctx, metadataProbe("new-2"+topicSuffix, true))
 			Expect(codes["10.1.7.0"]).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code))
 			Expect(isDenied(codes["10.1.8.0"])).To(BeFalse())
 
 			By("CreateTopics")
-			Expect(alice.errorCodes(ctx, createTopicProbe("new-3"+suffix))).
+			Expect(alice.errorCodes(ctx, createTopicProbe("new-3"+topicSuffix))).
 				To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": noError}))
-			Expect(alice.errorCodes(ctx, createTopicProbe("other"+suffix))).To(Equal(map[string]int16{
+			Expect(alice.errorCodes(ctx, createTopicProbe("other"+topicSuffix))).To(Equal(map[string]int16{
 				"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": kerr.TopicAuthorizationFailed.Code,
 			}))
-			Expect(bob.errorCodes(ctx, createTopicProbe("other"+suffix))).
+			Expect(bob.errorCodes(ctx, createTopicProbe("other"+topicSuffix))).
 				To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": noError}))
 			s.RevokeAll(ctx)
 		}
 
-		check("10.1.7.0", "10.1.8.0", "")
+		checkCreation("10.1.7.0", "10.1.8.0", "")
 		if stage.Checks("CREATE from CIDR hosts", stage.Ranges) {
-			check("10.1.7.0/24", "10.1.8.0/24", "-cidr")
+			checkCreation("10.1.7.0/24", "10.1.8.0/24", "-cidr")
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 
@@ -82,10 +83,10 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 		}))
 
 		By("a request for all topics returns only those with DESCRIBE")
-		all := kmsg.NewPtrMetadataRequest()
-		all.Version = 9
+		allTopicsRequest := kmsg.NewPtrMetadataRequest()
+		allTopicsRequest.Version = 9
 		for id, want := range [][]string{{"mine"}, {}} {
-			resp, err := alice.fleet.Call(ctx, id, all)
+			resp, err := alice.fleet.Call(ctx, id, allTopicsRequest)
 			Expect(err).NotTo(HaveOccurred())
 			names := []string{}
 			for _, t := range resp.(*kmsg.MetadataResponse).Topics { //nolint:forcetypeassert // the response type matches the request
@@ -96,7 +97,7 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
-// createTopicProbe creates a topic. It needs CREATE on the cluster or on the topic.
+// createTopicProbe returns a probe that creates a topic. The request needs CREATE on the cluster or on the topic.
 func createTopicProbe(topic string) probe {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.TimeoutMillis = 5, 30_000

@@ -17,14 +17,15 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		s.CreateTopic(ctx, "orders", 1)
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.255", "10.1.8.0")
 		inside := []string{"10.1.7.0", "10.1.7.255"}
-		checkChanges := func(allow ...string) {
+		checkChanges := func(allowRules ...string) {
 			for range 20 {
-				Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty(), "%v", allow)
-				s.Grant(ctx, allow...)
-				Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal(inside), "%v", allow)
-				Expect(alice.allowedAddresses(ctx, produceProbe("orders"))).To(Equal(inside), "%v", allow)
+				Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty(), "%v", allowRules)
+				s.Grant(ctx, allowRules...)
+				Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal(inside), "%v", allowRules)
+				Expect(alice.allowedAddresses(ctx, produceProbe("orders"))).To(Equal(inside), "%v", allowRules)
 				s.Grant(ctx, "deny alice READ Topic:orders from 10.1.7.255")
-				Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal([]string{"10.1.7.0"}), "%v", allow)
+				Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).
+					To(Equal([]string{"10.1.7.0"}), "%v", allowRules)
 				s.RevokeAll(ctx)
 			}
 		}
@@ -45,9 +46,9 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.1")
 
 		By("creating a fetch session")
-		first := fetchRequest("orders", 0)
-		first.SessionEpoch = 0 // epoch 0 creates a session
-		resp, err := alice.fleet.Call(ctx, 0, first)
+		firstFetch := fetchRequest("orders", 0)
+		firstFetch.SessionEpoch = 0 // epoch 0 creates a session
+		resp, err := alice.fleet.Call(ctx, 0, firstFetch)
 		Expect(err).NotTo(HaveOccurred())
 		session := resp.(*kmsg.FetchResponse) //nolint:forcetypeassert // the response type matches the request
 		Expect(fetchErrorCode(session)).To(BeZero())
@@ -55,10 +56,10 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 
 		By("removing the ACL denies the session's next fetch")
 		s.Revoke(ctx, rule)
-		next := fetchRequest("orders", 0)
-		// without topics, it fetches the session's partitions
-		next.SessionID, next.SessionEpoch, next.Topics = session.SessionID, 1, nil
-		resp, err = alice.fleet.Call(ctx, 0, next)
+		nextFetch := fetchRequest("orders", 0)
+		// A fetch that names no topics reads the partitions that are already in the session.
+		nextFetch.SessionID, nextFetch.SessionEpoch, nextFetch.Topics = session.SessionID, 1, nil
+		resp, err = alice.fleet.Call(ctx, 0, nextFetch)
 		Expect(err).NotTo(HaveOccurred())
 		Expect(fetchErrorCode(resp.(*kmsg.FetchResponse))).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code)) //nolint:forcetypeassert // the response type matches the request
 	}, SpecTimeout(stage.Within(time.Minute)))
@@ -69,17 +70,17 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		s.Grant(ctx, "allow bob WRITE Topic:orders")
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.1")
 		producer := connectFrom(ctx, s, net4, "bob", "10.1.9.1")
-		check := func(rule string) {
+		checkRemoval := func(rule string) {
 			By("starting a fetch that waits for records")
 			s.Grant(ctx, rule)
-			waiting := fetchRequest("orders", 20*time.Second)
-			end, err := s.EndOffset(ctx, "orders", 0)
+			waitingFetch := fetchRequest("orders", 20*time.Second)
+			endOffset, err := s.EndOffset(ctx, "orders", 0)
 			Expect(err).NotTo(HaveOccurred())
-			waiting.Topics[0].Partitions[0].FetchOffset = end
+			waitingFetch.Topics[0].Partitions[0].FetchOffset = endOffset
 			fetchDone := make(chan error, 1)
 			go func() {
 				defer GinkgoRecover()
-				_, err := alice.fleet.Call(ctx, 0, waiting)
+				_, err := alice.fleet.Call(ctx, 0, waitingFetch)
 				fetchDone <- err
 			}()
 			Consistently(fetchDone).WithTimeout(200*time.Millisecond).ShouldNot(Receive(), rule)
@@ -93,9 +94,9 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 				kerr.TopicAuthorizationFailed.Code), rule)
 		}
 
-		check("allow alice READ Topic:orders from 10.1.7.1")
+		checkRemoval("allow alice READ Topic:orders from 10.1.7.1")
 		if stage.Checks("the removal of a CIDR ACL", stage.Ranges) {
-			check("allow alice READ Topic:orders from 10.1.7.0/24")
+			checkRemoval("allow alice READ Topic:orders from 10.1.7.0/24")
 		}
 		stage.AllUp(alice.fleet)
 	}, SpecTimeout(stage.Within(time.Minute)))

@@ -21,7 +21,8 @@ func isDenied(code int16) bool {
 	}, code)
 }
 
-// A probe is a request that needs a permission, and a function that extracts the relevant error code from its response.
+// A probe is a request that needs a permission, together with a function that extracts the relevant error code from the
+// response.
 type probe struct {
 	request   kmsg.Request
 	errorCode func(kmsg.Response) int16
@@ -42,7 +43,7 @@ func firstErrorCode(codes ...int16) int16 {
 	return 0
 }
 
-// produceProbe produces one record. It needs WRITE on the topic.
+// produceProbe returns a probe that produces one record to partition 0. The request needs WRITE on the topic.
 func produceProbe(topic string) probe {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = 9, 1, 30_000
@@ -55,11 +56,12 @@ func produceProbe(topic string) probe {
 	return probe{req, typedCode(func(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })}
 }
 
-// fetchProbe fetches from the start of partition 0. It needs READ on the topic.
+// fetchProbe returns a probe that fetches from the start of partition 0. The request needs READ on the topic.
 func fetchProbe(topic string) probe {
 	return probe{fetchRequest(topic, 0), typedCode(fetchErrorCode)}
 }
 
+// fetchErrorCode returns the response's top-level error code or, if that is 0, the first error code of a partition.
 func fetchErrorCode(r *kmsg.FetchResponse) int16 {
 	code := r.ErrorCode
 	for _, t := range r.Topics {
@@ -70,10 +72,11 @@ func fetchErrorCode(r *kmsg.FetchResponse) int16 {
 	return code
 }
 
-// fetchRequest returns a Fetch from the start of partition 0. The broker waits up to wait for the first byte.
-func fetchRequest(topic string, wait time.Duration) *kmsg.FetchRequest {
+// fetchRequest returns a Fetch from the start of partition 0, without a fetch session. If the partition is empty, the
+// broker waits up to maxWait for a record.
+func fetchRequest(topic string, maxWait time.Duration) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.MaxWaitMillis, req.MaxBytes = 11, -1, int32(wait.Milliseconds()), 1<<20
+	req.Version, req.ReplicaID, req.MaxWaitMillis, req.MaxBytes = 11, -1, int32(maxWait.Milliseconds()), 1<<20
 	req.MinBytes, req.SessionEpoch = 1, -1
 	t := kmsg.NewFetchRequestTopic()
 	t.Topic = topic
@@ -84,22 +87,23 @@ func fetchRequest(topic string, wait time.Duration) *kmsg.FetchRequest {
 	return req
 }
 
-// describeTopicProbe requests a topic's metadata without auto-creating it. It needs DESCRIBE on the topic, which does
-// not have to exist.
+// describeTopicProbe returns a probe that requests a topic's metadata without auto-creating the topic. The request
+// needs DESCRIBE on the topic, which does not have to exist.
 func describeTopicProbe(topic string) probe { return metadataProbe(topic, false) }
 
-// metadataProbe requests a topic's metadata. create allows the broker to auto-create the topic.
-func metadataProbe(topic string, create bool) probe {
+// metadataProbe returns a probe that requests a topic's metadata. If autoCreate is true, the request allows the broker
+// to create a missing topic.
+func metadataProbe(topic string, autoCreate bool) probe {
 	req := kmsg.NewPtrMetadataRequest()
-	req.Version, req.AllowAutoTopicCreation = 9, create
+	req.Version, req.AllowAutoTopicCreation = 9, autoCreate
 	t := kmsg.NewMetadataRequestTopic()
 	t.Topic = &topic
 	req.Topics = append(req.Topics, t)
 	return probe{req, typedCode(func(r *kmsg.MetadataResponse) int16 { return r.Topics[0].ErrorCode })}
 }
 
-// joinGroupProbe sends the first JoinGroup of the classic protocol, which does not yet make the client a member. It
-// needs READ on the group.
+// joinGroupProbe returns a probe that sends the first JoinGroup of the classic protocol, which does not yet make the
+// client a member. The request needs READ on the group.
 func joinGroupProbe(group string) probe {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Version, req.Group, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 5, group, 10_000, 10_000
@@ -110,22 +114,23 @@ func joinGroupProbe(group string) probe {
 	return probe{req, typedCode(func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode })}
 }
 
-// describeGroupProbe describes a group. It needs DESCRIBE on the group.
+// describeGroupProbe returns a probe that describes a group. The request needs DESCRIBE on the group.
 func describeGroupProbe(group string) probe {
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Version, req.Groups = 4, []string{group}
 	return probe{req, typedCode(func(r *kmsg.DescribeGroupsResponse) int16 { return r.Groups[0].ErrorCode })}
 }
 
-// idempotenceProbe requests a producer ID without a transactional ID. It needs IDEMPOTENT_WRITE on the cluster, or
-// WRITE on any topic.
+// idempotenceProbe returns a probe that requests a producer ID without a transactional ID. The request needs
+// IDEMPOTENT_WRITE on the cluster, or WRITE on at least one topic.
 func idempotenceProbe() probe {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.Version, req.ProducerID, req.ProducerEpoch = 4, -1, -1
 	return probe{req, typedCode(func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })}
 }
 
-// transactionProbe requests the producer ID of a transactional ID. It needs WRITE on that transactional ID.
+// transactionProbe returns a probe that requests the producer ID of a transactional ID. The request needs WRITE on that
+// transactional ID.
 func transactionProbe(id string) probe {
 	p := idempotenceProbe()
 	req := p.request.(*kmsg.InitProducerIDRequest) //nolint:forcetypeassert // idempotenceProbe builds this type

@@ -48,37 +48,50 @@ var _ = Describe("A producer", Label("acl"), func() {
 	It("is idempotent unless a DENY covers every topic that it may write to", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.1")
-		// The ACL hosts own and wider match the client; other does not.
-		check := func(own, wider, other string) {
+		// checkACLs tries combinations of ACLs with three hosts. clientHost and widerHost must match alice's address,
+		// and unrelatedHost must not.
+		checkACLs := func(clientHost, widerHost, unrelatedHost string) {
 			for _, test := range []struct {
 				rules []string
 				code  int16
 			}{
 				{nil, kerr.ClusterAuthorizationFailed.Code},
 				{
-					[]string{"allow alice WRITE Topic:a* from " + own, "deny alice WRITE Topic:* from " + wider},
+					[]string{
+						"allow alice WRITE Topic:a* from " + clientHost, "deny alice WRITE Topic:* from " + widerHost,
+					},
 					kerr.ClusterAuthorizationFailed.Code,
 				},
 				{
-					[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:a* from " + wider},
+					[]string{
+						"allow alice WRITE Topic:ab from " + clientHost, "deny alice WRITE Topic:a* from " + widerHost,
+					},
 					kerr.ClusterAuthorizationFailed.Code,
 				},
 				{
-					[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:abc* from " + wider},
+					[]string{
+						"allow alice WRITE Topic:ab from " + clientHost,
+						"deny alice WRITE Topic:abc* from " + widerHost,
+					},
 					noError,
 				},
 				{
-					[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:ab from 10.1.7.1"},
+					[]string{
+						"allow alice WRITE Topic:ab from " + clientHost, "deny alice WRITE Topic:ab from 10.1.7.1",
+					},
 					kerr.ClusterAuthorizationFailed.Code,
 				},
 				{
-					[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:ab from " + other},
+					[]string{
+						"allow alice WRITE Topic:ab from " + clientHost,
+						"deny alice WRITE Topic:ab from " + unrelatedHost,
+					},
 					noError,
 				},
-				{[]string{"allow alice WRITE Topic:ab from " + other}, kerr.ClusterAuthorizationFailed.Code},
-				{[]string{"allow alice READ Topic:ab from " + own}, kerr.ClusterAuthorizationFailed.Code},
-				{[]string{"allow * WRITE Topic:* from " + own}, noError},
-				{[]string{"allow * ALL Topic:x* from " + own}, noError},
+				{[]string{"allow alice WRITE Topic:ab from " + unrelatedHost}, kerr.ClusterAuthorizationFailed.Code},
+				{[]string{"allow alice READ Topic:ab from " + clientHost}, kerr.ClusterAuthorizationFailed.Code},
+				{[]string{"allow * WRITE Topic:* from " + clientHost}, noError},
+				{[]string{"allow * ALL Topic:x* from " + clientHost}, noError},
 			} {
 				if test.rules != nil {
 					s.Grant(ctx, test.rules...)
@@ -89,9 +102,9 @@ var _ = Describe("A producer", Label("acl"), func() {
 			}
 		}
 
-		check("10.1.7.1", "*", "10.1.8.1")
+		checkACLs("10.1.7.1", "*", "10.1.8.1")
 		if stage.Checks("the same ACLs with CIDR hosts", stage.Ranges) {
-			check("10.1.7.0/24", "10.1.0.0/16", "10.1.8.0/24")
+			checkACLs("10.1.7.0/24", "10.1.0.0/16", "10.1.8.0/24")
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 
@@ -119,7 +132,9 @@ var _ = Describe("A producer", Label("acl"), func() {
 		}))
 		deniedProducer := s.Client(net4, "10.1.8.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"),
 			kgo.TransactionalID("payments"))
-		err := deniedProducer.BeginTransaction() // the client may request its producer ID here or on the first produce
+		// The client may request its producer ID here or on the first produce, so either call can return the
+		// authorization error.
+		err := deniedProducer.BeginTransaction()
 		if err == nil {
 			err = deniedProducer.ProduceSync(ctx, kgo.StringRecord("b")).FirstErr()
 		}

@@ -64,16 +64,16 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 	It("matches at every prefix length, with host bits set and in any spelling, but never the other address family", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4, "200.1.0.0/16", net6, "2001:db8::/32"))
 		s.CreateTopic(ctx, "orders", 1)
-		near := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6",
+		near4 := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6",
 			"10.1.7.255", "10.1.8.0")
-		far := connectFrom(ctx, s, "200.1.0.0/16", "alice", "200.1.1.1")
+		far4 := connectFrom(ctx, s, "200.1.0.0/16", "alice", "200.1.1.1")
 		near6 := connectFrom(ctx, s, net6, "alice", "fd00:1::3", "fd00:1::4", "fd00:1::5", "fd00:1::6", "fd00:1::ff",
 			"fd00:1::100")
 		far6 := connectFrom(ctx, s, "2001:db8::/32", "alice", "2001:db8::5", "2001:db8:0:0:1::5", "2001:db8:0:1::5")
-		every4 := append(slices.Clone(near.addresses), far.addresses...)
+		every4 := append(slices.Clone(near4.addresses), far4.addresses...)
 		every6 := append(slices.Clone(near6.addresses), far6.addresses...)
-		// near, within 10.1.7.0/24
-		in24 := []string{"10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6", "10.1.7.255"}
+		// inSlash24 holds the addresses of near4 that are within 10.1.7.0/24.
+		inSlash24 := []string{"10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6", "10.1.7.255"}
 
 		var table decisionTable
 		defer table.attach()
@@ -85,13 +85,13 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 			{"10.1.7.05/32", []string{"10.1.7.5"}},
 			{"10.1.7.5/31", []string{"10.1.7.4", "10.1.7.5"}},
 			{"10.1.7.4/30", []string{"10.1.7.4", "10.1.7.5", "10.1.7.6"}},
-			{"10.1.7.5/24", in24},
-			{"010.001.007.005/24", in24},
+			{"10.1.7.5/24", inSlash24},
+			{"010.001.007.005/24", inSlash24},
 			{"10.1.7.0/023", nil}, // invalid: the prefix length has three digits
-			{"10.1.7.9/8", near.addresses},
-			{"10.0.0.0/08", near.addresses},
-			{"128.0.0.0/1", far.addresses},
-			{"0.0.0.0/1", near.addresses},
+			{"10.1.7.9/8", near4.addresses},
+			{"10.0.0.0/08", near4.addresses},
+			{"128.0.0.0/1", far4.addresses},
+			{"0.0.0.0/1", near4.addresses},
 			{"0.0.0.0/0", every4},
 			{"255.255.255.255/00", every4},
 			{"fd00:1::5/128", []string{"fd00:1::5"}},
@@ -115,7 +115,7 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 				continue
 			}
 			Expect(refusal).To(Equal(stage.Refusal{}), test.host)
-			for _, group := range []*userClients{near, far, near6, far6} {
+			for _, group := range []*userClients{near4, far4, near6, far6} {
 				table.check(ctx, test.host, group, fetchProbe("orders"), intersect(group.addresses, test.want)...)
 			}
 			s.Revoke(ctx, "allow alice READ Topic:orders from "+test.host)
@@ -140,7 +140,7 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		By("a consumer group reads it")
 		consumer := s.Client(net4, "10.1.8.9",
 			"SASL_PLAINTEXT", "bob", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
-		Expect(firstRecord(ctx, consumer)).To(Equal("a"))
+		Expect(pollFirstValue(ctx, consumer)).To(Equal("a"))
 		Expect(consumer.CommitUncommittedOffsets(ctx)).To(Succeed())
 	}, SpecTimeout(stage.Within(time.Minute)))
 
@@ -173,13 +173,13 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
-// intersect returns the elements of all that are also in some, in their order in all.
-func intersect(all, some []string) []string {
-	var both []string
-	for _, a := range all {
-		if slices.Contains(some, a) {
-			both = append(both, a)
+// intersect returns the addresses that are also in the wanted list, in their original order.
+func intersect(addresses, wanted []string) []string {
+	var common []string
+	for _, address := range addresses {
+		if slices.Contains(wanted, address) {
+			common = append(common, address)
 		}
 	}
-	return both
+	return common
 }

@@ -20,9 +20,11 @@ var _ = Describe("For topics, groups, transactional IDs and the cluster", Label(
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
-// checkRequests sends each kind of request from four addresses. The ACL host wide must match all of them, and narrow
-// only 10.1.7.0 and 10.1.7.255.
-func checkRequests(ctx SpecContext, wide string, narrow []string, more ...probe) {
+// checkRequests starts a broker and sends each kind of request from four addresses. It checks that an ALLOW for
+// narrowHosts admits only the addresses that they match, that a DENY for narrowHosts overrides an ALLOW for wideHost,
+// and that a super user is exempt. wideHost must match all four addresses, and narrowHosts must match only 10.1.7.0 and
+// 10.1.7.255.
+func checkRequests(ctx SpecContext, wideHost string, narrowHosts []string, extraProbes ...probe) {
 	s := stage.New(ctx, stage.Authorizer(), stage.Broker("super.users=User:admin;"+stage.Anonymous), stage.Subnet(net4))
 	s.CreateTopic(ctx, "orders", 1)
 	inside, outside := []string{"10.1.7.0", "10.1.7.255"}, []string{"10.1.6.255", "10.1.8.0"}
@@ -38,23 +40,23 @@ func checkRequests(ctx SpecContext, wide string, narrow []string, more ...probe)
 		}
 	}
 	probes := append(allProbes(), heartbeatProbe("g"), offsetFetchProbe("g"), metadataProbe("new-1", true))
-	probes = append(probes, more...)
+	probes = append(probes, extraProbes...)
 	var table decisionTable
 	defer table.attach()
-	check := func(acls string, want []string) {
+	check := func(description string, want []string) {
 		for _, p := range probes {
-			table.check(ctx, acls+", "+reflect.TypeOf(p.request).Elem().Name(), alice, p, want...)
+			table.check(ctx, description+", "+reflect.TypeOf(p.request).Elem().Name(), alice, p, want...)
 		}
 	}
 
 	By("an ALLOW for the narrow hosts")
-	grant("allow alice", narrow...)
+	grant("allow alice", narrowHosts...)
 	check("ALLOW", inside)
 
 	By("a DENY for the narrow hosts inside a wider ALLOW")
 	s.RevokeAll(ctx)
-	grant("allow alice", wide)
-	grant("deny *", narrow...)
+	grant("allow alice", wideHost)
+	grant("deny *", narrowHosts...)
 	check("DENY inside a wider ALLOW", outside)
 
 	By("a super user is allowed despite the DENY")

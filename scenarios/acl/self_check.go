@@ -18,18 +18,18 @@ func allProbes() []probe {
 	)
 }
 
-// checkFailures runs [decisionTable.check] and returns its failure messages instead of failing the spec.
-func checkFailures(ctx SpecContext, alice *userClients, p probe, want ...string) []string {
+// collectCheckFailures runs [decisionTable.check] and returns its failure messages instead of failing the spec.
+func collectCheckFailures(ctx SpecContext, alice *userClients, p probe, want ...string) []string {
 	return InterceptGomegaFailures(func() { new(decisionTable).check(ctx, "a wrong expectation", alice, p, want...) })
 }
 
 var _ = Describe("This suite", Label("acl"), func() {
 	It("detects a broker that allows every request", func(ctx SpecContext) {
-		s := stage.New(ctx, stage.Subnet(net4)) // without an authorizer
+		s := stage.New(ctx, stage.Subnet(net4)) // This broker has no authorizer, so it allows every request.
 		s.CreateTopic(ctx, "orders", 1)
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 		for _, p := range allProbes() {
-			Expect(checkFailures(ctx, alice, p, "10.1.7.0")).To(ContainElement(ContainSubstring("10.1.8.0")),
+			Expect(collectCheckFailures(ctx, alice, p, "10.1.7.0")).To(ContainElement(ContainSubstring("10.1.8.0")),
 				"%T", p.request)
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
@@ -41,16 +41,17 @@ var _ = Describe("This suite", Label("acl"), func() {
 
 		By("without ACLs, every check that expects an allowed address fails")
 		for _, p := range allProbes() {
-			Expect(checkFailures(ctx, alice, p, "10.1.7.0")).NotTo(BeEmpty(), "%T", p.request)
+			Expect(collectCheckFailures(ctx, alice, p, "10.1.7.0")).NotTo(BeEmpty(), "%T", p.request)
 		}
 
 		By("with ACLs, only the correct expectation passes")
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0", "allow alice WRITE Topic:orders")
 		for _, wrong := range [][]string{{"10.1.7.0", "10.1.8.0"}, {}, {"10.1.8.0"}} {
-			Expect(checkFailures(ctx, alice, fetchProbe("orders"), wrong...)).NotTo(BeEmpty(), "%v", wrong)
+			Expect(collectCheckFailures(ctx, alice, fetchProbe("orders"), wrong...)).NotTo(BeEmpty(), "%v", wrong)
 		}
-		Expect(checkFailures(ctx, alice, produceProbe("orders"), "10.1.7.0")).
+		Expect(collectCheckFailures(ctx, alice, produceProbe("orders"), "10.1.7.0")).
 			NotTo(BeEmpty(), "this ACL matches every address")
-		Expect(checkFailures(ctx, alice, fetchProbe("orders"), "10.1.7.0")).To(BeEmpty(), "this expectation is correct")
+		Expect(collectCheckFailures(ctx, alice, fetchProbe("orders"), "10.1.7.0")).
+			To(BeEmpty(), "this expectation is correct")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -14,8 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// The client subnets of most specs. They are wider than the ranges in the ACLs, so that clients can also connect from
-// outside those.
+// The client subnets of most specs. They are wider than most CIDR ranges in the ACLs, so that clients can also connect
+// from outside those ranges.
 const (
 	net4 = "10.1.0.0/16"
 	net6 = "fd00:1::/64"
@@ -25,10 +25,11 @@ const (
 type userClients struct {
 	stage     *stage.Stage
 	fleet     *fleet.Fleet
-	addresses []string // indexed by the client's ID in the fleet
+	addresses []string // addresses holds each client's source address, indexed by the client's ID in the fleet.
 }
 
-// connectFrom connects user to the SASL_PLAINTEXT listener, once from each of the given addresses of a subnet.
+// connectFrom opens one connection as the user to the SASL_PLAINTEXT listener from each of the given addresses, which
+// must be in the subnet.
 func connectFrom(ctx context.Context, s *stage.Stage, subnet, user string, addresses ...string) *userClients {
 	GinkgoHelper()
 	g := s.Group(subnet, "SASL_PLAINTEXT", user, len(addresses))
@@ -36,7 +37,8 @@ func connectFrom(ctx context.Context, s *stage.Stage, subnet, user string, addre
 	return connect(ctx, s, g)
 }
 
-// connectFromRange is like connectFrom for the first count addresses of a CIDR range within the subnet.
+// connectFromRange is like [connectFrom], but connects from consecutive addresses at the start of a CIDR range within
+// the subnet. The count parameter is the number of addresses.
 func connectFromRange(ctx context.Context, s *stage.Stage, subnet, prefix, user string, count int) *userClients {
 	GinkgoHelper()
 	g := s.Group(subnet, "SASL_PLAINTEXT", user, count)
@@ -44,7 +46,7 @@ func connectFromRange(ctx context.Context, s *stage.Stage, subnet, prefix, user 
 	return connect(ctx, s, g)
 }
 
-// connect connects the clients of g, and fails the spec unless all of them are up.
+// connect connects the group's clients, and fails the spec unless all of them are up.
 func connect(ctx context.Context, s *stage.Stage, g fleet.Group) *userClients {
 	GinkgoHelper()
 	connections := s.Fleet(ctx, g)
@@ -87,7 +89,8 @@ func isCoordinatorPending(code int16) bool {
 	}, code)
 }
 
-// allowedAddresses sends the probe from every address and returns, in order, those that get no authorization error.
+// allowedAddresses sends the probe from every address, and returns the addresses that get no authorization error, in
+// the order of c.addresses. Any other error counts as allowed.
 func (c *userClients) allowedAddresses(ctx context.Context, p probe) []string {
 	GinkgoHelper()
 	codes := c.errorCodes(ctx, p)
@@ -100,11 +103,12 @@ func (c *userClients) allowedAddresses(ctx context.Context, p probe) []string {
 	return allowed
 }
 
-// numberedAddresses returns prefix followed by each number from first to last, printed with format.
+// numberedAddresses returns one address for each number in an inclusive range. Each address is the prefix followed by
+// the number, which is formatted with a fmt verb such as "%d".
 func numberedAddresses(prefix, format string, first, last int) []string {
-	var all []string
+	var addresses []string
 	for i := first; i <= last; i++ {
-		all = append(all, prefix+fmt.Sprintf(format, i))
+		addresses = append(addresses, prefix+fmt.Sprintf(format, i))
 	}
-	return all
+	return addresses
 }
