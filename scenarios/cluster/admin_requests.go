@@ -13,13 +13,13 @@ import (
 	"github.com/brokerlab/brokerlab/internal/labclient"
 )
 
-// The stage's helpers fail the spec if a request gets no response. The functions in this file are for requests that may
-// fail: they return the broker's error code, or an error if there was no response.
+// The stage's helpers fail the spec if a request gets no response. The requests in this file may go to a broker that is
+// down, so their functions return the broker's error code, or an error if there was no response.
 
 // aclPrincipal is the principal of the ACLs that createACL creates.
 const aclPrincipal = "User:clerk"
 
-// createACL creates an ACL that allows aclPrincipal to read a topic from host.
+// createACL creates an ACL that allows [aclPrincipal] to read a topic from the given host.
 func createACL(ctx context.Context, broker kmsg.Requestor, topic, host string) (code int16, err error) {
 	results, err := admin.ACLs(broker).Create(ctx, acl.Binding{
 		Pattern: topicPattern(topic), Principal: aclPrincipal, Host: host, Operation: acl.Read, Permission: acl.Allow,
@@ -40,7 +40,8 @@ func topicPattern(topic string) acl.Pattern {
 	return acl.Pattern{Type: acl.Topic, Name: topic, Kind: acl.Literal}
 }
 
-// aclErrorCode separates a broker's error code from a request that got no response.
+// aclErrorCode returns the Kafka error code in err if err is the broker's refusal. Otherwise it returns 0 and err
+// itself, which is nil if the request succeeded.
 func aclErrorCode(err error) (int16, error) {
 	if e, ok := errors.AsType[*admin.ACLError](err); ok {
 		return e.Code, nil
@@ -48,12 +49,13 @@ func aclErrorCode(err error) (int16, error) {
 	return 0, err
 }
 
-// upsertUser creates or replaces a user's SCRAM-SHA-256 credentials.
+// upsertUser creates or replaces a user's SCRAM-SHA-256 credentials. The salted password is all zeros, so the
+// credentials are not meant for logging in.
 func upsertUser(ctx context.Context, broker kmsg.Requestor, name string, salt []byte) (code int16, err error) {
-	const sha256, size, iterations = 1, 32, 4096
+	const sha256, keySize, iterations = 1, 32, 4096
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	upsertion := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
-	upsertion.Name, upsertion.Mechanism, upsertion.Iterations, upsertion.Salt, upsertion.SaltedPassword = name, sha256, iterations, salt, make([]byte, size)
+	upsertion.Name, upsertion.Mechanism, upsertion.Iterations, upsertion.Salt, upsertion.SaltedPassword = name, sha256, iterations, salt, make([]byte, keySize)
 	req.Upsertions = append(req.Upsertions, upsertion)
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {

@@ -27,27 +27,32 @@ const (
 	adminTimeout = 5 * time.Second
 )
 
-// adminWriter creates ACLs and users throughout a spec, on each broker in turn. Every acknowledged change must exist at
-// the end.
+// adminWriter creates ACLs and users in the background, on each broker in turn. It remembers the acknowledged changes,
+// so that [adminWriter.finish] can check that none was lost.
 type adminWriter struct {
 	stage   *stage.Stage
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	// The goroutine in run owns these fields until it has exited.
-	rules, users map[string]bool // the names whose creation was acknowledged
-	failures     map[string]int
+	// Only the goroutine of [adminWriter.run] may use the following fields until it has exited. The two sets hold the
+	// topics of the ACLs, and the names of the users, whose creation a broker acknowledged.
+	ackedACLTopics, ackedUsers map[string]bool
+	// failures counts the failed requests by error text.
+	failures map[string]int
 }
 
+// startAdminWriter starts a writer that runs until it is stopped, even if ctx ends first.
 func startAdminWriter(ctx context.Context, s *stage.Stage) *adminWriter {
 	runCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	w := &adminWriter{
-		stage: s, cancel: stop, rules: map[string]bool{}, users: map[string]bool{}, failures: map[string]int{},
+		stage: s, cancel: stop, ackedACLTopics: map[string]bool{}, ackedUsers: map[string]bool{},
+		failures: map[string]int{},
 	}
 	w.running.Go(func() { w.run(runCtx) })
 	return w
 }
 
+// run alternately creates an ACL and a user, at most one per [adminInterval], until ctx ends.
 func (w *adminWriter) run(ctx context.Context) {
 	tick := time.NewTicker(adminInterval)
 	defer tick.Stop()
@@ -62,17 +67,17 @@ func (w *adminWriter) run(ctx context.Context) {
 		requestCtx, cancel := context.WithTimeout(ctx, adminTimeout)
 		if n%2 == 0 {
 			code, err := createACL(requestCtx, broker, name, "*")
-			w.recordResult(ctx, w.rules, name, code, err)
+			w.recordResult(ctx, w.ackedACLTopics, name, code, err)
 		} else {
 			code, err := upsertUser(requestCtx, broker, name, []byte("salt of "+name))
-			w.recordResult(ctx, w.users, name, code, err)
+			w.recordResult(ctx, w.ackedUsers, name, code, err)
 		}
 		cancel()
 	}
 }
 
-// recordResult adds name to acknowledged if the request succeeded. Otherwise it counts the error, unless the writer is
-// stopping.
+// recordResult adds the name to the acknowledged set if the request succeeded. Otherwise it counts the error, unless
+// the writer is stopping.
 func (w *adminWriter) recordResult(
 	ctx context.Context, acknowledged map[string]bool, name string, code int16, err error,
 ) {
@@ -93,26 +98,29 @@ func (w *adminWriter) stop() {
 	w.running.Wait()
 }
 
-// finish stops the writer, and waits until every broker has all acknowledged ACLs and users.
+// finish stops the writer, adds its count to the report, and waits until every broker has all acknowledged ACLs and
+// users. It fails the spec if no ACL or no user was acknowledged.
 func (w *adminWriter) finish(ctx context.Context) {
 	GinkgoHelper()
 	w.stop()
 	GinkgoWriter.Printf("ACLs and users not acknowledged: %s\n", formatCounts(w.failures))
-	report.Attach(report.Figure{Name: "ACLs and users acknowledged", Value: float64(len(w.rules) + len(w.users))})
-	Expect(w.rules).NotTo(BeEmpty())
-	Expect(w.users).NotTo(BeEmpty())
+	report.Attach(report.Figure{
+		Name: "ACLs and users acknowledged", Value: float64(len(w.ackedACLTopics) + len(w.ackedUsers)),
+	})
+	Expect(w.ackedACLTopics).NotTo(BeEmpty())
+	Expect(w.ackedUsers).NotTo(BeEmpty())
 	for _, b := range w.stage.All() {
-		Eventually(func() []string { return missing(w.rules, describeACLTopics(ctx, b)) }).
+		Eventually(func() []string { return missingNames(w.ackedACLTopics, describeACLTopics(ctx, b)) }).
 			WithContext(ctx).WithTimeout(timeout).
 			Should(BeEmpty(), "acknowledged ACLs that %s does not have", b.Name())
-		Eventually(func() []string { return missing(w.users, describeUsers(ctx, b)) }).
+		Eventually(func() []string { return missingNames(w.ackedUsers, describeUsers(ctx, b)) }).
 			WithContext(ctx).WithTimeout(timeout).
 			Should(BeEmpty(), "acknowledged users that %s does not have", b.Name())
 	}
 }
 
-// missing returns the keys of want that are not in got, sorted.
-func missing(want, got map[string]bool) []string {
+// missingNames returns the sorted names that are in the first set but not in the second.
+func missingNames(want, got map[string]bool) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(name string) bool { return got[name] })
 }
 

@@ -16,22 +16,24 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		load := startWorkload(ctx, s)
 
 		By("collecting the advertised addresses from every broker and listener")
-		names := map[string]bool{}
+		advertised := map[string]bool{}
 		for _, b := range s.All() {
 			for _, listener := range []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} {
 				for _, host := range b.Told(ctx, clientNet, listener, "alice", topic, franzGo.group()) {
-					names[host] = true
+					advertised[host] = true
 				}
 			}
 		}
-		Expect(names).To(And(HaveLen(12), HaveKey("broker2:9093")), "advertised addresses: one per broker and listener")
-		for host := range names {
+		Expect(advertised).To(And(HaveLen(12), HaveKey("broker2:9093")),
+			"advertised addresses: one per broker and listener")
+		for host := range advertised {
 			Expect(host).To(HavePrefix("broker"))
 		}
 
 		By("connecting to the engine from a client subnet")
 		var dialing sync.WaitGroup
-		for _, port := range s.Part("engine").Ports { // in parallel, because each attempt ends only with a timeout
+		// Dial the ports in parallel, because each failing attempt lasts until its timeout.
+		for _, port := range s.Part("engine").Ports {
 			dialing.Go(func() {
 				defer GinkgoRecover()
 				Expect(s.Reach(ctx, clientNet, "engine", port)).

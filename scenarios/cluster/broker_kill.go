@@ -24,9 +24,9 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		report.Attach(report.Figure{
 			Name: "time until the killed broker is no longer advertised", Value: time.Since(start).Seconds(), Unit: "s",
 		})
-		before := load.ackCount()
+		acksBefore := load.ackCount()
 		Eventually(load.ackCount).WithContext(ctx).WithTimeout(timeout).
-			Should(BeNumerically(">", before), "acknowledged records while the broker is down")
+			Should(BeNumerically(">", acksBefore), "acknowledged records while the broker is down")
 		rule := createMarkerACL(ctx, s.Broker(3), "while-broker2-was-away")
 
 		By("restarting it: it is advertised again and has the ACL that it missed")

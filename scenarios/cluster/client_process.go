@@ -17,25 +17,28 @@ import (
 // clientProcess is a process in the client subnet that runs a Java or librdkafka producer on SASL_SSL and a consumer on
 // SSL.
 type clientProcess struct {
-	job     *stage.Job
-	flushed chan struct{} // closed when it has stopped producing and each record has been acknowledged or has failed
+	job *stage.Job
+	// flushed is closed when the program has stopped producing and each of its records has been acknowledged or has
+	// failed.
+	flushed chan struct{}
 }
 
-// startClientProcess starts a library's client program with the lab's client configuration files. args is the command
-// line without the program's arguments.
+// startClientProcess starts a library's client program with the lab's client configuration files, and adds the results
+// that the program prints to the journal. args is the command that starts the program; this function appends the
+// program's arguments.
 func startClientProcess(ctx context.Context, s *stage.Stage, lib library, args []string, j *journal) *clientProcess {
 	GinkgoHelper()
 	const producerListener, consumerListener = "SASL_SSL", "SSL"
-	config := s.Lab().Properties
+	configFile := s.Lab().Properties
 	if lib == librdkafka {
-		config = func(listener, user string) string {
+		configFile = func(listener, user string) string {
 			return strings.TrimSuffix(s.Lab().Properties(listener, user), ".properties") + ".kcat"
 		}
 	}
 	p := &clientProcess{flushed: make(chan struct{})}
 	markFlushed := sync.OnceFunc(func() { close(p.flushed) })
 	p.job = s.Job(ctx, clientNet, netlab.Command{
-		Args: append(args, config(producerListener, "alice"), config(consumerListener, "bob"),
+		Args: append(args, configFile(producerListener, "alice"), configFile(consumerListener, "bob"),
 			s.Bootstrap(producerListener), s.Bootstrap(consumerListener),
 			topic, strconv.Itoa(partitions), lib.group(), strconv.FormatInt(produceInterval.Milliseconds(), 10)),
 		Stdout: &stage.Lines{Each: func(line string) {
@@ -50,15 +53,16 @@ func startClientProcess(ctx context.Context, s *stage.Stage, lib library, args [
 	return p
 }
 
-// recordOutputLine adds a line of a client program's output to the journal. It reports whether it recognized the line.
+// recordOutputLine adds a line of a client program's output to the journal, and reports whether it recognized the line.
+// The recognized lines are "got VALUE", "acked PARTITION NUMBER OFFSET" and "refused PARTITION NUMBER TEXT".
 func recordOutputLine(j *journal, lib library, line string) bool {
-	const fields = 4 // the last field may contain spaces
-	words := strings.SplitN(line, " ", fields)
+	const fieldCount = 4 // the last field may contain spaces
+	words := strings.SplitN(line, " ", fieldCount)
 	if words[0] == "got" {
 		j.recordConsumed(lib, strings.TrimPrefix(line, "got "))
 		return true
 	}
-	if words[0] != "acked" && words[0] != "refused" || len(words) < fields {
+	if words[0] != "acked" && words[0] != "refused" || len(words) < fieldCount {
 		return false
 	}
 	partition, err := strconv.ParseInt(words[1], 10, 32)

@@ -9,10 +9,10 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// The other specs use whichever libraries are installed. These specs are skipped, with the reason, if their library is
-// missing.
+// Other specs run their workload with whichever client libraries are installed. Each spec here needs one particular
+// library, and is skipped with the reason if that library is missing.
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
-	names := map[library]string{java: "apache-kafka-java", librdkafka: "confluent-kafka-python"}
+	softwareNames := map[library]string{java: "apache-kafka-java", librdkafka: "confluent-kafka-python"}
 	for _, lib := range []library{java, librdkafka} {
 		It("serves "+string(lib)+" clients and lists them with their software name", Label(stage.Long), func(ctx SpecContext) {
 			if _, err := lib.command(ctx); err != nil {
@@ -23,15 +23,15 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 
 			By("the brokers list the clients with their software name")
 			Eventually(func() map[string]string {
-				principals := map[string]string{}
+				softwareByPrincipal := map[string]string{}
 				for _, b := range s.All() {
 					for _, c := range b.Connections(ctx) {
-						principals[c.Principal] = c.SoftwareName
+						softwareByPrincipal[c.Principal] = c.SoftwareName
 					}
 				}
-				return principals
+				return softwareByPrincipal
 			}).WithContext(ctx).WithTimeout(timeout).Should(Equal(map[string]string{
-				"User:alice": names[lib], "User:bob": names[lib],
+				"User:alice": softwareNames[lib], "User:bob": softwareNames[lib],
 			}), "client software per principal")
 
 			By("checking records, metadata and connections")

@@ -18,21 +18,21 @@ import (
 )
 
 const (
-	// writers is the number of concurrent admin clients. Each has its own connection, half of them to broker 1 and half
-	// to broker 2.
-	writers = 100
-	// entries is the number of names that the writers share for ACLs, users and quotas. rounds is how often each writer
-	// changes one of each.
-	entries, rounds = 5, 5
+	// writerCount is the number of concurrent admin clients. Half of them send their requests to broker 1, and half to
+	// broker 2.
+	writerCount = 100
+	// sharedNameCount is the number of names that the writers share for ACL topics, users and quotas. In each of its
+	// roundsPerWriter rounds, a writer changes the ACLs, the user and the quota of one name.
+	sharedNameCount, roundsPerWriter = 5, 5
 )
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
 	It("has the same metadata on every broker after conflicting concurrent changes on two brokers", Label(stage.Long), func(ctx SpecContext) {
-		const older, newer = "4.3-IV0", "4.4-IV1"
-		s := newCluster(ctx, stage.Broker("metadata.version="+older))
+		const oldVersion, newVersion = "4.3-IV0", "4.4-IV1"
+		s := newCluster(ctx, stage.Broker("metadata.version="+oldVersion))
 
 		By("creating CIDR ACLs on two brokers while the third upgrades metadata.version")
-		created, refused := createCIDRACLs(ctx, s, func() { Expect(s.Broker(3).Upgrade(ctx, newer)).To(BeZero()) })
+		created, refused := createCIDRACLs(ctx, s, func() { Expect(s.Broker(3).Upgrade(ctx, newVersion)).To(BeZero()) })
 		expectSameMetadata(ctx, s)
 		for _, b := range s.All() {
 			Expect(slices.Collect(maps.Keys(describeACLTopics(ctx, b)))).
@@ -45,7 +45,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		By("changing the same ACLs, users and quotas on two brokers")
 		begin := time.Now()
 		writeConflictingChanges(ctx, s)
-		report.Attach(report.Figure{Name: "concurrent changes", Value: 4 * writers * rounds})
+		report.Attach(report.Figure{Name: "concurrent changes", Value: 4 * writerCount * roundsPerWriter})
 		report.Attach(report.Figure{
 			Name: "time for the concurrent changes", Value: time.Since(begin).Seconds(), Unit: "s",
 		})
@@ -54,24 +54,24 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 	}, SpecTimeout(4*time.Minute))
 })
 
-// writer sends requests to one broker over its own connection.
+// writer is one of the concurrent admin clients. It sends its requests to one broker over its own connection.
 type writer struct {
 	broker kmsg.Requestor
 	node   int
 }
 
-// runWriters calls do concurrently for every writer, waits for all calls, and fails the spec if one returns an error.
-// Each writer's connection is closed when its call returns.
-func runWriters(s *stage.Stage, do func(i int, w writer) error) {
+// runWriters creates [writerCount] writers and calls the write function concurrently for each. It waits for all calls,
+// and fails the spec if a call returns an error. Each writer's connection is closed when its call returns.
+func runWriters(s *stage.Stage, write func(i int, w writer) error) {
 	GinkgoHelper()
 	var running sync.WaitGroup
-	errs := make([]error, writers)
-	for i := range writers {
+	errs := make([]error, writerCount)
+	for i := range writerCount {
 		node := 1 + i%2
 		c := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 100+i), "PLAINTEXT", stage.Nobody, failoverOptions()...)
 		running.Go(func() {
 			defer c.Close()
-			errs[i] = do(i, writer{s.Broker(node).Of(c), node})
+			errs[i] = write(i, writer{s.Broker(node).Of(c), node})
 		})
 	}
 	running.Wait()
@@ -81,21 +81,21 @@ func runWriters(s *stage.Stage, do func(i int, w writer) error) {
 }
 
 // createCIDRACLs makes every writer try to create a CIDR ACL, with a new topic name for each attempt, until it
-// succeeds. It calls change once every writer has had a first response. It returns the topics of the created ACLs and
-// the number of refused attempts.
-func createCIDRACLs(ctx context.Context, s *stage.Stage, change func()) (created map[string]bool, refused int) {
+// succeeds. Once every writer has had a first response, it calls the upgrade function, which must make the brokers
+// accept CIDR ACLs. It returns the topics of the created ACLs and the number of refused attempts.
+func createCIDRACLs(ctx context.Context, s *stage.Stage, upgrade func()) (created map[string]bool, refused int) {
 	GinkgoHelper()
-	var mu sync.Mutex // guards created and refused
+	var mu sync.Mutex // mu guards the two results.
 	created = map[string]bool{}
 	var firstResponses sync.WaitGroup
-	firstResponses.Add(writers)
+	firstResponses.Add(writerCount)
 	timeoutCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	var changing sync.WaitGroup
-	changing.Go(func() {
+	var upgrading sync.WaitGroup
+	upgrading.Go(func() {
 		defer GinkgoRecover()
 		firstResponses.Wait()
-		change()
+		upgrade()
 	})
 	runWriters(s, func(i int, w writer) error {
 		markResponded := sync.OnceFunc(firstResponses.Done)
@@ -119,7 +119,7 @@ func createCIDRACLs(ctx context.Context, s *stage.Stage, change func()) (created
 			}
 		}
 	})
-	changing.Wait()
+	upgrading.Wait()
 	return created, refused
 }
 
@@ -130,8 +130,8 @@ func writeConflictingChanges(ctx context.Context, s *stage.Stage) {
 	timeoutCtx, cancel := context.WithTimeout(ctx, 2*timeout)
 	defer cancel()
 	runWriters(s, func(i int, w writer) error {
-		for round := range rounds {
-			name := "shared-" + strconv.Itoa((i+round)%entries)
+		for round := range roundsPerWriter {
+			name := "shared-" + strconv.Itoa((i+round)%sharedNameCount)
 			for _, write := range []func() (int16, error){
 				func() (int16, error) { return createACL(timeoutCtx, w.broker, name, "*") },
 				func() (int16, error) {

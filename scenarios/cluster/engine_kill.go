@@ -25,7 +25,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		By("killing and restarting the engine three times")
 		engine := s.Part("engine")
 		var slowest time.Duration
-		for range 3 { // each kill interrupts different batches
+		for range 3 { // Kill the engine several times, because each kill interrupts different batches.
 			Expect(engine.Kill(ctx)).To(Succeed())
 			for _, b := range s.All() {
 				Expect(b.PID(ctx)).NotTo(BeZero(), "%s must keep running", b.Name())
@@ -55,7 +55,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 	It("loses and duplicates no record across 60 engine kills", Label(stage.Long), func(ctx SpecContext) {
 		const (
 			kills      = 60
-			checkEvery = 4 // wait for the clients to recover after every fourth kill
+			checkEvery = 4 // the spec waits for the clients to recover only after every fourth kill
 			maxPause   = 600 * time.Millisecond
 		)
 		s := newCluster(ctx)
@@ -64,11 +64,11 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		By("killing and restarting the engine, often before the clients have recovered")
 		engine := s.Part("engine")
 		var slowest time.Duration
-		for n := range kills { // each kill interrupts the writes in progress
+		for n := range kills {
 			Expect(engine.Kill(ctx)).To(Succeed())
 			Expect(engine.Start(ctx)).To(Succeed())
 			if n%checkEvery != 0 {
-				<-time.After(rand.N(maxPause)) //nolint:gosec // the pause need not be unpredictable
+				<-time.After(rand.N(maxPause)) //nolint:gosec // a test's pause needs no cryptographic randomness
 				continue
 			}
 			start := time.Now()

@@ -23,8 +23,8 @@ func expectSameMetadata(ctx context.Context, s *stage.Stage) {
 	}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 }
 
-// expectNoClientsLeft waits until no broker lists a client or holds a slot for one, and the kernel counts none. It also
-// reconciles each broker's list with the kernel's count.
+// expectNoClientsLeft waits until no broker lists a client connection or holds a connection slot for one. Where the
+// kernel's counts are exact, they must drop to zero too. It also reconciles each broker's list with the kernel's count.
 func expectNoClientsLeft(ctx context.Context, s *stage.Stage) {
 	GinkgoHelper()
 	for _, b := range s.All() {

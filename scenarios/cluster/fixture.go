@@ -10,8 +10,9 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// newCluster starts three brokers with an authorizer and a short session timeout, so that they notice a failed broker
-// quickly. It allows alice to produce and bob to consume.
+// newCluster starts three brokers with an authorizer and a session timeout of three seconds, so that they notice a
+// failed broker quickly. The options can override these settings. It creates ACLs that allow alice to produce and bob
+// to consume, and waits until every broker has them.
 func newCluster(ctx SpecContext, options ...stage.Option) *stage.Stage {
 	GinkgoHelper()
 	s := stage.New(ctx, append([]stage.Option{
@@ -29,8 +30,9 @@ func newCluster(ctx SpecContext, options ...stage.Option) *stage.Stage {
 	return s
 }
 
-// longSession is an option for specs in which no node stops. With the session timeout of [newCluster], a heartbeat must
-// succeed within one second. On a slow machine, brokers miss that, fence themselves and close new connections.
+// longSession returns an option that raises the session timeout to 30 seconds, for specs in which no broker should be
+// fenced. On a slow machine, heartbeats can be too late for the short timeout of [newCluster], and brokers then fence
+// themselves and close new connections.
 func longSession() stage.Option { return stage.Broker("broker.session.timeout.ms=30000") }
 
 // expectACLOnAllBrokers waits until every broker has the ACL.
@@ -43,8 +45,8 @@ func expectACLOnAllBrokers(ctx context.Context, s *stage.Stage, rule string) {
 	}
 }
 
-// createMarkerACL creates and returns an ACL for a topic with the given name. Specs use it to check that a metadata
-// change made at this point reaches every broker.
+// createMarkerACL creates an ACL for a topic with the given name, and returns the ACL as rule text. Specs use such an
+// ACL to check that a metadata change made at this point reaches every broker.
 func createMarkerACL(ctx context.Context, s *stage.Stage, name string) string {
 	GinkgoHelper()
 	rule := "allow carol READ Topic:" + name

@@ -13,7 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// franzClients is three franz-go producers and two consumers, which run in this process.
+// franzClients holds three franz-go producers and two franz-go consumers, which run in this process.
 type franzClients struct {
 	journal       *journal
 	producers     []*kgo.Client
@@ -32,27 +32,28 @@ func startFranzClients(ctx context.Context, s *stage.Stage, j *journal) *franzCl
 	consumeCtx, stopConsuming := context.WithCancel(context.WithoutCancel(ctx))
 	f.stopProducing, f.stopConsuming = stopProducing, stopConsuming
 	for i, listener := range []string{"SASL_SSL", "SSL", "SASL_PLAINTEXT"} {
-		p := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 10+i), listener, "alice", append(failoverOptions(),
+		producer := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 10+i), listener, "alice", append(failoverOptions(),
 			kgo.DefaultProduceTopic(topic), kgo.RequiredAcks(kgo.AllISRAcks()),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(10_000),
-			// to decompress, the Java consumer would extract a native library and leave it in /tmp
+			// Do not compress, because the Java consumer would extract a native library to decompress the batches, and
+			// leave that file in /tmp.
 			kgo.ProducerBatchCompression(kgo.NoCompression()))...)
-		f.producers = append(f.producers, p)
-		f.producing.Go(func() { f.produce(produceCtx, p, i) })
+		f.producers = append(f.producers, producer)
+		f.producing.Go(func() { f.produce(produceCtx, producer, i) })
 	}
 	for i, listener := range []string{"SSL", "SASL_SSL"} {
-		c := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 20+i), listener, "bob", append(failoverOptions(),
+		consumer := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 20+i), listener, "bob", append(failoverOptions(),
 			kgo.ConsumeTopics(topic), kgo.ConsumerGroup(franzGo.group()),
 			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 			kgo.SessionTimeout(10*time.Second), kgo.RebalanceTimeout(10*time.Second))...)
-		f.consumers = append(f.consumers, c)
-		f.consuming.Go(func() { f.consume(consumeCtx, c) })
+		f.consumers = append(f.consumers, consumer)
+		f.consuming.Go(func() { f.consume(consumeCtx, consumer) })
 	}
 	return f
 }
 
-// failoverOptions returns options that make a franz-go client retry quickly when brokers stop and restart, and log to
-// GinkgoWriter.
+// failoverOptions returns options for a franz-go client. They make it retry quickly when brokers stop and restart, and
+// they send its log to GinkgoWriter.
 func failoverOptions() []kgo.Opt {
 	const backoff = 250 * time.Millisecond
 	return []kgo.Opt{
@@ -64,7 +65,8 @@ func failoverOptions() []kgo.Opt {
 	}
 }
 
-// produce sends records to the partitions in turn until ctx ends, and then waits for the records in flight.
+// produce sends records to the partitions in turn, and adds each result to the journal. When ctx ends, it waits for the
+// records in flight and returns.
 func (f *franzClients) produce(ctx context.Context, producer *kgo.Client, producerID int) {
 	tick := time.NewTicker(produceInterval)
 	defer tick.Stop()

@@ -27,12 +27,15 @@ func (p position) String() string {
 // journal tracks which records were acknowledged, and which records each library's consumer group has received. It is
 // safe for concurrent use.
 type journal struct {
-	mu         sync.Mutex // guards the fields below
-	acked      map[string]position
-	lastAck    map[stream]time.Time // the time of each stream's latest acknowledgement
+	mu sync.Mutex // guards the fields below
+	// acked holds the position of each acknowledged record, by record value.
+	acked   map[string]position
+	lastAck map[stream]time.Time // the time of each stream's latest acknowledgement
+	// longestGap holds each library's longest time between two acknowledgements in one partition.
 	longestGap map[library]time.Duration
-	failures   map[string]int // the number of failed records, by error
-	consumed   map[library]map[string]bool
+	failures   map[string]int // the number of failed records, by library and error text
+	// consumed holds the record values that each library's consumer group has received.
+	consumed map[library]map[string]bool
 }
 
 func newJournal() *journal {
@@ -45,13 +48,14 @@ func newJournal() *journal {
 	}
 }
 
-// recordAck adds an acknowledged record. A negative offset means that the offset is unknown.
+// recordAck adds an acknowledged record, and updates its library's longest gap between acknowledgements. A negative
+// offset means that the offset is unknown.
 func (j *journal) recordAck(key stream, value string, offset int64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	now := time.Now()
-	if before, ok := j.lastAck[key]; ok {
-		j.longestGap[key.library] = max(j.longestGap[key.library], now.Sub(before))
+	if previousAck, ok := j.lastAck[key]; ok {
+		j.longestGap[key.library] = max(j.longestGap[key.library], now.Sub(previousAck))
 	}
 	j.acked[value] = position{key, offset}
 	j.lastAck[key] = now
@@ -83,14 +87,14 @@ func (j *journal) ackCount() int {
 
 // statsByLibrary returns each library's number of acknowledged records, and its longest gap between two
 // acknowledgements in one partition.
-func (j *journal) statsByLibrary() (count map[library]int, longest map[library]time.Duration) {
+func (j *journal) statsByLibrary() (ackCounts map[library]int, longestGaps map[library]time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	count = map[library]int{}
+	ackCounts = map[library]int{}
 	for _, p := range j.acked {
-		count[p.library]++
+		ackCounts[p.library]++
 	}
-	return count, maps.Clone(j.longestGap)
+	return ackCounts, maps.Clone(j.longestGap)
 }
 
 // ackedRecords returns the position of every acknowledged record, by value.
@@ -100,30 +104,31 @@ func (j *journal) ackedRecords() map[string]position {
 	return maps.Clone(j.acked)
 }
 
-// stalledStreams returns the streams of these libraries that have had no acknowledgement since the given time.
-func (j *journal) stalledStreams(libraries []library, since time.Time) []stream {
+// stalledStreams returns the streams of these libraries that have had no acknowledgement since the cutoff time.
+func (j *journal) stalledStreams(libraries []library, cutoff time.Time) []stream {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	var missing []stream
+	var stalled []stream
 	for _, lib := range libraries {
 		for p := range int32(partitions) {
-			if key := (stream{lib, p}); j.lastAck[key].Before(since) {
-				missing = append(missing, key)
+			if key := (stream{lib, p}); j.lastAck[key].Before(cutoff) {
+				stalled = append(stalled, key)
 			}
 		}
 	}
-	return missing
+	return stalled
 }
 
-// failureCounts returns the number of failed records, by error.
+// failureCounts returns the number of failed records, by library and error text.
 func (j *journal) failureCounts() map[string]int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return maps.Clone(j.failures)
 }
 
-// unconsumed returns up to five acknowledged records that a library's consumer group has not received.
-func (j *journal) unconsumed(lib library) []string {
+// unconsumedValues returns the values of up to five acknowledged records that a library's consumer group has not
+// received.
+func (j *journal) unconsumedValues(lib library) []string {
 	const maxResults = 5
 	j.mu.Lock()
 	defer j.mu.Unlock()

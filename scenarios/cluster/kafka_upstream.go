@@ -12,7 +12,8 @@ import (
 
 var _ = Describe("A cluster in front of Apache Kafka", Label("cluster", stage.Long), stage.Needs(stage.Faces), func() {
 	It("loses and duplicates no record when a Kafka broker is killed, and then a proxy broker", func(ctx SpecContext) {
-		// longer than Kafka takes to elect a leader
+		// The session timeout must be longer than Kafka takes to elect a leader, or the proxy brokers may be fenced
+		// meanwhile.
 		s := newCluster(ctx, stage.BeforeKafka(), stage.Broker("broker.session.timeout.ms=30000"))
 		load := startWorkload(ctx, s)
 		earlierRule := createMarkerACL(ctx, s.Broker(1), "before-the-kill")
@@ -21,7 +22,9 @@ var _ = Describe("A cluster in front of Apache Kafka", Label("cluster", stage.Lo
 		node := s.Part("kafka2")
 		Expect(node.Kill(ctx)).To(Succeed())
 		start := time.Now()
-		load.expectProgress(ctx) // the killed broker's partitions get new leaders, each with a proxy broker in front
+		// Progress resumes when the killed broker's partitions have new leaders, which clients reach through the proxy
+		// brokers.
+		load.expectProgress(ctx)
 		report.Attach(report.Figure{
 			Name:  "time until all partitions accept records after the kill",
 			Value: time.Since(start).Seconds(),

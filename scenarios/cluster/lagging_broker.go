@@ -31,7 +31,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			slowest = max(slowest, time.Since(start))
 			expectACLOnAllBrokers(ctx, s, "deny carol READ Topic:"+topic)
 			s.Broker(2).Revoke(ctx, "deny carol READ Topic:"+topic)
-			// a broker that has not applied the removal would mistake the old ACL for the next round's
+			// Wait until every broker has applied the removal. Otherwise the next round could mistake the old ACL for
+			// the new one.
 			for _, b := range s.All() {
 				Eventually(func() bool { return b.HasRule(ctx, "deny carol READ Topic:"+topic) }).
 					WithContext(ctx).WithTimeout(timeout).WithPolling(time.Millisecond).Should(BeFalse())
@@ -69,7 +70,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 	}, SpecTimeout(4*time.Minute))
 })
 
-// allPartitionsRefuse reports whether producing as alice fails on every partition.
+// allPartitionsRefuse produces one record as alice to each partition, and reports whether every attempt fails.
 func allPartitionsRefuse(ctx context.Context, s *stage.Stage) bool {
 	GinkgoHelper()
 	producer := s.Client(clientNet, "10.1.0.40", "SASL_PLAINTEXT", "alice",

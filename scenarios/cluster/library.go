@@ -45,8 +45,9 @@ func programSource(name string) []byte {
 	return text
 }
 
-// command returns the command line of the library's client program, without the program's arguments. It returns an
-// error if the program cannot run on this machine, and nil for franz-go, which runs in this process.
+// command returns the command line of the library's client program, without the program's arguments. For Java, it
+// compiles the program first if necessary. It returns an error if the program cannot run on this machine. For franz-go,
+// which runs in this process, it returns no command and no error.
 func (lib library) command(ctx context.Context) ([]string, error) {
 	switch lib {
 	case java:
@@ -66,8 +67,8 @@ func smallJVMOptions() []string {
 }
 
 // javaProgram returns the command line for Load.java, compiled against the client library of an Apache Kafka release.
-// The build is cached, together with a class data sharing archive, because most specs start the program and should not
-// wait for it.
+// Most specs start this program, so the build is kept in the user's cache directory, together with a class data sharing
+// archive that makes the JVM start faster. The program is compiled only if that archive is missing.
 func javaProgram(ctx context.Context) ([]string, error) {
 	home, err := kafkahome.Find(stage.EngineVersion)
 	if err != nil {
@@ -84,21 +85,21 @@ func javaProgram(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := javaBuild{
+	build := javaBuild{
 		clientsJar: filepath.Join(home.Folder, "libs", "kafka-clients-"+home.Version+".jar"),
 		dir: filepath.Join(cache, "brokerlab-load", fmt.Sprintf("%s-%x",
 			home.Version, sha256.Sum256(append([]byte(home.Folder), programSource("Load.java")...)))),
 	}
-	if b.loggingJars, err = filepath.Glob(filepath.Join(home.Folder, "libs", "slf4j-api-*.jar")); err != nil {
+	if build.loggingJars, err = filepath.Glob(filepath.Join(home.Folder, "libs", "slf4j-api-*.jar")); err != nil {
 		return nil, err
 	}
-	if _, err = os.Stat(b.archive()); err != nil {
-		err = b.compile(ctx)
+	if _, err = os.Stat(build.archive()); err != nil {
+		err = build.compile(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return b.command("-XX:SharedArchiveFile=" + b.archive()), nil
+	return build.command("-XX:SharedArchiveFile=" + build.archive()), nil
 }
 
 // javaBuild holds the output directory and the dependencies of a build of Load.java.
@@ -112,17 +113,18 @@ func (b javaBuild) jar() string     { return filepath.Join(b.dir, "load.jar") }
 
 // command returns the program's command line with extra JVM options, without the program's arguments.
 func (b javaBuild) command(options ...string) []string {
-	path := strings.Join(append([]string{b.jar(), b.clientsJar}, b.loggingJars...), ":")
+	classPath := strings.Join(append([]string{b.jar(), b.clientsJar}, b.loggingJars...), ":")
 	args := append([]string{jdkTool("java")}, smallJVMOptions()...)
-	return append(append(args, options...), "-cp", path, "Load")
+	return append(append(args, options...), "-cp", classPath, "Load")
 }
 
-// compile builds the program's jar, and runs it once without a broker to create the class archive.
+// compile builds the program's jar, and runs the program once without a broker to create the class data sharing
+// archive. It first deletes all cached builds.
 func (b javaBuild) compile(ctx context.Context) error {
 	const noBroker = "127.0.0.1:1"
 	sourceFile, classes, emptyConfig := filepath.Join(b.dir, "Load.java"), filepath.Join(b.dir,
 		"classes"), filepath.Join(b.dir, "none.properties")
-	// also removes builds of other versions
+	// Removing the parent directory also deletes the cached builds for other Kafka versions and older sources.
 	if err := errors.Join(os.RemoveAll(filepath.Dir(b.dir)), os.MkdirAll(classes, 0o700)); err != nil {
 		return err
 	}
@@ -162,21 +164,21 @@ func pythonProgram(ctx context.Context) ([]string, error) {
 	return nil, fmt.Errorf("no Python has confluent-kafka (scripts/clients.sh installs it): %w", errors.Join(errs...))
 }
 
-// pythonCandidates returns the interpreters to try: the one that scripts/clients.sh installs in build/clients/venv, in
-// or above the working directory, and then python3 from PATH.
+// pythonCandidates returns the Python interpreters to try, in order. The first is the one that scripts/clients.sh
+// installs in build/clients/venv, if that exists in or above the working directory. The last is python3 from PATH.
 func pythonCandidates() []string {
-	all := []string{"python3"}
+	fallback := []string{"python3"}
 	dir, err := os.Getwd()
 	if err != nil {
-		return all
+		return fallback
 	}
 	for {
 		python := filepath.Join(dir, "build", "clients", "venv", "bin", "python3")
 		if _, err := os.Stat(python); err == nil {
-			return append([]string{python}, all...)
+			return append([]string{python}, fallback...)
 		}
 		if dir == filepath.Dir(dir) {
-			return all
+			return fallback
 		}
 		dir = filepath.Dir(dir)
 	}

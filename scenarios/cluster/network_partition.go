@@ -26,7 +26,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			Value: time.Since(start).Seconds(),
 			Unit:  "s",
 		})
-		// Use a client listener, because a fenced broker keeps its inter-broker listener open.
+		// Connect to a client listener, because a fenced broker keeps its inter-broker listener open.
 		Eventually(func() error { return partitioned.Knock(ctx, clientNet, "SASL_PLAINTEXT") }).
 			WithContext(ctx).WithTimeout(timeout).
 			ShouldNot(Succeed(), "a fenced broker must refuse new clients")

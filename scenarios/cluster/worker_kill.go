@@ -29,7 +29,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		bootstrap := s.Bootstrap("PLAINTEXT")
 
 		By("starting one worker in each subnet")
-		logAs := func(name string) *stage.Lines {
+		newLineLogger := func(name string) *stage.Lines {
 			return &stage.Lines{Each: func(line string) { GinkgoWriter.Println(name, line) }}
 		}
 		startWorker := func(name, prefix string) *stage.Job {
@@ -37,7 +37,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 				Args: []string{
 					binary, "fleet", "worker", "--bootstrap-server", bootstrap, "--topic", controlTopic, "--name", name,
 				},
-				Stdout: logAs(name), Stderr: logAs(name),
+				Stdout: newLineLogger(name), Stderr: newLineLogger(name),
 			})
 		}
 		victim, survivor := startWorker("dies", otherNet), startWorker("lives", clientNet)
@@ -59,7 +59,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 				"--client-id", clientID, "--behaviour", "metadata", "--hold", "10s", "--yes", "--format", "json",
 			},
 			Stdout: &stage.Lines{Each: func(line string) { stdout = append(stdout, line+"\n"...) }},
-			Stderr: logAs("run"),
+			Stderr: newLineLogger("run"),
 		})
 		var bySubnet map[string]int // the number of the fleet's clients in each subnet
 		Eventually(func() int {

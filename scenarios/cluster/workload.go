@@ -31,12 +31,13 @@ const (
 	timeout = 60 * time.Second
 )
 
-// libraryClients is the clients of one library: idempotent producers with acks=all, and a consumer group that reads the
-// records of all libraries. They record their results in the journal.
+// libraryClients controls the clients of one library: idempotent producers with acks=all, and a consumer group that
+// reads the records of all libraries. The clients record their results in the journal.
 type libraryClients interface {
 	// flush stops producing, and waits until each record has been acknowledged or has failed, or until ctx ends.
 	flush(ctx context.Context) error
-	// stop stops all clients, waiting no longer than ctx allows. It may be called more than once.
+	// stop stops all clients. A separate client process is killed if it has not exited when ctx ends. stop may be
+	// called more than once.
 	stop(ctx context.Context)
 }
 
@@ -47,18 +48,19 @@ type workload struct {
 
 	stage     *stage.Stage
 	libraries []library
-	clients   []libraryClients // in the same order as libraries
+	clients   []libraryClients // clients[i] holds the clients of libraries[i].
 	admin     *adminWriter
 }
 
-// startWorkload creates the topic, starts a workload with every library that is installed, and waits until the records
-// of each are acknowledged.
+// startWorkload creates the topic and starts a workload with every client library that is installed. It waits until
+// each library has had a record acknowledged in every partition.
 func startWorkload(ctx context.Context, s *stage.Stage) *workload {
 	GinkgoHelper()
 	return startWorkloadWith(ctx, s, allLibraries()...)
 }
 
-// startWorkloadWith is like [startWorkload] for the given libraries only.
+// startWorkloadWith is like [startWorkload], but uses only the given libraries. A library that is not available is left
+// out, and the report shows why.
 func startWorkloadWith(ctx context.Context, s *stage.Stage, libraries ...library) *workload {
 	GinkgoHelper()
 	s.CreateTopic(ctx, topic, partitions)
@@ -112,7 +114,7 @@ func (w *workload) stop(ctx context.Context) {
 
 // stopAndVerify stops the workload and checks the outcome. Each acknowledged record must be in the topic exactly once
 // and reach every consumer group. Every broker must have the acknowledged ACLs and users, and the same metadata. After
-// the clients have stopped, neither the brokers nor the kernel may still count one.
+// the clients have stopped, neither the brokers nor the kernel may still count a client connection.
 func (w *workload) stopAndVerify(ctx context.Context) {
 	GinkgoHelper()
 	w.expectProgress(ctx)
@@ -123,7 +125,7 @@ func (w *workload) stopAndVerify(ctx context.Context) {
 	}
 	w.expectExactlyOnce(w.readTopic(ctx))
 	for _, lib := range w.libraries {
-		Eventually(func() []string { return w.unconsumed(lib) }).WithContext(ctx).WithTimeout(timeout).
+		Eventually(func() []string { return w.unconsumedValues(lib) }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeEmpty(), "acknowledged records that the %s group has not consumed", lib)
 	}
 	w.admin.finish(ctx)
@@ -132,26 +134,26 @@ func (w *workload) stopAndVerify(ctx context.Context) {
 	expectNoClientsLeft(ctx, w.stage)
 }
 
-// expectExactlyOnce fails the spec if found lacks an acknowledged record or contains any record twice. It adds the
-// journal's figures to the report.
-func (w *workload) expectExactlyOnce(found map[string][]position) {
+// expectExactlyOnce fails the spec if positionsByValue, the result of [workload.readTopic], lacks an acknowledged
+// record or contains any record twice. It adds the journal's figures to the report.
+func (w *workload) expectExactlyOnce(positionsByValue map[string][]position) {
 	GinkgoHelper()
 	var lost, duplicated []string
-	for value, where := range w.ackedRecords() {
-		if len(found[value]) == 0 {
-			lost = append(lost, fmt.Sprintf("%s %v", value, where))
+	for value, location := range w.ackedRecords() {
+		if len(positionsByValue[value]) == 0 {
+			lost = append(lost, fmt.Sprintf("%s %v", value, location))
 		}
 	}
-	for value, where := range found {
-		if len(where) > 1 {
-			duplicated = append(duplicated, fmt.Sprintf("%s %v", value, where))
+	for value, location := range positionsByValue {
+		if len(location) > 1 {
+			duplicated = append(duplicated, fmt.Sprintf("%s %v", value, location))
 		}
 	}
-	count, longest := w.statsByLibrary()
+	ackCounts, longestGaps := w.statsByLibrary()
 	for _, lib := range w.libraries {
-		report.Attach(report.Figure{Name: "records acknowledged, " + string(lib), Value: float64(count[lib])})
+		report.Attach(report.Figure{Name: "records acknowledged, " + string(lib), Value: float64(ackCounts[lib])})
 		report.Attach(report.Figure{
-			Name: "longest wait for an acknowledgement, " + string(lib), Value: longest[lib].Seconds(), Unit: "s",
+			Name: "longest wait for an acknowledgement, " + string(lib), Value: longestGaps[lib].Seconds(), Unit: "s",
 		})
 	}
 	report.Attach(report.Figure{Name: "records not acknowledged", Value: float64(sum(w.failureCounts()))})
@@ -160,42 +162,45 @@ func (w *workload) expectExactlyOnce(found map[string][]position) {
 	Expect(duplicated).To(BeEmpty(), "duplicate records from idempotent producers")
 }
 
-// readTopic reads the topic from its start to its current end, and returns the positions of each record value.
+// readTopic reads the topic from its start to its current end, and returns the partitions and offsets at which each
+// record value occurs.
 func (w *workload) readTopic(ctx context.Context) map[string][]position {
 	GinkgoHelper()
-	ends := map[int32]int64{}
+	unreadEndOffsets := map[int32]int64{}
 	for p := range int32(partitions) {
 		var end int64
-		// retry, because a broker that was partitioned may still have a dead pooled connection to the engine
+		// Retry, because a broker that was partitioned may still have a dead pooled connection to the engine.
 		Eventually(func() (err error) {
 			end, err = w.stage.EndOffset(ctx, topic, p)
 			return err
 		}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 		if end > 0 {
-			ends[p] = end
+			unreadEndOffsets[p] = end
 		}
 	}
 	consumer := w.stage.Client(clientNet, "10.1.0.30", "SASL_PLAINTEXT", "bob",
 		append(failoverOptions(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 	defer consumer.Close()
-	found := map[string][]position{}
+	positionsByValue := map[string][]position{}
 	timeoutCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for len(ends) > 0 {
+	for len(unreadEndOffsets) > 0 {
 		fetches := consumer.PollFetches(timeoutCtx)
-		Expect(timeoutCtx.Err()).NotTo(HaveOccurred(), "read %s to its end: %v are left", topic, ends)
+		Expect(timeoutCtx.Err()).NotTo(HaveOccurred(), "read %s to its end: %v are left", topic, unreadEndOffsets)
 		fetches.EachRecord(func(r *kgo.Record) {
-			found[string(r.Value)] = append(found[string(r.Value)], position{stream{partition: r.Partition}, r.Offset})
+			positionsByValue[string(r.Value)] = append(positionsByValue[string(r.Value)], position{
+				stream{partition: r.Partition}, r.Offset,
+			})
 		})
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			for _, r := range p.Records {
-				if r.Offset >= ends[p.Partition]-1 {
-					delete(ends, p.Partition)
+				if r.Offset >= unreadEndOffsets[p.Partition]-1 {
+					delete(unreadEndOffsets, p.Partition)
 				}
 			}
 		})
 	}
-	return found
+	return positionsByValue
 }
 
 func sum[K comparable, N int | int64](counts map[K]N) N {
@@ -208,10 +213,10 @@ func sum[K comparable, N int | int64](counts map[K]N) N {
 
 // formatCounts formats counts as a sorted list, such as "a ×2, b ×1".
 func formatCounts(counts map[string]int) string {
-	var all []string
+	var parts []string
 	for text, n := range counts {
-		all = append(all, fmt.Sprintf("%s ×%d", text, n))
+		parts = append(parts, fmt.Sprintf("%s ×%d", text, n))
 	}
-	slices.Sort(all)
-	return strings.Join(all, ", ")
+	slices.Sort(parts)
+	return strings.Join(parts, ", ")
 }
