@@ -22,7 +22,9 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 			By(login.Listener)
 			g := f.pushingClient(login.Listener, login.User)
 			g.HelloVersion = -1
-			if !g.Protocol.SASL() { // without SASL, the ApiVersions request below is the connection's first request
+			// On a listener without SASL, also check an ApiVersions request that is the very first request of its
+			// connection.
+			if !g.Protocol.SASL() {
 				clients := f.Connect(ctx, g)
 				Expect(advertisesPushConfig(ctx, clients)).To(BeFalse())
 			}
@@ -33,13 +35,13 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 			Expect(clients.Records()[0].Push).To(BeEquivalentTo(kerr.UnsupportedVersion.Code))
 			Expect(advertisesPushConfig(ctx, clients)).To(BeFalse())
 
-			r := &recorder{}
+			traffic := &recorder{}
 			hook := push.New(push.Config{})
-			c := f.newRecordedClient(login.Listener, login.User, r, kgo.WithHooks(hook))
+			c := f.newRecordedClient(login.Listener, login.User, traffic, kgo.WithHooks(hook))
 			Expect(c.Ping(ctx)).To(Succeed())
 			result, _ := hook.Result()
 			Expect(result.Outcome).To(Equal(push.Unsupported))
-			Expect(r.pushes()).To(BeZero())
+			Expect(traffic.pushCount()).To(BeZero())
 		}
 	}, SpecTimeout(time.Minute))
 
@@ -49,14 +51,14 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 			By(login.Listener)
 			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User))
 			Expect(advertisesPushConfig(ctx, clients)).To(BeTrue())
-			without, off := &recorder{}, &recorder{}
+			withoutHook, withDisabledHook := &recorder{}, &recorder{}
 			hook := push.New(push.Config{Disable: true})
-			for r, options := range map[*recorder][]kgo.Opt{without: nil, off: {kgo.WithHooks(hook)}} {
-				Expect(f.newRecordedClient(login.Listener, login.User, r,
+			for traffic, options := range map[*recorder][]kgo.Opt{withoutHook: nil, withDisabledHook: {kgo.WithHooks(hook)}} {
+				Expect(f.newRecordedClient(login.Listener, login.User, traffic,
 					append(options, kgo.DisableClientMetrics())...).Ping(ctx)).To(Succeed())
-				Expect(r.pushes()).To(BeZero())
+				Expect(traffic.pushCount()).To(BeZero())
 			}
-			Expect(off.allEvents()).To(Equal(without.allEvents()), "both look the same to the broker")
+			Expect(withDisabledHook.allEvents()).To(Equal(withoutHook.allEvents()), "both look the same to the broker")
 		}
 		Expect(f.storedConfigs(ctx)).To(BeEmpty())
 	}, SpecTimeout(time.Minute))

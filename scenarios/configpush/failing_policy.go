@@ -22,8 +22,8 @@ const foreverMillis = "3600000"
 // policyWorkers is how many pushes the broker passes to its policy at the same time.
 const policyWorkers = 4
 
-// faultTrigger returns a config that makes the policy of [newFaultFixture] "panic", "fail" or "sleep". The policy
-// accepts other values.
+// faultTrigger returns a config entry that controls the policy of [newFaultFixture]. A push with the fault "panic",
+// "fail" or "sleep" makes the policy do that. With any other fault, the policy accepts the push.
 func faultTrigger(fault string) fleet.Config {
 	return fleet.Config{Key: "fate", Value: fault, Type: protocol.ConfigTypeString}
 }
@@ -40,7 +40,7 @@ func newFaultFixture(ctx SpecContext, properties ...string) *fixture {
 var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
 	It("with a panic or an error affects only the client that pushed, over each protocol", func(ctx SpecContext) {
 		f := newFaultFixture(ctx)
-		others := f.ConnectBystanders(ctx, otherNet, 2)
+		bystanders := f.ConnectBystanders(ctx, otherNet, 2)
 		startTime := f.Metrics(ctx)["process_start_time_seconds"]
 
 		for _, login := range suitekit.Logins() {
@@ -58,19 +58,19 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		}
 
 		By("the broker counted and logged each failure, and other clients were served")
-		n := len(suitekit.Logins())
-		Expect(f.pushCount(ctx, "policy_panic")).To(Equal(2 * n))
-		Expect(f.pushCount(ctx, "policy_error")).To(Equal(n))
-		Expect(f.pushCount(ctx, "accepted")).To(Equal(2 * n))
+		listenerCount := len(suitekit.Logins())
+		Expect(f.pushCount(ctx, "policy_panic")).To(Equal(2 * listenerCount))
+		Expect(f.pushCount(ctx, "policy_error")).To(Equal(listenerCount))
+		Expect(f.pushCount(ctx, "accepted")).To(Equal(2 * listenerCount))
 		Expect(f.Metrics(ctx)["process_start_time_seconds"]).To(Equal(startTime), "it is the same process")
 		Expect(f.LogText()).To(And(ContainSubstring("panic: runtime error"), ContainSubstring("failure injected")))
-		stage.AllUp(others)
-		Expect(others.Stats().Failures).To(BeZero())
+		stage.AllUp(bystanders)
+		Expect(bystanders.Stats().Failures).To(BeZero())
 	}, SpecTimeout(2*time.Minute))
 
 	It("by being slow makes the push time out, and works again afterwards, over each protocol", func(ctx SpecContext) {
 		f := newFaultFixture(ctx, "client.config.policy.timeout.ms=400", "client.config.fault.sleep.ms=900")
-		others := f.ConnectBystanders(ctx, otherNet, 2)
+		bystanders := f.ConnectBystanders(ctx, otherNet, 2)
 
 		for _, login := range suitekit.Logins() {
 			By(login.Listener)
@@ -85,34 +85,34 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		By("the broker counted the timeouts, and other clients were served")
 		Expect(f.pushCount(ctx, "timeout")).To(BeNumerically(">=", 2*len(suitekit.Logins())))
 		Expect(f.pushCount(ctx, "policy_error")).To(BeZero())
-		stage.AllUp(others)
-		Expect(others.Stats().Failures).To(BeZero())
+		stage.AllUp(bystanders)
+		Expect(bystanders.Stats().Failures).To(BeZero())
 	}, SpecTimeout(2*time.Minute))
 
 	It("by hanging blocks only clients that push, and their connections do not leak, over each protocol", func(ctx SpecContext) {
-		const perProtocol = 5 // 20 clients in total, more than policyWorkers
+		const perProtocol = 5 // Four protocols make 20 clients in total, which is more than policyWorkers.
 		f := newFaultFixture(ctx, "max.connections=40",
 			"client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
-		others := f.ConnectBystanders(ctx, otherNet, 2)
+		bystanders := f.ConnectBystanders(ctx, otherNet, 2)
 		groups := make([]fleet.Group, 0, len(suitekit.Logins()))
 		for _, login := range suitekit.Logins() {
 			groups = append(groups, f.Group(clientNet, login.Listener, login.User, perProtocol))
 		}
 		sleepers := f.Connect(ctx, groups...)
-		count := len(sleepers.Records())
-		// also opens an admin connection that stays, before the baselines below are taken
-		Expect(f.Connections(ctx)).To(HaveLen(count + len(others.Records())))
-		before := f.Metrics(ctx)
+		sleeperCount := len(sleepers.Records())
+		// Listing also opens an admin connection that stays open, so it must come before the baselines below.
+		Expect(f.Connections(ctx)).To(HaveLen(sleeperCount + len(bystanders.Records())))
+		metricsBefore := f.Metrics(ctx)
 		descriptors := f.BrokerFiles(ctx)
 
 		By("all clients push, and the policy hangs")
-		results := make(chan error, count)
-		for i := range count {
+		results := make(chan error, sleeperCount)
+		for i := range sleeperCount {
 			pushInBackground(ctx, sleepers, i, results, faultTrigger("sleep"))
 		}
 		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).
 			WithContext(ctx).WithTimeout(timeout).
-			Should(BeEquivalentTo(count-policyWorkers), "four sleep, and the others wait")
+			Should(BeEquivalentTo(sleeperCount-policyWorkers), "four sleep, and the others wait")
 
 		By("the broker still serves clients that do not push")
 		for _, login := range suitekit.Logins() {
@@ -120,9 +120,9 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			Expect(c.Ping(ctx)).To(Succeed())
 			c.Close()
 		}
-		served := others.Stats().Requests
-		Eventually(func() int64 { return others.Stats().Requests }).WithContext(ctx).WithTimeout(timeout).
-			Should(BeNumerically(">", served+100))
+		requestsBefore := bystanders.Stats().Requests
+		Eventually(func() int64 { return bystanders.Stats().Requests }).WithContext(ctx).WithTimeout(timeout).
+			Should(BeNumerically(">", requestsBefore+100))
 		Expect(results).NotTo(Receive(), "clients that push are waiting")
 
 		By("closing the waiting clients with FIN and RST")
@@ -132,47 +132,47 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		_, err = sleepers.CloseWhere(nil, fleet.RST)
 		Expect(err).NotTo(HaveOccurred())
 		Expect(sleepers.UpCount()).To(BeZero())
-		for range count {
+		for range sleeperCount {
 			Eventually(results).WithContext(ctx).WithTimeout(timeout).Should(Receive(HaveOccurred()))
 		}
 
 		By("their connections, file descriptors and goroutines are released")
 		Eventually(func() int {
 			return len(f.Connections(ctx))
-		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(len(others.Records())), "none of them is listed")
+		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(len(bystanders.Records())), "none of them is listed")
 		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 		Eventually(func() int {
 			return f.BrokerFiles(ctx)
 		}).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<",
-			descriptors-count/2), "their file descriptors are closed; other clients' may vary")
+			descriptors-sleeperCount/2), "their file descriptors are closed; other clients' may vary")
 		Eventually(func() float64 { return f.Metrics(ctx)["go_goroutines"] }).WithContext(ctx).WithTimeout(timeout).
-			Should(BeNumerically("<", before["go_goroutines"]+float64(count)),
+			Should(BeNumerically("<", metricsBefore["go_goroutines"]+float64(sleeperCount)),
 				"fewer goroutines than one per client; some workers start on first use")
-		Expect(f.Metrics(ctx)["brokerlab_config_push_queue"]).To(BeNumerically("<=", count-policyWorkers))
+		Expect(f.Metrics(ctx)["brokerlab_config_push_queue"]).To(BeNumerically("<=", sleeperCount-policyWorkers))
 
 		By("their slots are free again")
-		for range 2 { // if they had leaked, 20 more clients would exceed max.connections
+		for range 2 { // If the slots had leaked, these 20 new clients would exceed max.connections.
 			clients := f.Connect(ctx, groups...)
 			_, err = clients.CloseWhere(nil, fleet.FIN)
 			Expect(err).NotTo(HaveOccurred())
 			Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(timeout).
-				Should(Equal(len(others.Records())))
+				Should(Equal(len(bystanders.Records())))
 		}
-		stage.AllUp(others)
-		Expect(others.Stats().Failures).To(BeZero())
+		stage.AllUp(bystanders)
+		Expect(bystanders.Stats().Failures).To(BeZero())
 	}, SpecTimeout(3*time.Minute))
 
 	It("by hanging makes pushes fail once its queue is full, over each protocol", func(ctx SpecContext) {
 		const queued = 4
-		// 15 MB: four such pushes fit in the queue, and a fifth would exceed its 64 MiB
-		big := make([]fleet.Config, 500)
-		for i := range big {
-			// a Kafka string has at most 32,767 bytes
-			big[i] = fleet.Config{Key: strconv.Itoa(i), Value: strings.Repeat("v", 30_000)}
+		// These configs total 15 MB, so four pushes of them fit in the policy's queue of 64 MiB, and a fifth does not.
+		largeConfigs := make([]fleet.Config, 500)
+		for i := range largeConfigs {
+			// The size is spread over many values, because a Kafka string has at most 32,767 bytes.
+			largeConfigs[i] = fleet.Config{Key: strconv.Itoa(i), Value: strings.Repeat("v", 30_000)}
 		}
 		f := newFaultFixture(ctx, "client.config.max.bytes=20000000",
 			"client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
-		others := f.ConnectBystanders(ctx, otherNet, 2)
+		bystanders := f.ConnectBystanders(ctx, otherNet, 2)
 		sleepers := f.Connect(ctx, f.Group(clientNet, "PLAINTEXT", stage.Nobody, policyWorkers+queued))
 
 		By("four pushes make the policy hang")
@@ -188,7 +188,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 
 		By("four large pushes fill its queue")
 		for i := range queued {
-			pushInBackground(ctx, sleepers, policyWorkers+i, results, big...)
+			pushInBackground(ctx, sleepers, policyWorkers+i, results, largeConfigs...)
 			Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).
 				WithContext(ctx).WithTimeout(timeout).Should(BeEquivalentTo(i + 1))
 		}
@@ -196,7 +196,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		for _, login := range suitekit.Logins() {
 			By("one more push fails over " + login.Listener)
 			clients := f.Connect(ctx, f.Group(clientNet, login.Listener, login.User, 1))
-			resp := sendPush(ctx, clients, big...)
+			resp := sendPush(ctx, clients, largeConfigs...)
 			Expect(resp.ErrorCode).To(BeEquivalentTo(kerr.UnknownServerError.Code))
 			Expect(stringOrEmpty(resp.ErrorMessage)).To(Equal("The client config policy is overloaded."))
 			Expect(advertisesPushConfig(ctx, clients)).To(BeTrue(), "the connection stays open")
@@ -205,14 +205,14 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		By("the earlier pushes still wait, and other clients were served")
 		Expect(f.pushCount(ctx, "overload")).To(Equal(len(suitekit.Logins())))
 		Expect(results).NotTo(Receive(), "earlier pushes are still waiting")
-		stage.AllUp(others)
-		Expect(others.Stats().Failures).To(BeZero())
+		stage.AllUp(bystanders)
+		Expect(bystanders.Stats().Failures).To(BeZero())
 		Expect(sleepers.Close()).To(Succeed())
 	}, SpecTimeout(3*time.Minute))
 })
 
-// pushInBackground sends a push from the client with this ID without waiting. When the call ends, it sends the call's
-// error, or nil, to results.
+// pushInBackground sends a push from the fleet's client with this ID, without waiting for the response. When the call
+// ends, it sends the call's error, or nil, to the results channel.
 func pushInBackground(
 	ctx context.Context, clients *fleet.Fleet, id int, results chan<- error, configs ...fleet.Config,
 ) {

@@ -21,7 +21,7 @@ const (
 	otherNet  = suitekit.OtherNet
 	timeout   = suitekit.Timeout
 
-	tooLarge = protocol.CodeConfigTooLarge
+	codeTooLarge = protocol.CodeConfigTooLarge
 
 	policyProperty = "client.config.policy.class.name="
 	storePolicy    = policyProperty + "store"
@@ -46,8 +46,8 @@ func newFixture(ctx SpecContext, properties ...string) *fixture {
 	return &fixture{suitekit.NewFixture(ctx, stage.Subnet(clientNet, otherNet), stage.Broker(properties...))}
 }
 
-// pushingClient returns a group of one client that pushes configs after it has authenticated. Without configs, it does
-// not push.
+// pushingClient returns a group of one client that pushes the given configs as the last step of connecting. If there
+// are no configs, the client does not push.
 func (f *fixture) pushingClient(listener, user string, configs ...fleet.Config) fleet.Group {
 	GinkgoHelper()
 	g := f.Group(clientNet, listener, user, 1)
@@ -61,7 +61,7 @@ func (f *fixture) storedConfigs(ctx context.Context) []protocol.DescribeClientCo
 	return f.ClientConfigs(ctx, admin.ClientConfigsFilter{Entries: true})
 }
 
-// pushCount returns how many pushes had this result, according to the broker's metrics.
+// pushCount returns the broker's count of pushes with the given "result" label, such as "accepted" or "timeout".
 func (f *fixture) pushCount(ctx context.Context, result string) int {
 	GinkgoHelper()
 	return int(f.Metrics(ctx)[`brokerlab_config_pushes_total{result="`+result+`"}`])
@@ -82,27 +82,30 @@ func stringOrEmpty(text *string) string {
 	return *text
 }
 
-// newRecordedClient returns a franz-go client for a listener. r records its requests and responses above the TLS layer.
-func (f *fixture) newRecordedClient(listener, user string, r *recorder, options ...kgo.Opt) *kgo.Client {
+// newRecordedClient returns a franz-go client for a listener. The recorder sees the client's requests and responses
+// unencrypted, because it wraps each connection above the TLS layer.
+func (f *fixture) newRecordedClient(listener, user string, traffic *recorder, options ...kgo.Opt) *kgo.Client {
 	GinkgoHelper()
 	network := f.Network(clientNet)
 	dial := network.Dialer(network.Addr(0))
 	if g := f.Group(clientNet, listener, user, 1); g.Protocol.TLS() {
-		owner := user
+		certificateUser := user
 		if g.TLS.Certificate == "" {
-			owner = stage.Nobody
+			certificateUser = stage.Nobody
 		}
 		var err error
-		dial, err = labclient.OverTLS(dial, f.Lab(), owner)
+		dial, err = labclient.OverTLS(dial, f.Lab(), certificateUser)
 		Expect(err).NotTo(HaveOccurred())
 	}
-	recording := kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+	recordingDialer := kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
-		return r.wrap(conn), nil
+		return traffic.wrap(conn), nil
 	})
-	all := append([]kgo.Opt{recording, kgo.ClientID("of " + listener), kgo.AllowAutoTopicCreation()}, options...)
-	return f.Client(clientNet, network.Addr(0).String(), listener, user, all...)
+	allOptions := append([]kgo.Opt{
+		recordingDialer, kgo.ClientID("of " + listener), kgo.AllowAutoTopicCreation(),
+	}, options...)
+	return f.Client(clientNet, network.Addr(0).String(), listener, user, allOptions...)
 }

@@ -18,7 +18,7 @@ import (
 var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
 	It("is stored, and escaped when it is shown", func(ctx SpecContext) {
 		f := newFixture(ctx, storePolicy)
-		hostile := []fleet.Config{
+		hostileConfigs := []fleet.Config{
 			{Key: "\x1b[2J\x1b]0;owned\x07", Value: "\x00\r\n\t"},
 			{Key: "bidi", Value: "\u202egnp.exe\u2066"},
 			{Key: "no utf-8", Value: "\xff\xfe\x80"},
@@ -31,7 +31,7 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 		}
 
 		By("pushing control characters, invalid UTF-8, injection attempts and secrets")
-		g := f.pushingClient("SASL_SSL", "alice", hostile...)
+		g := f.pushingClient("SASL_SSL", "alice", hostileConfigs...)
 		g.ClientID = "\x1b[31m\u202ered"
 		client := f.Connect(ctx, g)
 		Expect(client.Records()[0].Push).To(BeZero())
@@ -41,18 +41,18 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 		Expect(rows).To(HaveLen(1))
 		Expect(rows[0].ClientID).To(Equal(`\x1b[31m\u202ered`))
 		entries := rows[0].Configurations[0].Entries
-		Expect(entries).To(HaveLen(len(hostile)))
+		Expect(entries).To(HaveLen(len(hostileConfigs)))
 		for i := range entries {
 			e := &entries[i]
-			Expect(e.Key).To(Equal(configpush.Printable(hostile[i].Key)))
+			Expect(e.Key).To(Equal(configpush.Printable(hostileConfigs[i].Key)))
 			for _, text := range []string{e.Key, e.Value} {
 				Expect(utf8.ValidString(text)).To(BeTrue(), "%q", text)
 				for _, r := range text {
 					Expect(unicode.IsPrint(r)).To(BeTrue(), "%q", text)
 				}
 			}
-			Expect(e.Type).To(Equal(hostile[i].Type))
-			Expect(e.Redacted).To(Equal(i >= len(hostile)-3), "%s", e.Key)
+			Expect(e.Type).To(Equal(hostileConfigs[i].Type))
+			Expect(e.Redacted).To(Equal(i >= len(hostileConfigs)-3), "%s", e.Key)
 		}
 		Expect(f.LogText()).NotTo(ContainSubstring("hunter2"))
 		Expect(fmt.Sprint(rows)).NotTo(ContainSubstring("hunter2"))
@@ -60,27 +60,28 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 
 	It("with 100,000 keys is refused by default, and stored whole if the limit allows it", func(ctx SpecContext) {
 		f := newFixture(ctx, storePolicy)
-		many := make([]fleet.Config, hugePushKeys())
-		for i := range many {
-			many[i] = fleet.Config{Key: fmt.Sprintf("key.number.%d.of.many", i), Value: "й"}
+		manyConfigs := make([]fleet.Config, hugePushKeys())
+		for i := range manyConfigs {
+			manyConfigs[i] = fleet.Config{Key: fmt.Sprintf("key.number.%d.of.many", i), Value: "й"}
 		}
 
 		By("the default limit refuses the push")
 		begin := time.Now()
-		client := f.Connect(ctx, f.pushingClient("SASL_PLAINTEXT", "alice", many...))
-		Expect(client.Records()[0].Push).To(Equal(tooLarge))
+		client := f.Connect(ctx, f.pushingClient("SASL_PLAINTEXT", "alice", manyConfigs...))
+		Expect(client.Records()[0].Push).To(Equal(codeTooLarge))
 		report.Attach(report.Figure{
-			Name: fmt.Sprintf("time to refuse %d keys", len(many)), Value: milliseconds(time.Since(begin)), Unit: "ms",
+			Name:  fmt.Sprintf("time to refuse %d keys", len(manyConfigs)),
+			Value: milliseconds(time.Since(begin)), Unit: "ms",
 		})
 
 		By("a higher limit lets the broker store all of it")
 		f.Set(ctx, "client.config.max.bytes=100000000")
 		begin = time.Now()
-		Expect(sendPush(ctx, client, many...).ErrorCode).To(BeZero())
+		Expect(sendPush(ctx, client, manyConfigs...).ErrorCode).To(BeZero())
 		report.Attach(report.Figure{Name: "time to store them", Value: milliseconds(time.Since(begin)), Unit: "ms"})
 		rows := f.storedConfigs(ctx)
 		Expect(rows).To(HaveLen(1))
-		Expect(rows[0].Configurations[0].Entries).To(HaveLen(len(many)))
+		Expect(rows[0].Configurations[0].Entries).To(HaveLen(len(manyConfigs)))
 		Expect(f.Ping(ctx)).To(Succeed())
 	}, SpecTimeout(2*time.Minute))
 })

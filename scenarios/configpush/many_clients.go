@@ -19,8 +19,8 @@ import (
 // hugePushKeys returns the number of keys in a huge push: 100,000 times the run's scale.
 func hugePushKeys() int { return stage.Scale(100_000) }
 
-// applicationConfigs returns a typical client configuration. Its client.id and linger.ms contain the client's number,
-// so they differ between the clients of a group.
+// applicationConfigs returns a typical client configuration. The values of client.id and linger.ms contain the
+// placeholder [fleet.Number], so they differ between the clients of a group.
 func applicationConfigs() []fleet.Config {
 	configs := []fleet.Config{
 		{Key: "client.id", Value: "billing-" + fleet.Number, Type: 2},
@@ -39,14 +39,15 @@ func applicationConfigs() []fleet.Config {
 var _ = Describe("Thousands of clients that push at once", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
 	It("have their configs stored, while others are served", Label(stage.Long, stage.Demo), func(ctx SpecContext) {
 		count := stage.Scale(5000)
-		// the report shows the slowest push, for comparison with the default of 5000 ms
+		// Raise the policy's timeout so that pushes do not fail on a slow machine. The report shows the slowest push,
+		// for comparison with the default timeout of 5000 ms.
 		f := newFixture(ctx, storePolicy, "client.config.policy.timeout.ms=60000")
 		steady := f.SteadyGroup(otherNet, "SASL_SSL", "alice", 20)
-		// a separate process, so that the pushing clients do not delay them
-		others := f.Workers(ctx, fleet.Plan{Groups: []fleet.Group{steady}})
-		Eventually(others.Records).WithContext(ctx).WithTimeout(timeout).
+		// The bystanders run in a separate process, so that the pushing clients in this process do not delay them.
+		bystanders := f.Workers(ctx, fleet.Plan{Groups: []fleet.Group{steady}})
+		Eventually(bystanders.Records).WithContext(ctx).WithTimeout(timeout).
 			Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
-		baseline, err := others.Latencies()
+		baseline, err := bystanders.Latencies()
 		Expect(err).NotTo(HaveOccurred())
 
 		By("connecting the clients, over all four protocols")
@@ -60,16 +61,17 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		}
 		clients := f.Connect(ctx, groups...)
 		requests, memory := pushRequests(clients), f.Memory(ctx)
-		_, err = others.Latencies() // discards the latencies from the time when the clients connected
+		// This call discards the latencies that were measured while the pushing clients connected.
+		_, err = bystanders.Latencies()
 		Expect(err).NotTo(HaveOccurred())
 
 		By("all clients push at the same time")
 		begin := time.Now()
 		codes, latency := pushConcurrently(ctx, clients, requests)
 		took := time.Since(begin)
-		during, err := others.Latencies()
+		latenciesDuring, err := bystanders.Latencies()
 		Expect(err).NotTo(HaveOccurred())
-		growth := f.Memory(ctx).Resident - memory.Resident
+		memoryGrowth := f.Memory(ctx).Resident - memory.Resident
 		rows := f.storedConfigs(ctx)
 		report.Attach(report.Figure{
 			Name:  "pushes accepted",
@@ -82,38 +84,39 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		})
 		report.Attach(report.Figure{Name: "pushes per second", Value: float64(count) / took.Seconds()})
 		report.Attach(report.Figure{
-			Name: "growth of the broker's memory", Value: float64(growth) / (1 << 20), Unit: "MiB",
+			Name: "growth of the broker's memory", Value: float64(memoryGrowth) / (1 << 20), Unit: "MiB",
 		})
 		report.Attach(report.Figure{Name: "slowest push", Value: float64(latency.Max()) / 1e6, Unit: "s"})
 		report.Attach(report.NewLatency("config push", latency))
 		Expect(codes).To(Equal(map[int16]int{0: count}), "every push is accepted in time")
 
 		By("the other clients were served meanwhile")
-		Expect(others.Records()).To(HaveEach(And(HaveField("Outcome", fleet.Up), HaveField("Failures", BeZero()))))
-		Expect(during).To(HaveKey(fleet.RequestLatency), "the others were served meanwhile")
+		Expect(bystanders.Records()).To(HaveEach(And(HaveField("Outcome", fleet.Up), HaveField("Failures", BeZero()))))
+		Expect(latenciesDuring).To(HaveKey(fleet.RequestLatency), "the others were served meanwhile")
 		report.Attach(report.NewLatency("other clients' requests before the pushes", baseline[fleet.RequestLatency]))
-		report.Attach(report.NewLatency("other clients' requests during the pushes", during[fleet.RequestLatency]))
+		report.Attach(report.NewLatency("other clients' requests during the pushes",
+			latenciesDuring[fleet.RequestLatency]))
 
 		By("each client's configuration is stored")
 		Expect(f.pushCount(ctx, "accepted")).To(Equal(count))
 		Expect(rows).To(HaveLen(count))
-		instances := map[string]int{}
+		distinctConfigs := map[string]int{}
 		for i := range rows {
 			Expect(rows[i].Configurations).To(HaveLen(1))
 			entries := rows[i].Configurations[0].Entries
 			Expect(entries).To(HaveLen(len(applicationConfigs())))
-			instances[rows[i].ListenerName+" "+entries[0].Value+" "+entries[2].Value]++
+			distinctConfigs[rows[i].ListenerName+" "+entries[0].Value+" "+entries[2].Value]++
 		}
-		Expect(instances).To(HaveLen(count), "each client's configuration is distinct")
+		Expect(distinctConfigs).To(HaveLen(count), "each client's configuration is distinct")
 	}, SpecTimeout(3*time.Minute))
 })
 
 // pushRequests builds the push request of each connected client, keyed by its ID in the fleet.
 func pushRequests(clients *fleet.Fleet) map[int]*protocol.PushConfigRequest {
 	requests := map[int]*protocol.PushConfigRequest{}
-	configs, all := applicationConfigs(), clients.Up()
-	for i := range all {
-		requests[all[i].ID] = fleet.PushRequest(configs, all[i].Index)
+	configs, records := applicationConfigs(), clients.Up()
+	for i := range records {
+		requests[records[i].ID] = fleet.PushRequest(configs, records[i].Index)
 	}
 	return requests
 }

@@ -17,8 +17,8 @@ var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(sta
 	It("is exact and counts bytes, not characters, over each protocol and after it is altered", func(ctx SpecContext) {
 		const key = "ключ"
 		f := newFixture(ctx, storePolicy)
-		// configOfSize returns a config whose key and value total size bytes. Most characters take two, three or four
-		// bytes.
+		// configOfSize returns a config whose key and value together have the given size in bytes. Most of its
+		// characters take two, three or four bytes.
 		configOfSize := func(size int) fleet.Config {
 			text := strings.Repeat("й日𝄞", (size-len(key))/9)
 			return fleet.Config{Key: key, Value: text + strings.Repeat("a", size-len(key)-len(text))}
@@ -30,13 +30,13 @@ var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(sta
 			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, configOfSize(maxBytes)),
 				f.pushingClient(login.Listener, login.User, configOfSize(maxBytes+1)))
 			Expect(clients.Records()[0].Push).To(BeZero())
-			Expect(clients.Records()[1].Push).To(Equal(tooLarge))
+			Expect(clients.Records()[1].Push).To(Equal(codeTooLarge))
 			resp := sendPush(ctx, clients, configOfSize(maxBytes+1))
-			Expect(resp.ErrorCode).To(Equal(tooLarge))
+			Expect(resp.ErrorCode).To(Equal(codeTooLarge))
 			Expect(stringOrEmpty(resp.ErrorMessage)).To(And(ContainSubstring("10241"), ContainSubstring("10240")))
-			// A duplicate key counts twice toward the size, with both of its values.
+			// Both entries have the same key, and each counts in full toward the size of the push.
 			resp = sendPush(ctx, clients, configOfSize(maxBytes/2+1), configOfSize(maxBytes/2))
-			Expect(resp.ErrorCode).To(Equal(tooLarge), stringOrEmpty(resp.ErrorMessage))
+			Expect(resp.ErrorCode).To(Equal(codeTooLarge), stringOrEmpty(resp.ErrorMessage))
 		}
 		Expect(f.pushCount(ctx, "accepted")).
 			To(Equal(len(suitekit.Logins())), "the policy never sees an oversized push")
@@ -45,7 +45,7 @@ var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(sta
 		By("changing the limit, then deleting it")
 		f.Set(ctx, "client.config.max.bytes=100")
 		clients := f.Connect(ctx, f.pushingClient("PLAINTEXT", stage.Nobody, configOfSize(101)))
-		Expect(clients.Records()[0].Push).To(Equal(tooLarge))
+		Expect(clients.Records()[0].Push).To(Equal(codeTooLarge))
 		Expect(sendPush(ctx, clients, configOfSize(100)).ErrorCode).To(BeZero())
 		f.Unset(ctx, "client.config.max.bytes")
 		Expect(sendPush(ctx, clients, configOfSize(maxBytes)).ErrorCode).To(BeZero())

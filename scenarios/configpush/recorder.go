@@ -9,60 +9,65 @@ import (
 
 // event is a request that a client wrote, or a response that it read.
 type event struct {
+	// connection numbers the client's connections from 0, in the order in which they were opened.
 	connection int
-	key        int16
+	apiKey     int16
 	isResponse bool
 }
 
 // recorder records a client's requests and responses on all of its connections. It is safe for concurrent use.
 type recorder struct {
-	mu          sync.Mutex
-	connections int
-	events      []event
+	mu              sync.Mutex
+	connectionCount int
+	events          []event
 }
 
 // wrap returns a connection that records the traffic of conn.
 func (r *recorder) wrap(conn net.Conn) net.Conn {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.connections++
-	return &recordedConn{Conn: conn, recorder: r, number: r.connections - 1, requestKeys: map[int32]int16{}}
+	r.connectionCount++
+	return &recordedConn{Conn: conn, recorder: r, index: r.connectionCount - 1, requestKeys: map[int32]int16{}}
 }
 
-// recordedConn is a connection that reassembles the Kafka frames in each direction and adds an event for each to its
-// recorder.
+// recordedConn is a connection that reassembles the Kafka frames in both directions, and adds an event to its recorder
+// for each complete frame.
 type recordedConn struct {
 	net.Conn
 
 	recorder    *recorder
-	number      int
+	index       int
 	requestKeys map[int32]int16 // API keys by correlation ID
-	// written and read buffer the incomplete frame of each direction.
-	written, read []byte
+	// partialRequest and partialResponse buffer the bytes of frames that are not complete yet.
+	partialRequest, partialResponse []byte
 }
 
+// Write records an event for each request that b completes, and then writes b to the connection. A request frame starts
+// with its length (4 bytes), API key (2), version (2) and correlation ID (4).
 func (c *recordedConn) Write(b []byte) (int, error) {
 	c.recorder.mu.Lock()
-	c.written = append(c.written, b...)
-	for len(c.written) >= 12 && len(c.written) >= 4+int(binary.BigEndian.Uint32(c.written)) {
-		key := int16(binary.BigEndian.Uint16(c.written[4:]))
-		c.requestKeys[int32(binary.BigEndian.Uint32(c.written[8:]))] = key
-		c.recorder.events = append(c.recorder.events, event{c.number, key, false})
-		c.written = c.written[4+int(binary.BigEndian.Uint32(c.written)):]
+	c.partialRequest = append(c.partialRequest, b...)
+	for len(c.partialRequest) >= 12 && len(c.partialRequest) >= 4+int(binary.BigEndian.Uint32(c.partialRequest)) {
+		key := int16(binary.BigEndian.Uint16(c.partialRequest[4:]))
+		c.requestKeys[int32(binary.BigEndian.Uint32(c.partialRequest[8:]))] = key
+		c.recorder.events = append(c.recorder.events, event{c.index, key, false})
+		c.partialRequest = c.partialRequest[4+int(binary.BigEndian.Uint32(c.partialRequest)):]
 	}
 	c.recorder.mu.Unlock()
 	return c.Conn.Write(b)
 }
 
+// Read reads from the connection, and records an event for each response that the new bytes complete. A response frame
+// starts with its length (4 bytes) and correlation ID (4).
 func (c *recordedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.recorder.mu.Lock()
 	defer c.recorder.mu.Unlock()
-	c.read = append(c.read, b[:n]...)
-	for len(c.read) >= 8 && len(c.read) >= 4+int(binary.BigEndian.Uint32(c.read)) {
-		key := c.requestKeys[int32(binary.BigEndian.Uint32(c.read[4:]))]
-		c.recorder.events = append(c.recorder.events, event{c.number, key, true})
-		c.read = c.read[4+int(binary.BigEndian.Uint32(c.read)):]
+	c.partialResponse = append(c.partialResponse, b[:n]...)
+	for len(c.partialResponse) >= 8 && len(c.partialResponse) >= 4+int(binary.BigEndian.Uint32(c.partialResponse)) {
+		key := c.requestKeys[int32(binary.BigEndian.Uint32(c.partialResponse[4:]))]
+		c.recorder.events = append(c.recorder.events, event{c.index, key, true})
+		c.partialResponse = c.partialResponse[4+int(binary.BigEndian.Uint32(c.partialResponse)):]
 	}
 	return n, err
 }
@@ -73,11 +78,11 @@ func (r *recorder) allEvents() []event {
 	return slices.Clone(r.events)
 }
 
-// pushes returns how many PushConfig requests the client has sent.
-func (r *recorder) pushes() int {
+// pushCount returns how many PushConfig requests the client has sent.
+func (r *recorder) pushCount() int {
 	n := 0
 	for _, e := range r.allEvents() {
-		if e.key == keyPushConfig && !e.isResponse {
+		if e.apiKey == keyPushConfig && !e.isResponse {
 			n++
 		}
 	}

@@ -44,7 +44,7 @@ var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(
 		g.ClientID = "stubborn"
 		client := f.Connect(ctx, g)
 		for range 63 {
-			Expect(sendPush(ctx, client, g.Push...).ErrorCode).To(Equal(tooLarge))
+			Expect(sendPush(ctx, client, g.Push...).ErrorCode).To(Equal(codeTooLarge))
 		}
 		Expect(f.pushCount(ctx, "too_large")).To(Equal(64))
 		Eventually(f.LogText).WithTimeout(timeout).

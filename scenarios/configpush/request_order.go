@@ -18,9 +18,9 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 		f := newFixture(ctx, storePolicy)
 		for _, login := range suitekit.Logins() {
 			By(login.Listener)
-			r := &recorder{}
+			traffic := &recorder{}
 			hook := push.New(push.Config{})
-			c := f.newRecordedClient(login.Listener, login.User, r, kgo.WithHooks(hook))
+			c := f.newRecordedClient(login.Listener, login.User, traffic, kgo.WithHooks(hook))
 			Expect(c.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("v")}).FirstErr()).To(Succeed())
 			c.AddConsumeTopics("orders")
 			Expect(c.PollFetches(ctx).Err()).NotTo(HaveOccurred())
@@ -33,15 +33,15 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 				Value: milliseconds(result.Took),
 				Unit:  "ms",
 			})
-			want := exchange(keyAPIVersions)
+			want := exchangeEvents(keyAPIVersions)
 			if f.Group(clientNet, login.Listener, login.User, 1).Protocol.SASL() {
-				want = append(want, exchange(keySASLHandshake, keySASLAuthenticate)...)
+				want = append(want, exchangeEvents(keySASLHandshake, keySASLAuthenticate)...)
 			}
-			want = append(want, exchange(keyAPIVersions, keyPushConfig)...)
-			Expect(eventsOfFirstConnection(r.allEvents())[:len(want)]).To(Equal(want))
-			Expect(r.allEvents()).To(ContainElement(Satisfy(func(e event) bool { return e.connection > 1 })),
+			want = append(want, exchangeEvents(keyAPIVersions, keyPushConfig)...)
+			Expect(eventsOfFirstConnection(traffic.allEvents())[:len(want)]).To(Equal(want))
+			Expect(traffic.allEvents()).To(ContainElement(Satisfy(func(e event) bool { return e.connection > 1 })),
 				"it has several connections")
-			Expect(r.pushes()).To(Equal(1))
+			Expect(traffic.pushCount()).To(Equal(1))
 		}
 
 		By("the broker stored one configuration for each client")
@@ -58,24 +58,25 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 	}, SpecTimeout(2*time.Minute))
 })
 
-// exchange returns the events of a request and its response for each API key, on a client's first connection.
-func exchange(keys ...int16) []event {
+// exchangeEvents returns the events to expect on a client's first connection: a request and its response for each API
+// key, in order.
+func exchangeEvents(keys ...int16) []event {
 	events := make([]event, 0, 2*len(keys))
 	for _, key := range keys {
-		events = append(events, event{key: key}, event{key: key, isResponse: true})
+		events = append(events, event{apiKey: key}, event{apiKey: key, isResponse: true})
 	}
 	return events
 }
 
 // eventsOfFirstConnection returns the events on a client's first connection.
 func eventsOfFirstConnection(events []event) []event {
-	var first []event
+	var matching []event
 	for _, e := range events {
 		if e.connection == 0 {
-			first = append(first, e)
+			matching = append(matching, e)
 		}
 	}
-	return first
+	return matching
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
