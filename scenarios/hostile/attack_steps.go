@@ -11,12 +11,12 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 )
 
-// frame returns body with its length in front.
-func frame(body []byte) []byte {
+// withLengthPrefix returns a Kafka frame: the length of the body in four bytes, followed by the body.
+func withLengthPrefix(body []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
 }
 
-// requestHeader returns a version 1 request header with the client ID "x".
+// requestHeader returns a version 1 request header with the correlation ID 7 and the client ID "x".
 func requestHeader(key, version int16) []byte {
 	b := binary.BigEndian.AppendUint16(nil, uint16(key))
 	b = binary.BigEndian.AppendUint16(b, uint16(version))
@@ -37,7 +37,7 @@ func encodeRequest(req kmsg.Request) []byte {
 	if req.IsFlexible() {
 		b = append(b, 0)
 	}
-	return frame(req.AppendTo(b))
+	return withLengthPrefix(req.AppendTo(b))
 }
 
 // discardResponse reads one frame and ignores its content.
@@ -58,20 +58,21 @@ func (a *attackConn) roundTrip(req kmsg.Request) error {
 	return a.discardResponse()
 }
 
-// overTLS returns an attack step that completes a TLS handshake and then runs next over TLS.
-func overTLS(next func(*attackConn) error) func(*attackConn) error {
+// overTLS returns an attack step that completes a TLS handshake and then runs nextStep over the TLS connection.
+func overTLS(nextStep func(*attackConn) error) func(*attackConn) error {
 	return func(a *attackConn) error {
-		t := tls.Client(a, &tls.Config{InsecureSkipVerify: true}) //nolint:gosec // an attacker does not verify the broker
-		if err := t.HandshakeContext(a.ctx); err != nil {
+		tlsConn := tls.Client(a, &tls.Config{InsecureSkipVerify: true}) //nolint:gosec // an attacker does not verify the broker
+		if err := tlsConn.HandshakeContext(a.ctx); err != nil {
 			return fmt.Errorf("TLS: %w", err)
 		}
-		return next(&attackConn{Conn: t, ctx: a.ctx}) // the underlying connection counts the bytes sent
+		// The outer attackConn still counts the bytes sent, because the TLS connection writes to it.
+		return nextStep(&attackConn{Conn: tlsConn, ctx: a.ctx})
 	}
 }
 
-// afterLogin returns an attack step that sends bob's name and this password with SASL PLAIN, and then runs next. It
+// afterLogin returns an attack step that sends bob's name and this password with SASL PLAIN, and then runs nextStep. It
 // does not check whether authentication succeeded.
-func afterLogin(password string, next func(*attackConn) error) func(*attackConn) error {
+func afterLogin(password string, nextStep func(*attackConn) error) func(*attackConn) error {
 	return func(a *attackConn) error {
 		handshake := suitekit.PlainHandshakeRequest()
 		if err := a.roundTrip(handshake); err != nil {
@@ -82,7 +83,7 @@ func afterLogin(password string, next func(*attackConn) error) func(*attackConn)
 		if err := a.roundTrip(token); err != nil {
 			return fmt.Errorf("SASL: %w", err)
 		}
-		return next(a)
+		return nextStep(a)
 	}
 }
 

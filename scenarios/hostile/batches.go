@@ -11,15 +11,15 @@ import (
 
 // encodeBatch encodes a record batch with a correct length and checksum.
 func encodeBatch(attributes int16, count int32, records []byte) []byte {
-	b := kmsg.RecordBatch{
+	batch := kmsg.RecordBatch{
 		PartitionLeaderEpoch: -1, Magic: 2, Attributes: attributes, LastOffsetDelta: count - 1,
 		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: count, Records: records,
 	}
-	b.Length = int32(len(b.AppendTo(nil)) - 12)
-	raw := b.AppendTo(nil)
-	const checksummed = 21
-	b.CRC = int32(crc32.Checksum(raw[checksummed:], crc32.MakeTable(crc32.Castagnoli)))
-	return b.AppendTo(nil)
+	batch.Length = int32(len(batch.AppendTo(nil)) - 12)
+	raw := batch.AppendTo(nil)
+	const checksumStart = 21
+	batch.CRC = int32(crc32.Checksum(raw[checksumStart:], crc32.MakeTable(crc32.Castagnoli)))
+	return batch.AppendTo(nil)
 }
 
 // batchWithFalseLength returns a batch that claims to be 2 GiB long and to have 2^31-1 records.
@@ -29,7 +29,7 @@ func batchWithFalseLength() []byte {
 	return b
 }
 
-// gzipBomb returns a gzip batch that decompresses to 10 MiB, about a thousand times its size.
+// gzipBomb returns a record batch whose gzip data decompresses to 10 MiB of zeros, about a thousand times its size.
 func gzipBomb() []byte {
 	var compressed bytes.Buffer
 	w := gzip.NewWriter(&compressed)

@@ -30,16 +30,16 @@ var _ = Describe("Clients that send very expensive requests", Label("hostile"), 
 			metadata.Topics = append(metadata.Topics, t)
 		}
 
-		create := kmsg.NewPtrCreateTopicsRequest()
-		create.Version, create.TimeoutMillis = 5, 1000
+		createTopics := kmsg.NewPtrCreateTopicsRequest()
+		createTopics.Version, createTopics.TimeoutMillis = 5, 1000
 		for i := range 100 {
 			t := kmsg.NewCreateTopicsRequestTopic()
 			t.Topic, t.NumPartitions, t.ReplicationFactor = fmt.Sprintf("huge-%d", i), 0x7fffffff, 1
-			create.Topics = append(create.Topics, t)
+			createTopics.Topics = append(createTopics.Topics, t)
 		}
 
-		list := kmsg.NewPtrListOffsetsRequest()
-		list.Version, list.ReplicaID = 4, -1
+		listOffsets := kmsg.NewPtrListOffsetsRequest()
+		listOffsets.Version, listOffsets.ReplicaID = 4, -1
 		t := kmsg.NewListOffsetsRequestTopic()
 		t.Topic = "big"
 		for i := range int32(100_000) {
@@ -47,77 +47,77 @@ var _ = Describe("Clients that send very expensive requests", Label("hostile"), 
 			p.Partition, p.Timestamp = i, -1
 			t.Partitions = append(t.Partitions, p)
 		}
-		list.Topics = append(list.Topics, t)
+		listOffsets.Topics = append(listOffsets.Topics, t)
 
 		describe := protocol.NewPtrDescribeConnectionsRequest()
-		connections := encodeRequest(describe)
+		encodedDescribe := encodeRequest(describe)
 
 		// The broker has two budgets of 128 MiB: one for responses that clients have not read, and one for Fetches in
-		// progress. The data of a Fetch in progress is in memory twice.
+		// progress. The second counts double here, because the data of a Fetch in progress is in memory twice.
 		const unreadBudget = 3 * 128 * mebibyte
 
 		f.runAttacks(ctx,
 			attack{
-				name:     "20,000 topics that do not exist",
-				listener: "PLAINTEXT",
-				count:    stage.Scale(20),
-				reason:   "client_closed",
-				run:      func(a *attackConn) error { return a.roundTrip(metadata) },
+				name:        "20,000 topics that do not exist",
+				listener:    "PLAINTEXT",
+				connections: stage.Scale(20),
+				closeReason: "client_closed",
+				run:         func(a *attackConn) error { return a.roundTrip(metadata) },
 			},
 			attack{
-				name:     "100 topics of 2^31-1 partitions",
-				listener: "PLAINTEXT",
-				count:    stage.Scale(20),
-				reason:   "client_closed",
-				run:      func(a *attackConn) error { return a.roundTrip(create) },
+				name:        "100 topics of 2^31-1 partitions",
+				listener:    "PLAINTEXT",
+				connections: stage.Scale(20),
+				closeReason: "client_closed",
+				run:         func(a *attackConn) error { return a.roundTrip(createTopics) },
 			},
 			attack{
-				name:     "offsets of 100,000 partitions",
-				listener: "PLAINTEXT",
-				count:    stage.Scale(10),
-				reason:   "client_closed",
-				run:      func(a *attackConn) error { return a.roundTrip(list) },
+				name:        "offsets of 100,000 partitions",
+				listener:    "PLAINTEXT",
+				connections: stage.Scale(10),
+				closeReason: "client_closed",
+				run:         func(a *attackConn) error { return a.roundTrip(listOffsets) },
 			},
 			attack{
 				name:         "a Fetch of 2 GiB, never read",
 				listener:     "PLAINTEXT",
-				count:        stage.Scale(50),
-				reason:       "client_reset",
+				connections:  stage.Scale(50),
+				closeReason:  "client_reset",
 				leavesUnread: true,
 				extraGrowth:  unreadBudget,
-				hold:         time.Second,
+				holdFor:      time.Second,
 				run:          send(encodeRequest(hugeFetchRequest("big"))),
 			},
 			attack{
 				name:         "a Fetch of 2 GiB, never read, inside TLS",
 				listener:     "SSL",
-				count:        stage.Scale(50),
-				reason:       "client_reset",
+				connections:  stage.Scale(50),
+				closeReason:  "client_reset",
 				leavesUnread: true,
 				extraGrowth:  unreadBudget,
-				hold:         time.Second,
+				holdFor:      time.Second,
 				run:          overTLS(send(encodeRequest(hugeFetchRequest("big")))),
 			},
 			attack{
 				name:         "10,000 requests at once, responses never read",
 				listener:     "PLAINTEXT",
-				count:        stage.Scale(50),
-				reason:       "client_reset",
+				connections:  stage.Scale(50),
+				closeReason:  "client_reset",
 				leavesUnread: true,
-				hold:         time.Second,
+				holdFor:      time.Second,
 				run:          sendWithoutReading(bytes.Repeat(encodeRequest(kmsg.NewPtrMetadataRequest()), 10_000)),
 			},
 			attack{
 				name:         "1,000 connection listings, responses never read",
 				skipOnKafka:  "Kafka has no such request",
 				listener:     "PLAINTEXT",
-				count:        stage.Scale(20),
-				reason:       "client_reset",
+				connections:  stage.Scale(20),
+				closeReason:  "client_reset",
 				leavesUnread: true,
-				hold:         time.Second,
-				run:          sendWithoutReading(bytes.Repeat(connections, 1000)),
+				holdFor:      time.Second,
+				run:          sendWithoutReading(bytes.Repeat(encodedDescribe, 1000)),
 			},
-			attack{name: "responses read byte by byte", listener: "PLAINTEXT", count: stage.Scale(50), reason: "client_reset", extraGrowth: unreadBudget, run: func(a *attackConn) error {
+			attack{name: "responses read byte by byte", listener: "PLAINTEXT", connections: stage.Scale(50), closeReason: "client_reset", extraGrowth: unreadBudget, run: func(a *attackConn) error {
 				if _, err := a.Write(encodeRequest(hugeFetchRequest("big"))); err != nil {
 					return err
 				}
@@ -155,7 +155,7 @@ func sendWithoutReading(b []byte) func(*attackConn) error {
 	}
 }
 
-// fillTopic produces the given number of MiB of random, uncompressed records.
+// fillTopic produces the given number of MiB of random, uncompressed records to a topic.
 func (f *fixture) fillTopic(ctx SpecContext, topic string, mebibytes int) {
 	GinkgoHelper()
 	n := f.Network(goodNet)
@@ -166,7 +166,7 @@ func (f *fixture) fillTopic(ctx SpecContext, topic string, mebibytes int) {
 	value := make([]byte, mebibyte/2)
 	source := rand.NewChaCha8([32]byte{})
 	for range 2 * mebibytes {
-		_, _ = source.Read(value) // never fails
+		_, _ = source.Read(value) // reading from ChaCha8 never fails
 		Expect(client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: slices.Clone(value)}).FirstErr()).To(Succeed())
 	}
 }

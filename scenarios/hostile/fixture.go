@@ -28,8 +28,8 @@ const (
 	goodNet    = "10.1.0.0/24"
 	hostileNet = "10.66.0.0/16"
 	mebibyte   = 1 << 20
-	// allowedGrowth is how much any attack may add to the broker's memory, in addition to the allowance per byte sent.
-	// It leaves room for responses to the good clients and for a late garbage collection.
+	// allowedGrowth is how many bytes any attack may add to the broker's memory, in addition to [growthPerByte] for
+	// each byte sent. It leaves room for responses to the well-behaved clients and for a late garbage collection.
 	allowedGrowth = 48 * mebibyte
 	// growthPerByte is how many bytes of memory the broker may use for each byte that an attack sends.
 	growthPerByte = 40
@@ -39,47 +39,50 @@ const (
 // attack describes what many connections do at the same time, and how they must end. It becomes one row of the report's
 // table.
 type attack struct {
-	name     string
-	listener string
-	count    int
-	// reason is the close reason that the broker must record for each connection. If the broker does not close the
-	// connection itself, that is client_closed or client_reset.
-	reason string
-	// run performs the attack on one connection. Afterwards the client closes the connection if reason is client_closed
-	// or client_reset, and otherwise waits for the broker to close it.
+	name        string
+	listener    string
+	connections int
+	// closeReason is the close reason that the broker must record for each connection. It is client_closed or
+	// client_reset for an attack in which the client closes the connection.
+	closeReason string
+	// run performs the attack on one connection. Afterwards the client closes the connection if closeReason is
+	// client_closed or client_reset. Otherwise the client waits for the broker to close it.
 	run func(*attackConn) error
-	// hold is how long the client waits after run before it closes the connection.
-	hold time.Duration
-	// leavesUnread makes the client wait until response bytes arrive, and close without reading them.
+	// holdFor is how long the client keeps the connection open after the attack. It applies only if the client closes
+	// the connection.
+	holdFor time.Duration
+	// leavesUnread makes the client wait until response bytes arrive, and then close the connection without reading
+	// them, which sends RST.
 	leavesUnread bool
 	// skipOnKafka, if not empty, is the reason why the attack is not run against Apache Kafka.
 	skipOnKafka string
-	// extraGrowth is additional memory, in bytes, that this attack may cost. It is for attacks whose cost only the
-	// broker's own budgets bound.
+	// extraGrowth is how many more bytes of memory this attack may cost than other attacks. It is set where small
+	// requests cause large responses, so that only the broker's own budgets bound the cost.
 	extraGrowth int64
 }
 
 // attackConn is one connection of an attack. It counts the bytes that it sends.
 type attackConn struct {
 	net.Conn
-	ctx  context.Context //nolint:containedctx // the attack's context, for the functions that use this connection
-	sent int64
+	ctx       context.Context //nolint:containedctx // attack steps get only the connection, and the TLS handshake needs a context
+	bytesSent int64
 }
 
 func (a *attackConn) Write(b []byte) (int, error) {
 	n, err := a.Conn.Write(b)
-	a.sent += int64(n)
+	a.bytesSent += int64(n)
 	return n, err
 }
 
-// fixture is a broker under attack, its well-behaved clients, and the rows of the report's table.
+// fixture holds a broker under attack, its well-behaved clients, and the rows of the report's table.
 type fixture struct {
 	*suitekit.Fixture
 	goodClients *fleet.Fleet
 	rows        [][]string
 }
 
-// newFixture starts a broker, and well-behaved clients that keep sending requests over all four protocols.
+// newFixture starts a broker, and well-behaved clients that keep sending requests over all four security protocols.
+// Their latency before any attack becomes the first row of the report's table.
 func newFixture(ctx SpecContext, properties ...string) *fixture {
 	GinkgoHelper()
 	f := &fixture{Fixture: suitekit.NewFixture(ctx, stage.Subnet(goodNet, hostileNet),
@@ -92,18 +95,23 @@ func newFixture(ctx SpecContext, properties ...string) *fixture {
 	return f
 }
 
-func (f *fixture) addRow(name string, count int, sent, growth int64, latency *hdrhistogram.Histogram, reason string) {
+// addRow adds the cost of one attack to the report's table. The histogram holds the latencies of the well-behaved
+// clients.
+func (f *fixture) addRow(
+	name string, connections int, bytesSent, memoryGrowth int64, latency *hdrhistogram.Histogram, reason string,
+) {
 	f.rows = append(f.rows, []string{
-		name, strconv.Itoa(count), humanize.IBytes(uint64(sent)), humanize.IBytes(uint64(growth)),
+		name, strconv.Itoa(connections), humanize.IBytes(uint64(bytesSent)), humanize.IBytes(uint64(memoryGrowth)),
 		suitekit.FormatMillis(latency.ValueAtQuantile(50)), suitekit.FormatMillis(latency.ValueAtQuantile(99)), reason,
 	})
 }
 
-// runAttacks runs the attacks one after another, checks that nothing has leaked, and adds the table of their costs to
-// the report.
+// runAttacks runs the attacks one after another, checks that the broker has leaked no descriptors, connections or
+// memory, and adds the table of the attacks' costs to the report. Against Apache Kafka, it leaves out the memory check
+// and the attacks that have skipOnKafka set.
 func (f *fixture) runAttacks(ctx context.Context, attacks ...attack) {
 	GinkgoHelper()
-	descriptors, memory := f.BrokerFiles(ctx), f.Memory(ctx).Resident
+	descriptorsBefore, residentBefore := f.BrokerFiles(ctx), f.Memory(ctx).Resident
 	for _, a := range attacks {
 		if a.skipOnKafka != "" && stage.Target().IsKafka() {
 			f.rows = append(f.rows, []string{a.name, "0", "", "", "", "", "not run against Kafka: " + a.skipOnKafka})
@@ -115,11 +123,12 @@ func (f *fixture) runAttacks(ctx context.Context, attacks ...attack) {
 	}
 	By("checking for leaks")
 	Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).
-		Should(BeNumerically("<=", descriptors+2))
+		Should(BeNumerically("<=", descriptorsBefore+2))
 	if stage.Target().IsKafka() {
 		report.Attach(report.Unchecked("memory bounds and close reasons: a JVM keeps its heap, and Kafka reports no reasons"))
 	} else {
-		Eventually(func() int64 { return f.Memory(ctx).Resident - memory }).WithContext(ctx).WithTimeout(time.Minute).
+		Eventually(func() int64 { return f.Memory(ctx).Resident - residentBefore }).
+			WithContext(ctx).WithTimeout(time.Minute).
 			Should(BeNumerically("<", allowedGrowth), "memory was not released")
 	}
 	Expect(f.Connections(ctx)).To(HaveLen(f.goodClients.UpCount()))
@@ -134,28 +143,30 @@ func (f *fixture) runAttacks(ctx context.Context, attacks ...attack) {
 	})
 }
 
-// runAttack runs one attack. It checks the close reasons and the broker's memory growth, and that the good clients are
-// still served.
+// runAttack runs one attack and adds its row to the table. It checks that the attack's connections end and that the
+// well-behaved clients are still served. Where the target allows it, it also checks the close reasons and the broker's
+// memory growth.
 func (f *fixture) runAttack(ctx context.Context, a attack) {
 	GinkgoHelper()
-	before := f.goodClients.Latencies()[fleet.RequestLatency]
+	latencyBefore := f.goodClients.Latencies()[fleet.RequestLatency]
 	waitUntilClosed := f.watchCloses(ctx, &a)
-	memory := f.ResetPeak(ctx)
+	residentBefore := f.ResetPeak(ctx)
 	sent := f.runConnections(ctx, &a)
 	waitUntilClosed()
-	growth := max(0, f.Memory(ctx).Peak-memory)
-	var during *hdrhistogram.Histogram
+	growth := max(0, f.Memory(ctx).Peak-residentBefore)
+	var latencyDuring *hdrhistogram.Histogram
 	Eventually(func() int64 {
-		during = stage.Since(f.goodClients.Latencies()[fleet.RequestLatency], before)
-		return during.TotalCount()
+		latencyDuring = stage.Since(f.goodClients.Latencies()[fleet.RequestLatency], latencyBefore)
+		return latencyDuring.TotalCount()
 	}).WithContext(ctx).WithTimeout(timeout).
 		Should(BeNumerically(">=", 100), "%s: good clients are no longer served", a.name)
-	reason := a.reason
+	reason := a.closeReason
 	if !stage.Has(stage.Metrics) {
 		reason = "not reported"
 	}
-	f.addRow(a.name, a.count, sent, growth, during, reason)
-	if !stage.Target().IsKafka() { // a JVM's memory depends on when it collects garbage
+	f.addRow(a.name, a.connections, sent, growth, latencyDuring, reason)
+	// Kafka's memory is not checked, because a JVM's size depends on when it collects garbage.
+	if !stage.Target().IsKafka() {
 		Expect(growth).To(BeNumerically("<",
 			allowedGrowth+a.extraGrowth+growthPerByte*sent), "%s: memory for %d bytes", a.name, sent)
 	}
@@ -163,8 +174,9 @@ func (f *fixture) runAttack(ctx context.Context, a attack) {
 	Expect(f.goodClients.Stats().Failures).To(BeZero(), "%s: a good client was not served", a.name)
 }
 
-// watchCloses must be called before an attack. It returns a function that waits until all of the attack's connections
-// have closed. If the target has metrics, they must have closed for the attack's reason.
+// watchCloses returns a function that waits until all of an attack's connections have closed. If the target has
+// metrics, they must have closed with the attack's closeReason. Call watchCloses before the attack, because it reads
+// the starting counts.
 func (f *fixture) watchCloses(ctx context.Context, a *attack) func() {
 	GinkgoHelper()
 	if !stage.Has(stage.Metrics) {
@@ -174,29 +186,30 @@ func (f *fixture) watchCloses(ctx context.Context, a *attack) func() {
 				Should(BeNumerically("<=", f.goodClients.UpCount()), "the connections have ended")
 		}
 	}
-	reasons := f.Closed(ctx)
+	closesBefore := f.Closed(ctx)
 	return func() {
 		GinkgoHelper()
-		Eventually(func() int { return f.Closed(ctx)[a.reason] - reasons[a.reason] }).
+		Eventually(func() int { return f.Closed(ctx)[a.closeReason] - closesBefore[a.closeReason] }).
 			WithContext(ctx).WithTimeout(timeout).
-			Should(BeNumerically(">=", a.count), func() string {
+			Should(BeNumerically(">=", a.connections), func() string {
 				return fmt.Sprintf("each connection closes with reason %s; counts before: %v, now: %v",
-					a.reason, reasons, f.Closed(ctx))
+					a.closeReason, closesBefore, f.Closed(ctx))
 			})
 	}
 }
 
-// runConnections runs all connections of an attack concurrently, and returns how many bytes they sent.
+// runConnections runs all connections of an attack concurrently, and returns how many bytes they sent. It fails the
+// spec if a connection returns an error or is not finished within a minute.
 func (f *fixture) runConnections(ctx context.Context, a *attack) int64 {
 	GinkgoHelper()
 	ctx, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()
 	var (
 		sent    atomic.Int64
-		errs    = make(chan error, a.count)
+		errs    = make(chan error, a.connections)
 		running sync.WaitGroup
 	)
-	for i := range a.count {
+	for i := range a.connections {
 		running.Go(func() {
 			n, err := f.runConnection(ctx, a, i)
 			sent.Add(n)
@@ -211,7 +224,9 @@ func (f *fixture) runConnections(ctx context.Context, a *attack) int64 {
 	return sent.Load()
 }
 
-// runConnection runs the i-th connection of an attack from dial to close, and returns how many bytes it sent.
+// runConnection runs the i-th connection of an attack from dial to close, and returns how many bytes it sent. The
+// client closes the connection itself if the expected close reason names the client, and otherwise waits for the broker
+// to close it.
 func (f *fixture) runConnection(ctx context.Context, a *attack, i int) (int64, error) {
 	network := f.Network(hostileNet)
 	port := map[string]string{
@@ -229,17 +244,17 @@ func (f *fixture) runConnection(ctx context.Context, a *attack, i int) (int64, e
 	}
 	client := &attackConn{Conn: conn, ctx: ctx}
 	if err := a.run(client); err != nil {
-		return client.sent, fmt.Errorf("connection %d: %w", i, err)
+		return client.bytesSent, fmt.Errorf("connection %d: %w", i, err)
 	}
 	if a.leavesUnread {
 		if err := waitForResponse(conn); err != nil {
-			return client.sent, fmt.Errorf("connection %d: %w", i, err)
+			return client.bytesSent, fmt.Errorf("connection %d: %w", i, err)
 		}
 	}
-	if a.reason == "client_closed" || a.reason == "client_reset" {
-		return client.sent, pause(ctx, a.hold)
+	if a.closeReason == "client_closed" || a.closeReason == "client_reset" {
+		return client.bytesSent, pause(ctx, a.holdFor)
 	}
-	return client.sent, waitForClose(conn)
+	return client.bytesSent, waitForClose(conn)
 }
 
 // waitForResponse waits until response bytes have arrived, and leaves them unread. Closing a socket with unread bytes
@@ -259,6 +274,8 @@ func waitForResponse(conn net.Conn) error {
 	return peekErr
 }
 
+// pause sleeps for d, and returns an error if ctx ends first. For a zero duration it returns nil, even if ctx has
+// ended.
 func pause(ctx context.Context, d time.Duration) error {
 	if d == 0 {
 		return nil
@@ -272,7 +289,7 @@ func waitForClose(conn net.Conn) error {
 	b := make([]byte, 4096)
 	for {
 		_, err := conn.Read(b)
-		if timeout, ok := err.(net.Error); ok && timeout.Timeout() { //nolint:errorlint // the socket's error is not wrapped
+		if netErr, ok := err.(net.Error); ok && netErr.Timeout() { //nolint:errorlint // the socket's error is not wrapped
 			return fmt.Errorf("the broker left the connection open: %w", err)
 		}
 		if err != nil {
