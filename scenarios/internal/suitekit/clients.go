@@ -12,8 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// ChurnInBackground runs [fleet.Fleet.Churn] in a goroutine until ctx ends, and fails the spec if it returns an error.
-// wait blocks until the goroutine has exited. Some clients may still be connected then.
+// ChurnInBackground runs [fleet.Fleet.Churn] in a goroutine until ctx ends, and fails the spec if the churn returns an
+// error. The returned function blocks until the goroutine has exited. Some clients may still be connected after that.
 func ChurnInBackground(ctx context.Context, clients *fleet.Fleet, churn fleet.Churn) (wait func()) {
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -23,7 +23,7 @@ func ChurnInBackground(ctx context.Context, clients *fleet.Fleet, churn fleet.Ch
 	return running.Wait
 }
 
-// LocalAddresses returns the clients' own addresses and ports, sorted.
+// LocalAddresses returns the clients' source addresses and ports, sorted.
 func LocalAddresses(clients []fleet.Record) []netip.AddrPort {
 	addresses := make([]netip.AddrPort, len(clients))
 	for i := range clients {

@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	// ClientNet is the subnet of the clients that a spec is about.
+	// ClientNet is the subnet of the clients that a spec tests.
 	ClientNet = "10.1.0.0/16"
-	// OtherNet is a second subnet, for other clients.
+	// OtherNet is a second client subnet, for example for well-behaved clients that must not be affected.
 	OtherNet = "10.2.0.0/16"
 	// Timeout bounds the wait for something that should happen immediately. It is generous because the machine may be
 	// busy.
 	Timeout = 30 * time.Second
 )
 
-// Login is a listener and a user that can connect to it.
+// Login names a listener and a user that can connect to that listener.
 type Login struct {
 	Listener string
 	User     string
@@ -42,7 +42,7 @@ func NewFixture(ctx SpecContext, options ...stage.Option) *Fixture {
 	return &Fixture{Stage: stage.New(ctx, options...)}
 }
 
-// Connect connects clients, and fails the spec unless all of them are up.
+// Connect connects the clients of the groups, and fails the spec unless all of them are up.
 func (f *Fixture) Connect(ctx context.Context, groups ...fleet.Group) *fleet.Fleet {
 	GinkgoHelper()
 	clients := f.Fleet(ctx, groups...)
@@ -50,7 +50,7 @@ func (f *Fixture) Connect(ctx context.Context, groups ...fleet.Group) *fleet.Fle
 	return clients
 }
 
-// SteadyGroup is like [stage.Stage.Group] for clients that each send a Metadata request every 50 ms.
+// SteadyGroup is like [stage.Stage.Group], but each client of the group sends a Metadata request every 50 ms.
 func (f *Fixture) SteadyGroup(prefix, listener, user string, count int) fleet.Group {
 	GinkgoHelper()
 	group := f.Group(prefix, listener, user, count)
@@ -59,8 +59,8 @@ func (f *Fixture) SteadyGroup(prefix, listener, user string, count int) fleet.Gr
 	return group
 }
 
-// ConnectBystanders connects a [Fixture.SteadyGroup] of perListener clients for each of the [Logins]. A spec uses them
-// to check that well-behaved clients are still served while it does something else to the broker.
+// ConnectBystanders connects a [Fixture.SteadyGroup] of perListener clients for each of the [Logins]. A spec uses these
+// clients to check that the broker still serves well-behaved clients while other clients misbehave.
 func (f *Fixture) ConnectBystanders(ctx context.Context, prefix string, perListener int) *fleet.Fleet {
 	GinkgoHelper()
 	groups := make([]fleet.Group, 0, len(Logins()))
