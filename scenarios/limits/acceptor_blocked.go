@@ -31,8 +31,8 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 		expectConnected(ctx, waitingClient, 1)
 		Expect(f.blockedNanos(ctx, ssl)).
 			To(And(BeNumerically(">=", waited.Nanoseconds()), BeNumerically("<=", time.Since(begin).Nanoseconds())))
-		for _, other := range []string{internal, plain, saslPlain, saslSSL} {
-			Expect(f.blockedNanos(ctx, other)).To(BeZero(), other)
+		for _, otherListener := range []string{internal, plain, saslPlain, saslSSL} {
+			Expect(f.blockedNanos(ctx, otherListener)).To(BeZero(), otherListener)
 		}
 
 		By("disconnecting all clients")

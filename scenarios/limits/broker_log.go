@@ -9,9 +9,9 @@ import (
 // logMatches returns the first capture group of each match of pattern in the broker's log.
 func (f *fixture) logMatches(pattern string) []string {
 	GinkgoHelper()
-	var all []string
+	var captures []string
 	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(f.LogText(), -1) {
-		all = append(all, m[1])
+		captures = append(captures, m[1])
 	}
-	return all
+	return captures
 }

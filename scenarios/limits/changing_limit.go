@@ -15,8 +15,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// startChurn makes clients connect and disconnect in the background. stop ends the churn and resets the remaining
-// connections.
+// startChurn makes clients connect and disconnect in the background, with clientTimeout for each step of a client. It
+// returns their fleet, and a function that ends the churn and resets the remaining connections.
 func (f *fixture) startChurn(
 	ctx context.Context, churn fleet.Churn, clientTimeout time.Duration,
 ) (clients *fleet.Fleet, stop func()) {
@@ -41,20 +41,20 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 	It("is exceeded only by existing connections, which are evicted at once", Label(stage.Long), func(ctx SpecContext) {
 		// The limit must be broker-wide, because lowering a listener's own limit evicts no connections.
 		f := newFixture(ctx, "listener.name.internal.max.connections=1000")
-		key := "max.ssl.connections"
+		limitKey := "max.ssl.connections"
 		listeners := []string{ssl, saslSSL}
 		adminCount := 0
 		groups := []fleet.Group{f.Group(clientNet, ssl, stage.Nobody, 2), f.Group(otherNet, saslSSL, "alice", 1)}
 		clientTimeout := 2 * time.Second
 		if !stage.Checks("max.ssl.connections", stage.MaxSSL) {
-			key = "max.connections"
+			limitKey = "max.connections"
 			listeners = []string{plain, ssl, saslPlain, saslSSL}
 			adminCount = int(f.adminConnections(ctx))
-			// max.connections is not specific to TLS, so these clients avoid the cost of handshakes.
+			// max.connections is not specific to TLS, so use plaintext clients and avoid the cost of TLS handshakes.
 			groups = []fleet.Group{f.Group(clientNet, plain, stage.Nobody, 2), f.Group(otherNet, saslPlain, "alice", 1)}
 			clientTimeout = 10 * time.Second
 		}
-		f.Set(ctx, key+"="+strconv.Itoa(40+adminCount))
+		f.Set(ctx, limitKey+"="+strconv.Itoa(40+adminCount))
 		monitor := f.monitorLimit(ctx, 40, listeners...)
 
 		By("starting a connection storm")
@@ -67,13 +67,13 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 		for _, limit := range []int{40, 10, 30, 3, 40} {
 			By(fmt.Sprintf("the storm fills a limit of %d and does not exceed it", limit))
 			if limit != monitor.limit {
-				f.Set(ctx, key+"="+strconv.Itoa(limit+adminCount))
+				f.Set(ctx, limitKey+"="+strconv.Itoa(limit+adminCount))
 				monitor.setLimit(ctx, limit)
 			}
-			total := f.Kernel(ctx).Group.ServedTotal
+			servedBefore := f.Kernel(ctx).Group.ServedTotal
 			Eventually(func() int64 { return monitor.maxServed(ctx) }).WithContext(ctx).WithTimeout(timeout).
 				Should(BeNumerically(">=", limit), "the storm reaches it")
-			Eventually(func() uint64 { return f.Kernel(ctx).Group.ServedTotal - total }).
+			Eventually(func() uint64 { return f.Kernel(ctx).Group.ServedTotal - servedBefore }).
 				WithContext(ctx).WithTimeout(timeout).
 				Should(BeNumerically(">", 2*limit), "clients are still admitted at the limit")
 			Expect(monitor.allViolations(ctx)).To(BeEmpty())
@@ -125,17 +125,17 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 		}
 		Expect(refused).To(BeNumerically(">", 0), "clients that were refused")
 		f.expectClosed(ctx, "per_ip_limit", BeNumerically(">=", refused))
-		maximums := f.logMatches(`address already has the configured maximum of (\d+) connections`)
-		Expect(maximums).NotTo(BeEmpty())
-		Expect(maximums).To(HaveEach(Or(Equal("1"), Equal("100"))))
+		loggedLimits := f.logMatches(`address already has the configured maximum of (\d+) connections`)
+		Expect(loggedLimits).NotTo(BeEmpty())
+		Expect(loggedLimits).To(HaveEach(Or(Equal("1"), Equal("100"))))
 		report.Attach(report.Figure{Name: "clients", Value: float64(storm.Stats().Begun)})
 		report.Attach(report.Figure{Name: "refused", Value: float64(refused)})
 
 		By("no slot has leaked")
 		f.expectNoClientsLeft(ctx)
 		f.Set(ctx, "max.connections.per.ip=5")
-		last := f.Group(clientNet, plain, stage.Nobody, 5)
-		last.Source = group.Source
-		f.expectAllSlotsFree(ctx, last)
+		fullGroup := f.Group(clientNet, plain, stage.Nobody, 5)
+		fullGroup.Source = group.Source
+		f.expectAllSlotsFree(ctx, fullGroup)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -14,21 +14,21 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 	It("are exact after connects, closes, resets, failed handshakes, refusals and throttling", func(ctx SpecContext) {
 		f := newFixture(ctx, "max.connections.per.ip.overrides=10.1.200.1:1",
 			"quota.window.num=2", "max.ssl.connections=1000")
-		f.expectCounts(ctx, counts{})
+		f.expectCounts(ctx, connectionCounts{})
 
 		By("clients connect")
 		tlsClients := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 3), f.Group(clientNet, saslSSL, "bob", 3))
 		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 4),
 			f.Group(clientNet, saslPlain, "bob", 2))
-		f.expectCounts(ctx, counts{total: 12, ssl: 6})
+		f.expectCounts(ctx, connectionCounts{total: 12, ssl: 6})
 
 		By("some clients close their connections, and some reset them")
 		disconnect(tlsClients, 1, fleet.FIN)
 		disconnect(plainClients, 1, fleet.FIN)
-		f.expectCounts(ctx, counts{total: 10, ssl: 5})
+		f.expectCounts(ctx, connectionCounts{total: 10, ssl: 5})
 		disconnect(tlsClients, 2, fleet.RST)
 		disconnect(plainClients, 2, fleet.RST)
-		f.expectCounts(ctx, counts{total: 6, ssl: 3})
+		f.expectCounts(ctx, connectionCounts{total: 6, ssl: 3})
 
 		By("TLS handshakes fail on the client's side and on the broker's")
 		wrongServerName := f.Group(clientNet, ssl, "alice", 5)
@@ -39,21 +39,21 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		Eventually(failing.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 		Eventually(f.Closed).WithContext(ctx).WithTimeout(timeout).Should(And(
 			HaveKeyWithValue("tls_failed", 5), HaveKeyWithValue("plaintext_on_tls", 5)))
-		f.expectCounts(ctx, counts{total: 6, ssl: 3})
+		f.expectCounts(ctx, connectionCounts{total: 6, ssl: 3})
 
 		By("an address reaches its limit")
-		single := f.Group(clientNet, ssl, "alice", 1)
-		single.Source = f.Network(clientNet).At("10.1.200.1")
-		first := f.Connect(ctx, single)
-		f.expectCounts(ctx, counts{total: 7, ssl: 4})
-		single.Count = 3
-		refused := f.Fleet(ctx, single)
+		limitedGroup := f.Group(clientNet, ssl, "alice", 1)
+		limitedGroup.Source = f.Network(clientNet).At("10.1.200.1")
+		admittedClient := f.Connect(ctx, limitedGroup)
+		f.expectCounts(ctx, connectionCounts{total: 7, ssl: 4})
+		limitedGroup.Count = 3
+		refused := f.Fleet(ctx, limitedGroup)
 		Expect(refused.Records()).
 			To(HaveEach(HaveField("Outcome", Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)))))
 		f.expectClosed(ctx, "per_ip_limit", 3)
-		f.expectCounts(ctx, counts{total: 7, ssl: 4})
-		disconnectAll(fleet.FIN, first)
-		f.expectCounts(ctx, counts{total: 6, ssl: 3})
+		f.expectCounts(ctx, connectionCounts{total: 7, ssl: 4})
+		disconnectAll(fleet.FIN, admittedClient)
+		f.expectCounts(ctx, connectionCounts{total: 6, ssl: 3})
 
 		By("an address exceeds its rate: throttled connections are not counted")
 		f.limitIPRate(ctx, "10.1.200.2", 1)
@@ -62,9 +62,9 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		throttled := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{tooFast}})
 		Eventually(func(eventually Gomega) {
 			port := f.Port(ctx, saslSSL)
-			now := f.readCounts(ctx)
+			current := f.readCounts(ctx)
 			eventually.Expect(port.Broker.Held).To(BeNumerically(">", 0))
-			eventually.Expect(now.ssl).To(BeNumerically("<=", 3+2), "with %d held", port.Broker.Held)
+			eventually.Expect(current.ssl).To(BeNumerically("<=", 3+2), "with %d held", port.Broker.Held)
 		}).WithContext(ctx).WithTimeout(timeout).WithPolling(5 * time.Millisecond).Should(Succeed())
 		admittedCount := 0
 		Eventually(func() int {
@@ -75,7 +75,7 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 			Should(Equal(8), "each client is admitted, or was throttled and closed")
 		Expect(admittedCount).To(BeNumerically("<=", 2), "at 1 per second with two quota windows")
 		f.expectClosed(ctx, "per_ip_rate", 8-admittedCount)
-		f.expectCounts(ctx, counts{total: 6 + admittedCount, ssl: 3 + admittedCount})
+		f.expectCounts(ctx, connectionCounts{total: 6 + admittedCount, ssl: 3 + admittedCount})
 
 		By("disconnecting all clients")
 		disconnectAll(fleet.FIN, tlsClients, plainClients, throttled)

@@ -17,7 +17,7 @@ import (
 
 var _ = Describe("Each limit", Label("limits"), func() {
 	It("that is set to N admits exactly N connections", func(ctx SpecContext) {
-		const n = 7
+		const maxConnections = 7
 		f := newFixture(ctx, "listener.name.internal.max.connections=1000",
 			"listener.name.internal.max.connection.creation.rate=1000", "quota.window.num=2")
 		groupFrom := func(addr, listener, user string, count int) fleet.Group {
@@ -29,18 +29,25 @@ var _ = Describe("Each limit", Label("limits"), func() {
 		for _, limit := range []struct {
 			key, listener, user string
 			value               string
-			closes              bool // the broker closes an excess connection instead of making it wait
+			// closes is true if the broker closes a connection over this limit, and false if it makes the connection
+			// wait.
+			closes bool
 		}{
 			{
 				key:      "max.connections",
 				listener: saslPlain,
 				user:     "alice",
-				value:    strconv.Itoa(n + int(f.adminConnections(ctx))),
+				value:    strconv.Itoa(maxConnections + int(f.adminConnections(ctx))),
 			},
-			{key: "listener.name.plaintext.max.connections", listener: plain, value: strconv.Itoa(n)},
-			{key: "listener.name.sasl_ssl.max.connections", listener: saslSSL, user: "alice", value: strconv.Itoa(n)},
-			{key: "max.ssl.connections", listener: ssl, user: "bob", value: strconv.Itoa(n)},
-			{key: "max.connections.per.ip", listener: plain, value: strconv.Itoa(n), closes: true},
+			{key: "listener.name.plaintext.max.connections", listener: plain, value: strconv.Itoa(maxConnections)},
+			{
+				key:      "listener.name.sasl_ssl.max.connections",
+				listener: saslSSL,
+				user:     "alice",
+				value:    strconv.Itoa(maxConnections),
+			},
+			{key: "max.ssl.connections", listener: ssl, user: "bob", value: strconv.Itoa(maxConnections)},
+			{key: "max.connections.per.ip", listener: plain, value: strconv.Itoa(maxConnections), closes: true},
 			{key: "max.connections.per.ip.overrides", listener: ssl, user: "alice", value: "10.1.0.10:7", closes: true},
 		} {
 			if limit.key == "max.ssl.connections" && !stage.Checks(limit.key, stage.MaxSSL) {
@@ -49,7 +56,7 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			By(limit.key)
 			f.Set(ctx, limit.key+"="+limit.value)
 			f.waitUntilApplied(ctx, limit.key, limit.value)
-			connected := f.Connect(ctx, groupFrom("10.1.0.10", limit.listener, limit.user, n))
+			connected := f.Connect(ctx, groupFrom("10.1.0.10", limit.listener, limit.user, maxConnections))
 			extraClient := f.connectInBackground(ctx, fleet.Plan{
 				Groups: []fleet.Group{groupFrom("10.1.0.10", limit.listener, limit.user, 1)},
 			})
@@ -60,11 +67,11 @@ var _ = Describe("Each limit", Label("limits"), func() {
 				f.expectAcceptorBlocked(ctx, limit.listener)
 				expectWaiting(ctx, extraClient, 1)
 			}
-			Expect(f.readCounts(ctx).total).To(Equal(n))
+			Expect(f.readCounts(ctx).total).To(Equal(maxConnections))
 
 			disconnect(connected, 1, fleet.FIN)
 			if limit.closes {
-				f.expectCounts(ctx, counts{total: n - 1, ssl: countTLS(connected.Up())})
+				f.expectCounts(ctx, connectionCounts{total: maxConnections - 1, ssl: countTLS(connected.Up())})
 				extraClient = f.Connect(ctx, groupFrom("10.1.0.10", limit.listener, limit.user, 1))
 			} else {
 				expectConnected(ctx, extraClient, 1)
@@ -72,7 +79,7 @@ var _ = Describe("Each limit", Label("limits"), func() {
 
 			disconnectAll(fleet.FIN, connected, extraClient)
 			f.Unset(ctx, limit.key)
-			f.expectCounts(ctx, counts{})
+			f.expectCounts(ctx, connectionCounts{})
 		}
 
 		By("connection rates delay the excess clients")
@@ -82,14 +89,15 @@ var _ = Describe("Each limit", Label("limits"), func() {
 		} {
 			f.Set(ctx, key+"=1")
 			f.waitUntilApplied(ctx, key, "1")
-			blocked := 0.0
+			blockedBefore := 0.0
 			if stage.Has(stage.Metrics) {
-				blocked = f.blockedNanos(ctx, listener)
+				blockedBefore = f.blockedNanos(ctx, listener)
 			}
-			// more clients than two quota windows allow
+			// Four clients are more than a rate of 1 per second allows in two quota windows, so the acceptor has to
+			// wait.
 			clients := f.Fleet(ctx, f.Group(otherNet, listener, "alice", 4))
 			Expect(clients.FirstError()).NotTo(HaveOccurred())
-			f.expectBlockedTime(ctx, listener, BeNumerically(">", blocked), key)
+			f.expectBlockedTime(ctx, listener, BeNumerically(">", blockedBefore), key)
 			f.Unset(ctx, key)
 			disconnectAll(fleet.FIN, clients)
 		}
@@ -104,9 +112,8 @@ var _ = Describe("Each limit", Label("limits"), func() {
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })
 
-// waitUntilApplied waits until the broker has applied a changed limit, which happens shortly after the change is
-// stored. It returns immediately for Apache Kafka, which has no DescribeLimits request; there the stage has already
-// waited for the change.
+// waitUntilApplied waits until DescribeLimits shows that the broker applies the given value of a limit. Apache Kafka
+// has no such request, so there it returns immediately and relies on the stage, which waits for each change.
 func (f *fixture) waitUntilApplied(ctx context.Context, key, value string) {
 	GinkgoHelper()
 	if stage.Target().IsKafka() {
@@ -116,7 +123,8 @@ func (f *fixture) waitUntilApplied(ctx context.Context, key, value string) {
 		Should(ContainElement(key + "=" + value))
 }
 
-// describeLimits returns the limits that the broker currently applies, each as key=value.
+// describeLimits returns the limits that the broker currently applies, each as key=value. The value of a limit for a
+// single address has the form address:number.
 func (f *fixture) describeLimits(ctx context.Context) []string {
 	GinkgoHelper()
 	req := protocol.NewPtrDescribeLimitsRequest()
@@ -124,19 +132,19 @@ func (f *fixture) describeLimits(ctx context.Context) []string {
 	resp, ok := f.Ask(ctx, req).(*protocol.DescribeLimitsResponse)
 	Expect(ok).To(BeTrue())
 	Expect(resp.ErrorCode).To(BeZero(), "%v", resp.ErrorMessage)
-	var all []string
+	var limits []string
 	for i := range resp.Limits {
 		l := &resp.Limits[i]
 		prefix := ""
 		if l.ListenerName != "" {
 			prefix = "listener.name." + strings.ToLower(l.ListenerName) + "."
 		}
-		all = append(all, fmt.Sprintf("%s%s=%d", prefix, l.Name, l.Value))
+		limits = append(limits, fmt.Sprintf("%s%s=%d", prefix, l.Name, l.Value))
 	}
 	for i := range resp.Addresses {
 		a := &resp.Addresses[i]
-		all = append(all, fmt.Sprintf("max.connections.per.ip.overrides=%s:%d", a.Address, a.Max),
+		limits = append(limits, fmt.Sprintf("max.connections.per.ip.overrides=%s:%d", a.Address, a.Max),
 			fmt.Sprintf("connection_creation_rate=%s:%d", a.Address, a.Rate))
 	}
-	return all
+	return limits
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// The broker's listeners. The stage's admin client uses the first, the inter-broker listener, so that it still gets
-// responses when clients have reached a limit.
+// The names of the broker's standard listeners. The stage's admin client uses INTERNAL, the inter-broker listener, so
+// that it still gets responses when clients have reached a limit.
 const (
 	internal  = "INTERNAL"
 	plain     = "PLAINTEXT"
@@ -32,7 +32,8 @@ const (
 	clientNet = suitekit.ClientNet
 	otherNet  = suitekit.OtherNet
 	timeout   = suitekit.Timeout
-	// slotTimeout is how long a client that waits for a slot keeps waiting for a response.
+	// slotTimeout is the default timeout of clients that connect in the background. It is long because they may have to
+	// wait for a free connection slot.
 	slotTimeout = time.Minute
 )
 
@@ -56,7 +57,8 @@ func newFixture(ctx SpecContext, properties ...string) *fixture {
 }
 
 // newFixtureWithListeners starts a broker with the given listeners. Each listener's name must be its security protocol,
-// except for INTERNAL, which uses PLAINTEXT. The first is the inter-broker listener unless a property overrides that.
+// except for INTERNAL, which uses PLAINTEXT. The first listener is the inter-broker listener, unless one of the
+// properties names another.
 func newFixtureWithListeners(ctx SpecContext, listeners []string, properties ...string) *fixture {
 	GinkgoHelper()
 	protocols := make([]string, len(listeners))
@@ -79,16 +81,17 @@ func newFixtureWithListeners(ctx SpecContext, listeners []string, properties ...
 	return f
 }
 
-// connectInBackground starts connecting the plan's clients and returns their fleet without waiting. Clients that are
-// waiting for a slot appear in the fleet's records. Each waits for the plan's timeout, or [slotTimeout] if the plan has
-// none.
+// connectInBackground starts connecting the plan's clients and returns their fleet without waiting. Unless the plan
+// limits it, all clients connect in parallel. Clients that are waiting for a slot already appear in the fleet's
+// records. Each client gives up after the plan's timeout, or after [slotTimeout] if the plan has none.
 func (f *fixture) connectInBackground(ctx context.Context, plan fleet.Plan) *fleet.Fleet {
 	GinkgoHelper()
 	var connecting sync.WaitGroup
 	DeferCleanup(connecting.Wait)
 	clients := f.NewFleetOf(cmp.Or(plan.Timeout, slotTimeout))
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	DeferCleanup(stop) // runs before the cleanups above, so that waiting clients give up
+	// Cleanups run in reverse order, so this one makes waiting clients give up before the cleanups above wait for them.
+	DeferCleanup(stop)
 	if plan.Parallel == 0 {
 		plan.Parallel = max(1, plan.Connections())
 	}
@@ -107,7 +110,8 @@ func (f *fixture) connectOneInBackground(ctx context.Context, prefix, listener, 
 	return f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(prefix, listener, user, 1)}})
 }
 
-// disconnect closes n of the connected clients. how selects the kind of close, such as FIN or RST.
+// disconnect closes n of the connected clients with the given kind of close, such as FIN or RST. It fails the spec if
+// fewer than n are connected.
 func disconnect(clients *fleet.Fleet, n int, how fleet.How) {
 	GinkgoHelper()
 	remaining := n
@@ -135,7 +139,8 @@ func (f *fixture) expectAcceptorBlocked(ctx context.Context, listener string) {
 		Should(BeNumerically("==", 1), "the acceptor of %s holds a client", listener)
 }
 
-// expectWaiting waits until all n clients have a TCP connection, and fails the spec if any of them has had a response.
+// expectWaiting waits until all n clients have a TCP connection. It then fails the spec unless all of them are still
+// waiting for the broker, without a finished TLS handshake or a completed request.
 func expectWaiting(ctx context.Context, clients *fleet.Fleet, n int) {
 	GinkgoHelper()
 	var records []fleet.Record
@@ -159,8 +164,8 @@ func expectConnected(ctx context.Context, clients *fleet.Fleet, n int) {
 	Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(Equal(n))
 }
 
-// counts holds the broker's number of connections, and how many of them use TLS.
-type counts struct{ total, ssl int }
+// connectionCounts holds the broker's number of connections, and how many of them use TLS.
+type connectionCounts struct{ total, ssl int }
 
 // Names of the broker's metrics.
 const (
@@ -171,20 +176,20 @@ const (
 
 // readCounts returns the ConnectionsCount and SslConnectionsCount metrics, without the stage's admin connections. For a
 // target without metrics, it counts the listed connections instead.
-func (f *fixture) readCounts(ctx context.Context) counts {
+func (f *fixture) readCounts(ctx context.Context) connectionCounts {
 	GinkgoHelper()
 	if !stage.Has(stage.Metrics) {
-		var n counts
+		var listed connectionCounts
 		rows := f.Connections(ctx)
 		for i := range rows {
-			n.total++
+			listed.total++
 			if strings.HasSuffix(rows[i].ListenerName, ssl) {
-				n.ssl++
+				listed.ssl++
 			}
 		}
-		return n
+		return listed
 	}
-	return counts{
+	return connectionCounts{
 		total: int(f.metric(ctx, totalSeries)) - int(f.adminConnections(ctx)),
 		ssl:   int(f.metric(ctx, sslSeries)),
 	}
@@ -200,8 +205,8 @@ func (f *fixture) adminConnections(ctx context.Context) int64 {
 	return n
 }
 
-// expectCounts waits until the broker's connection counts equal want.
-func (f *fixture) expectCounts(ctx context.Context, want counts) {
+// expectCounts waits until [fixture.readCounts] returns the wanted counts.
+func (f *fixture) expectCounts(ctx context.Context, want connectionCounts) {
 	GinkgoHelper()
 	Eventually(f.readCounts).WithContext(ctx).WithTimeout(timeout).Should(Equal(want))
 }
@@ -211,13 +216,13 @@ func (f *fixture) expectCounts(ctx context.Context, want counts) {
 func (f *fixture) expectCountsMatch(ctx context.Context, fleets ...*fleet.Fleet) {
 	GinkgoHelper()
 	Eventually(func(eventually Gomega) {
-		var up counts
+		var clientCounts connectionCounts
 		for _, clients := range fleets {
 			records := clients.Up()
-			up.total += len(records)
-			up.ssl += countTLS(records)
+			clientCounts.total += len(records)
+			clientCounts.ssl += countTLS(records)
 		}
-		eventually.Expect(f.readCounts(ctx)).To(Equal(up))
+		eventually.Expect(f.readCounts(ctx)).To(Equal(clientCounts))
 	}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 }
 
@@ -227,18 +232,18 @@ func (f *fixture) blockedNanos(ctx context.Context, listener string) float64 {
 	return f.metric(ctx, fmt.Sprintf("%s{listener=%q}", blockedSeries, listener))
 }
 
-// canCheckMetrics reports whether the target has metrics. If not, it notes in the report that this part of the spec was
-// not checked.
+// canCheckMetrics reports whether the target has metrics. If it has none, the report lists the named part of the spec
+// as not checked.
 func canCheckMetrics(part string) bool {
-	has := stage.Has(stage.Metrics)
-	if !has {
+	hasMetrics := stage.Has(stage.Metrics)
+	if !hasMetrics {
 		report.Attach(report.Unchecked(part + ": the target has no HTTP metrics"))
 	}
-	return has
+	return hasMetrics
 }
 
-// expectBlockedTime checks the acceptor's blocked time, in nanoseconds, against want. It skips the check if the target
-// has no metrics.
+// expectBlockedTime fails the spec unless the matcher accepts the time for which the listener's acceptor has been
+// blocked, in nanoseconds. It skips the check if the target has no metrics.
 func (f *fixture) expectBlockedTime(
 	ctx context.Context, listener string, want types.GomegaMatcher, description ...any,
 ) {
@@ -248,8 +253,8 @@ func (f *fixture) expectBlockedTime(
 	}
 }
 
-// expectClosed waits until the number of connections closed for this reason matches want, which is a number or a
-// matcher. It skips the check if the target has no metrics.
+// expectClosed waits until the broker's count of connections closed for this reason matches the want parameter, which
+// is a number or a Gomega matcher. It skips the check if the target has no metrics.
 func (f *fixture) expectClosed(ctx context.Context, reason string, want any) {
 	GinkgoHelper()
 	if canCheckMetrics("close reasons") {
@@ -257,8 +262,9 @@ func (f *fixture) expectClosed(ctx context.Context, reason string, want any) {
 	}
 }
 
-// tlsLimitKey returns the config key of a limit that all TLS clients of a spec share. That is max.ssl.connections, or
-// the SSL listener's own limit on a target without it.
+// tlsLimitKey returns the config key of a limit that all TLS clients of a spec share, which is normally
+// max.ssl.connections. On a target without that config, it returns the key of the SSL listener's own limit, and notes
+// in the report that max.ssl.connections was not checked.
 func tlsLimitKey() string {
 	if stage.Checks("max.ssl.connections", stage.MaxSSL) {
 		return "max.ssl.connections"
@@ -291,13 +297,14 @@ func (f *fixture) metric(ctx context.Context, series string) float64 {
 	return v
 }
 
-// expectNoClientsLeft waits until no test client remains in the broker's connection list, counts or file descriptors,
-// or in the kernel's counts.
+// expectNoClientsLeft waits until the broker neither lists nor counts a test client, and has at most two more file
+// descriptors than at its start. If the kernel's counts are exact, they must show only the stage's admin connections.
+// Finally it reconciles the broker's list with the kernel's count.
 func (f *fixture) expectNoClientsLeft(ctx context.Context) {
 	GinkgoHelper()
 	Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(timeout).
 		Should(BeZero(), "listed")
-	f.expectCounts(ctx, counts{})
+	f.expectCounts(ctx, connectionCounts{})
 	Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).
 		Should(BeNumerically("<=", f.baseDescriptors+2), "files")
 	if f.KernelExact(ctx) {
@@ -317,8 +324,8 @@ func (f *fixture) expectNoClientsLeft(ctx context.Context) {
 	Expect(f.Reconcile(ctx)).To(stage.BeExplained())
 }
 
-// expectAllSlotsFree checks that no slot has leaked. It connects group, which the caller sizes to fill the limit, and
-// disconnects it again.
+// expectAllSlotsFree checks that no connection slot has leaked. It connects all clients of the group, disconnects them,
+// and waits until the broker has none left. The caller makes the group exactly as large as the limit.
 func (f *fixture) expectAllSlotsFree(ctx context.Context, group fleet.Group) {
 	GinkgoHelper()
 	clients := f.Connect(ctx, group)

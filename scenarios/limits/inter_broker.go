@@ -21,18 +21,18 @@ var _ = Describe("The inter-broker listener", Label("limits"), func() {
 		brokers := f.Connect(ctx, f.Group(otherNet, ssl, "bob", 4))
 		expectConnected(ctx, clients, 0)
 		stage.AllUp(brokers)
-		f.expectCounts(ctx, counts{total: 4, ssl: 4})
+		f.expectCounts(ctx, connectionCounts{total: 4, ssl: 4})
 		f.expectClosed(ctx, "evicted_max_ssl_connections", 3)
 
 		By("a client waits until the count is below the limit")
 		waitingClient := f.connectOneInBackground(ctx, clientNet, saslSSL, "bob")
 		f.expectAcceptorBlocked(ctx, saslSSL)
 		disconnect(brokers, 1, fleet.FIN)
-		f.expectCounts(ctx, counts{total: 3, ssl: 3})
+		f.expectCounts(ctx, connectionCounts{total: 3, ssl: 3})
 		expectWaiting(ctx, waitingClient, 1)
 		disconnect(brokers, 1, fleet.FIN)
 		expectConnected(ctx, waitingClient, 1)
-		f.expectCounts(ctx, counts{total: 3, ssl: 3})
+		f.expectCounts(ctx, connectionCounts{total: 3, ssl: 3})
 		monitor.finish(ctx, "clients")
 
 		By("disconnecting all clients")
@@ -47,7 +47,7 @@ var _ = Describe("The inter-broker listener", Label("limits"), func() {
 
 		By("clients fill the limit")
 		clients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 20-adminCount))
-		f.expectCounts(ctx, counts{total: 20 - adminCount, ssl: 0})
+		f.expectCounts(ctx, connectionCounts{total: 20 - adminCount, ssl: 0})
 
 		By("five inter-broker connections evict clients")
 		brokers := f.Connect(ctx, f.Group(otherNet, internal, stage.Nobody, 5))

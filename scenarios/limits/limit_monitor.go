@@ -17,20 +17,22 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// sampleInterval is the time between two samples of the broker's and the kernel's counts. The high-water marks do not
-// depend on sampling, because the kernel maintains them.
+// sampleInterval is the time between two samples of the broker's and the kernel's counts. Apache Kafka is sampled five
+// times less often. The high-water mark of served connections does not depend on sampling, because the kernel maintains
+// it.
 const sampleInterval = 50 * time.Millisecond
 
 // limitMonitor checks that the broker stays within a connection limit that some listeners share. The kernel's
-// high-water mark shows how many connections were served at once. Periodic samples from the broker and the kernel
-// account for the connections that are established but not served.
+// high-water mark shows how many connections were served at the same time. Periodic samples check that any further
+// established connections are in an accept queue, held by an acceptor, or closing.
 type limitMonitor struct {
-	fixture   *fixture
-	witness   *stage.Witness
-	limit     int
-	listeners []string
-	cancel    context.CancelFunc
-	sampling  sync.WaitGroup
+	fixture *fixture
+	// witness counts the listeners' connections in the kernel, independently of the broker.
+	witness       *stage.Witness
+	limit         int
+	listenerNames []string
+	cancel        context.CancelFunc
+	sampling      sync.WaitGroup
 
 	mu             sync.Mutex // guards the fields below
 	violations     []string   // one message for each violation found so far
@@ -40,10 +42,10 @@ type limitMonitor struct {
 }
 
 // monitorLimit starts monitoring a limit that the listeners share, until [limitMonitor.finish] is called or the spec
-// ends.
+// ends. It skips the spec if the kernel cannot count exactly.
 func (f *fixture) monitorLimit(ctx context.Context, limit int, listeners ...string) *limitMonitor {
 	GinkgoHelper()
-	m := &limitMonitor{fixture: f, witness: f.Witness(ctx, listeners...), limit: limit, listeners: listeners}
+	m := &limitMonitor{fixture: f, witness: f.Witness(ctx, listeners...), limit: limit, listenerNames: listeners}
 	m.startSampling(ctx)
 	return m
 }
@@ -72,42 +74,43 @@ func (m *limitMonitor) startSampling(ctx context.Context) {
 }
 
 // sample reads the counts and records any violations. The counts are not read atomically, so a violation is recorded
-// only if it appears in three readings in a row.
+// only if the same kind of violation appears in three readings in a row.
 func (m *limitMonitor) sample(ctx context.Context) {
 	const attempts = 3
-	var violations []string
-	for n := range attempts {
+	var persistent []string
+	for attempt := range attempts {
 		kernel, err := m.fixture.TryKernel(ctx)
 		if err != nil {
 			return // the broker is down, or the spec has ended
 		}
 		current := m.check(kernel)
-		if n > 0 {
+		if attempt > 0 {
 			current = slices.DeleteFunc(current, func(violation string) bool {
-				return !slices.Contains(violationKinds(violations), violationKind(violation))
+				return !slices.Contains(violationKinds(persistent), violationKind(violation))
 			})
 		}
-		if violations = current; len(violations) == 0 {
+		if persistent = current; len(persistent) == 0 {
 			return
 		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.violations = append(m.violations, violations...)
+	m.violations = append(m.violations, persistent...)
 }
 
-// violationKind returns the part of a violation message before the colon, which does not contain the counts.
+// violationKind returns the part of a violation message before the colon. That part contains no counts, so it is the
+// same in different readings.
 func violationKind(violation string) string {
 	subject, _, _ := strings.Cut(violation, ": ")
 	return subject
 }
 
 func violationKinds(violations []string) []string {
-	all := make([]string, len(violations))
+	kinds := make([]string, len(violations))
 	for i, violation := range violations {
-		all[i] = violationKind(violation)
+		kinds[i] = violationKind(violation)
 	}
-	return all
+	return kinds
 }
 
 // acceptQueueCapacity returns the most connections that an accept queue can hold. That is normally the backlog plus
@@ -118,30 +121,31 @@ func acceptQueueCapacity(backlog int64) int64 { return backlog + int64(runtime.N
 func (m *limitMonitor) check(kernel *protocol.DescribeKernelResponse) []string {
 	var violations []string
 	var established, queued, closing int64
-	var room int64 // connections that may wait in the acceptors and the accept queues
+	// waitingCapacity is how many connections may be waiting: those that the acceptors hold, plus full accept queues.
+	var waitingCapacity int64
 	for i := range kernel.Ports {
 		port := &kernel.Ports[i]
-		if !slices.ContainsFunc(m.listeners, func(name string) bool { return strings.EqualFold(name, port.ListenerName) }) || port.Broker == nil {
+		if !slices.ContainsFunc(m.listenerNames, func(name string) bool { return strings.EqualFold(name, port.ListenerName) }) || port.Broker == nil {
 			continue
 		}
 		established += port.Gauge.Established
 		queued += port.AcceptQueue
 		closing += port.Closing
-		room += port.Broker.Held + acceptQueueCapacity(port.Backlog)
+		waitingCapacity += port.Broker.Held + acceptQueueCapacity(port.Backlog)
 		if port.AcceptQueue > acceptQueueCapacity(port.Backlog) {
 			violations = append(violations, fmt.Sprintf("accept queue of %s: %d with a backlog of %d",
 				port.ListenerName, port.AcceptQueue, port.Backlog))
 		}
-		// A target without the listing API is inspected from outside, piece by piece while its connections change, so a
-		// count above the limit proves nothing there.
+		// Check the length of the list only on a target with the listing API. Other targets are inspected from outside,
+		// piece by piece while their connections change, so a count above the limit proves nothing there.
 		if port.Broker.Listed > int64(m.limit) && stage.Has(stage.Listing) {
 			violations = append(violations, fmt.Sprintf("list of %s: %d over a limit of %d",
 				port.ListenerName, port.Broker.Listed, m.limit))
 		}
 	}
-	if allowed := int64(m.limit) + room + closing; established > allowed {
+	if maxAllowed := int64(m.limit) + waitingCapacity + closing; established > maxAllowed {
 		violations = append(violations, fmt.Sprintf("established: %d, at most %d are allowed with %d closing",
-			established, allowed, closing))
+			established, maxAllowed, closing))
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -155,14 +159,15 @@ func (m *limitMonitor) check(kernel *protocol.DescribeKernelResponse) []string {
 func (m *limitMonitor) listedConnections(ctx context.Context) int64 {
 	GinkgoHelper()
 	n := int64(0)
-	for _, name := range m.listeners {
+	for _, name := range m.listenerNames {
 		n += m.fixture.Port(ctx, name).Broker.Listed
 	}
 	return n
 }
 
 // setLimit switches the monitor to a new limit, which the caller has already set on the broker. It waits until
-// connections above a lowered limit are evicted, and then resets the high-water marks.
+// connections above a lowered limit are evicted, and records a violation if the high-water mark exceeds both the old
+// and the new limit. It then restarts the kernel's counts, including the high-water mark.
 func (m *limitMonitor) setLimit(ctx context.Context, limit int) {
 	GinkgoHelper()
 	m.stopSampling()
@@ -182,7 +187,8 @@ func (m *limitMonitor) setLimit(ctx context.Context, limit int) {
 	m.startSampling(ctx)
 }
 
-// allViolations returns the violations recorded so far, plus one if the high-water mark exceeds the limit.
+// allViolations returns the violations recorded so far. It appends a further violation if the kernel's high-water mark
+// exceeds the limit.
 func (m *limitMonitor) allViolations(ctx context.Context) []string {
 	GinkgoHelper()
 	maxServed := m.maxServed(ctx)

@@ -33,13 +33,13 @@ var _ = Describe("A listener that is added and removed while max.ssl.connections
 			if protocol == ssl {
 				user, partnerTLSCount = "bob", 3
 			}
-			Eventually(func() error { // the listener opens shortly after the config change is stored
+			Eventually(func() error { // Retry until the new listener accepts connections.
 				partnerClients = f.NewFleet()
 				Expect(partnerClients.Add(ctx, fleet.Plan{Groups: []fleet.Group{partners(protocol, user, 3)}})).
 					To(Succeed())
 				return partnerClients.FirstError()
 			}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
-			f.expectCounts(ctx, counts{total: 5, ssl: 2 + partnerTLSCount})
+			f.expectCounts(ctx, connectionCounts{total: 5, ssl: 2 + partnerTLSCount})
 			var waitingClient *fleet.Fleet
 			if protocol == ssl {
 				waitingClient = f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{partners(ssl, "alice", 1)}})
@@ -54,7 +54,7 @@ var _ = Describe("A listener that is added and removed while max.ssl.connections
 				Eventually(func() error { return waitingClient.FirstError() }).WithContext(ctx).WithTimeout(timeout).
 					Should(HaveOccurred(), "the waiting client is closed too")
 			}
-			f.expectCounts(ctx, counts{total: 2, ssl: 2})
+			f.expectCounts(ctx, connectionCounts{total: 2, ssl: 2})
 			stage.AllUp(staying)
 		}
 		monitor.finish(ctx, "")

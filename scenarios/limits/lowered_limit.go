@@ -14,7 +14,8 @@ import (
 
 var _ = Describe("A limit that is lowered", Label("limits"), func() {
 	It("closes the least recently active TLS clients but no plaintext ones, and admits again when raised", stage.Needs(stage.MaxSSL), func(ctx SpecContext) {
-		f := newFixture(ctx, "num.network.threads=1") // eviction order is per network thread, as in Kafka
+		// Use one network thread, because each thread evicts its own least recently active connections, as in Kafka.
+		f := newFixture(ctx, "num.network.threads=1")
 		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 5),
 			f.Group(clientNet, saslPlain, "bob", 5))
 		tlsClients := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 3))
@@ -38,13 +39,13 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		waitingClient := f.connectOneInBackground(ctx, otherNet, ssl, "bob")
 		f.expectAcceptorBlocked(ctx, ssl)
 		expectWaiting(ctx, waitingClient, 1)
-		f.expectCounts(ctx, counts{total: 11, ssl: 1})
+		f.expectCounts(ctx, connectionCounts{total: 11, ssl: 1})
 		monitor.finish(ctx, "")
 
 		By("raising the limit admits it")
 		f.Set(ctx, "max.ssl.connections=10")
 		expectConnected(ctx, waitingClient, 1)
-		f.expectCounts(ctx, counts{total: 12, ssl: 2})
+		f.expectCounts(ctx, connectionCounts{total: 12, ssl: 2})
 		stage.AllUp(plainClients)
 
 		By("disconnecting all clients")
@@ -62,18 +63,19 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		f.expectAcceptorBlocked(ctx, ssl)
 		expectWaiting(ctx, waitingClient, 1)
 		stage.AllUp(clients)
-		f.expectCounts(ctx, counts{total: 100, ssl: 60})
+		f.expectCounts(ctx, connectionCounts{total: 100, ssl: 60})
 		f.Unset(ctx, "listener.name.ssl.max.connections")
 		expectConnected(ctx, waitingClient, 1)
 		disconnectAll(fleet.FIN, waitingClient)
-		f.expectCounts(ctx, counts{total: 100, ssl: 60})
+		f.expectCounts(ctx, connectionCounts{total: 100, ssl: 60})
 
 		By("lowering the broker-wide limit evicts clients")
 		adminCount := int(f.adminConnections(ctx))
 		f.Set(ctx, "max.connections=50")
 		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<=", 50-adminCount))
 		f.expectCountsMatch(ctx, clients)
-		// As in Kafka, several network threads can each evict a connection for the last excess one.
+		// Slightly too many clients may be evicted. As in Kafka, several network threads can see the last excess
+		// connection at the same time, and each then evicts a connection.
 		Expect(clients.UpCount()).To(BeNumerically(">",
 			50-adminCount-4*3), "no more are evicted than there are threads")
 		f.expectClosed(ctx, "evicted_max_connections", 100-clients.UpCount())
@@ -86,7 +88,7 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 
 var _ = Describe("max.connections that is lowered", Label("limits"), func() {
 	It("closes the least recently active clients one by one until the limit is met", Label("kafka"), func(ctx SpecContext) {
-		// eviction order is per network thread
+		// Use one network thread, because each thread evicts its own least recently active connections.
 		f := newFixture(ctx, "num.network.threads=1", "listener.name.internal.max.connections=1000")
 		clients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 6))
 
@@ -117,12 +119,12 @@ var _ = Describe("max.connections that is lowered", Label("limits"), func() {
 
 // connectedIDs returns the IDs of the clients that are up.
 func connectedIDs(clients *fleet.Fleet) []int {
-	var all []int
+	var ids []int
 	records := clients.Up()
 	for i := range records {
-		all = append(all, records[i].ID)
+		ids = append(ids, records[i].ID)
 	}
-	return all
+	return ids
 }
 
 // metadataRequest returns a Metadata request for no topics, which has no side effects.

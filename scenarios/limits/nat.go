@@ -27,8 +27,8 @@ type natGateway struct {
 	running sync.WaitGroup
 }
 
-// startNAT starts a gateway to a listener. The gateway listens on that listener's port at an address in a client
-// subnet, until the spec ends.
+// startNAT starts a gateway that forwards connections to one of the broker's listeners until the spec ends. The gateway
+// listens on that listener's port at addr, which must be in the client subnet with the given prefix.
 func (f *fixture) startNAT(ctx context.Context, prefix, addr, listener string) *natGateway {
 	GinkgoHelper()
 	port := f.Group(prefix, listener, stage.Nobody, 1).Target.Port()
@@ -81,18 +81,18 @@ func (n *natGateway) forward(ctx context.Context, clientConn net.Conn) {
 
 var _ = Describe("Clients behind one address", Label("limits"), func() {
 	It("share its limit: 100 of 150 are served, and the broker names the address of the 50 refused", func(ctx SpecContext) {
-		const shared = "10.2.0.99"
+		const natAddress = "10.2.0.99"
 		f := newFixture(ctx, "max.connections.per.ip=100")
 		monitor := f.monitorLimit(ctx, 110, plain, ssl)
 
 		By("150 clients connect through a NAT, and 10 directly")
-		nat := f.startNAT(ctx, otherNet, shared, ssl)
+		nat := f.startNAT(ctx, otherNet, natAddress, ssl)
 		group := f.Group(clientNet, ssl, "alice", 150)
-		// verify the broker's certificate although the clients dial the gateway
+		// The clients dial the gateway, but must verify the certificate against the broker's address.
 		group.TLS.ServerName = group.Target.Addr().String()
 		group.Target = netip.AddrPortFrom(nat.addr, group.Target.Port())
 		behindNAT := f.Fleet(ctx, group)
-		others := f.Connect(ctx, f.Group(otherNet, ssl, "bob", 10))
+		directClients := f.Connect(ctx, f.Group(otherNet, ssl, "bob", 10))
 
 		By("100 clients behind the NAT are served, and 50 are refused")
 		refusedAddresses := map[netip.Addr]bool{}
@@ -110,30 +110,30 @@ var _ = Describe("Clients behind one address", Label("limits"), func() {
 		for _, row := range f.Connections(ctx) {
 			rows[row.ClientAddress]++
 		}
-		Expect(rows).To(HaveKeyWithValue(shared, 100))
+		Expect(rows).To(HaveKeyWithValue(natAddress, 100))
 		Expect(rows).To(HaveLen(1+10), "the broker sees no address behind the NAT")
-		rejected := f.logMatches(`Rejected connection from (/\S+), address already has the configured maximum of 100 connections`)
-		Expect(rejected).To(HaveEach("/" + shared))
+		loggedAddresses := f.logMatches(`Rejected connection from (/\S+), address already has the configured maximum of 100 connections`)
+		Expect(loggedAddresses).To(HaveEach("/" + natAddress))
 		f.expectClosed(ctx, "per_ip_limit", 50)
 		report.Attach(report.Table{
 			Name: "Clients behind one address", Columns: []string{
 				"address", "maximum", "served", "refused", "refused addresses behind it",
 			},
-			Rows: [][]string{{shared, "100", "100", "50", strconv.Itoa(len(refusedAddresses))}},
+			Rows: [][]string{{natAddress, "100", "100", "50", strconv.Itoa(len(refusedAddresses))}},
 		})
-		stage.AllUp(others)
+		stage.AllUp(directClients)
 
 		By("one client disconnects, and any other is admitted")
 		disconnect(behindNAT, 1, fleet.FIN)
-		f.expectCounts(ctx, counts{total: 109, ssl: 109})
+		f.expectCounts(ctx, connectionCounts{total: 109, ssl: 109})
 		twoMore := group
 		twoMore.Count = 2
-		late := f.Fleet(ctx, twoMore)
-		Expect(late.UpCount()).To(Equal(1), fmt.Sprint(late.Stats().Outcomes))
+		lateClients := f.Fleet(ctx, twoMore)
+		Expect(lateClients.UpCount()).To(Equal(1), fmt.Sprint(lateClients.Stats().Outcomes))
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")
-		disconnectAll(fleet.FIN, behindNAT, others, late)
+		disconnectAll(fleet.FIN, behindNAT, directClients, lateClients)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -36,7 +36,7 @@ var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 		for _, address := range f.OwnAddresses(ctx) {
 			overrides = append(overrides, address+":1000")
 		}
-		// Set both in one request, because the broker refuses a maximum of 0 without overrides.
+		// Set both configs in one request, because the broker refuses a maximum of 0 without overrides.
 		f.Set(ctx, "max.connections.per.ip.overrides="+strings.Join(overrides, ","), "max.connections.per.ip=0")
 		monitor := f.monitorLimit(ctx, 3, plain, ssl, saslPlain, saslSSL)
 
@@ -63,8 +63,8 @@ var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
-// runBroker runs a broker with one extra property, waits for it to exit, and returns its output. The property must make
-// startup fail.
+// runBroker runs a broker with one extra property and waits for it to exit. It returns the broker's output and exit
+// error. The property must make startup fail, because nothing else stops the broker before ctx ends.
 func runBroker(ctx context.Context, property string) (string, error) {
 	GinkgoHelper()
 	dir, err := os.MkdirTemp(rootless.TempDir(), "brokerlab-start-")

@@ -35,8 +35,8 @@ func admissionTimes(clients *fleet.Fleet) []time.Duration {
 	return offsets
 }
 
-// checkRate returns an error for the first client that was admitted too early. By time t, at most burst + rate*t
-// clients may be admitted.
+// checkRate returns an error for the first client that was admitted too early: by time t, at most burst + rate*t
+// clients may be admitted. The rate is per second, and the times are those that [admissionTimes] returns.
 func checkRate(rate, burst int, times []time.Duration) error {
 	for i, t := range times {
 		if allowed := float64(burst) + float64(rate)*t.Seconds(); float64(i+1) > allowed {
@@ -56,7 +56,7 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		clients := f.connectInBackground(ctx, fleet.Plan{
 			Groups: []fleet.Group{f.Group(clientNet, saslPlain, "alice", 50)},
 		})
-		others := f.Connect(ctx, f.Group(otherNet, plain, stage.Nobody, 50))
+		unlimitedClients := f.Connect(ctx, f.Group(otherNet, plain, stage.Nobody, 50))
 		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(Equal(50))
 
 		By("only the limited listener delays its clients")
@@ -78,7 +78,7 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		})
 
 		By("disconnecting all clients")
-		disconnectAll(fleet.FIN, clients, others)
+		disconnectAll(fleet.FIN, clients, unlimitedClients)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
 
@@ -86,8 +86,8 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		f := newFixture(ctx, "listener.name.sasl_plaintext.max.connection.creation.rate=10")
 
 		By("90 clients connect without delay")
-		// two batches that fit the three network threads' queues, because waiting for a full queue also counts as
-		// blocked time
+		// Connect in two batches, each of which fits in the queues of the three network threads. Otherwise the acceptor
+		// could wait for a full queue, which also counts as blocked time.
 		for range 2 {
 			batch := f.Connect(ctx, f.Group(clientNet, saslPlain, "alice", 45))
 			disconnectAll(fleet.FIN, batch)
@@ -96,18 +96,19 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		f.expectNoClientsLeft(ctx)
 
 		By("clients that run out of ports report it")
-		n := f.Network(otherNet)
-		n.SetPortRange(ctx, 20000, 20039)
+		network := f.Network(otherNet)
+		network.SetPortRange(ctx, 20000, 20039)
 		group := f.Group(otherNet, plain, stage.Nobody, 1000)
-		group.Source = n.At("10.2.0.7")
+		group.Source = network.At("10.2.0.7")
 		group.From = nil
 		err := f.NewFleet().Add(ctx, fleet.Plan{Groups: []fleet.Group{group}})
 		shortage, ok := errors.AsType[*fleet.ShortageError](err)
 		Expect(ok).To(BeTrue(), "%v", err)
 		Expect(shortage.Error()).To(ContainSubstring("ports from 10.2.0.7"))
-		// a churn cannot know in advance how many ports it needs, so each client reports its own shortage
+		// Unlike Add above, a churn cannot know in advance how many ports it needs. So it starts, and each client that
+		// gets no port ends with the Shortage outcome.
 		group.Count = 1
-		before := f.openedConnections(ctx, plain)
+		openedBefore := f.openedConnections(ctx, plain)
 		storm, stop := f.startChurn(ctx, fleet.Churn{
 			Plan: fleet.Plan{Groups: []fleet.Group{group}, Rate: 200}, Hold: time.Hour,
 		}, timeout)
@@ -116,7 +117,7 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		Eventually(func() map[fleet.Outcome]int { return storm.Stats().Outcomes }).
 			WithContext(ctx).WithTimeout(timeout).
 			Should(And(HaveKeyWithValue(fleet.Up, 40), HaveKeyWithValue(fleet.Shortage, BeNumerically(">=", 20))))
-		Expect(f.openedConnections(ctx, plain) - before).To(BeEquivalentTo(40))
+		Expect(f.openedConnections(ctx, plain) - openedBefore).To(BeEquivalentTo(40))
 		stop()
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
@@ -149,12 +150,12 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 		events := f.timeline(ctx, waitingClient.Records()[0])
 		Expect(events).NotTo(HaveKey(protocol.EventWaitedRate), "ten connections are within the burst at 5 per second")
 		Expect(events).To(HaveKey(protocol.EventWaitedSlot))
-		slot := events[protocol.EventWaitedSlot]
-		Expect(slot.Limit).To(Equal("max.connections"))
-		Expect(time.Duration(slot.Micros) * time.Microsecond).To(BeNumerically(">=", waited))
+		slotWait := events[protocol.EventWaitedSlot]
+		Expect(slotWait.Limit).To(Equal("max.connections"))
+		Expect(time.Duration(slotWait.Micros) * time.Microsecond).To(BeNumerically(">=", waited))
 		report.Attach(report.Figure{
 			Name:  "waited for a slot",
-			Value: float64(slot.Micros / 1000),
+			Value: float64(slotWait.Micros / 1000),
 			Unit:  "ms",
 			Note:  fmt.Sprintf("freed after %v", waited.Round(time.Millisecond)),
 		})
@@ -176,7 +177,7 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 		tooFast := f.Group(clientNet, plain, stage.Nobody, 30)
 		tooFast.Source = f.Network(clientNet).At("10.1.0.10")
 		clients := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{tooFast}})
-		others := f.Connect(ctx, f.Group(otherNet, plain, stage.Nobody, 30))
+		unlimitedClients := f.Connect(ctx, f.Group(otherNet, plain, stage.Nobody, 30))
 		closedCount := func() int {
 			s := clients.Stats()
 			return s.Outcomes[fleet.ClosedByBroker] + s.Outcomes[fleet.Reset]
@@ -188,8 +189,8 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 		Expect(clients.UpCount()).To(And(BeNumerically(">=", rate), BeNumerically("<", 30)))
 		Expect(checkRate(rate, windows*rate, admissionTimes(clients))).To(Succeed())
 		f.expectClosed(ctx, "per_ip_rate", closedCount())
-		f.expectCounts(ctx, counts{total: 30 + clients.UpCount(), ssl: 0})
-		stage.AllUp(others)
+		f.expectCounts(ctx, connectionCounts{total: 30 + clients.UpCount(), ssl: 0})
+		stage.AllUp(unlimitedClients)
 		f.expectBlockedTime(ctx, plain, BeZero(), "an address's rate never blocks the acceptor")
 		report.Attach(report.Figure{
 			Name:  "admitted of 30 simultaneous clients",
@@ -200,21 +201,21 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 		By("deleting the quota admits all clients")
 		f.SetIPRate(ctx, "10.1.0.10", -1)
 		Eventually(func() error {
-			late := f.NewFleet()
-			Expect(late.Add(ctx, fleet.Plan{Groups: []fleet.Group{tooFast}})).To(Succeed())
-			defer disconnectAll(fleet.FIN, late)
-			return late.FirstError()
+			lateClients := f.NewFleet()
+			Expect(lateClients.Add(ctx, fleet.Plan{Groups: []fleet.Group{tooFast}})).To(Succeed())
+			defer disconnectAll(fleet.FIN, lateClients)
+			return lateClients.FirstError()
 		}).WithContext(ctx).WithTimeout(timeout).Should(Succeed(), "all of them, at once")
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")
-		disconnectAll(fleet.FIN, clients, others)
+		disconnectAll(fleet.FIN, clients, unlimitedClients)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
 // openedConnections returns how many connections the broker has accepted on a listener. For Apache Kafka, it returns
-// the kernel's count.
+// the kernel's count of opened connections instead.
 func (f *fixture) openedConnections(ctx context.Context, listener string) uint64 {
 	GinkgoHelper()
 	if port := f.Port(ctx, listener); stage.Target().IsKafka() {
@@ -230,7 +231,8 @@ func (f *fixture) limitIPRate(ctx context.Context, address string, rate int) {
 	f.waitUntilApplied(ctx, "connection_creation_rate", address+":"+strconv.Itoa(rate))
 }
 
-// timeline returns the events that the broker recorded for a client's connection, by event name.
+// timeline returns the events that the broker recorded for a client's connection, by event name. If a name occurs more
+// than once, only its last event is kept.
 func (f *fixture) timeline(
 	ctx context.Context, r fleet.Record,
 ) map[string]protocol.DescribeConnectionTimelineResponseEvent {

@@ -30,7 +30,7 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		waitForChurn := suitekit.ChurnInBackground(churnCtx, storm, fleet.Churn{
 			Plan: fleet.Plan{Groups: []fleet.Group{silent, halfHello}, Rate: 2000}, How: []fleet.How{fleet.RST},
 		})
-		var lowest counts
+		var lowest connectionCounts
 		hasMetrics := canCheckMetrics("the connection count metrics")
 		Eventually(func() int {
 			if hasMetrics {
@@ -41,7 +41,7 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		}).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically(">", stage.Scale(2000)))
 		stop()
 		waitForChurn()
-		Expect(lowest).To(Equal(counts{}), "a count was negative")
+		Expect(lowest).To(Equal(connectionCounts{}), "a count was negative")
 		report.Attach(report.Figure{Name: "connections that were reset", Value: float64(storm.Stats().Connected)})
 
 		By("no slot has leaked")
@@ -63,8 +63,8 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 				group.Behaviour, group.Source = fleet.Silent, f.Network(clientNet).At("10.1.0.10")
 				groups = append(groups, group)
 			}
-			early := f.Connect(ctx, groups...)
-			disconnectAll(how, early)
+			unaccepted := f.Connect(ctx, groups...)
+			disconnectAll(how, unaccepted)
 		}
 		Eventually(func() int64 { return f.Listener(ctx, ssl).Queue }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeNumerically("==", 40), "nobody was accepted")
@@ -79,7 +79,7 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 	It("by the thousand do not keep other clients from being served or closed", Label(stage.Long), func(ctx SpecContext) {
 		f := newFixture(ctx, tlsLimitKey()+"="+strconv.Itoa(stage.Scale(3000)), "socket.listen.backlog.size=4096",
 			"connections.max.idle.ms=5000")
-		others := f.startSteadyClients(ctx, "steady clients'", ssl, "alice", 100)
+		steady := f.startSteadyClients(ctx, "steady clients'", ssl, "alice", 100)
 		monitor := f.monitorLimit(ctx, stage.Scale(3000), tlsListeners()...)
 
 		By("thousands of clients stop in the middle of a ClientHello")
@@ -100,11 +100,11 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 
 		By("the rest reach the idle timeout, and the steady clients were served throughout")
 		Eventually(stalled.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(BeZero(), "the others idle out")
-		others.expectServed()
+		steady.expectServed()
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")
-		disconnectAll(fleet.FIN, others.fleet)
+		disconnectAll(fleet.FIN, steady.fleet)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -41,13 +41,14 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 
 			By("all clients reconnect while the broker is frozen")
 			overflowsBefore, dropsBefore := f.Overflows(ctx)
-			thaw := f.Freeze(ctx) // imitates a broker that has restarted but is too busy to accept
+			// The freeze imitates a broker that has restarted but is too busy to accept connections.
+			thaw := f.Freeze(ctx)
 			reconnecting := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{group}})
 			Eventually(func() int { return reconnecting.Stats().Begun }).WithContext(ctx).WithTimeout(timeout).
 				Should(Equal(count))
 			Eventually(func() bool {
-				now, _ := f.Overflows(ctx)
-				return now > overflowsBefore || reconnecting.Stats().Connected == count
+				overflowsNow, _ := f.Overflows(ctx)
+				return overflowsNow > overflowsBefore || reconnecting.Stats().Connected == count
 			}).WithContext(ctx).WithTimeout(timeout).Should(BeTrue(), "the queue is full, or has room for all")
 
 			By("the broker resumes and serves them all")
@@ -56,13 +57,14 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 				Should(Equal(count), "every client has reconnected")
 			overflowsAfter, dropsAfter := f.Overflows(ctx)
 			overflows = append(overflows, overflowsAfter-overflowsBefore)
-			ready := reconnecting.Latencies()[fleet.ReadyLatency]
+			readyLatency := reconnecting.Latencies()[fleet.ReadyLatency]
 			table.Rows = append(table.Rows, []string{
 				strconv.Itoa(backlog), strconv.Itoa(count), strconv.FormatInt(overflowsAfter-overflowsBefore, 10),
 				strconv.FormatInt(dropsAfter-dropsBefore, 10),
 				strconv.FormatInt(f.Listener(ctx, plain).Drops, 10),
-				suitekit.FormatMillis(ready.ValueAtQuantile(50)), suitekit.FormatMillis(ready.ValueAtQuantile(99)),
-				suitekit.FormatMillis(ready.Max()),
+				suitekit.FormatMillis(readyLatency.ValueAtQuantile(50)),
+				suitekit.FormatMillis(readyLatency.ValueAtQuantile(99)),
+				suitekit.FormatMillis(readyLatency.Max()),
 			})
 
 			monitor.finish(ctx, "backlog "+strconv.Itoa(backlog))

@@ -14,7 +14,7 @@ import (
 
 var _ = Describe("A broker that admits one connection too many", Label("limits"), func() {
 	It("is caught by the kernel's high-water mark, for each limit", func(ctx SpecContext) {
-		const n = 20
+		const monitoredLimit = 20
 		f := newFixture(ctx, "listener.name.internal.max.connections=1000")
 
 		for _, limit := range []struct {
@@ -45,21 +45,21 @@ var _ = Describe("A broker that admits one connection too many", Label("limits")
 			if limit.key == "max.ssl.connections" && !stage.Checks(limit.key, stage.MaxSSL) {
 				continue
 			}
-			for _, slots := range []int{n, n + 1} {
-				By(fmt.Sprintf("%s admits %d connections, and the monitor allows %d", limit.key, slots, n))
+			for _, slots := range []int{monitoredLimit, monitoredLimit + 1} {
+				By(fmt.Sprintf("%s admits %d connections, and the monitor allows %d", limit.key, slots, monitoredLimit))
 				f.Set(ctx, limit.key+"="+strconv.Itoa(slots+limit.adminCount))
-				monitor := f.monitorLimit(ctx, n, limit.listeners...)
+				monitor := f.monitorLimit(ctx, monitoredLimit, limit.listeners...)
 				clients := f.connectInBackground(ctx, fleet.Plan{Groups: limit.groups})
 				expectConnected(ctx, clients, slots)
 				disconnect(clients, 5, fleet.RST)
 				expectConnected(ctx, clients, slots)
 
-				if slots == n {
+				if slots == monitoredLimit {
 					Expect(monitor.allViolations(ctx)).To(BeEmpty())
 				} else {
 					Expect(monitor.allViolations(ctx)).
 						To(ContainElement(fmt.Sprintf("served: the kernel saw %d at one instant over a limit of %d",
-							n+1, n)))
+							monitoredLimit+1, monitoredLimit)))
 				}
 
 				monitor.stopSampling()

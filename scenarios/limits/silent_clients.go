@@ -15,8 +15,9 @@ import (
 
 var _ = Describe("Clients that send nothing", Label("limits"), func() {
 	It("hold their slots until the idle timeout, but free them at once if they half-close", func(ctx SpecContext) {
-		const idle = 5 * time.Second
-		f := newFixture(ctx, tlsLimitKey()+"=30", "connections.max.idle.ms="+strconv.Itoa(int(idle.Milliseconds())))
+		const idleTimeout = 5 * time.Second
+		f := newFixture(ctx, tlsLimitKey()+"=30",
+			"connections.max.idle.ms="+strconv.Itoa(int(idleTimeout.Milliseconds())))
 		monitor := f.monitorLimit(ctx, 30, tlsListeners()...)
 
 		By("clients that are silent, or stop in the middle of a ClientHello, fill the limit")
@@ -25,7 +26,7 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 		silent.Behaviour, halfHello.Behaviour = fleet.Silent, fleet.HalfHello
 		begin := time.Now()
 		quietClients := f.Connect(ctx, silent, halfHello)
-		f.expectCounts(ctx, counts{total: 30, ssl: 30})
+		f.expectCounts(ctx, connectionCounts{total: 30, ssl: 30})
 
 		By("other clients wait until the idle timeout frees the slots")
 		waitingClients := f.connectInBackground(ctx, fleet.Plan{
@@ -36,7 +37,7 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 		expectConnected(ctx, waitingClients, 20)
 		for _, r := range waitingClients.Records() {
 			Expect(r.Started.Add(r.TLS).Sub(begin)).To(BeNumerically(">=",
-				idle), "admitted before a slot was free: %+v", r)
+				idleTimeout), "admitted before a slot was free: %+v", r)
 		}
 		Eventually(quietClients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 		f.expectClosed(ctx, "idle", BeNumerically(">=", 30))
@@ -44,13 +45,13 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 		f.expectNoClientsLeft(ctx)
 
 		By("clients that half-close are closed by the broker")
-		var open []net.Conn
+		var halfClosed []net.Conn
 		for i := range 30 {
 			c := f.dial(ctx, ssl, i)
-			Expect(c.(*net.TCPConn).CloseWrite()).To(Succeed()) //nolint:forcetypeassert // it is a TCP connection
-			open = append(open, c)
+			Expect(c.(*net.TCPConn).CloseWrite()).To(Succeed()) //nolint:forcetypeassert // dial returns a plain TCP connection
+			halfClosed = append(halfClosed, c)
 		}
-		for _, c := range open {
+		for _, c := range halfClosed {
 			Expect(c.SetReadDeadline(time.Now().Add(timeout))).To(Succeed())
 			_, err := c.Read(make([]byte, 1))
 			Expect(err).To(HaveOccurred(), "the broker closes its side too")
@@ -67,9 +68,9 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 // dial opens a raw TCP connection to a listener from the i-th address of clientNet.
 func (f *fixture) dial(ctx context.Context, listener string, i int) net.Conn {
 	GinkgoHelper()
-	n := f.Network(clientNet)
+	network := f.Network(clientNet)
 	port := f.Group(clientNet, listener, "alice", 1).Target.Port()
-	c, err := n.Dialer(n.Addr(i))(ctx, "tcp", net.JoinHostPort("broker", strconv.Itoa(int(port))))
+	c, err := network.Dialer(network.Addr(i))(ctx, "tcp", net.JoinHostPort("broker", strconv.Itoa(int(port))))
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(func() { _ = c.Close() }) // the spec may already have closed it
 	return c

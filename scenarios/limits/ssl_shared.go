@@ -22,18 +22,18 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		waitingSASL := f.connectOneInBackground(ctx, otherNet, saslSSL, "alice")
 		f.expectAcceptorBlocked(ctx, ssl)
 		f.expectAcceptorBlocked(ctx, saslSSL)
-		f.expectCounts(ctx, counts{total: 4, ssl: 4})
+		f.expectCounts(ctx, connectionCounts{total: 4, ssl: 4})
 		Expect(f.Reconcile(ctx)).To(stage.BeExplained(), "waiting connections are explained")
 
 		By("a client of either listener disconnects, and a waiting one is admitted")
 		disconnect(sslClients, 1, fleet.FIN)
 		newlyAdmitted := func() int { return waitingSSL.UpCount() + waitingSASL.UpCount() }
 		Eventually(newlyAdmitted).WithContext(ctx).WithTimeout(timeout).Should(Equal(1))
-		f.expectCounts(ctx, counts{total: 4, ssl: 4})
+		f.expectCounts(ctx, connectionCounts{total: 4, ssl: 4})
 		Expect(newlyAdmitted()).To(Equal(1))
 		disconnect(saslClients, 1, fleet.RST)
 		Eventually(newlyAdmitted).WithContext(ctx).WithTimeout(timeout).Should(Equal(2))
-		f.expectCounts(ctx, counts{total: 4, ssl: 4})
+		f.expectCounts(ctx, connectionCounts{total: 4, ssl: 4})
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")

@@ -17,26 +17,26 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 
 		By("two TLS clients fill the limit, and a third waits")
 		connected := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 2))
-		third := f.connectOneInBackground(ctx, clientNet, ssl, "bob")
+		waitingClient := f.connectOneInBackground(ctx, clientNet, ssl, "bob")
 		f.expectAcceptorBlocked(ctx, ssl)
 
 		By("plaintext clients are served meanwhile")
 		for range 3 {
-			others := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 20),
+			plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 20),
 				f.Group(otherNet, saslPlain, "alice", 20))
-			disconnectAll(fleet.FIN, others)
+			disconnectAll(fleet.FIN, plainClients)
 		}
-		expectWaiting(ctx, third, 1)
-		f.expectCounts(ctx, counts{total: 2, ssl: 2})
+		expectWaiting(ctx, waitingClient, 1)
+		f.expectCounts(ctx, connectionCounts{total: 2, ssl: 2})
 
 		By("one TLS client disconnects, and the third is admitted")
 		disconnect(connected, 1, fleet.FIN)
-		expectConnected(ctx, third, 1)
-		Expect(third.Records()[0].TLS).To(BeNumerically(">", 0))
+		expectConnected(ctx, waitingClient, 1)
+		Expect(waitingClient.Records()[0].TLS).To(BeNumerically(">", 0))
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")
-		disconnectAll(fleet.FIN, third, connected)
+		disconnectAll(fleet.FIN, waitingClient, connected)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -23,7 +23,7 @@ type steadyClients struct {
 }
 
 // startSteadyClients connects clients that each send 20 Metadata requests per second, and waits until each has had more
-// than 20 responses.
+// than 20 responses. Their latency until then becomes the baseline.
 func (f *fixture) startSteadyClients(ctx context.Context, name, listener, user string, count int) *steadyClients {
 	GinkgoHelper()
 	group := f.SteadyGroup(otherNet, listener, user, count)
@@ -34,17 +34,17 @@ func (f *fixture) startSteadyClients(ctx context.Context, name, listener, user s
 	return steady
 }
 
-// expectServed fails the spec unless all clients stayed connected and no request failed. It adds their latencies to the
-// report.
+// expectServed fails the spec if a client lost its connection, a request failed, or there were fewer responses than
+// clients since the baseline. It adds the latencies before and during the storm to the report.
 func (s *steadyClients) expectServed() {
 	GinkgoHelper()
 	stage.AllUp(s.fleet)
 	Expect(s.fleet.Stats().Failures).To(BeZero())
-	during := stage.Since(s.fleet.Latencies()[fleet.RequestLatency], s.baseline)
-	Expect(during.TotalCount()).To(BeNumerically(">=", s.fleet.UpCount()), "%s", s.name)
+	stormLatency := stage.Since(s.fleet.Latencies()[fleet.RequestLatency], s.baseline)
+	Expect(stormLatency.TotalCount()).To(BeNumerically(">=", s.fleet.UpCount()), "%s", s.name)
 	report.Attach(report.NewLatency(s.name+" requests before", s.baseline))
-	report.Attach(report.NewLatency(s.name+" requests during the storm", during))
-	for name, h := range map[string]*hdrhistogram.Histogram{"before": s.baseline, "during the storm": during} {
+	report.Attach(report.NewLatency(s.name+" requests during the storm", stormLatency))
+	for name, h := range map[string]*hdrhistogram.Histogram{"before": s.baseline, "during the storm": stormLatency} {
 		report.Attach(report.Figure{
 			Name: s.name + " request p99 " + name, Value: suitekit.Round(suitekit.P99Millis(h)), Unit: "ms",
 		})
@@ -103,16 +103,17 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 		By("exactly the limit is admitted, and the other clients wait")
 		Expect(storm.Up).To(Equal(limit), "%v", storm.Outcomes)
 		Expect(monitor.maxServed(ctx)).To(BeEquivalentTo(limit), "the storm reached the limit")
-		// The kernel may reset clients that the accept queue has no room for. The close reasons show that the broker
-		// did not.
-		waited := storm.Outcomes[fleet.TimedOut] + storm.Outcomes[fleet.Reset]
+		// A reset client counts as having waited, because the kernel may reset clients that the accept queue has no
+		// room for. The check of the close reasons below shows that the broker itself refused none of them.
+		notAdmitted := storm.Outcomes[fleet.TimedOut] + storm.Outcomes[fleet.Reset]
 		if canCheckMetrics("close reasons") {
 			for reason, n := range f.Closed(ctx) {
 				Expect(reason).To(BeElementOf("client_closed", "client_reset",
 					"tls_failed"), "the broker closed %d connections in the storm", n)
 			}
 		}
-		Expect(waited).To(Equal(storm.Begun-limit), "the other clients waited and were not refused: %v", storm.Outcomes)
+		Expect(notAdmitted).To(Equal(storm.Begun-limit), "the other clients waited and were not refused: %v",
+			storm.Outcomes)
 
 		Expect(f.Reconcile(ctx)).To(stage.BeExplained(), "every difference is explained")
 

@@ -21,12 +21,13 @@ var _ = Describe("Two limits that are full", Label("limits"), stage.Needs(stage.
 		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 3))
 		waitingTLS := f.connectOneInBackground(ctx, otherNet, saslSSL, "bob")
 		f.expectAcceptorBlocked(ctx, saslSSL)
-		f.expectCounts(ctx, counts{total: 5, ssl: 2})
+		f.expectCounts(ctx, connectionCounts{total: 5, ssl: 2})
 
 		By("a plaintext client disconnects, and only a plaintext client can take its slot")
 		disconnect(plainClients, 1, fleet.FIN)
-		f.expectCounts(ctx, counts{total: 4, ssl: 2})
-		// max.connections has a free slot, but max.ssl.connections has none
+		f.expectCounts(ctx, connectionCounts{total: 4, ssl: 2})
+		// max.connections now has a free slot for a plaintext client, but max.ssl.connections has none for the waiting
+		// TLS client.
 		replacement := f.Connect(ctx, f.Group(otherNet, plain, stage.Nobody, 1))
 		expectWaiting(ctx, waitingTLS, 1)
 
@@ -40,7 +41,7 @@ var _ = Describe("Two limits that are full", Label("limits"), stage.Needs(stage.
 		By("a TLS client disconnects, and the waiting TLS client is admitted")
 		disconnect(tlsClients, 1, fleet.FIN)
 		expectConnected(ctx, waitingTLS, 1)
-		f.expectCounts(ctx, counts{total: 5, ssl: 2})
+		f.expectCounts(ctx, connectionCounts{total: 5, ssl: 2})
 		monitor.finish(ctx, "TLS")
 
 		By("disconnecting all clients")

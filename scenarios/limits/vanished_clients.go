@@ -22,13 +22,13 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 		monitor := f.monitorLimit(ctx, count, tlsListeners()...)
 
 		By("clients fill the limit, and then their network goes down")
-		// Most clients stay silent on the TLS port, because this spec does not test 2,000 handshakes. Ten complete
-		// theirs.
+		// Most clients connect to the TLS port and send nothing, which saves the cost of 2,000 handshakes. Only ten
+		// clients complete a handshake.
 		silent := f.Group(clientNet, ssl, stage.Nobody, count-10)
 		silent.Behaviour = fleet.Silent
 		vanished := f.Connect(ctx, silent, f.Group(clientNet, ssl, "alice", 10))
 		f.CutOff(ctx, clientNet)
-		f.expectCounts(ctx, counts{total: count, ssl: count})
+		f.expectCounts(ctx, connectionCounts{total: count, ssl: count})
 		if stage.Checks("the connect times of vanished clients", stage.Listing) {
 			rows := f.Describe(ctx, admin.DescribeFilter{})
 			Expect(rows).To(HaveLen(count))
@@ -37,8 +37,8 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 
 		By("other clients are admitted after the idle timeout")
 		begin := time.Now()
-		others := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(otherNet, ssl, "bob", 50)}})
-		Eventually(others.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(50))
+		newClients := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(otherNet, ssl, "bob", 50)}})
+		Eventually(newClients.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(50))
 		report.Attach(report.Figure{
 			Name:  "time until other clients had their slots",
 			Value: suitekit.Round(time.Since(begin).Seconds()),
@@ -50,8 +50,9 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 
 		By("disconnecting all clients")
 		disconnectAll(fleet.Vanish, vanished)
-		disconnectAll(fleet.FIN, others)
-		// a Kafka network thread expires one connection per poll, and polls every 300 ms when idle
+		disconnectAll(fleet.FIN, newClients)
+		// Apache Kafka needs minutes to close the vanished clients, because a network thread expires only one
+		// connection per poll, and an idle thread polls every 300 ms.
 		if stage.Target().IsKafka() {
 			Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(5*time.Minute).
 				Should(BeZero(), "idled out")
