@@ -15,7 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// snapshot is one list of connections, with the times at which it was requested and received.
+// snapshot holds one list of connections, with the times at which it was requested and received.
 type snapshot struct {
 	requested, received time.Time
 	rows                []admin.ClientConnection
@@ -28,11 +28,11 @@ func takeSnapshot(ctx context.Context, s *stage.Stage) snapshot {
 	return snapshot{requested: requested, received: time.Now(), rows: rows}
 }
 
-// contradictions returns the differences between the snapshot and the clients' records, except those that are explained
-// by clients connecting or disconnecting during the request. lag is how long the broker may take to notice a
-// disconnect.
-func (s *snapshot) contradictions(clients []fleet.Record, lag time.Duration) []string {
-	var out []string
+// contradictions describes each row of the snapshot that is invalid, is a duplicate or has no client, and each client
+// that is missing from the snapshot. It ignores differences that are explained by a client connecting or disconnecting
+// during the list request. closeLag is how long the broker may take to notice a disconnect.
+func (s *snapshot) contradictions(clients []fleet.Record, closeLag time.Duration) []string {
+	var problems []string
 	// Ports can be reused, so a client is identified by its endpoint and the time during which it was connected.
 	byEndpoint := map[endpoint][]*fleet.Record{}
 	for i := range clients {
@@ -43,32 +43,32 @@ func (s *snapshot) contradictions(clients []fleet.Record, lag time.Duration) []s
 	for i := range s.rows {
 		address, err := clientAddress(&s.rows[i])
 		if err != nil {
-			out = append(out, err.Error())
+			problems = append(problems, err.Error())
 			continue
 		}
-		from := endpoint{address, s.rows[i].ListenerName}
-		if listed[from] {
-			out = append(out, fmt.Sprintf("%v is listed twice", from))
+		rowEndpoint := endpoint{address, s.rows[i].ListenerName}
+		if listed[rowEndpoint] {
+			problems = append(problems, fmt.Sprintf("%v is listed twice", rowEndpoint))
 		}
-		listed[from] = true
-		possible := false
-		for _, c := range byEndpoint[from] {
-			possible = possible ||
-				c.Started.Before(s.received) && (c.Ended.IsZero() || c.Ended.Add(lag).After(s.requested))
+		listed[rowEndpoint] = true
+		hadClient := false
+		for _, c := range byEndpoint[rowEndpoint] {
+			hadClient = hadClient ||
+				c.Started.Before(s.received) && (c.Ended.IsZero() || c.Ended.Add(closeLag).After(s.requested))
 		}
-		if !possible {
-			out = append(out, fmt.Sprintf("%v is listed but no client had that address then", from))
+		if !hadClient {
+			problems = append(problems, fmt.Sprintf("%v is listed but no client had that address then", rowEndpoint))
 		}
 	}
 	for i := range clients {
 		c := &clients[i]
-		up := c.Ready > 0 && c.Started.Add(c.Ready).Before(s.requested) &&
+		upThroughout := c.Ready > 0 && c.Started.Add(c.Ready).Before(s.requested) &&
 			(c.Ended.IsZero() || c.Ended.After(s.received))
-		if up && !listed[endpoint{c.Local, c.Listener}] {
-			out = append(out, fmt.Sprintf("%v (%s) was up all the time but is not listed", c.Local, c.Group))
+		if upThroughout && !listed[endpoint{c.Local, c.Listener}] {
+			problems = append(problems, fmt.Sprintf("%v (%s) was up all the time but is not listed", c.Local, c.Group))
 		}
 	}
-	return out
+	return problems
 }
 
 var _ = Describe("The list of connections", Label("listing"), func() {

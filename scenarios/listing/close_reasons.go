@@ -31,7 +31,8 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 			s.Group("fd00:1::/64", "PLAINTEXT", stage.Nobody, 10))
 		stage.AllUp(closing)
 		stage.AllUp(resetting)
-		want := map[netip.AddrPort][3]string{} // principal, listener, reason
+		// want holds the expected principal, listener and close reason of each client.
+		want := map[netip.AddrPort][3]string{}
 		wantReason := func(records []fleet.Record, reason string) {
 			for i := range records {
 				want[records[i].Local] = [3]string{records[i].Principal, records[i].Listener, reason}
@@ -47,7 +48,7 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 		Expect(err).NotTo(HaveOccurred())
 
 		By("the broker closes clients that send garbage or a wrong password")
-		send := func(port, text, listener, reason string) {
+		sendGarbage := func(port, text, listener, reason string) {
 			GinkgoHelper()
 			c, err := s.Network("10.1.0.0/24").Dialer(netip.MustParseAddr("10.1.0.77"))(ctx, "tcp", "broker:"+port)
 			Expect(err).NotTo(HaveOccurred())
@@ -58,9 +59,9 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 			Expect(err).NotTo(HaveOccurred())
 			_, _ = io.Copy(io.Discard, c) // read until the broker closes the connection
 		}
-		send("9092", "\xff\xff\xff\xff", "PLAINTEXT", "malformed_request")
-		send("9092", "\x7f\xff\xff\xff", "PLAINTEXT", "oversize_frame")
-		send("9093", "GET / HTTP/1.1\r\n\r\n", "SSL", "plaintext_on_tls")
+		sendGarbage("9092", "\xff\xff\xff\xff", "PLAINTEXT", "malformed_request")
+		sendGarbage("9092", "\x7f\xff\xff\xff", "PLAINTEXT", "oversize_frame")
+		sendGarbage("9093", "GET / HTTP/1.1\r\n\r\n", "SSL", "plaintext_on_tls")
 		wrongPassword := s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "bob", 3)
 		wrongPassword.Password, wrongPassword.Principal = "wrong", ""
 		refused := s.Open(ctx, fleet.Plan{Groups: []fleet.Group{wrongPassword}})
@@ -68,7 +69,7 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 
 		By("the list has each client with its close reason")
 		got := map[netip.AddrPort][3]string{}
-		list := func() map[netip.AddrPort][3]string {
+		listClosed := func() map[netip.AddrPort][3]string {
 			GinkgoHelper()
 			var doc struct{ Connections []closedRow }
 			out := s.Command(ctx, "connections",
@@ -86,7 +87,7 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 			}
 			return got
 		}
-		Eventually(list).WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(want))
+		Eventually(listClosed).WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(want))
 
 		By("filtering the table by one reason")
 		table := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--closed", "--reason",

@@ -11,75 +11,79 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// endpoint identifies a connection by the client's address and the listener, because one port can be connected to
-// several listeners at the same time.
+// endpoint identifies a connection by the client's address and port and by the listener. The listener is needed because
+// one client port can be connected to several listeners at the same time.
 type endpoint struct {
-	from     netip.AddrPort
+	client   netip.AddrPort
 	listener string
 }
 
-func (e endpoint) String() string { return fmt.Sprintf("%v at %s", e.from, e.listener) }
+func (e endpoint) String() string { return fmt.Sprintf("%v at %s", e.client, e.listener) }
 
 // differences compares the broker's list with the records of the connected clients. It returns one line for each client
-// that is not listed, each row without a client, each duplicate row, and each field that differs.
+// that is not listed, each row with an invalid address or without a client, each duplicate row, and each field that
+// differs. The lines are sorted.
 func differences(clients []fleet.Record, rows []admin.ClientConnection) []string {
-	var out []string
-	missing := map[endpoint]*fleet.Record{}
+	var problems []string
+	unlisted := map[endpoint]*fleet.Record{}
 	for i := range clients {
-		missing[endpoint{clients[i].Local, clients[i].Listener}] = &clients[i]
+		unlisted[endpoint{clients[i].Local, clients[i].Listener}] = &clients[i]
 	}
-	seen := map[endpoint]bool{}
+	listed := map[endpoint]bool{}
 	for i := range rows {
 		row := &rows[i]
 		address, err := clientAddress(row)
 		if err != nil {
-			out = append(out, err.Error())
+			problems = append(problems, err.Error())
 			continue
 		}
-		from := endpoint{address, row.ListenerName}
-		if seen[from] {
-			out = append(out, fmt.Sprintf("%v is listed twice", from))
+		key := endpoint{address, row.ListenerName}
+		if listed[key] {
+			problems = append(problems, fmt.Sprintf("%v is listed twice", key))
 		}
-		seen[from] = true
-		client, ok := missing[from]
+		listed[key] = true
+		client, ok := unlisted[key]
 		if !ok {
-			out = append(out, fmt.Sprintf("%v is listed as %s but is not a client of this spec",
-				from, row.ConnectionID))
+			problems = append(problems, fmt.Sprintf("%v is listed as %s but is not a client of this spec",
+				key, row.ConnectionID))
 			continue
 		}
-		delete(missing, from)
+		delete(unlisted, key)
 		for _, d := range fieldDifferences(client, row) {
-			out = append(out, fmt.Sprintf("%v (%s): %s", from, client.Group, d))
+			problems = append(problems, fmt.Sprintf("%v (%s): %s", key, client.Group, d))
 		}
 	}
-	for from, client := range missing {
-		out = append(out, fmt.Sprintf("%v (%s) is up but not listed", from, client.Group))
+	for key, client := range unlisted {
+		problems = append(problems, fmt.Sprintf("%v (%s) is up but not listed", key, client.Group))
 	}
-	slices.Sort(out)
-	return out
+	slices.Sort(problems)
+	return problems
 }
 
+// fieldDifferences returns one line for each field in which a listed row disagrees with its client's record. A row may
+// lack its connect time on a target that keeps no connection history.
 func fieldDifferences(client *fleet.Record, row *admin.ClientConnection) []string {
-	var out []string
-	field := func(name, got, want string) {
+	var problems []string
+	compare := func(name, got, want string) {
 		if got != want {
-			out = append(out, fmt.Sprintf("%s = %q, want %q", name, got, want))
+			problems = append(problems, fmt.Sprintf("%s = %q, want %q", name, got, want))
 		}
 	}
-	field("principal", row.Principal, client.Principal)
-	field("protocol", row.SecurityProtocol, string(client.Protocol))
-	field("software name", row.SoftwareName, client.Software)
-	field("software version", row.SoftwareVersion, client.SoftwareVersion)
+	compare("principal", row.Principal, client.Principal)
+	compare("protocol", row.SecurityProtocol, string(client.Protocol))
+	compare("software name", row.SoftwareName, client.Software)
+	compare("software version", row.SoftwareVersion, client.SoftwareVersion)
 	if row.ConnectedSince == 0 && !stage.Checks("connect times that eBPF did not see", stage.History) {
-		return out
+		return problems
 	}
-	// The broker admitted the client between its SYN and the time it was ready. Both use this machine's clock.
-	since := time.UnixMilli(row.ConnectedSince)
+	// The listed connect time must lie between the client's SYN and the end of its setup, with a second of tolerance on
+	// each side. The broker and the client use the same clock.
+	connectedSince := time.UnixMilli(row.ConnectedSince)
 	earliest, latest := client.Started.Add(-time.Second), client.Started.Add(client.Ready+time.Second)
-	if since.Before(earliest) || since.After(latest) {
-		out = append(out, fmt.Sprintf("since = %v, want between %v and %v", since, earliest, latest))
+	if connectedSince.Before(earliest) || connectedSince.After(latest) {
+		problems = append(problems, fmt.Sprintf("since = %v, want between %v and %v", connectedSince, earliest, latest))
 	}
-	return out
+	return problems
 }
 
 // clientAddress parses the client's address and port in a row.
@@ -94,31 +98,31 @@ func clientAddress(row *admin.ClientConnection) (netip.AddrPort, error) {
 
 // listedAddresses returns the valid client addresses and ports in rows, sorted.
 func listedAddresses(rows []admin.ClientConnection) []netip.AddrPort {
-	all := make([]netip.AddrPort, 0, len(rows))
+	addresses := make([]netip.AddrPort, 0, len(rows))
 	for i := range rows {
-		if from, err := clientAddress(&rows[i]); err == nil {
-			all = append(all, from)
+		if address, err := clientAddress(&rows[i]); err == nil {
+			addresses = append(addresses, address)
 		}
 	}
-	slices.SortFunc(all, netip.AddrPort.Compare)
-	return all
+	slices.SortFunc(addresses, netip.AddrPort.Compare)
+	return addresses
 }
 
 // filterRecords returns the records for which match is true.
 func filterRecords(clients []fleet.Record, match func(*fleet.Record) bool) []fleet.Record {
-	var out []fleet.Record
+	var matching []fleet.Record
 	for i := range clients {
 		if match(&clients[i]) {
-			out = append(out, clients[i])
+			matching = append(matching, clients[i])
 		}
 	}
-	return out
+	return matching
 }
 
 func connectionIDs(rows []admin.ClientConnection) []string {
-	all := make([]string, len(rows))
+	ids := make([]string, len(rows))
 	for i := range rows {
-		all[i] = rows[i].ConnectionID
+		ids[i] = rows[i].ConnectionID
 	}
-	return all
+	return ids
 }

@@ -13,8 +13,10 @@ import (
 // clientAndRow returns a client's record and the list row that matches it.
 func clientAndRow(port uint16, started time.Time) (fleet.Record, admin.ClientConnection) {
 	client := fleet.Record{
-		Group: "g", Principal: "User:alice", Listener: "SSL", Protocol: fleet.SSL, Software: "tool", SoftwareVersion: "1.0",
-		Local: netip.AddrPortFrom(netip.MustParseAddr("2001:db8::1"), port), Started: started, Ready: 10 * time.Millisecond, Outcome: fleet.Up,
+		Group: "g", Principal: "User:alice", Listener: "SSL", Protocol: fleet.SSL, Software: "tool",
+		SoftwareVersion: "1.0",
+		Local:           netip.AddrPortFrom(netip.MustParseAddr("2001:db8::1"), port), Started: started,
+		Ready: 10 * time.Millisecond, Outcome: fleet.Up,
 	}
 	var row admin.ClientConnection
 	row.ConnectionID, row.Principal, row.ListenerName, row.SecurityProtocol = "id", "User:alice", "SSL", "SSL"
@@ -36,7 +38,7 @@ func TestDifferencesReportsEveryMismatch(t *testing.T) {
 		change(&other)
 		return []admin.ClientConnection{oneRow, other}
 	}
-	// The same address and port may be connected to another listener.
+	// A client may use the same address and port for a connection to another listener.
 	three, threeRow := clientAndRow(1, now)
 	three.Listener, threeRow.ListenerName = "OTHER", "OTHER"
 	if got := differences(append(clients, three), append(rows, threeRow)); len(got) != 0 {
@@ -52,8 +54,14 @@ func TestDifferencesReportsEveryMismatch(t *testing.T) {
 		{"a stranger", changed(func(r *admin.ClientConnection) { r.ClientPort = 3 }), "not a client of this spec"},
 		{"no address", changed(func(r *admin.ClientConnection) { r.ClientAddress = "x" }), "is not an address"},
 		{"no port", changed(func(r *admin.ClientConnection) { r.ClientPort = 0 }), "is not an address"},
-		{"principal", changed(func(r *admin.ClientConnection) { r.Principal = "User:bob" }), `principal = "User:bob", want "User:alice"`},
-		{"listener", changed(func(r *admin.ClientConnection) { r.ListenerName = "ssl" }), "at ssl is listed as id but is not a client of this spec"},
+		{
+			"principal", changed(func(r *admin.ClientConnection) { r.Principal = "User:bob" }),
+			`principal = "User:bob", want "User:alice"`,
+		},
+		{
+			"listener", changed(func(r *admin.ClientConnection) { r.ListenerName = "ssl" }),
+			"at ssl is listed as id but is not a client of this spec",
+		},
 		{"protocol", changed(func(r *admin.ClientConnection) { r.SecurityProtocol = "PLAINTEXT" }), "protocol ="},
 		{"software", changed(func(r *admin.ClientConnection) { r.SoftwareName = "unknown" }), "software name ="},
 		{"version", changed(func(r *admin.ClientConnection) { r.SoftwareVersion = "" }), "software version ="},
@@ -72,8 +80,10 @@ func TestContradictionsIgnoresOnlyConnectionsInTransit(t *testing.T) {
 	received := requested.Add(100 * time.Millisecond)
 	at := requested.Add
 	for _, test := range []struct {
-		name           string
-		started, ended time.Duration // relative to the list request; ended is 0 for a client that is still connected
+		name string
+		// started and ended are relative to the list request. The ended field is 0 for a client that is still
+		// connected.
+		started, ended time.Duration
 		listed         bool
 		fine           bool
 	}{
@@ -116,7 +126,7 @@ func TestContradictionsTreatsAReusedPortAsANewClient(t *testing.T) {
 func TestSpellingsMeanTheSameAddress(t *testing.T) {
 	for _, text := range []string{"10.1.0.7", "2001:db8::1", "fd00:1:0:2::30", "::1"} {
 		addr := netip.MustParseAddr(text)
-		for _, s := range spellings(addr) {
+		for _, s := range addressSpellings(addr) {
 			got, err := netip.ParseAddr(s)
 			if err != nil || got.Unmap() != addr {
 				t.Errorf("spelling %q of %s = %v, %v", s, text, got, err)

@@ -10,13 +10,14 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// closeReasons is the report's name for the check that is skipped on a target without metrics.
-const closeReasons = "close reasons"
+// closeReasonsCheck is the name under which the report lists the check of [expectClosed] if it is skipped.
+const closeReasonsCheck = "close reasons"
 
-// expectClosed waits until the broker has closed a number of connections for a reason. count is a number or a matcher.
+// expectClosed waits until the broker's count of connections closed for this reason matches the count parameter, which
+// is a number or a Gomega matcher. It skips the check if the target has no metrics.
 func expectClosed(ctx context.Context, s *stage.Stage, reason string, count any) {
 	GinkgoHelper()
-	if stage.Checks(closeReasons, stage.Metrics) {
+	if stage.Checks(closeReasonsCheck, stage.Metrics) {
 		Eventually(s.Closed).WithContext(ctx).WithTimeout(20 * time.Second).Should(HaveKeyWithValue(reason, count))
 	}
 }

@@ -15,8 +15,10 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// spellings returns equivalent notations of addr.
-func spellings(addr netip.Addr) []string {
+// addressSpellings returns notations of addr that a filter must treat as equal. For IPv4, they are the dotted form and
+// two IPv4-mapped forms. For IPv6, they are the compressed and expanded forms, and Java's form (all eight groups,
+// without leading zeros) in lower and upper case.
+func addressSpellings(addr netip.Addr) []string {
 	if addr.Is4() {
 		return []string{addr.String(), "::ffff:" + addr.String(), netip.AddrFrom16(addr.As16()).StringExpanded()}
 	}
@@ -46,20 +48,20 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			Expect(listedAddresses(s.ListWhere(ctx, filter))).
 				To(Equal(suitekit.LocalAddresses(filterRecords(records, match))))
 		}
-		none := func(*fleet.Record) bool { return false }
+		matchNone := func(*fleet.Record) bool { return false }
 
 		By("filtering by principal")
 		for _, p := range []string{"User:alice", "User:bob", stage.Anonymous} {
 			expectListed(admin.ListFilter{Principal: &p}, func(r *fleet.Record) bool { return r.Principal == p })
 		}
 		for _, p := range []string{"alice", "User:Alice", "user:alice", "User:", "User:*", "", "User:alice "} {
-			expectListed(admin.ListFilter{Principal: &p}, none)
+			expectListed(admin.ListFilter{Principal: &p}, matchNone)
 		}
 
 		By("filtering by address")
 		for i := range records {
 			addr := records[i].Local.Addr()
-			for _, text := range spellings(addr) {
+			for _, text := range addressSpellings(addr) {
 				expectListed(admin.ListFilter{ClientAddress: &text}, func(r *fleet.Record) bool {
 					return r.Local.Addr() == addr
 				})
@@ -70,7 +72,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			unmatched = append(unmatched, "10.1.0", "10.1.0.0/24", "broker", "", "fd00:1::zz", "10.1.0.01")
 		}
 		for _, text := range unmatched {
-			expectListed(admin.ListFilter{ClientAddress: &text}, none)
+			expectListed(admin.ListFilter{ClientAddress: &text}, matchNone)
 		}
 
 		By("filtering by listener")
@@ -80,7 +82,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			})
 		}
 		for _, l := range []string{"NOSUCH", "", "SSL "} {
-			expectListed(admin.ListFilter{Listener: &l}, none)
+			expectListed(admin.ListFilter{Listener: &l}, matchNone)
 		}
 
 		By("combining all three filters")
@@ -161,7 +163,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			if exact {
 				Expect(row.Kernel).NotTo(BeNil(), row.ConnectionID)
 				Expect(row.Kernel.State).To(Equal("ESTAB"))
-				Expect(row.Kernel.Protocol == "tls").To(Equal(row.TLS != nil)) //nolint:ginkgolinter // the value may be true or false
+				Expect(row.Kernel.Protocol == "tls").To(Equal(row.TLS != nil)) //nolint:ginkgolinter // this compares two conditions, so BeTrue and BeFalse do not fit
 			}
 		}
 	}, SpecTimeout(stage.Within(2*time.Minute)))

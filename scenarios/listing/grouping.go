@@ -18,12 +18,13 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 	It("finds the source of 500 extra sockets by subnet, principal or software, in one command each", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "10.2.0.0/24", "10.3.0.0/24", "fd00:1::/64"),
 			stage.Broker("socket.listen.backlog.size=4096"))
-		// split at two or more spaces, because one space separates a subnet's prefix from its name
+		// Columns are separated by two or more spaces. A single space occurs within a column, between a subnet's prefix
+		// and its name.
 		columns := regexp.MustCompile(` {2,}`)
-		groupBy := func(by string) [][]string {
+		groupBy := func(field string) [][]string {
 			GinkgoHelper()
 			out := s.Command(ctx, "connections",
-				"list", "--bootstrap-server", "broker:9092", "--group-by", by, "--limit", "3")
+				"list", "--bootstrap-server", "broker:9092", "--group-by", field, "--limit", "3")
 			var rows [][]string
 			for line := range strings.Lines(out) {
 				rows = append(rows, columns.Split(strings.TrimSpace(line), -1))
@@ -32,30 +33,30 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 		}
 
 		By("grouping the usual clients by subnet")
-		usual := s.Fleet(ctx,
+		usualClients := s.Fleet(ctx,
 			s.Group("10.1.0.0/24", "SSL", "alice", stage.Scale(200)),
 			s.Group("10.2.0.0/24", "PLAINTEXT", stage.Nobody, stage.Scale(100)),
 			s.Group("fd00:1::/64", "SASL_SSL", "alice", stage.Scale(100)),
 		)
-		stage.AllUp(usual)
+		stage.AllUp(usualClients)
 		Expect(groupBy("subnet")[1][:2]).To(Equal([]string{"10.1.0.0/24 clients-1", strconv.Itoa(stage.Scale(200))}))
 
 		By("one application opens 500 extra sockets, and tops every grouping")
-		noise := s.Group("10.3.0.0/24", "SASL_PLAINTEXT", "bob", stage.Scale(500))
-		noise.Software, noise.SoftwareVersion = "leaky-pool", "0.1"
-		noisy := s.Fleet(ctx, noise)
-		stage.AllUp(noisy)
-		for by, name := range map[string]string{"subnet": "10.3.0.0/24 clients-3", "principal": "User:bob", "software": "leaky-pool/0.1", "listener": "SASL_PLAINTEXT"} {
-			rows := groupBy(by)
+		leakyGroup := s.Group("10.3.0.0/24", "SASL_PLAINTEXT", "bob", stage.Scale(500))
+		leakyGroup.Software, leakyGroup.SoftwareVersion = "leaky-pool", "0.1"
+		leakyClients := s.Fleet(ctx, leakyGroup)
+		stage.AllUp(leakyClients)
+		for field, name := range map[string]string{"subnet": "10.3.0.0/24 clients-3", "principal": "User:bob", "software": "leaky-pool/0.1", "listener": "SASL_PLAINTEXT"} {
+			rows := groupBy(field)
 			Expect(rows[0]).To(Equal([]string{
-				strings.ToUpper(by), "CONNECTIONS", "OPENED/MIN", "CLOSED/MIN", "MEDIAN-LIFETIME", "REFUSED/MIN",
+				strings.ToUpper(field), "CONNECTIONS", "OPENED/MIN", "CLOSED/MIN", "MEDIAN-LIFETIME", "REFUSED/MIN",
 			}))
 			Expect(rows[1][:2]).To(Equal([]string{name, strconv.Itoa(stage.Scale(500))}))
 			Expect(len(rows)).To(BeNumerically("<=", 4))
 		}
 
 		By("it closes them, and tops the grouping by closed connections")
-		_, err := noisy.CloseWhere(nil, fleet.FIN)
+		_, err := leakyClients.CloseWhere(nil, fleet.FIN)
 		Expect(err).NotTo(HaveOccurred())
 		var doc struct {
 			Exactness string

@@ -22,8 +22,8 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		)
 		busy := s.Group("10.1.0.0/24", "SSL", "bob", 10)
 		busy.Behaviour, busy.Every = fleet.Metadata, 200*time.Millisecond
-		working := s.Fleet(ctx, busy)
-		stage.AllUp(working)
+		busyClients := s.Fleet(ctx, busy)
+		stage.AllUp(busyClients)
 		Expect(idle.FirstError()).NotTo(HaveOccurred())
 
 		By("the broker closes the idle clients")
@@ -34,9 +34,9 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		}
 
 		By("only the busy clients are still listed")
-		Eventually(func() []string { return differences(working.Up(), s.Connections(ctx)) }).
+		Eventually(func() []string { return differences(busyClients.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
-		stage.AllUp(working)
+		stage.AllUp(busyClients)
 		expectClosed(ctx, s, "idle", BeNumerically(">=", 30))
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 
@@ -66,36 +66,37 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			stage.Broker("connections.max.idle.ms=6000", "socket.listen.backlog.size=4096"))
 		count := stage.Scale(2000)
 		if stage.Target().IsKafka() {
-			count = stage.Scale(100) // an idle network thread expires one connection every 300 ms
+			// Use fewer clients, because an idle Kafka network thread expires only one connection every 300 ms.
+			count = stage.Scale(100)
 		}
 		partitioned := s.Fleet(ctx, s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, count))
 		stage.AllUp(partitioned)
 		group := s.Group("10.2.0.0/24", "SSL", "alice", 5)
 		group.Behaviour, group.Every = fleet.Metadata, time.Second
-		others := s.Fleet(ctx, group)
+		reachableClients := s.Fleet(ctx, group)
 		records := partitioned.Up()
 
 		By("partitioning one subnet: its clients stay listed, with their idle time")
 		s.CutOff(ctx, "10.1.0.0/24")
-		Expect(differences(append(records, others.Up()...), s.Connections(ctx))).To(BeEmpty())
+		Expect(differences(append(records, reachableClients.Up()...), s.Connections(ctx))).To(BeEmpty())
 		partitionedAt := time.Now()
 		Eventually(func() int64 {
 			rows := s.Describe(ctx, admin.DescribeFilter{Address: new("10.1.0.0/24")})
 			if len(rows) == 0 {
 				return 0
 			}
-			youngest := int64(math.MaxInt64)
+			minIdleMillis := int64(math.MaxInt64)
 			for i := range rows {
-				youngest = min(youngest, rows[i].IdleMillis)
+				minIdleMillis = min(minIdleMillis, rows[i].IdleMillis)
 			}
-			return youngest
+			return minIdleMillis
 		}).WithContext(ctx).WithTimeout(30*time.Second).Should(BeNumerically(">", 1000), "each is shown with its age")
 
 		By("the idle timeout removes them, and the other clients stay")
-		Eventually(func() []string { return differences(others.Up(), s.Connections(ctx)) }).
+		Eventually(func() []string { return differences(reachableClients.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(60 * time.Second).Should(BeEmpty())
 		Expect(time.Since(partitionedAt)).To(BeNumerically(">", time.Second))
-		stage.AllUp(others)
+		stage.AllUp(reachableClients)
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 		if s.KernelExact(ctx) && stage.Checks("kernel reconcile --bootstrap-server", stage.Listing) {
 			By("brokerlab kernel reconcile explains sockets whose close is not acknowledged")

@@ -14,9 +14,9 @@ import (
 
 var _ = Describe("A producer that is idle for too long", Label("listing"), func() {
 	It("loses its connection with the reason idle, and its next record comes over a new one", func(ctx SpecContext) {
-		const idle = 1500 * time.Millisecond
+		const idleTimeout = 1500 * time.Millisecond
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"),
-			stage.Broker(fmt.Sprintf("connections.max.idle.ms=%d", idle.Milliseconds())))
+			stage.Broker(fmt.Sprintf("connections.max.idle.ms=%d", idleTimeout.Milliseconds())))
 		s.CreateTopic(ctx, "slow", 1)
 		producer, err := kgo.NewClient(
 			kgo.SeedBrokers("broker:9092"), kgo.DefaultProduceTopic("slow"),
@@ -37,7 +37,7 @@ var _ = Describe("A producer that is idle for too long", Label("listing"), func(
 		By("the broker closes the idle connections")
 		begin := time.Now()
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
-		Expect(time.Since(begin)).To(BeNumerically(">", idle/2), "it is not closed at once")
+		Expect(time.Since(begin)).To(BeNumerically(">", idleTimeout/2), "it is not closed at once")
 		expectClosed(ctx, s, "idle", BeNumerically(">=", len(before)))
 
 		By("the next record uses a new connection")
@@ -46,8 +46,8 @@ var _ = Describe("A producer that is idle for too long", Label("listing"), func(
 			Expect(row.ClientAddress).To(Equal("10.1.0.77"))
 			Expect(connectionIDs(before)).NotTo(ContainElement(row.ConnectionID), "a new connection")
 		}
-		offsets, err := s.EndOffset(ctx, "slow", 0)
+		endOffset, err := s.EndOffset(ctx, "slow", 0)
 		Expect(err).NotTo(HaveOccurred())
-		Expect(offsets).To(BeEquivalentTo(2), "each record once")
+		Expect(endOffset).To(BeEquivalentTo(2), "each record once")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -37,15 +37,15 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 
 		By("listing all connections ten times")
 		baseline := producers.Latencies()[fleet.RequestLatency]
-		times := fleet.NewHistogram()
+		listLatency := fleet.NewHistogram()
 		for range 10 {
 			begin := time.Now()
 			rows := s.Connections(ctx)
-			Expect(times.RecordValue(time.Since(begin).Microseconds())).To(Succeed())
+			Expect(listLatency.RecordValue(time.Since(begin).Microseconds())).To(Succeed())
 			Expect(differences(slices.Concat(idleClients.Up(), producers.Up(), workerRecords), rows)).To(BeEmpty())
 		}
 		after := producers.Latencies()[fleet.RequestLatency]
-		report.Attach(report.NewLatency("one list of all connections", times))
+		report.Attach(report.NewLatency("one list of all connections", listLatency))
 		report.Attach(report.Figure{
 			Name: "connections", Value: float64(len(workerRecords) + idleClients.Stats().Up + producers.Stats().Up),
 		})
@@ -57,8 +57,10 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		By("the producers were not disturbed, and listing was fast")
 		stage.AllUp(producers)
 		Expect(producers.Stats().Failures).To(BeZero())
-		if stage.Checks("the time limit", stage.Listing) { // on Kafka, the time is that of the agent and the kernel
-			Expect(time.Duration(times.ValueAtQuantile(50))*time.Microsecond).To(BeNumerically("<",
+		// Apache Kafka has no listing API, so there the time would measure the Java agent and the kernel queries that
+		// replace it.
+		if stage.Checks("the time limit", stage.Listing) {
+			Expect(time.Duration(listLatency.ValueAtQuantile(50))*time.Microsecond).To(BeNumerically("<",
 				time.Second), "the median list")
 		}
 	}, SpecTimeout(stage.Within(4*time.Minute)))

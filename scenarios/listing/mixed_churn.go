@@ -20,66 +20,73 @@ import (
 // Steady clients and churning clients use separate subnets, so that the steady ones can be compared exactly during the
 // churn.
 const (
-	stay4, stay6   = "10.1.0.0/16", "fd00:1::/64"
-	churn4, churn6 = "10.2.0.0/16", "fd00:2::/64"
+	steadyNet4, steadyNet6 = "10.1.0.0/16", "fd00:1::/64"
+	churnNet4, churnNet6   = "10.2.0.0/16", "fd00:2::/64"
 )
 
-// mixedGroupsWithSilent returns groups of about total clients, split evenly over the subnets, with at least ten in
-// each. Of every ten, two use plaintext, three mutual TLS and three SASL_SSL, and two send nothing.
-func mixedGroupsWithSilent(s *stage.Stage, total int, prefixes ...string) []fleet.Group {
-	tenth := max(1, total/len(prefixes)/10)
+// mixedGroupsWithSilent returns groups with about clientCount clients in total, split evenly over the subnets, with at
+// least ten in each subnet. Of every ten clients, two use plaintext, three mutual TLS and three SASL_SSL, and two send
+// nothing.
+func mixedGroupsWithSilent(s *stage.Stage, clientCount int, prefixes ...string) []fleet.Group {
+	tenth := max(1, clientCount/len(prefixes)/10)
 	var groups []fleet.Group
 	for _, prefix := range prefixes {
 		scram := s.Group(prefix, "SASL_SSL", "carol", tenth)
 		scram.Mechanism = fleet.ScramSHA256
-		speaking := []fleet.Group{
+		active := []fleet.Group{
 			s.Group(prefix, "PLAINTEXT", stage.Nobody, 2*tenth),
 			s.Group(prefix, "SSL", "alice", 2*tenth), s.Group(prefix, "SSL", "bob", tenth),
 			s.Group(prefix, "SASL_SSL", "bob", 2*tenth), scram,
 		}
-		for i := range speaking {
-			speaking[i].Software, speaking[i].SoftwareVersion = "mixed", string(rune('1'+i))
+		for i := range active {
+			active[i].Software, active[i].SoftwareVersion = "mixed", string(rune('1'+i))
 		}
-		plain, secure := s.Group(prefix, "PLAINTEXT", stage.Nobody, tenth), s.Group(prefix, "SSL", stage.Nobody, tenth)
-		plain.Behaviour, plain.Name = fleet.Silent, "silent at "+plain.Name
-		secure.Behaviour, secure.Name, secure.Principal = fleet.Silent, "silent at "+
-			secure.Name, principalBeforeHandshake()
-		groups = append(groups, append(speaking, plain, secure)...)
+		silentPlain, silentTLS := s.Group(prefix, "PLAINTEXT", stage.Nobody, tenth), s.Group(prefix, "SSL",
+			stage.Nobody, tenth)
+		silentPlain.Behaviour, silentPlain.Name = fleet.Silent, "silent at "+silentPlain.Name
+		silentTLS.Behaviour, silentTLS.Name, silentTLS.Principal = fleet.Silent, "silent at "+
+			silentTLS.Name, principalBeforeHandshake()
+		groups = append(groups, append(active, silentPlain, silentTLS)...)
 	}
 	return groups
 }
 
 func isChurnAddress(a netip.Addr) bool {
-	return netip.MustParsePrefix(churn4).Contains(a) || netip.MustParsePrefix(churn6).Contains(a)
+	return netip.MustParsePrefix(churnNet4).Contains(a) || netip.MustParsePrefix(churnNet6).Contains(a)
 }
 
-// expectSteadyClientsMatch compares the steady clients with a list, field by field, and with the kernel's count for
-// each address. It ignores connections from the churn subnets.
+// expectSteadyClientsMatch compares the steady clients with the listed rows, field by field, and with the kernel's
+// count for each address. It ignores connections from the churn subnets. It also reconciles the broker's current list
+// with the kernel's count.
 func expectSteadyClientsMatch(
-	ctx context.Context, s *stage.Stage, staying []fleet.Record, rows []admin.ClientConnection,
+	ctx context.Context, s *stage.Stage, steady []fleet.Record, rows []admin.ClientConnection,
 ) {
 	GinkgoHelper()
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r admin.ClientConnection) bool {
-		from, _ := clientAddress(&r) // differences reports an invalid address
+		from, _ := clientAddress(&r) // A row with an invalid address is kept, so that the comparison below reports it.
 		return isChurnAddress(from.Addr())
 	})
-	Expect(differences(staying, rows)).To(BeEmpty())
-	counted := s.KernelByClient(ctx)
-	maps.DeleteFunc(counted, func(a netip.Addr, _ int64) bool { return isChurnAddress(a) })
-	Expect(counted).To(Equal(stage.CountByClient(staying)), "connections by client address, kernel against clients")
+	Expect(differences(steady, rows)).To(BeEmpty())
+	kernelCounts := s.KernelByClient(ctx)
+	maps.DeleteFunc(kernelCounts, func(a netip.Addr, _ int64) bool { return isChurnAddress(a) })
+	Expect(kernelCounts).To(Equal(stage.CountByClient(steady)), "connections by client address, kernel against clients")
 	Expect(s.Reconcile(ctx)).To(And(Not(BeEmpty()), stage.BeExplained()))
 }
 
 var _ = Describe("The list of connections", Label("listing"), func() {
 	It("agrees with the records of 3,000 mixed and silent clients and with the kernel, also under churn", Label(stage.Long), func(ctx SpecContext) {
-		s := stage.New(ctx, stage.Subnet(stay4, stay6, churn4, churn6), stage.Broker("socket.listen.backlog.size=4096"))
+		s := stage.New(ctx, stage.Subnet(steadyNet4, steadyNet6, churnNet4, churnNet6),
+			stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
 		s.Scram(ctx, "carol", fleet.ScramSHA256)
 
 		By("connecting the steady clients, and comparing them with the list and the kernel")
-		const handshakeTimeout = 3 * time.Minute // on a busy machine, a JVM that has just started is slow
+		// The timeout is long because a Kafka JVM that has just started is slow on a busy machine.
+		const handshakeTimeout = 3 * time.Minute
 		steady := s.NewFleetOf(handshakeTimeout)
-		Expect(steady.Add(ctx, fleet.Plan{Groups: mixedGroupsWithSilent(s, stage.Scale(3000), stay4, stay6)})).
+		Expect(steady.Add(ctx, fleet.Plan{
+			Groups: mixedGroupsWithSilent(s, stage.Scale(3000), steadyNet4, steadyNet6),
+		})).
 			To(Succeed())
 		stage.AllUp(steady)
 		staying := steady.Up()
@@ -90,13 +97,13 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 
 		By("listing while other clients come and go")
 		const (
-			lists = 10
-			lag   = 10 * time.Second
+			minLists = 10
+			lag      = 10 * time.Second
 		)
 		churning := s.NewFleetOf(handshakeTimeout)
-		wanted := stage.Scale(500)
+		minChurned := stage.Scale(500)
 		// Leave out the silent groups, because a silent client cannot know when the broker has accepted it.
-		groups := slices.DeleteFunc(mixedGroupsWithSilent(s, 20, churn4, churn6), func(g fleet.Group) bool {
+		groups := slices.DeleteFunc(mixedGroupsWithSilent(s, 20, churnNet4, churnNet6), func(g fleet.Group) bool {
 			return g.Behaviour == fleet.Silent
 		})
 		churnCtx, stop := context.WithCancel(ctx)
@@ -112,11 +119,11 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			})).To(Succeed())
 		})
 		var snapshots []snapshot
-		transient := 0
-		for churnCtx.Err() == nil && (len(snapshots) < lists || churning.Stats().Connected < wanted) {
+		churnRows := 0
+		for churnCtx.Err() == nil && (len(snapshots) < minLists || churning.Stats().Connected < minChurned) {
 			snap := takeSnapshot(ctx, s)
 			snapshots = append(snapshots, snap)
-			transient += len(snap.rows) - len(staying)
+			churnRows += len(snap.rows) - len(staying)
 			expectSteadyClientsMatch(ctx, s, staying, snap.rows)
 		}
 		stop()
@@ -127,7 +134,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		for i := range snapshots {
 			Expect(snapshots[i].contradictions(clients, lag)).To(BeEmpty(), "list %d of %d", i+1, len(snapshots))
 		}
-		Expect(transient).To(BeNumerically(">", 0), "rows of clients that came and went")
+		Expect(churnRows).To(BeNumerically(">", 0), "rows of clients that came and went")
 
 		By("after the churn, only the steady clients are listed and counted")
 		Eventually(listDifferences).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())

@@ -22,9 +22,9 @@ func subnets() []string {
 	}
 }
 
-// mixedGroups returns groups of about total clients, spread evenly over all subnets. Two thirds use TLS (SSL or
-// SASL_SSL), and one third does not. It also creates the SCRAM users carol and dave.
-func mixedGroups(ctx context.Context, s *stage.Stage, total int) []fleet.Group {
+// mixedGroups returns groups with about clientCount clients in total, spread evenly over all [subnets]. About two
+// thirds of the clients use TLS (SSL or SASL_SSL). It also creates the SCRAM users carol and dave on the broker.
+func mixedGroups(ctx context.Context, s *stage.Stage, clientCount int) []fleet.Group {
 	s.Scram(ctx, "carol", fleet.ScramSHA256)
 	s.Scram(ctx, "dave", fleet.ScramSHA512)
 	var groups []fleet.Group
@@ -35,11 +35,12 @@ func mixedGroups(ctx context.Context, s *stage.Stage, total int) []fleet.Group {
 		g.Software, g.SoftwareVersion = fmt.Sprintf("suite-%s", g.Protocol[:3]), "1."+strconv.Itoa(len(groups))
 		groups = append(groups, g)
 	}
-	total = max(total, 12*len(subnets())) // at any scale, every protocol from every subnet
-	twelfth := total / len(subnets()) / 12
+	// Even at a small scale, each subnet needs 12 clients so that none of its groups is empty.
+	clientCount = max(clientCount, 12*len(subnets()))
+	twelfth := clientCount / len(subnets()) / 12
 	for i, prefix := range subnets() {
-		rest := total/len(subnets()) - 12*twelfth
-		add(prefix, "SSL", "alice", "", 2*twelfth+rest)
+		remainder := clientCount/len(subnets()) - 12*twelfth
+		add(prefix, "SSL", "alice", "", 2*twelfth+remainder)
 		add(prefix, "SSL", "bob", "", 2*twelfth)
 		add(prefix, "SSL", stage.Nobody, "", twelfth)
 		add(prefix, "SASL_SSL", []string{"alice", "bob"}[i%2], fleet.Plain, 2*twelfth)
@@ -73,7 +74,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		})
 		Expect(differences(records, rows)).To(BeEmpty())
 		if !s.KernelExact(ctx) {
-			return // there are no exact kernel counts to compare with; the report notes that
+			// The remaining steps need exact kernel counts. KernelExact has noted in the report that they were not
+			// checked.
+			return
 		}
 
 		By("comparing the kernel's count for each address")

@@ -24,12 +24,12 @@ type clientSummary struct {
 	Excess   int
 }
 
-// seedBroker is the only bootstrap server of these clients. A client with several might keep an extra connection to
-// each.
+// seedBroker is the only bootstrap server of the clients in this file. A client with several bootstrap servers might
+// keep an extra connection to each of them.
 const seedBroker = "broker1:9094"
 
-// produceToEveryBroker starts a producer at 10.1.0.hostNumber and writes one record to each of three partitions, which
-// have different leaders.
+// produceToEveryBroker starts a producer with the given client ID at the address 10.1.0.hostNumber. The producer writes
+// one record to each of three partitions, which have different leaders, and then stays connected.
 func produceToEveryBroker(ctx context.Context, s *stage.Stage, id string, hostNumber int) {
 	GinkgoHelper()
 	producer := s.Client("10.1.0.0/24", fmt.Sprintf("10.1.0.%d", hostNumber), "SASL_PLAINTEXT", "alice",
@@ -57,15 +57,16 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 				kgo.ClientID(fmt.Sprintf("consumer-%d", i)), kgo.SeedBrokers(seedBroker), kgo.ConsumeTopics("orders"),
 				kgo.ConsumerGroup("billing"))
 		}
-		const duplicateID = "producer-0" // this application was started twice
+		// A second producer with this client ID imitates an application that was started twice.
+		const duplicateID = "producer-0"
 		produceToEveryBroker(ctx, s, duplicateID, 10)
 
 		By("running `connections clients` until all consumers have joined their group")
 		var output struct{ Clients []clientSummary }
-		var seen map[string]clientSummary
+		var summaries map[string]clientSummary
 		connections := 0
-		Eventually(func() int { // the consumers join their group asynchronously
-			output.Clients, seen, connections = nil, map[string]clientSummary{}, 0
+		Eventually(func() int { // Repeat the command, because the consumers join their group asynchronously.
+			output.Clients, summaries, connections = nil, map[string]clientSummary{}, 0
 			out := s.Command(ctx, "connections",
 				"clients", "--format", "json", "--bootstrap-server", s.Bootstrap("PLAINTEXT"))
 			Expect(json.Unmarshal([]byte(out), &output)).To(Succeed(), out)
@@ -75,23 +76,23 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 					members++
 				}
 				if strings.HasPrefix(c.ClientID, "producer-") || strings.HasPrefix(c.ClientID, "consumer-") {
-					seen[c.ClientID] = c
+					summaries[c.ClientID] = c
 					connections += c.Actual
 				}
 			}
 			return members
 		}).WithContext(ctx).WithTimeout(time.Minute).WithPolling(time.Second).
 			Should(Equal(consumers), "members of the group")
-		report.Attach(report.Figure{Name: "clients", Value: float64(len(seen))})
+		report.Attach(report.Figure{Name: "clients", Value: float64(len(summaries))})
 		report.Attach(report.Figure{Name: "their connections", Value: float64(connections)})
 
 		By("only the duplicated producer has excess connections")
-		Expect(seen).To(HaveLen(producers + consumers))
+		Expect(summaries).To(HaveLen(producers + consumers))
 		Expect(output.Clients[0].ClientID).To(Equal(duplicateID), "the greatest excess comes first: %v",
 			output.Clients[0])
 		Expect(output.Clients[0].Excess).
 			To(And(BeNumerically(">", 0), Equal(output.Clients[0].Actual-output.Clients[0].Bound)))
-		for id, c := range seen {
+		for id, c := range summaries {
 			Expect(c.Role).To(Equal(strings.SplitN(id, "-", 2)[0]), id)
 			if c.Role == "producer" {
 				Expect(c.Actual).To(BeNumerically(">=", 3), "%s is connected to every broker", id)

@@ -20,7 +20,7 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		}
 		sessions := s.Fleet(ctx, busy("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 50),
 			busy("fd00:1::/64", "SASL_SSL", "bob", 50))
-		others := s.Fleet(ctx, busy("10.1.0.0/24", "SSL", "alice", 10))
+		clientsWithoutSASL := s.Fleet(ctx, busy("10.1.0.0/24", "SSL", "alice", 10))
 		Expect(sessions.FirstError()).NotTo(HaveOccurred())
 
 		By("the broker closes each SASL connection when its session expires")
@@ -32,9 +32,9 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		}
 
 		By("only the clients without SASL are still listed")
-		Eventually(func() []string { return differences(others.Up(), s.Connections(ctx)) }).
+		Eventually(func() []string { return differences(clientsWithoutSASL.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
-		stage.AllUp(others)
+		stage.AllUp(clientsWithoutSASL)
 		expectClosed(ctx, s, "session_expired", 100)
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 	}, SpecTimeout(stage.Within(time.Minute)))

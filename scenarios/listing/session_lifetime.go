@@ -16,8 +16,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// authenticate sends PLAIN credentials with the given version of SaslAuthenticate, and returns the session lifetime in
-// the response. The client must already have sent SaslHandshake.
+// authenticate sends the user's PLAIN credentials from the client with this ID, with the given version of
+// SaslAuthenticate. It returns the session lifetime in the response. The client must already have sent SaslHandshake.
 func authenticate(ctx context.Context, clients *fleet.Fleet, id int, version int16, user string) time.Duration {
 	GinkgoHelper()
 	req := kmsg.NewPtrSASLAuthenticateRequest()
@@ -40,13 +40,13 @@ func startReauthentication(ctx context.Context, clients *fleet.Fleet, id int) {
 	Expect(resp.ErrorCode).To(BeZero())
 }
 
-// requestUntilClosed sends Metadata every 50 ms until the broker closes the connection or the deadline passes. It
-// returns the number of responses.
-func requestUntilClosed(ctx context.Context, clients *fleet.Fleet, id int, until time.Time) (responses int) {
+// requestUntilClosed sends Metadata every 50 ms until a request fails, which happens when the broker closes the
+// connection, or until the deadline passes or ctx ends. It returns the number of responses.
+func requestUntilClosed(ctx context.Context, clients *fleet.Fleet, id int, deadline time.Time) (responses int) {
 	GinkgoHelper()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
-	for time.Now().Before(until) {
+	for time.Now().Before(deadline) {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Version = 7
 		if _, err := clients.Call(ctx, id, req); err != nil {
@@ -64,7 +64,7 @@ func requestUntilClosed(ctx context.Context, clients *fleet.Fleet, id int, until
 
 var _ = Describe("A listed connection", Label("listing"), func() {
 	It("is removed at each session expiry if the client cannot re-authenticate (SaslAuthenticate v0), and stays if it can", Label(stage.Long), func(ctx SpecContext) {
-		const lifetimes, lifetime = 5, 1500 * time.Millisecond
+		const sessionCount, lifetime = 5, 1500 * time.Millisecond
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("connections.max.reauth.ms=1500"))
 		group := s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 1)
 		group.Behaviour = fleet.HalfSASL
@@ -80,7 +80,7 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			Columns: []string{"connection", "lifetime in the response", "lived", "answers", "how it ended"},
 		}
 
-		for i := range lifetimes {
+		for i := range sessionCount {
 			By("a v0 client logs in and sends requests until its session expires")
 			v0Client := s.Fleet(ctx, group)
 			stage.AllUp(v0Client)
@@ -108,6 +108,6 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 
 		report.Attach(table)
 		stage.AllUp(reauthClient)
-		expectClosed(ctx, s, "session_expired", lifetimes)
+		expectClosed(ctx, s, "session_expired", sessionCount)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -18,9 +18,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			stage.Broker("connections.max.idle.ms=8000", "socket.listen.backlog.size=4096"))
 		steady := s.Group("10.2.0.0/24", "SSL", "alice", 20)
 		steady.Behaviour, steady.Every = fleet.Metadata, 100*time.Millisecond
-		served := s.Fleet(ctx, steady)
-		stage.AllUp(served)
-		baseline := served.Latencies()[fleet.RequestLatency]
+		steadyClients := s.Fleet(ctx, steady)
+		stage.AllUp(steadyClients)
+		baseline := steadyClients.Latencies()[fleet.RequestLatency]
 
 		By("sockets that never finish a handshake are listed, and new clients are still served")
 		silent := s.Group("10.1.0.0/16", "SSL", stage.Nobody, stage.Scale(2500))
@@ -29,23 +29,25 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		halfHello.Behaviour, halfHello.Principal = fleet.HalfHello, principalBeforeHandshake()
 		hostile := s.Fleet(ctx, silent, halfHello)
 		Expect(hostile.FirstError()).NotTo(HaveOccurred())
-		Eventually(func() []string { return differences(append(hostile.Up(), served.Up()...), s.Connections(ctx)) }).
+		Eventually(func() []string {
+			return differences(append(hostile.Up(), steadyClients.Up()...), s.Connections(ctx))
+		}).
 			WithContext(ctx).WithTimeout(30*time.Second).Should(BeEmpty(), "all are accepted and listed")
 		report.Attach(report.Figure{Name: "listed at once", Value: float64(hostile.UpCount())})
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
-		late := s.Fleet(ctx, s.Group("10.2.0.0/24", "SSL", "bob", 20))
-		Expect(late.FirstError()).NotTo(HaveOccurred(), "clients that come now are served")
+		lateClients := s.Fleet(ctx, s.Group("10.2.0.0/24", "SSL", "bob", 20))
+		Expect(lateClients.FirstError()).NotTo(HaveOccurred(), "clients that come now are served")
 
 		By("the idle timeout closes them, and the steady clients stay")
 		Eventually(hostile.UpCount).WithContext(ctx).WithTimeout(60 * time.Second).Should(BeZero())
-		stage.AllUp(served)
+		stage.AllUp(steadyClients)
 		report.Attach(report.Figure{Name: "silent sockets", Value: float64(hostile.Stats().Connected)})
 		report.Attach(report.Figure{
 			Name: "other clients' request p99 before", Value: suitekit.P99Millis(baseline), Unit: "ms",
 		})
 		report.Attach(report.Figure{
 			Name:  "other clients' request p99 overall",
-			Value: suitekit.P99Millis(served.Latencies()[fleet.RequestLatency]),
+			Value: suitekit.P99Millis(steadyClients.Latencies()[fleet.RequestLatency]),
 			Unit:  "ms",
 		})
 		for _, r := range hostile.Records() {

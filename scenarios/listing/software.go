@@ -65,12 +65,12 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 		Expect(listedSoftware(client)).To(Equal("/"), "after ApiVersions v2")
 
 		By("valid names are listed")
-		long := strings.Repeat("x", 10<<10)
+		longName := strings.Repeat("x", 10<<10)
 		if stage.Target().IsKafka() {
-			long = long[:256] // the agent shortens longer names
+			longName = longName[:256] // The Java agent that lists Kafka's connections shortens longer names.
 		}
 		for _, good := range []struct{ name, version string }{
-			{"apache-kafka-java", "4.4.0"}, {"a", "1"}, {"a.b-c", "1-2.3"}, {long, "1"}, {"librdkafka", "2.16.0"},
+			{"apache-kafka-java", "4.4.0"}, {"a", "1"}, {"a.b-c", "1-2.3"}, {longName, "1"}, {"librdkafka", "2.16.0"},
 		} {
 			Expect(errorCode(client, suitekit.APIVersionsRequest(3, good.name, good.version))).To(BeZero())
 			Expect(listedSoftware(client)).To(Equal(good.name + "/" + good.version))

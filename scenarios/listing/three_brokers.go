@@ -66,31 +66,31 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		}
 		expectClientsOfNode := func(output listOutput, node int) {
 			GinkgoHelper()
-			seen := map[uint16]bool{}
+			listedPorts := map[uint16]bool{}
 			for _, c := range output.Connections {
 				if c.NodeID == node {
-					seen[c.Port] = true
+					listedPorts[c.Port] = true
 				}
 			}
 			for _, r := range fleets[node-1].Up() {
-				Expect(seen).To(HaveKey(r.Local.Port()), "a client of broker %d", node)
+				Expect(listedPorts).To(HaveKey(r.Local.Port()), "a client of broker %d", node)
 			}
 		}
-		all := runList(0)
+		allBrokersList := runList(0)
 		for node := range fleets {
-			expectClientsOfNode(all, node+1)
+			expectClientsOfNode(allBrokersList, node+1)
 		}
-		second := runList(0, "--node", "2")
-		expectClientsOfNode(second, 2)
-		for _, c := range second.Connections {
+		broker2List := runList(0, "--node", "2")
+		expectClientsOfNode(broker2List, 2)
+		for _, c := range broker2List.Connections {
 			Expect(c.NodeID).To(Equal(2))
 		}
 
 		By("with one broker down, the command lists the others and reports the failure")
 		Expect(s.Broker(3).Node().Kill(ctx)).To(Succeed())
-		rest := runList(1)
-		expectClientsOfNode(rest, 1)
-		expectClientsOfNode(rest, 2)
-		Expect(rest.Errors).To(ConsistOf(HaveField("NodeID", 3)))
+		partialList := runList(1)
+		expectClientsOfNode(partialList, 1)
+		expectClientsOfNode(partialList, 2)
+		Expect(partialList.Errors).To(ConsistOf(HaveField("NodeID", 3)))
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -13,7 +13,7 @@ import (
 )
 
 // principalBeforeHandshake returns the principal that is listed for an SSL client whose TLS handshake has not finished.
-// Kafka has none for such a client.
+// That is the anonymous principal, except on Apache Kafka, where such a client has no principal.
 func principalBeforeHandshake() string {
 	if stage.Target().IsKafka() {
 		return ""
@@ -27,7 +27,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		unauthenticated := func(prefix, listener, principal string, behaviour fleet.Behaviour) fleet.Group {
 			user := stage.Nobody
 			if principal == "" {
-				user = "alice" // the broker does not know this name yet
+				// The group gets a user, but its clients stop before they send the name, so they are listed without a
+				// principal.
+				user = "alice"
 			}
 			g := s.Group(prefix, listener, user, 5)
 			g.Behaviour, g.Principal = behaviour, principal

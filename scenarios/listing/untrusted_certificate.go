@@ -22,23 +22,23 @@ import (
 )
 
 // forgeCertificate returns a client certificate and its key, both as PEM. The certificate names the trusted CA as its
-// issuer but is not signed by it. The name must match because a TLS client sends a certificate only if the broker lists
-// its issuer as acceptable.
-func forgeCertificate(trusted string) (certificate, key string) {
+// issuer but is not signed by that CA. The issuer's name must match, because a TLS client sends a certificate only if
+// the broker lists its issuer as acceptable.
+func forgeCertificate(trustedCA string) (certificate, key string) {
 	GinkgoHelper()
-	block, _ := pem.Decode([]byte(trusted))
+	block, _ := pem.Decode([]byte(trustedCA))
 	Expect(block).NotTo(BeNil())
 	ca, err := x509.ParseCertificate(block.Bytes)
 	Expect(err).NotTo(HaveOccurred())
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	privateKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	Expect(err).NotTo(HaveOccurred())
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "stranger"},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	}, &x509.Certificate{RawSubject: ca.RawSubject}, private.Public(), private)
+	}, &x509.Certificate{RawSubject: ca.RawSubject}, privateKey.Public(), privateKey)
 	Expect(err).NotTo(HaveOccurred())
-	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
+	keyDER, err := x509.MarshalPKCS8PrivateKey(privateKey)
 	Expect(err).NotTo(HaveOccurred())
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})),
 		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
@@ -50,11 +50,11 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "10.9.0.0/16"), stage.Broker("socket.listen.backlog.size=4096"))
 		good := s.Group("10.1.0.0/24", "SSL", "alice", 20)
 		good.Behaviour, good.Every = fleet.Metadata, 100*time.Millisecond
-		working := s.Fleet(ctx, good)
-		stage.AllUp(working)
-		Eventually(working.Records).WithContext(ctx).WithTimeout(time.Minute).
+		goodClients := s.Fleet(ctx, good)
+		stage.AllUp(goodClients)
+		Eventually(goodClients.Records).WithContext(ctx).WithTimeout(time.Minute).
 			Should(HaveEach(HaveField("Requests", BeNumerically(">", 10))))
-		baseline := stage.Since(working.Latencies()[fleet.RequestLatency], nil)
+		baseline := stage.Since(goodClients.Latencies()[fleet.RequestLatency], nil)
 
 		By("other clients retry with a forged certificate, and the good ones stay listed")
 		bad := s.Group("10.9.0.0/16", "SSL", stage.Nobody, 1)
@@ -63,7 +63,7 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		churnCtx, stop := context.WithTimeout(ctx, duration)
 		defer stop()
 		begin, cpu := time.Now(), s.CPU(ctx)
-		// This rate corresponds to 20 clients that each retry after 100 ms.
+		// At scale 1, this rate corresponds to 20 clients that each retry after 100 ms.
 		waitForChurn := suitekit.ChurnInBackground(churnCtx, retrying, fleet.Churn{
 			Plan: fleet.Plan{Rate: float64(stage.Scale(200)), Groups: []fleet.Group{bad}},
 			Hold: time.Nanosecond, Seed: uint64(GinkgoRandomSeed()),
@@ -73,7 +73,7 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		}
 		waitForChurn()
 		took, cpu := time.Since(begin), s.CPU(ctx)-cpu
-		duringRetries := stage.Since(working.Latencies()[fleet.RequestLatency], baseline)
+		duringRetries := stage.Since(goodClients.Latencies()[fleet.RequestLatency], baseline)
 
 		By("every handshake with that certificate failed")
 		refused := retrying.Records()
@@ -87,15 +87,15 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		expectClosed(ctx, s, "tls_failed", len(refused))
 
 		By("the good clients were served throughout")
-		stage.AllUp(working)
-		Expect(working.Stats().Failures).To(BeZero())
+		stage.AllUp(goodClients)
+		Expect(goodClients.Stats().Failures).To(BeZero())
 		minResponses := baseline.TotalCount()
 		if stage.Target().IsKafka() {
-			// Kafka's network threads also run the handshakes, so the good clients get fewer responses
+			// Kafka's network threads also run the TLS handshakes, so the good clients get fewer responses there.
 			minResponses = int64(good.Count)
 		}
 		Expect(duringRetries.TotalCount()).To(BeNumerically(">", minResponses), "they were served all the time")
-		Eventually(func() []string { return differences(working.Up(), s.Connections(ctx)) }).
+		Eventually(func() []string { return differences(goodClients.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 
