@@ -23,17 +23,20 @@ const (
 	produceQuota = "producer_byte_rate"
 	fetchQuota   = "consumer_byte_rate"
 
-	// timeout bounds each wait for a state. Apache Kafka is slow at its first thousand TLS handshakes.
-	timeout = 2 * time.Minute
-	poll    = 50 * time.Millisecond
+	// timeout bounds each wait for an expected state, and each client's setup and requests. It is long because Apache
+	// Kafka is slow at its first thousand TLS handshakes.
+	timeout      = 2 * time.Minute
+	pollInterval = 50 * time.Millisecond
 )
 
-// fixture is a broker with groups of TLS clients that wait out their throttle times, as Kafka's own clients do.
+// fixture holds a broker and groups of TLS clients. Like Kafka's own clients, they pause for the throttle time in a
+// response before they send again.
 type fixture struct {
 	*stage.Stage
 
 	clients *fleet.Population
-	tallies map[string]*fleet.Tally // by group, since the last reset
+	// tallies holds each group's counters since the last call of resetTallies, by group name.
+	tallies map[string]*fleet.Tally
 }
 
 // newFixture starts a broker whose quota window consists of the given number of one-second samples.
@@ -48,11 +51,11 @@ func newFixture(ctx SpecContext, samples int, options ...stage.Option) *fixture 
 // clientGroup describes a group of clients. All groups have the same client ID, so the broker can distinguish them only
 // by user.
 type clientGroup struct {
-	name, user string
-	count      int
-	behaviour  fleet.Behaviour
-	every      time.Duration
-	recordSize int
+	name, user      string
+	count           int
+	behaviour       fleet.Behaviour
+	requestInterval time.Duration
+	recordSize      int
 }
 
 // connect starts a group of clients and waits until all of them are connected.
@@ -63,17 +66,18 @@ func (f *fixture) connect(ctx context.Context, group clientGroup) {
 	g.ClientID = "app"
 	g.Topic = topic
 	g.Behaviour = group.behaviour
-	g.Every = group.every
+	g.Every = group.requestInterval
 	g.RecordSize = group.recordSize
 	Expect(f.clients.Connect(fleet.Cohort{
 		Group: g, Targets: []fleet.Target{{Name: f.Name(), Address: g.Target}},
 		Reconnect: fleet.Reconnect{Setup: timeout, Request: timeout},
 	})).To(Succeed())
-	Eventually(ctx, func() int { return f.tally(group.name).Connected }).WithTimeout(timeout).WithPolling(poll).
+	Eventually(ctx, func() int { return f.tally(group.name).Connected }).WithTimeout(timeout).WithPolling(pollInterval).
 		Should(Equal(group.count), "connected clients of "+group.name)
 }
 
-// tally returns a group's counters since the last call of resetTallies.
+// tally collects the latest counters of all groups, and returns the named group's totals since the last call of
+// [fixture.resetTallies].
 func (f *fixture) tally(group string) *fleet.Tally {
 	GinkgoHelper()
 	latest, err := f.clients.Take()
@@ -88,6 +92,7 @@ func (f *fixture) tally(group string) *fleet.Tally {
 	return f.tallies[group]
 }
 
+// resetTallies discards the counters of all groups, including those that have not been collected yet.
 func (f *fixture) resetTallies() {
 	GinkgoHelper()
 	_, err := f.clients.Take()
@@ -98,12 +103,14 @@ func (f *fixture) resetTallies() {
 // waitForCount waits until a group's counter has reached n.
 func (f *fixture) waitForCount(ctx context.Context, group string, counter fleet.Counter, n int) {
 	GinkgoHelper()
-	Eventually(ctx, func() int { return f.tally(group).Counts[counter] }).WithTimeout(timeout).WithPolling(poll).
+	Eventually(ctx, func() int {
+		return f.tally(group).Counts[counter]
+	}).WithTimeout(timeout).WithPolling(pollInterval).
 		Should(BeNumerically(">=", n), "%s of %s", counter, group)
 }
 
-// runWithoutErrors lets the clients run for d, and fails the spec if one of the groups gets an error or loses a
-// connection meanwhile.
+// runWithoutErrors lets the clients run for d. It fails the spec if one of the groups has had an error or lost a
+// connection since the last call of [fixture.resetTallies].
 func (f *fixture) runWithoutErrors(ctx context.Context, d time.Duration, groups ...string) {
 	GinkgoHelper()
 	Consistently(ctx, func(g Gomega) {
@@ -112,13 +119,13 @@ func (f *fixture) runWithoutErrors(ctx context.Context, d time.Duration, groups 
 			g.Expect(tally.Counts[fleet.CountErrors]+tally.Counts[fleet.CountDropped]).To(BeZero(), "%s: %s",
 				group, tally.LastError)
 		}
-	}).WithTimeout(d).WithPolling(poll).Should(Succeed())
+	}).WithTimeout(d).WithPolling(pollInterval).Should(Succeed())
 }
 
-// setQuota sets a quota of the limited user, in bytes per second. -1 removes it. Apache Kafka applies it a moment
-// later.
-func (f *fixture) setQuota(ctx context.Context, name string, rate float64) {
+// setQuota sets a quota of [limitedUser] to a rate in bytes per second, or removes the quota if the rate is -1. Apache
+// Kafka may apply the change only shortly after this function returns.
+func (f *fixture) setQuota(ctx context.Context, quotaKey string, rate float64) {
 	GinkgoHelper()
-	Expect(labclient.AlterQuota(ctx, f.Of(nil), labclient.Quota("user", limitedUser, name, rate))).
+	Expect(labclient.AlterQuota(ctx, f.Of(nil), labclient.Quota("user", limitedUser, quotaKey, rate))).
 		To(HaveField("Code", BeZero()))
 }

@@ -10,18 +10,19 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// Apache Kafka notices the close of a muted connection only when its throttle time ends.
+// A connection is muted while the broker does not read from it because of throttling. This spec cannot run against
+// Apache Kafka, which notices that such a connection has closed only when its throttle time ends.
 var _ = Describe("A muted connection", Label("quotas"), stage.Needs(stage.Listing), func() {
 	It("stays listed, and frees its slot as soon as its client closes", func(ctx SpecContext) {
 		count := stage.Scale(50)
 		f := newFixture(ctx, 2)
-		f.setQuota(ctx, produceQuota, 1) // one record mutes a connection for hours
+		f.setQuota(ctx, produceQuota, 1) // At one byte per second, a single record mutes its connection for hours.
 
 		By("two groups of producers exceed the quota and are muted")
 		for _, name := range []string{"closing", "resetting"} {
 			f.connect(ctx, clientGroup{
 				name: name, user: limitedUser, count: count,
-				behaviour: fleet.Produce, every: 100 * time.Millisecond, recordSize: 10_000,
+				behaviour: fleet.Produce, requestInterval: 100 * time.Millisecond, recordSize: 10_000,
 			})
 			f.waitForCount(ctx, name, fleet.CountThrottled, count)
 		}
@@ -31,8 +32,8 @@ var _ = Describe("A muted connection", Label("quotas"), stage.Needs(stage.Listin
 		By("one group closes its connections, and the other resets them")
 		Expect(f.clients.Disconnect("closing", fleet.FIN)).To(Succeed())
 		Expect(f.clients.Disconnect("resetting", fleet.RST)).To(Succeed())
-		Eventually(ctx, f.Connections).WithTimeout(timeout).WithPolling(poll).Should(BeEmpty())
-		Eventually(ctx, f.Held).WithTimeout(timeout).WithPolling(poll).Should(BeEmpty())
+		Eventually(ctx, f.Connections).WithTimeout(timeout).WithPolling(pollInterval).Should(BeEmpty())
+		Eventually(ctx, f.Held).WithTimeout(timeout).WithPolling(pollInterval).Should(BeEmpty())
 		Expect(f.CloseWait(ctx)).To(BeZero())
 		Expect(f.Reconcile(ctx)).To(stage.BeExplained())
 	}, SpecTimeout(3*time.Minute))

@@ -14,18 +14,19 @@ import (
 
 // workload describes the producers of the user with the quota, and how long their rate is measured.
 type workload struct {
-	clients       int
-	windowSamples int // quota.window.num
+	clients int
+	// windowSamples is the broker's quota.window.num: the length of the quota window in one-second samples.
+	windowSamples int
 	measureFor    time.Duration
-	// round is the time in which the quota allows one request from every client. Each client sends again after its
-	// throttle time, so the clients exceed the quota by a fraction of about round divided by the quota window, on
-	// Apache Kafka too.
-	round time.Duration
+	// roundDuration is the time in which the quota allows one request from every client, so it determines the quota.
+	// Each client sends again as soon as its throttle time ends. Together the clients therefore exceed the quota by a
+	// fraction of about roundDuration divided by the quota window, as they do on Apache Kafka.
+	roundDuration time.Duration
 }
 
 var _ = Describe("A user's producer_byte_rate", Label("quotas"), func() {
-	small := workload{clients: 40, windowSamples: 3, measureFor: 3 * time.Second, round: 400 * time.Millisecond}
-	full := workload{clients: 1000, windowSamples: 21, measureFor: 42 * time.Second, round: 4 * time.Second}
+	small := workload{clients: 40, windowSamples: 3, measureFor: 3 * time.Second, roundDuration: 400 * time.Millisecond}
+	full := workload{clients: 1000, windowSamples: 21, measureFor: 42 * time.Second, roundDuration: 4 * time.Second}
 
 	It("is shared by 40 TLS clients, and another user is unaffected", func(ctx SpecContext) {
 		checkSharedQuota(ctx, small)
@@ -40,30 +41,32 @@ var _ = Describe("A user's producer_byte_rate", Label("quotas"), func() {
 	}, SpecTimeout(6*time.Minute))
 })
 
-// checkSharedQuota gives a user a quota of one fifth of the rate that its producers attempt, and checks their combined
-// rate. Each producer alone stays far below the quota.
+// checkSharedQuota gives one user a quota of a fifth of the rate that its producers attempt together. No single
+// producer attempts more than half of the quota. It checks that their combined rate is near the quota, that another
+// user is never throttled, and that removing the quota ends the throttling.
 func checkSharedQuota(ctx SpecContext, w workload, options ...stage.Option) {
 	const (
-		recordSize = 2000
-		otherSize  = 64 << 10
+		recordSize      = 2000
+		otherRecordSize = 64 << 10
 	)
-	count := max(stage.Scale(w.clients), 10)
+	clientCount := max(stage.Scale(w.clients), 10)
 	window := time.Duration(w.windowSamples) * time.Second
-	quota := math.Round(float64(count*recordSize) / w.round.Seconds())
+	quota := math.Round(float64(clientCount*recordSize) / w.roundDuration.Seconds())
 
 	f := newFixture(ctx, w.windowSamples, options...)
 	f.setQuota(ctx, produceQuota, quota)
 	f.connect(ctx, clientGroup{
-		name: limitedUser, user: limitedUser, count: count,
-		behaviour: fleet.Produce, every: w.round / 5, recordSize: recordSize,
+		name: limitedUser, user: limitedUser, count: clientCount,
+		behaviour: fleet.Produce, requestInterval: w.roundDuration / 5, recordSize: recordSize,
 	})
 	f.connect(ctx, clientGroup{
 		name: otherUser, user: otherUser, count: 4,
-		behaviour: fleet.Produce, every: time.Duration(otherSize / quota * float64(time.Second)), recordSize: otherSize,
+		behaviour: fleet.Produce, requestInterval: time.Duration(otherRecordSize / quota * float64(time.Second)),
+		recordSize: otherRecordSize,
 	})
 
 	By("the limited user's clients use up their first quota window and are throttled")
-	f.waitForCount(ctx, limitedUser, fleet.CountThrottled, count)
+	f.waitForCount(ctx, limitedUser, fleet.CountThrottled, clientCount)
 	f.runWithoutErrors(ctx, window, limitedUser, otherUser)
 	Expect(f.tally(otherUser).Counts[fleet.CountThrottled]).To(BeZero(), "throttled responses of the other user")
 
@@ -74,7 +77,7 @@ func checkSharedQuota(ctx SpecContext, w workload, options ...stage.Option) {
 	limitedTally, otherTally := f.tally(limitedUser), f.tally(otherUser)
 	seconds := time.Since(began).Seconds()
 	rate := float64(limitedTally.Counts[fleet.CountRecords]*recordSize) / seconds
-	otherRate := float64(otherTally.Counts[fleet.CountRecords]*otherSize) / seconds
+	otherRate := float64(otherTally.Counts[fleet.CountRecords]*otherRecordSize) / seconds
 	report.Attach(report.Figure{Name: "Quota", Value: quota, Unit: "B/s"})
 	report.Attach(report.Figure{
 		Name:  "Rate of the user with the quota",
@@ -91,7 +94,7 @@ func checkSharedQuota(ctx SpecContext, w workload, options ...stage.Option) {
 	Expect(rate/quota).To(And(BeNumerically(">", 0.5), BeNumerically("<", 1.5)),
 		"rate of the crowd divided by its quota")
 	Expect(limitedTally.Counts[fleet.CountThrottled]).To(BeNumerically(">", 0))
-	Expect(limitedTally.Connected).To(Equal(count))
+	Expect(limitedTally.Connected).To(Equal(clientCount))
 	Expect(otherTally.Counts[fleet.CountThrottled]).To(BeZero(), "throttled responses of the other user")
 	Expect(otherRate).To(BeNumerically(">", 0), "rate of the other user")
 
@@ -99,10 +102,10 @@ func checkSharedQuota(ctx SpecContext, w workload, options ...stage.Option) {
 	f.setQuota(ctx, produceQuota, -1)
 	Eventually(ctx, func() int {
 		f.resetTallies()
-		f.waitForCount(ctx, limitedUser, fleet.CountResponses, 3*count)
+		f.waitForCount(ctx, limitedUser, fleet.CountResponses, 3*clientCount)
 		return f.tally(limitedUser).Counts[fleet.CountThrottled]
 	}).WithTimeout(timeout).Should(BeZero(), "throttled responses")
-	Expect(f.tally(limitedUser).Connected).To(Equal(count))
+	Expect(f.tally(limitedUser).Connected).To(Equal(clientCount))
 }
 
 var _ = Describe("A user's consumer_byte_rate", Label("quotas"), func() {
@@ -111,7 +114,7 @@ var _ = Describe("A user's consumer_byte_rate", Label("quotas"), func() {
 			recordSize, records = 10_000, 300
 			quota, samples      = 200_000, 2
 			consumers           = 10
-			every               = 10 * time.Millisecond
+			requestInterval     = 10 * time.Millisecond
 		)
 		f := newFixture(ctx, samples)
 		f.setQuota(ctx, fetchQuota, quota)
@@ -119,7 +122,7 @@ var _ = Describe("A user's consumer_byte_rate", Label("quotas"), func() {
 		By("filling the topic")
 		f.connect(ctx, clientGroup{
 			name: "writers", user: otherUser, count: 10,
-			behaviour: fleet.Produce, every: every, recordSize: recordSize,
+			behaviour: fleet.Produce, requestInterval: requestInterval, recordSize: recordSize,
 		})
 		f.waitForCount(ctx, "writers", fleet.CountRecords, records)
 		Expect(f.clients.Disconnect("writers", fleet.FIN)).To(Succeed())
@@ -127,19 +130,21 @@ var _ = Describe("A user's consumer_byte_rate", Label("quotas"), func() {
 		By("both users consume, and the one without a quota reads everything")
 		began := time.Now()
 		f.connect(ctx, clientGroup{
-			name: limitedUser, user: limitedUser, count: consumers, behaviour: fleet.Consume, every: every,
+			name: limitedUser, user: limitedUser, count: consumers, behaviour: fleet.Consume,
+			requestInterval: requestInterval,
 		})
 		f.connect(ctx, clientGroup{
-			name: otherUser, user: otherUser, count: consumers, behaviour: fleet.Consume, every: every,
+			name: otherUser, user: otherUser, count: consumers, behaviour: fleet.Consume,
+			requestInterval: requestInterval,
 		})
 		f.waitForCount(ctx, otherUser, fleet.CountRecords, consumers*records)
 
 		By("the throttled consumers keep making progress")
 		f.waitForCount(ctx, limitedUser, fleet.CountRecords, 3*quota/recordSize)
-		got := f.tally(limitedUser)
-		Expect(got.Counts[fleet.CountThrottled]).To(BeNumerically(">", 0))
-		Expect(got.Counts[fleet.CountErrors]).To(BeZero(), got.LastError)
-		Expect(got.Counts[fleet.CountRecords]*recordSize).To(BeNumerically("<",
+		limitedTally := f.tally(limitedUser)
+		Expect(limitedTally.Counts[fleet.CountThrottled]).To(BeNumerically(">", 0))
+		Expect(limitedTally.Counts[fleet.CountErrors]).To(BeZero(), limitedTally.LastError)
+		Expect(limitedTally.Counts[fleet.CountRecords]*recordSize).To(BeNumerically("<",
 			1.5*quota*(time.Since(began).Seconds()+samples)), "bytes read")
 		Expect(f.tally(otherUser).Counts[fleet.CountThrottled]).To(BeZero(), "throttled responses of the other user")
 	}, SpecTimeout(stage.Within(3*time.Minute)))
