@@ -17,8 +17,9 @@ var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.
 		uniqueClient := func(i int) fleet.Group {
 			g := s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, 1)
 			g.Source = s.Network("10.1.0.0/16").At(fmt.Sprintf("10.1.%d.%d", i/250, i%250+1))
-			g.ClientID, g.Software, g.SoftwareVersion = fmt.Sprintf("id-%d", i), fmt.Sprintf("tool-%d",
-				i), fmt.Sprintf("%d.0", i)
+			g.ClientID = fmt.Sprintf("id-%d", i)
+			g.Software = fmt.Sprintf("tool-%d", i)
+			g.SoftwareVersion = fmt.Sprintf("%d.0", i)
 			return g
 		}
 

@@ -47,8 +47,9 @@ func reconnectAfterRestart(ctx SpecContext, backlog, clientCount int, frozenFor 
 	listenerDropsBefore := s.Port(ctx, "PLAINTEXT").Overflows
 	thaw := s.Freeze(ctx)
 	reconnecting := s.NewFleet()
+	plan.Parallel = 300
 	// The timeout is long because the kernel retransmits a dropped SYN only after 1, 3, 7, 15 and 31 seconds.
-	plan.Parallel, plan.Timeout = 300, time.Minute
+	plan.Timeout = time.Minute
 	var opening sync.WaitGroup
 	opening.Go(func() {
 		defer GinkgoRecover()
