@@ -85,7 +85,10 @@ func pollFirstValue(ctx context.Context, c *kgo.Client) string {
 // READ on the group.
 func heartbeatProbe(group string) probe {
 	req := kmsg.NewPtrHeartbeatRequest()
-	req.Version, req.Group, req.MemberID, req.Generation = 4, group, "nobody", 1
+	req.Version = 4
+	req.Group = group
+	req.MemberID = "nobody"
+	req.Generation = 1
 	return probe{req, typedCode(func(r *kmsg.HeartbeatResponse) int16 { return r.ErrorCode })}
 }
 
@@ -93,7 +96,8 @@ func heartbeatProbe(group string) probe {
 // group.
 func offsetFetchProbe(group string) probe {
 	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Version, req.Group = 7, group
+	req.Version = 7
+	req.Group = group
 	return probe{req, typedCode(func(r *kmsg.OffsetFetchResponse) int16 { return r.ErrorCode })}
 }
 
@@ -101,11 +105,15 @@ func offsetFetchProbe(group string) probe {
 // topic. The request needs READ on the group and, except on Kafka 3, DESCRIBE on the topic.
 func consumerHeartbeatProbe(group, topic string) probe {
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	req.Version, req.Group, req.MemberID, req.RebalanceTimeoutMillis = 1, group, "WBfmLrZlQOGZ9cC6TQSQrg", 10_000
+	req.Version = 1
+	req.Group = group
+	req.MemberID = "WBfmLrZlQOGZ9cC6TQSQrg"
+	req.RebalanceTimeoutMillis = 10_000
 	if isEarlyAccess() {
 		req.Version, req.MemberID = 0, "" // In version 0, the broker assigns the member ID.
 	}
-	req.SubscribedTopicNames, req.Topics = []string{topic}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	req.SubscribedTopicNames = []string{topic}
+	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	return probe{req, typedCode(func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode })}
 }
 

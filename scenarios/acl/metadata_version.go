@@ -26,7 +26,9 @@ func setMetadataVersion(ctx context.Context, s *stage.Stage, level int16, upgrad
 	GinkgoHelper()
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	update := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-	update.Feature, update.MaxVersionLevel, update.UpgradeType = "metadata.version", level, upgradeType
+	update.Feature = "metadata.version"
+	update.MaxVersionLevel = level
+	update.UpgradeType = upgradeType
 	req.FeatureUpdates = append(req.FeatureUpdates, update)
 	resp := s.Ask(ctx, req).(*kmsg.UpdateFeaturesResponse) //nolint:forcetypeassert // the response type matches the request
 	if resp.ErrorMessage != nil {

@@ -100,9 +100,12 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 // createTopicProbe returns a probe that creates a topic. The request needs CREATE on the cluster or on the topic.
 func createTopicProbe(topic string) probe {
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version, req.TimeoutMillis = 5, 30_000
+	req.Version = 5
+	req.TimeoutMillis = 30_000
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = topic, 1, 1
+	t.Topic = topic
+	t.NumPartitions = 1
+	t.ReplicationFactor = 1
 	req.Topics = append(req.Topics, t)
 	return probe{req, typedCode(func(r *kmsg.CreateTopicsResponse) int16 { return r.Topics[0].ErrorCode })}
 }

@@ -57,8 +57,10 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		By("removing the ACL denies the session's next fetch")
 		s.Revoke(ctx, rule)
 		nextFetch := fetchRequest("orders", 0)
+		nextFetch.SessionID = session.SessionID
+		nextFetch.SessionEpoch = 1
 		// A fetch that names no topics reads the partitions that are already in the session.
-		nextFetch.SessionID, nextFetch.SessionEpoch, nextFetch.Topics = session.SessionID, 1, nil
+		nextFetch.Topics = nil
 		resp, err = alice.fleet.Call(ctx, 0, nextFetch)
 		Expect(err).NotTo(HaveOccurred())
 		Expect(fetchErrorCode(resp.(*kmsg.FetchResponse))).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code)) //nolint:forcetypeassert // the response type matches the request

@@ -46,7 +46,9 @@ func firstErrorCode(codes ...int16) int16 {
 // produceProbe returns a probe that produces one record to partition 0. The request needs WRITE on the topic.
 func produceProbe(topic string) probe {
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = 9, 1, 30_000
+	req.Version = 9
+	req.Acks = 1
+	req.TimeoutMillis = 30_000
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic = topic
 	partition := kmsg.NewProduceRequestTopicPartition()
@@ -76,12 +78,17 @@ func fetchErrorCode(r *kmsg.FetchResponse) int16 {
 // broker waits up to maxWait for a record.
 func fetchRequest(topic string, maxWait time.Duration) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.MaxWaitMillis, req.MaxBytes = 11, -1, int32(maxWait.Milliseconds()), 1<<20
-	req.MinBytes, req.SessionEpoch = 1, -1
+	req.Version = 11
+	req.ReplicaID = -1
+	req.MaxWaitMillis = int32(maxWait.Milliseconds())
+	req.MaxBytes = 1 << 20
+	req.MinBytes = 1
+	req.SessionEpoch = -1
 	t := kmsg.NewFetchRequestTopic()
 	t.Topic = topic
 	partition := kmsg.NewFetchRequestTopicPartition()
-	partition.PartitionMaxBytes, partition.CurrentLeaderEpoch = 1<<20, -1
+	partition.PartitionMaxBytes = 1 << 20
+	partition.CurrentLeaderEpoch = -1
 	t.Partitions = append(t.Partitions, partition)
 	req.Topics = append(req.Topics, t)
 	return req
@@ -95,7 +102,8 @@ func describeTopicProbe(topic string) probe { return metadataProbe(topic, false)
 // to create a missing topic.
 func metadataProbe(topic string, autoCreate bool) probe {
 	req := kmsg.NewPtrMetadataRequest()
-	req.Version, req.AllowAutoTopicCreation = 9, autoCreate
+	req.Version = 9
+	req.AllowAutoTopicCreation = autoCreate
 	t := kmsg.NewMetadataRequestTopic()
 	t.Topic = &topic
 	req.Topics = append(req.Topics, t)
@@ -106,7 +114,10 @@ func metadataProbe(topic string, autoCreate bool) probe {
 // client a member. The request needs READ on the group.
 func joinGroupProbe(group string) probe {
 	req := kmsg.NewPtrJoinGroupRequest()
-	req.Version, req.Group, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 5, group, 10_000, 10_000
+	req.Version = 5
+	req.Group = group
+	req.SessionTimeoutMillis = 10_000
+	req.RebalanceTimeoutMillis = 10_000
 	req.ProtocolType = "consumer"
 	p := kmsg.NewJoinGroupRequestProtocol()
 	p.Name = "range"
@@ -117,7 +128,8 @@ func joinGroupProbe(group string) probe {
 // describeGroupProbe returns a probe that describes a group. The request needs DESCRIBE on the group.
 func describeGroupProbe(group string) probe {
 	req := kmsg.NewPtrDescribeGroupsRequest()
-	req.Version, req.Groups = 4, []string{group}
+	req.Version = 4
+	req.Groups = []string{group}
 	return probe{req, typedCode(func(r *kmsg.DescribeGroupsResponse) int16 { return r.Groups[0].ErrorCode })}
 }
 
@@ -125,7 +137,9 @@ func describeGroupProbe(group string) probe {
 // IDEMPOTENT_WRITE on the cluster, or WRITE on at least one topic.
 func idempotenceProbe() probe {
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.Version, req.ProducerID, req.ProducerEpoch = 4, -1, -1
+	req.Version = 4
+	req.ProducerID = -1
+	req.ProducerEpoch = -1
 	return probe{req, typedCode(func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })}
 }
 
@@ -134,6 +148,7 @@ func idempotenceProbe() probe {
 func transactionProbe(id string) probe {
 	p := idempotenceProbe()
 	req := p.request.(*kmsg.InitProducerIDRequest) //nolint:forcetypeassert // idempotenceProbe builds this type
-	req.TransactionalID, req.TransactionTimeoutMillis = &id, 10_000
+	req.TransactionalID = &id
+	req.TransactionTimeoutMillis = 10_000
 	return p
 }

@@ -70,7 +70,8 @@ func (c *userClients) errorCodes(ctx context.Context, p probe) map[string]int16 
 			Expect(err).NotTo(HaveOccurred(), "from %s", address)
 			return p.errorCode(resp)
 		}
-		if codes[address] = send(); isCoordinatorPending(codes[address]) {
+		codes[address] = send()
+		if isCoordinatorPending(codes[address]) {
 			c.stage.Coordinators(ctx)
 			Eventually(func() int16 {
 				codes[address] = send()
