@@ -55,7 +55,11 @@ func upsertUser(ctx context.Context, broker kmsg.Requestor, name string, salt []
 	const sha256, keySize, iterations = 1, 32, 4096
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	upsertion := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
-	upsertion.Name, upsertion.Mechanism, upsertion.Iterations, upsertion.Salt, upsertion.SaltedPassword = name, sha256, iterations, salt, make([]byte, keySize)
+	upsertion.Name = name
+	upsertion.Mechanism = sha256
+	upsertion.Iterations = iterations
+	upsertion.Salt = salt
+	upsertion.SaltedPassword = make([]byte, keySize)
 	req.Upsertions = append(req.Upsertions, upsertion)
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {

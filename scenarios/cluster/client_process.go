@@ -62,7 +62,8 @@ func recordOutputLine(j *journal, lib library, line string) bool {
 		j.recordConsumed(lib, strings.TrimPrefix(line, "got "))
 		return true
 	}
-	if words[0] != "acked" && words[0] != "refused" || len(words) < fieldCount {
+	isProduceResult := words[0] == "acked" || words[0] == "refused"
+	if !isProduceResult || len(words) < fieldCount {
 		return false
 	}
 	partition, err := strconv.ParseInt(words[1], 10, 32)

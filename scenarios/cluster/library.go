@@ -122,8 +122,9 @@ func (b javaBuild) command(options ...string) []string {
 // archive. It first deletes all cached builds.
 func (b javaBuild) compile(ctx context.Context) error {
 	const noBroker = "127.0.0.1:1"
-	sourceFile, classes, emptyConfig := filepath.Join(b.dir, "Load.java"), filepath.Join(b.dir,
-		"classes"), filepath.Join(b.dir, "none.properties")
+	sourceFile := filepath.Join(b.dir, "Load.java")
+	classes := filepath.Join(b.dir, "classes")
+	emptyConfig := filepath.Join(b.dir, "none.properties")
 	// Removing the parent directory also deletes the cached builds for other Kafka versions and older sources.
 	if err := errors.Join(os.RemoveAll(filepath.Dir(b.dir)), os.MkdirAll(classes, 0o700)); err != nil {
 		return err
