@@ -60,7 +60,8 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 			groups = append(groups, f.Group(clientNet, login.Listener, login.User, perListener))
 		}
 		clients := f.Connect(ctx, groups...)
-		requests, memory := pushRequests(clients), f.Memory(ctx)
+		requests := pushRequests(clients)
+		memory := f.Memory(ctx)
 		// This call discards the latencies that were measured while the pushing clients connected.
 		_, err = bystanders.Latencies()
 		Expect(err).NotTo(HaveOccurred())

@@ -47,11 +47,11 @@ type recordedConn struct {
 func (c *recordedConn) Write(b []byte) (int, error) {
 	c.recorder.mu.Lock()
 	c.partialRequest = append(c.partialRequest, b...)
-	for len(c.partialRequest) >= 12 && len(c.partialRequest) >= 4+int(binary.BigEndian.Uint32(c.partialRequest)) {
+	for len(c.partialRequest) >= 12 && len(c.partialRequest) >= frameSize(c.partialRequest) {
 		key := int16(binary.BigEndian.Uint16(c.partialRequest[4:]))
 		c.requestKeys[int32(binary.BigEndian.Uint32(c.partialRequest[8:]))] = key
 		c.recorder.events = append(c.recorder.events, event{c.index, key, false})
-		c.partialRequest = c.partialRequest[4+int(binary.BigEndian.Uint32(c.partialRequest)):]
+		c.partialRequest = c.partialRequest[frameSize(c.partialRequest):]
 	}
 	c.recorder.mu.Unlock()
 	return c.Conn.Write(b)
@@ -64,13 +64,16 @@ func (c *recordedConn) Read(b []byte) (int, error) {
 	c.recorder.mu.Lock()
 	defer c.recorder.mu.Unlock()
 	c.partialResponse = append(c.partialResponse, b[:n]...)
-	for len(c.partialResponse) >= 8 && len(c.partialResponse) >= 4+int(binary.BigEndian.Uint32(c.partialResponse)) {
+	for len(c.partialResponse) >= 8 && len(c.partialResponse) >= frameSize(c.partialResponse) {
 		key := c.requestKeys[int32(binary.BigEndian.Uint32(c.partialResponse[4:]))]
 		c.recorder.events = append(c.recorder.events, event{c.index, key, true})
-		c.partialResponse = c.partialResponse[4+int(binary.BigEndian.Uint32(c.partialResponse)):]
+		c.partialResponse = c.partialResponse[frameSize(c.partialResponse):]
 	}
 	return n, err
 }
+
+// frameSize returns the size of the frame that starts in buf, including its four-byte length field.
+func frameSize(buf []byte) int { return 4 + int(binary.BigEndian.Uint32(buf)) }
 
 func (r *recorder) allEvents() []event {
 	r.mu.Lock()
