@@ -79,7 +79,8 @@ func afterLogin(password string, nextStep func(*attackConn) error) func(*attackC
 			return fmt.Errorf("SASL: %w", err)
 		}
 		token := kmsg.NewPtrSASLAuthenticateRequest()
-		token.Version, token.SASLAuthBytes = 1, []byte("\x00bob\x00"+password)
+		token.Version = 1
+		token.SASLAuthBytes = []byte("\x00bob\x00" + password)
 		if err := a.roundTrip(token); err != nil {
 			return fmt.Errorf("SASL: %w", err)
 		}

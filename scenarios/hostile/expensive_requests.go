@@ -31,20 +31,25 @@ var _ = Describe("Clients that send very expensive requests", Label("hostile"), 
 		}
 
 		createTopics := kmsg.NewPtrCreateTopicsRequest()
-		createTopics.Version, createTopics.TimeoutMillis = 5, 1000
+		createTopics.Version = 5
+		createTopics.TimeoutMillis = 1000
 		for i := range 100 {
 			t := kmsg.NewCreateTopicsRequestTopic()
-			t.Topic, t.NumPartitions, t.ReplicationFactor = fmt.Sprintf("huge-%d", i), 0x7fffffff, 1
+			t.Topic = fmt.Sprintf("huge-%d", i)
+			t.NumPartitions = 0x7fffffff
+			t.ReplicationFactor = 1
 			createTopics.Topics = append(createTopics.Topics, t)
 		}
 
 		listOffsets := kmsg.NewPtrListOffsetsRequest()
-		listOffsets.Version, listOffsets.ReplicaID = 4, -1
+		listOffsets.Version = 4
+		listOffsets.ReplicaID = -1
 		t := kmsg.NewListOffsetsRequestTopic()
 		t.Topic = "big"
 		for i := range int32(100_000) {
 			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = i, -1
+			p.Partition = i
+			p.Timestamp = -1
 			t.Partitions = append(t.Partitions, p)
 		}
 		listOffsets.Topics = append(listOffsets.Topics, t)
@@ -135,11 +140,16 @@ var _ = Describe("Clients that send very expensive requests", Label("hostile"), 
 // hugeFetchRequest returns a Fetch for up to 2 GiB of a topic's first partition.
 func hugeFetchRequest(topic string) kmsg.Request {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.ReplicaID = 11, 100, 1, 0x7fffffff, -1
+	req.Version = 11
+	req.MaxWaitMillis = 100
+	req.MinBytes = 1
+	req.MaxBytes = 0x7fffffff
+	req.ReplicaID = -1
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.PartitionMaxBytes = 0x7fffffff
 	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.Partitions = topic, append(t.Partitions, p)
+	t.Topic = topic
+	t.Partitions = append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	return req
 }

@@ -163,11 +163,14 @@ const kafkaPreallocates = "Kafka allocates what a frame's length claims"
 // exist.
 func produceRequest(batch []byte) kmsg.Request {
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = 9, -1, 1000
+	req.Version = 9
+	req.Acks = -1
+	req.TimeoutMillis = 1000
 	p := kmsg.NewProduceRequestTopicPartition()
 	p.Records = batch
 	t := kmsg.NewProduceRequestTopic()
-	t.Topic, t.Partitions = "attacked", append(t.Partitions, p)
+	t.Topic = "attacked"
+	t.Partitions = append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	return req
 }
