@@ -85,11 +85,13 @@ func (m *limitMonitor) sample(ctx context.Context) {
 		}
 		current := m.check(kernel)
 		if attempt > 0 {
+			// Keep only the kinds of violation that all earlier readings had too.
 			current = slices.DeleteFunc(current, func(violation string) bool {
 				return !slices.Contains(violationKinds(persistent), violationKind(violation))
 			})
 		}
-		if persistent = current; len(persistent) == 0 {
+		persistent = current
+		if len(persistent) == 0 {
 			return
 		}
 	}
@@ -125,7 +127,10 @@ func (m *limitMonitor) check(kernel *protocol.DescribeKernelResponse) []string {
 	var waitingCapacity int64
 	for i := range kernel.Ports {
 		port := &kernel.Ports[i]
-		if !slices.ContainsFunc(m.listenerNames, func(name string) bool { return strings.EqualFold(name, port.ListenerName) }) || port.Broker == nil {
+		isMonitored := slices.ContainsFunc(m.listenerNames, func(name string) bool {
+			return strings.EqualFold(name, port.ListenerName)
+		})
+		if !isMonitored || port.Broker == nil {
 			continue
 		}
 		established += port.Gauge.Established

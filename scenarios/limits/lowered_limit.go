@@ -130,7 +130,8 @@ func connectedIDs(clients *fleet.Fleet) []int {
 // metadataRequest returns a Metadata request for no topics, which has no side effects.
 func metadataRequest() kmsg.Request {
 	req := kmsg.NewPtrMetadataRequest()
-	req.Version, req.Topics = 7, []kmsg.MetadataRequestTopic{}
+	req.Version = 7
+	req.Topics = []kmsg.MetadataRequestTopic{}
 	return req
 }
 

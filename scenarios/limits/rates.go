@@ -239,7 +239,9 @@ func (f *fixture) timeline(
 	GinkgoHelper()
 	address := r.Local.Addr().String()
 	req := protocol.NewPtrDescribeConnectionTimelineRequest()
-	req.AddressFilter, req.ClientPort, req.Most = &address, int32(r.Local.Port()), 1
+	req.AddressFilter = &address
+	req.ClientPort = int32(r.Local.Port())
+	req.Most = 1
 	resp, ok := f.Ask(ctx, req).(*protocol.DescribeConnectionTimelineResponse)
 	Expect(ok).To(BeTrue())
 	Expect(resp.ErrorCode).To(BeZero(), "%v", resp.ErrorMessage)

@@ -21,8 +21,8 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 		monitor := f.monitorLimit(ctx, 30, tlsListeners()...)
 
 		By("clients that are silent, or stop in the middle of a ClientHello, fill the limit")
-		silent, halfHello := f.Group(clientNet, ssl, stage.Nobody, 15), f.Group(clientNet,
-			secondTLSListener(), "alice", 15)
+		silent := f.Group(clientNet, ssl, stage.Nobody, 15)
+		halfHello := f.Group(clientNet, secondTLSListener(), "alice", 15)
 		silent.Behaviour, halfHello.Behaviour = fleet.Silent, fleet.HalfHello
 		begin := time.Now()
 		quietClients := f.Connect(ctx, silent, halfHello)
