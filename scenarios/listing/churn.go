@@ -53,8 +53,11 @@ func (s *snapshot) contradictions(clients []fleet.Record, closeLag time.Duration
 		listed[rowEndpoint] = true
 		hadClient := false
 		for _, c := range byEndpoint[rowEndpoint] {
-			hadClient = hadClient ||
-				c.Started.Before(s.received) && (c.Ended.IsZero() || c.Ended.Add(closeLag).After(s.requested))
+			startedBeforeResponse := c.Started.Before(s.received)
+			mayStillBeListed := c.Ended.IsZero() || c.Ended.Add(closeLag).After(s.requested)
+			if startedBeforeResponse && mayStillBeListed {
+				hadClient = true
+			}
 		}
 		if !hadClient {
 			problems = append(problems, fmt.Sprintf("%v is listed but no client had that address then", rowEndpoint))
@@ -62,9 +65,9 @@ func (s *snapshot) contradictions(clients []fleet.Record, closeLag time.Duration
 	}
 	for i := range clients {
 		c := &clients[i]
-		upThroughout := c.Ready > 0 && c.Started.Add(c.Ready).Before(s.requested) &&
-			(c.Ended.IsZero() || c.Ended.After(s.received))
-		if upThroughout && !listed[endpoint{c.Local, c.Listener}] {
+		upBeforeRequest := c.Ready > 0 && c.Started.Add(c.Ready).Before(s.requested)
+		upAfterResponse := c.Ended.IsZero() || c.Ended.After(s.received)
+		if upBeforeRequest && upAfterResponse && !listed[endpoint{c.Local, c.Listener}] {
 			problems = append(problems, fmt.Sprintf("%v (%s) was up all the time but is not listed", c.Local, c.Group))
 		}
 	}

@@ -63,7 +63,8 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 		sendGarbage("9092", "\x7f\xff\xff\xff", "PLAINTEXT", "oversize_frame")
 		sendGarbage("9093", "GET / HTTP/1.1\r\n\r\n", "SSL", "plaintext_on_tls")
 		wrongPassword := s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "bob", 3)
-		wrongPassword.Password, wrongPassword.Principal = "wrong", ""
+		wrongPassword.Password = "wrong"
+		wrongPassword.Principal = ""
 		refused := s.Open(ctx, fleet.Plan{Groups: []fleet.Group{wrongPassword}})
 		wantReason(refused.Records(), "authentication_failed")
 

@@ -101,7 +101,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		for i, listener := range []string{"PLAINTEXT", "SSL", "SASL_SSL", "SASL_PLAINTEXT"} {
 			for _, prefix := range []string{"10.1.0.0/24", "fd00:1::/64"} {
 				g := s.Group(prefix, listener, []string{stage.Nobody, "alice", "bob", "alice"}[i], 6)
-				g.Software, g.SoftwareVersion, g.ClientID = fmt.Sprintf("tool-%d", i%3), "2.0", "who-"+listener
+				g.Software = fmt.Sprintf("tool-%d", i%3)
+				g.SoftwareVersion = "2.0"
+				g.ClientID = "who-" + listener
 				groups = append(groups, g)
 			}
 		}

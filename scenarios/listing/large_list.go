@@ -29,7 +29,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		Expect(err).NotTo(HaveOccurred())
 		Expect(workerRecords).To(HaveEach(HaveField("Outcome", fleet.Up)))
 		load := s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, stage.Scale(1000))
-		load.Behaviour, load.Every, load.Topic = fleet.Produce, 2*time.Second, "load"
+		load.Behaviour = fleet.Produce
+		load.Every = 2 * time.Second
+		load.Topic = "load"
 		producers := s.Fleet(ctx, load)
 		stage.AllUp(producers)
 		Eventually(producers.Records).WithContext(ctx).WithTimeout(time.Minute).

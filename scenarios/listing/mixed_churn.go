@@ -41,11 +41,13 @@ func mixedGroupsWithSilent(s *stage.Stage, clientCount int, prefixes ...string) 
 		for i := range active {
 			active[i].Software, active[i].SoftwareVersion = "mixed", string(rune('1'+i))
 		}
-		silentPlain, silentTLS := s.Group(prefix, "PLAINTEXT", stage.Nobody, tenth), s.Group(prefix, "SSL",
-			stage.Nobody, tenth)
-		silentPlain.Behaviour, silentPlain.Name = fleet.Silent, "silent at "+silentPlain.Name
-		silentTLS.Behaviour, silentTLS.Name, silentTLS.Principal = fleet.Silent, "silent at "+
-			silentTLS.Name, principalBeforeHandshake()
+		silentPlain := s.Group(prefix, "PLAINTEXT", stage.Nobody, tenth)
+		silentTLS := s.Group(prefix, "SSL", stage.Nobody, tenth)
+		silentPlain.Behaviour = fleet.Silent
+		silentPlain.Name = "silent at " + silentPlain.Name
+		silentTLS.Behaviour = fleet.Silent
+		silentTLS.Name = "silent at " + silentTLS.Name
+		silentTLS.Principal = principalBeforeHandshake()
 		groups = append(groups, append(active, silentPlain, silentTLS)...)
 	}
 	return groups

@@ -66,7 +66,9 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		var summaries map[string]clientSummary
 		connections := 0
 		Eventually(func() int { // Repeat the command, because the consumers join their group asynchronously.
-			output.Clients, summaries, connections = nil, map[string]clientSummary{}, 0
+			output.Clients = nil
+			summaries = map[string]clientSummary{}
+			connections = 0
 			out := s.Command(ctx, "connections",
 				"clients", "--format", "json", "--bootstrap-server", s.Bootstrap("PLAINTEXT"))
 			Expect(json.Unmarshal([]byte(out), &output)).To(Succeed(), out)

@@ -15,7 +15,9 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"), stage.Broker("connections.max.reauth.ms=2000"))
 		busy := func(prefix, listener, user string, count int) fleet.Group {
 			g := s.Group(prefix, listener, user, count)
-			g.Behaviour, g.Every, g.NoReauth = fleet.Metadata, 200*time.Millisecond, true
+			g.Behaviour = fleet.Metadata
+			g.Every = 200 * time.Millisecond
+			g.NoReauth = true
 			return g
 		}
 		sessions := s.Fleet(ctx, busy("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 50),

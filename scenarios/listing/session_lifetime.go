@@ -21,7 +21,8 @@ import (
 func authenticate(ctx context.Context, clients *fleet.Fleet, id int, version int16, user string) time.Duration {
 	GinkgoHelper()
 	req := kmsg.NewPtrSASLAuthenticateRequest()
-	req.Version, req.SASLAuthBytes = version, []byte("\x00"+user+"\x00"+user+"-secret")
+	req.Version = version
+	req.SASLAuthBytes = []byte("\x00" + user + "\x00" + user + "-secret")
 	raw, err := clients.Call(ctx, id, req)
 	Expect(err).NotTo(HaveOccurred())
 	resp, ok := raw.(*kmsg.SASLAuthenticateResponse)

@@ -62,7 +62,8 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		retrying := s.NewFleet()
 		churnCtx, stop := context.WithTimeout(ctx, duration)
 		defer stop()
-		begin, cpu := time.Now(), s.CPU(ctx)
+		begin := time.Now()
+		cpuBefore := s.CPU(ctx)
 		// At scale 1, this rate corresponds to 20 clients that each retry after 100 ms.
 		waitForChurn := suitekit.ChurnInBackground(churnCtx, retrying, fleet.Churn{
 			Plan: fleet.Plan{Rate: float64(stage.Scale(200)), Groups: []fleet.Group{bad}},
@@ -72,7 +73,8 @@ var _ = Describe("Good clients", Label("listing"), func() {
 			Expect(s.ListWhere(ctx, admin.ListFilter{Principal: new("User:alice")})).To(HaveLen(20))
 		}
 		waitForChurn()
-		took, cpu := time.Since(begin), s.CPU(ctx)-cpu
+		took := time.Since(begin)
+		cpu := s.CPU(ctx) - cpuBefore
 		duringRetries := stage.Since(goodClients.Latencies()[fleet.RequestLatency], baseline)
 
 		By("every handshake with that certificate failed")
