@@ -25,7 +25,9 @@ subnets: {clients: {cidr: 10.1.0.0/29}, office: {cidr: 10.2.0.0/24}}
 %s`, kind, more))
 }
 
-// upBenchLabFromText brings up a lab with a node "broker" of kind, and the subnets "clients" and "office".
+// upBenchLabFromText brings up the lab that text describes under a unique name, and removes it when t ends. It writes
+// the lab file to dir. kind is the kind of the lab's broker node: for "kafka", t is skipped unless Apache Kafka is
+// installed.
 func upBenchLabFromText(t *testing.T, kind, dir, text string) benchLab {
 	t.Helper()
 	needRoot(t)
@@ -65,7 +67,8 @@ func (l benchLab) configure(t *testing.T, setting string, entity ...string) {
 	t.Cleanup(func() { alter(false, "--delete-config", key) })
 }
 
-// bench measures the listener SSL from the clients' network.
+// bench runs "brokerlab bench connections" from the lab's subnet "clients", and returns the saved result. It measures
+// the SSL listener unless args has a --listener flag.
 func (l benchLab) bench(t *testing.T, args ...string) benchResult {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "run.json")

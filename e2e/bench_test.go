@@ -77,8 +77,8 @@ func runLongIn(t *testing.T, dir string, args ...string) *process {
 // expectNoBenchLab fails the test if a temporary lab of the bench process pid still exists.
 func expectNoBenchLab(t *testing.T, pid int) {
 	t.Helper()
-	if left, _ := filepath.Glob(fmt.Sprintf("/run/brokerlab/bench-%d-*", pid)); len(left) > 0 {
-		t.Errorf("%v is there, want the lab removed", left)
+	if leftovers, _ := filepath.Glob(fmt.Sprintf("/run/brokerlab/bench-%d-*", pid)); len(leftovers) > 0 {
+		t.Errorf("%v is there, want the lab removed", leftovers)
 	}
 }
 

@@ -60,7 +60,8 @@ type result struct {
 	code           int
 }
 
-// run runs a command until it exits. It fails t only if the command cannot be run at all.
+// run runs a command until it exits, and kills it after kit.Timeout. It fails t if the command cannot be run at all,
+// but not for a nonzero exit status.
 func run(t *testing.T, stdin, name string, args ...string) result {
 	t.Helper()
 	// Ignore the cancellation of the test's context, because cleanups run commands after it has been cancelled.
@@ -139,7 +140,8 @@ func startIn(t *testing.T, dir string, args ...string) *process {
 // logTail returns the last lines of the process's output.
 func (p *process) logTail() string { return kit.LastLines(p.log.String(), kit.LogTailLines) }
 
-// stop sends sig and waits for the process to exit.
+// stop sends sig and waits for the process to exit, unless it has exited already. After two minutes it kills the
+// process and fails t.
 func (p *process) stop(t *testing.T, sig syscall.Signal) {
 	t.Helper()
 	select {

@@ -16,13 +16,14 @@ type broker struct {
 	*process
 	pki  kit.PKI
 	dir  string
-	port map[string]int // by protocol
+	port map[string]int // the port of each listener, by security protocol
 }
 
 func protocols() []string { return []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} }
 
-// startBroker starts a broker with more lines added to its properties, and waits until it accepts connections.
-func startBroker(t *testing.T, more ...string) *broker {
+// startBroker starts a broker with extraProperties appended to its server.properties, and waits until it accepts
+// connections.
+func startBroker(t *testing.T, extraProperties ...string) *broker {
 	t.Helper()
 	dir := t.TempDir()
 	pki, err := kit.NewPKI(dir, "e2e")
@@ -53,7 +54,7 @@ func startBroker(t *testing.T, more ...string) *broker {
 		"listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
 		"kernel.accounting=auto",
 	}
-	properties := writeFile(t, dir, "server.properties", strings.Join(append(config, more...), "\n")+"\n")
+	properties := writeFile(t, dir, "server.properties", strings.Join(append(config, extraProperties...), "\n")+"\n")
 	b.process = start(t, "broker", "--config", properties)
 	b.awaitReady(t)
 	return b
@@ -105,11 +106,11 @@ func (b *broker) clientProperties(t *testing.T, protocol string, mTLS bool) stri
 	return writeFile(t, b.dir, strings.ToLower(protocol)+"-client.properties", strings.Join(lines, "\n")+"\n")
 }
 
-// kcatArgs returns the arguments with which kcat connects to b over protocol, followed by more.
-func (b *broker) kcatArgs(protocol string, more ...string) []string {
+// kcatArgs returns the arguments with which kcat connects to b over protocol, followed by extraArgs.
+func (b *broker) kcatArgs(protocol string, extraArgs ...string) []string {
 	args := []string{"-b", b.address(protocol), "-X", "security.protocol=" + protocol, "-X", "ssl.ca.location=" + b.pki.CA}
 	if strings.HasPrefix(protocol, "SASL") {
 		args = append(args, "-X", "sasl.mechanisms=PLAIN", "-X", "sasl.username=alice", "-X", "sasl.password=alice-secret")
 	}
-	return append(args, more...)
+	return append(args, extraArgs...)
 }

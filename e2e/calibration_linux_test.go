@@ -42,7 +42,8 @@ type situation struct {
 	stalls bool
 }
 
-// behaviour holds the measurements of one group, from the kernel and from the group itself.
+// behaviour holds the measurements of one client group: the number of its applications that work, and its connections
+// and connection attempts.
 type behaviour struct {
 	working               int
 	connections, attempts float64

@@ -12,8 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// initExampleLab generates a lab file from examples/acls and returns its path. Each test passes its own name for the
-// file.
+// initExampleLab generates the lab file name.yaml from examples/acls in a temporary directory, and returns its path.
 func initExampleLab(t *testing.T, name string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), name+".yaml")

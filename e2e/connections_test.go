@@ -19,7 +19,7 @@ func runInBackground(t *testing.T, name string, args ...string) {
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("start %s: %v", name, err)
 	}
-	t.Cleanup(func() { _ = cmd.Wait() }) // the cancellation of the test's context has killed it
+	t.Cleanup(func() { _ = cmd.Wait() }) // the test's context is cancelled before cleanups run, which kills the client
 }
 
 func TestTheClientConnectionsScriptAcceptsTheKIPsFlags(t *testing.T) {

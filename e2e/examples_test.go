@@ -59,12 +59,12 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	command := regexp.MustCompile(`(?m)^# {3}(.*)$`)
-	var seen []string
+	var exampleNames []string
 	for _, file := range files {
 		name := filepath.Base(file)
-		seen = append(seen, name)
+		exampleNames = append(exampleNames, name)
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // the examples share no lab name or host port, and they mostly wait
+			t.Parallel() // the examples share no lab name or host port, and they spend most of their time waiting
 			want := exampleOutputs()[name]
 			if len(want) == 0 {
 				t.Fatal("nobody says what its commands print")
@@ -99,15 +99,15 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 					t.Errorf("its commands do not print %q:\n%s", w, out)
 				}
 			}
-			for _, left := range []string{"", ".lock"} {
-				if _, err := os.Lstat("/run/brokerlab/" + strings.TrimSuffix(name, ".yaml") + left); err == nil {
-					t.Errorf("after down the lab's folder or lock %q is left", left)
+			for _, suffix := range []string{"", ".lock"} {
+				if _, err := os.Lstat("/run/brokerlab/" + strings.TrimSuffix(name, ".yaml") + suffix); err == nil {
+					t.Errorf("after down the lab's folder or lock %q is left", suffix)
 				}
 			}
 		})
 	}
 	for name := range exampleOutputs() {
-		if !slices.Contains(seen, name) {
+		if !slices.Contains(exampleNames, name) {
 			t.Errorf("examples/%s is gone", name)
 		}
 	}
@@ -123,12 +123,12 @@ func needProgram(t *testing.T, name string) {
 
 // kafkaVersions returns the versions of Apache Kafka that an example or a guide uses.
 func kafkaVersions(text string) []string {
-	var all []string
+	var versions []string
 	for _, m := range regexp.MustCompile(`(?:[ {]version: |restart .*--(?:kafka-)?version |kafka (?:path|fetch) |--target kafka:)(\d+\.\d+(?:\.\d+)?)`).FindAllStringSubmatch(text, -1) {
-		all = append(all, m[1])
+		versions = append(versions, m[1])
 	}
-	slices.Sort(all)
-	return slices.Compact(all)
+	slices.Sort(versions)
+	return slices.Compact(versions)
 }
 
 // needKafka skips t if that version of Apache Kafka or Java is not installed.

@@ -36,7 +36,7 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 	needRoot(t)
 	needKcat(t)
 	guides := guides(t)
-	long := regexp.MustCompile(`(?m)^<!-- long: (.+) -->$`)
+	longMarker := regexp.MustCompile(`(?m)^<!-- long: (.+) -->$`)
 	bin := t.TempDir()
 	if err := os.Symlink(binaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
@@ -45,10 +45,10 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(bin, "sudo"), []byte("#!/bin/sh\nexec \"$@\"\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	port := regexp.MustCompile(`\b(?:1[89]|2\d)\d{3}\b`)
+	portPattern := regexp.MustCompile(`\b(?:1[89]|2\d)\d{3}\b`)
 	portOwner := map[string]string{}
 	for _, guide := range guides {
-		for _, p := range port.FindAllString(readFile(t, guide), -1) {
+		for _, p := range portPattern.FindAllString(readFile(t, guide), -1) {
 			if other := portOwner[p]; other != "" && other != guide {
 				t.Errorf("%s and %s both use port %s, and run side by side", other, guide, p)
 			}
@@ -61,11 +61,13 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 			name = filepath.Dir(example)
 		}
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // the guides share no lab name or port, and they mostly wait
-			if mark := long.FindStringSubmatch(readFile(t, guide)); mark != nil {
+			t.Parallel() // the guides share no lab name or port, and they spend most of their time waiting
+			if mark := longMarker.FindStringSubmatch(readFile(t, guide)); mark != nil {
 				kit.Long(t, mark[1])
 			}
-			for _, block := range guideBlocks(readFile(t, guide)) { // not the prose, which may name releases that the test does not run
+			// Search only the command blocks for Kafka versions, because the prose may name releases that the test does
+			// not run.
+			for _, block := range guideBlocks(readFile(t, guide)) {
 				for _, version := range kafkaVersions(block.commands) {
 					needKafka(t, version)
 				}

@@ -36,7 +36,8 @@ func skippedHelpExamples() map[string]string {
 	}
 }
 
-// The examples in --help must work in an empty directory as they are printed. Only the broker's address is replaced.
+// The examples in --help must work in an empty directory as they are printed. The test replaces the broker's address,
+// and leaves out the lines that need a lab and the commands in skippedHelpExamples.
 func TestTheHelpExamplesWork(t *testing.T) {
 	needKcat(t)
 	b := startBroker(t, authorizerProperties()...)
@@ -45,33 +46,36 @@ func TestTheHelpExamplesWork(t *testing.T) {
 	if err := os.Symlink(binaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
-	needsLab := regexp.MustCompile(`(?m)^ *sudo .* --lab .*$`) // the tests of --lab cover these
-	pasted := 0
-	var paste func(command []string)
-	paste = func(command []string) {
+	needsLab := regexp.MustCompile(`(?m)^ *sudo .* --lab .*$`) // the tests of the --lab flag cover these example lines
+	commandsWithExamples := 0
+	var runExamples func(command []string)
+	runExamples = func(command []string) {
 		name := strings.Join(command, " ")
 		if _, ok := skippedHelpExamples()[name]; ok {
 			return
 		}
 		help := mustRun(t, "", binaryPath(t), append(command[1:], "--help")...)
 		commands := helpSection(help, "Available Commands")
-		if len(command) == 1 { // its commands are in groups, and its examples have a test of their own
+		// The root command lists its subcommands in several groups, below its examples. Those examples have a test of
+		// their own.
+		if len(command) == 1 {
 			_, commands, _ = strings.Cut(help, helpSection(help, "Examples"))
 		} else if examples := helpSection(help, "Examples"); examples != "" {
-			pasted++
+			commandsWithExamples++
 			examples = needsLab.ReplaceAllString(examples, "")
 			runHelpExamples(t, bin, name, strings.ReplaceAll(examples, "localhost:9092", b.address("PLAINTEXT")))
 		}
 		for _, m := range regexp.MustCompile(`(?m)^ {2}([a-z][a-z-]*) `).FindAllStringSubmatch(commands, -1) {
 			if m[1] != "help" && m[1] != "completion" {
-				paste(append(slices.Clip(command), m[1]))
+				runExamples(append(slices.Clip(command), m[1]))
 			}
 		}
 	}
-	paste([]string{"brokerlab"})
-	paste([]string{"brokerlab", "clients", "jar"}) // it needs no clients
-	if pasted < 15 {
-		t.Errorf("only %d commands have examples", pasted)
+	runExamples([]string{"brokerlab"})
+	// "brokerlab clients" is skipped above, but this subcommand needs no connected clients.
+	runExamples([]string{"brokerlab", "clients", "jar"})
+	if commandsWithExamples < 15 {
+		t.Errorf("only %d commands have examples", commandsWithExamples)
 	}
 }
 
@@ -96,6 +100,8 @@ func helpSection(help, name string) string {
 	return text
 }
 
+// runHelpExamples runs the examples of the command name as a shell script in an empty directory, with the directory bin
+// first in PATH.
 func runHelpExamples(t *testing.T, bin, name, examples string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), kit.Timeout)

@@ -40,7 +40,7 @@ func TestASymlinkNamedAfterAKafkaScriptActsAsThatScript(t *testing.T) {
 	b := startBroker(t)
 	server := []string{"--bootstrap-server", b.address("PLAINTEXT")}
 	for name, same := range map[string]struct{ script, command []string }{
-		// both fail, because the broker has no authorizer
+		// The script and the command both fail here, because the broker has no authorizer.
 		"kafka-acls.sh":     {[]string{"--list"}, []string{"acls", "--list"}},
 		"kafka-configs.sh":  {[]string{"--describe", "--broker", "1", "--all"}, []string{"configs", "--describe", "--broker", "1", "--all"}},
 		"kafka-features.sh": {[]string{"describe"}, []string{"features", "describe"}},
@@ -181,7 +181,8 @@ func TestAnUpgradeEnablesCIDRRangesAndCannotBeUndone(t *testing.T) {
 	features("upgrade", "--feature", "metadata.version=34").expect(t, 1, "Local controller 1 only supports versions 7-33")
 }
 
-// The error response must have empty records and not null ones, which would send librdkafka into a loop.
+// A Fetch response with an authorization error must have empty records and not null ones, because null records send
+// librdkafka into a loop.
 func TestADeniedConsumerGetsAnErrorAndExits(t *testing.T) {
 	needKcat(t)
 	b := startBroker(t, authorizerProperties()...)

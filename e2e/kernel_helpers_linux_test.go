@@ -29,17 +29,18 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// ownNetwork moves the test's goroutine, and the processes that it starts, into a new network namespace. It returns the ID of a
-// process there.
+// ownNetwork moves the test's goroutine, and the processes that it starts, into a new network namespace until t ends.
+// It returns the ID of a process that sleeps in that namespace. It skips t unless the tests run as root.
 func ownNetwork(t *testing.T) (pid string) {
 	t.Helper()
 	needRoot(t)
-	binaryPath(t)          // a build needs the machine's network
-	runtime.LockOSThread() //nolint:forbidigo // a namespace belongs to a thread
-	before, err := os.Open("/proc/thread-self/ns/net")
+	binaryPath(t)          // build brokerlab first, because the build may need the machine's network
+	runtime.LockOSThread() //nolint:forbidigo // a network namespace is set per thread, so the goroutine must stay on this one
+	originalNamespace, err := os.Open("/proc/thread-self/ns/net")
 	must(t, err)
-	t.Cleanup(func() { // the thread may be the main one, which stands for the process in /proc
-		must(t, errors.Join(unix.Setns(int(before.Fd()), unix.CLONE_NEWNET), before.Close()))
+	// Move the thread back. It may be the main thread, whose namespace /proc shows as that of the whole process.
+	t.Cleanup(func() {
+		must(t, errors.Join(unix.Setns(int(originalNamespace.Fd()), unix.CLONE_NEWNET), originalNamespace.Close()))
 		runtime.UnlockOSThread()
 	})
 	must(t, unix.Unshare(unix.CLONE_NEWNET))
@@ -67,10 +68,11 @@ func background(t *testing.T, cmd *exec.Cmd) (kill func()) {
 // container is a cgroup of the test's own.
 type container struct{ mount, dir string }
 
+// newContainer creates an empty cgroup, which is removed when t ends.
 func newContainer(t *testing.T) container {
 	t.Helper()
 	mount, _, _ := strings.Cut(mustRun(t, "", "findmnt", "-n", "-t", "cgroup2", "-o", "TARGET"), "\n")
-	dir, err := os.MkdirTemp(mount, "brokerlab-e2e-") //nolint:usetesting // a cgroup, not a temporary directory
+	dir, err := os.MkdirTemp(mount, "brokerlab-e2e-") //nolint:usetesting // this creates a cgroup, so t.TempDir does not fit
 	must(t, err)
 	t.Cleanup(func() { kit.Eventually(t, "the cgroup is removed", func() bool { return os.Remove(dir) == nil }) })
 	return container{mount, dir}

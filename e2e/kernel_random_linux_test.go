@@ -16,8 +16,9 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// Listeners open and close, clients connect and disconnect, and observers of every kind start at random moments. Each
-// count is compared with the test's own records of which listener accepted which connection.
+// Listeners open and close, clients connect and disconnect, and observers (runs of "brokerlab kernel watch" with
+// different privileges and kernel features) start at random moments. Their counts are compared with the test's
+// own records of which listener accepted which connection.
 func TestKernelCountsEqualTheClientsOwnRecords(t *testing.T) {
 	seeds := uint64(1)
 	if kit.RunsLong() {
@@ -29,8 +30,8 @@ func TestKernelCountsEqualTheClientsOwnRecords(t *testing.T) {
 		for i, by := range []string{"port", "address"} {
 			t.Run(fmt.Sprintf("by %s, seed %d", by, seed), func(t *testing.T) {
 				rn := newRandomNetwork(t, rand.New(rand.NewPCG(seed, uint64(i))), by == "address")
-				rn.play()
-				exact += rn.exact
+				rn.run()
+				exact += rn.exactReports
 			})
 		}
 	}
@@ -43,15 +44,15 @@ func TestKernelCountsEqualTheClientsOwnRecords(t *testing.T) {
 type randomNetwork struct {
 	t         *testing.T
 	rand      *rand.Rand
-	byAddress bool // observers name an address, and look in from outside with --pid
+	byAddress bool // if set, observers run outside the namespace and select a listener with --pid and --address
 	pid       string
-	sink      netip.AddrPort // where outgoing sockets connect to
+	sink      netip.AddrPort // the listening address to which connectOut connects
 
-	listeners []*randomListener
-	conns     []*randomConn // every connection so far, including closed ones
-	observers []*randomObserver
-	outgoing  int
-	exact     int // counts with connections that were labelled exact
+	listeners     []*randomListener
+	conns         []*randomConn // every connection so far, including closed ones
+	observers     []*randomObserver
+	outgoingCount int
+	exactReports  int // the number of checked reports that were labelled exact and had open connections
 }
 
 type randomListener struct {
@@ -60,18 +61,18 @@ type randomListener struct {
 }
 
 type randomConn struct {
-	client, server *tcpSocket
-	source         netip.Addr
-	listener       netip.AddrPort // that accepted it
-	served, closed bool
-	outlived       bool // the listeners of its port have changed since
+	client, server   *tcpSocket
+	source           netip.Addr
+	listener         netip.AddrPort // the address of the listener that accepted the connection
+	served, closed   bool
+	listenersChanged bool // a listener on the same port has opened or closed since the connection was accepted
 }
 
 type randomObserver struct {
 	*kernelWatch
 	name   string
-	target netip.AddrPort // without an address: the whole port
-	before kernelRow      // the records when it began
+	target netip.AddrPort // the listener to count; without an IP address, all listeners on the port
+	before kernelRow      // the test's own counts for target when the observer started
 }
 
 func newRandomNetwork(t *testing.T, r *rand.Rand, byAddress bool) *randomNetwork {
@@ -83,34 +84,38 @@ func newRandomNetwork(t *testing.T, r *rand.Rand, byAddress bool) *randomNetwork
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
-func (rn *randomNetwork) port() uint16 { return pick[uint16](rn.rand, 9092, 9092, 9093) }
+// randomPort returns one of the two ports that the listeners use.
+func (rn *randomNetwork) randomPort() uint16 { return pick[uint16](rn.rand, 9092, 9092, 9093) }
 
-func (rn *randomNetwork) play() {
+// run starts an observer of each kind in random order, with random socket activity before and after each start, and
+// checks the observers' counts. At the end it closes all connections and checks the counts again.
+func (rn *randomNetwork) run() {
 	box := newContainer(rn.t)
-	kinds := map[string][]string{
+	prefixByKind := map[string][]string{
 		"root": nil, "root again": nil, "cgroup namespace": box.inNamespace(), "part of the hierarchy": box.onlyMounted(),
 		"no BPF": {"env", "BROKERLAB_KERNEL_OFF=bpf"}, "no seeding": {"env", "BROKERLAB_KERNEL_OFF=seeding"},
 		"no listing": {"env", "BROKERLAB_KERNEL_OFF=listing"},
 	}
-	order := slices.Sorted(maps.Keys(kinds))
+	order := slices.Sorted(maps.Keys(prefixByKind))
 	rn.rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 	for range 4 {
 		rn.listen()
 	}
 	for _, kind := range order {
-		rn.steps()
-		rn.observe(kind, kinds[kind])
-		rn.steps()
-		rn.compare()
+		rn.runRandomSteps()
+		rn.startObserver(kind, prefixByKind[kind])
+		rn.runRandomSteps()
+		rn.checkObservers()
 	}
 	for _, c := range rn.conns {
-		rn.end(c)
+		rn.closeConn(c)
 	}
-	rn.compare()
-	rn.t.Logf("%d connections, %d outgoing sockets, %d exact counts above zero", len(rn.conns), rn.outgoing, rn.exact)
+	rn.checkObservers()
+	rn.t.Logf("%d connections, %d outgoing sockets, %d exact counts above zero", len(rn.conns), rn.outgoingCount, rn.exactReports)
 }
 
-func (rn *randomNetwork) steps() {
+// runRandomSteps takes 10 to 49 random steps, each of which tries to open or close a listener or a connection.
+func (rn *randomNetwork) runRandomSteps() {
 	for range 10 + rn.rand.IntN(40) {
 		switch n := rn.rand.IntN(40); {
 		case n < 2:
@@ -122,52 +127,57 @@ func (rn *randomNetwork) steps() {
 		case n < 28 || len(rn.conns) == 0:
 			rn.connect()
 		default:
-			rn.end(pick(rn.rand, rn.conns...))
+			rn.closeConn(pick(rn.rand, rn.conns...))
 		}
 	}
 }
 
-// listen opens a listener. With SO_REUSEPORT it may stand beside a wildcard, or share its address.
+// listen opens a listener on a random address and port. Because of SO_REUSEPORT, it may share its port with a wildcard
+// listener, or its whole address with another listener.
 func (rn *randomNetwork) listen() {
 	addr := netip.MustParseAddr(pick(rn.rand, "0.0.0.0", "::", "::", "127.0.0.1", "127.0.0.2", "::1", "::ffff:127.0.0.3"))
-	port := rn.port()
+	port := rn.randomPort()
 	s := boundSocket(rn.t, netip.AddrPortFrom(addr, port), addr == netip.IPv6Unspecified() && rn.rand.IntN(2) == 0)
 	must(rn.t, unix.Listen(s.fd, pick(rn.rand, 0, 16, 16)))
 	rn.listeners = append(rn.listeners, &randomListener{s, netip.AddrPortFrom(addr.Unmap(), port)})
-	rn.listenersChanged(port)
+	rn.markListenersChanged(port)
 }
 
+// stopListening closes a random listener, unless fewer than three are open.
 func (rn *randomNetwork) stopListening() {
 	if len(rn.listeners) < 3 {
 		return
 	}
 	i := rn.rand.IntN(len(rn.listeners))
 	rn.listeners[i].close()
-	rn.listenersChanged(rn.listeners[i].bound.Port())
+	rn.markListenersChanged(rn.listeners[i].bound.Port())
 	rn.listeners = slices.Delete(rn.listeners, i, i+1)
 }
 
-func (rn *randomNetwork) listenersChanged(port uint16) {
+// markListenersChanged notes on every connection to port that a listener on that port has opened or closed.
+func (rn *randomNetwork) markListenersChanged(port uint16) {
 	for _, c := range rn.conns {
-		c.outlived = c.outlived || c.listener.Port() == port
+		c.listenersChanged = c.listenersChanged || c.listener.Port() == port
 	}
 }
 
-// connectOut makes an outgoing socket whose local port is that of listeners.
+// connectOut opens an outgoing connection whose local port is one that the listeners use. The observers must not count
+// it.
 func (rn *randomNetwork) connectOut() {
-	rn.outgoing++
-	s := boundSocket(rn.t, netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 9, byte(rn.outgoing)}), rn.port()), false)
+	rn.outgoingCount++
+	s := boundSocket(rn.t, netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 9, byte(rn.outgoingCount)}), rn.randomPort()), false)
 	must(rn.t, s.connect(rn.sink))
 	if rn.rand.IntN(3) > 0 {
 		s.send(rn.t)
 	}
 }
 
-// connect connects a client, and records the listener that the kernel gave it to.
+// connect connects a client to a random address, accepts the connection, and records which listener got it. Each end
+// may then send data. If nothing listens at the address, nothing is recorded.
 func (rn *randomNetwork) connect() {
-	to := netip.AddrPortFrom(netip.MustParseAddr(pick(rn.rand, "127.0.0.1", "127.0.0.2", "127.0.0.3", "::1")), rn.port())
+	to := netip.AddrPortFrom(netip.MustParseAddr(pick(rn.rand, "127.0.0.1", "127.0.0.2", "127.0.0.3", "::1")), rn.randomPort())
 	c := &randomConn{source: loopbackFor(to.Addr(), 1+rn.rand.IntN(3)), served: rn.rand.IntN(2) == 0}
-	speaks := rn.rand.IntN(2) == 0
+	clientSends := rn.rand.IntN(2) == 0
 	c.client = boundSocket(rn.t, netip.AddrPortFrom(c.source, uint16(20000+len(rn.conns))), false)
 	err := c.client.connect(to)
 	if errors.Is(err, unix.ECONNREFUSED) {
@@ -188,7 +198,7 @@ func (rn *randomNetwork) connect() {
 	must(rn.t, err)
 	c.server, c.listener = &tcpSocket{fd}, l.bound
 	rn.t.Cleanup(c.server.close)
-	if speaks {
+	if clientSends {
 		c.client.send(rn.t)
 	}
 	if c.served {
@@ -197,29 +207,30 @@ func (rn *randomNetwork) connect() {
 	rn.conns = append(rn.conns, c)
 }
 
-// end closes both ends in either order. An end with unread bytes sends RST, the others FIN.
-func (rn *randomNetwork) end(c *randomConn) {
+// closeConn closes both ends of c in random order. An end with unread bytes sends RST, and otherwise FIN.
+func (rn *randomNetwork) closeConn(c *randomConn) {
 	pick(rn.rand, c.client, c.server).close()
 	c.client.close()
 	c.server.close()
 	c.closed = true
 }
 
-// observe starts an observer in place of the oldest, and compares a single count of the same kind.
-func (rn *randomNetwork) observe(kind string, prefix []string) {
+// startObserver starts "brokerlab kernel watch" behind the command prefix, and stops the oldest observer if three are
+// running. It also runs "brokerlab kernel show" once in the same way, and checks its count.
+func (rn *randomNetwork) startObserver(kind string, prefix []string) {
 	if len(rn.observers) == 3 {
 		rn.observers[0].kill()
 		rn.observers = rn.observers[1:]
 	}
 	kit.Eventually(rn.t, "the sockets come to rest", func() bool { return atRest(rn.t) })
-	o := &randomObserver{target: netip.AddrPortFrom(netip.Addr{}, rn.port())}
+	o := &randomObserver{target: netip.AddrPortFrom(netip.Addr{}, rn.randomPort())}
 	args := []string{"--port", strconv.Itoa(int(o.target.Port()))}
 	if rn.byAddress {
 		o.target = pick(rn.rand, rn.listeners...).bound
 		args = []string{"--port", strconv.Itoa(int(o.target.Port())), "--address", o.target.Addr().String(), "--pid", rn.pid}
 		prefix = slices.Concat(fromOutside(), prefix)
 	}
-	o.name, o.before = fmt.Sprintf("%s, %v", kind, args), rn.records(o.target)
+	o.name, o.before = fmt.Sprintf("%s, %v", kind, args), rn.expectedCounts(o.target)
 	o.kernelWatch = startKernelWatch(rn.t, prefix, args...)
 	shown := kernelShow(rn.t, prefix, args...)
 	rn.check("show", o, &shown)
@@ -227,7 +238,8 @@ func (rn *randomNetwork) observe(kind string, prefix []string) {
 	rn.observers = append(rn.observers, o)
 }
 
-func (rn *randomNetwork) compare() {
+// checkObservers waits until no socket is changing state, and checks a fresh count from each observer.
+func (rn *randomNetwork) checkObservers() {
 	kit.Eventually(rn.t, "the sockets come to rest", func() bool { return atRest(rn.t) })
 	now := time.Now()
 	for _, o := range rn.observers {
@@ -236,14 +248,14 @@ func (rn *randomNetwork) compare() {
 	}
 }
 
-func (c *randomConn) of(target netip.AddrPort) bool {
+func (c *randomConn) belongsTo(target netip.AddrPort) bool {
 	return c.listener == target || !target.Addr().IsValid() && c.listener.Port() == target.Port()
 }
 
-// records counts the connections of a target since the network was created.
-func (rn *randomNetwork) records(target netip.AddrPort) (r kernelRow) {
+// expectedCounts returns the counts for target since the network was created, according to the test's own records.
+func (rn *randomNetwork) expectedCounts(target netip.AddrPort) (r kernelRow) {
 	for _, c := range rn.conns {
-		if !c.of(target) {
+		if !c.belongsTo(target) {
 			continue
 		}
 		r.Opened++
@@ -258,37 +270,43 @@ func (rn *randomNetwork) records(target netip.AddrPort) (r kernelRow) {
 	return r
 }
 
-// check compares a count with the test's records. At rest, even a lower bound includes every open connection; only its
-// history may be lower.
+// check compares the report c of an observer with the test's records. The established connections and their source
+// addresses must match even in a report that is not exact, because no socket is changing state. Such a report must give
+// a reason, and its other counts may be too low. Its other counts are not compared if it selects an address and its
+// mode is not "full". In that case, nothing is compared while an open connection may be attributed to a wrong listener.
 func (rn *randomNetwork) check(command string, o *randomObserver, c *kernelCount) {
-	guessed := func(c *randomConn) bool { return c.outlived && !c.closed && c.listener.Port() == o.target.Port() }
-	if rn.byAddress && c.Report.Mode != "full" && slices.ContainsFunc(rn.conns, guessed) {
-		return // the socket table attributes connections to the current listeners
+	mayBeMisattributed := func(c *randomConn) bool {
+		return c.listenersChanged && !c.closed && c.listener.Port() == o.target.Port()
 	}
-	got, want := c.Report.Ports[0], rn.records(o.target)
+	if rn.byAddress && c.Report.Mode != "full" && slices.ContainsFunc(rn.conns, mayBeMisattributed) {
+		// The socket table attributes connections to the current listeners, so the count per address is unreliable
+		// after a listener has opened or closed.
+		return
+	}
+	got, want := c.Report.Ports[0], rn.expectedCounts(o.target)
 	want.Opened, want.Closed, want.Seeded = want.Opened-o.before.Opened, want.Closed-o.before.Closed, o.before.Established
-	sources := map[netip.Addr]int{}
+	surplusBySource := map[netip.Addr]int{}
 	for _, s := range got.Sources {
-		sources[s.Addr] = s.Count
+		surplusBySource[s.Addr] = s.Count
 	}
 	for _, conn := range rn.conns {
-		if conn.of(o.target) && !conn.closed {
-			sources[conn.source]--
+		if conn.belongsTo(o.target) && !conn.closed {
+			surplusBySource[conn.source]--
 		}
 	}
-	maps.DeleteFunc(sources, func(_ netip.Addr, n int) bool { return n == 0 })
-	right := got.Established == want.Established && len(sources) == 0 && got.Overflows <= listenOverflows(rn.t)
+	maps.DeleteFunc(surplusBySource, func(_ netip.Addr, n int) bool { return n == 0 })
+	matches := got.Established == want.Established && len(surplusBySource) == 0 && got.Overflows <= listenOverflows(rn.t)
 	switch {
 	case c.Report.Exactness == "exact":
-		rn.exact += min(1, want.Established)
-		right = right && got.Served == want.Served && got.Opened == want.Opened && got.Closed == want.Closed && got.Seeded == want.Seeded
+		rn.exactReports += min(1, want.Established)
+		matches = matches && got.Served == want.Served && got.Opened == want.Opened && got.Closed == want.Closed && got.Seeded == want.Seeded
 	case rn.byAddress && c.Report.Mode != "full":
-		right = right && c.Report.Why != ""
+		matches = matches && c.Report.Why != ""
 	default:
-		right = right && c.Report.Why != "" && got.Served <= want.Served && got.Opened <= want.Opened && got.Closed <= want.Closed
+		matches = matches && c.Report.Why != "" && got.Served <= want.Served && got.Opened <= want.Opened && got.Closed <= want.Closed
 	}
-	if !right {
+	if !matches {
 		got.Sources = nil
-		rn.t.Errorf("%s (%s) is %s (%s):\n got %+v\nwant %+v\nsources differ by %v", command, o.name, c.Report.Exactness, c.Report.Why, got, want, sources)
+		rn.t.Errorf("%s (%s) is %s (%s):\n got %+v\nwant %+v\nsources differ by %v", command, o.name, c.Report.Exactness, c.Report.Why, got, want, surplusBySource)
 	}
 }

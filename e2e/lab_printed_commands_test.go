@@ -44,8 +44,8 @@ users: {alice: {}, bob: {}}
 			t.Fatal(err)
 		}
 	}
-	if under := mustRun(t, "", "env", "SUDO_USER=nobody", binaryPath(t), "lab", "inspect", file); strings.Count(under, " sudo ") != 6 {
-		t.Errorf("under sudo, inspect does not print six commands with sudo:\n%s", under)
+	if sudoOutput := mustRun(t, "", "env", "SUDO_USER=nobody", binaryPath(t), "lab", "inspect", file); strings.Count(sudoOutput, " sudo ") != 6 {
+		t.Errorf("under sudo, inspect does not print six commands with sudo:\n%s", sudoOutput)
 	}
 	if labs := mustRun(t, "", binaryPath(t), "__complete", "lab", "down", "e2e-past"); !strings.HasPrefix(labs, "e2e-paste\n") {
 		t.Errorf("lab down completes to %q, want the running lab", labs)
@@ -67,7 +67,8 @@ users: {alice: {}, bob: {}}
 			t.Errorf("%s: exit %d, printed %q\n%s", line, r.code, r.stdout, r.stderr)
 		}
 	}
-	if want := 3 * 5; commands != want { // three commands for each of the four listeners and the exposed one
+	// three commands for each of the four default listeners, and three for the exposed port
+	if want := 3 * 5; commands != want {
 		t.Errorf("inspect prints %d commands, want %d:\n%s", commands, want, lines)
 	}
 }
@@ -87,7 +88,7 @@ subnets: {four: {cidr: 10.9.0.0/24}, six: {cidr: "fd00:9::/64"}}
 		for _, name := range []string{"b1", "web"} {
 			mustRun(t, "", binaryPath(t), "lab", "exec", file, from, "--", "getent", "hosts", name)
 		}
-		// The name must also be reachable. The listed connection is the command's own.
+		// The node must also be reachable by its name. The connection that the command lists is its own.
 		got := mustRun(t, "", binaryPath(t), "lab", "exec", file, from, "--", binaryPath(t), "connections", "list", "--bootstrap-server", "b1:9092")
 		if !strings.Contains(got, "PLAINTEXT") {
 			t.Errorf("from %s: %s, want a connection", from, got)

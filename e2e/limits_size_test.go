@@ -55,11 +55,11 @@ func decodeRun(t *testing.T, document any, args ...string) int {
 
 func runLimitsSize(t *testing.T, wantStatus int, args ...string) sizeResult {
 	t.Helper()
-	var z sizeResult
-	if status := decodeRun(t, &z, append([]string{"limits", "size"}, args...)...); status != wantStatus {
-		t.Fatalf("limits size %s = exit %d, want %d: %+v", args, status, wantStatus, z)
+	var result sizeResult
+	if status := decodeRun(t, &result, append([]string{"limits", "size"}, args...)...); status != wantStatus {
+		t.Fatalf("limits size %s = exit %d, want %d: %+v", args, status, wantStatus, result)
 	}
-	return z
+	return result
 }
 
 // fillHeap ramps beyond a predicted ceiling with a gate that the first step meets, and returns where the heap was full.
@@ -76,17 +76,19 @@ func fillHeap(t *testing.T, ceiling int, target ...string) int {
 	return v.Connections
 }
 
-func isWithinFraction(share float64, got, want int) bool {
-	return math.Abs(float64(got-want)) <= share*float64(want)
+func isWithinFraction(fraction float64, got, want int) bool {
+	return math.Abs(float64(got-want)) <= fraction*float64(want)
 }
 
-func checkCeiling(t *testing.T, z *sizeResult, filled int) {
+// checkCeiling checks the predictions in result against filled, the number of connections at which the heap was really
+// full.
+func checkCeiling(t *testing.T, result *sizeResult, filled int) {
 	t.Helper()
-	if z.RunsOut != "heap" || !isWithinFraction(0.15, z.Ceiling, filled) {
-		t.Errorf("predicted that %s runs out at %d connections; the heap was full at %d", z.RunsOut, z.Ceiling, filled)
+	if result.RunsOut != "heap" || !isWithinFraction(0.15, result.Ceiling, filled) {
+		t.Errorf("predicted that %s runs out at %d connections; the heap was full at %d", result.RunsOut, result.Ceiling, filled)
 	}
-	if z.Proposal < filled/2 || z.Proposal >= filled {
-		t.Errorf("proposal = %d, want between half of %d and all", z.Proposal, filled)
+	if result.Proposal < filled/2 || result.Proposal >= filled {
+		t.Errorf("proposal = %d, want between half of %d and all", result.Proposal, filled)
 	}
 }
 

@@ -34,7 +34,7 @@ func TestTheMetricsOfALiveBrokerMatchTheDocs(t *testing.T) {
 	live := scrapeMetrics(t, "http://127.0.0.1:"+port+"/metrics")
 	for name, got := range live {
 		if strings.Contains(text, "| `"+strings.TrimPrefix(name, "kafka_network_")+"` | `") {
-			continue // an alias, which package broker compares with its series
+			continue // the metric is an alias; the tests of package broker compare it with the original series
 		}
 		want, ok := documented[name]
 		if !ok {
@@ -47,11 +47,11 @@ func TestTheMetricsOfALiveBrokerMatchTheDocs(t *testing.T) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(documented)) {
-		lost := name == "brokerlab_kernel_lost_total" // absent until something is lost
-		authentication := strings.Contains(name, "authentication_total")
-		kernel := strings.HasPrefix(name, "brokerlab_kernel_")           // these need privileges
-		open := name == "kafka_server_socket_server_metrics_connections" // exists only while clients are connected
-		if _, ok := live[name]; !ok && !lost && !authentication && !kernel && !open {
+		isLossCounter := name == "brokerlab_kernel_lost_total" // absent until kernel accounting has lost something
+		isAuthCounter := strings.Contains(name, "authentication_total")
+		isKernelMetric := strings.HasPrefix(name, "brokerlab_kernel_")           // the kernel metrics need privileges
+		needsClients := name == "kafka_server_socket_server_metrics_connections" // exists only while clients are connected
+		if _, ok := live[name]; !ok && !isLossCounter && !isAuthCounter && !isKernelMetric && !needsClients {
 			t.Errorf("the page has %s, the broker has not", name)
 		}
 	}

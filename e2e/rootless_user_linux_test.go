@@ -24,10 +24,12 @@ type ordinaryUser struct {
 	setUp string
 }
 
+// newOrdinaryUser prepares a user ID without privileges, with a home directory and a copy of brokerlab. It skips t if
+// such a user cannot create user namespaces. When t ends, it checks that the user has left nothing behind.
 func newOrdinaryUser(t *testing.T) *ordinaryUser {
 	t.Helper()
 	needRoot(t)
-	dir, err := os.MkdirTemp("/tmp", "brokerlab-user-") //nolint:usetesting // only root can enter the test's directory
+	dir, err := os.MkdirTemp("/tmp", "brokerlab-user-") //nolint:usetesting // t.TempDir does not fit, because only root can enter it
 	must(t, err)
 	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
 	must(t, os.Chmod(dir, 0o755))

@@ -44,8 +44,8 @@ func TestARunExitsWithThreeIfTheKernelLacksAFeature(t *testing.T) {
 	}
 }
 
-// A spec is only meaningful if Apache Kafka also passes it, provided that Kafka has the feature. This test runs a few
-// specs of each suite.
+// If Apache Kafka has the feature that a spec tests, Kafka must pass the spec too. Otherwise the spec is wrong. This
+// test runs a few specs of several suites against Kafka.
 func TestApacheKafkaPassesTheSpecsOfItsFeatures(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka for each spec")
 	needRoot(t)

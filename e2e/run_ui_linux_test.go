@@ -23,10 +23,12 @@ type watchedRun struct {
 	url            string
 }
 
+// startWatchedRun starts "brokerlab run --ui" with args, and waits until it prints the URL of its live page.
 func startWatchedRun(t *testing.T, args ...string) *watchedRun {
 	t.Helper()
 	needRoot(t)
-	t.Setenv("TMPDIR", t.TempDir()) // these few clients need not wait for the lock that serializes runs
+	// Runs wait for each other through a lock file in TMPDIR. This run has few clients, so it gets its own lock.
+	t.Setenv("TMPDIR", t.TempDir())
 	r := &watchedRun{cmd: exec.CommandContext(t.Context(), binaryPath(t), append([]string{"run", "--ui"}, args...)...)}
 	r.cmd.Stdout, r.cmd.Stderr = &r.stdout, &r.stderr
 	r.cmd.Cancel = func() error { return r.cmd.Process.Signal(syscall.SIGTERM) }

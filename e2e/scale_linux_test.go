@@ -30,10 +30,13 @@ func startWithLowLimit(t *testing.T, args ...string) *process {
 	return startWithLimit(t, lowLimit, args...)
 }
 
+// startWithLimit starts "brokerlab run" with args in a process group of its own, with at most limit open file
+// descriptors.
 func startWithLimit(t *testing.T, limit int, args ...string) *process {
 	t.Helper()
 	needRoot(t)
-	t.Setenv("TMPDIR", t.TempDir()) // these few clients need not wait for the lock that serializes runs
+	// Runs wait for each other through a lock file in TMPDIR. This run has few clients, so it gets its own lock.
+	t.Setenv("TMPDIR", t.TempDir())
 	args = append([]string{"-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, limit), "sh", binaryPath(t), "run"}, args...)
 	p := &process{cmd: exec.Command("sh", args...), log: &kit.Log{}, done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr, p.cmd.SysProcAttr = p.log, p.log, &syscall.SysProcAttr{Setpgid: true}
