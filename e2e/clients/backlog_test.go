@@ -124,6 +124,8 @@ func (l *backlog) transact(end kgo.TransactionEndTry, n int) {
 	}
 }
 
+// check fails t unless the result line got reports that the client consumed exactly the backlog's values, in order, and
+// no aborted record.
 func (l *backlog) check(t *testing.T, got *outputLine) {
 	t.Helper()
 	if !got.OK {

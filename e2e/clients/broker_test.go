@@ -82,14 +82,14 @@ func hasIPv6() bool {
 	return true
 }
 
-// broker is a running `brokerlab broker`, or Apache Kafka with -kafka. It has a listener for each transport and two
-// more. ADMIN is for the test's own admin client, which the limits spare. OTHER is for a second client, so that its
-// connections are counted separately from the first client's.
+// broker is a running `brokerlab broker`, or Apache Kafka if the -kafka flag is set. It has a listener for each
+// transport and two more. The ADMIN listener is for the test's own admin client, which the limits spare. The OTHER
+// listener is for a second client, so that its connections are counted separately from the first client's.
 type broker struct {
 	t              *testing.T
 	env            *buildEnv
 	dir            string
-	port           map[string]int // by listener
+	port           map[string]int // the port of each listener, by listener name
 	admin          *kadm.Client
 	metricsAddress string // the host:port of the metrics listener
 
@@ -103,34 +103,35 @@ const (
 	adminIP  = "127.0.0.9"
 )
 
-// startBroker starts a broker with more lines added to its properties, and waits until it is ready.
-func startBroker(t *testing.T, env *buildEnv, more ...string) *broker {
+// startBroker starts a broker with extraProperties appended to its server.properties, waits until it is ready, and
+// connects the admin client. The broker is stopped when t ends.
+func startBroker(t *testing.T, env *buildEnv, extraProperties ...string) *broker {
 	t.Helper()
 	b := &broker{t: t, env: env, dir: t.TempDir(), port: map[string]int{}, log: &kit.Log{}}
 	listeners, mapping := []string{}, []string{"ADMIN:SASL_PLAINTEXT", "OTHER:PLAINTEXT"}
-	names := map[string]string{"ADMIN": "127.0.0.1", "OTHER": "127.0.0.1"}
+	hostByListener := map[string]string{"ADMIN": "127.0.0.1", "OTHER": "127.0.0.1"}
 	for _, tr := range transports() {
-		names[tr.listener()] = tr.host()
+		hostByListener[tr.listener()] = tr.host()
 		mapping = append(mapping, tr.listener()+":"+tr.protocol)
 	}
-	sasl := []string{}
-	for name, host := range names {
+	saslProperties := []string{}
+	for name, host := range hostByListener {
 		b.port[name] = kit.FreePort()
 		listeners = append(listeners, name+"://"+net.JoinHostPort(host, strconv.Itoa(b.port[name])))
 		prefix := "listener.name." + strings.ToLower(name) + "."
 		if name == "ADMIN" || strings.HasPrefix(name, "SASL") {
-			sasl = append(sasl, prefix+`plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required `+
+			saslProperties = append(saslProperties, prefix+`plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required `+
 				`username="admin" password="`+password+`" user_admin="`+password+`" user_alice="`+password+`";`)
 			for _, mechanism := range []string{"scram-sha-256", "scram-sha-512"} {
-				sasl = append(sasl, prefix+mechanism+".sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;")
+				saslProperties = append(saslProperties, prefix+mechanism+".sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;")
 			}
 		}
 	}
 	b.metricsAddress = net.JoinHostPort("127.0.0.1", strconv.Itoa(kit.FreePort()))
-	var others []string
+	var kafkaProperties []string
 	if *kafkaFlag {
 		controller := "127.0.0.1:" + strconv.Itoa(kit.FreePort())
-		others = append(kafkaOnlyProperties(), "controller.quorum.bootstrap.servers="+controller)
+		kafkaProperties = append(kafkaOnlyProperties(), "controller.quorum.bootstrap.servers="+controller)
 		listeners = append(listeners, "CONTROLLER://"+controller)
 		mapping = append(mapping, "CONTROLLER:SASL_PLAINTEXT")
 	}
@@ -150,7 +151,7 @@ func startBroker(t *testing.T, env *buildEnv, more ...string) *broker {
 		"group.initial.rebalance.delay.ms=0",
 		"kernel.accounting=off",
 		"metrics.listener=" + b.metricsAddress,
-	}, slices.Concat(sasl, others, more)...)
+	}, slices.Concat(saslProperties, kafkaProperties, extraProperties)...)
 	if err := os.WriteFile(b.dir+"/server.properties", []byte(strings.Join(config, "\n")+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -168,8 +169,8 @@ func startBroker(t *testing.T, env *buildEnv, more ...string) *broker {
 	return b
 }
 
-// newAdminClient returns a super user's client, and gives alice her SCRAM credentials with it. The client connects from
-// adminIP, so that per-IP limits can spare it.
+// newAdminClient returns a super user's client, after using it to create the SCRAM credentials of the user alice. The
+// client connects from adminIP, so that it can be exempted from per-IP limits.
 func (b *broker) newAdminClient() *kadm.Client {
 	b.t.Helper()
 	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(adminIP)}}
@@ -237,7 +238,7 @@ func (b *broker) start() {
 	}
 }
 
-// stop sends sig and waits for the process to exit.
+// stop sends sig and waits for the process to exit. After two minutes it kills the process and fails the test.
 func (b *broker) stop(sig syscall.Signal) {
 	b.t.Helper()
 	if err := b.cmd.Process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
@@ -251,7 +252,8 @@ func (b *broker) stop(sig syscall.Signal) {
 	}
 }
 
-// newRequest returns a request for a client program that connects to b over the transport tr. With SASL, the user is alice.
+// newRequest returns a request for a client program that connects to b over the transport tr. With SASL, the user is
+// alice. Over SSL and IPv4, the client presents a certificate.
 func (b *broker) newRequest(tr transport, op, topic string) request {
 	r := request{
 		Op: op, Bootstrap: net.JoinHostPort(tr.host(), strconv.Itoa(b.port[tr.listener()])), Protocol: tr.protocol, Topic: topic,
@@ -259,7 +261,7 @@ func (b *broker) newRequest(tr transport, op, topic string) request {
 	}
 	if strings.HasSuffix(tr.protocol, "SSL") {
 		r.CA = b.env.pki.CA
-		r.Size = 20_000 // larger than one TLS record
+		r.Size = 20_000 // make each Kafka record larger than one TLS record
 	}
 	if tr.String() == "SSL/IPv4" {
 		r.Cert, r.Key = b.env.pki.Client, b.env.pki.ClientKey
@@ -338,8 +340,8 @@ lines:
 	return int(sum)
 }
 
-// clientSoftware returns the software name and version that a client on the transport's listener has reported. It
-// returns "" if no client has reported any, and for Apache Kafka.
+// clientSoftware returns the software name and version that a connected client on the transport's listener has
+// reported. It returns "" if no connected client has reported any, and for Apache Kafka.
 func (b *broker) clientSoftware(tr transport) string {
 	b.t.Helper()
 	if *kafkaFlag {

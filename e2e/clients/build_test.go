@@ -24,7 +24,7 @@ func (e unavailableError) Error() string { return e.reason }
 // buildEnv holds the directories and the results of building the client programs. It has a temporary directory for each
 // run, and a lasting one for downloaded packages.
 type buildEnv struct {
-	// dir is removed after the run.
+	// dir holds the built programs and the certificates. It is removed after the run.
 	dir string
 	// cacheDir is build/clients in the source tree. It keeps the Python virtual environment and the Node modules
 	// between runs.
@@ -52,7 +52,8 @@ type buildResult struct {
 	err     error
 }
 
-// command returns the command line of a client, or the error that prevented its build.
+// command returns the command line of a client, or the error that prevented its build. For a client that this run
+// leaves out, it returns an unavailableError.
 func (env *buildEnv) command(c client) ([]string, error) {
 	b, ok := env.builds[c.name]
 	if !ok {
@@ -121,7 +122,8 @@ func goProgram(name string, arguments ...string) func(*buildEnv) ([]string, erro
 // kafkaVersion is the release of Apache Kafka whose clients and tools are tested.
 const kafkaVersion = "4.4.0"
 
-// kafkaLibs returns the directory with the jars of kafkaVersion, which make kafka fetches.
+// kafkaLibs returns the directory with the jars of kafkaVersion, which `make kafka` fetches. It returns an
+// unavailableError if they are missing.
 func kafkaLibs() (string, error) {
 	dirs := []string{filepath.Join(repoRoot(), "build", "kafka")}
 	if cache, err := os.UserCacheDir(); err == nil {
@@ -171,7 +173,7 @@ func kafkaToolsProgram(env *buildEnv) ([]string, error) {
 		return nil, err
 	}
 	// Run one tool against a port without a broker, to record the classes that it loads in a class data sharing
-	// archive.
+	// archive. The archive makes the JVMs of later tools start faster.
 	archive, config := filepath.Join(env.dir, "tools.jsa"), filepath.Join(env.dir, "tools.properties")
 	if err := os.WriteFile(config, []byte("default.api.timeout.ms=500\nrequest.timeout.ms=400\n"), 0o600); err != nil {
 		return nil, err

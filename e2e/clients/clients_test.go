@@ -24,9 +24,9 @@ var (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	parallel := "8" // the tests mostly wait for clients
+	parallel := "8" // the tests spend most of their time waiting for clients
 	if *kafkaFlag {
-		parallel = "2" // each broker is a JVM
+		parallel = "2" // each Kafka broker is a JVM, so run fewer at a time
 	}
 	if err := flag.Set("test.parallel", parallel); err != nil {
 		panic(err)
@@ -52,7 +52,7 @@ func selectTransports(c client) (forOperations, forRecovery []transport) {
 			forOperations = append(forOperations, tr)
 		case "SASL_SSL/IPv6":
 			if c.timeoutFactor > 1 {
-				forOperations = nil // a slow client is tested over one transport only
+				forOperations = nil // A slow client is tested over this transport only, so drop PLAINTEXT/IPv4.
 			}
 			forOperations = append(forOperations, tr)
 		case "SASL_PLAINTEXT/IPv4":
@@ -120,7 +120,7 @@ func TestEveryClientBehavesAsDocumented(t *testing.T) {
 			run.update(t)
 		}
 	})
-	before := readResults(t)
+	committed := readResults(t)
 	for _, c := range allClients() {
 		if *onlyFlag != "" && !slices.Contains(strings.Split(*onlyFlag, ","), c.name) {
 			continue
@@ -142,7 +142,7 @@ func TestEveryClientBehavesAsDocumented(t *testing.T) {
 				t.Fatalf("%s version = %+v, want a line with its version", c.name, version)
 			}
 			got := run.addClient(c, version)
-			recorded := before.find(c.name)
+			recorded := committed.find(c.name)
 			forOperations, forRecovery := selectTransports(c)
 			t.Run("works", func(t *testing.T) {
 				t.Parallel()

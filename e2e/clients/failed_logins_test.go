@@ -153,7 +153,8 @@ func (a *loginAttempt) mustFail(t *testing.T, k *auditedKafka, address string) f
 	return want
 }
 
-// checkFailedLogins expects want to be sorted by address.
+// checkFailedLogins runs "brokerlab connections clients" on a log file, and checks that it reports the failed logins in
+// want. The want slice must be sorted by address.
 func checkFailedLogins(t *testing.T, env *buildEnv, log string, want []failedLogin) {
 	t.Helper()
 	out, _ := env.brokerlab(t, 0, "connections", "clients", "--log", log, "--format", "json")

@@ -32,8 +32,8 @@ func readKafkaResults(t *testing.T) kafkaResults {
 	return cells
 }
 
-// allFailed reports whether at least one of ops was tested against Kafka over tr, and none of them worked. Without ops,
-// it considers all of the client's operations.
+// allFailed reports whether at least one of the operations in ops was tested against Kafka over tr, and none of them
+// worked. If ops is empty, it considers all of the client's operations.
 func (k kafkaResults) allFailed(client string, tr transport, ops ...string) bool {
 	tried := 0
 	for op, works := range k[client][tr.String()] {
@@ -54,16 +54,16 @@ func (r *runResults) updateKafkaResults(t *testing.T) {
 	cells := readKafkaResults(t)
 	for _, c := range r.Clients {
 		for tr, ops := range c.Cells {
-			seen := map[string]bool{}
+			worksByOperation := map[string]bool{}
 			for op, cell := range ops {
 				if cell.Unsupported == "" {
-					seen[op] = cell.Works
+					worksByOperation[op] = cell.Works
 				}
 			}
 			if cells[c.Client] == nil {
 				cells[c.Client] = map[string]map[string]bool{}
 			}
-			cells[c.Client][tr] = seen
+			cells[c.Client][tr] = worksByOperation
 		}
 	}
 	writeJSON(t, kafkaResultsFile, cells)

@@ -17,12 +17,12 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// library is a client whose program supports more than the common contract: the operations manage and member, and
+// library is a client whose program supports more than the common contract: the "manage" and "member" operations, and
 // compression codecs.
 type library struct {
 	client
 	static         bool     // supports static group membership
-	groupProtocols []string // the group protocols that it supports
+	groupProtocols []string // the group protocols that the library supports
 }
 
 func libraries() []library {
@@ -73,7 +73,8 @@ func TestAdminCallsOfLibrariesGetKafkasResponses(t *testing.T) {
 	t.Parallel()
 	env := buildAll(t)
 	b := startBroker(t, env)
-	if *kafkaFlag { // Kafka has no transaction coordinator before the first transaction
+	// Kafka has no transaction coordinator before the first transaction, so run one before the admin calls.
+	if *kafkaFlag {
 		b.createTopics("first")
 		if got := runOnce(t, libraries()[0].commandOrSkip(t, env), b.newAdminRequest("transact", "first")); got.Error != "" {
 			t.Fatalf("transact = %s", got.raw)
@@ -140,7 +141,7 @@ func writeJSON(t *testing.T, path string, v any) {
 	}
 }
 
-// canonicalJSON returns a JSON value without whitespace and with sorted keys.
+// canonicalJSON returns a JSON value without whitespace and with sorted keys. For a nil value it returns "nothing".
 func canonicalJSON(t *testing.T, raw json.RawMessage) string {
 	t.Helper()
 	if raw == nil {
@@ -164,7 +165,7 @@ func TestLibrariesReadWhatTheOthersCompress(t *testing.T) {
 	env := buildAll(t)
 	b := startBroker(t, env)
 	b.createTopics("codecs", "large")
-	const codecs, each = "none,gzip,snappy,lz4,zstd", 3
+	const codecs, recordsPerCodec = "none,gzip,snappy,lz4,zstd", 3
 	written := 0
 	for _, l := range libraries() {
 		command, err := env.command(l.client)
@@ -172,8 +173,8 @@ func TestLibrariesReadWhatTheOthersCompress(t *testing.T) {
 			continue // the library's subtest below reports the reason
 		}
 		r := b.newAdminRequest("produce", "codecs")
-		r.Compression, r.Size, r.Count = codecs, 300, each
-		want := each * (1 + strings.Count(codecs, ","))
+		r.Compression, r.Size, r.Count = codecs, 300, recordsPerCodec
+		want := recordsPerCodec * (1 + strings.Count(codecs, ","))
 		if got := runOnce(t, command, r); got.Produced != want {
 			t.Fatalf("%s wrote %s, want %d records", l.name, got.raw, want)
 		}
@@ -249,15 +250,15 @@ func TestAStaticMemberOfALibraryRejoinsWithoutARebalance(t *testing.T) {
 			two := startMember(t, command, r)
 			two.awaitAssignment(t, "the second member has half", func(partitions []int) bool { return len(partitions) == 2 })
 			one.awaitAssignment(t, "the first member keeps half", func(partitions []int) bool { return len(partitions) == 2 })
-			had, changes := two.partitions(), len(one.output())
+			partitionsBefore, changes := two.partitions(), len(one.output())
 			if err := two.cmd.Process.Signal(syscall.SIGKILL); err != nil {
 				t.Fatal(err)
 			}
 			<-two.done
-			again := startMember(t, command, r)
-			again.awaitAssignment(t, "the second member is back", func(partitions []int) bool { return len(partitions) == 2 })
-			if got := again.partitions(); !slices.Equal(got, had) {
-				t.Errorf("back it has %v, want what it had, %v", got, had)
+			restarted := startMember(t, command, r)
+			restarted.awaitAssignment(t, "the second member is back", func(partitions []int) bool { return len(partitions) == 2 })
+			if got := restarted.partitions(); !slices.Equal(got, partitionsBefore) {
+				t.Errorf("back it has %v, want what it had, %v", got, partitionsBefore)
 			}
 			if got := len(one.output()); got != changes {
 				t.Errorf("the other member saw %d changes, want the %d from before", got, changes)

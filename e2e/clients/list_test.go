@@ -18,7 +18,8 @@ type client struct {
 	// timeoutFactor multiplies the timeout of an operation; 0 means 1. It is for a client that starts several processes
 	// per operation.
 	timeoutFactor int
-	// long marks a client that only make test-long tests, unless -only names it or -matrix is set.
+	// long marks a client that is skipped unless long tests are enabled (`make test-long`), the -only flag names it, or
+	// the -matrix flag is set.
 	long bool
 	// noReadCommitted is the reason why the client cannot hide aborted records, or "" if it can.
 	noReadCommitted string

@@ -17,7 +17,9 @@ func operations() []string {
 // authorizationError matches the errors with which clients report a denied topic or group.
 var authorizationError = regexp.MustCompile(`(?i)authoriz|not authorized|\b(29|30)\b`)
 
-// tryOperations runs each operation over tr, and records its result and the number of connections that it opened.
+// tryOperations runs each operation over tr, and stores its result in got. It also counts the connections that each
+// operation opens, except for the "refused" operation. The recorded parameter holds the committed results of an earlier
+// run.
 func (b *broker) tryOperations(t *testing.T, c client, recorded, got *clientResult, program *program, tr transport) {
 	t.Helper()
 	name := strings.ToLower(strings.ReplaceAll(tr.String(), "/", "-"))
@@ -59,41 +61,42 @@ func (b *broker) tryCIDRRanges(t *testing.T, recorded *clientResult, program *pr
 	t.Helper()
 	ranges := map[string]string{"IPv4": "127.0.0.0/8", "IPv6": "::1/128"}
 	topics := map[string]string{}
-	for family, block := range ranges {
+	for family, cidr := range ranges {
 		topics[family] = fmt.Sprintf("not-from-%s-%s", strings.ToLower(family), strings.ToLower(tr.listener()))
 		b.createTopics(topics[family])
 		b.createACLs(kadm.NewACLs().Topics(topics[family]).Allow("User:*").AllowHosts("*").Operations(kadm.OpAll))
-		b.createACLs(kadm.NewACLs().Topics(topics[family]).Deny("User:*").DenyHosts(block).Operations(kadm.OpAll))
+		b.createACLs(kadm.NewACLs().Topics(topics[family]).Deny("User:*").DenyHosts(cidr).Operations(kadm.OpAll))
 	}
-	seen := operationResult{Works: true}
+	result := operationResult{Works: true}
 	for family, topic := range topics {
 		r := b.newRequest(tr, "produce", topic)
 		produce, ok := recorded.Cells[tr.String()]["produce"]
-		var l *outputLine
+		var line *outputLine
 		switch {
 		case ok && !produce.Works:
 			r.TimeoutMS = 20_000
-			l = program.run(t, r)
+			line = program.run(t, r)
 		case family != tr.family:
 			r.TimeoutMS = longTimeoutMS
-			l = program.run(t, r)
+			line = program.run(t, r)
 		default:
 			r.TimeoutMS = 20_000
-			remark := recorded.Cells[tr.String()]["refused"].Said // some clients are known to report another error
-			l = program.runExpectingRefusal(t, r, func(l *outputLine) bool {
-				return authorizationError.MatchString(l.errorText()) || remark != "" && strings.HasSuffix(remark, normalizeError(l.errorText()))
+			// some clients are known to report something other than an authorization error
+			remark := recorded.Cells[tr.String()]["refused"].Said
+			line = program.runExpectingRefusal(t, r, func(line *outputLine) bool {
+				return authorizationError.MatchString(line.errorText()) || remark != "" && strings.HasSuffix(remark, normalizeError(line.errorText()))
 			}, nil)
 		}
 		switch {
-		case family != tr.family && l.Error != "":
-			return operationResult{Said: "denied from outside the CIDR range: " + normalizeError(l.errorText())}
-		case family == tr.family && l.Error == "":
+		case family != tr.family && line.Error != "":
+			return operationResult{Said: "denied from outside the CIDR range: " + normalizeError(line.errorText())}
+		case family == tr.family && line.Error == "":
 			return operationResult{Said: "allowed from inside the denied CIDR range"}
-		case family == tr.family && !authorizationError.MatchString(l.errorText()):
-			seen.Said = "not an authorization error: " + normalizeError(l.errorText())
+		case family == tr.family && !authorizationError.MatchString(line.errorText()):
+			result.Said = "not an authorization error: " + normalizeError(line.errorText())
 		}
 	}
-	return seen
+	return result
 }
 
 // createACLs creates ACLs with literal resource patterns.
@@ -110,19 +113,19 @@ func (b *broker) createACLs(acls *kadm.ACLBuilder) {
 	}
 }
 
-// tryRefusals records the errors that a client reports when it lacks permissions, has a wrong password, or does not
-// trust the broker's certificate.
+// tryRefusals stores in got the errors that a client reports when it lacks permissions, has a wrong password, or does
+// not trust the broker's certificate. The recorded parameter holds the committed results of an earlier run.
 func (b *broker) tryRefusals(t *testing.T, recorded, got *clientResult, program *program) {
 	t.Helper()
 	plaintext := transport{"PLAINTEXT", "IPv4"}
 	b.createTopics("refused", "open")
 	b.createACLs(kadm.NewACLs().Topics("refused").Allow("User:*").AllowHosts("*").Operations(kadm.OpDescribe))
 	b.createACLs(kadm.NewACLs().Groups("g-closed", "g-closed-again").Deny("User:*").DenyHosts("*").Operations(kadm.OpAll))
-	try := func(name string, r request, causePattern *regexp.Regexp, times func() int) {
+	try := func(name string, r request, causePattern *regexp.Regexp, countAttempts func() int) {
 		previous, ok := recorded.Refusals[name]
 		before := 0
-		l := program.runExpectingRefusal(t, r, func(l *outputLine) bool { return ok && !previous.Told || causePattern.MatchString(l.errorText()) }, func() { before = times() })
-		got.recordRefusal(t, name, l, causePattern, times()-before)
+		l := program.runExpectingRefusal(t, r, func(l *outputLine) bool { return ok && !previous.Told || causePattern.MatchString(l.errorText()) }, func() { before = countAttempts() })
+		got.recordRefusal(t, name, l, causePattern, countAttempts()-before)
 	}
 	uncounted := func() int { return 0 }
 
@@ -135,9 +138,9 @@ func (b *broker) tryRefusals(t *testing.T, recorded, got *clientResult, program 
 	group.Group, group.TimeoutMS = "g-closed", 20_000
 	try("group", group, authorizationError, uncounted)
 
-	wrong := b.newRequest(transport{"SASL_PLAINTEXT", "IPv4"}, "metadata", "")
-	wrong.Password, wrong.TimeoutMS = "wrong", 8000
-	try("password", wrong, regexp.MustCompile(`(?i)authenticat|sasl|password|credential`), func() int {
+	wrongPassword := b.newRequest(transport{"SASL_PLAINTEXT", "IPv4"}, "metadata", "")
+	wrongPassword.Password, wrongPassword.TimeoutMS = "wrong", 8000
+	try("password", wrongPassword, regexp.MustCompile(`(?i)authenticat|sasl|password|credential`), func() int {
 		return b.sumMetric("kafka_server_socket_server_metrics_failed_authentication_total", `listener="SASL_PLAINTEXT"`)
 	})
 

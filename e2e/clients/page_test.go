@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// primaryTransport returns the transport for which the page describes each disruption in full.
+// primaryTransport returns the transport for which docs/clients.md describes each disruption in full.
 func primaryTransport() transport { return transport{"SASL_PLAINTEXT", "IPv4"} }
 
 // renderPage returns the text of docs/clients.md.
@@ -142,18 +142,18 @@ func (r *runResults) printTransports(p *printer) {
 	for _, c := range r.Clients {
 		cells := []string{c.Client}
 		for _, tr := range transports() {
-			works, all := c.countWorking(tr)
+			works, supported := c.countWorking(tr)
 			switch {
-			case all == 0:
+			case supported == 0:
 				cells = append(cells, "?")
-			case works == all:
+			case works == supported:
 				cells = append(cells, "yes")
 			case works == 0 && r.kafka.allFailed(c.Client, tr):
 				cells = append(cells, "fails, also with Kafka")
 			case works == 0:
 				cells = append(cells, "fails")
 			default:
-				cells = append(cells, fmt.Sprintf("%d of %d", works, all))
+				cells = append(cells, fmt.Sprintf("%d of %d", works, supported))
 			}
 		}
 		p.row(cells...)
@@ -163,21 +163,21 @@ func (r *runResults) printTransports(p *printer) {
 }
 
 // countWorking returns how many of the client's operations work over a transport, and how many it supports.
-func (r *clientResult) countWorking(tr transport) (works, all int) {
+func (r *clientResult) countWorking(tr transport) (works, supported int) {
 	for _, c := range r.Cells[tr.String()] {
 		if c.Unsupported != "" {
 			continue
 		}
-		all++
+		supported++
 		if c.Works {
 			works++
 		}
 	}
-	return works, all
+	return works, supported
 }
 
-// disruptions returns the key and the page title of each event from which a client must recover, in the order of the
-// page.
+// disruptions returns the events from which a client must recover, in the order of docs/clients.md. Each entry holds
+// the event's key in the results and its title on that page.
 func disruptions() [][2]string {
 	return [][2]string{
 		{"slot", "Listener is full (`max.connections`)"},
@@ -194,37 +194,37 @@ func (r *runResults) printRecovery(p *printer) {
 	p.text("## Recovery")
 	p.text("A producer and a group consumer exchange records in a loop during each of these events.")
 	head := []string{"client"}
-	for _, t := range disruptions() {
-		head = append(head, t[1])
+	for _, disruption := range disruptions() {
+		head = append(head, disruption[1])
 	}
 	p.header(head...)
 	for _, c := range r.Clients {
 		cells := []string{c.Client}
-		for _, t := range disruptions() {
-			works, all, times := 0, 0, 0
-			for _, seen := range c.Troubles {
-				if s, ok := seen[t[0]]; ok {
-					all++
+		for _, disruption := range disruptions() {
+			recovered, tested, times := 0, 0, 0
+			for _, byDisruption := range c.Troubles {
+				if s, ok := byDisruption[disruption[0]]; ok {
+					tested++
 					if s.Works {
-						works++
+						recovered++
 					}
 					times += s.Times
 				}
 			}
-			word := "recovers"
+			summary := "recovers"
 			switch {
-			case all == 0:
-				word = "?"
-			case works == 0:
-				word = "does not recover"
-			case works < all:
-				word = fmt.Sprintf("recovers over %d of %d protocols", works, all)
-			case t[0] == "reauth" && times > 0:
-				word = "re-authenticates"
-			case t[0] == "reauth":
-				word = "reconnects"
+			case tested == 0:
+				summary = "?"
+			case recovered == 0:
+				summary = "does not recover"
+			case recovered < tested:
+				summary = fmt.Sprintf("recovers over %d of %d protocols", recovered, tested)
+			case disruption[0] == "reauth" && times > 0:
+				summary = "re-authenticates"
+			case disruption[0] == "reauth":
+				summary = "reconnects"
 			}
-			cells = append(cells, word)
+			cells = append(cells, summary)
 		}
 		p.row(cells...)
 	}
@@ -240,26 +240,26 @@ func (r *clientResult) printSection(p *printer, kafka kafkaResults) {
 	p.item("Connections opened per operation: %s. A producer and a group consumer together keep %d open.", r.formatOpens(), r.AtOnce)
 	p.item("Bootstrap `[::1]:port`: %s", r.ipv6BootstrapSummary())
 	for _, op := range operations() {
-		if reason := r.unsupported(op); reason != "" {
+		if reason := r.unsupportedReason(op); reason != "" {
 			p.item("%s not supported: %s.", operationName(op), reason)
 		}
 	}
 	r.printRemarks(p, kafka)
 	p.blank()
 	p.header("event", "client behaviour")
-	for _, t := range disruptions() {
+	for _, event := range disruptions() {
 		for _, tr := range transports() {
-			switch seen, ok := r.Troubles[tr.String()][t[0]]; {
+			switch result, ok := r.Troubles[tr.String()][event[0]]; {
 			case ok && tr == primaryTransport():
-				p.row(t[1], seen.describe(t[0]))
-			case ok && !seen.Works:
-				p.row(t[1]+", over "+tr.String(), seen.describe(t[0]))
+				p.row(event[1], result.describe(event[0]))
+			case ok && !result.Works:
+				p.row(event[1]+", over "+tr.String(), result.describe(event[0]))
 			}
 		}
 	}
-	for _, t := range refusals() {
-		if seen, ok := r.Refusals[t[0]]; ok {
-			p.row(t[1], seen.describe())
+	for _, event := range refusals() {
+		if result, ok := r.Refusals[event[0]]; ok {
+			p.row(event[1], result.describe())
 		}
 	}
 	p.blank()
@@ -269,35 +269,38 @@ func (r *clientResult) printSection(p *printer, kafka kafkaResults) {
 // printed once.
 func (r *clientResult) printRemarks(p *printer, kafka kafkaResults) {
 	var order []remark
-	over := map[remark][]string{}
+	transportsByRemark := map[remark][]string{}
 	for _, tr := range transports() {
-		for _, one := range r.remarksOver(kafka, tr) {
-			if over[one] == nil {
-				order = append(order, one)
+		for _, note := range r.remarksOver(kafka, tr) {
+			if transportsByRemark[note] == nil {
+				order = append(order, note)
 			}
-			over[one] = append(over[one], tr.String())
+			transportsByRemark[note] = append(transportsByRemark[note], tr.String())
 		}
 	}
-	for _, one := range order {
-		where := strings.Join(over[one], ", ")
-		if len(over[one]) == len(transports()) {
-			where = "every protocol"
+	for _, note := range order {
+		transportList := strings.Join(transportsByRemark[note], ", ")
+		if len(transportsByRemark[note]) == len(transports()) {
+			transportList = "every protocol"
 		}
-		p.item("%s over %s%s", one.subject, where, one.result)
+		p.item("%s over %s%s", note.subject, transportList, note.result)
 	}
 }
 
-// remark is a sentence about an operation, without the transports that it applies to.
+// remark is a sentence of docs/clients.md about an operation. The transports that it applies to are printed between its
+// subject and its result.
 type remark struct{ subject, result string }
 
+// remarksOver returns a remark for each operation that failed or had a notable result over tr. If no operation works,
+// it returns a single remark for all of them.
 func (r *clientResult) remarksOver(kafka kafkaResults, tr transport) []remark {
-	failure := func(said string, ops ...string) string {
+	failure := func(errorText string, ops ...string) string {
 		if kafka.allFailed(r.Client, tr, ops...) {
-			return ", also with Kafka: " + formatCode(said)
+			return ", also with Kafka: " + formatCode(errorText)
 		}
-		return ": " + formatCode(said)
+		return ": " + formatCode(errorText)
 	}
-	if works, all := r.countWorking(tr); works == 0 && all > 0 {
+	if works, supported := r.countWorking(tr); works == 0 && supported > 0 {
 		return []remark{{"Every operation fails", failure(r.Cells[tr.String()]["metadata"].Said)}}
 	}
 	var found []remark
@@ -318,7 +321,8 @@ func operationName(op string) string {
 	return cmp.Or(map[string]string{"transact": "Transactions", "refused": "CIDR ACL"}[op], capitalize(op))
 }
 
-func (r *clientResult) unsupported(op string) string {
+// unsupportedReason returns the reason why the client lacks op, or "" if it supports op.
+func (r *clientResult) unsupportedReason(op string) string {
 	for _, ops := range r.Cells {
 		if c := ops[op]; c.Unsupported != "" {
 			return c.Unsupported
@@ -372,7 +376,7 @@ func refusals() [][2]string {
 	}
 }
 
-// describe describes a refusal.
+// describe returns the table cell that says how soon the refused operation failed, and with which error.
 func (s refusal) describe() string {
 	text := "Fails " + formatDurationRange(s.MS)
 	if s.Times > 1 {
@@ -388,28 +392,28 @@ func (s refusal) describe() string {
 	return text + " " + formatClientError(s.Said)
 }
 
-// describe describes how a client behaved during an event.
-func (s recovery) describe(name string) string {
+// describe returns the table cell that says how a client behaved during the named disruption.
+func (s recovery) describe(disruption string) string {
 	var parts []string
 	switch {
-	case name == "reauth" && s.Times > 0:
+	case disruption == "reauth" && s.Times > 0:
 		parts = append(parts, fmt.Sprintf("Re-authenticates %d times in 7 s, with 3 s sessions.", s.Times))
 		if s.Killed > 0 {
 			parts = append(parts, fmt.Sprintf("The broker closed %d connections that were too late.", s.Killed))
 		}
-	case name == "reauth":
+	case disruption == "reauth":
 		parts = append(parts, fmt.Sprintf("Does not re-authenticate. The broker closed %d connections in 7 s, with 3 s sessions.", s.Killed))
-	case name == "idle":
+	case disruption == "idle":
 		parts = append(parts, fmt.Sprintf("The broker closed %d connections.", s.Times))
-	case name == "eof":
+	case disruption == "eof":
 		parts = append(parts, fmt.Sprintf("Connects %d times in 4 s.", s.Times))
 	}
 	switch {
 	case !s.Works:
 		parts = append(parts, "Does not recover.")
-	case name != "reauth" && name != "idle":
+	case disruption != "reauth" && disruption != "idle":
 		parts = append(parts, "Recovers "+formatDurationRange(s.ResumedMS)+".")
-	case name == "idle" || s.Times == 0:
+	case disruption == "idle" || s.Times == 0:
 		parts = append(parts, "The client reconnects.")
 	}
 	if len(s.Said) == 0 {
@@ -422,10 +426,12 @@ func (s recovery) describe(name string) string {
 	return strings.Join(parts, " ")
 }
 
-// timeoutPattern matches the error of a test program that stopped a command-line client at its timeout. The group is the client's output.
+// timeoutPattern matches the error of a test program that stopped a command-line client at its timeout. Its capture
+// group holds the client's output.
 var timeoutPattern = regexp.MustCompile(`^timeout: (?:\w+: )?context deadline exceeded(?:; output: (.*))?$`)
 
-// formatClientError quotes a client's error, without what the test program added to it.
+// formatClientError returns a sentence for docs/clients.md that quotes a client's error. If the test program stopped
+// the client at its timeout, the sentence says so, and quotes only the client's own output.
 func formatClientError(message string) string {
 	switch m := timeoutPattern.FindStringSubmatch(message); {
 	case m == nil:

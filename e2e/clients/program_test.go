@@ -47,32 +47,35 @@ type request struct {
 // outputLine is one line of JSON that a program printed, and the time at which it arrived.
 type outputLine struct {
 	receivedAt  time.Time
-	totalMS     int64             // the duration of the whole request, from its last line
-	OK          bool              `json:"ok"`
-	N           int               `json:"n"`
-	Error       string            `json:"error"`
-	Text        string            `json:"text"`
-	Retriable   *bool             `json:"retriable"`
-	Unsupported string            `json:"unsupported"`
-	Done        bool              `json:"done"`
-	MS          float64           `json:"ms"`
-	Name        string            `json:"name"`
-	Version     string            `json:"version"`
-	Step        string            `json:"step"`
-	Produced    int               `json:"produced"`
-	Consumed    int               `json:"consumed"`
-	Aborted     int               `json:"aborted"`
-	Idempotent  *bool             `json:"idempotent"`
-	Change      string            `json:"change"`     // of a member's partitions: assigned, revoked or lost
-	Partitions  []int             `json:"partitions"` // the partitions that changed
-	Digests     map[string]string `json:"digests"`    // of the consumed values, per stream
-	raw         string            // the line as it was printed
+	totalMS     int64   // the duration of the whole request, which awaitResult copies from its last line
+	OK          bool    `json:"ok"`
+	N           int     `json:"n"`
+	Error       string  `json:"error"`
+	Text        string  `json:"text"`
+	Retriable   *bool   `json:"retriable"`
+	Unsupported string  `json:"unsupported"`
+	Done        bool    `json:"done"`
+	MS          float64 `json:"ms"`
+	Name        string  `json:"name"`
+	Version     string  `json:"version"`
+	Step        string  `json:"step"`
+	Produced    int     `json:"produced"`
+	Consumed    int     `json:"consumed"`
+	Aborted     int     `json:"aborted"`
+	Idempotent  *bool   `json:"idempotent"`
+	// how a group member's partitions changed: "assigned", "revoked" or "lost"
+	Change     string `json:"change"`
+	Partitions []int  `json:"partitions"` // the partitions that changed
+	// the SHA-256 of the consumed values, by stream (a value's prefix before the colon)
+	Digests map[string]string `json:"digests"`
+	raw     string            // the line as it was printed
 }
 
 // elapsedMS returns the duration of the operation in milliseconds, as the program measured it.
 func (l *outputLine) elapsedMS() int64 { return l.totalMS }
 
-// errorText returns the line's error class and text on one line.
+// errorText returns the line's error text on one line. It puts the error class in front, unless the class is the
+// generic "error" or the text begins with it.
 func (l *outputLine) errorText() string {
 	text := strings.Join(strings.Fields(l.Text), " ")
 	if l.Error != "" && l.Error != "error" && !strings.HasPrefix(text, l.Error) {
@@ -88,7 +91,7 @@ type process struct {
 	stderr *kit.Log
 	done   chan struct{} // closed when the program has exited
 
-	consumed int // the number of lines that awaitResult has returned
+	returnedLines int // the number of lines that awaitResult has returned
 
 	mu          sync.Mutex
 	lines       []*outputLine
@@ -116,7 +119,7 @@ func startProgram(t *testing.T, command []string, r request) *process {
 		t.Fatalf("start %s: %v", command[0], err)
 	}
 	go func() {
-		p.read(stdout)
+		p.readLines(stdout)
 		_ = p.cmd.Wait()
 		close(p.done)
 	}()
@@ -140,13 +143,13 @@ func (p *process) send(t *testing.T, r request) {
 	}
 }
 
-// awaitResult waits for the next "done" line or for the program's exit, and returns the new lines up to that point. It
-// returns false if the timeout expires first.
+// awaitResult waits for the next "done" line or for the program's exit, and returns the new lines up to that point,
+// each with totalMS set. It returns false if the timeout expires first.
 func (p *process) awaitResult(timeout time.Duration) ([]*outputLine, bool) {
 	var found []*outputLine
 	ok := kit.WaitFor(timeout, func() bool {
 		exited := p.hasExited()
-		lines := p.output()[p.consumed:]
+		lines := p.output()[p.returnedLines:]
 		i := slices.IndexFunc(lines, func(l *outputLine) bool { return l.Done })
 		if i < 0 && !exited {
 			return false
@@ -155,7 +158,7 @@ func (p *process) awaitResult(timeout time.Duration) ([]*outputLine, bool) {
 			i = len(lines) - 1
 		}
 		found = lines[:i+1]
-		p.consumed += len(found)
+		p.returnedLines += len(found)
 		return true
 	})
 	if len(found) > 0 {
@@ -175,7 +178,8 @@ func (p *process) hasExited() bool {
 	}
 }
 
-func (p *process) read(from io.Reader) {
+// readLines parses the program's output until it ends. Of the lines that are not valid JSON, it keeps only the latest.
+func (p *process) readLines(from io.Reader) {
 	for s := bufio.NewScanner(from); s.Scan(); {
 		l := &outputLine{receivedAt: time.Now(), raw: s.Text()}
 		if err := json.Unmarshal(s.Bytes(), l); err != nil {
@@ -197,7 +201,7 @@ func (p *process) output() []*outputLine {
 	return slices.Clone(p.lines)
 }
 
-// successesAfter counts the successful rounds of a loop operation since the given time.
+// successesAfter counts the successful rounds of a "loop" operation that the program reported after the given time.
 func (p *process) successesAfter(after time.Time) int {
 	n := 0
 	for _, l := range p.output() {
@@ -244,14 +248,17 @@ type program struct {
 const longTimeoutMS = 120_000
 
 // runExpectingRefusal is like run, for an operation that the broker must refuse. Some clients report the reason only
-// when their timeout expires, so that timeout is short, and a busy machine may use it up before the broker has
-// responded. Only then is the request repeated, once, with a long timeout: a success or an early error is final.
-// isExpected reports whether an error is the expected one. before, if not nil, runs ahead of each attempt.
-func (p *program) runExpectingRefusal(t *testing.T, r request, isExpected func(*outputLine) bool, before func()) *outputLine {
+// when their timeout expires, so r has a short timeout. A busy machine may use it up before the broker has responded.
+// So if the operation fails with an unexpected error after most of its timeout, it is repeated once, with a long
+// timeout and a new consumer group.
+//
+// The isExpected function reports whether an error is the expected one. The beforeAttempt function, if not nil, runs
+// ahead of each attempt.
+func (p *program) runExpectingRefusal(t *testing.T, r request, isExpected func(*outputLine) bool, beforeAttempt func()) *outputLine {
 	t.Helper()
 	attempt := func() *outputLine {
-		if before != nil {
-			before()
+		if beforeAttempt != nil {
+			beforeAttempt()
 		}
 		return p.run(t, r)
 	}

@@ -27,19 +27,21 @@ type pushJVM struct {
 	hold func(*testing.T)
 }
 
-// pushRun holds the JVM's observations of one client.
+// pushRun holds what the test JVM observed while it constructed and ran one client with the config push reporter.
 type pushRun struct {
-	Delay       int    // milliseconds in the reporter
-	Interrupted bool   // the caller's flag after the reporter
-	ThreadStays bool   // the reporter's thread outlived its call
-	Failed      bool   // the constructor threw
-	Left        string // threads that outlived the client
+	Delay       int    // how long the reporter delayed the client's constructor, in milliseconds
+	Interrupted bool   // the constructing thread had its interrupt flag set after the reporter returned
+	ThreadStays bool   // the reporter's own thread was still alive after the reporter returned
+	Failed      bool   // constructing or running the client threw a KafkaException
+	Left        string // the names of the threads that outlived the client, separated by commas
 	Beans       string
 
-	log []string // Kafka's and the reporter's lines
+	log []string // the lines that Kafka's classes and the reporter logged
 }
 
-// mavenJar returns a jar that programs/jars.xml lists. The server's libraries do not include kafka-streams.
+// mavenJar returns the path of a jar that programs/jars.xml lists, and fetches the jars if it is missing. It skips t if
+// they cannot be fetched. The tests need it for jars such as kafka-streams, which the server's libraries do not
+// include.
 func mavenJar(t *testing.T, env *buildEnv, module, version string) string {
 	t.Helper()
 	jar := filepath.Join(env.cacheDir, "jars", module+"-"+version+".jar")
@@ -56,13 +58,17 @@ func mavenJar(t *testing.T, env *buildEnv, module, version string) string {
 	return jar
 }
 
+// startPushJVM builds the config push jar and testdata/push/Push.java against a release of Kafka's Java client, and
+// starts that program. It skips t if Java or the release is missing.
 func startPushJVM(t *testing.T, env *buildEnv, version string) *pushJVM {
 	t.Helper()
-	current, err := kafkaLibs()
-	libs := filepath.Join(current, "..", "..", version, "libs")
+	currentLibs, err := kafkaLibs()
+	libs := filepath.Join(currentLibs, "..", "..", version, "libs")
 	jars := libs + "/*"
-	if version == doubleReporters { // make kafka does not fetch it, and any release has the logger
-		libs, jars = current, mavenJar(t, env, "kafka-clients", version)+":"+current+"/*"
+	// `make kafka` does not fetch this release. Take its client from Maven, and the logging jars from the current
+	// release.
+	if version == doubleReporters {
+		libs, jars = currentLibs, mavenJar(t, env, "kafka-clients", version)+":"+currentLibs+"/*"
 	}
 	if _, missing := os.Stat(libs); err != nil || missing != nil || requireCommands("java", "javac") != nil {
 		t.Skipf("missing dependency: Java and Apache Kafka %s", version)
@@ -76,7 +82,8 @@ func startPushJVM(t *testing.T, env *buildEnv, version string) *pushJVM {
 	must(t, os.WriteFile(dir+"/hosts", []byte("127.0.0.1 localhost\n127.0.0.2 twice\n127.0.0.1 twice\n"), 0o600))
 	command := append(javaCommand(), "-Djdk.net.hosts.file="+dir+"/hosts", "-Dlog4j2.configurationFile=testdata/push/log4j2.properties",
 		"-Dlog4j.configuration=file:testdata/push/log4j.properties", "-cp", classpath, "Push")
-	if strings.HasPrefix(version, "4.") { // Log4j 2 would take it for a request to read the old format
+	// Kafka 4 uses Log4j 2, which would take -Dlog4j.configuration as a request to read the Log4j 1 format.
+	if strings.HasPrefix(version, "4.") {
 		command = slices.DeleteFunc(command, func(arg string) bool { return strings.HasPrefix(arg, "-Dlog4j.") })
 	}
 	cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
@@ -89,7 +96,7 @@ func startPushJVM(t *testing.T, env *buildEnv, version string) *pushJVM {
 	watchdog := time.AfterFunc(2*kit.Timeout, func() { _ = cmd.Process.Kill() })
 	t.Cleanup(func() {
 		watchdog.Stop()
-		_ = cmd.Wait() // the end of the test's context kills it
+		_ = cmd.Wait() // the test's context is cancelled before cleanups run, which kills the JVM
 	})
 	return &pushJVM{in: in, out: bufio.NewScanner(out)}
 }
@@ -121,14 +128,16 @@ func (j *pushJVM) run(t *testing.T, kind string, settings ...string) pushRun {
 	return r
 }
 
-// messages returns the lines of the reporter, and the warnings and errors that Kafka logged on its thread.
+// messages returns the log lines of the reporter, and the lines other than INFO that Kafka's classes logged on the
+// reporter's thread.
 func (r *pushRun) messages() []string {
 	return slices.DeleteFunc(slices.Clone(r.log), func(l string) bool {
 		return !strings.Contains(l, "] brokerlab.ConfigPush ") && (strings.HasPrefix(l, "INFO") || !strings.Contains(l, "[brokerlab-config-push]"))
 	})
 }
 
-// mustHaveLogged checks that the reporter logged exactly one line for each text.
+// mustHaveLogged checks that messages returns one line for each text in want, in order, and that each line contains its
+// text.
 func (r *pushRun) mustHaveLogged(t *testing.T, want ...string) {
 	t.Helper()
 	if got := r.messages(); !slices.EqualFunc(got, want, strings.Contains) {

@@ -28,12 +28,12 @@ type pushFixture struct {
 	version string
 }
 
-func TestJavaClientsPushWithTheJar(t *testing.T) { //nolint:tparallel // the subtests share one JVM
+func TestJavaClientsPushWithTheJar(t *testing.T) { //nolint:tparallel // the subtests share one JVM, so they cannot run in parallel
 	t.Parallel()
 	runPushPlan(t, kafkaVersion)
 }
 
-func TestLongOlderJavaClientsPushWithTheJar(t *testing.T) { //nolint:tparallel // it measures deadlines, so no other test runs beside it
+func TestLongOlderJavaClientsPushWithTheJar(t *testing.T) { //nolint:tparallel // this test measures deadlines, so no other test may run beside it
 	kit.Long(t, "it runs the plan for each release")
 	for _, version := range []string{"3.7.2", "3.9.1", doubleReporters} {
 		t.Run(version, func(t *testing.T) {

@@ -12,7 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// runDisruptions has a client produce and consume in a loop, and records its recovery from a series of disruptions:
+// runDisruptions has a client produce and consume in a loop, and stores in got its recovery from a series of
+// disruptions. It stops early if the client does not recover. The disruptions are:
 //   - The listener is full when the client starts.
 //   - With SASL, the sessions expire.
 //   - The broker evicts the client's connections.
@@ -23,16 +24,16 @@ func runDisruptions(t *testing.T, env *buildEnv, recorded, got *clientResult, co
 	const slots = 20
 	prefix := "listener.name." + strings.ToLower(tr.listener()) + "."
 	sasl := strings.HasPrefix(tr.protocol, "SASL")
-	more := []string{prefix + "max.connections=20", "max.connections.per.ip.overrides=" + adminIP + ":1000"}
+	properties := []string{prefix + "max.connections=20", "max.connections.per.ip.overrides=" + adminIP + ":1000"}
 	if sasl {
-		more = append(more, prefix+"connections.max.reauth.ms=3000")
+		properties = append(properties, prefix+"connections.max.reauth.ms=3000")
 	}
-	b := startBroker(t, env, more...)
+	b := startBroker(t, env, properties...)
 	b.createTopics("loop")
 	listener := `listener="` + tr.listener() + `"`
 	openConnections := func() int { return b.sumMetric("kafka_server_socket_server_metrics_connection_count", listener) }
 
-	var held []net.Conn
+	var slotHolders []net.Conn
 	r := b.newRequest(tr, "loop", "loop")
 	r.TimeoutMS = 600_000
 	for range slots {
@@ -41,24 +42,25 @@ func runDisruptions(t *testing.T, env *buildEnv, recorded, got *clientResult, co
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { c.Close() })
-		held = append(held, c)
+		slotHolders = append(slotHolders, c)
 	}
 	b.awaitMetric("the listener is full", func() bool { return openConnections() == slots })
-	s := &loopClient{t: t, process: startProgram(t, command, r), result: got, transport: tr}
+	loop := &loopClient{t: t, process: startProgram(t, command, r), result: got, transport: tr}
 
 	kit.Eventually(t, "the client is connected, though nobody has accepted it", func() bool {
-		return countConnected(t, b.port[tr.listener()]) > slots || s.hasExited()
+		return countConnected(t, b.port[tr.listener()]) > slots || loop.hasExited()
 	})
 	began := time.Now()
-	s.sleep(4 * time.Second)
-	for _, c := range held {
+	loop.sleep(4 * time.Second)
+	for _, c := range slotHolders {
 		c.Close()
 	}
-	if !s.awaitRecovery("slot", began, recovery{}) {
+	if !loop.awaitRecovery("slot", began, recovery{}) {
 		return
 	}
-	s.awaitRounds(3)
-	// a connection reports the software in its first request, which it may not have sent yet
+	loop.awaitRounds(3)
+	// A client reports its software name and version in a connection's first request. If this client is known to report
+	// them, wait for that request.
 	if recorded.Software != "" {
 		kit.WaitFor(time.Minute, func() bool { return b.clientSoftware(tr) != "" || *kafkaFlag })
 	}
@@ -66,13 +68,14 @@ func runDisruptions(t *testing.T, env *buildEnv, recorded, got *clientResult, co
 	got.recordOpenConnections(openConnections())
 
 	if sasl {
-		s.outlastSessions(b, listener, recorded.Troubles[tr.String()]["reauth"].Times > 0)
-		if !*kafkaFlag { // Kafka would accept this change and then reject everything else
+		loop.outlastSessions(b, listener, recorded.Troubles[tr.String()]["reauth"].Times > 0)
+		// Turn session expiry off again, but not on Kafka, which would accept this change and then reject everything else.
+		if !*kafkaFlag {
 			b.setConfigs(prefix + "connections.max.reauth.ms=0")
 		}
 	}
 
-	s.awaitRounds(1)
+	loop.awaitRounds(1)
 	began = time.Now()
 	lowLimit := "max.connections=1"
 	if *kafkaFlag {
@@ -84,18 +87,18 @@ func runDisruptions(t *testing.T, env *buildEnv, recorded, got *clientResult, co
 	}
 	b.awaitMetric("an idle connection is evicted", func() bool { return evicted() > 0 })
 	b.setConfigs("max.connections=1000")
-	if !s.awaitRecovery("evicted", began, recovery{Times: evicted()}) {
+	if !loop.awaitRecovery("evicted", began, recovery{Times: evicted()}) {
 		return
 	}
 
 	began = time.Now()
 	b.stop(syscall.SIGTERM)
-	s.sleep(2 * time.Second)
+	loop.sleep(2 * time.Second)
 	b.start()
-	if !s.awaitRecovery("restart", began, recovery{}) {
+	if !loop.awaitRecovery("restart", began, recovery{}) {
 		return
 	}
-	s.awaitRounds(1)
+	loop.awaitRounds(1)
 
 	began = time.Now()
 	b.stop(syscall.SIGKILL)
@@ -106,17 +109,17 @@ func runDisruptions(t *testing.T, env *buildEnv, recorded, got *clientResult, co
 	}
 	b.awaitMetric("the client connects and is closed", func() bool { return refused() > 0 })
 	before := refused()
-	s.sleep(4 * time.Second)
-	times := refused() - before
+	loop.sleep(4 * time.Second)
+	refusedCount := refused() - before
 	if tr == primaryTransport() {
-		other := b.newRequest(transport{"PLAINTEXT", "IPv4"}, "metadata", "loop")
-		other.Bootstrap, other.TimeoutMS = b.otherAddress(), 5000
-		got.recordRefusal(t, "eof", (&program{command: command}).run(t, other), nil, b.sumMetric("brokerlab_connections_outcome_total", `listener="OTHER"`, `reason="per_ip_limit"`))
+		secondRequest := b.newRequest(transport{"PLAINTEXT", "IPv4"}, "metadata", "loop")
+		secondRequest.Bootstrap, secondRequest.TimeoutMS = b.otherAddress(), 5000
+		got.recordRefusal(t, "eof", (&program{command: command}).run(t, secondRequest), nil, b.sumMetric("brokerlab_connections_outcome_total", `listener="OTHER"`, `reason="per_ip_limit"`))
 	}
 	b.setConfigs("max.connections.per.ip=1000")
-	s.awaitRecovery("eof", began, recovery{Times: times})
-	s.process.stop(t)
-	s.checkRecordCount(b)
+	loop.awaitRecovery("eof", began, recovery{Times: refusedCount})
+	loop.process.stop(t)
+	loop.checkRecordCount(b)
 }
 
 // runIdleTimeout has a client produce and consume with pauses that are longer than the broker's idle timeout, and
@@ -127,19 +130,20 @@ func runIdleTimeout(t *testing.T, env *buildEnv, got *clientResult, command []st
 	b.createTopics("loop")
 	r := b.newRequest(tr, "loop", "loop")
 	r.TimeoutMS, r.PauseMS = 600_000, 3000
-	s := &loopClient{t: t, process: startProgram(t, command, r), result: got, transport: tr}
+	loop := &loopClient{t: t, process: startProgram(t, command, r), result: got, transport: tr}
 	closed := func() int {
 		return b.sumMetric("brokerlab_connections_closed_total", `listener="`+tr.listener()+`"`, `reason="idle"`)
 	}
-	s.awaitRounds(1)
+	loop.awaitRounds(1)
 	began, before := time.Now(), closed()
-	s.awaitRounds(2)
-	b.awaitMetric("an idle connection is closed", func() bool { return closed() > before || s.hasExited() })
-	s.awaitRecovery("idle", began, recovery{Times: closed() - before})
-	s.process.stop(t)
+	loop.awaitRounds(2)
+	b.awaitMetric("an idle connection is closed", func() bool { return closed() > before || loop.hasExited() })
+	loop.awaitRecovery("idle", began, recovery{Times: closed() - before})
+	loop.process.stop(t)
 }
 
-// loopClient is a client program that is running the loop operation.
+// loopClient is a client program that is running the "loop" operation, in which each round produces a record and
+// consumes it.
 type loopClient struct {
 	t         *testing.T
 	process   *process
@@ -165,43 +169,45 @@ func (c *loopClient) awaitRounds(n int) {
 
 func (c *loopClient) hasExited() bool { return c.process.hasExited() }
 
-// awaitRecovery waits for the first successful round after a disruption that has just ended. It records the result with
-// the errors since began, and reports whether the client recovered.
-func (c *loopClient) awaitRecovery(name string, began time.Time, seen recovery) bool {
+// awaitRecovery waits for the first successful round after a disruption that has just ended. It completes result with
+// the outcome and the errors since disruptionStart, and records it under name. It reports whether the client recovered,
+// and fails the test if not.
+func (c *loopClient) awaitRecovery(name string, disruptionStart time.Time, result recovery) bool {
 	c.t.Helper()
 	endedAt := time.Now()
-	seen.Works = kit.WaitFor(kit.Timeout, func() bool { return c.process.successesAfter(endedAt) > 0 || c.hasExited() }) && !c.hasExited()
-	seen.ResumedMS = time.Since(endedAt).Milliseconds()
-	for _, l := range c.process.errorsBetween(began, time.Now()) {
-		seen.Said = append(seen.Said, l.errorText())
+	result.Works = kit.WaitFor(kit.Timeout, func() bool { return c.process.successesAfter(endedAt) > 0 || c.hasExited() }) && !c.hasExited()
+	result.ResumedMS = time.Since(endedAt).Milliseconds()
+	for _, l := range c.process.errorsBetween(disruptionStart, time.Now()) {
+		result.Said = append(result.Said, l.errorText())
 	}
 	if c.hasExited() {
-		seen.Said = append(seen.Said, "the program ended: "+lastLine(c.process.stderr.String()))
+		result.Said = append(result.Said, "the program ended: "+lastLine(c.process.stderr.String()))
 	}
-	c.result.recordRecovery(c.transport, name, seen)
-	if !seen.Works {
-		c.t.Errorf("%s over %v: the client did not go on; it said %q", name, c.transport, seen.Said)
+	c.result.recordRecovery(c.transport, name, result)
+	if !result.Works {
+		c.t.Errorf("%s over %v: the client did not go on; it said %q", name, c.transport, result.Said)
 	}
-	return seen.Works
+	return result.Works
 }
 
-// outlastSessions lets several SASL session lifetimes pass, and records the client's recovery. If the client is known
-// to re-authenticate, it waits until that has happened, which can take longer on a busy machine.
-func (c *loopClient) outlastSessions(b *broker, listener string, canReauthenticate bool) {
+// outlastSessions lets several SASL session lifetimes pass, and records the client's recovery. With brokerlab it also
+// waits until the broker has counted two re-authentications or expired connections, which can take longer on a busy
+// machine. If canReauthenticate is set, at least one of them must be a re-authentication.
+func (c *loopClient) outlastSessions(b *broker, listenerLabel string, canReauthenticate bool) {
 	c.t.Helper()
 	reauthentications := func() int {
-		return b.sumMetric("kafka_server_socket_server_metrics_successful_reauthentication_total", listener)
+		return b.sumMetric("kafka_server_socket_server_metrics_successful_reauthentication_total", listenerLabel)
 	}
 	killed := func() int {
-		return b.sumMetric("kafka_network_socketserver_expiredconnectionskilledcount_value", listener)
+		return b.sumMetric("kafka_network_socketserver_expiredconnectionskilledcount_value", listenerLabel)
 	}
 	began := time.Now()
 	kit.WaitFor(kit.Timeout, func() bool {
 		happened := reauthentications()+killed() > 1 && (reauthentications() > 0 || !canReauthenticate)
 		return time.Since(began) > 7*time.Second && (*kafkaFlag || happened) || c.hasExited()
 	})
-	seen := recovery{Times: reauthentications(), Killed: killed()}
-	c.awaitRecovery("reauth", began, seen)
+	result := recovery{Times: reauthentications(), Killed: killed()}
+	c.awaitRecovery("reauth", began, result)
 }
 
 // countConnected counts the established client sockets whose remote port is port, whether or not the server has

@@ -21,8 +21,8 @@ type runResults struct {
 	kafka   kafkaResults
 }
 
-// clientResult holds the results of one client. The record and compare methods lock mu, because a client's subtests run
-// in parallel.
+// clientResult holds the results of one client. Its methods whose names begin with "record" or "compare" lock mu,
+// because a client's subtests run in parallel.
 type clientResult struct {
 	mu       sync.Mutex
 	Client   string `json:"client"`
@@ -34,8 +34,8 @@ type clientResult struct {
 	Idempotent bool   `json:"idempotent"`
 	// Cells has the result of each operation, by transport and then by operation.
 	Cells map[string]map[string]operationResult `json:"cells"`
-	// Opens has the number of connections that each operation opened over PLAINTEXT and IPv4. AtOnce is the number that
-	// a producer and a group consumer keep open together.
+	// Opens has the number of connections that each operation opened over PLAINTEXT and IPv4. AtOnce is the number of
+	// connections that a producer and a group consumer keep open together, as the maximum over the tested transports.
 	Opens  map[string]int `json:"opens"`
 	AtOnce int            `json:"at_once"`
 	// Refusals has the client's error for each kind of refusal.
@@ -60,13 +60,14 @@ func newOperationResult(l *outputLine) operationResult {
 // refusal records the error that a client reports when a request or connection is refused. Said is the error text.
 type refusal struct {
 	Said string `json:"said"`
-	// Told is set if the error text names the cause.
+	// Told is set if the error text names the cause, or if no client can know the cause.
 	Told bool `json:"told"`
-	// Class is the error's class or code. Retriable is set if the library reports whether the error can be retried.
+	// Class is the error's class or code. Retriable says whether the library considers the error retriable, and is nil
+	// if the library does not say.
 	Class     string `json:"class,omitempty"`
 	Retriable *bool  `json:"retriable,omitempty"`
 	// MS is the time in milliseconds until the client reported the error. Times is the number of its connection
-	// attempts.
+	// attempts, or 0 if they are not counted for this kind of refusal.
 	MS    int64 `json:"ms"`
 	Times int   `json:"times,omitempty"`
 }
@@ -85,7 +86,8 @@ type recovery struct {
 	Killed int `json:"killed,omitempty"`
 }
 
-// addClient adds an entry for a client and returns it. version is the program's response to the version operation.
+// addClient adds an entry for a client and returns it. The version parameter is the program's response to the "version"
+// operation.
 func (r *runResults) addClient(c client, version *outputLine) *clientResult {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -117,21 +119,23 @@ func (r *runResults) find(name string) *clientResult {
 	return &clientResult{}
 }
 
-func (r *clientResult) recordOperation(tr transport, op string, c operationResult, opened int) {
+// recordOperation stores the result of op over tr. For a supported operation over PLAINTEXT and IPv4, it also stores
+// opened, the number of connections that the operation opened, unless that is negative.
+func (r *clientResult) recordOperation(tr transport, op string, result operationResult, opened int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.Cells[tr.String()] == nil {
 		r.Cells[tr.String()] = map[string]operationResult{}
 	}
-	r.Cells[tr.String()][op] = c
-	if tr.String() == "PLAINTEXT/IPv4" && opened >= 0 && c.Unsupported == "" {
+	r.Cells[tr.String()][op] = result
+	if tr.String() == "PLAINTEXT/IPv4" && opened >= 0 && result.Unsupported == "" {
 		r.Opens[op] = opened
 	}
 }
 
 // recordRefusal records the error with which a client reported a refusal. causePattern matches an error text that names
 // the cause; it is nil if no client can know the cause. recordRefusal fails t if the operation succeeded.
-func (r *clientResult) recordRefusal(t *testing.T, name string, l *outputLine, causePattern *regexp.Regexp, times int) {
+func (r *clientResult) recordRefusal(t *testing.T, name string, l *outputLine, causePattern *regexp.Regexp, attempts int) {
 	t.Helper()
 	if l.Error == "" {
 		t.Errorf("%s, refusal %q: the operation returned %s, want an error", r.Client, name, l.raw)
@@ -139,23 +143,25 @@ func (r *clientResult) recordRefusal(t *testing.T, name string, l *outputLine, c
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	seen := refusal{Said: normalizeError(l.errorText()), Class: l.Error, Retriable: l.Retriable, MS: l.elapsedMS(), Times: max(times, 0)}
-	seen.Told = causePattern == nil || causePattern.MatchString(l.errorText())
-	r.Refusals[name] = seen
+	result := refusal{Said: normalizeError(l.errorText()), Class: l.Error, Retriable: l.Retriable, MS: l.elapsedMS(), Times: max(attempts, 0)}
+	result.Told = causePattern == nil || causePattern.MatchString(l.errorText())
+	r.Refusals[name] = result
 }
 
-func (r *clientResult) recordRecovery(tr transport, name string, seen recovery) {
+// recordRecovery stores the client's recovery from the named disruption, with its error texts normalized, sorted and
+// without duplicates.
+func (r *clientResult) recordRecovery(tr transport, name string, result recovery) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.Troubles[tr.String()] == nil {
 		r.Troubles[tr.String()] = map[string]recovery{}
 	}
-	for i, s := range seen.Said {
-		seen.Said[i] = normalizeError(s)
+	for i, s := range result.Said {
+		result.Said[i] = normalizeError(s)
 	}
-	slices.Sort(seen.Said)
-	seen.Said = slices.Compact(seen.Said)
-	r.Troubles[tr.String()][name] = seen
+	slices.Sort(result.Said)
+	result.Said = slices.Compact(result.Said)
+	r.Troubles[tr.String()][name] = result
 }
 
 func (r *clientResult) recordSoftware(software string) {
@@ -199,8 +205,8 @@ func normalizeError(text string) string {
 }
 
 // compareOperations fails t if an operation's result over a tested transport differs from the recorded one, or if a
-// refusal no longer names its cause. It compares another version of the client in the same way, so a change in that
-// version requires regenerating the page.
+// refusal no longer names its cause. It does so even if the installed client has another version than the recorded one.
+// If that version behaves differently, docs/clients.md must be regenerated.
 func (r *clientResult) compareOperations(t *testing.T, recorded *clientResult, tried []transport) {
 	t.Helper()
 	r.mu.Lock()
@@ -223,8 +229,9 @@ func (r *clientResult) compareOperations(t *testing.T, recorded *clientResult, t
 	}
 }
 
-// compareRecoveries fails t if the client's recovery from one of the named disruptions differs from the recorded one. A
-// subtest must name only its own disruptions, because the client's other subtests are still running.
+// compareRecoveries fails t if, for one of the named disruptions, the result differs from the recorded one in whether
+// the client recovered or (with brokerlab) re-authenticated. A subtest must name only its own disruptions, because the
+// client's other subtests may still be running.
 func (r *clientResult) compareRecoveries(t *testing.T, recorded *clientResult, tr transport, names ...string) {
 	t.Helper()
 	r.mu.Lock()
@@ -243,7 +250,7 @@ func (r *clientResult) compareRecoveries(t *testing.T, recorded *clientResult, t
 }
 
 // compareSoftware fails t if the client's software name and version differ from the recorded ones, although the
-// library's version is the same.
+// library's version is the same. It checks nothing with Apache Kafka, whose metrics are not read.
 func (r *clientResult) compareSoftware(t *testing.T, recorded *clientResult) {
 	t.Helper()
 	r.mu.Lock()
@@ -270,8 +277,8 @@ func (r *runResults) write(t *testing.T, path string) {
 	}
 }
 
-// update rewrites resultsFile and the page. Clients that did not run keep their recorded results. So do transports that
-// were not tested, unless the client's version has changed.
+// update rewrites resultsFile and docs/clients.md. Clients that did not run keep their recorded results. So do
+// transports that were not tested, unless the client's version has changed.
 func (r *runResults) update(t *testing.T) {
 	t.Helper()
 	recorded := readResults(t)
@@ -327,16 +334,16 @@ func (r *clientResult) fillFrom(old *clientResult) {
 	copyMissing(r.Opens, old.Opens)
 }
 
-// copyMissing copies the entries of from whose keys are missing in to.
-func copyMissing[V any](to, from map[string]V) {
-	for k, v := range from {
-		if _, ok := to[k]; !ok {
-			to[k] = v
+// copyMissing copies the entries of src whose keys are missing in dst.
+func copyMissing[V any](dst, src map[string]V) {
+	for k, v := range src {
+		if _, ok := dst[k]; !ok {
+			dst[k] = v
 		}
 	}
 }
 
-// resultsFile holds the committed results from which the page is generated.
+// resultsFile holds the committed results from which docs/clients.md is generated.
 const resultsFile = "testdata/results.json"
 
 func readResults(t *testing.T) *runResults {

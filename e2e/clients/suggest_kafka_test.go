@@ -60,7 +60,9 @@ type kafkaListener struct {
 	settings []string
 }
 
-func startAuditedKafka(t *testing.T, env *buildEnv, version string, users []string, more ...kafkaListener) *auditedKafka {
+// startAuditedKafka starts a single-node Apache Kafka that logs its authorizer decisions, and connects an admin client.
+// Each of the users can log in with PLAIN. Resources without ACLs are open to everyone.
+func startAuditedKafka(t *testing.T, env *buildEnv, version string, users []string, extraListeners ...kafkaListener) *auditedKafka {
 	t.Helper()
 	libs := releaseLibs(t, version)
 	k := &auditedKafka{env: env, dir: t.TempDir(), address: fmt.Sprint("127.0.0.1:", kit.FreePort()), log: &kit.Log{}}
@@ -71,7 +73,7 @@ func startAuditedKafka(t *testing.T, env *buildEnv, version string, users []stri
 	}
 	settings := kafkaOnlyProperties()
 	listeners := []string{"SASL_PLAINTEXT://" + k.address, "CONTROLLER://" + controller}
-	for _, l := range more {
+	for _, l := range extraListeners {
 		listeners = append(listeners, fmt.Sprint(l.protocol, "://127.0.0.1:", l.port))
 		settings = append(settings, l.settings...)
 	}
@@ -99,7 +101,7 @@ func startAuditedKafka(t *testing.T, env *buildEnv, version string, users []stri
 	cmd.Stdout, cmd.Stderr = k.log, k.log
 	must(t, cmd.Start())
 	t.Cleanup(func() {
-		_ = cmd.Wait() // the end of the test's context kills it
+		_ = cmd.Wait() // the test's context is cancelled before cleanups run, which kills Kafka
 		if t.Failed() {
 			t.Logf("the end of Kafka's log:\n%s", kit.LastLines(k.log.String(), kit.LogTailLines))
 		}
@@ -125,7 +127,8 @@ func loginSettings(prefix, user string) []string {
 	}
 }
 
-// brokerlab runs the binary, which must exit with the given status.
+// brokerlab runs the brokerlab binary with args and returns its output. It fails t unless the binary exits with the
+// given status.
 func (env *buildEnv) brokerlab(t *testing.T, status int, args ...string) (stdout, stderr string) {
 	t.Helper()
 	var messages bytes.Buffer

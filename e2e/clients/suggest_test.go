@@ -9,16 +9,18 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// application is a real client whose ACLs brokerlab acls suggest derives. Its name is its user, its group, its transactional ID, and
-// the start of the names of its topics.
+// application is a real client for which "brokerlab acls suggest" derives ACLs. Its name also serves as its user name,
+// its group ID, its transactional ID, and the prefix of its topics' names.
 type application struct {
 	name, op   string
-	clientName string   // a name from allClients; "" for testdata/applications
-	topics     []string // the suffixes of the topics that it does not create itself
-	flags      []string // for acls suggest
-	want       string   // its ACLs, with NAME for its name
+	clientName string   // a name from allClients, or "" for the Java program in testdata/applications
+	topics     []string // the name suffixes of the topics that the application does not create itself
+	flags      []string // additional flags for "brokerlab acls suggest"
+	want       string   // the expected ACLs, in which NAME stands for the application's name
 
-	closedCluster bool // the cluster resource has an ACL already, so Kafka checks and logs topics
+	// If set, the cluster resource gets an ACL before the application runs. Kafka then denies the cluster-wide
+	// permissions, and goes on to check and log those of each topic.
+	closedCluster bool
 }
 
 const (
@@ -50,7 +52,7 @@ func javaApplications() []application {
 	}
 }
 
-func TestSuggestedACLsAreSufficientAndEachIsNeeded(t *testing.T) { //nolint:tparallel // each subtest replaces the ACLs of one Kafka
+func TestSuggestedACLsAreSufficientAndEachIsNeeded(t *testing.T) { //nolint:tparallel // the subtests cannot run in parallel, because each replaces the ACLs of the same Kafka
 	kit.Long(t, "it starts Apache Kafka")
 	t.Parallel()
 	proveSuggestions(t, kafkaVersion, librdkafkaApplications())
@@ -154,7 +156,7 @@ func (a *application) build(t *testing.T, env *buildEnv) []string {
 		return command
 	}
 	libs, err := kafkaLibs()
-	must(t, err) // the Java client was built with them
+	must(t, err) // the jars must exist, because the Java client was built with them
 	dir := t.TempDir()
 	classpath := dir + ":" + mavenJar(t, env, "kafka-streams", kafkaVersion) + ":" + libs + "/*"
 	_, err = runBuild(".", nil, "javac", "-proc:none", "-d", dir, "-cp", classpath, "testdata/applications/Applications.java")

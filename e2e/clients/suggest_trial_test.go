@@ -36,6 +36,7 @@ type trial struct {
 	authorizerLog, bothLogs string
 }
 
+// startTrial starts an Apache Kafka on which the users have all permissions, and turns on its request log.
 func startTrial(t *testing.T, env *buildEnv, users ...string) *trial {
 	t.Helper()
 	k := &trial{auditedKafka: startAuditedKafka(t, env, kafkaVersion, users)}

@@ -22,7 +22,8 @@ type worker struct {
 	clusters []*trial
 }
 
-// workerCommand returns the command line of a main class, with further modules from programs/jars.xml.
+// workerCommand returns the command line that runs a Java main class with the jars of connectVersion. The modules
+// parameter names further jars from programs/jars.xml for the class path.
 func workerCommand(t *testing.T, env *buildEnv, class string, modules ...string) []string {
 	t.Helper()
 	classpath := []string{releaseLibs(t, connectVersion) + "/*"}
