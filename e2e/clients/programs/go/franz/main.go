@@ -159,10 +159,10 @@ func consume(ctx context.Context, r contract.Request) (contract.Fields, error) {
 	return seen.Fields(), nil
 }
 
-// session is a single client, because a franz-go client can both produce and consume.
+// session implements contract.Session with a single client, because a franz-go client can both produce and consume.
 type session struct {
-	c     *kgo.Client
-	topic string
+	client *kgo.Client
+	topic  string
 }
 
 func open(_ context.Context, r contract.Request) (contract.Session, error) {
@@ -170,15 +170,15 @@ func open(_ context.Context, r contract.Request) (contract.Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &session{c: c, topic: r.Topic}, nil
+	return &session{client: c, topic: r.Topic}, nil
 }
 
 func (s *session) Round(ctx context.Context, value string) error {
-	if err := s.c.ProduceSync(ctx, &kgo.Record{Topic: s.topic, Value: []byte(value)}).FirstErr(); err != nil {
+	if err := s.client.ProduceSync(ctx, &kgo.Record{Topic: s.topic, Value: []byte(value)}).FirstErr(); err != nil {
 		return fmt.Errorf("produce: %w", err)
 	}
 	for {
-		fetches := s.c.PollFetches(ctx)
+		fetches := s.client.PollFetches(ctx)
 		if err := fetches.Err0(); err != nil {
 			return fmt.Errorf("consume: %w", err)
 		}
@@ -196,12 +196,13 @@ func (s *session) Round(ctx context.Context, value string) error {
 func (s *session) Close() {
 	ended := make(chan struct{})
 	go func() {
-		s.c.Close()
+		s.client.Close()
 		close(ended)
 	}()
 	select {
 	case <-ended:
-	case <-time.After(2 * time.Second): // Close waits to leave the group, and the broker may be down
+	// stop waiting: the client's Close waits to leave the group, and the broker may be down
+	case <-time.After(2 * time.Second):
 	}
 }
 
