@@ -101,11 +101,11 @@ func (e UnsupportedError) Error() string { return e.Why }
 // Op performs one operation. On success it returns the fields to print in addition to "ok".
 type Op func(context.Context, Request) (Fields, error)
 
-// Session is the producer and the consumer that the loop operation uses.
+// Session is the producer and the consumer that the "loop" operation uses.
 type Session interface {
 	// Round produces value and waits until the consumer has read it back.
 	Round(ctx context.Context, value string) error
-	// Close ends the session. It is called once.
+	// Close releases the producer and the consumer. It is called at most once.
 	Close()
 }
 
@@ -118,14 +118,14 @@ type Client struct {
 	Produce  Op
 	Transact Op
 	Consume  Op
-	// Open creates the session for the loop operation.
+	// Open creates the session for the "loop" operation.
 	Open func(context.Context, Request) (Session, error)
 	// Describe returns an error's class, and whether the library considers it retriable. If Describe is nil or returns
 	// no class, the class is "timeout" or "error".
 	Describe func(error) (class string, retriable *bool)
 }
 
-// Dependency returns the version of a module that this program was built with.
+// Dependency returns the version of a module that this program was built with, or "unknown".
 func Dependency(path string) string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -142,7 +142,8 @@ func Dependency(path string) string {
 // Close closes c and ignores the error.
 func Close(c io.Closer) { _ = c.Close() }
 
-// Main reads one request from standard input, performs it with c, and prints the result.
+// Main reads one request from standard input, performs it with c, and prints the result, followed by a "done" line with
+// the duration. If the request cannot be read, it prints only an error line.
 func Main(c Client) {
 	program := &runner{out: os.Stdout, client: c}
 	in := bufio.NewReader(os.Stdin)
@@ -221,8 +222,9 @@ func runUntilDeadline(ctx context.Context, r Request, op Op) (Fields, error) {
 // roundTimeout limits one round of a loop.
 const roundTimeout = 10 * time.Second
 
-// loop runs rounds until standard input ends or ctx expires. It keeps the session after an error, unless the session
-// could not be opened or reports that it is dead.
+// loop runs rounds of producing and consuming until standard input ends or ctx expires, and prints a line for each
+// round. It keeps the session after an error. If the session could not be opened, or its optional Dead method returns
+// true, the next round opens a new one.
 func (rn *runner) loop(ctx context.Context, r Request, in io.Reader) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -230,24 +232,24 @@ func (rn *runner) loop(ctx context.Context, r Request, in io.Reader) {
 		_, _ = io.Copy(io.Discard, in)
 		cancel()
 	}()
-	var s Session
+	var session Session
 	defer func() {
-		if s != nil {
-			s.Close()
+		if session != nil {
+			session.Close()
 		}
 	}()
 	for n := 0; ctx.Err() == nil; n++ {
-		round, done := context.WithTimeout(ctx, roundTimeout)
+		roundCtx, cancelRound := context.WithTimeout(ctx, roundTimeout)
 		err := func() (err error) {
-			if s == nil {
-				if s, err = rn.client.Open(round, r); err != nil {
-					s = nil
+			if session == nil {
+				if session, err = rn.client.Open(roundCtx, r); err != nil {
+					session = nil
 					return err
 				}
 			}
-			return s.Round(round, fmt.Sprintf("%d-%d", os.Getpid(), n))
+			return session.Round(roundCtx, fmt.Sprintf("%d-%d", os.Getpid(), n))
 		}()
-		done()
+		cancelRound()
 		switch {
 		case err == nil:
 			rn.print(Fields{"ok": true, "n": n})
@@ -255,9 +257,9 @@ func (rn *runner) loop(ctx context.Context, r Request, in io.Reader) {
 			return
 		default:
 			rn.fail(err)
-			if reopen, ok := s.(interface{ Dead() bool }); ok && reopen.Dead() {
-				s.Close()
-				s = nil
+			if checker, ok := session.(interface{ Dead() bool }); ok && checker.Dead() {
+				session.Close()
+				session = nil
 			}
 		}
 		select {
@@ -267,6 +269,7 @@ func (rn *runner) loop(ctx context.Context, r Request, in io.Reader) {
 	}
 }
 
+// fail prints err as an error line, or as an "unsupported" line if it is an UnsupportedError.
 func (rn *runner) fail(err error) {
 	if u, ok := errors.AsType[UnsupportedError](err); ok {
 		rn.print(Fields{"unsupported": u.Why})
