@@ -18,8 +18,8 @@ import (
 )
 
 // Run runs a command until it exits. It returns the standard output, and the error text that findError extracts from
-// both output streams. If the command fails, the returned error has that text. When ctx ends, the command gets SIGTERM,
-// and is killed if it does not exit.
+// both output streams. If the command fails, the returned error includes that text, if there is any. When ctx ends, the
+// command gets SIGTERM, and is killed if it has not exited three seconds later.
 func Run(ctx context.Context, stdin string, findError func(string) string, command ...string) (out, errText string, err error) {
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // running the client is the purpose of this package
@@ -51,7 +51,7 @@ func timeoutError(ctx context.Context, output string) error {
 type Process struct {
 	cmd   *exec.Cmd
 	stdin io.WriteCloser
-	Lines chan string // receives the lines of its standard output
+	Lines chan string // receives the lines of standard output; lines are dropped while it is full
 	done  chan struct{}
 
 	mu     sync.Mutex
@@ -60,9 +60,9 @@ type Process struct {
 
 // Start starts a command with a pipe as its standard input.
 func Start(command ...string) (*Process, error) {
-	cmd := exec.Command(command[0], command[1:]...) //nolint:gosec,noctx // running the client is the purpose, and it outlives the call
+	cmd := exec.Command(command[0], command[1:]...) //nolint:gosec,noctx // running a client is this package's purpose, and the process outlives the call, so it has no context
 	p := &Process{cmd: cmd, Lines: make(chan string, 10_000), done: make(chan struct{})}
-	// nothing else would stop it if this program dies
+	// Have the kernel kill the command if this program dies, because nothing else would stop it.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	stdin, err := p.cmd.StdinPipe()
 	if err != nil {
@@ -85,7 +85,7 @@ func Start(command ...string) (*Process, error) {
 		for s := bufio.NewScanner(stdout); s.Scan(); {
 			select {
 			case p.Lines <- s.Text():
-			default: // drop the line: nothing reads a producer's output
+			default: // the channel is full, for example because nothing reads a producer's output
 			}
 		}
 	})
@@ -154,7 +154,8 @@ type Session struct {
 	Pad int
 }
 
-// Open starts the two commands. findError extracts the error text from their standard error.
+// Open starts the producer and consumer commands. The findError function extracts the error text from their standard
+// error.
 func Open(producer, consumer []string, findError func(string) string) (*Session, error) {
 	c, err := Start(consumer...)
 	if err != nil {
@@ -204,7 +205,8 @@ func PadLine(line string, n int) string {
 // Dead reports whether the producer or the consumer has exited, in which case both must be restarted.
 func (s *Session) Dead() bool { return s.producer.Exited() || s.consumer.Exited() }
 
-// Close stops both commands. The consumer gets three seconds to leave its group before it is killed.
+// Close closes the producer's input and sends SIGTERM to the consumer, so that it can leave its group. It then waits up
+// to three seconds for each command, and kills it after that.
 func (s *Session) Close() {
 	s.producer.CloseStdin()
 	s.consumer.Signal(syscall.SIGTERM)
