@@ -26,7 +26,7 @@ func main() {
 	})
 }
 
-// version returns the versions of kcat and librdkafka.
+// version returns the versions of kcat and librdkafka, or "" if they cannot be determined.
 func version() string {
 	out, err := exec.CommandContext(context.Background(), "kcat", "-V").CombinedOutput()
 	if err != nil {
@@ -57,24 +57,25 @@ func command(r contract.Request, args ...string) []string {
 	return append(c, args...)
 }
 
-// findError returns the error in kcat's output, with its cause from librdkafka's log lines.
+// findError returns the last error in kcat's output, followed in parentheses by the last of librdkafka's log messages,
+// which usually names the cause. If the output has only one of the two, it returns that.
 func findError(text string) string {
-	var found, cause string
+	var errorLine, cause string
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		switch {
 		case strings.HasPrefix(line, "% ERROR"), strings.HasPrefix(line, "% Delivery failed"), strings.HasPrefix(line, "% Fatal"):
-			found = strings.TrimPrefix(line, "% ")
+			errorLine = strings.TrimPrefix(line, "% ")
 		case strings.HasPrefix(line, "%3|"), strings.HasPrefix(line, "%4|"), strings.HasPrefix(line, "%6|"):
 			if parts := strings.SplitN(line, "]: ", 2); len(parts) == 2 {
 				cause = parts[1]
 			}
 		}
 	}
-	if found == "" || cause == "" {
-		return found + cause
+	if errorLine == "" || cause == "" {
+		return errorLine + cause
 	}
-	return found + " (" + cause + ")"
+	return errorLine + " (" + cause + ")"
 }
 
 func metadata(ctx context.Context, r contract.Request) (contract.Fields, error) {
@@ -111,39 +112,40 @@ func produce(ctx context.Context, r contract.Request) (contract.Fields, error) {
 // blockSize is the number of bytes that kcat reads at a time. It sees no line until a block is full.
 const blockSize = 1024
 
-// transact runs kcat twice. kcat commits at the end of its input, and aborts if it is interrupted before that. It does
-// not report when records have been sent, so transact polls the partition's end offset before it interrupts.
+// transact runs kcat twice, to commit one transaction and to abort another. kcat commits at the end of its input, and
+// aborts if it is interrupted before that. It does not report when records have been sent, so transact polls the
+// partition's end offset before it interrupts the second run.
 func transact(ctx context.Context, r contract.Request) (contract.Fields, error) {
-	c := command(r, "-P", "-t", r.Topic, "-X", "transactional.id="+r.TxID)
-	if _, _, err := pipe.Run(ctx, recordLines(r, ""), findError, c...); err != nil {
+	producerCommand := command(r, "-P", "-t", r.Topic, "-X", "transactional.id="+r.TxID)
+	if _, _, err := pipe.Run(ctx, recordLines(r, ""), findError, producerCommand...); err != nil {
 		return nil, fmt.Errorf("commit: %w", err)
 	}
-	committed, err := endOffset(ctx, r)
+	offsetAfterCommit, err := endOffset(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	p, err := pipe.Start(append(c, "-X", "linger.ms=0")...)
+	producer, err := pipe.Start(append(producerCommand, "-X", "linger.ms=0")...)
 	if err != nil {
 		return nil, err
 	}
-	defer p.Kill()
+	defer producer.Kill()
 	for line := range strings.Lines(recordLines(r, contract.Aborted)) {
-		if writeErr := p.Write(pipe.PadLine(strings.TrimSpace(line), blockSize)); writeErr != nil {
+		if writeErr := producer.Write(pipe.PadLine(strings.TrimSpace(line), blockSize)); writeErr != nil {
 			return nil, writeErr
 		}
 	}
-	for sent := committed; sent < committed+r.Count; {
-		if p.Exited() {
-			return nil, errors.New(findError(p.TakeStderr()))
+	for offset := offsetAfterCommit; offset < offsetAfterCommit+r.Count; {
+		if producer.Exited() {
+			return nil, errors.New(findError(producer.TakeStderr()))
 		}
-		if sent, err = endOffset(ctx, r); err != nil {
+		if offset, err = endOffset(ctx, r); err != nil {
 			return nil, err
 		}
 	}
-	p.Signal(syscall.SIGINT)
-	p.CloseStdin() // kcat checks for the signal only when its read returns
+	producer.Signal(syscall.SIGINT)
+	producer.CloseStdin() // kcat checks for the signal only when its read returns
 	select {
-	case <-p.Done():
+	case <-producer.Done():
 	case <-ctx.Done():
 		return nil, fmt.Errorf("abort: %w", ctx.Err())
 	}
