@@ -64,9 +64,10 @@ rootLogger.level=warn
 rootLogger.appenderRef.stderr.ref=stderr
 `
 
-// writeProperties writes a client.properties for the request and returns its path.
-func (t tools) writeProperties(r contract.Request, more ...string) (string, error) {
-	lines := append([]string{"security.protocol=" + r.Protocol, "client.id=" + r.ClientID}, more...)
+// writeProperties writes a client.properties for the request, with extraLines added, and returns its path. If the
+// request has a client certificate, it also writes a PEM key store.
+func (t tools) writeProperties(r contract.Request, extraLines ...string) (string, error) {
+	lines := append([]string{"security.protocol=" + r.Protocol, "client.id=" + r.ClientID}, extraLines...)
 	if r.Encrypted() {
 		lines = append(lines, "ssl.truststore.type=PEM", "ssl.truststore.location="+r.CA)
 		if r.Cert != "" {
@@ -79,7 +80,7 @@ func (t tools) writeProperties(r contract.Request, more ...string) (string, erro
 			if err != nil {
 				return "", err
 			}
-			//nolint:gosec // the directory is this program's own
+			//nolint:gosec // the path is in this program's own directory, and does not come from the request
 			if err := os.WriteFile(store, append(key, chain...), 0o600); err != nil {
 				return "", err
 			}
@@ -135,7 +136,7 @@ var exception = regexp.MustCompile(`(?:org\.apache\.kafka|java)\.[\w.]*\.(\w+Exc
 // findError returns the last exception in a tool's output, which is the root cause. Without one it returns the first
 // error line, or else the last warning.
 func findError(text string) string {
-	found, warned := "", ""
+	found, lastWarning := "", ""
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		switch m := exception.FindStringSubmatch(line); {
@@ -146,11 +147,11 @@ func findError(text string) string {
 				found = line
 			}
 		case strings.Contains(line, "] WARN ") && !strings.Contains(line, "deprecat"):
-			warned = line
+			lastWarning = line
 		}
 	}
 	if found == "" {
-		return warned
+		return lastWarning
 	}
 	return found
 }
@@ -198,9 +199,9 @@ func (t tools) produce(ctx context.Context, r contract.Request) (contract.Fields
 	for i := range r.Count {
 		fmt.Fprintf(&b, "%s\n", r.Value(i))
 	}
-	limit := strconv.Itoa(max(1000, r.TimeoutMS-3000))
-	c, err := t.command("ConsoleProducer", r, "--topic", r.Topic, "--sync", "--max-block-ms", limit, "--command-property", "delivery.timeout.ms="+limit,
-		"--command-property", "linger.ms=0", "--request-timeout-ms", limit)
+	timeoutMS := strconv.Itoa(max(1000, r.TimeoutMS-3000))
+	c, err := t.command("ConsoleProducer", r, "--topic", r.Topic, "--sync", "--max-block-ms", timeoutMS, "--command-property", "delivery.timeout.ms="+timeoutMS,
+		"--command-property", "linger.ms=0", "--request-timeout-ms", timeoutMS)
 	if err != nil {
 		return nil, err
 	}
