@@ -288,7 +288,7 @@ func open(ctx context.Context, r contract.Request) (contract.Session, error) {
 	}
 	s := &session{topic: r.Topic, h: &handler{values: make(chan string, 10_000), joined: make(chan struct{})}}
 	err = runUntilDone(ctx, func() error {
-		p, err := sarama.NewSyncProducer(r.Seeds(), config) //nolint:govet // shadow: this error is local to the closure
+		p, err := sarama.NewSyncProducer(r.Seeds(), config) //nolint:govet // shadow: the closure may outlive this call, so it has its own err
 		if err != nil {
 			return fmt.Errorf("producer: %w", err)
 		}
