@@ -143,7 +143,7 @@ func reader(r contract.Request) (*kafka.Reader, *logger, error) {
 	}
 	last, isolation := &logger{}, kafka.ReadCommitted
 	if r.DefaultIsolation {
-		isolation = kafka.ReadUncommitted // the zero value
+		isolation = kafka.ReadUncommitted // the zero value, and so kafka-go's default
 	}
 	return kafka.NewReader(kafka.ReaderConfig{
 		Brokers: r.Seeds(), GroupID: r.Group, Topic: r.Topic, StartOffset: kafka.FirstOffset, IsolationLevel: isolation,
