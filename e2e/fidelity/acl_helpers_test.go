@@ -40,34 +40,34 @@ func parseACL(t *testing.T, text, principal string) aclCreation {
 	if len(words) < 4 {
 		t.Fatalf("rule %q", text)
 	}
-	r := kmsg.NewCreateACLsRequestCreation()
-	r.PermissionType = map[string]kmsg.ACLPermissionType{"allow": kmsg.ACLPermissionTypeAllow, "deny": kmsg.ACLPermissionTypeDeny}[words[0]]
+	acl := kmsg.NewCreateACLsRequestCreation()
+	acl.PermissionType = map[string]kmsg.ACLPermissionType{"allow": kmsg.ACLPermissionTypeAllow, "deny": kmsg.ACLPermissionTypeDeny}[words[0]]
 	if words[1] == "TWO_PHASE_COMMIT" {
-		r.Operation = 15 // kmsg has no constant for this operation
+		acl.Operation = 15 // kmsg has no constant for this operation
 	} else if operation, err := kmsg.ParseACLOperation(words[1]); err == nil {
-		r.Operation = operation
+		acl.Operation = operation
 	} else {
 		t.Fatalf("rule %q: %v", text, err)
 	}
-	r.ResourceType = map[string]kmsg.ACLResourceType{
+	acl.ResourceType = map[string]kmsg.ACLResourceType{
 		"Topic": kmsg.ACLResourceTypeTopic, "Group": kmsg.ACLResourceTypeGroup, "Cluster": kmsg.ACLResourceTypeCluster,
 		"Txn": kmsg.ACLResourceTypeTransactionalId, "Token": kmsg.ACLResourceTypeDelegationToken, "User": kmsg.ACLResourceTypeUser,
 	}[words[2]]
-	r.ResourceName, r.ResourcePatternType = words[3], kmsg.ACLResourcePatternTypeLiteral
-	if name, prefix := strings.CutSuffix(words[3], "~"); prefix {
-		r.ResourceName, r.ResourcePatternType = name, kmsg.ACLResourcePatternTypePrefixed
+	acl.ResourceName, acl.ResourcePatternType = words[3], kmsg.ACLResourcePatternTypeLiteral
+	if name, isPrefix := strings.CutSuffix(words[3], "~"); isPrefix {
+		acl.ResourceName, acl.ResourcePatternType = name, kmsg.ACLResourcePatternTypePrefixed
 	}
-	r.Principal, r.Host = principal, "*"
+	acl.Principal, acl.Host = principal, "*"
 	if len(words) > 4 {
-		r.Principal = words[4]
+		acl.Principal = words[4]
 	}
 	if len(words) > 5 {
-		r.Host = words[5]
+		acl.Host = words[5]
 	}
-	if r.PermissionType == 0 || r.ResourceType == 0 {
+	if acl.PermissionType == 0 || acl.ResourceType == 0 {
 		t.Fatalf("rule %q", text)
 	}
-	return r
+	return acl
 }
 
 // createACLs sends CreateAcls as root in the given version, and returns one result per ACL.
@@ -95,13 +95,13 @@ func (p *brokerProcess) mustCreateACLs(t *testing.T, acls ...aclCreation) {
 	p.awaitACLChanges(t)
 }
 
-// describeACLs returns the ACLs that match a filter, as sorted lines. The filter matches all ACLs unless change narrows
-// it.
-func (p *brokerProcess) describeACLs(t *testing.T, change func(*kmsg.DescribeACLsRequest)) []string {
+// describeACLs returns the ACLs that match a filter, as sorted lines. The filter matches all ACLs unless the narrow
+// function changes it. If the broker responds with an error, the only line describes that error.
+func (p *brokerProcess) describeACLs(t *testing.T, narrow func(*kmsg.DescribeACLsRequest)) []string {
 	t.Helper()
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.Version, req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = 3, 1, 1, 1, 1
-	change(req)
+	narrow(req)
 	resp := p.requestAsRoot(t, req).(*kmsg.DescribeACLsResponse)
 	if resp.ErrorCode != 0 {
 		return []string{fmt.Sprintf("error %d %s", resp.ErrorCode, stringOrNull(resp.ErrorMessage))}
@@ -126,14 +126,14 @@ var markerACLCount atomic.Int64
 // ACL and to wait for both changes.
 func (p *brokerProcess) awaitACLChanges(t *testing.T) {
 	t.Helper()
-	mark := parseACL(t, "allow DESCRIBE Token settled", fmt.Sprintf("User:settled-%d", markerACLCount.Add(1)))
-	observed := func() int {
-		return len(p.describeACLs(t, func(req *kmsg.DescribeACLsRequest) { req.Principal = &mark.Principal }))
+	marker := parseACL(t, "allow DESCRIBE Token settled", fmt.Sprintf("User:settled-%d", markerACLCount.Add(1)))
+	countMarkers := func() int {
+		return len(p.describeACLs(t, func(req *kmsg.DescribeACLsRequest) { req.Principal = &marker.Principal }))
 	}
-	p.createACLs(t, 3, mark)
-	kit.Eventually(t, "a rule is in force", func() bool { return observed() == 1 })
-	p.deleteACLs(t, func(filter *kmsg.DeleteACLsRequestFilter) { filter.Principal = &mark.Principal })
-	kit.Eventually(t, "a rule is in force no more", func() bool { return observed() == 0 })
+	p.createACLs(t, 3, marker)
+	kit.Eventually(t, "a rule is in force", func() bool { return countMarkers() == 1 })
+	p.deleteACLs(t, func(filter *kmsg.DeleteACLsRequestFilter) { filter.Principal = &marker.Principal })
+	kit.Eventually(t, "a rule is in force no more", func() bool { return countMarkers() == 0 })
 }
 
 // matchAllFilter returns a filter that matches every ACL.
@@ -143,13 +143,13 @@ func matchAllFilter() kmsg.DeleteACLsRequestFilter {
 	return filter
 }
 
-// deleteACLs deletes the ACLs that match a filter. The filter matches all ACLs unless change narrows it.
-func (p *brokerProcess) deleteACLs(t *testing.T, change func(*kmsg.DeleteACLsRequestFilter)) {
+// deleteACLs deletes the ACLs that match a filter. The filter matches all ACLs unless the narrow function changes it.
+func (p *brokerProcess) deleteACLs(t *testing.T, narrow func(*kmsg.DeleteACLsRequestFilter)) {
 	t.Helper()
 	req := kmsg.NewPtrDeleteACLsRequest()
 	req.Version = 3
 	filter := matchAllFilter()
-	change(&filter)
+	narrow(&filter)
 	req.Filters = append(req.Filters, filter)
 	if code := p.requestAsRoot(t, req).(*kmsg.DeleteACLsResponse).Results[0].ErrorCode; code != 0 {
 		t.Fatalf("%s: delete rules: error %d", p.name, code)

@@ -181,7 +181,7 @@ func generateHosts(count int) []string {
 
 // hostOutcome records how a broker handled an ACL with one host. Code and Text are the CreateAcls result. Listed counts
 // the ACL's appearances in the principal's ACL list. Found is the result of DescribeAcls with the host as its filter,
-// and Removed is the result of DeleteAcls with that filter.
+// for the hosts that are looked up. Removed is the result of DeleteAcls with that filter.
 type hostOutcome struct {
 	Code    int16
 	Text    string
@@ -191,7 +191,7 @@ type hostOutcome struct {
 }
 
 // tryHosts creates an ACL for each host, lists the ACLs, looks up every eighth by its host, and deletes each by its
-// host. It returns the outcomes by host.
+// host. It returns the outcomes by host. The hosts are spread over CreateAcls versions 1 to 3.
 func tryHosts(t *testing.T, p *brokerProcess, hosts []string, principal string) map[string]hostOutcome {
 	t.Helper()
 	byHost := map[string]hostOutcome{}
@@ -214,20 +214,20 @@ func tryHosts(t *testing.T, p *brokerProcess, hosts []string, principal string) 
 	req.Principal = &principal
 	for _, resource := range p.requestAsRoot(t, req).(*kmsg.DescribeACLsResponse).Resources {
 		for _, a := range resource.ACLs {
-			j := byHost[a.Host]
-			j.Listed++
-			byHost[a.Host] = j
+			outcome := byHost[a.Host]
+			outcome.Listed++
+			byHost[a.Host] = outcome
 		}
 	}
 	for i, host := range hosts {
 		if i%8 > 0 {
 			continue
 		}
-		j := byHost[host]
-		j.Found = strings.Join(p.describeACLs(t, func(req *kmsg.DescribeACLsRequest) {
+		outcome := byHost[host]
+		outcome.Found = strings.Join(p.describeACLs(t, func(req *kmsg.DescribeACLsRequest) {
 			req.Version, req.Host, req.Principal = int16(1+i%3), &host, &principal
 		}), "; ")
-		byHost[host] = j
+		byHost[host] = outcome
 	}
 	for chunk := range slices.Chunk(hosts, 700) {
 		remove := kmsg.NewPtrDeleteACLsRequest()
@@ -238,12 +238,12 @@ func tryHosts(t *testing.T, p *brokerProcess, hosts []string, principal string) 
 			remove.Filters = append(remove.Filters, filter)
 		}
 		for i, result := range p.requestAsRoot(t, remove).(*kmsg.DeleteACLsResponse).Results {
-			j := byHost[chunk[i]]
-			j.Removed = fmt.Sprintf("%d %s", result.ErrorCode, stringOrNull(result.ErrorMessage))
+			outcome := byHost[chunk[i]]
+			outcome.Removed = fmt.Sprintf("%d %s", result.ErrorCode, stringOrNull(result.ErrorMessage))
 			for _, match := range result.MatchingACLs {
-				j.Removed += fmt.Sprintf(" %d %s %s %s", match.ErrorCode, stringOrNull(match.ErrorMessage), match.Principal, match.Host)
+				outcome.Removed += fmt.Sprintf(" %d %s %s %s", match.ErrorCode, stringOrNull(match.ErrorMessage), match.Principal, match.Host)
 			}
-			byHost[chunk[i]] = j
+			byHost[chunk[i]] = outcome
 		}
 	}
 	return byHost

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// responseViewAs sends req as user and returns the view of the response. If there is no response, it returns how the
-// connection ended.
+// responseViewAs sends req as the given user and returns the response as converted by [brokerProcess.view]. If there is
+// no response, it returns a text that describes the failure, such as "EOF".
 func (p *brokerProcess) responseViewAs(t *testing.T, user string, req kmsg.Request) any {
 	t.Helper()
 	resp, err := p.requestAs(t, user, req)
@@ -293,7 +293,8 @@ func TestACLFiltersMatchLikeKafka(t *testing.T) {
 			observed := map[string]any{}
 			for _, code := range []int8{0, 99, -1} {
 				for i, f := range filtersWithCode(code) {
-					f.Principal = new("User:nobody") // matches no ACL, however the broker interprets the code
+					// with this principal the filter matches no ACL, however the broker interprets the code
+					f.Principal = new("User:nobody")
 					nothing := matchAllFilter()
 					nothing.ResourceName = new("nosuch")
 					req := kmsg.NewPtrDeleteACLsRequest()

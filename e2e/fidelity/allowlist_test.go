@@ -28,21 +28,21 @@ func TestEachDifferingFieldIsReported(t *testing.T) {
 		{"Topics[1]", `{"Name":"b"}`, "nothing"},
 		{"null", "null", "0"},
 	}
-	if got := newTestAllowlist(t).unlisted("x", brokerlab, kafka); !reflect.DeepEqual(got, want) {
+	if got := newTestAllowlist(t).countAndFindUnlisted("x", brokerlab, kafka); !reflect.DeepEqual(got, want) {
 		t.Errorf("differences = %v, want %v", got, want)
 	}
 }
 
 func TestAllowlistReportsUnlistedDifferencesAndStaleLines(t *testing.T) {
 	l := newTestAllowlist(t, "# words", "", "acl/* | Code | why", "acl/one | Text | \"a\" | null | why", "acl/one | Gone | why", "acl/none | * | why")
-	got := l.unlisted("acl/one", map[string]any{"Code": 1, "Text": "a", "Gone": 1}, map[string]any{"Code": 2, "Text": nil, "Gone": 1})
+	got := l.countAndFindUnlisted("acl/one", map[string]any{"Code": 1, "Text": "a", "Gone": 1}, map[string]any{"Code": 2, "Text": nil, "Gone": 1})
 	if len(got) > 0 {
 		t.Errorf("unlisted = %v, want none", got)
 	}
-	if got := l.unlisted("acl/two", map[string]any{"Text": "a"}, map[string]any{"Text": nil}); len(got) != 1 {
+	if got := l.countAndFindUnlisted("acl/two", map[string]any{"Text": "a"}, map[string]any{"Text": nil}); len(got) != 1 {
 		t.Errorf("unlisted = %v, want Text, which is listed for another case", got)
 	}
-	if got := l.unlisted("acl/one", map[string]any{"Text": "a"}, map[string]any{"Text": "b"}); len(got) != 1 {
+	if got := l.countAndFindUnlisted("acl/one", map[string]any{"Text": "a"}, map[string]any{"Text": "b"}); len(got) != 1 {
 		t.Errorf("unlisted = %v, want Text, which is listed with other values", got)
 	}
 	stale := strings.Join(l.staleLines(true), "\n")

@@ -15,8 +15,8 @@ func apiVersionsRequest(version int16, name, software string) *kmsg.ApiVersionsR
 	return r
 }
 
-// apiVersionsView returns the view of an ApiVersions response. It indexes APIs by key and name, and features by name.
-// Of the features epoch it keeps only whether there is one.
+// apiVersionsView converts an ApiVersions response for comparison, like [brokerProcess.view]. It indexes APIs by key
+// and name, and features by name. It reduces FinalizedFeaturesEpoch to whether it is positive.
 func (p *brokerProcess) apiVersionsView(resp *kmsg.ApiVersionsResponse) any {
 	v, _ := p.view(resp).(map[string]any)
 	table := map[string]any{}
@@ -29,8 +29,8 @@ func (p *brokerProcess) apiVersionsView(resp *kmsg.ApiVersionsResponse) any {
 	return v
 }
 
-// responseView sends req and returns the view of the response. If there is no response, it returns how the connection
-// ended.
+// responseView sends req and returns the response as converted by [brokerProcess.view], or by apiVersionsView for
+// ApiVersions. If there is no response, it returns a text that describes the failure, such as "EOF".
 func (c *conn) responseView(req kmsg.Request, omit ...string) any {
 	resp, failure := c.exchange(req, responseTimeout)
 	if failure != "" {
@@ -42,8 +42,8 @@ func (c *conn) responseView(req kmsg.Request, omit ...string) any {
 	return c.broker.view(resp, omit...)
 }
 
-// briefResponseView is like responseView, but leaves the features and the full API table out of an ApiVersions
-// response.
+// briefResponseView is like responseView, but shortens an ApiVersions response to its error code, its throttle time and
+// whether it lists several APIs. If the response lists exactly one API, that entry is kept.
 func (c *conn) briefResponseView(req kmsg.Request) any {
 	observed := c.responseView(req)
 	if v, ok := observed.(map[string]any); ok && v["ApiKeys"] != nil {
@@ -58,7 +58,8 @@ func (c *conn) briefResponseView(req kmsg.Request) any {
 }
 
 // sendRawAPIVersions sends an ApiVersions header of any version, followed by body. It decodes the response as v0, which
-// is the format that a broker uses for a version that it does not support.
+// is the format that a broker uses for a version that it does not support. It returns the response's view, or the text
+// "the end" if there is no valid response.
 func (c *conn) sendRawAPIVersions(version int16, body []byte) any {
 	c.correlationID++
 	name := "f"
@@ -110,8 +111,8 @@ func TestApiVersionsResponsesMatchKafka(t *testing.T) {
 							c.close()
 						}
 						if listener != "PLAINTEXT" && len(observed) > 8 {
-							// validation is the same on every listener; only the connection's state afterwards can
-							// differ
+							// A few names are enough on the other listeners. Validation is the same on all, and only
+							// the connection's state afterwards can differ.
 							break
 						}
 					}
@@ -139,6 +140,8 @@ func softwareNames() []string {
 	}
 }
 
+// clusterAndNodeVariants returns named functions that set matching, wrong or missing cluster and node IDs in an
+// ApiVersions v5 request.
 func clusterAndNodeVariants() map[string]func(*kmsg.ApiVersionsRequest) {
 	set := func(cluster string, node int32) func(*kmsg.ApiVersionsRequest) {
 		return func(r *kmsg.ApiVersionsRequest) {

@@ -202,6 +202,9 @@ logger.authorizer.appenderRef.out.ref=out
 	return exec.CommandContext(ctx, "java", append(all, args...)...)
 }
 
+// decideWithKafka has Kafka's StandardAuthorizer decide the queries of all sets. The key of each decision is the set's
+// index and the query. The Java program prints two lines per query: the authorizer's log line, which names the rule,
+// and the result.
 func decideWithKafka(t *testing.T, sets []decisionSet) map[string]decision {
 	t.Helper()
 	var in bytes.Buffer
@@ -245,6 +248,7 @@ func decideWithKafka(t *testing.T, sets []decisionSet) map[string]decision {
 	return decisions
 }
 
+// decideWithBrokerlab has "brokerlab acls explain" decide the queries of one set, and returns the decisions by query.
 func decideWithBrokerlab(t *testing.T, s decisionSet) map[string]decision {
 	t.Helper()
 	dir := t.TempDir()

@@ -27,7 +27,7 @@ const requestsFile = "../../broker/testdata/authorize.txt"
 type tableRequest struct {
 	api, body, acls string
 	version         int16
-	user            string // sends the request; each set of ACLs has its own user
+	user            string // the user who sends the request; each set of ACLs has its own user
 }
 
 // label returns the key of this request in a case's result.
@@ -94,7 +94,7 @@ func (r tableRequest) parseACLs(t *testing.T) []aclCreation {
 }
 
 // build returns the request for broker p, with that broker's topic IDs. A topic name such as "id:one" is sent as an ID
-// without a name. The records "plain" and "transactional" become a batch of that kind.
+// without a name. A Records field with the text "plain" or "transactional" is replaced by a record batch of that kind.
 func (r tableRequest) build(t *testing.T, p *brokerProcess, version int16) kmsg.Request {
 	t.Helper()
 	req := newRequest(t, r.api)
@@ -161,7 +161,7 @@ func setFromJSON(t *testing.T, v reflect.Value, from any) {
 	}
 }
 
-// fillIDsAndRecords puts the broker's topic IDs and real record batches into a request.
+// fillIDsAndRecords walks through the request value v, and fills in the broker's topic IDs and real record batches.
 func (p *brokerProcess) fillIDsAndRecords(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Slice:
@@ -180,6 +180,9 @@ func (p *brokerProcess) fillIDsAndRecords(v reflect.Value) {
 	}
 }
 
+// fillTopicID sets the TopicID field of the struct v, if it has one, from its Topic field. A name with the prefix "id:"
+// is cleared, so that only the ID is sent. An optional name without that prefix gets no ID. An unknown topic gets a
+// made-up ID, and a struct without a Topic field gets the ID of the topic "one".
 func (p *brokerProcess) fillTopicID(v reflect.Value) {
 	id, name := v.FieldByName("TopicID"), v.FieldByName("Topic")
 	if !id.IsValid() {
@@ -199,26 +202,28 @@ func (p *brokerProcess) fillTopicID(v reflect.Value) {
 		text = name.Elem().String()
 	}
 	topic, idOnly := strings.CutPrefix(text, "id:")
-	known := p.topicID(topic)
-	if known == ([16]byte{}) && text != "" {
-		known = [16]byte{1, 2, 3}
+	topicID := p.topicID(topic)
+	if topicID == ([16]byte{}) && text != "" {
+		topicID = [16]byte{1, 2, 3}
 	}
 	if idOnly || name.Kind() == reflect.String {
-		id.Set(reflect.ValueOf(known))
+		id.Set(reflect.ValueOf(topicID))
 	}
 	if idOnly {
 		name.SetZero()
 	}
 }
 
-// singleRecordBatch returns an encoded batch with one record. kind is "plain" or "transactional". An empty kind gives
-// nil.
+// singleRecordBatch returns an encoded batch with one record. The kind parameter is "plain" or "transactional". If it
+// is empty, the result is nil.
 func singleRecordBatch(kind string) []byte {
 	if kind == "" {
 		return nil
 	}
 	record := kmsg.Record{Length: 7, Value: []byte("v")}
-	now := time.Now().UnixMilli() // Kafka deletes older records when it first checks retention, 30 s after its start
+	// Use the current time, because Kafka would delete an old record at its first retention check, 30 s after its
+	// start.
+	now := time.Now().UnixMilli()
 	batch := kmsg.RecordBatch{
 		PartitionLeaderEpoch: -1, Magic: 2, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: 1, Records: record.AppendTo(nil),
 		FirstTimestamp: now, MaxTimestamp: now,
@@ -249,14 +254,14 @@ func (b *brokerPair) commonVersions(t *testing.T) map[int16][2]int16 {
 		req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "fidelity", "1"
 		next := map[int16][2]int16{}
 		for _, key := range p.requestAsRoot(t, req).(*kmsg.ApiVersionsResponse).ApiKeys {
-			known := kmsg.RequestForKey(key.ApiKey)
-			if known == nil {
+			kmsgRequest := kmsg.RequestForKey(key.ApiKey)
+			if kmsgRequest == nil {
 				continue
 			}
-			low, high := key.MinVersion, min(key.MaxVersion, known.MaxVersion())
-			if other, ok := common[key.ApiKey]; ok || i == 0 {
+			low, high := key.MinVersion, min(key.MaxVersion, kmsgRequest.MaxVersion())
+			if previous, ok := common[key.ApiKey]; ok || i == 0 {
 				if ok {
-					low, high = max(low, other[0]), min(high, other[1])
+					low, high = max(low, previous[0]), min(high, previous[1])
 				}
 				next[key.ApiKey] = [2]int16{low, high}
 			}
@@ -284,8 +289,8 @@ func TestRequestsAreAuthorizedLikeKafka(t *testing.T) {
 	}
 	versions := b.commonVersions(t)
 	var acls []aclCreation
-	for _, q := range entries {
-		acls = append(acls, q.parseACLs(t)...)
+	for _, entry := range entries {
+		acls = append(acls, entry.parseACLs(t)...)
 	}
 	b.prepare(t, func(p *brokerProcess) {
 		p.mustCreateACLs(t, acls...)
@@ -295,39 +300,39 @@ func TestRequestsAreAuthorizedLikeKafka(t *testing.T) {
 		p.beginTransactions(t)
 	})
 	var apis []string
-	for _, q := range entries {
-		if !slices.Contains(apis, q.api) {
-			apis = append(apis, q.api)
+	for _, entry := range entries {
+		if !slices.Contains(apis, entry.api) {
+			apis = append(apis, entry.api)
 		}
 	}
 	for _, api := range apis {
 		b.compare(t, "authorize/requests/"+api, func(t *testing.T, p *brokerProcess) any {
 			observed := map[string]any{}
 			key := newRequest(t, api).Key()
-			for _, q := range entries {
-				if q.api != api {
+			for _, entry := range entries {
+				if entry.api != api {
 					continue
 				}
-				low, high := q.version, q.version
+				low, high := entry.version, entry.version
 				if slices.Contains(readOnlyAPIs, api) {
-					high = max(q.version, versions[key][1])
-					if !strings.Contains(q.body, "id:") {
-						low = min(q.version, versions[key][0])
+					high = max(entry.version, versions[key][1])
+					if !strings.Contains(entry.body, "id:") {
+						low = min(entry.version, versions[key][0])
 					}
 					if api == "Metadata" {
-						low = max(low, min(q.version, 4)) // older versions would auto-create the topics that they name
+						low = max(low, min(entry.version, 4)) // older versions would auto-create the topics that they name
 					}
 				}
-				if strings.Contains(q.body, "gone-") {
-					p.createTopics(t, 1, strings.Replace(q.user, "u", "gone-", 1))
+				if strings.Contains(entry.body, "gone-") {
+					p.createTopics(t, 1, strings.Replace(entry.user, "u", "gone-", 1))
 				}
 				for version := low; version <= high; version++ {
-					resp, err := p.requestAs(t, q.user, q.build(t, p, version))
+					resp, err := p.requestAs(t, entry.user, entry.build(t, p, version))
 					if err != nil {
-						observed[q.label(version)] = err.Error()
+						observed[entry.label(version)] = err.Error()
 						continue
 					}
-					observed[q.label(version)] = sortAllLists(withoutInternalTopics(p.view(resp, volatileFields...)))
+					observed[entry.label(version)] = sortAllLists(withoutInternalTopics(p.view(resp, volatileFields...)))
 				}
 				if api == "DeleteGroups" || api == "OffsetDelete" {
 					p.commitOffsets(t)

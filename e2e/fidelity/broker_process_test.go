@@ -26,20 +26,20 @@ import (
 const (
 	kafkaVersion = "4.4.0"
 	clusterID    = "MkU3OEVBNTcwNTJENDM2Qg"
-	// responseTimeout limits the wait for something that a broker does immediately on an idle machine. No result
-	// depends on how soon it happens.
+	// responseTimeout limits the wait for something that a broker does immediately on an idle machine. It is generous,
+	// because the cases compare what happens and not how soon.
 	responseTimeout = 3 * time.Minute
 )
 
 // plainUserCount is the number of PLAIN users named u0, u1 and so on. See [brokerProcess.defaultProperties].
 const plainUserCount = 1000
 
-// brokerProcess is one of the two brokers that are compared. dial, requestAs and the methods that they call are safe
-// for concurrent use. The other methods are not.
+// brokerProcess is one of the two brokers that are compared. Its dial and requestAs methods, and the methods that they
+// call, are safe for concurrent use. Methods that start, stop or configure the broker are not.
 type brokerProcess struct {
 	name string  // "ours" for brokerlab, or "kafka"
-	dir  string  // holds its data and server.properties
-	pki  kit.PKI // its CA and certificate, and carol's client certificate
+	dir  string  // the directory with the broker's data and server.properties
+	pki  kit.PKI // the broker's CA and certificate, and a client certificate for the user carol
 	pid  int     // valid while the process runs
 
 	properties    map[string]string // the contents of server.properties, by key
@@ -49,7 +49,7 @@ type brokerProcess struct {
 	exited        chan struct{}
 	output        *kit.Log
 
-	timeouts atomic.Int64 // requests that got REQUEST_TIMED_OUT, or no response within [responseTimeout]
+	timeouts atomic.Int64 // the number of requests that got REQUEST_TIMED_OUT, or no response within [responseTimeout]
 
 	mu       sync.Mutex
 	topics   map[[16]byte]string // topic names by ID, for [brokerProcess.view]
@@ -154,14 +154,15 @@ func (p *brokerProcess) start(properties []string) error {
 	return p.awaitReady()
 }
 
-// configure merges properties with the defaults and assigns the listeners' ports. It returns the metadata.version at
-// which to format the storage, or "" for the default.
+// configure merges properties with the defaults and assigns the listeners' ports. Lines with the prefix "ours:" or
+// "kafka:" apply only to that broker. For Kafka it also adds the controller's listener and settings. It returns the
+// metadata.version at which to format the storage, or "" for the default.
 func (p *brokerProcess) configure(properties []string) string {
 	p.properties, p.propertyOrder = map[string]string{}, nil
 	set := func(lines []string) {
 		for _, line := range lines {
-			if other, rest, ok := strings.Cut(line, ":"); ok && (other == "ours" || other == "kafka") {
-				if other != p.name {
+			if target, rest, ok := strings.Cut(line, ":"); ok && (target == "ours" || target == "kafka") {
+				if target != p.name {
 					continue
 				}
 				line = rest
@@ -182,8 +183,8 @@ func (p *brokerProcess) configure(properties []string) string {
 	for listener := range strings.SplitSeq(p.properties["listeners"], ",") {
 		name, _, _ := strings.Cut(listener, "://")
 		name = strings.TrimSpace(name)
-		if at, ok := strings.CutSuffix(listener, ":0"); ok {
-			listener = at + ":" + strconv.Itoa(p.port(name))
+		if withoutPort, ok := strings.CutSuffix(listener, ":0"); ok {
+			listener = withoutPort + ":" + strconv.Itoa(p.port(name))
 		} else if colon := strings.LastIndex(listener, ":"); colon > 0 {
 			p.ports[name], _ = strconv.Atoi(listener[colon+1:])
 		}
@@ -266,16 +267,17 @@ var (
 	formattedStorage = map[string]fstest.MapFS{}
 )
 
-// formatStorage formats the directory data with kafka.tools.StorageTool, or copies the cached result of an earlier run.
-func formatStorage(file, data, release string) error {
+// formatStorage formats dataDir with kafka.tools.StorageTool. If the tool has run for the same release before, it
+// copies the cached result instead.
+func formatStorage(propertiesFile, dataDir, release string) error {
 	formatMu.Lock()
 	defer formatMu.Unlock()
-	if copied, ok := formattedStorage[release]; ok {
-		return os.CopyFS(data, copied)
+	if cached, ok := formattedStorage[release]; ok {
+		return os.CopyFS(dataDir, cached)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), responseTimeout)
 	defer cancel()
-	args := append(javaOptions(), "-cp", filepath.Join(kafkaHome, "libs", "*"), "kafka.tools.StorageTool", "format", "-t", clusterID, "-c", file)
+	args := append(javaOptions(), "-cp", filepath.Join(kafkaHome, "libs", "*"), "kafka.tools.StorageTool", "format", "-t", clusterID, "-c", propertiesFile)
 	if release != "" {
 		args = append(args, "--release-version", release)
 	}
@@ -283,11 +285,11 @@ func formatStorage(file, data, release string) error {
 		return fmt.Errorf("format Kafka's storage: %w\n%s", err, out)
 	}
 	files := fstest.MapFS{}
-	err := filepath.WalkDir(data, func(path string, entry os.DirEntry, err error) error {
+	err := filepath.WalkDir(dataDir, func(path string, entry os.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
-		name, err := filepath.Rel(data, path)
+		name, err := filepath.Rel(dataDir, path)
 		if err != nil {
 			return err
 		}
@@ -344,8 +346,8 @@ func (p *brokerProcess) checkReady() error {
 	return nil
 }
 
-// stop sends SIGTERM and waits for the process to exit. It kills a process that takes too long, which is an error only
-// for brokerlab.
+// stop closes the cached connections, sends SIGTERM and waits for the process to exit. It kills a process that takes
+// longer than shutdownTimeout, which is an error only for brokerlab.
 func (p *brokerProcess) stop() error {
 	p.mu.Lock()
 	for user, c := range p.sessions {
@@ -390,8 +392,8 @@ func (p *brokerProcess) logTail() string { return kit.LastLines(p.log(), kit.Log
 func (p *brokerProcess) address(listener string) string {
 	host := "127.0.0.1"
 	for entry := range strings.SplitSeq(p.properties["listeners"], ",") {
-		if at, ok := strings.CutPrefix(entry, listener+"://"); ok {
-			host = strings.Trim(at[:strings.LastIndex(at, ":")], "[]")
+		if hostPort, ok := strings.CutPrefix(entry, listener+"://"); ok {
+			host = strings.Trim(hostPort[:strings.LastIndex(hostPort, ":")], "[]")
 		}
 	}
 	switch host {

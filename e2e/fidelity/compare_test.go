@@ -17,10 +17,11 @@ import (
 	"testing"
 )
 
-// view converts a response, or any other value, into the form that [brokerPair.compare] compares. The view has the same
-// structure, without versions, unknown tags and the fields named in omit. Values that differ between the brokers become
-// placeholders: the ID of a topic from createTopics becomes its name, and a port becomes its listener's name. Bytes
-// become quoted text.
+// view converts a response, or any other value, into the form that [brokerPair.compare] compares, which the tests call
+// a view. The view has the same structure, without versions, unknown tags and the fields named in omit. Values that
+// differ between the brokers become placeholders: the ID of a topic from createTopics becomes its name, most other
+// UUIDs become "(another id)", and a port becomes its listener's name. Bytes become quoted text, and error messages
+// that match requestInDenial are shortened.
 func (p *brokerProcess) view(v any, omit ...string) any {
 	return p.viewValue(reflect.ValueOf(v), append(omit, "Version", "UnknownTags"))
 }
@@ -89,6 +90,8 @@ func (p *brokerProcess) portName(port int) any {
 	return port
 }
 
+// idName returns the placeholder for a UUID in a view. The made-up IDs that the cases send, which begin with the bytes
+// 1, 2, 3, are the same for both brokers and are shown in hex.
 func (p *brokerProcess) idName(id [16]byte) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -104,7 +107,8 @@ func (p *brokerProcess) idName(id [16]byte) string {
 	return "(another id)"
 }
 
-// sortList sorts a list of a view. It is for responses whose order is unspecified.
+// sortList sorts a list that [brokerProcess.view] has produced, and returns any other value unchanged. It is for
+// responses whose order is unspecified.
 func sortList(list any) any {
 	all, ok := list.([]any)
 	if !ok {
@@ -165,8 +169,8 @@ func (d difference) String() string {
 	return fmt.Sprintf("%s: brokerlab %s, Kafka %s", d.path, d.brokerlab, d.kafka)
 }
 
-// findDifferences compares two values as JSON, field by field. It adds the number of compared fields to fields.
-func findDifferences(brokerlab, kafka any, fields *atomic.Int64) []difference {
+// findDifferences compares two values as JSON, field by field. It adds the number of compared fields to fieldCount.
+func findDifferences(brokerlab, kafka any, fieldCount *atomic.Int64) []difference {
 	var out []difference
 	var walk func(path string, a, b any)
 	walk = func(path string, a, b any) {
@@ -176,16 +180,16 @@ func findDifferences(brokerlab, kafka any, fields *atomic.Int64) []difference {
 				for _, key := range unionOfKeys(a, b) {
 					av, inA := a[key]
 					bv, inB := b[key]
-					at := path + "." + key
+					childPath := path + "." + key
 					if !plainKey.MatchString(key) {
-						at = path + "[" + strconv.Quote(key) + "]"
+						childPath = path + "[" + strconv.Quote(key) + "]"
 					}
-					at = strings.TrimPrefix(at, ".")
+					childPath = strings.TrimPrefix(childPath, ".")
 					if inA && inB {
-						walk(at, av, bv)
+						walk(childPath, av, bv)
 					} else {
-						fields.Add(1)
-						out = append(out, difference{at, jsonOrNothing(av, inA), jsonOrNothing(bv, inB)})
+						fieldCount.Add(1)
+						out = append(out, difference{childPath, jsonOrNothing(av, inA), jsonOrNothing(bv, inB)})
 					}
 				}
 				return
@@ -193,20 +197,20 @@ func findDifferences(brokerlab, kafka any, fields *atomic.Int64) []difference {
 		case []any:
 			if b, ok := b.([]any); ok {
 				for i := range max(len(a), len(b)) {
-					at := fmt.Sprintf("%s[%d]", path, i)
+					childPath := fmt.Sprintf("%s[%d]", path, i)
 					switch {
 					case i >= len(a):
-						out = append(out, difference{at, "nothing", toJSON(b[i])})
+						out = append(out, difference{childPath, "nothing", toJSON(b[i])})
 					case i >= len(b):
-						out = append(out, difference{at, toJSON(a[i]), "nothing"})
+						out = append(out, difference{childPath, toJSON(a[i]), "nothing"})
 					default:
-						walk(at, a[i], b[i])
+						walk(childPath, a[i], b[i])
 					}
 				}
 				return
 			}
 		}
-		fields.Add(1)
+		fieldCount.Add(1)
 		if x, y := toJSON(a), toJSON(b); x != y {
 			out = append(out, difference{path, x, y})
 		}
@@ -255,16 +259,17 @@ type allowlist struct {
 	lines                 []*allowlistLine
 	problems              []string
 	cases, fields, listed atomic.Int64
-	incomplete            atomic.Bool // a case was skipped or ended before its comparison
+	// set if a case was skipped or ended before its comparison, so unused lines may not be stale
+	incomplete atomic.Bool
 
-	mu sync.Mutex // guards the counters of the lines
+	mu sync.Mutex // guards casesSeen and timesHit of each line
 }
 
 // allowlistLine is one line of differences.txt. Its form is "case | path | reason" or "case | path | brokerlab's value
 // | Kafka's value | reason". A * matches any text.
 type allowlistLine struct {
 	number                                               int
-	pattern, path, reason                                string
+	casePattern, path, reason                            string
 	caseRegexp, pathRegexp, brokerlabRegexp, kafkaRegexp *regexp.Regexp
 	casesSeen, timesHit                                  int
 }
@@ -275,6 +280,8 @@ func (l *allowlistLine) allows(name string, d difference) bool {
 
 var knownDifferences = readAllowlist("differences.txt")
 
+// readAllowlist parses a file in the format of differences.txt. Malformed lines and a failure to open the file are kept
+// in the problems field.
 func readAllowlist(name string) *allowlist {
 	l := &allowlist{}
 	f, err := os.Open(name)
@@ -298,7 +305,7 @@ func readAllowlist(name string) *allowlist {
 			continue
 		}
 		l.lines = append(l.lines, &allowlistLine{
-			number: number, pattern: parts[0], path: parts[1], reason: parts[4],
+			number: number, casePattern: parts[0], path: parts[1], reason: parts[4],
 			caseRegexp: compileGlob(parts[0]), pathRegexp: compileGlob(parts[1]), brokerlabRegexp: compileGlob(parts[2]), kafkaRegexp: compileGlob(parts[3]),
 		})
 	}
@@ -309,11 +316,12 @@ func compileGlob(pattern string) *regexp.Regexp {
 	return regexp.MustCompile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(strings.TrimSpace(pattern)), `\*`, ".*") + "$")
 }
 
-// check compares the results of a case, and fails t if there are differences that no line allows.
+// check compares the two brokers' results for the named case, and fails t if there are differences that no line of the
+// allowlist allows.
 func (l *allowlist) check(t *testing.T, name string, brokerlab, kafka any) {
 	t.Helper()
 	const maxReported = 30
-	unlisted := l.unlisted(name, brokerlab, kafka)
+	unlisted := l.countAndFindUnlisted(name, brokerlab, kafka)
 	for _, d := range unlisted[:min(maxReported, len(unlisted))] {
 		t.Errorf("%s: %v", name, d)
 	}
@@ -322,7 +330,8 @@ func (l *allowlist) check(t *testing.T, name string, brokerlab, kafka any) {
 	}
 }
 
-// peekUnlisted describes the differences that no line allows. Unlike unlisted, it updates no counters.
+// peekUnlisted describes the differences that no line of the allowlist allows. Unlike countAndFindUnlisted, it updates
+// no counters.
 func (l *allowlist) peekUnlisted(name string, brokerlab, kafka any) []string {
 	var unlisted []string
 	for _, d := range findDifferences(brokerlab, kafka, new(atomic.Int64)) {
@@ -333,9 +342,9 @@ func (l *allowlist) peekUnlisted(name string, brokerlab, kafka any) []string {
 	return unlisted
 }
 
-// unlisted compares the results of a case and returns the differences that no line allows. It counts the case and each
-// use of a line.
-func (l *allowlist) unlisted(name string, brokerlab, kafka any) []difference {
+// countAndFindUnlisted compares the results of a case and returns the differences that no line of the allowlist allows.
+// It counts the case, the compared fields and each use of a line.
+func (l *allowlist) countAndFindUnlisted(name string, brokerlab, kafka any) []difference {
 	found := findDifferences(brokerlab, kafka, &l.fields)
 	l.cases.Add(1)
 	l.mu.Lock()
@@ -360,23 +369,24 @@ func (l *allowlist) unlisted(name string, brokerlab, kafka any) []difference {
 	})
 }
 
-// staleLines returns a message for each malformed line, and for each line whose difference did not occur. A line whose
-// case name has a wildcard can be judged only after a full run of the package.
+// staleLines returns a message for each malformed line of the allowlist, and for each line whose difference did not
+// occur. Unless fullRun is set, it judges only the lines that name a case that ran, without a wildcard. If any case was
+// incomplete, it reports only malformed lines.
 func (l *allowlist) staleLines(fullRun bool) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	out := slices.Clone(l.problems)
 	fullRun = fullRun && !l.incomplete.Load()
 	for _, line := range l.lines {
-		decided := fullRun || line.casesSeen > 0 && !strings.Contains(line.pattern, "*") && !l.incomplete.Load()
-		if !decided || line.timesHit > 0 {
+		canJudge := fullRun || line.casesSeen > 0 && !strings.Contains(line.casePattern, "*") && !l.incomplete.Load()
+		if !canJudge || line.timesHit > 0 {
 			continue
 		}
 		problem := "does not differ any more"
 		if line.casesSeen == 0 {
 			problem = "is no case's"
 		}
-		out = append(out, fmt.Sprintf("differences.txt:%d: %s | %s %s: take the line out", line.number, line.pattern, line.path, problem))
+		out = append(out, fmt.Sprintf("differences.txt:%d: %s | %s %s: take the line out", line.number, line.casePattern, line.path, problem))
 	}
 	return out
 }

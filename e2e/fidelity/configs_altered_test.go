@@ -14,7 +14,7 @@ func TestAlterConfigsRequestsAreValidatedLikeKafka(t *testing.T) {
 	for _, p := range b.brokers() {
 		p.createTopics(t, 1, "configs.t")
 	}
-	two := func(a, b *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsRequest {
+	combine := func(a, b *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsRequest {
 		a.Resources = append(a.Resources, b.Resources...)
 		return a
 	}
@@ -23,10 +23,10 @@ func TestAlterConfigsRequestsAreValidatedLikeKafka(t *testing.T) {
 		"nothing":                        incrementalAlter(true, brokerResource, "1"),
 		"no resources":                   withVersion(kmsg.NewPtrIncrementalAlterConfigsRequest(), 1),
 		"no resources legacy":            withVersion(kmsg.NewPtrAlterConfigsRequest(), 2),
-		"a resource twice":               two(incrementalAlter(true, brokerResource, "1", setTo("max.connections", "5")), incrementalAlter(true, brokerResource, "1", setTo("max.connections", "6"))),
-		"a topic twice":                  two(incrementalAlter(true, topicResource, "configs.t", setTo("segment.ms", "5")), incrementalAlter(true, topicResource, "configs.t")),
-		"good and bad":                   two(incrementalAlter(true, brokerResource, "1", setTo("max.connections", "50")), incrementalAlter(true, topicResource, "configs.t", setTo("segment.ms", "x"))),
-		"brokers and topics":             two(incrementalAlter(true, topicResource, "configs.t", setTo("segment.ms", "50000")), incrementalAlter(true, brokerResource, "", setTo("max.connections", "50"))),
+		"a resource twice":               combine(incrementalAlter(true, brokerResource, "1", setTo("max.connections", "5")), incrementalAlter(true, brokerResource, "1", setTo("max.connections", "6"))),
+		"a topic twice":                  combine(incrementalAlter(true, topicResource, "configs.t", setTo("segment.ms", "5")), incrementalAlter(true, topicResource, "configs.t")),
+		"good and bad":                   combine(incrementalAlter(true, brokerResource, "1", setTo("max.connections", "50")), incrementalAlter(true, topicResource, "configs.t", setTo("segment.ms", "x"))),
+		"brokers and topics":             combine(incrementalAlter(true, topicResource, "configs.t", setTo("segment.ms", "50000")), incrementalAlter(true, brokerResource, "", setTo("max.connections", "50"))),
 		"a key twice":                    incrementalAlter(true, brokerResource, "1", setTo("max.connections", "50"), setTo("max.connections", "51")),
 		"a key set and deleted":          incrementalAlter(true, topicResource, "configs.t", setTo("segment.ms", "50000"), configChange{opDelete, "segment.ms", nil}),
 		"a null among others":            incrementalAlter(true, brokerResource, "1", setTo("max.connections", "50"), configChange{opSet, "background.threads", nil}, configChange{opSet, "num.io.threads", nil}),
@@ -137,8 +137,8 @@ func TestAlterConfigsRequestsAreValidatedLikeKafka(t *testing.T) {
 	})
 }
 
-// alterStep is one step in a series of config changes to a resource. After req, the config key should be described with
-// the value want. A want of "-" means that the resource has no value of its own.
+// alterStep is one step in a series of config changes to a resource. After req has been sent, DescribeConfigs should
+// return the value in want for the config named in key. A want of "-" means that the resource has no value of its own.
 type alterStep struct {
 	name string
 	req  kmsg.Request
@@ -219,13 +219,13 @@ func TestAlteredConfigsAreDescribedLikeKafka(t *testing.T) {
 	broker := func(changes ...configChange) kmsg.Request {
 		return incrementalAlter(false, brokerResource, "1", changes...)
 	}
-	all := func(changes ...configChange) kmsg.Request {
+	allBrokers := func(changes ...configChange) kmsg.Request {
 		return incrementalAlter(false, brokerResource, "", changes...)
 	}
 	runSteps(brokerResource, "", "all brokers",
-		alterStep{"set", all(setTo("max.connections", "5000"), setTo("log.cleaner.io.max.bytes.per.second", "1e6")), "max.connections", "5000"},
-		alterStep{"of a listener", all(setTo("listener.name.ssl.max.connections", "4000"), setTo("listener.name.nosuch.max.connections", "7")), "listener.name.ssl.max.connections", "4000"},
-		alterStep{"custom", all(setTo("no.such.config", "secret")), "no.such.config", "null"},
+		alterStep{"set", allBrokers(setTo("max.connections", "5000"), setTo("log.cleaner.io.max.bytes.per.second", "1e6")), "max.connections", "5000"},
+		alterStep{"of a listener", allBrokers(setTo("listener.name.ssl.max.connections", "4000"), setTo("listener.name.nosuch.max.connections", "7")), "listener.name.ssl.max.connections", "4000"},
+		alterStep{"custom", allBrokers(setTo("no.such.config", "secret")), "no.such.config", "null"},
 	)
 	runSteps(brokerResource, "1", "broker",
 		alterStep{"over that of all", broker(setTo("max.connections", "4500")), "max.connections", "4500"},
@@ -245,7 +245,7 @@ func TestAlteredConfigsAreDescribedLikeKafka(t *testing.T) {
 		alterStep{"gone", legacyAlter(false, brokerResource, "1"), "background.threads", "-"},
 	)
 	runSteps(brokerResource, "", "all brokers again",
-		alterStep{"deleted", all(configChange{opDelete, "max.connections", nil}, configChange{opDelete, "log.cleaner.io.max.bytes.per.second", nil}), "max.connections", "-"},
-		alterStep{"rest", all(configChange{opDelete, "listener.name.ssl.max.connections", nil}, configChange{opDelete, "listener.name.nosuch.max.connections", nil}, configChange{opDelete, "no.such.config", nil}), "no.such.config", "-"},
+		alterStep{"deleted", allBrokers(configChange{opDelete, "max.connections", nil}, configChange{opDelete, "log.cleaner.io.max.bytes.per.second", nil}), "max.connections", "-"},
+		alterStep{"rest", allBrokers(configChange{opDelete, "listener.name.ssl.max.connections", nil}, configChange{opDelete, "listener.name.nosuch.max.connections", nil}, configChange{opDelete, "no.such.config", nil}), "no.such.config", "-"},
 	)
 }

@@ -12,13 +12,13 @@ import (
 func (b *brokerPair) compareInheritedConfigs(t *testing.T, name, topic string) {
 	t.Helper()
 	b.compare(t, "configs/inherited/"+name, func(t *testing.T, p *brokerProcess) any {
-		one := newTopic(topic, 1, 1)
-		one.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "delete.retention.ms", Value: new(" 5 ")}}
-		created, _ := p.view(p.sendCreateTopic(t, one).Configs).([]any)
+		topicRequest := newTopic(topic, 1, 1)
+		topicRequest.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "delete.retention.ms", Value: new(" 5 ")}}
+		created, _ := p.view(p.sendCreateTopic(t, topicRequest).Configs).([]any)
 		p.awaitConfig(t, topicResource, topic, "delete.retention.ms", "5")
-		all := describeConfigsRequest(topicResource, topic)
-		all.Resources[0].ConfigNames = []string{}
-		return map[string]any{"created": indexByName(created), "described": p.configsView(t, all)}
+		describeAll := describeConfigsRequest(topicResource, topic)
+		describeAll.Resources[0].ConfigNames = []string{}
+		return map[string]any{"created": indexByName(created), "described": p.configsView(t, describeAll)}
 	})
 }
 

@@ -38,9 +38,9 @@ type configChange struct {
 func setTo(name, value string) configChange { return configChange{opSet, name, &value} }
 
 // incrementalAlter returns an IncrementalAlterConfigs request for one resource.
-func incrementalAlter(validate bool, kind kmsg.ConfigResourceType, name string, changes ...configChange) *kmsg.IncrementalAlterConfigsRequest {
+func incrementalAlter(validateOnly bool, kind kmsg.ConfigResourceType, name string, changes ...configChange) *kmsg.IncrementalAlterConfigsRequest {
 	r := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	r.Version, r.ValidateOnly = 1, validate
+	r.Version, r.ValidateOnly = 1, validateOnly
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = kind, name
 	for _, c := range changes {
@@ -53,9 +53,9 @@ func incrementalAlter(validate bool, kind kmsg.ConfigResourceType, name string, 
 }
 
 // legacyAlter returns an AlterConfigs request for one resource, which replaces all of the resource's dynamic configs.
-func legacyAlter(validate bool, kind kmsg.ConfigResourceType, name string, changes ...configChange) *kmsg.AlterConfigsRequest {
+func legacyAlter(validateOnly bool, kind kmsg.ConfigResourceType, name string, changes ...configChange) *kmsg.AlterConfigsRequest {
 	r := kmsg.NewPtrAlterConfigsRequest()
-	r.Version, r.ValidateOnly = 2, validate
+	r.Version, r.ValidateOnly = 2, validateOnly
 	resource := kmsg.NewAlterConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = kind, name
 	for _, c := range changes {
@@ -79,7 +79,8 @@ func describeConfigsRequest(kind kmsg.ConfigResourceType, name string, names ...
 }
 
 // configsView sends req as root and returns the view of the response, with the configs indexed by name. Of each
-// config's documentation it keeps only whether there is any.
+// config's documentation it keeps only whether there is any, and it leaves out the configs of a logger resource. If
+// there is no response, it returns a text that describes the failure.
 func (p *brokerProcess) configsView(t *testing.T, req *kmsg.DescribeConfigsRequest) any {
 	t.Helper()
 	resp, err := p.requestAs(t, "root", req)
@@ -98,7 +99,8 @@ func (p *brokerProcess) configsView(t *testing.T, req *kmsg.DescribeConfigsReque
 			}
 		}
 		resource["Configs"] = indexByName(list)
-		if described.Resources[i].ResourceType == loggerResource { // Kafka lists the Java classes that have logged so far
+		// Kafka lists the Java classes that have logged so far, which cannot be compared.
+		if described.Resources[i].ResourceType == loggerResource {
 			resource["Configs"] = nil
 		}
 		observed = append(observed, resource)
@@ -197,8 +199,9 @@ func (b *brokerPair) compareValidation(t *testing.T, area string, kind kmsg.Conf
 	}
 }
 
-// alterResult sends a request that alters configs as root, and returns the error code and message of its only resource.
-// For other responses it returns the view, and without a response, how the connection ended.
+// alterResult sends a request that alters configs, as the user root. If the response has one resource, it returns that
+// resource's error code and message. Otherwise it returns the view of the whole response, or a text that describes the
+// failure if there is no response.
 func (p *brokerProcess) alterResult(t *testing.T, req kmsg.Request) any {
 	t.Helper()
 	resp, err := p.requestAs(t, "root", req)
@@ -347,24 +350,24 @@ func TestConfigValuesAreValidatedLikeKafka(t *testing.T) {
 	for _, p := range b.brokers() {
 		p.createTopics(t, 1, "configs.t")
 	}
-	only := []kmsg.IncrementalAlterConfigOp{opSet}
-	brokers, everything := b.kafka.listConfigs(t, brokerResource, "1")
-	topics, _ := b.kafka.listConfigs(t, topicResource, "configs.t")
-	groups, _ := b.kafka.listConfigs(t, groupResource, "g")
-	own := func(name string) bool { return slices.Contains(uncomparableConfigs(), name) }
-	brokers, everything = slices.DeleteFunc(brokers, own), slices.DeleteFunc(everything, own)
-	b.compareValidation(t, "configs/broker", brokerResource, "1", brokers, only, sampleValues())
-	b.compareValidation(t, "configs/all brokers", brokerResource, "", brokers, only, []*string{new("abc"), new("1")})
-	b.compareValidation(t, "configs/topic", topicResource, "configs.t", topics, only, sampleValues())
-	b.compareValidation(t, "configs/group", groupResource, "g", groups, only, append(sampleValues(), new("5000"), new("45000"), new("60001"), new("earliest"), new("by_duration:PT1H"), new("none"), new("read_committed")))
-	b.compareValidation(t, "configs/metrics", metricsResource, "m", []string{"interval.ms", "metrics", "match", "nosuch"}, only,
+	setOnly := []kmsg.IncrementalAlterConfigOp{opSet}
+	brokerConfigs, allBrokerConfigs := b.kafka.listConfigs(t, brokerResource, "1")
+	topicConfigs, _ := b.kafka.listConfigs(t, topicResource, "configs.t")
+	groupConfigs, _ := b.kafka.listConfigs(t, groupResource, "g")
+	isUncomparable := func(name string) bool { return slices.Contains(uncomparableConfigs(), name) }
+	brokerConfigs, allBrokerConfigs = slices.DeleteFunc(brokerConfigs, isUncomparable), slices.DeleteFunc(allBrokerConfigs, isUncomparable)
+	b.compareValidation(t, "configs/broker", brokerResource, "1", brokerConfigs, setOnly, sampleValues())
+	b.compareValidation(t, "configs/all brokers", brokerResource, "", brokerConfigs, setOnly, []*string{new("abc"), new("1")})
+	b.compareValidation(t, "configs/topic", topicResource, "configs.t", topicConfigs, setOnly, sampleValues())
+	b.compareValidation(t, "configs/group", groupResource, "g", groupConfigs, setOnly, append(sampleValues(), new("5000"), new("45000"), new("60001"), new("earliest"), new("by_duration:PT1H"), new("none"), new("read_committed")))
+	b.compareValidation(t, "configs/metrics", metricsResource, "m", []string{"interval.ms", "metrics", "match", "nosuch"}, setOnly,
 		append(sampleValues(), new("99"), new("100"), new("3600000"), new("3600001"), new("*"), new("client_id=a"), new("client_id=[a"), new("nosuch=a"), new("a=b,c=d")))
-	others := []kmsg.IncrementalAlterConfigOp{opDelete, opAppend, opSubtract}
-	few := []*string{nil, new("1"), new("a")}
-	b.compareValidation(t, "configs/ops on broker", brokerResource, "1", append(brokers, "nosuch"), others, []*string{nil, new("a")})
-	fixed := slices.DeleteFunc(everything, func(name string) bool { return slices.Contains(brokers, name) })
-	b.compareValidation(t, "configs/fixed", brokerResource, "1", fixed, []kmsg.IncrementalAlterConfigOp{opSet, opDelete}, []*string{new("1")})
-	b.compareValidation(t, "configs/ops on topic", topicResource, "configs.t", append(topics, "nosuch"), others, append(few, new("compact"), new("delete,compact"), new("*"), new("0:1"), new("")))
-	b.compareValidation(t, "configs/ops on group", groupResource, "g", append(groups, "nosuch"), others, few)
-	b.compareValidation(t, "configs/ops on metrics", metricsResource, "m", []string{"interval.ms", "metrics", "match", "nosuch"}, others, few)
+	otherOps := []kmsg.IncrementalAlterConfigOp{opDelete, opAppend, opSubtract}
+	fewValues := []*string{nil, new("1"), new("a")}
+	b.compareValidation(t, "configs/ops on broker", brokerResource, "1", append(brokerConfigs, "nosuch"), otherOps, []*string{nil, new("a")})
+	readOnlyConfigs := slices.DeleteFunc(allBrokerConfigs, func(name string) bool { return slices.Contains(brokerConfigs, name) })
+	b.compareValidation(t, "configs/fixed", brokerResource, "1", readOnlyConfigs, []kmsg.IncrementalAlterConfigOp{opSet, opDelete}, []*string{new("1")})
+	b.compareValidation(t, "configs/ops on topic", topicResource, "configs.t", append(topicConfigs, "nosuch"), otherOps, append(fewValues, new("compact"), new("delete,compact"), new("*"), new("0:1"), new("")))
+	b.compareValidation(t, "configs/ops on group", groupResource, "g", append(groupConfigs, "nosuch"), otherOps, fewValues)
+	b.compareValidation(t, "configs/ops on metrics", metricsResource, "m", []string{"interval.ms", "metrics", "match", "nosuch"}, otherOps, fewValues)
 }

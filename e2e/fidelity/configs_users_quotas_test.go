@@ -20,14 +20,14 @@ type quotaEntityPart struct {
 	name *string
 }
 
-func alterQuotasRequest(validate bool, entries ...kmsg.AlterClientQuotasRequestEntry) *kmsg.AlterClientQuotasRequest {
+func alterQuotasRequest(validateOnly bool, entries ...kmsg.AlterClientQuotasRequestEntry) *kmsg.AlterClientQuotasRequest {
 	r := kmsg.NewPtrAlterClientQuotasRequest()
-	r.Version, r.ValidateOnly, r.Entries = 1, validate, entries
+	r.Version, r.ValidateOnly, r.Entries = 1, validateOnly, entries
 	return r
 }
 
 // quotaEntry returns the AlterClientQuotas entry that sets values on one entity. A value of negative infinity removes
-// its key.
+// its key, unless the key is empty.
 func quotaEntry(values map[string]float64, parts ...quotaEntityPart) kmsg.AlterClientQuotasRequestEntry {
 	e := kmsg.NewAlterClientQuotasRequestEntry()
 	for _, p := range parts {
@@ -45,8 +45,8 @@ func quotaEntry(values map[string]float64, parts ...quotaEntityPart) kmsg.AlterC
 	return e
 }
 
-// quotaFilterPart is one component of a DescribeClientQuotas filter. match is 0 for an exact name, 1 for the default
-// and 2 for any name.
+// quotaFilterPart is one component of a DescribeClientQuotas filter. Its match field is 0 for an exact name, 1 for the
+// default entity and 2 for any name.
 type quotaFilterPart struct {
 	kind  string
 	match int8

@@ -32,10 +32,10 @@ import (
 // dialOptions controls how a client connects. With the zero value, the client does all that the listener's protocol
 // requires: the TLS handshake, and a SASL login as root.
 type dialOptions struct {
-	sourceIP   string // "" lets the kernel choose
+	sourceIP   string // the client's IP address; "" lets the kernel choose
 	user       string // the SASL user; "" means root
-	password   string // "" means the user's name
-	mechanism  string // "" means PLAIN
+	password   string // the SASL password; "" means that it equals the user name
+	mechanism  string // the SASL mechanism; "" means PLAIN
 	clientCert bool   // present carol's certificate in the TLS handshake
 	noSASL     bool   // skip the SASL login
 	tcpOnly    bool   // skip both the TLS handshake and the SASL login
@@ -179,7 +179,7 @@ func (c *conn) sendBytes(b []byte) string {
 	return describeIOError(err)
 }
 
-// sendFrame writes body with its size prefix.
+// sendFrame writes body with its size prefix. It returns "" on success, and otherwise a description of the failure.
 func (c *conn) sendFrame(body []byte) string {
 	return c.sendBytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
 }
@@ -210,7 +210,8 @@ func (c *conn) readFrame(timeout time.Duration) ([]byte, string) {
 }
 
 // receive reads the response to req, which must be the last request sent. The second result is "" on success, and
-// otherwise describes the failure.
+// otherwise describes the failure. A REQUEST_TIMED_OUT error, or no response within at least responseTimeout, is
+// counted in the broker's timeouts field.
 func (c *conn) receive(req kmsg.Request, timeout time.Duration) (kmsg.Response, string) {
 	b, failure := c.readFrame(timeout)
 	if failure == "timeout" && timeout >= responseTimeout {
@@ -316,8 +317,8 @@ func describeIOError(err error) string {
 }
 
 // requestAs sends req as a PLAIN user over the SASL_PLAINTEXT listener and returns the response. It keeps the
-// connection for the user's next request. If there is no response, it closes the connection and returns an error that
-// describes why.
+// connection for the user's next request. It fails t if it cannot connect. If there is no response, it closes the
+// connection and returns an error that describes why.
 func (p *brokerProcess) requestAs(t *testing.T, user string, req kmsg.Request) (kmsg.Response, error) {
 	t.Helper()
 	p.mu.Lock()
@@ -390,8 +391,8 @@ func (p *brokerProcess) createSCRAMUsers(t *testing.T, users ...string) {
 	}
 }
 
-// createTopics creates topics and waits until Metadata lists all their partitions. It records the topic IDs for
-// [brokerProcess.view].
+// createTopics creates the topics that do not exist yet, and waits until Metadata lists all their partitions. It
+// records the topic IDs for [brokerProcess.view].
 func (p *brokerProcess) createTopics(t *testing.T, partitions int32, names ...string) {
 	t.Helper()
 	create := kmsg.NewPtrCreateTopicsRequest()

@@ -27,14 +27,14 @@ func featureUpdate(name string, level int16, kind int8) kmsg.UpdateFeaturesReque
 
 // updateFeaturesRequest returns an UpdateFeatures request of the given version. Version 0 has neither upgrade types nor
 // validate-only.
-func updateFeaturesRequest(version int16, validate bool, updates ...kmsg.UpdateFeaturesRequestFeatureUpdate) *kmsg.UpdateFeaturesRequest {
+func updateFeaturesRequest(version int16, validateOnly bool, updates ...kmsg.UpdateFeaturesRequestFeatureUpdate) *kmsg.UpdateFeaturesRequest {
 	r := kmsg.NewPtrUpdateFeaturesRequest()
-	r.Version, r.ValidateOnly, r.TimeoutMillis, r.FeatureUpdates = version, validate, 60_000, updates
+	r.Version, r.ValidateOnly, r.TimeoutMillis, r.FeatureUpdates = version, validateOnly, 60_000, updates
 	return r
 }
 
-// rootResponseView sends req as root and returns the view of the response. If there is no response, it returns how the
-// connection ended.
+// rootResponseView sends req as the user root and returns the response as converted by [brokerProcess.view]. If there
+// is no response, it returns a text that describes the failure, such as "EOF".
 func (p *brokerProcess) rootResponseView(t *testing.T, req kmsg.Request) any {
 	t.Helper()
 	resp, err := p.requestAs(t, "root", req)
@@ -57,8 +57,9 @@ func (p *brokerProcess) featuresView(t *testing.T) any {
 	}
 }
 
-// indexByName turns a list of a view into a map. An element's key is the first that it has of the fields Name, Feature
-// and ResourceName.
+// indexByName turns a list that [brokerProcess.view] has produced into a map. An element's key is its Name, Feature or
+// ResourceName field, whichever it has first, or else "?". A repeated key gets the suffix " again". Any value other
+// than a list is returned unchanged.
 func indexByName(list any) any {
 	all, ok := list.([]any)
 	if !ok {
@@ -81,8 +82,8 @@ func indexByName(list any) any {
 	return table
 }
 
-// awaitFeatureLevel waits until p reports a feature as finalized at level, because a Kafka broker learns of an update
-// only after the controller has responded.
+// awaitFeatureLevel waits until p reports a feature as finalized at the given level, because a Kafka broker learns of
+// an update only after the controller has responded. A feature that is not listed counts as level 0.
 func (p *brokerProcess) awaitFeatureLevel(t *testing.T, name string, level int16) {
 	t.Helper()
 	req := kmsg.NewPtrApiVersionsRequest()
@@ -177,7 +178,7 @@ func TestAnUpgradeFrom43EnablesCIDRRangesLikeKafka(t *testing.T) {
 		}
 		return r
 	}
-	drop := func(host string) *kmsg.DeleteACLsRequest {
+	deleteByHost := func(host string) *kmsg.DeleteACLsRequest {
 		r := kmsg.NewPtrDeleteACLsRequest()
 		r.Version = 3
 		f := kmsg.NewDeleteACLsRequestFilter()
@@ -190,7 +191,8 @@ func TestAnUpgradeFrom43EnablesCIDRRangesLikeKafka(t *testing.T) {
 			var observed []any
 			for i, req := range reqs {
 				if _, reads := req.(*kmsg.DescribeACLsRequest); reads && (i == 0 || reqs[i-1].Key() != req.Key()) {
-					p.awaitACLChanges(t) // ACL changes reach the broker after the controller
+					// the broker applies ACL changes after the controller has responded, so wait before reading
+					p.awaitACLChanges(t)
 				}
 				observed = append(observed, sortListsNamed(p.rootResponseView(t, req), "Resources", "ACLs", "MatchingACLs"))
 			}
@@ -202,13 +204,13 @@ func TestAnUpgradeFrom43EnablesCIDRRangesLikeKafka(t *testing.T) {
 			p.awaitFeatureLevel(t, "metadata.version", level)
 		}
 	}
-	hosts := []kmsg.Request{
+	createRequests := []kmsg.Request{
 		acl("10.0.0.0/8"), acl("::/0"), acl("10.0.0.1"), acl("*"), acl("10.0.0.0/33"), acl("a/b"), acl("/"), acl("fe80::1%1/64"), acl("10.1.0.0/8"),
 	}
 
 	b.compare(t, "features/from 4.3/features before", func(t *testing.T, p *brokerProcess) any { return p.featuresView(t) })
-	step("ranges before", hosts...)
-	step("rules before", describe(""), describe("10.0.0.0/8"), drop("10.0.0.0/8"))
+	step("ranges before", createRequests...)
+	step("rules before", describe(""), describe("10.0.0.0/8"), deleteByHost("10.0.0.0/8"))
 	b.compareFeatureValidation(t, "features/from 4.3/validate")
 	step("a downgrade that loses something", updateFeaturesRequest(2, false, featureUpdate("metadata.version", 29, safeDowngrade)))
 	step("unsafe", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 29, unsafeDowngrade)))
@@ -218,18 +220,18 @@ func TestAnUpgradeFrom43EnablesCIDRRangesLikeKafka(t *testing.T) {
 
 	step("upgrade to 31", updateFeaturesRequest(0, false, featureUpdate("metadata.version", 31, upgrade)))
 	level(31)
-	step("ranges at 31", hosts...)
+	step("ranges at 31", createRequests...)
 	step("safe downgrade to 30", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 30, safeDowngrade)))
 	level(30)
 	step("upgrade to 32", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 32, upgrade)))
 	level(32)
-	step("ranges at 32", hosts...)
+	step("ranges at 32", createRequests...)
 	step("rules at 32", describe(""), describe("10.0.0.0/8"))
 	b.compare(t, "features/from 4.3/features at 32", func(t *testing.T, p *brokerProcess) any { return p.featuresView(t) })
 	b.compareFeatureValidation(t, "features/from 4.3/validate at 32")
 	step("safe downgrade across ranges", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 31, safeDowngrade)))
 	step("unsafe downgrade across ranges", updateFeaturesRequest(2, false, featureUpdate("metadata.version", 31, unsafeDowngrade)))
-	step("without ranges it is no better", drop("10.0.0.0/8"), drop("::/0"), drop("10.1.0.0/8"), updateFeaturesRequest(2, false, featureUpdate("metadata.version", 31, unsafeDowngrade)))
+	step("without ranges it is no better", deleteByHost("10.0.0.0/8"), deleteByHost("::/0"), deleteByHost("10.1.0.0/8"), updateFeaturesRequest(2, false, featureUpdate("metadata.version", 31, unsafeDowngrade)))
 	step("upgrade to 33 and share.version", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 33, upgrade), featureUpdate("share.version", 2, upgrade)))
 	level(33)
 	step("back to 32", updateFeaturesRequest(2, false, featureUpdate("metadata.version", 32, unsafeDowngrade)))

@@ -39,9 +39,10 @@ func encodeRequest(req kmsg.Request) []byte {
 	return req.AppendTo(requestHeader(req.Key(), req.GetVersion(), 7, &name, req.IsFlexible()))
 }
 
-// reaction describes how the broker reacted to the bytes that were just sent. It returns how the connection ended, or
-// else the start of the response and whether the connection still serves requests.
-func (c *conn) reaction(wait time.Duration) any {
+// observeReaction reads the broker's reaction to the bytes that were just sent. If no response arrives, it returns a
+// text such as "EOF" or "timeout". Otherwise it sends an ApiVersions request to find out whether the connection still
+// works, and returns that finding with the start of the first response.
+func (c *conn) observeReaction(wait time.Duration) any {
 	b, failure := c.readFrame(wait)
 	if failure != "" {
 		if failure == "reset" {
@@ -51,7 +52,8 @@ func (c *conn) reaction(wait time.Duration) any {
 	}
 	observed := map[string]any{}
 	if len(b) > 40 {
-		observed["answer"] = fmt.Sprintf("%x…", b[:6]) // other cases compare the content
+		// keep only the start of a long response, because other cases compare the content
+		observed["answer"] = fmt.Sprintf("%x…", b[:6])
 	} else {
 		observed["answer"] = fmt.Sprintf("%x of %d", b, len(b))
 	}
@@ -67,7 +69,7 @@ func sampleFrames() map[string][]byte {
 	client := "f"
 	versions := apiVersionsRequest(3, "fidelity", "1")
 	metadata := metadataRequest(9)
-	all := map[string][]byte{
+	frames := map[string][]byte{
 		"empty": {}, "one byte": {0}, "a key": {0, 18}, "key and version": {0, 18, 0, 0}, "no client id": {0, 18, 0, 0, 0, 0, 0, 7},
 		"null client id": requestHeader(18, 0, 7, nil, false), "client id cut off": {0, 18, 0, 0, 0, 0, 0, 7, 0, 5, 'a'},
 		"negative client id": {0, 18, 0, 0, 0, 0, 0, 7, 0xff, 0xfe}, "client id not UTF-8": requestHeader(18, 0, 7, new("\xff\xfe"), false),
@@ -119,10 +121,10 @@ func sampleFrames() map[string][]byte {
 	whole := encodeRequest(withVersion(updateFeaturesRequest(1, true, featureUpdate("metadata.version", 33, upgrade)), 1))
 	for n := range len(whole) - 1 {
 		if n%3 == 0 {
-			all[fmt.Sprintf("UpdateFeatures of %d bytes", n)] = slices.Clone(whole[:n])
+			frames[fmt.Sprintf("UpdateFeatures of %d bytes", n)] = slices.Clone(whole[:n])
 		}
 	}
-	return all
+	return frames
 }
 
 func TestMalformedRequestsAreHandledLikeKafka(t *testing.T) {
@@ -147,7 +149,7 @@ func TestMalformedRequestsAreHandledLikeKafka(t *testing.T) {
 				if failure := c.sendFrame(sampleFrames()[name]); failure != "" {
 					return failure
 				}
-				return c.reaction(responseTimeout)
+				return c.observeReaction(responseTimeout)
 			})
 		}
 	}
@@ -178,15 +180,16 @@ func TestFrameSizesAreHandledLikeKafka(t *testing.T) {
 					return failure
 				}
 				wait := responseTimeout
-				// before a SASL login the size limit is higher, so the broker waits for the rest
+				// Before a SASL login the size limit is higher, so the broker waits for the rest of this frame. Use a
+				// short timeout, because no reaction will come.
 				if name == "too long" && strings.HasPrefix(listener, "SASL") {
 					wait = 2 * time.Second
 				}
-				return c.reaction(wait)
+				return c.observeReaction(wait)
 			})
 		}
 	}
-	// Bytes that are not a valid TLS handshake, sent to a TLS listener.
+	// Send bytes that are not a valid TLS handshake to the TLS listeners.
 	for _, listener := range []string{"SSL", "SASL_SSL"} {
 		for name, raw := range map[string][]byte{
 			"a request": sized(int32(len(whole)), whole), "HTTP": []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), "five bytes": {1, 2, 3, 4, 5}, "zeros": make([]byte, 100),

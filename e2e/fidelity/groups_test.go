@@ -32,7 +32,8 @@ func joinGroupRequest(group, userData string) *kmsg.JoinGroupRequest {
 	return req
 }
 
-// joinAndSync makes the only member of a group join and take an assignment.
+// joinAndSync sends the JoinGroup request req for the only member of a group, followed by SyncGroup with an assignment
+// for that member, unless the broker says to skip it. It returns the comparable parts of both responses.
 func (p *brokerProcess) joinAndSync(t *testing.T, req *kmsg.JoinGroupRequest) map[string]any {
 	t.Helper()
 	joined := p.requestAsRoot(t, req).(*kmsg.JoinGroupResponse)

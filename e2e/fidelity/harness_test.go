@@ -51,13 +51,15 @@ var sharedBrokers lazyPair
 // lazyPair holds a pair that starts on first use and runs until TestMain stops it. After Kafka has timed out, the next
 // test gets a new pair.
 type lazyPair struct {
-	mu         sync.Mutex // guards the fields below
+	mu         sync.Mutex // held by get while it starts or replaces the pair
 	properties []string
 	pair       *brokerPair
 	dir        string
 	err        error
 }
 
+// get returns the pair, and starts it on first use or after Kafka has stalled. It skips t if Kafka is missing, and
+// fails t if the pair cannot be started.
 func (l *lazyPair) get(t *testing.T) *brokerPair {
 	t.Helper()
 	needKafka(t)
@@ -70,7 +72,7 @@ func (l *lazyPair) get(t *testing.T) *brokerPair {
 		l.pair = nil
 	}
 	if l.pair == nil && l.err == nil {
-		if l.dir, l.err = os.MkdirTemp("", "brokerlab-fidelity-"); l.err == nil { //nolint:usetesting // it outlives the test
+		if l.dir, l.err = os.MkdirTemp("", "brokerlab-fidelity-"); l.err == nil { //nolint:usetesting // the directory outlives the test, so t.TempDir does not fit
 			l.pair, l.err = startPair(l.dir, l.properties)
 		}
 	}
@@ -94,12 +96,13 @@ func startPair(dir string, properties []string) (*brokerPair, error) {
 	return b, err
 }
 
-// inParallel calls do for both brokers at the same time. If a call fails, it returns that error with the broker's name.
-func (b *brokerPair) inParallel(do func(*brokerProcess) error) error {
+// inParallel calls action for both brokers at the same time. If a call fails, it returns that error with the broker's
+// name.
+func (b *brokerPair) inParallel(action func(*brokerProcess) error) error {
 	var group sync.WaitGroup
 	var errs [2]error
 	for i, p := range b.brokers() {
-		group.Go(func() { errs[i] = do(p) })
+		group.Go(func() { errs[i] = action(p) })
 	}
 	group.Wait()
 	for i, p := range b.brokers() {
@@ -134,12 +137,12 @@ func (b *brokerPair) stop(t *testing.T) {
 	}
 }
 
-// compare runs a case as a subtest of t. It calls run for both brokers in parallel and compares the results as JSON.
-// name identifies the case in differences.txt, so it must be unique; its form is area/case. run must remove or sort
-// anything that always differs, as [brokerProcess.view] does for responses.
+// compare runs a case as a subtest of t. It calls the run function for both brokers in parallel and compares the
+// results as JSON. The name identifies the case in differences.txt, so it must be unique; its form is area/case. The
+// run function must remove or sort anything that always differs, as [brokerProcess.view] does for responses.
 //
-// If Kafka times out, the case has no reference result. It fails with that reason and t ends, since later cases depend
-// on its state.
+// If Kafka times out and the case then ends early or has unlisted differences, there is no reference result. The case
+// fails with that reason and t ends, because later cases depend on Kafka's state.
 func (b *brokerPair) compare(t *testing.T, name string, run func(t *testing.T, p *brokerProcess) any) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
@@ -181,8 +184,9 @@ func (b *brokerPair) timeouts() [2]int64 {
 	return [2]int64{b.brokerlab.timeouts.Load(), b.kafka.timeouts.Load()}
 }
 
-// kafkaTimedOut reports whether more requests have timed out at Kafka than at brokerlab since before. A case may provoke a timeout
-// at both.
+// kafkaTimedOut reports whether more requests have timed out at Kafka than at brokerlab since the earlier result of
+// [brokerPair.timeouts] in the before parameter. It compares the two, because a case may provoke a timeout at both
+// brokers.
 func (b *brokerPair) kafkaTimedOut(before [2]int64) bool {
 	now := b.timeouts()
 	return now[1]-before[1] > now[0]-before[0]

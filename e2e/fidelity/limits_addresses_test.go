@@ -167,8 +167,8 @@ func addressCases() []limitCase {
 	}
 }
 
-// fillAddressLimit opens n connections from source and expects them to be served. It then expects one more to be
-// closed. It returns the first n.
+// fillAddressLimit opens n connections from the IP address source and expects them to be served. It then opens one
+// more, and expects the broker to close it. It returns the first n clients.
 func (f *limitFixture) fillAddressLimit(prefix, listener, source string, n int) []*limitClient {
 	f.t.Helper()
 	admitted := f.connectServed(prefix+" ", listener, source, n)
@@ -177,8 +177,8 @@ func (f *limitFixture) fillAddressLimit(prefix, listener, source string, n int) 
 	return admitted
 }
 
-// reconnectUntilServed connects repeatedly until a connection is served. It is for a slot whose client has just
-// disconnected, which the broker may not have noticed yet.
+// reconnectUntilServed connects repeatedly until a connection is served or eventTimeout expires, and records the
+// outcome. It is for a slot whose client has just disconnected, which the broker may not have noticed yet.
 func (f *limitFixture) reconnectUntilServed(name, listener, source string) {
 	f.t.Helper()
 	got := ""

@@ -17,19 +17,21 @@ import (
 
 // These are the states that a client can observe. They contain no times, so the cases compare only the order of events.
 const (
-	stateServed  = "served"      // its request got a response
-	stateWaiting = "waits"       // it sent a request, and gets no response while other clients do
-	stateOpen    = "open"        // it sent no request, and the connection is still open
+	stateServed  = "served"      // the client's request got a response
+	stateWaiting = "waits"       // the client sent a request, and gets no response while other clients do
+	stateOpen    = "open"        // the client sent no request, and the connection is still open
 	stateEOF     = "ended (EOF)" // the broker closed the connection with a FIN
 	stateReset   = "ended (RST)" // the broker reset the connection
-	// EOF or reset: which one depends on a race between the client's data and the close
+	// stateClosed stands for either stateEOF or stateReset. It is for cases in which the kind of close depends on a
+	// race with the client's data.
 	stateClosed      = "ended"
 	stateRefused     = "TCP refused"    // nothing listens on the port
 	stateUnsolicited = "unasked answer" // the broker sent bytes without a request
 )
 
 const (
-	// eventTimeout limits the wait for an event that must happen eventually. No result depends on how soon it happens.
+	// eventTimeout limits the wait for an event that must happen eventually. It is generous, because the cases compare
+	// what happens and not how soon.
 	eventTimeout = responseTimeout
 	// quietPeriod is how long a client must get no response to count as waiting.
 	quietPeriod = 500 * time.Millisecond
@@ -40,7 +42,7 @@ const (
 type limitClient struct {
 	name             string
 	tcp              *net.TCPConn
-	stream           net.Conn // tcp itself, or a TLS connection over it
+	stream           net.Conn // the tcp field's connection, or a TLS connection over it
 	pending          chan string
 	connectedAt      time.Time
 	handshakeStarted bool // the client has sent a request, so any TLS handshake has begun
@@ -91,7 +93,7 @@ func (c *limitClient) sendRequest() {
 	go func() {
 		req := kmsg.NewPtrApiVersionsRequest()
 		_ = c.tcp.SetDeadline(time.Time{})
-		// shake hands without a deadline: a write timeout would break the TLS connection for good
+		// Do the TLS handshake without a deadline, because a write timeout would break the TLS connection permanently.
 		if tlsConn, ok := c.stream.(*tls.Conn); ok {
 			if err := tlsConn.Handshake(); err != nil {
 				pending <- stateFromError(err)
@@ -106,8 +108,8 @@ func (c *limitClient) sendRequest() {
 	}()
 }
 
-// awaitResponse sends a request unless one is pending, and returns the resulting state. It returns "" if nothing
-// happens within the timeout.
+// awaitResponse sends a request unless one is pending or the connection has ended, and returns the resulting state. It
+// returns "" if nothing happens within the timeout, or if the request fails in another way than by EOF or reset.
 func (c *limitClient) awaitResponse(timeout time.Duration) string {
 	if c.endState != "" {
 		return c.endState
@@ -132,12 +134,12 @@ func (c *limitClient) poll(timeout time.Duration) string {
 	if c.endState != "" || c.pending != nil {
 		return c.awaitResponse(timeout)
 	}
-	from := net.Conn(c.tcp)
+	source := net.Conn(c.tcp)
 	if c.handshakeStarted {
-		from = c.stream
+		source = c.stream
 	}
 	_ = c.tcp.SetReadDeadline(time.Now().Add(timeout))
-	n, err := from.Read(make([]byte, 1))
+	n, err := source.Read(make([]byte, 1))
 	if n > 0 {
 		return stateUnsolicited
 	}
@@ -145,7 +147,7 @@ func (c *limitClient) poll(timeout time.Duration) string {
 	return c.endState
 }
 
-// close closes the connection from the client's side in the normal way.
+// close closes the connection from the client's side, without forcing an RST.
 func (c *limitClient) close() {
 	_ = c.tcp.Close()
 	c.endState = "left"

@@ -22,18 +22,22 @@ import (
 // The expect methods record an observation and also check it against Kafka's known behaviour. Without that check, a
 // case that tests nothing would pass, because both brokers would give the same result.
 type limitFixture struct {
-	t          *testing.T
-	ctx        context.Context
-	broker     *brokerProcess
-	control    *controlConn
-	clients    []*limitClient
-	observed   map[string]any
-	altered    map[string]bool // by "level key", whether cleanUp must delete the config
-	rates      map[string]bool // by address, whether cleanUp must remove the rate quota
+	t        *testing.T
+	ctx      context.Context
+	broker   *brokerProcess
+	control  *controlConn
+	clients  []*limitClient
+	observed map[string]any
+	// whether cleanUp must delete a config; the key is the broker ID ("" for the cluster), a space and the config's
+	// name
+	altered    map[string]bool
+	rates      map[string]bool // whether cleanUp must remove the rate quota of an IP address
 	mismatches []string        // observations that contradict Kafka's known behaviour
-	rateCase   bool            // the case is about rates, so a connection is delayed for at most one quota window
-	burstStart time.Time       // when the latest connectServed call began
-	late       string          // the step that missed its wall-clock window, if any
+	// the case is about rate limits, so checkRateTiming checks that the test observes each delay in time
+	rateCase   bool
+	burstStart time.Time // when the latest connectServed call began; zero during such a call
+	// describes a step that took too long for its observation to be valid; if set, the case is repeated
+	late string
 }
 
 // controlConn sends the test's own requests to a broker. It uses one connection at a time, which counts towards the
@@ -42,11 +46,12 @@ type controlConn struct {
 	broker      *brokerProcess
 	conn        *conn
 	markerCount int
-	leaked      int // connections that the broker will never close
+	leaked      int // the number of connections that the broker will never close
 	jmx         *jmxReader
 }
 
-// mustExchange sends req and returns the response. It reconnects if the broker has closed the connection.
+// mustExchange sends req and returns the response. If there is no connection yet, or the exchange fails, it connects
+// and sends req over the new connection. It fails t if that fails too.
 func (c *controlConn) mustExchange(t *testing.T, req kmsg.Request) kmsg.Response {
 	t.Helper()
 	if c.conn != nil {
@@ -96,8 +101,8 @@ func runLimits(t *testing.T, b *brokerPair, cases []limitCase) {
 // rateMemory is how long a broker with the default quota windows counts a connection in its rates.
 const rateMemory = 12 * time.Second
 
-// compare runs a case on both brokers and compares the observations. It repeats an attempt only if that has set
-// limitFixture.late.
+// compare runs a case on both brokers and compares the observations. It repeats the case if a step took too long (see
+// limitFixture.late), but not because of a difference. It also fails t if Kafka did not behave as the case expects.
 func (c limitCase) compare(t *testing.T, b *brokerPair, controls map[*brokerProcess]*controlConn) {
 	t.Helper()
 	name, compared := "limits/"+c.name, false
@@ -152,8 +157,8 @@ func (c limitCase) start(t *testing.T, p *brokerProcess, control *controlConn) <
 	return done
 }
 
-// record adds a numbered observation. If want is given and does not contain got, it also notes a mismatch. A mismatch
-// on Kafka fails the case, because the case itself is then wrong.
+// record adds the numbered observation got. If expected values are given in want and got is none of them, it also notes
+// a mismatch. A mismatch on Kafka fails the case, because the case itself is then wrong.
 func (f *limitFixture) record(label, got string, want ...string) {
 	f.t.Helper()
 	f.observed[fmt.Sprintf("%02d %s", len(f.observed), label)] = got
@@ -166,8 +171,8 @@ func (f *limitFixture) record(label, got string, want ...string) {
 // many inputs.
 func (f *limitFixture) recordResult(label string, result any) { f.observed[label] = result }
 
-// connect opens a client's TCP connection to a listener, from the IP address source unless that is empty. The client
-// sends nothing yet.
+// connect opens a client's TCP connection to a listener. The source parameter is the client's IP address, or "" to let
+// the kernel choose. The client sends nothing yet.
 func (f *limitFixture) connect(name, listener, source string) *limitClient {
 	f.t.Helper()
 	return f.connectTo(name, listener, f.broker.address(listener), source)
@@ -193,21 +198,21 @@ func (f *limitFixture) connectTo(name, listener, address, source string) *limitC
 	return client
 }
 
-// connectServed connects n clients one after another, and expects each to be served. They are named prefix0, prefix1
-// and so on.
+// connectServed connects n clients one after another, and expects each to be served. The clients' names are prefix
+// followed by 0, 1 and so on. It records only the clients that are not served, and sets burstStart.
 func (f *limitFixture) connectServed(prefix, listener, source string, n int) []*limitClient {
 	f.t.Helper()
-	all := make([]*limitClient, n)
+	clients := make([]*limitClient, n)
 	f.burstStart = time.Time{}
 	begun := time.Now()
 	defer func() { f.burstStart = begun }()
 	for i := range n {
-		all[i] = f.connect(prefix+strconv.Itoa(i), listener, source)
-		if got := all[i].awaitResponse(eventTimeout); got != stateServed {
-			f.record(all[i].name, orTimeout(got), stateServed)
+		clients[i] = f.connect(prefix+strconv.Itoa(i), listener, source)
+		if got := clients[i].awaitResponse(eventTimeout); got != stateServed {
+			f.record(clients[i].name, orTimeout(got), stateServed)
 		}
 	}
-	return all
+	return clients
 }
 
 // orTimeout returns got, or a description of a timeout if got is empty.
@@ -243,13 +248,15 @@ func (f *limitFixture) expectWaiting(clients ...*limitClient) {
 	}
 }
 
-// checkRateTiming marks the attempt as late if the test was too slow to observe that a rate limit delays the client.
+// checkRateTiming marks the attempt as late if the test was too slow to observe that a rate limit delays the client. It
+// does nothing unless the case is about rates.
 func (f *limitFixture) checkRateTiming(client *limitClient) {
 	if !f.rateCase {
 		return
 	}
 	f.checkDuration("seeing whether "+client.name+" waits", client.connectedAt, 3*quotaWindow/4)
-	if !f.burstStart.IsZero() { // the broker forgets a burst after two windows
+	// The broker forgets a burst after two quota windows, so the client must have connected before that.
+	if !f.burstStart.IsZero() {
 		f.checkDuration("connecting "+client.name+" after the crowd", f.burstStart, time.Since(client.connectedAt)+7*quotaWindow/4)
 	}
 }
@@ -288,7 +295,8 @@ func (f *limitFixture) expectOpen(clients ...*limitClient) {
 	}
 }
 
-// expectClosed waits for the broker to close each client's connection, and expects the state want.
+// expectClosed waits for the broker to close each client's connection, and expects each to end in the state given by
+// want. With stateClosed, both EOF and reset are accepted.
 func (f *limitFixture) expectClosed(want string, clients ...*limitClient) {
 	f.t.Helper()
 	for _, client := range clients {
@@ -301,7 +309,7 @@ func (f *limitFixture) expectClosed(want string, clients ...*limitClient) {
 }
 
 // expectEvicted waits until n of the clients are closed. It records the names of the closed clients and how they were
-// closed, and expects that text to be want.
+// closed as one text, such as "a1 a3, ended (EOF)", and expects that text to equal want.
 func (f *limitFixture) expectEvicted(n int, want string, clients ...*limitClient) {
 	f.t.Helper()
 	closed := f.awaitClosed(n, clients)
@@ -312,7 +320,8 @@ func (f *limitFixture) expectEvicted(n int, want string, clients ...*limitClient
 	f.record(fmt.Sprintf("gone of %d", len(clients)), strings.Join(append([]string{joinNames(closed)}, sortedKeys(closeKinds)...), ", "), want)
 }
 
-// awaitClosed waits until n of the clients are closed. It returns all that are closed one quiet period later.
+// awaitClosed waits until n of the clients are closed or eventTimeout expires. It then waits for quietPeriod, in case
+// more are closed, and returns all closed clients.
 func (f *limitFixture) awaitClosed(n int, clients []*limitClient) []*limitClient {
 	f.t.Helper()
 	findClosed := func() []*limitClient {
@@ -354,28 +363,30 @@ func (f *limitFixture) setConfigs(pairs ...string) { f.t.Helper(); f.setConfigsA
 // setClusterConfigs is like setConfigs, but alters the cluster-wide defaults.
 func (f *limitFixture) setClusterConfigs(pairs ...string) { f.t.Helper(); f.setConfigsAt("", pairs...) }
 
-// setConfigsAt implements setConfigs and setClusterConfigs. level is the broker ID, or "" for the cluster-wide
-// defaults.
+// setConfigsAt implements setConfigs and setClusterConfigs. The level parameter is the broker ID, or "" for the
+// cluster-wide defaults.
 func (f *limitFixture) setConfigsAt(level string, pairs ...string) {
 	f.t.Helper()
-	mark := ""
-	if level != "" { // configs that one request sets for one broker are applied together
-		mark = f.nextMarker()
-		pairs = append(pairs, markerConfig+"="+mark)
+	marker := ""
+	// For a single broker, the marker can go into the same request, because its configs are applied together.
+	if level != "" {
+		marker = f.nextMarker()
+		pairs = append(pairs, markerConfig+"="+marker)
 	}
 	if got := f.alterConfigs(level, pairs...); got != "0" {
 		f.record("alter "+strings.Join(pairs[:max(1, len(pairs)-1)], " "), got, "0")
 		return
 	}
-	if mark == "" {
+	if marker == "" {
 		f.awaitChangesApplied()
 		return
 	}
-	f.awaitMarker(mark)
+	f.awaitMarker(marker)
 }
 
-// alterConfigs sends the changes and returns the error code and message, which is "0" on success. It does not wait
-// until the broker has applied them. level is the broker ID, or "" for the cluster-wide defaults.
+// alterConfigs sends the changes and returns the error code and message, which is "0" on success. It notes the configs
+// for cleanUp, and does not wait until the broker has applied them. The level parameter is the broker ID, or "" for the
+// cluster-wide defaults.
 func (f *limitFixture) alterConfigs(level string, pairs ...string) string {
 	f.t.Helper()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -416,7 +427,8 @@ func (f *limitFixture) setIPRate(address string, perSecond float64) {
 	f.awaitChangesApplied()
 }
 
-// alterIPRate sends the request for setIPRate, and returns the error code and message without waiting.
+// alterIPRate sends the request for setIPRate, and notes the quota for cleanUp. It returns the error code and message,
+// and does not wait until the broker has applied the quota.
 func (f *limitFixture) alterIPRate(address string, perSecond float64) string {
 	f.t.Helper()
 	req := kmsg.NewPtrAlterClientQuotasRequest()
@@ -444,7 +456,8 @@ func (f *limitFixture) nextMarker() string {
 	return strconv.Itoa(1_000_000_000 + f.control.markerCount)
 }
 
-// awaitMarker waits until the broker describes markerConfig with the given value.
+// awaitMarker waits until the broker describes markerConfig with the given value. It also keeps cleanUp from deleting
+// the broker's markerConfig.
 func (f *limitFixture) awaitMarker(value string) {
 	f.t.Helper()
 	delete(f.altered, "1 "+markerConfig)
@@ -498,25 +511,25 @@ func (f *limitFixture) cleanUp(brokerStopped bool) {
 			f.alterIPRate(address, 0)
 		}
 	}
-	pairs := map[string][]string{}
+	namesByLevel := map[string][]string{}
 	for _, key := range slices.Sorted(maps.Keys(f.altered)) {
 		if level, name, _ := strings.Cut(key, " "); f.altered[key] {
-			pairs[level] = append(pairs[level], name)
+			namesByLevel[level] = append(namesByLevel[level], name)
 		}
 	}
-	// delete cluster-wide values first, while the broker's values still override them
+	// Delete the cluster-wide values first, while the broker's own values still override them.
 	for _, level := range []string{"", "1"} {
-		if len(pairs[level]) == 0 {
+		if len(namesByLevel[level]) == 0 {
 			continue
 		}
-		if got := f.alterConfigs(level, pairs[level]...); got != "0" {
-			f.t.Errorf("%s: take %v back: %s", f.broker.name, pairs[level], got)
+		if got := f.alterConfigs(level, namesByLevel[level]...); got != "0" {
+			f.t.Errorf("%s: take %v back: %s", f.broker.name, namesByLevel[level], got)
 		}
-		if level == "" && len(pairs["1"]) > 0 {
+		if level == "" && len(namesByLevel["1"]) > 0 {
 			f.awaitChangesApplied()
 		}
 	}
-	if len(pairs)+len(f.rates) > 0 {
+	if len(namesByLevel)+len(f.rates) > 0 {
 		f.awaitChangesApplied()
 	}
 	if !f.waitFor(func() bool { return f.countSockets() <= 1+f.control.leaked }) {

@@ -25,7 +25,8 @@ const (
 	failureDelay = 3 * time.Second
 )
 
-// idleProperties returns the properties for the idle case. It has its own pair, so that a slow step of another case loses no connection.
+// idleProperties returns the properties for the case about idle connections. That case has its own pair of brokers, so
+// that the short idle timeout cannot close connections during a slow step of another case.
 func idleProperties() []string {
 	return limitProperties("connections.max.idle.ms=" + strconv.Itoa(int(idleAfter.Milliseconds())))
 }
@@ -38,7 +39,8 @@ func lifecycleProperties() []string {
 	return limitProperties(
 		"queued.max.requests=1", "num.io.threads=2", "socket.listen.backlog.size=5", "auto.create.topics.enable=false",
 		"connection.failed.authentication.delay.ms="+strconv.Itoa(int(failureDelay.Milliseconds())),
-		"quota.window.size.seconds=600", // a connection that is held for its rate outlasts the case
+		// with this window, a connection that a rate limit delays stays delayed for the whole case
+		"quota.window.size.seconds=600",
 	)
 }
 
@@ -92,7 +94,7 @@ func lifecycleCases() []limitCase {
 			f.record("unknown topic over TLS", f.pipeline(f.connect("f", "SSL", ""), false, f.produceRequest("no-life", 0, false), f.metadataRequest()))
 		}},
 		{name: "life/all are answered though one request may be queued", run: func(f *limitFixture) {
-			var all sync.WaitGroup
+			var senders sync.WaitGroup
 			var mu sync.Mutex
 			results := map[string]int{}
 			clients := make([]*limitClient, 30)
@@ -100,14 +102,14 @@ func lifecycleCases() []limitCase {
 				clients[i] = f.connect(strconv.Itoa(i), "EXT", "")
 			}
 			for _, client := range clients {
-				all.Go(func() {
+				senders.Go(func() {
 					got := f.pipeline(client, false, f.metadataRequest(), kmsg.NewPtrApiVersionsRequest(), f.metadataRequest(), kmsg.NewPtrApiVersionsRequest(), f.metadataRequest())
 					mu.Lock()
 					defer mu.Unlock()
 					results[got]++
 				})
 			}
-			all.Wait()
+			senders.Wait()
 			f.record("answers", fmt.Sprint(results), "map[1 2 3 4 5, open:30]")
 		}},
 		{name: "life/who fails to authenticate has its slot until it is told", run: func(f *limitFixture) {
@@ -133,7 +135,8 @@ func lifecycleCases() []limitCase {
 			f.expectWaiting(held)
 			queued := 0
 			for ; queued < 20; queued++ {
-				d := net.Dialer{Timeout: 1500 * time.Millisecond} // the kernel retransmits the SYN after one second
+				// long enough for one retransmission of the SYN, which the kernel sends after one second
+				d := net.Dialer{Timeout: 1500 * time.Millisecond}
 				c, err := d.DialContext(f.ctx, "tcp", f.broker.address("THREE"))
 				if err != nil {
 					break
@@ -155,11 +158,11 @@ func lifecycleCases() []limitCase {
 			f.setConfigs(threads + "=1")
 			f.expectServed(w1, w2)
 			f.expectWaiting(w3)
-			left := f.awaitClosed(2, admitted)
-			for _, client := range left {
+			closedClients := f.awaitClosed(2, admitted)
+			for _, client := range closedClients {
 				f.record("one of those that go", client.endState, stateEOF)
 			}
-			f.record("gone of 4", strconv.Itoa(len(left)), "2")
+			f.record("gone of 4", strconv.Itoa(len(closedClients)), "2")
 		}},
 		{name: "life/a listener that is removed ends its connections, and begins anew when it is added", run: func(f *limitFixture) {
 			f.addListener("listener.name.new.max.connections=2")
@@ -174,7 +177,9 @@ func lifecycleCases() []limitCase {
 			w := f.connect("w", "NEW", "")
 			f.expectWaiting(w)
 			admitted[0].close()
-			f.expectServed(w) // Kafka would leak its socket if it still waited: that is the next case
+			// Let w be served first. Kafka leaks the socket of a client that waits while its listener is removed, which
+			// the next case tests.
+			f.expectServed(w)
 			f.removeListener()
 		}},
 		{name: "life/a listener that is removed ends who waits for a slot of it", run: func(f *limitFixture) {
@@ -196,7 +201,7 @@ func lifecycleCases() []limitCase {
 		}},
 		{name: "life/a broker that stops ends all connections, also those that have waited", stopsBrokers: true, run: func(f *limitFixture) {
 			const from = "127.0.1.30"
-			f.setIPRate(from, 1e-7) // holds every connection
+			f.setIPRate(from, 1e-7) // a rate this low delays every connection from that address
 			f.setConfigs("listener.name.ext.max.connections=2")
 			admitted := f.connectServed("a", "EXT", "", 2)
 			secure := f.connectServed("s", "SSL", "", 1)
@@ -217,14 +222,14 @@ func lifecycleCases() []limitCase {
 // addListener adds the listener NEW together with one config, and waits until it accepts connections.
 func (f *limitFixture) addListener(config string) {
 	f.t.Helper()
-	all := f.broker.properties["listeners"] + ",NEW://127.0.0.1:" + strconv.Itoa(f.broker.port("NEW"))
-	f.setConfigs("listeners="+all, config)
+	listeners := f.broker.properties["listeners"] + ",NEW://127.0.0.1:" + strconv.Itoa(f.broker.port("NEW"))
+	f.setConfigs("listeners="+listeners, config)
 	if !f.waitFor(func() bool {
-		c, refused := dialTCP(f.ctx, f.broker.address("NEW"), "")
-		if refused == "" {
+		c, failure := dialTCP(f.ctx, f.broker.address("NEW"), "")
+		if failure == "" {
 			_ = c.Close()
 		}
-		return refused == ""
+		return failure == ""
 	}) {
 		f.t.Fatalf("%s does not listen at NEW", f.broker.name)
 	}
@@ -277,15 +282,16 @@ func runIdleCase(f *limitFixture) {
 	f.expectServed(waiter)
 }
 
-// pipeline sends the requests in one write, and then shuts down the writing side if closeWrite is set. It returns the
-// numbers of the requests that got responses, in their order, followed by the state of the connection.
+// pipeline sends the requests in one write, and then shuts down the writing side if closeWrite is set. It returns a
+// text such as "1 2 3, open": the positions of the requests that got responses, in the order of the responses, followed
+// by the state of the connection.
 func (*limitFixture) pipeline(client *limitClient, closeWrite bool, requests ...kmsg.Request) string {
-	var all []byte
+	var encoded []byte
 	for i, req := range requests {
-		all = append(all, kmsg.NewRequestFormatter(kmsg.FormatterClientID("fidelity")).AppendRequest(nil, req, int32(i+1))...)
+		encoded = append(encoded, kmsg.NewRequestFormatter(kmsg.FormatterClientID("fidelity")).AppendRequest(nil, req, int32(i+1))...)
 	}
 	_ = client.tcp.SetDeadline(time.Now().Add(eventTimeout))
-	if _, err := client.stream.Write(all); err != nil {
+	if _, err := client.stream.Write(encoded); err != nil {
 		return "write: " + stateFromError(err)
 	}
 	if closeWrite {
@@ -299,7 +305,8 @@ func (*limitFixture) pipeline(client *limitClient, closeWrite bool, requests ...
 	for {
 		wait := eventTimeout
 		if !closeWrite && len(answered) > 0 && answered[len(answered)-1] == strconv.Itoa(len(requests)) {
-			wait = quietPeriod / 2 // only a close can follow the last response
+			// the last response has arrived, so wait only briefly to see whether the broker closes
+			wait = quietPeriod / 2
 		}
 		b, failure := c.readFrame(wait)
 		switch {
@@ -347,11 +354,11 @@ func (*limitFixture) metadataRequest() kmsg.Request {
 	return req
 }
 
-// fetchRequest returns a Fetch that waits for the whole of wait, because its minimum size is more than lifecycleTopic
-// ever holds.
-func (*limitFixture) fetchRequest(wait time.Duration) kmsg.Request {
+// fetchRequest returns a Fetch request that the broker delays for the whole of maxWait, because its minimum size is
+// more than lifecycleTopic ever holds.
+func (*limitFixture) fetchRequest(maxWait time.Duration) kmsg.Request {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 11, int32(wait.Milliseconds()), 1<<20, 1<<20
+	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 11, int32(maxWait.Milliseconds()), 1<<20, 1<<20
 	topic, partition := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 	topic.Topic, partition.PartitionMaxBytes, partition.CurrentLeaderEpoch = lifecycleTopic, 1<<20, -1
 	topic.Partitions = append(topic.Partitions, partition)
@@ -360,7 +367,7 @@ func (*limitFixture) fetchRequest(wait time.Duration) kmsg.Request {
 }
 
 // produceRequest returns a Produce with one record. If corrupt is set, the batch has a wrong CRC.
-func (*limitFixture) produceRequest(name string, acks int16, corrupt bool) kmsg.Request {
+func (*limitFixture) produceRequest(topicName string, acks int16, corrupt bool) kmsg.Request {
 	record := kmsg.Record{Length: 9, Value: []byte("abc")}
 	records := record.AppendTo(nil)
 	batch := kmsg.RecordBatch{
@@ -374,7 +381,7 @@ func (*limitFixture) produceRequest(name string, acks int16, corrupt bool) kmsg.
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = 8, acks, 30_000
 	topic, partition := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
-	topic.Topic, partition.Records = name, b
+	topic.Topic, partition.Records = topicName, b
 	topic.Partitions = append(topic.Partitions, partition)
 	req.Topics = append(req.Topics, topic)
 	return req

@@ -38,17 +38,17 @@ type metricValues map[string]float64
 // readMetrics returns the broker's current metrics.
 func (f *limitFixture) readMetrics() metricValues {
 	f.t.Helper()
-	var all metricValues
+	var values metricValues
 	var err error
 	if f.broker.name == "kafka" {
-		all, err = f.control.readKafkaMetrics(f.broker.pid)
+		values, err = f.control.readKafkaMetrics(f.broker.pid)
 	} else {
-		all, err = scrapeMetrics("http://" + f.broker.properties["metrics.listener"] + "/metrics")
+		values, err = scrapeMetrics("http://" + f.broker.properties["metrics.listener"] + "/metrics")
 	}
 	if err != nil {
 		f.t.Fatalf("metrics of %s: %v", f.broker.name, err)
 	}
-	return all
+	return values
 }
 
 // scrapeMetrics fetches and parses a Prometheus metrics page.
@@ -59,21 +59,21 @@ func scrapeMetrics(url string) (metricValues, error) {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	all := metricValues{}
+	values := metricValues{}
 	lines := bufio.NewScanner(resp.Body)
 	for lines.Scan() {
 		line := lines.Text()
-		at := strings.LastIndexByte(line, ' ')
-		if at < 0 || strings.HasPrefix(line, "#") {
+		lastSpace := strings.LastIndexByte(line, ' ')
+		if lastSpace < 0 || strings.HasPrefix(line, "#") {
 			continue
 		}
-		value, err := strconv.ParseFloat(line[at+1:], 64)
+		value, err := strconv.ParseFloat(line[lastSpace+1:], 64)
 		if err != nil {
 			return nil, err
 		}
-		all[line[:at]] = value
+		values[line[:lastSpace]] = value
 	}
-	return all, lines.Err()
+	return values, lines.Err()
 }
 
 // jmxReader is a helper JVM that reads the MBeans of another JVM.
@@ -92,19 +92,19 @@ func startJMXReader(pid int) (*jmxReader, error) {
 	cmd := exec.Command("java", append(javaOptions(), "-cp", classes, "Beans", strconv.Itoa(pid))...)
 	var stderr kit.Log
 	cmd.Stderr = &stderr
-	admitted, err := cmd.StdinPipe()
+	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
 	}
-	out, err := cmd.StdoutPipe()
+	stdout, err := cmd.StdoutPipe()
 	if err != nil {
 		return nil, err
 	}
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	return &jmxReader{in: admitted, out: bufio.NewReaderSize(out, 1<<20), stop: func() {
-		_ = admitted.Close()
+	return &jmxReader{in: stdin, out: bufio.NewReaderSize(stdout, 1<<20), stop: func() {
+		_ = stdin.Close()
 		_ = cmd.Wait()
 	}}, nil
 }
@@ -131,7 +131,7 @@ func (c *controlConn) readKafkaMetrics(pid int) (metricValues, error) {
 			return nil, err
 		}
 	}
-	all := metricValues{}
+	values := metricValues{}
 	for _, pattern := range []string{
 		"kafka.server:type=socket-server-metrics", "kafka.server:type=socket-server-metrics,*", "kafka.network:type=Acceptor,*",
 		"kafka.network:type=RequestMetrics,name=RequestsPerSec,*", "kafka.network:type=RequestMetrics,name=ErrorsPerSec,*",
@@ -160,11 +160,11 @@ func (c *controlConn) readKafkaMetrics(pid int) (metricValues, error) {
 					return nil, fmt.Errorf("%s of %s: %w", attribute, bean, err)
 				}
 				series := strings.ToLower(strings.ReplaceAll(name+attribute, "-", "_")) + formatLabels(labels)
-				all[series] += number
+				values[series] += number
 			}
 		}
 	}
-	return all, nil
+	return values, nil
 }
 
 // formatLabels formats labels as Prometheus does, sorted by name.
@@ -194,16 +194,18 @@ func blockedTimeSeries(listener string) string {
 // [limitFixture.expectDeltas].
 type metricDelta struct {
 	series string
-	// a number, "more" for any increase, or "none" for a missing series or NaN; "|" separates alternatives
+	// want is the expected change: a number, "more" for any increase, or "none" for a missing series or NaN. A "|"
+	// separates alternatives.
 	want string
 }
 
-// expectDeltas waits until the metrics have changed from before as want specifies, and records the changes.
-func (f *limitFixture) expectDeltas(title string, before metricValues, want ...metricDelta) {
+// expectDeltas waits until the metrics differ from the baseline by the expected deltas, or a timeout expires. It then
+// records the actual changes.
+func (f *limitFixture) expectDeltas(title string, baseline metricValues, deltas ...metricDelta) {
 	f.t.Helper()
 	describeChange := func(now metricValues, m metricDelta) string {
 		value, exists := now[m.series]
-		previous := before[m.series]
+		previous := baseline[m.series]
 		if math.IsNaN(previous) {
 			previous = 0
 		}
@@ -219,11 +221,11 @@ func (f *limitFixture) expectDeltas(title string, before metricValues, want ...m
 	var now metricValues
 	for deadline := time.Now().Add(eventTimeout / 4); ; f.sleep(20 * time.Millisecond) {
 		now = f.readMetrics()
-		if time.Now().After(deadline) || !slices.ContainsFunc(want, func(m metricDelta) bool { return !slices.Contains(strings.Split(m.want, "|"), describeChange(now, m)) }) {
+		if time.Now().After(deadline) || !slices.ContainsFunc(deltas, func(m metricDelta) bool { return !slices.Contains(strings.Split(m.want, "|"), describeChange(now, m)) }) {
 			break
 		}
 	}
-	for _, m := range want {
+	for _, m := range deltas {
 		f.record(title+": "+m.series, describeChange(now, m), strings.Split(m.want, "|")...)
 	}
 }
@@ -278,7 +280,7 @@ func metricCases() []limitCase {
 			f.setIPRate(from, 1)
 			f.connectServed("a", "R1", from, 9)
 			before = f.readMetrics()
-			for range 4 { // at least one of these exceeds the rate over the ten-second window
+			for range 4 { // at least one of these four connections exceeds the rate over the ten-second window
 				f.connect("b", "R1", from)
 			}
 			f.expectDeltas("held", metricValues{}, metricDelta{listenerSeries("ip_connection_accept_throttle_time", "R1"), "more"}, metricDelta{listenerSeries("connection_accept_throttle_time", "R1"), "none"}, metricDelta{ip, "more"})

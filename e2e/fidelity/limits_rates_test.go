@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// quotaWindow is quota.window.size.seconds in the rate cases. No connection is delayed for longer than that.
+// quotaWindow is quota.window.size.seconds in the rate cases. A rate limit delays a connection for at most one window.
 const quotaWindow = 4 * time.Second
 
 // rateProperties returns the properties for the rate cases. Kafka delays a connection for at most one window, so the
@@ -199,16 +199,19 @@ func rateCases() []limitCase {
 			begun := time.Now()
 			f.connectServed("b", "EXT", addr2, burstSize)
 			f.setIPRate(addr2, 1)
-			// 14 connections at 2 a second take 7 s, of which one window counts as past: the last is held until 3 s after the first.
+			// The "short" client is the 14th connection from addr1. At 2 per second, 14 connections take 7 s, and the
+			// broker counts one window of 4 s as elapsed. So it delays that client until 3 s after the first
+			// connection.
 			f.connectServed("a", "EXT", addr1, burstSize+1)
 			f.setIPRate(addr1, 2)
 			short, long := f.connect("short", "EXT", addr1), f.connect("long", "EXT", addr2)
 			f.expectWaiting(short, long)
 			f.checkDuration("seeing whether short waits", f.burstStart, 3*time.Second)
-			f.checkDuration("seeing whether long waits", begun, 5*time.Second) // later it is held for less than a window
+			// after 5 s, the "long" client would be delayed for less than a whole window
+			f.checkDuration("seeing whether long waits", begun, 5*time.Second)
 			first := "nobody"
 			f.waitFor(func() bool {
-				// If both have ended since the last poll, they count as having ended together.
+				// If both clients have been closed since the last poll, the short one does not count as the first.
 				s, l := short.awaitResponse(time.Millisecond), long.awaitResponse(time.Millisecond)
 				switch {
 				case s != "" && l == "":
@@ -230,7 +233,7 @@ func tryIPQuotaValues(f *limitFixture) {
 		kind string
 		name *string
 	}
-	named := func(kind, name string) part { return part{kind, &name} }
+	namedPart := func(kind, name string) part { return part{kind, &name} }
 	validate := func(key string, value float64, remove bool, parts ...part) string {
 		req := kmsg.NewPtrAlterClientQuotasRequest()
 		req.Version = 1
@@ -256,24 +259,24 @@ func tryIPQuotaValues(f *limitFixture) {
 		"127.0.1.20", "::1", "[::1]", "0:0:0:0:0:0:0:1", "::ffff:127.0.1.20", "127.1", "2130706433", "localhost", "127.0.0.0/8", "*", " 127.0.1.20", "127.0.1.20 ",
 		"", "no-such-host.invalid", "127.0.1.256", "fe80::1%lo", "0x7f.1", "127.0.1.20:5", "1.2.3",
 	} {
-		f.recordResult(fmt.Sprintf("address %q", name), validate(key, 5, false, named("ip", name)))
-		f.recordResult(fmt.Sprintf("removed from address %q", name), validate(key, 0, true, named("ip", name)))
+		f.recordResult(fmt.Sprintf("address %q", name), validate(key, 5, false, namedPart("ip", name)))
+		f.recordResult(fmt.Sprintf("removed from address %q", name), validate(key, 0, true, namedPart("ip", name)))
 	}
 	for _, value := range []float64{0, -1, -1e-9, 1e-9, 1e-7, 0.5, 1, 1.0000001, 4.9999999, 5.0000001, 2147483647, 2147483648, 1e300, math.NaN(), math.Inf(1), math.Inf(-1)} {
-		f.recordResult(fmt.Sprintf("value %v", value), validate(key, value, false, named("ip", "127.0.1.21")))
+		f.recordResult(fmt.Sprintf("value %v", value), validate(key, value, false, namedPart("ip", "127.0.1.21")))
 		f.recordResult(fmt.Sprintf("value %v of the default", value), validate(key, value, false, part{"ip", nil}))
 	}
 	for _, name := range []string{"producer_byte_rate", "request_percentage", "controller_mutation_rate", "foo", "", "Connection_Creation_Rate"} {
-		f.recordResult(fmt.Sprintf("key %q", name), validate(name, 5, false, named("ip", "127.0.1.22")))
-		f.recordResult(fmt.Sprintf("key %q removed", name), validate(name, 5, true, named("ip", "127.0.1.22")))
+		f.recordResult(fmt.Sprintf("key %q", name), validate(name, 5, false, namedPart("ip", "127.0.1.22")))
+		f.recordResult(fmt.Sprintf("key %q removed", name), validate(name, 5, true, namedPart("ip", "127.0.1.22")))
 	}
 	for title, parts := range map[string][]part{
-		"nobody": {}, "an unknown type": {named("foo", "x")}, "another case": {named("IP", "127.0.1.23")}, "no type": {named("", "x")},
-		"a user": {named("user", "alice")}, "a client": {named("client-id", "app")},
-		"an address of a user": {named("ip", "127.0.1.23"), named("user", "alice")}, "a user at an address": {named("user", "alice"), named("ip", "127.0.1.23")},
-		"an address of a client":     {named("client-id", "app"), named("ip", "127.0.1.23")},
-		"all addresses of all users": {part{"ip", nil}, part{"user", nil}}, "an address twice": {named("ip", "127.0.1.23"), named("ip", "127.0.1.24")},
-		"an address and all": {named("ip", "127.0.1.23"), part{"ip", nil}}, "an address and an unknown type": {named("ip", "127.0.1.23"), named("foo", "x")},
+		"nobody": {}, "an unknown type": {namedPart("foo", "x")}, "another case": {namedPart("IP", "127.0.1.23")}, "no type": {namedPart("", "x")},
+		"a user": {namedPart("user", "alice")}, "a client": {namedPart("client-id", "app")},
+		"an address of a user": {namedPart("ip", "127.0.1.23"), namedPart("user", "alice")}, "a user at an address": {namedPart("user", "alice"), namedPart("ip", "127.0.1.23")},
+		"an address of a client":     {namedPart("client-id", "app"), namedPart("ip", "127.0.1.23")},
+		"all addresses of all users": {part{"ip", nil}, part{"user", nil}}, "an address twice": {namedPart("ip", "127.0.1.23"), namedPart("ip", "127.0.1.24")},
+		"an address and all": {namedPart("ip", "127.0.1.23"), part{"ip", nil}}, "an address and an unknown type": {namedPart("ip", "127.0.1.23"), namedPart("foo", "x")},
 	} {
 		f.recordResult("of "+title, validate(key, 5, false, parts...))
 		f.recordResult("removed from "+title, validate(key, 5, true, parts...))

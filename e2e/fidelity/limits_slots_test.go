@@ -201,7 +201,7 @@ func slotCases() []limitCase {
 			f.setConfigs("listener.name.two.max.connection.creation.rate=10")
 			begun := time.Now()
 			f.connectServed("a", "TWO", "", 99)
-			// without a burst allowance they would take ten seconds
+			// Without a burst allowance, the 99 connections would take ten seconds.
 			f.checkDuration("a burst of 99 connections", begun, 7*time.Second)
 			begun = time.Now()
 			late := make([]*limitClient, 40)
@@ -210,7 +210,8 @@ func slotCases() []limitCase {
 				late[i].sendRequest()
 			}
 			f.expectWaiting(late[39])
-			f.checkDuration("seeing whether the last one waits", begun, 3*time.Second) // the rate admits the 40 in four seconds
+			// at 10 per second, the broker admits the 40 clients within four seconds
+			f.checkDuration("seeing whether the last one waits", begun, 3*time.Second)
 		}},
 	}
 }

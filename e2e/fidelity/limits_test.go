@@ -8,9 +8,9 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// limitProperties returns the listeners and other common properties for the cases about limits, followed by more.
-// PLAINTEXT is the inter-broker listener, and the control connection uses it too.
-func limitProperties(more ...string) []string {
+// limitProperties returns the listeners and other common properties for the cases about limits, followed by
+// extraProperties. PLAINTEXT is the inter-broker listener, and the control connection uses it too.
+func limitProperties(extraProperties ...string) []string {
 	listeners, protocols := []string{"PLAINTEXT://127.0.0.1:0"}, []string{"PLAINTEXT:PLAINTEXT", "NEW:PLAINTEXT"}
 	for _, l := range []string{
 		"EXT", "TWO", "THREE", "ZERO", "R1", "R2", "R3", "SSL", "SASL_PLAINTEXT", "SASL_SSL", "V6://[::1]", "ANY://[::]",
@@ -28,7 +28,7 @@ func limitProperties(more ...string) []string {
 	return append([]string{
 		"listeners=" + strings.Join(listeners, ","), "listener.security.protocol.map=" + strings.Join(protocols, ","),
 		"inter.broker.listener.name=PLAINTEXT", "advertised.listeners=PLAINTEXT://127.0.0.1:9", "authorizer.class.name=", "super.users=", "num.network.threads=1",
-	}, more...)
+	}, extraProperties...)
 }
 
 // TestLimits compares connection limits and rates: which connections wait, which are closed, and how. Its cases run one

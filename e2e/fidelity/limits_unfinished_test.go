@@ -68,7 +68,8 @@ func unfinishedCases() []limitCase {
 		}},
 		{name: "unfinished/who does not authenticate holds a slot, and a failure frees it", run: func(f *limitFixture) {
 			f.setConfigs("listener.name.sasl_plaintext.max.connections=2")
-			admitted := f.connectServed("a", "SASL_PLAINTEXT", "", 1) // sends only ApiVersions
+			// this client sends only ApiVersions, and never logs in
+			admitted := f.connectServed("a", "SASL_PLAINTEXT", "", 1)
 			failing := f.connect("failing", "SASL_PLAINTEXT", "")
 			w := f.connect("w", "SASL_PLAINTEXT", "")
 			f.expectWaiting(w)
@@ -143,8 +144,8 @@ func unfinishedCases() []limitCase {
 	}
 }
 
-// drainUntilClosed discards the data that a client receives, and returns how its connection ends. With mergeEOFAndRST,
-// both of those count as stateClosed.
+// drainUntilClosed discards the data that a client receives, and returns how its connection ends. If mergeEOFAndRST is
+// set, it returns stateClosed for both EOF and reset.
 func drainUntilClosed(client *limitClient, mergeEOFAndRST bool) string {
 	_ = client.tcp.SetReadDeadline(time.Now().Add(eventTimeout))
 	for b := make([]byte, 4096); ; {

@@ -22,8 +22,8 @@ import (
 // saslSessionLifetime is how long Kafka lets a SASL_SSL connection go without re-authentication.
 const saslSessionLifetime = 2 * time.Second
 
-// proxyProperties returns the properties of a brokerlab broker that uses kafka as its engine and connects to it over
-// SASL_SSL.
+// proxyProperties returns the properties of a brokerlab broker that uses the given Kafka broker as its engine, and
+// connects to it over SASL_SSL as the user root.
 func proxyProperties(kafka *brokerProcess, ca, password string) []string {
 	return []string{
 		"engine.bootstrap.servers=" + kafka.address("SASL_SSL"), "engine.security.protocol=SASL_SSL",
@@ -109,10 +109,11 @@ func runUntilEngineError(t *testing.T, p *brokerProcess, file, wantError string)
 	return p.log()
 }
 
-// checkBulkTraffic writes large requests for longer than a SASL session, and expects each record back once and in order.
+// checkBulkTraffic produces large batches to a new topic for longer than a SASL session lasts, and expects to consume
+// each record at its expected offset.
 func checkBulkTraffic(t *testing.T, proxy *brokerProcess, topic string, opts ...kgo.Opt) {
 	t.Helper()
-	const partitions, burst, size = 4, 400, 16 << 10
+	const partitions, recordsPerBurst, size = 4, 400, 16 << 10
 	proxy.createTopics(t, partitions, topic)
 	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(proxy.address("SASL_PLAINTEXT")), kgo.SASL(plain.Auth{User: "root", Pass: "root"}.AsMechanism()),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))...)
@@ -127,7 +128,7 @@ func checkBulkTraffic(t *testing.T, proxy *brokerProcess, topic string, opts ...
 	tick := time.Tick(saslSessionLifetime / 10)
 	for range 15 {
 		<-tick
-		records := make([]*kgo.Record, burst)
+		records := make([]*kgo.Record, recordsPerBurst)
 		for i := range records {
 			records[i] = &kgo.Record{Topic: topic, Partition: int32(written % partitions), Value: value(written)}
 			written++

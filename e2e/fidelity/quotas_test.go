@@ -52,8 +52,9 @@ func (c tenant) call(t *testing.T, req kmsg.Request) (resp kmsg.Response, thrott
 	return resp, throttleMillis
 }
 
-// throttleOf sends req over a connection of its own.
-func (p *brokerProcess) throttleOf(t *testing.T, user, clientID string, req kmsg.Request) int32 {
+// measureThrottle sends req over a new connection with the given user and client ID, and returns the response's
+// throttle time in milliseconds.
+func (p *brokerProcess) measureThrottle(t *testing.T, user, clientID string, req kmsg.Request) int32 {
 	t.Helper()
 	c := p.dialTenant(t, user, clientID)
 	defer c.close()
@@ -61,7 +62,7 @@ func (p *brokerProcess) throttleOf(t *testing.T, user, clientID string, req kmsg
 	return millis
 }
 
-// pollUntil calls done until it returns true.
+// pollUntil calls the done function until it returns true. After quotaWait it fails t with the description.
 func pollUntil(t *testing.T, description string, done func() bool) {
 	t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
@@ -75,9 +76,9 @@ func pollUntil(t *testing.T, description string, done func() bool) {
 
 var markerQuotaCount atomic.Int64
 
-// setQuotas alters quotas and waits until the broker has applied them. Kafka applies changes in batches, in no
-// particular order within a batch. So setQuotas waits for two marker quotas in turn, because the second must be in a
-// later batch.
+// setQuotas alters quotas and waits until the broker has applied them. To find that out, it sets a marker quota for an
+// unused client ID and waits until that client is throttled. It does so twice, because Kafka applies changes in
+// batches, in no particular order within a batch, and the second marker must be in a later batch.
 func (p *brokerProcess) setQuotas(t *testing.T, entries ...kmsg.AlterClientQuotasRequestEntry) {
 	t.Helper()
 	alter := func(entries ...kmsg.AlterClientQuotasRequestEntry) {
@@ -92,12 +93,13 @@ func (p *brokerProcess) setQuotas(t *testing.T, entries ...kmsg.AlterClientQuota
 		id := fmt.Sprint("marker-", markerQuotaCount.Add(1))
 		marker := []quotaEntityPart{{"user", new("broker")}, {"client-id", &id}}
 		alter(quotaEntry(map[string]float64{produceRate: 100}, marker...))
-		pollUntil(t, "a quota to act", func() bool { return p.throttleOf(t, "broker", id, produceRequestOfSize("quota-none", 1000)) > 0 })
+		pollUntil(t, "a quota to act", func() bool { return p.measureThrottle(t, "broker", id, produceRequestOfSize("quota-none", 1000)) > 0 })
 		alter(quotaEntry(map[string]float64{produceRate: math.Inf(-1)}, marker...))
 	}
 }
 
-// removeQuotas removes the byte rates of the entities of entries, and waits until none is described.
+// removeQuotas removes the produce and consume byte rates of the entities in entries, and waits until the broker has
+// applied that. It then waits until the marker quotas of setQuotas are no longer described.
 func (p *brokerProcess) removeQuotas(t *testing.T, entries ...kmsg.AlterClientQuotasRequestEntry) {
 	t.Helper()
 	removals := make([]kmsg.AlterClientQuotasRequestEntry, len(entries))
@@ -124,7 +126,8 @@ func produceRequestOfSize(topic string, size int) *kmsg.ProduceRequest {
 	return req
 }
 
-// produceBatches writes a batch of each size.
+// produceBatches writes one batch for each size to partition 0 of the topic. Each has one record with a value of that
+// size. It retries each write until it succeeds.
 func (p *brokerProcess) produceBatches(t *testing.T, topic string, sizes ...int) {
 	t.Helper()
 	for _, size := range sizes {
@@ -141,7 +144,8 @@ func (p *brokerProcess) fetchRequest(topic string, version int16, offset int64) 
 	return req
 }
 
-// rootClientQuota gives every client ID of root 1,000 bytes per second.
+// rootClientQuota returns the entry that sets the named quota to 1,000 bytes per second for each client ID of the user
+// root.
 func rootClientQuota(name string) kmsg.AlterClientQuotasRequestEntry {
 	return quotaEntry(map[string]float64{name: 1000}, quotaEntityPart{"user", new("root")}, quotaEntityPart{"client-id", nil})
 }
@@ -164,10 +168,10 @@ func TestQuotaEntitiesHaveTheSamePrecedenceAsInKafka(t *testing.T) {
 			p.setQuotas(t, entries...)
 			defer p.removeQuotas(t, entries...)
 			return map[string]any{
-				"throttle time":                 p.throttleOf(t, name, id, large),
-				"shared with another client ID": p.throttleOf(t, name, id+" too", small) > 0,
-				"shared with another user":      p.throttleOf(t, other, id, small) > 0,
-				"an empty client ID is limited": p.throttleOf(t, other, "", large) > 0,
+				"throttle time":                 p.measureThrottle(t, name, id, large),
+				"shared with another client ID": p.measureThrottle(t, name, id+" too", small) > 0,
+				"shared with another user":      p.measureThrottle(t, other, id, small) > 0,
+				"an empty client ID is limited": p.measureThrottle(t, other, "", large) > 0,
 			}
 		})
 	}
@@ -184,10 +188,10 @@ func TestANewQuotaCountsEarlierTrafficLikeKafka(t *testing.T) {
 			}
 			p.setQuotas(t, entry("somebody else"))
 			defer p.removeQuotas(t, entry("somebody else"))
-			before := p.throttleOf(t, name, id, produceRequestOfSize("quota-none", 200_000))
+			before := p.measureThrottle(t, name, id, produceRequestOfSize("quota-none", 200_000))
 			p.setQuotas(t, entry(name))
 			defer p.removeQuotas(t, entry(name))
-			return map[string]any{"throttled before": before > 0, "throttled after": p.throttleOf(t, name, id, produceRequestOfSize("quota-none", 1)) > 0}
+			return map[string]any{"throttled before": before > 0, "throttled after": p.measureThrottle(t, name, id, produceRequestOfSize("quota-none", 1)) > 0}
 		})
 	}
 }
@@ -237,11 +241,11 @@ func TestConsumersAreThrottledLikeKafka(t *testing.T) {
 			req.SessionEpoch = 0 // requests a new fetch session
 			resp, _ := p.dialTenant(t, "root", id).call(t, req)
 			observed[id] = p.view(resp)
-			observed[id+": the empty response was not counted"] = p.throttleOf(t, "root", id, p.fetchRequest(large, version, 1))
+			observed[id+": the empty response was not counted"] = p.measureThrottle(t, "root", id, p.fetchRequest(large, version, 1))
 		}
 		follower := p.fetchRequest(large, 12, 0)
 		follower.ReplicaID = 2
-		observed["follower"] = p.throttleOf(t, "root", "follower", follower)
+		observed["follower"] = p.measureThrottle(t, "root", "follower", follower)
 
 		c, req, began := p.dialTenant(t, "root", "capped"), p.fetchRequest(many, 12, 0), time.Now()
 		req.MinBytes, req.MaxWaitMillis = 1<<20, 20_000

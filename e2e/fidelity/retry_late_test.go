@@ -6,11 +6,12 @@ import (
 	"time"
 )
 
-// lateness holds, for each broker, the step of an attempt that missed its wall-clock window. A field is empty if its
-// broker was on time.
+// lateness holds, for each broker, a description of a step that took too long for its observation to be valid. A field
+// is empty if its broker was on time.
 type lateness struct{ brokerlab, kafka string }
 
-// maxAttempts is how often a case is tried that misses a wall-clock window. Nothing else is retried.
+// maxAttempts is the maximum number of attempts at a case whose steps take too long. A case is not repeated for other
+// reasons.
 const maxAttempts = 4
 
 // reporter is the part of [testing.T] that [retryUntilOnTime] uses.
@@ -21,9 +22,9 @@ type reporter interface {
 	Skipf(format string, args ...any)
 }
 
-// retryUntilOnTime repeats attempt until both brokers are on time, and reports whether they were. It does not look at results, so a
-// difference is never retried. If only brokerlab is late, the case fails. If Kafka is late too, the machine is the cause and there
-// is no reference, so the case is skipped.
+// retryUntilOnTime calls attempt until both brokers are on time, at most maxAttempts times, and reports whether they
+// were. It does not look at results, so a difference is never retried. If every attempt was late but Kafka never was,
+// it fails t. If Kafka was late too, the machine is the cause and there is no reference result, so it skips t.
 func retryUntilOnTime(t reporter, attempt func(n int) lateness) bool {
 	t.Helper()
 	var last lateness

@@ -47,8 +47,9 @@ type saslScript struct {
 	messages []saslMessage
 }
 
-// play sends the messages and returns the result of each. It finishes with a Metadata request, which shows whether the
-// connection is still open and authenticated. The results omit the random parts of SCRAM messages.
+// play sends the messages and returns the result of each, until the connection ends. If the connection lasts, it
+// finishes with a Metadata request, which shows whether the client is authenticated. The results omit the random parts
+// of SCRAM messages.
 func (c *conn) play(messages []saslMessage) any {
 	var observed []any
 	for _, s := range append(messages, requestMessage(metadataRequest(9))) {
@@ -93,89 +94,89 @@ func withoutNonce(s string) string {
 	return s
 }
 
-// plainToken returns the token of the PLAIN mechanism. authorize is the authorization ID.
-func plainToken(authorize, user, password string) string {
-	return authorize + "\x00" + user + "\x00" + password
+// plainToken returns the token of the PLAIN mechanism.
+func plainToken(authorizationID, user, password string) string {
+	return authorizationID + "\x00" + user + "\x00" + password
 }
 
 // saslScripts returns valid and invalid series of messages that a client can send before it is authenticated.
 func saslScripts() []saslScript {
 	long := strings.Repeat("x", 524_288)
-	hello := requestMessage(saslHandshakeRequest(1, "PLAIN"))
+	plainHandshake := requestMessage(saslHandshakeRequest(1, "PLAIN"))
 	login := requestMessage(saslAuthenticateRequest(1, plainToken("", "alice", "alice")))
-	first := func(message string) []saslMessage {
+	scramFirst := func(message string) []saslMessage {
 		return []saslMessage{requestMessage(saslHandshakeRequest(1, "SCRAM-SHA-256")), requestMessage(saslAuthenticateRequest(2, message))}
 	}
-	all := []saslScript{
-		{"right", []saslMessage{hello, login}},
-		{"wrong password", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, plainToken("", "alice", "nonsense")))}},
-		{"unknown user", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, plainToken("", "nobody", "x")))}},
-		{"no user", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, plainToken("", "", "x")))}},
-		{"no password", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, plainToken("", "alice", "")))}},
-		{"nothing at all", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, ""))}},
-		{"two parts", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, "alice\x00alice"))}},
-		{"four parts", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, "\x00alice\x00alice\x00more"))}},
-		{"one part", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, "alice"))}},
-		{"not UTF-8", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, "\x00ali\xffce\x00alice"))}},
-		{"another's authorization", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, plainToken("bob", "alice", "alice")))}},
-		{"its own authorization", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, plainToken("alice", "alice", "alice")))}},
-		{"a blank behind the user", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, plainToken("", "alice ", "alice")))}},
-		{"another case", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, plainToken("", "ALICE", "alice")))}},
-		{"the longest token", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, plainToken("", "alice", long[:524_000])))}},
-		{"a token too long", []saslMessage{hello, requestMessage(saslAuthenticateRequest(1, plainToken("", "alice", long)))}},
-		{"tokens after success", []saslMessage{hello, login, login}},
-		{"a handshake after success", []saslMessage{hello, login, hello}},
-		{"versions before", []saslMessage{requestMessage(apiVersionsRequest(3, "fidelity", "1")), hello, login}},
+	scripts := []saslScript{
+		{"right", []saslMessage{plainHandshake, login}},
+		{"wrong password", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, plainToken("", "alice", "nonsense")))}},
+		{"unknown user", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, plainToken("", "nobody", "x")))}},
+		{"no user", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, plainToken("", "", "x")))}},
+		{"no password", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, plainToken("", "alice", "")))}},
+		{"nothing at all", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, ""))}},
+		{"two parts", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, "alice\x00alice"))}},
+		{"four parts", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, "\x00alice\x00alice\x00more"))}},
+		{"one part", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, "alice"))}},
+		{"not UTF-8", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, "\x00ali\xffce\x00alice"))}},
+		{"another's authorization", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, plainToken("bob", "alice", "alice")))}},
+		{"its own authorization", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, plainToken("alice", "alice", "alice")))}},
+		{"a blank behind the user", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, plainToken("", "alice ", "alice")))}},
+		{"another case", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, plainToken("", "ALICE", "alice")))}},
+		{"the longest token", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, plainToken("", "alice", long[:524_000])))}},
+		{"a token too long", []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(1, plainToken("", "alice", long)))}},
+		{"tokens after success", []saslMessage{plainHandshake, login, login}},
+		{"a handshake after success", []saslMessage{plainHandshake, login, plainHandshake}},
+		{"versions before", []saslMessage{requestMessage(apiVersionsRequest(3, "fidelity", "1")), plainHandshake, login}},
 		{"versions twice before", []saslMessage{requestMessage(apiVersionsRequest(3, "fidelity", "1")), requestMessage(apiVersionsRequest(3, "fidelity", "1"))}},
-		{"versions after the handshake", []saslMessage{hello, requestMessage(apiVersionsRequest(3, "fidelity", "1"))}},
-		{"handshake twice", []saslMessage{hello, hello}},
+		{"versions after the handshake", []saslMessage{plainHandshake, requestMessage(apiVersionsRequest(3, "fidelity", "1"))}},
+		{"handshake twice", []saslMessage{plainHandshake, plainHandshake}},
 		{"metadata at first", nil},
 		{"metadata after versions", []saslMessage{requestMessage(apiVersionsRequest(3, "fidelity", "1"))}},
-		{"metadata after the handshake", []saslMessage{hello}},
+		{"metadata after the handshake", []saslMessage{plainHandshake}},
 		{"authenticate at first", []saslMessage{login}},
 		{"a raw token at first", []saslMessage{rawToken(plainToken("", "alice", "alice"))}},
 		{"an empty frame at first", []saslMessage{{raw: []byte{}}}},
-		{"a raw token after handshake v1", []saslMessage{hello, rawToken(plainToken("", "alice", "alice"))}},
+		{"a raw token after handshake v1", []saslMessage{plainHandshake, rawToken(plainToken("", "alice", "alice"))}},
 		{"authenticate after handshake v0", []saslMessage{requestMessage(saslHandshakeRequest(0, "PLAIN")), login}},
 		{"raw", []saslMessage{requestMessage(saslHandshakeRequest(0, "PLAIN")), rawToken(plainToken("", "alice", "alice"))}},
 		{"raw and wrong", []saslMessage{requestMessage(saslHandshakeRequest(0, "PLAIN")), rawToken(plainToken("", "alice", "x"))}},
 		{"raw of one part", []saslMessage{requestMessage(saslHandshakeRequest(0, "PLAIN")), rawToken("alice")}},
 		{"raw SCRAM", []saslMessage{requestMessage(saslHandshakeRequest(0, "SCRAM-SHA-256")), rawToken("n,,n=sasl-sam,r=abc")}},
 		{"raw SCRAM of nobody", []saslMessage{requestMessage(saslHandshakeRequest(0, "SCRAM-SHA-256")), rawToken("n,,n=nobody,r=abc")}},
-		{"SCRAM of nobody", first("n,,n=nobody,r=abc")},
-		{"SCRAM of a PLAIN user", first("n,,n=alice,r=abc")},
-		{"SCRAM without a nonce", first("n,,n=sasl-sam")},
-		{"SCRAM with an empty nonce", first("n,,n=sasl-sam,r=")},
-		{"SCRAM without a user", first("n,,n=,r=abc")},
-		{"SCRAM with a channel", first("y,,n=sasl-sam,r=abc")},
-		{"SCRAM that wants a channel", first("p=tls-unique,,n=sasl-sam,r=abc")},
-		{"SCRAM without a header", first("n=sasl-sam,r=abc")},
-		{"SCRAM garbage", first("\xff\xfe\x00garbage")},
-		{"SCRAM nothing", first("")},
-		{"SCRAM for another", first("n,a=bob,n=sasl-sam,r=abc")},
-		{"SCRAM for itself", first("n,a=sasl-sam,n=sasl-sam,r=abc")},
-		{"SCRAM extension", first("n,,m=x,n=sasl-sam,r=abc")},
-		{"SCRAM more behind", first("n,,n=sasl-sam,r=abc,tokenauth=true")},
-		{"SCRAM escapes", first("n,,n=sasl=2Csam=3D,r=abc")},
-		{"SCRAM bad escape", first("n,,n=sasl=2csam,r=abc")},
-		{"SCRAM long", first("n,,n=" + long[:1000] + ",r=abc")},
+		{"SCRAM of nobody", scramFirst("n,,n=nobody,r=abc")},
+		{"SCRAM of a PLAIN user", scramFirst("n,,n=alice,r=abc")},
+		{"SCRAM without a nonce", scramFirst("n,,n=sasl-sam")},
+		{"SCRAM with an empty nonce", scramFirst("n,,n=sasl-sam,r=")},
+		{"SCRAM without a user", scramFirst("n,,n=,r=abc")},
+		{"SCRAM with a channel", scramFirst("y,,n=sasl-sam,r=abc")},
+		{"SCRAM that wants a channel", scramFirst("p=tls-unique,,n=sasl-sam,r=abc")},
+		{"SCRAM without a header", scramFirst("n=sasl-sam,r=abc")},
+		{"SCRAM garbage", scramFirst("\xff\xfe\x00garbage")},
+		{"SCRAM nothing", scramFirst("")},
+		{"SCRAM for another", scramFirst("n,a=bob,n=sasl-sam,r=abc")},
+		{"SCRAM for itself", scramFirst("n,a=sasl-sam,n=sasl-sam,r=abc")},
+		{"SCRAM extension", scramFirst("n,,m=x,n=sasl-sam,r=abc")},
+		{"SCRAM more behind", scramFirst("n,,n=sasl-sam,r=abc,tokenauth=true")},
+		{"SCRAM escapes", scramFirst("n,,n=sasl=2Csam=3D,r=abc")},
+		{"SCRAM bad escape", scramFirst("n,,n=sasl=2csam,r=abc")},
+		{"SCRAM long", scramFirst("n,,n=" + long[:1000] + ",r=abc")},
 	}
 	finals := map[string]string{
 		"proof of nothing": "c=biws,r=NONCE,p=" + base64.StdEncoding.EncodeToString(make([]byte, 32)), "short proof": "c=biws,r=NONCE,p=AAAA", "no proof": "c=biws,r=NONCE",
 		"bad base64": "c=biws,r=NONCE,p=*", "empty": "", "garbage": "\xff\x00", "another nonce": "c=biws,r=abc,p=AAAA",
 	}
 	for _, name := range sortedKeys(finals) {
-		all = append(all, saslScript{"SCRAM final " + name, append(first("n,,n=sasl-sam,r=abc"), requestMessage(saslAuthenticateRequest(2, finals[name])))})
+		scripts = append(scripts, saslScript{"SCRAM final " + name, append(scramFirst("n,,n=sasl-sam,r=abc"), requestMessage(saslAuthenticateRequest(2, finals[name])))})
 	}
 	for _, mechanism := range []string{"plain", "PLAIN ", "", "GSSAPI", "OAUTHBEARER", "SCRAM-SHA-1", "SCRAM-SHA-256-PLUS", "é", strings.Repeat("M", 5000)} {
 		for version := range int16(2) {
-			all = append(all, saslScript{fmt.Sprintf("mechanism %.20q v%d", mechanism, version), []saslMessage{requestMessage(saslHandshakeRequest(version, mechanism))}})
+			scripts = append(scripts, saslScript{fmt.Sprintf("mechanism %.20q v%d", mechanism, version), []saslMessage{requestMessage(saslHandshakeRequest(version, mechanism))}})
 		}
 	}
 	for version := range int16(3) {
-		all = append(all,
-			saslScript{fmt.Sprintf("authenticate v%d", version), []saslMessage{hello, requestMessage(saslAuthenticateRequest(version, plainToken("", "alice", "alice")))}},
-			saslScript{fmt.Sprintf("authenticate v%d wrong", version), []saslMessage{hello, requestMessage(saslAuthenticateRequest(version, plainToken("", "alice", "x")))}},
+		scripts = append(scripts,
+			saslScript{fmt.Sprintf("authenticate v%d", version), []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(version, plainToken("", "alice", "alice")))}},
+			saslScript{fmt.Sprintf("authenticate v%d wrong", version), []saslMessage{plainHandshake, requestMessage(saslAuthenticateRequest(version, plainToken("", "alice", "x")))}},
 		)
 	}
 	// A request that arrives in the middle of an authentication gets an error response of its own API's type, so
@@ -190,9 +191,9 @@ func saslScripts() []saslScript {
 		"AlterClientQuotas": withVersion(kmsg.NewPtrAlterClientQuotasRequest(), 1), "OffsetFetch": withVersion(kmsg.NewPtrOffsetFetchRequest(), 7),
 	}
 	for _, name := range sortedKeys(others) {
-		all = append(all, saslScript{"in the middle " + name, []saslMessage{hello, requestMessage(others[name])}})
+		scripts = append(scripts, saslScript{"in the middle " + name, []saslMessage{plainHandshake, requestMessage(others[name])}})
 	}
-	return all
+	return scripts
 }
 
 // withVersion sets the version of req and returns it.
@@ -248,11 +249,13 @@ func TestSASLExchangesEndLikeKafka(t *testing.T) {
 	})
 }
 
-// compareRenewal plays a script within one session on both brokers. An attempt that outlasts the session is repeated.
+// compareRenewal plays a script that must fit within one SASL session on both brokers, and compares the results. An
+// attempt that takes too long is repeated.
 func compareRenewal(t *testing.T, b *brokerPair, s saslScript) {
 	t.Helper()
 	limit := 5 * time.Second
-	if strings.Contains(s.name, "at once") { // a second after a renewal, the next one is allowed
+	// These scripts must finish within a second, because after that the broker allows the next re-authentication.
+	if strings.Contains(s.name, "at once") {
 		limit = 900 * time.Millisecond
 	}
 	var brokerlab, kafka any
@@ -274,10 +277,10 @@ func TestReauthenticationMatchesKafka(t *testing.T) {
 	for _, p := range b.brokers() {
 		p.createSCRAMUsers(t, "sasl-sam")
 	}
-	alice := func(version int16) []saslMessage {
+	loginAsAlice := func(version int16) []saslMessage {
 		return []saslMessage{requestMessage(saslHandshakeRequest(1, "PLAIN")), requestMessage(saslAuthenticateRequest(version, plainToken("", "alice", "alice")))}
 	}
-	then := func(parts ...[]saslMessage) []saslMessage {
+	concat := func(parts ...[]saslMessage) []saslMessage {
 		var all []saslMessage
 		for _, p := range parts {
 			all = append(all, p...)
@@ -285,20 +288,20 @@ func TestReauthenticationMatchesKafka(t *testing.T) {
 		return all
 	}
 	for _, s := range []saslScript{
-		{"lifetime v0", alice(0)},
-		{"lifetime v1", alice(1)},
-		{"lifetime v2", alice(2)},
-		{"at once", then(alice(1), alice(1))},
-		{"twice at once", then(alice(1), alice(1), alice(1))},
-		{"another user", then(alice(1), []saslMessage{requestMessage(saslHandshakeRequest(1, "PLAIN")), requestMessage(saslAuthenticateRequest(1, plainToken("", "bob", "bob")))})},
-		{"wrong password", then(alice(1), []saslMessage{requestMessage(saslHandshakeRequest(1, "PLAIN")), requestMessage(saslAuthenticateRequest(1, plainToken("", "alice", "x")))})},
-		{"another mechanism", then(alice(1), []saslMessage{requestMessage(saslHandshakeRequest(1, "SCRAM-SHA-256")), requestMessage(saslAuthenticateRequest(1, "n,,n=alice,r=abc"))})},
-		{"unknown mechanism", then(alice(1), []saslMessage{requestMessage(saslHandshakeRequest(1, "GSSAPI"))})},
-		{"no mechanism", then(alice(1), []saslMessage{requestMessage(saslHandshakeRequest(1, ""))})},
-		{"metadata between", then(alice(1), []saslMessage{requestMessage(saslHandshakeRequest(1, "PLAIN")), requestMessage(metadataRequest(9))})},
-		{"versions between", then(alice(1), []saslMessage{requestMessage(saslHandshakeRequest(1, "PLAIN")), requestMessage(apiVersionsRequest(3, "fidelity", "1"))})},
-		{"handshake v0", then(alice(1), []saslMessage{requestMessage(saslHandshakeRequest(0, "PLAIN")), rawToken(plainToken("", "alice", "alice"))})},
-		{"authenticate alone", then(alice(1), []saslMessage{requestMessage(saslAuthenticateRequest(1, plainToken("", "alice", "alice")))})},
+		{"lifetime v0", loginAsAlice(0)},
+		{"lifetime v1", loginAsAlice(1)},
+		{"lifetime v2", loginAsAlice(2)},
+		{"at once", concat(loginAsAlice(1), loginAsAlice(1))},
+		{"twice at once", concat(loginAsAlice(1), loginAsAlice(1), loginAsAlice(1))},
+		{"another user", concat(loginAsAlice(1), []saslMessage{requestMessage(saslHandshakeRequest(1, "PLAIN")), requestMessage(saslAuthenticateRequest(1, plainToken("", "bob", "bob")))})},
+		{"wrong password", concat(loginAsAlice(1), []saslMessage{requestMessage(saslHandshakeRequest(1, "PLAIN")), requestMessage(saslAuthenticateRequest(1, plainToken("", "alice", "x")))})},
+		{"another mechanism", concat(loginAsAlice(1), []saslMessage{requestMessage(saslHandshakeRequest(1, "SCRAM-SHA-256")), requestMessage(saslAuthenticateRequest(1, "n,,n=alice,r=abc"))})},
+		{"unknown mechanism", concat(loginAsAlice(1), []saslMessage{requestMessage(saslHandshakeRequest(1, "GSSAPI"))})},
+		{"no mechanism", concat(loginAsAlice(1), []saslMessage{requestMessage(saslHandshakeRequest(1, ""))})},
+		{"metadata between", concat(loginAsAlice(1), []saslMessage{requestMessage(saslHandshakeRequest(1, "PLAIN")), requestMessage(metadataRequest(9))})},
+		{"versions between", concat(loginAsAlice(1), []saslMessage{requestMessage(saslHandshakeRequest(1, "PLAIN")), requestMessage(apiVersionsRequest(3, "fidelity", "1"))})},
+		{"handshake v0", concat(loginAsAlice(1), []saslMessage{requestMessage(saslHandshakeRequest(0, "PLAIN")), rawToken(plainToken("", "alice", "alice"))})},
+		{"authenticate alone", concat(loginAsAlice(1), []saslMessage{requestMessage(saslAuthenticateRequest(1, plainToken("", "alice", "alice")))})},
 		{"raw client", []saslMessage{requestMessage(saslHandshakeRequest(0, "PLAIN")), rawToken(plainToken("", "alice", "alice"))}},
 	} {
 		t.Run("sasl/renewal/"+s.name, func(t *testing.T) { compareRenewal(t, b, s) })
@@ -314,27 +317,28 @@ func TestReauthenticationMatchesKafka(t *testing.T) {
 	})
 
 	// After a session has expired, the next request decides what happens. All connections wait for the expiry together.
-	late := []saslScript{
+	afterExpiry := []saslScript{
 		{"then metadata", nil},
 		{"then versions", []saslMessage{requestMessage(apiVersionsRequest(3, "fidelity", "1"))}},
 		{"then authenticate", []saslMessage{requestMessage(saslAuthenticateRequest(1, plainToken("", "alice", "alice")))}},
-		{"then a renewal", alice(1)},
+		{"then a renewal", loginAsAlice(1)},
 		{"then a renewal v0", []saslMessage{requestMessage(saslHandshakeRequest(0, "PLAIN")), rawToken(plainToken("", "alice", "alice"))}},
 		{"then another user", []saslMessage{requestMessage(saslHandshakeRequest(1, "PLAIN")), requestMessage(saslAuthenticateRequest(1, plainToken("", "bob", "bob")))}},
 		{"then garbage", []saslMessage{rawToken("garbage")}},
 	}
 	b.compare(t, "sasl/renewal/after the end", func(t *testing.T, p *brokerProcess) any {
-		var open []*conn
-		for i := range 2 * len(late) { // SaslAuthenticate v0 and v1: only v1 reports the session lifetime
+		var conns []*conn
+		// Open two connections per script, with SaslAuthenticate v0 and v1. Only v1 reports the session lifetime.
+		for i := range 2 * len(afterExpiry) {
 			c := p.dial(t, "SASL_PLAINTEXT", dialOptions{noSASL: true})
 			c.briefResponseView(saslHandshakeRequest(1, "PLAIN"))
 			c.briefResponseView(saslAuthenticateRequest(int16(i%2), plainToken("", "alice", "alice")))
-			open = append(open, c)
+			conns = append(conns, c)
 		}
-		// the broker does not close an idle connection when its session expires
-		observed := map[string]any{"while idle": open[len(open)-1].awaitClose(6500 * time.Millisecond)}
-		for i, c := range open {
-			observed[fmt.Sprintf("%s v%d", late[i/2].name, i%2)] = c.play(late[i/2].messages)
+		// Wait until the sessions have expired. The broker must not close an idle connection when that happens.
+		observed := map[string]any{"while idle": conns[len(conns)-1].awaitClose(6500 * time.Millisecond)}
+		for i, c := range conns {
+			observed[fmt.Sprintf("%s v%d", afterExpiry[i/2].name, i%2)] = c.play(afterExpiry[i/2].messages)
 		}
 		return observed
 	})

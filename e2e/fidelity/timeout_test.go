@@ -17,15 +17,15 @@ func receiveResponse(t *testing.T, p *brokerProcess, codes ...int16) {
 	for _, code := range codes {
 		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: code})
 	}
-	body := resp.AppendTo(make([]byte, 4)) // after correlation ID 0
+	body := resp.AppendTo(make([]byte, 4)) // the four zero bytes are the correlation ID
 	client, server := net.Pipe()
 	defer client.Close()
 	go func() {
 		defer server.Close()
 		_, _ = server.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
 	}()
-	if _, end := (&conn{Conn: client, broker: p}).receive(req, responseTimeout); end != "" {
-		t.Fatalf("receive: %s", end)
+	if _, failure := (&conn{Conn: client, broker: p}).receive(req, responseTimeout); failure != "" {
+		t.Fatalf("receive: %s", failure)
 	}
 }
 

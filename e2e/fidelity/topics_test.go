@@ -11,20 +11,20 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// produceRequest returns a Produce of one record with a key. The producer ID -1 stands for no producer. id is the
-// transactional ID, if any.
-func produceRequest(topic string, partition int32, id *string, producer int64, epoch int16) *kmsg.ProduceRequest {
+// produceRequest returns a Produce request for one record with a key. A producer ID of -1 makes the write
+// non-idempotent. transactionalID is nil outside a transaction.
+func produceRequest(topic string, partition int32, transactionalID *string, producerID int64, epoch int16) *kmsg.ProduceRequest {
 	record := kmsg.Record{Key: []byte("k"), Value: []byte("v")}
 	record.Length = int32(len(record.AppendTo(nil)) - 1)
 	now := time.Now().UnixMilli()
 	batch := kmsg.RecordBatch{
-		PartitionLeaderEpoch: -1, Magic: 2, FirstTimestamp: now, MaxTimestamp: now, ProducerID: producer, ProducerEpoch: epoch,
+		PartitionLeaderEpoch: -1, Magic: 2, FirstTimestamp: now, MaxTimestamp: now, ProducerID: producerID, ProducerEpoch: epoch,
 		NumRecords: 1, Records: record.AppendTo(nil),
 	}
-	if producer < 0 {
+	if producerID < 0 {
 		batch.FirstSequence = -1
 	}
-	if id != nil {
+	if transactionalID != nil {
 		batch.Attributes = 0x10
 	}
 	const lengthAt, crcAt = 8, 17
@@ -32,7 +32,7 @@ func produceRequest(topic string, partition int32, id *string, producer int64, e
 	binary.BigEndian.PutUint32(raw[lengthAt:], uint32(len(raw)-lengthAt-4))
 	binary.BigEndian.PutUint32(raw[crcAt:], crc32.Checksum(raw[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis, req.TransactionID = 12, -1, 60_000, id
+	req.Version, req.Acks, req.TimeoutMillis, req.TransactionID = 12, -1, 60_000, transactionalID
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: raw}}}}
 	return req
 }

@@ -10,11 +10,12 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// initProducer gets a producer ID. id is nil for a producer without transactions.
-func (p *brokerProcess) initProducer(t *testing.T, id *string) (producer int64, epoch int16) {
+// initProducer repeats InitProducerId until it succeeds, and returns the producer ID and epoch. transactionalID is nil
+// for a producer without transactions.
+func (p *brokerProcess) initProducer(t *testing.T, transactionalID *string) (producer int64, epoch int16) {
 	t.Helper()
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.Version, req.TransactionalID, req.TransactionTimeoutMillis = 4, id, 600_000
+	req.Version, req.TransactionalID, req.TransactionTimeoutMillis = 4, transactionalID, 600_000
 	kit.Eventually(t, "the transaction coordinator is ready", func() bool {
 		p.requestAsRoot(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: 1, CoordinatorKey: "any"})
 		resp := p.requestAsRoot(t, req).(*kmsg.InitProducerIDResponse)
@@ -33,7 +34,7 @@ func (p *brokerProcess) transactionView(t *testing.T, id string) any {
 		state = p.requestAsRoot(t, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}}).(*kmsg.DescribeTransactionsResponse).TransactionStates[0]
 		return !strings.HasPrefix(state.State, "Prepare")
 	})
-	lists := func(duration int64, states ...string) bool {
+	isListed := func(duration int64, states ...string) bool {
 		rows := p.requestAsRoot(t, &kmsg.ListTransactionsRequest{Version: 1, StateFilters: states, DurationFilterMillis: duration}).(*kmsg.ListTransactionsResponse).TransactionStates
 		return slices.ContainsFunc(rows, func(r kmsg.ListTransactionsResponseTransactionState) bool {
 			return r.TransactionalID == id && r.TransactionState == state.State
@@ -41,7 +42,7 @@ func (p *brokerProcess) transactionView(t *testing.T, id string) any {
 	}
 	return map[string]any{
 		"described": p.view(state, "ProducerID", "StartTimestamp"), "has a start": state.StartTimestamp > 0,
-		"all": lists(-1), "empty": lists(-1, "Empty"), "complete": lists(-1, "CompleteCommit", "CompleteAbort"), "an hour old": lists(3_600_000),
+		"all": isListed(-1), "empty": isListed(-1, "Empty"), "complete": isListed(-1, "CompleteCommit", "CompleteAbort"), "an hour old": isListed(3_600_000),
 	}
 }
 
