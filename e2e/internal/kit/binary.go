@@ -15,7 +15,7 @@ func Binary(dir string) (string, error) {
 		return filepath.Abs(path)
 	}
 	path := filepath.Join(dir, "brokerlab")
-	build := exec.CommandContext(context.Background(), "go", "build", "-o", path, "github.com/brokerlab/brokerlab/cmd/brokerlab") //nolint:gosec // dir is the test's own
+	build := exec.CommandContext(context.Background(), "go", "build", "-o", path, "github.com/brokerlab/brokerlab/cmd/brokerlab") //nolint:gosec // the only variable argument is a path in the test's own directory
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build brokerlab: %w\n%s", err, out)

@@ -19,17 +19,20 @@ const (
 	blockSize = 100
 )
 
-// Test packages run in parallel processes, so a port that is free now may be taken before a broker binds it. To prevent
-// that, each process claims its own blocks of the range, and ports records them.
-var ports struct { //nolint:gochecknoglobals // ports belong to the machine, so claims on them are per process
+// ports records the blocks of ports that this process has claimed. Test packages run in parallel processes, so a port
+// that is free now may be taken before a broker binds it. To prevent that, each process uses only its own blocks of the
+// range.
+var ports struct { //nolint:gochecknoglobals // all tests of a process must share one set of claims
 	sync.Mutex
 	claims []*os.File // one locked file per claimed block; the locks end with the process
 	owned  []int
 	next   int
 }
 
-// FreePort returns a port that is not in use on any address of this machine, and that no other test process gets. It
-// returns the same port again only after it has gone through all ports that this process can claim.
+// FreePort returns a TCP port that is not in use on any address of this machine. Other test processes of the same user
+// do not get that port, provided that they have the same temporary directory, which holds the lock files. FreePort
+// returns the same port again only after it has gone through all ports that this process can claim. It panics if no
+// port is free.
 func FreePort() int {
 	ports.Lock()
 	defer ports.Unlock()
@@ -48,7 +51,8 @@ func FreePort() int {
 	panic(fmt.Sprintf("there is no free port from %d to %d", firstPort, firstPort+portCount))
 }
 
-// claimBlock claims a block of ports that no process holds yet, and reports whether it found one.
+// claimBlock claims a block of ports that no process holds yet, by locking a file for it, and reports whether it found
+// one. It panics if there is none and this process owns no block either.
 func claimBlock() bool {
 	dir := filepath.Join(os.TempDir(), "brokerlab-test-ports-"+strconv.Itoa(os.Getuid()))
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -9,7 +9,9 @@ import (
 	"testing"
 )
 
-const portsEnv = "BROKERLAB_KIT_PORTS" // if set, the test takes ports and holds them until stdin is closed
+// If this variable is set, the test binary acts as a child process that takes ports and holds them until its standard
+// input is closed.
+const portsEnv = "BROKERLAB_KIT_PORTS"
 
 func TestProcessesAreNeverGivenTheSamePort(t *testing.T) {
 	if os.Getenv(portsEnv) != "" {
