@@ -88,7 +88,7 @@ func (p *process) stop(t *testing.T, sig syscall.Signal) {
 	}
 }
 
-// mode selects the process that stores the data.
+// mode selects the kind of process that stores the data: a standalone broker or `brokerlab engine`.
 type mode string
 
 const (

@@ -50,9 +50,10 @@ type partition struct {
 	topic      *topic
 	index      int32
 	start, end int64
-	batches    []*batch // begins with the batch that contains the offset start
+	batches    []*batch // begins with the batch that contains the log start offset
 
-	// The requests whose effect the broker has not shown yet.
+	// These fields hold the effects of requests that the broker has not shown yet: a produced batch, and the log start
+	// offset that a DeleteRecords request asked for.
 	pending      *batch
 	pendingStart int64
 }
