@@ -284,7 +284,10 @@ func (rn *randomNetwork) check(command string, o *randomObserver, c *kernelCount
 		return
 	}
 	got, want := c.Report.Ports[0], rn.expectedCounts(o.target)
-	want.Opened, want.Closed, want.Seeded = want.Opened-o.before.Opened, want.Closed-o.before.Closed, o.before.Established
+	// An observer counts opens and closes from its own start. Connections that were open then are its seeded ones.
+	want.Opened -= o.before.Opened
+	want.Closed -= o.before.Closed
+	want.Seeded = o.before.Established
 	surplusBySource := map[netip.Addr]int{}
 	for _, s := range got.Sources {
 		surplusBySource[s.Addr] = s.Count
