@@ -239,11 +239,12 @@ func (r *clientResult) compareRecoveries(t *testing.T, recorded *clientResult, t
 	for _, name := range names {
 		got, tried := r.Troubles[tr.String()][name]
 		want, ok := recorded.Troubles[tr.String()][name]
+		reauthDiffers := !*kafkaFlag && name == "reauth" && (got.Times > 0) != (want.Times > 0)
 		switch {
 		case !tried: // the client did not recover from an earlier disruption, which has been reported
 		case !ok:
 			t.Errorf("%s over %v: the page says nothing of %s", r.Client, tr, name)
-		case got.Works != want.Works || !*kafkaFlag && name == "reauth" && (got.Times > 0) != (want.Times > 0):
+		case got.Works != want.Works || reauthDiffers:
 			t.Errorf("%s over %v: %s = %+v, want what the page says, %+v", r.Client, tr, name, got, want)
 		}
 	}
