@@ -259,6 +259,7 @@ func (b *brokerPair) commonVersions(t *testing.T) map[int16][2]int16 {
 				continue
 			}
 			low, high := key.MinVersion, min(key.MaxVersion, kmsgRequest.MaxVersion())
+			// The first broker contributes all its APIs. The second one keeps only those that both have.
 			if previous, ok := common[key.ApiKey]; ok || i == 0 {
 				if ok {
 					low, high = max(low, previous[0]), min(high, previous[1])

@@ -122,7 +122,9 @@ func (p *brokerProcess) dynamicValue(t *testing.T, kind kmsg.ConfigResourceType,
 	}
 	for _, r := range described.Resources {
 		for _, c := range r.Configs {
-			if c.Name == name && slices.Contains(sources, c.Source) && (resource == "" || kind != brokerResource || c.Source == sources[0]) {
+			// A single broker inherits the cluster-wide default, which is not its own value.
+			inherited := resource != "" && kind == brokerResource && c.Source != sources[0]
+			if c.Name == name && slices.Contains(sources, c.Source) && !inherited {
 				return stringOrNull(c.Value), true
 			}
 		}

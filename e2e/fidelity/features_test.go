@@ -90,11 +90,13 @@ func (p *brokerProcess) awaitFeatureLevel(t *testing.T, name string, level int16
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 4, "fidelity", "1"
 	kit.Eventually(t, fmt.Sprintf("%s has %s at %d", p.name, name, level), func() bool {
 		resp, _ := p.requestAsRoot(t, req).(*kmsg.ApiVersionsResponse)
-		return slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+		atLevel := slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 			return f.Name == name && f.MaxVersionLevel == level
-		}) || level == 0 && !slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+		})
+		listed := slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 			return f.Name == name
 		})
+		return atLevel || level == 0 && !listed
 	})
 }
 
