@@ -69,7 +69,7 @@ func runDisruptions(t *testing.T, env *buildEnv, recorded, got *clientResult, co
 
 	if sasl {
 		loop.outlastSessions(b, listener, recorded.Troubles[tr.String()]["reauth"].Times > 0)
-		// Turn session expiry off again, but not on Kafka, which would accept this change and then reject everything else.
+		// Turn session expiry off, but not on Kafka, which would accept this change and then reject everything else.
 		if !*kafkaFlag {
 			b.setConfigs(prefix + "connections.max.reauth.ms=0")
 		}
