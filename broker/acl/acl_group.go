@@ -29,7 +29,7 @@ func (p Permission) masksFor(o Operation) permissionMasks {
 
 // aclGroup holds the ACLs of one principal on one resource pattern.
 type aclGroup struct {
-	anyHostMasks permissionMasks // of the ACLs with the host "*"
+	anyHostMasks permissionMasks // anyHostMasks holds the operations that the ACLs with the host "*" allow and deny.
 	// hosts indexes the ACLs for addresses and CIDR ranges. It is nil until one is added.
 	hosts *hostTable
 	keys  aclKeySet
@@ -50,10 +50,10 @@ func (g *aclGroup) has(b Binding) bool { return g != nil && g.keys.has(newACLKey
 
 func (g *aclGroup) isEmpty() bool { return g.keys.len() == 0 }
 
-// add adds an ACL that is not yet in the group. h is its parsed host.
-func (g *aclGroup) add(b Binding, h parsedHost) {
+// add adds an ACL that is not yet in the group. The host parameter is the parsed form of b.Host.
+func (g *aclGroup) add(b Binding, host parsedHost) {
 	g.keys.add(newACLKey(b))
-	switch h.kind {
+	switch host.kind {
 	case anyHost:
 		g.anyHostMasks = g.anyHostMasks.union(b.Permission.masksFor(b.Operation))
 	case unmatchableHost:
@@ -61,29 +61,30 @@ func (g *aclGroup) add(b Binding, h parsedHost) {
 		if g.hosts == nil {
 			g.hosts = &hostTable{}
 		}
-		g.hosts.add(h, b.Permission.masksFor(b.Operation))
-		g.hosts.addNonCanonical(newACLKey(b), h)
+		g.hosts.add(host, b.Permission.masksFor(b.Operation))
+		g.hosts.addNonCanonical(newACLKey(b), host)
 	}
 }
 
-// remove removes an ACL from the group. h is its parsed host. It returns the ranges whose subranges may still have the
-// ACL's masks; the caller must pass them to [Index.refreshSubranges].
-func (g *aclGroup) remove(b Binding, h parsedHost) []staleRange {
+// remove removes an ACL that is in the group. The host parameter is the parsed form of b.Host. Narrower CIDR ranges may
+// still hold a copy of the ACL's masks (see [layeredTable]), so the caller must pass each returned range to
+// [Index.refreshSubranges].
+func (g *aclGroup) remove(b Binding, host parsedHost) []staleRange {
 	g.keys.remove(newACLKey(b))
-	switch h.kind {
+	switch host.kind {
 	case anyHost:
 		g.anyHostMasks = g.anyHostMasks.without(b.Permission.masksFor(b.Operation))
 	case unmatchableHost:
 	case zonedHost, rangeHost:
-		g.hosts.removeNonCanonical(newACLKey(b), h)
-		return g.hosts.remove(h, b.Permission.masksFor(b.Operation))
+		g.hosts.removeNonCanonical(newACLKey(b), host)
+		return g.hosts.remove(host, b.Permission.masksFor(b.Operation))
 	}
 	return nil
 }
 
-// matchingKeys returns the ACLs whose operation is in ops and whose host matches the client. It does not scan the
-// group: it looks up each canonical spelling of a matching host, and takes other spellings from hostTable.nonCanonical.
-// A nil group has no ACLs.
+// matchingKeys returns the keys of the ACLs whose operation is in ops and whose host matches the client. To avoid a
+// scan of the group, it builds the usual texts of the hosts that match (see [canonicalSpellings]) and looks up each
+// text. ACLs that spell their range in another way come from hostTable.nonCanonical. A nil group has no ACLs.
 func (g *aclGroup) matchingKeys(client netip.Addr, ops operationMask) []aclKey {
 	if g == nil {
 		return nil
@@ -107,7 +108,7 @@ func (g *aclGroup) matchingKeys(client netip.Addr, ops operationMask) []aclKey {
 	return found
 }
 
-// keysForHost returns the ACLs whose operation is in ops and whose host is exactly the given text.
+// keysForHost returns the keys of the ACLs whose operation is in ops and whose host is exactly the given text.
 func (g *aclGroup) keysForHost(host string, ops operationMask) []aclKey {
 	var found []aclKey
 	for op := All; op <= TwoPhaseCommit; op++ {
@@ -139,59 +140,59 @@ func (k aclKey) binding(p *patternACLs, principal *principalACLs) Binding {
 	}
 }
 
-// aclKeySet is a set of ACL keys. Most sets are small, so it uses a slice until it exceeds [maxFewKeys], and a map from
-// then on.
+// aclKeySet is a set of ACL keys. Most sets are small, so it uses a slice until it exceeds [maxSmallKeys], and a map
+// from then on.
 type aclKeySet struct {
-	few  []aclKey
-	many map[aclKey]struct{}
+	small []aclKey
+	large map[aclKey]struct{}
 }
 
-// maxFewKeys is the largest number of keys that an [aclKeySet] searches linearly.
-const maxFewKeys = 8
+// maxSmallKeys is the largest number of keys that an [aclKeySet] searches linearly.
+const maxSmallKeys = 8
 
-func (s *aclKeySet) len() int { return len(s.few) + len(s.many) }
+func (s *aclKeySet) len() int { return len(s.small) + len(s.large) }
 
 func (s *aclKeySet) has(key aclKey) bool {
-	if s.many != nil {
-		_, ok := s.many[key]
+	if s.large != nil {
+		_, ok := s.large[key]
 		return ok
 	}
-	return slices.Contains(s.few, key)
+	return slices.Contains(s.small, key)
 }
 
 func (s *aclKeySet) add(key aclKey) {
-	if s.many == nil && len(s.few) < maxFewKeys {
-		s.few = append(s.few, key)
+	if s.large == nil && len(s.small) < maxSmallKeys {
+		s.small = append(s.small, key)
 		return
 	}
-	if s.many == nil {
-		s.many = map[aclKey]struct{}{}
-		for _, existing := range s.few {
-			s.many[existing] = struct{}{}
+	if s.large == nil {
+		s.large = map[aclKey]struct{}{}
+		for _, existing := range s.small {
+			s.large[existing] = struct{}{}
 		}
-		s.few = nil
+		s.small = nil
 	}
-	s.many[key] = struct{}{}
+	s.large[key] = struct{}{}
 }
 
 func (s *aclKeySet) remove(key aclKey) {
-	if s.many != nil {
-		delete(s.many, key)
+	if s.large != nil {
+		delete(s.large, key)
 		return
 	}
-	if i := slices.Index(s.few, key); i >= 0 {
-		s.few = slices.Delete(s.few, i, i+1)
+	if i := slices.Index(s.small, key); i >= 0 {
+		s.small = slices.Delete(s.small, i, i+1)
 	}
 }
 
 func (s *aclKeySet) all() iter.Seq[aclKey] {
 	return func(yield func(aclKey) bool) {
-		for _, key := range s.few {
+		for _, key := range s.small {
 			if !yield(key) {
 				return
 			}
 		}
-		for key := range s.many {
+		for key := range s.large {
 			if !yield(key) {
 				return
 			}

@@ -9,8 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/aclneeds"
 )
 
-// Everybody is the wildcard principal: an ACL for it applies to every client. The wildcard exists only with the type
-// User, so "Group:*" is an ordinary principal.
+// Everybody is the wildcard principal: an ACL for it applies to clients of any name, except to a user who is really
+// named "*". The wildcard exists only with the type User, so "Group:*" is an ordinary principal.
 const Everybody = "User:*"
 
 // Authorizer decides whether a principal may perform an operation on a resource, as Kafka's StandardAuthorizer does.
@@ -19,8 +19,8 @@ type Authorizer struct {
 	Index *Index
 	// SuperUsers holds the principals, as Type:name, that may perform every operation from every address.
 	SuperUsers map[string]struct{}
-	// AllowEveryone is allow.everyone.if.no.acl.found. It allows access to a resource that has no ACL for any
-	// principal.
+	// AllowEveryone is the property allow.everyone.if.no.acl.found. If it is set, every client may access a resource
+	// for which no principal has an ACL.
 	AllowEveryone bool
 }
 
@@ -62,8 +62,8 @@ const probeResourceName = "hardcode"
 
 // AuthorizeByType reports whether a principal may perform op on at least one resource of type t. An idempotent producer
 // needs this for WRITE on topics. It follows Kafka's Authorizer.authorizeByResourceType, as corrected by KAFKA-20816:
-// it first authorizes a resource with a made-up name, and then searches the ACLs for exactly op or ALL, without implied
-// operations.
+// it first authorizes a resource with a made-up name. If that is denied, it searches the ACLs whose operation is op or
+// ALL. That search ignores implied operations, so an ACL for READ does not count for DESCRIBE.
 func (a *Authorizer) AuthorizeByType(principal string, client netip.Addr, op Operation, t ResourceType) bool {
 	if a.Authorize(Query{Principal: principal, Client: client, Operation: op, Type: t, Name: probeResourceName}) {
 		return true
@@ -71,23 +71,24 @@ func (a *Authorizer) AuthorizeByType(principal string, client netip.Addr, op Ope
 	return a.Index.allowsAnyResource(principal, client, op, t)
 }
 
-// Bypass describes another permission of the principal that makes Kafka serve the request even if q is denied, such as
-// DELETE on the cluster in place of DELETE on a topic. It returns "" if there is none. It assumes KRaft. For DELETE on
-// a topic, the request is DeleteTopics, not DeleteRecords.
+// Bypass checks whether the principal has an alternative permission with which Kafka serves the request even if q is
+// denied. For example, DELETE on the cluster replaces DELETE on a topic. It returns a description of that permission,
+// or "" if the principal has none. It assumes a KRaft cluster, and that a query for DELETE on a topic stands for a
+// DeleteTopics request, not for DeleteRecords.
 func (a *Authorizer) Bypass(q Query) string {
 	for _, check := range aclneeds.Overridden() {
 		if check.Permission != aclneeds.Of(q.Operation, q.Type) {
 			continue
 		}
-		other := Query{
+		alternative := Query{
 			Principal: q.Principal,
 			Client:    q.Client,
 			Operation: Operation(check.Or.Operation),
 			Type:      ResourceType(check.Or.Resource),
 			Name:      ClusterName,
 		}
-		onCluster := other.Type == Cluster && a.Authorize(other)
-		onAnyTopic := other.Type == Topic && a.AuthorizeByType(q.Principal, q.Client, other.Operation, Topic)
+		onCluster := alternative.Type == Cluster && a.Authorize(alternative)
+		onAnyTopic := alternative.Type == Topic && a.AuthorizeByType(q.Principal, q.Client, alternative.Operation, Topic)
 		if onCluster || onAnyTopic {
 			return check.Or.Override
 		}
@@ -95,8 +96,8 @@ func (a *Authorizer) Bypass(q Query) string {
 	return ""
 }
 
-// AuthorizedOperations returns the operations that a principal may perform on one resource, as a bit field in which bit
-// n stands for the operation with code n.
+// AuthorizedOperations returns those of the [Operations] of type t that a principal may perform on one resource. The
+// result is a bit field in which bit n stands for the operation with code n.
 func (a *Authorizer) AuthorizedOperations(principal string, client netip.Addr, t ResourceType, name string) int32 {
 	var bits int32
 	for _, op := range Operations(t) {

@@ -30,7 +30,7 @@ func workloads() []workload {
 	const nested = 25
 	return []workload{
 		{
-			// Half of the queries come from an address that is in no range.
+			// A single topic has one /32 range per ACL. Half of the queries come from an address that is in no range.
 			name: "ranges",
 			acls: func(n int) []Binding {
 				acls := make([]Binding, n)
@@ -91,7 +91,8 @@ func workloads() []workload {
 				return Query{fmt.Sprintf("User:u%d", r.IntN(5000)), client, Read, Topic, name}
 			},
 		}, {
-			// The querying principal has prefixes of every length and no DENY, so a decision must check every prefix.
+			// The worst case: the querying principal has ACLs on prefixes of 1 to 25 characters and no DENY, so a
+			// decision must check all 25 prefixes of the topic name.
 			name: "nested",
 			acls: func(n int) []Binding {
 				acls := make([]Binding, n)
@@ -111,8 +112,9 @@ func workloads() []workload {
 
 const million = 1_000_000
 
-// BenchmarkAuthorize measures decisions among a million ACLs: cold over 32,768 queries, and hot over 1,000. The
-// workload "ranges" also runs at the smaller sizes at which scenarios/bench times Kafka's authorizer.
+// BenchmarkAuthorize measures decisions among a million ACLs. The "cold" case cycles through 32,768 queries, and the
+// "hot" case through only 1,000, which favors the CPU caches. The workload "ranges" also runs at the smaller sizes at
+// which scenarios/bench times Kafka's authorizer.
 func BenchmarkAuthorize(b *testing.B) {
 	for _, w := range workloads() {
 		sizes := []int{million}
@@ -122,8 +124,8 @@ func BenchmarkAuthorize(b *testing.B) {
 		for _, n := range sizes {
 			a := &Authorizer{Index: NewIndex()}
 			a.Index.Add(w.acls(n)...)
-			all := randomQueries(w, n)
-			for name, queries := range map[string][]Query{"cold": all, "hot": all[:1000]} {
+			allQueries := randomQueries(w, n)
+			for name, queries := range map[string][]Query{"cold": allQueries, "hot": allQueries[:1000]} {
 				b.Run(fmt.Sprintf("%s/%d/%s", w.name, n, name), func(b *testing.B) {
 					b.ReportAllocs()
 					for i := 0; b.Loop(); i++ {
@@ -135,6 +137,7 @@ func BenchmarkAuthorize(b *testing.B) {
 	}
 }
 
+// randomQueries returns 32,768 reproducible queries against a workload of n ACLs.
 func randomQueries(w workload, n int) []Query {
 	r := rand.New(rand.NewPCG(7, 7))
 	queries := make([]Query, 1<<15)
@@ -168,8 +171,9 @@ func liveHeapBytes() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// BenchmarkChange adds and removes one ACL on a resource that has a million ranges. The wide case uses very wide
-// ranges, such as 0.0.0.0/0.
+// BenchmarkChange measures adding and removing single ACLs on a topic that has ACLs for a million CIDR ranges. In the
+// "wide" case the added ranges, such as 0.0.0.0/0, contain many of the existing ranges. In the "narrow" case they
+// contain few or none.
 func BenchmarkChange(b *testing.B) {
 	x := NewIndex()
 	acls := make([]Binding, million)
@@ -181,30 +185,30 @@ func BenchmarkChange(b *testing.B) {
 		"wide":   {"0.0.0.0/0", "0.0.0.0/1", "8.0.0.0/6", "10.0.0.0/8", "10.0.0.0/9", "10.4.0.0/16"},
 		"narrow": {"10.0.0.1/32", "10.7.7.0/24", "10.9.8.0/28", "11.0.0.0/8", "2001:db8::/32"},
 	} {
-		change := make([]Binding, len(hosts))
+		changedACLs := make([]Binding, len(hosts))
 		for i, h := range hosts {
-			change[i] = topicACL("t", Literal, 1, h, Read, Deny)
+			changedACLs[i] = topicACL("t", Literal, 1, h, Read, Deny)
 		}
 		b.Run(name, func(b *testing.B) {
-			var adding, removing, slowest time.Duration
-			n := 0
+			var addTime, removeTime, slowestAdd time.Duration
+			addCount := 0
 			for b.Loop() {
-				for _, rule := range change {
+				for _, rule := range changedACLs {
 					began := time.Now()
 					x.Add(rule)
 					took := time.Since(began)
-					adding, slowest = adding+took, max(slowest, took)
-					n++
+					addTime, slowestAdd = addTime+took, max(slowestAdd, took)
+					addCount++
 				}
 				began := time.Now()
-				for _, rule := range slices.Backward(change) {
+				for _, rule := range slices.Backward(changedACLs) {
 					x.Remove(rule)
 				}
-				removing += time.Since(began)
+				removeTime += time.Since(began)
 			}
-			b.ReportMetric(float64(adding.Nanoseconds())/float64(n), "ns/add")
-			b.ReportMetric(float64(slowest.Microseconds()), "max-us/add")
-			b.ReportMetric(float64(removing.Nanoseconds())/float64(n), "ns/remove")
+			b.ReportMetric(float64(addTime.Nanoseconds())/float64(addCount), "ns/add")
+			b.ReportMetric(float64(slowestAdd.Microseconds()), "max-us/add")
+			b.ReportMetric(float64(removeTime.Nanoseconds())/float64(addCount), "ns/remove")
 		})
 	}
 }

@@ -17,8 +17,10 @@ type Pattern struct {
 // ACLs.
 type Binding struct {
 	Pattern
-	Principal  string // Type:name; "User:*" matches every principal
-	Host       string // as written: "*", an address as Java prints it, or a CIDR range
+	Principal string // Type:name; "User:*" matches every principal
+	// Host is stored as it was written. To match a client, it must be "*", an address as Java prints it, or a CIDR
+	// range.
+	Host       string
 	Operation  Operation
 	Permission Permission
 }
@@ -33,7 +35,7 @@ func (b Binding) String() string {
 
 // Query is one authorization check: a principal at a client address wants to perform an operation on a named resource.
 type Query struct {
-	Principal string // Type:name
+	Principal string // in the form Type:name, such as User:alice
 	Client    netip.Addr
 	Operation Operation
 	Type      ResourceType

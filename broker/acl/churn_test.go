@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// The ACLs that stay in the index must allow and deny at every instant, even while changes to other ACLs move ranges
-// between tables.
+// The ACLs that stay in the index must keep allowing and denying the same clients at every instant, while other ACLs
+// with overlapping CIDR ranges are added and removed.
 func TestDecisionsAreStableWhileOtherACLsChange(t *testing.T) {
 	t.Parallel()
 	x := NewIndex()
@@ -41,24 +41,24 @@ func TestDecisionsAreStableWhileOtherACLsChange(t *testing.T) {
 		})
 	}
 	random := rand.New(rand.NewPCG(7, 7))
-	var there []Binding
+	var added []Binding
 	for range 6000 {
 		host := fmt.Sprintf("10.%d.%d.%d/%d", random.Uint32N(4), random.Uint32N(256), random.Uint32N(256), []int{1, 4, 7, 8, 9, 12, 16, 20, 24, 32}[random.Uint32N(10)])
 		b := rule(host, Allow)
-		if random.Uint32N(3) == 0 { // a DENY inside the range that is always denied
+		if random.Uint32N(3) == 0 { // a DENY inside 10.1.0.0/16, which is denied anyway
 			b = rule(fmt.Sprintf("10.1.%d.%d/%d", random.Uint32N(256), random.Uint32N(256), 16+random.Uint32N(17)), Deny)
 		}
 		if random.Uint32N(3) == 0 {
 			b.Operation = All
 		}
 		x.Add(b)
-		there = append(there, b)
-		if len(there) > 400 || random.Uint32N(3) == 0 {
-			i := random.IntN(len(there))
-			if b := there[i]; b != rule("10.0.0.0/8", Allow) && b != rule("10.1.0.0/16", Deny) {
+		added = append(added, b)
+		if len(added) > 400 || random.Uint32N(3) == 0 {
+			i := random.IntN(len(added))
+			if b := added[i]; b != rule("10.0.0.0/8", Allow) && b != rule("10.1.0.0/16", Deny) {
 				x.Remove(b)
 			}
-			there = append(there[:i], there[i+1:]...)
+			added = append(added[:i], added[i+1:]...)
 		}
 	}
 	done.Store(true)

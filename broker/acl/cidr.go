@@ -27,6 +27,7 @@ func ParseCIDR(host string) (netip.Prefix, error) {
 	return parseCIDR4(host)
 }
 
+// parseCIDR4 is the IPv4 case of [ParseCIDR]. Like Kafka, it checks the syntax first and the numeric limits afterwards.
 func parseCIDR4(host string) (netip.Prefix, error) {
 	address, length, found := strings.Cut(host, "/")
 	octets := strings.Split(address, ".")
@@ -35,7 +36,7 @@ func parseCIDR4(host string) (netip.Prefix, error) {
 		wellFormed = wellFormed && isDigits(octet, 3)
 	}
 	if !wellFormed {
-		return netip.Prefix{}, fmt.Errorf("Could not parse [%s]", host) //nolint:staticcheck // ST1005: Kafka's text
+		return netip.Prefix{}, fmt.Errorf("Could not parse [%s]", host) //nolint:staticcheck // ST1005: the capital letter is part of Kafka's message
 	}
 	var b [4]byte
 	for i, octet := range octets {
@@ -69,26 +70,27 @@ func isDigits(s string, maxLen int) bool {
 func parseAtMost(digits string, maxValue int) (int, error) {
 	n, err := strconv.Atoi(digits)
 	if err != nil || n > maxValue {
-		return 0, fmt.Errorf("Value [%d] not in range [0,%d]", n, maxValue) //nolint:staticcheck // ST1005: Kafka's text
+		return 0, fmt.Errorf("Value [%d] not in range [0,%d]", n, maxValue) //nolint:staticcheck // ST1005: the capital letter is part of Kafka's message
 	}
 	return n, nil
 }
 
+// parseCIDR6 is the IPv6 case of [ParseCIDR]. Like Kafka, it checks the prefix length before the address.
 func parseCIDR6(host string) (netip.Prefix, error) {
 	address, length, _ := strings.Cut(host, "/")
 	bits, err := parseJavaInt(length)
 	if err != nil {
-		return netip.Prefix{}, fmt.Errorf("Could not parse [%s] - invalid prefix length", host) //nolint:staticcheck // ST1005: Kafka's text
+		return netip.Prefix{}, fmt.Errorf("Could not parse [%s] - invalid prefix length", host) //nolint:staticcheck // ST1005: the capital letter is part of Kafka's message
 	}
 	if bits < 0 || bits > 128 {
-		return netip.Prefix{}, fmt.Errorf("Could not parse [%s] - prefix length must be between 0 and 128", host) //nolint:staticcheck // ST1005: Kafka's text
+		return netip.Prefix{}, fmt.Errorf("Could not parse [%s] - prefix length must be between 0 and 128", host) //nolint:staticcheck // ST1005: the capital letter is part of Kafka's message
 	}
 	a, ok := ParseJavaIPv6(address)
 	if !ok {
-		return netip.Prefix{}, fmt.Errorf("Could not parse [%s]", address) //nolint:staticcheck // ST1005: Kafka's text
+		return netip.Prefix{}, fmt.Errorf("Could not parse [%s]", address) //nolint:staticcheck // ST1005: the capital letter is part of Kafka's message
 	}
 	if a.Is4In6() {
-		return netip.Prefix{}, fmt.Errorf("Could not parse [%s] - not an IPv6 address", address) //nolint:staticcheck // ST1005: Kafka's text
+		return netip.Prefix{}, fmt.Errorf("Could not parse [%s] - not an IPv6 address", address) //nolint:staticcheck // ST1005: the capital letter is part of Kafka's message
 	}
 	return netip.PrefixFrom(a, bits).Masked(), nil
 }
@@ -129,26 +131,26 @@ func ParseJavaIPv6(s string) (netip.Addr, bool) {
 // parseBareIPv6 parses an IPv6 address that has neither brackets nor a zone.
 func parseBareIPv6(s string) (netip.Addr, bool) {
 	head, tail, compressed := strings.Cut(s, "::")
-	front, ok := parseIPv6Groups(head, !compressed)
+	headBytes, ok := parseIPv6Groups(head, !compressed)
 	if !ok {
 		return netip.Addr{}, false
 	}
-	var b [16]byte
+	var addrBytes [16]byte
 	if !compressed {
-		if len(front) != len(b) {
+		if len(headBytes) != len(addrBytes) {
 			return netip.Addr{}, false
 		}
-		copy(b[:], front)
-		return netip.AddrFrom16(b), true
+		copy(addrBytes[:], headBytes)
+		return netip.AddrFrom16(addrBytes), true
 	}
-	back, ok := parseIPv6Groups(tail, true)
+	tailBytes, ok := parseIPv6Groups(tail, true)
 	// "::" must stand for at least one group.
-	if !ok || len(front)+len(back) > len(b)-2 {
+	if !ok || len(headBytes)+len(tailBytes) > len(addrBytes)-2 {
 		return netip.Addr{}, false
 	}
-	copy(b[:], front)
-	copy(b[len(b)-len(back):], back)
-	return netip.AddrFrom16(b), true
+	copy(addrBytes[:], headBytes)
+	copy(addrBytes[len(addrBytes)-len(tailBytes):], tailBytes)
+	return netip.AddrFrom16(addrBytes), true
 }
 
 // parseIPv6Groups parses the colon-separated groups of a whole address, or of one side of its "::", into bytes. If
@@ -157,7 +159,7 @@ func parseIPv6Groups(s string, endsAddress bool) ([]byte, bool) {
 	if s == "" {
 		return nil, true
 	}
-	var b []byte
+	var addrBytes []byte
 	parts := strings.Split(s, ":")
 	for i, part := range parts {
 		if strings.Contains(part, ".") {
@@ -165,15 +167,15 @@ func parseIPv6Groups(s string, endsAddress bool) ([]byte, bool) {
 			if !ok || !endsAddress || i != len(parts)-1 {
 				return nil, false
 			}
-			return append(b, quad...), true
+			return append(addrBytes, quad...), true
 		}
 		n, ok := parseHexGroup(part)
-		if !ok || len(b) == 16 {
+		if !ok || len(addrBytes) == 16 {
 			return nil, false
 		}
-		b = binary.BigEndian.AppendUint16(b, n)
+		addrBytes = binary.BigEndian.AppendUint16(addrBytes, n)
 	}
-	return b, true
+	return addrBytes, true
 }
 
 // parseHexGroup parses one group of an IPv6 address: any number of hexadecimal digits with a value of at most ffff.

@@ -6,8 +6,8 @@ import "strings"
 // still counts as having an ACL.
 const disabledCIDRSuffix = " (no match before Kafka 4.4)"
 
-// WithoutCIDRMatching returns a copy of the ACLs for which this package and package audit give the decisions of Kafka
-// before 4.4.
+// WithoutCIDRMatching returns a copy of the ACLs in which CIDR hosts match no client. With that copy, this package and
+// package audit decide as Kafka before 4.4 does.
 //
 // Those releases compare hosts as text, so a CIDR host matches no client. The ACL cannot simply be dropped, because it
 // still disables allow.everyone.if.no.acl.found for its resource. Its host gets a suffix instead that makes it
@@ -34,12 +34,13 @@ func (b Binding) AsStored() Binding {
 	return b
 }
 
+// isDisabledCIDR reports whether [WithoutCIDRMatching] has added its suffix to a host.
 func isDisabledCIDR(host string) bool {
 	return IsCIDR(host) && strings.HasSuffix(host, disabledCIDRSuffix)
 }
 
-// CountCIDR returns the number of ACLs whose host is a valid CIDR range. Only those behave differently before Kafka
-// 4.4.
+// CountCIDR returns the number of ACLs whose host is a valid CIDR range. These are the ACLs that can match clients on
+// Kafka 4.4 but match none on earlier releases.
 func CountCIDR(bindings []Binding) (n int) {
 	for _, b := range bindings {
 		if b.HasRange() {

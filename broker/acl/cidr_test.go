@@ -158,8 +158,8 @@ func describeParseResult(p netip.Prefix, err error) string {
 }
 
 // FuzzParseCIDR checks ParseCIDR against a parser that was written from the grammar alone. Both must return the same
-// range or the same error. The range must be masked and be IPv6 exactly if the host has a colon, and the host must
-// match the range's first address.
+// range or the same error. A returned range must have no host bits set, and must be IPv6 if and only if the host has a
+// colon. [Matches] must accept the range's first address for that host.
 func FuzzParseCIDR(f *testing.F) {
 	for _, seed := range []string{
 		"10.0.0.5/8", "010.256.0.0/33", "10.0.0.0/", "2001:db8::5/64", "[fe80::1%1]/+064", "::ffff:1.2.3.4/96", "1:2:3:4:5:6:7::/-0",
@@ -193,14 +193,14 @@ func referenceParseCIDR(host string) (netip.Prefix, error) {
 		if m == nil {
 			return netip.Prefix{}, fmt.Errorf("Could not parse [%s]", host)
 		}
-		var n [5]int
+		var numbers [5]int
 		for i, digits := range m[1:] {
-			n[i], _ = strconv.Atoi(digits) // the regular expression matches only digits
-			if most := []int{255, 255, 255, 255, 32}[i]; n[i] > most {
-				return netip.Prefix{}, fmt.Errorf("Value [%d] not in range [0,%d]", n[i], most)
+			numbers[i], _ = strconv.Atoi(digits) // cannot fail, because the regular expression matches only digits
+			if maxValue := []int{255, 255, 255, 255, 32}[i]; numbers[i] > maxValue {
+				return netip.Prefix{}, fmt.Errorf("Value [%d] not in range [0,%d]", numbers[i], maxValue)
 			}
 		}
-		return netip.MustParseAddr(fmt.Sprintf("%d.%d.%d.%d", n[0], n[1], n[2], n[3])).Prefix(n[4])
+		return netip.MustParseAddr(fmt.Sprintf("%d.%d.%d.%d", numbers[0], numbers[1], numbers[2], numbers[3])).Prefix(numbers[4])
 	}
 	slash := strings.Index(host, "/")
 	if slash < 0 || !regexp.MustCompile(`\A[+-]?\d+\z`).MatchString(host[slash+1:]) {
@@ -219,12 +219,12 @@ func referenceParseCIDR(host string) (netip.Prefix, error) {
 		strict = m[1]
 	}
 	if m := regexp.MustCompile(`\A([^%]*)%(\d+)\z`).FindStringSubmatch(strict); m != nil {
-		if zone, tooLong := strconv.ParseInt(m[2], 10, 32); tooLong == nil && zone >= 0 {
+		if zone, zoneErr := strconv.ParseInt(m[2], 10, 32); zoneErr == nil && zone >= 0 {
 			strict, zoned = m[1], true
 		}
 	}
-	// Strip the leading zeros of each group and octet, unless a trailing IPv4 address exceeds the limit of 15
-	// characters.
+	// Strip the leading zeros of each group and octet, because Java accepts them and Go may not. Java rejects a
+	// trailing IPv4 address of more than 15 characters, so such an address keeps its zeros and fails below.
 	if dotted := regexp.MustCompile(`[0-9.]*\.[0-9.]*\z`).FindString(strict); len(dotted) <= 15 {
 		strict = regexp.MustCompile(`(\A|[:.])0+([0-9a-fA-F])`).ReplaceAllString(strict, "$1$2")
 	}
@@ -246,12 +246,12 @@ func TestAHostMatchesTheAddressesThatKafkaMatches(t *testing.T) {
 	}{
 		{"*", "10.0.0.1", true},
 		{"10.0.0.1", "10.0.0.1", true},
-		{"10.0.0.1", "::ffff:10.0.0.1", true}, // a client of a dual-stack socket
+		{"10.0.0.1", "::ffff:10.0.0.1", true}, // a dual-stack socket reports an IPv4 client in this form
 		{"::ffff:10.0.0.1", "10.0.0.1", false},
 		{"10.0.0.05", "10.0.0.5", false},
 		{"10.0.0.05/32", "10.0.0.5", true},
 		{"localhost", "127.0.0.1", false},
-		{"2001:db8::1", "2001:db8::1", false}, // not as Java prints it
+		{"2001:db8::1", "2001:db8::1", false}, // Java never compresses an address, so this host text matches no client
 		{"2001:db8:0:0:0:0:0:1", "2001:db8::1", true},
 		{"2001:DB8:0:0:0:0:0:1", "2001:db8::1", false},
 		{"2001:db8::1/128", "2001:db8::1", true},

@@ -8,10 +8,10 @@ import (
 // Operation is the operation that an ACL allows or denies. The values are Kafka's codes (AclOperation.java).
 type Operation int8
 
-// The operations.
+// The operations that an ACL or a filter can name.
 const (
 	UnknownOperation Operation = iota
-	AnyOperation               // in filters only
+	AnyOperation               // valid only in a filter, where it selects every operation
 	All
 	Read
 	Write
@@ -31,10 +31,10 @@ const (
 // ResourceType is the type of resource that an ACL protects. The values are Kafka's codes (ResourceType.java).
 type ResourceType int8
 
-// The resource types.
+// The resource types that an ACL or a filter can name.
 const (
 	UnknownResource ResourceType = iota
-	AnyResource                  // in filters only
+	AnyResource                  // valid only in a filter, where it selects every resource type
 	Topic
 	Group
 	Cluster
@@ -50,11 +50,11 @@ const ClusterName = "kafka-cluster"
 // (PatternType.java).
 type PatternType int8
 
-// The pattern types.
+// The pattern types that an ACL or a filter can name.
 const (
 	UnknownPattern PatternType = iota
-	AnyPattern                 // in filters only
-	Match                      // in filters only: selects every pattern that covers the name
+	AnyPattern                 // valid only in a filter, where it selects every pattern type
+	Match                      // valid only in a filter, where it selects the patterns that cover the filter's name
 	Literal                    // matches the exact name; "*" is the wildcard
 	Prefixed                   // matches every name that starts with the pattern's name
 )
@@ -62,10 +62,10 @@ const (
 // Permission specifies whether an ACL allows or denies. The values are Kafka's codes (AclPermissionType.java).
 type Permission int8
 
-// The permissions.
+// The permissions that an ACL or a filter can name.
 const (
 	UnknownPermission Permission = iota
-	AnyPermission                // in filters only
+	AnyPermission                // valid only in a filter, where it selects both DENY and ALLOW
 	Deny
 	Allow
 )
@@ -80,8 +80,8 @@ func (e enumNames) name(code int8) string {
 	return e[code]
 }
 
-// parse returns the code of the value that text names. It does not accept UNKNOWN. enumName names the enumeration in
-// the error.
+// parse returns the code of the value whose name is the given text, as [equalNames] compares names. It does not accept
+// UNKNOWN. The enumName parameter is used only in the error message.
 func (e enumNames) parse(enumName, text string) (int8, error) {
 	for i, name := range e {
 		if i > 0 && equalNames(name, text) {

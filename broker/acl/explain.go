@@ -46,21 +46,24 @@ type Mismatch uint8
 // The reasons why an ACL does not apply. [WhyNot] checks the resource first, then the principal, the host and the
 // operation.
 const (
-	Applies            Mismatch = iota
-	OtherType                   // the ACL is for another resource type
-	OtherResource               // the literal pattern does not match the resource name
-	OtherPrefix                 // the resource name does not start with the prefix
-	OtherPrincipal              // the ACL is for another principal
-	PrincipalCase               // the principals differ only in case
-	OtherFamily                 // the CIDR range is IPv4 and the client IPv6, or the reverse
-	OutsideRange                // the client is outside the CIDR range
-	UnparsableRange             // the host has a slash but is not a valid CIDR range
-	OtherHost                   // the host is another address
-	HostSpelling                // the host is the client's address, but not as Java prints it
-	HostName                    // the host is not an address, and names are never resolved
-	OtherOperation              // the ACL's operation neither is nor implies the queried one
-	DenyImpliesNothing          // the operation would imply the queried one in an ALLOW, but the ACL is a DENY
-	RangeUnsupported            // a CIDR host on Kafka before 4.4: see [WithoutCIDRMatching]
+	Applies         Mismatch = iota
+	OtherType                // the ACL is for another resource type
+	OtherResource            // the literal pattern does not match the resource name
+	OtherPrefix              // the resource name does not start with the prefix
+	OtherPrincipal           // the ACL is for another principal
+	PrincipalCase            // the principals differ only in case
+	OtherFamily              // the CIDR range is IPv4 and the client IPv6, or the reverse
+	OutsideRange             // the client is outside the CIDR range
+	UnparsableRange          // the host has a slash but is not a valid CIDR range
+	OtherHost                // the host is another address
+	// the host is the client's address, but its spelling or zone differs from the text that Java prints
+	HostSpelling
+	HostName       // the host is not an address, and names are never resolved
+	OtherOperation // the ACL's operation neither is nor implies the queried one
+	// the ACL is a DENY of an operation that implies the queried one; only an ALLOW has implied operations
+	DenyImpliesNothing
+	// the host is a CIDR range, which Kafka before 4.4 does not support; see [WithoutCIDRMatching]
+	RangeUnsupported
 )
 
 // String describes the mismatch in a few words.
@@ -110,9 +113,10 @@ type Candidate struct {
 type Explanation struct {
 	Reason
 	// Candidates lists the ACLs that cover the resource, followed by the near misses: the principal's ACLs for other
-	// resources of the same type. Each of the two parts is in the order in which Kafka checks ACLs.
+	// resources of the same type. Each of the two parts is in the order in which Kafka checks ACLs. The list is cut off
+	// after 1,000 entries.
 	Candidates []Candidate
-	More       int // the number of further candidates that are not listed
+	More       int // the number of candidates that were cut off
 }
 
 // maxCandidates is the maximum number of candidates that an [Explanation] lists.
@@ -120,8 +124,8 @@ const maxCandidates = 1000
 
 // Reason decides a query and returns the rule that decided it. If several ACLs match, it returns the one that Kafka
 // logs: the first DENY in Kafka's order, or else the last ALLOW (StandardAuthorizerData.findAclRule,
-// StandardAcl.compareTo). It takes microseconds regardless of the number of ACLs, and blocks no longer than
-// [Authorizer.Authorize] does.
+// StandardAcl.compareTo). Unlike [Authorizer.Explain], it visits only the matching ACLs, and takes only the read lock
+// that [Authorizer.Authorize] takes.
 func (a *Authorizer) Reason(q Query) Reason {
 	if a.isSuperUser(q.Principal) {
 		return Reason{Allowed: true, Rule: SuperUser}
@@ -139,7 +143,7 @@ func (a *Authorizer) Reason(q Query) Reason {
 }
 
 // decidingACLs returns the first DENY and the last ALLOW, in Kafka's order, that apply to a query. Either may be nil.
-// covered reports whether the resource has an ACL for any principal.
+// The covered result reports whether any principal has an ACL on the resource.
 func (x *Index) decidingACLs(q Query) (covered bool, deny, allow *Binding) {
 	covered = x.visitMatching(q, func(b Binding) {
 		switch {
@@ -154,8 +158,8 @@ func (x *Index) decidingACLs(q Query) (covered bool, deny, allow *Binding) {
 	return covered, deny, allow
 }
 
-// Explain decides a query and reports for each relevant ACL whether it applies, or why not. It can be slow for a
-// resource with very many ACLs.
+// Explain decides a query and reports for each relevant ACL, up to a limit of 1,000, whether it applies or why not. It
+// can be slow for a resource with very many ACLs.
 func (a *Authorizer) Explain(q Query) Explanation {
 	e := Explanation{Reason: a.Reason(q)}
 	bindings := a.Index.resourceACLs(q)
@@ -172,7 +176,7 @@ func (x *Index) resourceACLs(q Query) (bindings []Binding) {
 	if q.Type < 0 || int(q.Type) >= len(x.types) {
 		return nil
 	}
-	x.writeMu.Lock() // does not block decisions
+	x.writeMu.Lock() // keeps changes out during the scan; unlike mu, it cannot stall decisions
 	x.types[q.Type].visitCovering(q.Name, func(p *patternACLs) bool {
 		for principal, group := range p.byPrincipal {
 			for key := range group.keys.all() {
@@ -190,13 +194,13 @@ func (x *Index) resourceACLs(q Query) (bindings []Binding) {
 func (x *Index) nearMisses(q Query) []Binding {
 	x.writeMu.Lock()
 	var bindings []Binding
-	if own, _ := x.lookupPrincipal(q.Principal); own != nil {
-		for p, group := range own.byPattern {
-			if p.Type != q.Type || p.Covers(q.Name) {
+	if principal, _ := x.lookupPrincipal(q.Principal); principal != nil {
+		for pattern, group := range principal.byPattern {
+			if pattern.Type != q.Type || pattern.Covers(q.Name) {
 				continue
 			}
 			for key := range group.keys.all() {
-				bindings = append(bindings, key.binding(p, own))
+				bindings = append(bindings, key.binding(pattern, principal))
 			}
 		}
 	}
@@ -250,12 +254,12 @@ func WhyNot(b Binding, q Query) Mismatch {
 	if m := hostMismatch(b.Host, q); m != Applies {
 		return m
 	}
-	matching := allowingOperations(q.Operation)
+	matchingOps := allowingOperations(q.Operation)
 	if b.Permission == Deny {
-		matching = denyingOperations(q.Operation)
+		matchingOps = denyingOperations(q.Operation)
 	}
 	switch aclOperation := newOperationMask(b.Operation); {
-	case matching&aclOperation != 0:
+	case matchingOps&aclOperation != 0:
 		return Applies
 	case allowingOperations(q.Operation)&aclOperation != 0:
 		return DenyImpliesNothing
@@ -263,9 +267,10 @@ func WhyNot(b Binding, q Query) Mismatch {
 	return OtherOperation
 }
 
+// principalMismatch returns the reason why an ACL's principal does not match the client's, or [Applies] if it does.
 func principalMismatch(aclPrincipal, clientPrincipal string) Mismatch {
 	switch {
-	case clientPrincipal == Everybody: // see [Index.lookupPrincipal]
+	case clientPrincipal == Everybody: // no ACL applies to a user who is really named "*"; see [Index.lookupPrincipal]
 		return OtherPrincipal
 	case aclPrincipal == clientPrincipal, aclPrincipal == Everybody:
 		return Applies

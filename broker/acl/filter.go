@@ -40,6 +40,7 @@ func (f Filter) Matches(b Binding) bool {
 		(f.Permission == AnyPermission || f.Permission == b.Permission)
 }
 
+// matchesPattern reports whether the filter's resource type, pattern type and name select p.
 func (f Filter) matchesPattern(p Pattern) bool {
 	if f.Type != AnyResource && f.Type != p.Type {
 		return false
@@ -57,8 +58,8 @@ func (f Filter) matchesPattern(p Pattern) bool {
 }
 
 // Covers reports whether the pattern applies to the resource with the given name. The wildcard "*" does not cover
-// longer names that start with an asterisk, as group names may. For those names, Kafka's authorizer treats it as an
-// ordinary literal (StandardAuthorizerData.checkSection).
+// longer names that start with an asterisk, such as a group named "*a". For those names, Kafka's authorizer treats the
+// wildcard as an ordinary literal (StandardAuthorizerData.checkSection).
 func (p Pattern) Covers(name string) bool {
 	if p.Kind == Prefixed {
 		return strings.HasPrefix(name, p.Name)

@@ -59,8 +59,8 @@ func Matches(host string, client netip.Addr) bool {
 	return err == nil && p.Contains(normalizeAddr(client))
 }
 
-// parseExactHost parses a host that is a single address. ok is false unless the host is spelled as [HostText] prints
-// the address, because no other spelling matches a client.
+// parseExactHost parses a host that is a single address. It returns false unless the host is spelled as [HostText]
+// prints the address, because no other spelling matches a client.
 func parseExactHost(host string) (a netip.Addr, ok bool) {
 	a, err := netip.ParseAddr(host)
 	return a, err == nil && HostText(a) == host

@@ -14,7 +14,7 @@ const (
 	unmatchableHost hostKind = iota // matches no client address
 	anyHost                         // "*"
 	zonedHost                       // an exact IPv6 address that is link-local or has a zone; the zone must match too
-	rangeHost                       // a CIDR range, or any other exact address
+	rangeHost                       // a CIDR range, or an exact address that is not a zonedHost
 )
 
 // parsedHost is the parsed form of an ACL's host.
@@ -46,15 +46,15 @@ func parseHost(text string) parsedHost {
 	return parsedHost{kind: rangeHost, prefix: netip.PrefixFrom(a, a.BitLen())}
 }
 
-// hostTable maps client addresses to the masks of the ACLs of one [aclGroup]. It keeps up to [maxFewRanges] ranges in
-// the slice few, which it searches linearly. Beyond that, it moves all of them to the layered table many. An exact
+// hostTable maps client addresses to the masks of the ACLs of one [aclGroup]. It keeps up to [maxListedRanges] ranges
+// in rangeList, which it searches linearly. When there are more, it moves all of them to rangeTable for good. An exact
 // address is stored as a range of one address, unless it is a zonedHost.
 type hostTable struct {
-	few   []rangeMasks
-	many  *layeredTable
-	zoned map[netip.Addr]permissionMasks
-	// duplicates counts the additional ACLs that differ from an earlier one only in how the range is spelled, such as
-	// 10.0.0.5/8 after 10.0.0.0/8. The masks stay until the last of these ACLs is removed.
+	rangeList  []rangeMasks
+	rangeTable *layeredTable
+	zoned      map[netip.Addr]permissionMasks
+	// duplicates counts the additional ACLs that differ from an earlier ACL only in how the range is spelled, such as
+	// 10.0.0.5/8 after 10.0.0.0/8. Such ACLs share one mask bit, which must stay set until the last of them is removed.
 	duplicates map[rangeMasks]int
 	// nonCanonical holds, by range, the ACLs whose host is not one of the [canonicalSpellings], such as 10.0.0.5/8 or
 	// 10.0.0.0/08.
@@ -71,42 +71,42 @@ func canonicalSpellings(p netip.Prefix) []string {
 }
 
 // addNonCanonical records an ACL in nonCanonical if its host is a range that is not spelled canonically.
-func (t *hostTable) addNonCanonical(key aclKey, h parsedHost) {
-	if h.kind != rangeHost || slices.Contains(canonicalSpellings(h.prefix), key.host) {
+func (t *hostTable) addNonCanonical(key aclKey, host parsedHost) {
+	if host.kind != rangeHost || slices.Contains(canonicalSpellings(host.prefix), key.host) {
 		return
 	}
 	if t.nonCanonical == nil {
 		t.nonCanonical = map[netip.Prefix]map[aclKey]struct{}{}
 	}
-	if t.nonCanonical[h.prefix] == nil {
-		t.nonCanonical[h.prefix] = map[aclKey]struct{}{}
+	if t.nonCanonical[host.prefix] == nil {
+		t.nonCanonical[host.prefix] = map[aclKey]struct{}{}
 	}
-	t.nonCanonical[h.prefix][key] = struct{}{}
+	t.nonCanonical[host.prefix][key] = struct{}{}
 }
 
 // removeNonCanonical undoes addNonCanonical.
-func (t *hostTable) removeNonCanonical(key aclKey, h parsedHost) {
-	if h.kind != rangeHost {
+func (t *hostTable) removeNonCanonical(key aclKey, host parsedHost) {
+	if host.kind != rangeHost {
 		return
 	}
-	delete(t.nonCanonical[h.prefix], key)
-	if len(t.nonCanonical[h.prefix]) == 0 {
-		delete(t.nonCanonical, h.prefix)
+	delete(t.nonCanonical[host.prefix], key)
+	if len(t.nonCanonical[host.prefix]) == 0 {
+		delete(t.nonCanonical, host.prefix)
 	}
 }
 
 // rangesContaining returns the ranges in the table that contain an address.
 func (t *hostTable) rangesContaining(a netip.Addr) []netip.Prefix {
 	var found []netip.Prefix
-	for _, entry := range t.few {
+	for _, entry := range t.rangeList {
 		if entry.prefix.Contains(a) {
 			found = append(found, entry.prefix)
 		}
 	}
-	if t.many == nil || !a.IsValid() {
+	if t.rangeTable == nil || !a.IsValid() {
 		return found
 	}
-	for _, layer := range t.many.layers {
+	for _, layer := range t.rangeTable.layers {
 		for p := range layer.Supernets(netip.PrefixFrom(a, a.BitLen())) {
 			if !slices.Contains(found, p) {
 				found = append(found, p)
@@ -122,87 +122,90 @@ type rangeMasks struct {
 	masks  permissionMasks
 }
 
-// maxFewRanges is the largest number of ranges that a [hostTable] searches linearly.
-const maxFewRanges = 8
+// maxListedRanges is the largest number of ranges that a [hostTable] searches linearly.
+const maxListedRanges = 8
 
 // masksFor returns the union of the masks of all hosts that match a client.
 func (t *hostTable) masksFor(client netip.Addr) permissionMasks {
-	var m permissionMasks
+	var masks permissionMasks
 	if t.zoned != nil {
-		m = t.zoned[client.Unmap()]
+		masks = t.zoned[client.Unmap()]
 	}
 	a := normalizeAddr(client)
-	for _, entry := range t.few {
+	for _, entry := range t.rangeList {
 		if entry.prefix.Contains(a) {
-			m = m.union(entry.masks)
+			masks = masks.union(entry.masks)
 		}
 	}
-	if t.many != nil {
-		m = m.union(t.many.masksFor(a))
+	if t.rangeTable != nil {
+		masks = masks.union(t.rangeTable.masksFor(a))
 	}
-	return m
+	return masks
 }
 
-// add adds the masks of one ACL to its host.
-func (t *hostTable) add(h parsedHost, m permissionMasks) {
-	if h.kind == zonedHost {
+// add records that one ACL allows or denies the operation in masks for a host, which must be a zonedHost or a
+// rangeHost. If another ACL has set the same bit for the same range, it only counts a duplicate. When rangeList is
+// full, it moves all ranges to rangeTable.
+func (t *hostTable) add(host parsedHost, masks permissionMasks) {
+	if host.kind == zonedHost {
 		if t.zoned == nil {
 			t.zoned = map[netip.Addr]permissionMasks{}
 		}
-		t.zoned[h.addr] = t.zoned[h.addr].union(m)
+		t.zoned[host.addr] = t.zoned[host.addr].union(masks)
 		return
 	}
-	if t.ownMasks(h.prefix).contains(m) {
+	if t.exactMasks(host.prefix).contains(masks) {
 		if t.duplicates == nil {
 			t.duplicates = map[rangeMasks]int{}
 		}
-		t.duplicates[rangeMasks{h.prefix, m}]++
+		t.duplicates[rangeMasks{host.prefix, masks}]++
 		return
 	}
-	if t.many != nil {
-		t.many.add(h.prefix, m)
+	if t.rangeTable != nil {
+		t.rangeTable.add(host.prefix, masks)
 		return
 	}
-	if i := t.indexInFew(h.prefix); i >= 0 {
-		t.few[i].masks = t.few[i].masks.union(m)
+	if i := t.indexInRangeList(host.prefix); i >= 0 {
+		t.rangeList[i].masks = t.rangeList[i].masks.union(masks)
 		return
 	}
-	if len(t.few) < maxFewRanges {
-		t.few = append(t.few, rangeMasks{h.prefix, m})
+	if len(t.rangeList) < maxListedRanges {
+		t.rangeList = append(t.rangeList, rangeMasks{host.prefix, masks})
 		return
 	}
-	t.many = &layeredTable{}
-	for _, entry := range t.few {
-		t.many.add(entry.prefix, entry.masks)
+	t.rangeTable = &layeredTable{}
+	for _, entry := range t.rangeList {
+		t.rangeTable.add(entry.prefix, entry.masks)
 	}
-	t.few = nil
-	t.many.add(h.prefix, m)
+	t.rangeList = nil
+	t.rangeTable.add(host.prefix, masks)
 }
 
-func (t *hostTable) indexInFew(p netip.Prefix) int {
-	return slices.IndexFunc(t.few, func(entry rangeMasks) bool { return entry.prefix == p })
+func (t *hostTable) indexInRangeList(p netip.Prefix) int {
+	return slices.IndexFunc(t.rangeList, func(entry rangeMasks) bool { return entry.prefix == p })
 }
 
-// ownMasks returns the masks of the ACLs for exactly the range p, without those of wider ranges.
-func (t *hostTable) ownMasks(p netip.Prefix) permissionMasks {
-	if t.many != nil {
-		return t.many.ownMasks(p)
+// exactMasks returns the masks of the ACLs for exactly the range p, without those of wider ranges.
+func (t *hostTable) exactMasks(p netip.Prefix) permissionMasks {
+	if t.rangeTable != nil {
+		return t.rangeTable.exactMasks(p)
 	}
-	if i := t.indexInFew(p); i >= 0 {
-		return t.few[i].masks
+	if i := t.indexInRangeList(p); i >= 0 {
+		return t.rangeList[i].masks
 	}
 	return permissionMasks{}
 }
 
-// remove removes the masks of one ACL from its host. It returns the ranges whose subranges may still have these masks.
-func (t *hostTable) remove(h parsedHost, m permissionMasks) []staleRange {
-	if h.kind == zonedHost {
-		if t.zoned[h.addr] = t.zoned[h.addr].without(m); t.zoned[h.addr].isEmpty() {
-			delete(t.zoned, h.addr)
+// remove undoes add for one ACL. If another ACL has the same range and masks, it only decrements the count of
+// duplicates. It returns the ranges in rangeTable whose subranges may still hold a copy of the removed masks.
+func (t *hostTable) remove(host parsedHost, masks permissionMasks) []staleRange {
+	if host.kind == zonedHost {
+		if t.zoned[host.addr] = t.zoned[host.addr].without(masks); t.zoned[host.addr].isEmpty() {
+			delete(t.zoned, host.addr)
 		}
 		return nil
 	}
-	key := rangeMasks{h.prefix, m}
+	key := rangeMasks{host.prefix, masks}
 	if t.duplicates[key] > 0 {
 		t.duplicates[key]--
 		if t.duplicates[key] == 0 {
@@ -210,12 +213,12 @@ func (t *hostTable) remove(h parsedHost, m permissionMasks) []staleRange {
 		}
 		return nil
 	}
-	if t.many != nil {
-		return t.many.remove(h.prefix, m)
+	if t.rangeTable != nil {
+		return t.rangeTable.remove(host.prefix, masks)
 	}
-	i := t.indexInFew(h.prefix)
-	if t.few[i].masks = t.few[i].masks.without(m); t.few[i].masks.isEmpty() {
-		t.few = slices.Delete(t.few, i, i+1)
+	i := t.indexInRangeList(host.prefix)
+	if t.rangeList[i].masks = t.rangeList[i].masks.without(masks); t.rangeList[i].masks.isEmpty() {
+		t.rangeList = slices.Delete(t.rangeList, i, i+1)
 	}
 	return nil
 }
@@ -230,77 +233,82 @@ type layeredTable struct {
 
 // rangeNode holds the masks of one range in one layer of a [layeredTable].
 type rangeNode struct {
-	own       permissionMasks // of the ACLs for exactly this range
-	effective permissionMasks // own, plus the masks of all wider ranges in the layer that contain this one
+	exact     permissionMasks // the masks of the ACLs for exactly this range
+	effective permissionMasks // the exact masks, plus those of all wider ranges in the layer that contain this range
 }
 
 const (
-	// maxSubranges is the maximum number of subranges that a range may have in a layer when masks are added to it
-	// there.
+	// maxSubranges limits the subranges that adding one ACL has to update. A range that has more subranges than this in
+	// a layer is added to a later layer.
 	maxSubranges = 64
-	// updatesPerLock is the maximum number of subranges that a removal updates each time it blocks decisions.
+	// updatesPerLock is the maximum number of subranges that [Index.refreshSubranges] updates before it releases the
+	// lock to let decisions run.
 	updatesPerLock = 256
 )
 
+// masksFor returns the union of the masks of all ranges that contain an address.
 func (t *layeredTable) masksFor(a netip.Addr) permissionMasks {
-	var m permissionMasks
+	var masks permissionMasks
 	for _, layer := range t.layers {
 		if n, ok := layer.Lookup(a); ok {
-			m = m.union(n.effective)
+			masks = masks.union(n.effective)
 		}
 	}
-	return m
+	return masks
 }
 
-func (t *layeredTable) ownMasks(p netip.Prefix) permissionMasks {
-	var m permissionMasks
+// exactMasks returns the masks of the ACLs for exactly the range p, from all layers.
+func (t *layeredTable) exactMasks(p netip.Prefix) permissionMasks {
+	var masks permissionMasks
 	for _, layer := range t.layers {
 		n, _ := layer.Get(p)
-		m = m.union(n.own)
+		masks = masks.union(n.exact)
 	}
-	return m
+	return masks
 }
 
-// add adds masks to the range p in the first layer where it has few enough subranges, or else in a new layer.
-func (t *layeredTable) add(p netip.Prefix, m permissionMasks) {
+// add adds masks to the range p in the first layer in which p has at most [maxSubranges] subranges, or else in a new
+// layer.
+func (t *layeredTable) add(p netip.Prefix, masks permissionMasks) {
 	for _, layer := range t.layers {
-		if addToLayer(layer, p, m) {
+		if addToLayer(layer, p, masks) {
 			return
 		}
 	}
 	layer := &bart.Table[rangeNode]{}
 	t.layers = append(t.layers, layer)
-	addToLayer(layer, p, m)
+	addToLayer(layer, p, masks)
 }
 
-// addToLayer adds masks to the range p and to its subranges in a layer. If p has more than [maxSubranges] subranges
-// there, it changes nothing and returns false.
-func addToLayer(layer *bart.Table[rangeNode], p netip.Prefix, m permissionMasks) bool {
+// addToLayer adds masks to a range and to the effective masks of its subranges in one layer, and returns true. If the
+// range has more than [maxSubranges] subranges there, it changes nothing and returns false.
+func addToLayer(layer *bart.Table[rangeNode], prefix netip.Prefix, masks permissionMasks) bool {
 	var subranges [maxSubranges]netip.Prefix
-	n := 0
-	for subrange := range layer.Subnets(p) {
-		if subrange == p {
+	count := 0
+	for subrange := range layer.Subnets(prefix) {
+		if subrange == prefix {
 			continue
 		}
-		if n == len(subranges) {
+		if count == len(subranges) {
 			return false
 		}
-		subranges[n] = subrange
-		n++
+		subranges[count] = subrange
+		count++
 	}
-	parent, _ := layer.LookupPrefix(p)
-	layer.Modify(p, func(node rangeNode, _ bool) (rangeNode, bool) {
-		return rangeNode{own: node.own.union(m), effective: node.effective.union(parent.effective).union(m)}, false
+	parent, _ := layer.LookupPrefix(prefix)
+	layer.Modify(prefix, func(node rangeNode, _ bool) (rangeNode, bool) {
+		return rangeNode{exact: node.exact.union(masks), effective: node.effective.union(parent.effective).union(masks)}, false
 	})
-	for _, subrange := range subranges[:n] {
+	for _, subrange := range subranges[:count] {
 		layer.Modify(subrange, func(node rangeNode, _ bool) (rangeNode, bool) {
-			return rangeNode{node.own, node.effective.union(m)}, false
+			return rangeNode{node.exact, node.effective.union(masks)}, false
 		})
 	}
 	return true
 }
 
-// staleRange is a range that has lost masks, while its subranges in the layer may still have them.
+// staleRange is a range from which an ACL was removed. Its subranges in the layer may still have that ACL's bit in
+// their effective masks.
 type staleRange struct {
 	layer  *bart.Table[rangeNode]
 	prefix netip.Prefix
@@ -308,24 +316,25 @@ type staleRange struct {
 	effective permissionMasks
 }
 
-// remove removes masks from the range p in every layer. It does not update the subranges that inherited them, but
-// returns one staleRange for each layer that changed.
-func (t *layeredTable) remove(p netip.Prefix, m permissionMasks) []staleRange {
+// remove removes masks from a range in every layer. It does not update the subranges that inherited the masks, but
+// returns one staleRange for each layer that changed. A range that has no ACL left in a layer is deleted from that
+// layer.
+func (t *layeredTable) remove(prefix netip.Prefix, masks permissionMasks) []staleRange {
 	var staleRanges []staleRange
 	for _, layer := range t.layers {
-		n, ok := layer.Get(p)
-		removed := permissionMasks{n.own.allow & m.allow, n.own.deny & m.deny}
+		node, ok := layer.Get(prefix)
+		removed := permissionMasks{node.exact.allow & masks.allow, node.exact.deny & masks.deny}
 		if !ok || removed.isEmpty() {
 			continue
 		}
-		n.own = n.own.without(removed)
-		layer.Delete(p)
-		parent, _ := layer.LookupPrefix(p)
-		n.effective = n.own.union(parent.effective)
-		if !n.own.isEmpty() {
-			layer.Insert(p, n)
+		node.exact = node.exact.without(removed)
+		layer.Delete(prefix)
+		parent, _ := layer.LookupPrefix(prefix)
+		node.effective = node.exact.union(parent.effective)
+		if !node.exact.isEmpty() {
+			layer.Insert(prefix, node)
 		}
-		staleRanges = append(staleRanges, staleRange{layer, p, n.effective})
+		staleRanges = append(staleRanges, staleRange{layer, prefix, node.effective})
 	}
 	return staleRanges
 }
@@ -336,25 +345,25 @@ type rangeUpdate struct {
 	node   rangeNode
 }
 
-// updates computes the new masks of the subranges that must change, each before its own subranges. It only reads the
-// layer.
-func (s staleRange) updates() []rangeUpdate {
+// computeUpdates returns the new masks of those subranges of s whose effective masks are out of date. Wider ranges come
+// before the ranges that they contain. It does not modify the layer.
+func (s staleRange) computeUpdates() []rangeUpdate {
 	var updates []rangeUpdate
 	ancestors := []rangeUpdate{{s.prefix, rangeNode{effective: s.effective}}}
 	// Subnets yields each range after the ranges that contain it, so a stack can track the ancestors.
-	for subrange, n := range s.layer.Subnets(s.prefix) {
+	for subrange, node := range s.layer.Subnets(s.prefix) {
 		if subrange == s.prefix {
 			continue
 		}
 		for !ancestors[len(ancestors)-1].prefix.Contains(subrange.Addr()) {
 			ancestors = ancestors[:len(ancestors)-1]
 		}
-		next := rangeUpdate{
-			subrange, rangeNode{own: n.own, effective: n.own.union(ancestors[len(ancestors)-1].node.effective)},
+		update := rangeUpdate{
+			subrange, rangeNode{exact: node.exact, effective: node.exact.union(ancestors[len(ancestors)-1].node.effective)},
 		}
-		ancestors = append(ancestors, next)
-		if next.node != n {
-			updates = append(updates, next)
+		ancestors = append(ancestors, update)
+		if update.node != node {
+			updates = append(updates, update)
 		}
 	}
 	return updates

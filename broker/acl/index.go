@@ -55,8 +55,8 @@ func (x *Index) Changes() uint64 { return x.changes.Load() }
 // Len returns the number of ACLs.
 func (x *Index) Len() int { return int(x.count.Load()) }
 
-// Add adds ACLs, and skips those that the index has already. The ACLs must pass [Validate], except for their hosts: a
-// host that is neither an address nor a valid CIDR range is accepted and matches no client.
+// Add adds ACLs, and skips those that the index has already. The ACLs must pass [Validate], except for their hosts: an
+// invalid host is accepted and matches no client.
 func (x *Index) Add(bindings ...Binding) {
 	x.writeMu.Lock()
 	defer x.writeMu.Unlock()
@@ -71,13 +71,13 @@ func (x *Index) add(b Binding) {
 	if group.has(b) {
 		return
 	}
-	h := parseHost(b.Host) // parse before blocking decisions
+	host := parseHost(b.Host) // parse before locking mu, which blocks decisions
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if group == nil {
 		group = x.createGroup(b)
 	}
-	group.add(b, h)
+	group.add(b, host)
 	x.count.Add(1)
 	x.changes.Add(1)
 }
@@ -97,9 +97,9 @@ func (x *Index) remove(b Binding) {
 	if !group.has(b) {
 		return
 	}
-	h := parseHost(b.Host)
+	host := parseHost(b.Host)
 	x.mu.Lock()
-	staleRanges := group.remove(b, h)
+	staleRanges := group.remove(b, host)
 	if group.isEmpty() {
 		x.removeGroup(b)
 	}
@@ -114,7 +114,7 @@ func (x *Index) remove(b Binding) {
 // refreshSubranges updates the masks that subranges inherit, after a removal. There may be very many subranges, so it
 // releases mu between chunks to let decisions run. The caller holds writeMu.
 func (x *Index) refreshSubranges(stale staleRange) {
-	for chunk := range slices.Chunk(stale.updates(), updatesPerLock) {
+	for chunk := range slices.Chunk(stale.computeUpdates(), updatesPerLock) {
 		x.mu.Lock()
 		for _, u := range chunk {
 			stale.layer.Insert(u.prefix, u.node)
@@ -147,16 +147,16 @@ func (t *patternTable) get(p Pattern) *patternACLs {
 // new. The caller holds writeMu and mu.
 func (x *Index) createGroup(b Binding) *aclGroup {
 	table := &x.types[b.Type]
-	p := table.get(b.Pattern)
-	if p == nil {
-		p = &patternACLs{Pattern: b.Pattern, byPrincipal: map[*principalACLs]*aclGroup{}}
+	pattern := table.get(b.Pattern)
+	if pattern == nil {
+		pattern = &patternACLs{Pattern: b.Pattern, byPrincipal: map[*principalACLs]*aclGroup{}}
 		if b.Kind == Prefixed {
-			table.prefixed.put(b.Name, p)
+			table.prefixed.put(b.Name, pattern)
 		} else {
 			if table.literal == nil {
 				table.literal = map[string]*patternACLs{}
 			}
-			table.literal[b.Name] = p
+			table.literal[b.Name] = pattern
 		}
 	}
 	principal := x.principals[b.Principal]
@@ -165,7 +165,7 @@ func (x *Index) createGroup(b Binding) *aclGroup {
 		x.principals[b.Principal] = principal
 	}
 	group := &aclGroup{}
-	p.byPrincipal[principal], principal.byPattern[p] = group, group
+	pattern.byPrincipal[principal], principal.byPattern[pattern] = group, group
 	return group
 }
 
@@ -173,13 +173,13 @@ func (x *Index) createGroup(b Binding) *aclGroup {
 // have no other group. The caller holds writeMu and mu.
 func (x *Index) removeGroup(b Binding) {
 	table := &x.types[b.Type]
-	p, principal := table.get(b.Pattern), x.principals[b.Principal]
-	delete(p.byPrincipal, principal)
-	delete(principal.byPattern, p)
+	pattern, principal := table.get(b.Pattern), x.principals[b.Principal]
+	delete(pattern.byPrincipal, principal)
+	delete(principal.byPattern, pattern)
 	if len(principal.byPattern) == 0 {
 		delete(x.principals, principal.name)
 	}
-	if len(p.byPrincipal) > 0 {
+	if len(pattern.byPrincipal) > 0 {
 		return
 	}
 	if b.Kind == Prefixed {
@@ -203,19 +203,19 @@ func (x *Index) All() iter.Seq[Binding] {
 
 // Select returns the ACLs that a filter selects, in no particular order.
 func (x *Index) Select(f Filter) []Binding {
-	x.writeMu.Lock() // does not block decisions
+	x.writeMu.Lock() // keeps changes out during the scan; unlike mu, it cannot stall decisions
 	defer x.writeMu.Unlock()
 	var found []Binding
-	for p := range x.candidatePatterns(f) {
-		if !f.matchesPattern(p.Pattern) {
+	for pattern := range x.candidatePatterns(f) {
+		if !f.matchesPattern(pattern.Pattern) {
 			continue
 		}
-		for principal, group := range p.byPrincipal {
+		for principal, group := range pattern.byPrincipal {
 			if f.Principal != nil && *f.Principal != principal.name {
 				continue
 			}
 			for key := range group.keys.all() {
-				if b := key.binding(p, principal); f.Matches(b) {
+				if b := key.binding(pattern, principal); f.Matches(b) {
 					found = append(found, b)
 				}
 			}
@@ -256,7 +256,7 @@ func (t *patternTable) visitAll(yield func(*patternACLs) bool) bool {
 
 // decision is the result of evaluating the ACLs for a query, without super users and allow.everyone.if.no.acl.found.
 type decision struct {
-	covered bool // the resource has an ACL for some principal
+	covered bool // true if any principal has an ACL on the resource
 	allowed bool
 }
 
@@ -266,31 +266,32 @@ func (x *Index) decide(q Query) decision {
 	if q.Type < 0 || int(q.Type) >= len(x.types) {
 		return result
 	}
-	allows, denies := allowingOperations(q.Operation), denyingOperations(q.Operation)
+	allowingOps, denyingOps := allowingOperations(q.Operation), denyingOperations(q.Operation)
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	own, wildcard := x.lookupPrincipal(q.Principal)
+	clientACLs, wildcardACLs := x.lookupPrincipal(q.Principal)
 	x.types[q.Type].visitCovering(q.Name, func(p *patternACLs) bool {
 		result.covered = true
-		m := p.byPrincipal[own].masksFor(q.Client).union(p.byPrincipal[wildcard].masksFor(q.Client))
-		if m.deny&denies != 0 {
+		m := p.byPrincipal[clientACLs].masksFor(q.Client).union(p.byPrincipal[wildcardACLs].masksFor(q.Client))
+		if m.deny&denyingOps != 0 {
 			result.allowed = false
 			return false
 		}
-		result.allowed = result.allowed || m.allow&allows != 0
+		result.allowed = result.allowed || m.allow&allowingOps != 0
 		return true
 	})
 	return result
 }
 
-// lookupPrincipal returns the ACLs that apply to a principal: its own, and those of the wildcard User:*. Either may be
-// nil. Kafka fails for a user whose name really is "*"; here, no ACL applies to that user.
-func (x *Index) lookupPrincipal(name string) (own, wildcard *principalACLs) {
-	wildcard = x.principals[Everybody]
+// lookupPrincipal returns the ACLs that apply to a principal: those that name it, and those of the wildcard User:*.
+// Either result may be nil. For a user who is really named "*", Kafka's authorizer fails with an error, and this method
+// returns nil for both.
+func (x *Index) lookupPrincipal(name string) (clientACLs, wildcardACLs *principalACLs) {
+	wildcardACLs = x.principals[Everybody]
 	if name == Everybody {
 		return nil, nil
 	}
-	return x.principals[name], wildcard
+	return x.principals[name], wildcardACLs
 }
 
 // visitCovering calls yield for each pattern that covers a resource name, until yield returns false.
@@ -298,7 +299,8 @@ func (t *patternTable) visitCovering(name string, yield func(*patternACLs) bool)
 	if p := t.literal[name]; p != nil && !yield(p) {
 		return
 	}
-	if !strings.HasPrefix(name, AnyName) { // see [Pattern.Covers]
+	// the wildcard does not cover other names that start with "*"; see [Pattern.Covers]
+	if !strings.HasPrefix(name, AnyName) {
 		if p := t.literal[AnyName]; p != nil && !yield(p) {
 			return
 		}
@@ -306,38 +308,39 @@ func (t *patternTable) visitCovering(name string, yield func(*patternACLs) bool)
 	t.prefixed.visitPrefixes(name, yield)
 }
 
-// allowsAnyResource reports whether the ACLs for exactly op or ALL let a principal perform op on some resource of type
-// t. A matching ACL on the wildcard name "*" decides first. Otherwise, some pattern must be allowed, and be neither
-// denied itself nor under a denied prefix.
-func (x *Index) allowsAnyResource(principal string, client netip.Addr, op Operation, t ResourceType) bool {
+// allowsAnyResource reports whether the ACLs let a principal perform op on at least one resource of the given type.
+// Only ACLs whose operation is op or ALL count. If such an ACL on the wildcard name "*" matches the client, the
+// wildcard alone decides. Otherwise it searches for an allowed pattern that is not itself denied and whose name does
+// not start with a denied prefix.
+func (x *Index) allowsAnyResource(principal string, client netip.Addr, op Operation, resourceType ResourceType) bool {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	ops := newOperationMask(op, All)
-	own, wildcard := x.lookupPrincipal(principal)
-	table := &x.types[t]
-	masksFor := func(p *patternACLs) permissionMasks {
-		if p == nil {
+	clientACLs, wildcardACLs := x.lookupPrincipal(principal)
+	table := &x.types[resourceType]
+	masksFor := func(pattern *patternACLs) permissionMasks {
+		if pattern == nil {
 			return permissionMasks{}
 		}
-		return p.byPrincipal[own].masksFor(client).union(p.byPrincipal[wildcard].masksFor(client))
+		return pattern.byPrincipal[clientACLs].masksFor(client).union(pattern.byPrincipal[wildcardACLs].masksFor(client))
 	}
-	if m := masksFor(table.literal[AnyName]); m.deny&ops != 0 || m.allow&ops != 0 {
-		return m.deny&ops == 0
+	if masks := masksFor(table.literal[AnyName]); masks.deny&ops != 0 || masks.allow&ops != 0 {
+		return masks.deny&ops == 0
 	}
-	for _, acls := range []*principalACLs{own, wildcard} {
+	for _, acls := range []*principalACLs{clientACLs, wildcardACLs} {
 		if acls == nil {
 			continue
 		}
-		for p := range acls.byPattern {
-			if p.Type != t {
+		for pattern := range acls.byPattern {
+			if pattern.Type != resourceType {
 				continue
 			}
-			m := masksFor(p)
-			if m.allow&ops == 0 || (p.Kind == Literal && m.deny&ops != 0) {
+			masks := masksFor(pattern)
+			if masks.allow&ops == 0 || (pattern.Kind == Literal && masks.deny&ops != 0) {
 				continue
 			}
 			notDenied := true
-			table.prefixed.visitPrefixes(p.Name, func(prefix *patternACLs) bool {
+			table.prefixed.visitPrefixes(pattern.Name, func(prefix *patternACLs) bool {
 				notDenied = masksFor(prefix).deny&ops == 0
 				return notDenied
 			})

@@ -55,7 +55,7 @@ func (g generator) host() string {
 	bits := g.IntN(a.BitLen() + 1)
 	switch g.IntN(4) {
 	case 0, 1:
-		return netip.PrefixFrom(a, bits).String() // with host bits
+		return netip.PrefixFrom(a, bits).String() // the address may have host bits set, as in 10.0.0.5/8
 	case 2:
 		if a.Is6() {
 			return fmt.Sprintf("[%s]/0%d", a.StringExpanded(), bits)
@@ -88,7 +88,7 @@ func TestDecisionsMatchTheReferenceAuthorizer(t *testing.T) {
 	const queries = 1000
 	sets := uint64(100)
 	if testenv.Race {
-		sets = 10 // the test uses one goroutine, and make unit also runs it without the race detector
+		sets = 10 // fewer sets suffice: the test cannot race, and "make unit" also runs it without the race detector
 	}
 	for seed := range sets {
 		g := generator{rand.New(rand.NewPCG(seed, 1))}
@@ -194,7 +194,8 @@ func TestDecisionsContinueDuringABulkLoad(t *testing.T) {
 
 func TestTwoSpellingsOfARangeAreTwoACLs(t *testing.T) {
 	t.Parallel()
-	for _, ranges := range []int{0, 20} { // covers both the slice and the layered table of hostTable
+	// with 0 extra ranges hostTable uses its rangeList, and with 20 its rangeTable
+	for _, ranges := range []int{0, 20} {
 		x := NewIndex()
 		a := &Authorizer{Index: x}
 		rule := func(host string) Binding {
@@ -279,20 +280,21 @@ func TestADecisionIsFarFasterThanALinearScan(t *testing.T) {
 	if testenv.Race {
 		t.Skip("it measures, which the race detector is in the way of")
 	}
-	// The goal is a speedup of 1,000 with a million ACLs. The test uses a tenth of both, to be quick.
+	// The goal is to be 1,000 times as fast as a linear scan of a million ACLs. To be quick, the test uses a tenth of
+	// the ACLs and expects a tenth of the speedup.
 	const n, ratio = 100_000, 100
-	for _, l := range workloads()[:3] {
-		acls := l.acls(n)
+	for _, load := range workloads()[:3] {
+		acls := load.acls(n)
 		a := &Authorizer{Index: NewIndex()}
 		a.Index.Add(acls...)
-		queries := randomQueries(l, n)
+		queries := randomQueries(load, n)
 		began := time.Now()
 		for _, q := range queries {
 			a.Authorize(q)
 		}
-		each := float64(time.Since(began).Nanoseconds()) / float64(len(queries))
-		if linear := timeLinearScan(acls, queries[:20]); linear < ratio*each {
-			t.Errorf("%s: %.0f ns a decision, %.0f ns by looking at each of %d rules: not %d times as fast", l.name, each, linear, n, ratio)
+		nsPerDecision := float64(time.Since(began).Nanoseconds()) / float64(len(queries))
+		if linear := timeLinearScan(acls, queries[:20]); linear < ratio*nsPerDecision {
+			t.Errorf("%s: %.0f ns a decision, %.0f ns by looking at each of %d rules: not %d times as fast", load.name, nsPerDecision, linear, n, ratio)
 		}
 	}
 }
@@ -320,7 +322,7 @@ func TestAWideRangeCostsNoMoreThanANarrowOne(t *testing.T) {
 		return float64(time.Since(began).Nanoseconds()) / float64(times*len(hosts))
 	}
 	narrow := cost("10.0.0.1/32", "10.0.1.1/32", "10.0.2.1/32")
-	// Updating all 100,000 subranges would cost many thousand times as much.
+	// The factor 50 allows for noise. Updating all 100,000 subranges would cost many thousand times as much.
 	if wide := cost("10.0.0.0/9", "10.0.0.0/8", "0.0.0.0/0"); wide > 50*narrow {
 		t.Errorf("%.0f ns to add and remove a wide range, %.0f ns for a narrow one", wide, narrow)
 	}

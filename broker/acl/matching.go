@@ -7,21 +7,21 @@ func (x *Index) Matching(q Query) []Binding {
 	return matching
 }
 
-// visitMatching calls visit for each ACL that applies to a query. It reports whether the query's resource has an ACL
-// for any principal.
+// visitMatching calls visit for each ACL that applies to a query, with mu locked for reading. It reports whether any
+// principal has an ACL on the query's resource.
 func (x *Index) visitMatching(q Query, visit func(Binding)) (covered bool) {
 	if q.Type < 0 || int(q.Type) >= len(x.types) {
 		return false
 	}
-	allows, denies := allowingOperations(q.Operation), denyingOperations(q.Operation)
+	allowingOps, denyingOps := allowingOperations(q.Operation), denyingOperations(q.Operation)
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	own, wildcard := x.lookupPrincipal(q.Principal)
+	clientACLs, wildcardACLs := x.lookupPrincipal(q.Principal)
 	x.types[q.Type].visitCovering(q.Name, func(p *patternACLs) bool {
 		covered = true
-		for _, principal := range []*principalACLs{own, wildcard} {
-			for _, key := range p.byPrincipal[principal].matchingKeys(q.Client, allows|denies) {
-				if b := key.binding(p, principal); b.Permission != Deny || newOperationMask(b.Operation)&denies != 0 {
+		for _, principal := range []*principalACLs{clientACLs, wildcardACLs} {
+			for _, key := range p.byPrincipal[principal].matchingKeys(q.Client, allowingOps|denyingOps) {
+				if b := key.binding(p, principal); b.Permission != Deny || newOperationMask(b.Operation)&denyingOps != 0 {
 					visit(b)
 				}
 			}

@@ -12,8 +12,8 @@ func newOperationMask(ops ...Operation) (m operationMask) {
 	return m
 }
 
-// allowingOperations returns the operations that allow o when they are in an ALLOW ACL
-// (StandardAuthorizerData.findResult).
+// allowingOperations returns the operations for which an ALLOW ACL permits o: o itself, ALL, and the operations that
+// imply o (StandardAuthorizerData.findResult).
 func allowingOperations(o Operation) operationMask {
 	switch o {
 	case Describe:
@@ -25,12 +25,12 @@ func allowingOperations(o Operation) operationMask {
 	}
 }
 
-// denyingOperations returns the operations that deny o when they are in a DENY ACL. A DENY implies no other operation,
-// so these are only o and ALL.
+// denyingOperations returns the operations for which a DENY ACL forbids o. A DENY implies no other operation, so these
+// are only o and ALL.
 func denyingOperations(o Operation) operationMask { return newOperationMask(All, o) }
 
-// ImpliedBy returns the operations that allow o when they are in an ALLOW ACL: o itself, ALL, and the operations that
-// imply o, as READ implies DESCRIBE.
+// ImpliedBy returns the operations for which an ALLOW ACL permits o: o itself, ALL, and the operations that imply o, as
+// READ implies DESCRIBE.
 func ImpliedBy(o Operation) []Operation {
 	var ops []Operation
 	for candidate := All; candidate <= TwoPhaseCommit; candidate++ {
@@ -41,8 +41,8 @@ func ImpliedBy(o Operation) []Operation {
 	return ops
 }
 
-// CheckedOperations returns the operations that some request checks on a resource of type t, sorted by code. These are
-// the operations of [Operations], plus DELETE on the cluster, which lets a principal delete any topic.
+// CheckedOperations returns the operations for which Kafka authorizes some request on a resource of type t, sorted by
+// code. These are the operations of [Operations], plus DELETE on the cluster, which lets a principal delete any topic.
 func CheckedOperations(t ResourceType) []Operation {
 	codes := aclneeds.Operations(int8(t))
 	ops := make([]Operation, len(codes))

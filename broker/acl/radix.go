@@ -14,8 +14,8 @@ type radixNode struct {
 	children []*radixNode // sorted by the first byte of their edges
 }
 
-// findChild returns the index of the child whose edge starts with b, and true. If there is none, it returns the index
-// at which to insert one, and false.
+// findChild returns the index of the child whose edge starts with the byte b, and true. If there is no such child, it
+// returns the index at which that child would be inserted, and false.
 func (r *radixNode) findChild(b byte) (int, bool) {
 	return slices.BinarySearchFunc(r.children, b, func(c *radixNode, b byte) int { return cmp.Compare(c.edge[0], b) })
 }
@@ -38,6 +38,7 @@ func (r *radixNode) visitPrefixes(name string, yield func(*patternACLs) bool) {
 	}
 }
 
+// get returns the pattern with exactly the given name, or nil.
 func (r *radixNode) get(name string) *patternACLs {
 	for name != "" {
 		i, ok := r.findChild(name[0])
@@ -50,6 +51,7 @@ func (r *radixNode) get(name string) *patternACLs {
 	return r.pattern
 }
 
+// put stores a pattern under a name, and replaces any pattern that has this name. It adds nodes as needed.
 func (r *radixNode) put(name string, p *patternACLs) {
 	for name != "" {
 		i, ok := r.findChild(name[0])
@@ -57,16 +59,16 @@ func (r *radixNode) put(name string, p *patternACLs) {
 			r.children = slices.Insert(r.children, i, &radixNode{edge: name, pattern: p})
 			return
 		}
-		c := r.children[i]
-		n := commonPrefixLen(c.edge, name)
-		if n < len(c.edge) {
+		child := r.children[i]
+		commonLen := commonPrefixLen(child.edge, name)
+		if commonLen < len(child.edge) {
 			// The name diverges or ends inside the edge, so split the edge with a new node.
-			split := &radixNode{edge: c.edge[:n], children: []*radixNode{c}}
-			c.edge = c.edge[n:]
+			split := &radixNode{edge: child.edge[:commonLen], children: []*radixNode{child}}
+			child.edge = child.edge[commonLen:]
 			r.children[i] = split
-			c = split
+			child = split
 		}
-		r, name = c, name[n:]
+		r, name = child, name[commonLen:]
 	}
 	r.pattern = p
 }
@@ -89,16 +91,16 @@ func (r *radixNode) remove(name string) {
 	if !ok || !strings.HasPrefix(name, r.children[i].edge) {
 		return
 	}
-	c := r.children[i]
-	c.remove(name[len(c.edge):])
+	child := r.children[i]
+	child.remove(name[len(child.edge):])
 	switch {
-	case c.pattern != nil:
-	case len(c.children) == 0:
+	case child.pattern != nil:
+	case len(child.children) == 0:
 		r.children = slices.Delete(r.children, i, i+1)
-	case len(c.children) == 1:
-		only := c.children[0]
-		only.edge = c.edge + only.edge
-		r.children[i] = only
+	case len(child.children) == 1:
+		grandchild := child.children[0]
+		grandchild.edge = child.edge + grandchild.edge
+		r.children[i] = grandchild
 	}
 }
 

@@ -41,20 +41,20 @@ func (r *referenceAuthorizer) authorize(q Query) bool {
 // decidingACL returns the ACL that Kafka logs for a query: the first matching DENY in Kafka's order, or else the last
 // matching ALLOW. It returns "" if no ACL matches.
 func (r *referenceAuthorizer) decidingACL(q Query) string {
-	var apply []Binding
+	var matching []Binding
 	for b := range r.acls {
 		if WhyNot(b, q) == Applies {
-			apply = append(apply, b)
+			matching = append(matching, b)
 		}
 	}
-	slices.SortFunc(apply, compareAsKafka)
-	for _, b := range apply {
+	slices.SortFunc(matching, compareAsKafka)
+	for _, b := range matching {
 		if b.Permission == Deny {
 			return b.String()
 		}
 	}
-	if len(apply) > 0 {
-		return apply[len(apply)-1].String()
+	if len(matching) > 0 {
+		return matching[len(matching)-1].String()
 	}
 	return ""
 }
@@ -78,7 +78,7 @@ func (r *referenceAuthorizer) matchesClient(b Binding, q Query) bool {
 	}
 	p, ok := r.ranges[b.Host]
 	if !ok {
-		p, _ = referenceParseCIDR(b.Host) // the zero Prefix contains nothing
+		p, _ = referenceParseCIDR(b.Host) // an invalid range gives the zero Prefix, which contains no address
 		r.ranges[b.Host] = p
 	}
 	return p.Contains(q.Client.Unmap().WithZone(""))
@@ -95,30 +95,31 @@ func implyingOperations(o Operation) []Operation {
 	}
 }
 
-// authorizeByType follows Authorizer.authorizeByResourceType step by step.
+// authorizeByType is the reference for [Authorizer.AuthorizeByType]. It follows Kafka's
+// Authorizer.authorizeByResourceType step by step.
 func (r *referenceAuthorizer) authorizeByType(principal string, client netip.Addr, op Operation, t ResourceType) bool {
 	if r.authorize(Query{Principal: principal, Client: client, Operation: op, Type: t, Name: "hardcode"}) {
 		return true
 	}
 	allow, deny := map[Pattern]bool{}, map[Pattern]bool{}
-	anyName := false
+	wildcardAllowed := false
 	for b := range r.acls {
 		if b.Type != t || !r.matchesClient(b, Query{Principal: principal, Client: client}) || (b.Operation != op && b.Operation != All) {
 			continue
 		}
-		star := b.Kind == Literal && b.Name == "*"
+		isWildcard := b.Kind == Literal && b.Name == "*"
 		switch {
-		case b.Permission == Deny && star:
+		case b.Permission == Deny && isWildcard:
 			return false
 		case b.Permission == Deny:
 			deny[b.Pattern] = true
-		case star:
-			anyName = true
+		case isWildcard:
+			wildcardAllowed = true
 		default:
 			allow[b.Pattern] = true
 		}
 	}
-	if anyName {
+	if wildcardAllowed {
 		return true
 	}
 	for p := range allow {
