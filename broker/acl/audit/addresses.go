@@ -86,8 +86,8 @@ func mappedPrefix() netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom16([16]byte{10: 0xff, 11: 0xff}), 96)
 }
 
-// mergeClientRanges is like [mergeRanges], but also merges two ranges that only the IPv4-mapped addresses separate,
-// because no client has such an address.
+// mergeClientRanges is like [mergeRanges], but also merges two ranges if the gap between them is exactly the
+// IPv4-mapped addresses (::ffff:0:0/96). No client has such an address, so the gap means nothing.
 func mergeClientRanges(ranges []Range) []Range {
 	mapped := prefixToRange(mappedPrefix())
 	ranges = mergeRanges(ranges)
@@ -117,6 +117,8 @@ type parsedHost struct {
 	prefix netip.Prefix // set for an exactHost and a cidrHost
 }
 
+// parseHost parses an ACL's host. An invalid CIDR range, or an address that is not spelled as Java prints it, has the
+// kind unmatchableHost.
 func parseHost(text string) parsedHost {
 	if text == acl.AnyHost {
 		return parsedHost{kind: anyHost}
@@ -142,37 +144,40 @@ func isScoped(a netip.Addr) bool {
 	return a.IsLinkLocalUnicast() && a.Is6() || netip.MustParsePrefix("fec0::/10").Contains(a.WithZone(""))
 }
 
-// unusedZone is a zone that no ACL is expected to name. It represents the clients in all zones that have no ACL.
+// unusedZone is an IPv6 zone that no ACL is expected to name. A sample address with this zone represents the clients in
+// all zones that no ACL names.
 const unusedZone = "2147483647"
 
-// addressClass is a range of addresses that all match the same hosts, with one client address that represents them.
+// addressClass is a range of addresses that all match the same ACL hosts. The client field is a sample address that
+// represents the whole range.
 type addressClass struct {
 	Range
 
 	client netip.Addr
 }
 
-// partitionAddresses splits the IPv4 and IPv6 address spaces into classes at the boundaries of the hosts. An exact host
-// with a scoped address also gets a class for its zone, and one for all other zones. IPv4-mapped addresses are in no
-// class, because no client has one.
+// partitionAddresses splits the IPv4 and IPv6 address spaces into classes, at the first address of each host and after
+// its last address. An exact host with a scoped address (see [isScoped]) gets extra classes at the end of the result:
+// one for its zone, if it has a zone, and one for [unusedZone]. IPv4-mapped addresses are in no class, because no
+// client has such an address.
 func partitionAddresses(hosts []parsedHost) []addressClass {
 	mapped := mappedPrefix()
 	starts := []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified(), mapped.Addr(), cidr.Last(mapped).Next()}
 	var zoned []addressClass
-	for _, h := range hosts {
-		if h.kind != exactHost && h.kind != cidrHost {
+	for _, host := range hosts {
+		if host.kind != exactHost && host.kind != cidrHost {
 			continue
 		}
-		r := prefixToRange(h.prefix)
-		starts = append(starts, r.First)
-		if next := r.Last.Next(); next.IsValid() {
+		hostRange := prefixToRange(host.prefix)
+		starts = append(starts, hostRange.First)
+		if next := hostRange.Last.Next(); next.IsValid() {
 			starts = append(starts, next)
 		}
-		if h.kind == exactHost && isScoped(h.addr) {
-			if h.addr.Zone() != "" {
-				zoned = append(zoned, addressClass{r, h.addr})
+		if host.kind == exactHost && isScoped(host.addr) {
+			if host.addr.Zone() != "" {
+				zoned = append(zoned, addressClass{hostRange, host.addr})
 			}
-			zoned = append(zoned, addressClass{r, h.addr.WithZone(unusedZone)})
+			zoned = append(zoned, addressClass{hostRange, host.addr.WithZone(unusedZone)})
 		}
 	}
 	slices.SortFunc(starts, netip.Addr.Compare)

@@ -12,8 +12,8 @@ import (
 // (Authorizer.authorizeByResourceType). The result does not always follow from the decisions on the individual topics.
 const AtLeastOne = "(at least one)"
 
-// compareAnyTopic records a change for each principal that gains or loses the permission to write to at least one
-// topic. See [AtLeastOne].
+// compareAnyTopic records changes for the principals that gain or lose the permission to write to at least one topic
+// (see [AtLeastOne]). It returns [ErrTooMany] if the comparison exceeds maxDecisions.
 func (d *differ) compareAnyTopic() error {
 	hosts, aclCounts := map[string][]parsedHost{}, map[string]int{}
 	for _, acls := range [][]acl.Binding{d.oldPolicy.Rules, d.newPolicy.Rules} {
@@ -38,7 +38,7 @@ func (d *differ) compareAnyTopic() error {
 // permission, and one with the addresses that lose it.
 func (d *differ) compareAnyTopicFor(principal string, classes []addressClass) {
 	template := Change{Principal: principal, Resource: Resource{Type: acl.Topic, Name: AtLeastOne}}
-	var allowed, denied *Change
+	var gained, lost *Change
 	for _, c := range classes {
 		allowedBefore := d.before.AuthorizeByType(principal, c.client, acl.Write, acl.Topic)
 		allowedAfter := d.after.AuthorizeByType(principal, c.client, acl.Write, acl.Topic)
@@ -46,13 +46,13 @@ func (d *differ) compareAnyTopicFor(principal string, classes []addressClass) {
 		switch {
 		case allowedAfter && !allowedBefore:
 			template.Allowed = []acl.Operation{acl.Write}
-			allowed = appendRange(allowed, template, c.Range)
+			gained = appendRange(gained, template, c.Range)
 		case allowedBefore && !allowedAfter:
 			template.Denied = []acl.Operation{acl.Write}
-			denied = appendRange(denied, template, c.Range)
+			lost = appendRange(lost, template, c.Range)
 		}
 	}
-	for _, c := range []*Change{allowed, denied} {
+	for _, c := range []*Change{gained, lost} {
 		if c != nil {
 			c.Ranges = mergeClientRanges(c.Ranges)
 			d.changes = append(d.changes, *c)
@@ -60,7 +60,8 @@ func (d *differ) compareAnyTopicFor(principal string, classes []addressClass) {
 	}
 }
 
-// appendRange appends r to the ranges of c and returns c. If c is nil, it starts from a copy of template.
+// appendRange appends r to the ranges of the change c, and returns c. If c is nil, it appends to a new copy of the
+// template and returns that copy.
 func appendRange(c *Change, template Change, r Range) *Change {
 	if c == nil {
 		c = &template
@@ -70,27 +71,27 @@ func appendRange(c *Change, template Change, r Range) *Change {
 }
 
 // affectedWriters returns the sorted principals whose permission to write to at least one topic may have changed. The
-// keys of hosts are the principals with WRITE or ALL ACLs on topics.
+// hosts map is used only for its keys, which are the principals that have WRITE or ALL ACLs on topics.
 func (d *differ) affectedWriters(hosts map[string][]parsedHost) []string {
-	set := map[string]struct{}{}
+	affected := map[string]struct{}{}
 	affectsAll := d.allowEveryoneChanged
 	for p, principals := range d.changedACLs {
 		if p.Type != acl.Topic {
 			continue
 		}
-		maps.Copy(set, principals)
+		maps.Copy(affected, principals)
 		_, hasWildcard := principals[acl.Everybody]
 		affectsAll = affectsAll || hasWildcard || d.usesAllowEveryone
 	}
 	if affectsAll {
-		set[SomebodyElse] = struct{}{}
+		affected[SomebodyElse] = struct{}{}
 		for principal := range hosts {
-			set[principal] = struct{}{}
+			affected[principal] = struct{}{}
 		}
 	}
 	for _, principal := range d.changedSuperUsers {
-		set[principal] = struct{}{}
+		affected[principal] = struct{}{}
 	}
-	delete(set, acl.Everybody)
-	return slices.Sorted(maps.Keys(set))
+	delete(affected, acl.Everybody)
+	return slices.Sorted(maps.Keys(affected))
 }

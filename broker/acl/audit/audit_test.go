@@ -78,60 +78,62 @@ func (g generator) query() acl.Query {
 	return q
 }
 
+// containsClient reports whether one of the ranges contains a client address, ignoring its zone.
 func containsClient(ranges []Range, a netip.Addr) bool { return rangesContain(ranges, a.WithZone("")) }
 
 func TestDiffFindsEveryDecisionThatChanges(t *testing.T) {
 	t.Parallel()
-	worlds := uint64(40)
+	seedCount := uint64(40)
 	if testenv.Race {
-		worlds = 4 // it is one goroutine's arithmetic
+		seedCount = 4 // fewer seeds suffice: the test uses one goroutine, so it cannot race
 	}
-	for seed := range worlds {
+	for seed := range seedCount {
 		g := generator{rand.New(rand.NewPCG(seed, 2))}
 		a, b := g.policy(1+g.IntN(30)), g.policy(1+g.IntN(30))
-		if seed%3 == 0 { // b is a with one more ACL
+		if seed%3 == 0 { // for every third seed, the second policy is the first plus one ACL
 			b = &Policy{Rules: append(slices.Clone(a.Rules), g.binding()), SuperUsers: a.SuperUsers, AllowEveryone: a.AllowEveryone}
 		}
 		changes, err := Diff(a, b, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		before, after, both := a.Authorizer(), b.Authorizer(), newPatternIndex(a, b)
+		before, after, patterns := a.Authorizer(), b.Authorizer(), newPatternIndex(a, b)
 		for _, c := range changes {
 			if c.Resource.Name == AtLeastOne {
-				was, is := before.AuthorizeByType(c.Principal, c.Witness, acl.Write, acl.Topic), after.AuthorizeByType(c.Principal, c.Witness, acl.Write, acl.Topic)
-				if was == is || is != (len(c.Allowed) == 1) {
-					t.Fatalf("seed %d: %+v: it was %t and is %t", seed, c, was, is)
+				allowedBefore, allowedAfter := before.AuthorizeByType(c.Principal, c.Witness, acl.Write, acl.Topic), after.AuthorizeByType(c.Principal, c.Witness, acl.Write, acl.Topic)
+				if allowedBefore == allowedAfter || allowedAfter != (len(c.Allowed) == 1) {
+					t.Fatalf("seed %d: %+v: it was %t and is %t", seed, c, allowedBefore, allowedAfter)
 				}
 				continue
 			}
 			for _, op := range append(slices.Clone(c.Allowed), c.Denied...) {
 				q := acl.Query{Principal: c.Principal, Client: c.Witness, Operation: op, Type: c.Resource.Type, Name: c.Resource.Name}
-				if was, is := before.Authorize(q), after.Authorize(q); was == is || is != slices.Contains(c.Allowed, op) {
-					t.Fatalf("seed %d: %+v: %+v was %t and is %t", seed, c, q, was, is)
+				if allowedBefore, allowedAfter := before.Authorize(q), after.Authorize(q); allowedBefore == allowedAfter || allowedAfter != slices.Contains(c.Allowed, op) {
+					t.Fatalf("seed %d: %+v: %+v was %t and is %t", seed, c, q, allowedBefore, allowedAfter)
 				}
 			}
 		}
 		for range 1000 {
 			q := g.query()
-			was, is := before.AuthorizeByType(q.Principal, q.Client, acl.Write, acl.Topic), after.AuthorizeByType(q.Principal, q.Client, acl.Write, acl.Topic)
-			if was != is && !slices.ContainsFunc(changes, func(c Change) bool {
-				return c.Resource.Name == AtLeastOne && (c.Principal == q.Principal || c.Principal == SomebodyElse) && containsClient(c.Ranges, q.Client) && is == (len(c.Allowed) == 1)
+			allowedBefore, allowedAfter := before.AuthorizeByType(q.Principal, q.Client, acl.Write, acl.Topic), after.AuthorizeByType(q.Principal, q.Client, acl.Write, acl.Topic)
+			if allowedBefore != allowedAfter && !slices.ContainsFunc(changes, func(c Change) bool {
+				return c.Resource.Name == AtLeastOne && (c.Principal == q.Principal || c.Principal == SomebodyElse) && containsClient(c.Ranges, q.Client) && allowedAfter == (len(c.Allowed) == 1)
 			}) {
 				t.Fatalf("seed %d: whether %s may write to a topic from %s changes, which is in none of %d changes\na: %v\nb: %v", seed, q.Principal, q.Client, len(changes), a.Rules, b.Rules)
 			}
 			if before.Authorize(q) == after.Authorize(q) {
 				continue
 			}
-			if !slices.ContainsFunc(changes, func(c Change) bool { return changeCoversQuery(c, q, both) }) {
+			if !slices.ContainsFunc(changes, func(c Change) bool { return changeCoversQuery(c, q, patterns) }) {
 				t.Fatalf("seed %d: the decision about %+v changes, which is in none of %d changes\na: %v\nb: %v", seed, q, len(changes), a.Rules, b.Rules)
 			}
 		}
 	}
 }
 
-// With allow.everyone.if.no.acl.found, a topic without ACLs is writable. But Kafka does not find such a topic when it
-// checks whether an idempotent producer may write to any topic.
+// With allow.everyone.if.no.acl.found, a topic without ACLs is writable. But when Kafka checks whether an idempotent
+// producer may write to any topic, it tries only the made-up topic "hardcode" and the topics that ACLs name. Removing
+// an ALLOW can therefore lock out idempotent producers, although every topic that was writable still is.
 func TestDiffReportsIdempotentProducersEvenIfNoTopicDecisionChanges(t *testing.T) {
 	t.Parallel()
 	rule := func(topic, principal string, permission acl.Permission) acl.Binding {
@@ -253,7 +255,7 @@ func TestHostsFoldToTheFewestEquivalentRanges(t *testing.T) {
 		{"10.0.0.5/24 10.0.1.0/24", "10.0.0.0/23"},
 		{"10.0.0.5 10.0.0.0/24", "10.0.0.0/24"},
 		{"2001:db8:0:0:0:0:0:0 2001:db8:0:0:0:0:0:1", "2001:db8::/127"},
-		{"2001:db8::1", "2001:db8::1"}, // matches no client, and is kept
+		{"2001:db8::1", "2001:db8::1"}, // this spelling matches no client, so the host is kept unchanged
 		{"fe80:0:0:0:0:0:0:0%1 fe80:0:0:0:0:0:0:1%1", "fe80:0:0:0:0:0:0:0%1 fe80:0:0:0:0:0:0:1%1"},
 		{"fe80:0:0:0:0:0:0:0%1 fe80::/64", "fe80::/64"},
 		{"* 10.0.0.1 10.0.0.0/8", "*"},
@@ -339,7 +341,7 @@ func TestLintSuggestsAReplacementHost(t *testing.T) {
 func TestLintFindsACLsWithoutEffect(t *testing.T) {
 	t.Parallel()
 	rule := func(text string) acl.Binding {
-		f := strings.Fields(text) // permission principal operation kind name host
+		f := strings.Fields(text) // the fields are permission, principal, operation, pattern type, topic name and host
 		b := acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Name: f[4]}, Principal: f[1], Host: f[5]}
 		b.Permission, _ = acl.ParsePermission(f[0])
 		b.Operation, _ = acl.ParseOperation(f[2])
@@ -348,7 +350,7 @@ func TestLintFindsACLsWithoutEffect(t *testing.T) {
 	}
 	for _, test := range []struct{ acls, want string }{
 		{"allow User:a read literal t 10.0.0.0/24; deny User:a all literal t 10.0.0.0/8", "0 hidden"},
-		// the implied DESCRIBE is still allowed
+		// The DENY overrides READ, but not the DESCRIBE that the ALLOW implies.
 		{"allow User:a read literal t 10.0.0.0/24; deny User:a read literal t 10.0.0.0/8", "0 cancelled"},
 		{"allow User:a read literal t 10.0.0.0/24; deny User:a read literal t *; deny User:a describe literal t *", "0 hidden"},
 		{"allow User:a read literal t 10.0.0.0/24; deny User:* all prefixed t *", "0 hidden"},
@@ -398,7 +400,8 @@ func TestRemovingAnACLThatLintFindsRedundantChangesNoDecision(t *testing.T) {
 	for seed := range uint64(80) {
 		g := generator{rand.New(rand.NewPCG(seed, 6))}
 		p := g.policy(1 + g.IntN(40))
-		p.AllowEveryone = false // with AllowEveryone, the mere existence of an ACL has an effect
+		// with AllowEveryone, even a redundant ACL can matter, because it turns off that default
+		p.AllowEveryone = false
 		for _, f := range Lint(p.Rules, true, nil) {
 			if f.Code != Hidden && f.Code != NoEffect && f.Code != Duplicate {
 				continue

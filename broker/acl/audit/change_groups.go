@@ -6,15 +6,16 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// ChangeGroup holds the changes of one principal, on resources of one type, that have the same operations and
-// addresses.
+// ChangeGroup holds the changes of one principal, on resources of one type, in which the same addresses gain and lose
+// the same operations.
 type ChangeGroup struct {
-	Members []int          // indexes into the list of changes
-	Listed  []ListedChange // the members to show; each other member is counted in the Within of one of these
+	Members []int // indexes into the list of changes
+	// Listed holds the members to show. Every other member is counted in the Within field of a listed change.
+	Listed []ListedChange
 }
 
-// ListedChange is a change that is shown in place of others in its group. Within is the number of those other changes:
-// their names are under its prefix, and the same ACLs decide them.
+// ListedChange is a change that is shown on behalf of other changes in its group. Within is the number of those other
+// changes: their resource names start with this change's prefix, and the same ACLs decide them.
 type ListedChange struct {
 	Change
 
@@ -50,31 +51,32 @@ func newReasonKey(r acl.Reason) reasonKey {
 	return reasonKey{r.Rule, *r.Deciding}
 }
 
-// GroupChanges groups the result of [Diff] for people to read. Each change is a member of exactly one group.
+// GroupChanges groups the result of [Diff] for people to read. Each change is a member of exactly one group. Within a
+// group, a change is not listed if a change for an enclosing prefix has the same deciding ACLs before and after.
 func GroupChanges(changes []Change) []ChangeGroup {
 	indexes := make([]int, len(changes))
-	for i := range indexes {
-		indexes[i] = i
+	for changeIndex := range indexes {
+		indexes[changeIndex] = changeIndex
 	}
 	var groups []ChangeGroup
-	for _, members := range groupBy(indexes, func(i int) changeEffect { return changes[i].effect() }) {
-		g := ChangeGroup{Members: members}
-		for _, sameReasons := range groupBy(members, func(i int) [2]reasonKey {
-			return [2]reasonKey{newReasonKey(changes[i].Before), newReasonKey(changes[i].After)}
+	for _, members := range groupBy(indexes, func(changeIndex int) changeEffect { return changes[changeIndex].effect() }) {
+		group := ChangeGroup{Members: members}
+		for _, sameReasons := range groupBy(members, func(changeIndex int) [2]reasonKey {
+			return [2]reasonKey{newReasonKey(changes[changeIndex].Before), newReasonKey(changes[changeIndex].After)}
 		}) {
-			slices.SortFunc(sameReasons, func(i, j int) int {
-				return compareWiderFirst(changes[i].Resource, changes[j].Resource)
+			slices.SortFunc(sameReasons, func(changeIndex, j int) int {
+				return compareWiderFirst(changes[changeIndex].Resource, changes[j].Resource)
 			})
-			for n, i := range sameReasons {
-				if last := len(g.Listed) - 1; n > 0 && g.Listed[last].Resource.includes(changes[i].Resource) {
-					g.Listed[last].Within++
+			for position, changeIndex := range sameReasons {
+				if last := len(group.Listed) - 1; position > 0 && group.Listed[last].Resource.includes(changes[changeIndex].Resource) {
+					group.Listed[last].Within++
 				} else {
-					g.Listed = append(g.Listed, ListedChange{Change: changes[i]})
+					group.Listed = append(group.Listed, ListedChange{Change: changes[changeIndex]})
 				}
 			}
 		}
-		slices.SortFunc(g.Listed, func(a, b ListedChange) int { return compareWiderFirst(a.Resource, b.Resource) })
-		groups = append(groups, g)
+		slices.SortFunc(group.Listed, func(a, b ListedChange) int { return compareWiderFirst(a.Resource, b.Resource) })
+		groups = append(groups, group)
 	}
 	return groups
 }

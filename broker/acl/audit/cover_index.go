@@ -18,17 +18,20 @@ type hostTableKey struct {
 	principal string
 }
 
-// hostTable holds the indexes of the ACLs of one pattern and principal, by host.
+// hostTable holds the ACLs of one pattern and principal, by host. An ACL is represented by its index in the list that
+// the [coverIndex] was built from.
 type hostTable struct {
 	wildcard []int
 	ranges   map[netip.Prefix][]int
-	// scoped holds the exact hosts with a scoped address. They are not in ranges, because a /128 range matches every
-	// zone and so is wider.
+	// scoped holds the ACLs whose host is an exact scoped address (see [isScoped]). They are kept apart from the ranges
+	// map, because such a host matches one zone only, while the /128 range of the same address matches every zone.
 	scoped map[netip.Addr][]int
-	// usedLengths marks the prefix lengths that occur in ranges, for IPv4 and for IPv6.
+	// usedLengths marks the prefix lengths that occur in the ranges map. It is indexed by [familyIndex], then by
+	// length.
 	usedLengths [2][129]bool
 }
 
+// newCoverIndex indexes ACLs, given the parsed host of each. It leaves out the ACLs whose host matches no client.
 func newCoverIndex(acls []acl.Binding, hosts []parsedHost) *coverIndex {
 	x := &coverIndex{patternIndex: newPatternIndex(&Policy{Rules: acls}), hostTables: map[hostTableKey]*hostTable{}}
 	for i, b := range acls {
@@ -51,6 +54,7 @@ func newCoverIndex(acls []acl.Binding, hosts []parsedHost) *coverIndex {
 	return x
 }
 
+// familyIndex returns 0 for an IPv4 address and 1 for an IPv6 address.
 func familyIndex(a netip.Addr) int {
 	if a.Is4() {
 		return 0
@@ -59,12 +63,12 @@ func familyIndex(a netip.Addr) int {
 }
 
 // coveringACLs returns an iterator over the indexes of the ACLs that cover b, including b itself, whatever their
-// operation and permission. h is b's parsed host.
-func (x *coverIndex) coveringACLs(b acl.Binding, h parsedHost) iter.Seq[int] {
+// operation and permission. The host parameter is the parsed form of b.Host, and must not be an unmatchableHost.
+func (x *coverIndex) coveringACLs(b acl.Binding, host parsedHost) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for _, p := range x.enclosingPatterns(b.Pattern) {
 			for _, principal := range []string{b.Principal, acl.Everybody} {
-				if table := x.hostTables[hostTableKey{p, principal}]; table != nil && !table.visitCovering(h, yield) {
+				if table := x.hostTables[hostTableKey{p, principal}]; table != nil && !table.visitCovering(host, yield) {
 					return
 				}
 				if b.Principal == acl.Everybody {
@@ -75,18 +79,21 @@ func (x *coverIndex) coveringACLs(b acl.Binding, h parsedHost) iter.Seq[int] {
 	}
 }
 
-// enclosingPatterns returns the patterns that cover every name that p covers.
+// enclosingPatterns returns the patterns of the index that cover every name that p covers. The wildcard "*" counts as
+// covering every prefix that does not start with an asterisk.
 func (x *coverIndex) enclosingPatterns(p acl.Pattern) []acl.Pattern {
 	candidates := x.patternIndex.coveringPatterns(p.Type, p.Name)
 	kept := candidates[:0]
-	for _, other := range candidates {
+	for _, candidate := range candidates {
 		switch {
-		// other covers only some of the names under the prefix
-		case p.Kind == acl.Prefixed && other.Kind == acl.Literal &&
-			(other.Name != acl.AnyName || p.Name == acl.AnyName):
-		case p.Kind == acl.Literal && p.Name == acl.AnyName && other != p: // no other pattern covers all names
+		// A literal name covers at most one of the names under a prefix. Only the wildcard covers them all, unless the
+		// prefix is "*" itself.
+		case p.Kind == acl.Prefixed && candidate.Kind == acl.Literal &&
+			(candidate.Name != acl.AnyName || p.Name == acl.AnyName):
+		// p is the wildcard, and no other pattern covers all names
+		case p.Kind == acl.Literal && p.Name == acl.AnyName && candidate != p:
 		default:
-			kept = append(kept, other)
+			kept = append(kept, candidate)
 		}
 	}
 	return kept
@@ -94,7 +101,7 @@ func (x *coverIndex) enclosingPatterns(p acl.Pattern) []acl.Pattern {
 
 // visitCovering calls yield for each ACL whose host is at least as wide as h. It stops and returns false if yield
 // returns false.
-func (t *hostTable) visitCovering(h parsedHost, yield func(int) bool) bool {
+func (t *hostTable) visitCovering(host parsedHost, yield func(int) bool) bool {
 	yieldAll := func(acls []int) bool {
 		for _, i := range acls {
 			if !yield(i) {
@@ -106,17 +113,17 @@ func (t *hostTable) visitCovering(h parsedHost, yield func(int) bool) bool {
 	if !yieldAll(t.wildcard) {
 		return false
 	}
-	if h.kind == anyHost {
+	if host.kind == anyHost {
 		return true
 	}
-	if h.kind == exactHost && isScoped(h.addr) && !yieldAll(t.scoped[h.addr]) {
+	if host.kind == exactHost && isScoped(host.addr) && !yieldAll(t.scoped[host.addr]) {
 		return false
 	}
-	for bits, used := range t.usedLengths[familyIndex(h.prefix.Addr())][:h.prefix.Bits()+1] {
+	for bits, used := range t.usedLengths[familyIndex(host.prefix.Addr())][:host.prefix.Bits()+1] {
 		if !used {
 			continue
 		}
-		if p, err := h.prefix.Addr().Prefix(bits); err == nil && !yieldAll(t.ranges[p]) {
+		if p, err := host.prefix.Addr().Prefix(bits); err == nil && !yieldAll(t.ranges[p]) {
 			return false
 		}
 	}

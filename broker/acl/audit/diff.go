@@ -13,19 +13,20 @@ import (
 // Change describes the decisions for one principal and resource that differ between two policies. They differ in the
 // same way for all addresses in Ranges.
 type Change struct {
-	Principal string // [SomebodyElse] represents all principals without an ACL on the resource
+	Principal string // Principal may be [SomebodyElse], which represents all principals without an ACL on the resource.
 	Resource  Resource
 	Ranges    []Range
 	Witness   netip.Addr      // a sample client address from Ranges
-	Allowed   []acl.Operation // denied before, allowed now
-	Denied    []acl.Operation // allowed before, denied now
-	// Before and After are the reasons for the old and the new decision on the first operation of Allowed, or else of
-	// Denied, from the address Witness. They are zero for an [AtLeastOne] change.
+	Allowed   []acl.Operation // the operations that the old policy denies and the new policy allows
+	Denied    []acl.Operation // the operations that the old policy allows and the new policy denies
+	// Before and After are the reasons for the old and the new decision on one sample query. That query comes from the
+	// address in Witness, and is for the first operation in Allowed or, if Allowed is empty, in Denied. Both are zero
+	// for an [AtLeastOne] change.
 	Before acl.Reason
 	After  acl.Reason
 }
 
-// ErrTooMany reports that a matrix or a comparison exceeds a limit.
+// ErrTooMany reports that a matrix or a comparison would have too many rows or need too many decisions.
 var ErrTooMany = errors.New("the ACLs exceed the limit of 1,000,000 rows or 50,000,000 combinations of principal, resource and address range")
 
 // Limits of a comparison or a matrix, as [ErrTooMany] states them.
@@ -34,27 +35,28 @@ const (
 	maxDecisions = 50_000_000
 )
 
-// Diff returns all decisions that change when policy a is replaced by policy b. An ACL that is rewritten but gives the
-// same decisions is not a change. The changes for [AtLeastOne] come last. If progress is not nil, it is called
-// periodically with the number of resources done and their total.
-func Diff(a, b *Policy, progress func(done, total int)) ([]Change, error) {
+// Diff returns the decisions that change when oldPolicy is replaced by newPolicy. An ACL that is rewritten but gives
+// the same decisions is not a change. The changes for [AtLeastOne] come last. If the progress function is not nil, it
+// is called periodically with the number of resources done and their total. Diff returns [ErrTooMany] if the comparison
+// is too large.
+func Diff(oldPolicy, newPolicy *Policy, progress func(done, total int)) ([]Change, error) {
 	d := differ{
-		patternIndex: newPatternIndex(a, b),
-		oldPolicy:    a,
-		newPolicy:    b,
-		before:       a.Authorizer(),
-		after:        b.Authorizer(),
-		changedACLs:  findChangedACLs(a, b),
+		patternIndex: newPatternIndex(oldPolicy, newPolicy),
+		oldPolicy:    oldPolicy,
+		newPolicy:    newPolicy,
+		before:       oldPolicy.Authorizer(),
+		after:        newPolicy.Authorizer(),
+		changedACLs:  findChangedACLs(oldPolicy, newPolicy),
 	}
-	d.allowEveryoneChanged = a.AllowEveryone != b.AllowEveryone
-	d.usesAllowEveryone = a.AllowEveryone || b.AllowEveryone
-	for principal := range maps.Keys(a.SuperUsers) {
-		if _, inB := b.SuperUsers[principal]; !inB {
+	d.allowEveryoneChanged = oldPolicy.AllowEveryone != newPolicy.AllowEveryone
+	d.usesAllowEveryone = oldPolicy.AllowEveryone || newPolicy.AllowEveryone
+	for principal := range maps.Keys(oldPolicy.SuperUsers) {
+		if _, inNew := newPolicy.SuperUsers[principal]; !inNew {
 			d.changedSuperUsers = append(d.changedSuperUsers, principal)
 		}
 	}
-	for principal := range maps.Keys(b.SuperUsers) {
-		if _, inA := a.SuperUsers[principal]; !inA {
+	for principal := range maps.Keys(newPolicy.SuperUsers) {
+		if _, inOld := oldPolicy.SuperUsers[principal]; !inOld {
 			d.changedSuperUsers = append(d.changedSuperUsers, principal)
 		}
 	}
@@ -65,7 +67,7 @@ func Diff(a, b *Policy, progress func(done, total int)) ([]Change, error) {
 		}
 		patterns := d.patternIndex.coveringPatterns(r.Type, r.Name)
 		for _, principal := range d.affectedPrincipals(patterns) {
-			if err := d.compare(r, patterns, principal); err != nil {
+			if err := d.compareAccess(r, patterns, principal); err != nil {
 				return nil, err
 			}
 		}
@@ -85,28 +87,29 @@ type differ struct {
 	changedACLs map[acl.Pattern]map[string]struct{}
 	// allowEveryoneChanged is true if allow.everyone.if.no.acl.found differs between the policies.
 	allowEveryoneChanged bool
-	// usesAllowEveryone is true if either policy sets allow.everyone.if.no.acl.found. An ACL for one principal can then
-	// deny all others.
+	// usesAllowEveryone is true if either policy sets allow.everyone.if.no.acl.found. Adding the first ACL to a
+	// resource, or removing the last, can then change the decisions for all principals.
 	usesAllowEveryone bool
 	// changedSuperUsers holds the principals that are super users in only one of the policies.
 	changedSuperUsers []string
-	// evaluations counts the work done so far, which maxDecisions limits.
+	// evaluations counts the address classes evaluated so far, and is limited by maxDecisions. compareAnyTopic weights
+	// each class by the number of ACLs that it may have to search.
 	evaluations int
 	changes     []Change
 }
 
 // findChangedACLs returns, by pattern, the principals that have an ACL in only one of the two policies.
 func findChangedACLs(a, b *Policy) map[acl.Pattern]map[string]struct{} {
-	sides := make(map[acl.Binding]uint8, len(a.Rules))
+	policyBits := make(map[acl.Binding]uint8, len(a.Rules))
 	for _, binding := range a.Rules {
-		sides[binding] |= 1
+		policyBits[binding] |= 1
 	}
 	for _, binding := range b.Rules {
-		sides[binding] |= 2
+		policyBits[binding] |= 2
 	}
 	differing := map[acl.Pattern]map[string]struct{}{}
-	for binding, s := range sides {
-		if s == 3 { // in both policies
+	for binding, bits := range policyBits {
+		if bits == 3 { // both bits are set, so the ACL is in both policies
 			continue
 		}
 		if differing[binding.Pattern] == nil {
@@ -123,63 +126,64 @@ func (d *differ) affectedPrincipals(patterns []acl.Pattern) []string {
 		return slices.Compact(slices.Sorted(slices.Values(append(d.patternIndex.principals(patterns),
 			d.changedSuperUsers...))))
 	}
-	set := map[string]struct{}{}
+	affected := map[string]struct{}{}
 	affectsAll := false
 	for _, p := range patterns {
 		for principal := range d.changedACLs[p] {
-			set[principal] = struct{}{}
+			affected[principal] = struct{}{}
 			affectsAll = affectsAll || principal == acl.Everybody || d.usesAllowEveryone
 		}
 	}
 	if affectsAll {
 		for _, principal := range d.patternIndex.principals(patterns) {
-			set[principal] = struct{}{}
+			affected[principal] = struct{}{}
 		}
 	}
 	for _, principal := range d.changedSuperUsers {
-		set[principal] = struct{}{}
+		affected[principal] = struct{}{}
 	}
-	delete(set, acl.Everybody)
-	return slices.Sorted(maps.Keys(set))
+	delete(affected, acl.Everybody)
+	return slices.Sorted(maps.Keys(affected))
 }
 
-// compare evaluates a principal's access to r from every address under both policies. It records one change for each
-// distinct combination of gained and lost operations. patterns are the patterns that cover r.
-func (d *differ) compare(r Resource, patterns []acl.Pattern, principal string) error {
+// compareAccess evaluates a principal's access to a resource from every address class, under both policies. It records
+// one change for each distinct combination of gained and lost operations. The patterns parameter lists the patterns
+// that cover the resource. It returns [ErrTooMany] if the comparison exceeds maxDecisions or maxRows.
+func (d *differ) compareAccess(resource Resource, patterns []acl.Pattern, principal string) error {
 	type key struct{ allowed, denied int32 }
-	var order []key
-	found := map[key]*Change{}
+	var keyOrder []key
+	changeByKey := map[key]*Change{}
 	classes := partitionAddresses(d.patternIndex.hosts(patterns, principal))
 	if d.evaluations += len(classes); d.evaluations > maxDecisions || len(d.changes) > maxRows {
 		return ErrTooMany
 	}
-	for _, c := range classes {
-		before := allowedBits(d.before, principal, c.client, r)
-		after := allowedBits(d.after, principal, c.client, r)
-		k := key{after &^ before, before &^ after}
+	for _, class := range classes {
+		before := allowedBits(d.before, principal, class.client, resource)
+		after := allowedBits(d.after, principal, class.client, resource)
+		opsKey := key{after &^ before, before &^ after}
 		if before == after {
 			continue
 		}
-		change := found[k]
+		change := changeByKey[opsKey]
 		if change == nil {
 			change = &Change{
 				Principal: principal,
-				Resource:  r,
-				Witness:   c.client,
-				Allowed:   operationsFromBits(r.Type, k.allowed),
-				Denied:    operationsFromBits(r.Type, k.denied),
+				Resource:  resource,
+				Witness:   class.client,
+				Allowed:   operationsFromBits(resource.Type, opsKey.allowed),
+				Denied:    operationsFromBits(resource.Type, opsKey.denied),
 			}
 			op := append(slices.Clone(change.Allowed), change.Denied...)[0]
-			q := acl.Query{Principal: principal, Client: c.client, Operation: op, Type: r.Type, Name: r.Name}
+			q := acl.Query{Principal: principal, Client: class.client, Operation: op, Type: resource.Type, Name: resource.Name}
 			change.Before, change.After = d.before.Reason(q), d.after.Reason(q)
-			found[k] = change
-			order = append(order, k)
+			changeByKey[opsKey] = change
+			keyOrder = append(keyOrder, opsKey)
 		}
-		change.Ranges = append(change.Ranges, c.Range)
+		change.Ranges = append(change.Ranges, class.Range)
 	}
-	for _, k := range order {
-		found[k].Ranges = mergeClientRanges(found[k].Ranges)
-		d.changes = append(d.changes, *found[k])
+	for _, opsKey := range keyOrder {
+		changeByKey[opsKey].Ranges = mergeClientRanges(changeByKey[opsKey].Ranges)
+		d.changes = append(d.changes, *changeByKey[opsKey])
 	}
 	return nil
 }

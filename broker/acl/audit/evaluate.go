@@ -45,38 +45,40 @@ func (e *evaluator) selectedResources() []Resource {
 }
 
 // minPairCount returns a lower bound on the number of pairs of a resource and a principal that has ACLs on it.
-func (e *evaluator) minPairCount(resources []Resource) (n int) {
+func (e *evaluator) minPairCount(resources []Resource) (count int) {
 	for _, r := range resources {
-		principals := 0
+		principalCount := 0
 		for _, p := range e.patternIndex.coveringPatterns(r.Type, r.Name) {
-			principals = max(principals, len(e.patternIndex.hostsByPattern[p])-1) // one principal may be User:*
+			// minus one, because User:* may be among them and gets no row
+			principalCount = max(principalCount, len(e.patternIndex.hostsByPattern[p])-1)
 		}
-		n += principals
+		count += principalCount
 	}
-	return n
+	return count
 }
 
+// reportProgress calls the Progress option, if it is set, once in every [progressStep] resources.
 func (e *evaluator) reportProgress(done, total int) {
 	if e.Progress != nil && done%progressStep == 0 {
 		e.Progress(done, total)
 	}
 }
 
-// classResult holds the operations that are allowed from one address class, as bit fields. allowed is the result on
-// Kafka 4.4, and before44 the result on earlier releases. The two are equal if the evaluator has no before44
-// authorizer.
+// classResult holds the operations that are allowed from one address class, as bit fields. The allowed field is the
+// result on Kafka 4.4, and the before44 field the result on earlier releases. The two are equal if the evaluator has no
+// before44 authorizer.
 type classResult struct {
 	addressClass
 
 	allowed, before44 int32
 }
 
-func (r classResult) allowedNow() int32      { return r.allowed }
+func (r classResult) allowedSince44() int32  { return r.allowed }
 func (r classResult) allowedBefore44() int32 { return r.before44 }
 func (r classResult) differs() bool          { return r.allowed != r.before44 }
 
-// evaluate returns the operations that a principal may perform on r, for each address class. patterns are the patterns
-// that cover r.
+// evaluate returns the operations that a principal may perform on r, for each address class. The patterns parameter
+// lists the patterns that cover r. It returns [ErrTooMany] once the evaluator has exceeded maxDecisions.
 func (e *evaluator) evaluate(r Resource, patterns []acl.Pattern, principal string) ([]classResult, error) {
 	classes := partitionAddresses(e.patternIndex.hosts(patterns, principal))
 	if e.evaluations += len(classes); e.evaluations > maxDecisions {
@@ -93,8 +95,8 @@ func (e *evaluator) evaluate(r Resource, patterns []acl.Pattern, principal strin
 	return results, nil
 }
 
-// groupIntoGrants returns one Grant for each distinct set of operations in results. The function allowed selects which
-// of a result's bit fields to use.
+// groupIntoGrants returns one Grant for each distinct set of operations in the results. The "allowed" parameter selects
+// which of a result's two bit fields to use.
 func groupIntoGrants(t acl.ResourceType, results []classResult, allowed func(classResult) int32) []Grant {
 	var grants []Grant
 	for _, group := range groupBy(results, allowed) {
@@ -103,6 +105,7 @@ func groupIntoGrants(t acl.ResourceType, results []classResult, allowed func(cla
 	return grants
 }
 
+// mergeResultRanges returns the merged address ranges of the results.
 func mergeResultRanges(results []classResult) []Range {
 	ranges := make([]Range, len(results))
 	for i, result := range results {
@@ -127,8 +130,8 @@ func groupBy[T any, K comparable](items []T, key func(T) K) [][]T {
 	return groups
 }
 
-// appendKey appends an encoding of ranges and ops to key. Two encodings are equal only if the ranges and the operations
-// are.
+// appendKey appends an encoding of the address ranges and operations to a map key, and returns the extended key.
+// Different ranges or operations give different encodings.
 func appendKey(key []byte, ranges []Range, ops []acl.Operation) []byte {
 	for _, r := range ranges {
 		key = append(r.Last.AppendTo(append(r.First.AppendTo(key), '-')), ',')

@@ -19,7 +19,7 @@ type Proof struct {
 
 // hostGroup holds the ACLs that differ only in their host.
 type hostGroup struct {
-	acl.Binding // the common fields; Host is empty
+	acl.Binding // the fields that the ACLs have in common; Host is empty
 
 	hosts []string
 }
@@ -53,13 +53,14 @@ func Fold(acls []acl.Binding, progress func(done, total int)) ([]acl.Binding, Pr
 	return rewriteHosts(acls, progress, foldHosts)
 }
 
-// foldHosts returns the fewest hosts that match the same clients as texts. See [Fold].
+// foldHosts returns the fewest hosts that match the same clients as the given host texts, followed by the hosts that
+// match no client. See [Fold].
 func foldHosts(texts []string) []string {
 	var ranges []Range
 	var unmatchable []string
 	seen := make(map[string]struct{}, len(texts))
 	exactAddrs := map[netip.Addr]struct{}{}
-	var zoned []netip.Addr
+	var scopedAddrs []netip.Addr
 	hasWildcard := false
 	for _, text := range texts {
 		if _, duplicate := seen[text]; duplicate {
@@ -72,7 +73,7 @@ func foldHosts(texts []string) []string {
 		case h.kind == unmatchableHost:
 			unmatchable = append(unmatchable, text)
 		case h.kind == exactHost && isScoped(h.addr):
-			zoned = append(zoned, h.addr)
+			scopedAddrs = append(scopedAddrs, h.addr)
 		default:
 			if h.kind == exactHost {
 				exactAddrs[h.addr] = struct{}{}
@@ -94,7 +95,7 @@ func foldHosts(texts []string) []string {
 			hosts = append(hosts, text)
 		}
 	}
-	for _, a := range zoned {
+	for _, a := range scopedAddrs {
 		if !rangesContain(ranges, a.WithZone("")) {
 			hosts = append(hosts, acl.HostText(a))
 		}
@@ -112,13 +113,14 @@ func rangesContain(ranges []Range, a netip.Addr) bool {
 }
 
 // Expand replaces each CIDR range with one exact host for each of its addresses. It is meant for clusters below
-// metadata.version 4.4-IV1, which do not accept ranges. It fails if a range is invalid, or if there would be more than
-// limit ACLs before duplicates are dropped. It also fails for a range with link-local or site-local IPv6 addresses,
-// because an exact host would have to name their zone. The Proof and progress are as for [Fold].
+// metadata.version 4.4-IV1, which do not accept ranges. It fails if a range is invalid, or if the number of ACLs,
+// counted before duplicates are dropped, would exceed the limit. It also fails for a range with link-local or
+// site-local IPv6 addresses, because an exact host would have to name their zone. The returned Proof and the progress
+// function are as for [Fold].
 func Expand(acls []acl.Binding, limit int, progress func(done, total int)) ([]acl.Binding, Proof, error) {
 	total := new(big.Int)
 	for _, b := range acls {
-		n := big.NewInt(1)
+		hostCount := big.NewInt(1)
 		if acl.IsCIDR(b.Host) {
 			p, err := acl.ParseCIDR(b.Host)
 			if err != nil {
@@ -127,20 +129,20 @@ func Expand(acls []acl.Binding, limit int, progress func(done, total int)) ([]ac
 					err,
 				)
 			}
-			n.Lsh(n, uint(p.Addr().BitLen()-p.Bits()))
+			hostCount.Lsh(hostCount, uint(p.Addr().BitLen()-p.Bits()))
 			if p.Overlaps(netip.MustParsePrefix("fe80::/10")) || p.Overlaps(netip.MustParsePrefix("fec0::/10")) {
 				return nil, Proof{}, fmt.Errorf("%s: the range %s cannot be expanded: its clients' addresses have a zone, which an exact host must name", b, b.Host)
 			}
 		}
-		if total.Add(total, n).Cmp(big.NewInt(int64(limit))) > 0 {
+		if total.Add(total, hostCount).Cmp(big.NewInt(int64(limit))) > 0 {
 			return nil, Proof{}, fmt.Errorf("%s: with the %s addresses of %s there would be more than %d ACLs",
-				b, n, b.Host, limit)
+				b, hostCount, b.Host, limit)
 		}
 	}
 	return rewriteHosts(acls, progress, expandHosts)
 }
 
-// expandHosts replaces each CIDR range in texts with its addresses, and drops duplicates.
+// expandHosts returns the given hosts with each valid CIDR range replaced by its addresses, and without duplicates.
 func expandHosts(texts []string) []string {
 	var hosts []string
 	seen := map[string]struct{}{}
@@ -167,27 +169,27 @@ func expandHosts(texts []string) []string {
 	return hosts
 }
 
-// rewriteHosts replaces the hosts of each [hostGroup] with the result of transform, and verifies that they match the
-// same clients.
+// rewriteHosts replaces the hosts of each [hostGroup] with the result of the transform function. It returns an error if
+// the new hosts of a group do not match the same clients as the old hosts.
 func rewriteHosts(
 	acls []acl.Binding, progress func(done, total int), transform func([]string) []string,
 ) ([]acl.Binding, Proof, error) {
 	var rewritten []acl.Binding
 	var proof Proof
 	groups := groupHosts(acls)
-	for i, g := range groups {
+	for i, group := range groups {
 		if progress != nil && i%100 == 0 {
 			progress(i, len(groups))
 		}
-		after := transform(g.hosts)
-		n, err := verifySameCoverage(g.hosts, after)
+		newHosts := transform(group.hosts)
+		addressCount, err := verifySameCoverage(group.hosts, newHosts)
 		if err != nil {
-			return nil, proof, fmt.Errorf("%s: %w", g.Binding, err)
+			return nil, proof, fmt.Errorf("%s: %w", group.Binding, err)
 		}
 		proof.Groups++
-		proof.Addresses += n
-		for _, h := range after {
-			b := g.Binding
+		proof.Addresses += addressCount
+		for _, h := range newHosts {
+			b := group.Binding
 			b.Host = h
 			rewritten = append(rewritten, b)
 		}
@@ -197,7 +199,7 @@ func rewriteHosts(
 
 // verifySameCoverage returns an error unless two lists of hosts match the same clients. It runs the authorizer on every
 // address at and next to a boundary of a host, and returns the number of addresses that it checked.
-func verifySameCoverage(before, after []string) (checked int, err error) {
+func verifySameCoverage(oldHosts, newHosts []string) (checked int, err error) {
 	template := acl.Binding{
 		Pattern:    acl.Pattern{Type: acl.Topic, Name: "t", Kind: acl.Literal},
 		Principal:  "User:u",
@@ -212,8 +214,8 @@ func verifySameCoverage(before, after []string) (checked int, err error) {
 		}
 		return p.Authorizer()
 	}
-	a, b := newAuthorizer(before), newAuthorizer(after)
-	boundaries := boundaryAddresses(before, after)
+	oldAuthorizer, b := newAuthorizer(oldHosts), newAuthorizer(newHosts)
+	boundaries := boundaryAddresses(oldHosts, newHosts)
 	for client := range boundaries {
 		q := acl.Query{
 			Principal: template.Principal,
@@ -222,7 +224,7 @@ func verifySameCoverage(before, after []string) (checked int, err error) {
 			Type:      template.Type,
 			Name:      template.Name,
 		}
-		if coveredBefore, coveredAfter := a.Authorize(q), b.Authorize(q); coveredBefore != coveredAfter {
+		if coveredBefore, coveredAfter := oldAuthorizer.Authorize(q), b.Authorize(q); coveredBefore != coveredAfter {
 			return 0, fmt.Errorf("the rewritten hosts differ: %s was covered: %t, is: %t",
 				acl.HostText(client), coveredBefore, coveredAfter)
 		}
@@ -230,8 +232,9 @@ func verifySameCoverage(before, after []string) (checked int, err error) {
 	return len(boundaries), nil
 }
 
-// boundaryAddresses returns the first and last address of each host and their outer neighbours, plus the lowest address
-// of each family. Scoped addresses are also included with [unusedZone].
+// boundaryAddresses returns the first and last address of each exact or CIDR host, the addresses just before and after
+// them, and the lowest address of each family. It leaves out IPv4-mapped addresses. A scoped address is included a
+// second time with [unusedZone].
 func boundaryAddresses(lists ...[]string) map[netip.Addr]struct{} {
 	boundaries := map[netip.Addr]struct{}{netip.IPv4Unspecified(): {}, netip.IPv6Unspecified(): {}}
 	for _, texts := range lists {

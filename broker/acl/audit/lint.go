@@ -14,29 +14,34 @@ type Code string
 
 // The kinds of lint findings.
 const (
-	HostSpelling   Code = "host-spelling"   // an address that is not written as Java prints it; it never matches
-	HostZone       Code = "host-zone"       // an exact host with a zone
-	HostPattern    Code = "host-pattern"    // a glob or a partial address; it never matches
-	HostRange      Code = "host-range"      // a range written as first-last; it never matches
-	HostName       Code = "host-name"       // a host name; it is never resolved and never matches
-	RangeUnparsed  Code = "range-unparsed"  // a host with a slash that is not a valid CIDR range
-	RangeMapped    Code = "range-mapped"    // an IPv4-mapped range; Kafka rejects it, and it never matches
-	RangeV4Compat  Code = "range-v4-compat" // ::a.b.c.d/n, which is an IPv6 range and not an IPv4 range
+	HostSpelling Code = "host-spelling" // an address that is not written as Java prints it; it never matches
+	// an exact host with an IPv6 zone, which may change when the broker restarts
+	HostZone      Code = "host-zone"
+	HostPattern   Code = "host-pattern"   // a glob or a partial address; it never matches
+	HostRange     Code = "host-range"     // a range written as first-last; it never matches
+	HostName      Code = "host-name"      // a host name; it is never resolved and never matches
+	RangeUnparsed Code = "range-unparsed" // a host with a slash that is not a valid CIDR range
+	RangeMapped   Code = "range-mapped"   // an IPv4-mapped range; Kafka rejects it, and it never matches
+	// a host of the form ::a.b.c.d/n, which looks like an IPv4 range but is an IPv6 range
+	RangeV4Compat  Code = "range-v4-compat"
 	RangeHostBits  Code = "range-host-bits" // a range with host bits set: 10.0.0.5/24 means 10.0.0.0/24
 	Duplicate      Code = "duplicate"       // the same as an earlier ACL, except perhaps for the host's spelling
 	Hidden         Code = "hidden"          // an ALLOW that DENY ACLs override completely
 	NoEffect       Code = "no-effect"       // an ACL that is redundant because another ACL covers it
 	Foldable       Code = "foldable"        // exact hosts that fewer CIDR ranges could replace
-	OneFamily      Code = "one-family"      // only IPv4 hosts, although clients may connect over IPv6
+	OneFamily      Code = "one-family"      // ACLs that have only IPv4 hosts, although clients may connect over IPv6
 	OtherOperation Code = "operation"       // an operation that the resource type does not have
 	NamePattern    Code = "name-pattern"    // a name with an asterisk that is not a wildcard
-	WhoPattern     Code = "principal"       // a principal that no client has
-	Invalid        Code = "invalid"         // an ACL that Kafka would refuse to create
+	// a principal that no client is expected to have, such as user:alice or User:a*
+	WhoPattern Code = "principal"
+	Invalid    Code = "invalid" // an ACL that Kafka would refuse to create
 
 	RangeUnsupported Code = "range-inactive" // a CIDR host on Kafka before 4.4; it never matches
 	TopicName        Code = "topic-name"     // a name or prefix that no topic can have
-	Cancelled        Code = "cancelled"      // an ALLOW that a DENY overrides, except for its implied operation
-	Implied          Code = "implied"        // a remark: DESCRIBE or DESCRIBE_CONFIGS that another ACL implies
+	// an ALLOW whose operation a DENY overrides, so that it allows only an implied operation
+	Cancelled Code = "cancelled"
+	// a harmless ALLOW of DESCRIBE or DESCRIBE_CONFIGS that another ACL already implies
+	Implied Code = "implied"
 )
 
 // IsRemark reports whether findings of this kind are information only and need no change.
@@ -52,14 +57,16 @@ type Finding struct {
 
 // LintOptions describe the cluster that evaluates the ACLs. The zero value is Kafka 4.4 with IPv4 clients.
 type LintOptions struct {
-	DualStack bool // clients may connect over IPv6
+	DualStack bool // clients may connect over IPv6, which enables the [OneFamily] check
 
 	// NoCIDRMatching selects Kafka before 4.4, where CIDR hosts match no client. It implies NoCIDRAdvice.
 	NoCIDRMatching bool
-	NoCIDRAdvice   bool // CIDR ACLs cannot be created, so no finding recommends one
+	// NoCIDRAdvice keeps findings from recommending CIDR ranges. Set it if the cluster does not accept them.
+	NoCIDRAdvice bool
 
-	// Principal is an optional extra check. If no client can have the ACL's principal, it returns the reason and a
-	// suggested replacement. Otherwise it returns an empty reason.
+	// Principal is an optional extra check, which runs if the built-in checks find no problem with an ACL's principal.
+	// If no client can have the principal, it returns the reason and a suggested replacement. Otherwise it returns an
+	// empty reason.
 	Principal func(acl.Binding) (problem, instead string)
 	// Progress, unless nil, is called periodically with the number of ACLs done and their total.
 	Progress func(done, total int)
@@ -84,10 +91,10 @@ func LintWith(acls []acl.Binding, o LintOptions) []Finding {
 	if o.NoCIDRMatching {
 		l.effective = acl.WithoutCIDRMatching(acls)
 	}
-	l.present = make(map[acl.Binding]struct{}, len(acls))
+	l.aclSet = make(map[acl.Binding]struct{}, len(acls))
 	for i, b := range l.effective {
 		l.hosts[i] = parseHost(b.Host)
-		l.present[acls[i]] = struct{}{}
+		l.aclSet[acls[i]] = struct{}{}
 	}
 	l.coverIndex = newCoverIndex(acls, l.hosts)
 	for i := range acls {
@@ -114,9 +121,9 @@ type linter struct {
 	LintOptions
 
 	acls       []acl.Binding // the ACLs as they are stored
-	effective  []acl.Binding // the ACLs as the Kafka version evaluates them
-	hosts      []parsedHost  // the parsed hosts of effective
-	present    map[acl.Binding]struct{}
+	effective  []acl.Binding // the same ACLs, after [acl.WithoutCIDRMatching] if NoCIDRMatching is set
+	hosts      []parsedHost  // the parsed host of each ACL in the effective list
+	aclSet     map[acl.Binding]struct{}
 	coverIndex *coverIndex
 	firstByKey map[duplicateKey]int
 	// implied holds the indexes of the [Implied] ACLs, which share one finding.
@@ -124,19 +131,20 @@ type linter struct {
 	findings []Finding
 }
 
-func (l *linter) report(code Code, index int, text, instead string) {
-	l.findings = append(l.findings, Finding{code, index, text, instead})
+func (l *linter) report(code Code, index int, text, suggestion string) {
+	l.findings = append(l.findings, Finding{code, index, text, suggestion})
 }
 
-// checkACL runs the checks that need no other ACL: host, validity, operation, resource name and principal.
+// checkACL runs the checks on ACL i that need no other ACL: host, validity, operation, resource name and principal. If
+// Kafka would reject the ACL for anything but its CIDR range, the last three checks are skipped.
 func (l *linter) checkACL(i int) {
 	b := l.acls[i]
 	l.checkHost(i)
-	checked := b
-	if checked.Host != "" {
-		checked.Host = acl.AnyHost // checkHost has checked the host already
+	withAnyHost := b
+	if withAnyHost.Host != "" {
+		withAnyHost.Host = acl.AnyHost // keeps Validate from repeating what checkHost has reported
 	}
-	if refusal := acl.Validate(checked, 0); refusal != nil {
+	if refusal := acl.Validate(withAnyHost, 0); refusal != nil {
 		l.report(Invalid, i, refusal.Message, "")
 		return
 	}
@@ -155,24 +163,26 @@ func (l *linter) checkACL(i int) {
 // checkName reports a resource name with a misleading asterisk, or a name that no topic can have.
 func (l *linter) checkName(i int) {
 	b := l.acls[i]
-	switch star := strings.IndexByte(b.Name, '*'); {
-	case star < 0 && b.Type == acl.Topic:
-		if problem, instead := lintTopicName(b.Pattern); problem != "" {
-			l.report(TopicName, i, problem, instead)
+	switch asteriskIndex := strings.IndexByte(b.Name, '*'); {
+	case asteriskIndex < 0 && b.Type == acl.Topic:
+		if problem, suggestion := lintTopicName(b.Pattern); problem != "" {
+			l.report(TopicName, i, problem, suggestion)
 		}
-	case star < 0 || b.Type == acl.Cluster:
+	case asteriskIndex < 0 || b.Type == acl.Cluster:
 	case b.Kind == acl.Prefixed && b.Name == acl.AnyName:
 		l.report(NamePattern, i, `a prefix * is not a wildcard: it matches only names that begin with an asterisk`,
 			"pattern LITERAL, name *")
-	case b.Kind == acl.Literal && b.Name != acl.AnyName && star == len(b.Name)-1:
+	case b.Kind == acl.Literal && b.Name != acl.AnyName && asteriskIndex == len(b.Name)-1:
 		l.report(NamePattern, i, "an asterisk in a literal name is not a wildcard",
-			fmt.Sprintf("pattern PREFIXED, name %q", b.Name[:star]))
+			fmt.Sprintf("pattern PREFIXED, name %q", b.Name[:asteriskIndex]))
 	case b.Name != acl.AnyName:
 		l.report(NamePattern, i, "an asterisk inside a name is not a wildcard", "")
 	}
 }
 
-// checkPrincipal reports a principal that no client can have.
+// checkPrincipal reports a principal that clients cannot have, or that is probably a mistake: a type other than User,
+// an empty name, or a name with an asterisk or surrounding spaces. If it finds none of these, it calls
+// [LintOptions.Principal].
 func (l *linter) checkPrincipal(i int) {
 	b := l.acls[i]
 	kind, name, _ := acl.SplitPrincipal(b.Principal)
@@ -192,12 +202,13 @@ func (l *linter) checkPrincipal(i int) {
 	case strings.TrimSpace(name) != name:
 		l.report(WhoPattern, i, "the spaces around the name are part of it", "User:"+strings.TrimSpace(name))
 	case l.Principal != nil:
-		if problem, instead := l.Principal(b); problem != "" {
-			l.report(WhoPattern, i, problem, instead)
+		if problem, suggestion := l.Principal(b); problem != "" {
+			l.report(WhoPattern, i, problem, suggestion)
 		}
 	}
 }
 
+// formatOperations returns "ALL" followed by the names of the operations, separated by commas.
 func formatOperations(ops []acl.Operation) string {
 	names := []string{acl.All.String()}
 	for _, op := range ops {
@@ -216,12 +227,12 @@ func (l *linter) checkHost(i int) {
 	b, h := l.acls[i], l.hosts[i]
 	switch {
 	case h.kind == exactHost && h.addr.Zone() != "":
-		instead := h.prefix.String() + ", which matches in any zone"
+		suggestion := h.prefix.String() + ", which matches in any zone"
 		if l.NoCIDRAdvice {
-			instead = ""
+			suggestion = ""
 		}
 		l.report(HostZone,
-			i, "the zone is the index of the broker's interface, which may change after a restart", instead)
+			i, "the zone is the index of the broker's interface, which may change after a restart", suggestion)
 	case h.kind == anyHost || h.kind == exactHost:
 	case h.kind == cidrHost:
 		l.checkValidCIDR(i, h.prefix)
@@ -235,39 +246,39 @@ func (l *linter) checkHost(i int) {
 	case acl.IsCIDR(b.Host):
 		l.checkInvalidCIDR(i)
 	default:
-		code, problem, instead := l.diagnoseHost(b.Host)
-		l.report(code, i, problem, instead)
+		code, problem, suggestion := l.diagnoseHost(b.Host)
+		l.report(code, i, problem, suggestion)
 	}
 }
 
-// cidrAdvice returns ranges, a suggestion that uses CIDR ranges. If the cluster cannot use them, it returns the advice
-// to write exact hosts instead. An empty suggestion stays empty.
-func (l *linter) cidrAdvice(ranges string) string {
-	if l.NoCIDRAdvice && ranges != "" {
+// cidrAdvice takes a suggestion that uses CIDR ranges, and returns it if the cluster can use ranges. Otherwise it
+// returns the advice to write exact hosts. An empty suggestion stays empty.
+func (l *linter) cidrAdvice(suggestion string) string {
+	if l.NoCIDRAdvice && suggestion != "" {
 		return exactHostsAdvice
 	}
-	return ranges
+	return suggestion
 }
 
 // checkValidCIDR reports a valid CIDR range that is misleading: an IPv4 range written as ::a.b.c.d/n, or a range with
-// host bits set. p is the parsed range.
+// host bits set. The p parameter is the parsed host of ACL i.
 func (l *linter) checkValidCIDR(i int, p netip.Prefix) {
 	text := l.acls[i].Host
 	address, _, _ := strings.Cut(text, "/")
 	if a, err := netip.ParseAddr(address); err == nil && a.Is6() && strings.Contains(address, ".") &&
 		strings.HasPrefix(address, "::") && isV4Compatible(a) {
-		b := a.As16()
-		v4 := netip.AddrFrom4([4]byte(b[12:]))
+		addrBytes := a.As16()
+		v4 := netip.AddrFrom4([4]byte(addrBytes[12:]))
 		bits := p.Bits()
 		if bits > 32 {
 			bits -= 96
 		}
-		instead := ""
+		suggestion := ""
 		if bits >= 0 {
-			instead = netip.PrefixFrom(v4, bits).Masked().String()
+			suggestion = netip.PrefixFrom(v4, bits).Masked().String()
 		}
 		l.report(RangeV4Compat, i, "is an IPv6 range ("+p.String()+") and matches no IPv4 client",
-			l.cidrAdvice(instead))
+			l.cidrAdvice(suggestion))
 		return
 	}
 	if single, err := acl.ParseCIDR(address + singleAddressSuffix(address)); err == nil && single.Addr() != p.Addr() {
@@ -286,40 +297,40 @@ func singleAddressSuffix(address string) string {
 // isV4Compatible reports whether a is an IPv6 address whose first 96 bits are zero.
 func isV4Compatible(a netip.Addr) bool { return netip.MustParsePrefix("::/96").Contains(a) }
 
-// checkInvalidCIDR reports a host that has a slash but is not a valid CIDR range. It suggests the intended range if it
-// can guess it.
+// checkInvalidCIDR reports a host that has a slash but is not a valid CIDR range. It suggests the intended range if the
+// host is IPv4-mapped, has a netmask in place of a prefix length, or has surrounding spaces.
 func (l *linter) checkInvalidCIDR(i int) {
 	text := l.acls[i].Host
 	_, err := acl.ParseCIDR(text)
 	address, length, _ := strings.Cut(text, "/")
 	if a, parseErr := netip.ParseAddr(address); parseErr == nil && a.Is4In6() {
-		instead := ""
+		suggestion := ""
 		if p, parseErr := netip.ParsePrefix(text); parseErr == nil && p.Bits() >= 96 {
-			instead = netip.PrefixFrom(a.Unmap(), p.Bits()-96).Masked().String()
+			suggestion = netip.PrefixFrom(a.Unmap(), p.Bits()-96).Masked().String()
 		}
 		l.report(
 			RangeMapped, i, "is an IPv4-mapped range, which Kafka refuses: IPv4 clients always have IPv4 addresses",
-			l.cidrAdvice(instead),
+			l.cidrAdvice(suggestion),
 		)
 		return
 	}
-	instead := ""
+	suggestion := ""
 	if mask, parseErr := netip.ParseAddr(length); parseErr == nil && mask.Is4() {
 		if bits, ok := netmaskLength(mask); ok {
 			if p, parseErr := acl.ParseCIDR(fmt.Sprintf("%s/%d", address, bits)); parseErr == nil {
-				instead = p.String()
+				suggestion = p.String()
 			}
 		}
 	} else if p, parseErr := acl.ParseCIDR(strings.TrimSpace(text)); parseErr == nil {
-		instead = p.String()
+		suggestion = p.String()
 	} else if p, parseErr := netip.ParsePrefix(strings.TrimSpace(text)); parseErr == nil {
-		instead = p.Masked().String()
+		suggestion = p.Masked().String()
 	}
-	l.report(RangeUnparsed, i, "is not a valid CIDR range, and matches nobody: "+err.Error(), l.cidrAdvice(instead))
+	l.report(RangeUnparsed, i, "is not a valid CIDR range, and matches nobody: "+err.Error(), l.cidrAdvice(suggestion))
 }
 
-// netmaskLength converts an IPv4 netmask such as 255.255.255.0 to a prefix length. ok is false unless the set bits are
-// contiguous and come first.
+// netmaskLength converts an IPv4 netmask such as 255.255.255.0 to a prefix length. It returns false unless the set bits
+// are contiguous and come first.
 func netmaskLength(mask netip.Addr) (bits int, ok bool) {
 	b := mask.As4()
 	n := uint32(b[0])<<24 | uint32(b[1])<<16 | uint32(b[2])<<8 | uint32(b[3])
@@ -331,23 +342,23 @@ func netmaskLength(mask netip.Addr) (bits int, ok bool) {
 }
 
 // diagnoseHost explains why a host without a slash matches no client, and suggests a replacement.
-func (l *linter) diagnoseHost(text string) (code Code, problem, instead string) {
+func (l *linter) diagnoseHost(text string) (code Code, problem, suggestion string) {
 	trimmed := strings.TrimSpace(text)
 	if p, err := acl.ParseCIDR(trimmed + singleAddressSuffix(trimmed)); err == nil {
 		return HostSpelling, "never matches: exact hosts are compared with the text that Java prints",
 			l.suggestSpelling(p)
 	}
-	if a, err := netip.ParseAddr(trimmed); err == nil {
-		normalized := a.Unmap().WithZone("")
+	if firstAddr, err := netip.ParseAddr(trimmed); err == nil {
+		normalized := firstAddr.Unmap().WithZone("")
 		return HostSpelling, "never matches: exact hosts are compared with the text that Java prints",
 			l.suggestSpelling(netip.PrefixFrom(normalized, normalized.BitLen()))
 	}
 	if first, last, ok := strings.Cut(trimmed, "-"); ok {
-		a, errA := netip.ParseAddr(strings.TrimSpace(first))
-		b, errB := netip.ParseAddr(strings.TrimSpace(last))
-		if errA == nil && errB == nil && a.BitLen() == b.BitLen() && a.Compare(b) <= 0 {
+		firstAddr, errA := netip.ParseAddr(strings.TrimSpace(first))
+		lastAddr, errB := netip.ParseAddr(strings.TrimSpace(last))
+		if errA == nil && errB == nil && firstAddr.BitLen() == lastAddr.BitLen() && firstAddr.Compare(lastAddr) <= 0 {
 			return HostRange, "never matches: Kafka has no first-last form of hosts",
-				l.cidrAdvice(formatPrefixes(Range{a, b}.Prefixes()))
+				l.cidrAdvice(formatPrefixes(Range{firstAddr, lastAddr}.Prefixes()))
 		}
 	}
 	if p, ok := parseGlob(trimmed); ok {
@@ -369,6 +380,7 @@ func (l *linter) suggestSpelling(p netip.Prefix) string {
 	return p.String() + " or " + acl.HostText(p.Addr())
 }
 
+// formatPrefixes joins up to eight CIDR ranges with commas, and adds the number of any further ranges.
 func formatPrefixes(prefixes []netip.Prefix) string {
 	const maxShown = 8
 	var texts []string
@@ -389,20 +401,20 @@ func parseGlob(text string) (netip.Prefix, bool) {
 	for len(octets) > 0 && octets[len(octets)-1] == "*" {
 		octets = octets[:len(octets)-1]
 	}
-	n := len(octets)
-	if n == 0 || n > 3 || !strings.Contains(text, ".") {
+	fixedOctets := len(octets)
+	if fixedOctets == 0 || fixedOctets > 3 || !strings.Contains(text, ".") {
 		return netip.Prefix{}, false
 	}
 	for len(octets) < 4 {
 		octets = append(octets, "0")
 	}
-	p, err := acl.ParseCIDR(fmt.Sprintf("%s/%d", strings.Join(octets, "."), n*8))
+	p, err := acl.ParseCIDR(fmt.Sprintf("%s/%d", strings.Join(octets, "."), fixedOctets*8))
 	return p, err == nil
 }
 
 // duplicateKey is equal for ACLs that differ at most in how their host is spelled.
 type duplicateKey struct {
-	binding acl.Binding // Host is empty
+	binding acl.Binding // the ACL, with Host cleared
 	host    parsedHost
 	text    string // the host's text, set only if the host matches no client
 }
@@ -419,52 +431,55 @@ func (l *linter) checkDuplicate(i int) bool {
 	if l.hosts[i].kind == exactHost && !isScoped(l.hosts[i].addr) {
 		key.host = parsedHost{kind: cidrHost, prefix: l.hosts[i].prefix}
 	}
-	first, seen := l.firstByKey[key]
+	firstIndex, seen := l.firstByKey[key]
 	if !seen {
 		l.firstByKey[key] = i
 		return false
 	}
-	text := fmt.Sprintf("is the same as %q of another ACL", l.acls[first].Host)
-	if l.acls[first].Host == b.Host {
+	text := fmt.Sprintf("is the same as %q of another ACL", l.acls[firstIndex].Host)
+	if l.acls[firstIndex].Host == b.Host {
 		text = "is a duplicate"
 	}
 	l.report(Duplicate, i, text, "nothing: remove it")
 	return true
 }
 
-// checkCovered reports ACL i if the ACLs that cover it override it or make it redundant.
+// checkCovered compares ACL i with the ACLs whose pattern, principal and host are at least as wide. It reports the ACL
+// as [Hidden] if DENY ACLs override all of its operations, as [Cancelled] if they leave only an implied operation, and
+// as [NoEffect] if another ACL already has the same effect. A redundant ACL for which isImplied is true is collected in
+// l.implied instead.
 func (l *linter) checkCovered(i int) {
 	b := l.acls[i]
-	effect := affectedOperations(b)
-	if l.hosts[i].kind == unmatchableHost || effect == 0 {
+	affectedOps := affectedOperations(b)
+	if l.hosts[i].kind == unmatchableHost || affectedOps == 0 {
 		return
 	}
-	var denied uint32
-	ownOperation := uint32(1) << b.Operation
+	var deniedOps uint32
+	operationBit := uint32(1) << b.Operation
 	denyIndex, widerIndex := -1, -1
 	for j := range l.coverIndex.coveringACLs(b, l.hosts[i]) {
-		other := l.acls[j]
-		overlap := affectedOperations(other) & effect
+		covering := l.acls[j]
+		overlap := affectedOperations(covering) & affectedOps
 		switch {
 		case j == i:
-		case other.Permission == acl.Deny && b.Permission == acl.Allow:
-			if overlap&^denied != 0 && denied&ownOperation == 0 {
+		case covering.Permission == acl.Deny && b.Permission == acl.Allow:
+			if overlap&^deniedOps != 0 && deniedOps&operationBit == 0 {
 				denyIndex = j
 			}
-			denied |= overlap
-		case other.Permission == b.Permission && overlap == effect && (j < i || !l.areEquivalent(i, j)):
-			widerIndex = j // of two equivalent ACLs, only the later one is reported
+			deniedOps |= overlap
+		case covering.Permission == b.Permission && overlap == affectedOps && (j < i || !l.areEquivalent(i, j)):
+			widerIndex = j // ACL j makes ACL i redundant; of two equivalent ACLs, only the later is reported
 		}
 	}
 	switch {
-	case denied == effect:
+	case deniedOps == affectedOps:
 		l.report(Hidden, i, "has no effect: "+l.describe(denyIndex)+" overrides it", "nothing, or narrow the DENY")
-	case denied&ownOperation != 0:
-		remaining := slices.DeleteFunc(acl.CheckedOperations(b.Type), func(op acl.Operation) bool {
-			return effect&^denied&(1<<op) == 0
+	case deniedOps&operationBit != 0:
+		impliedName := slices.DeleteFunc(acl.CheckedOperations(b.Type), func(op acl.Operation) bool {
+			return affectedOps&^deniedOps&(1<<op) == 0
 		})[0].String()
-		l.report(Cancelled, i, "allows only the implied "+remaining+": "+l.describe(denyIndex)+" overrides it",
-			"allow "+remaining+" only, or narrow the DENY")
+		l.report(Cancelled, i, "allows only the implied "+impliedName+": "+l.describe(denyIndex)+" overrides it",
+			"allow "+impliedName+" only, or narrow the DENY")
 	case widerIndex >= 0 && l.isImplied(b):
 		l.implied = append(l.implied, i)
 	case widerIndex >= 0:
@@ -481,10 +496,10 @@ func (l *linter) isImplied(b acl.Binding) bool {
 		return false
 	}
 	return slices.ContainsFunc(acl.ImpliedBy(b.Operation), func(op acl.Operation) bool {
-		other := b
-		other.Operation = op
-		_, present := l.present[other]
-		return present && other != b
+		implying := b
+		implying.Operation = op
+		_, present := l.aclSet[implying]
+		return present && implying != b
 	})
 }
 
@@ -507,7 +522,7 @@ func affectedOperations(b acl.Binding) (set uint32) {
 	return set
 }
 
-// describe returns a short description of ACL i for use in a finding.
+// describe returns a short description of ACL i for use in a finding, such as "DENY User:a ALL on TOPIC t from *".
 func (l *linter) describe(i int) string {
 	b := l.acls[i]
 	name := b.Name
@@ -520,15 +535,15 @@ func (l *linter) describe(i int) string {
 // checkHostGroups checks each group of ACLs that differ only in their host. It reports hosts that can be folded and,
 // for a dual-stack cluster, groups with only IPv4 hosts. A finding refers to the group's first ACL.
 func (l *linter) checkHostGroups() {
-	first := make(map[acl.Binding]int, len(l.acls))
+	firstIndexByGroup := make(map[acl.Binding]int, len(l.acls))
 	for i, b := range l.acls {
 		b.Host = ""
-		if _, ok := first[b]; !ok {
-			first[b] = i
+		if _, ok := firstIndexByGroup[b]; !ok {
+			firstIndexByGroup[b] = i
 		}
 	}
 	for _, g := range groupHosts(l.effective) {
-		firstIndex := first[g.Binding]
+		firstIndex := firstIndexByGroup[g.Binding]
 		counts := countHosts(g.hosts)
 		if counts.exact > 1 && counts.wildcard == 0 && !l.NoCIDRAdvice {
 			if folded := foldHosts(g.hosts); len(folded) < len(g.hosts) {
@@ -547,7 +562,8 @@ func (l *linter) checkHostGroups() {
 	}
 }
 
-// hostCounts counts hosts by kind. An exact host is also counted in v4 or v6.
+// hostCounts counts the hosts of a group of ACLs. The v4 and v6 fields count both CIDR ranges and exact hosts, so an
+// exact host is counted twice. Hosts that match no client are not counted.
 type hostCounts struct{ wildcard, exact, v4, v6 int }
 
 func countHosts(hosts []string) (counts hostCounts) {
@@ -569,6 +585,7 @@ func countHosts(hosts []string) (counts hostCounts) {
 	return counts
 }
 
+// formatList joins up to eight texts with commas, and adds the number of any further texts.
 func formatList(texts []string) string {
 	const maxShown = 8
 	if len(texts) > maxShown {

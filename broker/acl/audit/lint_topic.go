@@ -9,27 +9,28 @@ import (
 )
 
 // lintTopicName checks a pattern without an asterisk against Kafka's rules for topic names (Topic.validate). If no
-// topic can match it, it returns the reason and possibly a replacement. Otherwise both results are "".
-func lintTopicName(p acl.Pattern) (problem, instead string) {
-	lead := "no topic can have the name"
+// topic can match the pattern, it returns the reason and possibly a suggested replacement. Otherwise both results are
+// "".
+func lintTopicName(p acl.Pattern) (problem, suggestion string) {
+	messageStart := "no topic can have the name"
 	if p.Kind == acl.Prefixed {
-		lead = "no topic name can start with"
+		messageStart = "no topic name can start with"
 	}
-	illegal := strings.IndexFunc(p.Name, kafkaconfig.IllegalInTopic)
+	illegalIndex := strings.IndexFunc(p.Name, kafkaconfig.IllegalInTopic)
 	switch {
-	case illegal >= 0:
+	case illegalIndex >= 0:
 		if trimmed := strings.Trim(strings.TrimSpace(p.Name), quotes); trimmed != "" &&
 			!strings.ContainsFunc(trimmed, kafkaconfig.IllegalInTopic) {
-			instead = fmt.Sprintf("name %q", trimmed)
+			suggestion = fmt.Sprintf("name %q", trimmed)
 		} else if strings.Contains(p.Name, ",") {
-			instead = "one ACL for each topic"
+			suggestion = "one ACL for each topic"
 		}
-		return fmt.Sprintf("%s %+q: only ASCII letters, digits, '.', '_' and '-' are allowed", lead, p.Name), instead
+		return fmt.Sprintf("%s %+q: only ASCII letters, digits, '.', '_' and '-' are allowed", messageStart, p.Name), suggestion
 	case len(p.Name) > kafkaconfig.MaxTopicName:
 		return fmt.Sprintf("no topic name has %d characters: the maximum is %d",
 			len(p.Name), kafkaconfig.MaxTopicName), ""
 	case p.Kind == acl.Literal && (p.Name == "." || p.Name == ".."):
-		return fmt.Sprintf("%s %q", lead, p.Name), ""
+		return fmt.Sprintf("%s %q", messageStart, p.Name), ""
 	}
 	return "", ""
 }

@@ -11,7 +11,7 @@ import (
 // Cell is one entry of an access matrix: the operations that a principal may perform on a resource from the addresses
 // in Ranges.
 type Cell struct {
-	Principal string // [SomebodyElse] represents all principals without an ACL on the resource
+	Principal string // Principal may be [SomebodyElse], which represents all principals without an ACL on the resource.
 	Resource  Resource
 	Ranges    []Range
 	Witness   netip.Addr // a sample client address from Ranges
@@ -48,7 +48,7 @@ const progressStep = 16
 
 // Matrix returns the access matrix of a policy. For each principal and resource, it has one cell for each group of
 // addresses with the same allowed operations. A cell that allows nothing is included only if the principal has an ACL
-// on the resource or is selected by want.
+// on the resource or is selected by [Want.Principal].
 func Matrix(p *Policy, want Want) ([]Cell, error) { return MatrixWith(p, MatrixOptions{Want: want}) }
 
 // MatrixWith is [Matrix] with options. With [MatrixOptions.Before44], it also includes a cell that allows nothing if
@@ -81,10 +81,11 @@ func MatrixWith(p *Policy, o MatrixOptions) ([]Cell, error) {
 	return cells, nil
 }
 
-// appendCells appends one cell for each group of addresses with the same allowed operations. It leaves out the group
-// that is allowed nothing, unless includeDenied is set or Kafka before 4.4 decides differently for it.
+// appendCells appends one cell for each group of addresses with the same allowed operations. It leaves out the
+// addresses from which nothing is allowed, unless includeDenied is set or Kafka before 4.4 decides differently for some
+// of them.
 func appendCells(cells []Cell, r Resource, principal string, results []classResult, includeDenied bool) []Cell {
-	for _, group := range groupBy(results, classResult.allowedNow) {
+	for _, group := range groupBy(results, classResult.allowedSince44) {
 		differs := slices.ContainsFunc(group, classResult.differs)
 		if group[0].allowed == 0 && !includeDenied && !differs {
 			continue

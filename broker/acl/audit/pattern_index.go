@@ -17,8 +17,9 @@ const SomebodyElse = "User:somebody-else"
 type Resource struct {
 	Type acl.ResourceType
 	Name string
-	// Others is "" for a single resource. Otherwise it is a prefix followed by "*", and the Resource represents all
-	// names with that prefix that no narrower pattern covers. "*" alone is the empty prefix.
+	// Others is "" for a single resource. For a class it is a prefix followed by "*", such as "orders-*", and the
+	// Resource represents all names with that prefix that no narrower pattern covers. The value "*" stands for the
+	// names that only the wildcard covers, or no pattern at all.
 	Others string
 }
 
@@ -43,7 +44,8 @@ func (r Resource) nameOrPrefix() string {
 	return r.Name
 }
 
-// includes reports whether r is a class of names whose prefix matches other, a resource or class of the same type.
+// includes reports whether r is a class of names, and the other resource has the same type and a name or prefix that
+// starts with r's prefix.
 func (r Resource) includes(other Resource) bool {
 	return r.Others != "" && r.Type == other.Type && strings.HasPrefix(other.nameOrPrefix(), r.nameOrPrefix())
 }
@@ -63,6 +65,7 @@ type patternIndex struct {
 	prefixLengths map[acl.ResourceType][]int
 }
 
+// newPatternIndex indexes the ACLs of all given policies together.
 func newPatternIndex(policies ...*Policy) *patternIndex {
 	x := &patternIndex{
 		hostsByPattern: map[acl.Pattern]map[string][]parsedHost{}, prefixLengths: map[acl.ResourceType][]int{},
@@ -98,7 +101,8 @@ func (x *patternIndex) coveringPatterns(t acl.ResourceType, name string) []acl.P
 		}
 	}
 	add(acl.Pattern{Type: t, Name: name, Kind: acl.Literal})
-	if !strings.HasPrefix(name, acl.AnyName) { // see [acl.Pattern.Covers]
+	// the wildcard does not cover other names that start with "*"; see [acl.Pattern.Covers]
+	if !strings.HasPrefix(name, acl.AnyName) {
 		add(acl.Pattern{Type: t, Name: acl.AnyName, Kind: acl.Literal})
 	}
 	for _, n := range x.prefixLengths[t] {
@@ -110,10 +114,10 @@ func (x *patternIndex) coveringPatterns(t acl.ResourceType, name string) []acl.P
 	return patterns
 }
 
-// representativeResources returns one resource for each class of names that the ACLs treat alike, sorted by type and
-// name. There is one for each literal name, one for the remaining names under each prefix, and one for all remaining
-// names of each type. The type Cluster has only its one resource. A class is left out if unusedName finds no name for
-// it.
+// representativeResources returns one sample resource for each class of names that the ACLs treat alike, sorted by type
+// and name. The classes are each literal name, the remaining names under each prefix, and all remaining names of each
+// type. The type Cluster has only the resource kafka-cluster. A class is left out if unusedName cannot make up a name
+// for it.
 func (x *patternIndex) representativeResources() []Resource {
 	var resources []Resource
 	for p := range x.hostsByPattern {
@@ -140,8 +144,9 @@ func (x *patternIndex) representativeResources() []Resource {
 	return resources
 }
 
-// unusedName makes up a name that starts with prefix and that no narrower pattern covers. It returns false if no suffix
-// of one or two characters gives such a name.
+// unusedName makes up a name that starts with the given prefix and that no narrower pattern covers. It returns false if
+// no suffix of one or two characters gives such a name. Resources of type User are named like principals, so their
+// empty prefix becomes "User:".
 func (x *patternIndex) unusedName(t acl.ResourceType, prefix string) (string, bool) {
 	if t == acl.User && prefix == "" {
 		prefix = "User:"
@@ -165,7 +170,7 @@ func (x *patternIndex) unusedName(t acl.ResourceType, prefix string) (string, bo
 // isUnusedName reports whether the index has neither a literal pattern for name, nor a prefixed pattern that covers
 // name and is longer than prefixLen bytes.
 func (x *patternIndex) isUnusedName(t acl.ResourceType, name string, prefixLen int) bool {
-	if _, named := x.hostsByPattern[acl.Pattern{Type: t, Name: name, Kind: acl.Literal}]; named {
+	if _, hasLiteral := x.hostsByPattern[acl.Pattern{Type: t, Name: name, Kind: acl.Literal}]; hasLiteral {
 		return false
 	}
 	for _, n := range x.prefixLengths[t] {
@@ -193,7 +198,8 @@ func (x *patternIndex) principals(patterns []acl.Pattern) []string {
 	return slices.Sorted(maps.Keys(set))
 }
 
-// hosts returns the hosts of the ACLs on the patterns that apply to a principal: its own ACLs, and those of User:*.
+// hosts returns the hosts of the ACLs that have one of the patterns and are for the given principal or for User:*. The
+// result may contain duplicates.
 func (x *patternIndex) hosts(patterns []acl.Pattern, principal string) []parsedHost {
 	var hosts []parsedHost
 	for _, p := range patterns {

@@ -10,7 +10,8 @@ import (
 )
 
 // Sheet is the layout of a table of decisions for one principal, with a row for each resource and a column for each
-// network. For each of its resources, all addresses of a network match the same ACLs.
+// network. Within one row, all addresses of a network match the same ACLs, so a single decision describes the whole
+// cell.
 type Sheet struct {
 	Principal string
 	Resources []Resource
@@ -19,12 +20,12 @@ type Sheet struct {
 	Networks []Network
 }
 
-// Network is a column of a [Sheet]. It has the addresses of an ACL's host, minus those of the sheet's narrower
-// networks.
+// Network is a column of a [Sheet]. It consists of the addresses that an ACL's host matches, without those that belong
+// to a narrower network of the same sheet.
 type Network struct {
 	Prefix netip.Prefix // zero for the remaining addresses, which are in no other network of the sheet
 	Client netip.Addr   // a sample address from the network
-	Exact  bool         // the host is not a range, and matches Client only
+	Exact  bool         // true if the ACL's host is an exact address, not a CIDR range
 }
 
 // NetworkOf returns the index in Networks of the network that contains a client address.
@@ -38,8 +39,8 @@ func (s *Sheet) NetworkOf(client netip.Addr) int {
 	return len(s.Networks) - 1
 }
 
-// maxSheetHosts limits the distinct hosts of the resources that share a sheet. A resource that exceeds it on its own
-// shares a sheet only with resources that have exactly the same hosts.
+// maxSheetHosts limits the number of distinct ACL hosts on a sheet, and thereby its columns. A single resource may have
+// more hosts than this. It then shares a sheet only with resources that have exactly the same hosts.
 const maxSheetHosts = 4
 
 // Sheets lays out the access matrix of a policy as sheets. [MatrixOptions.Before44] has no effect.
@@ -56,26 +57,26 @@ func Sheets(p *Policy, o MatrixOptions) ([]Sheet, error) {
 		s.reportProgress(i, len(resources))
 		for _, principal := range s.rowPrincipals(p, r) {
 			rows[principal] = append(rows[principal], r)
-			s.rows++
+			s.rowCount++
 		}
-		if s.rows > maxRows {
+		if s.rowCount > maxRows {
 			return nil, ErrTooMany
 		}
 	}
 	return s.patternIndex.buildSheets(rows)
 }
 
-// rowPrincipals returns the principals that need a row for r, because the lookup described at [Sheets] would otherwise
-// find a row with different ACLs.
+// rowPrincipals returns the principals that need a row for r, because the lookup described at [Sheets] could otherwise
+// find a row with different ACLs, or no row. If [Want.Principal] is set, the result is at most that principal.
 func (s *summarizer) rowPrincipals(p *Policy, r Resource) []string {
 	patterns := s.distinguishingPatterns(r, s.patternIndex.coveringPatterns(r.Type, r.Name))
 	principals := s.patternIndex.principals(patterns)
-	widest := r.Others == acl.AnyName || r.Type == acl.Cluster || s.Name != ""
+	isTopLevel := r.Others == acl.AnyName || r.Type == acl.Cluster || s.Name != ""
 	hasWildcard := slices.ContainsFunc(patterns, func(pattern acl.Pattern) bool {
 		return s.patternIndex.hostsByPattern[pattern][acl.Everybody] != nil
 	})
-	needsFallbackRow := widest || hasWildcard || p.AllowEveryone
-	if widest {
+	needsFallbackRow := isTopLevel || hasWildcard || p.AllowEveryone
+	if isTopLevel {
 		principals = slices.AppendSeq(principals, maps.Keys(p.SuperUsers))
 	}
 	if s.Principal != "" {
@@ -90,25 +91,25 @@ func (s *summarizer) rowPrincipals(p *Policy, r Resource) []string {
 	})
 }
 
-// SheetsOf lays out sheets for the given resources. rows maps each principal to its resources, which may contain
-// duplicates.
+// SheetsOf is like [Sheets], but the caller chooses the rows. The rows parameter maps each principal to its resources,
+// which may contain duplicates.
 func SheetsOf(p *Policy, rows map[string][]Resource) ([]Sheet, error) {
 	return newPatternIndex(p).buildSheets(rows)
 }
 
-// buildSheets lays out the resources of each principal in rows. The sheets are sorted by principal, with SomebodyElse
-// last.
+// buildSheets lays out sheets for a map from each principal to its resources. The sheets are sorted by principal, with
+// SomebodyElse last. It returns [ErrTooMany] if they have more than maxRows cells in total.
 func (x *patternIndex) buildSheets(rows map[string][]Resource) ([]Sheet, error) {
 	principals := slices.Sorted(maps.Keys(rows))
 	if i := slices.Index(principals, SomebodyElse); i >= 0 {
 		principals = append(slices.Delete(principals, i, i+1), SomebodyElse)
 	}
 	var sheets []Sheet
-	cells := 0
+	cellCount := 0
 	for _, principal := range principals {
-		for _, d := range x.packResources(principal, slices.Compact(slices.SortedFunc(slices.Values(rows[principal]), compareWiderFirst))) {
-			sheet := Sheet{Principal: principal, Resources: d.resources, Networks: buildNetworks(d.hosts)}
-			if cells += len(sheet.Resources) * len(sheet.Networks); cells > maxRows {
+		for _, draft := range x.packResources(principal, slices.Compact(slices.SortedFunc(slices.Values(rows[principal]), compareWiderFirst))) {
+			sheet := Sheet{Principal: principal, Resources: draft.resources, Networks: buildNetworks(draft.hosts)}
+			if cellCount += len(sheet.Resources) * len(sheet.Networks); cellCount > maxRows {
 				return nil, ErrTooMany
 			}
 			sheets = append(sheets, sheet)
@@ -123,8 +124,9 @@ type sheetDraft struct {
 	hosts     map[parsedHost]bool
 }
 
-// packResources distributes a principal's resources over sheets. It puts each on the first sheet that has its hosts or
-// has room for them. A single sheet would grow with the product of the principal's hosts and resources.
+// packResources distributes a principal's resources over sheets by first-fit bin packing: each resource goes to the
+// first sheet that accepts its hosts, or else to a new sheet. On a single sheet, the number of cells would be the
+// product of all hosts and all resources of the principal.
 func (x *patternIndex) packResources(principal string, resources []Resource) []*sheetDraft {
 	var drafts []*sheetDraft
 	for _, r := range resources {
@@ -150,35 +152,35 @@ func (d *sheetDraft) accepts(hosts map[parsedHost]bool) bool {
 	if len(d.hosts) > maxSheetHosts {
 		return maps.Equal(d.hosts, hosts)
 	}
-	n := len(d.hosts)
+	combinedCount := len(d.hosts)
 	for h := range hosts {
 		if !d.hosts[h] {
-			n++
+			combinedCount++
 		}
 	}
-	return n <= maxSheetHosts
+	return combinedCount <= maxSheetHosts
 }
 
 // buildNetworks returns one network for each host that is the narrowest match of some client, and one for the clients
 // that match no host, if there are any.
 func buildNetworks(hosts map[parsedHost]bool) []Network {
-	found := map[parsedHost]bool{}
-	var networks, rest []Network
+	hasNetwork := map[parsedHost]bool{}
+	var networks, unmatched []Network
 	for _, c := range partitionAddresses(slices.Collect(maps.Keys(hosts))) {
 		h := narrowestHost(hosts, c.client)
 		switch {
-		case found[h]:
+		case hasNetwork[h]:
 		case h.kind == unmatchableHost:
-			rest = []Network{{Client: c.client}}
+			unmatched = []Network{{Client: c.client}}
 		default:
 			networks = append(networks, Network{Prefix: h.prefix, Client: c.client, Exact: h.kind == exactHost})
 		}
-		found[h] = true
+		hasNetwork[h] = true
 	}
 	slices.SortStableFunc(networks, func(a, b Network) int {
 		return cmp.Or(a.Prefix.Addr().Compare(b.Prefix.Addr()), a.rank()-b.rank())
 	})
-	return append(networks, rest...)
+	return append(networks, unmatched...)
 }
 
 // rank returns a sort key for networks that start at the same address. Wider networks have lower ranks.

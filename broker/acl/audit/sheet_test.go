@@ -9,7 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// representativeQuery follows the lookup described at [Sheets], and returns the query of the cell that it finds for q.
+// representativeQuery finds the cell for q by the lookup described at [Sheets]. It returns q with that cell's
+// principal, resource name and sample address, or false if there is no such cell.
 func representativeQuery(sheets []Sheet, q acl.Query) (acl.Query, bool) {
 	for _, principal := range []string{q.Principal, SomebodyElse} {
 		var best *Resource

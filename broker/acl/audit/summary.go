@@ -15,17 +15,18 @@ import (
 // matching prefix. If it has neither, do the same for [SomebodyElse]. If that finds no entry either, everything is
 // denied.
 type Summary struct {
-	SuperUsers []string // super users may do everything and have no entries
+	SuperUsers []string // the super users, who may do everything and therefore have no entries
 	Entries    []Entry  // sorted by principal, with SomebodyElse last
 }
 
 // Entry holds the permissions that a principal has on one or more resources of the same type.
 type Entry struct {
 	Principal string
-	// Resources are names, and prefixes where [Resource.Others] is set. A prefix stands for all matching names without
-	// a more specific entry, whether or not an ACL names them.
+	// Resources holds single resources and prefixes; an element is a prefix if [Resource.Others] is set. A prefix
+	// stands for all matching names without a more specific entry, whether or not an ACL names them.
 	Resources []Resource
-	// Grants omits the addresses that are allowed nothing. An entry without grants is an exception to a wider entry.
+	// Grants lists the allowed operations by address, and omits the addresses from which nothing is allowed. An entry
+	// without grants denies everything, usually as an exception to a wider entry.
 	Grants []Grant
 	// Differs is true if Kafka before 4.4 decides differently. Before44 then holds its grants. Both are set only with
 	// [MatrixOptions.Before44].
@@ -79,10 +80,11 @@ type summarizer struct {
 	enclosing  map[string][]listedPrefix
 	entries    []Entry
 	entryIndex map[entryKey]int
-	rows       int
+	rowCount   int
 }
 
-// listedPrefix is a class of names that the summary lists for a principal, with the key of its permissions.
+// listedPrefix is a class of names that the summary lists for a principal. The permissionsKey field is the result of
+// [Entry.permissionsKey] for its entry.
 type listedPrefix struct {
 	resource       Resource
 	permissionsKey string
@@ -112,63 +114,72 @@ func (s *summarizer) hasResourceForEachPrefix(resources []Resource) bool {
 	return missing == 0
 }
 
-// addResource adds r to the entries of each principal that needs it.
+// addResource lists r in the summary for each principal for which the lookup described at [Summary] would otherwise
+// give the wrong permissions. If [Want.Principal] is set, it considers only that principal.
 func (s *summarizer) addResource(r Resource) error {
 	patterns := s.patternIndex.coveringPatterns(r.Type, r.Name)
 	if s.Principal != "" {
 		_, err := s.addIfNeeded(r, patterns, s.Principal, false)
 		return err
 	}
-	othersAllowed, err := s.addIfNeeded(r, patterns, SomebodyElse, false)
+	fallbackAllows, err := s.addIfNeeded(r, patterns, SomebodyElse, false)
 	for _, principal := range s.patternIndex.principals(s.distinguishingPatterns(r, patterns)) {
 		if err == nil && principal != SomebodyElse {
-			_, err = s.addIfNeeded(r, patterns, principal, othersAllowed)
+			_, err = s.addIfNeeded(r, patterns, principal, fallbackAllows)
 		}
 	}
 	return err
 }
 
-// distinguishingPatterns returns the patterns whose principals may have different permissions on r than on the
-// enclosing prefix. Usually that is only r's own pattern, which keeps the work linear in the number of ACLs. patterns
-// are the patterns that cover r.
+// distinguishingPatterns narrows down which principals must be evaluated for r: only a principal with an ACL on a
+// returned pattern can have different permissions on r than on the enclosing prefix. The patterns parameter lists all
+// patterns that cover r.
+//
+// Usually the result is only the pattern with r's own name or prefix, which keeps the work linear in the number of
+// ACLs. It is all covering patterns if r's own pattern has an ACL for User:*, or if the enclosing prefix may not have
+// been evaluated or may not lead to r.
 func (s *summarizer) distinguishingPatterns(r Resource, patterns []acl.Pattern) []acl.Pattern {
-	own := acl.Pattern{Type: r.Type, Name: r.nameOrPrefix(), Kind: acl.Literal}
+	resourcePattern := acl.Pattern{Type: r.Type, Name: r.nameOrPrefix(), Kind: acl.Literal}
 	if r.Others != "" {
-		own.Kind = acl.Prefixed
+		resourcePattern.Kind = acl.Prefixed
 	}
-	_, hasWildcard := s.patternIndex.hostsByPattern[own][acl.Everybody]
+	_, hasWildcard := s.patternIndex.hostsByPattern[resourcePattern][acl.Everybody]
 	irregular := r.Type == acl.Cluster || r.Type == acl.User || r.Others == acl.AnyName ||
 		strings.HasPrefix(r.Name, acl.AnyName)
 	if hasWildcard || irregular || !s.allPrefixesPresent || s.Name != "" {
-		// Include the wildcard name even if it does not cover r, because the lookup finds its entries.
+		// Include the wildcard pattern even if it does not cover r, as for a name that starts with "*". The lookup
+		// would still find the wildcard's entries for r, so their principals may need an exception.
 		return append(slices.Clip(patterns), acl.Pattern{Type: r.Type, Name: acl.AnyName, Kind: acl.Literal})
 	}
-	return []acl.Pattern{own}
+	return []acl.Pattern{resourcePattern}
 }
 
-// addIfNeeded adds r to the principal's entries, unless the lookup gives the right permissions without it.
-// othersAllowed is true if [SomebodyElse] has some permission on r. The result reports the same for this principal.
-// Super users are skipped.
+// addIfNeeded evaluates a principal's permissions on r, and adds r to the principal's entry for those permissions. It
+// adds nothing if the lookup described at [Summary] gives the right result without r, or if the principal is a super
+// user. It reports whether the principal, unless it is a super user, has any permission on r.
+//
+// The fallbackAllows parameter is true if [SomebodyElse] has any permission on r. A principal without permissions then
+// needs an empty entry, so that the lookup does not fall back to SomebodyElse.
 func (s *summarizer) addIfNeeded(
-	r Resource, patterns []acl.Pattern, principal string, othersAllowed bool,
+	r Resource, patterns []acl.Pattern, principal string, fallbackAllows bool,
 ) (allowed bool, err error) {
-	if _, super := s.superUsers[principal]; super {
+	if _, isSuperUser := s.superUsers[principal]; isSuperUser {
 		return false, nil
 	}
 	results, err := s.evaluate(r, patterns, principal)
-	if err != nil || s.rows > maxRows {
+	if err != nil || s.rowCount > maxRows {
 		return false, ErrTooMany
 	}
-	e := newEntry(principal, r.Type, results)
-	allowed = len(e.Grants)+len(e.Before44) > 0
-	key := entryKey{principal, r.Type, e.permissionsKey()}
+	entry := newEntry(principal, r.Type, results)
+	allowed = len(entry.Grants)+len(entry.Before44) > 0
+	key := entryKey{principal, r.Type, entry.permissionsKey()}
 	enclosing := s.enclosing[principal]
 	for len(enclosing) > 0 && !enclosing[len(enclosing)-1].resource.includes(r) {
 		enclosing = enclosing[:len(enclosing)-1]
 	}
 	s.enclosing[principal] = enclosing
 	if len(enclosing) > 0 && enclosing[len(enclosing)-1].permissionsKey == key.permissionsKey ||
-		len(enclosing) == 0 && !allowed && !othersAllowed {
+		len(enclosing) == 0 && !allowed && !fallbackAllows {
 		return allowed, nil
 	}
 	if r.Others != "" {
@@ -177,18 +188,19 @@ func (s *summarizer) addIfNeeded(
 	i, ok := s.entryIndex[key]
 	if !ok {
 		i, s.entryIndex[key] = len(s.entries), len(s.entries)
-		s.entries = append(s.entries, e)
+		s.entries = append(s.entries, entry)
 	}
 	s.entries[i].Resources = append(s.entries[i].Resources, r)
-	s.rows++
+	s.rowCount++
 	return allowed, nil
 }
 
+// newEntry builds an entry, still without resources, from the results of evaluating a principal on one resource.
 func newEntry(principal string, t acl.ResourceType, results []classResult) Entry {
 	allowsNothing := func(g Grant) bool { return len(g.Allowed) == 0 }
 	e := Entry{
 		Principal: principal,
-		Grants:    slices.DeleteFunc(groupIntoGrants(t, results, classResult.allowedNow), allowsNothing),
+		Grants:    slices.DeleteFunc(groupIntoGrants(t, results, classResult.allowedSince44), allowsNothing),
 		Differs:   slices.ContainsFunc(results, classResult.differs),
 	}
 	if e.Differs {

@@ -71,8 +71,8 @@ func topicRead(principal, name, host string, permission acl.Permission) acl.Bind
 	return acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Name: name, Kind: acl.Literal}, Principal: principal, Host: host, Operation: acl.Read, Permission: permission}
 }
 
-// mirrorPolicy returns a policy with one reader per topic, and a mirror that reads every topic except t7. The mirror's
-// ALLOW comes first.
+// mirrorPolicy returns a policy with one reader per topic, and a principal User:mirror that may read every topic except
+// t7. The ALLOW of User:mirror is the first ACL.
 func mirrorPolicy(topics int) *Policy {
 	p := &Policy{Rules: []acl.Binding{topicRead("User:mirror", "*", "*", acl.Allow), topicRead("User:mirror", "t7", "*", acl.Deny)}}
 	for i := range topics {
