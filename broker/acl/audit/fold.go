@@ -206,7 +206,7 @@ func verifySameCoverage(oldHosts, newHosts []string) (checked int, err error) {
 		Operation:  acl.Read,
 		Permission: acl.Allow,
 	}
-	newAuthorizer := func(texts []string) *acl.Authorizer {
+	buildAuthorizer := func(texts []string) *acl.Authorizer {
 		p := Policy{Rules: make([]acl.Binding, len(texts))}
 		for i, text := range texts {
 			p.Rules[i] = template
@@ -214,7 +214,7 @@ func verifySameCoverage(oldHosts, newHosts []string) (checked int, err error) {
 		}
 		return p.Authorizer()
 	}
-	oldAuthorizer, b := newAuthorizer(oldHosts), newAuthorizer(newHosts)
+	oldAuthorizer, newAuthorizer := buildAuthorizer(oldHosts), buildAuthorizer(newHosts)
 	boundaries := boundaryAddresses(oldHosts, newHosts)
 	for client := range boundaries {
 		q := acl.Query{
@@ -224,7 +224,7 @@ func verifySameCoverage(oldHosts, newHosts []string) (checked int, err error) {
 			Type:      template.Type,
 			Name:      template.Name,
 		}
-		if coveredBefore, coveredAfter := oldAuthorizer.Authorize(q), b.Authorize(q); coveredBefore != coveredAfter {
+		if coveredBefore, coveredAfter := oldAuthorizer.Authorize(q), newAuthorizer.Authorize(q); coveredBefore != coveredAfter {
 			return 0, fmt.Errorf("the rewritten hosts differ: %s was covered: %t, is: %t",
 				acl.HostText(client), coveredBefore, coveredAfter)
 		}
