@@ -14,7 +14,8 @@ import (
 // cluster.
 type column int
 
-// The columns. When an ambiguous name fits several of them, the first one that is still missing gets it.
+// The columns. Their order matters: an ambiguous name that fits several columns, such as "type", goes to the first of
+// them that has not been found yet.
 const (
 	nameColumn column = iota
 	typeColumn
@@ -32,10 +33,10 @@ const (
 	remarkColumn    // marks a name that has no bearing on access, such as "comment"
 )
 
-// columnNames lists the accepted names of each column, separated by spaces and normalized by [texttable.Key]. A
-// ambiguous name is used only if the column is not found under one of its definite names. title is the column's name in
-// messages.
-var columnNames = [columnCount]struct{ title, names, ambiguous string }{ //nolint:gochecknoglobals // a constant table
+// columnNames lists the accepted names of each column, separated by spaces and normalized by [texttable.Key]. The
+// "names" field holds the definite names. A name in the "ambiguous" field is used only if the column is not found under
+// a definite name. The "title" field is the column's name in messages.
+var columnNames = [columnCount]struct{ title, names, ambiguous string }{ //nolint:gochecknoglobals // a lookup table that is never modified
 	nameColumn: {"ResourceName", "resourcename", "name resource"},
 	typeColumn: {"ResourceType", "resourcetype restype", "resource type"},
 	patternColumn: {
@@ -51,7 +52,7 @@ var columnNames = [columnCount]struct{ title, names, ambiguous string }{ //nolin
 }
 
 // columnByName maps each known name to its column, or to ambiguousColumn or remarkColumn.
-var columnByName = func() map[string]column { //nolint:gochecknoglobals // a constant table
+var columnByName = func() map[string]column { //nolint:gochecknoglobals // a lookup table that is never modified
 	all := map[string]column{}
 	for c, names := range columnNames {
 		for name := range strings.FieldsSeq(names.names) {
@@ -67,7 +68,8 @@ var columnByName = func() map[string]column { //nolint:gochecknoglobals // a con
 	return all
 }()
 
-// isColumn reports whether a normalized name is that of a column other than a remark.
+// isColumn reports whether a normalized name is a definite or ambiguous name of a [column]. Names of remarks, such as
+// "comment", do not count.
 func isColumn(key string) bool {
 	c, ok := columnByName[key]
 	return ok && c != remarkColumn
@@ -75,40 +77,45 @@ func isColumn(key string) bool {
 
 // columnLayout holds the positions of the parts of an ACL among the cells of a row or the fields of an object.
 type columnLayout struct {
-	index           [columnCount]int // the position of each column, or -1 if it is missing
-	unknown         []string         // the unrecognized names, quoted
-	nameIsAmbiguous bool             // no column has the definite name ResourceName
-	ksm             bool             // the header has kafka-security-manager's column KafkaPrincipal
+	index   [columnCount]int // the position of each column, or -1 if it is missing
+	unknown []string         // the column names that were not recognized, quoted for messages
+	// true if no column is named ResourceName, so that a name such as "name" had to be used
+	nameIsAmbiguous bool
+	// true if a column is named KafkaPrincipal, as in the files of kafka-security-manager
+	hasKSMHeader bool
 }
 
-// findColumns returns the layout for the names of a table's columns or an object's fields.
+// findColumns returns the layout for the names of a table's columns or of an object's fields. It assigns the definite
+// names first, and the ambiguous names afterwards. It returns an error if two definite names mean the same column, or
+// if [columnLayout.validate] rejects the layout.
 func findColumns(names []string) (*columnLayout, error) {
-	c, keys := &columnLayout{}, make([]string, len(names))
-	for i := range c.index {
-		c.index[i] = -1
+	layout, keys := &columnLayout{}, make([]string, len(names))
+	for i := range layout.index {
+		layout.index[i] = -1
 	}
 	for i, name := range names {
 		keys[i] = texttable.Key(name)
 		if col, ok := columnByName[keys[i]]; ok && col < columnCount {
-			if first := c.index[col]; first >= 0 {
+			if first := layout.index[col]; first >= 0 {
 				return nil, fmt.Errorf("%q and %q are both the %s: keep one",
 					shorten(names[first]), shorten(name), columnNames[col].title)
 			}
-			c.index[col], c.ksm = i, c.ksm || keys[i] == "kafkaprincipal"
+			layout.index[col], layout.hasKSMHeader = i, layout.hasKSMHeader || keys[i] == "kafkaprincipal"
 		}
 	}
-	c.nameIsAmbiguous = c.index[nameColumn] < 0
-	c.assignAmbiguous(keys)
+	layout.nameIsAmbiguous = layout.index[nameColumn] < 0
+	layout.assignAmbiguous(keys)
 	for i, key := range keys {
-		if key != "" && columnByName[key] != remarkColumn && !slices.Contains(c.index[:], i) {
-			c.unknown = append(c.unknown, strconv.Quote(shorten(names[i])))
+		if key != "" && columnByName[key] != remarkColumn && !slices.Contains(layout.index[:], i) {
+			layout.unknown = append(layout.unknown, strconv.Quote(shorten(names[i])))
 		}
 	}
-	err := c.validate()
-	return c, err
+	err := layout.validate()
+	return layout, err
 }
 
-// assignAmbiguous gives each missing column the first of its ambiguous names that is in keys and not yet taken.
+// assignAmbiguous looks for the columns that have no position yet under their ambiguous names. The keys parameter holds
+// the normalized names of the input. Each column takes the first of its ambiguous names that no other column has taken.
 func (c *columnLayout) assignAmbiguous(keys []string) {
 	for col := range columnCount {
 		for name := range strings.FieldsSeq(columnNames[col].ambiguous) {
@@ -119,13 +126,16 @@ func (c *columnLayout) assignAmbiguous(keys []string) {
 	}
 }
 
-// validate returns an error if a required column is missing, or if an unknown column might hold the resource name. Two
-// columns have a default, unless an unknown column might be the missing one: the host, which Confluent Cloud does not
-// print, and the pattern type, which kafka-security-manager lacked before version 0.4.
+// validate returns an error if a required column is missing. It also returns one if the resource name was found under
+// an ambiguous name and there are unknown columns, since one of those might hold the real name.
+//
+// If there are no unknown columns, one column may be missing. A file of kafka-security-manager may lack the pattern
+// type, which it did not have before version 0.4. Any other file may lack the host, which Confluent Cloud does not
+// print.
 func (c *columnLayout) validate() error {
 	var missing []string
 	for col := range hostColumn + 1 {
-		optional := len(c.unknown) == 0 && (col == hostColumn && !c.ksm || col == patternColumn && c.ksm)
+		optional := len(c.unknown) == 0 && (col == hostColumn && !c.hasKSMHeader || col == patternColumn && c.hasKSMHeader)
 		if c.index[col] < 0 && !optional {
 			missing = append(missing, columnNames[col].title)
 		}
@@ -149,33 +159,35 @@ func (c *columnLayout) unknownNames() string { return shorten(strings.Join(c.unk
 type columnReader struct {
 	*loader
 
-	lineWithoutHost int // the line of the first header or object without a host, or 0
+	lineWithoutHost int // the line of the first table header or object that has no host column, or 0
 }
 
-// readLayout finds the columns of a header or an object, and warns about ignored columns and a missing pattern type. If
-// the columns are invalid, it rejects the file and returns nil.
+// readLayout returns the layout for the column names in a table's header, or for the field names of a JSON or YAML
+// object. It warns about ignored columns and about a missing pattern type. It also records whether the layout has a
+// host column, so that finish can reject a mix of ACLs with and without hosts. If the names are invalid, it rejects the
+// file and returns nil.
 func (r *columnReader) readLayout(line int, names []string) *columnLayout {
-	c, err := findColumns(names)
+	layout, err := findColumns(names)
 	if err != nil {
 		r.rejectWithAdvice(line, "%v, or %s", err, adviceSaveListing)
 		return nil
 	}
-	if len(c.unknown) > 0 && r.once("unknown "+c.unknownNames()) {
-		r.warn(line, "left out, because it is not part of an ACL: %s", c.unknownNames())
+	if len(layout.unknown) > 0 && r.firstTime("unknown "+layout.unknownNames()) {
+		r.warn(line, "left out, because it is not part of an ACL: %s", layout.unknownNames())
 	}
-	if c.index[patternColumn] < 0 && r.once("no pattern") {
+	if layout.index[patternColumn] < 0 && r.firstTime("no pattern") {
 		r.warn(line, "there is no PatternType, as before kafka-security-manager 0.4: all names are read as LITERAL")
 	}
 	switch {
-	case c.index[hostColumn] >= 0 && r.set.withHost.line == 0:
+	case layout.index[hostColumn] >= 0 && r.set.withHost.line == 0:
 		r.set.withHost = location{r.name, line}
-	case c.index[hostColumn] < 0 && r.lineWithoutHost == 0:
+	case layout.index[hostColumn] < 0 && r.lineWithoutHost == 0:
 		r.lineWithoutHost, r.set.withoutHost = line, location{r.name, line}
 	}
-	return c
+	return layout
 }
 
-// cell returns the cell of a column, or fallback if the layout lacks that column.
+// cell returns the cell of a column, or the fallback value if the layout lacks that column.
 func (c *columnLayout) cell(cells []string, col column, fallback string) string {
 	if c.index[col] < 0 {
 		return fallback
@@ -183,9 +195,11 @@ func (c *columnLayout) cell(cells []string, col column, fallback string) string 
 	return cells[c.index[col]]
 }
 
-// addRecord adds the ACLs of one row or object, one for each operation that it lists.
-func (r *columnReader) addRecord(line int, c *columnLayout, cells []string) {
-	trimmedCell := func(col column, fallback string) string { return strings.TrimSpace(c.cell(cells, col, fallback)) }
+// addRecord adds the ACLs of one table row or one JSON or YAML object, one ACL for each operation that it lists. It
+// rejects the file if the record has an error message, or a state that does not mean "active". It also records the
+// record's cluster for finish to check.
+func (r *columnReader) addRecord(line int, layout *columnLayout, cells []string) {
+	trimmedCell := func(col column, fallback string) string { return strings.TrimSpace(layout.cell(cells, col, fallback)) }
 	if text := trimmedCell(errorColumn, ""); text != "" {
 		r.rejectWithAdvice(line, "the tool reported the error %q: list the ACLs again", shorten(text))
 		return
@@ -201,13 +215,13 @@ func (r *columnReader) addRecord(line int, c *columnLayout, cells []string) {
 	raw := rawACL{
 		resourceType: trimmedCell(typeColumn, ""), patternType: trimmedCell(patternColumn, acl.Literal.String()),
 		permission: trimmedCell(permissionColumn, ""),
-		name:       c.cell(cells, nameColumn, ""), principal: c.cell(cells, principalColumn, ""),
-		host: c.cell(cells, hostColumn, acl.AnyHost),
+		name:       layout.cell(cells, nameColumn, ""), principal: layout.cell(cells, principalColumn, ""),
+		host: layout.cell(cells, hostColumn, acl.AnyHost),
 	}
 	if strings.EqualFold(raw.patternType, "prefix") {
 		raw.patternType = acl.Prefixed.String()
 	}
-	if listLike := raw.listLikeValue(); listLike != "" && r.once("several") {
+	if listLike := raw.listLikeValue(); listLike != "" && r.firstTime("several") {
 		r.warn(line, "%q is read as one value: if it is a list, write one ACL for each item", shorten(listLike))
 	}
 	for operation := range strings.SplitSeq(trimmedCell(operationColumn, ""), ",") {
@@ -230,21 +244,21 @@ func (r rawACL) listLikeValue() string {
 	return ""
 }
 
-// finish runs the checks that need the whole file: all ACLs must belong to one cluster, and either all or none must
-// have a host.
+// finish runs the checks that need the whole file and the earlier files of the [Set]: all ACLs must belong to one
+// cluster, and either all or none must have a host. If none has a host, it warns that they are read with the host "*".
 func (r *columnReader) finish() {
-	switch without := r.set.withoutHost; {
+	switch withoutHost := r.set.withoutHost; {
 	case r.set.columnClusters.hasSeveral():
 		r.rejectWithAdvice(
 			r.set.columnClusters.secondLine,
 			"the ACLs belong to several clusters: %s. Keep those of one cluster in a copy of the file",
 			&r.set.columnClusters,
 		)
-	case without.line > 0 && r.set.withHost.line > 0:
+	case withoutHost.line > 0 && r.set.withHost.line > 0:
 		r.hasAdvice = true
 		r.problems = append(r.problems,
 			fmt.Errorf("%s: this ACL has no host, unlike the one %s: add it (* for all hosts)",
-				without, r.set.withHost.relativeTo(without.file)))
+				withoutHost, r.set.withHost.relativeTo(withoutHost.file)))
 	case r.lineWithoutHost > 0 && len(r.entries) > 0:
 		r.warn(r.lineWithoutHost,
 			"there is no Host, as in the output of Confluent Cloud: all ACLs are read with the host *")

@@ -17,16 +17,17 @@ var (
 	yamlListField   = regexp.MustCompile(`(?mi)(^[ -]*|[{,] *)["']?(resource|pattern)[_ -]?type["']? *:`)
 )
 
-// Detect guesses a file's format from its name and content. head may be only the first few kilobytes. The result is
-// just the format to try: [Load] still rejects a file that turns out not to be in it.
+// Detect guesses a file's format from its content or, failing that, from the extension of its name. The head parameter
+// may hold only the first few kilobytes of the file. The result is just the format to try: [Load] still rejects a file
+// that turns out not to be in it. Detect returns an error for Terraform source files, and if it recognizes no format.
 func Detect(name string, head []byte) (Format, error) {
 	extension := strings.ToLower(filepath.Ext(name))
-	f := detectFromContent(bytes.TrimSpace(bytes.TrimPrefix(head, []byte(bom))))
-	if extension == ".tf" && f != Terraform || f == "" && (extension == ".tfvars" || terraformSource.Match(head)) {
+	format := detectFromContent(bytes.TrimSpace(bytes.TrimPrefix(head, []byte(bom))))
+	if extension == ".tf" && format != Terraform || format == "" && (extension == ".tfvars" || terraformSource.Match(head)) {
 		return "", fmt.Errorf("%s: Terraform source files are not supported: %s", name, advicePullState)
 	}
-	if f != "" {
-		return f, nil
+	if format != "" {
+		return format, nil
 	}
 	switch extension {
 	case ".yaml", ".yml":
@@ -46,18 +47,18 @@ func Detect(name string, head []byte) (Format, error) {
 
 // detectFromContent returns the format that text appears to have, or "" if it recognizes none.
 func detectFromContent(text []byte) Format {
-	has := func(part string) bool { return bytes.Contains(text, []byte(part)) }
-	hasLine := func(start string) bool { return bytes.HasPrefix(text, []byte(start)) || has("\n"+start) }
+	contains := func(part string) bool { return bytes.Contains(text, []byte(part)) }
+	hasLine := func(start string) bool { return bytes.HasPrefix(text, []byte(start)) || contains("\n"+start) }
 	switch {
 	case jsonStart.Match(text):
-		return detectJSONFormat(has)
-	case hasLine("apiVersion:"), hasLine("kind:") && (has("KafkaUser") || !yamlListField.Match(text)):
+		return detectJSONFormat(contains)
+	case hasLine("apiVersion:"), hasLine("kind:") && (contains("KafkaUser") || !yamlListField.Match(text)):
 		return Strimzi
 	case hasLine("users:"):
 		return KSMYAML
-	case has("ACLs for resource `"), has("for resource `ResourcePattern("), has("ACLs for principal `"):
+	case contains("ACLs for resource `"), contains("for resource `ResourcePattern("), contains("ACLs for principal `"):
 		return KafkaACLs
-	case has("kind: KafkaUser"):
+	case contains("kind: KafkaUser"):
 		return Strimzi
 	}
 	head := text[:min(len(text), 1<<20)]
@@ -72,16 +73,17 @@ func detectFromContent(text []byte) Format {
 	return ""
 }
 
-// detectJSONFormat chooses the format of a JSON text. has reports whether the text contains a string.
-func detectJSONFormat(has func(part string) bool) Format {
+// detectJSONFormat chooses the format of a JSON text by the keys and values that occur in it. The "contains" function
+// reports whether the text has a substring.
+func detectJSONFormat(contains func(part string) bool) Format {
 	switch {
-	case has(`"terraform_version"`), has(`"lineage"`):
+	case contains(`"terraform_version"`), contains(`"lineage"`):
 		return Terraform
-	case has(`"resourceType"`):
+	case contains(`"resourceType"`):
 		return JSONLines
-	case has(`"KafkaUser"`), has(`"apiVersion"`):
+	case contains(`"KafkaUser"`), contains(`"apiVersion"`):
 		return Strimzi
-	case has(`"resources"`) && has(`"version"`):
+	case contains(`"resources"`) && contains(`"version"`):
 		return Terraform
 	}
 	return List

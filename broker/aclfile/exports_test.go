@@ -71,13 +71,14 @@ User:ann   *         GROUP          my shop        PREFIXED               READ  
 	snakeFields = `"resource_type":"%[1]s","resource_name":"%[2]s","pattern_type":"%[3]s","principal":"%[4]s","host":"%[5]s","operation":"%[6]s","permission":"%[7]s"`
 )
 
-// formatShopACLs formats each of the shopACLs, and joins the results with separator.
+// formatShopACLs formats each of the shopACLs with a fmt format that takes its seven fields, and joins the results with
+// the separator.
 func formatShopACLs(format, separator string) string {
-	var all []string
+	var texts []string
 	for _, b := range shopACLs() {
-		all = append(all, fmt.Sprintf(format, b.Type, b.Name, b.Kind, b.Principal, b.Host, b.Operation, b.Permission))
+		texts = append(texts, fmt.Sprintf(format, b.Type, b.Name, b.Kind, b.Principal, b.Host, b.Operation, b.Permission))
 	}
-	return strings.Join(all, separator)
+	return strings.Join(texts, separator)
 }
 
 func restResponse(next string) string {

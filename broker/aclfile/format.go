@@ -17,15 +17,15 @@ const (
 	Strimzi   Format = "strimzi"    // Strimzi's KafkaUser resources
 	KSM       Format = "ksm-csv"    // the CSV file of kafka-security-manager
 	KSMYAML   Format = "ksm-yaml"   // the YAML file of kafka-security-manager
-	// Terraform state, version 4, with kafka_acl (Mongey/kafka) or confluent_kafka_acl resources
+	// Terraform is a Terraform state of version 4, with kafka_acl (Mongey/kafka) or confluent_kafka_acl resources.
 	Terraform Format = "terraform"
 	JSONLines Format = "jsonl" // brokerlab's own format: one JSON object per line
 
-	// Table is CSV or a terminal table, which is read by the names of its columns. It cannot be written. KSM uses the
-	// same reader.
+	// Table is CSV or a table as tools print it in a terminal. It is read by the names of its columns, as [KSM] is, and
+	// cannot be written.
 	Table Format = "table"
-	// List is a list of JSON or YAML objects, which are read by the names of their fields. It cannot be written.
-	// JSONLines uses the same reader.
+	// List is a list of JSON or YAML objects. They are read by the names of their fields, as [JSONLines] is. The format
+	// cannot be written.
 	List Format = "list"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// fuzzFormat checks that any ACLs read from the format survive a round trip through JSON lines, and through the format
-// itself if it can write them.
+// fuzzFormat fuzzes the reader of a format. Any ACLs that it reads must be unchanged after they are written as JSON
+// lines and read again. The same must hold for the format itself, unless it cannot express them.
 func fuzzFormat(f *testing.F, format Format, seeds ...string) {
 	f.Helper()
 	var sample bytes.Buffer
@@ -22,17 +22,17 @@ func fuzzFormat(f *testing.F, format Format, seeds ...string) {
 		if err != nil {
 			return
 		}
-		for _, to := range []Format{JSONLines, format} {
+		for _, target := range []Format{JSONLines, format} {
 			var out bytes.Buffer
-			if err := Write(&out, to, bindings(entries)); err != nil {
-				if to == JSONLines {
+			if err := Write(&out, target, bindings(entries)); err != nil {
+				if target == JSONLines {
 					t.Fatalf("Write(jsonl) of what was read = %v", err)
 				}
 				continue
 			}
-			again, err := Read(&out, "f", to)
-			if err != nil || !sameACLs(bindings(again), bindings(entries)) {
-				t.Fatalf("Read(Write(%s)) = %v, %v, want %v", to, again, err, entries)
+			reread, err := Read(&out, "f", target)
+			if err != nil || !sameACLs(bindings(reread), bindings(entries)) {
+				t.Fatalf("Read(Write(%s)) = %v, %v, want %v", target, reread, err, entries)
 			}
 		}
 	})

@@ -85,7 +85,8 @@ func (e *syntaxError) Error() string { return e.err.Error() }
 
 func (e *syntaxError) Unwrap() error { return e.err }
 
-// newSyntaxError adds the offset in the file to an error of d. start is the offset at which d's input begins.
+// newSyntaxError adds the offset in the file to an error from a JSON decoder. The start parameter is the offset in the
+// file at which the decoder's input begins.
 func newSyntaxError(start int, d *json.Decoder, err error) *syntaxError {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
@@ -96,47 +97,48 @@ func newSyntaxError(start int, d *json.Decoder, err error) *syntaxError {
 	return &syntaxError{start + int(d.InputOffset()), err}
 }
 
-// forEachElement calls f with each element of the JSON array in text, and the element's offset in the file. start is
-// the offset of text in the file.
-func forEachElement(text []byte, start int, f func([]byte, int)) *syntaxError {
-	return forEachChild(text, start, '[', func(_ string, part []byte, offset int) { f(part, offset) })
+// forEachElement calls visit with each element of the JSON array in text, and with the element's offset in the file.
+// The start parameter is the offset of the array in the file.
+func forEachElement(text []byte, start int, visit func([]byte, int)) *syntaxError {
+	return forEachChild(text, start, '[', func(_ string, part []byte, offset int) { visit(part, offset) })
 }
 
-// forEachMember calls f with the key, the value and the value's offset in the file for each member of the JSON object
-// in text. start is the offset of text in the file.
-func forEachMember(text []byte, start int, f func(string, []byte, int)) *syntaxError {
-	return forEachChild(text, start, '{', f)
+// forEachMember calls visit with the key, the value and the value's offset in the file, for each member of the JSON
+// object in text. The start parameter is the offset of the object in the file.
+func forEachMember(text []byte, start int, visit func(string, []byte, int)) *syntaxError {
+	return forEachChild(text, start, '{', visit)
 }
 
-// forEachChild implements [forEachElement] and [forEachMember]. kind is the opening bracket that text must have.
-func forEachChild(text []byte, start int, kind json.Delim, f func(string, []byte, int)) *syntaxError {
-	d := json.NewDecoder(bytes.NewReader(text))
-	token, err := d.Token()
+// forEachChild implements [forEachElement] and [forEachMember]. The text must be a single JSON value that starts with
+// the given opening bracket. For the elements of an array, the key passed to visit is "".
+func forEachChild(text []byte, start int, opening json.Delim, visit func(string, []byte, int)) *syntaxError {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	token, err := decoder.Token()
 	if err != nil {
-		return newSyntaxError(start, d, err)
+		return newSyntaxError(start, decoder, err)
 	}
-	if token != kind {
-		return &syntaxError{start, fmt.Errorf("want %v", kind)}
+	if token != opening {
+		return &syntaxError{start, fmt.Errorf("want %v", opening)}
 	}
-	for d.More() {
+	for decoder.More() {
 		key := ""
-		if kind == '{' {
-			if token, err = d.Token(); err != nil {
-				return newSyntaxError(start, d, err)
+		if opening == '{' {
+			if token, err = decoder.Token(); err != nil {
+				return newSyntaxError(start, decoder, err)
 			}
 			key, _ = token.(string)
 		}
 		var part json.RawMessage
-		if err = d.Decode(&part); err != nil {
-			return newSyntaxError(start, d, err)
+		if err = decoder.Decode(&part); err != nil {
+			return newSyntaxError(start, decoder, err)
 		}
-		f(key, part, start+int(d.InputOffset())-len(part))
+		visit(key, part, start+int(decoder.InputOffset())-len(part))
 	}
-	if _, err = d.Token(); err != nil {
-		return newSyntaxError(start, d, err)
+	if _, err = decoder.Token(); err != nil {
+		return newSyntaxError(start, decoder, err)
 	}
-	if _, err = d.Token(); !errors.Is(err, io.EOF) {
-		return &syntaxError{start + int(d.InputOffset()), errors.New("unexpected text after the document")}
+	if _, err = decoder.Token(); !errors.Is(err, io.EOF) {
+		return &syntaxError{start + int(decoder.InputOffset()), errors.New("unexpected text after the document")}
 	}
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 )
 
 // forEachJSONDocument is [yamlReader.forEachDocument] for a series of JSON values. It avoids the YAML parser, which is
-// several times slower and rejects some JSON escapes. Each element of a top-level array counts as a document, so a long
-// list is never in memory as one tree.
+// several times slower and rejects some JSON escapes. Each element of a top-level array counts as a document, so such
+// an array is never in memory as one tree.
 func (y *yamlReader) forEachJSONDocument(text []byte, f func(root *yaml.Node)) {
 	lines := lineCounter{text: text}
 	d := json.NewDecoder(bytes.NewReader(text))
@@ -27,13 +27,13 @@ func (y *yamlReader) forEachJSONDocument(text []byte, f func(root *yaml.Node)) {
 		if document[0] == '[' {
 			p.offset++
 		}
-		for p.more() && !y.stopped() {
+		for p.advanceToNext() && !y.stopped() {
 			p.budget = maxYAMLItems
 			if root := p.parseValue(); p.budget < 0 {
 				y.fatal = errors.New(y.formatAtLine(root.Line,
 					"the JSON object has more than the limit of %d keys and values: %s", maxYAMLItems, adviceSplitFile))
 			} else {
-				y.visits = 0 // JSON has no aliases
+				y.visits = 0 // the limit on visits guards against YAML aliases, which JSON lacks
 				f(root)
 			}
 			if document[0] != '[' {
@@ -43,6 +43,8 @@ func (y *yamlReader) forEachJSONDocument(text []byte, f func(root *yaml.Node)) {
 	}
 }
 
+// reportJSONError rejects the file for an error of the JSON decoder. Any error other than a syntax error is taken to
+// mean that the text is cut off.
 func (y *yamlReader) reportJSONError(lines *lineCounter, err error) {
 	if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok {
 		y.reject(lines.lineAt(int(syntaxErr.Offset)-1), "invalid JSON: %v", err)
@@ -58,8 +60,9 @@ type jsonParser struct {
 	budget int // the number of nodes that may still be created; negative once the limit is exceeded
 }
 
-// more moves to the next key or value, and reports whether the current object or array has one.
-func (p *jsonParser) more() bool {
+// advanceToNext skips white space, commas and colons. It returns true if it stops at a key or value, and false if it
+// stops at the closing bracket of the current object or array.
+func (p *jsonParser) advanceToNext() bool {
 	for ; ; p.offset++ {
 		switch p.lines.text[p.offset] {
 		case ' ', '\t', '\n', '\r', ',', ':':
@@ -71,48 +74,50 @@ func (p *jsonParser) more() bool {
 	}
 }
 
-// parseValue parses the key or value at the current offset, and moves past it.
+// parseValue parses the key or value at the current offset into a YAML node, and moves past it. Numbers and booleans
+// become strings. If the budget of nodes runs out, the result is incomplete and p.budget is negative.
 func (p *jsonParser) parseValue() *yaml.Node {
 	p.budget--
-	rest := p.lines.text[p.offset:]
-	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Line: p.lines.lineAt(p.offset)}
-	switch rest[0] {
+	remaining := p.lines.text[p.offset:]
+	node := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Line: p.lines.lineAt(p.offset)}
+	switch remaining[0] {
 	case '{', '[':
-		if n.Kind = yaml.MappingNode; rest[0] == '[' {
-			n.Kind = yaml.SequenceNode
+		if node.Kind = yaml.MappingNode; remaining[0] == '[' {
+			node.Kind = yaml.SequenceNode
 		}
-		n.Content = make([]*yaml.Node, 0, 16)
-		for p.offset++; p.budget >= 0 && p.more(); {
-			n.Content = append(n.Content, p.parseValue())
+		node.Content = make([]*yaml.Node, 0, 16)
+		for p.offset++; p.budget >= 0 && p.advanceToNext(); {
+			node.Content = append(node.Content, p.parseValue())
 		}
 		p.offset++
 	case '"':
-		n.Value, n.Style = p.parseString(rest), yaml.DoubleQuotedStyle
+		node.Value, node.Style = p.parseString(remaining), yaml.DoubleQuotedStyle
 	default:
-		end := bytes.IndexAny(rest, " \t\n\r,]}[{\"")
+		end := bytes.IndexAny(remaining, " \t\n\r,]}[{\"")
 		if end < 0 {
-			end = len(rest)
+			end = len(remaining)
 		}
 		p.offset += end
-		if n.Value = string(rest[:end]); n.Value == "null" {
-			n.Tag = "!!null"
+		if node.Value = string(remaining[:end]); node.Value == "null" {
+			node.Tag = "!!null"
 		}
 	}
-	return n
+	return node
 }
 
-func (p *jsonParser) parseString(rest []byte) string {
+// parseString decodes the quoted string at the start of the remaining text, and moves past it.
+func (p *jsonParser) parseString(remaining []byte) string {
 	end, escaped := 1, false
-	for ; rest[end] != '"'; end++ {
-		if rest[end] == '\\' {
+	for ; remaining[end] != '"'; end++ {
+		if remaining[end] == '\\' {
 			end, escaped = end+1, true
 		}
 	}
 	p.offset += end + 1
 	if !escaped {
-		return string(rest[1:end])
+		return string(remaining[1:end])
 	}
 	var text string
-	_ = json.Unmarshal(rest[:end+1], &text) // cannot fail, because the JSON is valid
+	_ = json.Unmarshal(remaining[:end+1], &text) // cannot fail, because the JSON is valid
 	return text
 }

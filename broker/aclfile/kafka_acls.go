@@ -17,12 +17,13 @@ import (
 type listingReader struct {
 	*loader
 
-	principal    string // the latest line "ACLs for principal …", if any
+	principal    string // the most recent line of the form "ACLs for principal …", or ""
 	block        *resourceBlock
 	unrecognized int // the number of lines that are not part of a listing
 }
 
-// The resource and entry lines that kafka-acls.sh prints in Kafka 2.x and earlier. Before 2.0 there is no pattern type.
+// The resource and entry lines as kafka-acls.sh prints them in older releases (Kafka 2.x and earlier). Before Kafka
+// 2.0, the resource line has no pattern type.
 var (
 	oldResource = regexp.MustCompile("^[^`]*for resource `(\\w+):(?:(LITERAL|PREFIXED):)?([^`]*)`[ :]*$")
 	oldEntry    = regexp.MustCompile(`^(\w+:.*?) has (\w+) permission for operations: (\w+) from hosts: (\S+)$`)
@@ -32,7 +33,7 @@ var (
 type resourceBlock struct {
 	resource   rawACL
 	line       int
-	current    bool // the line says "Current ACLs", so the block has all ACLs of the resource
+	isCurrent  bool // the line says "Current ACLs", so the block has all ACLs of the resource
 	firstEntry int  // the index of the block's first ACL in loader.entries
 }
 
@@ -42,15 +43,17 @@ type listingKey struct {
 	resource  rawACL
 }
 
+// readKafkaACLs reads the output of kafka-acls.sh --list. If it has both ACLs and unrecognized lines, it adds advice on
+// those lines to the problems.
 func (l *loader) readKafkaACLs(text string) {
 	listing := listingReader{loader: l}
-	number := 0
+	lineNumber := 0
 	for line := range strings.Lines(text) {
-		number++
+		lineNumber++
 		if l.stopped() {
 			return
 		}
-		listing.readLine(number, strings.Trim(line, " \t\n\u00a0"))
+		listing.readLine(lineNumber, strings.Trim(line, " \t\n\u00a0"))
 	}
 	listing.endBlock()
 	if listing.unrecognized > 0 && len(l.entries) > 0 && !l.hasAdvice {
@@ -59,108 +62,111 @@ func (l *loader) readKafkaACLs(text string) {
 	}
 }
 
-// readLine reads one trimmed line of the listing.
-func (l *listingReader) readLine(number int, line string) {
+// readLine handles one line of the listing, whose surrounding white space has been removed. It adds an ACL entry,
+// starts a new block, skips the line as noise or a comment, or rejects the file.
+func (l *listingReader) readLine(lineNumber int, line string) {
 	switch {
 	case line == "":
 	case strings.HasPrefix(line, "Are you sure you want to"):
 		l.rejectWithAdvice(
-			number, "this is output of kafka-acls.sh --remove, which also lists the ACLs that it deletes: %s",
+			lineNumber, "this is output of kafka-acls.sh --remove, which also lists the ACLs that it deletes: %s",
 			adviceSaveListing,
 		)
 	case strings.HasPrefix(line, "(principal="), strings.Contains(line, " permission for operations: "):
 		entry, ok := parseEntry(line)
 		switch {
 		case !ok:
-			l.reject(number, "want (principal=User:alice, host=*, operation=READ, permissionType=ALLOW), got %q",
+			l.reject(lineNumber, "want (principal=User:alice, host=*, operation=READ, permissionType=ALLOW), got %q",
 				shorten(line))
 		case l.block == nil:
-			l.reject(number, "an entry before any line that names its resource")
+			l.reject(lineNumber, "an entry before any line that names its resource")
 		default:
 			r := l.block.resource
 			entry.resourceType, entry.name, entry.patternType = r.resourceType, r.name, r.patternType
-			l.addACL(number, entry)
+			l.addACL(lineNumber, entry)
 		}
 	case strings.Contains(line, "for resource `"):
 		l.endBlock()
-		l.beginBlock(number, line)
+		l.beginBlock(lineNumber, line)
 	case strings.HasPrefix(line, "ACLs for principal `") && !strings.Contains(line, "(principal="):
 		l.endBlock()
 		l.principal = line
-	case l.skipNoise(number, line):
+	case l.skipNoise(lineNumber, line):
 	case strings.HasPrefix(line, "#") && !hasACL(line):
-		l.countSkipped(number)
+		l.countSkipped(lineNumber)
 	case hasACL(line):
-		l.rejectWithAdvice(number,
+		l.rejectWithAdvice(lineNumber,
 			"the line has other text beside an ACL: remove only that text, or list the ACLs again: %q", shorten(line))
 	default:
 		l.unrecognized++
 		if l.unrecognized <= maxUnrecognizedProblems {
-			l.reject(number, "not a line of kafka-acls.sh --list: %q", shorten(line))
+			l.reject(lineNumber, "not a line of kafka-acls.sh --list: %q", shorten(line))
 		}
 	}
 }
 
-// beginBlock starts a new block at a line that names a resource.
-func (l *listingReader) beginBlock(number int, line string) {
+// beginBlock starts a new block at a line that names a resource. It rejects the file if the line is malformed, and
+// warns if it comes from kafka-acls.sh --add.
+func (l *listingReader) beginBlock(lineNumber int, line string) {
 	resource, ok := parseResource(line)
-	lead, _, _ := strings.Cut(line, "for resource `")
-	if !ok || strings.Contains(lead, "(principal=") || strings.Contains(lead, " permission for ") ||
-		strings.Contains(lead, "ACLs for principal") {
-		l.reject(number,
+	linePrefix, _, _ := strings.Cut(line, "for resource `")
+	if !ok || strings.Contains(linePrefix, "(principal=") || strings.Contains(linePrefix, " permission for ") ||
+		strings.Contains(linePrefix, "ACLs for principal") {
+		l.reject(lineNumber,
 			"want Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)`, got %q", shorten(line))
 		return
 	}
 	l.block = &resourceBlock{
-		resource: resource, line: number, current: strings.HasSuffix(lead, "Current ACLs "), firstEntry: len(l.entries),
+		resource: resource, line: lineNumber, isCurrent: strings.HasSuffix(linePrefix, "Current ACLs "), firstEntry: len(l.entries),
 	}
 	switch {
-	case l.block.current, lead == "ACLs ", lead == "":
-	case strings.HasSuffix(lead, "Adding ACLs "):
-		if l.once("adding") {
-			l.warn(number, "this is output of kafka-acls.sh --add, not --list: the cluster may have more ACLs")
+	case l.block.isCurrent, linePrefix == "ACLs ", linePrefix == "":
+	case strings.HasSuffix(linePrefix, "Adding ACLs "):
+		if l.firstTime("adding") {
+			l.warn(lineNumber, "this is output of kafka-acls.sh --add, not --list: the cluster may have more ACLs")
 		}
 	default:
-		l.reject(number, "want Current ACLs for resource …, got %q", shorten(line))
+		l.reject(lineNumber, "want Current ACLs for resource …, got %q", shorten(line))
 	}
 }
 
 // endBlock finishes the current block, if any, and warns if it has no entries. A single listing has each resource once,
 // so endBlock also warns about a repeated "Current ACLs" block. It rejects the file if the repetition looks like a
-// changed version of the first block: the two differ, and either share an ACL or the second is empty.
+// changed version of the first block: the two differ, and either share an ACL or the second is empty. These checks are
+// skipped if the file is rejected already.
 func (l *listingReader) endBlock() {
-	b := l.block
-	if l.block = nil; b == nil || len(l.problems) > 0 {
+	block := l.block
+	if l.block = nil; block == nil || len(l.problems) > 0 {
 		return
 	}
-	entries := slices.Clone(l.entries[b.firstEntry:])
+	entries := slices.Clone(l.entries[block.firstEntry:])
 	if len(entries) == 0 {
-		l.warnPartial(b.line, "%s has no entries: the listing may be cut off or filtered", b)
+		l.warnPartial(block.line, "%s has no entries: the listing may be cut off or filtered", block)
 	}
-	if !b.current {
+	if !block.isCurrent {
 		return
 	}
-	key := listingKey{l.principal, b.resource}
-	first, seen := l.set.listed[key]
+	key := listingKey{l.principal, block.resource}
+	first, seen := l.set.listedResources[key]
 	if !seen {
-		l.set.listed[key] = definition{location{l.name, b.line}, entries}
+		l.set.listedResources[key] = definition{location{l.name, block.line}, entries}
 		return
 	}
 	shared, differing := compareEntries(first.entries, entries)
 	switch {
 	case differing > 0 && (shared > 0 || len(entries) == 0):
 		l.rejectWithAdvice(
-			b.line,
-			"%s is listed twice with different ACLs (also %s): if these are two listings, keep only the newer one", b,
+			block.line,
+			"%s is listed twice with different ACLs (also %s): if these are two listings, keep only the newer one", block,
 			first.relativeTo(l.name),
 		)
 	case differing > 0:
-		l.warn(b.line, "%s is listed twice with different ACLs (also %s): the ACLs of both are read",
-			b, first.relativeTo(l.name))
-	case l.once("twice"):
+		l.warn(block.line, "%s is listed twice with different ACLs (also %s): the ACLs of both are read",
+			block, first.relativeTo(l.name))
+	case l.firstTime("twice"):
 		l.warn(
-			b.line, "%s is listed twice (also %s): if these are two listings, ACLs deleted between them are still read",
-			b, first.relativeTo(l.name),
+			block.line, "%s is listed twice (also %s): if these are two listings, ACLs deleted between them are still read",
+			block, first.relativeTo(l.name),
 		)
 	}
 }
@@ -170,41 +176,44 @@ func (b *resourceBlock) String() string {
 		shorten(b.resource.resourceType+":"+b.resource.patternType+":"+b.resource.name))
 }
 
-// compareEntries counts the ACLs that both lists have, and those that only one has.
+// compareEntries counts the distinct ACLs that are in both lists, and those that are in only one list.
 func compareEntries(a, b []Entry) (shared, differing int) {
-	sides := map[acl.Binding]uint8{}
-	for side, entries := range [][]Entry{a, b} {
+	listBits := map[acl.Binding]uint8{}
+	for listIndex, entries := range [][]Entry{a, b} {
 		for _, e := range entries {
-			sides[e.Binding] |= 1 << side
+			listBits[e.Binding] |= 1 << listIndex
 		}
 	}
-	for _, s := range sides {
-		if s == 3 { // in both lists
+	for _, bits := range listBits {
+		if bits == 3 { // both bits are set, so the ACL is in both lists
 			shared++
 		}
 	}
-	return shared, len(sides) - shared
+	return shared, len(listBits) - shared
 }
 
 // maxQuoteBytes is the number of bytes of input text that [shorten] keeps for a message.
 const maxQuoteBytes = 200
 
-// shorten prepares input text for quoting in a message: it removes secrets and truncates the text to [maxQuoteBytes].
+// shorten prepares input text for quoting in a message: it cuts off whatever [secretPattern] recognizes as a secret,
+// and truncates the text to [maxQuoteBytes].
 func shorten(text string) string { return shortenTo(text, maxQuoteBytes) }
 
-// secret matches a password or private key, and all text after it. A command or a properties file that was copied along
-// with the ACLs may contain one.
-var secret = regexp.MustCompile(`(?is)((?:pass|secret|jaas\.config|\buser_)[\w.@-]*\s*=|\.(?:password|secret|jaas\.config)\s*:\s|PRIVATE KEY-----|--(?:password|secret|api-secret)\s).+`)
+// secretPattern matches the start of a password or private key, and all text after it. Such a secret may be in a
+// command or a properties file that was copied along with the ACLs.
+var secretPattern = regexp.MustCompile(`(?is)((?:pass|secret|jaas\.config|\buser_)[\w.@-]*\s*=|\.(?:password|secret|jaas\.config)\s*:\s|PRIVATE KEY-----|--(?:password|secret|api-secret)\s).+`)
 
+// shortenTo is like [shorten], with the given limit in bytes.
 func shortenTo(text string, limit int) string {
-	text = secret.ReplaceAllString(text, "$1…")
+	text = secretPattern.ReplaceAllString(text, "$1…")
 	if len(text) > limit {
 		return strings.ToValidUTF8(text[:limit], "") + "…"
 	}
 	return text
 }
 
-// parseResource parses the line of a listing that names a resource, in the current or the old form.
+// parseResource parses the line of a listing that names a resource, either with ResourcePattern(…) or in the older form
+// of [oldResource]. It returns false if the line is malformed or seems to be two lines joined together.
 func parseResource(line string) (r rawACL, ok bool) {
 	if !strings.Contains(line, "`ResourcePattern(") {
 		m := oldResource.FindStringSubmatch(line)
@@ -223,11 +232,12 @@ func parseResource(line string) (r rawACL, ok bool) {
 	return r, hasStart && hasEnd && hasName && hasPatternType && !linesJoined
 }
 
-// parseEntry parses the line of a listing that has a principal, host, operation and permission, in the current or the
-// old form.
+// parseEntry parses the line of a listing that has a principal, host, operation and permission, either as (principal=…)
+// or in the older form of [oldEntry]. It returns false if the line is malformed or seems to be two lines joined
+// together.
 func parseEntry(text string) (r rawACL, ok bool) {
-	text, current := strings.CutPrefix(text, "(principal=")
-	if !current {
+	text, isCurrentForm := strings.CutPrefix(text, "(principal=")
+	if !isCurrentForm {
 		m := oldEntry.FindStringSubmatch(text)
 		if len(m) == 0 || strings.Contains(m[1], " permission for ") || strings.Contains(m[1], "`") {
 			return rawACL{}, false
@@ -243,6 +253,7 @@ func parseEntry(text string) (r rawACL, ok bool) {
 	return r, hasEnd && hasPermission && hasOperation && hasHost && !linesJoined
 }
 
+// cutLast is like [strings.Cut], but cuts at the last occurrence of the separator.
 func cutLast(text, separator string) (before, after string, ok bool) {
 	i := strings.LastIndex(text, separator)
 	if i < 0 {
@@ -262,7 +273,8 @@ func formatListingEntry(b acl.Binding) string {
 }
 
 // listingLimitation returns the reason why a kafka-acls.sh listing cannot express b, or "" if it can. A listing has no
-// quoting, so the function formats b and checks that it reads back unchanged. It overwrites scratch.
+// quoting, so the function formats b and checks that it reads back unchanged. It resets and reuses the scratch loader
+// for this, which keeps its keyword cache from call to call.
 func listingLimitation(scratch *loader, b acl.Binding) string {
 	*scratch = loader{keywordCache: scratch.keywordCache}
 	scratch.set = NewSet()
@@ -282,7 +294,7 @@ func writeKafkaACLs(w io.Writer, acls []acl.Binding) error {
 		for _, b := range groups[p] {
 			lines = append(lines, "\t"+formatListingEntry(b))
 		}
-		// Flush returns the error
+		// A bufio.Writer keeps a write error, and Flush returns it below.
 		_, _ = out.WriteString(formatListingHeader(p) + "\n " + strings.Join(lines, "\n") + " \n\n")
 	}
 	return out.Flush()

@@ -48,7 +48,7 @@ func formulaWarnings(acls []acl.Binding) []string {
 
 func writeKSM(w io.Writer, acls []acl.Binding) error {
 	out := csv.NewWriter(w)
-	_ = out.Write(ksmColumns()) // out.Error returns the error
+	_ = out.Write(ksmColumns()) // out.Error returns any write error below
 	for _, b := range acls {
 		_ = out.Write(ksmFields(b))
 	}

@@ -27,7 +27,7 @@ func ksmSection(t acl.ResourceType) string {
 func (l *loader) readKSMYAML(text []byte) {
 	y := &yamlReader{loader: l}
 	y.forEachDocument(text, func(root *yaml.Node) {
-		if !l.once("document") {
+		if !l.firstTime("document") {
 			l.reject(root.Line, "a second YAML document: kafka-security-manager reads only one")
 			return
 		}
@@ -40,6 +40,8 @@ func (l *loader) readKSMYAML(text []byte) {
 	})
 }
 
+// readKSMUser reads the ACLs of one user in kafka-security-manager's YAML file. A resource name that ends with "*" is a
+// prefix, except for the wildcard itself.
 func (y *yamlReader) readKSMUser(name string, n *yaml.Node) {
 	label := "user " + strconv.Quote(shorten(name))
 	sections := y.mapping(label, n)
@@ -47,56 +49,58 @@ func (y *yamlReader) readKSMUser(name string, n *yaml.Node) {
 	for _, t := range commonTypes() {
 		resources := y.mapping(ksmSection(t), sections.values[ksmSection(t)])
 		for _, key := range resources.keys {
-			r := rawACL{
+			raw := rawACL{
 				principal:    "User:" + name,
 				resourceType: t.String(),
 				name:         strings.TrimSpace(key.Value),
 				patternType:  "LITERAL",
 			}
-			if prefix, ok := strings.CutSuffix(r.name, "*"); ok && prefix != "" {
-				r.name, r.patternType = prefix, "PREFIXED"
+			if prefix, ok := strings.CutSuffix(raw.name, "*"); ok && prefix != "" {
+				raw.name, raw.patternType = prefix, "PREFIXED"
 			}
-			// kafka-cluster gives the same decisions, and is the only name that Kafka's API accepts
-			if t == acl.Cluster && r.name == acl.AnyName {
-				r.name = acl.ClusterName
+			// For the cluster, read the name "*" as kafka-cluster. That gives the same decisions, and is the only name
+			// that Kafka's API accepts.
+			if t == acl.Cluster && raw.name == acl.AnyName {
+				raw.name = acl.ClusterName
 			}
 			for _, item := range y.list(strconv.Quote(shorten(key.Value)), resources.values[key.Value]) {
-				y.addKSMPermission(item.Line, r, y.text("permission", item, ""))
+				y.addKSMPermission(item.Line, raw, y.text("permission", item, ""))
 			}
 		}
 	}
 }
 
-// addKSMPermission adds the ACLs for one permission of a resource. text is an operation, "operation,permission,host",
-// or one of the shorthands Consume and Produce for a topic. r has the principal and the resource.
-func (l *loader) addKSMPermission(line int, r rawACL, text string) {
-	r.permission, r.host = "ALLOW", acl.AnyHost
+// addKSMPermission adds the ACLs for one permission of a resource, whose principal and resource fields are already set
+// in raw. The text is an operation, "operation,permission,host", or one of the shorthands Consume and Produce for a
+// topic. Produce also adds CREATE on the cluster, once per principal.
+func (l *loader) addKSMPermission(line int, raw rawACL, text string) {
+	raw.permission, raw.host = "ALLOW", acl.AnyHost
 	allow := func(operations ...string) {
 		for _, op := range operations {
-			r.operation = op
-			l.addACL(line, r)
+			raw.operation = op
+			l.addACL(line, raw)
 		}
 	}
-	topic := r.resourceType == acl.Topic.String()
+	isTopic := raw.resourceType == acl.Topic.String()
 	switch parts := strings.Split(text, ","); {
 	case len(parts) == 3:
-		r.operation, r.permission, r.host = parts[0], parts[1], parts[2]
-		l.addACL(line, r)
+		raw.operation, raw.permission, raw.host = parts[0], parts[1], parts[2]
+		l.addACL(line, raw)
 	case len(parts) != 1:
 		l.reject(
 			line,
 			"invalid permission %q: want an operation, or operation,permission,host (example: Read,Deny,10.0.0.1)",
 			shorten(text),
 		)
-	case topic && strings.EqualFold(text, "Consume"):
+	case isTopic && strings.EqualFold(text, "Consume"):
 		allow("READ", "DESCRIBE")
-	case topic && strings.EqualFold(text, "Produce"):
+	case isTopic && strings.EqualFold(text, "Produce"):
 		allow("WRITE", "DESCRIBE", "CREATE")
-		if l.once("produce " + r.principal) {
-			r.resourceType, r.name, r.patternType = acl.Cluster.String(), acl.ClusterName, "LITERAL"
+		if l.firstTime("produce " + raw.principal) {
+			raw.resourceType, raw.name, raw.patternType = acl.Cluster.String(), acl.ClusterName, "LITERAL"
 			allow("CREATE")
 		}
-		if l.once("produce") {
+		if l.firstTime("produce") {
 			l.warn(line,
 				"Produce also allows CREATE on the cluster: kafka-security-manager names that resource *, and it is read as %s", acl.ClusterName)
 		}
@@ -127,6 +131,8 @@ func ksmYAMLLimitation(b acl.Binding) string {
 	return ""
 }
 
+// writeKSMYAML writes the YAML file of kafka-security-manager, with the ACLs grouped by user, resource type and
+// resource.
 func writeKSMYAML(w io.Writer, acls []acl.Binding) error {
 	out := bufio.NewWriter(w)
 	users, byUser := groupBy(acls, func(b acl.Binding) string { return b.Principal })

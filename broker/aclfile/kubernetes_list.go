@@ -13,12 +13,12 @@ import (
 
 const (
 	itemsLine    = "items:\n"
-	maxListItems = MaxACLs // a longer List is parsed as a whole, under the limits for documents
+	maxListItems = MaxACLs // a List with more items is not split, but parsed as a whole under the usual YAML limits
 )
 
-// forEachDocument is like [yamlReader.forEachDocument], but passes a Kubernetes List to f as a series of Lists with one
-// item each, because the tree of a whole List takes many times the size of its text. All items are parsed before the
-// first is passed on, so a file that cannot be split safely is still read as a whole.
+// forEachDocument is like [yamlReader.forEachDocument], but saves memory on a Kubernetes List, whose node tree takes
+// many times the size of its text. It passes the List to f as a series of Lists with one item each, and packs the
+// KafkaUsers that each call of f adds. If the List cannot be split safely, it is passed to f as a whole.
 func (s *strimziReader) forEachDocument(text []byte, f func(root *yaml.Node)) {
 	items := kubernetesItems(text)
 	if items == nil {
@@ -30,10 +30,10 @@ func (s *strimziReader) forEachDocument(text []byte, f func(root *yaml.Node)) {
 		items[i] = nil
 		list := &yaml.Node{Kind: yaml.MappingNode, Line: item.Line}
 		appendField(list, "items", &yaml.Node{Kind: yaml.SequenceNode, Line: item.Line, Content: []*yaml.Node{item}})
-		known := len(s.kafkaUsers.users)
-		s.visits = 0 // the items have no aliases
+		usersBefore := len(s.kafkaUsers.users)
+		s.visits = 0 // the limit on visits guards against aliases, which split items do not have
 		f(list)
-		for _, user := range s.kafkaUsers.users[known:] {
+		for _, user := range s.kafkaUsers.users[usersBefore:] {
 			user.pack()
 		}
 	}
@@ -48,8 +48,9 @@ func kubernetesItems(text []byte) []packedNode {
 	return yamlItems(text)
 }
 
-// findItemsKey returns the key node "items" of a Kubernetes List. It returns nil if list is not a List in block style,
-// or has an unknown or duplicate field, which the regular reader must report.
+// findItemsKey returns the node of the key "items" in a Kubernetes List. It returns nil if the node is not a List in
+// block style. It also returns nil if the List has an unknown or duplicate field, so that the file is read as a whole
+// and the problem is reported.
 func findItemsKey(list *yaml.Node) *yaml.Node {
 	if list == nil || list.Kind != yaml.MappingNode || list.Style != 0 {
 		return nil
@@ -77,16 +78,16 @@ func jsonItems(text []byte) []packedNode {
 	p := jsonParser{lines: &lineCounter{text: text}, offset: bytes.IndexByte(text, '{') + 1, budget: maxYAMLItems}
 	list := &yaml.Node{Kind: yaml.MappingNode}
 	var items []packedNode
-	for p.budget >= 0 && p.more() {
+	for p.budget >= 0 && p.advanceToNext() {
 		key := p.parseValue()
-		p.more() // moves to the value
+		p.advanceToNext() // skip the colon after the key
 		if key.Value != "items" || text[p.offset] != '[' {
 			list.Content = append(list.Content, key, p.parseValue())
 			continue
 		}
 		list.Content = append(list.Content, key, &yaml.Node{Kind: yaml.SequenceNode})
 		p.offset++
-		for p.budget >= 0 && p.more() {
+		for p.budget >= 0 && p.advanceToNext() {
 			items = append(items, pack(p.parseValue(), 0))
 		}
 		p.offset++
@@ -98,7 +99,8 @@ func jsonItems(text []byte) []packedNode {
 }
 
 // yamlItems is [kubernetesItems] for YAML. It cuts the text at lines that look like the start of an item, and lets the
-// parser confirm each cut: a cut inside quotes or brackets leaves a part that is not valid YAML.
+// parser confirm each cut: a cut inside quotes or brackets leaves a part that is not valid YAML. It also parses the
+// text around the items, with an empty list in their place, to confirm that the file is a Kubernetes List.
 func yamlItems(text []byte) []packedNode {
 	head, body, found := bytes.Cut(text, []byte(itemsLine))
 	if !found || len(text) > MaxYAMLBytes {
@@ -131,7 +133,8 @@ func yamlItems(text []byte) []packedNode {
 	return items
 }
 
-// cutItems returns the text of each item of the block sequence that text starts with, and the text after the sequence.
+// cutItems splits text that starts with a YAML block sequence into the text of each item, and the text after the
+// sequence. It returns no items if the text starts with something else, or has more than [maxListItems] items.
 func cutItems(text []byte) (parts [][]byte, tail []byte) {
 	indent := len(text) - len(bytes.TrimLeft(text, " "))
 	dash := []byte(strings.Repeat(" ", indent) + "- ")

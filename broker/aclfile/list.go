@@ -11,15 +11,15 @@ import (
 	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
-// Patterns for the keys of a JSON or YAML list that are not columns. They match keys as [texttable.Key] normalizes
-// them.
+// Patterns for the keys of a JSON or YAML list that do not name a part of an ACL. Except for grantKey, they are matched
+// against keys that [texttable.Key] has normalized.
 var (
 	// itemsKey matches a key that holds a list of ACLs. The ACLs inherit the other fields of the object that has the
 	// list.
 	itemsKey = regexp.MustCompile(`^(acls|aclentries|aclbindings|bindings|data|entries|items|matches|resources|results)$`)
 	// partKey matches a key that holds some of the fields of one ACL, as in Kafka's AclBinding.
 	partKey = regexp.MustCompile(`^(pattern|resource|resourcepattern|entry|accesscontrolentry)$`)
-	// grantKey matches a field of a topic from which a tool may derive ACLs.
+	// grantKey matches a key in a topic's definition from which a tool may derive ACLs, such as "consumers".
 	grantKey = regexp.MustCompile(`(?i)acl|principal|user|owner|consumer|producer|reader|writer|access|permission|role|grant`)
 	// envelopeKey matches a key that holds the metadata of a REST response.
 	envelopeKey = regexp.MustCompile(`^(metadata|meta|links|pagination|paging)$`)
@@ -41,13 +41,15 @@ type listObject struct {
 	fieldList
 
 	items   []*yaml.Node
-	isGroup bool       // the object has a list of ACLs, which may be empty
-	total   *yaml.Node // the field with the number of items on all pages, if any
+	isGroup bool // true if the object contains a list of ACLs, even an empty list
+	// the value of a field such as "total", which counts the items on all pages; nil if there is none
+	total *yaml.Node
 }
 
+// readList reads a JSON or YAML list of ACLs by the names of their fields.
 func (l *loader) readList(text []byte) {
 	reader := &listReader{
-		yamlReader: yamlReader{loader: l, inPieces: true},
+		yamlReader: yamlReader{loader: l, splitLongLists: true},
 		acls:       columnReader{loader: l},
 		layouts:    map[string]*columnLayout{},
 	}
@@ -55,105 +57,112 @@ func (l *loader) readList(text []byte) {
 	reader.acls.finish()
 }
 
-// readItem reads an ACL, a list of ACLs, or an object that has such a list.
+// readItem reads a node that is an ACL, a list of ACLs, or an object that has such a list. The inherited fields come
+// from the enclosing objects, and are added to each ACL.
 func (l *listReader) readItem(n *yaml.Node, inherited fieldList, depth int) {
 	if n = l.visit(n); n == nil {
 		return
 	}
-	o := listObject{fieldList: fieldList{slices.Clip(inherited.names), slices.Clip(inherited.values)}}
-	before := len(l.problems)
+	object := listObject{fieldList: fieldList{slices.Clip(inherited.names), slices.Clip(inherited.values)}}
+	problemsBefore := len(l.problems)
 	switch {
 	case n.Kind == yaml.ScalarNode || depth > maxYAMLDepth:
 		l.reject(n.Line, "want an object with the fields of an ACL, got %q", shorten(n.Value))
 	case n.Kind == yaml.SequenceNode:
-		o.items, o.isGroup = n.Content, true
+		object.items, object.isGroup = n.Content, true
 	default:
-		l.collectFields(&o, n, "")
+		l.collectFields(&object, n, "")
 	}
 	switch {
-	case len(l.problems) > before:
-	// a single ACL may have an empty field such as "data"
-	case !o.isGroup, len(o.items) == 0 && o.has(operationColumn, permissionColumn):
-		l.addRecord(n.Line, o.fieldList)
+	case len(l.problems) > problemsBefore:
+	// The object is a single ACL. That includes an object with an operation or permission whose list, such as a "data"
+	// field, is empty.
+	case !object.isGroup, len(object.items) == 0 && object.hasColumn(operationColumn, permissionColumn):
+		l.addRecord(n.Line, object.fieldList)
 	default:
-		l.readGroup(&o, depth)
+		l.readGroup(&object, depth)
 	}
 }
 
-// has reports whether some field has a definite, not an ambiguous, name of one of the given columns.
-func (f fieldList) has(columns ...column) bool {
+// hasColumn reports whether a field has a definite name of one of the given columns. Ambiguous names do not count.
+func (f fieldList) hasColumn(columns ...column) bool {
 	return slices.ContainsFunc(f.names, func(name string) bool {
 		c, ok := columnByName[texttable.Key(name)]
 		return ok && slices.Contains(columns, c)
 	})
 }
 
-// readGroup reads the items of an object that has a list of ACLs. They inherit the object's fields.
-func (l *listReader) readGroup(o *listObject, depth int) {
-	if o.total != nil {
-		if total, err := strconv.Atoi(o.total.Value); err == nil && total > len(o.items) {
-			l.rejectPage(o.total.Line, "the total is "+o.total.Value)
+// readGroup reads the items of an object that has a list of ACLs. The items inherit the object's fields. It rejects the
+// file if the object states a total that exceeds its number of items, because it is then one page of a longer response.
+func (l *listReader) readGroup(object *listObject, depth int) {
+	if object.total != nil {
+		if total, err := strconv.Atoi(object.total.Value); err == nil && total > len(object.items) {
+			l.rejectPage(object.total.Line, "the total is "+object.total.Value)
 		}
 	}
 	// In an object with a list of ACLs, "name" is a resource name only if the object also has a resource type.
-	if !o.has(typeColumn) {
-		o.names = slices.Clone(o.names)
-		for i, name := range o.names {
+	// Otherwise rename the field, so that the items do not take it for their resource name.
+	if !object.hasColumn(typeColumn) {
+		object.names = slices.Clone(object.names)
+		for i, name := range object.names {
 			if texttable.Key(name) == "name" {
-				o.names[i] = "name of the list"
+				object.names[i] = "name of the list"
 			}
 		}
 	}
-	for _, item := range o.items {
-		l.readItem(item, o.fieldList, depth+1)
+	for _, item := range object.items {
+		l.readItem(item, object.fieldList, depth+1)
 	}
 }
 
+// addRecord adds the ACLs of one object. The layout is computed once for each distinct list of field names, so invalid
+// names are reported only once.
 func (l *listReader) addRecord(line int, f fieldList) {
 	key := strings.Join(f.names, "\x00")
-	c, ok := l.layouts[key]
+	layout, ok := l.layouts[key]
 	if !ok {
-		c = l.acls.readLayout(line, f.names)
-		l.layouts[key] = c
+		layout = l.acls.readLayout(line, f.names)
+		l.layouts[key] = layout
 	}
-	if c != nil {
-		l.acls.addRecord(line, c, f.values)
+	if layout != nil {
+		l.acls.addRecord(line, layout, f.values)
 	}
 }
 
-// collectFields adds the members of n to o. part is the key under which n is nested, if that key matches [partKey], and
-// "" otherwise.
-func (l *listReader) collectFields(o *listObject, n *yaml.Node, part string) {
-	m := l.mapping("ACL", n)
-	o.names, o.values = slices.Grow(o.names, len(m.keys)), slices.Grow(o.values, len(m.keys))
-	for _, name := range m.keys {
-		key, value := texttable.Key(name.Value), m.values[name.Value]
+// collectFields sorts the members of the mapping n into the object: a list of ACLs goes to its items, and an ordinary
+// value to its fields. Pagination fields are only checked, and a nested part of an ACL, such as "pattern", is
+// flattened. The parentKey parameter is the key of that nested part in the recursive call, and "" otherwise.
+func (l *listReader) collectFields(object *listObject, n *yaml.Node, parentKey string) {
+	members := l.mapping("ACL", n)
+	object.names, object.values = slices.Grow(object.names, len(members.keys)), slices.Grow(object.values, len(members.keys))
+	for _, name := range members.keys {
+		key, value := texttable.Key(name.Value), members.values[name.Value]
 		switch {
-		case l.checkPagingField(o, key, value):
-		case key == "topics" && m.values["acls"] != nil && l.find(value, func(key string, _ *yaml.Node) bool {
+		case l.checkPagingField(object, key, value):
+		case key == "topics" && members.values["acls"] != nil && l.find(value, func(key string, _ *yaml.Node) bool {
 			return grantKey.MatchString(key)
 		}) == nil:
 			l.warn(name.Line, "the topics beside the list of ACLs are left out")
 		case (value.Kind == yaml.SequenceNode || isNull(value)) && itemsKey.MatchString(key):
-			o.items, o.isGroup = slices.Concat(o.items, value.Content), true
+			object.items, object.isGroup = slices.Concat(object.items, value.Content), true
 		case value.Kind == yaml.MappingNode && envelopeKey.MatchString(key):
 			envelope := l.mapping(key, value)
 			for _, k := range envelope.keys {
-				l.checkPagingField(o, texttable.Key(k.Value), envelope.values[k.Value])
+				l.checkPagingField(object, texttable.Key(k.Value), envelope.values[k.Value])
 			}
-		case value.Kind == yaml.MappingNode && part == "" && partKey.MatchString(key):
-			l.collectFields(o, value, key)
-		case strings.HasPrefix(part, "resource") && (key == "name" || key == "type"):
-			l.addField(o, "resource "+key, value)
+		case value.Kind == yaml.MappingNode && parentKey == "" && partKey.MatchString(key):
+			l.collectFields(object, value, key)
+		case strings.HasPrefix(parentKey, "resource") && (key == "name" || key == "type"):
+			l.addField(object, "resource "+key, value)
 		default:
-			l.addField(o, name.Value, value)
+			l.addField(object, name.Value, value)
 		}
 	}
 }
 
-// addField adds a field to o. It joins a list of operations with commas, and rejects any other nested value that is not
-// empty.
-func (l *listReader) addField(o *listObject, name string, value *yaml.Node) {
+// addField adds a field to the object. It joins a list of operations with commas, and rejects the file for any other
+// nested value that is not empty.
+func (l *listReader) addField(object *listObject, name string, value *yaml.Node) {
 	var texts []string
 	switch {
 	case value.Kind == yaml.ScalarNode:
@@ -166,20 +175,20 @@ func (l *listReader) addField(o *listObject, name string, value *yaml.Node) {
 		l.rejectWithAdvice(value.Line,
 			"the field %q is not part of a flat list of ACLs: if it grants no access, delete it in a copy of the file. %s", shorten(name), adviceDerivedACLs)
 	}
-	o.names, o.values = append(o.names, name), append(o.values, strings.Join(texts, ","))
+	object.names, object.values = append(object.names, name), append(object.values, strings.Join(texts, ","))
 }
 
 // checkPagingField reports whether a field belongs to the pagination of a response. It rejects the file if the field
-// shows that there are other pages. It stores a total in o, for readGroup to check.
-func (l *listReader) checkPagingField(o *listObject, key string, value *yaml.Node) bool {
-	unset := len(value.Content) == 0 && (isNull(value) || value.Value == "" || value.Value == "false" ||
+// shows that there are other pages. It stores a total number of items in the object, for readGroup to check.
+func (l *listReader) checkPagingField(object *listObject, key string, value *yaml.Node) bool {
+	isOnlyPage := len(value.Content) == 0 && (isNull(value) || value.Value == "" || value.Value == "false" ||
 		value.Value == "0")
 	switch key {
 	case "total", "totalsize", "totalcount", "totalelements", "totalitems", "count":
-		o.total = value
+		object.total = value
 		return true
 	case "page", "pagenumber", "pages", "pagecount", "totalpages":
-		unset = unset || value.Value == "1"
+		isOnlyPage = isOnlyPage || value.Value == "1"
 	case "offset", "hasmore", "hasnext", "truncated", "istruncated", "cursor", "continue",
 		"continuationtoken", "pagetoken":
 	default:
@@ -187,12 +196,13 @@ func (l *listReader) checkPagingField(o *listObject, key string, value *yaml.Nod
 			return false
 		}
 	}
-	if !unset {
+	if !isOnlyPage {
 		l.rejectPage(value.Line, shorten(key)+" is set")
 	}
 	return true
 }
 
+// rejectPage rejects the file because it is one page of a longer response. The evidence is quoted in the message.
 func (l *listReader) rejectPage(line int, evidence string) {
 	l.rejectWithAdvice(
 		line, "this is one page of a longer response (%s): join the items of all pages into one list, or %s", evidence,

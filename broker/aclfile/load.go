@@ -21,7 +21,8 @@ const (
 // The maximum numbers of messages that are listed for one file.
 const (
 	maxProblems = 100
-	// for a file in which no ACL was recognized, and for the unrecognized lines of a listing
+	// maxUnrecognizedProblems replaces maxProblems for a file in which no ACL was recognized. It also limits the
+	// reports of unrecognized lines in a kafka-acls.sh listing.
 	maxUnrecognizedProblems = 10
 	maxWarnings             = 10
 )
@@ -51,26 +52,28 @@ type File struct {
 
 // loader collects the ACLs, warnings and problems of one file while it is read.
 type loader struct {
-	name            string
-	set             *Set
-	inSet           bool // the file is loaded through [Set.Load], so there may be others
+	name string
+	set  *Set
+	// true if the file is loaded through [Set.Load], which omits warnings that depend on other files
+	inSet           bool
 	entries         []Entry
-	partialWarnings []string // warnings that permissions may be missing
-	warnings        []string // the other warnings
-	// seenKeys holds the keys that were passed to once.
+	partialWarnings []string // the warnings that permissions may be missing; any of them sets [File.Partial]
+	warnings        []string // all warnings that are not in partialWarnings
+	// seenKeys holds the keys that were passed to [loader.firstTime].
 	seenKeys     map[string]bool
 	problems     []error
-	hasAdvice    bool  // some problem already tells the user what to do
-	fatal        error // set when a limit is exceeded
+	hasAdvice    bool  // true if a problem already includes advice, so that the error omits the generic advice
+	fatal        error // the error for an exceeded limit; it stops reading, and replaces all other problems
 	keywordCache map[rawACL]acl.Binding
 
 	kafkaUsers *KafkaUsers
 
-	skipped, firstSkipped int // the number of skipped lines without ACLs, and the first such line
-	continuationLine      int // the number of the line that continues a command after a backslash
+	// the number of lines that were skipped as noise, titles or comments, and the line number of the first
+	skipped, firstSkipped int
+	continuationLine      int // the line number after a command line that ends with a backslash
 }
 
-// Load reads a whole ACL file, or rejects it. If format is empty, it is detected from the name and the content. The
+// Load reads a whole ACL file, or rejects it. If the format is empty, it is detected from the name and the content. The
 // error lists up to 100 problems, most in the form "name:line: text".
 func Load(r io.Reader, name string, format Format) (*File, error) {
 	return (&loader{name: name, set: NewSet()}).loadFile(r, format)
@@ -81,9 +84,9 @@ func (l *loader) loadFile(r io.Reader, format Format) (*File, error) {
 	if err := l.load(r, format); err != nil {
 		return nil, err
 	}
-	warnings := append(l.partialWarnings, l.warnings...) //nolint:gocritic // l is not used again
-	if more := len(warnings) - maxWarnings; more > 0 {
-		warnings = append(warnings[:maxWarnings], fmt.Sprintf("%s: %d more warnings are not shown", l.name, more))
+	warnings := append(l.partialWarnings, l.warnings...) //nolint:gocritic // appendAssign: overwriting the array of partialWarnings is harmless, as only its length is used later
+	if hiddenCount := len(warnings) - maxWarnings; hiddenCount > 0 {
+		warnings = append(warnings[:maxWarnings], fmt.Sprintf("%s: %d more warnings are not shown", l.name, hiddenCount))
 	}
 	if l.skipped > 0 {
 		warnings = append(warnings,
@@ -117,14 +120,15 @@ func Read(r io.Reader, name string, f Format) ([]Entry, error) {
 	return l.entries, nil
 }
 
-// load reads the text, detects the format if f is empty, and runs the reader for the format.
-func (l *loader) load(r io.Reader, f Format) error {
+// load reads the text, removes the noise around it, detects the format if none is given, and runs the reader for the
+// format. It stores the ACLs and warnings in l, and returns an error if the file is rejected.
+func (l *loader) load(r io.Reader, format Format) error {
 	name := l.name
 	text, err := texttable.ReadText(r, name, MaxBytes)
 	if err != nil {
 		return err
 	}
-	// the usual error messages would quote lines of the key
+	// Reject a PEM file here, because the errors of the format readers would quote lines of a private key.
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("-----BEGIN ")) {
 		return fmt.Errorf("%s: this is a PEM key or certificate, not an ACL file", name)
 	}
@@ -133,15 +137,15 @@ func (l *loader) load(r io.Reader, f Format) error {
 	if empty && l.skipped > 0 {
 		return fmt.Errorf("%s: the file has only commands and log messages, and no ACLs: %s", name, adviceSaveListing)
 	}
-	if f == "" {
+	if format == "" {
 		if empty {
 			return nil
 		}
-		if f, err = Detect(name, text); err != nil {
+		if format, err = Detect(name, text); err != nil {
 			return err
 		}
 	}
-	switch f {
+	switch format {
 	case KafkaACLs:
 		l.readKafkaACLs(string(text))
 	case Strimzi:
@@ -155,10 +159,10 @@ func (l *loader) load(r io.Reader, f Format) error {
 	case JSONLines, List:
 		l.readList(text)
 	default:
-		_, err = ParseInputFormat(string(f))
+		_, err = ParseInputFormat(string(format))
 		return err
 	}
-	return l.err(f)
+	return l.err(format)
 }
 
 // stopped reports whether reading should stop, because a limit was exceeded or there are too many problems.
@@ -182,8 +186,9 @@ func (l *loader) rejectWithAdvice(line int, format string, args ...any) {
 	l.reject(line, format, args...)
 }
 
-// once reports whether this is the first call with the given key for this file.
-func (l *loader) once(key string) bool {
+// firstTime records a key, and reports whether it is new for this file. Callers use it to give a warning, or do
+// something else, only once per file.
+func (l *loader) firstTime(key string) bool {
 	if l.seenKeys[key] {
 		return false
 	}
@@ -203,7 +208,8 @@ func (l *loader) warnPartial(line int, format string, args ...any) {
 	l.partialWarnings = append(l.partialWarnings, l.formatAtLine(line, format, args...))
 }
 
-// err returns the error for the recorded problems, or nil if there are none. f is the format that the file was read as.
+// err returns the error for an exceeded limit or for the recorded problems, or nil if there is neither. If no ACL was
+// read and no problem has advice, the error ends with a hint that names f, the format that the file was read as.
 func (l *loader) err(f Format) error {
 	if l.fatal != nil || len(l.problems) == 0 {
 		return l.fatal

@@ -13,6 +13,7 @@ type nameList struct {
 	secondLine int // the line on which the second name first appears
 }
 
+// add records a name, unless it is empty or already recorded. The line is kept only for the second distinct name.
 func (n *nameList) add(line int, name string) {
 	const maxNames = 10
 	switch {

@@ -15,8 +15,9 @@ var (
 	logLine     = regexp.MustCompile(`^(\[?(\d{4}-\d\d-\d\d[ T])?\d\d:\d\d:\d\d\S*\s+(\[[^]]*\]\s+)?|\[[^]]*\] )\[?(TRACE|DEBUG|INFO|WARN|WARNING)\b` +
 		`|^(SLF4J(\(.\))?: |log4j:WARN |WARNING: |Warning: |(NOTE: )?Picked up \w+: |(OpenJDK|Java HotSpot).* warning: |\[[\d.]+s\]\[(warning|info))` +
 		`|^(Default(ed|ing) container |Use 'kubectl describe |Unable to use a TTY |If you don't see a command prompt|pod "[^"]+" deleted)` +
-		"|^```\\w*$" + // a Markdown fence
-		`|^([a-z]+(\.[a-z0-9]+)+ =( |$)|\(org\.apache\.kafka\.[\w.]+\)$)`) // the client's logged configuration
+		"|^```\\w*$" + // a Markdown code fence
+		// a line of the configuration that a Kafka client logs when it starts
+		`|^([a-z]+(\.[a-z0-9]+)+ =( |$)|\(org\.apache\.kafka\.[\w.]+\)$)`)
 
 	aclText         = regexp.MustCompile("(?i)(^|[^\\w-])(allow|deny)($|[^\\w-])|\\(principal=|for resource `")
 	suspiciousTitle = regexp.MustCompile(`(?i)\b(errors?|failed|unable|delet\w+|remov\w+|truncated|are you sure|page \d+|showing \d+)\b|Exception`)
@@ -32,7 +33,7 @@ func hasACL(line string) bool { return aclText.MatchString(line) }
 // isNoise reports whether a line is a shell prompt or command, or a message other than an error from a logger, the JVM
 // or kubectl. A line that seems to contain an ACL is not noise, so that no ACL is skipped.
 func isNoise(line string) bool {
-	command, _, _ := strings.Cut(line, "| grep ") // grep's pattern may be DENY, which would look like an ACL
+	command, _, _ := strings.Cut(line, "| grep ") // ignore grep's pattern: in "| grep DENY" it would look like an ACL
 	return isCommand(line) && !hasACL(command) && !strings.Contains(line, "(principal=") ||
 		logLine.MatchString(line) && !hasACL(line)
 }
@@ -40,7 +41,8 @@ func isNoise(line string) bool {
 func isCommand(line string) bool { return prompt.MatchString(line) || listCommand.MatchString(line) }
 
 // skipNoise reports whether a trimmed line is noise or continues a command, and if so counts it as skipped. It also
-// inspects commands: it rejects the output of one that deletes ACLs, and warns about one that may print only some ACLs.
+// inspects commands. It rejects the file if a command deletes ACLs, and warns if a command may print only some ACLs or
+// names different bootstrap servers than an earlier command.
 func (l *loader) skipNoise(line int, text string) bool {
 	continued := l.continuationLine == line && !hasACL(text)
 	if !continued && !isNoise(text) {
@@ -58,20 +60,21 @@ func (l *loader) skipNoise(line int, text string) bool {
 	case removeCommand.MatchString(text):
 		l.rejectWithAdvice(line, "this command deletes ACLs, so its output is not a list of the cluster's ACLs: %s",
 			adviceSaveListing)
-	case (addCommand.MatchString(text) || filterOption.MatchString(" "+text)) && l.once("filtered"):
+	case (addCommand.MatchString(text) || filterOption.MatchString(" "+text)) && l.firstTime("filtered"):
 		l.warnPartial(line, "this command may print only some ACLs: to read all, %s", adviceSaveListing)
 	}
 	return true
 }
 
-// checkBootstrapServers warns if a command names other bootstrap servers than the first command in the set did.
+// checkBootstrapServers records the first bootstrap servers that a command in the [Set] names, and warns if a later
+// command names different servers.
 func (l *loader) checkBootstrapServers(line int, command string) {
 	m := bootstrapOption.FindStringSubmatch(command)
 	switch {
 	case m == nil:
 	case l.set.bootstrapServers == "":
 		l.set.bootstrapServers = m[1]
-	case l.set.bootstrapServers != m[1] && l.once("clusters"):
+	case l.set.bootstrapServers != m[1] && l.firstTime("clusters"):
 		l.warnPartial(
 			line, "the commands name %q and %q: if these are two clusters, their ACLs are merged; keep those of one",
 			shorten(l.set.bootstrapServers), shorten(m[1]),
@@ -79,6 +82,7 @@ func (l *loader) checkBootstrapServers(line int, command string) {
 	}
 }
 
+// countSkipped counts a skipped line, and keeps the lowest line number for the warning about skipped lines.
 func (l *loader) countSkipped(line int) {
 	l.skipped++
 	if l.skipped == 1 || line < l.firstSkipped {
@@ -86,8 +90,8 @@ func (l *loader) countSkipped(line int) {
 	}
 }
 
-// trimNoise removes the noise before and after a tool's output. It replaces leading lines with empty ones, to keep the
-// line numbers.
+// trimNoise removes the noise before and after a tool's output, and passes each removed line through skipNoise. It
+// replaces leading lines with empty lines, to keep the line numbers.
 func (l *loader) trimNoise(text []byte) []byte {
 	linesAbove, start := 0, 0
 	for line := range bytes.Lines(text) {
@@ -101,10 +105,10 @@ func (l *loader) trimNoise(text []byte) []byte {
 		text = append(bytes.Repeat([]byte("\n"), linesAbove), text[start:]...)
 	}
 	end := len(text)
-	for number := 1 + bytes.Count(text, []byte("\n")); number > linesAbove; number-- {
+	for lineNumber := 1 + bytes.Count(text, []byte("\n")); lineNumber > linesAbove; lineNumber-- {
 		start = bytes.LastIndexByte(text[:end], '\n') + 1
 		line := bytes.TrimRight(text[start:end], " \t") // keep the indentation, because an indented line may be YAML
-		if len(line) > 0 && (len(line) > maxNoiseLineBytes || line[0] == ' ' || !l.skipNoise(number, string(line))) {
+		if len(line) > 0 && (len(line) > maxNoiseLineBytes || line[0] == ' ' || !l.skipNoise(lineNumber, string(line))) {
 			break
 		}
 		text, end = text[:start], max(start-1, 0)

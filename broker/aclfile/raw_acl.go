@@ -37,8 +37,8 @@ func (r rawACL) parse() (acl.Binding, []error) {
 	return b, validateACL(b)
 }
 
-// validateACL returns an error if no cluster would have accepted b. It does not check CIDR hosts: older clusters
-// accepted any host, so even an invalid range may exist.
+// validateACL returns an error if no cluster would have accepted b, as a list with one element, or else nil. It does
+// not check CIDR hosts: older clusters accepted any host, so even an invalid range may exist.
 func validateACL(b acl.Binding) []error {
 	if acl.IsCIDR(b.Host) {
 		b.Host = acl.AnyHost
@@ -72,7 +72,8 @@ func (l *loader) parseACL(r rawACL) (acl.Binding, []error) {
 	return b, problems
 }
 
-// addACL parses an ACL and appends it to the entries, or rejects the file if the ACL is invalid.
+// addACL parses an ACL and appends it to the entries. It rejects the file if the ACL is invalid or would exceed
+// [MaxACLs], and warns about a value that looks like a template placeholder.
 func (l *loader) addACL(line int, r rawACL) {
 	if len(l.entries) == MaxACLs && l.fatal == nil {
 		l.fatal = errors.New(l.formatAtLine(line, "the file has more than the limit of %d ACLs: %s",
@@ -90,7 +91,7 @@ func (l *loader) addACL(line int, r rawACL) {
 	}
 	l.entries = append(l.entries, Entry{b, line})
 	for _, text := range []string{b.Name, b.Principal, b.Host} {
-		if (strings.Contains(text, "{{") || strings.Contains(text, "${")) && l.once("placeholder") {
+		if (strings.Contains(text, "{{") || strings.Contains(text, "${")) && l.firstTime("placeholder") {
 			l.warn(line, "%q looks like a placeholder and is read literally: render the template first", shorten(text))
 		}
 	}

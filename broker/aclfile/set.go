@@ -16,40 +16,45 @@ type Set struct {
 	// kind.
 	Visit func(resource *yaml.Node)
 
-	labels, namespaces nameList // of the KafkaUsers that have ACLs
-	// the first KafkaUser with ACLs, and the first such user without a cluster label
+	clusterLabels, namespaces nameList // the cluster labels and namespaces of the KafkaUsers that have ACLs
+	// firstUser is the location of the first KafkaUser with ACLs, and firstUnlabelled that of the first such user
+	// without a cluster label.
 	firstUser, firstUnlabelled location
 	columnClusters             nameList // the clusters named in tables and lists
 	stateClusters              nameList // the clusters of Terraform's confluent_kafka_acl resources
-	withHost, withoutHost      location // a table header or list object with a host, and one without
-	users                      map[userKey]definition
-	listed                     map[listingKey]definition
-	bootstrapServers           string // the bootstrap servers of the first command
+	// the locations of a table header or list object with a host column, and of one without
+	withHost, withoutHost location
+	users                 map[userKey]definition
+	listedResources       map[listingKey]definition
+	bootstrapServers      string // the first bootstrap servers that a copied command named
 }
 
 // NewSet returns an empty set.
-func NewSet() *Set { return &Set{users: map[userKey]definition{}, listed: map[listingKey]definition{}} }
+func NewSet() *Set {
+	return &Set{users: map[userKey]definition{}, listedResources: map[listingKey]definition{}}
+}
 
 // Load loads the next file of the set, as the function [Load] does. It omits two warnings that depend on the other
 // files, and leaves them to the caller: that the file has no ACLs, and that the superUsers of a Strimzi Kafka resource
 // are not read.
 func (s *Set) Load(r io.Reader, name string, format Format) (*File, error) {
-	before := *s
+	saved := *s
 	file, err := (&loader{name: name, set: s, inSet: true}).loadFile(r, format)
 	if err != nil {
-		*s = before
+		*s = saved
 		maps.DeleteFunc(s.users, func(_ userKey, d definition) bool { return d.file == name })
-		maps.DeleteFunc(s.listed, func(_ listingKey, d definition) bool { return d.file == name })
+		maps.DeleteFunc(s.listedResources, func(_ listingKey, d definition) bool { return d.file == name })
 	}
 	return file, err
 }
 
-// StrimziCluster returns the name of the Kafka resource that the KafkaUsers belong to, or "".
+// StrimziCluster returns the name of the Kafka resource that the KafkaUsers with ACLs belong to, according to their
+// label strimzi.io/cluster. It returns "" if none of them has that label.
 func (s *Set) StrimziCluster() string {
-	if len(s.labels.names) == 0 {
+	if len(s.clusterLabels.names) == 0 {
 		return ""
 	}
-	return s.labels.names[0]
+	return s.clusterLabels.names[0]
 }
 
 // definition holds the location and the ACLs of a KafkaUser, or of a resource in a listing.

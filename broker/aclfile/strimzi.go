@@ -23,20 +23,22 @@ type strimziReader struct{ yamlReader }
 
 type userKey struct{ namespace, cluster, name string }
 
+// readStrimzi reads a file of KafkaUser resources. It then checks that the users with ACLs, including those of earlier
+// files in the [Set], belong to one cluster and one namespace, and warns if only some have a cluster label.
 func (l *loader) readStrimzi(text []byte) {
 	s := &strimziReader{yamlReader: yamlReader{loader: l}}
 	l.kafkaUsers = &KafkaUsers{}
 	s.forEachDocument(text, func(root *yaml.Node) { s.readResource(root, 0) })
 	switch {
-	case s.set.labels.hasSeveral():
+	case s.set.clusterLabels.hasSeveral():
 		l.rejectWithAdvice(
-			s.set.labels.secondLine, "the KafkaUsers belong to several Kafka clusters: %s (the first user is %s). %s",
-			&s.set.labels, s.set.firstUser.relativeTo(l.name), adviceSelectCluster,
+			s.set.clusterLabels.secondLine, "the KafkaUsers belong to several Kafka clusters: %s (the first user is %s). %s",
+			&s.set.clusterLabels, s.set.firstUser.relativeTo(l.name), adviceSelectCluster,
 		)
 	case s.set.namespaces.hasSeveral():
 		l.rejectWithAdvice(s.set.namespaces.secondLine,
 			"the KafkaUsers are in several namespaces, and a User Operator watches only one: %s (the first user is %s). %s", &s.set.namespaces, s.set.firstUser.relativeTo(l.name), adviceSelectCluster)
-	case s.set.firstUnlabelled.line > 0 && len(s.set.labels.names) > 0:
+	case s.set.firstUnlabelled.line > 0 && len(s.set.clusterLabels.names) > 0:
 		l.warnings = append(l.warnings,
 			fmt.Sprintf("%s: a KafkaUser has no label %s, unlike others: its ACLs are read, but Strimzi ignores it",
 				s.set.firstUnlabelled, clusterLabel))
@@ -44,7 +46,8 @@ func (l *loader) readStrimzi(text []byte) {
 	}
 }
 
-// readResource reads one Kubernetes resource, or each item of a List.
+// readResource reads one Kubernetes resource, or each item of a List. It also passes each resource other than a List to
+// [Set.Visit].
 func (s *strimziReader) readResource(n *yaml.Node, depth int) {
 	if n = s.visit(n); isNull(n) {
 		return
@@ -74,23 +77,24 @@ func (s *strimziReader) readResource(n *yaml.Node, depth int) {
 }
 
 // checkOtherKind handles a resource that is not a KafkaUser. It rejects the file if the resource has or may have ACLs.
-// Otherwise it skips the resource, with a warning if it has superUsers or belongs to an unfamiliar API group.
+// Otherwise it skips the resource, with a warning if it has superUsers or belongs to an unfamiliar API group. It
+// records the location of the file's first such resource, because an export would lose it.
 func (s *strimziReader) checkOtherKind(n *yaml.Node, kind string, fields mapping) {
-	if s.once("other kinds") {
+	if s.firstTime("other kinds") {
 		s.kafkaUsers.otherResources = append(s.kafkaUsers.otherResources, location{s.name, n.Line})
 	}
-	lower := strings.ToLower(strings.TrimSpace(kind))
+	lowerKind := strings.ToLower(strings.TrimSpace(kind))
 	group, _, hasGroup := strings.Cut(s.text("apiVersion", fields.values["apiVersion"], ""), "/")
 	knownGroup := !hasGroup || !strings.Contains(group, ".") || strings.HasSuffix(group, ".k8s.io") ||
 		strings.HasSuffix(group, ".strimzi.io")
-	kindNamesACLs := strings.HasSuffix(lower, "acl") || strings.Contains(lower, "accesscontrol") ||
-		strings.HasPrefix(lower, "kafkaprincipal")
+	kindNamesACLs := strings.HasSuffix(lowerKind, "acl") || strings.Contains(lowerKind, "accesscontrol") ||
+		strings.HasPrefix(lowerKind, "kafkaprincipal")
 	switch {
 	case kind == "CustomResourceDefinition": // Strimzi's CRDs describe ACL fields, but hold no ACLs
-	case strings.HasPrefix(lower, "kafkauser"):
+	case strings.HasPrefix(lowerKind, "kafkauser"):
 		s.rejectWithAdvice(n.Line, "unknown kind %q, whose ACLs would be left out: write KafkaUser", shorten(kind))
 	case kindNamesACLs || s.findACLs(n, true) != nil:
-		if s.once("kind " + kind) {
+		if s.firstTime("kind " + kind) {
 			s.rejectWithAdvice(
 				n.Line, "the ACLs in resources of kind %q cannot be read (supported: Strimzi's KafkaUser): %s",
 				shorten(kind), adviceSaveListing,
@@ -103,27 +107,28 @@ func (s *strimziReader) checkOtherKind(n *yaml.Node, kind string, fields mapping
 		}); found != nil && !s.inSet {
 			s.warn(found.Line, "superUsers are not ACLs and are not read: set super.users in the broker properties")
 		}
-	case !knownGroup && s.once("kind "+kind):
+	case !knownGroup && s.firstTime("kind "+kind):
 		s.warn(n.Line, "resources of kind %q (%q) are left out: only KafkaUser resources are read",
 			shorten(kind), shorten(group))
 	}
 }
 
-// findACLs returns a key below n that holds a list of ACLs, or nil. If embedded is true, it also finds a pattern type
-// field, and a KafkaUser inside a string, such as in a ConfigMap.
-func (s *strimziReader) findACLs(n *yaml.Node, embedded bool) *yaml.Node {
+// findACLs returns the first key below n that is named "acls" or "acl" and holds a non-empty list, or nil. If
+// includeEmbedded is true, it also finds a key that names a pattern type, and a key whose string value contains a
+// KafkaUser, as in a ConfigMap.
+func (s *strimziReader) findACLs(n *yaml.Node, includeEmbedded bool) *yaml.Node {
 	return s.find(n, func(key string, value *yaml.Node) bool {
 		if value.Kind == yaml.SequenceNode {
 			return len(value.Content) > 0 && (strings.EqualFold(key, "acls") || strings.EqualFold(key, "acl"))
 		}
-		// monitoring configs name the kind too, but have no authorization
+		// Require the word "authorization" too, because monitoring configs also mention the kind KafkaUser.
 		hasUser := strings.Contains(value.Value, "kind: KafkaUser\n") && strings.Contains(value.Value, "authorization")
-		return embedded && (columnByName[texttable.Key(key)] == patternColumn || hasUser)
+		return includeEmbedded && (columnByName[texttable.Key(key)] == patternColumn || hasUser)
 	})
 }
 
-// checkFields checks the keys of m against the known names. It rejects an unknown field that could contain ACLs, and
-// warns about one with a scalar value.
+// checkFields checks the keys of m against the known names. An unknown field that holds a list or a mapping could
+// contain ACLs, so it rejects the file. An unknown field with a scalar value gets only a warning.
 func (s *strimziReader) checkFields(label string, m mapping, names ...string) {
 	nested := mapping{}
 	for _, key := range m.keys {
@@ -131,13 +136,15 @@ func (s *strimziReader) checkFields(label string, m mapping, names ...string) {
 		case slices.Contains(names, key.Value):
 		case m.values[key.Value].Kind != yaml.ScalarNode:
 			nested.keys = append(nested.keys, key)
-		case s.once(label + "." + key.Value):
+		case s.firstTime(label + "." + key.Value):
 			s.warn(key.Line, "%s: the unknown field %q is ignored", label, shorten(key.Value))
 		}
 	}
 	s.rejectUnknownKeys(label, nested, names...)
 }
 
+// readUser reads one KafkaUser. It adds the user's ACLs to the entries, keeps its other fields for a later export, and
+// records it in the [Set].
 func (s *strimziReader) readUser(line int, fields mapping) {
 	s.checkFields("KafkaUser", fields, "apiVersion", "kind", "metadata", "spec", "status")
 	metadata := s.mapping("metadata", fields.values["metadata"])
@@ -171,8 +178,8 @@ func (s *strimziReader) readUser(line int, fields mapping) {
 	s.recordUser(key, definition{location{s.name, line}, slices.Clone(s.entries[firstEntry:])})
 }
 
-// recordUser records a user's definition, cluster and namespace in the set. It rejects a second definition with
-// different ACLs, because applying it would replace the ACLs of the first.
+// recordUser records a user's definition in the [Set] and, if the user has ACLs, also its cluster and namespace. It
+// rejects a second definition with different ACLs, because applying it would replace the ACLs of the first.
 func (s *strimziReader) recordUser(key userKey, user definition) {
 	if first, seen := s.set.users[key]; seen {
 		if _, differing := compareEntries(first.entries, user.entries); differing > 0 {
@@ -188,15 +195,15 @@ func (s *strimziReader) recordUser(key userKey, user definition) {
 		return
 	}
 	s.set.firstUser = cmp.Or(s.set.firstUser, user.location)
-	s.set.labels.add(user.line, key.cluster)
+	s.set.clusterLabels.add(user.line, key.cluster)
 	s.set.namespaces.add(user.line, key.namespace)
 	if key.cluster == "" && s.set.firstUnlabelled.line == 0 {
 		s.set.firstUnlabelled = user.location
 	}
 }
 
-// principal returns User:CN=name for a user that authenticates with a certificate, and User:name otherwise
-// (KafkaUserModel.getUserName).
+// principal returns User:CN=name for a user that authenticates with a certificate, and User:name otherwise (Strimzi's
+// KafkaUserModel.getUserName). It rejects the file if the authentication type is unknown.
 func (s *strimziReader) principal(name string, authentication *yaml.Node) string {
 	if isNull(authentication) {
 		return "User:" + name
@@ -212,6 +219,8 @@ func (s *strimziReader) principal(name string, authentication *yaml.Node) string
 	return "User:" + name
 }
 
+// readAuthorization adds the ACLs in a KafkaUser's spec.authorization, which may be absent. It rejects the file unless
+// the type is "simple".
 func (s *strimziReader) readAuthorization(principal string, n *yaml.Node) {
 	if isNull(n) {
 		return
@@ -237,7 +246,7 @@ func (s *strimziReader) readRule(principal string, n *yaml.Node) {
 	}
 	resource := s.mapping("resource", fields.values["resource"])
 	s.rejectUnknownKeys("resource", resource, "type", "name", "patternType")
-	r := rawACL{
+	raw := rawACL{
 		principal:    principal,
 		host:         s.text("acl: host", fields.values["host"], acl.AnyHost),
 		permission:   s.text("acl: type", fields.values["type"], "allow"),
@@ -245,11 +254,11 @@ func (s *strimziReader) readRule(principal string, n *yaml.Node) {
 		name:         s.text("resource: name", resource.values["name"], ""),
 		patternType:  s.text("resource: patternType", resource.values["patternType"], "literal"),
 	}
-	if strings.EqualFold(r.resourceType, "cluster") { // Strimzi ignores the name and pattern type of a cluster
-		r.name, r.patternType = acl.ClusterName, "literal"
+	if strings.EqualFold(raw.resourceType, "cluster") { // Strimzi ignores the name and pattern type of a cluster
+		raw.name, raw.patternType = acl.ClusterName, "literal"
 	}
-	if r.patternType == "prefix" {
-		r.patternType = "prefixed"
+	if raw.patternType == "prefix" {
+		raw.patternType = "prefixed"
 	}
 	operations := s.list("operations", fields.values["operations"])
 	if single := fields.values["operation"]; !isNull(single) {
@@ -259,7 +268,7 @@ func (s *strimziReader) readRule(principal string, n *yaml.Node) {
 		s.reject(n.Line, "acl: want operations")
 	}
 	for _, op := range operations {
-		r.operation = s.text("operations", op, "")
-		s.addACL(n.Line, r)
+		raw.operation = s.text("operations", op, "")
+		s.addACL(n.Line, raw)
 	}
 }

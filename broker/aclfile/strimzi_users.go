@@ -13,9 +13,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// KafkaUsers holds the content of Strimzi files other than the ACLs. When a KafkaUser is applied, Strimzi removes
-// anything that it lacks, such as credentials and quotas, so [Export] writes these fields back. The zero value is
-// empty.
+// KafkaUsers holds the content of Strimzi files other than the ACLs. When a KafkaUser is applied, Strimzi deletes
+// whatever the resource no longer specifies, such as credentials and quotas, so [Export] writes these fields back. The
+// zero value is empty.
 type KafkaUsers struct {
 	users          []*kafkaUser
 	otherResources []location // the location of each file's first resource that is not a KafkaUser
@@ -29,28 +29,29 @@ type location struct {
 
 func (loc location) String() string { return fmt.Sprint(loc.file, ":", loc.line) }
 
-// Add appends the users of another file. other may be nil.
+// Add appends the users, and the locations of other resources, from another file. It does nothing if its argument is
+// nil.
 func (k *KafkaUsers) Add(other *KafkaUsers) {
 	if other != nil {
 		k.users, k.otherResources = append(k.users, other.users...), append(k.otherResources, other.otherResources...)
 	}
 }
 
-// CheckReplace returns an error if overwriting input files with an export in the given format would lose more than
-// their layout. replaced reports whether a file would be overwritten; it is called with the name under which the file
-// was loaded.
-func (k *KafkaUsers) CheckReplace(to Format, replaced func(file string) bool) error {
+// CheckReplace returns an error if overwriting input files with an export in the given format would lose resources
+// other than KafkaUsers, or fields of a KafkaUser other than its ACLs. The isReplaced function reports whether a file
+// would be overwritten. It is called with the name under which the file was loaded.
+func (k *KafkaUsers) CheckReplace(format Format, isReplaced func(file string) bool) error {
 	for _, loc := range k.otherResources {
-		if replaced(loc.file) {
+		if isReplaced(loc.file) {
 			return fmt.Errorf("%s: resources other than KafkaUsers would be lost", loc)
 		}
 	}
-	_, lost := k.split()
-	if to != Strimzi {
+	_, lost := k.splitForeign()
+	if format != Strimzi {
 		lost = slices.DeleteFunc(slices.Clone(k.users), (*kafkaUser).hasOnlyNameAndACLs)
 	}
 	for _, u := range slices.CompactFunc(lost, func(a, b *kafkaUser) bool { return a.location.file == b.location.file }) {
-		if replaced(u.location.file) {
+		if isReplaced(u.location.file) {
 			return fmt.Errorf("%s: the metadata, authentication and quotas of the KafkaUser %q would be lost",
 				u.location, shorten(u.name))
 		}
@@ -67,18 +68,19 @@ func clustersAndNamespaces(users []*kafkaUser) (clusters, namespaces nameList) {
 	return clusters, namespaces
 }
 
-// split separates the users that are exported from the foreign ones. If the users span several clusters or namespaces,
-// a foreign user is one without ACLs whose cluster or namespace has no user with ACLs.
-func (k *KafkaUsers) split() (written, foreign []*kafkaUser) {
+// splitForeign separates the users that an export writes from the foreign users, which it leaves out. A user is foreign
+// if it has no ACLs, the input spans several clusters, and no user of its cluster has ACLs. The same rule applies to
+// namespaces.
+func (k *KafkaUsers) splitForeign() (written, foreign []*kafkaUser) {
 	clusters, namespaces := clustersAndNamespaces(k.users)
-	ownClusters, ownNamespaces := clustersAndNamespaces(slices.DeleteFunc(slices.Clone(k.users),
+	clustersWithACLs, namespacesWithACLs := clustersAndNamespaces(slices.DeleteFunc(slices.Clone(k.users),
 		func(u *kafkaUser) bool { return !u.hasACLs }))
-	outside := func(name string, all, own nameList) bool {
-		return name != "" && all.hasSeveral() && !slices.Contains(own.names, name)
+	isForeign := func(name string, allNames, namesWithACLs nameList) bool {
+		return name != "" && allNames.hasSeveral() && !slices.Contains(namesWithACLs.names, name)
 	}
 	for _, u := range k.users {
-		if !u.hasACLs && (outside(u.cluster, clusters, ownClusters) ||
-			outside(u.namespace, namespaces, ownNamespaces)) {
+		if !u.hasACLs && (isForeign(u.cluster, clusters, clustersWithACLs) ||
+			isForeign(u.namespace, namespaces, namespacesWithACLs)) {
 			foreign = append(foreign, u)
 		} else {
 			written = append(written, u)
@@ -87,24 +89,24 @@ func (k *KafkaUsers) split() (written, foreign []*kafkaUser) {
 	return written, foreign
 }
 
-// Covers reports whether the principal of every ACL has a KafkaUser.
+// Covers reports whether the principal of every ACL has a KafkaUser that [Export] would write.
 func (k *KafkaUsers) Covers(acls []acl.Binding) bool {
 	return len(k.principalsWithoutUser(acls)) == 0
 }
 
 // principalsWithoutUser returns the principals in acls that have no KafkaUser to export.
 func (k *KafkaUsers) principalsWithoutUser(acls []acl.Binding) []string {
-	has := map[string]bool{}
-	written, _ := k.split()
+	hasUser := map[string]bool{}
+	written, _ := k.splitForeign()
 	for _, u := range written {
-		has[u.principal] = true
+		hasUser[u.principal] = true
 	}
 	principals, _ := groupBy(acls, func(b acl.Binding) string { return b.Principal })
-	return slices.DeleteFunc(principals, func(p string) bool { return has[p] })
+	return slices.DeleteFunc(principals, func(p string) bool { return hasUser[p] })
 }
 
-// warnings describes the data that would be lost by applying an export of acls, or by replacing the input files with
-// it.
+// warnings returns messages about the data that would be lost by applying a Strimzi export of the ACLs, or by replacing
+// the input files with that export.
 func (k *KafkaUsers) warnings(acls []acl.Binding) (warnings []string) {
 	if withoutUser := k.principalsWithoutUser(acls); len(withoutUser) > 0 {
 		var names nameList
@@ -116,7 +118,7 @@ func (k *KafkaUsers) warnings(acls []acl.Binding) (warnings []string) {
 			"`kubectl get kafkausers -o yaml` as a further input file. With --bootstrap-server, first export the cluster's ACLs to a "+
 			"file with --to jsonl", &names))
 	}
-	if _, foreign := k.split(); len(foreign) > 0 {
+	if _, foreign := k.splitForeign(); len(foreign) > 0 {
 		var names nameList
 		for _, u := range foreign {
 			names.add(0, u.name)
@@ -131,23 +133,25 @@ func (k *KafkaUsers) warnings(acls []acl.Binding) (warnings []string) {
 	return warnings
 }
 
-// lastApplied is the annotation in which kubectl stores a copy of a resource. It has the old ACLs, so it is never
-// written.
+// lastApplied is the annotation in which kubectl stores a copy of a resource. That copy has the old ACLs, so an export
+// leaves the annotation out.
 const lastApplied = "kubectl.kubernetes.io/last-applied-configuration"
 
 // kafkaUser holds a KafkaUser resource as it was read, without its ACLs.
 type kafkaUser struct {
 	userKey
 
-	location                  location
-	principal, apiVersion     string
-	metadata, spec            mapping // without spec.authorization and the fields that Kubernetes sets
+	location              location
+	principal, apiVersion string
+	// the resource's metadata without the fields that Kubernetes sets, and its spec without the authorization
+	metadata, spec            mapping
 	hasAuthorization, hasACLs bool
 
-	packedMetadata, packedSpec packedNode // these replace metadata and spec once pack is called
+	packedMetadata, packedSpec packedNode // the packed forms of metadata and spec; nil until pack is called
 }
 
-// pack replaces the user's YAML trees with their packed form, to save memory. The trees must have no aliases.
+// pack replaces the user's YAML trees with their packed form, to save memory. It first empties the large [lastApplied]
+// annotation, which is not exported. The trees must have no aliases.
 func (u *kafkaUser) pack() {
 	if annotations := u.metadata.values["annotations"]; annotations != nil && annotations.Kind == yaml.MappingNode {
 		for pair := range slices.Chunk(annotations.Content, 2) {
@@ -178,42 +182,46 @@ func (u *kafkaUser) hasOnlyNameAndACLs() bool {
 
 // without returns a copy of m without the given keys.
 func (m *mapping) without(names ...string) mapping {
-	rest := mapping{
+	kept := mapping{
 		slices.DeleteFunc(slices.Clone(m.keys), func(key *yaml.Node) bool { return slices.Contains(names, key.Value) }),
 		maps.Clone(m.values),
 	}
-	maps.DeleteFunc(rest.values, func(name string, _ *yaml.Node) bool { return slices.Contains(names, name) })
-	return rest
+	maps.DeleteFunc(kept.values, func(name string, _ *yaml.Node) bool { return slices.Contains(names, name) })
+	return kept
 }
 
-// headers returns the principals of the exported users in file order, and for each principal the YAML of its KafkaUser
-// up to the list of ACLs.
-func (k *KafkaUsers) headers(
+// buildHeaders returns the principals of the users to export, in file order, and for each principal its header: the
+// YAML of its KafkaUser up to the list of ACLs.
+//
+// It returns an error if the option StrimziCluster would merge several clusters or namespaces, if a user's fields
+// cannot be copied, or if two users with the same name differ. It also returns one if an ACL's principal would need a
+// new KafkaUser whose name is taken.
+func (k *KafkaUsers) buildHeaders(
 	acls []acl.Binding, o Options,
 ) (principals []string, headers map[string]string, err error) {
 	_, byPrincipal := groupBy(acls, func(b acl.Binding) string { return b.Principal })
-	written, _ := k.split()
+	written, _ := k.splitForeign()
 	if clusters, namespaces := clustersAndNamespaces(written); o.StrimziCluster != "" &&
 		(clusters.hasSeveral() || namespaces.hasSeveral()) {
 		return nil, nil, fmt.Errorf("the KafkaUsers belong to several Kafka clusters or namespaces, and the label %s=%s would move them to one. %s",
 			clusterLabel, o.StrimziCluster, adviceSelectCluster)
 	}
 	headers = map[string]string{}
-	first, c := map[string]*kafkaUser{}, nodeCopier{yamlReader: yamlReader{loader: &loader{name: "a KafkaUser"}}}
+	userByName, copier := map[string]*kafkaUser{}, nodeCopier{yamlReader: yamlReader{loader: &loader{name: "a KafkaUser"}}}
 	for _, u := range written {
 		var text strings.Builder
 		encoder := yaml.NewEncoder(&text)
 		encoder.SetIndent(2)
-		document := c.buildUser(u, o, len(byPrincipal[u.principal]) > 0)
-		if c.stopped() || len(c.problems) > 0 {
+		document := copier.buildUser(u, o, len(byPrincipal[u.principal]) > 0)
+		if copier.stopped() || len(copier.problems) > 0 {
 			return nil, nil, fmt.Errorf("%s: the fields of the KafkaUser cannot be kept: %w",
-				u.location, cmp.Or(c.fatal, append(c.problems, nil)[0]))
+				u.location, cmp.Or(copier.fatal, append(copier.problems, nil)[0]))
 		}
 		if err = cmp.Or(encoder.Encode(document), encoder.Close()); err != nil {
 			return nil, nil, fmt.Errorf("%s: write the KafkaUser: %w", u.location, err)
 		}
-		if earlier := first[u.name]; earlier == nil {
-			first[u.name], headers[u.principal], principals = u, text.String(), append(principals, u.principal)
+		if earlier := userByName[u.name]; earlier == nil {
+			userByName[u.name], headers[u.principal], principals = u, text.String(), append(principals, u.principal)
 		} else if !sameYAML(headers[earlier.principal], text.String()) {
 			return nil, nil, fmt.Errorf(
 				"%s: the KafkaUser %q differs from that at %s in more than its ACLs: keep one of them", u.location,
@@ -222,7 +230,7 @@ func (k *KafkaUsers) headers(
 		}
 	}
 	for _, principal := range k.principalsWithoutUser(acls) {
-		if u := first[strings.TrimPrefix(strings.TrimPrefix(principal, "User:"), "CN=")]; u != nil {
+		if u := userByName[strings.TrimPrefix(strings.TrimPrefix(principal, "User:"), "CN=")]; u != nil {
 			return nil, nil, fmt.Errorf(
 				"%s: the KafkaUser %q is %q by its authentication, so it cannot have the ACLs of %q", u.location,
 				u.name, u.principal, principal,
@@ -232,6 +240,7 @@ func (k *KafkaUsers) headers(
 	return principals, headers, nil
 }
 
+// sameYAML reports whether two texts are valid YAML with equal values, whatever their layout and key order.
 func sameYAML(a, b string) bool {
 	var x, y any
 	return yaml.Unmarshal([]byte(a), &x) == nil && yaml.Unmarshal([]byte(b), &y) == nil && reflect.DeepEqual(x, y)
@@ -242,18 +251,19 @@ func sameYAML(a, b string) bool {
 type nodeCopier struct {
 	yamlReader
 
-	bytes int // the approximate total size of the copies
+	totalBytes int // the approximate total size of the copies
 }
 
-// buildUser builds the YAML document of a KafkaUser without its ACLs. If the user has ACLs, the last field is
-// spec.authorization.type, so that the caller can append them.
+// buildUser builds the YAML document of a KafkaUser without its ACLs, and applies the cluster label and API version
+// from the options. If hasACLs is true or the user had an authorization, the document ends with
+// spec.authorization.type, so that the caller can append the ACLs as text.
 func (c *nodeCopier) buildUser(u *kafkaUser, o Options, hasACLs bool) *yaml.Node {
 	keptMetadata, keptSpec := u.fields()
 	metadata := c.copyMapping(keptMetadata, 0)
 	spec := c.copyMapping(keptSpec, 0)
 	if o.StrimziCluster != "" {
-		old := c.mapping("labels", keptMetadata.values["labels"])
-		labels := c.copyMapping(old.without(clusterLabel), 0)
+		oldLabels := c.mapping("labels", keptMetadata.values["labels"])
+		labels := c.copyMapping(oldLabels.without(clusterLabel), 0)
 		appendField(labels, clusterLabel, &yaml.Node{
 			Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: o.StrimziCluster,
 		})
@@ -275,11 +285,12 @@ func (c *nodeCopier) buildUser(u *kafkaUser, o Options, hasACLs bool) *yaml.Node
 func scalarNode(text string) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Value: text} }
 
 // appendField appends a key and its value to a YAML mapping, and returns the mapping.
-func appendField(to *yaml.Node, key string, value *yaml.Node) *yaml.Node {
-	to.Content = append(to.Content, scalarNode(key), value)
-	return to
+func appendField(mappingNode *yaml.Node, key string, value *yaml.Node) *yaml.Node {
+	mappingNode.Content = append(mappingNode.Content, scalarNode(key), value)
+	return mappingNode
 }
 
+// copyMapping returns a deep copy of m without the [lastApplied] annotation.
 func (c *nodeCopier) copyMapping(m mapping, depth int) *yaml.Node {
 	out := &yaml.Node{Kind: yaml.MappingNode}
 	for _, key := range m.keys {
@@ -290,14 +301,16 @@ func (c *nodeCopier) copyMapping(m mapping, depth int) *yaml.Node {
 	return out
 }
 
+// copy returns a deep copy of n in block style, with aliases expanded. If the copies grow too large or too deep, it
+// sets c.fatal, and the result is incomplete.
 func (c *nodeCopier) copy(n *yaml.Node, depth int) *yaml.Node {
 	const bytesPerNode = 16
 	if n = c.visit(n); n == nil {
 		return nil
 	}
-	c.bytes += bytesPerNode + len(n.Value)
+	c.totalBytes += bytesPerNode + len(n.Value)
 	switch {
-	case c.bytes > MaxYAMLBytes || depth > maxYAMLDepth:
+	case c.totalBytes > MaxYAMLBytes || depth > maxYAMLDepth:
 		c.fatal = fmt.Errorf("they expand to more than %d MiB or %d levels", MaxYAMLBytes>>20, maxYAMLDepth)
 	case n.Kind == yaml.MappingNode:
 		return c.copyMapping(c.mapping("field", n), depth)

@@ -15,22 +15,22 @@ const annAuthorization = `
       - {type: allow, host: "*", resource: {type: topic, name: orders, patternType: literal}, operations: [Read]}
 `
 
-// loadAndExport loads Strimzi files and exports them as one file, together with the ACLs in more.
-func loadAndExport(t *testing.T, o Options, more []acl.Binding, files ...string) (text string, warnings []string, err error) {
+// loadAndExport loads Strimzi files, and exports their content together with the given ACLs as one file.
+func loadAndExport(t *testing.T, o Options, acls []acl.Binding, files ...string) (text string, warnings []string, err error) {
 	t.Helper()
 	o.KafkaUsers = &KafkaUsers{}
 	for i, file := range files {
-		f, failed := Load(strings.NewReader(file), fmt.Sprint("file", i), Strimzi)
-		if failed != nil {
-			t.Fatal(failed)
+		f, loadErr := Load(strings.NewReader(file), fmt.Sprint("file", i), Strimzi)
+		if loadErr != nil {
+			t.Fatal(loadErr)
 		}
 		o.KafkaUsers.Add(f.KafkaUsers)
 		for _, e := range f.Entries {
-			more = append(more, e.Binding)
+			acls = append(acls, e.Binding)
 		}
 	}
 	var out strings.Builder
-	warnings, err = Export(&out, Strimzi, more, o)
+	warnings, err = Export(&out, Strimzi, acls, o)
 	return out.String(), warnings, err
 }
 

@@ -29,7 +29,7 @@ func isObjectName(name string) bool {
 }
 
 // findPrincipalConflicts returns an error for each name that has ACLs as both User:NAME and User:CN=NAME. Both map to
-// the KafkaUser NAME, and the User Operator deletes the ACLs of the principal that the KafkaUser does not use.
+// the KafkaUser NAME, and Strimzi's User Operator deletes the ACLs of the principal that the KafkaUser does not use.
 func findPrincipalConflicts(acls []acl.Binding) []error {
 	var problems []error
 	users, byPrincipal := groupBy(acls, func(b acl.Binding) string { return b.Principal })
@@ -67,20 +67,21 @@ const simpleAuthorization = "\n  authorization:\n    type: simple\n"
 // newUserHeader returns the YAML of a new KafkaUser up to its list of ACLs. Only a User:CN= principal gets an
 // authentication type, because Strimzi adds CN= to the principal only for a TLS user.
 func newUserHeader(principal string, o Options) string {
-	name, certificate := strings.CutPrefix(strings.TrimPrefix(principal, "User:"), "CN=")
+	name, usesCertificate := strings.CutPrefix(strings.TrimPrefix(principal, "User:"), "CN=")
 	text := fmt.Sprintf("apiVersion: kafka.strimzi.io/%s\nkind: KafkaUser\nmetadata:\n  name: %q\n",
 		cmp.Or(o.StrimziAPIVersion, StrimziV1Beta2), name)
 	if o.StrimziCluster != "" {
 		text += fmt.Sprintf("  labels:\n    %s: %q\n", clusterLabel, o.StrimziCluster)
 	}
 	text += "spec:"
-	if certificate {
+	if usesCertificate {
 		text += "\n  authentication:\n    type: tls-external"
 	}
 	return text + simpleAuthorization
 }
 
-// writeStrimzi writes the KafkaUsers in o with their new ACLs, and a new KafkaUser for each other principal.
+// writeStrimzi writes the users in [Options.KafkaUsers] with their new ACLs, and a new KafkaUser for each other
+// principal. ACLs that differ only in their operation share one item of the "acls" list.
 func writeStrimzi(w io.Writer, acls []acl.Binding, o Options) error {
 	type entry struct {
 		acl.Pattern
@@ -88,7 +89,7 @@ func writeStrimzi(w io.Writer, acls []acl.Binding, o Options) error {
 		host       string
 		permission acl.Permission
 	}
-	users, headers, err := o.KafkaUsers.headers(acls, o)
+	users, headers, err := o.KafkaUsers.buildHeaders(acls, o)
 	if err != nil {
 		return err
 	}

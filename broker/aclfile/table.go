@@ -8,34 +8,34 @@ import (
 
 // readTable reads a CSV file or a terminal table by the names of its columns.
 func (l *loader) readTable(text string) {
-	t := texttable.Find(text, isColumn)
-	if t == nil {
+	table := texttable.Find(text, isColumn)
+	if table == nil {
 		l.reject(1, "has no header such as %s", strings.Join(ksmColumns(), ","))
 		return
 	}
-	for i, line := range t.Above {
+	for i, line := range table.Above {
 		l.skipTitle(i+1, strings.TrimSpace(line))
 	}
-	r := &columnReader{loader: l}
-	c := r.readLayout(t.Header.Line, t.Header.Cells)
-	if c == nil {
+	reader := &columnReader{loader: l}
+	layout := reader.readLayout(table.Header.Line, table.Header.Cells)
+	if layout == nil {
 		return
 	}
-	for row, err := range t.Rows() {
+	for row, err := range table.Rows() {
 		switch {
 		case l.stopped():
 			return
 		case err != nil:
 			l.rejectWithAdvice(row.Line, "%v", err)
-		case l.checkCells(row, c):
-			r.addRecord(row.Line, c, row.Cells)
+		case l.checkCells(row, layout):
+			reader.addRecord(row.Line, layout, row.Cells)
 		}
 	}
-	r.finish()
+	reader.finish()
 }
 
-// skipTitle skips a line above the table's header. It rejects the file if the line suggests that the table is not a
-// complete list of ACLs.
+// skipTitle skips a line above the table's header. It rejects the file if the line looks like an ACL, or like a message
+// about an error, a deletion or paging, because the table may then not be the complete list of ACLs.
 func (l *loader) skipTitle(line int, text string) {
 	switch {
 	case strings.Trim(text, "-=+,;|\t─━═┌┬┐╭╮┏┳┓╔╦╤╗") == "", strings.HasPrefix(text, "sep="), l.skipNoise(line, text):
@@ -51,12 +51,13 @@ func (l *loader) skipTitle(line int, text string) {
 }
 
 // checkCells reports whether a row can be read, and rejects the file if a part of the ACL is empty. If the row's
-// keywords are padded with spaces, it also trims the name, the principal and the host. Otherwise it keeps their spaces
-// and warns about them.
-func (l *loader) checkCells(row texttable.Row, c *columnLayout) bool {
+// keywords, such as its operation, are padded with spaces, it also trims the name, the principal and the host in place.
+// Otherwise it keeps their spaces and warns about them. It also warns about a principal that starts with "#", which may
+// be meant as a comment.
+func (l *loader) checkCells(row texttable.Row, layout *columnLayout) bool {
 	padded := false
 	for col := range hostColumn + 1 {
-		cell := c.cell(row.Cells, col, "-")
+		cell := layout.cell(row.Cells, col, "-")
 		text := strings.TrimSpace(cell)
 		if text == "" {
 			l.rejectWithAdvice(row.Line,
@@ -66,15 +67,15 @@ func (l *loader) checkCells(row texttable.Row, c *columnLayout) bool {
 		padded = padded || text != cell && col >= typeColumn && col <= operationColumn
 	}
 	for _, col := range []column{nameColumn, principalColumn, hostColumn} {
-		switch cell := c.cell(row.Cells, col, ""); {
+		switch cell := layout.cell(row.Cells, col, ""); {
 		case cell == strings.TrimSpace(cell):
 		case padded:
-			row.Cells[c.index[col]] = strings.TrimSpace(cell)
-		case l.once("spaces"):
+			row.Cells[layout.index[col]] = strings.TrimSpace(cell)
+		case l.firstTime("spaces"):
 			l.warn(row.Line, "the spaces in %q are read as part of the value", shorten(cell))
 		}
 	}
-	if principal := c.cell(row.Cells, principalColumn, ""); strings.HasPrefix(principal, "#") && l.once("comment") {
+	if principal := layout.cell(row.Cells, principalColumn, ""); strings.HasPrefix(principal, "#") && l.firstTime("comment") {
 		l.warn(row.Line, "the format has no comments: %q is read as a principal", shorten(principal))
 	}
 	return true

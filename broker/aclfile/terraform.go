@@ -49,6 +49,8 @@ type stateReader struct {
 	isShowOutput bool // the text is the output of terraform show -json, which lists each instance as a resource
 }
 
+// readTerraform reads a Terraform state, or the output of "terraform show -json". It rejects ACLs of several Confluent
+// clusters, and warns about ACLs of several providers.
 func (l *loader) readTerraform(text []byte) {
 	s := &stateReader{loader: l, lines: lineCounter{text: text}}
 	version, hasResources := "", false
@@ -59,7 +61,7 @@ func (l *loader) readTerraform(text []byte) {
 		case "resources":
 			hasResources = true
 			s.rejectOnError(forEachElement(part, start, s.readResource))
-		case "values": // terraform show -json
+		case "values": // only the output of "terraform show -json" has this key
 			s.isShowOutput = true
 			s.withMember(part, start, "root_module", func(module []byte, start int) { s.readModule(module, start, 0) })
 		}
@@ -78,7 +80,8 @@ func (l *loader) readTerraform(text []byte) {
 	}
 }
 
-// readModule reads a module of terraform show -json and its child modules.
+// readModule reads the resources of a module in the output of "terraform show -json", and those of its child modules.
+// The start parameter is the module's offset in the file.
 func (s *stateReader) readModule(module []byte, start, depth int) {
 	const maxDepth = 32
 	if depth > maxDepth {
@@ -107,61 +110,63 @@ func (s *stateReader) rejectOnError(err *syntaxError) {
 	}
 }
 
+// readResource reads one Terraform resource, which begins at the offset start in the file. It skips data sources.
 func (s *stateReader) readResource(resource []byte, start int) {
 	if s.stopped() {
 		return
 	}
 	line := s.lines.lineAt(start)
-	var kind struct {
+	var header struct {
 		Type     string `json:"type"`
 		Mode     string `json:"mode"`
 		Provider string `json:"provider"`
 	}
-	if err := json.Unmarshal(resource, &kind); err != nil {
+	if err := json.Unmarshal(resource, &header); err != nil {
 		s.reject(line, "%v", err)
 		return
 	}
 	switch {
-	case kind.Mode == "data":
-	case kind.Type == "kafka_acl":
-		s.providers.add(line, kind.Provider)
+	case header.Mode == "data":
+	case header.Type == "kafka_acl":
+		s.providers.add(line, header.Provider)
 		s.forEachInstance(resource, start, s.readKafkaACL)
-	case kind.Type == "confluent_kafka_acl":
-		s.providers.add(line, kind.Provider)
+	case header.Type == "confluent_kafka_acl":
+		s.providers.add(line, header.Provider)
 		s.forEachInstance(resource, start, s.readConfluentACL)
 	default:
-		s.checkOtherResource(line, kind.Type, resource)
+		s.checkOtherResource(line, header.Type, resource)
 	}
 }
 
 // checkOtherResource handles a resource of an unsupported type. It rejects the file if the resource holds Kafka ACLs,
 // and warns if it may grant permissions in another way, as a role binding does.
-func (s *stateReader) checkOtherResource(line int, kind string, resource []byte) {
-	has := func(words ...string) bool {
+func (s *stateReader) checkOtherResource(line int, resourceType string, resource []byte) {
+	typeContains := func(words ...string) bool {
 		return slices.ContainsFunc(words, func(word string) bool {
-			return strings.Contains(strings.ToLower(kind), word)
+			return strings.Contains(strings.ToLower(resourceType), word)
 		})
 	}
-	isKafka := has("kafka", "confluent", "redpanda", "msk") && !has("schema_registry")
+	isKafka := typeContains("kafka", "confluent", "redpanda", "msk") && !typeContains("schema_registry")
 	switch {
-	case kind == "":
+	case resourceType == "":
 		s.reject(line, "a resource has no type")
-	case isKafka && has("_acl"), has("manifest") && bytes.Contains(resource, []byte("KafkaUser")):
-		if s.once(kind) {
+	case isKafka && typeContains("_acl"), typeContains("manifest") && bytes.Contains(resource, []byte("KafkaUser")):
+		if s.firstTime(resourceType) {
 			s.rejectWithAdvice(
 				line, "the ACLs in %q resources cannot be read (supported: kafka_acl, confluent_kafka_acl): %s",
-				shorten(kind), adviceSaveListing,
+				shorten(resourceType), adviceSaveListing,
 			)
 		}
-	case isKafka && (has("role_binding") || bytes.Contains(resource, []byte(`"permission`))):
-		if s.once(kind) {
+	case isKafka && (typeContains("role_binding") || bytes.Contains(resource, []byte(`"permission`))):
+		if s.firstTime(resourceType) {
 			s.warnPartial(line, "%q resources are left out: they are not Kafka ACLs, but may give more permissions",
-				shorten(kind))
+				shorten(resourceType))
 		}
 	}
 }
 
-// forEachInstance calls read with the attributes of each instance of a resource.
+// forEachInstance calls the read function with the line and the attributes of each instance of a resource. In the
+// output of "terraform show -json", a resource is a single instance.
 func (s *stateReader) forEachInstance(resource []byte, start int, read func(line int, attributes []byte)) {
 	if s.isShowOutput {
 		s.withMember(resource, start, "values", func(attributes []byte, start int) {
@@ -197,6 +202,7 @@ func (s *stateReader) withMember(object []byte, start int, name string, f func([
 	}
 }
 
+// readConfluentACL adds the ACL of a confluent_kafka_acl instance, and records its cluster in the [Set].
 func (s *stateReader) readConfluentACL(line int, attributes []byte) {
 	var a confluentACL
 	if err := json.Unmarshal(attributes, &a); err != nil {
@@ -211,6 +217,7 @@ func (s *stateReader) readConfluentACL(line int, attributes []byte) {
 	s.addACL(line, rawACL{a.Type, a.Name, a.Pattern, a.Principal, a.Host, a.Operation, a.Permission})
 }
 
+// readKafkaACL adds the ACL of a kafka_acl instance.
 func (s *stateReader) readKafkaACL(line int, attributes []byte) {
 	var a kafkaACL
 	if err := json.Unmarshal(attributes, &a); err != nil {
@@ -226,14 +233,14 @@ func (s *stateReader) readKafkaACL(line int, attributes []byte) {
 		}
 	}
 	if r.patternType == "" {
-		r.patternType = "Literal" // the provider's default
+		r.patternType = "Literal" // the default of the Terraform provider Mongey/kafka
 	}
 	s.addACL(line, r)
 }
 
 // parseID parses the ID of a kafka_acl resource: principal|host|operation|permission|type|name|pattern. The principal
-// and the name may contain pipes too, so it tries each position for the keywords operation, permission and type. It
-// returns false unless exactly one position gives a valid ACL.
+// and the name may contain pipes too, so it tries each field as the host. It returns false unless exactly one choice
+// gives a valid ACL, and gives up after about 1,000 fields.
 func parseID(id string) (rawACL, bool) {
 	fields := strings.Split(id, "|")
 	var found []rawACL
@@ -274,6 +281,7 @@ func terraformLimitation(b acl.Binding) string {
 	return ""
 }
 
+// writeTerraform writes a Terraform state of version 4 with one kafka_acl resource for each ACL.
 func writeTerraform(w io.Writer, acls []acl.Binding) error {
 	type instance struct {
 		SchemaVersion int      `json:"schema_version"`

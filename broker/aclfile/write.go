@@ -14,15 +14,17 @@ import (
 
 // Options are the settings of [Export]. The zero value is valid.
 type Options struct {
-	StrimziAPIVersion string // [StrimziV1] or, by default, [StrimziV1Beta2]
-	StrimziCluster    string // the value of the label strimzi.io/cluster; no label if empty
+	StrimziAPIVersion string // [StrimziV1] or [StrimziV1Beta2]; if empty, new users get StrimziV1Beta2
+	StrimziCluster    string // the value of the label strimzi.io/cluster; if empty, new users get no label
 
-	// KafkaUsers are written back with their new ACLs, even if they have none. They keep their API version and cluster
-	// label unless the fields above are set. Formats other than Strimzi ignore this field.
+	// KafkaUsers holds the users of the input, which are written back with their new ACLs, even if they have none.
+	// Users without ACLs that belong to another cluster or namespace are left out, with a warning. The users keep their
+	// API version and cluster label unless the fields above are set. Formats other than Strimzi ignore this field.
 	KafkaUsers *KafkaUsers
 }
 
-// Validate checks the options.
+// Validate returns an error if the Strimzi API version is unknown, or the Strimzi cluster name is not a valid label
+// value.
 func (o Options) Validate() error {
 	const maxLabelLen = 63
 	if v := o.StrimziAPIVersion; v != "" && v != StrimziV1 && v != StrimziV1Beta2 {
@@ -62,7 +64,7 @@ func Export(w io.Writer, f Format, acls []acl.Binding, o Options) ([]string, err
 		return nil, writeTerraform(w, acls)
 	case JSONLines:
 		return nil, writeJSONLines(w, acls)
-	case KafkaACLs, Table, List: // ParseFormat has rejected Table and List
+	case KafkaACLs, Table, List: // KafkaACLs is written below; ParseFormat has rejected Table and List
 	}
 	return nil, writeKafkaACLs(w, acls)
 }
@@ -86,7 +88,8 @@ func checkExpressible(f Format, acls []acl.Binding) error {
 	return errors.Join(problems...)
 }
 
-// formatLimitation returns the reason why the format f cannot express b, or "" if it can. It may overwrite scratch.
+// formatLimitation returns the reason why the format f cannot express b, or "" if it can. The scratch loader is passed
+// on to [listingLimitation], which overwrites it.
 func formatLimitation(scratch *loader, f Format, b acl.Binding) string {
 	for _, text := range []string{b.Name, b.Principal, b.Host} {
 		if !utf8.ValidString(text) {

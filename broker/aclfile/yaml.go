@@ -15,20 +15,22 @@ import (
 
 // Limits on the memory and time that reading a YAML file may take.
 const (
-	maxYAMLItems  = 4_000_000  // lines and list items, counted before parsing
-	maxYAMLVisits = 20_000_000 // nodes visited; aliases can multiply this number
-	maxYAMLDepth  = 16         // nesting of lists and merges; an alias can make it endless
+	maxYAMLItems  = 4_000_000  // the number of lines and list items in a file, estimated before parsing
+	maxYAMLVisits = 20_000_000 // the number of visits to nodes; aliases can make it far larger than the file
+	maxYAMLDepth  = 16         // the nesting depth of lists and merge keys; a cyclic alias would make it infinite
 )
 
 // yamlReader reads the nodes of a YAML file. It follows aliases and merge keys.
 type yamlReader struct {
 	*loader
 
-	visits   int
-	inPieces bool // a long list may be parsed as several shorter ones, to save memory
+	visits         int
+	splitLongLists bool // makes forEachDocument parse a long list as several shorter lists, to save memory
 }
 
-// forEachDocument calls f with the root of each document that is not empty. The text may be JSON.
+// forEachDocument calls f with the root of each document that is not empty. The text may be JSON. If splitLongLists is
+// set, f may be called with several pieces of one long list. Syntax errors and exceeded limits are recorded in the
+// loader.
 func (y *yamlReader) forEachDocument(text []byte, f func(root *yaml.Node)) {
 	if jsonStart.Match(bytes.TrimSpace(text)) && !bytes.Contains(text, []byte("\n---")) {
 		y.forEachJSONDocument(text, f)
@@ -40,7 +42,7 @@ func (y *yamlReader) forEachDocument(text []byte, f func(root *yaml.Node)) {
 		return
 	}
 	head, pieces := []byte(nil), [][]byte{text}
-	if y.inPieces {
+	if y.splitLongLists {
 		head, pieces = splitList(text)
 	}
 	linesAbove := 0
@@ -50,6 +52,8 @@ func (y *yamlReader) forEachDocument(text []byte, f func(root *yaml.Node)) {
 	}
 }
 
+// exceedsYAMLLimits reports whether text exceeds [MaxYAMLBytes] or [maxYAMLItems]. It estimates the items without
+// parsing, by counting the characters that can start one.
 func exceedsYAMLLimits(text []byte) bool {
 	items := 0
 	for _, start := range []string{"\n", ",", "[", "{", "- ", "? "} {
@@ -62,9 +66,9 @@ func exceedsYAMLLimits(text []byte) bool {
 // item's indentation and dash.
 var listHead = regexp.MustCompile(`\A((?: *(?:#.*|---)?\n)*(?:\w+: *\n(?: *(?:#.*)?\n)*)?)( *-)\s`)
 
-// splitList cuts a file that is one list, at the top level or under one key, into pieces of whole items. head is the
-// text before the first item. This saves memory, because the tree of a whole list takes 30 times the size of its text.
-// Any other file, or one that may have anchors, is returned as one piece.
+// splitList cuts a YAML file that is one list, at the top level or under one key, into pieces of whole items of about 1
+// MiB. The returned head is the text before the first item. Parsing the pieces one by one saves memory, because a node
+// tree takes 30 times the size of its text. Any other file, or a file that may have anchors, is returned as one piece.
 func splitList(text []byte) (head []byte, pieces [][]byte) {
 	const pieceBytes = 1 << 20
 	m := listHead.FindSubmatch(text[:min(len(text), 1<<16)])
@@ -75,11 +79,11 @@ func splitList(text []byte) (head []byte, pieces [][]byte) {
 	start, end := len(head), len(head)
 	for line := range bytes.Lines(text[start:]) {
 		content := bytes.TrimLeft(line, " \n")
-		item := bytes.HasPrefix(line, dash) && len(content) > 1 && (content[1] == ' ' || content[1] == '\n')
-		if !item && len(content) > 0 && content[0] != '#' && len(line)-len(content) < len(dash) {
+		startsItem := bytes.HasPrefix(line, dash) && len(content) > 1 && (content[1] == ' ' || content[1] == '\n')
+		if !startsItem && len(content) > 0 && content[0] != '#' && len(line)-len(content) < len(dash) {
 			return nil, [][]byte{text}
 		}
-		if item && end-start > pieceBytes {
+		if startsItem && end-start > pieceBytes {
 			pieces, start = append(pieces, text[start:end]), end
 		}
 		end += len(line)
@@ -87,6 +91,8 @@ func splitList(text []byte) (head []byte, pieces [][]byte) {
 	return head, append(pieces, text[start:])
 }
 
+// decode parses the YAML documents in text, and calls f with each root that is not null. It stops at the first syntax
+// error, and rejects the file.
 func (y *yamlReader) decode(text []byte, f func(root *yaml.Node)) {
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	for !y.stopped() {
@@ -107,11 +113,13 @@ func (y *yamlReader) decode(text []byte, f func(root *yaml.Node)) {
 	}
 }
 
+// reportYAMLError rejects the file for an error of the YAML parser. It takes the line number from the error's text, and
+// adds a hint if the file looks like a Helm template.
 func (y *yamlReader) reportYAMLError(text []byte, err error) {
 	line, reason := 1, strings.TrimPrefix(err.Error(), "yaml: ")
-	if where, rest, ok := strings.Cut(reason, ": "); ok {
-		if n, err := strconv.Atoi(strings.TrimPrefix(where, "line ")); err == nil {
-			line, reason = n, rest
+	if position, message, ok := strings.Cut(reason, ": "); ok {
+		if n, err := strconv.Atoi(strings.TrimPrefix(position, "line ")); err == nil {
+			line, reason = n, message
 		}
 	}
 	if bytes.Contains(text, []byte("{{")) {
@@ -150,16 +158,17 @@ func (m *mapping) add(key, value *yaml.Node) {
 	m.values[key.Value] = value
 }
 
-// mapping returns the members of n. A null has none, and any other value that is not a mapping is rejected. label names
-// n in messages.
+// mapping returns the members of the node n, including merged members. A null has no members. For any other value that
+// is not a mapping, it rejects the file. The label is the name of n in messages.
 func (y *yamlReader) mapping(label string, n *yaml.Node) mapping {
 	m := mapping{keys: make([]*yaml.Node, 0, 8), values: map[string]*yaml.Node{}}
 	y.collectMembers(label, n, &m, 0)
 	return m
 }
 
-// collectMembers adds the members of n that m does not have yet. Explicit keys take precedence over merged ones, and
-// earlier merges over later ones.
+// collectMembers adds the members of n that m does not have yet, and follows YAML merge keys (<<). Explicit keys take
+// precedence over merged keys, and earlier merges over later ones. It rejects the file for a duplicate key, or a key
+// that is not a scalar.
 func (y *yamlReader) collectMembers(label string, n *yaml.Node, m *mapping, depth int) {
 	if n = y.visit(n); isNull(n) {
 		return
@@ -193,7 +202,8 @@ func (y *yamlReader) collectMembers(label string, n *yaml.Node, m *mapping, dept
 	}
 }
 
-// rejectUnknownKeys rejects each key of m that is not in names, because its value would be lost.
+// rejectUnknownKeys rejects the file for each key of m that is not one of the given names, because its value would be
+// lost.
 func (y *yamlReader) rejectUnknownKeys(label string, m mapping, names ...string) {
 	for _, key := range m.keys {
 		if !slices.Contains(names, key.Value) {
@@ -202,7 +212,8 @@ func (y *yamlReader) rejectUnknownKeys(label string, m mapping, names ...string)
 	}
 }
 
-// text returns the text of a scalar, or fallback for a null. It rejects any other node. label names n in messages.
+// text returns the text of a scalar node, or the fallback for a null. For any other node, or a scalar with an unusual
+// tag, it rejects the file. The label is the name of n in messages.
 func (y *yamlReader) text(label string, n *yaml.Node, fallback string) string {
 	if n = y.visit(n); isNull(n) {
 		return fallback
@@ -218,7 +229,8 @@ func (y *yamlReader) text(label string, n *yaml.Node, fallback string) string {
 	return n.Value
 }
 
-// list returns the items of a sequence. A null has none, and any other node is rejected. label names n in messages.
+// list returns the items of a sequence node, or nil for a null. For any other node, it rejects the file. The label is
+// the name of n in messages.
 func (y *yamlReader) list(label string, n *yaml.Node) []*yaml.Node {
 	if n = y.visit(n); isNull(n) {
 		return nil
@@ -231,7 +243,8 @@ func (y *yamlReader) list(label string, n *yaml.Node) []*yaml.Node {
 	return n.Content
 }
 
-// find returns the first key below n for which match returns true, or nil. It does not descend into aliases.
+// find searches the tree below n, depth first, and returns the first key node for which the match function returns
+// true, or nil. It does not descend into aliases.
 func (y *yamlReader) find(n *yaml.Node, match func(key string, value *yaml.Node) bool) *yaml.Node {
 	if y.visit(n) == nil {
 		return nil

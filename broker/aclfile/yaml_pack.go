@@ -17,49 +17,51 @@ func pack(n *yaml.Node, linesAbove int) packedNode {
 	return bytes.Clone(appendNode(nil, n, linesAbove))
 }
 
-func appendNode(to []byte, n *yaml.Node, linesAbove int) []byte {
+// appendNode appends the packed form of a tree to dst: the node's kind, style, line and number of children as varints,
+// then its tag and value with their lengths, then its children.
+func appendNode(dst []byte, n *yaml.Node, linesAbove int) []byte {
 	for _, number := range []int{int(n.Kind), int(n.Style), n.Line + linesAbove, len(n.Content)} {
-		to = binary.AppendUvarint(to, uint64(number))
+		dst = binary.AppendUvarint(dst, uint64(number))
 	}
 	for _, text := range []string{n.Tag, n.Value} {
-		to = binary.AppendUvarint(to, uint64(len(text)))
-		to = append(to, text...)
+		dst = binary.AppendUvarint(dst, uint64(len(text)))
+		dst = append(dst, text...)
 	}
 	for _, child := range n.Content {
-		to = appendNode(to, child, linesAbove)
+		dst = appendNode(dst, child, linesAbove)
 	}
-	return to
+	return dst
 }
 
-func (p packedNode) unpack() *yaml.Node { return (&unpacker{p}).node() }
+func (p packedNode) unpack() *yaml.Node { return (&unpacker{p}).readNode() }
 
 // unpacker decodes the output of [appendNode].
-type unpacker struct{ rest []byte }
+type unpacker struct{ remaining []byte }
 
-func (u *unpacker) node() *yaml.Node {
+func (u *unpacker) readNode() *yaml.Node {
 	n := &yaml.Node{}
-	n.Kind = yaml.Kind(u.number())
-	n.Style = yaml.Style(u.number())
-	n.Line = u.number()
-	n.Content = make([]*yaml.Node, u.number())
-	n.Tag = u.text()
-	n.Value = u.text()
+	n.Kind = yaml.Kind(u.readNumber())
+	n.Style = yaml.Style(u.readNumber())
+	n.Line = u.readNumber()
+	n.Content = make([]*yaml.Node, u.readNumber())
+	n.Tag = u.readText()
+	n.Value = u.readText()
 	for i := range n.Content {
-		n.Content[i] = u.node()
+		n.Content[i] = u.readNode()
 	}
 	return n
 }
 
-func (u *unpacker) number() int {
-	number, size := binary.Uvarint(u.rest)
-	u.rest = u.rest[size:]
+func (u *unpacker) readNumber() int {
+	number, size := binary.Uvarint(u.remaining)
+	u.remaining = u.remaining[size:]
 	return int(number)
 }
 
-func (u *unpacker) text() string {
-	size := u.number()
-	text := string(u.rest[:size])
-	u.rest = u.rest[size:]
+func (u *unpacker) readText() string {
+	size := u.readNumber()
+	text := string(u.remaining[:size])
+	u.remaining = u.remaining[size:]
 	return text
 }
 
