@@ -24,14 +24,14 @@ type Version struct {
 	Level   int16
 	Name    string // such as 4.4-IV1
 	Release string // such as 4.4
-	Changes bool   // whether the level changed the metadata records, so that a downgrade below it may lose data
+	Changes bool   // true if the level changed the metadata records, so that a downgrade below it may lose data
 }
 
 // Versions returns the levels of metadata.version that Kafka 4.4 supports, lowest first.
 func Versions() []Version {
 	level := int16(Minimum)
-	var all []Version
-	for _, r := range []struct {
+	var versions []Version
+	for _, release := range []struct {
 		release string
 		first   int
 		changes string // one letter per level of the release: T if Version.Changes is true, F if not
@@ -49,12 +49,12 @@ func Versions() []Version {
 		{"4.3", 0, "T"},
 		{"4.4", 0, "FTT"},
 	} {
-		for i, c := range r.changes {
-			all = append(all, Version{level, fmt.Sprintf("%s-IV%d", r.release, r.first+i), r.release, c == 'T'})
+		for i, flag := range release.changes {
+			versions = append(versions, Version{level, fmt.Sprintf("%s-IV%d", release.release, release.first+i), release.release, flag == 'T'})
 			level++
 		}
 	}
-	return all
+	return versions
 }
 
 // Name returns the name of a level, such as 4.4-IV1. For a level that Kafka 4.4 does not support, it returns the
@@ -68,8 +68,8 @@ func Name(level int16) string {
 	return strconv.Itoa(int(level))
 }
 
-// ToolVersions returns the levels that kafka-features.sh of Kafka 4.4 knows: those of [Versions], and one more that no
-// broker accepts yet.
+// ToolVersions returns the levels that kafka-features.sh of Kafka 4.4 knows: those of [Versions], and 4.5-IV0, which a
+// Kafka 4.4 broker does not accept.
 func ToolVersions() []Version {
 	return append(Versions(), Version{Level: Latest + 1, Name: "4.5-IV0", Release: "4.5"})
 }
@@ -89,14 +89,15 @@ func ParseAmong(versions []Version, text string) (int16, error) {
 		names = append(names, v.Name)
 	}
 	if found == 0 {
-		//nolint:staticcheck // ST1005: Kafka's text
+		//nolint:staticcheck // ST1005: the capital letter is part of Kafka's message
 		return 0, fmt.Errorf("Unknown metadata.version '%s'. Supported metadata.version are: %s", text, strings.Join(names, ", "))
 	}
 	return found, nil
 }
 
 // Lossy reports whether a downgrade of metadata.version between two levels may lose metadata. Kafka 4.4 refuses such a
-// downgrade even if it is requested as unsafe, regardless of the actual metadata (see its FeatureControlManager).
+// downgrade whatever metadata the cluster really has, and even if the request asks for an unsafe downgrade (see its
+// FeatureControlManager).
 func Lossy(from, to int16) bool {
 	for _, v := range Versions() {
 		if v.Changes && to < v.Level && v.Level <= from {
@@ -131,13 +132,13 @@ type Level struct {
 	Level int16
 }
 
-// Mapping returns the level of every feature that belongs to a level of metadata.version, in the order in which
-// kafka-features.sh version-mapping prints them. The first is metadata.version itself.
+// Mapping returns the level that each feature has by default at a given level of metadata.version, in the order in
+// which "kafka-features.sh version-mapping" prints them. The first element is metadata.version itself.
 func Mapping(level int16) []Level {
-	all := []Level{{MetadataVersion, level}}
+	levels := []Level{{MetadataVersion, level}}
 	for _, f := range []struct {
-		name  string
-		since []int16 // the metadata.version levels at which the feature reaches level 1, 2, …
+		name      string
+		threshold []int16 // the metadata.version levels at which the feature reaches level 1, 2, …
 	}{
 		{"kraft.version", []int16{21}},                    // 3.9-IV0
 		{"transaction.version", []int16{24, 24}},          // 4.0-IV2
@@ -146,20 +147,20 @@ func Mapping(level int16) []Level {
 		{"share.version", []int16{28, 31}},                // 4.2-IV0, 4.4-IV0
 		{"streams.version", []int16{29}},                  // 4.2-IV1
 	} {
-		l := Level{Name: f.name}
-		for _, since := range f.since {
-			if level >= since {
-				l.Level++
+		featureLevel := Level{Name: f.name}
+		for _, threshold := range f.threshold {
+			if level >= threshold {
+				featureLevel.Level++
 			}
 		}
-		all = append(all, l)
+		levels = append(levels, featureLevel)
 	}
-	return all
+	return levels
 }
 
-// Defaults returns the levels of the other features in a new cluster with the given metadata.version, keyed by name.
-// This is [Mapping] without the features at level 0, and without kraft.version, which stays at 0 in a cluster with
-// static voters.
+// Defaults returns the levels of the features other than metadata.version, keyed by name, in a new cluster with the
+// given metadata.version. This is [Mapping] without the features at level 0, and without kraft.version, which stays at
+// 0 in a cluster with static voters.
 func Defaults(level int16) map[string]int16 {
 	levels := map[string]int16{}
 	for _, l := range Mapping(level)[1:] {
