@@ -39,12 +39,12 @@ func Parse(host string) (netip.Addr, bool) {
 // Resolve parses host if it is an IP literal, and looks it up otherwise. The error wraps [ErrUnknownHost] and names the
 // host.
 func Resolve(ctx context.Context, host string) (netip.Addr, error) {
-	first, _, err := ResolveAll(ctx, host)
-	return first, err
+	addr, _, err := ResolveAll(ctx, host)
+	return addr, err
 }
 
 // ResolveAll is like [Resolve], but also returns the host's other addresses, which Java ignores.
-func ResolveAll(ctx context.Context, host string) (first netip.Addr, others []netip.Addr, err error) {
+func ResolveAll(ctx context.Context, host string) (chosen netip.Addr, others []netip.Addr, err error) {
 	if a, ok := Parse(host); ok {
 		return a, nil, nil
 	}
@@ -54,53 +54,54 @@ func ResolveAll(ctx context.Context, host string) (first netip.Addr, others []ne
 	}
 	lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	all, err := net.DefaultResolver.LookupNetIP(lookupCtx, "ip", host)
-	if err != nil || len(all) == 0 {
+	addrs, err := net.DefaultResolver.LookupNetIP(lookupCtx, "ip", host)
+	if err != nil || len(addrs) == 0 {
 		return netip.Addr{}, nil, errUnknown
 	}
-	for i, a := range all {
-		all[i] = a.Unmap().WithZone("")
+	for i, a := range addrs {
+		addrs[i] = a.Unmap().WithZone("")
 	}
-	first = all[max(slices.IndexFunc(all, netip.Addr.Is4), 0)]
-	slices.SortFunc(all, netip.Addr.Compare)
-	return first, slices.DeleteFunc(slices.Compact(all), func(a netip.Addr) bool { return a == first }), nil
+	chosen = addrs[max(slices.IndexFunc(addrs, netip.Addr.Is4), 0)]
+	slices.SortFunc(addrs, netip.Addr.Compare)
+	return chosen, slices.DeleteFunc(slices.Compact(addrs), func(a netip.Addr) bool { return a == chosen }), nil
 }
 
-// LeftOut returns the warning that a limit for host does not cover its other addresses.
-func LeftOut(host string, first netip.Addr, others []netip.Addr) string {
+// LeftOut formats the warning that a limit for a host name covers only the chosen address, and not the host's other
+// addresses.
+func LeftOut(host string, chosen netip.Addr, others []netip.Addr) string {
 	names := make([]string, len(others))
 	for i, a := range others {
 		names[i] = a.String()
 	}
 	return fmt.Sprintf("%s has several addresses, and as in Kafka the limit covers only %s; left out: %s",
-		host, first, strings.Join(names, ", "))
+		host, chosen, strings.Join(names, ", "))
 }
 
-// parseV4 parses up to four decimal parts, of which the last fills all remaining bytes. It follows Java's
-// IPAddressUtil.textToNumericFormatV4.
+// parseV4 parses an IPv4 address of one to four decimal parts, as Java's IPAddressUtil.textToNumericFormatV4 does. Each
+// part is one byte, except that the last part fills all remaining bytes: 10.258 is 10.0.1.2.
 func parseV4(s string) (netip.Addr, bool) {
 	const maxLength = len("255.255.255.255")
 	parts := strings.Split(s, ".")
 	if len(s) > maxLength || len(parts) > net.IPv4len {
 		return netip.Addr{}, false
 	}
-	var b [net.IPv4len]byte
+	var octets [net.IPv4len]byte
 	for i, part := range parts {
-		n, ok := parseDecimal(part)
-		last := i == len(parts)-1
-		if !ok || !last && n > 0xff || last && n >= 1<<(8*(net.IPv4len-i)) {
+		value, ok := parseDecimal(part)
+		isLast := i == len(parts)-1
+		if !ok || !isLast && value > 0xff || isLast && value >= 1<<(8*(net.IPv4len-i)) {
 			return netip.Addr{}, false
 		}
-		if !last {
-			b[i] = byte(n)
+		if !isLast {
+			octets[i] = byte(value)
 			continue
 		}
-		for j := len(b) - 1; j >= i; j-- {
-			b[j] = byte(n)
-			n >>= 8
+		for j := len(octets) - 1; j >= i; j-- {
+			octets[j] = byte(value)
+			value >>= 8
 		}
 	}
-	return netip.AddrFrom4(b), true
+	return netip.AddrFrom4(octets), true
 }
 
 // parseDecimal parses a non-empty string of ASCII digits. The caller limits its length, so n cannot overflow.
