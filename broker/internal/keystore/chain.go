@@ -13,9 +13,12 @@ import (
 
 var errNegativeSerial = errors.New("its serial number is negative, which Kafka accepts and brokerlab does not")
 
+// parseCertificate parses a DER certificate. It returns [errNegativeSerial] if Go refuses it for a negative serial
+// number.
 func parseCertificate(der []byte) (*x509.Certificate, error) {
 	cert, err := x509.ParseCertificate(der)
-	if err != nil && strings.Contains(err.Error(), "negative serial number") { // crypto/x509 has no error value for it
+	// crypto/x509 has no sentinel error for this case, so match the text
+	if err != nil && strings.Contains(err.Error(), "negative serial number") {
 		return nil, errNegativeSerial
 	}
 	return cert, err
@@ -32,8 +35,8 @@ func parseCertificates(ders [][]byte) ([]*x509.Certificate, error) {
 	return certs, nil
 }
 
-// warnOfSHA1 warns of each certificate in a key's chain that is signed with SHA-1, which brokerlab refuses from a peer.
-// It skips root certificates, whose own signatures are never checked.
+// warnOfSHA1 warns of each certificate in a key's chain that is signed with SHA-1, because brokerlab refuses such a
+// certificate when a peer presents it. It skips self-issued (root) certificates, whose own signatures are not checked.
 func (r *storeReader) warnOfSHA1(id tls.Certificate) {
 	for _, der := range id.Certificate {
 		c, err := x509.ParseCertificate(der)
@@ -49,8 +52,8 @@ func (r *storeReader) warnOfSHA1(id tls.Certificate) {
 
 func isSelfIssued(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }
 
-// sortChain returns the key's certificate followed by its issuers, and omits all other certificates. If no certificate
-// matches the key, it returns certs unchanged.
+// sortChain returns the certificate that matches the key, followed by its issuers in order, and omits all other
+// certificates. If no certificate matches the key, it returns the certificates unchanged.
 func sortChain(key crypto.PrivateKey, certs []*x509.Certificate) []*x509.Certificate {
 	i := slices.IndexFunc(certs, func(c *x509.Certificate) bool { return keyMatches(key, c) })
 	if i < 0 {
@@ -69,8 +72,8 @@ func sortChain(key crypto.PrivateKey, certs []*x509.Certificate) []*x509.Certifi
 	}
 }
 
-// isIssuerOf reports whether issuer signed c. It accepts SHA-1 signatures, because the result is used only to find the
-// members of a chain.
+// isIssuerOf reports whether the issuer certificate signed c. It accepts SHA-1 signatures, because the result is used
+// only to find the members of a chain, not to establish trust.
 func isIssuerOf(issuer, c *x509.Certificate) bool {
 	return bytes.Equal(issuer.RawSubject, c.RawIssuer) &&
 		issuer.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil

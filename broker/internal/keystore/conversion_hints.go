@@ -19,8 +19,8 @@ func convertToJKSHint(location string) string {
 		textfmt.ShellQuote(location), convertedPath(location, ".jks"))
 }
 
-// convertKeyPasswordHint returns the hint for a PKCS12 file whose key has its own password. The command reads the file
-// as type JKS, because only then does keytool prompt for the key's password.
+// convertKeyPasswordHint returns the conversion hint for a PKCS12 file whose key has a different password than the
+// store. The command reads the file as type JKS, because only then does keytool prompt for the key's password.
 func convertKeyPasswordHint(location string) string {
 	return convertToJKSHint(location) + " -srcstoretype JKS"
 }
@@ -37,7 +37,8 @@ func convertToPEMHint(location string) string {
 		legacyProviderFlags, textfmt.ShellQuote(location), convertedPath(location, ".pem"))
 }
 
-// reencryptPEMHint returns the hint for re-encrypting the key of a PEM key store, or an inline key if location is "".
+// reencryptPEMHint returns the conversion hint for a PEM key whose encryption is not supported. For an inline key (the
+// location is ""), the command re-encrypts the key. For a file, it converts the file to PKCS12.
 func reencryptPEMHint(location string) string {
 	if location == "" {
 		return "Save it as key.pem, convert it, and use the new key: openssl pkcs8 -topk8 -v2 aes-256-cbc " +

@@ -17,7 +17,8 @@ func loadJKS(content []byte, password string) (jks.KeyStore, error) {
 	if err := checkJKSLengths(content); err != nil {
 		return store, err
 	}
-	// The library checks the digest after it has read all entries, and has no error value for a mismatch.
+	// Without a password, ignore a digest mismatch. The library checks the digest only after it has read all entries,
+	// so the store is complete. It has no sentinel error for the mismatch, so match the text.
 	if err := store.Load(bytes.NewReader(content), []byte(password)); err != nil &&
 		(password != "" || err.Error() != "got invalid digest") {
 		return store, fmt.Errorf("%w (%w)", ErrPassword, err)
@@ -26,7 +27,7 @@ func loadJKS(content []byte, password string) (jks.KeyStore, error) {
 }
 
 // identitiesFromJKS returns the private keys with their chains, sorted by alias. An unusable key is skipped with a
-// warning. It is an error if no key remains.
+// warning. It returns an error if no key remains.
 func (r *storeReader) identitiesFromJKS(content []byte) ([]tls.Certificate, error) {
 	store, err := loadJKS(content, r.Password)
 	if err != nil {

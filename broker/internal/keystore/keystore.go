@@ -23,7 +23,7 @@ type Store struct {
 	Type        string
 	Location    string // path of the file; empty for inline PEM
 	Password    string // password of a JKS or PKCS12 file; empty if not set
-	KeyPassword string // password of the private key; if empty, the store's password is used, if any
+	KeyPassword string // password of the private key; if empty, a JKS or PKCS12 key uses the store's password
 	// Key, Chain and Certificates hold inline PEM, from ssl.keystore.key, ssl.keystore.certificate.chain and
 	// ssl.truststore.certificates.
 	Key          string
@@ -63,7 +63,8 @@ type storeReader struct {
 	warnings []string
 }
 
-// LoadIdentities reads every private key of a key store with its chain. The error is an [*Error].
+// LoadIdentities reads the private keys of a key store, each with its certificate chain. An unusable key in a JKS file
+// is skipped with a warning if another key remains. The error is an [*Error].
 func LoadIdentities(s Store) (ids []tls.Certificate, warnings []string, err error) {
 	if checkErr := s.checkIdentity(); checkErr != nil {
 		return nil, nil, checkErr
@@ -93,7 +94,8 @@ func (r *storeReader) parseIdentities(content []byte) ([]tls.Certificate, error)
 	}
 }
 
-// checkIdentity returns an error for the combinations of ssl.keystore.* that Kafka refuses.
+// checkIdentity returns an error if no key store is configured, or for a combination of ssl.keystore.* properties that
+// Kafka refuses.
 func (s Store) checkIdentity() error {
 	isPEM := s.Type == "PEM"
 	switch {
@@ -176,8 +178,8 @@ func (s Store) typeName() string {
 	return s.Type
 }
 
-// read checks that the store's type is supported, and returns the file's content. prefix is "ssl.keystore" or
-// "ssl.truststore".
+// read checks that the store's type is supported, and returns the content of its file. The prefix, "ssl.keystore" or
+// "ssl.truststore", is used to name the property in errors.
 func (s Store) read(prefix string) ([]byte, error) {
 	if strings.EqualFold(s.Type, "JCEKS") {
 		return nil, propertyError(prefix+".type", "JCEKS is not supported. %s", convertToJKSHint(s.Location))
@@ -188,7 +190,7 @@ func (s Store) read(prefix string) ([]byte, error) {
 	content, err := os.ReadFile(s.Location)
 	if err != nil {
 		if e, ok := errors.AsType[*os.PathError](err); ok {
-			err = e.Err // the Error includes the path already
+			err = e.Err // drop the path, which the returned Error names already
 		}
 		return nil, &Error{Property: prefix + ".location", Location: s.Location, Err: err}
 	}
@@ -217,15 +219,16 @@ func (r *storeReader) warn(format string, args ...any) {
 }
 
 // buildTrustPool returns a pool of the given DER certificates. A certificate with a negative serial number, which JDK
-// and system bundles can contain, is skipped with a warning. It is an error if no certificate remains.
+// and system bundles can contain, is skipped with a warning. It returns an error if any other certificate is invalid,
+// or if no certificate remains.
 func (r *storeReader) buildTrustPool(certs [][]byte) (*x509.CertPool, error) {
-	pool, trusted := x509.NewCertPool(), 0
+	pool, trustedCount := x509.NewCertPool(), 0
 	var skipped []error
 	for i, der := range certs {
 		cert, err := parseCertificate(der)
 		if err == nil {
 			pool.AddCert(cert)
-			trusted++
+			trustedCount++
 			continue
 		}
 		if err = fmt.Errorf("certificate %d: %w", i+1, err); !errors.Is(err, errNegativeSerial) {
@@ -233,7 +236,7 @@ func (r *storeReader) buildTrustPool(certs [][]byte) (*x509.CertPool, error) {
 		}
 		skipped = append(skipped, err)
 	}
-	if trusted == 0 {
+	if trustedCount == 0 {
 		return nil, r.origin.wrap(cmp.Or(errors.Join(skipped...), errors.New("no trusted certificate found")))
 	}
 	for _, err := range skipped {

@@ -183,6 +183,7 @@ func TestErrorsNamePropertyFileAndReason(t *testing.T) {
 	}
 }
 
+// checkError fails the test unless err is a [*keystore.Error] whose message contains each of the wanted texts.
 func checkError(t *testing.T, name string, err error, want []string) {
 	t.Helper()
 	if _, ok := errors.AsType[*keystore.Error](err); !ok {
@@ -264,24 +265,25 @@ func TestClientCertificates(t *testing.T) {
 	ca := keystore.Store{Type: "PEM", Location: testdataPath("ca.pem")}
 	alice := keystore.Store{Type: "PEM", Location: testdataPath("client.pem")}
 	anonymous := mustClient(t, keystore.Options{Trust: ca, Endpoint: "https"})
-	known := mustClient(t, keystore.Options{Trust: ca, Identity: alice, Endpoint: "HTTPS"})
-	// The client sends a certificate that the server does not trust, although the server did not list its issuer.
-	stranger := mustClient(t, keystore.Options{Trust: ca, Endpoint: "https"})
-	foreign := selfSigned(t)
-	stranger.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &foreign, nil }
+	aliceClient := mustClient(t, keystore.Options{Trust: ca, Identity: alice, Endpoint: "HTTPS"})
+	// This client presents a certificate that the server does not trust. GetClientCertificate is needed because
+	// crypto/tls would not otherwise send a certificate whose issuer the server did not list.
+	untrustedClient := mustClient(t, keystore.Options{Trust: ca, Endpoint: "https"})
+	untrustedCert := selfSigned(t)
+	untrustedClient.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &untrustedCert, nil }
 	for _, c := range []struct {
 		auth   string
 		client *tls.Config
 		want   string // the client's subject, or "-" if the handshake must fail
 	}{
 		{"none", anonymous, ""},
-		{"none", known, ""},
+		{"none", aliceClient, ""},
 		{"requested", anonymous, ""},
-		{"requested", known, "CN=alice,O=brokerlab"},
-		{"requested", stranger, "-"},
+		{"requested", aliceClient, "CN=alice,O=brokerlab"},
+		{"requested", untrustedClient, "-"},
 		{"required", anonymous, "-"},
-		{"required", known, "CN=alice,O=brokerlab"},
-		{"required", stranger, "-"},
+		{"required", aliceClient, "CN=alice,O=brokerlab"},
+		{"required", untrustedClient, "-"},
 	} {
 		state, serverErr, clientErr := handshake(t, mustServer(t, serverOptions(c.auth)), c.client)
 		subject := ""

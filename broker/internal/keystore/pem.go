@@ -20,9 +20,9 @@ type pemBlock struct {
 	der     []byte
 }
 
-// findPEMBlocks returns the PEM blocks whose label ends in kind, or an error if there are none. As in Kafka, any white
-// space may separate the markers from the content, because a value in a properties file has often lost its line breaks.
-// Text outside the blocks is ignored.
+// findPEMBlocks returns the PEM blocks whose label ends in the given kind, such as "PRIVATE KEY". It returns an error
+// if there are none, or if one has invalid base64. As in Kafka, any white space may separate the markers from the
+// content, because a value in a properties file has often lost its line breaks. Text outside the blocks is ignored.
 func findPEMBlocks(text []byte, kind string) ([]pemBlock, error) {
 	re := regexp.MustCompile(`-+BEGIN\s+([A-Z0-9 ]*?` + strings.ReplaceAll(kind, " ",
 		`\s+`) + `)\s*-+\s+((?:[A-Za-z0-9-]+:[^\r\n]*[\r\n]+)*)\s*([a-zA-Z0-9/+=\s]*?)\s*-+END\s[^-]*-+`)
@@ -52,6 +52,9 @@ func parsePEMCertificates(text []byte) ([][]byte, error) {
 	return certs, err
 }
 
+// identityFromPEM reads one private key and its certificate chain from PEM, and returns them as a list with one
+// element. For a file, both texts are the file's content. For inline PEM, it changes r.origin after reading the key, so
+// that later errors and warnings name the chain's property.
 func (r *storeReader) identityFromPEM(keyText, chainText []byte) ([]tls.Certificate, error) {
 	key, err := parsePEMPrivateKey(keyText, r.KeyPassword)
 	if errors.Is(err, errKeyEncryption) {
@@ -86,7 +89,7 @@ func decryptKey(der []byte, password string) (crypto.PrivateKey, error) {
 	switch {
 	case err == nil:
 		return key, nil
-	// matches "only PBES2 supported" and "unsupported cipher"; the library has no error values
+	// The library has no sentinel errors, so match the text of "only PBES2 supported" and "unsupported cipher".
 	case strings.Contains(err.Error(), "supported"):
 		return nil, fmt.Errorf("%w (%s)", errKeyEncryption, strings.TrimPrefix(err.Error(), "pkcs8: "))
 	}
@@ -94,7 +97,8 @@ func decryptKey(der []byte, password string) (crypto.PrivateKey, error) {
 }
 
 // parsePEMPrivateKey parses the only private key in a PEM text. It accepts PKCS#8, encrypted or not, and also the older
-// forms RSA PRIVATE KEY and EC PRIVATE KEY, which Kafka refuses.
+// unencrypted forms RSA PRIVATE KEY and EC PRIVATE KEY, which Kafka refuses. The password must be set if and only if
+// the key is encrypted.
 func parsePEMPrivateKey(text []byte, password string) (crypto.PrivateKey, error) {
 	found, err := findPEMBlocks(text, "PRIVATE KEY")
 	if err != nil {
@@ -103,24 +107,24 @@ func parsePEMPrivateKey(text []byte, password string) (crypto.PrivateKey, error)
 	if len(found) != 1 {
 		return nil, fmt.Errorf("expected one private key, found %d", len(found))
 	}
-	b := found[0]
+	block := found[0]
 	switch {
-	case strings.Contains(b.headers, "ENCRYPTED"):
+	case strings.Contains(block.headers, "ENCRYPTED"):
 		return nil, fmt.Errorf("%w (OpenSSL's legacy format)", errKeyEncryption)
-	case b.label == "ENCRYPTED PRIVATE KEY" && password == "":
+	case block.label == "ENCRYPTED PRIVATE KEY" && password == "":
 		return nil, errors.New("the key is encrypted: set ssl.key.password")
-	case b.label == "ENCRYPTED PRIVATE KEY":
-		return decryptKey(b.der, password)
+	case block.label == "ENCRYPTED PRIVATE KEY":
+		return decryptKey(block.der, password)
 	case password != "":
 		return nil, errors.New("ssl.key.password is set, but the key is not encrypted")
-	case b.label == "RSA PRIVATE KEY":
-		return x509.ParsePKCS1PrivateKey(b.der)
-	case b.label == "EC PRIVATE KEY":
-		return x509.ParseECPrivateKey(b.der)
-	case b.label != "PRIVATE KEY":
-		return nil, fmt.Errorf("keys of type %s are not supported: convert the key to PKCS#8", b.label)
+	case block.label == "RSA PRIVATE KEY":
+		return x509.ParsePKCS1PrivateKey(block.der)
+	case block.label == "EC PRIVATE KEY":
+		return x509.ParseECPrivateKey(block.der)
+	case block.label != "PRIVATE KEY":
+		return nil, fmt.Errorf("keys of type %s are not supported: convert the key to PKCS#8", block.label)
 	}
-	key, err := x509.ParsePKCS8PrivateKey(b.der)
+	key, err := x509.ParsePKCS8PrivateKey(block.der)
 	if err != nil {
 		return nil, fmt.Errorf("private key: %w", err)
 	}

@@ -13,15 +13,16 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-// The PKCS12 library has three readers: for one key with any certificates, for several keys without trusted entries,
-// and for trusted entries alone. Only its error messages reveal what a file contains. These constants are parts of
-// those messages.
+// The PKCS12 library has three readers: DecodeChain for one key with any certificates, ToPEM for several keys without
+// trusted entries, and DecodeTrustStore for trusted entries alone. Only its error messages reveal which kind of file it
+// was given. These constants are parts of those messages.
 const (
 	pkcs12NoKey       = "private key missing"
 	pkcs12SeveralKeys = "expected exactly one key bag"
 	pkcs12NoMAC       = "no MAC in data"
 	pkcs12NotTrusted  = "not marked as trusted"
-	pkcs12TrustedMark = "2.16.840.1.113894.746875.1.1" // the attribute of Java's trusted certificate entries
+	// the OID of the attribute with which Java marks a trusted certificate
+	pkcs12TrustedMark = "2.16.840.1.113894.746875.1.1"
 )
 
 var errNoKey = errors.New("no private key found")
@@ -30,6 +31,8 @@ func errorContains(err error, text string) bool {
 	return err != nil && strings.Contains(err.Error(), text)
 }
 
+// identitiesFromPKCS12 returns the private keys of a PKCS12 file with their chains. It does not support a key password
+// that differs from the store's password.
 func (r *storeReader) identitiesFromPKCS12(content []byte) ([]tls.Certificate, error) {
 	keys, certs, err := r.decodePKCS12(content)
 	if err != nil {
@@ -47,23 +50,24 @@ func (r *storeReader) identitiesFromPKCS12(content []byte) ([]tls.Certificate, e
 	return ids, nil
 }
 
-// decodePKCS12 returns the keys and all certificates of a file that has a key, in the file's order.
+// decodePKCS12 returns the private keys and all certificates of a PKCS12 file, in the file's order. It returns an error
+// if the file has no key. It first tries the library's reader for a single key, and then its reader for several keys.
 func (r *storeReader) decodePKCS12(content []byte) (keys []crypto.PrivateKey, certs []*x509.Certificate, err error) {
 	if sizeErr := checkPKCS12Iterations(content); sizeErr != nil {
 		return nil, nil, sizeErr
 	}
-	key, first, others, err := pkcs12.DecodeChain(content, r.Password)
+	key, firstCert, otherCerts, err := pkcs12.DecodeChain(content, r.Password)
 	if !errorContains(err, pkcs12SeveralKeys) {
-		return []crypto.PrivateKey{key}, append([]*x509.Certificate{first}, others...), err
+		return []crypto.PrivateKey{key}, append([]*x509.Certificate{firstCert}, otherCerts...), err
 	}
-	all, err := pkcs12.ToPEM(content, r.Password) //nolint:staticcheck // the only reader of several keys
+	blocks, err := pkcs12.ToPEM(content, r.Password) //nolint:staticcheck // ToPEM is deprecated, but no other function reads several keys
 	if err != nil {
 		return nil, nil, fmt.Errorf(
 			"several keys are read only if all are RSA or EC keys and the file has no trusted entries: %w", err,
 		)
 	}
 	var ders [][]byte
-	for _, b := range all {
+	for _, b := range blocks {
 		if b.Type == "CERTIFICATE" {
 			ders = append(ders, b.Bytes)
 			continue
@@ -80,7 +84,8 @@ func (r *storeReader) decodePKCS12(content []byte) (keys []crypto.PrivateKey, ce
 }
 
 // trustedInPKCS12 returns the DER certificates that Java trusts in a PKCS12 file: the trusted certificate entries, and
-// the first certificate of each key.
+// the first certificate of each key. It first reads the file as a pure trust store. If that fails, it reads it as a key
+// store, and if both fail, it returns the more relevant of the two errors.
 func (r *storeReader) trustedInPKCS12(content []byte) ([][]byte, error) {
 	if err := checkPKCS12Iterations(content); err != nil {
 		return nil, err
@@ -112,37 +117,39 @@ func (r *storeReader) trustedInPKCS12(content []byte) ([][]byte, error) {
 
 // trustedInKeyStore returns the certificates that Java trusts in a PKCS12 file that also has keys. It omits the issuers
 // in a key's chain, which Java does not trust. The library reveals only whether the file has a trusted entry, and not
-// which certificate it is. The function therefore relies on Java's order: a chain directly follows its key's
-// certificate, and a CA that is also trusted is written a second time.
+// which certificate that is. The function therefore relies on the order in which Java writes certificates: a chain
+// directly follows its key's certificate, and a CA that is also trusted is written a second time. It warns if the
+// file's last certificate is omitted as an issuer, although it might be a trusted entry.
 func (r *storeReader) trustedInKeyStore(
 	content []byte, keys []crypto.PrivateKey, certs []*x509.Certificate,
 ) []*x509.Certificate {
 	isLeaf := func(c *x509.Certificate) bool {
 		return slices.ContainsFunc(keys, func(key crypto.PrivateKey) bool { return keyMatches(key, c) })
 	}
-	leaf := slices.IndexFunc(certs, isLeaf)
-	if _, err := pkcs12.ToPEM(content, r.Password); !errorContains(err, pkcs12TrustedMark) || leaf < 0 { //nolint:staticcheck // called only to detect a trusted entry
+	leafIndex := slices.IndexFunc(certs, isLeaf)
+	if _, err := pkcs12.ToPEM(content, r.Password); !errorContains(err, pkcs12TrustedMark) || leafIndex < 0 { //nolint:staticcheck // the deprecated ToPEM is called only because its error reveals a trusted entry
 		return slices.DeleteFunc(certs, func(c *x509.Certificate) bool { return !isLeaf(c) })
 	}
-	end := leaf + 1
-	for end < len(certs) && !isSelfIssued(certs[end-1]) && isIssuerOf(certs[end], certs[end-1]) {
-		end++
+	chainEnd := leafIndex + 1
+	for chainEnd < len(certs) && !isSelfIssued(certs[chainEnd-1]) && isIssuerOf(certs[chainEnd], certs[chainEnd-1]) {
+		chainEnd++
 	}
-	// all certificates look like one chain, but one is a trusted entry, so it must be the last
-	if leaf == 0 && end == len(certs) && end > 1 {
-		end--
+	// All certificates seem to form the key's chain, but the file is known to have a trusted entry. Take the last
+	// certificate to be that entry.
+	if leafIndex == 0 && chainEnd == len(certs) && chainEnd > 1 {
+		chainEnd--
 	}
-	trusted := slices.Concat(certs[:leaf+1], certs[end:])
-	if top := certs[end-1]; end > leaf+1 && end == len(certs) && !slices.ContainsFunc(trusted, top.Equal) {
+	trusted := slices.Concat(certs[:leafIndex+1], certs[chainEnd:])
+	if lastInChain := certs[chainEnd-1]; chainEnd > leafIndex+1 && chainEnd == len(certs) && !slices.ContainsFunc(trusted, lastInChain.Equal) {
 		r.warn("%s is read as part of the key's chain and is not trusted. If keytool -list shows it as a trustedCertEntry: %s",
-			DistinguishedName(top), convertToJKSHint(r.Location))
+			DistinguishedName(lastInChain), convertToJKSHint(r.Location))
 	}
 	return trusted
 }
 
 // explainPKCS12 converts an error of the PKCS12 library to one that names the cause and, where possible, a remedy.
 func (r *storeReader) explainPKCS12(content []byte, err error) error {
-	const sequence = 0x30 // the first byte of every PKCS12 file
+	const asn1Sequence = 0x30 // the ASN.1 tag SEQUENCE, which is the first byte of every PKCS12 file
 	wrongPassword := errors.Is(err, pkcs12.ErrIncorrectPassword)
 	cause := strings.ReplaceAll(err.Error(), "pkcs12: ", "")
 	_, parseErr := x509.ParseCertificate(content)
@@ -159,7 +166,7 @@ func (r *storeReader) explainPKCS12(content []byte, err error) error {
 		return ErrPassword
 	case errorContains(err, pkcs12NoKey):
 		return errNoKey
-	case !bytes.HasPrefix(content, []byte{sequence}):
+	case !bytes.HasPrefix(content, []byte{asn1Sequence}):
 		return fmt.Errorf("not a readable JKS or PKCS12 file: %s", cause)
 	case r.KeyPassword != "" && r.KeyPassword != r.Password:
 		return fmt.Errorf("a PKCS12 key with a password of its own is not supported (%s). %s",

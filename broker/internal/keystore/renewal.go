@@ -8,35 +8,37 @@ import (
 	"strings"
 )
 
-// CheckRenewals applies [CheckRenewal] to whole key stores: for each existing key, next must have a certificate that
-// may replace it.
-func CheckRenewals(existing, next []tls.Certificate, allowDN, allowSAN bool) error {
+// CheckRenewals applies [CheckRenewal] to whole key stores: each existing certificate must have a valid replacement. If
+// one has none, the error compares it with the first replacement. The list of replacements must not be empty.
+func CheckRenewals(existing, replacements []tls.Certificate, allowDNChange, allowSANChange bool) error {
 	for _, old := range existing {
-		if !slices.ContainsFunc(next, func(candidate tls.Certificate) bool {
-			return CheckRenewal(old.Leaf, candidate.Leaf, allowDN, allowSAN) == nil
+		if !slices.ContainsFunc(replacements, func(candidate tls.Certificate) bool {
+			return CheckRenewal(old.Leaf, candidate.Leaf, allowDNChange, allowSANChange) == nil
 		}) {
-			return CheckRenewal(old.Leaf, next[0].Leaf, allowDN, allowSAN)
+			return CheckRenewal(old.Leaf, replacements[0].Leaf, allowDNChange, allowSANChange)
 		}
 	}
 	return nil
 }
 
-// CheckRenewal returns an error if a running listener may not replace its existing certificate with next. Unless
-// allowDN is set, the subject must be the same, ignoring case. Unless allowSAN is set, next must have all the existing
-// alternative names. The errors have Kafka's wording, with the alias that Kafka gives to PEM keys.
-func CheckRenewal(existing, next *x509.Certificate, allowDN, allowSAN bool) error {
-	if before, after := DistinguishedName(existing), DistinguishedName(next); !allowDN &&
+// CheckRenewal returns an error if a running listener may not switch from its existing certificate to the replacement.
+// Unless allowDNChange is set, the subject must be the same, ignoring case. Unless allowSANChange is set, the
+// replacement must have all subject alternative names of the existing certificate. The errors have Kafka's wording,
+// including the alias "kafka" that Kafka gives to PEM keys.
+func CheckRenewal(existing, replacement *x509.Certificate, allowDNChange, allowSANChange bool) error {
+	if before, after := DistinguishedName(existing), DistinguishedName(replacement); !allowDNChange &&
 		!strings.EqualFold(before, after) {
-		return fmt.Errorf("Keystore DistinguishedName does not match:  existing={alias=kafka, DN=%s}, new={alias=kafka, DN=%s}", before, after) //nolint:staticcheck // Kafka's text
+		return fmt.Errorf("Keystore DistinguishedName does not match:  existing={alias=kafka, DN=%s}, new={alias=kafka, DN=%s}", before, after) //nolint:staticcheck // ST1005: the capital letter is part of Kafka's message
 	}
-	before, after := alternativeNames(existing), alternativeNames(next)
-	if !allowSAN && slices.ContainsFunc(before, func(name string) bool { return !slices.Contains(after, name) }) {
-		return fmt.Errorf("Keystore SubjectAltNames do not match:  existing={alias=kafka, SAN=%s}, new={alias=kafka, SAN=%s}", formatJavaList(before), formatJavaList(after)) //nolint:staticcheck // Kafka's text
+	before, after := alternativeNames(existing), alternativeNames(replacement)
+	if !allowSANChange && slices.ContainsFunc(before, func(name string) bool { return !slices.Contains(after, name) }) {
+		return fmt.Errorf("Keystore SubjectAltNames do not match:  existing={alias=kafka, SAN=%s}, new={alias=kafka, SAN=%s}", formatJavaList(before), formatJavaList(after)) //nolint:staticcheck // ST1005: the capital letter is part of Kafka's message
 	}
 	return nil
 }
 
-// alternativeNames returns a certificate's subject alternative names as Java prints them: "[type, name]".
+// alternativeNames returns the email, DNS, URI and IP subject alternative names of a certificate, each in Java's form
+// "[type, name]".
 func alternativeNames(c *x509.Certificate) []string {
 	var names []string
 	add := func(kind int, name string) { names = append(names, fmt.Sprintf("[%d, %s]", kind, name)) }

@@ -8,10 +8,11 @@ import (
 )
 
 // The libraries that read stores trust the sizes in a file, even an entry length of 4 GB or two billion password hash
-// iterations. The checks in this file run first, so that a damaged file cannot cost that much memory or time.
+// iterations. The checks in this file run first, and reject a damaged file with impossible JKS lengths or too many
+// iterations for its PKCS12 MAC.
 
-// maxIterations limits the hash iterations of a PKCS12 file. It is far above Java's default of 10,000. That many
-// iterations take a few seconds.
+// maxIterations limits the hash iterations for the MAC of a PKCS12 file. Five million iterations take a few seconds,
+// and are far above Java's default of 10,000.
 const maxIterations = 5_000_000
 
 var errTruncated = errors.New("the file is damaged: an entry is truncated")
@@ -20,31 +21,31 @@ var errTruncated = errors.New("the file is damaged: an entry is truncated")
 // type. The format is that of sun.security.provider.JavaKeyStore.
 func checkJKSLengths(content []byte) error {
 	const (
-		magic, version      = 4, 4
-		privateKey, trusted = 1, 2
-		timestamp           = 8
-		typedFromVersion    = 2
+		magicSize, versionSize        = 4, 4
+		privateKeyTag, trustedCertTag = 1, 2
+		timestampSize                 = 8
+		firstVersionWithCertType      = 2
 	)
-	r := lengthReader{rest: content}
-	r.skip(magic)
-	hasCertificateType := r.uint32() >= typedFromVersion
+	r := lengthReader{remaining: content}
+	r.skip(magicSize)
+	hasCertificateType := r.uint32() >= firstVersionWithCertType
 	skipCertificate := func() {
 		if hasCertificateType {
 			r.skip(int64(r.uint16()))
 		}
 		r.skip(int64(r.uint32()))
 	}
-	for entries := r.uint32(); entries > 0 && !r.truncated; entries-- {
+	for entriesLeft := r.uint32(); entriesLeft > 0 && !r.truncated; entriesLeft-- {
 		tag := r.uint32()
-		r.skip(int64(r.uint16())) // alias
-		r.skip(timestamp)
+		r.skip(int64(r.uint16())) // the entry's alias, which has a 16-bit length
+		r.skip(timestampSize)
 		switch tag {
-		case privateKey:
+		case privateKeyTag:
 			r.skip(int64(r.uint32()))
-			for chain := r.uint32(); chain > 0 && !r.truncated; chain-- {
+			for certsLeft := r.uint32(); certsLeft > 0 && !r.truncated; certsLeft-- {
 				skipCertificate()
 			}
-		case trusted:
+		case trustedCertTag:
 			skipCertificate()
 		default:
 			return fmt.Errorf("the file is damaged: unknown entry type %d", tag)
@@ -56,20 +57,21 @@ func checkJKSLengths(content []byte) error {
 	return nil
 }
 
-// lengthReader reads big-endian integers and skips bytes. After a read past the end, truncated is set and all reads
-// return 0.
+// lengthReader reads big-endian integers and skips bytes. After a read past the end, the "truncated" field is true and
+// all reads return 0.
 type lengthReader struct {
-	rest      []byte
+	remaining []byte
 	truncated bool
 }
 
+// skip consumes n bytes and returns them. If fewer remain, it marks the input as truncated and returns nil.
 func (r *lengthReader) skip(n int64) []byte {
-	if r.truncated || n > int64(len(r.rest)) {
+	if r.truncated || n > int64(len(r.remaining)) {
 		r.truncated = true
 		return nil
 	}
-	skipped := r.rest[:n]
-	r.rest = r.rest[n:]
+	skipped := r.remaining[:n]
+	r.remaining = r.remaining[n:]
 	return skipped
 }
 

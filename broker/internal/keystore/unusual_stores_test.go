@@ -21,8 +21,8 @@ func unusualPath(name string) string { return testdataPath(filepath.Join("unusua
 
 func testCA() keystore.Store { return keystore.Store{Type: "PEM", Location: testdataPath("ca.pem")} }
 
-// poolOf returns a pool with the first certificate of each file.
-func poolOf(t *testing.T, names ...string) *x509.CertPool {
+// loadCertPool returns a pool with the first certificate of each file.
+func loadCertPool(t *testing.T, names ...string) *x509.CertPool {
 	t.Helper()
 	pool := x509.NewCertPool()
 	for _, name := range names {
@@ -47,7 +47,7 @@ func TestAStoreWithKeysTrustsWhatJavaTrusts(t *testing.T) {
 		"unusual/unprotected.p12":     {"ca.pem"},
 	} {
 		pool, warnings, err := keystore.LoadTrust(keystore.Store{Location: testdataPath(store), Password: password})
-		if err != nil || len(warnings) > 0 || !pool.Equal(poolOf(t, want...)) {
+		if err != nil || len(warnings) > 0 || !pool.Equal(loadCertPool(t, want...)) {
 			t.Errorf("%s: warnings %q, error %v, want exactly %v trusted", store, warnings, err, want)
 		}
 	}
@@ -106,7 +106,7 @@ func TestTheCommonNameCountsOnlyWithoutDNSNames(t *testing.T) {
 			t.Errorf("%s at %s: error %v, want %q", c.store, c.host, err, c.refusal)
 		}
 	}
-	client.RootCAs = poolOf(t, "unusual/other-ca.pem")
+	client.RootCAs = loadCertPool(t, "unusual/other-ca.pem")
 	server := mustServer(t, keystore.Options{Identity: keystore.Store{Type: "PEM", Location: unusualPath("cn-only.pem")}})
 	if _, _, err := handshake(t, server, tlsparams.ForHost(client, "localhost")); err == nil {
 		t.Error("a certificate of an unknown CA was accepted by its common name")
@@ -125,12 +125,13 @@ func TestSHA1AndNegativeSerialNumbersAreReported(t *testing.T) {
 	_, err = loadTrust(negative)
 	checkError(t, "the only trusted certificate", err, []string{"negative.pem", "serial number is negative"})
 	pool, warnings, err := keystore.LoadTrust(keystore.Store{Location: unusualPath("negative.jks")})
-	if err != nil || !pool.Equal(poolOf(t, "ca.pem")) || len(warnings) != 1 || !strings.Contains(warnings[0], "negative") {
+	if err != nil || !pool.Equal(loadCertPool(t, "ca.pem")) || len(warnings) != 1 || !strings.Contains(warnings[0], "negative") {
 		t.Errorf("one of two trusted certificates: warnings %q, error %v", warnings, err)
 	}
 }
 
-// runConversionHint runs the command at the end of an error message in dir, and enters the passwords.
+// runConversionHint runs the command at the end of an error message in the directory dir, and writes the passwords to
+// its standard input. It skips the test if the tool is not installed.
 func runConversionHint(t *testing.T, dir string, refusal error, passwords ...string) {
 	t.Helper()
 	if refusal == nil {

@@ -37,7 +37,7 @@ func verifyClientUsage(s tls.ConnectionState) error {
 // checkClientUsage returns Java's error if a certificate may not be used by a TLS client. An absent extension allows
 // every use, and an empty extension allows none.
 //
-//nolint:staticcheck // Java's texts
+//nolint:staticcheck // ST1005: the capital letters are part of Java's messages
 func checkClientUsage(cert *x509.Certificate) error {
 	for _, e := range cert.Extensions {
 		switch e.Id.String() {

@@ -70,7 +70,8 @@ func serverHandshake(t *testing.T, server, client *tls.Config) (resumed bool, er
 	go func() {
 		defer close(done)
 		if c, dialErr := tls.Dial("tcp", l.Addr().String(), client); dialErr == nil {
-			_, _ = io.Copy(io.Discard, c) // receives the session ticket
+			// read until the server closes, so that the client receives its session ticket
+			_, _ = io.Copy(io.Discard, c)
 			c.Close()
 		}
 	}()
