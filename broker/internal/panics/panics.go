@@ -1,6 +1,6 @@
-// Package panics keeps a panic from ending the process. A panic in one request closes only that request's connection. A
-// panic that may have left shared state inconsistent is fatal, and makes the owner of the [Handler] shut down. Every
-// panic is logged with its stack trace and counted.
+// Package panics recovers from panics, so that they do not end the process. A panic in one request closes only that
+// request's connection. A panic that may have left shared state inconsistent is fatal, and makes the owner of the
+// [Handler] shut down. Each recovered panic is logged with its stack trace and counted.
 package panics
 
 import (
@@ -15,24 +15,25 @@ import (
 // ErrRecovered is wrapped by the error that replaces a recovered panic.
 var ErrRecovered = errors.New("internal error")
 
-// Handler logs and counts the panics of one broker or engine. A nil Handler re-raises them. It is safe for concurrent
-// use.
+// Handler logs and counts the panics of one broker or engine. It is safe for concurrent use. On a nil Handler, Report,
+// Catch and Stop raise the panic again.
 type Handler struct {
 	log         *slog.Logger
 	count       atomic.Uint64
-	fatal       context.Context //nolint:containedctx // its cancel cause is the first fatal panic
+	fatal       context.Context //nolint:containedctx // used as a one-time signal: the first fatal panic cancels it and becomes its cause
 	cancelFatal context.CancelCauseFunc
 }
 
-// New returns a Handler that logs to log.
+// New returns a Handler that writes to the given logger.
 func New(log *slog.Logger) *Handler {
 	h := &Handler{log: log}
 	h.fatal, h.cancelFatal = context.WithCancelCause(context.Background())
 	return h
 }
 
-// Report logs and counts a value returned by recover, and returns it as an error. Call it from the deferred function,
-// so that the logged stack trace shows the panic. If fatal is set, it also closes the [Handler.Failed] channel.
+// Report logs and counts a value returned by recover, and returns it as an error that wraps [ErrRecovered]. Call it
+// from the deferred function, so that the logged stack trace shows the panic. If the fatal parameter is true, it also
+// closes the [Handler.Failed] channel.
 func (h *Handler) Report(value any, fatal bool, attrs ...slog.Attr) error {
 	if h == nil {
 		panic(value)
@@ -48,8 +49,9 @@ func (h *Handler) Report(value any, fatal bool, attrs ...slog.Attr) error {
 	return err
 }
 
-// Catch recovers from a panic and stores it in *err. Defer it in a function that changes no shared state.
-func (h *Handler) Catch(err *error) { //nolint:gocritic // it sets the caller's result
+// Catch recovers from a panic, reports it as not fatal, and stores the error in *err. Defer it in a function that
+// changes no shared state.
+func (h *Handler) Catch(err *error) { //nolint:gocritic // err must be a pointer, because Catch sets the caller's named result
 	if p := recover(); p != nil {
 		*err = h.Report(p, false)
 	}
@@ -62,13 +64,13 @@ func (h *Handler) Stop() {
 	}
 }
 
-// Count returns the number of panics.
+// Count returns the number of panics that were reported, fatal or not.
 func (h *Handler) Count() uint64 { return h.count.Load() }
 
 // Failed returns a channel that is closed after a fatal panic.
 func (h *Handler) Failed() <-chan struct{} { return h.fatal.Done() }
 
-// Err returns the first fatal panic, or nil.
+// Err returns the error for the first fatal panic, or nil if there has been none.
 func (h *Handler) Err() error {
 	if h == nil {
 		return nil
