@@ -1,6 +1,6 @@
 // Package provider resolves the ${provider:[path:]key} references of a configuration as Apache Kafka's env, file and
-// directory config providers do. It reads this process's environment and this machine's files, so only a process that
-// runs with the configuration may use it.
+// directory config providers do. It reads the environment and the files of the calling process, so use it only in the
+// process that will run with the configuration, and not to check a configuration for another machine.
 //
 // No error or warning contains a resolved value.
 package provider
@@ -24,17 +24,17 @@ type Problem struct {
 
 // Result is a configuration with its references resolved.
 type Result struct {
-	Values   map[string]string // every property
-	Errors   []Problem         // problems with which Kafka would not start
-	Warnings []Problem         // references that are left unresolved, as in Kafka
+	Values   map[string]string // all properties, including those without references
+	Errors   []Problem         // invalid providers and failed lookups, which must stop the broker from starting
+	Warnings []Problem         // references that stay in the value as plain text, as they do in Kafka
 
 	resolved map[string][]replacement // the replaced references, keyed by property
 }
 
 type replacement struct{ reference, value string }
 
-// source is one configured provider. It returns the value of a key at a path, or an absentError if Kafka would leave
-// the reference unresolved.
+// source is one configured provider. It returns the value of a key at a path. An absentError means that Kafka would
+// leave the reference unresolved, and any other error that the lookup failed.
 type source func(path, key string) (string, error)
 
 // absentError is the reason why a reference is left unresolved. It causes a warning, and does not stop the broker.
@@ -47,12 +47,12 @@ var (
 	commonProviderName = regexp.MustCompile(`\A(env|file|dir|directory)\z`)
 )
 
-// providerNames returns the providers in config.providers that have a class. As in Kafka, spaces in the list are part
-// of the names.
+// providerNames returns the names in config.providers for which config.providers.NAME.class is set. As in Kafka, spaces
+// in the list are part of the names.
 func providerNames(properties map[string]string) []string {
 	return slices.DeleteFunc(strings.Split(properties[providersKey], ","), func(name string) bool {
-		_, given := properties[providersKey+"."+name+".class"]
-		return !given
+		_, hasClass := properties[providersKey+"."+name+".class"]
+		return !hasClass
 	})
 }
 
@@ -67,40 +67,41 @@ func ReferringKeys(properties map[string]string) []string {
 	})
 }
 
-// Resolve returns properties with each reference replaced by its value. A resolved value is not searched for further
-// references.
+// Resolve returns a copy of the properties with each reference replaced by its value. A resolved value is not searched
+// for further references. A reference that cannot be resolved stays as it is, and most such references cause a warning
+// or an error in the result. If a provider's own configuration is invalid, nothing is resolved.
 func Resolve(properties map[string]string) *Result {
-	r := &Result{Values: maps.Clone(properties), resolved: map[string][]replacement{}}
+	result := &Result{Values: maps.Clone(properties), resolved: map[string][]replacement{}}
 	sources := map[string]source{}
 	for _, name := range providerNames(properties) {
-		s, problem := newSource(properties, providersKey+"."+name+".")
-		if sources[name] = s; problem != nil {
-			r.Errors = append(r.Errors, *problem)
+		providerSource, problem := newSource(properties, providersKey+"."+name+".")
+		if sources[name] = providerSource; problem != nil {
+			result.Errors = append(result.Errors, *problem)
 		}
 	}
-	if len(r.Errors) > 0 {
-		return r
+	if len(result.Errors) > 0 {
+		return result
 	}
-	listed := strings.Fields(strings.ReplaceAll(properties[providersKey], ",", " "))
+	listedNames := strings.Fields(strings.ReplaceAll(properties[providersKey], ",", " "))
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
-		r.Values[key] = referencePattern.ReplaceAllStringFunc(properties[key], func(text string) string {
-			m := referencePattern.FindStringSubmatch(text)
-			if s, ok := sources[m[1]]; ok {
-				return r.resolveReference(key, s, m)
+		result.Values[key] = referencePattern.ReplaceAllStringFunc(properties[key], func(text string) string {
+			match := referencePattern.FindStringSubmatch(text)
+			if providerSource, ok := sources[match[1]]; ok {
+				return result.resolveReference(key, providerSource, match)
 			}
-			if commonProviderName.MatchString(m[1]) || slices.Contains(listed, m[1]) {
-				r.Warnings = append(r.Warnings, Problem{key, fmt.Errorf("${%[1]s:…} is used as it is written, because there is no config provider %[1]s: "+
-					"list it in config.providers, without spaces, and set config.providers.%[1]s.class", m[1])})
+			if commonProviderName.MatchString(match[1]) || slices.Contains(listedNames, match[1]) {
+				result.Warnings = append(result.Warnings, Problem{key, fmt.Errorf("${%[1]s:…} is used as it is written, because there is no config provider %[1]s: "+
+					"list it in config.providers, without spaces, and set config.providers.%[1]s.class", match[1])})
 			}
 			return text
 		})
 	}
-	return r
+	return result
 }
 
-// resolveReference returns the value of one reference in the property key. match is a match of referencePattern: the
-// whole reference, the provider, the path and the key. On failure it records a warning or an error, and returns the
-// reference unchanged.
+// resolveReference returns the value of one reference in the property with the given key, and records it for
+// [Result.Hide]. The match parameter holds the groups of referencePattern: the whole reference, the provider, the path
+// and the key to look up. On failure it records a warning or an error, and returns the reference unchanged.
 func (r *Result) resolveReference(key string, lookup source, match []string) string {
 	value, err := lookup(match[2], match[3])
 	if _, absent := errors.AsType[absentError](err); absent {
@@ -119,22 +120,24 @@ func (r *Result) resolveReference(key string, lookup source, match []string) str
 
 var wordPattern = regexp.MustCompile(`[\pL\pN]+`)
 
-// Hide removes the values that providers supplied for a property from a message about that property. A message may
-// quote part of a value or change its case, so every word of the value is hidden. r may be nil.
+// Hide removes the values that providers supplied for a property from a message about that property, and appends the
+// references that they came from. A message may quote part of a value or change its case, so every word of the value is
+// replaced with "[hidden]". On a nil Result, or for a property without resolved references, it returns the message
+// unchanged.
 func (r *Result) Hide(key, message string) string {
 	if r == nil || len(r.resolved[key]) == 0 {
 		return message
 	}
-	secret := map[string]bool{}
+	secretWords := map[string]bool{}
 	var references []string
 	for _, replaced := range r.resolved[key] {
 		references = append(references, replaced.reference)
 		for _, w := range wordPattern.FindAllString(replaced.value, -1) {
-			secret[strings.ToLower(w)] = true
+			secretWords[strings.ToLower(w)] = true
 		}
 	}
 	message = wordPattern.ReplaceAllStringFunc(message, func(w string) string {
-		if secret[strings.ToLower(w)] {
+		if secretWords[strings.ToLower(w)] {
 			return "[hidden]"
 		}
 		return w

@@ -15,58 +15,60 @@ import (
 
 const javaPackage = "org.apache.kafka.common.config.provider."
 
-// newSource creates the provider whose properties start with prefix.
+// newSource creates the provider whose properties start with the given prefix, such as "config.providers.env.". It
+// returns a Problem if the provider's allowlist or allowed paths are invalid.
 func newSource(properties map[string]string, prefix string) (source, *Problem) {
-	class, param := properties[prefix+"class"], prefix+"param.allowed.paths"
-	var s source
+	class, paramKey := properties[prefix+"class"], prefix+"param.allowed.paths"
+	var providerSource source
 	var err error
 	switch class {
 	case javaPackage + "EnvVarConfigProvider":
-		param = prefix + "param.allowlist.pattern"
-		pattern, given := properties[param]
-		if !given {
+		paramKey = prefix + "param.allowlist.pattern"
+		pattern, hasPattern := properties[paramKey]
+		if !hasPattern {
 			pattern = ".*"
 		}
-		s, err = newEnvSource(pattern)
+		providerSource, err = newEnvSource(pattern)
 	case javaPackage + "FileConfigProvider":
-		s, err = restrictToPaths(properties[param], readFromFile)
+		providerSource, err = restrictToPaths(properties[paramKey], readFromFile)
 	case javaPackage + "DirectoryConfigProvider":
-		s, err = restrictToPaths(properties[param], readFromDirectory)
+		providerSource, err = restrictToPaths(properties[paramKey], readFromDirectory)
 	default: // an unsupported class is an error only if a value refers to it
-		s = func(string, string) (string, error) {
+		providerSource = func(string, string) (string, error) {
 			return "", fmt.Errorf("the class %q is not supported (allowed: EnvVarConfigProvider, FileConfigProvider and DirectoryConfigProvider of %s); "+
 				"give the value itself", class, strings.TrimSuffix(javaPackage, "."))
 		}
 	}
 	if err != nil {
-		return nil, &Problem{param, err}
+		return nil, &Problem{paramKey, err}
 	}
-	return s, nil
+	return providerSource, nil
 }
 
-// newEnvSource returns a source that reads the environment variables whose names match the regular expression
-// allowlist.
+// newEnvSource returns a source that reads environment variables. The allowlist is a regular expression that a
+// variable's whole name must match.
 func newEnvSource(allowlist string) (source, error) {
 	allowed, err := principal.CompileWhole(allowlist)
 	if err != nil {
 		return nil, err
 	}
 	return func(path, key string) (string, error) {
-		value, set := os.LookupEnv(key)
+		value, isSet := os.LookupEnv(key)
 		switch {
 		case path != "":
 			return "", errors.New("EnvVarConfigProvider takes neither a path nor a default: write ${PROVIDER:VARIABLE}")
 		case !allowed.MatchString(key):
 			return "", absentError("the variable does not match allowlist.pattern")
-		case !set:
+		case !isSet:
 			return "", absentError("the variable is not set")
 		}
 		return value, nil
 	}, nil
 }
 
-// restrictToPaths limits a source to the comma-separated directories of allowed.paths. An empty list allows every path.
-// Symbolic links are followed before paths are compared.
+// restrictToPaths returns a source that calls the read function only for paths within the comma-separated directories
+// of allowed.paths. An empty list allows every path, but a reference must have a path. Symbolic links are followed
+// before paths are compared. It returns an error if a listed directory is relative or does not exist.
 func restrictToPaths(allowedPaths string, read source) (source, error) {
 	var allowed []string
 	for dir := range strings.SplitSeq(strings.TrimRight(allowedPaths, ","), ",") {
@@ -130,7 +132,8 @@ func readFromFile(path, key string) (string, error) {
 	return "", absentError("the file has no such key")
 }
 
-// readFromDirectory returns the whole content of the file named key in the directory path, including a final newline.
+// readFromDirectory returns the whole content of a file, including any final newline. The path is the directory, and
+// the key is the file's name, which must not contain a slash.
 func readFromDirectory(path, key string) (string, error) {
 	file := path + "/" + key
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || strings.Contains(key, "/") {
