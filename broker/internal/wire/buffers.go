@@ -28,9 +28,10 @@ func (b *Buffers) Get(n int) []byte {
 	return make([]byte, 0, 1<<class)
 }
 
-// Put returns a slice from Get to the pool, even if it has grown since. The slice must not be used afterwards.
+// Put returns a slice from Get to the pool, even if it has grown since. A slice with a capacity below 4 KB, or of 32 MB
+// or more, is dropped. The slice must not be used afterwards.
 func (b *Buffers) Put(s []byte) {
-	class := bits.Len(uint(cap(s))) - 1 // the largest size class that fits in its capacity
+	class := bits.Len(uint(cap(s))) - 1 // round down, so that Get never returns less capacity than a class promises
 	if class < minSizeClass || class > maxSizeClass {
 		return
 	}

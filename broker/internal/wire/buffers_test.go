@@ -16,7 +16,8 @@ func TestBuffersHaveRequestedCapacity(t *testing.T) {
 	}
 }
 
-// A slice that has grown to a size between two classes is reused for the smaller class.
+// A slice that has grown to a capacity between two size classes belongs to the smaller class, so Get must not return a
+// slice that is too small after it is put back.
 func TestGrownBufferIsReusedForSmallerSizeClass(t *testing.T) {
 	var b Buffers
 	b.Put(make([]byte, 0, 12_000))

@@ -1,6 +1,6 @@
 // Package wire parses the request headers and frames the responses of the Kafka protocol. It reads from byte slices
-// whose size package network has limited already. It never allocates memory for a length that a client sends before it
-// has checked that the frame contains that many bytes.
+// whose size has already been limited by package network. Before it allocates memory for a length that a client sent,
+// it checks that the frame contains that many bytes.
 //
 // The package knows no individual API. The caller has the table of APIs, and decides whether a key and version have a
 // flexible header.
@@ -24,7 +24,8 @@ type Header struct {
 }
 
 // ParseHeader splits a request frame, without its length prefix, into its header and body. The body shares memory with
-// frame. isFlexible reports whether an API key and version use header v2, and should return false for an unknown key.
+// the frame. The isFlexible function reports whether an API key and version use header v2, and should return false for
+// an unknown key.
 //
 // If the frame ends inside the client ID or the tagged fields, the error wraps [ErrTruncated], and the returned header
 // still has the key, version and correlation ID. The header is empty only if the frame is too short for these three.
@@ -33,27 +34,27 @@ func ParseHeader(frame []byte, isFlexible func(key, version int16) bool) (Header
 	if len(frame) < fixedSize {
 		return Header{}, nil, fmt.Errorf("request header of %d bytes: %w", len(frame), ErrTruncated)
 	}
-	h := Header{
+	header := Header{
 		Key:           int16(binary.BigEndian.Uint16(frame)),
 		Version:       int16(binary.BigEndian.Uint16(frame[2:])),
 		CorrelationID: int32(binary.BigEndian.Uint32(frame[4:])),
 	}
-	id, rest, err := readNullableString(frame[fixedSize:])
+	clientID, body, err := readNullableString(frame[fixedSize:])
 	if err != nil {
-		return h, nil, fmt.Errorf("client id of request key %d: %w", h.Key, err)
+		return header, nil, fmt.Errorf("client id of request key %d: %w", header.Key, err)
 	}
-	h.ClientID = id
-	if isFlexible(h.Key, h.Version) {
-		if rest, err = skipTags(rest); err != nil {
-			return h, nil, fmt.Errorf("header tags of request key %d: %w", h.Key, err)
+	header.ClientID = clientID
+	if isFlexible(header.Key, header.Version) {
+		if body, err = skipTags(body); err != nil {
+			return header, nil, fmt.Errorf("header tags of request key %d: %w", header.Key, err)
 		}
 	}
-	return h, rest, nil
+	return header, body, nil
 }
 
-// AppendResponse appends a complete response frame to dst: the int32 length, the correlation ID, the empty tagged
-// fields of header v1 if flexible is set, and the body. flexible must be false for ApiVersions, whose client cannot
-// know the header version yet.
+// AppendResponse appends a complete response frame to dst: the int32 length, the correlation ID and the body. If the
+// flexible parameter is true, it writes response header v1, which has an empty list of tagged fields before the body.
+// Pass false for ApiVersions, because the client cannot know the header version before it has read that response.
 func AppendResponse(dst []byte, correlationID int32, flexible bool, body interface{ AppendTo([]byte) []byte }) []byte {
 	start := len(dst)
 	dst = binary.BigEndian.AppendUint32(dst, 0)

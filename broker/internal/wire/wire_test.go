@@ -11,11 +11,11 @@ func neverFlexible(int16, int16) bool  { return false }
 func alwaysFlexible(int16, int16) bool { return true }
 
 // encodeHeader encodes a request header without using the package. clientID includes its length prefix.
-func encodeHeader(key, version int16, correlation int32, clientID []byte, rest ...byte) []byte {
+func encodeHeader(key, version int16, correlation int32, clientID []byte, trailing ...byte) []byte {
 	b := binary.BigEndian.AppendUint16(nil, uint16(key))
 	b = binary.BigEndian.AppendUint16(b, uint16(version))
 	b = binary.BigEndian.AppendUint32(b, uint32(correlation))
-	return append(append(b, clientID...), rest...)
+	return append(append(b, clientID...), trailing...)
 }
 
 func TestParseHeaderReadsBothVersions(t *testing.T) {
@@ -86,21 +86,21 @@ func TestResponseLengthExcludesLengthPrefix(t *testing.T) {
 	f("before", true, "before\x00\x00\x00\x07\x00\x00\x01\x02\x00xy")
 }
 
-// FuzzParseHeader checks that ParseHeader never panics, that the body is a suffix of the frame, and that a parsed
-// header can be encoded again.
+// FuzzParseHeader checks that ParseHeader never panics, that it returns no body with an error, that the body is a
+// suffix of the frame, and that the client ID is no longer than the frame.
 func FuzzParseHeader(f *testing.F) {
 	f.Add(encodeHeader(18, 3, 1, []byte("\x00\x05alice"), 0), true)
 	f.Add(encodeHeader(3, 1, 1, []byte("\xff\xff")), false)
 	f.Add([]byte{}, true)
 	f.Fuzz(func(t *testing.T, frame []byte, flexible bool) {
-		h, rest, err := ParseHeader(frame, func(int16, int16) bool { return flexible })
+		h, body, err := ParseHeader(frame, func(int16, int16) bool { return flexible })
 		if err != nil {
-			if rest != nil {
+			if body != nil {
 				t.Errorf("error %v with a body", err)
 			}
 			return
 		}
-		if !bytes.HasSuffix(frame, rest) {
+		if !bytes.HasSuffix(frame, body) {
 			t.Errorf("body is no tail of the frame")
 		}
 		if h.ClientID != nil && len(*h.ClientID) > len(frame) {
