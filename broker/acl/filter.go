@@ -27,7 +27,10 @@ func (p Pattern) Filter() Filter {
 // Filter returns a filter that selects only this ACL.
 func (b Binding) Filter() Filter {
 	f := b.Pattern.Filter()
-	f.Principal, f.Host, f.Operation, f.Permission = &b.Principal, &b.Host, b.Operation, b.Permission
+	f.Principal = &b.Principal
+	f.Host = &b.Host
+	f.Operation = b.Operation
+	f.Permission = b.Permission
 	return f
 }
 

@@ -21,7 +21,9 @@ func (x *Index) visitMatching(q Query, visit func(Binding)) (covered bool) {
 		covered = true
 		for _, principal := range []*principalACLs{clientACLs, wildcardACLs} {
 			for _, key := range p.byPrincipal[principal].matchingKeys(q.Client, allowingOps|denyingOps) {
-				if b := key.binding(p, principal); b.Permission != Deny || newOperationMask(b.Operation)&denyingOps != 0 {
+				b := key.binding(p, principal)
+				// A DENY of an operation that only implies the queried one does not apply.
+				if b.Permission != Deny || newOperationMask(b.Operation)&denyingOps != 0 {
 					visit(b)
 				}
 			}
