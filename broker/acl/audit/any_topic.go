@@ -26,7 +26,8 @@ func (d *differ) compareAnyTopic() error {
 	}
 	for _, principal := range d.affectedWriters(hosts) {
 		classes := partitionAddresses(slices.Concat(hosts[principal], hosts[acl.Everybody]))
-		if d.evaluations += len(classes) * (1 + aclCounts[principal] + aclCounts[acl.Everybody]); d.evaluations > maxDecisions {
+		d.evaluations += len(classes) * (1 + aclCounts[principal] + aclCounts[acl.Everybody])
+		if d.evaluations > maxDecisions {
 			return ErrTooMany
 		}
 		d.compareAnyTopicFor(principal, classes)
@@ -42,7 +43,8 @@ func (d *differ) compareAnyTopicFor(principal string, classes []addressClass) {
 	for _, c := range classes {
 		allowedBefore := d.before.AuthorizeByType(principal, c.client, acl.Write, acl.Topic)
 		allowedAfter := d.after.AuthorizeByType(principal, c.client, acl.Write, acl.Topic)
-		template.Witness, template.Allowed, template.Denied = c.client, nil, nil
+		template.Witness = c.client
+		template.Allowed, template.Denied = nil, nil
 		switch {
 		case allowedAfter && !allowedBefore:
 			template.Allowed = []acl.Operation{acl.Write}

@@ -122,7 +122,8 @@ func groupBy[T any, K comparable](items []T, key func(T) K) [][]T {
 		k := key(item)
 		i, ok := index[k]
 		if !ok {
-			i, index[k] = len(groups), len(groups)
+			i = len(groups)
+			index[k] = i
 			groups = append(groups, nil)
 		}
 		groups[i] = append(groups[i], item)
@@ -134,7 +135,8 @@ func groupBy[T any, K comparable](items []T, key func(T) K) [][]T {
 // Different ranges or operations give different encodings.
 func appendKey(key []byte, ranges []Range, ops []acl.Operation) []byte {
 	for _, r := range ranges {
-		key = append(r.Last.AppendTo(append(r.First.AppendTo(key), '-')), ',')
+		key = append(r.First.AppendTo(key), '-')
+		key = append(r.Last.AppendTo(key), ',')
 	}
 	for _, op := range ops {
 		key = append(key, byte(op))

@@ -270,7 +270,7 @@ func (l *linter) checkValidCIDR(i int, p netip.Prefix) {
 		addrBytes := a.As16()
 		v4 := netip.AddrFrom4([4]byte(addrBytes[12:]))
 		bits := p.Bits()
-		if bits > 32 {
+		if bits > 32 { // the length counts the 96 leading bits of the IPv6 address
 			bits -= 96
 		}
 		suggestion := ""
@@ -463,6 +463,7 @@ func (l *linter) checkCovered(i int) {
 		switch {
 		case j == i:
 		case covering.Permission == acl.Deny && b.Permission == acl.Allow:
+			// Name the DENY that overrides the ACL's own operation or, failing that, the last that adds to deniedOps.
 			if overlap&^deniedOps != 0 && deniedOps&operationBit == 0 {
 				denyIndex = j
 			}
@@ -514,8 +515,9 @@ func (l *linter) areEquivalent(i, j int) bool {
 // indexed by operation code.
 func affectedOperations(b acl.Binding) (set uint32) {
 	for _, op := range acl.CheckedOperations(b.Type) {
-		if b.Permission == acl.Allow && slices.Contains(acl.ImpliedBy(op), b.Operation) ||
-			b.Permission == acl.Deny && (b.Operation == op || b.Operation == acl.All) {
+		allows := b.Permission == acl.Allow && slices.Contains(acl.ImpliedBy(op), b.Operation)
+		denies := b.Permission == acl.Deny && (b.Operation == op || b.Operation == acl.All)
+		if allows || denies {
 			set |= 1 << op
 		}
 	}

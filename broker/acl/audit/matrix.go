@@ -74,8 +74,8 @@ func MatrixWith(p *Policy, o MatrixOptions) ([]Cell, error) {
 			if err != nil || len(cells) > maxRows {
 				return nil, ErrTooMany
 			}
-			cells = appendCells(cells, r, principal, results, o.Principal != "" ||
-				len(patterns) > 0 && principal != SomebodyElse)
+			includeDenied := o.Principal != "" || len(patterns) > 0 && principal != SomebodyElse
+			cells = appendCells(cells, r, principal, results, includeDenied)
 		}
 	}
 	return cells, nil

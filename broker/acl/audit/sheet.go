@@ -107,7 +107,8 @@ func (x *patternIndex) buildSheets(rows map[string][]Resource) ([]Sheet, error) 
 	var sheets []Sheet
 	cellCount := 0
 	for _, principal := range principals {
-		for _, draft := range x.packResources(principal, slices.Compact(slices.SortedFunc(slices.Values(rows[principal]), compareWiderFirst))) {
+		resources := slices.Compact(slices.SortedFunc(slices.Values(rows[principal]), compareWiderFirst))
+		for _, draft := range x.packResources(principal, resources) {
 			sheet := Sheet{Principal: principal, Resources: draft.resources, Networks: buildNetworks(draft.hosts)}
 			if cellCount += len(sheet.Resources) * len(sheet.Networks); cellCount > maxRows {
 				return nil, ErrTooMany
@@ -139,7 +140,8 @@ func (x *patternIndex) packResources(principal string, resources []Resource) []*
 		}
 		i := slices.IndexFunc(drafts, func(d *sheetDraft) bool { return d.accepts(hosts) })
 		if i < 0 {
-			i, drafts = len(drafts), append(drafts, &sheetDraft{hosts: map[parsedHost]bool{}})
+			i = len(drafts)
+			drafts = append(drafts, &sheetDraft{hosts: map[parsedHost]bool{}})
 		}
 		maps.Copy(drafts[i].hosts, hosts)
 		drafts[i].resources = append(drafts[i].resources, r)

@@ -173,13 +173,15 @@ func (s *summarizer) addIfNeeded(
 	entry := newEntry(principal, r.Type, results)
 	allowed = len(entry.Grants)+len(entry.Before44) > 0
 	key := entryKey{principal, r.Type, entry.permissionsKey()}
+	// Resources arrive in sorted order, so a prefix that does not include r includes no later resource either.
 	enclosing := s.enclosing[principal]
 	for len(enclosing) > 0 && !enclosing[len(enclosing)-1].resource.includes(r) {
 		enclosing = enclosing[:len(enclosing)-1]
 	}
 	s.enclosing[principal] = enclosing
-	if len(enclosing) > 0 && enclosing[len(enclosing)-1].permissionsKey == key.permissionsKey ||
-		len(enclosing) == 0 && !allowed && !fallbackAllows {
+	sameAsEnclosing := len(enclosing) > 0 && enclosing[len(enclosing)-1].permissionsKey == key.permissionsKey
+	deniedByDefault := len(enclosing) == 0 && !allowed && !fallbackAllows
+	if sameAsEnclosing || deniedByDefault {
 		return allowed, nil
 	}
 	if r.Others != "" {
@@ -187,7 +189,8 @@ func (s *summarizer) addIfNeeded(
 	}
 	i, ok := s.entryIndex[key]
 	if !ok {
-		i, s.entryIndex[key] = len(s.entries), len(s.entries)
+		i = len(s.entries)
+		s.entryIndex[key] = i
 		s.entries = append(s.entries, entry)
 	}
 	s.entries[i].Resources = append(s.entries[i].Resources, r)
