@@ -89,7 +89,8 @@ type columnLayout struct {
 // names first, and the ambiguous names afterwards. It returns an error if two definite names mean the same column, or
 // if [columnLayout.validate] rejects the layout.
 func findColumns(names []string) (*columnLayout, error) {
-	layout, keys := &columnLayout{}, make([]string, len(names))
+	layout := &columnLayout{}
+	keys := make([]string, len(names))
 	for i := range layout.index {
 		layout.index[i] = -1
 	}
@@ -100,7 +101,8 @@ func findColumns(names []string) (*columnLayout, error) {
 				return nil, fmt.Errorf("%q and %q are both the %s: keep one",
 					shorten(names[first]), shorten(name), columnNames[col].title)
 			}
-			layout.index[col], layout.hasKSMHeader = i, layout.hasKSMHeader || keys[i] == "kafkaprincipal"
+			layout.index[col] = i
+			layout.hasKSMHeader = layout.hasKSMHeader || keys[i] == "kafkaprincipal"
 		}
 	}
 	layout.nameIsAmbiguous = layout.index[nameColumn] < 0
@@ -135,7 +137,8 @@ func (c *columnLayout) assignAmbiguous(keys []string) {
 func (c *columnLayout) validate() error {
 	var missing []string
 	for col := range hostColumn + 1 {
-		optional := len(c.unknown) == 0 && (col == hostColumn && !c.hasKSMHeader || col == patternColumn && c.hasKSMHeader)
+		hasDefault := col == hostColumn && !c.hasKSMHeader || col == patternColumn && c.hasKSMHeader
+		optional := len(c.unknown) == 0 && hasDefault
 		if c.index[col] < 0 && !optional {
 			missing = append(missing, columnNames[col].title)
 		}
@@ -182,7 +185,8 @@ func (r *columnReader) readLayout(line int, names []string) *columnLayout {
 	case layout.index[hostColumn] >= 0 && r.set.withHost.line == 0:
 		r.set.withHost = location{r.name, line}
 	case layout.index[hostColumn] < 0 && r.lineWithoutHost == 0:
-		r.lineWithoutHost, r.set.withoutHost = line, location{r.name, line}
+		r.lineWithoutHost = line
+		r.set.withoutHost = location{r.name, line}
 	}
 	return layout
 }
@@ -204,7 +208,8 @@ func (r *columnReader) addRecord(line int, layout *columnLayout, cells []string)
 		r.rejectWithAdvice(line, "the tool reported the error %q: list the ACLs again", shorten(text))
 		return
 	}
-	if state := trimmedCell(stateColumn, ""); !slices.Contains([]string{"", "present", "active", "enabled", "true", "yes", "1", "ok"}, strings.ToLower(state)) {
+	activeStates := []string{"", "present", "active", "enabled", "true", "yes", "1", "ok"}
+	if state := trimmedCell(stateColumn, ""); !slices.Contains(activeStates, strings.ToLower(state)) {
 		r.rejectWithAdvice(
 			line, "the ACL has the state %q and may not be in effect: remove the ACL or its state, or %s",
 			shorten(state), adviceSaveListing,

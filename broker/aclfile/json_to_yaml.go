@@ -82,7 +82,8 @@ func (p *jsonParser) parseValue() *yaml.Node {
 	node := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Line: p.lines.lineAt(p.offset)}
 	switch remaining[0] {
 	case '{', '[':
-		if node.Kind = yaml.MappingNode; remaining[0] == '[' {
+		node.Kind = yaml.MappingNode
+		if remaining[0] == '[' {
 			node.Kind = yaml.SequenceNode
 		}
 		node.Content = make([]*yaml.Node, 0, 16)
@@ -98,7 +99,8 @@ func (p *jsonParser) parseValue() *yaml.Node {
 			end = len(remaining)
 		}
 		p.offset += end
-		if node.Value = string(remaining[:end]); node.Value == "null" {
+		node.Value = string(remaining[:end])
+		if node.Value == "null" {
 			node.Tag = "!!null"
 		}
 	}
@@ -110,7 +112,8 @@ func (p *jsonParser) parseString(remaining []byte) string {
 	end, escaped := 1, false
 	for ; remaining[end] != '"'; end++ {
 		if remaining[end] == '\\' {
-			end, escaped = end+1, true
+			escaped = true
+			end++ // skip the escaped character, which may be a quote
 		}
 	}
 	p.offset += end + 1

@@ -136,7 +136,8 @@ func (l *listingReader) beginBlock(lineNumber int, line string) {
 // skipped if the file is rejected already.
 func (l *listingReader) endBlock() {
 	block := l.block
-	if l.block = nil; block == nil || len(l.problems) > 0 {
+	l.block = nil
+	if block == nil || len(l.problems) > 0 {
 		return
 	}
 	entries := slices.Clone(l.entries[block.firstEntry:])

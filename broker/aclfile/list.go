@@ -69,7 +69,8 @@ func (l *listReader) readItem(n *yaml.Node, inherited fieldList, depth int) {
 	case n.Kind == yaml.ScalarNode || depth > maxYAMLDepth:
 		l.reject(n.Line, "want an object with the fields of an ACL, got %q", shorten(n.Value))
 	case n.Kind == yaml.SequenceNode:
-		object.items, object.isGroup = n.Content, true
+		object.items = n.Content
+		object.isGroup = true
 	default:
 		l.collectFields(&object, n, "")
 	}
@@ -139,12 +140,14 @@ func (l *listReader) collectFields(object *listObject, n *yaml.Node, parentKey s
 		key, value := texttable.Key(name.Value), members.values[name.Value]
 		switch {
 		case l.checkPagingField(object, key, value):
+			// A list of topics beside the ACLs can be left out, unless a tool might derive further ACLs from it.
 		case key == "topics" && members.values["acls"] != nil && l.find(value, func(key string, _ *yaml.Node) bool {
 			return grantKey.MatchString(key)
 		}) == nil:
 			l.warn(name.Line, "the topics beside the list of ACLs are left out")
 		case (value.Kind == yaml.SequenceNode || isNull(value)) && itemsKey.MatchString(key):
-			object.items, object.isGroup = slices.Concat(object.items, value.Content), true
+			object.items = slices.Concat(object.items, value.Content)
+			object.isGroup = true
 		case value.Kind == yaml.MappingNode && envelopeKey.MatchString(key):
 			envelope := l.mapping(key, value)
 			for _, k := range envelope.keys {

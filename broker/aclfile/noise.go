@@ -34,8 +34,10 @@ func hasACL(line string) bool { return aclText.MatchString(line) }
 // or kubectl. A line that seems to contain an ACL is not noise, so that no ACL is skipped.
 func isNoise(line string) bool {
 	command, _, _ := strings.Cut(line, "| grep ") // ignore grep's pattern: in "| grep DENY" it would look like an ACL
-	return isCommand(line) && !hasACL(command) && !strings.Contains(line, "(principal=") ||
-		logLine.MatchString(line) && !hasACL(line)
+	if isCommand(line) && !hasACL(command) && !strings.Contains(line, "(principal=") {
+		return true
+	}
+	return logLine.MatchString(line) && !hasACL(line)
 }
 
 func isCommand(line string) bool { return prompt.MatchString(line) || listCommand.MatchString(line) }
@@ -99,11 +101,13 @@ func (l *loader) trimNoise(text []byte) []byte {
 			(len(s) > maxNoiseLineBytes || !l.skipNoise(linesAbove+1, string(s))) {
 			break
 		}
-		linesAbove, start = linesAbove+1, start+len(line)
+		linesAbove++
+		start += len(line)
 	}
 	if l.skipped > 0 {
 		text = append(bytes.Repeat([]byte("\n"), linesAbove), text[start:]...)
 	}
+	// Remove trailing noise, from the last line backwards.
 	end := len(text)
 	for lineNumber := 1 + bytes.Count(text, []byte("\n")); lineNumber > linesAbove; lineNumber-- {
 		start = bytes.LastIndexByte(text[:end], '\n') + 1
@@ -111,7 +115,8 @@ func (l *loader) trimNoise(text []byte) []byte {
 		if len(line) > 0 && (len(line) > maxNoiseLineBytes || line[0] == ' ' || !l.skipNoise(lineNumber, string(line))) {
 			break
 		}
-		text, end = text[:start], max(start-1, 0)
+		text = text[:start]
+		end = max(start-1, 0)
 	}
 	return text
 }

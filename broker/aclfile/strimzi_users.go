@@ -33,7 +33,8 @@ func (loc location) String() string { return fmt.Sprint(loc.file, ":", loc.line)
 // nil.
 func (k *KafkaUsers) Add(other *KafkaUsers) {
 	if other != nil {
-		k.users, k.otherResources = append(k.users, other.users...), append(k.otherResources, other.otherResources...)
+		k.users = append(k.users, other.users...)
+		k.otherResources = append(k.otherResources, other.otherResources...)
 	}
 }
 
@@ -207,7 +208,8 @@ func (k *KafkaUsers) buildHeaders(
 			clusterLabel, o.StrimziCluster, adviceSelectCluster)
 	}
 	headers = map[string]string{}
-	userByName, copier := map[string]*kafkaUser{}, nodeCopier{yamlReader: yamlReader{loader: &loader{name: "a KafkaUser"}}}
+	userByName := map[string]*kafkaUser{}
+	copier := nodeCopier{yamlReader: yamlReader{loader: &loader{name: "a KafkaUser"}}}
 	for _, u := range written {
 		var text strings.Builder
 		encoder := yaml.NewEncoder(&text)
@@ -221,7 +223,9 @@ func (k *KafkaUsers) buildHeaders(
 			return nil, nil, fmt.Errorf("%s: write the KafkaUser: %w", u.location, err)
 		}
 		if earlier := userByName[u.name]; earlier == nil {
-			userByName[u.name], headers[u.principal], principals = u, text.String(), append(principals, u.principal)
+			userByName[u.name] = u
+			headers[u.principal] = text.String()
+			principals = append(principals, u.principal)
 		} else if !sameYAML(headers[earlier.principal], text.String()) {
 			return nil, nil, fmt.Errorf(
 				"%s: the KafkaUser %q differs from that at %s in more than its ACLs: keep one of them", u.location,

@@ -64,7 +64,8 @@ func (l *loader) checkCells(row texttable.Row, layout *columnLayout) bool {
 				"the %s is empty: fill in every cell. If a terminal wrapped the row, save the output to a file or as JSON", columnNames[col].title)
 			return false
 		}
-		padded = padded || text != cell && col >= typeColumn && col <= operationColumn
+		isKeyword := col >= typeColumn && col <= operationColumn
+		padded = padded || isKeyword && text != cell
 	}
 	for _, col := range []column{nameColumn, principalColumn, hostColumn} {
 		switch cell := layout.cell(row.Cells, col, ""); {

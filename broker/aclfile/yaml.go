@@ -80,11 +80,14 @@ func splitList(text []byte) (head []byte, pieces [][]byte) {
 	for line := range bytes.Lines(text[start:]) {
 		content := bytes.TrimLeft(line, " \n")
 		startsItem := bytes.HasPrefix(line, dash) && len(content) > 1 && (content[1] == ' ' || content[1] == '\n')
-		if !startsItem && len(content) > 0 && content[0] != '#' && len(line)-len(content) < len(dash) {
+		isBlankOrComment := len(content) == 0 || content[0] == '#'
+		indent := len(line) - len(content)
+		if !startsItem && !isBlankOrComment && indent < len(dash) { // the line is not part of the list
 			return nil, [][]byte{text}
 		}
 		if startsItem && end-start > pieceBytes {
-			pieces, start = append(pieces, text[start:end]), end
+			pieces = append(pieces, text[start:end])
+			start = end
 		}
 		end += len(line)
 	}
