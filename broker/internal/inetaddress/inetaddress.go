@@ -89,7 +89,11 @@ func parseV4(s string) (netip.Addr, bool) {
 	for i, part := range parts {
 		value, ok := parseDecimal(part)
 		isLast := i == len(parts)-1
-		if !ok || !isLast && value > 0xff || isLast && value >= 1<<(8*(net.IPv4len-i)) {
+		partBytes := 1
+		if isLast {
+			partBytes = net.IPv4len - i
+		}
+		if !ok || value >= 1<<(8*partBytes) {
 			return netip.Addr{}, false
 		}
 		if !isLast {
