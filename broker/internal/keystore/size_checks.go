@@ -21,7 +21,7 @@ var errTruncated = errors.New("the file is damaged: an entry is truncated")
 // type. The format is that of sun.security.provider.JavaKeyStore.
 func checkJKSLengths(content []byte) error {
 	const (
-		magicSize, versionSize        = 4, 4
+		magicSize                     = 4
 		privateKeyTag, trustedCertTag = 1, 2
 		timestampSize                 = 8
 		firstVersionWithCertType      = 2
