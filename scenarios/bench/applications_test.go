@@ -50,8 +50,9 @@ func BenchmarkApplications(b *testing.B) {
 	}
 }
 
-// peakMemory runs a scenario that must pass, and returns sums of peak resident memory in bytes: generator for the
-// runner and its workers, and java for the JVMs.
+// peakMemory runs a scenario, and fails the benchmark unless the scenario passes. It returns the peak resident memory
+// (VmHWM) in bytes of two sets of processes: generator is the sum for the runner and its workers, and java the sum for
+// the JVMs.
 func peakMemory(b *testing.B, cmd *exec.Cmd) (generator, java float64) {
 	b.Helper()
 	var out bytes.Buffer
@@ -59,11 +60,11 @@ func peakMemory(b *testing.B, cmd *exec.Cmd) (generator, java float64) {
 	if err := cmd.Start(); err != nil {
 		b.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
 	for {
 		select {
-		case err := <-ended:
+		case err := <-exited:
 			if err != nil {
 				b.Fatalf("the run ended with %v:\n%s", err, &out)
 			}
@@ -71,7 +72,7 @@ func peakMemory(b *testing.B, cmd *exec.Cmd) (generator, java float64) {
 		case <-time.After(250 * time.Millisecond):
 		}
 		roles := processRoles(cmd.Process.Pid)
-		peaks := func(processes []procfs.Proc, match func(procfs.Proc, string) bool) (sum float64) {
+		sumPeaks := func(processes []procfs.Proc, match func(procfs.Proc, string) bool) (sum float64) {
 			for _, p := range processes {
 				if status, err := p.NewStatus(); err == nil && match(p, status.Name) {
 					sum += float64(status.VmHWM)
@@ -79,8 +80,8 @@ func peakMemory(b *testing.B, cmd *exec.Cmd) (generator, java float64) {
 			}
 			return sum
 		}
-		java = max(java, peaks(roles["others"], func(_ procfs.Proc, name string) bool { return name == "java" }))
-		generator = max(generator, peaks(slices.Concat(roles["others"], roles["workers"]), func(p procfs.Proc, _ string) bool {
+		java = max(java, sumPeaks(roles["others"], func(_ procfs.Proc, name string) bool { return name == "java" }))
+		generator = max(generator, sumPeaks(slices.Concat(roles["others"], roles["workers"]), func(p procfs.Proc, _ string) bool {
 			return p.PID == cmd.Process.Pid || slices.ContainsFunc(roles["workers"], func(w procfs.Proc) bool { return w.PID == p.PID })
 		}))
 	}

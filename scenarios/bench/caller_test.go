@@ -26,16 +26,16 @@ const (
 	largeRequest    = 16 << 10
 )
 
-// caller is the client that is used for all compared servers. It fails unless a server negotiates the same TLS
-// parameters as the others.
+// caller is the client that the benchmarks use for all compared servers. To keep the comparison fair, its connections
+// fail unless the server negotiates the expected cipher suite and key exchange group.
 type caller struct {
 	peer    *peer
 	config  *tls.Config // nil for plaintext
 	tickets *ticketCounter
 }
 
-// ticketCounter is a TLS session cache that counts the session tickets it receives. It offers the latest one if resume
-// is set.
+// ticketCounter is a TLS client session cache that counts the session tickets it receives. If resume is set, new
+// connections resume their session with the latest ticket.
 type ticketCounter struct {
 	resume bool
 	latest atomic.Pointer[tls.ClientSessionState]
@@ -115,25 +115,26 @@ func (c *caller) openAndClose() error {
 	return nil
 }
 
-// repeat calls do n times, with several calls in parallel, and checks that each TLS connection got one session ticket.
-func (c *caller) repeat(b *testing.B, n int, do func(i int) error) {
+// repeat runs call n times, up to concurrentCalls at a time, and fails the benchmark if one returns an error. If c uses
+// TLS, each call must open one connection, and repeat checks that the server sent n session tickets.
+func (c *caller) repeat(b *testing.B, n int, call func(i int) error) {
 	b.Helper()
-	before := c.tickets.count.Load()
+	ticketsBefore := c.tickets.count.Load()
 	group, ctx := errgroup.WithContext(b.Context())
 	group.SetLimit(concurrentCalls)
 	for i := 0; i < n && ctx.Err() == nil; i++ {
-		group.Go(func() error { return do(i) })
+		group.Go(func() error { return call(i) })
 	}
 	if err := group.Wait(); err != nil {
 		b.Fatalf("%s: %v", c.peer.name, err)
 	}
-	if got := c.tickets.count.Load() - before; c.config != nil && got != int64(n) {
+	if got := c.tickets.count.Load() - ticketsBefore; c.config != nil && got != int64(n) {
 		b.Fatalf("%s sent %d session tickets on %d connections, want one each", c.peer.name, got, n)
 	}
 }
 
-// request makes one round trip in the peer's protocol. A small request is ApiVersions or an HTTP GET. A large one is
-// Metadata or an HTTP POST, of 16 KB.
+// request makes one round trip. A broker gets an ApiVersions request, or a Metadata request of 16 KB if large is set.
+// nginx gets an HTTP GET, or a POST of 16 KB if large is set.
 func (c *caller) request(conn net.Conn, large bool) error {
 	switch {
 	case c.peer.name == nginxName && large:

@@ -62,54 +62,55 @@ func BenchmarkConnections(b *testing.B) {
 	})
 }
 
-// startContenders starts the servers to compare. With TLS they include a plain Go server, and brokerlab with other TLS
-// parameters.
-func startContenders(b *testing.B, protocol fleet.Protocol, cert certificate) (all []contender) {
+// startContenders starts the servers to compare, and returns a client for each case. With TLS, it adds a plain Go
+// server and a case that resumes sessions with brokerlab. With the default key type, it also adds cases for brokerlab
+// with other key exchange groups and with mutual TLS.
+func startContenders(b *testing.B, protocol fleet.Protocol, cert certificate) (contenders []contender) {
 	b.Helper()
 	add := func(name string, p *peer) *caller {
 		if p.cmd == nil {
 			p.launch(b)
 		}
-		all = append(all, contender{newCaller(p, protocol), name})
-		return all[len(all)-1].caller
+		contenders = append(contenders, contender{newCaller(p, protocol), name})
+		return contenders[len(contenders)-1].caller
 	}
 	peers := comparedPeers(b, protocol, cert, concurrentCalls)
 	for _, p := range peers {
 		add(p.name, p)
 	}
 	if !protocol.TLS() {
-		return all
+		return contenders
 	}
 	add(plainGoName, plainGoPeer(b, cert))
 	add("resumed", peers[0]).tickets.resume = true
 	if cert.keyType != tlsparams.DefaultKeyType {
-		return all
+		return contenders
 	}
 	for _, name := range []string{"secp256r1", "x25519mlkem768", "secp384r1"} {
 		add(name, peers[0]).config.CurvePreferences = []tls.CurveID{tlsparams.Group(name)}
 	}
-	client := newCertificate(b, cert.keyType)
-	pair, err := tls.LoadX509KeyPair(client.store, client.store)
+	clientCert := newCertificate(b, cert.keyType)
+	pair, err := tls.LoadX509KeyPair(clientCert.store, clientCert.store)
 	if err != nil {
 		b.Fatal(err)
 	}
-	mutual := brokerlabPeer(b, protocol, cert, "ssl.client.auth=required", "ssl.truststore.type=PEM",
-		"ssl.truststore.location="+peers[0].writeFile(b, "client.pem", client.ca))
-	add("mutual", mutual).config.Certificates = []tls.Certificate{pair}
-	return all
+	mutualTLSPeer := brokerlabPeer(b, protocol, cert, "ssl.client.auth=required", "ssl.truststore.type=PEM",
+		"ssl.truststore.location="+peers[0].writeFile(b, "client.pem", clientCert.ca))
+	add("mutual", mutualTLSPeer).config.Certificates = []tls.Certificate{pair}
+	return contenders
 }
 
-// runBatch makes n connections, and returns the server's CPU time and the elapsed time. It then waits for the server to
-// become idle, so the CPU time includes later work such as garbage collection or JIT compilation, which would otherwise
-// slow down the next server's batch.
+// runBatch opens and closes n connections, and returns the server's CPU time and the elapsed time. After the last
+// connection it waits up to 5 s for the server to become idle. So the CPU time includes deferred work, such as garbage
+// collection or JIT compilation, and that work does not slow down the next server's batch.
 func (c contender) runBatch(b *testing.B, n int) (cpu, elapsed time.Duration) {
 	b.Helper()
-	const window, quiet, maxWait = 30 * time.Millisecond, 2 * time.Millisecond, 5 * time.Second
-	before, begun := c.peer.cpu(b), time.Now()
+	const pollInterval, idleCPU, maxWait = 30 * time.Millisecond, 2 * time.Millisecond, 5 * time.Second
+	cpuBefore, begun := c.peer.cpu(b), time.Now()
 	c.repeat(b, n, func(int) error { return c.openAndClose() })
 	elapsed = time.Since(begun)
-	for last, ended := before, time.Now(); c.peer.cpu(b)-last >= quiet && time.Since(ended) < maxWait; <-time.After(window) {
-		last = c.peer.cpu(b)
+	for lastCPU, batchEnd := cpuBefore, time.Now(); c.peer.cpu(b)-lastCPU >= idleCPU && time.Since(batchEnd) < maxWait; <-time.After(pollInterval) {
+		lastCPU = c.peer.cpu(b)
 	}
-	return c.peer.cpu(b) - before, elapsed
+	return c.peer.cpu(b) - cpuBefore, elapsed
 }

@@ -1,6 +1,7 @@
 // Package bench measures a broker process from outside and compares it with Apache Kafka and nginx. It uses real
-// clients, and the CPU time and memory that the kernel reports. Both sides of a ratio are measured in the same run.
+// clients, and the CPU time and memory that the kernel reports. When a result is a ratio, both of its values are
+// measured in the same run.
 //
-// scripts/bench.sh runs the benchmarks with -benchtime 1x and writes their results into docs/benchmarks.md. With -short
-// they run at a size that only shows that they work.
+// scripts/bench.sh runs the benchmarks with -benchtime 1x and writes their results into docs/benchmarks.md. With
+// -short, the benchmarks use small sizes, which checks that they run but gives no meaningful results.
 package bench

@@ -57,13 +57,13 @@ func BenchmarkGeneratorCPU(b *testing.B) {
 	}
 }
 
-// generatorGroup starts a broker, and returns a group of count TLS clients for it. With mutual, they present a
-// certificate.
-func generatorGroup(b *testing.B, mutual bool, count int) *fleet.Group {
+// generatorGroup starts a broker, and returns a group of count TLS clients for it. If mutualTLS is set, the broker
+// requires a client certificate and the clients present one.
+func generatorGroup(b *testing.B, mutualTLS bool, count int) *fleet.Group {
 	b.Helper()
 	g := &fleet.Group{Name: "generator", Count: count, Protocol: fleet.SSL, From: &fleet.SourceSpec{Prefix: netip.MustParsePrefix("127.1.0.0/24")}}
-	lines := []string{"socket.listen.backlog.size=4096"}
-	if mutual {
+	properties := []string{"socket.listen.backlog.size=4096"}
+	if mutualTLS {
 		user := &server{dir: b.TempDir()}
 		pair, err := os.ReadFile(user.makeCertificate(b))
 		trusted := filepath.Join(user.dir, "trusted.pem")
@@ -71,9 +71,9 @@ func generatorGroup(b *testing.B, mutual bool, count int) *fleet.Group {
 			b.Fatal(err)
 		}
 		g.TLS.Certificate, g.TLS.Key = string(pair), string(pair)
-		lines = append(lines, "ssl.client.auth=required", "ssl.truststore.type=PEM", "ssl.truststore.location="+trusted)
+		properties = append(properties, "ssl.client.auth=required", "ssl.truststore.type=PEM", "ssl.truststore.location="+trusted)
 	}
-	s := startBroker(b, "SSL", lines...)
+	s := startBroker(b, "SSL", properties...)
 	g.Target, g.TLS.CA, g.Source = s.addr, s.ca, fleet.Loopback(g.From.Prefix)
 	return g
 }
@@ -97,7 +97,8 @@ func addClients(b *testing.B, w *fleet.Workers, g *fleet.Group) {
 	}
 }
 
-// closeClients resets all clients of the workers, and fails unless want of them were still up.
+// closeClients closes all clients of the workers with RST. It fails the benchmark unless the number of clients that
+// were still up equals the want parameter.
 func closeClients(b *testing.B, w *fleet.Workers, want int) {
 	b.Helper()
 	if n, err := w.CloseAll(fleet.RST); n != want || err != nil {
@@ -143,13 +144,14 @@ func populationTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = f.Close() })
-	p := fleet.NewPopulation(f, 1)
+	population := fleet.NewPopulation(f, 1)
 	cohort := fleet.Cohort{Group: *g, Targets: []fleet.Target{{Address: g.Target}}, Reconnect: fleet.Preset("java")}
-	cohort.Reconnect.Setup, cohort.Reconnect.SetupMax = time.Minute, 0 // a busy machine must not add attempts
-	first := true
+	// no early timeouts, so that a busy machine causes no retries
+	cohort.Reconnect.Setup, cohort.Reconnect.SetupMax = time.Minute, 0
+	isFirstTurn := true
 	return func() time.Duration {
 		before := thisProcess().cpu(b)
-		if err := p.Connect(cohort); err != nil {
+		if err := population.Connect(cohort); err != nil {
 			b.Fatal(err)
 		}
 		tick := time.NewTicker(50 * time.Millisecond)
@@ -159,14 +161,15 @@ func populationTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 				b.Fatalf("%d of %d clients are up: %v", f.UpCount(), g.Count, f.FirstError())
 			}
 		}
-		if err := p.Disconnect(g.Name, fleet.RST); err != nil {
+		if err := population.Disconnect(g.Name, fleet.RST); err != nil {
 			b.Fatal(err)
 		}
 		spent := thisProcess().cpu(b) - before
-		if handshakes := f.TakeHandshakes(); !first { // the first clients may all start before any has a ticket
+		// in the first turn, all clients may start before any has a session ticket
+		if handshakes := f.TakeHandshakes(); !isFirstTurn {
 			checkResumed(b, g, handshakes)
 		}
-		first = false
+		isFirstTurn = false
 		return spent
 	}
 }
@@ -175,21 +178,21 @@ func populationTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 func bareTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 	b.Helper()
 	config := bareConfig(b, g)
-	hello := kmsg.NewPtrApiVersionsRequest()
-	hello.Version, hello.ClientSoftwareName, hello.ClientSoftwareVersion = 3, fleet.DefaultSoftware, fleet.DefaultSoftwareVersion
-	request := kmsg.NewRequestFormatter().AppendRequest(nil, hello, 1)
+	apiVersions := kmsg.NewPtrApiVersionsRequest()
+	apiVersions.Version, apiVersions.ClientSoftwareName, apiVersions.ClientSoftwareVersion = 3, fleet.DefaultSoftware, fleet.DefaultSoftwareVersion
+	request := kmsg.NewRequestFormatter().AppendRequest(nil, apiVersions, 1)
 	return func() time.Duration {
 		before := thisProcess().cpu(b)
 		conns := make([]*tls.Conn, g.Count)
-		var all errgroup.Group
-		all.SetLimit(256) // as a fleet does
+		var dials errgroup.Group
+		dials.SetLimit(256) // a fleet's default limit on concurrent connection setups
 		for i := range conns {
-			all.Go(func() (err error) {
+			dials.Go(func() (err error) {
 				conns[i], err = bareClient(g.Target, config, request)
 				return err
 			})
 		}
-		if err := all.Wait(); err != nil {
+		if err := dials.Wait(); err != nil {
 			b.Fatal(err)
 		}
 		for _, c := range conns {
@@ -277,13 +280,14 @@ func BenchmarkGeneratorMemory(b *testing.B) {
 	}
 }
 
-// watchGrowth records the process's memory now, and returns a function that reports its growth per client since then.
+// watchGrowth records the process's current memory. It returns a function that reports two benchmark metrics: how much
+// the anonymous memory and the peak resident memory have grown since then, per client.
 func watchGrowth(b *testing.B, process *server, clients int) func() {
 	b.Helper()
-	anonymous, all := process.anonymousMemory(b), process.statusBytes(b, "VmRSS:")
+	anonymousBefore, residentBefore := process.anonymousMemory(b), process.statusBytes(b, "VmRSS:")
 	return func() {
-		b.ReportMetric(float64(process.anonymousMemory(b)-anonymous)/float64(clients), "B/client")
-		b.ReportMetric(float64(process.statusBytes(b, "VmHWM:")-all)/float64(clients), "peak-B/client")
+		b.ReportMetric(float64(process.anonymousMemory(b)-anonymousBefore)/float64(clients), "B/client")
+		b.ReportMetric(float64(process.statusBytes(b, "VmHWM:")-residentBefore)/float64(clients), "peak-B/client")
 	}
 }
 

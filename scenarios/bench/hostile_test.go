@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// BenchmarkHostile runs the suite hostile, and prints the rows of its report's tables for docs/hostile-clients.md.
+// BenchmarkHostile runs the "hostile" suite, and prints the rows of its report's tables as Markdown for
+// docs/hostile-clients.md.
 func BenchmarkHostile(b *testing.B) {
 	if os.Geteuid() != 0 {
 		b.Skip("needs root: it builds a lab")

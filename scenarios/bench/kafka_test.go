@@ -55,26 +55,30 @@ func BenchmarkFreedSlot(b *testing.B) {
 
 func loopbackSources() fleet.Source { return fleet.Loopback(netip.MustParsePrefix("127.1.0.0/24")) }
 
-// measureFreedSlots fills a listener with group, queues more clients, and then frees one slot at a time.
+// measureFreedSlots fills a listener's connection limit with the clients of group, and connects further clients, which
+// have to wait. It then closes one admitted client at a time, and reports how long the broker takes to serve a waiting
+// one.
 func measureFreedSlots(b *testing.B, p *peer, group fleet.Group) {
 	b.Helper()
-	const warm = 20
-	waiting := warm + fullOrShort(100, 3)
+	const warmUpSlots = 20
+	waitingCount := warmUpSlots + fullOrShort(100, 3)
 	admitted := openAll(b, group)
-	group.Name, group.Count = "waiting", waiting
-	queue, err := fleet.New(5 * time.Minute)
+	group.Name, group.Count = "waiting", waitingCount
+	waitingClients, err := fleet.New(5 * time.Minute)
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.Cleanup(func() { _ = queue.Close() })
+	b.Cleanup(func() { _ = waitingClients.Close() })
 	added := make(chan error, 1)
-	go func() { added <- queue.Add(b.Context(), fleet.Plan{Groups: []fleet.Group{group}, Parallel: waiting}) }()
-	testenv.Eventually(b, "all clients wait", func() bool { return queue.Stats().Connected == waiting })
-	for n := range waiting {
-		if queue.UpCount() != n {
-			b.Fatalf("%s admitted %d waiting clients for %d freed slots", p.name, queue.UpCount(), n)
+	go func() {
+		added <- waitingClients.Add(b.Context(), fleet.Plan{Groups: []fleet.Group{group}, Parallel: waitingCount})
+	}()
+	testenv.Eventually(b, "all clients wait", func() bool { return waitingClients.Stats().Connected == waitingCount })
+	for n := range waitingCount {
+		if waitingClients.UpCount() != n {
+			b.Fatalf("%s admitted %d waiting clients for %d freed slots", p.name, waitingClients.UpCount(), n)
 		}
-		if took := timeFreedSlot(b, admitted, queue, n); n >= warm {
+		if took := timeFreedSlot(b, admitted, waitingClients, n); n >= warmUpSlots {
 			report(b, p.name, millis(took), "ms")
 		}
 	}
@@ -97,22 +101,22 @@ func openAll(b *testing.B, group fleet.Group) *fleet.Fleet {
 }
 
 // timeFreedSlot closes the n-th admitted client, and returns the time until a waiting client got its first response.
-func timeFreedSlot(b *testing.B, admitted, queue *fleet.Fleet, n int) time.Duration {
+func timeFreedSlot(b *testing.B, admitted, waitingClients *fleet.Fleet, n int) time.Duration {
 	b.Helper()
-	before := map[int]bool{}
-	up := queue.Up()
+	wasUp := map[int]bool{}
+	up := waitingClients.Up()
 	for i := range up {
-		before[up[i].ID] = true
+		wasUp[up[i].ID] = true
 	}
-	closed := time.Now()
+	closedAt := time.Now()
 	if _, err := admitted.CloseWhere(func(r fleet.Record) bool { return r.ID == n }, fleet.FIN); err != nil {
 		b.Fatal(err)
 	}
-	testenv.Eventually(b, "one is let in", func() bool { return queue.UpCount() > n })
-	up = queue.Up()
+	testenv.Eventually(b, "one is let in", func() bool { return waitingClients.UpCount() > n })
+	up = waitingClients.Up()
 	for i := range up {
-		if r := &up[i]; !before[r.ID] {
-			return r.Started.Add(r.First).Sub(closed)
+		if r := &up[i]; !wasUp[r.ID] {
+			return r.Started.Add(r.First).Sub(closedAt)
 		}
 	}
 	b.Fatal("nobody is in")

@@ -41,7 +41,7 @@ func BenchmarkListing(b *testing.B) {
 	b.Cleanup(func() { _ = workers.Close() })
 	call := startLister(b, broker)
 	for _, request := range []string{"list", "wide"} {
-		call(request)(b) // connects and warms up
+		call(request)(b) // an untimed first call, which connects and warms up
 		b.Run(request, func(b *testing.B) { timeListings(b, broker, fullOrShort(51, 3), call(request)) })
 	}
 	for _, format := range []string{"table", "json"} {
@@ -49,19 +49,19 @@ func BenchmarkListing(b *testing.B) {
 	}
 }
 
-// startLister builds and starts testdata/lister. It returns a function that gives the listing for one of the lister's
-// requests, "list" or "wide".
+// startLister builds and starts the client program in testdata/lister. It returns a function that takes a request,
+// "list" or "wide", and returns a [listing] that sends this request to the program and measures it.
 func startLister(b *testing.B, broker *server) func(request string) listing {
 	b.Helper()
 	path := filepath.Join(b.TempDir(), "lister")
 	build := exec.Command("go", "build", "-buildvcs=false", "-o", path, "./testdata/lister")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		b.Fatalf("build the lister: %v\n%s", err, out)
+	if stdout, err := build.CombinedOutput(); err != nil {
+		b.Fatalf("build the lister: %v\n%s", err, stdout)
 	}
 	cmd := exec.CommandContext(b.Context(), path, broker.addr.String())
 	cmd.Stderr = os.Stderr
-	in, err := cmd.StdinPipe()
+	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -73,13 +73,13 @@ func startLister(b *testing.B, broker *server) func(request string) listing {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = cmd.Wait() })
-	lister, out := &server{cmd: cmd}, bufio.NewReader(pipe)
+	lister, stdout := &server{cmd: cmd}, bufio.NewReader(pipe)
 	return func(request string) listing {
 		return func(b *testing.B) (took, cpu time.Duration) {
 			b.Helper()
 			before, rows := lister.cpu(b), 0
-			fmt.Fprintln(in, request)
-			if _, err := fmt.Fscanln(out, &rows, &took); err != nil || rows < listedRows {
+			fmt.Fprintln(stdin, request)
+			if _, err := fmt.Fscanln(stdout, &rows, &took); err != nil || rows < listedRows {
 				b.Fatalf("%s = %d rows, %v, want at least %d", request, rows, err, listedRows)
 			}
 			return took, lister.cpu(b) - before
@@ -87,7 +87,7 @@ func startLister(b *testing.B, broker *server) func(request string) listing {
 	}
 }
 
-// listCommand returns a listing that runs `connections list` and times it from exec to exit.
+// listCommand returns a [listing] that runs `brokerlab connections list`, and measures it from exec to exit.
 func listCommand(binary string, broker *server, format string) listing {
 	return func(b *testing.B) (took, cpu time.Duration) {
 		b.Helper()

@@ -14,9 +14,10 @@ import (
 const (
 	// The benchmark opens warmUpConnections to brokerlab, and then measures the memory that idleConnections more add.
 	idleConnections, warmUpConnections = 10000, 1000
-	// othersDivisor divides both counts for nginx and Kafka, so that one process can hold the clients of all three.
+	// For nginx and Kafka, both connection counts are divided by othersDivisor, so that one process has enough file
+	// descriptors for the clients of all three servers.
 	othersDivisor = 5
-	// maxIdleTLSBytes is the most that an idle TLS connection may cost brokerlab.
+	// maxIdleTLSBytes is the memory that brokerlab may use per idle TLS connection. The benchmark fails above it.
 	maxIdleTLSBytes = 5500
 )
 
@@ -35,10 +36,11 @@ func BenchmarkIdleMemory(b *testing.B) {
 	})
 }
 
-// idleRound starts the peers, opens idle connections to them, and reports each peer's memory per connection.
+// idleRound starts the peers, opens idle connections to them, and reports each peer's memory per connection, and
+// Kafka's live heap too. Without -short, it fails if brokerlab uses more than maxIdleTLSBytes per TLS connection.
 func idleRound(b *testing.B, protocol fleet.Protocol, peers []*peer) {
 	b.Helper()
-	open := make([][]net.Conn, len(peers))
+	conns := make([][]net.Conn, len(peers))
 	servers := make([]*server, len(peers))
 	for i, p := range peers {
 		p.launch(b)
@@ -50,21 +52,21 @@ func idleRound(b *testing.B, protocol fleet.Protocol, peers []*peer) {
 		}
 		return fullOrShort(n, n/20)
 	}
-	add := func(n int) (resident []int64, heap int64) {
+	addConnections := func(n int) (resident []int64, heap int64) {
 		for i, p := range peers {
-			open[i] = append(open[i], holdIdle(b, newCaller(p, protocol), countFor(p, n))...)
+			conns[i] = append(conns[i], holdIdle(b, newCaller(p, protocol), countFor(p, n))...)
 			if p.name == kafkaName {
 				heap = liveHeap(b, p)
 			}
 		}
 		return stableMemory(b, servers...), heap
 	}
-	before, heapBefore := add(warmUpConnections)
-	after, heapAfter := add(idleConnections)
+	before, heapBefore := addConnections(warmUpConnections)
+	after, heapAfter := addConnections(idleConnections)
 	for i, p := range peers {
-		requireOpen(b, p, open[i])
+		requireOpen(b, p, conns[i])
 		p.stop()
-		for _, conn := range open[i] {
+		for _, conn := range conns[i] {
 			_ = conn.Close()
 		}
 		n := float64(countFor(p, idleConnections))
@@ -99,7 +101,8 @@ func holdIdle(b *testing.B, c *caller, n int) []net.Conn {
 	return conns
 }
 
-// requireOpen fails if the server has closed one of the connections, whose memory would then be missing.
+// requireOpen sends a request on each connection, and fails the benchmark if the server has closed one. A closed
+// connection would make the memory per connection look too low.
 func requireOpen(b *testing.B, p *peer, conns []net.Conn) {
 	b.Helper()
 	c := newCaller(p, fleet.Plaintext) // the connections are open already, so no TLS config is needed

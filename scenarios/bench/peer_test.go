@@ -34,8 +34,8 @@ const (
 	plainGoName   = "go"
 )
 
-// kafkaOptions returns the JVM options of Kafka's start scripts that matter here. The initial heap is smaller, so that
-// resident memory follows actual use.
+// kafkaOptions returns the heap and garbage collector options that Kafka's start scripts use, but with a smaller
+// initial heap, so that resident memory follows actual use. KAFKA_HEAP_OPTS overrides the heap options.
 func kafkaOptions() []string {
 	return strings.Fields(cmp.Or(os.Getenv("KAFKA_HEAP_OPTS"), "-Xms256m -Xmx1g") +
 		" -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 -Djava.awt.headless=true")
@@ -59,16 +59,17 @@ var lowPorts atomic.Int32
 // Kafka starts.
 func lowAddr(b *testing.B) netip.AddrPort {
 	b.Helper()
-	const first, count, tries = 12000, 6000, 100
+	const firstPort, portCount, tries = 12000, 6000, 100
 	for range tries {
-		port := first + (int(lowPorts.Add(1))+os.Getpid())%count // differs for each call in a run
+		// a different port for each try; the PID offsets concurrent runs
+		port := firstPort + (int(lowPorts.Add(1))+os.Getpid())%portCount
 		addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), uint16(port))
 		if l, err := net.Listen("tcp", addr.String()); err == nil {
 			_ = l.Close()
 			return addr
 		}
 	}
-	b.Fatalf("no free port in %d tries from %d on", tries, first)
+	b.Fatalf("no free port in %d tries from %d on", tries, firstPort)
 	return netip.AddrPort{}
 }
 
@@ -87,7 +88,8 @@ func (p *peer) writeFile(b *testing.B, name string, lines ...string) string {
 	return path
 }
 
-// properties returns the server.properties lines that brokerlab and Kafka share, and chooses p.internalAddr.
+// properties returns the server.properties lines that brokerlab and Kafka share. It also sets p.internalAddr to a free
+// address. moreListeners is appended to the "listeners" config, so it must be empty or start with a comma.
 func (p *peer) properties(b *testing.B, protocol fleet.Protocol, cert certificate, moreListeners string) []string {
 	b.Helper()
 	p.internalAddr = lowAddr(b)
@@ -127,13 +129,13 @@ func needKafka(b *testing.B) kafkahome.Home {
 
 // kafkaPeer configures a Kafka broker that is also its own controller, and formats its data directory. It uses the
 // cipher suite that brokerlab chooses.
-func kafkaPeer(b *testing.B, protocol fleet.Protocol, cert certificate, more ...string) *peer {
+func kafkaPeer(b *testing.B, protocol fleet.Protocol, cert certificate, extraProperties ...string) *peer {
 	b.Helper()
 	home, p, controller := needKafka(b), newPeer(b, kafkaName, cert), lowAddr(b).String()
 	config := p.writeFile(b, "server.properties", slices.Concat(p.properties(b, protocol, cert, ",CONTROLLER://"+controller), []string{
 		"process.roles=broker,controller", "controller.listener.names=CONTROLLER", "controller.quorum.voters=1@" + controller,
 		"ssl.cipher.suites=TLS_AES_128_GCM_SHA256",
-	}, more)...)
+	}, extraProperties)...)
 	p.args = home.JavaWith(append(kafkaOptions(), "-Dlog4j2.configurationFile="+writeQuietLogConfig(b, p.dir)), kafkahome.Server, config)
 	if err := formatDataDir(b, home, config, filepath.Join(p.dir, "data")); err != nil {
 		b.Fatal(err)
@@ -144,17 +146,17 @@ func kafkaPeer(b *testing.B, protocol fleet.Protocol, cert certificate, more ...
 // formattedFiles holds the files of the first data directory that Kafka formatted.
 var formattedFiles = fstest.MapFS{}
 
-// formatDataDir formats a Kafka data directory. It runs Kafka's tool only once and copies the result afterwards, which
-// saves seconds for each later broker.
-func formatDataDir(b *testing.B, home kafkahome.Home, config, data string) error {
+// formatDataDir formats the Kafka data directory dataDir. Only the first call runs Kafka's storage tool. Later calls
+// copy the files that it created, which saves seconds for each broker.
+func formatDataDir(b *testing.B, home kafkahome.Home, config, dataDir string) error {
 	b.Helper()
 	if len(formattedFiles) > 0 {
-		return os.CopyFS(data, formattedFiles)
+		return os.CopyFS(dataDir, formattedFiles)
 	}
 	if err := home.Format(b.Context(), config, "MkU3OEVBNTcwNTJENDM2Qg", ""); err != nil {
 		return err
 	}
-	files := os.DirFS(data)
+	files := os.DirFS(dataDir)
 	return fs.WalkDir(files, ".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
@@ -180,8 +182,8 @@ func writeQuietLogConfig(b *testing.B, dir string) string {
 // nginxWorkers is Debian's default on the two cores of docs/benchmarks.md.
 const nginxWorkers = 2
 
-// nginxConfig is a format string for the number of workers, the connections per worker, the address and the key store.
-// Like brokerlab, nginx then sends one stateless session ticket.
+// nginxConfig is the format string of nginx.conf. Its arguments are the number of workers, the connections per worker,
+// the address and the key store. It makes nginx send one stateless session ticket per connection, as brokerlab does.
 const nginxConfig = `daemon off;
 pid nginx.pid;
 worker_processes %d;
@@ -208,8 +210,8 @@ func findNginx() (string, error) {
 	return exec.LookPath("/usr/sbin/nginx")
 }
 
-// nginxPeer configures nginx with its own prefix directory. A single worker can hold all connections without closing
-// idle ones.
+// nginxPeer configures nginx with its own prefix directory. worker_connections is set so high that a single worker
+// could hold all the connections, because a worker that runs short closes idle ones.
 func nginxPeer(b *testing.B, path string, cert certificate, connections int) *peer {
 	b.Helper()
 	p := newPeer(b, nginxName, cert)
@@ -243,8 +245,8 @@ func comparedPeers(b *testing.B, protocol fleet.Protocol, cert certificate, conn
 	return append(peers, kafkaPeer(b, protocol, cert))
 }
 
-// launch starts the peer and returns its startup time: until the first response for a broker, and until it accepts
-// connections for another server.
+// launch starts the peer, and returns its startup time. For a broker, that is the time until its first response. For
+// any other server, it is the time until it accepts a connection. The peer is stopped when the benchmark ends.
 func (p *peer) launch(b *testing.B) time.Duration {
 	b.Helper()
 	log := &bytes.Buffer{}
@@ -258,7 +260,7 @@ func (p *peer) launch(b *testing.B) time.Duration {
 	defer cancel()
 	p.cmd, p.ended = cmd, make(chan struct{})
 	go func() {
-		_ = cmd.Wait() // the log says how it ended
+		_ = cmd.Wait() // the peer's output is logged if the benchmark fails
 		close(p.ended)
 		cancel()
 	}()
@@ -303,7 +305,7 @@ func childPIDs(b *testing.B, pid int) (children []int) {
 func (p *peer) stop() {
 	signal := syscall.SIGKILL
 	if p.name == nginxName {
-		signal = syscall.SIGTERM // so that it stops its workers
+		signal = syscall.SIGTERM // lets nginx stop its worker processes too
 	}
 	_ = p.cmd.Process.Signal(signal)
 	<-p.ended

@@ -67,7 +67,8 @@ func serveConnection(c net.Conn) {
 	}
 }
 
-// apiVersionsResponse returns the shortest valid response to the ApiVersions request in frame.
+// apiVersionsResponse returns a response, with its size prefix, to the ApiVersions request in frame. The response lists
+// no APIs.
 func apiVersionsResponse(frame []byte) []byte {
 	resp := kmsg.ApiVersionsResponse{Version: int16(binary.BigEndian.Uint16(frame[2:])), FinalizedFeaturesEpoch: -1}
 	out := resp.AppendTo(append(make([]byte, 4, 256), frame[4:8]...))

@@ -38,9 +38,9 @@ func BenchmarkFrontDoor(b *testing.B) {
 	p.start(b)
 	b.Run("idle", p.benchIdleClients)
 	p.benchThroughput(b, "plaintext", p.plaintextRoutes())
-	// librdkafka's producers are not idempotent by default.
+	// This load resembles librdkafka's producers, which are not idempotent by default.
 	p.benchThroughput(b, "not-idempotent", p.plaintextRoutes(kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(5)))
-	// Like keyed records from a Java producer with the default batch.size.
+	// This load resembles keyed records from a Java producer with the default batch.size.
 	p.benchThroughput(b, "small-batches", p.plaintextRoutes(kgo.ProducerBatchMaxBytes(16<<10), kgo.RecordPartitioner(kgo.RoundRobinPartitioner())))
 	p.benchThroughput(b, "tls", p.tlsRoutes())
 	b.Run("latency", p.benchLatency)
@@ -78,7 +78,8 @@ func (p *proxyBench) tlsRoutes() [2]route {
 
 func (p *proxyBench) start(b *testing.B) {
 	b.Helper()
-	// Kafka removes a deleted topic's files promptly, so that this does not slow down a later round.
+	// The short delays make Kafka remove a deleted topic's files promptly, so that their removal does not slow down a
+	// later round.
 	p.kafka = kafkaPeer(b, fleet.SSL, newCertificate(b, tlsparams.DefaultKeyType), "log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100")
 	printProgress("start Apache Kafka, and a broker in front of it")
 	p.kafka.launch(b)
@@ -123,9 +124,9 @@ func (p *proxyBench) startProxy(b *testing.B, engineProperties ...string) {
 }
 
 // newRouteClient returns a client that uses a route. It is closed when the benchmark ends.
-func newRouteClient(b *testing.B, via route, more ...kgo.Opt) *kgo.Client {
+func newRouteClient(b *testing.B, via route, extraOpts ...kgo.Opt) *kgo.Client {
 	b.Helper()
-	c, err := kgo.NewClient(slices.Concat([]kgo.Opt{kgo.SeedBrokers(via.addr.String())}, via.opts, more)...)
+	c, err := kgo.NewClient(slices.Concat([]kgo.Opt{kgo.SeedBrokers(via.addr.String())}, via.opts, extraOpts)...)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -133,8 +134,9 @@ func newRouteClient(b *testing.B, via route, more ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-// createTopic creates a new topic directly in Kafka, and returns its name once both routes serve it. Metadata names a
-// leader before that leader has created its log, and a client that is too early waits 5 s.
+// createTopic creates a new topic directly in Kafka, and returns its name once both plaintext routes serve it. The wait
+// is needed because Metadata names a leader before that leader has created its log, and a client that arrives too early
+// backs off for 5 s.
 func (p *proxyBench) createTopic(b *testing.B) string {
 	b.Helper()
 	const partitions = 6
@@ -147,8 +149,8 @@ func (p *proxyBench) createTopic(b *testing.B) string {
 		// Without these options the client caches an unknown topic for 5 s.
 		admin := kadm.NewClient(newRouteClient(b, via, kgo.RequestRetries(0), kgo.MetadataMinAge(10*time.Millisecond)))
 		testenv.Eventually(b, name+" is served at "+via.addr.String(), func() bool {
-			all, err := admin.ListEndOffsets(b.Context(), name)
-			return err == nil && all.Error() == nil && len(all[name]) == partitions
+			offsets, err := admin.ListEndOffsets(b.Context(), name)
+			return err == nil && offsets.Error() == nil && len(offsets[name]) == partitions
 		})
 	}
 	return name
@@ -166,8 +168,8 @@ func (p *proxyBench) deleteTopic(b *testing.B, topic string) {
 		b.Fatal(err)
 	}
 	testenv.Eventually(b, "the files of "+topic+" are gone", func() bool {
-		left, err := filepath.Glob(filepath.Join(p.kafka.dir, "data", topic+"-*"))
-		return err == nil && len(left) == 0
+		remaining, err := filepath.Glob(filepath.Join(p.kafka.dir, "data", topic+"-*"))
+		return err == nil && len(remaining) == 0
 	})
 }
 
@@ -177,7 +179,8 @@ func (p *proxyBench) cpuTimes(b *testing.B) [2]time.Duration {
 	return [2]time.Duration{p.kafka.cpu(b), p.proxy.cpu(b)}
 }
 
-// routeOrder returns the order of the two routes in a round. They take turns going first.
+// routeOrder returns the indexes of the direct and the proxied route in the order in which a round uses them. The order
+// alternates from round to round.
 func routeOrder(round int) [2]int {
 	if round%2 == 1 {
 		return [2]int{1, 0}
@@ -191,37 +194,38 @@ type transferStats struct {
 	kafkaCPU, proxyCPU float64 // CPU ms per MB
 }
 
-// benchThroughput runs a sub-benchmark for one load and reports each round. A round writes and reads a new topic on
-// each route.
+// benchThroughput runs a sub-benchmark with the name load. Each round writes and reads a new topic on each route. The
+// results of every round after the warm-up are reported.
 func (p *proxyBench) benchThroughput(b *testing.B, load string, routes [2]route) {
 	b.Helper()
 	b.Run(load, func(b *testing.B) {
-		warm, rounds := fullOrShort(2, 0), fullOrShort(9, 1) // the warm-up is for Kafka's JIT compiler
+		warmUpRounds, rounds := fullOrShort(2, 0), fullOrShort(9, 1) // the warm-up is for Kafka's JIT compiler
 		if p.topicsCreated == 0 {
-			warm *= 2
+			warmUpRounds *= 2
 		}
-		for round := range warm + rounds {
-			printProgress("%s: round %d of %d", b.Name(), round+1, warm+rounds)
-			var wrote, read [2]transferStats
+		for round := range warmUpRounds + rounds {
+			printProgress("%s: round %d of %d", b.Name(), round+1, warmUpRounds+rounds)
+			var writeStats, readStats [2]transferStats
 			for _, i := range routeOrder(round) {
 				topic := p.createTopic(b)
-				wrote[i] = p.measure(b, func() { writeAll(b, routes[i], topic) })
-				read[i] = p.measure(b, func() { readAll(b, routes[i], topic) })
+				writeStats[i] = p.measure(b, func() { writeAll(b, routes[i], topic) })
+				readStats[i] = p.measure(b, func() { readAll(b, routes[i], topic) })
 				p.deleteTopic(b, topic)
 			}
-			if round >= warm {
-				reportTransfers(b, "write", wrote[0], wrote[1])
-				reportTransfers(b, "read", read[0], read[1])
+			if round >= warmUpRounds {
+				reportTransfers(b, "write", writeStats[0], writeStats[1])
+				reportTransfers(b, "read", readStats[0], readStats[1])
 			}
 		}
 	})
 }
 
-func (p *proxyBench) measure(b *testing.B, do func()) transferStats {
+// measure runs transfer, which writes or reads all records once, and returns its throughput and CPU cost.
+func (p *proxyBench) measure(b *testing.B, transfer func()) transferStats {
 	b.Helper()
 	megabytes := float64(proxyRecordCount()) * proxyRecordSize / 1e6
 	before, begun := p.cpuTimes(b), time.Now()
-	do()
+	transfer()
 	took, after := time.Since(begun), p.cpuTimes(b)
 	return transferStats{megabytes / took.Seconds(), millis(after[0]-before[0]) / megabytes, millis(after[1]-before[1]) / megabytes}
 }
@@ -241,11 +245,11 @@ func writeAll(b *testing.B, via route, topic string) {
 	b.Helper()
 	c := newRouteClient(b, via, kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(50_000), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	value := make([]byte, proxyRecordSize)
-	first := kgo.AbortingFirstErrPromise(c)
+	firstErr := kgo.AbortingFirstErrPromise(c)
 	for range proxyRecordCount() {
-		c.Produce(b.Context(), &kgo.Record{Value: value}, first.Promise())
+		c.Produce(b.Context(), &kgo.Record{Value: value}, firstErr.Promise())
 	}
-	if err := first.Err(); err != nil {
+	if err := firstErr.Err(); err != nil {
 		b.Fatal(err)
 	}
 	c.Close()
@@ -290,15 +294,16 @@ func writeAtFixedRate(b *testing.B, via route, topic string, latencies *hdrhisto
 	value := make([]byte, proxyRecordSize)
 	tick := time.NewTicker(time.Second / proxyLatencyRate)
 	defer tick.Stop()
-	const warm = proxyLatencyRate // the first second is a warm-up
-	for n := range warm + proxyLatencyRate*fullOrShort(3, 1) {
+	const warmUpRecords = proxyLatencyRate // the first second is a warm-up
+	for n := range warmUpRecords + proxyLatencyRate*fullOrShort(3, 1) {
 		due := <-tick.C // latency counts from the tick, so a late send adds to it
 		c.Produce(b.Context(), &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
 			if err != nil {
 				b.Errorf("at %s: %v", via.addr, err)
 			}
-			if n >= warm {
-				// The value is in range, and kgo runs one callback at a time.
+			if n >= warmUpRecords {
+				// RecordValue cannot fail, because the value is in range. No lock is needed, because kgo runs one
+				// callback at a time.
 				_ = latencies.RecordValue(time.Since(due).Microseconds())
 			}
 		})
@@ -320,9 +325,9 @@ func (p *proxyBench) benchIdleClients(b *testing.B) {
 	if clients.UpCount() != n {
 		b.Fatalf("%d of %d clients are up", clients.UpCount(), n)
 	}
-	settled := 0
-	testenv.Eventually(b, "the proxy releases its connections to Kafka", func() bool { settled = p.countKafkaConnections(b); return settled <= before+1 })
-	report(b, "kafka", float64(max(0, settled-before)), "connections")
+	after := 0
+	testenv.Eventually(b, "the proxy releases its connections to Kafka", func() bool { after = p.countKafkaConnections(b); return after <= before+1 })
+	report(b, "kafka", float64(max(0, after-before)), "connections")
 	if err := clients.Close(); err != nil {
 		b.Fatal(err)
 	}

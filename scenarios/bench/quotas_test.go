@@ -17,7 +17,7 @@ import (
 
 const (
 	defaultQuota    = 1_000_000 // bytes per second
-	lowQuota        = 50_000    // so low that a quota window allows less than one fetch asks for
+	lowQuota        = 50_000    // so low that one fetch exceeds the allowance of a whole quota window
 	quotaRecordSize = 1000
 	javaBatch       = 16 << 10 // the Java producer's batch.size
 )
@@ -44,7 +44,7 @@ func (l quotaLoad) String() string {
 type quotaTopic struct {
 	name              string
 	partitions, batch int32
-	fill              float64 // bytes to write beforehand for each second of the run
+	fill              float64 // bytes written to the topic in advance, per second that the run lasts
 }
 
 func quotaLoads() (loads []quotaLoad) {
@@ -190,12 +190,12 @@ func fetchUntilDone(ctx context.Context, cl *kgo.Client, moved *deliveries) {
 	}
 }
 
-// deliveries measures a rate from the first delivery to the last. A throttled consumer gets a whole window's bytes in
-// one burst, so a count over a fixed time would depend on where that time happens to end.
+// deliveries measures a throughput between the first and the last delivery of records. A throttled consumer gets a
+// whole quota window's bytes in one burst, so a count over a fixed time would depend on where that time happens to end.
 type deliveries struct {
 	mu          sync.Mutex
 	first, last time.Time
-	bytes       int // after the first delivery
+	bytes       int // bytes received, not counting the first delivery
 }
 
 func (d *deliveries) add(bytes int) {

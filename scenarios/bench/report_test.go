@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// report prints one sample as a benchmark result line, under the sub-benchmark name. b.ReportMetric would keep only the
-// last round.
+// report prints one sample as a benchmark result line, as if it came from a sub-benchmark with the given name.
+// b.ReportMetric is not used, because it would keep only the last round's sample.
 func report(b *testing.B, name string, value float64, unit string) {
 	b.Helper()
 	fmt.Fprintf(os.Stdout, "%s/%s\t1\t%.6g %s\n", b.Name(), name, value, unit)
@@ -19,10 +19,10 @@ func printProgress(format string, args ...any) {
 	fmt.Fprintf(os.Stdout, "# %s %s\n", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
 }
 
-// fullOrShort returns full, or small with -short.
-func fullOrShort[T any](full, small T) T {
+// fullOrShort returns its first argument in a normal run, and its second with the -short flag.
+func fullOrShort[T any](full, short T) T {
 	if testing.Short() {
-		return small
+		return short
 	}
 	return full
 }

@@ -70,8 +70,8 @@ func (r *scaleReading) reportSince(b *testing.B, earlier *scaleReading, name str
 	b.ReportMetric(cpu, name+"-us/conn")
 }
 
-// watchScenario runs a scenario that must pass. For each threshold it returns a reading, taken when the brokers reached
-// that many connections.
+// watchScenario runs a scenario, and fails the benchmark unless the scenario passes. For each threshold it returns a
+// reading of the scenario's processes, taken when the brokers reached that many established connections.
 func watchScenario(b *testing.B, cmd *exec.Cmd, thresholds ...int) []scaleReading {
 	b.Helper()
 	var out strings.Builder
@@ -79,13 +79,13 @@ func watchScenario(b *testing.B, cmd *exec.Cmd, thresholds ...int) []scaleReadin
 	if err := cmd.Start(); err != nil {
 		b.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
 	var readings []scaleReading
 	var roles map[string][]procfs.Proc
 	for {
 		select {
-		case err := <-ended:
+		case err := <-exited:
 			if err != nil || len(readings) < len(thresholds) {
 				b.Fatalf("the run ended with %v after %d of %d readings:\n%s", err, len(readings), len(thresholds), &out)
 			}
@@ -101,25 +101,27 @@ func watchScenario(b *testing.B, cmd *exec.Cmd, thresholds ...int) []scaleReadin
 	}
 }
 
-// processRoles sorts a process and its descendants into brokers, workers, and the others: runner, lab owner and engine.
+// processRoles groups the process root and its descendants by their command lines, under the keys "brokers", "workers"
+// and "others". The others include the runner, the lab's owner process and the engine.
 func processRoles(root int) map[string][]procfs.Proc {
-	all, _ := procfs.AllProcs() // after an error no threshold is reached, which fails the benchmark
-	family, roles := []int{root}, map[string][]procfs.Proc{}
+	// after an error the result is empty, so watchScenario reaches no threshold and fails
+	processes, _ := procfs.AllProcs()
+	treePIDs, roles := []int{root}, map[string][]procfs.Proc{}
 	parents := map[int]int{}
-	for _, p := range all {
+	for _, p := range processes {
 		if stat, err := p.Stat(); err == nil {
 			parents[p.PID] = stat.PPID
 		}
 	}
-	for i := 0; i < len(family); i++ {
+	for i := 0; i < len(treePIDs); i++ {
 		for pid, parent := range parents {
-			if parent == family[i] {
-				family = append(family, pid)
+			if parent == treePIDs[i] {
+				treePIDs = append(treePIDs, pid)
 			}
 		}
 	}
-	for _, p := range all {
-		if !slices.Contains(family, p.PID) {
+	for _, p := range processes {
+		if !slices.Contains(treePIDs, p.PID) {
 			continue
 		}
 		switch args, _ := p.CmdLine(); {

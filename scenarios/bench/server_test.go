@@ -30,8 +30,8 @@ type server struct {
 	cmd  *exec.Cmd
 	addr netip.AddrPort
 	dir  string
-	ca   string // its certificate, in PEM
-	// workers are child processes, whose CPU time and memory count as the server's.
+	ca   string // the server's self-signed certificate in PEM, which clients trust
+	// workers holds the PIDs of child processes, whose CPU time and memory count as the server's.
 	workers []int
 }
 
@@ -54,9 +54,9 @@ func brokerBinary(b *testing.B) string {
 	return path
 }
 
-// startBroker starts `brokerlab broker` with one listener of this protocol on a free port of 127.0.0.1. lines are added
-// to its server.properties.
-func startBroker(b *testing.B, protocol string, lines ...string) *server {
+// startBroker starts `brokerlab broker` with one listener of this protocol on a free port of 127.0.0.1. extraProperties
+// are added to its server.properties.
+func startBroker(b *testing.B, protocol string, extraProperties ...string) *server {
 	b.Helper()
 	s := &server{dir: b.TempDir()}
 	store := s.makeCertificate(b)
@@ -68,7 +68,7 @@ func startBroker(b *testing.B, protocol string, lines ...string) *server {
 		"ssl.keystore.location=" + store,
 		"log.dirs=" + s.dir + "/data",
 		"kernel.accounting=off",
-	}, lines...), "\n")
+	}, extraProperties...), "\n")
 	config := filepath.Join(s.dir, "server.properties")
 	if err := os.WriteFile(config, []byte(properties), 0o600); err != nil {
 		b.Fatal(err)
@@ -126,15 +126,16 @@ func waitResponding(ctx context.Context, addr netip.AddrPort) error {
 	})
 }
 
-// dialUntilConnected dials addr every millisecond until it succeeds, and then calls use with the connection.
-func dialUntilConnected(ctx context.Context, addr netip.AddrPort, use func(net.Conn) error) error {
+// dialUntilConnected dials addr every millisecond until it succeeds or ctx ends. On success it returns the result of
+// calling onConnect with the connection.
+func dialUntilConnected(ctx context.Context, addr netip.AddrPort, onConnect func(net.Conn) error) error {
 	var d net.Dialer
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for {
 		c, err := d.DialContext(ctx, "tcp", addr.String())
 		if err == nil {
-			return use(c)
+			return onConnect(c)
 		}
 		select {
 		case <-ctx.Done():
@@ -144,8 +145,8 @@ func dialUntilConnected(ctx context.Context, addr netip.AddrPort, use func(net.C
 	}
 }
 
-// anonymousMemory returns the server's anonymous resident memory in bytes. That includes the cost of connections, but
-// not mapped files.
+// anonymousMemory returns the server's anonymous resident memory in bytes. That includes the heap and the stacks, where
+// connections use memory, but not mapped files.
 func (s *server) anonymousMemory(b *testing.B) int64 {
 	b.Helper()
 	return s.statusBytes(b, "RssAnon:")
@@ -161,9 +162,9 @@ func (s *server) statusBytes(b *testing.B, field string) (sum int64) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		_, rest, _ := strings.Cut(string(text), field)
+		_, afterField, _ := strings.Cut(string(text), field)
 		var kb int64
-		if _, err := fmt.Sscan(rest, &kb); err != nil {
+		if _, err := fmt.Sscan(afterField, &kb); err != nil {
 			b.Fatalf("read %s of process %d: %v", field, pid, err)
 		}
 		sum += kb << 10
@@ -174,7 +175,7 @@ func (s *server) statusBytes(b *testing.B, field string) (sum int64) {
 // cpu returns the CPU time of all threads of the server's processes, to the nanosecond.
 func (s *server) cpu(b *testing.B) (sum time.Duration) {
 	b.Helper()
-	const cpuClockSched = 2 // CPUCLOCK_SCHED of linux/posix-timers.h
+	const cpuClockSched = 2 // CPUCLOCK_SCHED of linux/posix-timers.h; ^pid<<3 below selects a process's clock
 	for _, pid := range s.pids() {
 		var t unix.Timespec
 		if err := unix.ClockGettime(int32(^pid<<3|cpuClockSched), &t); err != nil {
@@ -185,27 +186,27 @@ func (s *server) cpu(b *testing.B) (sum time.Duration) {
 	return sum
 }
 
-// awaitStableMemory waits until the memory has not fallen for three seconds.
+// awaitStableMemory waits until the server's memory has stopped falling. See [stableMemory].
 func (s *server) awaitStableMemory(b *testing.B) {
 	b.Helper()
 	stableMemory(b, s)
 }
 
-// stableMemory waits until no server's anonymous memory has fallen for three seconds, and returns that of each. A
-// server releases pages some time after a burst.
+// stableMemory waits until no server's anonymous memory has fallen by more than 64 KiB for three seconds, and returns
+// each server's anonymous memory. The wait is needed because a server releases pages only some time after a burst.
 func stableMemory(b *testing.B, servers ...*server) []int64 {
 	b.Helper()
-	const noise, steady = 64 << 10, 3 * time.Second
-	high, now := make([]int64, len(servers)), make([]int64, len(servers))
-	for since := time.Now(); time.Since(since) < steady; <-time.After(100 * time.Millisecond) {
+	const noise, stableFor = 64 << 10, 3 * time.Second
+	highest, current := make([]int64, len(servers)), make([]int64, len(servers))
+	for lastDrop := time.Now(); time.Since(lastDrop) < stableFor; <-time.After(100 * time.Millisecond) {
 		for i, s := range servers {
-			if now[i] = s.anonymousMemory(b); now[i] < high[i]-noise {
-				high[i], since = now[i], time.Now()
+			if current[i] = s.anonymousMemory(b); current[i] < highest[i]-noise {
+				highest[i], lastDrop = current[i], time.Now()
 			}
-			high[i] = max(high[i], now[i])
+			highest[i] = max(highest[i], current[i])
 		}
 	}
-	return now
+	return current
 }
 
 // certificate is a self-signed certificate for 127.0.0.1.
