@@ -51,10 +51,11 @@ func TestNoOtherACLDecidesARequest(t *testing.T) {
 	})
 }
 
-// comparison checks brokers against the table of internal/aclneeds, one after another.
+// comparison checks whether brokers authorize requests as the table in internal/aclneeds predicts. It is used for one
+// broker after another.
 type comparison struct {
 	permissionsFor permissionChooser
-	reference      map[string]results // results of the default Kafka version, by row
+	reference      map[string]results // results of the default Kafka version, keyed by the name of the table's row
 }
 
 func (c comparison) runKafka(t *testing.T, version string) {
@@ -73,6 +74,8 @@ func (c comparison) runKafka(t *testing.T, version string) {
 	})
 }
 
+// runBrokerlab starts brokerlab's broker with these properties, and compares its results with the table and with
+// Kafka's results in c.reference.
 func (c comparison) runBrokerlab(t *testing.T, properties ...string) {
 	t.Helper()
 	cl := newClient(t, startBrokerlab(t, properties...))
@@ -90,9 +93,10 @@ func (c comparison) runBrokerlab(t *testing.T, properties ...string) {
 	})
 }
 
-// run checks each row of the table against a broker, and passes the results to checkMore. It logs the rows that it
-// could not check.
-func (c comparison) run(t *testing.T, cl *client, version string, checkMore func(*testing.T, aclneeds.Request, []aclSet, results)) {
+// run sends the request of each row of the table to a broker under generated ACL sets, and compares the outcomes with
+// the table. It then passes each row's results to extraCheck. It logs the rows that it could not check, and fails if
+// the broker advertises an API that the table lacks.
+func (c comparison) run(t *testing.T, cl *client, version string, extraCheck func(*testing.T, aclneeds.Request, []aclSet, results)) {
 	t.Helper()
 	for key := range cl.versions {
 		if !slices.ContainsFunc(aclneeds.Requests(), func(r aclneeds.Request) bool { return r.Key == key }) {
@@ -103,8 +107,8 @@ func (c comparison) run(t *testing.T, cl *client, version string, checkMore func
 	probes := readProbes(t)
 	var rows, cases int
 	for _, row := range aclneeds.Requests() {
-		p := cmp.Or(probes[row.String()], &probe{unchecked: "it has no probe"})
-		if reason := skipReason(t, cl, version, row, p); reason != "" {
+		rowProbe := cmp.Or(probes[row.String()], &probe{unchecked: "it has no probe"})
+		if reason := skipReason(t, cl, version, row, rowProbe); reason != "" {
 			t.Logf("not checked: %s: %s", row, reason)
 			continue
 		}
@@ -114,14 +118,16 @@ func (c comparison) run(t *testing.T, cl *client, version string, checkMore func
 			}
 			permissions := c.permissionsFor(row)
 			if kafkahome.Before(version, 4, 1) { // older versions cannot store a TWO_PHASE_COMMIT ACL
-				permissions = slices.DeleteFunc(permissions, func(p aclneeds.Permission) bool { return acl.Operation(p.Operation) == acl.TwoPhaseCommit })
+				permissions = slices.DeleteFunc(permissions, func(rowProbe aclneeds.Permission) bool {
+					return acl.Operation(rowProbe.Operation) == acl.TwoPhaseCommit
+				})
 			}
 			sets := generateSets(row, permissions)
-			observed := (&trial{client: cl, probe: p, row: row}).run(t, sets)
+			observed := (&trial{client: cl, probe: rowProbe, row: row}).run(t, sets)
 			rows++
 			cases += len(sets)
 			compareWithTable(t, row, sets, observed)
-			checkMore(t, row, sets, observed)
+			extraCheck(t, row, sets, observed)
 		})
 	}
 	t.Logf("checked %d of %d rows in %d cases", rows, len(aclneeds.Requests()), cases)
@@ -130,9 +136,9 @@ func (c comparison) run(t *testing.T, cl *client, version string, checkMore func
 // skipReason returns why a row cannot be checked against this broker, or "" if it can.
 func skipReason(t *testing.T, cl *client, version string, row aclneeds.Request, p *probe) string {
 	t.Helper()
-	highest, advertised := cl.versions[row.Key]
+	maxVersion, advertised := cl.versions[row.Key]
 	major, _ := strconv.Atoi(p.since)
-	namesVersion := strings.Contains(p.send, `"Version"`)
+	setsVersion := strings.Contains(p.send, `"Version"`)
 	switch {
 	case p.unchecked != "":
 		return p.unchecked
@@ -140,7 +146,7 @@ func skipReason(t *testing.T, cl *client, version string, row aclneeds.Request, 
 		return "the broker does not advertise the API"
 	case kafkahome.Before(version, major, 0):
 		return "it needs Kafka " + p.since
-	case namesVersion && cl.parse(t, row.API+" "+p.send).GetVersion() > highest:
+	case setsVersion && cl.parse(t, row.API+" "+p.send).GetVersion() > maxVersion:
 		return "the broker does not advertise the version"
 	}
 	return ""

@@ -23,9 +23,9 @@ import (
 
 const (
 	root      = "root"     // a super user
-	observer  = "observer" // probes whether the controller has applied an ACL
+	observer  = "observer" // a user whose requests test whether the controller has applied an ACL
 	password  = "secret"
-	userCount = 1000 // u0 and so on, one for each set of ACLs
+	userCount = 1000 // the users u0, u1 and so on; each set of ACLs gets its own user
 )
 
 func userName(i int) string { return fmt.Sprintf("u%d", i) }
@@ -76,7 +76,7 @@ func startBrokerlab(t *testing.T, properties ...string) string {
 }
 
 // kafkaCluster is a Kafka broker and a controller. They are separate processes, so that their logs show which of them
-// makes a check.
+// performs an authorization check.
 type kafkaCluster struct {
 	clientAddr, internalAddr string // the SASL_PLAINTEXT and the PLAINTEXT listener
 	brokerLog, controllerLog *os.File
@@ -156,10 +156,10 @@ func startNode(t *testing.T, home kafkahome.Home, properties string) *os.File {
 	must(t, java.Start())
 	t.Cleanup(func() {
 		defer log.Close()
-		_ = java.Wait() // the test's context has killed it
+		_ = java.Wait() // the end of the test's context has killed the process
 		if java.ProcessState.Exited() {
-			rest, _ := io.ReadAll(log)
-			t.Errorf("Kafka exited by itself:\n%s", rest[max(0, len(rest)-4000):])
+			logText, _ := io.ReadAll(log)
+			t.Errorf("Kafka exited by itself:\n%s", logText[max(0, len(logText)-4000):])
 		}
 	})
 	return log
@@ -168,10 +168,11 @@ func startNode(t *testing.T, home kafkahome.Home, properties string) *os.File {
 func freeAddresses(t *testing.T, n int) (addresses []string) {
 	t.Helper()
 	for range n {
-		// Connections to this address come from 127.0.0.1, so none of them takes the port before Kafka binds it.
+		// Outgoing connections use 127.0.0.1 as their source address. So none of them can take a port on 127.0.0.2
+		// before Kafka binds it.
 		l, err := net.Listen("tcp", "127.0.0.2:0")
 		must(t, err)
-		defer l.Close() //nolint:gocritic // all stay open until the last is chosen, so that they differ
+		defer l.Close() //nolint:gocritic // the listeners stay open until the function returns, so that their ports differ
 		addresses = append(addresses, l.Addr().String())
 	}
 	return addresses

@@ -29,8 +29,9 @@ type client struct {
 	connections map[string]net.Conn
 	versions    map[int16]int16   // the highest version that the broker advertises, by API key
 	topicIDs    map[string]string // encoded as JSON, by topic name
-	serial      int               // the value of $N
-	barriers    int
+	serial      int               // the current value of the placeholder $N in requests; see parse
+	// barriers counts the marker ACLs that awaitMetadata has created.
+	barriers int
 }
 
 func newClient(t *testing.T, address string) *client {
@@ -105,9 +106,9 @@ func (c *client) apply(t *testing.T, text string) (response string) {
 
 var topicIDVariable = regexp.MustCompile(`\$ID\((.*?)\)`)
 
-// parse builds a request from text: an API's name, followed by kmsg's fields as JSON. The version defaults to the
-// highest that both sides support. $N stands for a three-digit number, $ID(name) for a topic's ID, and $RECORDS and
-// $TRANSACTIONAL for record batches.
+// parse builds a request from text: an API's name, followed by the fields of its kmsg struct as JSON. The version
+// defaults to the highest that both kmsg and the broker support. These placeholders are replaced: $N by the three-digit
+// number c.serial, $ID(name) by a topic's ID, and $RECORDS and $TRANSACTIONAL by record batches.
 func (c *client) parse(t *testing.T, text string) kmsg.Request {
 	t.Helper()
 	api, fields, _ := strings.Cut(text, " ")
@@ -179,8 +180,9 @@ func (c *client) replaceACLs(t *testing.T, sets []aclSet) {
 }
 
 // awaitMetadata waits until the broker and the controller's authorizer have applied every change that the controller
-// has acknowledged. Both apply batches in order, but the changes within a batch in any order. So this makes two marker
-// changes, one after the other, and waits for each.
+// has acknowledged. Both apply metadata batches in order, but the changes within a batch in any order. So one marker
+// ACL is not enough, since it may share a batch with earlier changes. awaitMetadata creates two, one after the other,
+// and waits for each to take effect.
 func (c *client) awaitMetadata(t *testing.T) {
 	t.Helper()
 	for range 2 {

@@ -20,19 +20,20 @@ import (
 // in the syntax of [client.parse].
 type probe struct {
 	send    string // the fields of the row's request
-	after   string // a request that the same user sends immediately before the row's request
+	after   string // a request that the same user sends first, immediately before the row's request
 	shows   string // a regular expression that matches a full response, but not a filtered one
-	refusal string // the text of a denial that has no error code
-	pending string // an error that a served request may return until its effect is visible
+	refusal string // text that marks a response as a denial, for an API that returns no error code
+	pending string // name of an error that an authorized request may return until its effect is visible
 
-	// The super user sends these requests. $N changes whenever the row's request has been served.
-	first string // sent before all sets, until the response to the row's request matches shows
-	setup string // sent before each use of a new $N; requires state
-	state string // its response changes if and only if the row's request takes effect
+	// The super user sends the four requests below. The placeholder $N gets a new value whenever the row's request has
+	// been served.
+	first string // sent at the start, repeatedly until the row's request gets a full response
+	setup string // sent whenever $N has changed; ignored unless the state field is set
+	state string // a query whose response changes if and only if the row's request takes effect
 	undo  string // sent after the row's request has taken effect
 
-	since     string // the first major version of Kafka that has this variant
-	unchecked string // why the request cannot be sent
+	since     string // the first major version of Kafka that supports this form of the request
+	unchecked string // if not empty, the reason why the row is skipped
 }
 
 func readProbes(t *testing.T) map[string]*probe {
@@ -79,34 +80,36 @@ type trial struct {
 	stateBefore    string  // the response to probe.state before the request
 }
 
-// run sends the request under each set. The sets that should be denied go first, so that one check of the state covers
-// them all.
+// run replaces the broker's ACLs with the sets, sends the request once as the user of each set, and returns the
+// results. The sets that should be denied go first, so that a single check afterwards shows that none of them changed
+// the broker's state.
 func (r *trial) run(t *testing.T, sets []aclSet) results {
 	t.Helper()
 	r.client.replaceACLs(t, sets)
 	r.recordBaseline(t)
 	observed := results{}
-	var rest []int
+	var notDenied []int
 	for i, set := range sets {
 		if predict(r.row, set) == denied {
 			observed[set.String()] = r.try(t, userName(i))
 		} else {
-			rest = append(rest, i)
+			notDenied = append(notDenied, i)
 		}
 	}
 	if r.probe.state != "" {
 		r.client.awaitMetadata(t)
-		if now := r.client.send(t, root, r.probe.state); now != r.stateBefore {
-			t.Errorf("denied requests changed the state from %s to %s", r.stateBefore, now)
+		if stateAfter := r.client.send(t, root, r.probe.state); stateAfter != r.stateBefore {
+			t.Errorf("denied requests changed the state from %s to %s", r.stateBefore, stateAfter)
 		}
 	}
-	for _, i := range rest {
+	for _, i := range notDenied {
 		observed[sets[i].String()] = r.try(t, userName(i))
 	}
 	return observed
 }
 
-// recordBaseline sends the request as the super user until it gets a full response, and records that response's errors.
+// recordBaseline sends the request as the super user until it gets a full response, and records that response's error
+// codes. It then undoes the request's effect, and prepares for the next request.
 func (r *trial) recordBaseline(t *testing.T) {
 	t.Helper()
 	r.shows = regexp.MustCompile(r.probe.shows)
@@ -122,7 +125,8 @@ func (r *trial) recordBaseline(t *testing.T) {
 	r.prepare(t)
 }
 
-// prepare advances $N, runs the probe's setup, and records the state before the next request.
+// prepare gives $N its next value. If the probe has a state query, prepare also sends the probe's setup request, and
+// records the state in r.stateBefore.
 func (r *trial) prepare(t *testing.T) {
 	t.Helper()
 	r.client.serial++
@@ -151,7 +155,8 @@ func (r *trial) request(t *testing.T, user string) string {
 	return r.client.send(t, user, r.row.API+" "+r.probe.send)
 }
 
-// awaitEffect waits until a served request has changed the state, and then undoes the change.
+// awaitEffect waits until a served request has changed the broker's state, and then sends the probe's undo request, if
+// any. It does nothing for a probe without a state query.
 func (r *trial) awaitEffect(t *testing.T) {
 	t.Helper()
 	if r.probe.state == "" {
@@ -163,8 +168,9 @@ func (r *trial) awaitEffect(t *testing.T) {
 	r.client.apply(t, r.probe.undo)
 }
 
-// try sends the request as a user and returns the result. A request that is not denied must take effect, and must not
-// return errors that the super user did not get.
+// try sends the request as a user, and returns whether it was denied, filtered or served. A request that is not denied
+// must take effect, and may return only the errors that the super user got too, or the probe's pending error. After
+// such a request, try undoes the effect and prepares for the next one.
 func (r *trial) try(t *testing.T, user string) result {
 	t.Helper()
 	response := r.request(t, user)

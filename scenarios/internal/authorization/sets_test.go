@@ -17,7 +17,7 @@ import (
 // sender is the principal of every set. On a broker, each set has its own user instead.
 const sender = "User:sender"
 
-// aclSet holds all ACLs of a request's sender.
+// aclSet holds all the ACLs of the user who sends a request.
 type aclSet []acl.Binding
 
 // String returns the same text for sets with the same ACLs, in any order.
@@ -32,7 +32,8 @@ func (s aclSet) String() string {
 
 func (s aclSet) policy() *audit.Policy { return &audit.Policy{Rules: s} }
 
-// with returns a copy of s with an ACL for p, which covers all resources of its type that the probes use.
+// with returns s plus an ACL that allows or denies p. The ACL covers all resources of p's type that the probes use. s
+// is not modified, and is returned as it is if it has that ACL already.
 func (s aclSet) with(permission acl.Permission, p aclneeds.Permission) aclSet {
 	q := queryFor(p)
 	pattern := acl.Pattern{Type: q.Type, Name: q.Name, Kind: acl.Prefixed}
@@ -65,14 +66,14 @@ func queryFor(p aclneeds.Permission) acl.Query {
 // A permissionChooser returns the permissions to try for a row of the table.
 type permissionChooser func(aclneeds.Request) []aclneeds.Permission
 
-// everyPermission returns each operation on each resource type, even those that kafka-acls.sh refuses.
-func everyPermission(aclneeds.Request) (all []aclneeds.Permission) {
+// everyPermission returns each operation on each resource type, even the combinations that kafka-acls.sh refuses.
+func everyPermission(aclneeds.Request) (permissions []aclneeds.Permission) {
 	for resource := acl.Topic; resource.String() != "UNKNOWN"; resource++ {
 		for operation := acl.All; operation.String() != "UNKNOWN"; operation++ {
-			all = append(all, aclneeds.Of(operation, resource))
+			permissions = append(permissions, aclneeds.Of(operation, resource))
 		}
 	}
-	return all
+	return permissions
 }
 
 // likelyPermissions returns the row's own permissions, and ALL on the cluster.
@@ -88,29 +89,32 @@ func sufficientACLs(row aclneeds.Request) (set aclSet) {
 	return set
 }
 
-// generateSets returns the ACL sets to try for a row, smallest first. Each permission is allowed alone, in place of
-// each check's own permission, and together with a DENY of that permission. It is also denied on top of sufficient
-// ACLs.
+// generateSets returns the distinct ACL sets to try for a row, smallest first. Besides the empty set, there are these
+// for each permission P:
+//   - only an ALLOW for P
+//   - the row's sufficient ACLs, plus a DENY for P
+//   - for each of the row's checks, the sufficient ACLs with an ALLOW for P in place of that check's ACL
+//   - the same, plus a DENY for that check's permission
 func generateSets(row aclneeds.Request, permissions []aclneeds.Permission) []aclSet {
 	sets := map[string]aclSet{}
 	add := func(s aclSet) { sets[s.String()] = s }
-	enough := sufficientACLs(row)
+	sufficient := sufficientACLs(row)
 	add(nil)
 	for _, p := range permissions {
 		add(aclSet{}.with(acl.Allow, p))
-		add(enough.with(acl.Deny, p))
+		add(sufficient.with(acl.Deny, p))
 		for i, check := range row.Checks {
-			replaced := enough.without(i).with(acl.Allow, p)
+			replaced := sufficient.without(i).with(acl.Allow, p)
 			add(replaced)
 			add(replaced.with(acl.Deny, check.Permission))
 		}
 	}
-	var all []aclSet
+	var sorted []aclSet
 	for _, name := range slices.Sorted(maps.Keys(sets)) {
-		all = append(all, sets[name])
+		sorted = append(sorted, sets[name])
 	}
-	slices.SortStableFunc(all, func(a, b aclSet) int { return len(a) - len(b) })
-	return all
+	slices.SortStableFunc(sorted, func(a, b aclSet) int { return len(a) - len(b) })
+	return sorted
 }
 
 // outcome is what happens to a request.

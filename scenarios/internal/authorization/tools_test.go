@@ -31,7 +31,7 @@ func (s aclSet) setup() *aclsource.Setup {
 }
 
 func rowsForAPI(api string) (rows []aclneeds.Request) {
-	if api == "ListClientMetricsResources" { // its name in Kafka 3.9
+	if api == "ListClientMetricsResources" { // the name of ListConfigResources in Kafka 3.9
 		api = "ListConfigResources"
 	}
 	for _, row := range aclneeds.Requests() {
@@ -42,8 +42,9 @@ func rowsForAPI(api string) (rows []aclneeds.Request) {
 	return rows
 }
 
-// checkLogs reads Kafka's new log lines into e.logged. It verifies that the table has every check that Kafka logged,
-// and is right about whether the controller makes checks and which denials are logged.
+// checkLogs reads Kafka's new log lines into e.logged. It verifies three things about the table: that it lists every
+// authorization check that Kafka logged, that it is right about whether the controller performs checks, and that it is
+// right about which denials are logged.
 func (e *kafkaObservation) checkLogs(t *testing.T, k *kafkaCluster) {
 	t.Helper()
 	controllerLines := readNewLogLines(t, k.controllerLog)
@@ -67,18 +68,18 @@ func (e *kafkaObservation) checkLogs(t *testing.T, k *kafkaCluster) {
 	}
 }
 
-// checkExplain verifies that Kafka served the request if and only if explain allows each permission or notes that it is
-// not needed.
+// checkExplain verifies the ACL tool "explain": Kafka must have served the request if and only if the tool, for each
+// permission of the row, either allows it or notes that the request succeeds without it.
 func (e *kafkaObservation) checkExplain(t *testing.T) {
 	t.Helper()
 	for _, set := range e.sets {
 		explainer := aclexplain.New(set.setup())
 		succeeds := true
 		for _, check := range e.row.Checks {
-			a := explainer.Decide(aclexplain.Query{Query: queryFor(check.Permission), Identity: &aclexplain.Identity{}})
-			notes := strings.Join(a.Notes, "\n")
-			noted := strings.Contains(notes, "the request still succeeds") || strings.Contains(notes, e.row.API+" still succeeds")
-			succeeds = succeeds && (a.Allowed || noted)
+			decision := explainer.Decide(aclexplain.Query{Query: queryFor(check.Permission), Identity: &aclexplain.Identity{}})
+			notes := strings.Join(decision.Notes, "\n")
+			notedAsOptional := strings.Contains(notes, "the request still succeeds") || strings.Contains(notes, e.row.API+" still succeeds")
+			succeeds = succeeds && (decision.Allowed || notedAsOptional)
 		}
 		if got := e.observed[set.String()].outcome; succeeds != (got == served) {
 			t.Errorf("under %s: Kafka %s it, but explain says that it succeeds = %t", set, got, succeeds)
@@ -87,14 +88,14 @@ func (e *kafkaObservation) checkExplain(t *testing.T) {
 	}
 }
 
-// checkDiffMatrixAndLint verifies that diff, matrix and lint see the effect of each ACL whose removal changed Kafka's
-// outcome.
+// checkDiffMatrixAndLint verifies the ACL tools "diff", "matrix" and "lint": if removing an ACL changed Kafka's
+// outcome, each tool must show that this ACL has an effect.
 func (e *kafkaObservation) checkDiffMatrixAndLint(t *testing.T) {
 	t.Helper()
 	for _, set := range e.sets {
 		for i := range set {
-			other, tried := e.observed[set.without(i).String()]
-			if !tried || other.outcome == e.observed[set.String()].outcome {
+			withoutACL, tried := e.observed[set.without(i).String()]
+			if !tried || withoutACL.outcome == e.observed[set.String()].outcome {
 				continue
 			}
 			if blind := e.toolsBlindTo(t, set, i); len(blind) > 0 {
@@ -108,17 +109,18 @@ func (e *kafkaObservation) checkDiffMatrixAndLint(t *testing.T) {
 // toolsBlindTo returns the names of the tools that see no effect of the ACL set[i].
 func (e *kafkaObservation) toolsBlindTo(t *testing.T, set aclSet, i int) (tools []string) {
 	t.Helper()
-	// An implied DESCRIBE that the request does not need must not be the only change that diff and matrix see.
-	with := set
+	// An ACL can also imply DESCRIBE. If the request does not need DESCRIBE, allow it explicitly, so that "diff" and
+	// "matrix" cannot pass merely by noticing that the implied DESCRIBE is gone.
+	compared := set
 	if describe := aclneeds.Of(acl.Describe, set[i].Type); !slices.Contains(e.row.Permissions(), describe) {
-		with = set.with(acl.Allow, describe)
+		compared = set.with(acl.Allow, describe)
 	}
-	changes, err := audit.Diff(with.without(i).policy(), with.policy(), nil)
+	changes, err := audit.Diff(compared.without(i).policy(), compared.policy(), nil)
 	must(t, err)
 	if len(changes) == 0 {
 		tools = append(tools, "diff")
 	}
-	if slices.Equal(allowedByMatrix(t, with), allowedByMatrix(t, with.without(i))) {
+	if slices.Equal(allowedByMatrix(t, compared), allowedByMatrix(t, compared.without(i))) {
 		tools = append(tools, "matrix")
 	}
 	useless := []audit.Code{audit.NoEffect, audit.Hidden, audit.Implied, audit.OtherOperation}
@@ -142,14 +144,15 @@ func allowedByMatrix(t *testing.T, set aclSet) (allowed []aclneeds.Permission) {
 	return allowed
 }
 
-// checkLogTools feeds the tools with Kafka's log of the request under sufficient ACLs. It verifies the ACLs that
-// suggest proposes, and the verdict of diff --log on a change to each set.
+// checkLogTools verifies the ACL tools that read authorizer logs. Their input is Kafka's log of the request under
+// sufficient ACLs. The ACLs that "suggest" proposes must not deny the request. For each set, the verdict of "diff
+// --log" must not contradict Kafka's outcome under that set.
 func (e *kafkaObservation) checkLogTools(t *testing.T) {
 	t.Helper()
-	enough := sufficientACLs(e.row).String()
-	user := slices.IndexFunc(e.sets, func(s aclSet) bool { return s.String() == enough })
-	allowed := "User:" + userName(user) + " is Allowed"
-	traffic := acltraffic.New(parseLogLines(t, strings.ReplaceAll(linesWith(e.logged, allowed), allowed, sender+" is Allowed")))
+	sufficient := sufficientACLs(e.row).String()
+	user := slices.IndexFunc(e.sets, func(s aclSet) bool { return s.String() == sufficient })
+	allowedPhrase := "User:" + userName(user) + " is Allowed"
+	traffic := acltraffic.New(parseLogLines(t, strings.ReplaceAll(linesWith(e.logged, allowedPhrase), allowedPhrase, sender+" is Allowed")))
 	suggestion, err := acltraffic.Suggest(traffic, aclSet{}.setup(), acltraffic.Options{})
 	must(t, err)
 
@@ -161,7 +164,7 @@ func (e *kafkaObservation) checkLogTools(t *testing.T) {
 		t.Errorf("suggest = %s, under which the request is denied", suggested)
 	}
 
-	unambiguous := len(rowsForAPI(e.row.API)) == 1 // a log does not name the variant
+	unambiguous := len(rowsForAPI(e.row.API)) == 1 // the log names only the API, which may have several rows
 	for _, set := range e.sets {
 		judge := acltraffic.NewJudge(set.setup())
 		worst := acltraffic.Allowed
