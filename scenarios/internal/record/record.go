@@ -9,7 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Batch returns an encoded batch with one uncompressed record for each value, with the current time.
+// Batch returns an encoded, uncompressed record batch with one record for each value. The records have the current time
+// as their timestamp.
 func Batch(values ...[]byte) []byte {
 	now := time.Now()
 	batch := kmsg.NewRecordBatch()
@@ -19,7 +20,7 @@ func Batch(values ...[]byte) []byte {
 	batch.NumRecords, batch.LastOffsetDelta = int32(len(values)), int32(len(values)-1)
 	for i, value := range values {
 		r := kmsg.Record{OffsetDelta: int32(i), Value: value}
-		r.Length = int32(len(r.AppendTo(nil)) - 1) // minus the one byte that encodes the Length field, which is still 0
+		r.Length = int32(len(r.AppendTo(nil)) - 1) // Length excludes its own varint, which is one byte while it is 0
 		batch.Records = r.AppendTo(batch.Records)
 	}
 	raw := batch.AppendTo(nil)
