@@ -12,13 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// usage holds two cumulative counters, in seconds of CPU time or in cgroup periods: the total, and the part of it in
-// which the CPU was busy or throttled.
+// usage holds two cumulative counters. For CPUs, total is all CPU time in seconds, and saturated is the busy part. For
+// a cgroup, total is the number of quota periods, and saturated counts those in which the cgroup was throttled.
 type usage struct{ saturated, total float64 }
 
-// saturationSince returns the fraction of the time since earlier in which the CPU was busy or throttled.
+// saturationSince returns the busy or throttled fraction of the interval from the earlier sample to u.
 func (u usage) saturationSince(earlier usage) float64 {
-	if earlier.total == 0 || u.total <= earlier.total { // one of the samples could not be read
+	if earlier.total == 0 || u.total <= earlier.total { // a sample could not be read, or the counter has not advanced
 		return 0
 	}
 	return (u.saturated - earlier.saturated) / (u.total - earlier.total)
@@ -43,10 +43,10 @@ func readCPUs() usage {
 	return u
 }
 
-// readQuota reads the number of a cgroup's periods, and of those in which it used up its CPU quota. cgroup v1 and v2
-// both have these fields.
+// readQuota reads from cpu.stat how many CPU quota periods the cgroup at dir has had, and in how many it was throttled.
+// cgroup v1 and v2 both have these fields.
 func readQuota(dir string) usage {
-	text, _ := os.ReadFile(filepath.Join(dir, "cpu.stat")) // missing without the CPU controller
+	text, _ := os.ReadFile(filepath.Join(dir, "cpu.stat")) // without the CPU controller, both counters stay 0
 	var u usage
 	for line := range strings.Lines(string(text)) {
 		_, _ = fmt.Sscanf(line, "nr_periods %g", &u.total) // a line that does not match changes nothing
@@ -55,13 +55,14 @@ func readQuota(dir string) usage {
 	return u
 }
 
-// quotaCgroups returns the directories of the cgroups whose CPU quota would apply to this process.
+// quotaCgroups returns the directories of this process's cgroup and of its ancestors, since a CPU quota on any of them
+// limits the process.
 func quotaCgroups() []string {
 	self, err := procfs.Self()
 	if err != nil {
 		return nil
 	}
-	groups, _ := self.Cgroups() // empty after an error
+	groups, _ := self.Cgroups() // after an error there are no groups, and so no directories
 	var dirs []string
 	for _, group := range groups {
 		mount := "/sys/fs/cgroup"
@@ -93,8 +94,8 @@ func takeSample(cgroups []string) sample {
 
 // CPU is the CPU load over an interval, as fractions from 0 to 1.
 type CPU struct {
-	Busy      float64 // fraction of the time of the CPUs that this process may use
-	Throttled float64 // fraction of quota periods, in the most throttled cgroup
+	Busy      float64 // busy fraction of the CPUs that this process may use
+	Throttled float64 // fraction of quota periods that were throttled, in the most throttled cgroup
 }
 
 // At or above either of these fractions, the machine is short of CPU time.
@@ -121,7 +122,8 @@ func loadBetween(first, last sample) CPU {
 	return c
 }
 
-// Watch samples the CPU load every second. Only its goroutine may access the samples until [Watch.Stop] is called.
+// Watch samples the CPU load every second in a background goroutine. It has no lock, so its samples may be read only
+// after [Watch.Stop].
 type Watch struct {
 	cgroups []string
 	samples []sample
@@ -149,14 +151,15 @@ func StartWatch() *Watch {
 
 func (w *Watch) sample() { w.samples = append(w.samples, takeSample(w.cgroups)) }
 
-// Stop ends the sampling.
+// Stop ends the sampling, and takes a last sample.
 func (w *Watch) Stop() {
 	w.stop <- struct{}{}
 	w.sample()
 }
 
-// Before returns the load in the ten seconds before moment if the CPUs were saturated then. Otherwise it returns the
-// load from the start of the watch until moment. Call it after [Watch.Stop].
+// Before returns the CPU load that preceded a moment, such as a failure. If the CPUs were saturated in the last ten
+// seconds before it, that load is returned. Otherwise the result is the load since the watch started. Call it after
+// [Watch.Stop].
 func (w *Watch) Before(moment time.Time) CPU {
 	last := w.sampleAt(moment)
 	if recent := loadBetween(w.sampleAt(moment.Add(-10*time.Second)), last); recent.isSaturated() {

@@ -22,8 +22,8 @@ func fillCPUs(ctx context.Context, d time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	threads := 4 * runtime.NumCPU()
-	before := runtime.GOMAXPROCS(threads)
-	defer runtime.GOMAXPROCS(before)
+	previousMaxProcs := runtime.GOMAXPROCS(threads)
+	defer runtime.GOMAXPROCS(previousMaxProcs)
 	var spinning sync.WaitGroup
 	for range threads {
 		spinning.Go(func() {
@@ -40,7 +40,7 @@ var _ = Describe("On full CPUs", Label("full"), func() {
 	It("times out", func(ctx SpecContext) {
 		By("spinning")
 		fillCPUs(ctx, time.Minute)
-	}, SpecTimeout(12*time.Second)) // longer than the 10 s that Watch.Before examines, so the threads have spread over the CPUs by then
+	}, SpecTimeout(12*time.Second)) // exceeds the 10 s that Watch.Before examines, so those 10 s omit the threads' slow start
 	It("gets a wrong answer", func(ctx SpecContext) {
 		fillCPUs(ctx, 2*time.Second)
 		Expect("allowed").To(Equal("denied"))

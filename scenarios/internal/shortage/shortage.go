@@ -24,16 +24,18 @@ var (
 	fenced           = regexp.MustCompile(`this broker is fenced`)
 )
 
-// Clients beyond a connection limit time out on any machine. So timeouts in a printed map of client outcomes are not a
-// symptom by themselves.
+// Patterns for messages that print a map of client outcomes. Clients beyond a connection limit time out on any machine,
+// so a "timed out" count in such a map is not a symptom by itself. outcomeCounts matches the map, so that it can be
+// ignored. onlyTimeouts matches a failed comparison of client counts in which the only failures are timeouts and
+// resets.
 var (
 	outcomeCounts = regexp.MustCompile(`map\[[^\]]*timed out:\d+[^\]]*\]`)
 	onlyTimeouts  = regexp.MustCompile(`map\[(?:reset by broker:\d+ )?timed out:\d+(?: up:\d+)?\]\nExpected\s+<int>: (\d+)\nto equal\s+<int>: (\d+)`)
 )
 
-// tooFewInTime reports whether message says that fewer clients connected than expected, and that the others timed out.
-// Some may have been reset instead, as a full accept queue does.
-func tooFewInTime(message string) bool {
+// tooFewConnectedInTime reports whether message says that fewer clients connected than expected, and that the others
+// timed out. Some of them may have been reset instead, which a full accept queue can cause.
+func tooFewConnectedInTime(message string) bool {
 	counts := onlyTimeouts.FindStringSubmatch(message)
 	if counts == nil {
 		return false
@@ -51,21 +53,22 @@ type Failure struct {
 	FewFiles error // why the file descriptor limit is too low for the suites; nil if it is high enough
 }
 
-// Explain returns the message to report, and whether a shortage makes the spec inconclusive. If so, the message begins
-// with the shortage and advice on what to do.
+// Explain returns the message to report, and whether a shortage of CPU time, file descriptors or client capacity makes
+// the spec inconclusive. If so, the message begins with the shortage and advice on what to do. A timeout without a
+// shortage gets the CPU load appended. If the logs show a crash, the spec is not inconclusive.
 func (f Failure) Explain() (message string, inconclusive bool) {
 	if crashed.MatchString(f.Logs) {
 		return f.Message, false
 	}
-	if need := tooManyClients.FindString(f.Message); need != "" {
+	if shortfall := tooManyClients.FindString(f.Message); shortfall != "" {
 		if f.FewFiles != nil {
-			return fmt.Sprintf("%s: lower --scale\n%v", need, f.FewFiles), true
+			return fmt.Sprintf("%s: lower --scale\n%v", shortfall, f.FewFiles), true
 		}
-		return need + ": lower --scale", true
+		return shortfall + ": lower --scale", true
 	}
-	observed, _, _ := strings.Cut(f.Message, "\nto ") // the rest is what the spec expected, which may be a timeout
+	observed, _, _ := strings.Cut(f.Message, "\nto ") // drop Gomega's expected value, which may mention a timeout too
 	missedHeartbeats := disconnected.MatchString(observed) && fenced.MatchString(f.Logs)
-	timedOut := timeoutError.MatchString(outcomeCounts.ReplaceAllString(observed, "")) || tooFewInTime(f.Message)
+	timedOut := timeoutError.MatchString(outcomeCounts.ReplaceAllString(observed, "")) || tooFewConnectedInTime(f.Message)
 	tooSlow := timedOut || tookTooLong.MatchString(f.Message) || missedHeartbeats
 	brokerOutOfDescriptors := tooSlow && outOfDescriptors.MatchString(f.Logs)
 	switch {
