@@ -18,23 +18,25 @@ type tick struct {
 // timeTicks returns the ticks of a time axis from 0 to end, at multiples of a round duration.
 func timeTicks(end time.Duration) []tick {
 	step := timeStep(end)
-	unit, name := time.Second, " s"
+	unit, suffix := time.Second, " s"
 	switch {
 	case step >= time.Hour:
-		unit, name = time.Hour, " h"
+		unit, suffix = time.Hour, " h"
 	case step >= time.Minute:
-		unit, name = time.Minute, " min"
+		unit, suffix = time.Minute, " min"
 	}
 	var ticks []tick
 	for at := time.Duration(0); at <= end; at += step {
 		ticks = append(ticks, tick{
-			percent(float64(at), float64(end)), strconv.FormatFloat(float64(at)/float64(unit), 'f', -1, 64) + name,
+			percent(float64(at), float64(end)), strconv.FormatFloat(float64(at)/float64(unit), 'f', -1, 64) + suffix,
 		})
 	}
 	return ticks
 }
 
-// timeStep returns a round distance between the ticks of a time axis from 0 to end.
+// timeStep returns the distance between the ticks of a time axis from 0 to end: a round duration that gives at most
+// maxIntervals intervals. It prefers the steps of a clock, such as 15 s or 30 min. Very short and very long axes use 1,
+// 2, 5, 10 … milliseconds or hours.
 func timeStep(end time.Duration) time.Duration {
 	for _, unit := range []time.Duration{time.Second, time.Minute} {
 		for _, n := range []int{1, 2, 5, 10, 15, 30} {
@@ -59,18 +61,19 @@ func roundStep(span float64) float64 {
 	}
 }
 
-// valueTicks returns the ticks of a vertical axis from 0 to top, which is above peak. If peak is a whole number, so are
-// all ticks.
+// valueTicks returns the ticks of a vertical axis that starts at 0, and the value at the top of that axis, which is at
+// least 10% above peak. If peak is a whole number, so are all ticks. A small fractional peak is scaled by a power of
+// ten while the ticks are chosen.
 func valueTicks(peak float64) (ticks []tick, top float64) {
-	const headroom, finest = 1.1, 1e4
+	const headroom, maxScale = 1.1, 1e4
 	scale := 1.0
-	for peak != math.Trunc(peak) && peak*scale < maxIntervals/2 && scale < finest {
+	for peak != math.Trunc(peak) && peak*scale < maxIntervals/2 && scale < maxScale {
 		scale *= 10
 	}
 	step := roundStep(peak * scale * headroom)
 	top = max(peak*scale*headroom, 1)
-	if next := math.Ceil(top/step) * step; next-top < step/2 {
-		top = next
+	if nextTick := math.Ceil(top/step) * step; nextTick-top < step/2 {
+		top = nextTick
 	}
 	for v := 0.0; v <= top; v += step {
 		ticks = append(ticks, tick{percent(top-v, top), formatValue(v / scale)})

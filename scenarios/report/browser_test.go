@@ -31,8 +31,9 @@ func savePage(t *testing.T, page interface{ HTML() ([]byte, error) }) string {
 	return "file://" + path
 }
 
-// jsHelpers defines the JavaScript functions all(selector), box(element), middle(element), text(content), and at(path,
-// fraction), which returns the window coordinates of a point on a path.
+// jsHelpers defines JavaScript functions for the tests. all(selector) returns the matching elements, box(element) and
+// middle(element) an element's rectangle and centre, text(content) the label with that text, and at(path, fraction) the
+// window coordinates of a point on an SVG path.
 const jsHelpers = `var all = s => [...document.querySelectorAll(s)], box = e => e.getBoundingClientRect(),
 	middle = e => ({x: box(e).x + box(e).width / 2, y: box(e).y + box(e).height / 2}),
 	at = (p, f) => { const q = p.getPointAtLength(f * p.getTotalLength()); return new DOMPoint(q.x, q.y).matrixTransform(p.getScreenCTM()) },

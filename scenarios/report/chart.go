@@ -17,7 +17,8 @@ import (
 const (
 	// otherColours is the number of colours that style.css has for lines without a role.
 	otherColours = 8
-	// The width that a step's number needs in a narrow and in a wide window, in percent of the chart.
+	// narrowBadge and wideBadge are the widths that the label with a step's number needs, in percent of the chart, when
+	// the chart is narrow and when it is wide.
 	narrowBadge, wideBadge = 14, 4.5
 )
 
@@ -27,14 +28,15 @@ type chart struct {
 	Ticks       []tick
 	Panels      []*panel
 	Markers     []marker
-	Badges      map[string][]label // step numbers, by CSS class: "narrow" or "wide" windows
+	Badges      map[string][]label // labels with step numbers, for a "narrow" and a "wide" chart
 	Left, Right int                // length in characters of the longest label on each side of the panels
 	Dots        bool               // mark each point with a dot
 
-	end              time.Duration
-	joinGaps         bool                                // draw lines across unknown points
-	formatSpan       func(from, to time.Duration) string // formats a range of the horizontal axis
-	namesWithoutRole []string                            // line names; the index selects the colour
+	end        time.Duration
+	joinGaps   bool                                // draw lines across unknown points
+	formatSpan func(from, to time.Duration) string // formats a range of the horizontal axis
+	// names of the lines without a role; the index selects the colour
+	namesWithoutRole []string
 }
 
 // label is a text at a position, in percent, along one axis of a panel.
@@ -47,7 +49,7 @@ type label struct {
 type marker struct {
 	Step
 	X, Width float64
-	Crowded  bool // the mark of an earlier failed or inconclusive step is too close to draw another
+	Crowded  bool // omit this step's failure symbol, because an earlier one is too close
 }
 
 // Class returns the CSS class of a failed or inconclusive step.
@@ -77,8 +79,8 @@ func (t Timeline) Chart() (template.HTML, error) {
 	return c.draw()
 }
 
-// plotChart renders p by converting it to a timeline. Each label gets an equal share of the axis, with its point in the
-// middle, unless p.At gives the positions.
+// plotChart renders p with the code that draws timelines, by treating one unit of the horizontal axis as one second.
+// Each label gets an equal share of the axis, with its point in the middle, unless p.At gives the positions.
 func plotChart(p Plot) (template.HTML, error) {
 	if len(p.Labels) == 0 || len(p.Lines) == 0 {
 		return "", nil
@@ -115,25 +117,26 @@ func plotChart(p Plot) (template.HTML, error) {
 }
 
 // useNumericAxis makes the horizontal axis end just after the last point, and puts a tick at each point that has room
-// for its label.
-func (c *chart) useNumericAxis(labels []string, at func(i int) time.Duration) {
-	const margin, tickRoom = 20, 15.0 // the margin is 1/20 of the axis; a label needs 15% of it
-	last := at(len(labels) - 1)
-	c.end = last + last/margin + 1
+// for its label, working from right to left. It also makes the tooltips show the points' labels. position returns the
+// position of the i-th point.
+func (c *chart) useNumericAxis(labels []string, position func(i int) time.Duration) {
+	const marginDivisor, minTickDistance = 20, 15.0 // a right margin of 1/20; ticks position least 15% of the axis apart
+	last := position(len(labels) - 1)
+	c.end = last + last/marginDivisor + 1
 	c.Ticks = nil
 	for i, text := range slices.Backward(labels) {
-		if len(c.Ticks) == 0 || c.Ticks[0].At-c.x(at(i)) >= tickRoom {
-			c.Ticks = slices.Insert(c.Ticks, 0, tick{c.x(at(i)), text})
+		if len(c.Ticks) == 0 || c.Ticks[0].At-c.x(position(i)) >= minTickDistance {
+			c.Ticks = slices.Insert(c.Ticks, 0, tick{c.x(position(i)), text})
 		}
 	}
-	label := func(position time.Duration) string {
+	labelAt := func(target time.Duration) string {
 		i := 0
-		for i < len(labels)-1 && at(i) < position {
+		for i < len(labels)-1 && position(i) < target {
 			i++
 		}
 		return labels[i]
 	}
-	c.formatSpan = func(from, to time.Duration) string { return formatRange(label(from), label(to)) }
+	c.formatSpan = func(from, to time.Duration) string { return formatRange(labelAt(from), labelAt(to)) }
 }
 
 // draw lays out the panels and the step markers, and executes chart.gohtml.
@@ -166,11 +169,12 @@ func (c *chart) draw() (template.HTML, error) {
 	if err != nil {
 		return "", fmt.Errorf("draw a chart: %w", err)
 	}
-	return template.HTML(out.String()), nil //nolint:gosec // html/template has escaped it
+	return template.HTML(out.String()), nil //nolint:gosec // html/template has escaped the output
 }
 
-// splitIntoPanels creates a panel for the client groups, one for the total and one for each scope. It assigns each
-// limit to the panel of the count that it limits.
+// splitIntoPanels distributes the lines over panels: one for the client groups, one for the total, and one for each
+// scope. It omits empty panels, scoped series that never exceed 0, and the groups' panel if it would only repeat the
+// total. Each limit goes to the panel of its scope, or else to the total's panel.
 func (c *chart) splitIntoPanels() {
 	total := &panel{chart: c}
 	c.Panels = []*panel{total}
@@ -198,7 +202,7 @@ func (c *chart) splitIntoPanels() {
 	for _, s := range c.Groups {
 		groups.add(s)
 	}
-	repeatsTotal := func(group Series) bool { // as a lone group does
+	repeatsTotal := func(group Series) bool { // a single group, for example, has the same points as the total
 		return slices.ContainsFunc(total.series, func(s Series) bool { return slices.Equal(s.Points, group.Points) })
 	}
 	if slices.ContainsFunc(groups.series, func(s Series) bool { return !repeatsTotal(s) }) {
@@ -210,8 +214,10 @@ func (c *chart) splitIntoPanels() {
 	c.Panels = slices.DeleteFunc(c.Panels, func(p *panel) bool { return len(p.series) == 0 })
 }
 
-// colour returns the CSS class of a line. Lines without a role have the same colour if they have the same name.
-func (c *chart) colour(s Series) string {
+// assignColour returns the CSS class that colours a line. A line with a role gets that role's colour. Any other line
+// gets the next colour when its name is first seen, and the same colour afterwards. Once all colours are taken they are
+// reused, with a dashed line.
+func (c *chart) assignColour(s Series) string {
 	if s.Role != "" {
 		return string(s.Role)
 	}
@@ -230,21 +236,21 @@ func (c *chart) x(at time.Duration) float64 {
 	return percent(float64(min(max(at, 0), c.end)), float64(c.end))
 }
 
-// badges returns labels with the numbers of the steps that did not fail. Steps less than room percent apart share a
-// label, such as "2–4".
-func (c *chart) badges(room float64) []label {
-	var all []label
-	first := 0
+// badges returns labels with the numbers of the steps that did not fail. A step that is less than minDistance percent
+// from the previous label is merged into it, as in "2–4".
+func (c *chart) badges(minDistance float64) []label {
+	var labels []label
+	firstNumber := 0
 	for _, m := range c.Markers {
-		switch n := len(all); {
+		switch n := len(labels); {
 		case m.Failed:
-		case n > 0 && m.X-all[n-1].At < room:
-			all[n-1].Text = fmt.Sprintf("%d–%d", first, m.Number)
+		case n > 0 && m.X-labels[n-1].At < minDistance:
+			labels[n-1].Text = fmt.Sprintf("%d–%d", firstNumber, m.Number)
 		default:
-			first, all = m.Number, append(all, label{At: m.X, Text: strconv.Itoa(m.Number)})
+			firstNumber, labels = m.Number, append(labels, label{At: m.X, Text: strconv.Itoa(m.Number)})
 		}
 	}
-	return all
+	return labels
 }
 
 // barWidth returns the length of a histogram's bar, in percent of the longest bar.

@@ -10,12 +10,13 @@ import (
 )
 
 const (
-	// lineResolution is the number of periods into which the horizontal axis is divided to thin out a line's points.
+	// lineResolution is the number of periods into which the horizontal axis is divided to thin out a line's points. At
+	// most four points are drawn per period, unless the line has gaps.
 	lineResolution = 400
-	// maxReadings is the number of parts into which a panel is divided for its readings.
+	// maxReadings is the number of equal parts into which a panel's width is divided for its tooltips. See [reading].
 	maxReadings = 50
-	// limitHeadroom is the largest ratio of a limit to the peak value at which the limit is still drawn. A higher limit
-	// would flatten the lines.
+	// limitHeadroom bounds how far the vertical axis is extended to show a limit: to this multiple of the peak value,
+	// where a peak below maxIntervals counts as maxIntervals. Extending it further would flatten the lines.
 	limitHeadroom = 4
 	// maxLegendValues is the maximum number of values that the legend lists for a limit that changes.
 	maxLegendValues = 6
@@ -53,7 +54,7 @@ type reading struct {
 	from, to time.Duration
 }
 
-// add adds s with its points sorted by time, unless it is a secondary line that never exceeds 0.
+// add adds a copy of s to the panel, with its points sorted by time. It ignores a secondary line that never exceeds 0.
 func (p *panel) add(s Series) {
 	if !s.Secondary || s.peak() > 0 {
 		s.Points = slices.Clone(s.Points)
@@ -83,41 +84,44 @@ func (p *panel) layOut() {
 // y converts a value to a vertical position, in percent from the top.
 func (p *panel) y(value float64) float64 { return percent(p.top-max(value, 0), p.top) }
 
-// addLines chooses the path, colour and width of each series.
+// addLines adds a line to p.Lines for each series, with its path, colour and width. A secondary series without a role
+// takes the colour of the series before it. A line that later lines would hide is drawn wider, and in some cases paler.
 func (p *panel) addLines() {
-	const thin, wider, maxWidenings = 2, 3, 3
+	const baseWidth, widthStep, maxWidenings = 2, 3, 3
 	colour := ""
 	for i, s := range p.series {
 		if !s.Secondary || s.Role != "" || colour == "" {
-			colour = p.chart.colour(s)
+			colour = p.chart.assignColour(s)
 		}
-		l := line{Name: s.Name, Note: s.Source, Class: "series " + colour, Width: thin}
+		l := line{Name: s.Name, Note: s.Source, Class: "series " + colour, Width: baseWidth}
 		if l.Path, l.Dots = p.path(s); l.Path == "" {
 			l.Name += ": not measured"
 		}
 		if s.Secondary {
 			l.Class += " secondary"
 		}
-		for _, later := range p.series[i+1:] { // widen a line so that it shows on both sides of the lines that cover it
-			if !s.Secondary && !later.Secondary && l.Width < thin+maxWidenings*wider && p.covers(later, s) {
-				l.Width += wider
+		for _, later := range p.series[i+1:] { // widen the line for each later one that would hide it
+			if !s.Secondary && !later.Secondary && l.Width < baseWidth+maxWidenings*widthStep && p.covers(later, s) {
+				l.Width += widthStep
 			}
 		}
-		if l.Width > thin+wider || l.Width > thin && s.Role == "" {
+		if l.Width > baseWidth+widthStep || l.Width > baseWidth && s.Role == "" {
 			l.Class += " pale"
 		}
 		p.Lines = append(p.Lines, l)
 	}
 }
 
-// covers reports whether line a hides line b at most of the times at which b is clearly above the horizontal axis.
-func (p *panel) covers(a, b Series) bool {
-	const near, low = 0.015, 0.05
+// covers reports whether the upper line hides most of the lower one. It samples both at evenly spaced times, and
+// ignores the times at which the lower line is unknown or close to 0. The thresholds are fractions of the panel's
+// height.
+func (p *panel) covers(upper, lower Series) bool {
+	const maxDistance, minHeight = 0.015, 0.05
 	hidden, sampled := 0, 0
 	for i := range maxReadings {
 		at := p.chart.end * time.Duration(i) / maxReadings
-		if _, valueB, known := b.rangeDuring(at, at); known && valueB > low*p.top {
-			if _, valueA, both := a.rangeDuring(at, at); both && math.Abs(valueA-valueB) < near*p.top {
+		if _, lowerValue, known := lower.rangeDuring(at, at); known && lowerValue > minHeight*p.top {
+			if _, upperValue, upperKnown := upper.rangeDuring(at, at); upperKnown && math.Abs(upperValue-lowerValue) < maxDistance*p.top {
 				hidden++
 			}
 			sampled++
@@ -126,7 +130,8 @@ func (p *panel) covers(a, b Series) bool {
 	return 2*hidden > sampled
 }
 
-// path returns the SVG paths of the line of s and of its dots. An isolated point always gets a dot.
+// path returns two SVG paths for s: its line and its dots. The line omits the inner points of horizontal stretches.
+// Every point gets a dot if the chart has Dots set, and an isolated point always does.
 func (p *panel) path(s Series) (lines, dots string) {
 	var path, marks strings.Builder
 	if p.chart.joinGaps {
@@ -149,34 +154,35 @@ func (p *panel) path(s Series) (lines, dots string) {
 	return path.String(), marks.String()
 }
 
-// addLimits draws one line for all limits with the same name and scope. Its label is to the right of the panel, where
-// it covers nothing.
+// addLimits adds the panel's limits to p.Lines. Limits with the same name and scope are one limit that changes over
+// time, so they share a line, and the legend lists their values. A value that is drawn up to the end of the chart also
+// gets a label to the right of the panel.
 func (p *panel) addLimits() {
-	for rest := slices.Clone(p.limits); len(rest) > 0; {
-		first := rest[0]
-		same := func(l Limit) bool { return l.Name == first.Name && l.Scope == first.Scope }
-		changes := slices.DeleteFunc(slices.Clone(rest), func(l Limit) bool { return !same(l) })
-		rest = slices.DeleteFunc(rest, same)
-		drawn := line{Class: "limit", Width: 1.5}
+	for remaining := slices.Clone(p.limits); len(remaining) > 0; {
+		first := remaining[0]
+		isSameLimit := func(l Limit) bool { return l.Name == first.Name && l.Scope == first.Scope }
+		changes := slices.DeleteFunc(slices.Clone(remaining), func(l Limit) bool { return !isSameLimit(l) })
+		remaining = slices.DeleteFunc(remaining, isSameLimit)
+		limitLine := line{Class: "limit", Width: 1.5}
 		if i := slices.IndexFunc(p.series, func(s Series) bool { return s.Name == first.Series }); i >= 0 {
-			drawn.Class += " " + p.chart.colour(p.series[i])
+			limitLine.Class += " " + p.chart.assignColour(p.series[i])
 		}
 		if first.Scope != p.Title {
-			drawn.Note = first.Scope
+			limitLine.Note = first.Scope
 		}
 		var values []string
 		for _, l := range changes {
 			switch values = append(values, formatValue(l.Value)); {
 			case l.LegendOnly:
-				drawn.Note = strings.TrimPrefix(l.Scope+"; not drawn", "; ")
+				limitLine.Note = strings.TrimPrefix(l.Scope+"; not drawn", "; ")
 			case l.Value > p.top:
 				values[len(values)-1] += " (above the chart)"
 			default:
-				drawn.Path += fmt.Sprintf("M%g %gH%g",
+				limitLine.Path += fmt.Sprintf("M%g %gH%g",
 					p.chart.x(l.From), p.y(l.Value), p.chart.x(cmp.Or(l.Until, p.chart.end)))
 				if l.Until == 0 {
 					p.LimitLabels = append(p.LimitLabels, label{
-						p.y(l.Value), "limit " + formatValue(l.Value), drawn.Class,
+						p.y(l.Value), "limit " + formatValue(l.Value), limitLine.Class,
 					})
 				}
 			}
@@ -184,8 +190,8 @@ func (p *panel) addLimits() {
 		if n := len(values); n > maxLegendValues {
 			values = append(values[:maxLegendValues-1], fmt.Sprintf("%d more changes", n-maxLegendValues+1))
 		}
-		drawn.Name = first.Name + " = " + strings.Join(values, ", then ")
-		p.Lines = append(p.Lines, drawn)
+		limitLine.Name = first.Name + " = " + strings.Join(values, ", then ")
+		p.Lines = append(p.Lines, limitLine)
 	}
 	p.spreadLabels()
 }
@@ -201,8 +207,10 @@ func (p *panel) spreadLabels() {
 	p.LimitLabels = slices.DeleteFunc(p.LimitLabels, func(l label) bool { return l.At > 100 })
 }
 
-// addReadings divides the panel into readings around the times of its points. Adjacent parts with the same values share
-// a reading.
+// addReadings computes the panel's tooltips. It divides the horizontal axis into maxReadings parts, and creates a
+// reading for each part that has points. Adjacent readings with the same values are merged, unless the chart marks each
+// point with a dot. Finally each reading is widened to the midpoints between it and its neighbours, so that together
+// they cover the panel.
 func (p *panel) addReadings() {
 	var parts [maxReadings + 1]*reading
 	for _, s := range p.series {

@@ -9,7 +9,7 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// withValues returns s with one point per second for the values. A negative value is unknown.
+// withValues returns s with the values appended as points, one second apart. A negative value becomes an unknown point.
 func withValues(s Series, values ...float64) Series {
 	for i, v := range values {
 		s.Points = append(s.Points, Point{At: time.Duration(i) * time.Second, Value: v, Unknown: v < 0})

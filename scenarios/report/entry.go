@@ -24,7 +24,7 @@ type Latency struct {
 	P99     int64   `json:"p99Micros"`
 	P999    int64   `json:"p999Micros"`
 	Max     int64   `json:"maxMicros"`
-	Buckets []Bar   `json:"buckets"` // bounds in steps of 1, 2, 5, 10 …; no empty buckets at either end
+	Buckets []Bar   `json:"buckets"` // with the bounds 1, 2, 5, 10 …; empty buckets at both ends are omitted
 }
 
 // Bar is a histogram bucket. It counts the durations above the previous bucket's bound, up to and including UpTo.
@@ -83,15 +83,15 @@ func roundNumbers() (next func() int64) {
 	}
 }
 
-// Check is one condition of a spec, with the value that was observed. A Check without a Name only shows that its step
-// ran.
+// Check is one condition of a spec, with the value that was observed. A Check without a Name stands for a step that has
+// no conditions.
 type Check struct {
 	Step     string `json:"step,omitempty"`
 	Name     string `json:"name,omitempty"`
 	Expected string `json:"expected,omitempty"`
 	Observed string `json:"observed,omitempty"` // "" if nothing was measured
 	Source   string `json:"source,omitempty"`   // where the value comes from, or why there is none
-	State    State  `json:"state"`              // skipped if it could not be decided, or did not run
+	State    State  `json:"state"`              // [Skipped] if the check did not run or could not be decided
 }
 
 // Checks lists all conditions of a spec, in order.
@@ -102,8 +102,8 @@ type Table struct {
 	Name     string     `json:"name"`
 	Columns  []string   `json:"columns"`
 	Rows     [][]string `json:"rows"`
-	States   []State    `json:"-"` // the colour of each row in HTML; may be shorter than Rows
-	OnlyJSON bool       `json:"-"` // omit it from report.html, which shows the same data in another form
+	States   []State    `json:"-"` // selects each row's colour in HTML; may be shorter than Rows
+	OnlyJSON bool       `json:"-"` // omit the table from report.html, which shows its data in another form
 }
 
 // StateOf returns the state of a row, or "" if it has none.
@@ -120,7 +120,8 @@ type Evidence struct {
 	Lab    string // name of the lab that was left running; empty if none
 }
 
-// Diagnosis is the result of examining a spec's failure afterwards. If a spec attaches several, the first is used.
+// Diagnosis is an explanation of a spec's failure that is worked out after the spec has ended, such as that the machine
+// was too small. If a spec attaches several, the first is used.
 type Diagnosis struct {
 	Message      string // replaces the failure's message
 	Inconclusive bool   // see [Spec.Inconclusive]

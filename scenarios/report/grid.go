@@ -15,13 +15,14 @@ type Grid struct {
 	Sheets []audit.Sheet
 	Cells  [][][]GridCell // indexed by sheet, resource and network
 
-	// Results is the legend. The last entry is the default: a cell shows it only if all of the cell's decisions have
-	// it.
+	// Results lists the kinds of decision, for the legend. The last entry is the default result: to keep cells short, a
+	// cell shows it only if all of the cell's decisions have that result.
 	Results []GridResult
-	// Others is the principal that stands for everyone who has no row for a resource. It is empty if there is none.
+	// Others is the name of a placeholder principal, whose rows apply to every principal without a row of its own for
+	// that resource. It is empty if the grid has no such principal.
 	Others string
-	// FilterNote is shown while the reader filters by principal or resource. It explains what applies to the hidden
-	// rows.
+	// FilterNote is a text that the page shows while the user filters by principal or resource. It explains what
+	// applies to the hidden rows.
 	FilterNote string
 
 	ACLs      []GridACL
@@ -33,7 +34,7 @@ type Grid struct {
 type GridResult struct {
 	Label  string
 	Symbol string
-	Colour string // green (allowed), slate or blue (denied; both look alike), red (a failure), amber or grey
+	Colour string // green (allowed), slate or blue (denied), red (a failure), amber or grey
 	First  bool   // list the principals with this result first
 }
 
@@ -80,9 +81,9 @@ func ExplainDecision(a *acl.Authorizer, numbers map[acl.Binding]int, q acl.Query
 
 // GridACL is an ACL in the coverage lists of a [Grid].
 type GridACL struct {
-	Number int // 0 if no decision can refer to it
+	Number int // the number that decisions cite; 0 if no decision can refer to this ACL
 	Text   string
-	Gap    string // why the grid does not cover it; empty if it does
+	Gap    string // why the grid does not cover this ACL; empty if it does
 }
 
 //go:embed grid.js

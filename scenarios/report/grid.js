@@ -1,5 +1,6 @@
 {
-// Filters the grid of grid.gohtml, and shows the decisions of a selected cell. Text reaches the page only through textContent.
+// Filters the grid of grid.gohtml, and shows the decisions of a selected cell. It inserts text only through
+// textContent, so names in ACLs cannot inject HTML.
 const grid = document.getElementById("acl-grid"), one = selector => grid.querySelector(selector);
 const field = name => one(`[name=${name}]`).value.trim();
 const has = (text, part) => text.toLowerCase().includes(part.toLowerCase());
@@ -21,7 +22,8 @@ const principals = [...grid.querySelectorAll(".principal")].map(element => {
   return p;
 });
 
-// bitsOf returns an address or CIDR as networkBits in grid_view.go does, or null if the text is neither.
+// bitsOf encodes an address or a CIDR range in the format of networkBits in grid_view.go: the address family, then the
+// bits of the prefix. It returns null if the text is neither. An IPv4-mapped IPv6 address counts as IPv4.
 const bitsOf = text => {
   const [, address, length] = /^\[?([^/%\]]*)(?:%[^/\]]*)?\]?(?:\/(\d+))?$/.exec(text) ?? [, ""];
   const binary = (parts, base, width) => parts.map(part => parseInt(part, base).toString(2).padStart(width, "0")).join("");
@@ -39,17 +41,21 @@ const bitsOf = text => {
   return length > 128 ? null : ("6" + bits.slice(0, length)).replace(/^60{80}1{16}/, "4");
 };
 
-// columnsFor says which columns have addresses of the typed network: the narrowest around it, and those inside it.
+// columnsFor returns, for each column, whether the network filter selects it. It selects the narrowest column that
+// contains the entered network, and all columns inside that network. If the text is not a network, it searches the
+// columns' names instead.
 const columnsFor = (columns, text, bits) => {
   if (bits === null) return columns.map(th => has(th.firstChild.data, text));
   const own = columns.map(th => th.dataset.bits), around = Math.max(...own.filter(b => bits.startsWith(b)).map(b => b.length));
   return own.map(b => b.startsWith(bits) || bits.startsWith(b) && b.length === around);
 };
 
-// covers follows Kafka: the wildcard does not match a name that begins with an asterisk.
+// covers reports whether a row's literal name or prefix matches a resource name. As in Kafka, the wildcard does not
+// match a name that begins with an asterisk.
 const covers = (row, name) => row.prefix ? name.startsWith(row.name) && (row.name !== "" || name[0] !== "*") : row.name === name;
 
-// rowsFor returns the rows whose name contains the typed one, and for each type the most specific row that covers it.
+// rowsFor returns the rows that the resource filter selects: those whose name contains the entered name, and for each
+// resource type the most specific row that covers that name. If a type was entered, only its rows are considered.
 const rowsFor = (rows, type, name) => {
   const typed = rows.filter(row => !type || row.type.replace("_", "") === type), best = new Map();
   const rank = row => row.prefix ? row.name.length : Infinity;
@@ -59,11 +65,12 @@ const rowsFor = (rows, type, name) => {
   return new Set([...typed.filter(row => has(row.name, name)), ...best.values()]);
 };
 
-// overrides tells whether a principal has a row that decides instead of a row of anybody else.
+// overrides reports whether a principal has a row of its own that takes precedence over the given row, which belongs to
+// the placeholder principal "anybody else".
 const overrides = (principal, row, name) => principal.rows.some(own =>
   own.type === row.type && (name && covers(row, name) ? covers(own, name) : covers(own, row.name) && (own.prefix || !row.prefix)));
 
-// chosen returns the decisions of a cell on an operation, or all of them for "".
+// chosen returns a cell's decisions for one operation, or all its decisions if the operation is "".
 const chosen = (cell, operation) => operation ? cell.decisions.filter(d => d.operation === operation) : cell.decisions;
 
 const matches = (cell, operation, result) => {
@@ -71,7 +78,8 @@ const matches = (cell, operation, result) => {
   return own.length > 0 && (result === "" || (!operation && Number(result) === quiet ? own.every(is) : own.some(is)));
 };
 
-// paint makes a cell show only one operation, so that it never keeps the colour of another.
+// paint redraws a cell with only the decisions for one operation, so that its colour is that operation's result. If the
+// operation is "", it restores the cell's original content.
 const paint = (cell, operation) => {
   if (cell.operation === operation) return;
   const button = cell.td.firstChild, own = chosen(cell, operation);
@@ -82,7 +90,8 @@ const paint = (cell, operation) => {
   button.replaceChildren(...operation ? [...lines, ...notes] : cell.all);
 };
 
-// render applies the filters to the elements of a principal. Most principals of a large grid are folded, and wait until they open.
+// render hides and redraws a principal's rows and cells according to the filters. To keep large grids fast, it skips a
+// collapsed principal, which is rendered when it is expanded.
 const render = p => {
   for (const sheet of p.element.open && p.shown > 0 ? p.sheets : []) {
     sheet.table.hidden = sheet.rows.every(row => row.shown === 0);
@@ -162,6 +171,6 @@ grid.addEventListener("click", event => {
   if (button) button.closest("aside") ? close() : select(button);
 });
 document.addEventListener("keydown", event => event.key === "Escape" && close());
-window.addEventListener("pageshow", filter); // the browser may have restored the fields
+window.addEventListener("pageshow", filter); // the browser may have restored the filters' values
 one(".filters").hidden = false;
 }

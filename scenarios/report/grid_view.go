@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	maxOpenCells  = 200 // principals start expanded until this many cells show; the browser lays out only those
-	maxOpenGaps   = 10  // the list of uncovered ACLs starts expanded up to this length
-	maxColumns    = 5   // in a wider sheet the cells wrap, and each shows its network
-	longSheetRows = 100 // in a longer sheet, rows are laid out only when they scroll into view
-	maxNamed      = 2   // ACLs that a cell names, and narrower networks that a column names
+	maxOpenCells  = 200 // cell budget for principals that start expanded; collapsed ones cost no layout
+	maxOpenGaps   = 10  // the list of uncovered ACLs starts expanded if it is no longer than this
+	maxColumns    = 5   // with more columns, a sheet's cells wrap and each names its network
+	longSheetRows = 100 // with more rows, the browser lays out a row only when it scrolls into view
+	maxNamed      = 2   // longer lists of ACLs or networks are cut off with "and N more"
 )
 
 // gridView is a [Grid] in the form that grid.gohtml and grid.js read.
@@ -104,9 +104,11 @@ func newGridView(g *Grid) *gridView {
 	return v
 }
 
-// summarize counts each principal's results, orders the principals, and chooses those that start expanded.
+// summarize builds each principal's summary of results, without the default result. It moves the principals that have a
+// result with [GridResult.First] to the top. Those start expanded, and so do all others if the grid is small or has one
+// principal, but only until maxOpenCells cells are showing.
 func (v *gridView) summarize() {
-	var first, rest []*principalView
+	var urgentPrincipals, otherPrincipals []*principalView
 	for _, p := range v.Principals {
 		urgent := false
 		for i, n := range p.counts[:len(p.counts)-1] {
@@ -116,16 +118,16 @@ func (v *gridView) summarize() {
 			}
 		}
 		if urgent {
-			first = append(first, p)
+			urgentPrincipals = append(urgentPrincipals, p)
 		} else {
-			rest = append(rest, p)
+			otherPrincipals = append(otherPrincipals, p)
 		}
 	}
-	v.Principals = slices.Concat(first, rest)
-	opened := 0
+	v.Principals = slices.Concat(urgentPrincipals, otherPrincipals)
+	precedingCells := 0
 	for i, p := range v.Principals {
-		p.Open = opened < maxOpenCells && (i < len(first) || v.Total <= maxOpenCells || len(v.Principals) == 1)
-		opened += p.cells
+		p.Open = precedingCells < maxOpenCells && (i < len(urgentPrincipals) || v.Total <= maxOpenCells || len(v.Principals) == 1)
+		precedingCells += p.cells
 	}
 }
 
@@ -156,8 +158,8 @@ func (v *gridView) addSheet(p *principalView, s *audit.Sheet, cells [][]GridCell
 	p.Sheets = append(p.Sheets, sheet)
 }
 
-// intern adds new decisions to v.Decisions, which grid.js reads, and returns the indexes of all of them, separated by
-// spaces.
+// intern returns the indexes of the decisions in v.Decisions, separated by spaces, for grid.js to read. It first
+// appends the decisions that are not in v.Decisions yet, and records their operations.
 func (v *gridView) intern(decisions []GridDecision) string {
 	indexes := make([]string, len(decisions))
 	for i, d := range decisions {
@@ -179,36 +181,37 @@ func (v *gridView) text(d GridDecision) string {
 	return r.Symbol + " " + cmp.Or(d.Text, r.Label)
 }
 
-// lines returns a line for each result in a cell, with its operations and its deciding ACLs. Operations that no ACL
-// decides get a separate line.
+// lines returns the text lines of a cell. Decisions share a line if they have the same result and text, and either all
+// or none of them were decided by ACLs. The default result gets no line, unless the cell has no other result.
 func (v *gridView) lines(decisions []GridDecision) []lineView {
 	defaultResult := len(v.Results) - 1
-	rest := slices.DeleteFunc(slices.Clone(decisions), func(d GridDecision) bool { return d.Result == defaultResult })
-	if len(rest) == 0 {
+	remaining := slices.DeleteFunc(slices.Clone(decisions), func(d GridDecision) bool { return d.Result == defaultResult })
+	if len(remaining) == 0 {
 		return []lineView{{v.Results[defaultResult].Colour, v.text(GridDecision{Result: defaultResult})}}
 	}
-	byLine := func(a, b GridDecision) int {
+	compareLines := func(a, b GridDecision) int {
 		return cmp.Or(a.Result-b.Result, cmp.Compare(a.Text, b.Text), min(len(b.ACLs), 1)-min(len(a.ACLs), 1))
 	}
-	slices.SortStableFunc(rest, func(a, b GridDecision) int {
-		return cmp.Or(byLine(a, b), cmp.Compare(a.Operation, b.Operation))
+	slices.SortStableFunc(remaining, func(a, b GridDecision) int {
+		return cmp.Or(compareLines(a, b), cmp.Compare(a.Operation, b.Operation))
 	})
 	var lines []lineView
-	for len(rest) > 0 {
+	for len(remaining) > 0 {
 		n := 1
-		for n < len(rest) && byLine(rest[n], rest[0]) == 0 {
+		for n < len(remaining) && compareLines(remaining[n], remaining[0]) == 0 {
 			n++
 		}
 		lines = append(lines, lineView{
-			v.Results[rest[0].Result].Colour, v.text(rest[0]) + ": " + describeDecisions(rest[:n], len(decisions)),
+			v.Results[remaining[0].Result].Colour, v.text(remaining[0]) + ": " + describeDecisions(remaining[:n], len(decisions)),
 		})
-		rest = rest[n:]
+		remaining = remaining[n:]
 	}
 	return lines
 }
 
-// describeDecisions lists the operations and deciding ACLs of some of a cell's decisions. cellTotal is the number of
-// all decisions in the cell.
+// describeDecisions lists the operations and the deciding ACLs of some of a cell's decisions. cellTotal is the number
+// of all decisions in the cell. If it describes all of them and they have more than maxNamed operations, it writes "all
+// operations" instead.
 func describeDecisions(decisions []GridDecision, cellTotal int) string {
 	var operations, acls []string
 	for _, d := range decisions {
@@ -238,27 +241,28 @@ func abbreviateList(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// columns returns the column heading of each network. In networks, each must be followed by the narrower ones that it
-// contains.
+// columns returns the column heading of each network. A heading names the widest networks inside it that have their own
+// columns, as in "10.0.0.0/8 except 10.1.0.0/16". The argument must be sorted so that each network is directly followed
+// by those that it contains.
 func columns(networks []audit.Network) []columnView {
-	all := make([]columnView, len(networks))
+	headings := make([]columnView, len(networks))
 	for i, n := range networks {
-		all[i] = columnView{Label: networkLabel(n, len(networks)), Bits: networkBits(n)}
-		var inside []string
-		var last netip.Prefix
-		for _, other := range networks[i+1:] {
-			if n.Exact || !n.Prefix.Overlaps(other.Prefix) {
+		headings[i] = columnView{Label: networkLabel(n, len(networks)), Bits: networkBits(n)}
+		var exceptions []string
+		var lastException netip.Prefix
+		for _, narrower := range networks[i+1:] {
+			if n.Exact || !n.Prefix.Overlaps(narrower.Prefix) {
 				break
 			}
-			if !last.Overlaps(other.Prefix) {
-				inside, last = append(inside, networkLabel(other, len(networks))), other.Prefix
+			if !lastException.Overlaps(narrower.Prefix) {
+				exceptions, lastException = append(exceptions, networkLabel(narrower, len(networks))), narrower.Prefix
 			}
 		}
-		if len(inside) > 0 {
-			all[i].Except = "except " + abbreviateList(inside)
+		if len(exceptions) > 0 {
+			headings[i].Except = "except " + abbreviateList(exceptions)
 		}
 	}
-	return all
+	return headings
 }
 
 func networkLabel(n audit.Network, networkCount int) string {
@@ -273,9 +277,12 @@ func networkLabel(n audit.Network, networkCount int) string {
 	return "everywhere else"
 }
 
-// networkBits encodes a network as its address family and the bits of its prefix. One network then contains another if
-// its string is a prefix of the other's. An address whose clients differ by IPv6 zone gets a suffix, so that it lies
-// inside the address that a reader types into the filter and does not contain it.
+// networkBits encodes a network for the filter in grid.js: "4" or "6" for the address family, followed by the bits of
+// its prefix. One network then contains another if its string is a prefix of the other's.
+//
+// A single link-local or site-local IPv6 address gets the suffix "z", because clients with that address can differ by
+// zone. The filter then treats the column as one part of the address that the user typed, and shows the enclosing
+// network's column too.
 func networkBits(n audit.Network) string {
 	if !n.Prefix.IsValid() {
 		return ""
@@ -288,16 +295,17 @@ func networkBits(n audit.Network) string {
 	switch {
 	case n.Client.Is4():
 		return "4" + text
-	case n.Exact && strings.HasPrefix(text, "111111101"): // link-local and site-local
+	case n.Exact && strings.HasPrefix(text, "111111101"): // fe80::/9: link-local and site-local addresses
 		return "6" + text + "z"
 	}
 	return "6" + text
 }
 
-// gridName quotes a name that could be mistaken for a prefix or for another name.
+// gridName returns a name for display. It quotes the name if it could be mistaken for a prefix pattern or for another
+// name: if it contains an asterisk, a quote, an unprintable character or irregular white space.
 func gridName(name string) string {
-	odd := func(r rune) bool { return r == '*' || r == '"' || r == unicode.ReplacementChar || !unicode.IsPrint(r) }
-	if strings.ContainsFunc(name, odd) || strings.Join(strings.Fields(name), " ") != name {
+	isAmbiguous := func(r rune) bool { return r == '*' || r == '"' || r == unicode.ReplacementChar || !unicode.IsPrint(r) }
+	if strings.ContainsFunc(name, isAmbiguous) || strings.Join(strings.Fields(name), " ") != name {
 		return strconv.Quote(name)
 	}
 	return name

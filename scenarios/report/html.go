@@ -67,7 +67,7 @@ func scriptHash(script template.JS) string {
 
 // breakable escapes text and allows a line break after each slash, so that a long path does not break inside a word.
 func breakable(text string) template.HTML {
-	return template.HTML(strings.ReplaceAll(template.HTMLEscapeString(text), "/", "/<wbr>")) //nolint:gosec // it is escaped
+	return template.HTML(strings.ReplaceAll(template.HTMLEscapeString(text), "/", "/<wbr>")) //nolint:gosec // the text is escaped before the tags are added
 }
 
 func formatSeconds(s float64) string {

@@ -13,8 +13,8 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 )
 
-// junitOfSpecs returns a test case for each selected spec, with its suite as the class. Measurements are left to
-// report.json.
+// junitOfSpecs returns a JUnit report with a test case for each selected spec, and the spec's suite as the class name.
+// It omits the measurements, which are in report.json. dir is used for a temporary file.
 func (r *Report) junitOfSpecs(dir string) (*reporters.JUnitTestSuites, error) {
 	run := r.ginkgo
 	run.SpecReports = slices.DeleteFunc(slices.Clone(run.SpecReports), func(s types.SpecReport) bool {
@@ -90,7 +90,8 @@ func (s *Spec) annotateTestCase(c *reporters.JUnitTestCase) {
 // ginkgoJUnit returns Ginkgo's JUnit report of run: one suite, with a case for each spec. Ginkgo can only write it to a
 // file, so this reads it back from a temporary directory below dir.
 func ginkgoJUnit(run types.Report, dir string) (*reporters.JUnitTestSuites, error) {
-	// Ginkgo must not write junit.xml itself: it would follow a symlink, and a pipe cannot be read back.
+	// Ginkgo writes into a new directory, not to the final junit.xml. That path could be a symlink, which Ginkgo would
+	// follow, or a pipe, which cannot be read back.
 	scratch, err := os.MkdirTemp(dir, ".junit-*")
 	if err != nil {
 		return nil, err

@@ -18,7 +18,7 @@ type Case struct {
 	Output       string
 }
 
-// SetCases makes junit.xml list these cases instead of the specs. The other files do not change.
+// SetCases makes junit.xml list these cases instead of the specs, unless cases is empty. The other files do not change.
 func (r *Report) SetCases(cases []Case) {
 	entries := types.ReportEntries{{Value: types.WrapEntryValue(cases)}}
 	r.ginkgo.SpecReports = append(slices.Clip(r.ginkgo.SpecReports), types.SpecReport{
@@ -41,9 +41,9 @@ func (r *Report) cases() (cases []Case) {
 
 // replaceCases replaces the test cases of the only suite, and recomputes the totals.
 func replaceCases(suites *reporters.JUnitTestSuites, cases []Case) {
-	old := &suites.TestSuites[0]
+	original := &suites.TestSuites[0]
 	suite := reporters.JUnitTestSuite{
-		Name: old.Name, Package: old.Package, Time: old.Time, Timestamp: old.Timestamp, Properties: old.Properties,
+		Name: original.Name, Package: original.Package, Time: original.Time, Timestamp: original.Timestamp, Properties: original.Properties,
 		Tests: len(cases),
 	}
 	for _, c := range cases {

@@ -16,7 +16,7 @@ const (
 	// A histogram is drawn only with at least minHistogramSamples samples and minHistogramBars bars; with fewer it adds
 	// nothing to its percentiles. A spec shows at most histogramsShown.
 	minHistogramSamples, minHistogramBars, histogramsShown = 200, 3, 3
-	// suitesNamed is the maximum number of suites that the heading lists by name.
+	// suitesNamed is the maximum number of suites that the heading lists by name. With more, it gives their number.
 	suitesNamed = 4
 	// figuresShown is the number of figures in a spec's collapsed row.
 	figuresShown = 3
@@ -40,7 +40,7 @@ type overview struct {
 type specRow struct {
 	*Spec
 	ID         string
-	Charts     []Timeline // without the timeline that is shown at the top
+	Charts     []Timeline // the spec's timelines, except one that is shown at the top of the page
 	Histograms []Latency
 	Lead, Open bool
 }
@@ -111,7 +111,8 @@ func newSpecRow(s *Spec, index int) *specRow {
 	r.Charts = slices.DeleteFunc(slices.Clone(s.Timelines), func(t Timeline) bool {
 		return t.end() == 0 || s.State != Failed && len(s.Checks) == 0 && t.isFlat()
 	})
-	// Fleets attach their latencies after the spec's own. Of two equal histograms, the earlier is kept.
+	// Drop histograms with too few samples or bars. Of two equal histograms keep the earlier, which is the spec's own,
+	// because fleets attach theirs when the spec ends.
 	for _, l := range slices.Backward(s.Latencies) {
 		same := func(other Latency) bool { return slices.Equal(other.Buckets, l.Buckets) }
 		if l.Count >= minHistogramSamples && len(l.Buckets) >= minHistogramBars {
@@ -122,8 +123,8 @@ func newSpecRow(s *Spec, index int) *specRow {
 	return r
 }
 
-// chooseLead returns the spec whose chart is shown at the top, or nil: the only spec, or else the first failed one. It
-// must have a chart and not be part of a [Comparison].
+// chooseLead returns the spec whose chart is shown at the top of the page, or nil. That is the first spec that has a
+// chart, is not part of a [Comparison], and either failed or is the only spec.
 func (o *overview) chooseLead(rows []*specRow) *specRow {
 	for _, r := range rows {
 		if (r.State == Failed || len(rows) == 1) && len(r.Charts) > 0 && !o.isCompared(r.Spec) {
@@ -133,7 +134,8 @@ func (o *overview) chooseLead(rows []*specRow) *specRow {
 	return nil
 }
 
-// Heading returns the page's heading: the suites or scenarios that ran, and the target.
+// Heading returns the page's heading, followed by the target. The heading is the report's title if a custom one is set,
+// and otherwise names or counts the suites or scenarios that ran.
 func (o *overview) Heading() string {
 	var names []string
 	for _, s := range o.Suites {
@@ -157,13 +159,13 @@ func (o *overview) Heading() string {
 	return strings.TrimSuffix(subject+" on "+o.Target, " on ")
 }
 
-// withoutFile removes the file name, which is in the final parentheses, from a scenario's title. The name and the file
-// may contain parentheses too.
+// withoutFile returns a scenario's title, which has the form "NAME (FILE)", without the file. NAME and FILE may contain
+// parentheses too, so it removes the shortest suffix that starts with " (" and has balanced parentheses.
 func withoutFile(title string) string {
-	for rest := title; strings.Contains(rest, " ("); {
-		rest = rest[:strings.LastIndex(rest, " (")]
-		if file := title[len(rest):]; strings.Count(file, "(") == strings.Count(file, ")") {
-			return rest
+	for name := title; strings.Contains(name, " ("); {
+		name = name[:strings.LastIndex(name, " (")]
+		if file := title[len(name):]; strings.Count(file, "(") == strings.Count(file, ")") {
+			return name
 		}
 	}
 	return title
@@ -187,13 +189,14 @@ func (o *overview) Noun() string {
 // MoreFailures returns the number of failures that are not shown at the top.
 func (o *overview) MoreFailures() int { return o.Totals.Failed - len(o.Failures) }
 
+// collectGaps groups the skipped specs and the unchecked parts of specs by their reason, in order of first occurrence.
 func collectGaps(rows []*specRow) []*coverageGap {
-	var all []*coverageGap
+	var gaps []*coverageGap
 	byText := map[string]*coverageGap{}
 	add := func(text string, r *specRow) {
 		if byText[text] == nil {
 			byText[text] = &coverageGap{Text: text, First: r}
-			all = append(all, byText[text])
+			gaps = append(gaps, byText[text])
 		}
 		byText[text].Specs++
 	}
@@ -205,15 +208,15 @@ func collectGaps(rows []*specRow) []*coverageGap {
 			add("not checked: "+part, r)
 		}
 	}
-	return all
+	return gaps
 }
 
 // verdict returns the overall result. It is an unqualified "passed" only if specs ran, and all of them passed with all
 // their checks.
 func (r *Report) verdict() Verdict {
-	some := func(is func(Spec) bool) bool { return slices.ContainsFunc(r.Specs, is) }
+	anySpec := func(matches func(Spec) bool) bool { return slices.ContainsFunc(r.Specs, matches) }
 	switch {
-	case some(func(s Spec) bool { return s.State == Failed && !s.Inconclusive }):
+	case anySpec(func(s Spec) bool { return s.State == Failed && !s.Inconclusive }):
 		return Verdict{State: Failed, Text: "failed"}
 	case slices.ContainsFunc(r.Problems, func(p string) bool { return strings.HasPrefix(p, "Interrupted") }):
 		return Verdict{State: Skipped, Text: "interrupted"}
@@ -223,7 +226,7 @@ func (r *Report) verdict() Verdict {
 		return Verdict{State: Failed, Text: "failed"}
 	case r.Totals.Passed == 0:
 		return Verdict{State: Skipped, Text: "nothing was checked"}
-	case some(func(s Spec) bool { return s.State == Skipped || len(s.Unchecked) > 0 }):
+	case anySpec(func(s Spec) bool { return s.State == Skipped || len(s.Unchecked) > 0 }):
 		return Verdict{State: Skipped, Text: "passed, but not everything was checked"}
 	}
 	return Verdict{State: Passed, Text: "passed"}
@@ -251,7 +254,7 @@ func (r *specRow) Excerpt() string {
 	return text
 }
 
-// Unmet returns the checks that ran and did not pass.
+// Unmet returns the checks that have an expected value and did not pass.
 func (r *specRow) Unmet() Checks {
 	return slices.DeleteFunc(slices.Clone(r.Checks), func(c Check) bool {
 		return c.State == Passed || c.Expected == ""

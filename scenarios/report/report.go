@@ -40,7 +40,8 @@ type Report struct {
 	Totals    Totals    `json:"totals"`
 	Specs     []Spec    `json:"specs"`
 	Page      *Page     `json:"-"` // if not nil, it is rendered as report.html
-	// Comparisons are shown after the failures. Their data is in the specs.
+	// Comparisons are shown in report.html after the failures. report.json omits them, because the compared specs hold
+	// the same data.
 	Comparisons []Comparison `json:"-"`
 
 	ginkgo types.Report
@@ -112,7 +113,7 @@ type Spec struct {
 	Latencies []Latency  `json:"latencies,omitempty"`
 	Timelines []Timeline `json:"timelines,omitempty"`
 	Tables    []Table    `json:"tables,omitempty"`
-	Plots     []Plot     `json:"-"` // specs cannot attach plots
+	Plots     []Plot     `json:"-"` // always empty, because specs cannot attach plots
 	Checks    Checks     `json:"checks,omitempty"`
 	Notes     Notes      `json:"notes,omitempty"`
 	// Inconclusive is true if a failed spec could not run or could not be measured.
@@ -217,7 +218,7 @@ func newSpec(s *types.SpecReport) Spec {
 	for i := range s.ReportEntries {
 		spec.add(s.ReportEntries[i].GetRawValue())
 	}
-	if spec.Attempts > 1 { // keep only the measurements of the last attempt
+	if spec.Attempts > 1 { // each attempt attaches its measurements, so keep the last of each name
 		spec.Figures, spec.Latencies = lastPerName(spec.Figures), lastPerName(spec.Latencies)
 		spec.Timelines, spec.Tables = lastPerName(spec.Timelines), lastPerName(spec.Tables)
 	}
@@ -236,17 +237,18 @@ func (s *Spec) diagnose(entries types.ReportEntries) {
 }
 
 // lastPerName returns the last entry of each name.
-func lastPerName[E Entry](all []E) []E {
+func lastPerName[E Entry](entries []E) []E {
 	var kept []E
-	for i, e := range all {
-		if !slices.ContainsFunc(all[i+1:], func(later E) bool { return later.entryName() == e.entryName() }) {
+	for i, e := range entries {
+		if !slices.ContainsFunc(entries[i+1:], func(later E) bool { return later.entryName() == e.entryName() }) {
 			kept = append(kept, e)
 		}
 	}
 	return kept
 }
 
-// add stores an attached entry in s, after applying [Clean] to its text.
+// add stores an attached entry in s, after applying [Clean] to its text. [Checks] and [Notes] replace earlier ones. It
+// ignores a [Diagnosis], which diagnose handles, and values that are not an [Entry].
 func (s *Spec) add(entry any) {
 	switch v := entry.(type) {
 	case Figure:
@@ -293,8 +295,8 @@ func cleanAll(texts []string) []string {
 
 var ansiColours = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
-// Clean makes text safe to display, since it may quote data from a client. It removes ANSI colour codes, and replaces
-// other control characters, except newline and tab, with U+FFFD.
+// Clean makes text safe to display, since it may quote data from a client. It removes ANSI colour codes. It replaces
+// control characters other than newline and tab, and those that change the text's direction, with U+FFFD.
 func Clean(text string) string {
 	text = ansiColours.ReplaceAllString(text, "")
 	return strings.Map(func(r rune) rune {
@@ -325,8 +327,9 @@ const (
 	HTMLFile  = "report.html"
 )
 
-// Reset creates the directory folder if it is missing, and removes an earlier report from it. If the run then ends
-// without a report, no stale one can be mistaken for it. Reset fails if the directory is not writable.
+// Reset creates the report directory if it is missing, and removes the files of an earlier report from it. If the run
+// then ends without a report, no stale report can be mistaken for its result. Reset fails if the directory is not
+// writable.
 func Reset(folder string) error {
 	if err := outfile.MkdirAll(folder); err != nil {
 		return fmt.Errorf("create the report directory: %w", err)
@@ -343,7 +346,8 @@ func Reset(folder string) error {
 	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
 
-// removeUnlessStream removes a file, but leaves a device or a pipe alone. For a symbolic link it removes only the link.
+// removeUnlessStream removes the file at path, unless it is a device, a pipe, a socket or a descriptor such as
+// /dev/stdout, or a symbolic link to one of these. For any other symbolic link, it removes the link and not its target.
 func removeUnlessStream(path string) error {
 	if outfile.IsStream(path) {
 		return nil
@@ -351,7 +355,7 @@ func removeUnlessStream(path string) error {
 	return os.Remove(path)
 }
 
-// Write writes report.json, junit.xml and report.html into the directory folder, which it creates if necessary.
+// Write writes report.json, junit.xml and report.html into the given directory, which it creates if necessary.
 func (r *Report) Write(folder string) error {
 	if err := outfile.MkdirAll(folder); err != nil {
 		return fmt.Errorf("create the report directory: %w", err)

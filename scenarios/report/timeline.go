@@ -25,8 +25,8 @@ type Series struct {
 	// Source names where the values come from, such as the clients, the broker or the kernel.
 	Source string  `json:"source,omitempty"`
 	Points []Point `json:"points"`
-	// Scope names the subset that the series counts, and is empty for a total. Each scope gets its own panel, unless
-	// its series are always 0.
+	// Scope names the subset of connections that the series counts, such as one listener, and is empty for a total.
+	// Each scope gets its own panel, unless its series are always 0.
 	Scope string `json:"scope,omitempty"`
 	Role  Role   `json:"-"`
 	// Secondary draws the line dotted, and not at all if it is always 0. Without a role, it has the colour of the line
@@ -39,21 +39,21 @@ type Groups []Series
 
 // MarshalJSON leaves out the points that equal both their neighbours, and the secondary lines that are always 0.
 func (g Groups) MarshalJSON() ([]byte, error) {
-	all := slices.DeleteFunc(slices.Clone([]Series(g)), func(s Series) bool { return s.Secondary && s.peak() == 0 })
+	series := slices.DeleteFunc(slices.Clone([]Series(g)), func(s Series) bool { return s.Secondary && s.peak() == 0 })
 	same := func(a, b Point) bool { return a.Value == b.Value && a.Unknown == b.Unknown }
-	for i, s := range all {
-		all[i].Points = nil
+	for i, s := range series {
+		series[i].Points = nil
 		for k, p := range s.Points {
 			if k == 0 || k == len(s.Points)-1 || !same(p, s.Points[k-1]) || !same(p, s.Points[k+1]) {
-				all[i].Points = append(all[i].Points, p)
+				series[i].Points = append(series[i].Points, p)
 			}
 		}
 	}
-	return json.Marshal(all)
+	return json.Marshal(series)
 }
 
-// Role gives a line the colour that it has on every page. A line without one, such as a group or a run, gets a colour
-// that no role has.
+// Role identifies whose count a line shows: the clients', the broker's or the kernel's. Each role has the same colour
+// on every page. A line without a role, such as that of a client group, gets a colour that no role has.
 type Role string
 
 // The roles.
@@ -82,9 +82,10 @@ type Limit struct {
 	Scope string        `json:"scope,omitempty"` // the subset that it limits; empty for the total
 	From  time.Duration `json:"fromNanos,omitempty"`
 	Until time.Duration `json:"untilNanos,omitempty"` // 0 means until the end
-	// Series names the line that it limits, whose colour it gets. It may be "".
+	// Series is the name of the line that the limit applies to. The limit is drawn in that line's colour. It may be
+	// empty.
 	Series string `json:"series,omitempty"`
-	// LegendOnly names the limit without drawing it, because no line shows the count that it limits.
+	// LegendOnly lists the limit in the legend without drawing it. Set it if no line shows the count that is limited.
 	LegendOnly bool `json:"-"`
 }
 
@@ -99,7 +100,8 @@ type Step struct {
 	Inconclusive bool `json:"inconclusive,omitempty"`
 }
 
-// MarshalJSON writes the times of unknown points in a separate list, so that no reader mistakes their values for 0.
+// MarshalJSON omits the unknown points from "points", and lists their times under "unknownAtNanos". Otherwise a program
+// that reads the JSON could mistake them for zeros.
 func (s Series) MarshalJSON() ([]byte, error) {
 	type plain Series
 	out := struct {
@@ -119,14 +121,14 @@ func (p Point) unknown() bool { return p.Unknown || math.IsNaN(p.Value) || math.
 
 // extremes returns the lowest and the highest value. Both are 0 if none is known.
 func (s Series) extremes() (low, high float64) {
-	ok := false
+	found := false
 	for _, p := range s.Points {
 		switch {
 		case p.unknown():
-		case ok:
+		case found:
 			low, high = min(low, p.Value), max(high, p.Value)
 		default:
-			low, high, ok = p.Value, p.Value, true
+			low, high, found = p.Value, p.Value, true
 		}
 	}
 	return low, high
@@ -137,8 +139,9 @@ func (s Series) peak() float64 {
 	return high
 }
 
-// rangeDuring returns the lowest and the highest value in a period. For a period between two points it returns the
-// earlier point's value. The points must be sorted by time.
+// rangeDuring returns the lowest and the highest known value in a period, including both its ends. If the period lies
+// between two known points, it returns the earlier point's value. The last result is false if there is no such value.
+// The points must be sorted by time.
 func (s Series) rangeDuring(from, to time.Duration) (low, high float64, known bool) {
 	search := func(at time.Duration) int {
 		i, _ := slices.BinarySearchFunc(s.Points, at, func(p Point, at time.Duration) int {
@@ -155,15 +158,16 @@ func (s Series) rangeDuring(from, to time.Duration) (low, high float64, known bo
 	return low, high, slices.ContainsFunc(s.Points, func(p Point) bool { return !p.unknown() })
 }
 
-// segments splits the points, which must be sorted by time, into runs of known points. From each period of the given
-// length it keeps only the first, the lowest, the highest and the last point, so no peak is lost.
+// segments splits the points, which must be sorted by time, into runs of known points. It also thins them out: from
+// each period of the given length it keeps only the first, the lowest, the highest and the last point, so no peak is
+// lost (M4 downsampling).
 func (s Series) segments(period time.Duration) [][]Point {
 	points := s.Points
 	byValue := func(a, b Point) int { return cmp.Compare(a.Value, b.Value) }
-	all := [][]Point{nil}
+	runs := [][]Point{nil}
 	for len(points) > 0 {
 		if points[0].unknown() {
-			all, points = append(all, nil), points[1:]
+			runs, points = append(runs, nil), points[1:]
 			continue
 		}
 		n := 1
@@ -174,9 +178,9 @@ func (s Series) segments(period time.Duration) [][]Point {
 			points[0], slices.MinFunc(points[:n], byValue), slices.MaxFunc(points[:n], byValue), points[n-1],
 		}
 		slices.SortStableFunc(kept, func(a, b Point) int { return cmp.Compare(a.At, b.At) })
-		all[len(all)-1], points = append(all[len(all)-1], slices.Compact(kept)...), points[n:]
+		runs[len(runs)-1], points = append(runs[len(runs)-1], slices.Compact(kept)...), points[n:]
 	}
-	return slices.DeleteFunc(all, func(segment []Point) bool { return len(segment) == 0 })
+	return slices.DeleteFunc(runs, func(segment []Point) bool { return len(segment) == 0 })
 }
 
 // end returns the time of the last point or step.
@@ -192,13 +196,13 @@ func (t Timeline) end() (end time.Duration) {
 	return end
 }
 
-// isFlat reports whether the chart would show nothing of interest: it has no limit, and no line moves. A line without a
-// unit counts connections, and may move by the few that an admin client opens.
+// isFlat reports whether the timeline has no limits and all of t.Series are constant. A timeline without a unit counts
+// connections, and there a variation of up to three is ignored, because an admin client may open that many.
 func (t Timeline) isFlat() bool {
-	const few = 3
+	const maxAdminConnections = 3
 	return len(t.Limits) == 0 && !slices.ContainsFunc(t.Series, func(s Series) bool {
 		low, high := s.extremes()
-		return high-low > few || t.Unit != "" && high > low
+		return high-low > maxAdminConnections || t.Unit != "" && high > low
 	})
 }
 
@@ -206,9 +210,9 @@ func (t Timeline) isFlat() bool {
 func (t Timeline) cleaned() Timeline {
 	t.Name, t.Unit, t.Note = Clean(t.Name), Clean(t.Unit), Clean(t.Note)
 	t.Series, t.Groups, t.Limits, t.Steps = slices.Clone(t.Series), slices.Clone(t.Groups), slices.Clone(t.Limits), slices.Clone(t.Steps)
-	for _, all := range [][]Series{t.Series, t.Groups} {
-		for i, s := range all {
-			all[i].Name, all[i].Source, all[i].Scope = Clean(s.Name), Clean(s.Source), Clean(s.Scope)
+	for _, series := range [][]Series{t.Series, t.Groups} {
+		for i, s := range series {
+			series[i].Name, series[i].Source, series[i].Scope = Clean(s.Name), Clean(s.Source), Clean(s.Scope)
 		}
 	}
 	for i, l := range t.Limits {
