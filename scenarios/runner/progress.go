@@ -14,12 +14,13 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// progress prints one line for each finished spec. While a spec runs, it shows a status line that is updated in place
-// on a terminal, and otherwise prints a heartbeat line if the spec takes long.
+// progress prints one line for each finished spec. It also shows that a spec is still running: on a terminal with a
+// status line that is updated in place, and otherwise with a new line at each heartbeat interval.
 type progress struct {
 	heartbeat time.Duration
 	total     int
-	live      bool
+	// live is true if the output is a terminal.
+	live bool
 
 	mu            sync.Mutex // guards the fields below
 	out           io.Writer
@@ -27,7 +28,8 @@ type progress struct {
 	stopHeartbeat func()
 }
 
-// beginSpec shows that a spec has started, and starts its heartbeat.
+// beginSpec shows that a spec has started, and starts a goroutine that shows its running time at each heartbeat
+// interval. It does nothing for a spec that is pending or excluded by a filter.
 func (p *progress) beginSpec(s ginkgo.SpecReport) {
 	if s.State.Is(types.SpecStateSkipped | types.SpecStatePending) {
 		return
@@ -76,10 +78,10 @@ func (p *progress) stop() {
 // showRunning shows that a spec is running, and for how long. On a terminal it overwrites the status line. Otherwise it
 // prints a new line, except at the spec's start.
 func (p *progress) showRunning(name string, elapsed time.Duration) {
-	const width = 80 // leaves room for the counter and the time on a narrow terminal
+	const maxNameWidth = 80 // a longer name is truncated, so that the status line stays short
 	switch {
 	case p.live:
-		name = textfmt.Truncate(name, width)
+		name = textfmt.Truncate(name, maxNameWidth)
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		_, _ = fmt.Fprintf(p.out, "\r\x1b[K… [%d/%d] %s %s", p.finished+1, p.total, name, elapsed.Round(time.Second))
@@ -97,7 +99,8 @@ func (p *progress) print(format string, args ...any) {
 	_, _ = fmt.Fprintf(p.out, format, args...) // there is nowhere else to report a write error
 }
 
-// endSpec prints a spec's result, and its message if it failed or was skipped.
+// endSpec stops the heartbeat and prints a spec's result, with its message if it failed or was skipped. It prints
+// nothing for a spec that a filter excluded.
 func (p *progress) endSpec(s ginkgo.SpecReport) {
 	p.stop()
 	if s.State.Is(types.SpecStateSkipped) && s.Failure.Message == "" {

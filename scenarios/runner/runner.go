@@ -40,8 +40,8 @@ type Options struct {
 	LabelFilter string
 	// Seed is the random seed for the order of specs and for their random choices. Zero means the current time.
 	Seed int64
-	// Scale multiplies the number of clients that specs use. Zero leaves [stage.ScaleVariable] as it is, and the
-	// default is 1.
+	// Scale multiplies the number of clients that specs use. If it is zero, the environment variable
+	// [stage.ScaleVariable] applies, which defaults to 1.
 	Scale float64
 	// Shard selects one part of the specs. The zero value means all. Each spec is in exactly one part, regardless of
 	// the seed.
@@ -50,12 +50,12 @@ type Options struct {
 	Repeat int
 	// Target is the product that specs run against. The zero value is brokerlab's broker.
 	Target stage.Product
-	// Workers names the Kafka topic at which distributed workers wait, as TOPIC@HOST:PORT, and WorkersConfig is the
-	// path of a client.properties for that cluster. If Workers is empty, specs with large fleets start their own worker
-	// processes.
+	// Workers names the Kafka topic through which distributed workers get their assignments, as TOPIC@HOST:PORT.
+	// WorkersConfig is the path of a client.properties for that cluster. If Workers is empty, specs with large fleets
+	// start their own worker processes.
 	Workers, WorkersConfig string
 	// Folder is the directory in which failed specs save their evidence, such as logs and connection lists. If it is
-	// empty, they save it only if [stage.ReportVariable] is set.
+	// empty, the environment variable [stage.ReportVariable] applies. If that is not set either, no evidence is saved.
 	Folder string
 	// Keep leaves the lab of a failed spec running.
 	Keep bool
@@ -73,7 +73,8 @@ type Options struct {
 	Live bool
 }
 
-// Shard is part number Part of a run that is split into Of parts. Parts are counted from 1.
+// Shard selects one part of a run that is split into several. Of is the number of parts, and Part is the selected one,
+// counted from 1.
 type Shard struct{ Part, Of int }
 
 // ParseShard parses PART/OF, such as 1/4.
@@ -138,7 +139,7 @@ func Run(o Options) (*report.Report, error) {
 	return r, nil
 }
 
-// setStageEnv sets the environment variables that the stage reads.
+// setStageEnv passes the options to package stage, by setting environment variables of this process.
 func (o *Options) setStageEnv() error {
 	variables := map[string]string{stage.TargetVariable: o.Target.String()}
 	if o.Workers != "" {
@@ -167,19 +168,21 @@ func (o *Options) setStageEnv() error {
 	return nil
 }
 
-// selectSpecs sets Ginkgo's label filter and focus from the suites, label filter, focus and shard in o.
+// selectSpecs configures Ginkgo to run the specs that o selects. The suites and the label filter become Ginkgo's label
+// filter. For a focus or a shard, it lists the matching specs, and sets Ginkgo's focus to a regular expression that
+// matches exactly their names.
 func (o *Options) selectSpecs(suite *types.SuiteConfig) error {
 	filter, err := o.combinedLabelFilter()
 	if err != nil {
 		return err
 	}
-	suite.LabelFilter, suite.FocusStrings = filter, nil // Ginkgo keeps the settings of the previous call
+	suite.LabelFilter, suite.FocusStrings = filter, nil // clear the focus, which Ginkgo keeps from an earlier call
 	if o.Shard.Of <= 1 && o.Focus == "" {
 		return nil
 	}
-	unnarrowed := *o
-	unnarrowed.Shard, unnarrowed.Focus = Shard{}, ""
-	specs, err := List(unnarrowed)
+	byLabelsOnly := *o
+	byLabelsOnly.Shard, byLabelsOnly.Focus = Shard{}, ""
+	specs, err := List(byLabelsOnly)
 	if err != nil {
 		return err
 	}
@@ -244,11 +247,11 @@ func firstLine(err error) string {
 // Suites returns the sorted names of the suites that are linked into this program.
 func Suites() []string {
 	config, reporter := ginkgo.GinkgoConfiguration()
-	config.LabelFilter, config.FocusStrings = "", nil // Ginkgo keeps the settings of the previous call
-	all := ginkgo.PreviewSpecs(runName, config, reporter)
+	config.LabelFilter, config.FocusStrings = "", nil // clear the filters, which Ginkgo keeps from an earlier call
+	preview := ginkgo.PreviewSpecs(runName, config, reporter)
 	var names []string
-	for i := range all.SpecReports {
-		if name := report.SuiteOf(&all.SpecReports[i]); name != "" && !slices.Contains(names, name) {
+	for i := range preview.SpecReports {
+		if name := report.SuiteOf(&preview.SpecReports[i]); name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -270,10 +273,10 @@ func List(o Options) ([]Promise, error) {
 	if err := o.selectSpecs(&config); err != nil {
 		return nil, err
 	}
-	all := ginkgo.PreviewSpecs(runName, config, reporter)
+	preview := ginkgo.PreviewSpecs(runName, config, reporter)
 	var specs []Promise
-	for i := range all.SpecReports {
-		if s := &all.SpecReports[i]; isSelected(s) {
+	for i := range preview.SpecReports {
+		if s := &preview.SpecReports[i]; isSelected(s) {
 			specs = append(specs, Promise{report.SuiteOf(s), s.FullText(), s.Labels(), o.Target.Lacks(s.Labels())})
 		}
 	}
@@ -287,10 +290,10 @@ func isSelected(s *types.SpecReport) bool {
 	return s.LeafNodeType.Is(types.NodeTypeIt) && !s.State.Is(types.SpecStateSkipped)
 }
 
-func countSelected(all types.Report) int {
+func countSelected(preview types.Report) int {
 	n := 0
-	for i := range all.SpecReports {
-		if isSelected(&all.SpecReports[i]) {
+	for i := range preview.SpecReports {
+		if isSelected(&preview.SpecReports[i]) {
 			n++
 		}
 	}
@@ -303,17 +306,17 @@ var ErrInterrupted = errors.New("the run was interrupted")
 // ErrNothingTried is returned by [Verdict] when every spec was skipped.
 var ErrNothingTried = errors.New("every spec was skipped")
 
-// ErrKernelLacks is returned by [Verdict] when no spec failed, but some were skipped because the kernel lacks a
-// feature.
+// ErrKernelLacks is wrapped by the error of [Verdict] when no spec failed, but some were skipped because the kernel
+// lacks a feature.
 var ErrKernelLacks = errors.New("this kernel lacks a required feature")
 
-// ErrInconclusive is returned by [Verdict] when no spec failed, but the machine was too small for one or could not
-// start its lab.
+// ErrInconclusive is wrapped by the error of [Verdict] when the only specs that failed were inconclusive: the machine
+// was too small for them, or could not start their lab.
 var ErrInconclusive = errors.New("inconclusive")
 
-// Verdict returns nil if at least one spec passed, and none failed, was inconclusive or was skipped because of the
-// kernel. Specs for features that the target lacks may be skipped. An error can match both [ErrNothingTried] and
-// [ErrKernelLacks]; the first takes precedence.
+// Verdict returns nil if the run succeeded, at least one spec passed, and none was skipped because the kernel lacks a
+// feature. Specs that were skipped for other reasons do not cause an error. An error can match both [ErrNothingTried]
+// and [ErrKernelLacks], and callers should then treat it as ErrNothingTried.
 func Verdict(r *report.Report) error {
 	inconclusive := r.CountInconclusive()
 	failed := r.Totals.Failed - inconclusive
