@@ -54,27 +54,27 @@ func TestAMillionConnectionsLeakNothing(t *testing.T) {
 	if err := os.WriteFile(config, []byte(properties), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	b := startBroker(t, config)
-	c := newClient(t, kgo.SeedBrokers(churnPlain))
-	testenv.Eventually(t, "the broker answers", func() bool { return c.Ping(t.Context()) == nil })
-	adminClient := admin.New(c)
+	brokerProc := startBroker(t, config)
+	client := newClient(t, kgo.SeedBrokers(churnPlain))
+	testenv.Eventually(t, "the broker answers", func() bool { return client.Ping(t.Context()) == nil })
+	adminClient := admin.New(client)
 	measure := func() resourceUsage {
 		rows, err := adminClient.ListClientConnections(t.Context(), admin.ListFilter{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return resourceUsage{b.countDescriptors(t), int(readMetric(t, churnMetrics, "go_goroutines")), len(rows), b.residentBytes(t)}
+		return resourceUsage{brokerProc.countDescriptors(t), int(readMetric(t, churnMetrics, "go_goroutines")), len(rows), brokerProc.residentBytes(t)}
 	}
 	before, peakResident := measure(), 0
-	p := newProgress("churn", total)
+	progressLog := newProgress("churn", total)
 	var (
-		n       atomic.Int64
+		started atomic.Int64
 		workers sync.WaitGroup
 		failed  = make(chan error, 64)
 	)
 	for worker := range 64 {
 		workers.Go(func() {
-			for i := n.Add(1); i <= int64(total); i = n.Add(1) {
+			for i := started.Add(1); i <= int64(total); i = started.Add(1) {
 				if err := runChurnClient(t.Context(), worker, i); err != nil {
 					failed <- fmt.Errorf("connection %d: %w", i, err)
 					return
@@ -94,16 +94,16 @@ func TestAMillionConnectionsLeakNothing(t *testing.T) {
 		case <-done:
 			finished = true
 		case <-tick.C:
-			now := b.residentBytes(t)
-			peakResident = max(peakResident, now)
-			p.update(int(min(n.Load(), int64(total))), fmt.Sprintf(", broker's VmRSS %d MiB", now>>20))
+			resident := brokerProc.residentBytes(t)
+			peakResident = max(peakResident, resident)
+			progressLog.update(int(min(started.Load(), int64(total))), fmt.Sprintf(", broker's VmRSS %d MiB", resident>>20))
 		}
 	}
 	close(failed)
 	if err := <-failed; err != nil {
 		t.Fatal(err)
 	}
-	took := time.Since(p.started)
+	took := time.Since(progressLog.started)
 	var after resourceUsage
 	testenv.Eventually(t, "files, goroutines and the list are as before", func() bool {
 		after = measure()
@@ -119,10 +119,10 @@ func TestAMillionConnectionsLeakNothing(t *testing.T) {
 		t.Errorf("the kernel counts %v established, want at most %d", established, before.listed)
 	}
 	if closed := int(readMetric(t, churnMetrics, "brokerlab_connections_closed_total")); closed < total*95/100 {
-		// The broker does not count connections that end before it accepts them.
+		// The 5% tolerance is for connections that end before the broker accepts them, which it does not count.
 		t.Errorf("the broker counts %d closed connections of %d", closed, total)
 	}
-	p.summary("%d connections, %.0f a second; before: %d files, %d goroutines, %d listed, VmRSS %d MiB; after: %d, %d, %d, %d MiB (most %d MiB); kernel: %.0f established",
+	progressLog.summary("%d connections, %.0f a second; before: %d files, %d goroutines, %d listed, VmRSS %d MiB; after: %d, %d, %d, %d MiB (most %d MiB); kernel: %.0f established",
 		total, float64(total)/took.Seconds(), before.descriptors, before.goroutines, before.listed, before.resident>>20,
 		after.descriptors, after.goroutines, after.listed, after.resident>>20, peakResident>>20, established)
 }
@@ -147,8 +147,8 @@ func runChurnClient(ctx context.Context, worker int, i int64) error {
 	return sendRequests(tcp, mode, i)
 }
 
-// dialFrom connects from a given loopback address. IP_BIND_ADDRESS_NO_PORT defers the choice of the source port until
-// connect.
+// dialFrom connects to target from the given loopback address. IP_BIND_ADDRESS_NO_PORT defers the choice of the source
+// port until connect, so that bind does not reserve a port and exhaust the range.
 func dialFrom(ctx context.Context, from net.IP, target string) (net.Conn, error) {
 	d := net.Dialer{
 		LocalAddr: &net.TCPAddr{IP: from},
@@ -165,11 +165,12 @@ func dialFrom(ctx context.Context, from net.IP, target string) (net.Conn, error)
 // securityMode holds whether a listener requires TLS and SASL.
 type securityMode struct{ tls, sasl bool }
 
-// sendRequests sends the requests of the i-th connection: ApiVersions, and a PLAIN login if mode requires SASL. It also
-// makes every second connection close with RST.
+// sendRequests sends the requests of the i-th connection: ApiVersions, and a PLAIN login if mode requires SASL.
+// Depending on i, some connections send nothing, and some stop in the middle of SaslHandshake. For an even i it sets
+// SO_LINGER to 0, so that the caller's Close sends RST.
 func sendRequests(tcp net.Conn, mode securityMode, i int64) error {
 	if i%2 == 0 {
-		if err := tcp.(*net.TCPConn).SetLinger(0); err != nil { //nolint:forcetypeassert // dialled as TCP
+		if err := tcp.(*net.TCPConn).SetLinger(0); err != nil { //nolint:forcetypeassert // the connection was dialled over TCP
 			return err
 		}
 	}

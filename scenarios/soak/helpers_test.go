@@ -56,7 +56,8 @@ func newProgress(name string, total int) *progress {
 	return &progress{name: name, total: total, started: time.Now(), lastPrinted: time.Now()}
 }
 
-// update prints that n of the total are done. Until the last, it prints at most every three seconds.
+// update prints that n of p.total items are done, followed by detail. It prints at most every three seconds, unless all
+// are done.
 func (p *progress) update(n int, detail string) {
 	if time.Since(p.lastPrinted) < 3*time.Second && n < p.total {
 		return
@@ -202,8 +203,7 @@ func readMetric(t *testing.T, address, name string) float64 {
 	return sum
 }
 
-// sleep waits for d, or until ctx ends. A plain delay is right here: it picks the moment of a kill, and waits for no
-// condition.
+// sleep waits for d, or until ctx ends. Tests use it to pick the moment of a kill, not to wait for a condition.
 func sleep(ctx context.Context, d time.Duration) {
 	wait, stop := context.WithTimeout(ctx, d)
 	defer stop()

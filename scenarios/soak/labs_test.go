@@ -59,9 +59,9 @@ func cgroupPIDs(dir string) (pids []int) {
 	return pids
 }
 
-// Each round starts `lab up`, kills that command, the lab's owner process or its broker at a random moment, and runs
-// `lab down`. No file, mount, cgroup or process of the lab may remain, and no interface in the host's namespace and no
-// BPF program.
+// Each round starts `lab up`, and at a random moment kills one of three processes: that command, the lab's owner
+// process or its broker. It then runs `lab down`. No file, mount, cgroup or process of the lab may remain. At the end,
+// the host must have no more network interfaces and BPF programs than before.
 func TestLabDownCleansUpAfterAnyKill(t *testing.T) {
 	rounds := envCount(t, "SOAK_LABS", 50)
 	release, err := stage.TakeTurn(t.Context(), nil)
@@ -83,47 +83,49 @@ func TestLabDownCleansUpAfterAnyKill(t *testing.T) {
 	links, bpfPrograms := countLinks(t), countBPFPrograms(t)
 	victims := []string{"up", "owner", "broker"}
 	killed := map[string]int{}
-	p := newProgress("labs", rounds)
+	progressLog := newProgress("labs", rounds)
 	for round := range rounds {
 		victim := victims[round%len(victims)]
-		up := exec.CommandContext(context.WithoutCancel(t.Context()), brokerlabBinary(t), "lab", "up", path)
-		if err := up.Start(); err != nil {
+		upCmd := exec.CommandContext(context.WithoutCancel(t.Context()), brokerlabBinary(t), "lab", "up", path)
+		if err := upCmd.Start(); err != nil {
 			t.Fatal(err)
 		}
 		sleep(t.Context(), time.Duration(random.IntN(900))*time.Millisecond)
-		killed[victim] += killVictim(up, name, victim)
-		_ = up.Wait() // any exit status is fine
-		down := exec.CommandContext(t.Context(), brokerlabBinary(t), "lab", "down", name)
-		if out, err := down.CombinedOutput(); err != nil && !strings.Contains(string(out), "no lab") {
+		killed[victim] += killVictim(upCmd, name, victim)
+		_ = upCmd.Wait() // any exit status is fine
+		downCmd := exec.CommandContext(t.Context(), brokerlabBinary(t), "lab", "down", name)
+		if out, err := downCmd.CombinedOutput(); err != nil && !strings.Contains(string(out), "no lab") {
 			t.Errorf("round %d, %s killed: lab down = %v: %s", round, victim, err, out)
 		}
 		if leaks, err := netlab.Leaks(name, netlab.Options{}); err != nil || len(leaks) > 0 {
 			t.Fatalf("round %d, %s killed: left %v, %v", round, victim, leaks, err)
 		}
-		p.update(round+1, fmt.Sprintf(", killed %v", killed))
+		progressLog.update(round+1, fmt.Sprintf(", killed %v", killed))
 	}
 	testenv.Eventually(t, "the host's links are as before", func() bool { return countLinks(t) <= links })
 	testenv.Eventually(t, "the kernel's BPF programs are as before", func() bool { return countBPFPrograms(t) <= bpfPrograms })
-	p.summary("%d labs of 20 subnets, killed %v (victims that lived at that moment); left: no file, mount, cgroup, process, link (%d) or BPF program (%d)",
+	progressLog.summary("%d labs of 20 subnets, killed %v (victims that lived at that moment); left: no file, mount, cgroup, process, link (%d) or BPF program (%d)",
 		rounds, killed, countLinks(t), countBPFPrograms(t))
 }
 
-// killVictim kills the `lab up` command, the lab's owner process or its broker, and returns the number of processes
-// that it killed.
-func killVictim(up *exec.Cmd, name, victim string) (killed int) {
+// killVictim kills the `lab up` command, the lab's owner process or its broker, if victim is "up", "owner" or "broker"
+// respectively. It returns the number of processes that it killed, which is 0 if the victim is not running.
+func killVictim(upCmd *exec.Cmd, labName, victim string) (killed int) {
 	if victim == "up" {
-		if up.Process.Kill() == nil {
+		if upCmd.Process.Kill() == nil {
 			return 1
 		}
 		return 0
 	}
-	group := "broker*"
+	cgroupPattern := "broker*"
 	if victim == "owner" {
-		group = ".owner"
+		cgroupPattern = ".owner"
 	}
 	// cgroup2 is mounted at /sys/fs/cgroup, or at /sys/fs/cgroup/unified on a hybrid system.
-	unified, _ := filepath.Glob("/sys/fs/cgroup/brokerlab/" + name + ".*/" + group)        // the pattern is valid
-	hybrid, _ := filepath.Glob("/sys/fs/cgroup/unified/brokerlab/" + name + ".*/" + group) // likewise
+	// Glob fails only for a malformed pattern
+	unified, _ := filepath.Glob("/sys/fs/cgroup/brokerlab/" + labName + ".*/" + cgroupPattern)
+	// Glob fails only for a malformed pattern
+	hybrid, _ := filepath.Glob("/sys/fs/cgroup/unified/brokerlab/" + labName + ".*/" + cgroupPattern)
 	for _, dir := range append(unified, hybrid...) {
 		for _, pid := range cgroupPIDs(dir) {
 			if p, err := os.FindProcess(pid); err == nil && p.Kill() == nil {

@@ -35,12 +35,12 @@ const (
 	limitsMetrics  = "127.0.0.1:29836"
 )
 
-// The broker's connection limits, and the load. There are always more clients of each kind than its limit allows.
+// The broker's connection limits, and the number of concurrent clients, which is high enough to reach the limits.
 const (
 	maxConnections         = 100 // max.connections
 	maxTLSConnections      = 15  // max.ssl.connections, over both TLS listeners
 	maxSASLConnections     = 10  // listener.name.sasl_plaintext.max.connections
-	maxSharedIPConnections = 2   // max.connections.per.ip of the address that many clients share
+	maxSharedIPConnections = 2   // per-IP limit of the one address that many clients share
 	concurrentClients      = 250 // clients that are connected or connecting at any time
 )
 
@@ -52,51 +52,51 @@ const (
 // A million clients connect over all four security protocols to a broker that is constantly at its limits. They close
 // with FIN or RST, some without sending anything, and some are rejected by the per-IP limit. The kernel's high-water
 // marks of served connections must reach the total, TLS and SASL_PLAINTEXT limits, and never exceed them. Afterwards
-// every count must be back at its earlier value, and every slot must be usable.
+// the connection and descriptor counts must be back at their earlier values, and every slot must be usable.
 func TestAMillionConnectionsStayWithinTheLimits(t *testing.T) {
 	total := envCount(t, "SOAK_CONNECTIONS", 1_000_000)
-	b := startLimitedBroker(t)
+	brokerProc := startLimitedBroker(t)
 	c := newClient(t, kgo.SeedBrokers(limitsInternal))
 	awaitBroker(t, c)
 	adminClient := admin.New(c)
-	if k := describeKernel(t, adminClient); k.Exactness != broker.KernelExact {
-		t.Skipf("the kernel's count is %s here: %s", k.Exactness, k.Why)
+	if counts := describeKernel(t, adminClient); counts.Exactness != broker.KernelExact {
+		t.Skipf("the kernel's count is %s here: %s", counts.Exactness, counts.Why)
 	}
-	descriptors := b.countDescriptors(t)
-	p := newProgress("limits", total)
-	refused, err := runClients(t, total, func(started int64) {
-		k := describeKernel(t, adminClient)
-		if violation := findViolation(k); violation != "" {
+	descriptors := brokerProc.countDescriptors(t)
+	progressLog := newProgress("limits", total)
+	rejectedClients, err := runClients(t, total, func(started int64) {
+		counts := describeKernel(t, adminClient)
+		if violation := findViolation(counts); violation != "" {
 			t.Fatal(violation)
 		}
-		p.update(int(min(started, int64(total))), fmt.Sprintf(", served at once at most %d, TLS %d", k.Group.ServedMax, k.Group.ServedTLSMax))
+		progressLog.update(int(min(started, int64(total))), fmt.Sprintf(", served at once at most %d, TLS %d", counts.Group.ServedMax, counts.Group.ServedTLSMax))
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	took := time.Since(p.started)
-	k := describeKernel(t, adminClient)
-	if violation := findViolation(k); violation != "" {
+	took := time.Since(progressLog.started)
+	counts := describeKernel(t, adminClient)
+	if violation := findViolation(counts); violation != "" {
 		t.Error(violation)
 	}
 	servedMax := map[string]int64{"PLAINTEXT": 0}
-	for i := range k.Ports {
-		servedMax[k.Ports[i].ListenerName] = k.Ports[i].Gauge.ServedMax
+	for i := range counts.Ports {
+		servedMax[counts.Ports[i].ListenerName] = counts.Ports[i].Gauge.ServedMax
 	}
-	if k.Group.ServedMax != maxConnections || k.Group.ServedTLSMax != maxTLSConnections || servedMax["SASL_PLAINTEXT"] != maxSASLConnections {
-		t.Errorf("served at once at most %d, TLS %d, by listener %v: the limits were not reached", k.Group.ServedMax, k.Group.ServedTLSMax, servedMax)
+	if counts.Group.ServedMax != maxConnections || counts.Group.ServedTLSMax != maxTLSConnections || servedMax["SASL_PLAINTEXT"] != maxSASLConnections {
+		t.Errorf("served at once at most %d, TLS %d, by listener %v: the limits were not reached", counts.Group.ServedMax, counts.Group.ServedTLSMax, servedMax)
 	}
 	rejectedByBroker := int(readMetric(t, limitsMetrics, `brokerlab_connections_closed_total{listener="PLAINTEXT",reason="per_ip_limit"}`))
-	if rejectedByBroker == 0 || rejectedByBroker < int(refused) {
-		t.Errorf("the broker turned away %d, clients saw %d", rejectedByBroker, refused)
+	if rejectedByBroker == 0 || rejectedByBroker < int(rejectedClients) {
+		t.Errorf("the broker turned away %d, clients saw %d", rejectedByBroker, rejectedClients)
 	}
-	testenv.Eventually(t, "every count is what it was", func() bool { return findLeftovers(t, adminClient, b, descriptors) == "" })
+	testenv.Eventually(t, "every count is what it was", func() bool { return findLeftovers(t, adminClient, brokerProc, descriptors) == "" })
 	fillAllSlots(t, int(readMetric(t, limitsMetrics, totalSeries)))
-	testenv.Eventually(t, "every count is what it was again", func() bool { return findLeftovers(t, adminClient, b, descriptors) == "" })
-	p.summary("%d connections, %.0f a second, with %d clients at once; served at one instant at most %d of max.connections=%d, TLS %d of max.ssl.connections=%d, "+
+	testenv.Eventually(t, "every count is what it was again", func() bool { return findLeftovers(t, adminClient, brokerProc, descriptors) == "" })
+	progressLog.summary("%d connections, %.0f a second, with %d clients at once; served at one instant at most %d of max.connections=%d, TLS %d of max.ssl.connections=%d, "+
 		"SASL_PLAINTEXT %d of its %d (kernel, %s, %d served in all); %d turned away by max.connections.per.ip=%d; afterwards no slot missing",
-		total, float64(total)/took.Seconds(), concurrentClients, k.Group.ServedMax, maxConnections, k.Group.ServedTLSMax, maxTLSConnections,
-		servedMax["SASL_PLAINTEXT"], maxSASLConnections, k.Exactness, k.Group.ServedTotal, rejectedByBroker, maxSharedIPConnections)
+		total, float64(total)/took.Seconds(), concurrentClients, counts.Group.ServedMax, maxConnections, counts.Group.ServedTLSMax, maxTLSConnections,
+		servedMax["SASL_PLAINTEXT"], maxSASLConnections, counts.Exactness, counts.Group.ServedTotal, rejectedByBroker, maxSharedIPConnections)
 }
 
 // startLimitedBroker starts a broker with the limits above, and with an inter-broker listener for admin requests.
@@ -131,36 +131,37 @@ func describeKernel(t *testing.T, a *admin.Client) *protocol.DescribeKernelRespo
 
 // findViolation describes the first high-water mark that exceeds its limit, or a count that is no longer exact. It
 // returns "" if there is neither.
-func findViolation(k *protocol.DescribeKernelResponse) string {
-	if k.Exactness != broker.KernelExact {
-		return "the kernel's count is no longer exact: " + k.Why
+func findViolation(counts *protocol.DescribeKernelResponse) string {
+	if counts.Exactness != broker.KernelExact {
+		return "the kernel's count is no longer exact: " + counts.Why
 	}
-	if k.Group.ServedMax > maxConnections {
-		return fmt.Sprintf("the kernel saw %d served at one instant, over max.connections=%d", k.Group.ServedMax, maxConnections)
+	if counts.Group.ServedMax > maxConnections {
+		return fmt.Sprintf("the kernel saw %d served at one instant, over max.connections=%d", counts.Group.ServedMax, maxConnections)
 	}
-	if k.Group.ServedTLSMax > maxTLSConnections {
-		return fmt.Sprintf("the kernel saw %d TLS connections served at one instant, over max.ssl.connections=%d", k.Group.ServedTLSMax, maxTLSConnections)
+	if counts.Group.ServedTLSMax > maxTLSConnections {
+		return fmt.Sprintf("the kernel saw %d TLS connections served at one instant, over max.ssl.connections=%d", counts.Group.ServedTLSMax, maxTLSConnections)
 	}
-	for i := range k.Ports {
-		if p := &k.Ports[i]; p.ListenerName == "SASL_PLAINTEXT" && p.Gauge.ServedMax > maxSASLConnections {
+	for i := range counts.Ports {
+		if p := &counts.Ports[i]; p.ListenerName == "SASL_PLAINTEXT" && p.Gauge.ServedMax > maxSASLConnections {
 			return fmt.Sprintf("the kernel saw %d served at one instant on SASL_PLAINTEXT, over its limit of %d", p.Gauge.ServedMax, maxSASLConnections)
 		}
 	}
 	return ""
 }
 
-// runClients makes total connections, concurrentClients at a time. Once a second it calls onTick with the number
-// started so far. It returns the number of clients that the per-IP limit rejected.
+// runClients makes as many connections as the total parameter says, concurrentClients at a time. Once a second it calls
+// onTick with the number started so far. It returns the number of clients that the per-IP limit rejected, and the first
+// error of any other kind.
 func runClients(t *testing.T, total int, onTick func(started int64)) (refused int64, _ error) {
 	t.Helper()
 	var (
-		n, rejected atomic.Int64
-		workers     sync.WaitGroup
-		failed      = make(chan error, concurrentClients)
+		next, rejected atomic.Int64
+		workers        sync.WaitGroup
+		failed         = make(chan error, concurrentClients)
 	)
 	for worker := range concurrentClients {
 		workers.Go(func() {
-			for i := n.Add(1); i <= int64(total); i = n.Add(1) {
+			for i := next.Add(1); i <= int64(total); i = next.Add(1) {
 				switch err := runLimitedClient(t.Context(), worker, i); {
 				case err == nil:
 				case usesSharedIP(i) && isRejection(err):
@@ -185,7 +186,7 @@ func runClients(t *testing.T, total int, onTick func(started int64)) (refused in
 			close(failed)
 			return rejected.Load(), <-failed
 		case <-tick.C:
-			onTick(n.Load())
+			onTick(next.Load())
 		}
 	}
 }
@@ -222,10 +223,12 @@ func runLimitedClient(ctx context.Context, worker int, i int64) error {
 	return sendRequests(tcp, mode, i)
 }
 
-// findLeftovers describes a count that has not returned to its value from before the load, or returns "" if all have.
-func findLeftovers(t *testing.T, a *admin.Client, b *brokerProcess, descriptors int) string {
+// findLeftovers checks that the clients have left nothing behind: the broker and the kernel count only admin
+// connections, and the broker has at most two descriptors more than before. It returns a description of the first
+// problem, or "" if there is none.
+func findLeftovers(t *testing.T, adminClient *admin.Client, b *brokerProcess, descriptorsBefore int) string {
 	t.Helper()
-	rows, err := a.ListClientConnections(t.Context(), admin.ListFilter{})
+	rows, err := adminClient.ListClientConnections(t.Context(), admin.ListFilter{})
 	if err != nil {
 		return err.Error()
 	}
@@ -233,13 +236,13 @@ func findLeftovers(t *testing.T, a *admin.Client, b *brokerProcess, descriptors 
 	if slices.ContainsFunc(rows, func(r admin.ClientConnection) bool { return r.ListenerName != "INTERNAL" }) {
 		return "connections are left"
 	}
-	k := describeKernel(t, a)
+	counts := describeKernel(t, adminClient)
 	switch {
 	case int(readMetric(t, limitsMetrics, totalSeries)) != adminConns || readMetric(t, limitsMetrics, sslSeries) != 0:
 		return "the broker's counts are wrong"
-	case int(k.Group.Established) != adminConns || int(k.Group.Served) != adminConns:
+	case int(counts.Group.Established) != adminConns || int(counts.Group.Served) != adminConns:
 		return "the kernel has more"
-	case b.countDescriptors(t) > descriptors+2:
+	case b.countDescriptors(t) > descriptorsBefore+2:
 		return "files are left"
 	}
 	return ""
@@ -249,9 +252,9 @@ func findLeftovers(t *testing.T, a *admin.Client, b *brokerProcess, descriptors 
 // broker has leaked a slot, one client is never served and the test fails.
 func fillAllSlots(t *testing.T, adminConns int) {
 	t.Helper()
-	var open []net.Conn
+	var conns []net.Conn
 	defer func() {
-		for _, c := range open {
+		for _, c := range conns {
 			_ = c.Close()
 		}
 	}()
@@ -261,7 +264,7 @@ func fillAllSlots(t *testing.T, adminConns int) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			open = append(open, tcp)
+			conns = append(conns, tcp)
 			if err = tcp.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 				t.Fatal(err)
 			}
