@@ -40,23 +40,23 @@ func Rule(text string) acl.Binding {
 	}
 	Expect(words).To(HaveLen(6), "invalid ACL %q (example: allow alice READ Topic:orders from 10.1.0.0/24)", text)
 	Expect(words[4]).To(Equal("from"), "invalid ACL %q (example: allow alice READ Topic:orders from 10.1.0.0/24)", text)
-	b := acl.Binding{Principal: "User:" + words[1], Host: words[5], Pattern: acl.Pattern{Kind: acl.Literal}}
+	binding := acl.Binding{Principal: "User:" + words[1], Host: words[5], Pattern: acl.Pattern{Kind: acl.Literal}}
 	resourceType, name, _ := strings.Cut(words[3], ":")
 	var err error
-	b.Permission, err = acl.ParsePermission(words[0])
+	binding.Permission, err = acl.ParsePermission(words[0])
 	Expect(err).NotTo(HaveOccurred())
-	b.Operation, err = acl.ParseOperation(words[2])
+	binding.Operation, err = acl.ParseOperation(words[2])
 	Expect(err).NotTo(HaveOccurred())
-	b.Type, err = acl.ParseResourceType(resourceType)
+	binding.Type, err = acl.ParseResourceType(resourceType)
 	Expect(err).NotTo(HaveOccurred())
-	b.Name = name
-	if b.Type == acl.Cluster {
-		b.Name = acl.ClusterName
+	binding.Name = name
+	if binding.Type == acl.Cluster {
+		binding.Name = acl.ClusterName
 	}
 	if prefix, ok := strings.CutSuffix(name, "*"); ok && prefix != "" {
-		b.Name, b.Kind = prefix, acl.Prefixed
+		binding.Name, binding.Kind = prefix, acl.Prefixed
 	}
-	return b
+	return binding
 }
 
 // Refusal is the error code and message with which the broker rejected a change, such as a new ACL or config. The zero
@@ -67,6 +67,7 @@ type Refusal struct {
 }
 
 // Create creates ACLs in one request, and returns the result for each, in order. A rejected ACL does not fail the spec.
+// Against Apache Kafka, Create waits until the broker has applied the accepted ones.
 func (s *Stage) Create(ctx context.Context, rules ...acl.Binding) []Refusal {
 	GinkgoHelper()
 	errs, err := admin.ACLs(s.requestor()).Create(ctx, rules...)
@@ -137,16 +138,16 @@ func (s *Stage) LogText() string {
 	return readFile(s.node.LogPath())
 }
 
-// Client returns a franz-go client that connects to a listener from addr, an address in the subnet with this prefix. It
-// authenticates as user, with a password (PLAIN) on a SASL listener and with a certificate on an SSL listener. All
-// brokers of the stage are its seed brokers. It is closed when the spec ends.
+// Client returns a franz-go client for a listener. It connects from addr, which must be an address in the subnet with
+// this prefix. It authenticates as the given user, with a password (PLAIN) on a SASL listener and with a certificate on
+// an SSL listener. All brokers of the stage are its seed brokers. It is closed when the spec ends.
 func (s *Stage) Client(prefix, addr, listener, user string, options ...kgo.Opt) *kgo.Client {
 	GinkgoHelper()
 	protocol, dial := fleet.Protocol(s.listener(listener).Protocol), s.Network(prefix).Dialer(netip.MustParseAddr(addr))
 	defaults := []kgo.Opt{kgo.SeedBrokers(strings.Split(s.Bootstrap(listener), ",")...)}
 	if protocol.SASL() {
 		defaults = append(defaults, kgo.SASL(plain.Auth{User: user, Pass: s.password(user)}.AsMechanism()))
-		user = Nobody // no client certificate
+		user = Nobody // a SASL client presents no client certificate
 	}
 	if protocol.TLS() {
 		var err error
@@ -160,8 +161,8 @@ func (s *Stage) Client(prefix, addr, listener, user string, options ...kgo.Opt) 
 	return c
 }
 
-// Every returns a source whose clients use the addresses of prefix in turn, up to 65,536 of them. Unlike
-// [Network.Addr], it includes the first and the last address. The prefix must lie within the network.
+// Every returns a source of client addresses that cycles through the addresses of prefix, or through its first 65,536.
+// Unlike [Network.Addr], it does not skip the prefix's first and last address. The prefix must lie within the network.
 func (n *Network) Every(prefix string) fleet.Source {
 	GinkgoHelper()
 	p := netip.MustParsePrefix(prefix)

@@ -20,12 +20,12 @@ import (
 // applyTimeout is the longest wait for Apache Kafka to apply a change. It allows for a busy machine.
 const applyTimeout = 30 * time.Second
 
-// awaitApplied polls until applied returns true if the target is Apache Kafka, and otherwise returns immediately.
-// change names the change in the failure message.
-func (*Stage) awaitApplied(ctx context.Context, change string, applied func() bool) {
+// awaitApplied waits until Apache Kafka has applied a change, by polling the isApplied function. For brokerlab's broker
+// it returns immediately. The change parameter describes the change in the failure message.
+func (*Stage) awaitApplied(ctx context.Context, change string, isApplied func() bool) {
 	GinkgoHelper()
 	if Target().IsKafka() {
-		Eventually(applied).WithContext(ctx).WithTimeout(applyTimeout).WithPolling(10*time.Millisecond).
+		Eventually(isApplied).WithContext(ctx).WithTimeout(applyTimeout).WithPolling(10*time.Millisecond).
 			Should(BeTrue(), "the broker has not applied %s", change)
 	}
 }
@@ -52,21 +52,23 @@ func (s *Stage) hasConfigs(ctx context.Context, changes []labclient.Config) bool
 	return has
 }
 
-// awaitQuotas waits until Apache Kafka enforces the quotas that were just stored. It is not enough that described
-// returns true, because Kafka describes quotas as soon as it starts to apply their batch of changes. But it applies
-// batches in order, so awaitQuotas then makes a harmless config change and waits for that.
-func (s *Stage) awaitQuotas(ctx context.Context, described func() bool) {
+// awaitQuotas waits until Apache Kafka enforces the quotas that were just stored. It does nothing for brokerlab's
+// broker. isDescribed reports whether DescribeClientQuotas returns them. That is not enough, because Kafka describes
+// quotas as soon as it starts to apply their metadata batch. But it applies batches in order, so awaitQuotas then sets
+// and deletes a harmless config, and waits for that.
+func (s *Stage) awaitQuotas(ctx context.Context, isDescribed func() bool) {
 	GinkgoHelper()
 	if !Target().IsKafka() {
 		return
 	}
-	s.awaitApplied(ctx, "the quota", described)
-	const harmless = "leader.replication.throttled.rate" // has no effect in a cluster of one broker
-	s.Set(ctx, harmless+"=1000000000")
-	s.Unset(ctx, harmless)
+	s.awaitApplied(ctx, "the quota", isDescribed)
+	const markerConfig = "leader.replication.throttled.rate" // has no effect in a cluster of one broker
+	s.Set(ctx, markerConfig+"=1000000000")
+	s.Unset(ctx, markerConfig)
 }
 
-// awaitTopic waits until Apache Kafka has a leader for every partition of a topic.
+// awaitTopic waits until Apache Kafka has a leader for every partition of a topic. It does nothing for brokerlab's
+// broker.
 func (s *Stage) awaitTopic(ctx context.Context, name string, partitions int32) {
 	GinkgoHelper()
 	s.awaitApplied(ctx, "topic "+name, func() bool {
@@ -88,7 +90,7 @@ func (s *Stage) awaitTopic(ctx context.Context, name string, partitions int32) {
 // topics on the first FindCoordinator request.
 func (s *Stage) Coordinators(ctx context.Context) {
 	GinkgoHelper()
-	for _, coordinatorType := range []int8{0, 1} { // group, transaction
+	for _, coordinatorType := range []int8{0, 1} { // 0 is the group coordinator, 1 the transaction coordinator
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		// Old request versions take one key, and new ones a list.
 		req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = coordinatorType, "any", []string{"any"}

@@ -30,8 +30,8 @@ var builtBinary struct { //nolint:gochecknoglobals // one build per test process
 	err  error
 }
 
-// Binary returns the path of the brokerlab binary. That is the value of [BinaryVariable] if it is set, and otherwise
-// this process's executable. Under `go test` it builds brokerlab, once per process.
+// Binary returns the path of the brokerlab binary. That is the value of [BinaryVariable] if it is set. Otherwise it is
+// this process's executable, except under `go test`, where Binary builds brokerlab once per process.
 func Binary(ctx context.Context) (string, error) {
 	if path := os.Getenv(BinaryVariable); path != "" {
 		return path, nil
@@ -55,7 +55,7 @@ func buildBinary(ctx context.Context) (string, error) {
 	}
 	tempPath := filepath.Join(dir, fmt.Sprintf("new-%d", os.Getpid()))
 	// Building by import path makes a test in another module build the version that its go.mod requires.
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", tempPath, binaryPackage) //nolint:gosec // the path is generated here
+	cmd := exec.CommandContext(ctx, "go", "build", "-o", tempPath, binaryPackage) //nolint:gosec // tempPath is generated above, and is not user input
 	cmd.Stdout, cmd.Stderr = ginkgo.GinkgoWriter, ginkgo.GinkgoWriter
 	if err = cmd.Run(); err != nil {
 		return "", fmt.Errorf("build brokerlab: %w", err)
@@ -67,7 +67,7 @@ func buildBinary(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("build brokerlab: %w", err)
 	}
 	path := filepath.Join(dir, fmt.Sprintf("brokerlab-%x", sha256.Sum256(content)))
-	if err := os.Rename(tempPath, path); err != nil { //nolint:gosec // the paths are generated here
+	if err := os.Rename(tempPath, path); err != nil { //nolint:gosec // both paths are generated above, and are not user input
 		return "", fmt.Errorf("build brokerlab: %w", err)
 	}
 	return path, nil

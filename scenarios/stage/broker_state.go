@@ -33,9 +33,11 @@ func (s *Stage) Images(ctx context.Context) []Image {
 	return images
 }
 
-// Held returns a message for each connection slot count that clients still occupy at the broker: addresses other than
-// the stage's own that hold slots, listeners with more slots in use than the stage has admin connections, and listeners
-// with waiting connections. It is empty once all clients have left and the broker has released their slots.
+// Held lists the connection slots that clients still occupy at the broker, as messages. The list is empty once all
+// clients have left and the broker has released their slots. There is a message for:
+//   - each address outside the stage's admin subnet that holds slots
+//   - each listener that has more slots in use than the stage has admin connections on it
+//   - each listener with connections that wait to be admitted
 func (s *Stage) Held(ctx context.Context) []string {
 	GinkgoHelper()
 	responses, err := s.admin.DescribeLimits(ctx, admin.LimitsFilter{Nodes: s.nodeFilter()})

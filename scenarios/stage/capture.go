@@ -55,14 +55,14 @@ func (s *Stage) startCapture() {
 func newCapture(ns *netns.Handle) (*capture, error) {
 	c := &capture{}
 	err := ns.Do(func() error {
-		const allProtocols = unix.ETH_P_ALL<<8 | unix.ETH_P_ALL>>8 // in network byte order
+		const allProtocols = unix.ETH_P_ALL<<8 | unix.ETH_P_ALL>>8 // ETH_P_ALL in network byte order
 		fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, allProtocols)
 		if err != nil {
 			return err
 		}
 		c.socket = os.NewFile(uintptr(fd), "packets")
 		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, captureBuffer)
-		if errors.Is(err, unix.EPERM) { // in a user namespace, net.core.rmem_max caps the buffer
+		if errors.Is(err, unix.EPERM) { // SO_RCVBUFFORCE is denied in a user namespace; rmem_max caps SO_RCVBUF
 			return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, captureBuffer)
 		}
 		return err
@@ -83,8 +83,8 @@ func newCapture(ns *netns.Handle) (*capture, error) {
 	return c, nil
 }
 
-// writePackets writes the pcap header, and then copies packets from the socket to the file until stop sets a read
-// deadline.
+// writePackets writes the pcap header, and then copies packets from the socket to the file until [capture.stop] sets a
+// read deadline. It truncates packets to snapLength, and drops those beyond captureLimit.
 func (c *capture) writePackets() error {
 	out := bufio.NewWriter(c.file)
 	const magic, ethernet = 0xa1b23c4d, 1 // this magic number selects nanosecond timestamps
@@ -97,10 +97,10 @@ func (c *capture) writePackets() error {
 	if _, err := out.Write(header); err != nil {
 		return err
 	}
-	written := len(header)
+	totalBytes := len(header)
 	writePacket := func(packet []byte) error {
 		now, captured := time.Now(), min(len(packet), snapLength)
-		if written += 16 + captured; written > captureLimit {
+		if totalBytes += 16 + captured; totalBytes > captureLimit {
 			return nil
 		}
 		header = binary.LittleEndian.AppendUint32(header[:0], uint32(now.Unix()))
@@ -137,7 +137,7 @@ func (c *capture) drain(buffer []byte, writePacket func([]byte) error) error {
 		for drained := 0; drained < captureBuffer && writeErr == nil; {
 			n, readErr := unix.Read(int(fd), buffer)
 			if readErr != nil {
-				return // the buffer is empty
+				return // normally EAGAIN: the socket's buffer is empty
 			}
 			drained += n
 			writeErr = writePacket(buffer[:n])

@@ -28,16 +28,17 @@ const Nobody = ""
 // Anonymous is the principal that the broker gives to clients of the user [Nobody].
 const Anonymous = "User:ANONYMOUS"
 
-// Group describes count clients that connect from the subnet with this prefix to one of the broker's listeners, over
-// the prefix's address family. They authenticate as user, with a client certificate on an SSL listener and with a
-// password (PLAIN) on a SASL listener. The group's Principal is the principal that the broker should give them.
+// Group returns the description of count clients that connect to one of the broker's listeners from the subnet with
+// this prefix, over the prefix's address family. They authenticate as the given user, with a client certificate on an
+// SSL listener and with a password (PLAIN) on a SASL listener. The group's Principal is the principal that the broker
+// should give them.
 //
 // Group opens no connections. Adjust the result as needed, and pass it to [Stage.Fleet].
 func (s *Stage) Group(prefix, listener, user string, count int) fleet.Group {
 	GinkgoHelper()
 	network := s.Network(prefix)
 	l := s.listener(listener)
-	g := fleet.Group{
+	group := fleet.Group{
 		Name:     fmt.Sprintf("%s from %s", listener, prefix),
 		Count:    count,
 		Target:   netip.AddrPortFrom(s.Address(network.prefix.Addr().Is6()), l.Port),
@@ -47,21 +48,21 @@ func (s *Stage) Group(prefix, listener, user string, count int) fleet.Group {
 		Listener: l.Name, Principal: Anonymous,
 	}
 	if user != Nobody {
-		g.Name += " as " + user
+		group.Name += " as " + user
 	}
-	if g.Protocol.TLS() {
-		g.TLS.CA = readFile(s.lab.CAFile())
-		if user != Nobody && !g.Protocol.SASL() {
+	if group.Protocol.TLS() {
+		group.TLS.CA = readFile(s.lab.CAFile())
+		if user != Nobody && !group.Protocol.SASL() {
 			pem := readFile(s.lab.UserPEM(user))
-			g.TLS.Certificate, g.TLS.Key = pem, pem
-			g.Principal = "User:" + user
+			group.TLS.Certificate, group.TLS.Key = pem, pem
+			group.Principal = "User:" + user
 		}
 	}
-	if g.Protocol.SASL() {
-		g.Username, g.Password = user, s.password(user)
-		g.Principal = "User:" + user
+	if group.Protocol.SASL() {
+		group.Username, group.Password = user, s.password(user)
+		group.Principal = "User:" + user
 	}
-	return g
+	return group
 }
 
 func readFile(path string) string {
@@ -90,8 +91,9 @@ func (s *Stage) password(user string) string {
 	return ""
 }
 
-// Scram creates SCRAM credentials for a user on the running broker. [Stage.Group] and [Stage.Client] then use their
-// password. A second call for the same user does nothing, even with another mechanism.
+// Scram creates SCRAM credentials for a user on the running broker, with a generated password that [Stage.Group] and
+// [Stage.Client] then use. Any mechanism other than SCRAM-SHA-512 selects SCRAM-SHA-256. A second call for the same
+// user does nothing, even with another mechanism.
 func (s *Stage) Scram(ctx context.Context, user, mechanism string) {
 	GinkgoHelper()
 	s.mu.Lock()
@@ -158,8 +160,8 @@ func (s *Stage) NewFleet() *fleet.Fleet {
 	return s.NewFleetOf(0)
 }
 
-// NewFleetOf is like [Stage.NewFleet], with a timeout for each step of a client. Zero selects the default of
-// [fleet.New].
+// NewFleetOf is like [Stage.NewFleet], but sets the timeout for each step that a client takes, such as connecting or
+// waiting for a response. Zero selects the default of [fleet.New].
 func (s *Stage) NewFleetOf(timeout time.Duration) *fleet.Fleet {
 	GinkgoHelper()
 	s.mu.Lock()
@@ -231,8 +233,8 @@ func (n *Network) sourceSpec() *fleet.SourceSpec {
 	return &fleet.SourceSpec{Namespace: ns.Path(), Prefix: n.prefix}
 }
 
-// Dialer returns a dial function for clients that are not part of a fleet. It connects from source, an address of the
-// network, and resolves the names of the lab's nodes, such as "broker".
+// Dialer returns a dial function for clients that are not part of a fleet. The function connects from the source
+// address, which must belong to the network. It resolves the names of the lab's nodes, such as "broker".
 func (n *Network) Dialer(source netip.Addr) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return n.subnet.Dialer(source)
 }

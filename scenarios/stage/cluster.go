@@ -102,8 +102,8 @@ func (s *Stage) Part(name string) *netlab.Node {
 // Name returns the name of the broker's node.
 func (s *Stage) Name() string { return s.node.Name }
 
-// Cut partitions the broker's node from another node or subnet of the lab. No packet passes between them until heal is
-// called or the spec ends.
+// Cut partitions the broker's node from another node or subnet of the lab. No packet passes between them until the
+// returned function is called or the spec ends.
 func (s *Stage) Cut(ctx context.Context, other string) (heal func(context.Context)) {
 	GinkgoHelper()
 	Expect(s.lab.Cut(ctx, s.node.Name, other)).To(Succeed())
@@ -124,7 +124,7 @@ func (s *Stage) nodeFilter() []int32 {
 	return []int32{s.id}
 }
 
-// requestor returns a requestor that sends to this broker through the admin client.
+// requestor returns a [kmsg.Requestor] that sends requests to this broker through the stage's admin client.
 func (s *Stage) requestor() kmsg.Requestor {
 	if len(s.brokers) < 2 {
 		return s.client
@@ -132,8 +132,9 @@ func (s *Stage) requestor() kmsg.Requestor {
 	return brokerRequestor{s.client.Broker(int(s.id))}
 }
 
-// Of returns a requestor that sends requests to this broker through c, or through the stage's admin client if c is nil.
-// Unlike [Stage.Ask], it returns errors, so use it where a request may fail.
+// Of returns a [kmsg.Requestor] that sends requests to this broker through c, or through the stage's admin client if c
+// is nil. Unlike [Stage.Ask], the requestor returns errors instead of failing the spec, so use it where a request may
+// fail.
 func (s *Stage) Of(c *kgo.Client) kmsg.Requestor {
 	if c == nil {
 		return s.requestor()
@@ -144,7 +145,8 @@ func (s *Stage) Of(c *kgo.Client) kmsg.Requestor {
 // brokerRequestor sends requests to one broker of a cluster.
 type brokerRequestor struct{ broker *kgo.Broker }
 
-// Request sends req, and retries after retriable errors.
+// Request sends req to the broker, and retries if the connection fails. It does not retry on error codes in the
+// response.
 func (r brokerRequestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	return r.broker.RetriableRequest(ctx, req)
 }
@@ -194,8 +196,8 @@ func (s *Stage) HasUser(ctx context.Context, user string) bool {
 	return len(resp.Results) == 1 && resp.Results[0].ErrorCode == 0
 }
 
-// Upgrade asks the cluster to upgrade metadata.version to level. It returns the broker's error, or the zero [Refusal]
-// on success.
+// Upgrade sends an UpdateFeatures request that raises metadata.version to the given level. It returns the broker's
+// error, or the zero [Refusal] on success.
 func (s *Stage) Upgrade(ctx context.Context, level string) Refusal {
 	GinkgoHelper()
 	featureLevel, err := feature.Parse(level)
@@ -245,7 +247,7 @@ func (s *Stage) Knock(ctx context.Context, prefix, listener string) error {
 	if err != nil {
 		return err
 	}
-	defer c.Close() //nolint:errcheck // the result is known by then
+	defer c.Close() //nolint:errcheck // a failed Close does not change the result of the check
 	defer context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })()
 	_, writeErr := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 0))
 	var size [4]byte
@@ -253,7 +255,8 @@ func (s *Stage) Knock(ctx context.Context, prefix, listener string) error {
 	return errors.Join(writeErr, readErr)
 }
 
-// Reach checks that a TCP connection from the subnet with this prefix to a node's port succeeds within 2 seconds.
+// Reach opens and closes a TCP connection from the subnet with this prefix to a node's port. It returns an error if
+// that fails or takes more than 2 seconds.
 func (s *Stage) Reach(ctx context.Context, prefix, node string, port uint16) error {
 	GinkgoHelper()
 	const timeout = 2 * time.Second
@@ -267,8 +270,8 @@ func (s *Stage) Reach(ctx context.Context, prefix, node string, port uint16) err
 }
 
 // Told returns the broker addresses (host:port, without duplicates) that this broker advertises to a client of a
-// listener. It connects as user from the subnet with this prefix, and collects them from the responses to Metadata for
-// topic, DescribeCluster, and FindCoordinator for group.
+// listener. It connects as the given user from the subnet with this prefix. It collects the addresses from three
+// responses: Metadata for the topic, DescribeCluster, and FindCoordinator for the consumer group.
 func (s *Stage) Told(ctx context.Context, prefix, listener, user, topic, group string) []string {
 	GinkgoHelper()
 	c := s.Client(prefix, s.Network(prefix).Addr(0).String(), listener, user)

@@ -43,8 +43,8 @@ func (s *Stage) Unset(ctx context.Context, keys ...string) {
 	Expect(s.alterConfigs(ctx, changes)).To(Equal(Refusal{}), "delete %s", strings.Join(keys, ", "))
 }
 
-// alterConfigs sends config changes to the broker. If it accepts them, alterConfigs waits until they are applied, and
-// records them for the timeline and the live page.
+// alterConfigs sends config changes to the broker. If the broker accepts them, alterConfigs waits until they are
+// applied, and records them for the report's timeline and for the web page of `brokerlab run --ui`.
 func (s *Stage) alterConfigs(ctx context.Context, changes []labclient.Config) Refusal {
 	GinkgoHelper()
 	refusal, err := labclient.AlterConfigs(ctx, s.requestor(), &s.node.Node, changes)
@@ -61,12 +61,12 @@ func (s *Stage) alterConfigs(ctx context.Context, changes []labclient.Config) Re
 	return Refusal(refusal)
 }
 
-// EachIP is the address for [Stage.SetIPRate] that sets the default rate, which applies to each address without its
-// own.
+// EachIP is passed to [Stage.SetIPRate] in place of an address to set the default rate, which applies to each address
+// that has no rate of its own.
 const EachIP = ""
 
-// SetIPRate limits an address to rate new connections per second (the connection_creation_rate quota of an ip entity).
-// A negative rate removes the quota.
+// SetIPRate limits the number of new connections per second from an address, by setting the connection_creation_rate
+// quota of its "ip" entity. A negative rate removes the quota. SetIPRate returns once the broker enforces the change.
 func (s *Stage) SetIPRate(ctx context.Context, address string, rate float64) {
 	GinkgoHelper()
 	quota := labclient.Quota("ip", cmp.Or(address, topology.DefaultEntity), "connection_creation_rate", rate)

@@ -21,7 +21,8 @@ import (
 )
 
 // Connections returns the broker's connection list (ListClientConnections), without the stage's admin connections.
-// Apache Kafka is listed through the Java agent. Its connect times come from the kernel, and are 0 without eBPF.
+// Apache Kafka lacks that request, so its connections are read through a Java agent. Their connect times come from the
+// kernel, and are 0 without eBPF.
 func (s *Stage) Connections(ctx context.Context) []admin.ClientConnection {
 	GinkgoHelper()
 	return s.ListWhere(ctx, admin.ListFilter{})
@@ -51,7 +52,7 @@ func (s *Stage) ListWhere(ctx context.Context, f admin.ListFilter) []admin.Clien
 }
 
 // Describe returns the broker's detailed connection list (DescribeConnections), without the stage's admin connections.
-// Apache Kafka's rows have no client ID, and are not paged.
+// For Apache Kafka, the rows have no client ID and the list is not paginated.
 func (s *Stage) Describe(ctx context.Context, f admin.DescribeFilter) []admin.Connection {
 	GinkgoHelper()
 	var rows []admin.Connection
@@ -86,8 +87,8 @@ func isAdminAddress(address string) bool {
 }
 
 // Kernel returns the kernel's connection counts for the broker, along with the broker's own counts at that moment
-// (DescribeKernel). Both include the stage's admin connections. For Apache Kafka this process collects the kernel's
-// counts, and only Listed and Held of the broker's own counts are filled in.
+// (DescribeKernel). Both include the stage's admin connections. For Apache Kafka, this process collects the kernel's
+// counts, and the broker's own counts have only the fields Listed and Held.
 func (s *Stage) Kernel(ctx context.Context) *protocol.DescribeKernelResponse {
 	GinkgoHelper()
 	k, err := s.describeKernel(ctx, admin.KernelFilter{Sources: true})
@@ -203,7 +204,8 @@ func (s *Stage) OwnAddresses(ctx context.Context) []string {
 }
 
 // Metrics scrapes the broker's HTTP metrics. The keys are the series' names with their labels, exactly as the broker
-// prints them. A spec that calls it must declare [Metrics] with [Needs], or check it with [Has].
+// prints them. Apache Kafka has no such endpoint, so a spec that calls this method must declare
+// stage.Needs(stage.Metrics), or test for the feature with [Has].
 func (s *Stage) Metrics(ctx context.Context) map[string]float64 {
 	GinkgoHelper()
 	transport := &http.Transport{DialContext: s.adminSubnet.Dialer(netip.Addr{}), DisableKeepAlives: true}
@@ -241,8 +243,8 @@ func (s *Stage) Closed(ctx context.Context) map[string]int {
 		if !strings.HasPrefix(series, closedMetric+"{") || v == 0 {
 			continue
 		}
-		_, rest, _ := strings.Cut(series, `reason="`)
-		reason, _, _ := strings.Cut(rest, `"`)
+		_, afterLabel, _ := strings.Cut(series, `reason="`)
+		reason, _, _ := strings.Cut(afterLabel, `"`)
 		reasons[reason] += int(v)
 	}
 	return reasons

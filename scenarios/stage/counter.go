@@ -19,8 +19,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// Alone replaces [New] in a spec that needs no lab. When the spec ends, it checks for leaked goroutines and file
-// descriptors. If the spec failed, it also checks whether the machine was too small.
+// Alone sets up the checks of [New] for a spec that needs no lab. When the spec ends, it checks for leaked goroutines
+// and file descriptors. If the spec failed, it also checks whether the machine was too small.
 func Alone() {
 	GinkgoHelper()
 	new(diagnosis).start()
@@ -64,7 +64,7 @@ func Listen(ctx context.Context, address string) *Program {
 	return p
 }
 
-// needIPv6Loopback skips the spec unless ::1 works outside labs.
+// needIPv6Loopback skips the spec unless this process can listen on ::1.
 func needIPv6Loopback() {
 	GinkgoHelper()
 	l, err := net.ListenTCP("tcp6", &net.TCPAddr{IP: net.IPv6loopback})

@@ -18,12 +18,13 @@ import (
 // diagnosis determines whether the machine caused a spec's failure. It needs no lock, because Ginkgo runs a spec's body
 // and clean-ups one after another.
 type diagnosis struct {
-	noLab bool            // the machine could not build the lab
+	noLab bool            // true if this machine could not build the lab
 	logs  strings.Builder // logs of the lab's nodes, collected if the spec failed
 }
 
-// start watches the machine until the spec ends. Call it before other clean-ups are registered, so that it sees their
-// failures.
+// start samples the CPU load until the spec ends. If the spec failed, it then attaches a [report.Diagnosis] that says
+// whether the machine was the cause. Call start before other clean-ups are registered: they run in reverse order, so
+// the diagnosis then covers their failures too.
 func (d *diagnosis) start() {
 	watch := shortage.StartWatch()
 	DeferCleanup(func(ctx context.Context) {
@@ -46,16 +47,16 @@ func (d *diagnosis) start() {
 	})
 }
 
-// failStart fails a spec whose lab did not start. If a broker exited or hung, and the error names no fault of the
-// machine, that is an ordinary failure. Any other error makes the spec inconclusive.
+// failStart fails a spec whose lab did not start. It is an ordinary failure if a node exited or the spec ran out of
+// time, and the error points to no problem of the machine. In all other cases the spec is inconclusive.
 func (d *diagnosis) failStart(ctx context.Context, err error) {
 	GinkgoHelper()
 	advice := templab.NextStep(err)
-	// the lab's owner process returns errors only as text
+	// The lab's owner process returns errors only as text, so errors.Is cannot be used.
 	exited := strings.Contains(err.Error(), "exited before it was ready")
 	hung := ctx.Err() != nil
 	if advice == "" && (exited || hung) {
-		d.logs.WriteString(err.Error()) // the error ends with the nodes' logs
+		d.logs.WriteString(err.Error()) // the error's text includes the nodes' logs
 		Fail(err.Error())
 	}
 	d.noLab = true

@@ -36,7 +36,7 @@ const (
 // failedDir is the subdirectory of the report that holds the evidence of failed specs.
 const failedDir = "failed"
 
-// evidenceTimeout limits the time for fetching one broker's connection list and kernel counts as evidence.
+// evidenceTimeout limits how long a failed spec waits for one broker's connection list and kernel counts.
 const evidenceTimeout = 10 * time.Second
 
 // Names of the evidence files that are saved for a failed spec.
@@ -52,8 +52,9 @@ const (
 	missingFile     = "missing.txt" // errors for the files that could not be saved
 )
 
-// saveEvidence saves the state of a failed spec below the report directory. It is registered as a clean-up in several
-// places, so that it runs before any fleet is closed. Only the first call after the failure saves anything.
+// saveEvidence saves logs, connection lists and other state of a failed spec below the report directory. It does
+// nothing if the spec has not failed or [ReportVariable] is not set. It is registered as a clean-up in several places,
+// so that it runs before any fleet is closed. Only the first call after the failure saves anything.
 func (s *Stage) saveEvidence() {
 	if !CurrentSpecReport().Failed() || os.Getenv(ReportVariable) == "" {
 		return
@@ -79,8 +80,8 @@ func evidenceDirName(text, lab string) string {
 	return name + "-" + lab
 }
 
-// writeEvidence writes all available evidence files into dir. The errors for the other files are written to
-// missingFile, and also returned.
+// writeEvidence writes the evidence files into dir. If a file cannot be collected or written, it continues with the
+// others. It lists those errors in missingFile, and also returns them.
 func (s *Stage) writeEvidence(dir string) error {
 	if err := outfile.MkdirAll(dir); err != nil {
 		return fmt.Errorf("create the evidence directory: %w", err)
@@ -134,35 +135,35 @@ func (s *Stage) writeEvidence(dir string) error {
 // writeBrokerEvidence writes the evidence files of one broker. In a cluster, the file names start with the broker's
 // name.
 func (s *Stage) writeBrokerEvidence(
-	write func(name string, text []byte, err error), writeJSON func(name string, v any, err error),
+	write func(fileName string, text []byte, err error), writeJSON func(fileName string, v any, err error),
 ) {
-	name := func(file string) string { return file }
+	fileName := func(file string) string { return file }
 	if len(s.brokers) > 1 {
-		name = func(file string) string { return s.node.Name + "-" + file }
+		fileName = func(file string) string { return s.node.Name + "-" + file }
 	}
 	text, err := s.socketTable()
-	write(name(socketsFile), text, err)
+	write(fileName(socketsFile), text, err)
 	if s.admin != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), evidenceTimeout)
 		if s.kafkaObserver != nil {
 			rows, listErr := s.listAcceptedByKafka(ctx, admin.DescribeFilter{})
-			writeJSON(name(connectionsFile), rows, listErr)
+			writeJSON(fileName(connectionsFile), rows, listErr)
 		} else {
 			rows, listErr := s.admin.DescribeConnections(ctx, admin.DescribeFilter{Nodes: s.nodeFilter()})
-			writeJSON(name(connectionsFile), rows, listErr)
+			writeJSON(fileName(connectionsFile), rows, listErr)
 		}
 		kernel, kernelErr := s.describeKernel(ctx, admin.KernelFilter{Sources: true})
-		writeJSON(name(kernelFile), kernel, kernelErr)
+		writeJSON(fileName(kernelFile), kernel, kernelErr)
 		cancel()
 	}
 	text, err = os.ReadFile(s.node.LogPath())
-	write(name(logFile), text, err)
+	write(fileName(logFile), text, err)
 	text, err = withoutSecrets(filepath.Join(filepath.Dir(s.node.LogPath()), propertiesFile))
-	write(name(propertiesFile), text, err)
+	write(fileName(propertiesFile), text, err)
 }
 
-// withoutSecrets returns a properties file with its passwords, keys and JAAS entries hidden: reports are readable by
-// everyone.
+// withoutSecrets returns the content of a properties file with its passwords, keys and JAAS entries hidden, because the
+// report's files are world-readable.
 func withoutSecrets(path string) ([]byte, error) {
 	file, err := javaprops.Load(path)
 	if err != nil {

@@ -44,7 +44,7 @@ func TestCaptureRecordsPacketsAndLeavesNoFile(t *testing.T) {
 	l, err := config.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	g.Expect(err).NotTo(HaveOccurred())
 	defer l.Close()
-	port := uint16(l.Addr().(*net.TCPAddr).Port) //nolint:forcetypeassert // of a TCP listener
+	port := uint16(l.Addr().(*net.TCPAddr).Port) //nolint:forcetypeassert // a TCP listener has a *net.TCPAddr
 	var dialer net.Dialer
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
@@ -58,16 +58,16 @@ func TestCaptureRecordsPacketsAndLeavesNoFile(t *testing.T) {
 	g.Expect(err).To(MatchError(os.ErrNotExist))
 	g.Expect(binary.LittleEndian.Uint32(text)).To(BeEquivalentTo(0xa1b23c4d))
 	found := 0
-	for rest := text[24:]; len(rest) > 0; {
-		kept, whole := binary.LittleEndian.Uint32(rest[8:]), binary.LittleEndian.Uint32(rest[12:])
-		g.Expect(kept).To(And(BeNumerically("<=", snapLength), BeNumerically("<=", whole)))
-		packet := rest[16 : 16+kept]
-		const ethernet, ipv4, toPort = 14, 20, 2
-		if len(packet) >= ethernet+ipv4+toPort+2 && packet[12] == 8 && packet[13] == 0 && packet[ethernet+9] == 6 &&
-			binary.BigEndian.Uint16(packet[ethernet+ipv4+toPort:]) == port {
+	for records := text[24:]; len(records) > 0; {
+		capturedLen, originalLen := binary.LittleEndian.Uint32(records[8:]), binary.LittleEndian.Uint32(records[12:])
+		g.Expect(capturedLen).To(And(BeNumerically("<=", snapLength), BeNumerically("<=", originalLen)))
+		packet := records[16 : 16+capturedLen]
+		const ethernet, ipv4, dstPortOffset = 14, 20, 2
+		if len(packet) >= ethernet+ipv4+dstPortOffset+2 && packet[12] == 8 && packet[13] == 0 && packet[ethernet+9] == 6 &&
+			binary.BigEndian.Uint16(packet[ethernet+ipv4+dstPortOffset:]) == port {
 			found++
 		}
-		rest = rest[16+kept:]
+		records = records[16+capturedLen:]
 	}
 	g.Expect(found).To(BeNumerically(">=", 3), "SYN, ACK and FIN to port %d", port)
 	again, err := c.stop()

@@ -52,7 +52,7 @@ func TestFailedSpecSavesEvidenceAndKeepsItsLab(t *testing.T) {
 	}
 	g.Expect(spec.Lab).NotTo(BeEmpty(), "%+v", spec)
 	t.Cleanup(func() {
-		if downErr := netlab.Down(context.Background(), spec.Lab, netlab.Options{}); downErr != nil { //nolint:usetesting // a test's context has ended when it is cleaned up
+		if downErr := netlab.Down(context.Background(), spec.Lab, netlab.Options{}); downErr != nil { //nolint:usetesting // t.Context is already canceled when clean-ups run
 			t.Errorf("take down the lab that was kept: %v", downErr)
 		}
 	})

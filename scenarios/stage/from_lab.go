@@ -65,7 +65,8 @@ func (s *Stage) StartWorkers(ctx context.Context, n int) (*fleet.Workers, error)
 	}
 	DeferCleanup(func() { //nolint:contextcheck // evidence is saved after the spec's context has ended
 		s.saveWorkerRecords(w)
-		// a worker without clients has none, and a lost worker has already failed the spec
+		// The error is ignored: a worker without clients has no latencies, and a lost worker has already failed the
+		// spec.
 		latencies, _ := w.Latencies()
 		attachLatencies("clients", latencies)
 		lost := len(w.Lost()) > 0
@@ -76,7 +77,8 @@ func (s *Stage) StartWorkers(ctx context.Context, n int) (*fleet.Workers, error)
 	return w, nil
 }
 
-// saveWorkerRecords saves the evidence of a failed spec, and writes the workers' client records to its clientsFile.
+// saveWorkerRecords saves the evidence of a failed spec, and then overwrites the evidence's clientsFile with the
+// workers' client records. It does nothing if no evidence is saved.
 func (s *Stage) saveWorkerRecords(w *fleet.Workers) {
 	s.saveEvidence()
 	if s.evidenceDir == "" {
@@ -91,7 +93,8 @@ func (s *Stage) saveWorkerRecords(w *fleet.Workers) {
 	}
 }
 
-// tearDown saves the evidence of a failed spec, and removes the lab unless it is to be kept.
+// tearDown prints the logs and saves the evidence if the spec failed. Unless the lab is to be kept, it then removes the
+// lab, and fails the spec if any of the lab's resources remain.
 func (s *Stage) tearDown(ctx SpecContext) {
 	if CurrentSpecReport().Failed() {
 		s.printLogs()

@@ -36,7 +36,7 @@ func (s *Stage) Job(ctx context.Context, prefix string, c netlab.Command) *Job {
 		defer close(j.ended)
 		j.err = errors.Join(s.lab.Exec(context.WithoutCancel(ctx), subnet, c), readEnd.Close())
 	}()
-	DeferCleanup(func(ctx SpecContext) { //nolint:contextcheck // the spec's own context has ended by then
+	DeferCleanup(func(ctx SpecContext) { //nolint:contextcheck // the spec's context has ended when clean-ups run
 		j.Kill()
 		j.HangUp()
 		Eventually(j.ended).WithContext(ctx).WithTimeout(teardownTimeout).

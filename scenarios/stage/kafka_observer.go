@@ -17,11 +17,11 @@ import (
 )
 
 // kafkaObserver observes an Apache Kafka broker, which does not support brokerlab's admin requests. A [Witness] counts
-// the connections in its namespace, and kafkalist lists them.
+// the connections in the broker's network namespace, and package kafkalist lists them.
 type kafkaObserver struct {
 	witness      *Witness
-	agentLister  kafkaLister // for specs; uses the Java agent
-	socketLister kafkaLister // for the timeline; puts no load on the JVM, and no spec waits for its lock
+	agentLister  kafkaLister // serves the specs' calls, through the Java agent
+	socketLister kafkaLister // serves the timeline, without loading the JVM or blocking agentLister
 }
 
 // kafkaLister lists the connections of a node's current process. It is safe for concurrent use.
@@ -98,14 +98,15 @@ func (s *Stage) listAcceptedByKafka(ctx context.Context, f admin.DescribeFilter)
 	return conns, err
 }
 
-// describeKafkaConnections returns the connections that Kafka's network threads serve, which are those that KIP-1329
-// lists.
+// describeKafkaConnections returns the connections that match f and that one of Kafka's network threads serves.
+// KIP-1329 would list the same connections.
 func (s *Stage) describeKafkaConnections(ctx context.Context, f admin.DescribeFilter) ([]admin.Connection, error) {
 	rows, err := s.listAcceptedByKafka(ctx, f)
 	return slices.DeleteFunc(rows, func(r admin.Connection) bool { return r.State == kafkalist.StateNoChannel }), err
 }
 
-// listKafkaConnections is [Stage.describeKafkaConnections] with the filters and fields of KIP-1329.
+// listKafkaConnections is like [Stage.describeKafkaConnections], but takes the filter and returns the fields of
+// ListClientConnections (KIP-1329).
 func (s *Stage) listKafkaConnections(ctx context.Context, f admin.ListFilter) ([]admin.ClientConnection, error) {
 	described, err := s.describeKafkaConnections(ctx, admin.DescribeFilter{
 		Principal: f.Principal, Address: f.ClientAddress, Listener: f.Listener,
@@ -132,10 +133,10 @@ func (s *Stage) lookupPID(ctx context.Context) (int, error) {
 	return status.PID, nil
 }
 
-// describeKafkaKernel builds for Apache Kafka the DescribeKernel response that a brokerlab broker would send. Of the
-// broker's own counts, only Listed and Held are filled in.
+// describeKafkaKernel builds for Apache Kafka the DescribeKernel response that a brokerlab broker would send. The
+// broker's own counts have only the fields Listed and Held.
 func (s *Stage) describeKafkaKernel(ctx context.Context) (*protocol.DescribeKernelResponse, error) {
-	r, err := s.kafkaObserver.witness.tryReport(ctx)
+	kernelReport, err := s.kafkaObserver.witness.tryReport(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -143,11 +144,11 @@ func (s *Stage) describeKafkaKernel(ctx context.Context) (*protocol.DescribeKern
 	if err != nil {
 		return nil, err
 	}
-	resp := r.Message()
-	byPort := resp.Ports
+	resp := kernelReport.Message()
+	watchedPorts := resp.Ports
 	resp.Ports = nil
 	for _, l := range s.node.Listeners {
-		if port := findPort(byPort, int32(l.Port)); port != nil {
+		if port := findPort(watchedPorts, int32(l.Port)); port != nil {
 			port.ListenerName, port.Broker = l.Name, countBrokerConnections(port.Port, rows)
 			resp.Ports = append(resp.Ports, *port)
 		}

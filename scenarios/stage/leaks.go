@@ -42,11 +42,11 @@ func (b leakBaseline) expectNoLeaks() {
 // countDescriptors returns the number of this process's open file descriptors, or -1 if there is no /proc.
 func countDescriptors() int {
 	names, _ := os.ReadDir("/proc/self/fd") // without /proc, the count is -1 both before and after the spec
-	return len(names) - 1                   // not the descriptor that read the directory
+	return len(names) - 1                   // exclude the descriptor that read the directory
 }
 
-// goroutineStacks returns the stacks of the goroutines that run code of brokerlab, franz-go or cilium/ebpf. The keys
-// are the stacks' "goroutine N" headers.
+// goroutineStacks returns the stacks of the goroutines that run code of brokerlab, franz-go or cilium/ebpf, except for
+// those of Ginkgo, the runner and the web UI. The keys are the stacks' "goroutine N" headers.
 func goroutineStacks() map[string]string {
 	buf := make([]byte, 1<<20)
 	for {
@@ -60,7 +60,7 @@ func goroutineStacks() map[string]string {
 	for stack := range strings.SplitSeq(string(buf), "\n\n") {
 		if strings.Contains(stack, "/ginkgo/v2") || strings.Contains(stack, "scenarios/runner.") ||
 			strings.Contains(stack, "webui/labrun.") {
-			continue // the spec itself, the runner and the live page
+			continue // these goroutines run or display the spec, so they are not leaks
 		}
 		for _, path := range []string{"brokerlab/brokerlab/", "twmb/franz-go/", "cilium/ebpf"} {
 			if strings.Contains(stack, path) {

@@ -13,24 +13,24 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// describeLockHolder returns the PID and command of the process that has locked a file. It reads them from /proc, so
-// the other process may be any release of brokerlab.
+// describeLockHolder returns the PID and command of the process that has locked a file, or a text saying that the
+// process is not visible. It reads them from /proc, so it needs no cooperation from that process.
 func describeLockHolder(lock *os.File) string {
 	const unknown = "its process is not visible from here"
-	var file unix.Stat_t
+	var lockStat unix.Stat_t
 	locks, err := os.ReadFile("/proc/locks")
-	if err != nil || unix.Fstat(int(lock.Fd()), &file) != nil {
+	if err != nil || unix.Fstat(int(lock.Fd()), &lockStat) != nil {
 		return unknown
 	}
 	// On some file systems the device in /proc/locks differs from the one that stat returns. So this matches only the
 	// inode, and then checks that the process has the file open.
-	entry := regexp.MustCompile(fmt.Sprintf(`(?m)^\d+: FLOCK +ADVISORY +WRITE +(\d+) +\w+:\w+:%d `, file.Ino))
+	entry := regexp.MustCompile(fmt.Sprintf(`(?m)^\d+: FLOCK +ADVISORY +WRITE +(\d+) +\w+:\w+:%d `, lockStat.Ino))
 	for _, match := range entry.FindAllStringSubmatch(string(locks), -1) {
 		pid := match[1]
-		descriptors, _ := filepath.Glob("/proc/" + pid + "/fd/*") // the pattern is valid
+		descriptors, _ := filepath.Glob("/proc/" + pid + "/fd/*") // Glob fails only for a malformed pattern
 		hasFile := slices.ContainsFunc(descriptors, func(path string) bool {
-			var other unix.Stat_t
-			return unix.Stat(path, &other) == nil && other.Dev == file.Dev && other.Ino == file.Ino
+			var opened unix.Stat_t
+			return unix.Stat(path, &opened) == nil && opened.Dev == lockStat.Dev && opened.Ino == lockStat.Ino
 		})
 		if args, err := os.ReadFile("/proc/" + pid + "/cmdline"); err == nil && hasFile { //nolint:gosec // pid has only digits
 			return fmt.Sprintf("PID %s (%s)",
@@ -40,19 +40,20 @@ func describeLockHolder(lock *os.File) string {
 	return unknown
 }
 
-// commandWithoutFlags returns a command's name, its words before the first flag, and its scenario files. The value of a
-// flag, such as --set, may be a secret.
+// commandWithoutFlags shortens a command line for display. It keeps the program's name, the plain words before the
+// first flag, and the names of YAML files. It replaces all other arguments with "…", because the value of a flag such
+// as --set may be a secret.
 func commandWithoutFlags(args []string) string {
 	const maxLength = 60
-	word, scenario := regexp.MustCompile(`^[\pL\pN_./][\pL\pN_./-]*$`), regexp.MustCompile(`\.ya?ml$`)
+	plainWord, scenarioFile := regexp.MustCompile(`^[\pL\pN_./][\pL\pN_./-]*$`), regexp.MustCompile(`\.ya?ml$`)
 	var shown []string
-	leading := true
+	beforeFlags := true
 	for i, arg := range args {
 		if i == 0 {
 			arg = filepath.Base(arg)
 		}
-		isWord := word.MatchString(arg)
-		if leading = leading && isWord; leading || isWord && scenario.MatchString(arg) {
+		isWord := plainWord.MatchString(arg)
+		if beforeFlags = beforeFlags && isWord; beforeFlags || isWord && scenarioFile.MatchString(arg) {
 			shown = append(shown, filepath.Base(arg))
 		} else {
 			shown = append(shown, "…")

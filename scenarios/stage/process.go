@@ -27,8 +27,9 @@ func (s *Stage) pid(ctx context.Context) int {
 	return pid
 }
 
-// Freeze suspends the broker's process with SIGSTOP until thaw is called or the spec ends. Meanwhile the broker accepts
-// no connections and sends no responses.
+// Freeze suspends the broker's process with SIGSTOP until the returned function is called or the spec ends. Meanwhile
+// the broker accepts no connections and sends no responses, although the kernel still completes TCP handshakes while
+// the accept queue has room.
 func (s *Stage) Freeze(ctx context.Context) (thaw func()) {
 	GinkgoHelper()
 	pid := s.pid(ctx)
@@ -44,7 +45,8 @@ func (s *Stage) Freeze(ctx context.Context) (thaw func()) {
 	return thaw
 }
 
-// unstoppedThreadStates returns the state of each thread of a process that is not stopped by a signal.
+// unstoppedThreadStates returns the states, such as "R" or "S", of those threads of a process that a signal has not
+// stopped.
 func unstoppedThreadStates(pid int) []string {
 	GinkgoHelper()
 	var states []string

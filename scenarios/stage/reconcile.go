@@ -27,12 +27,13 @@ func (s *Stage) Reconcile(ctx context.Context) []reconcile.Result {
 	i := slices.IndexFunc(brokers, func(b reconcile.Broker) bool { return len(s.brokers) == 1 || b.Node == s.id })
 	Expect(i).To(BeNumerically(">=", 0), "%s did not respond: %v", s.node.Name, err)
 	if len(brokers[i].Listeners) == 0 {
-		s.KernelExact(ctx) // notes in the report that nothing was compared
+		s.KernelExact(ctx) // called for its side effect: it notes in the report that nothing was compared
 	}
 	return brokers[i].Listeners
 }
 
-// reconcileKafka compares the agent's list with the kernel's count, twice if a difference is unexplained.
+// reconcileKafka implements [Stage.Reconcile] for Apache Kafka. If a difference is unexplained, it compares again, and
+// keeps only the differences that appear both times.
 func (s *Stage) reconcileKafka(ctx context.Context) []reconcile.Result {
 	GinkgoHelper()
 	first := s.compareKafka(ctx)
@@ -47,22 +48,23 @@ func (s *Stage) reconcileKafka(ctx context.Context) []reconcile.Result {
 	return second
 }
 
-// compareKafka compares the agent's list with the kernel's counts once. It reads the counts before and after the list,
-// to know how many connections opened or closed meanwhile.
+// compareKafka compares Apache Kafka's connection list with the kernel's counts once, for each listener. It reads the
+// counts before and after the list, to know how many connections opened or closed meanwhile. It returns nil if kernel
+// accounting is off.
 func (s *Stage) compareKafka(ctx context.Context) []reconcile.Result {
 	GinkgoHelper()
-	k := s.Kernel(ctx)
-	if k.Mode == broker.KernelModeOff {
-		s.KernelExact(ctx) // notes in the report that nothing was compared
+	earlier := s.Kernel(ctx)
+	if earlier.Mode == broker.KernelModeOff {
+		s.KernelExact(ctx) // called for its side effect: it notes in the report that nothing was compared
 		return nil
 	}
-	counted, err := s.kafkaObserver.witness.tryReport(ctx)
+	laterReport, err := s.kafkaObserver.witness.tryReport(ctx)
 	Expect(err).NotTo(HaveOccurred())
-	later := counted.Message().Ports
-	results := make([]reconcile.Result, len(k.Ports))
-	for i := range k.Ports {
-		before := &k.Ports[i]
-		after := findPort(later, before.Port)
+	laterPorts := laterReport.Message().Ports
+	results := make([]reconcile.Result, len(earlier.Ports))
+	for i := range earlier.Ports {
+		before := &earlier.Ports[i]
+		after := findPort(laterPorts, before.Port)
 		Expect(after).NotTo(BeNil(), "the kernel no longer counts listener %s", before.ListenerName)
 		results[i] = reconcile.Compare(&reconcile.Counts{
 			Listener: before.ListenerName, Port: uint16(before.Port), Kernel: after.Gauge.Established,
@@ -73,7 +75,7 @@ func (s *Stage) compareKafka(ctx context.Context) []reconcile.Result {
 				Closing:     after.Closing,
 			},
 			Changed:    int64(after.Gauge.Opened - before.Gauge.Opened + after.Gauge.Closed - before.Gauge.Closed),
-			LowerBound: k.Exactness == broker.KernelLowerBound,
+			LowerBound: earlier.Exactness == broker.KernelLowerBound,
 		})
 	}
 	return results

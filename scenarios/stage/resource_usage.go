@@ -24,8 +24,8 @@ func (s *Stage) CPU(ctx context.Context) time.Duration {
 	return spent
 }
 
-// Overflows returns two TcpExt counters of the broker's network namespace. overflows (ListenOverflows) counts
-// connections that were dropped because an accept queue was full. drops (ListenDrops) counts those that a listener
+// Overflows returns two TcpExt counters of the broker's network namespace. The first, ListenOverflows, counts
+// connections that were dropped because an accept queue was full. The second, ListenDrops, counts those that a listener
 // dropped for that or any other reason.
 func (s *Stage) Overflows(context.Context) (overflows, drops int64) {
 	GinkgoHelper()
@@ -99,7 +99,7 @@ func (s *Stage) Memory(ctx context.Context) Memory {
 // ResetPeak resets the broker's peak memory to its current resident memory, and returns that in bytes.
 func (s *Stage) ResetPeak(ctx context.Context) int64 {
 	GinkgoHelper()
-	const resetPeak = "5" // see clear_refs in proc(5)
+	const resetPeak = "5" // writing 5 to clear_refs resets VmHWM; see proc(5)
 	Expect(os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", s.pid(ctx)), []byte(resetPeak), 0)).To(Succeed())
 	return s.Memory(ctx).Resident
 }

@@ -48,14 +48,15 @@ func parseWait(text string) (time.Duration, error) {
 	return 0, fmt.Errorf("invalid value %.100q: want forever, no, or a duration such as 5m", text)
 }
 
-// Prepare readies this machine for a run. It takes the run lock ([TakeTurn]) and removes the labs that killed runs left
-// behind ([Sweep]). It removes nothing if it runs alongside another run, and does nothing without the privileges for
-// labs.
+// Prepare readies this machine for a run. It takes the run lock ([TakeTurn]), and removes the labs that killed runs
+// left behind ([Sweep]). It skips that removal if it goes ahead without the lock, and does nothing without the
+// privileges for labs.
 //
-// release removes the labs that this process's specs left behind, except kept ones, and releases the lock.
+// The returned function removes the labs that this process's specs left behind, except kept ones, and releases the
+// lock.
 func Prepare(ctx context.Context, waiting func()) (release func() error, err error) {
 	if netlab.Privileges() != nil {
-		return func() error { return nil }, nil //nolint:nilerr // each spec reports why it is skipped
+		return func() error { return nil }, nil //nolint:nilerr // not an error: each spec is skipped, and reports the reason
 	}
 	unlock, locked, err := acquireRunLock(ctx, waiting)
 	if err != nil {
@@ -67,7 +68,7 @@ func Prepare(ctx context.Context, waiting func()) (release func() error, err err
 		}
 	}
 	return func() error {
-		// A lab can be left over because a second interrupt ends a spec without its clean-up.
+		// A lab can be left over, because a second Ctrl-C makes Ginkgo skip the spec's clean-ups.
 		err := specLabs.Remove(context.WithoutCancel(ctx), func(pid int) bool { return pid == os.Getpid() })
 		return errors.Join(err, unlock())
 	}, nil
@@ -84,8 +85,8 @@ func Sweep(ctx context.Context) error { return specLabs.Remove(ctx, templab.Exit
 // function that releases it. Without the lock, the suites that `go test ./...` starts in parallel would disturb each
 // other's measurements.
 //
-// While it waits, TakeTurn prints the other process and the time waited to standard error. waiting, unless nil, is
-// called once when the wait begins. [WaitVariable] limits or skips the wait.
+// While it waits, TakeTurn prints the other process and the time waited to standard error. If the waiting callback is
+// not nil, it is called once when the wait begins. [WaitVariable] limits or skips the wait.
 func TakeTurn(ctx context.Context, waiting func()) (release func() error, err error) {
 	release, _, err = acquireRunLock(ctx, waiting)
 	return release, err
@@ -120,8 +121,8 @@ func acquireRunLock(ctx context.Context, waiting func()) (release func() error, 
 	return f.Close, locked, nil
 }
 
-// openLock opens the file that runs lock. A run in a user namespace locks the temporary directory itself, and so leaves
-// no file behind.
+// openLock opens the file on which the run lock is taken. In a user namespace it opens the temporary directory itself,
+// so that no file is left behind.
 func openLock() (*os.File, error) {
 	if rootless.Inside() {
 		return os.Open(os.TempDir())
@@ -138,26 +139,27 @@ func tryLock(f *os.File) (locked bool, err error) {
 	return err == nil, nil
 }
 
-// awaitLock waits for the lock, and shows the wait on standard error and on the page of the run.
+// awaitLock polls for the lock on f until it gets it, the time limit passes or ctx ends. It shows the wait on standard
+// error and on the web page of `brokerlab run --ui`.
 func awaitLock(ctx context.Context, f *os.File, limit time.Duration, waiting func()) error {
 	defer labfeed.SetWaiting("")
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
-	began, other := time.Now(), describeLockHolder(f)
-	fmt.Fprintf(os.Stderr, "waiting for another run on this machine to finish: %s\n", other)
+	start, holder := time.Now(), describeLockHolder(f)
+	fmt.Fprintf(os.Stderr, "waiting for another run on this machine to finish: %s\n", holder)
 	if waiting != nil {
 		waiting()
 	}
-	shown, printed := time.Duration(-1), time.Duration(0)
-	for time.Since(began) < limit {
-		if waited := time.Since(began).Truncate(time.Second); waited > shown {
-			shown, other = waited, describeLockHolder(f) // a third run may have got the lock
+	lastShown, lastPrinted := time.Duration(-1), time.Duration(0)
+	for time.Since(start) < limit {
+		if waited := time.Since(start).Truncate(time.Second); waited > lastShown {
+			lastShown, holder = waited, describeLockHolder(f) // another waiting run may have taken the lock meanwhile
 			labfeed.SetWaiting(fmt.Sprintf("Waiting for another run on this machine to finish: %s. Waited %v.",
-				other, waited))
+				holder, waited))
 		}
-		if shown >= printed+reminderInterval {
-			printed = shown
-			fmt.Fprintf(os.Stderr, "still waiting after %v: %s\n", shown, other)
+		if lastShown >= lastPrinted+reminderInterval {
+			lastPrinted = lastShown
+			fmt.Fprintf(os.Stderr, "still waiting after %v: %s\n", lastShown, holder)
 		}
 		select {
 		case <-tick.C:
@@ -166,11 +168,11 @@ func awaitLock(ctx context.Context, f *os.File, limit time.Duration, waiting fun
 		}
 		locked, err := tryLock(f)
 		if locked {
-			fmt.Fprintf(os.Stderr, "starting after a wait of %v\n", time.Since(began).Round(time.Second))
+			fmt.Fprintf(os.Stderr, "starting after a wait of %v\n", time.Since(start).Round(time.Second))
 		}
 		if locked || err != nil {
 			return err
 		}
 	}
-	return fmt.Errorf("another run on this machine did not finish within %v: %s", limit, other)
+	return fmt.Errorf("another run on this machine did not finish within %v: %s", limit, holder)
 }

@@ -37,12 +37,13 @@ func (s *Stage) startSampling() {
 	})
 	interval, source := sampleInterval, "connection table"
 	if s.kafkaObserver != nil {
-		source, interval = "file descriptors of the process", 3*sampleInterval // descriptors take longer to read
+		source, interval = "file descriptors of the process", 3*sampleInterval // listing Kafka's descriptors is slower
 	}
 	clients := report.Series{Name: "clients", Source: "client records"}
 	ctx, stop := context.WithCancel(context.Background())
 	var sampling sync.WaitGroup
-	// The clients have their own goroutine, because a request to a broker that is down takes long to fail.
+	// The clients are sampled in their own goroutine, because a request to a broker that is down takes long to fail and
+	// would delay their samples.
 	sampling.Go(func() {
 		repeat(ctx, interval, func() {
 			p := report.Point{
@@ -72,8 +73,8 @@ func (s *Stage) startSampling() {
 	})
 }
 
-// repeat calls do once per interval until ctx ends.
-func repeat(ctx context.Context, interval time.Duration, do func()) {
+// repeat calls task once per interval until ctx ends.
+func repeat(ctx context.Context, interval time.Duration, task func()) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
@@ -81,7 +82,7 @@ func repeat(ctx context.Context, interval time.Duration, do func()) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			do()
+			task()
 		}
 	}
 }
@@ -106,8 +107,9 @@ func (s *Stage) stepMarkers(spec SpecReport) []report.Step {
 	return append(steps, report.Step{Name: "the spec failed", At: at, Failed: true})
 }
 
-// readBrokers returns the counts of each running broker, and a label for the source of the kernel's counts. It returns
-// nothing if a running broker does not respond.
+// readBrokers returns the counts of each running broker, and a label with the mode and exactness of the kernel's
+// counts. It also records in the timeline which brokers are stopped. It returns nothing if a running broker does not
+// respond.
 func (s *Stage) readBrokers(ctx context.Context) (brokers []*observe.Broker, kernelSource string) {
 	for _, b := range s.brokers {
 		r, err := b.readCounts(ctx)
@@ -127,7 +129,9 @@ func (s *Stage) readBrokers(ctx context.Context) (brokers []*observe.Broker, ker
 	return brokers, kernelSource
 }
 
-// readCounts returns the broker's and the kernel's counts. It does not use Kafka's agent.
+// readCounts returns the broker's and the kernel's counts for the timeline, or errNoResponse while the broker is
+// frozen. For Apache Kafka it lists the process's sockets, without the Java agent. For brokerlab's broker it also
+// passes the counts to the web UI.
 func (s *Stage) readCounts(ctx context.Context) (*observe.Reading, error) {
 	switch {
 	case s.frozen.Load():

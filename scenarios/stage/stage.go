@@ -100,7 +100,7 @@ type sharedState struct {
 	capture     *capture // nil unless packets are captured
 
 	timeline   *conntimeline.Recorder
-	workerSets atomic.Int32 // open sets of workers, whose clients the timeline cannot count
+	workerSets atomic.Int32 // number of open worker sets; while positive, the client count is unknown
 
 	diagnosis diagnosis
 
@@ -129,7 +129,7 @@ func New(ctx SpecContext, options ...Option) *Stage {
 	baseline := newLeakBaseline()
 	DeferCleanup(func() {
 		if s.labKept {
-			return // the lab's owner process keeps running
+			return // a kept lab is still running, so leaks are not checked
 		}
 		baseline.expectNoLeaks()
 	})
@@ -190,7 +190,8 @@ func (s *settings) labFile(name string, nodes map[string]topology.FileNode) *top
 	return f
 }
 
-// startLab builds the lab, registers its removal, and looks up its brokers and subnets.
+// startLab builds the lab, registers its removal, and looks up its brokers and subnets. It skips the spec if a client
+// subnet needs IPv6 and this machine lacks it.
 func (s *Stage) startLab(ctx context.Context, setup *settings) {
 	GinkgoHelper()
 	binary, err := Binary(ctx)
@@ -209,7 +210,8 @@ func (s *Stage) startLab(ctx context.Context, setup *settings) {
 	DeferCleanup(s.tearDown, NodeTimeout(teardownTimeout))
 	s.announceLab()
 	for _, skipped := range s.lab.Skipped() {
-		if _, isNode := nodes[skipped.Name]; !isNode { // every node has an IPv6 address, but only IPv6 subnets need it
+		// only a skipped subnet matters; a node works without its IPv6 address
+		if _, isNode := nodes[skipped.Name]; !isNode {
 			skip(report.LackKernel, "the spec has IPv6 clients: "+skipped.Why)
 		}
 	}
@@ -273,7 +275,8 @@ func (s *Stage) connectAdmin(ctx context.Context) {
 	s.admin, s.kadm = admin.New(s.client), kadm.NewClient(s.client)
 	for _, b := range s.brokers {
 		Eventually(b.Ping).WithContext(ctx).WithTimeout(30 * time.Second).Should(Succeed())
-		// This request opens the connection to the broker's advertised address too, before the spec counts connections.
+		// The result is not needed. The request makes the client connect to the broker's advertised address now, so
+		// that this connection does not appear later while the spec is counting.
 		b.hasConfigs(ctx, nil)
 	}
 }

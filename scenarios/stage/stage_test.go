@@ -43,12 +43,12 @@ func TestLeakedGoroutinesAndDescriptorsAreDetected(t *testing.T) {
 	f, err := fleet.New(0)
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(countDescriptors()).To(BeNumerically(">", before.descriptors))
-	g.Eventually(func() map[string]string { // a goroutine's stack shows its package only once it has started
-		left := goroutineStacks()
+	g.Eventually(func() map[string]string { // poll, because a new goroutine's stack shows its package only once it runs
+		leaked := goroutineStacks()
 		for id := range before.goroutines {
-			delete(left, id)
+			delete(leaked, id)
 		}
-		return left
+		return leaked
 	}, time.Minute, time.Millisecond).ShouldNot(BeEmpty())
 	g.Expect(f.Close()).To(Succeed())
 	g.Expect(countDescriptors()).To(Equal(before.descriptors))

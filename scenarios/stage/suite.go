@@ -18,7 +18,8 @@ import (
 // unless [LongVariable] is set. `brokerlab run` runs them unless its label filter excludes them.
 const Long = "long"
 
-// Demo is the label of the specs that `make demo` runs. The summary of a run shows the first three figures of each.
+// Demo is the label of the specs that `make demo` runs. Such a spec should attach its most important figures first,
+// because the summary of a run shows only the first few.
 const Demo = "demo"
 
 // LongVariable is the environment variable that, if not empty, makes `go test` also run the specs labelled [Long].
@@ -39,14 +40,16 @@ type Tester interface {
 	Fatalf(format string, args ...any)
 }
 
-// RunSuite runs the specs of a test binary. Call it from the suite's Test function. It waits for other runs on this
-// machine ([Prepare]) and builds brokerlab first, so that neither counts against a spec's timeout. If [ReportVariable]
-// names a directory, it writes the report there.
+// RunSuite runs the specs of a test binary. Call it from the suite's Test function. If this process may run labs, it
+// first waits for other runs on this machine ([Prepare]) and builds brokerlab, so that neither counts against a spec's
+// timeout. If [ReportVariable] names a directory, it writes the report there. Each spec's result is also reported as a
+// subtest.
 func RunSuite(t Tester, name string) {
 	t.Helper()
 	target, err := ParseTarget(os.Getenv(TargetVariable))
 	if err == nil && target.Home != "" {
-		err = os.Setenv(TargetVariable, target.String()) // so that an archive is not read again for each spec
+		// store the unpacked directory, so that specs do not read an archive again
+		err = os.Setenv(TargetVariable, target.String())
 	}
 	if err != nil {
 		t.Fatalf("%s: %v", TargetVariable, err)
@@ -87,7 +90,8 @@ func reportAsSubtests(t Tester, specs []report.Spec) {
 	}
 	for i := range specs {
 		s := &specs[i]
-		parent.Run(strings.ReplaceAll(s.Name, "/", "_"), func(t *testing.T) { // a slash would begin another level
+		// go test treats a slash as a subtest separator
+		parent.Run(strings.ReplaceAll(s.Name, "/", "_"), func(t *testing.T) {
 			switch s.State {
 			case report.Failed:
 				t.Errorf("failed at %s; the message is in the suite's output", s.Location)

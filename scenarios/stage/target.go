@@ -70,7 +70,7 @@ func isPath(text string) bool {
 		return true
 	}
 	_, parseErr := kafkahome.ParseVersion(text)
-	_, statErr := os.Stat(text) //nolint:gosec // the user names the release
+	_, statErr := os.Stat(text) //nolint:gosec // the user chooses this path on purpose
 	return parseErr != nil && statErr == nil
 }
 
@@ -185,7 +185,7 @@ func (p Product) Command(ctx context.Context, properties string) (*exec.Cmd, err
 		if err := kafkahome.WriteLogging(dir); err != nil {
 			return nil, err
 		}
-		// or the JVM leaves /tmp/hsperfdata_USER
+		// Without PerfDisableSharedMem, the JVM leaves /tmp/hsperfdata_USER behind.
 		options := []string{home.LoggingOption(dir), "-XX:+PerfDisableSharedMem"}
 		args = home.JavaWith(append(options, kafkahome.Options(os.Getenv)...), kafkahome.Server, properties)
 	} else {
@@ -203,7 +203,7 @@ type Ability string
 
 // The features that a product may lack.
 const (
-	// requests that list connections (KIP-1329); [Stage.Connections] does not need them
+	// Listing is the support for requests that list connections (KIP-1329). [Stage.Connections] works without it.
 	Listing    Ability = "listing"
 	ConfigPush Ability = "config-push" // configuration push by clients (KIP-1324)
 	MaxSSL     Ability = "max-ssl"     // max.ssl.connections (KIP-1015)
@@ -243,7 +243,7 @@ func Needs(needs ...Ability) Labels {
 func Has(need Ability) bool { return Target().missingFeature(need) == "" }
 
 // Checks is like [Has], for a part of a spec that is omitted without the feature. If it returns false, the report lists
-// part as not checked.
+// that part as not checked, under the description in the part parameter.
 func Checks(part string, need Ability) bool {
 	reason := Target().Lacks(Needs(need))
 	if reason != "" {

@@ -21,7 +21,7 @@ import (
 // starts are included.
 type Witness struct {
 	netnsPath string // path of the broker's network namespace
-	dir       string // the lab's directory, which is removed even if this process is killed
+	dir       string // holds the Unix socket; it is the lab's directory, so it is removed with the lab
 	ports     []uint16
 
 	mu         sync.Mutex // guards the fields below
@@ -78,10 +78,10 @@ func (w *Witness) start(ctx context.Context) {
 	}
 	ns, err := os.Open(w.netnsPath)
 	Expect(err).NotTo(HaveOccurred())
-	w.client, err = kernelsource.Dial(socket, ns) //nolint:contextcheck // it has its own timeout
+	w.client, err = kernelsource.Dial(socket, ns) //nolint:contextcheck // Dial has its own timeout
 	Expect(ns.Close()).To(Succeed())
 	Expect(err).NotTo(HaveOccurred())
-	Expect(w.client.Watch(w.ports)).To(Succeed()) //nolint:contextcheck // it has its own timeout
+	Expect(w.client.Watch(w.ports)).To(Succeed()) //nolint:contextcheck // Watch has its own timeout
 }
 
 // Again restarts the counting. The counts and high-water marks start over from the connections that exist now.

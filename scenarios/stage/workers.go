@@ -19,8 +19,8 @@ import (
 )
 
 // Environment variables that make [Stage.Workers] use distributed workers instead of starting its own processes.
-// WorkersVariable names the Kafka topic at which the workers wait, as TOPIC@HOST:PORT[,HOST:PORT].
-// WorkersConfigVariable is the path of a client.properties for that cluster.
+// WorkersVariable names the Kafka topic through which the workers get their assignments, as
+// TOPIC@HOST:PORT[,HOST:PORT]. WorkersConfigVariable is the path of a client.properties for that cluster.
 const (
 	WorkersVariable       = "BROKERLAB_WORKERS"
 	WorkersConfigVariable = "BROKERLAB_WORKERS_CONFIG"
@@ -116,7 +116,7 @@ func crewOptions(address, config string) (crew.Options, error) {
 
 // openDistributedWorkers assigns the plans to the workers that wait at address.
 func openDistributedWorkers(ctx context.Context, address string, plans []fleet.Plan) (*fleet.Workers, error) {
-	const timeout = time.Minute // for workers to appear and take their assignments
+	const timeout = time.Minute // how long workers may take to appear and accept their assignments
 	o, err := crewOptions(address, os.Getenv(WorkersConfigVariable))
 	if err != nil {
 		return nil, err
@@ -127,13 +127,13 @@ func openDistributedWorkers(ctx context.Context, address string, plans []fleet.P
 	if err != nil {
 		return nil, fmt.Errorf("workers at %s: %w", address, err)
 	}
-	DeferCleanup(c.Close) // runs after the caller's clean-up has closed w
+	DeferCleanup(c.Close) // clean-ups run in reverse order, so the caller closes the workers first
 	w, _, err := c.Give(waitCtx, len(plans))
 	if err != nil {
 		return nil, fmt.Errorf("workers at %s: %w", address, err)
 	}
 	if err := w.Add(ctx, plans, nil); err != nil {
-		return nil, errors.Join(err, w.Close()) //nolint:contextcheck // it has its own timeout
+		return nil, errors.Join(err, w.Close()) //nolint:contextcheck // Close has its own timeout
 	}
 	return w, nil
 }
