@@ -38,9 +38,10 @@ func timeTicks(end time.Duration) []tick {
 // maxIntervals intervals. It prefers the steps of a clock, such as 15 s or 30 min. Very short and very long axes use 1,
 // 2, 5, 10 … milliseconds or hours.
 func timeStep(end time.Duration) time.Duration {
+	needsFractions := end <= time.Second*maxIntervals/2 // whole seconds would give too few ticks
 	for _, unit := range []time.Duration{time.Second, time.Minute} {
 		for _, n := range []int{1, 2, 5, 10, 15, 30} {
-			if step := time.Duration(n) * unit; end > time.Second*maxIntervals/2 && end <= maxIntervals*step {
+			if step := time.Duration(n) * unit; !needsFractions && end <= maxIntervals*step {
 				return step
 			}
 		}

@@ -96,7 +96,9 @@ func plotChart(p Plot) (template.HTML, error) {
 	c.formatSpan = func(from, to time.Duration) string {
 		return formatRange(p.Labels[from/labelWidth], p.Labels[to/labelWidth])
 	}
-	for i := 0; i < len(p.Labels); i += (len(p.Labels) + maxIntervals - 2) / (maxIntervals - 1) {
+	const maxTicks = maxIntervals - 1
+	labelsPerTick := (len(p.Labels) + maxTicks - 1) / maxTicks // rounded up
+	for i := 0; i < len(p.Labels); i += labelsPerTick {
 		c.Ticks = append(c.Ticks, tick{c.x(position(i)), p.Labels[i]})
 	}
 	if len(p.At) == len(p.Labels) {
@@ -106,10 +108,11 @@ func plotChart(p Plot) (template.HTML, error) {
 	for _, line := range p.Lines {
 		s := Series{Name: line.Name, Role: line.Role}
 		for i := range p.Labels {
-			if s.Points = append(s.Points, Point{At: position(i), Unknown: true}); i < len(line.Values) &&
-				line.Values[i] != nil {
-				s.Points[i] = Point{At: position(i), Value: *line.Values[i]}
+			point := Point{At: position(i), Unknown: true}
+			if i < len(line.Values) && line.Values[i] != nil {
+				point = Point{At: position(i), Value: *line.Values[i]}
 			}
+			s.Points = append(s.Points, point)
 		}
 		c.Series = append(c.Series, s)
 	}
@@ -193,7 +196,7 @@ func (c *chart) splitIntoPanels() {
 	for _, l := range c.Limits {
 		if indexOfScope(l.Scope) < 0 &&
 			slices.ContainsFunc(c.Series, func(s Series) bool { return s.Scope == l.Scope }) {
-			l.LegendOnly = true
+			l.LegendOnly = true // the series of its scope were omitted above
 		}
 		p := c.Panels[max(indexOfScope(l.Scope), 0)]
 		p.limits = append(p.limits, l)
@@ -247,7 +250,8 @@ func (c *chart) badges(minDistance float64) []label {
 		case n > 0 && m.X-labels[n-1].At < minDistance:
 			labels[n-1].Text = fmt.Sprintf("%d–%d", firstNumber, m.Number)
 		default:
-			firstNumber, labels = m.Number, append(labels, label{At: m.X, Text: strconv.Itoa(m.Number)})
+			firstNumber = m.Number
+			labels = append(labels, label{At: m.X, Text: strconv.Itoa(m.Number)})
 		}
 	}
 	return labels

@@ -172,7 +172,8 @@ func (p *panel) addLimits() {
 		}
 		var values []string
 		for _, l := range changes {
-			switch values = append(values, formatValue(l.Value)); {
+			values = append(values, formatValue(l.Value))
+			switch {
 			case l.LegendOnly:
 				limitLine.Note = strings.TrimPrefix(l.Scope+"; not drawn", "; ")
 			case l.Value > p.top:
@@ -236,8 +237,10 @@ func (p *panel) addReadings() {
 		if i+1 < len(p.Readings) {
 			right = p.chart.x((r.to + p.Readings[i+1].from) / 2)
 		}
-		r.Middle, r.Width, r.Text, left = percent(left+right, 200), percent(right-left, 100), p.chart.formatSpan(r.from,
-			r.to)+r.Text, right
+		r.Middle = percent(left+right, 200) // the mean of both edges, rounded
+		r.Width = percent(right-left, 100)
+		r.Text = p.chart.formatSpan(r.from, r.to) + r.Text
+		left = right
 	}
 }
 

@@ -126,7 +126,8 @@ func (v *gridView) summarize() {
 	v.Principals = slices.Concat(urgentPrincipals, otherPrincipals)
 	precedingCells := 0
 	for i, p := range v.Principals {
-		p.Open = precedingCells < maxOpenCells && (i < len(urgentPrincipals) || v.Total <= maxOpenCells || len(v.Principals) == 1)
+		shouldOpen := i < len(urgentPrincipals) || v.Total <= maxOpenCells || len(v.Principals) == 1
+		p.Open = shouldOpen && precedingCells < maxOpenCells
 		precedingCells += p.cells
 	}
 }
@@ -166,7 +167,9 @@ func (v *gridView) intern(decisions []GridDecision) string {
 		key := fmt.Sprint(int(d.Operation), d.Result, d.ACLs, len(d.Text), d.Text, d.Why)
 		index, ok := v.decisionIndexes[key]
 		if !ok {
-			index, v.decisionIndexes[key], v.operations[d.Operation] = len(v.Decisions), len(v.Decisions), true
+			index = len(v.Decisions)
+			v.decisionIndexes[key] = index
+			v.operations[d.Operation] = true
 			v.Decisions = append(v.Decisions, []any{
 				d.Operation.String(), d.Result, v.text(d), Clean(d.Why), append([]int{}, d.ACLs...),
 			})
@@ -255,7 +258,8 @@ func columns(networks []audit.Network) []columnView {
 				break
 			}
 			if !lastException.Overlaps(narrower.Prefix) {
-				exceptions, lastException = append(exceptions, networkLabel(narrower, len(networks))), narrower.Prefix
+				exceptions = append(exceptions, networkLabel(narrower, len(networks)))
+				lastException = narrower.Prefix
 			}
 		}
 		if len(exceptions) > 0 {

@@ -86,7 +86,8 @@ func (r *Report) overview() *overview {
 	suites := map[string]*suiteView{}
 	for i := range r.Specs {
 		s := newSpecRow(&r.Specs[i], i)
-		rows[i], s.Open = s, len(r.Specs) == 1
+		s.Open = len(r.Specs) == 1
+		rows[i] = s
 		if suites[s.Suite] == nil {
 			suites[s.Suite] = &suiteView{Name: s.Suite, Open: len(r.Specs) <= maxSpecsExpanded}
 			o.Suites = append(o.Suites, suites[s.Suite])
@@ -100,7 +101,8 @@ func (r *Report) overview() *overview {
 	}
 	o.Gaps = collectGaps(rows)
 	if o.Lead = o.chooseLead(rows); o.Lead != nil {
-		o.Lead.Lead, o.Lead.Charts = true, o.Lead.Charts[1:]
+		o.Lead.Lead = true
+		o.Lead.Charts = o.Lead.Charts[1:] // the first chart moves to the top of the page
 	}
 	return o
 }
@@ -109,7 +111,8 @@ func (r *Report) overview() *overview {
 func newSpecRow(s *Spec, index int) *specRow {
 	r := &specRow{Spec: s, ID: fmt.Sprintf("spec-%d", index)}
 	r.Charts = slices.DeleteFunc(slices.Clone(s.Timelines), func(t Timeline) bool {
-		return t.end() == 0 || s.State != Failed && len(s.Checks) == 0 && t.isFlat()
+		keepIfFlat := s.State == Failed || len(s.Checks) > 0
+		return t.end() == 0 || (!keepIfFlat && t.isFlat())
 	})
 	// Drop histograms with too few samples or bars. Of two equal histograms keep the earlier, which is the spec's own,
 	// because fleets attach theirs when the spec ends.

@@ -167,7 +167,8 @@ func (s Series) segments(period time.Duration) [][]Point {
 	runs := [][]Point{nil}
 	for len(points) > 0 {
 		if points[0].unknown() {
-			runs, points = append(runs, nil), points[1:]
+			runs = append(runs, nil)
+			points = points[1:]
 			continue
 		}
 		n := 1
@@ -178,7 +179,8 @@ func (s Series) segments(period time.Duration) [][]Point {
 			points[0], slices.MinFunc(points[:n], byValue), slices.MaxFunc(points[:n], byValue), points[n-1],
 		}
 		slices.SortStableFunc(kept, func(a, b Point) int { return cmp.Compare(a.At, b.At) })
-		runs[len(runs)-1], points = append(runs[len(runs)-1], slices.Compact(kept)...), points[n:]
+		runs[len(runs)-1] = append(runs[len(runs)-1], slices.Compact(kept)...)
+		points = points[n:]
 	}
 	return slices.DeleteFunc(runs, func(segment []Point) bool { return len(segment) == 0 })
 }
