@@ -59,7 +59,8 @@ func (s *settings) nodes() (nodes map[string]topology.FileNode, brokers []string
 		name := brokerNode + strconv.Itoa(i+1)
 		n := s.nodeDefinition(Target())
 		n.Cluster = clusterName
-		nodes[name], brokers = n, append(brokers, name)
+		nodes[name] = n
+		brokers = append(brokers, name)
 		if s.proxyMode {
 			upstream := withFastJVMStart(topology.FileNode{
 				Kind: topology.Kafka, Version: EngineVersion, Cluster: clusterName, Config: s.kafkaConfig,

@@ -82,7 +82,8 @@ func (p *Program) serve(l net.Listener, goroutines *sync.WaitGroup) {
 			return
 		}
 		p.mu.Lock()
-		p.conns[c], p.accepted = true, p.accepted+1
+		p.conns[c] = true
+		p.accepted++
 		p.mu.Unlock()
 		goroutines.Go(func() {
 			var scratch [512]byte

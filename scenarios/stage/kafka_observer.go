@@ -55,7 +55,8 @@ func (k *kafkaLister) list(ctx context.Context, s *Stage) (kafkalist.Result, err
 // close closes the current lister, if any. The caller must hold k.mu, or know that no listing is in progress.
 func (k *kafkaLister) close() error {
 	lister := k.lister
-	if k.lister = nil; lister == nil {
+	k.lister = nil
+	if lister == nil {
 		return nil
 	}
 	return lister.Close()

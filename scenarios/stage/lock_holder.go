@@ -53,7 +53,8 @@ func commandWithoutFlags(args []string) string {
 			arg = filepath.Base(arg)
 		}
 		isWord := plainWord.MatchString(arg)
-		if beforeFlags = beforeFlags && isWord; beforeFlags || isWord && scenarioFile.MatchString(arg) {
+		beforeFlags = beforeFlags && isWord
+		if beforeFlags || (isWord && scenarioFile.MatchString(arg)) {
 			shown = append(shown, filepath.Base(arg))
 		} else {
 			shown = append(shown, "…")

@@ -30,7 +30,8 @@ func (s *Stage) startSampling() {
 	var brokers []*topology.Node
 	for _, b := range s.brokers {
 		n := b.node.Node
-		n.Listeners, brokers = b.node.AllListeners(), append(brokers, &n)
+		n.Listeners = b.node.AllListeners()
+		brokers = append(brokers, &n)
 	}
 	s.timeline = conntimeline.New(brokers, func(n *topology.Node, dynamic map[string]string) (map[string]string, error) {
 		return observe.NodeConfigs(s.lab, n, dynamic)
@@ -49,7 +50,8 @@ func (s *Stage) startSampling() {
 			p := report.Point{
 				At: s.timeline.At(time.Now()), Value: float64(s.countClientsUp()), Unknown: s.workerSets.Load() > 0,
 			}
-			if clients.Points = append(clients.Points, p); p.Unknown {
+			clients.Points = append(clients.Points, p)
+			if p.Unknown {
 				clients.Source = "client records; not sampled while worker processes run"
 			}
 		})
