@@ -112,8 +112,10 @@ func Run(o Options) (*report.Report, error) {
 	if err := o.selectSpecs(&suite); err != nil {
 		return nil, err
 	}
-	suite.MustPassRepeatedly, suite.Timeout = o.Repeat, cmp.Or(o.Timeout, suite.Timeout)
-	if suite.RandomSeed = o.Seed; o.Seed == 0 {
+	suite.MustPassRepeatedly = o.Repeat
+	suite.Timeout = cmp.Or(o.Timeout, suite.Timeout)
+	suite.RandomSeed = o.Seed
+	if o.Seed == 0 {
 		suite.RandomSeed = time.Now().Unix()
 	}
 	reporter.NoColor, reporter.Succinct = true, true
