@@ -109,8 +109,10 @@ func (c contender) runBatch(b *testing.B, n int) (cpu, elapsed time.Duration) {
 	cpuBefore, begun := c.peer.cpu(b), time.Now()
 	c.repeat(b, n, func(int) error { return c.openAndClose() })
 	elapsed = time.Since(begun)
-	for lastCPU, batchEnd := cpuBefore, time.Now(); c.peer.cpu(b)-lastCPU >= idleCPU && time.Since(batchEnd) < maxWait; <-time.After(pollInterval) {
+	lastCPU, batchEnd := cpuBefore, time.Now()
+	for c.peer.cpu(b)-lastCPU >= idleCPU && time.Since(batchEnd) < maxWait {
 		lastCPU = c.peer.cpu(b)
+		<-time.After(pollInterval)
 	}
 	return c.peer.cpu(b) - cpuBefore, elapsed
 }
