@@ -14,50 +14,50 @@ import (
 // affects them equally. The time includes both ends and the kernel.
 func BenchmarkConnection(b *testing.B) {
 	ns := newNamespace(b)
-	l, port := ns.listen(b, "127.0.0.1:0")
-	server := startEchoServer(l)
+	listener, port := ns.listen(b, "127.0.0.1:0")
+	server := startEchoServer(listener)
 	defer func() {
-		closeQuietly(l)
+		closeQuietly(listener)
 		server.Wait()
 	}()
 	// Programs and caches are cold after loading, so each round starts with some warm-up connections.
-	const warmUp, round = 100, 500
-	cost := map[string][]time.Duration{} // CPU time per connection, for each round
-	visit := func(times int) {
+	const warmUp, connectionsPerRound = 100, 500
+	cost := map[string][]time.Duration{} // by setup: the CPU time per connection in each round
+	connect := func(times int) {
 		for range times {
 			if err := ns.shortConnection(netip.Addr{}, loopback(port)); err != nil {
 				b.Fatal(err)
 			}
 		}
 	}
-	run := func(name string) {
-		visit(warmUp)
+	measureRound := func(name string) {
+		connect(warmUp)
 		before := processCPUTime(b)
-		visit(round)
-		cost[name] = append(cost[name], (processCPUTime(b)-before)/round)
+		connect(connectionsPerRound)
+		cost[name] = append(cost[name], (processCPUTime(b)-before)/connectionsPerRound)
 	}
 	for b.Loop() {
-		run("unloaded")
+		measureRound("unloaded")
 		c, err := Load(Options{})
 		if err != nil {
 			b.Fatal(err)
 		}
-		run("unwatched")
+		measureRound("unwatched")
 		watch(b, c, ns, port, 1)
-		run("watched")
+		measureRound("watched")
 		if err := c.Close(); err != nil {
 			b.Fatal(err)
 		}
 	}
 	// Use the median, so that a round with unrelated load on the machine does not count.
-	micros := func(name string) float64 {
+	medianMicros := func(name string) float64 {
 		slices.Sort(cost[name])
 		return float64(cost[name][len(cost[name])/2].Nanoseconds()) / 1e3
 	}
-	unloaded := micros("unloaded")
+	unloaded := medianMicros("unloaded")
 	b.ReportMetric(unloaded, "cpu-us/conn")
 	for _, name := range []string{"unwatched", "watched"} {
-		added := micros(name) - unloaded
+		added := medianMicros(name) - unloaded
 		b.ReportMetric(added, "added-us/"+name+"-conn")
 		b.ReportMetric(100*added/unloaded, "%-"+name)
 	}

@@ -21,22 +21,22 @@ func Cgroup2() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("find cgroup2: %w", err)
 	}
-	var found string
+	var subtree string
 	for _, m := range mounts {
 		if !isCgroup2(m.Mountpoint) {
-			continue // hidden by a later mount
+			continue // a later mount hides this one
 		}
 		if IsRootCgroup(m.Mountpoint) {
 			return m.Mountpoint, nil
 		}
-		if found == "" || m.Root == "/" {
-			found = m.Mountpoint // fall back to a subtree
+		if subtree == "" || m.Root == "/" {
+			subtree = m.Mountpoint // remember a subtree, in case the root is not mounted
 		}
 	}
-	if found == "" {
+	if subtree == "" {
 		return "", ErrNoCgroup2
 	}
-	return found, nil
+	return subtree, nil
 }
 
 // IsRootCgroup reports whether dir is the root of the whole cgroup2 hierarchy. The top of a cgroup namespace is also
@@ -48,5 +48,5 @@ func IsRootCgroup(dir string) bool {
 
 func isCgroup2(dir string) bool {
 	var st unix.Statfs_t
-	return unix.Statfs(dir, &st) == nil && int64(st.Type) == unix.CGROUP2_SUPER_MAGIC //nolint:unconvert // the field's width depends on the architecture
+	return unix.Statfs(dir, &st) == nil && int64(st.Type) == unix.CGROUP2_SUPER_MAGIC //nolint:unconvert // the type of st.Type depends on the architecture
 }

@@ -16,7 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// startEchoServer replies to each read with its first byte. It accepts connections until the listener closes.
+// startEchoServer accepts connections until the listener closes. After each read, it sends the first byte of the data
+// back to the client. The WaitGroup is done when the listener and all connections are closed.
 func startEchoServer(l net.Listener) *sync.WaitGroup {
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -59,12 +60,12 @@ func (ns *namespace) shortConnection(from netip.Addr, to netip.AddrPort) error {
 // runShortConnections makes n short connections, spread over workers goroutines.
 func runShortConnections(tb testing.TB, ns *namespace, n, workers int, to netip.AddrPort) {
 	tb.Helper()
-	var left atomic.Int64
-	left.Store(int64(n))
+	var remaining atomic.Int64
+	remaining.Store(int64(n))
 	errs := make(chan error, workers)
 	for range workers {
 		go func() {
-			for left.Add(-1) >= 0 {
+			for remaining.Add(-1) >= 0 {
 				if err := ns.shortConnection(netip.Addr{}, to); err != nil {
 					errs <- err
 					return
@@ -288,9 +289,9 @@ func TestAddressesWithoutConnectionsAreSweptAndNoneIsLost(t *testing.T) {
 	watch(t, c, ns, port, 0)
 	server := startEchoServer(l)
 	const addresses = 40
-	from := func(i int) netip.Addr { return netip.AddrFrom4([4]byte{127, 1, 0, byte(i)}) }
+	clientAddr := func(i int) netip.Addr { return netip.AddrFrom4([4]byte{127, 1, 0, byte(i)}) }
 	for i := range addresses {
-		if err := ns.shortConnection(from(i), loopback(port)); err != nil {
+		if err := ns.shortConnection(clientAddr(i), loopback(port)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -325,20 +326,20 @@ func TestAddressesWithoutConnectionsAreSweptAndNoneIsLost(t *testing.T) {
 		}
 	}()
 	var wg sync.WaitGroup
-	var staying [4]int
+	var longLivedFDs [4]int
 	for w := range 4 {
 		wg.Go(func() {
 			for i := range 400 {
-				if err := ns.shortConnection(from(i%4), loopback(port)); err != nil {
+				if err := ns.shortConnection(clientAddr(i%4), loopback(port)); err != nil {
 					t.Error(err)
 					return
 				}
 			}
-			fd, err := ns.connect(from(w), loopback(port))
+			fd, err := ns.connect(clientAddr(w), loopback(port))
 			if err != nil {
 				t.Error(err)
 			}
-			staying[w] = fd
+			longLivedFDs[w] = fd
 		})
 	}
 	wg.Wait()
@@ -349,15 +350,15 @@ func TestAddressesWithoutConnectionsAreSweptAndNoneIsLost(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, k := range sources {
-		if k.Count != 1 {
-			t.Errorf("source %s = %d, want 1", k.Addr, k.Count)
+	for _, source := range sources {
+		if source.Count != 1 {
+			t.Errorf("source %s = %d, want 1", source.Addr, source.Count)
 		}
 	}
 	if len(sources) != 4 {
 		t.Errorf("Sources() = %v, want 4", sources)
 	}
-	for _, fd := range staying {
+	for _, fd := range longLivedFDs {
 		closeFD(fd)
 	}
 	waitForZeroCounts(t, c, ns, port)
@@ -434,9 +435,9 @@ func (ns *namespace) countWithSockDiag(t *testing.T, port uint16) int64 {
 	t.Helper()
 	var n int64
 	err := ns.within(func() error {
-		all, err := netlink.SocketDiagTCP(unix.AF_INET)
-		for _, k := range all {
-			if k.ID.SourcePort == port && k.State == netlink.TCP_ESTABLISHED {
+		sockets, err := netlink.SocketDiagTCP(unix.AF_INET)
+		for _, socket := range sockets {
+			if socket.ID.SourcePort == port && socket.State == netlink.TCP_ESTABLISHED {
 				n++
 			}
 		}
@@ -492,10 +493,10 @@ func TestSeedingUnderLoadLosesNone(t *testing.T) {
 			if err := c.Seed(ns.within); err != nil {
 				t.Error(err)
 			}
-			seen := readCounts(t, c, ns, port)
+			afterSeed := readCounts(t, c, ns, port)
 			close(stop)
 			churn.Wait()
-			if lost, err := c.Lost(); err == nil && seen.Seeded == 0 && lost["connections"] > 0 {
+			if lost, err := c.Lost(); err == nil && afterSeed.Seeded == 0 && lost["connections"] > 0 {
 				skipWithoutSeeding(t, "the kernel does not let an iterator follow a socket")
 			}
 			p := waitForCounts(t, c, ns, port, "what was there and nothing else", func(p Port) bool {
@@ -507,7 +508,7 @@ func TestSeedingUnderLoadLosesNone(t *testing.T) {
 			if p.Seeded < existing {
 				t.Errorf("seeded = %d, want at least %d", p.Seeded, existing)
 			}
-			t.Logf("seeded %d, of which %d were passing by; %d opened during seeding", p.Seeded, p.Seeded-existing, seen.Opened)
+			t.Logf("seeded %d, of which %d were passing by; %d opened during seeding", p.Seeded, p.Seeded-existing, afterSeed.Opened)
 			if p.Unknown != existing/2 || p.Undecided != existing/2 {
 				t.Errorf("unknown %d, undecided %d, want %d each", p.Unknown, p.Undecided, existing/2)
 			}
@@ -517,8 +518,8 @@ func TestSeedingUnderLoadLosesNone(t *testing.T) {
 			if err := c.Seed(ns.within); err != nil {
 				t.Error(err)
 			}
-			if again := readCounts(t, c, ns, port); again.Seeded != p.Seeded {
-				t.Errorf("seeded = %d after a second Seed, want %d as before", again.Seeded, p.Seeded)
+			if afterSecondSeed := readCounts(t, c, ns, port); afterSecondSeed.Seeded != p.Seeded {
+				t.Errorf("seeded = %d after a second Seed, want %d as before", afterSecondSeed.Seeded, p.Seeded)
 			}
 			for _, fd := range fds {
 				closeFD(fd)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0 OR BSD-2-Clause
 //
-// Detects TLS from the first six payload bytes: 16 03 0x, a length of at most 0x40ff, and 01. That
-// is a handshake record with a ClientHello. A Kafka request begins with its length, and 0x1603....
-// would be 369 MB.
+// Detects TLS from the first six payload bytes: 0x16, 0x03, a minor version of at most 4, a length
+// of at most 0x40ff, and 0x01. That is a handshake record with a ClientHello. A Kafka request does
+// not match: it begins with its length, and a length that begins with 0x1603 would be 369 MB.
 //
 // Bytes are matched one by one, so a ClientHello may be split anywhere. Retransmitted and reordered
 // segments are placed by their offset in the stream. If the six bytes are both split and reordered,
@@ -23,7 +23,7 @@
 #define CLIENT_HELLO	    1
 
 #define IPV6_HEADER_LEN 40
-#define TCP_HEADER_READ 14 /* bytes up to and including the flags */
+#define TCP_HEADER_READ 14 /* the TCP header's bytes up to and including the flags */
 #define TCP_FLAG_SYN	0x02
 
 /* The position of a TCP packet's payload, and the packet's ports. */
@@ -36,6 +36,7 @@ struct payload {
 	__u8 ipv6;
 };
 
+/* Reports whether b is valid at this index of a TLS record that starts a ClientHello. */
 static __always_inline int hello_byte_matches(__u8 index, __u8 b)
 {
 	switch (index) {
@@ -75,8 +76,8 @@ static __always_inline __u8 match_hello(struct __sk_buff *skb, __u32 off, __u32 
 }
 
 /*
- * Locates a packet's TCP payload, and returns 0 if there is none. IPv6 extension headers are not
- * followed, so a connection that uses them stays undecided.
+ * Locates a packet's TCP payload. Fills p and returns 1, or returns 0 if there is no payload. IPv6
+ * extension headers are not followed, so a packet that has them is treated as having no payload.
  */
 static __always_inline int find_payload(struct __sk_buff *skb, struct payload *p)
 {
@@ -114,8 +115,9 @@ static __always_inline int find_payload(struct __sk_buff *skb, struct payload *p
 }
 
 /*
- * Matches payload in a SYN or in the handshake's last packet. The connection has no socket yet, so
- * the result is saved in the map early, under the addresses and ports.
+ * Matches the payload of a SYN or of the handshake's last packet against a ClientHello. The
+ * connection has no full socket yet, so the result is saved in the "early" map, under the addresses
+ * and ports.
  */
 static __always_inline void save_early_hello(struct __sk_buff *skb, __u64 netns)
 {
@@ -140,8 +142,9 @@ static __always_inline void save_early_hello(struct __sk_buff *skb, __u64 netns)
 }
 
 /*
- * Removes the entry that save_early_hello made for this connection, and returns its verdict, or
- * UNDECIDED if there is none.
+ * Removes the entry that save_early_hello made for this connection, copies its number of matched
+ * bytes to c, and returns its verdict. Returns UNDECIDED if there is no entry, or if the entry is
+ * left from an earlier connection with the same addresses and ports.
  */
 static __always_inline __u8 take_early_hello(struct conn *c, const struct bpf_sock_ops *ctx)
 {
@@ -161,7 +164,10 @@ static __always_inline __u8 take_early_hello(struct conn *c, const struct bpf_so
 	return verdict;
 }
 
-/* Matches a packet of an undecided connection, and counts the verdict once it is known. */
+/*
+ * Continues TLS detection with a packet of an undecided connection, and counts the verdict once it
+ * is known.
+ */
 static __always_inline void read_hello(struct __sk_buff *skb, struct bpf_sock *sk, struct conn *c)
 {
 	struct payload p;
@@ -171,14 +177,17 @@ static __always_inline void read_hello(struct __sk_buff *skb, struct bpf_sock *s
 	if (!tp)
 		return;
 	__u8 hello = c->hello;
+	/* The offset of this packet's first payload byte in the client's stream. */
 	__s64 stream_off = (__s64)tp->bytes_received + (__s32)(p.seq - tp->rcv_nxt);
 	if (stream_off > hello) {
 		if (tp->bytes_received <= hello)
 			return; /* out of order: the earlier bytes have not arrived yet */
+		/* TCP has received bytes that this program never matched. */
 		count_loss(LOST_VERDICT);
 		count_verdict(c, UNKNOWN);
 		return;
 	}
+	/* Skip the bytes that were already matched, as in a retransmission. */
 	__u64 matched = hello - stream_off;
 	if (matched >= p.len)
 		return;

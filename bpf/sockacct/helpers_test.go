@@ -44,7 +44,7 @@ func newNamespace(tb testing.TB) *namespace {
 	ns := &namespace{work: make(chan func())}
 	ready := make(chan error, 1)
 	go func() {
-		runtime.LockOSThread() //nolint:forbidigo // never unlocked: the thread ends with the goroutine
+		runtime.LockOSThread() //nolint:forbidigo // the thread stays locked, so that it exits with the goroutine
 		ready <- ns.enter()
 		for f := range ns.work {
 			f()
@@ -102,7 +102,7 @@ func (ns *namespace) listen(tb testing.TB, address string) (*net.TCPListener, ui
 	return l.(*net.TCPListener), uint16(l.Addr().(*net.TCPAddr).Port)
 }
 
-// socket creates a blocking TCP socket in the namespace.
+// socket creates a blocking TCP socket in the namespace, with the address family of the given destination.
 func (ns *namespace) socket(to netip.AddrPort) (int, error) {
 	family := unix.AF_INET
 	if to.Addr().Is6() {
@@ -123,22 +123,22 @@ func sockaddr(a netip.AddrPort) unix.Sockaddr {
 	return &unix.SockaddrInet6{Port: int(a.Port()), Addr: a.Addr().As16()}
 }
 
-// connect opens a client socket and returns its descriptor. It binds the socket to from, unless that is the zero
-// address.
-func (ns *namespace) connect(from netip.Addr, to netip.AddrPort) (int, error) {
-	fd, err := ns.socket(to)
+// connect opens a client socket to target and returns its descriptor. It first binds the socket to source, unless
+// source is the zero address.
+func (ns *namespace) connect(source netip.Addr, target netip.AddrPort) (int, error) {
+	fd, err := ns.socket(target)
 	if err != nil {
 		return -1, err
 	}
-	if from.IsValid() {
-		err = unix.Bind(fd, sockaddr(netip.AddrPortFrom(from, 0)))
+	if source.IsValid() {
+		err = unix.Bind(fd, sockaddr(netip.AddrPortFrom(source, 0)))
 	}
 	if err == nil {
-		err = connectFD(fd, to)
+		err = connectFD(fd, target)
 	}
 	if err != nil {
 		closeFD(fd)
-		return -1, fmt.Errorf("connect to %s: %w", to, err)
+		return -1, fmt.Errorf("connect to %s: %w", target, err)
 	}
 	return fd, nil
 }
@@ -176,7 +176,7 @@ func write(tb testing.TB, fd int, b []byte) {
 	}
 }
 
-// closeFD and closeQuietly ignore errors, because the kernel releases the descriptor in any case.
+// closeFD closes a descriptor and ignores the error, because the kernel releases the descriptor in any case.
 func closeFD(fd int) { _ = unix.Close(fd) }
 
 func closeQuietly(c io.Closer) { _ = c.Close() }
@@ -203,7 +203,8 @@ func readCounts(tb testing.TB, c *Counter, ns *namespace, port uint16) Port {
 	return p
 }
 
-// pollUntil calls get until ok accepts its result, and returns that result. On a timeout it logs the last result.
+// pollUntil calls the get function until the ok function accepts its result, and returns that result. On a timeout it
+// fails the test and logs the last result.
 func pollUntil[V any](tb testing.TB, description string, get func() V, ok func(V) bool) (last V) {
 	tb.Helper()
 	defer func() {
@@ -232,7 +233,7 @@ func skipWithoutSeeding(tb testing.TB, why string) {
 	tb.Skipf("seeding needs Linux 6.12: %s", why)
 }
 
-// waitForCounts polls a port's counts until ok accepts them.
+// waitForCounts polls a port's counts until the ok function accepts them, and returns the accepted counts.
 func waitForCounts(tb testing.TB, c *Counter, ns *namespace, port uint16, description string, ok func(Port) bool) Port {
 	tb.Helper()
 	return pollUntil(tb, description, func() Port { return readCounts(tb, c, ns, port) }, ok)
@@ -246,7 +247,8 @@ func expectNothingLost(tb testing.TB, c *Counter) {
 	}
 }
 
-// waitForZeroCounts waits until all of a port's current counts are back at zero.
+// waitForZeroCounts waits until a port has no established or served connections, and each opened or seeded connection
+// has been counted as closed.
 func waitForZeroCounts(tb testing.TB, c *Counter, ns *namespace, port uint16) {
 	tb.Helper()
 	waitForCounts(tb, c, ns, port, "all gauges return to zero", func(p Port) bool {

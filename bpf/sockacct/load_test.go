@@ -24,7 +24,8 @@ func TestOptionalProgramsThatAreRefusedAreLeftOut(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			spec.Programs[tt.broken].Instructions = asm.Instructions{asm.Return()} // invalid: R0 was never written
+			// the verifier rejects this: R0 is not set
+			spec.Programs[tt.broken].Instructions = asm.Instructions{asm.Return()}
 			c := &Counter{}
 			t.Cleanup(func() { closeQuietly(c) })
 			if err := c.load(spec, Options{}); err != nil {

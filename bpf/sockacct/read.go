@@ -30,12 +30,12 @@ func (c *Counter) Ports() ([]Port, error) {
 	return ports, nil
 }
 
-// Port is like [Counter.Listener], for a whole port.
+// Port returns the counts of a port that is watched as a whole, or an error that wraps [ErrNotWatched].
 func (c *Counter) Port(netns uint64, number uint16) (Port, error) {
 	return c.Listener(Listener{Netns: netns, Port: number})
 }
 
-// Listener returns the counts of one listener, or [ErrNotWatched].
+// Listener returns the counts of one listener, or an error that wraps [ErrNotWatched].
 func (c *Counter) Listener(l Listener) (Port, error) {
 	key := l.key()
 	var count sockacctPortCount
@@ -86,9 +86,10 @@ func (c *Counter) Sources() ([]Source, error) { return c.readSources(false) }
 // [Options.CountOpens].
 func (c *Counter) Opens() ([]Source, error) { return c.readSources(true) }
 
-// readSources sums the banks of the sources map per client address. It returns the totals of opened connections if
-// opens is true, and the current counts otherwise.
-func (c *Counter) readSources(opens bool) ([]Source, error) {
+// readSources returns a count for each pair of listener and client address: of all connections opened so far if
+// wantOpens is true, and of the current connections otherwise. The "sources" map can hold a pair's current count in
+// several entries, called banks, so these are summed.
+func (c *Counter) readSources(wantOpens bool) ([]Source, error) {
 	const opensBank = 255 // OPENS_BANK in sockacct.h
 	type client struct {
 		listener Listener
@@ -96,8 +97,9 @@ func (c *Counter) readSources(opens bool) ([]Source, error) {
 	}
 	counts := map[client]int64{}
 	err := forEachEntry(c.maps.Sources, func(key sockacctSourceKey, n int64) {
-		// Sweep will delete entries at zero, and is deleting negative ones
-		if n > 0 && (key.Bank == opensBank) == opens {
+		// Skip an entry whose count is zero (the address has no connections) or negative (Sweep is deleting the entry).
+		// Also skip the banks that hold the other kind of count.
+		if n > 0 && (key.Bank == opensBank) == wantOpens {
 			counts[client{key.Port.listener(), key.Addr}] += n
 		}
 	})
@@ -114,23 +116,26 @@ func (c *Counter) readSources(opens bool) ([]Source, error) {
 	return sources, nil
 }
 
-// Sweep deletes the entries of client addresses without connections, to make room for new ones, and returns how many it
-// deleted. A client that connects during the sweep is still counted.
+// Sweep frees space in the "sources" map by deleting the entries of client addresses that have no connections. It
+// returns the number of deleted entries. The sweep_source program checks each count again before it deletes the entry,
+// so a client that connects during the sweep is still counted.
 func (c *Counter) Sweep() (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var empty []sockacctSourceKey
+	var unusedKeys []sockacctSourceKey
 	err := forEachEntry(c.maps.Sources, func(key sockacctSourceKey, n int64) {
 		if n == 0 {
-			empty = append(empty, key)
+			unusedKeys = append(unusedKeys, key)
 		}
 	})
 	if err != nil {
 		return 0, fmt.Errorf("sweep sources: %w", err)
 	}
 	deleted := 0
-	for _, key := range empty {
-		const ethernetHeader = 14 // the kernel removes it before it runs the program
+	for _, key := range unusedKeys {
+		// The program receives the key as a packet. The kernel strips an Ethernet header from the packet first, so the
+		// key is preceded by padding of that size.
+		const ethernetHeader = 14
 		var ret uint32
 		packet, err := binary.Append(make([]byte, ethernetHeader), binary.NativeEndian, key)
 		if err == nil {
@@ -167,25 +172,25 @@ func (c *Counter) Lost() (map[string]uint64, error) {
 	return lost, nil
 }
 
-// Sockets lists the connections of watched ports in one network namespace, in no particular order. within must run its
-// argument in that namespace.
-func (c *Counter) Sockets(within func(func() error) error) ([]Socket, error) {
+// Sockets lists the connections of watched ports in one network namespace, in no particular order. The inNetns function
+// must run its argument in that namespace.
+func (c *Counter) Sockets(inNetns func(func() error) error) ([]Socket, error) {
 	if c.listingErr != nil {
 		return nil, fmt.Errorf("list sockets: %w", c.listingErr)
 	}
-	it, err := link.AttachIter(link.IterOptions{Program: c.progs.List})
+	iterator, err := link.AttachIter(link.IterOptions{Program: c.progs.List})
 	if err != nil {
 		return nil, fmt.Errorf("list sockets: attach iterator: %w", err)
 	}
-	defer it.Close() //nolint:errcheck // detaches a read-only iterator
+	defer iterator.Close() //nolint:errcheck // the listing does not depend on a successful detach
 	boot, err := bootTime()
 	if err != nil {
 		return nil, fmt.Errorf("list sockets: %w", err)
 	}
 	var r io.ReadCloser
 	// An iterator uses the network namespace of the thread that opens it. Any thread can then read it.
-	err = within(func() (err error) {
-		r, err = it.Open()
+	err = inNetns(func() (err error) {
+		r, err = iterator.Open()
 		return err
 	})
 	if err != nil {
@@ -199,12 +204,13 @@ func (c *Counter) Sockets(within func(func() error) error) ([]Socket, error) {
 	return sockets, nil
 }
 
+// readSockets decodes the rows that the "list" iterator wrote to r. The boot parameter is the result of bootTime.
 func readSockets(r io.Reader, boot time.Time) ([]Socket, error) {
-	b := bufio.NewReaderSize(r, 1<<16)
+	buffered := bufio.NewReaderSize(r, 1<<16)
 	raw := make([]byte, binary.Size(sockacctConnRow{}))
 	var sockets []Socket
 	for {
-		_, err := io.ReadFull(b, raw)
+		_, err := io.ReadFull(buffered, raw)
 		if errors.Is(err, io.EOF) {
 			return sockets, nil
 		}
@@ -226,6 +232,8 @@ const (
 	phaseServed  = 0x200
 )
 
+// toSocket converts a row of the "list" iterator. A connection that is not counted has phase 0, and gets the verdict
+// Unknown.
 func toSocket(r *sockacctConnRow, boot time.Time) Socket {
 	c := &r.Conn
 	verdict := Verdict(c.Phase & phaseVerdict)
@@ -252,7 +260,8 @@ func bootTime() (time.Time, error) {
 	return time.Now().Add(-time.Duration(ts.Nano())), nil
 }
 
-// Drift is a difference between a port's Established count and the number of its counted sockets in a listing.
+// Drift reports that a port's Established count differs from the number of its counted sockets that [Counter.Sockets]
+// lists.
 type Drift struct {
 	Netns       uint64
 	Port        uint16
@@ -265,14 +274,14 @@ type Drift struct {
 // drift.
 const driftReads = 3
 
-// Drift compares the count of each watched port in a network namespace with a listing of its connections, and returns
-// the persistent differences. A difference means that an event was missed without being recorded in [Counter.Lost], so
-// the port's high-water marks since then are unreliable. Ports whose counts change during the comparison are skipped.
-// within must run its argument in that namespace.
-func (c *Counter) Drift(netns uint64, within func(func() error) error) ([]Drift, error) {
+// Drift compares the Established count of each watched port in a network namespace with a listing of its connections,
+// and returns the differences that persist over several comparisons. A difference means that an event was missed
+// without being recorded in [Counter.Lost], so the port's high-water marks since then are unreliable. Ports whose
+// counts change during a comparison are skipped. The inNetns function must run its argument in that namespace.
+func (c *Counter) Drift(netns uint64, inNetns func(func() error) error) ([]Drift, error) {
 	var persistent map[Drift]bool
 	for range driftReads {
-		current, err := c.findDifferences(netns, within)
+		current, err := c.findDifferences(netns, inNetns)
 		if err != nil {
 			return nil, fmt.Errorf("look for drift: %w", err)
 		}
@@ -288,13 +297,13 @@ func (c *Counter) Drift(netns uint64, within func(func() error) error) ([]Drift,
 }
 
 // findDifferences makes one comparison for [Counter.Drift]. It reads each port's counts before and after listing the
-// sockets, and skips the port if they changed.
-func (c *Counter) findDifferences(netns uint64, within func(func() error) error) (map[Drift]bool, error) {
+// sockets, and skips a port on which a connection was opened, closed or seeded in between.
+func (c *Counter) findDifferences(netns uint64, inNetns func(func() error) error) (map[Drift]bool, error) {
 	ports, err := c.Ports()
 	if err != nil {
 		return nil, err
 	}
-	sockets, err := c.Sockets(within)
+	sockets, err := c.Sockets(inNetns)
 	if err != nil {
 		return nil, err
 	}

@@ -28,8 +28,8 @@ func startLimitedServer(l net.Listener, limit int) *sync.WaitGroup {
 			}
 			wg.Go(func() {
 				_, _ = conn.Write([]byte("hello"))
-				_ = conn.SetReadDeadline(time.Now().Add(time.Second)) // a client may have vanished
-				_, _ = conn.Read(make([]byte, 1))                     // wait for the client
+				_ = conn.SetReadDeadline(time.Now().Add(time.Second)) // the client may vanish without FIN or RST
+				_, _ = conn.Read(make([]byte, 1))                     // wait until the client sends data or disconnects
 				closeQuietly(conn)
 				<-slots
 			})
@@ -62,13 +62,13 @@ func runClients(ns *namespace, port uint16, clients, connectionsPerClient int, d
 
 func TestACorrectServerNeverServesMoreThanItsLimit(t *testing.T) {
 	const limit = 5
-	ends := map[string]func(fd int){
+	disconnects := map[string]func(fd int){
 		"FIN": closeFD,
 		"RST": func(fd int) {
 			_ = unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
 			closeFD(fd)
 		},
-		"vanishes": func(fd int) { // without FIN or RST
+		"vanishes": func(fd int) { // TCP_REPAIR makes close send neither FIN nor RST
 			_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_REPAIR, 1)
 			closeFD(fd)
 		},
@@ -78,13 +78,13 @@ func TestACorrectServerNeverServesMoreThanItsLimit(t *testing.T) {
 			closeFD(fd)
 		},
 	}
-	for name, end := range ends {
+	for name, disconnect := range disconnects {
 		t.Run(name, func(t *testing.T) {
 			c, ns := loadCounter(t, Options{}), newNamespace(t)
 			l, port := ns.listen(t, "[::]:0")
 			watch(t, c, ns, port, 0)
 			server := startLimitedServer(l, limit)
-			runClients(ns, port, 60, 20, end)
+			runClients(ns, port, 60, 20, disconnect)
 			waitForZeroCounts(t, c, ns, port)
 			p := readCounts(t, c, ns, port)
 			if p.Gauge.ServedMax > limit || p.Gauge.ServedMax == 0 {
@@ -114,9 +114,9 @@ func openServedConnection(t *testing.T, ns *namespace, l *net.TCPListener, port 
 	return conn
 }
 
-// Each server has a limit of one, and a different bug that makes it briefly serve two connections.
+// Each simulated server has a limit of one connection, and a different bug that makes it serve two at the same time.
 func TestTheHighWaterMarkRevealsAnExceededLimit(t *testing.T) {
-	for name, first := range map[string]func(t *testing.T, conn *net.TCPConn){
+	for name, releaseSlot := range map[string]func(t *testing.T, conn *net.TCPConn){
 		"gives its slot back before it closes": func(*testing.T, *net.TCPConn) {},
 		"a copy of the descriptor outlives close": func(t *testing.T, conn *net.TCPConn) {
 			t.Helper()
@@ -132,7 +132,7 @@ func TestTheHighWaterMarkRevealsAnExceededLimit(t *testing.T) {
 			c, ns := loadCounter(t, Options{}), newNamespace(t)
 			l, port := ns.listen(t, "127.0.0.1:0")
 			watch(t, c, ns, port, 0)
-			first(t, openServedConnection(t, ns, l, port))
+			releaseSlot(t, openServedConnection(t, ns, l, port))
 			openServedConnection(t, ns, l, port) // uses the slot that the server wrongly considers free
 			waitForCounts(t, c, ns, port, "two were served at once", func(p Port) bool { return p.Gauge.ServedMax == 2 })
 		})
@@ -142,8 +142,8 @@ func TestTheHighWaterMarkRevealsAnExceededLimit(t *testing.T) {
 		l, port := ns.listen(t, "127.0.0.1:0")
 		watch(t, c, ns, port, 0)
 		closeQuietly(openServedConnection(t, ns, l, port))
-		half := openServedConnection(t, ns, l, port)
-		if err := half.CloseWrite(); err != nil { // a shutdown also ends the served state
+		halfClosed := openServedConnection(t, ns, l, port)
+		if err := halfClosed.CloseWrite(); err != nil { // a shutdown also ends the served state
 			t.Fatal(err)
 		}
 		openServedConnection(t, ns, l, port)

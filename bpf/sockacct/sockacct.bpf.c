@@ -18,6 +18,10 @@
 
 char LICENSE[] SEC("license") = "Dual BSD/GPL";
 
+/*
+ * Starts counting a newly established server socket if its listener or port is watched, and asks
+ * the kernel to call on_state for the socket's later state changes.
+ */
 static __always_inline void on_established(struct bpf_sock_ops *ctx, struct bpf_sock *sk,
 					   __u32 callbacks)
 {
@@ -34,7 +38,7 @@ static __always_inline void on_established(struct bpf_sock_ops *ctx, struct bpf_
 		return;
 	}
 	if (c->phase)
-		return; /* the program seed has already counted it */
+		return; /* the "seed" program has already counted the connection */
 	fill_conn(c, tp);
 	c->by_listener = key.by_listener;
 	c->cookie = bpf_get_socket_cookie(ctx);
@@ -131,9 +135,8 @@ int on_egress(struct __sk_buff *skb)
 }
 
 /*
- * Returns the tcp_sock of a connected socket. Returns 0 for the other sockets that a TCP iterator
- * visits: listeners, closed sockets, and TIME_WAIT or half-open entries, which are not full
- * sockets.
+ * Returns the tcp_sock of a connected socket. Returns 0 for everything else that a TCP iterator
+ * visits: listeners, closed sockets, sockets in a handshake, and TIME_WAIT entries.
  */
 static __always_inline struct tcp_sock *connected_tcp_sock(struct sock_common *skc)
 {
@@ -153,9 +156,10 @@ static __always_inline int is_closing(const struct tcp_sock *tp)
 }
 
 /*
- * Distinguishes the server side of a connection from an outgoing socket with the same local port. A
- * server socket inherits its listener's backlog. After listen(0) the backlog is zero, so the byte
- * counts decide: only a socket that called connect() counts its SYN among the acknowledged bytes.
+ * Reports whether a socket was accepted, as opposed to an outgoing socket with the same local port.
+ * An accepted socket inherits its listener's backlog, so a non-zero backlog settles it. After
+ * listen(0) the backlog is zero, and the byte counts decide: only a socket that called connect()
+ * counts its SYN among the acknowledged bytes, which makes the two sides of the equation differ.
  */
 static __always_inline int is_server_side(const struct tcp_sock *tp)
 {
@@ -191,7 +195,7 @@ int seed(struct bpf_iter__tcp *ctx)
 		return 0;
 	}
 	if (c->phase)
-		return 0;
+		return 0; /* already counted, by on_state or by an earlier run */
 	/*
 	 * This flag makes the kernel call on_state for the socket. Other programs' flags are
 	 * preserved.
@@ -215,8 +219,8 @@ int seed(struct bpf_iter__tcp *ctx)
 
 /*
  * Writes a conn_row for each connection of a watched port in one network namespace. Connections
- * that are not counted have phase 0. An iterator over conns would cover all namespaces, but some
- * kernels refuse map iterators.
+ * that are not counted have phase 0. An iterator over the "conns" map would cover all namespaces,
+ * but some kernels refuse map iterators.
  */
 SEC("iter/tcp")
 int list(struct bpf_iter__tcp *ctx)
@@ -267,9 +271,12 @@ int reset_marks(struct port_key *key)
 }
 
 /*
- * Deletes an entry of sources if its count is zero, and returns 1 if it did. The program is never
- * attached: user space runs it with the key as the packet. It is not a syscall program, because
- * those are sleepable, and before Linux 6.1 sleepable programs can use only preallocated maps.
+ * Deletes an entry of the "sources" map if its count is zero, and returns 1 if it did. It first
+ * swaps the zero for SOURCE_DELETING, so that a concurrent source_add notices the deletion.
+ *
+ * The program is never attached: user space runs it with the key as the packet. It is not a syscall
+ * program, because those are sleepable, and before Linux 6.1 sleepable programs can use only
+ * preallocated maps.
  */
 SEC("socket")
 int sweep_source(struct __sk_buff *skb)

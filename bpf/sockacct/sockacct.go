@@ -4,13 +4,13 @@
 //
 // A [Counter] is loaded once and attached to the root of the cgroup2 hierarchy, where its programs see every network
 // namespace. In a container, that root may be inaccessible: see [Counter.Cgroup]. Nothing is counted until a [Listener]
-// or a whole port of a namespace is watched. Other sockets cost a map lookup and no memory, and outgoing sockets are
-// never counted. A port that is watched before its server listens is counted from the first connection. [Counter.Seed]
-// adds connections that already existed, which are then called seeded. Nothing is pinned, so [Counter.Close] or the
-// exit of the process removes all programs and maps.
+// or a whole port of a namespace is watched. Other sockets cost a few map lookups and no memory, and outgoing sockets
+// are not counted. A port that is watched before its server listens is counted from the first connection.
+// [Counter.Seed] adds connections that already existed, which are then called seeded. Nothing is pinned, so
+// [Counter.Close] or the exit of the process removes all programs and maps.
 //
-// The package never modifies a packet, a socket's behaviour or a namespace. It only counts, and leaves checking the
-// counts to its callers. [Counter.Lost] reports when counts may be too low.
+// The package does not modify packets, namespaces or the TCP behaviour of sockets. It only counts, and leaves checking
+// the counts to its callers. [Counter.Lost] reports when counts may be too low.
 package sockacct
 
 import (
@@ -53,8 +53,8 @@ type Options struct {
 	NoSeeding bool
 	// NoListing omits the program for [Counter.Sockets], which lists individual connections.
 	NoListing bool
-	// CountOpens enables [Counter.Opens]. Each pair of listener and client address then permanently uses one of the
-	// MaxSources entries.
+	// CountOpens enables [Counter.Opens]. Each pair of listener and client address that has ever connected then
+	// permanently uses one of the MaxSources map entries.
 	CountOpens bool
 
 	// MaxPorts, MaxSources and MaxEarly are the capacities for watched ports, for client addresses, and for connections
@@ -71,9 +71,9 @@ type Counter struct {
 	cgroup     string
 	countOpens bool // Options.CountOpens
 
-	seedingErr, listingErr error // why the optional program is unavailable; nil if it is loaded
+	seedingErr, listingErr error // why each optional program is unavailable; nil if it is loaded
 
-	mu sync.Mutex // serializes this process's insertions and deletions in the maps ports, groups and sources
+	mu sync.Mutex // mu serializes this process's insertions and deletions in the "ports", "groups" and "sources" maps.
 }
 
 // Load loads the programs and attaches them. The counting programs are required. If the seeding or listing program
@@ -142,19 +142,21 @@ func loadSpec(o Options) (*ebpf.CollectionSpec, error) {
 	return spec, nil
 }
 
-// load creates the maps and loads the programs. One program that the kernel refuses fails its whole collection, so load
-// falls back to loading the optional programs separately.
+// load creates the maps and loads the programs. If the kernel refuses one program, it fails all programs that are
+// loaded together with it. So if loading them together fails, or o disables one, load loads the required programs first
+// and then each enabled optional program separately. The error of an optional program is stored in c and is not
+// returned.
 func (c *Counter) load(spec *ebpf.CollectionSpec, o Options) error {
 	if err := spec.LoadAndAssign(&c.maps, nil); err != nil {
 		return fmt.Errorf("create BPF maps: %w", err)
 	}
-	replace := ebpf.CollectionOptions{MapReplacements: map[string]*ebpf.Map{
+	sharedMaps := ebpf.CollectionOptions{MapReplacements: map[string]*ebpf.Map{
 		sockacctMapConns: c.maps.Conns, sockacctMapEarly: c.maps.Early, sockacctMapGroups: c.maps.Groups,
 		sockacctMapHints: c.maps.Hints,
 		sockacctMapLost:  c.maps.Lost, sockacctMapPorts: c.maps.Ports, sockacctMapSources: c.maps.Sources,
 	}}
 	// Try to load all programs together first, because each load reads the kernel's BTF again.
-	if !o.NoSeeding && !o.NoListing && spec.LoadAndAssign(&c.progs, &replace) == nil {
+	if !o.NoSeeding && !o.NoListing && spec.LoadAndAssign(&c.progs, &sharedMaps) == nil {
 		return nil
 	}
 	var required struct {
@@ -164,7 +166,7 @@ func (c *Counter) load(spec *ebpf.CollectionSpec, o Options) error {
 		ResetMarks  *ebpf.Program `ebpf:"reset_marks"`
 		SweepSource *ebpf.Program `ebpf:"sweep_source"`
 	}
-	if err := spec.LoadAndAssign(&required, &replace); err != nil {
+	if err := spec.LoadAndAssign(&required, &sharedMaps); err != nil {
 		return fmt.Errorf("load BPF programs: %w", err)
 	}
 	c.progs = sockacctPrograms{
@@ -176,14 +178,14 @@ func (c *Counter) load(spec *ebpf.CollectionSpec, o Options) error {
 		var p struct {
 			Seed *ebpf.Program `ebpf:"seed"`
 		}
-		c.seedingErr = spec.LoadAndAssign(&p, &replace)
+		c.seedingErr = spec.LoadAndAssign(&p, &sharedMaps)
 		c.progs.Seed = p.Seed
 	}
 	if !o.NoListing {
 		var p struct {
 			List *ebpf.Program `ebpf:"list"`
 		}
-		c.listingErr = spec.LoadAndAssign(&p, &replace)
+		c.listingErr = spec.LoadAndAssign(&p, &sharedMaps)
 		c.progs.List = p.List
 	}
 	return nil
@@ -209,8 +211,9 @@ func (c *Counter) Close() error {
 	return errors.Join(errs...)
 }
 
-// Cgroup returns the directory that the programs are attached to. Unless it is the root ([IsRootCgroup]), they miss the
-// connections of listeners that were created outside it, and never see the end of one that [Counter.Seed] counted.
+// Cgroup returns the directory that the programs are attached to. If it is not the root of the hierarchy
+// ([IsRootCgroup]), the programs miss the connections of listeners that were created outside it. [Counter.Seed] does
+// count such connections, but their close is then never counted.
 func (c *Counter) Cgroup() string { return c.cgroup }
 
 // Seeding returns nil if [Counter.Seed] is available, and otherwise the reason why it is not.
@@ -222,10 +225,10 @@ func (c *Counter) Listing() error { return c.listingErr }
 // Listener identifies the listening sockets that are bound to one address and port in one network namespace. There can
 // be several with SO_REUSEPORT, or none if the server is not listening.
 type Listener struct {
-	Netns uint64 // SO_NETNS_COOKIE
+	Netns uint64 // the network namespace's cookie (SO_NETNS_COOKIE)
 	// Addr is the address given to bind(2), so 0.0.0.0 and :: are two listeners. An IPv4-mapped address is the same as
-	// its IPv4 address; a socket bound to ::ffff:0.0.0.0 is only counted with its whole port. The zero Addr is the
-	// whole port: all of its listeners that are not watched by address.
+	// its IPv4 address, except that a socket bound to ::ffff:0.0.0.0 is counted only if its whole port is watched. The
+	// zero Addr stands for the whole port: all of its listeners that are not watched by address.
 	Addr netip.Addr
 	Port uint16
 }
@@ -262,6 +265,7 @@ func (c *Counter) WatchListener(l Listener, group uint32) error {
 		}
 	}
 	key := l.key()
+	// The programs look a port up only if its hint is set. The index must match has_hint in sockacct.h.
 	if err := c.maps.Hints.Put((uint32(l.Port)*2+uint32(key.ByListener))%c.maps.Hints.MaxEntries(), uint32(1)); err != nil {
 		return fmt.Errorf("watch port %d: %w", l.Port, err)
 	}
@@ -284,8 +288,9 @@ func (c *Counter) Forget(netns uint64, port uint16) error {
 	return c.ForgetListener(Listener{Netns: netns, Port: port})
 }
 
-// ForgetListener stops counting a listener. The server must have stopped listening. It returns [ErrBusy] if connections
-// remain: if the listener were watched again, closing them would decrement a count that never included them.
+// ForgetListener stops counting a listener, and does nothing if it is not watched. The server must have stopped
+// listening. If counted connections remain, the error wraps [ErrBusy]: if the listener were forgotten and watched
+// again, closing them would decrement a count that never included them.
 func (c *Counter) ForgetListener(l Listener) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -304,22 +309,22 @@ func (c *Counter) ForgetListener(l Listener) error {
 	return nil
 }
 
-// Seed counts the connections that already existed when their ports began to be watched, in one network namespace.
-// within must run its argument in that namespace. Seed may be called repeatedly, because a connection that is already
-// counted is skipped.
-func (c *Counter) Seed(within func(func() error) error) error {
+// Seed counts the connections that already existed when their ports began to be watched, in one network namespace. The
+// inNetns function must run its argument in that namespace. Seed may be called repeatedly, because a connection that is
+// already counted is skipped.
+func (c *Counter) Seed(inNetns func(func() error) error) error {
 	if c.seedingErr != nil {
 		return fmt.Errorf("seed: %w", c.seedingErr)
 	}
-	it, err := link.AttachIter(link.IterOptions{Program: c.progs.Seed})
+	iterator, err := link.AttachIter(link.IterOptions{Program: c.progs.Seed})
 	if err != nil {
 		return fmt.Errorf("seed: attach iterator: %w", err)
 	}
-	defer it.Close() //nolint:errcheck // detaches a read-only iterator
+	defer iterator.Close() //nolint:errcheck // the seeding does not depend on a successful detach
 	// An iterator uses the network namespace of the thread that opens it. Any thread can then read it.
 	var r io.ReadCloser
-	err = within(func() (err error) {
-		r, err = it.Open()
+	err = inNetns(func() (err error) {
+		r, err = iterator.Open()
 		return err
 	})
 	if err != nil {
@@ -350,13 +355,14 @@ func (c *Counter) ResetListenerMarks(l Listener) error {
 	return nil
 }
 
-// NetnsCookie returns the cookie of the calling thread's network namespace. The kernel never reuses a cookie.
+// NetnsCookie returns the cookie of the calling thread's network namespace. A cookie is an ID that the kernel does not
+// reuse until it reboots.
 func NetnsCookie() (uint64, error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return 0, fmt.Errorf("netns cookie: %w", err)
 	}
-	defer unix.Close(fd) //nolint:errcheck // an unused socket: nothing can be lost
+	defer unix.Close(fd) //nolint:errcheck // the socket was never used, so no data can be lost
 	cookie, err := unix.GetsockoptUint64(fd, unix.SOL_SOCKET, unix.SO_NETNS_COOKIE)
 	if err != nil {
 		return 0, fmt.Errorf("netns cookie: %w", err)
@@ -389,10 +395,10 @@ func (v Verdict) String() string {
 	return "unknown"
 }
 
-// Gauge counts served connections: server sockets that have sent payload and have not begun to close. If a server takes
-// a slot before sending its first byte and releases it after close(2), Served never exceeds its limit, whatever the
-// clients do. A high-water mark above the limit therefore proves a violation. A mark within the limit does not rule one
-// out, because marks can be too low, but never too high.
+// Gauge counts served connections: server sockets that have sent payload and have not begun to close. Suppose that a
+// server enforces a connection limit by taking a slot before it sends its first byte, and releasing the slot after
+// close(2). Served then never exceeds that limit, whatever the clients do, so a high-water mark above the limit proves
+// a violation. A mark within the limit does not rule out a violation, because lost events can make a mark too low.
 type Gauge struct {
 	Served, ServedTLS, ServedPlaintext          int64
 	ServedMax, ServedTLSMax, ServedPlaintextMax int64 // high-water marks since the last reset
@@ -428,30 +434,34 @@ type Port struct {
 type Source struct {
 	Netns uint64
 	Port  uint16
-	Addr  netip.Addr // an IPv4 address is not IPv4-mapped, even on a dual-stack socket
+	Addr  netip.Addr // the client's address; IPv4 is unmapped, even on a dual-stack socket
 	Count int64
 
-	Listener netip.Addr // the address that is watched; the zero Addr for a whole port
+	Listener netip.Addr // the address of the watched listener; the zero Addr for a whole port
 }
 
 // Socket is one connection of a watched port.
 type Socket struct {
 	Netns         uint64
-	Cookie        uint64 // SO_COOKIE
+	Cookie        uint64 // the kernel's socket ID (SO_COOKIE)
 	Local, Remote netip.AddrPort
-	// when it was established; if seeded, when it was seeded; if not counted, when it was listed
-	Since    time.Time
-	Counted  bool // false if the counts omit it, such as when it predates the watch and was not seeded
-	Seeded   bool
-	Verdict  Verdict
-	Served   bool // the server has sent payload and has not begun to close
+	// Since is the time at which the connection was established. For a seeded connection it is the time of seeding, and
+	// for an uncounted one the time of the listing.
+	Since time.Time
+	// Counted is false if the port's counts omit the connection, for example because it was established before the port
+	// was watched, and was not seeded.
+	Counted bool
+	Seeded  bool
+	Verdict Verdict
+	Served  bool // the server has sent payload and has not begun to close
+	// State is the TCP state, with the kernel's numbering (1 is ESTABLISHED).
 	State    uint8
 	BytesIn  uint64
 	BytesOut uint64 // bytes that the client acknowledged
 	RTT      time.Duration
 
-	Listener   netip.Addr // the address that its listener is or was bound to
-	ByListener bool       // it is counted for that listener, not for the whole port
+	Listener   netip.Addr // the address that the connection's listener is or was bound to
+	ByListener bool       // the connection is counted for that listener, not for the whole port
 }
 
 // CountedFor returns the listener or whole port whose counts include the socket, if it is counted.

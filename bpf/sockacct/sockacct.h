@@ -19,12 +19,12 @@ enum verdict {
 	UNKNOWN, /* the programs missed the first bytes */
 };
 
-/* Indexes of the map lost: the reasons why a count can be too low. */
+/* The reasons why a count can be too low. They are the indexes of the "lost" map. */
 enum loss {
-	LOST_CONN,    /* no memory for a connection's state: it is not counted at all */
-	LOST_SOURCE,  /* sources was full: the address's count omits the connection */
-	LOST_VERDICT, /* the first bytes were never seen: counted as unknown */
-	LOST_MARK,    /* a high-water mark was not raised */
+	LOST_CONN,    /* a connection could not be tracked, so it is not counted at all */
+	LOST_SOURCE,  /* a connection is missing from its address's count in "sources" */
+	LOST_VERDICT, /* a connection's first bytes were missed, so it counts as UNKNOWN */
+	LOST_MARK,    /* a high-water mark could not be raised because of contention */
 	LOST_KINDS,
 };
 
@@ -36,21 +36,21 @@ enum loss {
 #define PHASE_VERDICT 0x0ff
 #define PHASE_COUNTED 0x100 /* counted in port_count.established */
 #define PHASE_SERVED  0x200 /* counted in gauge.served */
-#define PHASE_CLOSING 0x400 /* the server closed or shut down; never served again */
+#define PHASE_CLOSING 0x400 /* the server closed or shut down, so it cannot become served */
 
 /* The server side of one watched connection. The kernel frees it with the socket. */
 struct conn {
 	__u64 since_ns; /* CLOCK_MONOTONIC when it was established or seeded */
-	__u64 netns;	/* netns cookie */
-	__u64 cookie;	/* SO_COOKIE */
+	__u64 netns;	/* the network namespace's cookie */
+	__u64 cookie;	/* the kernel's socket ID (SO_COOKIE) */
 	__u8 remote[ADDR_LEN] ALIGN8;
 	__u8 local[ADDR_LEN] ALIGN8;
 	__u8 listener[ADDR_LEN] ALIGN8; /* the address that its listener is bound to */
 	__u16 local_port;
 	__u16 remote_port;
 	__u8 hello;	  /* bytes of a ClientHello matched so far */
-	__u8 seeded;	  /* it already existed, and the program seed added it */
-	__u8 source_bank; /* its bank in sources; SOURCE_BANKS if not counted there */
+	__u8 seeded;	  /* the connection predates the watch; the "seed" program counted it */
+	__u8 source_bank; /* source_key.bank of its count; SOURCE_BANKS if it has none */
 	__u8 by_listener; /* counted for its listener, not for the whole port */
 	__u32 phase;
 	__u32 pad2;
@@ -72,7 +72,7 @@ struct gauge {
 	__u64 served_total;
 };
 
-/* Identifies one listener, or a whole port: all of its listeners without their own key. */
+/* Identifies one listener, or a whole port (those of its listeners without their own key). */
 struct port_key {
 	__u64 netns;
 	__u8 listener[ADDR_LEN] ALIGN8; /* zero for a whole port */
@@ -91,24 +91,29 @@ struct port_count {
 	__u64 opened;
 	__u64 closed;
 	__u64 seeded;
-	__u64 bytes_in;	 /* closed connections only; open ones count in their sockets */
-	__u64 bytes_out; /* acknowledged by the client */
+	__u64 bytes_in;	 /* received on connections that have since closed */
+	__u64 bytes_out; /* like bytes_in, but sent and acknowledged by the client */
 	struct gauge gauge;
-	__u32 group;	/* key in groups; 0: none */
-	_Bool recorded; /* its connections are also counted in OPENS_BANK */
+	__u32 group;	/* key in the "groups" map; 0 if the port is in no group */
+	_Bool recorded; /* also count the port's connections in OPENS_BANK of "sources" */
 };
 
+/*
+ * A client address can have several entries in the "sources" map, called banks. A connection is
+ * counted in bank 0, or in the next bank if that entry is being deleted. Readers sum the banks.
+ */
 #define SOURCE_BANKS	4
-#define OPENS_BANK	255	       /* counts all opens; never zero, so never deleted */
-#define SOURCE_DELETING (-(1LL << 62)) /* the entry is being deleted: use the next bank */
+#define OPENS_BANK	255	       /* extra bank with all connections so far; never swept */
+#define SOURCE_DELETING (-(1LL << 62)) /* the value of an entry that is being deleted */
 
 struct source_key {
 	struct port_key port;
 	__u8 addr[ADDR_LEN] ALIGN8;
-	__u8 bank; /* 0 unless that entry was being deleted; readers sum the banks */
+	__u8 bank; /* below SOURCE_BANKS, or OPENS_BANK */
 	__u8 pad[7];
 };
 
+/* Identifies a connection that is still in its TCP handshake, in the "early" map. */
 struct early_key {
 	__u64 netns;
 	__u8 remote[ADDR_LEN] ALIGN8;
@@ -118,14 +123,15 @@ struct early_key {
 	__u32 pad;
 };
 
+/* The state of TLS detection for a connection that is still in its TCP handshake. */
 struct early_hello {
-	__u32 seq; /* of the first payload byte; rules out a stale entry of an earlier connection */
+	__u32 seq; /* sequence number of the first payload byte, to detect a stale entry */
 	__u8 hello;
 	__u8 verdict;
 	__u8 pad[2];
 };
 
-/* One row of the list iterator. */
+/* One connection, as the "list" program writes it for user space. */
 struct conn_row {
 	struct conn conn;
 	__u64 bytes_in;
@@ -158,8 +164,8 @@ struct {
 } conns SEC(".maps");
 
 /*
- * ports: the watched listeners and ports, with their counts. For most sockets of other ports, hints
- * avoids the lookup.
+ * ports: the watched listeners and ports, with their counts. The programs check the "hints" map
+ * first, which avoids a lookup here for most sockets of unwatched ports.
  * Inserted: only by user space.
  * Deleted: only by user space, and never while a connection of the port is counted.
  * Full when: more ports are watched than Options.MaxPorts; the insertion then fails.
@@ -174,10 +180,10 @@ struct {
 #define HINT_SLOTS 4096
 
 /*
- * hints: entry (port % HINT_SLOTS) * 2 + by_listener is non-zero if ports ever had such a key. Hash
- * lookups are most of the programs' cost, and this array avoids most of those that would find
- * nothing.
- * Inserted: by user space, before the key in ports.
+ * hints: entry (port % HINT_SLOTS) * 2 + by_listener is non-zero if the "ports" map ever had such a
+ * key. Hash lookups are most of the programs' cost, and this array avoids most of those that would
+ * find nothing.
+ * Inserted: by user space, before it inserts the key in "ports".
  * Deleted: never.
  * Full when: never.
  */
@@ -206,7 +212,7 @@ struct {
  * sources: the current connections of a port per client address. If port_count.recorded is set,
  * OPENS_BANK also counts all connections so far.
  * Inserted: at an address's first connection.
- * Deleted: by the program sweep_source, if the count is zero.
+ * Deleted: by the sweep_source program, if the count is zero.
  * Full when: more addresses connect between two sweeps than the map can hold (LOST_SOURCE).
  */
 struct {
@@ -222,8 +228,8 @@ struct {
  * before the connection had a socket to store it in.
  * Inserted: when a watched listener receives a packet with payload.
  * Deleted: when the connection is established and takes the entry.
- * Full when: never. The least recently used entry is evicted, and its connection gets the verdict
- * UNKNOWN (LOST_VERDICT).
+ * Full when: never. The least recently used entry is evicted. Its connection gets the verdict
+ * UNKNOWN (LOST_VERDICT) when more payload arrives.
  */
 struct {
 	__uint(type, BPF_MAP_TYPE_LRU_HASH);
@@ -235,7 +241,7 @@ struct {
 /*
  * lost: the number of occurrences of each enum loss. If any is non-zero, the counts are lower
  * bounds.
- * Inserted, deleted: never.
+ * Inserted, deleted: never, because an array's entries always exist.
  * Full when: never.
  */
 struct {
@@ -263,7 +269,10 @@ static __always_inline void fill_port_key(struct port_key *key, const struct con
 		__builtin_memcpy(key->listener, c->listener, ADDR_LEN);
 }
 
-/* Returns the counts that include a connection, or 0 if its port is no longer watched. */
+/*
+ * Returns the counts of the listener or port that a connection is counted for, or 0 if that is no
+ * longer watched.
+ */
 static __always_inline struct port_count *lookup_counts(const struct conn *c)
 {
 	struct port_key key;
@@ -271,6 +280,7 @@ static __always_inline struct port_count *lookup_counts(const struct conn *c)
 	return bpf_map_lookup_elem(&ports, &key);
 }
 
+/* Returns the gauge of a port's group, or 0 if the port is in no group. */
 static __always_inline struct gauge *lookup_group(const struct port_count *port)
 {
 	__u32 id = port->group;
@@ -286,10 +296,10 @@ static __always_inline void map_ipv4(__u8 *dst, __u32 addr4)
 }
 
 /*
- * Writes the address that a socket's listener is bound to. An accepted socket is a copy of its
- * listener: it inherits the family, and the flag that bind() was given a specific address. The
- * result is therefore the listener that the kernel chose, even if that listener has since closed or
- * another has opened.
+ * Writes to dst the address that an accepted socket's listener is bound to. An accepted socket is a
+ * copy of its listener: it inherits the family, and the flag that bind() was given a specific
+ * address. The result therefore identifies the listener that the kernel chose, even if that
+ * listener has since closed or another has opened.
  */
 static __always_inline void read_listener_addr(__u8 *dst, const struct tcp_sock *tp)
 {
@@ -305,7 +315,10 @@ static __always_inline void read_listener_addr(__u8 *dst, const struct tcp_sock 
 		__builtin_memset(addr, 0, ADDR_LEN);
 }
 
-/* Reports whether ports may have a key of this kind for the port. */
+/*
+ * Reports whether the "ports" map may have a key with this port and this by_listener value. A false
+ * result is certain, so the caller can skip the hash lookup.
+ */
 static __always_inline int has_hint(__u16 port, __u8 by_listener)
 {
 	__u32 i = port % HINT_SLOTS * 2 + by_listener;
@@ -323,8 +336,8 @@ static __always_inline struct port_count *lookup_watched(struct port_key *key,
 {
 	const struct sock_common *skc = (const struct sock_common *)tp;
 	__u16 port = skc->skc_num;
-	int by_listener = has_hint(port, 1), whole = has_hint(port, 0);
-	if (!by_listener && !whole)
+	int by_listener = has_hint(port, 1), by_port = has_hint(port, 0);
+	if (!by_listener && !by_port)
 		return 0;
 	__builtin_memset(key, 0, sizeof(*key));
 	key->netns = skc->skc_net.net->net_cookie;
@@ -333,7 +346,7 @@ static __always_inline struct port_count *lookup_watched(struct port_key *key,
 		key->by_listener = 1;
 		read_listener_addr(key->listener, tp);
 		struct port_count *counts = bpf_map_lookup_elem(&ports, key);
-		if (counts || !whole)
+		if (counts || !by_port)
 			return counts;
 		key->by_listener = 0;
 		__builtin_memset(key->listener, 0, ADDR_LEN);

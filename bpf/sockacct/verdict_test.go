@@ -25,11 +25,12 @@ var (
 
 // firstBytesCase describes how a client connects and sends its first bytes, and the expected verdict.
 type firstBytesCase struct {
-	name    string
-	want    Verdict
-	server  func(*net.TCPConn)                                    // after accept
+	name string
+	want Verdict
+	// if not nil, the server accepts the connection and calls this
+	server  func(*net.TCPConn)
 	connect func(t *testing.T, fd int, to netip.AddrPort)         // replaces the ordinary connect, if not nil
-	send    func(t *testing.T, ns *namespace, fd int, c *Counter) // after connect
+	send    func(t *testing.T, ns *namespace, fd int, c *Counter) // if not nil, called after connecting
 }
 
 func sendParts(parts ...[]byte) func(*testing.T, *namespace, int, *Counter) {
@@ -115,16 +116,18 @@ func TestTLSIsDetectedFromTheFirstBytes(t *testing.T) {
 	} {
 		t.Run(family.name, func(t *testing.T) {
 			c, ns := loadCounter(t, Options{}), newNamespace(t)
-			// enable TCP Fast Open on both ends, with data in the SYN and no cookie
+			// 519 (0x207) enables TCP Fast Open for clients and servers, and allows data in the SYN without a cookie.
 			ns.sysctl(t, "ipv4/tcp_fastopen", "519")
-			for _, o := range firstBytesCases() {
-				t.Run(o.name, func(t *testing.T) { o.run(t, c, ns, family.listen, family.to) })
+			for _, tc := range firstBytesCases() {
+				t.Run(tc.name, func(t *testing.T) { tc.run(t, c, ns, family.listen, family.to) })
 			}
 			expectNothingLost(t, c)
 		})
 	}
 }
 
+// run listens on address, connects and sends as the case describes, and waits until the connection is counted with the
+// expected verdict.
 func (tc *firstBytesCase) run(t *testing.T, c *Counter, ns *namespace, address string, to func(uint16) netip.AddrPort) {
 	t.Helper()
 	l, port := ns.listen(t, address)
@@ -156,8 +159,8 @@ func (tc *firstBytesCase) run(t *testing.T, c *Counter, ns *namespace, address s
 		tc.send(t, ns, fd, c)
 	}
 	waitForCounts(t, c, ns, port, "one connection, "+tc.want.String(), func(p Port) bool {
-		of := map[Verdict]int64{Undecided: p.Undecided, TLS: p.TLS, Plaintext: p.Plaintext, Unknown: p.Unknown}
-		if p.Established != 1 || of[tc.want] != 1 {
+		countByVerdict := map[Verdict]int64{Undecided: p.Undecided, TLS: p.TLS, Plaintext: p.Plaintext, Unknown: p.Unknown}
+		if p.Established != 1 || countByVerdict[tc.want] != 1 {
 			return false
 		}
 		return tc.server == nil || (p.Gauge.Served == 1 && p.Gauge.ServedTLS == 1)
