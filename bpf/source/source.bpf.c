@@ -56,6 +56,10 @@ static __always_inline int is_loopback(const __u32 a[4])
 	return !a[0] && !a[1] && !a[2] && a[3] == bpf_htonl(1);
 }
 
+/*
+ * Binds the socket to address a with an ephemeral port, and returns 0 on success. The local struct
+ * serves as either a sockaddr_in or a sockaddr_in6.
+ */
 static __always_inline long bind_source(struct bpf_sock_addr *ctx, int family, const __u32 a[4])
 {
 	struct {
@@ -70,7 +74,13 @@ static __always_inline long bind_source(struct bpf_sock_addr *ctx, int family, c
 	return bpf_bind(ctx, (struct sockaddr *)&sa, sizeof(sa));
 }
 
-/* Binds a TCP socket to its client's address, unless it connects to a loopback address. */
+/*
+ * Binds a TCP socket to the address of the client whose cgroup the thread is in, and records that
+ * client as the socket's owner. A socket that connects to a loopback address is not bound. Refuses
+ * the connection if the thread's cgroup is not a client's, if a non-loopback destination has
+ * another address family than the client, or if binding or recording fails. Other protocols are
+ * allowed.
+ */
 static __always_inline int on_connect(struct bpf_sock_addr *ctx, int family, const __u32 to[4])
 {
 	if (ctx->protocol != IPPROTO_TCP)

@@ -3,10 +3,14 @@
 // Package source sets the source address for programs that cannot bind one, and counts their TCP connections in the
 // kernel.
 //
-// [Attach] takes an empty cgroup and creates a threaded cgroup below it for each client. A thread that has joined a
-// client, and every thread that it starts later, connects from that client's address. For connections to a loopback
-// address, the kernel still chooses the source. connect(2) fails with EPERM if the destination's address family differs
-// from the client's, and in threads that have not joined a client. UDP is not affected.
+// [Attach] takes an empty cgroup and creates a threaded cgroup below it for each client address. [Clients.Join] moves a
+// thread into a client's cgroup. That thread, and every thread that it starts later, then makes its TCP connections
+// from the client's address. Its connect(2) fails with EPERM if the destination's address family differs from the
+// client's, or if the socket cannot be bound. Loopback destinations are exempt: either family is allowed, and the
+// kernel chooses the source address.
+//
+// A thread that is in the parent cgroup, and not in a client's, gets EPERM for every TCP connect(2). UDP is not
+// affected.
 package source
 
 //go:generate go tool bpf2go -cc clang-14 -strip llvm-strip-14 -target bpfel source source.bpf.c -- -O2 -g -Wall -Werror -mcpu=v3 -I/usr/include/x86_64-linux-gnu
@@ -25,12 +29,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Clients holds the clients of one cgroup, numbered from 0. Join and Counts are safe for concurrent use.
+// Clients holds the eBPF programs and the client cgroups that [Attach] created. The clients are numbered from 0, in the
+// order of their addresses. Join and Counts are safe for concurrent use.
 type Clients struct {
-	cgroup  string
-	ids     []uint64
-	objects sourceObjects
-	links   []link.Link
+	cgroup    string
+	cgroupIDs []uint64
+	objects   sourceObjects
+	links     []link.Link
 }
 
 // Count holds the TCP connection counts of one client.
@@ -53,8 +58,9 @@ func Attach(cgroup string, addresses []netip.Addr) (*Clients, error) {
 	return c, nil
 }
 
+// load loads the programs, with room for the given number of clients, and attaches them to the parent cgroup.
 func (c *Clients) load(clients int) error {
-	_ = rlimit.RemoveMemlock() // only kernels before 5.11 need it
+	_ = rlimit.RemoveMemlock() // only kernels before 5.11 need this, so the error is ignored
 	spec, err := loadSource()
 	if err == nil {
 		spec.Maps["clients"].MaxEntries = uint32(clients)
@@ -77,6 +83,7 @@ func (c *Clients) load(clients int) error {
 	return nil
 }
 
+// add creates a client's threaded cgroup, and stores its source address in the "clients" map.
 func (c *Clients) add(client int, address netip.Addr) error {
 	dir := filepath.Join(c.cgroup, strconv.Itoa(client))
 	var stat unix.Stat_t
@@ -87,7 +94,7 @@ func (c *Clients) add(client int, address netip.Addr) error {
 	if err != nil {
 		return fmt.Errorf("create a threaded cgroup: %w", err)
 	}
-	c.ids = append(c.ids, stat.Ino) // a cgroup's ID is its inode number
+	c.cgroupIDs = append(c.cgroupIDs, stat.Ino) // a cgroup's ID is its inode number
 	return c.objects.Clients.Put(stat.Ino, sourceClient{Address: address.As16()})
 }
 
@@ -99,8 +106,8 @@ func (c *Clients) Join(client, thread int) error {
 
 // Counts returns the count of each client.
 func (c *Clients) Counts() ([]Count, error) {
-	counts := make([]Count, len(c.ids))
-	for i, id := range c.ids {
+	counts := make([]Count, len(c.cgroupIDs))
+	for i, id := range c.cgroupIDs {
 		var value sourceClient
 		if err := c.objects.Clients.Lookup(id, &value); err != nil {
 			return nil, fmt.Errorf("read the kernel's count of connections: %w", err)
@@ -110,7 +117,7 @@ func (c *Clients) Counts() ([]Count, error) {
 	return counts, nil
 }
 
-// Close detaches the programs. It may be called twice.
+// Close detaches the programs, and closes them and their maps. It may be called more than once.
 func (c *Clients) Close() error {
 	var err error
 	for _, l := range c.links {
