@@ -10,10 +10,11 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// ACLClient creates, lists and deletes ACLs. Each call is one request, and hosts are passed byte for byte.
+// ACLClient creates, lists and deletes ACLs. Each call sends one request. The host of an ACL is sent exactly as given,
+// without normalizing it.
 //
-// Apache Kafka responds to a change before its brokers have applied it. Poll [ACLClient.Describe] before you rely on
-// one.
+// Apache Kafka responds to a change before its brokers have applied it. Poll [ACLClient.Describe] before you rely on a
+// change.
 type ACLClient struct{ requestor kmsg.Requestor }
 
 // ACLs returns a client that sends its requests through requestor, which is a kgo client or one of its brokers.
@@ -37,9 +38,9 @@ func newACLError(code int16, message *string) error {
 	return &ACLError{code, message}
 }
 
-// Create creates ACLs. refused has one entry per ACL: nil or an [ACLError]. Creating an ACL that already exists is not
-// an error. If err is not nil, it is unknown which ACLs were created. Kafka accepts at most 10,000 ACLs in a request.
-// The call needs ALTER on the cluster.
+// Create creates ACLs. The refused result has one entry per ACL: nil if it was created, and otherwise an [ACLError].
+// Creating an ACL that already exists is not an error. If err is not nil, it is unknown which ACLs were created. Kafka
+// accepts at most 10,000 ACLs in a request. The call needs ALTER on the cluster.
 func (c ACLClient) Create(ctx context.Context, acls ...acl.Binding) (refused []error, err error) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, b := range acls {
@@ -64,7 +65,8 @@ func (c ACLClient) Create(ctx context.Context, acls ...acl.Binding) (refused []e
 	return refused, nil
 }
 
-// Describe returns the ACLs that f selects. A broker's refusal is an [ACLError]. It needs DESCRIBE on the cluster.
+// Describe returns the ACLs that f selects. If the broker refuses the request, the error is an [ACLError]. The call
+// needs DESCRIBE on the cluster.
 func (c ACLClient) Describe(ctx context.Context, f acl.Filter) ([]acl.Binding, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourceName, req.ResourcePatternType = kmsg.ACLResourceType(f.Type), f.Name, kmsg.ACLResourcePatternType(f.Kind)
@@ -90,8 +92,9 @@ func (c ACLClient) Describe(ctx context.Context, f acl.Filter) ([]acl.Binding, e
 	return bindings, nil
 }
 
-// Delete deletes the ACLs that any of the filters selects, and returns them. If the broker refuses a filter or an ACL,
-// the error is the first [ACLError], and the others are still deleted and returned. It needs ALTER on the cluster.
+// Delete deletes the ACLs that any of the filters selects, and returns them. If the broker refuses some filters or
+// ACLs, Delete returns the ACLs that were deleted, together with an [ACLError] for the first refusal. The call needs
+// ALTER on the cluster.
 func (c ACLClient) Delete(ctx context.Context, filters ...acl.Filter) (deleted []acl.Binding, err error) {
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, f := range filters {

@@ -23,11 +23,12 @@ type Client struct {
 	// listKeyExplicit is true if [WithListKey] set the key of ListClientConnections, even to its default value.
 	listKeyExplicit bool
 
-	// reuseSeed is set by [WithSeedReuse].
+	// reuseSeed lets fetchBrokers store a bootstrap connection in the seed field. [WithSeedReuse] sets it.
 	reuseSeed bool
-	// seed is the bootstrap connection that is reused for its broker; nil if there is none.
+	// seed is the bootstrap connection that requests to one broker reuse, or nil if there is none. See [WithSeedReuse]
+	// and [Client.PinSeed].
 	seed atomic.Pointer[seedBroker]
-	// lastMetadata is the latest Metadata response, for [Client.LastCluster].
+	// lastMetadata is the latest Metadata response that fetchBrokers received. [Client.LastCluster] reads it.
 	lastMetadata atomic.Pointer[kmsg.MetadataResponse]
 }
 
@@ -35,12 +36,13 @@ type Client struct {
 type Option func(*Client)
 
 // WithKeys sets the API keys, for brokers that are configured with other keys than the defaults. Pass the same keys to
-// [Versions]. A request with a non-default key is sent to every broker that lists that key, even if the broker is not
-// brokerlab's.
+// [Versions]. A request with a non-default key is also sent to brokers that list the key but are not brokerlab's,
+// unless the broker is recognized as Apache Kafka using that key for one of its own APIs.
 func WithKeys(keys protocol.Keys) Option { return func(c *Client) { c.keys = keys } }
 
-// WithListKey sends ListClientConnections with this key to every broker that lists the key, even if the broker is not
-// brokerlab's. Unlike [WithKeys], it does so for the default key too. Pass the same key to [Versions].
+// WithListKey sets the API key of ListClientConnections. The request is then also sent to brokers that list the key but
+// are not brokerlab's, unless the broker is recognized as Apache Kafka using that key for one of its own APIs. Unlike
+// with [WithKeys], that holds even if key is the default. Pass the same key to [Versions].
 func WithListKey(key int16) Option {
 	return func(c *Client) {
 		c.keys.ListClientConnections = key
@@ -58,7 +60,7 @@ func New(cl *kgo.Client, opts ...Option) *Client {
 }
 
 // ErrNotOffered is wrapped by the [BrokerError] of a broker that does not support the requested API. That includes a
-// broker that lists the key but is not brokerlab's.
+// broker that lists the API's key but may use it for another API: see the package comment.
 var ErrNotOffered = errors.New("not offered by the broker")
 
 // ErrFenced is wrapped by the [BrokerError] of a fenced broker. The cluster does not advertise such a broker to
@@ -118,7 +120,7 @@ func (c *Client) ListClientConnections(ctx context.Context, f ListFilter) ([]Cli
 // Connection is one connection from DescribeConnections, with the ID of its broker.
 type Connection struct {
 	NodeID       int32
-	KernelSource string // source of the Kernel field: full, sock_diag or off
+	KernelSource string // the source of the Kernel field: "full" (eBPF), "sock_diag" or "off"
 	KernelWhy    string // why kernel data is missing or inexact; otherwise ""
 	protocol.DescribeConnectionsResponseConnection
 }

@@ -9,8 +9,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 )
 
-// checkOffered returns an error that wraps [ErrNotOffered] unless the broker lists the key of req and can be assumed to
-// use it for the same API.
+// checkOffered returns nil if req may be sent to the broker that returned versions. The broker must list the key of
+// req, and must not be Apache Kafka using that key for its own API. It must also be brokerlab's, unless the caller set
+// the key explicitly. Otherwise the error wraps [ErrNotOffered].
 func (c *Client) checkOffered(versions *kmsg.ApiVersionsResponse, req kmsg.Request) error {
 	key := req.Key()
 	name := c.keys.Names()[key]
@@ -24,8 +25,9 @@ func (c *Client) checkOffered(versions *kmsg.ApiVersionsResponse, req kmsg.Reque
 		name, ErrNotOffered, key, c.notOfferedHint(key))
 }
 
-// hasExplicitKey reports whether the caller set the key of req, and so confirmed that the broker uses it for this API.
-// Setting the key of one API does not affect another API that has the same key by default.
+// hasExplicitKey reports whether the caller chose the key of req, and so confirmed that the broker uses it for this
+// API. For ListClientConnections, that is any key from [WithListKey], or a key other than its default. For the other
+// APIs, it is a key that is not the default of any API.
 func (c *Client) hasExplicitKey(req kmsg.Request) bool {
 	if _, isList := req.(listRequest); isList {
 		return c.listKeyExplicit || req.Key() != protocol.DefaultListClientConnectionsKey
@@ -34,15 +36,17 @@ func (c *Client) hasExplicitKey(req kmsg.Request) bool {
 	return !isDefault
 }
 
-// usesKafkasKey reports whether the broker uses key for one of Apache Kafka's own APIs, as Kafka 4.4 does with 93. Such
-// a broker is recognized by its Streams APIs, which brokerlab lacks. It would log brokerlab's request as an error.
+// usesKafkasKey reports whether the broker appears to use key for one of Apache Kafka's own APIs, as Kafka 4.4 does
+// with 93. Kafka's keys are below the default key of PushConfig. Such a broker is recognized by its Streams APIs, which
+// brokerlab lacks. It would log brokerlab's request as an error.
 func usesKafkasKey(versions *kmsg.ApiVersionsResponse, key int16) bool {
 	const streamsGroupHeartbeat, streamsGroupDescribe = 88, 89
 	hasStreams := identity.Lists(versions, streamsGroupHeartbeat) && identity.Lists(versions, streamsGroupDescribe)
 	return key < protocol.DefaultPushConfigKey && hasStreams
 }
 
-// notOfferedHint returns the advice to append to the error for an API that a broker does not offer.
+// notOfferedHint returns the advice to append to the error for an API that a broker does not offer. There is no advice
+// for PushConfig.
 func (c *Client) notOfferedHint(key int16) string {
 	const onlyBrokerlab = ": only brokerlab brokers have it"
 	switch key {

@@ -66,8 +66,9 @@ func TestAnotherVendorGetsOnlyRequestsWithANamedKey(t *testing.T) {
 	}
 }
 
-// Releases without the marker are identified by their list of APIs, which is still the current list. Only this test
-// therefore depends on the marker.
+// A brokerlab broker is recognized by a marker in its ApiVersions response or, for releases without the marker, by its
+// list of APIs. The current list still matches, so the other tests would pass without the marker. This test removes the
+// list.
 func TestABrokerIsIdentifiedWithoutItsListOfAPIs(t *testing.T) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "test", "1"

@@ -29,7 +29,7 @@ func dialBroker(t *testing.T, addr string) *kgo.Client {
 	return cl
 }
 
-// connect opens a connection that sends nothing.
+// connect opens a TCP connection to addr. If that fails, it marks the test as failed and returns nil.
 func connect(t *testing.T, addr string) net.Conn {
 	t.Helper()
 	var d net.Dialer
@@ -44,22 +44,22 @@ func connect(t *testing.T, addr string) net.Conn {
 func TestPagesUnderChurnShowEachConnectionOnce(t *testing.T) {
 	addr := startBroker(t)
 	cl := admin.New(dialBroker(t, addr))
-	const lasting = 150
-	stay := map[string]bool{}
-	for range lasting {
+	const longLivedCount = 150
+	longLivedAddrs := map[string]bool{}
+	for range longLivedCount {
 		c := connect(t, addr)
 		if c == nil {
 			t.FailNow()
 		}
 		t.Cleanup(func() { _ = c.Close() })
-		stay[c.LocalAddr().String()] = true
+		longLivedAddrs[c.LocalAddr().String()] = true
 	}
-	for { // until the broker has admitted them all
+	for { // wait until the broker lists the long-lived connections and the admin client's own
 		rows, err := cl.ListClientConnections(t.Context(), admin.ListFilter{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(rows) >= lasting+1 {
+		if len(rows) >= longLivedCount+1 {
 			break
 		}
 	}
@@ -75,35 +75,35 @@ func TestPagesUnderChurnShowEachConnectionOnce(t *testing.T) {
 				default:
 				}
 				if c := connect(t, addr); c != nil {
-					_ = c.Close() // the client disconnects
+					_ = c.Close()
 				}
 			}
 		})
 	}
 	defer churn.Wait()
 	defer close(done)
-	for _, page := range []int32{1, 7, 0} {
-		rows, err := cl.DescribeConnections(t.Context(), admin.DescribeFilter{PageSize: page})
+	for _, pageSize := range []int32{1, 7, 0} {
+		rows, err := cl.DescribeConnections(t.Context(), admin.DescribeFilter{PageSize: pageSize})
 		if err != nil {
 			t.Fatal(err)
 		}
-		seen := map[string]int{}
-		here := 0
+		timesListed := map[string]int{}
+		longLivedListed := 0
 		for i := range rows {
-			seen[rows[i].ConnectionID]++
+			timesListed[rows[i].ConnectionID]++
 			_, remote, _ := strings.Cut(rows[i].ConnectionID, "-")
 			remote, _, _ = strings.Cut(remote, "-")
-			if stay[remote] {
-				here++
+			if longLivedAddrs[remote] {
+				longLivedListed++
 			}
 		}
-		for id, n := range seen {
+		for id, n := range timesListed {
 			if n > 1 {
-				t.Errorf("pages of %d show %s %d times", page, id, n)
+				t.Errorf("pages of %d show %s %d times", pageSize, id, n)
 			}
 		}
-		if here != lasting {
-			t.Errorf("pages of %d show %d of %d connections that were there all the time", page, here, lasting)
+		if longLivedListed != longLivedCount {
+			t.Errorf("pages of %d show %d of %d connections that were there all the time", pageSize, longLivedListed, longLivedCount)
 		}
 	}
 }

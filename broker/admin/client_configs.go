@@ -15,7 +15,7 @@ type ClientConfigsFilter struct {
 	ClientID  *string
 	Listener  *string
 	Software  *string // client software name
-	Ambiguous bool    // only indistinguishable clients that pushed different configurations
+	Ambiguous bool    // select only identities under which clients pushed different configurations
 	Entries   bool    // include the keys and values
 	Nodes     []int32 // the brokers to query; empty means all
 }
@@ -28,12 +28,12 @@ func (c *Client) DescribeClientConfigs(
 ) ([]*protocol.DescribeClientConfigsResponse, error) {
 	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeClientConfigsResponse, error) {
 		var merged *protocol.DescribeClientConfigsResponse
-		for next := int64(0); ; next = merged.NextID {
+		for afterID := int64(0); ; afterID = merged.NextID {
 			req := protocol.NewPtrDescribeClientConfigsRequest()
 			req.SetKey(c.keys.DescribeClientConfigs)
 			req.PrincipalFilter, req.AddressFilter, req.ClientIDFilter = f.Principal, f.Address, f.ClientID
 			req.ListenerFilter, req.SoftwareFilter = f.Listener, f.Software
-			req.AmbiguousOnly, req.WithEntries, req.AfterID = f.Ambiguous, f.Entries, next
+			req.AmbiguousOnly, req.WithEntries, req.AfterID = f.Ambiguous, f.Entries, afterID
 			page, err := sendIfOffered[*protocol.DescribeClientConfigsResponse](ctx, c, b, req)
 			if err != nil {
 				return nil, err
@@ -45,7 +45,7 @@ func (c *Client) DescribeClientConfigs(
 				page.Clients = append(merged.Clients, page.Clients...)
 			}
 			merged = page
-			if page.NextID <= next { // the last page, or a NextID that does not advance
+			if page.NextID <= afterID { // the last page, or a NextID that does not advance
 				return []*protocol.DescribeClientConfigsResponse{merged}, nil
 			}
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 // CloseFilter selects the connections to close. A connection must match every non-nil filter and, if IDs is not empty,
-// have one of those IDs. The zero value selects nothing.
+// have one of those IDs. A broker refuses a request that has no filter and no ID, unless All is set.
 type CloseFilter struct {
 	Principal *string // Type:name
 	Address   *string // an IP address or a CIDR range
@@ -18,7 +18,7 @@ type CloseFilter struct {
 	Software  *string  // client software name
 	IDs       []string // connection IDs from a listing
 	All       bool     // select every connection if there are no filters or IDs
-	Most      int32    // maximum per broker, least recently active first; 0: no limit
+	Most      int32    // close at most this many per broker, longest idle first; 0: no limit
 	DryRun    bool     // only report which connections would be closed
 	Nodes     []int32  // the brokers to send the request to; empty means all
 }

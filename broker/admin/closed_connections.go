@@ -16,7 +16,7 @@ type ClosedFilter struct {
 	Protocol  *string
 	Software  *string         // client software name
 	Reason    *string         // one of [protocol.CloseReasons], case-insensitive
-	After     map[int32]int64 // per node ID: only connections after this sequence number
+	After     map[int32]int64 // by node ID: select only connections with a greater Sequence
 	Nodes     []int32         // the brokers to query; empty means all
 }
 

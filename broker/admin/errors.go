@@ -6,17 +6,17 @@ import (
 )
 
 // BrokerErrors extracts the per-broker errors, in order, from an error that a method of [Client] returned. The result
-// is empty if err is nil or contains no [BrokerError]. The latter means that no broker could be queried.
+// is empty if err is nil or contains no [BrokerError], such as when the cluster's brokers could not be discovered.
 func BrokerErrors(err error) []*BrokerError {
-	switch err := err.(type) { //nolint:errorlint // joined errors are taken apart
+	switch err := err.(type) { //nolint:errorlint // errors.As would find only the first of the joined errors
 	case *BrokerError:
 		return []*BrokerError{err}
 	case interface{ Unwrap() []error }:
-		var all []*BrokerError
+		var brokerErrs []*BrokerError
 		for _, part := range err.Unwrap() {
-			all = append(all, BrokerErrors(part)...)
+			brokerErrs = append(brokerErrs, BrokerErrors(part)...)
 		}
-		return all
+		return brokerErrs
 	case interface{ Unwrap() error }:
 		return BrokerErrors(err.Unwrap())
 	}
@@ -24,8 +24,10 @@ func BrokerErrors(err error) []*BrokerError {
 }
 
 // Answering returns the IDs of the brokers that did not fail in a previous call of c, for use as Nodes in the next
-// call. nodes and err are that call's Nodes and its error; empty nodes means all brokers of the cluster. If err
-// contains no [BrokerError], Answering returns nodes and err unchanged.
+// call. Pass that call's Nodes (empty for all brokers) and its error. If err contains no [BrokerError], Answering
+// returns nodes and err unchanged. Otherwise it looks up the cluster's brokers again and omits the failed ones.
+//
+// The result is empty if all brokers failed. Check for that case, because an empty Nodes selects all brokers.
 func (c *Client) Answering(ctx context.Context, nodes []int32, err error) ([]int32, error) {
 	failed := BrokerErrors(err)
 	if len(failed) == 0 {

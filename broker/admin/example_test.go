@@ -63,11 +63,11 @@ func ExampleClient_CloseConnections() {
 	}
 	defer cl.Close()
 	adm, listener := admin.New(cl), "SSL"
-	for _, dry := range []bool{true, false} {
-		responses, err := adm.CloseConnections(context.Background(), admin.CloseFilter{Listener: &listener, Most: 10, DryRun: dry})
+	for _, dryRun := range []bool{true, false} {
+		responses, err := adm.CloseConnections(context.Background(), admin.CloseFilter{Listener: &listener, Most: 10, DryRun: dryRun})
 		for _, resp := range responses {
 			for i := range resp.Connections {
-				fmt.Println(dry, resp.NodeID, resp.Connections[i].ConnectionID, resp.Connections[i].Principal)
+				fmt.Println(dryRun, resp.NodeID, resp.Connections[i].ConnectionID, resp.Connections[i].Principal)
 			}
 		}
 		if err != nil {

@@ -16,10 +16,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fanOut runs call concurrently for each broker in nodes, or for all brokers if nodes is empty. It returns the rows in
-// order of node ID. The error joins, in the same order, one BrokerError for each failed call and for each selected
-// broker that is fenced or unknown. The calls get half of the time that ctx has left, so that a hanging broker leaves
-// time for the caller's next request.
+// fanOut runs the call function concurrently for each broker in nodes, or for all brokers if nodes is empty. It returns
+// the rows in order of node ID, including any that a failed call returned. The error joins, in the same order, one
+// BrokerError for each failed call and for each selected broker that is fenced or unknown. If the brokers cannot be
+// looked up, it returns only that error.
+//
+// If ctx has a deadline, the calls get half of the remaining time, so that a hanging broker leaves time for the
+// caller's next request. If a call fails with an error other than [ErrNotOffered], the client stops reusing its
+// bootstrap connection for that broker.
 func fanOut[T any](
 	ctx context.Context, c *Client, nodes []int32, call func(context.Context, *kgo.Broker, int32) ([]T, error),
 ) ([]T, error) {
@@ -58,13 +62,13 @@ func fanOut[T any](
 		sortedErrs[i] = failed[i]
 	}
 	if len(rows) == 1 && len(rows[0]) > 0 {
-		return rows[0], errors.Join(sortedErrs...) // saves a copy
+		return rows[0], errors.Join(sortedErrs...) // with a single broker, avoid the copy that Concat makes
 	}
 	return slices.Concat(rows...), errors.Join(sortedErrs...)
 }
 
-// Each runs call concurrently for each broker in nodes, or for all brokers if nodes is empty. The results are sorted by
-// node ID, and errors are as for [Client.ListClientConnections].
+// Each runs the call function concurrently for each broker in nodes, or for all brokers if nodes is empty. It returns
+// the results of the successful calls, sorted by node ID. Errors are as for [Client.ListClientConnections].
 func Each[T any](
 	ctx context.Context, c *Client, nodes []int32, call func(context.Context, kmsg.Requestor, int32) (T, error),
 ) ([]T, error) {
@@ -86,8 +90,8 @@ func (e timeoutError) Error() string {
 
 func (timeoutError) Unwrap() error { return context.DeadlineExceeded }
 
-// findBrokers looks up the brokers in nodes, or all brokers if nodes is empty, and returns them sorted by ID. missing
-// has a [BrokerError] for each selected broker that is fenced or that the cluster does not have.
+// findBrokers looks up the brokers in nodes, or all brokers if nodes is empty, and returns them sorted by ID. The
+// missing result has a [BrokerError] for each selected broker that is fenced or that the cluster does not have.
 func (c *Client) findBrokers(
 	ctx context.Context, nodes []int32,
 ) (brokers []kmsg.MetadataResponseBroker, missing []error, err error) {
@@ -136,8 +140,8 @@ func (c *Client) fencedBrokers(ctx context.Context, b *kgo.Broker) []kmsg.Descri
 	return slices.DeleteFunc(resp.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return !b.IsFenced })
 }
 
-// sendIfOffered checks with ApiVersions that b offers req, sends req, and returns the response as an R. This package
-// sends all requests that Apache Kafka lacks through it.
+// sendIfOffered checks with ApiVersions that b offers the API of req, sends req, and returns the response as an R. Use
+// it for every request that Apache Kafka lacks.
 func sendIfOffered[R kmsg.Response](ctx context.Context, c *Client, b *kgo.Broker, req kmsg.Request) (R, error) {
 	var zero R
 	versions, err := c.fetchAPIVersions(ctx, b)
@@ -173,10 +177,12 @@ func (c *Client) maxAPIVersion(ctx context.Context, b kmsg.Requestor, key int16)
 	return -1, nil
 }
 
-// fetchAPIVersions sends ApiVersions to b and returns the response.
+// fetchAPIVersions sends ApiVersions to b and returns the response. If the response has an error code, it returns both
+// the response and the error.
 func (c *Client) fetchAPIVersions(ctx context.Context, b kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
-	// kgo has already sent these on the connection, but every ApiVersions request must have valid values.
+	// kgo has already sent the software name and version on this connection, but every ApiVersions request must have
+	// valid values for them.
 	req.ClientSoftwareName, req.ClientSoftwareVersion = c.softwareNameAndVersion()
 	rawResp, err := sendWithRetry(ctx, b, req)
 	if err != nil {
@@ -189,9 +195,9 @@ func (c *Client) fetchAPIVersions(ctx context.Context, b kmsg.Requestor) (*kmsg.
 	return resp, responseError(resp.ErrorCode, nil)
 }
 
-// sendWithRetry sends req to b, and retries once if the connection was closed, as an idle one may be. Its callers'
-// requests only read, except for CloseConnections. If only the response to that was lost, the retry can close up to
-// Most further connections.
+// sendWithRetry sends req to b, and retries once if the connection was closed, which a broker does to idle connections.
+// A retry is harmless for all requests of its callers except CloseConnections: if the broker executed the first request
+// and its response was lost, the retry can close up to Most further connections.
 func sendWithRetry(ctx context.Context, b kmsg.Requestor, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := b.Request(ctx, req)
 	if isConnectionClosed(err) {

@@ -14,9 +14,9 @@ import (
 // MetadataVersion is what one broker reports about the feature metadata.version. Both levels are 0 for a broker without
 // that feature, such as one that uses ZooKeeper.
 type MetadataVersion struct {
-	NodeID    int32 // -1 for a bootstrap server
+	NodeID    int32 // -1 in the result of [Client.BootstrapMetadataVersion]
 	Supported int16 // the highest level that the broker's software supports
-	Finalized int16 // the level of the cluster
+	Finalized int16 // the level that is in effect in the cluster
 }
 
 // BootstrapMetadataVersion returns the metadata version of the first bootstrap server that responds. It works even if
@@ -45,6 +45,9 @@ func (c *Client) MetadataVersions(ctx context.Context) ([]MetadataVersion, error
 	})
 }
 
+// fetchMetadataVersion reads metadata.version from the features in b's ApiVersions response. It returns an error if the
+// broker could report features but the client used an ApiVersions version without them, because the levels would then
+// wrongly appear as 0.
 func (c *Client) fetchMetadataVersion(ctx context.Context, b *kgo.Broker, node int32) (MetadataVersion, error) {
 	v := MetadataVersion{NodeID: node}
 	resp, err := c.fetchAPIVersions(ctx, b)

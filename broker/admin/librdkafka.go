@@ -12,8 +12,8 @@ import (
 )
 
 // translateLibrdkafka copies the settings of kcat and librdkafka to the keys of the Java client. If a file has both,
-// the Java key wins, as it does in Kafka's tools. A security setting without a Java equivalent is recorded as a
-// problem.
+// the Java key wins, as it does in Kafka's tools. It records a problem for a security setting that would apply but has
+// no Java equivalent, and a warning for credentials that the security protocol does not use.
 func (r *propertyReader) translateLibrdkafka() {
 	r.copyToJavaKey("metadata.broker.list", "bootstrap.servers")
 	r.copyToJavaKey("sasl.mechanisms", "sasl.mechanism")
@@ -41,16 +41,16 @@ func (r *propertyReader) translateLibrdkafka() {
 	r.translateLibrdkafkaStores(strings.HasSuffix(protocol, "SSL"))
 }
 
-// copyToJavaKey copies the value of the librdkafka key from to the Java key to, unless the Java key is set.
-func (r *propertyReader) copyToJavaKey(from, to string) {
-	if value, given := r.props[from]; given && r.takesEffect(from, to) {
-		r.props[to], r.originalKeys[to] = value, from
+// copyToJavaKey copies the value of librdkafkaKey, if the file has that key, to javaKey, unless javaKey has a value.
+func (r *propertyReader) copyToJavaKey(librdkafkaKey, javaKey string) {
+	if value, isSet := r.props[librdkafkaKey]; isSet && r.useUnlessOverridden(librdkafkaKey, javaKey) {
+		r.props[javaKey], r.originalKeys[javaKey] = value, librdkafkaKey
 	}
 }
 
-// takesEffect marks a librdkafka key as used, and reports whether none of the equivalent Java keys is set. If one is
-// set to a different value, it warns that the librdkafka key has no effect.
-func (r *propertyReader) takesEffect(key string, javaKeys ...string) bool {
+// useUnlessOverridden marks a librdkafka key as used, and returns true if its value applies, because none of the
+// equivalent Java keys has a value. If a Java key overrides it with a different value, it also adds a warning.
+func (r *propertyReader) useUnlessOverridden(key string, javaKeys ...string) bool {
 	r.usedKeys[key] = true
 	for _, javaKey := range javaKeys {
 		if value := r.props[javaKey]; value != "" {
@@ -63,34 +63,37 @@ func (r *propertyReader) takesEffect(key string, javaKeys ...string) bool {
 	return true
 }
 
-// translateLibrdkafkaStores converts librdkafka's PEM files and PEM values to the Java client's inline PEM properties.
+// translateLibrdkafkaStores converts librdkafka's CA certificates, client certificate and key to the Java client's
+// inline PEM properties. Each comes from NAME.pem, or else from the path in NAME.location. It is skipped if TLS is not
+// used or if a Java key overrides it.
 func (r *propertyReader) translateLibrdkafkaStores(usesTLS bool) {
-	for _, s := range []struct{ name, inline, store string }{
+	for _, setting := range []struct{ name, inline, store string }{
 		{"ssl.ca", "ssl.truststore.certificates", "ssl.truststore"},
 		{"ssl.certificate", "ssl.keystore.certificate.chain", "ssl.keystore"},
 		{"ssl.key", "ssl.keystore.key", "ssl.keystore"},
 	} {
-		key, text, path := s.name+".pem", r.readString(s.name+".pem", ""), r.readString(s.name+".location", "")
-		if text == "" {
-			key = s.name + ".location"
+		key, pemText, path := setting.name+".pem", r.readString(setting.name+".pem", ""), r.readString(setting.name+".location", "")
+		if pemText == "" {
+			key = setting.name + ".location"
 		}
-		if r.originalKeys[s.inline] = key; !usesTLS || text == "" && (path == "" || path == "probe") ||
-			!r.takesEffect(key, s.inline, s.store+".location") {
-			delete(r.originalKeys, s.inline)
+		if r.originalKeys[setting.inline] = key; !usesTLS || pemText == "" && (path == "" || path == "probe") ||
+			!r.useUnlessOverridden(key, setting.inline, setting.store+".location") {
+			delete(r.originalKeys, setting.inline)
 			continue
 		}
-		if text == "" {
+		if pemText == "" {
 			var err error
-			if text, err = readPEM(path); err != nil {
+			if pemText, err = readPEM(path); err != nil {
 				r.addProblem(key, err.Error())
 				continue
 			}
 		}
-		r.props[s.inline], r.props[s.store+".type"] = text, "PEM"
+		r.props[setting.inline], r.props[setting.store+".type"] = pemText, "PEM"
 	}
 }
 
-// readPEM reads a file, or the certificates in a directory such as /etc/ssl/certs.
+// readPEM returns the content of a file. If path is a directory such as /etc/ssl/certs, it returns the concatenated
+// certificates that OpenSSL would use from it.
 func readPEM(path string) (string, error) {
 	entries, err := os.ReadDir(path)
 	if err != nil {
@@ -117,7 +120,8 @@ func readPEM(path string) (string, error) {
 	return certificates.String(), nil
 }
 
-// readVerifyCertificates returns the value of librdkafka's enable.ssl.certificate.verification.
+// readVerifyCertificates returns the value of librdkafka's enable.ssl.certificate.verification, which defaults to true.
+// For an invalid value, it records a problem and returns true.
 func (r *propertyReader) readVerifyCertificates() bool {
 	const key = "enable.ssl.certificate.verification"
 	switch value := strings.ToLower(r.readString(key, "true")); value {

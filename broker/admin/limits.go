@@ -12,7 +12,7 @@ import (
 // everything.
 type LimitsFilter struct {
 	Listener  *string
-	Address   *string // client addresses: an IP address or a CIDR range
+	Address   *string // selects client addresses: an IP address or a CIDR range
 	Addresses int32   // maximum number of addresses, busiest first; 0: the broker's default
 	Nodes     []int32 // the brokers to query; empty means all
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// dialMixedCluster returns a client of three fake brokers. Brokers 1 and 2 respond with handle, and broker 3 does not
-// offer the API.
+// dialMixedCluster returns a client of three fake brokers. Brokers 1 and 2 offer the API with this key, and respond by
+// calling the handle function. Broker 3 does not offer the API.
 func dialMixedCluster(t *testing.T, key int16, handle func(node int32, req kmsg.Request) kmsg.Response) *admin.Client {
 	t.Helper()
 	newBroker := func(node int32) *admintest.Broker {

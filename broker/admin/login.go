@@ -14,7 +14,7 @@ import (
 )
 
 // readSASL reads the sasl.* keys, stores the credentials in c, and returns the mechanism. It returns nil if usesSASL is
-// false or the settings are invalid.
+// false. For invalid settings, it records a problem and returns nil.
 func (r *propertyReader) readSASL(usesSASL bool, c *ClientConfig) kgosasl.Mechanism {
 	mechanism := r.readString("sasl.mechanism", "")
 	for _, key := range []string{"sasl.jaas.config", "sasl.username", "sasl.password"} {
@@ -58,7 +58,7 @@ func (r *propertyReader) readLoginOptions(mechanism string) (map[string]string, 
 	inline, user, password := r.readString("sasl.jaas.config", ""), r.readString("sasl.username",
 		""), r.readString("sasl.password", "")
 	switch {
-	case user+password != "" && r.takesEffect("sasl.username", "sasl.jaas.config"):
+	case user+password != "" && r.useUnlessOverridden("sasl.username", "sasl.jaas.config"):
 		if user == "" || password == "" {
 			return nil, errors.New("not set, and librdkafka's sasl.username and sasl.password need each other")
 		}
@@ -87,8 +87,9 @@ func (r *propertyReader) readLoginOptions(mechanism string) (map[string]string, 
 	return options, nil
 }
 
-// findCredentials returns the options of the first module with a user name. In Java, PLAIN works with either login
-// module, but SCRAM is available only if a ScramLoginModule is loaded.
+// findCredentials returns the options of the first login module that has a user name. It returns an error if there is
+// none, or if a module is neither a PlainLoginModule nor a ScramLoginModule. As in Java, PLAIN works with either
+// module, but SCRAM needs at least one ScramLoginModule.
 func findCredentials(modules []sasl.LoginModule, mechanism string) (map[string]string, error) {
 	supportsMechanism := mechanism == sasl.Plain ||
 		slices.ContainsFunc(modules, func(m sasl.LoginModule) bool { return m.Class == sasl.ScramLoginModule })

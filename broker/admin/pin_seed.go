@@ -9,11 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// PinSeed requests the host:port of each broker, including fenced ones, from the first bootstrap server. address is the
-// address of that server. node is the ID of the broker that advertises address, or -1 if none does.
+// PinSeed requests the host:port of each broker, including fenced ones, from the first bootstrap server. The caller
+// passes that server's host:port as the address parameter. The node result is the ID of the broker that advertises this
+// address, or -1 if none does.
 //
-// Later calls that select only that node use only the bootstrap connection, so no other broker can delay them. This
-// ends when a call fails or the cluster's brokers change.
+// If such a broker is found, later calls that select only this broker use only the bootstrap connection, so no other
+// broker can delay them. This ends when a call to the broker fails or the cluster's brokers change.
 func (c *Client) PinSeed(ctx context.Context, address string) (node int32, brokers map[int32]string, _ error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{} // no topics; nil would request all

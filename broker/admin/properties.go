@@ -26,17 +26,18 @@ import (
 
 // ClientConfig holds the settings of a Kafka client.properties file, converted for a kgo client.
 type ClientConfig struct {
-	Options        []kgo.Opt     // security, client ID and timeouts; neither seed brokers nor [Versions]
+	Options        []kgo.Opt     // kgo options for security, client ID and timeouts; no seed brokers or [Versions]
 	Bootstrap      []string      // bootstrap.servers; nil if unset
 	RequestTimeout time.Duration // request.timeout.ms, for one request; 30 s if unset
 	CallTimeout    time.Duration // default.api.timeout.ms, for a whole call; 60 s if unset
-	Warnings       []string      // one message for each setting that is ignored or unsafe
+	Warnings       []string      // messages about settings that are ignored or unsafe
 	Security       Security      // the security settings in Options, for clients other than kgo
 
 	SASL kgosasl.Mechanism // the SASL mechanism in Options; nil for protocols without SASL
 
 	Protocol string // security.protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
-	// the SASL user name; "" without SASL, and for a delegation token, whose owner the file does not name
+	// User is the SASL user name. It is "" without SASL, and for a delegation token, because the file does not name the
+	// token's owner.
 	User    string
 	Subject string // subject of the client certificate, as Kafka prints it; "" without a certificate
 }
@@ -51,11 +52,13 @@ type Security struct {
 }
 
 // LoadClientConfig reads a client.properties file as Java does (ISO 8859-1). It supports security.protocol, ssl.*,
-// sasl.mechanism and sasl.jaas.config (PLAIN and SCRAM), client.id and the common timeouts. It resolves the env, file
-// and directory config providers. Without sasl.jaas.config, it reads the JAAS file that KAFKA_OPTS names. It also reads
-// the files of kcat and librdkafka, and environment files with KAFKA_* variables.
+// sasl.mechanism and sasl.jaas.config (PLAIN and SCRAM), client.id and the common timeouts. It resolves the "env",
+// "file" and "directory" config providers. If the file has no SASL credentials, it reads the JAAS file that KAFKA_OPTS
+// names. It also reads the files of kcat and librdkafka, and environment files with KAFKA_* variables.
 //
-// For an invalid file, the error joins one [*PropertyError] per problem. Unsupported keys are reported in Warnings.
+// If values are invalid, the error joins one [*PropertyError] per problem. Unsupported keys are reported in Warnings,
+// except that common producer and consumer settings are ignored silently, and that an unsupported security setting in a
+// librdkafka file is an error.
 func LoadClientConfig(path string) (*ClientConfig, error) {
 	content, err := javaprops.ReadFile(path)
 	if err != nil {
@@ -66,7 +69,7 @@ func LoadClientConfig(path string) (*ClientConfig, error) {
 		return nil, fmt.Errorf("read client properties: %w", err)
 	}
 	r := newFileReader(path, file)
-	if len(r.problems) == 0 { // missing values would only add misleading problems
+	if len(r.problems) == 0 { // after a problem, values may be missing, which would add misleading problems
 		r.translateLibrdkafka()
 	}
 	var c *ClientConfig
@@ -79,7 +82,9 @@ func LoadClientConfig(path string) (*ClientConfig, error) {
 	return c, nil
 }
 
-// newFileReader returns a reader for a file's values, with references to config providers resolved.
+// newFileReader returns a reader for a file's values, with references to config providers resolved. The reader starts
+// with the warnings and problems from parsing and resolving, and with the JAAS file that KAFKA_OPTS or the file's own
+// Java options name.
 func newFileReader(path string, file *serverconfig.File) *propertyReader {
 	r := &propertyReader{
 		props:        map[string]string{},
@@ -91,9 +96,9 @@ func newFileReader(path string, file *serverconfig.File) *propertyReader {
 		r.warnings = append(r.warnings, "line "+strings.TrimPrefix(w, path+":"))
 	}
 	for _, key := range slices.Sorted(maps.Keys(file.Settings)) {
-		s := file.Settings[key]
-		if r.props[key] = s.Value; s.Unknown != "" && isSecurityKey(key) {
-			r.addProblem(key, "the value is not known: "+s.Unknown)
+		setting := file.Settings[key]
+		if r.props[key] = setting.Value; setting.Unknown != "" && isSecurityKey(key) {
+			r.addProblem(key, "the value is not known: "+setting.Unknown)
 		}
 	}
 	resolved := provider.Resolve(r.props)
@@ -146,8 +151,8 @@ type propertyReader struct {
 
 	originalKeys map[string]string // maps a Java key to the librdkafka key that its value came from
 	strict       bool              // treat an unknown security setting as an error, as librdkafka does
-	resolved     *provider.Result  // may be nil
-	jaas         *sasl.JAASFile    // may be nil
+	resolved     *provider.Result  // the values from config providers, for hiding them in messages; may be nil
+	jaas         *sasl.JAASFile    // the JAAS file that the Java options name; may be nil
 }
 
 // buildConfig converts the properties to a [ClientConfig], or returns all problems as one error.
@@ -166,10 +171,10 @@ func (r *propertyReader) buildConfig() (*ClientConfig, error) {
 	}
 
 	protocol := strings.ToUpper(r.readString("security.protocol", "PLAINTEXT"))
-	known := []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
-	if !slices.Contains(known, protocol) {
+	protocols := []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
+	if !slices.Contains(protocols, protocol) {
 		r.addProblem("security.protocol",
-			fmt.Sprintf("invalid value %q (allowed: %s)", protocol, strings.Join(known, ", ")))
+			fmt.Sprintf("invalid value %q (allowed: %s)", protocol, strings.Join(protocols, ", ")))
 	}
 	tlsConfig := r.readTLS(strings.HasSuffix(protocol, "SSL"), c)
 	if tlsConfig != nil {
@@ -190,10 +195,10 @@ func (r *propertyReader) buildConfig() (*ClientConfig, error) {
 	return c, nil
 }
 
-// addProblem records an error for a key, under the name that the file uses. It hides values that came from config
-// providers.
+// addProblem records an error for a key. If the key was translated from librdkafka, the error names the original key.
+// Values that came from config providers are hidden in the text.
 func (r *propertyReader) addProblem(key, text string) {
-	// the messages for this key contain no secrets
+	// The messages about sasl.jaas.config are already free of secrets, so nothing is hidden in them.
 	if key = cmp.Or(r.originalKeys[key], key); key != "sasl.jaas.config" {
 		text = r.resolved.Hide(key, text)
 	}
@@ -250,10 +255,11 @@ func (r *propertyReader) readMillis(key string, defaultValue time.Duration) time
 	return defaultValue
 }
 
-// readTLS builds the TLS config from the ssl.* keys. If usesTLS is false, it loads nothing and returns nil, but still
+// readTLS builds the TLS config from the ssl.* keys, and appends any warnings to c.Warnings. If a store cannot be
+// loaded, it records the problems and returns nil. If usesTLS is false, it loads nothing and returns nil, but still
 // marks the keys as used so that they cause no warnings.
 func (r *propertyReader) readTLS(usesTLS bool, c *ClientConfig) *tls.Config {
-	o := keystore.Options{
+	options := keystore.Options{
 		Identity: keystore.Store{
 			Type:        r.readString("ssl.keystore.type", ""),
 			Location:    r.readString("ssl.keystore.location", ""),
@@ -277,7 +283,7 @@ func (r *propertyReader) readTLS(usesTLS bool, c *ClientConfig) *tls.Config {
 	if !usesTLS {
 		return nil
 	}
-	config, warnings, err := keystore.ClientConfig(o)
+	config, warnings, err := keystore.ClientConfig(options)
 	if err != nil {
 		r.addStoreProblems(err)
 		return nil
@@ -322,11 +328,12 @@ func ignoredKeys() []string {
 	}
 }
 
-// checkUnusedKeys returns a warning for each key that was not used. In strict mode, an unused security setting is
-// recorded as a problem instead.
+// checkUnusedKeys returns warnings about the keys that were never read, with a suggestion if a key looks misspelled. It
+// skips ignoredKeys and the settings of config providers. In strict mode, an unused security setting is recorded as a
+// problem instead.
 func (r *propertyReader) checkUnusedKeys(protocol string) []string {
 	const maxEditDistance = 2 // between a misspelled key and its suggestion
-	known := slices.Sorted(maps.Keys(r.usedKeys))
+	supportedKeys := slices.Sorted(maps.Keys(r.usedKeys))
 	var warnings []string
 	for _, key := range slices.Sorted(maps.Keys(r.props)) {
 		// A key that is not printable is a separator line, or may be part of a secret.
@@ -335,12 +342,13 @@ func (r *propertyReader) checkUnusedKeys(protocol string) []string {
 			continue
 		}
 		hint := ""
-		if suggestion := textfmt.Nearest(key, known, maxEditDistance); suggestion != "" {
+		if suggestion := textfmt.Nearest(key, supportedKeys, maxEditDistance); suggestion != "" {
 			hint = "; did you mean " + suggestion + "?"
 		}
-		// librdkafka reads its Kerberos and OAuth settings only for those mechanisms, which are refused.
-		otherMechanism := strings.HasPrefix(key, "sasl.kerberos.") || strings.Contains(key, "sasl.oauthbearer.")
-		if r.strict && !otherMechanism &&
+		// librdkafka reads its Kerberos and OAuth settings only if their mechanism is selected. readSASL refuses those
+		// mechanisms, so ignoring their settings is safe.
+		isForOtherMechanism := strings.HasPrefix(key, "sasl.kerberos.") || strings.Contains(key, "sasl.oauthbearer.")
+		if r.strict && !isForOtherMechanism &&
 			(isSecurityKey(key) || protocol == "PLAINTEXT" && strings.HasSuffix(hint, " security.protocol?")) {
 			r.addProblem(key, "this security setting is not supported: correct or remove it"+hint)
 			continue

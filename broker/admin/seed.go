@@ -22,13 +22,18 @@ type seedBroker struct {
 	brokers []kmsg.MetadataResponseBroker // the cluster's brokers when the connection was chosen
 }
 
-// fetchBrokers sends a Metadata request. It returns the cluster's brokers, and the broker that responded.
+// fetchBrokers sends a Metadata request, and returns the cluster's brokers and the broker that responded. It stores the
+// response for [Client.LastCluster].
+//
+// It also maintains c.seed. It tries that connection first, and forgets it if the request fails or the brokers have
+// changed. With [WithSeedReuse], it stores the bootstrap connection that responded if exactly one broker advertises its
+// address.
 func (c *Client) fetchBrokers(ctx context.Context) ([]kmsg.MetadataResponseBroker, *kgo.Broker, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{} // no topics; nil would request all
 	if s := c.seed.Load(); s != nil {
-		// kgo does not update its metadata from a request to a specific broker, so a changed cluster is looked up again
-		// below.
+		// kgo does not update its own list of brokers from a request to a specific broker. If the cluster has changed,
+		// the request is therefore repeated below, through the kgo client.
 		if resp, err := req.RequestWith(ctx, s.broker); err == nil && s.hasSameBrokers(resp.Brokers) {
 			c.lastMetadata.Store(resp)
 			return slices.Clone(resp.Brokers), s.broker, nil
@@ -44,7 +49,7 @@ func (c *Client) fetchBrokers(ctx context.Context) ([]kmsg.MetadataResponseBroke
 		return nil, nil, fmt.Errorf("unexpected %T in response to Metadata", shard.Resp)
 	}
 	responder := c.cl.Broker(int(shard.Meta.NodeID))
-	if c.reuseSeed && shard.Meta.NodeID < 0 { // seeds have negative IDs
+	if c.reuseSeed && shard.Meta.NodeID < 0 { // kgo gives bootstrap servers negative IDs
 		matching := slices.DeleteFunc(slices.Clone(resp.Brokers), func(b kmsg.MetadataResponseBroker) bool {
 			return b.Port != shard.Meta.Port || !strings.EqualFold(b.Host, shard.Meta.Host)
 		})
@@ -75,7 +80,8 @@ func (s *seedBroker) hasSameBrokers(brokers []kmsg.MetadataResponseBroker) bool 
 	})
 }
 
-// broker returns the connection to use for a node.
+// broker returns the kgo broker through which to reach a node: the reused bootstrap connection if it leads to that
+// node, and otherwise kgo's own broker for the node.
 func (c *Client) broker(node int32) *kgo.Broker {
 	if s := c.seed.Load(); s != nil && s.node == node {
 		return s.broker

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// sortByID sorts rows stably by their IDs. It sorts integer keys and then moves each row once. Rows are large and IDs
-// have long common prefixes, so an ordinary sort would take most of a listing's time.
+// sortByID sorts rows stably by the strings that the id function returns. It sorts an integer key for each row, and
+// then moves each row once. Rows are large and IDs have long common prefixes, so an ordinary sort would take most of a
+// listing's time.
 func sortByID[T any](rows []T, id func(*T) string) {
 	keys, ids := make([]sortKey, len(rows)), make([]string, len(rows))
 	for i := range rows {
@@ -15,16 +16,16 @@ func sortByID[T any](rows []T, id func(*T) string) {
 	}
 	sortKeys(keys, ids, 0)
 	// keys[i] names the row that belongs at i. Follow each cycle of that permutation.
-	for first := range keys {
-		if keys[first].row() == first {
+	for cycleStart := range keys {
+		if keys[cycleStart].row() == cycleStart {
 			continue
 		}
-		displaced, to := rows[first], first
-		for from := keys[to].row(); from != first; from = keys[to].row() {
-			rows[to], keys[to] = rows[from], sortKey(to)
-			to = from
+		displaced, target := rows[cycleStart], cycleStart
+		for source := keys[target].row(); source != cycleStart; source = keys[target].row() {
+			rows[target], keys[target] = rows[source], sortKey(target)
+			target = source
 		}
-		rows[to], keys[to] = displaced, sortKey(to)
+		rows[target], keys[target] = displaced, sortKey(target)
 	}
 }
 
@@ -36,36 +37,38 @@ const keyBytes, rowBits = 4, 32
 func (k sortKey) row() int        { return int(uint32(k)) }
 func (k sortKey) idBytes() uint32 { return uint32(k >> rowBits) }
 
-// sortKeys sorts keys by the IDs of their rows. The keys must be in row order, and the IDs must be equal before the
-// offset from. It sorts by the four bytes after the common prefix, and then recursively sorts each run of equal keys.
-func sortKeys(keys []sortKey, ids []string, from int) {
+// sortKeys sorts keys by the IDs of their rows, like a most-significant-digit radix sort with digits of four bytes. It
+// skips the prefix that the IDs share, sorts by the next four bytes, and then recursively sorts each run of keys in
+// which those bytes are equal. The keys must be in row order, and the IDs must be equal before offset.
+func sortKeys(keys []sortKey, ids []string, offset int) {
 	if len(keys) < 2 {
 		return
 	}
-	rest := func(k sortKey) string { s := ids[k.row()]; return s[min(from, len(s)):] }
-	common := rest(keys[0])
+	suffix := func(k sortKey) string { s := ids[k.row()]; return s[min(offset, len(s)):] }
+	commonPrefix := suffix(keys[0])
 	for _, k := range keys {
-		for s := rest(k); !strings.HasPrefix(s, common); {
-			common = common[:len(common)-1]
+		for s := suffix(k); !strings.HasPrefix(s, commonPrefix); {
+			commonPrefix = commonPrefix[:len(commonPrefix)-1]
 		}
 	}
 	for i, k := range keys {
-		var text [keyBytes]byte
-		copy(text[:], rest(k)[len(common):])
-		keys[i] = sortKey(binary.BigEndian.Uint32(text[:]))<<rowBits | sortKey(k.row())
+		var chunk [keyBytes]byte
+		copy(chunk[:], suffix(k)[len(commonPrefix):])
+		keys[i] = sortKey(binary.BigEndian.Uint32(chunk[:]))<<rowBits | sortKey(k.row())
 	}
 	slices.Sort(keys)
-	// the IDs are equal, or contain zero bytes that look like padding
+	// These four bytes separated none of the keys: the IDs are equal, or differ in zero bytes that look like the
+	// padding of a shorter ID. Recursion might not end, so compare the whole strings.
 	if keys[0].idBytes() == keys[len(keys)-1].idBytes() {
 		slices.SortStableFunc(keys, func(a, b sortKey) int { return strings.Compare(ids[a.row()], ids[b.row()]) })
 		return
 	}
 	for len(keys) > 0 {
-		n := 1
-		for n < len(keys) && keys[n].idBytes() == keys[0].idBytes() {
-			n++
+		runLength := 1
+		for runLength < len(keys) && keys[runLength].idBytes() == keys[0].idBytes() {
+			runLength++
 		}
-		sortKeys(keys[:n], ids, from+len(common)+keyBytes)
-		keys = keys[n:]
+		sortKeys(keys[:runLength], ids, offset+len(commonPrefix)+keyBytes)
+		keys = keys[runLength:]
 	}
 }

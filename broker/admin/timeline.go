@@ -14,7 +14,7 @@ type TimelineFilter struct {
 	Address  *string // an IP address or a CIDR range
 	Port     int32   // client port; 0: any
 	Listener *string
-	Most     int32   // maximum per broker, keeping the newest; 0: the broker's default
+	Most     int32   // return at most this many of the newest per broker; 0: the broker's default
 	Nodes    []int32 // the brokers to query; empty means all
 }
 
