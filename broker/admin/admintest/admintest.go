@@ -21,14 +21,14 @@ import (
 // Broker is one fake broker. Its fields must not be changed while it runs.
 type Broker struct {
 	NodeID int32
-	// Keys are the API keys that it offers in addition to ApiVersions and Metadata. It can decode kmsg's requests and,
-	// under their default keys, those of package protocol except PushConfig.
+	// Keys are the API keys that the broker offers in addition to ApiVersions and Metadata. The broker can decode the
+	// requests of package kmsg, and those of package protocol (except PushConfig) under their default keys.
 	Keys []int16
 	// Handle returns the response to a request. It runs on the goroutine of the request's connection. A nil response
 	// closes the connection.
 	Handle func(kmsg.Request) kmsg.Response
-	// MaxMetadataVersion is the highest level of metadata.version that it supports; 0 reports no features, as with
-	// ZooKeeper.
+	// MaxMetadataVersion is the highest level of metadata.version that the broker supports. With 0 it reports no
+	// features, like a broker that uses ZooKeeper.
 	MaxMetadataVersion int16
 	// Down closes the broker's port immediately, so that the cluster advertises an unreachable broker.
 	Down bool
@@ -88,6 +88,7 @@ func (c *Cluster) stop() {
 	c.goroutines.Wait()
 }
 
+// accept serves each connection of l on its own goroutine, until l is closed.
 func (c *Cluster) accept(b *Broker, l net.Listener) {
 	for {
 		conn, err := l.Accept()
@@ -116,7 +117,8 @@ func (c *Cluster) accept(b *Broker, l net.Listener) {
 
 var errNoResponse = errors.New("no answer")
 
-// serveOne reads one request and writes its response.
+// serveOne reads one request and writes its response. It returns an error if the connection should be closed: after an
+// I/O error, or for a request that cannot be decoded or has no response.
 func (c *Cluster) serveOne(b *Broker, conn net.Conn) error {
 	var size [4]byte
 	if _, err := io.ReadFull(conn, size[:]); err != nil {
@@ -147,7 +149,7 @@ func (c *Cluster) serveOne(b *Broker, conn net.Conn) error {
 	resp.SetVersion(version)
 	out := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(correlationID))
 	if resp.IsFlexible() && key != int16(kmsg.ApiVersions) {
-		out = append(out, 0)
+		out = append(out, 0) // a flexible header ends with its number of tagged fields
 	}
 	out = resp.AppendTo(out)
 	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
@@ -179,6 +181,8 @@ func newRequest(key int16) kmsg.Request {
 	return kmsg.RequestForKey(key)
 }
 
+// respond builds the response to ApiVersions and Metadata, and passes other requests to b.Handle. It returns nil if
+// there is no response.
 func (c *Cluster) respond(b *Broker, req kmsg.Request) kmsg.Response {
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:

@@ -20,11 +20,11 @@ func Real(tb testing.TB, properties []string, options ...broker.Option) *broker.
 		tb.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(tb.Context()))
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(ctx) }()
+	serveErr := make(chan error, 1)
+	go func() { serveErr <- b.Serve(ctx) }()
 	tb.Cleanup(func() {
 		stop()
-		if err := <-served; err != nil {
+		if err := <-serveErr; err != nil {
 			tb.Errorf("Serve() = %v", err)
 		}
 	})
