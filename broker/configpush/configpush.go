@@ -33,7 +33,7 @@ type Entry struct {
 	Key      string
 	Value    string // the constant [Redacted] if the value was removed
 	Type     int8   // config type as sent; see the ConfigType constants of package protocol
-	Default  bool   // the user did not set it
+	Default  bool   // the user did not set this config, so it has its default value
 	Redacted bool   // the value was removed because it looked like a secret
 }
 
@@ -44,11 +44,11 @@ type Push struct {
 	Entries  []Entry // in the order of the request
 	Bytes    int     // [Size] of the entries before redaction
 	Received time.Time
-	Deadline time.Time // when the broker responds that the policy timed out; zero: no deadline
+	Deadline time.Time // when the broker stops waiting for the policy and responds with an error; zero: never
 }
 
-// Context describes the client and the connection of a push. Unlike the entries, its fields are the broker's own
-// knowledge, except that the client ID and the software name and version are supplied by the client.
+// Context describes the client and the connection of a push. The client supplies the client ID, the correlation ID, the
+// request version, and the software name and version. The broker determines the other fields itself.
 type Context struct {
 	Listener        string // listener name in upper case
 	Protocol        string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
@@ -63,8 +63,8 @@ type Context struct {
 	Connected       time.Time // when the broker accepted the connection
 }
 
-// Identity holds the fields that distinguish clients, because a push carries no sender ID. Two clients with equal
-// identities are indistinguishable.
+// Identity holds the fields by which a broker tells clients apart, since a push carries no ID of its sender. Two
+// clients with equal identities are indistinguishable.
 type Identity struct {
 	Principal       string
 	ClientID        string
@@ -114,9 +114,10 @@ type Batcher interface {
 	ProcessAll(ctx context.Context, pushes []*Push) []error
 }
 
-// Observer is a policy that needs to know the open connections. The broker calls Observe once, after Configure. The
-// function open iterates over the authenticated connections of one identity, or of all if its argument is nil. It may
-// be called at any time until Close. The contexts that it yields have no CorrelationID or Version.
+// Observer is a policy that needs to know the open connections. The broker calls Observe once, after Configure, and
+// passes it a function that iterates over the authenticated connections of one identity, or of all identities if its
+// argument is nil. The policy may call that function at any time until Close. The contexts that it yields have no
+// CorrelationID or Version.
 type Observer interface {
 	Policy
 	Observe(open func(of *Identity) iter.Seq[Context])

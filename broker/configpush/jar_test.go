@@ -10,12 +10,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush"
 )
 
-// The samples are taken from both the Go and the Java source, so the test fails if a rule is added to or removed from
-// only one of them.
+// The sample keys and values are built from the words in both the Go and the Java source, so the test fails if a rule
+// is added to or removed from only one of them.
 func TestTheJarHasTheSameRulesForSecrets(t *testing.T) {
-	java, own := readSource(t, "../../internal/kafkaagent/pushjar/Client.java"), readSource(t, "sensitive.go")
-	key, value := javaPattern(t, java, "SECRET_KEY"), javaPattern(t, java, "SECRET_VALUE")
-	words := regexp.MustCompile(`[\w.-]+`).FindAllString(own+strings.ReplaceAll(key.String()+value.String(), `\.`, "."), -1)
+	javaSource, goSource := readSource(t, "../../internal/kafkaagent/pushjar/Client.java"), readSource(t, "sensitive.go")
+	key, value := javaPattern(t, javaSource, "SECRET_KEY"), javaPattern(t, javaSource, "SECRET_VALUE")
+	words := regexp.MustCompile(`[\w.-]+`).FindAllString(goSource+strings.ReplaceAll(key.String()+value.String(), `\.`, "."), -1)
 	for _, word := range words {
 		for _, form := range []string{"_", "a._", "_.b", "a._.b", "_ b", "_=b", `"_" : "b"`, "_://a:b@c", "_://a@b:1"} {
 			text := strings.Replace(form, "_", word, 1)

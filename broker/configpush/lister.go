@@ -13,8 +13,8 @@ type Lister interface {
 	List(ctx context.Context, f Filter) ([]Client, error)
 }
 
-// Filter selects clients. A nil field or a zero Address matches every client. Strings must equal the stored text, which
-// is escaped with [Printable].
+// Filter selects clients. A nil field or a zero Address matches every client. A string field must equal the stored text
+// exactly, and the stored text is escaped with [Printable].
 type Filter struct {
 	After     int64 // only clients with a greater ID: 0 for the first page, then the last ID of the previous page
 	Most      int   // maximum number of clients; 0: no limit
@@ -32,12 +32,12 @@ type Client struct {
 	ID int64 // ID in this store; never reused
 	Identity
 	Protocol string
-	// Open is the number of its open connections, or -1 if unknown.
+	// Open is the number of open connections with this identity, or -1 if unknown.
 	Open int
 	// Configurations are the pushed configurations, newest first. There are several if indistinguishable clients pushed
 	// different ones. It is then unknown which connection uses which configuration.
 	Configurations []Configuration
-	// More is the number of configurations that were dropped because of the limit per identity.
+	// More is the number of configurations that were dropped because the policy limits how many it keeps per identity.
 	More int
 }
 

@@ -7,9 +7,9 @@ import (
 	"unicode/utf8"
 )
 
-// Printable escapes the parts of s that are unsafe to display: control characters, characters that change the direction
-// or appearance of the following text, and invalid UTF-8. Other text is unchanged, including backslashes, so the
-// escaping is not always reversible.
+// Printable escapes the parts of s that are unsafe to display: invalid UTF-8, and characters that Unicode does not
+// class as graphic, such as control characters and those that change the direction of text. Other text is unchanged,
+// including backslashes, so the escaping is not always reversible.
 func Printable(s string) string {
 	if isPrintableASCII(s) {
 		return s // fast path for nearly all configs
@@ -21,6 +21,7 @@ func Printable(s string) string {
 	for i, r := range s {
 		switch {
 		case r == utf8.RuneError && !strings.HasPrefix(s[i:], string(utf8.RuneError)):
+			// An invalid byte. Adding 0x100 and dropping the first digit pads it to two hexadecimal digits.
 			b.WriteString(`\x` + strconv.FormatUint(uint64(s[i])|0x100, 16)[1:])
 		case needsEscape(r):
 			quoted := strconv.QuoteToASCII(string(r))
@@ -42,6 +43,7 @@ func isPrintableASCII(s string) bool {
 	return true
 }
 
+// needsEscape reports whether r is a non-graphic character, or a line or paragraph separator.
 func needsEscape(r rune) bool {
 	return r != utf8.RuneError && !unicode.IsGraphic(r) || unicode.In(r, unicode.Zl, unicode.Zp)
 }

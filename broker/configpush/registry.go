@@ -19,16 +19,16 @@ func Own() []string { return []string{Log, Store, Fault} }
 
 // registered holds the policies and property keys that embedding programs have added. Like the drivers of database/sql,
 // they are global because they must exist before the configuration that names them is read.
-var registered = struct { //nolint:gochecknoglobals // see above
+var registered = struct { //nolint:gochecknoglobals // policies are registered before any broker exists
 	sync.Mutex
 
 	byName map[string]func() Policy
 	keys   []string
 }{byName: map[string]func() Policy{}}
 
-// Register adds a policy under a name that client.config.policy.class.name can select. Call it before
-// [broker.LoadConfig]. Like [sql.Register], it panics if the name is taken or the function is nil. It also panics if
-// the name is empty.
+// Register adds a policy constructor under a name that client.config.policy.class.name can select. Call it before
+// [broker.LoadConfig]. Like [sql.Register], it panics if the name is taken or the constructor is nil. It also panics if
+// the name is empty or belongs to a built-in policy.
 func Register(name string, policy func() Policy) {
 	registered.Lock()
 	defer registered.Unlock()
@@ -68,10 +68,11 @@ func Names() []string {
 	return slices.Sorted(maps.Keys(withBuiltins(registered.byName)))
 }
 
+// withBuiltins returns a copy of m that also has the names of the built-in policies, with nil constructors.
 func withBuiltins(m map[string]func() Policy) map[string]func() Policy {
-	all := maps.Clone(m)
+	merged := maps.Clone(m)
 	for _, name := range Own() {
-		all[name] = nil
+		merged[name] = nil
 	}
-	return all
+	return merged
 }

@@ -62,7 +62,7 @@ func hasAssignment(text, name string) bool {
 		if !found {
 			return false
 		}
-		if rest := strings.TrimLeft(after, "\"'\\ \t"); rest != "" && (rest[0] == '=' || rest[0] == ':') {
+		if trimmed := strings.TrimLeft(after, "\"'\\ \t"); trimmed != "" && (trimmed[0] == '=' || trimmed[0] == ':') {
 			return true
 		}
 		text = after
