@@ -50,6 +50,7 @@ type checker struct {
 	findings []Finding
 }
 
+// addFinding records a finding for the pushed value of key. The reason parameter is a format string for args.
 func (c *checker) addFinding(key, defaultValue, reason string, args ...any) {
 	c.findings = append(c.findings, Finding{
 		Key: key, Value: c.values[key].Value, Default: defaultValue, Reason: fmt.Sprintf(reason, args...),
@@ -72,11 +73,11 @@ func (c *checker) intValue(key string) (n int64, ok bool) {
 	return n, err == nil
 }
 
-// exceeds reports whether both keys have integer values, and the value of key is greater than that of bound.
-func (c *checker) exceeds(key, bound string) bool {
+// exceeds reports whether both keys have integer values, and the value of key is greater than the value of limitKey.
+func (c *checker) exceeds(key, limitKey string) bool {
 	value, hasKey := c.intValue(key)
-	limit, hasBound := c.intValue(bound)
-	return hasKey && hasBound && value > limit
+	limit, hasLimit := c.intValue(limitKey)
+	return hasKey && hasLimit && value > limit
 }
 
 // checkDurability finds settings that can lose, duplicate or corrupt records, and a transaction timeout that brokers
@@ -113,12 +114,12 @@ func (c *checker) checkDurability() {
 // idempotence.
 func (c *checker) checkOrdering() {
 	const key = "max.in.flight.requests.per.connection"
-	n, ok := c.intValue(key)
+	inFlight, ok := c.intValue(key)
 	const maxIdempotentInFlight = 5
 	switch {
-	case ok && n > 1 && c.hasValue("enable.idempotence", "false") && !c.hasValue("retries", "0"):
+	case ok && inFlight > 1 && c.hasValue("enable.idempotence", "false") && !c.hasValue("retries", "0"):
 		c.addFinding(key, "5", "without idempotence, a retry can reorder records")
-	case ok && n > maxIdempotentInFlight && !c.hasValue("enable.idempotence", "false"):
+	case ok && inFlight > maxIdempotentInFlight && !c.hasValue("enable.idempotence", "false"):
 		c.addFinding(key, "5", "idempotence allows at most 5: the Java producer disables it or refuses to start")
 	}
 }
@@ -147,9 +148,10 @@ func (c *checker) checkTimeouts() {
 	}
 }
 
-// checkPolling finds settings that can get a consumer removed from its group.
+// checkPolling finds settings that can get a consumer removed from its group: too few heartbeats per session timeout,
+// or too little time to process the records of one poll.
 func (c *checker) checkPolling() {
-	const interval = "max.poll.interval.ms"
+	const intervalKey = "max.poll.interval.ms"
 	heartbeat, ok := c.intValue("heartbeat.interval.ms")
 	session, hasSession := c.intValue("session.timeout.ms")
 	const minHeartbeats = 3
@@ -157,19 +159,19 @@ func (c *checker) checkPolling() {
 		c.addFinding("heartbeat.interval.ms", "3000",
 			"a session of %d ms allows fewer than three heartbeats: one late heartbeat can end it", session)
 	}
-	limit, ok := c.intValue(interval)
+	intervalMillis, ok := c.intValue(intervalKey)
 	records, hasRecords := c.intValue("max.poll.records")
-	if !ok || !hasRecords || records <= 0 || limit <= 0 {
+	if !ok || !hasRecords || records <= 0 || intervalMillis <= 0 {
 		return
 	}
-	perRecord := time.Duration(min(limit, math.MaxInt32)) * time.Millisecond / time.Duration(records)
+	perRecord := time.Duration(min(intervalMillis, math.MaxInt32)) * time.Millisecond / time.Duration(records)
 	const minPerRecord = 20 * time.Millisecond
 	switch {
 	case c.options.Processing > perRecord:
-		c.addFinding(interval, "300000",
+		c.addFinding(intervalKey, "300000",
 			"%d records at %v each take longer: the consumer is removed from its group, and its records are delivered again", records, c.options.Processing)
 	case c.options.Processing == 0 && perRecord < minPerRecord:
-		c.addFinding(interval, "300000",
+		c.addFinding(intervalKey, "300000",
 			"leaves %v per record (max.poll.records is %d): a slower consumer is removed from its group",
 			perRecord, records)
 	}

@@ -11,12 +11,12 @@ import (
 )
 
 // parseEntries parses space-separated key=value pairs.
-func parseEntries(text string) (all []configpush.Entry) {
+func parseEntries(text string) (entries []configpush.Entry) {
 	for word := range strings.FieldsSeq(text) {
 		key, value, _ := strings.Cut(word, "=")
-		all = append(all, configpush.Entry{Key: key, Value: value})
+		entries = append(entries, configpush.Entry{Key: key, Value: value})
 	}
-	return all
+	return entries
 }
 
 func TestKnownProblemsAreFound(t *testing.T) {
