@@ -35,7 +35,7 @@ const (
 	Sleep = "client.config.fault.sleep"
 	// SleepMillis is the property for the duration of a sleep, in milliseconds.
 	SleepMillis = "client.config.fault.sleep.ms"
-	// DefaultSleepMillis is the default of that property, and MaxSleepMillis its maximum.
+	// DefaultSleepMillis is the default value of [SleepMillis], and MaxSleepMillis is its maximum.
 	DefaultSleepMillis = 10_000
 	MaxSleepMillis     = 3_600_000
 )
@@ -86,7 +86,7 @@ func parseProperties(properties map[string]string) (*rules, error) {
 			errs = append(errs, fmt.Errorf("%s: %w", list.name, err))
 		}
 	}
-	if text, given := properties[SleepMillis]; given {
+	if text, isSet := properties[SleepMillis]; isSet {
 		ms, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 		if err != nil || ms < 0 || ms > MaxSleepMillis {
 			errs = append(errs, fmt.Errorf("%s: invalid value %q (allowed: 0 to %d)",
@@ -97,6 +97,7 @@ func parseProperties(properties map[string]string) (*rules, error) {
 	return r, errors.Join(errs...)
 }
 
+// parseRules parses a comma-separated list of patterns, and skips empty items.
 func parseRules(list string) ([]rule, error) {
 	var parsed []rule
 	for text := range strings.SplitSeq(list, ",") {
@@ -141,7 +142,8 @@ func (p *Policy) Configure(properties map[string]string) error {
 	return nil
 }
 
-// Reconfigure reads the properties again. The change applies to later pushes.
+// Reconfigure reads the properties again. The change applies to later pushes. If the properties are invalid, the
+// previous ones stay in effect.
 func (p *Policy) Reconfigure(properties map[string]string) error {
 	r, err := parseProperties(properties)
 	if err != nil {
@@ -151,8 +153,8 @@ func (p *Policy) Reconfigure(properties map[string]string) error {
 	return nil
 }
 
-// Process sleeps, panics or fails, in that order, if the push matches the respective property. Otherwise it accepts the
-// push. It deliberately ignores the context, as a buggy policy would.
+// Process injects the faults whose patterns match the push: first the sleep, then the panic, then the error. It accepts
+// a push that causes neither a panic nor an error. It deliberately ignores the context, as a buggy policy would.
 func (p *Policy) Process(_ context.Context, push *configpush.Push) error {
 	r := p.rules.Load()
 	if matchesAny(r.sleeps, push) {
@@ -164,7 +166,7 @@ func (p *Policy) Process(_ context.Context, push *configpush.Push) error {
 		}
 	}
 	if matchesAny(r.panics, push) {
-		_ = push.Entries[len(push.Entries)] //nolint:gocritic // a real out-of-range panic, as from a bug
+		_ = push.Entries[len(push.Entries)] //nolint:gocritic // deliberately causes a real out-of-range panic
 	}
 	if matchesAny(r.fails, push) {
 		return ErrAsked
