@@ -1,8 +1,8 @@
 // Package log implements the client config policy "log", which writes each pushed configuration to the broker's log.
 //
 // An INFO line has the client's identity and the size of the push. The keys and values appear only in a second line at
-// DEBUG, because they come from untrusted clients and may be private. Neither line contains values that look like
-// secrets.
+// DEBUG, because they come from untrusted clients and may be private. The broker redacts values that look like secrets
+// before it calls the policy.
 package log
 
 import (
