@@ -13,7 +13,8 @@
 //   - If the broker returns an error, the client logs a warning and keeps using the connection.
 //   - After an invalid response, or none within Config.Timeout, the hook warns and closes the connection, and kgo opens
 //     a new one.
-//   - The same happens, before any request, to a connection without deadlines, such as an SSH tunnel from a kgo.Dialer.
+//   - If a connection does not support deadlines, like an SSH tunnel from a kgo.Dialer, the hook sends nothing, warns
+//     and closes it.
 //
 // A push can make one call fail. If the broker does not respond, and the SASL session expires before the timeout, kgo
 // re-authenticates on the closed connection. It does not retry Ping, Broker.Request or any call with RequestRetries(0).
@@ -76,7 +77,7 @@
 // Durations are rounded down to milliseconds, and an unlimited number is 2147483647. max.poll.interval.ms is the
 // rebalance timeout: kgo does not check how often it is polled.
 //
-// These have no kgo option, or a function instead, and are not pushed: client.dns.lookup, metadata.recovery.strategy,
-// the socket's buffer sizes, the reconnect and retry backoffs, max.block.ms, partitioner.*, exclude.internal.topics and
-// max.poll.records.
+// The following configs are not pushed, because kgo has no option for them or one that takes a function:
+// client.dns.lookup, metadata.recovery.strategy, the socket's buffer sizes, the reconnect and retry backoffs,
+// max.block.ms, partitioner.*, exclude.internal.topics and max.poll.records.
 package push

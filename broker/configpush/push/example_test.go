@@ -64,12 +64,12 @@ func exampleBroker(dir string) (addr string, stop func()) {
 		panic(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(ctx) }()
+	serveErr := make(chan error, 1)
+	go func() { serveErr <- b.Serve(ctx) }()
 	<-b.Ready()
 	return b.Addr("PLAINTEXT").String(), func() {
 		cancel()
-		if err := <-served; err != nil {
+		if err := <-serveErr; err != nil {
 			panic(err)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 )
 
-// withBody returns a frame with the correlation ID of response, followed by body.
+// withBody returns a frame that has the correlation ID of the given response frame, followed by the given body.
 func withBody(response, body []byte) []byte {
 	frame := append(make([]byte, 4, 8+len(body)), response[4:8]...)
 	frame = append(frame, body...)
@@ -28,8 +28,8 @@ func withBody(response, body []byte) []byte {
 	return frame
 }
 
-// respondWithVersions returns an interceptor whose ApiVersions response lists PushConfig once per pair of minimum and
-// maximum version.
+// respondWithVersions returns an interceptor that sends its own ApiVersions response. The arguments are pairs of a
+// minimum and a maximum version, and the response lists PushConfig once for each pair.
 func respondWithVersions(versions ...int16) func(io.Writer, []byte) bool {
 	return rewriteResponse(func(response []byte) []byte {
 		resp := kmsg.NewPtrApiVersionsResponse()
@@ -44,12 +44,12 @@ func respondWithVersions(versions ...int16) func(io.Writer, []byte) bool {
 	})
 }
 
-// respondToPush returns an interceptor that sends the PushConfig response that change fills in.
+// respondToPush returns an interceptor that sends its own PushConfig response, which the change function fills in.
 func respondToPush(change func(*protocol.PushConfigResponse)) func(io.Writer, []byte) bool {
 	return rewriteResponse(func(response []byte) []byte {
 		resp := protocol.NewPtrPushConfigResponse()
 		change(resp)
-		return withBody(response, resp.AppendTo([]byte{0})) // a header without tags
+		return withBody(response, resp.AppendTo([]byte{0})) // the 0 ends the header: no tagged fields
 	})
 }
 
@@ -60,8 +60,8 @@ func respondWithBody(b ...byte) func(io.Writer, []byte) bool {
 // Whatever a broker responds to the hook's ApiVersions and PushConfig requests, the client can produce and consume
 // afterwards.
 func TestClientSurvivesAnyBrokerResponse(t *testing.T) {
-	open, _ := startBroker(t, useAcceptingPolicy)
-	long := strings.Repeat("й\x1b[2J", 100_000)
+	addr, _ := startBroker(t, useAcceptingPolicy)
+	longMessage := strings.Repeat("й\x1b[2J", 100_000)
 	for _, c := range []struct {
 		name               string
 		onVersions, onPush func(io.Writer, []byte) bool
@@ -86,9 +86,9 @@ func TestClientSurvivesAnyBrokerResponse(t *testing.T) {
 		{"versions, twice", respondWithVersions(0, 0, 0, 3), nil, push.Accepted, 1},
 		{"push, throttled for ever", nil, respondToPush(func(r *protocol.PushConfigResponse) { r.ThrottleMillis = math.MaxInt32 }), push.Accepted, 1},
 		{"push, throttled for less than no time", nil, respondToPush(func(r *protocol.PushConfigResponse) { r.ThrottleMillis = math.MinInt32 }), push.Accepted, 1},
-		{"push, refused at length", nil, respondToPush(func(r *protocol.PushConfigResponse) { r.ErrorCode, r.ErrorMessage = 137, &long }), push.Refused, 1},
+		{"push, refused at length", nil, respondToPush(func(r *protocol.PushConfigResponse) { r.ErrorCode, r.ErrorMessage = 137, &longMessage }), push.Refused, 1},
 		{"push, refused with a code below all", nil, respondToPush(func(r *protocol.PushConfigResponse) { r.ErrorCode = math.MinInt16 }), push.Refused, 1},
-		{"push, accepted with a message", nil, respondToPush(func(r *protocol.PushConfigResponse) { r.ErrorMessage = &long }), push.Accepted, 1},
+		{"push, accepted with a message", nil, respondToPush(func(r *protocol.PushConfigResponse) { r.ErrorMessage = &longMessage }), push.Accepted, 1},
 		{"push, garbage", nil, respondWithBody([]byte(strings.Repeat("\xff", 64))...), push.Failed, 1},
 		{"push, endless tags", nil, respondWithBody(0xff, 0xff, 0xff, 0xff, 0x0f), push.Failed, 1},
 		{"push, empty", nil, respondWithBody(), push.Failed, 1},
@@ -102,20 +102,20 @@ func TestClientSurvivesAnyBrokerResponse(t *testing.T) {
 		}, push.Accepted, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := &fixture{proxy: startProxy(t, open.String()), log: &logRecorder{}}
-			s.onVersions, s.onPush = c.onVersions, c.onPush
-			told := make(chan push.Result, 10)
-			s.hook = push.New(push.Config{Timeout: time.Second, OnResult: func(r push.Result) { told <- r }})
-			s.start(t)
-			s.expectClientWorks(t)
-			r := s.expectOutcome(t, c.want)
-			if got := s.count(keyPush); got != c.pushes || len(told) != 1 {
-				t.Errorf("%d pushes and %d results, want %d and one", got, len(told), c.pushes)
+			f := &fixture{proxy: startProxy(t, addr.String()), log: &logRecorder{}}
+			f.onVersions, f.onPush = c.onVersions, c.onPush
+			results := make(chan push.Result, 10)
+			f.hook = push.New(push.Config{Timeout: time.Second, OnResult: func(r push.Result) { results <- r }})
+			f.start(t)
+			f.expectClientWorks(t)
+			r := f.expectOutcome(t, c.want)
+			if got := f.count(keyPush); got != c.pushes || len(results) != 1 {
+				t.Errorf("%d pushes and %d results, want %d and one", got, len(results), c.pushes)
 			}
 			if (r.Err != nil) != (c.want == push.Failed) {
 				t.Errorf("Result() of what %s = error %v", c.want, r.Err)
 			}
-			for _, line := range s.log.all {
+			for _, line := range f.log.lines {
 				if strings.ContainsAny(line, "\x1b\x00") {
 					t.Errorf("log = %.200q, want nothing that a terminal obeys", line)
 				}
@@ -133,20 +133,20 @@ func (tunnel) SetWriteDeadline(time.Time) error { return os.ErrNoDeadline }
 
 // Without a deadline, a broker that never responds would block the client's first call forever.
 func TestHookSendsNothingOnAConnectionWithoutDeadlines(t *testing.T) {
-	open, _ := startBroker(t, useAcceptingPolicy)
-	s := &fixture{proxy: startProxy(t, open.String()), log: &logRecorder{}}
+	addr, _ := startBroker(t, useAcceptingPolicy)
+	f := &fixture{proxy: startProxy(t, addr.String()), log: &logRecorder{}}
 	silent := func(io.Writer, []byte) bool { return true }
-	s.onVersions, s.onPush = silent, silent
-	s.hook = push.New(push.Config{})
-	s.start(t, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := s.dial(ctx, network, addr)
+	f.onVersions, f.onPush = silent, silent
+	f.hook = push.New(push.Config{})
+	f.start(t, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := f.dial(ctx, network, addr)
 		return tunnel{conn}, err
 	}))
-	s.expectClientWorks(t)
-	if r := s.expectOutcome(t, push.Failed); !errors.Is(r.Err, os.ErrNoDeadline) {
+	f.expectClientWorks(t)
+	if r := f.expectOutcome(t, push.Failed); !errors.Is(r.Err, os.ErrNoDeadline) {
 		t.Errorf("Result() = %v, want %v", r.Err, os.ErrNoDeadline)
 	}
-	if got := s.count(keyPush); got != 0 {
+	if got := f.count(keyPush); got != 0 {
 		t.Errorf("%d pushes, want none", got)
 	}
 }

@@ -28,22 +28,22 @@ const (
 // option maps one Kafka client config to the kgo options that determine its value.
 type option struct {
 	name string // Kafka's config name
-	typ  int8   // its type in the Java client's ConfigDef
+	typ  int8   // the config's type in the Java client's ConfigDef
 	list keyList
 	// kgoOptions are the kgo option functions that determine the value.
 	kgoOptions []any
 	// defaultValue is the value when the user has not set the option, or "" if that value is null or has no Kafka
 	// equivalent.
 	defaultValue string
-	// value returns the client's value, or false if that is null or has no Kafka equivalent.
+	// value returns the config's value for a client. It returns false if the value is null or has no Kafka equivalent.
 	value func(cl *kgo.Client, c *Config) (string, bool)
 }
 
 // options returns the table of the configs that franz-go clients push. If two rows have the same name, the first one
 // that applies to the client is used.
 //
-// The configs that are missing have no kgo option, or one that takes a function: the backoffs, the partitioner and the
-// socket's buffer sizes.
+// The table omits Kafka configs for which kgo has no option, or an option that takes a function, such as the backoffs,
+// the partitioner and the socket's buffer sizes.
 func options() []option {
 	const (
 		boolean = protocol.ConfigTypeBoolean
@@ -51,110 +51,110 @@ func options() []option {
 		integer = protocol.ConfigTypeInt
 		long    = protocol.ConfigTypeLong
 	)
-	from := func(fs ...any) []any { return fs }
+	kgoOpts := func(fs ...any) []any { return fs }
 	return []option{
-		{"client.id", text, listAll, from(kgo.ClientID), "kgo", optionalString(kgo.ClientID)},
-		{"client.rack", text, listAll, from(kgo.Rack), "", rackValue},
+		{"client.id", text, listAll, kgoOpts(kgo.ClientID), "kgo", optionalString(kgo.ClientID)},
+		{"client.rack", text, listAll, kgoOpts(kgo.Rack), "", rackValue},
 		{
-			"connections.max.idle.ms", long, listAll, from(kgo.ConnIdleTimeout), "30000",
+			"connections.max.idle.ms", long, listAll, kgoOpts(kgo.ConnIdleTimeout), "30000",
 			millisValue(kgo.ConnIdleTimeout),
 		},
-		{"metadata.max.age.ms", long, listAll, from(kgo.MetadataMaxAge), "300000", millisValue(kgo.MetadataMaxAge)},
+		{"metadata.max.age.ms", long, listAll, kgoOpts(kgo.MetadataMaxAge), "300000", millisValue(kgo.MetadataMaxAge)},
 		{
-			"request.timeout.ms", integer, listAll, from(kgo.RequestTimeoutOverhead), "10000",
+			"request.timeout.ms", integer, listAll, kgoOpts(kgo.RequestTimeoutOverhead), "10000",
 			millisValue(kgo.RequestTimeoutOverhead),
 		},
 		{
-			"socket.connection.setup.timeout.ms", long, listAll, from(kgo.DialTimeout), "10000",
+			"socket.connection.setup.timeout.ms", long, listAll, kgoOpts(kgo.DialTimeout), "10000",
 			millisValue(kgo.DialTimeout),
 		},
 		{
-			"enable.metrics.push", boolean, listAll, from(kgo.DisableClientMetrics), "true",
+			"enable.metrics.push", boolean, listAll, kgoOpts(kgo.DisableClientMetrics), "true",
 			negatedBool(kgo.DisableClientMetrics),
 		},
 
-		{"acks", text, listProducer, from(kgo.RequiredAcks), "all", acksValue},
+		{"acks", text, listProducer, kgoOpts(kgo.RequiredAcks), "all", acksValue},
 		{
-			"batch.size", integer, listProducer, from(kgo.ProducerBatchMaxBytes), "1000012",
+			"batch.size", integer, listProducer, kgoOpts(kgo.ProducerBatchMaxBytes), "1000012",
 			intValue(kgo.ProducerBatchMaxBytes),
 		},
-		{"buffer.memory", long, listProducer, from(kgo.MaxBufferedBytes), "", omitZero(intValue(kgo.MaxBufferedBytes))},
-		{"compression.type", text, listProducer, from(kgo.ProducerBatchCompression), "snappy", compressionType},
+		{"buffer.memory", long, listProducer, kgoOpts(kgo.MaxBufferedBytes), "", omitZero(intValue(kgo.MaxBufferedBytes))},
+		{"compression.type", text, listProducer, kgoOpts(kgo.ProducerBatchCompression), "snappy", compressionType},
 		{
-			"delivery.timeout.ms", integer, listProducer, from(kgo.RecordDeliveryTimeout), "",
+			"delivery.timeout.ms", integer, listProducer, kgoOpts(kgo.RecordDeliveryTimeout), "",
 			omitZero(millisValue(kgo.RecordDeliveryTimeout)),
 		},
 		{
-			"enable.idempotence", boolean, listProducer, from(kgo.DisableIdempotentWrite), "true",
+			"enable.idempotence", boolean, listProducer, kgoOpts(kgo.DisableIdempotentWrite), "true",
 			negatedBool(kgo.DisableIdempotentWrite),
 		},
-		{"linger.ms", long, listProducer, from(kgo.ProducerLinger), "10", millisValue(kgo.ProducerLinger)},
+		{"linger.ms", long, listProducer, kgoOpts(kgo.ProducerLinger), "10", millisValue(kgo.ProducerLinger)},
 		{
 			"max.in.flight.requests.per.connection", integer, listProducer,
-			from(kgo.MaxProduceRequestsInflightPerBroker, kgo.DisableIdempotentWrite), "5", maxInFlight,
+			kgoOpts(kgo.MaxProduceRequestsInflightPerBroker, kgo.DisableIdempotentWrite), "5", maxInFlight,
 		},
 		{
-			"max.request.size", integer, listProducer, from(kgo.BrokerMaxWriteBytes), "104857600",
+			"max.request.size", integer, listProducer, kgoOpts(kgo.BrokerMaxWriteBytes), "104857600",
 			intValue(kgo.BrokerMaxWriteBytes),
 		},
 		{
-			"retries", integer, listProducer, from(kgo.RecordRetries), strconv.Itoa(math.MaxInt32),
+			"retries", integer, listProducer, kgoOpts(kgo.RecordRetries), strconv.Itoa(math.MaxInt32),
 			clampToInt32(intValue(kgo.RecordRetries)),
 		},
 		{
-			"transaction.timeout.ms", integer, listProducer, from(kgo.TransactionTimeout), "40000",
+			"transaction.timeout.ms", integer, listProducer, kgoOpts(kgo.TransactionTimeout), "40000",
 			millisValue(kgo.TransactionTimeout),
 		},
 
 		{
-			"allow.auto.create.topics", boolean, listConsumer, from(kgo.AllowAutoTopicCreation), "false",
+			"allow.auto.create.topics", boolean, listConsumer, kgoOpts(kgo.AllowAutoTopicCreation), "false",
 			boolValue(kgo.AllowAutoTopicCreation),
 		},
 		{
-			"auto.commit.interval.ms", integer, listConsumer, from(kgo.AutoCommitInterval), "5000",
+			"auto.commit.interval.ms", integer, listConsumer, kgoOpts(kgo.AutoCommitInterval), "5000",
 			millisValue(kgo.AutoCommitInterval),
 		},
-		{"auto.offset.reset", text, listConsumer, from(kgo.ConsumeResetOffset), "", offsetReset},
+		{"auto.offset.reset", text, listConsumer, kgoOpts(kgo.ConsumeResetOffset), "", offsetReset},
 		{
-			"check.crcs", boolean, listConsumer, from(kgo.DisableFetchCRCValidation), "true",
+			"check.crcs", boolean, listConsumer, kgoOpts(kgo.DisableFetchCRCValidation), "true",
 			negatedBool(kgo.DisableFetchCRCValidation),
 		},
 		{
-			"enable.auto.commit", boolean, listConsumer, from(kgo.DisableAutoCommit), "true",
+			"enable.auto.commit", boolean, listConsumer, kgoOpts(kgo.DisableAutoCommit), "true",
 			onlyInGroup(negatedBool(kgo.DisableAutoCommit)),
 		},
-		{"fetch.max.bytes", integer, listConsumer, from(kgo.FetchMaxBytes), "52428800", intValue(kgo.FetchMaxBytes)},
-		{"fetch.max.wait.ms", integer, listConsumer, from(kgo.FetchMaxWait), "5000", millisValue(kgo.FetchMaxWait)},
-		{"fetch.min.bytes", integer, listConsumer, from(kgo.FetchMinBytes), "1", intValue(kgo.FetchMinBytes)},
-		{"group.id", text, listConsumer, from(kgo.ConsumerGroup, kgo.ShareGroup), "", groupID},
-		{"group.instance.id", text, listConsumer, from(kgo.InstanceID), "", optionalString(kgo.InstanceID)},
-		{"group.protocol", text, listConsumer, from(kgo.ServerSideBalancer), "classic", onlyInGroup(groupProtocol)},
+		{"fetch.max.bytes", integer, listConsumer, kgoOpts(kgo.FetchMaxBytes), "52428800", intValue(kgo.FetchMaxBytes)},
+		{"fetch.max.wait.ms", integer, listConsumer, kgoOpts(kgo.FetchMaxWait), "5000", millisValue(kgo.FetchMaxWait)},
+		{"fetch.min.bytes", integer, listConsumer, kgoOpts(kgo.FetchMinBytes), "1", intValue(kgo.FetchMinBytes)},
+		{"group.id", text, listConsumer, kgoOpts(kgo.ConsumerGroup, kgo.ShareGroup), "", groupID},
+		{"group.instance.id", text, listConsumer, kgoOpts(kgo.InstanceID), "", optionalString(kgo.InstanceID)},
+		{"group.protocol", text, listConsumer, kgoOpts(kgo.ServerSideBalancer), "classic", onlyInGroup(groupProtocol)},
 		{
-			"heartbeat.interval.ms", integer, listConsumer, from(kgo.HeartbeatInterval), "3000",
+			"heartbeat.interval.ms", integer, listConsumer, kgoOpts(kgo.HeartbeatInterval), "3000",
 			onlyInGroup(millisValue(kgo.HeartbeatInterval)),
 		},
-		{"isolation.level", text, listConsumer, from(kgo.FetchIsolationLevel), "read_uncommitted", isolationLevel},
+		{"isolation.level", text, listConsumer, kgoOpts(kgo.FetchIsolationLevel), "read_uncommitted", isolationLevel},
 		{
-			"max.partition.fetch.bytes", integer, listConsumer, from(kgo.FetchMaxPartitionBytes), "1048576",
+			"max.partition.fetch.bytes", integer, listConsumer, kgoOpts(kgo.FetchMaxPartitionBytes), "1048576",
 			intValue(kgo.FetchMaxPartitionBytes),
 		},
 		{
-			"max.poll.interval.ms", integer, listConsumer, from(kgo.RebalanceTimeout), "60000",
+			"max.poll.interval.ms", integer, listConsumer, kgoOpts(kgo.RebalanceTimeout), "60000",
 			onlyInGroup(millisValue(kgo.RebalanceTimeout)),
 		},
 		{
-			"session.timeout.ms", integer, listConsumer, from(kgo.SessionTimeout), "45000",
+			"session.timeout.ms", integer, listConsumer, kgoOpts(kgo.SessionTimeout), "45000",
 			onlyInGroup(millisValue(kgo.SessionTimeout)),
 		},
 
-		{"default.api.timeout.ms", integer, listAdmin, from(kgo.RetryTimeout), "30000", millisValue(kgo.RetryTimeout)},
-		{"retries", integer, listAdmin, from(kgo.RequestRetries), "20", clampToInt32(intValue(kgo.RequestRetries))},
+		{"default.api.timeout.ms", integer, listAdmin, kgoOpts(kgo.RetryTimeout), "30000", millisValue(kgo.RetryTimeout)},
+		{"retries", integer, listAdmin, kgoOpts(kgo.RequestRetries), "20", clampToInt32(intValue(kgo.RequestRetries))},
 
 		{
-			"partition.assignment.strategy", protocol.ConfigTypeList, listNone, from(kgo.Balancers),
+			"partition.assignment.strategy", protocol.ConfigTypeList, listNone, kgoOpts(kgo.Balancers),
 			"cooperative-sticky", onlyInGroup(balancerNames),
 		},
-		{"transactional.id", text, listNone, from(kgo.TransactionalID), "", optionalString(kgo.TransactionalID)},
+		{"transactional.id", text, listNone, kgoOpts(kgo.TransactionalID), "", optionalString(kgo.TransactionalID)},
 		{
 			EnableKey, boolean, listNone, nil, "true",
 			func(_ *kgo.Client, c *Config) (string, bool) { return strconv.FormatBool(!c.Disable), true },
@@ -165,8 +165,9 @@ func options() []option {
 	}
 }
 
-// applicableLists returns the built-in lists that apply to the client. A kgo client can have several roles. It is a
-// producer if a producer option is set, and a consumer if it consumes topics, partitions or a group.
+// applicableLists returns the built-in lists that apply to the client. It always includes listAll. A kgo client can be
+// both a producer (see isProducer) and a consumer, which means that it has topics, partitions or a group to consume. A
+// client that is neither gets listAdmin.
 func applicableLists(cl *kgo.Client, table []option) []keyList {
 	lists := []keyList{listAll}
 	if isProducer(cl, table) {
@@ -199,17 +200,18 @@ func isProducer(cl *kgo.Client, table []option) bool {
 	return false
 }
 
-// collectEntries returns the entries to push, in the order of c.AllowedKeys or else of the table. It also returns the
-// keys that are withheld because they may be secrets.
+// collectEntries returns the entries to push: the configs in c.AllowedKeys or, if that is nil, those in the lists that
+// apply to the client, in table order. It skips duplicates, unknown keys and null values. It also returns the keys that
+// are withheld because they may be secrets.
 func collectEntries(cl *kgo.Client, c *Config) (entries []configpush.Entry, withheld []string) {
 	table := options()
 	lists := applicableLists(cl, table)
-	seen := map[string]bool{}
+	handledKeys := map[string]bool{}
 	add := func(key string, o *option) {
-		if seen[key] {
+		if handledKeys[key] {
 			return
 		}
-		seen[key] = true
+		handledKeys[key] = true
 		typ := protocol.ConfigTypeUnknown
 		if o != nil {
 			typ = o.typ
@@ -246,7 +248,8 @@ func collectEntries(cl *kgo.Client, c *Config) (entries []configpush.Entry, with
 	return entries, withheld
 }
 
-// findOption returns the row for key, or nil. It prefers a row that belongs to one of lists.
+// findOption returns the table row for key, or nil. If several rows have that name, it prefers one that is in one of
+// the given lists.
 func findOption(table []option, key string, lists []keyList) *option {
 	var found *option
 	for i := range table {
@@ -289,6 +292,7 @@ func optionalString(opt any) valueFunc {
 	}
 }
 
+// negatedBool returns a valueFunc for a kgo option that disables what the Kafka config enables.
 func negatedBool(opt any) valueFunc {
 	return func(cl *kgo.Client, _ *Config) (string, bool) {
 		v, ok := cl.OptValue(opt).(bool)
@@ -314,7 +318,8 @@ func intValue(opt any) valueFunc {
 	}
 }
 
-// clampToInt32 limits a value to the maximum of Kafka's INT type, which kgo's value for "unlimited" exceeds.
+// clampToInt32 wraps a valueFunc so that its value is at most the maximum of Kafka's INT type. kgo represents
+// "unlimited" with a larger number.
 func clampToInt32(value valueFunc) valueFunc {
 	return func(cl *kgo.Client, c *Config) (string, bool) {
 		text, ok := value(cl, c)
@@ -323,7 +328,7 @@ func clampToInt32(value valueFunc) valueFunc {
 	}
 }
 
-// omitZero turns the value 0, which means no limit in kgo, into null.
+// omitZero wraps a valueFunc so that the value 0, which means no limit in kgo, is treated as null and not pushed.
 func omitZero(value valueFunc) valueFunc {
 	return func(cl *kgo.Client, c *Config) (string, bool) {
 		text, ok := value(cl, c)
@@ -331,7 +336,8 @@ func omitZero(value valueFunc) valueFunc {
 	}
 }
 
-// onlyInGroup makes a value null for a client that has no consumer group or share group.
+// onlyInGroup wraps a valueFunc so that its value is null, and not pushed, for a client that has no consumer group or
+// share group.
 func onlyInGroup(value valueFunc) valueFunc {
 	return func(cl *kgo.Client, c *Config) (string, bool) {
 		if _, ok := groupID(cl, c); !ok {
@@ -361,9 +367,9 @@ func groupProtocol(cl *kgo.Client, _ *Config) (string, bool) {
 }
 
 func balancerNames(cl *kgo.Client, _ *Config) (string, bool) {
-	all, ok := cl.OptValue(kgo.Balancers).([]kgo.GroupBalancer)
+	balancers, ok := cl.OptValue(kgo.Balancers).([]kgo.GroupBalancer)
 	var names []string
-	for _, b := range all {
+	for _, b := range balancers {
 		names = append(names, b.ProtocolName())
 	}
 	return strings.Join(names, ","), ok
@@ -381,7 +387,8 @@ func acksValue(cl *kgo.Client, _ *Config) (string, bool) {
 	return "", false
 }
 
-// compressionType returns kgo's preferred codec. kgo uses the other codecs only for brokers that do not support it.
+// compressionType returns the name of the first codec in kgo's order of preference. kgo falls back to the later codecs
+// only for a broker that does not support the first.
 func compressionType(cl *kgo.Client, _ *Config) (string, bool) {
 	codecs, _ := cl.OptValue(kgo.ProducerBatchCompression).([]kgo.CompressionCodec)
 	if len(codecs) == 0 {

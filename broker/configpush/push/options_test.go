@@ -34,16 +34,16 @@ func TestTheTableHasTheDefaultsOfKgo(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(cl.Close)
-	grouped := newClient(t, kgo.ConsumerGroup("g"))
-	all := options()
-	for i := range all {
-		o := &all[i]
+	groupClient := newClient(t, kgo.ConsumerGroup("g"))
+	table := options()
+	for i := range table {
+		o := &table[i]
 		value, ok := o.value(cl, &Config{})
 		if !ok {
-			value, ok = o.value(grouped, &Config{})
+			value, ok = o.value(groupClient, &Config{})
 		}
-		set := o.name == "group.id" // the client named grouped sets it
-		if ok && value != o.defaultValue && !set || !ok && o.defaultValue != "" {
+		setByTest := o.name == "group.id" // groupClient sets group.id, so its value is not the default
+		if ok && value != o.defaultValue && !setByTest || !ok && o.defaultValue != "" {
 			t.Errorf("%s = %q, %v; want kgo's default, %q", o.name, value, ok, o.defaultValue)
 		}
 		for _, f := range o.kgoOptions {

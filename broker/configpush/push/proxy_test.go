@@ -77,10 +77,10 @@ func (p *proxy) dial(ctx context.Context, network, _ string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, network, p.listener.Addr().String())
 }
 
-func (p *proxy) record(s proxyEvent) {
+func (p *proxy) record(event proxyEvent) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.log = append(p.log, s)
+	p.log = append(p.log, event)
 }
 
 func (p *proxy) track(c net.Conn) {
@@ -167,12 +167,12 @@ func readFrame(r io.Reader) ([]byte, error) {
 	return frame, err
 }
 
-// requests returns the API keys of a connection's first limit requests.
+// requests returns the API keys of the first requests on a connection, up to the given limit.
 func (p *proxy) requests(connection, limit int) []int16 {
 	var keys []int16
-	for _, s := range p.events() {
-		if s.connection == connection && !s.isResponse && len(keys) < limit {
-			keys = append(keys, s.key)
+	for _, event := range p.events() {
+		if event.connection == connection && !event.isResponse && len(keys) < limit {
+			keys = append(keys, event.key)
 		}
 	}
 	return keys
@@ -187,8 +187,8 @@ func (p *proxy) events() []proxyEvent {
 // count returns the number of requests with this API key on all connections.
 func (p *proxy) count(key int16) int {
 	n := 0
-	for _, s := range p.events() {
-		if !s.isResponse && s.key == key {
+	for _, event := range p.events() {
+		if !event.isResponse && event.key == key {
 			n++
 		}
 	}

@@ -31,15 +31,15 @@ type Config struct {
 	// built-in lists, and an empty slice pushes nothing. Configs that have no franz-go option, or that may be secrets,
 	// are omitted.
 	AllowedKeys []string
-	// Key is the API key of PushConfig. With 0, the hook uses 95 and pushes only to brokerlab's brokers, because
-	// another broker may mean something else by that key. With any other value, 95 included, it pushes to every broker
+	// Key is the API key of PushConfig. With 0, the hook uses key 95 and pushes only to brokerlab's brokers, because
+	// another broker may use that key for a different API. With any other value, 95 included, it pushes to any broker
 	// that lists the key.
 	Key int16
 	// Timeout limits the total time of the hook's requests on a connection. 0 means the client's
 	// RequestTimeoutOverhead.
 	Timeout time.Duration
-	// OnResult, if not nil, is called once with the result of the push. The connection is blocked during the call, so
-	// OnResult must not wait for the client.
+	// OnResult, if not nil, is called once with the result of the push. It runs while kgo sets up the connection or, if
+	// no request is needed, inside kgo.NewClient. It must therefore not wait for the client.
 	OnResult func(Result)
 }
 
@@ -105,8 +105,8 @@ type Result struct {
 // Hook pushes the configuration of one client. Pass it to kgo.WithHooks. It is safe for concurrent use.
 type Hook struct {
 	config   Config
-	pushLock chan struct{} // a cancelable lock, held by the connection that pushes
-	done     atomic.Bool   // the result is final
+	pushLock chan struct{} // held by the connection that pushes; a channel, so that waiting can be canceled
+	done     atomic.Bool   // set when the result is final
 
 	mu     sync.Mutex // guards client and result
 	client *kgo.Client
@@ -128,15 +128,17 @@ func (h *Hook) Result() (Result, bool) {
 	return h.result, h.done.Load()
 }
 
-// OnNewClient collects the configs to push from the client's options. kgo calls it when it creates the client.
+// OnNewClient collects the configs to push from the client's options. kgo calls it when it creates the client. If
+// pushing is disabled, or the configs are empty or too large, the result becomes final here and no push follows. If the
+// hook already belongs to another client, it only logs a warning.
 func (h *Hook) OnNewClient(cl *kgo.Client) {
 	h.mu.Lock()
-	reused := h.client != nil
-	if !reused {
+	hasOtherClient := h.client != nil
+	if !hasOtherClient {
 		h.client = cl
 	}
 	h.mu.Unlock()
-	if reused {
+	if hasOtherClient {
 		logWarning(cl, "a push.Hook serves only one client: this client's configuration is not pushed")
 		return
 	}
@@ -165,7 +167,9 @@ func (h *Hook) OnNewClient(cl *kgo.Client) {
 	h.finish(&r)
 }
 
-// OnBrokerConnect sends the push on the first connection that is ready. kgo calls it before it uses a new connection.
+// OnBrokerConnect sends the push on the first connection that is ready, and stores the result. kgo calls it before it
+// uses a new connection. Connections that become ready in the meantime wait until the push has ended. If the push
+// fails, the connection is closed, because it may have an unread response.
 func (h *Hook) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
 	if err != nil || conn == nil || h.done.Load() {
 		return
@@ -187,8 +191,8 @@ func (h *Hook) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, conn ne
 	}
 	r.Broker = meta
 	start := time.Now()
-	if sent := h.push(cl, conn, &r); !sent && errors.Is(r.Err, net.ErrClosed) {
-		return // kgo had already closed it; try again on the next connection
+	if pushAttempted := h.push(cl, conn, &r); !pushAttempted && errors.Is(r.Err, net.ErrClosed) {
+		return // kgo had already closed the connection; push on the next one
 	}
 	r.Took = time.Since(start)
 	if r.Outcome == Failed {
@@ -198,8 +202,9 @@ func (h *Hook) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, conn ne
 	h.finish(&r)
 }
 
-// mayHaveReader reports whether kgo may already be reading from the connection, as it does for a producer with acks=0.
-// kgo does not do that on connections to seed brokers, and the client's first connection is to a seed broker.
+// mayHaveReader reports whether kgo may already be reading from the connection, so that it would consume the hook's
+// responses. kgo does that for a producer with acks=0, except on connections to seed brokers. The client's first
+// connection is to a seed broker, so such a producer can still push.
 func mayHaveReader(cl *kgo.Client, meta kgo.BrokerMetadata) bool {
 	return cl.OptValue(kgo.RequiredAcks) == kgo.NoAck() && meta.NodeID >= 0
 }
@@ -244,8 +249,8 @@ func logAt(cl *kgo.Client, level kgo.LogLevel, text string, values ...any) {
 
 // applyDeadline makes I/O on conn fail after timeout, or when ctx ends. The returned function clears the deadline,
 // unless ctx has ended. applyDeadline returns an error if conn is closed or does not support deadlines, like an SSH
-// tunnel from a [kgo.Dialer]. A request on such a connection could block forever.
-func applyDeadline(ctx context.Context, conn net.Conn, timeout time.Duration) (undo func(), err error) {
+// tunnel from a [kgo.Dialer]. A request without a deadline could block forever.
+func applyDeadline(ctx context.Context, conn net.Conn, timeout time.Duration) (clearDeadline func(), err error) {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return nil, fmt.Errorf("set the connection deadline: %w", err)
 	}

@@ -47,13 +47,13 @@ func (r *recordingPolicy) Process(_ context.Context, p *configpush.Push) error {
 func (r *recordingPolicy) pushesFrom(clientID string) []*configpush.Push {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var all []*configpush.Push
+	var matching []*configpush.Push
 	for _, p := range r.pushes {
 		if p.ClientID == clientID {
-			all = append(all, p)
+			matching = append(matching, p)
 		}
 	}
-	return all
+	return matching
 }
 
 var acceptingPolicy, failingPolicy = &recordingPolicy{}, &recordingPolicy{fail: errors.New("the disk is full")}
@@ -67,7 +67,7 @@ func TestMain(m *testing.M) {
 const useAcceptingPolicy = "client.config.policy.class.name=push.test.keeps"
 
 // startBroker starts a broker with a PLAINTEXT listener and a SASL listener whose only user is alice.
-func startBroker(t *testing.T, properties ...string) (open, users netip.AddrPort) {
+func startBroker(t *testing.T, properties ...string) (plaintextAddr, saslAddr netip.AddrPort) {
 	t.Helper()
 	b := admintest.Real(t, append([]string{
 		"listeners=PLAINTEXT://127.0.0.1:0,USERS://127.0.0.1:0",
@@ -89,9 +89,9 @@ type fixture struct {
 
 func connect(t *testing.T, broker netip.AddrPort, c push.Config, opts ...kgo.Opt) *fixture {
 	t.Helper()
-	s := &fixture{proxy: startProxy(t, broker.String()), hook: push.New(c), log: &logRecorder{}}
-	s.start(t, opts...)
-	return s
+	f := &fixture{proxy: startProxy(t, broker.String()), hook: push.New(c), log: &logRecorder{}}
+	f.start(t, opts...)
+	return f
 }
 
 func (f *fixture) start(t *testing.T, opts ...kgo.Opt) {
@@ -137,8 +137,8 @@ func (f *fixture) expectOutcome(t *testing.T, want push.Outcome) push.Result {
 
 // logRecorder is a kgo logger that records the client's log lines.
 type logRecorder struct {
-	mu  sync.Mutex
-	all []string
+	mu    sync.Mutex
+	lines []string
 }
 
 func (*logRecorder) Level() kgo.LogLevel { return kgo.LogLevelInfo }
@@ -146,43 +146,43 @@ func (*logRecorder) Level() kgo.LogLevel { return kgo.LogLevelInfo }
 func (l *logRecorder) Log(level kgo.LogLevel, text string, values ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.all = append(l.all, fmt.Sprint(level, " ", text, values))
+	l.lines = append(l.lines, fmt.Sprint(level, " ", text, values))
 }
 
 func (l *logRecorder) hasWarning(text string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.all, func(line string) bool { return strings.HasPrefix(line, "WARN") && strings.Contains(line, text) })
+	return slices.ContainsFunc(l.lines, func(line string) bool { return strings.HasPrefix(line, "WARN") && strings.Contains(line, text) })
 }
 
 func TestAClientPushesAfterAuthenticationAndBeforeItsFirstRequest(t *testing.T) {
-	open, users := startBroker(t, useAcceptingPolicy)
+	plaintextAddr, saslAddr := startBroker(t, useAcceptingPolicy)
 	login := kgo.SASL(plain.Auth{User: "alice", Pass: "alice-secret"}.AsMechanism())
 	for _, c := range []struct {
 		name      string
 		addr      netip.AddrPort
 		opts      []kgo.Opt
 		principal string
-		want      []int16 // the client's own requests follow these
+		want      []int16 // the keys of the first requests; the application's requests come after them
 	}{
-		{"PLAINTEXT", open, nil, "User:ANONYMOUS", []int16{keyVersions, keyVersions, keyPush}},
-		{"SASL_PLAINTEXT", users, []kgo.Opt{login}, "User:alice", []int16{keyVersions, keyHandshake, keyAuthenticate, keyVersions, keyPush}},
+		{"PLAINTEXT", plaintextAddr, nil, "User:ANONYMOUS", []int16{keyVersions, keyVersions, keyPush}},
+		{"SASL_PLAINTEXT", saslAddr, []kgo.Opt{login}, "User:alice", []int16{keyVersions, keyHandshake, keyAuthenticate, keyVersions, keyPush}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := connect(t, c.addr, push.Config{}, c.opts...)
-			s.expectClientWorks(t)
-			r := s.expectOutcome(t, push.Accepted)
+			f := connect(t, c.addr, push.Config{}, c.opts...)
+			f.expectClientWorks(t)
+			r := f.expectOutcome(t, push.Accepted)
 			if r.Took <= 0 || r.Bytes == 0 || r.Broker.Port != int32(c.addr.Port()) {
 				t.Errorf("Result() = %+v, want the time, the size and the broker", r)
 			}
-			if got := s.requests(0, len(c.want)); !slices.Equal(got, c.want) {
+			if got := f.requests(0, len(c.want)); !slices.Equal(got, c.want) {
 				t.Errorf("requests = %v, want %v first", got, c.want)
 			}
-			if got := s.count(keyPush); got != 1 {
+			if got := f.count(keyPush); got != 1 {
 				t.Errorf("%d pushes, want 1", got)
 			}
-			answered := slices.Index(s.events(), proxyEvent{0, true, keyPush})
-			for _, e := range s.events()[:answered] {
+			pushResponseIndex := slices.Index(f.events(), proxyEvent{0, true, keyPush})
+			for _, e := range f.events()[:pushResponseIndex] {
 				if !e.isResponse && !slices.Contains(c.want, e.key) {
 					t.Errorf("request %d is sent before the push is answered", e.key)
 				}
@@ -246,9 +246,9 @@ func TestAnEarlyProduceWaitsForThePush(t *testing.T) {
 	}
 }
 
-func contextWithTimeout(t *testing.T, after time.Duration) context.Context {
+func contextWithTimeout(t *testing.T, timeout time.Duration) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), after)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -275,13 +275,13 @@ func TestSecretsAreNeverOnTheWire(t *testing.T) {
 		}
 	}
 	if !s.log.hasWarning("sasl.jaas.config") {
-		t.Errorf("log = %q, want a warning that names the key", s.log.all)
+		t.Errorf("log = %q, want a warning that names the key", s.log.lines)
 	}
 }
 
 func TestNoPushIsSentIfThereIsNothingToPush(t *testing.T) {
-	open, _ := startBroker(t, useAcceptingPolicy)
-	old, _ := startBroker(t)
+	withPolicy, _ := startBroker(t, useAcceptingPolicy)
+	withoutPolicy, _ := startBroker(t)
 	large := kgo.TransactionalID(strings.Repeat("й", configpush.DefaultMaxBytes/2))
 	oldClient := kversion.V2_3_0()
 	for _, c := range []struct {
@@ -293,29 +293,29 @@ func TestNoPushIsSentIfThereIsNothingToPush(t *testing.T) {
 		warning  string
 		versions int // number of ApiVersions requests on the first connection
 	}{
-		{"disabled", open, push.Config{Disable: true, AllowedKeys: []string{"sasl.x"}}, nil, push.Disabled, "", 1},
-		{"all sensitive", open, push.Config{AllowedKeys: []string{"sasl.mechanism", "ssl.keystore.location"}}, nil, push.Nothing, "ssl.keystore.location", 1},
-		{"empty list", open, push.Config{AllowedKeys: []string{}}, nil, push.Nothing, "", 1},
-		{"unset", open, push.Config{AllowedKeys: []string{"transactional.id", "no.such.config"}}, nil, push.Nothing, "", 1},
-		{"too large", open, push.Config{AllowedKeys: []string{"transactional.id"}}, []kgo.Opt{large}, push.TooLarge, "10256", 1},
-		{"old broker", old, push.Config{}, nil, push.Unsupported, "", 2},
-		{"client held to old versions", open, push.Config{}, []kgo.Opt{kgo.MaxVersions(oldClient)}, push.Unsupported, "", 1},
-		{"other key", open, push.Config{Key: 1234}, nil, push.Unsupported, "", 2},
+		{"disabled", withPolicy, push.Config{Disable: true, AllowedKeys: []string{"sasl.x"}}, nil, push.Disabled, "", 1},
+		{"all sensitive", withPolicy, push.Config{AllowedKeys: []string{"sasl.mechanism", "ssl.keystore.location"}}, nil, push.Nothing, "ssl.keystore.location", 1},
+		{"empty list", withPolicy, push.Config{AllowedKeys: []string{}}, nil, push.Nothing, "", 1},
+		{"unset", withPolicy, push.Config{AllowedKeys: []string{"transactional.id", "no.such.config"}}, nil, push.Nothing, "", 1},
+		{"too large", withPolicy, push.Config{AllowedKeys: []string{"transactional.id"}}, []kgo.Opt{large}, push.TooLarge, "10256", 1},
+		{"old broker", withoutPolicy, push.Config{}, nil, push.Unsupported, "", 2},
+		{"client held to old versions", withPolicy, push.Config{}, []kgo.Opt{kgo.MaxVersions(oldClient)}, push.Unsupported, "", 1},
+		{"other key", withPolicy, push.Config{Key: 1234}, nil, push.Unsupported, "", 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := connect(t, c.addr, c.config, c.opts...)
-			if err := s.client.Ping(t.Context()); err != nil {
+			f := connect(t, c.addr, c.config, c.opts...)
+			if err := f.client.Ping(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			s.expectOutcome(t, c.want)
-			if s.count(keyPush) != 0 || s.count(1234) != 0 {
+			f.expectOutcome(t, c.want)
+			if f.count(keyPush) != 0 || f.count(1234) != 0 {
 				t.Error("a push is sent, want none")
 			}
-			if got := s.count(keyVersions); got != c.versions {
+			if got := f.count(keyVersions); got != c.versions {
 				t.Errorf("%d requests for ApiVersions, want %d", got, c.versions)
 			}
-			if c.warning == "" && s.log.hasWarning("") || !s.log.hasWarning(c.warning) && c.warning != "" {
-				t.Errorf("log = %q, want a warning with %q", s.log.all, c.warning)
+			if c.warning == "" && f.log.hasWarning("") || !f.log.hasWarning(c.warning) && c.warning != "" {
+				t.Errorf("log = %q, want a warning with %q", f.log.lines, c.warning)
 			}
 		})
 	}
@@ -373,14 +373,14 @@ func TestAFailedPushDoesNotBreakTheClientAndIsNotRepeated(t *testing.T) {
 				t.Errorf("OnResult is called %d times, want once", len(told))
 			}
 			if !s.log.hasWarning("configuration") {
-				t.Errorf("log = %q, want a warning", s.log.all)
+				t.Errorf("log = %q, want a warning", s.log.lines)
 			}
 		})
 	}
 }
 
-// rewriteResponse returns an interceptor that sends the result of change instead of the response. If that is truncated,
-// nothing follows it, as with a broker that hangs.
+// rewriteResponse returns an interceptor that passes the response frame to the change function and sends the result
+// instead. The connection stays open, so a truncated frame looks like a broker that hangs.
 func rewriteResponse(change func([]byte) []byte) func(io.Writer, []byte) bool {
 	return func(client io.Writer, response []byte) bool {
 		_, err := client.Write(change(response))
@@ -388,25 +388,25 @@ func rewriteResponse(change func([]byte) []byte) func(io.Writer, []byte) bool {
 	}
 }
 
-// KAFKA-21077 is the failure to avoid: a client resent the same metrics forever, although they were always refused as
-// too large.
+// This guards against a failure like KAFKA-21077, in which a client resent the same metrics forever, although the
+// broker refused them as too large each time.
 func TestARefusedPushIsNotRepeatedOnReconnect(t *testing.T) {
-	small, _ := startBroker(t, useAcceptingPolicy, "client.config.max.bytes=1024")
-	s := connect(t, small, push.Config{AllowedKeys: []string{"transactional.id"}}, kgo.TransactionalID(strings.Repeat("x", 5<<10)))
+	addr, _ := startBroker(t, useAcceptingPolicy, "client.config.max.bytes=1024")
+	f := connect(t, addr, push.Config{AllowedKeys: []string{"transactional.id"}}, kgo.TransactionalID(strings.Repeat("x", 5<<10)))
 	for range 10 {
-		if _, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), s.client); err != nil {
+		if _, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), f.client); err != nil {
 			t.Fatal(err)
 		}
-		s.mu.Lock()
-		for _, c := range s.conns {
+		f.mu.Lock()
+		for _, c := range f.conns {
 			_ = c.Close()
 		}
-		s.conns = nil
-		s.mu.Unlock()
+		f.conns = nil
+		f.mu.Unlock()
 	}
-	r := s.expectOutcome(t, push.Refused)
-	if s.count(keyPush) != 1 || !strings.Contains(r.Message, "5136") || !strings.Contains(r.Message, "1024") {
-		t.Errorf("%d pushes, refused with %q; want 1, and both sizes", s.count(keyPush), r.Message)
+	r := f.expectOutcome(t, push.Refused)
+	if f.count(keyPush) != 1 || !strings.Contains(r.Message, "5136") || !strings.Contains(r.Message, "1024") {
+		t.Errorf("%d pushes, refused with %q; want 1, and both sizes", f.count(keyPush), r.Message)
 	}
 }
 
@@ -451,7 +451,7 @@ func TestAHookServesOneClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !s.log.hasWarning("one client") || s.count(keyPush) != 1 {
-		t.Errorf("%d pushes and log %q, want one push and a warning", s.count(keyPush), s.log.all)
+		t.Errorf("%d pushes and log %q, want one push and a warning", s.count(keyPush), s.log.lines)
 	}
 }
 

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// apiVersionsKey is the API key of ApiVersions, and apiVersionsVersion its first version with the client's software
-	// name. A broker without that version does not support PushConfig either.
+	// apiVersionsKey is the API key of ApiVersions. apiVersionsVersion is the version that the hook sends, which is the
+	// first with the client's software name. A broker without that version does not support PushConfig either.
 	apiVersionsKey     = 18
 	apiVersionsVersion = 3
 
@@ -34,17 +34,17 @@ const (
 
 // push checks that the broker supports PushConfig, sends the push, and stores the outcome in r. It reports whether it
 // tried to write the PushConfig request, even if the write failed.
-func (h *Hook) push(cl *kgo.Client, conn net.Conn, r *Result) (sent bool) {
+func (h *Hook) push(cl *kgo.Client, conn net.Conn, r *Result) (pushAttempted bool) {
 	timeout := h.config.Timeout
 	if timeout <= 0 {
 		timeout, _ = cl.OptValue(kgo.RequestTimeoutOverhead).(time.Duration)
 	}
-	undo, err := applyDeadline(cl.Context(), conn, timeout)
+	clearDeadline, err := applyDeadline(cl.Context(), conn, timeout)
 	if err != nil {
 		r.Outcome, r.Err = Failed, err
 		return false
 	}
-	defer undo()
+	defer clearDeadline()
 	rc := requestConn{conn: conn, formatter: kmsg.NewRequestFormatter()}
 	if id := cl.OptValues(kgo.ClientID); len(id) == 2 && id[1] == true {
 		rc.formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID(id[0].(string))) //nolint:forcetypeassert // kgo returns the string and whether it is set
@@ -79,12 +79,12 @@ func (h *Hook) push(cl *kgo.Client, conn net.Conn, r *Result) (sent bool) {
 }
 
 func toRequestConfigs(entries []configpush.Entry) []protocol.PushConfigRequestConfig {
-	all := make([]protocol.PushConfigRequestConfig, len(entries))
+	configs := make([]protocol.PushConfigRequestConfig, len(entries))
 	for i := range entries {
 		e := &entries[i]
-		all[i] = protocol.PushConfigRequestConfig{Key: e.Key, Value: e.Value, Type: e.Type, IsDefault: e.Default}
+		configs[i] = protocol.PushConfigRequestConfig{Key: e.Key, Value: e.Value, Type: e.Type, IsDefault: e.Default}
 	}
-	return all
+	return configs
 }
 
 // requestConn sends requests on a connection that kgo is not using yet.
@@ -126,7 +126,8 @@ func (rc *requestConn) supportsKey(cl *kgo.Client, key int16, explicitKey bool) 
 	return false, nil
 }
 
-// roundTrip sends req and decodes the response into resp, whose version must already be set.
+// roundTrip sends req and decodes the response into resp, whose version must already be set. Except for ApiVersions,
+// the response must have a flexible header.
 func (rc *requestConn) roundTrip(req kmsg.Request, resp kmsg.Response) error {
 	id := firstCorrelationID + rc.requestCount
 	rc.requestCount++
