@@ -12,28 +12,30 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush"
 )
 
-// List returns the stored clients that match f. It implements [configpush.Lister].
+// List returns the stored clients that match f, sorted by ID. It omits configurations that a client's open connections
+// no longer use: see applyOpenConnections. It implements [configpush.Lister].
 func (p *Policy) List(ctx context.Context, f configpush.Filter) ([]configpush.Client, error) {
 	p.mu.Lock()
 	tick := p.tick
 	p.mu.Unlock()
-	open := p.openConnectionsByIdentity()
-	found, err := p.queryClients(ctx, &f)
+	openByIdentity := p.openConnectionsByIdentity()
+	rows, err := p.queryClients(ctx, &f)
 	if err != nil {
 		return nil, fmt.Errorf("list client configurations: %w", p.explainCorruption(err))
 	}
-	clients := make([]configpush.Client, 0, len(found))
-	for i := range found {
-		p.applyOpenConnections(&found[i], tick, open)
-		if (!f.Ambiguous || found[i].client.Ambiguous()) && (f.Most <= 0 || len(clients) < f.Most) {
-			clients = append(clients, found[i].client)
+	clients := make([]configpush.Client, 0, len(rows))
+	for i := range rows {
+		p.applyOpenConnections(&rows[i], tick, openByIdentity)
+		if (!f.Ambiguous || rows[i].client.Ambiguous()) && (f.Most <= 0 || len(clients) < f.Most) {
+			clients = append(clients, rows[i].client)
 		}
 	}
 	return clients, nil
 }
 
-// queryClients reads the clients that match f from the database. If f.Ambiguous is set, it ignores f.Most, because List
-// may still find that some of the clients are not ambiguous.
+// queryClients reads the clients that match f from the database. The query has one row per configuration, so
+// consecutive rows of a client are merged. If f.Ambiguous is set, queryClients ignores f.Most, because List may still
+// find that some of the clients are not ambiguous.
 func (p *Policy) queryClients(ctx context.Context, f *configpush.Filter) (found []clientRow, err error) {
 	query, args := buildListQuery(f)
 	rows, err := p.readDB.QueryContext(ctx, query, args...)
@@ -42,29 +44,29 @@ func (p *Policy) queryClients(ctx context.Context, f *configpush.Filter) (found 
 	}
 	defer rows.Close() //nolint:errcheck // rows.Err reports errors
 	for rows.Next() {
-		r, scanErr := scanClientRow(rows, f.Entries)
+		row, scanErr := scanClientRow(rows, f.Entries)
 		if scanErr != nil {
 			return nil, scanErr
 		}
-		if f.Address.IsValid() && !f.Address.Contains(r.client.Address.WithZone("")) {
+		if f.Address.IsValid() && !f.Address.Contains(row.client.Address.WithZone("")) {
 			continue
 		}
-		if n := len(found); n > 0 && found[n-1].client.ID == r.client.ID {
-			last := &found[n-1]
-			last.client.Configurations = append(last.client.Configurations, r.client.Configurations...)
-			last.configIDs, last.runs = append(last.configIDs, r.configIDs...), append(last.runs, r.runs...)
+		if n := len(found); n > 0 && found[n-1].client.ID == row.client.ID {
+			previous := &found[n-1]
+			previous.client.Configurations = append(previous.client.Configurations, row.client.Configurations...)
+			previous.configIDs, previous.runs = append(previous.configIDs, row.configIDs...), append(previous.runs, row.runs...)
 			continue
 		}
 		if f.Most > 0 && len(found) == f.Most && !f.Ambiguous {
 			break
 		}
-		found = append(found, r)
+		found = append(found, row)
 	}
 	return found, rows.Err()
 }
 
-// clientRow is a client as read from the database. configIDs and runs are parallel to client.Configurations: they hold
-// each configuration's row ID and the broker run of its latest push.
+// clientRow is a client as read from the database. The configIDs and runs slices are parallel to client.Configurations.
+// They hold each configuration's row ID, and the broker run (Policy.run) of its latest push.
 type clientRow struct {
 	client    configpush.Client
 	identity  []byte
@@ -72,14 +74,16 @@ type clientRow struct {
 	runs      []int64
 }
 
+// buildListQuery returns a query with one row for each configuration of the clients that match f, ordered by client ID
+// and then newest first. The caller applies f.Address and f.Most.
 func buildListQuery(f *configpush.Filter) (query string, args []any) {
-	entries := "''"
+	entriesColumn := "''"
 	if f.Entries {
-		entries = "f.entries"
+		entriesColumn = "f.entries"
 	}
 	var b strings.Builder
 	b.WriteString(`SELECT c.id, c.identity, c.principal, c.client_id, c.address, c.listener, c.protocol, c.software, c.software_version, c.more,
-		f.id, f.run, f.connection_id, f.first, f.last, f.pushes, f.bytes, ` + entries + `
+		f.id, f.run, f.connection_id, f.first, f.last, f.pushes, f.bytes, ` + entriesColumn + `
 		FROM client c JOIN configuration f ON f.client = c.id WHERE c.id > ?`)
 	args = append(args, f.After)
 	for _, condition := range []struct {
@@ -98,25 +102,27 @@ func buildListQuery(f *configpush.Filter) (query string, args []any) {
 	return b.String(), args
 }
 
-func scanClientRow(rows *sql.Rows, withEntries bool) (r clientRow, err error) {
-	var address, text string
-	var first, last int64
-	var c configpush.Configuration
-	var id, run int64
-	if scanErr := rows.Scan(&r.client.ID, &r.identity, &r.client.Principal, &r.client.ClientID, &address,
-		&r.client.Listener, &r.client.Protocol,
-		&r.client.Software, &r.client.SoftwareVersion, &r.client.More, &id, &run, &c.ConnectionID, &first, &last, &c.Pushes, &c.Bytes, &text); scanErr != nil {
+// scanClientRow reads one row of buildListQuery's query, as a client with a single configuration.
+func scanClientRow(rows *sql.Rows, withEntries bool) (row clientRow, err error) {
+	var address, encodedEntries string
+	var firstPushed, lastPushed int64
+	var config configpush.Configuration
+	var configID, run int64
+	if scanErr := rows.Scan(&row.client.ID, &row.identity, &row.client.Principal, &row.client.ClientID, &address,
+		&row.client.Listener, &row.client.Protocol,
+		&row.client.Software, &row.client.SoftwareVersion, &row.client.More, &configID, &run, &config.ConnectionID, &firstPushed, &lastPushed, &config.Pushes, &config.Bytes, &encodedEntries); scanErr != nil {
 		return clientRow{}, scanErr
 	}
-	r.client.Address, _ = netip.ParseAddr(address) // tolerate an address that a user has edited in the database
-	c.First, c.Last = time.UnixMilli(first), time.UnixMilli(last)
+	// An address that a user has made invalid by editing the database is left zero.
+	row.client.Address, _ = netip.ParseAddr(address)
+	config.First, config.Last = time.UnixMilli(firstPushed), time.UnixMilli(lastPushed)
 	if withEntries {
-		if c.Entries, err = decodeEntries(text); err != nil {
+		if config.Entries, err = decodeEntries(encodedEntries); err != nil {
 			return clientRow{}, err
 		}
 	}
-	r.client.Configurations, r.configIDs, r.runs = []configpush.Configuration{c}, []int64{id}, []int64{run}
-	return r, nil
+	row.client.Configurations, row.configIDs, row.runs = []configpush.Configuration{config}, []int64{configID}, []int64{run}
+	return row, nil
 }
 
 // openConnectionsByIdentity returns the IDs of the open connections, keyed by the identity hash that the database uses.
@@ -125,8 +131,9 @@ func (p *Policy) openConnectionsByIdentity() map[string][]string {
 	if p.openConnections == nil {
 		return nil
 	}
-	open := map[string][]string{}
-	hashes := map[configpush.Identity]string{} // thousands of connections may share a few identities
+	openByIdentity := map[string][]string{}
+	// Cache the hashes, because thousands of connections may share a few identities.
+	hashes := map[configpush.Identity]string{}
 	for c := range p.openConnections(nil) {
 		identity := c.Identity()
 		key, ok := hashes[identity]
@@ -134,57 +141,60 @@ func (p *Policy) openConnectionsByIdentity() map[string][]string {
 			key = string(hashIdentity(identity))
 			hashes[identity] = key
 		}
-		open[key] = append(open[key], c.ConnectionID)
+		openByIdentity[key] = append(openByIdentity[key], c.ConnectionID)
 	}
-	return open
+	return openByIdentity
 }
 
-// applyOpenConnections sets the Open fields of a client and its configurations. If the client has open connections and
-// all of them have pushed, it also removes the configurations that none of them pushed. openByIdentity was collected
-// after p.tick had the value tick. A configuration that was pushed later is kept, because its connection may be missing
-// there.
-func (p *Policy) applyOpenConnections(r *clientRow, tick int64, openByIdentity map[string][]string) {
-	r.client.Open = -1
+// applyOpenConnections sets the Open fields of a client and its configurations, and removes from row the configurations
+// that are no longer in use. It does not change the database. It removes nothing if no configuration is in use, or if
+// an open connection has pushed none of them and so could be using any.
+//
+// A configuration is in use if an open connection pushed it. It also counts as in use if it was pushed after
+// snapshotTick, the value of p.tick before openByIdentity was collected, because its connection may be missing from
+// that map. A nil map means that the open connections are unknown.
+func (p *Policy) applyOpenConnections(row *clientRow, snapshotTick int64, openByIdentity map[string][]string) {
+	row.client.Open = -1
 	if openByIdentity == nil {
 		return
 	}
-	open := openByIdentity[string(r.identity)]
-	r.client.Open = len(open)
+	openIDs := openByIdentity[string(row.identity)]
+	row.client.Open = len(openIDs)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	inUse, hasUnattributed := p.configurationsInUse(r, open)
+	inUse, hasUnattributed := p.configurationsInUse(row, openIDs)
 	anyInUse := false
 	for i := range inUse {
-		c := &r.client.Configurations[i]
-		c.Open = r.runs[i] == p.run && slices.Contains(open, c.ConnectionID)
-		set := p.pushers[r.configIDs[i]]
-		inUse[i] = inUse[i] || set != nil && set.lastTick > tick
+		c := &row.client.Configurations[i]
+		c.Open = row.runs[i] == p.run && slices.Contains(openIDs, c.ConnectionID)
+		pushers := p.pushers[row.configIDs[i]]
+		inUse[i] = inUse[i] || pushers != nil && pushers.lastTick > snapshotTick
 		anyInUse = anyInUse || inUse[i]
 	}
 	if hasUnattributed || !anyInUse {
 		return
 	}
-	kept := r.client.Configurations[:0]
-	for i := range r.client.Configurations {
+	kept := row.client.Configurations[:0]
+	for i := range row.client.Configurations {
 		if inUse[i] {
-			kept = append(kept, r.client.Configurations[i])
+			kept = append(kept, row.client.Configurations[i])
 		}
 	}
-	r.client.Configurations = kept
+	row.client.Configurations = kept
 }
 
-// configurationsInUse reports, for each configuration of r, whether one of the open connections pushed it.
-// hasUnattributed is true if an open connection pushed none of them. The caller must hold mu.
-func (p *Policy) configurationsInUse(r *clientRow, open []string) (inUse []bool, hasUnattributed bool) {
-	inUse = make([]bool, len(r.configIDs))
-	for _, id := range open {
-		known := false
-		for i := range r.configIDs {
-			if p.wasPushedBy(r.configIDs[i], id) {
-				known, inUse[i] = true, true
+// configurationsInUse reports, for each configuration of row, whether one of the connections in openIDs pushed it.
+// hasUnattributed is true if one of those connections pushed none of the configurations. The caller must hold mu.
+func (p *Policy) configurationsInUse(row *clientRow, openIDs []string) (inUse []bool, hasUnattributed bool) {
+	inUse = make([]bool, len(row.configIDs))
+	for _, id := range openIDs {
+		hasPushed := false
+		for i := range row.configIDs {
+			if p.wasPushedBy(row.configIDs[i], id) {
+				hasPushed, inUse[i] = true, true
 			}
 		}
-		hasUnattributed = hasUnattributed || !known
+		hasUnattributed = hasUnattributed || !hasPushed
 	}
 	return inUse, hasUnattributed
 }

@@ -38,7 +38,7 @@ func TestAReleasedStoreIsMigratedForSQLiteBefore338(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := queryText(t, dir, rows)
-	storedConfiguration(t, openStore(t, dir, nil), `orders: acks=all linger.ms=5 sasl.jaas.config=redacted client.rack=a "b"`, "billing: acks=1")
+	expectStored(t, openStore(t, dir, nil), `orders: acks=all linger.ms=5 sasl.jaas.config=redacted client.rack=a "b"`, "billing: acks=1")
 	if got := queryText(t, dir, rows); got != before {
 		t.Errorf("the view has %s, want %s", got, before)
 	}

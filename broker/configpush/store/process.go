@@ -17,16 +17,17 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush"
 )
 
-// newClientWindow is the time after a connection was accepted within which its first push is assumed to come from a new
-// client. Connections with the same identity that were accepted later are then attributed to that client.
+// newClientWindow is used to recognize a client that has just started: a connection's first push comes from such a
+// client if it arrives within this time after the connection was accepted. Connections with the same identity that were
+// accepted later are then assumed to belong to that client.
 const newClientWindow = 10 * time.Second
 
-// storedConfiguration is a row of the table configuration, without the entries.
+// storedConfiguration holds the columns of the "configuration" table that are needed to store a push.
 type storedConfiguration struct {
 	id           int64
 	digest       []byte
 	connectionID string
-	shared       bool // it was pushed by more than one connection, or in an earlier broker run
+	shared       bool // the configuration was pushed by more than one connection, or in an earlier broker run
 }
 
 // preparedPush is a push with its hashes and encoded entries, which are computed before the lock is taken.
@@ -47,8 +48,9 @@ func (p *Policy) Process(ctx context.Context, push *configpush.Push) error {
 	return p.ProcessAll(ctx, []*configpush.Push{push})[0]
 }
 
-// ProcessAll stores the pushes in one transaction, because beginning and committing one costs as much as storing a
-// push. If a push cannot be stored, ProcessAll retries each push in its own transaction.
+// ProcessAll stores the pushes in one transaction, because beginning and committing a transaction costs as much as
+// storing a push. If one push makes that transaction fail, ProcessAll retries each push in its own transaction. If a
+// transaction cannot begin or commit, the remaining pushes fail with the same error.
 func (p *Policy) ProcessAll(ctx context.Context, pushes []*configpush.Push) []error {
 	prepared := make([]preparedPush, len(pushes))
 	for i, push := range pushes {
@@ -57,14 +59,18 @@ func (p *Policy) ProcessAll(ctx context.Context, pushes []*configpush.Push) []er
 		}
 	}
 	errs := make([]error, len(pushes))
-	p.mu.Lock() // also covers reading the open connections, so that two pushes of one client are evaluated in sequence
+	// The lock is also held while the open connections are read, so that two pushes of one client are evaluated one
+	// after the other.
+	p.mu.Lock()
 	defer p.mu.Unlock()
 	err := p.storeBatch(ctx, prepared, errs)
 	var pushErr *pushError
 	if len(prepared) > 1 && errors.As(err, &pushErr) {
 		for i := range prepared {
 			if err = p.storeBatch(ctx, prepared[i:i+1], errs[i:i+1]); err != nil && !errors.As(err, &pushErr) {
-				fillErrors(errs[i+1:], err) // the remaining pushes would fail too, each after the same wait
+				// The transaction itself failed. The remaining pushes would fail too, each after waiting for the
+				// database.
+				fillErrors(errs[i+1:], err)
 				break
 			}
 		}
@@ -73,11 +79,13 @@ func (p *Policy) ProcessAll(ctx context.Context, pushes []*configpush.Push) []er
 }
 
 // storeBatch stores a batch in one transaction, and sets errs[i] to the result of batch[i]. It skips pushes whose
-// deadline has passed, and stores either all of the others or none. The caller must hold mu.
+// deadline has passed, and stores either all of the others or none. If it stores none, it undoes the changes to the
+// in-memory state, and sets all of errs to the error that it returns. The caller must hold mu.
 func (p *Policy) storeBatch(ctx context.Context, batch []preparedPush, errs []error) error {
 	clear(errs)
 	var undo []func()
-	// a cancelable context costs a goroutine per statement, and the whole batch is fast
+	// The statements run without cancellation: a cancelable context costs a goroutine per statement, and the whole
+	// batch takes little time.
 	uncancelable := context.WithoutCancel(ctx)
 	err := p.inTransaction(ctx, func(tx *sql.Tx) error {
 		for i := range batch {
@@ -113,24 +121,24 @@ func fillErrors(errs []error, err error) {
 
 // applyToMemory updates the in-memory state after a push, and returns functions that undo the update. The caller must
 // hold mu.
-func (p *Policy) applyToMemory(push *configpush.Push, c *pushChanges) (undo []func()) {
-	p.clientCount += c.clientDelta
-	undo = append(undo, func() { p.clientCount -= c.clientDelta })
-	for _, id := range c.deleted {
+func (p *Policy) applyToMemory(push *configpush.Push, changes *pushChanges) (undo []func()) {
+	p.clientCount += changes.clientDelta
+	undo = append(undo, func() { p.clientCount -= changes.clientDelta })
+	for _, id := range changes.deleted {
 		if previous := p.pushers[id]; previous != nil {
 			delete(p.pushers, id)
 			undo = append(undo, func() { p.pushers[id] = previous })
 		}
 	}
-	for i := range c.existing {
-		if set := p.pushers[c.existing[i].id]; set != nil {
+	for i := range changes.existing {
+		if set := p.pushers[changes.existing[i].id]; set != nil {
 			if _, ok := set.connectionIDs[push.ConnectionID]; ok {
 				delete(set.connectionIDs, push.ConnectionID) // the connection's new push replaces its earlier one
 				undo = append(undo, func() { set.connectionIDs[push.ConnectionID] = struct{}{} })
 			}
 		}
 	}
-	return append(undo, p.addPusher(c.configID, push))
+	return append(undo, p.addPusher(changes.configID, push))
 }
 
 // pushChanges describes the effect of one push on the database.
@@ -141,30 +149,32 @@ type pushChanges struct {
 	clientDelta int64                 // change in the number of clients
 }
 
-// storePush writes one push in tx, and evicts the oldest clients if there are too many.
-func (p *Policy) storePush(ctx context.Context, tx *sql.Tx, prepared *preparedPush) (c pushChanges, err error) {
-	client, isNew, err := p.upsertClient(ctx, tx, prepared, p.tick)
+// storePush writes one push in tx, and returns the changes that it made. If there are then too many clients, it evicts
+// those whose latest push is oldest.
+func (p *Policy) storePush(ctx context.Context, tx *sql.Tx, prepared *preparedPush) (changes pushChanges, err error) {
+	clientRowID, isNew, err := p.upsertClient(ctx, tx, prepared, p.tick)
 	if err != nil {
-		return c, err
+		return changes, err
 	}
 	if isNew {
-		c.clientDelta = 1
-	} else if c.existing, err = p.loadConfigurations(ctx, tx, client); err != nil {
-		return c, err
+		changes.clientDelta = 1
+	} else if changes.existing, err = p.loadConfigurations(ctx, tx, clientRowID); err != nil {
+		return changes, err
 	}
-	if c.configID, c.deleted, err = p.upsertConfiguration(ctx, tx, client, c.existing, prepared); err != nil {
-		return c, err
+	if changes.configID, changes.deleted, err = p.upsertConfiguration(ctx, tx, clientRowID, changes.existing, prepared); err != nil {
+		return changes, err
 	}
-	if excess := p.clientCount + c.clientDelta - p.maxClients.Load(); excess > 0 {
+	if excess := p.clientCount + changes.clientDelta - p.maxClients.Load(); excess > 0 {
 		evicted, deleted, evictErr := p.evict(ctx, tx, excess)
-		c.clientDelta -= evicted
-		c.deleted = append(c.deleted, deleted...)
-		return c, evictErr
+		changes.clientDelta -= evicted
+		changes.deleted = append(changes.deleted, deleted...)
+		return changes, evictErr
 	}
-	return c, nil
+	return changes, nil
 }
 
-// upsertClient finds or inserts the client row for a push's identity, and sets the time of its latest push to now.
+// upsertClient finds or inserts the client row for a push's identity, and stores the now parameter as the time of its
+// latest push.
 func (p *Policy) upsertClient(
 	ctx context.Context, tx *sql.Tx, prepared *preparedPush, now int64,
 ) (id int64, isNew bool, err error) {
@@ -189,9 +199,9 @@ func (p *Policy) upsertClient(
 
 // loadConfigurations returns a client's stored configurations, oldest first.
 func (p *Policy) loadConfigurations(
-	ctx context.Context, tx *sql.Tx, client int64,
+	ctx context.Context, tx *sql.Tx, clientRowID int64,
 ) (stored []storedConfiguration, err error) {
-	rows, err := p.stmt(ctx, tx, findConfigurations).QueryContext(ctx, p.run, client)
+	rows, err := p.stmt(ctx, tx, findConfigurations).QueryContext(ctx, p.run, clientRowID)
 	if err != nil {
 		return nil, err
 	}
@@ -207,10 +217,11 @@ func (p *Policy) loadConfigurations(
 }
 
 // upsertConfiguration inserts the pushed configuration, or updates the row of an equal one. It deletes the client's
-// superseded configurations, and the oldest ones above maxConfigurationsPerClient. It returns the ID of the push's row
-// and the IDs of the deleted rows.
+// superseded configurations, and then the oldest ones above maxConfigurationsPerClient. The client's "more" column
+// counts the latter, and is reset once only the pushed configuration remains. It returns the ID of the push's row and
+// the IDs of the deleted rows.
 func (p *Policy) upsertConfiguration(
-	ctx context.Context, tx *sql.Tx, client int64, stored []storedConfiguration, prepared *preparedPush,
+	ctx context.Context, tx *sql.Tx, clientRowID int64, stored []storedConfiguration, prepared *preparedPush,
 ) (id int64, deleted []int64, err error) {
 	push := prepared.push
 	now := push.Received.UnixMilli()
@@ -224,11 +235,11 @@ func (p *Policy) upsertConfiguration(
 	if sameIndex < 0 {
 		excess++
 	}
-	for i := range stored { // oldest first
+	for i := range stored { // stored is ordered oldest first, so the oldest are dropped
 		if excess > 0 && i != sameIndex && !slices.Contains(deleted, stored[i].id) {
 			deleted = append(deleted, stored[i].id)
 			excess--
-			if _, err = p.stmt(ctx, tx, incrementMore).ExecContext(ctx, client); err != nil {
+			if _, err = p.stmt(ctx, tx, incrementDroppedCount).ExecContext(ctx, clientRowID); err != nil {
 				return 0, nil, err
 			}
 		}
@@ -239,7 +250,7 @@ func (p *Policy) upsertConfiguration(
 		}
 	}
 	if len(stored) > 0 && len(deleted) >= len(stored)-min(sameIndex+1, 1) { // only the pushed configuration remains
-		if _, err = p.stmt(ctx, tx, resetMore).ExecContext(ctx, client); err != nil {
+		if _, err = p.stmt(ctx, tx, resetDroppedCount).ExecContext(ctx, clientRowID); err != nil {
 			return 0, nil, err
 		}
 	}
@@ -250,7 +261,7 @@ func (p *Policy) upsertConfiguration(
 			now, push.Bytes, prepared.encodedEntries, config.id)
 		return config.id, deleted, err
 	}
-	result, err := p.stmt(ctx, tx, addConfiguration).ExecContext(ctx, client, prepared.digest, p.run, push.ConnectionID,
+	result, err := p.stmt(ctx, tx, addConfiguration).ExecContext(ctx, clientRowID, prepared.digest, p.run, push.ConnectionID,
 		push.Connected.UnixMilli(), now, now, push.Bytes, prepared.encodedEntries)
 	if err != nil {
 		return 0, nil, err
@@ -259,28 +270,28 @@ func (p *Policy) upsertConfiguration(
 	return id, deleted, err
 }
 
-// superseded iterates over the IDs of the stored configurations that no connected client can still have after this
-// push. sameIndex is the index of the configuration that equals the push, or -1. That configuration is never
-// superseded.
+// superseded iterates over the IDs of the stored configurations that this push replaces, because no open connection
+// appears to use them any more. sameIndex is the index of the configuration that equals the push, or -1. That
+// configuration is never superseded.
 func (p *Policy) superseded(stored []storedConfiguration, sameIndex int, push *configpush.Push) func(func(int64) bool) {
 	return func(yield func(int64) bool) {
 		if len(stored) == 0 || sameIndex == 0 && len(stored) == 1 {
 			return
 		}
-		open, hasUnattributed := p.openConnectionsForPush(stored, push)
+		openIDs, hasUnattributed := p.openConnectionsForPush(stored, push)
 		for i := range stored {
 			config := &stored[i]
 			switch {
 			case i == sameIndex:
 				continue
-			case slices.ContainsFunc(open, func(id string) bool {
+			case slices.ContainsFunc(openIDs, func(id string) bool {
 				return id != push.ConnectionID && p.wasPushedBy(config.id, id)
 			}):
 				continue // another open connection pushed it
 			case !config.shared && config.connectionID == push.ConnectionID:
 				// It is superseded: the only connection that pushed it has now replaced it.
 			case hasUnattributed:
-				continue // an unattributed connection may belong to the client that pushed it
+				continue // an open connection that has not pushed may belong to the client that uses it
 			}
 			if !yield(config.id) {
 				return
@@ -289,13 +300,13 @@ func (p *Policy) superseded(stored []storedConfiguration, sameIndex int, push *c
 	}
 }
 
-// openConnectionsForPush returns the IDs of the open connections with the push's identity. hasUnattributed is true if
-// one of them, other than the push's own, has pushed none of the stored configurations. Such a connection may belong to
-// any client that pushed on another connection. If the push comes from a new client (see newClientWindow), connections
-// accepted after its own are attributed to that client.
+// openConnectionsForPush returns the IDs of the open connections with the push's identity, or nil if Observe was not
+// called. hasUnattributed is true if one of them, other than the push's own, has pushed none of the stored
+// configurations, and so could be using any of them. If the push comes from a client that has just started (see
+// newClientWindow), connections accepted after the push's own are assumed to be that client's and do not count.
 func (p *Policy) openConnectionsForPush(
 	stored []storedConfiguration, push *configpush.Push,
-) (open []string, hasUnattributed bool) {
+) (openIDs []string, hasUnattributed bool) {
 	if p.openConnections == nil {
 		return nil, false
 	}
@@ -305,54 +316,56 @@ func (p *Policy) openConnectionsForPush(
 	isNewClient := isFirstPush && push.Received.Sub(push.Connected) < newClientWindow
 	identity := push.Identity()
 	for c := range p.openConnections(&identity) {
-		open = append(open, c.ConnectionID)
-		known := c.ConnectionID == push.ConnectionID || slices.ContainsFunc(stored,
+		openIDs = append(openIDs, c.ConnectionID)
+		hasPushed := c.ConnectionID == push.ConnectionID || slices.ContainsFunc(stored,
 			func(config storedConfiguration) bool { return p.wasPushedBy(config.id, c.ConnectionID) })
-		if !known && (!isNewClient || !c.Connected.After(push.Connected)) {
+		if !hasPushed && (!isNewClient || !c.Connected.After(push.Connected)) {
 			hasUnattributed = true
 		}
 	}
-	return open, hasUnattributed
+	return openIDs, hasUnattributed
 }
 
-// wasPushedBy reports whether a connection has pushed a configuration in this broker run. The caller must hold mu.
-func (p *Policy) wasPushedBy(configuration int64, connection string) bool {
-	set := p.pushers[configuration]
+// wasPushedBy reports whether a configuration is the latest one that a connection pushed in this broker run. For a
+// closed connection, the record may have been pruned. The caller must hold mu.
+func (p *Policy) wasPushedBy(configID int64, connectionID string) bool {
+	set := p.pushers[configID]
 	if set == nil {
 		return false
 	}
-	_, ok := set.connectionIDs[connection]
+	_, ok := set.connectionIDs[connectionID]
 	return ok
 }
 
-// addPusher records that the push's connection has pushed a configuration, and returns a function that undoes this. The
-// caller must hold mu.
-func (p *Policy) addPusher(configuration int64, push *configpush.Push) (undo func()) {
-	set := p.pushers[configuration]
+// addPusher records that the push's connection has pushed a configuration, and returns a function that removes the
+// record again. The caller must hold mu.
+func (p *Policy) addPusher(configID int64, push *configpush.Push) (undo func()) {
+	set := p.pushers[configID]
 	if set == nil {
-		p.pushers[configuration] = &pusherSet{
+		p.pushers[configID] = &pusherSet{
 			connectionIDs: map[string]struct{}{push.ConnectionID: {}}, lastTick: p.tick,
 		}
-		return func() { delete(p.pushers, configuration) }
+		return func() { delete(p.pushers, configID) }
 	}
 	const pruneThreshold = 64
-	// drop closed connections when the size is a power of two
+	// Prune closed connections, so that the set does not grow forever. This happens only when its size is a power of
+	// two, to spread the cost.
 	if n := len(set.connectionIDs); n >= pruneThreshold && n&(n-1) == 0 && p.openConnections != nil {
-		open := map[string]struct{}{}
+		stillOpen := map[string]struct{}{}
 		identity := push.Identity()
 		for c := range p.openConnections(&identity) {
 			if _, ok := set.connectionIDs[c.ConnectionID]; ok {
-				open[c.ConnectionID] = struct{}{}
+				stillOpen[c.ConnectionID] = struct{}{}
 			}
 		}
-		set.connectionIDs = open
+		set.connectionIDs = stillOpen
 	}
-	_, had := set.connectionIDs[push.ConnectionID]
+	_, wasPresent := set.connectionIDs[push.ConnectionID]
 	previousTick := set.lastTick
 	set.connectionIDs[push.ConnectionID], set.lastTick = struct{}{}, p.tick
 	return func() {
 		set.lastTick = previousTick
-		if !had {
+		if !wasPresent {
 			delete(set.connectionIDs, push.ConnectionID)
 		}
 	}
@@ -360,7 +373,7 @@ func (p *Policy) addPusher(configuration int64, push *configpush.Push) (undo fun
 
 // evict deletes the count clients whose latest push is oldest. It returns the number of deleted clients and the IDs of
 // their configurations.
-func (p *Policy) evict(ctx context.Context, tx *sql.Tx, count int64) (clients int64, deleted []int64, err error) {
+func (p *Policy) evict(ctx context.Context, tx *sql.Tx, count int64) (evicted int64, configIDs []int64, err error) {
 	rows, err := p.stmt(ctx, tx, findOldest).QueryContext(ctx, count)
 	if err != nil {
 		return 0, nil, err
@@ -371,7 +384,7 @@ func (p *Policy) evict(ctx context.Context, tx *sql.Tx, count int64) (clients in
 		if rowsErr := rows.Scan(&id); rowsErr != nil {
 			return 0, nil, rowsErr
 		}
-		deleted = append(deleted, id)
+		configIDs = append(configIDs, id)
 	}
 	if rowsErr := rows.Err(); rowsErr != nil {
 		return 0, nil, rowsErr
@@ -380,13 +393,13 @@ func (p *Policy) evict(ctx context.Context, tx *sql.Tx, count int64) (clients in
 	if err != nil {
 		return 0, nil, err
 	}
-	clients, err = result.RowsAffected()
-	return clients, deleted, err
+	evicted, err = result.RowsAffected()
+	return evicted, configIDs, err
 }
 
 // hashIdentity returns the hash that identifies a client in the database. It uses the unescaped strings.
-func hashIdentity(i configpush.Identity) []byte {
-	return hashStrings(i.Principal, i.ClientID, i.Address.String(), i.Listener, i.Software, i.SoftwareVersion)
+func hashIdentity(identity configpush.Identity) []byte {
+	return hashStrings(identity.Principal, identity.ClientID, identity.Address.String(), identity.Listener, identity.Software, identity.SoftwareVersion)
 }
 
 // hashEntries returns a hash of a configuration that does not depend on the order of its entries. The broker has
@@ -418,8 +431,8 @@ func hashStrings(texts ...string) []byte {
 	return h.Sum(nil)
 }
 
-// encodeEntries encodes entries as the JSON that the view "pushed" reads: a list of [key, value, type, is default,
-// redacted].
+// encodeEntries encodes entries as the JSON that the "pushed" view reads: a list of [key, value, type, is default,
+// redacted]. It redacts values that look like secrets, and escapes the strings with [configpush.Printable].
 func encodeEntries(entries []configpush.Entry) string {
 	text := append(make([]byte, 0, 64*len(entries)+2), '[')
 	for i := range entries {
@@ -461,8 +474,8 @@ func decodeEntries(text string) ([]configpush.Entry, error) {
 	entries := make([]configpush.Entry, len(list))
 	for i := range list {
 		e := &entries[i]
-		for j, into := range []any{&e.Key, &e.Value, &e.Type, &e.Default, &e.Redacted} {
-			if err := json.Unmarshal(list[i][j], into); err != nil {
+		for j, field := range []any{&e.Key, &e.Value, &e.Type, &e.Default, &e.Redacted} {
+			if err := json.Unmarshal(list[i][j], field); err != nil {
 				return nil, fmt.Errorf("decode a client's configuration: %w", err)
 			}
 		}

@@ -18,8 +18,8 @@ const (
 	addConfiguration
 	recordRepeatedPush
 	dropConfiguration
-	incrementMore
-	resetMore
+	incrementDroppedCount
+	resetDroppedCount
 	findOldest
 	dropOldest
 )
@@ -36,11 +36,11 @@ func statements() map[statement]string {
 			VALUES (?, ?, ?, ?, ?, ?, ?, 1, ?, ?)`,
 		recordRepeatedPush: `UPDATE configuration SET shared = ?, run = ?, connection_id = ?, connected = ?, last = ?, pushes = pushes + 1,
 			bytes = ?, entries = ? WHERE id = ?`,
-		dropConfiguration: "DELETE FROM configuration WHERE id = ?",
-		incrementMore:     "UPDATE client SET more = more + 1 WHERE id = ?",
-		resetMore:         "UPDATE client SET more = 0 WHERE id = ? AND more > 0",
-		findOldest:        "SELECT id FROM configuration WHERE client IN " + oldest,
-		dropOldest:        "DELETE FROM client WHERE id IN " + oldest,
+		dropConfiguration:     "DELETE FROM configuration WHERE id = ?",
+		incrementDroppedCount: "UPDATE client SET more = more + 1 WHERE id = ?",
+		resetDroppedCount:     "UPDATE client SET more = 0 WHERE id = ? AND more > 0",
+		findOldest:            "SELECT id FROM configuration WHERE client IN " + oldest,
+		dropOldest:            "DELETE FROM client WHERE id IN " + oldest,
 	}
 }
 
@@ -48,7 +48,7 @@ func statements() map[statement]string {
 func (p *Policy) prepareStatements(ctx context.Context) error {
 	p.statements = map[statement]*sql.Stmt{}
 	for name, text := range statements() {
-		s, err := p.writeDB.PrepareContext(ctx, text) //nolint:sqlclosecheck // they are closed with the database
+		s, err := p.writeDB.PrepareContext(ctx, text) //nolint:sqlclosecheck // the statements are closed with the database
 		if err != nil {
 			return fmt.Errorf("prepare %q: %w", text, err)
 		}

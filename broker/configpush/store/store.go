@@ -3,17 +3,18 @@
 // .../client-configs/configs.db). Without log.dirs, the database is in memory.
 //
 // A push carries no sender ID, so clients are distinguished by the attributes of their connections
-// ([configpush.Identity]). Each identity has one row in the table client. Pushing the same configuration again
+// ([configpush.Identity]). Each identity has one row in the "client" table. Pushing the same configuration again
 // increments its count. A different configuration replaces the previous one, unless an open connection may belong to
 // the client that pushed the previous one. In that case both are kept, and the client is called ambiguous.
 // Configurations are never merged.
 //
-// An acknowledged push survives a crash of the process, but not necessarily a crash of the machine. If the number of
-// clients exceeds client.config.store.max.instances, the client whose latest push is oldest is evicted.
+// With a database file, an acknowledged push survives a crash of the process, but not necessarily a crash of the
+// machine. If the number of clients exceeds client.config.store.max.instances, the client whose latest push is oldest
+// is evicted.
 //
-// All strings in the database are escaped with [configpush.Printable], so control characters and invalid UTF-8 cannot
-// reach a terminal. The broker redacts secrets before it calls the policy, and the store redacts them again as a
-// precaution.
+// Client-supplied strings in the database are escaped with [configpush.Printable], so control characters and invalid
+// UTF-8 cannot reach a terminal. The broker redacts secrets before it calls the policy, and the store redacts them
+// again as a precaution.
 package store
 
 import (
@@ -56,7 +57,7 @@ type Policy struct {
 	log        *slog.Logger
 	run        int64 // identifies this broker run, because connection IDs are unique only within a run
 	maxClients atomic.Int64
-	// set by Observe; nil if the open connections are unknown
+	// openConnections iterates over the broker's open connections. It is nil until Observe sets it.
 	openConnections func(of *configpush.Identity) iter.Seq[configpush.Context]
 
 	location   string                  // the file's path or "in memory", for messages
@@ -65,16 +66,17 @@ type Policy struct {
 	statements map[statement]*sql.Stmt // prepared on writeDB; not modified after Configure
 
 	mu          sync.Mutex
-	clientCount int64 // number of rows in the table client
-	// time of the latest push in Unix milliseconds, adjusted to increase with every push
+	clientCount int64 // number of rows in the "client" table
+	// tick orders the pushes. It is the time of the latest push in Unix milliseconds, raised where necessary so that it
+	// increases with every push.
 	tick    int64
-	pushers map[int64]*pusherSet // by configuration ID; covers only this broker run
+	pushers map[int64]*pusherSet // by configuration ID: the connections that pushed it in this broker run
 }
 
-// pusherSet holds the connections that pushed one configuration.
+// pusherSet holds the connections whose latest push was one particular configuration.
 type pusherSet struct {
 	connectionIDs map[string]struct{}
-	lastTick      int64 // Policy.tick at the latest push
+	lastTick      int64 // the value of Policy.tick at the configuration's latest push
 }
 
 var (
@@ -103,7 +105,7 @@ func (p *Policy) Configure(properties map[string]string) error {
 // Reconfigure reads the limit [MaxInstances]. Clients above the new limit are evicted by the next push.
 func (p *Policy) Reconfigure(properties map[string]string) error {
 	maxClients := int64(DefaultMaxInstances)
-	if text, given := properties[MaxInstances]; given {
+	if text, isSet := properties[MaxInstances]; isSet {
 		n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
 		if err != nil || n < 1 {
 			return fmt.Errorf("%s: invalid value %q (allowed: 1 to 2147483647)", MaxInstances, text)
@@ -147,6 +149,7 @@ func (p *Policy) openMemory() error {
 	return p.initDatabase()
 }
 
+// openFile opens or creates the database file in dir, with one connection for writing and a separate pool for reading.
 func (p *Policy) openFile(dir string) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return fmt.Errorf("create the client configuration directory: %w", err)
@@ -159,18 +162,18 @@ func (p *Policy) openFile(dir string) error {
 	if err != nil {
 		return fmt.Errorf("open client configurations: %w", err)
 	}
-	location := (&url.URL{Scheme: "file", Opaque: (&url.URL{Path: path}).EscapedPath()}).String()
-	if p.writeDB, err = sql.Open("sqlite", location+"?_txlock=immediate&"+pragmas(true)); err != nil {
+	fileURL := (&url.URL{Scheme: "file", Opaque: (&url.URL{Path: path}).EscapedPath()}).String()
+	if p.writeDB, err = sql.Open("sqlite", fileURL+"?_txlock=immediate&"+pragmas(true)); err != nil {
 		return fmt.Errorf("open %s: %w", path, err)
 	}
 	p.writeDB.SetMaxOpenConns(1)
 	p.writeDB.SetMaxIdleConns(1)
 	p.location = path
-	if prepareErr := p.initDatabase(); prepareErr != nil {
-		return prepareErr
+	if initErr := p.initDatabase(); initErr != nil {
+		return initErr
 	}
 	const readers = 2
-	if p.readDB, err = sql.Open("sqlite", location+"?"+pragmas(true)+"&_pragma=query_only(1)"); err != nil {
+	if p.readDB, err = sql.Open("sqlite", fileURL+"?"+pragmas(true)+"&_pragma=query_only(1)"); err != nil {
 		return fmt.Errorf("open %s: %w", path, err)
 	}
 	p.readDB.SetMaxOpenConns(readers)
@@ -179,13 +182,13 @@ func (p *Policy) openFile(dir string) error {
 
 // pragmas returns the URL parameters that set up each database connection. In WAL mode, synchronous=NORMAL preserves
 // commits if the process crashes, and keeps the file consistent if the machine crashes.
-func pragmas(file bool) string {
-	all := []string{"_pragma=busy_timeout(4000)", "_pragma=foreign_keys(1)", "_pragma=trusted_schema(0)"}
-	if file {
-		all = append(all, "_pragma=journal_mode(WAL)",
+func pragmas(isFile bool) string {
+	params := []string{"_pragma=busy_timeout(4000)", "_pragma=foreign_keys(1)", "_pragma=trusted_schema(0)"}
+	if isFile {
+		params = append(params, "_pragma=journal_mode(WAL)",
 			"_pragma=synchronous(NORMAL)", "_pragma=journal_size_limit(16777216)")
 	}
-	return strings.Join(all, "&")
+	return strings.Join(params, "&")
 }
 
 // schemaVersion is stored in the database as user_version. A database with a newer version is refused.
@@ -216,8 +219,8 @@ CREATE TABLE configuration (
 );
 ` + view
 
-// view has a row for each pushed key. It avoids the operator ->>: SQLite before 3.38 cannot open a database that uses
-// it.
+// view creates the "pushed" view, which has a row for each pushed key. It uses json_extract instead of the ->>
+// operator, because SQLite before 3.38 cannot open a database whose schema uses that operator.
 const view = `CREATE VIEW pushed AS
 	SELECT c.principal, c.client_id, c.address, c.listener, c.protocol, c.software, c.software_version,
 		datetime(f.last / 1000, 'unixepoch') AS pushed_at,
@@ -227,8 +230,8 @@ const view = `CREATE VIEW pushed AS
 	FROM client c JOIN configuration f ON f.client = c.id JOIN json_each(f.entries) e;
 `
 
-// initDatabase creates the schema in a new database, or checks and migrates an existing one. It then loads the client
-// count and the tick, and prepares the statements.
+// initDatabase creates the schema in a new database, or checks and migrates an existing one. It refuses a database with
+// a newer schema version. It then initializes p.clientCount and p.tick from the database, and prepares the statements.
 func (p *Policy) initDatabase() error {
 	ctx := context.Background()
 	fail := func(err error) error {
@@ -269,8 +272,8 @@ func (p *Policy) initDatabase() error {
 	return nil
 }
 
-// migrateView replaces a view that uses ->>. The tables do not change, so the schema version stays and earlier releases
-// still open the database.
+// migrateView recreates the "pushed" view if an earlier release defined it with the ->> operator. The tables do not
+// change, so the schema version stays the same and earlier releases can still open the database.
 func (p *Policy) migrateView(ctx context.Context) error {
 	var outdated bool
 	const query = "SELECT count(*) FROM sqlite_schema WHERE type = 'view' AND name = 'pushed' AND instr(sql, '->>')"

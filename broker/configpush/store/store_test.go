@@ -29,13 +29,13 @@ type fakeConnections struct {
 	lastID int
 }
 
-func (c *fakeConnections) seq(of *configpush.Identity) iter.Seq[configpush.Context] {
+func (c *fakeConnections) seq(identity *configpush.Identity) iter.Seq[configpush.Context] {
 	return func(yield func(configpush.Context) bool) {
 		c.mu.Lock()
-		all := slices.Clone(c.open)
+		snapshot := slices.Clone(c.open)
 		c.mu.Unlock()
-		for i := range all {
-			if (of == nil || all[i].Identity() == *of) && !yield(all[i]) {
+		for i := range snapshot {
+			if (identity == nil || snapshot[i].Identity() == *identity) && !yield(snapshot[i]) {
 				return
 			}
 		}
@@ -47,7 +47,8 @@ func (c *fakeConnections) add(ctx configpush.Context) configpush.Context {
 	defer c.mu.Unlock()
 	c.lastID++
 	ctx.ConnectionID = strconv.Itoa(c.lastID)
-	ctx.Connected = time.Now().Add(time.Duration(c.lastID) * time.Nanosecond) // strictly increasing
+	// each connection is newer than the previous one
+	ctx.Connected = time.Now().Add(time.Duration(c.lastID) * time.Nanosecond)
 	c.open = append(c.open, ctx)
 	return ctx
 }
@@ -68,11 +69,11 @@ func clientContext(client string) configpush.Context {
 func openStore(t *testing.T, dir string, c *fakeConnections, properties ...string) *store.Policy {
 	t.Helper()
 	p := store.New(slog.New(slog.DiscardHandler))
-	all := map[string]string{"log.dirs": dir}
+	propertyMap := map[string]string{"log.dirs": dir}
 	for i := 0; i < len(properties); i += 2 {
-		all[properties[i]] = properties[i+1]
+		propertyMap[properties[i]] = properties[i+1]
 	}
-	if err := p.Configure(all); err != nil {
+	if err := p.Configure(propertyMap); err != nil {
 		t.Fatal(err)
 	}
 	if c != nil {
@@ -111,14 +112,14 @@ func newPush(c configpush.Context, configs ...string) *configpush.Push {
 func listSummaries(t *testing.T, p *store.Policy, f configpush.Filter) []string {
 	t.Helper()
 	f.Entries = true
-	all, err := p.List(t.Context(), f)
+	clients, err := p.List(t.Context(), f)
 	if err != nil {
 		t.Fatal(err)
 	}
 	texts := []string{}
-	for i := range all {
-		words := []string{all[i].ClientID + ":"}
-		for _, c := range all[i].Configurations {
+	for i := range clients {
+		words := []string{clients[i].ClientID + ":"}
+		for _, c := range clients[i].Configurations {
 			for _, e := range c.Entries {
 				words = append(words, e.Key+"="+e.Value)
 			}
@@ -128,7 +129,8 @@ func listSummaries(t *testing.T, p *store.Policy, f configpush.Filter) []string 
 	return texts
 }
 
-func storedConfiguration(t *testing.T, p *store.Policy, want ...string) {
+// expectStored fails the test unless listSummaries returns want for all clients.
+func expectStored(t *testing.T, p *store.Policy, want ...string) {
 	t.Helper()
 	if got := listSummaries(t, p, configpush.Filter{}); !slices.Equal(got, want) {
 		t.Errorf("held are %q, want %q", got, want)
@@ -147,18 +149,18 @@ func TestAClientThatRestartsWithAnotherConfigurationReplacesTheFormer(t *testing
 		t.Helper()
 		c := &fakeConnections{}
 		p := openStore(t, dir, c)
-		first := c.add(clientContext("app"))
-		mustPush(t, p, first, "acks", "1")
-		storedConfiguration(t, p, "app: acks=1")
-		c.close(first)
-		storedConfiguration(t, p, "app: acks=1") // the configuration outlives its connection
-		second := c.add(clientContext("app"))
-		other := c.add(clientContext("app")) // the restarted client's second connection
-		mustPush(t, p, second, "acks", "all")
-		storedConfiguration(t, p, "app: acks=all")
-		c.close(other)
-		mustPush(t, p, second, "acks", "0") // the same connection pushes another value
-		storedConfiguration(t, p, "app: acks=0")
+		beforeRestart := c.add(clientContext("app"))
+		mustPush(t, p, beforeRestart, "acks", "1")
+		expectStored(t, p, "app: acks=1")
+		c.close(beforeRestart)
+		expectStored(t, p, "app: acks=1") // the configuration outlives its connection
+		afterRestart := c.add(clientContext("app"))
+		idle := c.add(clientContext("app")) // another connection of the restarted client, which does not push
+		mustPush(t, p, afterRestart, "acks", "all")
+		expectStored(t, p, "app: acks=all")
+		c.close(idle)
+		mustPush(t, p, afterRestart, "acks", "0") // the same connection pushes another value
+		expectStored(t, p, "app: acks=0")
 	})
 }
 
@@ -170,23 +172,23 @@ func TestDifferentPushesUnderOneIdentityAreBothKept(t *testing.T) {
 		a, b := c.add(clientContext("app")), c.add(clientContext("app"))
 		mustPush(t, p, a, "acks", "1")
 		mustPush(t, p, b, "acks", "all")
-		storedConfiguration(t, p, "app: acks=all acks=1")
+		expectStored(t, p, "app: acks=all acks=1")
 		if got := listSummaries(t, p, configpush.Filter{Ambiguous: true}); len(got) != 1 {
 			t.Errorf("ambiguous are %q, want one client", got)
 		}
 		c.close(a) // only the client that pushed acks=all is still connected
-		storedConfiguration(t, p, "app: acks=all")
+		expectStored(t, p, "app: acks=all")
 		if got := listSummaries(t, p, configpush.Filter{Ambiguous: true}); len(got) != 0 {
 			t.Errorf("ambiguous are %q, want none", got)
 		}
-		stranger := c.add(clientContext("app")) // it could belong to either client
-		storedConfiguration(t, p, "app: acks=all acks=1")
+		unattributed := c.add(clientContext("app")) // has not pushed, so it could belong to either client
+		expectStored(t, p, "app: acks=all acks=1")
 		c.close(b)
-		c.close(stranger)
-		storedConfiguration(t, p, "app: acks=all acks=1")
+		c.close(unattributed)
+		expectStored(t, p, "app: acks=all acks=1")
 		last := c.add(clientContext("app"))
 		mustPush(t, p, last, "acks", "0") // no other connection is open
-		storedConfiguration(t, p, "app: acks=0")
+		expectStored(t, p, "app: acks=0")
 	})
 }
 
@@ -197,11 +199,11 @@ func TestAConfigurationOutlivesTheConnectionThatPushedIt(t *testing.T) {
 		p := openStore(t, dir, c)
 		a := c.add(clientContext("app"))
 		mustPush(t, p, a, "acks", "1")
-		c.add(clientContext("app")) // a's second connection, which stays open
+		c.add(clientContext("app")) // another connection of the client that pushed on a; it stays open
 		c.close(a)
 		b := c.add(clientContext("app"))
 		mustPush(t, p, b, "acks", "all")
-		storedConfiguration(t, p, "app: acks=all acks=1")
+		expectStored(t, p, "app: acks=all acks=1")
 	})
 }
 
@@ -229,12 +231,12 @@ func TestEveryIdentityFieldDistinguishesClients(t *testing.T) {
 		t.Helper()
 		c := &fakeConnections{}
 		p := openStore(t, dir, c)
-		others := []func(*configpush.Context){
+		changes := []func(*configpush.Context){
 			func(*configpush.Context) {}, func(o *configpush.Context) { o.Principal = "User:bob" }, func(o *configpush.Context) { o.Listener = "B" },
 			func(o *configpush.Context) { o.Address = netip.MustParseAddr("fd00::1") }, func(o *configpush.Context) { o.ClientID = "b" },
 			func(o *configpush.Context) { o.Software = "librdkafka" }, func(o *configpush.Context) { o.SoftwareVersion = "2" },
 		}
-		for i, change := range others {
+		for i, change := range changes {
 			o := clientContext("app")
 			change(&o)
 			mustPush(t, p, c.add(o), "n", strconv.Itoa(i))
@@ -246,7 +248,7 @@ func TestEveryIdentityFieldDistinguishesClients(t *testing.T) {
 			if want == 5 {
 				f.Software = new("kgo")
 				f.Address = netip.MustParsePrefix("10.0.0.0/24")
-				want = 2 // two software versions match
+				want = 2 // two clients match, which differ only in their software version
 			}
 			if got := listSummaries(t, p, f); len(got) != want {
 				t.Errorf("List(%+v) has %d: %q, want %d", f, len(got), got, want)
@@ -264,12 +266,12 @@ func TestTheClientWithTheOldestPushIsEvicted(t *testing.T) {
 		}
 		mustPush(t, p, clientContext("0"), "n", "0")
 		mustPush(t, p, clientContext("3"), "n", "0")
-		storedConfiguration(t, p, "0: n=0", "2: n=0", "3: n=0")
+		expectStored(t, p, "0: n=0", "2: n=0", "3: n=0")
 		if err := p.Reconfigure(map[string]string{store.MaxInstances: "1"}); err != nil {
 			t.Fatal(err)
 		}
 		mustPush(t, p, clientContext("4"), "n", "0")
-		storedConfiguration(t, p, "4: n=0")
+		expectStored(t, p, "4: n=0")
 		for _, wrong := range []string{"0", "-1", "many", "99999999999999"} {
 			if err := p.Reconfigure(map[string]string{store.MaxInstances: wrong}); err == nil || !strings.Contains(err.Error(), store.MaxInstances) {
 				t.Errorf("Reconfigure(%s) = %v, want an error that names the property", wrong, err)
@@ -300,7 +302,7 @@ func TestHostileContentIsStoredSafely(t *testing.T) {
 		c := clientContext("a\x00pp\x1b[31m'; DROP TABLE client; --")
 		c.Software = "\xff\xfe"
 		mustPush(t, p, c, "k\x00\x1b[2J", "\xff\x00\u202e'\"\\", "sasl.jaas.config", "hunter2", `"],["x`, "<>&\n", "x", "PlainLoginModule required password=\"hunter2\";")
-		storedConfiguration(t, p, `a\x00pp\x1b[31m'; DROP TABLE client; --: k\x00\x1b[2J=\xff\x00\u202e'"\ sasl.jaas.config=redacted "],["x=<>&\n x=redacted`)
+		expectStored(t, p, `a\x00pp\x1b[31m'; DROP TABLE client; --: k\x00\x1b[2J=\xff\x00\u202e'"\ sasl.jaas.config=redacted "],["x=<>&\n x=redacted`)
 		all, err := p.List(t.Context(), configpush.Filter{ClientID: new(`a\x00pp\x1b[31m'; DROP TABLE client; --`), Software: new(`\xff\xfe`)})
 		if err != nil || len(all) != 1 {
 			t.Errorf("List() by what is shown = %v, %v, want the client", all, err)
@@ -375,15 +377,15 @@ func TestConfigurationsSurviveARestart(t *testing.T) {
 	if err != nil || len(files) != 1 || files[0].Name() != store.File {
 		t.Errorf("a closed store leaves %v, %v, want %s alone", files, err, store.File)
 	}
-	if info, unseen := files[0].Info(); unseen != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%s has mode %v, %v, want 0600", store.File, info.Mode(), unseen)
+	if info, infoErr := files[0].Info(); infoErr != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("%s has mode %v, %v, want 0600", store.File, info.Mode(), infoErr)
 	}
 	// The first client stays connected and does not push again. Then a second client pushes.
 	p = openStore(t, dir, c)
-	storedConfiguration(t, p, "app: acks=1")
+	expectStored(t, p, "app: acks=1")
 	b := c.add(clientContext("app"))
 	mustPush(t, p, b, "acks", "all")
-	storedConfiguration(t, p, "app: acks=all acks=1")
+	expectStored(t, p, "app: acks=all acks=1")
 }
 
 func TestConfigureFailsOnAnUnusableStore(t *testing.T) {
@@ -455,7 +457,7 @@ func TestAPushWithACanceledContextIsNotStored(t *testing.T) {
 		if err := process(ctx, p, clientContext("app"), "acks", "1"); !errors.Is(err, context.Canceled) {
 			t.Errorf("Process() = %v, want %v", err, context.Canceled)
 		}
-		storedConfiguration(t, p)
+		expectStored(t, p)
 	})
 }
 
@@ -475,7 +477,7 @@ func TestABatchHasTheEffectOfSequentialPushes(t *testing.T) {
 				t.Errorf("push %d: %v", i, err)
 			}
 		}
-		storedConfiguration(t, p, "app: acks=3 acks=all", "other: acks=0")
+		expectStored(t, p, "app: acks=3 acks=all", "other: acks=0")
 		all, err := p.List(t.Context(), configpush.Filter{ClientID: new("app")})
 		if err != nil || len(all) != 1 || all[0].Configurations[1].Pushes != 2 {
 			t.Errorf("List() = %+v, %v, want acks=all pushed twice", all, err)
@@ -504,15 +506,15 @@ func TestAFailingPushDoesNotFailTheRestOfItsBatch(t *testing.T) {
 			t.Errorf("push %d: %v, want an error: %v", i, err, refused)
 		}
 	}
-	// a's last stored push is acks=1, and b's is acks=0
-	storedConfiguration(t, p, "app: acks=0 acks=1", "x: n=0", "z: n=2")
+	// The latest push that was stored from connection a is acks=1, and from connection b it is acks=0.
+	expectStored(t, p, "app: acks=0 acks=1", "x: n=0", "z: n=2")
 	c.close(a)
-	storedConfiguration(t, p, "app: acks=0", "x: n=0", "z: n=2")
+	expectStored(t, p, "app: acks=0", "x: n=0", "z: n=2")
 	mustPush(t, p, c.add(clientContext("y")), "n", "1") // exceeds the limit, and evicts the client with the oldest push
-	storedConfiguration(t, p, "x: n=0", "z: n=2", "y: n=1")
+	expectStored(t, p, "x: n=0", "z: n=2", "y: n=1")
 }
 
-// rejectInsertsContaining adds a trigger that rejects new configurations that contain word.
+// rejectInsertsContaining adds a trigger that rejects new configurations whose entries contain the given word.
 func rejectInsertsContaining(t *testing.T, dir, word string) {
 	t.Helper()
 	db, err := sql.Open("sqlite", "file:"+filepath.Join(dir, store.Dir, store.File)+"?_pragma=busy_timeout(4000)")
@@ -580,12 +582,12 @@ func corruptDatabase(t *testing.T, path string) {
 		t.Fatal(err)
 	}
 	info, err := f.Stat()
-	const page = 4096
-	if err != nil || info.Size() < 100*page {
+	const pageSize = 4096
+	if err != nil || info.Size() < 100*pageSize {
 		t.Fatalf("%s has %d bytes, %v", path, info.Size(), err)
 	}
-	for at := int64(page); at < info.Size(); at += page {
-		if _, err = f.WriteAt([]byte("\xde\xad\xbe\xef damaged by a test"), at); err != nil {
+	for offset := int64(pageSize); offset < info.Size(); offset += pageSize {
+		if _, err = f.WriteAt([]byte("\xde\xad\xbe\xef damaged by a test"), offset); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -604,15 +606,15 @@ func FuzzEncode(f *testing.F) {
 		if err := p.Process(t.Context(), &configpush.Push{Context: clientContext("app"), Entries: entries, Received: time.Now()}); err != nil {
 			t.Fatal(err)
 		}
-		all, err := p.List(t.Context(), configpush.Filter{Entries: true})
-		if err != nil || len(all) != 1 {
-			t.Fatalf("List() = %+v, %v", all, err)
+		clients, err := p.List(t.Context(), configpush.Filter{Entries: true})
+		if err != nil || len(clients) != 1 {
+			t.Fatalf("List() = %+v, %v", clients, err)
 		}
 		want := []configpush.Entry{{Key: configpush.Printable(key), Value: configpush.Printable(value), Type: typ, Default: isDefault}, {Key: "acks"}}
 		if configpush.Sensitive(key, typ) || configpush.SensitiveValue(value) {
 			want[0].Value, want[0].Redacted = configpush.Redacted, true
 		}
-		if got := all[0].Configurations[0].Entries; !slices.Equal(got, want) {
+		if got := clients[0].Configurations[0].Entries; !slices.Equal(got, want) {
 			t.Errorf("%+v is kept as %+v, want %+v", entries, got, want)
 		}
 	})
