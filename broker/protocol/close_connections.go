@@ -9,7 +9,7 @@ import (
 //
 // A request with no filter and no ID is an error unless All is set.
 type CloseConnectionsRequest struct {
-	Version int16 // 0 only
+	Version int16 // request version; only 0 exists
 
 	PrincipalFilter *string // Type:name, exact match
 	AddressFilter   *string // an IP address or a CIDR range
@@ -18,7 +18,7 @@ type CloseConnectionsRequest struct {
 	SoftwareFilter  *string // software name, exact match
 
 	ConnectionIDs []string // IDs from a connection listing; empty matches any ID
-	All           bool     // confirms that a request without filters or IDs closes every connection
+	All           bool     // allows a request without filters or IDs, which closes all other connections
 	Most          int32    // maximum number to close, least recently active first; 0: no limit
 	ValidateOnly  bool     // only report what would be closed
 
@@ -27,7 +27,8 @@ type CloseConnectionsRequest struct {
 	key int16
 }
 
-// CloseConnectionsResponse lists the closed connections. Their slots are already free, except those counted in Pending.
+// CloseConnectionsResponse lists the connections that were closed or, with ValidateOnly, would be. The slots of closed
+// connections are already free, except for those counted in Pending.
 type CloseConnectionsResponse struct {
 	Version int16
 
@@ -47,7 +48,8 @@ type CloseConnectionsResponse struct {
 	key int16
 }
 
-// CloseConnectionsResponseConnection is a connection that was or would be closed, in its last state.
+// CloseConnectionsResponseConnection describes a connection that was or would be closed, as it was when the broker
+// selected it.
 type CloseConnectionsResponseConnection struct {
 	ConnectionID     string  // unique until the broker restarts
 	Principal        string  // Type:name, such as User:alice; "" before authentication

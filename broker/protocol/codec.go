@@ -9,23 +9,24 @@ import (
 )
 
 // codec encodes or decodes the fields of one message in wire order, so that both directions share one list of fields.
-// Each of its field methods appends *v to dst or, if reading is set, decodes src into *v. All messages of this package
-// use Kafka's flexible encoding: lengths are compact, and each struct ends in tagged fields.
+// Each of its field methods appends *v to c.dst or, if c.reading is set, decodes c.src into *v. All messages of this
+// package use Kafka's flexible encoding: lengths are compact, and each struct ends in tagged fields.
 type codec struct {
 	reading     bool
 	dst         []byte
 	src         kbin.Reader
-	stringCache *[stringCacheSize]string // recently decoded strings, for [codec.repeated]; nil until it is needed
+	stringCache *[stringCacheSize]string // recently decoded strings, for [codec.sharedString]; nil until it is needed
 }
 
-// appendTo encodes the message that fields describes and appends it to dst.
+// appendTo encodes a message by calling its fields function, and appends the result to dst.
 func appendTo(dst []byte, fields func(*codec)) []byte {
 	c := codec{dst: dst}
 	fields(&c)
 	return c.dst
 }
 
-// readFrom decodes src into the message that fields describes.
+// readFrom decodes src into a message by calling its fields function. It returns an error if src is truncated or
+// invalid.
 func readFrom(src []byte, fields func(*codec)) error {
 	c := codec{reading: true, src: kbin.Reader{Src: src}}
 	fields(&c)
@@ -100,13 +101,13 @@ func (c *codec) string(v *string) {
 	}
 }
 
-// stringCacheSize is the number of strings that [codec.repeated] caches.
+// stringCacheSize is the number of strings that [codec.sharedString] caches.
 const stringCacheSize = 256
 
-// repeated encodes or decodes a string that many rows have in common, such as a listener's name. Decoding reuses a
-// cached string if it is equal, which saves an allocation. The strings are not substrings of one copy of the message,
-// because a caller that kept one of them would then keep the whole copy in memory.
-func (c *codec) repeated(v *string) {
+// sharedString encodes or decodes a string that many rows have in common, such as a listener's name. Decoding reuses a
+// cached string if it is equal, which saves an allocation. Slicing the strings from one copy of the message would also
+// save allocations, but a caller that kept one string would then keep the whole copy in memory.
+func (c *codec) sharedString(v *string) {
 	if !c.reading {
 		c.dst = kbin.AppendCompactString(c.dst, *v)
 		return
@@ -120,7 +121,8 @@ func (c *codec) repeated(v *string) {
 	if c.stringCache == nil {
 		c.stringCache = new([stringCacheSize]string)
 	}
-	// A weak hash is enough: a collision costs one allocation.
+	// Choose the cache entry from the length and the first, middle and last byte. Such a weak hash is enough, because a
+	// collision only costs one allocation.
 	const multiplier = 31
 	cached := &c.stringCache[(((uint(n)*multiplier+uint(text[0]))*multiplier+uint(text[n/2]))*multiplier+
 		uint(text[n-1]))%stringCacheSize]
@@ -190,30 +192,31 @@ func (c *codec) tags(v *kmsg.Tags) {
 	}
 }
 
-// tagsWithField is like tags, for a struct that defines tagged field 0. It calls field to encode that field if present
-// is true, and to decode it if the input contains it.
-func (c *codec) tagsWithField(unknown *kmsg.Tags, present bool, field func(*codec)) {
-	var all, rest kmsg.Tags
+// tagsWithField is like [codec.tags], for a struct that defines tagged field 0. When encoding, it calls codeField to
+// write that field if the present parameter is true. When decoding, it calls codeField if the input contains the field.
+// The unknown parameter holds all other tags.
+func (c *codec) tagsWithField(unknown *kmsg.Tags, present bool, codeField func(*codec)) {
+	var wireTags, otherTags kmsg.Tags
 	if !c.reading {
-		unknown.Each(all.Set)
+		unknown.Each(wireTags.Set)
 		if present {
-			all.Set(0, appendTo(nil, field))
+			wireTags.Set(0, appendTo(nil, codeField))
 		}
-		c.tags(&all)
+		c.tags(&wireTags)
 		return
 	}
-	c.tags(&all)
-	all.Each(func(key uint32, value []byte) {
+	c.tags(&wireTags)
+	wireTags.Each(func(key uint32, value []byte) {
 		if key != 0 {
-			rest.Set(key, value)
-		} else if readFrom(value, field) != nil {
+			otherTags.Set(key, value)
+		} else if readFrom(value, codeField) != nil {
 			c.fail()
 		}
 	})
-	*unknown = rest
+	*unknown = otherTags
 }
 
-// tagsWithString is like tags, for a struct whose tagged field 0 is a string. An empty string is omitted.
+// tagsWithString is like [codec.tags], for a struct whose tagged field 0 is a string. An empty string is omitted.
 func (c *codec) tagsWithString(unknown *kmsg.Tags, v *string) {
 	if c.reading {
 		*v = ""

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// similarRows returns a listing whose principals differ only in bytes that [codec.repeated] does not hash. Some of its
-// addresses are part of the connection ID.
+// similarRows returns a listing whose principals differ only in bytes that [codec.sharedString] does not hash. Some of
+// its addresses are part of the connection ID.
 func similarRows(n int) *ListClientConnectionsResponse {
 	resp := NewPtrListClientConnectionsResponse()
 	for i := range n {
@@ -34,7 +34,7 @@ func TestRepeatedValuesAreReadExactlyAndCopied(t *testing.T) {
 func TestANullInThePlaceOfARepeatedValueIsAnError(t *testing.T) {
 	t.Parallel()
 	var value string
-	if err := readFrom([]byte{0}, func(c *codec) { c.repeated(&value) }); err == nil {
+	if err := readFrom([]byte{0}, func(c *codec) { c.sharedString(&value) }); err == nil {
 		t.Errorf("read of null = %q, want an error", value)
 	}
 }

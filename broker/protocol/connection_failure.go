@@ -6,12 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ConnectionFailure explains why a connection failed. It is always present for the close reasons tls_failed,
-// authentication_failed, plaintext_on_tls, tls_on_plaintext and oversize_frame, unless the broker predates it.
+// ConnectionFailure explains why a connection failed. A broker reports it with the close reasons tls_failed,
+// authentication_failed, plaintext_on_tls, tls_on_plaintext and oversize_frame. Older brokers do not report it.
 type ConnectionFailure struct {
 	Cause       string // in snake case, such as certificate_expired or wrong_password; later brokers may add causes
-	Detail      string // text for people, which may quote the client; "" if there is none
-	ClaimedType string // what ClaimedName is: subject or user; "" if the client claimed no name
+	Detail      string // human-readable text, which may quote the client; "" if there is none
+	ClaimedType string // the kind of ClaimedName: "subject" or "user"; "" if the client claimed no name
 	// the certificate subject or SASL user name that the client sent; unverified, and not a principal
 	ClaimedName string
 
@@ -22,8 +22,8 @@ type ConnectionFailure struct {
 const (
 	CauseCertificateExpired        = "certificate_expired"
 	CauseCertificateNotYetValid    = "certificate_not_yet_valid"
-	CauseCertificateInvalid        = "certificate_invalid" // any other fault, such as its key usage
-	CauseInsecureSignature         = "insecure_signature"  // SHA-1 or MD5
+	CauseCertificateInvalid        = "certificate_invalid" // any other defect, such as a wrong key usage
+	CauseInsecureSignature         = "insecure_signature"  // the certificate is signed with SHA-1 or MD5
 	CauseNegativeSerial            = "negative_serial"
 	CauseUnknownCA                 = "unknown_ca"
 	CauseCANotValid                = "ca_not_valid" // a CA in the chain has expired or is not yet valid
@@ -44,8 +44,8 @@ const (
 	CauseNotTLS        = "not_tls"
 	CauseFrameTooLarge = "frame_too_large"
 
-	CauseUnexpectedTLS  = "unexpected_tls"  // on a listener without TLS
-	CauseUnexpectedSASL = "unexpected_sasl" // on a listener without SASL
+	CauseUnexpectedTLS  = "unexpected_tls"  // the client sent TLS to a listener without TLS
+	CauseUnexpectedSASL = "unexpected_sasl" // the client began SASL on a listener without SASL
 )
 
 // FailureCauses returns the causes that a broker of this version reports.
@@ -60,7 +60,7 @@ func FailureCauses() []string {
 	}
 }
 
-// The types of a claimed name.
+// The values of [ConnectionFailure.ClaimedType].
 const (
 	ClaimedSubject = "subject"
 	ClaimedUser    = "user"
@@ -74,8 +74,9 @@ func (v *ConnectionFailure) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-// Truncate shortens client-supplied text as a broker does for its history of closed connections: to 256 bytes and an
-// ellipsis. Apply it to the names of an open connection before comparing them with those of a closed one.
+// Truncate shortens client-supplied text as a broker does for its history of closed connections: text of more than 256
+// bytes is cut to that size and gets an ellipsis. Apply it to the names of an open connection before comparing them
+// with those of a closed connection.
 func Truncate(s string) string {
 	const maxBytes = 256
 	if len(s) <= maxBytes {

@@ -7,7 +7,7 @@ import (
 
 // Cursor is a position in a broker's connection table. The broker encodes it in NextCursor, which is opaque to clients.
 // A connection never moves to another table slot, and paging visits the slots in ascending order, so no connection can
-// appear twice. If a slot is reused during paging, it holds a different connection.
+// appear twice.
 type Cursor struct {
 	Incarnation int64  // identifies the broker process; slot numbers are meaningless after a restart
 	Slot        uint64 // the table slot at which the next page starts

@@ -4,17 +4,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeClientConfigsRequest asks one broker for a page of pushed client configurations (KIP-1324). It needs a
-// client.config.policy.class.name that stores them. A nil filter matches every client; all other filters must match.
+// DescribeClientConfigsRequest asks one broker for a page of pushed client configurations (KIP-1324). The broker's
+// client.config.policy.class.name must name a policy that stores them. A client must match every filter that is not
+// nil.
 type DescribeClientConfigsRequest struct {
-	Version int16 // 0 only
+	Version int16 // request version; only 0 exists
 
 	PrincipalFilter *string // Type:name, exact match
 	AddressFilter   *string // an IP address or a CIDR range
 	ClientIDFilter  *string // exact match
 	ListenerFilter  *string // listener name, case-insensitive
 	SoftwareFilter  *string // software name, exact match
-	AmbiguousOnly   bool    // only indistinguishable clients that pushed different configurations
+	AmbiguousOnly   bool    // only identities under which clients pushed different configurations
 	WithEntries     bool    // include the keys and values
 	AfterID         int64   // return clients after this ID; 0: the first page
 	Most            int32   // maximum clients per response; 0: the broker's default. The broker may return fewer
@@ -41,8 +42,8 @@ type DescribeClientConfigsResponse struct {
 	key int16
 }
 
-// DescribeClientConfigsResponseClient is the pushes of all clients with this identity. Control characters and invalid
-// UTF-8 in client-supplied text are escaped.
+// DescribeClientConfigsResponseClient holds the configurations that clients with one identity have pushed. Control
+// characters and invalid UTF-8 in client-supplied text are escaped.
 type DescribeClientConfigsResponseClient struct {
 	ID               int64  // ID in this broker's store; never reused
 	Principal        string // Type:name, such as User:alice
@@ -53,7 +54,7 @@ type DescribeClientConfigsResponseClient struct {
 	SoftwareName     string // "" if the client did not send it in ApiVersions
 	SoftwareVersion  string // "" if the client did not send it in ApiVersions
 	Connections      int32  // open connections of this client; -1 if unknown
-	More             int32  // number of further configurations that were not stored
+	More             int32  // configurations that were dropped because of the limit per identity
 	// Configurations are ordered newest first. There are several if indistinguishable clients pushed different ones.
 	Configurations []DescribeClientConfigsResponseConfiguration
 
@@ -79,7 +80,7 @@ type DescribeClientConfigsResponseEntry struct {
 	Key      string // Kafka client config name
 	Value    string // the value, or a placeholder if redacted
 	Type     int8   // config type as pushed, with the IDs of DescribeConfigs
-	Default  bool   // the user did not set it
+	Default  bool   // the user did not set this config
 	Redacted bool   // the value looked like a secret and was removed
 
 	UnknownTags kmsg.Tags

@@ -4,10 +4,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeClosedConnectionsRequest asks one broker for recently closed connections. A nil filter matches every
-// connection; all other filters must match.
+// DescribeClosedConnectionsRequest asks one broker for recently closed connections. A connection must match every
+// filter that is not nil.
 type DescribeClosedConnectionsRequest struct {
-	Version int16 // 0 only
+	Version int16 // request version; only 0 exists
 
 	PrincipalFilter *string // Type:name, exact match
 	AddressFilter   *string // an IP address or a CIDR range
@@ -35,8 +35,8 @@ type DescribeClosedConnectionsResponse struct {
 	NodeID         int32   // ID of the responding broker
 	Incarnation    int64   // changes when the broker restarts, which resets Sequence
 	Sequence       int64   // connections closed since the broker started, regardless of filters
-	Capacity       int32   // maximum size of the history
-	CompleteSince  int64   // the history is complete after this time; 0: nothing was dropped
+	Capacity       int32   // maximum number of connections in the history
+	CompleteSince  int64   // the history is complete after this Unix millisecond; 0: nothing was dropped
 	Time           int64   // response time on the broker's clock, in Unix milliseconds
 	Connections    []DescribeClosedConnectionsResponseConnection
 

@@ -5,9 +5,9 @@ import (
 )
 
 // DescribeConnectionTimelineRequest asks one broker for the events of open, recently closed and refused connections. A
-// nil filter matches every connection; all other filters must match.
+// connection must match every filter that is not nil.
 type DescribeConnectionTimelineRequest struct {
-	Version int16 // 0 only
+	Version int16 // request version; only 0 exists
 
 	ConnectionID   *string // an ID from a connection listing
 	AddressFilter  *string // an IP address or a CIDR range
@@ -50,10 +50,11 @@ type DescribeConnectionTimelineResponseConnection struct {
 	SoftwareName     string  // "" if the client did not send it in ApiVersions
 	SoftwareVersion  string  // "" if the client did not send it in ApiVersions
 	ClientID         *string // client ID of the latest request; nil without one
-	// a DescribeConnections state while open; otherwise closed, or refused if it never had a slot
+	// State is the connection's DescribeConnections state while it is open. Afterwards it is "closed", or "refused" if
+	// the connection never had a slot.
 	State     string
 	Reason    string // close reason, from a fixed list in snake case; "" while open
-	ClosedBy  string // the party that closed it: client, broker or operator; "" while open
+	ClosedBy  string // who closed the connection: "client", "broker" or "operator"; "" while open
 	ClosedFor string // principal and address of the operator who closed it; otherwise ""
 	Events    []DescribeConnectionTimelineResponseEvent
 
@@ -79,12 +80,13 @@ const (
 type DescribeConnectionTimelineResponseEvent struct {
 	Name string // event name; see the Event constants
 	At   int64  // Unix microseconds on the broker's clock
-	// duration of a wait or hold that ended at At; for the last activity, the idle time since; otherwise 0
+	// Micros is a duration in microseconds. For an event that ends a wait or a hold, it is the time waited. For the
+	// "last active" event, it is the idle time that followed. Otherwise it is 0.
 	Micros    int64
 	Limit     string // name of the limit that caused a wait; otherwise ""
 	Scope     string // scope of that limit: broker, listener or address; otherwise ""
-	CountedBy string // source of the timestamp: kernel or broker
-	Exactness string // exact, or rounded if At is rounded to a tick of the kernel's clock
+	CountedBy string // source of the timestamp: "kernel" or "broker"
+	Exactness string // "exact", or "rounded" if At is rounded to a tick of the kernel's clock
 	Detail    string // further detail as text, or ""
 
 	UnknownTags kmsg.Tags
@@ -96,8 +98,8 @@ const (
 	EventAccepted      = "accepted"        // the acceptor took the socket from the accept queue
 	EventWaitedRate    = "waited for rate" // the delay from a connection rate limit ended
 	EventWaitedSlot    = "waited for slot" // a slot became free
-	EventAdmitted      = "admitted"        // it took a slot, and counts towards the limits
-	EventRegistered    = "registered"      // its network thread took it over, and it appears in listings
+	EventAdmitted      = "admitted"        // the connection took a slot, and counts towards the limits
+	EventRegistered    = "registered"      // a network thread took the connection over, and listings show it
 	EventHandshake     = "tls done"
 	EventAuthenticated = "authenticated"
 	EventFirstRequest  = "first request"

@@ -4,10 +4,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeConnectionsRequest asks one broker for a page of its open connections, with all details. A nil filter matches
-// every connection; all other filters must match.
+// DescribeConnectionsRequest asks one broker for a page of its open connections, with all details. A connection must
+// match every filter that is not nil.
 type DescribeConnectionsRequest struct {
-	Version int16 // 0 only
+	Version int16 // request version; only 0 exists
 
 	PrincipalFilter *string // Type:name, exact match
 	AddressFilter   *string // an IP address or a CIDR range
@@ -39,7 +39,7 @@ type DescribeConnectionsResponse struct {
 	NodeID         int32   // ID of the responding broker
 	Total          int64   // matching connections on all pages, when this page was built
 	NextCursor     []byte  // Cursor for the next page; nil after the last page
-	KernelSource   string  // source of the kernel data: full, sock_diag or off
+	KernelSource   string  // source of the kernel data: "full" (eBPF), "sock_diag" or "off"
 	KernelWhy      string  // why kernel data is missing or inexact; otherwise ""
 	Connections    []DescribeConnectionsResponseConnection
 
@@ -65,7 +65,7 @@ type DescribeConnectionsResponseConnection struct {
 	State            string  // handshaking, authenticating, open, reauthenticating or closing; see the State constants
 	ConnectedSince   int64   // when the broker accepted the connection
 	LastActive       int64   // when the last byte was sent or received
-	IdleMillis       int64   // time since LastActive, independent of the reader's clock
+	IdleMillis       int64   // time since LastActive, measured on the broker's clock
 	BytesIn          int64   // bytes received from the client; with TLS, the encrypted bytes
 	BytesOut         int64   // bytes sent to the client; with TLS, the encrypted bytes
 	SocketCookie     uint64  // the kernel's socket ID; 0 if unknown
@@ -147,18 +147,18 @@ func (v *DescribeConnectionsResponse) fields(c *codec) {
 
 func (v *DescribeConnectionsResponseConnection) fields(c *codec) {
 	c.string(&v.ConnectionID)
-	c.repeated(&v.Principal)
-	c.repeated(&v.PrincipalType)
+	c.sharedString(&v.Principal)
+	c.sharedString(&v.PrincipalType)
 	c.clientAddress(&v.ClientAddress, v.ConnectionID)
 	c.int32(&v.ClientPort)
-	c.repeated(&v.LocalAddress)
+	c.sharedString(&v.LocalAddress)
 	c.int32(&v.LocalPort)
-	c.repeated(&v.ListenerName)
-	c.repeated(&v.SecurityProtocol)
-	c.repeated(&v.SoftwareName)
-	c.repeated(&v.SoftwareVersion)
+	c.sharedString(&v.ListenerName)
+	c.sharedString(&v.SecurityProtocol)
+	c.sharedString(&v.SoftwareName)
+	c.sharedString(&v.SoftwareVersion)
 	c.nullableString(&v.ClientID)
-	c.repeated(&v.State)
+	c.sharedString(&v.State)
 	c.int64(&v.ConnectedSince)
 	c.int64(&v.LastActive)
 	c.int64(&v.IdleMillis)
@@ -172,24 +172,24 @@ func (v *DescribeConnectionsResponseConnection) fields(c *codec) {
 }
 
 func (v *DescribeConnectionsResponseTLS) fields(c *codec) {
-	c.repeated(&v.ProtocolVersion)
-	c.repeated(&v.CipherSuite)
-	c.repeated(&v.ServerName)
-	c.repeated(&v.PeerSubject)
+	c.sharedString(&v.ProtocolVersion)
+	c.sharedString(&v.CipherSuite)
+	c.sharedString(&v.ServerName)
+	c.sharedString(&v.PeerSubject)
 	c.string(&v.PeerSerial)
 	c.int64(&v.PeerNotAfter)
 	c.tags(&v.UnknownTags)
 }
 
 func (v *DescribeConnectionsResponseSASL) fields(c *codec) {
-	c.repeated(&v.Mechanism)
+	c.sharedString(&v.Mechanism)
 	c.int64(&v.AuthenticatedSince)
 	c.tags(&v.UnknownTags)
 }
 
 func (v *DescribeConnectionsResponseKernel) fields(c *codec) {
-	c.repeated(&v.State)
-	c.repeated(&v.Protocol)
+	c.sharedString(&v.State)
+	c.sharedString(&v.Protocol)
 	c.int64(&v.RTTMicros)
 	c.uint64(&v.BytesIn)
 	c.uint64(&v.BytesOut)

@@ -4,9 +4,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeKernelRequest asks one broker for the kernel's connection counts and its own counts at the same moment.
+// DescribeKernelRequest asks one broker for the kernel's connection counts, and for its own counts to compare them
+// with.
 type DescribeKernelRequest struct {
-	Version int16 // 0 only
+	Version int16 // request version; only 0 exists
 
 	ListenerFilter *string // listener name, case-insensitive; nil: all listeners
 	Sources        bool    // include a count per client address
@@ -16,7 +17,7 @@ type DescribeKernelRequest struct {
 	key int16
 }
 
-// DescribeKernelResponse is one broker's counts. Mode and Exactness apply to all kernel counts in it.
+// DescribeKernelResponse holds one broker's counts. Mode and Exactness apply to all kernel counts in it.
 type DescribeKernelResponse struct {
 	Version int16
 
@@ -25,11 +26,11 @@ type DescribeKernelResponse struct {
 	ErrorMessage   *string // description of the error; nil without one
 	NodeID         int32   // ID of the responding broker
 
-	Mode      string // source of the kernel counts: full, sock_diag or off
-	Exactness string // exact, lower bound or unavailable
+	Mode      string // source of the kernel counts: "full" (eBPF), "sock_diag" or "off"
+	Exactness string // "exact", "lower bound" or "unavailable"
 	Why       string // why the counts are not exact; otherwise ""
 	Ports     []DescribeKernelResponsePort
-	Group     DescribeKernelResponseGauge // all ports together, with their own high-water marks
+	Group     DescribeKernelResponseGauge // all ports together, with high-water marks of the total
 	Lost      []DescribeKernelResponseLost
 
 	UnknownTags kmsg.Tags
@@ -37,14 +38,15 @@ type DescribeKernelResponse struct {
 	key int16
 }
 
-// DescribeKernelResponseGauge is the kernel's connection counts. Counters start when the broker starts.
+// DescribeKernelResponseGauge holds the kernel's connection counts for one port or for all ports together. The totals
+// start when the broker starts.
 type DescribeKernelResponseGauge struct {
 	Established int64 // TCP handshake complete and socket not closed; includes the accept queue
 	// connections whose first payload bytes are a TLS ClientHello, regardless of the listener's protocol
 	TLS       int64
 	Plaintext int64  // connections whose first payload bytes are not a TLS ClientHello
 	Undecided int64  // connections that have not yet sent enough payload to detect the protocol
-	Unknown   int64  // open before counting began, or the first bytes were missed
+	Unknown   int64  // connections whose first bytes were missed, or sent before counting began
 	Opened    uint64 // established since counting began
 	Closed    uint64 // closed since counting began
 
@@ -58,7 +60,7 @@ type DescribeKernelResponseGauge struct {
 	UnknownTags kmsg.Tags
 }
 
-// DescribeKernelResponsePort is one listener.
+// DescribeKernelResponsePort holds the counts of one listener.
 type DescribeKernelResponsePort struct {
 	Port         int32  // listening port
 	ListenerName string // listener name; "" for a port of another program
@@ -67,10 +69,10 @@ type DescribeKernelResponsePort struct {
 	// bytes received from clients, as ss(8) shows them: encrypted bytes with TLS, and a FIN counts as one byte
 	BytesIn     uint64
 	BytesOut    uint64 // bytes that clients acknowledged, counted like BytesIn
-	AcceptQueue int64  // established connections that the program has not yet accepted
-	Closing     int64  // established connections that the program has closed but TCP has not yet ended
+	AcceptQueue int64  // established connections that the server has not yet accepted
+	Closing     int64  // established connections that the server has closed but TCP has not yet ended
 	Backlog     int64  // capacity of the accept queue
-	Overflows   int64  // upper bound of the connection attempts that found the accept queue full
+	Overflows   int64  // at most this many connection attempts found the accept queue full
 	Sources     []DescribeKernelResponseSource
 	Broker      *DescribeKernelResponseBroker // the broker's own counts; nil for a port of another program
 	// the listener's bound address in Java's notation; "" if only the port is known
@@ -89,13 +91,13 @@ type DescribeKernelResponseSource struct {
 
 // DescribeKernelResponseLost is the number of events that could not be counted for one cause.
 type DescribeKernelResponseLost struct {
-	Cause string // connections, sources, verdicts, marks or drift
+	Cause string // what was lost: "connections", "sources", "verdicts" (TLS detection), "marks" or "drift"
 	Count uint64 // number of events
 
 	UnknownTags kmsg.Tags
 }
 
-// DescribeKernelResponseBroker is the broker's own counts for a listener, including established sockets that a
+// DescribeKernelResponseBroker holds the broker's own counts for a listener, including established sockets that a
 // connection listing omits.
 type DescribeKernelResponseBroker struct {
 	Listed      int64  // connections in the connection table, including those in a TLS handshake or SASL exchange

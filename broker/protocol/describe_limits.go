@@ -7,7 +7,7 @@ import (
 // DescribeLimitsRequest asks one broker for each connection limit: its value, source, usage and waiting connections,
 // and what would happen to the next connection.
 type DescribeLimitsRequest struct {
-	Version int16 // 0 only
+	Version int16 // request version; only 0 exists
 
 	ListenerFilter *string // listener name, case-insensitive; nil: all listeners
 	AddressFilter  *string // an IP address or a CIDR range of clients; nil: all
@@ -18,7 +18,7 @@ type DescribeLimitsRequest struct {
 	key int16
 }
 
-// DescribeLimitsResponse is one broker's limits. Every count names its source.
+// DescribeLimitsResponse holds one broker's limits and their usage.
 type DescribeLimitsResponse struct {
 	Version int16
 
@@ -33,7 +33,7 @@ type DescribeLimitsResponse struct {
 	AddressCount int32 // matching client addresses that have connections or their own limit
 	Addresses    []DescribeLimitsResponseAddress
 
-	ClientQuotas *DescribeLimitsResponseClientQuotas // tagged field 0; nil from a broker that enforces no byte rates
+	ClientQuotas *DescribeLimitsResponseClientQuotas // tagged field 0; nil if the broker predates this field
 
 	UnknownTags kmsg.Tags
 
@@ -53,7 +53,8 @@ const (
 	SourceClientQuota = "client quota"
 )
 
-// The values of the CountedBy fields, which name the source of a number, and of the Exactness fields.
+// The values of the CountedBy fields, which say whether the broker or the kernel supplied a number, and of the
+// Exactness fields, which say how reliable the number is.
 const (
 	CountedByBroker = "broker"
 	CountedByKernel = "kernel"
@@ -64,8 +65,8 @@ const (
 	ExactnessUnknown = "unavailable"
 )
 
-// DescribeLimitsResponseLimit is one limit of the broker or a listener. A per-address limit here is the default;
-// overrides are in Addresses.
+// DescribeLimitsResponseLimit is one limit of the broker or a listener. For a per-address limit, it shows the default
+// value. The overrides for single addresses are in DescribeLimitsResponse.Addresses.
 type DescribeLimitsResponseLimit struct {
 	// max.connections, max.ssl.connections, max.connections.per.ip, max.connection.creation.rate or
 	// connection_creation_rate
@@ -76,10 +77,11 @@ type DescribeLimitsResponseLimit struct {
 	Value        int64  // the limit; 2147483647: no limit
 	Source       string // source of Value: dynamic broker, dynamic default, static, default or client quota
 	SetBy        string // the config that sets the value, broker-wide if the listener has none; "" if unset
-	// usage in the limit's unit; for a per-address limit, that of the busiest address without a limit of its own
+	// InUse is the current usage, in the limit's unit. For a per-address limit, it is the usage of the busiest address
+	// that has no limit of its own.
 	InUse     float64
-	CountedBy string // source of InUse: broker
-	Exactness string // exactness of InUse: exact, lower bound or unavailable
+	CountedBy string // source of InUse: "broker"
+	Exactness string // exactness of InUse: "exact", "lower bound" or "unavailable"
 
 	UnknownTags kmsg.Tags
 }
@@ -98,12 +100,13 @@ type DescribeLimitsResponseListener struct {
 	SecurityProtocol string // the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	Port             int32  // listening port
 	TLS              bool   // whether its connections count towards max.ssl.connections
-	// it is the inter-broker listener and there are others, so broker-wide limits do not block it
+	// Protected is true for the inter-broker listener of a broker that also has other listeners. Broker-wide limits do
+	// not block a protected listener.
 	Protected   bool
 	Connections int64 // connections that hold a slot; counted by the broker, exact
 
 	AcceptQueue DescribeLimitsResponseQueue
-	Held        *DescribeLimitsResponseHeld // the socket that the acceptor holds; nil if none
+	Held        *DescribeLimitsResponseHeld // the accepted socket that waits for admission; nil if none
 	// sockets held for a per-IP rate limit before being closed; counted by the broker, exact
 	Throttled int64
 	Queued    int64 // admitted, waiting for their network thread; counted by the broker, exact
@@ -120,12 +123,13 @@ type DescribeLimitsResponseListener struct {
 // DescribeLimitsResponseQueue is the accept queue: connections that are established but not yet accepted.
 type DescribeLimitsResponseQueue struct {
 	Length  int64 // connections in the queue
-	Backlog int64 // capacity of the queue; Linux admits one more
-	// upper bound of the connection attempts that found it full, since the listener opened; -1: not counted
+	Backlog int64 // capacity of the queue; Linux lets the queue exceed it by one
+	// Overflows is an upper bound on the connection attempts that found the queue full since the listener opened, or -1
+	// if they are not counted.
 	Overflows int64
-	CountedBy string // source of the numbers: kernel
-	Exactness string // exact, or unavailable, in which case the numbers are 0
-	Why       string // why the numbers are not exact; otherwise ""
+	CountedBy string // source of the numbers: "kernel"
+	Exactness string // "exact", or "unavailable", in which case Length and Backlog are 0
+	Why       string // why a number is unavailable or not exact; otherwise ""
 
 	UnknownTags kmsg.Tags
 }
@@ -133,7 +137,7 @@ type DescribeLimitsResponseQueue struct {
 // DescribeLimitsResponseHeld is an accepted socket that has no slot yet. The broker neither reads nor writes it.
 type DescribeLimitsResponseHeld struct {
 	Address     string // client address in Java's notation
-	Since       int64  // Unix milliseconds
+	Since       int64  // when the wait began, in Unix milliseconds
 	WaitsFor    string // name of the limit that it waits for; "" if it is about to be admitted
 	Scope       string // scope of that limit
 	DelayMillis int64  // delay from a rate limit, counted from Since; 0 if it only waits for a slot
@@ -143,7 +147,7 @@ type DescribeLimitsResponseHeld struct {
 
 // DescribeLimitsResponseNext is what would happen to a connection that arrived now.
 type DescribeLimitsResponseNext struct {
-	Outcome string // what would happen; see the Next constants
+	Outcome string // what would happen, such as "admitted"; see the Next constants
 	Limit   string // name of the limit that causes the outcome; "" if admitted
 	Scope   string // scope of that limit
 	Millis  int64  // estimated delay from a rate limit; it grows with each new connection
@@ -151,8 +155,8 @@ type DescribeLimitsResponseNext struct {
 	UnknownTags kmsg.Tags
 }
 
-// The possible outcomes for the next connection. NextHeldThenShut applies to an address that is over its connection
-// rate.
+// The possible outcomes for the next connection. NextHeldThenShut applies to an address that exceeds its connection
+// rate: the broker holds the socket for a while and then closes it.
 const (
 	NextAdmitted     = "admitted"
 	NextWaitsForSlot = "waits for a slot" // it waits, without a timeout, until a connection closes or a limit is raised
@@ -170,11 +174,11 @@ type DescribeLimitsResponseAddress struct {
 	// the config that sets Max: max.connections.per.ip, max.connections.per.ip.overrides, or "" if unset
 	MaxSetBy   string
 	Rate       int64   // maximum rate in connections/s; 2147483647: no limit
-	RateSource string  // source of Rate: client quota or default
+	RateSource string  // source of Rate: "client quota" or "default"
 	RateOwn    bool    // the address has its own quota instead of the default
-	InUseRate  float64 // connections/s; not measured, and 0, without a limit
+	InUseRate  float64 // current rate in connections/s; 0 if the address has no rate limit
 
-	Next DescribeLimitsResponseNext // the outcome for its next connection, on a listener that has room
+	Next DescribeLimitsResponseNext // what would happen to its next connection, if the listener has a free slot
 
 	UnknownTags kmsg.Tags
 }

@@ -11,41 +11,43 @@ const (
 // ThrottledByUpstream is the cause of a throttle time that the Kafka cluster behind a proxy has set.
 const ThrottledByUpstream = "upstream"
 
-// DescribeLimitsResponseClientQuotas is one broker's view of the quotas of users and client IDs. Names are cut after
-// 256 bytes.
+// DescribeLimitsResponseClientQuotas holds the quotas of users and client IDs, with their usage on one broker. Names
+// are truncated after 256 bytes.
 type DescribeLimitsResponseClientQuotas struct {
-	QuotaCount     int32 // all quotas; Quotas has the 1,000 most used
+	QuotaCount     int32 // total number of quotas; Quotas lists up to 1,000, the most used ones
 	Quotas         []DescribeLimitsResponseQuota
-	ThrottledCount int32 // all throttled clients that match the filters; Throttled has the 1,000 that wait longest
+	ThrottledCount int32 // number of matching throttled clients; Throttled lists up to 1,000, longest wait first
 	Throttled      []DescribeLimitsResponseThrottled
 
 	UnknownTags kmsg.Tags
 }
 
-// DescribeLimitsResponseQuota is one quota of one entity. Clients that share a measured rate form a group. An entity
-// with a default has one group per name, and each group gets the whole quota.
+// DescribeLimitsResponseQuota is one quota of one entity. Clients whose traffic is measured together against the quota
+// form a group. An entity with the default user or the default client ID has one group for each user or client ID, and
+// each group gets the whole quota.
 type DescribeLimitsResponseQuota struct {
 	Name            string  // producer_byte_rate, consumer_byte_rate, request_percentage or controller_mutation_rate
-	User            string  // the entity's user; "" if it has none, or the default
+	User            string  // the entity's user; "" if it has no user or the default user
 	DefaultUser     bool    // the entity has the default user
-	ClientID        string  // the entity's client ID; "" if it has none, or the default
+	ClientID        string  // the entity's client ID; "" if it has no client ID or the default one
 	DefaultClientID bool    // the entity has the default client ID
 	Value           float64 // the quota; bytes per second for a byte rate
 	Enforced        bool    // false: the quota is only stored, and the following fields are empty
 	Groups          int32   // groups with traffic in the quota window
 	InUse           float64 // bytes per second of the busiest group over the quota window; counted by the broker
-	BusiestUser     string  // user of that group; "" for any
-	BusiestClientID string  // client ID of that group; "" for any
+	BusiestUser     string  // user of the busiest group; "" if the group covers all users
+	BusiestClientID string  // client ID of the busiest group; "" if the group covers all client IDs
 	Overflow        bool    // the broker tracks too many groups, so some share one rate and count as one group
 
 	UnknownTags kmsg.Tags
 }
 
-// DescribeLimitsResponseThrottled is the muted connections of one user and client ID.
+// DescribeLimitsResponseThrottled describes the connections of one user and client ID that are muted for a throttle
+// time.
 type DescribeLimitsResponseThrottled struct {
 	User            string // name of the principal
 	ClientID        string // the client ID that the connections sent last
-	Cause           string // producer_byte_rate, consumer_byte_rate, or upstream for a throttle time from Kafka
+	Cause           string // producer_byte_rate, consumer_byte_rate, or "upstream" if the proxied cluster throttles
 	Connections     int32  // muted connections; counted by the broker, exact
 	RemainingMillis int64  // the longest remaining throttle time
 

@@ -6,7 +6,7 @@ import (
 
 // DescribeMetadataRequest asks one broker for its metadata status and the brokers it knows.
 type DescribeMetadataRequest struct {
-	Version int16 // 0 only
+	Version int16 // request version; only 0 exists
 
 	WithHash bool // include a hash of all metadata, which can be slow to compute
 
@@ -25,13 +25,14 @@ type DescribeMetadataResponse struct {
 	NodeID         int32   // ID of the responding broker
 	ClusterID      string  // cluster ID
 	Time           int64   // response time on the broker's clock, in Unix milliseconds
-	Shared         bool    // the metadata log is shared with other brokers, not private
+	Shared         bool    // true if brokers share the metadata log; false if it is private to this broker
 	Offset         int64   // offset of the next log entry to apply
-	End            int64   // the last seen end offset of the log
+	End            int64   // end offset of the metadata log, as this broker last saw it
 	Hash           *string // hexadecimal hash of all metadata up to Offset; nil unless requested
-	Connected      bool    // the last request to the log succeeded
-	Since          int64   // time of the log's last response, in Unix milliseconds
-	// the broker refuses new clients: the log fences it, or was unreachable for a session timeout
+	Connected      bool    // the broker's last request to the metadata log succeeded
+	Since          int64   // when the metadata log last responded, in Unix milliseconds
+	// Fenced is true if the broker refuses new clients, because the metadata log marks it as fenced or has been
+	// unreachable for a session timeout.
 	Fenced  bool
 	Level   int16 // the cluster's metadata.version level
 	Brokers []DescribeMetadataResponseBroker
@@ -41,15 +42,16 @@ type DescribeMetadataResponse struct {
 	key int16
 }
 
-// DescribeMetadataResponseBroker is a registered broker or, with a private log, the responding broker.
+// DescribeMetadataResponseBroker is a broker that is registered in the metadata log. If the log is private, the only
+// entry is the responding broker.
 type DescribeMetadataResponseBroker struct {
 	NodeID      int32   // node.id
-	Epoch       int64   // offset of its registration; -1 with a private log
-	Incarnation string  // identifies its current process; "" with a private log
+	Epoch       int64   // log offset of the broker's registration; -1 with a private log
+	Incarnation string  // identifies the broker's current process; "" with a private log
 	Rack        *string // broker.rack; nil without one
 	MinLevel    int16   // the lowest metadata.version that it supports
 	MaxLevel    int16   // the highest metadata.version that it supports
-	Fenced      bool    // it is not advertised to clients: it has stopped or lost contact with the log
+	Fenced      bool    // the broker is not advertised to clients: it stopped or lost contact with the log
 	Listeners   []DescribeMetadataResponseListener
 
 	UnknownTags kmsg.Tags

@@ -30,9 +30,9 @@ type Keys struct {
 	DescribeMetadata      int16
 }
 
-// The default API keys. Kafka has since assigned 93 to another API, which brokerlab does not serve;
-// list.client.connections.api.key changes the key of ListClientConnections. KIP-1324 assigns no key to PushConfig. 95
-// is the first that Kafka 4.4 does not use, and push.config.api.key changes it.
+// The default API keys. KIP-1329 uses key 93 for ListClientConnections. Kafka has since assigned 93 to another API,
+// which brokerlab does not serve. KIP-1324 assigns no key to PushConfig, so it gets 95, the first key that Kafka 4.4
+// does not use. The broker properties list.client.connections.api.key and push.config.api.key change these two keys.
 const (
 	DefaultListClientConnectionsKey int16 = 93
 	DefaultPushConfigKey            int16 = 95

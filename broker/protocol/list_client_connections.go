@@ -4,10 +4,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ListClientConnectionsRequest asks one broker for its open connections (KIP-1329). A nil filter matches every
-// connection; all other filters must match.
+// ListClientConnectionsRequest asks one broker for its open connections (KIP-1329). A connection must match every
+// filter that is not nil.
 type ListClientConnectionsRequest struct {
-	Version int16 // 0 only
+	Version int16 // request version; only 0 exists
 
 	PrincipalFilter     *string // Type:name, exact match
 	ClientAddressFilter *string // an IP address in any notation
@@ -66,14 +66,14 @@ func (v *ListClientConnectionsResponse) fields(c *codec) {
 
 func (v *ListClientConnectionsResponseConnection) fields(c *codec) {
 	c.string(&v.ConnectionID)
-	c.repeated(&v.Principal)
-	c.repeated(&v.PrincipalType)
+	c.sharedString(&v.Principal)
+	c.sharedString(&v.PrincipalType)
 	c.clientAddress(&v.ClientAddress, v.ConnectionID)
 	c.int32(&v.ClientPort)
-	c.repeated(&v.ListenerName)
-	c.repeated(&v.SecurityProtocol)
-	c.repeated(&v.SoftwareName)
-	c.repeated(&v.SoftwareVersion)
+	c.sharedString(&v.ListenerName)
+	c.sharedString(&v.SecurityProtocol)
+	c.sharedString(&v.SoftwareName)
+	c.sharedString(&v.SoftwareVersion)
 	c.int64(&v.ConnectedSince)
 	c.tags(&v.UnknownTags)
 }

@@ -50,7 +50,8 @@ func emptyMessages() map[string]message {
 	}
 }
 
-// fillFields sets every exported field of v except Version, at any depth. Numbers and strings get distinct values.
+// fillFields sets every exported field of v except Version to a non-zero value, at any depth. It increments *next for
+// each value, so that numbers and strings are distinct.
 func fillFields(v reflect.Value, next *int) {
 	*next++
 	switch v.Kind() {
@@ -195,9 +196,9 @@ func TestPushConfigEncodingMatchesKIP1324(t *testing.T) {
 
 	resp := NewPtrPushConfigResponse()
 	checkEncoding(t, "a response", resp, "00000000"+"0000"+"00"+"00")
-	why := "too large"
-	resp.ThrottleMillis, resp.ErrorCode, resp.ErrorMessage = 7, CodeConfigTooLarge, &why
-	checkEncoding(t, "a refusal", resp, "00000007"+"0089"+text(why)+"00")
+	errMessage := "too large"
+	resp.ThrottleMillis, resp.ErrorCode, resp.ErrorMessage = 7, CodeConfigTooLarge, &errMessage
+	checkEncoding(t, "a refusal", resp, "00000007"+"0089"+text(errMessage)+"00")
 }
 
 func TestEncodingOfBrokerlabMessagesIsStable(t *testing.T) {
@@ -357,7 +358,7 @@ func TestCursorRoundTripsAndRejectsInvalidBytes(t *testing.T) {
 
 // Any input that ReadFrom accepts must encode to bytes that survive another round trip unchanged.
 func FuzzReadFrom(f *testing.F) {
-	kinds := []func() message{
+	constructors := []func() message{
 		func() message { return NewPtrListClientConnectionsRequest() },
 		func() message { return NewPtrListClientConnectionsResponse() },
 		func() message { return NewPtrDescribeConnectionsRequest() },
@@ -379,28 +380,28 @@ func FuzzReadFrom(f *testing.F) {
 		func() message { return NewPtrPushConfigRequest() },
 		func() message { return NewPtrPushConfigResponse() },
 	}
-	for i, kind := range kinds {
+	for i, kind := range constructors {
 		m := kind()
 		f.Add(uint8(i), m.AppendTo(nil))
 		fillFields(reflect.ValueOf(m).Elem(), new(int))
 		f.Add(uint8(i), m.AppendTo(nil))
 	}
-	const listing = 1 // in kinds
+	const listResponseIndex = 1 // the index of ListClientConnectionsResponse in constructors
 	rows := similarRows(3).AppendTo(nil)
 	for n := range len(rows) + 1 {
-		f.Add(uint8(listing), rows[:n])
+		f.Add(uint8(listResponseIndex), rows[:n])
 	}
 	f.Fuzz(func(t *testing.T, kind uint8, b []byte) {
-		m := kinds[int(kind)%len(kinds)]()
+		m := constructors[int(kind)%len(constructors)]()
 		if err := m.ReadFrom(b); err != nil {
 			return
 		}
 		first := m.AppendTo(nil)
-		again := newEmptyMessage(m)
-		if err := again.ReadFrom(first); err != nil {
+		decoded := newEmptyMessage(m)
+		if err := decoded.ReadFrom(first); err != nil {
 			t.Fatalf("ReadFrom() of what %T wrote = %v", m, err)
 		}
-		if second := again.AppendTo(nil); !bytes.Equal(first, second) {
+		if second := decoded.AppendTo(nil); !bytes.Equal(first, second) {
 			t.Fatalf("%T was written as %x, then as %x", m, first, second)
 		}
 	})

@@ -26,9 +26,9 @@ const (
 // PushConfigRequest sends a client's configuration to a broker (KIP-1324). A client sends it once, before its first
 // regular request.
 type PushConfigRequest struct {
-	Version int16 // 0 only
+	Version int16 // request version; only 0 exists
 
-	Configs []PushConfigRequestConfig // a client with no configs to push sends no request
+	Configs []PushConfigRequestConfig // the configs; a client that has none sends no request
 
 	UnknownTags kmsg.Tags
 
@@ -40,7 +40,7 @@ type PushConfigRequestConfig struct {
 	Key       string // Kafka client config name
 	Value     string // the value as text; a null value cannot be pushed
 	Type      int8   // config type, see [ConfigTypeUnknown] and the constants after it; any value is accepted
-	IsDefault bool   // the user did not set it
+	IsDefault bool   // the user did not set this config
 
 	UnknownTags kmsg.Tags
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// AppendRows appends the encoded response to dst, with the connections taken from rows instead of v.Connections. This
-// saves a copy of a large listing. rows must yield exactly count rows. It may reuse a row and its strings, because each
-// row is encoded before the next is requested.
+// AppendRows appends the encoded response to dst, with the connections taken from the rows iterator instead of
+// v.Connections. This saves a copy of a large listing. The iterator must yield exactly as many rows as the count
+// parameter says. It may reuse a row and its strings, because each row is encoded before the next is requested.
 func (v *ListClientConnectionsResponse) AppendRows(
 	dst []byte, count int, rows iter.Seq[*ListClientConnectionsResponseConnection],
 ) []byte {
@@ -24,8 +24,8 @@ func (v *ListClientConnectionsResponse) AppendRows(
 }
 
 // ReadRows is like v.ReadFrom, but decodes the connections into the caller's row type, which saves a copy of the
-// listing. It returns the rows and does not change v.Connections. The function connection returns the part of a row to
-// decode into.
+// listing. It returns the rows and does not change v.Connections. For each row, it calls the connection function to get
+// the part of the row to decode into.
 func ReadRows[T any](
 	v *ListClientConnectionsResponse, src []byte, connection func(*T) *ListClientConnectionsResponseConnection,
 ) ([]T, error) {
