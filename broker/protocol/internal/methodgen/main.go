@@ -1,10 +1,11 @@
-// Command methodgen writes methods_gen.go of package protocol: the methods that kmsg's interfaces require, which are
-// the same for every message. go generate runs it in that package's directory; with -check it only compares.
+// Command methodgen generates methods_gen.go in package protocol. That file has the methods that kmsg's interfaces
+// require, which are the same for every message. "go generate" runs it in that package's directory. With -check, it
+// writes nothing and fails if the file is out of date.
 package main
 
 import (
 	"bytes"
-	_ "embed" // the template
+	_ "embed" // for the go:embed directive below
 	"errors"
 	"flag"
 	"go/format"
@@ -20,7 +21,7 @@ var methods string
 // api names a request and response pair, and the constant of its default key.
 type api struct{ Name, Key string }
 
-// Types returns the names of the two structs.
+// Types returns the names of the API's request and response structs.
 func (a api) Types() []string { return []string{a.Name + "Request", a.Name + "Response"} }
 
 func apis() []api {
@@ -43,7 +44,7 @@ func main() {
 	flag.Parse()
 	if err := run(*check); err != nil {
 		_, _ = os.Stderr.WriteString("methodgen: " + err.Error() + "\n")
-		os.Exit(1) //nolint:forbidigo // this is main
+		os.Exit(1) //nolint:forbidigo // main sets the exit status
 	}
 }
 
