@@ -33,7 +33,9 @@ func (c *Client) DescribeClientConfigs(
 			req.SetKey(c.keys.DescribeClientConfigs)
 			req.PrincipalFilter, req.AddressFilter, req.ClientIDFilter = f.Principal, f.Address, f.ClientID
 			req.ListenerFilter, req.SoftwareFilter = f.Listener, f.Software
-			req.AmbiguousOnly, req.WithEntries, req.AfterID = f.Ambiguous, f.Entries, afterID
+			req.AmbiguousOnly = f.Ambiguous
+			req.WithEntries = f.Entries
+			req.AfterID = afterID
 			page, err := sendIfOffered[*protocol.DescribeClientConfigsResponse](ctx, c, b, req)
 			if err != nil {
 				return nil, err

@@ -36,7 +36,10 @@ func (c *Client) CloseConnections(ctx context.Context, f CloseFilter) ([]*protoc
 		req.SetKey(c.keys.CloseConnections)
 		req.PrincipalFilter, req.AddressFilter, req.ListenerFilter = f.Principal, f.Address, f.Listener
 		req.ProtocolFilter, req.SoftwareFilter = f.Protocol, f.Software
-		req.ConnectionIDs, req.All, req.Most, req.ValidateOnly = f.IDs, f.All, f.Most, f.DryRun
+		req.ConnectionIDs = f.IDs
+		req.All = f.All
+		req.Most = f.Most
+		req.ValidateOnly = f.DryRun
 		resp, err := sendIfOffered[*protocol.CloseConnectionsResponse](ctx, c, b, req)
 		if err != nil {
 			return nil, err

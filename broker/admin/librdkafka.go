@@ -21,30 +21,37 @@ func (r *propertyReader) translateLibrdkafka() {
 		r.props["ssl.endpoint.identification.algorithm"] = ""
 	}
 	protocol := strings.ToUpper(r.readString("security.protocol", "PLAINTEXT"))
+	usesSASL := strings.HasPrefix(protocol, "SASL_")
+	usesTLS := strings.HasSuffix(protocol, "SSL")
+	unsupportedKeys := []string{
+		"ssl.crl.location", "ssl.curves.list", "ssl.sigalgs.list", "ssl.providers", "ssl.engine.location",
+	}
+	credentialKeys := []string{
+		"sasl.username", "ssl.ca.location", "ssl.ca.pem", "ssl.certificate.location", "ssl.certificate.pem",
+	}
 	for _, key := range slices.Sorted(maps.Keys(r.props)) {
-		applies := strings.HasPrefix(key, "sasl.") && strings.HasPrefix(protocol, "SASL_") ||
-			!strings.HasPrefix(key, "sasl.") && strings.HasSuffix(protocol, "SSL")
+		protocolUsesKey := usesTLS
+		if strings.HasPrefix(key, "sasl.") {
+			protocolUsesKey = usesSASL
+		}
 		switch {
-		case key == "plugin.library.paths" || applies && slices.Contains([]string{
-			"ssl.crl.location", "ssl.curves.list", "ssl.sigalgs.list", "ssl.providers", "ssl.engine.location",
-		}, key):
+		case key == "plugin.library.paths", protocolUsesKey && slices.Contains(unsupportedKeys, key):
 			if r.readString(key, "") != "" {
 				r.addProblem(key,
 					"this librdkafka setting is not supported, and ignoring it could weaken security: remove it to connect without it")
 			}
-		case !applies && slices.Contains([]string{
-			"sasl.username", "ssl.ca.location", "ssl.ca.pem", "ssl.certificate.location", "ssl.certificate.pem",
-		}, key):
+		case !protocolUsesKey && slices.Contains(credentialKeys, key):
 			r.warnings = append(r.warnings, key+" has no effect, because security.protocol is "+protocol)
 		}
 	}
-	r.translateLibrdkafkaStores(strings.HasSuffix(protocol, "SSL"))
+	r.translateLibrdkafkaStores(usesTLS)
 }
 
 // copyToJavaKey copies the value of librdkafkaKey, if the file has that key, to javaKey, unless javaKey has a value.
 func (r *propertyReader) copyToJavaKey(librdkafkaKey, javaKey string) {
 	if value, isSet := r.props[librdkafkaKey]; isSet && r.useUnlessOverridden(librdkafkaKey, javaKey) {
-		r.props[javaKey], r.originalKeys[javaKey] = value, librdkafkaKey
+		r.props[javaKey] = value
+		r.originalKeys[javaKey] = librdkafkaKey
 	}
 }
 
@@ -72,15 +79,19 @@ func (r *propertyReader) translateLibrdkafkaStores(usesTLS bool) {
 		{"ssl.certificate", "ssl.keystore.certificate.chain", "ssl.keystore"},
 		{"ssl.key", "ssl.keystore.key", "ssl.keystore"},
 	} {
-		key, pemText, path := setting.name+".pem", r.readString(setting.name+".pem", ""), r.readString(setting.name+".location", "")
+		pemKey, pathKey := setting.name+".pem", setting.name+".location"
+		pemText := r.readString(pemKey, "")
+		path := r.readString(pathKey, "")
+		key := pemKey
 		if pemText == "" {
-			key = setting.name + ".location"
+			key = pathKey
 		}
-		if r.originalKeys[setting.inline] = key; !usesTLS || pemText == "" && (path == "" || path == "probe") ||
-			!r.useUnlessOverridden(key, setting.inline, setting.store+".location") {
-			delete(r.originalKeys, setting.inline)
+		// The path "probe" makes librdkafka look for the system's CA certificates, so there is no file to read.
+		isSet := pemText != "" || (path != "" && path != "probe")
+		if !usesTLS || !isSet || !r.useUnlessOverridden(key, setting.inline, setting.store+".location") {
 			continue
 		}
+		r.originalKeys[setting.inline] = key
 		if pemText == "" {
 			var err error
 			if pemText, err = readPEM(path); err != nil {
@@ -88,7 +99,8 @@ func (r *propertyReader) translateLibrdkafkaStores(usesTLS bool) {
 				continue
 			}
 		}
-		r.props[setting.inline], r.props[setting.store+".type"] = pemText, "PEM"
+		r.props[setting.inline] = pemText
+		r.props[setting.store+".type"] = "PEM"
 	}
 }
 

@@ -55,10 +55,11 @@ func (r *propertyReader) readSASL(usesSASL bool, c *ClientConfig) kgosasl.Mechan
 // readLoginOptions returns the options of the login module. They come from sasl.jaas.config, or else from librdkafka's
 // sasl.username and sasl.password, or else from the JAAS file.
 func (r *propertyReader) readLoginOptions(mechanism string) (map[string]string, error) {
-	inline, user, password := r.readString("sasl.jaas.config", ""), r.readString("sasl.username",
-		""), r.readString("sasl.password", "")
+	inline := r.readString("sasl.jaas.config", "")
+	user := r.readString("sasl.username", "")
+	password := r.readString("sasl.password", "")
 	switch {
-	case user+password != "" && r.useUnlessOverridden("sasl.username", "sasl.jaas.config"):
+	case (user != "" || password != "") && r.useUnlessOverridden("sasl.username", "sasl.jaas.config"):
 		if user == "" || password == "" {
 			return nil, errors.New("not set, and librdkafka's sasl.username and sasl.password need each other")
 		}
@@ -94,7 +95,8 @@ func findCredentials(modules []sasl.LoginModule, mechanism string) (map[string]s
 	supportsMechanism := mechanism == sasl.Plain ||
 		slices.ContainsFunc(modules, func(m sasl.LoginModule) bool { return m.Class == sasl.ScramLoginModule })
 	for _, m := range modules {
-		if !supportsMechanism || m.Class != sasl.PlainLoginModule && m.Class != sasl.ScramLoginModule {
+		isKnownModule := m.Class == sasl.PlainLoginModule || m.Class == sasl.ScramLoginModule
+		if !supportsMechanism || !isKnownModule {
 			return nil, fmt.Errorf("has a %s, and %s needs a %s", m.Class, mechanism, sasl.LoginModuleFor(mechanism))
 		}
 	}

@@ -97,7 +97,8 @@ func newFileReader(path string, file *serverconfig.File) *propertyReader {
 	}
 	for _, key := range slices.Sorted(maps.Keys(file.Settings)) {
 		setting := file.Settings[key]
-		if r.props[key] = setting.Value; setting.Unknown != "" && isSecurityKey(key) {
+		r.props[key] = setting.Value
+		if setting.Unknown != "" && isSecurityKey(key) {
 			r.addProblem(key, "the value is not known: "+setting.Unknown)
 		}
 	}
@@ -183,7 +184,8 @@ func (r *propertyReader) buildConfig() (*ClientConfig, error) {
 			c.Subject = Subject(tlsConfig.Certificates[0].Leaf)
 		}
 	}
-	c.Security, c.Protocol = Security{Protocol: protocol, TLS: tlsConfig}, protocol
+	c.Protocol = protocol
+	c.Security = Security{Protocol: protocol, TLS: tlsConfig}
 	if mechanism := r.readSASL(strings.HasPrefix(protocol, "SASL_"), c); mechanism != nil {
 		c.Options = append(c.Options, kgo.SASL(mechanism))
 		c.SASL = mechanism
@@ -348,8 +350,9 @@ func (r *propertyReader) checkUnusedKeys(protocol string) []string {
 		// librdkafka reads its Kerberos and OAuth settings only if their mechanism is selected. readSASL refuses those
 		// mechanisms, so ignoring their settings is safe.
 		isForOtherMechanism := strings.HasPrefix(key, "sasl.kerberos.") || strings.Contains(key, "sasl.oauthbearer.")
-		if r.strict && !isForOtherMechanism &&
-			(isSecurityKey(key) || protocol == "PLAINTEXT" && strings.HasSuffix(hint, " security.protocol?")) {
+		// If security.protocol is misspelled, the client would silently connect in plaintext.
+		isMisspelledProtocol := protocol == "PLAINTEXT" && strings.HasSuffix(hint, " security.protocol?")
+		if r.strict && !isForOtherMechanism && (isSecurityKey(key) || isMisspelledProtocol) {
 			r.addProblem(key, "this security setting is not supported: correct or remove it"+hint)
 			continue
 		}

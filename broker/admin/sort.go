@@ -20,12 +20,15 @@ func sortByID[T any](rows []T, id func(*T) string) {
 		if keys[cycleStart].row() == cycleStart {
 			continue
 		}
-		displaced, target := rows[cycleStart], cycleStart
+		displaced := rows[cycleStart]
+		target := cycleStart
 		for source := keys[target].row(); source != cycleStart; source = keys[target].row() {
-			rows[target], keys[target] = rows[source], sortKey(target)
+			rows[target] = rows[source]
+			keys[target] = sortKey(target) // marks the row as being in place
 			target = source
 		}
-		rows[target], keys[target] = displaced, sortKey(target)
+		rows[target] = displaced
+		keys[target] = sortKey(target)
 	}
 }
 
