@@ -26,7 +26,9 @@ func (p *Policy) List(ctx context.Context, f configpush.Filter) ([]configpush.Cl
 	clients := make([]configpush.Client, 0, len(rows))
 	for i := range rows {
 		p.applyOpenConnections(&rows[i], tick, openByIdentity)
-		if (!f.Ambiguous || rows[i].client.Ambiguous()) && (f.Most <= 0 || len(clients) < f.Most) {
+		matches := !f.Ambiguous || rows[i].client.Ambiguous()
+		withinLimit := f.Most <= 0 || len(clients) < f.Most
+		if matches && withinLimit {
 			clients = append(clients, rows[i].client)
 		}
 	}
@@ -54,7 +56,8 @@ func (p *Policy) queryClients(ctx context.Context, f *configpush.Filter) (found 
 		if n := len(found); n > 0 && found[n-1].client.ID == row.client.ID {
 			previous := &found[n-1]
 			previous.client.Configurations = append(previous.client.Configurations, row.client.Configurations...)
-			previous.configIDs, previous.runs = append(previous.configIDs, row.configIDs...), append(previous.runs, row.runs...)
+			previous.configIDs = append(previous.configIDs, row.configIDs...)
+			previous.runs = append(previous.runs, row.runs...)
 			continue
 		}
 		if f.Most > 0 && len(found) == f.Most && !f.Ambiguous {
@@ -110,7 +113,9 @@ func scanClientRow(rows *sql.Rows, withEntries bool) (row clientRow, err error) 
 	var configID, run int64
 	if scanErr := rows.Scan(&row.client.ID, &row.identity, &row.client.Principal, &row.client.ClientID, &address,
 		&row.client.Listener, &row.client.Protocol,
-		&row.client.Software, &row.client.SoftwareVersion, &row.client.More, &configID, &run, &config.ConnectionID, &firstPushed, &lastPushed, &config.Pushes, &config.Bytes, &encodedEntries); scanErr != nil {
+		&row.client.Software, &row.client.SoftwareVersion, &row.client.More,
+		&configID, &run, &config.ConnectionID, &firstPushed, &lastPushed, &config.Pushes, &config.Bytes,
+		&encodedEntries); scanErr != nil {
 		return clientRow{}, scanErr
 	}
 	// An address that a user has made invalid by editing the database is left zero.
@@ -121,7 +126,9 @@ func scanClientRow(rows *sql.Rows, withEntries bool) (row clientRow, err error) 
 			return clientRow{}, err
 		}
 	}
-	row.client.Configurations, row.configIDs, row.runs = []configpush.Configuration{config}, []int64{configID}, []int64{run}
+	row.client.Configurations = []configpush.Configuration{config}
+	row.configIDs = []int64{configID}
+	row.runs = []int64{run}
 	return row, nil
 }
 
@@ -168,7 +175,8 @@ func (p *Policy) applyOpenConnections(row *clientRow, snapshotTick int64, openBy
 		c := &row.client.Configurations[i]
 		c.Open = row.runs[i] == p.run && slices.Contains(openIDs, c.ConnectionID)
 		pushers := p.pushers[row.configIDs[i]]
-		inUse[i] = inUse[i] || pushers != nil && pushers.lastTick > snapshotTick
+		pushedAfterSnapshot := pushers != nil && pushers.lastTick > snapshotTick
+		inUse[i] = inUse[i] || pushedAfterSnapshot
 		anyInUse = anyInUse || inUse[i]
 	}
 	if hasUnattributed || !anyInUse {

@@ -186,7 +186,8 @@ func (p *Policy) upsertClient(
 	case !errors.Is(err, sql.ErrNoRows):
 		return 0, false, err
 	}
-	printable, push := configpush.Printable, prepared.push
+	printable := configpush.Printable
+	push := prepared.push
 	result, err := p.stmt(ctx, tx, addClient).ExecContext(ctx, prepared.identity, printable(push.Principal),
 		printable(push.ClientID), push.Address.String(), printable(push.Listener),
 		push.Protocol, printable(push.Software), printable(push.SoftwareVersion), now)
@@ -249,20 +250,25 @@ func (p *Policy) upsertConfiguration(
 			return 0, nil, err
 		}
 	}
-	if len(stored) > 0 && len(deleted) >= len(stored)-min(sameIndex+1, 1) { // only the pushed configuration remains
+	otherConfigs := len(stored)
+	if sameIndex >= 0 {
+		otherConfigs--
+	}
+	if len(stored) > 0 && len(deleted) >= otherConfigs { // only the pushed configuration remains
 		if _, err = p.stmt(ctx, tx, resetDroppedCount).ExecContext(ctx, clientRowID); err != nil {
 			return 0, nil, err
 		}
 	}
 	if sameIndex >= 0 {
 		config := &stored[sameIndex]
-		_, err = p.stmt(ctx, tx, recordRepeatedPush).ExecContext(ctx, config.shared ||
-			config.connectionID != push.ConnectionID, p.run, push.ConnectionID, push.Connected.UnixMilli(),
+		shared := config.shared || config.connectionID != push.ConnectionID
+		_, err = p.stmt(ctx, tx, recordRepeatedPush).ExecContext(ctx, shared,
+			p.run, push.ConnectionID, push.Connected.UnixMilli(),
 			now, push.Bytes, prepared.encodedEntries, config.id)
 		return config.id, deleted, err
 	}
-	result, err := p.stmt(ctx, tx, addConfiguration).ExecContext(ctx, clientRowID, prepared.digest, p.run, push.ConnectionID,
-		push.Connected.UnixMilli(), now, now, push.Bytes, prepared.encodedEntries)
+	result, err := p.stmt(ctx, tx, addConfiguration).ExecContext(ctx, clientRowID, prepared.digest, p.run,
+		push.ConnectionID, push.Connected.UnixMilli(), now, now, push.Bytes, prepared.encodedEntries)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -319,7 +325,8 @@ func (p *Policy) openConnectionsForPush(
 		openIDs = append(openIDs, c.ConnectionID)
 		hasPushed := c.ConnectionID == push.ConnectionID || slices.ContainsFunc(stored,
 			func(config storedConfiguration) bool { return p.wasPushedBy(config.id, c.ConnectionID) })
-		if !hasPushed && (!isNewClient || !c.Connected.After(push.Connected)) {
+		belongsToNewClient := isNewClient && c.Connected.After(push.Connected)
+		if !hasPushed && !belongsToNewClient {
 			hasUnattributed = true
 		}
 	}
@@ -362,7 +369,8 @@ func (p *Policy) addPusher(configID int64, push *configpush.Push) (undo func()) 
 	}
 	_, wasPresent := set.connectionIDs[push.ConnectionID]
 	previousTick := set.lastTick
-	set.connectionIDs[push.ConnectionID], set.lastTick = struct{}{}, p.tick
+	set.connectionIDs[push.ConnectionID] = struct{}{}
+	set.lastTick = p.tick
 	return func() {
 		set.lastTick = previousTick
 		if !wasPresent {
@@ -399,7 +407,8 @@ func (p *Policy) evict(ctx context.Context, tx *sql.Tx, count int64) (evicted in
 
 // hashIdentity returns the hash that identifies a client in the database. It uses the unescaped strings.
 func hashIdentity(identity configpush.Identity) []byte {
-	return hashStrings(identity.Principal, identity.ClientID, identity.Address.String(), identity.Listener, identity.Software, identity.SoftwareVersion)
+	return hashStrings(identity.Principal, identity.ClientID, identity.Address.String(), identity.Listener,
+		identity.Software, identity.SoftwareVersion)
 }
 
 // hashEntries returns a hash of a configuration that does not depend on the order of its entries. The broker has
