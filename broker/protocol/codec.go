@@ -124,8 +124,11 @@ func (c *codec) sharedString(v *string) {
 	// Choose the cache entry from the length and the first, middle and last byte. Such a weak hash is enough, because a
 	// collision only costs one allocation.
 	const multiplier = 31
-	cached := &c.stringCache[(((uint(n)*multiplier+uint(text[0]))*multiplier+uint(text[n/2]))*multiplier+
-		uint(text[n-1]))%stringCacheSize]
+	hash := uint(n)
+	hash = hash*multiplier + uint(text[0])
+	hash = hash*multiplier + uint(text[n/2])
+	hash = hash*multiplier + uint(text[n-1])
+	cached := &c.stringCache[hash%stringCacheSize]
 	if *cached != string(text) {
 		*cached = string(text)
 	}
@@ -141,7 +144,8 @@ func (c *codec) clientAddress(v *string, connectionID string) {
 	}
 	text := c.src.Span(int(c.src.Uvarint()) - 1)
 	remote := connectionID[strings.IndexByte(connectionID, '-')+1:]
-	if *v = remote[:min(len(text), len(remote))]; *v != string(text) {
+	*v = remote[:min(len(text), len(remote))]
+	if *v != string(text) {
 		*v = string(text)
 	}
 }
