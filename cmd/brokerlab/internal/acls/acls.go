@@ -12,8 +12,8 @@ func subcommands() []func(cli.Env) *cobra.Command {
 	return []func(cli.Env) *cobra.Command{newACLsDiff, newACLsExpand, newACLsExplain, newACLsExport, newACLsFold, newACLsImport, newACLsLint, newACLsMatrix, newACLsSuggest}
 }
 
-// New returns the command brokerlab acls. By itself it works like kafka-acls.sh, and its subcommands are the ACL tools
-// that Kafka lacks.
+// New returns the command "brokerlab acls". Without a subcommand it works like kafka-acls.sh. Its subcommands are the
+// ACL tools that Kafka lacks.
 func New(env cli.Env) *cobra.Command {
 	c := kafkatools.NewACLsScript(env)
 	c.Use, c.Short = "acls", "Explain, lint, compare and convert ACLs, or change them as kafka-acls.sh does"

@@ -91,6 +91,6 @@ func (r *impactReport) noteInvalidCIDR(entries []aclsource.Entry) {
 		invalid = append(invalid, e.Text())
 	}
 	if len(invalid) > 0 {
-		r.notes = append(r.notes, "ACLs with an invalid CIDR host match nobody, and Kafka 4.4 refuses to create them: "+r.some(invalid, strings.Clone)+".")
+		r.notes = append(r.notes, "ACLs with an invalid CIDR host match nobody, and Kafka 4.4 refuses to create them: "+r.joinFirst(invalid, strings.Clone)+".")
 	}
 }

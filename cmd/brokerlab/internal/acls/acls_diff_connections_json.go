@@ -37,7 +37,7 @@ type jsonImpactGroup struct {
 }
 
 type jsonImpactClient struct {
-	Address         string `json:"address"` // in Kafka's notation
+	Address         string `json:"address"` // formatted as Kafka prints addresses
 	SoftwareName    string `json:"softwareName,omitempty"`
 	SoftwareVersion string `json:"softwareVersion,omitempty"`
 	Connections     int    `json:"connections"`
@@ -54,13 +54,15 @@ type jsonLoss struct {
 	After        string   `json:"after,omitempty"`
 }
 
-// jsonAtRisk describes a client address without a known principal, from which some principals lose a permission.
+// jsonAtRisk describes a client address whose principal is unknown. Its clients are at risk, because some principals
+// would lose a permission when they connect from this address.
 type jsonAtRisk struct {
-	Address     string   `json:"address"`
-	Connections int      `json:"connections"`
-	Outside     bool     `json:"outside"`    // the address is outside the new CIDR ranges and hosts
-	Losers      int      `json:"losers"`     // the number of principals that lose a permission from this address
-	Principals  []string `json:"principals"` // the first few of those principals, or all of them with --all
+	Address     string `json:"address"`
+	Connections int    `json:"connections"`
+	// the new ALLOW ACLs of those principals name hosts or CIDR ranges, and none of them covers this address
+	Outside    bool     `json:"outside"`
+	Losers     int      `json:"losers"`     // the number of principals that lose a permission from this address
+	Principals []string `json:"principals"` // the first few of those principals, or all of them with --all
 }
 
 func (r *impactReport) printJSON(out io.Writer) error {
@@ -75,7 +77,7 @@ func (r *impactReport) printJSON(out io.Writer) error {
 		doc.Groups = append(doc.Groups, impactGroupOf(g))
 	}
 	for _, a := range r.AtRisk {
-		listed, _ := head(a.Losers, listedItems, r.all)
+		listed, _ := firstItems(a.Losers, listedItems, r.all)
 		doc.AtRisk = append(doc.AtRisk, jsonAtRisk{acl.HostText(a.Address), a.Connections, a.Outside, len(a.Losers), listed})
 	}
 	return cli.PrintJSON(out, doc)

@@ -22,30 +22,31 @@ const (
 	listedAddresses = 20
 )
 
-// head returns the items to list, and the number of the others.
-func head[T any](items []T, most int, all bool) ([]T, int) {
-	if all || len(items) <= most {
+// firstItems returns up to limit items, or all of them if showAll is set, and the number of items that it left out.
+func firstItems[T any](items []T, limit int, showAll bool) ([]T, int) {
+	if showAll || len(items) <= limit {
 		return items, 0
 	}
-	return items[:most], len(items) - most
+	return items[:limit], len(items) - limit
 }
 
-// some joins the first texts, and counts the others.
-func (r *impactReport) some(texts []string, shown func(string) string) string {
-	listed, more := head(texts, listedItems, r.all)
+// joinFirst formats the first few texts, or all of them with --all, and joins them with commas. It appends the number of
+// texts that it left out.
+func (r *impactReport) joinFirst(texts []string, format func(string) string) string {
+	listed, omitted := firstItems(texts, listedItems, r.all)
 	names := make([]string, len(listed))
 	for i, text := range listed {
-		names[i] = shown(text)
+		names[i] = format(text)
 	}
-	if more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)
+	if omitted > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), omitted)
 	}
 	return strings.Join(names, ", ")
 }
 
 func (r *impactReport) print(out io.Writer) error {
 	w := newWrapped(out)
-	groups, more := head(r.Groups, listedGroups, r.all)
+	groups, more := firstItems(r.Groups, listedGroups, r.all)
 	for _, g := range groups {
 		r.printGroup(w, g)
 	}
@@ -57,7 +58,7 @@ func (r *impactReport) print(out io.Writer) error {
 				seen[g.Principal], principals = true, append(principals, g.Principal)
 			}
 		}
-		w.line("", fmt.Sprintf("Not shown (--all lists them): %s of %s.", textfmt.Plural(connections, "connection"), r.some(principals, textfmt.Printable)))
+		w.line("", fmt.Sprintf("Not shown (--all lists them): %s of %s.", textfmt.Plural(connections, "connection"), r.joinFirst(principals, textfmt.Printable)))
 		fmt.Fprintln(w)
 	}
 	r.printAtRisk(w)
@@ -65,37 +66,38 @@ func (r *impactReport) print(out io.Writer) error {
 	return w.Flush()
 }
 
-// printGroup prints the permissions that a group of clients with one principal loses, and a table of those clients.
+// printGroup prints the permissions that a group of clients with the same principal would lose, and a table of those
+// clients. Both lists are shortened unless --all is given.
 func (r *impactReport) printGroup(w wrapped, g *aclimpact.Group) {
 	const labelWidth = 9
-	field := func(label, text string) { w.line("  "+textfmt.Pad(label, labelWidth), text) }
+	printField := func(label, text string) { w.line("  "+textfmt.Pad(label, labelWidth), text) }
 	w.line("", fmt.Sprintf("%s: %s", textfmt.Printable(g.Principal), textfmt.Plural(g.Connections, "connection")))
-	kinds, more := head(audit.GroupChanges(g.Losses), listedItems, r.all)
-	for _, kind := range kinds {
-		c := &kind.Listed[0]
+	lossGroups, omitted := firstItems(audit.GroupChanges(g.Losses), listedItems, r.all)
+	for _, lossGroup := range lossGroups {
+		c := &lossGroup.Listed[0]
 		if c.Resource.Name == audit.AtLeastOne {
-			field("loses", "WRITE on its last topic, which an idempotent producer needs")
+			printField("loses", "WRITE on its last topic, which an idempotent producer needs")
 			continue
 		}
-		names := make([]string, len(kind.Listed))
-		for i := range kind.Listed {
-			names[i] = changedName(&kind.Listed[i])
+		names := make([]string, len(lossGroup.Listed))
+		for i := range lossGroup.Listed {
+			names[i] = changedName(&lossGroup.Listed[i])
 		}
-		field("loses", fmt.Sprintf("%s on %s %s", operationsText(c.Denied), c.Resource.Type, r.some(names, strings.Clone)))
-		field("", "by "+reasonsText(kind.Listed, func(c *audit.ListedChange) acl.Reason { return c.After }))
+		printField("loses", fmt.Sprintf("%s on %s %s", operationsText(c.Denied), c.Resource.Type, r.joinFirst(names, strings.Clone)))
+		printField("", "by "+reasonsText(lossGroup.Listed, func(c *audit.ListedChange) acl.Reason { return c.After }))
 	}
-	if more > 0 {
-		field("loses", textfmt.Plural(more, "more set")+" of operations (--all lists them)")
+	if omitted > 0 {
+		printField("loses", textfmt.Plural(omitted, "more set")+" of operations (--all lists them)")
 	}
-	clients, more := head(g.Clients, listedItems, r.all)
+	clients, omitted := firstItems(g.Clients, listedItems, r.all)
 	rows := [][]string{{"  ADDRESS", "CONNECTIONS", "SOFTWARE"}}
 	for _, c := range clients {
 		software := strings.TrimSuffix(c.Software+"/"+c.Version, "/")
 		rows = append(rows, []string{"  " + textfmt.Printable(acl.HostText(c.Address)), strconv.Itoa(c.Connections), textfmt.Printable(software)})
 	}
-	_ = textfmt.PrintTable(w, rows, 2) // Flush returns the error
-	if more > 0 {
-		w.line("  ", fmt.Sprintf("and %d more in %s (--all lists them)", more, r.some(networks(g.Clients[len(clients):]), strings.Clone)))
+	_ = textfmt.PrintTable(w, rows, 2) // the caller's w.Flush returns any write error
+	if omitted > 0 {
+		w.line("  ", fmt.Sprintf("and %d more in %s (--all lists them)", omitted, r.joinFirst(networks(g.Clients[len(clients):]), strings.Clone)))
 	}
 	fmt.Fprintln(w)
 }
@@ -125,13 +127,15 @@ func (r *impactReport) printAtRisk(w wrapped) {
 	r.printAddresses(w, "Unknown principal, and some principals lose a permission from there", r.AtRisk[outside:])
 }
 
-// printAddresses prints a table of client addresses, each with the principals that would lose a permission from it.
+// printAddresses prints a titled table of client addresses, which is shortened unless --all is given. Each row names
+// the first principal that would lose a permission from the address, and counts the others. It prints nothing if there
+// are no addresses.
 func (r *impactReport) printAddresses(w wrapped, title string, addresses []aclimpact.Address) {
 	if len(addresses) == 0 {
 		return
 	}
 	w.line("", title+":")
-	listed, more := head(addresses, listedAddresses, r.all)
+	listed, omitted := firstItems(addresses, listedAddresses, r.all)
 	rows := [][]string{{"  ADDRESS", "CONNECTIONS", "LOSES IF IT IS"}}
 	for _, a := range listed {
 		losers := principalText(a.Losers[0])
@@ -140,9 +144,9 @@ func (r *impactReport) printAddresses(w wrapped, title string, addresses []aclim
 		}
 		rows = append(rows, []string{"  " + textfmt.Printable(acl.HostText(a.Address)), strconv.Itoa(a.Connections), losers})
 	}
-	_ = textfmt.PrintTable(w, rows, 2) // Flush returns the error
-	if more > 0 {
-		w.line("  ", fmt.Sprintf("and %d more (--all lists them)", more))
+	_ = textfmt.PrintTable(w, rows, 2) // the caller's w.Flush returns any write error
+	if omitted > 0 {
+		w.line("  ", fmt.Sprintf("and %d more (--all lists them)", omitted))
 	}
 	fmt.Fprintln(w)
 }
@@ -192,7 +196,7 @@ func (r *impactReport) printSummary(w wrapped) {
 	w.line("", text+". Clients that are not in it are not covered.")
 	w.line("", r.coverageNote())
 	if len(r.Absent) > 0 && r.Checked > 0 {
-		w.line("", "Principals that lose permissions and have no checked connection: "+r.some(r.Absent, textfmt.Printable)+".")
+		w.line("", "Principals that lose permissions and have no checked connection: "+r.joinFirst(r.Absent, textfmt.Printable)+".")
 	}
 	for _, note := range r.notes {
 		w.line("", note)

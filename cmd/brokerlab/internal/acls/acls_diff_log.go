@@ -145,7 +145,7 @@ func (r *logReport) printRequests(w wrapped) {
 			shown = append(shown, q)
 		}
 	}
-	shown, more := head(shown, listedAddresses, r.all)
+	shown, more := firstItems(shown, listedAddresses, r.all)
 	for _, q := range shown {
 		text := fmt.Sprintf("%s from %s: %s on %s %s", textfmt.Printable(q.Principal), textfmt.Printable(q.Host),
 			q.Operation, q.ResourceType, listedName(audit.Resource{Name: q.ResourceName}))
@@ -171,7 +171,7 @@ func (r *logReport) printLosses(w wrapped) {
 	for _, g := range audit.GroupChanges(r.losses) {
 		c := g.Listed[0]
 		var more int
-		g.Listed, more = head(g.Listed, listedItems, r.all)
+		g.Listed, more = firstItems(g.Listed, listedItems, r.all)
 		text := operationsText(c.Denied) + " on " + changedResources(g)
 		if more > 0 {
 			text += fmt.Sprintf(" and %d more", more)
@@ -182,7 +182,7 @@ func (r *logReport) printLosses(w wrapped) {
 		lost[c.Principal] = append(lost[c.Principal], text)
 	}
 	for _, who := range slices.Sorted(maps.Keys(lost)) {
-		kinds, more := head(lost[who], listedItems, r.all)
+		kinds, more := firstItems(lost[who], listedItems, r.all)
 		if more > 0 {
 			kinds = append(kinds, fmt.Sprintf("and %d more (--all lists them)", more))
 		}

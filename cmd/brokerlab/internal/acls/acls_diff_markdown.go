@@ -48,7 +48,7 @@ func (r *diffReport) printMarkdown(out io.Writer) error {
 	} else if note != "" {
 		text += textfmt.MarkdownText(note) + " see the output without `--format`.\n\n"
 	}
-	inputs, _ := head(r.inputs, listedItems, false)
+	inputs, _ := firstItems(r.inputs, listedItems, false)
 	notes := append(r.notes(), inputs...)
 	for i, note := range notes {
 		notes[i] = textfmt.MarkdownText(textfmt.Truncate(note, 600)) + "\n\n"

@@ -129,7 +129,7 @@ func (r *diffReport) doubtNotes() (all []string) {
 			all = append(all, "Unchanged, and not read: "+textfmt.Printable(text)+".")
 		}
 	}
-	all, more := head(all, listedItems, r.all)
+	all, more := firstItems(all, listedItems, r.all)
 	if more > 0 {
 		all = append(all, fmt.Sprintf("And %d more (--all lists them).", more))
 	}
@@ -141,7 +141,7 @@ func (r *diffReport) removals() (note, commands string) {
 	if len(r.kept) == 0 {
 		return "", ""
 	}
-	listed, more := head(r.kept, listedItems, r.all)
+	listed, more := firstItems(r.kept, listedItems, r.all)
 	var lines []string
 	for _, b := range listed {
 		lines = append(lines, textfmt.ShownLines(aclsource.CommandText("--remove --force", b))+"\n")
@@ -206,7 +206,7 @@ func (r *diffReport) print(out io.Writer) error {
 	for _, s := range r.settings {
 		w.line("setting  ", textfmt.Printable(s.String()))
 	}
-	logins, more := head(r.logins, listedAddresses, r.all)
+	logins, more := firstItems(r.logins, listedAddresses, r.all)
 	for _, l := range logins {
 		w.line("", textfmt.Printable(l.String()))
 		for _, g := range audit.GroupChanges(l.Changes) {
@@ -325,25 +325,28 @@ type jsonDecision struct {
 	Principal    string `json:"principal"`
 	ResourceType string `json:"resourceType"`
 	ResourceName string `json:"resourceName"`
-	// the pattern of the other resource names that ResourceName represents
+	// StandsFor is set if ResourceName is an example for a set of names. It is the pattern of those names.
 	StandsFor string   `json:"standsFor,omitempty"`
 	From      []string `json:"from"`
-	// an example address from the ranges in From, in Kafka's notation
+	// Witness is an example address from the ranges in From, formatted as Kafka prints addresses.
 	Witness string   `json:"witness"`
 	Allowed []string `json:"allowed"` // the operations that are newly allowed
 	Denied  []string `json:"denied"`  // the operations that are newly denied
-	// the deciding ACL, as Kafka's authorizer logs it; empty for the topic "(at least one)"
+	// Before and After are the deciding rules before and after the change, as Kafka's authorizer logs them. They are
+	// empty for the placeholder topic "(at least one)".
 	Before string `json:"before,omitempty"`
 	After  string `json:"after,omitempty"`
-	// the number of its group in the text output, starting at 1
-	Group        int          `json:"group"`
-	KafkaVersion *JSONVersion `json:"kafkaVersion,omitempty"` // set if CIDR hosts matter
-	// the Kafka version is assumed, and versions before 4.4 do not have this change
+	// Group is the number, starting at 1, of the group that lists this change in the text output.
+	Group int `json:"group"`
+	// KafkaVersion is set if an ACL has a CIDR host, and the version is either known or affects the result. It is not
+	// set with --upgrade.
+	KafkaVersion *JSONVersion `json:"kafkaVersion,omitempty"`
+	// NotBefore44 is true if the Kafka version was assumed and the decision would not change on versions before 4.4.
 	NotBefore44 bool `json:"notBefore44,omitempty"`
 
-	// set if the change is caused by a client getting a different principal
+	// Login is set if the decision changes because a client gets a different principal.
 	Login *aclimpact.Login `json:"login,omitempty"`
-	// set if the row is a setting that changes who can connect; the other fields are then empty
+	// Setting is set if the row describes a changed broker setting that affects who can connect, instead of a decision.
 	Setting *aclimpact.Setting `json:"setting,omitempty"`
 }
 
@@ -389,7 +392,7 @@ func (r *diffReport) printJSON(env cli.Env) error {
 		notes.line("", "Use --kafka-version 4.3 for that result.")
 	}
 	r.printRemovals(notes)
-	_ = notes.Flush() // there is nobody to tell
+	_ = notes.Flush() // a failed write to standard error cannot be reported
 	all := slices.Concat(rows, more)
 	return printJSONRows(env.Stdout, len(all), func(i int) jsonDecision { return all[i] })
 }

@@ -100,7 +100,7 @@ func (o *explainOptions) run(ctx context.Context, env cli.Env) error {
 	if o.logs != nil {
 		return o.explainLog(ctx, env, setup, nil)
 	}
-	answers, err := o.answer(aclexplain.New(setup))
+	answers, err := o.decideRequests(aclexplain.New(setup))
 	if info, _ := os.Stat(o.batch); err != nil && info != nil && info.Mode().IsRegular() { // it may be a log; a pipe cannot be read again
 		o.logs = cli.Logs{o.batch}
 		return o.explainLog(ctx, env, setup, err)
@@ -143,28 +143,29 @@ func failureOf(answers []aclexplain.Answer) error {
 	return nil
 }
 
-// answer decides the request of the flags, or those of the batch.
-func (o *explainOptions) answer(e *aclexplain.Explainer) ([]aclexplain.Answer, error) {
+// decideRequests returns the decision for each request in the file of --batch. Without --batch, it returns the
+// explained decision for the single request that the flags describe.
+func (o *explainOptions) decideRequests(explainer *aclexplain.Explainer) ([]aclexplain.Answer, error) {
 	if o.batch == "" {
-		r, err := o.request()
+		request, err := o.request()
 		if err != nil {
 			return nil, err
 		}
-		q, err := e.Parse(r)
+		query, err := explainer.Parse(request)
 		if err != nil {
 			return nil, err
 		}
-		return []aclexplain.Answer{e.Explain(q)}, nil
+		return []aclexplain.Answer{explainer.Explain(query)}, nil
 	}
 	file, err := os.Open(o.batch)
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close() //nolint:errcheck // it is only read
-	queries, err := e.ReadBatch(file, o.batch, o.listener)
+	defer file.Close() //nolint:errcheck // the file is only read
+	queries, err := explainer.ReadBatch(file, o.batch, o.listener)
 	answers := make([]aclexplain.Answer, len(queries))
-	for i, q := range queries {
-		answers[i] = e.Decide(q)
+	for i, query := range queries {
+		answers[i] = explainer.Decide(query)
 	}
 	return answers, err
 }

@@ -141,16 +141,17 @@ func printExplanation(out io.Writer, v kafkaversion.Version, a *aclexplain.Answe
 	return w.Flush()
 }
 
-// candidateText describes the role of an ACL in a decision: whether it applies, or why it does not.
-func candidateText(c acl.Candidate, r acl.Reason) string {
-	text := c.Mismatch.String()
+// candidateText describes the role of an ACL in a decision: whether it applies, or why it does not. If the ACL's host
+// is a CIDR range that is not in canonical form, the text also gives the canonical form.
+func candidateText(candidate acl.Candidate, reason acl.Reason) string {
+	text := candidate.Mismatch.String()
 	switch {
-	case c.Mismatch == acl.Applies && r.Deciding != nil && *r.Deciding == c.Binding:
+	case candidate.Mismatch == acl.Applies && reason.Deciding != nil && *reason.Deciding == candidate.Binding:
 		text = "applies, and decides"
-	case c.Mismatch == acl.Applies && c.Binding.Permission == acl.Allow && !r.Allowed:
+	case candidate.Mismatch == acl.Applies && candidate.Binding.Permission == acl.Allow && !reason.Allowed:
 		text = "applies, but a DENY overrides it"
 	}
-	if p, err := acl.ParseCIDR(c.Binding.Host); err == nil && acl.IsCIDR(c.Binding.Host) && p.String() != c.Binding.Host {
+	if p, err := acl.ParseCIDR(candidate.Binding.Host); err == nil && acl.IsCIDR(candidate.Binding.Host) && p.String() != candidate.Binding.Host {
 		text += " (the range is " + p.String() + ")"
 	}
 	return text
@@ -158,10 +159,11 @@ func candidateText(c acl.Candidate, r acl.Reason) string {
 
 // JSONExplanation is one explained decision in the output of acls explain --format json.
 type JSONExplanation struct {
-	Principal    string             `json:"principal"`          // the principal that the client gets
-	Subject      string             `json:"subject,omitempty"`  // the certificate's subject, as Kafka prints it
-	Listener     string             `json:"listener,omitempty"` // several listeners are separated by commas
-	Address      string             `json:"address"`            // in Kafka's notation
+	Principal string `json:"principal"`         // the principal that the client gets
+	Subject   string `json:"subject,omitempty"` // the certificate's subject, as Kafka prints it
+	// the listener's name, or several names separated by commas
+	Listener     string             `json:"listener,omitempty"`
+	Address      string             `json:"address"` // formatted as Kafka prints addresses
 	Operation    string             `json:"operation"`
 	ResourceType string             `json:"resourceType"`
 	ResourceName string             `json:"resourceName"`
@@ -169,12 +171,14 @@ type JSONExplanation struct {
 	Rule         string             `json:"rule"` // the deciding rule, as Kafka's authorizer logs it
 	Deciding     *kafkatools.ACLRow `json:"deciding"`
 	Version      JSONVersion        `json:"kafkaVersion"`
-	// the decision before Kafka 4.4; set if a CIDR ACL decides
+	// Before44 is the decision that versions before Kafka 4.4 would make. It is set if Version is 4.4 or later and an
+	// ACL with a CIDR host decides.
 	Before44 *JSONDecision `json:"before44,omitempty"`
-	// the decision from Kafka 4.4 on; set for an older version if a CIDR ACL would decide
+	// From44 is the decision that Kafka 4.4 and later would make. It is set if Version is older and an ACL with a CIDR
+	// host would decide after an upgrade.
 	From44     *JSONDecision      `json:"from44,omitempty"`
 	Notes      []string           `json:"notes,omitempty"`
-	Candidates []jsonCandidate    `json:"candidates,omitempty"` // omitted for a CSV file of --batch
+	Candidates []jsonCandidate    `json:"candidates,omitempty"` // the ACLs that were considered; omitted with --batch
 	More       int                `json:"more,omitempty"`
 	Logged     *aclexplain.Logged `json:"logged,omitempty"`
 }
@@ -191,7 +195,7 @@ func versionOf(v kafkaversion.Version) JSONVersion {
 	return JSONVersion{Name: v.Name, CIDR: v.CIDR, Known: v.Known, Source: v.Source}
 }
 
-// JSONDecision is the decision of another Kafka version.
+// JSONDecision is the decision that a Kafka version other than the selected one would make.
 type JSONDecision struct {
 	Allowed bool   `json:"allowed"`
 	Rule    string `json:"rule"` // the deciding rule, as Kafka's authorizer logs it

@@ -61,7 +61,7 @@ type jsonImport struct {
 	Others   int                 `json:"others"` // the number of ACLs that are in the cluster but in none of the files
 	Refused  []jsonRefused       `json:"refused"`
 	Previews bool                `json:"preview"`
-	// about hosts that match no client; also printed on standard error
+	// Warnings describe ACL hosts that cannot match any client. They are also printed on standard error.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -149,7 +149,8 @@ func lockoutWarnings(present, rules []acl.Binding) []string {
 	return nil
 }
 
-// createBatchSize is the number of ACLs per CreateAcls request. Kafka accepts at most 10,000.
+// createBatchSize is the maximum number of ACLs that import sends in one CreateAcls request. Kafka accepts at most
+// 10,000.
 const createBatchSize = 5_000
 
 // create creates the ACLs in batches. It stops at a request that gets no response.

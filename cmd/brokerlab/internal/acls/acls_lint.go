@@ -74,14 +74,16 @@ tell. With --base REF, only the findings and the unread ACLs count that are new 
 
 // jsonFinding is one finding in the output of acls lint --format json.
 type jsonFinding struct {
-	Code    string            `json:"code"`
-	File    string            `json:"file,omitempty"`
-	Line    int               `json:"line,omitempty"` // the line number in File
-	Rule    kafkatools.ACLRow `json:"rule"`           // empty if the finding is about a setting
+	Code string `json:"code"`
+	File string `json:"file,omitempty"`
+	Line int    `json:"line,omitempty"` // the line number in File
+	// the ACL that the finding is about; empty if it is about a setting
+	Rule    kafkatools.ACLRow `json:"rule"`
 	Setting string            `json:"setting,omitempty"`
 	Text    string            `json:"text"`
 	Instead string            `json:"instead,omitempty"`
-	Remark  bool              `json:"remark,omitempty"` // a remark does not affect the exit status
+	// the finding is only a remark, which does not affect the exit status
+	Remark bool `json:"remark,omitempty"`
 }
 
 func (o *aclsLintOptions) run(ctx context.Context, env cli.Env) error {

@@ -75,34 +75,35 @@ Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit, or the page
 	return c
 }
 
-// selection returns the principal and the resource to which the flags restrict the matrix.
-func (o *aclsMatrixOptions) selection(env cli.Env, s *aclsource.Setup) (audit.Want, error) {
-	var want audit.Want
+// selection returns the principal and the resource to which the flags restrict the matrix. It prints any notes about
+// how the principal was derived as warnings.
+func (o *aclsMatrixOptions) selection(env cli.Env, setup *aclsource.Setup) (audit.Want, error) {
+	var selected audit.Want
 	resourceFlags := 0
-	for t, name := range map[acl.ResourceType]string{acl.Topic: o.topic, acl.Group: o.group, acl.TransactionalID: o.transactionalID} {
+	for resourceType, name := range map[acl.ResourceType]string{acl.Topic: o.topic, acl.Group: o.group, acl.TransactionalID: o.transactionalID} {
 		if name != "" {
-			want.Type, want.Name = t, name
+			selected.Type, selected.Name = resourceType, name
 			resourceFlags++
 		}
 	}
 	if o.cluster {
-		want.Type, want.Name = acl.Cluster, acl.ClusterName
+		selected.Type, selected.Name = acl.Cluster, acl.ClusterName
 		resourceFlags++
 	}
 	switch {
 	case resourceFlags > 1:
-		return want, cli.Usage("give at most one of --topic, --group, --transactional-id and --cluster")
+		return selected, cli.Usage("give at most one of --topic, --group, --transactional-id and --cluster")
 	case o.principal == "" && o.listener != "":
-		return want, cli.Usage("--listener needs --principal")
+		return selected, cli.Usage("--listener needs --principal")
 	case o.principal == "":
-		return want, nil
+		return selected, nil
 	}
-	id, err := aclexplain.Identify(s.Config, o.principal, o.listener)
+	identity, err := aclexplain.Identify(setup.Config, o.principal, o.listener)
 	if err != nil {
-		return want, err
+		return selected, err
 	}
-	want.Principal = id.Principal
-	return want, warn(env, id.Notes...)
+	selected.Principal = identity.Principal
+	return selected, warn(env, identity.Notes...)
 }
 
 func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {

@@ -53,8 +53,9 @@ func randomSetup(r *rand.Rand) *aclsource.Setup {
 	return s
 }
 
-// lookUpScript types each request into the filters, and reads the cells of the most specific row that is shown for its
-// name.
+// lookUpScript is JavaScript that looks up requests in the matrix page. %s is a JSON array of requests. The script
+// types each request into the page's filters, and returns the cells of the visible rows that match the resource name
+// most specifically.
 const lookUpScript = `(%s).map(([name, ...values]) => {
 	document.querySelectorAll(".filters [name]").forEach((field, i) => field.value = values[i] ?? "");
 	document.querySelector("input").dispatchEvent(new Event("input", {bubbles: true}));

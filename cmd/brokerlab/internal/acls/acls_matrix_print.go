@@ -18,10 +18,10 @@ type matrixReport struct {
 	*audit.Summary
 
 	Want    audit.Want
-	Version string // how the Kafka version treats CIDR hosts; empty if that does not matter
+	Version string // a note on how the Kafka version treats CIDR hosts; empty if that does not matter
 	Assumed bool   // allow.everyone.if.no.acl.found is not known, and is assumed to be false
 
-	Exceptions []string // from [overrideNotes]
+	Exceptions []string // notes on principals that can do more than the matrix shows; see [overrideNotes]
 }
 
 // overrideNotes names the principals that can do more to topics than their entries show.
@@ -122,13 +122,16 @@ type jsonCell struct {
 	Principal    string `json:"principal"`
 	ResourceType string `json:"resourceType"`
 	ResourceName string `json:"resourceName"`
-	// the pattern of the other resource names that ResourceName represents
-	StandsFor    string       `json:"standsFor,omitempty"`
-	From         []string     `json:"from"`
-	Witness      string       `json:"witness"` // an example address from the ranges in From, in Kafka's notation
-	Allowed      []string     `json:"allowed"`
-	KafkaVersion *JSONVersion `json:"kafkaVersion,omitempty"` // set if CIDR hosts may decide the row
-	// set if the Kafka version is assumed and versions before 4.4 decide differently
+	// StandsFor is set if ResourceName is an example for a set of names. It is the pattern of those names.
+	StandsFor string   `json:"standsFor,omitempty"`
+	From      []string `json:"from"`
+	// Witness is an example address from the ranges in From, formatted as Kafka prints addresses.
+	Witness string   `json:"witness"`
+	Allowed []string `json:"allowed"`
+	// KafkaVersion is set if the version is known and any ACL has a CIDR host, or if Before44 is set.
+	KafkaVersion *JSONVersion `json:"kafkaVersion,omitempty"`
+	// Before44 holds the operations that versions before Kafka 4.4 would allow. It is set if the version was assumed
+	// and those versions decide differently.
 	Before44 []jsonGrant `json:"before44,omitempty"`
 }
 

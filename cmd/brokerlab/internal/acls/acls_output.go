@@ -17,16 +17,17 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// withProgress runs f in a goroutine and shows the progress that it reports as "done of total unit". It returns when f
-// returns or ctx ends. In the second case f keeps running, possibly until the process exits.
-func withProgress(ctx context.Context, env cli.Env, unit string, f func(report func(done, total int)) error) error {
-	p := cli.NewProgress(env.Stderr)
-	defer p.Stop()
+// withProgress runs work in a goroutine, and shows the progress that it reports on standard error, such as "3 of 10
+// resources" for the unit "resources". It returns when work returns or ctx ends. In the second case work keeps running,
+// possibly until the process exits.
+func withProgress(ctx context.Context, env cli.Env, unit string, work func(report func(done, total int)) error) error {
+	progress := cli.NewProgress(env.Stderr)
+	defer progress.Stop()
 	done := make(chan error, 1)
 	go func() {
-		done <- f(func(done, total int) {
+		done <- work(func(done, total int) {
 			if ctx.Err() == nil {
-				p.Set(fmt.Sprintf("%d of %d %s", done, total, unit))
+				progress.Set(fmt.Sprintf("%d of %d %s", done, total, unit))
 			}
 		})
 	}()
@@ -48,7 +49,7 @@ func newWrapped(w io.Writer) wrapped { return wrapped{bufio.NewWriter(w)} }
 // line prints lead followed by text, which is wrapped with a hanging indent. It prints nothing if text is empty.
 func (w wrapped) line(lead, text string) {
 	if text != "" {
-		_ = textfmt.PrintHanging(w, lead, text) // Flush returns the error
+		_ = textfmt.PrintHanging(w, lead, text) // the caller's w.Flush returns any write error
 	}
 }
 
@@ -136,7 +137,7 @@ func summarizeRanges(ranges []audit.Range) string {
 	return text
 }
 
-// principalText formats a principal for display, including the placeholder for all other principals.
+// principalText formats a principal for display. The placeholder [audit.SomebodyElse] becomes "anybody else".
 func principalText(name string) string {
 	if name == audit.SomebodyElse {
 		return "anybody else"

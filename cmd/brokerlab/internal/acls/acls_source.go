@@ -18,13 +18,14 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// aclSource holds the flags of commands that read ACLs from a cluster or from files, and the other settings that decide access.
+// aclSource holds the flags of commands that read ACLs from a cluster or from files. They include the broker settings
+// that also affect authorization, such as the super users.
 type aclSource struct {
 	cli.BootstrapOptions
 
 	files         []string
 	exclude       []string
-	base          string // a git revision
+	base          string // the git revision to compare the files with (--base)
 	from          string
 	properties    string
 	service       string
@@ -33,13 +34,13 @@ type aclSource struct {
 	allowEveryone bool
 	kafkaVersion  string
 
-	copyOnly       bool // the command does not evaluate the ACLs
-	ignoreSettings bool // the command does not look for broker settings in the files either
-	review         bool // the command reports the files of a directory that cannot be read
-	optional       bool // the command also works without ACLs
+	copyOnly       bool // do not query the cluster's Kafka version, because the command does not depend on it
+	ignoreSettings bool // do not look for broker settings in the ACL files
+	review         bool // unreadable files in a directory cause no error, because the command reports them itself
+	optional       bool // allow a command line with neither ACL files nor a cluster
 }
 
-// addACLSource adds the flags of [aclSource] to c.
+// addACLSource adds to c the flags that select the ACLs and the broker settings, and binds them to s.
 func addACLSource(c *cobra.Command, s *aclSource) {
 	f := c.Flags()
 	cli.AddServers(f, &s.BootstrapOptions, "read the ACLs and the Kafka version from this cluster, `host:port,…`; IPv6 in brackets")
@@ -73,15 +74,15 @@ func withExampleFiles(examples string) string {
 
 // addACLFormat adds a flag that selects an ACL file format: --from for the input, or --to for the output.
 func addACLFormat(c *cobra.Command, format *string, flag, direction string) {
-	formats, detected := aclfile.Formats(), ""
+	formats, defaultHint := aclfile.Formats(), ""
 	if flag != "to" {
-		formats, detected = append(aclfile.InputFormats(), aclsource.ScriptFormat), " (default: detected from the file)"
+		formats, defaultHint = append(aclfile.InputFormats(), aclsource.ScriptFormat), " (default: detected from the file)"
 	}
 	var names []string
 	for _, f := range formats {
 		names = append(names, string(f))
 	}
-	usage := "the " + direction + " `format`: " + strings.Join(names, ", ") + detected
+	usage := "the " + direction + " `format`: " + strings.Join(names, ", ") + defaultHint
 	c.Flags().StringVar(format, flag, "", usage)
 }
 
