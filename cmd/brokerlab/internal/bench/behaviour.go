@@ -20,7 +20,7 @@ type behaviourFlags struct {
 	records   string
 }
 
-// addFlags adds the flags to c. choices lists the behaviours that c supports.
+// addFlags adds --behaviour, --every and --records-topic to c. choices is the list of behaviours for the help text.
 func (o *behaviourFlags) addFlags(c *cobra.Command, choices string) {
 	f := c.Flags()
 	f.StringVar(&o.behaviour, "behaviour", string(fleet.Idle), "the `behaviour` of clients: "+choices)

@@ -139,7 +139,8 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 }
 
 // connectionSteps returns the connection counts to measure, in increasing order. They are those of --steps, or else the
-// powers of ten from 100 on. --max, if given, is the last step. Without either flag the last step is 10,000.
+// powers of ten from 100 on. If --max is given, larger counts are dropped and it becomes the last step. Without either
+// flag the last step is 10,000.
 func (o *benchOptions) connectionSteps() ([]int, error) {
 	const defaultMax = 10000
 	maxConnections := o.maxConnections
@@ -215,7 +216,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
-	o.produces = o.producedTopic()
+	o.produceTopic = o.producedTopic()
 	options, release, err := o.open(ctx, env, slices.Max(steps), o.yes)
 	if err != nil {
 		return err
@@ -238,8 +239,9 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	return o.finish(env, []connbench.Named{{Name: result.Name(), Result: result}}, others, err)
 }
 
-// applyLoadFlags copies the flags that describe the load into options. With --target it also creates the clients' topic
-// in the temporary lab, if they need one.
+// applyLoadFlags copies the flags that describe the load into options. A negative warm-up count selects the default: a
+// tenth of the largest step, but at most 1,000 connections. With --target it also creates the topic of --records-topic,
+// if given, in the temporary lab.
 func (o *benchOptions) applyLoadFlags(ctx context.Context, options *connbench.Options) error {
 	steps, err := o.connectionSteps()
 	if err != nil {
@@ -260,22 +262,22 @@ func (o *benchOptions) applyLoadFlags(ctx context.Context, options *connbench.Op
 }
 
 // progressText formats the current state of a run as a progress line.
-func progressText(l *connbench.Live) string {
-	text := fmt.Sprintf("%s: %d", l.Doing, l.Connections)
-	if l.Want > 0 {
-		text += fmt.Sprintf(" of %d", l.Want)
+func progressText(state *connbench.Live) string {
+	text := fmt.Sprintf("%s: %d", state.Doing, state.Connections)
+	if state.Want > 0 {
+		text += fmt.Sprintf(" of %d", state.Want)
 	}
-	text += fmt.Sprintf(" connections, %.0f/s", l.PerSecond)
-	if l.Failed > 0 {
-		text += fmt.Sprintf(", %d failed", l.Failed)
+	text += fmt.Sprintf(" connections, %.0f/s", state.PerSecond)
+	if state.Failed > 0 {
+		text += fmt.Sprintf(", %d failed", state.Failed)
 	}
-	if l.Memory > 0 {
-		text += fmt.Sprintf(", target %s and %.1f cores", connbench.FormatSize(float64(l.Memory)), max(0, l.Cores))
+	if state.Memory > 0 {
+		text += fmt.Sprintf(", target %s and %.1f cores", connbench.FormatSize(float64(state.Memory)), max(0, state.Cores))
 	}
-	return text + fmt.Sprintf(", %.0f s", l.Elapsed.Seconds())
+	return text + fmt.Sprintf(", %.0f s", state.Elapsed.Seconds())
 }
 
-// loadRuns reads saved benchmark results, and names each run after its file.
+// loadRuns reads saved benchmark results from paths, and names each run after its file.
 func loadRuns(paths []string) ([]connbench.Named, error) {
 	runs := make([]connbench.Named, 0, len(paths))
 	for _, path := range paths {

@@ -98,26 +98,26 @@ func (o *benchGate) writeJUnit(r *benchgate.Report) error {
 	return cli.WriteOutput("--junit", o.junit, text)
 }
 
-// printChecks prints a line for each check. If there are several runs, the checks are grouped under the name of their
-// run.
-func printChecks(text *strings.Builder, r *benchgate.Report, severalRuns bool) {
+// printChecks prints a line for each check, and then a summary. If severalRuns is set, the checks are grouped under the
+// name of their run.
+func printChecks(text *strings.Builder, report *benchgate.Report, severalRuns bool) {
 	const width = len(condition.NotMeasured) + 2
-	run := ""
-	for i := range r.Checks {
-		c := &r.Checks[i]
-		if severalRuns && c.Run != run && c.Run != "" {
-			run = c.Run
-			text.WriteString(run + ":\n")
+	currentRun := ""
+	for i := range report.Checks {
+		check := &report.Checks[i]
+		if severalRuns && check.Run != currentRun && check.Run != "" {
+			currentRun = check.Run
+			text.WriteString(currentRun + ":\n")
 		}
-		outcome, line := string(c.Outcome), c.Name
-		if c.Outcome != condition.Passed {
+		outcome, line := string(check.Outcome), check.Name
+		if check.Outcome != condition.Passed {
 			outcome = strings.ToUpper(outcome)
 		}
-		if detail := c.Detail(); detail != "" {
+		if detail := check.Detail(); detail != "" {
 			line += ": " + detail
 		}
 		// writing to a strings.Builder cannot fail
 		_ = textfmt.PrintHanging(text, textfmt.PadGap(outcome, width), textfmt.Printable(strings.Join(strings.Fields(line), " ")))
 	}
-	text.WriteString("checks: " + r.Summary() + "\n")
+	text.WriteString("checks: " + report.Summary() + "\n")
 }

@@ -20,7 +20,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// openLab connects to a node of a lab from the lab's subnets.
+// openLab opens the lab of --lab, and adds the brokers that --node and --listener select to t. It also makes the
+// clients connect from the lab's subnets.
 func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *loadTarget) error {
 	if len(o.pids) > 0 || len(o.sources) > 0 || o.Config != "" {
 		return cli.Usage("--pid, --source and --command-config need --bootstrap-server: with --lab they come from the lab")
@@ -28,12 +29,12 @@ func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *loadTarget) e
 	if err := netlab.Privileges(); err != nil {
 		return err
 	}
-	opened, err := target.OpenLab(o.lab)
+	lab, err := target.OpenLab(o.lab)
 	if err != nil {
 		return err
 	}
-	t.lab = opened
-	status, err := target.Inspect(ctx, opened)
+	t.lab = lab
+	status, err := target.Inspect(ctx, lab)
 	if err != nil {
 		return err
 	}
@@ -41,12 +42,12 @@ func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *loadTarget) e
 	if err != nil {
 		return err
 	}
-	_, config, err := target.LoadClient(env.Stderr, routes[0].Name, opened.Properties(routes[0].listener, o.labUser(opened)))
+	_, config, err := target.LoadClient(env.Stderr, routes[0].Name, lab.Properties(routes[0].listener, o.labUser(lab)))
 	if err != nil {
 		return err
 	}
 	t.options.Resolve = t.namespaces.resolve
-	if err := o.useLabSubnets(t, opened, status, routes[0].Addr.Addr().Is6()); err != nil {
+	if err := o.useLabSubnets(t, lab, status, routes[0].Addr.Addr().Is6()); err != nil {
 		return err
 	}
 	for i := range routes {
@@ -174,7 +175,7 @@ func sourceFor(proxy, broker *netlab.NodeStatus) netip.Addr {
 	return proxy.Addresses[max(i, 0)]
 }
 
-// labUser returns the user to connect as: that of --user, or else the lab's first user.
+// labUser returns the user to connect as: the value of --user, or else the lab's first user, or "" if it has none.
 func (o *benchTarget) labUser(lab *netlab.Lab) string {
 	if users := lab.Topology().Users; o.user == "" && len(users) > 0 {
 		return users[0].Name

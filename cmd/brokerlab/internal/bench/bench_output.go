@@ -83,8 +83,8 @@ func (o *benchOptions) checkOutputsWritable() error {
 	return errors.Join(errs...)
 }
 
-// runFilePath returns the file in which one of several runs is saved: run.json becomes run-kafka-4.4.0.json or
-// run-heap-512m.json.
+// runFilePath returns the file in which one of several runs is saved, by adding the run's name to path. For example,
+// run.json becomes run-kafka-4.4.0.json or run-heap-512m.json.
 func runFilePath(path, run string) string {
 	ext := filepath.Ext(path)
 	return strings.TrimSuffix(path, ext) + "-" + strings.NewReplacer(":", "-", "=", "-", " ", "-", "/", "_").Replace(run) + ext
@@ -190,27 +190,30 @@ func (o *benchOptions) printJSON(env cli.Env, runs, all []connbench.Named) error
 	return cli.PrintJSON(env.Stdout, doc)
 }
 
-// printText prints the results as text: the full table of a single run, or a comparison of several.
-func (o *benchOptions) printText(text *strings.Builder, runs, all []connbench.Named) error {
-	if len(runs) == 1 && (o.measuring() || o.checked != nil) {
-		r := runs[0].Result
+// printText prints the results as text. comparedRuns holds primaryRuns together with the saved runs to compare them
+// with. A single run that was just measured or checked gets its full table and its findings, and a comparison if there
+// are other runs. Otherwise printText prints the comparison and each run's verdict, and fails if there is nothing to
+// compare and no check was made.
+func (o *benchOptions) printText(text *strings.Builder, primaryRuns, comparedRuns []connbench.Named) error {
+	if len(primaryRuns) == 1 && (o.measuring() || o.checked != nil) {
+		r := primaryRuns[0].Result
 		text.WriteString(strings.Join(r.Describe(), "\n") + "\n\n")
 		textfmt.Columns(text, r.Table(), 0)
-		if len(all) > 1 {
+		if len(comparedRuns) > 1 {
 			text.WriteByte('\n')
-			printComparison(text, all)
+			printComparison(text, comparedRuns)
 		}
 		text.WriteString("\n" + strings.Join(r.Findings(), "\n") + "\n")
 		return nil
 	}
-	if !printComparison(text, all) && o.checked == nil {
+	if !printComparison(text, comparedRuns) && o.checked == nil {
 		text.Reset()
-		if len(all) == 1 {
+		if len(comparedRuns) == 1 {
 			return errors.New("a comparison needs two runs: give --compare twice, or add --assert, --baseline or a target")
 		}
 		return errors.New("no two of these runs have a step in common")
 	}
-	for _, r := range all {
+	for _, r := range comparedRuns {
 		description := r.Name + ": " + strings.Join(r.Result.Describe(), "; ")
 		text.WriteString("\n" + textfmt.Fold(description, cli.SummaryWidth) + "\n" + textfmt.Fold(r.Result.Verdict.Text, cli.SummaryWidth) + "\n")
 		for _, line := range r.Result.Verdict.LogLines() {
@@ -220,11 +223,12 @@ func (o *benchOptions) printText(text *strings.Builder, runs, all []connbench.Na
 	return nil
 }
 
-// printComparison prints a table that compares the runs, and the settings in which they differ. It reports whether the
-// runs have any measurement in common.
+// printComparison prints a table that compares the runs, and the settings in which they differ. If the runs' names make
+// the table too wide, it numbers the runs and prints a legend. If the runs have no step in common, it prints a note
+// instead and returns false.
 func printComparison(text *strings.Builder, runs []connbench.Named) bool {
-	c := connbench.NewComparison(runs)
-	rows := c.Rows()
+	comparison := connbench.NewComparison(runs)
+	rows := comparison.Rows()
 	if len(rows) == 1 {
 		text.WriteString("no two of these runs have a step in common\n")
 		return false
@@ -241,7 +245,7 @@ func printComparison(text *strings.Builder, runs []connbench.Named) bool {
 		}
 	}
 	textfmt.Columns(text, rows, 0)
-	for _, d := range c.Differences {
+	for _, d := range comparison.Differences {
 		// writing to a strings.Builder cannot fail
 		_ = textfmt.PrintHanging(text, "differs: ", textfmt.Printable(d.Setting+": "+strings.Join(d.Values, " vs. ")))
 	}

@@ -40,24 +40,24 @@ func (o *benchProducts) addFlags(c *cobra.Command) {
 	cli.Alias(c, "set", "config", "")
 }
 
-// products parses the values of --target. It rejects duplicates.
+// products parses the values of --target, and caches the result. It rejects duplicates.
 func (o *benchProducts) products() ([]stage.Product, error) {
 	if o.parsed != nil {
 		return o.parsed, nil
 	}
-	var all []stage.Product
+	var products []stage.Product
 	for _, text := range o.targets {
-		p, err := stage.ParseTarget(text)
+		product, err := stage.ParseTarget(text)
 		if err != nil {
 			return nil, cli.NotRun(fmt.Errorf("--target: %w", err))
 		}
-		if slices.Contains(all, p) {
-			return nil, cli.Usage(fmt.Sprintf("--target %s is given twice: name each product once", p))
+		if slices.Contains(products, product) {
+			return nil, cli.Usage(fmt.Sprintf("--target %s is given twice: name each product once", product))
 		}
-		all = append(all, p)
+		products = append(products, product)
 	}
-	o.parsed = all
-	return all, nil
+	o.parsed = products
+	return products, nil
 }
 
 // checkHeaps refuses a --heap that is invalid, or that would not be the heap of any of products.
@@ -91,23 +91,24 @@ type variant struct {
 	heap    string            // of --heap, or ""
 }
 
-// lab returns the topology for a variant: one broker with the standard listeners, and one client subnet.
-func (v *variant) lab(name string) (*topology.Lab, error) {
-	p := v.product
+// buildTopology returns the topology of the temporary lab for a variant: one broker with the standard listeners, and
+// one client subnet.
+func (v *variant) buildTopology(name string) (*topology.Lab, error) {
+	product := v.product
 	config := map[string]topology.Text{}
 	for key, value := range v.configs {
 		config[key] = topology.Text(value)
 	}
-	const node = "broker"
-	n := p.Node(config, nil)
-	if p.IsKafka() && os.Getenv("KAFKA_HEAP_OPTS") == "" {
-		n.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": "-Xms1G -Xmx1G"} // the default of kafka-server-start.sh
+	const nodeName = "broker"
+	node := product.Node(config, nil)
+	if product.IsKafka() && os.Getenv("KAFKA_HEAP_OPTS") == "" {
+		node.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": "-Xms1G -Xmx1G"} // the default of kafka-server-start.sh
 	}
-	if p.IsKafka() && v.heap != "" {
-		n.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": topology.Text("-Xms" + v.heap + " -Xmx" + v.heap)}
+	if product.IsKafka() && v.heap != "" {
+		node.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": topology.Text("-Xms" + v.heap + " -Xmx" + v.heap)}
 	}
 	file := &topology.File{
-		Name: name, Nodes: map[string]topology.FileNode{node: n},
+		Name: name, Nodes: map[string]topology.FileNode{nodeName: node},
 		Subnets: map[string]topology.FileSubnet{"clients": {CIDR: topology.Strings{"10.1.0.0/16"}}},
 	}
 	return file.Resolve("")
@@ -118,7 +119,7 @@ func checkConfigs(env cli.Env, variants []variant) error {
 	var warned []string
 	for _, v := range variants {
 		p := v.product.Name()
-		lab, err := v.lab("bench")
+		lab, err := v.buildTopology("bench")
 		if err != nil {
 			return err
 		}

@@ -31,11 +31,11 @@ func measuredVariants(t *testing.T, o *benchOptions) ([]variant, []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all, err := o.combine(set)
+	variants, err := o.combine(set)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return all, warnings
+	return variants, warnings
 }
 
 func TestRunsAreNamedByWhatDiffers(t *testing.T) {
@@ -93,7 +93,7 @@ func TestEachHeapIsSavedInAFileOfItsOwn(t *testing.T) {
 func TestTheHeapFlagReplacesKafkasHeapVariable(t *testing.T) {
 	t.Setenv("KAFKA_HEAP_OPTS", "-Xmx4g")
 	all, _ := measuredVariants(t, &benchOptions{benchProducts: parseProducts(t, "--target kafka --heap 256m")})
-	lab, err := all[0].lab("bench")
+	lab, err := all[0].buildTopology("bench")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,16 +31,16 @@ import (
 type benchTarget struct {
 	cli.BootstrapOptions
 
-	pids     []int
-	sources  []string
-	lab      string
-	node     string
-	listener string
-	user     string
-	subnets  []string
-	tls      benchTLS
-	eviction evictionGuard
-	produces string // the topic to which the clients write, if any
+	pids         []int
+	sources      []string
+	lab          string
+	node         string
+	listener     string
+	user         string
+	subnets      []string
+	tls          benchTLS
+	eviction     evictionGuard
+	produceTopic string // the topic to which the clients write, if any
 }
 
 func (o *benchTarget) addFlags(c *cobra.Command) {
@@ -60,9 +60,9 @@ func (o *benchTarget) addFlags(c *cobra.Command) {
 
 func (o *benchTarget) given() bool { return o.Servers != "" || o.lab != "" }
 
-// open locates the target and returns the benchmark options for up to maxConnections connections to it. yes skips the
-// confirmation for a remote target. After a successful call, the caller must call release.
-func (o *benchTarget) open(ctx context.Context, env cli.Env, maxConnections int, yes bool) (_ *connbench.Options, release func(), _ error) {
+// open locates the target and returns the benchmark options for up to maxConnections connections to it. If confirmed is
+// set (--yes), the user is not asked to confirm a remote target. After a successful call, the caller must call release.
+func (o *benchTarget) open(ctx context.Context, env cli.Env, maxConnections int, confirmed bool) (_ *connbench.Options, release func(), _ error) {
 	t := &loadTarget{options: &connbench.Options{Worker: workerCommand(env)}}
 	var err error
 	switch {
@@ -71,7 +71,7 @@ func (o *benchTarget) open(ctx context.Context, env cli.Env, maxConnections int,
 	case o.lab != "":
 		err = o.openLab(ctx, env, t)
 	default:
-		err = o.openServers(ctx, env, t, maxConnections, yes)
+		err = o.openServers(ctx, env, t, maxConnections, confirmed)
 	}
 	if err == nil {
 		err = o.tls.apply(t)
@@ -127,8 +127,9 @@ func workerCommand(env cli.Env) func(context.Context) *exec.Cmd {
 	}
 }
 
-// openServers adds the brokers of --bootstrap-server to t.
-func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *loadTarget, maxConnections int, yes bool) error {
+// openServers adds the brokers of --bootstrap-server to t, and sets the addresses that the clients connect from. It
+// first validates the flags and, unless confirmed is set, asks the user to confirm brokers that are not on loopback.
+func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *loadTarget, maxConnections int, confirmed bool) error {
 	for flag, used := range map[string]bool{"--node": o.node != "", "--listener": o.listener != "", "--user": o.user != "", "--subnet": len(o.subnets) > 0} {
 		if used {
 			return cli.Usage(flag + " needs --lab")
@@ -141,7 +142,7 @@ func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *loadTarge
 	if len(o.pids) > 1 && len(o.pids) != len(names) {
 		return cli.Usage(fmt.Sprintf("--pid: %d processes for %s: give one, or one per server", len(o.pids), textfmt.Plural(len(names), "server")))
 	}
-	if err := confirmRemoteTarget(ctx, env, names, loadText(maxConnections, o.produces), yes); err != nil {
+	if err := confirmRemoteTarget(ctx, env, names, loadText(maxConnections, o.produceTopic), confirmed); err != nil {
 		return err
 	}
 	o.eviction.apply(env, t.options)
@@ -175,9 +176,10 @@ func loadText(connections int, topic string) string {
 	return text
 }
 
-// confirmRemoteTarget asks the user to confirm if any of the servers has an address that is not on loopback. It returns
-// nil if none has, yes is set or the user agrees. Without a terminal it fails instead of prompting.
-func confirmRemoteTarget(ctx context.Context, env cli.Env, servers []string, load string, yes bool) error {
+// confirmRemoteTarget asks the user to confirm the load test if any of the servers has an address that is not on
+// loopback. It returns nil if all are on loopback, if confirmed is set, or if the user agrees. Without a terminal it
+// fails instead of prompting.
+func confirmRemoteTarget(ctx context.Context, env cli.Env, servers []string, loadDescription string, confirmed bool) error {
 	var remote []string
 	for _, name := range servers {
 		addrs, err := connbench.Addresses(ctx, name)
@@ -189,10 +191,10 @@ func confirmRemoteTarget(ctx context.Context, env cli.Env, servers []string, loa
 		}
 		remote = append(remote, fmt.Sprintf("%s (%s)", name, textfmt.Join(addrs)))
 	}
-	if len(remote) == 0 || yes {
+	if len(remote) == 0 || confirmed {
 		return nil
 	}
-	warning := fmt.Sprintf("%s is not in a lab or on loopback, and would get %s", strings.Join(remote, ", "), load)
+	warning := fmt.Sprintf("%s is not in a lab or on loopback, and would get %s", strings.Join(remote, ", "), loadDescription)
 	if !cli.IsTerminal(env.Stderr) {
 		return cli.NotRun(errors.New(warning + ": give --yes to confirm"))
 	}
@@ -230,22 +232,23 @@ func (o *benchTarget) setSources(t *loadTarget) error {
 	return nil
 }
 
-// addServer adds one broker to the targets. It verifies the broker's certificate if TLS is used, and creates the client
-// that queries its limits. advertised is the broker's address in Metadata responses.
+// addServer adds one broker to the targets, and copies the security settings of config into the benchmark options. It
+// verifies the broker's certificate if TLS is used, and creates the admin client that queries the broker's limits. The
+// advertised parameter is the broker's address in Metadata responses.
 func (t *loadTarget) addServer(ctx context.Context, config *admin.ClientConfig, server connbench.Target, advertised string) error {
-	s := config.Security
-	o := t.options
-	o.Protocol = fleet.Protocol(s.Protocol)
-	o.Mechanism, o.Username, o.Password = s.Mechanism, s.Username, s.Password
-	if s.TLS != nil {
+	security := config.Security
+	benchOptions := t.options
+	benchOptions.Protocol = fleet.Protocol(security.Protocol)
+	benchOptions.Mechanism, benchOptions.Username, benchOptions.Password = security.Mechanism, security.Username, security.Password
+	if security.TLS != nil {
 		prepareCtx, cancel := context.WithTimeout(ctx, config.RequestTimeout)
 		defer cancel()
 		var err error
-		if o.TLS, server.Pin, err = connbench.Prepare(prepareCtx, t.dial, server.Name, server.Addr, s.TLS); err != nil {
+		if benchOptions.TLS, server.Pin, err = connbench.Prepare(prepareCtx, t.dial, server.Name, server.Addr, security.TLS); err != nil {
 			return err
 		}
 	}
-	options := []kgo.Opt{
+	clientOptions := []kgo.Opt{
 		kgo.ClientID(target.SoftwareName),
 		kgo.SeedBrokers(server.Name),
 		kgo.SoftwareNameAndVersion(target.SoftwareName, target.SoftwareVersion),
@@ -254,20 +257,21 @@ func (t *loadTarget) addServer(ctx context.Context, config *admin.ClientConfig, 
 		admin.Versions(protocol.DefaultKeys()),
 	}
 	dial := t.dial
-	if s.TLS != nil {
-		dial = dial.TLS(s.TLS)
+	if security.TLS != nil {
+		dial = dial.TLS(security.TLS)
 	}
-	options = append(options, config.Options...)
-	// kgo rejects a dialer together with a TLS config; dial does the TLS itself
-	cl, err := kgo.NewClient(append(options, kgo.DialTLSConfig(nil), kgo.Dialer(dial))...)
+	clientOptions = append(clientOptions, config.Options...)
+	// kgo rejects a dialer together with a TLS config, so the config is cleared. The dial function already performs the
+	// TLS handshake.
+	cl, err := kgo.NewClient(append(clientOptions, kgo.DialTLSConfig(nil), kgo.Dialer(dial))...)
 	if err != nil {
 		return err
 	}
 	t.clients = append(t.clients, cl)
 	control := &connbench.Cluster{
-		Client: cl, CloseClient: true, Name: advertised, Addr: server.Addr, TLS: o.Protocol.TLS(), Timeout: config.CallTimeout,
+		Client: cl, CloseClient: true, Name: advertised, Addr: server.Addr, TLS: benchOptions.Protocol.TLS(), Timeout: config.CallTimeout,
 	}
 	server.Control = control
-	o.Targets = append(o.Targets, server)
+	benchOptions.Targets = append(benchOptions.Targets, server)
 	return nil
 }

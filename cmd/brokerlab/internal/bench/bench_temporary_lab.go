@@ -48,7 +48,7 @@ func (o *benchTarget) prepareLabs(ctx context.Context) error {
 func (o *benchTarget) inLab(ctx context.Context, env cli.Env, v *variant, i int, use func(*temporaryLab) error) (err error) {
 	const upTime, downTime = 5 * time.Minute, time.Minute
 	name := benchLabs.Name(os.Getpid(), int64(i+1))
-	topo, err := v.lab(name)
+	topo, err := v.buildTopology(name)
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,8 @@ func (o *benchTLS) addFlags(c *cobra.Command) {
 	})
 }
 
-// apply gives t's clients the parameters, and refuses those that cannot take effect.
+// apply sets the TLS key exchange and session resumption of t's clients, from the flags or else from the lab. It fails
+// if a --tls flag is given for a listener without TLS, or if a broker's key is not of the type of --tls-key-type.
 func (o *benchTLS) apply(t *loadTarget) error {
 	if !t.options.Protocol.TLS() {
 		if *o != (benchTLS{}) {
@@ -57,12 +58,12 @@ func (o *benchTLS) apply(t *loadTarget) error {
 		}
 		return nil
 	}
-	var lab topology.TLS
+	var labTLS topology.TLS
 	if t.lab != nil {
-		lab = t.lab.Topology().TLS
+		labTLS = t.lab.Topology().TLS
 	}
-	t.options.TLS.KeyExchange = tlsparams.Group(cmp.Or(o.keyExchange, lab.KeyExchange))
-	t.options.TLS.Resume = *cmp.Or(o.resumption, &lab.SessionResumption)
+	t.options.TLS.KeyExchange = tlsparams.Group(cmp.Or(o.keyExchange, labTLS.KeyExchange))
+	t.options.TLS.Resume = *cmp.Or(o.resumption, &labTLS.SessionResumption)
 	for i := range t.options.Targets {
 		if err := o.checkKeyType(&t.options.Targets[i]); err != nil {
 			return err

@@ -172,18 +172,19 @@ func (o *fleetRunOptions) run(ctx context.Context, env cli.Env) error {
 
 // jsonFleet is the output of fleet run --format json.
 type jsonFleet struct {
-	Topic       string                    `json:"topic"`
-	Connections int                       `json:"connections"` // the number that was requested
-	Up          int                       `json:"up"`          // clients that were connected at the end of --hold
-	Failed      int                       `json:"failed"`
-	Lost        int                       `json:"lost"` // clients of lost assignments
-	Requests    int64                     `json:"requests"`
-	Reauths     int64                     `json:"reauthentications"` // by clients whose SASL sessions expire
-	Workers     []jsonFleetWorker         `json:"workers"`
-	LostShares  []jsonLostShare           `json:"lostShares"`
-	Outcomes    map[fleet.Outcome]int     `json:"outcomes"`
-	Latencies   map[string]jsonPercentile `json:"latencies"` // in milliseconds
-	Problems    []string                  `json:"problems"`
+	Topic       string `json:"topic"`
+	Connections int    `json:"connections"` // the number of clients that --connections requested
+	Up          int    `json:"up"`          // clients that were connected at the end of --hold
+	Failed      int    `json:"failed"`
+	Lost        int    `json:"lost"` // the number of clients in assignments whose worker was lost
+	Requests    int64  `json:"requests"`
+	// the number of SASL re-authentications, which clients perform when their sessions expire
+	Reauths    int64                     `json:"reauthentications"`
+	Workers    []jsonFleetWorker         `json:"workers"`
+	LostShares []jsonLostShare           `json:"lostShares"`
+	Outcomes   map[fleet.Outcome]int     `json:"outcomes"`
+	Latencies  map[string]jsonPercentile `json:"latencies"` // in milliseconds
+	Problems   []string                  `json:"problems"`
 
 	shares     int
 	histograms map[fleet.Latency]*hdrhistogram.Histogram
@@ -215,8 +216,9 @@ type jsonPercentile struct {
 	Max float64 `json:"max"`
 }
 
-// runPlan distributes the plan to the workers, holds the clients and collects the results. If it returns both a result
-// and an error, the run was interrupted.
+// runPlan waits for the workers, distributes the plan among them, keeps the clients connected for the time of --hold,
+// and collects the results. Errors after the distribution are listed in the result's Problems. If it returns both a
+// result and an error, the run was interrupted.
 func (o *fleetRunOptions) runPlan(ctx context.Context, options crew.Options, plan fleet.Plan, progress *cli.Progress) (*jsonFleet, error) {
 	waitCtx, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("waited for %v (--wait)", o.wait))
 	defer cancel()
@@ -240,8 +242,8 @@ func (o *fleetRunOptions) runPlan(ctx context.Context, options crew.Options, pla
 			}
 		}
 	}
-	addProblems(workers.Add(ctx, plans, func(all fleet.Progress) bool {
-		progress.Set(fmt.Sprintf("%d of %d clients connected, %d failed", all.Up, o.connections, all.Failed))
+	addProblems(workers.Add(ctx, plans, func(total fleet.Progress) bool {
+		progress.Set(fmt.Sprintf("%d of %d clients connected, %d failed", total.Up, o.connections, total.Failed))
 		return true
 	}))
 	addProblems(o.holdClients(ctx, workers, progress))
@@ -261,8 +263,9 @@ func (o *fleetRunOptions) runPlan(ctx context.Context, options crew.Options, pla
 	return result, context.Cause(ctx) // nil unless the run was interrupted
 }
 
-// holdClients waits for the time of --hold. Once a second it polls the workers, and shows the connected clients and the
-// lost assignments.
+// holdClients waits for the time of --hold, or until ctx ends. Once a second it polls the workers, and shows the
+// numbers of connected clients and of lost assignments. If a poll fails although no assignment is lost, it returns that
+// error early.
 func (o *fleetRunOptions) holdClients(ctx context.Context, workers *fleet.Workers, progress *cli.Progress) error {
 	end := time.NewTimer(o.hold)
 	defer end.Stop()
@@ -271,7 +274,7 @@ func (o *fleetRunOptions) holdClients(ctx context.Context, workers *fleet.Worker
 	for {
 		select {
 		case <-ctx.Done():
-			return nil // the results so far are still printed
+			return nil // an interrupt is no error here, so that the results so far are still printed
 		case <-end.C:
 			return nil
 		case <-tick.C:
@@ -298,32 +301,32 @@ func (r *jsonFleet) summarize(plans []fleet.Plan, workerNames []string, stats []
 	lost := workers.Lost()
 	r.shares = len(workerNames)
 	for i, name := range workerNames {
-		w := byName[name]
-		if w == nil {
-			w = &jsonFleetWorker{Name: name}
-			byName[name] = w
+		worker := byName[name]
+		if worker == nil {
+			worker = &jsonFleetWorker{Name: name}
+			byName[name] = worker
 		}
-		w.Shares++
-		w.Clients += plans[i].Connections()
-		if e := lost[i]; e != nil {
-			w.Lost += plans[i].Connections()
-			r.LostShares = append(r.LostShares, jsonLostShare{i + 1, len(workerNames), name, plans[i].Connections(), e.Err.Error()})
+		worker.Shares++
+		worker.Clients += plans[i].Connections()
+		if lostErr := lost[i]; lostErr != nil {
+			worker.Lost += plans[i].Connections()
+			r.LostShares = append(r.LostShares, jsonLostShare{i + 1, len(workerNames), name, plans[i].Connections(), lostErr.Err.Error()})
 			continue
 		}
-		s := &stats[i]
-		w.Up += s.Up
-		w.Requests += s.Requests
-		w.Reauths += s.Reauths
-		for outcome, n := range s.Outcomes {
+		assignmentStats := &stats[i]
+		worker.Up += assignmentStats.Up
+		worker.Requests += assignmentStats.Requests
+		worker.Reauths += assignmentStats.Reauths
+		for outcome, n := range assignmentStats.Outcomes {
 			r.Outcomes[outcome] += n
 		}
-		w.Failed += plans[i].Connections() - s.Up
+		worker.Failed += plans[i].Connections() - assignmentStats.Up
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		w := byName[name]
-		r.Workers = append(r.Workers, *w)
-		r.Up, r.Failed, r.Lost = r.Up+w.Up, r.Failed+w.Failed, r.Lost+w.Lost
-		r.Requests, r.Reauths = r.Requests+w.Requests, r.Reauths+w.Reauths
+		worker := byName[name]
+		r.Workers = append(r.Workers, *worker)
+		r.Up, r.Failed, r.Lost = r.Up+worker.Up, r.Failed+worker.Failed, r.Lost+worker.Lost
+		r.Requests, r.Reauths = r.Requests+worker.Requests, r.Reauths+worker.Reauths
 	}
 	r.Latencies = map[string]jsonPercentile{}
 	for name, h := range r.histograms {
@@ -333,7 +336,7 @@ func (r *jsonFleet) summarize(plans []fleet.Plan, workerNames []string, stats []
 	}
 }
 
-// synRetransmitMillis is the time after which Linux first retransmits an unanswered SYN.
+// synRetransmitMillis is the time in milliseconds after which Linux first retransmits an unanswered SYN.
 const synRetransmitMillis = 1000
 
 func (o *fleetRunOptions) print(env cli.Env, r *jsonFleet) error {

@@ -57,7 +57,7 @@ Exit status: 0 interrupted; 1 the topic was unreachable at startup. After startu
 			options, err := o.crewOptions(env, func(line string) {
 				mu.Lock()
 				defer mu.Unlock()
-				// a failed write means that the reader is gone
+				// A write error is ignored: the worker keeps running even if its output is no longer read.
 				_, _ = fmt.Fprintf(env.Stdout, "%s %s\n", time.Now().UTC().Format(time.RFC3339), line)
 			})
 			if err != nil {
@@ -75,33 +75,34 @@ Exit status: 0 interrupted; 1 the topic was unreachable at startup. After startu
 
 // namespaceCache holds the network namespaces that clients connect from, so that each is opened only once.
 type namespaceCache struct {
-	mu   sync.Mutex // guards open
-	open map[string]*netns.Handle
+	mu      sync.Mutex // guards the map of handles
+	handles map[string]*netns.Handle
 }
 
-// resolve returns the source that spec describes, and opens its namespace on first use.
+// resolve returns the source of client sockets that spec describes. If spec names a network namespace, resolve opens it
+// on first use. Otherwise the sockets are created in this process's namespace.
 func (n *namespaceCache) resolve(spec fleet.SourceSpec) (fleet.Source, error) {
 	if spec.Namespace == "" {
 		return fleet.Loopback(spec.Prefix), nil
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	h := n.open[spec.Namespace]
+	h := n.handles[spec.Namespace]
 	if h == nil {
 		var err error
 		if h, err = netns.Open(spec.Namespace); err != nil {
 			return nil, err
 		}
-		if n.open == nil {
-			n.open = map[string]*netns.Handle{}
+		if n.handles == nil {
+			n.handles = map[string]*netns.Handle{}
 		}
-		n.open[spec.Namespace] = h
+		n.handles[spec.Namespace] = h
 	}
 	return namespaceSource{h, spec.Prefix}, nil
 }
 
 func (n *namespaceCache) close() {
-	for _, h := range n.open {
+	for _, h := range n.handles {
 		_ = h.Close() // the handles are no longer needed, so an error does not matter
 	}
 }

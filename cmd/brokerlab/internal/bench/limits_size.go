@@ -32,7 +32,7 @@ type limitsSizeOptions struct {
 	report      string
 	yes         bool
 	format      cli.Format
-	comparing   bool // several brokers are measured
+	comparing   bool // several broker variants are measured, so the output compares them
 }
 
 // LimitsOfSystem are the commands below limits that need Linux.
