@@ -13,7 +13,8 @@ import (
 )
 
 // WithCluster calls f with an admin client of the cluster, and a context that ends after the client's call timeout.
-// Warnings about the properties file go to standard error.
+// Warnings about the properties file go to standard error, and so does a notice in a terminal if the call is slow. If
+// the broker closed the connection and no properties file was given, the error lists the likely causes.
 func (o *BootstrapOptions) WithCluster(ctx context.Context, env Env, f func(context.Context, *admin.Client) error) error {
 	cl, err := o.Open(env)
 	if err != nil {
@@ -35,7 +36,8 @@ func (o *BootstrapOptions) WithCluster(ctx context.Context, env Env, f func(cont
 	return err
 }
 
-// Open returns a client of the cluster that o selects. If a watcher is passed, the client uses its shorter timeouts.
+// Open returns a client of the cluster that o selects. If a watcher is passed, the client uses the shorter timeouts of
+// [Watcher.timeoutOptions].
 func (o *BootstrapOptions) Open(env Env, watch ...*Watcher) (*target.Cluster, error) {
 	if len(watch) > 0 {
 		return o.Dial(env.Stderr, watch[0].timeoutOptions)

@@ -12,7 +12,7 @@ import (
 // the responses, reports the failed brokers on standard error and in its JSON, and exits with status 1.
 
 // PrintResponses calls show to print the brokers' responses, and then reports the errors of the brokers that failed. If
-// no broker could be queried at all, it only returns queryErr.
+// queryErr is a failure of the whole query rather than of individual brokers, it prints nothing and returns queryErr.
 func PrintResponses(env Env, queryErr error, show func() error) error {
 	if target.IsTotalFailure(queryErr) {
 		return queryErr
@@ -24,8 +24,8 @@ func PrintResponses(env Env, queryErr error, show func() error) error {
 }
 
 // ReportBrokerErrors prints the error of each failed broker in err as a line of standard error, and returns an
-// [ExitError] with status 1 that prints nothing more. If err holds no errors of single brokers, it is returned
-// unchanged.
+// [ExitError] with status 1 that prints nothing more. If err is nil or holds no errors of individual brokers, it is
+// returned unchanged.
 func ReportBrokerErrors(env Env, err error) error {
 	if err == nil || target.IsTotalFailure(err) {
 		return err
@@ -45,11 +45,11 @@ type JSONError struct {
 	Error   string `json:"error"`
 }
 
-// JSONErrors converts the errors of brokers for --format json.
+// JSONErrors returns the errors of individual brokers in err, in the form for --format json. It never returns nil.
 func JSONErrors(err error) []JSONError {
-	all := []JSONError{} // an empty list, not null
+	brokerErrors := []JSONError{} // encode an empty list as [], not as null
 	for _, b := range admin.BrokerErrors(err) {
-		all = append(all, JSONError{NodeID: b.NodeID, Address: b.Addr, Error: b.Err.Error()})
+		brokerErrors = append(brokerErrors, JSONError{NodeID: b.NodeID, Address: b.Addr, Error: b.Err.Error()})
 	}
-	return all
+	return brokerErrors
 }

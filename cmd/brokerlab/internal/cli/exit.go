@@ -22,7 +22,7 @@ type ExitError struct {
 	Code int
 	Err  error
 
-	Reported error // the brokers' errors, which were printed already
+	Reported error // the errors of individual brokers that caused the exit; they were printed already
 }
 
 func (e *ExitError) Error() string {

@@ -28,7 +28,7 @@ func StyleHelp(c *cobra.Command) {
 		c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
 		c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 			if unknown := UnknownCommand(c, c.Flags().Args()); unknown != nil {
-				err = unknown // report the unknown subcommand, which is why its flags are unknown
+				err = unknown // the flag is unknown because the subcommand is, so report the subcommand
 			}
 			return Misused(c, err)
 		})
@@ -42,7 +42,8 @@ func StyleHelp(c *cobra.Command) {
 			err = validateArgs(c, args)
 		}
 		if err == nil {
-			// cobra checks these later, and the exit status would then be 1
+			// cobra would check required flags and flag groups later, but its error would cause exit status 1 instead
+			// of 2.
 			err = errors.Join(c.ValidateRequiredFlags(), c.ValidateFlagGroups())
 		}
 		if err != nil {

@@ -14,12 +14,14 @@ type outage struct {
 	document func(queryErr error) any
 }
 
-// Outlast makes Run go on while no broker responds, once a sample has succeeded. document returns the JSON of such a sample.
-func (w *Watcher) Outlast(format Format, document func(queryErr error) any) {
-	w.outage = &outage{format, document}
+// Outlast makes Run keep sampling through an outage, in which no broker responds, provided that an earlier sample got a
+// response. With the JSON format, Run prints the result of failedSampleJSON for each sample of the outage.
+func (w *Watcher) Outlast(format Format, failedSampleJSON func(queryErr error) any) {
+	w.outage = &outage{format, failedSampleJSON}
 }
 
-// FailedSample is the JSON document of a sample that no broker answered. It has no counts, because they are unknown.
+// FailedSample returns the JSON document for a sample to which no broker responded. It has the time and the errors, but
+// no counts, because they are unknown.
 func FailedSample(queryErr error) any {
 	return struct {
 		Time   time.Time   `json:"time"`
@@ -28,14 +30,15 @@ func FailedSample(queryErr error) any {
 	}{time.Now().UTC(), queryErr.Error(), JSONErrors(queryErr)}
 }
 
-// showOutage prints a sample that no broker answered. The first of a series is also reported on standard error.
-func (w *Watcher) showOutage(queryErr error, first bool) error {
+// showOutage shows a sample to which no broker responded, as a JSON line or on the terminal screen. Text output that is
+// not a terminal gets nothing. If startsOutage is set, it also reports the cause on standard error.
+func (w *Watcher) showOutage(queryErr error, startsOutage bool) error {
 	var causes []string
 	for line := range strings.SplitSeq(queryErr.Error(), "\n") {
 		causes = append(causes, textfmt.Printable(line))
 	}
 	cause := strings.Join(causes, "; ")
-	if first {
+	if startsOutage {
 		if _, err := fmt.Fprintf(w.Env.Stderr, "brokerlab: no broker responds: %s\n", cause); err != nil {
 			return err
 		}

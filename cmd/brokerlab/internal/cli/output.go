@@ -25,7 +25,7 @@ const (
 // String returns the format's name. Together with Set and Type, it implements pflag.Value.
 func (f *Format) String() string { return string(*f) }
 
-// Set accepts table or json.
+// Set parses the flag's value, which must be "table" or "json".
 func (f *Format) Set(s string) error {
 	if Format(s) == FormatTable || Format(s) == FormatJSON {
 		*f = Format(s)

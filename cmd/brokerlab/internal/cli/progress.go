@@ -38,7 +38,8 @@ func (p *Progress) Set(text string) {
 	p.text = text
 }
 
-// run writes the text whenever it has changed, until Stop is called.
+// run writes the progress text when it has changed, starting after [progressDelay], until Stop is called. On a terminal
+// it then clears the line.
 func (p *Progress) run() {
 	timer := time.NewTimer(progressDelay)
 	defer timer.Stop()

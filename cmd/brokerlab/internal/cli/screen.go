@@ -16,11 +16,12 @@ import (
 // screenHeight is the height of a terminal that does not report its size.
 const screenHeight = 30
 
-// Draw replaces the terminal's content with text, shortened so that nothing scrolls. Empty lines divide text into blocks, each with
-// its most important lines first. The first block is the heading; the brokers that did not respond are added below it.
-func (w *Watcher) Draw(text string) error { return w.draw(text, w.missing) }
+// Draw replaces the terminal's content with text and a footer, shortened so that nothing scrolls. Empty lines divide
+// text into blocks. Blocks are shortened from their end, so each should have its most important lines first. The first
+// block is the heading. The brokers that did not respond are listed below it.
+func (w *Watcher) Draw(text string) error { return w.draw(text, w.failedBrokers) }
 
-func (w *Watcher) draw(text string, absent map[int32]string) error {
+func (w *Watcher) draw(text string, failedBrokers map[int32]string) error {
 	width, height := textfmt.TableWidth, screenHeight
 	if f, ok := w.Env.Stdout.(*os.File); ok {
 		if x, y, err := term.GetSize(int(f.Fd())); err == nil && x > 0 && y > 0 {
@@ -31,20 +32,20 @@ func (w *Watcher) draw(text string, absent map[int32]string) error {
 	for block := range strings.SplitSeq(strings.Trim(text, "\n"), "\n\n") {
 		blocks = append(blocks, strings.Split(block, "\n"))
 	}
-	if len(absent) > 0 {
-		missing := []string{"NOT COUNTED: " + textfmt.Plural(len(absent), "broker") + " did not respond"}
-		for _, node := range slices.Sorted(maps.Keys(absent)) {
-			missing = append(missing, textfmt.Printable(absent[node]))
+	if len(failedBrokers) > 0 {
+		failureLines := []string{"NOT COUNTED: " + textfmt.Plural(len(failedBrokers), "broker") + " did not respond"}
+		for _, node := range slices.Sorted(maps.Keys(failedBrokers)) {
+			failureLines = append(failureLines, textfmt.Printable(failedBrokers[node]))
 		}
-		blocks = slices.Insert(blocks, 1, missing)
+		blocks = slices.Insert(blocks, 1, failureLines)
 	}
 	footer := "Ctrl-C quits"
 	if w.quitKey {
 		footer = "q quits"
 	}
-	const reserved = 2 // the footer and the cursor's line
-	lines, cut := fitBlocks(blocks, max(height-reserved, 1))
-	if cut {
+	const reserved = 2 // lines reserved for the footer and for the cursor below it
+	lines, shortened := fitBlocks(blocks, max(height-reserved, 1))
+	if shortened {
 		footer += "; use a taller terminal, --node or --listener to see more"
 	}
 	var screen strings.Builder
@@ -58,18 +59,18 @@ func (w *Watcher) draw(text string, absent map[int32]string) error {
 
 // fitBlocks joins blocks into at most height lines. It shortens the blocks from the last to the first, and then drops the end.
 func fitBlocks(blocks [][]string, height int) (lines []string, cut bool) {
-	const least = 3 // a header, one row and the note
-	over := len(blocks) - 1 - height
+	const minBlockLines = 3 // a header, one row and the note
+	excess := len(blocks) - 1 - height
 	for _, block := range blocks {
-		over += len(block)
+		excess += len(block)
 	}
-	cut = over > 0
+	cut = excess > 0
 	keep := make([]int, len(blocks))
 	for i, block := range slices.Backward(blocks) {
-		keep[i] = len(block) - max(min(over, len(block)-least), 0)
-		over -= len(block) - keep[i]
+		keep[i] = len(block) - max(min(excess, len(block)-minBlockLines), 0)
+		excess -= len(block) - keep[i]
 	}
-	if over > 0 && len(blocks) > 2 { // whole first blocks say more than a row of each
+	if excess > 0 && len(blocks) > 2 { // still too long: drop the last block and try again
 		lines, _ = fitBlocks(blocks[:len(blocks)-1], height)
 		return lines, true
 	}

@@ -51,44 +51,47 @@ func AddNodes(c *cobra.Command, o *BootstrapOptions) {
 	c.Flags().StringSliceVar(&o.Nodes, "node", nil, "query only the broker with this `id`, or with --lab this node name; repeatable")
 }
 
-// OfferLab gives --lab to c and every command below it that has the flag of [AddServers] and no --lab of its own. Such a command finds
-// its options resolved when it runs.
+// OfferLab adds --lab to c and to each command below it that has the flag of [AddServers] and no --lab of its own. It
+// also adds --node if the command lacks it, and lets --lab replace --bootstrap-server. It wraps the command's RunE, so
+// that the flags are validated and the lab's brokers are filled into the options before the command runs.
 func OfferLab(c *cobra.Command) {
 	for _, sub := range c.Commands() {
 		OfferLab(sub)
 	}
-	flags, users := c.Flags(), []*cobra.Command{c}
-	if c.PersistentFlags().Lookup("bootstrap-server") != nil {
-		flags, users = c.PersistentFlags(), append(users, c.Commands()...)
+	flags, commands := c.Flags(), []*cobra.Command{c}
+	if c.PersistentFlags().Lookup("bootstrap-server") != nil { // the subcommands inherit the flag, so wrap them too
+		flags, commands = c.PersistentFlags(), append(commands, c.Commands()...)
 	}
-	servers := flags.Lookup("bootstrap-server")
-	if servers == nil || flags.Lookup("lab") != nil {
+	serversOption := flags.Lookup("bootstrap-server")
+	if serversOption == nil || flags.Lookup("lab") != nil {
 		return
 	}
-	o := servers.Value.(serversFlag).o //nolint:forcetypeassert // every command uses AddServers
+	o := serversOption.Value.(serversFlag).o //nolint:forcetypeassert // a command without its own --lab defines this flag with AddServers
 	usage := "use the brokers of this running `lab` (name or file) instead of --bootstrap-server; needs root, and on a full broker can displace a client"
 	if !o.Observes {
 		usage += "; exit status 2 if the lab cannot be used"
 	}
 	flags.StringVar(&o.Lab, "lab", "", usage)
-	required := servers.Annotations[cobra.BashCompOneRequiredFlag] != nil
+	serversRequired := serversOption.Annotations[cobra.BashCompOneRequiredFlag] != nil
 	o.Whole = flags.Lookup("node") == nil
-	delete(servers.Annotations, cobra.BashCompOneRequiredFlag)
+	delete(serversOption.Annotations, cobra.BashCompOneRequiredFlag)
 	if o.Whole {
 		flags.StringSliceVar(&o.Nodes, "node", nil, "with --lab, a `node` of the cluster to use, if the lab has several")
 	}
-	for _, user := range users {
-		run := user.RunE
-		user.RunE = func(c *cobra.Command, args []string) error {
-			if err := o.validate(c, required); err != nil {
+	for _, command := range commands {
+		originalRun := command.RunE
+		command.RunE = func(c *cobra.Command, args []string) error {
+			if err := o.validate(c, serversRequired); err != nil {
 				return Misused(c, err)
 			}
 			defer o.Close()
 			if err := o.resolve(c); err != nil {
 				return err
 			}
-			servers.Changed = servers.Changed || o.Servers != "" // Kafka's tools check that
-			return o.explain(run(c, args))
+			// Mark --bootstrap-server as given if --lab has supplied the servers, because the Kafka-compatible tools
+			// require the flag.
+			serversOption.Changed = serversOption.Changed || o.Servers != ""
+			return o.explain(originalRun(c, args))
 		}
 	}
 }

@@ -16,15 +16,15 @@ import (
 
 // Watcher runs the loop of a watch command: it takes and prints a sample once per interval.
 type Watcher struct {
-	Env      Env
-	Interval time.Duration
-	Count    int              // the number of samples to take; 0 means until interrupted
-	missing  map[int32]string // the errors of the brokers that failed in the last sample, by node ID
-	quitKey  bool             // pressing q ends Run
-	outage   *outage          // if nil, Run ends when no broker responds
+	Env           Env
+	Interval      time.Duration
+	Count         int              // the number of samples to take; 0 means until interrupted
+	failedBrokers map[int32]string // the errors of the brokers that failed in the last sample, by node ID
+	quitKey       bool             // Run is reading the keyboard, so that pressing q ends it
+	outage        *outage          // set by Outlast; if nil, Run ends as soon as no broker responds
 }
 
-// AddFlags gives c the flags --interval and --count.
+// AddFlags adds the flags --interval and --count to c.
 func (w *Watcher) AddFlags(c *cobra.Command) {
 	c.Flags().DurationVar(&w.Interval, "interval", time.Second, "`time` between samples")
 	c.Flags().IntVar(&w.Count, "count", 0, "stop after `N` samples; 0 runs until interrupted")
@@ -41,8 +41,8 @@ func (w *Watcher) Validate() error {
 	return nil
 }
 
-// watchTimeout is how long a watch waits for a broker, unless its interval is longer. It is short so that a hanging
-// broker does not delay the results of the others for long.
+// watchTimeout is how long a watch waits for a broker, unless its interval is longer or the client's request timeout is
+// shorter. It is short so that a hanging broker does not delay the results of the others for long.
 const watchTimeout = 5 * time.Second
 
 // timeoutOptions returns the client options that shorten the request and dial timeouts for a watch. requestTimeout,
@@ -52,9 +52,12 @@ func (w *Watcher) timeoutOptions(requestTimeout time.Duration) []kgo.Opt {
 	return []kgo.Opt{kgo.RequestTimeoutOverhead(max(timeout, 100*time.Millisecond)), kgo.DialTimeout(timeout)}
 }
 
-// Run takes Count samples, or stops without an error when ctx ends or q is pressed in a terminal. query queries all
-// brokers once and reports whether any responded, and show prints the responses. Run fails with exit status 1 if a
-// broker did not respond to the last sample.
+// Run takes Count samples, or stops earlier when ctx ends or q is pressed in a terminal. For each sample it calls the
+// query function, which queries all brokers and reports whether any responded, and then the show function, which prints
+// the responses.
+//
+// If no broker responds, Run returns the error, unless [Watcher.Outlast] was called and an earlier sample got a
+// response. It also fails with exit status 1 if a broker did not respond to the last sample.
 func (w *Watcher) Run(ctx context.Context, query func(context.Context) (responded bool, err error), show func(queryErr error) error) error {
 	ctx, quit := context.WithCancel(ctx)
 	defer quit()
@@ -63,53 +66,54 @@ func (w *Watcher) Run(ctx context.Context, query func(context.Context) (responde
 		restore, w.quitKey = onQuitKey(w.Env.Stdin, quit)
 		defer restore()
 	}
-	var sampled, inOutage bool // a sample has succeeded; no broker answered the last one
+	var hadResponse, inOutage bool // whether any sample so far got a response, and whether the latest got none
 	err := repeatEvery(ctx, w.Interval, w.Count, func() error {
 		responded, err := query(ctx)
-		failed, wasInOutage := err != nil && !responded, inOutage
-		_, final := errors.AsType[*ExitError](err)
-		_, misused := errors.AsType[target.UsageError](err)
+		noResponse, wasInOutage := err != nil && !responded, inOutage
+		_, isExitError := errors.AsType[*ExitError](err)
+		_, isUsageError := errors.AsType[target.UsageError](err)
 		switch {
 		case ctx.Err() != nil:
-			return nil //nolint:nilerr // interrupted, which is no error
-		case final, misused, failed && (!sampled || w.outage == nil):
+			return nil //nolint:nilerr // an interrupt is not an error
+		case isExitError, isUsageError, noResponse && (!hadResponse || w.outage == nil):
 			return ReportBrokerErrors(w.Env, err)
-		case failed:
+		case noResponse:
 			inOutage = true
 			return w.showOutage(err, !wasInOutage)
 		}
-		sampled, inOutage = true, false
+		hadResponse, inOutage = true, false
 		if writeErr := w.reportChanges(err, wasInOutage); writeErr != nil {
 			return writeErr
 		}
 		return show(err)
 	})
-	if err == nil && (inOutage || len(w.missing) > 0) {
+	if err == nil && (inOutage || len(w.failedBrokers) > 0) {
 		return Failed(nil)
 	}
 	return err
 }
 
 // reportChanges prints a line on standard error for each broker that has started to fail, fails with a different error
-// than before, or responds again. wasInOutage means that no broker responded to the previous sample.
+// than before, or responds again. It stores the current failures in w.failedBrokers. An error that belongs to no
+// individual broker is printed every time. wasInOutage means that no broker responded to the previous sample.
 func (w *Watcher) reportChanges(err error, wasInOutage bool) error {
-	missing := map[int32]string{}
+	failedNow := map[int32]string{}
 	var lines []string
 	if wasInOutage {
 		lines = append(lines, "a broker responds again")
 	}
 	for _, b := range admin.BrokerErrors(err) {
-		missing[b.NodeID] = b.Error()
-		if w.missing[b.NodeID] != b.Error() {
+		failedNow[b.NodeID] = b.Error()
+		if w.failedBrokers[b.NodeID] != b.Error() {
 			lines = append(lines, b.Error())
 		}
 	}
-	for node := range w.missing {
-		if _, still := missing[node]; !still {
+	for node := range w.failedBrokers {
+		if _, stillFails := failedNow[node]; !stillFails {
 			lines = append(lines, fmt.Sprintf("broker %d: responds again", node))
 		}
 	}
-	if w.missing = missing; target.IsTotalFailure(err) {
+	if w.failedBrokers = failedNow; target.IsTotalFailure(err) {
 		lines = append(lines, err.Error())
 	}
 	slices.Sort(lines)
