@@ -50,7 +50,8 @@ func TestACLToolsExitWithDocumentedStatusAndFitATerminal(t *testing.T) {
 		{"lint --acls " + folded + " --dual-stack --format json", 1, `"code": "one-family"`},
 		{"fold --acls " + hosts + " --to jsonl", 0, `"host":"10.0.0.0/30"`},
 		{"fold --acls " + hosts + " --format json", 0, `"boundaryAddresses":`},
-		{"fold --acls " + hosts + " --to kafka-acls", 2, ""}, // this format cannot represent the name
+		// the kafka-acls format cannot represent a name with an escape character
+		{"fold --acls " + hosts + " --to kafka-acls", 2, ""},
 		{"expand --acls " + folded + " --to jsonl", 0, `"host":"10.0.0.3"`},
 		{"expand --acls " + folded + " --to jsonl --limit 3", 2, ""},
 		{"matrix --acls " + folded, 0, "READ, DESCRIBE"},

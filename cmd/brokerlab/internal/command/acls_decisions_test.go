@@ -38,8 +38,8 @@ func containsWrapped(output, text string) bool {
 	return regexp.MustCompile(pattern.String()).MatchString(output)
 }
 
-// expectACLs runs an acls command. Its output and standard error must contain each text, wherever the lines break, or not
-// contain a text that begins with "!".
+// expectACLs runs an acls command and checks its exit status. Its standard output and standard error together must
+// contain each of the texts, ignoring line breaks. A text with the prefix "!" must be absent instead.
 func expectACLs(t *testing.T, line string, code int, texts ...string) commandResult {
 	t.Helper()
 	got := run(t, append([]string{"brokerlab", "acls"}, strings.Fields(line)...)...)
@@ -47,7 +47,7 @@ func expectACLs(t *testing.T, line string, code int, texts ...string) commandRes
 		t.Errorf("acls %s = exit %d, want %d:\n%s%s", line, got.code, code, got.out, got.errout)
 	}
 	for _, want := range texts {
-		if text, absent := strings.CutPrefix(want, "!"); containsWrapped(got.out+got.errout, text) == absent {
+		if text, mustBeAbsent := strings.CutPrefix(want, "!"); containsWrapped(got.out+got.errout, text) == mustBeAbsent {
 			t.Errorf("acls %s: want %q in:\n%s%s", line, want, got.out, got.errout)
 		}
 	}

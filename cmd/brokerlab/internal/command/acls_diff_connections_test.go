@@ -9,18 +9,18 @@ import (
 	"testing"
 )
 
-// snapshotFile writes a snapshot. members is JSON text for additional top-level fields. Each row is given as "principal
-// address software", where "-" means unknown.
-func snapshotFile(t *testing.T, members string, rows ...string) string {
+// writeSnapshotFile writes a snapshot of connections and returns its path. extraFields is JSON text for additional
+// top-level fields. Each row is given as "principal address software", where "-" means unknown.
+func writeSnapshotFile(t *testing.T, extraFields string, rows ...string) string {
 	t.Helper()
-	var all []string
+	var jsonRows []string
 	for i, text := range rows {
 		f := strings.Fields(text)
-		all = append(all, strings.ReplaceAll(fmt.Sprintf(`{"nodeId":1,"principal":%q,"clientAddress":%q,"clientPort":%d,"softwareName":%q,`+
+		jsonRows = append(jsonRows, strings.ReplaceAll(fmt.Sprintf(`{"nodeId":1,"principal":%q,"clientAddress":%q,"clientPort":%d,"softwareName":%q,`+
 			`"listenerName":"CLIENTS","securityProtocol":"SASL_SSL"}`, f[0], f[1], i+1, f[2]), `"-"`, "null"))
 	}
 	path := filepath.Join(t.TempDir(), "snapshot.json")
-	if err := os.WriteFile(path, fmt.Appendf(nil, `{%s"connections":[%s]}`, members, strings.Join(all, ",")), 0o600); err != nil {
+	if err := os.WriteFile(path, fmt.Appendf(nil, `{%s"connections":[%s]}`, extraFields, strings.Join(jsonRows, ",")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return path
@@ -36,7 +36,7 @@ func narrowingDiffArgs(t *testing.T) string {
 
 func TestADiffNamesTheClientsThatLoseAPermission(t *testing.T) {
 	t.Parallel()
-	file := snapshotFile(t, "", "User:a ::ffff:10.1.0.5 kgo", "User:a 10.2.0.5 sarama", "User:a 10.2.0.5 sarama", "User:a 2001:db8::1 -", "User:b 10.2.0.5 kgo")
+	file := writeSnapshotFile(t, "", "User:a ::ffff:10.1.0.5 kgo", "User:a 10.2.0.5 sarama", "User:a 10.2.0.5 sarama", "User:a 2001:db8::1 -", "User:b 10.2.0.5 kgo")
 	diff := narrowingDiffArgs(t) + file
 	expectACLs(t, diff+" --connections "+file, 1, "User:a: 3 connections loses READ, DESCRIBE on TOPIC t by DefaultDeny", "10.2.0.5 2 sarama", "2001:db8:0:0:0:0:0:1 1 -",
 		"FAILED: 3 of 5 checked", "5 repeated rows", "Clients that are not in it are not covered", "no checked connection: User:c.", "!User:b", "!kgo")
@@ -53,18 +53,18 @@ func TestADiffThatProvesNothingAboutTheClientsDoesNotPass(t *testing.T) {
 	t.Parallel()
 	const inside, on44 = "User:a 10.1.0.5 kgo", " --kafka-version 4.4"
 	diff := narrowingDiffArgs(t)
-	expectACLs(t, diff+snapshotFile(t, "", inside)+on44, 0, "PASSED")
-	expectACLs(t, diff+snapshotFile(t, "", inside, "- 10.1.0.6 -")+on44, 0, "0 of 1 checked", "Not checked: 1 connection")
-	expectACLs(t, diff+snapshotFile(t, "", inside), 2, "INCONCLUSIVE", "before Kafka 4.4, 1 connection would lose a permission")
-	expectACLs(t, diff+snapshotFile(t, `"processes":[{"kafkaVersion":"3.9.1"}],`, inside), 1, "Kafka 3.9.1 (from the snapshot)")
-	expectACLs(t, diff+snapshotFile(t, `"processes":[{"kafkaVersion":"3.9.1"}],`, inside)+on44, 2, "they run 3.9.1")
-	expectACLs(t, diff+snapshotFile(t, `"total":2,`, inside)+on44, 2, "only 1 of 2 connections")
-	expectACLs(t, diff+snapshotFile(t, `"errors":[{"nodeId":2,"error":"down"}],`, inside)+on44+" --format json", 2, `"inconclusive"`, "node 2: down")
-	expectACLs(t, diff+snapshotFile(t, "")+on44, 2, "has no connections")
-	expectACLs(t, diff+snapshotFile(t, "", "- 10.1.0.6 -")+on44, 2, "no connection has a known principal")
-	expectACLs(t, diff+snapshotFile(t, "", "User:b 10.1.0.5 brokerlab")+on44, 2, "brokerlab's own commands")
-	expectACLs(t, diff+snapshotFile(t, "", "User:x 10.1.0.5 kgo")+on44, 2, "allow no connected client anything")
-	expectACLs(t, diff+snapshotFile(t, "", inside, "- 192.0.2.1 -", "- 10.2.0.1 -")+on44, 2, "Not checked: 2 connections",
+	expectACLs(t, diff+writeSnapshotFile(t, "", inside)+on44, 0, "PASSED")
+	expectACLs(t, diff+writeSnapshotFile(t, "", inside, "- 10.1.0.6 -")+on44, 0, "0 of 1 checked", "Not checked: 1 connection")
+	expectACLs(t, diff+writeSnapshotFile(t, "", inside), 2, "INCONCLUSIVE", "before Kafka 4.4, 1 connection would lose a permission")
+	expectACLs(t, diff+writeSnapshotFile(t, `"processes":[{"kafkaVersion":"3.9.1"}],`, inside), 1, "Kafka 3.9.1 (from the snapshot)")
+	expectACLs(t, diff+writeSnapshotFile(t, `"processes":[{"kafkaVersion":"3.9.1"}],`, inside)+on44, 2, "they run 3.9.1")
+	expectACLs(t, diff+writeSnapshotFile(t, `"total":2,`, inside)+on44, 2, "only 1 of 2 connections")
+	expectACLs(t, diff+writeSnapshotFile(t, `"errors":[{"nodeId":2,"error":"down"}],`, inside)+on44+" --format json", 2, `"inconclusive"`, "node 2: down")
+	expectACLs(t, diff+writeSnapshotFile(t, "")+on44, 2, "has no connections")
+	expectACLs(t, diff+writeSnapshotFile(t, "", "- 10.1.0.6 -")+on44, 2, "no connection has a known principal")
+	expectACLs(t, diff+writeSnapshotFile(t, "", "User:b 10.1.0.5 brokerlab")+on44, 2, "brokerlab's own commands")
+	expectACLs(t, diff+writeSnapshotFile(t, "", "User:x 10.1.0.5 kgo")+on44, 2, "allow no connected client anything")
+	expectACLs(t, diff+writeSnapshotFile(t, "", inside, "- 192.0.2.1 -", "- 10.2.0.1 -")+on44, 2, "Not checked: 2 connections",
 		"outside the new CIDR ranges and hosts: ADDRESS CONNECTIONS LOSES IF IT IS 192.0.2.1 1 User:a or 1 other Unknown", "10.2.0.1 1 User:a INCONCLUSIVE")
 	expectACLs(t, diff+"missing.json", 2, "missing.json")
 	expectACLs(t, "diff - b --connections -", 2, "only one of")
@@ -76,7 +76,7 @@ func TestDiffListsEveryAffectedClientOnlyWithAll(t *testing.T) {
 	for i := range 3000 {
 		rows = append(rows, fmt.Sprintf("User:u%d 10.%d.0.1 kgo", i%100, i/100))
 	}
-	diff := "diff " + writeReadACLs(t, "ALLOW User:* t *") + " " + writeReadACLs(t, "ALLOW User:* t 10.0.0.0/16") + " --connections " + snapshotFile(t, "", rows...)
+	diff := "diff " + writeReadACLs(t, "ALLOW User:* t *") + " " + writeReadACLs(t, "ALLOW User:* t 10.0.0.0/16") + " --connections " + writeSnapshotFile(t, "", rows...)
 	if got := expectACLs(t, diff, 1, "2900 of 3000", "and 24 more in 10.6.0.0/24", "2610 connections of"); strings.Count(got.out, "\n") > 150 {
 		t.Errorf("the text has %d lines, want at most 150", strings.Count(got.out, "\n"))
 	}
@@ -92,7 +92,7 @@ func TestDiffListsEveryAffectedClientOnlyWithAll(t *testing.T) {
 func TestCIDRACLsThatTheClusterRefusesDoNotPass(t *testing.T) {
 	t.Parallel()
 	old, narrow := writeReadACLs(t, "ALLOW User:a t *"), writeReadACLs(t, "ALLOW User:a t 10.1.0.0/16")
-	clients := " --connections " + snapshotFile(t, "", "User:a 10.1.0.5 kgo")
+	clients := " --connections " + writeSnapshotFile(t, "", "User:a 10.1.0.5 kgo")
 	live := func(metadataVersion string) string {
 		flag := " --bootstrap-server " + brokerWithAuthorizer(t, metadataVersion)
 		expectACLs(t, "import --yes --acls "+old+flag, 0)
@@ -109,7 +109,7 @@ func TestCIDRACLsThatTheClusterRefusesDoNotPass(t *testing.T) {
 func TestALossWithAllowEveryoneDoesNotPassUntilTheSettingIsGiven(t *testing.T) {
 	t.Parallel()
 	diff := "diff " + writeReadACLs(t, "ALLOW User:a t *") + " " + writeReadACLs(t, "ALLOW User:a t *", "ALLOW User:b new *") +
-		" --connections " + snapshotFile(t, "", "User:a 10.1.0.5 kgo")
+		" --connections " + writeSnapshotFile(t, "", "User:a 10.1.0.5 kgo")
 	for _, flags := range []string{"", " --super-users User:root", " --override super.users=User:root"} {
 		expectACLs(t, diff+flags, 2, "with allow.everyone.if.no.acl.found=true, 1 connection would lose a permission", "--allow-everyone")
 	}
@@ -119,7 +119,7 @@ func TestALossWithAllowEveryoneDoesNotPassUntilTheSettingIsGiven(t *testing.T) {
 
 func TestALinkLocalClientIsNotCheckedWhereItsZoneDecides(t *testing.T) {
 	t.Parallel()
-	diff := "diff --kafka-version 4.4 --connections " + snapshotFile(t, "", "User:a fe80:0:0:0:0:0:0:5 kgo") + " " + writeReadACLs(t, "ALLOW User:a t *") + " "
+	diff := "diff --kafka-version 4.4 --connections " + writeSnapshotFile(t, "", "User:a fe80:0:0:0:0:0:0:5 kgo") + " " + writeReadACLs(t, "ALLOW User:a t *") + " "
 	for _, host := range []string{"fe80:0:0:0:0:0:0:5", "fe80:0:0:0:0:0:0:5%1"} {
 		exact := "ALLOW User:a t " + host
 		expectACLs(t, diff+writeReadACLs(t, exact), 2, "Not checked: 1 connection from a link-local address", "fe80::5/128", "!known principal")
@@ -132,7 +132,7 @@ func TestALinkLocalClientIsNotCheckedWhereItsZoneDecides(t *testing.T) {
 func TestADiffNamesInvalidCIDRHostsAndExtraSnapshots(t *testing.T) {
 	t.Parallel()
 	old, invalid := writeReadACLs(t, "ALLOW User:a t *"), writeReadACLs(t, "ALLOW User:a t *", "DENY User:a t 10.1.0.0/33")
-	file := snapshotFile(t, "", "User:a 10.1.0.5 kgo")
+	file := writeSnapshotFile(t, "", "User:a 10.1.0.5 kgo")
 	for _, diff := range []string{"diff " + old + " " + invalid, "diff --upgrade " + invalid} {
 		expectACLs(t, diff+" --connections "+file, 0, "invalid CIDR host", "DENY User:a from 10.1.0.0/33", "acls.jsonl:2")
 		expectACLs(t, diff+" --connections "+file+" "+file, 2, "repeat it for each")

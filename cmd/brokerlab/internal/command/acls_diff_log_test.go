@@ -56,17 +56,17 @@ func TestACheckAgainstALiveClusterPassesOnlyIfItsInputCoversIt(t *testing.T) {
 	expectACLs(t, diff+" --log "+log, 2, "does not cover broker 1")
 	expectACLs(t, diff+" --log 2="+log, 2, "does not cover broker 1")
 	expectACLs(t, diff+" --log 1="+log, 0, "PASSED")
-	expectACLs(t, diff+" --connections "+snapshotFile(t, `"coverage":{"clusterId":"other","nodes":[{"nodeId":1}]},`, "User:a 10.1.0.5 kgo"), 2, `is of the cluster "other"`)
+	expectACLs(t, diff+" --connections "+writeSnapshotFile(t, `"coverage":{"clusterId":"other","nodes":[{"nodeId":1}]},`, "User:a 10.1.0.5 kgo"), 2, `is of the cluster "other"`)
 }
 
 func TestALossOfClusterActionDoesNotPassWithoutAController(t *testing.T) {
 	t.Parallel()
 	diff := "diff " + writeReadACLs(t, "ALLOW User:a t *") + " --set super.users=User:broker --new-set super.users="
 	const client = "User:a 10.1.0.5 kgo"
-	expectACLs(t, diff+" --connections "+snapshotFile(t, "", client), 2, "User:broker loses CLUSTER_ACTION")
+	expectACLs(t, diff+" --connections "+writeSnapshotFile(t, "", client), 2, "User:broker loses CLUSTER_ACTION")
 	expectACLs(t, diff+" --log "+writeAuthorizerLog(t, fetchOfA), 2, "User:broker loses CLUSTER_ACTION")
 	both := `"coverage":{"nodes":[{"nodeId":1,"broker":true},{"nodeId":9,"controller":true}]},`
-	expectACLs(t, diff+" --connections "+snapshotFile(t, both, client), 0, "on broker 1, controller 9", "connections record sees them")
+	expectACLs(t, diff+" --connections "+writeSnapshotFile(t, both, client), 0, "on broker 1, controller 9", "connections record sees them")
 }
 
 func TestAssumePrincipalsReplacesACustomPrincipalBuilder(t *testing.T) {

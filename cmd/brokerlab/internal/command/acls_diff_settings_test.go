@@ -84,7 +84,7 @@ func TestADiffTakesNewSettingsFromFlags(t *testing.T) {
 	expectACLs(t, diff+" --new-set nonsense", 2, "--new-set number 1")
 	expectACLs(t, diff, 2, "nothing to compare")
 
-	clients := " --connections " + snapshotFile(t, "", "User:CN=ann 10.1.0.5 kgo", "User:CN=root 10.1.0.6 kgo")
+	clients := " --connections " + writeSnapshotFile(t, "", "User:CN=ann 10.1.0.5 kgo", "User:CN=root 10.1.0.6 kgo")
 	expectACLs(t, diff+clients+" --new-set super.users=", 1, "User:CN=root: 1 connection")
 	expectACLs(t, diff+clients+" --new-set ssl.client.auth=none", 2, "listener SSL: was")
 	expectACLs(t, "diff "+writeReadACLs(t, "ALLOW User:a t 10.0.0.0/8")+" --kafka-version 4.3 --new-kafka-version 4.4", 1, "setting Kafka version", "allowed now READ")
@@ -108,7 +108,7 @@ func TestDiffMarkdownIsShortAndEscapesNames(t *testing.T) {
 	if got := expectACLs(t, diff, 1, "| Who | Resource |", "`User:a`", "more not shown", "!<b>", "!@team"); len(got.out) > 30_000 {
 		t.Errorf("the comment has %d bytes", len(got.out))
 	}
-	expectACLs(t, diff+" --connections "+snapshotFile(t, "", "User:a 10.1.0.5 kgo"), 1, "### ACL check: failed", "FAILED: 1 of 1")
+	expectACLs(t, diff+" --connections "+writeSnapshotFile(t, "", "User:a 10.1.0.5 kgo"), 1, "### ACL check: failed", "FAILED: 1 of 1")
 }
 
 func TestDiffDoesNotPassWithSettingsThatItDidNotCompare(t *testing.T) {

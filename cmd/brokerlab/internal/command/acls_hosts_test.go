@@ -17,8 +17,9 @@ func brokerWithAuthorizer(t *testing.T, metadataVersion string) string {
 	}).Addr("PLAINTEXT").String()
 }
 
-// denyHost stores an ACL with --add and with import, and returns what each printed.
-func denyHost(t *testing.T, server, host string) map[string]commandResult {
+// denyHostBothWays stores a DENY ACL for host twice, with "kafka-acls.sh --add" and with "acls import". It returns the
+// results under the keys "--add" and "import".
+func denyHostBothWays(t *testing.T, server, host string) map[string]commandResult {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "acls.jsonl")
 	const row = `{"resourceType":"TOPIC","name":"i","patternType":"LITERAL","principal":"User:a","host":%q,"operation":"READ","permissionType":"DENY"}`
@@ -51,7 +52,7 @@ func TestAHostThatCanNeverMatchIsStoredWithAWarning(t *testing.T) {
 		"2001:db8:0:0:0:0:0:1": "",
 		"2001:db8::1/128":      "",
 	} {
-		for command, got := range denyHost(t, server, host) {
+		for command, got := range denyHostBothWays(t, server, host) {
 			warning := strings.Join(strings.Fields(got.errout), " ")
 			if got.code != 0 || !strings.Contains(warning, want) || (want == "") != (warning == "") || strings.Contains(got.out, "warning") {
 				t.Errorf("%s of %s = %+v, want status 0 and the warning %q", command, host, got, want)
@@ -65,7 +66,7 @@ func TestAHostThatCanNeverMatchIsStoredWithAWarning(t *testing.T) {
 
 func TestTheWarningAdvisesNoCIDRHostWhereTheClusterRefusesIt(t *testing.T) {
 	t.Parallel()
-	for command, got := range denyHost(t, brokerWithAuthorizer(t, "4.3-IV0"), "2001:db8::1") {
+	for command, got := range denyHostBothWays(t, brokerWithAuthorizer(t, "4.3-IV0"), "2001:db8::1") {
 		if got.code != 0 || !strings.Contains(got.errout, "2001:db8:0:0:0:0:0:1") || strings.Contains(got.errout, "/128") {
 			t.Errorf("%s = %+v, want only the full form advised", command, got)
 		}

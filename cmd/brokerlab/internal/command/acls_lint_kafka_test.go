@@ -117,8 +117,8 @@ func (k *lintedKafka) client(address, user string, options ...kgo.Opt) *kgo.Clie
 	return cl
 }
 
-// awaitResult retries action until it returns want, because ACLs take effect after a delay.
-func (k *lintedKafka) awaitResult(what string, want error, action func(context.Context) error) {
+// awaitResult retries action until its error matches want, because ACLs take effect after a delay.
+func (k *lintedKafka) awaitResult(description string, want error, action func(context.Context) error) {
 	k.t.Helper()
 	gomega.NewWithT(k.t).Eventually(func() error {
 		ctx, cancel := context.WithTimeout(k.t.Context(), 10*time.Second)
@@ -127,8 +127,8 @@ func (k *lintedKafka) awaitResult(what string, want error, action func(context.C
 			return fmt.Errorf("got %w, want %w", err, want)
 		}
 		return nil
-	}, 90*time.Second, 300*time.Millisecond).Should(gomega.Succeed(), what)
-	k.t.Logf("%s: %v", what, want)
+	}, 90*time.Second, 300*time.Millisecond).Should(gomega.Succeed(), description)
+	k.t.Logf("%s: %v", description, want)
 }
 
 // createsACL creates the ACL of a CSV row.
@@ -164,7 +164,8 @@ func (k *lintedKafka) annConsumes(options ...kgo.Opt) func(context.Context) erro
 	}
 }
 
-// lint runs acls lint on ACLs with the node's settings, and checks its status and output.
+// lint runs "acls lint" on the ACLs in the CSV rows, with the Kafka node's properties. It checks the exit status and
+// the output.
 func (k *lintedKafka) lint(rows []string, status int, texts ...string) {
 	k.t.Helper()
 	checkACLCommand(k.t, "lint --properties "+k.properties+" "+fileOfLines(k.t, "acls.csv", append([]string{aclCSVHeader}, rows...)...), status, texts...)

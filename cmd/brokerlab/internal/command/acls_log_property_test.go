@@ -16,16 +16,18 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// generatedLog is a log of random requests from the table of package aclneeds, decided by random ACLs. A complete log
-// also has a controller's request, and the requests with which each client starts.
+// generatedLog is an authorizer log of random requests from the table of package aclneeds, decided by random ACLs. If
+// the "complete" field is set, the log also has a controller's request, and the requests that each client sends at
+// startup.
 type generatedLog struct {
-	random                      *rand.Rand
-	policy                      audit.Policy
-	authorizer                  *acl.Authorizer
-	complete, requests, offsets bool
-	now                         time.Time
-	lines                       []string
-	required                    map[string]string // by log line: the permission that its request needs, as a CSV row
+	random                                     *rand.Rand
+	policy                                     audit.Policy
+	authorizer                                 *acl.Authorizer
+	complete, withRequestLog, withOffsetsTopic bool
+	now                                        time.Time
+	lines                                      []string
+	// maps a log line to the permission that its request needs, as a CSV row
+	required map[string]string
 }
 
 func pick[T any](g *generatedLog, all ...T) T { return all[g.random.IntN(len(all))] }
@@ -45,8 +47,8 @@ func generateLog(seed uint64) *generatedLog {
 	g := &generatedLog{random: rand.New(rand.NewPCG(seed, 0)), now: time.Date(2026, 3, 2, 9, 0, 0, 0, time.UTC)}
 	g.required = map[string]string{}
 	g.complete = pick(g, true, false)
-	g.requests = pick(g, true, false)
-	g.offsets = pick(g, true, false)
+	g.withRequestLog = pick(g, true, false)
+	g.withOffsetsTopic = pick(g, true, false)
 	g.policy = audit.Policy{AllowEveryone: pick(g, true, false), SuperUsers: map[string]struct{}{"User:broker": {}}}
 	for range 1 + g.random.IntN(16) {
 		g.policy.Rules = append(g.policy.Rules, g.randomACL())
@@ -95,7 +97,7 @@ func (g *generatedLog) send(row aclneeds.Request) {
 		if c.Denial != aclneeds.Refuses && row.API != "CreateTopics" {
 			names = generatedNames(kind)
 		}
-		if row.String() == "Metadata for all topics" && g.offsets {
+		if row.String() == "Metadata for all topics" && g.withOffsetsTopic {
 			names = append(names, "__consumer_offsets")
 		}
 		for _, q.Name = range names {
@@ -104,29 +106,30 @@ func (g *generatedLog) send(row aclneeds.Request) {
 				g.required[g.lines[len(g.lines)-1]] = fmt.Sprintf("%s,%s,%s,%s,%s", q.Principal, q.Client, acl.Operation(c.Operation), kind, q.Name)
 			}
 			if allowed && g.complete {
-				g.start(q, row.API, kind)
+				g.logStartupRequest(q, row.API, kind)
 			}
 		}
 	}
-	if g.requests && row.Variant == "for all topics" {
+	if g.withRequestLog && row.Variant == "for all topics" {
 		g.add("DEBUG", fmt.Sprintf(`Completed request:{"isForwarded":false,"requestHeader":{"requestApiKey":%d,"requestApiVersion":9,"clientId":"c"},`+
 			`"request":{"topics":null},"response":{},"connection":"10.9.0.1:9092-%s:40000-0","principal":%q}`, row.Key, q.Client, q.Principal))
 	}
 }
 
-// start logs the request that a client sends before api. If that is denied, no real client would have continued, so the
-// log is not complete.
-func (g *generatedLog) start(q acl.Query, api string, kind acl.ResourceType) {
-	first := map[string]string{"Produce": "Metadata", "Fetch": "ListOffsets"}[api]
+// logStartupRequest logs the requests, if any, that a real client sends before a request to api, such as Metadata
+// before Produce. If a DESCRIBE among them is denied, no real client would have continued, so the log is marked as
+// incomplete.
+func (g *generatedLog) logStartupRequest(q acl.Query, api string, kind acl.ResourceType) {
+	startupAPI := map[string]string{"Produce": "Metadata", "Fetch": "ListOffsets"}[api]
 	if kind == acl.Group && strings.HasSuffix(api, "Heartbeat") {
-		first = "FindCoordinator"
+		startupAPI = "FindCoordinator"
 		g.check(q, "JoinGroup", aclneeds.Of(acl.Read, kind), false)
 	} else if kind == acl.TransactionalID && api == "Produce" {
 		g.check(q, "InitProducerId", aclneeds.Of(acl.Write, kind), false)
 		return
 	}
-	if first != "" && kind != acl.Cluster {
-		g.complete = g.check(q, first, aclneeds.Of(acl.Describe, kind), false)
+	if startupAPI != "" && kind != acl.Cluster {
+		g.complete = g.check(q, startupAPI, aclneeds.Of(acl.Describe, kind), false)
 	}
 }
 

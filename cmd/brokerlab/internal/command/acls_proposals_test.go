@@ -35,7 +35,8 @@ func suggestRows(t *testing.T, args ...string) (code int, rows, errs string) {
 	return code, strings.TrimSpace(strings.TrimPrefix(out, aclCSVHeader)), errs
 }
 
-// servedRead is a log entry that makes a log complete. It needs only the ACL that [writeACLsWithRead] always writes.
+// servedRead is the log entry of an allowed Fetch. Tests add it so that a log counts as complete. It needs only the ACL
+// that [writeACLsWithRead] always writes.
 const servedRead = "User:app Allowed READ 10.0.0.7 Topic:LITERAL:prices Fetch DefaultAllow"
 
 func writeACLsWithRead(t *testing.T, rows ...string) string {

@@ -34,7 +34,8 @@ const (
 	configMapHead = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: grants}\ndata:\n"
 )
 
-// repository holds the files next to grant.sh, by name. Tests change them by replacing text, such as OLD by NEW.
+// repository maps the names of a test repository's files, other than grant.sh, to their content. Tests simulate a
+// change by replacing text in them, such as OLD by NEW.
 type repository map[string]string
 
 func (files repository) writeTo(t *testing.T, dir string, replacements ...string) string {
@@ -205,7 +206,7 @@ func TestAFileThatBecomesUnreadableIsNotReportedAsARevocation(t *testing.T) {
 func TestUnreadFilesKeepTrafficFromPassing(t *testing.T) {
 	t.Parallel()
 	log := " --log " + writeAuthorizerLog(t, "User:shop Allowed WRITE 10.2.0.1 Topic:LITERAL:orders Produce DefaultAllow")
-	clients := " --connections " + snapshotFile(t, "", "User:shop 10.1.0.5 kgo")
+	clients := " --connections " + writeSnapshotFile(t, "", "User:shop 10.1.0.5 kgo")
 	for _, traffic := range []string{log, clients} {
 		expectACLs(t, repository{"compose.yaml": composeBroker}.diff(t)+traffic, 0)
 		expectACLs(t, repository{"compose.yaml": composeBroker, "s.sh": fromFile}.diff(t)+traffic, 2)

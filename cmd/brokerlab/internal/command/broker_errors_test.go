@@ -26,8 +26,8 @@ func brokerlabAPIKeys() []int16 {
 	}
 }
 
-// startStandaloneBroker starts a real single-node broker. It also returns a fake broker that forwards requests to it,
-// so that it can be a member of a fake cluster.
+// startStandaloneBroker starts a real single-node broker. It also returns a fake broker that forwards requests to the
+// real one. Several such fake brokers can be combined into a fake cluster.
 func startStandaloneBroker(t *testing.T, node int32, properties ...string) (b *broker.Broker, proxy *admintest.Broker) {
 	t.Helper()
 	b = admintest.Real(t, append([]string{"node.id=" + strconv.Itoa(int(node)), "listeners=PLAINTEXT://127.0.0.1:0"}, properties...))
@@ -58,7 +58,7 @@ func hangingBroker(t *testing.T, node int32) *admintest.Broker {
 // failedNodeIDs returns the IDs of the brokers that the JSON documents in text report as failed.
 func failedNodeIDs(t *testing.T, text string) []int32 {
 	t.Helper()
-	var found []int32
+	var nodeIDs []int32
 	for decoder := json.NewDecoder(strings.NewReader(text)); decoder.More(); {
 		var doc any
 		if err := decoder.Decode(&doc); err != nil {
@@ -74,12 +74,12 @@ func failedNodeIDs(t *testing.T, text string) []int32 {
 			if !ok {
 				node, _ = entry["node"].(float64)
 			}
-			if entry["error"] != nil && entry["error"] != "" && !slices.Contains(found, int32(node)) {
-				found = append(found, int32(node))
+			if entry["error"] != nil && entry["error"] != "" && !slices.Contains(nodeIDs, int32(node)) {
+				nodeIDs = append(nodeIDs, int32(node))
 			}
 		}
 	}
-	return found
+	return nodeIDs
 }
 
 // Every command that queries all brokers prints the results of those that respond, reports the others, and exits with
@@ -90,13 +90,13 @@ func TestCommandsShowRespondingBrokersAndReportFailedOnes(t *testing.T) {
 	one, proxyOne := startStandaloneBroker(t, 1, storeConfigs)
 	_, proxyTwo := startStandaloneBroker(t, 2, storeConfigs)
 	proxies := admintest.Start(t, proxyOne, proxyTwo, &admintest.Broker{NodeID: 3, Down: true}, hangingBroker(t, 4))
-	counted := admintest.Start(t, exactCounts(3, 3).broker(1), exactCounts(3, 3).broker(2), &admintest.Broker{NodeID: 3, Down: true}, hangingBroker(t, 4))
+	kernelCluster := admintest.Start(t, exactCounts(3, 3).broker(1), exactCounts(3, 3).broker(2), &admintest.Broker{NodeID: 3, Down: true}, hangingBroker(t, 4))
 	properties := writeProperties(t, "request.timeout.ms=3000", "socket.connection.setup.timeout.ms=3000")
 	openConnections(t, one.Addr("PLAINTEXT").String(), 1)
 	for _, tt := range []struct {
 		args    string
 		cluster *admintest.Cluster
-		shows   [2]string // text that the table must have for broker 1 and for broker 2; "" if it has none
+		shows   [2]string // text that the output must contain for broker 1 and for broker 2; "" checks nothing
 	}{
 		{"connections list", proxies, [2]string{one.Addr("PLAINTEXT").String(), ""}},
 		{"connections list --wide", proxies, [2]string{"node 1 ", "node 2 "}},
@@ -109,9 +109,9 @@ func TestCommandsShowRespondingBrokersAndReportFailedOnes(t *testing.T) {
 		{"limits watch --count 1", proxies, [2]string{"node=1 ", "node=2 "}},
 		{"clients list", proxies, [2]string{}},
 		{"clients show", proxies, [2]string{}},
-		{"kernel show", counted, [2]string{"broker 1:", "broker 2:"}},
-		{"kernel watch --count 1", counted, [2]string{"node=1 ", "node=2 "}},
-		{"kernel reconcile", counted, [2]string{"broker 1:", "broker 2:"}},
+		{"kernel show", kernelCluster, [2]string{"broker 1:", "broker 2:"}},
+		{"kernel watch --count 1", kernelCluster, [2]string{"node=1 ", "node=2 "}},
+		{"kernel reconcile", kernelCluster, [2]string{"broker 1:", "broker 2:"}},
 	} {
 		t.Run(tt.args, func(t *testing.T) {
 			t.Parallel()
@@ -132,8 +132,8 @@ func TestCommandsShowRespondingBrokersAndReportFailedOnes(t *testing.T) {
 			}
 			got = run(t, append(args, "--node", "2", "--node", "1")...)
 			// these commands may fail because nothing matches
-			empty := strings.Contains(tt.args, "timeline") || strings.Contains(tt.args, "clients show")
-			if strings.Contains(got.errout, "broker 3") || got.code != 0 && !empty {
+			mayMatchNothing := strings.Contains(tt.args, "timeline") || strings.Contains(tt.args, "clients show")
+			if strings.Contains(got.errout, "broker 3") || got.code != 0 && !mayMatchNothing {
 				t.Errorf("%s of brokers 1 and 2 = %+v", tt.args, got)
 			}
 		})

@@ -178,7 +178,7 @@ func TestAWideListLinksConnectionsToConfigurations(t *testing.T) {
 	first.ConnectionID = "a"
 	for _, c := range []struct {
 		stored []protocol.DescribeClientConfigsResponseConfiguration
-		want   []string // the links of the connections a and b
+		want   []string // the expected "config" lines of the connections a and b
 	}{
 		{nil, []string{"", ""}},
 		{

@@ -47,7 +47,7 @@ func TestARealBrokerListsTheCallerAndASilentSocket(t *testing.T) {
 		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="secret";`)
 	var got commandResult
 	deadline := time.Now().Add(30 * time.Second)
-	for { // until the broker has admitted the silent socket
+	for { // retry until the broker has admitted the silent socket
 		got = run(t, "brokerlab", "connections", "list", "--bootstrap-server", inside.String(), "--command-config", properties)
 		if got.code != 0 {
 			t.Fatalf("list = %+v", got)
@@ -59,20 +59,20 @@ func TestARealBrokerListsTheCallerAndASilentSocket(t *testing.T) {
 			t.Fatalf("list never shows the silent socket of port %d:\n%s", silentPort, got.out)
 		}
 	}
-	silentLine, own := "", ""
+	silentLine, ownLine := "", ""
 	for line := range strings.Lines(got.out) {
 		switch {
 		case strings.Contains(line, fmt.Sprint("  ", silentPort, "  ")):
 			silentLine = line
 		case strings.Contains(line, "User:alice"):
-			own = line
+			ownLine = line
 		}
 	}
 	if f := strings.Fields(silentLine); len(f) != 8 || f[1] != "-" || f[2] != "0:0:0:0:0:0:0:1" || f[4] != "INSIDE" || f[5] != "SASL_PLAINTEXT" || f[6] != "-" || f[7] == "-" {
 		t.Errorf("silent socket = %q", silentLine)
 	}
-	if f := strings.Fields(own); len(f) != 8 || f[6] != target.SoftwareName+"/"+target.SoftwareVersion || !strings.HasSuffix(f[7], "Z") {
-		t.Errorf("own connection = %q", own)
+	if f := strings.Fields(ownLine); len(f) != 8 || f[6] != target.SoftwareName+"/"+target.SoftwareVersion || !strings.HasSuffix(f[7], "Z") {
+		t.Errorf("own connection = %q", ownLine)
 	}
 
 	got = run(t, "kafka-client-connections.sh", "--bootstrap-server", inside.String(), "--command-config", properties, "--list",

@@ -11,9 +11,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// completedRequest is a line of the request log, from 10.0.0.7.
+// completedRequest returns a line of Kafka's request log, for a request from 10.0.0.7.
 func completedRequest(user, clientID string, api kmsg.Key, version int, body string) string {
-	id, _ := json.Marshal(clientID) //nolint:errchkjson // a string cannot fail
+	id, _ := json.Marshal(clientID) //nolint:errchkjson // encoding a string cannot fail
 	return fmt.Sprintf(`[2025-03-01 10:00:00,000] DEBUG Completed request:{"isForwarded":false,"requestHeader":{"requestApiKey":%d,"requestApiVersion":%d,`+
 		`"correlationId":4,"clientId":%s},"request":{%s},"response":{},"connection":"10.0.0.1:9092-10.0.0.7:59894-0","principal":"User:%s",`+
 		`"listener":"APPS","clientInformation":{"softwareName":"librdkafka","softwareVersion":"2.0.2"}} (kafka.request.logger)`, api, version, id, body, user)

@@ -30,17 +30,17 @@ func brokerWithClients(node int32) *admintest.Broker {
 	}
 	group := kmsg.DescribeGroupsResponseGroup{Group: "g", State: "Stable", ProtocolType: "consumer"}
 	// broker 1 also has the bootstrap connections, and the consumers' coordinator connections
-	extra := map[int32]int{1: 1}[node]
+	bootstrapConns := map[int32]int{1: 1}[node]
 	for i := range 900 {
 		leak := 0
 		if i == 7 {
 			leak = 1
 		}
-		add(fmt.Sprintf("producer-%d", i), "10.0.0.1", 1+extra+leak)
+		add(fmt.Sprintf("producer-%d", i), "10.0.0.1", 1+bootstrapConns+leak)
 	}
 	for i := range 40 {
 		id := fmt.Sprintf("consumer-%d", i)
-		add(id, "10.0.0.2", 1+2*extra)
+		add(id, "10.0.0.2", 1+2*bootstrapConns)
 		group.Members = append(group.Members, kmsg.DescribeGroupsResponseGroupMember{MemberID: id, ClientID: id, ClientHost: "/10.0.0.2"})
 	}
 	return &admintest.Broker{
@@ -129,7 +129,8 @@ func TestClientsGetTheConsumerBoundIfGroupsCannotBeListed(t *testing.T) {
 	}
 }
 
-// Two real brokers form a fake cluster. Their only clients are those that forward the requests.
+// Two real brokers form a fake cluster. Their only clients are the franz-go clients that forward the requests to them,
+// and those must have no excess connections.
 func TestARealClientStaysWithinItsBound(t *testing.T) {
 	t.Parallel()
 	_, one := startStandaloneBroker(t, 1)

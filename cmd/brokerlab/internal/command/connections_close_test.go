@@ -20,8 +20,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe"
 )
 
-// connectSilentClients opens n connections to listener that send nothing, and waits until the broker lists them under
-// the listener CLIENT.
+// connectSilentClients opens n connections to the address in the listener parameter, and sends nothing on them. It
+// waits until the broker lists them under the listener name CLIENT.
 func connectSilentClients(t *testing.T, bootstrap, listener string, n int) []net.Conn {
 	t.Helper()
 	var d net.Dialer
@@ -63,7 +63,7 @@ func TestConnectionsAreShownBeforeTheyAreClosed(t *testing.T) {
 	}
 
 	got := runClose("--all")
-	// an earlier command's connection may still be closing
+	// Retry while an earlier command's connection to the INSIDE listener is still closing.
 	for end := time.Now().Add(10 * time.Second); strings.Contains(got.out, "INSIDE") && time.Now().Before(end); {
 		got = runClose("--all")
 	}
@@ -112,8 +112,8 @@ func TestConnectionsAreShownBeforeTheyAreClosed(t *testing.T) {
 // connection that has closed in the meantime is reported as such.
 func TestConnectionsAreClosedByTheIDsThatWereShown(t *testing.T) {
 	t.Parallel()
-	const many = observe.CloseBatchSize + 3
-	var mu sync.Mutex // guards requests
+	const connectionCount = observe.CloseBatchSize + 3
+	var mu sync.Mutex // guards the requests map
 	requests := map[int32][]*protocol.CloseConnectionsRequest{}
 	broker := func(node int32, n int) *admintest.Broker {
 		return brokerWithAPI(node, protocol.DefaultCloseConnectionsKey, func(req kmsg.Request) kmsg.Response {
@@ -131,16 +131,16 @@ func TestConnectionsAreClosedByTheIDsThatWereShown(t *testing.T) {
 				return resp
 			}
 			for _, id := range r.ConnectionIDs {
-				if id != "1-7" { // this one has closed in the meantime
+				if id != "1-7" { // pretend that connection 1-7 has closed in the meantime
 					resp.Connections = append(resp.Connections, protocol.CloseConnectionsResponseConnection{ConnectionID: id})
 				}
 			}
 			return resp
 		})
 	}
-	c := admintest.Start(t, broker(1, many), broker(2, 1))
+	c := admintest.Start(t, broker(1, connectionCount), broker(2, 1))
 	got := run(t, "brokerlab", "connections", "close", "--bootstrap-server", c.Addr(0), "--principal", "User:x", "--yes")
-	if got.code != 0 || !strings.Contains(got.errout, fmt.Sprint("brokerlab: ", many, " connections closed")) || strings.Count(got.out, "gone before") != 1 || strings.Contains(got.out, "\x1b") {
+	if got.code != 0 || !strings.Contains(got.errout, fmt.Sprint("brokerlab: ", connectionCount, " connections closed")) || strings.Count(got.out, "gone before") != 1 || strings.Contains(got.out, "\x1b") {
 		t.Errorf("close = %d %s", got.code, got.errout)
 	}
 	if len(requests[1]) != 3 || len(requests[1][1].ConnectionIDs) != observe.CloseBatchSize || len(requests[1][2].ConnectionIDs) != 3 || len(requests[2]) != 2 || !slices.Equal(requests[2][1].ConnectionIDs, []string{"2-0"}) {
@@ -152,7 +152,7 @@ func TestConnectionsAreClosedByTheIDsThatWereShown(t *testing.T) {
 	// The connections that have been idle longest come first, across all brokers.
 	got = run(t, "brokerlab", "connections", "close", "--bootstrap-server", c.Addr(0), "--all", "--limit", "2", "--format", "json")
 	var doc inspect.JSONClosing
-	if err := json.Unmarshal([]byte(got.out), &doc); err != nil || len(doc.Connections) != 2 || doc.Connections[0].IdleMillis != (many-1)*10 || doc.Closed || doc.Connections[0].Outcome != "would be closed" {
+	if err := json.Unmarshal([]byte(got.out), &doc); err != nil || len(doc.Connections) != 2 || doc.Connections[0].IdleMillis != (connectionCount-1)*10 || doc.Closed || doc.Connections[0].Outcome != "would be closed" {
 		t.Errorf("close --limit 2 = %v, %+v", err, doc)
 	}
 }

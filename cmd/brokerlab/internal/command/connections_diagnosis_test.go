@@ -20,7 +20,9 @@ type (
 	closedRow = protocol.DescribeClosedConnectionsResponseConnection
 )
 
-// runConnections runs a connections command, and returns its output and errors with single spaces.
+// runConnections runs a "connections" subcommand, and returns its standard output and standard error with runs of
+// spaces collapsed. It checks that the command succeeds, prints no escape characters, and keeps its tables within the
+// terminal width.
 func runConnections(t *testing.T, server, args string) string {
 	t.Helper()
 	got := run(t, append(strings.Fields("brokerlab connections "+args), "--bootstrap-server", server)...)
@@ -117,10 +119,11 @@ func TestEveryViewOfAFailedConnectionShowsItsCause(t *testing.T) {
 	}
 }
 
-// startWithHistory serves l, whose history is complete since that time.
-func startWithHistory(t *testing.T, l *fakeConnections, completeSince int64) string {
+// startWithHistory starts a fake broker that serves the connections, and returns its address. The broker reports that
+// its history of closed connections is complete since completeSince, in Unix milliseconds.
+func startWithHistory(t *testing.T, connections *fakeConnections, completeSince int64) string {
 	t.Helper()
-	b := l.broker(1)
+	b := connections.broker(1)
 	handle := b.Handle
 	b.Handle = func(req kmsg.Request) kmsg.Response {
 		resp := handle(req)
@@ -159,9 +162,10 @@ func TestACauseThatAnOlderBrokerDoesNotReportIsUnknown(t *testing.T) {
 	})
 }
 
-// leakAndChurn has a client that leaks, one that replaces its connections, one that shrinks, and an application that replaces
-// whole clients.
-func leakAndChurn() *fakeConnections {
+// leakingAndChurningClients returns the open and closed connections of four applications. The first leaks connections,
+// the second keeps replacing its connection, the third has closed one of its two, and the fourth has replaced its
+// client with a new one.
+func leakingAndChurningClients() *fakeConnections {
 	l := new(fakeConnections)
 	add := func(id, address string, opened, closed int64) {
 		name := strconv.Itoa(len(l.wide) + len(l.closed))
@@ -189,7 +193,7 @@ func leakAndChurn() *fakeConnections {
 
 func TestALeakIsGrowthAndChurnIsNot(t *testing.T) {
 	t.Parallel()
-	server := startWithHistory(t, leakAndChurn(), 0)
+	server := startWithHistory(t, leakingAndChurningClients(), 0)
 	wantPrinted(t, server, map[string][]string{
 		"clients --sort growth:desc": {"GROWTH/MIN\nleaker - 10.0.0.1 12 ~3 9 1m55s ago +6\n", "10.0.0.2 1 ~3 0 2m5s ago 0\n", "10.0.0.3 1 ~3 0 3m20s ago -1\n"},
 		"clients --group-by address": {"\n10.0.0.1 1 12 3 9 1m55s ago +6\n", "\n10.0.0.4 1 1 3 0 1m30s ago 0\n"},
@@ -203,12 +207,12 @@ func TestALeakIsGrowthAndChurnIsNot(t *testing.T) {
 
 func TestGrowthIsABoundOrUnknownWithoutTheWholeHistory(t *testing.T) {
 	t.Parallel()
-	wantPrinted(t, startWithHistory(t, leakAndChurn(), secondsAgo(90)), map[string][]string{"clients": {" ≥1m55s ago +6\n"}})
-	wantPrinted(t, startWithHistory(t, leakAndChurn(), secondsAgo(30)), map[string][]string{
+	wantPrinted(t, startWithHistory(t, leakingAndChurningClients(), secondsAgo(90)), map[string][]string{"clients": {" ≥1m55s ago +6\n"}})
+	wantPrinted(t, startWithHistory(t, leakingAndChurningClients(), secondsAgo(30)), map[string][]string{
 		"clients":               {" ≥1m55s ago ≤+6\n", "are bounds"},
 		"clients --format json": {`"growthExactness": "upper bound"`, `"firstSeenExactness": "upper bound"`},
 	})
-	b := leakAndChurn().broker(1)
+	b := leakingAndChurningClients().broker(1)
 	b.Keys = b.Keys[:2]
 	wantPrinted(t, admintest.Start(t, b).Addr(0), map[string][]string{
 		"clients":               {" 12 ~3 9 - -\n"},

@@ -79,8 +79,8 @@ func (k *kafkaLab) command(args ...string) []byte {
 	return out.Bytes()
 }
 
-// group returns clients for the listener that is named after protocol. Clients without a user send nothing, except on
-// PLAINTEXT.
+// group returns a group of clients for the listener that is named after the protocol. Clients without a user send
+// nothing, except on PLAINTEXT.
 func (k *kafkaLab) group(protocol fleet.Protocol, user string, v6 bool, count int) fleet.Group {
 	g := fleet.Group{
 		Name: fmt.Sprint(protocol, user, v6), Count: count, Protocol: protocol, Listener: string(protocol), Source: k.office.In(v6),
@@ -157,23 +157,24 @@ func (k *kafkaLab) list(flags ...string) map[socketPair]listedRow {
 	return rows
 }
 
-// disagreements compares each client with its row, and removes that row from rows. agent means that the rows have the
-// Java agent's fields.
-func disagreements(clients []fleet.Record, rows map[socketPair]listedRow, agent bool) (found []string) {
+// findRowMismatches compares each client with its listed row, removes that row from the rows map, and describes up to
+// ten mismatches. If hasAgentFields is set, a row must have the fields that the Java agent provides, such as the
+// principal. Otherwise those must be empty.
+func findRowMismatches(clients []fleet.Record, rows map[socketPair]listedRow, hasAgentFields bool) (mismatches []string) {
 	for i := range clients {
 		c := &clients[i]
 		r, ok := rows[socketPair{c.Local, c.Remote}]
 		delete(rows, socketPair{c.Local, c.Remote})
 		got := []string{r.Principal, r.ListenerName, r.SecurityProtocol, r.SoftwareName, r.SoftwareVersion}
 		want := make([]string, len(got))
-		if agent {
+		if hasAgentFields {
 			want = []string{c.Principal, c.Listener, string(c.Protocol), c.Software, c.SoftwareVersion}
 		}
 		if !ok || !slices.Equal(got, want) {
-			found = append(found, fmt.Sprintf("%v: listed %v with %q, want %q", c.Local, ok, got, want))
+			mismatches = append(mismatches, fmt.Sprintf("%v: listed %v with %q, want %q", c.Local, ok, got, want))
 		}
 	}
-	return found[:min(len(found), 10)]
+	return mismatches[:min(len(mismatches), 10)]
 }
 
 // awaitAgreement waits until the command lists exactly the clients.
@@ -181,7 +182,7 @@ func (k *kafkaLab) awaitAgreement(clients []fleet.Record, agent bool, flags ...s
 	k.tb.Helper()
 	gomega.NewWithT(k.tb).Eventually(func() []string {
 		rows := k.list(flags...)
-		found := disagreements(clients, rows, agent)
+		found := findRowMismatches(clients, rows, agent)
 		if len(rows) > 0 {
 			found = append(found, fmt.Sprintf("%d rows are of no client", len(rows)))
 		}

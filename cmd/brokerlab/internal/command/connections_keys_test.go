@@ -10,11 +10,11 @@ import (
 
 // joinedLines returns the lines of a command's output with single spaces, joined by "|".
 func joinedLines(text string) string {
-	var all []string
+	var lines []string
 	for line := range strings.Lines(text) {
-		all = append(all, strings.Join(strings.Fields(line), " "))
+		lines = append(lines, strings.Join(strings.Fields(line), " "))
 	}
-	return strings.Join(all, "|")
+	return strings.Join(lines, "|")
 }
 
 func TestConnectionsAreSelectedGroupedAndSortedByDisplayedValues(t *testing.T) {

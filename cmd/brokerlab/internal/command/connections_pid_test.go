@@ -21,8 +21,10 @@ import (
 
 const nobodyID = 65534
 
-// startSocketHolder starts a process that holds a listener, and a connection from 127.0.0.1 that has sent six bytes.
-func startSocketHolder(t *testing.T, as *syscall.Credential) (pid string, client net.Conn, _ error) {
+// startSocketHolder starts a process that holds a listening socket and one accepted connection, and returns its PID and
+// the client's end. The client is on 127.0.0.1 and has sent six bytes. If credential is not nil, the process runs as
+// that user.
+func startSocketHolder(t *testing.T, credential *syscall.Credential) (pid string, client net.Conn, _ error) {
 	t.Helper()
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
@@ -38,15 +40,15 @@ func startSocketHolder(t *testing.T, as *syscall.Credential) (pid string, client
 		return "", nil, err
 	}
 	defer accepted.Close()
-	_, sent := client.Write([]byte("before"))
-	_, read := accepted.Read(make([]byte, 6))
-	first, firstErr := l.File()
-	second, secondErr := accepted.File()
-	defer first.Close()
-	defer second.Close()
+	_, writeErr := client.Write([]byte("before"))
+	_, readErr := accepted.Read(make([]byte, 6))
+	listenerFile, listenerFileErr := l.File()
+	connFile, connFileErr := accepted.File()
+	defer listenerFile.Close()
+	defer connFile.Close()
 	cmd := exec.CommandContext(t.Context(), "sleep", "600")
-	cmd.ExtraFiles, cmd.SysProcAttr, cmd.Dir = []*os.File{first, second}, &syscall.SysProcAttr{Credential: as}, "/"
-	if err := errors.Join(sent, read, firstErr, secondErr, cmd.Start()); err != nil {
+	cmd.ExtraFiles, cmd.SysProcAttr, cmd.Dir = []*os.File{listenerFile, connFile}, &syscall.SysProcAttr{Credential: credential}, "/"
+	if err := errors.Join(writeErr, readErr, listenerFileErr, connFileErr, cmd.Start()); err != nil {
 		return "", nil, err
 	}
 	t.Cleanup(func() { _ = cmd.Wait() })
@@ -60,13 +62,15 @@ func expectConnections(t *testing.T, line string, code int, texts ...string) {
 	expectOutput(t, line, got, code, texts...)
 }
 
+// expectOutput checks a command's exit status, and that its standard output and standard error together contain each of
+// the texts, with runs of white space collapsed. A text with the prefix "!" must be absent instead.
 func expectOutput(t *testing.T, line string, got commandResult, code int, texts ...string) {
 	t.Helper()
-	all := strings.Join(strings.Fields(got.out+got.errout), " ")
+	output := strings.Join(strings.Fields(got.out+got.errout), " ")
 	ok := got.code == code
 	for _, text := range texts {
-		part, absent := strings.CutPrefix(text, "!")
-		ok = ok && strings.Contains(all, part) != absent
+		part, mustBeAbsent := strings.CutPrefix(text, "!")
+		ok = ok && strings.Contains(output, part) != mustBeAbsent
 	}
 	if !ok {
 		t.Errorf("%s = exit %d\n%s%swant %d and %q", line, got.code, got.out, got.errout, code, texts)

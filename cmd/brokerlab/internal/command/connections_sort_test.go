@@ -15,11 +15,11 @@ import (
 
 // firstColumn returns the first field of each line of a table, without the heading.
 func firstColumn(out string) []string {
-	var all []string
+	var column []string
 	for line := range strings.Lines(out) {
-		all = append(all, strings.Fields(line)[0])
+		column = append(column, strings.Fields(line)[0])
 	}
-	return all[1:]
+	return column[1:]
 }
 
 func TestListIsSortedBeforeItIsLimitedAndNotesTheLimit(t *testing.T) {
@@ -179,8 +179,8 @@ User:alice  1            0           0           -                -
 	}
 }
 
-// Groups are counted even if a broker supports only KIP-1329's request. The values that it cannot provide are shown as
-// dashes.
+// --group-by works even if a broker supports only the ListClientConnections request of KIP-1329. The values that this
+// request cannot provide are shown as dashes.
 func TestGroupsWorkWithoutBrokerlabsOwnRequests(t *testing.T) {
 	t.Parallel()
 	l := &fakeConnections{rows: []protocol.ListClientConnectionsResponseConnection{connectionRow("a", "User:bob", "10.0.0.1", 1, "x/1", 1)}}

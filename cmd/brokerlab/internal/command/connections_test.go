@@ -98,7 +98,8 @@ func TestConnectionsListPrintsTheTableOfKIP1329(t *testing.T) {
 		{"/opt/kafka/bin/kafka-client-connections.sh", "--bootstrap-server", "127.0.0.1:1, " + c.Addr(1), "--list"},
 	} {
 		table := want
-		if args[0] != "brokerlab" { // the KIP's table has no NODE column
+		// kafka-client-connections.sh prints the table of KIP-1329, which has no NODE column
+		if args[0] != "brokerlab" {
 			table = regexp.MustCompile(`(?m)^.{6}`).ReplaceAllString(want, "")
 		}
 		if got := run(t, args...); got.code != 0 || got.out != table || got.errout != "" {
@@ -283,7 +284,8 @@ func TestUnsupportedClientPropertiesCauseAWarning(t *testing.T) {
 	}
 }
 
-// Every example in --help works against a broker, once localhost:9092 is replaced by its address.
+// The examples in --help work against a broker, once localhost:9092 is replaced by its address. Examples that need a
+// lab are skipped.
 func TestHelpExamplesWork(t *testing.T) {
 	c := admintest.Start(t, new(fakeConnections).broker(1))
 	for _, name := range [][]string{{"brokerlab", "connections", "list"}, {"brokerlab", "connections", "watch"}, {"kafka-client-connections.sh"}} {

@@ -90,23 +90,23 @@ func TestWatchCountsOpensAndClosesOnARealBroker(t *testing.T) {
 			}
 		}
 	}
-	own := 0
+	openAtStart := 0
 	wait("watched", func() bool { return len(out.lines()) > 2 })
-	_, _, own = sums()
-	before, _, _ := sums()
+	_, _, openAtStart = sums()
+	openedAtStart, _, _ := sums()
 	closeAll := openConnections(t, addr, 50)
-	wait("50 opened", func() bool { opened, _, open := sums(); return opened-before >= 50 && open >= own+50 })
+	wait("50 opened", func() bool { opened, _, open := sums(); return opened-openedAtStart >= 50 && open >= openAtStart+50 })
 	closeAll()
-	wait("50 closed", func() bool { _, closed, open := sums(); return closed >= 50 && open <= own })
-	openConnections(t, addr, 30)() // most of these open and close between two samples
-	wait("30 opened and closed", func() bool { opened, closed, _ := sums(); return opened-before >= 80 && closed >= 80 })
+	wait("50 closed", func() bool { _, closed, open := sums(); return closed >= 50 && open <= openAtStart })
+	openConnections(t, addr, 30)() // close them immediately, so that most open and close between two samples
+	wait("30 opened and closed", func() bool { opened, closed, _ := sums(); return opened-openedAtStart >= 80 && closed >= 80 })
 	stop()
 	if got := <-code; got != 0 {
 		t.Errorf("interrupted watch ends with %d: %v", got, errout.lines())
 	}
 	opened, closed, _ := sums()
-	if opened-before != 80 || closed != 80 {
-		t.Errorf("opened %d and closed %d, want 80 each: none twice", opened-before, closed)
+	if opened-openedAtStart != 80 || closed != 80 {
+		t.Errorf("opened %d and closed %d, want 80 each: none twice", opened-openedAtStart, closed)
 	}
 }
 

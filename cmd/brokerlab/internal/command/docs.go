@@ -13,8 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-// newDocs returns the hidden command docs, which the Makefile uses. It generates the reference pages in docs/ from the
-// code, so that they stay in sync with it.
+// newDocs returns the hidden command "docs", which the Makefile uses. It generates the reference pages in docs/ from
+// the code, so that they stay in sync with it.
 func newDocs(env cli.Env) *cobra.Command {
 	c := &cobra.Command{Use: "docs", Short: "Generate the reference pages in docs/", Hidden: true}
 	c.AddCommand(
@@ -30,7 +30,8 @@ func newDocs(env cli.Env) *cobra.Command {
 	return c
 }
 
-// writeCommandReference writes the help of root and of all its subcommands as a Markdown page.
+// writeCommandReference writes the help of root and of its subcommands as a Markdown page. It leaves out hidden
+// commands, "help" and "completion".
 func writeCommandReference(w io.Writer, root *cobra.Command) error {
 	_, err := fmt.Fprint(w, "# Commands\n\nThe help of every command. `make docs` generates this page from the code.\n")
 	if err != nil {
@@ -44,11 +45,11 @@ func writeCommandHelp(w io.Writer, c *cobra.Command) error {
 		return nil
 	}
 	c.InitDefaultHelpFlag()
-	about := c.Long
-	if about == "" {
-		about = c.Short
+	description := c.Long
+	if description == "" {
+		description = c.Short
 	}
-	fmt.Fprintf(w, "\n## %s\n\n%s\n", c.CommandPath(), strings.TrimSpace(about))
+	fmt.Fprintf(w, "\n## %s\n\n%s\n", c.CommandPath(), strings.TrimSpace(description))
 	if c.Runnable() && !c.HasSubCommands() {
 		fmt.Fprintf(w, "\n```\n%s\n```\n", c.UseLine())
 	}

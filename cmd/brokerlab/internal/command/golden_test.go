@@ -18,7 +18,8 @@ import (
 
 var updateGolden = flag.Bool("golden", false, "write the golden files from the output")
 
-// fixedValues returns the values for response fields, by field name. Row i of a list gets value i, modulo their number.
+// fixedValues returns the values with which the golden tests fill the fields of responses, keyed by field name. The
+// elements of a list in a response cycle through the values of each field.
 func fixedValues(node int32) map[string][]any {
 	const now = responseTime
 	return map[string][]any{

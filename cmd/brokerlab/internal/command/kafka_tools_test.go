@@ -64,8 +64,8 @@ func splitShell(line string) []string {
 	return words
 }
 
-// normalizeLines drops empty lines and sorts the rest. It also sorts the lists within a line that Kafka prints in hash
-// order.
+// normalizeLines trims the lines, drops empty ones and sorts the rest. Kafka prints lists of operations and of quotas
+// in hash order, so it also sorts those within a line.
 func normalizeLines(lines []string) []string {
 	var out []string
 	operations := regexp.MustCompile(`only supports operations \[(.*)\]`)
@@ -114,7 +114,8 @@ func TestKafkaScriptsMatchTheOutputOfKafkasTools(t *testing.T) {
 		want.stdout, want.stderr = normalizeLines(want.stdout), normalizeLines(want.stderr)
 		got := runTool(t, want.line, server)
 		if len(want.stderr) == 0 && !slices.ContainsFunc(got.stderr, func(line string) bool { return !strings.Contains(line, "does not enforce it") }) {
-			got.stderr = want.stderr // Kafka enforces every quota
+			// ignore brokerlab's warning about quotas that it does not enforce, which Kafka never prints
+			got.stderr = want.stderr
 		}
 		if strings.Contains(want.line, "--describe") && os.Getenv("BROKERLAB_TEST_KAFKA") != "" {
 			got = rerunUntilEqual(t, want, got, server) // Kafka shows a change only after it has taken effect
@@ -137,14 +138,16 @@ func rerunUntilEqual(t *testing.T, want, got toolRun, server string) toolRun {
 	return got
 }
 
-// runTool runs a command line of the golden file against server.
+// runTool runs a command line of the golden file. It replaces the placeholder BS with the server's address, and BC with
+// a dummy controller address.
 func runTool(t *testing.T, line, server string) toolRun {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	args := splitShell(strings.NewReplacer("BS", server, "BC", "127.0.0.1:1").Replace(line))
 	code := Run(t.Context(), args, cli.Env{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr})
-	asKafka, _, _ := strings.Cut(stderr.String(), "warning: host ") // brokerlab's addition to --add, printed last
-	return toolRun{line, toolLines(stdout.String(), server), toolLines(asKafka, server), string(rune('0' + code))}
+	// Drop the warning about hosts that brokerlab prints at the end of --add. Kafka's tool has no such warning.
+	stderrWithoutWarning, _, _ := strings.Cut(stderr.String(), "warning: host ")
+	return toolRun{line, toolLines(stdout.String(), server), toolLines(stderrWithoutWarning, server), string(rune('0' + code))}
 }
 
 func toolLines(text, server string) []string {

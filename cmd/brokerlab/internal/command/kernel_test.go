@@ -265,21 +265,21 @@ func (f *fakeKernelCounts) broker(node int32) *admintest.Broker {
 	}
 }
 
-// exactCounts returns the data for a fake broker with one listener. The kernel counts n connections on it, and the
-// broker lists listed connections.
-func exactCounts(n int64, listed int) *fakeKernelCounts {
+// exactCounts returns the data for a fake broker with one listener and exact kernel accounting. The kernel counts
+// kernelCount connections on the listener, and the broker lists brokerCount.
+func exactCounts(kernelCount int64, brokerCount int) *fakeKernelCounts {
 	c := &fakeKernelCounts{kernel: protocol.DescribeKernelResponse{
 		Mode: broker.KernelModeFull, Exactness: broker.KernelExact,
 		Ports: []protocol.DescribeKernelResponsePort{{
 			Port: 9092, ListenerName: "SSL", Backlog: 50,
-			Gauge: protocol.DescribeKernelResponseGauge{Established: n, TLS: n, Served: n, ServedMax: n},
+			Gauge: protocol.DescribeKernelResponseGauge{Established: kernelCount, TLS: kernelCount, Served: kernelCount, ServedMax: kernelCount},
 			Sources: []protocol.DescribeKernelResponseSource{
 				{Address: "10.1.0.5", Count: 1}, {Address: "10.1.0.255", Count: 2}, {Address: "2001:db8:0:1:0:0:0:7", Count: 7},
 			},
-			Broker: &protocol.DescribeKernelResponseBroker{Listed: int64(listed)},
+			Broker: &protocol.DescribeKernelResponseBroker{Listed: int64(brokerCount)},
 		}},
 	}}
-	for i := range listed {
+	for i := range brokerCount {
 		c.conns = append(c.conns, protocol.DescribeConnectionsResponseConnection{
 			ConnectionID: fmt.Sprintf("c%d", i), LocalPort: 9092, ClientAddress: "10.1.0.5", ClientPort: int32(1000 + i),
 			State: protocol.StateOpen, Kernel: &protocol.DescribeConnectionsResponseKernel{State: "ESTAB"},
@@ -434,7 +434,7 @@ func reconcileUnderChurn(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				if i == 0 { // close with a reset
+				if i == 0 { // one of the goroutines closes its connections with a TCP reset
 					_ = conn.(*net.TCPConn).SetLinger(0)
 				}
 				_ = conn.Close()

@@ -51,7 +51,7 @@ func TestLabInitChecksItsOutputBeforeItReadsACLs(t *testing.T) {
 
 func TestLabInitTakesASnapshotWithOrWithoutACLs(t *testing.T) {
 	t.Chdir(t.TempDir())
-	file, acls := snapshotFile(t, `"total":3,`, "User:a 10.1.0.5 kgo", "User:b 10.1.0.5 brokerlab"), writeReadACLs(t, "ALLOW User:a t 10.0.0.0/8")
+	file, acls := writeSnapshotFile(t, `"total":3,`, "User:a 10.1.0.5 kgo", "User:b 10.1.0.5 brokerlab"), writeReadACLs(t, "ALLOW User:a t 10.0.0.0/8")
 	content, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -67,7 +67,7 @@ func TestLabInitTakesASnapshotWithOrWithoutACLs(t *testing.T) {
 	want(0, "1 of 2 connections, as 1 client group in 1 subnet, on 1 broker Replay a restart: brokerlab run 'a b.yaml' note: the snapshot is incomplete", file, "-o", "a b.yaml")
 	want(0, "Check the ACLs: brokerlab check both.yaml", file, "--from-acls", acls, "-o", "both.yaml")
 	on := func(processes string) string {
-		return snapshotFile(t, `"processes":[`+processes+`],`, "User:a 10.1.0.5 kgo")
+		return writeSnapshotFile(t, `"processes":[`+processes+`],`, "User:a 10.1.0.5 kgo")
 	}
 	want(0, "--target kafka:3.9.1 does that", on(`{"kafkaVersion":"3.9.1"}`))
 	want(0, "brokerlab run old.yaml --target kafka:3.9.1", on(`{"kafkaVersion":"3.9.1"}`), "-o", "old.yaml")
@@ -75,7 +75,7 @@ func TestLabInitTakesASnapshotWithOrWithoutACLs(t *testing.T) {
 	want(0, "the brokers run Kafka 3.9.1, 4.4.0, but", on(`{"kafkaVersion":"3.9.1"},{"kafkaVersion":"4.4.0"}`))
 	want(2, "repeat it for each", file, file)
 	want(2, "is an input and would be replaced", file, "-o", file, "--force")
-	want(2, "no client connections to reproduce connections of brokerlab's own", snapshotFile(t, "", "User:b 10.1.0.5 brokerlab"))
+	want(2, "no client connections to reproduce connections of brokerlab's own", writeSnapshotFile(t, "", "User:b 10.1.0.5 brokerlab"))
 	want(2, "no ACLs to reproduce", file, "--from-acls", writeReadACLs(t))
 	want(2, "only one of", "-", "--from-acls", "-")
 	want(2, "--max-clients is 0", file, "--max-clients", "0")

@@ -28,8 +28,8 @@ func TestNodeLogSpansStopStartKillAndRestart(t *testing.T) {
 		starts int // how many times the program must have started, and set its trap, before the step
 		args   string
 		code   int
-		stdout string // a substring
-		stderr string // a substring
+		stdout string // text that standard output must contain
+		stderr string // text that standard error must contain
 	}{
 		{args: "up FILE"},
 		{starts: 1, args: "stop NAME web", stdout: "Node web of lab NAME: stopped (exit status 0)\n"},
@@ -91,7 +91,7 @@ func TestLogsAreFollowedUntilTheLabIsGone(t *testing.T) {
 	}
 }
 
-// waitForText polls text until it returns want, for up to 20 seconds.
+// waitForText calls the text function repeatedly until its result equals want. It fails the test after 20 seconds.
 func waitForText(t *testing.T, text func() string, want string) {
 	t.Helper()
 	deadline := time.Now().Add(20 * time.Second)

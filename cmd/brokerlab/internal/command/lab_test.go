@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 func runWithStdin(t *testing.T, stdin string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, err bytes.Buffer
-	// lab exec replaces its process, so it needs a child process
+	// "lab exec" replaces the process that runs it, so it must run in a child process.
 	if len(args) > 1 && args[0] == "lab" && args[1] == "exec" {
 		cmd := exec.CommandContext(t.Context(), "/proc/self/exe", args...)
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &err
@@ -122,8 +122,8 @@ func TestLabCommandsPrintTheirResults(t *testing.T) {
 		args   []string
 		stdin  string
 		code   int
-		stdout string // a substring
-		stderr string // a substring
+		stdout string // text that standard output must contain
+		stderr string // text that standard error must contain
 	}{
 		{args: []string{"validate", file}, stdout: "1 node, 2 subnets"},
 		{args: []string{"inspect", file}, code: 1, stderr: "no such lab"},
@@ -150,7 +150,7 @@ func TestLabCommandsPrintTheirResults(t *testing.T) {
 			t.Errorf("lab %v = %d, want %d, %q and %q:\n%s%s", step.args, code, step.code, step.stdout, step.stderr, stdout, stderr)
 		}
 		for line := range strings.Lines(stdout) {
-			// the path of the test's directory is long
+			// Lines with the lab file's path are exempt, because the test's temporary directory has a long name.
 			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > textfmt.HelpWidth && !strings.Contains(line, file) {
 				t.Errorf("lab %v prints a line of more than %d columns: %s", step.args, textfmt.HelpWidth, line)
 			}

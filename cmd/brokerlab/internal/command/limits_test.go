@@ -86,7 +86,7 @@ func TestLimitsAreShownWithTheirSourceAndWaitingConnections(t *testing.T) {
 	t.Parallel()
 	c := admintest.Start(t, brokerWithAPI(1, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return fullListenerResponse(1) }))
 	got := run(t, "brokerlab", "limits", "show", "--bootstrap-server", c.Addr(0))
-	//nolint:dupword // a table
+	//nolint:dupword // adjacent cells of the table have the same value
 	want := `broker 1, 2026-09-21T14:15:00Z: counted by the broker, exact; accept queues by the kernel
 
 LIMIT                         OF            VALUE      IN USE  LEFT   SET BY

@@ -134,7 +134,11 @@ func TestNoCommandSendsItsOwnRequestsToAnotherVendor(t *testing.T) {
 	}
 }
 
-// runAgainst runs a command against the mock. A last word in capitals says what else the command needs.
+// runAgainst runs a command against the mock broker. args may end with a marker that changes how it is run:
+//   - UNTIL_STOPPED: run it in the background, stop it once the mock has seen eight requests, and return an empty
+//     result.
+//   - WITH_WORKER: also run a fleet worker.
+//   - OVER_TLS: connect over TLS.
 func runAgainst(t *testing.T, vendor *vendormock.Broker, path, args string) commandResult {
 	t.Helper()
 	server := " --bootstrap-server " + vendor.Addr() + " "
@@ -151,7 +155,8 @@ func runAgainst(t *testing.T, vendor *vendormock.Broker, path, args string) comm
 		server = overTLS(t, vendor.Addr())
 		args = rest
 	}
-	output := must(os.Create(t.TempDir() + "/output")) // not a buffer: the command's workers write to it too
+	// a file instead of a buffer, because the command's worker processes write to it too
+	output := must(os.Create(t.TempDir() + "/output"))
 	defer output.Close()
 	code := Run(t.Context(), strings.Fields(path+server+args), cli.Env{Stdin: strings.NewReader(""), Stdout: output, Stderr: output})
 	return commandResult{code: code, out: string(must(os.ReadFile(output.Name())))}

@@ -141,7 +141,7 @@ func newLimits(env cli.Env) *cobra.Command {
 	return c
 }
 
-// scripts maps the name of each supported Kafka script to the constructor of its command.
+// scripts returns a map from the name of each supported Kafka script to the constructor of its command.
 func scripts() map[string]func(cli.Env) *cobra.Command {
 	return map[string]func(cli.Env) *cobra.Command{
 		"kafka-acls.sh":               kafkatools.NewACLsScript,

@@ -104,21 +104,22 @@ func (p livePage) do(script string) {
 	browsertest.Eval[bool](p.Browser, "{"+script+"}; true")
 }
 
-// waitForText waits until the element has the text.
+// waitForText waits until the element that matches selector contains text.
 func (p livePage) waitForText(selector, text string) {
 	p.t.Helper()
 	p.Wait(fmt.Sprintf("document.querySelector(%q)?.textContent.includes(%q)", selector, text))
 }
 
-// reloadUntilText is waitForText for a page that does not refresh itself. On a busy machine, the broker's data may be
-// stale when the page first loads.
+// reloadUntilText reloads the page until the element that matches selector contains text. It is for pages that do not
+// refresh themselves: on a busy machine, the broker's data may be stale when the page first loads.
 func (p livePage) reloadUntilText(selector, text string) {
 	p.t.Helper()
 	p.Wait(fmt.Sprintf(`!window.left && document.readyState == "complete" &&
 		(document.querySelector(%q).textContent.includes(%q) || (window.left = true, location.reload()))`, selector, text))
 }
 
-// waitForCounts waits for the first cells of a listener's row: its limit, the broker's count, and so on.
+// waitForCounts waits until the leading numbers in a listener's row (its limit, the broker's count, and so on), joined
+// by spaces, match the regular expression in pattern.
 func (p livePage) waitForCounts(broker, listener, pattern string) {
 	p.t.Helper()
 	p.Wait(fmt.Sprintf(`new RegExp(%q).test([...document.querySelectorAll('[id="broker-%s"] [data-listener=%q] .n')].map(c => c.innerText).join(" "))`,

@@ -22,7 +22,7 @@ type buildInfo struct {
 	Go       string `json:"go"`
 	OS       string `json:"os"`
 	Arch     string `json:"arch"`
-	Kernel   string `json:"kernel,omitempty"` // the running kernel
+	Kernel   string `json:"kernel,omitempty"` // the name and release of the running kernel
 }
 
 func newVersion(env cli.Env) *cobra.Command {
