@@ -1,7 +1,8 @@
 // Package examples turns the examples of the source tree into files that work in any directory.
 //
-// An example is a YAML file or a Python script anywhere below examples/, with the files that it names, or a directory that has
-// neither. Its files are written side by side, so the paths in them are rewritten.
+// An example is either a YAML file or Python script anywhere below examples/, together with the files that it refers
+// to, or a directory that has no YAML file or Python script. All files of an example are written into one directory, so
+// the paths by which they refer to each other are rewritten.
 package examples
 
 import (
