@@ -77,9 +77,9 @@ func (o *clientsOptions) run(c *cobra.Command, env cli.Env, withEntries bool, sh
 
 // configEntries converts the entries of a pushed configuration to the type of package configpush.
 func configEntries(c *protocol.DescribeClientConfigsResponseConfiguration) []configpush.Entry {
-	all := make([]configpush.Entry, len(c.Entries))
+	entries := make([]configpush.Entry, len(c.Entries))
 	for i, e := range c.Entries {
-		all[i] = configpush.Entry{Key: e.Key, Value: e.Value, Type: e.Type, Default: e.Default, Redacted: e.Redacted}
+		entries[i] = configpush.Entry{Key: e.Key, Value: e.Value, Type: e.Type, Default: e.Default, Redacted: e.Redacted}
 	}
-	return all
+	return entries
 }

@@ -28,7 +28,7 @@ type applicationKey string
 // String returns the key. Together with Set and Type, it implements pflag.Value.
 func (k *applicationKey) String() string { return string(*k) }
 
-// Set accepts principal, client-id, group or software.
+// Set parses the flag's value, which must be "principal", "client-id", "group" or "software".
 func (k *applicationKey) Set(s string) error {
 	if !slices.Contains([]string{"principal", "client-id", "group", "software"}, s) {
 		return fmt.Errorf("invalid key %q: use principal, client-id, group or software", s)
@@ -82,8 +82,8 @@ func (i instance) name() string {
 	return textfmt.Printable(i.ClientID) + " " + textfmt.Printable(i.ClientAddress)
 }
 
-// groupByApplication groups the pushed configurations by their client's software and by the attribute of --by. The
-// result is sorted by name.
+// groupByApplication groups the pushed configurations by their client's software, by the kind of client for the Java
+// client, and by the attribute of --by. The result is sorted by name.
 func (o *clientsDiffOptions) groupByApplication(rows []observe.Pusher) []application {
 	byName := map[string]*application{}
 	for i := range rows {
@@ -105,14 +105,15 @@ func (o *clientsDiffOptions) groupByApplication(rows []observe.Pusher) []applica
 			byName[name].instances = append(byName[name].instances, instance{r, config})
 		}
 	}
-	var all []application
+	var applications []application
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		all = append(all, *byName[name])
+		applications = append(applications, *byName[name])
 	}
-	return all
+	return applications
 }
 
-// javaKind tells apart the kinds of Java client, which have one software name and different configs.
+// javaKind returns a suffix that names the kind of a Java client, such as " producer", or "" for other clients. All kinds
+// have the same software name, so it recognizes them by their config keys.
 func javaKind(software string, k *protocol.DescribeClientConfigsResponseConfiguration) string {
 	for _, kind := range [][2]string{{"application.id", " Streams"}, {"buffer.memory", " producer"}, {"fetch.min.bytes", " consumer"}} {
 		if software == "apache-kafka-java" && configValue(k, kind[0]) != "" {
@@ -145,31 +146,32 @@ type jsonValue struct {
 	Who       []string `json:"who"` // the client ID and address of each instance
 }
 
-// differences returns the keys whose values differ between the instances. It skips redacted keys, and keys that
-// identify an instance, such as client.id.
+// differences returns the config keys whose values differ between the instances. It skips keys that are redacted for
+// any instance, and keys that identify an instance, such as client.id.
 func (a *application) differences() []jsonDifference {
-	keys := map[string]bool{}
+	redactedByKey := map[string]bool{}
 	for _, inst := range a.instances {
 		for _, e := range inst.configuration.Entries {
-			keys[e.Key] = keys[e.Key] || e.Redacted
+			redactedByKey[e.Key] = redactedByKey[e.Key] || e.Redacted
 		}
 	}
 	for _, identityKey := range []string{"client.id", "group.instance.id", "transactional.id"} {
-		delete(keys, identityKey)
+		delete(redactedByKey, identityKey)
 	}
-	var all []jsonDifference
-	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		if redacted := keys[key]; redacted {
+	var diffs []jsonDifference
+	for _, key := range slices.Sorted(maps.Keys(redactedByKey)) {
+		if redacted := redactedByKey[key]; redacted {
 			continue
 		}
 		if values := a.values(key); len(values) > 1 {
-			all = append(all, jsonDifference{Application: a.name, Instances: len(a.instances), Key: key, Values: values})
+			diffs = append(diffs, jsonDifference{Application: a.name, Instances: len(a.instances), Key: key, Values: values})
 		}
 	}
-	return all
+	return diffs
 }
 
-// values returns the distinct values of key with the instances that have each, the most common value first.
+// values returns the distinct values of a config key, each with the instances that have it. The most common value comes
+// first. Instances that did not push the key share a nil value.
 func (a *application) values(key string) []jsonValue {
 	const absent = "\x00" // cannot be a real value, because the broker escapes control characters
 	namesByValue := map[string][]string{}
@@ -182,18 +184,18 @@ func (a *application) values(key string) []jsonValue {
 		}
 		namesByValue[value] = append(namesByValue[value], inst.name())
 	}
-	var all []jsonValue
+	var values []jsonValue
 	for value, names := range namesByValue {
 		v := jsonValue{Instances: len(names), Who: names}
 		if value != absent {
 			v.Value = &value
 		}
-		all = append(all, v)
+		values = append(values, v)
 	}
-	slices.SortFunc(all, func(a, b jsonValue) int {
+	slices.SortFunc(values, func(a, b jsonValue) int {
 		return cmp.Or(cmp.Compare(b.Instances, a.Instances), cmp.Compare(pushedValue(a.Value), pushedValue(b.Value)))
 	})
-	return all
+	return values
 }
 
 func pushedValue(v *string) string {
@@ -205,7 +207,7 @@ func pushedValue(v *string) string {
 
 func (o *clientsDiffOptions) print(env cli.Env, rows []observe.Pusher, queryErr error) error {
 	noteNoClients(env, rows, queryErr)
-	diffs := []jsonDifference{} // an empty list, not null
+	diffs := []jsonDifference{} // encode an empty list as [], not as null
 	for _, a := range o.groupByApplication(rows) {
 		diffs = append(diffs, a.differences()...)
 	}

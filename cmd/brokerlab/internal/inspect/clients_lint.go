@@ -59,23 +59,23 @@ type jsonAdvice struct {
 
 func (o *clientsLintOptions) print(env cli.Env, rows []observe.Pusher, queryErr error) error {
 	noteNoClients(env, rows, queryErr)
-	all := []jsonAdvice{} // an empty list, not null
+	findings := []jsonAdvice{} // encode an empty list as [], not as null
 	for i := range rows {
 		r := &rows[i]
-		found := 0
+		clientFindings := 0
 		for j := range r.Configurations {
 			for _, f := range advice.Check(configEntries(&r.Configurations[j]), advice.Options{Processing: o.processing}) {
-				all = append(all, jsonAdvice{r.Node, r.Principal, r.ClientAddress, r.ClientID, f.Key, f.Value, f.Reason, f.Default})
-				found++
+				findings = append(findings, jsonAdvice{r.Node, r.Principal, r.ClientAddress, r.ClientID, f.Key, f.Value, f.Reason, f.Default})
+				clientFindings++
 			}
 		}
-		if o.format == cli.FormatJSON || found == 0 {
+		if o.format == cli.FormatJSON || clientFindings == 0 {
 			continue
 		}
 		if err := textfmt.PrintHanging(env.Stdout, "", clientTitle(r)); err != nil {
 			return err
 		}
-		if err := printAdvice(env, all[len(all)-found:]); err != nil {
+		if err := printAdvice(env, findings[len(findings)-clientFindings:]); err != nil {
 			return err
 		}
 	}
@@ -84,11 +84,11 @@ func (o *clientsLintOptions) print(env cli.Env, rows []observe.Pusher, queryErr 
 		err = cli.PrintJSON(env.Stdout, struct {
 			Findings []jsonAdvice    `json:"findings"`
 			Errors   []cli.JSONError `json:"errors"`
-		}{all, cli.JSONErrors(queryErr)})
+		}{findings, cli.JSONErrors(queryErr)})
 	} else {
-		_, err = fmt.Fprintf(env.Stdout, "Findings: %d in %s.\n", len(all), textfmt.Plural(len(rows), "client"))
+		_, err = fmt.Fprintf(env.Stdout, "Findings: %d in %s.\n", len(findings), textfmt.Plural(len(rows), "client"))
 	}
-	if err == nil && queryErr == nil && len(all) > 0 {
+	if err == nil && queryErr == nil && len(findings) > 0 {
 		return cli.Failed(nil)
 	}
 	return err

@@ -42,19 +42,20 @@ type JSONClients struct {
 }
 
 type jsonClient struct {
-	NodeID           int32              `json:"nodeId"`
-	ID               int64              `json:"id"`
-	Principal        string             `json:"principal"`
-	ClientAddress    string             `json:"clientAddress"`
-	ClientID         string             `json:"clientId"`
-	ListenerName     string             `json:"listenerName"`
-	SecurityProtocol string             `json:"securityProtocol"`
-	SoftwareName     *string            `json:"softwareName"`
-	SoftwareVersion  *string            `json:"softwareVersion"`
-	Connections      *int32             `json:"connections"` // null if the broker does not know
-	Ambiguous        bool               `json:"ambiguous"`
-	More             int32              `json:"more"` // the number of further configurations that the broker did not store
-	Configurations   []jsonPushedConfig `json:"configurations"`
+	NodeID           int32   `json:"nodeId"`
+	ID               int64   `json:"id"`
+	Principal        string  `json:"principal"`
+	ClientAddress    string  `json:"clientAddress"`
+	ClientID         string  `json:"clientId"`
+	ListenerName     string  `json:"listenerName"`
+	SecurityProtocol string  `json:"securityProtocol"`
+	SoftwareName     *string `json:"softwareName"`
+	SoftwareVersion  *string `json:"softwareVersion"`
+	// the client's number of connections; null if the broker does not know it
+	Connections    *int32             `json:"connections"`
+	Ambiguous      bool               `json:"ambiguous"`
+	More           int32              `json:"more"` // the number of further configurations that the broker did not store
+	Configurations []jsonPushedConfig `json:"configurations"`
 }
 
 type jsonPushedConfig struct {
@@ -83,7 +84,7 @@ func clientsToJSON(rows []observe.Pusher, queryErr error) JSONClients {
 			NodeID: r.Node, ID: r.ID, Principal: r.Principal, ClientAddress: r.ClientAddress, ClientID: r.ClientID,
 			ListenerName: r.ListenerName, SecurityProtocol: r.SecurityProtocol,
 			SoftwareName: orNull(r.SoftwareName), SoftwareVersion: orNull(r.SoftwareVersion),
-			Connections: only(r.Connections >= 0, r.Connections), Ambiguous: r.Ambiguous(), More: r.More, Configurations: make([]jsonPushedConfig, len(r.Configurations)),
+			Connections: ptrIf(r.Connections >= 0, r.Connections), Ambiguous: r.Ambiguous(), More: r.More, Configurations: make([]jsonPushedConfig, len(r.Configurations)),
 		}
 		for j := range r.Configurations {
 			config := &r.Configurations[j]
@@ -106,7 +107,7 @@ func (o *clientsOptions) printList(env cli.Env, rows []observe.Pusher, queryErr 
 		return cli.PrintJSON(env.Stdout, clientsToJSON(rows, queryErr))
 	}
 	if len(rows) == 0 && queryErr != nil {
-		return nil //nolint:nilerr // the errors say all that there is
+		return nil //nolint:nilerr // the caller prints the errors, and an empty table would add nothing
 	}
 	table := [][]string{{"NODE", "PRINCIPAL", "CLIENT-ID", "ADDRESS", "LISTENER", "SOFTWARE", "CONNS", "VARIANTS", "BYTES", "PUSHED"}}
 	for i := range rows {

@@ -80,19 +80,19 @@ including fenced ones, go to standard error, and the results of the others are s
 // jsonCluster is the output of cluster show --format json. Errors lists the brokers that failed.
 type jsonCluster struct {
 	ClusterID string              `json:"clusterId"`
-	Level     int16               `json:"metadataVersion"` // the finalized level
+	Level     int16               `json:"metadataVersion"` // the finalized level of metadata.version
 	LevelName string              `json:"metadataVersionName"`
 	Brokers   []jsonClusterBroker `json:"brokers"`
 	Errors    []cli.JSONError     `json:"errors"`
 }
 
-// jsonClusterBroker describes one broker. The fields from Offset on come from the broker itself, and are null if it did
-// not respond.
+// jsonClusterBroker describes one broker. Offset and the fields after it come from the broker's own response, and are
+// null if it did not respond.
 type jsonClusterBroker struct {
 	NodeID int32   `json:"nodeId"`
 	State  string  `json:"state"` // "live", "cut off", "fenced" or "no answer"
 	Rack   *string `json:"rack"`
-	// the epoch of its registration; -1 if its metadata log is not shared
+	// Epoch is the broker epoch of its registration, or -1 if the broker does not share a metadata log with others.
 	Epoch       int64                 `json:"epoch"`
 	Incarnation string                `json:"incarnation"`
 	MinLevel    int16                 `json:"minMetadataVersion"`
@@ -101,8 +101,8 @@ type jsonClusterBroker struct {
 	Offset      *int64                `json:"offset"`
 	Lag         *int64                `json:"lag"`
 	Hash        *string               `json:"hash"`
-	Connected   *bool                 `json:"connected"` // its last request to the metadata log succeeded
-	Since       *string               `json:"since"`     // the time of the metadata log's last response to it
+	Connected   *bool                 `json:"connected"` // the broker's last request to the metadata log succeeded
+	Since       *string               `json:"since"`     // when the broker last got a response from the metadata log
 }
 
 type jsonClusterListener struct {
@@ -119,39 +119,39 @@ func mergeResponses(responses []*protocol.DescribeMetadataResponse) jsonCluster 
 	if len(responses) == 0 {
 		return cluster
 	}
-	newest := slices.MaxFunc(responses, func(resp, b *protocol.DescribeMetadataResponse) int { return cmp.Compare(resp.Offset, b.Offset) })
-	end := newest.Offset
+	newest := slices.MaxFunc(responses, func(a, b *protocol.DescribeMetadataResponse) int { return cmp.Compare(a.Offset, b.Offset) })
+	logEnd := newest.Offset
 	for _, resp := range responses {
-		end = max(end, resp.End)
+		logEnd = max(logEnd, resp.End)
 	}
 	cluster.ClusterID, cluster.Level, cluster.LevelName = newest.ClusterID, newest.Level, feature.Name(newest.Level)
 	for i := range newest.Brokers {
-		cluster.Brokers = append(cluster.Brokers, brokerToJSON(&newest.Brokers[i], responses, end))
+		cluster.Brokers = append(cluster.Brokers, brokerToJSON(&newest.Brokers[i], responses, logEnd))
 	}
 	return cluster
 }
 
-// brokerToJSON combines a broker's registration with its own response, if there is one. end is the end offset of the
+// brokerToJSON combines a broker's registration with its own response, if there is one. logEnd is the end offset of the
 // metadata log, from which the lag is computed.
-func brokerToJSON(b *protocol.DescribeMetadataResponseBroker, responses []*protocol.DescribeMetadataResponse, end int64) jsonClusterBroker {
+func brokerToJSON(registration *protocol.DescribeMetadataResponseBroker, responses []*protocol.DescribeMetadataResponse, logEnd int64) jsonClusterBroker {
 	row := jsonClusterBroker{
-		NodeID: b.NodeID, Rack: b.Rack, Epoch: b.Epoch, Incarnation: b.Incarnation, MinLevel: b.MinLevel, MaxLevel: b.MaxLevel,
+		NodeID: registration.NodeID, Rack: registration.Rack, Epoch: registration.Epoch, Incarnation: registration.Incarnation, MinLevel: registration.MinLevel, MaxLevel: registration.MaxLevel,
 		Listeners: []jsonClusterListener{}, State: "no answer",
 	}
-	for _, l := range b.Listeners {
+	for _, l := range registration.Listeners {
 		row.Listeners = append(row.Listeners, jsonClusterListener{Name: l.Name, Protocol: l.SecurityProtocol, Host: l.Host, Port: l.Port})
 	}
-	if b.Fenced {
+	if registration.Fenced {
 		row.State = "fenced"
 	}
-	i := slices.IndexFunc(responses, func(resp *protocol.DescribeMetadataResponse) bool { return resp.NodeID == b.NodeID })
+	i := slices.IndexFunc(responses, func(resp *protocol.DescribeMetadataResponse) bool { return resp.NodeID == registration.NodeID })
 	if i < 0 {
 		return row
 	}
 	resp := responses[i]
-	row.Offset, row.Lag, row.Hash, row.Connected, row.Since = &resp.Offset, new(end-resp.Offset), resp.Hash, &resp.Connected, textfmt.Timestamp(resp.Since)
+	row.Offset, row.Lag, row.Hash, row.Connected, row.Since = &resp.Offset, new(logEnd-resp.Offset), resp.Hash, &resp.Connected, textfmt.Timestamp(resp.Since)
 	switch {
-	case resp.Fenced || b.Fenced:
+	case resp.Fenced || registration.Fenced:
 		row.State = "fenced"
 	case !resp.Connected:
 		row.State = "cut off"
@@ -180,7 +180,7 @@ func (o *clusterOptions) printCluster(w io.Writer, responses []*protocol.Describ
 			optionalCell(b.Offset, formatInt), optionalCell(b.Lag, formatInt), optionalCell(b.Hash, shortHash),
 		}
 		for j, l := range b.Listeners {
-			if j > 0 {
+			if j > 0 { // each further listener gets a row of its own, with the other cells empty
 				rows, row = append(rows, row), make([]string, len(row))
 			}
 			row[2] = textfmt.Printable(l.Name + "://" + net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))

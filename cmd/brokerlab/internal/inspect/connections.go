@@ -21,7 +21,7 @@ type connectionsOptions struct {
 	query  view.Query
 	wide   bool
 	format cli.Format
-	script bool // print exactly the table of KIP-1329, without a node column even for several brokers
+	script bool // the command is kafka-client-connections.sh, whose table (KIP-1329) never has a node column
 }
 
 // NewConnections returns the command brokerlab connections.
@@ -166,4 +166,4 @@ func noteTruncated(env cli.Env, shown, total int, noun string) {
 
 // totalIfTruncated returns the number of rows before --limit was applied, for JSON output. It returns nil if all rows
 // are shown.
-func totalIfTruncated(shown, total int) *int { return only(shown != total, total) }
+func totalIfTruncated(shown, total int) *int { return ptrIf(shown != total, total) }

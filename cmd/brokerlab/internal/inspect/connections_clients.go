@@ -168,12 +168,13 @@ type jsonClientCount struct {
 	Principal     *string       `json:"principal"`
 	ClientAddress string        `json:"clientAddress"`
 	SoftwareName  *string       `json:"softwareName"`
-	Role          *string       `json:"role"` // null if unknown
+	Role          *string       `json:"role"` // the kind of client, such as a consumer; null if unknown
 	Actual        int           `json:"actual"`
 	ByNode        map[int32]int `json:"byNode"`
 	Bound         int           `json:"bound"`
-	Assumed       bool          `json:"assumed"` // the client software is unknown, so Bound is that of the Java client
-	Excess        int           `json:"excess"`
+	// the client software is unknown, so Bound assumes that it behaves like the Java client
+	Assumed bool `json:"assumed"`
+	Excess  int  `json:"excess"`
 }
 
 type jsonClientGroup struct {

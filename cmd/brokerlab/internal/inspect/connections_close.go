@@ -110,7 +110,8 @@ func runConnectionsClose(c *cobra.Command, env cli.Env, o *closeOptions) error {
 
 // JSONClosing is the output of connections close --format json.
 type JSONClosing struct {
-	Closed      bool               `json:"closed"` // whether --yes was given
+	// --yes was given, so the command tried to close the connections instead of only listing them
+	Closed      bool               `json:"closed"`
 	Connections []jsonCloseOutcome `json:"connections"`
 	NotFound    []string           `json:"notFound"` // the requested connection IDs that no broker has
 	StillOpen   int64              `json:"stillOpen"`
@@ -147,22 +148,22 @@ func (o *closeOptions) printClosing(env cli.Env, r *observe.Closing, err error) 
 }
 
 // noteClosing prints a summary of the outcomes on standard error.
-func (o *closeOptions) noteClosing(env cli.Env, r *observe.Closing, outcomes map[string]int) {
-	notes := []string{textfmt.Plural(len(r.Rows), "connection") + " would be closed: --yes closes them"}
+func (o *closeOptions) noteClosing(env cli.Env, result *observe.Closing, outcomes map[string]int) {
+	notes := []string{textfmt.Plural(len(result.Rows), "connection") + " would be closed: --yes closes them"}
 	if o.yes {
 		notes[0] = textfmt.Plural(outcomes[observe.OutcomeClosed], "connection") + " closed"
 	}
-	if len(r.Rows) == 0 {
+	if len(result.Rows) == 0 {
 		notes[0] = "no connection matches"
 	}
 	if n := outcomes[observe.OutcomeUnknown]; n > 0 {
 		notes = append(notes, "the outcome of "+textfmt.Plural(n, "connection")+" is unknown: connections list shows which are still open")
 	}
-	for _, id := range r.NotFound {
+	for _, id := range result.NotFound {
 		notes = append(notes, "no broker has an open connection "+textfmt.Printable(id))
 	}
-	if r.Pending > 0 {
-		notes = append(notes, textfmt.Plural(int(r.Pending), "connection")+" still open after the request to close")
+	if result.Pending > 0 {
+		notes = append(notes, textfmt.Plural(int(result.Pending), "connection")+" still open after the request to close")
 	}
 	for _, note := range notes {
 		cli.Noting(env.Stderr)(note)

@@ -57,14 +57,15 @@ type jsonClosedConnection struct {
 
 // jsonCloseHistory describes a broker's history of closed connections, which has a limited capacity.
 type jsonCloseHistory struct {
-	NodeID        int32   `json:"nodeId"`
-	Closed        int64   `json:"closed"` // the number of connections closed since the broker started
-	Remembers     int32   `json:"remembers"`
-	CompleteSince *string `json:"completeSince"` // null if no entry has been dropped from the history
+	NodeID    int32 `json:"nodeId"`
+	Closed    int64 `json:"closed"` // the number of connections closed since the broker started
+	Remembers int32 `json:"remembers"`
+	// the time since which the history has every closed connection; null if no entry has been dropped
+	CompleteSince *string `json:"completeSince"`
 }
 
-func historyToJSON(a *protocol.DescribeClosedConnectionsResponse) jsonCloseHistory {
-	return jsonCloseHistory{a.NodeID, a.Sequence, a.Capacity, textfmt.Timestamp(a.CompleteSince)}
+func historyToJSON(resp *protocol.DescribeClosedConnectionsResponse) jsonCloseHistory {
+	return jsonCloseHistory{resp.NodeID, resp.Sequence, resp.Capacity, textfmt.Timestamp(resp.CompleteSince)}
 }
 
 func (o *connectionsOptions) printClosed(
@@ -76,7 +77,7 @@ func (o *connectionsOptions) printClosed(
 		})
 	}
 	err = o.writeClosed(env, rows)
-	noteDropped(env, responses, "the list is")
+	noteIncompleteHistories(env, responses, "the list is")
 	noteTruncated(env, len(rows), total, "connections")
 	return err
 }
@@ -87,7 +88,7 @@ func (o *connectionsOptions) writeClosed(env cli.Env, rows []*observe.Row) error
 		for i := range rows {
 			writeClosedConnection(w, rows[i])
 		}
-		return w.Flush() // returns the first write error
+		return w.Flush() // Flush returns the first write error
 	}
 	l := textfmt.Layout{
 		CutEnd: []string{"PRINCIPAL", "LISTENER"}, Least: 12, Movable: [][]string{{"IN", "OUT"}, {"LISTENER"}, {"LASTED"}, {"PRINCIPAL"}},
@@ -138,12 +139,13 @@ func failureToJSON(f *protocol.ConnectionFailure) *jsonFailure {
 	return doc
 }
 
-// noteDropped names the brokers whose history is incomplete. what is the subject of "complete since".
-func noteDropped(env cli.Env, responses []*protocol.DescribeClosedConnectionsResponse, what string) {
-	for _, a := range responses {
-		if a.CompleteSince != 0 {
+// noteIncompleteHistories prints a note on standard error for each broker that has dropped entries from its history of
+// closed connections. The note ends with subject, followed by "complete since" and a time.
+func noteIncompleteHistories(env cli.Env, responses []*protocol.DescribeClosedConnectionsResponse, subject string) {
+	for _, resp := range responses {
+		if resp.CompleteSince != 0 {
 			cli.Noting(env.Stderr)(fmt.Sprintf("broker %d keeps only the last %d of %d closed connections; %s complete since %s",
-				a.NodeID, a.Capacity, a.Sequence, what, textfmt.Time(a.CompleteSince)))
+				resp.NodeID, resp.Capacity, resp.Sequence, subject, textfmt.Time(resp.CompleteSince)))
 		}
 	}
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// grouped reads --group-by, --sort and --limit for groups that can be sorted by these keys.
+// grouped returns the grouping of --group-by, and a function that applies --sort and --limit to the groups. The keys
+// parameter names the columns by which they can be sorted.
 func (o *connectionsOptions) grouped(keys string) (*history.Grouping, func([]*history.Group) []*history.Group, error) {
 	grouping, err := o.query.Grouping(o.Subnets)
 	if err != nil {
@@ -49,9 +50,9 @@ func (o *connectionsOptions) runGroups(ctx context.Context, env cli.Env) error {
 		}
 		failed := o.printGroupTable(env.Stdout, o.groupRows(names, shown), cli.IsTerminal(env.Stdout))
 		if o.query.Closed {
-			noteDropped(env, closed, "the counts are")
+			noteIncompleteHistories(env, closed, "the counts are")
 		} else if slices.ContainsFunc(closed, observe.DroppedRecently) {
-			noteDropped(env, closed, "the rates are")
+			noteIncompleteHistories(env, closed, "the rates are")
 		}
 		noteTruncated(env, len(shown), len(groups.All), "groups")
 		return failed
@@ -104,11 +105,12 @@ type JSONGroups = jsonGroups[jsonGroup]
 
 type jsonGroups[T any] struct {
 	GroupBy string `json:"groupBy"`
-	// of the opened, closed and refused counts: exact, lower bound or unavailable
+	// Exactness applies to the counts of opened, closed and refused connections. It is "exact", "lower bound" or
+	// "unavailable".
 	Exactness string             `json:"exactness"`
 	Groups    []T                `json:"groups"`
 	Total     *int               `json:"total,omitempty"`  // the number of groups before --limit, if it left some out
-	Brokers   []jsonCloseHistory `json:"brokers,omitzero"` // only with --closed
+	Brokers   []jsonCloseHistory `json:"brokers,omitzero"` // the state of each broker's history; set only with --closed
 	Errors    []cli.JSONError    `json:"errors"`
 	Snapshots *snapshot.Cluster  `json:"snapshots,omitempty"`
 }
@@ -116,13 +118,17 @@ type jsonGroups[T any] struct {
 type jsonGroup struct {
 	jsonGroupName
 
-	Connections       *int   `json:"connections"` // null for a recording, which has Opens
-	Opens             *int64 `json:"opens,omitempty"`
-	Growth            *int64 `json:"growth,omitempty"` // the change from one snapshot to another
-	OpenedLastMinute  *int64 `json:"openedLastMinute"`
-	ClosedLastMinute  *int64 `json:"closedLastMinute"`
-	RefusedLastMinute *int64 `json:"refusedLastMinute"` // also null if refusals cannot be attributed to this group
-	MedianLifetimeMs  *int64 `json:"medianLifetimeMs"`  // of the connections that closed in the last minute
+	// the number of open connections; null for a recording, which sets Opens instead
+	Connections *int   `json:"connections"`
+	Opens       *int64 `json:"opens,omitempty"`
+	// the change in the number of connections, when two snapshots are compared
+	Growth           *int64 `json:"growth,omitempty"`
+	OpenedLastMinute *int64 `json:"openedLastMinute"`
+	ClosedLastMinute *int64 `json:"closedLastMinute"`
+	// null if unknown, or if refused connections cannot be attributed to this group
+	RefusedLastMinute *int64 `json:"refusedLastMinute"`
+	// the median lifetime of the connections that closed in the last minute
+	MedianLifetimeMs *int64 `json:"medianLifetimeMs"`
 }
 
 type jsonClosedGroup struct {
@@ -152,7 +158,7 @@ func (o *connectionsOptions) groupDocument(
 	}
 	return JSONGroups{o.query.GroupBy, exactness, each(shown, func(g *history.Group) jsonGroup {
 		return jsonGroup{
-			o.groupName(g.Name), only(!g.Opens.Known, g.Connections), g.Opens.JSON(), g.Change.JSON(), g.Opened.JSON(), g.Closed.JSON(), g.Refused.JSON(), median(g),
+			o.groupName(g.Name), ptrIf(!g.Opens.Known, g.Connections), g.Opens.JSON(), g.Change.JSON(), g.Opened.JSON(), g.Closed.JSON(), g.Refused.JSON(), median(g),
 		}
 	}), total, nil, errs, o.query.Saved}
 }

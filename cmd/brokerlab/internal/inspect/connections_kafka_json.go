@@ -39,7 +39,7 @@ func jsonKafkaProcessOf(l *target.Listing) jsonKafkaProcess {
 	listeners := each(l.Listeners, func(at kafkalist.Listener) jsonKafkaListener {
 		return jsonKafkaListener{
 			ListenerName: orNull(at.Name), SecurityProtocol: orNull(at.Protocol), Address: acl.HostText(at.Address.Addr()), Port: at.Address.Port(),
-			Connections: at.Connections, AcceptQueue: at.Queue, Controller: only(at.Name != "", at.Controller),
+			Connections: at.Connections, AcceptQueue: at.Queue, Controller: ptrIf(at.Name != "", at.Controller),
 		}
 	})
 	return jsonKafkaProcess{l.NodeID, orNull(l.Node), l.Process.PID, orNull(l.ClusterID), orNull(l.Version), listeners}

@@ -57,22 +57,23 @@ func noteSources(k *observe.Source, columns, fields []string) {
 	}
 }
 
-// writeKafkaBlock is [writeWideConnection] for a connection of Kafka.
+// writeKafkaBlock writes one connection for --wide, like [writeWideConnection], but for a row from an Apache Kafka
+// process or from a saved list without counters. Such rows have fewer details.
 func writeKafkaBlock(w *bufio.Writer, r *observe.Row) {
-	line := blockLines(w)
-	line("node "+view.Node(r), textfmt.Printable(r.ConnectionID), textfmt.Printable(r.Principal))
+	writeLine := newBlockLineWriter(w)
+	writeLine("node "+view.Node(r), textfmt.Printable(r.ConnectionID), textfmt.Printable(r.Principal))
 	if r.Agent {
-		line(map[bool]string{true: "  agent", false: "  broker"}[r.Process], textfmt.Printable(r.State), textfmt.Printable(r.ListenerName)+" ("+textfmt.Printable(r.SecurityProtocol)+")",
+		writeLine(map[bool]string{true: "  agent", false: "  broker"}[r.Process], textfmt.Printable(r.State), textfmt.Printable(r.ListenerName)+" ("+textfmt.Printable(r.SecurityProtocol)+")",
 			"software "+view.Software(r.SoftwareName, r.SoftwareVersion), "principal-source "+textfmt.Printable(r.PrincipalSource))
-		writeSecurity(line, r)
+		writeSecurity(writeLine, r)
 	}
-	if r.Kernel == nil { // a saved list without details
-		line("", "from "+view.Client(r), "since "+textfmt.Time(r.ConnectedSince))
+	if r.Kernel == nil { // the row has no kernel data, as in a list that was saved without details
+		writeLine("", "from "+view.Client(r), "since "+textfmt.Time(r.ConnectedSince))
 		return
 	}
 	counters := view.Connections().Pick("idle rtt in out")
 	cell := func(i int) string { return counters[i].Name + " " + counters[i].Text(r) }
-	line("  kernel", r.Kernel.State, "from "+r.ClientAddress+" port "+strconv.Itoa(int(r.ClientPort)),
+	writeLine("  kernel", r.Kernel.State, "from "+r.ClientAddress+" port "+strconv.Itoa(int(r.ClientPort)),
 		"to "+r.LocalAddress+" port "+strconv.Itoa(int(r.LocalPort)))
-	line("", "since "+textfmt.Time(r.ConnectedSince), cell(0), "carries "+textfmt.Printable(r.Kernel.Protocol), cell(1), cell(2), cell(3))
+	writeLine("", "since "+textfmt.Time(r.ConnectedSince), cell(0), "carries "+textfmt.Printable(r.Kernel.Protocol), cell(1), cell(2), cell(3))
 }

@@ -46,46 +46,48 @@ type JSONConnection struct {
 	ConnectedSince   *string `json:"connectedSince"`
 }
 
-// printList prints the open connections. The table is that of KIP-1329, after a column that names the broker if several were queried.
-func (o *connectionsOptions) printList(env cli.Env, l *listed, source *observe.Source) error {
-	processes := len(o.Processes) > 0
+// printList prints the open connections: as JSON, as blocks of details with --wide, or as a table. The default table is
+// that of KIP-1329. Except in kafka-client-connections.sh, it gets a node column if the rows come from several brokers
+// or from a file, or if a broker failed. Processes, recordings and saved socket lists have their own columns.
+func (o *connectionsOptions) printList(env cli.Env, list *listed, source *observe.Source) error {
+	listsProcesses := len(o.Processes) > 0
 	var err error
 	switch asJSON := o.format == cli.FormatJSON; {
-	case asJSON && (o.wide || processes || o.query.Saved != nil):
-		document := documentOf[JSONWide](l)
-		if document.Snapshots = o.query.Saved; processes {
+	case asJSON && (o.wide || listsProcesses || o.query.Saved != nil):
+		document := documentOf[JSONWide](list)
+		if document.Snapshots = o.query.Saved; listsProcesses {
 			document.Sources, document.Processes = sourcesOf(source), each(source.Listed, jsonKafkaProcessOf)
 		}
-		return cli.PrintJSONRows(env.Stdout, document, l.rows, l.jsonWide)
+		return cli.PrintJSONRows(env.Stdout, document, list.rows, list.jsonWide)
 	case asJSON:
-		return cli.PrintJSONRows(env.Stdout, documentOf[JSONConnection](l), l.rows, connectionToJSON)
-	case len(l.rows) == 0 && l.failed != nil:
+		return cli.PrintJSONRows(env.Stdout, documentOf[JSONConnection](list), list.rows, connectionToJSON)
+	case len(list.rows) == 0 && list.failed != nil:
 		return nil //nolint:nilerr // the caller prints the errors, and an empty table would add nothing
 	case o.wide:
 		w := bufio.NewWriter(env.Stdout)
-		for _, r := range l.rows {
+		for _, r := range list.rows {
 			if r.Process || r.Bare {
 				writeKafkaBlock(w, r)
 			} else {
-				writeWideConnection(w, r, l.pushed.Text(r))
+				writeWideConnection(w, r, list.pushed.Text(r))
 			}
 		}
-		err = w.Flush() // returns the first write error
-	case processes:
-		err = printProcessTable(env, l.rows, source)
+		err = w.Flush() // Flush returns the first write error
+	case listsProcesses:
+		err = printProcessTable(env, list.rows, source)
 	default:
-		names := view.ListColumns
+		columns := view.ListColumns
 		switch saved := o.query.Saved; {
 		case saved != nil && saved.Recording:
-			names = view.RecordedKeys
+			columns = view.RecordedKeys
 		case saved != nil && saved.Fields == kafkalist.SocketFields:
-			names = "node " + view.SocketTable
-		case !o.script && (saved != nil || l.failed != nil || slices.ContainsFunc(l.rows, func(r *observe.Row) bool { return r.NodeID != l.rows[0].NodeID })):
-			names = view.ListKeys
+			columns = "node " + view.SocketTable
+		case !o.script && (saved != nil || list.failed != nil || slices.ContainsFunc(list.rows, func(r *observe.Row) bool { return r.NodeID != list.rows[0].NodeID })):
+			columns = view.ListKeys
 		}
-		err = textfmt.PrintTable(env.Stdout, view.Connections().Pick(names).Table(l.rows))
+		err = textfmt.PrintTable(env.Stdout, view.Connections().Pick(columns).Table(list.rows))
 	}
-	noteTruncated(env, len(l.rows), l.total, "connections")
+	noteTruncated(env, len(list.rows), list.total, "connections")
 	return err
 }
 
@@ -127,9 +129,11 @@ func connectionToJSON(r *observe.Row) JSONConnection {
 type JSONWide struct {
 	JSONConnection
 
-	// These shadow fields of JSONConnection that can be unknown when a process or a file is listed.
-	ConnectionID     *string `json:"connectionId"`
-	ClientPort       int32   `json:"clientPort,omitempty"` // a recording has Opens instead
+	// These shadow the fields of JSONConnection with the same names, so that they can be null or omitted. They may be
+	// unknown when the rows come from a process or a file.
+	ConnectionID *string `json:"connectionId"`
+	// omitted for a recording, whose rows count connections in Opens instead
+	ClientPort       int32   `json:"clientPort,omitempty"`
 	ListenerName     *string `json:"listenerName"`
 	SecurityProtocol *string `json:"securityProtocol"`
 
@@ -181,9 +185,9 @@ func (l *listed) jsonWide(r *observe.Row) JSONWide {
 	row := JSONWide{
 		JSONConnection: connectionToJSON(r), Config: jsonOfPushed(l.pushed, r), PrincipalSource: orNull(r.PrincipalSource), Opens: r.Opens,
 		ConnectionID: orNull(r.ConnectionID), ListenerName: orNull(r.ListenerName), SecurityProtocol: orNull(r.SecurityProtocol), ClientPort: r.ClientPort,
-		LocalAddress: orNull(r.LocalAddress), LocalPort: only(r.LocalPort != 0, r.LocalPort), ClientID: r.ClientID, State: orNull(r.State),
-		LastActive: textfmt.Timestamp(r.LastActive), IdleMillis: only(counted, r.IdleMillis), BytesIn: only(counted, r.BytesIn), BytesOut: only(counted, r.BytesOut),
-		SocketCookie: only(counted, r.SocketCookie), KernelSource: r.KernelSource, KernelWhy: r.KernelWhy,
+		LocalAddress: orNull(r.LocalAddress), LocalPort: ptrIf(r.LocalPort != 0, r.LocalPort), ClientID: r.ClientID, State: orNull(r.State),
+		LastActive: textfmt.Timestamp(r.LastActive), IdleMillis: ptrIf(counted, r.IdleMillis), BytesIn: ptrIf(counted, r.BytesIn), BytesOut: ptrIf(counted, r.BytesOut),
+		SocketCookie: ptrIf(counted, r.SocketCookie), KernelSource: r.KernelSource, KernelWhy: r.KernelWhy,
 	}
 	if t := r.TLS; t != nil {
 		row.TLS = &jsonTLS{
@@ -195,39 +199,41 @@ func (l *listed) jsonWide(r *observe.Row) JSONWide {
 		row.SASL = &jsonSASL{Mechanism: s.Mechanism, AuthenticatedSince: textfmt.Timestamp(s.AuthenticatedSince)}
 	}
 	if k := r.Kernel; k != nil {
-		row.Kernel = &jsonKernel{k.State, k.Protocol, only(k.RTTMicros > 0 || !r.Process, k.RTTMicros), only(counted, k.BytesIn), only(counted, k.BytesOut)}
+		row.Kernel = &jsonKernel{k.State, k.Protocol, ptrIf(k.RTTMicros > 0 || !r.Process, k.RTTMicros), ptrIf(counted, k.BytesIn), ptrIf(counted, k.BytesOut)}
 	}
 	return row
 }
 
 // writeWideConnection writes one connection for --wide: a heading line, and then the details from each source, such as
-// the broker or the kernel. Write errors are left for w.Flush to return.
+// the broker or the kernel. The config parameter describes the client's pushed configuration, and may be empty. Write
+// errors are left for w.Flush to return.
 func writeWideConnection(w *bufio.Writer, r *observe.Row, config string) {
-	line := blockLines(w)
-	line("node "+strconv.Itoa(int(r.NodeID)), textfmt.Printable(r.ConnectionID), textfmt.Printable(r.Principal))
-	line("  broker", textfmt.Printable(r.State), textfmt.Printable(r.ListenerName)+" ("+textfmt.Printable(r.SecurityProtocol)+")",
+	writeLine := newBlockLineWriter(w)
+	writeLine("node "+strconv.Itoa(int(r.NodeID)), textfmt.Printable(r.ConnectionID), textfmt.Printable(r.Principal))
+	writeLine("  broker", textfmt.Printable(r.State), textfmt.Printable(r.ListenerName)+" ("+textfmt.Printable(r.SecurityProtocol)+")",
 		"software "+view.Software(r.SoftwareName, r.SoftwareVersion), "client-id "+textfmt.Printable(r.Client()))
-	line("", "since "+textfmt.Time(r.ConnectedSince), "idle "+(time.Duration(r.IdleMillis)*time.Millisecond).String(),
+	writeLine("", "since "+textfmt.Time(r.ConnectedSince), "idle "+(time.Duration(r.IdleMillis)*time.Millisecond).String(),
 		"in "+textfmt.Bytes(uint64(max(r.BytesIn, 0))), "out "+textfmt.Bytes(uint64(max(r.BytesOut, 0))))
-	writeSecurity(line, r)
+	writeSecurity(writeLine, r)
 	if config != "" {
-		line("  config", config)
+		writeLine("  config", config)
 	}
 	switch k := r.Kernel; {
 	case k != nil:
-		line("  kernel", textfmt.Printable(k.State), "carries "+textfmt.Printable(k.Protocol), "rtt "+view.RoundTrip(k.RTTMicros), "in "+textfmt.Bytes(k.BytesIn),
+		writeLine("  kernel", textfmt.Printable(k.State), "carries "+textfmt.Printable(k.Protocol), "rtt "+view.RoundTrip(k.RTTMicros), "in "+textfmt.Bytes(k.BytesIn),
 			"out "+textfmt.Bytes(k.BytesOut), "(accounting: "+textfmt.Printable(r.KernelSource)+")")
 	case r.KernelWhy != "":
-		line("  kernel", textfmt.Unknown, "("+textfmt.Printable(r.KernelWhy)+")")
+		writeLine("  kernel", textfmt.Unknown, "("+textfmt.Printable(r.KernelWhy)+")")
 	default:
-		line("  kernel", textfmt.Unknown, "(accounting: "+textfmt.Printable(r.KernelSource)+")")
+		writeLine("  kernel", textfmt.Unknown, "(accounting: "+textfmt.Printable(r.KernelSource)+")")
 	}
 }
 
-// blockLines returns the function that writes one line of a block.
-func blockLines(w *bufio.Writer) func(source string, facts ...string) {
+// newBlockLineWriter returns a function that writes one line of a connection's --wide output to w: the source of the
+// facts in a padded first column, and then the facts.
+func newBlockLineWriter(w *bufio.Writer) func(source string, facts ...string) {
 	return func(source string, facts ...string) {
-		w.WriteString(textfmt.PadGap(source, 10) + strings.Join(facts, "  ") + "\n") //nolint:errcheck // Flush returns it
+		w.WriteString(textfmt.PadGap(source, 10) + strings.Join(facts, "  ") + "\n") //nolint:errcheck // the caller's w.Flush returns any write error
 	}
 }
 
@@ -252,18 +258,18 @@ func hexSerial(decimal string) string {
 	return fmt.Sprintf("%.*X", 2*max(len(n.Bytes()), 1), n)
 }
 
-func orNull(s string) *string { return only(s != "", s) }
+func orNull(s string) *string { return ptrIf(s != "", s) }
 
-// only returns nil, which is null in JSON, for a value that is not known.
-func only[T any](known bool, value T) *T {
+// ptrIf returns a pointer to value if it is known. Otherwise it returns nil, which is null in JSON.
+func ptrIf[T any](known bool, value T) *T {
 	if !known {
 		return nil
 	}
 	return &value
 }
 
-// jsonConfigLink refers to the configuration that a connection's client pushed. ID is the client's ID in brokerlab
-// clients.
+// jsonConfigLink refers to the configuration that a connection's client pushed. ID is the number under which "brokerlab
+// clients" lists that client.
 type jsonConfigLink struct {
 	ID         int64   `json:"id"`
 	Ambiguous  bool    `json:"ambiguous"`

@@ -8,7 +8,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-// NewConnectionsScript returns the command kafka-client-connections.sh. It has exactly the flags of KIP-1329, and also
+// NewConnectionsScript returns the command kafka-client-connections.sh. It has the flags of KIP-1329, and also
 // --api-key.
 func NewConnectionsScript(env cli.Env) *cobra.Command {
 	o := connectionsOptions{format: cli.FormatTable, script: true}

@@ -121,7 +121,7 @@ type jsonTimeline struct {
 	State            string  `json:"state"`
 	Reason           *string `json:"reason"`
 	ClosedBy         *string `json:"closedBy"`
-	// the principal and address of the operator who closed the connection
+	// ClosedFor is the principal and address of the operator at whose request the broker closed the connection.
 	ClosedFor *string      `json:"closedFor"`
 	Failure   *jsonFailure `json:"failure"`
 	Events    []jsonEvent  `json:"events"`
@@ -130,7 +130,7 @@ type jsonTimeline struct {
 type jsonEvent struct {
 	Name      string  `json:"name"`
 	At        *string `json:"at"`
-	Micros    int64   `json:"micros"` // the duration of a wait, a hold or an idle period
+	Micros    int64   `json:"micros"` // the duration in microseconds, if the event is a wait, a hold or an idle period
 	Limit     *string `json:"limit"`
 	Scope     *string `json:"scope"`
 	CountedBy string  `json:"source"`
@@ -195,47 +195,48 @@ func timelinesToJSON(responses []*protocol.DescribeConnectionTimelineResponse, e
 
 // microTimestamp formats Unix microseconds as a UTC timestamp. It returns nil for 0.
 func microTimestamp(micros int64) *string {
-	return only(micros != 0, time.UnixMicro(micros).UTC().Format("2006-01-02T15:04:05.000000Z"))
+	return ptrIf(micros != 0, time.UnixMicro(micros).UTC().Format("2006-01-02T15:04:05.000000Z"))
 }
 
-// writeTimeline writes a heading that identifies the connection, and then a line for each of its events.
+// writeTimeline writes a heading that identifies the connection, and then a line for each of its events, with a bar
+// that shows its time span. A connection that is still open gets a final line for its idle time until now.
 func writeTimeline(text *strings.Builder, resp *protocol.DescribeConnectionTimelineResponse, c *protocol.DescribeConnectionTimelineResponseConnection) {
-	line := func(s string) {
+	writeLine := func(s string) {
 		for part := range strings.SplitSeq(s, "\n") {
 			text.WriteString(textfmt.Truncate(strings.TrimRight(part, " "), textfmt.TableWidth) + "\n")
 		}
 	}
 	client := kafkalist.Traced(resp.NodeID, c)
-	line(fmt.Sprintf("%s to %s (%s) of broker %d, %s, %s", view.Client(&client), textfmt.Printable(c.ListenerName), textfmt.Printable(c.SecurityProtocol), resp.NodeID, textfmt.Printable(c.Principal), textfmt.Printable(c.State)))
+	writeLine(fmt.Sprintf("%s to %s (%s) of broker %d, %s, %s", view.Client(&client), textfmt.Printable(c.ListenerName), textfmt.Printable(c.SecurityProtocol), resp.NodeID, textfmt.Printable(c.Principal), textfmt.Printable(c.State)))
 	if c.ConnectionID != "" {
-		line("id " + textfmt.Printable(c.ConnectionID))
+		writeLine("id " + textfmt.Printable(c.ConnectionID))
 	}
 	if c.SoftwareName != "" || c.ClientID != nil {
-		line("software " + view.Software(c.SoftwareName, c.SoftwareVersion) + ", client-id " + textfmt.Printable(client.Client()))
+		writeLine("software " + view.Software(c.SoftwareName, c.SoftwareVersion) + ", client-id " + textfmt.Printable(client.Client()))
 	}
 	if len(c.Events) == 0 {
 		return
 	}
 	first, last := c.Events[0].At, c.Events[len(c.Events)-1].At
-	open := c.ClosedBy == "" && resp.Time > last
-	if open {
+	isOpen := c.ClosedBy == "" && resp.Time > last
+	if isOpen {
 		last = resp.Time
 	}
-	line("from " + time.UnixMicro(first).UTC().Format("2006-01-02T15:04:05.000Z"))
+	writeLine("from " + time.UnixMicro(first).UTC().Format("2006-01-02T15:04:05.000Z"))
 	chart := &waterfall{first, last}
 	previous := first
 	for i := range c.Events {
 		e := &c.Events[i]
-		line(chart.row(previous, e.At, textfmt.Printable(e.CountedBy), textfmt.Printable(e.Name), view.EventDetail(c, e, previous)))
+		writeLine(chart.row(previous, e.At, textfmt.Printable(e.CountedBy), textfmt.Printable(e.Name), view.EventDetail(c, e, previous)))
 		previous = e.At
 	}
 	text.WriteString(view.FailureLines(kafkalist.FailureOf(c.Reason, c.Failure)))
-	if open {
-		line(chart.row(previous, last, protocol.CountedByBroker, "now", "idle "+textfmt.Micros(last-previous)))
+	if isOpen {
+		writeLine(chart.row(previous, last, protocol.CountedByBroker, "now", "idle "+textfmt.Micros(last-previous)))
 	}
 }
 
-// waterfall draws time spans to scale, one per line. first and last are the ends of the time axis, in Unix
+// waterfall draws time spans to scale, one per line. Its fields are the start and the end of the time axis, in Unix
 // microseconds.
 type waterfall struct{ first, last int64 }
 
@@ -245,15 +246,16 @@ const (
 	waterfallTextColumn = 2 + 10 + 8 + 17 + waterfallBarWidth + 2
 )
 
-// row formats one event, with a bar for the span between from and to. A description that does not fit is wrapped onto
-// further lines.
+// row formats one event, with a bar for its time span, which is given in Unix microseconds. A description that does not
+// fit is wrapped onto further lines.
 func (w *waterfall) row(from, to int64, source, event, description string) string {
 	line := "  " + textfmt.PadGap("+"+textfmt.Micros(max(to-w.first, 0)), 10) + textfmt.PadGap(source, 8) + textfmt.PadGap(event, 17) + textfmt.PadGap(w.bar(from, to), waterfallBarWidth+2)
 	folded := strings.Split(textfmt.Fold(description, textfmt.TableWidth-waterfallTextColumn), "\n")
 	return line + strings.Join(folded, "\n"+strings.Repeat(" ", waterfallTextColumn))
 }
 
-// bar draws the span between from and to. A span that is too short for a full block is drawn as a thin mark.
+// bar draws a time span, which is given in Unix microseconds. A span that is too short for a full block is drawn as a
+// thin mark.
 func (w *waterfall) bar(from, to int64) string {
 	column := func(micros int64) int {
 		if w.last <= w.first {

@@ -70,41 +70,42 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 	if err := o.validate(); err != nil {
 		return err
 	}
-	grouping, order, err := o.grouped(view.GroupKeys)
+	grouping, sortAndLimit, err := o.grouped(view.GroupKeys)
 	if err != nil {
 		return err
 	}
 	source, screen := o.source(env), &connectionsScreen{w: w}
-	if len(o.Processes) == 0 || source.Mixed() { // one client for all samples
+	if len(o.Processes) == 0 || source.Mixed() { // brokers are queried, so open one client and reuse it for all samples
 		if screen.cluster, err = o.Open(env, w); err != nil {
 			return err
 		}
 		defer screen.cluster.Kgo.Close()
 		source.Call = screen.cluster.CallAdmin
 	}
-	if len(o.PIDs) == 0 { // a process does not come back
+	// keep watching through an outage, except with --pid: a process that has exited cannot recover
+	if len(o.PIDs) == 0 {
 		w.Outlast(o.format, cli.FailedSample)
 	}
 	var tally history.Tally
 	var open []*observe.Row
 	var closed []*protocol.DescribeClosedConnectionsResponse
 	onScreen := o.format != cli.FormatJSON && cli.IsTerminal(env.Stdout)
-	ask := func(ctx context.Context) (_ bool, err error) {
-		since := o.query.ClosedFilter()
-		since.After = tally.LastSequences()
-		open, closed, err = source.OpenAndClosed(ctx, o.query.DescribeFilter, since, o.query.GroupsBy(history.ByClientID))
+	query := func(ctx context.Context) (_ bool, err error) {
+		closedFilter := o.query.ClosedFilter()
+		closedFilter.After = tally.LastSequences()
+		open, closed, err = source.OpenAndClosed(ctx, o.query.DescribeFilter, closedFilter, o.query.GroupsBy(history.ByClientID))
 		if onScreen && !target.IsTotalFailure(err) {
 			screen.readLimits(ctx, source, o.query.DescribeFilter, err)
 		}
 		return len(open)+len(closed)+len(source.Listed) > 0, err
 	}
-	return w.Run(c.Context(), ask, func(queryErr error) error {
-		ch := tally.Update(time.Now(), open, closed, each(source.Listed, func(l *target.Listing) int32 { return l.NodeID })...)
-		all := grouping.Open(open, history.Of(), true).All
+	return w.Run(c.Context(), query, func(queryErr error) error {
+		change := tally.Update(time.Now(), open, closed, each(source.Listed, func(l *target.Listing) int32 { return l.NodeID })...)
+		groups := grouping.Open(open, history.Of(), true).All
 		if onScreen {
-			return screen.draw(o, &ch, order(all), len(all))
+			return screen.draw(o, &change, sortAndLimit(groups), len(groups))
 		}
-		return o.printChange(env, &ch, order(all), len(all), queryErr)
+		return o.printChange(env, &change, sortAndLimit(groups), len(groups), queryErr)
 	})
 }
 
@@ -122,15 +123,17 @@ func rate(ch *history.Change, n observe.Count) string {
 
 // JSONChange is one line in the output of connections watch --format json.
 type JSONChange struct {
-	Time            time.Time        `json:"time"`
-	Connections     int              `json:"connections"`
-	Opened          *int64           `json:"opened"` // since the previous line; null on the first line
-	Closed          *int64           `json:"closed"`
-	OpenedPerSecond *float64         `json:"openedPerSecond"`
-	ClosedPerSecond *float64         `json:"closedPerSecond"`
-	Exactness       string           `json:"exactness"` // of Opened and Closed: exact, lower bound or unavailable
-	GroupBy         string           `json:"groupBy"`
-	Groups          []jsonGroupCount `json:"groups"`
+	Time        time.Time `json:"time"`
+	Connections int       `json:"connections"`
+	// the number of connections opened since the previous line; null on the first line
+	Opened          *int64   `json:"opened"`
+	Closed          *int64   `json:"closed"`
+	OpenedPerSecond *float64 `json:"openedPerSecond"`
+	ClosedPerSecond *float64 `json:"closedPerSecond"`
+	// applies to Opened and Closed: "exact", "lower bound" or "unavailable"
+	Exactness string           `json:"exactness"`
+	GroupBy   string           `json:"groupBy"`
+	Groups    []jsonGroupCount `json:"groups"`
 	// the number of groups before --limit, if it left some out
 	Total  *int            `json:"total,omitempty"`
 	Errors []cli.JSONError `json:"errors"`
@@ -142,17 +145,17 @@ type jsonGroupCount struct {
 	Connections int `json:"connections"`
 }
 
-func (o *connectionsOptions) printChange(env cli.Env, ch *history.Change, all []*history.Group, total int, queryErr error) error {
-	at := time.Now().UTC()
+func (o *connectionsOptions) printChange(env cli.Env, change *history.Change, groups []*history.Group, total int, queryErr error) error {
+	now := time.Now().UTC()
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSONLine(env.Stdout, JSONChange{
-			Time: at, Connections: ch.Open, Opened: ch.Opened.JSON(), Closed: ch.Closed.JSON(), OpenedPerSecond: ch.PerSecond(ch.Opened),
-			ClosedPerSecond: ch.PerSecond(ch.Closed), Exactness: ch.Opened.Exactness(), GroupBy: o.query.GroupBy,
-			Groups: each(all, func(g *history.Group) jsonGroupCount { return jsonGroupCount{o.groupName(g.Name), g.Connections} }),
-			Total:  totalIfTruncated(len(all), total), Errors: cli.JSONErrors(queryErr),
+			Time: now, Connections: change.Open, Opened: change.Opened.JSON(), Closed: change.Closed.JSON(), OpenedPerSecond: change.PerSecond(change.Opened),
+			ClosedPerSecond: change.PerSecond(change.Closed), Exactness: change.Opened.Exactness(), GroupBy: o.query.GroupBy,
+			Groups: each(groups, func(g *history.Group) jsonGroupCount { return jsonGroupCount{o.groupName(g.Name), g.Connections} }),
+			Total:  totalIfTruncated(len(groups), total), Errors: cli.JSONErrors(queryErr),
 		})
 	}
 	_, err := fmt.Fprintf(env.Stdout, "time=%s connections=%d opened=%s closed=%s opened_per_s=%s closed_per_s=%s exactness=%q\n",
-		at.Format(time.RFC3339), ch.Open, ch.Opened, ch.Closed, rate(ch, ch.Opened), rate(ch, ch.Closed), ch.Opened.Exactness())
+		now.Format(time.RFC3339), change.Open, change.Opened, change.Closed, rate(change, change.Opened), rate(change, change.Closed), change.Opened.Exactness())
 	return err
 }

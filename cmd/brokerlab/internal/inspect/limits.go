@@ -89,7 +89,8 @@ Errors of single brokers go to standard error, and the results of the others are
 	return c
 }
 
-// addFlags adds the flags to c. defaultAddresses is the default of --addresses.
+// addFlags adds the flags that "limits show" and "limits watch" share to c. defaultAddresses is the default of
+// --addresses.
 func (o *limitsOptions) addFlags(c *cobra.Command, defaultAddresses int32) {
 	observing(c, &o.BootstrapOptions, &o.filter.Nodes, &o.filter.Listener, new(false))
 	addFilter(c, &o.filter.Listener, "listener", "only the listener with this `NAME`, and the broker-wide limits")

@@ -50,20 +50,21 @@ type jsonLimit struct {
 }
 
 type jsonListenerState struct {
-	ListenerName     string              `json:"listenerName"`
-	SecurityProtocol string              `json:"securityProtocol"`
-	Port             int32               `json:"port"`
-	TLS              bool                `json:"tls"`
-	Protected        bool                `json:"protected"`
-	Connections      *int64              `json:"connections"`
-	AcceptQueue      jsonAcceptQueue     `json:"acceptQueue"`
-	Held             *jsonHeld           `json:"heldByAcceptor"`
-	Throttled        *int64              `json:"heldByRate"`
-	Queued           *int64              `json:"queued"`
-	CountedBy        string              `json:"countedBy"` // the source of Connections; AcceptQueue has its own
-	Exactness        string              `json:"exactness"`
-	Blocked          jsonBlockedFraction `json:"acceptorBlocked"`
-	Next             *jsonNext           `json:"next"`
+	ListenerName     string          `json:"listenerName"`
+	SecurityProtocol string          `json:"securityProtocol"`
+	Port             int32           `json:"port"`
+	TLS              bool            `json:"tls"`
+	Protected        bool            `json:"protected"`
+	Connections      *int64          `json:"connections"`
+	AcceptQueue      jsonAcceptQueue `json:"acceptQueue"`
+	Held             *jsonHeld       `json:"heldByAcceptor"`
+	Throttled        *int64          `json:"heldByRate"`
+	Queued           *int64          `json:"queued"`
+	// how Connections was counted; AcceptQueue has a CountedBy field of its own
+	CountedBy string              `json:"countedBy"`
+	Exactness string              `json:"exactness"`
+	Blocked   jsonBlockedFraction `json:"acceptorBlocked"`
+	Next      *jsonNext           `json:"next"`
 }
 
 type jsonAcceptQueue struct {
@@ -106,7 +107,8 @@ type jsonAddressLimits struct {
 	Max         *int64  `json:"max"`
 	MaxSource   string  `json:"maxSource"`
 	MaxSetBy    *string `json:"maxSetBy"`
-	// null if the address has no rate limit, because its rate is then not measured
+	// PerSecond is the address's current rate of new connections. It is null if the address has no rate limit, because
+	// its rate is then not measured.
 	PerSecond  *float64  `json:"perSecond"`
 	Rate       *int64    `json:"rate"`
 	RateSource string    `json:"rateSource"`
@@ -161,37 +163,38 @@ func limitsToJSON(resp *protocol.DescribeLimitsResponse) jsonBrokerLimits {
 
 func acceptQueueToJSON(q *protocol.DescribeLimitsResponseQueue) jsonAcceptQueue {
 	known := q.Exactness != protocol.ExactnessUnknown
-	return jsonAcceptQueue{only(known, q.Length), only(known, q.Backlog), only(q.Overflows >= 0, q.Overflows), q.CountedBy, q.Exactness, orNull(q.Why)}
+	return jsonAcceptQueue{ptrIf(known, q.Length), ptrIf(known, q.Backlog), ptrIf(q.Overflows >= 0, q.Overflows), q.CountedBy, q.Exactness, orNull(q.Why)}
 }
 
 func nextToJSON(n *protocol.DescribeLimitsResponseNext) *jsonNext {
-	return only(n.Outcome != "", jsonNext{n.Outcome, orNull(n.Limit), orNull(n.Scope), n.Millis})
+	return ptrIf(n.Outcome != "", jsonNext{n.Outcome, orNull(n.Limit), orNull(n.Scope), n.Millis})
 }
 
 // limitValue returns a pointer to n, or nil if n means that there is no limit.
-func limitValue(n int64) *int64 { return only(n != protocol.NoLimit, n) }
+func limitValue(n int64) *int64 { return ptrIf(n != protocol.NoLimit, n) }
 
 // finiteOrNull returns a pointer to f, or nil if f is NaN or infinite, which JSON cannot represent.
-func finiteOrNull(f float64) *float64 { return only(!math.IsNaN(f) && !math.IsInf(f, 0), f) }
+func finiteOrNull(f float64) *float64 { return ptrIf(!math.IsNaN(f) && !math.IsInf(f, 0), f) }
 
 func (o *limitsOptions) printLimits(env cli.Env, responses []*protocol.DescribeLimitsResponse, err error) error {
 	if o.format == cli.FormatJSON {
-		return cli.PrintJSON(env.Stdout, jsonOfAnswers(responses, err))
+		return cli.PrintJSON(env.Stdout, limitResponsesToJSON(responses, err))
 	}
 	var text strings.Builder
-	if failed := writeLimits(&text, responses); failed != nil {
-		return failed
+	if writeErr := writeLimits(&text, responses); writeErr != nil {
+		return writeErr
 	}
 	_, err = io.WriteString(env.Stdout, text.String())
 	noteUncounted(env, responses)
 	return err
 }
 
-func jsonOfAnswers(responses []*protocol.DescribeLimitsResponse, err error) JSONLimits {
+func limitResponsesToJSON(responses []*protocol.DescribeLimitsResponse, err error) JSONLimits {
 	return JSONLimits{each(responses, limitsToJSON), cli.JSONErrors(err)}
 }
 
-// noteUncounted says on standard error what was not resolved or counted.
+// noteUncounted prints notes on standard error about gaps in the output: a per-IP limit for a host name, which is not
+// resolved, and each accept queue that could not be counted exactly.
 func noteUncounted(env cli.Env, responses []*protocol.DescribeLimitsResponse) {
 	for _, resp := range responses {
 		if kafkalimits.FromConfigs(resp) && len(resp.Addresses) > 0 && kafkalimits.IsHostName(resp.Addresses[0].Address) {
@@ -207,7 +210,8 @@ func noteUncounted(env cli.Env, responses []*protocol.DescribeLimitsResponse) {
 	}
 }
 
-// writeLimits writes the tables of each broker. It omits tables without rows.
+// writeLimits writes the tables of each broker: its limits, listeners, held sockets, next connections, addresses and
+// client quotas. It omits tables without rows.
 func writeLimits(text *strings.Builder, responses []*protocol.DescribeLimitsResponse) error {
 	for i, resp := range responses {
 		if i > 0 {
@@ -216,7 +220,7 @@ func writeLimits(text *strings.Builder, responses []*protocol.DescribeLimitsResp
 		fmt.Fprintf(text, "broker %d, %s: %s\n", resp.NodeID, textfmt.Time(resp.Time), limitSources(resp))
 		for _, table := range []struct {
 			rows     [][]string
-			flexible []int
+			flexible []int // the columns that may be truncated if the table is too wide
 		}{
 			{limitRows(resp), []int{1, 5}}, {listenerRows(resp), []int{0}}, {heldRows(resp), []int{0, 1}}, {nextRows(resp), []int{0, 1}}, {addressRows(resp), []int{0, 5}},
 		} {
@@ -254,7 +258,7 @@ func limitRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	return rows
 }
 
-// formatQuantity formats n in the unit of the limit l.
+// formatQuantity formats n in the unit of the limit l. NaN becomes a dash, and [protocol.NoLimit] becomes "unlimited".
 func formatQuantity(l *protocol.DescribeLimitsResponseLimit, n float64) string {
 	switch {
 	case math.IsNaN(n):
@@ -288,7 +292,8 @@ func listenerRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	return rows
 }
 
-// heldCount is the number of sockets that a listener's acceptor holds.
+// heldCount formats the number of sockets that a listener's acceptor holds, which is 0 or 1. It returns a dash if the
+// limits were derived from the broker's configs, which do not reveal that number.
 func heldCount(resp *protocol.DescribeLimitsResponse, l *protocol.DescribeLimitsResponseListener) string {
 	switch {
 	case kafkalimits.FromConfigs(resp):
@@ -352,15 +357,16 @@ func nextRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	return rows
 }
 
-// addressNextPhrase is [observe.NextPhrase] for an address. The broker considers only the address's own limits, so a
-// connection that they admit may still have to wait for the listener.
+// addressNextPhrase describes what would happen to the next connection from an address, like [observe.NextPhrase]. The
+// broker's prediction considers only the per-IP limits, so a connection that they admit may still have to wait for the
+// listener's limits.
 func addressNextPhrase(n *protocol.DescribeLimitsResponseNext) string {
 	if n.Outcome == protocol.NextAdmitted {
 		return "depends on the listener"
 	}
-	short := *n
-	short.Scope = ""
-	return observe.NextPhrase(&short)
+	unscoped := *n
+	unscoped.Scope = ""
+	return observe.NextPhrase(&unscoped)
 }
 
 func addressRows(resp *protocol.DescribeLimitsResponse) [][]string {
@@ -383,7 +389,7 @@ func addressRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	return rows
 }
 
-// limitSources says where a broker's numbers come from.
+// limitSources returns a heading that explains where a broker's limits and usage counts come from.
 func limitSources(resp *protocol.DescribeLimitsResponse) string {
 	switch {
 	case !kafkalimits.FromConfigs(resp):
@@ -397,7 +403,7 @@ func limitSources(resp *protocol.DescribeLimitsResponse) string {
 }
 
 // countedBy returns the source and the exactness of a count of connections.
-func countedBy(resp *protocol.DescribeLimitsResponse, n int64) (by, exactness string) {
+func countedBy(resp *protocol.DescribeLimitsResponse, n int64) (source, exactness string) {
 	switch {
 	case n == kafkalimits.Unknown:
 		return kafkalimits.CountedByNobody, protocol.ExactnessUnknown

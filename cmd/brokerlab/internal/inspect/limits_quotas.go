@@ -50,14 +50,15 @@ type jsonThrottled struct {
 	RemainingMs int64  `json:"remainingMs"`
 }
 
-// quotasToJSON is nil for a broker that reports no client quotas.
-func quotasToJSON(all *protocol.DescribeLimitsResponseClientQuotas) *jsonClientQuotas {
-	if all == nil {
+// quotasToJSON converts a broker's client quotas and throttled clients for JSON output. It returns nil if the broker
+// reports no client quotas.
+func quotasToJSON(quotas *protocol.DescribeLimitsResponseClientQuotas) *jsonClientQuotas {
+	if quotas == nil {
 		return nil
 	}
-	doc := &jsonClientQuotas{QuotaCount: all.QuotaCount, Quotas: make([]jsonQuota, len(all.Quotas))}
-	for i := range all.Quotas {
-		q := &all.Quotas[i]
+	doc := &jsonClientQuotas{QuotaCount: quotas.QuotaCount, Quotas: make([]jsonQuota, len(quotas.Quotas))}
+	for i := range quotas.Quotas {
+		q := &quotas.Quotas[i]
 		doc.Quotas[i] = jsonQuota{Name: q.Name, Entity: map[string]*string{}, Value: finiteOrNull(q.Value), Enforced: q.Enforced}
 		if q.User != "" || q.DefaultUser {
 			doc.Quotas[i].Entity["user"] = orNull(q.User)
@@ -71,9 +72,9 @@ func quotasToJSON(all *protocol.DescribeLimitsResponseClientQuotas) *jsonClientQ
 			}
 		}
 	}
-	if all.ThrottledCount >= 0 {
-		doc.ThrottledCount, doc.Throttled = &all.ThrottledCount, make([]jsonThrottled, len(all.Throttled))
-		for i, t := range all.Throttled {
+	if quotas.ThrottledCount >= 0 {
+		doc.ThrottledCount, doc.Throttled = &quotas.ThrottledCount, make([]jsonThrottled, len(quotas.Throttled))
+		for i, t := range quotas.Throttled {
 			doc.Throttled[i] = jsonThrottled{t.User, t.ClientID, t.Cause, t.Connections, t.RemainingMillis}
 		}
 	}

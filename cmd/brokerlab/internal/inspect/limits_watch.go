@@ -47,7 +47,7 @@ Needs DESCRIBE on the cluster. Exit status: 1 if a broker did not respond to the
 			return o.runWatch(c, env, w)
 		},
 	}
-	const defaultAddresses = 3 // few enough for the screen to fit a terminal
+	const defaultAddresses = 3 // show few addresses, so that the screen fits a terminal
 	o.addFlags(c, defaultAddresses)
 	w.AddFlags(c)
 	return c
@@ -63,40 +63,42 @@ func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watcher) 
 	}
 	defer cl.Kgo.Close()
 	var responses []*protocol.DescribeLimitsResponse
-	ask := func(ctx context.Context) (bool, error) {
+	query := func(ctx context.Context) (bool, error) {
 		err := cl.Call(ctx, func(ctx context.Context) (err error) {
 			responses, err = observe.Limits(ctx, cl.Admin, &o.Selection, o.filter)
 			return err
 		})
 		return len(responses) > 0, err
 	}
-	if len(o.PIDs) == 0 { // a process does not come back
+	// keep watching through an outage, except with --pid: a process that has exited cannot recover
+	if len(o.PIDs) == 0 {
 		w.Outlast(o.format, cli.FailedSample)
 	}
 	var screen listenerScreen
-	return w.Run(c.Context(), ask, func(queryErr error) error {
-		corrected := each(responses, observe.WithoutHeld)
+	return w.Run(c.Context(), query, func(queryErr error) error {
+		withoutHeld := each(responses, observe.WithoutHeld)
 		switch {
 		case o.format == cli.FormatJSON:
-			return cli.PrintJSONLine(env.Stdout, jsonOfAnswers(corrected, queryErr))
+			return cli.PrintJSONLine(env.Stdout, limitResponsesToJSON(withoutHeld, queryErr))
 		case cli.IsTerminal(env.Stdout):
 			return drawLimits(w, &screen, responses)
 		}
 		var text strings.Builder
-		for _, a := range corrected {
-			writeLimitLines(&text, a)
+		for _, resp := range withoutHeld {
+			writeLimitLines(&text, resp)
 		}
 		_, err := io.WriteString(env.Stdout, text.String())
 		return err
 	})
 }
 
-// drawLimits shows all brokers on one screen.
+// drawLimits draws one sample of all brokers on the terminal: their listeners, held sockets, configured limits, busiest
+// addresses and client quotas. It also adds the sample to the trends in screen.
 func drawLimits(w *cli.Watcher, screen *listenerScreen, responses []*protocol.DescribeLimitsResponse) error {
 	var text strings.Builder
 	var sources []string
-	for _, a := range responses {
-		sources = append(sources, limitSources(a))
+	for _, resp := range responses {
+		sources = append(sources, limitSources(resp))
 	}
 	slices.Sort(sources)
 	fmt.Fprintf(&text, "%s  %s\n", time.Now().UTC().Format(time.RFC3339), strings.Join(slices.Compact(sources), "\n"))
@@ -106,11 +108,11 @@ func drawLimits(w *cli.Watcher, screen *listenerScreen, responses []*protocol.De
 		writeScreenTable(&text, rowsByNode(each(responses, observe.WithoutHeld), setLimitRows), 2, 6),
 		writeScreenTable(&text, rowsByNode(responses, addressRows), 1, 6),
 	)
-	for _, a := range responses {
+	for _, resp := range responses {
 		var quotas strings.Builder
-		err = errors.Join(err, writeQuotas(&quotas, a.ClientQuotas))
+		err = errors.Join(err, writeQuotas(&quotas, resp.ClientQuotas))
 		if quotas.Len() > 0 {
-			fmt.Fprintf(&text, "\nbroker %d:%s", a.NodeID, quotas.String())
+			fmt.Fprintf(&text, "\nbroker %d:%s", resp.NodeID, quotas.String())
 		}
 	}
 	if err != nil {
@@ -128,15 +130,16 @@ func setLimitRows(a *protocol.DescribeLimitsResponse) [][]string {
 	return limitRows(&set)
 }
 
-// rowsByNode joins the tables of brokers into one, whose first column is the broker.
-func rowsByNode(responses []*protocol.DescribeLimitsResponse, table func(*protocol.DescribeLimitsResponse) [][]string) (rows [][]string) {
-	for _, a := range responses {
-		own := table(a)
+// rowsByNode calls buildTable for each broker's response, and joins the results into one table with an additional first
+// column for the node ID.
+func rowsByNode(responses []*protocol.DescribeLimitsResponse, buildTable func(*protocol.DescribeLimitsResponse) [][]string) (rows [][]string) {
+	for _, resp := range responses {
+		brokerRows := buildTable(resp)
 		if rows == nil {
-			rows = append(rows, slices.Concat([]string{"NODE"}, own[0]))
+			rows = append(rows, slices.Concat([]string{"NODE"}, brokerRows[0]))
 		}
-		for _, row := range own[1:] {
-			rows = append(rows, slices.Concat([]string{strconv.Itoa(int(a.NodeID))}, row))
+		for _, row := range brokerRows[1:] {
+			rows = append(rows, slices.Concat([]string{strconv.Itoa(int(resp.NodeID))}, row))
 		}
 	}
 	return rows

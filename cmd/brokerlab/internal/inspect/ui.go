@@ -105,19 +105,19 @@ func (o *uiOptions) validate(c *cobra.Command) error {
 }
 
 func (o *uiOptions) run(ctx context.Context, env cli.Env) error {
-	server, err := webui.Listen(o.listen, o.interval) //nolint:contextcheck // the sampler ends with the server
+	server, err := webui.Listen(o.listen, o.interval) //nolint:contextcheck // the server's sampler runs until server.Close, not until a context ends
 	if errors.Is(err, webui.ErrAddress) {
 		return cli.Usage("--listen: " + err.Error())
 	} else if err != nil {
 		return err
 	}
-	defer server.Close() //nolint:errcheck,contextcheck // nothing is lost
+	defer server.Close() //nolint:errcheck,contextcheck // the command is exiting, so a failed Close does not matter
 	watcher, err := o.watch(ctx, env)
 	if err != nil {
 		return err
 	}
 	defer watcher.Close()
-	defer server.Close() //nolint:errcheck,contextcheck // its sampler must end before the watcher
+	defer server.Close() //nolint:errcheck,contextcheck // deferred a second time, so that the server stops sampling before the watcher is closed
 	page := webui.Target{Title: "Cluster at " + strings.ReplaceAll(o.Servers, ",", ", ")}
 	switch {
 	case o.Lab != "":
@@ -136,7 +136,7 @@ func (o *uiOptions) run(ctx context.Context, env cli.Env) error {
 			return err
 		}
 	}
-	server.Show(page) //nolint:contextcheck // the sampler ends with the server
+	server.Show(page) //nolint:contextcheck // the server's sampler runs until server.Close, not until a context ends
 	if _, err := fmt.Fprintln(env.Stdout, server.URL()); err != nil {
 		return err
 	}

@@ -32,29 +32,30 @@ type listenerKey struct {
 	name string
 }
 
-// write adds one sample to the trends and writes the table.
+// write adds one sample to the trends and writes the table of listeners. Listeners that are full or rate-limited come
+// first.
 func (s *listenerScreen) write(text *strings.Builder, responses []*protocol.DescribeLimitsResponse) error {
 	s.record(responses)
-	var blocked, free [][]string
-	for _, a := range responses {
-		b := (&observe.Reading{Limits: a}).Broker()
-		for i := range a.Listeners {
-			l := &a.Listeners[i]
-			usage := &b.Listeners[i]
+	var blockedRows, otherRows [][]string
+	for _, resp := range responses {
+		brokerUsage := (&observe.Reading{Limits: resp}).Broker()
+		for i := range resp.Listeners {
+			l := &resp.Listeners[i]
+			usage := &brokerUsage.Listeners[i]
 			state := listenerState(l, usage)
 			row := []string{
-				strconv.Itoa(int(a.NodeID)), usage.Name, usage.Broker.String(), limitUsage(usage, b.Totals), usage.Waiting.String(),
-				textfmt.AtMost(formatOverflows(&l.AcceptQueue)), state, sparkline(s.trends[listenerKey{a.NodeID, l.ListenerName}]),
+				strconv.Itoa(int(resp.NodeID)), usage.Name, usage.Broker.String(), limitUsage(usage, brokerUsage.Totals), usage.Waiting.String(),
+				textfmt.AtMost(formatOverflows(&l.AcceptQueue)), state, sparkline(s.trends[listenerKey{resp.NodeID, l.ListenerName}]),
 			}
 			if state == stateFull || state == stateRate {
-				blocked = append(blocked, row)
+				blockedRows = append(blockedRows, row)
 			} else {
-				free = append(free, row)
+				otherRows = append(otherRows, row)
 			}
 		}
 	}
 	header := [][]string{{"NODE", "LISTENER", "OPEN", "LIMIT", "WAITING", "OVERFLOWS", "STATE", "TREND"}}
-	return writeScreenTable(text, slices.Concat(header, blocked, free), 1)
+	return writeScreenTable(text, slices.Concat(header, blockedRows, otherRows), 1)
 }
 
 // writeScreenTable writes an empty line and a table, unless the table has only its header.
@@ -66,20 +67,22 @@ func writeScreenTable(text *strings.Builder, rows [][]string, flexible ...int) e
 	return textfmt.PrintTable(text, rows, flexible...)
 }
 
+// record appends each listener's connection count to its trend, and keeps the latest [trendSamples] values. A known
+// listener that is missing from the responses gets an unknown value.
 func (s *listenerScreen) record(responses []*protocol.DescribeLimitsResponse) {
-	now := map[listenerKey]int64{}
+	latestCounts := map[listenerKey]int64{}
 	for key := range maps.Keys(s.trends) {
-		now[key] = kafkalimits.Unknown
+		latestCounts[key] = kafkalimits.Unknown
 	}
-	for _, a := range responses {
-		for i := range a.Listeners {
-			now[listenerKey{a.NodeID, a.Listeners[i].ListenerName}] = a.Listeners[i].Connections
+	for _, resp := range responses {
+		for i := range resp.Listeners {
+			latestCounts[listenerKey{resp.NodeID, resp.Listeners[i].ListenerName}] = resp.Listeners[i].Connections
 		}
 	}
-	trends := make(map[listenerKey][]int64, len(now))
-	for key, open := range now {
+	trends := make(map[listenerKey][]int64, len(latestCounts))
+	for key, count := range latestCounts {
 		earlier := s.trends[key]
-		trends[key] = append(earlier[max(len(earlier)+1-trendSamples, 0):], open)
+		trends[key] = append(earlier[max(len(earlier)+1-trendSamples, 0):], count)
 	}
 	s.trends = trends
 }
