@@ -46,7 +46,7 @@ Needs DESCRIBE on the cluster, and ALTER to add or remove. Exit status: 0 succes
   kafka-acls.sh --bootstrap-server localhost:9092 --add --allow-principal User:alice \
     --allow-host 10.0.0.0/8 --operation Read --topic orders
   kafka-acls.sh --bootstrap-server localhost:9092 --remove --force --topic orders`,
-		// ignored, as by Kafka's parser: users often write --cluster kafka-cluster
+		// Ignore stray arguments, as Kafka's parser does. Users often write "--cluster kafka-cluster".
 		Args:              cobra.ArbitraryArgs,
 		RunE:              func(c *cobra.Command, _ []string) error { return runACLs(c, env, &o) },
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
@@ -86,7 +86,7 @@ func runACLs(c *cobra.Command, env cli.Env, o *aclsOptions) error {
 		return toolError(env, "This tool helps to manage acls on kafka.")
 	}
 	o.args = aclcommand.Args{}
-	c.Flags().VisitAll(func(f *pflag.Flag) { // Visit misses the servers that --lab supplies
+	c.Flags().VisitAll(func(f *pflag.Flag) { // Visit would miss --bootstrap-server when --lab has supplied its value
 		if values, ok := f.Value.(pflag.SliceValue); ok && f.Changed {
 			o.args[f.Name] = values.GetSlice()
 		} else if f.Changed && f.Value.String() != "false" {
@@ -118,7 +118,7 @@ func runACLs(c *cobra.Command, env cli.Env, o *aclsOptions) error {
 	return failACLs(env, err.Error())
 }
 
-// failACLs prints an error on standard output, as Kafka's tool does, and returns an error with exit status 1.
+// failACLs prints an error message on standard output, as Kafka's tool does, and returns an error with exit status 1.
 func failACLs(env cli.Env, text string) error {
 	_, err := fmt.Fprintf(env.Stdout, "Error while executing ACL command: %s\n", text)
 	return cli.Failed(err)
@@ -261,17 +261,17 @@ func compareBindings(a, b acl.Binding) int {
 	)
 }
 
-// printACLs prints ACLs grouped by resource. They must be sorted.
-func printACLs(w io.Writer, all []acl.Binding) error {
-	for len(all) > 0 {
-		n := slices.IndexFunc(all, func(b acl.Binding) bool { return b.Pattern != all[0].Pattern })
+// printACLs prints ACLs grouped by resource. The ACLs must be sorted by resource.
+func printACLs(w io.Writer, acls []acl.Binding) error {
+	for len(acls) > 0 {
+		n := slices.IndexFunc(acls, func(b acl.Binding) bool { return b.Pattern != acls[0].Pattern })
 		if n < 0 {
-			n = len(all)
+			n = len(acls)
 		}
-		if _, err := fmt.Fprintf(w, "Current ACLs for resource `%s`:\n%s\n\n", resourceText(all[0].Pattern), entryLines(all[:n])); err != nil {
+		if _, err := fmt.Fprintf(w, "Current ACLs for resource `%s`:\n%s\n\n", resourceText(acls[0].Pattern), entryLines(acls[:n])); err != nil {
 			return err
 		}
-		all = all[n:]
+		acls = acls[n:]
 	}
 	return nil
 }

@@ -38,37 +38,37 @@ type configsOptions struct {
 	cli.BootstrapOptions
 
 	alter, describe, all bool
-	types                []string // --entity-type
-	// --entity-name and --entity-default in the order given; "" stands for --entity-default
-	names                    []string
-	named, defaulted         bool // whether --entity-name was given, and whether --entity-default was
-	add, addFile, deleteKeys []string
-	entityFlags              []entityFlag
-	format                   cli.Format
+	types                []string // the values of --entity-type
+	// names holds the values of --entity-name in the order given, with "" for each --entity-default.
+	names                           []string
+	hasEntityName, hasEntityDefault bool // whether --entity-name and --entity-default, respectively, were given
+	add, addFile, deleteKeys        []string
+	entityFlags                     []entityFlag
+	format                          cli.Format
 }
 
 // entityFlag is a shorthand flag that selects an entity, such as --topic or --broker-defaults.
 type entityFlag struct {
-	flag, kind, usage string
-	defaults          bool
-	given             bool
-	names             []string
+	name, entityType, usage string
+	selectsDefault          bool
+	given                   bool
+	entityNames             []string
 }
 
 func entityFlags() []entityFlag {
 	return []entityFlag{
-		{flag: "topic", kind: typeTopics, usage: "a topic's `name`"},
-		{flag: "client", kind: typeClients, usage: "a client's `id`"},
-		{flag: "user", kind: typeUsers, usage: "a user's principal `name`"},
-		{flag: "broker", kind: typeBrokers, usage: "a broker's `id`"},
-		{flag: "broker-logger", kind: typeBrokerLoggers, usage: "the `id` of a broker, for its loggers"},
-		{flag: "ip", kind: typeIPs, usage: "a client's IP `address`"},
-		{flag: "client-metrics", kind: typeClientMetrics, usage: "the `name` of a client metrics subscription"},
-		{flag: "group", kind: typeGroups, usage: "a group's `id`"},
-		{flag: "client-defaults", kind: typeClients, usage: "the defaults for all clients", defaults: true},
-		{flag: "user-defaults", kind: typeUsers, usage: "the defaults for all users", defaults: true},
-		{flag: "broker-defaults", kind: typeBrokers, usage: "the defaults for all brokers", defaults: true},
-		{flag: "ip-defaults", kind: typeIPs, usage: "the defaults for all IP addresses", defaults: true},
+		{name: "topic", entityType: typeTopics, usage: "a topic's `name`"},
+		{name: "client", entityType: typeClients, usage: "a client's `id`"},
+		{name: "user", entityType: typeUsers, usage: "a user's principal `name`"},
+		{name: "broker", entityType: typeBrokers, usage: "a broker's `id`"},
+		{name: "broker-logger", entityType: typeBrokerLoggers, usage: "the `id` of a broker, for its loggers"},
+		{name: "ip", entityType: typeIPs, usage: "a client's IP `address`"},
+		{name: "client-metrics", entityType: typeClientMetrics, usage: "the `name` of a client metrics subscription"},
+		{name: "group", entityType: typeGroups, usage: "a group's `id`"},
+		{name: "client-defaults", entityType: typeClients, usage: "the defaults for all clients", selectsDefault: true},
+		{name: "user-defaults", entityType: typeUsers, usage: "the defaults for all users", selectsDefault: true},
+		{name: "broker-defaults", entityType: typeBrokers, usage: "the defaults for all brokers", selectsDefault: true},
+		{name: "ip-defaults", entityType: typeIPs, usage: "the defaults for all IP addresses", selectsDefault: true},
 	}
 }
 
@@ -100,7 +100,7 @@ ALTER on the cluster. Exit status: 0 success, 1 failure.`,
   kafka-configs.sh --bootstrap-server localhost:9092 --alter --client app \
     --add-config consumer_byte_rate=1000000
   kafka-configs.sh --bootstrap-server localhost:9092 --describe --entity-type ips --format json`,
-		Args:              cobra.ArbitraryArgs, // ignored, as by Kafka's parser
+		Args:              cobra.ArbitraryArgs, // ignore stray arguments, as Kafka's parser does
 		RunE:              func(c *cobra.Command, _ []string) error { return o.run(c, env) },
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
@@ -111,23 +111,26 @@ ALTER on the cluster. Exit status: 0 success, 1 failure.`,
 	f.BoolVar(&o.all, "all", false, "with --describe: include static and default values")
 	f.StringArrayVar(&o.types, "entity-type", nil, "`type` of the entity: topics, clients, users, brokers, broker-loggers, ips, client-metrics, groups")
 	f.Func("entity-name", "`name` of the entity", func(name string) error {
-		o.names, o.named = append(o.names, name), true
+		o.names, o.hasEntityName = append(o.names, name), true
 		return nil
 	})
 	f.BoolFunc("entity-default", "select the default entity of clients, users, brokers or ips", func(string) error {
-		o.names, o.defaulted = append(o.names, ""), true
+		o.names, o.hasEntityDefault = append(o.names, ""), true
 		return nil
 	})
 	f.StringArrayVar(&o.add, "add-config", nil, "the configs to set, `key=value,key=[a,b]`; put a value with commas in brackets")
 	f.StringArrayVar(&o.addFile, "add-config-file", nil, "a properties `file` with the configs to set")
 	f.StringArrayVar(&o.deleteKeys, "delete-config", nil, "the configs to delete, `key,key`")
 	for i := range o.entityFlags {
-		s := &o.entityFlags[i]
-		if s.defaults {
-			f.BoolFunc(s.flag, s.usage, func(string) error { s.given, s.names = true, []string{""}; return nil })
+		flag := &o.entityFlags[i]
+		if flag.selectsDefault {
+			f.BoolFunc(flag.name, flag.usage, func(string) error { flag.given, flag.entityNames = true, []string{""}; return nil })
 			continue
 		}
-		f.Func(s.flag, s.usage, func(name string) error { s.given, s.names = true, append(s.names, name); return nil })
+		f.Func(flag.name, flag.usage, func(name string) error {
+			flag.given, flag.entityNames = true, append(flag.entityNames, name)
+			return nil
+		})
 	}
 	cli.AddFormat(c, &o.format)
 	return c
@@ -154,7 +157,8 @@ func (o *configsOptions) run(c *cobra.Command, env cli.Env) error {
 		return nil
 	}
 	text := err.Error()
-	// kgo does not export this error; Kafka's tool reports a missing broker only after a minute
+	// kgo does not export its "unknown broker" error, so it is recognized by its text. Kafka's tool would report a
+	// missing broker only after a minute.
 	if text == "unknown broker" {
 		text = "there is no broker " + names[0]
 	}
@@ -194,36 +198,36 @@ func (o *configsOptions) execute(ctx context.Context, env cli.Env, cl *target.Cl
 // singular drops the last letter of an entity type, as Kafka does: even client-metrics becomes client-metric.
 func singular(kind string) string { return kind[:len(kind)-1] }
 
-// parseEntities validates the command line, and returns the entity types and names that it selects. The checks have
-// Kafka's order and messages.
+// parseEntities validates the command line, and returns the entity types and names that it selects. The name "" stands
+// for the default entity. The checks have the same order and messages as in Kafka's tool.
 //
-//nolint:gocognit,revive,staticcheck // one check after another in Kafka's order; ST1005: Kafka's texts
+//nolint:gocognit,revive,staticcheck // the checks follow Kafka's order, and the messages are Kafka's (ST1005)
 func (o *configsOptions) parseEntities(c *cobra.Command) (types, names []string, err error) {
-	given := c.Flags().Changed
+	isGiven := c.Flags().Changed
 	types, names = slices.Clone(o.types), slices.Clone(o.names)
 	hasEntityFlag := false
 	for i := range o.entityFlags {
-		if s := &o.entityFlags[i]; s.given {
-			hasEntityFlag, types, names = true, append(types, s.kind), append(names, s.names[0])
+		if flag := &o.entityFlags[i]; flag.given {
+			hasEntityFlag, types, names = true, append(types, flag.entityType), append(names, flag.entityNames[0])
 		}
 	}
-	named := slices.ContainsFunc(names, func(name string) bool { return name != "" })
-	defaulted := slices.Contains(names, "")
+	selectsName := slices.ContainsFunc(names, func(name string) bool { return name != "" })
+	selectsDefault := slices.Contains(names, "")
 	hasAnyType := func(kinds ...string) bool {
 		return slices.ContainsFunc(kinds, func(kind string) bool { return slices.Contains(types, kind) })
 	}
 	switch {
 	case o.alter == o.describe:
 		return nil, nil, errors.New("Command must include exactly one action: --describe, --alter")
-	case o.describe && given("add-config"):
+	case o.describe && isGiven("add-config"):
 		return nil, nil, conflictingOptionsError("describe", "add-config")
-	case o.describe && given("delete-config"):
+	case o.describe && isGiven("delete-config"):
 		return nil, nil, conflictingOptionsError("describe", "delete-config")
 	}
 	if duplicateTypes := duplicates(types); len(duplicateTypes) > 0 {
 		return nil, nil, fmt.Errorf("Duplicate entity type(s) specified: %s", strings.Join(duplicateTypes, ","))
 	}
-	if !given("bootstrap-server") && !given("bootstrap-controller") {
+	if !isGiven("bootstrap-server") && !isGiven("bootstrap-controller") {
 		return nil, nil, errors.New("Either --bootstrap-server or --bootstrap-controller must be specified.")
 	}
 	for _, kind := range types {
@@ -237,9 +241,9 @@ func (o *configsOptions) parseEntities(c *cobra.Command) (types, names []string,
 		err = errors.New("At least one entity type must be specified")
 	case len(types) > 1 && (len(types) != 2 || !slices.Contains(types, typeUsers) || !slices.Contains(types, typeClients)):
 		err = errors.New("Only 'users' and 'clients' entity types may be specified together")
-	case hasEntityFlag && (len(o.types) > 0 || o.named || o.defaulted):
+	case hasEntityFlag && (len(o.types) > 0 || o.hasEntityName || o.hasEntityDefault):
 		err = errors.New("--entity-{type,name,default} should not be used in conjunction with specific entity flags")
-	case given("bootstrap-server") && given("bootstrap-controller"):
+	case isGiven("bootstrap-server") && isGiven("bootstrap-controller"):
 		err = errors.New("Only one of --bootstrap-server or --bootstrap-controller can be specified")
 	default:
 		err = o.checkSingleValues()
@@ -252,18 +256,18 @@ func (o *configsOptions) parseEntities(c *cobra.Command) (types, names []string,
 		return nil, nil, err
 	}
 	switch {
-	case o.describe && o.defaulted && !hasAnyType(typeUsers, typeClients, typeBrokers, typeIPs):
+	case o.describe && o.hasEntityDefault && !hasAnyType(typeUsers, typeClients, typeBrokers, typeIPs):
 		err = fmt.Errorf("--entity-default must not be specified with --describe of %s", strings.Join(types, ","))
-	case o.describe && hasAnyType(typeBrokerLoggers) && !named:
+	case o.describe && hasAnyType(typeBrokerLoggers) && !selectsName:
 		err = fmt.Errorf("An entity name must be specified with --describe of %s", strings.Join(types, ","))
 	case o.describe:
-	case hasAnyType(typeUsers, typeClients, typeBrokers, typeIPs) && !named && !defaulted:
+	case hasAnyType(typeUsers, typeClients, typeBrokers, typeIPs) && !selectsName && !selectsDefault:
 		err = errors.New("An entity-name or default entity must be specified with --alter of users, clients, brokers or ips")
-	case !hasAnyType(typeUsers, typeClients, typeBrokers, typeIPs) && !named:
+	case !hasAnyType(typeUsers, typeClients, typeBrokers, typeIPs) && !selectsName:
 		err = fmt.Errorf("An entity name must be specified with --alter of %s", strings.Join(types, ","))
-	case given("add-config") && given("add-config-file"):
+	case isGiven("add-config") && isGiven("add-config-file"):
 		err = errors.New("Only one of --add-config or --add-config-file must be specified")
-	case !given("add-config") && !given("add-config-file") && !given("delete-config"):
+	case !isGiven("add-config") && !isGiven("add-config-file") && !isGiven("delete-config"):
 		err = errors.New("At least one of --add-config, --add-config-file, or --delete-config must be specified with --alter")
 	case len(types) != len(names):
 		err = errors.New("An entity name must be specified for every entity type")
@@ -271,7 +275,8 @@ func (o *configsOptions) parseEntities(c *cobra.Command) (types, names []string,
 	return types, names, err
 }
 
-// checkSingleValues returns an error for each flag that was repeated although Kafka accepts only one value.
+// checkSingleValues returns an error if --add-config, --add-config-file or an entity flag such as --topic was repeated.
+// Kafka accepts only one value for each.
 func (o *configsOptions) checkSingleValues() error {
 	checkSingle := func(flag string, values []string) error {
 		if len(values) > 1 {
@@ -281,7 +286,7 @@ func (o *configsOptions) checkSingleValues() error {
 	}
 	problems := []error{checkSingle("add-config", o.add), checkSingle("add-config-file", o.addFile)}
 	for _, s := range o.entityFlags {
-		problems = append(problems, checkSingle(s.flag, s.names))
+		problems = append(problems, checkSingle(s.name, s.entityNames))
 	}
 	return errors.Join(problems...)
 }
@@ -310,7 +315,7 @@ func checkNames(types, names []string) error {
 }
 
 // isJavaAddress reports whether name looks like an address notation that Java accepts and Go does not, such as [::1],
-// or 127.1 for 127.0.0.1. The broker validates such names.
+// or 127.1 for 127.0.0.1. The check is loose, because the broker validates the name again.
 func isJavaAddress(name string) bool {
 	if inside, ok := strings.CutPrefix(name, "["); ok {
 		inside, ok = strings.CutSuffix(inside, "]")
@@ -321,11 +326,11 @@ func isJavaAddress(name string) bool {
 
 // duplicates returns the values that occur more than once.
 func duplicates(values []string) []string {
-	var found []string
+	var repeated []string
 	for i, s := range values {
-		if slices.Contains(values[:i], s) && !slices.Contains(found, s) {
-			found = append(found, s)
+		if slices.Contains(values[:i], s) && !slices.Contains(repeated, s) {
+			repeated = append(repeated, s)
 		}
 	}
-	return found
+	return repeated
 }

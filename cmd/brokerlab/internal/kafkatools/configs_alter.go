@@ -24,7 +24,8 @@ import (
 // scramIterations is both the default and the minimum iteration count of a SCRAM credential.
 const scramIterations = 4096
 
-// configsToSet returns the configs of --add-config and --add-config-file.
+// configsToSet returns the configs of --add-config and --add-config-file. It rejects keys with characters that Kafka
+// does not allow, and prints warnings about the file on standard error.
 func (o *configsOptions) configsToSet(env cli.Env) (map[string]string, error) {
 	set := map[string]string{}
 	for _, file := range o.addFile {
@@ -52,8 +53,8 @@ func (o *configsOptions) configsToSet(env cli.Env) (map[string]string, error) {
 	return set, nil
 }
 
-// parseConfigs parses key=value,key=[a,b] into set. Commas and equals signs inside brackets belong to the value. All
-// brackets are removed from the value, wherever they are.
+// parseConfigs parses text of the form key=value,key=[a,b] and adds the configs to the set map. Commas and equals signs
+// inside brackets belong to the value. All brackets are removed from the value, wherever they are.
 func parseConfigs(text string, set map[string]string) error {
 	fields := strings.Split(markSeparators(text, ','), "\x00")
 	for len(fields) > 1 && fields[len(fields)-1] == "" {
@@ -84,7 +85,8 @@ func markSeparators(text string, sep byte) string {
 	return string(out)
 }
 
-// alterEntity sets and deletes configs of one entity, which may be a pair of a user and a client ID.
+// alterEntity sets the configs in the set map and deletes those in the unset list, for one entity. The entity may be a
+// pair of a user and a client ID.
 func alterEntity(ctx context.Context, cl *target.Cluster, types, names []string, set map[string]string, unset []string) error {
 	switch kind := types[0]; kind {
 	case typeUsers, typeClients:
@@ -99,10 +101,10 @@ func alterEntity(ctx context.Context, cl *target.Cluster, types, names []string,
 		if err != nil {
 			return err
 		}
-		known := func(name string) bool {
+		isKnown := func(name string) bool {
 			return slices.ContainsFunc(loggers, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Name == name })
 		}
-		if unknown := removeKnown(slices.Concat(unset, slices.Sorted(maps.Keys(set))), known); len(unknown) > 0 {
+		if unknown := removeKnown(slices.Concat(unset, slices.Sorted(maps.Keys(set))), isKnown); len(unknown) > 0 {
 			return fmt.Errorf("Invalid broker logger(s): %s", strings.Join(unknown, ",")) //nolint:staticcheck // ST1005: Kafka's text
 		}
 		return alterResource(ctx, cl, kind, names[0], set, unset)
@@ -111,9 +113,9 @@ func alterEntity(ctx context.Context, cl *target.Cluster, types, names []string,
 	}
 }
 
-// removeKnown returns the names for which known is false. It modifies names in place.
-func removeKnown(names []string, known func(string) bool) []string {
-	return slices.DeleteFunc(names, known)
+// removeKnown returns the names for which isKnown returns false. It modifies the names slice in place.
+func removeKnown(names []string, isKnown func(string) bool) []string {
+	return slices.DeleteFunc(names, isKnown)
 }
 
 func isIPQuota(name string) bool { return name == "connection_creation_rate" }
@@ -139,26 +141,26 @@ func scramMechanism(name string) kadm.ScramMechanism {
 //
 //nolint:revive,staticcheck // ST1005: Kafka's texts
 func alterUserOrClient(ctx context.Context, cl *target.Cluster, types, names []string, set map[string]string, unset []string) error {
-	adding := slices.Sorted(maps.Keys(set))
+	addedKeys := slices.Sorted(maps.Keys(set))
 	isClient := types[0] == typeClients || len(types) == 2
-	configKinds, entityType, known := "quota and SCRAM credential", typeUsers, func(name string) bool { return isQuota(name) || isSCRAM(name) }
+	configKinds, entityType, isKnown := "quota and SCRAM credential", typeUsers, func(name string) bool { return isQuota(name) || isSCRAM(name) }
 	if isClient {
-		configKinds, entityType, known = "quota", typeClients, isQuota
+		configKinds, entityType, isKnown = "quota", typeClients, isQuota
 	}
-	if unknown := removeKnown(slices.Clone(adding), known); len(unknown) > 0 {
+	if unknown := removeKnown(slices.Clone(addedKeys), isKnown); len(unknown) > 0 {
 		return fmt.Errorf("Only %s configs can be added for '%s' using --bootstrap-server. Unexpected config names: %s", configKinds, entityType, strings.Join(unknown, ","))
 	}
-	if unknown := removeKnown(slices.Clone(unset), known); len(unknown) > 0 {
+	if unknown := removeKnown(slices.Clone(unset), isKnown); len(unknown) > 0 {
 		return fmt.Errorf("Only %s configs can be deleted for '%s' using --bootstrap-server. Unexpected config names: %s", configKinds, entityType, strings.Join(unknown, ","))
 	}
-	all := slices.Concat(adding, unset)
-	quotas, scrams := slices.ContainsFunc(all, isQuota), slices.ContainsFunc(all, isSCRAM)
+	keys := slices.Concat(addedKeys, unset)
+	hasQuotas, hasSCRAM := slices.ContainsFunc(keys, isQuota), slices.ContainsFunc(keys, isSCRAM)
 	switch {
-	case scrams && slices.Contains(names, ""):
+	case hasSCRAM && slices.Contains(names, ""):
 		return errors.New("The use of --entity-default or --user-defaults is not allowed with User SCRAM Credentials using --bootstrap-server.")
-	case scrams && quotas:
+	case hasSCRAM && hasQuotas:
 		return errors.New("Cannot alter both quota and SCRAM credential configs simultaneously for 'users' using --bootstrap-server.")
-	case scrams:
+	case hasSCRAM:
 		return alterSCRAM(ctx, cl, names[0], set, unset)
 	}
 	return alterQuotas(ctx, cl, types, names, set, unset)
@@ -216,7 +218,8 @@ func newSCRAMUpsert(user, mechanism string, match []string, text string) (u kadm
 	if iterations < scramIterations {
 		return u, fmt.Errorf("Iterations %d is less than the minimum %d required for %s", iterations, scramIterations, mechanism)
 	}
-	if iterations > 16384 { // kadm refuses to send this count, so return the error that a broker would
+	// above Kafka's maximum; kadm would refuse to send it, so return the error that a broker would
+	if iterations > 16384 {
 		return u, &javaExceptionError{"org.apache.kafka.common.errors.UnacceptableCredentialException", "Too many iterations"}
 	}
 	return kadm.UpsertSCRAM{User: user, Mechanism: scramMechanism(mechanism), Iterations: int32(iterations), Password: match[2]}, nil
@@ -235,15 +238,15 @@ func quotaType(kind string) string {
 }
 
 func alterQuotas(ctx context.Context, cl *target.Cluster, types, names []string, set map[string]string, unset []string) error {
-	present, err := describeQuotas(ctx, cl, types, names)
+	currentQuotas, err := describeQuotas(ctx, cl, types, names)
 	if err != nil {
 		return err
 	}
-	absent := removeKnown(slices.Clone(unset), func(name string) bool {
-		return len(present) > 0 && slices.ContainsFunc(present[0].Values, func(v kmsg.DescribeClientQuotasResponseEntryValue) bool { return v.Key == name })
+	missingKeys := removeKnown(slices.Clone(unset), func(name string) bool {
+		return len(currentQuotas) > 0 && slices.ContainsFunc(currentQuotas[0].Values, func(v kmsg.DescribeClientQuotasResponseEntryValue) bool { return v.Key == name })
 	})
-	if len(absent) > 0 {
-		return fmt.Errorf("Invalid config(s): %s", strings.Join(absent, ",")) //nolint:staticcheck // ST1005: Kafka's text
+	if len(missingKeys) > 0 {
+		return fmt.Errorf("Invalid config(s): %s", strings.Join(missingKeys, ",")) //nolint:staticcheck // ST1005: Kafka's text
 	}
 	entry := kmsg.NewAlterClientQuotasRequestEntry()
 	for i, kind := range types {

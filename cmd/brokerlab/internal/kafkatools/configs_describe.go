@@ -21,7 +21,7 @@ import (
 // configRow is one config in the output of --describe --format json.
 type configRow struct {
 	EntityType string       `json:"entityType"`
-	EntityName *string      `json:"entityName"` // nil for the default entity
+	EntityName *string      `json:"entityName"` // the entity's name, or null for the default entity
 	Name       string       `json:"name"`
 	Value      *string      `json:"value"`
 	Sensitive  bool         `json:"sensitive"`
@@ -121,8 +121,9 @@ func (o *configsOptions) printHeading(env cli.Env, kind, name string) error {
 	return err
 }
 
-// isMissing reports whether the named entity does not exist. Like Kafka's tool, it skips the lookup with --all, and
-// leaves it to the broker to return an error.
+// isMissing reports whether the named entity does not exist. It returns an error for an invalid topic name. It returns
+// false without a lookup for the default broker entity, and with --all: like Kafka's tool, it then leaves it to the
+// broker to return an error.
 func (o *configsOptions) isMissing(ctx context.Context, cl *target.Cluster, kind, name string) (bool, error) {
 	if kind == typeTopics {
 		if problem := kafkaconfig.CheckTopicName(name); problem != "" {
@@ -149,7 +150,8 @@ func listEntities(ctx context.Context, cl *target.Cluster, kind string, withDefa
 		}
 		if err != nil {
 			if optional {
-				return nil // the broker is too old, or the principal may not list them
+				// ignore the error: the broker may be too old, or the principal may not list config resources
+				return nil
 			}
 			return err
 		}
@@ -192,7 +194,7 @@ func listEntities(ctx context.Context, cl *target.Cluster, kind string, withDefa
 func listNodes(ctx context.Context, cl *target.Cluster) ([]string, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	if cl.Controllers {
-		req.EndpointType = 2
+		req.EndpointType = 2 // controllers instead of brokers
 	}
 	resp, err := target.Ask[*kmsg.DescribeClusterResponse](ctx, cl, req)
 	if err == nil {
@@ -220,18 +222,18 @@ func describeResource(ctx context.Context, cl *target.Cluster, kind, name string
 	if err != nil {
 		return nil, err
 	}
-	var all []kmsg.DescribeConfigsResponseResourceConfig
+	var configs []kmsg.DescribeConfigsResponseResourceConfig
 	for _, r := range resp.Resources {
 		if err := javaError(r.ErrorCode, r.ErrorMessage); err != nil {
 			return nil, err
 		}
-		all = append(all, r.Configs...)
+		configs = append(configs, r.Configs...)
 	}
 	if source := dynamicSource(kind, name); dynamicOnly && source != 0 {
-		all = slices.DeleteFunc(all, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Source != source })
+		configs = slices.DeleteFunc(configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Source != source })
 	}
-	slices.SortFunc(all, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
-	return all, nil
+	slices.SortFunc(configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
+	return configs, nil
 }
 
 // dynamicSource returns the config source that marks the dynamic configs of an entity. It returns 0 for loggers, which
@@ -246,9 +248,9 @@ func dynamicSource(kind, name string) kmsg.ConfigSource {
 		}
 		return kmsg.ConfigSourceDynamicBrokerConfig
 	case typeClientMetrics:
-		return 7
+		return 7 // DYNAMIC_CLIENT_METRICS_CONFIG
 	case typeGroups:
-		return 8
+		return 8 // DYNAMIC_GROUP_CONFIG
 	default:
 		return 0
 	}
@@ -292,8 +294,8 @@ func newConfigRow(kind, name string, c kmsg.DescribeConfigsResponseResourceConfi
 	return row
 }
 
-// describeQuotas returns the quotas of exactly the entities that types and names select. A type without a name matches
-// all its entities.
+// describeQuotas returns the quotas of the entities that have exactly the given types, sorted by entity. names[i] is
+// the name for types[i], where "" selects the default entity. A type without a name matches all its entities.
 func describeQuotas(ctx context.Context, cl *target.Cluster, types, names []string) ([]kmsg.DescribeClientQuotasResponseEntry, error) {
 	if len(names) > len(types) {
 		return nil, errors.New("More entity names specified than entity types") //nolint:staticcheck // ST1005: Kafka's text
@@ -382,8 +384,8 @@ func (o *configsOptions) describeQuotaEntities(ctx context.Context, env cli.Env,
 	return nil
 }
 
-// describeSCRAM prints the SCRAM credentials of the named users, or of all users if names is empty. With --format json
-// it appends them to rows instead.
+// describeSCRAM prints the SCRAM credentials of the named users, or of all users if no names are given. With --format
+// json it prints nothing, and returns the rows parameter with the credentials appended.
 func (o *configsOptions) describeSCRAM(ctx context.Context, env cli.Env, cl *target.Cluster, names []string, rows []quotaRow) ([]quotaRow, error) {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	for _, name := range names {

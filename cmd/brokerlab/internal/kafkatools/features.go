@@ -106,11 +106,11 @@ type featuresOptions struct {
 
 // withCluster calls f with a client of the cluster that the flags select, and prints errors as Kafka's tool does.
 func (o *featuresOptions) withCluster(c *cobra.Command, env cli.Env, f func(context.Context, *target.Cluster) error) error {
-	given := c.Flags().Changed
+	isGiven := c.Flags().Changed
 	switch {
-	case given("bootstrap-server") && given("bootstrap-controller"):
+	case isGiven("bootstrap-server") && isGiven("bootstrap-controller"):
 		return featuresUsageError(env, "argument --bootstrap-controller: not allowed with argument --bootstrap-server")
-	case !given("bootstrap-server") && !given("bootstrap-controller"):
+	case !isGiven("bootstrap-server") && !isGiven("bootstrap-controller"):
 		return featuresUsageError(env, "You must specify either --bootstrap-controller or --bootstrap-server.")
 	}
 	cl, err := o.Open(env)
@@ -119,7 +119,7 @@ func (o *featuresOptions) withCluster(c *cobra.Command, env cli.Env, f func(cont
 		cl.Kgo.Close()
 	}
 	if err != nil {
-		if err.Error() == "unknown broker" { // kgo does not export this error
+		if err.Error() == "unknown broker" { // kgo does not export this error, so it is recognized by its text
 			return toolError(env, fmt.Sprintf("there is no broker %d", o.node))
 		}
 		if e, ok := errors.AsType[*javaExceptionError](err); ok {
@@ -157,7 +157,7 @@ type featureRow struct {
 }
 
 // describeFeatures prints the supported and finalized levels of each feature. If hasNode is set, it queries the broker
-// with the ID node, unless the client is connected to controllers.
+// whose ID is in the node parameter, unless the client is connected to controllers.
 func describeFeatures(ctx context.Context, env cli.Env, cl *target.Cluster, node int32, hasNode bool, format cli.Format) error {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = target.SoftwareName, target.SoftwareVersion
@@ -165,7 +165,7 @@ func describeFeatures(ctx context.Context, env cli.Env, cl *target.Cluster, node
 	var err error
 	if hasNode && !cl.Controllers {
 		err = cl.Call(ctx, func(ctx context.Context) error {
-			// the client must discover the brokers first
+			// Request metadata first, because kgo can only address a broker that it has discovered.
 			if _, listErr := kadm.NewClient(cl.Kgo).BrokerMetadata(ctx); listErr != nil {
 				return listErr
 			}
@@ -260,22 +260,22 @@ func newFeaturesUpdate(env cli.Env, o *featuresOptions, verb string) *cobra.Comm
 
 // parseUpdates returns the feature updates that the flags request, sorted by feature name.
 //
-//nolint:gocognit,revive,staticcheck // one flag after another; ST1005: Kafka's texts
+//nolint:gocognit,revive,staticcheck // the flags are handled in sequence, and the messages are Kafka's (ST1005)
 func (o *featuresOptions) parseUpdates(env cli.Env, verb string) ([]kmsg.UpdateFeaturesRequestFeatureUpdate, error) {
-	var all []kmsg.UpdateFeaturesRequestFeatureUpdate
+	var updates []kmsg.UpdateFeaturesRequestFeatureUpdate
 	add := func(name string, level int16) error {
-		if slices.ContainsFunc(all, func(u kmsg.UpdateFeaturesRequestFeatureUpdate) bool { return u.Feature == name }) {
+		if slices.ContainsFunc(updates, func(u kmsg.UpdateFeaturesRequestFeatureUpdate) bool { return u.Feature == name }) {
 			return fmt.Errorf("Feature %s was specified more than once.", name)
 		}
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 		u.Feature, u.MaxVersionLevel, u.UpgradeType = name, level, 1
 		if verb != "upgrade" {
-			u.UpgradeType = 2
+			u.UpgradeType = 2 // safe downgrade
 		}
 		if o.unsafe {
-			u.UpgradeType = 3
+			u.UpgradeType = 3 // unsafe downgrade
 		}
-		all = append(all, u)
+		updates = append(updates, u)
 		return nil
 	}
 	if o.release != "" {
@@ -319,11 +319,11 @@ func (o *featuresOptions) parseUpdates(env cli.Env, verb string) ([]kmsg.UpdateF
 			return nil, err
 		}
 	}
-	if len(all) == 0 {
+	if len(updates) == 0 {
 		return nil, errors.New("You must specify at least one feature to " + verb)
 	}
-	slices.SortFunc(all, func(a, b kmsg.UpdateFeaturesRequestFeatureUpdate) int { return cmp.Compare(a.Feature, b.Feature) })
-	return all, nil
+	slices.SortFunc(updates, func(a, b kmsg.UpdateFeaturesRequestFeatureUpdate) int { return cmp.Compare(a.Feature, b.Feature) })
+	return updates, nil
 }
 
 func (o *featuresOptions) update(ctx context.Context, env cli.Env, cl *target.Cluster, verb string) error {
@@ -343,9 +343,9 @@ func (o *featuresOptions) update(ctx context.Context, env cli.Env, cl *target.Cl
 	}
 	failed := 0
 	for _, u := range updates {
-		to, pastTense := fmt.Sprintf(" to %d", u.MaxVersionLevel), verb+"d"
+		levelSuffix, pastTense := fmt.Sprintf(" to %d", u.MaxVersionLevel), verb+"d"
 		if verb == "disable" {
-			to = ""
+			levelSuffix = ""
 		}
 		code, message := resp.ErrorCode, resp.ErrorMessage
 		for _, r := range resp.Results {
@@ -353,14 +353,14 @@ func (o *featuresOptions) update(ctx context.Context, env cli.Env, cl *target.Cl
 				code, message = r.ErrorCode, r.ErrorMessage
 			}
 		}
-		line := fmt.Sprintf("%s %s %s%s.", u.Feature, successPhrase, pastTense, to)
+		line := fmt.Sprintf("%s %s %s%s.", u.Feature, successPhrase, pastTense, levelSuffix)
 		if e := kerr.TypedErrorForCode(code); e != nil {
 			failed++
 			text := e.Description
 			if message != nil {
 				text = *message
 			}
-			line = fmt.Sprintf("%s %s %s%s. %s", failurePhrase, verb, u.Feature, to, text)
+			line = fmt.Sprintf("%s %s %s%s. %s", failurePhrase, verb, u.Feature, levelSuffix, text)
 		}
 		if _, err = fmt.Fprintln(env.Stdout, line); err != nil {
 			return err

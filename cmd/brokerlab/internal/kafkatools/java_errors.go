@@ -17,8 +17,8 @@ type javaExceptionError struct {
 
 func (e *javaExceptionError) Error() string { return e.class + ": " + e.text }
 
-// javaError converts the error code and message of a response to a [javaExceptionError]. If message is nil, it uses the
-// code's default description. It returns nil for code 0.
+// javaError converts the error code and message of a response to a [javaExceptionError]. If the message is nil, it uses
+// the code's default description. It returns nil for code 0.
 func javaError(code int16, message *string) error {
 	if code == 0 {
 		return nil

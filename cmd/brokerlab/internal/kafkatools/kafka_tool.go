@@ -9,8 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-// addKafkaBootstrap adds the connection flags of Kafka's tools to c. Each tool checks by itself that one was given.
-// Invalid flags are reported with the messages of joptsimple, Kafka's parser.
+// addKafkaBootstrap adds the connection flags of Kafka's tools to c. None is marked as required, because each tool
+// checks that with its own message. Invalid flags are reported with the messages of joptsimple, Kafka's parser.
 func addKafkaBootstrap(c *cobra.Command, o *cli.BootstrapOptions, env cli.Env) {
 	f := c.Flags()
 	cli.AddServers(f, o, "`host:port` of one or more brokers, separated by commas; IPv6 in brackets")
