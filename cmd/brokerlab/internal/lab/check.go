@@ -209,7 +209,7 @@ func (o *checkOptions) checkCluster(ctx context.Context, env cli.Env, book *repr
 		return nil, err
 	}
 	if config.User != "" && name != "User:"+config.User {
-		hang(env.Stderr, "warning: ", fmt.Sprintf("--principal is %s, but %s logs in as %s", name, o.Config, config.User))
+		printHanging(env.Stderr, "warning: ", fmt.Sprintf("--principal is %s, but %s logs in as %s", name, o.Config, config.User))
 	}
 	return book.CheckCluster(ctx, reproduce.Cluster{Servers: seeds, Config: config, Principal: name}, tell)
 }

@@ -48,7 +48,7 @@ func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
 	if reasons := run.Unproven(); len(reasons) > 0 {
 		fmt.Fprint(text, "\nUnproven decisions:\n")
 		for _, r := range reasons {
-			hang(text, fmt.Sprintf("%7d  ", r.Count), r.Text)
+			printHanging(text, fmt.Sprintf("%7d  ", r.Count), r.Text)
 		}
 	}
 	if len(run.Notes) > 0 {
@@ -75,12 +75,15 @@ func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
 	return text.Flush()
 }
 
-// hang writes users' text after a lead, wrapped. The writer keeps any error.
-func hang(w io.Writer, lead, text string) { _ = textfmt.PrintHanging(w, lead, textfmt.Printable(text)) }
+// printHanging writes lead followed by text, which is wrapped with a hanging indent and has its control characters
+// escaped. It ignores write errors, so w must be a writer that reports them later or cannot fail.
+func printHanging(w io.Writer, lead, text string) {
+	_ = textfmt.PrintHanging(w, lead, textfmt.Printable(text))
+}
 
 func addNotes(w io.Writer, notes []string) {
 	for _, note := range notes {
-		hang(w, "note: ", note)
+		printHanging(w, "note: ", note)
 	}
 }
 
@@ -102,13 +105,13 @@ func addGaps(w io.Writer, gaps []reproduce.Gap, most int, rest string) {
 	for _, reason := range reasons[:min(len(reasons), most)] {
 		same := byReason[reason]
 		for _, g := range same[:min(len(same), each)] {
-			hang(w, "  ", g.Text())
+			printHanging(w, "  ", g.Text())
 			listed++
 		}
 		if len(same) > each {
 			fmt.Fprintf(w, "  and %d more\n", len(same)-each)
 		}
-		hang(w, "      ", reason)
+		printHanging(w, "      ", reason)
 	}
 	if listed < len(gaps) {
 		fmt.Fprintf(w, "  %d of these %d are listed; %s\n", listed, len(gaps), rest)
@@ -128,8 +131,8 @@ func addFailures(w io.Writer, run *reproduce.Run, most int) {
 			continue
 		}
 		fmt.Fprintf(w, "\n%s:%d: %s\n", cmp.Or(r.File, run.File), r.Line, textfmt.Printable(r.String()))
-		hang(w, "  ", fmt.Sprintf("expected %s, seen %s: %s", r.Expected, cmp.Or(r.Seen, "nothing"), r.Why))
-		hang(w, "  ", "decided by "+r.DecidedBy())
+		printHanging(w, "  ", fmt.Sprintf("expected %s, seen %s: %s", r.Expected, cmp.Or(r.Seen, "nothing"), r.Why))
+		printHanging(w, "  ", "decided by "+r.DecidedBy())
 	}
 	if failures > most {
 		fmt.Fprintf(w, "\nand %d more failures; --details lists all\n", failures-most)

@@ -55,7 +55,7 @@ type Finding struct {
 
 // Diagnosis is the result of brokerlab doctor, and its output with --format json.
 type Diagnosis struct {
-	// how connections are counted on this machine: full, sock_diag or unavailable
+	// Accounting is how connections are counted on this machine: "full", "sock_diag" or "unavailable".
 	Accounting string    `json:"accounting"`
 	Features   []Finding `json:"features"`
 	Tools      []Finding `json:"tools"` // tools that only Apache Kafka needs

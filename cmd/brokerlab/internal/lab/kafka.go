@@ -83,7 +83,7 @@ func runKafkaFetch(ctx context.Context, env cli.Env, dir string, versions []stri
 	return nil
 }
 
-// fetchKafka downloads one Kafka version into dir, and shows its progress.
+// fetchKafka downloads one Kafka version into dir, unless it is there already, and shows the progress.
 func fetchKafka(ctx context.Context, env cli.Env, dir, version string) (kafkahome.Home, error) {
 	p := cli.NewProgress(env.Stderr)
 	defer p.Stop()
@@ -169,12 +169,12 @@ Exit status: 0 if the release is present, 1 if it is not.`,
 // installedVersionsHint lists the installed Kafka versions, as a suffix for the error about a missing one. It returns
 // "" if there are none.
 func installedVersionsHint() string {
-	all, err := kafkahome.List()
-	if err != nil || len(all) == 0 {
+	releases, err := kafkahome.List()
+	if err != nil || len(releases) == 0 {
 		return ""
 	}
-	versions := make([]string, len(all))
-	for i, h := range all {
+	versions := make([]string, len(releases))
+	for i, h := range releases {
 		versions[i] = h.Version
 	}
 	return "; this machine has " + strings.Join(versions, ", ")

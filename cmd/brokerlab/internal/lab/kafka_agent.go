@@ -43,13 +43,13 @@ func writeAgent(env cli.Env, output string) error {
 	if err := cli.CheckOutputPath("--output", output); err != nil {
 		return err
 	}
-	_, absent := os.Stat(output)
+	_, statErr := os.Stat(output)
 	path, err := filepath.Abs(output)
 	if err == nil {
 		err = cli.OutputError("--output", output, outfile.Replace(output, kafkaagent.Jar(), 0o644))
 	}
-	if err == nil && absent != nil {
-		err = os.Chmod(output, 0o644) //nolint:gosec // whatever the umask: Kafka's user is seldom the caller
+	if err == nil && statErr != nil {
+		err = os.Chmod(output, 0o644) //nolint:gosec // make a new file readable regardless of the umask, because Kafka usually runs as another user
 	}
 	if err != nil || outfile.IsStream(output) {
 		return err

@@ -44,7 +44,7 @@ type kernelOptions struct {
 	pid      int
 	cluster  cli.BootstrapOptions
 	lab      string
-	nodes    []string // broker IDs, or with --lab node names
+	nodes    []string // the values of --node: broker IDs, or with --lab also node names
 	listener string
 	sources  int
 	format   cli.Format
@@ -136,12 +136,14 @@ type KernelCounts struct {
 	Time time.Time `json:"time"`
 	Node *int32    `json:"node,omitempty"` // the ID of the broker that was queried
 	Name string    `json:"name,omitempty"` // the name of the lab's node that was counted
-	// connections that predate the counting and that the BPF programs do not track; absent if a broker was queried
+	// StartUpGap is the number of connections that existed before the counting began and that the BPF programs do not
+	// track. It is set only for --port and --pid, and only if BPF programs do the counting.
 	StartUpGap *int64                   `json:"startUpGap,omitempty"`
 	Report     broker.KernelReport      `json:"report,omitzero"`
 	Prefixes   []prefixCount            `json:"prefixes,omitzero"`
 	Elsewhere  []kernelsource.Elsewhere `json:"elsewhere,omitempty"` // listeners on these ports in other network namespaces, which are not counted
-	Error      string                   `json:"error,omitempty"`     // why the broker failed; set instead of the counts
+	// the error of a failed query; the counts are then absent
+	Error string `json:"error,omitempty"`
 }
 
 // prefixCount holds the number of connections to one listener from one /24 or /64 prefix.
@@ -152,7 +154,8 @@ type prefixCount struct {
 	Address netip.Addr   `json:"address,omitzero"` // the listener's address; omitted if a whole port is counted
 }
 
-// countSource is an open source of kernel counts. read may be called repeatedly until close is called.
+// countSource is an open source of kernel counts. Its read function may be called repeatedly until its close function
+// is called.
 type countSource struct {
 	read  func(context.Context) ([]KernelCounts, error)
 	close func() error
@@ -200,27 +203,27 @@ func (o *kernelOptions) target() (t kernelsource.Target, err error) {
 	return t, nil
 }
 
-func (o *kernelOptions) openLocalSource(repeated bool) (*countSource, error) {
+func (o *kernelOptions) openLocalSource(isWatch bool) (*countSource, error) {
 	listeners, err := o.target()
 	if err != nil {
 		return nil, err
 	}
-	observer, err := kernelsource.Observe(listeners, kernelsource.Options{WholeHierarchy: repeated})
+	observer, err := kernelsource.Observe(listeners, kernelsource.Options{WholeHierarchy: isWatch})
 	if err != nil {
 		return nil, cli.NotRun(err)
 	}
-	ask := func(ctx context.Context) ([]KernelCounts, error) {
-		seen, err := observer.Report(ctx)
+	read := func(ctx context.Context) ([]KernelCounts, error) {
+		observation, err := observer.Report(ctx)
 		if err != nil {
 			return nil, err
 		}
-		c := KernelCounts{Time: time.Now(), Report: seen.Report, Elsewhere: seen.Elsewhere}
-		if seen.Report.Mode == broker.KernelModeFull {
-			c.StartUpGap = &seen.StartUpGap
+		c := KernelCounts{Time: time.Now(), Report: observation.Report, Elsewhere: observation.Elsewhere}
+		if observation.Report.Mode == broker.KernelModeFull {
+			c.StartUpGap = &observation.StartUpGap
 		}
 		return []KernelCounts{c}, nil
 	}
-	return &countSource{ask, observer.Close}, nil
+	return &countSource{read, observer.Close}, nil
 }
 
 func (o *kernelOptions) openClusterSource(env cli.Env, watch ...*cli.Watcher) (*countSource, error) {
@@ -236,18 +239,18 @@ func (o *kernelOptions) openClusterSource(env cli.Env, watch ...*cli.Watcher) (*
 	if o.listener != "" {
 		filter.Listener = &o.listener
 	}
-	ask := func(ctx context.Context) ([]KernelCounts, error) {
+	read := func(ctx context.Context) ([]KernelCounts, error) {
 		var counts []KernelCounts
-		failed := cl.Call(ctx, func(ctx context.Context) error {
-			answers, err := cl.Admin.DescribeKernel(ctx, filter)
-			for _, a := range answers {
-				counts = append(counts, KernelCounts{Time: time.Now(), Node: &a.NodeID, Report: toKernelReport(a)})
+		queryErr := cl.Call(ctx, func(ctx context.Context) error {
+			responses, err := cl.Admin.DescribeKernel(ctx, filter)
+			for _, resp := range responses {
+				counts = append(counts, KernelCounts{Time: time.Now(), Node: &resp.NodeID, Report: toKernelReport(resp)})
 			}
 			return err
 		})
-		return counts, failed
+		return counts, queryErr
 	}
-	return &countSource{ask, func() error { cl.Kgo.Close(); return nil }}, nil
+	return &countSource{read, func() error { cl.Kgo.Close(); return nil }}, nil
 }
 
 // toKernelReport converts a DescribeKernel response to a report.
@@ -274,7 +277,8 @@ func toKernelReport(resp *protocol.DescribeKernelResponse) broker.KernelReport {
 			ServedTLSMax: p.Gauge.ServedTLSMax, ServedTotal: p.Gauge.ServedTotal,
 			AcceptQueue: p.AcceptQueue, Closing: p.Closing, Backlog: p.Backlog, Overflows: p.Overflows,
 		}
-		port.Address, _ = netip.ParseAddr(p.Address) // the zero Addr for a whole port
+		// an empty address means that the whole port is counted, and gives the zero Addr
+		port.Address, _ = netip.ParseAddr(p.Address)
 		for _, s := range p.Sources {
 			if addr, err := netip.ParseAddr(s.Address); err == nil {
 				port.Sources = append(port.Sources, broker.KernelSourceCount{Addr: addr, Count: s.Count})
@@ -317,18 +321,18 @@ func runKernelWatch(ctx context.Context, w *cli.Watcher, o *kernelOptions) error
 	if err := w.Validate(); err != nil {
 		return err
 	}
-	c, err := o.openSource(w.Env, w) //nolint:contextcheck // what it connects to bounds itself
+	source, err := o.openSource(w.Env, w) //nolint:contextcheck // connecting has its own timeout
 	if err != nil {
 		return err
 	}
 	if o.cluster.Servers != "" {
-		w.Outlast(o.format, failedCounts)
+		w.Outlast(o.format, failedSampleJSON)
 	}
-	return errors.Join(watchCounts(ctx, w, o, c), c.close())
+	return errors.Join(watchCounts(ctx, w, o, source), source.close())
 }
 
-// watchCounts prints the counts once per interval, until it has done so w.Count times or ctx ends. The end of ctx is
-// not an error.
+// watchCounts reads and prints the counts once per interval. [cli.Watcher.Run] describes when it ends and what it
+// returns.
 func watchCounts(ctx context.Context, w *cli.Watcher, o *kernelOptions, source *countSource) error {
 	var counts []KernelCounts
 	query := func(ctx context.Context) (bool, error) {
@@ -338,6 +342,6 @@ func watchCounts(ctx context.Context, w *cli.Watcher, o *kernelOptions, source *
 	}
 	return w.Run(ctx, query, func(queryErr error) error {
 		o.filterAndGroup(counts)
-		return o.printAgain(w, counts, queryErr)
+		return o.printSample(w, counts, queryErr)
 	})
 }

@@ -16,8 +16,9 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// openLabSource reads the counts for a lab's brokers from the lab's owner process, which has been counting since before
-// they started. It does not query the brokers, because they may be Apache Kafka or may be stopped.
+// openLabSource returns a source that reads the counts for a lab's brokers, or for those of --node, from the lab's
+// owner process. That process has been counting since before they started. The brokers themselves are not queried,
+// because they may be Apache Kafka or may be stopped.
 func (o *kernelOptions) openLabSource() (*countSource, error) {
 	if err := netlab.Privileges(); err != nil {
 		return nil, err
@@ -26,7 +27,7 @@ func (o *kernelOptions) openLabSource() (*countSource, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all labSource
+	var sources labSource
 	selected, unknown := target.SelectNodes(lab.Topology(), o.nodes)
 	for _, n := range lab.Nodes() {
 		if !n.Serves() || len(o.nodes) > 0 && !slices.ContainsFunc(selected, func(s *topology.Node) bool { return s.Name == n.Name }) {
@@ -34,22 +35,22 @@ func (o *kernelOptions) openLabSource() (*countSource, error) {
 		}
 		client, err := target.WatchNode(lab, n)
 		if err != nil {
-			return nil, errors.Join(fmt.Errorf("node %s: %w", n.Name, err), all.close())
+			return nil, errors.Join(fmt.Errorf("node %s: %w", n.Name, err), sources.close())
 		}
-		all = append(all, nodeSource{n, client})
+		sources = append(sources, nodeSource{n, client})
 	}
 	if len(unknown) > 0 {
 		name := unknown[0]
 		err := fmt.Errorf("node %s of lab %s is not a broker: count its ports with brokerlab lab exec %s %s -- brokerlab kernel show --port PORT", name, lab.Name(), lab.Name(), name)
-		if _, unknown := lab.Node(name); unknown != nil {
-			err = unknown
+		if _, lookupErr := lab.Node(name); lookupErr != nil {
+			err = lookupErr
 		}
-		return nil, errors.Join(err, all.close())
+		return nil, errors.Join(err, sources.close())
 	}
-	if len(all) == 0 {
+	if len(sources) == 0 {
 		return nil, fmt.Errorf("lab %s has no broker", lab.Name())
 	}
-	return &countSource{all.read, all.close}, nil
+	return &countSource{sources.read, sources.close}, nil
 }
 
 // nodeSource pairs a node with the client that reads its counts.
@@ -64,14 +65,14 @@ type labSource []nodeSource
 func (l labSource) read(ctx context.Context) ([]KernelCounts, error) {
 	var counts []KernelCounts
 	var errs error
-	for _, c := range l {
-		report, err := c.client.Report(ctx)
+	for _, source := range l {
+		report, err := source.client.Report(ctx)
 		if err != nil {
-			errs = errors.Join(errs, fmt.Errorf("node %s: %w", c.node.Name, err))
+			errs = errors.Join(errs, fmt.Errorf("node %s: %w", source.node.Name, err))
 			continue
 		}
-		nameListeners(&report, c.node)
-		counts = append(counts, KernelCounts{Time: time.Now(), Name: c.node.Name, Report: report})
+		nameListeners(&report, source.node)
+		counts = append(counts, KernelCounts{Time: time.Now(), Name: source.node.Name, Report: report})
 	}
 	return counts, errs
 }
@@ -89,8 +90,8 @@ func nameListeners(r *broker.KernelReport, n *netlab.Node) {
 
 func (l labSource) close() error {
 	var err error
-	for _, c := range l {
-		err = errors.Join(err, c.client.Close())
+	for _, source := range l {
+		err = errors.Join(err, source.client.Close())
 	}
 	return err
 }

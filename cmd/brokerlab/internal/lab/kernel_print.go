@@ -21,7 +21,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// filterAndGroup removes all listeners except that of --listener, if given, and groups the source addresses by prefix.
+// filterAndGroup modifies counts in place. If --listener is given, it removes the other listeners. It then fills in
+// Prefixes, the connection counts per source prefix.
 func (o *kernelOptions) filterAndGroup(counts []KernelCounts) {
 	for i := range counts {
 		r := &counts[i].Report
@@ -56,7 +57,9 @@ func countByPrefix(ports []broker.KernelPort) []prefixCount {
 	return sums
 }
 
-func (o *kernelOptions) printAgain(w *cli.Watcher, counts []KernelCounts, queryErr error) error {
+// printSample prints one sample of "kernel watch": as a JSON line, as a redrawn screen on a terminal, or else as lines
+// of key=value pairs.
+func (o *kernelOptions) printSample(w *cli.Watcher, counts []KernelCounts, queryErr error) error {
 	env := w.Env
 	switch {
 	case o.format == cli.FormatJSON:
@@ -67,8 +70,8 @@ func (o *kernelOptions) printAgain(w *cli.Watcher, counts []KernelCounts, queryE
 	return printLines(env.Stdout, counts)
 }
 
-// failedCounts is the JSON document of a sample that no broker answered.
-func failedCounts(queryErr error) any {
+// failedSampleJSON returns the JSON document for a sample to which no broker responded.
+func failedSampleJSON(queryErr error) any {
 	if target.IsTotalFailure(queryErr) {
 		return []KernelCounts{{Time: time.Now(), Error: queryErr.Error()}}
 	}
@@ -97,8 +100,8 @@ func sourceLine(c *KernelCounts) string {
 	return text
 }
 
-// countFormatter formats counts for the accounting mode and the exactness of a report. It returns a dash for a count
-// that the mode does not provide.
+// countFormatter formats counts according to the accounting mode and the exactness of a report. Its methods return a
+// dash for a count that the mode does not provide.
 type countFormatter struct {
 	mode       string
 	lowerBound bool
@@ -252,8 +255,8 @@ func writePrefixes(text *strings.Builder, c *KernelCounts, maxPrefixes int) {
 	}
 	text.WriteByte('\n')
 	textfmt.Columns(text, rows, 0)
-	if rest := len(c.Prefixes) - len(shown); rest > 0 {
-		fmt.Fprintf(text, "… and %d more prefixes (--sources 0 prints all)\n", rest)
+	if omitted := len(c.Prefixes) - len(shown); omitted > 0 {
+		fmt.Fprintf(text, "… and %d more prefixes (--sources 0 prints all)\n", omitted)
 	}
 }
 

@@ -118,13 +118,14 @@ func (o *reconcileOptions) compare(ctx context.Context, env cli.Env) (results []
 	if err != nil {
 		return nil, err
 	}
-	defer source.Close() //nolint:errcheck // it only counted
+	defer source.Close() //nolint:errcheck // the source only reads counts, so a failed Close does not matter
 	o.cluster.More = func(config *admin.ClientConfig) []kgo.Opt {
 		dial := connbench.Dial(kernelsource.Dialer(o.pid))
 		if config.Security.TLS != nil {
 			dial = dial.TLS(config.Security.TLS)
 		}
-		return []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(dial)} // kgo takes only one of the two
+		// kgo rejects a dialer together with a TLS config, and dial already performs the TLS handshake
+		return []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(dial)}
 	}
 	err = o.cluster.WithCluster(ctx, env, func(ctx context.Context, adm *admin.Client) (err error) {
 		results, err = reconcile.Observed(ctx, adm, source, o.reads, o.pause, o.cluster.IDs...)
@@ -158,12 +159,12 @@ func printReconciled(w io.Writer, results []reconcile.Broker) error {
 // reconcileRows returns the table for one broker. The columns that explain differences between the two counts, such as
 // HANDSHAKING, appear only if some listener has a connection in them.
 func reconcileRows(r *reconcile.Broker) [][]string {
-	type class struct {
+	type column struct {
 		name   string
 		always bool
 		count  func(*reconcile.Result) int64
 	}
-	classes := []class{
+	columns := []column{
 		{"KERNEL", true, func(l *reconcile.Result) int64 { return l.Kernel }},
 		{"BROKER", true, func(l *reconcile.Result) int64 { return l.Broker }},
 		{"MATCHED", true, func(l *reconcile.Result) int64 { return l.Matched }},
@@ -177,17 +178,17 @@ func reconcileRows(r *reconcile.Broker) [][]string {
 		{"KERNEL ONLY", true, func(l *reconcile.Result) int64 { return l.KernelOnly }},
 		{"BROKER ONLY", true, func(l *reconcile.Result) int64 { return l.BrokerOnly }},
 	}
-	classes = slices.DeleteFunc(classes, func(c class) bool {
+	columns = slices.DeleteFunc(columns, func(c column) bool {
 		return !c.always && !slices.ContainsFunc(r.Listeners, func(l reconcile.Result) bool { return c.count(&l) != 0 })
 	})
 	rows := [][]string{{"LISTENER", "PORT"}}
-	for _, c := range classes {
+	for _, c := range columns {
 		rows[0] = append(rows[0], c.name)
 	}
 	for i := range r.Listeners {
 		l := &r.Listeners[i]
 		row := []string{cmp.Or(l.Listener, "-"), strconv.Itoa(int(l.Port))}
-		for _, c := range classes {
+		for _, c := range columns {
 			row = append(row, strconv.FormatInt(c.count(l), 10))
 		}
 		rows = append(rows, row)
@@ -198,8 +199,8 @@ func reconcileRows(r *reconcile.Broker) [][]string {
 // maxUnexplainedShown is the maximum number of unexplained connections that are listed per listener.
 const maxUnexplainedShown = 20
 
-// writeUnexplained reports each listener with unexplained differences, and lists the connections that only the broker
-// knows.
+// writeUnexplained reports each listener with unexplained differences, and lists up to [maxUnexplainedShown] of its
+// connections that only the broker knows.
 func writeUnexplained(text *strings.Builder, r *reconcile.Broker) {
 	for i := range r.Listeners {
 		l := &r.Listeners[i]

@@ -14,13 +14,13 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// drawCounts shows one sample in a terminal. The tables of kernel show fit for one broker; several brokers share a shorter table,
-// which begins with the listeners that have waiting clients.
-func drawCounts(w *cli.Watcher, counts []KernelCounts, sources int) error {
+// drawCounts shows one sample in a terminal. A single broker gets the tables of "kernel show". Those would not fit for
+// several brokers, which therefore share one shorter table, with the listeners that have waiting clients first.
+func drawCounts(w *cli.Watcher, counts []KernelCounts, maxPrefixes int) error {
 	var text strings.Builder
 	var err error
 	if len(counts) == 1 {
-		err = printCounts(&text, counts, sources)
+		err = printCounts(&text, counts, maxPrefixes)
 	} else {
 		err = writeSharedTable(&text, counts)
 	}

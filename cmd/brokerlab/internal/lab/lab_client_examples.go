@@ -23,26 +23,29 @@ const commandWidth = textfmt.HelpWidth - len("    ") - len(" \\")
 
 // clientExample holds the data for the client commands that lab inspect prints for one listener name.
 type clientExample struct {
-	listener     string
-	firstNode    *netlab.NodeStatus // the first node with this listener; servers are those of its cluster
-	prefix       string             // the lab exec command to run the client with; "" if it runs on the host
+	listener string
+	// the first node that has this listener; the servers field lists only nodes of the same cluster and kind
+	firstNode *netlab.NodeStatus
+	// the "lab exec" command line that precedes the client; "" if the client runs on the host
+	prefix       string
 	servers      []string
-	otherServers []string // the servers of other clusters
+	otherServers []string // the listener's addresses on nodes of another cluster or kind
 	files        []string // the client properties files, one per user
 	pkcs12       bool     // there are also properties files with PKCS12 stores
 }
 
 // clientExamples returns one example for each listener name in the lab.
 func clientExamples(st *netlab.Status) []clientExample {
-	var all []clientExample
+	var examples []clientExample
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
 		for _, l := range n.Listeners {
-			if k := slices.IndexFunc(all, func(example clientExample) bool { return example.listener == l.Name }); k >= 0 {
-				if first := all[k].firstNode; n.Kind == first.Kind && n.Cluster == first.Cluster {
-					all[k].servers = slices.Compact(append(all[k].servers, l.Advertised)) // brokers may share a load balancer
+			if k := slices.IndexFunc(examples, func(example clientExample) bool { return example.listener == l.Name }); k >= 0 {
+				if first := examples[k].firstNode; n.Kind == first.Kind && n.Cluster == first.Cluster {
+					// drop repeats, because brokers behind a load balancer advertise the same address
+					examples[k].servers = slices.Compact(append(examples[k].servers, l.Advertised))
 				} else {
-					all[k].otherServers = append(all[k].otherServers, l.Advertised)
+					examples[k].otherServers = append(examples[k].otherServers, l.Advertised)
 				}
 				continue
 			}
@@ -50,10 +53,10 @@ func clientExamples(st *netlab.Status) []clientExample {
 			if !isExposed(l) {
 				example.prefix = "brokerlab lab exec " + st.Name + " " + clientLocation(st, n) + " -- "
 			}
-			all = append(all, example)
+			examples = append(examples, example)
 		}
 	}
-	return all
+	return examples
 }
 
 // isExposed reports whether a listener advertises a forwarded port on the host's loopback address.
@@ -86,15 +89,15 @@ func (e clientExample) commands() []string {
 	}
 }
 
-// printClientExamples prints commands that produce and consume. With wide it prints them for every listener. Otherwise
-// it prints them for the last listener inside the lab and the last one that is exposed on the host.
+// printClientExamples prints commands that produce and consume. If the wide parameter is set, it prints them for every
+// listener. Otherwise it prints them for the last listener inside the lab and the last one that is exposed on the host.
 func printClientExamples(b *strings.Builder, st *netlab.Status, wide bool) {
-	all := clientExamples(st)
-	shown := all
+	examples := clientExamples(st)
+	shown := examples
 	if !wide {
 		shown = nil
 		for _, onHost := range []bool{false, true} {
-			for _, example := range slices.Backward(all) {
+			for _, example := range slices.Backward(examples) {
 				if (example.prefix == "") == onHost {
 					shown = append(shown, example)
 					break
@@ -120,7 +123,7 @@ func printClientExamples(b *strings.Builder, st *netlab.Status, wide bool) {
 			b.WriteString("  " + strings.ReplaceAll(textfmt.Fold(c, commandWidth), "\n", " \\\n    ") + "\n")
 		}
 	}
-	if len(shown) < len(all) {
+	if len(shown) < len(examples) {
 		b.WriteString("  # --wide prints them for the other listeners\n")
 	}
 }

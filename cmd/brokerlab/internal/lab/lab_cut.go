@@ -34,7 +34,7 @@ func newLabHeal(env cli.Env) *cobra.Command {
 }
 
 // newPairCommand completes c as a command that applies action to two nodes or subnets of a lab, and then prints their
-// names with resultText.
+// names followed by resultText. verb is the command's name.
 func newPairCommand(env cli.Env, verb string, c *cobra.Command, resultText string, action func(l *netlab.Lab, ctx context.Context, a, b string) error) *cobra.Command {
 	const pairArgs = 2
 	c.Use, c.Args = verb+" [FILE|NAME]"+strings.Repeat(" NODE|SUBNET", pairArgs), cobra.RangeArgs(pairArgs, pairArgs+1)

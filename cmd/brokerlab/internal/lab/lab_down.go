@@ -33,12 +33,12 @@ killed. It is not an error if the lab does not exist.`,
 }
 
 // oneLabOrAll returns a validator that requires either exactly one argument, or --all and no argument.
-func oneLabOrAll(all *bool) cobra.PositionalArgs {
+func oneLabOrAll(allFlag *bool) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		switch {
-		case *all && len(args) > 0:
+		case *allFlag && len(args) > 0:
 			return errors.New("--all takes no lab")
-		case !*all && len(args) != 1:
+		case !*allFlag && len(args) != 1:
 			return errors.New("want one lab file or lab name, or --all")
 		}
 		return nil

@@ -39,8 +39,8 @@ shell reports 128 plus the signal's number.`,
 }
 
 // splitExecArgs splits args into the location, [LAB] NODE|SUBNET, and the program with its arguments. It splits at "--"
-// if that is among the first three. Otherwise the location is the first two arguments, or only the first if exactly one
-// lab is up and the first argument does not name a lab.
+// if that is among the first three arguments. Otherwise the location is the first two arguments, or only the first if
+// exactly one lab is up and the first argument is neither its name nor a file.
 func splitExecArgs(args []string) (location, program []string) {
 	for i, arg := range args[:min(3, len(args))] {
 		if arg == "--" {
@@ -55,7 +55,8 @@ func splitExecArgs(args []string) (location, program []string) {
 	return args[:n], args[n:]
 }
 
-// labExec returns only if the program could not be started.
+// labExec replaces this process with the program, in the network of the node or subnet that location names. It returns
+// only if the program could not be started, with exit status 127 if it was not found and 126 otherwise.
 func labExec(env cli.Env, location, program []string) error {
 	lab, place, err := openExecTarget(env, location, program)
 	if err == nil {
@@ -66,7 +67,8 @@ func labExec(env cli.Env, location, program []string) error {
 	return &cli.ExitError{Code: cli.StatusCannotExecute, Err: err}
 }
 
-// openExecTarget opens the lab for lab exec, and returns it with the name of the node or subnet in location.
+// openExecTarget opens the lab for "lab exec", and returns it with the name of the node or subnet to run the program
+// in. If location has no lab, it uses the only lab that is up.
 func openExecTarget(env cli.Env, location, program []string) (*netlab.Lab, string, error) {
 	if err := netlab.Privileges(); err != nil {
 		return nil, "", err
@@ -85,7 +87,8 @@ func openExecTarget(env cli.Env, location, program []string) (*netlab.Lab, strin
 	if err != nil {
 		return nil, "", err
 	}
-	if env.Stdout != os.Stdout { // the command is embedded in another program, which exec must not replace
+	// the command runs inside another program, such as a test, whose process must not be replaced
+	if env.Stdout != os.Stdout {
 		return nil, "", errors.New("lab exec needs a process of its own")
 	}
 	return lab, location[1], nil

@@ -30,7 +30,7 @@ const (
 // String returns the format's name. Together with Set and Type, it implements pflag.Value.
 func (f *graphFormat) String() string { return string(*f) }
 
-// Set accepts mermaid or dot.
+// Set parses the flag's value, which must be "mermaid" or "dot".
 func (f *graphFormat) Set(s string) error {
 	switch graphFormat(s) {
 	case graphMermaid, graphDOT:
@@ -100,13 +100,13 @@ type drawing struct {
 	engineEdges    []engineEdge
 }
 
-// engineEdge connects a proxy broker to its engine node. Both are indexes into the nodes of the drawing.
+// engineEdge connects a proxy broker to its engine node. Both fields are indexes into drawing.nodes.
 type engineEdge struct{ broker, engine int }
 
 // box holds the lines of the label of a subnet or node.
 type box []string
 
-// exposedPort is a port of the host that is forwarded to a node. node is an index into the nodes of the drawing.
+// exposedPort is a port of the host that is forwarded to a node. Its node field is an index into drawing.nodes.
 type exposedPort struct {
 	number uint16
 	node   int
@@ -116,29 +116,29 @@ func newDrawing(lab *topology.Lab, wide bool) drawing {
 	d := drawing{title: lab.Name}
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
-		b := box{n.Name + " (" + n.Kind + ")"}
+		label := box{n.Name + " (" + n.Kind + ")"}
 		for _, a := range n.Addresses {
-			b = append(b, a.String())
+			label = append(label, a.String())
 		}
 		for _, l := range n.Listeners {
 			text := l.Name + " " + net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
 			if l.Name != l.Protocol {
 				text += " " + l.Protocol
 			}
-			b = append(b, text)
+			label = append(label, text)
 		}
 		for _, e := range n.Expose {
 			d.ports = append(d.ports, exposedPort{e.Port, i})
 		}
-		d.nodes = append(d.nodes, b)
+		d.nodes = append(d.nodes, label)
 		d.engineEdges = append(d.engineEdges, findEngineEdges(lab, i)...)
 	}
-	for rest := lab.Subnets; len(rest) > 0; {
+	for remaining := lab.Subnets; len(remaining) > 0; {
 		count := 1
 		if !wide {
-			count = seriesLength(rest)
+			count = seriesLength(remaining)
 		}
-		d.subnets, rest = append(d.subnets, subnetBox(rest[:count])), rest[count:]
+		d.subnets, remaining = append(d.subnets, subnetBox(remaining[:count])), remaining[count:]
 	}
 	return d
 }
@@ -166,22 +166,22 @@ func subnetBox(all []topology.Subnet) box {
 // findEngineEdges returns the edges from node i, if it is a proxy broker, to its engine: the engine node of its
 // cluster, or the Apache Kafka node with the same node.id.
 func findEngineEdges(lab *topology.Lab, i int) []engineEdge {
-	n := &lab.Nodes[i]
-	if n.Kind != topology.Broker {
+	proxy := &lab.Nodes[i]
+	if proxy.Kind != topology.Broker {
 		return nil
 	}
-	var all []engineEdge
+	var edges []engineEdge
 	for k := range lab.Nodes {
-		e := &lab.Nodes[k]
-		if e.ClusterName() == n.ClusterName() && (e.Kind == topology.Engine || e.Kind == topology.Kafka && e.Config["node.id"] == n.Config["node.id"]) {
-			all = append(all, engineEdge{i, k})
+		candidate := &lab.Nodes[k]
+		if candidate.ClusterName() == proxy.ClusterName() && (candidate.Kind == topology.Engine || candidate.Kind == topology.Kafka && candidate.Config["node.id"] == proxy.Config["node.id"]) {
+			edges = append(edges, engineEdge{i, k})
 		}
 	}
-	return all
+	return edges
 }
 
-// seriesLength returns how many of the first subnets form a series name-1, name-2 and so on, which is drawn as one box.
-// It returns 1 if the series is shorter than [minCollapsedSubnets].
+// seriesLength returns how many of the first subnets form a series name-1, name-2 and so on with equally many prefixes.
+// Such a series is drawn as one box. It returns 1 if the series is shorter than [minCollapsedSubnets].
 func seriesLength(subnets []topology.Subnet) int {
 	stem, ok := strings.CutSuffix(subnets[0].Name, "-1")
 	n := 1

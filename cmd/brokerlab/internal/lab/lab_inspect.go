@@ -124,18 +124,18 @@ func printNodes(b *strings.Builder, st *netlab.Status) {
 
 // printClusters prints, for each cluster with an engine, the proxy brokers and the engine nodes behind them.
 func printClusters(b *strings.Builder, st *netlab.Status) {
-	names := func(cluster string, kinds ...string) (all []string) {
+	nodeNamesOfKinds := func(cluster string, kinds ...string) (names []string) {
 		for i := range st.Nodes {
 			if n := &st.Nodes[i]; n.Cluster == cluster && slices.Contains(kinds, n.Kind) {
-				all = append(all, n.Name)
+				names = append(names, n.Name)
 			}
 		}
-		return all
+		return names
 	}
 	var printed []string
 	for i := range st.Nodes {
 		cluster := st.Nodes[i].Cluster
-		proxies, engine := names(cluster, topology.Broker), names(cluster, topology.Engine, topology.Kafka)
+		proxies, engine := nodeNamesOfKinds(cluster, topology.Broker), nodeNamesOfKinds(cluster, topology.Engine, topology.Kafka)
 		if len(proxies) == 0 || len(engine) == 0 || slices.Contains(printed, cluster) {
 			continue
 		}
@@ -169,8 +169,9 @@ func printListeners(b *strings.Builder, st *netlab.Status, wide bool) {
 	}
 }
 
-// clientFiles returns the client properties files of a listener, relative to the lab's properties directory. Unless
-// wide is set, it returns only the first, with the number of the others appended.
+// clientFiles returns the client properties files of a listener, relative to the lab's properties directory. Unless the
+// wide parameter is set, several files are shortened to the first and the number of the others, such as
+// "alice.properties +2".
 func clientFiles(l netlab.ListenerStatus, labDir string, wide bool) []string {
 	files := slices.Clone(l.Properties)
 	for i, f := range files {

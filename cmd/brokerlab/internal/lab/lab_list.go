@@ -69,37 +69,38 @@ func labList(ctx context.Context, env cli.Env, f cli.Format) error {
 	return cli.PrintJSON(env.Stdout, labs)
 }
 
-// inspectAll returns the status of every lab on this machine.
+// inspectAll returns the status of every lab on this machine. A lab that cannot be opened is returned as ownerless,
+// with the error.
 func inspectAll(ctx context.Context) ([]*netlab.Status, error) {
 	names, err := netlab.List(netlab.Options{})
 	if err != nil {
 		return nil, err
 	}
-	all := make([]*netlab.Status, 0, len(names))
+	statuses := make([]*netlab.Status, 0, len(names))
 	for _, name := range names {
 		lab, err := netlab.Open(name, netlab.Options{})
 		if err != nil { // the lab is being built or removed, or was killed at the very start of its build
-			all = append(all, &netlab.Status{Name: name, State: netlab.LabOwnerless, Error: err.Error()})
+			statuses = append(statuses, &netlab.Status{Name: name, State: netlab.LabOwnerless, Error: err.Error()})
 			continue
 		}
 		st, err := target.Inspect(ctx, lab)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, st)
+		statuses = append(statuses, st)
 	}
-	return all, nil
+	return statuses, nil
 }
 
 // printLabs prints a table with a row for each lab.
-func printLabs(w io.Writer, all []*netlab.Status) error {
-	if len(all) == 0 {
+func printLabs(w io.Writer, statuses []*netlab.Status) error {
+	if len(statuses) == 0 {
 		_, err := io.WriteString(w, "No lab is up.\n")
 		return err
 	}
 	rows := [][]string{{"LAB", "STATE", "NODES", "SUBNETS", "SINCE"}}
 	const nodesColumn = 2 // the column that is truncated if the table is too wide
-	for _, st := range all {
+	for _, st := range statuses {
 		since := textfmt.Unknown
 		if !st.Since.IsZero() {
 			since = st.Since.Format(time.DateTime)

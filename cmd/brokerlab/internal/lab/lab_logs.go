@@ -101,7 +101,7 @@ func labLogs(ctx context.Context, env cli.Env, args []string, o labLogsOptions) 
 	return follow(ctx, env.Stdout, log)
 }
 
-// follow copies the data that is appended to log to w, until ctx ends or the file is deleted.
+// follow polls the log file and copies newly appended data to w, until ctx ends or the file is deleted.
 func follow(ctx context.Context, w io.Writer, log *os.File) error {
 	tick := time.NewTicker(followInterval)
 	defer tick.Stop()

@@ -20,7 +20,7 @@ import (
 // nodeOperation describes a subcommand that starts, stops, kills or restarts the program of one node.
 type nodeOperation struct {
 	verb, short, long string
-	do                func(*netlab.Node, context.Context) error
+	run               func(*netlab.Node, context.Context) error
 }
 
 // nodeOperations returns the operations in the order of --help.
@@ -62,7 +62,7 @@ func newNodeOperation(env cli.Env, op nodeOperation) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				op.do = func(n *netlab.Node, ctx context.Context) error { return n.RestartKafka(ctx, kafka) }
+				op.run = func(n *netlab.Node, ctx context.Context) error { return n.RestartKafka(ctx, kafka) }
 			}
 			ctx, cancel := context.WithTimeoutCause(c.Context(), wait, fmt.Errorf("timed out after %v (--wait)", wait))
 			defer cancel()
@@ -104,7 +104,7 @@ func runNodeOperation(ctx context.Context, env cli.Env, op nodeOperation, args [
 	}
 	p := cli.NewProgress(env.Stderr)
 	p.Set(op.verb + " " + node.Name)
-	err = op.do(node, ctx)
+	err = op.run(node, ctx)
 	p.Stop()
 	if err != nil {
 		return err

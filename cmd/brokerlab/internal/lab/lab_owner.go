@@ -35,7 +35,7 @@ func newLabOwner(env cli.Env) *cobra.Command {
 }
 
 // startKernelCounting starts kernel accounting for a lab's brokers, and serves the counts on r.Listener. It returns the
-// accounting mode and a function that stops the counting.
+// accounting mode, followed by the reason if the report gives one, and a function that stops the counting.
 func startKernelCounting(ctx context.Context, r netlab.KernelRequest) (mode string, stop func() error, err error) {
 	l, ok := r.Listener.(*net.UnixListener)
 	if !ok {
@@ -63,7 +63,7 @@ func startKernelCounting(ctx context.Context, r netlab.KernelRequest) (mode stri
 	if err = errors.Join(err, client.Close()); err != nil {
 		return "", nil, errors.Join(err, stop())
 	}
-	watches, err := watchKafkaPorts(l.Addr().String(), r.Nodes) //nolint:contextcheck // as above
+	watches, err := watchKafkaPorts(l.Addr().String(), r.Nodes) //nolint:contextcheck // it connects to this process, which is already listening
 	if err != nil {
 		return "", nil, errors.Join(err, stop())
 	}
@@ -76,13 +76,14 @@ func startKernelCounting(ctx context.Context, r netlab.KernelRequest) (mode stri
 	return mode, stop, nil
 }
 
-// portWatches holds the clients that keep ports counted on behalf of nodes that do not request it themselves.
+// portWatches holds one kernel accounting client per Apache Kafka node. A node's ports are counted for as long as its
+// client is open.
 type portWatches []*kernelsource.Client
 
-// watchKafkaPorts starts counting the ports of the Apache Kafka nodes. Unlike brokerlab's brokers, they do not request
-// that themselves.
+// watchKafkaPorts starts counting the ports of the Apache Kafka nodes. It skips brokerlab's brokers, which request the
+// counting of their ports themselves.
 func watchKafkaPorts(socket string, nodes []netlab.KernelNode) (portWatches, error) {
-	var all portWatches
+	var watches portWatches
 	for i := range nodes {
 		n := &nodes[i]
 		if n.Kind == topology.Broker {
@@ -90,11 +91,11 @@ func watchKafkaPorts(socket string, nodes []netlab.KernelNode) (portWatches, err
 		}
 		client, err := target.WatchInNamespace(socket, n.Netns.Path(), n.Ports)
 		if err != nil {
-			return nil, errors.Join(fmt.Errorf("node %s: %w", n.Name, err), all.close())
+			return nil, errors.Join(fmt.Errorf("node %s: %w", n.Name, err), watches.close())
 		}
-		all = append(all, client)
+		watches = append(watches, client)
 	}
-	return all, nil
+	return watches, nil
 }
 
 func (w portWatches) close() error {

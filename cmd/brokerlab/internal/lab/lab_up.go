@@ -86,7 +86,7 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	return printUp(env.Stdout, lab, st)
 }
 
-// fetchMissingKafkas fetches the Kafka releases that a lab's nodes run and this machine lacks.
+// fetchMissingKafkas downloads the Kafka releases that a lab's nodes need and that are not installed on this machine.
 func fetchMissingKafkas(ctx context.Context, env cli.Env, lab *topology.Lab) error {
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
