@@ -41,50 +41,52 @@ func Watch(ctx context.Context, burst Burst) (stop func()) {
 }
 
 func watch(ctx context.Context, burst Burst) {
-	last, lastRelease := sampleAllocation(), allocationSample{}
+	previous, lastRelease := sampleAllocation(), allocationSample{}
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(tickInterval): // a ticker would follow a late tick with a short one, which looks quiet
+		// not a time.Ticker: after a late tick its next interval is short, and would look quiet
+		case <-time.After(tickInterval):
 		}
 		now := sampleAllocation()
-		if now.endsBurst(last, lastRelease, burst) {
-			// The first collection only moves the contents of each sync.Pool to its victim cache. The second frees
-			// them.
+		if now.endsBurst(previous, lastRelease, burst) {
+			// Collect twice. The first collection only moves the contents of each sync.Pool to its victim cache, and
+			// the second frees them.
 			debug.FreeOSMemory()
 			debug.FreeOSMemory()
 			now = sampleAllocation()
 			lastRelease = now
 		}
-		last = now
+		previous = now
 	}
 }
 
 // allocationSample holds the cumulative bytes allocated on the heap at one time: in total, and for objects of up to 32
 // KB.
 type allocationSample struct {
-	at         time.Time
-	all, small uint64
+	takenAt                      time.Time
+	totalBytes, smallObjectBytes uint64
 }
 
-// endsBurst reports whether memory should be released now. last is the sample of the previous tick. lastRelease is the
-// sample after the last release, or the zero value if there was none.
-func (a allocationSample) endsBurst(last, lastRelease allocationSample, minBurst Burst) bool {
-	burst := a.small - lastRelease.small
-	if a.at.Sub(lastRelease.at) >= largeBufferInterval {
-		burst = a.all - lastRelease.all
+// endsBurst reports whether memory should be released now: little was allocated since the previous sample, and more
+// than minBurst since lastRelease. Large objects count towards the burst only once [largeBufferInterval] has passed. If
+// lastRelease is the zero value, there was no release yet, and a quiet tick is enough.
+func (a allocationSample) endsBurst(previous, lastRelease allocationSample, minBurst Burst) bool {
+	sinceRelease := a.smallObjectBytes - lastRelease.smallObjectBytes
+	if a.takenAt.Sub(lastRelease.takenAt) >= largeBufferInterval {
+		sinceRelease = a.totalBytes - lastRelease.totalBytes
 	}
-	return Burst(a.all-last.all) < minBurst/quietDivisor && (lastRelease.at.IsZero() || Burst(burst) > minBurst)
+	return Burst(a.totalBytes-previous.totalBytes) < minBurst/quietDivisor && (lastRelease.takenAt.IsZero() || Burst(sinceRelease) > minBurst)
 }
 
 func sampleAllocation() allocationSample {
 	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/allocs-by-size:bytes"}}
 	metrics.Read(samples)
-	a := allocationSample{at: time.Now(), all: samples[0].Value.Uint64()}
+	a := allocationSample{takenAt: time.Now(), totalBytes: samples[0].Value.Uint64()}
 	sizes := samples[1].Value.Float64Histogram()
-	for i, n := range sizes.Counts[:len(sizes.Counts)-1] { // skip the last bucket, which holds all larger objects
-		a.small += n * uint64(sizes.Buckets[i+1]-1)
+	for i, n := range sizes.Counts[:len(sizes.Counts)-1] { // skip the last bucket, which counts the objects above 32 KB
+		a.smallObjectBytes += n * uint64(sizes.Buckets[i+1]-1)
 	}
 	return a
 }

@@ -16,11 +16,11 @@ func TestSmallObjectsAreReleasedAfterAQuietTickAndLargeBuffersLater(t *testing.T
 			t.Errorf("objects of %d bytes are given back in the middle of their burst", size)
 		}
 		quiet := busy
-		quiet.at = returned.at.Add(2 * tickInterval)
+		quiet.takenAt = returned.takenAt.Add(2 * tickInterval)
 		if got := quiet.endsBurst(busy, returned, Server); got != atOnce {
 			t.Errorf("objects of %d bytes are given back after a quiet tick: %t, want %t", size, got, atOnce)
 		}
-		if quiet.at = returned.at.Add(largeBufferInterval); !quiet.endsBurst(busy, returned, Server) {
+		if quiet.takenAt = returned.takenAt.Add(largeBufferInterval); !quiet.endsBurst(busy, returned, Server) {
 			t.Errorf("objects of %d bytes are kept for more than %s", size, largeBufferInterval)
 		}
 	}
