@@ -28,8 +28,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// isFile reports whether arg names a scenario file or a directory rather than a suite. A suite takes precedence over a
-// directory with the same name.
+// isFile reports whether arg names a scenario file or a directory rather than a suite. That is the case if it contains
+// a dot or a slash, or if it names a directory and no suite has the same name.
 func isFile(arg string) bool {
 	return strings.ContainsAny(arg, "./") || inputs.IsDirectory(arg) && !slices.Contains(runner.Suites(), arg)
 }
@@ -52,7 +52,7 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	if err != nil {
 		return "", err
 	}
-	options.Timeout = 365 * 24 * time.Hour // effectively none: each step has its own timeout
+	options.Timeout = 365 * 24 * time.Hour // effectively no overall timeout, because each step has its own
 	err = o.check(ctx, options.Target)
 	if err != nil {
 		return "", err
@@ -65,7 +65,7 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	if err != nil {
 		return "", err
 	}
-	scenarios, err := o.load(env, files, target) //nolint:contextcheck // the checks do not use the network
+	scenarios, err := o.load(env, files, target) //nolint:contextcheck // loading and validating the files does not use the network
 	if err != nil {
 		return "", err
 	}

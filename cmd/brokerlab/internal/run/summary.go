@@ -18,13 +18,14 @@ import (
 
 // Limits on the size of a run's summary.
 const (
-	maxSpecsWithFigures = 10 // specs whose measurements are shown
-	maxFiguresPerSpec   = 3  // measurements shown for one spec
-	maxSkippedNamed     = 4  // skipped specs that are listed by name; if there are more, they are counted by reason
+	maxSpecsWithFigures = 10 // the number of specs whose measurements are shown
+	maxFiguresPerSpec   = 3  // the number of measurements shown for one spec
+	// the number of skipped specs that are listed by name; if there are more, they are counted by reason
+	maxSkippedNamed = 4
 )
 
-// printSummary prints a summary that fits a screen: the results per suite, the measurements, what was not checked or
-// was skipped, and the totals.
+// printSummary prints the summary of a run: the results per suite, the measurements, what was not checked or was
+// skipped, the totals, and the run's notes and problems.
 func printSummary(w io.Writer, r *report.Report) error {
 	var text strings.Builder
 	addSuites(&text, r)
@@ -57,7 +58,8 @@ func printSummary(w io.Writer, r *report.Report) error {
 	return err
 }
 
-// addSuites writes a table with the number of specs per outcome and the duration of each suite.
+// addSuites writes a table with the number of specs per outcome and the duration of each suite. It writes nothing if
+// every suite has only one spec.
 func addSuites(text *strings.Builder, r *report.Report) {
 	type sum struct {
 		passed, failed, skipped int
@@ -146,7 +148,8 @@ func addSkipped(text *strings.Builder, r *report.Report) {
 	}
 }
 
-// addFigures writes the measurements of the first passed specs that have any, each under the name of its spec.
+// addFigures writes the measurements of passed specs, each under the name of its spec. It is limited to the first
+// [maxSpecsWithFigures] such specs, and to [maxFiguresPerSpec] measurements of each.
 func addFigures(text *strings.Builder, r *report.Report) {
 	shown := 0
 	for i := range r.Specs {
@@ -192,7 +195,8 @@ func printFailures(w io.Writer, r *report.Report, reportDir string) error {
 	return err
 }
 
-// addFailures writes the selected specs below a heading, if there are any.
+// addFailures writes the heading and the specs for which the selected function returns true, each with the first line
+// of its message and pointers to its details. It writes nothing if there are no such specs.
 func addFailures(text *strings.Builder, heading string, r *report.Report, reportDir string, selected func(*report.Spec) bool) {
 	for i := range r.Specs {
 		spec := &r.Specs[i]
@@ -203,7 +207,8 @@ func addFailures(text *strings.Builder, heading string, r *report.Report, report
 		heading = ""
 		message, _, _ := strings.Cut(spec.Message, "\n")
 		text.WriteString("  " + textfmt.Truncate(spec.Suite+": "+spec.Name, cli.SummaryWidth-2) + "\n")
-		if !spec.Inconclusive { // otherwise it ends with the next step
+		// an inconclusive spec's message is kept whole, because it ends with advice on what to do next
+		if !spec.Inconclusive {
 			message = textfmt.Truncate(message, cli.SummaryWidth-6)
 		}
 		text.WriteString(textfmt.Wrap(message, "      ", "      ", cli.SummaryWidth) + "\n")
