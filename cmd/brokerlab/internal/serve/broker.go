@@ -66,7 +66,7 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 	if o.service != "" && o.config == "" {
 		return cli.Usage("--service needs --properties")
 	}
-	cfg, err := broker.LoadServiceConfig(o.config, o.service, o.overrides, o.strict) //nolint:contextcheck // the start waits for names of hosts, for a while
+	cfg, err := broker.LoadServiceConfig(o.config, o.service, o.overrides, o.strict) //nolint:contextcheck // loading may resolve host names, but that has its own timeout
 	if err == nil && cfg.EmptyFile && len(o.overrides) == 0 {
 		err = fmt.Errorf("%s is empty, which would start a broker that is open to everyone: omit --properties if you want the defaults", o.config)
 	}
@@ -74,7 +74,7 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 		return cli.NotRun(listErrors("invalid configuration", err))
 	}
 	log := newServerLogger(env, o.level, o.json)
-	b, err := broker.New(cfg, broker.WithLog(log), broker.WithStart(ctx), kernelcount.Option(cfg, log)) //nolint:contextcheck // Shutdown ends it, not a context
+	b, err := broker.New(cfg, broker.WithLog(log), broker.WithStart(ctx), kernelcount.Option(cfg, log)) //nolint:contextcheck // the broker runs until its Shutdown is called, not until a context ends
 	if err != nil {
 		return cli.NotRun(listErrors("broker cannot start", err))
 	}

@@ -1,2 +1,2 @@
-// Package serve implements the commands that run a server: broker and engine.
+// Package serve implements the commands that run a server: "broker" and "engine".
 package serve

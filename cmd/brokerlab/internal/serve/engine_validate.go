@@ -14,7 +14,8 @@ import (
 // maxEngineNodes is the largest allowed value of --nodes.
 const maxEngineNodes = 1000
 
-// validate checks --nodes, --listen and --metadata, and that their ports do not overlap.
+// validate checks --nodes, --listen and --metadata. It rejects a --metadata port that --listen or the nodes already use
+// on the same host.
 func (o *engineOptions) validate() error {
 	if o.cfg.Nodes < 1 || o.cfg.Nodes > maxEngineNodes {
 		return cli.Usage(fmt.Sprintf("invalid --nodes %d (allowed: 1 to %d)", o.cfg.Nodes, maxEngineNodes))
