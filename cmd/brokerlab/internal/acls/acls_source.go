@@ -88,7 +88,9 @@ func addACLFormat(c *cobra.Command, format *string, flag, direction string) {
 
 // load reads the setup and prints its warnings. Any failure ends the command with status 2.
 func (s *aclSource) load(ctx context.Context, env cli.Env) (*aclsource.Setup, error) {
-	if none := len(s.files) == 0; (s.Servers == "") == none && (!none || !s.optional) {
+	hasFiles, hasCluster := len(s.files) > 0, s.Servers != ""
+	hasBoth, hasNeither := hasFiles && hasCluster, !hasFiles && !hasCluster
+	if hasBoth || hasNeither && !s.optional {
 		return nil, cli.Usage("give exactly one source of ACLs: files as arguments, or --bootstrap-server host:port")
 	}
 	var setup *aclsource.Setup
