@@ -247,8 +247,15 @@ func (o *benchOptions) applyLoadFlags(ctx context.Context, options *connbench.Op
 	if err != nil {
 		return err
 	}
-	options.Steps, options.Rate, options.Parallel, options.Timeout, options.MaxLatency = steps, o.rate, o.parallel, o.timeout, o.maxLatency
-	options.Settle, options.AtLimit, options.Collect, options.WarmUp = o.settle, o.atLimit, o.collect, o.warmUp
+	options.Steps = steps
+	options.Rate = o.rate
+	options.Parallel = o.parallel
+	options.Timeout = o.timeout
+	options.MaxLatency = o.maxLatency
+	options.Settle = o.settle
+	options.AtLimit = o.atLimit
+	options.Collect = o.collect
+	options.WarmUp = o.warmUp
 	if o.warmUp < 0 {
 		const warmUpDivisor, maxWarmUp = 10, 1000
 		options.WarmUp = min(slices.Max(steps)/warmUpDivisor, maxWarmUp)

@@ -325,8 +325,11 @@ func (r *jsonFleet) summarize(plans []fleet.Plan, workerNames []string, stats []
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		worker := byName[name]
 		r.Workers = append(r.Workers, *worker)
-		r.Up, r.Failed, r.Lost = r.Up+worker.Up, r.Failed+worker.Failed, r.Lost+worker.Lost
-		r.Requests, r.Reauths = r.Requests+worker.Requests, r.Reauths+worker.Reauths
+		r.Up += worker.Up
+		r.Failed += worker.Failed
+		r.Lost += worker.Lost
+		r.Requests += worker.Requests
+		r.Reauths += worker.Reauths
 	}
 	r.Latencies = map[string]jsonPercentile{}
 	for name, h := range r.histograms {
