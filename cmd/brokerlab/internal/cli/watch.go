@@ -69,13 +69,15 @@ func (w *Watcher) Run(ctx context.Context, query func(context.Context) (responde
 	var hadResponse, inOutage bool // whether any sample so far got a response, and whether the latest got none
 	err := repeatEvery(ctx, w.Interval, w.Count, func() error {
 		responded, err := query(ctx)
-		noResponse, wasInOutage := err != nil && !responded, inOutage
+		noResponse := err != nil && !responded
+		wasInOutage := inOutage
+		toleratesOutage := hadResponse && w.outage != nil
 		_, isExitError := errors.AsType[*ExitError](err)
 		_, isUsageError := errors.AsType[target.UsageError](err)
 		switch {
 		case ctx.Err() != nil:
 			return nil //nolint:nilerr // an interrupt is not an error
-		case isExitError, isUsageError, noResponse && (!hadResponse || w.outage == nil):
+		case isExitError, isUsageError, noResponse && !toleratesOutage:
 			return ReportBrokerErrors(w.Env, err)
 		case noResponse:
 			inOutage = true
@@ -113,7 +115,8 @@ func (w *Watcher) reportChanges(err error, wasInOutage bool) error {
 			lines = append(lines, fmt.Sprintf("broker %d: responds again", node))
 		}
 	}
-	if w.failedBrokers = failedNow; target.IsTotalFailure(err) {
+	w.failedBrokers = failedNow
+	if target.IsTotalFailure(err) {
 		lines = append(lines, err.Error())
 	}
 	slices.Sort(lines)
