@@ -149,7 +149,11 @@ func brokerToJSON(registration *protocol.DescribeMetadataResponseBroker, respons
 		return row
 	}
 	resp := responses[i]
-	row.Offset, row.Lag, row.Hash, row.Connected, row.Since = &resp.Offset, new(logEnd-resp.Offset), resp.Hash, &resp.Connected, textfmt.Timestamp(resp.Since)
+	row.Offset = &resp.Offset
+	row.Lag = new(logEnd - resp.Offset)
+	row.Hash = resp.Hash
+	row.Connected = &resp.Connected
+	row.Since = textfmt.Timestamp(resp.Since)
 	switch {
 	case resp.Fenced || registration.Fenced:
 		row.State = "fenced"

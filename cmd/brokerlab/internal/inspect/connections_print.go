@@ -55,7 +55,8 @@ func (o *connectionsOptions) printList(env cli.Env, list *listed, source *observ
 	switch asJSON := o.format == cli.FormatJSON; {
 	case asJSON && (o.wide || listsProcesses || o.query.Saved != nil):
 		document := documentOf[JSONWide](list)
-		if document.Snapshots = o.query.Saved; listsProcesses {
+		document.Snapshots = o.query.Saved
+		if listsProcesses {
 			document.Sources, document.Processes = sourcesOf(source), each(source.Listed, jsonKafkaProcessOf)
 		}
 		return cli.PrintJSONRows(env.Stdout, document, list.rows, list.jsonWide)
@@ -77,12 +78,13 @@ func (o *connectionsOptions) printList(env cli.Env, list *listed, source *observ
 		err = printProcessTable(env, list.rows, source)
 	default:
 		columns := view.ListColumns
+		isFromOtherNode := func(r *observe.Row) bool { return r.NodeID != list.rows[0].NodeID }
 		switch saved := o.query.Saved; {
 		case saved != nil && saved.Recording:
 			columns = view.RecordedKeys
 		case saved != nil && saved.Fields == kafkalist.SocketFields:
 			columns = "node " + view.SocketTable
-		case !o.script && (saved != nil || list.failed != nil || slices.ContainsFunc(list.rows, func(r *observe.Row) bool { return r.NodeID != list.rows[0].NodeID })):
+		case !o.script && (saved != nil || list.failed != nil || slices.ContainsFunc(list.rows, isFromOtherNode)):
 			columns = view.ListKeys
 		}
 		err = textfmt.PrintTable(env.Stdout, view.Connections().Pick(columns).Table(list.rows))

@@ -374,7 +374,9 @@ func addressRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	perSecond := &protocol.DescribeLimitsResponseLimit{Unit: "connections/s"}
 	for i := range resp.Addresses {
 		addr := &resp.Addresses[i]
-		maxConnections, rate, maxRate := formatQuantity(new(protocol.DescribeLimitsResponseLimit), float64(addr.Max)), textfmt.Unknown, formatQuantity(perSecond, float64(addr.Rate))
+		maxConnections := formatQuantity(new(protocol.DescribeLimitsResponseLimit), float64(addr.Max))
+		rate := textfmt.Unknown
+		maxRate := formatQuantity(perSecond, float64(addr.Rate))
 		if addr.MaxSetBy != "" && addr.MaxSetBy != "max.connections.per.ip" {
 			maxConnections += " (own)"
 		}
