@@ -111,11 +111,13 @@ ALTER on the cluster. Exit status: 0 success, 1 failure.`,
 	f.BoolVar(&o.all, "all", false, "with --describe: include static and default values")
 	f.StringArrayVar(&o.types, "entity-type", nil, "`type` of the entity: topics, clients, users, brokers, broker-loggers, ips, client-metrics, groups")
 	f.Func("entity-name", "`name` of the entity", func(name string) error {
-		o.names, o.hasEntityName = append(o.names, name), true
+		o.names = append(o.names, name)
+		o.hasEntityName = true
 		return nil
 	})
 	f.BoolFunc("entity-default", "select the default entity of clients, users, brokers or ips", func(string) error {
-		o.names, o.hasEntityDefault = append(o.names, ""), true
+		o.names = append(o.names, "")
+		o.hasEntityDefault = true
 		return nil
 	})
 	f.StringArrayVar(&o.add, "add-config", nil, "the configs to set, `key=value,key=[a,b]`; put a value with commas in brackets")
@@ -124,11 +126,16 @@ ALTER on the cluster. Exit status: 0 success, 1 failure.`,
 	for i := range o.entityFlags {
 		flag := &o.entityFlags[i]
 		if flag.selectsDefault {
-			f.BoolFunc(flag.name, flag.usage, func(string) error { flag.given, flag.entityNames = true, []string{""}; return nil })
+			f.BoolFunc(flag.name, flag.usage, func(string) error {
+				flag.given = true
+				flag.entityNames = []string{""}
+				return nil
+			})
 			continue
 		}
 		f.Func(flag.name, flag.usage, func(name string) error {
-			flag.given, flag.entityNames = true, append(flag.entityNames, name)
+			flag.given = true
+			flag.entityNames = append(flag.entityNames, name)
 			return nil
 		})
 	}
@@ -208,7 +215,9 @@ func (o *configsOptions) parseEntities(c *cobra.Command) (types, names []string,
 	hasEntityFlag := false
 	for i := range o.entityFlags {
 		if flag := &o.entityFlags[i]; flag.given {
-			hasEntityFlag, types, names = true, append(types, flag.entityType), append(names, flag.entityNames[0])
+			hasEntityFlag = true
+			types = append(types, flag.entityType)
+			names = append(names, flag.entityNames[0])
 		}
 	}
 	selectsName := slices.ContainsFunc(names, func(name string) bool { return name != "" })

@@ -143,9 +143,13 @@ func scramMechanism(name string) kadm.ScramMechanism {
 func alterUserOrClient(ctx context.Context, cl *target.Cluster, types, names []string, set map[string]string, unset []string) error {
 	addedKeys := slices.Sorted(maps.Keys(set))
 	isClient := types[0] == typeClients || len(types) == 2
-	configKinds, entityType, isKnown := "quota and SCRAM credential", typeUsers, func(name string) bool { return isQuota(name) || isSCRAM(name) }
+	configKinds := "quota and SCRAM credential"
+	entityType := typeUsers
+	isKnown := func(name string) bool { return isQuota(name) || isSCRAM(name) }
 	if isClient {
-		configKinds, entityType, isKnown = "quota", typeClients, isQuota
+		configKinds = "quota"
+		entityType = typeClients
+		isKnown = isQuota
 	}
 	if unknown := removeKnown(slices.Clone(addedKeys), isKnown); len(unknown) > 0 {
 		return fmt.Errorf("Only %s configs can be added for '%s' using --bootstrap-server. Unexpected config names: %s", configKinds, entityType, strings.Join(unknown, ","))
