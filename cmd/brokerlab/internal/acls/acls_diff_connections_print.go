@@ -30,8 +30,8 @@ func firstItems[T any](items []T, limit int, showAll bool) ([]T, int) {
 	return items[:limit], len(items) - limit
 }
 
-// joinFirst formats the first few texts, or all of them with --all, and joins them with commas. It appends the number of
-// texts that it left out.
+// joinFirst formats the first few texts, or all of them with --all, and joins them with commas. It appends the number
+// of texts that it left out.
 func (r *impactReport) joinFirst(texts []string, format func(string) string) string {
 	listed, omitted := firstItems(texts, listedItems, r.all)
 	names := make([]string, len(listed))
