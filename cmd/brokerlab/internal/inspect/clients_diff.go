@@ -112,8 +112,8 @@ func (o *clientsDiffOptions) groupByApplication(rows []observe.Pusher) []applica
 	return applications
 }
 
-// javaKind returns a suffix that names the kind of a Java client, such as " producer", or "" for other clients. All kinds
-// have the same software name, so it recognizes them by their config keys.
+// javaKind returns a suffix that names the kind of a Java client, such as " producer", or "" for other clients. All
+// kinds have the same software name, so it recognizes them by their config keys.
 func javaKind(software string, k *protocol.DescribeClientConfigsResponseConfiguration) string {
 	for _, kind := range [][2]string{{"application.id", " Streams"}, {"buffer.memory", " producer"}, {"fetch.min.bytes", " consumer"}} {
 		if software == "apache-kafka-java" && configValue(k, kind[0]) != "" {
