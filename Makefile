@@ -82,7 +82,7 @@ LONG_PACKAGES = $(or $(PKG),$$(scripts/packages.sh long))
 test-long: deps build kafka kafka-3 client-libraries ## the slow tests, cross builds and a short fuzz run, except those that have passed on this code (root); PKG=./e2e or RUN=TestName selects tests, ARGS=-v adds flags
 	@$(COMPILE) $(LONG_PACKAGES) >/dev/null
 ifeq ($(value RUN)$(ARGS),)
-	@FUZZTIME="$${FUZZTIME:-2000x}" FUZZ="$${FUZZ:-$(UNTRUSTED)}" BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/test-long.sh $(PKG)
+	@FUZZTIME="$${FUZZTIME:-2000x}" FUZZ="$${FUZZ:-$(UNTRUSTED)}" scripts/test-long.sh $(PKG)
 else
 	@scripts/as-root.sh env BROKERLAB_LONG=1 BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
 		$(GO) test $(SERIAL) -timeout 3h -run '$(value RUN)' $(LONG_PACKAGES) $(ARGS)

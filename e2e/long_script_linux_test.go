@@ -27,6 +27,10 @@ func %s(t *testing.T) {
 		t.Skip("missing dependency: Kafka")
 	case strings.Contains(actions, "edit "+name):
 		os.WriteFile("edited.txt", nil, 0o600)
+	case strings.Contains(actions, "rebuild "+name):
+		os.WriteFile(os.Getenv("BROKERLAB_BINARY"), nil, 0o600)
+	case strings.Contains(actions, "ignore "+name):
+		t.Skip("not today")
 	}
 }
 
@@ -47,8 +51,9 @@ func newLongRepository(t *testing.T) longRepository {
 	r := longRepository{t, t.TempDir()}
 	r.git("init", "-q")
 	r.write("go.mod", "module sample\n\ngo 1.22\n")
-	r.write(".gitignore", "/build/\n")
-	r.write("Makefile", "cross fuzz:\n\t@echo $@ >>$$LOG; case \"$$ACTIONS\" in *'fail $@'*) false;; esac\n")
+	r.write(".gitignore", "/build/\n/bin/\n")
+	r.write("Makefile", ".PHONY: build\nbuild:\n\t@mkdir -p bin; echo built >bin/brokerlab\n"+
+		"cross fuzz:\n\t@echo $@ >>$$LOG; case \"$$ACTIONS\" in *'fail $@'*) false;; esac\n")
 	r.write("broker/a_test.go", fmt.Sprintf(sampleLongTest, "TestLong", "broker"))
 	r.write("e2e/a_test.go", fmt.Sprintf(sampleLongTest, "TestLong", "e2e"))
 	r.write("e2e/guides_test.go", fmt.Sprintf(sampleLongTest, "TestTheCommandsOfTheGuidesWork", "guides"))
@@ -86,7 +91,7 @@ func (r longRepository) expect(wantStatus int, wantParts string, args ...string)
 	log := writeFile(r.t, r.t.TempDir(), "log", "")
 	cmd := exec.CommandContext(r.t.Context(), script)
 	cmd.Dir = r.dir
-	cmd.Env = append(os.Environ(), "LOG="+log, "MAKEFLAGS=")
+	cmd.Env = append(os.Environ(), "LOG="+log)
 	for _, arg := range args {
 		if strings.Contains(arg, "=") {
 			cmd.Env = append(cmd.Env, arg)
@@ -109,7 +114,7 @@ const allLongParts = "broker e2e guides cross fuzz"
 
 func TestTheLongTierGoesOnAfterAFailureAndRecordsOnlyPasses(t *testing.T) {
 	r := newLongRepository(t)
-	r.expect(1, allLongParts, "ACTIONS=fail broker, skip e2e, fail cross")
+	r.expect(1, allLongParts, "ACTIONS=fail broker, skip e2e, fail cross", "MAKEFLAGS=i")
 	r.expect(2, "broker e2e cross", "ACTIONS=skip e2e")
 	r.expect(0, "e2e")
 	r.expect(0, "")
@@ -135,5 +140,7 @@ func TestTheLongTierRecordsNothingForAChangedWorkTree(t *testing.T) {
 	r.expect(0, allLongParts, "ACTIONS=edit guides")
 	r.expect(0, allLongParts)
 	r.git("clean", "-qf")
-	r.expect(0, "guides cross fuzz")
+	r.expect(0, "guides cross fuzz", "ACTIONS=rebuild guides")
+	r.expect(2, "guides cross fuzz", "ACTIONS=ignore guides") // no test has passed in that part
+	r.expect(0, "guides")
 }

@@ -8,7 +8,10 @@ scripts=$(cd "$(dirname "$0")" && pwd)
 go=${GO:-go}
 records=build/test-long
 guides='^TestTheCommandsOfTheGuidesWork$'
-export GIT_OPTIONAL_LOCKS=0
+export GIT_OPTIONAL_LOCKS=0 BROKERLAB_BINARY=$PWD/bin/brokerlab
+
+# make_target NAME ignores the flags of the calling make: with -i, a failure would look like a pass.
+make_target() { MAKEFLAGS='' "${MAKE:-make}" --no-print-directory "$1"; }
 
 tmp=$(mktemp -d)
 "$scripts/as-root.sh"
@@ -24,8 +27,9 @@ clean_commit() {
 	[ -n "$changes" ] || git rev-parse -q --verify HEAD || true
 }
 
-# record_of PART COMMIT prints the file that records a pass. Its name is a hash of the part's inputs: the commit's files, and the
-# variables that select or scale tests. Docs are the Markdown files outside testdata, and an input of the guides only.
+# record_of PART COMMIT prints the file that records a pass. Its name is a hash of the part's inputs: the commit's files, the
+# variables that select or scale tests, and the kernel and the descriptor limit, for which tests may be skipped.
+# Docs are the Markdown files outside testdata, and an input of the guides only.
 record_of() {
 	local part=$1 commit=$2 variables='BROKERLAB_'
 	[ -n "$commit" ] || return 0
@@ -34,8 +38,15 @@ record_of() {
 		echo "$part"
 		git ls-tree -r "$commit" | awk -v part="$part" 'part == "guides" || !/\.md$/ || /[\t\/]testdata\//'
 		"$go" env GOVERSION GOFLAGS CGO_ENABLED
+		uname -rm
+		ulimit -Hn
 		env | grep -E "^($variables)" | LC_ALL=C sort || true
 	} | git hash-object --stdin | sed "s|^|$records/|"
+}
+
+# is_unchanged PART succeeds if the part's inputs and the binary are still those that the run began with.
+is_unchanged() {
+	[ "$(record_of "$1" "$(clean_commit)")" = "$(record_of "$1" "$commit")" ] && [ "$(cksum <"$BROKERLAB_BINARY")" = "$binary" ]
 }
 
 # parts_of PACKAGE… prints the packages that have tests, relative to the module, and "guides" after the package that runs them.
@@ -49,7 +60,7 @@ run_part() {
 	local selection=(-- "$1") status=0 strict=0
 	case "$1" in
 	cross | fuzz)
-		"${MAKE:-make}" --no-print-directory "$1" || return 1
+		make_target "$1" || return 1
 		return 0
 		;;
 	./e2e) selection=(-skip "$guides" -- ./e2e) ;;
@@ -69,13 +80,16 @@ run_part() {
 if [ $# -gt 0 ]; then
 	list=$(parts_of "$@")
 else
-	# shellcheck disable=SC2046 # one word for each package
-	list=$(parts_of $("$scripts/packages.sh" long) && printf 'cross\nfuzz\n')
+	packages=$("$scripts/packages.sh" long)
+	# shellcheck disable=SC2086 # one word for each package
+	list=$(parts_of ${packages:?no package has long tests} && printf 'cross\nfuzz\n')
 fi
 [ -n "$list" ] || { echo "test-long: no tests in $*" >&2; exit 2; }
 mapfile -t parts <<<"$list"
 "$go" -C "$scripts/.." build -o "$tmp/testsummary" ./internal/dev/testsummary
 commit=$(clean_commit)
+make_target build >/dev/null
+binary=$(cksum <"$BROKERLAB_BINARY")
 [ -n "$commit" ] || echo "test-long: the work tree is not a clean commit, so passes are neither recorded nor reused"
 
 passed=0 earlier=0 failed=0 incomplete=0
@@ -90,7 +104,8 @@ for i in "${!parts[@]}"; do
 	echo "test-long: $part ($((i + 1)) of ${#parts[@]})"
 	rm -f "$record"
 	: >"$tmp/summary"
-	begin=$SECONDS status=0
+	begin=$SECONDS status=0 was_unchanged=yes
+	is_unchanged "$part" || was_unchanged=no
 	run_part "$part" || status=$?
 	case $status in
 	0) outcome=passed passed=$((passed + 1)) ;;
@@ -101,11 +116,11 @@ for i in "${!parts[@]}"; do
 	{ echo "$part: $outcome in $((SECONDS - begin))s"; cat "$tmp/summary"; } >>"$tmp/report"
 
 	[ $status = 0 ] && [ -n "$record" ] || continue
-	if [ "$record" = "$(record_of "$part" "$(clean_commit)")" ]; then
+	if [ $was_unchanged = yes ] && is_unchanged "$part"; then
 		mkdir -p "$records"
 		{ echo "$part: passed earlier, on ${commit:0:8}"; cat "$tmp/summary"; } >"$record"
 	else
-		echo "    not recorded: the work tree changed during the run" >>"$tmp/report"
+		echo "    not recorded: the work tree or the binary changed during the run" >>"$tmp/report"
 	fi
 done
 
