@@ -18,7 +18,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// authorizerLog is a slog.Handler that collects the lines of kafka.authorizer.logger.
+// authorizerLog is a [slog.Handler] that collects the lines of kafka.authorizer.logger.
 type authorizerLog struct {
 	mu           sync.Mutex // guards the lines field
 	lines        []string

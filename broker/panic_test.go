@@ -17,7 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// logFunc is a slog.Handler that calls the function for each record.
+// logFunc is a [slog.Handler] that calls the function for each record.
 type logFunc func(slog.Record)
 
 func (logFunc) Enabled(context.Context, slog.Level) bool { return true }

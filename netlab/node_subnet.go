@@ -226,7 +226,7 @@ func (s *Subnet) Dial(ctx context.Context, source netip.Addr, dest netip.AddrPor
 	return conn, nil
 }
 
-// Dialer returns a function for kgo.Dialer or http.Transport that dials from the given source address. It resolves a
+// Dialer returns a function for kgo.Dialer or [http.Transport] that dials from the given source address. It resolves a
 // node's name to the node's address in the family of source or, if source is the zero value, in the family of the
 // subnet's first prefix.
 func (s *Subnet) Dialer(source netip.Addr) func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -49,7 +49,7 @@ const (
 	SourceDynamicDefault = "dynamic default" // a dynamic default for all brokers
 	SourceStatic         = "static"          // the broker's configuration at startup
 	SourceDefault        = "default"         // the built-in default
-	// a quota of an ip entity or of the default ip entity, from AlterClientQuotas
+	// SourceClientQuota is a quota of an ip entity or of the default ip entity, from AlterClientQuotas.
 	SourceClientQuota = "client quota"
 )
 

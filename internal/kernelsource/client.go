@@ -91,7 +91,7 @@ func (c *Client) sendHello() error {
 	return c.readResponse(&response{})
 }
 
-// frameBuffer is an io.Writer that appends to a byte slice.
+// frameBuffer is an [io.Writer] that appends to a byte slice.
 type frameBuffer []byte
 
 func (b *frameBuffer) Write(p []byte) (int, error) {

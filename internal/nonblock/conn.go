@@ -18,7 +18,7 @@ type Conn struct {
 	raw syscall.RawConn
 }
 
-// Wrap wraps a *net.TCPConn in a [Conn]. It returns any other connection unchanged.
+// Wrap wraps a [*net.TCPConn] in a [Conn]. It returns any other connection unchanged.
 func Wrap(conn net.Conn) net.Conn {
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
@@ -105,7 +105,7 @@ func skipBytes(buffers net.Buffers, n int) net.Buffers {
 }
 
 // callWhenReady runs call, retries it after EINTR, and waits for the descriptor after EAGAIN. ready is the Read or
-// Write method of a syscall.RawConn. n is never negative.
+// Write method of a [syscall.RawConn]. n is never negative.
 func (*Conn) callWhenReady(ready func(func(uintptr) bool) error, call func(fd int) (int, error)) (n int, err error) {
 	var callErr error
 	err = ready(func(fd uintptr) bool {

@@ -21,9 +21,9 @@ import (
 
 // connection returns a client's connection to a broker. Broker 0 has the address 10.0.0.1. The listener's name is also
 // its protocol.
-func connection(broker int, principal, from, listener string) snapshot.Connection {
+func connection(broker int, user, from, listener string) snapshot.Connection {
 	return snapshot.Connection{
-		Broker: broker, Principal: principal, Listener: listener, Protocol: listener, Software: "apache-kafka-java", SoftwareVersion: "3.9.1",
+		Broker: broker, Principal: user, Listener: listener, Protocol: listener, Software: "apache-kafka-java", SoftwareVersion: "3.9.1",
 		Client: netip.AddrPortFrom(netip.MustParseAddr(from), 1), Local: netip.MustParseAddrPort(fmt.Sprintf("10.0.0.%d:9092", broker+1)),
 	}
 }

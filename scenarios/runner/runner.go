@@ -95,7 +95,7 @@ type SelectionError struct{ Text string }
 
 func (e *SelectionError) Error() string { return e.Text }
 
-// failureRecorder stands in for the *testing.T that Ginkgo expects.
+// failureRecorder stands in for the [*testing.T] that Ginkgo expects.
 type failureRecorder struct{ failed bool }
 
 // Fail is called by Ginkgo if the run fails.

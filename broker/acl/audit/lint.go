@@ -15,14 +15,14 @@ type Code string
 // The kinds of lint findings.
 const (
 	HostSpelling Code = "host-spelling" // an address that is not written as Java prints it; it never matches
-	// an exact host with an IPv6 zone, which may change when the broker restarts
+	// HostZone reports an exact host with an IPv6 zone, which may change when the broker restarts.
 	HostZone      Code = "host-zone"
 	HostPattern   Code = "host-pattern"   // a glob or a partial address; it never matches
 	HostRange     Code = "host-range"     // a range written as first-last; it never matches
 	HostName      Code = "host-name"      // a host name; it is never resolved and never matches
 	RangeUnparsed Code = "range-unparsed" // a host with a slash that is not a valid CIDR range
 	RangeMapped   Code = "range-mapped"   // an IPv4-mapped range; Kafka rejects it, and it never matches
-	// a host of the form ::a.b.c.d/n, which looks like an IPv4 range but is an IPv6 range
+	// RangeV4Compat reports a host of the form ::a.b.c.d/n, which looks like an IPv4 range but is an IPv6 range.
 	RangeV4Compat  Code = "range-v4-compat"
 	RangeHostBits  Code = "range-host-bits" // a range with host bits set: 10.0.0.5/24 means 10.0.0.0/24
 	Duplicate      Code = "duplicate"       // the same as an earlier ACL, except perhaps for the host's spelling
@@ -32,15 +32,15 @@ const (
 	OneFamily      Code = "one-family"      // ACLs that have only IPv4 hosts, although clients may connect over IPv6
 	OtherOperation Code = "operation"       // an operation that the resource type does not have
 	NamePattern    Code = "name-pattern"    // a name with an asterisk that is not a wildcard
-	// a principal that no client is expected to have, such as user:alice or User:a*
+	// WhoPattern reports a principal that no client is expected to have, such as user:alice or User:a*.
 	WhoPattern Code = "principal"
 	Invalid    Code = "invalid" // an ACL that Kafka would refuse to create
 
 	RangeUnsupported Code = "range-inactive" // a CIDR host on Kafka before 4.4; it never matches
 	TopicName        Code = "topic-name"     // a name or prefix that no topic can have
-	// an ALLOW whose operation a DENY overrides, so that it allows only an implied operation
+	// Cancelled reports an ALLOW whose operation a DENY overrides, so that it allows only an implied operation.
 	Cancelled Code = "cancelled"
-	// a harmless ALLOW of DESCRIBE or DESCRIBE_CONFIGS that another ACL already implies
+	// Implied reports a harmless ALLOW of DESCRIBE or DESCRIBE_CONFIGS that another ACL already implies.
 	Implied Code = "implied"
 )
 

@@ -42,7 +42,7 @@ func describeClientConfigs(
 		return fail(kerr.UnsupportedVersion.Code,
 			"this broker does not store pushed configurations: set client.config.policy.class.name=store")
 	}
-	connFilter, errMsg := parseFilter(connFilter{}, req.AddressFilter, req.ListenerFilter, nil)
+	sourceFilter, errMsg := parseFilter(connFilter{}, req.AddressFilter, req.ListenerFilter, nil)
 	if req.AfterID < 0 || req.Most < 0 {
 		errMsg = "the client ID to start after and the number of clients must not be negative"
 	}
@@ -58,11 +58,11 @@ func describeClientConfigs(
 	}
 	listFilter := configpush.Filter{
 		After: req.AfterID, Most: min(limit, maxLimit) + 1, Ambiguous: req.AmbiguousOnly, Entries: req.WithEntries,
-		Principal: req.PrincipalFilter, ClientID: req.ClientIDFilter, Listener: connFilter.listener,
+		Principal: req.PrincipalFilter, ClientID: req.ClientIDFilter, Listener: sourceFilter.listener,
 		Software: req.SoftwareFilter,
 	}
-	if connFilter.address != nil {
-		listFilter.Address = *connFilter.address
+	if sourceFilter.address != nil {
+		listFilter.Address = *sourceFilter.address
 	}
 	clients, err := lister.List(ctx, listFilter)
 	if err != nil {

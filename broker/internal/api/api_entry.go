@@ -206,7 +206,7 @@ func kafkaAPIName(name string) string {
 		"SASL", "Sasl", "SCRAM", "Scram", "ProducerID", "ProducerId").Replace(name)
 }
 
-// findFirstFlexibleVersion returns the first version of req with request header v2, or math.MaxInt16 if there is none
+// findFirstFlexibleVersion returns the first version of req with request header v2, or [math.MaxInt16] if there is none
 // up to maxVersion.
 func findFirstFlexibleVersion(req kmsg.Request, maxVersion int16) int16 {
 	for v := range maxVersion + 1 {

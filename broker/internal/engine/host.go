@@ -326,7 +326,7 @@ func readFrame(reader *bufio.Reader) ([]byte, error) {
 
 // handleRequest decodes a request, runs it on the engine, and appends the encoded response to out. It responds to
 // ApiVersions itself, and places the leaders of newly created partitions. It returns nil for a Produce with acks=0, and
-// io.EOF if the client disconnects first. After an error, the connection must be closed.
+// [io.EOF] if the client disconnects first. After an error, the connection must be closed.
 func (h *Host) handleRequest(client *Client, frame, out []byte, disconnected <-chan struct{}) (_ []byte, err error) {
 	defer h.engine.panics.Catch(&err)
 	header, body, err := wire.ParseHeader(frame, isFlexible)

@@ -9,10 +9,10 @@ import (
 
 // The reasons for rejecting a change. A [RejectedError] wraps them.
 var (
-	// the record refers to something that does not exist
+	// ErrNotFound means that the record refers to something that does not exist.
 	ErrNotFound = errors.New("does not exist")
 	ErrInvalid  = errors.New("is not valid") // the record itself is invalid
-	// the record needs a higher metadata.version
+	// ErrUnsupported means that the record needs a higher metadata.version.
 	ErrUnsupported = errors.New("is not supported by the current feature level")
 	// ErrDuplicateBroker is Kafka's DUPLICATE_BROKER_REGISTRATION.
 	ErrDuplicateBroker = errors.New("is registered by another live process; do two brokers have the same node.id?")

@@ -4,7 +4,7 @@ import "time"
 
 // Identity holds what is known about the client of a connection. It must not be modified after [Conn.SetIdentity]; set
 // a new value instead. Each connection holds one Identity, so strings that many connections share should be interned
-// with unique.Make.
+// with [unique.Make].
 type Identity struct {
 	// Type and Name are the two parts of the principal, such as User and alice. Type is "" if there is no principal
 	// yet, or if none could be derived.

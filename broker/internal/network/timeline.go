@@ -56,7 +56,7 @@ func toCompactDuration(d time.Duration) compactDuration {
 	return millisFlag | compactDuration(min(d.Milliseconds(), math.MaxInt32))
 }
 
-// duration converts d back to a time.Duration. It returns 0 for unset.
+// duration converts d back to a [time.Duration]. It returns 0 for unset.
 func (d compactDuration) duration() time.Duration {
 	switch {
 	case d == unset:

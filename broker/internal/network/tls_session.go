@@ -18,7 +18,7 @@ func (wouldBlockError) Error() string   { return "no whole record yet" }
 func (wouldBlockError) Timeout() bool   { return true }
 func (wouldBlockError) Temporary() bool { return true }
 
-// tlsSession holds the TLS state of a connection, and is the [net.Conn] underneath its tls.Conn. Read returns
+// tlsSession holds the TLS state of a connection, and is the [net.Conn] underneath its [tls.Conn]. Read returns
 // ciphertext only up to the end of one complete record, so crypto/tls buffers nothing between reads. Write queues its
 // data, because crypto/tls cannot recover from a failed write.
 //

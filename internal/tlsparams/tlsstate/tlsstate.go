@@ -22,11 +22,11 @@ var (
 	errUnfinished = errors.New("unfinished handshake message after the handshake")
 )
 
-// Fields holds the offsets of the tls.Conn fields that an idle connection does not need: two buffers that keep the size
+// Fields holds the offsets of the [tls.Conn] fields that an idle connection does not need: two buffers that keep the size
 // of the largest record, the parsed certificates, and secrets that only exporters and session tickets use.
 //
 // If a Go release renames a field or changes its type, the field is skipped and a test fails. Offset 0 marks such a
-// field, because none of these is the first field of tls.Conn.
+// field, because none of these is the first field of [tls.Conn].
 type Fields struct {
 	rawInput, hand, input            uintptr
 	peerCertificates, verifiedChains uintptr
