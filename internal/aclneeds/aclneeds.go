@@ -15,10 +15,11 @@ func Of[O, R ~int8](operation O, resource R) Permission {
 	return Permission{int8(operation), int8(resource)}
 }
 
-// Request describes one way to use an API. Kafka serves it in full if all its checks pass.
+// Request describes one way to use an API, and the ACL checks that Kafka makes for it. Kafka serves the request in full
+// if all checks pass.
 type Request struct {
 	Key        int16
-	API        string // the name in Kafka's authorizer log
+	API        string // the API's name in Kafka's authorizer log
 	Variant    string // distinguishes this row from the API's other rows; may be ""
 	Controller bool   // with KRaft, the active controller makes and logs some or all of the checks
 	Checks     []Check

@@ -31,7 +31,9 @@ func ControllerChecks(p Permission, holds func(Permission) bool) bool {
 	return false
 }
 
-// forwarded has the controller's rows, except those that a broker checks first, as it does for Metadata that creates a topic.
+// forwarded holds the rows of the table whose checks begin on the controller. It omits a controller row if a broker row
+// of the same API contains its first check. An example is Metadata that creates a topic, where the broker checks
+// DESCRIBE first.
 //
 //nolint:gochecknoglobals // a constant index of the table
 var forwarded = slices.DeleteFunc(slices.Clone(table), func(r Request) bool {

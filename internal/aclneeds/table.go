@@ -46,8 +46,8 @@ var (
 	}
 )
 
-// table has every API of a broker's listener in Kafka 4.4. It leaves out the checks that fill in a response's authorized
-// operations, which Kafka logs only at TRACE.
+// table lists the ACL checks of every API that a broker's listener serves in Kafka 4.4. It omits the checks that only
+// fill in the authorized operations of a response, which Kafka logs only at TRACE.
 //
 //nolint:gochecknoglobals // a constant table
 var table = []Request{
@@ -173,7 +173,7 @@ func needs(operation, resource int8) Check {
 	return Check{Permission: Permission{operation, resource}}
 }
 
-func filters(operation, resource int8) Check { //nolint:unparam // each row names its operation
+func filters(operation, resource int8) Check { //nolint:unparam // the operation stays a parameter so that each row of the table shows it
 	return Check{Permission: Permission{operation, resource}, Denial: Filters}
 }
 

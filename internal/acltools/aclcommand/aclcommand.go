@@ -1,5 +1,5 @@
-// Package aclcommand interprets a kafka-acls.sh command line as AclCommand.java does. It serves brokerlab's own
-// kafka-acls.sh and the scripts that brokerlab reads. It does no I/O.
+// Package aclcommand interprets a kafka-acls.sh command line as Kafka's AclCommand.java does. It is used by brokerlab's
+// own kafka-acls.sh, and for the commands in shell scripts that brokerlab reads. It does no I/O.
 package aclcommand
 
 import (
@@ -51,60 +51,61 @@ func (r Change) Filters() []acl.Filter {
 }
 
 // Plan validates the command line, with Kafka's error messages. It returns the pattern type and the changes that --add
-// or --remove requests.
+// or --remove requests. For --list there are no changes.
 func (o Args) Plan() (acl.PatternType, []Change, error) {
-	given := o.Has
-	patterns := o.or("resource-pattern-type", "literal")
-	kind, err := acl.ParsePatternType(patterns[0])
+	hasOption := o.Has
+	patternTypes := o.or("resource-pattern-type", "literal")
+	patternType, err := acl.ParsePatternType(patternTypes[0])
 	switch {
-	case len(patterns) > 1:
+	case len(patternTypes) > 1:
 		return 0, nil, IllegalArgumentError("Found multiple arguments for option resource-pattern-type, but you asked for only one")
 	case err != nil:
-		return 0, nil, IllegalArgumentError(fmt.Sprintf("Cannot parse argument '%s' of option resource-pattern-type", patterns[0]))
-	case given("bootstrap-server") && given("bootstrap-controller"):
-		return 0, nil, errors.New("Only one of --bootstrap-server or --bootstrap-controller must be specified") //nolint:staticcheck // Kafka's text
-	case !given("bootstrap-server") && !given("bootstrap-controller"):
-		return 0, nil, errors.New("One of --bootstrap-server or --bootstrap-controller must be specified") //nolint:staticcheck // Kafka's text
+		return 0, nil, IllegalArgumentError(fmt.Sprintf("Cannot parse argument '%s' of option resource-pattern-type", patternTypes[0]))
+	case hasOption("bootstrap-server") && hasOption("bootstrap-controller"):
+		return 0, nil, errors.New("Only one of --bootstrap-server or --bootstrap-controller must be specified") //nolint:staticcheck // the message is copied from Kafka
+	case !hasOption("bootstrap-server") && !hasOption("bootstrap-controller"):
+		return 0, nil, errors.New("One of --bootstrap-server or --bootstrap-controller must be specified") //nolint:staticcheck // the message is copied from Kafka
 	}
 	actions := 0
-	for _, on := range []bool{o.Has("add"), o.Has("remove"), o.Has("list")} {
-		if on {
+	for _, isSet := range []bool{o.Has("add"), o.Has("remove"), o.Has("list")} {
+		if isSet {
 			actions++
 		}
 	}
 	switch {
 	case actions != 1:
-		err = errors.New("Command must include exactly one action: --list, --add, --remove. ") //nolint:staticcheck // Kafka's text
-	case checkConflicts(given) != nil:
-		err = checkConflicts(given)
-	case given("principal") && !o.Has("list"):
-		err = errors.New("The --principal option is only available if --list is set") //nolint:staticcheck // Kafka's text
+		err = errors.New("Command must include exactly one action: --list, --add, --remove. ") //nolint:staticcheck // the message is copied from Kafka
+	case checkConflicts(hasOption) != nil:
+		err = checkConflicts(hasOption)
+	case hasOption("principal") && !o.Has("list"):
+		err = errors.New("The --principal option is only available if --list is set") //nolint:staticcheck // the message is copied from Kafka
 	case o.Has("producer") && len(o["topic"]) == 0:
-		err = errors.New("With --producer you must specify a --topic") //nolint:staticcheck // Kafka's text
+		err = errors.New("With --producer you must specify a --topic") //nolint:staticcheck // the message is copied from Kafka
 	case o.Has("idempotent") && !o.Has("producer"):
-		err = errors.New("The --idempotent option is only available if --producer is set") //nolint:staticcheck // Kafka's text
+		err = errors.New("The --idempotent option is only available if --producer is set") //nolint:staticcheck // the message is copied from Kafka
 	case o.Has("consumer") && (len(o["topic"]) == 0 || len(o["group"]) == 0 || !o.Has("producer") && (o.Has("cluster") || len(o["transactional-id"]) > 0)):
-		err = errors.New("With --consumer you must specify a --topic and a --group and no --cluster or --transactional-id option should be specified.") //nolint:revive,staticcheck // Kafka's text
-	case o.Has("add") && kind != acl.Literal && kind != acl.Prefixed:
-		err = fmt.Errorf("A '--resource-pattern-type' value of '%s' is not valid when adding acls.", kind) //nolint:revive,staticcheck // Kafka's text
+		err = errors.New("With --consumer you must specify a --topic and a --group and no --cluster or --transactional-id option should be specified.") //nolint:revive,staticcheck // the message is copied from Kafka
+	case o.Has("add") && patternType != acl.Literal && patternType != acl.Prefixed:
+		err = fmt.Errorf("A '--resource-pattern-type' value of '%s' is not valid when adding acls.", patternType) //nolint:revive,staticcheck // the message is copied from Kafka
 	}
 	if err != nil || o.Has("list") {
-		return kind, nil, errors.Join(err, checkPrincipals(o["principal"]))
+		return patternType, nil, errors.Join(err, checkPrincipals(o["principal"]))
 	}
-	changes, err := o.changes(kind)
-	return kind, changes, err
+	changes, err := o.changes(patternType)
+	return patternType, changes, err
 }
 
-// checkConflicts rejects mutually exclusive flags, as AclCommandOptions.checkArgs does.
-func checkConflicts(given func(string) bool) error {
+// checkConflicts rejects mutually exclusive options, as Kafka's AclCommandOptions.checkArgs does. The first option of
+// each row below conflicts with the other options of that row.
+func checkConflicts(hasOption func(string) bool) error {
 	for _, row := range [][]string{
 		{"list", "producer", "consumer", "allow-host", "allow-principal", "deny-host", "deny-principal"},
 		{"producer", "operation", "deny-principal", "deny-host"},
 		{"consumer", "operation", "deny-principal", "deny-host"},
 	} {
-		for _, other := range row[1:] {
-			if given(row[0]) && given(other) {
-				return fmt.Errorf("Option \"[%s]\" can't be used with option \"[%s]\"", row[0], other) //nolint:staticcheck // Kafka's text
+		for _, conflicting := range row[1:] {
+			if hasOption(row[0]) && hasOption(conflicting) {
+				return fmt.Errorf("Option \"[%s]\" can't be used with option \"[%s]\"", row[0], conflicting) //nolint:staticcheck // the message is copied from Kafka
 			}
 		}
 	}
@@ -121,18 +122,19 @@ func checkPrincipals(principals []string) error {
 	return nil
 }
 
-// Resources returns the resource patterns that the command line names, without duplicates.
-func (o Args) Resources(kind acl.PatternType) []acl.Pattern {
+// Resources returns the resource patterns that the command line names, without duplicates. The cluster resource is
+// included only if patternType is LITERAL.
+func (o Args) Resources(patternType acl.PatternType) []acl.Pattern {
 	var resources []acl.Pattern
 	add := func(t acl.ResourceType, names []string) {
 		for _, name := range names {
-			if p := (acl.Pattern{Type: t, Name: strings.TrimSpace(name), Kind: kind}); !slices.Contains(resources, p) {
+			if p := (acl.Pattern{Type: t, Name: strings.TrimSpace(name), Kind: patternType}); !slices.Contains(resources, p) {
 				resources = append(resources, p)
 			}
 		}
 	}
 	add(acl.Topic, o["topic"])
-	if kind == acl.Literal && (o.Has("cluster") || o.Has("idempotent")) {
+	if patternType == acl.Literal && (o.Has("cluster") || o.Has("idempotent")) {
 		add(acl.Cluster, []string{acl.ClusterName})
 	}
 	add(acl.Group, o["group"])
@@ -143,7 +145,7 @@ func (o Args) Resources(kind acl.PatternType) []acl.Pattern {
 }
 
 // changes returns the ACLs to add or remove, grouped by resource.
-func (o Args) changes(kind acl.PatternType) ([]Change, error) {
+func (o Args) changes(patternType acl.PatternType) ([]Change, error) {
 	if err := checkPrincipals(slices.Concat(o["allow-principal"], o["deny-principal"])); err != nil {
 		return nil, err
 	}
@@ -151,11 +153,11 @@ func (o Args) changes(kind acl.PatternType) ([]Change, error) {
 	for _, text := range o.or("operation", "All") {
 		explicitOps = append(explicitOps, parseOperation(text))
 	}
-	resources := o.Resources(kind)
+	resources := o.Resources(patternType)
 	if len(resources) == 0 {
-		return nil, errors.New("You must provide at least one resource: --topic <topic> or --cluster or --group <group> or --delegation-token <Delegation Token ID>") //nolint:staticcheck // Kafka's text
+		return nil, errors.New("You must provide at least one resource: --topic <topic> or --cluster or --group <group> or --delegation-token <Delegation Token ID>") //nolint:staticcheck // the message is copied from Kafka
 	}
-	if o.Has("idempotent") && kind != acl.Literal {
+	if o.Has("idempotent") && patternType != acl.Literal {
 		resources = append(resources, acl.Pattern{Type: acl.Cluster, Name: acl.ClusterName, Kind: acl.Literal})
 	}
 	var changes []Change
@@ -172,7 +174,7 @@ func (o Args) changes(kind acl.PatternType) ([]Change, error) {
 			return nil, err
 		}
 		if o.Has("add") && len(entries) == 0 {
-			return nil, errors.New("You must specify one of: --allow-principal, --deny-principal when trying to add ACLs.") //nolint:revive,staticcheck // Kafka's text
+			return nil, errors.New("You must specify one of: --allow-principal, --deny-principal when trying to add ACLs.") //nolint:revive,staticcheck // the message is copied from Kafka
 		}
 		changes = append(changes, Change{r, entries})
 	}
@@ -180,7 +182,7 @@ func (o Args) changes(kind acl.PatternType) ([]Change, error) {
 }
 
 // parseOperation parses an operation name as Kafka's tool does: case-insensitively, and without "_" or "-" between its
-// words.
+// words. It returns [acl.UnknownOperation] for an invalid name.
 func parseOperation(text string) acl.Operation {
 	op, err := acl.ParseOperation(strings.TrimSpace(text))
 	if err != nil || strings.ContainsAny(text, "_-") {

@@ -77,10 +77,11 @@ func alternativeNote(row aclneeds.Request, check aclneeds.Check) string {
 	return request + " still succeeds: " + cmp.Or(check.Or.Override, operation.String()+" on the cluster is enough for it")
 }
 
-// Override is a permission on the cluster that makes Kafka skip the ACLs of topics.
+// Override describes a permission on the cluster resource that makes Kafka skip the check of a topic's ACLs.
 type Override struct {
 	Text string
-	// the principals, other than super users, that have it from some address; may include [audit.SomebodyElse]
+	// Principals lists the principals, other than super users, that have the permission from at least one address. It
+	// may include [audit.SomebodyElse].
 	Principals []string
 }
 

@@ -67,7 +67,7 @@ func (e *Explainer) ReadBatch(in io.Reader, name, listener string) ([]Query, err
 	return all, nil
 }
 
-// columnNames are those of a batch. Only the last one is optional.
+// columnNames lists the columns of a batch file. Only the last column is optional.
 var columnNames = [...]string{"principal", "host", "operation", "resourceType", "resourceName", "listener"} //nolint:gochecknoglobals // a constant table
 
 func columnIndex(key string) int {

@@ -27,7 +27,7 @@ const (
 	DeletesTopics   audit.Code = "deletes-topics" // a remark: the principal has DELETE on the cluster or on all topics
 )
 
-// Finding is a problem of an ACL or, if Rule is -1, of a setting.
+// Finding describes a problem with an ACL or, if Rule is -1, with a broker setting.
 type Finding struct {
 	audit.Finding
 
@@ -59,7 +59,7 @@ func (r LintResult) Count() (n int) {
 	return n
 }
 
-// linter collects the findings about a setup.
+// linter collects the findings about the ACLs and broker settings of an [aclsource.Setup].
 type linter struct {
 	*aclsource.Setup
 	LintResult

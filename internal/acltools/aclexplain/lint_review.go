@@ -20,11 +20,11 @@ type ReviewOptions struct {
 	Progress  func(done, of int)
 }
 
-// Verdict holds the findings of a review, and the reasons why a lack of findings would not count as a pass.
+// Verdict holds the result of reviewing a change: the lint findings, and any reasons why the review is incomplete.
 type Verdict struct {
 	LintResult
 
-	Unproven []string // those reasons; they also appear in the notes
+	Unproven []string // why the review cannot pass even without findings
 }
 
 // LintReview checks the new side of a review. If there is an old side, what that has too does not count.

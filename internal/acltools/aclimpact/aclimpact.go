@@ -17,19 +17,23 @@ import (
 	"github.com/brokerlab/brokerlab/internal/snapshot"
 )
 
-// Result is the impact of a change on a snapshot. Its numbers count connections.
+// Result describes how a change of ACLs or settings affects the connections of a snapshot. Its numbers count
+// connections.
 type Result struct {
 	Checked, Losing int
-	Groups          []*Group // the largest first
+	Groups          []*Group // sorted by number of connections, descending
 
-	NotChecked int // connections without a known principal, plus NoZone
-	// connections from a link-local address whose zone would decide the result but is not in the snapshot
+	NotChecked int // connections without a known principal, plus those counted in NoZone
+	// NoZone counts the connections from an IPv6 link-local address whose zone would decide the result, but is missing
+	// from the snapshot.
 	NoZone int
-	// AtRisk are the addresses without a known principal from which some principal loses a permission, those outside the new hosts first.
+	// AtRisk lists the addresses that have connections with an unknown principal, and from which some principal loses a
+	// permission. Those marked as Outside come first.
 	AtRisk []Address
-	// Absent are the principals that lose a permission from some address and have no checked connection.
+	// Absent lists the principals that lose a permission from some address, but have no checked connection in the
+	// snapshot.
 	Absent []string
-	// Unproven says why the absence of losses would not show that the change is safe for the connected clients.
+	// Unproven lists the reasons why the change may be unsafe for connected clients even if no loss was found.
 	Unproven []string
 }
 
@@ -37,12 +41,13 @@ type Result struct {
 type Group struct {
 	Principal   string
 	Connections int
-	Clients     []Client // the largest first
-	// Losses have no Ranges and no Allowed. Their reasons are those for their Witness, the address of one of the clients.
+	Clients     []Client // sorted by number of connections, descending
+	// Losses lists the lost permissions. In each entry, Ranges and Allowed are empty. Witness is the address of one of
+	// the group's clients, and the entry's reasons apply to that address.
 	Losses []audit.Change
 }
 
-// Client counts the connections with the same address and software.
+// Client counts the connections that have the same address, software name and version.
 type Client struct {
 	Address           netip.Addr
 	Software, Version string

@@ -29,8 +29,8 @@ type Request struct {
 	acltraffic.Need
 
 	Effect string
-	Reason acl.Reason // the reason for the new decision
-	Doubt  string     // why the effect is [Unknown]
+	Reason acl.Reason // why the new ACLs allow or deny the request
+	Doubt  string     // set if Effect is [Unknown], and explains why
 }
 
 // LogResult is the impact of a change on the allowed requests of a log. The counts are of distinct checks.

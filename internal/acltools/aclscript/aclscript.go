@@ -1,9 +1,10 @@
-// Package aclscript reads the kafka-acls commands of a shell script as bash would run them, or refuses the script. It never runs a
-// command, and reads neither the environment nor a file. docs/scripts.md lists what it follows and what it assumes.
+// Package aclscript extracts the kafka-acls commands of a shell script as bash would run them. It returns an error for
+// a script whose commands it cannot determine. It never runs a command, and reads neither the environment nor a file.
+// docs/scripts.md lists the supported syntax and the assumptions.
 //
-// The reader is an interpreter in which a value or an exit status can be unknown. At an unknown condition it follows both paths,
-// one after the other. Where they meet again, a variable on which they differ becomes unknown. A kafka-acls command is read if
-// every path runs it and its ACLs have no unknown piece.
+// The reader is an abstract interpreter: a value or an exit status can be unknown. At an unknown condition it follows
+// both paths, one after the other. Where the paths meet again, a variable on which they differ becomes unknown. A
+// kafka-acls command is accepted if every path runs it and its ACLs contain no unknown value.
 //
 // Start with shell.go and paths.go. The other files have one subject each:
 //
@@ -25,12 +26,13 @@ import (
 
 // Command is a call of kafka-acls with --add or --remove.
 type Command struct {
-	Line    int             // the line of the command, or of the outermost function call that passes arguments to it
-	Words   []string        // the words after kafka-acls
-	Args    aclcommand.Args // connection options with unknown values keep the script's text
-	Prefix  string          // the words before kafka-acls, such as "docker exec kafka"; may contain a password
+	Line  int      // the line of the command, or of the outermost function call that passes arguments to it
+	Words []string // the words after kafka-acls
+	// the parsed words; a connection option whose value is unknown keeps the script's unexpanded text
+	Args    aclcommand.Args
+	Prefix  string // the words before kafka-acls, such as "docker exec kafka"; may contain a password
 	Changes []aclcommand.Change
-	Guess   string // why a removal may not take effect
+	Guess   string // for --remove: why the removal may not take effect; "" if there is no doubt
 }
 
 // Script is what a script does.

@@ -77,42 +77,45 @@ func (r *realShell) read(name string) string {
 	return string(text)
 }
 
-// environment is one choice of values for everything that the reader cannot know.
+// environment holds concrete values for everything that is unknown to the script reader, so that bash can run the
+// script.
 type environment struct {
-	bits  int    // the exit statuses of the command probe
-	value string // the value of unknown variables, arguments and command output
-	unset bool   // unknown variables and arguments are missing
+	probeStatuses int    // a bit mask of the exit statuses of the test's "probe" command
+	value         string // the value of unknown variables, arguments and command output
+	unset         bool   // leave unknown variables and arguments unset instead of giving them the value
 }
 
 func nthEnvironment(n int) environment {
-	first := []environment{{bits: 0, value: "prod"}, {bits: 0xff, unset: true}, {bits: 0b011010, value: "a b"}}
-	if n < len(first) {
-		return first[n]
+	fixed := []environment{{probeStatuses: 0, value: "prod"}, {probeStatuses: 0xff, unset: true}, {probeStatuses: 0b011010, value: "a b"}}
+	if n < len(fixed) {
+		return fixed[n]
 	}
 	random := rand.New(rand.NewPCG(uint64(n), 0))
 	values := []string{"", "prod", "a", "b", "yes", "1", "a b"}
-	return environment{bits: random.IntN(1 << 8), value: values[random.IntN(len(values))], unset: random.IntN(4) == 0}
+	return environment{probeStatuses: random.IntN(1 << 8), value: values[random.IntN(len(values))], unset: random.IntN(4) == 0}
 }
 
-// start returns the environment and the arguments of a script. What the reader says that it assumed to be unset is unset.
-func (w environment) start(o aclscript.Options, assumed []string) (env, args []string) {
+// start returns the environment variables and arguments with which bash runs a script. The assumed parameter lists the
+// variables and argument positions that the reader assumed to be unset. They stay unset unless o provides them or marks
+// them as unknown.
+func (e environment) start(o aclscript.Options, assumed []string) (env, args []string) {
 	for _, name := range []string{"A", "B", "C", "X", "STAGE"} {
 		mayBeSet := o.AnyUnknown || slices.Contains(o.Unknown, name) || !slices.Contains(assumed, name)
-		if mayBeSet && !w.unset {
-			env = append(env, name+"="+w.value)
+		if mayBeSet && !e.unset {
+			env = append(env, name+"="+e.value)
 		}
 	}
 	for name, value := range o.Env {
-		env = append(env, name+"="+strings.ReplaceAll(value, unknownPiece, w.value))
+		env = append(env, name+"="+strings.ReplaceAll(value, unknownPiece, e.value))
 	}
 	for _, arg := range o.Args {
-		args = append(args, strings.ReplaceAll(arg, unknownPiece, w.value))
+		args = append(args, strings.ReplaceAll(arg, unknownPiece, e.value))
 	}
 	for _, position := range []string{"1", "2"} {
-		if o.HasArgs || w.unset || slices.Contains(assumed, position) {
+		if o.HasArgs || e.unset || slices.Contains(assumed, position) {
 			break
 		}
-		args = append(args, w.value)
+		args = append(args, e.value)
 	}
 	return env, args
 }
@@ -123,11 +126,11 @@ type outcome struct {
 	failed bool
 }
 
-func (r *realShell) run(text string, w environment, env, args []string) outcome {
+func (r *realShell) run(text string, choice environment, env, args []string) outcome {
 	r.write("script", text)
 	r.write("calls", "")
-	r.write("bits", fmt.Sprintln(w.bits))
-	r.write("value", w.value+"\n")
+	r.write("bits", fmt.Sprintln(choice.probeStatuses))
+	r.write("value", choice.value+"\n")
 	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, r.bash, append([]string{"--norc", "../script"}, args...)...)

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// child describes a child shell that gets its script on the command line.
+// child describes a child shell that gets its script on the command line, as in bash -c 'script'.
 type child struct {
 	prefix []string // all the words before the script
 	flags  []string // the child shell's own flags
 	script word
 	args   []word // $0 and the following arguments
-	direct bool   // the current shell starts it directly, so it inherits the exported variables
+	direct bool   // the current shell starts the child directly, so the child inherits the exported variables
 }
 
 var (

@@ -61,8 +61,9 @@ const (
 	different verdict = "different"
 )
 
-// compare runs an accepted script in several environments. In each, bash must make the calls that were read, with the same arguments.
-// It may leave calls out only if the script ends with an error, and only those after a check that the reader assumes to pass.
+// compare reads a script and, if the reader accepts it, runs it with bash in several environments. In each, bash must
+// make the kafka-acls calls that the reader found, with the same arguments. Bash may omit calls only if the script ends
+// with an error, and only the calls after a check that the reader assumes to pass.
 func (r *realShell) compare(text string, o aclscript.Options) (result verdict, details string) {
 	const minEnvironments, maxEnvironments = 3, 8
 	script, err := aclscript.ReadWith("script", text, o)
@@ -72,22 +73,22 @@ func (r *realShell) compare(text string, o aclscript.Options) (result verdict, d
 		}
 		return refused, err.Error()
 	}
-	var read []string
+	var wantCalls []string
 	for _, c := range script.Commands {
-		read = append(read, fmt.Sprintf("%q", c.Words))
+		wantCalls = append(wantCalls, fmt.Sprintf("%q", c.Words))
 	}
 	result = stopped
 	for n := 0; n < minEnvironments || result == stopped && n < maxEnvironments; n++ {
-		w := nthEnvironment(n)
-		env, args := w.start(o, script.Assumed)
-		run := r.run(text, w, env, args)
-		reachedCheck := isPrefix(read[:script.BeforeChecks], run.calls)
+		choice := nthEnvironment(n)
+		env, args := choice.start(o, script.Assumed)
+		run := r.run(text, choice, env, args)
+		reachedCheck := isPrefix(wantCalls[:script.BeforeChecks], run.calls)
 		switch {
-		case slices.Equal(run.calls, read):
+		case slices.Equal(run.calls, wantCalls):
 			result = same
-		case reachedCheck && run.failed && isPrefix(run.calls, read):
+		case reachedCheck && run.failed && isPrefix(run.calls, wantCalls):
 		default:
-			return different, fmt.Sprintf("read: %s\nbash: %s\nin the world %+v", read, run.calls, w)
+			return different, fmt.Sprintf("read: %s\nbash: %s\nin the world %+v", wantCalls, run.calls, choice)
 		}
 	}
 	return result, ""

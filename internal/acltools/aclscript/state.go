@@ -8,20 +8,22 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// state holds the shell's state on one path through the script. The slices in its variables, functions and args are
-// never changed in place.
+// state holds the shell's state on one execution path through the script. The slices in its variables, functions and
+// arguments are never changed in place.
 type state struct {
-	scopes    []scope                   // the global variables, and then those of each running function
-	args      []word                    // $1 and those after it
-	functions map[string][]*syntax.Stmt // the bodies that a name may have; a nil body means that it may not be a function
-	options   map[string]truth          // the options of set and shopt, by their long names
-	status    status                    // the status of the last command
-	anySet    bool                      // a variable that is in no scope may be set, so its default does not apply
-	required  []string                  // variables that are in no scope, and that a check has found to be set
+	scopes []scope // the global variables, and then those of each running function
+	args   []word  // the positional parameters $1, $2 and so on
+	// the possible bodies of each function; a nil body means that the function may be undefined
+	functions map[string][]*syntax.Stmt
+	options   map[string]truth // the options of the "set" and "shopt" builtins, by their long names
+	status    status           // the status of the last command
+	// a variable that is in no scope may still be set, so ${VAR:-default} cannot be taken to yield the default
+	anySet   bool
+	required []string // variables that are in no scope, but that the script has checked to be set
 
-	jumped      bool // the path has jumped, and statements are skipped
+	jumped      bool // control has left this path, as by break, return or exit, so the following statements are skipped
 	failedLine  int  // the line of a kafka-acls or setup command that has failed on this path, or 0
-	setupFailed bool // the failed command was a setup command
+	setupFailed bool // the command at failedLine is a setup command, not kafka-acls
 }
 
 func newState() *state {

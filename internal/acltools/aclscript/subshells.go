@@ -7,19 +7,21 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// process is a running shell or subshell.
+// process holds the state of one shell or subshell that is being interpreted.
 type process struct {
-	// checksPass is set if a failed check ends the script with an error. The paths of such failures are assumed not to be taken.
-	checksPass     bool
-	end            *junction
-	failed         *junction // where the paths with a failed check end; they put no command in doubt
-	endedAt        int       // the line at which the last path left, or 0 if a path reached the end of the text
-	accidentalExit string    // why the shell exits at endedAt, if the author may not have intended that
+	// checksPass is set if a failed check in this shell would end the whole script with an error. The reader then
+	// assumes that such checks pass.
+	checksPass bool
+	end        *junction
+	failed     *junction // where paths with a failed check end; commands that they skip still count as run
+	// the line at which the last path exited the shell, or 0 if a path reached the end of the script
+	endedAt        int
+	accidentalExit string // why the shell exits at endedAt, if the author may not have intended that
 
 	traps           []trap
 	errorTraps      []trap // the traps for ERR
 	exitTraps       []trap // the traps for EXIT
-	failureHiddenAt int    // the line at which a trap may turn a failure into exit status 0
+	failureHiddenAt int    // the line at which a trap may turn a failure into exit status 0; 0 if there is none
 }
 
 // failures returns where a path goes that ends the process with an error.

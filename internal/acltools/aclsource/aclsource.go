@@ -31,55 +31,59 @@ import (
 
 // Options selects the sources of a [Setup]. At most one of Files and Cluster may be set.
 type Options struct {
-	Files   []string  // files and directories; "-" is Stdin
+	Files   []string  // files and directories; "-" stands for Stdin
 	Format  string    // the format of all files; "" detects each file's format
 	Exclude []string  // patterns for files to skip in directories
-	Stdin   io.Reader // read only for "-"
+	Stdin   io.Reader // used only if Files contains "-"
 
-	Cluster     *kgo.Client // the caller closes it, and sets a timeout through the context
-	ClusterName string      // for messages, usually the bootstrap servers
+	// a live cluster to read; the caller closes the client, and sets a timeout through the context
+	Cluster     *kgo.Client
+	ClusterName string // for messages, usually the bootstrap servers
 
-	Properties    string   // path of a broker's configuration; "" uses the one among Files, if any
+	Properties    string   // the path of a broker's config file; "" uses the config file among Files, if there is one
 	Service       string   // selects a broker if Properties defines several
-	Overrides     []string // KEY=VALUE; they replace values of Properties
+	Overrides     []string // KEY=VALUE pairs that replace values of the Properties file
 	SuperUsers    string   // added to super.users
 	AllowEveryone bool     // sets allow.everyone.if.no.acl.found
 	KafkaVersion  string   // the value of --kafka-version, or ""
 
 	// CopyOnly is for callers that do not evaluate the ACLs. The version of a live cluster is then not requested.
 	CopyOnly bool
-	// IgnoreSettings does not look for settings in Files.
+	// IgnoreSettings disables the search for broker settings in Files.
 	IgnoreSettings bool
-	// Review is for callers that report [Setup.Unread] and [Setup.Unclear]. Problems with the files of a directory then
-	// cause no error.
+	// Review is set by callers that report [Setup.Unread] and [Setup.Unclear] themselves. Problems with the files in a
+	// directory then cause no error.
 	Review bool
 
-	optionalService  bool              // Service may be set even if there are no settings
-	propertiesInside bool              // Properties is relative to Files, even if the working directory has such a file
-	replacesSettings bool              // a change specifies its new settings, so the settings in Files are ignored
-	otherSide        []string          // the files that Files are compared with
-	leftOut          map[string]string // for each path below the directory that is treated as absent, the reason
+	optionalService  bool // it is no error if Service is set but there are no broker settings
+	propertiesInside bool // Properties is relative to Files, even if the working directory has such a file
+	// the proposed change specifies new broker settings, so the settings in Files are ignored
+	replacesSettings bool
+	comparedFiles    []string          // in a comparison, the Files of the other side
+	leftOut          map[string]string // paths below the directory that are treated as absent, each with the reason
 }
 
-// Setup is everything that decides access.
+// Setup holds everything that decides access to a cluster: its ACLs, broker settings and Kafka version.
 type Setup struct {
-	From    string        // the files, or the cluster's name
+	From    string        // the names of the files or of the cluster, for messages
 	ACLs    []acl.Binding // as stored, in the order of the files; evaluate them through [Setup.Policy]
 	Entries []Entry       // the same ACLs with their files and lines
 
-	Read, ReadInPart, Skipped []File   // see [Setup.Summary]
-	Unread                    []string // for each file that may have more ACLs than were read: where and why
-	Uncertain                 []string // why ACLs may allow more than the files would, so that they must not be copied to a cluster
-	Unclear                   error    // why the files yield no settings, although they define a broker
-	SettingsFrom              string   // the file that Config is from, or ""
+	Read, ReadInPart, Skipped []File // the input files, by how much of each was read; see [Setup.Summary]
+	// one message, with location and reason, for each file that may hold ACLs that were not read
+	Unread []string
+	// reasons why the ACLs read may allow more than applying the files would; if any, do not copy them to a cluster
+	Uncertain    []string
+	Unclear      error  // set if the files define a broker but its settings cannot be determined
+	SettingsFrom string // the file that Config is from, or ""
 
-	KafkaUsers aclfile.KafkaUsers // the other fields of Strimzi files
+	KafkaUsers aclfile.KafkaUsers // the fields of Strimzi KafkaUser resources other than their ACLs
 
-	Config        *serverconfig.Config // never nil; Kafka's defaults without properties
+	Config        *serverconfig.Config // never nil; holds Kafka's defaults if no broker properties were given
 	SuperUsers    map[string]struct{}  // from Config and from the options
 	AllowEveryone bool                 // set by Config or by the options
 	Version       kafkaversion.Version
-	Warnings      []string // for standard error
+	Warnings      []string // messages for the caller to print on standard error
 
 	settingsDir string // the absolute directory of SettingsFrom
 }

@@ -78,13 +78,15 @@ func (m *removal) isOrdered(e Entry) bool {
 	return m.script.isNamed() || (e.File == m.script.path && m.own[e.Binding])
 }
 
-// firstMatch returns the first ACL that a removal matches, among those whose order is known or among the others. It is nil for none.
-func (r *reader) firstMatch(m *removal, ordered bool) (*Entry, error) {
-	r.comparisons += len(m.filters) * len(r.Entries)
+// firstMatch returns the first ACL that the removal matches, or nil. If ordered is true, it searches the ACLs for which
+// it is known whether they are added before or after the removal. Otherwise it searches the remaining ACLs. It fails
+// once the reader's total number of comparisons exceeds maxComparisons.
+func (r *reader) firstMatch(remove *removal, ordered bool) (*Entry, error) {
+	r.comparisons += len(remove.filters) * len(r.Entries)
 	if r.comparisons > maxComparisons {
-		return nil, fmt.Errorf("%s: removals times ACLs exceed the limit of %d: use the output of kafka-acls.sh --list", m.place, maxComparisons)
+		return nil, fmt.Errorf("%s: removals times ACLs exceed the limit of %d: use the output of kafka-acls.sh --list", remove.place, maxComparisons)
 	}
-	if i := slices.IndexFunc(r.Entries, func(e Entry) bool { return m.matches(e) && m.isOrdered(e) == ordered }); i >= 0 {
+	if i := slices.IndexFunc(r.Entries, func(e Entry) bool { return remove.matches(e) && remove.isOrdered(e) == ordered }); i >= 0 {
 		return &r.Entries[i], nil
 	}
 	return nil, nil //nolint:nilnil // no ACL matches
@@ -174,7 +176,7 @@ func (r *reader) checkCluster(in *input, c *aclscript.Command) error {
 		switch {
 		case d.isSame(other):
 			if other.file != d.file && strings.Contains(d.servers, "$") {
-				r.mayBeSeveral = true
+				r.mayMixClusters = true
 				r.warn(fmt.Sprintf("%s: %.100q is assumed to be the same cluster in all scripts: if it is not, name the scripts of one", other.place, d.servers))
 			}
 			return nil
@@ -185,7 +187,7 @@ func (r *reader) checkCluster(in *input, c *aclscript.Command) error {
 	}
 	r.destinations = append(r.destinations, d)
 	if first := r.destinations[0]; len(r.destinations) > 1 {
-		r.mayBeSeveral = true
+		r.mayMixClusters = true
 		r.warn(fmt.Sprintf("%s: %.100q and, at %s, %.100q are assumed to be one cluster: if they are two, keep the commands of one",
 			d.place, d.servers, first.place, first.servers))
 	}

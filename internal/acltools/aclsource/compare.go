@@ -132,17 +132,17 @@ func sameContent(a, b *input) bool {
 	if a.text != nil || b.text != nil || !a.found() {
 		return a.special == b.special && bytes.Equal(a.text, b.text)
 	}
-	sum := digest(a.location)
-	return sum != nil && bytes.Equal(sum, digest(b.location))
+	sum := hashFile(a.location)
+	return sum != nil && bytes.Equal(sum, hashFile(b.location))
 }
 
-// digest is nil if the file cannot be read.
-func digest(name string) []byte {
+// hashFile returns the SHA-256 hash of a file, or nil if the file cannot be read.
+func hashFile(name string) []byte {
 	file, err := os.Open(name)
 	if err != nil {
 		return nil
 	}
-	defer file.Close() //nolint:errcheck // it is only read
+	defer file.Close() //nolint:errcheck // the file is only read
 	sum := sha256.New()
 	if _, err := io.Copy(sum, file); err != nil {
 		return nil

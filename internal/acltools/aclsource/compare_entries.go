@@ -27,7 +27,7 @@ func (c *comparison) dropLostFiles() {
 
 // compareEntries looks at the ACLs that only one side has, for effects that the decisions do not show.
 func (c *comparison) compareEntries() {
-	mayBeSeveral := c.areVersions && (c.before.mayBeSeveral || c.after.mayBeSeveral)
+	mayBeSeveral := c.areVersions && (c.before.mayMixClusters || c.after.mayMixClusters)
 	if mayBeSeveral {
 		c.checkMasking()
 	}

@@ -33,20 +33,20 @@ func Bindings(entries []Entry) []acl.Binding {
 type reader struct {
 	*Setup
 
-	options      Options
-	format       aclfile.Format
-	set          *aclfile.Set
-	inputs       []*input            // includes the skipped files
-	byName       map[string][]*input // the inputs and the entries of ConfigMaps, by base name
-	hasDirectory bool
-	mayBeSeveral bool // the files may be for several clusters
-	warned       map[string]bool
+	options        Options
+	format         aclfile.Format
+	set            *aclfile.Set
+	inputs         []*input            // all input files, including the skipped ones
+	byName         map[string][]*input // the inputs and the entries of ConfigMaps, by base name
+	hasDirectory   bool
+	mayMixClusters bool // the files may describe more than one cluster
+	warned         map[string]bool
 
-	candidates []candidate // the brokers that could supply the settings
+	candidates []candidate // the brokers defined in the files, one of which may supply the settings
 	processes  []*process
-	project    string // the project of the first container that adds ACLs
+	project    string // the Compose file or Kubernetes namespace of the first container that adds ACLs
 	kubernetes kubernetes
-	targets    map[string]bool // see [reader.bearingTargets]
+	targets    map[string]bool // the cached result of [reader.bearingTargets]
 
 	destinations []destination // the clusters that the commands in scripts are sent to
 	granted      map[acl.Binding]bool

@@ -63,8 +63,8 @@ type gap struct {
 // the same.
 type passage struct {
 	line        int    // 0 stands for the whole file
-	description string // shown in messages, so it contains no values
-	text        string // only compared, never shown
+	description string // describes the passage in messages, so it must not contain values from the file
+	text        string // used only to compare versions, and never shown
 	weight      Weight
 }
 

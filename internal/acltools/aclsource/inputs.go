@@ -118,7 +118,7 @@ func (t *tree) whyLeftOut(within string) string {
 // messages show it on either side of a change.
 func (o *Options) excludes(dir, within string) bool {
 	names := []string{path.Base(within), within, path.Join(dir, within)}
-	for _, other := range o.otherSide {
+	for _, other := range o.comparedFiles {
 		names = append(names, path.Join(other, within))
 	}
 	for _, pattern := range o.Exclude {
@@ -154,12 +154,15 @@ func (in *input) load() {
 	}
 }
 
+// loadText classifies the file by its first [filekind.HeadBytes] bytes, and stores its text in in.text. It reads the
+// rest of the file only if the file's kind is parsed, or if it is a longer text file that is not hidden. If that second
+// read fails, loadText returns the error only for a file with ACLs. Any other long file becomes [filekind.Unknown].
 func (in *input) loadText(size int64) error {
 	file, err := os.Open(in.path)
 	if err != nil {
 		return err
 	}
-	defer file.Close() //nolint:errcheck // it is only read
+	defer file.Close() //nolint:errcheck // the file is only read
 	content, err := io.ReadAll(io.LimitReader(file, filekind.HeadBytes))
 	if err != nil {
 		return err
@@ -174,12 +177,12 @@ func (in *input) loadText(size int64) error {
 	if !isLong && !in.isParsed() {
 		return nil
 	}
-	whole, err := readText(in.path, nil)
+	fullText, err := readText(in.path, nil)
 	switch {
 	case err == nil:
-		in.text = whole
+		in.text = fullText
 		if isLong && !in.isParsed() {
-			in.kind = filekind.Of(in.within, whole)
+			in.kind = filekind.Of(in.within, fullText)
 		}
 	case in.kind == filekind.ACLs, filekind.HasACLs(head):
 		return err
@@ -189,6 +192,7 @@ func (in *input) loadText(size int64) error {
 	return nil
 }
 
+// readText reads and decodes a file of at most [aclfile.MaxBytes] bytes. The name "-" selects stdin.
 func readText(name string, stdin io.Reader) ([]byte, error) {
 	if name == "-" {
 		if stdin == nil {
@@ -200,7 +204,7 @@ func readText(name string, stdin io.Reader) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close() //nolint:errcheck // it is only read
+	defer file.Close() //nolint:errcheck // the file is only read
 	return texttable.ReadText(file, name, aclfile.MaxBytes)
 }
 

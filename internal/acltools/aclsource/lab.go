@@ -38,14 +38,14 @@ func labList(listed []topology.ACL, positions []topology.Position, path string) 
 
 // toBinding converts an ACL of a lab file to the authorizer's type.
 func toBinding(a *topology.ACL) (acl.Binding, error) {
-	t, errT := acl.ParseResourceType(a.Resource.Type)
-	op, errO := acl.ParseOperation(a.Operation)
-	kind, errK := acl.ParsePatternType(a.Pattern)
-	permission, errP := acl.ParsePermission(a.Permission)
+	resourceType, typeErr := acl.ParseResourceType(a.Resource.Type)
+	op, operationErr := acl.ParseOperation(a.Operation)
+	patternType, patternErr := acl.ParsePatternType(a.Pattern)
+	permission, permissionErr := acl.ParsePermission(a.Permission)
 	return acl.Binding{
-		Pattern:   acl.Pattern{Type: t, Name: a.Resource.Name, Kind: kind},
+		Pattern:   acl.Pattern{Type: resourceType, Name: a.Resource.Name, Kind: patternType},
 		Principal: a.Principal, Host: a.Host, Operation: op, Permission: permission,
-	}, errors.Join(errT, errO, errK, errP)
+	}, errors.Join(typeErr, operationErr, patternErr, permissionErr)
 }
 
 // parseLabs parses the lab files, and marks the files that they name.

@@ -13,7 +13,7 @@ import (
 
 // Change holds the inputs that a proposed change replaces.
 type Change struct {
-	Files                    []string // empty if the ACLs do not change
+	Files                    []string // the new ACL files; empty if the ACLs do not change
 	Properties, KafkaVersion string
 	Overrides                []string
 }
@@ -126,8 +126,8 @@ func newComparison(o Options, change Change) (*comparison, error) {
 	o.Review = true
 	o.replacesSettings = change.Properties != ""
 	next := o
-	o.otherSide = change.Files
-	next.otherSide = o.Files
+	o.comparedFiles = change.Files
+	next.comparedFiles = o.Files
 	next.Files = change.Files
 	next.Cluster = nil
 	next.KafkaVersion = cmp.Or(change.KafkaVersion, o.KafkaVersion)

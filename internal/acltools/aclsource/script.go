@@ -96,7 +96,7 @@ func sameChanges(a, b *aclscript.Script) bool {
 // checkStart warns of a container's ACLs that may not be applied, or not to the same cluster as the others.
 func (r *reader) checkStart(in *input, p *process) {
 	assume := func(why string) {
-		r.mayBeSeveral = true
+		r.mayMixClusters = true
 		r.addUncertain(in.place(in.linesAbove+1) + ": these ACLs are assumed to be applied, although " + why)
 	}
 	switch {

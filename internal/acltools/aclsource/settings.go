@@ -15,12 +15,12 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// candidate is a broker defined in a file, whose settings may be used.
+// candidate is a broker that an input file defines. Its settings may be chosen as those of the [Setup].
 type candidate struct {
 	*input
 
-	broker string         // its name, if the file has several
-	node   *topology.Node // set for a lab file
+	broker string         // the broker's name, if the file defines several brokers
+	node   *topology.Node // the broker's node if the file is a lab file; otherwise nil
 }
 
 var errController = errors.New("it is the configuration of a KRaft controller")
@@ -234,7 +234,7 @@ func (r *reader) choose(candidates []candidate, service string) (unused map[cand
 			first = c
 			r.useSettings(config, c.name())
 		case !sameAccess(r.Config, config):
-			r.mayBeSeveral = true
+			r.mayMixClusters = true
 			return unused, fmt.Errorf("the brokers of %s and %s differ in listeners or access settings: choose one with --properties FILE or --service NAME",
 				first.title(), c.title())
 		}

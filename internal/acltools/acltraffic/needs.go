@@ -1,10 +1,10 @@
-// Package acltraffic interprets the checks in Kafka's authorizer log. The commands suggest, diff, lint and explain
-// share it.
+// Package acltraffic interprets the checks in Kafka's authorizer log, for the ACL commands "suggest", "diff", "lint"
+// and "explain".
 //
-// A [Traffic] turns logged checks into needs: the permissions that a client requires. The two differ, because Kafka has
-// fallbacks and filters responses. A Traffic also records what the logs could not have shown. A [Judge] decides whether
-// a set of ACLs meets a need, a [Proposer] finds an ACL that would, and [Suggest] collects a minimal set of ACLs for
-// all needs.
+// A [Traffic] turns logged checks into needs, which are the permissions that a client requires. Checks and needs
+// differ, because Kafka tries alternative permissions and filters responses. A Traffic also records which requests the
+// logs could not have shown. A [Judge] decides whether a set of ACLs meets a need, a [Proposer] finds an ACL that would
+// meet it, and [Suggest] collects a minimal set of ACLs for all needs.
 package acltraffic
 
 import (

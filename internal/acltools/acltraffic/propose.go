@@ -39,10 +39,10 @@ type Proposal struct {
 	Notes    []string
 }
 
-// Refusal says why no ACL is proposed.
+// Refusal explains why no ACL is proposed for a request.
 type Refusal struct {
 	Reason  string
-	Subject string // the request, or the ACL that blocks it
+	Subject string // describes the request, or the ACL that blocks the request
 }
 
 // Proposer is the one source of the ACLs that brokerlab advises for logged requests.

@@ -12,13 +12,16 @@ import (
 // maxSuggested bounds the ACLs of a suggestion, with those that it refuses.
 const maxSuggested = 200_000
 
-// Options select the traffic, and shape the ACLs.
+// Options selects the logged traffic for which ACLs are suggested, and controls the form of those ACLs.
 type Options struct {
-	// nil selects all. A principal that is named here gets ACLs even if the log shows it as a super user
+	// Principals selects the principals, or all of them if it is nil. A principal that is named here gets ACLs even if
+	// the log shows it as a super user.
 	Principals    []string
 	IncludeDenied bool
-	Prefixes      []acl.Pattern // prefixes and wildcards; the first that covers a name replaces it
-	// the CIDR prefix length for hosts, by address length (32 or 128); nil uses the host *
+	// prefixed and wildcard patterns; an ACL uses the first that covers its resource instead of the literal name
+	Prefixes []acl.Pattern
+	// Bits maps an address length (32 or 128) to the prefix length of the CIDR hosts in the ACLs. If it is nil, the
+	// ACLs have the host "*".
 	Bits  map[int]int
 	Keeps func(acl.Binding) bool // reports whether the output format can express an ACL; nil accepts all
 }

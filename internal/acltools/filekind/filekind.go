@@ -1,7 +1,7 @@
 // Package filekind classifies a file by its name and text, to decide whether it can affect access to Kafka.
 //
-// A file counts as harmless only if its kind is recognized. Any other file is [Unknown]. Keywords work in one
-// direction: they can show that a file of a harmless kind concerns access after all, but their absence shows nothing.
+// A file counts as harmless only if its kind is recognized. Any other file is [Unknown]. A keyword in the text can show
+// that a file of a harmless kind concerns access after all, but a lack of keywords never makes a file harmless.
 package filekind
 
 import (

@@ -6,28 +6,29 @@ import (
 	"strings"
 )
 
-// named matches the paths whose last part has one of the extensions, or is one of the names. Both are patterns between spaces.
-func named(extensions, names string) *regexp.Regexp {
+// compileNamePattern returns a regular expression that matches the paths that end in one of the extensions or names,
+// ignoring case. Both parameters are lists of regular expressions, separated by white space.
+func compileNamePattern(extensions, names string) *regexp.Regexp {
 	return regexp.MustCompile(`(?i)\.` + anyOf(extensions) + `$|(^|/)` + anyOf(names) + `$`)
 }
 
 func anyOf(patterns string) string { return "(" + strings.Join(strings.Fields(patterns), "|") + ")" }
 
-// The names of files, by their kind.
+// These patterns match the paths of each kind of file. The first argument lists extensions, and the second whole names.
 //
 //nolint:gochecknoglobals // compiled patterns, which never change
 var (
-	documentName = named(
+	documentName = compileNamePattern(
 		`md mdx markdown rst adoc asciidoc html? pdf docx? pptx? drawio excalidraw puml mmd log bak orig disabled swp
 		svg png jpe?g gif webp ico mp4 mov woff2? ttf eot class pyc iml avro parquet`,
 		`(readme[^/.]*|licen[cs]e|copying|notice|changelog|authors|contributors|maintainers|(code)?owners|todo|notes)(\.txt)?
 		\.git(ignore|attributes|keep) \.keep \.ds_store \.editorconfig (gradle|maven)-wrapper\.jar .*~
 		\.(idea|vscode|settings|gradle)/.* \.github/(issue|pull_request)_template/.*`)
-	sourceName = named(
+	sourceName = compileNamePattern(
 		`go java kts? scala groovy gradle sbt clj py ipynb rb php [cm]?js jsx tsx? vue svelte rs [ch] cc [ch]pp cs fs swift exs? erl lua
 		s?css less k?sql proto avsc avdl thrift graphql`,
 		`(mvnw|gradlew)(\.cmd|\.bat)?`)
-	otherConfigName = named(
+	otherConfigName = compileNamePattern(
 		`lock csproj sln repo http`,
 		`[^/]*pom\.xml runtime\.txt [^/]*\.postman_\w+\.json go\.(mod|sum|work) package(-lock)?\.json pnpm-lock\.yaml [tj]sconfig[^/]*\.json requirements[^/]*\.txt pipfile gemfile
 		(pyproject|cargo|libs\.versions|mise)\.toml setup\.cfg (tox|pytest|mypy)\.ini (gradle|(gradle|maven)-wrapper)\.properties version
@@ -35,13 +36,13 @@ var (
 		\.(golangci|yamllint|markdownlint|pre-commit-config|gitleaks)[^/]* \.?(renovate|dependabot|codecov|mkdocs|funding)\.\w+
 		[^/]*(log4j|logback|logging)[^/]*\.(properties|xml|ya?ml)(\.template)?
 		(prometheus|alertmanager|grafana|loki|promtail|tempo|otel|kibana|logstash|elasticsearch|filebeat|nginx|redis|postgresql)[^/]*\.(ya?ml|ini|conf)`)
-	runnerName = named(
+	runnerName = compileNamePattern(
 		`mk ps1 dockerfile`,
 		`(gnu)?makefile (docker|container|jenkins)file[^/]* (just|tilt|vagrant|proc)file (taskfile|skaffold|\.gitlab-ci|\.travis)\.ya?ml
 		(azure|bitbucket)-pipelines\.ya?ml \.(github/(workflows|actions)|circleci)/.*\.ya?ml devcontainer\.json`)
-	credentialName = named(`jks p12 pfx pem crt cer csr key srl keytab keystore`, `[^/]*(trust|jaas|_cred)[^/]*`)
-	variablesName  = named(`env`, `\.env[._-][^/]* \.envrc env\.(example|sample|template)`)
-	helmName       = named(`tpl gotmpl`, `chart\.(ya?ml|lock) helmfile[^/]* [^/]*values[^/]*\.ya?ml \.helmignore`)
+	credentialName = compileNamePattern(`jks p12 pfx pem crt cer csr key srl keytab keystore`, `[^/]*(trust|jaas|_cred)[^/]*`)
+	variablesName  = compileNamePattern(`env`, `\.env[._-][^/]* \.envrc env\.(example|sample|template)`)
+	helmName       = compileNamePattern(`tpl gotmpl`, `chart\.(ya?ml|lock) helmfile[^/]* [^/]*values[^/]*\.ya?ml \.helmignore`)
 )
 
 var (

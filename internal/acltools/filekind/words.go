@@ -27,7 +27,8 @@ var (
 		`|kafka-delegation-tokens|\buser (create|delete|update)\b`)
 )
 
-// WithoutComments blanks the lines that are comments in common languages.
+// WithoutComments returns text with each whole-line comment, in the syntax of common languages, replaced by an empty
+// line.
 func WithoutComments(text string) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {

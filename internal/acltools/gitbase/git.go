@@ -99,13 +99,14 @@ func (r repository) records(ctx context.Context, args []string, each func(record
 	})
 }
 
-// run gives the output of git to read. It stops git as soon as read fails.
+// run runs git in the repository with input on its standard input, and passes its standard output to the read function.
+// It kills git as soon as that function fails.
 func (r repository) run(ctx context.Context, args []string, input string, read func(*bufio.Reader) error) error {
-	running, stop := context.WithCancel(ctx)
+	gitCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	options := []string{"-C", r.top, "-c", "core.fsmonitor=", "--literal-pathspecs", "--no-replace-objects"}
 	var stderr strings.Builder
-	cmd := exec.CommandContext(running, "git", slices.Concat(options, args)...) //nolint:gosec // no argument of the user can be an option
+	cmd := exec.CommandContext(gitCtx, "git", slices.Concat(options, args)...) //nolint:gosec // callers never pass user input where git would take it for an option
 	cmd.Env = r.environment()
 	cmd.Stdin = strings.NewReader(input)
 	cmd.Stderr = &stderr

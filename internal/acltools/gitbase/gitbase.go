@@ -89,13 +89,15 @@ func temporaryDirectory() (string, error) {
 	return os.MkdirTemp(parent, "brokerlab-base-")
 }
 
-// fill creates the copy and sets the exported fields. current is where path leads in the work tree.
-func (b *Base) fill(ctx context.Context, rev revision, path, current string) error {
+// fill copies path from the revision into b's temporary directory, and sets b's exported fields. If path is a file, the
+// whole revision is copied, because the file may refer to others. If the revision lacks path, the copy is an empty
+// directory. workTreePath is the location of path in the work tree.
+func (b *Base) fill(ctx context.Context, rev revision, path, workTreePath string) error {
 	root, err := os.OpenRoot(b.temporary)
 	if err != nil {
 		return err
 	}
-	defer root.Close() //nolint:errcheck // each file is closed when it is written
+	defer root.Close() //nolint:errcheck // each file in the directory is closed after it is written
 	found, err := rev.locate(ctx, path)
 	if err != nil {
 		return err
@@ -104,7 +106,7 @@ func (b *Base) fill(ctx context.Context, rev revision, path, current string) err
 	var entries []entry
 	switch found.mode {
 	case modeMissing:
-		if _, err = os.Stat(current); err != nil {
+		if _, err = os.Stat(workTreePath); err != nil {
 			return fmt.Errorf("neither the revision nor the work tree has it: %w", err)
 		}
 		b.Missing = true
@@ -117,11 +119,11 @@ func (b *Base) fill(ctx context.Context, rev revision, path, current string) err
 	if err != nil {
 		return err
 	}
-	name, _ := below(rev.top, current)
-	if b.Ignored, err = rev.ignored(ctx, name, entries, b.Missing); err != nil {
+	pathInRepo, _ := below(rev.top, workTreePath)
+	if b.Ignored, err = rev.ignored(ctx, pathInRepo, entries, b.Missing); err != nil {
 		return err
 	}
-	b.Submodules, err = rev.submodules(ctx, name, entries)
+	b.Submodules, err = rev.submodules(ctx, pathInRepo, entries)
 	return err
 }
 
