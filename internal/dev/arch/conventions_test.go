@@ -32,7 +32,8 @@ func TestSuitesHaveNoSuiteLevelNodes(t *testing.T) {
 		"ReportBeforeSuite", "ReportAfterSuite",
 	}
 	for _, f := range parseModule(t) {
-		// The runner runs the suites in the binary, and stage.RunSuite runs them under go test.
+		// Two places may declare suite-level nodes: the runner, for the brokerlab binary, and stage.RunSuite, for go
+		// test.
 		isRunner := isUnder(f.dir, "scenarios/runner") || f.dir == "scenarios/stage"
 		if !isUnder(f.dir, "scenarios") || isRunner || f.isTest {
 			continue
@@ -50,7 +51,7 @@ func TestSuitesHaveNoSuiteLevelNodes(t *testing.T) {
 	}
 }
 
-// A focused or pending spec would let a suite pass without running it.
+// A focused spec makes Ginkgo skip all others, and a pending spec is skipped itself. The suite would still pass.
 func TestNoSpecIsFocusedOrPending(t *testing.T) {
 	marks := []string{"FIt", "FDescribe", "FContext", "FWhen", "FSpecify", "XIt", "PIt", "XDescribe", "PDescribe", "XContext", "PContext"}
 	for _, f := range parseModule(t) {

@@ -40,7 +40,8 @@ func importPath(spec *ast.ImportSpec) string {
 	return path
 }
 
-// parseModule parses every Go file of the module, including generated files.
+// parseModule parses the Go files of the module, including generated files. It skips hidden directories, and those
+// named testdata, bin or reports.
 func parseModule(t *testing.T) []sourceFile {
 	t.Helper()
 	const root = "../../.."

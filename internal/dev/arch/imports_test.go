@@ -6,19 +6,20 @@ import (
 	"testing"
 )
 
-// lowerPackages returns the directories of internal that broker and netlab may import. They import only each other.
+// lowerPackages returns the directories below internal that broker and netlab may import. Within this module, they may
+// import only each other.
 func lowerPackages() []string {
-	return prefixed("aclneeds", "condition", "javaprops", "kafkaagent", "kafkaconfig", "nonblock", "principal", "rootless", "serverconfig",
+	return underInternal("aclneeds", "condition", "javaprops", "kafkaagent", "kafkaconfig", "nonblock", "principal", "rootless", "serverconfig",
 		"testenv", "textfmt", "texttable", "tlsparams")
 }
 
-// upperPackages returns the directories of internal that build on broker, bpf and netlab.
+// upperPackages returns the directories below internal that build on broker, bpf and netlab.
 func upperPackages() []string {
-	return prefixed("acltools", "benchgate", "dev", "kafkaversion", "kernel", "kernelsource", "labclient", "labconfig", "observe", "reconcile",
+	return underInternal("acltools", "benchgate", "dev", "kafkaversion", "kernel", "kernelsource", "labclient", "labconfig", "observe", "reconcile",
 		"scenariofile", "snapshot", "webui")
 }
 
-func prefixed(dirs ...string) []string {
+func underInternal(dirs ...string) []string {
 	for i := range dirs {
 		dirs[i] = "internal/" + dirs[i]
 	}
@@ -29,7 +30,7 @@ func prefixed(dirs ...string) []string {
 // that is its longest matching prefix.
 func allowedImports() map[string][]string {
 	product := []string{"broker", "bpf", "netlab", "kernelcount", "scenarios", "internal"}
-	all := map[string][]string{
+	allowed := map[string][]string{
 		"cmd":         {"*"},
 		"scenarios":   product,
 		"broker":      lowerPackages(),
@@ -40,15 +41,16 @@ func allowedImports() map[string][]string {
 		"examples":    {"scenarios"}, // the examples show how another module would use brokerlab
 	}
 	for _, dir := range lowerPackages() {
-		all[dir] = lowerPackages()
+		allowed[dir] = lowerPackages()
 	}
 	for _, dir := range upperPackages() {
-		all[dir] = product
+		allowed[dir] = product
 	}
-	// A program that embeds the broker links these two.
-	all["internal/kernel"] = append(lowerPackages(), "bpf")
-	all["internal/kernelsource"] = append(lowerPackages(), "broker", "bpf", "netlab", "internal/kernel")
-	return all
+	// These two packages may import less than the other upper packages, because programs that embed the broker link
+	// them.
+	allowed["internal/kernel"] = append(lowerPackages(), "bpf")
+	allowed["internal/kernelsource"] = append(lowerPackages(), "broker", "bpf", "netlab", "internal/kernel")
+	return allowed
 }
 
 // purePackages returns the packages that only compute, or that other programs build on. Each may import only the
@@ -95,10 +97,11 @@ func TestPackagesFollowTheImportRules(t *testing.T) {
 	}
 }
 
+// findPart returns the key of allowedImports that dir belongs to, and the parts that it may import.
 func findPart(dir string) (part string, allowed []string) {
-	for p, a := range allowedImports() {
-		if isUnder(dir, p) && len(p) > len(part) {
-			part, allowed = p, a
+	for candidate, imports := range allowedImports() {
+		if isUnder(dir, candidate) && len(candidate) > len(part) {
+			part, allowed = candidate, imports
 		}
 	}
 	return part, allowed

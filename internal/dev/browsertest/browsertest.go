@@ -25,12 +25,12 @@ const (
 // Widths returns the window widths that every page must fit: a phone's and a desktop's.
 func Widths() []int64 { return []int64{400, 1400} }
 
-// Browser is one tab of a Chromium that ends with its test.
+// Browser is one tab of a Chromium process that is stopped when the test ends.
 type Browser struct {
 	t   *testing.T
 	ctx context.Context //nolint:containedctx // chromedp identifies a tab by its context
 
-	mu     sync.Mutex // guards errors
+	mu     sync.Mutex // guards the errors field
 	errors []string
 }
 
@@ -133,21 +133,22 @@ func (b *Browser) Wait(expression string) {
 	b.t.Fatalf("%s is not true after a minute (last error: %v); the page shows:\n%.3000s", expression, err, Eval[string](b, "document.body.innerText"))
 }
 
-// CheckFits fails the test if the page scrolls sideways. If BROKERLAB_SCREENSHOTS names a directory, it saves NAME.WIDTH.png there.
+// CheckFits fails the test if the page is wider than the window. If BROKERLAB_SCREENSHOTS names a directory, it also
+// saves a screenshot there as NAME.WIDTH.png.
 func (b *Browser) CheckFits(name string) {
 	b.t.Helper()
-	window := Eval[int](b, "innerWidth")
-	if page := Eval[int](b, "document.documentElement.scrollWidth"); page > window {
-		b.t.Errorf("%s is %d pixels wide in a window of %d", name, page, window)
+	windowWidth := Eval[int](b, "innerWidth")
+	if pageWidth := Eval[int](b, "document.documentElement.scrollWidth"); pageWidth > windowWidth {
+		b.t.Errorf("%s is %d pixels wide in a window of %d", name, pageWidth, windowWidth)
 	}
 	dir := os.Getenv("BROKERLAB_SCREENSHOTS")
 	if dir == "" {
 		return
 	}
-	const png = 100
-	picture, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(png))
+	const pngQuality = 100
+	picture, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(pngQuality))
 	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, fmt.Sprintf("%s.%d.png", name, window)), picture, 0o600) //nolint:gosec // the developer names the directory
+		err = os.WriteFile(filepath.Join(dir, fmt.Sprintf("%s.%d.png", name, windowWidth)), picture, 0o600) //nolint:gosec // the developer chooses the directory
 	}
 	if err != nil {
 		b.t.Errorf("save a screenshot of %s: %v", name, err)

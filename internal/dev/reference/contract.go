@@ -18,7 +18,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// contract holds the documentation of one API, taken from the doc comment of its handler in NN_name.go.
+// contract holds the documentation of one API. It comes from the doc comment of the API's handler, in a file whose name
+// begins with the API key.
 type contract struct {
 	key         int16
 	name        string
@@ -41,19 +42,19 @@ func readContracts(root string) ([]contract, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []contract
+	var contracts []contract
 	for _, file := range files {
 		if strings.HasSuffix(file, "_test.go") {
 			continue
 		}
-		a, err := readContract(file)
+		api, err := readContract(file)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
-		all = append(all, a)
+		contracts = append(contracts, api)
 	}
-	slices.SortFunc(all, func(a, b contract) int { return cmp.Compare(a.key, b.key) })
-	return all, nil
+	slices.SortFunc(contracts, func(api, b contract) int { return cmp.Compare(api.key, b.key) })
+	return contracts, nil
 }
 
 // readContract reads the contract in one handler file. For an API that Kafka does not have, it also checks that the
@@ -68,31 +69,32 @@ func readContract(file string) (contract, error) {
 	if err != nil {
 		return contract{}, err
 	}
-	a := contract{key: int16(key), name: kmsg.NameForKey(int16(key))}
-	if name, ok := protocol.DefaultKeys().Names()[a.key]; ok {
-		a.name = name
+	api := contract{key: int16(key), name: kmsg.NameForKey(int16(key))}
+	if name, ok := protocol.DefaultKeys().Names()[api.key]; ok {
+		api.name = name
 	}
 	for _, d := range parsed.Decls {
 		f, ok := d.(*ast.FuncDecl)
 		if !ok || !strings.Contains(f.Doc.Text(), "\nVersions: ") {
 			continue
 		}
-		a.parseDoc(f.Name.Name, f.Doc.Text())
+		api.parseDoc(f.Name.Name, f.Doc.Text())
 	}
-	if a.summary == "" || a.versions == "" || a.needs == "" || a.differences == "" {
-		return contract{}, fmt.Errorf("incomplete contract %+v: it needs a summary, Versions, Needs and Differs from Kafka", a)
+	if api.summary == "" || api.versions == "" || api.needs == "" || api.differences == "" {
+		return contract{}, fmt.Errorf("incomplete contract %+v: it needs a summary, Versions, Needs and Differs from Kafka", api)
 	}
-	if a.isExtension() {
+	if api.isExtension() {
 		for _, name := range errorNames(parsed) {
-			if !strings.Contains(a.errors, name) {
-				return contract{}, fmt.Errorf("the handler returns %s, which is missing from Errors: %q", name, a.errors)
+			if !strings.Contains(api.errors, name) {
+				return contract{}, fmt.Errorf("the handler returns %s, which is missing from Errors: %q", name, api.errors)
 			}
 		}
 	}
-	return a, nil
+	return api, nil
 }
 
-// parseDoc fills in the contract from the doc comment of the handler named function.
+// parseDoc fills in the contract from text, which is the doc comment of a handler. The function parameter is the
+// handler's name, which is removed from the start of the summary.
 func (c *contract) parseDoc(function, text string) {
 	summary, rest, _ := strings.Cut(text, "\nVersions: ")
 	c.summary = strings.TrimSuffix(strings.Join(strings.Fields(strings.TrimPrefix(summary, function+" ")), " "), ".")
@@ -150,23 +152,23 @@ they need.
 `
 
 // writeTables writes the tables of APIs and differences, followed by the introduction to the schemas.
-func writeTables(b *strings.Builder, apis []contract, standalone, shared offered) {
+func writeTables(b *strings.Builder, apis []contract, standalone, shared maxVersions) {
 	b.WriteString(intro)
 	for i := range apis {
-		a := &apis[i]
-		name := a.name
-		if a.isExtension() {
-			name = fmt.Sprintf("[%s](#%s-key-%d)", name, strings.ToLower(name), a.key)
+		api := &apis[i]
+		name := api.name
+		if api.isExtension() {
+			name = fmt.Sprintf("[%s](#%s-key-%d)", name, strings.ToLower(name), api.key)
 		}
 		fmt.Fprintf(b, "| %d | %s | %s | %s | %s | %s | %s |\n",
-			a.key, name, standalone.versions(a), shared.versions(a), a.versions, escapeCell(a.summary), escapeCell(strings.TrimSuffix(a.needs, ".")))
+			api.key, name, standalone.versions(api), shared.versions(api), api.versions, escapeCell(api.summary), escapeCell(strings.TrimSuffix(api.needs, ".")))
 	}
 	b.WriteString("\n## Differences from Kafka\n\nAPIs that are not listed have no known difference of their own.\n" +
 		"[differences.md](differences.md) covers the broker as a whole.\n\n| API | difference |\n|---|---|\n")
 	for i := range apis {
-		a := &apis[i]
-		if text := a.differences; !strings.HasPrefix(text, "nothing known.") && !a.isExtension() {
-			fmt.Fprintf(b, "| %s | %s |\n", a.name, escapeCell(text))
+		api := &apis[i]
+		if text := api.differences; !strings.HasPrefix(text, "nothing known.") && !api.isExtension() {
+			fmt.Fprintf(b, "| %s | %s |\n", api.name, escapeCell(text))
 		}
 	}
 	b.WriteString(schemasIntro)

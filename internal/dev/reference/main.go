@@ -1,6 +1,7 @@
-// Command reference prints docs/requests.md. It reads the APIs and their permissions from the contracts in the handlers'
-// files, and the schemas of brokerlab's own messages from package protocol. It starts brokers on the loopback interface to
-// learn the versions of each mode. A missing contract or field comment is an error.
+// Command reference prints docs/requests.md. It reads the APIs and their permissions from the doc comments of the API
+// handlers, and the schemas of brokerlab's own messages from package protocol. It starts brokers on the loopback
+// interface to learn which API versions they serve, standalone and with a shared engine. A missing handler comment or
+// field comment is an error.
 //
 // scripts/docs.sh runs it in the repository root.
 package main
@@ -17,7 +18,7 @@ import (
 func main() {
 	if err := writeReference(context.Background(), os.Stdout, "."); err != nil {
 		_, _ = os.Stderr.WriteString("reference: " + err.Error() + "\n")
-		os.Exit(1) //nolint:forbidigo // this is main
+		os.Exit(1) //nolint:forbidigo // main may exit the process
 	}
 }
 
@@ -31,11 +32,11 @@ func writeReference(ctx context.Context, w io.Writer, root string) error {
 	if err != nil {
 		return err
 	}
-	standalone, err := askBroker(ctx)
+	standalone, err := fetchMaxVersions(ctx)
 	if err != nil {
 		return fmt.Errorf("standalone broker: %w", err)
 	}
-	shared, err := askSharedEngine(ctx)
+	shared, err := fetchSharedEngineMaxVersions(ctx)
 	if err != nil {
 		return fmt.Errorf("shared engine: %w", err)
 	}

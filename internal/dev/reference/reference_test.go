@@ -21,8 +21,10 @@ func TestReferenceListsAPIsAndTheFieldsOfExtensionMessages(t *testing.T) {
 	}
 	for _, want := range []string{
 		"| 0 | Produce | 3-13 | 3-13 | 3-13 |", "| 2 | ListOffsets | 1-10 | 1-10 | 1-11 |", "| 18 | ApiVersions |",
-		"| &emsp;`TLS` | struct or absent |", "| &emsp;&emsp;`CipherSuite` | string | IANA name |", // nested twice
-		"| `Group` | struct | all ports together", "| &emsp;`ServedMax` | int64 |", // a nested struct
+		// a field of a struct that is nested two levels deep
+		"| &emsp;`TLS` | struct or absent |", "| &emsp;&emsp;`CipherSuite` | string | IANA name |",
+		// a nested struct and one of its fields
+		"| `Group` | struct | all ports together", "| &emsp;`ServedMax` | int64 |",
 		"| `Cursor` | bytes or null |", "INVALID_REQUEST for an address filter",
 	} {
 		if !strings.Contains(page.String(), want) {

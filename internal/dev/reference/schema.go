@@ -86,11 +86,11 @@ func identName(e ast.Expr) string {
 }
 
 // writeSchemas writes the section that shows the request and response of an API.
-func (p *protocolTypes) writeSchemas(b *strings.Builder, a *contract) error {
+func (p *protocolTypes) writeSchemas(b *strings.Builder, api *contract) error {
 	fmt.Fprintf(b, "\n### %s, key %d\n\n%s\n\n- Versions: %s\n- Needs: %s\n- Errors: %s\n",
-		a.name, a.key, upperFirst(a.summary)+".", a.versions, a.needs, a.errors)
+		api.name, api.key, upperFirst(api.summary)+".", api.versions, api.needs, api.errors)
 	for _, suffix := range []string{"Request", "Response"} {
-		name := a.name + suffix
+		name := api.name + suffix
 		if p.structDocs[name] == "" {
 			return fmt.Errorf("package protocol has no documented struct %s", name)
 		}
@@ -110,25 +110,25 @@ func (p *protocolTypes) writeFieldRows(b *strings.Builder, name string, depth in
 		return errors.New("the struct has no fields method")
 	}
 	for _, statement := range method.Body.List {
-		field, wire, inner := parseFieldStatement(statement)
-		if wire == "tags" {
+		field, wireType, nestedType := parseFieldStatement(statement)
+		if wireType == "tags" {
 			continue
 		}
-		if wire == "struct" {
-			inner = p.fieldTypes[name][field]
+		if wireType == "struct" {
+			nestedType = p.fieldTypes[name][field]
 		}
 		note := p.fieldDocs[name][field]
-		if inner != "" && note == "" {
-			note = p.structSummary(inner)
+		if nestedType != "" && note == "" {
+			note = p.structSummary(nestedType)
 		}
-		if field == "" || wire == "" || note == "" {
-			return fmt.Errorf("field %q (%s) of %s has no known wire type or no comment", field, wire, name)
+		if field == "" || wireType == "" || note == "" {
+			return fmt.Errorf("field %q (%s) of %s has no known wire type or no comment", field, wireType, name)
 		}
-		fmt.Fprintf(b, "| %s`%s` | %s | %s |\n", strings.Repeat("&emsp;", depth), field, wire, escapeCell(note))
-		if inner == "" {
+		fmt.Fprintf(b, "| %s`%s` | %s | %s |\n", strings.Repeat("&emsp;", depth), field, wireType, escapeCell(note))
+		if nestedType == "" {
 			continue
 		}
-		if err := p.writeFieldRows(b, inner, depth+1); err != nil {
+		if err := p.writeFieldRows(b, nestedType, depth+1); err != nil {
 			return err
 		}
 	}
@@ -142,7 +142,7 @@ func (p *protocolTypes) structSummary(name string) string {
 
 // parseFieldStatement parses one statement of a "fields" method. It returns the field's name, its wire type and, if the
 // statement names one, the type of the nested struct.
-func parseFieldStatement(s ast.Stmt) (field, wire, inner string) {
+func parseFieldStatement(s ast.Stmt) (field, wireType, nestedType string) {
 	e, ok := s.(*ast.ExprStmt)
 	if !ok {
 		return "", "", ""
@@ -157,14 +157,14 @@ func parseFieldStatement(s ast.Stmt) (field, wire, inner string) {
 		"nullableString": "string or null", "nullableBytes": "bytes or null", "tags": "tags", "array": "[]", "nullable": "struct or absent",
 		"tagsWithString": "string, tagged field 0", "tagsWithStruct": "struct, tagged field 0", "repeated": "string", "clientAddress": "string",
 	}
-	if callee == "fields" { // a nested struct
+	if callee == "fields" { // a call such as x.Field.fields(...), which encodes a nested struct
 		if sel, ok := call.Fun.(*ast.SelectorExpr); ok {
 			return identName(sel.X), "struct", ""
 		}
 	}
 	for _, arg := range call.Args {
 		switch arg := arg.(type) {
-		case *ast.UnaryExpr: // the address of the field
+		case *ast.UnaryExpr: // an argument such as &x.Field, which names the field
 			field = identName(arg.X)
 		case *ast.Ident: // the codec function for array elements that are not structs
 			if arg.Name == "stringField" {
@@ -173,12 +173,12 @@ func parseFieldStatement(s ast.Stmt) (field, wire, inner string) {
 		case *ast.SelectorExpr: // a method expression such as (*T).fields, which names the nested struct
 			if paren, ok := arg.X.(*ast.ParenExpr); ok {
 				if star, ok := paren.X.(*ast.StarExpr); ok {
-					inner = identName(star.X)
+					nestedType = identName(star.X)
 				}
 			}
 		}
 	}
-	return field, wireTypes[callee], inner
+	return field, wireTypes[callee], nestedType
 }
 
 func upperFirst(s string) string { return strings.ToUpper(s[:1]) + s[1:] }

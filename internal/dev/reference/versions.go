@@ -15,14 +15,15 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// offered is the highest version that a running broker advertises, by API key.
-type offered map[int16]int16
+// maxVersions holds the highest version of each API that a running broker advertises, by API key.
+type maxVersions map[int16]int16
 
-// versions returns the part of a's versions that the broker serves. The lowest is the contract's: like Kafka, the broker
-// advertises Produce from version 0 and serves it from 3.
-func (o offered) versions(a *contract) string {
-	highest, ok := o[a.key]
-	lowest, _, _ := strings.Cut(a.versions, "-")
+// versions formats the range of versions of an API that the broker serves, or "none". The lowest version comes from the
+// contract and not from the broker, because the broker, like Kafka, advertises Produce from version 0 but serves it
+// only from version 3.
+func (m maxVersions) versions(api *contract) string {
+	highest, ok := m[api.key]
+	lowest, _, _ := strings.Cut(api.versions, "-")
 	switch text := strconv.Itoa(int(highest)); {
 	case !ok:
 		return "none"
@@ -32,23 +33,24 @@ func (o offered) versions(a *contract) string {
 	return lowest
 }
 
-// askBroker starts a broker on the loopback interface and sends it ApiVersions.
-func askBroker(ctx context.Context, properties ...string) (_ offered, err error) {
+// fetchMaxVersions starts a temporary broker on the loopback interface, and returns the highest version of each API in
+// its ApiVersions response.
+func fetchMaxVersions(ctx context.Context, properties ...string) (_ maxVersions, err error) {
 	properties = append(properties, "node.id=1", "listeners=PLAINTEXT://127.0.0.1:0", "kernel.accounting=off", "client.config.policy.class.name=log")
-	cfg, err := broker.LoadConfig("", properties, true) //nolint:contextcheck // it takes none, and these properties need no lookup
+	cfg, err := broker.LoadConfig("", properties, true) //nolint:contextcheck // LoadConfig takes no context, and these properties need no DNS lookup
 	if err != nil {
 		return nil, err
 	}
-	b, err := broker.New(cfg, broker.WithStart(ctx), broker.WithLog(slog.New(slog.DiscardHandler))) //nolint:contextcheck // WithStart passes it
+	b, err := broker.New(cfg, broker.WithStart(ctx), broker.WithLog(slog.New(slog.DiscardHandler))) //nolint:contextcheck // the context is passed through WithStart
 	if err != nil {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(ctx)
-	served := make(chan error, 1)
-	go func() { served <- b.Serve(ctx) }()
+	serveErr := make(chan error, 1)
+	go func() { serveErr <- b.Serve(ctx) }()
 	defer func() {
 		stop()
-		err = errors.Join(err, <-served)
+		err = errors.Join(err, <-serveErr)
 	}()
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr("PLAINTEXT").String()))
 	if err != nil {
@@ -64,15 +66,15 @@ func askBroker(ctx context.Context, properties ...string) (_ offered, err error)
 	if err != nil {
 		return nil, fmt.Errorf("request API versions: %w", err)
 	}
-	o := offered{}
+	versions := maxVersions{}
 	for _, k := range resp.ApiKeys {
-		o[k.ApiKey] = k.MaxVersion
+		versions[k.ApiKey] = k.MaxVersion
 	}
-	return o, nil
+	return versions, nil
 }
 
-// askSharedEngine is [askBroker] for a broker in front of a brokerlab engine.
-func askSharedEngine(ctx context.Context) (o offered, err error) {
+// fetchSharedEngineMaxVersions is [fetchMaxVersions] for a broker in front of a brokerlab engine.
+func fetchSharedEngineMaxVersions(ctx context.Context) (o maxVersions, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	ready, served := make(chan string, 1), make(chan error, 1)
@@ -82,7 +84,7 @@ func askSharedEngine(ctx context.Context) (o offered, err error) {
 	case err = <-served:
 		return nil, errors.Join(err, ctx.Err())
 	case address := <-ready:
-		o, err = askBroker(ctx, "engine.bootstrap.servers="+address)
+		o, err = fetchMaxVersions(ctx, "engine.bootstrap.servers="+address)
 		stop()
 		return o, errors.Join(err, <-served)
 	}
