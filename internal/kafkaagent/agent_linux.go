@@ -24,8 +24,8 @@ const (
 // Options configures [Connect].
 type Options struct {
 	Attach  bool          // load the agent if the JVM has none
-	Tool    string        // "jattach" or "jcmd"; "" takes the first of them that is installed
-	Timeout time.Duration // for loading and for each listing; 0 means 30 s
+	Tool    string        // "jattach" or "jcmd"; "" uses jattach if it is installed, and jcmd otherwise
+	Timeout time.Duration // the timeout for loading the agent and for each listing; 0 means 30 s
 }
 
 // Agent is the agent in one process; it never reaches a later process with the same PID. It is safe for concurrent use.

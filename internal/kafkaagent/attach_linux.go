@@ -77,33 +77,37 @@ func (t *tmpDir) removeTrigger() {
 	_ = unix.Unlink(t.owner.path("cwd/" + trigger)) // it is seldom there
 }
 
-// toolCommand returns the command of the tool that can reach the process, with that tool's arguments.
-func (p *process) toolCommand(ctx context.Context, tool string, jattach, jcmd []string) (*exec.Cmd, error) {
+// toolCommand returns a jattach or jcmd command that attaches to the process. The tool parameter is [Options.Tool]. For
+// jcmd, it prefers the executable of the process's own JDK to the one in PATH. It returns an error if no tool can
+// attach safely.
+func (p *process) toolCommand(ctx context.Context, tool string, jattachArgs, jcmdArgs []string) (*exec.Cmd, error) {
 	pid := strconv.Itoa(p.pid)
 	if path, err := exec.LookPath("jattach"); err == nil && tool != "jcmd" {
-		return exec.CommandContext(ctx, path, append([]string{pid}, jattach...)...), nil //nolint:gosec // from PATH
+		return exec.CommandContext(ctx, path, append([]string{pid}, jattachArgs...)...), nil //nolint:gosec // the program comes from PATH
 	}
 	if tool == "jattach" {
 		return nil, p.refuse(NoTool, "cannot be attached to: jattach is not in PATH")
 	}
-	// Without a PID namespace, JDK 17's jcmd waits for the socket in its own /tmp, and its second SIGQUIT causes a thread dump.
-	if p.innerPID == pid && !p.sharesWithUs("root/tmp") {
+	// The JVM has a private /tmp but no PID namespace of its own. JDK 17's jcmd would wait for the attach socket in the
+	// wrong /tmp, and then send a second SIGQUIT, which makes the JVM print a thread dump.
+	if p.innerPID == pid && !p.sharesWithSelf("root/tmp") {
 		return nil, p.refuse(NoTool, "has a private /tmp, where jcmd may not find it: install the package jattach")
 	}
-	// jcmd stays root, whom a JVM in another user namespace does not recognise.
-	if os.Geteuid() != p.uid && !p.sharesWithUs("ns/user") {
+	// The JVM runs as another user in another user namespace. jcmd would connect as root, which that JVM does not
+	// accept.
+	if os.Geteuid() != p.uid && !p.sharesWithSelf("ns/user") {
 		return nil, p.refuse(NoTool, "is in a user namespace, where jcmd cannot reach it: install the package jattach")
 	}
-	args := append([]string{"-J-XX:-UsePerfData", "-J-Xmx32m", pid}, jcmd...)
+	args := append([]string{"-J-XX:-UsePerfData", "-J-Xmx32m", pid}, jcmdArgs...)
 	if path := p.ownJcmd(); path != "" {
-		cmd := exec.CommandContext(ctx, path, args...) //nolint:gosec // runs as the user who chose it
+		cmd := exec.CommandContext(ctx, path, args...) //nolint:gosec // the JVM's user controls this path, so the command runs as that user
 		if os.Geteuid() != p.uid {
 			cmd.SysProcAttr = p.asUser()
 		}
 		return cmd, nil
 	}
 	if path, err := exec.LookPath("jcmd"); err == nil {
-		return exec.CommandContext(ctx, path, args...), nil //nolint:gosec // from PATH
+		return exec.CommandContext(ctx, path, args...), nil //nolint:gosec // the program comes from PATH
 	}
 	return nil, p.refuse(NoTool, "cannot be attached to without jattach or a JDK's jcmd in PATH: install the package jattach")
 }
@@ -111,7 +115,7 @@ func (p *process) toolCommand(ctx context.Context, tool string, jattach, jcmd []
 // ownJcmd returns the jcmd beside the process's java, or "". A container's programs must not run outside it.
 func (p *process) ownJcmd() string {
 	java, err := os.Readlink(p.path("exe"))
-	if err != nil || !p.sharesWithUs("ns/mnt") || !p.sharesWithUs("ns/user") || !p.sharesWithUs("root") {
+	if err != nil || !p.sharesWithSelf("ns/mnt") || !p.sharesWithSelf("ns/user") || !p.sharesWithSelf("root") {
 		return ""
 	}
 	path, _ := exec.LookPath(filepath.Join(filepath.Dir(java), "jcmd"))

@@ -51,7 +51,7 @@ func (t *tmpDir) create(ctx context.Context, name string, content []byte) error 
 	if os.Geteuid() == p.uid {
 		err = t.write(name, content)
 	} else {
-		err = runWriter(t.writer(ctx, name), content)
+		err = runWriter(t.writeCommand(ctx, name), content)
 	}
 	if err == nil || ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -73,10 +73,12 @@ func (t *tmpDir) write(name string, content []byte) error {
 
 var errNoWriter = errors.New("brokerlab cannot run /bin/sh and cat to create the agent's files as that user")
 
-// writer is a child process that writes a file. Root cannot create files in a file system of a user namespace that does not map it.
-func (t *tmpDir) writer(ctx context.Context, name string) *exec.Cmd {
+// writeCommand returns a command that runs as the JVM's user and copies its standard input to a new file in the
+// directory. A child process is needed because root cannot create files in a file system whose user namespace does not
+// map root.
+func (t *tmpDir) writeCommand(ctx context.Context, name string) *exec.Cmd {
 	const script = `command -v cat || exit 127; umask 277; set -C; exec cat >"/proc/self/fd/3/$0"`
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script, name) //nolint:gosec // our own name
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script, name) //nolint:gosec // the script is a constant, and this package chooses the file name
 	cmd.ExtraFiles, cmd.Dir = []*os.File{t.dir}, "/"
 	cmd.Env, cmd.SysProcAttr, cmd.WaitDelay = []string{"PATH=/usr/bin:/bin"}, t.owner.asUser(), time.Second
 	return cmd

@@ -70,7 +70,7 @@ log4j.appender.out.layout=org.apache.log4j.SimpleLayout
 type kafka struct {
 	version, java string   // the Kafka version and the java executable
 	options       []string // JVM options
-	isolated      bool     // it runs as nobody in its own mount, PID and network namespaces
+	isolated      bool     // run Kafka as the user "nobody", in its own mount, PID and network namespaces
 
 	pid          int
 	dir          string
@@ -98,6 +98,8 @@ func javas() map[int]string {
 	return found
 }
 
+// startKafka formats the storage of an Apache Kafka process, starts it, and waits until it is ready. The process is
+// killed when the test ends.
 func startKafka(t *testing.T, k kafka) *kafka {
 	t.Helper()
 	testenv.Long(t, "starts Apache Kafka")
@@ -107,7 +109,7 @@ func startKafka(t *testing.T, k kafka) *kafka {
 	if _, err := os.Stat(libs); err != nil {
 		t.Skip("missing dependency: Apache Kafka " + k.version)
 	}
-	k.dir = must(os.MkdirTemp(shared, "kafka")) //nolint:usetesting // another user must reach it
+	k.dir = must(os.MkdirTemp(shared, "kafka")) //nolint:usetesting // t.TempDir is not accessible to the other user that Kafka may run as
 	k.configure(t)
 	run(t, "javac", "-proc:none", "--release", "11", "-cp", libs+"/*", "-d", k.dir, "testdata/Builder.java")
 	java := []string{k.java, "-Xmx256m", "-XX:+UseG1GC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Dlog4j2.level=INFO"}
@@ -161,19 +163,21 @@ func (k *kafka) isolate(t *testing.T, libs string, command []string) []string {
 
 func (k *kafka) log() string { return string(must(os.ReadFile(filepath.Join(k.dir, "log")))) }
 
+// configure picks a free port for each listener, creates self-signed certificates, and writes server.properties and the
+// PEM files to k.dir.
 func (k *kafka) configure(t *testing.T) {
 	t.Helper()
 	k.addresses, k.certificates = map[string]netip.AddrPort{}, map[string]tls.Certificate{}
-	// An address of its own keeps other tests' sockets off the ports.
+	// Derive a loopback address from the PID, so that other test processes do not take the chosen ports.
 	host := netip.AddrFrom4([4]byte{127, 28, byte(os.Getpid() >> 8), byte(os.Getpid()) | 1})
 	var listeners, protocolMap []string
 	for name, protocol := range protocols {
 		l := must(net.Listen("tcp", host.String()+":0"))
-		defer l.Close() //nolint:gocritic // all are held, so that the ports differ
+		defer l.Close() //nolint:gocritic // all listeners stay open until the function returns, so that their ports differ
 		k.addresses[name] = netip.MustParseAddrPort(l.Addr().String())
 		listeners, protocolMap = append(listeners, name+"://"+l.Addr().String()), append(protocolMap, name+":"+protocol)
 	}
-	var trusted, server []byte
+	var trustedPEM, serverPEM []byte
 	for name, organization := range map[string]string{"server": "Test", "Alice": "Test", "unmapped": "Other"} {
 		key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 		template := &x509.Certificate{
@@ -183,14 +187,14 @@ func (k *kafka) configure(t *testing.T) {
 		der := must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
 		k.certificates[name] = tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-		trusted = append(trusted, text...)
+		trustedPEM = append(trustedPEM, text...)
 		if name == "server" {
-			server = append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}), text...)
+			serverPEM = append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}), text...)
 		}
 	}
 	config := fmt.Appendf(nil, "%slog.dirs=data\nlisteners=%s\nlistener.security.protocol.map=%s\ncontroller.quorum.voters=7@%s\n",
 		properties, strings.Join(listeners, ","), strings.Join(protocolMap, ","), k.addresses["CONTROLLER"])
-	for name, content := range map[string][]byte{"server.properties": config, "server.pem": server, "trusted.pem": trusted} {
+	for name, content := range map[string][]byte{"server.properties": config, "server.pem": serverPEM, "trusted.pem": trustedPEM} {
 		check(t, os.WriteFile(filepath.Join(k.dir, name), content, 0o600))
 	}
 }

@@ -1,6 +1,6 @@
 package kafkaagent
 
-import _ "embed" // for the jar
+import _ "embed" // for go:embed
 
 //go:generate go run ./jargen agent.jar
 

@@ -167,7 +167,7 @@ func TestKafkaOfAnotherUserInItsOwnNamespacesIsListed(t *testing.T) {
 			need(t, tool, "unshare", "nsenter", "setpriv", "ip", "bash")
 			k := startKafka(t, kafka{isolated: true})
 			a := connect(t, k.pid, Options{Attach: true, Tool: tool})
-			if p := a.process; p.uid != nobody || p.innerPID != "1" || p.sharesWithUs("ns/mnt") || p.sharesWithUs("ns/net") {
+			if p := a.process; p.uid != nobody || p.innerPID != "1" || p.sharesWithSelf("ns/mnt") || p.sharesWithSelf("ns/net") {
 				t.Fatalf("Kafka is not isolated: %+v", p)
 			}
 			address := k.addresses["TLS"]

@@ -2,16 +2,18 @@ package kafkaagent
 
 import "net/netip"
 
-// Listing holds the connections that one Kafka process knows. Its strings come from clients and may contain control
-// characters.
+// Listing holds the connections of one Kafka process, as the agent reports them. Its strings may come from clients and
+// contain control characters.
 type Listing struct {
-	NodeID       int32      `json:"nodeId"`
-	KafkaVersion string     `json:"kafkaVersion"` // "" when unknown
-	JavaVersion  string     `json:"javaVersion"`
-	Listeners    []Listener `json:"listeners"` // in a combined process, includes the controller's listeners
-	Channels     []Channel  `json:"channels"`  // in no order
+	NodeID       int32  `json:"nodeId"`
+	KafkaVersion string `json:"kafkaVersion"` // "" when unknown
+	JavaVersion  string `json:"javaVersion"`
+	// includes the controller's listeners if the process is both broker and controller
+	Listeners []Listener `json:"listeners"`
+	Channels  []Channel  `json:"channels"` // the connections, in no particular order
 
-	// Incomplete is set when a network thread changed its table during every attempt to copy it: channels may be missing.
+	// Incomplete is set if a network thread changed its table of channels during each of the agent's attempts to copy
+	// the table. Channels may then be missing.
 	Incomplete bool `json:"incomplete"`
 }
 
@@ -20,7 +22,7 @@ type Listener struct {
 	Name       string         `json:"name"`
 	Protocol   string         `json:"protocol"`   // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	Address    netip.AddrPort `json:"address"`    // where the socket is bound; the address may be unspecified
-	Controller bool           `json:"controller"` // it belongs to the KRaft controller, not the broker
+	Controller bool           `json:"controller"` // the listener belongs to the KRaft controller, not to the broker
 }
 
 // Channel is a connection that a network thread serves. A socket that Kafka has not accepted yet, that it throttles, or that
@@ -40,13 +42,14 @@ type Channel struct {
 	TLS             *TLS            `json:"tls"`           // nil without TLS or before the handshake completes
 }
 
-// TLS is the result of a handshake. With an SSLEngine that is not the JDK's, only Version and Cipher are known.
+// TLS describes a completed TLS handshake. If Kafka uses an SSLEngine other than the JDK's, only Version and Cipher are
+// known.
 type TLS struct {
 	Version      string `json:"version"`      // TLSv1.2, TLSv1.3
 	Cipher       string `json:"cipher"`       // IANA name
 	ServerName   string `json:"serverName"`   // SNI; "" when the client sent none
 	PeerSubject  string `json:"peerSubject"`  // RFC 2253; "" without a client certificate
-	PeerSerial   string `json:"peerSerial"`   // decimal
+	PeerSerial   string `json:"peerSerial"`   // the client certificate's serial number, in decimal
 	PeerNotAfter int64  `json:"peerNotAfter"` // Unix milliseconds; 0 without a client certificate
 }
 

@@ -18,7 +18,7 @@ type process struct {
 	pid       int
 	dir       *os.File
 	innerPID  string // the PID in the process's own PID namespace
-	namespace string // inode number of that namespace
+	namespace string // the inode number of the process's PID namespace
 	uid, gid  int    // the effective IDs
 	groups    []uint32
 }
@@ -114,8 +114,9 @@ func (p *process) threads() (map[string]int, error) {
 	return threads, nil
 }
 
-// sharesWithUs tells whether a link such as ns/mnt leads to the same file for the process as for this one.
-func (p *process) sharesWithUs(link string) bool {
+// sharesWithSelf reports whether a link below /proc/PID, such as ns/mnt, leads to the same file for p as for the
+// calling process.
+func (p *process) sharesWithSelf(link string) bool {
 	theirs, err := os.Stat(p.path(link))
 	if err != nil {
 		return false

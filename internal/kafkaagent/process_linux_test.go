@@ -247,7 +247,7 @@ func TestAJVMThatCouldBeAttachedToIsLeftAlone(t *testing.T) {
 	t.Run("with a link in place of its attach socket", func(t *testing.T) {
 		socket := fmt.Sprintf("/tmp/.java_pid%d", e.pid)
 		check(t, os.Symlink(filepath.Join(t.TempDir(), "elsewhere"), socket))
-		defer os.Remove(socket) //nolint:errcheck // clean-up
+		defer os.Remove(socket) //nolint:errcheck // a failed clean-up does not affect the test
 		wantRefusal(t, e.pid, Options{Attach: true}, UnsafeTmpDirectory)
 	})
 	t.Run("while it is stopped", func(t *testing.T) {
@@ -301,7 +301,7 @@ func TestAMissingShellOrCatIsNotBlamedOnTmp(t *testing.T) {
 	dir := t.TempDir()
 	tmp := &tmpDir{dir: must(os.Open(dir)), owner: &process{}}
 	defer tmp.dir.Close()
-	noShell, noCat := tmp.writer(t.Context(), "file"), tmp.writer(t.Context(), "file")
+	noShell, noCat := tmp.writeCommand(t.Context(), "file"), tmp.writeCommand(t.Context(), "file")
 	noShell.Path, noCat.Env = dir+"/sh", []string{"PATH=" + dir}
 	for want, cmd := range map[string]*exec.Cmd{"/sh: no such file": noShell, "no cat": noCat} {
 		cmd.SysProcAttr = nil // as the test's user

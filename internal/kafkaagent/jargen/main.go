@@ -19,12 +19,12 @@ import (
 func main() {
 	if err := run(context.Background(), os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "jargen:", err)
-		os.Exit(1) //nolint:forbidigo // this is main
+		os.Exit(1) //nolint:forbidigo // main may exit the process
 	}
 }
 
 func run(ctx context.Context, args []string) error {
-	sources, _ := filepath.Glob("*.java") // the pattern is valid
+	javacArgs, _ := filepath.Glob("*.java") // Glob fails only for an invalid pattern
 	if len(args) < 1 || len(args) > 2 {
 		return errors.New("usage: jargen FILE [LIBS]")
 	}
@@ -33,7 +33,7 @@ func run(ctx context.Context, args []string) error {
 		if len(libs) == 0 {
 			return fmt.Errorf("no jars in %s: run make kafka, then make generate", args[1])
 		}
-		sources = append(sources, "-cp", strings.Join(libs, ":"))
+		javacArgs = append(javacArgs, "-cp", strings.Join(libs, ":"))
 	}
 	version, err := exec.CommandContext(ctx, "javac", "-version").Output()
 	if err != nil {
@@ -46,19 +46,20 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(classes) //nolint:errcheck // a temporary directory
+	defer os.RemoveAll(classes) //nolint:errcheck // a leftover temporary directory is harmless
 
-	// Inline concatenation keeps the JVM from generating classes for the agent at run time.
-	javac := exec.CommandContext(ctx, "javac", append([]string{"--release", "11", "-encoding", "UTF-8", "-g:none", "-proc:none", //nolint:gosec // our directory
-		"-Xlint:all,-path", "-Werror", "-XDstringConcat=inline", "-d", classes}, sources...)...)
-	if out, failed := javac.CombinedOutput(); failed != nil {
-		return fmt.Errorf("javac: %w\n%s", failed, out)
+	// -XDstringConcat=inline keeps Kafka's JVM from generating classes at run time for the agent's string
+	// concatenations.
+	javac := exec.CommandContext(ctx, "javac", append([]string{"--release", "11", "-encoding", "UTF-8", "-g:none", "-proc:none", //nolint:gosec // the arguments come from the build
+		"-Xlint:all,-path", "-Werror", "-XDstringConcat=inline", "-d", classes}, javacArgs...)...)
+	if out, javacErr := javac.CombinedOutput(); javacErr != nil {
+		return fmt.Errorf("javac: %w\n%s", javacErr, out)
 	}
 	jar, err := pack(os.DirFS(classes))
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(args[0], jar, 0o644) //nolint:gosec // a source file
+	return os.WriteFile(args[0], jar, 0o644) //nolint:gosec // the jar is checked in, so it is world-readable like any source file
 }
 
 // pack stores the classes uncompressed, in the order of their names and with a fixed time.

@@ -1,8 +1,9 @@
-// Package pushjar has the jar with which Apache Kafka's Java clients push their configuration to a broker (KIP-1324).
-// It is compiled against the release that make kafka fetches, and tested with real clients in e2e/clients.
+// Package pushjar embeds the jar with which Apache Kafka's Java clients push their configuration to a broker
+// (KIP-1324). The jar is compiled against the Kafka release that `make kafka` downloads, and tested with real clients
+// in e2e/clients.
 package pushjar
 
-import _ "embed" // for the jar
+import _ "embed" // for go:embed
 
 //go:generate sh -c "go run ../jargen push.jar \"${DOLLAR}{BROKERLAB_KAFKA_DIR:-../../../build/kafka}/4.4.0/libs\""
 
