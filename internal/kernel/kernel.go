@@ -20,7 +20,7 @@ import (
 // Feature names an optional kernel feature. [ParseSet] accepts these names.
 type Feature string
 
-// Features.
+// These are the features that can be probed.
 const (
 	BTF         Feature = "btf"        // the kernel provides its BTF type information
 	BPF         Feature = "bpf"        // BPF maps and programs can be created
@@ -83,8 +83,8 @@ func featureTable() []featureInfo {
 // Features returns all features.
 func Features() []Feature {
 	var names []Feature
-	for _, r := range featureTable() {
-		names = append(names, r.feature)
+	for _, info := range featureTable() {
+		names = append(names, info.feature)
 	}
 	return names
 }
@@ -115,9 +115,9 @@ func Explain(f Feature, err error) error {
 	if err == nil {
 		return nil
 	}
-	for _, r := range featureTable() {
-		if r.feature == f {
-			return r.explain(err)
+	for _, info := range featureTable() {
+		if info.feature == f {
+			return info.explain(err)
 		}
 	}
 	return &Error{Feature: f, Err: err}
@@ -126,11 +126,11 @@ func Explain(f Feature, err error) error {
 // errUserNamespace is why eBPF fails in a user namespace: the kernel checks the capabilities that a process has outside it.
 var errUserNamespace = errors.New("eBPF is not available in a user namespace")
 
-// explain finds the cause of an error of the feature, and the next step.
-func (r featureInfo) explain(err error) *Error {
-	e := &Error{Feature: r.feature, Purpose: r.purpose, Remedy: r.remedy, Err: wrapPrivilegeError(err, r.capabilities...)}
+// explain wraps an error that occurred while the feature was used in an [*Error], with the likely cause and a remedy.
+func (info featureInfo) explain(err error) *Error {
+	e := &Error{Feature: info.feature, Purpose: info.purpose, Remedy: info.remedy, Err: wrapPrivilegeError(err, info.capabilities...)}
 	switch {
-	case slices.Contains(r.capabilities, capBPF) && inUserNamespace():
+	case slices.Contains(info.capabilities, capBPF) && inUserNamespace():
 		e.Err = errUserNamespace
 		e.Remedy = "run with sudo on the host"
 	case errors.Is(err, ErrPartialHierarchy):
@@ -195,7 +195,7 @@ func (s Set) Has(f Feature) bool {
 	return s[f] || slices.ContainsFunc(dependencies(f), func(n Feature) bool { return s[n] })
 }
 
-// Check returns an [*Error] if a feature is forced off.
+// Check returns an [*Error] if f, or a feature that f depends on, is forced off.
 func (s Set) Check(f Feature) error {
 	if !s.Has(f) {
 		return nil
@@ -214,18 +214,18 @@ type Status struct {
 	Remedy  string
 }
 
-// Probe probes every feature. Features that are forced off are reported as missing without a probe. It takes well under
-// a second.
+// Probe probes every feature, which takes well under a second. A feature that is forced off is not probed, and gets
+// [ErrForcedOff].
 func Probe(ctx context.Context, off Set) []Status {
 	var statuses []Status
-	for _, r := range featureTable() {
-		s := Status{Feature: r.feature, Purpose: r.purpose}
+	for _, info := range featureTable() {
+		s := Status{Feature: info.feature, Purpose: info.purpose}
 		switch {
-		case off.Has(r.feature):
+		case off.Has(info.feature):
 			s.Err, s.Remedy = ErrForcedOff, "unset "+EnvOff
 		default:
-			if err := r.probe(ctx); err != nil {
-				explained := r.explain(err)
+			if err := info.probe(ctx); err != nil {
+				explained := info.explain(err)
 				s.Err = explained.Err
 				s.Remedy = explained.Remedy
 			}
@@ -240,9 +240,9 @@ func Require(ctx context.Context, f Feature, off Set) error {
 	if err := off.Check(f); err != nil {
 		return err
 	}
-	for _, r := range featureTable() {
-		if r.feature == f {
-			return Explain(f, r.probe(ctx))
+	for _, info := range featureTable() {
+		if info.feature == f {
+			return Explain(f, info.probe(ctx))
 		}
 	}
 	return &Error{Feature: f, Err: errors.ErrUnsupported}

@@ -17,7 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/rootless"
 )
 
-// minDescriptors is the descriptor limit that the suites' fleets of clients need.
+// minDescriptors is the file descriptor limit that the simulated clients of the scenario suites need.
 const minDescriptors = 20000
 
 func probeSockDiag(context.Context) error {
@@ -66,18 +66,20 @@ func probeListing(context.Context) error {
 	return errors.Join(c.Listing(), c.Close())
 }
 
-// probeSeeding seeds a test connection. Loading the program is not enough, because some kernels load it and then refuse
-// its operations.
+// probeSeeding checks that a connection can be seeded, which means counted although it opened before counting began. It
+// uses a real connection, because some kernels load the BPF program and then refuse its operations.
 func probeSeeding(ctx context.Context) error {
-	c, _, err := Load(sockacct.Options{NoListing: true})
+	counter, _, err := Load(sockacct.Options{NoListing: true})
 	if err != nil {
 		return err
 	}
-	return errors.Join(seedTestConnection(ctx, c), c.Close())
+	return errors.Join(seedTestConnection(ctx, counter), counter.Close())
 }
 
-func seedTestConnection(ctx context.Context, c *sockacct.Counter) error {
-	if err := c.Seeding(); err != nil {
+// seedTestConnection opens a loopback connection, and checks that the counter finds it although its port is watched
+// only afterwards.
+func seedTestConnection(ctx context.Context, counter *sockacct.Counter) error {
+	if err := counter.Seeding(); err != nil {
 		return err
 	}
 	lc := net.ListenConfig{}
@@ -92,25 +94,25 @@ func seedTestConnection(ctx context.Context, c *sockacct.Counter) error {
 		return fmt.Errorf("open a test connection: %w", err)
 	}
 	defer conn.Close() //nolint:errcheck // nothing was sent
-	return seedPort(c, l.Addr())
+	return seedPort(counter, l.Addr())
 }
 
 // seedPort watches the port of addr, and checks that seeding counts its single connection.
-func seedPort(c *sockacct.Counter, addr net.Addr) error {
+func seedPort(counter *sockacct.Counter, addr net.Addr) error {
 	netns, err := sockacct.NetnsCookie()
 	if err != nil {
 		return err
 	}
 	tcp, _ := addr.(*net.TCPAddr)
 	port := uint16(tcp.Port)
-	err = c.Watch(netns, port, 0)
+	err = counter.Watch(netns, port, 0)
 	if err == nil {
-		err = c.Seed(func(f func() error) error { return f() })
+		err = counter.Seed(func(f func() error) error { return f() })
 	}
 	if err != nil {
 		return err
 	}
-	counted, err := c.Port(netns, port)
+	counted, err := counter.Port(netns, port)
 	if err != nil {
 		return err
 	}
@@ -120,11 +122,11 @@ func seedPort(c *sockacct.Counter, addr net.Addr) error {
 	return nil
 }
 
-// probeNamespaces runs the command true in a new network namespace.
+// probeNamespaces runs the program "true" in a new network namespace.
 func probeNamespaces(ctx context.Context) error {
-	c := exec.CommandContext(ctx, "true")
-	c.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
-	return c.Run()
+	cmd := exec.CommandContext(ctx, "true")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
+	return cmd.Run()
 }
 
 func probeRepair(context.Context) error {

@@ -1,4 +1,5 @@
-// Package proc reads the CPU time, memory and file descriptors of a running process from outside. It never changes the process.
+// Package proc reads the CPU time, memory and file descriptors of a running process, without its cooperation. It never
+// changes the process.
 package proc
 
 import (
@@ -34,7 +35,8 @@ func (p PID) CPU() (time.Duration, error) {
 // Memory holds the resident memory of a process, in bytes.
 type Memory struct {
 	Resident, Peak int64
-	// anonymous and shared memory; mapped files are left out because they belong to the program, not to its connections
+	// Growing is the anonymous and shared memory, which is the part that grows with the number of connections. It
+	// excludes mapped files, such as the program's code.
 	Growing int64
 }
 
@@ -79,7 +81,7 @@ func (p PID) LargestMapping() (int64, error) {
 	return most, nil
 }
 
-// Unlimited is reported in place of any higher descriptor limit.
+// Unlimited is the highest file descriptor limit that the package reports. Any higher limit is reported as this value.
 const Unlimited = math.MaxInt32
 
 // Files returns the number of open file descriptors, and their limit.

@@ -15,8 +15,8 @@ func TestAProcessIsReadUntilItEnds(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer cmd.Wait()         //nolint:errcheck // it is killed
-	defer cmd.Process.Kill() //nolint:errcheck // it may have ended
+	defer cmd.Wait()         //nolint:errcheck // Wait always fails, because the process is killed
+	defer cmd.Process.Kill() //nolint:errcheck // the process may have exited already
 	p := PID(cmd.Process.Pid)
 	testenv.Eventually(t, "its open file descriptors and their limit of 77", func() bool {
 		open, limit, err := p.Files()

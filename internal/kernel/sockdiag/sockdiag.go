@@ -104,7 +104,7 @@ type Socket struct {
 	Inode         uint32 // 0 if the socket has no file, because it is still in an accept queue or has been closed
 	IPv6          bool   // the socket's family is AF_INET6, even if its addresses are IPv4
 	Origin        Origin
-	Cgroup        uint64 // the ID of its cgroup2 directory; 0 before Linux 5.8
+	Cgroup        uint64 // the ID of the socket's cgroup2 directory; 0 before Linux 5.8
 
 	// Queue, Backlog and Drops are set only for a listener. They are the length of its accept queue, the capacity of
 	// that queue, and the packets that it dropped because the queue was full or for any other reason.
@@ -113,7 +113,7 @@ type Socket struct {
 	// BytesIn and BytesOut are counted as in ss(8): a FIN counts as one byte.
 	BytesIn, BytesOut uint64
 	RTT               time.Duration
-	// time since payload was last sent or received, or since the handshake if there was none
+	// Idle is the time since payload was last sent or received, or since the handshake if there was no payload.
 	Idle time.Duration
 }
 
@@ -127,7 +127,7 @@ type Conn struct {
 // responseTimeout is how long a dump waits for the kernel's next message.
 const responseTimeout = 10 * time.Second
 
-// Open opens a connection in the network namespace of the calling thread.
+// Open opens a netlink socket in the network namespace of the calling thread.
 func Open() (*Conn, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
@@ -140,7 +140,7 @@ func Open() (*Conn, error) {
 	return &Conn{fd: fd}, nil
 }
 
-// Close closes the connection. It may be called twice.
+// Close closes the netlink socket. It may be called more than once.
 func (c *Conn) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -152,16 +152,17 @@ func (c *Conn) Close() error {
 	return unix.Close(fd)
 }
 
-// Layout of the messages; see linux/inet_diag.h and linux/netlink.h.
+// These are the sizes, attribute types and field offsets of the messages; see linux/inet_diag.h and linux/netlink.h.
+// The constants that begin with "info" are byte offsets in struct tcp_info.
 const (
-	requestLen  = unix.SizeofNlMsghdr + 56 // inet_diag_req_v2
-	responseLen = 72                       // inet_diag_msg
+	requestLen  = unix.SizeofNlMsghdr + 56 // a netlink header and struct inet_diag_req_v2
+	responseLen = 72                       // struct inet_diag_msg
 	bufferLen   = 1 << 16
 
 	attrInfo    = 2  // INET_DIAG_INFO: struct tcp_info
 	attrMemory  = 7  // INET_DIAG_SKMEMINFO: an array of u32
 	attrCgroup  = 21 // INET_DIAG_CGROUP_ID
-	memoryDrops = 8  // SK_MEMINFO_DROPS
+	memoryDrops = 8  // SK_MEMINFO_DROPS, an index into the attrMemory array
 	infoUnacked = 24
 	infoLastOut = 44
 	infoLastIn  = 52
@@ -227,20 +228,21 @@ var errTruncated = errors.New("truncated netlink message")
 
 // parse appends the sockets in a batch of netlink messages. done reports whether the batch ends the dump with sequence
 // number seq.
-func parse(sockets []Socket, b []byte, seq uint32) (_ []Socket, done bool, _ error) {
+func parse(sockets []Socket, batch []byte, seq uint32) (_ []Socket, done bool, _ error) {
 	endian := binary.NativeEndian
-	for len(b) >= unix.SizeofNlMsghdr {
-		size := int(endian.Uint32(b))
-		if size < unix.SizeofNlMsghdr || size > len(b) {
+	for len(batch) >= unix.SizeofNlMsghdr {
+		size := int(endian.Uint32(batch))
+		if size < unix.SizeofNlMsghdr || size > len(batch) {
 			return sockets, false, errTruncated
 		}
-		kind, body := endian.Uint16(b[4:]), b[unix.SizeofNlMsghdr:size]
-		isCurrent := endian.Uint32(b[8:]) == seq // other messages belong to an earlier, abandoned dump
-		b = b[min(align(size), len(b)):]
+		messageType, body := endian.Uint16(batch[4:]), batch[unix.SizeofNlMsghdr:size]
+		// a message with another sequence number belongs to an abandoned dump
+		isCurrent := endian.Uint32(batch[8:]) == seq
+		batch = batch[min(align(size), len(batch)):]
 		if !isCurrent {
 			continue
 		}
-		switch kind {
+		switch messageType {
 		case unix.NLMSG_DONE:
 			return sockets, true, nil
 		case unix.NLMSG_ERROR:
@@ -267,27 +269,27 @@ func align(n int) int { return (n + unix.NLMSG_ALIGNTO - 1) &^ (unix.NLMSG_ALIGN
 
 // parseSocket parses one inet_diag_msg. isLive is false for a timewait entry that the kernel reports in state
 // FIN-WAIT-2. Such an entry has no tcp_info, because its full socket is gone.
-func parseSocket(b []byte) (s Socket, isLive bool, _ error) {
-	if len(b) < responseLen {
+func parseSocket(msg []byte) (s Socket, isLive bool, _ error) {
+	if len(msg) < responseLen {
 		return s, false, errTruncated
 	}
 	endian := binary.NativeEndian
-	s.State, s.IPv6 = State(b[1]), b[0] == unix.AF_INET6
-	s.Local = parseAddrPort(b[0], b[8:24], b[4:6])
-	s.Remote = parseAddrPort(b[0], b[24:40], b[6:8])
-	s.Cookie = uint64(endian.Uint32(b[44:])) | uint64(endian.Uint32(b[48:]))<<32
-	s.Queue, s.Backlog, s.Inode = endian.Uint32(b[56:]), endian.Uint32(b[60:]), endian.Uint32(b[68:])
+	s.State, s.IPv6 = State(msg[1]), msg[0] == unix.AF_INET6
+	s.Local = parseAddrPort(msg[0], msg[8:24], msg[4:6])
+	s.Remote = parseAddrPort(msg[0], msg[24:40], msg[6:8])
+	s.Cookie = uint64(endian.Uint32(msg[44:])) | uint64(endian.Uint32(msg[48:]))<<32
+	s.Queue, s.Backlog, s.Inode = endian.Uint32(msg[56:]), endian.Uint32(msg[60:]), endian.Uint32(msg[68:])
 	unacked := s.Backlog
 	if s.State != Listen {
-		s.Queue, s.Backlog = 0, 0 // in other states, these fields count bytes
+		s.Queue, s.Backlog = 0, 0 // for a connection, the kernel puts byte counts in these fields
 	}
-	for b = b[responseLen:]; len(b) >= unix.SizeofNlAttr; {
-		size := int(endian.Uint16(b))
-		if size < unix.SizeofNlAttr || size > len(b) {
+	for msg = msg[responseLen:]; len(msg) >= unix.SizeofNlAttr; {
+		size := int(endian.Uint16(msg))
+		if size < unix.SizeofNlAttr || size > len(msg) {
 			return s, false, errTruncated
 		}
-		value := b[unix.SizeofNlAttr:size]
-		switch endian.Uint16(b[2:]) {
+		value := msg[unix.SizeofNlAttr:size]
+		switch endian.Uint16(msg[2:]) {
 		case attrInfo:
 			isLive = true
 			s.readInfo(value, unacked)
@@ -300,7 +302,7 @@ func parseSocket(b []byte) (s Socket, isLive bool, _ error) {
 				s.Drops = endian.Uint32(value[4*memoryDrops:])
 			}
 		}
-		b = b[min(align(size), len(b)):]
+		msg = msg[min(align(size), len(msg)):]
 	}
 	return s, isLive || s.State != FinWait2, nil
 }
