@@ -19,8 +19,8 @@ import (
 // callTimeout is the timeout of a call whose context has no deadline.
 const callTimeout = 30 * time.Second
 
-// Client requests the counts of one network namespace from a lab's owner process. It is safe for concurrent use, and
-// calls are serialized. If the owner restarts, the next call reconnects and watches the same ports again.
+// Client requests the kernel's counts for one network namespace from a lab's owner process. It is safe for concurrent
+// use, and calls are serialized. If the owner restarts, the next call reconnects and watches the same ports again.
 type Client struct {
 	socket string
 
@@ -116,7 +116,7 @@ func (c *Client) dropConn(err error) error {
 	return fmt.Errorf("kernel counts of the lab: %w", err)
 }
 
-// ownerError is an error that the owner returned in a response. The connection is still usable.
+// ownerError is an error that the lab's owner process returned in a response. The connection is still usable.
 type ownerError string
 
 func (e ownerError) Error() string { return string(e) }
@@ -150,8 +150,8 @@ func (c *Client) exchange(req *request) (*response, error) {
 	return resp, nil
 }
 
-// call sends one request, and reconnects first if there is no connection. The caller holds c.mu, unless c is not
-// shared.
+// call sends one request, and connects first if there is no connection. If an existing connection fails, it retries
+// once on a new one. The caller holds c.mu, unless c is not shared.
 func (c *Client) call(ctx context.Context, req *request) (*response, error) {
 	if c.closed {
 		return nil, errClosed

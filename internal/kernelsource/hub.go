@@ -17,8 +17,8 @@ import (
 // maintenanceInterval is how often the hub forgets unwatched ports and, without BPF, polls the socket table.
 const maintenanceInterval = time.Second
 
-// These are the periods of the less frequent maintenance tasks, in ticks of maintenanceInterval: removing client
-// addresses that have no connections, and checking the counts against a list of the connections.
+// These are the periods of the less frequent maintenance tasks, in ticks of maintenanceInterval. A sweep removes client
+// addresses that have no connections. A drift check compares the counts with a list of the sockets.
 const (
 	ticksPerSweep      = 10
 	ticksPerDriftCheck = 30
@@ -151,7 +151,8 @@ func (h *hub) sweepAddresses() {
 	}
 }
 
-// pollViews has each view poll the socket table, if it needs to.
+// pollViews polls the socket table for each view that relies on it. If the BPF programs see only some cgroups, the
+// other views check that their listeners are still among them.
 func (h *hub) pollViews() {
 	for _, v := range h.allViews() {
 		if err := v.poll(); err != nil {
@@ -182,8 +183,9 @@ func wholePort(l sockacct.Listener) sockacct.Listener {
 	return sockacct.Listener{Netns: l.Netns, Port: l.Port}
 }
 
-// watch adds a watcher to each listener, and returns the group that new listeners join. If group is 0, it uses the
-// group of a listener that is already counted, or else a new group.
+// watch adds a watcher to each listener, and returns the ID of the counter group that newly counted listeners join. The
+// listeners of a group share high-water marks. If the group parameter is 0, watch uses the group of a listener that is
+// already counted, or else a new group.
 //
 // A listener that is already counted keeps its counts and group. Its high-water marks are reset unless it has another
 // watcher, so that a restarted broker does not inherit the marks of its previous run.
@@ -208,8 +210,8 @@ func (h *hub) watch(listeners []sockacct.Listener, group uint32) (uint32, error)
 	return group, nil
 }
 
-// watchOne adds a watcher to l. If l is still counted but had no watchers, its high-water marks are reset. The caller
-// holds h.mu.
+// watchOne adds a watcher to l, and starts counting l in the given group if necessary. If l is still counted but had no
+// watchers, its high-water marks are reset. The caller holds h.mu.
 func (h *hub) watchOne(l sockacct.Listener, group uint32) error {
 	use := h.ports[l]
 	if use == nil {
@@ -241,12 +243,12 @@ func (h *hub) unwatchLocked(listeners []sockacct.Listener) {
 	}
 }
 
-// counted returns the listeners and ports that the counter counts in a namespace, sorted by port and address.
-func (h *hub) counted(netns uint64) []sockacct.Listener {
+// countedListeners returns the listeners and ports that the counter counts in a namespace, sorted by port and address.
+func (h *hub) countedListeners(netns uint64) []sockacct.Listener {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	all := slices.SortedFunc(maps.Keys(h.ports), byPortAndAddress)
-	return slices.DeleteFunc(all, func(l sockacct.Listener) bool { return l.Netns != netns })
+	listeners := slices.SortedFunc(maps.Keys(h.ports), byPortAndAddress)
+	return slices.DeleteFunc(listeners, func(l sockacct.Listener) bool { return l.Netns != netns })
 }
 
 // newView creates a view of a network namespace. inNetns runs a function in that namespace, and must stay valid until

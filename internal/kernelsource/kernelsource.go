@@ -27,7 +27,7 @@ import (
 // Mode is a value of the broker config kernel.accounting.
 type Mode string
 
-// Modes.
+// These are the values of kernel.accounting, other than lab:<socket>.
 const (
 	Auto    Mode = "auto"    // use BPF if it works, otherwise the socket table
 	Require Mode = "require" // use BPF or fail
@@ -47,7 +47,7 @@ type Options struct {
 	// WholeHierarchy falls back to the socket table unless the BPF programs see every cgroup. Set it when counting
 	// other programs over time, because a listener could open and close in an unseen cgroup between two checks.
 	WholeHierarchy bool
-	CountOpens     bool // count the opens per client address, for [Observer.Opens]
+	CountOpens     bool // count the connections opened by each client address, for [Observer.Opens]
 }
 
 func (o *Options) log() *slog.Logger {
@@ -57,7 +57,7 @@ func (o *Options) log() *slog.Logger {
 	return o.Log
 }
 
-// Open creates the source for a value of kernel.accounting: auto, require, off or lab:<socket>.
+// Open creates the source for a value of kernel.accounting: "auto", "require", "off" or "lab:<socket>".
 func Open(setting string, o Options) (broker.KernelSource, error) {
 	if socket, ok := strings.CutPrefix(setting, labPrefix); ok {
 		return Dial(socket, nil)
@@ -65,7 +65,8 @@ func Open(setting string, o Options) (broker.KernelSource, error) {
 	return Local(Mode(setting), o)
 }
 
-// Local returns a source that counts the sockets in this process's network namespace.
+// Local returns a source that counts the sockets in this process's network namespace. With mode [Off], the source
+// counts nothing.
 func Local(mode Mode, o Options) (broker.KernelSource, error) {
 	switch mode {
 	case Off:

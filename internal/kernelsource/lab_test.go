@@ -171,7 +171,7 @@ func TestAnOwnerWithoutBPFPollsTheNodesSocketTable(t *testing.T) {
 
 // The owner rejects each invalid message and keeps serving other clients.
 func TestHostileClientsAreRefused(t *testing.T) {
-	testenv.NeedRoot(t) // the owner enters its clients' namespaces
+	testenv.NeedRoot(t) // the owner needs root to enter its clients' network namespaces
 	socket := filepath.Join(t.TempDir(), "kernel.sock")
 	startOwner(t, socket, Options{Without: kernel.Set{kernel.Accounting: true}})
 	own, err := os.Open("/proc/self/ns/net")

@@ -47,20 +47,21 @@ func dumpListeners(diag *sockdiag.Conn) (listenersByPort, error) {
 	if err != nil {
 		return nil, err
 	}
-	return byPort(sockets), nil
+	return groupByPort(sockets), nil
 }
 
-func byPort(sockets []sockdiag.Socket) listenersByPort {
-	all := listenersByPort{}
+func groupByPort(sockets []sockdiag.Socket) listenersByPort {
+	grouped := listenersByPort{}
 	for i := range sockets {
-		all[sockets[i].Local.Port()] = append(all[sockets[i].Local.Port()], sockets[i])
+		grouped[sockets[i].Local.Port()] = append(grouped[sockets[i].Local.Port()], sockets[i])
 	}
-	return all
+	return grouped
 }
 
-// acceptor returns the address of the listener that would accept the connection of s now, or the zero Addr. As in the kernel, a
-// specific address comes before a wildcard, and an accepted socket has the family of its listener.
-func (l listenersByPort) acceptor(s *sockdiag.Socket) netip.Addr {
+// acceptingAddr returns the address of the listener that would accept the connection of s now, or the zero Addr. As in
+// the kernel, a specific address takes precedence over a wildcard, and only listeners with the socket's address family
+// qualify.
+func (l listenersByPort) acceptingAddr(s *sockdiag.Socket) netip.Addr {
 	var wildcard netip.Addr
 	local, candidates := s.Local.Addr(), l[s.Local.Port()]
 	for i := range candidates {
@@ -75,27 +76,28 @@ func (l listenersByPort) acceptor(s *sockdiag.Socket) netip.Addr {
 	return wildcard
 }
 
-// addAcceptQueues adds to p the number of listening sockets that it covers, and their accept queue lengths and
-// backlogs.
+// addAcceptQueues adds to p the number of listening sockets that p covers, their accept queue lengths and their
+// backlogs. rows lists all listeners and whole ports of the report.
 func (l listenersByPort) addAcceptQueues(p *broker.KernelPort, rows []sockacct.Listener) {
-	for _, s := range l.of(p, rows) {
+	for _, s := range l.countedBy(p, rows) {
 		p.Listening++
 		p.AcceptQueue += int64(s.Queue)
 		p.Backlog += int64(s.Backlog)
 	}
 }
 
-// of returns the listeners that p counts. A whole port leaves out those that have a row of their own.
-func (l listenersByPort) of(p *broker.KernelPort, rows []sockacct.Listener) (own []*sockdiag.Socket) {
+// countedBy returns the listening sockets that belong to the report row p. If p stands for a whole port, these are the
+// sockets on that port whose address has no entry of its own in rows.
+func (l listenersByPort) countedBy(p *broker.KernelPort, rows []sockacct.Listener) (sockets []*sockdiag.Socket) {
 	for i := range l[p.Port] {
 		s := &l[p.Port][i]
-		var row netip.Addr
+		var rowAddr netip.Addr
 		if slices.ContainsFunc(rows, func(r sockacct.Listener) bool { return r.Port == p.Port && r.Addr == s.Local.Addr() }) {
-			row = s.Local.Addr()
+			rowAddr = s.Local.Addr()
 		}
-		if row == p.Address {
-			own = append(own, s)
+		if rowAddr == p.Address {
+			sockets = append(sockets, s)
 		}
 	}
-	return own
+	return sockets
 }

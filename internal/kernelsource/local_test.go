@@ -128,7 +128,7 @@ func TestWithoutSeedingPreexistingConnectionsComeFromTheSocketTable(t *testing.T
 			}
 		})
 	}
-	// A port that had no connections when it was first watched has exact counts. This is a broker's case.
+	// A port that had no connections when it was first watched has exact counts. A broker's ports are always like that.
 	s := localSource(t, Require, kernel.Seeding)
 	_, fresh := host.listen(t)
 	mustWatch(t, s, fresh)

@@ -46,19 +46,19 @@ func Observe(t Target, o Options) (*Observer, error) {
 }
 
 func (o *Observer) watch() error {
-	listening, err := dumpListeners(o.source.diag)
+	listeners, err := dumpListeners(o.source.diag)
 	if err != nil {
 		return err
 	}
 	t := o.target
 	t.Address = t.Address.Unmap().WithZone("")
 	if len(t.Ports) == 0 {
-		return o.watchHeld(listening, t.Address)
+		return o.watchProcessListeners(listeners, t.Address)
 	}
 	for _, port := range t.Ports {
 		var bound []string
-		for i := range listening[port] {
-			bound = append(bound, listening[port][i].Local.Addr().String())
+		for i := range listeners[port] {
+			bound = append(bound, listeners[port][i].Local.Addr().String())
 		}
 		if t.Address.IsValid() && len(bound) > 0 && !slices.Contains(bound, t.Address.String()) {
 			slices.Sort(bound)
@@ -69,17 +69,18 @@ func (o *Observer) watch() error {
 	return o.source.watch(t.Address, t.Ports)
 }
 
-// watchHeld counts the listeners that the target's process has open.
-func (o *Observer) watchHeld(listening listenersByPort, only netip.Addr) error {
-	held, err := socketInodes(o.target.PID)
+// watchProcessListeners starts counting each listening socket that the target process has open. If addrFilter is valid,
+// only sockets bound to that address are counted. It fails if there is no such socket.
+func (o *Observer) watchProcessListeners(listeners listenersByPort, addrFilter netip.Addr) error {
+	inodes, err := socketInodes(o.target.PID)
 	if err != nil {
 		return err
 	}
 	found := false
-	for _, sockets := range listening {
+	for _, sockets := range listeners {
 		for i := range sockets {
 			s := &sockets[i]
-			if !held[s.Inode] || only.IsValid() && only != s.Local.Addr() {
+			if !inodes[s.Inode] || addrFilter.IsValid() && addrFilter != s.Local.Addr() {
 				continue
 			}
 			found = true
@@ -90,7 +91,7 @@ func (o *Observer) watchHeld(listening listenersByPort, only netip.Addr) error {
 	}
 	if !found {
 		return fmt.Errorf("found no listener of process %d to count: name a port with --port (listening in its network namespace: %v)",
-			o.target.PID, slices.Sorted(maps.Keys(listening)))
+			o.target.PID, slices.Sorted(maps.Keys(listeners)))
 	}
 	return nil
 }

@@ -15,16 +15,17 @@ import (
 // RST. ListenOverflows counts only overflows, but those of the whole network namespace. Each is an upper bound, and so is the lower
 // of the two over any interval.
 
-// overflowBound is the most overflows that a listening socket can have had when it had so many drops.
+// overflowBound holds a listening socket's drop count at the last reading, and the upper bound of its accept queue
+// overflows at that time.
 type overflowBound struct {
-	drops uint32
-	most  int64
+	drops        uint32
+	maxOverflows int64
 }
 
 // overflowBounds follows the listening sockets of a namespace. Its view's mutex guards it.
 type overflowBounds struct {
-	namespace int64                    // ListenOverflows before the last reading
-	sockets   map[uint64]overflowBound // by cookie
+	namespaceOverflows int64                    // ListenOverflows before the last reading
+	sockets            map[uint64]overflowBound // by cookie
 }
 
 // listenOverflows reads ListenOverflows of the view's namespace.
@@ -46,42 +47,48 @@ func (v *view) listenOverflows() (int64, error) {
 	return strconv.ParseInt(fields[i], 10, 64)
 }
 
-// listening returns the listening sockets of the namespace, and updates their bounds. Without ListenOverflows, drops are the bound.
-func (v *view) listening() (listenersByPort, error) {
-	before, errBefore := v.listenOverflows()
-	all, err := dumpListeners(v.diag)
+// refreshListeners returns the listening sockets of the namespace, and updates the upper bound of each socket's accept
+// queue overflows in v.overflows. A bound grows by the socket's new drops, but at most by the increase of the
+// namespace's ListenOverflows counter, if that is readable.
+//
+// The counter is read both before and after the sockets. Its increase is measured from before the previous dump to
+// after this dump, so that it covers every overflow between the two dumps.
+func (v *view) refreshListeners() (listenersByPort, error) {
+	namespaceBefore, errBefore := v.listenOverflows()
+	listeners, err := dumpListeners(v.diag)
 	if err != nil {
 		return nil, err
 	}
-	after, errAfter := v.listenOverflows()
+	namespaceAfter, errAfter := v.listenOverflows()
 	bounds := map[uint64]overflowBound{}
-	for _, sockets := range all {
+	for _, sockets := range listeners {
 		for i := range sockets {
 			s := &sockets[i]
-			last := v.overflows.sockets[s.Cookie]
-			more := int64(s.Drops - last.drops)
+			previous := v.overflows.sockets[s.Cookie]
+			increase := int64(s.Drops - previous.drops)
 			if errAfter == nil {
-				more = min(more, after-v.overflows.namespace)
+				increase = min(increase, namespaceAfter-v.overflows.namespaceOverflows)
 			}
-			bounds[s.Cookie] = overflowBound{s.Drops, last.most + more}
+			bounds[s.Cookie] = overflowBound{s.Drops, previous.maxOverflows + increase}
 		}
 	}
 	v.overflows.sockets = bounds
 	if errBefore == nil {
-		v.overflows.namespace = before
+		v.overflows.namespaceOverflows = namespaceBefore
 	}
-	return all, nil
+	return listeners, nil
 }
 
-// fill adds the overflows to a report, and qualifies them. A count of 0 is exact.
-func (b *overflowBounds) fill(r *broker.KernelReport, listening listenersByPort) {
+// addToReport sets the overflow count of each port in r. If any count is above 0, it notes in r.Why that the counts are
+// upper bounds. A count of 0 is exact.
+func (b *overflowBounds) addToReport(r *broker.KernelReport, listeners listenersByPort) {
 	rows := make([]sockacct.Listener, len(r.Ports))
 	for i := range r.Ports {
 		rows[i] = sockacct.Listener{Addr: r.Ports[i].Address, Port: r.Ports[i].Port}
 	}
 	for i := range r.Ports {
-		for _, s := range listening.of(&r.Ports[i], rows) {
-			r.Ports[i].Overflows += b.sockets[s.Cookie].most
+		for _, s := range listeners.countedBy(&r.Ports[i], rows) {
+			r.Ports[i].Overflows += b.sockets[s.Cookie].maxOverflows
 		}
 	}
 	if slices.ContainsFunc(r.Ports, func(p broker.KernelPort) bool { return p.Overflows > 0 }) {
@@ -99,11 +106,11 @@ func (o *Observer) Overflows() (all, elsewhere int64, _ error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	listening, err := v.listening()
-	for port, sockets := range listening {
+	listeners, err := v.refreshListeners()
+	for port, sockets := range listeners {
 		for i := range sockets {
 			if !slices.Contains(portsOf(v.watched), port) {
-				elsewhere += v.overflows.sockets[sockets[i].Cookie].most
+				elsewhere += v.overflows.sockets[sockets[i].Cookie].maxOverflows
 			}
 		}
 	}

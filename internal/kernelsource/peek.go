@@ -20,7 +20,7 @@ func Peek(ctx context.Context, socket, path string) (broker.KernelReport, error)
 		return broker.KernelReport{}, err
 	}
 	c := &Client{socket: socket, netns: file}
-	defer c.Close() //nolint:errcheck // only read
+	defer c.Close() //nolint:errcheck // closing cannot affect the report that was read
 	resp, err := c.call(ctx, &request{Op: opPeek})
 	if err != nil {
 		return broker.KernelReport{}, err
@@ -34,14 +34,14 @@ func Peek(ctx context.Context, socket, path string) (broker.KernelReport, error)
 // peek returns the report of the view that watches the most listeners of a network namespace.
 func (h *hub) peek(ctx context.Context, netns uint64) (*broker.KernelReport, error) {
 	var widest *view
-	most := 0
+	maxWatched := 0
 	for _, v := range h.allViews() {
 		if v.netns != netns {
 			continue
 		}
 		v.mu.Lock()
-		if len(v.watched) > most {
-			widest, most = v, len(v.watched)
+		if len(v.watched) > maxWatched {
+			widest, maxWatched = v, len(v.watched)
 		}
 		v.mu.Unlock()
 	}

@@ -29,30 +29,31 @@ func InProcess(pid int, o Options) (broker.KernelListenerSource, error) {
 }
 
 func inProcess(pid int, o Options) (*local, error) {
-	within, leave, err := enter(pid)
+	inNetns, release, err := openProcessNetns(pid)
 	if err != nil {
 		return nil, err
 	}
-	l, err := newLocal(Auto, within, o)
+	l, err := newLocal(Auto, inNetns, o)
 	if err != nil {
-		return nil, errors.Join(err, leave())
+		return nil, errors.Join(err, release())
 	}
-	l.releaseNetns = leave
+	l.releaseNetns = release
 	return l, nil
 }
 
-// enter returns a function that runs its argument in the network namespace of a process, until leave is called. Process 0 is this
-// one. Its own namespace needs no privileges.
-func enter(pid int) (within func(func() error) error, leave func() error, _ error) {
+// openProcessNetns opens the network namespace of process pid, where 0 means this process. inNetns runs its argument in
+// that namespace, and is valid until release is called. No privileges are needed if the namespace is this process's
+// own.
+func openProcessNetns(pid int) (inNetns func(func() error) error, release func() error, _ error) {
 	nothing := func() error { return nil }
 	if pid == 0 || pid == os.Getpid() {
 		return inCurrentNetns, nothing, nil
 	}
-	theirs, err := namespaceOf(strconv.Itoa(pid))
+	targetNetns, err := namespaceOf(strconv.Itoa(pid))
 	if err != nil {
 		return nil, nil, fmt.Errorf("find process %d: %w", pid, err)
 	}
-	if own, _ := namespaceOf(ownProcess); own == theirs {
+	if selfNetns, _ := namespaceOf(ownProcess); selfNetns == targetNetns {
 		return inCurrentNetns, nothing, nil
 	}
 	ns, err := netns.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
@@ -98,6 +99,8 @@ func Dialer(pid int) func(ctx context.Context, network, address string) (net.Con
 	}
 }
 
+// dialInside resolves address in this process's network namespace, and connects to it from the namespace of process
+// pid. It tries each resolved IP address in turn.
 func dialInside(ctx context.Context, pid int, address string) (conn net.Conn, err error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -107,15 +110,16 @@ func dialInside(ctx context.Context, pid int, address string) (conn net.Conn, er
 	if err != nil {
 		return nil, err
 	}
-	within, leave, err := enter(pid)
+	inNetns, release, err := openProcessNetns(pid)
 	if err != nil {
 		return nil, err
 	}
-	defer leave() //nolint:errcheck // only entered
+	defer release() //nolint:errcheck // release only closes the namespace's descriptor
 	d := net.Dialer{Timeout: insideTimeout}
 	for _, addr := range addrs {
-		// With one literal address the socket is made on the calling thread.
-		err = within(func() (err error) {
+		// Dial a single literal address, so that Go creates the socket on the calling thread, which is in the
+		// namespace.
+		err = inNetns(func() (err error) {
 			conn, err = d.DialContext(ctx, "tcp", net.JoinHostPort(addr.Unmap().String(), port))
 			return err
 		})

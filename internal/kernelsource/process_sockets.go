@@ -28,18 +28,19 @@ type Accepted struct {
 	Counters bool
 }
 
-// OpenSockets prepares to read the sockets of a process, in its network namespace.
+// OpenSockets returns a reader for the sockets of a process. The reader uses netlink in the process's network
+// namespace, or /proc/PID/net if this process may not enter that namespace.
 func OpenSockets(pid int) (*ProcessSockets, error) {
 	p := &ProcessSockets{pid: pid}
-	within, leave, err := enter(pid)
+	inNetns, release, err := openProcessNetns(pid)
 	if errors.Is(err, os.ErrPermission) {
 		return p, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	defer leave() //nolint:errcheck // only entered; the netlink socket stays in the namespace
-	if err := within(func() (err error) { p.diag, err = sockdiag.Open(); return err }); err != nil {
+	defer release() //nolint:errcheck // release only closes the namespace's descriptor; the netlink socket stays in the namespace
+	if err := inNetns(func() (err error) { p.diag, err = sockdiag.Open(); return err }); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -56,7 +57,7 @@ func (p *ProcessSockets) Read() (Accepted, error) {
 		return Accepted{}, err
 	}
 	read.Listeners = slices.DeleteFunc(read.Listeners, func(s sockdiag.Socket) bool { return !held[s.Inode] })
-	listening := byPort(read.Listeners)
+	listeners := groupByPort(read.Listeners)
 	// A walk of the socket table can skip or repeat a socket while its neighbours in a hash bucket change, so there are two.
 	for range 2 {
 		sockets, err := p.dump(sockdiag.Connected())
@@ -64,7 +65,7 @@ func (p *ProcessSockets) Read() (Accepted, error) {
 			return Accepted{}, err
 		}
 		for i := range sockets {
-			if s := &sockets[i]; held[s.Inode] && s.Origin != sockdiag.Outgoing && listening.acceptor(s).IsValid() {
+			if s := &sockets[i]; held[s.Inode] && s.Origin != sockdiag.Outgoing && listeners.acceptingAddr(s).IsValid() {
 				delete(held, s.Inode)
 				read.Connections = append(read.Connections, *s)
 			}
@@ -92,7 +93,7 @@ func (p *ProcessSockets) dump(states sockdiag.States) ([]sockdiag.Socket, error)
 	return p.diag.Dump(0, states)
 }
 
-// procSockets reads the socket tables in /proc/PID/net, which every user may do.
+// procSockets returns the TCP sockets in the given states from /proc/PID/net, which needs no privileges.
 func procSockets(pid int, states sockdiag.States) ([]sockdiag.Socket, error) {
 	fs, err := procfs.NewFS(fmt.Sprintf("/proc/%d", pid))
 	if err != nil {
@@ -102,11 +103,12 @@ func procSockets(pid int, states sockdiag.States) ([]sockdiag.Socket, error) {
 		addr, _ := netip.AddrFromSlice(ip) // procfs returns 4 or 16 bytes
 		return netip.AddrPortFrom(addr.Unmap(), uint16(port))
 	}
-	var all []sockdiag.Socket
-	for i, table := range []func() (procfs.NetTCP, error){fs.NetTCP, fs.NetTCP6} { //nolint:staticcheck // netlink is not allowed here
+	var sockets []sockdiag.Socket
+	for i, table := range []func() (procfs.NetTCP, error){fs.NetTCP, fs.NetTCP6} { //nolint:staticcheck // the suggested replacement, netlink, needs permission to enter the namespace
 		ipv6 := i == 1
 		lines, err := table()
-		if err != nil && (!ipv6 || !errors.Is(err, os.ErrNotExist)) { // IPv6 may be off
+		// the IPv6 table does not exist if IPv6 is disabled
+		if err != nil && (!ipv6 || !errors.Is(err, os.ErrNotExist)) {
 			return nil, fmt.Errorf("read the sockets of process %d: %w", pid, err)
 		}
 		for _, l := range lines {
@@ -118,9 +120,9 @@ func procSockets(pid int, states sockdiag.States) ([]sockdiag.Socket, error) {
 				s.Queue = uint32(l.RxQueue)
 			}
 			if states.Has(s.State) {
-				all = append(all, s)
+				sockets = append(sockets, s)
 			}
 		}
 	}
-	return all, nil
+	return sockets, nil
 }

@@ -98,12 +98,12 @@ func (s *server) serveClient(ctx context.Context, conn *net.UnixConn) error {
 	if err != nil {
 		return errors.Join(err, writeFrame(conn, response{Version: protocolVersion, Error: err.Error()}))
 	}
-	defer ns.Close() //nolint:errcheck // only entered
+	defer ns.Close() //nolint:errcheck // closing the namespace's descriptor loses no data
 	v, err := s.hub.newView(ns.Do)
 	if err != nil {
 		return errors.Join(err, writeFrame(conn, response{Version: protocolVersion, Error: err.Error()}))
 	}
-	defer v.Close() //nolint:errcheck // a netlink socket
+	defer v.Close() //nolint:errcheck // closing the view's netlink socket loses no data
 	if err := writeFrame(conn, response{Version: protocolVersion}); err != nil {
 		return err
 	}
@@ -168,9 +168,10 @@ func checkPeerUser(conn *net.UnixConn) error {
 
 // readHello reads the first request and returns the network namespace descriptor that is attached to it.
 func readHello(conn *net.UnixConn) (*os.File, error) {
-	// The descriptor comes with the frame's first byte.
-	first, oob := make([]byte, 1), make([]byte, unix.CmsgSpace(4*4))
-	n, oobn, flags, _, err := conn.ReadMsgUnix(first, oob)
+	// The descriptor is attached to the first byte of the frame, so read that byte separately with its control
+	// messages.
+	firstByte, oob := make([]byte, 1), make([]byte, unix.CmsgSpace(4*4))
+	n, oobn, flags, _, err := conn.ReadMsgUnix(firstByte, oob)
 	if err != nil {
 		return nil, err
 	}
@@ -183,7 +184,7 @@ func readHello(conn *net.UnixConn) (*os.File, error) {
 		return nil, fmt.Errorf("hello with %d descriptors, want one: a network namespace", len(files))
 	}
 	var req request
-	if err = readFrame(io.MultiReader(bytes.NewReader(first), conn), maxRequest, &req); err == nil {
+	if err = readFrame(io.MultiReader(bytes.NewReader(firstByte), conn), maxRequest, &req); err == nil {
 		switch {
 		case req.Version != protocolVersion:
 			err = fmt.Errorf("version %d of the protocol, want %d: broker and lab owner are different releases", req.Version, protocolVersion)

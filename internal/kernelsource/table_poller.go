@@ -35,13 +35,15 @@ func newTablePoller(diag *sockdiag.Conn, reason string) *tablePoller {
 	return &tablePoller{diag: diag, fallbackReason: reason, rows: map[sockacct.Listener]*polledConns{}}
 }
 
+// watch adds a row for each listener, and polls once so that connections that are already open count as seeded. If the
+// poll fails, the rows are removed again.
 func (t *tablePoller) watch(added []sockacct.Listener) error {
 	for _, l := range added {
 		t.rows[l] = &polledConns{}
 	}
 	_, err := t.poll()
 	for _, l := range added {
-		t.rows[l].begin()
+		t.rows[l].markSeeded()
 		if err != nil {
 			delete(t.rows, l)
 		}
@@ -49,41 +51,42 @@ func (t *tablePoller) watch(added []sockacct.Listener) error {
 	return err
 }
 
-// poll updates the rows, and returns who listens.
+// poll reads the socket table, and updates each row with the connections that belong to it. It returns the listening
+// sockets of the namespace.
 func (t *tablePoller) poll() (listenersByPort, error) {
 	watched := slices.Collect(maps.Keys(t.rows))
 	var sockets []sockdiag.Socket
 	for _, port := range portsOf(watched) {
-		more, err := t.diag.Dump(port, sockdiag.Connected())
+		portSockets, err := t.diag.Dump(port, sockdiag.Connected())
 		if err != nil {
 			return nil, err
 		}
-		sockets = append(sockets, more...)
+		sockets = append(sockets, portSockets...)
 	}
-	listening, err := dumpListeners(t.diag)
+	listeners, err := dumpListeners(t.diag)
 	if err != nil {
 		return nil, err
 	}
-	origins, members := make(map[uint64]origin, len(sockets)), map[sockacct.Listener][]sockdiag.Socket{}
+	origins, socketsByRow := make(map[uint64]origin, len(sockets)), map[sockacct.Listener][]sockdiag.Socket{}
 	for i := range sockets {
 		s := &sockets[i]
-		o, known := t.origins[s.Cookie]
+		socketOrigin, known := t.origins[s.Cookie]
 		if !known {
-			o.listener = listening.acceptor(s)
+			socketOrigin.listener = listeners.acceptingAddr(s)
 		}
-		o.kind = cmp.Or(o.kind, s.Origin)
-		origins[s.Cookie] = o
+		socketOrigin.kind = cmp.Or(socketOrigin.kind, s.Origin)
+		origins[s.Cookie] = socketOrigin
 		for _, l := range watched {
-			if l.Port == s.Local.Port() && o.belongsTo(l) {
-				members[l] = append(members[l], *s)
+			if l.Port == s.Local.Port() && socketOrigin.belongsTo(l) {
+				socketsByRow[l] = append(socketsByRow[l], *s)
 			}
 		}
 	}
 	t.origins = origins
 	for l, p := range t.rows {
-		p.update(members[l])
+		p.update(socketsByRow[l])
 	}
-	return listening, nil
+	return listeners, nil
 }
 
 func (t *tablePoller) report(watched []sockacct.Listener) (broker.KernelReport, error) {
@@ -91,17 +94,17 @@ func (t *tablePoller) report(watched []sockacct.Listener) (broker.KernelReport, 
 		Mode: broker.KernelModeSockDiag, Exactness: broker.KernelLowerBound,
 		Why: "the socket table is polled, so short connections are missed, and TLS and served counts are unknown: " + t.fallbackReason,
 	}
-	listening, err := t.poll()
+	listeners, err := t.poll()
 	if err != nil {
 		return r, err
 	}
 	for _, l := range watched {
-		k, bySource := broker.KernelPort{Port: l.Port, Address: l.Addr}, map[netip.Addr]int64{}
-		t.rows[l].addTo(&k, bySource)
-		k.Sources = sourcesOf(bySource)
-		listening.addAcceptQueues(&k, watched)
-		addToGauge(&r.Group, &k)
-		r.Ports = append(r.Ports, k)
+		port, bySource := broker.KernelPort{Port: l.Port, Address: l.Addr}, map[netip.Addr]int64{}
+		t.rows[l].addTo(&port, bySource)
+		port.Sources = sourcesOf(bySource)
+		listeners.addAcceptQueues(&port, watched)
+		addToGauge(&r.Group, &port)
+		r.Ports = append(r.Ports, port)
 	}
 	return r, nil
 }
@@ -134,44 +137,47 @@ type polledConns struct {
 	closedBytes            byteCounts // bytes of the closed connections, as of the last poll that saw each
 }
 
+// update replaces the current connections with those of a new poll, and counts the differences as opened and closed.
 func (p *polledConns) update(sockets []sockdiag.Socket) {
-	now := make(map[uint64]*sockdiag.Socket, len(sockets))
+	latest := make(map[uint64]*sockdiag.Socket, len(sockets))
 	for i := range sockets {
-		now[sockets[i].Cookie] = &sockets[i]
+		latest[sockets[i].Cookie] = &sockets[i]
 	}
-	for cookie := range now {
+	for cookie := range latest {
 		if p.current[cookie] == nil {
 			p.opened++
 		}
 	}
 	for cookie, previous := range p.current {
-		if now[cookie] == nil {
+		if latest[cookie] == nil {
 			p.closed++
 			p.closedBytes.in += previous.BytesIn
 			p.closedBytes.out += previous.BytesOut
 		}
 	}
-	p.current = now
+	p.current = latest
 }
 
-// begin takes the connections seen so far for ones that were there before counting began.
-func (p *polledConns) begin() { p.seeded, p.opened = p.opened, 0 }
+// markSeeded reclassifies the connections counted as opened so far as seeded, which means that they existed before
+// counting began.
+func (p *polledConns) markSeeded() { p.seeded, p.opened = p.opened, 0 }
 
-// addTo adds the connections to k, and to the counts by client address.
-func (p *polledConns) addTo(k *broker.KernelPort, bySource map[netip.Addr]int64) {
-	k.Established += int64(len(p.current))
-	k.Unknown += int64(len(p.current))
-	k.Opened += p.opened
-	k.Closed += p.closed
-	k.Seeded += p.seeded
-	k.BytesIn += p.closedBytes.in
-	k.BytesOut += p.closedBytes.out
+// addTo adds the counts and bytes of the connections to port, and adds the open connections to bySource, by client
+// address.
+func (p *polledConns) addTo(port *broker.KernelPort, bySource map[netip.Addr]int64) {
+	port.Established += int64(len(p.current))
+	port.Unknown += int64(len(p.current))
+	port.Opened += p.opened
+	port.Closed += p.closed
+	port.Seeded += p.seeded
+	port.BytesIn += p.closedBytes.in
+	port.BytesOut += p.closedBytes.out
 	for _, s := range p.current {
-		k.BytesIn += s.BytesIn
-		k.BytesOut += s.BytesOut
+		port.BytesIn += s.BytesIn
+		port.BytesOut += s.BytesOut
 		bySource[s.Remote.Addr()]++
 		if sockdiag.Ending().Has(s.State) {
-			k.Closing++
+			port.Closing++
 		}
 	}
 }

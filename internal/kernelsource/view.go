@@ -75,7 +75,7 @@ func (v *view) watch(addr netip.Addr, ports []uint16) error {
 			return err
 		}
 	}
-	_, _ = v.listening() // overflows from before are not those of listeners to come; a failure only loosens their bound
+	_, _ = v.refreshListeners() // overflows from before are not those of listeners to come; a failure only loosens their bound
 	v.watched = append(v.watched, added...)
 	slices.SortFunc(v.watched, byPortAndAddress)
 	return nil
@@ -108,7 +108,8 @@ func (v *view) checkListeners(watched []sockacct.Listener) error {
 	return nil
 }
 
-// fallBack starts over with the socket table, for good.
+// fallBack permanently switches the view from the BPF counter to polling the socket table. The counts start again from
+// the connections that are open now.
 func (v *view) fallBack(reason string) error {
 	t := newTablePoller(v.diag, reason)
 	if err := t.watch(v.watched); err != nil {
@@ -148,7 +149,7 @@ func (v *view) Report(ctx context.Context) (broker.KernelReport, error) {
 	if err := v.checkListeners(v.watched); err != nil {
 		return broker.KernelReport{}, err
 	}
-	listening, err := v.listening()
+	listeners, err := v.refreshListeners()
 	if err != nil {
 		return broker.KernelReport{}, err
 	}
@@ -158,7 +159,7 @@ func (v *view) Report(ctx context.Context) (broker.KernelReport, error) {
 	} else {
 		r, err = v.reportFromCounter()
 	}
-	v.overflows.fill(&r, listening)
+	v.overflows.addToReport(&r, listeners)
 	return r, err
 }
 
@@ -177,13 +178,13 @@ func (v *view) Sockets(ctx context.Context, port uint16) ([]broker.KernelSocket,
 	case v.poller != nil:
 		return v.poller.sockets(port)
 	}
-	all, err := v.list(v.watched)
+	listed, err := v.list(v.watched)
 	if err != nil {
 		return nil, err
 	}
 	sockets := []broker.KernelSocket{}
-	for i := range all {
-		s := &all[i]
+	for i := range listed {
+		s := &listed[i]
 		if s.Local.Port() != port {
 			continue
 		}
@@ -199,7 +200,8 @@ func (v *view) Sockets(ctx context.Context, port uint16) ([]broker.KernelSocket,
 	return sockets, nil
 }
 
-// Close closes the view. The hub keeps counting the view's ports until their last connection has closed.
+// Close closes the view. If it used the BPF counter, the hub keeps counting its ports until their last connection has
+// closed.
 func (v *view) Close() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -62,7 +62,7 @@ func (v *view) seed(added []sockacct.Listener) error {
 		return err
 	}
 	for _, l := range added {
-		v.rowFor(l).unfollowed.begin()
+		v.rowFor(l).unfollowed.markSeeded()
 		for _, s := range v.rowFor(l).unfollowed.current {
 			v.preexisting = append(v.preexisting, sockacct.Source{Port: l.Port, Addr: s.Remote.Addr(), Count: 1})
 		}
@@ -74,7 +74,7 @@ func (v *view) seed(added []sockacct.Listener) error {
 // would never be seen. Seeding takes all watched ports of a namespace at once, so one such socket rules it out.
 func (v *view) trySeed() error {
 	if v.hub.subtree != nil {
-		sockets, err := connectedOn(v.diag, v.hub.counted(v.netns))
+		sockets, err := connectedOn(v.diag, v.hub.countedListeners(v.netns))
 		if err != nil {
 			return err
 		}
@@ -112,15 +112,15 @@ func (v *view) listFromTable(watched []sockacct.Listener) ([]sockacct.Socket, er
 	if err != nil {
 		return nil, err
 	}
-	listening, err := dumpListeners(v.diag)
+	listeners, err := dumpListeners(v.diag)
 	if err != nil {
 		return nil, err
 	}
-	counted := v.hub.counted(v.netns)
+	counted := v.hub.countedListeners(v.netns)
 	sockets := make([]sockacct.Socket, 0, len(all))
 	for i := range all {
 		s := &all[i]
-		l := sockacct.Listener{Netns: v.netns, Addr: listening.acceptor(s), Port: s.Local.Port()}
+		l := sockacct.Listener{Netns: v.netns, Addr: listeners.acceptingAddr(s), Port: s.Local.Port()}
 		if l.Addr.IsValid() || s.Origin == sockdiag.Accepted {
 			sockets = append(sockets, sockacct.Socket{
 				Netns: v.netns, Cookie: s.Cookie, Local: s.Local, Remote: s.Remote, State: uint8(s.State), Verdict: sockacct.Unknown,
@@ -162,7 +162,7 @@ func (v *view) follow(watched []sockacct.Listener) error {
 
 // countedFor returns the counter's entries that make up watched: with a whole port come its listeners that others watch by address.
 func (v *view) countedFor(watched []sockacct.Listener) []sockacct.Listener {
-	return slices.DeleteFunc(v.hub.counted(v.netns), func(l sockacct.Listener) bool { return !covers(watched, l) })
+	return slices.DeleteFunc(v.hub.countedListeners(v.netns), func(l sockacct.Listener) bool { return !covers(watched, l) })
 }
 
 // reportFromCounter builds a report from the BPF counter. The caller holds v.mu.
@@ -175,7 +175,7 @@ func (v *view) reportFromCounter() (broker.KernelReport, error) {
 	if err != nil {
 		return r, err
 	}
-	listening, err := dumpListeners(v.diag)
+	listeners, err := dumpListeners(v.diag)
 	if err != nil {
 		return r, err
 	}
@@ -185,9 +185,9 @@ func (v *view) reportFromCounter() (broker.KernelReport, error) {
 		if port, err = v.reportListener(l, sources, &r.Group); err != nil {
 			return r, err
 		}
-		listening.addAcceptQueues(&port, counted)
-		split := slices.ContainsFunc(counted, func(c sockacct.Listener) bool { return c != l && wholePort(c) == l })
-		if split && port.Listening == 0 && port.Opened+port.Seeded == 0 {
+		listeners.addAcceptQueues(&port, counted)
+		hasListenerRows := slices.ContainsFunc(counted, func(c sockacct.Listener) bool { return c != l && wholePort(c) == l })
+		if hasListenerRows && port.Listening == 0 && port.Opened+port.Seeded == 0 {
 			continue // all of the port's counts are in the rows of its individual listeners
 		}
 		addToGauge(&r.Group, &port)
@@ -203,9 +203,9 @@ func (v *view) reportFromCounter() (broker.KernelReport, error) {
 	return r, nil
 }
 
-// reportListener returns the counts of one listener or whole port, and raises the high-water marks in total to those of
-// its group. A view has several groups only if watchers in one namespace share ports. The report then shows the highest
-// marks.
+// reportListener returns the counts of one listener or whole port. It also raises the high-water marks in the total
+// parameter to those of the listener's counter group. A view has several groups only if watchers in one namespace share
+// ports. The report then shows the highest marks.
 func (v *view) reportListener(l sockacct.Listener, sources []sockacct.Source, total *broker.KernelGauge) (broker.KernelPort, error) {
 	counts, err := v.hub.counter.Listener(l)
 	if err != nil {
@@ -233,16 +233,17 @@ func (v *view) reportListener(l sockacct.Listener, sources []sockacct.Source, to
 	return port, nil
 }
 
-// exactness reports whether the counts are exact or a lower bound and, for a lower bound, explains why.
+// exactness returns [broker.KernelExact], or [broker.KernelLowerBound] with the reasons. lost holds the number of lost
+// events of each kind.
 func (v *view) exactness(lost map[string]uint64) (exactness, explanation string) {
 	var reasons []string
-	before, later := v.unfollowed()
-	if before > 0 {
+	preexisting, missed := v.unfollowed()
+	if preexisting > 0 {
 		reasons = append(reasons, fmt.Sprintf("%d connections existed before counting began and are taken from the socket table, "+
-			"without TLS and served counts: %v", before, cmp.Or(v.seedErr, errors.New("they are counted for their whole port"))))
+			"without TLS and served counts: %v", preexisting, cmp.Or(v.seedErr, errors.New("they are counted for their whole port"))))
 	}
-	if later > 0 {
-		reasons = append(reasons, fmt.Sprintf("the BPF programs missed %d connections, which are taken from the socket table", later))
+	if missed > 0 {
+		reasons = append(reasons, fmt.Sprintf("the BPF programs missed %d connections, which are taken from the socket table", missed))
 	}
 	for kind, n := range lost {
 		if kind == "drift" {
@@ -274,8 +275,8 @@ func (v *view) unfollowed() (before, later uint64) {
 func (v *view) StartUpGap() int64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	before, _ := v.unfollowed()
-	return int64(before)
+	preexisting, _ := v.unfollowed()
+	return int64(preexisting)
 }
 
 func (v *view) setDrift(drift []sockacct.Drift) {

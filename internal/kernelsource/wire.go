@@ -11,7 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// protocolVersion must be increased for any change that one side could misread.
+// protocolVersion is the version of the protocol between [Client] and [Serve]. Increase it for any change that an older
+// peer could misread.
 const protocolVersion = 1
 
 // A frame is a four-byte big-endian length followed by a JSON document. Each side limits the length that it accepts.
@@ -20,7 +21,7 @@ const (
 	maxResponse = 256 << 20 // enough for a million sockets
 )
 
-// Operations.
+// These are the operations that a request can have.
 const (
 	opHello   = "hello" // the first request; carries the client's network namespace as a descriptor
 	opWatch   = "watch"
