@@ -52,7 +52,8 @@ func (c *Conn) Write(p []byte) (written int, err error) {
 	return written, err
 }
 
-// Splice moves up to n received bytes into a pipe, which must be empty. It blocks until at least one byte is available.
+// Splice moves up to n received bytes into a pipe, which must be empty. It blocks until at least one byte is available,
+// and returns [io.ErrUnexpectedEOF] at the end of the stream.
 func (c *Conn) Splice(pipe, n int) (moved int, err error) {
 	if moved, err = c.callWhenReady(c.raw.Read, func(fd int) (int, error) { return Splice(fd, pipe, n) }); moved == 0 && err == nil {
 		err = io.ErrUnexpectedEOF
@@ -104,8 +105,8 @@ func skipBytes(buffers net.Buffers, n int) net.Buffers {
 	return buffers
 }
 
-// callWhenReady runs call, retries it after EINTR, and waits for the descriptor after EAGAIN. ready is the Read or
-// Write method of a [syscall.RawConn]. n is never negative.
+// callWhenReady runs the call function, retries it after EINTR, and waits for the descriptor and retries after EAGAIN.
+// The ready parameter is the Read or Write method of a syscall.RawConn. n is never negative.
 func (*Conn) callWhenReady(ready func(func(uintptr) bool) error, call func(fd int) (int, error)) (n int, err error) {
 	var callErr error
 	err = ready(func(fd uintptr) bool {

@@ -10,11 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Epoll is an epoll instance for which Go's own poller waits, so that no thread blocks in epoll_wait.
+// Epoll is an epoll instance that is itself registered with Go's network poller, so that waiting for its events blocks
+// no thread in epoll_wait.
 type Epoll struct {
 	FD   int
 	File *os.File        // owns FD; its read deadline ends a wait
-	Raw  syscall.RawConn // its Read waits until a function that calls [PollEpoll] returns true
+	Raw  syscall.RawConn // to wait for events, call Raw.Read with a function that calls [PollEpoll]
 }
 
 // NewEpoll creates an epoll instance.

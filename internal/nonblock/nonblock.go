@@ -1,6 +1,6 @@
-// Package nonblock makes system calls on non-blocking descriptors, and bypasses Go's scheduler. An ordinary call wakes the runtime's
-// monitor thread, which then polls every 20 µs and can cost more than the call. A garbage collection waits for these calls, so each
-// should move a few megabytes at most.
+// Package nonblock makes raw system calls on non-blocking descriptors, without notifying Go's scheduler. An ordinary
+// system call wakes the runtime's monitor thread, which then polls every 20 µs and can cost more than the call itself.
+// A garbage collection has to wait for a raw call to return, so each call should move a few megabytes at most.
 package nonblock
 
 import (
@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Read calls read(2).
+// Read calls read(2), unless p is empty.
 func Read(fd int, p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
@@ -17,7 +17,7 @@ func Read(fd int, p []byte) (int, error) {
 	return syscallResult(unix.RawSyscall(unix.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)))) //nolint:gosec // the length is passed with the pointer
 }
 
-// Write calls write(2).
+// Write calls write(2), unless p is empty.
 func Write(fd int, p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
