@@ -18,8 +18,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// brokerLink is a [Watcher]'s connection to one broker. Each broker has its own client, so that no broker's readings
-// depend on another broker.
+// brokerLink is a [Watcher]'s connection to one broker. Each broker has its own client, so that a failure of one broker
+// does not affect the readings of another.
 type brokerLink struct {
 	selection target.Selection // selects one address or one node; not yet resolved
 
@@ -28,47 +28,49 @@ type brokerLink struct {
 	resolved *target.Selection
 }
 
-// session is an open client.
+// session holds the client of a brokerLink, from connect until close.
 type session struct {
 	*target.Cluster
 
-	address   string
-	started   time.Time
-	checked   bool     // checked and evictions are used only by readings, which run one at a time
-	evictions []string // notes about the clients that this connection has displaced
+	address          string
+	started          time.Time
+	evictionsChecked bool     // set after the first successful reading, which looks for evictions
+	evictions        []string // notes about connections that the broker may have closed to make room for this one
 }
 
 // reading holds a broker's responses for one sample.
 type reading struct {
 	Reading
 
-	node    int32            // negative if the address is only a bootstrap server
-	cluster map[int32]string // the address of each broker
+	// the broker's node ID; negative if the address is only a bootstrap server or the broker is not selected
+	node            int32
+	brokerAddresses map[int32]string // the address of each broker of the cluster, by node ID
 
 	own       *target.OwnConnections
 	evictions []string
 }
 
-func (l *brokerLink) current() *session {
+func (l *brokerLink) currentSession() *session {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.session
 }
 
+// connect returns the current session. If there is none, it resolves the selection and creates a client.
 func (l *brokerLink) connect(ctx context.Context) (*session, error) {
-	if s := l.current(); s != nil {
+	if s := l.currentSession(); s != nil {
 		return s, nil
 	}
-	to := l.selection
+	selection := l.selection
 	var cl *target.Cluster
-	err := to.Resolve(ctx)
+	err := selection.Resolve(ctx)
 	if err == nil {
-		cl, err = to.Dial(io.Discard) // the file's warnings were printed at the start
+		cl, err = selection.Dial(io.Discard) // the config file's warnings were printed when the command started
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.resolved = &to; err == nil {
-		l.session = &session{Cluster: cl, address: to.Servers, started: time.Now()}
+	if l.resolved = &selection; err == nil {
+		l.session = &session{Cluster: cl, address: selection.Servers, started: time.Now()}
 	}
 	return l.session, err
 }
@@ -85,13 +87,13 @@ func (l *brokerLink) close() {
 	}
 }
 
-// explain adds the likely cause to an error.
+// explain returns err together with a hint about its likely cause, if there is one.
 func (l *brokerLink) explain(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	hint := cmp.Or(l.resolved, &l.selection).Hint(err)
-	if target.TimedOut(err) && l.session != nil && l.session.checked {
-		hint = "" // the connection was admitted, so no limit is the cause
+	if target.TimedOut(err) && l.session != nil && l.session.evictionsChecked {
+		hint = "" // this connection has been served before, so a connection limit cannot explain the timeout
 	}
 	if hint == "" {
 		return err
@@ -99,8 +101,11 @@ func (l *brokerLink) explain(err error) error {
 	return errors.Join(err, errors.New(hint))
 }
 
-// read takes one reading. processes are listings of Kafka, which must be of the broker's cluster.
-func (l *brokerLink) read(ctx context.Context, selects func(int32) bool, processes []kafkalist.Result) (*reading, error) {
+// read takes one reading of the broker, and connects first if necessary. If the address is only a bootstrap server, or
+// isSelected rejects the broker, it closes the link and returns a reading with node -1. The first reading of a session
+// also checks whether its connection displaced other clients. processes identifies the Kafka processes that the user
+// named, which must belong to the broker's cluster.
+func (l *brokerLink) read(ctx context.Context, isSelected func(int32) bool, processes []kafkalist.Result) (*reading, error) {
 	s, err := l.connect(ctx)
 	if err != nil {
 		l.close()
@@ -108,11 +113,12 @@ func (l *brokerLink) read(ctx context.Context, selects func(int32) bool, process
 	}
 	r := &reading{own: s.Own}
 	err = s.Call(ctx, func(ctx context.Context) (err error) {
-		r.node, r.cluster, err = s.Admin.PinSeed(ctx, s.address)
+		r.node, r.brokerAddresses, err = s.Admin.PinSeed(ctx, s.address)
 		return err
 	})
-	if err != nil || r.node < 0 || !selects(r.node) {
-		l.close() // a lab may have been built again, with other namespaces and certificates
+	if err != nil || r.node < 0 || !isSelected(r.node) {
+		// resolve the address again next time: the lab may have been rebuilt with new namespaces and certificates
+		l.close()
 		r.node = -1
 		return r, err
 	}
@@ -120,7 +126,7 @@ func (l *brokerLink) read(ctx context.Context, selects func(int32) bool, process
 	if err != nil {
 		return nil, withoutBroker(err)
 	}
-	if !s.checked {
+	if !s.evictionsChecked {
 		_ = s.Call(ctx, func(ctx context.Context) error {
 			for _, text := range evictions(ctx, s.Cluster, r.Limits, s.started) {
 				s.evictions = append(s.evictions, "At "+textfmt.Time(r.Limits.Time)+", "+text+".")
@@ -128,7 +134,7 @@ func (l *brokerLink) read(ctx context.Context, selects func(int32) bool, process
 			return nil
 		})
 		l.mu.Lock()
-		s.checked = true
+		s.evictionsChecked = true
 		l.mu.Unlock()
 	}
 	r.evictions = s.evictions
@@ -168,7 +174,7 @@ type Trace struct {
 func (w *Watcher) Trace(ctx context.Context, broker string, f admin.TimelineFilter) (*Trace, error) {
 	stored, _ := w.links.Load(broker)
 	l, _ := stored.(*brokerLink)
-	cl := l.current()
+	cl := l.currentSession()
 	if cl == nil {
 		return nil, errors.New("there is no connection to the broker")
 	}

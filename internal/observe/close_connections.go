@@ -34,11 +34,12 @@ const (
 type Closing struct {
 	Rows     []*Selected
 	NotFound []string // requested connection IDs that no broker has
-	Pending  int64    // connections that were requested to close but are still open
+	Pending  int64    // the number of connections that are still open although the broker was asked to close them
 }
 
-// Find sends f, which should be a dry run, and selects the matching connections, the longest idle first. It leaves out
-// cl's own connections unless f selects by ID.
+// Find sends a CloseConnections request with filter f, which should be a dry run, and stores the matching connections
+// in c.Rows, the longest idle first. It leaves out cl's own connections unless f selects by ID. If all brokers respond,
+// it stores the IDs that none of them has in c.NotFound.
 func (c *Closing) Find(ctx context.Context, cl *target.Cluster, f admin.CloseFilter) error {
 	limit := int(f.Most)
 	if limit > 0 {
@@ -61,7 +62,7 @@ func (c *Closing) Find(ctx context.Context, cl *target.Cluster, f admin.CloseFil
 		}
 	}
 	for _, id := range f.IDs {
-		if missing[id] && err == nil { // a broker that did not respond may have it
+		if missing[id] && err == nil { // after an error, the connection may be on a broker that did not respond
 			delete(missing, id)
 			c.NotFound = append(c.NotFound, id)
 		}
@@ -73,7 +74,8 @@ func (c *Closing) Find(ctx context.Context, cl *target.Cluster, f admin.CloseFil
 	return err
 }
 
-// CloseBatchSize is the most connection IDs in one close request. That many take a few hundred kilobytes.
+// CloseBatchSize is the maximum number of connection IDs in one CloseConnections request. It keeps a request at a few
+// hundred kilobytes.
 const CloseBatchSize = 5_000
 
 // Close closes the selected connections by ID. It works on all brokers concurrently, and closes each broker's
@@ -84,10 +86,10 @@ func (c *Closing) Close(ctx context.Context, cl *target.Cluster, progress func(s
 		row.Outcome, byNode[row.NodeID] = OutcomeUnknown, append(byNode[row.NodeID], row)
 	}
 	var (
-		wg   sync.WaitGroup
-		mu   sync.Mutex // guards done, errs and c.Pending, and serializes calls of progress
-		done int
-		errs []error
+		wg        sync.WaitGroup
+		mu        sync.Mutex // guards processed, errs and c.Pending, and serializes the calls of the progress function
+		processed int
+		errs      []error
 	)
 	for node, rows := range byNode {
 		wg.Go(func() {
@@ -96,8 +98,8 @@ func (c *Closing) Close(ctx context.Context, cl *target.Cluster, progress func(s
 				mu.Lock()
 				c.Pending += pending
 				errs = append(errs, err)
-				done += len(batch)
-				progress(fmt.Sprintf("closing %d of %d connections", done, len(c.Rows)))
+				processed += len(batch)
+				progress(fmt.Sprintf("closing %d of %d connections", processed, len(c.Rows)))
 				mu.Unlock()
 				if err != nil {
 					return
@@ -133,7 +135,8 @@ func closeBatch(ctx context.Context, cl *target.Cluster, node int32, batch []*Se
 	}
 	for _, row := range batch {
 		switch {
-		case closed[row.ConnectionID] && pending == 0: // the response does not say which are pending
+		// the response does not say which connections are pending, so any of them might be
+		case closed[row.ConnectionID] && pending == 0:
 			row.Outcome = OutcomeClosed
 		case !closed[row.ConnectionID] && err == nil:
 			row.Outcome = OutcomeGone
@@ -142,6 +145,6 @@ func closeBatch(ctx context.Context, cl *target.Cluster, node int32, batch []*Se
 	return pending, err
 }
 
-// maxOwnConnections is the most connections that a command is assumed to have to one broker. They include its bootstrap
-// connection and the one that carries its requests.
+// maxOwnConnections is the maximum number of connections that a command is assumed to have to one broker. They include
+// its bootstrap connection and the one that carries its requests.
 const maxOwnConnections = 3

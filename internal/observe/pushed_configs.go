@@ -12,17 +12,19 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Pusher holds the configurations pushed by clients that a broker cannot tell apart, and the ID of that broker.
+// Pusher holds the configurations that one client has pushed to one broker. Clients that the broker cannot tell apart
+// share a Pusher.
 type Pusher struct {
 	Node int32
-	Now  int64 // the broker's clock when it responded
+	Now  int64 // the broker's clock when it responded, in Unix milliseconds
 	*protocol.DescribeClientConfigsResponseClient
 }
 
 // Ambiguous reports whether the clients have pushed different configurations.
 func (p *Pusher) Ambiguous() bool { return len(p.Configurations) > 1 }
 
-// Latest returns the most recently pushed configuration, or an empty one if there is none. A broker keeps at least one.
+// Latest returns the most recently pushed configuration. A broker always keeps at least one, but if there is none,
+// Latest returns an empty configuration.
 func (p *Pusher) Latest() *protocol.DescribeClientConfigsResponseConfiguration {
 	if len(p.Configurations) == 0 {
 		return &protocol.DescribeClientConfigsResponseConfiguration{}
@@ -64,8 +66,8 @@ func indexPushed(responses []*protocol.DescribeClientConfigsResponse) Pushed {
 	return pushed
 }
 
-// Lookup returns the configuration that the client of a connection has pushed, or nil. exact reports whether it was pushed
-// over this same connection.
+// Lookup returns the configuration that the client of a connection has pushed, or nil. If it was pushed over this same
+// connection, exact is true. Otherwise it is the client's latest configuration.
 func (pushed Pushed) Lookup(r *Row) (pusher *Pusher, config *protocol.DescribeClientConfigsResponseConfiguration, exact bool) {
 	p, ok := pushed[pushKey{
 		r.NodeID, configpush.Printable(r.Principal), r.ClientAddress, configpush.Printable(r.Client()), r.ListenerName,
@@ -91,9 +93,9 @@ func (pushed Pushed) Text(r *Row) string {
 	case !exact && p.Ambiguous():
 		return fmt.Sprintf("AMBIGUOUS: one of %s, see brokerlab clients show", textfmt.Plural(len(p.Configurations)+int(p.More), "configuration"))
 	}
-	where := "over another connection of this client"
+	via := "over another connection of this client"
 	if exact {
-		where = "over this connection"
+		via = "over this connection"
 	}
-	return fmt.Sprintf("%s pushed %s ago %s", textfmt.Bytes(uint64(max(config.Bytes, 0))), textfmt.Age(time.Duration(p.Now-config.LastPushed)*time.Millisecond), where)
+	return fmt.Sprintf("%s pushed %s ago %s", textfmt.Bytes(uint64(max(config.Bytes, 0))), textfmt.Age(time.Duration(p.Now-config.LastPushed)*time.Millisecond), via)
 }

@@ -62,7 +62,8 @@ func withoutVersion(filter *string) *string {
 	return filter
 }
 
-// ClosedFilter converts a filter for open connections to the equivalent filter for closed connections.
+// ClosedFilter converts a filter for open connections to a filter for closed connections. It keeps the principal,
+// address, listener, protocol, software and nodes, and drops any other criteria.
 func ClosedFilter(f admin.DescribeFilter) admin.ClosedFilter {
 	return admin.ClosedFilter{
 		Principal: f.Principal, Address: f.Address, Listener: f.Listener, Protocol: f.Protocol, Software: f.Software, Nodes: f.Nodes,

@@ -16,14 +16,14 @@ import (
 // Row is a connection, open or closed.
 type Row = kafkalist.Row
 
-// Sample is one reading of a source. It does not change after it is published.
+// Sample holds the state of all observed brokers at one time. It does not change after it is published.
 type Sample struct {
-	Time    time.Time // set by the page that shows it
+	Time    time.Time // set by the web server that shows the sample
 	Brokers []*Broker
 	Err     error // set if no broker could be found
 	Notes   []string
 	Subnets []target.Subnet   // the lab's subnets; nil outside a lab
-	Saved   *snapshot.Cluster // the files that it was read from; nil for a running cluster
+	Saved   *snapshot.Cluster // the saved files that the sample was read from; nil for a running cluster
 }
 
 // SavedSample returns the sample of saved lists, which have no listeners, limits or history.
@@ -40,7 +40,7 @@ func SavedSample(c *snapshot.Cluster) *Sample {
 
 // Broker is one broker's part of a sample.
 type Broker struct {
-	Name string // unique: a lab's node name, or "broker ID"
+	Name string // unique in the sample: a lab's node name, or a name such as "broker 1"
 	ID   int32
 	// Err is set if the broker could not be read. The web server then restores the other fields from its last good
 	// sample.
@@ -50,7 +50,7 @@ type Broker struct {
 	Totals      []Listener // sums over the listeners that share a limit
 	Listeners   []Listener
 	Kernel      Count    // like [Listener.Kernel], but for all ports in the kernel's report
-	Sources     []string // where the numbers come from, and why some are unknown
+	Sources     []string // sentences that explain where the numbers come from, and why some are unknown
 	Warnings    []string // shown at the top of the page
 	Fields      kafkalist.Fields
 	Connections []*Row // the open connections
@@ -68,15 +68,17 @@ func (b *Broker) Rows() []Listener { return slices.Concat(b.Listeners, b.Totals)
 type Listener struct {
 	Name, Protocol string
 	Limit          Limit
-	Exempt         bool   // it is the inter-broker listener, which the limits of [Broker.Totals] do not block
+	Exempt         bool   // this is the inter-broker listener, which the limits of [Broker.Totals] do not block
 	Full           string // the limit that would make a new connection wait; "" if there is none or it is unknown
 
-	Broker Count // connections that hold a slot
-	// established connections, including waiting ones and excluding those that the broker has closed
+	Broker Count // connections that the broker has admitted, and that count against its limits
+	// Kernel counts the established connections. It includes waiting connections, and excludes those that the broker
+	// has closed.
 	Kernel         Count
 	TLS, Plaintext Count // the Kernel connections, classified by their first bytes
-	Waiting        Count // in the accept queue, or accepted and held for a limit or a rate
-	Refused        Count // connections refused in the last minute
+	// connections in the accept queue, or accepted but held back by a connection limit or rate limit
+	Waiting Count
+	Refused Count // connections refused in the last minute
 }
 
 // Add adds the counts of another listener to l.

@@ -18,18 +18,19 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Source lists the connections of the selected brokers: by sending requests, by reading Kafka processes or, in a lab,
-// both ways. It is not safe for concurrent use.
+// Source lists the connections of the selected brokers. It sends requests to the brokers, inspects local Kafka
+// processes or, in a lab, does both. It is not safe for concurrent use.
 type Source struct {
 	*target.Selection
 
-	// Call runs requests to the brokers. It is not used if only processes are selected.
+	// Call runs a function that sends requests to the brokers. It is not used if only processes are selected.
 	Call func(context.Context, func(context.Context, *admin.Client) error) error
 	// Note receives a message about each kind of data that the listing of a process leaves out. Each message is sent
 	// once.
 	Note func(text string)
 
-	// Saved, unless it is nil, replaces the selection. Its rows include those that are [kafkalist.Row.Earlier].
+	// Saved holds saved connection lists to use instead of the selected brokers, or is nil. Its rows include those that
+	// are kept only for comparison; see [kafkalist.Row.Earlier].
 	Saved *snapshot.Cluster
 
 	Listed []*target.Listing // the processes that the last call listed

@@ -14,19 +14,19 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Watcher takes samples of all selected brokers, over connections that it keeps. A broker that hangs delays only one sample. One
-// goroutine calls Sample.
+// Watcher takes samples of all selected brokers over long-lived connections. A broker that hangs delays only one
+// sample. Sample must not be called concurrently.
 type Watcher struct {
-	to      *target.Selection
-	ctx     context.Context //nolint:containedctx // readings outlive the sample that starts them
-	cancel  context.CancelFunc
-	running sync.WaitGroup
+	selection *target.Selection
+	ctx       context.Context //nolint:containedctx // a reading may outlive the call of Sample that starts it
+	cancel    context.CancelFunc
+	running   sync.WaitGroup
 
-	probes  []*probe
-	process []kafkalist.Result // of --pid, without rows
-	notes   []string
-	subnets []target.Subnet // the last that were found
-	links   sync.Map        // from a broker's name to its *link, for Trace
+	probes     []*probe
+	processIDs []kafkalist.Result // the node and cluster ID of each process selected with --pid
+	notes      []string
+	subnets    []target.Subnet // the lab's subnets, as last found
+	links      sync.Map        // maps a broker's name to its *brokerLink, for Trace
 }
 
 // probe reads one broker through requests, through its process, or both.
@@ -42,7 +42,7 @@ type probe struct {
 
 // Watch prepares to sample a selection that has not been resolved. note is as for [NoteProcess]. Close also closes the selection.
 func Watch(ctx context.Context, to *target.Selection, note func(string)) (*Watcher, error) {
-	w := &Watcher{to: to}
+	w := &Watcher{selection: to}
 	w.ctx, w.cancel = context.WithCancel(ctx)
 	open := w.openLab
 	if to.Lab == "" {
@@ -65,20 +65,20 @@ func Watch(ctx context.Context, to *target.Selection, note func(string)) (*Watch
 func (w *Watcher) Empty() bool { return len(w.probes) == 0 }
 
 func (w *Watcher) openLab(ctx context.Context) error {
-	nodes, err := w.to.EachNode(ctx)
+	nodes, err := w.selection.EachNode(ctx)
 	for _, n := range nodes {
 		l := w.linkTo("")
-		l.selection.Lab, l.selection.Nodes, l.selection.Alone = w.to.Lab, []string{n.Name}, true
+		l.selection.Lab, l.selection.Nodes, l.selection.Alone = w.selection.Lab, []string{n.Name}, true
 		w.probes = append(w.probes, &probe{name: n.Name, id: n.ID, link: l, process: n.Process})
 	}
 	return err
 }
 
 func (w *Watcher) open(ctx context.Context, note func(string)) error {
-	if err := w.to.Resolve(ctx); err != nil {
+	if err := w.selection.Resolve(ctx); err != nil {
 		return err
 	}
-	for _, process := range w.to.Processes {
+	for _, process := range w.selection.Processes {
 		first, err := process.List(ctx)
 		if err != nil {
 			return err
@@ -86,17 +86,17 @@ func (w *Watcher) open(ctx context.Context, note func(string)) error {
 		NoteProcess(process.PID, first, note)
 		p := &probe{name: brokerName(first.NodeID), id: first.NodeID, process: process}
 		if first.NodeID == kafkalist.UnknownNode {
-			if w.to.Servers != "" {
+			if w.selection.Servers != "" {
 				return fmt.Errorf("--pid: %v is not a running Apache Kafka broker: use either --pid or --bootstrap-server", first.Process)
 			}
 			p.name = first.Process.String()
 		}
-		w.probes, w.process = append(w.probes, p), append(w.process, kafkalist.Result{NodeID: first.NodeID, ClusterID: first.ClusterID})
+		w.probes, w.processIDs = append(w.probes, p), append(w.processIDs, kafkalist.Result{NodeID: first.NodeID, ClusterID: first.ClusterID})
 	}
-	if w.to.Servers == "" {
+	if w.selection.Servers == "" {
 		return nil
 	}
-	seeds, err := target.ParseBootstrap(w.to.Servers)
+	seeds, err := target.ParseBootstrap(w.selection.Servers)
 	for _, address := range seeds {
 		w.probes = append(w.probes, &probe{link: w.linkTo(address)})
 	}
@@ -104,11 +104,11 @@ func (w *Watcher) open(ctx context.Context, note func(string)) error {
 }
 
 func (w *Watcher) linkTo(address string) *brokerLink {
-	return &brokerLink{selection: target.Selection{Options: target.Options{Servers: address, Config: w.to.Config, ReuseSeed: true}}}
+	return &brokerLink{selection: target.Selection{Options: target.Options{Servers: address, Config: w.selection.Config, ReuseSeed: true}}}
 }
 
 func (w *Watcher) selects(node int32) bool {
-	return len(w.to.IDs) == 0 || slices.Contains(w.to.IDs, node)
+	return len(w.selection.IDs) == 0 || slices.Contains(w.selection.IDs, node)
 }
 
 func brokerName(id int32) string { return fmt.Sprintf("broker %d", id) }
@@ -138,17 +138,17 @@ func (w *Watcher) Close() {
 			p.link.close()
 		}
 	}
-	w.to.Close()
+	w.selection.Close()
 }
 
 // Sample reads every broker. One that fails has only its name, ID and error.
 func (w *Watcher) Sample(ctx context.Context) *Sample {
 	lost := !slices.ContainsFunc(w.probes, func(p *probe) bool { return p.name != "" && p.requests.value != nil && p.requests.err == nil })
 	w.read(ctx, slices.DeleteFunc(slices.Clone(w.probes), func(p *probe) bool { return p.name == "" && !lost }))
-	if w.to.Servers != "" {
+	if w.selection.Servers != "" {
 		w.read(ctx, w.discover())
 	}
-	if found := w.to.CurrentSubnets(); found != nil { // a lab may be built again with other subnets
+	if found := w.selection.CurrentSubnets(); found != nil { // a lab may be built again with other subnets
 		w.subnets = found
 	}
 	sample := &Sample{Notes: w.notes, Subnets: w.subnets}
@@ -176,7 +176,7 @@ func (w *Watcher) Sample(ctx context.Context) *Sample {
 func (w *Watcher) read(ctx context.Context, probes []*probe) {
 	for _, p := range probes {
 		if l := p.link; l != nil {
-			p.requests.start(&w.running, func() (*reading, error) { return l.read(w.ctx, w.selects, w.process) })
+			p.requests.start(&w.running, func() (*reading, error) { return l.read(w.ctx, w.selects, w.processIDs) })
 		}
 		if p.process != nil {
 			p.listings.start(&w.running, func() (*target.Listing, error) { return p.process.List(w.ctx) })
@@ -194,7 +194,7 @@ func (w *Watcher) discover() (added []*probe) {
 	if latest == nil {
 		return nil
 	}
-	for id, address := range latest.cluster {
+	for id, address := range latest.brokerAddresses {
 		if !w.selects(id) {
 			continue
 		}
@@ -231,7 +231,7 @@ func (w *Watcher) broker(p *probe) *Broker {
 	case p.link == nil:
 	case err != nil:
 		err = p.link.explain(err)
-	case r == nil || r.node < 0 || w.to.Lab == "" && r.node != p.id:
+	case r == nil || r.node < 0 || w.selection.Lab == "" && r.node != p.id:
 		r, err = nil, errors.New("another server responds at its advertised address")
 	}
 	b := new(Broker)
@@ -260,7 +260,7 @@ func (w *Watcher) broker(p *probe) *Broker {
 // noteLimits says where the limits of a Kafka process come from, or why they are unknown or old.
 func (w *Watcher) noteLimits(b *Broker, p *probe, r *reading, err error) {
 	switch {
-	case p.link == nil && w.to.Servers == "":
+	case p.link == nil && w.selection.Servers == "":
 		b.Sources = append(b.Sources, "Limits: unknown; add --bootstrap-server to read them.")
 	case p.link == nil:
 		b.Warnings = append(b.Warnings, "Its limits are unknown: it was not found among the brokers of --bootstrap-server.")

@@ -1,7 +1,7 @@
-// Package conntimeline records a lab's connection counts and limits over time, as a report's timeline.
+// Package conntimeline records a lab's connection counts and limits over time, for the timeline of a report.
 //
-// A [Recorder] is given readings and config changes while a spec runs, and makes the timeline at its end. It contacts no broker, and
-// never records a missing count as 0.
+// A [Recorder] receives readings and config changes while a spec runs, and builds the timeline when the spec ends. It
+// contacts no broker, and never records a missing count as 0.
 package conntimeline
 
 import (
@@ -16,7 +16,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// Recorder collects the brokers' and the kernel's counts, summed over the brokers. Safe for concurrent use.
+// Recorder collects the connection counts of the brokers and of the kernel, each summed over all brokers. It is safe
+// for concurrent use.
 type Recorder struct {
 	began   time.Time
 	configs func(n *topology.Node, dynamic map[string]string) (map[string]string, error)

@@ -27,7 +27,7 @@ type limit struct {
 	rate       bool
 }
 
-// change records a broker's state from the time at onwards.
+// change records whether a broker is stopped and which limits it has, from one point of the timeline onwards.
 type change struct {
 	at      time.Duration
 	node    string

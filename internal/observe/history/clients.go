@@ -17,7 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// The roles of clients.
+// These are the values of [Client.Role]. A client that is in no consumer group is assumed to be a producer.
 const (
 	RoleConsumer = "consumer"
 	roleProducer = "producer"
@@ -32,13 +32,13 @@ func identityOf(r *Row) Identity {
 
 // Client holds the actual and expected connection counts of one client, or their sums over several clients.
 type Client struct {
-	Identity // set for a single client
+	Identity // set only if the entry describes a single client
 	Trend
 
-	Group                          string // the name of the group, for a sum
+	Group                          string // if the entry is a sum over clients, the value by which they were grouped
 	Clients, Actual, Bound, Excess int
 
-	Role    string // "" if the consumer groups are unknown
+	Role    string // "consumer" or "producer"; "" if the consumer groups could not be read
 	ByNode  map[int32]int
 	Assumed bool // the software is unknown, so Bound assumes that it behaves like the Java client
 
@@ -49,8 +49,10 @@ func (c *Client) add(other *Client) {
 	c.Clients, c.Actual, c.Bound, c.Excess = c.Clients+1, c.Actual+other.Actual, c.Bound+other.Bound, c.Excess+other.Excess
 }
 
-// expectedConnections returns the most connections that one client is expected to open to a cluster with this many
-// brokers. assumed is true if the software is unknown.
+// expectedConnections returns the maximum number of connections that one client is expected to open to a cluster with
+// this many brokers. That is one for each broker (two for franz-go), one for bootstrapping and, unless the client is a
+// producer, one for the group coordinator. If the software is unknown, assumed is true and the Java client's number is
+// returned.
 func expectedConnections(software, role string, brokers int) (bound int, assumed bool) {
 	name := strings.ToLower(software)
 	bound = brokers + 1
@@ -99,21 +101,21 @@ func SurveyClients(ctx context.Context, cl *target.Cluster, f admin.DescribeFilt
 	}
 	s.open, s.history = slices.DeleteFunc(s.open, cl.Own.Is), Of(closed...)
 	var consumers map[[2]string]bool
-	s.NoRoles = cl.Call(ctx, func(ctx context.Context) (failed error) {
+	s.NoRoles = cl.Call(ctx, func(ctx context.Context) (err error) {
 		adm := kadm.NewClient(cl.Kgo)
-		brokers, failed := adm.ListBrokers(ctx) // a client connects to all brokers, not only to those that f selects
-		if failed != nil {
-			return failed
+		brokers, err := adm.ListBrokers(ctx) // a client connects to all brokers, not only to those that f selects
+		if err != nil {
+			return err
 		}
 		s.Brokers = len(brokers)
-		consumers, failed = groupMembers(ctx, adm)
-		return failed
+		consumers, err = groupMembers(ctx, adm)
+		return err
 	})
 	if s.Brokers == 0 {
 		return nil, cmp.Or(errors.Join(s.NoRoles, s.Failed), errors.New("the cluster's metadata lists no broker"))
 	}
-	known := len(closed) > 0 && s.history.covers(s.open)
-	s.Bounds = TrendBounds{Known: known, Earlier: s.history.Cut || !known, Smaller: s.history.CutRecently}
+	historyIsComplete := len(closed) > 0 && s.history.covers(s.open)
+	s.Bounds = TrendBounds{Known: historyIsComplete, Earlier: s.history.Cut || !historyIsComplete, Smaller: s.history.CutRecently}
 	s.count(consumers)
 	return s, nil
 }
@@ -175,7 +177,7 @@ func (s *Survey) Groups(g *Grouping) []*Client {
 	return slices.SortedFunc(maps.Values(found), byExcess)
 }
 
-// groupMembers returns the client ID and address of every member of every consumer group.
+// groupMembers returns the set of {client ID, address} pairs of the members of all consumer groups.
 func groupMembers(ctx context.Context, adm *kadm.Client) (map[[2]string]bool, error) {
 	listed, err := adm.ListGroups(ctx)
 	if err != nil {
@@ -183,17 +185,17 @@ func groupMembers(ctx context.Context, adm *kadm.Client) (map[[2]string]bool, er
 	}
 	members := map[[2]string]bool{}
 	add := func(id, host string) { members[[2]string{protocol.Truncate(id), strings.TrimPrefix(host, "/")}] = true }
-	var classic, consumer []string
+	var classicGroups, consumerGroups []string
 	for name, g := range listed {
 		if strings.EqualFold(g.GroupType, "consumer") {
-			consumer = append(consumer, name)
+			consumerGroups = append(consumerGroups, name)
 		} else {
-			classic = append(classic, name)
+			classicGroups = append(classicGroups, name)
 		}
 	}
 	var errs []error
-	if len(classic) > 0 {
-		groups, err := adm.DescribeGroups(ctx, classic...)
+	if len(classicGroups) > 0 {
+		groups, err := adm.DescribeGroups(ctx, classicGroups...)
 		errs = append(errs, err)
 		for name := range groups {
 			members := groups[name].Members
@@ -202,8 +204,8 @@ func groupMembers(ctx context.Context, adm *kadm.Client) (map[[2]string]bool, er
 			}
 		}
 	}
-	if len(consumer) > 0 {
-		groups, err := adm.DescribeConsumerGroups(ctx, consumer...)
+	if len(consumerGroups) > 0 {
+		groups, err := adm.DescribeConsumerGroups(ctx, consumerGroups...)
 		errs = append(errs, err)
 		for name := range groups {
 			members := groups[name].Members

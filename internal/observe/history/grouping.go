@@ -119,14 +119,15 @@ func (g *Grouping) seesRefusals(name string) bool {
 	return !g.Identified
 }
 
-// bySubnet returns a function that maps a connection to its client's subnet. prefixes is the value of --subnet-prefix.
-// If it is empty, known subnets take precedence over the default prefix lengths.
+// bySubnet returns a function that maps a connection to its client's subnet. prefixes is the value of --subnet-prefix:
+// the prefix lengths for IPv4 and IPv6. If it is empty, an address maps to the result of the subnets function that
+// contains it, or else to a prefix of the default length.
 func bySubnet(prefixes string, subnets func() []target.Subnet) (func(*Row) string, error) {
 	bits := [2]int{PrefixBits4, PrefixBits6}
-	var known []target.Subnet
+	var knownSubnets []target.Subnet
 	var parts []string
 	if prefixes == "" {
-		known = subnets()
+		knownSubnets = subnets()
 	} else if parts = strings.Split(prefixes, ","); len(parts) > len(bits) {
 		return nil, fmt.Errorf("--subnet-prefix: too many values in %q: give one prefix length for IPv4 and one for IPv6", prefixes)
 	}
@@ -138,5 +139,5 @@ func bySubnet(prefixes string, subnets func() []target.Subnet) (func(*Row) strin
 		}
 		bits[i] = n
 	}
-	return func(r *Row) string { return target.SubnetIn(r.ClientAddress, known, bits) }, nil
+	return func(r *Row) string { return target.SubnetIn(r.ClientAddress, knownSubnets, bits) }, nil
 }

@@ -15,7 +15,8 @@ type Group struct {
 	Name                    string
 	Connections             int
 	Opened, Closed, Refused observe.Count
-	Opens, Change           observe.Count // the sums of [kafkalist.Row.Opens] and [kafkalist.Row.Growth], if a row has one
+	// the sums of [kafkalist.Row.Opens] and [kafkalist.Row.Growth]; unknown unless a row has such a value
+	Opens, Change observe.Count
 
 	Last      *Row           // the most recently closed connection; nil if none has closed
 	Reasons   map[string]int // the number of closed and refused connections, by reason
@@ -70,7 +71,7 @@ func (g *Group) TopReason() string {
 }
 
 func (g *Grouping) start(h *History, lower bool) *Groups {
-	return &Groups{Exactness: observe.Count{Known: len(h.now) > 0, Lower: lower}, grouping: g, byName: map[string]*Group{}}
+	return &Groups{Exactness: observe.Count{Known: len(h.brokerClocks) > 0, Lower: lower}, grouping: g, byName: map[string]*Group{}}
 }
 
 // Open counts the open connections, and those that were opened, closed and refused within [kafkalist.Window]. partial says that a

@@ -20,8 +20,8 @@ type History struct {
 	// within [kafkalist.Window].
 	Cut, CutRecently bool
 
-	now map[int32]int64 // each broker's clock
-	ids map[nodeConnection]bool
+	brokerClocks map[int32]int64 // each broker's clock when it responded, in Unix milliseconds, by node ID
+	ids          map[nodeConnection]bool
 }
 
 type nodeConnection struct {
@@ -31,9 +31,9 @@ type nodeConnection struct {
 
 // Of returns the history that responses have.
 func Of(responses ...*protocol.DescribeClosedConnectionsResponse) *History {
-	h := &History{now: map[int32]int64{}, ids: map[nodeConnection]bool{}}
+	h := &History{brokerClocks: map[int32]int64{}, ids: map[nodeConnection]bool{}}
 	for _, a := range responses {
-		h.now[a.NodeID] = a.Time
+		h.brokerClocks[a.NodeID] = a.Time
 		h.Cut, h.CutRecently = h.Cut || a.CompleteSince != 0, h.CutRecently || observe.DroppedRecently(a)
 		for _, r := range kafkalist.Closed(a) {
 			h.Rows, h.ids[nodeConnection{r.NodeID, r.ConnectionID}] = append(h.Rows, r), true
@@ -57,6 +57,6 @@ func (h *History) covers(open []*Row) bool {
 
 // age is how long an open connection has existed, if its broker's clock is known.
 func (h *History) age(r *Row) (d time.Duration, ok bool) {
-	now, ok := h.now[r.NodeID]
+	now, ok := h.brokerClocks[r.NodeID]
 	return time.Duration(max(now-r.ConnectedSince, 0)) * time.Millisecond, ok && !r.Process
 }

@@ -16,8 +16,8 @@ type Tally struct {
 
 // brokerState holds one broker's connections as of the last sample.
 type brokerState struct {
-	open        map[string]bool // by connection ID
-	vanished    map[string]bool // no longer listed, but not yet reported as closed
+	open        map[string]bool // the IDs of the open connections
+	vanished    map[string]bool // the IDs of connections that left the list before the broker reported them as closed
 	incarnation int64
 	sequence    int64
 }
@@ -29,8 +29,8 @@ type Change struct {
 	elapsed        time.Duration
 }
 
-// LastSequences returns each broker's last seen sequence number, so that the caller can request only the connections that
-// closed since the last sample.
+// LastSequences returns, by node ID, the last sequence number seen in each broker's history of closed connections. With
+// it the caller can request only the connections that closed since the last sample.
 func (t *Tally) LastSequences() map[int32]int64 {
 	sequences := map[int32]int64{}
 	for node, s := range t.brokers {
@@ -39,8 +39,9 @@ func (t *Tally) LastSequences() map[int32]int64 {
 	return sequences
 }
 
-// Update records a new sample and returns the change since the previous one. open and closed come from the brokers that
-// responded. listed names further nodes that responded, even if they have no open or closed connections.
+// Update records a new sample and returns the change since the previous one. The open and closed parameters hold the
+// connections of the brokers that responded. The listed parameter names further nodes that responded, but may have no
+// connections.
 func (t *Tally) Update(now time.Time, open []*Row, closed []*protocol.DescribeClosedConnectionsResponse, listed ...int32) Change {
 	zero := observe.Count{Known: !t.lastSample.IsZero()}
 	change := Change{Open: len(open), Opened: zero, Closed: zero, elapsed: now.Sub(t.lastSample)}
@@ -48,26 +49,26 @@ func (t *Tally) Update(now time.Time, open []*Row, closed []*protocol.DescribeCl
 		t.brokers = map[int32]*brokerState{}
 	}
 	t.lastSample = now
-	current := map[int32]map[string]bool{}
+	openByNode := map[int32]map[string]bool{}
 	for _, node := range listed {
-		current[node] = map[string]bool{}
+		openByNode[node] = map[string]bool{}
 	}
 	for i := range open {
-		ids := current[open[i].NodeID]
+		ids := openByNode[open[i].NodeID]
 		if ids == nil {
 			ids = map[string]bool{}
-			current[open[i].NodeID] = ids
+			openByNode[open[i].NodeID] = ids
 		}
 		ids[open[i].Key()] = true
 	}
 	responses := map[int32]*protocol.DescribeClosedConnectionsResponse{}
 	for _, resp := range closed {
 		responses[resp.NodeID] = resp
-		if current[resp.NodeID] == nil {
-			current[resp.NodeID] = map[string]bool{}
+		if openByNode[resp.NodeID] == nil {
+			openByNode[resp.NodeID] = map[string]bool{}
 		}
 	}
-	for node, ids := range current {
+	for node, ids := range openByNode {
 		previous := t.brokers[node]
 		if previous != nil {
 			opened, closedCount, isLowerBound := previous.countChanges(ids, responses[node])
@@ -81,9 +82,10 @@ func (t *Tally) Update(now time.Time, open []*Row, closed []*protocol.DescribeCl
 	return change
 }
 
-// countChanges counts the connections that opened and closed since s was recorded. ids holds the connections that are
-// open now, and resp, which may be nil, lists those that have closed.
-func (s *brokerState) countChanges(ids map[string]bool, resp *protocol.DescribeClosedConnectionsResponse) (opened, closed int, isLowerBound bool) {
+// countChanges counts the connections that opened and closed since s was recorded. openIDs holds the connections that
+// are open now, and resp lists those that have closed. The counts are a lower bound if resp is nil, if the broker has
+// restarted, or if its history of closed connections has overflowed.
+func (s *brokerState) countChanges(openIDs map[string]bool, resp *protocol.DescribeClosedConnectionsResponse) (opened, closed int, isLowerBound bool) {
 	closedIDs := map[string]bool{}
 	if resp != nil {
 		for i := range resp.Connections {
@@ -94,17 +96,17 @@ func (s *brokerState) countChanges(ids map[string]bool, resp *protocol.DescribeC
 		isLowerBound = resp.Incarnation != s.incarnation || resp.Sequence-s.sequence > int64(resp.Capacity)
 	}
 	for id := range s.open {
-		if !ids[id] {
+		if !openIDs[id] {
 			closedIDs[id] = true
 		}
 	}
-	for id := range ids {
+	for id := range openIDs {
 		if !s.open[id] {
 			opened++
 		}
 	}
 	for id := range closedIDs {
-		if !s.open[id] && !ids[id] {
+		if !s.open[id] && !openIDs[id] {
 			opened++
 		}
 	}
@@ -112,24 +114,25 @@ func (s *brokerState) countChanges(ids map[string]bool, resp *protocol.DescribeC
 }
 
 // next returns the state to keep for the next sample. s may be nil.
-func (s *brokerState) next(ids map[string]bool, resp *protocol.DescribeClosedConnectionsResponse) *brokerState {
-	n := &brokerState{open: ids, vanished: map[string]bool{}}
+func (s *brokerState) next(openIDs map[string]bool, resp *protocol.DescribeClosedConnectionsResponse) *brokerState {
+	state := &brokerState{open: openIDs, vanished: map[string]bool{}}
 	if s != nil {
 		for id := range s.open {
-			if !ids[id] {
-				n.vanished[id] = true
+			if !openIDs[id] {
+				state.vanished[id] = true
 			}
 		}
 	}
 	if resp == nil {
-		return n
+		return state
 	}
-	n.incarnation, n.sequence = resp.Incarnation, resp.Sequence
-	for i := range resp.Connections { // these are closed now, and will not be reported again
-		delete(n.open, resp.Connections[i].ConnectionID)
-		delete(n.vanished, resp.Connections[i].ConnectionID)
+	state.incarnation, state.sequence = resp.Incarnation, resp.Sequence
+	// these connections are counted as closed already, so the next sample must not count them again
+	for i := range resp.Connections {
+		delete(state.open, resp.Connections[i].ConnectionID)
+		delete(state.vanished, resp.Connections[i].ConnectionID)
 	}
-	return n
+	return state
 }
 
 // PerSecond returns the rate of Opened or Closed to one decimal, or nil if that is unknown.

@@ -21,18 +21,18 @@ func TestATallyCountsEachConnectionOnce(t *testing.T) {
 		"told of late":               {{"a", "", "0 0"}, {"", "", "0 1"}, {"", "a", "0 0"}},
 		"new, closed after listing":  {{"", "", "0 0"}, {"a", "a", "1 1"}, {"", "", "0 0"}},
 	} {
-		tl := &Tally{}
+		tally := &Tally{}
 		sequence := int64(0)
-		for i, l := range samples {
+		for i, step := range samples {
 			resp := &protocol.DescribeClosedConnectionsResponse{NodeID: 1, Capacity: 10}
-			for _, id := range l.closed {
+			for _, id := range step.closed {
 				sequence++
 				resp.Connections = append(resp.Connections, protocol.DescribeClosedConnectionsResponseConnection{ConnectionID: string(id), Sequence: sequence})
 			}
 			resp.Sequence = sequence
-			ch := tl.Update(timeAt(i), rowsOf(l.open), []*protocol.DescribeClosedConnectionsResponse{resp})
-			if got := fmt.Sprint(ch.Opened.N, " ", ch.Closed.N); got != l.want || ch.Closed.Lower || ch.Opened.Known != (i > 0) || ch.Open != len(l.open) {
-				t.Errorf("%s: look %d = %s (%+v), want %s", name, i, got, ch, l.want)
+			change := tally.Update(timeAt(i), rowsOf(step.open), []*protocol.DescribeClosedConnectionsResponse{resp})
+			if got := fmt.Sprint(change.Opened.N, " ", change.Closed.N); got != step.want || change.Closed.Lower || change.Opened.Known != (i > 0) || change.Open != len(step.open) {
+				t.Errorf("%s: look %d = %s (%+v), want %s", name, i, got, change, step.want)
 			}
 		}
 	}

@@ -67,7 +67,7 @@ func (c Configs) Number(name string) (n float64, ok bool) {
 
 // Source returns where a config was set, as one of the Source constants of package protocol, or "".
 func (c Configs) Source(name string) string {
-	switch c[name].Source { //nolint:exhaustive // the others are not sources of a broker's configs
+	switch c[name].Source { //nolint:exhaustive // a broker config has none of the other sources
 	case kmsg.ConfigSourceDynamicBrokerConfig:
 		return protocol.SourceDynamicBroker
 	case kmsg.ConfigSourceDynamicDefaultBrokerConfig:

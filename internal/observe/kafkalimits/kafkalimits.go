@@ -1,8 +1,9 @@
-// Package kafkalimits reads the connection limits of a broker that has no DescribeLimits request, such as Apache Kafka, from its configs
-// and client quotas. With a listing of the broker's process, it adds their usage.
+// Package kafkalimits derives the connection limits of a broker from its configs and client quotas. It is for brokers
+// without the DescribeLimits API, such as Apache Kafka. Given the connections of the broker's process, it also computes
+// the usage of each limit.
 //
-// The result has the form of a DescribeLimits response. A count that is not known is [Unknown], a rate or share is NaN, and the
-// outcome for the next connection is "".
+// The result has the form of a DescribeLimits response. In it, an unknown count is [Unknown], an unknown rate or share
+// is NaN, and an unknown outcome for the next connection is "".
 package kafkalimits
 
 import (
@@ -83,7 +84,7 @@ func fromConfigs(
 	if d.rates, err = ReadIPRates(ctx, broker); err != nil {
 		return nil, fmt.Errorf("read the IP quotas: %w", err)
 	}
-	if d.usage, err = usageOf(ctx, broker, node, d.configs, processes); err != nil {
+	if d.usage, err = readUsage(ctx, broker, node, d.configs, processes); err != nil {
 		return nil, err
 	}
 	resp := protocol.NewPtrDescribeLimitsResponse()

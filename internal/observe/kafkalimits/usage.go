@@ -21,14 +21,15 @@ type usage struct {
 	complete  bool // every listener was found, so the sums hold
 }
 
-// usageOf returns the usage of the process that is this broker, or nil if none is.
-func usageOf(ctx context.Context, broker kmsg.Requestor, node int32, configs Configs, processes []kafkalist.Result) (*usage, error) {
+// readUsage counts the connections of the process that has the broker's node ID. It returns nil if no process has that
+// ID. It requests the broker's cluster ID, and fails if the process belongs to another cluster.
+func readUsage(ctx context.Context, broker kmsg.Requestor, node int32, configs Configs, processes []kafkalist.Result) (*usage, error) {
 	i := slices.IndexFunc(processes, func(p kafkalist.Result) bool { return p.NodeID == node })
 	if i < 0 {
 		return nil, nil //nolint:nilnil // the usage is unknown
 	}
 	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{} // null would be all topics
+	req.Topics = []kmsg.MetadataRequestTopic{} // an empty list requests no topics, whereas nil would request all
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil, fmt.Errorf("read the cluster ID: %w", err)

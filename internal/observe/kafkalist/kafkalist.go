@@ -1,10 +1,11 @@
 // Package kafkalist lists the client connections of an Apache Kafka process on this machine.
 //
-// The kernel says which connections exist: the sockets that the process has accepted on its listeners and still holds. With
-// [Options.Attach], a Java agent in the process adds what Kafka knows about each. The agent never adds or removes a
-// connection of a Kafka listener.
+// The list comes from the kernel: it has the sockets that the process has accepted on its listeners and still has open.
+// With [Options.Attach], a Java agent in the process adds Kafka's details about each connection. The agent never adds a
+// connection of a Kafka listener to the list, or removes one.
 //
-// Without the agent the package only reads /proc and the socket table, so the process may be any TCP server. [Open] needs Linux.
+// Without the agent, the package reads only /proc and the socket table, so the process may be any TCP server. [Open]
+// needs Linux.
 package kafkalist
 
 import (
@@ -52,14 +53,15 @@ type Process struct {
 // String names the process in messages. A process chooses its own name, so that is quoted.
 func (p Process) String() string { return fmt.Sprintf("process %d (%q)", p.PID, p.Name) }
 
-// Result is one listing. A connection is in it if the process held it from the start of the listing to its end.
+// Result holds one listing of a process's connections. It includes the connections that were open from the start of the
+// listing to its end.
 type Result struct {
-	NodeID     int32  // or [UnknownNode]
+	NodeID     int32  // the broker's node ID, or [UnknownNode]
 	ClusterID  string // "" if unknown
 	Version    string // the Kafka version; "" without the agent
-	Agent      bool   // the rows have the agent's fields
+	Agent      bool   // the rows include the details that the Java agent provides
 	Counters   bool   // the rows have bytes, RTT and idle time
-	Incomplete bool   // the agent may have missed channels, so that a row with [StateNoChannel] may have one
+	Incomplete bool   // the agent may have missed Kafka channels, so [StateNoChannel] in a row may be wrong
 	Listeners  []Listener
 	Rows       []Row // sorted by client address and port
 }
@@ -68,9 +70,9 @@ type Result struct {
 type Listener struct {
 	Address        netip.AddrPort
 	Name, Protocol string // "" without the agent, and for a port that is not Kafka's, such as that of JMX
-	Controller     bool   // it is the KRaft controller's; known only with the agent
-	// the number of connections; with the agent, connections to a port that is not Kafka's are counted here but have no
-	// rows
+	Controller     bool   // the listener belongs to the KRaft controller; known only with the agent
+	// Connections is the number of accepted connections. With the agent, connections to a port that is not a Kafka
+	// listener are counted here, but have no rows.
 	Connections int
 	Queue       int // connections in the accept queue; they have no rows
 	Backlog     int // capacity of the accept queue; 0 if unknown

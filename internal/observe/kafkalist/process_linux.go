@@ -25,8 +25,8 @@ type process struct {
 	Process
 
 	proc    procfs.Proc
-	started uint64   // the start time, which distinguishes it from a later process with the same PID
-	files   []string // the files that it had open when it was found
+	started uint64   // the start time, which distinguishes the process from a later one with the same PID
+	files   []string // the targets of the process's file descriptors at the time it was found
 }
 
 func findProcess(pid int) (*process, error) {
@@ -128,29 +128,30 @@ func (p *process) identity() (nodeID int32, clusterID string) {
 	return UnknownNode, ""
 }
 
-// readProperties reads a small regular file as the process sees it. It follows no symbolic link: the process controls the path.
+// readProperties parses a properties file of at most 64 KiB. It resolves name in the root directory of the process.
+// Because that process is untrusted and controls the path, it follows no symbolic link and reads only a regular file.
 func (p *process) readProperties(name string) (map[string]string, error) {
-	const most = 64 << 10
+	const maxSize = 64 << 10
 	root, err := unix.Open(fmt.Sprintf("/proc/%d/root", p.PID), unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
 	}
-	defer unix.Close(root) //nolint:errcheck // only a path
+	defer unix.Close(root) //nolint:errcheck // an O_PATH descriptor has no data to lose
 	fd, err := unix.Openat2(root, name, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_SYMLINKS})
 	if err != nil {
 		return nil, err
 	}
-	defer unix.Close(fd) //nolint:errcheck // only a path
+	defer unix.Close(fd) //nolint:errcheck // an O_PATH descriptor has no data to lose
 	var st unix.Stat_t
-	if unix.Fstat(fd, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG || st.Size > most {
+	if unix.Fstat(fd, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG || st.Size > maxSize {
 		return nil, errors.New("not a small regular file")
 	}
 	f, err := os.Open(fmt.Sprintf("/proc/self/fd/%d", fd))
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close() //nolint:errcheck // only read
-	content, err := io.ReadAll(io.LimitReader(f, most))
+	defer f.Close() //nolint:errcheck // the file is only read
+	content, err := io.ReadAll(io.LimitReader(f, maxSize))
 	if err != nil {
 		return nil, err
 	}

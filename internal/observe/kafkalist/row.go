@@ -12,26 +12,28 @@ import (
 // Window is the period of rates and of growth. It ends with each broker's response, on that broker's clock.
 const Window = time.Minute
 
-// Row is one connection of any broker, open or closed, from a process or from a response. Unknown strings are "", and unknown times
-// are 0. Bytes and idle time are valid only if [Row.HasCounters].
+// Row describes one open or closed connection. It comes from the listing of a process or from a broker's response.
+// Unknown strings are "", and unknown times are 0. Bytes and idle time are valid only if [Row.HasCounters] is true.
 type Row struct {
 	admin.Connection
 
-	Local, Remote netip.AddrPort // IPv4 is never mapped to IPv6
-	// PrincipalSource is principal-builder if Principal is the one that Kafka authorizes. It is certificate-subject or sasl-name
-	// if a custom principal builder was not called, [SourceAssumed], or "" without a principal.
+	Local, Remote netip.AddrPort // IPv4 addresses are never in IPv4-mapped form
+	// PrincipalSource says how Principal was determined. It is "principal-builder" if Principal is the principal that
+	// Kafka authorizes. It is "certificate-subject" or "sasl-name" if the broker has a custom principal builder that
+	// was not called. It can also be [SourceAssumed], or "" if there is no principal.
 	PrincipalSource string
 
 	Process    bool   // the row comes from the listing of a process, so its bytes and idle time are the kernel's
-	Agent      bool   // that listing has the agent's fields
+	Agent      bool   // the row includes the details that the Java agent provides
 	Controller bool   // the connection is to a KRaft controller's listener
-	Inode      uint32 // identifies the socket from one such listing to the next
+	Inode      uint32 // identifies the socket across listings of a process
 
 	End *End // nil while the connection is open
 
-	Bare  bool  // the row comes from a file without bytes and idle time
+	Bare  bool  // the row comes from a saved file that lacks bytes and idle time
 	Opens int64 // in a recording, the number of connections that were opened; such a row is not an open connection
-	// when two saved lists of a node are compared: 1 for a row of the later list, -1 for a row of the earlier list
+	// Growth is used when two saved lists of a node are compared. It is 1 for a row of the later list and -1 for a row
+	// of the earlier list, so that the sum over rows is the change in connections.
 	Growth int64
 }
 

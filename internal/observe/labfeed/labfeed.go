@@ -1,7 +1,7 @@
-// Package labfeed holds what the run of this process is doing, for the page of run --ui.
+// Package labfeed holds the progress of this process's scenario run, for the web page of `brokerlab run --ui`.
 //
-// The run only records what it knows anyway. No call waits for the page, opens a file or starts a goroutine, so the run is the same
-// whether or not anybody reads [Current].
+// The run publishes only data that it collects anyway. No call waits for the page, opens a file or starts a goroutine,
+// so the run behaves the same whether or not [Current] is read.
 package labfeed
 
 import (
@@ -13,14 +13,15 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// State is what a run is doing. Its maps are replaced, never changed.
+// State holds the progress of a run. Its maps are replaced, never changed in place.
 type State struct {
-	Lab     string                       `json:"lab"`     // "" if none is up
-	Configs map[string]map[string]string `json:"configs"` // by node: the dynamic configs that the run has set
-	Counts  map[string]Counts            `json:"counts"`  // by node
-	// describes the wait for another run to finish; "" if the run is not waiting
+	Lab     string                       `json:"lab"`     // the name of the running lab; "" if there is none
+	Configs map[string]map[string]string `json:"configs"` // the dynamic configs that the run has set, by node name
+	Counts  map[string]Counts            `json:"counts"`  // the latest connection counts, by node name
+	// Waiting is a message that is set while this run waits for another run to finish.
 	Waiting string `json:"-"`
-	// Scenario stays set after its lab is removed, until the next lab is up. It is nil while a suite runs.
+	// Scenario is the progress of the current scenario file. It stays set after its lab is removed, until the next lab
+	// is up. It is nil while a Go suite runs.
 	Scenario *Scenario `json:"scenario"`
 }
 
@@ -59,7 +60,7 @@ type Group struct {
 	Connected int  `json:"connected"`
 	Waiting   int  `json:"waiting"`
 	GaveUp    int  `json:"gaveUp"`
-	// The latencies are those that finished in the latest step that had any.
+	// Admission and Request each come from the latest step that measured any latency of their kind.
 	Admission Latency `json:"admission"`
 	Request   Latency `json:"request"`
 }
@@ -86,13 +87,13 @@ func Record(lines []report.Series, at time.Duration, groups []Group) []report.Se
 	return lines
 }
 
-// Counts holds the listener counts that a broker last returned to the run.
+// Counts holds the connection counts per listener that a broker last returned to the run.
 type Counts struct {
 	At        time.Time                                        `json:"at"`
 	Listeners map[string]protocol.DescribeKernelResponseBroker `json:"listeners"`
 }
 
-var current struct { //nolint:gochecknoglobals // Ginkgo allows one run in a process
+var current struct { //nolint:gochecknoglobals // Ginkgo allows only one run per process
 	mu    sync.Mutex // guards the fields below
 	state State
 	worst *Scenario

@@ -31,45 +31,50 @@ type Recording struct {
 	tally               tally
 }
 
-// Record records the nodes of a source for a time, or until ctx ends. It fails unless all respond at the start and eBPF is available.
-func Record(ctx context.Context, s *observe.Source, length, interval time.Duration, progress func(elapsed time.Duration)) (*Recording, error) {
+// Record records the connections that clients open to the nodes of s. It polls the nodes at each interval, until the
+// duration has passed or ctx is done. It fails if eBPF is unavailable, if a node does not respond at the start, or if
+// the nodes belong to different clusters.
+func Record(ctx context.Context, s *observe.Source, duration, interval time.Duration, progress func(elapsed time.Duration)) (*Recording, error) {
 	r := &Recording{
 		source: s, nodes: map[int32]*target.Listing{}, kernel: map[int32]*kernelsource.Observer{},
 		after: map[int32]int64{}, incarnations: map[int32]int64{}, tally: tally{counts: map[Row]int64{}, recent: map[string]sighting{}},
 	}
 	for _, p := range slices.Concat(s.Processes, s.Brokers) {
-		l, err := p.List(ctx)
+		listing, err := p.List(ctx)
 		if err != nil {
 			return nil, err
 		} else if p.Node != "" {
-			l.NodeID = p.ID
+			listing.NodeID = p.ID
 		}
-		kernel, err := kernelsource.Observe(kernelsource.Target{PID: l.Process.PID}, kernelsource.Options{CountOpens: true})
+		observer, err := kernelsource.Observe(kernelsource.Target{PID: listing.Process.PID}, kernelsource.Options{CountOpens: true})
 		if err != nil {
 			return nil, err
 		}
-		defer kernel.Close() //nolint:errcheck,gocritic // it counts until Record returns
-		if _, err = kernel.Opens(); err != nil || r.nodes[l.NodeID] != nil {
-			return nil, cmp.Or(err, fmt.Errorf("two of the processes have the node ID %d: record them separately", l.NodeID))
+		defer observer.Close() //nolint:errcheck,gocritic // each observer must keep counting until Record returns
+		if _, err = observer.Opens(); err != nil || r.nodes[listing.NodeID] != nil {
+			return nil, cmp.Or(err, fmt.Errorf("two of the processes have the node ID %d: record them separately", listing.NodeID))
 		}
-		r.nodes[l.NodeID], r.kernel[l.NodeID] = l, kernel
+		r.nodes[listing.NodeID], r.kernel[listing.NodeID] = listing, observer
 	}
 	r.poll(ctx)
 	if r.Gap != nil {
 		return nil, errors.New("nothing is saved")
 	}
 	r.Kafka, r.Coverage = s.Listed, s.Coverage
-	if slices.ContainsFunc(r.Kafka, func(l *target.Listing) bool { return l.ClusterID != "" && l.ClusterID != r.Coverage.ClusterID }) {
+	if slices.ContainsFunc(r.Kafka, func(listing *target.Listing) bool {
+		return listing.ClusterID != "" && listing.ClusterID != r.Coverage.ClusterID
+	}) {
 		return nil, target.UsageError("the nodes are of different clusters: record each cluster separately")
 	}
 	s.Note("recording; Ctrl-C stops and saves")
-	polling, abort := context.WithCancel(context.WithoutCancel(ctx))
-	defer abort()
-	context.AfterFunc(ctx, func() { time.AfterFunc(5*time.Second, abort) }) // time for the last poll
-	for left := length; left > 0 && ctx.Err() == nil; left = length - time.Since(r.Coverage.From) {
-		progress(length - left)
-		_ = wait.Sleep(ctx, min(interval, left)) // an interruption ends the loop
-		r.poll(polling)
+	pollCtx, cancelPolls := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancelPolls()
+	// after ctx is done, allow 5 s for the last poll
+	context.AfterFunc(ctx, func() { time.AfterFunc(5*time.Second, cancelPolls) })
+	for remaining := duration; remaining > 0 && ctx.Err() == nil; remaining = duration - time.Since(r.Coverage.From) {
+		progress(duration - remaining)
+		_ = wait.Sleep(ctx, min(interval, remaining)) // if ctx is done, the loop ends after one more poll
+		r.poll(pollCtx)
 	}
 	r.finish()
 	return r, nil

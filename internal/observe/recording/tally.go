@@ -33,8 +33,8 @@ type Row struct {
 
 // tally counts each identified connection once, after it has closed.
 type tally struct {
-	counts map[Row]int64       // Opens is 0 in the keys
-	recent map[string]sighting // by node and connection
+	counts map[Row]int64       // the number of connections for each distinct row; Row.Opens is 0 in the keys
+	recent map[string]sighting // the recently seen connections, by node and connection ID
 }
 
 type sighting struct {

@@ -26,25 +26,27 @@ const (
 	SoftwareVersion = "0.5.0"
 )
 
-// MaxResponseBytes is the size limit of a response. KIP-1329's list is not paged, and takes about 250 bytes per connection.
+// MaxResponseBytes is the size limit of a response. It is large because KIP-1329's connection list has no paging, and
+// takes about 250 bytes per connection.
 const MaxResponseBytes = 1 << 30
 
 // Options configures the connection to a cluster.
 type Options struct {
 	Servers     string
-	Controllers string // used instead of Servers, by the commands that accept controllers
+	Controllers string // bootstrap controllers, used instead of Servers by the commands that support them
 	Config      string
-	// API key of ListClientConnections, sent to any broker that advertises it; 0 selects the default key, which is sent
-	// only to brokerlab brokers
+	// ListKey is the API key of ListClientConnections. If it is set, the request is sent to any broker that advertises
+	// this key. If it is 0, the default key is used, and the request is sent only to brokerlab brokers.
 	ListKey int16
 
-	// More returns more client options, which come after those of the client's config; it may be nil.
+	// More returns additional client options, which are applied after those of the client's config file. It may be nil.
 	More func(*admin.ClientConfig) []kgo.Opt
 
 	// ReuseSeed queries the bootstrap broker over the bootstrap connection; see [admin.WithSeedReuse].
 	ReuseSeed bool
 
-	// Check runs after the first call if that succeeded, and its error becomes the call's. It may be nil.
+	// Check runs once, after the first [Cluster.Call], if that call succeeded. The call then returns Check's error.
+	// Check may be nil.
 	Check func(context.Context, *Cluster) error
 }
 
@@ -134,8 +136,8 @@ type Cluster struct {
 
 	Controllers bool // requests go only to controllers, which do not serve topics
 
-	check func(context.Context, *Cluster) error
-	first sync.Once
+	check     func(context.Context, *Cluster) error
+	checkOnce sync.Once
 }
 
 // LoadClient reads the bootstrap servers and, unless file is empty, a client.properties, whose warnings go to stderr.
@@ -163,7 +165,7 @@ func LoadClient(stderr io.Writer, servers, file string) (seeds []string, config 
 // Call bounds the time of f.
 func (c *Cluster) Call(ctx context.Context, f func(context.Context) error) error {
 	err := c.bounded(ctx, f)
-	c.first.Do(func() {
+	c.checkOnce.Do(func() {
 		if err == nil && c.check != nil {
 			err = c.bounded(ctx, func(ctx context.Context) error { return c.check(ctx, c) })
 		}
@@ -264,9 +266,10 @@ func (o *OwnConnections) Has(port int32) bool {
 // partial result to show.
 func IsTotalFailure(err error) bool { return err != nil && len(admin.BrokerErrors(err)) == 0 }
 
-// FollowUp sends a follow-up request to the brokers that responded to an earlier request, whose error is err. This avoids
-// waiting twice for a broker that hangs. It returns the errors of both requests, joined. A broker that does not support
-// the follow-up request causes no error.
+// FollowUp calls send for a second request to the brokers that responded to a first request. The err parameter is the
+// first request's error. Skipping the other brokers avoids waiting twice for a broker that hangs. FollowUp returns the
+// errors of both requests, joined. A broker that does not support the second request causes no error. If the second
+// request fails as a whole, its error is returned only if err is nil.
 func FollowUp(ctx context.Context, cl *admin.Client, nodes []int32, err error, send func(nodes []int32) error) error {
 	errs := []error{err}
 	responsive, sendErr := cl.Answering(ctx, nodes, err)
@@ -274,7 +277,7 @@ func FollowUp(ctx context.Context, cl *admin.Client, nodes []int32, err error, s
 		sendErr = send(responsive)
 	}
 	if IsTotalFailure(sendErr) && err == nil {
-		// if the first request failed only for some brokers, the caller still has partial results to show
+		// If err is set, the caller has partial results to show, and a total failure must not hide them.
 		return sendErr
 	}
 	for _, b := range admin.BrokerErrors(sendErr) {

@@ -29,7 +29,8 @@ func LabName(arg string) (string, error) {
 	return lab.Name, nil
 }
 
-// IsFile reports whether arg refers to a lab file rather than a lab name. A lab name has no dots or slashes.
+// IsFile reports whether arg refers to a lab file rather than a lab name. That is the case if arg contains a dot or a
+// slash, which no lab name does, or if a regular file has that name.
 func IsFile(arg string) bool {
 	if strings.ContainsAny(arg, "./") {
 		return true

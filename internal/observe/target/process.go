@@ -11,8 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/principal"
 )
 
-// Process is an Apache Kafka process, or a Kafka node of a lab, whose process changes when it restarts. It is not safe for concurrent
-// use.
+// Process stands for an Apache Kafka process whose connections can be listed. For a node of a lab, it follows the node
+// across restarts, which change its PID. It is not safe for concurrent use.
 type Process struct {
 	Node string // the node's name in a lab; otherwise ""
 	ID   int32  // the node's ID
@@ -88,10 +88,10 @@ func (p *Process) List(ctx context.Context) (_ *Listing, err error) {
 	return &Listing{result, p.Node, p.lister.Process}, nil
 }
 
-// Close releases what List has opened.
+// Close releases the resources that [Process.List] has opened.
 func (p *Process) Close() {
 	if p.lister != nil {
-		_ = p.lister.Close() // nothing was written
+		_ = p.lister.Close() // the lister only reads, so a failed close loses no data
 		p.lister = nil
 	}
 }

@@ -97,13 +97,13 @@ func (s *Selection) Subnets() []Subnet {
 	return findLabSubnets(s.Servers)
 }
 
-// Close releases the lab and the processes.
+// Close releases the handles that s holds on the lab and on the processes. It stops neither.
 func (s *Selection) Close() {
 	for _, p := range slices.Concat(s.Processes, s.Brokers) {
 		p.Close()
 	}
 	for _, release := range s.release {
-		_ = release() // nothing was written
+		_ = release() // the handles are only read from, so a failed close loses no data
 	}
 	s.release = nil
 }

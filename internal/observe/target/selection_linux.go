@@ -62,47 +62,49 @@ func (s *Selection) openLab() (*netlab.Lab, error) {
 	return opened, err
 }
 
-// EachNode is an alternative to Resolve for a lab. It returns the selected nodes of all clusters, and leaves the connection to each to
-// a selection of its own.
-func (s *Selection) EachNode(context.Context) (all []Node, _ error) {
-	opened, err := s.openLab()
+// EachNode is an alternative to Resolve for a lab. It returns the selected nodes, even if they belong to different
+// clusters, and does not connect to them. The caller connects to each node with a separate Selection.
+func (s *Selection) EachNode(context.Context) (selected []Node, _ error) {
+	lab, err := s.openLab()
 	if err != nil {
 		return nil, err
 	}
-	nodes, unknown := SelectNodes(opened.Topology(), s.Nodes)
+	nodes, unknown := SelectNodes(lab.Topology(), s.Nodes)
 	if len(unknown) > 0 {
-		return nil, noSuchNode(opened.Topology(), unknown[0])
+		return nil, noSuchNode(lab.Topology(), unknown[0])
 	}
-	s.noteHidden(opened.Topology())
+	s.noteHidden(lab.Topology())
 	for _, n := range nodes {
 		node := Node{Name: n.Name, ID: NodeID(n)}
 		if n.Kind == topology.Kafka {
-			node.Process = s.addProcess(opened, n, true) //nolint:contextcheck // the dial to the lab's owner has its own timeout
+			node.Process = s.addProcess(lab, n, true) //nolint:contextcheck // the dial to the lab's owner has its own timeout
 		}
-		all = append(all, node)
+		selected = append(selected, node)
 	}
-	return all, nil
+	return selected, nil
 }
 
+// resolveLab opens the selected lab, and records the processes of its selected nodes in s.Processes and s.Brokers. If
+// any of the nodes is to receive requests, it also sets up the options for connecting to them.
 func (s *Selection) resolveLab(ctx context.Context) error {
-	opened, err := s.openLab()
+	lab, err := s.openLab()
 	if err != nil {
 		return err
 	}
-	queried, listed, err := s.choose(opened.Topology())
+	nodesToQuery, nodesToList, err := s.choose(lab.Topology())
 	if err != nil {
 		return err
 	}
-	for _, n := range listed {
-		s.addProcess(opened, n, s.Kafka == KafkaProcesses) //nolint:contextcheck // the dial to the lab's owner has its own timeout
+	for _, n := range nodesToList {
+		s.addProcess(lab, n, s.Kafka == KafkaProcesses) //nolint:contextcheck // the dial to the lab's owner has its own timeout
 	}
-	for _, n := range queried {
-		s.Brokers = append(s.Brokers, s.nodeProcess(opened, n, kafkalist.Options{}))
+	for _, n := range nodesToQuery {
+		s.Brokers = append(s.Brokers, s.nodeProcess(lab, n, kafkalist.Options{}))
 	}
-	if len(queried) == 0 {
+	if len(nodesToQuery) == 0 {
 		return nil
 	}
-	return s.connect(ctx, opened, queried)
+	return s.connect(ctx, lab, nodesToQuery)
 }
 
 // choose returns the selected nodes that get requests, which are of one cluster, and those whose processes can be listed. It sets IDs.

@@ -8,12 +8,12 @@ type Subnet struct {
 	Prefixes []netip.Prefix
 }
 
-// SubnetIn returns the prefix and name of the known subnet that contains address. If there is none, it returns the
-// enclosing prefix of length bits[0] for IPv4 or bits[1] for IPv6.
-func SubnetIn(address string, known []Subnet, bits [2]int) string {
+// SubnetIn returns the prefix and name of the first of the subnets that contains address. If there is none, it returns
+// the enclosing prefix of length bits[0] for IPv4 or bits[1] for IPv6.
+func SubnetIn(address string, subnets []Subnet, bits [2]int) string {
 	if a, err := netip.ParseAddr(address); err == nil {
 		a = a.Unmap().WithZone("")
-		for _, s := range known {
+		for _, s := range subnets {
 			for _, p := range s.Prefixes {
 				if p.Contains(a) {
 					return p.String() + " " + s.Name

@@ -1,3 +1,3 @@
-// Package view declares each column of a table of connections once, for sorting, the terminal and the page, and the query that selects
-// their rows.
+// Package view defines the columns of connection tables, and the [Query] that selects their rows. Each column is
+// defined once, and used for sorting, for terminal output and for the web page.
 package view

@@ -20,7 +20,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Query selects, groups and sorts connections. The flags of connections list and the URL of a page both fill one.
+// Query selects, groups and sorts connections. It is filled from the flags of `brokerlab connections list` or from the
+// URL of the web page.
 type Query struct {
 	admin.DescribeFilter // unset filters are nil
 
