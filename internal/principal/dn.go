@@ -51,11 +51,12 @@ func MarshalDN(dn string) ([]byte, error) {
 	return der, nil
 }
 
-// ParseDN reads a distinguished name in RFC 2253 form, the most specific part first, as Kafka prints the subject of a
-// certificate. The result is in the order of a certificate.
+// ParseDN parses a distinguished name in RFC 2253 form, with the most specific part first, as Kafka prints the subject
+// of a certificate. The result is in the reverse order, as in a certificate.
 //
-// A value is a string, or an [asn1.RawValue] where its encoding is fixed: a #hex value keeps its bytes, and EMAILADDRESS and DC
-// are IA5Strings, as openssl and keytool write them. [Text] gives the text of either.
+// Each value is a string, or an [asn1.RawValue] if its encoding is fixed: a #hex value keeps its bytes, and ASCII
+// values of EMAILADDRESS and DC are IA5Strings, as openssl and keytool write them. [Text] returns the text of both
+// kinds of value.
 func ParseDN(text string) (pkix.RDNSequence, error) {
 	invalid := func(err error) (pkix.RDNSequence, error) {
 		return nil, fmt.Errorf("invalid distinguished name %.200q (example: CN=alice,OU=billing): %w", text, err)
@@ -63,29 +64,29 @@ func ParseDN(text string) (pkix.RDNSequence, error) {
 	if len(text) > maxDN {
 		return invalid(fmt.Errorf("it has %d bytes (limit: %d)", len(text), maxDN))
 	}
-	empty := true
+	allValuesEmpty := true
 	var name pkix.RDNSequence
-	for rest := text; ; {
-		var set pkix.RelativeDistinguishedNameSET
+	for remaining := text; ; {
+		var rdn pkix.RelativeDistinguishedNameSET
 		for {
-			attribute, after, err := parseAttribute(rest)
+			attribute, after, err := parseAttribute(remaining)
 			if err != nil {
 				return invalid(err)
 			}
-			set, rest = append(set, attribute), after
-			empty = empty && Text(attribute) == ""
-			if !strings.HasPrefix(rest, "+") {
+			rdn, remaining = append(rdn, attribute), after
+			allValuesEmpty = allValuesEmpty && Text(attribute) == ""
+			if !strings.HasPrefix(remaining, "+") {
 				break
 			}
-			rest = rest[1:]
+			remaining = remaining[1:]
 		}
-		name = append(name, set)
-		if rest == "" {
+		name = append(name, rdn)
+		if remaining == "" {
 			break
 		}
-		rest = rest[1:] // skip the comma or semicolon
+		remaining = remaining[1:] // skip the comma or semicolon
 	}
-	if empty {
+	if allValuesEmpty {
 		return invalid(errors.New("it has no value"))
 	}
 	slices.Reverse(name)
@@ -202,16 +203,16 @@ func parseValue(text string) (value, rest string, err error) {
 // introduces a byte as two hexadecimal digits. Trailing spaces are kept only if they are escaped or in quotes.
 func unescape(text, separators string) (value, rest string, err error) {
 	var b []byte
-	keep := 0 // length of b without the trailing spaces that will be dropped
+	trimmedLen := 0 // length of b without the trailing spaces that will be dropped
 	for i := 0; i < len(text); i++ {
 		c := text[i]
 		if strings.IndexByte(separators, c) >= 0 {
-			return string(b[:keep]), text[i:], nil
+			return string(b[:trimmedLen]), text[i:], nil
 		}
 		if c != '\\' {
 			b = append(b, c)
 			if c != ' ' || separators == `"` {
-				keep = len(b)
+				trimmedLen = len(b)
 			}
 			continue
 		}
@@ -225,7 +226,7 @@ func unescape(text, separators string) (value, rest string, err error) {
 		} else {
 			b = append(b, text[i])
 		}
-		keep = len(b)
+		trimmedLen = len(b)
 	}
-	return string(b[:keep]), "", nil
+	return string(b[:trimmedLen]), "", nil
 }

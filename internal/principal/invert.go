@@ -50,7 +50,7 @@ func (rs *Rules) SampleSubjects(word string) iter.Seq[string] {
 			if pattern == nil {
 				continue
 			}
-			for _, text := range slices.Concat(samples(pattern, map[int]string{1: word}), samples(pattern, nil)) {
+			for _, text := range slices.Concat(sampleStrings(pattern, map[int]string{1: word}), sampleStrings(pattern, nil)) {
 				if subject, err := Canonical(text); err == nil && !yield(subject) {
 					return
 				}
@@ -90,7 +90,7 @@ func inversions(rule Rule, name string) []string {
 	var all []string
 	for _, spelling := range spellings {
 		if groups, ok := groupsOf(rule, pattern, spelling); ok {
-			all = append(all, samples(pattern, groups)...)
+			all = append(all, sampleStrings(pattern, groups)...)
 		}
 	}
 	// Certificate tools drop or refuse an attribute without a value, so such texts come last.
@@ -149,12 +149,13 @@ func findGroup(p *syntax.Regexp, number int) *syntax.Regexp {
 	return nil
 }
 
-// samples returns short texts in the shape of a pattern, with the given groups filled in. Not all of them match.
-func samples(p *syntax.Regexp, groups map[int]string) []string {
+// sampleStrings returns short strings that are likely, but not certain, to match the pattern p. The groups parameter
+// fixes the text of some capturing groups, by group number. Group 0 is the whole match.
+func sampleStrings(p *syntax.Regexp, groups map[int]string) []string {
 	if whole, ok := groups[0]; ok {
 		return []string{whole}
 	}
-	switch p.Op { //nolint:exhaustive // the others match the empty text
+	switch p.Op { //nolint:exhaustive // the other operators are treated as matching the empty string
 	case syntax.OpLiteral:
 		return []string{string(p.Rune)}
 	case syntax.OpCharClass, syntax.OpAnyChar, syntax.OpAnyCharNotNL:
@@ -163,15 +164,15 @@ func samples(p *syntax.Regexp, groups map[int]string) []string {
 		if text, ok := groups[p.Cap]; ok {
 			return []string{text}
 		}
-		return samples(p.Sub[0], groups)
+		return sampleStrings(p.Sub[0], groups)
 	case syntax.OpStar, syntax.OpPlus, syntax.OpQuest, syntax.OpRepeat:
 		return repeated(p, groups)
 	case syntax.OpAlternate:
-		var all []string
+		var alternatives []string
 		for _, sub := range p.Sub {
-			all = append(all, samples(sub, groups)...)
+			alternatives = append(alternatives, sampleStrings(sub, groups)...)
 		}
-		return all
+		return alternatives
 	case syntax.OpConcat:
 		return concatenated(p.Sub, groups)
 	}
@@ -180,7 +181,7 @@ func samples(p *syntax.Regexp, groups map[int]string) []string {
 
 // repeated returns samples of a repetition. A gap such as .* may stand for nothing, a value, or whole attributes.
 func repeated(p *syntax.Regexp, groups map[int]string) []string {
-	once := samples(p.Sub[0], groups)
+	once := sampleStrings(p.Sub[0], groups)
 	switch {
 	case p.Op == syntax.OpRepeat && p.Min > 0:
 		return []string{strings.Repeat(once[0], p.Min)}
@@ -197,7 +198,7 @@ func repeated(p *syntax.Regexp, groups map[int]string) []string {
 func concatenated(parts []*syntax.Regexp, groups map[int]string) []string {
 	all := []string{""}
 	for _, part := range parts {
-		ends := samples(part, groups)
+		ends := sampleStrings(part, groups)
 		var longer []string
 		for _, start := range all {
 			for _, end := range ends {

@@ -61,6 +61,8 @@ func (t *regexpTranslator) hasPrefix(prefix string) bool {
 	return strings.HasPrefix(t.in[t.pos:], prefix)
 }
 
+// translateNext translates the next element of the pattern: an escape sequence, a character class, the start of a
+// group, a dot, a quantifier or a literal byte.
 func (t *regexpTranslator) translateNext() error {
 	switch t.in[t.pos] {
 	case '\\':
@@ -108,6 +110,8 @@ func (t *regexpTranslator) finishQuantifier() error {
 	return nil
 }
 
+// translateGroup translates the opening of a group, or inline flags such as (?i). It rejects look-around, atomic groups
+// and the flags that Go does not support.
 func (t *regexpTranslator) translateGroup() error {
 	if !t.hasPrefix("(?") {
 		t.out.WriteString(t.consume(1))
@@ -135,11 +139,11 @@ func (t *regexpTranslator) translateGroup() error {
 	if flags == "" || strings.Trim(letters, "ims-") != "" {
 		return fmt.Errorf("inline flags other than i, m and s are not supported: `%s`", flags)
 	}
-	on, off, _ := strings.Cut(letters, "-")
-	if strings.Contains(on, "s") {
+	enabled, disabled, _ := strings.Cut(letters, "-")
+	if strings.Contains(enabled, "s") {
 		t.dotAll = true
 	}
-	if strings.Contains(off, "s") {
+	if strings.Contains(disabled, "s") {
 		return errors.New("the inline flag -s is not supported")
 	}
 	if letters == "" {

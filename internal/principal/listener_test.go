@@ -15,8 +15,9 @@ func TestListenerDecidesWhichCredentialGivesThePrincipal(t *testing.T) {
 	}
 	const subject = "CN=Alice,OU=apps"
 	credentials := []principal.Credential{{}, {Subject: subject}, {Subject: "CN=other"}, {User: "bob"}, {Subject: subject, User: "bob"}}
-	// For each credential its name, or behind ! a part of the refusal.
-	//nolint:dupword // columns
+	// Each value has one word per credential: the expected principal name, or "!" and a substring of the expected
+	// error.
+	//nolint:dupword // the repeated words are the columns of a table
 	for listener, want := range map[string]string{
 		"PLAINTEXT required":      "ANONYMOUS ANONYMOUS ANONYMOUS ANONYMOUS ANONYMOUS",
 		"SSL none":                "ANONYMOUS ANONYMOUS ANONYMOUS ANONYMOUS ANONYMOUS",
@@ -31,8 +32,8 @@ func TestListenerDecidesWhichCredentialGivesThePrincipal(t *testing.T) {
 		l.Protocol, l.ClientAuth, _ = strings.Cut(listener, " ")
 		for i, name := range strings.Fields(want) {
 			got, err := l.Principal(credentials[i])
-			why, refused := strings.CutPrefix(name, "!")
-			if refused != (err != nil) || refused && !strings.Contains(err.Error(), why) || !refused && got != "User:"+name {
+			wantError, refused := strings.CutPrefix(name, "!")
+			if refused != (err != nil) || refused && !strings.Contains(err.Error(), wantError) || !refused && got != "User:"+name {
 				t.Errorf("%s, %+v: %q, %v, want %s", listener, credentials[i], got, err, name)
 			}
 		}

@@ -20,7 +20,7 @@ type Rules struct {
 }
 
 // UnmappedError reports a subject that cannot be mapped to a principal name: either no rule matches it, or the
-// replacement of the first matching rule is invalid. In that case Kafka completes the TLS handshake and closes the
+// replacement of the first matching rule is invalid. In both cases Kafka completes the TLS handshake, and closes the
 // connection at the first request.
 type UnmappedError struct {
 	DN  string
@@ -51,7 +51,7 @@ func ParseRules(text string) (*Rules, error) {
 		ruleText := split[1]
 		parts := parser.FindStringSubmatchIndex(ruleText)
 		if parts[1] != len(ruleText) {
-			return nil, fmt.Errorf("Invalid rule: `%s`, unmatched substring: `%s`", ruleText, ruleText[parts[1]:]) //nolint:staticcheck // Kafka's text
+			return nil, fmt.Errorf("Invalid rule: `%s`, unmatched substring: `%s`", ruleText, ruleText[parts[1]:]) //nolint:staticcheck // the message is copied from Kafka
 		}
 		group := func(n int) string { return ruleText[parts[2*n]:parts[2*n+1]] }
 		switch {
@@ -117,7 +117,7 @@ type rule struct {
 	isDefault      bool
 	fullMatch      *regexp.Regexp // the pattern, anchored at both ends
 	search         *regexp.Regexp // the unanchored pattern
-	afterFirstChar *regexp.Regexp // the pattern, anchored after the first character
+	afterFirstChar *regexp.Regexp // matches any first character, directly followed by the pattern; see findAll
 	replacement    string
 	caseFlag       string // "L" for lower case, "U" for upper case, or ""
 }
@@ -175,15 +175,16 @@ func (r rule) apply(dn string) (name string, ok bool, err error) {
 // findAll returns the matches that repeated calls of Java's Matcher.find would return. Go omits an empty match directly
 // after another match, but Java includes it.
 func (r rule) findAll(s string) [][]int {
-	found := r.search.FindAllStringSubmatchIndex(s, -1)
-	all := make([][]int, 0, len(found)+1)
-	for i, match := range found {
-		all = append(all, match)
+	goMatches := r.search.FindAllStringSubmatchIndex(s, -1)
+	javaMatches := make([][]int, 0, len(goMatches)+1)
+	for i, match := range goMatches {
+		javaMatches = append(javaMatches, match)
 		end := match[1]
-		if match[0] == end || (i+1 < len(found) && found[i+1][0] == end) {
+		if match[0] == end || (i+1 < len(goMatches) && goMatches[i+1][0] == end) {
 			continue
 		}
-		// Look for an empty match at end. Start one character earlier, so that ^ and \b see the preceding character.
+		// Look for an empty match directly after this match. Start one character earlier, so that ^ and \b see the
+		// preceding character.
 		_, width := utf8.DecodeLastRuneInString(s[:end])
 		from := end - width
 		if next := r.afterFirstChar.FindStringSubmatchIndex(s[from:]); len(next) > 0 && next[1] == width {
@@ -193,10 +194,10 @@ func (r rule) findAll(s string) [][]int {
 				}
 			}
 			next[0] = end
-			all = append(all, next)
+			javaMatches = append(javaMatches, next)
 		}
 	}
-	return all
+	return javaMatches
 }
 
 // escapeMissingGroups inserts a backslash before each $n that refers to no group, even after trailing digits are
@@ -206,7 +207,7 @@ func escapeMissingGroups(text string, groups int) (string, error) {
 	if groups == 0 {
 		return text, nil
 	}
-	value := []rune(text)
+	escaped := []rune(text)
 	original := []rune(text)
 	for i := 0; i < len(original); i++ {
 		start := i + 1
@@ -230,17 +231,17 @@ func escapeMissingGroups(text string, groups int) (string, error) {
 			n /= 10
 		}
 		if n > int64(groups) {
-			value = append(value[:start-1:start-1], append([]rune{'\\'}, value[start-1:]...)...)
+			escaped = append(escaped[:start-1:start-1], append([]rune{'\\'}, escaped[start-1:]...)...)
 		}
 	}
-	return string(value), nil
+	return string(escaped), nil
 }
 
 func isDigit(r rune) bool { return r >= '0' && r <= '9' }
 
 // appendReplacement appends the replacement for one match, expanding template as Java's Matcher.appendReplacement does.
 func appendReplacement(out *strings.Builder, template, s string, match []int, names []string) error {
-	group := func(n int) {
+	writeGroup := func(n int) {
 		if match[2*n] >= 0 {
 			out.WriteString(s[match[2*n]:match[2*n+1]])
 		}
@@ -258,7 +259,7 @@ func appendReplacement(out *strings.Builder, template, s string, match []int, na
 			if err != nil {
 				return err
 			}
-			group(n)
+			writeGroup(n)
 			i += width
 		default:
 			out.WriteByte(template[i])
@@ -271,13 +272,13 @@ func appendReplacement(out *strings.Builder, template, s string, match []int, na
 // number of bytes consumed.
 func parseGroupReference(text string, names []string) (group, width int, err error) {
 	if text == "" {
-		return 0, 0, errors.New("Illegal group reference: group index is missing") //nolint:staticcheck // Java's text
+		return 0, 0, errors.New("Illegal group reference: group index is missing") //nolint:staticcheck // the message is copied from Java
 	}
 	if text[0] == '{' {
 		return parseNamedReference(text, names)
 	}
 	if !isDigit(rune(text[0])) {
-		return 0, 0, errors.New("Illegal group reference") //nolint:staticcheck // Java's text
+		return 0, 0, errors.New("Illegal group reference") //nolint:staticcheck // the message is copied from Java
 	}
 	group = int(text[0] - '0')
 	width = 1
@@ -290,11 +291,13 @@ func parseGroupReference(text string, names []string) (group, width int, err err
 		width++
 	}
 	if group >= len(names) {
-		return 0, 0, fmt.Errorf("No group %d", group) //nolint:staticcheck // Java's text
+		return 0, 0, fmt.Errorf("No group %d", group) //nolint:staticcheck // the message is copied from Java
 	}
 	return group, width, nil
 }
 
+// parseNamedReference parses the {name} at the start of text. It returns the group's index and the number of bytes
+// consumed.
 func parseNamedReference(text string, names []string) (group, width int, err error) {
 	end := 1
 	for end < len(text) && (isDigit(rune(text[end])) || isLetter(text[end])) {
@@ -312,7 +315,7 @@ func parseNamedReference(text string, names []string) (group, width int, err err
 			return i, end + 1, nil
 		}
 	}
-	return 0, 0, fmt.Errorf("No group with name {%s}", name) //nolint:staticcheck // Java's text
+	return 0, 0, fmt.Errorf("No group with name {%s}", name) //nolint:staticcheck // the message is copied from Java
 }
 
 func isLetter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }

@@ -67,10 +67,11 @@ func keyword(oid string) string {
 	return ""
 }
 
+// write appends TYPE=VALUE to b. The value is written as #hex if its type has no keyword or it is not a string.
 func (a attribute) write(b *strings.Builder) {
-	short := keyword(a.Type.String())
-	if short != "" {
-		b.WriteString(short)
+	typeKeyword := keyword(a.Type.String())
+	if typeKeyword != "" {
+		b.WriteString(typeKeyword)
 	} else {
 		b.WriteString(a.Type.String())
 	}
@@ -82,7 +83,7 @@ func (a attribute) write(b *strings.Builder) {
 			isString = true
 		}
 	}
-	if short == "" || !isString {
+	if typeKeyword == "" || !isString {
 		b.WriteString("#" + hex.EncodeToString(a.Value.FullBytes))
 		return
 	}

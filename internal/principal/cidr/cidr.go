@@ -1,4 +1,4 @@
-// Package cidr has the arithmetic of CIDR ranges that net/netip lacks, for ACL hosts and lab subnets.
+// Package cidr provides the operations on CIDR ranges that net/netip lacks. It is used for ACL hosts and lab subnets.
 package cidr
 
 import "net/netip"
