@@ -26,14 +26,14 @@ type Broker struct {
 // Cluster compares each broker's list of connections with the kernel's counts, and requests both from the broker. If
 // nodes are given, it compares only those brokers.
 //
-// It reads both sides until no difference is unexplained, at most reads times and with pause between readings. A
-// difference that remains unexplained was present in every reading.
+// It repeats the comparison until every difference is explained, at most maxReads times, and waits for the pause
+// duration in between. A difference that remains unexplained was present in every reading.
 //
 // The error joins an [admin.BrokerError] for each broker that failed to respond. Such a broker is left out of later
 // readings, and the results of the other brokers are still returned.
-func Cluster(ctx context.Context, adm *admin.Client, reads int, pause time.Duration, nodes ...int32) ([]Broker, error) {
+func Cluster(ctx context.Context, adm *admin.Client, maxReads int, pause time.Duration, nodes ...int32) ([]Broker, error) {
 	r := reader{adm: adm, nodes: nodes}
-	return r.compare(ctx, reads, pause)
+	return r.compare(ctx, maxReads, pause)
 }
 
 // reader reads the connection lists and kernel counts of the brokers that have responded so far.
@@ -44,10 +44,10 @@ type reader struct {
 	source broker.KernelSource // if nil, each broker reports its own kernel counts
 }
 
-// compare reads both sides until no difference is unexplained, at most reads times.
-func (r *reader) compare(ctx context.Context, reads int, pause time.Duration) ([]Broker, error) {
-	var last []Broker
-	for n := range reads {
+// compare repeats the comparison until every difference is explained, at most maxReads times.
+func (r *reader) compare(ctx context.Context, maxReads int, pause time.Duration) ([]Broker, error) {
+	var previous []Broker
+	for n := range maxReads {
 		if n > 0 {
 			select {
 			case <-ctx.Done():
@@ -59,15 +59,15 @@ func (r *reader) compare(ctx context.Context, reads int, pause time.Duration) ([
 		if err != nil {
 			return nil, err
 		}
-		if last != nil {
-			confirmAll(last, current)
+		if previous != nil {
+			confirmAll(previous, current)
 		}
-		last = current
+		previous = current
 		if !slices.ContainsFunc(current, func(b Broker) bool { return !b.Explained }) {
 			break
 		}
 	}
-	return last, errors.Join(r.failed...)
+	return previous, errors.Join(r.failed...)
 }
 
 // confirmAll updates current so that a difference stays unexplained only if it was also unexplained in previous.
@@ -77,16 +77,18 @@ func confirmAll(previous, current []Broker) {
 		b.Explained = true
 		for j := range b.Listeners {
 			l := &b.Listeners[j]
-			*l = Confirm(sameListener(previous, b.Node, l), l)
+			*l = Confirm(findSameListener(previous, b.Node, l), l)
 			b.Explained = b.Explained && l.Explained()
 		}
 	}
 }
 
-func sameListener(all []Broker, node int32, want *Result) *Result {
-	for i := range all {
-		for j := range all[i].Listeners {
-			if l := &all[i].Listeners[j]; all[i].Node == node && l.Port == want.Port && l.Listener == want.Listener {
+// findSameListener returns the node's result with the same port and listener name as the want parameter, or an empty
+// result.
+func findSameListener(brokers []Broker, node int32, want *Result) *Result {
+	for i := range brokers {
+		for j := range brokers[i].Listeners {
+			if l := &brokers[i].Listeners[j]; brokers[i].Node == node && l.Port == want.Port && l.Listener == want.Listener {
 				return l
 			}
 		}
@@ -119,7 +121,7 @@ func (r *reader) kernel(ctx context.Context) ([]*protocol.DescribeKernelResponse
 	if failed := r.dropFailedBrokers(ctx, err); failed != nil || r.source == nil {
 		return responses, failed
 	}
-	return responses, recount(ctx, r.source, responses)
+	return responses, replaceKernelCounts(ctx, r.source, responses)
 }
 
 func (r *reader) connections(ctx context.Context) ([]admin.Connection, error) {
@@ -130,8 +132,8 @@ func (r *reader) connections(ctx context.Context) ([]admin.Connection, error) {
 	return conns, markKnown(ctx, r.source, conns)
 }
 
-// readBoth compares both sides once. It reads the kernel's counts before and after the connection list, to find out how
-// many connections opened or closed in between.
+// readBoth reads the brokers' connection lists and the kernel's counts, and compares them once. It reads the counts
+// before and after the lists, to find out how many connections opened or closed in between.
 func (r *reader) readBoth(ctx context.Context) ([]Broker, error) {
 	before, err := r.kernel(ctx)
 	if err != nil {
@@ -152,9 +154,9 @@ func (r *reader) readBoth(ctx context.Context) ([]Broker, error) {
 			if resp.Mode == broker.KernelModeOff {
 				break
 			}
-			c := buildCounts(resp, &resp.Ports[i], conns)
-			c.Changed = countChanges(findPort(before, resp.NodeID, &resp.Ports[i]), &resp.Ports[i])
-			result := Compare(c)
+			counts := buildCounts(resp, &resp.Ports[i], conns)
+			counts.Changed = countChanges(findPort(before, resp.NodeID, &resp.Ports[i]), &resp.Ports[i])
+			result := Compare(counts)
 			b.Explained = b.Explained && result.Explained()
 			b.Listeners = append(b.Listeners, result)
 		}
@@ -163,8 +165,8 @@ func (r *reader) readBoth(ctx context.Context) ([]Broker, error) {
 	return brokers, nil
 }
 
-// findPort returns the entry with the port and address of want in the response of node, or an empty entry if there is
-// none.
+// findPort returns the entry of the node's response that has the same port and address as the want parameter. It
+// returns an empty entry if there is none.
 func findPort(responses []*protocol.DescribeKernelResponse, node int32, want *protocol.DescribeKernelResponsePort) *protocol.DescribeKernelResponsePort {
 	for _, resp := range responses {
 		for i := range resp.Ports {
@@ -181,7 +183,7 @@ func countChanges(before, after *protocol.DescribeKernelResponsePort) int64 {
 	return int64(after.Gauge.Opened - before.Gauge.Opened + after.Gauge.Closed - before.Gauge.Closed)
 }
 
-// buildCounts collects both sides' counts for one port of a broker.
+// buildCounts collects the kernel's and the broker's counts for one port of a broker.
 func buildCounts(resp *protocol.DescribeKernelResponse, port *protocol.DescribeKernelResponsePort, conns []admin.Connection) *Counts {
 	c := &Counts{
 		Listener: port.ListenerName, Port: uint16(port.Port), Kernel: port.Gauge.Established,
@@ -211,7 +213,9 @@ func buildCounts(resp *protocol.DescribeKernelResponse, port *protocol.DescribeK
 	return c
 }
 
-// findListenerRow returns the row of a connection's listener, or nil. The row of a listener that is being removed has lost its name.
+// findListenerRow returns the entry of resp.Ports for the listener of connection c, or nil if no entry has c's local
+// port. It prefers the entry with c's listener name. Its second choice is an entry without a name, which belongs to a
+// listener that is being removed.
 func findListenerRow(resp *protocol.DescribeKernelResponse, c *admin.Connection) (row *protocol.DescribeKernelResponsePort) {
 	for i := range resp.Ports {
 		switch p := &resp.Ports[i]; {
@@ -225,7 +229,8 @@ func findListenerRow(resp *protocol.DescribeKernelResponse, c *admin.Connection)
 	return row
 }
 
-// parseAddrPort returns the zero value if addr is invalid. The connection is then identified only by its ID.
+// parseAddrPort combines an address and a port. It returns the zero value if addr is invalid, so that the connection is
+// identified only by its ID.
 func parseAddrPort(addr string, port int32) netip.AddrPort {
 	a, err := netip.ParseAddr(addr)
 	if err != nil {

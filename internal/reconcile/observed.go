@@ -64,17 +64,18 @@ func watch(source broker.KernelListenerSource, a *protocol.DescribeKernelRespons
 	return nil
 }
 
-// recount replaces the kernel's side of the brokers' responses by the source's.
-func recount(ctx context.Context, source broker.KernelSource, responses []*protocol.DescribeKernelResponse) error {
+// replaceKernelCounts overwrites the kernel counts in the brokers' responses with those of source. It fails if source
+// does not count one of the brokers' listeners.
+func replaceKernelCounts(ctx context.Context, source broker.KernelSource, responses []*protocol.DescribeKernelResponse) error {
 	report, err := source.Report(ctx)
 	if err != nil {
 		return err
 	}
 	counted := report.Message()
-	for _, a := range responses {
-		a.Mode, a.Exactness, a.Why = counted.Mode, counted.Exactness, counted.Why
-		for i := range a.Ports {
-			p := &a.Ports[i]
+	for _, resp := range responses {
+		resp.Mode, resp.Exactness, resp.Why = counted.Mode, counted.Exactness, counted.Why
+		for i := range resp.Ports {
+			p := &resp.Ports[i]
 			j := slices.IndexFunc(counted.Ports, func(c protocol.DescribeKernelResponsePort) bool { return c.Port == p.Port && c.Address == p.Address })
 			if j < 0 {
 				return errors.New("listener " + p.ListenerName + " was added during the comparison: try again")

@@ -21,7 +21,7 @@ type Conn struct {
 	Remote      netip.AddrPort
 	Cookie      uint64 // SO_COOKIE; 0 if the broker does not know it
 	Handshaking bool   // the TLS handshake or authentication is in progress
-	Closing     bool   // a final response is being delayed or sent
+	Closing     bool   // the broker is delaying or sending its last response before it closes the connection
 }
 
 // Unlisted counts the connections in each state that the broker's list does not show.
@@ -57,14 +57,16 @@ type Result struct {
 	Broker   int64  `json:"broker"`
 
 	Matched int64 `json:"matched"`
-	// listed connections that have not finished the TLS handshake or authentication
+	// Handshaking counts the listed connections that have not finished the TLS handshake or authentication.
 	Handshaking int64 `json:"handshaking"`
 
 	AcceptQueue int64 `json:"acceptQueue"`
 	Held        int64 `json:"held"`
 	Queued      int64 `json:"queued"`
-	Closing     int64 `json:"closing"` // negative for connections that are listed as closing but gone from the kernel
-	// opened or closed between two readings; negative for connections that are listed but gone
+	// closing connections that only the kernel counts, minus those that only the broker lists
+	Closing int64 `json:"closing"`
+	// Changed accounts for connections that opened or closed during the comparison. One that only the kernel counts
+	// adds 1, and one that only the broker lists subtracts 1.
 	Changed   int64 `json:"changed"`
 	Uncounted int64 `json:"uncounted"` // listed, but missing from a kernel count that is only a lower bound
 
@@ -108,8 +110,8 @@ func Compare(c *Counts) Result {
 		Listener: c.Listener, Port: c.Port, Kernel: c.Kernel, Broker: c.Broker, Handshaking: c.Handshaking,
 		Matched: max(0, min(c.Kernel, c.Broker-int64(len(c.Unmatched)))),
 	}
-	// The broker can list more sockets known to the kernel than the kernel counts, because the two are read at
-	// different times.
+	// missing counts the listed connections with a kernel socket that exceed the kernel's count. That can happen
+	// because the list and the count are read at different times.
 	missing := max(0, c.Broker-int64(len(c.Unmatched))-c.Kernel)
 	kernelOnly := r.attributeUnlisted(c.Kernel-r.Matched, c.Unlisted)
 	changed := min(missing, c.Changed)
@@ -142,9 +144,9 @@ func (r *Result) attributeUnlisted(n int64, unlisted Unlisted) int64 {
 	return n
 }
 
-// attributeRemainder classifies the connections that are left on either side. Up to changed of them count as opened or
-// closed during the reading. An unmatched connection can also be closing, or be missing from a lower bound. The rest
-// are unexplained.
+// attributeRemainder classifies the connections that only the kernel counts (kernelOnly) or only the broker lists
+// (unmatched). The changed parameter limits how many of them count as opened or closed during the reading. An unmatched
+// connection can also be closing, or be missing because the kernel's count is a lower bound. The rest are unexplained.
 func (r *Result) attributeRemainder(kernelOnly int64, unmatched []Conn, changed int64, lowerBound bool) {
 	opened := min(kernelOnly, changed)
 	r.Changed += opened
@@ -166,8 +168,9 @@ func (r *Result) attributeRemainder(kernelOnly int64, unmatched []Conn, changed 
 	}
 }
 
-// Confirm returns second with only those unexplained differences that first also has. It matches identified connections
-// individually, and takes the smaller count for the others. The differences that it removes move to Changed.
+// Confirm returns a copy of the second result that keeps only the unexplained differences that the first result also
+// has. It matches identified connections individually, and takes the smaller count for the others. The differences that
+// it removes move to Changed.
 func Confirm(first, second *Result) Result {
 	r := *second
 	kernelOnly := min(first.KernelOnly, second.KernelOnly)
