@@ -19,8 +19,8 @@ type File struct {
 	Settings    map[string]Setting
 	Warnings    []string // each begins with its location
 	JavaOptions string   // the KAFKA_OPTS of a container
-	JAASFile    string   // the host's path of the container's JAAS file, if it is mounted
-	Librdkafka  bool     // the file is one of kcat or librdkafka
+	JAASFile    string   // the path on the host of the container's JAAS file, if that file is mounted
+	Librdkafka  bool     // the file is a configuration of kcat or librdkafka
 	Release     Release
 }
 
@@ -40,21 +40,23 @@ type Setting struct {
 	Unknown string // why the value is not known, or ""
 }
 
-// Options say how to read a file.
+// Options controls how a file is read.
 type Options struct {
 	// Service selects one of several brokers: a service of a Compose file, the name of a Kafka resource, or a broker ID in the
 	// output of kafka-configs.sh.
 	Service string
-	// ServiceFlag is how the user gives Service, for messages. The default is --service.
+	// ServiceFlag is the name of the flag that sets Service, for use in messages. The default is --service.
 	ServiceFlag string
 	// Dir is the base directory for files that a Compose file refers to. The default is the directory of the Compose
 	// file.
 	Dir string
-	// Local is for a process that runs with the configuration. It reads this process's environment variables, and the password
-	// files that a container image would read. Without Local such values are not known.
-	Local   bool
-	Compare bool                    // adds settings that may decide access but are not Kafka's, so that a change of them shows
-	Check   func(path string) error // may refuse a file that a Compose file names, before it is opened
+	// Local is set if this process itself runs with the configuration. Parsing then reads this process's environment
+	// variables, and the password files that a container image would read. Without Local, such values are unknown.
+	Local bool
+	// also return settings that are not Kafka configs but may affect access, so that a comparison shows their changes
+	Compare bool
+	// called before a file that a Compose file refers to is opened; an error refuses the file
+	Check func(path string) error
 }
 
 func (o Options) lookup() container.Lookup {
@@ -124,7 +126,7 @@ func isEnvironmentFile(text string, isProperty func(key string) bool) bool {
 		return false
 	}
 	s := newSample(file, []byte(text))
-	return !s.hasKey(isProperty) && !s.nested && !s.has("^\\s*```|^FROM\\s")
+	return !s.hasKey(isProperty) && !s.hasNestedEntries && !s.has("^\\s*```|^FROM\\s")
 }
 
 func fromProperties(file *javaprops.File) *File {

@@ -43,10 +43,10 @@ func parseProperties(name string, content []byte, refused []kind) (*javaprops.Fi
 
 // sample holds a file's content, prepared for the checks that identify its kind.
 type sample struct {
-	content []byte
-	values  map[string]string
-	heads   string // the first line of each entry: no comments and no continuation lines
-	nested  bool   // an entry "key:" has indented entries or list items below it
+	content          []byte
+	values           map[string]string
+	entryFirstLines  string // the first line of each entry: no comments and no continuation lines
+	hasNestedEntries bool   // the file has a line "key:" with indented entries or list items below it, as in YAML
 }
 
 func newSample(file *javaprops.File, content []byte) *sample {
@@ -62,10 +62,10 @@ func newSample(file *javaprops.File, content []byte) *sample {
 		}
 		s.values[strings.TrimPrefix(e.Key, javaprops.ByteOrderMark)] = e.Value
 		heads.WriteString(line + "\n")
-		s.nested = s.nested || yamlParent.MatchString(previous) && (indent(line) > indent(previous) || e.Key == "-")
+		s.hasNestedEntries = s.hasNestedEntries || yamlParent.MatchString(previous) && (indent(line) > indent(previous) || e.Key == "-")
 		previous = line
 	}
-	s.heads = heads.String()
+	s.entryFirstLines = heads.String()
 	return s
 }
 
@@ -73,7 +73,7 @@ var yamlParent = regexp.MustCompile(`\A\s*(- )?[\w.-]+:\s*([|>][+-]?\s*)?\z`)
 
 // has tells whether the first line of an entry matches a pattern.
 func (s *sample) has(pattern string) bool {
-	return regexp.MustCompile("(?m)" + pattern).MatchString(s.heads)
+	return regexp.MustCompile("(?m)" + pattern).MatchString(s.entryFirstLines)
 }
 
 func (s *sample) hasKey(match func(string) bool) bool {
@@ -103,7 +103,7 @@ var environmentVariable = regexp.MustCompile(`(?m)^\s*(?:export\s+)?(KAFKA_[A-Z0
 
 // hasAccessVariable tells whether a KAFKA_* variable decides access, and no property of the file does so in its place.
 func (s *sample) hasAccessVariable() bool {
-	return slices.ContainsFunc(environmentVariable.FindAllStringSubmatch(s.heads, -1), func(m []string) bool {
+	return slices.ContainsFunc(environmentVariable.FindAllStringSubmatch(s.entryFirstLines, -1), func(m []string) bool {
 		key := anyImageKey(m[1])
 		_, name, _ := kafkaconfig.SplitListener(key)
 		_, alsoSet := s.values[key]
@@ -125,9 +125,9 @@ func line(pattern string) func(*sample) bool { return func(s *sample) bool { ret
 func otherFormats(use string) []kind {
 	return []kind{
 		{"JSON", use, func(s *sample) bool { return json.Valid(s.content) || s.has(`\A\s*[{\[]\s*[{"]\s*"`) }},
-		{"a Kubernetes manifest", use + " from inside a pod", func(s *sample) bool { return s.nested && s.has(`^\s*apiVersion:`) }},
+		{"a Kubernetes manifest", use + " from inside a pod", func(s *sample) bool { return s.hasNestedEntries && s.has(`^\s*apiVersion:`) }},
 		{"Markdown", "copy the properties into a file of their own", line("^\\s*```")},
-		{"YAML", use, func(s *sample) bool { return s.nested }},
+		{"YAML", use, func(s *sample) bool { return s.hasNestedEntries }},
 		{"a log", "a log omits secrets and super.users, so " + use, line(`Config values:\s*$|^\[\d{4}-\d\d-\d\d[ T]`)},
 		{"an ACL listing", "pass it where ACLs are expected, and here " + use, line(`^Current ACLs for |^\s*\(principal=|^KafkaPrincipal,`)},
 		{

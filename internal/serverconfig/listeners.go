@@ -13,10 +13,10 @@ import (
 	"github.com/brokerlab/brokerlab/internal/principal"
 )
 
-// Endpoint is one NAME://host:port of listeners or advertised.listeners.
+// Endpoint is one NAME://host:port entry of the config "listeners" or "advertised.listeners".
 type Endpoint struct {
 	Name string // upper case
-	Host string // IPv6 without brackets
+	Host string // an IPv6 address has no brackets here
 	Port int
 }
 

@@ -66,7 +66,7 @@ func (r *reading) placeholder(key, name string) string {
 			value = strings.NewReplacer(group[0], "(", "${"+group[1]+"}", "").Replace(value)
 		}
 	}
-	if where := r.where[key]; where == "" || where == overrideFlag {
+	if where := r.locations[key]; where == "" || where == overrideFlag {
 		return surePlaceholder.FindString(value)
 	}
 	return anyPlaceholder.FindString(value)

@@ -1,9 +1,9 @@
 // Package serverconfig reads Kafka configurations. [Parse] and [ParseClient] turn a file of any supported format into
-// properties. [Load] resolves what a broker's properties say about access: the listeners and how each authenticates its
-// clients, the authorizer and the super users.
+// properties. [Load] extracts the settings that decide access from a broker's properties: the listeners and how each
+// authenticates its clients, the authorizer and the super users.
 //
-// It never guesses. A file of another kind, and a value that decides access but is known only where the broker runs, are
-// errors. No error or warning contains a secret.
+// The package never guesses. It returns an error for a file of another kind, and for a value that decides access but is
+// known only on the broker's host. No error or warning contains a secret.
 package serverconfig
 
 import (
@@ -20,24 +20,26 @@ import (
 
 // Config is the part of a broker's configuration that decides access.
 type Config struct {
-	Properties map[string]string // every key, overrides applied, values trimmed as Kafka does; may hold secrets
-	Listeners  []Listener        // the client listeners in order, without controller listeners; at least one
-	// the listeners in controller.listener.names whose security is known, in order; without host and port
+	// all properties, with overrides applied and values trimmed as in Kafka; may hold secrets
+	Properties map[string]string
+	Listeners  []Listener // the client listeners in order, without controller listeners; at least one
+	// Controllers holds the listeners of controller.listener.names whose security settings are known, in that order.
+	// Their Host and Port are not set.
 	Controllers   []Listener
 	InterBroker   string           // the name of the inter-broker listener, which need not be one of Listeners
-	ListenersSet  bool             // false if Listeners is Kafka's default, as for a fragment of a configuration
+	ListenersSet  bool             // false if the "listeners" config is absent, so that Listeners holds Kafka's default
 	Rules         *principal.Rules // ssl.principal.mapping.rules without a listener prefix
-	SuperUsers    string           // super.users
-	AllowEveryone bool             // allow.everyone.if.no.acl.found
-	Authorizer    string           // authorizer.class.name; "" is none
+	SuperUsers    string           // the value of super.users
+	AllowEveryone bool             // the value of allow.everyone.if.no.acl.found
+	Authorizer    string           // the value of authorizer.class.name; "" if there is no authorizer
 	Release       Release
 	Warnings      []string
 
-	where   map[string]string
-	unknown map[string]string // for each key whose value is unknown, the reason
+	locations map[string]string
+	unknown   map[string]string // for each key whose value is unknown, the reason
 }
 
-// Listener is one listener for clients, with its listener.name. overrides applied.
+// Listener describes one listener, with the overrides that have its listener.name.<name> prefix applied.
 type Listener struct {
 	principal.Listener
 	Host string // "" for all addresses, or if the host is a placeholder
@@ -77,9 +79,9 @@ func LoadService(path, service string, overrides []string) (*Config, error) {
 
 // FromFile is [Load] for a file that is already parsed.
 func FromFile(path string, file *File, overrides []string) (*Config, error) {
-	r := &reading{Config: &Config{Properties: map[string]string{}, where: map[string]string{}, unknown: map[string]string{}}}
+	r := &reading{Config: &Config{Properties: map[string]string{}, locations: map[string]string{}, unknown: map[string]string{}}}
 	for key, s := range file.Settings {
-		r.Properties[key], r.where[key], r.unknown[key] = javaprops.Trim(s.Value), s.Where, s.Unknown
+		r.Properties[key], r.locations[key], r.unknown[key] = javaprops.Trim(s.Value), s.Where, s.Unknown
 	}
 	r.Warnings, r.Release = file.Warnings, file.Release
 	return r.override(path, overrideFlag, overrides)
@@ -87,7 +89,7 @@ func FromFile(path string, file *File, overrides []string) (*Config, error) {
 
 // With returns the configuration with further key=value overrides. flag is their place.
 func (c *Config) With(flag string, overrides []string) (*Config, error) {
-	r := &reading{Config: &Config{Properties: maps.Clone(c.Properties), Release: c.Release, where: maps.Clone(c.where), unknown: maps.Clone(c.unknown)}}
+	r := &reading{Config: &Config{Properties: maps.Clone(c.Properties), Release: c.Release, locations: maps.Clone(c.locations), unknown: maps.Clone(c.unknown)}}
 	return r.override("", flag, overrides)
 }
 
@@ -97,12 +99,12 @@ func (r *reading) override(path, flag string, overrides []string) (*Config, erro
 		if key = javaprops.Trim(key); !ok || key == "" {
 			return nil, fmt.Errorf("%s number %d: expected KEY=VALUE", flag, i+1)
 		}
-		r.Properties[key], r.where[key], r.unknown[key] = javaprops.Trim(value), flag, ""
+		r.Properties[key], r.locations[key], r.unknown[key] = javaprops.Trim(value), flag, ""
 		if !IsBrokerKey(key) && misspelled(key) == "" {
 			r.warn(key, "not a broker property, so it has no effect")
 		}
 	}
-	if path != "" && !slices.ContainsFunc(accessKeys(), func(key string) bool { return r.where[key] != "" }) {
+	if path != "" && !slices.ContainsFunc(accessKeys(), func(key string) bool { return r.locations[key] != "" }) {
 		r.Warnings = append(r.Warnings, path+": sets no listeners, authorizer or super users, so Kafka's defaults are assumed")
 	}
 	return r.resolve()
@@ -130,7 +132,7 @@ func (c *Config) Listener(name string) (Listener, error) {
 }
 
 // Where is the place that sets a key: "file:line", "--set", or "" if it is not known.
-func (c *Config) Where(key string) string { return c.where[key] }
+func (c *Config) Where(key string) string { return c.locations[key] }
 
 func (r *reading) resolve() (*Config, error) {
 	// Values with placeholders would only add misleading problems.
@@ -176,7 +178,7 @@ func (r *reading) value(key string) string {
 
 func (r *reading) message(key, format string, args ...any) string {
 	text := key + ": " + fmt.Sprintf(format, args...)
-	if where := r.where[key]; where != "" {
+	if where := r.locations[key]; where != "" {
 		return where + ": " + text
 	}
 	return text

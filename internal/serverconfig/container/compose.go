@@ -58,32 +58,34 @@ func (m Mounts) HostPath(inside string) (string, bool) {
 	return "", false
 }
 
-// ParseCompose reads a Compose file. text is from [texttable.Text]. The files that it refers to, and .env, are read from dir, unless
-// check refuses them.
+// ParseCompose parses a Compose file, whose text must have been decoded by [texttable.Text]. It reads .env and the
+// files that the Compose file refers to from dir, unless the check function returns an error for them. A problem with a
+// single service is stored in that service's Err.
 //
 //nolint:contextcheck,nolintlint // compose-go needs a context only for remote files, and none is read
 func ParseCompose(name, dir, text string, lookup Lookup, check func(string) error) (c *Compose, err error) {
 	c = &Compose{}
 	p := &project{name: name, dir: dir, check: check, places: map[[2]string]Variable{}, scanned: map[string]bool{}}
 	p.scope = scope{shell: lookup, layers: []map[string]Variable{{}}, inserted: new(int)}
-	info, absent := os.Stat(p.path(".env"))
-	isFile := absent == nil && !info.IsDir()
-	if invalid := p.envFile(p.scope, p.layers[0], ".env", false); invalid != nil && isFile && !errors.Is(invalid, fs.ErrNotExist) {
-		return nil, invalid
+	info, statErr := os.Stat(p.path(".env"))
+	hasEnvFile := statErr == nil && !info.IsDir()
+	if parseErr := p.envFile(p.scope, p.layers[0], ".env", false); parseErr != nil && hasEnvFile && !errors.Is(parseErr, fs.ErrNotExist) {
+		return nil, parseErr
 	}
-	if invalid := p.addFiles(c, text); invalid != nil {
-		return nil, invalid
+	if parseErr := p.addFiles(c, text); parseErr != nil {
+		return nil, parseErr
 	}
 	if include, ok := p.places[[2]string{"", "include="}]; ok {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("%s:%d: included files are not read; docker compose config merges them", include.File, include.Line))
 	}
-	// A file that extends names may be missing, which concerns only the services that use extends.
-	plain, err := p.merge(false)
+	// Merge once without and once with the "extends" keys. A file that such a key names may be missing, and that error
+	// must affect only the services that use the key.
+	unextended, err := p.merge(false)
 	extended, extendErr := p.merge(true)
-	for _, key := range slices.Sorted(maps.Keys(plain)) {
-		if fields, ok := plain[key].(map[string]any); ok && !strings.HasPrefix(key, "x-") {
+	for _, key := range slices.Sorted(maps.Keys(unextended)) {
+		if fields, ok := unextended[key].(map[string]any); ok && !strings.HasPrefix(key, "x-") {
 			s := Service{Name: key, Variables: map[string]Variable{}, Mounts: Mounts{}}
-			if s.Err = p.service(&s, cmp.Or(extended[key], plain[key])); fields["extends"] != nil && extendErr != nil {
+			if s.Err = p.service(&s, cmp.Or(extended[key], unextended[key])); fields["extends"] != nil && extendErr != nil {
 				s.Err = p.problem(key, "extends", extendErr)
 			}
 			c.Services = append(c.Services, s)

@@ -1,9 +1,9 @@
-// Package container reads the environment and the command of a container from an environment file, a Docker Compose file or a
-// Kubernetes pod. compose-go merges files and replaces variables;
-// this package adds the place of each value and bounds the input. It knows nothing of Kafka.
+// Package container reads the environment and the command of a container from an environment file, a Docker Compose
+// file or a Kubernetes pod. The compose-go library merges files and substitutes variables. This package adds the file
+// and line of each value, and limits the size of the input. It is independent of Kafka.
 //
-// A variable that the files do not define is never taken as empty: the value that needs it is marked as not known. No error
-// contains a value, and nothing is read from the network.
+// An undefined variable is never treated as empty: a value that depends on it is marked as unknown. No error contains a
+// value, and nothing is read from the network.
 package container
 
 import (

@@ -1,11 +1,11 @@
 // Package identity determines from an ApiVersions response whether a broker is a brokerlab broker.
 //
 // An API key alone does not identify a request: other vendors have private APIs from key 10000, and Apache Kafka
-// assigns new keys in every release. Such a broker would parse a brokerlab request as one of its own, with the sender's
-// permissions. Clients therefore send brokerlab's requests only if [IsBrokerlab] is true, or if the user has named the
-// key. The package sends no request.
+// assigns new keys in every release. Such a broker would parse a brokerlab request as one of its own, and run it with
+// the sender's permissions. Clients therefore send brokerlab's requests only if [IsBrokerlab] is true, or if the user
+// has specified the API key. The package itself sends no request.
 //
-// The Java jar has the same rules in Identity.java.
+// Identity.java implements the same rules for Java clients.
 package identity
 
 import (
