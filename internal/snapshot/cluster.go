@@ -10,18 +10,22 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Cluster holds the latest list, or all recordings, of each node.
+// Cluster holds the saved connections of each node: its latest connection list or, for recordings, all of its
+// recordings.
 type Cluster struct {
 	Coverage // the combined coverage of all files
 
-	Recording  bool     `json:"recording"` // the rows count opens
-	Notes      []string `json:"notes"`     // for each node: its file, its time and what it is compared with
+	// the rows come from recordings, so they count opened connections instead of listing open ones
+	Recording bool `json:"recording"`
+	// one line per node: its file, the file's time, and any earlier file that it is compared with
+	Notes      []string `json:"notes"`
 	Incomplete []string `json:"incomplete"`
 
-	Brokers int              `json:"-"`
-	Rows    []*kafkalist.Row `json:"-"` // ordered by node; includes the rows of earlier lists
-	Fields  kafkalist.Fields `json:"-"` // the fields of the document that has the most
-	Least   kafkalist.Fields `json:"-"` // the fields that all documents have
+	Brokers int `json:"-"`
+	// sorted by node; also has the rows of at most one earlier list per node, with Growth -1
+	Rows   []*kafkalist.Row `json:"-"`
+	Fields kafkalist.Fields `json:"-"` // the most complete set of fields that any of the used documents has
+	Least  kafkalist.Fields `json:"-"` // the fields that all of the used documents have
 }
 
 // Cluster selects the documents of each node. Those without a time count as the oldest, in the order of the files.
@@ -71,7 +75,7 @@ func (s *Snapshot) rowsByNode(d *document) map[string][]*kafkalist.Row {
 		all[Broker{NodeID: n.ID}.String()] = nil
 	}
 	for i := range d.rows {
-		r, b := d.rows[i].whole, s.Brokers[d.rows[i].Broker]
+		r, b := d.rows[i].fullRow, s.Brokers[d.rows[i].Broker]
 		r.NodeID, all[b.String()] = b.NodeID, append(all[b.String()], r)
 	}
 	return all

@@ -60,7 +60,7 @@ func (d *document) complete() {
 		d.fields = kafkalist.SocketFields
 	}
 	for i := range d.rows {
-		c, r := &d.rows[i], d.rows[i].whole
+		c, r := &d.rows[i], d.rows[i].fullRow
 		c.KernelOnly = c.Principal == "" && (kernel || d.sources == nil && c.Listener == "")
 		r.Process, r.Agent, r.Controller = d.sources != nil && r.Kernel != nil && r.ClientID == nil, r.ListenerName != "", c.Controller
 		if d.recording {
@@ -197,7 +197,7 @@ func (p *parser) rows(d *document, offset int64) error {
 		if err != nil {
 			return p.at(offset, err)
 		}
-		r.whole = given.whole(&r.Connection)
+		r.fullRow = given.whole(&r.Connection)
 		d.rows = append(d.rows, r)
 	}
 	if _, err := p.decoder.Token(); err != nil {

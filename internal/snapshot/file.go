@@ -15,7 +15,7 @@ const MaxBytes = 512 << 20
 // source tells users where a snapshot comes from.
 const source = "save the output of brokerlab connections list --format json"
 
-// readFile returns the documents of a file.
+// readFile parses the documents in a snapshot file, or in stdin if path is "-". It fails if there is none.
 func readFile(path string, stdin io.Reader) ([]*document, error) {
 	name, in := "standard input", stdin
 	if path != "-" {
@@ -23,7 +23,7 @@ func readFile(path string, stdin io.Reader) ([]*document, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the snapshot: %w", err)
 		}
-		defer file.Close() //nolint:errcheck // it is only read
+		defer file.Close() //nolint:errcheck // the file is only read
 		name, in = path, file
 	}
 	text, err := readText(name, in)
@@ -31,21 +31,21 @@ func readFile(path string, stdin io.Reader) ([]*document, error) {
 		return nil, err
 	}
 	p := &parser{name: name, text: text}
-	var all []*document
+	var documents []*document
 	for p.skipSpace() {
 		d, err := p.document()
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, d)
+		documents = append(documents, d)
 	}
-	if len(all) == 0 {
+	if len(documents) == 0 {
 		return nil, fmt.Errorf("%s: the snapshot is empty, as after a command that failed: %s", name, source)
 	}
-	if len(all) == 1 {
-		all[0].name = name
+	if len(documents) == 1 {
+		documents[0].name = name
 	}
-	return all, nil
+	return documents, nil
 }
 
 // readText returns a file as UTF-8. It converts UTF-16, which Windows PowerShell writes.

@@ -1,8 +1,8 @@
-// Package snapshot reads the saved output of connections list --format json: the plain list, --wide, and --pid or --lab for
-// Apache Kafka. It also reads the recordings of connections record.
+// Package snapshot reads the saved output of `brokerlab connections list --format json`, with or without --wide, and
+// with --pid or --lab for Apache Kafka. It also reads the recordings of `brokerlab connections record`.
 //
-// A snapshot is any number of such documents, in one file or in several. A connection that is in more than one counts once. What
-// the documents are known to lack is in [Snapshot.Incomplete].
+// A snapshot is any number of such documents, in one file or in several. A connection that appears in more than one
+// document counts once. [Snapshot.Incomplete] lists the known gaps in the documents.
 package snapshot
 
 import (
@@ -46,28 +46,29 @@ func (b Broker) String() string {
 	return fmt.Sprintf("node %d", b.NodeID)
 }
 
-// Connection is one row. A text that is unknown is empty.
+// Connection is one row of a snapshot. Unknown strings are empty.
 type Connection struct {
 	Broker int            // index into [Snapshot.Brokers]
 	Client netip.AddrPort // never IPv4-mapped; the port is 0 in a recording
 	Local  netip.AddrPort // the broker's end; invalid if it is unknown
-	Opens  int            // how many connections the row stands for: 1 in a list
+	Opens  int            // the number of connections that the row stands for; always 1 in a connection list
 
 	Principal string // Type:name
-	// Unconfirmed marks a Principal that is a certificate subject or SASL name. A custom principal builder may authorize another.
+	// Unconfirmed is set if Principal is only the certificate subject or the SASL name. The broker's custom principal
+	// builder may map it to a different principal.
 	Unconfirmed bool
-	Assumed     bool // Principal is from the user's rules for such a builder
-	// KernelOnly marks a row that only the kernel has seen, as the opens of a recording that no poll identified.
-	// Any other row without a Principal has not authenticated yet.
+	Assumed     bool // Principal was derived with mapping rules that the user gave for a custom principal builder
+	// KernelOnly marks a row for which only kernel data exists, such as the connections of a recording that no poll
+	// identified. Any other row without a Principal is a connection that has not authenticated yet.
 	KernelOnly bool
 
 	Listener, Protocol        string // in upper case
-	Controller                bool   // the list says that the listener is a KRaft controller's
+	Controller                bool   // the listener belongs to a KRaft controller, according to the saved list
 	TLS                       bool   // the kernel saw a TLS handshake
-	Mechanism                 string // of SASL
+	Mechanism                 string // the SASL mechanism
 	Software, SoftwareVersion string
 
-	whole *kafkalist.Row // the full row, with all fields
+	fullRow *kafkalist.Row // the row with all of its fields
 }
 
 // Authorized returns the principal that the broker authorizes, or "" if it is not known.
@@ -82,9 +83,9 @@ func (c *Connection) Authorized() string {
 func (s *Snapshot) Assume(rules *principal.Rules) (n int) {
 	for i := range s.Connections {
 		c := &s.Connections[i]
-		c.whole.Assume(rules)
-		if c.whole.PrincipalSource == kafkalist.SourceAssumed && !c.KernelOnly {
-			c.Principal, c.Assumed, c.Unconfirmed = c.whole.Principal, true, false
+		c.fullRow.Assume(rules)
+		if c.fullRow.PrincipalSource == kafkalist.SourceAssumed && !c.KernelOnly {
+			c.Principal, c.Assumed, c.Unconfirmed = c.fullRow.Principal, true, false
 			n += c.Opens
 		}
 	}

@@ -71,7 +71,7 @@ func (r *reader) addConnection(index int, isGreeting bool, connection string) {
 	a.Connections++
 }
 
-// topicUses has the APIs that do more than describe topics.
+// topicUses maps each API that does more than describe topics to the way in which it uses them.
 var topicUses = map[kmsg.Key]TopicUse{ //nolint:gochecknoglobals // a constant table
 	kmsg.Produce: Produced, kmsg.Fetch: Consumed, kmsg.ShareFetch: Consumed, kmsg.OffsetCommit: Consumed, kmsg.TxnOffsetCommit: Consumed,
 	kmsg.CreateTopics: Managed, kmsg.DeleteTopics: Managed, kmsg.DeleteRecords: Managed, kmsg.CreatePartitions: Managed,

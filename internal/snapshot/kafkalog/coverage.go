@@ -10,16 +10,18 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Source describes the logs of one node: the files with its ID, or else one file and its rotated predecessors.
+// Source describes the logs of one node. These are the files that were given with its node ID or, without an ID, one
+// file and its rotated predecessors.
 type Source struct {
-	Name string `json:"name"`   // "node ID", or the path without its rotation suffix
-	Node int32  `json:"nodeId"` // or -1
-	// the level of the authorizer's logger: DEBUG if there are allowed entries, INFO if there are only denials, or ""
+	Name string `json:"name"`   // a name such as "node 1", or the file's path without its rotation suffix
+	Node int32  `json:"nodeId"` // the node ID, or -1 if it is unknown
+	// Level is the inferred level of the authorizer's logger. It is "DEBUG" if the logs have allowed checks, "INFO" if
+	// they have only denials, and "" if they have neither.
 	Level    string  `json:"level"`
-	Periods  Periods `json:"periods"` // the times covered by allowed entries, split at long gaps
+	Periods  Periods `json:"periods"` // the periods in which allowed checks were logged, split at long gaps
 	Requests int     `json:"requests"`
 
-	files []string // their names before rotation
+	files []string // the names of the files, without rotation suffixes
 }
 
 // LacksDecisions reports whether a node has no allowed entries. A request log alone may be of a node that another source covers.

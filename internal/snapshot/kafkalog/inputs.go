@@ -199,28 +199,30 @@ func linesOf(in io.Reader) (lines *bufio.Scanner, err error) {
 	return lines, nil
 }
 
-// IsLog reports whether a regular file is one of Kafka's logs: by its first line, by its name, or as a rotated form of one of logs.
-func IsLog(path string, logs []string) bool {
+// IsLog reports whether path is a regular file that holds one of Kafka's logs. It accepts a name that Kafka uses, a
+// rotated form of one of knownLogs, and a file whose first line is a log entry. In a .log file it looks further for an
+// entry. It also accepts an empty .log file, unless knownLogs is empty.
+func IsLog(path string, knownLogs []string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return false
 	}
 	isRotated := func(log string) bool { return log != path && unrotated(log) == unrotated(path) }
-	if isKafkaFile(path) || slices.ContainsFunc(logs, isRotated) {
+	if isKafkaFile(path) || slices.ContainsFunc(knownLogs, isRotated) {
 		return true
 	}
 	f, err := os.Open(path)
 	if err != nil {
 		return false
 	}
-	defer f.Close() //nolint:errcheck // it is only read
+	defer f.Close() //nolint:errcheck // the file is only read
 	lines, err := linesOf(f)
 	if err != nil {
 		return false
 	}
 	r := newReader()
 	hasLogName := filepath.Ext(unrotated(path)) == ".log"
-	const mostLines = 10_000 // a broker's output has entries only after its start
-	for r.file.Lines < mostLines && lines.Scan() {
+	const maxLines = 10_000 // in a broker's console output, the first entry follows many startup messages
+	for r.file.Lines < maxLines && lines.Scan() {
 		r.file.Lines++
 		if line := lines.Text(); !strings.HasPrefix(line, "#") {
 			r.notUnderstood(r.readLine(line))
@@ -229,6 +231,6 @@ func IsLog(path string, logs []string) bool {
 			break
 		}
 	}
-	isEmptyLog := hasLogName && r.file.Lines == 0 && len(logs) > 0
+	isEmptyLog := hasLogName && r.file.Lines == 0 && len(knownLogs) > 0
 	return r.file.Entries() > 0 || isEmptyLog
 }

@@ -132,7 +132,7 @@ func TestNoResultRefersToTheBufferOfALine(t *testing.T) {
 		borrowed := newReader()
 		for line := range strings.SplitSeq(sample(t, name)+zoned+sample(t, name)+zoned, "\n") {
 			buffer := []byte(line)
-			equal(t, "error", borrowed.readLine(borrow(buffer)), copied.readLine(line))
+			equal(t, "error", borrowed.readLine(unsafeString(buffer)), copied.readLine(line))
 			clear(buffer)
 		}
 		equal(t, "the latest time", borrowed.written, copied.written)

@@ -70,13 +70,13 @@ func (r *reader) unwrap(line string) string {
 
 // join returns the line that ends with this piece, or "" if more pieces follow.
 func (r *reader) join(piece string, more bool) string {
-	room := MaxLine - len(r.pieces)
-	r.pieces = append(r.pieces, piece[:min(len(piece), room)]...)
+	room := MaxLine - len(r.partialLine)
+	r.partialLine = append(r.partialLine, piece[:min(len(piece), room)]...)
 	if more {
 		return ""
 	}
-	line := string(r.pieces)
-	r.pieces = r.pieces[:0]
+	line := string(r.partialLine)
+	r.partialLine = r.partialLine[:0]
 	return line
 }
 

@@ -129,7 +129,7 @@ func (r *reader) findScopes() {
 		if id, known := r.log.nameIDs[offsetsTopic]; known && !usesOffsets[c.Principal] {
 			byOffsets = countIn(all, id)
 		}
-		if c.request == "Metadata" && byOffsets+r.lists[c] > 0 {
+		if c.request == "Metadata" && byOffsets+r.allTopicsRequests[c] > 0 {
 			r.log.listers[c.Caller] = true
 		}
 		for _, s := range all {
@@ -149,7 +149,7 @@ func countIn(all []*Series, id int) (count int) {
 func (r *reader) markListed(s *Series, all []*Series, byOffsets int) {
 	byRequests := 0
 	if r.requestPeriods.Cover(s.Periods, burstGap) {
-		byRequests = r.lists[call{s.Caller(), s.Request}]
+		byRequests = r.allTopicsRequests[call{s.Caller(), s.Request}]
 	}
 	for id, c := range s.cells() {
 		lists := byRequests

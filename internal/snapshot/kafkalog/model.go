@@ -1,10 +1,12 @@
 // Package kafkalog reads Kafka's authorizer, request and server logs as a stream, and counts what clients did.
 //
-// [Read] expands its arguments to files (inputs.go), takes each line out of its wrappers (line.go) and its layout (layout.go), and
-// gives the message to the parser of its logger (authorizer.go, request.go, logins.go). At the end it works out which checks came
-// from requests for all topics (listing.go), and what the logs of each node cover (coverage.go).
+// [Read] expands its arguments to files (inputs.go). It strips each line of wrappers, such as a container runtime's
+// (line.go), and of its log layout (layout.go). It then passes the message to the parser for its logger (authorizer.go,
+// request.go, logins.go). At the end it determines which checks came from requests for all topics (listing.go), and
+// which periods the logs of each node cover (coverage.go).
 //
-// Clients choose much of a log's text. A line that can be read in two ways is counted in [Log.NotUnderstood] and adds nothing.
+// Clients control much of a log's text, so a line can be ambiguous. Such a line is counted in [Log.NotUnderstood] and
+// otherwise ignored.
 package kafkalog
 
 import (
@@ -33,20 +35,23 @@ const (
 	maxDenials     = 200_000   // distinct ones, each of which is explained
 )
 
-// Log is the content of any number of log files.
+// Log holds the parsed content of any number of log files.
 type Log struct {
-	snapshot.Coverage // its times are unset, because Coverage would treat them as absolute instants
+	snapshot.Coverage // its times stay unset, because Coverage would take the logs' local times for absolute instants
 
-	From          string   `json:"from,omitempty"` // From and Until span all entries, in the format of Seen.Last
-	Until         string   `json:"until,omitempty"`
-	Files         []File   `json:"files"`
-	Sources       []Source `json:"sources"`
-	Skipped       []string `json:"skipped,omitempty"`  // the files of a directory or pattern that are not logs
-	NotUnderstood int      `json:"notUnderstood"`      // lines that looked like entries
-	Examples      []string `json:"examples,omitempty"` // the first of those, as "file:line: cause"
+	From    string   `json:"from,omitempty"` // From and Until span all entries, in the format of Seen.Last
+	Until   string   `json:"until,omitempty"`
+	Files   []File   `json:"files"`
+	Sources []Source `json:"sources"`
+	// the files in a directory, or matching a pattern, that are not logs
+	Skipped []string `json:"skipped,omitempty"`
+	// the number of lines that looked like entries but could not be parsed
+	NotUnderstood int `json:"notUnderstood"`
+	// the first few lines that were not understood, as "file:line: cause"
+	Examples []string `json:"examples,omitempty"`
 
 	Series       []*Series     `json:"-"` // from authorizer logs, in the order of their first lines
-	Applications []Application `json:"-"` // from request logs, in the same order
+	Applications []Application `json:"-"` // from request logs, in the order of their first lines
 	FailedLogins []FailedLogin `json:"-"` // from server logs, the most frequent first
 
 	names   []string // resource names, by ID
@@ -54,20 +59,21 @@ type Log struct {
 	listers map[Caller]bool
 }
 
-// File is one input.
+// File describes one input file and counts its entries.
 type File struct {
-	Name       string `json:"name"`
-	Node       int32  `json:"nodeId"` // from NODE=FILE, or -1
-	Lines      int    `json:"lines"`
-	Allowed    int    `json:"allowed"` // entries of the authorizer log; there are none above the level DEBUG
-	Denied     int    `json:"denied"`
-	Requests   int    `json:"requests"`   // entries of the request log
-	Deprecated int    `json:"deprecated"` // requests that Kafka marks as deprecated; at the level INFO it logs no others
+	Name     string `json:"name"`
+	Node     int32  `json:"nodeId"` // the node ID from an argument NODE=FILE, or -1
+	Lines    int    `json:"lines"`
+	Allowed  int    `json:"allowed"` // allowed checks in the authorizer log, which Kafka logs only at DEBUG or TRACE
+	Denied   int    `json:"denied"`
+	Requests int    `json:"requests"` // entries of the request log
+	// requests that Kafka marks as deprecated, which are the only ones that it logs at INFO
+	Deprecated int `json:"deprecated"`
 
 	isFound     bool    // the file was found in a directory or through a pattern
 	maySkip     bool    // skip the file if it is not a log, because its argument matched other files too
 	linesBefore int     // the number of lines in earlier files
-	periods     Periods // the times covered by allowed entries
+	periods     Periods // the periods in which allowed checks were logged
 }
 
 // Entries returns the number of entries of the authorizer and request logs.

@@ -31,17 +31,17 @@ type Options struct{ Progress func(text string) }
 // reader is the state of one call of [Read].
 type reader struct {
 	log                  *Log
-	err                  error // ends the reading
-	uses, pages, denials int   // each has a limit
+	err                  error // once set, reading stops
+	uses, pages, denials int   // counts that are checked against MaxUses, maxPages and maxDenials
 
-	file   File
-	cause  string // why the file's first unparsable line was not understood
-	pieces []byte // the start of a line that a container runtime split
+	file        File
+	cause       string // why the file's first unparsable line was not understood
+	partialLine []byte // the start of a line that a container runtime split
 
 	layouts memo[*layout]
 	shape   []byte      // a buffer for the key of a layout
-	written writtenTime // the time of the latest entry, as written
-	now     moment      // the same, parsed
+	written writtenTime // the time of the latest entry, as written in the log
+	now     moment      // the time of the latest entry, parsed
 	period  Period      // the time span of all entries
 
 	heads  memo[*head]
@@ -49,26 +49,26 @@ type reader struct {
 	series map[Decision]*Series
 	bursts map[Caller]*burst
 
-	senders        memo[sender]
-	applications   map[identity]int  // maps to an index in log.Applications
-	connections    map[uint64]int    // maps a connection's hash to an index in log.Applications
-	topicNames     map[string]string // by ID
-	lists          map[call]int      // the requests for all topics
-	requestPeriods Periods
+	senders           memo[sender]
+	applications      map[identity]int  // maps to an index in log.Applications
+	connections       map[uint64]int    // maps a connection's hash to an index in log.Applications
+	topicNames        map[string]string // topic names by topic ID
+	allTopicsRequests map[call]int      // the number of requests for all topics, by caller and API
+	requestPeriods    Periods
 
 	logins loginCounter
 }
 
 func newReader() *reader {
 	return &reader{
-		log:          &Log{Coverage: snapshot.Coverage{Nodes: []snapshot.Node{}}, nameIDs: map[string]int{}, listers: map[Caller]bool{}},
-		series:       map[Decision]*Series{},
-		bursts:       map[Caller]*burst{},
-		applications: map[identity]int{},
-		connections:  map[uint64]int{},
-		topicNames:   map[string]string{"AAAAAAAAAAAAAAAAAAAAAQ": "__cluster_metadata"},
-		lists:        map[call]int{},
-		logins:       loginCounter{rows: map[loginKey]*FailedLogin{}},
+		log:               &Log{Coverage: snapshot.Coverage{Nodes: []snapshot.Node{}}, nameIDs: map[string]int{}, listers: map[Caller]bool{}},
+		series:            map[Decision]*Series{},
+		bursts:            map[Caller]*burst{},
+		applications:      map[identity]int{},
+		connections:       map[uint64]int{},
+		topicNames:        map[string]string{"AAAAAAAAAAAAAAAAAAAAAQ": "__cluster_metadata"},
+		allTopicsRequests: map[call]int{},
+		logins:            loginCounter{rows: map[loginKey]*FailedLogin{}},
 	}
 }
 
@@ -107,7 +107,7 @@ func (r *reader) begin(f File) {
 	f.linesBefore = r.position()
 	r.file = f
 	r.cause = ""
-	r.pieces = nil
+	r.partialLine = nil
 }
 
 // position returns the number of the current line among those of all files.
@@ -136,19 +136,19 @@ func (r *reader) readFile(ctx context.Context, in io.Reader, o Options) error {
 		if err != nil {
 			return errors.Unwrap(err)
 		}
-		defer f.Close() //nolint:errcheck // it is only read
+		defer f.Close() //nolint:errcheck // the file is only read
 		in = f
 	}
 	lines, err := linesOf(in)
 	if err != nil {
 		return err
 	}
-	first := ""
+	firstLine := ""
 	hasMessage := false
 	for r.err == nil && ctx.Err() == nil && lines.Scan() {
-		line := borrow(lines.Bytes())
-		if first == "" {
-			first = strings.Clone(line)
+		line := unsafeString(lines.Bytes())
+		if firstLine == "" {
+			firstLine = strings.Clone(line)
 		}
 		hasMessage = hasMessage || r.file.Entries() > 0 || isMessage(line)
 		r.file.Lines++
@@ -158,19 +158,20 @@ func (r *reader) readFile(ctx context.Context, in io.Reader, o Options) error {
 		r.limit(r.position(), math.MaxInt32, "lines")
 		r.notUnderstood(r.readLine(line))
 	}
-	if len(r.pieces) > 0 {
+	if len(r.partialLine) > 0 {
 		r.notUnderstood(errCutOff)
 	}
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
 		return fmt.Errorf("line %d is longer than 16 MiB; to read the other lines, filter the log with cut -b -16000000", r.file.Lines+1)
 	}
-	return cmp.Or(r.err, ctx.Err(), lines.Err(), r.checkIsLog(first, hasMessage))
+	return cmp.Or(r.err, ctx.Err(), lines.Err(), r.checkIsLog(firstLine, hasMessage))
 }
 
-// borrow returns a line without a copy, which would take a third of the reading time. The next line overwrites it, so whatever
-// outlives a line must be copied, as [reader.keep] and [memo] do.
-func borrow(line []byte) string {
-	return unsafe.String(unsafe.SliceData(line), len(line)) //nolint:gosec // see above
+// unsafeString converts a line to a string without copying it, because copying would take a third of the reading time.
+// The next line overwrites the memory, so any text that must outlive the line has to be cloned, as [reader.keep] and
+// [memo] do.
+func unsafeString(line []byte) string {
+	return unsafe.String(unsafe.SliceData(line), len(line)) //nolint:gosec // callers clone any text that outlives the line
 }
 
 var timeOfDay = regexp.MustCompile(`:\d\d:\d\d|"epochSecond"|"timeMillis"`)

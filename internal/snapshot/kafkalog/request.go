@@ -49,7 +49,7 @@ func (r *reader) readRequest(prefix, text string) error {
 	}
 	r.addToApplication(&e, at)
 	if n := listsIn(e.api, e.apiVersion, e.body); n > 0 {
-		r.lists[call{Caller{e.principal, e.client}, e.api.Name()}] += n
+		r.allTopicsRequests[call{Caller{e.principal, e.client}, e.api.Name()}] += n
 	}
 	if e.api == kmsg.ConsumerGroupHeartbeat && after(e.body, `subscribedTopicRegex":`).Str != "" {
 		r.log.listers[Caller{e.principal, e.client}] = true

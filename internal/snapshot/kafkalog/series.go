@@ -41,19 +41,19 @@ type Check struct {
 	Position int // of its first line among those of all files; see [Log.Place]
 }
 
-// Series is the checks that differ only in the name of the resource. Its own Name is "".
+// Series holds the authorizer checks that differ only in the name of the resource. The Name of its own Decision is "".
 //
-// 500 clients that each ask for 10,000 topics cause five million distinct checks. So a series stores only a few numbers for each, in
-// pages of neighbouring name IDs, and builds a [Check] on demand.
+// 500 clients that each request 10,000 topics cause five million distinct checks. A series therefore stores only a few
+// numbers for each check, in pages of consecutive name IDs, and builds a [Check] on demand.
 type Series struct {
 	Decision
 
-	Count   int // the number of entries
+	Count   int // the number of log entries
 	Periods Periods
 
 	log   *Log
 	pages map[int]*page // by name ID / pageSize
-	burst *burst        // only for the topics that Metadata was allowed to describe
+	burst *burst        // set only for a series of allowed DESCRIBE checks on topics in Metadata requests
 }
 
 const pageSize = 16
