@@ -14,13 +14,15 @@ var (
 	notLetter = regexp.MustCompile(`[^\pL\d ]`)
 )
 
-// MarkdownCode returns s as inline code in GitHub Markdown, where it cannot mention, link or format anything. It is valid in a table cell.
+// MarkdownCode formats s as inline code in GitHub Markdown, so that its text cannot become a mention, a link or
+// formatting. The result is also valid in a table cell.
 func MarkdownCode(s string) string {
 	s = Printable(s)
 	if !strings.ContainsAny(s, "`|") && s == strings.TrimSpace(s) {
 		return "`" + s + "`"
 	}
-	// Renderers disagree on backslashes before a pipe in a code span. Character references mean the same to all of them.
+	// Renderers disagree on backslashes before a pipe in a code span, so use an HTML element with character references
+	// instead.
 	return "<code>" + notLetter.ReplaceAllStringFunc(s, func(c string) string { return fmt.Sprintf("&#%d;", []rune(c)[0]) }) + "</code>" //nolint:gocritic // c is one rune
 }
 

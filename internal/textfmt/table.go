@@ -29,8 +29,9 @@ func PrintTable(w io.Writer, rows [][]string, flexible ...int) error {
 // leastWidth is the width to which a column may be cut.
 const leastWidth = 8
 
-// shrinkToFit narrows the flexible columns, the widest first, until the table fits or they all reach minWidth. It
-// reports whether the table fits. A column with a negative width is hidden.
+// shrinkToFit reduces the widths of the columns whose indexes are in flexible, the widest first. It stops when the
+// table fits into [TableWidth] or all these columns are down to minWidth, and reports whether the table fits. A
+// negative width marks a hidden column.
 func shrinkToFit(widths, flexible []int, minWidth int) bool {
 	excess := -columnGap - TableWidth
 	for _, n := range widths {

@@ -43,7 +43,7 @@ func Printable(s string) string {
 	return b.String()
 }
 
-// ShownLines is [Printable] for a text that keeps its line breaks and tabs.
+// ShownLines escapes text as [Printable] does, but keeps its line breaks and tabs.
 func ShownLines(text string) string { return betweenBreaks.ReplaceAllStringFunc(text, Printable) }
 
 var betweenBreaks = regexp.MustCompile(`[^\n\t]+`)
@@ -115,7 +115,8 @@ func Bytes(n uint64) string {
 	return humanize.IBytesN(n, len(strconv.FormatUint(whole, 10))+1)
 }
 
-// ShownName is [textfmt.Printable] for a name that a client chose. It quotes one that would look like no name, or like another name.
+// ShownName escapes a name that a client chose, as [Printable] does. It quotes the name instead if it is "-", which
+// stands for unknown, or if it begins or ends with a space or a quote.
 func ShownName(name string) string {
 	if name == Unknown || name != strings.Trim(name, ` "`) {
 		return strconv.Quote(name)
@@ -123,7 +124,8 @@ func ShownName(name string) string {
 	return Printable(name)
 }
 
-// ShortAddress returns an IP address in its shortest notation. It returns any other text unchanged.
+// ShortAddress returns an IP address in its shortest notation, and an IPv4-mapped address as IPv4. It returns any other
+// text unchanged.
 func ShortAddress(address string) string {
 	if a, err := netip.ParseAddr(address); err == nil {
 		return a.Unmap().String()

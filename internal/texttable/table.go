@@ -1,11 +1,12 @@
-// Package texttable reads tables as spreadsheets save them and terminals show them: CSV with any separator, columns aligned with
-// spaces, and columns between bars (boxed tables and Markdown).
+// Package texttable parses tables as spreadsheets save them and as terminals show them: CSV with any separator, columns
+// aligned with spaces, and columns between vertical bars (boxed tables and Markdown).
 //
-// [Find] locates the header by the column names that its caller knows. Below the header, only borders and blank rows are skipped.
-// A CSV row counts as blank if the caller's columns are. A row that cannot be split into the header's columns, or that a
-// terminal shortened, is an error.
+// [Find] locates the header by the column names that the caller expects. Below the header, only borders and blank rows
+// are skipped. A CSV row counts as blank if the expected columns are empty. It is an error if a row cannot be split
+// into the header's columns, or was truncated by a terminal.
 //
-// [ReadText] decodes saved text. Readers with other limits or messages use its parts: [ReadAll], [UTF8] and [Check].
+// [ReadText] reads and decodes a text file. Callers that need other limits or messages use its steps directly:
+// [ReadAll], [UTF8] and [Check].
 package texttable
 
 import (

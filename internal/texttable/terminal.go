@@ -135,11 +135,11 @@ type boxed struct {
 	positions   []int // of the header's bars, in characters
 }
 
-// bars makes the vertical lines of all box styles one, and the spaces of a web page plain.
-var bars = strings.NewReplacer("┃", "│", "║", "│", "┆", "│", "\u00a0", " ") //nolint:gochecknoglobals // a constant table
+// barNormalizer replaces the vertical lines of other box styles with "│", and non-breaking spaces with ordinary spaces.
+var barNormalizer = strings.NewReplacer("┃", "│", "║", "│", "┆", "│", "\u00a0", " ") //nolint:gochecknoglobals // a constant table
 
 func newBoxed(header string) (boxed, bool) {
-	header = bars.Replace(header)
+	header = barNormalizer.Replace(header)
 	b, text := boxed{bar: "|"}, strings.TrimSpace(header)
 	if strings.Contains(header, "│") {
 		b.bar = "│"
@@ -154,7 +154,7 @@ func newBoxed(header string) (boxed, bool) {
 }
 
 func (b boxed) cells(line string) []string {
-	return b.inner(strings.Split(bars.Replace(line), b.bar))
+	return b.inner(strings.Split(barNormalizer.Replace(line), b.bar))
 }
 
 // inner removes what is outside of the edge bars. It returns nil if an edge is missing.
@@ -211,7 +211,7 @@ func (b boxed) rows(t *Table) iter.Seq2[Row, error] {
 		if cells := b.cells(line); len(cells) == len(t.Header.Cells) {
 			return cells
 		}
-		return b.byPosition([]rune(bars.Replace(line)))
+		return b.byPosition([]rune(barNormalizer.Replace(line)))
 	})
 	return func(yield func(Row, error) bool) {
 		last := t.Header.Line

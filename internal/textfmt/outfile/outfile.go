@@ -1,5 +1,5 @@
-// Package outfile writes the output files of commands. It never leaves part of a file, and never replaces a device, a pipe or a
-// symbolic link.
+// Package outfile writes the output files of commands. It replaces a regular file atomically where a rename is
+// possible, and otherwise overwrites it in place. It never replaces a device, a pipe or a symbolic link.
 package outfile
 
 import (
@@ -34,7 +34,7 @@ func write(path string, content []byte, perm fs.FileMode, inPlace bool) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	target, descriptor, err := resolve(path)
+	target, descriptor, err := resolveLinks(path)
 	if err != nil {
 		return err
 	}
@@ -61,37 +61,40 @@ func write(path string, content []byte, perm fs.FileMode, inPlace bool) error {
 // IsStream reports whether path is a device, a pipe, a socket or a file descriptor of this process, such as /dev/stdout.
 func IsStream(path string) bool {
 	info, err := os.Stat(path)
-	_, descriptor, refused := resolve(path)
+	_, descriptor, refused := resolveLinks(path)
 	return err == nil && refused == nil && !info.IsDir() && (descriptor >= 0 || !info.Mode().IsRegular())
 }
 
-// resolve follows links to a file, which need not exist. If they lead to a file descriptor it returns that too, otherwise -1.
-func resolve(path string) (target string, descriptor int, _ error) {
-	const mostLinks = 40
-	descriptors, _ := filepath.EvalSymlinks("/dev/fd") // without it, no path names a descriptor
-	for range mostLinks {
+// resolveLinks follows the symbolic links at path and returns the final target, which need not exist. If the target is
+// in /dev/fd, it also returns the descriptor's number, and otherwise -1. It fails for a link outside /dev that
+// checkLinkOwner rejects.
+func resolveLinks(path string) (target string, descriptor int, _ error) {
+	const maxLinks = 40
+	descriptorDir, _ := filepath.EvalSymlinks("/dev/fd") // if /dev/fd is missing, no path is taken for a descriptor
+	for range maxLinks {
 		dir, name := filepath.Split(path)
 		dir, err := filepath.EvalSymlinks(dir + ".")
 		if err != nil {
 			break
 		}
-		if n, notNumber := strconv.Atoi(name); notNumber == nil && dir == descriptors {
+		if n, atoiErr := strconv.Atoi(name); atoiErr == nil && dir == descriptorDir {
 			return path, n, nil
 		}
-		next, err := os.Readlink(path)
+		linkTarget, err := os.Readlink(path)
 		if err != nil {
-			return filepath.Join(dir, name), -1, nil //nolint:nilerr // not a link
+			return filepath.Join(dir, name), -1, nil //nolint:nilerr // the error only means that path is not a link
 		}
-		if dir != "/dev" { // in a user namespace, /dev/stdout may belong to an unmapped root
+		// links in /dev are exempt, because in a user namespace /dev/stdout may belong to an unmapped user
+		if dir != "/dev" {
 			if err := checkLinkOwner(path); err != nil {
 				return "", -1, err
 			}
 		}
-		if path = next; !filepath.IsAbs(next) {
-			path = dir + "/" + next // Join would remove ".." after a link
+		if path = linkTarget; !filepath.IsAbs(linkTarget) {
+			path = dir + "/" + linkTarget // not filepath.Join, which would wrongly collapse a ".." that follows a link
 		}
 	}
-	return path, -1, nil //nolint:nilerr // writing reports what is wrong with the path
+	return path, -1, nil //nolint:nilerr // the later write reports any problem with the path
 }
 
 // checkLinkOwner refuses a link with which another user could choose the file that is written.
@@ -106,16 +109,18 @@ func checkLinkOwner(link string) error {
 	return nil
 }
 
+// replace writes content to a temporary file and renames it to path. The old parameter describes the existing file,
+// whose mode and owner are kept if possible, or is nil if there is none.
 func replace(path string, content []byte, perm fs.FileMode, old fs.FileInfo) error {
 	f, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithPermissions(perm), renameio.WithExistingPermissions())
 	if err != nil {
 		return err
 	}
-	defer f.Cleanup() //nolint:errcheck // the error of the write matters more
+	defer f.Cleanup() //nolint:errcheck // Cleanup matters only after a failure, whose error is returned instead
 	if old == nil {
 		chownToSudoUser(f.File)
 	} else if owner, ok := old.Sys().(*syscall.Stat_t); ok {
-		_ = f.Chown(int(owner.Uid), int(owner.Gid)) // only root may give a file away
+		_ = f.Chown(int(owner.Uid), int(owner.Gid)) // best effort: only root may change a file's owner
 	}
 	if _, err = f.Write(content); err != nil {
 		return err

@@ -24,15 +24,16 @@ func MkdirAll(dir string) error {
 	if info, err := os.Stat(dir); err == nil && info.IsDir() {
 		return nil
 	}
-	trimmed := strings.TrimRight(dir, "/") // Clean would remove ".." after a link
+	// not filepath.Clean, which would wrongly collapse a ".." that follows a link
+	trimmed := strings.TrimRight(dir, "/")
 	if parent, _ := filepath.Split(trimmed); parent != "" {
 		if err := MkdirAll(parent); err != nil {
 			return err
 		}
 	}
-	err := os.Mkdir(dir, 0o755) //nolint:gosec // output is for everyone to read
+	err := os.Mkdir(dir, 0o755) //nolint:gosec // output directories are meant to be world-readable
 	if errors.Is(err, fs.ErrExist) {
-		return os.MkdirAll(dir, 0o755) //nolint:gosec // another process was faster, or it is no directory
+		return os.MkdirAll(dir, 0o755) //nolint:gosec // succeeds if another process created dir first, and fails if dir is not a directory
 	}
 	if _, _, sudo := SudoUser(); err != nil || !sudo {
 		return err
@@ -68,7 +69,7 @@ func chownToSudoUser(f *os.File) {
 	if err != nil {
 		return
 	}
-	defer parent.Close() //nolint:errcheck // nothing was written
+	defer parent.Close() //nolint:errcheck // the directory is only read
 	info, errInfo := parent.Stat(".")
 	entry, errEntry := parent.Lstat(name)
 	created, errCreated := f.Stat()
@@ -78,7 +79,7 @@ func chownToSudoUser(f *os.File) {
 	if info.Mode()&fs.ModeSetgid != 0 {
 		gid = -1 // keep the group that f inherited from the directory
 	}
-	_ = f.Chown(uid, gid) // some file systems have no owners
+	_ = f.Chown(uid, gid) // best effort: some file systems have no owners
 }
 
 // mayCreate reports whether a user owns a directory, or its mode lets them create files in it.
