@@ -35,53 +35,54 @@ func (s Brokers) Sample(ctx context.Context) *observe.Sample { return s.Read(ctx
 type tableQuery struct {
 	*view.Query
 
-	sample  *observe.Sample
-	brokers []*observe.Broker // those selected whose connections are known
-	fields  kafkalist.Fields  // the most that one of them has
-	of      map[*observe.Row]*observe.Broker
-	notes   []string
+	sample      *observe.Sample
+	brokers     []*observe.Broker // those selected whose connections are known
+	fields      kafkalist.Fields  // the most that one of them has
+	brokerByRow map[*observe.Row]*observe.Broker
+	notes       []string
 }
 
-// Table implements [Source].
+// Table implements [Source]. It applies the query in the URL values to the sample, and returns a table of groups, of
+// closed connections or of open connections. It returns nil if no broker's connections could be listed.
 func (Brokers) Table(sample *observe.Sample, values url.Values) (*Table, error) {
 	if !slices.ContainsFunc(sample.Brokers, func(b *observe.Broker) bool { return b.Fields != kafkalist.NotListed }) {
-		return nil, nil //nolint:nilnil // no table; each broker says why
+		return nil, nil //nolint:nilnil // there is no table, and the page shows the reason for each broker
 	}
 	query, err := view.ParseQuery(values)
-	q := &tableQuery{Query: query, sample: sample, of: map[*observe.Row]*observe.Broker{}}
+	q := &tableQuery{Query: query, sample: sample, brokerByRow: map[*observe.Row]*observe.Broker{}}
 	err = errors.Join(err, q.selectBrokers(values["node"]))
 	if err != nil {
 		return nil, err
 	}
-	var open []*observe.Row
+	var openRows []*observe.Row
 	for _, b := range q.brokers {
-		open = append(open, b.Connections...)
+		openRows = append(openRows, b.Connections...)
 	}
-	connectTimes := slices.ContainsFunc(open, func(r *observe.Row) bool { return r.ConnectedSince != 0 })
+	hasConnectTimes := slices.ContainsFunc(openRows, func(r *observe.Row) bool { return r.ConnectedSince != 0 })
 	q.Saved = sample.Saved
 	matches, err := kafkalist.Matcher(q.DescribeFilter)
-	err = cmp.Or(err, q.RefuseUnknown(q.fields, connectTimes), q.RefuseCounters(open), q.refuseUnsampled())
+	err = cmp.Or(err, q.RefuseUnknown(q.fields, hasConnectTimes), q.RefuseCounters(openRows), q.refuseUnsampled())
 	if err != nil {
 		return nil, err
 	}
-	open = slices.DeleteFunc(open, func(r *observe.Row) bool { return !matches(r) })
+	openRows = slices.DeleteFunc(openRows, func(r *observe.Row) bool { return !matches(r) })
 	switch {
 	case q.GroupBy != "" && q.Saved != nil:
-		return q.groupTable(open, history.Of())
+		return q.groupTable(openRows, history.Of())
 	case q.GroupBy != "":
-		return q.groupTable(open, q.history(matches))
+		return q.groupTable(openRows, q.history(matches))
 	case q.Closed:
 		return q.connectionTable("closed connection", q.history(matches).Rows, view.ClosedKeys, view.ClosedPage)
 	}
 	for _, b := range q.brokers {
 		for _, r := range b.Connections {
-			q.of[r] = b
+			q.brokerByRow[r] = b
 		}
 	}
 	if q.Saved != nil && q.Saved.Recording {
-		return q.connectionTable("row", open, view.RecordedKeys, strings.TrimPrefix(view.RecordedKeys, "node"))
+		return q.connectionTable("row", openRows, view.RecordedKeys, strings.TrimPrefix(view.RecordedKeys, "node"))
 	}
-	return q.connectionTable("connection", slices.DeleteFunc(open, (*observe.Row).Earlier), view.ProcessKeys, view.OpenPage(q.fields, connectTimes))
+	return q.connectionTable("connection", slices.DeleteFunc(openRows, (*observe.Row).Earlier), view.ProcessKeys, view.OpenPage(q.fields, hasConnectTimes))
 }
 
 func (q *tableQuery) selectBrokers(lists []string) error {
@@ -142,7 +143,7 @@ func (q *tableQuery) history(matches func(*observe.Row) bool) *history.History {
 	}
 	h := history.Of(responses...)
 	h.Rows = slices.DeleteFunc(h.Rows, func(r *observe.Row) bool {
-		q.of[r] = of[slices.Index(responses, r.End.From)]
+		q.brokerByRow[r] = of[slices.Index(responses, r.End.From)]
 		return !matches(r) || q.Reason != nil && !strings.EqualFold(*q.Reason, r.End.Reason)
 	})
 	return h
@@ -174,10 +175,10 @@ func sortedTable[T any](q *tableQuery, unit string, rows []*T, keys, shown view.
 func (q *tableQuery) connectionTable(unit string, rows []*observe.Row, keys, names string) (*Table, error) {
 	shown := view.Connections().Pick(names)
 	if len(q.brokers) > 1 {
-		shown = slices.Insert(shown, 0, view.Column[observe.Row]{Name: "node", Title: "Node", Text: func(r *observe.Row) string { return q.of[r].Node() }})
+		shown = slices.Insert(shown, 0, view.Column[observe.Row]{Name: "node", Title: "Node", Text: func(r *observe.Row) string { return q.brokerByRow[r].Node() }})
 	}
 	return sortedTable(q, unit, rows, view.Connections().Pick(keys), shown, func(r *observe.Row) Row {
-		b := q.of[r]
+		b := q.brokerByRow[r]
 		return Row{Detail: detailQuery(b, r), Stale: b.Err != nil, Own: slices.Contains(b.Own, r)}
 	})
 }

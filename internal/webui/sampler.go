@@ -27,7 +27,7 @@ type state struct {
 	sample          *observe.Sample // its Time is zero before the first sample
 	history         []moment
 	banner, section template.HTML
-	charts          func() map[chartKey]template.HTML // draws them on first use
+	charts          func() map[chartKey]template.HTML // returns the charts, and draws them on the first call
 }
 
 // moment is the listeners of the brokers that responded to one sample.
@@ -125,5 +125,5 @@ func renderSection(ctx context.Context, section Section, sample *observe.Sample)
 }
 
 func errorHTML(err error) template.HTML {
-	return template.HTML(`<p class="alert warn">` + template.HTMLEscapeString(err.Error()) + `</p>`) //nolint:gosec // escaped here
+	return template.HTML(`<p class="alert warn">` + template.HTMLEscapeString(err.Error()) + `</p>`) //nolint:gosec // the error text is escaped on this line
 }

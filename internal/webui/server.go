@@ -56,9 +56,10 @@ type Server struct {
 	sampler *sampler
 }
 
-// Listen serves an empty page on a loopback address until [Server.Close]. interval is the time between samples.
+// Listen starts a server on a loopback address. The server shows an empty page until [Server.Show] is called, and runs
+// until [Server.Close]. The interval parameter is the time between samples.
 func Listen(address string, interval time.Duration) (*Server, error) {
-	at, err := loopback(address)
+	addrPort, err := loopback(address)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +70,7 @@ func Listen(address string, interval time.Duration) (*Server, error) {
 	if s.style, err = styleSheet(); err != nil {
 		return nil, fmt.Errorf("read the page's style sheets: %w", err)
 	}
-	l, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(at))
+	l, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(addrPort))
 	if err != nil {
 		return nil, fmt.Errorf("serve the page: %w", err)
 	}
@@ -78,7 +79,7 @@ func Listen(address string, interval time.Duration) (*Server, error) {
 		Handler: http.HandlerFunc(s.serve), MaxHeaderBytes: maxHeaderBytes,
 		ReadHeaderTimeout: readTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
 	}
-	go s.http.Serve(l) //nolint:errcheck // it retries failed accepts, and ends with Close
+	go s.http.Serve(l) //nolint:errcheck // Serve retries temporary accept errors, and returns when the server is closed
 	return s, nil
 }
 
@@ -160,7 +161,7 @@ func (s *Server) route(w http.ResponseWriter, r *http.Request, name string) {
 	switch name {
 	case "style.css":
 		w.Header().Set("Content-Type", "text/css; charset=utf-8")
-		_, _ = w.Write(s.style) // a browser that has gone needs no error
+		_, _ = w.Write(s.style) // a write fails only if the browser has disconnected
 	case "refresh.js":
 		http.ServeFileFS(w, r, assets, "refresh.js")
 	case "", "connection":
@@ -170,7 +171,7 @@ func (s *Server) route(w http.ResponseWriter, r *http.Request, name string) {
 			return
 		}
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		_, _ = w.Write(page) //nolint:gosec // html/template has escaped it
+		_, _ = w.Write(page) //nolint:gosec // html/template has escaped the page
 	default:
 		http.NotFound(w, r)
 	}

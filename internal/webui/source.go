@@ -34,7 +34,7 @@ type Source interface {
 
 // Table holds the connection table before paging.
 type Table struct {
-	Unit    string // the singular noun for a row
+	Unit    string // the singular noun for a row, such as "connection"
 	Columns []Column
 	Total   int
 	Omitted int // matching rows beyond the query's limit, which Total does not include

@@ -5,7 +5,7 @@ package labrun
 import (
 	"cmp"
 	"context"
-	_ "embed" // for the template
+	_ "embed" // for go:embed
 	"fmt"
 	"html/template"
 	"slices"
@@ -100,7 +100,7 @@ func (b *banner) Render(context.Context, *observe.Sample) (template.HTML, error)
 	if err != nil {
 		return "", fmt.Errorf("render the run: %w", err)
 	}
-	return template.HTML(html.String()), nil //nolint:gosec // html/template has escaped it
+	return template.HTML(html.String()), nil //nolint:gosec // html/template has escaped the text
 }
 
 func (b *banner) chart() (template.HTML, error) {

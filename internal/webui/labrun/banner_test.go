@@ -43,7 +43,7 @@ func TestARunEndsWithItsFirstFailedScenario(t *testing.T) {
 		b.add(&update{State: labfeed.Current()})
 		down()
 	}
-	b.add(ending("a scenario failed"))
+	b.add(finalUpdate("a scenario failed"))
 	page, err := b.Render(t.Context(), nil)
 	g.Expect(err).NotTo(gomega.HaveOccurred())
 	g.Expect(string(page)).To(gomega.MatchRegexp(`(?s)Scenario bad.yaml.*1\. bad.*<figure.*<span>bad</span>`))

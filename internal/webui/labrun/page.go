@@ -1,11 +1,11 @@
 //go:build linux
 
-// Package labrun serves the web page of brokerlab run --ui.
+// Package labrun serves the web page of `brokerlab run --ui`.
 //
-// Watching must not change a verdict. The page is therefore served by a child process, whose goroutines and file
-// descriptors the specs' leak checks do not count. [Start] starts the child and sends it the run's progress, and
-// [Serve] is the child's main loop. The child never connects to a broker. It reads from the kernel and the lab's owner
-// process, and uses the counts that the run collects anyway.
+// Watching a run must not change whether its specs pass. The page is therefore served by a child process, whose
+// goroutines and file descriptors the specs' leak checks do not count. [Start] starts the child and sends it the run's
+// progress, and [Serve] is the child's main loop. The child never connects to a broker. It reads from the kernel and
+// the lab's owner process, and uses the counts that the run collects anyway.
 package labrun
 
 import (
@@ -28,9 +28,9 @@ import (
 )
 
 const (
-	sendEvery = 250 * time.Millisecond
-	// childTime bounds the start and the end of the child process.
-	childTime = 30 * time.Second
+	updateInterval = 250 * time.Millisecond
+	// childTimeout bounds the start and the end of the child process.
+	childTimeout = 30 * time.Second
 )
 
 // greeting is the child's only message.
@@ -39,12 +39,12 @@ type greeting struct {
 	Error string `json:"error"`
 }
 
-// update is a message to the child.
+// update is a progress message from the run to the child process that serves the page.
 type update struct {
 	labfeed.State
 
 	Note  string   `json:"note"`  // the current spec, or how the run ended
-	Step  string   `json:"step"`  // what the latest step is doing
+	Step  string   `json:"step"`  // the current step of a scenario file and its progress
 	Steps []string `json:"steps"` // the steps of the current spec so far
 	Ended bool     `json:"ended"`
 }
@@ -57,21 +57,24 @@ type Page struct {
 	stop    chan struct{}
 	sending sync.WaitGroup
 
-	mu           sync.Mutex // guards the fields below
-	begun        bool       // a spec has been seen; before that, the runner replaces Ginkgo's suite without a lock
-	step, detail string     // the current step of a scenario file
+	mu sync.Mutex // guards the fields below
+	// a spec has started; until then, ginkgo.CurrentSpecReport would race with the runner replacing the suite
+	specsStarted bool
+	step, detail string // the name of the current step of a scenario file, and its latest progress message
 }
 
-// Start starts a program that calls [Serve]. Call it before the runner runs the specs.
+// Start starts the child process, which must call [Serve], and begins to send it the run's progress. Call Start before
+// the runner runs the specs.
 func Start(program string, args ...string) (*Page, error) {
 	p := &Page{stop: make(chan struct{})}
-	p.child = exec.Command(program, args...)                  //nolint:gosec,noctx // this program; it ends with its standard input
-	p.child.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for the run, whose end the page still shows
+	p.child = exec.Command(program, args...) //nolint:gosec,noctx // the caller names brokerlab itself; the child exits when its standard input closes
+	// keep Ctrl-C from reaching the child, so that the page can show how the run ended
+	p.child.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	p.child.Stderr = os.Stderr
 	if err := p.launch(); err != nil {
 		return nil, err
 	}
-	p.sending.Go(p.send)
+	p.sending.Go(p.sendUpdates)
 	return p, nil
 }
 
@@ -90,7 +93,7 @@ func (p *Page) launch() error {
 		return errors.Join(fmt.Errorf("start the server: %w", err), pipe.Close())
 	}
 	var hello greeting
-	kill := time.AfterFunc(childTime, p.kill)
+	kill := time.AfterFunc(childTimeout, p.kill)
 	err = json.NewDecoder(out).Decode(&hello)
 	kill.Stop()
 	switch {
@@ -108,7 +111,7 @@ func (p *Page) kill() { _ = p.child.Process.Kill() } // it may have ended
 // wait ends the child's input and waits until the child has ended.
 func (p *Page) wait() error {
 	_ = p.pipe.Close() // the child's exit status tells more
-	kill := time.AfterFunc(childTime, p.kill)
+	kill := time.AfterFunc(childTimeout, p.kill)
 	defer kill.Stop()
 	if err := p.child.Wait(); err != nil {
 		return fmt.Errorf("the server has failed: %w", err)
@@ -119,17 +122,18 @@ func (p *Page) wait() error {
 // URL is the address of the page, with its token.
 func (p *Page) URL() string { return p.url }
 
-// Close shows the verdict for a moment, and ends the server.
+// Close sends the run's verdict to the child, which shows it briefly, and waits for the child to exit.
 func (p *Page) Close(verdict string) error {
-	_ = p.pipe.SetWriteDeadline(time.Now().Add(childTime)) // a pipe has deadlines
+	_ = p.pipe.SetWriteDeadline(time.Now().Add(childTimeout)) // cannot fail, because pipes support deadlines
 	close(p.stop)
 	p.sending.Wait()
-	_ = json.NewEncoder(p.pipe).Encode(ending(verdict)) //nolint:errchkjson // wait reports a dead child
+	_ = json.NewEncoder(p.pipe).Encode(finalUpdate(verdict)) //nolint:errchkjson // if the child has died, p.wait reports it
 	return p.wait()
 }
 
-// ending is the last update. It has the scenario that the verdict is about, or else the last one.
-func ending(verdict string) *update {
+// finalUpdate returns the update that ends the page. It shows the scenario that caused the verdict, or else the last
+// scenario.
+func finalUpdate(verdict string) *update {
 	u := &update{State: labfeed.Current(), Note: "The run has ended: " + verdict, Ended: true}
 	if u.Scenario = cmp.Or(labfeed.Failed(), u.Scenario); u.Scenario != nil {
 		u.Step = "Scenario " + u.Scenario.Title
@@ -137,11 +141,12 @@ func ending(verdict string) *update {
 	return u
 }
 
-// send is the only goroutine that may wait for the child.
-func (p *Page) send() {
-	tick := time.NewTicker(sendEvery)
+// sendUpdates writes the run's progress to the child at every updateInterval, until Close is called or a write fails.
+// It runs in its own goroutine, so that a slow child never blocks the run.
+func (p *Page) sendUpdates() {
+	tick := time.NewTicker(updateInterval)
 	defer tick.Stop()
-	for out := json.NewEncoder(p.pipe); out.Encode(p.update()) == nil; { //nolint:errchkjson // any error ends the updates
+	for out := json.NewEncoder(p.pipe); out.Encode(p.buildUpdate()) == nil; { //nolint:errchkjson // any error ends the updates
 		select {
 		case <-tick.C:
 		case <-p.stop:
@@ -150,16 +155,16 @@ func (p *Page) send() {
 	}
 }
 
-// update says what the run is doing.
-func (p *Page) update() update {
+// buildUpdate returns the run's current progress. It sets p.specsStarted once a lab or a step has appeared.
+func (p *Page) buildUpdate() update {
 	u := update{State: labfeed.Current()}
 	u.Note = cmp.Or(u.Waiting, "The run is starting.")
 	p.mu.Lock()
 	u.Step = p.step + p.detail
-	p.begun = p.begun || u.Lab != "" || u.Step != ""
-	begun := p.begun
+	p.specsStarted = p.specsStarted || u.Lab != "" || u.Step != ""
+	specsStarted := p.specsStarted
 	p.mu.Unlock()
-	if !begun {
+	if !specsStarted {
 		return u
 	}
 	spec := ginkgo.CurrentSpecReport()

@@ -16,10 +16,11 @@ import (
 // lingerTime is how long the end of a run is served: long enough for an open page to fetch it.
 const lingerTime = webui.DefaultInterval + time.Second
 
-// Serve serves the page of the run that called [Start], until its input ends. If it cannot listen on address, it sends
-// the error to the run, which prints it.
+// Serve serves the web page in the child process that [Start] created. It writes the page's URL to the out stream, and
+// shows the updates from the in stream until the run or that stream ends. If it cannot listen on address, it sends the
+// error to the run, which prints it.
 //
-//nolint:contextcheck // the samplers end with the server
+//nolint:contextcheck // the samplers stop when the server is closed, so they need no context
 func Serve(ctx context.Context, address string, in io.Reader, out io.Writer) error {
 	server, err := webui.Listen(address, webui.DefaultInterval)
 	if err != nil {
@@ -30,23 +31,23 @@ func Serve(ctx context.Context, address string, in io.Reader, out io.Writer) err
 		return err
 	}
 	var latest atomic.Pointer[update]
-	b := newBanner()
+	runBanner := newBanner()
 	for updates := json.NewDecoder(in); ; {
 		u := &update{}
 		if updates.Decode(u) != nil {
-			return nil // the run was killed
+			return nil // the input ended without a final update, so the run was killed
 		}
-		b.add(u)
+		runBanner.add(u)
 		if u.Ended {
-			server.Show(webui.Target{Title: "brokerlab run", Banner: b})
+			server.Show(webui.Target{Title: "brokerlab run", Banner: runBanner})
 			select {
 			case <-time.After(lingerTime):
 			case <-ctx.Done():
 			}
 			return nil
 		}
-		if before := latest.Swap(u); before == nil || before.Lab != u.Lab {
-			server.Show(targetOf(u.Lab, &latest, b))
+		if previous := latest.Swap(u); previous == nil || previous.Lab != u.Lab {
+			server.Show(targetOf(u.Lab, &latest, runBanner))
 		}
 	}
 }

@@ -1,9 +1,10 @@
 //go:build linux
 
-// Package labview draws a running lab for the web page: its subnets and nodes, their connections, impaired links and cuts.
+// Package labview draws a running lab for the web page: its subnets and nodes, their connections, impaired links and
+// network partitions.
 //
-// A [Section] asks the lab's owner process and the kernel. The package never connects to a node,
-// and never changes anything in the lab or in its kernel accounting, so it can watch a running spec.
+// A [Section] gets its data from the lab's owner process and the kernel. The package never connects to a node, and
+// never changes anything in the lab or in its kernel accounting, so it can watch a running spec.
 package labview
 
 import (
@@ -22,12 +23,12 @@ import (
 // ownerTime bounds the wait for the lab's owner process.
 const ownerTime = 5 * time.Second
 
-// reading is a lab at one moment. It is not changed after read has returned it.
+// reading holds the state of a lab at one moment. It is immutable once it has been built.
 type reading struct {
 	At     time.Time
 	Lab    *topology.Lab
 	Status *netlab.Status
-	Tables []table // one for each node of Status
+	Tables []table // one entry for each node of Status
 }
 
 // table is the part of a node's socket table that belongs to its listeners.
@@ -51,27 +52,27 @@ func read(ctx context.Context, name string) (*reading, error) {
 	}
 	r := &reading{At: time.Now(), Lab: lab.Topology(), Status: status, Tables: make([]table, len(status.Nodes))}
 	for i := range status.Nodes {
-		sockets, err := dump(status.Nodes[i].Netns)
+		sockets, err := dumpSockets(status.Nodes[i].Netns)
 		r.Tables[i] = tableOf(sockets, status.Nodes[i].Ports)
 		r.Tables[i].Err = err
 	}
 	return r, nil
 }
 
-// dump lists the listening and established sockets of the network namespace at path.
-func dump(path string) (sockets []sockdiag.Socket, err error) {
+// dumpSockets lists the listening and established sockets of the network namespace at path.
+func dumpSockets(path string) (sockets []sockdiag.Socket, err error) {
 	ns, err := netns.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	defer ns.Close() //nolint:errcheck // only entered
+	defer ns.Close() //nolint:errcheck // closing the namespace's descriptor loses no data
 	err = ns.Do(func() error {
-		diag, failed := sockdiag.Open()
-		if failed != nil {
-			return failed
+		diag, diagErr := sockdiag.Open()
+		if diagErr != nil {
+			return diagErr
 		}
-		sockets, failed = diag.Dump(0, sockdiag.Set(sockdiag.Listen, sockdiag.Established))
-		return errors.Join(failed, diag.Close())
+		sockets, diagErr = diag.Dump(0, sockdiag.Set(sockdiag.Listen, sockdiag.Established))
+		return errors.Join(diagErr, diag.Close())
 	})
 	return sockets, err
 }

@@ -35,17 +35,19 @@ func (s *Section) Render(ctx context.Context, _ *observe.Sample) (template.HTML,
 	return s.draw(read(ctx, s.name))
 }
 
-func (s *Section) draw(r *reading, failed error) (template.HTML, error) {
+// draw renders the lab as HTML, and remembers r as the last good reading. If readErr is set, it renders the previous
+// good reading instead, marked as stale.
+func (s *Section) draw(r *reading, readErr error) (template.HTML, error) {
 	p := &picture{Name: s.name}
-	if failed == nil {
+	if readErr == nil {
 		s.last = r
 	}
 	if s.last != nil {
 		p = s.last.picture()
 	}
-	if failed != nil {
-		p.Stale, p.Problem = true, fmt.Sprintf("The lab cannot be read: %v.", failed)
-		if errors.Is(failed, netlab.ErrNoLab) {
+	if readErr != nil {
+		p.Stale, p.Problem = true, fmt.Sprintf("The lab cannot be read: %v.", readErr)
+		if errors.Is(readErr, netlab.ErrNoLab) {
 			p.Problem = "The lab is down."
 		}
 		if s.last != nil {
@@ -56,5 +58,5 @@ func (s *Section) draw(r *reading, failed error) (template.HTML, error) {
 	if err := s.page.Execute(&text, p); err != nil {
 		return "", fmt.Errorf("draw lab %s: %w", s.name, err)
 	}
-	return template.HTML(text.String()), nil //nolint:gosec // html/template has escaped it
+	return template.HTML(text.String()), nil //nolint:gosec // html/template has escaped the text
 }
