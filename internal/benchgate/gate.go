@@ -16,19 +16,20 @@ type Options struct {
 	Baseline     string   // the file of a saved run, or ""
 	Tolerances   []string // PERCENT, FIGURE=PERCENT or FIGURE=off
 	AllowChanges []string // settings in which a run may differ from the baseline
-	IdleClients  bool     // the runs have not been measured yet, and will have no --behaviour
+	// the coming runs have no --behaviour flag, so assertions on request metrics are rejected in advance
+	IdleClients bool
 }
 
 // Gate holds the checks that runs must pass.
 type Gate struct {
-	conditions []condition.Condition
-	baseline   *baseline // nil if no baseline was given
-	idle       bool
+	conditions  []condition.Condition
+	baseline    *baseline // nil if no baseline was given
+	idleClients bool
 }
 
 // New parses o and reads the baseline. Its error has a line for each mistake.
 func New(o *Options) (*Gate, error) {
-	g, scope := &Gate{idle: o.IdleClients}, condition.Scope{Metrics: metrics()}
+	g, scope := &Gate{idleClients: o.IdleClients}, condition.Scope{Metrics: metrics()}
 	var errs []error
 	for _, text := range o.Assertions {
 		c, err := scope.Parse(text)
@@ -62,7 +63,7 @@ func (g *Gate) Warnings() []string {
 	for i := range g.conditions {
 		c := &g.conditions[i]
 		reason := unsupported(&c.Metric)
-		if g.idle && strings.HasPrefix(c.Metric.Name, "request.") {
+		if g.idleClients && strings.HasPrefix(c.Metric.Name, "request.") {
 			reason = idleClients
 		}
 		if reason != "" {

@@ -51,8 +51,8 @@ func (c *Check) Detail() string {
 
 // Report is the outcome of all checks.
 type Report struct {
-	// Outcome is failed if any check failed. Otherwise it is not measured if any check was not measured, and passed if
-	// all passed.
+	// Outcome is "failed" if any check failed, otherwise "not measured" if any check was not measured, and otherwise
+	// "passed".
 	Outcome condition.Outcome `json:"outcome"`
 	Checks  []Check           `json:"checks"`
 

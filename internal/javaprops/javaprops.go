@@ -27,7 +27,7 @@ type File struct {
 	Entries  []Entry  // in the file's order, repeated keys included
 	Warnings []string // each begins with "file:line: "
 
-	last map[string]int // for each key, the index of its last entry in Entries
+	lastIndex map[string]int // for each key, the index of its last entry in Entries
 }
 
 // Entry is one key and its value, with escapes resolved. As in Java, the value keeps its trailing spaces: see [Trim].
@@ -81,7 +81,7 @@ func Parse(name string, content []byte) (*File, error) {
 	if err := checkEncoding(name, content); err != nil {
 		return nil, err
 	}
-	f := &File{Name: name, last: map[string]int{}}
+	f := &File{Name: name, lastIndex: map[string]int{}}
 	marked := bytes.HasPrefix(content, []byte("\xef\xbb\xbf"))
 	if marked {
 		f.warn(1, "the file begins with a UTF-8 byte order mark, which Kafka reads as part of the first key, "+
@@ -98,10 +98,10 @@ func Parse(name string, content []byte) (*File, error) {
 			f.warn(line.number, label(key)+`the text looks like UTF-8, but Kafka reads this file as ISO 8859-1, `+
 				`one character for each byte; write characters outside ASCII as \uXXXX`)
 		}
-		if _, twice := f.last[key]; twice && label(key) != "" {
+		if _, twice := f.lastIndex[key]; twice && label(key) != "" {
 			f.warn(line.number, label(key)+"given before at "+f.Where(key)+"; the last value is used")
 		}
-		f.last[key] = len(f.Entries)
+		f.lastIndex[key] = len(f.Entries)
 		f.Entries = append(f.Entries, Entry{Key: key, Value: value, Line: line.number})
 	}
 	return f, nil
@@ -109,7 +109,7 @@ func Parse(name string, content []byte) (*File, error) {
 
 // Map returns the properties in a new map.
 func (f *File) Map() map[string]string {
-	m := make(map[string]string, len(f.last))
+	m := make(map[string]string, len(f.lastIndex))
 	for _, e := range f.Entries {
 		m[e.Key] = e.Value
 	}
@@ -118,7 +118,7 @@ func (f *File) Map() map[string]string {
 
 // Line is the line of the entry that sets a key, or 0.
 func (f *File) Line(key string) int {
-	if i, ok := f.last[key]; ok {
+	if i, ok := f.lastIndex[key]; ok {
 		return f.Entries[i].Line
 	}
 	return 0

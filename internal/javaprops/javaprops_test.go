@@ -59,7 +59,7 @@ func TestWhereReturnsTheFirstLineOfTheEffectiveEntry(t *testing.T) {
 
 func TestWarningsNameTheLineAndNeverTheValue(t *testing.T) {
 	t.Parallel()
-	//nolint:dupword // repeated keys
+	//nolint:dupword // the inputs repeat keys on purpose
 	for text, want := range map[string]string{
 		"\ufeffa.b=hunter2":            "f:1: the file begins with a UTF-8 byte order mark",
 		"x=1\na.b=hunter2ü":            "f:2: a.b: the text looks like UTF-8",

@@ -12,7 +12,7 @@ const blanks = " \t\f"
 
 // logicalLine is a line joined with its continuation lines.
 type logicalLine struct {
-	number int // the number of its first line, counted from 1
+	number int // the line number at which it starts, counted from 1
 	text   []byte
 }
 

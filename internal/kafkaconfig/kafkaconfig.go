@@ -5,7 +5,7 @@
 package kafkaconfig
 
 import (
-	_ "embed" // the table
+	_ "embed" // for go:embed
 	"encoding/json"
 	"fmt"
 	"iter"
@@ -19,7 +19,7 @@ import (
 // Type is Kafka's name for the type of a config value.
 type Type string
 
-// The types of Kafka's ConfigDef that brokers use.
+// These are the types of Kafka's ConfigDef that broker configs use.
 const (
 	Boolean  Type = "BOOLEAN"
 	String   Type = "STRING"
@@ -66,12 +66,11 @@ type Config struct {
 	// Doc is the first sentence of Kafka's documentation.
 	Doc  string `json:"doc"`
 	Mode Mode   `json:"mode"`
-	// Security marks the configs (key and trust stores) that can be altered
-	// only with a listener prefix.
+	// Security marks the key store and trust store configs, which can be altered only with a listener prefix.
 	Security bool `json:"security"`
 	// Internal marks configs that Kafka does not document.
 	Internal bool `json:"internal"`
-	// OnlyDynamic marks configs that exist only as dynamic ones.
+	// OnlyDynamic marks configs that can be set only dynamically, and not in server.properties.
 	OnlyDynamic bool `json:"onlyDynamic"`
 }
 
@@ -159,23 +158,24 @@ func All() iter.Seq[Config] {
 // Resolved is a property key split into its config and its prefixes.
 type Resolved struct {
 	Config
-	Listener  string // as in the key, where Kafka expects lower case; "" without a listener prefix
-	Mechanism string // as in the key, where Kafka expects lower case; "" without a mechanism prefix
+	Listener string // the listener name as written in the key (Kafka expects lower case); "" without a listener prefix
+	// the SASL mechanism as written in the key (Kafka expects lower case); "" without a mechanism prefix
+	Mechanism string
 }
 
 // Resolve strips the prefixes from key and looks up its config. ok is false if Kafka does not know the config, or does
 // not read it with these prefixes.
 func Resolve(key string) (r Resolved, ok bool) {
-	listener, rest, prefixed := SplitListener(key)
+	listener, name, prefixed := SplitListener(key)
 	if !prefixed {
 		c, known := Lookup(key)
 		return Resolved{Config: c}, known
 	}
-	if c, known := Lookup(rest); known {
+	if c, known := Lookup(name); known {
 		return Resolved{Config: c, Listener: listener}, c.PerListener()
 	}
-	mechanism, rest, _ := strings.Cut(rest, ".")
-	c, known := Lookup(rest)
+	mechanism, name, _ := strings.Cut(name, ".")
+	c, known := Lookup(name)
 	return Resolved{Config: c, Listener: listener, Mechanism: mechanism}, known && c.PerMechanism()
 }
 

@@ -73,7 +73,7 @@ func TestEveryDefaultIsValid(t *testing.T) {
 			t.Errorf("default of %s: %v", c.Name, err)
 		}
 	}
-	if n != 385 { // includes three proposed configs that Kafka 4.4.0 does not have
+	if n != 385 { // the count includes three proposed configs that Kafka 4.4.0 does not have
 		t.Errorf("All lists %d configs, want 385", n)
 	}
 }

@@ -1,7 +1,7 @@
 package kafkaconfig
 
 import (
-	_ "embed" // the tables
+	_ "embed" // for go:embed
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -19,8 +19,8 @@ type ResourceConfig struct {
 	Default *string `json:"default"`
 	// Synonym is the broker config that this config falls back to, or "" if there is none.
 	Synonym string `json:"synonym"`
-	// Min, Max, Choices and Unique have the same meaning as in [Config], except that Unique ignores duplicates instead
-	// of rejecting them.
+	// Min, Max, Choices and Unique have the same meaning as in [Config], except that duplicates in a Unique list are
+	// ignored instead of rejected.
 	Min     *float64 `json:"min"`
 	Max     *float64 `json:"max"`
 	Choices []string `json:"choices"`
@@ -86,7 +86,7 @@ func (r ResourceConfig) checkThrottledReplicas(value string) error {
 	return nil
 }
 
-//nolint:gochecknoglobals // compiled once
+//nolint:gochecknoglobals // the patterns are compiled once and never change
 var (
 	replicaPattern  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\A(\d+:\d+)?\z`) })
 	durationPattern = sync.OnceValue(func() *regexp.Regexp {
@@ -94,7 +94,7 @@ var (
 	})
 )
 
-// checkOffsetReset accepts earliest, latest, or by_duration: followed by a non-negative ISO 8601 duration.
+// checkOffsetReset accepts "earliest", "latest", or "by_duration:" followed by a non-negative ISO 8601 duration.
 func (r ResourceConfig) checkOffsetReset(value string) error {
 	if value == "earliest" || value == "latest" {
 		return nil

@@ -74,13 +74,13 @@ func TestTopicAndGroupConfigsAreValidatedAsInKafka(t *testing.T) {
 		{"streams.heartbeat.interval.ms", "", "Invalid value  for configuration streams.heartbeat.interval.ms: Not a number of type INT"},
 	} {
 		rows := append(kafkaconfig.Topic(), kafkaconfig.Group()...)
-		at := slices.IndexFunc(rows, func(r kafkaconfig.ResourceConfig) bool { return r.Name == c.name })
-		if at < 0 {
+		index := slices.IndexFunc(rows, func(r kafkaconfig.ResourceConfig) bool { return r.Name == c.name })
+		if index < 0 {
 			t.Errorf("%s is no config", c.name)
 			continue
 		}
 		got := ""
-		if err := rows[at].Check(c.value); err != nil {
+		if err := rows[index].Check(c.value); err != nil {
 			got = err.Error()
 		}
 		if got != c.want {

@@ -36,14 +36,15 @@ const (
 // Version is the Kafka release that evaluates ACLs.
 type Version struct {
 	Name   string // "4.4", "3.9.1", or "before 4.4" when only that is known
-	CIDR   bool   // CIDR hosts match addresses
-	Known  bool   // false if the default was assumed
+	CIDR   bool   // the release supports CIDR ranges as ACL hosts
+	Known  bool   // false if the release was not determined, and the default was assumed
 	Source string // where the version comes from
 
-	// MetadataVersion is the finalized level of a live cluster; 0 for files and for clusters without that feature.
+	// MetadataVersion is the finalized metadata.version level of a live cluster. It is 0 if the ACLs come from files,
+	// or if the cluster does not have that feature.
 	MetadataVersion int16
-	// Mixed is true for a live cluster with brokers both before and from 4.4. Name and CIDR are then those of the flag, or of
-	// the oldest broker.
+	// Mixed is true if a live cluster has both brokers older than 4.4 and brokers of 4.4 or later. Name and CIDR then
+	// describe the release given with --kafka-version, or else that of the oldest broker.
 	Mixed bool
 }
 

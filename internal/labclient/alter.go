@@ -165,7 +165,7 @@ func components(q *topology.Quota) (all []kmsg.DescribeClientQuotasRequestCompon
 
 // SCRAM describes the credentials to create for users with one SCRAM mechanism.
 type SCRAM struct {
-	SHA512     bool // otherwise SHA-256
+	SHA512     bool // use SCRAM-SHA-512 instead of SCRAM-SHA-256
 	Iterations int32
 	Users      []topology.User
 }

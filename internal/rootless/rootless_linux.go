@@ -12,8 +12,8 @@ import (
 // Dir is a directory in memory that exists only in the namespaces of [Run].
 const Dir = "/run/brokerlab.rootless"
 
-// failure is the result of [Failure].
-var failure atomic.Value //nolint:gochecknoglobals // a fact about the process, like its user ID
+// failure holds the error that [Failure] returns.
+var failure atomic.Value //nolint:gochecknoglobals // the error applies to the whole process
 
 // Inside reports whether this process is the command of [Run], or descends from it.
 func Inside() bool {

@@ -22,28 +22,32 @@ func Run() (status int, _ error) {
 	return status, nil
 }
 
+// run starts process 1 in new namespaces, relays signals to it, and returns its exit status. It returns an error if the
+// command could not be started.
 func run() (int, error) {
-	// The socket carries signal numbers to process 1, and its error back. Its end tells either side that the other has exited.
+	// The socket pair carries signal numbers to process 1, and a startup error back. It also lets either side detect
+	// that the other has exited.
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err != nil {
 		return 0, os.NewSyscallError("socketpair", err)
 	}
 	unix.CloseOnExec(pair[0])
 	control := os.NewFile(uintptr(pair[0]), "control")
-	defer control.Close() //nolint:errcheck // process 1 has exited
-	first, err := startInit(pair[1])
-	_ = unix.Close(pair[1]) // process 1 has its own
+	defer control.Close() //nolint:errcheck // nothing is left to send when this function returns
+	initPID, err := startInit(pair[1])
+	_ = unix.Close(pair[1]) // process 1 has inherited its own copy of this end
 	if err != nil {
 		return 0, fmt.Errorf("create the namespaces: %w", err)
 	}
-	// Process 1 ends its side of the stream once the command has started. Until then, a signal ends this process.
-	problem, _ := io.ReadAll(control) // if it was killed, its status says so
-	if len(problem) == 0 {
+	// Process 1 shuts down its sending side once the command has started. Signals are relayed only after that, so an
+	// earlier signal terminates this process.
+	startError, _ := io.ReadAll(control) // if process 1 was killed, its exit status shows that
+	if len(startError) == 0 {
 		go sendSignals(catchSignals(), control)
 	}
-	status := await(first, first)
-	if len(problem) > 0 {
-		return 0, errors.New(string(problem))
+	status := await(initPID, initPID)
+	if len(startError) > 0 {
+		return 0, errors.New(string(startError))
 	}
 	return status, nil
 }
@@ -62,13 +66,14 @@ func startInit(control int) (pid int, _ error) {
 	})
 }
 
-// startSelf starts this program with the environment and the inherited files of this process.
+// startSelf starts another instance of this program. The child inherits the environment, the standard streams, and any
+// other descriptors that are not closed on exec.
 func startSelf(args []string, attributes *syscall.SysProcAttr) (pid int, _ error) {
 	self, err := os.Executable()
 	if err != nil {
 		return 0, err
 	}
-	return syscall.ForkExec(self, args, &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: attributes}) //nolint:gosec // this program
+	return syscall.ForkExec(self, args, &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: attributes}) //nolint:gosec // the executable is this program itself
 }
 
 // await collects children, selected as by wait4(2), until pid has exited. It returns the exit status as a shell does.

@@ -8,8 +8,8 @@ import (
 // Timeout bounds a wait in a test. It is long because it only ends a test that has already failed.
 const Timeout = time.Minute
 
-// Eventually polls ok until it returns true, and fails tb after [Timeout]. description names the awaited state in the
-// failure message.
+// Eventually polls the ok function until it returns true, and fails tb after [Timeout]. The description parameter names
+// the awaited state in the failure message.
 func Eventually(tb testing.TB, description string, ok func() bool) {
 	tb.Helper()
 	deadline := time.Now().Add(Timeout)

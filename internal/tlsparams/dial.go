@@ -10,8 +10,8 @@ import (
 // Dial connects to host:port, as [net.Dialer.DialContext] does.
 type Dial = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// WrapDial returns a dialer that calls dial and then runs a [Handshake] for the dialed address. It is needed because kgo
-// accepts a dialer or a TLS configuration, but not both.
+// WrapDial returns a dialer that connects with the dial function and then runs a TLS [Handshake] for the dialed
+// address. It is needed because kgo accepts a dialer or a TLS configuration, but not both.
 func WrapDial(dial Dial, config *tls.Config) Dial {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		raw, err := dial(ctx, network, address)

@@ -1,6 +1,6 @@
-// Package configset parses the broker configs that a command gets as KEY=VALUE, and expands them into runs. Keys with
-// several values are compared: there is one run for each combination of their values. Every other key applies to all
-// runs.
+// Package configset parses the broker configs that a command gets as KEY=VALUE, and expands them into runs. If keys are
+// given with several values, there is one run for each combination of the values, so that they can be compared. A key
+// with a single value applies to all runs.
 package configset
 
 import (
@@ -59,7 +59,7 @@ func (s Set) String() string {
 	return strings.Join(texts, ", ")
 }
 
-// Map returns the last value of each key. The result is never nil.
+// Map returns the configs as a map, which is never nil. If a key is repeated, its last value wins.
 func (s Set) Map() map[string]string {
 	values := map[string]string{}
 	for _, c := range s {

@@ -1,5 +1,5 @@
-// Package doctor checks what labs need beyond the features of package kernel. It builds a small lab and removes it again, and looks
-// for the Java tools. It installs nothing.
+// Package doctor checks the requirements of labs that package kernel does not probe. It builds a small lab and removes
+// it again, and looks for the Java tools. It installs nothing.
 package doctor
 
 import (

@@ -1,4 +1,5 @@
-// Package templab names the labs that a process builds for one run, and removes those that it left behind.
+// Package templab names the temporary labs that a process builds for one run, and removes such labs if they were left
+// behind.
 package templab
 
 import (

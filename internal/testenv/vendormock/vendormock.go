@@ -1,7 +1,9 @@
-// Package vendormock imitates another vendor's broker, which has private APIs with the keys of brokerlab's requests.
+// Package vendormock imitates another vendor's broker, whose private APIs use the same API keys as brokerlab's
+// requests.
 //
-// The mock is a plaintext proxy in front of a real broker, so that clients get as far as on a real cluster. It rewrites the
-// ApiVersions responses, and records each request with a private key instead of forwarding it.
+// The mock is a plaintext proxy in front of a real broker, so that all standard requests work. It rewrites the
+// ApiVersions responses. If a request has a private API key, the mock records it and closes the connection instead of
+// forwarding it.
 package vendormock
 
 import (
@@ -73,14 +75,15 @@ func (b *Broker) PrivateRequests() []int16 {
 
 func isPrivate(key int16) bool { return slices.Contains(privateKeys(), key) }
 
-// serve forwards one connection until either side closes it, or until a private request arrives.
+// serve forwards one client connection to the broker at target, and records the API key of each request. It returns
+// when either side closes the connection, or when a request has a private API key.
 func (b *Broker) serve(client net.Conn, target string) {
-	defer client.Close()                   //nolint:errcheck // nothing is buffered
-	broker, err := net.Dial("tcp", target) //nolint:noctx // loopback
+	defer client.Close()                   //nolint:errcheck // a failed close does not matter in a mock
+	broker, err := net.Dial("tcp", target) //nolint:noctx // a dial over loopback needs no timeout
 	if err != nil {
 		return
 	}
-	defer broker.Close() //nolint:errcheck // nothing is buffered
+	defer broker.Close() //nolint:errcheck // a failed close does not matter in a mock
 
 	var versionRequests sync.Map // the version of each ApiVersions request, by correlation ID
 	go forwardResponses(client, broker, &versionRequests)
@@ -102,8 +105,10 @@ func (b *Broker) serve(client net.Conn, target string) {
 	}
 }
 
+// forwardResponses copies the broker's responses to the client, and rewrites those that answer the ApiVersions requests
+// in versionRequests.
 func forwardResponses(client, broker net.Conn, versionRequests *sync.Map) {
-	defer client.Close() //nolint:errcheck // nothing is buffered
+	defer client.Close() //nolint:errcheck // a failed close does not matter in a mock
 	for {
 		response, err := readFrame(broker, 4)
 		if err != nil {

@@ -13,8 +13,8 @@ import (
 	"unsafe"
 )
 
-// maxPostHandshake is the most bytes of an incomplete handshake message that may stay buffered after the handshake. At
-// that point, the only valid message from a client is a five-byte KeyUpdate.
+// maxPostHandshake is the maximum number of bytes of an incomplete handshake message that may stay buffered after the
+// handshake. At that point, the only valid handshake message from a client is a five-byte KeyUpdate.
 const maxPostHandshake = 64
 
 var (
@@ -36,7 +36,7 @@ type Fields struct {
 // Find looks up the offsets. The error names each field that is missing or has an unexpected type. The other offsets
 // are valid even then.
 func Find() (Fields, error) {
-	var f Fields
+	var fields Fields
 	conn := reflect.TypeFor[tls.Conn]()
 	state := reflect.TypeFor[tls.ConnectionState]()
 	stateField := func(name string) reflect.Type {
@@ -51,13 +51,13 @@ func Find() (Fields, error) {
 		typ    reflect.Type
 		offset *uintptr
 	}{
-		{"rawInput", reflect.TypeFor[bytes.Buffer](), &f.rawInput},
-		{"hand", reflect.TypeFor[bytes.Buffer](), &f.hand},
-		{"input", reflect.TypeFor[bytes.Reader](), &f.input},
-		{"peerCertificates", stateField("PeerCertificates"), &f.peerCertificates},
-		{"verifiedChains", stateField("VerifiedChains"), &f.verifiedChains},
-		{"ekm", reflect.TypeFor[func(string, []byte, int) ([]byte, error)](), &f.ekm},
-		{"resumptionSecret", reflect.TypeFor[[]byte](), &f.resumptionSecret},
+		{"rawInput", reflect.TypeFor[bytes.Buffer](), &fields.rawInput},
+		{"hand", reflect.TypeFor[bytes.Buffer](), &fields.hand},
+		{"input", reflect.TypeFor[bytes.Reader](), &fields.input},
+		{"peerCertificates", stateField("PeerCertificates"), &fields.peerCertificates},
+		{"verifiedChains", stateField("VerifiedChains"), &fields.verifiedChains},
+		{"ekm", reflect.TypeFor[func(string, []byte, int) ([]byte, error)](), &fields.ekm},
+		{"resumptionSecret", reflect.TypeFor[[]byte](), &fields.resumptionSecret},
 	} {
 		field, ok := conn.FieldByName(want.name)
 		if !ok || field.Type != want.typ {
@@ -66,13 +66,13 @@ func Find() (Fields, error) {
 		}
 		*want.offset = field.Offset
 	}
-	if f.rawInput == 0 || f.input == 0 {
-		f.rawInput, f.input = 0, 0 // neither field is useful or safe to change without the other
+	if fields.rawInput == 0 || fields.input == 0 {
+		fields.rawInput, fields.input = 0, 0 // neither field is useful or safe to change without the other
 	}
 	if missing != nil {
-		return f, fmt.Errorf("crypto/tls.Conn has no fields %v of the expected types", missing)
+		return fields, fmt.Errorf("crypto/tls.Conn has no fields %v of the expected types", missing)
 	}
-	return f, nil
+	return fields, nil
 }
 
 // field returns a pointer to the field of conn at offset, or nil if offset is 0.
@@ -100,8 +100,9 @@ func (f *Fields) ForgetHandshake(conn *tls.Conn) {
 	clearField[[][]*x509.Certificate](conn, f.verifiedChains)
 }
 
-// LendRecord makes record the input buffer of conn, so that conn decrypts it in place. The caller must call DropBuffers
-// afterwards to take the memory back. If LendRecord returns false, conn must read the record in the usual way.
+// LendRecord installs the given TLS record as the input buffer of conn, so that conn decrypts it in place. The caller
+// must call DropBuffers afterwards to take the memory back. LendRecord returns false if conn has unread input or the
+// field was not found. conn must then read the record in the usual way.
 func (f *Fields) LendRecord(conn *tls.Conn, record []byte) bool {
 	raw := field[bytes.Buffer](conn, f.rawInput)
 	if raw == nil || raw.Len() > 0 {
@@ -123,15 +124,15 @@ func (f *Fields) DropBuffers(conn *tls.Conn) error {
 			return fmt.Errorf("%w: %d bytes", errHalfRead, unread)
 		}
 	}
-	hand := field[bytes.Buffer](conn, f.hand)
-	if hand == nil {
+	handshakeBuffer := field[bytes.Buffer](conn, f.hand)
+	if handshakeBuffer == nil {
 		return nil
 	}
-	if hand.Len() == 0 {
-		*hand = bytes.Buffer{}
+	if handshakeBuffer.Len() == 0 {
+		*handshakeBuffer = bytes.Buffer{}
 	}
-	if hand.Len() > maxPostHandshake {
-		return fmt.Errorf("%w: %d bytes", errUnfinished, hand.Len())
+	if handshakeBuffer.Len() > maxPostHandshake {
+		return fmt.Errorf("%w: %d bytes", errUnfinished, handshakeBuffer.Len())
 	}
 	return nil
 }
