@@ -72,6 +72,8 @@ func (o Args) Plan() (acl.PatternType, []Change, error) {
 			actions++
 		}
 	}
+	lacksTopicOrGroup := len(o["topic"]) == 0 || len(o["group"]) == 0
+	hasProducerResource := o.Has("cluster") || len(o["transactional-id"]) > 0
 	switch {
 	case actions != 1:
 		err = errors.New("Command must include exactly one action: --list, --add, --remove. ") //nolint:staticcheck // the message is copied from Kafka
@@ -83,7 +85,7 @@ func (o Args) Plan() (acl.PatternType, []Change, error) {
 		err = errors.New("With --producer you must specify a --topic") //nolint:staticcheck // the message is copied from Kafka
 	case o.Has("idempotent") && !o.Has("producer"):
 		err = errors.New("The --idempotent option is only available if --producer is set") //nolint:staticcheck // the message is copied from Kafka
-	case o.Has("consumer") && (len(o["topic"]) == 0 || len(o["group"]) == 0 || !o.Has("producer") && (o.Has("cluster") || len(o["transactional-id"]) > 0)):
+	case o.Has("consumer") && (lacksTopicOrGroup || hasProducerResource && !o.Has("producer")):
 		err = errors.New("With --consumer you must specify a --topic and a --group and no --cluster or --transactional-id option should be specified.") //nolint:revive,staticcheck // the message is copied from Kafka
 	case o.Has("add") && patternType != acl.Literal && patternType != acl.Prefixed:
 		err = fmt.Errorf("A '--resource-pattern-type' value of '%s' is not valid when adding acls.", patternType) //nolint:revive,staticcheck // the message is copied from Kafka
