@@ -57,11 +57,14 @@ func (p *protocolTypes) addDecl(d ast.Decl) {
 }
 
 func (p *protocolTypes) addStruct(name, doc string, s *ast.StructType) {
-	p.structDocs[name], p.fieldDocs[name], p.fieldTypes[name] = commentToText(doc), map[string]string{}, map[string]string{}
+	p.structDocs[name] = commentToText(doc)
+	p.fieldDocs[name] = map[string]string{}
+	p.fieldTypes[name] = map[string]string{}
 	for _, f := range s.Fields.List {
 		note := strings.TrimSpace(commentToText(f.Doc.Text()) + " " + commentToText(f.Comment.Text()))
 		for _, n := range f.Names {
-			p.fieldDocs[name][n.Name], p.fieldTypes[name][n.Name] = note, identName(f.Type)
+			p.fieldDocs[name][n.Name] = note
+			p.fieldTypes[name][n.Name] = identName(f.Type)
 		}
 	}
 }
