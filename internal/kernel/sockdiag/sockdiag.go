@@ -274,12 +274,15 @@ func parseSocket(msg []byte) (s Socket, isLive bool, _ error) {
 		return s, false, errTruncated
 	}
 	endian := binary.NativeEndian
-	s.State, s.IPv6 = State(msg[1]), msg[0] == unix.AF_INET6
+	s.State = State(msg[1])
+	s.IPv6 = msg[0] == unix.AF_INET6
 	s.Local = parseAddrPort(msg[0], msg[8:24], msg[4:6])
 	s.Remote = parseAddrPort(msg[0], msg[24:40], msg[6:8])
 	s.Cookie = uint64(endian.Uint32(msg[44:])) | uint64(endian.Uint32(msg[48:]))<<32
-	s.Queue, s.Backlog, s.Inode = endian.Uint32(msg[56:]), endian.Uint32(msg[60:]), endian.Uint32(msg[68:])
-	unacked := s.Backlog
+	s.Queue = endian.Uint32(msg[56:])
+	s.Backlog = endian.Uint32(msg[60:])
+	s.Inode = endian.Uint32(msg[68:])
+	unacked := s.Backlog // for a connection, this field holds the bytes that the peer has not acknowledged
 	if s.State != Listen {
 		s.Queue, s.Backlog = 0, 0 // for a connection, the kernel puts byte counts in these fields
 	}
