@@ -63,13 +63,15 @@ func groupByPort(sockets []sockdiag.Socket) listenersByPort {
 // qualify.
 func (l listenersByPort) acceptingAddr(s *sockdiag.Socket) netip.Addr {
 	var wildcard netip.Addr
-	local, candidates := s.Local.Addr(), l[s.Local.Port()]
+	local := s.Local.Addr()
+	candidates := l[s.Local.Port()]
 	for i := range candidates {
 		switch bound := candidates[i].Local.Addr(); {
 		case candidates[i].IPv6 != s.IPv6:
 		case bound == local:
 			return bound
 		case bound.IsUnspecified() && (bound.Is4() == local.Is4() || bound.Is6() && !wildcard.IsValid()):
+			// A wildcard of the address's own IP version wins. [::] also accepts IPv4, but only as a fallback.
 			wildcard = bound
 		}
 	}

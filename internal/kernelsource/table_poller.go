@@ -67,7 +67,8 @@ func (t *tablePoller) poll() (listenersByPort, error) {
 	if err != nil {
 		return nil, err
 	}
-	origins, socketsByRow := make(map[uint64]origin, len(sockets)), map[sockacct.Listener][]sockdiag.Socket{}
+	origins := make(map[uint64]origin, len(sockets))
+	socketsByRow := map[sockacct.Listener][]sockdiag.Socket{}
 	for i := range sockets {
 		s := &sockets[i]
 		socketOrigin, known := t.origins[s.Cookie]
@@ -99,7 +100,8 @@ func (t *tablePoller) report(watched []sockacct.Listener) (broker.KernelReport, 
 		return r, err
 	}
 	for _, l := range watched {
-		port, bySource := broker.KernelPort{Port: l.Port, Address: l.Addr}, map[netip.Addr]int64{}
+		port := broker.KernelPort{Port: l.Port, Address: l.Addr}
+		bySource := map[netip.Addr]int64{}
 		t.rows[l].addTo(&port, bySource)
 		port.Sources = sourcesOf(bySource)
 		listeners.addAcceptQueues(&port, watched)

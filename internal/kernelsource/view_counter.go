@@ -215,15 +215,19 @@ func (v *view) reportListener(l sockacct.Listener, sources []sockacct.Source, to
 	if err != nil {
 		return broker.KernelPort{}, err
 	}
-	total.ServedMax, total.ServedTLSMax = max(total.ServedMax, group.ServedMax), max(total.ServedTLSMax, group.ServedTLSMax)
+	total.ServedMax = max(total.ServedMax, group.ServedMax)
+	total.ServedTLSMax = max(total.ServedTLSMax, group.ServedTLSMax)
 
-	port, row, bySource := toKernelPort(&counts), v.rowFor(l), map[netip.Addr]int64{}
+	port := toKernelPort(&counts)
+	row := v.rowFor(l)
+	bySource := map[netip.Addr]int64{}
 	for _, s := range sources {
 		if s.Netns == l.Netns && s.Port == l.Port && s.Listener == l.Addr {
 			bySource[s.Addr] = s.Count
 		}
 	}
-	port.BytesIn, port.BytesOut = counts.ClosedBytesIn+row.openBytes.in, counts.ClosedBytesOut+row.openBytes.out
+	port.BytesIn = counts.ClosedBytesIn + row.openBytes.in
+	port.BytesOut = counts.ClosedBytesOut + row.openBytes.out
 	row.unfollowed.addTo(&port, bySource)
 	port.Sources = sourcesOf(bySource)
 	// A connection that closed after it was listed is counted twice until the next report. Do not let the totals
