@@ -69,7 +69,8 @@ func (l *brokerLink) connect(ctx context.Context) (*session, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.resolved = &selection; err == nil {
+	l.resolved = &selection
+	if err == nil {
 		l.session = &session{Cluster: cl, address: selection.Servers, started: time.Now()}
 	}
 	return l.session, err

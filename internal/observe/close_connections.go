@@ -83,7 +83,8 @@ const CloseBatchSize = 5_000
 func (c *Closing) Close(ctx context.Context, cl *target.Cluster, progress func(string)) error {
 	byNode := map[int32][]*Selected{}
 	for _, row := range c.Rows {
-		row.Outcome, byNode[row.NodeID] = OutcomeUnknown, append(byNode[row.NodeID], row)
+		row.Outcome = OutcomeUnknown
+		byNode[row.NodeID] = append(byNode[row.NodeID], row)
 	}
 	var (
 		wg        sync.WaitGroup

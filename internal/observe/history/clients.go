@@ -99,7 +99,8 @@ func SurveyClients(ctx context.Context, cl *target.Cluster, f admin.DescribeFilt
 		return nil, errors.New("the brokers have no request that lists connections. For Apache Kafka, run brokerlab connections clients " +
 			"--pid PID --attach on a broker's host, or give --snapshot each broker's connections list --pid PID --attach --format json")
 	}
-	s.open, s.history = slices.DeleteFunc(s.open, cl.Own.Is), Of(closed...)
+	s.open = slices.DeleteFunc(s.open, cl.Own.Is)
+	s.history = Of(closed...)
 	var consumers map[[2]string]bool
 	s.NoRoles = cl.Call(ctx, func(ctx context.Context) (err error) {
 		adm := kadm.NewClient(cl.Kgo)

@@ -128,7 +128,10 @@ func bySubnet(prefixes string, subnets func() []target.Subnet) (func(*Row) strin
 	var parts []string
 	if prefixes == "" {
 		knownSubnets = subnets()
-	} else if parts = strings.Split(prefixes, ","); len(parts) > len(bits) {
+	} else {
+		parts = strings.Split(prefixes, ",")
+	}
+	if len(parts) > len(bits) {
 		return nil, fmt.Errorf("--subnet-prefix: too many values in %q: give one prefix length for IPv4 and one for IPv6", prefixes)
 	}
 	for i, part := range parts {

@@ -72,7 +72,9 @@ func (t *Tally) Update(now time.Time, open []*Row, closed []*protocol.DescribeCl
 		previous := t.brokers[node]
 		if previous != nil {
 			opened, closedCount, isLowerBound := previous.countChanges(ids, responses[node])
-			change.Opened.N, change.Closed.N, change.Opened.Lower = change.Opened.N+int64(opened), change.Closed.N+int64(closedCount), change.Opened.Lower || isLowerBound
+			change.Opened.N += int64(opened)
+			change.Closed.N += int64(closedCount)
+			change.Opened.Lower = change.Opened.Lower || isLowerBound
 		} else if zero.Known {
 			change.Opened.Lower = true // this broker has no earlier sample
 		}

@@ -54,7 +54,8 @@ func Record(ctx context.Context, s *observe.Source, duration, interval time.Dura
 		if _, err = observer.Opens(); err != nil || r.nodes[listing.NodeID] != nil {
 			return nil, cmp.Or(err, fmt.Errorf("two of the processes have the node ID %d: record them separately", listing.NodeID))
 		}
-		r.nodes[listing.NodeID], r.kernel[listing.NodeID] = listing, observer
+		r.nodes[listing.NodeID] = listing
+		r.kernel[listing.NodeID] = observer
 	}
 	r.poll(ctx)
 	if r.Gap != nil {
