@@ -85,7 +85,8 @@ func ParseCompose(name, dir, text string, lookup Lookup, check func(string) erro
 	for _, key := range slices.Sorted(maps.Keys(unextended)) {
 		if fields, ok := unextended[key].(map[string]any); ok && !strings.HasPrefix(key, "x-") {
 			s := Service{Name: key, Variables: map[string]Variable{}, Mounts: Mounts{}}
-			if s.Err = p.service(&s, cmp.Or(extended[key], unextended[key])); fields["extends"] != nil && extendErr != nil {
+			s.Err = p.service(&s, cmp.Or(extended[key], unextended[key]))
+			if fields["extends"] != nil && extendErr != nil {
 				s.Err = p.problem(key, "extends", extendErr)
 			}
 			c.Services = append(c.Services, s)
