@@ -90,7 +90,8 @@ func resolveLinks(path string) (target string, descriptor int, _ error) {
 				return "", -1, err
 			}
 		}
-		if path = linkTarget; !filepath.IsAbs(linkTarget) {
+		path = linkTarget
+		if !filepath.IsAbs(linkTarget) {
 			path = dir + "/" + linkTarget // not filepath.Join, which would wrongly collapse a ".." that follows a link
 		}
 	}
