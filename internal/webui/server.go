@@ -74,7 +74,8 @@ func Listen(address string, interval time.Duration) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("serve the page: %w", err)
 	}
-	s.address, s.sampler = l.Addr().String(), startSampler(Target{}, interval)
+	s.address = l.Addr().String()
+	s.sampler = startSampler(Target{}, interval)
 	s.http = &http.Server{
 		Handler: http.HandlerFunc(s.serve), MaxHeaderBytes: maxHeaderBytes,
 		ReadHeaderTimeout: readTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
