@@ -16,10 +16,11 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// Write writes content to path, following symbolic links. A regular file is replaced whole or not at all, and keeps its mode and,
-// where permitted, its owner. A new file gets perm without the umask. Under sudo it belongs to the user who ran sudo, if they own its
-// directory or may create files in it. A stream (see [IsStream]) is written to.
-// If path is a link, it must belong to root, the effective user or the user who ran sudo.
+// Write writes content to path, following symbolic links. A regular file is replaced atomically, and keeps its mode
+// and, where permitted, its owner. If it cannot be replaced by a rename, as in a read-only directory, it is overwritten
+// in place. A new file gets perm without the umask. Under sudo it belongs to the user who ran sudo, if they own its
+// directory or may create files in it. A stream (see [IsStream]) is written to directly. If path is a link, it must
+// belong to root, the effective user or the user who ran sudo.
 func Write(path string, content []byte, perm fs.FileMode) error {
 	return write(path, content, perm, true)
 }
