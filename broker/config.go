@@ -351,8 +351,8 @@ func (l *configLoader) joinProblems() error {
 	return errors.Join(errs...)
 }
 
-// parseTimeout converts a timeout in milliseconds to a duration, capped at the largest [time.Duration]. It returns 0 for
-// a negative value, which means no timeout. A value of 0 is recorded as a problem with key.
+// parseTimeout converts a timeout in milliseconds to a duration, capped at the largest [time.Duration]. It returns 0
+// for a negative value, which means no timeout. A value of 0 is recorded as a problem with key.
 func (l *configLoader) parseTimeout(key string, millis int64) time.Duration {
 	const maxMillis = int64(1<<63-1) / int64(time.Millisecond)
 	switch {

@@ -334,7 +334,8 @@ func (l *configLoader) loadMechanism(c *ListenerConfig, mechanism string) {
 	case len(modules) != 1:
 		l.addProblem(key, "JAAS config property contains %d login modules, should be 1 module", len(modules))
 	case modules[0].Class != wantModule:
-		l.addProblem(key, "login module %s is not supported for %s (allowed: %s)", modules[0].Class, mechanism, wantModule)
+		l.addProblem(key, "login module %s is not supported for %s (allowed: %s)",
+			modules[0].Class, mechanism, wantModule)
 	case mechanism == sasl.Plain:
 		c.Plain = sasl.PlainUsers(modules)
 	}

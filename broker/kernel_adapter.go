@@ -33,8 +33,9 @@ func (r *KernelReport) Message() *protocol.DescribeKernelResponse {
 	resp.Mode, resp.Exactness, resp.Why = r.Mode, r.Exactness, r.Why
 	group := &r.Group
 	resp.Group = protocol.DescribeKernelResponseGauge{
-		Established: group.Established, TLS: group.TLS, Plaintext: group.Plaintext, Undecided: group.Undecided, Unknown: group.Unknown,
-		Opened: group.Opened, Closed: group.Closed,
+		Established: group.Established, TLS: group.TLS, Plaintext: group.Plaintext, Undecided: group.Undecided,
+		Unknown: group.Unknown,
+		Opened:  group.Opened, Closed: group.Closed,
 		Served: group.Served, ServedMax: group.ServedMax, ServedTLS: group.ServedTLS, ServedTLSMax: group.ServedTLSMax,
 		ServedTotal: group.ServedTotal,
 	}
@@ -84,7 +85,10 @@ func (k kernelAdapter) namedReport(ctx context.Context) (KernelReport, error) {
 		}
 		port.Listener = cmp.Or(port.Listener, name)
 		if port.Listener == "" &&
-			slices.ContainsFunc(ports, func(earlier KernelPort) bool { return earlier.Port == port.Port && earlier.Listener == "" }) {
+			slices.ContainsFunc(ports, func(earlier KernelPort) bool {
+				return earlier.Port == port.Port &&
+					earlier.Listener == ""
+			}) {
 			// A second removed listener on this port is named by its address, so that their metrics get distinct
 			// labels.
 			port.Listener = port.Address.String()

@@ -156,7 +156,8 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		"Broker start time, in Unix seconds.", float64(b.created.UnixMilli())/1000)
 	var descriptorLimit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &descriptorLimit) == nil {
-		gauge(out, "brokerlab_file_descriptors_limit", "File descriptor limit of the process.", float64(descriptorLimit.Cur))
+		gauge(out, "brokerlab_file_descriptors_limit",
+			"File descriptor limit of the process.", float64(descriptorLimit.Cur))
 	}
 	if b.kernel != nil {
 		b.collectKernelMetrics(out)

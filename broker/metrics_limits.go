@@ -109,7 +109,9 @@ func collectSoftwareMetrics(out chan<- prometheus.Metric, s *network.Server) {
 	counts := map[softwareKey]int{}
 	for c := range s.Connections() {
 		identity := c.Identity()
-		counts[softwareKey{c.Listener().Name, cmp.Or(identity.Software, "unknown"), cmp.Or(identity.SoftwareVersion, "unknown")}]++
+		counts[softwareKey{
+			c.Listener().Name, cmp.Or(identity.Software, "unknown"), cmp.Or(identity.SoftwareVersion, "unknown"),
+		}]++
 	}
 	keys := make([]softwareKey, 0, len(counts))
 	for key := range counts {

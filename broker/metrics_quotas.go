@@ -51,7 +51,9 @@ func collectQuotaGroupMetrics(out chan<- prometheus.Metric, kind string, usage [
 		if u.Overflow || len(exported) == maxQuotaGroupSeries {
 			continue
 		}
-		shortGroup := quota.Group{User: api.ShortName(sanitizeUser(u.Group.User)), ClientID: api.ShortName(u.Group.ClientID)}
+		shortGroup := quota.Group{
+			User: api.ShortName(sanitizeUser(u.Group.User)), ClientID: api.ShortName(u.Group.ClientID),
+		}
 		if exported[shortGroup] {
 			continue
 		}

@@ -412,7 +412,9 @@ func (b *Broker) publishListeners(removed []*boundListener) {
 				slog.String("address", l.bound.String()), slog.String("advertised",
 					net.JoinHostPort(host, strconv.Itoa(int(port)))))
 		}
-		apiListeners[l.Name] = api.Listener{Advertised: l.advertised, Protocol: string(l.Protocol), Principals: l.Principals}
+		apiListeners[l.Name] = api.Listener{
+			Advertised: l.advertised, Protocol: string(l.Protocol), Principals: l.Principals,
+		}
 		if l.Protocol.SASL() {
 			mechanisms[l.Name], plainUsers[l.Name], lifetimes[l.Name] = l.Mechanisms, l.Plain, l.MaxReauth
 		}

@@ -108,7 +108,8 @@ func (kafkaKind) command(dir labDir, s *labState, n *topology.Node) (program, er
 				return nil, err
 			}
 			return [][]string{
-				withNodeJava(kafka.FormatCommand(propertiesPath, newKafkaCluster(s.Lab, n).id(), n.Release, scramArgs...)),
+				withNodeJava(kafka.FormatCommand(propertiesPath, newKafkaCluster(s.Lab, n).id(), n.Release,
+					scramArgs...)),
 			}, nil
 		},
 	}, nil
@@ -264,9 +265,11 @@ func (c kafkaCluster) defaultConfig(n *topology.Node) map[string]string {
 // its own addresses.
 func (c kafkaCluster) addRequiredConfigs(config map[string]string, n *topology.Node) {
 	controllerListener := c.internalListener(n, controllersListener)
-	config["listeners"] += fmt.Sprintf(",%s://%s", controllerListener.Name, net.JoinHostPort(controllerListener.Host, strconv.Itoa(int(controllerListener.Port))))
+	config["listeners"] += fmt.Sprintf(",%s://%s",
+		controllerListener.Name, net.JoinHostPort(controllerListener.Host, strconv.Itoa(int(controllerListener.Port))))
 	config["listener.security.protocol.map"] = strings.Join(
-		appendIfMissing(splitList(config["listener.security.protocol.map"]), controllerListener.Name+":", controllerListener.Protocol), ",",
+		appendIfMissing(splitList(config["listener.security.protocol.map"]), controllerListener.Name+":",
+			controllerListener.Protocol), ",",
 	)
 	superUsers := strings.Split(config["super.users"], ";")
 	overrides := splitList(config["max.connections.per.ip.overrides"])

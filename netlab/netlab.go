@@ -510,7 +510,8 @@ func (l *Lab) unknownMemberError(name string) error {
 	if len(l.subnets) > maxSubnets {
 		memberNames = append(memberNames, "…")
 	}
-	return fmt.Errorf("lab %s has no node or subnet %q (there are: %s)", l.Name(), name, strings.Join(memberNames, ", "))
+	return fmt.Errorf("lab %s has no node or subnet %q (there are: %s)",
+		l.Name(), name, strings.Join(memberNames, ", "))
 }
 
 // Subnet returns the subnet with this name, or an error if there is none.

@@ -244,7 +244,8 @@ func (p *nodeProcess) waitUntilReady(ctx context.Context) error {
 		return fmt.Errorf("node %s is listening but has not finished starting: %w%s",
 			p.node.Name, err, logTail(p.logPath()))
 	case err != nil && ctx.Err() != nil:
-		return fmt.Errorf("node %s does not listen on %v yet: %w%s", p.node.Name, missingPorts, err, logTail(p.logPath()))
+		return fmt.Errorf("node %s does not listen on %v yet: %w%s",
+			p.node.Name, missingPorts, err, logTail(p.logPath()))
 	}
 	return err
 }

@@ -88,7 +88,8 @@ func (a *Authorizer) Bypass(q Query) string {
 			Name:      ClusterName,
 		}
 		onCluster := alternative.Type == Cluster && a.Authorize(alternative)
-		onAnyTopic := alternative.Type == Topic && a.AuthorizeByType(q.Principal, q.Client, alternative.Operation, Topic)
+		onAnyTopic := alternative.Type == Topic &&
+			a.AuthorizeByType(q.Principal, q.Client, alternative.Operation, Topic)
 		if onCluster || onAnyTopic {
 			return check.Or.Override
 		}

@@ -56,13 +56,16 @@ const (
 	OutsideRange             // the client is outside the CIDR range
 	UnparsableRange          // the host has a slash but is not a valid CIDR range
 	OtherHost                // the host is another address
-	// HostSpelling means that the host is the client's address, but its spelling or zone differs from the text that Java prints.
+	// HostSpelling means that the host is the client's address, but its spelling or zone differs from the text that
+	// Java prints.
 	HostSpelling
 	HostName       // the host is not an address, and names are never resolved
 	OtherOperation // the ACL's operation neither is nor implies the queried one
-	// DenyImpliesNothing means that the ACL is a DENY of an operation that implies the queried one; only an ALLOW has implied operations.
+	// DenyImpliesNothing means that the ACL is a DENY of an operation that implies the queried one; only an ALLOW has
+	// implied operations.
 	DenyImpliesNothing
-	// RangeUnsupported means that the host is a CIDR range, which Kafka before 4.4 does not support; see [WithoutCIDRMatching].
+	// RangeUnsupported means that the host is a CIDR range, which Kafka before 4.4 does not support; see
+	// [WithoutCIDRMatching].
 	RangeUnsupported
 )
 

@@ -297,7 +297,9 @@ func addToLayer(layer *bart.Table[rangeNode], prefix netip.Prefix, masks permiss
 	}
 	parent, _ := layer.LookupPrefix(prefix)
 	layer.Modify(prefix, func(node rangeNode, _ bool) (rangeNode, bool) {
-		return rangeNode{exact: node.exact.union(masks), effective: node.effective.union(parent.effective).union(masks)}, false
+		return rangeNode{
+			exact: node.exact.union(masks), effective: node.effective.union(parent.effective).union(masks),
+		}, false
 	})
 	for _, subrange := range subranges[:count] {
 		layer.Modify(subrange, func(node rangeNode, _ bool) (rangeNode, bool) {
@@ -359,7 +361,9 @@ func (s staleRange) computeUpdates() []rangeUpdate {
 			ancestors = ancestors[:len(ancestors)-1]
 		}
 		update := rangeUpdate{
-			subrange, rangeNode{exact: node.exact, effective: node.exact.union(ancestors[len(ancestors)-1].node.effective)},
+			subrange, rangeNode{
+				exact: node.exact, effective: node.exact.union(ancestors[len(ancestors)-1].node.effective),
+			},
 		}
 		ancestors = append(ancestors, update)
 		if update.node != node {

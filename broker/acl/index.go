@@ -322,7 +322,8 @@ func (x *Index) allowsAnyResource(principal string, client netip.Addr, op Operat
 		if pattern == nil {
 			return permissionMasks{}
 		}
-		return pattern.byPrincipal[clientACLs].masksFor(client).union(pattern.byPrincipal[wildcardACLs].masksFor(client))
+		return pattern.byPrincipal[clientACLs].masksFor(client).
+			union(pattern.byPrincipal[wildcardACLs].masksFor(client))
 	}
 	if masks := masksFor(table.literal[AnyName]); masks.deny&ops != 0 || masks.allow&ops != 0 {
 		return masks.deny&ops == 0

@@ -203,7 +203,9 @@ func (c *columnLayout) cell(cells []string, col column, fallback string) string 
 // rejects the file if the record has an error message, or a state that does not mean "active". It also records the
 // record's cluster for finish to check.
 func (r *columnReader) addRecord(line int, layout *columnLayout, cells []string) {
-	trimmedCell := func(col column, fallback string) string { return strings.TrimSpace(layout.cell(cells, col, fallback)) }
+	trimmedCell := func(col column, fallback string) string {
+		return strings.TrimSpace(layout.cell(cells, col, fallback))
+	}
 	if text := trimmedCell(errorColumn, ""); text != "" {
 		r.rejectWithAdvice(line, "the tool reported the error %q: list the ACLs again", shorten(text))
 		return

@@ -23,7 +23,8 @@ var (
 func Detect(name string, head []byte) (Format, error) {
 	extension := strings.ToLower(filepath.Ext(name))
 	format := detectFromContent(bytes.TrimSpace(bytes.TrimPrefix(head, []byte(bom))))
-	if extension == ".tf" && format != Terraform || format == "" && (extension == ".tfvars" || terraformSource.Match(head)) {
+	if extension == ".tf" && format != Terraform ||
+		format == "" && (extension == ".tfvars" || terraformSource.Match(head)) {
 		return "", fmt.Errorf("%s: Terraform source files are not supported: %s", name, advicePullState)
 	}
 	if format != "" {

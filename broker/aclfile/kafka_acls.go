@@ -117,7 +117,8 @@ func (l *listingReader) beginBlock(lineNumber int, line string) {
 		return
 	}
 	l.block = &resourceBlock{
-		resource: resource, line: lineNumber, isCurrent: strings.HasSuffix(linePrefix, "Current ACLs "), firstEntry: len(l.entries),
+		resource: resource, line: lineNumber, isCurrent: strings.HasSuffix(linePrefix, "Current ACLs "),
+		firstEntry: len(l.entries),
 	}
 	switch {
 	case l.block.isCurrent, linePrefix == "ACLs ", linePrefix == "":
@@ -158,7 +159,8 @@ func (l *listingReader) endBlock() {
 	case differing > 0 && (shared > 0 || len(entries) == 0):
 		l.rejectWithAdvice(
 			block.line,
-			"%s is listed twice with different ACLs (also %s): if these are two listings, keep only the newer one", block,
+			"%s is listed twice with different ACLs (also %s): if these are two listings, keep only the newer one",
+			block,
 			first.relativeTo(l.name),
 		)
 	case differing > 0:
@@ -166,7 +168,8 @@ func (l *listingReader) endBlock() {
 			block, first.relativeTo(l.name))
 	case l.firstTime("twice"):
 		l.warn(
-			block.line, "%s is listed twice (also %s): if these are two listings, ACLs deleted between them are still read",
+			block.line,
+			"%s is listed twice (also %s): if these are two listings, ACLs deleted between them are still read",
 			block, first.relativeTo(l.name),
 		)
 	}

@@ -135,7 +135,8 @@ func (l *listReader) addRecord(line int, f fieldList) {
 // flattened. The parentKey parameter is the key of that nested part in the recursive call, and "" otherwise.
 func (l *listReader) collectFields(object *listObject, n *yaml.Node, parentKey string) {
 	members := l.mapping("ACL", n)
-	object.names, object.values = slices.Grow(object.names, len(members.keys)), slices.Grow(object.values, len(members.keys))
+	object.names, object.values = slices.Grow(object.names, len(members.keys)), slices.Grow(object.values,
+		len(members.keys))
 	for _, name := range members.keys {
 		key, value := texttable.Key(name.Value), members.values[name.Value]
 		switch {

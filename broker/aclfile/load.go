@@ -86,7 +86,8 @@ func (l *loader) loadFile(r io.Reader, format Format) (*File, error) {
 	}
 	warnings := append(l.partialWarnings, l.warnings...) //nolint:gocritic // appendAssign: overwriting the array of partialWarnings is harmless, as only its length is used later
 	if hiddenCount := len(warnings) - maxWarnings; hiddenCount > 0 {
-		warnings = append(warnings[:maxWarnings], fmt.Sprintf("%s: %d more warnings are not shown", l.name, hiddenCount))
+		warnings = append(warnings[:maxWarnings], fmt.Sprintf("%s: %d more warnings are not shown",
+			l.name, hiddenCount))
 	}
 	if l.skipped > 0 {
 		warnings = append(warnings,

@@ -112,7 +112,8 @@ func (l *loader) trimNoise(text []byte) []byte {
 	for lineNumber := 1 + bytes.Count(text, []byte("\n")); lineNumber > linesAbove; lineNumber-- {
 		start = bytes.LastIndexByte(text[:end], '\n') + 1
 		line := bytes.TrimRight(text[start:end], " \t") // keep the indentation, because an indented line may be YAML
-		if len(line) > 0 && (len(line) > maxNoiseLineBytes || line[0] == ' ' || !l.skipNoise(lineNumber, string(line))) {
+		if len(line) > 0 && (len(line) > maxNoiseLineBytes || line[0] == ' ' ||
+			!l.skipNoise(lineNumber, string(line))) {
 			break
 		}
 		text = text[:start]

@@ -32,7 +32,8 @@ func (l *loader) readStrimzi(text []byte) {
 	switch {
 	case s.set.clusterLabels.hasSeveral():
 		l.rejectWithAdvice(
-			s.set.clusterLabels.secondLine, "the KafkaUsers belong to several Kafka clusters: %s (the first user is %s). %s",
+			s.set.clusterLabels.secondLine,
+			"the KafkaUsers belong to several Kafka clusters: %s (the first user is %s). %s",
 			&s.set.clusterLabels, s.set.firstUser.relativeTo(l.name), adviceSelectCluster,
 		)
 	case s.set.namespaces.hasSeveral():

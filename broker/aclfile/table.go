@@ -76,7 +76,8 @@ func (l *loader) checkCells(row texttable.Row, layout *columnLayout) bool {
 			l.warn(row.Line, "the spaces in %q are read as part of the value", shorten(cell))
 		}
 	}
-	if principal := layout.cell(row.Cells, principalColumn, ""); strings.HasPrefix(principal, "#") && l.firstTime("comment") {
+	if principal := layout.cell(row.Cells, principalColumn, ""); strings.HasPrefix(principal, "#") &&
+		l.firstTime("comment") {
 		l.warn(row.Line, "the format has no comments: %q is read as a principal", shorten(principal))
 	}
 	return true

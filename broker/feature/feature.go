@@ -50,7 +50,9 @@ func Versions() []Version {
 		{"4.4", 0, "FTT"},
 	} {
 		for i, flag := range release.changes {
-			versions = append(versions, Version{level, fmt.Sprintf("%s-IV%d", release.release, release.first+i), release.release, flag == 'T'})
+			versions = append(versions, Version{
+				level, fmt.Sprintf("%s-IV%d", release.release, release.first+i), release.release, flag == 'T',
+			})
 			level++
 		}
 	}

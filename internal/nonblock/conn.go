@@ -106,7 +106,7 @@ func skipBytes(buffers net.Buffers, n int) net.Buffers {
 }
 
 // callWhenReady runs the call function, retries it after EINTR, and waits for the descriptor and retries after EAGAIN.
-// The ready parameter is the Read or Write method of a syscall.RawConn. n is never negative.
+// The ready parameter is the Read or Write method of a [syscall.RawConn]. n is never negative.
 func (*Conn) callWhenReady(ready func(func(uintptr) bool) error, call func(fd int) (int, error)) (n int, err error) {
 	var callErr error
 	err = ready(func(fd uintptr) bool {

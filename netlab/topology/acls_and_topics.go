@@ -192,7 +192,8 @@ func (r *resolver) resolveExpectedOperations(
 		keyPath, text := path+".operations."+name, string(e.Operations[name])
 		operation, ok := matchEnum(name, validOperations)
 		if !ok {
-			r.errorAt(keyPath, "%s has no operation %q%s", resourceType, name, suggest(strings.ToUpper(name), validOperations))
+			r.errorAt(keyPath, "%s has no operation %q%s",
+				resourceType, name, suggest(strings.ToUpper(name), validOperations))
 			continue
 		}
 		verdict, number, hasNumber := strings.Cut(strings.TrimSpace(text), " ")

@@ -73,7 +73,9 @@ func (r *resolver) resolveClusters(nodes []Node) {
 			if len(brokers) == 0 {
 				r.errorAt(path+".cluster", "cluster %s has no broker that uses this engine", n.Cluster)
 			}
-			otherEngines := slices.DeleteFunc(lab.With(n, Engine, Kafka), func(o *Node) bool { return o.Name == n.Name })
+			otherEngines := slices.DeleteFunc(lab.With(n, Engine, Kafka), func(o *Node) bool {
+				return o.Name == n.Name
+			})
 			if len(otherEngines) > 0 {
 				r.errorAt(path+".cluster", "cluster %s already has an engine: %s", n.Cluster, otherEngines[0].Name)
 			}

@@ -237,7 +237,8 @@ func (r *resolver) resolveSubnets(f *File) []Subnet {
 		r.checkName(path, name)
 		firstNew := len(subnets)
 		switch {
-		case len(fileSubnet.CIDR) > 0 && (fileSubnet.Count != 0 || len(fileSubnet.From) > 0 || len(fileSubnet.Prefix) > 0):
+		case len(fileSubnet.CIDR) > 0 && (fileSubnet.Count != 0 || len(fileSubnet.From) > 0 ||
+			len(fileSubnet.Prefix) > 0):
 			r.errorAt(path,
 				"subnet %q has both cidr and count, from or prefix: use cidr for one subnet, or count and from for several", name)
 		case len(fileSubnet.CIDR) > 0:
@@ -327,11 +328,13 @@ func (r *resolver) resolveNodes(f *File) []Node {
 	for _, name := range naturalKeys(f.Nodes) {
 		path, fileNode := "nodes."+name, f.Nodes[name]
 		node := Node{
-			Name: name, Kind: fileNode.Kind, Env: toStringMap(fileNode.Env), Cmd: fileNode.Cmd, Cluster: fileNode.Cluster, OpenFiles: fileNode.OpenFiles,
+			Name: name, Kind: fileNode.Kind, Env: toStringMap(fileNode.Env), Cmd: fileNode.Cmd,
+			Cluster: fileNode.Cluster, OpenFiles: fileNode.OpenFiles,
 		}
 		hasOpenFiles := fileNode.OpenFiles != 0 || r.isWritten(path+".open-files")
 		if hasOpenFiles && (fileNode.OpenFiles < minOpenFiles || fileNode.OpenFiles > maxOpenFiles) {
-			r.errorAt(path+".open-files", "open-files is %d: want %d to %d", fileNode.OpenFiles, minOpenFiles, maxOpenFiles)
+			r.errorAt(path+".open-files", "open-files is %d: want %d to %d",
+				fileNode.OpenFiles, minOpenFiles, maxOpenFiles)
 		}
 		node.Addresses = r.resolveAddresses(path, fileNode)
 		if fileNode.Cluster != "" {

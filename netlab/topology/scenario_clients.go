@@ -49,7 +49,8 @@ func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Cli
 	r.resolveClientOrigin(path, f, &group, lab)
 	r.resolveClientTargets(path, f, &group, lab)
 	r.resolveExtraOriginTargets(path, &group, lab)
-	group.Protocol = cmp.Or(r.optionalEnum(path, "protocol", f.Protocol, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"),
+	group.Protocol = cmp.Or(r.optionalEnum(path, "protocol",
+		f.Protocol, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"),
 		group.Listener.Protocol)
 	r.resolveClientUser(path, f, &group, lab)
 	r.resolveClientApp(path, f, &group)
@@ -345,7 +346,8 @@ func (r *resolver) optionalEnum(path, key, text string, validValues ...string) s
 		return validValues[i]
 	}
 	if text != "" || r.isWritten(path+"."+key) {
-		r.errorAt(path+"."+key, "%s is %.100q, and client groups have only %s", key, text, strings.Join(validValues, ", "))
+		r.errorAt(path+"."+key, "%s is %.100q, and client groups have only %s",
+			key, text, strings.Join(validValues, ", "))
 	}
 	return ""
 }

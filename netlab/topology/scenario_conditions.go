@@ -31,7 +31,9 @@ func (r *stepResolver) resolveChecks(path string, valuesByMetric map[string]Text
 			case c.Metric.Prefix == condition.NodePrefix && len(r.scope.Nodes) == 0 && len(r.problems) == 0:
 				r.errorAt(keyPath, "%s needs a node of kind broker or kafka", metric)
 			default:
-				resolved = append(resolved, Check{Condition: *c, At: r.position(keyPath), Subnets: r.conditionSubnets(c)})
+				resolved = append(resolved, Check{
+					Condition: *c, At: r.position(keyPath), Subnets: r.conditionSubnets(c),
+				})
 			}
 		}
 	}

@@ -68,7 +68,8 @@ func (r *stepResolver) resolveStep(path string, f *FileStep) Step {
 		switch {
 		case reflect.ValueOf(actions[a]).IsZero() && !r.isWritten(keyPath):
 		case step.Action != ActionNone:
-			r.errorAt(keyPath, "a step has one action, and this one has %s: move %s to a step of its own", step.Action, a)
+			r.errorAt(keyPath, "a step has one action, and this one has %s: move %s to a step of its own",
+				step.Action, a)
 		default:
 			step.Action = a
 			if names, ok := actions[a].(Strings); ok {

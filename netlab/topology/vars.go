@@ -71,8 +71,8 @@ func (v *variables) markUsed(ref string) string {
 	return variable.Value
 }
 
-// notANumberHint returns a suffix for the error about text that is not a number, if the text has a variable reference. Otherwise
-// it returns "".
+// notANumberHint returns a suffix for the error about text that is not a number, if the text has a variable reference.
+// Otherwise it returns "".
 func (v *variables) notANumberHint(text string) string {
 	switch ref := referencePattern.FindString(text); {
 	case ref == "":

@@ -177,7 +177,8 @@ func (p *Population) start(cohort *cohortState, now time.Time) {
 		clientNumber := cohort.assignment.clientNumber(k)
 		memberRoute := &routes[clientNumber*len(routes)/cohort.Count]
 		m := &member{
-			population: p, cohort: cohort, route: memberRoute, index: clientNumber, id: -1, waitingSince: now, state: waiting, targetIndex: clientNumber,
+			population: p, cohort: cohort, route: memberRoute, index: clientNumber, id: -1, waitingSince: now,
+			state: waiting, targetIndex: clientNumber,
 			nextTarget: memberRoute.targets[clientNumber%len(memberRoute.targets)],
 		}
 		if cohort.Rate > 0 {

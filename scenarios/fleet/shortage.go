@@ -113,7 +113,8 @@ func checkPorts(plan *Plan) error {
 			portsNeeded[p]++
 			if portsAvailable := last - first + 1; portsNeeded[p] > portsAvailable {
 				return &ShortageError{
-					What: fmt.Sprintf("ports from %v to %v", p.addr, p.target), Need: int64(g.Count), Have: int64(portsAvailable),
+					What: fmt.Sprintf("ports from %v to %v", p.addr, p.target), Need: int64(g.Count),
+					Have: int64(portsAvailable),
 					Hint: "use more source addresses or widen net.ipv4.ip_local_port_range",
 				}
 			}

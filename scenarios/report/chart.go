@@ -123,7 +123,8 @@ func plotChart(p Plot) (template.HTML, error) {
 // for its label, working from right to left. It also makes the tooltips show the points' labels. position returns the
 // position of the i-th point.
 func (c *chart) useNumericAxis(labels []string, position func(i int) time.Duration) {
-	const marginDivisor, minTickDistance = 20, 15.0 // a right margin of 1/20; ticks position least 15% of the axis apart
+	// a right margin of 1/20; ticks position least 15% of the axis apart
+	const marginDivisor, minTickDistance = 20, 15.0
 	last := position(len(labels) - 1)
 	c.end = last + last/marginDivisor + 1
 	c.Ticks = nil

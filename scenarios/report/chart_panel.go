@@ -121,7 +121,8 @@ func (p *panel) covers(upper, lower Series) bool {
 	for i := range maxReadings {
 		at := p.chart.end * time.Duration(i) / maxReadings
 		if _, lowerValue, known := lower.rangeDuring(at, at); known && lowerValue > minHeight*p.top {
-			if _, upperValue, upperKnown := upper.rangeDuring(at, at); upperKnown && math.Abs(upperValue-lowerValue) < maxDistance*p.top {
+			if _, upperValue, upperKnown := upper.rangeDuring(at, at); upperKnown &&
+				math.Abs(upperValue-lowerValue) < maxDistance*p.top {
 				hidden++
 			}
 			sampled++

@@ -188,7 +188,9 @@ func (v *gridView) text(d GridDecision) string {
 // or none of them were decided by ACLs. The default result gets no line, unless the cell has no other result.
 func (v *gridView) lines(decisions []GridDecision) []lineView {
 	defaultResult := len(v.Results) - 1
-	remaining := slices.DeleteFunc(slices.Clone(decisions), func(d GridDecision) bool { return d.Result == defaultResult })
+	remaining := slices.DeleteFunc(slices.Clone(decisions), func(d GridDecision) bool {
+		return d.Result == defaultResult
+	})
 	if len(remaining) == 0 {
 		return []lineView{{v.Results[defaultResult].Colour, v.text(GridDecision{Result: defaultResult})}}
 	}
@@ -205,7 +207,8 @@ func (v *gridView) lines(decisions []GridDecision) []lineView {
 			n++
 		}
 		lines = append(lines, lineView{
-			v.Results[remaining[0].Result].Colour, v.text(remaining[0]) + ": " + describeDecisions(remaining[:n], len(decisions)),
+			v.Results[remaining[0].Result].Colour,
+			v.text(remaining[0]) + ": " + describeDecisions(remaining[:n], len(decisions)),
 		})
 		remaining = remaining[n:]
 	}
@@ -308,7 +311,9 @@ func networkBits(n audit.Network) string {
 // gridName returns a name for display. It quotes the name if it could be mistaken for a prefix pattern or for another
 // name: if it contains an asterisk, a quote, an unprintable character or irregular white space.
 func gridName(name string) string {
-	isAmbiguous := func(r rune) bool { return r == '*' || r == '"' || r == unicode.ReplacementChar || !unicode.IsPrint(r) }
+	isAmbiguous := func(r rune) bool {
+		return r == '*' || r == '"' || r == unicode.ReplacementChar || !unicode.IsPrint(r)
+	}
 	if strings.ContainsFunc(name, isAmbiguous) || strings.Join(strings.Fields(name), " ") != name {
 		return strconv.Quote(name)
 	}

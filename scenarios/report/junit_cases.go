@@ -43,8 +43,9 @@ func (r *Report) cases() (cases []Case) {
 func replaceCases(suites *reporters.JUnitTestSuites, cases []Case) {
 	original := &suites.TestSuites[0]
 	suite := reporters.JUnitTestSuite{
-		Name: original.Name, Package: original.Package, Time: original.Time, Timestamp: original.Timestamp, Properties: original.Properties,
-		Tests: len(cases),
+		Name: original.Name, Package: original.Package, Time: original.Time, Timestamp: original.Timestamp,
+		Properties: original.Properties,
+		Tests:      len(cases),
 	}
 	for _, c := range cases {
 		out := reporters.JUnitTestCase{

@@ -42,7 +42,9 @@ func newPolicy(config *serverconfig.Config, acls, omitted []acl.Binding) (*polic
 		p.listeners = append(p.listeners, l.Listener)
 	}
 	if config.Authorizer != "" {
-		p.authorizer = &acl.Authorizer{Index: acl.NewIndex(), SuperUsers: superUsers, AllowEveryone: config.AllowEveryone}
+		p.authorizer = &acl.Authorizer{
+			Index: acl.NewIndex(), SuperUsers: superUsers, AllowEveryone: config.AllowEveryone,
+		}
 		p.authorizer.Index.Add(p.storedACLs()...)
 	}
 	return p, nil

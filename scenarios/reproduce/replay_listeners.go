@@ -94,7 +94,8 @@ func (r *replayPlanner) requiredClientAuth(l principal.Listener) string {
 // clients use.
 func (r *replayPlanner) adjustListener(l *principal.Listener) {
 	current := cmp.Or(l.ClientAuth, principal.ClientAuthNone)
-	if required := r.requiredClientAuth(*l); required != "" && current != required && current != principal.ClientAuthRequested {
+	if required := r.requiredClientAuth(*l); required != "" && current != required &&
+		current != principal.ClientAuthRequested {
 		r.addNote("listener %s has clients that ssl.client.auth=%s does not explain: the lab has %s",
 			l.Name, current, principal.ClientAuthRequested)
 		l.ClientAuth = principal.ClientAuthRequested

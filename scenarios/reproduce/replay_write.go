@@ -62,7 +62,8 @@ func (r *replayPlanner) buildGroups(s *Setup, identities map[profile]identity) {
 			withoutPreset = append(withoutPreset, c.software)
 		}
 	}
-	r.noteCount(len(withoutPreset), "clients whose software has no reconnect preset (%d) reconnect like Java clients: %s",
+	r.noteCount(len(withoutPreset),
+		"clients whose software has no reconnect preset (%d) reconnect like Java clients: %s",
 		listExamples(withoutPreset))
 }
 
@@ -119,7 +120,8 @@ steps:
 
   - name: the clients stay connected
     for: 2s
-    assert: {connected: %[2]d, dropped: 0}`, strings.Join(names, ", "), r.Clients, minutes, busiest.name, busiest.clients)
+    assert: {connected: %[2]d, dropped: 0}`, strings.Join(names, ", "), r.Clients, minutes, busiest.name,
+		busiest.clients)
 }
 
 // initialConnectRate is the number of clients that connect per second in the first step, so that only the restart

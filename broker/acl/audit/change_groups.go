@@ -68,7 +68,8 @@ func GroupChanges(changes []Change) []ChangeGroup {
 				return compareWiderFirst(changes[changeIndex].Resource, changes[j].Resource)
 			})
 			for position, changeIndex := range sameReasons {
-				if last := len(group.Listed) - 1; position > 0 && group.Listed[last].Resource.includes(changes[changeIndex].Resource) {
+				if last := len(group.Listed) - 1; position > 0 &&
+					group.Listed[last].Resource.includes(changes[changeIndex].Resource) {
 					group.Listed[last].Within++
 				} else {
 					group.Listed = append(group.Listed, ListedChange{Change: changes[changeIndex]})

@@ -68,7 +68,8 @@ func (x *coverIndex) coveringACLs(b acl.Binding, host parsedHost) iter.Seq[int] 
 	return func(yield func(int) bool) {
 		for _, p := range x.enclosingPatterns(b.Pattern) {
 			for _, principal := range []string{b.Principal, acl.Everybody} {
-				if table := x.hostTables[hostTableKey{p, principal}]; table != nil && !table.visitCovering(host, yield) {
+				if table := x.hostTables[hostTableKey{p, principal}]; table != nil &&
+					!table.visitCovering(host, yield) {
 					return
 				}
 				if b.Principal == acl.Everybody {

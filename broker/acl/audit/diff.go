@@ -174,7 +174,9 @@ func (d *differ) compareAccess(resource Resource, patterns []acl.Pattern, princi
 				Denied:    operationsFromBits(resource.Type, opsKey.denied),
 			}
 			op := append(slices.Clone(change.Allowed), change.Denied...)[0]
-			q := acl.Query{Principal: principal, Client: class.client, Operation: op, Type: resource.Type, Name: resource.Name}
+			q := acl.Query{
+				Principal: principal, Client: class.client, Operation: op, Type: resource.Type, Name: resource.Name,
+			}
 			change.Before, change.After = d.before.Reason(q), d.after.Reason(q)
 			changeByKey[opsKey] = change
 			keyOrder = append(keyOrder, opsKey)

@@ -25,7 +25,8 @@ func lintTopicName(p acl.Pattern) (problem, suggestion string) {
 		} else if strings.Contains(p.Name, ",") {
 			suggestion = "one ACL for each topic"
 		}
-		return fmt.Sprintf("%s %+q: only ASCII letters, digits, '.', '_' and '-' are allowed", messageStart, p.Name), suggestion
+		return fmt.Sprintf("%s %+q: only ASCII letters, digits, '.', '_' and '-' are allowed",
+			messageStart, p.Name), suggestion
 	case len(p.Name) > kafkaconfig.MaxTopicName:
 		return fmt.Sprintf("no topic name has %d characters: the maximum is %d",
 			len(p.Name), kafkaconfig.MaxTopicName), ""

@@ -78,7 +78,10 @@ func options() []option {
 			"batch.size", integer, listProducer, kgoOpts(kgo.ProducerBatchMaxBytes), "1000012",
 			intValue(kgo.ProducerBatchMaxBytes),
 		},
-		{"buffer.memory", long, listProducer, kgoOpts(kgo.MaxBufferedBytes), "", omitZero(intValue(kgo.MaxBufferedBytes))},
+		{
+			"buffer.memory", long, listProducer, kgoOpts(kgo.MaxBufferedBytes), "",
+			omitZero(intValue(kgo.MaxBufferedBytes)),
+		},
 		{"compression.type", text, listProducer, kgoOpts(kgo.ProducerBatchCompression), "snappy", compressionType},
 		{
 			"delivery.timeout.ms", integer, listProducer, kgoOpts(kgo.RecordDeliveryTimeout), "",
@@ -147,7 +150,10 @@ func options() []option {
 			onlyInGroup(millisValue(kgo.SessionTimeout)),
 		},
 
-		{"default.api.timeout.ms", integer, listAdmin, kgoOpts(kgo.RetryTimeout), "30000", millisValue(kgo.RetryTimeout)},
+		{
+			"default.api.timeout.ms", integer, listAdmin, kgoOpts(kgo.RetryTimeout), "30000",
+			millisValue(kgo.RetryTimeout),
+		},
 		{"retries", integer, listAdmin, kgoOpts(kgo.RequestRetries), "20", clampToInt32(intValue(kgo.RequestRetries))},
 
 		{

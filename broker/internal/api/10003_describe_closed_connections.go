@@ -50,7 +50,8 @@ func describeClosedConnections(
 		resp.CompleteSince = completeSince.UnixMilli()
 	}
 	for i := range closed {
-		if conn := &closed[i]; filter.matchesClosed(conn) && (closeReason == "" || conn.Reason.String() == closeReason) {
+		if conn := &closed[i]; filter.matchesClosed(conn) &&
+			(closeReason == "" || conn.Reason.String() == closeReason) {
 			resp.Connections = append(resp.Connections, closedConnectionRow(conn))
 		}
 	}

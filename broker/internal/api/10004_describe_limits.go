@@ -62,7 +62,9 @@ func describeLimits(
 	if c.server.opts.Limits == nil { // the broker has no connection limits
 		return resp, nil
 	}
-	describer := limitsDescriber{server: c.server, state: c.server.opts.Limits.State(), configs: c.server.brokerConfigs()}
+	describer := limitsDescriber{
+		server: c.server, state: c.server.opts.Limits.State(), configs: c.server.brokerConfigs(),
+	}
 	describer.addAddressRows(resp, &filter, int(req.AddressLimit))
 	resp.Limits = describer.limitRows(filter.listener)
 	resp.Listeners = describer.listenerRows(ctx, filter.listener)
@@ -99,19 +101,22 @@ func (d *limitsDescriber) limitRows(listenerFilter *string) []protocol.DescribeL
 			listenerConfig = quota.ListenerConfig{MaxConnections: quota.Unlimited, CreationRate: quota.Unlimited}
 		}
 		rows = append(rows,
-			d.limitRow(quota.ListenerMaxConnections, listener.Name, listenerConfig.MaxConnections, float64(listener.Connections)),
+			d.limitRow(quota.ListenerMaxConnections, listener.Name, listenerConfig.MaxConnections,
+				float64(listener.Connections)),
 			d.limitRow(quota.ListenerConnectionRate, listener.Name, listenerConfig.CreationRate, listener.CreationRate))
 	}
 	ipRateRow := d.limitRow(quota.IPConnectionRate, "", d.state.IPDefaultRate, d.maxIPRate)
 	ipRateRow.Source, ipRateRow.SetBy = quotaSource(d.state.IPDefaultRate != quota.Unlimited)
-	return append(rows, d.limitRow(quota.MaxConnectionsPerIP, "", config.MaxPerIP, float64(d.maxIPConnections)), ipRateRow)
+	return append(rows, d.limitRow(quota.MaxConnectionsPerIP, "",
+		config.MaxPerIP, float64(d.maxIPConnections)), ipRateRow)
 }
 
 func (d *limitsDescriber) limitRow(
 	limit quota.Limit, listener string, value int, inUse float64,
 ) protocol.DescribeLimitsResponseLimit {
 	row := protocol.DescribeLimitsResponseLimit{
-		Name: limit.String(), ListenerName: listener, Unit: limitUnit(limit), Scope: limitScope(limit), Value: int64(value),
+		Name: limit.String(), ListenerName: listener, Unit: limitUnit(limit), Scope: limitScope(limit),
+		Value: int64(value),
 		InUse: inUse, CountedBy: protocol.CountedByBroker, Exactness: protocol.ExactnessExact,
 	}
 	row.Source, row.SetBy = d.configs.valueSource(listener, limit.String())
@@ -196,8 +201,10 @@ func (d *limitsDescriber) listenerRows(
 			continue
 		}
 		row := protocol.DescribeLimitsResponseListener{
-			ListenerName: listener.Name, TLS: listener.TLS, Protected: listener.Protected, Connections: int64(listener.Connections),
-			Blocked: listener.Blocked.Mean, BlockedOneMinute: listener.Blocked.OneMinute, BlockedFiveMinutes: listener.Blocked.FiveMinute,
+			ListenerName: listener.Name, TLS: listener.TLS, Protected: listener.Protected,
+			Connections: int64(listener.Connections),
+			Blocked:     listener.Blocked.Mean, BlockedOneMinute: listener.Blocked.OneMinute,
+			BlockedFiveMinutes:    listener.Blocked.FiveMinute,
 			BlockedFifteenMinutes: listener.Blocked.FifteenMinute,
 			Next:                  d.forecastNext(listener),
 		}

@@ -78,7 +78,8 @@ func (c *call) matchDeleteFilter(
 ) kmsg.DeleteACLsResponseResult {
 	result := kmsg.NewDeleteACLsResponseResult()
 	filter := acl.Filter{
-		Type: acl.ResourceType(reqFilter.ResourceType), Name: reqFilter.ResourceName, Kind: acl.PatternType(reqFilter.ResourcePatternType),
+		Type: acl.ResourceType(reqFilter.ResourceType), Name: reqFilter.ResourceName,
+		Kind:      acl.PatternType(reqFilter.ResourcePatternType),
 		Principal: reqFilter.Principal, Host: reqFilter.Host, Operation: acl.Operation(reqFilter.Operation),
 		Permission: acl.Permission(reqFilter.PermissionType),
 	}

@@ -158,8 +158,10 @@ func (s *Server) validateFeatureUpdate(image *metadata.Image, name string, level
 		return refuse("Feature %s not found.", name)
 	case !isSupported:
 		return refuse("Local controller %d does not support this feature.", s.opts.NodeID)
-	case level != 0 && level < supportedRange.Min || level > supportedRange.Max || level == 0 && name == feature.MetadataVersion:
-		return refuse("Local controller %d only supports versions %d-%d", s.opts.NodeID, supportedRange.Min, supportedRange.Max)
+	case level != 0 && level < supportedRange.Min || level > supportedRange.Max ||
+		level == 0 && name == feature.MetadataVersion:
+		return refuse("Local controller %d only supports versions %d-%d",
+			s.opts.NodeID, supportedRange.Min, supportedRange.Max)
 	}
 	if errMsg := checkBrokerSupport(image, name, level); errMsg != "" {
 		return refuse("%s", errMsg)

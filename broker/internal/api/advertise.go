@@ -33,7 +33,9 @@ func (c *call) brokerView() brokerView {
 	opts := &c.server.opts
 	registered := opts.Metadata.Image().Brokers()
 	if len(registered) == 0 {
-		return brokerView{withListener: []advertisedBroker{{id: opts.NodeID, endpoint: c.advertisedEndpoint(), rack: c.rack()}}}
+		return brokerView{
+			withListener: []advertisedBroker{{id: opts.NodeID, endpoint: c.advertisedEndpoint(), rack: c.rack()}},
+		}
 	}
 	var brokers brokerView
 	listener := c.conn.Listener().Name
@@ -61,7 +63,9 @@ func (v brokerView) live() []advertisedBroker {
 
 // findLive returns the broker with the given node ID, if it has the listener and is not fenced.
 func (v brokerView) findLive(node int32) (advertisedBroker, bool) {
-	index := slices.IndexFunc(v.withListener, func(broker advertisedBroker) bool { return broker.id == node && !broker.fenced })
+	index := slices.IndexFunc(v.withListener, func(broker advertisedBroker) bool {
+		return broker.id == node && !broker.fenced
+	})
 	if index < 0 {
 		return advertisedBroker{}, false
 	}

@@ -43,7 +43,8 @@ func (s *Server) quotaRows() []protocol.DescribeLimitsResponseQuota {
 			rowIndex[key{name, entity}] = len(rows)
 			rows = append(rows, protocol.DescribeLimitsResponseQuota{
 				Name: name, Value: stored.Values[name], Enforced: enforced[name] != nil,
-				User: ShortName(entity.User.Value), DefaultUser: entity.User.Default, ClientID: ShortName(entity.ClientID.Value),
+				User: ShortName(entity.User.Value), DefaultUser: entity.User.Default,
+				ClientID:        ShortName(entity.ClientID.Value),
 				DefaultClientID: entity.ClientID.Default,
 			})
 		}

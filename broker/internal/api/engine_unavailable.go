@@ -160,7 +160,8 @@ func (c *call) holdProduce(req *kmsg.ProduceRequest, mayHaveRun bool, code *kerr
 	retry := c.retry
 	heldBytes := &c.server.heldProduceBytes
 	size := int64(len(c.body))
-	if retry == nil || remaining <= minRetryInterval || c.server.opts.Engine.IsKafka() || mayHaveRun && !isIdempotent(req) ||
+	if retry == nil || remaining <= minRetryInterval || c.server.opts.Engine.IsKafka() ||
+		mayHaveRun && !isIdempotent(req) ||
 		countProduceParts(req) > maxHeldParts {
 		c.failProduce(req, code)
 		return

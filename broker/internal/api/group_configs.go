@@ -44,7 +44,8 @@ func (b *brokerConfigs) validateGroupConfigs(configs []configChange) string {
 		case bounded && (number < brokerValues.Int(minKey) || number > brokerValues.Int(maxKey)):
 			return fmt.Sprintf("%s must be in the range %d to %d inclusive.",
 				definition.Name, brokerValues.Int(minKey), brokerValues.Int(maxKey))
-		case definition.Name == "streams.num.standby.replicas" && number > brokerValues.Int("group.streams.max.standby.replicas"):
+		case definition.Name == "streams.num.standby.replicas" &&
+			number > brokerValues.Int("group.streams.max.standby.replicas"):
 			return fmt.Sprintf("%s must be less than or equal to %d",
 				definition.Name, brokerValues.Int("group.streams.max.standby.replicas"))
 		case definition.Name == "streams.assignor.name" &&

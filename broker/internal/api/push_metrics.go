@@ -98,8 +98,8 @@ func (r *recentTimes) add(now time.Time, ms float64, n int) {
 	s.longest = max(s.longest, ms)
 }
 
-// averageAndMax returns the average time per push and the longest call of the last minute, in milliseconds. Both are 0 if there
-// were no pushes.
+// averageAndMax returns the average time per push and the longest call of the last minute, in milliseconds. Both are 0
+// if there were no pushes.
 func (r *recentTimes) averageAndMax(now time.Time) (average, longest float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -76,7 +76,8 @@ func (e quotaEntity) normalize(ctx context.Context, log *slog.Logger) (entity me
 		return entity, *e[ipIndex].Name + " is not a valid IP or resolvable host."
 	}
 	if len(otherAddrs) > 0 {
-		log.WarnContext(ctx, "IP quota", slog.String("warning", inetaddress.LeftOut(*e[ipIndex].Name, addr, otherAddrs)))
+		log.WarnContext(ctx, "IP quota",
+			slog.String("warning", inetaddress.LeftOut(*e[ipIndex].Name, addr, otherAddrs)))
 	}
 	entity[ipIndex].Name = new(addr.String())
 	return entity, ""

@@ -78,7 +78,8 @@ func (c Change) checkLogRequirements() error {
 func (c Change) checkAssignmentIntervals() error {
 	for _, groupType := range []string{"consumer", "share", "streams"} {
 		intervalKey := "group." + groupType + ".assignment.interval.ms"
-		minKey, maxKey := "group."+groupType+".min.assignment.interval.ms", "group."+groupType+".max.assignment.interval.ms"
+		minKey, maxKey := "group."+groupType+".min.assignment.interval.ms", "group."+groupType+
+			".max.assignment.interval.ms"
 		switch newValue := c.Next.Int(intervalKey); {
 		case !c.changed(intervalKey):
 		case newValue < c.Next.Int(minKey):

@@ -227,7 +227,8 @@ func immutableConfigs(v Values, listener string) map[string]string {
 	configs := map[string]string{}
 	for name, value := range v {
 		baseName, hasPrefix := strings.CutPrefix(name, Prefix(listener))
-		if c, known := kafkaconfig.Lookup(baseName); hasPrefix && (!known || !c.Security) && !isClusterWideListenerConfig(baseName) {
+		if c, known := kafkaconfig.Lookup(baseName); hasPrefix && (!known || !c.Security) &&
+			!isClusterWideListenerConfig(baseName) {
 			configs[baseName] = value
 		}
 	}

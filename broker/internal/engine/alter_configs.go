@@ -134,7 +134,8 @@ func checkResourceConfigs(
 	case resourceName == "": // an empty resource name selects default configs, which exist only for brokers
 		return rejection{kerr.InvalidRequest, fmt.Sprintf("Default %s resources are not allowed.", kind)}
 	}
-	if message := kafkaconfig.CheckTopicName(resourceName); resourceType == kmsg.ConfigResourceTypeTopic && message != "" {
+	if message := kafkaconfig.CheckTopicName(resourceName); resourceType == kmsg.ConfigResourceTypeTopic &&
+		message != "" {
 		return rejection{kerr.InvalidTopicException, message}
 	}
 	for _, configName := range configNames {

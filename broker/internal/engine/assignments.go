@@ -179,7 +179,8 @@ func (e *Engine) checkReplicas(replicas []int32, replicationFactor int) rejectio
 	}
 	if len(replicas) != replicationFactor {
 		return rejection{kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes a partition with %d replica(s), "+
-			"but this is not consistent with previous partitions, which have %d replica(s).", len(replicas), replicationFactor)}
+			"but this is not consistent with previous partitions, which have %d replica(s).", len(replicas),
+			replicationFactor)}
 	}
 	return rejection{}
 }

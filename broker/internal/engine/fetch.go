@@ -150,7 +150,8 @@ func planFollowUpFetch(followUp *kmsg.FetchRequest, resp *kmsg.FetchResponse, ke
 		mergeFetchResponses(resp, r)
 		// kfake counts the batches that it omits toward MaxBytes, so with thousands of partitions even the follow-up
 		// response can be incomplete. Then fetch the remaining partitions too.
-		if next := withoutFirstPartitions(followUp, returnedPartitions); returnedPartitions > 0 && len(next.Topics) > 0 {
+		if next := withoutFirstPartitions(followUp, returnedPartitions); returnedPartitions > 0 &&
+			len(next.Topics) > 0 {
 			return planFollowUpFetch(next, resp, false), nil
 		}
 		clampLastStableOffsets(resp)

@@ -310,7 +310,8 @@ func checkConsumerGroupHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) reject
 		if _, err := regexp.Compile(*pattern); errors.As(err, &syntaxErr) {
 			return rejection{
 				kerr.InvalidRegularExpression,
-				"SubscribedTopicRegex `" + *pattern + "` is not a valid regular expression: " + syntaxErr.Code.String() + ".",
+				"SubscribedTopicRegex `" + *pattern + "` is not a valid regular expression: " +
+					syntaxErr.Code.String() + ".",
 			}
 		}
 	}

@@ -92,7 +92,9 @@ const latestOffset = -1
 func (e *Engine) deleteRecordsResult(
 	id datadir.PartitionID, deleteBefore int64, logEnd *kmsg.ListOffsetsResponseTopicPartition,
 ) kmsg.DeleteRecordsResponseTopicPartition {
-	out := kmsg.DeleteRecordsResponseTopicPartition{Partition: id.Partition, LowWatermark: -1, ErrorCode: logEnd.ErrorCode}
+	out := kmsg.DeleteRecordsResponseTopicPartition{
+		Partition: id.Partition, LowWatermark: -1, ErrorCode: logEnd.ErrorCode,
+	}
 	_, exists := e.topics.name(id.Topic)
 	switch {
 	case out.ErrorCode != 0:

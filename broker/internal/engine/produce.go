@@ -69,7 +69,8 @@ func (e *Engine) planBatches(req *kmsg.ProduceRequest) (requestPlan, error) {
 			refused = append(refused, e.refusedInternalTopicResult(&t, ids[t.Topic]))
 			continue
 		}
-		valid, invalid := e.batchValidator.SplitValid(&t, req.Version, &decompressionBudget, e.policies.isCompacted(t.Topic))
+		valid, invalid := e.batchValidator.SplitValid(&t, req.Version, &decompressionBudget,
+			e.policies.isCompacted(t.Topic))
 		if len(invalid) > 0 {
 			refused = append(refused, kmsg.ProduceResponseTopic{
 				Topic: t.Topic, TopicID: ids[t.Topic], Partitions: invalid,

@@ -140,7 +140,8 @@ func (r *storeReader) trustedInKeyStore(
 		chainEnd--
 	}
 	trusted := slices.Concat(certs[:leafIndex+1], certs[chainEnd:])
-	if lastInChain := certs[chainEnd-1]; chainEnd > leafIndex+1 && chainEnd == len(certs) && !slices.ContainsFunc(trusted, lastInChain.Equal) {
+	if lastInChain := certs[chainEnd-1]; chainEnd > leafIndex+1 && chainEnd == len(certs) &&
+		!slices.ContainsFunc(trusted, lastInChain.Equal) {
 		r.warn("%s is read as part of the key's chain and is not trusted. If keytool -list shows it as a trustedCertEntry: %s",
 			DistinguishedName(lastInChain), convertToJKSHint(r.Location))
 	}

@@ -85,7 +85,8 @@ func (k *kafkaClient) findLeader(ctx context.Context, topic string) (partitionLe
 	}
 	if len(topicMetadata.Partitions) != 1 {
 		return partitionLeader{}, permanentError{
-			fmt.Errorf("topic %s has %d partitions, but the metadata log needs 1", topic, len(topicMetadata.Partitions)),
+			fmt.Errorf("topic %s has %d partitions, but the metadata log needs 1",
+				topic, len(topicMetadata.Partitions)),
 		}
 	}
 	if wasCached && cached.topicID != topicMetadata.TopicID {

@@ -153,7 +153,9 @@ func certificateFailure(
 	}
 	// crypto/x509 also reports an unknown authority if it found the CA but rejected it. The reason is available only as
 	// a hint in the error's text.
-	issuer := formatSubject(&x509.Certificate{Subject: authorityErr.Cert.Issuer, RawSubject: authorityErr.Cert.RawIssuer})
+	issuer := formatSubject(&x509.Certificate{
+		Subject: authorityErr.Cert.Issuer, RawSubject: authorityErr.Cert.RawIssuer,
+	})
 	_, hint, _ := strings.Cut(err.Error(), `(possibly because of "`)
 	hint, _, _ = strings.Cut(hint, `" while trying`)
 	switch _, algorithm, insecure := strings.Cut(hint, "insecure algorithm "); {

@@ -154,7 +154,8 @@ func (s *timestamps) timeline() Timeline {
 		established = time.Unix(0, s.acceptedUnix).Add(-s.inAcceptQueue.duration())
 	}
 	return Timeline{
-		Established: established, Accepted: time.Unix(0, s.acceptedUnix), Admitted: stageTime(s.admitted), Waited: s.waited(),
+		Established: established, Accepted: time.Unix(0, s.acceptedUnix), Admitted: stageTime(s.admitted),
+		Waited:        s.waited(),
 		Registered:    stageTime(atomicLoadDuration(&s.registered)),
 		HandshakeDone: stageTime(atomicLoadDuration(&s.handshakeDone)),
 		Authenticated: stageTime(atomicLoadDuration(&s.authenticated)),

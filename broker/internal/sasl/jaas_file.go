@@ -135,7 +135,8 @@ func parseSections(path, text string) (map[string][]LoginModule, error) {
 				err = errors.New("the byte order mark is not valid here for Java; save the file without the mark")
 			}
 			return nil, &javaprops.SyntaxError{
-				File: path, Line: 1 + strings.Count(string(t.input[:min(t.pos, len(t.input))]), "\n"), Reason: err.Error(),
+				File: path, Line: 1 + strings.Count(string(t.input[:min(t.pos, len(t.input))]), "\n"),
+				Reason: err.Error(),
 			}
 		}
 		sections[name] = modules

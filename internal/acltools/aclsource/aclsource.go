@@ -47,7 +47,7 @@ type Options struct {
 	AllowEveryone bool     // sets allow.everyone.if.no.acl.found
 	KafkaVersion  string   // the value of --kafka-version, or ""
 
-	// CopyOnly is for callers that do not evaluate the ACLs. The version of a live cluster is then not requested.
+	// CopyOnly is for callers that do not depend on the Kafka version of a live cluster, which is then not requested.
 	CopyOnly bool
 	// IgnoreSettings disables the search for broker settings in Files.
 	IgnoreSettings bool

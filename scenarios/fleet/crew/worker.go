@@ -268,7 +268,9 @@ func (w *worker) checkLiveness(ctx context.Context) error {
 	memberID := w.memberID()
 	for key, a := range w.assignments {
 		switch {
-		case !slices.ContainsFunc(coordinatorGroup.Members, func(m kadm.DescribedGroupMember) bool { return m.MemberID == key.runID }):
+		case !slices.ContainsFunc(coordinatorGroup.Members, func(m kadm.DescribedGroupMember) bool {
+			return m.MemberID == key.runID
+		}):
 			w.drop(key, "its coordinator is gone")
 		case a.memberID != memberID:
 			w.drop(key, "this worker's group session expired")

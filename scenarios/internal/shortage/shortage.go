@@ -68,7 +68,8 @@ func (f Failure) Explain() (message string, inconclusive bool) {
 	}
 	observed, _, _ := strings.Cut(f.Message, "\nto ") // drop Gomega's expected value, which may mention a timeout too
 	missedHeartbeats := disconnected.MatchString(observed) && fenced.MatchString(f.Logs)
-	timedOut := timeoutError.MatchString(outcomeCounts.ReplaceAllString(observed, "")) || tooFewConnectedInTime(f.Message)
+	timedOut := timeoutError.MatchString(outcomeCounts.ReplaceAllString(observed, "")) ||
+		tooFewConnectedInTime(f.Message)
 	tooSlow := timedOut || tookTooLong.MatchString(f.Message) || missedHeartbeats
 	brokerOutOfDescriptors := tooSlow && outOfDescriptors.MatchString(f.Logs)
 	switch {

@@ -360,7 +360,8 @@ func (cl *Cluster) markUnavailable(err error) {
 func (cl *Cluster) connectToNode() (*wireConn, error) {
 	addresses := cl.config.Seeds
 	if lastView := cl.lastView.Load(); lastView != nil {
-		addresses = link.Distinct(slices.Concat([]string{lastView.address}, addresses, lastView.otherAddresses), link.Identity)
+		addresses = link.Distinct(slices.Concat([]string{lastView.address}, addresses, lastView.otherAddresses),
+			link.Identity)
 	}
 	var errs []error
 	for _, address := range addresses {
