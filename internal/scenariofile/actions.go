@@ -39,7 +39,7 @@ func (r *run) actions() map[topology.Action]func(context.Context, *plan.Step) er
 	}
 }
 
-// act carries out the step's action, and discards what the clients saw before it if that says nothing about the lab after it.
+// act carries out the step's action. Unless its traits say otherwise, the action is a change: see [run.markChange].
 func (r *run) act(ctx context.Context, s *plan.Step) error {
 	r.state = s.After
 	err := r.actions()[s.Action](ctx, s)
@@ -47,7 +47,7 @@ func (r *run) act(ctx context.Context, s *plan.Step) error {
 		r.state = s.Before // a cause must not name a limit that was refused
 	}
 	err = errors.Join(err, r.closeDetours(ctx))
-	if !s.Does.ChangesResponses {
+	if s.Does.KeepsResponses {
 		return err
 	}
 	for i := range r.lab.Scenario.Clients {
@@ -55,12 +55,25 @@ func (r *run) act(ctx context.Context, s *plan.Step) error {
 			r.population.Disturb(c.Name)
 		}
 	}
-	if err == nil {
-		err = r.take()
+	if err != nil {
+		return err
 	}
-	r.population.ForgetResponses()
-	r.ledger.MarkChange()
-	return err
+	return r.markChange()
+}
+
+// markChange reports that the step has just changed the lab. A step may do so several times, as a rolling restart does.
+// A success counts only if its request was sent after the step's first change.
+func (r *run) markChange() error {
+	if err := r.take(); err != nil {
+		return err
+	}
+	switch isFirst := r.ledger.MarkChange(); {
+	case isFirst && r.planned.Does.KeepsErrors:
+		r.population.ForgetSuccesses()
+	case isFirst:
+		r.population.ForgetResponses()
+	}
+	return nil
 }
 
 func each(names []string, do func(string) error) error {
@@ -114,6 +127,9 @@ func (r *run) operateNode(ctx context.Context, s *plan.Step, name string) error 
 	if err == nil && !before.Stopped {
 		err = r.end(ctx, node, s)
 	}
+	if err == nil && !s.Does.KeepsResponses { // the old process has ended, and a new one is about to start
+		err = r.markChange()
+	}
 	if err == nil && s.Addresses != nil {
 		err = r.move(ctx, node, s.Addresses)
 	}
@@ -154,11 +170,5 @@ func (r *run) end(ctx context.Context, node *netlab.Node, s *plan.Step) error {
 	r.paused.Delete(node.Name)
 	r.population.Doubt(func(t fleet.Target) bool { return t.Name == node.Name }, false)
 	r.population.Doubt(func(t fleet.Target) bool { return t.Name != node.Name && r.plan.IsExec(t.Name) }, true) // which may lead there
-	if node.Kind != topology.Exec {
-		if err := r.take(); err != nil {
-			return err
-		}
-		r.ledger.MarkBrokerEnded()
-	}
 	return k.resetMarks()
 }

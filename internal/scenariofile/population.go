@@ -19,6 +19,7 @@ type population interface {
 	Doubt(match func(fleet.Target) bool, probe bool)
 	Disturb(name string)
 	ForgetResponses()
+	ForgetSuccesses()
 	ForgetWork()
 	Take() (map[string]*fleet.Tally, error)
 	Connections() ([]fleet.Connection, error)

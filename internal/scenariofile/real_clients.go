@@ -128,6 +128,11 @@ func (p *withReal) ForgetResponses() {
 	p.each(func(_ string, g *realapp.Group) { g.ForgetResponses() })
 }
 
+func (p *withReal) ForgetSuccesses() {
+	p.population.ForgetSuccesses()
+	p.each(func(_ string, g *realapp.Group) { g.ForgetSuccesses() })
+}
+
 func (p *withReal) ForgetWork() {
 	p.population.ForgetWork()
 	p.each(func(_ string, g *realapp.Group) { g.ForgetWork() })

@@ -68,6 +68,9 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) error {
 	r.resetDescriptors(ctx)
 	r.population.ForgetWork()
+	if s.FollowsAwaitedEnd {
+		r.population.ForgetSuccesses()
+	}
 	if err := r.resetKernel(ctx); err != nil {
 		return err
 	}

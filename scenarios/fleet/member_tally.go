@@ -32,8 +32,7 @@ func (m *member) countOpened(tally *Tally, r *Record) {
 	m.addSetupLatencies(tally, r)
 	tally.Counts[CountOpened]++
 	if r.Pushed > 0 {
-		tally.Counts[CountResponses]++
-		tally.Health.NoteResponse(r.Started)
+		m.addResponse(tally, r.Started, &responseSummary{code: r.Push})
 	}
 	if r.Push != 0 {
 		tally.Counts[CountErrors]++
@@ -112,15 +111,26 @@ func (m *member) countResponse(tally *Tally, summary *responseSummary) {
 	if m.app != nil {
 		return // an application counts only the results that its library would report
 	}
-	tally.Counts[CountResponses]++
-	tally.Health.NoteResponse(sent)
-	tally.Counts[CountRecords] += summary.records
+	m.addResponse(tally, sent, summary)
 	if summary.code != 0 {
 		tally.Counts[CountErrors]++
 		tally.LastError = kerr.TypedErrorForCode(summary.code).Message
 	}
 	if isAuthorizationError(summary.code) {
 		tally.Counts[CountDenied]++
+	}
+}
+
+// addResponse adds a response and its records to the tally, unless its request was sent before
+// [Population.ForgetSuccesses]. The caller counts an error in either case.
+func (m *member) addResponse(tally *Tally, sent time.Time, summary *responseSummary) {
+	switch {
+	case !sent.Before(m.population.successesFrom):
+		tally.Counts[CountResponses]++
+		tally.Counts[CountRecords] += summary.records
+		tally.Health.NoteResponse(sent)
+	case summary.code != 0:
+		tally.Health.OtherErrors++
 	}
 }
 

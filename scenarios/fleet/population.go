@@ -72,8 +72,10 @@ type Population struct {
 	mu        sync.Mutex // guards the following fields, and the shared fields of cohorts and members
 	cohorts   map[string]*cohortState
 	countFrom time.Time // responses to requests that were sent before this time are not counted
-	cpu       health.CPUWatch
-	err       error
+	// successesFrom is like countFrom, except that the errors in earlier responses are still counted.
+	successesFrom time.Time
+	cpu           health.CPUWatch
+	err           error
 }
 
 // cohortState holds the state of a [Cohort] that has been started.
@@ -276,6 +278,20 @@ func (p *Population) ForgetResponses() {
 		c.tally.ForgetResponses()
 		if c.health != nil {
 			c.health.ForgetResponses(p.instant(p.countFrom))
+		}
+	}
+}
+
+// ForgetSuccesses is like [Population.ForgetResponses], but errors, throttle times and latencies still count. Use it
+// for a change that may itself have caused them, such as the shutdown of a broker.
+func (p *Population) ForgetSuccesses() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.successesFrom = time.Now()
+	for _, c := range p.cohorts {
+		c.tally.ForgetSuccesses()
+		if c.health != nil {
+			c.health.ForgetSuccesses(p.instant(p.successesFrom))
 		}
 	}
 }

@@ -166,3 +166,10 @@ func (t *Tally) ForgetResponses() {
 	delete(t.Finished, RequestLatency)
 	t.Health.ForgetResponses()
 }
+
+// ForgetSuccesses removes the counts of responses and records. Errors, throttle times and latencies stay.
+func (t *Tally) ForgetSuccesses() {
+	delete(t.Counts, CountResponses)
+	delete(t.Counts, CountRecords)
+	t.Health.OtherErrors = t.Counts[CountErrors]
+}

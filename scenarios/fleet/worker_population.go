@@ -40,16 +40,17 @@ type populationCall struct {
 
 // The values of populationCall.Method.
 const (
-	callConnect     = "connect"
-	callDisconnect  = "disconnect"
-	callRenew       = "renew"
-	callMove        = "move"
-	callDoubt       = "doubt"
-	callDisturb     = "disturb"
-	callForget      = "forget"
-	callForgetWork  = "forget-work"
-	callTake        = "take"
-	callConnections = "connections"
+	callConnect         = "connect"
+	callDisconnect      = "disconnect"
+	callRenew           = "renew"
+	callMove            = "move"
+	callDoubt           = "doubt"
+	callDisturb         = "disturb"
+	callForget          = "forget"
+	callForgetSuccesses = "forget-successes"
+	callForgetWork      = "forget-work"
+	callTake            = "take"
+	callConnections     = "connections"
 )
 
 const opPopulation = "population"
@@ -133,6 +134,11 @@ func (p *WorkerPopulation) ForgetResponses() {
 	p.callDeferringError(&populationCall{Method: callForget})
 }
 
+// ForgetSuccesses calls [Population.ForgetSuccesses] in every worker.
+func (p *WorkerPopulation) ForgetSuccesses() {
+	p.callDeferringError(&populationCall{Method: callForgetSuccesses})
+}
+
 // ForgetWork calls [Population.ForgetWork] in every worker.
 func (p *WorkerPopulation) ForgetWork() {
 	p.callDeferringError(&populationCall{Method: callForgetWork})
@@ -192,6 +198,8 @@ func (s *workerServer) callPopulation(c *populationCall, resp *workerResponse) e
 		p.Disturb(c.Group)
 	case callForget:
 		p.ForgetResponses()
+	case callForgetSuccesses:
+		p.ForgetSuccesses()
 	case callForgetWork:
 		p.ForgetWork()
 	case callTake:

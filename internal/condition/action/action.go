@@ -37,8 +37,10 @@ type Traits struct {
 	Disturbs bool
 	// ChangesCredentials is set if the next connection of some group depends on the action.
 	ChangesCredentials bool
-	// ChangesResponses is set if responses to earlier requests say nothing about the lab after the action.
-	ChangesResponses bool
+	// KeepsResponses exempts the action from the rule that only responses to requests sent after it count.
+	KeepsResponses bool
+	// KeepsErrors is set if errors from before the action count, because ending a process may cause them.
+	KeepsErrors bool
 }
 
 // Stops reports whether a node has no process after the action.
@@ -51,27 +53,27 @@ func (t Traits) Signals() bool { return t.Ends && !t.Waits }
 //
 //nolint:gochecknoglobals // immutable
 var table = map[string]Traits{
-	"":             {}, // the step only waits or asserts
-	"connect":      {Connects: true},
-	"disconnect":   {Disconnects: true},
-	"stop":         {Ends: true, ChecksExit: true, TakesTime: true},
-	"kill":         {Ends: true, TakesTime: true},
+	"":             {KeepsResponses: true},                    // the step only waits or asserts
+	"connect":      {Connects: true, KeepsResponses: true},    // it changes no path
+	"disconnect":   {Disconnects: true, KeepsResponses: true}, // it changes no path
+	"stop":         {Ends: true, ChecksExit: true, TakesTime: true, KeepsErrors: true},
+	"kill":         {Ends: true, TakesTime: true, KeepsErrors: true},
 	"start":        {Starts: true},
-	"restart":      {Ends: true, Starts: true, TakesTime: true},
-	"await":        {Ends: true, Waits: true, ChecksExit: true},
-	"exec":         {Runs: true, Waits: true, ChecksExit: true},
-	"pause":        {Pauses: true, Disturbs: true, ChangesResponses: true},
-	"resume":       {Resumes: true, ChangesResponses: true},
-	"cut":          {Disturbs: true, ChangesResponses: true},
-	"heal":         {ChangesResponses: true},
-	"link":         {Disturbs: true, ChangesResponses: true},
-	"config":       {Administers: NamedBrokers, ChangesResponses: true},
-	"acls":         {Administers: AllBrokers, ChangesResponses: true},
-	"quota":        {Administers: AllBrokers, ChangesResponses: true},
-	"certificate":  {Administers: NamedBrokers, ChangesCredentials: true, ChangesResponses: true},
-	"trust":        {Administers: NamedBrokers, ChangesCredentials: true, ChangesResponses: true},
-	"password":     {Administers: AllBrokers, ChangesCredentials: true, ChangesResponses: true},
-	"use-password": {ChangesCredentials: true, ChangesResponses: true},
+	"restart":      {Ends: true, Starts: true, TakesTime: true, KeepsErrors: true},
+	"await":        {Ends: true, Waits: true, ChecksExit: true, KeepsResponses: true}, // it is about the wait
+	"exec":         {Runs: true, Waits: true, ChecksExit: true, KeepsResponses: true}, // it is about the wait
+	"pause":        {Pauses: true, Disturbs: true},
+	"resume":       {Resumes: true},
+	"cut":          {Disturbs: true},
+	"heal":         {},
+	"link":         {Disturbs: true},
+	"config":       {Administers: NamedBrokers},
+	"acls":         {Administers: AllBrokers},
+	"quota":        {Administers: AllBrokers},
+	"certificate":  {Administers: NamedBrokers, ChangesCredentials: true},
+	"trust":        {Administers: NamedBrokers, ChangesCredentials: true},
+	"password":     {Administers: AllBrokers, ChangesCredentials: true},
+	"use-password": {ChangesCredentials: true},
 }
 
 // Of returns the traits of an action. It panics for one without a row, which would otherwise seem to do nothing.

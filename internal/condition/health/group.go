@@ -35,6 +35,7 @@ type Group struct {
 	apps           []*App
 	report         Report
 	responsesSince Instant // when [Group.ForgetResponses] was last called; see [Group.predatesChange]
+	successesSince Instant // when [Group.ForgetSuccesses] was last called
 	workSince      Instant // operations that began before this time do not show whether an application works
 	failure        note    // the latest error that an application saw
 	warning        note    // the latest error that a library retried
@@ -73,6 +74,17 @@ func (g *Group) ForgetResponses(now Instant) {
 	r.ForgetResponses()
 }
 
+// ForgetSuccesses is like [Group.ForgetResponses], but errors still count.
+func (g *Group) ForgetSuccesses(now Instant) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.successesSince = now
+	r := &g.report
+	r.Responses = 0
+	r.Records = 0
+	r.OtherErrors = r.Errors
+}
+
 // ForgetWork makes each application show again that it works.
 func (g *Group) ForgetWork(now Instant) {
 	g.mu.Lock()
@@ -103,11 +115,14 @@ func (g *Group) Ended(now, began Instant, outcome Outcome, text string) {
 		return
 	}
 	r := &g.report
-	if outcome == LoginFailed || outcome == GaveUp {
-		r.Unanswered++
-	} else {
+	hasResponse := outcome != LoginFailed && outcome != GaveUp
+	switch {
+	case hasResponse && !g.wasUnderWay(now, began, g.successesSince):
 		r.Responses++
-		r.NoteResponse(g.spec.Epoch.Add(began))
+		// A record may have waited in the library, so the broker's response is newer than began suggests.
+		r.NoteResponse(g.spec.Epoch.Add(max(began, now-g.spec.OverdueAfter)))
+	case outcome != OK:
+		r.OtherErrors++
 	}
 	if outcome != OK {
 		r.Errors++
@@ -122,16 +137,20 @@ func (g *Group) Ended(now, began Instant, outcome Outcome, text string) {
 func (g *Group) Records(now, began Instant, n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.predatesChange(now, began, OK) {
+	if !g.predatesChange(now, began, OK) && !g.wasUnderWay(now, began, g.successesSince) {
 		g.report.Records += n
 	}
 }
 
 // predatesChange reports whether a result may be a broker's decision from before [Group.ForgetResponses].
 func (g *Group) predatesChange(now, began Instant, outcome Outcome) bool {
-	wasUnderWay := began < g.responsesSince && now-g.responsesSince <= g.spec.OverdueAfter
 	wasStuck := outcome == OK && g.responsesSince-began > g.spec.OverdueAfter // so it is the change that has let it through
-	return wasUnderWay && !wasStuck && outcome != GaveUp
+	return g.wasUnderWay(now, began, g.responsesSince) && !wasStuck && outcome != GaveUp
+}
+
+// wasUnderWay reports whether the response to an operation that ends now may have left the broker before a change.
+func (g *Group) wasUnderWay(now, began, change Instant) bool {
+	return began < change && now-change <= g.spec.OverdueAfter
 }
 
 // Warn reports an error that the library retries without telling the application.

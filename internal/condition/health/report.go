@@ -38,8 +38,9 @@ type Details struct {
 	Slowest Operation
 	// Outages has the longest time that each application did not work, by its index in the group.
 	Outages map[int]time.Duration
-	// Unanswered is how many of the errors were no response: failed logins, and what a library has given up.
-	Unanswered int
+	// OtherErrors is how many of the errors are not counted as responses: failed logins, what a library has given up, and
+	// errors from before [Group.ForgetSuccesses].
+	OtherErrors int
 	// LastAnswered is when the newest request that got a response began. It is zero if none did.
 	LastAnswered time.Time
 	// Starved is the longest time for which the applications could not run for lack of CPU time. See [CPUWatch].
@@ -85,7 +86,7 @@ func (d *Details) Add(other *Details) {
 
 // ForgetResponses removes what follows from the responses so far.
 func (d *Details) ForgetResponses() {
-	d.Unanswered = 0
+	d.OtherErrors = 0
 	d.LastAnswered = time.Time{}
 	d.UnsureErrors = ""
 	d.Unmodelled = ""
@@ -100,7 +101,7 @@ func (d *Details) NoteResponse(began time.Time) {
 
 func (d *Details) addEvents(other *Details) {
 	d.NoteResponse(other.LastAnswered)
-	d.Unanswered += other.Unanswered
+	d.OtherErrors += other.OtherErrors
 	d.Starved = max(d.Starved, other.Starved)
 	if other.Unseen > d.Unseen {
 		d.Unseen = other.Unseen

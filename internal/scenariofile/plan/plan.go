@@ -35,6 +35,9 @@ type Step struct {
 
 	// Affected are the groups whose next connection depends on a certificate, trust or password that the step changes.
 	Affected []string
+	// FollowsAwaitedEnd is set if the previous step waited for a node to end. That step was about the time before the end,
+	// so the end is a change at the start of this one.
+	FollowsAwaitedEnd bool
 	// MayEnd are the nodes that may end by themselves in this step: it awaits them, or the await steps that follow directly do.
 	MayEnd []string
 	// ProgramExit is how this step or a later one expects the program that it starts to end; nil if none does.
@@ -43,6 +46,8 @@ type Step struct {
 
 // IsAbout reports whether the step's action is about a group, node or user.
 func (s *Step) IsAbout(name string) bool { return slices.Contains(s.Names, name) }
+
+func (s *Step) awaitsNodes() bool { return s.Does.Ends && s.Does.Waits && len(s.Names) > 0 }
 
 // New plans the scenario of a lab that was read from path. set has the configs of --set, which the lab's brokers already have. The
 // error has one line for each problem, with its place in the file.
@@ -84,6 +89,7 @@ func (p *Plan) planSteps() {
 		s := &p.Steps[i]
 		*s = Step{Step: &written[i], Number: i + 1, Does: action.Of(written[i].Action), Before: state}
 		s.Affected = p.affectedGroups(s)
+		s.FollowsAwaitedEnd = i > 0 && p.Steps[i-1].awaitsNodes()
 		state = stateAfter(s, p.File.Scenario.Clients)
 		s.After = state
 	}

@@ -77,6 +77,7 @@ public class App {
     long next; // when the next produce or commit is due
     long turn;
     boolean committing;
+    volatile long lastFetch; // when the latest fetch that has succeeded began
     Thread thread;
     /** The partitions of a subscriber, and whether each has been fetched, so that it has an offset to commit. */
     final Map<Integer, Boolean> owned = new ConcurrentHashMap<>();
@@ -282,7 +283,7 @@ public class App {
                 }
                 int records = consumer.poll(Duration.ofNanos(committing ? POLL_NS : Math.max(0, Math.min(POLL_NS, next - began)))).count();
                 if (records > 0) {
-                    emit("records", id, began, records);
+                    emit("records", id, lastFetch, records);
                 }
             } catch (KafkaException e) {
                 // A fetch and a metadata request from before a pause can each leave an error for after it.
@@ -494,6 +495,7 @@ public class App {
             }
             List<Integer> fetched = partitionsAt(response.destination(), errors);
             fetched.forEach(p -> owned.replace(p, true));
+            lastFetch = began;
             emit("fetched", id, began, join(fetched));
             if (errors.isEmpty()) { // the library retries an error, or poll() throws it
                 ended(began, null);

@@ -105,6 +105,7 @@ class App:
         self.commit_sent = 0  # of the unfinished commit
         self.offsets: dict[int, int] = {}  # to commit, by partition
         self.sent: dict[str, int] = {}  # when the latest fetch began, by broker
+        self.last_fetch = 0  # when the latest fetch that has succeeded began
         self.counted: dict[str, set[str]] = {}  # the outcomes of that fetch, by broker
 
     def run(self) -> None:
@@ -218,7 +219,7 @@ class App:
                 self.poll_failed(began, error)
                 ok = False
         if records:
-            emit("records", self.id, began, records)
+            emit("records", self.id, self.last_fetch, records)
         return ok
 
     def can_commit(self) -> bool:
@@ -303,6 +304,8 @@ class App:
             os.write(1, f"WARN {result[:500]}\n".encode(errors="replace"))  # the library retries it, or poll() returns it
             return
         emit("fetched" if result == "Success" else "failed", self.id, began, partition)
+        if result == "Success":
+            self.last_fetch = began
         outcome = "ok" if result == "Success" else "denied"
         if outcome not in self.counted.setdefault(broker, set()):  # one response has a line for each partition
             self.counted[broker].add(outcome)

@@ -217,6 +217,9 @@ func (g *Group) Stop() error {
 // ForgetResponses is [fleet.Population.ForgetResponses].
 func (g *Group) ForgetResponses() { g.health.ForgetResponses(now()) }
 
+// ForgetSuccesses is [fleet.Population.ForgetSuccesses].
+func (g *Group) ForgetSuccesses() { g.health.ForgetSuccesses(now()) }
+
 // ForgetWork is [fleet.Population.ForgetWork].
 func (g *Group) ForgetWork() { g.health.ForgetWork(now()) }
 

@@ -144,7 +144,7 @@ func TestModelsThatCompeteForConnectionsGetAWarning(t *testing.T) {
 func TestErrorsWithoutAResponseAreEvidenceOnlyOfErrors(t *testing.T) {
 	g := apps(nil, seconds(8))
 	g.Counts = counts{fleet.CountErrors: 8}
-	g.Health.Unanswered = 8
+	g.Health.OtherErrors = 8
 	for text, want := range map[string]Outcome{"errors > 0": Passed, "errors = 0": Failed, "denied = 0": Inconclusive, "responses > 0": Failed} {
 		if got := (Groups{g}).Check("assert", parseCheck(t, text)); got.Outcome != want {
 			t.Errorf("%s = %+v, want %s", text, got, want)

@@ -57,7 +57,7 @@ func (q *evaluation) gaps() []condition.Gap {
 	ofEachGroup := []func(*evaluation, *Group) *condition.Gap{
 		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled,
 		quotaIsUntried, modelIsThrottled, aLeaderIsUntried, recordsStillWait, aDelayMayBeUnseen, isHiddenByOthers, libraryMayHaveMoreErrors,
-		membersAreUnheard, responsesPredateTheEnd,
+		membersAreUnheard, responsesPredateTheChange,
 	}
 	ofAllGroups := []func(*evaluation) *condition.Gap{
 		neverConnected, applicationsAreUndecided, clientsAreNotDue, shareIsDiluted, gotNoResponse, allGaveUp,
@@ -235,18 +235,23 @@ func membersAreUnheard(q *evaluation, g *Group) *condition.Gap {
 	return q.mayBeHigher(g.Round+SettleTime, "%d members of group %s have had no heartbeat in this step, or are rebalancing", g.Health.Unheard, g.Spec.Name)
 }
 
-// responsesPredateTheEnd does not let the last responses of a broker stand for the time after its end.
+// responsesPredateTheChange needs, from each group that sends requests, a response to one sent after the last change.
 //
-// Example: {stop: broker1, for: 5s, assert: {errors: 0}} with one broker. A few responses arrive while it shuts down, and
-// over a slow link even afterwards.
-func responsesPredateTheEnd(q *evaluation, g *Group) *condition.Gap {
+// Example: {stop: [lb1, lb2], for: 5s, assert: {errors: 0}}. Responses pass through lb2 while lb1 shuts down, and over a
+// slow link they arrive even after both have ended.
+func responsesPredateTheChange(q *evaluation, g *Group) *condition.Gap {
 	needsResponses := q.countsResponses() || q.Metric.Latency == "request"
-	hasSamples := !g.Health.LastAnswered.IsZero() || len(g.Finished[fleet.RequestLatency]) > 0
-	allAreOlder := hasSamples && g.Health.LastAnswered.Before(g.lastEnd)
-	if !needsResponses || !allAreOlder {
+	sends := g.Requests || !g.Health.LastAnswered.IsZero() // other clients may push their configs
+	isHeardSince := !g.Health.LastAnswered.Before(g.lastChange)
+	if !needsResponses || !sends || g.running() == 0 || isHeardSince {
 		return nil
 	}
-	return q.mayBeHigher(g.Round+SettleTime, "group %s has had no response to a request sent after the broker ended", g.Spec.Name)
+	instead := "connected or admission"
+	if g.Spec.App != nil {
+		instead = "working or delay"
+	}
+	return q.mayBeHigher(g.Round+SettleTime, "group %s has had no response to a request sent after the last change: "+
+		"for an outage, check %s after the repair", g.Spec.Name, instead)
 }
 
 // isHiddenByOthers does not let one group's responses stand for a group that got none.

@@ -26,7 +26,7 @@ type Group struct {
 	earlier  int             // how many of the attempts that end in this step began before that change
 	moved    string          // a broker that has moved since the group was connected
 
-	lastEnd time.Time // when a step last ended a broker
+	lastChange time.Time // when a step last changed the lab
 	// the time left until a whole window of the quota that this step set for the group has passed
 	newQuota time.Duration
 }
@@ -128,8 +128,8 @@ func (g *Group) basis(name fleet.Counter) (n int, unit string) {
 		}
 		return n, "due request"
 	}
-	if name == fleet.CountErrors && g.Health.Unanswered > 0 {
-		return g.Counts[fleet.CountResponses] + g.Health.Unanswered, "result"
+	if name == fleet.CountErrors && g.Health.OtherErrors > 0 {
+		return g.Counts[fleet.CountResponses] + g.Health.OtherErrors, "result"
 	}
 	return g.Counts[fleet.CountResponses], "response"
 }

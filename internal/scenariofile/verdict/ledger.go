@@ -25,12 +25,9 @@ type Ledger struct {
 	starved map[string]time.Duration
 	// quotaSettles has, by group, when a whole window of the quota that this step has set for it will have passed.
 	quotaSettles map[string]time.Time
-	// brokerEnded is true once this step has ended a broker.
-	brokerEnded bool
-	// lastEnd is when this or an earlier step last did.
-	lastEnd time.Time
-	// awaitedEnd is when a step last saw a broker end by itself.
-	awaitedEnd time.Time
+	// lastChange is when this or an earlier step last changed the lab, and hasChanged whether this step has done so.
+	lastChange time.Time
+	hasChanged bool
 }
 
 // NewLedger returns the ledger before the first step.
@@ -48,9 +45,9 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 		}
 	}
 	l.step = s
-	l.brokerEnded = false
-	if l.awaitedEnd.After(l.lastEnd) {
-		l.lastEnd = l.awaitedEnd
+	l.hasChanged = false
+	if s.FollowsAwaitedEnd {
+		l.lastChange = time.Now()
 	}
 	l.quotaSettles = map[string]time.Time{}
 	l.Tallies = Tallies{}
@@ -77,16 +74,21 @@ func (l *Ledger) Groups() Groups {
 			earlier:  earlier,
 			moved:    l.step.After.Group(name).Moved,
 
-			lastEnd:  l.lastEnd,
-			newQuota: max(time.Until(l.quotaSettles[name]), 0),
+			lastChange: l.lastChange,
+			newQuota:   max(time.Until(l.quotaSettles[name]), 0),
 		})
 	}
 	return all
 }
 
-// MarkChange records that the step's action has just changed the lab. Responses so far say nothing about the change, and the groups
-// whose credentials it affects have not tried them.
-func (l *Ledger) MarkChange() {
+// MarkChange records that the step has just changed the lab, and reports whether that is its first change. The first
+// change discards the responses so far, or only the successes if the action keeps errors.
+func (l *Ledger) MarkChange() (isFirst bool) {
+	l.lastChange = time.Now()
+	if l.hasChanged {
+		return false
+	}
+	l.hasChanged = true
 	for _, g := range l.Groups() {
 		if slices.Contains(l.step.Affected, g.Spec.Name) {
 			l.untested[g.Spec.Name] = g.judgedAttempts() + g.Opening
@@ -94,29 +96,13 @@ func (l *Ledger) MarkChange() {
 		if g.Spec.App != nil {
 			l.quotaSettles[g.Spec.Name] = time.Now().Add(l.plan.NewQuotaWindow(l.step, g.Spec))
 		}
-		g.ForgetResponses()
-	}
-}
-
-// MarkBrokerEnded records that the step has just ended a broker. What succeeded for an application before the first such end is
-// discarded: it says nothing about the time after it, and chance decides how much it is. Errors and delays stay.
-// A step that awaits the end is about the time before it, so that end counts from the next step on.
-func (l *Ledger) MarkBrokerEnded() {
-	if l.step.Does.Waits {
-		l.awaitedEnd = time.Now()
-		return
-	}
-	l.lastEnd = time.Now()
-	if l.brokerEnded {
-		return
-	}
-	l.brokerEnded = true
-	for _, g := range l.Groups() {
-		if g.Spec.App != nil && g.Counts[fleet.CountResponses] > 0 {
-			g.Counts[fleet.CountResponses] = g.Counts[fleet.CountErrors] - g.Health.Unanswered
-			delete(g.Counts, fleet.CountRecords)
+		if l.step.Does.KeepsErrors {
+			g.ForgetSuccesses()
+		} else {
+			g.ForgetResponses()
 		}
 	}
+	return true
 }
 
 // carryUntested keeps, for the next step, the groups that have still not met a change.

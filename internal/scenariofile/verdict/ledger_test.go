@@ -132,18 +132,21 @@ func TestAProducerWithoutAcksProvesNothingWhileItCannotSend(t *testing.T) {
 	}
 }
 
-func TestSuccessesBeforeTheFirstEndOfABrokerDoNotCount(t *testing.T) {
-	p := planSteps(t, "app: java-producer, topic: t", "{restart: [b, c]}")
-	l := NewLedger(p)
-	l.Begin(&p.Steps[1])
-	seen := counts{fleet.CountResponses: 3, fleet.CountErrors: 1, fleet.CountRecords: 2}
-	l.Tallies["a"] = &fleet.Tally{Started: true, Counts: seen}
-	l.MarkBrokerEnded()
-	seen[fleet.CountResponses] += 10
-	l.MarkBrokerEnded()
-	got := [3]int{seen[fleet.CountResponses], seen[fleet.CountErrors], seen[fleet.CountRecords]}
-	if want := [3]int{11, 1, 0}; got != want {
-		t.Errorf("responses, errors and records = %v, want %v", got, want)
+func TestOnlyTheFirstChangeOfAStepDiscardsSuccesses(t *testing.T) {
+	for step, want := range map[string][3]int{"{restart: [b, c]}": {10, 1, 0}, "{pause: b}": {10, 0, 0}} {
+		for _, group := range []string{"app: java-producer, topic: t", "behaviour: produce, topic: t"} {
+			p := planSteps(t, group, step)
+			l := NewLedger(p)
+			l.Begin(&p.Steps[1])
+			seen := counts{fleet.CountResponses: 3, fleet.CountErrors: 1, fleet.CountRecords: 2}
+			l.Tallies["a"] = &fleet.Tally{Started: true, Counts: seen}
+			l.MarkChange()
+			seen[fleet.CountResponses] += 10
+			l.MarkChange()
+			if got := [3]int{seen[fleet.CountResponses], seen[fleet.CountErrors], seen[fleet.CountRecords]}; got != want {
+				t.Errorf("%s, %s: responses, errors and records = %v, want %v", step, group, got, want)
+			}
+		}
 	}
 }
 
@@ -154,9 +157,9 @@ func TestNoErrorsAfterAStopNeedsAResponseToARequestAfterTheLastEnd(t *testing.T)
 	tally := &fleet.Tally{Started: true, Waiting: 1, Requests: true, Counts: counts{}}
 	l.Tallies["a"] = tally
 	beforeBoth := time.Now()
-	l.MarkBrokerEnded()
+	l.MarkChange()
 	between := time.Now()
-	l.MarkBrokerEnded()
+	l.MarkChange()
 	for i, c := range []struct {
 		sent time.Time
 		want Outcome
@@ -178,9 +181,6 @@ func TestAnAwaitedEndCountsFromTheNextStep(t *testing.T) {
 		step := &p.Steps[i+1]
 		l.Begin(step)
 		l.Tallies["a"] = tally
-		if step.Does.Waits {
-			l.MarkBrokerEnded()
-		}
 		if got := l.Groups().Check("assert", parseCheck(t, "errors = 0")); got.Outcome != want {
 			t.Errorf("in step %s, check = %+v, want %s", step.Name, got, want)
 		}
