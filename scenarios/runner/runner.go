@@ -61,7 +61,7 @@ type Options struct {
 	Keep bool
 	// Capture records the broker's packets, and saves the capture of each failed spec below Folder.
 	Capture bool
-	// Timeout limits the whole run. Zero means one hour.
+	// Timeout limits the whole run. Zero means no limit; each spec has its own.
 	Timeout time.Duration
 	// Heartbeat is the interval at which a running spec is reported as still running. Zero means 10 seconds, or 1
 	// second with Live.
@@ -112,8 +112,9 @@ func Run(o Options) (*report.Report, error) {
 	if err := o.selectSpecs(&suite); err != nil {
 		return nil, err
 	}
+	const noLimit = 100 * 365 * 24 * time.Hour // Ginkgo's default is one hour
+	suite.Timeout = cmp.Or(o.Timeout, noLimit)
 	suite.MustPassRepeatedly = o.Repeat
-	suite.Timeout = cmp.Or(o.Timeout, suite.Timeout)
 	suite.RandomSeed = o.Seed
 	if o.Seed == 0 {
 		suite.RandomSeed = time.Now().Unix()
