@@ -20,12 +20,12 @@ type output interface {
 	find(ctx context.Context, pattern *regexp.Regexp, progress func(percent int64)) (int, error)
 }
 
-// cappedLog copies a program's output from a pipe to a file of limited size. It searches lines before it drops them.
+// cappedLog copies a program's output from two pipes to a file of limited size. It searches lines before it drops them.
 type cappedLog struct {
-	pipe    syscall.RawConn
-	pattern *regexp.Regexp // of the step that checks the output; may be nil
+	pipes   [2]syscall.RawConn // by stream
+	pattern *regexp.Regexp     // of the step that checks the output; may be nil
 
-	mu      sync.Mutex // guards what follows, and reads from the pipe
+	mu      sync.Mutex // guards what follows, and reads from the pipes
 	file    *os.File
 	buffer  []byte
 	size    int
@@ -34,42 +34,68 @@ type cappedLog struct {
 	cutLine int // the last line that has lost its beginning, from 1
 	err     error
 	lines   newLines
+	// hasStdout is set once the program has written to its standard output, which shows that it flushes that stream.
+	hasStdout bool
 }
 
-// newCappedLog returns a log and the pipe to it, which the caller closes. The copying ends with the pipe's last writer.
-func newCappedLog(path string, pattern *regexp.Regexp) (*cappedLog, *os.File, error) {
+// The streams of a program's output. Each has its own pipe, because a program may buffer only its standard output.
+const (
+	stdout = iota
+	stderr
+)
+
+// newCappedLog returns a log and the pipes to it, by stream. The caller closes them. The copying ends with their last
+// writer.
+func newCappedLog(path string, pattern *regexp.Regexp) (*cappedLog, [2]*os.File, error) {
+	var readers, writers [2]*os.File
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|os.O_TRUNC|os.O_APPEND, 0o600)
-	if err != nil {
-		return nil, nil, err
+	for stream := 0; stream < len(readers) && err == nil; stream++ {
+		readers[stream], writers[stream], err = os.Pipe()
 	}
-	in, out, err := os.Pipe()
 	if err != nil {
-		return nil, nil, errors.Join(err, file.Close())
+		for _, f := range []*os.File{file, readers[stdout], writers[stdout]} {
+			_ = f.Close() // some are nil
+		}
+		return nil, writers, err
 	}
 	l := &cappedLog{pattern: pattern, file: file, buffer: make([]byte, 1<<20)} // one read empties the largest pipe
-	l.pipe, _ = in.SyscallConn()                                               // fails only for a nil file
+	var copying sync.WaitGroup
+	for stream, reader := range readers {
+		l.pipes[stream], _ = reader.SyscallConn() // fails only for a nil file
+		copying.Go(func() {
+			l.copyAll(stream)
+			_ = reader.Close()
+		})
+	}
 	go func() {
-		for open := true; open; {
-			if l.pipe.Read(func(fd uintptr) bool {
-				n := l.copy(fd)
-				open = n != 0
-				return n >= 0
-			}) != nil {
-				break
-			}
-		}
-		_, _ = in.Close(), file.Close() // write errors are in l.err
+		copying.Wait()
+		_ = file.Close() // write errors are in l.err
 	}()
-	return l, out, nil
+	return l, writers, nil
 }
 
-// copy moves the pipe's content to the file, and returns its length: 0 at the end, and -1 if there is none yet.
-func (l *cappedLog) copy(fd uintptr) int {
+// copyAll copies a stream until its pipe has no writer.
+func (l *cappedLog) copyAll(stream int) {
+	for open := true; open; {
+		err := l.pipes[stream].Read(func(fd uintptr) bool {
+			n := l.copy(stream, fd)
+			open = n != 0
+			return n >= 0
+		})
+		if err != nil {
+			return
+		}
+	}
+}
+
+// copy moves a pipe's content to the file, and returns its length: 0 at the end, and -1 if there is none yet.
+func (l *cappedLog) copy(stream int, fd uintptr) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n, _ := syscall.Read(int(fd), l.buffer) // it does not block, so the only error is EAGAIN
 	if n > 0 {
 		l.lines.write(l.buffer[:n])
+		l.hasStdout = l.hasStdout || stream == stdout
 	}
 	if n > 0 && l.err == nil {
 		_, l.err = l.file.Write(l.buffer[:n])
@@ -117,7 +143,9 @@ func (l *cappedLog) search(text []byte) int {
 
 // hold copies what the program has printed so far, and keeps the file as it is until release is called.
 func (l *cappedLog) hold() (release func()) {
-	_ = l.pipe.Control(func(fd uintptr) { l.copy(fd) }) // a closed pipe was read to its end
+	for stream, pipe := range l.pipes {
+		_ = pipe.Control(func(fd uintptr) { l.copy(stream, fd) }) // a closed pipe was read to its end
+	}
 	l.mu.Lock()
 	return l.mu.Unlock
 }

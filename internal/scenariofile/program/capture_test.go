@@ -25,7 +25,7 @@ func TestACappedLogKeepsItsLastLinesAndMatchesThoseThatItDropped(t *testing.T) {
 		path, pattern := filepath.Join(t.TempDir(), "log"), regexp.MustCompile(c.pattern)
 		log, out, err := newCappedLog(path, pattern)
 		if err == nil {
-			_, err = out.WriteString(c.text + "last")
+			_, err = out[stdout].WriteString(c.text + "last")
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -36,6 +36,7 @@ func TestACappedLogKeepsItsLastLinesAndMatchesThoseThatItDropped(t *testing.T) {
 		if text, _ := os.ReadFile(path); len(text) > logLimit || !strings.HasSuffix(log.Tail(), "\n| last") {
 			t.Errorf("%s: the log has %d bytes and ends in %q, want at most %d and the last line", name, len(text), log.Tail(), logLimit)
 		}
-		_ = out.Close()
+		_ = out[stdout].Close()
+		_ = out[stderr].Close()
 	}
 }

@@ -15,24 +15,22 @@ const longestLine = 1 << 20
 
 // newLines matches the lines that a program prints during a step. Its log's mutex guards it.
 type newLines struct {
-	first    map[*topology.Check]*string // the first line that matches, by condition; nil until then
-	count    int                         // of the lines that have ended
-	tooLong  bool                        // one of them could not be searched
-	partial  []byte                      // the line that has not ended
-	earlier  bool                        // it began before the step
-	printing bool                        // the program has printed something, in any step
+	first   map[*topology.Check]*string // the first line that matches, by condition; nil until then
+	count   int                         // of the lines that have ended
+	tooLong bool                        // one of them could not be searched
+	partial []byte                      // the line that has not ended
+	earlier bool                        // it began before the step
 }
 
 // watch begins a step with these conditions.
 func (n *newLines) watch(checks []*topology.Check) {
-	*n = newLines{first: map[*topology.Check]*string{}, partial: n.partial, earlier: len(n.partial) > 0, printing: n.printing}
+	*n = newLines{first: map[*topology.Check]*string{}, partial: n.partial, earlier: len(n.partial) > 0}
 	for _, c := range checks {
 		n.first[c] = nil
 	}
 }
 
 func (n *newLines) write(text []byte) {
-	n.printing = true
 	for part := range bytes.Lines(text) {
 		room := longestLine - len(n.partial)
 		n.tooLong = n.tooLong || len(part) > room
@@ -139,9 +137,9 @@ func (p *Program) whyOutputIsUnknown(forbidden bool) string {
 		return fmt.Sprintf("the %s printed a line of more than 1 MiB, which could not be searched", p.Title)
 	case forbidden && p.endedEarlier:
 		return fmt.Sprintf("the %s had ended before this step", p.Title)
-	case forbidden && !lines.printing && !p.HasEnded():
-		return fmt.Sprintf("the %s has printed nothing so far, and may buffer its output: have it print a line at its start, "+
-			"and flush each one, as python3 -u does", p.Title)
+	case forbidden && !p.captured.hasStdout && !p.HasEnded():
+		return fmt.Sprintf("the %s has printed nothing to its standard output, and may buffer it: have it print a line there "+
+			"at its start, and flush each one, as python3 -u does", p.Title)
 	}
 	return ""
 }

@@ -68,14 +68,14 @@ func Start(ctx context.Context, lab *netlab.Lab, s *plan.Step, dir string) (*Pro
 	log.lines.watch(p.checksOf(s))
 	release()
 	started := make(chan int, 1)
-	c := netlab.Command{Args: s.Program.Cmd, Dir: dir, Stdout: out, Stderr: out, Started: func(p *os.Process) { started <- p.Pid }}
+	c := netlab.Command{Args: s.Program.Cmd, Dir: dir, Stdout: out[stdout], Stderr: out[stderr], Started: func(p *os.Process) { started <- p.Pid }}
 	c.Env = []string{"BROKERLAB_LAB=" + lab.Name(), "BROKERLAB_LAB_DIR=" + lab.Folder(), p.envMarker}
 	for name, value := range s.Program.Env {
 		c.Env = append(c.Env, name+"="+value)
 	}
 	life := context.WithoutCancel(ctx)
 	go func() {
-		err := errors.Join(lab.Exec(life, s.Names[0], c), out.Close())
+		err := errors.Join(lab.Exec(life, s.Names[0], c), out[stdout].Close(), out[stderr].Close())
 		close(started)
 		if exit, ran := errors.AsType[*exec.ExitError](err); ran {
 			p.status = exit.String()
