@@ -84,8 +84,12 @@ func (b *Book) seedNode(ctx context.Context, lab *netlab.Lab, node *netlab.Node,
 	defer client.Close()
 	err = errors.Join(seedTopics(ctx, client, file.Topics), seedUsers(ctx, client, node, file.Users),
 		pol.seedACLs(ctx, client))
-	if err != nil || pol.authorizer == nil {
+	if err != nil {
 		return err
+	}
+	awaitCoordinators(ctx, client, file, &node.Node)
+	if pol.authorizer == nil {
+		return nil
 	}
 	extraACLs, err := pol.waitForACLs(ctx, client)
 	if extraACLs > 0 {
