@@ -64,6 +64,8 @@ type application struct {
 	// reports it only while it waits for metadata or a producer ID, and it keeps its metadata as long as one broker is
 	// connected.
 	hidesLoginFailures bool
+	// backlogged is the latest result of [application.outrunsLibrary].
+	backlogged bool
 }
 
 // job tracks a request that an application has to send: when it is due, whether it is in flight, and its retries.

@@ -68,6 +68,13 @@ func (a *application) finishRound(j *job, sent time.Time) {
 // deniedBackoff after an authorization error.
 func (a *application) handleFetchResult(part *partition, sent time.Time, summary *responseSummary) {
 	a.finishRound(&part.job, sent)
+	switch now := a.instant(a.now); {
+	case summary.hasMore:
+		a.health.Position(now, int(part.partition), part.offset)
+		a.health.LogEnd(now, int(part.partition), summary.logEnd)
+	case summary.code == 0:
+		a.health.Position(now, int(part.partition), summary.logEnd)
+	}
 	a.health.Fetched(a.instant(a.now), a.instant(sent), int(part.partition), summary.code == 0)
 	if isAuthorizationError(summary.code) && a.library.deniedBackoff > 0 {
 		part.notBefore = a.now.Add(a.library.deniedBackoff)

@@ -147,10 +147,25 @@ func (p *peer) batchSize(partitions int) int {
 	return max(bytes/(p.cohort.RecordSize+recordOverhead), 1)
 }
 
-// isPipelined reports whether the peer belongs to a recently throttled librdkafka producer without idempotence. Such a
-// producer does not wait for the throttle time. It sends each partition's records after linger.ms, and the broker reads
-// those requests one by one. The model's backlog then stands for requests that the real library would have sent
-// already.
+// outrunsLibrary reports whether a Java producer's model is sending more records of a partition in its one request than
+// the library can have in flight: one batch in each of five requests.
+func (a *application) outrunsLibrary() bool {
+	const requests, batchBytes = 5, 16 << 10
+	if !a.library.blocks || a.library.consumer {
+		return false
+	}
+	most := requests * max(batchBytes/max(a.cohort.RecordSize, 1), 1)
+	for i := range a.partitions {
+		if part := &a.partitions[i]; part.batchRecords > most && len(part.records) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// isPipelined reports whether the peer's backlog represents requests that the real library would have sent already.
+// librdkafka does not wait for a throttle time. It sends each partition's records after linger.ms, and the broker then
+// reads those requests one by one.
 func (p *peer) isPipelined() bool {
 	l := p.app.library
 	return p.pacedRequests > 0 && !l.consumer && !l.blocks && !l.idempotent

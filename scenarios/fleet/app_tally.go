@@ -18,7 +18,12 @@ func (a *application) publishState(tally *Tally) {
 	a.population.cpu.Late(a.wakeupDelay)
 	if slices.ContainsFunc(a.peers, func(p *peer) bool { return p.throttled }) {
 		tally.Health.Unseen = never
-		tally.Health.UnseenWhy = "a quota throttles the model, and its library may wait longer: run it with --real"
+		tally.Health.UnseenWhy = "a quota throttles the model, and its library may wait longer"
+	}
+	a.backlogged = a.outrunsLibrary()
+	if a.backlogged {
+		tally.Health.Unseen = never
+		tally.Health.UnseenWhy = "the model has sent a backlog faster than its library can"
 	}
 	if a.uncertainty != "" {
 		tally.Health.UnsureErrors = a.uncertainty

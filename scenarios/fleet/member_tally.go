@@ -206,6 +206,9 @@ func (m *member) markStopped(tally *Tally) {
 // addStateToTally counts the member in the tally's field for its current state, such as Connected or Waiting. For a
 // waiting member it also adds the time waited so far to Pending.
 func (m *member) addStateToTally(tally *Tally, now time.Time) {
+	if m.app != nil && m.app.backlogged {
+		tally.Health.Backlogged++
+	}
 	switch {
 	case m.state == stopped:
 		tally.GaveUp++

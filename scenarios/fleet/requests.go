@@ -26,9 +26,10 @@ type responseSummary struct {
 	code       int16 // the first error code
 	throttle   time.Duration
 	records    int
-	noResponse bool // the request was a Produce with acks=0
-	hasMore    bool // the partition has more records than the response contained
-	lookup     bool // the request only prepared a Produce, a Fetch or a commit
+	noResponse bool  // the request was a Produce with acks=0
+	hasMore    bool  // the partition has more records than the response contained
+	logEnd     int64 // the partition's high watermark, after a Fetch
+	lookup     bool  // the request only prepared a Produce, a Fetch or a commit
 	// leader is the partition's leader, if the request looked it up. singleBroker is set if the cluster has only one
 	// broker.
 	leader       *kmsg.MetadataResponseBroker
@@ -221,7 +222,7 @@ func (c *cursor) produceResult(resp *kmsg.ProduceResponse) responseSummary {
 // advance moves the cursor past the complete batches of a fetched partition, and returns a summary with their number of
 // records. After OFFSET_OUT_OF_RANGE it marks the cursor's offset as unknown.
 func (c *cursor) advance(p *kmsg.FetchResponseTopicPartition) responseSummary {
-	summary := responseSummary{code: p.ErrorCode}
+	summary := responseSummary{code: p.ErrorCode, logEnd: p.HighWatermark}
 	c.needsOffset = p.ErrorCode == kerr.OffsetOutOfRange.Code
 	const batchPrefixSize = 12 // the base offset and the length field, which a batch's length does not include
 	var batch kmsg.RecordBatch

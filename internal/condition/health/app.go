@@ -179,6 +179,7 @@ func (a *App) noteOutage(now Instant) (oldest Operation, lastSuccess Instant) {
 		}
 		if wait := max(now-since, 1); since != 0 && wait > oldest.Wait {
 			oldest = a.operation(partition, l.leader(), wait)
+			oldest.Behind = l.failedSince == 0 && l.isBehind()
 			lastSuccess = l.succeeded
 		}
 	}

@@ -1,6 +1,9 @@
 package health
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // FetchDue reports that a consumer needs a fetch before its schedule says so.
 func (a *App) FetchDue(partition int, at Instant) {
@@ -15,6 +18,34 @@ func (a *App) Fetched(now, began Instant, partition int, ok bool) {
 	a.group.mu.Lock()
 	defer a.group.mu.Unlock()
 	a.fetched(now, began, partition, ok)
+}
+
+// LogEnd reports the end offset of a partition, as a Fetch response gave it.
+func (a *App) LogEnd(now Instant, partition int, offset int64) {
+	a.group.mu.Lock()
+	defer a.group.mu.Unlock()
+	l := &a.partitions[partition]
+	l.unread = slices.DeleteFunc(l.unread, func(e logEnd) bool { return e.offset > offset }) // the log was truncated
+	isKnown := len(l.unread) > 0 && l.unread[len(l.unread)-1].offset == offset
+	if offset > l.position && !isKnown {
+		l.unread = append(l.unread, logEnd{offset, now})
+	}
+}
+
+// Position reports that a consumer has read a partition up to an offset.
+func (a *App) Position(now Instant, partition int, offset int64) {
+	a.group.mu.Lock()
+	defer a.group.mu.Unlock()
+	l := &a.partitions[partition]
+	l.position = offset
+	if len(l.unread) == 0 || a.next == 0 || a.isIdleMember() {
+		return
+	}
+	if a.isOverdue(now, l.oldest()) {
+		a.noteOutage(now)
+	}
+	l.unread = slices.DeleteFunc(l.unread, func(e logEnd) bool { return e.offset <= offset })
+	a.finishRounds(now, partition)
 }
 
 // PollFailed reports an error of the consumer that is about all partitions.
@@ -79,7 +110,8 @@ func (a *App) dueAfter(t Instant) Instant {
 	return a.next + ((t-a.next)/every+1)*every
 }
 
-// finishRounds ends the delay of what has now been committed, and fetched from all partitions. last is the lane that they waited for.
+// finishRounds ends the delay of the rounds that have now been committed, and for which all partitions have been read
+// up to their ends of that time. last is the lane that they waited for.
 func (a *App) finishRounds(now Instant, last int) {
 	if a.commits.served < a.next {
 		return
@@ -87,6 +119,9 @@ func (a *App) finishRounds(now Instant, last int) {
 	served := now
 	for _, l := range a.lanes() {
 		served = min(served, l.served)
+		if len(l.unread) > 0 {
+			served = min(served, l.unread[0].seen)
+		}
 	}
 	r := &a.group.report
 	for ; a.next <= served; a.next += a.group.spec.Every {

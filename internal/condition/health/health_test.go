@@ -212,3 +212,58 @@ func TestOnlyALongWaitForACPUCountsAsStarvation(t *testing.T) {
 		}
 	}
 }
+
+// consumeRound reports a commit and a fetch of both partitions, which all succeed.
+func consumeRound(a *App, at Instant) {
+	a.Committed(at+10*ms, at, true)
+	for partition := range 2 {
+		a.Fetched(at+10*ms, at, partition, true)
+	}
+}
+
+func TestAConsumerThatFallsBehindDoesNotWorkUntilItCatchesUp(t *testing.T) {
+	g, a := started(Spec{Consumer: true})
+	for round := range int64(6) { // the log grows by 10 records per second, and the consumer reads 2
+		at := start + Instant(round)*s
+		a.Position(at, 0, 2*round)
+		a.LogEnd(at+10*ms, 0, 10*(round+1))
+		consumeRound(a, at)
+	}
+	r := g.Take(start + 5500*ms)
+	wantState(t, r, 0, 0)
+	if !r.Oldest.Behind || r.Oldest.Wait != 4490*ms || slices.Max(r.Waiting) != 3500*ms {
+		t.Errorf("oldest = %+v, waiting = %v, want the records that it has known of since the second round", r.Oldest, r.Waiting)
+	}
+
+	a.Position(start+5600*ms, 0, 60)
+	r = g.Take(start + 5700*ms)
+	wantState(t, r, 1, 0)
+	wantTimes(t, "delays", r.Delays, 600*ms, 1600*ms, 2600*ms, 3600*ms)
+}
+
+func TestAConsumerThatIsAlwaysALittleBehindWorks(t *testing.T) {
+	g, a := started(Spec{Consumer: true})
+	for round := range int64(6) {
+		at := start + Instant(round)*s
+		a.Position(at, 0, 10*round)
+		a.LogEnd(at+10*ms, 0, 10*(round+1))
+		consumeRound(a, at)
+	}
+	wantState(t, g.Take(start+5500*ms), 1, 0)
+}
+
+func TestForgettingSuccessesKeepsErrorsOutsideTheResponses(t *testing.T) {
+	g, _ := started(Spec{})
+	g.Ended(start, start, OK, "")
+	g.Ended(start, start, Error, "before")
+	g.ForgetSuccesses(start + s)
+	for _, outcome := range []Outcome{OK, Denied} { // both were under way
+		g.Ended(start+1100*ms, start+900*ms, outcome, "")
+	}
+	g.Records(start+1100*ms, start+900*ms, 1)
+	g.Ended(start+1200*ms, start+1100*ms, OK, "")
+	r := g.Take(start + 2*s)
+	if got, want := [4]int{r.Responses, r.Records, r.Errors, r.OtherErrors}, [4]int{1, 0, 2, 2}; got != want {
+		t.Errorf("responses, records, errors and other errors = %v, want %v", got, want)
+	}
+}

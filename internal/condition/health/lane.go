@@ -22,9 +22,21 @@ type lane struct {
 	served Instant // all operations due until this time have succeeded
 	owned  bool    // the partition is assigned to this subscribing consumer
 
+	position int64    // the offset that the consumer fetches next
+	unread   []logEnd // the ends of the partition that it has learnt of and not reached yet, in ascending order
+
 	broker    string
 	successor string // the new leader, if leadership changed while the lane was waiting for broker
 }
+
+// logEnd is a partition's end offset, and when the consumer learnt of it. The records before it are at least that old.
+type logEnd struct {
+	offset int64
+	seen   Instant
+}
+
+// isBehind reports whether the consumer's oldest unread record has waited longer than its next fetch.
+func (l *lane) isBehind() bool { return len(l.unread) > 0 && l.unread[0].seen < l.due }
 
 // settle keeps the result of the operation that began last.
 func (l *lane) settle(now, due, began Instant, ok bool) {
@@ -50,6 +62,9 @@ func (l *lane) leader() string { return cmp.Or(l.successor, l.broker) }
 func (l *lane) oldest() Instant {
 	if len(l.waiting) > 0 {
 		return l.waiting[0]
+	}
+	if l.isBehind() {
+		return l.unread[0].seen
 	}
 	return l.due
 }

@@ -135,6 +135,7 @@ func (g *Group) reportMembers(now Instant) {
 	}
 	gaps, ended := g.spec.Owners.gaps(g.gapsRead)
 	g.gapsRead += ended
+	r.Unread = len(gaps) - ended
 	room := max(mostListed/max(len(gaps), 1), 1)
 	for _, gap := range gaps {
 		until := cmp.Or(gap.until, now)

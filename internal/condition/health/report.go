@@ -30,6 +30,10 @@ type Details struct {
 	Unlisted int
 	// Unheard is how many members of a consumer group have had no heartbeat since [Group.ForgetWork], and so could not know of a rebalance.
 	Unheard int
+	// Unread is how many partitions no member of the consumer group reads now.
+	Unread int
+	// Backlogged is how many models are sending more records at once than their library can.
+	Backlogged int
 	// Oldest is what has waited longest now, among the applications that do not work.
 	Oldest Operation
 	// Problem is the latest error or warning since that request last succeeded.
@@ -62,12 +66,15 @@ type Operation struct {
 	Broker    string // "" if the application knows none
 	Wait      time.Duration
 	Unowned   bool // the fetch waited for a member of the group to take the partition
+	Behind    bool // the partition's records have been unread for this long, which is longer than the fetch has waited
 }
 
 // Extend adds the period that followed: events are added, and the state is replaced.
 func (d *Details) Extend(later *Details) {
 	d.Unlisted = later.Unlisted
 	d.Unheard = later.Unheard
+	d.Unread = later.Unread
+	d.Backlogged = later.Backlogged
 	d.Oldest = later.Oldest
 	d.Problem = later.Problem
 	d.addEvents(later)
@@ -77,6 +84,8 @@ func (d *Details) Extend(later *Details) {
 func (d *Details) Add(other *Details) {
 	d.Unlisted += other.Unlisted
 	d.Unheard += other.Unheard
+	d.Unread += other.Unread
+	d.Backlogged += other.Backlogged
 	if other.Oldest.Wait > d.Oldest.Wait {
 		d.Oldest = other.Oldest
 		d.Problem = other.Problem

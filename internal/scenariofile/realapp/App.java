@@ -461,6 +461,7 @@ public class App {
                 }
                 fetch.removed().forEach(p -> brokers.remove(p.partition(), request.destination()));
                 fetch.fetchData().keySet().forEach(p -> brokers.put(p.partition(), request.destination()));
+                fetch.fetchData().forEach((p, data) -> emit("position", id, data.fetchOffset, p.partition()));
                 emit("leader", id, request.destination(), join(partitionsAt(request.destination(), Set.of())));
             }
         }
@@ -491,7 +492,13 @@ public class App {
             }
             var errors = new HashSet<Integer>();
             for (var t : ((FetchResponse) response.responseBody()).data().responses()) {
-                t.partitions().stream().filter(p -> p.errorCode() != 0).forEach(p -> errors.add(p.partitionIndex()));
+                for (var p : t.partitions()) {
+                    if (p.errorCode() != 0) {
+                        errors.add(p.partitionIndex());
+                    } else if (p.highWatermark() >= 0) {
+                        emit("end", id, p.lastStableOffset() < 0 ? p.highWatermark() : p.lastStableOffset(), p.partitionIndex());
+                    }
+                }
             }
             List<Integer> fetched = partitionsAt(response.destination(), errors);
             fetched.forEach(p -> owned.replace(p, true));

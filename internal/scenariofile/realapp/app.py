@@ -26,7 +26,7 @@ LOGIN_NS = 500_000_000  # the library does not say when a failed login began, an
 
 # poll() does not show an empty fetch response, and the statistics do not tell it from one with an error. The debug log does.
 REQUEST = re.compile(r"(.*): Fetch topic \S+ \[(\d+)\] at offset (\d+)")
-RESPONSE = re.compile(r'(.*): Topic \S+ \[(\d+)\] MessageSet size -?\d+, error "([^"]*)"')
+RESPONSE = re.compile(r'(.*): Topic \S+ \[(\d+)\] MessageSet size -?\d+, error "([^"]*)"(?:, MaxOffset (\d+), LSO (-?\d+))?')
 # It also names the brokers.
 LEADER = re.compile(r"\S+ \[(\d+)\]: delegating to broker \S+/(\d+) ")
 COORDINATOR = re.compile(r'Group ".*" changing coordinator -?\d+ -> (\d+)$')
@@ -105,6 +105,7 @@ class App:
         self.commit_sent = 0  # of the unfinished commit
         self.offsets: dict[int, int] = {}  # to commit, by partition
         self.sent: dict[str, int] = {}  # when the latest fetch began, by broker
+        self.reported: dict[tuple[str, str], str] = {}  # the latest offsets, by event and partition
         self.last_fetch = 0  # when the latest fetch that has succeeded began
         self.counted: dict[str, set[str]] = {}  # the outcomes of that fetch, by broker
 
@@ -188,6 +189,7 @@ class App:
     def on_assign(self, _consumer: Consumer, partitions: list[TopicPartition]) -> None:
         added = self.numbers(partitions)
         self.owned |= added
+        self.reported.clear()
         self.offsets = {p: offset for p, offset in self.offsets.items() if p not in added}
         emit("assigned", self.id, time.monotonic_ns(), ",".join(map(str, added)))
 
@@ -278,8 +280,16 @@ class App:
             self.sent[request[1]] = time.monotonic_ns()
             self.counted[request[1]] = set()
             self.offsets.setdefault(int(request[2]), int(request[3]))
+            self.report_offset("position", request[3], request[2])
         elif response := RESPONSE.match(text):
+            if response[3] == "Success" and response[4]:
+                self.report_offset("end", response[4] if int(response[5]) < 0 else response[5], response[2])
             self.fetched(response[1], int(response[2]), response[3])
+
+    def report_offset(self, event: str, offset: str, partition: str) -> None:
+        if self.reported.get((event, partition)) != offset and int(partition) < self.group.partitions:
+            self.reported[event, partition] = offset
+            emit(event, self.id, offset, partition)
 
     def log_heartbeat(self, text: str) -> None:
         now = time.monotonic_ns()

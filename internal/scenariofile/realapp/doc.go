@@ -22,6 +22,8 @@
 //	committed APP BEGAN 1|0                           a commit has succeeded or failed
 //	fetched APP BEGAN PARTITIONS                      a fetch has succeeded for these partitions
 //	failed APP BEGAN PARTITIONS|*                     or has failed with an error that the library does not retry
+//	position APP OFFSET PARTITION                     it has read a partition up to this offset, and fetches from there
+//	end APP OFFSET PARTITION                          a response has given this as the end of what it can read
 //	leader APP NODE PARTITIONS                        the library sends these partitions' requests to a broker
 //	coordinator APP NODE                              and its commits
 //	assigned APP NOW PARTITIONS                       a subscriber has received an assignment, which adds these

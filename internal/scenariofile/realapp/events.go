@@ -84,6 +84,12 @@ func (p *part) parse(app int, f *fields) (apply func()) {
 			return func() { a.PollFailed(now(), at) }
 		}
 		return forEach(f.partitions(3, g.partitions), func(partition int) { a.Fetched(now(), at, partition, kind == "fetched") })
+	case "position":
+		partition := f.partition(3, g.partitions)
+		return func() { a.Position(now(), partition, int64(second)) }
+	case "end":
+		partition := f.partition(3, g.partitions)
+		return func() { a.LogEnd(now(), partition, int64(second)) }
 	case "leader":
 		return forEach(f.partitions(3, g.partitions), func(partition int) { a.Route(now(), partition, g.brokerName(second)) })
 	case "coordinator":
