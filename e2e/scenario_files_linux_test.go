@@ -29,6 +29,8 @@ type scenarioRun struct {
 		File, Outcome, Message, Lab string
 		Seconds                     float64
 		Steps                       []struct{ Causes, Notes []string }
+		Unchecked                   []string
+		Repeated                    *struct{ Groups []string }
 	}
 }
 

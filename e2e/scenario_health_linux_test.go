@@ -24,8 +24,8 @@ const (
 type healthCase struct {
 	name, file string
 	status     int
-	words      []string // of the message, or of the last step's notes
-	quick      bool     // make test-more runs the model
+	words      []string // must occur in the message, or in the notes of the last step
+	quick      bool     // its model runs in make test-more, and not only in the long tests
 }
 
 func healthCases() []healthCase {
@@ -112,15 +112,6 @@ func TestALibraryShowsAnUnhealthyApplication(t *testing.T) {
 			t.Parallel()
 			c.run(t, "--real")
 		})
-	}
-}
-
-func TestAModelThatCannotImitateItsLibrarySuggestsTheRealFlag(t *testing.T) {
-	file := writeFile(t, t.TempDir(), "s.yaml", healthHead+singleBroker+plainSubnet+
-		"clients: {a: {count: 1, app: java-consumer, topic: t, properties: {request.timeout.ms: 400}}}\n"+
-		"steps: [{connect: a, for: 1s, assert: {working: 1}}]\n")
-	if code, r := runScenarios(t, file); code != 2 || !strings.Contains(r.Scenarios[0].Message, "--real") {
-		t.Errorf("run = exit %d with %q, want exit 2 and --real", code, r.Scenarios[0].Message)
 	}
 }
 

@@ -26,6 +26,8 @@ type Gap struct {
 	Why       string
 	Low, High float64       // of those values
 	Wait      time.Duration // how long the evidence may still take; 0 if it is not on its way
+	Model     string        // the client group whose model causes the gap, if its library would not
+	Final     bool          // the model's gap stays for the rest of the step
 }
 
 // Exactly is a value that was measured by source.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
@@ -167,6 +168,7 @@ func (r *run) end(ctx context.Context, node *netlab.Node, s *plan.Step) error {
 		return err
 	}
 	r.stopped[node.Name] = true
+	r.endedAt[node.Name] = time.Now()
 	r.paused.Delete(node.Name)
 	r.population.Doubt(func(t fleet.Target) bool { return t.Name == node.Name }, false)
 	r.population.Doubt(func(t fleet.Target) bool { return t.Name != node.Name && r.plan.IsExec(t.Name) }, true) // which may lead there

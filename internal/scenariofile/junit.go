@@ -32,7 +32,11 @@ func (r *Result) cases(spec *report.Spec) []report.Case {
 		all = append(all, c)
 	}
 	if len(all) == 0 || r.Steps[len(all)-1].Outcome != r.Outcome {
-		all = append(all, r.newCase("lab", r.Outcome, r.Message))
+		name := "lab"
+		if r.isRefusedByStrict {
+			name = "unchecked"
+		}
+		all = append(all, r.newCase(name, r.Outcome, r.Message))
 	}
 	last := &all[len(all)-1]
 	for _, what := range spec.Unchecked {

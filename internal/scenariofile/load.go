@@ -25,12 +25,19 @@ type Options struct {
 	Set configset.Run
 	// Real runs every app group with its library, as if it had real: true.
 	Real bool
+	// Strict makes a run inconclusive if it leaves something in [Result.Unchecked].
+	Strict bool
+
+	realGroups []string // these app groups run their libraries, even without Real
 }
 
 // Scenario is a file that is ready to run.
 type Scenario struct {
 	Result   Result   // complete once the spec has run
 	Warnings []string // about the brokers' configs and quotas
+
+	file    *inputs.Variant
+	options Options
 
 	plan *plan.Plan
 	lab  *topology.Lab // the plan's, with the runner's own subnet and listener
@@ -53,7 +60,7 @@ func New(file *inputs.Variant, o Options) (*Scenario, error) {
 		return nil, err
 	}
 	shown := o.Set.Configs.Shown()
-	s := &Scenario{plan: p, lab: p.Lab, Warnings: slices.Concat(file.Lab.VarWarnings, p.Warnings)}
+	s := &Scenario{file: file, options: o, plan: p, lab: p.Lab, Warnings: slices.Concat(file.Lab.VarWarnings, p.Warnings)}
 	s.Result = Result{File: file.File, Name: p.Lab.Name, Target: title(p), Outcome: verdict.Inconclusive, Steps: []StepResult{}}
 	s.Result.label = slices.Concat(file.Vars.Label, o.Set.Label)
 	s.Result.Vars = file.Vars.Configs.Shown().Map()
@@ -136,23 +143,27 @@ func (o *Options) apply(path string, written *topology.Lab) (lab *topology.Lab, 
 	if len(o.Set.Configs) > 0 {
 		err = plan.Set(path, lab, o.Set.Configs)
 	}
-	if err == nil && o.Real {
-		err = makeReal(path, lab)
+	if err == nil {
+		err = o.makeReal(path, lab)
 	}
 	return lab, err
 }
 
-// makeReal gives every app group real: true.
-func makeReal(path string, lab *topology.Lab) error {
-	err := fmt.Errorf("%s: --real needs a group with the key app, such as app: java-consumer, and this file has none", path)
+// makeReal gives the app groups that the options name real: true.
+func (o *Options) makeReal(path string, lab *topology.Lab) error {
+	found := false
 	for i := range lab.Scenario.Clients {
-		if c := &lab.Scenario.Clients[i]; c.App != nil {
+		c := &lab.Scenario.Clients[i]
+		if c.App != nil && (o.Real || slices.Contains(o.realGroups, c.Name)) {
 			c.App = new(*c.App)
 			c.App.Real = true
-			err = nil
+			found = true
 		}
 	}
-	return err
+	if o.Real && !found {
+		return fmt.Errorf("%s: --real needs a group with the key app, such as app: java-consumer, and this file has none", path)
+	}
+	return nil
 }
 
 // retarget replaces the lab's brokers. Brokers that share an engine become a Kafka cluster, which needs none.

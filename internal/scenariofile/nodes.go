@@ -3,8 +3,10 @@ package scenariofile
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/onsi/ginkgo/v2"
 
@@ -86,6 +88,9 @@ func (r *run) start(ctx context.Context, node *netlab.Node, version string, chan
 	r.finishedEarly[node.Name] = false
 	r.logStarts[node.Name] = log.End()
 	err := node.RestartWith(ctx, version, changes.Static)
+	if node.Kind == topology.Broker {
+		r.step.downtime = max(r.step.downtime, time.Since(r.endedAt[node.Name]))
+	}
 	if a := r.admins[node.Name]; err == nil && a != nil {
 		err = a.await(ctx)
 	}
@@ -97,4 +102,14 @@ func (r *run) start(ctx context.Context, node *netlab.Node, version string, chan
 		return nil // await checks how it ended
 	}
 	return err
+}
+
+// restartNote warns that a delay across the start of a brokerlab broker says little about Apache Kafka.
+func (r *run) restartNote(s *plan.Step) []string {
+	isOnDelay := func(c topology.Check) bool { return plan.Family(c.Metric.Name) == "delay" }
+	if r.step.downtime == 0 || !slices.ContainsFunc(slices.Concat(s.Until, s.Assert), isOnDelay) {
+		return nil
+	}
+	return []string{fmt.Sprintf("the delay is that of brokerlab's broker, which was down for %.1fs. Apache Kafka takes longer "+
+		"to start, and in a cluster it hands over its partitions: use --target kafka", r.step.downtime.Seconds())}
 }

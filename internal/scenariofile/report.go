@@ -5,9 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
-	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -78,7 +76,7 @@ func (r *run) attachChecks() {
 		all = append(all, report.Check{Step: fmt.Sprintf("%d. %s", i+1, r.plan.Steps[i].Name), Name: "did not run", State: report.Skipped})
 	}
 	report.Attach(all)
-	for _, what := range r.Result.Unchecked() {
+	for _, what := range slices.Concat(r.Result.WithoutEvidence(), r.Result.Unchecked) {
 		report.Attach(report.Unchecked(what))
 	}
 	if len(r.plan.Checks()) == 0 && !r.plan.RunsPrograms() {
@@ -89,6 +87,9 @@ func (r *run) attachChecks() {
 // attachNotes adds the notes of the steps that passed to the report. Any other step has its notes in its message.
 func (r *run) attachNotes() {
 	var all report.Notes
+	if r.Result.Repeated != nil {
+		all = append(all, "The run was "+r.Result.Repeated.String())
+	}
 	for i := range r.Result.Steps {
 		if s := &r.Result.Steps[i]; s.Outcome == verdict.Passed {
 			for _, note := range s.Notes {
@@ -98,34 +99,6 @@ func (r *run) attachNotes() {
 	}
 	if len(all) > 0 {
 		report.Attach(all)
-	}
-}
-
-// countStarted records how many clients have started by the end of a step. A later step may disconnect them.
-func (r *run) countStarted() {
-	for name, t := range r.ledger.Tallies {
-		started := t.Connected + t.Waiting + t.GaveUp
-		if c := r.plan.Group(name); c.App != nil {
-			started = c.Count - t.NotDue
-		}
-		r.started[name] = max(r.started[name], started)
-	}
-}
-
-// attachUnstarted names the clients that no step has covered, and applications that end up not working, so that the verdict is no plain pass.
-func (r *run) attachUnstarted() {
-	for i := range r.lab.Scenario.Clients {
-		if c := &r.lab.Scenario.Clients[i]; r.started[c.Name] < c.Count {
-			report.Attach(report.Unchecked(fmt.Sprintf("%d of %d clients of group %s, not started by the end", c.Count-r.started[c.Name], c.Count, c.Name)))
-		}
-	}
-	for _, g := range r.groups() {
-		checked := slices.ContainsFunc(slices.Concat(r.planned.Until, r.planned.Assert), func(c topology.Check) bool {
-			return c.Metric.Name == "working" && plan.Covers(&c, g.Spec.Name)
-		})
-		if n := g.NotWorking(); n > 0 && !checked {
-			report.Attach(report.Unchecked(fmt.Sprintf("%d of %d applications of group %s, not working at the end", n, g.Spec.Count, g.Spec.Name)))
-		}
 	}
 }
 

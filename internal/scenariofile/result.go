@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
@@ -21,6 +22,11 @@ type Result struct {
 	Message string          `json:"message,omitempty"` // why it did not pass
 	Seconds float64         `json:"seconds"`
 	Steps   []StepResult    `json:"steps"` // those that ran
+	// Unchecked describes what a run whose steps all passed has left open: untried changes, partitions that nobody reads,
+	// and clients that no condition has covered.
+	Unchecked []string `json:"unchecked,omitempty"`
+	// Repeated is set if this is a second run, with libraries in place of models that could not decide the first.
+	Repeated *Repetition `json:"repeated,omitempty"`
 	// Links has the packets that each link delivered, lost as configured, and dropped for lack of CPU time.
 	Links []netlab.LinkStatus `json:"links,omitempty"`
 	// StepsInFile is more than len(Steps) if a step ended the scenario.
@@ -32,10 +38,11 @@ type Result struct {
 	// Vars holds the values of --var that the file declares, with secrets hidden.
 	Vars map[string]string `json:"vars,omitempty"`
 
-	label       configset.Set // the compared variables and configs
-	settings    string        // label or, without a comparison, all Vars and Configs
-	interrupted bool
-	stepNames   []string // the names of all steps in the file
+	label             configset.Set // the compared variables and configs
+	settings          string        // label or, without a comparison, all Vars and Configs
+	interrupted       bool
+	isRefusedByStrict bool     // all steps passed, but something is unchecked
+	stepNames         []string // the names of all steps in the file
 }
 
 // Title is the name of the scenario's spec.
@@ -57,6 +64,9 @@ type StepResult struct {
 	Causes []string `json:"causes,omitempty"`
 	// Groups has the gauges and counters of each client group that has been connected.
 	Groups map[string]map[string]int `json:"groups"`
+
+	undecidedModels []string      // see [verdict.UndecidedModels]
+	downtime        time.Duration // the longest of the brokerlab brokers that the step has started
 }
 
 // Text is the step as the terminal shows it. The notes of a step that did not pass are in its message instead.
@@ -77,8 +87,8 @@ func (s *StepResult) Text() string {
 	return text.String()
 }
 
-// Unchecked describes the conditions without evidence in the steps that passed.
-func (r *Result) Unchecked() []string {
+// WithoutEvidence describes the conditions without evidence in the steps that passed.
+func (r *Result) WithoutEvidence() []string {
 	var all []string
 	for i := range r.Steps {
 		s := &r.Steps[i]

@@ -38,18 +38,35 @@ func Register(scenarios []*Scenario, w Watcher) {
 		for _, s := range scenarios {
 			s.Result.StepsInFile = len(s.plan.Steps)
 			at := types.CodeLocation{FileName: s.Result.File, LineNumber: 1}
-			ginkgo.It(s.Result.Title(), at, func(ctx ginkgo.SpecContext) {
-				r := newRun(s, w)
-				s.Result.Outcome, s.Result.Steps = verdict.Inconclusive, []StepResult{}
-				w.Began(&s.Result)
-				s.Result.Outcome, s.Result.Message = r.all(ctx)
-				s.Result.Seconds = time.Since(r.began).Seconds()
-				if s.Result.Outcome != verdict.Passed {
-					ginkgo.Fail(s.Result.Message)
+			ginkgo.It(s.Result.Title(), at, func(ctx ginkgo.SpecContext) { s.runSpec(ctx, w) })
+			if !s.hasModels() {
+				continue
+			}
+			ginkgo.It(s.Result.Title()+repeatSuffix, at, func(ctx ginkgo.SpecContext) {
+				if s.Result.Repeated == nil {
+					ginkgo.Skip("the models have decided")
 				}
+				s.runSpec(ctx, w)
 			})
 		}
 	})
+}
+
+// runSpec runs the scenario as the body of a spec.
+func (s *Scenario) runSpec(ctx context.Context, w Watcher) {
+	r := newRun(s, w)
+	s.Result.Outcome = verdict.Inconclusive
+	s.Result.Steps = []StepResult{}
+	s.Result.Unchecked = nil
+	w.Began(&s.Result)
+	s.Result.Outcome, s.Result.Message = r.all(ctx)
+	s.Result.Seconds = time.Since(r.began).Seconds()
+	if s.prepareRepeat() { //nolint:contextcheck // the checks of a library have their own timeout
+		ginkgo.Skip("the run is repeated with libraries")
+	}
+	if s.Result.Outcome != verdict.Passed {
+		ginkgo.Fail(s.Result.Message)
+	}
 }
 
 // run is one run of a scenario. It belongs to the spec's goroutine.
@@ -71,9 +88,10 @@ type run struct {
 	finishedEarly map[string]bool             // by exec node: it exited with status 0 while no await expected that
 	endedNode     string                      // at the last inspection, a node that had ended before its await; "": none
 	stopped       map[string]bool
-	paused        sync.Map       // the names of the paused nodes; the sampler reads it too
-	moved         sync.Map       // the addresses of the nodes that a step has moved, by name; the sampler reads it too
-	started       map[string]int // the most clients of each group that had started at the end of a step
+	endedAt       map[string]time.Time // by node: when a step last ended it
+	paused        sync.Map             // the names of the paused nodes; the sampler reads it too
+	moved         sync.Map             // the addresses of the nodes that a step has moved, by name; the sampler reads it too
+	started       map[string]int       // the most clients of each group that had started at the end of a step
 
 	planned     *plan.Step
 	state       *plan.State // the state after the planned step's action, set as soon as that action starts
@@ -89,7 +107,7 @@ func newRun(s *Scenario, w Watcher) *run {
 	return &run{
 		Scenario: s, watcher: w, began: time.Now(), state: s.plan.Steps[0].Before, ledger: verdict.NewLedger(s.plan),
 		stopped: map[string]bool{}, started: map[string]int{}, logStarts: map[string]int64{}, finishedEarly: map[string]bool{},
-		named: map[string]*program.Program{},
+		named: map[string]*program.Program{}, endedAt: map[string]time.Time{},
 	}
 }
 
@@ -119,8 +137,7 @@ func (r *run) all(ctx context.Context) (verdict.Outcome, string) {
 			return result.Outcome, result.Message
 		}
 	}
-	r.attachUnstarted()
-	return verdict.Passed, ""
+	return r.finish(ctx)
 }
 
 func (r *run) setUp(ctx context.Context) error {

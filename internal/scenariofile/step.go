@@ -49,6 +49,13 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 		r.step.Outcome = verdict.Failed
 		lines = append(lines, fmt.Sprintf("%s: a broker ran out of memory", s.At))
 	}
+	if len(lines) == 0 {
+		r.step.undecidedModels = verdict.UndecidedModels(r.step.Checks)
+	}
+	if r.step.Outcome == verdict.Passed {
+		r.ledger.Pass(r.step.Checks)
+	}
+	r.step.Notes = append(r.step.Notes, r.restartNote(s)...)
 	for k := range r.step.Checks {
 		if c := &r.step.Checks[k]; c.Outcome != verdict.Passed && r.step.Outcome != verdict.Passed && (!c.NoEvidence || r.step.Outcome == verdict.Inconclusive) {
 			lines = append(lines, c.Problem(r.Result.File))
@@ -104,6 +111,8 @@ func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) 
 	}
 	if verdict.WorstOf(until) != verdict.Passed {
 		limit = settleTime
+	}
+	if verdict.WorstOf(until) != verdict.Passed && !isUndecidable(until) {
 		r.step.Notes = append(r.step.Notes, fmt.Sprintf("until timed out after %v", s.Timeout))
 	}
 	asserted, err := r.assert(ctx, s.Assert, limit)
@@ -142,9 +151,18 @@ func (r *run) await(ctx context.Context, s *plan.Step) ([]verdict.CheckResult, e
 			}
 		}
 		r.progress(text)
-		return len(checks) > 0 && verdict.WorstOf(checks) == verdict.Passed, nil
+		return len(checks) > 0 && verdict.WorstOf(checks) == verdict.Passed || isUndecidable(checks), nil
 	})
 	return checks, err
+}
+
+// isUndecidable reports whether waiting for conditions is useless: one cannot be measured in this step, and none is still
+// false, which could make the step fail at its timeout.
+func isUndecidable(checks []verdict.CheckResult) bool {
+	isFinal := func(c verdict.CheckResult) bool { return c.Final }
+	isSettled := func(c verdict.CheckResult) bool { return c.Final || c.NoEvidence || c.Outcome == verdict.Passed }
+	return slices.ContainsFunc(checks, isFinal) &&
+		!slices.ContainsFunc(checks, func(c verdict.CheckResult) bool { return !isSettled(c) })
 }
 
 // assert checks conditions against the step as it has ended. One whose evidence is on its way waits for it, up to limit.
@@ -216,13 +234,17 @@ func (r *run) check(ctx context.Context, kind string, c *topology.Check, clients
 	if c.Metric.Prefix == condition.ProgramPrefix {
 		return r.named[c.Prefix].CheckOutput(kind, c)
 	}
-	return verdict.Judge(kind, c, r.observeNodes(ctx, c))
+	observed := r.observeNodes(ctx, c)
+	result := verdict.Judge(kind, c, observed)
+	isStopped := func(n *topology.Node) bool { return r.stopped[n.Name] }
+	result.Final = !observed.Measured && slices.ContainsFunc(plan.Selected(r.lab, c), isStopped)
+	return result
 }
 
 // take adds what the clients have seen since the last call to the step.
 func (r *run) take() error {
 	later, err := r.population.Take()
-	r.ledger.Tallies.Extend(later)
+	r.ledger.Add(later)
 	r.sampleClients(later, false)
 	return err
 }

@@ -30,6 +30,7 @@ func Summarize(scenarios []*Scenario, r *report.Report, dir string) *Summary {
 	var targets []string
 	for _, scenario := range scenarios {
 		result := &scenario.Result
+		r.Specs = result.dropSkippedTwin(r.Specs)
 		if result.SpecIn(r.Specs) == nil { // after an interrupt
 			r.Specs = append(r.Specs, report.Spec{Suite: Suite, Name: report.Clean(result.Title()), Labels: []string{Suite}, State: report.Skipped})
 		}

@@ -74,7 +74,7 @@ steps:
 	for step, want := range map[int]float64{5: 0, 6: 1, 7: 2} {
 		_, rate, _ := p.ByteRateQuota(p.Steps[step].After, a)
 		g.Expect(rate).To(Equal(want), "step %d", step+1)
-		g.Expect(p.NewQuotaWindow(&p.Steps[step], a).Seconds()).To(Equal(11*min(want, 1)), "step %d", step+1)
+		g.Expect(p.newQuotaWindow(&p.Steps[step], a).Seconds()).To(Equal(11*min(want, 1)), "step %d", step+1)
 	}
 }
 

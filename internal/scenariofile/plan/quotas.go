@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -45,18 +46,48 @@ func (q Quota) Entity() string {
 	return strings.Join(parts, " with ")
 }
 
-// NewQuotaWindow returns the time over which the broker measures the quota that a step has just set for a group; 0 if it has set none.
-func (p *Plan) NewQuotaWindow(step *Step, c *topology.Clients) time.Duration {
-	if len(step.Quota.Set) == 0 {
-		return 0
+// newQuotaWindow returns the time over which the broker measures the quota that a step has changed for a group, or 0 if
+// it has changed none. Removing a quota changes it too, if a less specific one then applies.
+func (p *Plan) newQuotaWindow(step *Step, c *topology.Clients) time.Duration {
+	old, oldRate, _ := p.ByteRateQuota(step.Before, c)
+	now, rate, isSet := p.ByteRateQuota(step.After, c)
+	hasNewByteRate := movesRecords(c) && isSet && (now != old || rate != oldRate)
+	_, limitsRequests := step.Quota.Set["request_percentage"]
+	if hasNewByteRate || limitsRequests && sendsRequests(c) {
+		samples, size := step.After.Node(c.Broker).quotaWindow()
+		return time.Duration(samples) * size
 	}
-	q, _, ok := p.ByteRateQuota(step.After, c)
-	if _, set := step.Quota.Set[q.Name]; !ok || !set || q != quotaOf(&step.Quota, q.Name) {
-		return 0
+	return 0
+}
+
+// quotaWindow returns the number and the length of the samples over which a broker measures rates.
+func (n Node) quotaWindow() (samples int, size time.Duration) {
+	return cmp.Or(n.number("quota.window.num"), 11), time.Duration(cmp.Or(n.number("quota.window.size.seconds"), 1)) * time.Second
+}
+
+// number returns the value of a numeric config, or 0 if it is not set.
+func (n Node) number(key string) int {
+	value, _ := strconv.Atoi(strings.TrimSpace(n.Config(key)))
+	return value
+}
+
+// ConnectionBurst returns how many new connections the lowest connection rate that may apply to a group admits without
+// delay. It is +Inf if there is no such rate.
+func (p *Plan) ConnectionBurst(s *State, c *topology.Clients) float64 {
+	const key = "max.connection.creation.rate"
+	lowest := math.Inf(1)
+	for q, rate := range s.Quotas() {
+		if q.IP != "" {
+			lowest = min(lowest, rate)
+		}
 	}
-	number := func(key string, unset int) int {
-		n, _ := strconv.Atoi(strings.TrimSpace(step.After.Node(c.Broker).Config(key))) // 0 if it is not set
-		return cmp.Or(n, unset)
+	for _, name := range p.brokersOf(c) {
+		for _, key := range []string{key, "listener.name." + strings.ToLower(c.Listener.Name) + "." + key} {
+			if rate := s.Node(name).number(key); rate > 0 {
+				lowest = min(lowest, float64(rate))
+			}
+		}
 	}
-	return time.Duration(number("quota.window.num", 11)*number("quota.window.size.seconds", 1)) * time.Second
+	samples, size := s.Node(c.Broker).quotaWindow()
+	return lowest * float64(max(samples-1, 1)) * size.Seconds()
 }

@@ -13,21 +13,6 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// useReal is the remedy wherever a model cannot follow its library.
-const useReal = "run it with --real"
-
-// unmodelled returns why a metric of the group's models says nothing about their library, or "".
-func (g *Group) unmodelled(metric string) string {
-	runsModels := g.Spec.App != nil && !g.isReal() && !g.stopped
-	switch {
-	case runsModels && g.moved != "":
-		return g.moved + " has moved, and a model does not cache names as its library does"
-	case slices.Contains(plan.AppMetrics(), plan.Family(metric)):
-		return g.Health.Unmodelled
-	}
-	return ""
-}
-
 // NotWorking returns how many of the group's applications are known not to work.
 func (g *Group) NotWorking() int {
 	if g.Spec.App == nil {
@@ -53,11 +38,19 @@ func (g *Group) why() string {
 		return g.LastError
 	}
 	oldest := g.Health.Oldest
-	text := fmt.Sprintf("%s has not succeeded for %v", describe(oldest), rounded(oldest.Wait))
+	text := describeWait(oldest)
 	if g.Health.Problem == "" {
 		return text
 	}
 	return text + "; last error: " + g.Health.Problem
+}
+
+// describeWait says for how long an application has waited for a request, or has been behind.
+func describeWait(o health.Operation) string {
+	if o.Behind {
+		return fmt.Sprintf("records of partition %d at %s have been unread for %v", o.Partition, o.Broker, rounded(o.Wait))
+	}
+	return fmt.Sprintf("%s has not succeeded for %v", describe(o), rounded(o.Wait))
 }
 
 // describe names a request and its broker.
@@ -116,7 +109,7 @@ func (g *Group) raceForSlots() []string {
 	if g.isReal() || !partlyAdmitted || !hasRivals {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s: if these models compete for connections, the library may have another number working: %s", g.Spec.Name, useReal)}
+	return []string{fmt.Sprintf("%s: if these models compete for connections, the library may have another number working: run it with --real", g.Spec.Name)}
 }
 
 // IsLateIn reports whether a condition is about the group's delay, and did not pass.

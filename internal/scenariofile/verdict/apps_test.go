@@ -79,7 +79,7 @@ func TestAModelThatCannotFollowItsLibraryNeitherPassesNorFails(t *testing.T) {
 		"working = 10": Inconclusive, "working = 0": Inconclusive, "errors = 0": Inconclusive, "delay.max < 1s": Inconclusive, "connections = 0": Passed,
 	} {
 		got := (Groups{g}).Check("assert", parseCheck(t, text))
-		if got.Outcome != want || strings.Contains(got.Note, "--real") != (want == Inconclusive) {
+		if got.Outcome != want || (len(got.Models) > 0) != (want == Inconclusive) {
 			t.Errorf("%s = %+v, want %s", text, got, want)
 		}
 	}
@@ -157,5 +157,34 @@ func TestARecordThatHasFailedIsNotMerelyUnderWay(t *testing.T) {
 	g.Health.Oldest = health.Operation{Request: "Produce", Wait: time.Second}
 	if got := (Groups{g}).Check("assert", parseCheck(t, "delay.max < 5s")); got.Outcome != Inconclusive {
 		t.Errorf("delay.max = %+v, want it inconclusive", got)
+	}
+}
+
+func TestOnlyAModelsOwnGapsCallForItsLibrary(t *testing.T) {
+	for name, c := range map[string]struct {
+		condition string
+		change    func(*Group)
+		isModels  bool
+	}{
+		"timing decides an error": {"errors = 0", func(g *Group) { g.Health.UnsureErrors = "why" }, true},
+		"a backlog":               {"working = 10", func(g *Group) { g.Health.Backlogged = 1 }, true},
+		"a connection rate": {"delay.max < 1ms", func(g *Group) {
+			g.exceedsRate = true
+			g.Counts[fleet.CountAttempts] = 1
+		}, true},
+		"no response since a change": {"errors = 0", func(g *Group) {
+			g.Health.UnsureErrors = "why"
+			g.Requests = true
+			g.lastChange = time.Now()
+		}, false},
+	} {
+		g := apps(seconds(0.1), nil)
+		g.Working = 10
+		g.Counts = counts{fleet.CountResponses: 10}
+		c.change(g)
+		got := (Groups{g}).Check("assert", parseCheck(t, c.condition))
+		if models := UndecidedModels([]CheckResult{got}); got.Outcome != Inconclusive || (len(models) > 0) != c.isModels {
+			t.Errorf("%s: check = %+v, undecided models = %v", name, got, models)
+		}
 	}
 }

@@ -149,7 +149,7 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	case m.Latency != "":
 		o = percentile(t, m, measured.sources(m.Name))
 	case m.Counter:
-		o = measured.count(fleet.Counter(m.Name))
+		o = measured.count(m)
 	case m.Name == "connections":
 		o = condition.Exactly(float64(t.Open), measured.sources(m.Name))
 	case m.Name == "working":
@@ -157,12 +157,18 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	default:
 		o = gauge(t, m.Name, until)
 	}
-	if why := covered.cannotMeasure(m.Name); why != "" {
-		return Judge(kind, c, condition.Unavailable(why))
+	if why := covered.cannotMeasure(m); why != "" {
+		return unmeasurable(kind, c, why, nil)
+	}
+	if models, why := covered.unmodelled(m.Name); why != "" {
+		return unmeasurable(kind, c, why, models)
 	}
 	q := evaluation{Check: c, observed: &o, isUntil: until, groups: measured, total: t}
 	o.Gaps = q.gaps()
 	result := Judge(kind, c, q.inUnit(o))
+	if result.Outcome == Inconclusive {
+		result.Models, result.Final = q.undecidedModels(q.inUnit(o))
+	}
 	if why := q.starvation(); result.Outcome == Failed && why != "" {
 		result.Outcome = Inconclusive
 		result.Note = why
@@ -170,14 +176,22 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	return result
 }
 
-// cannotMeasure returns why one of the groups leaves a metric unknown, or "".
-func (all Groups) cannotMeasure(metric string) string {
+// unmeasurable returns the result of a condition that no wait can decide. models are the groups whose libraries could.
+func unmeasurable(kind string, c *topology.Check, why string, models []string) CheckResult {
+	result := Judge(kind, c, condition.Unavailable(why))
+	result.Models = models
+	result.Final = true
+	return result
+}
+
+// cannotMeasure returns why one of the groups does not report a metric, or "".
+func (all Groups) cannotMeasure(m *condition.Metric) string {
 	for _, g := range all {
-		if g.isReal() && g.source(metric) == "" && metric != plan.RebalancesMetric {
-			return fmt.Sprintf("the library of group %s does not report %s", g.Spec.Name, metric)
+		if g.isReal() && g.source(m.Name) == "" && m.Name != plan.RebalancesMetric {
+			return fmt.Sprintf("the library of group %s does not report %s", g.Spec.Name, m.Name)
 		}
-		if why := g.unmodelled(metric); why != "" {
-			return fmt.Sprintf("group %s: %s: %s", g.Spec.Name, why, useReal)
+		if g.Spec.App != nil && m.Name == string(fleet.CountThrottled) && m.Unit == condition.Share {
+			return "applications count throttled requests, but not all requests: compare throttled with a number"
 		}
 	}
 	return ""

@@ -56,7 +56,7 @@ func mayBeAnything(why string) *condition.Gap { return &condition.Gap{Why: why, 
 func (q *evaluation) gaps() []condition.Gap {
 	ofEachGroup := []func(*evaluation, *Group) *condition.Gap{
 		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled,
-		quotaIsUntried, modelIsThrottled, aLeaderIsUntried, recordsStillWait, aDelayMayBeUnseen, isHiddenByOthers, libraryMayHaveMoreErrors,
+		quotaIsUntried, modelMayNotKeepUp, aLeaderIsUntried, recordsStillWait, aDelayMayBeUnseen, isHiddenByOthers, libraryMayHaveMoreErrors,
 		membersAreUnheard, responsesPredateTheChange,
 	}
 	ofAllGroups := []func(*evaluation) *condition.Gap{
@@ -152,12 +152,13 @@ func isStillThrottled(q *evaluation, g *Group) *condition.Gap {
 	return gap
 }
 
-// quotaIsUntried lets applications run for one window of a new quota. A broker throttles nobody before their bytes have filled it.
+// quotaIsUntried lets clients run for one window of a new quota. A broker throttles nobody before their bytes have filled it.
 //
 // Example: {quota: {user: alice, producer_byte_rate: 1000}, until: {working: 5}}. The first records succeed, whatever the quota.
 func quotaIsUntried(q *evaluation, g *Group) *condition.Gap {
 	isWorking := q.Metric.Name == "working"
-	if g.newQuota == 0 || !isWorking && !q.isDelay() {
+	dependsOnQuota := isWorking || q.isDelay() || q.counts(fleet.CountThrottled) || q.Metric.Latency == "request"
+	if !g.hasNewQuota || g.running() == 0 || !dependsOnQuota {
 		return nil
 	}
 	gap := q.mayBeHigher(untilTimeout, "group %s has not run for a whole window of its new quota yet: wait longer", g.Spec.Name)
@@ -168,16 +169,25 @@ func quotaIsUntried(q *evaluation, g *Group) *condition.Gap {
 	return gap
 }
 
-// modelIsThrottled does not let a throttled model show that it keeps up. Its library sends other requests, and so waits other times.
+// modelMayNotKeepUp does not let a model show that it keeps up while it is throttled or sends a backlog. Its library sends
+// other requests, and so waits other times.
 //
 // Example: working: 1 for a producer that needs a third more than its quota. Its oldest record is sometimes overdue, and sometimes not.
-func modelIsThrottled(q *evaluation, g *Group) *condition.Gap {
-	isThrottled := g.Spec.App != nil && g.Throttled+g.Counts[fleet.CountThrottled] > 0
-	if q.Metric.Name != "working" || !isThrottled {
+func modelMayNotKeepUp(q *evaluation, g *Group) *condition.Gap {
+	if q.Metric.Name != "working" || g.Spec.App == nil {
 		return nil
 	}
-	why := fmt.Sprintf("group %s is a model that a quota throttles: %s", g.Spec.Name, useReal)
-	return &condition.Gap{Why: why, High: q.observed.High, Wait: SettleTime}
+	gap := &condition.Gap{High: q.observed.High, Wait: SettleTime, Model: g.Spec.Name}
+	switch {
+	case g.Throttled+g.Counts[fleet.CountThrottled] > 0:
+		gap.Why = fmt.Sprintf("group %s is a model that a quota throttles", g.Spec.Name)
+		gap.Final = g.Counts[fleet.CountThrottled] > 0
+	case g.Health.Backlogged > 0:
+		gap.Why = fmt.Sprintf("group %s is a model, and sends its backlog faster than its library can", g.Spec.Name)
+	default:
+		return nil
+	}
+	return gap
 }
 
 // aLeaderIsUntried does not trust the delays of applications that have not had a result from every leader since the action.
@@ -198,8 +208,8 @@ func recordsStillWait(q *evaluation, g *Group) *condition.Gap {
 	if !q.isDelay() || !math.IsInf(q.observed.High, 1) || g.Health.Oldest.Request == "" {
 		return nil
 	}
-	return q.mayBeHigher(g.Round+SettleTime, "the delay of group %s is still growing: %s has not succeeded yet",
-		g.Spec.Name, describe(g.Health.Oldest))
+	return q.mayBeHigher(g.Round+SettleTime, "the delay of group %s is still growing: %s",
+		g.Spec.Name, describeWait(g.Health.Oldest))
 }
 
 // aDelayMayBeUnseen adds the time in which a consumer would not have noticed an outage.
@@ -210,7 +220,11 @@ func aDelayMayBeUnseen(q *evaluation, g *Group) *condition.Gap {
 		return nil
 	}
 	why := fmt.Sprintf("group %s: %s", g.Spec.Name, g.Health.UnseenWhy)
-	return &condition.Gap{Why: why, Low: q.observed.Low, High: q.observed.High + g.Health.Unseen.Seconds()}
+	gap := &condition.Gap{Why: why, Low: q.observed.Low, High: q.observed.High + g.Health.Unseen.Seconds(), Final: true}
+	if !g.isReal() {
+		gap.Model = g.Spec.Name
+	}
+	return gap
 }
 
 // libraryMayHaveMoreErrors does not bound the errors of a model where those of its library depend on timing.
@@ -222,7 +236,10 @@ func libraryMayHaveMoreErrors(q *evaluation, g *Group) *condition.Gap {
 	if !matters || g.Health.UnsureErrors == "" {
 		return nil
 	}
-	return q.mayBeHigher(0, "group %s is a model, and %s: %s", g.Spec.Name, g.Health.UnsureErrors, useReal)
+	gap := q.mayBeHigher(0, "group %s is a model, and %s", g.Spec.Name, g.Health.UnsureErrors)
+	gap.Model = g.Spec.Name
+	gap.Final = true
+	return gap
 }
 
 // membersAreUnheard waits for a heartbeat of each member of a consumer group, which is how it learns of a rebalance.

@@ -59,12 +59,12 @@ func TestEachRuleWithholdsAPassUntilItsEvidenceHasCome(t *testing.T) {
 			spec: topology.Clients{Count: 1, App: &topology.App{Real: true, Subscribe: true}}, evidence: func(g *Group) { g.Health.Unheard = 0 },
 		},
 		"a throttled model": {
-			rule: each(modelIsThrottled), condition: "busy.working = 5", tally: fleet.Tally{Working: 5, Throttled: 1},
+			rule: each(modelMayNotKeepUp), condition: "busy.working = 5", tally: fleet.Tally{Working: 5, Throttled: 1},
 			spec: topology.Clients{App: &topology.App{}}, evidence: func(g *Group) { g.Throttled = 0 },
 		},
 		"a new quota": {
 			rule: each(quotaIsUntried), condition: "busy.working = 5", tally: fleet.Tally{Working: 5},
-			spec: topology.Clients{App: &topology.App{}}, group: Group{newQuota: time.Second}, evidence: func(g *Group) { g.newQuota = 0 },
+			spec: topology.Clients{Count: 5, App: &topology.App{}}, group: Group{hasNewQuota: true}, evidence: func(g *Group) { g.hasNewQuota = false },
 		},
 		"an unseen delay": {
 			rule: each(aDelayMayBeUnseen), condition: "busy.delay.max < 1s", spec: topology.Clients{App: &topology.App{}},

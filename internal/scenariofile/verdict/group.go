@@ -26,9 +26,9 @@ type Group struct {
 	earlier  int             // how many of the attempts that end in this step began before that change
 	moved    string          // a broker that has moved since the group was connected
 
-	lastChange time.Time // when a step last changed the lab
-	// the time left until a whole window of the quota that this step set for the group has passed
-	newQuota time.Duration
+	lastChange  time.Time // when a step last changed the lab
+	hasNewQuota bool      // it has not run for a whole window of a new quota yet
+	exceedsRate bool      // the run has made more attempts than a connection rate of these applications admits without delay
 }
 
 // Groups are those that have been connected, sorted by name.
@@ -59,10 +59,16 @@ func (g *Group) running() int {
 	return g.Spec.Count - g.NotDue
 }
 
+// stalls reports whether the group's clients never complete the setup of a connection, on purpose.
+func (g *Group) stalls() bool {
+	stalling := []fleet.Behaviour{fleet.Silent, fleet.HalfHello, fleet.HalfSASL}
+	return slices.Contains(stalling, fleet.Behaviour(g.Spec.Behaviour))
+}
+
 // endedAttempts returns how many attempts had a result in the step.
 func (g *Group) endedAttempts() int {
 	opened, lost := g.Counts[fleet.CountOpened], g.Counts[fleet.CountRefused]+g.Counts[fleet.CountFailed]
-	if slices.Contains([]fleet.Behaviour{fleet.Silent, fleet.HalfHello, fleet.HalfSASL}, fleet.Behaviour(g.Spec.Behaviour)) {
+	if g.stalls() {
 		return max(opened, lost) // their connections can be refused after they were opened
 	}
 	return opened + lost
@@ -100,8 +106,20 @@ func (g *Group) tried() bool {
 	return g.endedAttempts()+g.Counts[fleet.CountDropped] > 0
 }
 
+// due returns how many records and commits of the group's applications were due: those that delay has samples of.
+// Responses would not do, because a consumer's empty fetches far outnumber its commits.
+func (g *Group) due() int {
+	const delay = fleet.DelayLatency
+	return len(g.Finished[delay]) + len(g.Pending[delay]) + len(g.GivenUp[delay]) + g.Health.Unlisted
+}
+
 // basis returns the denominator of a counter, and its unit.
-func (g *Group) basis(name fleet.Counter) (n int, unit string) {
+func (g *Group) basis(m *condition.Metric) (n int, unit string) {
+	name := fleet.Counter(m.Name)
+	isErrorShare := m.Unit == condition.Share && (name == fleet.CountErrors || name == fleet.CountDenied)
+	if isErrorShare && g.Spec.App != nil { // a library can report several errors for one record or commit
+		return max(g.due(), g.Counts[name]), "due request"
+	}
 	connections := max(g.Connected, g.Open-g.Opening) + g.Counts[fleet.CountDropped]
 	if g.Spec.Lifetime > 0 { // most of them are closed by now
 		connections = max(connections, g.Counts[fleet.CountOpened])
@@ -135,12 +153,13 @@ func (g *Group) basis(name fleet.Counter) (n int, unit string) {
 }
 
 // count reads a counter with its denominator.
-func (all Groups) count(name fleet.Counter) condition.Observation {
+func (all Groups) count(m *condition.Metric) condition.Observation {
+	name := fleet.Counter(m.Name)
 	var value, of, pending int
 	unit := "client"
 	for _, g := range all {
 		var n int
-		n, unit = g.basis(name)
+		n, unit = g.basis(m)
 		value, of, pending = value+g.Counts[name], of+n, pending+g.Opening
 	}
 	link := "of"

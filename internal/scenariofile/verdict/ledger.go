@@ -23,15 +23,23 @@ type Ledger struct {
 	untested map[string]int
 	// starved has, by group, the time without a CPU of an earlier step, if the outage that it caused goes on.
 	starved map[string]time.Duration
-	// quotaSettles has, by group, when a whole window of the quota that this step has set for it will have passed.
-	quotaSettles map[string]time.Time
+	// untried has, by group, the changes that it has not tried yet. See changes.go.
+	untried map[string][]*untriedChange
+	// checked has the groups that a passed condition has covered.
+	checked map[string]bool
+	// attempts counts the connection attempts of all groups in all steps.
+	attempts int
+	// bursts has, by group, the result of [plan.Plan.ConnectionBurst] in the current step.
+	bursts map[string]float64
 	// lastChange is when this or an earlier step last changed the lab, and hasChanged whether this step has done so.
 	lastChange time.Time
 	hasChanged bool
 }
 
 // NewLedger returns the ledger before the first step.
-func NewLedger(p *plan.Plan) *Ledger { return &Ledger{plan: p, untested: map[string]int{}} }
+func NewLedger(p *plan.Plan) *Ledger {
+	return &Ledger{plan: p, untested: map[string]int{}, untried: map[string][]*untriedChange{}, checked: map[string]bool{}}
+}
 
 // Begin starts a step with empty tallies, and returns the groups as the previous step has left them.
 func (l *Ledger) Begin(s *plan.Step) Groups {
@@ -49,9 +57,24 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 	if s.FollowsAwaitedEnd {
 		l.lastChange = time.Now()
 	}
-	l.quotaSettles = map[string]time.Time{}
+	l.noteNewConnections()
+	l.bursts = map[string]float64{}
+	for i := range l.plan.File.Scenario.Clients {
+		if c := &l.plan.File.Scenario.Clients[i]; c.App != nil {
+			l.bursts[c.Name] = min(l.plan.ConnectionBurst(s.Before, c), l.plan.ConnectionBurst(s.After, c))
+		}
+	}
 	l.Tallies = Tallies{}
 	return before
+}
+
+// Add adds what the clients have seen since the last call to the current step.
+func (l *Ledger) Add(later Tallies) {
+	l.Tallies.Extend(later)
+	for _, t := range later {
+		l.attempts += t.Counts[fleet.CountAttempts]
+	}
+	l.noteTime(time.Now())
 }
 
 // Groups returns the clients of the current step.
@@ -74,8 +97,9 @@ func (l *Ledger) Groups() Groups {
 			earlier:  earlier,
 			moved:    l.step.After.Group(name).Moved,
 
-			lastChange: l.lastChange,
-			newQuota:   max(time.Until(l.quotaSettles[name]), 0),
+			lastChange:  l.lastChange,
+			hasNewQuota: l.awaitsQuotaWindow(name),
+			exceedsRate: float64(l.attempts) > l.bursts[name],
 		})
 	}
 	return all
@@ -89,12 +113,10 @@ func (l *Ledger) MarkChange() (isFirst bool) {
 		return false
 	}
 	l.hasChanged = true
+	l.noteChange()
 	for _, g := range l.Groups() {
 		if slices.Contains(l.step.Affected, g.Spec.Name) {
 			l.untested[g.Spec.Name] = g.judgedAttempts() + g.Opening
-		}
-		if g.Spec.App != nil {
-			l.quotaSettles[g.Spec.Name] = time.Now().Add(l.plan.NewQuotaWindow(l.step, g.Spec))
 		}
 		if l.step.Does.KeepsErrors {
 			g.ForgetSuccesses()

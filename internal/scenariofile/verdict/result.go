@@ -51,6 +51,10 @@ type CheckResult struct {
 
 	// Wait is how long the evidence that decides it may still take.
 	Wait time.Duration `json:"-"`
+	// Final is set if the condition cannot be measured for the rest of its step.
+	Final bool `json:"-"`
+	// Models are the client groups whose models alone leave it inconclusive. Their libraries could decide it.
+	Models []string `json:"-"`
 }
 
 // Judge evaluates a condition.

@@ -3,7 +3,6 @@ package verdict
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
@@ -19,8 +18,8 @@ func (q *evaluation) inUnit(count condition.Observation) condition.Observation {
 	}
 	known, pending := q.denominator()
 	switch {
-	case q.counts(fleet.CountThrottled) && slices.ContainsFunc(q.groups, func(g *Group) bool { return g.Spec.App != nil }):
-		return condition.Unavailable("applications count throttled requests, but not all requests: compare throttled with a number")
+	case known+pending == 0 && count.Empty && q.HoldsAtZero(): // as for the count, the condition holds without evidence
+		return count
 	case known+pending == 0:
 		return condition.Observation{Note: "no share: " + q.fraction(count, known), Gaps: count.Gaps}
 	case count.Low > float64(known): // as with the errors of configuration pushes
@@ -44,7 +43,7 @@ func (q *evaluation) denominator() (known, pending int) {
 	for _, g := range q.groups {
 		switch {
 		case q.Metric.Counter:
-			n, _ := g.basis(fleet.Counter(q.Metric.Name))
+			n, _ := g.basis(&q.Metric)
 			known += n
 		case !g.stopped:
 			known += g.Spec.Count

@@ -26,7 +26,6 @@ func TestASharePassesOnlyIfItHoldsForEveryPossibleTotal(t *testing.T) {
 		{"throttled < 1%", fleet.Tally{Counts: oneError}, nil, Passed},
 		{"throttled < 1%", fleet.Tally{Counts: oneError, Throttled: 10}, nil, Inconclusive},
 		{"throttled < 1%", fleet.Tally{Counts: oneError}, app, Inconclusive},
-		{"refused < 1%", fleet.Tally{Connected: 10}, nil, Inconclusive},
 		{"refused > 90%", fleet.Tally{Counts: oneRefusal}, nil, Passed},
 		{"refused > 90%", fleet.Tally{Counts: oneRefusal, Opening: 9}, nil, Inconclusive},
 		{"refused < 20%", fleet.Tally{Counts: oneRefusal, Opening: 9}, nil, Inconclusive},
@@ -48,6 +47,28 @@ func TestASharePassesOnlyIfItHoldsForEveryPossibleTotal(t *testing.T) {
 		}
 		if got := (Groups{g}).Check("until", parseCheck(t, c.condition)); got.Outcome != c.want || got.NoEvidence {
 			t.Errorf("%s on %+v = %+v, want %s", c.condition, c.tally, got, c.want)
+		}
+	}
+}
+
+func TestAShareOfNothingHasNoEvidenceAsTheCountHas(t *testing.T) {
+	all := Groups{groupOf("busy", &fleet.Tally{Started: true, Connected: 10})}
+	for _, text := range []string{"refused = 0", "refused < 1%"} {
+		if got := all.Check("assert", parseCheck(t, text)); got.Outcome != Inconclusive || !got.NoEvidence {
+			t.Errorf("%s = %+v, want no evidence", text, got)
+		}
+	}
+	if got := all.Check("assert", parseCheck(t, "refused > 50%")); got.Outcome != Inconclusive || got.NoEvidence {
+		t.Errorf("refused > 50%% = %+v, want it not measured", got)
+	}
+}
+
+func TestAnApplicationsShareOfErrorsIsOfWhatWasDue(t *testing.T) {
+	g := apps(nil, seconds(15, 10, 5)) // three commits were denied, beside many empty fetches
+	g.Counts = counts{fleet.CountResponses: 572, fleet.CountErrors: 3, fleet.CountDenied: 3}
+	for _, text := range []string{"errors < 1%", "denied < 99%"} {
+		if got := (Groups{g}).Check("assert", parseCheck(t, text)); got.Outcome != Failed {
+			t.Errorf("%s = %+v, want it failed", text, got)
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 
@@ -52,7 +51,6 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	if err != nil {
 		return "", err
 	}
-	options.Timeout = 365 * 24 * time.Hour // effectively no overall timeout, because each step has its own
 	err = o.check(ctx, options.Target)
 	if err != nil {
 		return "", err
@@ -153,7 +151,7 @@ func (o *runOptions) load(env cli.Env, files []string, target *stage.Product) ([
 	var problems []error
 	for i := range variants {
 		for _, run := range set.Runs() {
-			s, err := scenariofile.New(&variants[i], scenariofile.Options{Target: target, Set: run, Real: o.real})
+			s, err := scenariofile.New(&variants[i], scenariofile.Options{Target: target, Set: run, Real: o.real, Strict: o.strict})
 			if err != nil {
 				problems = append(problems, variants[i].Explain(err))
 				break
@@ -184,6 +182,9 @@ func (o *runOptions) rerunFile(result *scenariofile.Result, r *report.Report, fl
 	}
 	if o.real {
 		words = append(words, "--real")
+	}
+	if o.strict {
+		words = append(words, "--strict")
 	}
 	if flags.Changed("target") {
 		words = append(words, "--target", textfmt.ShellQuote(o.rerunTarget()))

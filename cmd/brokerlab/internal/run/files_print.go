@@ -31,6 +31,9 @@ func (p *stepPrinter) Began(r *scenariofile.Result) {
 	}
 	p.began = true
 	_ = textfmt.PrintHanging(p.out, "", r.Title()+" on "+cmp.Or(r.Target, "a lab without brokers"))
+	if r.Repeated != nil {
+		_ = textfmt.PrintHanging(p.out, "", r.Repeated.String())
+	}
 }
 
 func (p *stepPrinter) Progress(text string) {
@@ -65,8 +68,9 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 	counts, unchecked := map[verdict.Outcome]int{}, 0
 	for _, result := range summary.Scenarios {
 		counts[result.Outcome]++
-		unchecked += len(result.Unchecked())
+		unchecked += len(result.WithoutEvidence())
 		if result.Outcome == verdict.Passed {
+			addNotChecked(&text, result)
 			continue
 		}
 		fmt.Fprintf(&text, "\n%s: %s\n", strings.ToUpper(string(result.Outcome)), textfmt.Printable(result.Title()))
@@ -96,6 +100,17 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
+}
+
+// addNotChecked lists what a scenario that passed has not checked.
+func addNotChecked(text *strings.Builder, result *scenariofile.Result) {
+	if len(result.Unchecked) == 0 {
+		return
+	}
+	fmt.Fprintf(text, "\nNOT CHECKED in %s:\n", textfmt.Printable(result.Title()))
+	for _, line := range result.Unchecked {
+		_ = textfmt.PrintHanging(text, "  ", textfmt.Printable(line)) // a builder never fails
+	}
 }
 
 // addPointers says what did not run, and where to look further.

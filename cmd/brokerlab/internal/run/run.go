@@ -46,6 +46,7 @@ type runOptions struct {
 	keep      bool
 	pcap      bool
 	real      bool
+	strict    bool
 	target    string
 	wait      string
 	set       []string
@@ -70,6 +71,9 @@ A FILE is a scenario file: a lab file with the keys clients and steps (docs/scen
 --target replaces its brokers. --set gives them a config. If a key is repeated, the file runs once for each of its values, and a
 table compares the runs. Other keys apply to every run. --var sets a variable that the file declares in vars, and compares
 repeated values in the same way.
+
+Use --strict if a scenario gates a change. Open connections can hide a harmful change, so a file can end before its clients
+have met it. The run then lists it as not checked and names the step to add. With --strict it also exits 2.
 
 A DIR stands for the scenario files below it (*.yaml and *.yml). The run names the YAML files that it skips, such as lab files
 without steps. A suite's name wins over a directory: write ./acl for the directory.
@@ -132,6 +136,9 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 			if o.real {
 				return cli.Usage("--real needs a scenario file with app groups, such as storm.yaml")
 			}
+			if o.strict {
+				return cli.Usage("--strict needs a scenario file, such as storm.yaml")
+			}
 			return cli.DefaultStatus(cli.StatusNotRun, runSuites(c.Context(), env, suites, &o))
 		},
 	}
@@ -153,6 +160,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	f.StringArrayVar(&o.set, "set", nil, "run scenario files with this broker config, as `KEY=VALUE`; repeat a key to compare its values")
 	f.StringArrayVar(&o.vars, "var", nil, "set a variable of scenario files, as `NAME=VALUE`; repeat a name to compare its values")
 	f.BoolVar(&o.real, "real", false, "run the app groups of scenario files with the real client libraries, instead of models")
+	f.BoolVar(&o.strict, "strict", false, "exit 2 if a scenario file leaves a change untried, a partition unread or a group unchecked")
 	f.StringVar(&o.wait, "wait", "forever", "wait at most this `TIME` for another run, such as 5m, then exit 2; no: run at the same time")
 	o.ui.addFlags(f)
 	cli.AddFormat(c, &o.format)

@@ -1,0 +1,161 @@
+package e2e
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// These tests have scenario files that once passed a harmful change, or gave no verdict on an ordinary one.
+
+const (
+	oneTopic    = "name: evidence\ntopics: {t: {}}\n"
+	standardLab = oneTopic + singleBroker + plainSubnet
+	shortWindow = oneTopic + "nodes: {broker1: {kind: broker, config: {quota.window.num: 3}}}\n" + plainSubnet
+	startAll    = "until: {working: 100%}, timeout: 2m}\n"
+)
+
+// expectUnchecked checks that a scenario passes with one thing unchecked, and so is inconclusive under --strict.
+func expectUnchecked(t *testing.T, text string) {
+	t.Helper()
+	file := writeFile(t, t.TempDir(), "s.yaml", text)
+	for want, flags := range map[int][]string{0: nil, 2: {"--strict"}} {
+		code, r := runScenarios(t, append(flags, file)...)
+		if s := r.Scenarios[0]; code != want || len(s.Unchecked) != 1 {
+			t.Errorf("run %v = exit %d with %q and unchecked %q, want exit %d and one entry", flags, code, s.Message, s.Unchecked, want)
+		}
+	}
+}
+
+func TestALimitThatNoClientHasMetIsUnchecked(t *testing.T) {
+	t.Parallel()
+	limitTo := func(limit string) string {
+		return standardLab + "clients: {p: {count: 5, app: librdkafka-producer, topic: t, from: 10.1.0.7, every: 300ms}}\n" +
+			"steps:\n  - {connect: p, " + startAll +
+			"  - {config: {broker1: {max.connections.per.ip: " + limit + "}}, for: 1s, assert: {working: 100%, errors: 0}}\n"
+	}
+	const reconnect = "  - {disconnect: p}\n  - {connect: p, until: {working: 100%}, timeout: "
+	expectUnchecked(t, limitTo("1"))
+	expectScenario(t, 1, "", limitTo("1")+reconnect+"4s}\n", "--strict")
+	expectScenario(t, 0, "", limitTo("100")+reconnect+"2m}\n", "--strict")
+}
+
+func TestAQuotaIsJudgedAfterItsWindowAlsoInALaterStep(t *testing.T) {
+	t.Parallel()
+	const traffic = "topic: t, every: 100ms, record-size: 5KiB}}\nsteps:\n"
+	const quota = "  - quota: {client-id: p, producer_byte_rate: 20000}\n"
+	expectScenario(t, 1, "throttled", shortWindow+"clients: {p: {count: 2, behaviour: produce, "+traffic+quota+
+		"  - {connect: p, until: {connected: 100%}, assert: {throttled: 0}}\n")
+	expectScenario(t, 1, "producer_byte_rate", shortWindow+"clients: {p: {count: 2, app: java-producer, "+traffic+quota+
+		"  - {connect: p, for: 6s, assert: {working: 100%}}\n")
+}
+
+func TestAModelThatCannotDecideIsRepeatedWithItsLibrary(t *testing.T) {
+	needRealLibraries(t)
+	dir := t.TempDir()
+	// The model does not measure with so short a timeout, so the first run must not wait for its "until".
+	const lab = standardLab + "clients: {c: {count: 1, app: librdkafka-consumer, topic: t, properties: {socket.timeout.ms: 599, " +
+		"reconnect.backoff.ms: 50}}}\nsteps:\n  - {connect: c, until: {responses: '> 0'}, timeout: 10m"
+	code, r := runScenarios(t, writeFile(t, dir, "s.yaml", lab+"}\n"), "--report", dir)
+	if s := r.Scenarios[0]; code != 0 || s.Repeated == nil || !slices.Equal(s.Repeated.Groups, []string{"c"}) {
+		t.Errorf("run = exit %d with %+v, want a pass of a repeated run", code, s)
+	}
+	var report struct{ Specs []struct{ State string } }
+	must(t, json.Unmarshal([]byte(readFile(t, filepath.Join(dir, "report.json"))), &report))
+	if len(report.Specs) != 1 || report.Specs[0].State != "passed" {
+		t.Errorf("the report has the specs %+v, want one that passed", report.Specs)
+	}
+
+	for name, rest := range map[string]string{
+		"a metric that libraries lack": ", assert: {dropped: '< 100'}}\n",
+		"a program":                    "}\n  - exec: {in: dc, cmd: ['true']}\n",
+	} {
+		code, r := runScenarios(t, writeFile(t, t.TempDir(), "s.yaml", lab+rest))
+		if s := r.Scenarios[0]; code != 2 || s.Repeated != nil {
+			t.Errorf("with %s, run = exit %d with %+v, want exit 2 and no repetition", name, code, s)
+		}
+	}
+}
+
+func TestOutputOnStandardErrorDoesNotShowThatStandardOutputIsFlushed(t *testing.T) {
+	t.Parallel()
+	printing := func(redirect string) string {
+		return standardLab + "steps:\n" +
+			"  - exec: {name: app, in: dc, background: true, cmd: 'echo started " + redirect + "; exec sleep 600'}\n" +
+			"    until: {app.prints: started}\n  - {for: 200ms, assert: {app.never-prints: '^lost'}}\n"
+	}
+	expectScenario(t, 2, "never-prints", printing(">&2"))
+	expectScenario(t, 0, "", printing(""))
+}
+
+func TestADelayAcrossARestartPointsToKafka(t *testing.T) {
+	t.Parallel()
+	code, r := runScenarios(t, writeFile(t, t.TempDir(), "s.yaml", standardLab+
+		"clients: {p: {count: 1, app: java-producer, topic: t, every: 200ms}}\nsteps:\n  - {connect: p, "+startAll+
+		"  - {restart: broker1, until: {working: 100%}, timeout: 2m, assert: {delay.max: '< 2m'}}\n"))
+	if notes := strings.Join(r.Scenarios[0].Steps[1].Notes, "\n"); code != 0 || !strings.Contains(notes, "--target kafka") {
+		t.Errorf("run = exit %d with the notes %q, want a pass that names --target kafka", code, notes)
+	}
+}
+
+func TestApplicationsAreJudgedByTheirRecords(t *testing.T) {
+	kit.Long(t, "it runs the libraries until they fall behind")
+	needRealLibraries(t)
+	const readGroup = `{principal: "User:*", operation: READ, resource: "Group:c"}`
+	const authorizer = "authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	behindQuota := func(library, rate string) string {
+		return shortWindow + "clients:\n  p: {count: 1, app: librdkafka-producer, topic: t, every: 50ms, record-size: 150KiB}\n" +
+			"  c: {count: 1, app: " + library + "-consumer, real: true, topic: t}\nsteps:\n  - {connect: [p, c], " + startAll +
+			"  - {quota: {client-id: c, consumer_byte_rate: " + rate + "}, for: 20s, assert: {working: 100%}}\n"
+	}
+	for name, c := range map[string]struct {
+		status int
+		text   string
+	}{
+		"librdkafka falls behind": {1, behindQuota("librdkafka", "2000000")},
+		"Java falls behind":       {1, behindQuota("java", "2000000")},
+		"librdkafka keeps up":     {0, behindQuota("librdkafka", "20000000")},
+		"Java keeps up":           {0, behindQuota("java", "20000000")},
+		"all commits are denied": {1, oneTopic + plainSubnet + "nodes: {broker1: {kind: broker, config: {" + authorizer + "}}}\n" +
+			`acls: [{principal: "User:*", operation: ALL, resource: "Topic:t"}, ` + readGroup + "]\n" +
+			"clients:\n  p: {count: 2, app: librdkafka-producer, topic: t, every: 50ms}\n" +
+			"  c: {count: 1, app: librdkafka-consumer, real: true, topic: t, every: 5s}\nsteps:\n  - {connect: [p, c], " + startAll +
+			"  - {acls: {remove: [" + readGroup + "]}, for: 15s, assert: {c.errors: '< 1%'}}\n"},
+		"Java cannot fill a slow link": {1, oneTopic + singleBroker + "subnets: {dc: {cidr: 10.1.0.0/24, link: {rtt: 150ms}}}\n" +
+			"clients: {p: {count: 1, app: java-producer, topic: t, every: 20ms, record-size: 10KiB}}\nsteps:\n" +
+			"  - {connect: p, for: 5s}\n  - {for: 15s, assert: {working: 100%, delay.p99: '< 2s'}}\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			expectScenario(t, c.status, "", c.text)
+		})
+	}
+}
+
+func TestPartitionsThatNobodyReadsAtTheEndAreUnchecked(t *testing.T) {
+	kit.Long(t, "it waits for rebalances of a client library")
+	needRealLibraries(t)
+	member := func(name string) string {
+		return "  " + name + ": {count: 1, app: librdkafka-consumer, subscribe: true, topic: t, group: g, " +
+			"properties: {group.instance.id: " + name + "}}\n"
+	}
+	expectUnchecked(t, "name: unread\ntopics: {t: {partitions: 4}}\n"+singleBroker+plainSubnet+"clients:\n"+member("a")+member("b")+
+		"steps:\n  - {connect: [a, b], "+startAll+"  - {disconnect: a, for: 5s, assert: {working: 100%}}\n")
+}
+
+func TestAKafkaLabIsReadyForItsConsumers(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka")
+	needRealLibraries(t)
+	file := writeFile(t, t.TempDir(), "s.yaml", standardLab+"clients: {c: {count: 2, app: librdkafka-consumer, topic: t}}\n"+
+		"steps: [{connect: c, until: {working: 100%}, timeout: 2m, assert: {errors: 0}}]\n")
+	for _, flags := range [][]string{{file}, {file, "--real"}} {
+		code, r := runScenarios(t, append(flags, "--target", "kafka")...)
+		if s := r.Scenarios[0]; code != 0 || s.Repeated != nil {
+			t.Errorf("run %v = exit %d with %+v, want a pass of the first run", flags, code, s)
+		}
+	}
+}

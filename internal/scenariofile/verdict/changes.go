@@ -1,0 +1,178 @@
+package verdict
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// This file has the rule that a change stays untried until each group has met it. For a group, a change is tried once
+// three things have happened, in this order and in any steps:
+//
+//  1. The group has met it: see [plan.Trial].
+//  2. A condition on the group has passed.
+//  3. The group has been seen without harm, or a condition has expected the harm.
+
+// untriedChange is a step's change that one group has not tried yet.
+type untriedChange struct {
+	step  *plan.Step
+	since time.Time  // when the change was made, or when the quota's window last started over
+	needs plan.Trial // what is left to do; the zero value once the group has met the change
+	// concerns is set if the group has been running at some time since the change.
+	concerns bool
+	checked  bool // a condition has passed since the group met the change
+}
+
+func (c *untriedChange) isMet() bool { return c.needs.Window == 0 && !c.needs.Reconnects }
+
+// noteChange records the change of the current step for each group that it affects, running or not.
+func (l *Ledger) noteChange() {
+	for i := range l.plan.File.Scenario.Clients {
+		spec := &l.plan.File.Scenario.Clients[i]
+		if needs, ok := l.plan.TrialOf(l.step, spec); ok {
+			change := &untriedChange{step: l.step, since: time.Now(), needs: needs}
+			change.concerns = l.step.After.Group(spec.Name).Running
+			l.untried[spec.Name] = append(l.untried[spec.Name], change)
+		}
+	}
+}
+
+// noteNewConnections records which clients the current step makes connect again: those of the groups that it connects,
+// and those of the brokers that it ends.
+func (l *Ledger) noteNewConnections() {
+	for group, changes := range l.untried {
+		for _, c := range changes {
+			if l.step.Does.Connects && l.step.IsAbout(group) {
+				c.concerns = true
+				c.needs.Reconnects = false
+			}
+			if l.step.Does.Ends && len(c.needs.Brokers) > 0 {
+				c.needs.Brokers = slices.DeleteFunc(c.needs.Brokers, l.step.IsAbout)
+				c.needs.Reconnects = c.needs.Reconnects && len(c.needs.Brokers) > 0
+			}
+		}
+	}
+}
+
+// noteTime records the changes that groups meet by running: a quota after its window, and others after the lifetime of
+// the connections. A window starts over until the group's whole load is on.
+func (l *Ledger) noteTime(now time.Time) {
+	for group, changes := range l.untried {
+		tally := l.Tallies[group]
+		isUnderLoad := tally != nil && tally.NotDue == 0 && tally.Connected > 0
+		lifetime := l.plan.Group(group).Lifetime
+		for _, c := range changes {
+			if c.needs.Window > 0 && !isUnderLoad {
+				c.since = now
+			}
+			if now.Sub(c.since) >= c.needs.Window {
+				c.needs.Window = 0
+			}
+			if lifetime > 0 && now.Sub(c.since) > lifetime {
+				c.needs.Reconnects = false
+			}
+		}
+	}
+}
+
+// awaitsQuotaWindow reports whether a group has not yet run for a whole window of a new quota.
+func (l *Ledger) awaitsQuotaWindow(group string) bool {
+	return slices.ContainsFunc(l.untried[group], func(c *untriedChange) bool { return c.needs.Window > 0 })
+}
+
+// Pass records that the current step has passed with these results, which are those of its "until" and then its "assert"
+// conditions. It forgets the changes that groups have now tried.
+func (l *Ledger) Pass(results []CheckResult) {
+	var passed []topology.Check
+	for i, c := range slices.Concat(l.step.Until, l.step.Assert) {
+		if i < len(results) && results[i].Outcome == Passed && c.Metric.Prefix == condition.GroupPrefix {
+			passed = append(passed, c)
+		}
+	}
+	all := l.Groups()
+	for _, g := range all {
+		name := g.Spec.Name
+		own := slices.DeleteFunc(slices.Clone(passed), func(c topology.Check) bool { return !g.isMeasuredBy(&c) })
+		if g.stopped {
+			continue
+		}
+		isChecked := len(own) > 0
+		l.checked[name] = l.checked[name] || isChecked
+		isSettled := slices.ContainsFunc(own, all.expectsHarm) || g.harm(own) == ""
+		for _, c := range l.untried[name] {
+			c.checked = c.checked || isChecked && c.isMet()
+		}
+		l.untried[name] = slices.DeleteFunc(l.untried[name], func(c *untriedChange) bool { return c.checked && isSettled })
+	}
+}
+
+// AwaitedEvidence returns how long the running groups may need to show that they are without harm, if that is all that
+// one of their changes lacks. Otherwise it returns 0.
+func (l *Ledger) AwaitedEvidence() (wait time.Duration) {
+	for group, changes := range l.untried {
+		isChecked := slices.ContainsFunc(changes, func(c *untriedChange) bool { return c.checked })
+		if isChecked && l.step.After.Group(group).Running {
+			wait = max(wait, l.plan.Round(l.plan.Group(group))+SettleTime)
+		}
+	}
+	return wait
+}
+
+func (g *Group) isMeasuredBy(c *topology.Check) bool {
+	return plan.Covers(c, g.Spec.Name) && g.source(c.Metric.Name) != ""
+}
+
+// expectsHarm reports whether a condition would be false for clients that are all served, as denied: "> 0" would.
+// Dropped connections and timeouts do not count: they pass as soon as an action takes effect, whatever follows.
+func (all Groups) expectsHarm(c topology.Check) bool {
+	var healthy float64
+	switch c.Metric.Name {
+	case "waiting", "refused", "failed", "errors", "denied", "throttled":
+	case "records", "responses":
+		healthy = math.MaxInt
+	case "connected", "working":
+		for _, g := range all {
+			if g.isMeasuredBy(&c) && !g.stopped {
+				healthy += float64(g.Spec.Count)
+			}
+		}
+		if c.Metric.Unit == condition.Share {
+			healthy = condition.Whole
+		}
+	default:
+		return false
+	}
+	return c.Check(condition.Exactly(healthy, "")).Outcome == condition.Failed
+}
+
+// harm describes what is or may be wrong with the group now, or returns "". It leaves out errors and throttling that one
+// of the passed conditions has bounded.
+func (g *Group) harm(passed []topology.Check) string {
+	isBounded := func(families ...string) bool {
+		return slices.ContainsFunc(passed, func(c topology.Check) bool {
+			return slices.Contains(families, plan.Family(c.Metric.Name))
+		})
+	}
+	isApp := g.Spec.App != nil
+	getsResponses := g.Requests && g.Spec.Acks != "0"
+	switch {
+	case g.stalls():
+		return ""
+	case isApp && g.Working < g.Spec.Count:
+		return "not all applications were working"
+	case !isApp && g.Connected-g.Unconfirmed < g.Spec.Count:
+		return "not all clients were connected"
+	case g.Counts[fleet.CountErrors] > 0 && !isBounded("errors", "denied"):
+		return "clients got errors"
+	case g.Throttled+g.Counts[fleet.CountThrottled] > 0 && !isBounded("throttled", "request"):
+		return "clients were throttled"
+	case !isApp && getsResponses && g.Counts[fleet.CountResponses] < g.Spec.Count:
+		return "not all clients got a response"
+	}
+	return ""
+}
