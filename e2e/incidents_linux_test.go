@@ -63,7 +63,7 @@ func (i incident) run(t *testing.T, flags ...string) {
 	needEveryFeature(t)
 	i.needDependencies(t)
 	dir := t.TempDir()
-	for _, args := range [][]string{{"lab", "init", "--example", i.name}, append([]string{"run", i.name + ".yaml", "--wait", "no"}, flags...)} {
+	for _, args := range [][]string{{"lab", "init", "--example", i.name}, append([]string{"run", i.name + ".yaml", "--strict", "--wait", "no"}, flags...)} {
 		if code := runLongIn(t, dir, args...).cmd.ProcessState.ExitCode(); code != 0 {
 			t.Fatalf("%v = exit %d, want 0", args, code)
 		}

@@ -52,3 +52,10 @@ steps:
   - name: two brokers serve all clients
     until: {connected: 630, producers.records: ">= 30"}
     timeout: 2m
+
+  - disconnect: [apps, producers]
+
+  - name: the two brokers also admit them after a new start
+    connect: [apps, producers]
+    until: {connected: 630, producers.records: ">= 30"}
+    timeout: 3m

@@ -59,3 +59,11 @@ steps:
   - name: production writes again without reconnecting, and staging stays denied
     until: {prod.records: ">= 300", staging.denied: ">= 100"}
     assert: {prod.denied: 0, staging.records: 0, attempts: 0, connected: 400}
+
+  - disconnect: [prod, staging]
+
+  - name: new connections get the same decisions
+    connect: [prod, staging]
+    until: {connected: 400, prod.records: ">= 300", staging.denied: ">= 100"}
+    timeout: 2m
+    assert: {prod.denied: 0, staging.records: 0}

@@ -40,3 +40,10 @@ steps:
   - name: all of them read, with three connections each
     until: {billing.working: 10, billing.connections: ">= 30", billing.records: "> 0"}
     timeout: 2m
+
+  - disconnect: [orders, billing]
+
+  - name: the limit also admits them after a new start
+    connect: [orders, billing]
+    until: {working: 11}
+    timeout: 2m

@@ -59,3 +59,10 @@ steps:
     certificate: {user: alice}
     until: {service.connected: 10, service.records: ">= 10", jobs.records: ">= 3"}
     timeout: 2m
+
+  - disconnect: service
+
+  - name: the new certificate also works after a new start
+    connect: service
+    until: {service.connected: 10, service.records: ">= 10", jobs.records: ">= 3"}
+    timeout: 2m

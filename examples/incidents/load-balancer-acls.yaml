@@ -69,3 +69,11 @@ steps:
     until: {balanced.records: ">= 600", guests.denied: ">= 20"}
     timeout: 2m
     assert: {balanced.denied: 0, direct.denied: 0, guests.records: 0, connected: 370}
+
+  - disconnect: [direct, balanced, guests]
+
+  - name: new connections get the same decisions
+    connect: [direct, balanced, guests]
+    until: {connected: 370, direct.records: ">= 50", balanced.records: ">= 300", guests.denied: ">= 20"}
+    timeout: 2m
+    assert: {balanced.denied: 0, direct.denied: 0, guests.records: 0}

@@ -47,3 +47,10 @@ steps:
     until: {leak.waiting: 0}
     timeout: 2m
     assert: {leak.connected: 100, leak.refused: 50}
+
+  - disconnect: [office, services]
+
+  - name: the override also holds when all connect again
+    connect: [office, services]
+    until: {office.connected: 400, services.connected: 200}
+    timeout: 2m

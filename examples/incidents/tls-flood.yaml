@@ -46,3 +46,10 @@ steps:
   - name: the flood goes on, and 50 slots stay free
     for: 2s
     assert: {flood.waiting: 650, kernel.served.max: 450, internal.dropped: 0}
+
+  - disconnect: [flood, internal]
+
+  - name: the limit also protects them when all connect at once
+    connect: [flood, internal]
+    until: {internal.connected: 100, flood.connected: 350}
+    timeout: 2m

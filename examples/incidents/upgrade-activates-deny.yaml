@@ -57,3 +57,11 @@ steps:
     until: {connected: 9, records: ">= 18"}
     timeout: 2m
     assert: {denied: 0}
+
+  - disconnect: producers
+
+  - name: they also write after a new start
+    connect: producers
+    until: {connected: 9, records: ">= 18"}
+    timeout: 2m
+    assert: {denied: 0}
