@@ -137,10 +137,10 @@ func TestTheLongTierKeepsItsPassesOnlyAcrossAChangeOfDocs(t *testing.T) {
 
 func TestTheLongTierRecordsNothingForAChangedWorkTree(t *testing.T) {
 	r := newLongRepository(t)
-	r.expect(0, allLongParts, "ACTIONS=edit guides")
+	r.expect(2, allLongParts, "ACTIONS=edit guides")
 	r.expect(0, allLongParts)
 	r.git("clean", "-qf")
-	r.expect(0, "guides cross fuzz", "ACTIONS=rebuild guides")
+	r.expect(2, "guides cross fuzz", "ACTIONS=rebuild guides")
 	r.expect(2, "guides cross fuzz", "ACTIONS=ignore guides") // no test has passed in that part
 	r.expect(0, "guides")
 }

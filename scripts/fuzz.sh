@@ -8,7 +8,7 @@ export FUZZ_TIME=${1:-30s}
 pattern=${2:-}
 FUZZ_BINARIES=$(mktemp -d)
 trap 'rm -rf "$FUZZ_BINARIES"' EXIT
-FUZZ_CACHE=$(go env GOCACHE)/fuzz/brokerlab
+FUZZ_CACHE=$("${GO:-go}" env GOCACHE)/fuzz/brokerlab
 [[ $FUZZ_TIME != *x ]] || FUZZ_CACHE=$FUZZ_BINARIES/cache # the inputs of earlier runs would use up the count
 export FUZZ_BINARIES FUZZ_CACHE
 export GOMAXPROCS=1
@@ -21,7 +21,7 @@ targets() {
 
 # build DIR makes the test binary of a package, once for all its targets: to link it takes longer than they run
 build() {
-	go test -c -fuzz . -o "$FUZZ_BINARIES/${1//\//-}.test" "$1"
+	"${GO:-go}" test -c -fuzz . -o "$FUZZ_BINARIES/${1//\//-}.test" "$1"
 }
 export -f build
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the parts of make test-long: each package with long tests, the guides, the cross builds and fuzzing. It goes on after a
 # failure and repeats nothing. A part that passes on a clean commit is recorded in build/test-long, and later runs of the same code
-# leave it out. It exits 1 if a part failed, and 2 if one lacked a dependency or ran no test.
+# leave it out. It exits 1 if a part failed, and 2 if one lacked a dependency or ran no test, or if the code changed.
 # usage: test-long.sh [PACKAGE …]     named packages are the only parts, and run even if they have a record
 set -euo pipefail
 scripts=$(cd "$(dirname "$0")" && pwd)
@@ -14,7 +14,7 @@ export GIT_OPTIONAL_LOCKS=0 BROKERLAB_BINARY=$PWD/bin/brokerlab
 make_target() { MAKEFLAGS='' "${MAKE:-make}" --no-print-directory "$1"; }
 
 tmp=$(mktemp -d)
-"$scripts/as-root.sh"
+descriptors=$("$scripts/as-root.sh" bash -c 'ulimit -Hn')
 "$scripts/as-root.sh" --keep >/dev/null 2>&1 &
 keeper=$!
 trap 'kill $keeper 2>/dev/null || true; rm -rf "$tmp"' EXIT
@@ -39,7 +39,7 @@ record_of() {
 		git ls-tree -r "$commit" | awk -v part="$part" 'part == "guides" || !/\.md$/ || /[\t\/]testdata\//'
 		"$go" env GOVERSION GOFLAGS CGO_ENABLED
 		uname -rm
-		ulimit -Hn
+		echo "$descriptors"
 		env | grep -E "^($variables)" | LC_ALL=C sort || true
 	} | git hash-object --stdin | sed "s|^|$records/|"
 }
@@ -107,6 +107,10 @@ for i in "${!parts[@]}"; do
 	begin=$SECONDS status=0 was_unchanged=yes
 	is_unchanged "$part" || was_unchanged=no
 	run_part "$part" || status=$?
+	if [ -n "$commit" ] && [ $status = 0 ] && ! { [ $was_unchanged = yes ] && is_unchanged "$part"; }; then
+		echo "the work tree or the binary changed during the run, so this is no pass of ${commit:0:8}" >>"$tmp/summary"
+		status=2
+	fi
 	case $status in
 	0) outcome=passed passed=$((passed + 1)) ;;
 	2) outcome=INCOMPLETE incomplete=$((incomplete + 1)) ;;
@@ -115,12 +119,9 @@ for i in "${!parts[@]}"; do
 	sed -i 's/^/    /' "$tmp/summary"
 	{ echo "$part: $outcome in $((SECONDS - begin))s"; cat "$tmp/summary"; } >>"$tmp/report"
 
-	[ $status = 0 ] && [ -n "$record" ] || continue
-	if [ $was_unchanged = yes ] && is_unchanged "$part"; then
+	if [ $status = 0 ] && [ -n "$record" ]; then
 		mkdir -p "$records"
 		{ echo "$part: passed earlier, on ${commit:0:8}"; cat "$tmp/summary"; } >"$record"
-	else
-		echo "    not recorded: the work tree or the binary changed during the run" >>"$tmp/report"
 	fi
 done
 
