@@ -1,0 +1,148 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+const (
+	gateLongSeeds      = 30 // also the fewest seeds for which a share means something
+	gateVerdictPercent = 90 // of the files that try their change, this many must have the right verdict
+)
+
+// gateDefaultSeeds have six kinds of change, short waits, and need neither Kafka nor a library.
+var gateDefaultSeeds = []uint64{1, 3, 14, 18, 34, 47}
+
+// gateSeeds returns BROKERLAB_GATES seeds from BROKERLAB_GATES_SEED on, or the seeds of the test tier.
+func gateSeeds(t *testing.T) []uint64 {
+	t.Helper()
+	count := uint64(len(gateDefaultSeeds))
+	if kit.RunsLong() {
+		count = gateLongSeeds
+	} else if os.Getenv("BROKERLAB_GATES") == "" && os.Getenv("BROKERLAB_GATES_SEED") == "" {
+		return gateDefaultSeeds
+	}
+	first := positiveFromEnv(t, "BROKERLAB_GATES_SEED", 1)
+	var seeds []uint64
+	for i := range positiveFromEnv(t, "BROKERLAB_GATES", count) {
+		seeds = append(seeds, first+i)
+	}
+	return seeds
+}
+
+// positiveFromEnv returns the number in an environment variable, or the fallback if that is not set.
+func positiveFromEnv(t *testing.T, name string, fallback uint64) uint64 {
+	t.Helper()
+	text := os.Getenv(name)
+	if text == "" {
+		return fallback
+	}
+	n, err := strconv.ParseUint(text, 10, 63)
+	if err != nil || n == 0 {
+		t.Fatalf("%s = %q, want a positive number", name, text)
+	}
+	return n
+}
+
+// gateTally counts the results of the harmful files, or of the twins. mu guards all fields.
+type gateTally struct {
+	mu    sync.Mutex
+	exits [3]int // by exit status
+	tried int    // files that try their change
+	right int    // of those, the ones with the right verdict
+}
+
+func (c *gateTally) add(code int, tried, right bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.exits[code]++
+	if tried {
+		c.tried++
+	}
+	if tried && right {
+		c.right++
+	}
+}
+
+func (c *gateTally) String() string {
+	return fmt.Sprintf("%d exit 0, %d exit 1, %d exit 2; %d of the %d that try their change are right (%d %%)",
+		c.exits[0], c.exits[1], c.exits[2], c.right, c.tried, 100*c.right/max(c.tried, 1))
+}
+
+// checkGate counts the result of a gate, and reports a miss. A false pass fails t. A twin that fails does so only if
+// there are too few seeds to check a share.
+func checkGate(t *testing.T, g *gate, got gateResult, tally *gateTally, fewSeeds bool) {
+	t.Helper()
+	describe := func(miss string) string {
+		return fmt.Sprintf("%s: seed %d (%s, %s, %s), run %s = exit %d\n%s%s", miss, g.seed, g.kind, g.group.client,
+			g.form, strings.Join(g.flags(), " "), got.code, g.file.text(), got.explanation())
+	}
+	if got.code < 0 || got.code > 2 {
+		t.Fatal(describe("unknown exit status"))
+	}
+	reachedChange := len(got.Steps) >= g.changeStep
+	right := g.harmful && got.code == 1 && reachedChange || !g.harmful && got.code == 0
+	tally.add(got.code, g.form.triesChange(), right)
+	switch {
+	case g.harmful && got.code == 0:
+		t.Error(describe("false pass"))
+	case !g.harmful && got.code == 1 && fewSeeds:
+		t.Error(describe("false failure"))
+	case !g.harmful && got.code == 1:
+		t.Log(describe("false failure"))
+	case !reachedChange:
+		t.Log(describe("ended before the change"))
+	case !right && g.form.triesChange():
+		t.Log(describe("no verdict"))
+	}
+}
+
+// The generator knows that a change does harm because it chose it. To repeat one seed, set BROKERLAB_GATES=1 and
+// BROKERLAB_GATES_SEED.
+func TestNoHarmfulChangePassesItsScenario(t *testing.T) {
+	needRoot(t)
+	seeds := gateSeeds(t)
+	fewSeeds := len(seeds) < gateLongSeeds
+	var gates []*gate
+	for _, seed := range seeds {
+		gates = append(gates, newGate(seed, true), newGate(seed, false))
+	}
+	if slices.ContainsFunc(gates, func(g *gate) bool { return g.real || g.onKafka }) {
+		needRealLibraries(t)
+		t.Setenv("KAFKA_JVM_PERFORMANCE_OPTS", "-XX:+UseSerialGC -XX:TieredStopAtLevel=1") // for a cheaper start
+	}
+
+	tallies := map[bool]*gateTally{true: {}, false: {}} // by whether the file is harmful
+	var jobs []gateJob
+	for _, g := range gates {
+		jobs = append(jobs, gateJob{
+			name:      fmt.Sprintf("%d-%s-%s", g.seed, g.kind, g.either("harmful", "twin")),
+			file:      &g.file,
+			flags:     g.flags(),
+			startsJVM: g.startsJVM(),
+			check: func(t *testing.T, got gateResult) {
+				t.Helper()
+				checkGate(t, g, got, tallies[g.harmful], fewSeeds)
+			},
+		})
+	}
+	runGateJobs(t, jobs)
+
+	t.Logf("%d seeds from %d. Harmful: %v. Twins: %v.", len(seeds), seeds[0], tallies[true], tallies[false])
+	if fewSeeds {
+		return
+	}
+	for name, tally := range map[string]*gateTally{"harmful files": tallies[true], "twins": tallies[false]} {
+		if 100*tally.right < gateVerdictPercent*tally.tried {
+			t.Errorf("%s with the right verdict = %d of %d, want %d %%",
+				name, tally.right, tally.tried, gateVerdictPercent)
+		}
+	}
+}
