@@ -13,11 +13,11 @@ import (
 // finish returns the outcome of a run whose steps have all passed. It lists what they have left unchecked, which makes
 // the run inconclusive under [Options.Strict].
 func (r *run) finish(ctx context.Context) (verdict.Outcome, string) {
-	atEnd := slices.Concat(r.unstarted(), r.groups().LeftAtEnd(r.planned))
+	unread := r.groups().UnreadPartitions() // before the wait, in which a session could time out
 	if err := r.awaitEvidence(ctx); err != nil {
 		return verdict.Inconclusive, fmt.Sprintf("%s: after the last step: %v", r.Result.File, err)
 	}
-	r.Result.Unchecked = slices.Concat(r.ledger.Unchecked(), atEnd)
+	r.Result.Unchecked = slices.Concat(r.ledger.Unchecked(), r.unstarted(), r.groups().NotWorkingAfter(r.planned), unread)
 	if !r.options.Strict || len(r.Result.Unchecked) == 0 {
 		return verdict.Passed, ""
 	}

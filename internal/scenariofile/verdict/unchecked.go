@@ -103,9 +103,8 @@ func (g *Group) fullCondition() string {
 	return "for: 5s, assert: {connected: 100%}"
 }
 
-// LeftAtEnd describes the applications that do not work at the end of the last step although it has no condition on
-// working, and the partitions that nobody reads then.
-func (all Groups) LeftAtEnd(last *plan.Step) []string {
+// NotWorkingAfter describes the applications that do not work after the last step, which has no condition on working.
+func (all Groups) NotWorkingAfter(last *plan.Step) []string {
 	var lines []string
 	for _, g := range all {
 		isChecked := slices.ContainsFunc(slices.Concat(last.Until, last.Assert), func(c topology.Check) bool {
@@ -115,6 +114,14 @@ func (all Groups) LeftAtEnd(last *plan.Step) []string {
 			lines = append(lines, fmt.Sprintf("%d of %d applications of group %s, not working at the end; "+
 				"add a condition on working to the last step", n, g.Spec.Count, g.Spec.Name))
 		}
+	}
+	return lines
+}
+
+// UnreadPartitions describes the partitions that no member of a running consumer group reads.
+func (all Groups) UnreadPartitions() []string {
+	var lines []string
+	for _, g := range all {
 		if n := g.Health.Unread; n > 0 {
 			lines = append(lines, fmt.Sprintf("%s of topic %s, which no member of the consumer group %s reads at the end; "+
 				`add a step such as {until: {%s.rebalances: ">= 1", working: 100%%}, timeout: 1m}`,
