@@ -154,8 +154,8 @@ func (plan *addressPlan) subnets() []topology.Subnet {
 }
 
 // hostRange returns the CIDR range that an ACL's host names, or the zero prefix for * and for an invalid host. If the
-// host matches no client, the note result explains why. That can also be the case for a valid address that is not
-// written as Kafka prints it.
+// host matches no client, the note result explains why. Even a valid address matches no client unless it is written as
+// Kafka prints it.
 func hostRange(host string) (p netip.Prefix, note string) {
 	switch {
 	case host == "*":
@@ -311,8 +311,8 @@ func blockBits(v6 bool) int {
 	return 24
 }
 
-// singleAddressBlocks returns the /24 or /64 around each single address that is outside all wider ranges of the tree.
-// It leaves out blocks that overlap a reserved range or an ACL's wider range.
+// singleAddressBlocks returns the /24 or /64 block around each direct child of the root that is a single address. It
+// leaves out a block that overlaps a reserved range, or a child with several addresses.
 func singleAddressBlocks(root *rangeTree) map[netip.Prefix]bool {
 	v6 := root.prefix.Addr().Is6()
 	blocks := map[netip.Prefix]bool{}
@@ -360,17 +360,17 @@ func (plan *addressPlan) addClasses(tree *rangeTree) {
 			plan.classes = append(plan.classes, addressClass{a, child.prefix})
 			if !plan.oneSubnet &&
 				!slices.ContainsFunc(plan.networks, func(p clientNetwork) bool { return p.prefix.Contains(a) }) {
-				single := netip.PrefixFrom(a, a.BitLen())
-				plan.networks = append(plan.networks, clientNetwork{subnetName(single, len(plan.networks)), single})
+				singleAddress := netip.PrefixFrom(a, a.BitLen())
+				plan.networks = append(plan.networks, clientNetwork{subnetName(singleAddress, len(plan.networks)), singleAddress})
 			}
 		}
 		plan.addClasses(child)
 	}
 }
 
-// freeAddress returns the lowest address of t that is neither in a nested range nor in an excluded one, and reports
-// whether there is one. If that is the range's first address, it returns the second instead, provided that the second
-// is free and the range has more than two.
+// freeAddress returns the lowest address of t that is neither in a nested range nor in an excluded range, and reports
+// whether it found such an address. It avoids the network address (the first address of t) if t has more than two
+// addresses and the second address is free.
 func (t *rangeTree) freeAddress(excluded []netip.Prefix) (netip.Addr, bool) {
 	avoid := append(treePrefixes(t.children), excluded...)
 	slices.SortFunc(avoid, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
@@ -401,6 +401,7 @@ func pickAddress(tree *rangeTree, preferred []string, excluded []netip.Prefix) (
 	return tree.freeAddress(excluded)
 }
 
+// prefixes returns the ranges that are in use: the client networks, and the broker's addresses.
 func (plan *addressPlan) prefixes() []netip.Prefix {
 	var prefixes []netip.Prefix
 	for _, p := range plan.networks {

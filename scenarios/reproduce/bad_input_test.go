@@ -17,7 +17,7 @@ func allowRead(principal, host, name string) acl.Binding {
 	}
 }
 
-// planAndReopen plans a lab for the ACLs and properties, formats it as a lab file, and opens that file.
+// planAndReopen plans a lab for the ACLs and properties, formats the plan as a lab file, and opens that file.
 func planAndReopen(rules []acl.Binding, properties map[string]string) (*Book, error) {
 	setup, err := Plan(Source{Name: "x", Rules: rules, Properties: properties})
 	if err != nil {

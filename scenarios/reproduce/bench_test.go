@@ -14,7 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// companyACLs returns n distinct ACLs. For every 5,000 it has 300 principals, 2,000 topics and 40 CIDR ranges.
+// companyACLs returns n distinct ACLs, the same on every call. For every 5,000 ACLs there are 300 principals, 2,000
+// topics and 40 CIDR ranges.
 func companyACLs(n int) []acl.Binding {
 	random := rand.New(rand.NewPCG(1, 2))
 	principals, topics, ranges := n*3/50, n*2/5, n/125

@@ -80,6 +80,8 @@ func nodePolicy(lab *topology.Lab, node *topology.Node, acls, omitted []acl.Bind
 	return newPolicy(config, acls, omitted)
 }
 
+// parseRow converts an expectation of the lab file to a [Row]. It returns an error for an unknown resource type or
+// operation, and for an ACL number above aclCount.
 func parseRow(e *topology.Expectation, aclCount int) (Row, error) {
 	t, err := acl.ParseResourceType(e.Resource.Type)
 	errs := []error{err}
@@ -106,7 +108,7 @@ type login struct {
 type logins map[[2]string]login
 
 // findLogins computes the principal that each user, and a client without credentials, gets on each listener. If several
-// get the same principal, the first one is kept.
+// clients get the same principal, the first client is kept.
 func findLogins(listeners []principal.Listener, users []topology.User) logins {
 	result := logins{}
 	add := func(l principal.Listener, u *topology.User, c principal.Credential) {
@@ -132,6 +134,8 @@ func findLogins(listeners []principal.Listener, users []topology.User) logins {
 	return result
 }
 
+// find returns the login with which a client gets the principal on the listener. An empty listener name means any
+// listener.
 func (table logins) find(name, listener string) (login, error) {
 	l, ok := table[[2]string{name, strings.ToUpper(listener)}]
 	switch {

@@ -26,8 +26,8 @@ func (d *brokerDifferences) addNote(format string, args ...any) {
 	d.notes = append(d.notes, fmt.Sprintf(format, args...))
 }
 
-// deactivate marks the ACLs that the selected function accepts as inactive, with the gap as the reason, so that they
-// never count as exercised. It returns their number.
+// deactivate marks each ACL for which the selected function returns true as inactive, with the gap as the reason. An
+// inactive ACL never counts as exercised. deactivate returns the number of ACLs selected.
 func (b *Book) deactivate(gap *Gap, selected func(acl.Binding) bool) (n int) {
 	if b.observed.inactive == nil {
 		b.observed.inactive = map[acl.Binding]*Gap{}
@@ -52,8 +52,9 @@ func (b *Book) observeVersion(version kafkaversion.Version) {
 	}
 }
 
-// observeCluster reads a running cluster's version, and its ACLs if the client may describe them. It deactivates the
-// file's ACLs that the cluster lacks or whose CIDR hosts it does not support, and adds notes about the differences.
+// observeCluster reads a running cluster's version, and its ACLs if the client may describe them. It deactivates each
+// ACL of the lab file that the cluster lacks, or that has a CIDR host which the cluster does not support. It adds notes
+// about the differences.
 func (b *Book) observeCluster(ctx context.Context, target *clusterTarget, name string) error {
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.DisableClientMetrics()}, target.options...)...)
 	if err != nil {

@@ -208,8 +208,8 @@ func (b *Book) rowsByClient() [][]int {
 	return groups
 }
 
-// openClient returns a client for the row. If it cannot be created, openClient returns a client whose requests all fail
-// with that error.
+// openClient returns a client for the row. If the client cannot be created, openClient returns a stand-in whose
+// requests all fail with the creation error.
 func openClient(target checkTarget, r *Row) *probeClient {
 	client, err := target.newClient(r)
 	if err != nil {
@@ -274,10 +274,16 @@ func decisionText(allow bool) string {
 	return "deny"
 }
 
-// observeDecision reports whether the broker allows q. It normally sends a probe, a request that needs that permission.
-// It reads the broker's authorized operations instead if no probe may be sent, or if another permission would let the
-// probe succeed anyway. It stores in requestName which of the two it used, and returns an [unprovenError] if neither
-// shows the decision.
+// observeDecision reports whether the broker allows q. It normally sends a probe, a request that needs the permission
+// under test. It stores in requestName how it observed the decision.
+//
+// It reads the broker's authorized operations instead in two cases. If no probe may be sent, they are the only
+// evidence, and without them the result is an [unprovenError]. If the ACLs allow q but another permission would also
+// let the probe succeed, they are the better evidence, and the probe is only the fallback.
+//
+// If the ACLs deny q but another permission lets the request succeed, the probe is sent only if the lab file expects
+// "allow" (expectAllow) and a probe may be sent. Otherwise the result is an [unprovenError], as it always is for DELETE
+// on the cluster.
 func (b *Book) observeDecision(
 	ctx context.Context, target checkTarget, client *probeClient, q acl.Query, expectAllow bool, requestName *string,
 ) (bool, error) {

@@ -89,10 +89,12 @@ func (t *labTarget) clientOptions(l login, from netip.Addr) ([]kgo.Opt, error) {
 	return options, nil
 }
 
+// mechanismName returns the SASL mechanism that clients use on a listener of the broker.
 func (t *labTarget) mechanismName(l principal.Listener) string {
 	return netlab.Mechanism(&t.broker.Node, topology.Listener{Name: l.Name})
 }
 
+// saslMechanism returns the franz-go mechanism for a user. Any name other than a SCRAM mechanism's selects PLAIN.
 func saslMechanism(name, user, password string) sasl.Mechanism {
 	switch name {
 	case "SCRAM-SHA-256":
@@ -103,6 +105,7 @@ func saslMechanism(name, user, password string) sasl.Mechanism {
 	return plain.Auth{User: user, Pass: password}.AsMechanism()
 }
 
+// findSubnet returns the lab's subnet that contains an address, or nil.
 func findSubnet(lab *netlab.Lab, a netip.Addr) *netlab.Subnet {
 	for _, s := range lab.Subnets() {
 		if slices.ContainsFunc(s.Prefixes, func(p netip.Prefix) bool { return p.Contains(a) }) {

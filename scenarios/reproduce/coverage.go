@@ -77,8 +77,8 @@ func (g Gap) moreSuffix() string {
 	return ""
 }
 
-// addLocations adds a file and line to each gap's ACL and to its overriding ACLs. It takes them from the first entry
-// with the same ACL.
+// addLocations adds a file and line to each gap's ACL and to its overriding ACLs. Each location comes from the first
+// entry with the same ACL.
 func addLocations(gaps []Gap, entries []aclsource.Entry) {
 	firstEntry := make(map[string]*aclsource.Entry, len(entries))
 	for i := range slices.Backward(entries) {

@@ -94,8 +94,8 @@ func canLogIn(l principal.Listener, user string) bool {
 	return topology.ValidLogin(user) && (ascii || slices.Contains(labMechanisms(l), "PLAIN"))
 }
 
-// labMechanisms returns the SASL mechanisms that the lab uses for a listener. Those that a lab does not support are
-// replaced by PLAIN, which accepts the widest range of user names. A listener without mechanisms also gets PLAIN.
+// labMechanisms returns the SASL mechanisms that the lab uses for a listener. A mechanism that a lab does not support
+// is replaced by PLAIN, which accepts the widest range of user names. A listener without mechanisms also gets PLAIN.
 func labMechanisms(l principal.Listener) []string {
 	var mechanisms []string
 	for _, m := range l.Mechanisms {

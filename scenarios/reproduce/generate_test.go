@@ -46,16 +46,19 @@ type generatedListener struct {
 	port                      uint16
 }
 
+// oneOf returns a random choice.
 func oneOf[T any](g *generatedCluster, choices ...T) T { return choices[g.IntN(len(choices))] }
 
 func (g *generatedCluster) set(key, value string) { g.lines = append(g.lines, key+"="+value) }
 
+// maybeSet sets the property to a random one of the values in half of the calls, and otherwise leaves it unset.
 func (g *generatedCluster) maybeSet(key string, values ...string) {
 	if g.IntN(2) == 0 {
 		g.set(key, oneOf(g, values...))
 	}
 }
 
+// generate returns a random cluster and the text of its server.properties. The same seed gives the same cluster.
 func generate(seed uint64) (g *generatedCluster, properties string) {
 	g = &generatedCluster{Rand: rand.New(rand.NewPCG(seed, 22)), subjects: oddSubjects(), names: []string{"etl/worker1@EXAMPLE.COM"}}
 	g.Shuffle(len(g.subjects), func(i, j int) { g.subjects[i], g.subjects[j] = g.subjects[j], g.subjects[i] })
@@ -76,6 +79,8 @@ func generate(seed uint64) (g *generatedCluster, properties string) {
 	return g, strings.ReplaceAll(strings.Join(g.lines, "\n")+"\n", "\n", oneOf(g, "\n", "\r\n"))
 }
 
+// generateListeners adds two or three client listeners with random security settings, and fixed listeners for brokers
+// and controllers.
 func (g *generatedCluster) generateListeners() {
 	clientAuth := []string{"none", "requested", "required", "required"}
 	rules := []string{
@@ -121,6 +126,7 @@ func (g *generatedCluster) generateListeners() {
 	g.set("listener.security.protocol.map", strings.Join(protocols, ",\\\n  "))
 }
 
+// generateACLs adds distinct random ACLs. A choice that is listed several times is more likely.
 func (g *generatedCluster) generateACLs() {
 	for len(g.acls) < 40 {
 		b := acl.Binding{

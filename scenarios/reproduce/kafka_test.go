@@ -73,7 +73,7 @@ func differential(t *testing.T, seed uint64, version string) {
 
 	file := must(topology.Load(in.lab))(t)
 	book := must(Open(file))(t)
-	k := startOriginal(t, home, uniqueLab(t, "kafka-"+name), g, properties, file)
+	k := startRealKafka(t, home, uniqueLab(t, "kafka-"+name), g, properties, file)
 	k.logins = findLogins(book.listeners, file.Users)
 	results := must(book.check(t.Context(), k, nil))(t)
 	requireAllPassed(t, "Kafka with the original properties", results)
@@ -92,14 +92,15 @@ func differential(t *testing.T, seed uint64, version string) {
 	t.Logf("lab: %d decisions, %s; explain: %v", len(results), coverage, counts)
 }
 
-// originalKafka is Apache Kafka with a generated configuration. The lab only provides its network.
-type originalKafka struct {
-	t      *testing.T
-	g      *generatedCluster
-	dir    string
-	lab    *netlab.Lab
-	roots  *x509.CertPool
-	logins logins
+// realKafka is an Apache Kafka broker that runs with a generated server.properties, as the cluster that a lab is to
+// reproduce. Its lab only provides the network.
+type realKafka struct {
+	t       *testing.T
+	cluster *generatedCluster
+	dir     string
+	lab     *netlab.Lab
+	roots   *x509.CertPool
+	logins  logins
 
 	mu           sync.Mutex // guards certificates
 	certificates map[string]tls.Certificate
@@ -108,38 +109,40 @@ type originalKafka struct {
 // client is a credential: a subject as openssl takes it, a SASL user, both or neither.
 type client struct{ subject, user string }
 
-func startOriginal(t *testing.T, home kafkahome.Home, name string, g *generatedCluster, properties string, file *topology.Lab) *originalKafka {
+// startRealKafka starts Apache Kafka with the generated properties, in a new lab that has the addresses and subnets of
+// labFile. It creates the certificates, users and ACLs, and closes the lab when the test ends.
+func startRealKafka(t *testing.T, home kafkahome.Home, name string, g *generatedCluster, properties string, labFile *topology.Lab) *realKafka {
 	t.Helper()
-	k := &originalKafka{t: t, g: g, dir: t.TempDir(), roots: x509.NewCertPool(), certificates: map[string]tls.Certificate{}}
+	k := &realKafka{t: t, cluster: g, dir: t.TempDir(), roots: x509.NewCertPool(), certificates: map[string]tls.Certificate{}}
 	pathTo := func(name string) string { return filepath.Join(k.dir, name) }
 	mustRun(t, "openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", pathTo("key.pem"))
 	mustRun(t, "openssl", "req", "-x509", "-key", pathTo("key.pem"), "-subj", "/CN=ca", "-days", "2", "-out", pathTo("ca.crt"))
 	k.roots.AppendCertsFromPEM(must(os.ReadFile(pathTo("ca.crt")))(t))
-	addresses := file.Nodes[0].Addresses
-	server := must(k.issue("/CN=kafka", "-addext", fmt.Sprintf("subjectAltName=DNS:kafka1,IP:%s,IP:%s", addresses[0], addresses[1])))(t)
-	writeTo(t, k.dir, "server.pem", string(must(os.ReadFile(pathTo("key.pem")))(t))+string(server))
-	path := writeTo(t, k.dir, "server.properties", strings.NewReplacer("/etc/kafka", k.dir, "/var/lib/kafka", pathTo("data")).Replace(properties))
-	if err := home.Format(t.Context(), path, "MkU3OEVBNTcwNTJENDM2Qg", ""); err != nil {
+	addresses := labFile.Nodes[0].Addresses
+	serverCertPEM := must(k.issue("/CN=kafka", "-addext", fmt.Sprintf("subjectAltName=DNS:kafka1,IP:%s,IP:%s", addresses[0], addresses[1])))(t)
+	writeTo(t, k.dir, "server.pem", string(must(os.ReadFile(pathTo("key.pem")))(t))+string(serverCertPEM))
+	propertiesPath := writeTo(t, k.dir, "server.properties", strings.NewReplacer("/etc/kafka", k.dir, "/var/lib/kafka", pathTo("data")).Replace(properties))
+	if err := home.Format(t.Context(), propertiesPath, "MkU3OEVBNTcwNTJENDM2Qg", ""); err != nil {
 		t.Fatal(err)
 	}
 	node := topology.Node{
 		Name: "kafka1", Kind: topology.Exec, Addresses: addresses,
-		Cmd: home.JavaWith([]string{"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"}, kafkahome.Server, path),
+		Cmd: home.JavaWith([]string{"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"}, kafkahome.Server, propertiesPath),
 	}
 	for _, l := range g.listeners {
 		node.Ports = append(node.Ports, l.port)
 	}
-	k.lab = must(netlab.Up(t.Context(), &topology.Lab{Name: name, Nodes: []topology.Node{node}, Subnets: file.Subnets}, netlab.Options{Binary: binaryPath(t)}))(t)
+	k.lab = must(netlab.Up(t.Context(), &topology.Lab{Name: name, Nodes: []topology.Node{node}, Subnets: labFile.Subnets}, netlab.Options{Binary: binaryPath(t)}))(t)
 	t.Cleanup(func() { _ = k.lab.Close() })
 	k.seed()
 	return k
 }
 
-// seed waits until Kafka has started, and creates the SCRAM users and all ACLs. It creates those with CIDR hosts even
-// on a release that does not support them.
-func (k *originalKafka) seed() {
+// seed waits until Kafka has started, and creates the SCRAM users and all ACLs. It creates the ACLs with CIDR hosts
+// even on a release that does not support such hosts.
+func (k *realKafka) seed() {
 	t := k.t
-	options := must(k.clientOptions(k.g.listeners[len(k.g.listeners)-1], client{"/CN=kafka", "kafka"}, k.anyAddress()))(t)
+	options := must(k.clientOptions(k.cluster.listeners[len(k.cluster.listeners)-1], client{"/CN=kafka", "kafka"}, k.anyAddress()))(t)
 	admin := must(kgo.NewClient(append(options, kgo.DisableClientMetrics())...))(t)
 	defer admin.Close()
 	err := waitUntilApplied(t.Context(), "its own registration", func() (bool, error) {
@@ -148,13 +151,13 @@ func (k *originalKafka) seed() {
 		return len(brokers) > 0, nil
 	})
 	var users []topology.User
-	for _, name := range k.g.names {
+	for _, name := range k.cluster.names {
 		users = append(users, topology.User{Login: name, Password: "secret"})
 	}
 	for _, m := range []string{"SCRAM-SHA-256", "SCRAM-SHA-512"} {
 		err = cmp.Or(err, seedSCRAM(t.Context(), admin, m, users))
 	}
-	p := must(newPolicy(&serverconfig.Config{Authorizer: broker.StandardAuthorizer}, k.g.acls, nil))(t)
+	p := must(newPolicy(&serverconfig.Config{Authorizer: broker.StandardAuthorizer}, k.cluster.acls, nil))(t)
 	if err = cmp.Or(err, p.seedACLs(t.Context(), admin)); err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +166,7 @@ func (k *originalKafka) seed() {
 
 // issue creates a certificate with the openssl command, so that OpenSSL and not Go chooses the ASN.1 string types of
 // the subject.
-func (k *originalKafka) issue(subject string, flags ...string) ([]byte, error) {
+func (k *realKafka) issue(subject string, flags ...string) ([]byte, error) {
 	key := filepath.Join(k.dir, "key.pem")
 	return exec.Command("openssl", append([]string{
 		"req", "-new", "-key", key, "-CA", filepath.Join(k.dir, "ca.crt"), "-CAkey", key, "-days", "2", "-utf8", "-subj", subject,
@@ -171,31 +174,34 @@ func (k *originalKafka) issue(subject string, flags ...string) ([]byte, error) {
 	}, flags...)...).Output()
 }
 
-func (k *originalKafka) certificate(subject string) (tls.Certificate, error) {
+// certificate returns the client certificate for a subject, and issues the certificate on first use.
+func (k *realKafka) certificate(subject string) (tls.Certificate, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if c, ok := k.certificates[subject]; ok {
 		return c, nil
 	}
-	text, err := k.issue(subject)
+	certPEM, err := k.issue(subject)
 	key, errKey := os.ReadFile(filepath.Join(k.dir, "key.pem"))
 	if err = cmp.Or(err, errKey); err != nil {
 		return tls.Certificate{}, fmt.Errorf("certificate for %s: %w", subject, err)
 	}
-	k.certificates[subject], err = tls.X509KeyPair(text, key)
+	k.certificates[subject], err = tls.X509KeyPair(certPEM, key)
 	return k.certificates[subject], err
 }
 
-func (k *originalKafka) clientOptions(l generatedListener, c client, from netip.Addr) ([]kgo.Opt, error) {
+// clientOptions returns the options of a client that connects to listener l from the given address, with the
+// credentials of c that the listener's protocol uses.
+func (k *realKafka) clientOptions(l generatedListener, c client, from netip.Addr) ([]kgo.Opt, error) {
 	dial := findSubnet(k.lab, from).Dialer(from)
 	if strings.HasSuffix(l.protocol, "SSL") {
 		config := &tls.Config{RootCAs: k.roots}
 		if c.subject != "" {
-			pair, err := k.certificate(c.subject)
+			certificate, err := k.certificate(c.subject)
 			if err != nil {
 				return nil, err
 			}
-			config.Certificates = []tls.Certificate{pair}
+			config.Certificates = []tls.Certificate{certificate}
 		}
 		dial = tlsparams.WrapDial(dial, config)
 	}
@@ -206,11 +212,11 @@ func (k *originalKafka) clientOptions(l generatedListener, c client, from netip.
 	return options, nil
 }
 
-func (*originalKafka) allowsChanges() bool { return true }
-func (*originalKafka) brokerID() int32     { return 1 }
+func (*realKafka) allowsChanges() bool { return true }
+func (*realKafka) brokerID() int32     { return 1 }
 
 // newClient connects with the subject and the user name that the generated lab has for a row.
-func (k *originalKafka) newClient(r *Row) (*probeClient, error) {
+func (k *realKafka) newClient(r *Row) (*probeClient, error) {
 	found, err := k.logins.find(r.Principal, r.Listener)
 	if err != nil {
 		return nil, err
@@ -222,15 +228,15 @@ func (k *originalKafka) newClient(r *Row) (*probeClient, error) {
 			return nil, errDN
 		}
 		c.user = u.SASLName()
-		for _, set := range name {
+		for _, rdn := range name {
 			separator := "/"
-			for _, a := range set {
+			for _, a := range rdn {
 				c.subject += separator + a.Type.String() + "=" + strings.NewReplacer(`\`, `\\`, "/", `\/`, "+", `\+`).Replace(fmt.Sprint(a.Value))
 				separator = "+"
 			}
 		}
 	}
-	l := k.g.listeners[slices.IndexFunc(k.g.listeners, func(l generatedListener) bool { return l.name == r.Listener })]
+	l := k.cluster.listeners[slices.IndexFunc(k.cluster.listeners, func(l generatedListener) bool { return l.name == r.Listener })]
 	options, err := k.clientOptions(l, c, r.From)
 	if err != nil {
 		return nil, err
@@ -239,19 +245,19 @@ func (k *originalKafka) newClient(r *Row) (*probeClient, error) {
 }
 
 // anyAddress returns a random client address, often one at the edge of an ACL's range.
-func (k *originalKafka) anyAddress() netip.Addr {
+func (k *realKafka) anyAddress() netip.Addr {
 	for {
-		prefix := oneOf(k.g, k.lab.Subnets()...).Prefixes[0]
-		edge := netip.MustParseAddr(oneOf(k.g, "10.20.0.17", "10.20.0.18", "10.20.98.255", "10.20.99.0", "10.20.99.255", "10.20.100.0", "2001:db8:20::17", "2001:db8:20::18"))
-		if a := oneOf(k.g, edge, prefix.Addr().Next()); findSubnet(k.lab, a) != nil {
+		prefix := oneOf(k.cluster, k.lab.Subnets()...).Prefixes[0]
+		edge := netip.MustParseAddr(oneOf(k.cluster, "10.20.0.17", "10.20.0.18", "10.20.98.255", "10.20.99.0", "10.20.99.255", "10.20.100.0", "2001:db8:20::17", "2001:db8:20::18"))
+		if a := oneOf(k.cluster, edge, prefix.Addr().Next()); findSubnet(k.lab, a) != nil {
 			return a
 		}
 	}
 }
 
-// clientsFor returns the clients to try on a listener. They include one without credentials and, on the inter-broker
-// listener, a super user.
-func (k *originalKafka) clientsFor(l generatedListener) []client {
+// clientsFor returns the clients to try on a listener. They include a client without credentials and, on the
+// inter-broker listener, a super user.
+func (k *realKafka) clientsFor(l generatedListener) []client {
 	clients := []client{{}}
 	switch {
 	case l.name == "INTERNAL" && l.protocol == "SSL":
@@ -259,8 +265,8 @@ func (k *originalKafka) clientsFor(l generatedListener) []client {
 	case l.name == "INTERNAL":
 		clients = append(clients, client{user: "kafka"})
 	}
-	for _, s := range k.g.subjects {
-		switch user := oneOf(k.g, s.names...); {
+	for _, s := range k.cluster.subjects {
+		switch user := oneOf(k.cluster, s.names...); {
 		case l.protocol == "SSL":
 			clients = append(clients, client{subject: s.openssl})
 		case l.protocol != "PLAINTEXT" && (l.mechanism == "PLAIN" || utf8.RuneCountInString(user) == len(user)) && !strings.Contains(user, "="):
@@ -272,13 +278,13 @@ func (k *originalKafka) clientsFor(l generatedListener) []client {
 
 // principalFlag returns the value that a user would pass to "acls explain" to identify a client: a principal, or a
 // certificate subject as openssl prints or accepts it.
-func (k *originalKafka) principalFlag(c client) string {
+func (k *realKafka) principalFlag(c client) string {
 	switch {
 	case c.user != "":
 		return "User:" + c.user
 	case c.subject == "":
 		return "User:ANONYMOUS"
-	case k.g.IntN(2) == 0:
+	case k.cluster.IntN(2) == 0:
 		return c.subject
 	}
 	path := writeTo(k.t, k.dir, "shown.crt", string(must(k.issue(c.subject))(k.t)))
@@ -287,17 +293,18 @@ func (k *originalKafka) principalFlag(c client) string {
 }
 
 // compareExplain sends random requests of one client to Kafka and to "acls explain", and fails the test where their
-// decisions differ. It returns the principal that "acls explain" reports, or "" if the client was refused.
-func (k *originalKafka) compareExplain(in inputs, version string, l generatedListener, c client, counts map[string]int) (name string) {
+// decisions differ. It adds each decision or refusal to counts. It returns the principal that "acls explain" reports,
+// or "" if the client was refused.
+func (k *realKafka) compareExplain(in inputs, version string, l generatedListener, c client, counts map[string]int) (name string) {
 	t, principalArg := k.t, k.principalFlag(c)
 	var queries []acl.Query
 	rows := [][]string{{"principal", "host", "operation", "resourceType", "resourceName", "listener"}}
 	for _, from := range []netip.Addr{k.anyAddress(), k.anyAddress()} {
 		for range 25 {
-			b := oneOf(k.g, k.g.acls...)
-			q := acl.Query{Client: from, Type: b.Type, Name: b.Name, Operation: oneOf(k.g, observableOperations(b.Type)...)}
+			b := oneOf(k.cluster, k.cluster.acls...)
+			q := acl.Query{Client: from, Type: b.Type, Name: b.Name, Operation: oneOf(k.cluster, observableOperations(b.Type)...)}
 			if b.Type != acl.Cluster {
-				q.Name = strings.Replace(b.Name, "*", "other", 1) + oneOf(k.g, "", "1")
+				q.Name = strings.Replace(b.Name, "*", "other", 1) + oneOf(k.cluster, "", "1")
 			}
 			// Skip CREATE on the cluster, because its probe also succeeds with CREATE on all topics.
 			if q.Type != acl.Cluster || q.Operation != acl.Create {
@@ -310,15 +317,15 @@ func (k *originalKafka) compareExplain(in inputs, version string, l generatedLis
 	if err := csv.NewWriter(&batch).WriteAll(rows); err != nil {
 		t.Fatal(err)
 	}
-	r := run(t, binaryPath(t), "acls", "explain", "--acls", in.acls, "--properties", in.properties, "--kafka-version", version,
+	explainRun := run(t, binaryPath(t), "acls", "explain", "--acls", in.acls, "--properties", in.properties, "--kafka-version", version,
 		"--batch", writeTo(t, k.dir, "batch.csv", batch.String()), "--format", "json")
 	var explanations []struct {
 		Principal string
 		Allowed   bool
 		Notes     []string
 	}
-	if err := json.Unmarshal([]byte(r.stdout), &explanations); r.ExitCode() != 2 && (err != nil || len(explanations) != len(queries)) {
-		t.Fatalf("explain: exit %d: %s%s", r.ExitCode(), r.stdout, r.stderr)
+	if err := json.Unmarshal([]byte(explainRun.stdout), &explanations); explainRun.ExitCode() != 2 && (err != nil || len(explanations) != len(queries)) {
+		t.Fatalf("explain: exit %d: %s%s", explainRun.ExitCode(), explainRun.stdout, explainRun.stderr)
 	}
 	clients := map[netip.Addr]*probeClient{}
 	defer func() {
@@ -332,9 +339,9 @@ func (k *originalKafka) compareExplain(in inputs, version string, l generatedLis
 		}
 		probe := probeFor(q.Type, q.Name, q.Operation, 1)
 		resp, errRequest := clients[q.Client].request(t.Context(), probe.request)
-		if errRequest != nil || r.ExitCode() == 2 {
-			if errRequest == nil || r.ExitCode() != 2 {
-				t.Errorf("%s on listener %s: Kafka's refusal is %v, but explain exits %d: %.600s", principalArg, l.name, errRequest, r.ExitCode(), r.stderr)
+		if errRequest != nil || explainRun.ExitCode() == 2 {
+			if errRequest == nil || explainRun.ExitCode() != 2 {
+				t.Errorf("%s on listener %s: Kafka's refusal is %v, but explain exits %d: %.600s", principalArg, l.name, errRequest, explainRun.ExitCode(), explainRun.stderr)
 			}
 			counts["refused"]++
 			return ""
@@ -342,8 +349,8 @@ func (k *originalKafka) compareExplain(in inputs, version string, l generatedLis
 		allowed := must(probe.decision(resp))(t)
 		counts[decisionText(allowed)]++
 		notes := strings.Join(explanations[i].Notes, " ")
-		noted := strings.Contains(notes, "the request still succeeds") || strings.Contains(notes, probe.name+" still succeeds")
-		if allowed != (explanations[i].Allowed || noted) {
+		succeedsAnyway := strings.Contains(notes, "the request still succeeds") || strings.Contains(notes, probe.name+" still succeeds")
+		if allowed != (explanations[i].Allowed || succeedsAnyway) {
 			t.Errorf("%q: Kafka says %s, explain says %+v", rows[i+1], decisionText(allowed), explanations[i])
 		}
 	}

@@ -140,7 +140,7 @@ func (s *Setup) copyListenerConfig(l principal.Listener) {
 	}
 }
 
-// clientListeners returns the listeners without the one that [Plan] adds for the lab's own use.
+// clientListeners returns all listeners except the admin listener, which [Plan] adds for the lab's own use.
 func (p *policy) clientListeners() []principal.Listener {
 	for i, l := range slices.Backward(p.listeners) {
 		if p.isSuperUser("User:"+adminUser) && strings.TrimRight(l.Name, "_") == adminListener {

@@ -26,6 +26,7 @@ type commandResult struct {
 	*os.ProcessState
 }
 
+// run runs a command and returns its output and exit status. It fails the test only if the command cannot be started.
 func run(tb testing.TB, name string, args ...string) commandResult {
 	tb.Helper()
 	var stdout, stderr bytes.Buffer
@@ -46,6 +47,7 @@ func binaryPath(tb testing.TB) string {
 	return path
 }
 
+// mustRun is like run, and also fails the test unless the exit status is 0.
 func mustRun(tb testing.TB, name string, args ...string) commandResult {
 	tb.Helper()
 	r := run(tb, name, args...)
@@ -124,6 +126,8 @@ func checkLab(tb testing.TB, path string, flags ...string) checkOutput {
 	return doc
 }
 
+// requireAllPassed fails the test if there are no results, or if any result did not pass. It reports at most 20
+// results.
 func requireAllPassed(tb testing.TB, target string, results []Result) {
 	tb.Helper()
 	reported := 0

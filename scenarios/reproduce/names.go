@@ -47,9 +47,9 @@ func (set patternSet) unusedName(t acl.ResourceType, prefix string) string {
 	return ""
 }
 
-// sampleNames returns valid names that a pattern covers. It returns a single name if it finds one that no narrower
-// pattern covers, and otherwise one for each narrower pattern. So if DENY ACLs cover all the returned names, they cover
-// the whole pattern.
+// sampleNames returns valid names that a pattern covers. If it finds a name that no narrower pattern covers, it returns
+// only that name. Otherwise it returns sample names of each narrower pattern. So if DENY ACLs cover all the returned
+// names, they cover the whole pattern.
 func (set patternSet) sampleNames(p acl.Pattern) []string {
 	prefix := p.Name
 	switch {
@@ -74,8 +74,8 @@ func (set patternSet) sampleNames(p acl.Pattern) []string {
 	return names
 }
 
-// nearMiss returns a name that is similar to those of a pattern but not covered by it, or "" if it finds none. It
-// extends a literal name, and replaces the last character of a prefix.
+// nearMiss returns a name that resembles the names of a pattern but that the pattern does not cover, or "" if it finds
+// none. It extends a literal name, and replaces the last character of a prefix.
 func (set patternSet) nearMiss(p acl.Pattern) string {
 	switch {
 	case p.Type == acl.Cluster || p.Kind == acl.Literal && p.Name == acl.AnyName:

@@ -97,7 +97,7 @@ func Plan(source Source) (*Setup, error) {
 }
 
 // withSourceProblems returns err, which may be nil, joined with the problems of the source's ACLs. If there is any
-// error, it also adds the problems of super.users, so that the user sees all of them together.
+// error, it also adds the problems of super.users, so that the user sees all problems together.
 func withSourceProblems(source Source, err error) error {
 	if err = errors.Join(checkACLs(source.Rules), err); err == nil {
 		return nil
@@ -167,7 +167,7 @@ func (s *Setup) addNote(format string, args ...any) {
 
 // checkACLs validates the ACLs and their number, and returns the first problems that it finds.
 func checkACLs(acls []acl.Binding) error {
-	const maxListed, anyLevel = 20, 1<<15 - 1
+	const maxListed, newestMetadataLevel = 20, 1<<15 - 1
 	const splitHint = "reproduce the ACLs of some principals at a time (kafka-acls.sh --list --principal)"
 	switch {
 	case len(acls) == 0:
@@ -181,7 +181,7 @@ func checkACLs(acls []acl.Binding) error {
 		principals[b.Principal] = true
 		withAnyHost := b
 		withAnyHost.Host = acl.AnyHost // validate without the host, because releases before 4.4 accept any host
-		switch invalid := acl.Validate(withAnyHost, anyLevel); {
+		switch invalid := acl.Validate(withAnyHost, newestMetadataLevel); {
 		case len(errs) == maxListed:
 		case invalid != nil:
 			errs = append(errs, fmt.Errorf("ACL %d is invalid in Kafka: %s", i+1, invalid.Message))
@@ -245,15 +245,15 @@ func (s *Setup) noteClients(f *requestFinder) {
 			s.addNote("the super user %s is not tested: %s", name, gap.Reason)
 		}
 	}
-	subjects := 0
+	subjectLikeUsers := 0
 	for _, id := range f.identities {
 		if _, err := principal.Canonical(id.User); err == nil {
-			subjects++
+			subjectLikeUsers++
 		}
 	}
-	if subjects > 0 {
+	if subjectLikeUsers > 0 {
 		s.addNote("principals that look like certificate subjects (%d) log in as SASL users of those names, because no listener has the "+
-			"protocol SSL. On SASL_SSL a client certificate never decides the principal", subjects)
+			"protocol SSL. On SASL_SSL a client certificate never decides the principal", subjectLikeUsers)
 	}
 	for _, l := range f.listeners {
 		switch {

@@ -90,21 +90,21 @@ func TestEveryClassOfAddressesHasAnExampleInASubnet(t *testing.T) {
 		{"::/1", "8000::/1"},
 		{"bad/path", "example.com", "10.0.0.1-10.0.0.9", "::ffff:10.0.0.5"},
 	} {
-		l := planAddresses(hosts)
-		for i, a := range l.networks {
-			for _, b := range l.networks[:i] {
+		plan := planAddresses(hosts)
+		for i, a := range plan.networks {
+			for _, b := range plan.networks[:i] {
 				if a.prefix.Overlaps(b.prefix) {
 					t.Errorf("%v: subnets %s and %s overlap", hosts, a.prefix, b.prefix)
 				}
 			}
-			for _, node := range l.brokerAddresses {
+			for _, node := range plan.brokerAddresses {
 				if a.prefix.Contains(node) {
 					t.Errorf("%v: the broker's %s is in subnet %s", hosts, node, a.prefix)
 				}
 			}
 		}
 		seen := map[string]bool{}
-		signature := func(a netip.Addr) string {
+		matchedHostBits := func(a netip.Addr) string {
 			var b strings.Builder
 			for _, h := range hosts {
 				if acl.Matches(h, a) {
@@ -115,11 +115,11 @@ func TestEveryClassOfAddressesHasAnExampleInASubnet(t *testing.T) {
 			}
 			return b.String()
 		}
-		for _, c := range l.classes {
-			if !slices.ContainsFunc(l.networks, func(p clientNetwork) bool { return p.prefix.Contains(c.example) }) {
+		for _, c := range plan.classes {
+			if !slices.ContainsFunc(plan.networks, func(p clientNetwork) bool { return p.prefix.Contains(c.example) }) {
 				t.Errorf("%v: %s is in no subnet", hosts, c.example)
 			}
-			seen[signature(c.example)] = true
+			seen[matchedHostBits(c.example)] = true
 		}
 		// Check the addresses at and just beyond the edges of each range: each must match the same ACL hosts as one of
 		// the examples.
@@ -128,7 +128,7 @@ func TestEveryClassOfAddressesHasAnExampleInASubnet(t *testing.T) {
 				if !a.IsValid() || overlapsAny(netip.PrefixFrom(a, a.BitLen()), reservedRanges(a.Is6())) {
 					continue
 				}
-				if !seen[signature(a)] {
+				if !seen[matchedHostBits(a)] {
 					t.Errorf("%v: no example is like %s", hosts, a)
 				}
 			}

@@ -23,6 +23,7 @@ type policy struct {
 	authorizer  *acl.Authorizer // nil if the broker has no authorizer, and so allows everything
 }
 
+// newPolicy returns the policy of a broker with the given config and ACLs. It fails if super.users is invalid.
 func newPolicy(config *serverconfig.Config, acls, omitted []acl.Binding) (*policy, error) {
 	superUsers, err := acl.ParseSuperUsers(config.SuperUsers)
 	if err != nil {
@@ -89,7 +90,8 @@ func (p *policy) allows(q acl.Query, op acl.Operation, t acl.ResourceType, name 
 	return p.authorizer == nil || p.authorizer.Authorize(q)
 }
 
-// decides reports whether the ACL with this number is one of those that decide q.
+// decides reports whether the ACL with this number matches q and has the permission that the authorizer decides on by a
+// matching ACL. Several ACLs can decide the same query.
 func (p *policy) decides(number int, q acl.Query) bool {
 	b, r := p.acls[number-1], p.reason(q)
 	return r.Rule == acl.MatchingRule && acl.WhyNot(b, q) == acl.Applies && (b.Permission == acl.Allow) == r.Allowed

@@ -102,23 +102,23 @@ func hasProbe(q acl.Query) bool {
 		(q.Operation != acl.Create || q.Name != "__cluster_metadata")
 }
 
-// probeFor returns the probe for an operation on a resource, or nil if no request shows that operation. The node
-// parameter is the broker's ID. A probe changes as little as possible, but only those for which [isReadOnly] is true
-// are safe outside a lab.
-func probeFor(t acl.ResourceType, name string, op acl.Operation, node int32) *probe {
+// probeFor returns the probe for an operation on a resource, or nil if no request shows that operation. A probe changes
+// as little as possible, but is safe outside a lab only if [isReadOnly] is true for its operation.
+func probeFor(t acl.ResourceType, name string, op acl.Operation, brokerID int32) *probe {
 	switch t { //nolint:exhaustive // other resource types have no probe
 	case acl.Topic:
 		return topicProbe(name, op)
 	case acl.Group:
 		return groupProbe(name, op)
 	case acl.Cluster:
-		return clusterProbe(op, node)
+		return clusterProbe(op, brokerID)
 	case acl.TransactionalID:
 		return transactionalProbe(name, op)
 	}
 	return nil
 }
 
+// topicProbe returns the probe for an operation on a topic, or nil if there is none.
 func topicProbe(name string, op acl.Operation) *probe {
 	switch op { //nolint:exhaustive // other operations do not apply to a topic
 	case acl.Read:
@@ -239,6 +239,7 @@ func describeConfigsProbe(kind kmsg.ConfigResourceType, name string) *probe {
 	})
 }
 
+// alterConfigsProbe returns a probe that validates the deletion of a config key, and so changes nothing.
 func alterConfigsProbe(kind kmsg.ConfigResourceType, name, key string) *probe {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.ValidateOnly = true
@@ -258,9 +259,11 @@ func alterConfigsProbe(kind kmsg.ConfigResourceType, name, key string) *probe {
 	})
 }
 
+// groupProbe returns the probe for an operation on a consumer group, or nil if there is none.
 func groupProbe(name string, op acl.Operation) *probe {
 	switch op { //nolint:exhaustive // other operations do not apply to a group
-	case acl.Read: // a JoinGroup without a member ID is only given one, and does not join the group
+	// the broker only assigns a member ID to a JoinGroup without one, so the client does not join the group
+	case acl.Read:
 		req := kmsg.NewPtrJoinGroupRequest()
 		req.Group = name
 		req.SessionTimeoutMillis = 10_000
@@ -304,8 +307,9 @@ func describeGroupRequest(name string) *kmsg.DescribeGroupsRequest {
 	return req
 }
 
-func clusterProbe(op acl.Operation, node int32) *probe {
-	broker := strconv.Itoa(int(node))
+// clusterProbe returns the probe for an operation on the cluster, or nil if there is none.
+func clusterProbe(op acl.Operation, brokerID int32) *probe {
+	brokerResourceName := strconv.Itoa(int(brokerID))
 	switch op { //nolint:exhaustive // other operations on the cluster have no probe
 	case acl.Create:
 		return createTopicProbe(probeTopic)
@@ -337,13 +341,13 @@ func clusterProbe(op acl.Operation, node int32) *probe {
 	case acl.ClusterAction: // send a Fetch as a follower replica, for a topic that does not exist
 		fetch := topicProbe(probeTopic, acl.Read)
 		if req, ok := fetch.request.(*kmsg.FetchRequest); ok {
-			req.ReplicaID = node + 1
+			req.ReplicaID = brokerID + 1
 		}
 		return fetch
 	case acl.DescribeConfigs:
-		return describeConfigsProbe(kmsg.ConfigResourceTypeBroker, broker)
+		return describeConfigsProbe(kmsg.ConfigResourceTypeBroker, brokerResourceName)
 	case acl.AlterConfigs:
-		return alterConfigsProbe(kmsg.ConfigResourceTypeBroker, broker, "log.cleaner.threads")
+		return alterConfigsProbe(kmsg.ConfigResourceTypeBroker, brokerResourceName, "log.cleaner.threads")
 	case acl.IdempotentWrite:
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.ProducerID, req.ProducerEpoch = -1, -1
@@ -355,6 +359,7 @@ func clusterProbe(op acl.Operation, node int32) *probe {
 // probeTopic is the name of a topic that is assumed not to exist.
 const probeTopic = "brokerlab-check-of-the-cluster"
 
+// transactionalProbe returns the probe for an operation on a transactional ID, or nil if there is none.
 func transactionalProbe(name string, op acl.Operation) *probe {
 	switch op { //nolint:exhaustive // other operations on a transactional ID have no probe
 	case acl.Write:

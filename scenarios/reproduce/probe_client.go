@@ -38,6 +38,7 @@ func (c *probeClient) close() {
 	}
 }
 
+// request sends req to the seed broker. After one request has failed, all later requests fail with the same error.
 func (c *probeClient) request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	if c.err != nil {
 		return nil, c.err

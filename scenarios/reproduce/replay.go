@@ -118,8 +118,8 @@ func PlanReplay(
 	return s, nil
 }
 
-// kafkaRelease returns the Kafka release of the snapshot's brokers. It returns "" unless they all run the same release
-// and a lab can run it. In that case it adds a note, if the snapshot has any versions.
+// kafkaRelease returns the Kafka release of the snapshot's brokers, if they all run the same release and a lab can run
+// it. Otherwise it returns "", and adds a note if the snapshot has any versions.
 func (r *replayPlanner) kafkaRelease() string {
 	versions := r.Snapshot.Versions
 	if len(versions) == 1 && kafkahome.CheckVersion(versions[0]) == nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// remapAddresses replaces each client address that a lab cannot use, such as a loopback or link-local one, with a free
-// address of the same family.
+// remapAddresses replaces each client address that a lab cannot use, such as a loopback or link-local address, with a
+// free address of the same family. It adds a note, which also warns about ACL hosts if hasACLs is set.
 func (r *replayPlanner) remapAddresses(hasACLs bool) {
 	used := map[netip.Addr]bool{}
 	replacements := map[netip.Addr]netip.Addr{}
@@ -52,6 +52,7 @@ func (r *replayPlanner) remapAddresses(hasACLs bool) {
 	)
 }
 
+// hostPrefix returns the /32 or /128 prefix that contains only the given address.
 func hostPrefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a.WithZone(""), a.BitLen()) }
 
 // addressBlock returns the /24 or /64 that contains an address. If the wide parameter is set, it returns the /16 or /48
@@ -103,8 +104,9 @@ func (n *subnetIndex) prefixes() []netip.Prefix {
 	return prefixes
 }
 
-// extendSubnets returns the given subnets, plus a new one for each [addressBlock] that has clients outside them. It
-// narrows a block that would overlap one of the given subnets or a reserved range.
+// extendSubnets returns the given subnets, plus a new subnet for each [addressBlock] that has clients outside the given
+// subnets. It narrows a block that would overlap a given subnet or a reserved range. The wide parameter is passed to
+// addressBlock.
 func extendSubnets(subnets []topology.Subnet, clients []replayClient, wide bool) *subnetIndex {
 	extended := newSubnetIndex(subnets)
 	avoid := slices.Concat(extended.prefixes(), reservedRanges(false), reservedRanges(true))
@@ -140,8 +142,8 @@ func (r *replayPlanner) assignSubnets(s *Setup) {
 	s.Subnets = extended.subnets
 }
 
-// addNodes adds a node for each broker that has clients. It gives each of them, and the engine, an IPv4 and an IPv6
-// address outside all subnets, from the first address pool that has a free one.
+// addNodes adds a node for each broker that has clients. Each broker, and the engine, gets an IPv4 and an IPv6 address
+// outside all subnets, from the first pool that has a free address.
 func (r *replayPlanner) addNodes(s *Setup) error {
 	taken := slices.Concat(newSubnetIndex(s.Subnets).prefixes(), reservedRanges(false), reservedRanges(true))
 	brokers, load := r.brokersByLoad(), r.clientsPerBroker()

@@ -42,10 +42,10 @@ func fitsFile(clients []replayClient, subnetOf func(netip.Addr) int) bool {
 // oneSubnet is an argument for fitsFile that puts all addresses in the same subnet.
 func oneSubnet(netip.Addr) int { return 0 }
 
-// reduceToFit sorts the clients by profile and address, and reduces them to what MaxBrokers, MaxClients and the size of
-// a lab file allow. It drops whole brokers first, starting with the least busy, so that the broker that restarts keeps
-// its load. If only the busiest broker is left and it still has too many clients, it samples them, and shrinks the
-// sample by 10 % until it fits.
+// reduceToFit sorts the clients by profile and address, and drops clients until MaxBrokers, MaxClients and the size of
+// a lab file are respected. It drops whole brokers first, starting with the least busy, so that the broker that
+// restarts keeps its load. If the busiest broker alone still has too many clients, reduceToFit takes a sample, and
+// shrinks the sample by 10 % until it fits.
 func (r *replayPlanner) reduceToFit() {
 	slices.SortFunc(r.clients, func(a, b replayClient) int {
 		return cmp.Or(a.compare(b.profile), a.address.Compare(b.address))
@@ -79,6 +79,7 @@ func (r *replayPlanner) reduceToFit() {
 	}
 }
 
+// compare orders profiles by principal, listener, software and broker.
 func (p profile) compare(o profile) int {
 	return cmp.Or(cmp.Compare(p.principal, o.principal), cmp.Compare(p.listener, o.listener),
 		cmp.Compare(p.software, o.software), p.broker-o.broker)

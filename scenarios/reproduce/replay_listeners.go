@@ -89,9 +89,9 @@ func (r *replayPlanner) requiredClientAuth(l principal.Listener) string {
 	return ""
 }
 
-// adjustListener sets ssl.client.auth to "requested" if the listener's own value could not have given its clients their
-// principals. If a SASL listener has several mechanisms or an unknown one, it adds a note that says which one the
-// clients use.
+// adjustListener sets ssl.client.auth to "requested" if the configured value could not have given the listener's
+// clients their principals. If a SASL listener's mechanism is unknown or there are several, it adds a note that names
+// the mechanism that the clients use.
 func (r *replayPlanner) adjustListener(l *principal.Listener) {
 	current := cmp.Or(l.ClientAuth, principal.ClientAuthNone)
 	if required := r.requiredClientAuth(*l); required != "" && current != required &&
@@ -128,6 +128,7 @@ type addressLimit struct {
 	address     netip.Addr // the host without an IPv6 zone, which Kafka ignores here
 }
 
+// isNumber reports whether text consists of one or more decimal digits.
 func isNumber(text string) bool { return text != "" && strings.Trim(text, "0123456789") == "" }
 
 // addressLimits returns the entries of [overridesKey] that have an IP address and a number. It also returns how many
@@ -146,8 +147,8 @@ func (r *replayPlanner) addressLimits() (limits []addressLimit, unusableCount in
 	return limits, unusableCount
 }
 
-// copyLimits copies the connection limits from the properties to the lab. A remapped client address gets the override
-// of its original address. Limits with a host name or a placeholder are left out, with a note.
+// copyLimits copies the connection limits from the properties to the lab. A remapped client address gets the per-IP
+// override of the address that it replaces. Limits with a host name or a placeholder are left out, with a note.
 func (r *replayPlanner) copyLimits(s *Setup) {
 	var unusable []string
 	for key, value := range r.config.Properties {
@@ -162,13 +163,13 @@ func (r *replayPlanner) copyLimits(s *Setup) {
 	limits, unusableCount := r.addressLimits()
 	unusable = append(unusable, slices.Repeat([]string{overridesKey}, unusableCount)...)
 	var entries, added []string
-	originals := slices.SortedFunc(maps.Keys(r.remappedAddresses), netip.Addr.Compare)
+	replacedAddresses := slices.SortedFunc(maps.Keys(r.remappedAddresses), netip.Addr.Compare)
 	for _, l := range limits {
-		// Keep the original entry: the broker's own connections may come from that address.
+		// Keep the entry for the replaced address too: the broker's own connections may come from that address.
 		entries = append(entries, l.host+":"+l.limit)
-		for _, original := range originals {
-			if original.WithZone("") == l.address {
-				added = append(added, r.remappedAddresses[original].String()+":"+l.limit)
+		for _, replaced := range replacedAddresses {
+			if replaced.WithZone("") == l.address {
+				added = append(added, r.remappedAddresses[replaced].String()+":"+l.limit)
 			}
 		}
 	}

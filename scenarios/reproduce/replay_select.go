@@ -38,8 +38,10 @@ type clientFilter struct {
 	brokerByAddress map[netip.Addr]int // the broker's index for each broker address, except loopback addresses
 }
 
+// newClientFilter learns the listeners' ports and the brokers' addresses from the config and from the snapshot's
+// connections.
 func newClientFilter(s *snapshot.Snapshot, config *serverconfig.Config) *clientFilter {
-	words := func(key string) []string {
+	upperCaseList := func(key string) []string {
 		return strings.FieldsFunc(strings.ToUpper(config.Properties[key]), func(r rune) bool {
 			return r == ',' || r == ' '
 		})
@@ -47,14 +49,14 @@ func newClientFilter(s *snapshot.Snapshot, config *serverconfig.Config) *clientF
 	filter := &clientFilter{
 		config:          config,
 		listenerByPort:  map[uint16]string{},
-		controllers:     words("controller.listener.names"),
+		controllers:     upperCaseList("controller.listener.names"),
 		brokerByAddress: map[netip.Addr]int{},
 	}
 	if config.ListenersSet {
 		filter.interBroker = config.InterBroker
 		// The error is ignored: an invalid endpoint is either in config.Listeners, which is read next, or was rejected
 		// earlier.
-		endpoints, _ := serverconfig.ParseEndpoints(words("listeners"))
+		endpoints, _ := serverconfig.ParseEndpoints(upperCaseList("listeners"))
 		for _, e := range endpoints {
 			filter.listenerByPort[uint16(e.Port)] = e.Name
 		}
@@ -76,9 +78,9 @@ func newClientFilter(s *snapshot.Snapshot, config *serverconfig.Config) *clientF
 }
 
 // classify returns the listener name of a client's connection. For a connection that is not to be replayed, the name is
-// "". The kind result then describes the reason for a note, and the example result may hold a detail such as an
-// address.
-func (filter *clientFilter) classify(c *snapshot.Connection) (name, kind, example string) {
+// "". The reason result then completes the phrase "connections …" for a note, and the example result may hold a detail
+// such as an address.
+func (filter *clientFilter) classify(c *snapshot.Connection) (name, reason, example string) {
 	name = cmp.Or(c.Listener, filter.listenerByPort[c.Local.Port()])
 	isClientListener := filter.config.ListenersSet &&
 		slices.ContainsFunc(filter.config.Listeners, func(l serverconfig.Listener) bool { return l.Name == name })
@@ -105,40 +107,40 @@ func (filter *clientFilter) classify(c *snapshot.Connection) (name, kind, exampl
 // selectClients collects the snapshot's client connections, and adds notes about those that it leaves out.
 func (r *replayPlanner) selectClients() error {
 	filter := newClientFilter(r.Snapshot, r.config)
-	omitted := map[string][]string{}
-	var invalid []string
+	examplesByReason := map[string][]string{}
+	var invalidSoftware []string
 	unconfirmed, interBroker := 0, 0
 	for i := range r.Snapshot.Connections {
 		c := &r.Snapshot.Connections[i]
-		name, kind, example := filter.classify(c)
-		if name == "" {
-			omitted[kind] = append(omitted[kind], example)
+		listener, reason, example := filter.classify(c)
+		if listener == "" {
+			examplesByReason[reason] = append(examplesByReason[reason], example)
 			continue
 		}
-		if err := r.recordListener(name, c); err != nil {
+		if err := r.recordListener(listener, c); err != nil {
 			return err
 		}
 		// Kafka also shows "unknown" for a client that reports no software name or version.
 		software := cmp.Or(c.Software, "unknown") + "/" + cmp.Or(c.SoftwareVersion, "unknown")
 		if !validSoftware.MatchString(software) {
-			software, invalid = "unknown/unknown", append(invalid, software)
+			software, invalidSoftware = "unknown/unknown", append(invalidSoftware, software)
 		}
 		if c.Unconfirmed {
 			unconfirmed++
 		}
-		if name == filter.interBroker {
+		if listener == filter.interBroker {
 			interBroker++
 		}
 		r.clients = append(r.clients, replayClient{
-			profile{c.Principal, name, software, c.Broker, c.Client.Addr().Is6()}, c.Client.Addr(),
+			profile{c.Principal, listener, software, c.Broker, c.Client.Addr().Is6()}, c.Client.Addr(),
 		})
 	}
-	for _, kind := range slices.Sorted(maps.Keys(omitted)) {
+	for _, reason := range slices.Sorted(maps.Keys(examplesByReason)) {
 		r.addNote("%s", strings.TrimSuffix(fmt.Sprintf("connections %s (%d) are left out: %s",
-			kind, len(omitted[kind]), listExamples(omitted[kind])), ": "))
+			reason, len(examplesByReason[reason]), listExamples(examplesByReason[reason])), ": "))
 	}
-	r.noteCount(len(invalid), "clients whose software Kafka would refuse (%d) report unknown/unknown: %s",
-		listExamples(invalid))
+	r.noteCount(len(invalidSoftware), "clients whose software Kafka would refuse (%d) report unknown/unknown: %s",
+		listExamples(invalidSoftware))
 	r.noteCount(unconfirmed,
 		"connections behind a custom principal builder (%d) have their certificate subject or SASL name as the principal")
 	r.noteCount(interBroker,

@@ -64,6 +64,8 @@ func (c replayCase) plan(t *testing.T) (*topology.Lab, map[string]int) {
 	return lab, countClients(t, lab)
 }
 
+// countClients returns the number of the scenario's clients for each "BROKER LISTENER PRINCIPAL ADDRESS". The principal
+// is the one that broker1's config gives the client.
 func countClients(t *testing.T, lab *topology.Lab) map[string]int {
 	t.Helper()
 	config, err := serverconfig.FromMap(netlab.BrokerProperties(lab, lab.NodeNamed("broker1")))

@@ -100,7 +100,7 @@ func (r *Replay) write(line printer) {
 		names[i] = quote(r.groups[i].name)
 		line("  %s: {%s}", names[i], r.groups[i].fields(float64(r.Clients)/initialConnectRate))
 	}
-	minutes, busiest := 3+r.Clients/2000, r.brokers[0]
+	timeoutMinutes, busiest := 3+r.Clients/2000, r.brokers[0]
 	line(`
 steps:
   - name: all clients connect
@@ -120,7 +120,7 @@ steps:
 
   - name: the clients stay connected
     for: 2s
-    assert: {connected: %[2]d, dropped: 0}`, strings.Join(names, ", "), r.Clients, minutes, busiest.name,
+    assert: {connected: %[2]d, dropped: 0}`, strings.Join(names, ", "), r.Clients, timeoutMinutes, busiest.name,
 		busiest.clients)
 }
 
@@ -130,7 +130,7 @@ const initialConnectRate = 500
 
 // fields returns the group's YAML fields. If the given number of seconds is above 1, a group of several clients gets a
 // "rate" field that spreads their first attempts over that time.
-func (g *clientGroup) fields(seconds float64) string {
+func (g *clientGroup) fields(connectSeconds float64) string {
 	var addresses []string
 	for _, a := range slices.SortedFunc(maps.Keys(g.addresses), netip.Addr.Compare) {
 		text := a.String()
@@ -146,8 +146,8 @@ func (g *clientGroup) fields(seconds float64) string {
 	if g.user != "" {
 		optional = ", user: " + quote(g.user)
 	}
-	if seconds > 1 && g.count > 1 {
-		optional += fmt.Sprintf(", rate: %.3g", max(float64(g.count)/seconds, 0.001))
+	if connectSeconds > 1 && g.count > 1 {
+		optional += fmt.Sprintf(", rate: %.3g", max(float64(g.count)/connectSeconds, 0.001))
 	}
 	preset, _ := reconnectPreset(g.software)
 	return fmt.Sprintf("count: %d, to: %s, listener: %s%s, software: %s, reconnect: %s, addresses: [%s]",

@@ -21,7 +21,7 @@ func Report(title, file string, results []Result, started time.Time) *report.Rep
 }
 
 // Report is like the function [Report], and adds a first suite for the coverage: one spec for the count, and a skipped
-// one for each ACL that was not exercised. If the results come from [Book.CheckLab] or [Book.CheckCluster], the HTML
+// spec for each ACL that was not exercised. If the results come from [Book.CheckLab] or [Book.CheckCluster], the HTML
 // shows a grid of the decisions instead of a list of specs.
 func (r *Run) Report(title string) *report.Report {
 	location := types.CodeLocation{FileName: r.File}
@@ -68,6 +68,8 @@ func (r *Run) buildReport(title string, leadingSpecs []types.SpecReport) *report
 	return report.New(title, run)
 }
 
+// specReport converts the result to a Ginkgo spec in the suite of its principal. The spec's location is in labFile,
+// unless the expectation comes from a side file.
 func (r *Result) specReport(labFile string) types.SpecReport {
 	state, message := types.SpecStatePassed, ""
 	switch r.Outcome {
@@ -92,6 +94,7 @@ func (r *Result) specReport(labFile string) types.SpecReport {
 	return s
 }
 
+// newSpecReport returns the report of one spec in a suite. A non-empty message explains a failed or skipped spec.
 func newSpecReport(
 	suite, text string, location types.CodeLocation, state types.SpecState, message string,
 ) types.SpecReport {

@@ -47,6 +47,7 @@ func (r *Run) buildPage(rep *report.Report) *report.Page {
 	return page
 }
 
+// verdict returns the headline of the HTML page: the overall state, the counts of the outcomes and the first failures.
 func (r *Run) verdict() *report.Verdict {
 	counts := Tally(r.Results)
 	parts := []string{fmt.Sprintf("%d of %d decisions as expected", counts[Kept], len(r.Results))}

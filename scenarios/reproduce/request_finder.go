@@ -86,6 +86,7 @@ type request struct {
 	sender identity
 }
 
+// sentBy returns a copy of the request with the given client as its sender and principal.
 func (r request) sentBy(id identity) request {
 	r.Principal, r.sender = id.principal, id
 	return r
@@ -127,7 +128,7 @@ func observableOperations(t acl.ResourceType) []acl.Operation {
 	return slices.DeleteFunc(acl.Operations(t), func(op acl.Operation) bool { return op == acl.TwoPhaseCommit })
 }
 
-// matchedOperations returns those of ops that an ACL matches, with the ACL's own operation first.
+// matchedOperations returns the operations in ops that an ACL matches, with the ACL's own operation first.
 func matchedOperations(b acl.Binding, ops []acl.Operation) []acl.Operation {
 	var matched []acl.Operation
 	for _, op := range ops {
@@ -198,8 +199,8 @@ type requestSearch struct {
 	bypass     string       // why the ACL has no effect, if it is a DENY that another permission bypasses
 }
 
-// findAddress completes a request with a client address from which it exercises the ACL, and reports whether it found
-// one. When a DENY overrides the ACL, the search skips that DENY's whole range.
+// findAddress completes a request with a client address from which the request exercises the ACL, and reports whether
+// it found such an address. When a DENY overrides the ACL, the search skips that DENY's whole range.
 func (s *requestSearch) findAddress(r request) (request, bool) {
 	prefix, _ := hostRange(s.binding.Host)
 	if a, ok := s.addresses.examples[prefix]; ok {

@@ -72,9 +72,9 @@ func (p *requestPlanner) add(r request) {
 	}
 }
 
-// addMatchesAndMisses plans the given request, which exercises an ACL, once for every operation that the ACL matches.
-// It also plans near misses: requests that differ from it only in the operation, the address, the resource name or the
-// principal.
+// addMatchesAndMisses takes a request (match) that exercises the ACL b, and plans that request once for every operation
+// that b matches. It also plans near misses: requests that differ from match only in the operation, the address, the
+// resource name or the principal.
 func (p *requestPlanner) addMatchesAndMisses(b acl.Binding, match request) {
 	observable := observableOperations(b.Type)
 	ops := matchedOperations(b, observable)
@@ -101,8 +101,8 @@ func (p *requestPlanner) addMatchesAndMisses(b acl.Binding, match request) {
 	}
 }
 
-// addIntended plans the request that an ACL seems to be meant for, although the ACL cannot be exercised. Its result
-// shows what happens instead. Nothing is planned if no client can send it.
+// addIntended plans the request that an ACL seems to be meant for, although the ACL cannot be exercised. The request's
+// result shows what happens instead. Nothing is planned if no client can send such a request.
 func (p *requestPlanner) addIntended(b acl.Binding) {
 	senders, gap := p.senders(b.Principal)
 	if gap != nil {
@@ -119,8 +119,8 @@ func (p *requestPlanner) addIntended(b acl.Binding) {
 	}.sentBy(senders[0]))
 }
 
-// addConflict plans a request that both the DENY ACL and an ALLOW ACL match, if it finds one. Such a request proves the
-// DENY, because it would be allowed without it.
+// addConflict plans a request that both the DENY ACL and an ALLOW ACL match, if it finds such a request. That request
+// proves the DENY, because the broker would allow the request if the DENY were missing.
 func (p *requestPlanner) addConflict(deny acl.Binding) {
 	keys := []allowKey{{deny.Type, deny.Principal}, {deny.Type, acl.Everybody}}
 	if deny.Principal == acl.Everybody {
@@ -162,7 +162,8 @@ func overlappingACLs(sorted []acl.Binding, p acl.Pattern) []acl.Binding {
 	return found
 }
 
-// intersect returns a request that both ACLs match, if it finds one. It uses the narrower principal, host and pattern.
+// intersect returns a request that both ACLs match, and reports whether it found such a request. It uses the narrower
+// principal, host and pattern.
 func (p *requestPlanner) intersect(deny, allow acl.Binding) (request, bool) {
 	intersection := deny
 	if deny.Principal == acl.Everybody {

@@ -42,8 +42,8 @@ func needsSCRAM(lab *topology.Lab) bool {
 
 // Seed creates the file's topics, ACLs and SCRAM users in a running lab, through the first broker of each cluster.
 // SCRAM users are created only for listeners without PLAIN. An Apache Kafka cluster behind proxy brokers is seeded
-// through those. Existing topics and ACLs stay. Seed connects as a super user of the lab, which needs a listener for
-// passwords or certificates.
+// through the proxies. Existing topics and ACLs stay. Seed connects as a super user of the lab, so the broker needs a
+// listener for passwords or certificates.
 func Seed(ctx context.Context, lab *netlab.Lab, file *topology.Lab) error {
 	book, err := Open(file)
 	if err != nil {
@@ -69,10 +69,10 @@ func (b *Book) Seed(ctx context.Context, lab *netlab.Lab, file *topology.Lab) er
 
 // seedNode creates the topics, users and ACLs through one broker, and waits until the broker has applied the ACLs. It
 // adds a note if the broker also has ACLs that are not in the lab file.
-func (b *Book) seedNode(ctx context.Context, lab *netlab.Lab, node *netlab.Node, file *topology.Lab) (err error) {
+func (b *Book) seedNode(ctx context.Context, lab *netlab.Lab, node *netlab.Node, labFile *topology.Lab) (err error) {
 	pol := b.policy
 	if node.Name != b.Node.Name {
-		if pol, err = nodePolicy(file, &node.Node, b.acls, b.omitted); err != nil {
+		if pol, err = nodePolicy(labFile, &node.Node, b.acls, b.omitted); err != nil {
 			return err
 		}
 	}
@@ -82,12 +82,12 @@ func (b *Book) seedNode(ctx context.Context, lab *netlab.Lab, node *netlab.Node,
 		return err
 	}
 	defer client.Close()
-	err = errors.Join(seedTopics(ctx, client, file.Topics), seedUsers(ctx, client, node, file.Users),
+	err = errors.Join(seedTopics(ctx, client, labFile.Topics), seedUsers(ctx, client, node, labFile.Users),
 		pol.seedACLs(ctx, client))
 	if err != nil {
 		return err
 	}
-	awaitCoordinators(ctx, client, file, &node.Node)
+	awaitCoordinators(ctx, client, labFile, &node.Node)
 	if pol.authorizer == nil {
 		return nil
 	}
@@ -144,6 +144,7 @@ func (t *labTarget) anyAddress() (netip.Addr, error) {
 	return netip.Addr{}, errors.New("no subnet of the lab has the broker's address family, so no client can reach it")
 }
 
+// seedTopics creates the topics. A topic that exists already is not an error.
 func seedTopics(ctx context.Context, client *kgo.Client, topics []topology.Topic) error {
 	if len(topics) == 0 {
 		return nil
@@ -209,8 +210,9 @@ func seedSCRAM(ctx context.Context, client *kgo.Client, mechanism string, users 
 	return nil
 }
 
-// waitUntilApplied polls until the broker has applied a change. Kafka's controller responds before its brokers have
-// done that.
+// waitUntilApplied polls the applied function until the broker has applied a change, for at most a minute. The wait is
+// needed because Kafka's controller responds before the brokers have applied the change. The change parameter names the
+// change in the timeout error.
 func waitUntilApplied(ctx context.Context, change string, applied func() (bool, error)) error {
 	const limit = time.Minute
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the broker has not applied %s within %v",

@@ -17,21 +17,22 @@ import (
 const coordinatorTimeout = 30 * time.Second
 
 // awaitCoordinators waits until an Apache Kafka cluster has a coordinator for each consumer group of a scenario. A new
-// cluster creates its offsets topic for the first consumer, which gets errors meanwhile that a running cluster would
-// not send. A cluster that never gets ready is no error here, because that may be what the scenario shows.
-func awaitCoordinators(ctx context.Context, client *kgo.Client, file *topology.Lab, node *topology.Node) {
-	if file.Scenario == nil || len(file.With(node, topology.Kafka)) == 0 {
+// cluster creates its offsets topic only when the first consumer arrives, and until then returns errors that a
+// long-running cluster would not. A cluster that never gets ready is no error here, because the scenario may be meant
+// to show that.
+func awaitCoordinators(ctx context.Context, client *kgo.Client, labFile *topology.Lab, node *topology.Node) {
+	if labFile.Scenario == nil || len(labFile.With(node, topology.Kafka)) == 0 {
 		return
 	}
 	var groups []string
-	for i := range file.Scenario.Clients {
-		if app := file.Scenario.Clients[i].App; app != nil && app.Consumer() && !slices.Contains(groups, app.GroupID) {
+	for i := range labFile.Scenario.Clients {
+		if app := labFile.Scenario.Clients[i].App; app != nil && app.Consumer() && !slices.Contains(groups, app.GroupID) {
 			groups = append(groups, app.GroupID)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
 	defer cancel()
-	_, _ = wait.Poll(ctx, coordinatorTimeout, func() (bool, error) { // it fails only when the time is up
+	_, _ = wait.Poll(ctx, coordinatorTimeout, func() (bool, error) { // Poll fails only when the time is up
 		groups = slices.DeleteFunc(groups, func(group string) bool {
 			req := kmsg.NewPtrOffsetFetchRequest()
 			req.Group = group

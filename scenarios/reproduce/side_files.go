@@ -28,23 +28,23 @@ const (
 )
 
 // Files returns the lab file, under the given name, and then its side files. A large lab keeps its ACLs, users and
-// expectations in JSON-lines files that are named after the lab file. Unless RulesFile is set, Files reads its result
-// back, and returns an error if it cannot be used.
+// expectations in JSON-lines files that are named after the lab file. Unless RulesFile is set, Files also loads the
+// files as a test, and returns an error if they cannot be used.
 func (s *Setup) Files(name string) ([]File, error) {
 	files := []File{{Name: name}}
 	if len(s.Expect)+len(s.Rules)+len(s.Omitted) <= maxInlineRows {
 		files[0].Content = s.YAML()
 	}
 	if n := len(files[0].Content); n == 0 || n > maxInlineBytes {
-		side, err := s.sideFiles(strings.TrimSuffix(name, filepath.Ext(name)))
+		sideFiles, err := s.sideFiles(strings.TrimSuffix(name, filepath.Ext(name)))
 		if err != nil {
 			return nil, err
 		}
-		names := map[string]string{}
-		for _, f := range side {
-			files, names[f.key] = append(files, f.File), f.Name
+		sideFileNames := map[string]string{}
+		for _, f := range sideFiles {
+			files, sideFileNames[f.key] = append(files, f.File), f.Name
 		}
-		files[0].Content = s.yaml(names)
+		files[0].Content = s.yaml(sideFileNames)
 	}
 	// The files cannot be read back: RulesFile is relative to a directory that only the caller knows.
 	if s.RulesFile != "" {
@@ -63,6 +63,8 @@ type sideFile struct {
 	key string
 }
 
+// sideFiles returns the JSON-lines files for the ACLs, users and expectations. Their names begin with base. Empty files
+// are left out.
 func (s *Setup) sideFiles(base string) ([]sideFile, error) {
 	var files []sideFile
 	var errs []error

@@ -55,6 +55,7 @@ func (s *Setup) yaml(sideFileNames map[string]string) []byte {
 	return b.Bytes()
 }
 
+// writeUsage writes the comment at the top of the lab file, with the commands that can run the file.
 func (s *Setup) writeUsage(line printer) {
 	if s.Replay == nil {
 		line("# Written by brokerlab lab init: a lab in which a cluster's ACLs decide as they do there.\n#")
@@ -82,6 +83,7 @@ func (s *Setup) writeNotes(line printer) {
 	}
 }
 
+// writeNode writes the section "nodes", with a single broker or with the cluster of a replay.
 func (s *Setup) writeNode(line printer) {
 	if s.Replay != nil && s.Replay.Brokers() > 1 {
 		s.writeCluster(line)
@@ -114,12 +116,12 @@ func (s *Setup) writeSubnets(line printer) {
 	if len(s.Subnets) > 0 {
 		line("\nsubnets:")
 	}
-	for _, n := range s.Subnets {
-		if len(n.Prefixes) == 1 {
-			line("  %s: {cidr: %s}", n.Name, quoteAll(n.Prefixes))
+	for _, subnet := range s.Subnets {
+		if len(subnet.Prefixes) == 1 {
+			line("  %s: {cidr: %s}", subnet.Name, quoteAll(subnet.Prefixes))
 			continue
 		}
-		line("  %s: {cidr: [%s]}", n.Name, quoteAll(n.Prefixes))
+		line("  %s: {cidr: [%s]}", subnet.Name, quoteAll(subnet.Prefixes))
 	}
 }
 
@@ -152,6 +154,7 @@ func (s *Setup) writeACLs(line printer) {
 	}
 }
 
+// aclFields formats an ACL as the fields of a YAML flow mapping, without the braces.
 func aclFields(b acl.Binding) string {
 	parts := []string{
 		"principal: " + quote(b.Principal), "host: " + quote(b.Host), "operation: " + b.Operation.String(),
@@ -182,6 +185,7 @@ func (s *Setup) writeExpect(line printer) {
 	}
 }
 
+// quoteAll returns the values as YAML scalars, separated by commas.
 func quoteAll[T fmt.Stringer](values []T) string {
 	quoted := make([]string, len(values))
 	for i, v := range values {
@@ -190,11 +194,12 @@ func quoteAll[T fmt.Stringer](values []T) string {
 	return strings.Join(quoted, ", ")
 }
 
+// plainScalar matches the names, paths and IPv4 addresses or ranges that need no quotes in YAML.
 var plainScalar = regexp.MustCompile(`^[A-Za-z/][A-Za-z0-9_./-]*$|^\d+\.\d+\.\d+\.\d+(/\d+)?$`)
 
 // resourceText formats a resource as in a lab file.
 func resourceText(t acl.ResourceType, name string) string {
-	words := map[acl.ResourceType]string{
+	typeNames := map[acl.ResourceType]string{
 		acl.Topic:           "Topic",
 		acl.Group:           "Group",
 		acl.TransactionalID: "TransactionalId",
@@ -204,13 +209,13 @@ func resourceText(t acl.ResourceType, name string) string {
 	if t == acl.Cluster {
 		return "Cluster"
 	}
-	return words[t] + ":" + name
+	return typeNames[t] + ":" + name
 }
 
 // quote returns text as a YAML scalar, quoted and escaped if necessary, so that any text is read back unchanged.
 func quote(text string) string {
-	special := []string{"true", "false", "null", "yes", "no", "on", "off", "y", "n"}
-	if plainScalar.MatchString(text) && !slices.Contains(special, strings.ToLower(text)) {
+	yamlKeywords := []string{"true", "false", "null", "yes", "no", "on", "off", "y", "n"}
+	if plainScalar.MatchString(text) && !slices.Contains(yamlKeywords, strings.ToLower(text)) {
 		return text
 	}
 	var b strings.Builder
