@@ -26,6 +26,7 @@ func newBufferedPipe() *bufferedPipe {
 	return p
 }
 
+// Write appends b to the buffer without blocking. It fails if the pipe is closed or would overflow.
 func (p *bufferedPipe) Write(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -40,6 +41,7 @@ func (p *bufferedPipe) Write(b []byte) (int, error) {
 	return p.buf.Write(b)
 }
 
+// Read blocks until the pipe has data or is closed.
 func (p *bufferedPipe) Read(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -122,8 +122,8 @@ func (c *Coordinator) checkWorkers(ctx context.Context, minWorkers int, waitReas
 		perWorker = append(perWorker, assignedPartitions(&group.Members[i], c.Topic))
 	}
 	c.partitionOrder = roundRobin(perWorker)
-	// Between the two rounds of a cooperative rebalance the group is stable, and the partitions that move have no
-	// owner.
+	// A cooperative rebalance first revokes partitions and then assigns them. In between, the group is stable although
+	// the partitions that move have no owner.
 	if len(c.partitionOrder) < c.partitions {
 		return waitReason(fmt.Sprintf("the worker group is rebalancing: %d of %d partitions are assigned",
 			len(c.partitionOrder), c.partitions))
@@ -245,7 +245,7 @@ func (c *commandWriter) Close() error {
 func (c *Coordinator) offer(ctx context.Context) error {
 	for {
 		var offers []*kgo.Record
-		var numbers []string
+		var pendingNumbers []string
 		c.mu.Lock()
 		accepted := c.acceptedSignal
 		for _, a := range c.assignments {
@@ -253,7 +253,7 @@ func (c *Coordinator) offer(ctx context.Context) error {
 				msg := c.newMessage(kindOffer, a)
 				msg.value = []byte(c.Name)
 				offers = append(offers, msg.encode(c.Topic, a.partition))
-				numbers = append(numbers, strconv.Itoa(a.number))
+				pendingNumbers = append(pendingNumbers, strconv.Itoa(a.number))
 			}
 		}
 		c.mu.Unlock()
@@ -273,7 +273,7 @@ func (c *Coordinator) offer(ctx context.Context) error {
 				retry = nil
 			case <-ctx.Done():
 				return fmt.Errorf("no worker accepted assignments %s: %w",
-					strings.Join(numbers, ", "), context.Cause(ctx))
+					strings.Join(pendingNumbers, ", "), context.Cause(ctx))
 			}
 		}
 	}
@@ -308,9 +308,9 @@ func (c *Coordinator) readReports() {
 	}
 }
 
-// handleReport handles one message from a worker. The first worker that accepts an assignment gets it, and other
-// workers' messages about it are ignored. Data goes to the assignment's stream of responses: a repeated chunk is
-// ignored, and a missing one ends the assignment with an error.
+// handleReport handles one message from a worker. The first worker that accepts an assignment gets that assignment, and
+// other workers' messages about it are ignored. Data goes to the assignment's stream of responses: a repeated chunk is
+// ignored, and a missing chunk ends the assignment with an error.
 func (c *Coordinator) handleReport(msg *message) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -396,7 +396,7 @@ func (c *Coordinator) finishWhere(err error, match func(*assignment) bool) {
 }
 
 // Close ends the run, so that the next coordinator can begin. Workers drop their remaining assignments when they
-// notice. Close the [fleet.Workers] that [Coordinator.Give] returned first.
+// notice. Before calling Close, close the [fleet.Workers] that [Coordinator.Give] returned.
 func (c *Coordinator) Close() {
 	c.cancel()
 	c.goroutines.Wait()

@@ -70,6 +70,8 @@ type workerProcess struct {
 	lines []string
 }
 
+// startWorker runs the test binary as a worker of the cluster at addr, and collects the worker's output. The worker is
+// killed when the test ends.
 func startWorker(t *testing.T, addr netip.AddrPort, name string) *workerProcess {
 	t.Helper()
 	p := &workerProcess{cmd: exec.CommandContext(t.Context(), os.Args[0])}
@@ -108,6 +110,7 @@ func (p *workerProcess) hasPrinted(part string) bool {
 	return slices.ContainsFunc(p.lines, func(line string) bool { return strings.Contains(line, part) })
 }
 
+// gather returns a coordinator with the given name, once that many workers have joined.
 func gather(t *testing.T, addr netip.AddrPort, name string, workers int) *crew.Coordinator {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
@@ -130,10 +133,12 @@ func give(t *testing.T, c *crew.Coordinator, n int) (*fleet.Workers, []string) {
 	return workers, holders
 }
 
+// idlePlan returns a plan for count idle plaintext clients of the target.
 func idlePlan(target netip.AddrPort, count int) fleet.Plan {
 	return fleet.Plan{Groups: []fleet.Group{{Name: "idle", Count: count, Target: target, Protocol: fleet.Plaintext}}}
 }
 
+// countUp returns the total number of clients that are up.
 func countUp(stats []fleet.Stats) (n int) {
 	for i := range stats {
 		n += stats[i].Up
@@ -184,16 +189,16 @@ func TestTheAssignmentsOfAKilledWorkerAreReportedAsLost(t *testing.T) {
 	stats, err = workers.Stats()
 	lost, lostClients := workers.Lost(), 0
 	for i, holder := range holders {
-		e := lost[i]
-		if (holder == "doomed") != (e != nil) {
-			t.Errorf("share %d of %s: %v", i+1, holder, e)
+		lostErr := lost[i]
+		if (holder == "doomed") != (lostErr != nil) {
+			t.Errorf("share %d of %s: %v", i+1, holder, lostErr)
 		}
-		if e == nil {
+		if lostErr == nil {
 			continue
 		}
-		lostClients += e.Clients
-		if !errors.Is(err, e) || !strings.Contains(e.Error(), fmt.Sprintf("assignment %d of %d (worker doomed)", i+1, shares)) {
-			t.Errorf("Stats() = %v, want %v in it, named by share and worker", err, e)
+		lostClients += lostErr.Clients
+		if !errors.Is(err, lostErr) || !strings.Contains(lostErr.Error(), fmt.Sprintf("assignment %d of %d (worker doomed)", i+1, shares)) {
+			t.Errorf("Stats() = %v, want %v in it, named by share and worker", err, lostErr)
 		}
 	}
 	if lostClients == 0 || countUp(stats) != clients-lostClients {
@@ -233,9 +238,9 @@ func produceInvalidRecords(t *testing.T, addr netip.AddrPort) {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	header := func(pairs ...string) (headers []kgo.RecordHeader) {
-		for i := 0; i < len(pairs); i += 2 {
-			headers = append(headers, kgo.RecordHeader{Key: pairs[i], Value: []byte(pairs[i+1])})
+	header := func(keysAndValues ...string) (headers []kgo.RecordHeader) {
+		for i := 0; i < len(keysAndValues); i += 2 {
+			headers = append(headers, kgo.RecordHeader{Key: keysAndValues[i], Value: []byte(keysAndValues[i+1])})
 		}
 		return headers
 	}
@@ -247,8 +252,8 @@ func produceInvalidRecords(t *testing.T, addr netip.AddrPort) {
 		header("kind", "data", "run", "nobody", "share", "-1", "from", "x", "seq", "99999999999999999999"),
 		header("kind", "end", "run", "nobody", "share", "0", "from", "x", "seq", "0"),
 	} {
-		for _, to := range []string{topic, topic + "-reports"} {
-			msg := &kgo.Record{Topic: to, Value: []byte("\x00{garbage"), Headers: headers}
+		for _, targetTopic := range []string{topic, topic + "-reports"} {
+			msg := &kgo.Record{Topic: targetTopic, Value: []byte("\x00{garbage"), Headers: headers}
 			if err := cl.ProduceSync(t.Context(), msg).FirstErr(); err != nil {
 				t.Fatal(err)
 			}

@@ -38,18 +38,20 @@ type message struct {
 	value     []byte
 }
 
-// maxValueSize is the size of the largest record value that is accepted. chunkSize is the size of the largest that is
-// sent, and is well below the default message.max.bytes.
+// maxValueSize is the size in bytes of the largest record value that is accepted. chunkSize is the size of the largest
+// value that is sent, and is well below the default message.max.bytes.
 const (
 	maxValueSize = 1 << 20
 	chunkSize    = 512 << 10
 )
 
-// encode returns the message as a record for the given partition.
-func (msg *message) encode(topic string, partition int32) *kgo.Record {
+// encode returns the message as a record for the given topic and recordPartition. On the reports topic, recordPartition
+// differs from the partition of the assignment that the message is about. The header "share" holds the assignment's
+// partition, and the header "of" holds the number of assignments in the run.
+func (msg *message) encode(topic string, recordPartition int32) *kgo.Record {
 	header := func(key, value string) kgo.RecordHeader { return kgo.RecordHeader{Key: key, Value: []byte(value)} }
 	return &kgo.Record{
-		Topic: topic, Partition: partition,
+		Topic: topic, Partition: recordPartition,
 		Key: fmt.Appendf(nil, "%s/%d", msg.runID, msg.partition), Value: msg.value,
 		Headers: []kgo.RecordHeader{
 			header("kind", string(msg.kind)), header("run", msg.runID),
@@ -59,7 +61,8 @@ func (msg *message) encode(topic string, partition int32) *kgo.Record {
 	}
 }
 
-// decodeMessage decodes and validates a record. The error describes why the record is not a valid message.
+// decodeMessage decodes and validates a record that [message.encode] has written. The error describes why the record is
+// not a valid message.
 func decodeMessage(rec *kgo.Record) (*message, error) {
 	msg := &message{value: rec.Value, partition: -1}
 	var errs []error
@@ -93,7 +96,8 @@ func decodeMessage(rec *kgo.Record) (*message, error) {
 	return msg, errors.Join(errs...)
 }
 
-// parseNumber parses a non-negative header value, and appends to errs if it is invalid.
+// parseNumber parses a non-negative header value. If the value is invalid or does not fit in N, it appends an error to
+// errs.
 func parseNumber[N int32 | int64](text string, errs *[]error) N {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 || int64(N(n)) != n {
@@ -109,6 +113,7 @@ type unrecognizedRecords struct {
 	log   func(string)
 }
 
+// add counts a record that err describes as invalid, and logs it if the count is a power of two.
 func (u *unrecognizedRecords) add(rec *kgo.Record, err error) {
 	u.count++
 	if u.count&(u.count-1) == 0 { // count is a power of two

@@ -7,7 +7,7 @@ import (
 )
 
 // Split divides a plan into n plans. Each group's clients are divided evenly, so that the counts differ by at most one.
-// The rate is divided too. Parallel is not: it applies to each plan.
+// The rate is divided too. Each plan keeps the full value of Parallel.
 func Split(plan fleet.Plan, n int) []fleet.Plan {
 	plans := make([]fleet.Plan, n)
 	nextExtra := 0 // rotates over the plans, so that the first ones do not get all the leftover clients

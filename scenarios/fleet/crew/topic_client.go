@@ -162,7 +162,7 @@ func (c *topicClient) checkTopic(ctx context.Context) error {
 // createTopics creates the topic and the reports topic if they do not exist, and waits until both are in the metadata.
 // It stores the topic's ID and number of partitions. It fails if the topic seems to belong to another application.
 func (c *topicClient) createTopics(ctx context.Context) error {
-	const hour = "3600000"
+	const hourMillis = "3600000"
 	if err := c.checkTopic(ctx); err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (c *topicClient) createTopics(ctx context.Context) error {
 		if err == nil && topics.Has(topic) && topics[topic].Err == nil {
 			continue
 		}
-		_, err = c.admin.CreateTopic(ctx, partitions, -1, map[string]*string{"retention.ms": new(hour)}, topic)
+		_, err = c.admin.CreateTopic(ctx, partitions, -1, map[string]*string{"retention.ms": new(hourMillis)}, topic)
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return fmt.Errorf("create topic %s: %w", topic, err)
 		}
@@ -235,6 +235,7 @@ func (c *topicClient) setOwned(partitions map[string][]int32, owned bool) {
 	}
 }
 
+// owns reports whether the consumer group has assigned the partition to this member.
 func (c *topicClient) owns(partition int32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -112,7 +112,7 @@ type worker struct {
 }
 
 // handleRecord handles one record of the topic: an offer, a chunk of commands or the end of an assignment. It drops an
-// assignment that another worker got, or of which a chunk is missing. It ignores repeated chunks and messages about
+// assignment if another worker got it or if a chunk is missing. It ignores repeated chunks, and messages about
 // assignments that this worker does not have.
 func (w *worker) handleRecord(ctx context.Context, rec *kgo.Record) {
 	msg, err := decodeMessage(rec)
@@ -143,8 +143,9 @@ func (w *worker) handleRecord(ctx context.Context, rec *kgo.Record) {
 	}
 }
 
-// handleOffer accepts an offered assignment if this worker owns its partition and the sender is the current
-// coordinator. It drops the assignments of other runs, and runs [fleet.Serve] for the new one in the background.
+// handleOffer accepts an offered assignment if this worker owns the assignment's partition and the sender is the
+// current coordinator. It drops the assignments of other runs, and runs [fleet.Serve] for the new assignment in the
+// background.
 func (w *worker) handleOffer(ctx context.Context, msg *message) {
 	key := assignmentKey{msg.runID, msg.partition}
 	memberID := w.memberID()
@@ -248,8 +249,9 @@ func (w *worker) dropAll(reason string) {
 	wg.Wait()
 }
 
-// checkLiveness drops the assignments whose coordinator has left its group, and those that the coordinator counts as
-// lost because this worker's session expired. An error means that the worker has to rejoin the topic.
+// checkLiveness drops an assignment if its coordinator has left the coordinator group. It also drops an assignment if
+// this worker's session has expired since it accepted, because the coordinator then counts the assignment as lost. An
+// error means that the worker has to rejoin the topic.
 func (w *worker) checkLiveness(ctx context.Context) error {
 	var coordinatorGroup kadm.DescribedGroup
 	err := w.checkTopicUnchanged(ctx)
