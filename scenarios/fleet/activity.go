@@ -17,7 +17,7 @@ type Activity struct {
 	Missed float64 `json:"missed"`
 
 	// Unanswered is the number of clients that are up and send periodic requests, but have had no response to a request
-	// sent in the current round. [Workers.Activity] starts a new round.
+	// sent in the current round. A round is the time since [Workers.Activity] was last called with newRound set.
 	Unanswered int      `json:"unanswered"`
 	Progress   Progress `json:"progress"` // the fleet's progress at the end of the period
 }
@@ -29,6 +29,7 @@ func (a *Activity) Extend(later *Activity) {
 	a.Progress = later.Progress
 }
 
+// addEvents adds the event counts of another period or worker to a. It leaves Unanswered and Progress unchanged.
 func (a *Activity) addEvents(other *Activity) {
 	a.Responses += other.Responses
 	a.Stalled += other.Stalled
@@ -55,12 +56,14 @@ type activityLog struct {
 	period Activity
 }
 
+// update calls the change function with the current period, while it holds the lock.
 func (l *activityLog) update(change func(*Activity)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change(&l.period)
 }
 
+// countResponse counts a response, and its error code unless that is 0.
 func (l *activityLog) countResponse(code int16) {
 	l.update(func(a *Activity) {
 		a.Responses++

@@ -117,8 +117,8 @@ func attachApplication(m *member) {
 	}
 }
 
-// start opens the library's initial bootstrap connections, if it has any, and schedules the first round and the first
-// requests.
+// start opens the library's initial bootstrap connections, if it has any. It schedules the first requests, and the
+// first round (a producer's first record, or a consumer's first periodic fetch and commit).
 func (a *application) start(ctx context.Context) {
 	for _, p := range a.peers[:min(a.library.bootstrapConnections, len(a.peers))] {
 		a.connect(ctx, p)
@@ -257,8 +257,8 @@ func errorName(code int16) string {
 	return kerr.TypedErrorForCode(code).Message
 }
 
-// closeConnections closes the idle connections and interrupts the busy ones. It reports whether any is still busy; the
-// goroutine that uses it will wake the state machine.
+// closeConnections closes the idle connections and interrupts the busy connections. It reports whether any connection
+// is still busy; that connection's goroutine will wake the state machine.
 func (a *application) closeConnections() (busy bool) {
 	var closeMode How
 	a.update(func(*Tally) { closeMode = a.cohort.closeMode })

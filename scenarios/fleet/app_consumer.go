@@ -23,8 +23,9 @@ const (
 // reasonThrottledConsumer explains why the model cannot predict a consumer that a quota throttles.
 const reasonThrottledConsumer = "the progress of a throttled consumer depends on the size of its fetches, which the model does not follow"
 
-// poll models the consumer's poll loop. For each round that has become due, it schedules a commit and a fetch of each
-// partition, and calls failCommit if the coordinator cannot be reached.
+// poll models the consumer's poll loop, which has one round per interval of [Group.Every]. For each round that has
+// become due, it schedules a commit and a fetch of each partition, and calls failCommit if the coordinator cannot be
+// reached.
 //
 // If the library waits for a coordinator instead of failing commits, and has waited for commitWait, poll marks the
 // error count as uncertain: the real library may report an error by then.
@@ -54,8 +55,8 @@ func (a *application) cannotReachCoordinator() bool {
 	return !a.hasBroker()
 }
 
-// finishRound clears the due time of a commit or fetch job whose request has had its response. If a new round has begun
-// since that request was sent, the job is due again immediately.
+// finishRound clears the due time of a commit or fetch job whose request has had its response. If the next interval of
+// [Group.Every] (the next round) has begun since that request was sent, the job is due again immediately.
 func (a *application) finishRound(j *job, sent time.Time) {
 	j.due = time.Time{}
 	if latest := a.nextRound.Add(-a.cohort.Every); latest.After(sent) {

@@ -31,8 +31,8 @@ func (a *App) PropertyNames() []string {
 	return slices.Sorted(maps.Keys(l.properties()))
 }
 
-// Connections returns the maximum number of connections that the given count of applications keep open in a cluster
-// with that many brokers: in total, and to a single broker.
+// Connections returns the maximum number of connections that count applications keep open in a cluster with the given
+// number of brokers: in total, and to a single broker.
 func (a *App) Connections(count, brokers int) (total, perBroker int) {
 	l := libraries()[a.Name]
 	bootstrap := count * min(l.bootstrapConnections, brokers)

@@ -29,6 +29,7 @@ type peer struct {
 	lastUsed      time.Time
 }
 
+// newPeer returns an unconnected peer for a node. The peer starts with a copy of the application's backoff state.
 func (a *application) newPeer(node int32) *peer {
 	p := &peer{node: node}
 	p.population = a.population
@@ -227,8 +228,8 @@ func (a *application) hasBroker() bool {
 }
 
 // selectBroker returns a peer that is ready for a request that any broker can serve, or nil if the application has to
-// wait. If no eligible peer has a connection, it starts a connection attempt when the backoff allows. Before that it
-// rebootstraps, if the library does so and no eligible peer can be tried.
+// wait. If no eligible peer has a connection, it starts a connection attempt when the backoff allows. If no eligible
+// peer can even be tried, it first returns to the bootstrap servers, provided that the library rebootstraps.
 func (a *application) selectBroker(ctx context.Context) *peer {
 	anyOpen := false
 	for _, p := range a.peers {
@@ -260,8 +261,8 @@ func (a *application) selectBroker(ctx context.Context) *peer {
 	return nil
 }
 
-// nextPeerToTry returns an eligible peer that has a connection, or else the least recently used one that is not in its
-// backoff. It returns nil if there is none.
+// nextPeerToTry returns an eligible peer that has a connection, or else the least recently used eligible peer that is
+// not in its backoff. It returns nil if there is none.
 func (a *application) nextPeerToTry() (best *peer) {
 	for i := range a.peers {
 		switch p := a.peers[(i+a.index)%len(a.peers)]; { // different applications start with different brokers

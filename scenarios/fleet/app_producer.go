@@ -17,8 +17,8 @@ type backlog struct {
 }
 
 // sendRecords models the application's send loop. It fails the records that have waited too long, and passes one record
-// to the library for each round that is due. With a library whose send call blocks, it stops at the first record that
-// has to wait.
+// to the library for each interval of [Group.Every] (a round) that is due. If the library's send call blocks,
+// sendRecords stops at the first record that has to wait.
 func (a *application) sendRecords() {
 	a.expireRecords()
 	for {
@@ -147,16 +147,17 @@ func (p *peer) batchSize(partitions int) int {
 	return max(bytes/(p.cohort.RecordSize+recordOverhead), 1)
 }
 
-// outrunsLibrary reports whether a Java producer's model is sending more records of a partition in its one request than
-// the library can have in flight: one batch in each of five requests.
+// outrunsLibrary reports whether the model of a Java producer has put more records of one partition into a request than
+// the real library could have in flight. The real library has at most five requests in flight, each with one batch per
+// partition.
 func (a *application) outrunsLibrary() bool {
-	const requests, batchBytes = 5, 16 << 10
+	const maxRequestsInFlight, batchBytes = 5, 16 << 10
 	if !a.library.blocks || a.library.consumer {
 		return false
 	}
-	most := requests * max(batchBytes/max(a.cohort.RecordSize, 1), 1)
+	maxRecordsInFlight := maxRequestsInFlight * max(batchBytes/max(a.cohort.RecordSize, 1), 1)
 	for i := range a.partitions {
-		if part := &a.partitions[i]; part.batchRecords > most && len(part.records) > 0 {
+		if part := &a.partitions[i]; part.batchRecords > maxRecordsInFlight && len(part.records) > 0 {
 			return true
 		}
 	}
@@ -171,13 +172,13 @@ func (p *peer) isPipelined() bool {
 	return p.pacedRequests > 0 && !l.consumer && !l.blocks && !l.idempotent
 }
 
-// updatePacing updates pacedRequests after a response. A throttled response keeps the next ten requests small, and any
-// other response uses up one of those ten.
+// updatePacing updates pacedRequests after a response. After a throttled response, the next ten requests are kept
+// small. Any other response counts down by one.
 func (p *peer) updatePacing(throttled bool) {
-	const requests = 10
+	const pacedAfterThrottle = 10
 	p.pacedRequests = max(p.pacedRequests-1, 0)
 	if throttled {
-		p.pacedRequests = requests
+		p.pacedRequests = pacedAfterThrottle
 	}
 }
 
@@ -192,8 +193,9 @@ func (a *application) handleProduceResult(part *partition, sent time.Time, code 
 	}
 }
 
-// completeRecords removes the first n records from a partition's queue, records their result in the application's
-// health, and returns their due times. The partition's job stays due if records remain.
+// completeRecords removes the first n records from a partition's queue, and returns their due times. It reports them to
+// the application's health as acknowledged if ok is set, and otherwise as failed; began is the start of the attempt.
+// The partition's job stays due if records remain.
 func (a *application) completeRecords(part *partition, n int, began time.Time, ok bool) []time.Time {
 	completed := part.records[:n]
 	part.records = part.records[n:]
@@ -211,7 +213,7 @@ func (a *application) completeRecords(part *partition, n int, began time.Time, o
 }
 
 // handleLoginFailure handles a TLS or SASL error. If the library has needsFirstLogin and is waiting for a producer ID,
-// it stops requesting one for good.
+// the application never requests a producer ID again.
 func (a *application) handleLoginFailure() {
 	if a.library.needsFirstLogin && !a.producerID.due.IsZero() {
 		a.gaveUpProducerID = true

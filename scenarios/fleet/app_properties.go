@@ -116,6 +116,7 @@ func (m millisProperty) set(value string) string {
 	return ""
 }
 
+// validValues describes the accepted range for an error message.
 func (m millisProperty) validValues() string {
 	switch {
 	case m.minValue == math.MinInt64:
@@ -168,6 +169,7 @@ func (l *library) shortestTimeout() time.Duration {
 	return 100 * time.Millisecond
 }
 
+// javaProperties returns the Java client's configs that the model implements. Setting a config changes a field of l.
 func (l *library) javaProperties() map[string]property {
 	const minLong, maxLong, maxInt = math.MinInt64, math.MaxInt64, math.MaxInt32
 	const jvmStart = 5 * time.Second // the first connection of a new JVM can take this long
@@ -199,12 +201,13 @@ func (l *library) javaProperties() map[string]property {
 	}
 }
 
+// librdkafkaProperties returns librdkafka's configs that the model implements. Setting a config changes a field of l.
 func (l *library) librdkafkaProperties() map[string]property {
-	const hour, maxInt = 3_600_000, math.MaxInt32
+	const hourMillis, maxInt = 3_600_000, math.MaxInt32
 	shortest := l.shortestTimeout()
 	return map[string]property{
-		"reconnect.backoff.ms":     millisProperty{field: &l.reconnect.Backoff, maxValue: hour},
-		"reconnect.backoff.max.ms": millisProperty{field: &l.reconnect.Max, maxValue: hour},
+		"reconnect.backoff.ms":     millisProperty{field: &l.reconnect.Backoff, maxValue: hourMillis},
+		"reconnect.backoff.max.ms": millisProperty{field: &l.reconnect.Max, maxValue: hourMillis},
 		"socket.connection.setup.timeout.ms": millisProperty{
 			field: &l.reconnect.Setup, minValue: 1000, maxValue: maxInt,
 		},
@@ -215,7 +218,7 @@ func (l *library) librdkafkaProperties() map[string]property {
 			field: &l.reconnect.Request, minValue: 10, maxValue: 300_000, minModelled: shortest,
 		},
 		"topic.metadata.refresh.interval.ms": millisProperty{
-			field: &l.metadataMaxAge, minValue: -1, maxValue: hour, disabledBelow: 1, minModelled: shortest,
+			field: &l.metadataMaxAge, minValue: -1, maxValue: hourMillis, disabledBelow: 1, minModelled: shortest,
 		},
 		"message.timeout.ms": millisProperty{
 			field: &l.deliveryTimeout, maxValue: maxInt, disabledBelow: 1, minModelled: shortest,

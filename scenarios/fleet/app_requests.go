@@ -14,7 +14,7 @@ import (
 // is called a lookup. Successful lookups do not count as responses.
 
 // sendLookups sends the FindCoordinator, InitProducerId and Metadata requests that are due, each to any broker that is
-// ready. After a response it schedules the next metadata refresh, unless one is scheduled already.
+// ready. After a response it schedules the next metadata refresh, unless a refresh is scheduled already.
 func (a *application) sendLookups(ctx context.Context) {
 	type request struct {
 		job    *job
@@ -65,9 +65,10 @@ func initProducerIDRequest() kmsg.Request {
 	return req
 }
 
-// handleMetadata takes the brokers and the partition leaders from a Metadata response. It retires the connections to
-// peers that are not listed, except the coordinator's, unless the library keeps its bootstrap connections. It returns
-// the topic's error code, or LEADER_NOT_AVAILABLE if a partition has no leader or the response lacks brokers or topics.
+// handleMetadata takes the brokers and the partition leaders from a Metadata response. If the library does not keep its
+// bootstrap connections, it retires the connection of each peer that the response does not list, except the
+// coordinator's. It returns the topic's error code, or LEADER_NOT_AVAILABLE if a partition has no leader or the
+// response lacks brokers or topics.
 func (a *application) handleMetadata(r kmsg.Response) (code int16) {
 	resp := responseAs[*kmsg.MetadataResponse](r)
 	if len(resp.Brokers) == 0 || len(resp.Topics) == 0 { // a broker that is still starting sends such an empty response
@@ -143,8 +144,8 @@ func (a *application) sendLeaderRequests(ctx context.Context) {
 }
 
 // sendLeaderRequest sends p a Produce or a Fetch for the due partitions. If some of a consumer's partitions have no
-// valid offset, it sends ListOffsets for those instead. A pipelined peer sends only the partition that has been due the
-// longest.
+// valid offset, it sends ListOffsets for those partitions instead. A pipelined peer sends only the partition that has
+// been due the longest.
 func (a *application) sendLeaderRequest(ctx context.Context, p *peer, dueParts []*partition) {
 	if p.isPipelined() {
 		dueParts = []*partition{slices.MinFunc(dueParts, func(a, b *partition) int { return a.due.Compare(b.due) })}
@@ -166,10 +167,10 @@ func (a *application) sendLeaderRequest(ctx context.Context, p *peer, dueParts [
 	a.send(ctx, p, build(a.cohort.Topic, cursors...), jobs, func(resp kmsg.Response, sent time.Time) responseSummary {
 		total := responseSummary{lookup: isLookup}
 		for _, part := range dueParts {
-			r := part.handleResponse(resp)
-			a.completePartition(part, sent, &r)
-			total.code = cmp.Or(total.code, r.code)
-			total.records = total.records + r.records
+			partSummary := part.handleResponse(resp)
+			a.completePartition(part, sent, &partSummary)
+			total.code = cmp.Or(total.code, partSummary.code)
+			total.records = total.records + partSummary.records
 		}
 		if a.library.consumer && !isLookup {
 			a.countFetch(sent, &total)

@@ -16,7 +16,7 @@ import (
 )
 
 // newClusterAndCohort returns a cluster whose topic has one partition on each broker, and a cohort that bootstraps at
-// its first broker.
+// the cluster's first broker. The app parameter is the cohort's [fleet.App] name, or "" for plain producers.
 func newClusterAndCohort(t *testing.T, brokers int, app string) (*kfake.Cluster, *fleet.Cohort) {
 	t.Helper()
 	g := NewWithT(t)

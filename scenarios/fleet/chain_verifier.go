@@ -21,8 +21,8 @@ type verifiedChain struct {
 	presented, path []*x509.Certificate
 }
 
-// verify returns the error that crypto/tls would return for a server that presents this chain, or nil. It caches a
-// chain that it has verified, and for that chain checks only the validity periods from then on.
+// verify returns the error that crypto/tls would return for a server that presents this chain, or nil. It caches each
+// server's latest verified chain. If the server presents the cached chain again, only the validity periods are checked.
 func (v *chainVerifier) verify(serverName string, presented []*x509.Certificate, now time.Time) error {
 	stored, _ := v.verified.Load(serverName)
 	outsideValidity := func(c *x509.Certificate) bool { return now.Before(c.NotBefore) || now.After(c.NotAfter) }

@@ -43,6 +43,8 @@ func issueCertificate(t *testing.T, issuer *testCertificate, name string, validF
 	return c
 }
 
+// groupTrusting returns a TLS group that trusts only ca, expects the server name "broker", and uses at most the given
+// TLS version.
 func groupTrusting(ca *testCertificate, version uint16) Group {
 	return Group{Protocol: SSL, Target: netip.MustParseAddrPort("127.0.0.1:1"), TLS: TLS{
 		MaxVersion: version, ServerName: "broker", CA: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.Raw})),
@@ -54,9 +56,9 @@ func groupTrusting(ca *testCertificate, version uint16) Group {
 func handshakeErrors(t *testing.T, client *tls.Config, key *ecdsa.PrivateKey, chain ...*testCertificate) string {
 	t.Helper()
 	g := NewWithT(t)
-	pair := tls.Certificate{PrivateKey: key}
+	serverCertificate := tls.Certificate{PrivateKey: key}
 	for _, c := range chain {
-		pair.Certificate = append(pair.Certificate, c.Raw)
+		serverCertificate.Certificate = append(serverCertificate.Certificate, c.Raw)
 	}
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	g.Expect(err).NotTo(HaveOccurred())
@@ -67,11 +69,11 @@ func handshakeErrors(t *testing.T, client *tls.Config, key *ecdsa.PrivateKey, ch
 	serverConn, err := l.Accept()
 	g.Expect(err).NotTo(HaveOccurred())
 	defer serverConn.Close()
-	served := make(chan error)
+	serverErr := make(chan error)
 	go func() {
-		served <- tls.Server(serverConn, &tls.Config{Certificates: []tls.Certificate{pair}}).HandshakeContext(t.Context())
+		serverErr <- tls.Server(serverConn, &tls.Config{Certificates: []tls.Certificate{serverCertificate}}).HandshakeContext(t.Context())
 	}()
-	return fmt.Sprintf("client: %v; server: %v", tls.Client(clientConn, client).HandshakeContext(t.Context()), <-served)
+	return fmt.Sprintf("client: %v; server: %v", tls.Client(clientConn, client).HandshakeContext(t.Context()), <-serverErr)
 }
 
 func TestACachedChainDoesNotHideABadCertificate(t *testing.T) {

@@ -26,7 +26,7 @@ type Churn struct {
 }
 
 // Churn opens and closes clients until ctx is done. It then waits for the clients that are still connecting, and
-// returns nil. Clients that are up stay until their hold time is over or the fleet is closed. It returns an error if
+// returns nil. Clients that are up stay until their hold time is over or the fleet is closed. Churn returns an error if
 // the churn is invalid, the machine lacks resources or the fleet is closed.
 func (f *Fleet) Churn(ctx context.Context, churn Churn) error {
 	if churn.Rate <= 0 {
@@ -63,8 +63,8 @@ func (f *Fleet) Churn(ctx context.Context, churn Churn) error {
 		case <-ctx.Done():
 			return nil
 		}
-		next := sequence[i%len(sequence)]
-		c, err := f.newClient(next.group, i)
+		planned := sequence[i%len(sequence)]
+		c, err := f.newClient(planned.group, i)
 		if err != nil {
 			return fmt.Errorf("churn: %w", err)
 		}

@@ -42,7 +42,7 @@ type client struct {
 	setupDeadline time.Time // the deadline of the whole setup; replaces timeout until the client is up
 	onClose       func()    // called after the socket is closed; must not block
 
-	answeredRound atomic.Int64 // the [Activity] round in which the latest answered request was sent
+	answeredRound atomic.Int64 // the round (see [Activity.Unanswered]) in which the latest answered request was sent
 
 	mu  sync.Mutex
 	rec Record
@@ -56,6 +56,7 @@ func (c *client) stream() io.ReadWriter {
 	return &c.sock
 }
 
+// record returns a copy of the client's current record.
 func (c *client) record() Record {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -78,6 +79,7 @@ func (c *client) acquire(ctx context.Context) error {
 	}
 }
 
+// tryAcquire makes the caller the client's owner if the client has none, and reports whether it did.
 func (c *client) tryAcquire() bool {
 	select {
 	case c.sem <- struct{}{}:
@@ -227,6 +229,7 @@ func (c *client) setUp(ctx context.Context) error {
 	return nil
 }
 
+// handshake performs the TLS handshake, and records its duration and negotiated parameters.
 func (c *client) handshake(ctx context.Context) error {
 	c.enterPhase(Handshaking)
 	c.tls = tls.Client(&c.sock, c.group.currentTLS())
@@ -288,14 +291,14 @@ func (c *client) recordResponse(change func(*Record)) {
 	}
 }
 
-// send writes b directly to the socket, in pieces whose size the segment parameter gives, or in one write if that is 0.
+// send writes b directly to the socket, in pieces of segmentSize bytes, or in one write if segmentSize is 0.
 // TCP_NODELAY is set, so the kernel does not wait to combine the pieces.
-func (c *client) send(b []byte, segment int) error {
-	if segment <= 0 {
-		segment = len(b)
+func (c *client) send(b []byte, segmentSize int) error {
+	if segmentSize <= 0 {
+		segmentSize = len(b)
 	}
 	for len(b) > 0 {
-		n := min(segment, len(b))
+		n := min(segmentSize, len(b))
 		if _, err := c.sock.Write(b[:n]); err != nil {
 			return err
 		}
@@ -315,8 +318,8 @@ func (c *client) sendNextRequest(ctx context.Context) (summary responseSummary, 
 }
 
 // exchange acquires the client, re-authenticates if that is due, sends one request and reports whether a response
-// arrived. It calls the build function for the request and the handle function for the response, both while it owns the
-// client. The handle function returns the response's error code. An I/O error fails the client.
+// arrived. While it owns the client, it calls the build function to get the request, and passes the response to the
+// handle function, which returns the response's error code. An I/O error fails the client.
 func (c *client) exchange(ctx context.Context, build func() kmsg.Request, handle func(kmsg.Response) int16) bool {
 	if c.acquire(ctx) != nil {
 		return false

@@ -134,7 +134,7 @@ func (f *Fleet) Add(ctx context.Context, plan Plan) error {
 	slots := make(chan struct{}, plan.parallel())
 	var opening sync.WaitGroup
 	defer opening.Wait()
-	for _, next := range interleave(groups) {
+	for _, planned := range interleave(groups) {
 		if err := limiter.Wait(ctx); err != nil {
 			return fmt.Errorf("open the fleet: %w", err)
 		}
@@ -146,7 +146,7 @@ func (f *Fleet) Add(ctx context.Context, plan Plan) error {
 		if plan.StopAtFailure && f.failed.Load() > failedBefore {
 			return nil
 		}
-		c, err := f.newClient(next.group, next.index)
+		c, err := f.newClient(planned.group, planned.index)
 		if err != nil {
 			return err
 		}
@@ -191,8 +191,8 @@ func spreadFraction(i int) float64 {
 	return x - float64(int(x))
 }
 
-// sendPeriodic sends the request of c that was scheduled for the given time, and schedules the next one if c is still
-// up. If the next one is overdue already, it counts the delay as missed requests and schedules it for now.
+// sendPeriodic sends the request of c that was scheduled for the given time, and schedules the next request if c is
+// still up. If the next request is overdue already, it is scheduled for now, and the delay counts as missed requests.
 func (f *Fleet) sendPeriodic(c *client, due time.Time) {
 	round := f.activity.round.Load()
 	summary, up := c.sendNextRequest(f.ctx)
@@ -277,6 +277,8 @@ func prepareGroups(plan *Plan) ([]*preparedGroup, error) {
 	return groups, nil
 }
 
+// newTLSConfig builds the TLS configuration of a group's clients. They verify the broker against the pinned certificate
+// if there is one, or else against the CA, or else not at all.
 func newTLSConfig(g *Group) (*tls.Config, error) {
 	config := &tls.Config{
 		MinVersion:       max(g.TLS.MinVersion, tls.VersionTLS12),
@@ -309,11 +311,11 @@ func newTLSConfig(g *Group) (*tls.Config, error) {
 		}
 	}
 	if g.TLS.Certificate != "" {
-		pair, err := tls.X509KeyPair([]byte(g.TLS.Certificate), []byte(g.TLS.Key))
+		certificate, err := tls.X509KeyPair([]byte(g.TLS.Certificate), []byte(g.TLS.Key))
 		if err != nil {
 			return nil, fmt.Errorf("load the client certificate: %w", err)
 		}
-		config.Certificates = []tls.Certificate{pair}
+		config.Certificates = []tls.Certificate{certificate}
 	}
 	return config, nil
 }
@@ -367,6 +369,7 @@ func (f *Fleet) handleEvent(id int32) {
 	c.handleEvent()
 }
 
+// allClients returns a copy of the list of clients, including those that are closed.
 func (f *Fleet) allClients() []*client {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -607,9 +610,9 @@ func (h *taskHeap) Pop() any {
 func (s *scheduler) add(due time.Time, run func()) {
 	s.mu.Lock()
 	heap.Push(&s.tasks, task{due, run})
-	first := s.tasks[0].due.Equal(due)
+	isEarliest := s.tasks[0].due.Equal(due)
 	s.mu.Unlock()
-	if first {
+	if isEarliest {
 		select {
 		case s.wakeup <- struct{}{}:
 		default:

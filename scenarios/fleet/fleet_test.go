@@ -55,6 +55,7 @@ type testPKI struct {
 	serverConfig *tls.Config
 }
 
+// newTestPKI creates a CA, a server certificate for the loopback addresses, and a client certificate.
 func newTestPKI(t *testing.T) testPKI {
 	t.Helper()
 	g := NewWithT(t)
@@ -72,28 +73,28 @@ func newTestPKI(t *testing.T) testPKI {
 		return k
 	}
 	caKey, serverKey, clientKey := newKey(), newKey(), newKey()
-	valid := func(name string) *x509.Certificate {
+	newTemplate := func(name string) *x509.Certificate {
 		return &x509.Certificate{
 			SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name},
 			NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		}
 	}
-	ca := valid("test ca")
-	ca.IsCA, ca.BasicConstraintsValid, ca.KeyUsage = true, true, x509.KeyUsageCertSign
-	caPEM, _, der := sign(ca, ca, caKey, caKey)
+	caTemplate := newTemplate("test ca")
+	caTemplate.IsCA, caTemplate.BasicConstraintsValid, caTemplate.KeyUsage = true, true, x509.KeyUsageCertSign
+	caPEM, _, der := sign(caTemplate, caTemplate, caKey, caKey)
 	parent, err := x509.ParseCertificate(der)
 	g.Expect(err).NotTo(HaveOccurred())
-	server := valid("server")
-	server.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
-	serverPEM, serverKeyPEM, _ := sign(server, parent, serverKey, caKey)
-	pair, err := tls.X509KeyPair([]byte(serverPEM), []byte(serverKeyPEM))
+	serverTemplate := newTemplate("server")
+	serverTemplate.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
+	serverPEM, serverKeyPEM, _ := sign(serverTemplate, parent, serverKey, caKey)
+	serverCertificate, err := tls.X509KeyPair([]byte(serverPEM), []byte(serverKeyPEM))
 	g.Expect(err).NotTo(HaveOccurred())
-	clientPEM, clientKeyPEM, _ := sign(valid("client"), parent, clientKey, caKey)
+	clientPEM, clientKeyPEM, _ := sign(newTemplate("client"), parent, clientKey, caKey)
 	pool := x509.NewCertPool()
 	pool.AddCert(parent)
 	return testPKI{
-		ca: caPEM, server: pair, clientCert: clientPEM, clientKey: clientKeyPEM,
-		serverConfig: &tls.Config{Certificates: []tls.Certificate{pair}, ClientCAs: pool},
+		ca: caPEM, server: serverCertificate, clientCert: clientPEM, clientKey: clientKeyPEM,
+		serverConfig: &tls.Config{Certificates: []tls.Certificate{serverCertificate}, ClientCAs: pool},
 	}
 }
 
@@ -108,13 +109,14 @@ func startKafka(t *testing.T, opts ...kfake.Opt) netip.AddrPort {
 	return netip.MustParseAddrPort(c.ListenAddrs()[0])
 }
 
+// openFleet opens the plan's clients, and closes the fleet when the test ends.
 func openFleet(t *testing.T, plan fleet.Plan) *fleet.Fleet {
 	t.Helper()
 	f, err := fleet.Open(t.Context(), plan)
 	if f != nil {
 		t.Cleanup(func() {
-			if closed := f.Close(); closed != nil {
-				t.Errorf("Close() = %v", closed)
+			if errClose := f.Close(); errClose != nil {
+				t.Errorf("Close() = %v", errClose)
 			}
 		})
 	}
@@ -129,7 +131,7 @@ func TestClientsConnectWithEachProtocolAndMechanism(t *testing.T) {
 	mutual := pki.serverConfig.Clone()
 	mutual.ClientAuth = tls.RequireAndVerifyClientCert
 	trust := fleet.TLS{CA: pki.ca}
-	both := fleet.TLS{CA: pki.ca, Certificate: pki.clientCert, Key: pki.clientKey}
+	trustWithClientCert := fleet.TLS{CA: pki.ca, Certificate: pki.clientCert, Key: pki.clientKey}
 	sasl := []kfake.Opt{kfake.EnableSASL(), kfake.Superuser("PLAIN", "alice", "a"), kfake.Superuser("SCRAM-SHA-256", "bob", "b"), kfake.Superuser("SCRAM-SHA-512", "carol", "c")}
 	for _, test := range []struct {
 		name  string
@@ -140,7 +142,7 @@ func TestClientsConnectWithEachProtocolAndMechanism(t *testing.T) {
 		{"tls", []kfake.Opt{kfake.TLS(pki.serverConfig)}, fleet.Group{Protocol: fleet.SSL, TLS: trust}},
 		{"tls 1.2", []kfake.Opt{kfake.TLS(pki.serverConfig)}, fleet.Group{Protocol: fleet.SSL, TLS: fleet.TLS{CA: pki.ca, MaxVersion: tls.VersionTLS12}}},
 		{"tls unverified", []kfake.Opt{kfake.TLS(pki.serverConfig)}, fleet.Group{Protocol: fleet.SSL}},
-		{"mutual tls", []kfake.Opt{kfake.TLS(mutual)}, fleet.Group{Protocol: fleet.SSL, TLS: both}},
+		{"mutual tls", []kfake.Opt{kfake.TLS(mutual)}, fleet.Group{Protocol: fleet.SSL, TLS: trustWithClientCert}},
 		{"plain", sasl, fleet.Group{Protocol: fleet.SASLPlaintext, Username: "alice", Password: "a"}},
 		{"scram 256", sasl, fleet.Group{Protocol: fleet.SASLPlaintext, Username: "bob", Password: "b", Mechanism: fleet.ScramSHA256}},
 		{"scram 512 over tls", append(sasl, kfake.TLS(pki.serverConfig)), fleet.Group{Protocol: fleet.SASLSSL, TLS: trust, Username: "carol", Password: "c", Mechanism: fleet.ScramSHA512}},
@@ -558,7 +560,7 @@ func TestNthOfAnInvalidPrefixLeavesItToTheKernel(t *testing.T) {
 func TestWorkersAddClientsAndStopOnRequest(t *testing.T) {
 	g := NewWithT(t)
 	target, silent := startKafka(t), silentListener(t)
-	group := func(target netip.AddrPort, count int) fleet.Plan {
+	planFor := func(target netip.AddrPort, count int) fleet.Plan {
 		return fleet.Plan{Groups: []fleet.Group{{
 			Name: "more", Count: count, Target: target, Protocol: fleet.Plaintext,
 		}}, Timeout: time.Minute}
@@ -571,7 +573,7 @@ func TestWorkersAddClientsAndStopOnRequest(t *testing.T) {
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(w.PIDs()).To(HaveLen(2))
 	for range 2 {
-		g.Expect(w.Add(t.Context(), []fleet.Plan{group(target, 5), group(target, 5)}, nil)).To(Succeed())
+		g.Expect(w.Add(t.Context(), []fleet.Plan{planFor(target, 5), planFor(target, 5)}, nil)).To(Succeed())
 	}
 	latencies, err := w.Latencies()
 	g.Expect(err).NotTo(HaveOccurred())
@@ -579,7 +581,7 @@ func TestWorkersAddClientsAndStopOnRequest(t *testing.T) {
 
 	// The silent listener never responds. Without a stop, its clients would wait for a minute.
 	var lastProgress fleet.Progress
-	g.Expect(w.Add(t.Context(), []fleet.Plan{group(target, 1), group(silent, 3)}, func(p fleet.Progress) bool {
+	g.Expect(w.Add(t.Context(), []fleet.Plan{planFor(target, 1), planFor(silent, 3)}, func(p fleet.Progress) bool {
 		lastProgress = p
 		return p.Up < 21
 	})).To(Succeed())
@@ -592,7 +594,7 @@ func TestWorkersAddClientsAndStopOnRequest(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	g.Expect(w.Add(ctx, []fleet.Plan{group(silent, 3), group(silent, 3)}, nil)).To(MatchError(context.DeadlineExceeded))
+	g.Expect(w.Add(ctx, []fleet.Plan{planFor(silent, 3), planFor(silent, 3)}, nil)).To(MatchError(context.DeadlineExceeded))
 	g.Expect(w.CloseSome(1, fleet.FIN)).To(Equal(2))
 	g.Expect(w.CloseAll(fleet.RST)).To(Equal(19))
 	g.Expect(w.Close()).To(Succeed())

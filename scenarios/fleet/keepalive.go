@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// needsKeepAlive reports whether the group has KeepAlive set, and its clients can send requests but would otherwise be
-// silent for longer than that.
+// needsKeepAlive reports whether the group's clients send keep-alive requests: KeepAlive is set, the clients can send
+// requests, and they would otherwise be silent for longer than KeepAlive.
 func (g *Group) needsKeepAlive() bool {
 	b := g.behaviour()
 	busy := b.isPeriodic() && g.Every <= g.KeepAlive

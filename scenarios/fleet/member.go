@@ -276,7 +276,8 @@ func (m *member) sendPeriodic(ctx context.Context, c *client) bool {
 
 // disconnect closes a connection unless it has already ended, and schedules the next attempt. A non-nil target means
 // that the client leaves on purpose, for a partition leader or after its Lifetime, and reconnects to that target. With
-// a nil target the reconnect backoff applies. disconnect reports whether the member keeps running.
+// a nil target the reconnect backoff applies, and wasConnected says whether the connection had become usable.
+// disconnect reports whether the member keeps running.
 func (m *member) disconnect(c *client, target *Target, wasConnected bool) bool {
 	if m.conn != nil {
 		m.conn, m.savedDue = nil, m.due
@@ -297,8 +298,8 @@ func (m *member) disconnect(c *client, target *Target, wasConnected bool) bool {
 	return true
 }
 
-// closeClient closes a connection unless it has already ended, counts it in the tally and returns its record. An error
-// from closing becomes the population's error, unless it has one already.
+// closeClient closes a connection unless it has already ended, counts the connection in the tally and returns its
+// record. An error from closing becomes the population's error, unless the population has an error already.
 func (m *member) closeClient(c *client, closeMode How) Record {
 	_, err := c.close(closeMode)
 	r := c.record()
@@ -309,8 +310,8 @@ func (m *member) closeClient(c *client, closeMode How) Record {
 	return r
 }
 
-// scheduleReconnect schedules the next attempt, at the next target if the last attempt failed. It returns false if the
-// group does not reconnect.
+// scheduleReconnect schedules the next attempt for the due time. If the last attempt never got connected (wasConnected
+// is false), the member moves on to the next target. scheduleReconnect returns false if the group does not reconnect.
 func (m *member) scheduleReconnect(due time.Time, wasConnected bool) bool {
 	if !wasConnected {
 		m.targetIndex++

@@ -43,7 +43,9 @@ func (m *member) countOpened(tally *Tally, r *Record) {
 	}
 }
 
-// addUnfinished adds the time that the connect, TLS handshake or request in progress has taken so far to latencies.
+// addUnfinished adds one sample to the latencies map: the time spent so far in the step that is in progress. That step
+// is the TCP handshake, the TLS handshake or a request. A request's time counts only from the latest
+// [Population.ForgetResponses].
 func (m *member) addUnfinished(latencies map[Latency][]time.Duration, r *Record, now time.Time) {
 	switch {
 	case r.Connect == 0:
@@ -56,8 +58,8 @@ func (m *member) addUnfinished(latencies map[Latency][]time.Duration, r *Record,
 	}
 }
 
-// admit marks the member as connected, and records its AdmissionLatency unless that has been done for this connection.
-// If the connection is in doubt, admit requests a probe instead.
+// admit marks the member as connected, and records its AdmissionLatency once per connection. If [Population.Doubt] has
+// marked the connection, admit requests a probe instead.
 func (m *member) admit(tally *Tally) {
 	if !m.doubtedAt.IsZero() {
 		m.requestProbe()
@@ -71,13 +73,14 @@ func (m *member) admit(tally *Tally) {
 	m.admitted = true
 }
 
+// requestProbe makes the member's goroutine call sendProbe.
 func (m *member) requestProbe() {
 	m.probeRequested.Store(true)
 	m.wake()
 }
 
-// clearDoubt is called with the send time of a request that has had a response. If the connection was in doubt before
-// that time, it clears the doubt and marks the member as connected again.
+// clearDoubt handles a response to a request that was sent at the given time. If [Population.Doubt] marked the
+// connection before that time, clearDoubt removes the mark and counts the member as connected again.
 func (m *member) clearDoubt(tally *Tally, sent time.Time) {
 	if !m.doubtedAt.IsZero() && sent.After(m.doubtedAt) {
 		m.doubtedAt = time.Time{}
@@ -121,8 +124,9 @@ func (m *member) countResponse(tally *Tally, summary *responseSummary) {
 	}
 }
 
-// addResponse adds a response and its records to the tally, unless its request was sent before
-// [Population.ForgetSuccesses]. The caller counts an error in either case.
+// addResponse adds a response and its records to the tally, unless the request was sent before
+// [Population.ForgetSuccesses]. An error response to such an earlier request goes to Health.OtherErrors instead. The
+// caller adds every error to [CountErrors].
 func (m *member) addResponse(tally *Tally, sent time.Time, summary *responseSummary) {
 	switch {
 	case !sent.Before(m.population.successesFrom):

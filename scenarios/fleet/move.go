@@ -2,8 +2,8 @@ package fleet
 
 import "net/netip"
 
-// Move changes the addresses of a host for all running groups, as a DNS change does. Later attempts to connect to the
-// host by name use its first new address of the same address family, because the clients do not cache names.
+// Move changes the addresses of a host for all running groups, as a DNS change does. The clients do not cache names, so
+// each later attempt to connect to the host by name uses the first new address in the client's address family.
 // Established connections stay open, and attempts that are still in the TCP handshake are aborted.
 func (p *Population) Move(host Host) {
 	p.mu.Lock()
@@ -34,10 +34,10 @@ func (m *member) applyMove(target Target) Target {
 	return target
 }
 
-// resolve returns the target for a broker's advertised host and port, in the same address family as the current
-// parameter. If the host is an IP address, resolve remembers the target, so that [Population.Move] does not affect it.
-func (m *member) resolve(host string, port uint16, current netip.Addr) Target {
-	target := m.cohort.resolve(host, port, current)
+// resolve returns the target for a broker's advertised host and port, in the address family of currentAddr. If the host
+// is an IP address, resolve remembers the target, so that [Population.Move] does not affect that target.
+func (m *member) resolve(host string, port uint16, currentAddr netip.Addr) Target {
+	target := m.cohort.resolve(host, port, currentAddr)
 	m.literalTarget = Target{}
 	if _, err := netip.ParseAddr(host); err == nil {
 		m.literalTarget = target

@@ -216,6 +216,7 @@ func (p *Plan) Validate() error {
 	return errors.Join(errs...)
 }
 
+// validateTarget checks the group's count, first address, target and protocol.
 func (g *Group) validateTarget() error {
 	var errs []error
 	if g.Count < 0 {
@@ -234,6 +235,7 @@ func (g *Group) validateTarget() error {
 	return errors.Join(errs...)
 }
 
+// validateCredentials checks the group's SASL mechanism, client certificate and ApiVersions version.
 func (g *Group) validateCredentials() error {
 	var errs []error
 	switch g.mechanism() {

@@ -283,7 +283,7 @@ func (p *Population) ForgetResponses() {
 }
 
 // ForgetSuccesses is like [Population.ForgetResponses], but errors, throttle times and latencies still count. Use it
-// for a change that may itself have caused them, such as the shutdown of a broker.
+// after a change that may itself have caused errors or delays, such as the shutdown of a broker.
 func (p *Population) ForgetSuccesses() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

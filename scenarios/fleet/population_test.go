@@ -25,12 +25,13 @@ func startCohort(t *testing.T, c *fleet.Cohort) (*fleet.Population, func() (*fle
 	p, total := fleet.NewPopulation(f, 1), fleet.NewTally()
 	g.Expect(p.Connect(*c)).To(Succeed())
 	return p, func() (*fleet.Tally, error) {
-		later, err := p.Take()
-		total.Extend(later["c"])
+		latest, err := p.Take()
+		total.Extend(latest["c"])
 		return total, err
 	}
 }
 
+// haveCountAtLeast matches a tally in which the counter has at least the given value.
 func haveCountAtLeast(name fleet.Counter, minimum int) OmegaMatcher {
 	return HaveField("Counts", HaveKeyWithValue(name, BeNumerically(">=", minimum)))
 }

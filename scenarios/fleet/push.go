@@ -36,10 +36,10 @@ func PushRequest(configs []Config, i int) *protocol.PushConfigRequest {
 }
 
 // push sends the group's configs in a PushConfig request. An error code in the response is recorded, and does not fail
-// the client. push returns an error without sending them if the broker is not a brokerlab broker.
+// the client. If the broker is not a brokerlab broker, push returns an error and does not send the configs.
 //
-// The versions parameter is the response to the client's ApiVersions request, or nil if it has sent none. If that is
-// not enough to identify the broker, push first sends a newer ApiVersions request.
+// The versions parameter is the response to the client's ApiVersions request, or nil if the client has sent none. If
+// that response is missing or too old to identify the broker, push first sends a newer ApiVersions request.
 func (c *client) push(versions *kmsg.ApiVersionsResponse) error {
 	if versions == nil || versions.Version < identity.MinVersion {
 		var err error

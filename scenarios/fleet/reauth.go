@@ -22,8 +22,8 @@ func (c *client) chooseReauthTime() {
 	}
 }
 
-// reauthenticateIfDue re-authenticates if it is time to, and reports whether the client is still up. Besides the
-// scheduled task, each periodic request and keep-alive calls it, because a fleet that is behind its schedule would
+// reauthenticateIfDue re-authenticates if reauthAt has passed, and reports whether the client is still up. A scheduled
+// task calls it, and so does each periodic request and keep-alive, because a fleet that is behind its schedule would
 // otherwise use an expired session. The caller owns the client.
 func (c *client) reauthenticateIfDue() bool {
 	if c.closed {

@@ -27,21 +27,21 @@ func plainJAASConfig(name, password string) string {
 	return fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required user_%s=%q;", name, password)
 }
 
-// startBrokerWithReauth starts a brokerlab broker whose SASL sessions expire after lifetime, and returns it with an
-// admin client.
+// startBrokerWithReauth starts a brokerlab broker whose SASL sessions expire after lifetime. It returns the broker and
+// an admin client.
 func startBrokerWithReauth(t *testing.T, lifetime time.Duration) (*broker.Broker, *kadm.Client) {
 	t.Helper()
 	g := NewWithT(t)
 	pki := newTestPKI(t)
 	key, err := x509.MarshalPKCS8PrivateKey(pki.server.PrivateKey)
 	g.Expect(err).NotTo(HaveOccurred())
-	store := filepath.Join(t.TempDir(), "server.pem")
-	text := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),
+	keystorePath := filepath.Join(t.TempDir(), "server.pem")
+	keyAndCertPEM := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),
 		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pki.server.Certificate[0]})...)
-	g.Expect(os.WriteFile(store, text, 0o600)).To(Succeed())
+	g.Expect(os.WriteFile(keystorePath, keyAndCertPEM, 0o600)).To(Succeed())
 	b := admintest.Real(t, []string{
 		"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0", "log.dirs=" + t.TempDir(),
-		"metrics.listener=127.0.0.1:0", "ssl.keystore.type=PEM", "ssl.keystore.location=" + store,
+		"metrics.listener=127.0.0.1:0", "ssl.keystore.type=PEM", "ssl.keystore.location=" + keystorePath,
 		fmt.Sprint("connections.max.reauth.ms=", lifetime.Milliseconds()), "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
 		"listener.name.sasl_plaintext.plain.sasl.jaas.config=" + plainJAASConfig("alice", "a"),
 		"listener.name.sasl_ssl.plain.sasl.jaas.config=" + plainJAASConfig("alice", "a"),
@@ -78,10 +78,10 @@ func metricByListener(t *testing.T, b *broker.Broker, name string) map[string]in
 func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 	// Clients re-authenticate at 95 % of the lifetime at the latest, which leaves 150 ms. A request that takes longer
 	// may arrive after the session has expired.
-	const lifetime, lifetimes = 3 * time.Second, 2
+	const lifetime, minReauths = 3 * time.Second, 2
 	g := NewWithT(t)
 	b, adm := startBrokerWithReauth(t, lifetime)
-	scram := func(password string, m kadm.ScramMechanism, users ...string) {
+	setSCRAMPassword := func(password string, m kadm.ScramMechanism, users ...string) {
 		var upserts []kadm.UpsertSCRAM
 		for _, user := range users {
 			upserts = append(upserts, kadm.UpsertSCRAM{User: user, Mechanism: m, Iterations: 4096, Password: password})
@@ -90,8 +90,8 @@ func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 		g.Expect(err).NotTo(HaveOccurred())
 		g.Expect(responses.Error()).NotTo(HaveOccurred())
 	}
-	scram("s", kadm.ScramSha256, "bob", "dave")
-	scram("s", kadm.ScramSha512, "carol")
+	setSCRAMPassword("s", kadm.ScramSha256, "bob", "dave")
+	setSCRAMPassword("s", kadm.ScramSha512, "carol")
 	_, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t")
 	g.Expect(err).NotTo(HaveOccurred())
 
@@ -129,7 +129,7 @@ func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 	}
 	g.Eventually(func() bool {
 		for _, r := range f.Records() {
-			if r.Outcome == fleet.Up && r.Reauths < lifetimes {
+			if r.Outcome == fleet.Up && r.Reauths < minReauths {
 				return false
 			}
 		}
@@ -147,11 +147,11 @@ func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 	g.Eventually(func(g Gomega) {
 		g.Expect(metricByListener(t, b, "kafka_server_socket_server_metrics_successful_reauthentication_total")).To(Equal(reauthsByListener()))
 	}, time.Minute, 10*time.Millisecond).Should(Succeed())
-	g.Expect(f.Latencies()[fleet.ReauthLatency].TotalCount()).To(BeNumerically(">=", lifetimes*290))
+	g.Expect(f.Latencies()[fleet.ReauthLatency].TotalCount()).To(BeNumerically(">=", minReauths*290))
 
 	// After two passwords are changed, exactly the clients that use the old ones fail their next re-authentication.
 	alterBrokerConfig(t, adm, "listener.name.sasl_plaintext.plain.sasl.jaas.config", plainJAASConfig("alice", "other"))
-	scram("other", kadm.ScramSha256, "bob")
+	setSCRAMPassword("other", kadm.ScramSha256, "bob")
 	g.Eventually(f.UpCount, time.Minute, 10*time.Millisecond).Should(Equal(90))
 	for _, r := range f.Records() {
 		passwordChanged := r.Group == "plain, idle" || r.Group == "scram 256, idle"
@@ -163,6 +163,7 @@ func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 	g.Expect(metricByListener(t, b, "kafka_server_socket_server_metrics_failed_reauthentication_total")).To(Equal(map[string]int64{"SASL_PLAINTEXT": 100, "SASL_SSL": 100}))
 }
 
+// alterBrokerConfig sets a dynamic config of broker 1.
 func alterBrokerConfig(t *testing.T, adm *kadm.Client, key, value string) {
 	t.Helper()
 	responses, err := adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, 1)

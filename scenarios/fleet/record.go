@@ -188,6 +188,7 @@ func classify(err error, phase Phase) Outcome {
 	return BadAnswer
 }
 
+// classifyErrno returns the outcome for a client whose system call failed with errno.
 func classifyErrno(errno unix.Errno) Outcome {
 	switch errno {
 	case unix.EADDRNOTAVAIL, unix.EADDRINUSE, unix.EMFILE, unix.ENFILE, unix.ENOBUFS, unix.ENOMEM, unix.EAGAIN:

@@ -27,7 +27,8 @@ func (p *Population) Renew(g Group) error {
 	return nil
 }
 
-// credentials returns the group that has g's current password and certificates.
+// credentials returns the group from the latest [Population.Renew], which has the current password and certificates, or
+// g itself if there was no renewal.
 func (g *preparedGroup) credentials() *preparedGroup { return cmp.Or(g.renewed.Load(), g) }
 
 // currentTLS returns the TLS configuration for the next handshake with g's target.

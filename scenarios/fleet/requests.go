@@ -137,6 +137,7 @@ func (c *client) handleResponse(resp kmsg.Response) responseSummary {
 	return summary
 }
 
+// throttleTime returns the throttle time of a response, or 0 if the response has no such field.
 func throttleTime(resp kmsg.Response) time.Duration {
 	var millis int32
 	if t, ok := resp.(kmsg.ThrottleResponse); ok {

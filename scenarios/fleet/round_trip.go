@@ -91,21 +91,21 @@ func readFrame(r io.Reader) ([]byte, error) {
 // skipTags returns b without the response header's tagged fields at its start.
 func skipTags(b []byte) ([]byte, error) {
 	errTruncated := &badResponseError{"the response header has truncated tagged fields"}
-	count, n := binary.Uvarint(b)
-	if n <= 0 {
+	count, varintLen := binary.Uvarint(b)
+	if varintLen <= 0 {
 		return nil, errTruncated
 	}
-	b = b[n:]
+	b = b[varintLen:]
 	for range count {
-		_, n := binary.Uvarint(b)
-		if n <= 0 {
+		_, varintLen := binary.Uvarint(b)
+		if varintLen <= 0 {
 			return nil, errTruncated
 		}
-		size, sizeLen := binary.Uvarint(b[n:])
-		if sizeLen <= 0 || size > uint64(len(b)-n-sizeLen) {
+		size, sizeLen := binary.Uvarint(b[varintLen:])
+		if sizeLen <= 0 || size > uint64(len(b)-varintLen-sizeLen) {
 			return nil, errTruncated
 		}
-		b = b[n+sizeLen+int(size):]
+		b = b[varintLen+sizeLen+int(size):]
 	}
 	return b, nil
 }

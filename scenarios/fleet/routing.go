@@ -84,11 +84,11 @@ func (c *cohortState) routes() []route {
 	routes := make([]route, len(c.Origins))
 	for i := range c.Origins {
 		origin, group := &c.Origins[i], *c.prepared
-		// first is the lowest client number that Population.start assigns to this route. It is subtracted below, so
-		// that this client gets the origin's first address.
-		first := (i*c.Count + len(routes) - 1) / len(routes)
+		// firstClient is the lowest client number that Population.start assigns to this route. It is subtracted below,
+		// so that this client gets the origin's first address.
+		firstClient := (i*c.Count + len(routes) - 1) / len(routes)
 		group.source = origin.Source
-		group.FirstAddress = origin.FirstAddress - first
+		group.FirstAddress = origin.FirstAddress - firstClient
 		if len(origin.Addresses) > 0 {
 			group.source = listedSource{origin.Source, origin.Addresses}
 		}
@@ -117,8 +117,8 @@ func (c *Cohort) followsLeaders() bool { return c.Resolve != nil || len(c.Hosts)
 
 // resolve returns the target for a broker's advertised host and port. It uses [Cohort.Resolve] if that is set.
 // Otherwise it looks in Hosts, and then accepts an IP address as it is; in both cases the address must be of the same
-// family as the current parameter. If it finds no address, the target has only a name.
-func (c *Cohort) resolve(host string, port uint16, current netip.Addr) Target {
+// family as currentAddr. If it finds no address, the target has only a name.
+func (c *Cohort) resolve(host string, port uint16, currentAddr netip.Addr) Target {
 	unresolved := Target{Name: net.JoinHostPort(host, strconv.Itoa(int(port)))}
 	if c.Resolve != nil {
 		if target, ok := c.Resolve(host, port); ok {
@@ -129,12 +129,12 @@ func (c *Cohort) resolve(host string, port uint16, current netip.Addr) Target {
 	literal, _ := netip.ParseAddr(host) // invalid if host is a name
 	for _, h := range c.Hosts {
 		for _, a := range h.Addresses {
-			if (a == literal || strings.EqualFold(h.Name, host)) && a.Is6() == current.Is6() {
+			if (a == literal || strings.EqualFold(h.Name, host)) && a.Is6() == currentAddr.Is6() {
 				return Target{Name: h.Name, Address: netip.AddrPortFrom(a, port)}
 			}
 		}
 	}
-	if literal.IsValid() && literal.Is6() == current.Is6() && literal.Zone() == "" {
+	if literal.IsValid() && literal.Is6() == currentAddr.Is6() && literal.Zone() == "" {
 		return Target{Address: netip.AddrPortFrom(literal, port)}
 	}
 	return unresolved

@@ -43,6 +43,7 @@ func checkResources(plan *Plan) error {
 // CheckCapacity returns a [ShortageError] if this process lacks the file descriptors or the memory for n more clients.
 func CheckCapacity(n int) error { return errors.Join(checkFDs(n), CheckMemory(n)) }
 
+// checkFDs returns a [ShortageError] if this process cannot open n more file descriptors.
 func checkFDs(n int) error {
 	free, err := FreeDescriptors()
 	if err != nil {
@@ -91,14 +92,14 @@ func CheckMemory(n int) error {
 	return nil
 }
 
-// checkPorts checks that there are enough ephemeral ports for the plan. Each pair of source address and target can use
-// the whole port range.
+// checkPorts checks that there are enough ephemeral ports for the plan. Each combination of source address and target
+// can use the whole port range.
 func checkPorts(plan *Plan) error {
-	type pair struct {
+	type sourceAndTarget struct {
 		addr   netip.Addr
 		target netip.AddrPort
 	}
-	portsNeeded := map[pair]int{}
+	portsNeeded := map[sourceAndTarget]int{}
 	for i := range plan.Groups {
 		g := &plan.Groups[i]
 		first, last, err := portRange(g.Source)
@@ -106,14 +107,14 @@ func checkPorts(plan *Plan) error {
 			return err
 		}
 		for k := range g.Count {
-			p := pair{target: g.Target}
+			key := sourceAndTarget{target: g.Target}
 			if g.Source != nil {
-				p.addr = g.Source.Addr(g.FirstAddress + k)
+				key.addr = g.Source.Addr(g.FirstAddress + k)
 			}
-			portsNeeded[p]++
-			if portsAvailable := last - first + 1; portsNeeded[p] > portsAvailable {
+			portsNeeded[key]++
+			if portsAvailable := last - first + 1; portsNeeded[key] > portsAvailable {
 				return &ShortageError{
-					What: fmt.Sprintf("ports from %v to %v", p.addr, p.target), Need: int64(g.Count),
+					What: fmt.Sprintf("ports from %v to %v", key.addr, key.target), Need: int64(g.Count),
 					Have: int64(portsAvailable),
 					Hint: "use more source addresses or widen net.ipv4.ip_local_port_range",
 				}

@@ -75,6 +75,8 @@ func (s *sock) wait() error {
 	return nil
 }
 
+// Read implements [net.Conn]. If no data has arrived, it waits, or returns errWouldBlock if the blocking field is
+// false.
 func (s *sock) Read(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
@@ -99,6 +101,8 @@ func (s *sock) Read(b []byte) (int, error) {
 	}
 }
 
+// Write implements [net.Conn]. If the send buffer is full, it waits, or returns errWouldBlock if the blocking field is
+// false.
 func (s *sock) Write(b []byte) (int, error) {
 	written := 0
 	for written < len(b) {

@@ -61,7 +61,7 @@ func Addresses(prefix netip.Prefix) int {
 }
 
 // clientAddresses returns the number of addresses of prefix that clients use, and the offset of the first one.
-func clientAddresses(prefix netip.Prefix) (n, first int) {
+func clientAddresses(prefix netip.Prefix) (n, firstOffset int) {
 	n = 1 << min(prefix.Addr().BitLen()-prefix.Bits(), 20)
 	if n > 2 {
 		return n - 2, 1
@@ -77,8 +77,8 @@ func Nth(prefix netip.Prefix, i int) netip.Addr {
 		return netip.Addr{}
 	}
 	base := prefix.Masked().Addr()
-	n, first := clientAddresses(prefix)
-	carry := first + i%n
+	n, firstOffset := clientAddresses(prefix)
+	carry := firstOffset + i%n
 	addrBytes := base.AsSlice()
 	// Add the offset to the address as a big-endian number, from the last byte to the first.
 	for k := len(addrBytes) - 1; carry > 0; k-- {

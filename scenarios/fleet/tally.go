@@ -141,6 +141,8 @@ func (t *Tally) AddHealth(r *health.Report) {
 	t.Add(healthTally)
 }
 
+// addEvents adds the counts and the finished and given-up latencies of another tally to t, and takes the other tally's
+// LastError if that is set.
 func (t *Tally) addEvents(other *Tally) {
 	for name, n := range other.Counts {
 		t.Counts[name] += n

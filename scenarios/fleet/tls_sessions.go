@@ -81,6 +81,7 @@ func (s *tlsSessions) cacheFor(g *Group) tls.ClientSessionCache {
 	return s.caches[key]
 }
 
+// countHandshake counts a completed handshake under its negotiated parameters.
 func (s *tlsSessions) countHandshake(state *tls.ConnectionState) {
 	h := Handshakes{Count: 1, Negotiated: Negotiated{
 		Version: tls.VersionName(state.Version), KeyType: tlsparams.KeyTypeOf(state.PeerCertificates[0].PublicKey),

@@ -382,6 +382,7 @@ func OpenWorkers(ctx context.Context, plans []Plan, newCommand func(context.Cont
 	return w, nil
 }
 
+// startWorker starts a worker process, and returns the pipe to its standard input and output.
 func startWorker(cmd *exec.Cmd) (Pipe, error) {
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -451,6 +452,7 @@ func (a *addOperation) stop() {
 	a.stopLocked()
 }
 
+// stopLocked sends "stop" to all workers, on the first call only. The caller holds mu.
 func (a *addOperation) stopLocked() {
 	if a.stopped {
 		return

@@ -38,6 +38,7 @@ func (m *rawMessage) ReadFrom(src []byte) error {
 	return nil
 }
 
+// ResponseKind returns an empty message that can hold the response to m.
 func (m *rawMessage) ResponseKind() kmsg.Response {
 	// The header of an ApiVersions response has no tagged fields in any version, so that response is marked as not
 	// flexible.

@@ -18,12 +18,12 @@ type commandTimes struct {
 // wireEpoch returns the time that represents the start of a worker's clock in the records that it sends.
 func wireEpoch() time.Time { return time.Unix(0, 0) }
 
-// rebase converts the start and end times of r from one clock to another. The two parameters are the same instant on
+// rebase converts the start and end times of r from one clock to another. oldEpoch and newEpoch are the same instant on
 // the old clock and on the new clock.
-func (r *Record) rebase(from, to time.Time) {
-	r.Started = to.Add(r.Started.Sub(from))
+func (r *Record) rebase(oldEpoch, newEpoch time.Time) {
+	r.Started = newEpoch.Add(r.Started.Sub(oldEpoch))
 	if !r.Ended.IsZero() {
-		r.Ended = to.Add(r.Ended.Sub(from))
+		r.Ended = newEpoch.Add(r.Ended.Sub(oldEpoch))
 	}
 }
 
@@ -43,8 +43,8 @@ type workerClock struct {
 }
 
 // openedPlan holds the times of one plan that a worker has opened. The from and to fields are when the worker began and
-// finished opening it. The plan's records are always converted with the epoch that was estimated at that time, so that
-// their start times stay within that interval.
+// finished opening the plan. The plan's records are always converted with the epoch that was estimated when the plan
+// was opened, so that their start times stay between from and to.
 type openedPlan struct {
 	epoch    time.Time // the estimated start of the worker's clock
 	from, to time.Time
@@ -54,8 +54,8 @@ type openedPlan struct {
 }
 
 // narrowBounds tightens the bounds on the start of the worker's clock. It uses the fact that the worker began a command
-// after the command was sent, and finished it before the response was received. If the new bounds contradict the old
-// ones, they replace them.
+// after the command was sent, and finished before the response was received. If the new bounds contradict the old
+// bounds, the old bounds are discarded.
 func (c *workerClock) narrowBounds(sent, received time.Time, times *commandTimes) {
 	earliest := sent.Add(-times.From)
 	latest := received.Add(-times.To)

@@ -55,6 +55,7 @@ const (
 
 const opPopulation = "population"
 
+// call sends a method call to all workers, and returns their responses.
 func (p *WorkerPopulation) call(c *populationCall) ([]workerResponse, error) {
 	return p.workers.broadcast(func(int) command { return command{Op: opPopulation, Population: c} })
 }
