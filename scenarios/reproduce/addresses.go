@@ -52,7 +52,7 @@ func planAddresses(hosts []string) *addressPlan {
 		}
 	}
 	plan := &addressPlan{examples: map[netip.Prefix]netip.Addr{}, oneSubnet: len(ranges) > maxOwnSubnets}
-	for _, p := range ranges {
+	for _, p := range ranges { // visits only the ACLs' ranges, not the neighbours that the loop appends
 		if p.Bits() > 0 {
 			ranges = append(ranges, neighbour(p))
 		}
@@ -66,7 +66,7 @@ func planAddresses(hosts []string) *addressPlan {
 		plan.examples[c.narrowestRange] = c.example
 	}
 	if a, ok := plan.examples[netip.MustParsePrefix("0.0.0.0/0")]; ok {
-		plan.examples[netip.Prefix{}] = a
+		plan.examples[netip.Prefix{}] = a // the zero prefix stands for the host *
 	}
 	return plan
 }
@@ -75,10 +75,11 @@ func planAddresses(hosts []string) *addressPlan {
 // so every wider range that contains p also contains that address. p must have a length of at least one bit.
 func neighbour(p netip.Prefix) netip.Prefix {
 	bytes := p.Addr().AsSlice()
-	bytes[(p.Bits()-1)/8] ^= 1 << (7 - (p.Bits()-1)%8)
+	lastBit := p.Bits() - 1 // counted from the most significant bit
+	bytes[lastBit/8] ^= 0x80 >> (lastBit % 8)
 	a, _ := netip.AddrFromSlice(bytes)
 	if !p.IsSingleIP() {
-		a = a.Next()
+		a = a.Next() // skip the network address of the adjacent range
 	}
 	return netip.PrefixFrom(a, a.BitLen())
 }
@@ -91,7 +92,8 @@ func (plan *addressPlan) classesWithin(p netip.Prefix) []addressClass {
 	}
 	start, _ := slices.BinarySearchFunc(plan.classes, p.Addr(), compareExample)
 	candidates := plan.classes[start:]
-	return candidates[:len(candidates)-len(classesAfter(candidates, cidr.Last(p)))]
+	beyondRange := classesAfter(candidates, cidr.Last(p))
+	return candidates[:len(candidates)-len(beyondRange)]
 }
 
 func compareExample(c addressClass, a netip.Addr) int { return c.example.Compare(a) }
@@ -131,6 +133,7 @@ func (plan *addressPlan) addressOutside(p netip.Prefix) netip.Addr {
 			return a
 		}
 	}
+	// The classes are sorted, so if any example is outside p, the first or the last example is.
 	for _, c := range []addressClass{plan.classes[0], plan.classes[len(plan.classes)-1]} {
 		if !p.Contains(c.example) {
 			return c.example
@@ -197,7 +200,7 @@ func (t *rangeTree) build(ranges []netip.Prefix) {
 	slices.SortFunc(sameFamily, func(a, b netip.Prefix) int {
 		return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
 	})
-	stack := []*rangeTree{t}
+	stack := []*rangeTree{t} // the path from the root to the range that was added last
 	for _, p := range slices.Compact(sameFamily) {
 		for !stack[len(stack)-1].prefix.Contains(p.Addr()) {
 			stack = stack[:len(stack)-1]
@@ -245,13 +248,16 @@ func (plan *addressPlan) planFamily(root *rangeTree) {
 	}
 	plan.addClasses(root)
 	clientCandidates, brokerCandidates := preferredAddresses(v6)
-	if a, ok := pickAddress(root, clientCandidates, append(plan.prefixes(), reservedRanges(v6)...)); ok {
+	// Add a class for the addresses that are in no ACL's range.
+	unavailable := append(plan.prefixes(), reservedRanges(v6)...)
+	if a, ok := pickAddress(root, clientCandidates, unavailable); ok {
 		plan.classes = append(plan.classes, addressClass{a, root.prefix})
 		if !plan.oneSubnet {
 			plan.addElsewhereNetwork(root, a)
 		}
 	}
 	slices.SortFunc(plan.classes, func(a, b addressClass) int { return compareExample(a, b.example) })
+	// Give the broker an address that no client can have.
 	taken := append(plan.prefixes(), reservedRanges(v6)...)
 	for _, c := range plan.classes {
 		taken = append(taken, netip.PrefixFrom(c.example, c.example.BitLen()))
@@ -278,16 +284,18 @@ func (plan *addressPlan) addElsewhereNetwork(root *rangeTree, a netip.Addr) {
 		}
 		p = wider
 	}
-	plan.networks = append(plan.networks, clientNetwork{
-		map[bool]string{false: "elsewhere", true: "elsewhere6"}[a.Is6()], p,
-	})
+	name := "elsewhere"
+	if a.Is6() {
+		name = "elsewhere6"
+	}
+	plan.networks = append(plan.networks, clientNetwork{name, p})
 }
 
 // addCoveringNetworks adds networks that cover the example addresses within p. It halves p recursively, until each part
 // that contains an example overlaps none of the prefixes to avoid.
 func (plan *addressPlan) addCoveringNetworks(p netip.Prefix, avoid []netip.Prefix) {
 	switch {
-	case len(plan.classesWithin(p)) == 0:
+	case len(plan.classesWithin(p)) == 0: // no example to cover
 	case !overlapsAny(p, avoid):
 		plan.networks = append(plan.networks, clientNetwork{"clients", p})
 	case !p.IsSingleIP():
@@ -336,12 +344,14 @@ func singleAddressBlocks(root *rangeTree) map[netip.Prefix]bool {
 // If a child overlaps a reserved range, its own children are used instead.
 func (plan *addressPlan) addNetworks(tree *rangeTree, blocks map[netip.Prefix]bool) {
 	v6 := tree.prefix.Addr().Is6()
-	for _, block := range slices.SortedFunc(maps.Keys(blocks), func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) }) {
+	byAddress := func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) }
+	for _, block := range slices.SortedFunc(maps.Keys(blocks), byAddress) {
 		plan.networks = append(plan.networks, clientNetwork{subnetName(block, len(plan.networks)), block})
 	}
 	for _, child := range tree.children {
+		childBlock := netip.PrefixFrom(child.prefix.Addr(), blockBits(v6)).Masked()
 		switch {
-		case blocks[netip.PrefixFrom(child.prefix.Addr(), blockBits(v6)).Masked()] && child.prefix.IsSingleIP():
+		case blocks[childBlock] && child.prefix.IsSingleIP(): // the block's network covers the child
 		case !overlapsAny(child.prefix, reservedRanges(v6)):
 			plan.networks = append(plan.networks, clientNetwork{
 				subnetName(child.prefix, len(plan.networks)), child.prefix,
@@ -358,8 +368,8 @@ func (plan *addressPlan) addClasses(tree *rangeTree) {
 	for _, child := range tree.children {
 		if a, ok := child.freeAddress(reservedRanges(tree.prefix.Addr().Is6())); ok {
 			plan.classes = append(plan.classes, addressClass{a, child.prefix})
-			if !plan.oneSubnet &&
-				!slices.ContainsFunc(plan.networks, func(p clientNetwork) bool { return p.prefix.Contains(a) }) {
+			containsAddress := func(network clientNetwork) bool { return network.prefix.Contains(a) }
+			if !plan.oneSubnet && !slices.ContainsFunc(plan.networks, containsAddress) {
 				singleAddress := netip.PrefixFrom(a, a.BitLen())
 				plan.networks = append(plan.networks, clientNetwork{subnetName(singleAddress, len(plan.networks)), singleAddress})
 			}
@@ -432,7 +442,8 @@ func subnetName(p netip.Prefix, index int) string {
 	if p.IsSingleIP() {
 		text = p.Addr().String()
 	}
-	name := "net-" + strings.Trim(strings.NewReplacer(".", "-", ":", "-", "/", "-").Replace(text), "-")
+	dashed := strings.NewReplacer(".", "-", ":", "-", "/", "-").Replace(text)
+	name := "net-" + strings.Trim(dashed, "-")
 	if len(name) > maxLength {
 		return fmt.Sprintf("net-%d", index+1)
 	}

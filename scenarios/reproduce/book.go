@@ -33,6 +33,7 @@ const maxProblems = 100
 
 // Open reads a lab file's ACLs, access settings and expected decisions. The error joins the problems that it finds.
 func Open(lab *topology.Lab) (*Book, error) {
+	// Check the first broker that clients connect to directly, not one behind a proxy.
 	i := slices.IndexFunc(lab.Nodes, func(n topology.Node) bool { return n.Serves() && !lab.Behind(&n) })
 	if i < 0 {
 		return nil, errors.New("the lab has no broker")
@@ -154,7 +155,8 @@ func (b *Book) LogIns(users []topology.User) error {
 	reported := map[string]bool{}
 	var errs []error
 	for i := 0; i < len(b.Rows) && len(errs) < maxProblems; i++ {
-		if _, err := userLogins.find(b.Rows[i].Principal, b.Rows[i].Listener); err != nil && !reported[err.Error()] {
+		_, err := userLogins.find(b.Rows[i].Principal, b.Rows[i].Listener)
+		if err != nil && !reported[err.Error()] {
 			reported[err.Error()] = true
 			errs = append(errs, b.withLocation(i, err))
 		}

@@ -47,7 +47,8 @@ func (b *Book) observeVersion(version kafkaversion.Version) {
 	if version.CIDR {
 		return
 	}
-	if n := b.deactivate(unmatchable("a CIDR host matches no client on Kafka "+version.Name), acl.Binding.HasRange); n > 0 {
+	gap := unmatchable("a CIDR host matches no client on Kafka " + version.Name)
+	if n := b.deactivate(gap, acl.Binding.HasRange); n > 0 {
 		b.observed.addNote("ACLs with CIDR hosts (%d) match no client on Kafka %s: lab init --kafka-version writes the expectations for such a release", n, version.Name)
 	}
 }
@@ -81,7 +82,9 @@ func (b *Book) observeCluster(ctx context.Context, target *clusterTarget, name s
 	}
 	index := acl.NewIndex()
 	index.Add(stored...)
-	if n := b.deactivate(&Gap{Kind: Untested, Reason: "the cluster does not have this ACL"}, func(binding acl.Binding) bool { return !index.Has(binding) }); n > 0 {
+	gap := &Gap{Kind: Untested, Reason: "the cluster does not have this ACL"}
+	isMissing := func(binding acl.Binding) bool { return !index.Has(binding) }
+	if n := b.deactivate(gap, isMissing); n > 0 {
 		b.observed.addNote("the cluster lacks %d of the file's ACLs", n)
 	}
 	return nil

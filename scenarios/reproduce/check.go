@@ -166,8 +166,9 @@ func (b *Book) check(ctx context.Context, target checkTarget, progress func(done
 				client := openClient(target, &b.Rows[rows[0]])
 				for _, i := range rows {
 					b.checkRow(ctx, target, client, i, results[firstResultIndex[i]:])
-					if n := done.Add(int64(len(b.Rows[i].Cells))); progress != nil {
-						progress(int(n), total)
+					checked := done.Add(int64(len(b.Rows[i].Cells)))
+					if progress != nil {
+						progress(int(checked), total)
 					}
 				}
 				client.close()
@@ -201,7 +202,8 @@ func (b *Book) rowsByClient() [][]int {
 		groupIndex, ok := index[k]
 		if !ok {
 			groupIndex = len(groups)
-			index[k], groups = groupIndex, append(groups, nil)
+			index[k] = groupIndex
+			groups = append(groups, nil)
 		}
 		groups[groupIndex] = append(groups[groupIndex], i)
 	}
@@ -293,6 +295,7 @@ func (b *Book) observeDecision(
 	probe := probeFor(q.Type, q.Name, q.Operation, target.brokerID())
 	otherPermission := b.sufficientPermission(q)
 	bypass := b.bypassReasonGiven(q, otherPermission)
+	readsClusterConfigs := q.Type == acl.Cluster && q.Operation == acl.DescribeConfigs
 	var noProbeReason string // why the probe cannot be sent
 	switch {
 	case q.Type == acl.Cluster && q.Operation == acl.Delete:
@@ -300,14 +303,14 @@ func (b *Book) observeDecision(
 	// no probe exists, or only deleting the topic would show the decision, which a check never does
 	case !hasProbe(q), bypass != "" && q.Operation == acl.Delete:
 		noProbeReason = "check has no request for it"
-	case !target.allowsChanges() && (!isReadOnly(q.Type, q.Operation) ||
-		q.Type == acl.Cluster && q.Operation == acl.DescribeConfigs):
+	case !target.allowsChanges() && (!isReadOnly(q.Type, q.Operation) || readsClusterConfigs):
 		noProbeReason = "a request for it could change the cluster"
 	}
 	if bypass != "" && (!expectAllow || noProbeReason != "") {
 		return false, unprovenError(bypass)
 	}
-	if noProbeReason != "" || bypass == "" && otherPermission != "" {
+	allowedTwice := bypass == "" && otherPermission != "" // by the ACLs for q, and by the other permission
+	if noProbeReason != "" || allowedTwice {
 		bits, reported, err := client.authorizedOperations(ctx, q.Type, q.Name)
 		switch {
 		case err != nil:

@@ -131,7 +131,8 @@ func (t *clusterTarget) newClient(r *Row) (*probeClient, error) {
 	if r.Principal != t.principal {
 		return nil, unprovenError("the client is " + t.principal + ", not this principal")
 	}
-	if slices.ContainsFunc(t.hosts, func(host string) bool { return acl.Matches(host, t.localAddr) != acl.Matches(host, r.From) }) {
+	distinguishes := func(host string) bool { return acl.Matches(host, t.localAddr) != acl.Matches(host, r.From) }
+	if slices.ContainsFunc(t.hosts, distinguishes) {
 		return nil, unprovenError(fmt.Sprintf("the client's address is %s, which the ACLs treat differently",
 			t.localAddr))
 	}

@@ -125,7 +125,8 @@ func (g Gap) forACL(number int, b acl.Binding) Gap {
 // omittedGap returns the gap of an ACL that the lab omits.
 func omittedGap(b acl.Binding) Gap {
 	reason := "has no effect: a CIDR host matches no client before Kafka 4.4"
-	switch _, noMatchReason := hostRange(b.Host); {
+	_, noMatchReason := hostRange(b.Host)
+	switch {
 	case noMatchReason != "":
 		reason = "has no effect: " + noMatchReason
 	case !b.HasRange() && strings.ContainsAny(b.Principal, "@/"):
@@ -187,7 +188,8 @@ func (b *Book) findExercised(results []Result) (exercised map[acl.Binding]bool, 
 			})
 		}
 		for _, binding := range matching {
-			switch permission := decisionText(binding.Permission == acl.Allow); {
+			permission := decisionText(binding.Permission == acl.Allow)
+			switch {
 			case permission == r.Seen && r.Seen == decisionText(b.authorizer.Authorize(r.query)):
 				exercised[binding] = true
 			case permission == r.Expected && r.Why != "":

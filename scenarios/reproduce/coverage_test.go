@@ -50,12 +50,14 @@ func prefixed(b acl.Binding) acl.Binding {
 // planAndOpen plans a lab, writes its files and opens them.
 func planAndOpen(t *testing.T, properties string, acls ...acl.Binding) (*Setup, *Book) {
 	t.Helper()
-	setup := mustPlan(t, Source{Name: "x", Rules: acls, Properties: must(javaprops.Parse("p", []byte(properties)))(t).Map()})
+	parsed := must(javaprops.Parse("p", []byte(properties)))(t)
+	setup := mustPlan(t, Source{Name: "x", Rules: acls, Properties: parsed.Map()})
 	dir := t.TempDir()
 	for _, f := range must(setup.Files("x.yaml"))(t) {
 		writeTo(t, dir, f.Name, string(f.Content))
 	}
-	return setup, must(Open(must(topology.Load(filepath.Join(dir, "x.yaml")))(t)))(t)
+	labFile := must(topology.Load(filepath.Join(dir, "x.yaml")))(t)
+	return setup, must(Open(labFile))(t)
 }
 
 // passingResults returns the results of a run in which every decision is seen as the file expects it.

@@ -69,10 +69,8 @@ func explainNoIdentity(listeners []principal.Listener, user, canonicalSubject st
 	case canonicalSubject != "" && canonicalSubject != user:
 		return unmatchable("no certificate has this name: Kafka prints such a subject as " + canonicalSubject)
 	}
-	if !slices.ContainsFunc(listeners, func(l principal.Listener) bool {
-		return l.UsesCertificate() &&
-			l.Rules.String() != "DEFAULT"
-	}) {
+	hasCustomRules := func(l principal.Listener) bool { return l.UsesCertificate() && l.Rules.String() != "DEFAULT" }
+	if !slices.ContainsFunc(listeners, hasCustomRules) {
 		return unmatchable("with the mapping rule DEFAULT a principal is a whole certificate subject, such as User:CN=name")
 	}
 	for _, l := range listeners {
@@ -141,12 +139,14 @@ func unknownIdentity(l principal.Listener, takenPrincipals map[string]bool) (ide
 func labUsers(identities []identity) []topology.User {
 	users := []topology.User{{Name: adminUser}}
 	takenNames := map[string]bool{adminUser: true}
-	hasUser := map[principal.Credential]bool{{}: true, {User: adminUser}: true}
+	anonymous := principal.Credential{} // needs no user
+	hasUser := map[principal.Credential]bool{anonymous: true, {User: adminUser}: true}
 	// First add the users whose SASL name is also a valid lab user name, so that no generated name takes one of those
 	// names.
 	for _, id := range identities {
 		if !hasUser[id.Credential] && topology.ValidUserName(id.User) {
-			hasUser[id.Credential], takenNames[id.User] = true, true
+			hasUser[id.Credential] = true
+			takenNames[id.User] = true
 			users = append(users, topology.User{Name: id.User})
 		}
 	}
@@ -161,9 +161,11 @@ func labUsers(identities []identity) []topology.User {
 			collisions[base]++
 			name = fmt.Sprintf("%s-%d", base, collisions[base]+1)
 		}
-		hasUser[id.Credential], takenNames[name] = true, true
+		hasUser[id.Credential] = true
+		takenNames[name] = true
 		users = append(users, topology.User{Name: name, DN: id.Subject, Login: id.User})
 	}
+	// The admin user stays first.
 	slices.SortFunc(users[1:], func(a, b topology.User) int { return strings.Compare(a.Name, b.Name) })
 	return users
 }
@@ -179,9 +181,13 @@ func baseUserName(id identity) string {
 			text, _, _ = strings.Cut(afterCN, ",")
 		}
 	}
-	words := strings.FieldsFunc(text, func(r rune) bool { return !topology.ValidUserName("x" + string(r)) })
+	// The "x" makes the test apply to a character that is not the first of a name.
+	isInvalid := func(r rune) bool { return !topology.ValidUserName("x" + string(r)) }
+	words := strings.FieldsFunc(text, isInvalid)
 	name := strings.Join(words, "-")
-	if name = strings.Trim(name[:min(len(name), maxLength)], "-.@"); name == "" {
+	name = name[:min(len(name), maxLength)]
+	name = strings.Trim(name, "-.@")
+	if name == "" {
 		return "user"
 	}
 	return name

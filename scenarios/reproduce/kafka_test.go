@@ -117,12 +117,18 @@ func startRealKafka(t *testing.T, home kafkahome.Home, name string, g *generated
 	pathTo := func(name string) string { return filepath.Join(k.dir, name) }
 	mustRun(t, "openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", pathTo("key.pem"))
 	mustRun(t, "openssl", "req", "-x509", "-key", pathTo("key.pem"), "-subj", "/CN=ca", "-days", "2", "-out", pathTo("ca.crt"))
-	k.roots.AppendCertsFromPEM(must(os.ReadFile(pathTo("ca.crt")))(t))
+	caPEM := must(os.ReadFile(pathTo("ca.crt")))(t)
+	k.roots.AppendCertsFromPEM(caPEM)
 	addresses := labFile.Nodes[0].Addresses
-	serverCertPEM := must(k.issue("/CN=kafka", "-addext", fmt.Sprintf("subjectAltName=DNS:kafka1,IP:%s,IP:%s", addresses[0], addresses[1])))(t)
-	writeTo(t, k.dir, "server.pem", string(must(os.ReadFile(pathTo("key.pem")))(t))+string(serverCertPEM))
-	propertiesPath := writeTo(t, k.dir, "server.properties", strings.NewReplacer("/etc/kafka", k.dir, "/var/lib/kafka", pathTo("data")).Replace(properties))
-	if err := home.Format(t.Context(), propertiesPath, "MkU3OEVBNTcwNTJENDM2Qg", ""); err != nil {
+	altNames := fmt.Sprintf("subjectAltName=DNS:kafka1,IP:%s,IP:%s", addresses[0], addresses[1])
+	serverCertPEM := must(k.issue("/CN=kafka", "-addext", altNames))(t)
+	keyPEM := must(os.ReadFile(pathTo("key.pem")))(t)
+	writeTo(t, k.dir, "server.pem", string(keyPEM)+string(serverCertPEM))
+
+	toTestPaths := strings.NewReplacer("/etc/kafka", k.dir, "/var/lib/kafka", pathTo("data"))
+	propertiesPath := writeTo(t, k.dir, "server.properties", toTestPaths.Replace(properties))
+	const clusterID = "MkU3OEVBNTcwNTJENDM2Qg"
+	if err := home.Format(t.Context(), propertiesPath, clusterID, ""); err != nil {
 		t.Fatal(err)
 	}
 	node := topology.Node{
@@ -132,7 +138,8 @@ func startRealKafka(t *testing.T, home kafkahome.Home, name string, g *generated
 	for _, l := range g.listeners {
 		node.Ports = append(node.Ports, l.port)
 	}
-	k.lab = must(netlab.Up(t.Context(), &topology.Lab{Name: name, Nodes: []topology.Node{node}, Subnets: labFile.Subnets}, netlab.Options{Binary: binaryPath(t)}))(t)
+	network := &topology.Lab{Name: name, Nodes: []topology.Node{node}, Subnets: labFile.Subnets}
+	k.lab = must(netlab.Up(t.Context(), network, netlab.Options{Binary: binaryPath(t)}))(t)
 	t.Cleanup(func() { _ = k.lab.Close() })
 	k.seed()
 	return k
@@ -142,7 +149,9 @@ func startRealKafka(t *testing.T, home kafkahome.Home, name string, g *generated
 // even on a release that does not support such hosts.
 func (k *realKafka) seed() {
 	t := k.t
-	options := must(k.clientOptions(k.cluster.listeners[len(k.cluster.listeners)-1], client{"/CN=kafka", "kafka"}, k.anyAddress()))(t)
+	interBroker := k.cluster.listeners[len(k.cluster.listeners)-1]
+	superUser := client{"/CN=kafka", "kafka"}
+	options := must(k.clientOptions(interBroker, superUser, k.anyAddress()))(t)
 	admin := must(kgo.NewClient(append(options, kgo.DisableClientMetrics())...))(t)
 	defer admin.Close()
 	err := waitUntilApplied(t.Context(), "its own registration", func() (bool, error) {
@@ -205,7 +214,8 @@ func (k *realKafka) clientOptions(l generatedListener, c client, from netip.Addr
 		}
 		dial = tlsparams.WrapDial(dial, config)
 	}
-	options := []kgo.Opt{kgo.SeedBrokers(netip.AddrPortFrom(k.lab.Nodes()[0].Addr(from.Is6()), l.port).String()), kgo.Dialer(dial)}
+	brokerAddr := k.lab.Nodes()[0].Addr(from.Is6())
+	options := []kgo.Opt{kgo.SeedBrokers(netip.AddrPortFrom(brokerAddr, l.port).String()), kgo.Dialer(dial)}
 	if strings.HasPrefix(l.protocol, "SASL") && c.user != "" {
 		options = append(options, kgo.SASL(saslMechanism(l.mechanism, c.user, "secret")))
 	}
@@ -228,16 +238,18 @@ func (k *realKafka) newClient(r *Row) (*probeClient, error) {
 			return nil, errDN
 		}
 		c.user = u.SASLName()
+		// Write the subject as openssl takes it: /TYPE=VALUE, with + between the attributes of one RDN.
+		escaper := strings.NewReplacer(`\`, `\\`, "/", `\/`, "+", `\+`)
 		for _, rdn := range name {
 			separator := "/"
 			for _, a := range rdn {
-				c.subject += separator + a.Type.String() + "=" + strings.NewReplacer(`\`, `\\`, "/", `\/`, "+", `\+`).Replace(fmt.Sprint(a.Value))
+				c.subject += separator + a.Type.String() + "=" + escaper.Replace(fmt.Sprint(a.Value))
 				separator = "+"
 			}
 		}
 	}
-	l := k.cluster.listeners[slices.IndexFunc(k.cluster.listeners, func(l generatedListener) bool { return l.name == r.Listener })]
-	options, err := k.clientOptions(l, c, r.From)
+	i := slices.IndexFunc(k.cluster.listeners, func(l generatedListener) bool { return l.name == r.Listener })
+	options, err := k.clientOptions(k.cluster.listeners[i], c, r.From)
 	if err != nil {
 		return nil, err
 	}
@@ -266,10 +278,12 @@ func (k *realKafka) clientsFor(l generatedListener) []client {
 		clients = append(clients, client{user: "kafka"})
 	}
 	for _, s := range k.cluster.subjects {
-		switch user := oneOf(k.cluster, s.names...); {
+		user := oneOf(k.cluster, s.names...)
+		isASCII := utf8.RuneCountInString(user) == len(user) // SCRAM takes only ASCII names
+		switch {
 		case l.protocol == "SSL":
 			clients = append(clients, client{subject: s.openssl})
-		case l.protocol != "PLAINTEXT" && (l.mechanism == "PLAIN" || utf8.RuneCountInString(user) == len(user)) && !strings.Contains(user, "="):
+		case l.protocol != "PLAINTEXT" && (l.mechanism == "PLAIN" || isASCII) && !strings.Contains(user, "="):
 			clients = append(clients, client{s.openssl, user})
 		}
 	}
@@ -287,7 +301,8 @@ func (k *realKafka) principalFlag(c client) string {
 	case k.cluster.IntN(2) == 0:
 		return c.subject
 	}
-	path := writeTo(k.t, k.dir, "shown.crt", string(must(k.issue(c.subject))(k.t)))
+	certPEM := must(k.issue(c.subject))(k.t)
+	path := writeTo(k.t, k.dir, "shown.crt", string(certPEM))
 	printed := mustRun(k.t, "openssl", "x509", "-in", path, "-noout", "-subject", "-nameopt", "RFC2253").stdout
 	return strings.TrimSpace(strings.TrimPrefix(printed, "subject="))
 }
@@ -296,11 +311,13 @@ func (k *realKafka) principalFlag(c client) string {
 // decisions differ. It adds each decision or refusal to counts. It returns the principal that "acls explain" reports,
 // or "" if the client was refused.
 func (k *realKafka) compareExplain(in inputs, version string, l generatedListener, c client, counts map[string]int) (name string) {
-	t, principalArg := k.t, k.principalFlag(c)
+	const queriesPerAddress = 25
+	t := k.t
+	principalArg := k.principalFlag(c)
 	var queries []acl.Query
 	rows := [][]string{{"principal", "host", "operation", "resourceType", "resourceName", "listener"}}
 	for _, from := range []netip.Addr{k.anyAddress(), k.anyAddress()} {
-		for range 25 {
+		for range queriesPerAddress {
 			b := oneOf(k.cluster, k.cluster.acls...)
 			q := acl.Query{Client: from, Type: b.Type, Name: b.Name, Operation: oneOf(k.cluster, observableOperations(b.Type)...)}
 			if b.Type != acl.Cluster {
@@ -324,7 +341,9 @@ func (k *realKafka) compareExplain(in inputs, version string, l generatedListene
 		Allowed   bool
 		Notes     []string
 	}
-	if err := json.Unmarshal([]byte(explainRun.stdout), &explanations); explainRun.ExitCode() != 2 && (err != nil || len(explanations) != len(queries)) {
+	explainRefuses := explainRun.ExitCode() == 2 // the client cannot authenticate on this listener
+	err := json.Unmarshal([]byte(explainRun.stdout), &explanations)
+	if !explainRefuses && (err != nil || len(explanations) != len(queries)) {
 		t.Fatalf("explain: exit %d: %s%s", explainRun.ExitCode(), explainRun.stdout, explainRun.stderr)
 	}
 	clients := map[netip.Addr]*probeClient{}
@@ -335,12 +354,13 @@ func (k *realKafka) compareExplain(in inputs, version string, l generatedListene
 	}()
 	for i, q := range queries {
 		if clients[q.Client] == nil {
-			clients[q.Client] = must(newProbeClient(must(k.clientOptions(l, c, q.Client))(t)...))(t)
+			options := must(k.clientOptions(l, c, q.Client))(t)
+			clients[q.Client] = must(newProbeClient(options...))(t)
 		}
-		probe := probeFor(q.Type, q.Name, q.Operation, 1)
+		probe := probeFor(q.Type, q.Name, q.Operation, k.brokerID())
 		resp, errRequest := clients[q.Client].request(t.Context(), probe.request)
-		if errRequest != nil || explainRun.ExitCode() == 2 {
-			if errRequest == nil || explainRun.ExitCode() != 2 {
+		if errRequest != nil || explainRefuses {
+			if errRequest == nil || !explainRefuses {
 				t.Errorf("%s on listener %s: Kafka's refusal is %v, but explain exits %d: %.600s", principalArg, l.name, errRequest, explainRun.ExitCode(), explainRun.stderr)
 			}
 			counts["refused"]++

@@ -67,8 +67,8 @@ func (s *Setup) assumeListeners(config *serverconfig.Config) {
 func (s *Setup) copyAccessConfig(config *serverconfig.Config) error {
 	if !config.ListenersSet {
 		advertised := strings.ToUpper(config.Properties["advertised.listeners"])
-		if advertised != "" && (!strings.HasPrefix(advertised, "PLAINTEXT://") ||
-			strings.Count(advertised, "://") > 1) {
+		onlyPlaintext := strings.HasPrefix(advertised, "PLAINTEXT://") && strings.Count(advertised, "://") == 1
+		if advertised != "" && !onlyPlaintext {
 			return errors.New("advertised.listeners names listeners, but listeners is not set (a container image may derive it): " +
 				"give it with --set listeners=NAME://:PORT,…")
 		}
@@ -86,8 +86,8 @@ func (s *Setup) copyAccessConfig(config *serverconfig.Config) error {
 			s.Config[key] = value
 		}
 	}
-	if config.Authorizer != broker.StandardAuthorizer &&
-		!slices.ContainsFunc(s.Notes, func(n string) bool { return strings.Contains(n, "authorizer.class.name") }) {
+	mentionsAuthorizer := func(note string) bool { return strings.Contains(note, "authorizer.class.name") }
+	if config.Authorizer != broker.StandardAuthorizer && !slices.ContainsFunc(s.Notes, mentionsAuthorizer) {
 		s.addNote("authorizer.class.name is %s: the lab has Kafka's StandardAuthorizer",
 			cmp.Or(config.Authorizer, "not set, so the cluster ignores ACLs"))
 	}
@@ -101,7 +101,7 @@ func (s *Setup) copyAccessConfig(config *serverconfig.Config) error {
 	usedPorts := map[int]bool{0: true}
 	for _, l := range append(slices.Clone(config.Listeners), admin) {
 		for usedPorts[l.Port] {
-			l.Port = max((l.Port+1)%(1<<16), 9092)
+			l.Port = max((l.Port+1)%(1<<16), 9092) // the next port, wrapping around, and at least Kafka's default
 		}
 		usedPorts[l.Port] = true
 		s.Listeners = append(s.Listeners, fmt.Sprintf("%s://:%d", l.Name, l.Port))

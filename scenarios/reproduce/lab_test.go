@@ -100,8 +100,13 @@ func initLab(tb testing.TB, name string, acls []acl.Binding, properties string, 
 		tb.Fatal(err)
 	}
 	dir := tb.TempDir()
-	in := inputs{writeTo(tb, dir, "acls.txt", listing.String()), writeTo(tb, dir, "server.properties", properties), filepath.Join(dir, uniqueLab(tb, name)+".yaml")}
-	return in, mustRun(tb, binaryPath(tb), append([]string{"lab", "init", "--from-acls", in.acls, "--properties", in.properties, "-o", in.lab}, flags...)...)
+	in := inputs{
+		acls:       writeTo(tb, dir, "acls.txt", listing.String()),
+		properties: writeTo(tb, dir, "server.properties", properties),
+		lab:        filepath.Join(dir, uniqueLab(tb, name)+".yaml"),
+	}
+	args := []string{"lab", "init", "--from-acls", in.acls, "--properties", in.properties, "-o", in.lab}
+	return in, mustRun(tb, binaryPath(tb), append(args, flags...)...)
 }
 
 // checkOutput is the JSON output of brokerlab check.

@@ -167,7 +167,8 @@ func (s *Setup) addNote(format string, args ...any) {
 
 // checkACLs validates the ACLs and their number, and returns the first problems that it finds.
 func checkACLs(acls []acl.Binding) error {
-	const maxListed, newestMetadataLevel = 20, 1<<15 - 1
+	const maxListed = 20
+	const newestMetadataLevel = 1<<15 - 1 // higher than any real metadata.version
 	const splitHint = "reproduce the ACLs of some principals at a time (kafka-acls.sh --list --principal)"
 	switch {
 	case len(acls) == 0:
@@ -182,7 +183,7 @@ func checkACLs(acls []acl.Binding) error {
 		withAnyHost := b
 		withAnyHost.Host = acl.AnyHost // validate without the host, because releases before 4.4 accept any host
 		switch invalid := acl.Validate(withAnyHost, newestMetadataLevel); {
-		case len(errs) == maxListed:
+		case len(errs) == maxListed: // keep looping only to count the principals
 		case invalid != nil:
 			errs = append(errs, fmt.Errorf("ACL %d is invalid in Kafka: %s", i+1, invalid.Message))
 		case b.Host == "":
@@ -282,9 +283,11 @@ func (s *Setup) noteVersion(p *policy, version kafkaversion.Version) {
 	if cidrCount == 0 {
 		return
 	}
+	// Build an authorizer with the opposite support for CIDR hosts.
 	oppositeAuthorizer := *p.authorizer
 	oppositeAuthorizer.Index = acl.NewIndex()
-	oppositeAuthorizer.Index.Add(kafkaversion.Version{CIDR: !version.CIDR}.Effective(acls)...)
+	oppositeVersion := kafkaversion.Version{CIDR: !version.CIDR}
+	oppositeAuthorizer.Index.Add(oppositeVersion.Effective(acls)...)
 	changed := 0
 	for i := range s.Expect {
 		for _, c := range s.Expect[i].Cells {

@@ -90,11 +90,13 @@ func (p *policy) allows(q acl.Query, op acl.Operation, t acl.ResourceType, name 
 	return p.authorizer == nil || p.authorizer.Authorize(q)
 }
 
-// decides reports whether the ACL with this number matches q and has the permission that the authorizer decides on by a
-// matching ACL. Several ACLs can decide the same query.
+// decides reports whether the ACL with this number decides q: the decision comes from a matching ACL, and this ACL
+// matches q and has the same permission as the decision. Several ACLs can decide the same query.
 func (p *policy) decides(number int, q acl.Query) bool {
-	b, r := p.acls[number-1], p.reason(q)
-	return r.Rule == acl.MatchingRule && acl.WhyNot(b, q) == acl.Applies && (b.Permission == acl.Allow) == r.Allowed
+	binding := p.acls[number-1]
+	reason := p.reason(q)
+	agrees := (binding.Permission == acl.Allow) == reason.Allowed
+	return reason.Rule == acl.MatchingRule && acl.WhyNot(binding, q) == acl.Applies && agrees
 }
 
 // reasonText describes the cause of a decision. An ACL is shown with its number.

@@ -123,14 +123,14 @@ func topicProbe(name string, op acl.Operation) *probe {
 	switch op { //nolint:exhaustive // other operations do not apply to a topic
 	case acl.Read:
 		req := kmsg.NewPtrFetchRequest()
-		req.ReplicaID = -1
+		req.ReplicaID = -1 // a consumer, not a follower
 		req.MaxBytes = 1
-		req.SessionEpoch = -1
+		req.SessionEpoch = -1 // no fetch session
 		topic := kmsg.NewFetchRequestTopic()
 		partition := kmsg.NewFetchRequestTopicPartition()
 		topic.Topic = name
 		partition.PartitionMaxBytes = 1
-		partition.CurrentLeaderEpoch = -1
+		partition.CurrentLeaderEpoch = -1 // the broker skips the epoch check
 		topic.Partitions = append(topic.Partitions, partition)
 		req.Topics = append(req.Topics, topic)
 		return newProbe("Fetch", req, func(r *kmsg.FetchResponse) int16 {
@@ -141,7 +141,8 @@ func topicProbe(name string, op acl.Operation) *probe {
 		})
 	case acl.Write:
 		req := kmsg.NewPtrProduceRequest()
-		req.Acks, req.TimeoutMillis = 1, 10_000
+		req.Acks = 1
+		req.TimeoutMillis = 10_000
 		topic := kmsg.NewProduceRequestTopic()
 		partition := kmsg.NewProduceRequestTopicPartition()
 		topic.Topic = name
@@ -172,9 +173,11 @@ func topicProbe(name string, op acl.Operation) *probe {
 		})
 	case acl.Alter:
 		req := kmsg.NewPtrCreatePartitionsRequest()
-		req.TimeoutMillis, req.ValidateOnly = 10_000, true
+		req.TimeoutMillis = 10_000
+		req.ValidateOnly = true
 		topic := kmsg.NewCreatePartitionsRequestTopic()
-		topic.Topic, topic.Count = name, 2
+		topic.Topic = name
+		topic.Count = 2
 		req.Topics = append(req.Topics, topic)
 		return newProbe("CreatePartitions", req, func(r *kmsg.CreatePartitionsResponse) int16 {
 			if len(r.Topics) == 1 {
@@ -201,7 +204,8 @@ func topicProbe(name string, op acl.Operation) *probe {
 // on the topic or on the cluster.
 func createTopicProbe(name string) *probe {
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis, req.ValidateOnly = 10_000, true
+	req.TimeoutMillis = 10_000
+	req.ValidateOnly = true
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic = name
 	topic.NumPartitions = 1
@@ -341,7 +345,7 @@ func clusterProbe(op acl.Operation, brokerID int32) *probe {
 	case acl.ClusterAction: // send a Fetch as a follower replica, for a topic that does not exist
 		fetch := topicProbe(probeTopic, acl.Read)
 		if req, ok := fetch.request.(*kmsg.FetchRequest); ok {
-			req.ReplicaID = brokerID + 1
+			req.ReplicaID = brokerID + 1 // any broker other than the one that is checked
 		}
 		return fetch
 	case acl.DescribeConfigs:
@@ -350,7 +354,7 @@ func clusterProbe(op acl.Operation, brokerID int32) *probe {
 		return alterConfigsProbe(kmsg.ConfigResourceTypeBroker, brokerResourceName, "log.cleaner.threads")
 	case acl.IdempotentWrite:
 		req := kmsg.NewPtrInitProducerIDRequest()
-		req.ProducerID, req.ProducerEpoch = -1, -1
+		req.ProducerID, req.ProducerEpoch = -1, -1 // a new producer
 		return newProbe("InitProducerId", req, func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })
 	}
 	return nil

@@ -89,12 +89,13 @@ func PlanReplay(
 		return nil, err
 	}
 	if len(r.clients) == 0 {
-		return nil, errors.New(strings.Join(append([]string{"the snapshot has no client connections to reproduce"},
-			r.notes...), "\n"))
+		lines := append([]string{"the snapshot has no client connections to reproduce"}, r.notes...)
+		return nil, errors.New(strings.Join(lines, "\n"))
 	}
-	r.remapAddresses(len(source.Rules) > 0)
+	hasACLs := len(source.Rules) > 0
+	r.remapAddresses(hasACLs)
 	r.reduceToFit()
-	if len(source.Rules) == 0 || !config.ListenersSet && config.Authorizer == "" {
+	if !hasACLs || !config.ListenersSet && config.Authorizer == "" {
 		// without this, copyAccessConfig would add a needless note that the authorizer is not set
 		config.Authorizer = broker.StandardAuthorizer
 	}

@@ -59,8 +59,11 @@ func hostPrefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a.WithZone(
 // instead.
 func addressBlock(a netip.Addr, wide bool) netip.Prefix {
 	bits := blockBits(a.Is6())
-	if wide {
-		bits = map[bool]int{false: 16, true: 48}[a.Is6()]
+	switch {
+	case wide && a.Is6():
+		bits = 48
+	case wide:
+		bits = 16
 	}
 	return netip.PrefixFrom(a, bits).Masked()
 }
@@ -126,12 +129,13 @@ func extendSubnets(subnets []topology.Subnet, clients []replayClient, wide bool)
 // assignSubnets adds subnets to the lab until they contain all client addresses. If that takes more than maxOwnSubnets,
 // or the client groups would not fit in a lab file, it replaces all subnets by a single one with several prefixes.
 func (r *replayPlanner) assignSubnets(s *Setup) {
-	extended := extendSubnets(s.Subnets, r.clients, false)
+	const narrowBlocks, wideBlocks = false, true
+	extended := extendSubnets(s.Subnets, r.clients, narrowBlocks)
 	added := len(extended.subnets) - len(s.Subnets)
 	if added > maxOwnSubnets || !fitsFile(r.clients, extended.find) {
 		r.addNote("the clients keep their addresses, but one subnet of the lab has all of their networks (%d)",
 			len(extended.subnets))
-		prefixes := extendSubnets(s.Subnets, r.clients, true).prefixes()
+		prefixes := extendSubnets(s.Subnets, r.clients, wideBlocks).prefixes()
 		slices.SortFunc(prefixes, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
 		s.Subnets = []topology.Subnet{{Name: "clients", Prefixes: prefixes}}
 		return
@@ -146,13 +150,15 @@ func (r *replayPlanner) assignSubnets(s *Setup) {
 // outside all subnets, from the first pool that has a free address.
 func (r *replayPlanner) addNodes(s *Setup) error {
 	taken := slices.Concat(newSubnetIndex(s.Subnets).prefixes(), reservedRanges(false), reservedRanges(true))
-	brokers, load := r.brokersByLoad(), r.clientsPerBroker()
+	brokers := r.brokersByLoad()
+	load := r.clientsPerBroker()
 	addresses := make([][]netip.Addr, len(brokers)+1) // the last entry is the engine's
 	for _, pool := range []string{"198.18.0.0/15", "fd00:6c61:62::/48", "100.64.0.0/10", "2001:2::/48", "0.0.0.0/0", "::/0"} {
 		poolRange := &rangeTree{prefix: netip.MustParsePrefix(pool)}
 		taken = append(taken, hostPrefix(poolRange.prefix.Addr()))
+		inPoolFamily := func(a netip.Addr) bool { return a.Is6() == poolRange.prefix.Addr().Is6() }
 		for i := range addresses {
-			if slices.ContainsFunc(addresses[i], func(a netip.Addr) bool { return a.Is6() == poolRange.prefix.Addr().Is6() }) {
+			if slices.ContainsFunc(addresses[i], inPoolFamily) {
 				continue
 			}
 			if a, ok := poolRange.freeAddress(taken); ok {
@@ -161,11 +167,11 @@ func (r *replayPlanner) addNodes(s *Setup) error {
 			}
 		}
 	}
-	if len(addresses[len(brokers)]) < 2 {
+	if len(addresses[len(brokers)]) < 2 { // the engine is served last, and needs an address of each family
 		return fmt.Errorf("the subnets leave no addresses for the brokers (%d)", len(brokers))
 	}
 	for i, b := range brokers {
-		name := fmt.Sprintf("%s%d", strings.TrimSuffix(s.Node, "1"), i+1)
+		name := fmt.Sprintf("%s%d", strings.TrimSuffix(s.Node, "1"), i+1) // broker1, broker2 and so on
 		s.Replay.brokers = append(s.Replay.brokers, replayBroker{name, r.Snapshot.Brokers[b], addresses[i], load[b]})
 	}
 	s.Addresses = addresses[0]

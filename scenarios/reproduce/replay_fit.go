@@ -17,13 +17,18 @@ const (
 // fitsFile estimates whether the groups and subnets of the clients fit in a lab file. The subnetOf function returns the
 // subnet index of an address.
 func fitsFile(clients []replayClient, subnetOf func(netip.Addr) int) bool {
-	const groupLineBytes, longestName, separator = 115, 40, 8
+	const ( // in bytes
+		groupLineBytes = 115 // the fixed text of a group
+		longestName    = 40  // a name that is derived from the principal, which is counted three times per group
+		separator      = 8   // the punctuation around a list item
+	)
 	groups := map[groupKey]bool{}
 	listedClients := map[replayClient]bool{}
 	prefixes := map[netip.Prefix]bool{}
 	size := 0
 	for _, c := range clients {
-		if key := (groupKey{c.profile, subnetOf(c.address)}); !groups[key] {
+		key := groupKey{c.profile, subnetOf(c.address)}
+		if !groups[key] {
 			groups[key] = true
 			size += groupLineBytes + 3*min(len(c.principal)+separator, longestName) + len(c.listener) + len(c.software)
 		}
@@ -50,10 +55,13 @@ func (r *replayPlanner) reduceToFit() {
 	slices.SortFunc(r.clients, func(a, b replayClient) int {
 		return cmp.Or(a.compare(b.profile), a.address.Compare(b.address))
 	})
-	total, brokers := len(r.clients), r.brokersByLoad()
+	total := len(r.clients)
+	brokers := r.brokersByLoad()
 	brokerCount := len(brokers)
-	for len(brokers) > 1 && (len(brokers) > r.MaxBrokers || len(r.clients) > r.MaxClients ||
-		!fitsFile(r.clients, oneSubnet)) {
+	tooLarge := func() bool {
+		return len(brokers) > r.MaxBrokers || len(r.clients) > r.MaxClients || !fitsFile(r.clients, oneSubnet)
+	}
+	for len(brokers) > 1 && tooLarge() {
 		leastBusy := brokers[len(brokers)-1]
 		brokers = brokers[:len(brokers)-1]
 		r.clients = slices.DeleteFunc(r.clients, func(c replayClient) bool { return c.broker == leastBusy })
@@ -113,7 +121,8 @@ func countPrincipals(clients []replayClient) int {
 // among the profiles in proportion to their other clients, and filled with evenly spaced clients.
 func sampleClients(clients []replayClient, maxClients, maxProfiles int) []replayClient {
 	var byProfile [][]replayClient
-	for start, i := 0, 1; i <= len(clients); i++ {
+	start := 0 // the first client of the current profile
+	for i := 1; i <= len(clients); i++ {
 		if i == len(clients) || clients[i].profile != clients[start].profile {
 			byProfile = append(byProfile, clients[start:i])
 			start = i

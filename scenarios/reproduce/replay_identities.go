@@ -48,7 +48,7 @@ func (r *replayPlanner) assignIdentities() map[profile]identity {
 		switch c.principal {
 		case "":
 			unknownCount++
-		case id.principal:
+		case id.principal: // the client keeps its own principal
 		default:
 			replaced = append(replaced, c.principal)
 		}
@@ -56,7 +56,7 @@ func (r *replayPlanner) assignIdentities() map[profile]identity {
 	for _, l := range r.config.Listeners {
 		if issuer := issuers[l.Name]; issuer != nil && len(issuer.addedRules) > 0 {
 			// The error is ignored, because each of these rules has been parsed before.
-			issuer.Rules, _ = principal.ParseRules(strings.Join(append(issuer.addedRules, issuer.Rules.String()), ","))
+			issuer.Rules, _ = principal.ParseRules(strings.Join(issuer.addedRules, ",") + "," + issuer.Rules.String())
 			r.addNote("listener %s has extra mapping rules that give certificates these principals: %s",
 				l.Name, listExamples(issuer.unmapped))
 		}

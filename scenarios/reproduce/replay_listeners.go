@@ -48,7 +48,10 @@ func (r *replayPlanner) adaptListeners() error {
 			Mechanisms: slices.Sorted(slices.Values(observed.mechanisms)),
 		}
 		if l.Protocol == "" {
-			l.Protocol = map[bool]string{false: "PLAINTEXT", true: "SSL"}[observed.tls]
+			l.Protocol = "PLAINTEXT"
+			if observed.tls {
+				l.Protocol = "SSL"
+			}
 			r.addNote("the snapshot does not have the protocol of listener %s: %s is assumed", name, l.Protocol)
 		}
 		l.ClientAuth = r.requiredClientAuth(l)
@@ -94,8 +97,8 @@ func (r *replayPlanner) requiredClientAuth(l principal.Listener) string {
 // the mechanism that the clients use.
 func (r *replayPlanner) adjustListener(l *principal.Listener) {
 	current := cmp.Or(l.ClientAuth, principal.ClientAuthNone)
-	if required := r.requiredClientAuth(*l); required != "" && current != required &&
-		current != principal.ClientAuthRequested {
+	required := r.requiredClientAuth(*l)
+	if required != "" && current != required && current != principal.ClientAuthRequested {
 		r.addNote("listener %s has clients that ssl.client.auth=%s does not explain: the lab has %s",
 			l.Name, current, principal.ClientAuthRequested)
 		l.ClientAuth = principal.ClientAuthRequested
@@ -152,8 +155,10 @@ func (r *replayPlanner) addressLimits() (limits []addressLimit, unusableCount in
 func (r *replayPlanner) copyLimits(s *Setup) {
 	var unusable []string
 	for key, value := range r.config.Properties {
+		const listenerGroup = 3 // the submatch of limitKey that holds a listener's name
 		switch m := limitKey.FindStringSubmatch(key); {
-		case m == nil, m[3] != "" && r.listener(strings.ToUpper(m[3])) == nil:
+		case m == nil: // not a connection limit
+		case m[listenerGroup] != "" && r.listener(strings.ToUpper(m[listenerGroup])) == nil: // no such listener
 		case isNumber(value):
 			s.Config[key] = value
 		default:

@@ -73,7 +73,7 @@ func newClientFilter(s *snapshot.Snapshot, config *serverconfig.Config) *clientF
 			filter.brokerByAddress[a] = c.Broker
 		}
 	}
-	delete(filter.listenerByPort, 0)
+	delete(filter.listenerByPort, 0) // port 0 identifies no listener
 	return filter
 }
 
@@ -123,7 +123,8 @@ func (r *replayPlanner) selectClients() error {
 		// Kafka also shows "unknown" for a client that reports no software name or version.
 		software := cmp.Or(c.Software, "unknown") + "/" + cmp.Or(c.SoftwareVersion, "unknown")
 		if !validSoftware.MatchString(software) {
-			software, invalidSoftware = "unknown/unknown", append(invalidSoftware, software)
+			invalidSoftware = append(invalidSoftware, software)
+			software = "unknown/unknown"
 		}
 		if c.Unconfirmed {
 			unconfirmed++
@@ -136,8 +137,9 @@ func (r *replayPlanner) selectClients() error {
 		})
 	}
 	for _, reason := range slices.Sorted(maps.Keys(examplesByReason)) {
-		r.addNote("%s", strings.TrimSuffix(fmt.Sprintf("connections %s (%d) are left out: %s",
-			reason, len(examplesByReason[reason]), listExamples(examplesByReason[reason])), ": "))
+		examples := examplesByReason[reason]
+		note := fmt.Sprintf("connections %s (%d) are left out: %s", reason, len(examples), listExamples(examples))
+		r.addNote("%s", strings.TrimSuffix(note, ": ")) // the examples may be empty
 	}
 	r.noteCount(len(invalidSoftware), "clients whose software Kafka would refuse (%d) report unknown/unknown: %s",
 		listExamples(invalidSoftware))

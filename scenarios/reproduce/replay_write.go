@@ -70,7 +70,8 @@ func (r *replayPlanner) buildGroups(s *Setup, identities map[profile]identity) {
 // reconnectPreset returns the name of the reconnect preset for a client's software, and whether it recognizes the
 // software. Unrecognized software gets the "java" preset.
 func reconnectPreset(software string) (preset string, known bool) {
-	switch name, _, _ := strings.Cut(software, "/"); {
+	name, _, _ := strings.Cut(software, "/")
+	switch {
 	case strings.Contains(name, "rdkafka"), strings.HasPrefix(name, "confluent-kafka-"):
 		return "librdkafka", true
 	case name == "kgo":
@@ -100,7 +101,8 @@ func (r *Replay) write(line printer) {
 		names[i] = quote(r.groups[i].name)
 		line("  %s: {%s}", names[i], r.groups[i].fields(float64(r.Clients)/initialConnectRate))
 	}
-	timeoutMinutes, busiest := 3+r.Clients/2000, r.brokers[0]
+	timeoutMinutes := 3 + r.Clients/2000 // one more minute for every 2,000 clients
+	busiest := r.brokers[0]
 	line(`
 steps:
   - name: all clients connect
@@ -147,7 +149,8 @@ func (g *clientGroup) fields(connectSeconds float64) string {
 		optional = ", user: " + quote(g.user)
 	}
 	if connectSeconds > 1 && g.count > 1 {
-		optional += fmt.Sprintf(", rate: %.3g", max(float64(g.count)/connectSeconds, 0.001))
+		const minRate = 0.001 // clients per second
+		optional += fmt.Sprintf(", rate: %.3g", max(float64(g.count)/connectSeconds, minRate))
 	}
 	preset, _ := reconnectPreset(g.software)
 	return fmt.Sprintf("count: %d, to: %s, listener: %s%s, software: %s, reconnect: %s, addresses: [%s]",

@@ -141,9 +141,8 @@ func (r *Result) gridDecision() report.GridDecision {
 	if r.Request != "" {
 		request += "; request: " + r.Request
 	}
-	d.Why = strings.Join(slices.DeleteFunc([]string{d.Why, r.Why, request}, func(line string) bool {
-		return line == ""
-	}), "\n")
+	lines := slices.DeleteFunc([]string{d.Why, r.Why, request}, func(line string) bool { return line == "" })
+	d.Why = strings.Join(lines, "\n")
 	return d
 }
 

@@ -160,7 +160,8 @@ func (f *requestFinder) findRequest(b acl.Binding) (request, *Gap) {
 	for _, id := range senders {
 		for _, name := range names {
 			for _, op := range matchedOperations(b, observableOperations(b.Type)) {
-				if r, ok := s.findAddress(request{Query: acl.Query{Operation: op, Type: b.Type, Name: name}}.sentBy(id)); ok {
+				candidate := request{Query: acl.Query{Operation: op, Type: b.Type, Name: name}}.sentBy(id)
+				if r, ok := s.findAddress(candidate); ok {
 					return r, nil
 				}
 			}
@@ -252,8 +253,9 @@ func (s *requestSearch) explainGap() *Gap {
 		texts = append(texts, aclsource.Text(s.acls[n-1]))
 	}
 	g := &Gap{Kind: Overridden, denyCount: len(numbers), denyTexts: strings.Join(texts, "\n")}
-	g.Reason = "always overridden by one of the DENY ACLs " + strings.ReplaceAll(strings.Trim(fmt.Sprint(listed), "[]"),
-		" ", ", ") + g.moreSuffix()
+	spaceSeparated := strings.Trim(fmt.Sprint(listed), "[]")
+	commaSeparated := strings.ReplaceAll(spaceSeparated, " ", ", ")
+	g.Reason = "always overridden by one of the DENY ACLs " + commaSeparated + g.moreSuffix()
 	if len(numbers) == 1 {
 		g.Reason = fmt.Sprintf("always overridden by ACL %d: %s", numbers[0], aclSummary(s.acls[numbers[0]-1]))
 	}

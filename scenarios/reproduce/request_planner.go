@@ -37,7 +37,9 @@ type allowKey struct {
 // planRequests plans the requests for all ACLs. It also returns a gap for each ACL that no request exercises.
 func planRequests(f *requestFinder) (*requestPlanner, []Gap) {
 	p := &requestPlanner{requestFinder: f, planned: map[rowKey]uint32{}, allows: map[allowKey][]acl.Binding{}}
-	for _, b := range slices.SortedStableFunc(slices.Values(f.acls), func(a, b acl.Binding) int { return cmp.Compare(a.Name, b.Name) }) {
+	// Index the ALLOW ACLs for addConflict, which needs them sorted by resource name.
+	byName := func(a, b acl.Binding) int { return cmp.Compare(a.Name, b.Name) }
+	for _, b := range slices.SortedStableFunc(slices.Values(f.acls), byName) {
 		if b.Permission == acl.Allow {
 			for _, key := range []allowKey{{b.Type, b.Principal}, {b.Type, ""}} {
 				p.allows[key] = append(p.allows[key], b)
@@ -78,7 +80,8 @@ func (p *requestPlanner) add(r request) {
 func (p *requestPlanner) addMatchesAndMisses(b acl.Binding, match request) {
 	observable := observableOperations(b.Type)
 	ops := matchedOperations(b, observable)
-	if i := slices.IndexFunc(observable, func(op acl.Operation) bool { return !slices.Contains(ops, op) }); i >= 0 {
+	isUnmatched := func(op acl.Operation) bool { return !slices.Contains(ops, op) }
+	if i := slices.IndexFunc(observable, isUnmatched); i >= 0 {
 		ops = append(ops, observable[i])
 	}
 	for _, op := range ops {
@@ -94,6 +97,7 @@ func (p *requestPlanner) addMatchesAndMisses(b acl.Binding, match request) {
 	r := match
 	r.Name = p.patterns.nearMiss(b.Pattern)
 	p.add(r)
+	// One unknown client is enough as a near miss. An ACL for User:* is tried with all of them.
 	for i, id := range p.unknownClients {
 		if i == 0 || b.Principal == acl.Everybody {
 			p.add(match.sentBy(id))
@@ -173,7 +177,8 @@ func (p *requestPlanner) intersect(deny, allow acl.Binding) (request, bool) {
 	if allowRange, _ := hostRange(allow.Host); allowRange.Bits() > denyRange.Bits() {
 		intersection.Host = allow.Host
 	}
-	if allow.Name != acl.AnyName && deny.Covers(allow.Name) && (deny.Kind == acl.Prefixed || deny.Name == acl.AnyName) {
+	deniesManyNames := deny.Kind == acl.Prefixed || deny.Name == acl.AnyName
+	if allow.Name != acl.AnyName && deny.Covers(allow.Name) && deniesManyNames {
 		intersection.Pattern = allow.Pattern
 	}
 	ops := matchedOperations(deny, matchedOperations(allow, observableOperations(deny.Type)))

@@ -16,10 +16,12 @@ func Retarget(lab *topology.Lab, product stage.Product) (*topology.Lab, error) {
 	changed.Nodes = slices.Clone(lab.Nodes)
 	for i := range changed.Nodes {
 		n := &changed.Nodes[i]
-		if !n.Serves() || n.Kind == topology.Broker && !product.IsKafka() {
+		alreadyBrokerlab := n.Kind == topology.Broker && !product.IsKafka()
+		if !n.Serves() || alreadyBrokerlab {
 			continue
 		}
-		if n.Fronts() || n.Cluster != "" && !product.IsKafka() {
+		hasRemoteEngine := n.Fronts()
+		if hasRemoteEngine || n.Cluster != "" && !product.IsKafka() {
 			return nil, fmt.Errorf(
 				"node %s is part of a cluster and cannot be replaced by %s: change the lab file instead", n.Name,
 				product.Title(),

@@ -56,6 +56,7 @@ func Seed(ctx context.Context, lab *netlab.Lab, file *topology.Lab) error {
 func (b *Book) Seed(ctx context.Context, lab *netlab.Lab, file *topology.Lab) error {
 	seeded := map[string]bool{}
 	for _, node := range lab.Nodes() {
+		// Skip nodes that are no brokers, clusters that are done, and brokers behind proxies.
 		if !node.Serves() || seeded[node.ClusterName()] || lab.Topology().Behind(&node.Node) {
 			continue
 		}
@@ -203,7 +204,8 @@ func seedSCRAM(ctx context.Context, client *kgo.Client, mechanism string, users 
 		if err := c.Alter(ctx, client); err != nil {
 			return err
 		}
-		if err := waitUntilApplied(ctx, "the credentials", func() (bool, error) { return c.Applied(ctx, client) }); err != nil {
+		applied := func() (bool, error) { return c.Applied(ctx, client) }
+		if err := waitUntilApplied(ctx, "the credentials", applied); err != nil {
 			return err
 		}
 	}
@@ -218,7 +220,8 @@ func waitUntilApplied(ctx context.Context, change string, applied func() (bool, 
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the broker has not applied %s within %v",
 		change, limit))
 	defer cancel()
-	return wait.Until(ctx, 100*time.Millisecond, 100*time.Millisecond, applied)
+	const interval = 100 * time.Millisecond
+	return wait.Until(ctx, interval, interval, applied)
 }
 
 // seedACLs creates the ACLs that the lab's broker stores.

@@ -21,7 +21,11 @@ const coordinatorTimeout = 30 * time.Second
 // long-running cluster would not. A cluster that never gets ready is no error here, because the scenario may be meant
 // to show that.
 func awaitCoordinators(ctx context.Context, client *kgo.Client, labFile *topology.Lab, node *topology.Node) {
-	if labFile.Scenario == nil || len(labFile.With(node, topology.Kafka)) == 0 {
+	if labFile.Scenario == nil {
+		return
+	}
+	kafkaNodes := labFile.With(node, topology.Kafka) // the Apache Kafka nodes of node's cluster
+	if len(kafkaNodes) == 0 {
 		return
 	}
 	var groups []string
@@ -33,6 +37,7 @@ func awaitCoordinators(ctx context.Context, client *kgo.Client, labFile *topolog
 	ctx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
 	defer cancel()
 	_, _ = wait.Poll(ctx, coordinatorTimeout, func() (bool, error) { // Poll fails only when the time is up
+		// Keep only the groups whose coordinator does not answer yet.
 		groups = slices.DeleteFunc(groups, func(group string) bool {
 			req := kmsg.NewPtrOffsetFetchRequest()
 			req.Group = group

@@ -42,7 +42,8 @@ func (s *Setup) Files(name string) ([]File, error) {
 		}
 		sideFileNames := map[string]string{}
 		for _, f := range sideFiles {
-			files, sideFileNames[f.key] = append(files, f.File), f.Name
+			files = append(files, f.File)
+			sideFileNames[f.key] = f.Name
 		}
 		files[0].Content = s.yaml(sideFileNames)
 	}
