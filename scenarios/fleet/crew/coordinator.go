@@ -86,7 +86,7 @@ func (c *Coordinator) waitUntilReady(ctx context.Context, minWorkers int) error 
 // checkElected returns nil if this process is the coordinator, and then sets the run's ID. Otherwise it returns the
 // reason for waiting as an error. The waitReason function logs a reason and turns it into an error.
 func (c *Coordinator) checkElected(ctx context.Context, waitReason func(string) error) error {
-	if c.owns(0) {
+	if c.owns(reportsPartition) {
 		c.runID = c.memberID()
 		return nil
 	}
@@ -137,12 +137,14 @@ func (c *Coordinator) checkWorkers(ctx context.Context, minWorkers int, waitReas
 // roundRobin merges the workers' partition lists: the first partition of each worker, then the second of each, and so
 // on.
 func roundRobin(perWorker [][]int32) (merged []int32) {
-	for position, foundAny := 0, true; foundAny; position++ {
-		foundAny = false
+	longest := 0
+	for _, partitions := range perWorker {
+		longest = max(longest, len(partitions))
+	}
+	for position := range longest {
 		for _, partitions := range perWorker {
 			if position < len(partitions) {
 				merged = append(merged, partitions[position])
-				foundAny = true
 			}
 		}
 	}
@@ -263,14 +265,16 @@ func (c *Coordinator) offer(ctx context.Context) error {
 		if err := c.send(ctx, offers...); err != nil {
 			return fmt.Errorf("offer assignments: %w", err)
 		}
-		for retry := time.After(offerRetryInterval); retry != nil && !c.allAccepted(); {
+		retry := time.After(offerRetryInterval)
+		retryDue := false
+		for !retryDue && !c.allAccepted() {
 			select {
 			case <-accepted:
 				c.mu.Lock()
 				accepted = c.acceptedSignal
 				c.mu.Unlock()
 			case <-retry:
-				retry = nil
+				retryDue = true
 			case <-ctx.Done():
 				return fmt.Errorf("no worker accepted assignments %s: %w",
 					strings.Join(pendingNumbers, ", "), context.Cause(ctx))
@@ -324,7 +328,7 @@ func (c *Coordinator) handleReport(msg *message) {
 		a.memberID, a.workerName = msg.from, string(msg.value)
 		close(c.acceptedSignal)
 		c.acceptedSignal = make(chan struct{})
-	case a.memberID != msg.from:
+	case a.memberID != msg.from: // the sender does not have the assignment
 	case msg.kind == kindData && msg.seq == a.nextSeq:
 		a.nextSeq++
 		if _, err := a.responses.Write(msg.value); err != nil {
@@ -355,6 +359,7 @@ func (a *assignment) finish(err error) {
 func (c *Coordinator) monitorGroups() {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
+	everyAssignment := func(*assignment) bool { return true }
 	lastContact := time.Now()
 	for {
 		select {
@@ -367,14 +372,12 @@ func (c *Coordinator) monitorGroups() {
 		case err == nil:
 			lastContact = time.Now()
 		case time.Since(lastContact) > sessionTimeout+rebalanceTimeout:
-			c.finishWhere(fmt.Errorf("the topic's cluster is unreachable: %w", err), func(*assignment) bool {
-				return true
-			})
+			c.finishWhere(fmt.Errorf("the topic's cluster is unreachable: %w", err), everyAssignment)
 		default:
 			continue
 		}
-		if !c.owns(0) || c.memberID() != c.runID {
-			c.finishWhere(errors.New("another coordinator has taken over"), func(*assignment) bool { return true })
+		if !c.owns(reportsPartition) || c.memberID() != c.runID {
+			c.finishWhere(errors.New("another coordinator has taken over"), everyAssignment)
 		}
 		c.finishWhere(errors.New("the worker left the group or died"), func(a *assignment) bool {
 			return err == nil && !slices.ContainsFunc(group.Members, func(m kadm.DescribedGroupMember) bool {

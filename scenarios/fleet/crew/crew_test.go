@@ -115,7 +115,8 @@ func gather(t *testing.T, addr netip.AddrPort, name string, workers int) *crew.C
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	c, err := crew.Gather(ctx, options(addr.String(), topic, name, func(line string) { t.Log(name + ": " + line) }), workers)
+	logLine := func(line string) { t.Log(name + ": " + line) }
+	c, err := crew.Gather(ctx, options(addr.String(), topic, name, logLine), workers)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +188,8 @@ func TestTheAssignmentsOfAKilledWorkerAreReportedAsLost(t *testing.T) {
 		return len(workers.Lost()) > 0
 	})
 	stats, err = workers.Stats()
-	lost, lostClients := workers.Lost(), 0
+	lost := workers.Lost()
+	lostClients := 0
 	for i, holder := range holders {
 		lostErr := lost[i]
 		if (holder == "doomed") != (lostErr != nil) {

@@ -31,6 +31,9 @@ type Options struct {
 // Partitions is the number of partitions with which the topic is created. A run can have one assignment per partition.
 const Partitions = 12
 
+// reportsPartition is the only partition of the reports topic. Its owner is the coordinator.
+const reportsPartition = 0
+
 // The timing of the consumer groups. sessionTimeout is how soon a dead worker is detected, and rebalanceTimeout is how
 // long a live worker may take to rejoin its group in a rebalance.
 const (
@@ -163,6 +166,7 @@ func (c *topicClient) checkTopic(ctx context.Context) error {
 // It stores the topic's ID and number of partitions. It fails if the topic seems to belong to another application.
 func (c *topicClient) createTopics(ctx context.Context) error {
 	const hourMillis = "3600000"
+	const defaultReplication = -1
 	if err := c.checkTopic(ctx); err != nil {
 		return err
 	}
@@ -171,7 +175,8 @@ func (c *topicClient) createTopics(ctx context.Context) error {
 		if err == nil && topics.Has(topic) && topics[topic].Err == nil {
 			continue
 		}
-		_, err = c.admin.CreateTopic(ctx, partitions, -1, map[string]*string{"retention.ms": new(hourMillis)}, topic)
+		configs := map[string]*string{"retention.ms": new(hourMillis)}
+		_, err = c.admin.CreateTopic(ctx, partitions, defaultReplication, configs, topic)
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return fmt.Errorf("create topic %s: %w", topic, err)
 		}

@@ -128,11 +128,11 @@ func (w *worker) handleRecord(ctx context.Context, rec *kgo.Record) {
 	switch {
 	case msg.kind == kindOffer:
 		w.handleOffer(ctx, msg)
-	case a == nil:
+	case a == nil: // this worker does not have the assignment
 	case msg.to != a.memberID: // another worker accepted the assignment first
 		w.drop(key, "another worker has it")
 	case msg.kind == kindEnd:
-		w.drop(key, "")
+		w.drop(key, "") // a normal end has no reason
 	case msg.kind == kindData && msg.seq == a.nextSeq:
 		a.nextSeq++
 		if _, err := a.commands.Write(msg.value); err != nil {
@@ -177,7 +177,7 @@ func (w *worker) handleOffer(ctx context.Context, msg *message) {
 		from:      memberID,
 		value:     []byte(w.Name),
 	}
-	if err := w.send(ctx, acceptMsg.encode(w.reportsTopic(), 0)); err != nil {
+	if err := w.send(ctx, acceptMsg.encode(w.reportsTopic(), reportsPartition)); err != nil {
 		w.logf("assignment of partition %d: %v", msg.partition, err)
 	}
 	w.logf("accepted the assignment of partition %d (one of %d) from %s", msg.partition, msg.total, coordinator)
@@ -201,7 +201,7 @@ func (w *worker) handleOffer(ctx context.Context, msg *message) {
 		defer cancel()
 		// The error is ignored. If the end message is lost, the coordinator ends the assignment when this worker leaves
 		// the group.
-		_ = w.send(sendCtx, endMsg.encode(w.reportsTopic(), 0))
+		_ = w.send(sendCtx, endMsg.encode(w.reportsTopic(), reportsPartition))
 	}()
 }
 
@@ -214,7 +214,7 @@ func (w *worker) verifyCoordinator(ctx context.Context, runID string) (string, e
 	}
 	for i := range g.Members {
 		m := &g.Members[i]
-		if m.MemberID == runID && slices.Contains(assignedPartitions(m, w.reportsTopic()), 0) {
+		if m.MemberID == runID && slices.Contains(assignedPartitions(m, w.reportsTopic()), reportsPartition) {
 			return m.ClientID, nil
 		}
 	}
@@ -269,10 +269,9 @@ func (w *worker) checkLiveness(ctx context.Context) error {
 	w.lastContact = time.Now()
 	memberID := w.memberID()
 	for key, a := range w.assignments {
+		isItsCoordinator := func(m kadm.DescribedGroupMember) bool { return m.MemberID == key.runID }
 		switch {
-		case !slices.ContainsFunc(coordinatorGroup.Members, func(m kadm.DescribedGroupMember) bool {
-			return m.MemberID == key.runID
-		}):
+		case !slices.ContainsFunc(coordinatorGroup.Members, isItsCoordinator):
 			w.drop(key, "its coordinator is gone")
 		case a.memberID != memberID:
 			w.drop(key, "this worker's group session expired")
