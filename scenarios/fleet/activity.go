@@ -82,7 +82,7 @@ func (l *activityLog) countMissed(delay, interval time.Duration) {
 // countFailure counts a failed client as stalled or dropped, unless it failed during its connection setup.
 func (l *activityLog) countFailure(r *Record) {
 	switch {
-	case r.Ready == 0:
+	case r.Ready == 0: // the setup was not completed
 	case r.Outcome == TimedOut:
 		l.update(func(a *Activity) { a.Stalled++ })
 	default:

@@ -110,7 +110,7 @@ func attachApplication(m *member) {
 	a.nextPartition = m.index
 	m.app = a
 	for i := range m.route.targets {
-		p := a.newPeer(int32(-1 - i))
+		p := a.newPeer(int32(-1 - i)) // bootstrap servers have negative node IDs
 		p.nextTarget = m.route.targets[(m.index+i)%len(m.route.targets)]
 		p.eligible = true
 		a.peers = append(a.peers, p)
@@ -123,7 +123,8 @@ func (a *application) start(ctx context.Context) {
 	for _, p := range a.peers[:min(a.library.bootstrapConnections, len(a.peers))] {
 		a.connect(ctx, p)
 	}
-	a.nextRound = a.now.Add(time.Duration(float64(a.cohort.Every) * spreadFraction(a.index)))
+	stagger := time.Duration(float64(a.cohort.Every) * spreadFraction(a.index))
+	a.nextRound = a.now.Add(stagger)
 	a.health.Start(a.instant(a.now), a.instant(a.nextRound))
 	a.metadata.schedule(a.now)
 	if a.library.idempotent {

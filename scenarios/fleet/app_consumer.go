@@ -278,7 +278,7 @@ func (a *application) seek(resp *kmsg.OffsetFetchResponse) (code int16) {
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
 			code = cmp.Or(code, p.ErrorCode)
-			knownPartition := int(uint32(p.Partition)) < len(a.partitions)
+			knownPartition := p.Partition >= 0 && int(p.Partition) < len(a.partitions)
 			if code == 0 && p.Offset >= 0 && knownPartition {
 				a.partitions[p.Partition].offset = p.Offset
 				a.partitions[p.Partition].needsOffset = false

@@ -40,7 +40,8 @@ func (a *App) Connections(count, brokers int) (total, perBroker int) {
 	if l.consumer {
 		coordinator = count
 	}
-	return count*brokers + bootstrap + coordinator, count + (bootstrap+brokers-1)/brokers + coordinator
+	bootstrapPerBroker := (bootstrap + brokers - 1) / brokers // rounded up
+	return count*brokers + bootstrap + coordinator, count + bootstrapPerBroker + coordinator
 }
 
 // MaxRecordSize returns the size in bytes of the largest record that the library sends by default, and the name of the

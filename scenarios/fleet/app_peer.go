@@ -36,7 +36,7 @@ func (a *application) newPeer(node int32) *peer {
 	p.cohort = a.cohort
 	p.route = a.route
 	p.index = a.index
-	p.id = -1
+	p.id = -1 // no client is registered yet
 	p.app = a
 	p.backoff = a.backoff
 	return p
@@ -51,7 +51,8 @@ func (a *application) updatePeer(node int32, host string, port int32) *peer {
 		a.update(func(*Tally) { a.peers = append(a.peers, a.newPeer(node)) })
 	}
 	p := a.peers[i]
-	if target := p.resolve(host, uint16(port), a.route.targets[0].Address.Addr()); target != p.nextTarget {
+	bootstrapAddr := a.route.targets[0].Address.Addr() // selects the address family
+	if target := p.resolve(host, uint16(port), bootstrapAddr); target != p.nextTarget {
 		p.nextTarget = target
 		p.retire()
 	}
@@ -97,13 +98,16 @@ func (a *application) reapConnections() {
 			continue
 		}
 		wasUp, retired := p.up, p.retired
-		if r := p.close(FIN); r.Outcome != ClosedByClient && !retired {
+		r := p.close(FIN)
+		if r.Outcome != ClosedByClient && !retired {
 			a.unreachable = r.Phase == Connecting
 			a.handleDisconnect(p, p.backoff.nextAttempt(&r, wasUp))
 			if r.failedLogin() {
 				a.handleLoginFailure()
 			}
-		} else if idle && a.library.reconnect.FromAttempt { // With FromAttempt, the backoff grows with every attempt, even a successful one, so it also applies after an idle connection is closed.
+		} else if idle && a.library.reconnect.FromAttempt {
+			// With FromAttempt, even a successful attempt grows the backoff, so the backoff also applies after an idle
+			// connection is closed.
 			p.due = p.backoff.nextAttempt(&r, wasUp)
 		}
 	}
@@ -112,7 +116,8 @@ func (a *application) reapConnections() {
 // handleDisconnect marks p as down after a failed attempt or a lost connection, and requests new metadata. The peer is
 // not tried again before retryAt.
 func (a *application) handleDisconnect(p *peer, retryAt time.Time) {
-	p.down, p.due = true, retryAt
+	p.down = true
+	p.due = retryAt
 	a.hadConnectionFailure = true
 	a.refreshMetadata()
 	if a.library.consumer {
@@ -155,7 +160,8 @@ func (a *application) connect(ctx context.Context, p *peer) {
 	if err != nil {
 		return // the fleet is closed
 	}
-	p.conn, p.busy = c, true
+	p.conn = c
+	p.busy = true
 	go func() {
 		up := p.open(ctx, c)
 		a.post(func() {
@@ -191,7 +197,8 @@ func (a *application) handleConnected(p *peer) {
 func (a *application) send(
 	ctx context.Context, p *peer, req kmsg.Request, jobs []*job, handle func(kmsg.Response, time.Time) responseSummary,
 ) {
-	c, sent := p.conn, time.Now()
+	c := p.conn
+	sent := time.Now()
 	for _, pending := range jobs {
 		pending.inFlight = true
 	}
@@ -199,13 +206,15 @@ func (a *application) send(
 	p.update(func(*Tally) { p.sentAt = sent })
 	go func() {
 		var resp kmsg.Response
-		up := c.exchange(ctx, func() kmsg.Request { return req }, func(received kmsg.Response) int16 {
+		keepResponse := func(received kmsg.Response) (code int16) {
 			resp = received
-			return 0
-		})
+			return 0 // the state machine reads the error code later
+		}
+		up := c.exchange(ctx, func() kmsg.Request { return req }, keepResponse)
 		c.handleEvent() // Check the socket again, because the broker's close may have arrived with the response.
 		a.post(func() {
-			p.busy, p.lastUsed = false, a.now
+			p.busy = false
+			p.lastUsed = a.now
 			for _, pending := range jobs {
 				pending.inFlight = false
 			}
@@ -216,7 +225,7 @@ func (a *application) send(
 			summary.throttle = throttleTime(resp)
 			p.due = a.now.Add(summary.throttle)
 			p.updatePacing(summary.throttle > 0)
-			a.update(func(pending *Tally) { a.countPeerResponse(pending, p, &summary) })
+			a.update(func(tally *Tally) { a.countPeerResponse(tally, p, &summary) })
 		})
 	}()
 }
@@ -280,13 +289,14 @@ func (a *application) nextPeerToTry() (best *peer) {
 // forgets the partition leaders unless the library keeps them. With resetsOnRebootstrap it also retires all
 // connections, resets their backoff and forgets the coordinator.
 func (a *application) rebootstrap() {
+	// If no broker from the metadata was reachable, the library pauses before it bootstraps again.
 	if a.knowsBrokers && !a.reachedBroker && a.unreachable {
 		a.nextAnyBrokerAttempt = a.now.Add(a.library.scanInterval)
 	}
 	a.knowsBrokers = false
 	a.refreshMetadata()
 	for _, p := range a.peers {
-		p.eligible = p.node < 0
+		p.eligible = p.node < 0 // only the bootstrap servers
 		if a.library.resetsOnRebootstrap {
 			p.retire()
 			p.down = false

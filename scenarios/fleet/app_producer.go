@@ -137,14 +137,16 @@ func (a *application) noteNearTimeout(due time.Time, timeout time.Duration) {
 // small ones, as a real library does: a large request would get the whole backlog past the quota in one burst.
 func (p *peer) batchSize(partitions int) int {
 	const requestBytes, pacedBytes, recordOverhead = 1_000_000, 16 << 10, 16
-	if p.isPipelined() {
-		return min(1+int(linger/p.cohort.Every), max(pacedBytes/(p.cohort.RecordSize+recordOverhead), 1))
+	recordBytes := p.cohort.RecordSize + recordOverhead
+	if p.isPipelined() { // a request has only the records that became due within linger.ms
+		recordsPerLinger := 1 + int(linger/p.cohort.Every)
+		return min(recordsPerLinger, max(pacedBytes/recordBytes, 1))
 	}
 	bytes := requestBytes / partitions
 	if p.pacedRequests > 0 {
 		bytes = min(bytes, pacedBytes)
 	}
-	return max(bytes/(p.cohort.RecordSize+recordOverhead), 1)
+	return max(bytes/recordBytes, 1)
 }
 
 // outrunsLibrary reports whether the model of a Java producer has put more records of one partition into a request than
@@ -152,10 +154,12 @@ func (p *peer) batchSize(partitions int) int {
 // partition.
 func (a *application) outrunsLibrary() bool {
 	const maxRequestsInFlight, batchBytes = 5, 16 << 10
-	if !a.library.blocks || a.library.consumer {
+	isJavaProducer := a.library.blocks && !a.library.consumer
+	if !isJavaProducer {
 		return false
 	}
-	maxRecordsInFlight := maxRequestsInFlight * max(batchBytes/max(a.cohort.RecordSize, 1), 1)
+	recordsPerBatch := max(batchBytes/max(a.cohort.RecordSize, 1), 1)
+	maxRecordsInFlight := maxRequestsInFlight * recordsPerBatch
 	for i := range a.partitions {
 		if part := &a.partitions[i]; part.batchRecords > maxRecordsInFlight && len(part.records) > 0 {
 			return true
@@ -169,7 +173,8 @@ func (a *application) outrunsLibrary() bool {
 // reads those requests one by one.
 func (p *peer) isPipelined() bool {
 	l := p.app.library
-	return p.pacedRequests > 0 && !l.consumer && !l.blocks && !l.idempotent
+	isLibrdkafkaProducer := !l.consumer && !l.blocks
+	return p.pacedRequests > 0 && isLibrdkafkaProducer && !l.idempotent
 }
 
 // updatePacing updates pacedRequests after a response. After a throttled response, the next ten requests are kept

@@ -81,7 +81,8 @@ func (l *library) applyLibrdkafkaRules(properties map[string]string) error {
 			"unless the maximum is at least the backoff", l.reconnect.Backoff.Milliseconds(),
 			l.reconnect.Max.Milliseconds())
 	}
-	l.searchInterval = min(max(l.reconnect.Backoff/2, 11*time.Millisecond), time.Second)
+	const minSearchInterval, maxSearchInterval = 11 * time.Millisecond, time.Second
+	l.searchInterval = min(max(l.reconnect.Backoff/2, minSearchInterval), maxSearchInterval)
 	return nil
 }
 
@@ -109,7 +110,8 @@ func (m millisProperty) set(value string) string {
 	if err != nil || n < m.minValue || n > m.maxValue {
 		return m.validValues()
 	}
-	*m.field = time.Duration(min(max(n, 0), never.Milliseconds())) * time.Millisecond
+	millis := min(max(n, 0), never.Milliseconds())
+	*m.field = time.Duration(millis) * time.Millisecond
 	if n < m.disabledBelow {
 		*m.field = never
 	}

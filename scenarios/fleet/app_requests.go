@@ -170,7 +170,7 @@ func (a *application) sendLeaderRequest(ctx context.Context, p *peer, dueParts [
 			partSummary := part.handleResponse(resp)
 			a.completePartition(part, sent, &partSummary)
 			total.code = cmp.Or(total.code, partSummary.code)
-			total.records = total.records + partSummary.records
+			total.records += partSummary.records
 		}
 		if a.library.consumer && !isLookup {
 			a.countFetch(sent, &total)

@@ -31,7 +31,8 @@ func (a *application) publishState(tally *Tally) {
 	isJavaProducer := a.library.blocks && !a.library.consumer
 	canSend := a.knowsBrokers && a.producerID.due.IsZero()
 	a.hidesLoginFailures = isJavaProducer && canSend && a.hasBroker()
-	switch hasConnections := a.knowsBrokers && !a.lacksConnection && a.doubtedAt.IsZero(); {
+	hasConnections := a.knowsBrokers && !a.lacksConnection && a.doubtedAt.IsZero()
+	switch {
 	case a.state == connected && !hasConnections:
 		a.state = waiting
 		a.waitingSince = a.now
@@ -58,7 +59,8 @@ func (a *application) countPeerResponse(tally *Tally, p *peer, summary *response
 		tally.Health.Unmodelled = reasonThrottledConsumer
 	}
 	if isRetriable(summary.code) {
-		summary.code, summary.lookup = 0, summary.records == 0
+		summary.code = 0
+		summary.lookup = summary.records == 0 // countResponse does not count a successful lookup
 	}
 	p.countResponse(tally, summary)
 }
@@ -82,7 +84,7 @@ func (a *application) markInDoubt(match func(Target) bool, now time.Time) {
 // reportConnectionFailure adds a failed connection, which tally.LastError describes, to the group's health report. A
 // TLS or SASL failure counts as an error unless the library hides it from the application. Other failures are warnings.
 func (a *application) reportConnectionFailure(tally *Tally, r *Record, broker string) {
-	text := strings.TrimPrefix(broker+": "+tally.LastError, ": ")
+	text := strings.TrimPrefix(broker+": "+tally.LastError, ": ") // the broker's name may be empty
 	if !r.failedLogin() || a.hidesLoginFailures {
 		a.warn(text)
 		return

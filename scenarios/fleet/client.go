@@ -171,16 +171,19 @@ func (c *client) beginStep() {
 // connect creates the socket, registers it with the epoll loop and completes the TCP handshake.
 func (c *client) connect() error {
 	c.beginStep()
-	c.updateRecord(func(r *Record) { r.Started, r.Phase = time.Now(), Connecting })
+	c.updateRecord(func(r *Record) {
+		r.Started = time.Now()
+		r.Phase = Connecting
+	})
 	fd, err := c.group.source.Socket(addressFamily(c.group.Target.Addr()))
 	if err != nil {
 		return err
 	}
 	c.sock.fd = fd
 	c.closed = false
-	err = c.sock.connect(c.group.source.Addr(c.group.FirstAddress+c.index), c.group.Target, func() error {
-		return c.fleet.poller.add(fd, c.id)
-	})
+	sourceAddr := c.group.source.Addr(c.group.FirstAddress + c.index)
+	register := func() error { return c.fleet.poller.add(fd, c.id) }
+	err = c.sock.connect(sourceAddr, c.group.Target, register)
 	local := c.sock.local()
 	c.updateRecord(func(r *Record) {
 		r.Local = local
@@ -212,9 +215,10 @@ func (c *client) setUp(ctx context.Context) error {
 		}
 	}
 	var versions *kmsg.ApiVersionsResponse
-	if c.group.HelloVersion >= 0 {
+	if c.group.HelloVersion >= 0 { // a negative version means that ApiVersions is not sent
 		var err error
-		if versions, err = c.sendAPIVersions(cmp.Or(c.group.HelloVersion, 3)); err != nil {
+		const defaultVersion = 3
+		if versions, err = c.sendAPIVersions(cmp.Or(c.group.HelloVersion, defaultVersion)); err != nil {
 			return err
 		}
 	}
@@ -353,7 +357,8 @@ func (c *client) exchange(ctx context.Context, build func() kmsg.Request, handle
 func (c *client) fail(err error) {
 	c.updateRecord(func(r *Record) {
 		r.Outcome = classify(err, r.Phase)
-		r.Error, r.Ended = err.Error(), time.Now()
+		r.Error = err.Error()
+		r.Ended = time.Now()
 	})
 	if r := c.record(); r.Outcome != Abandoned {
 		c.fleet.activity.countFailure(&r)

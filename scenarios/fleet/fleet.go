@@ -168,7 +168,8 @@ func (f *Fleet) launch(ctx context.Context, c *client) {
 		// keeps working.
 		c.sock.interrupted.Store(false)
 	}
-	up, reauthAt := !c.closed, c.reauthAt
+	up := !c.closed
+	reauthAt := c.reauthAt
 	c.release()
 	if up && !reauthAt.IsZero() {
 		f.scheduler.add(reauthAt, func() { f.reauthenticate(c) })
@@ -325,7 +326,8 @@ var errClosed = errors.New("the fleet is closed")
 
 // newClient registers a client with a new ID. The caller owns the client, and must release it.
 func (f *Fleet) newClient(g *preparedGroup, index int) (*client, error) {
-	return f.registerClient(g, index, -1)
+	const newID = -1
+	return f.registerClient(g, index, newID)
 }
 
 // registerClient creates a client and adds it to the fleet. The client replaces the closed client with the given ID, or
@@ -351,7 +353,7 @@ func (f *Fleet) registerClient(g *preparedGroup, index int, id int32) (*client, 
 		cursor:  &cursor{leaderKnown: true},
 	}
 	c.sock.ready = make(chan struct{}, 1)
-	c.sem <- struct{}{}
+	c.sem <- struct{}{} // makes the caller the owner
 	c.rec = Record{
 		ID: int(c.id), Group: g.Name, Index: index, Principal: g.Principal, Listener: g.Listener,
 		Protocol: g.Protocol, ClientID: g.ClientID,
@@ -527,7 +529,9 @@ func (f *Fleet) CloseWhere(match func(Record) bool, closeMode How) (int, error) 
 	closed := 0
 	var errs []error
 	for _, c := range f.allClients() {
-		if r := c.record(); r.Outcome != Up || match != nil && !match(r) {
+		r := c.record()
+		selected := r.Outcome == Up && (match == nil || match(r))
+		if !selected {
 			continue
 		}
 		wasOpen, err := c.close(closeMode)
@@ -625,7 +629,7 @@ func (s *scheduler) popDue(now time.Time) (run func(), wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.tasks) == 0 {
-		return nil, time.Hour
+		return nil, time.Hour // any long wait will do, because add wakes the scheduler
 	}
 	if d := s.tasks[0].due.Sub(now); d > 0 {
 		return nil, d

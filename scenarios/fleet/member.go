@@ -90,7 +90,11 @@ func (m *member) wake() {
 // run is the member's goroutine. It calls advance until no further wake has arrived, or the member has stopped. A
 // stopped member leaves pendingWakes above zero, so that wake never starts it again.
 func (m *member) run(ctx context.Context) {
-	for handledWakes := m.pendingWakes.Load(); m.advance(ctx); handledWakes = m.pendingWakes.Load() {
+	for {
+		handledWakes := m.pendingWakes.Load()
+		if !m.advance(ctx) {
+			break
+		}
 		if m.pendingWakes.CompareAndSwap(handledWakes, 0) {
 			return
 		}
@@ -151,10 +155,13 @@ func (m *member) newClient(ctx context.Context, target Target) (*client, error) 
 	if err != nil {
 		return nil, err
 	}
-	m.id, m.cursor.leaderKnown = c.id, false
-	c.cursor, c.onClose = &m.cursor, m.wake
+	m.id = c.id
+	m.cursor.leaderKnown = false
+	c.cursor = &m.cursor
+	c.onClose = m.wake
 	c.timeout = cmp.Or(m.cohort.Reconnect.Request, c.timeout)
-	c.setupDeadline = time.Now().Add(cmp.Or(m.backoff.setupTimeout(), m.population.fleet.timeout))
+	setupTimeout := cmp.Or(m.backoff.setupTimeout(), m.population.fleet.timeout)
+	c.setupDeadline = time.Now().Add(setupTimeout)
 	m.update(func(t *Tally) {
 		t.Counts[CountAttempts]++
 		m.client = c
@@ -217,7 +224,8 @@ func (m *member) attemptConnection(ctx context.Context) bool {
 func (m *member) open(ctx context.Context, c *client) bool {
 	c.open(ctx)
 	c.setupDeadline = time.Time{}
-	up, reauthAt := !c.closed, c.reauthAt
+	up := !c.closed
+	reauthAt := c.reauthAt
 	c.release()
 	if !up {
 		return false
@@ -280,7 +288,8 @@ func (m *member) sendPeriodic(ctx context.Context, c *client) bool {
 // disconnect reports whether the member keeps running.
 func (m *member) disconnect(c *client, target *Target, wasConnected bool) bool {
 	if m.conn != nil {
-		m.conn, m.savedDue = nil, m.due
+		m.conn = nil
+		m.savedDue = m.due
 	}
 	closeMode := FIN
 	if target == nil {
@@ -293,7 +302,10 @@ func (m *member) disconnect(c *client, target *Target, wasConnected bool) bool {
 	// The first move to a leader is immediate. Consecutive moves wait for retryBackoff, because they mean that the
 	// brokers disagree about the leader.
 	m.nextTarget = *target
-	m.due = time.Now().Add(time.Duration(min(m.leaderHops, 1)) * retryBackoff)
+	m.due = time.Now()
+	if m.leaderHops > 0 {
+		m.due = m.due.Add(retryBackoff)
+	}
 	m.leaderHops++
 	return true
 }
@@ -318,7 +330,8 @@ func (m *member) scheduleReconnect(due time.Time, wasConnected bool) bool {
 		m.literalTarget = Target{}
 		m.nextTarget = m.route.targets[m.targetIndex%len(m.route.targets)]
 	}
-	m.due, m.leaderHops = due, 0
+	m.due = due
+	m.leaderHops = 0
 	return m.cohort.Reconnect.Backoff != 0
 }
 
@@ -346,7 +359,8 @@ func (m *member) sendRequest(ctx context.Context, c *client) (leader *Target, th
 	}
 	m.update(func(t *Tally) { m.countResponse(t, &summary) })
 	c.handleEvent() // Check the socket again, because the broker's close may have arrived with the response.
-	if summary.leader == nil || !m.cohort.followsLeaders() || summary.singleBroker && m.cohort.Pinned {
+	staysAtTarget := !m.cohort.followsLeaders() || summary.singleBroker && m.cohort.Pinned
+	if summary.leader == nil || staysAtTarget {
 		return nil, summary.throttle, true
 	}
 	target := m.resolve(summary.leader.Host, uint16(summary.leader.Port), c.group.Target.Addr())

@@ -34,7 +34,7 @@ func (m *member) countOpened(tally *Tally, r *Record) {
 	if r.Pushed > 0 {
 		m.addResponse(tally, r.Started, &responseSummary{code: r.Push})
 	}
-	if r.Push != 0 {
+	if r.Push != 0 { // the error code of the PushConfig response
 		tally.Counts[CountErrors]++
 		tally.LastError = fmt.Sprintf("PushConfig returned error code %d", r.Push)
 		if r.Push == kerr.UnsupportedVersion.Code {
@@ -53,8 +53,8 @@ func (m *member) addUnfinished(latencies map[Latency][]time.Duration, r *Record,
 	case r.Phase == Handshaking && r.TLS == 0:
 		latencies[TLSLatency] = append(latencies[TLSLatency], now.Sub(r.Started)-r.Connect)
 	case !m.sentAt.IsZero():
-		latencies[RequestLatency] = append(latencies[RequestLatency],
-			max(min(now.Sub(m.sentAt), now.Sub(m.population.countFrom)), 0))
+		waited := min(now.Sub(m.sentAt), now.Sub(m.population.countFrom))
+		latencies[RequestLatency] = append(latencies[RequestLatency], max(waited, 0))
 	}
 }
 
@@ -161,7 +161,8 @@ func (m *member) countClosed(tally *Tally, r *Record) {
 	onPurpose := r.Outcome == ClosedByClient || r.Outcome == Abandoned
 	m.admitted = onPurpose && m.state == connected // a client that loses its connection waits for admission again
 	if m.state == connected {
-		m.state, m.waitingSince = waiting, r.Ended
+		m.state = waiting
+		m.waitingSince = r.Ended
 	}
 	m.client = nil
 	m.sentAt = time.Time{}
@@ -175,7 +176,7 @@ func (m *member) countClosed(tally *Tally, r *Record) {
 			r.Group, r.Error))
 	case r.failedLogin():
 		tally.Counts[CountFailed]++
-	case r.First == 0:
+	case r.First == 0: // no response had arrived
 		tally.Counts[CountRefused]++
 	default:
 		tally.Counts[CountDropped]++
@@ -186,7 +187,8 @@ func (m *member) countClosed(tally *Tally, r *Record) {
 		Pushing:        "PushConfig", Held: "normal operation", Reauthenticating: "re-authentication",
 	}
 	tally.LastError = fmt.Sprintf("%s during %s (%s)", r.Outcome, phaseNames[r.Phase], r.Error)
-	if !slices.ContainsFunc(m.route.targets, func(to Target) bool { return m.applyMove(to).Address == r.Remote }) {
+	isRemote := func(target Target) bool { return m.applyMove(target).Address == r.Remote }
+	if !slices.ContainsFunc(m.route.targets, isRemote) {
 		host := cmp.Or(m.target.Name, r.Remote.Addr().String())
 		tally.LastError += " at the advertised address " + net.JoinHostPort(host, strconv.Itoa(int(r.Remote.Port())))
 	}

@@ -49,7 +49,9 @@ func (p *poller) remove(fd int) {
 // deliverEvents calls onEvent for each event of an epoll instance, until the instance's read deadline passes. It waits
 // in the Go runtime's poller, so it does not block a thread.
 func deliverEvents(raw syscall.RawConn, onEvent func(id int32)) {
-	events, n := make([]unix.EpollEvent, 512), 0
+	const maxEventsPerPoll = 512
+	events := make([]unix.EpollEvent, maxEventsPerPoll)
+	n := 0
 	poll := func(fd uintptr) bool {
 		// after EINTR, n is -1, and the loop below delivers nothing and polls again
 		n, _ = nonblock.PollEpoll(int(fd), events)
@@ -64,7 +66,7 @@ func deliverEvents(raw syscall.RawConn, onEvent func(id int32)) {
 
 // stop ends the loop, waits for it and closes the epoll instance.
 func (p *poller) stop() error {
-	err := p.epoll.File.SetReadDeadline(time.Unix(1, 0))
+	err := p.epoll.File.SetReadDeadline(time.Unix(1, 0)) // a deadline in the past makes deliverEvents return
 	p.done.Wait()
 	return errors.Join(err, p.epoll.File.Close())
 }

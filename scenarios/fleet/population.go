@@ -102,7 +102,8 @@ func (c *cohortState) connections() iter.Seq[*member] {
 			if m.app == nil && !yield(m) {
 				return
 			}
-			if m.app != nil && slices.ContainsFunc(m.app.peers, func(p *peer) bool { return !yield(&p.member) }) {
+			stopsAt := func(p *peer) bool { return !yield(&p.member) } // yields one peer
+			if m.app != nil && slices.ContainsFunc(m.app.peers, stopsAt) {
 				return
 			}
 		}
@@ -123,7 +124,8 @@ func (p *Population) instant(t time.Time) health.Instant { return t.Sub(p.epoch)
 // group have been started.
 func (p *Population) Connect(cohorts ...Cohort) error {
 	var plan Plan
-	cohorts, libs := slices.Clone(cohorts), make([]*library, len(cohorts))
+	cohorts = slices.Clone(cohorts) // applyApp modifies them
+	libs := make([]*library, len(cohorts))
 	for i := range cohorts {
 		var err error
 		if libs[i], err = cohorts[i].applyApp(); err != nil {
@@ -186,8 +188,10 @@ func (p *Population) start(cohort *cohortState, now time.Time) {
 		if cohort.Rate > 0 {
 			m.waitingSince = now.Add(time.Duration(float64(clientNumber) / cohort.Rate * float64(time.Second)))
 		}
-		m.backoff = backoff{Reconnect: &cohort.Reconnect, random: rand.New(rand.NewPCG(uint64(p.seed), nameHash.Sum64()+uint64(clientNumber)))} //nolint:gosec // the jitter must be repeatable from the seed
-		members[k], m.due = m, m.waitingSince
+		jitterSource := rand.NewPCG(uint64(p.seed), nameHash.Sum64()+uint64(clientNumber))
+		m.backoff = backoff{Reconnect: &cohort.Reconnect, random: rand.New(jitterSource)} //nolint:gosec // the jitter must be repeatable from the seed
+		m.due = m.waitingSince
+		members[k] = m
 		if cohort.library != nil {
 			attachApplication(m)
 		}
@@ -246,7 +250,8 @@ func (p *Population) Doubt(match func(Target) bool, probe bool) {
 			}
 			m.doubtedAt = now
 			if m.state == connected {
-				m.state, m.waitingSince = waiting, now
+				m.state = waiting
+				m.waitingSince = now
 			}
 			if probe {
 				m.requestProbe()
@@ -319,8 +324,10 @@ func (p *Population) Take() (map[string]*Tally, error) {
 	tallies := map[string]*Tally{}
 	for name, c := range p.cohorts {
 		t := c.tally
-		tallies[name], c.tally = t, NewTally()
-		t.Started, t.Requests = true, c.behaviour().isPeriodic()
+		tallies[name] = t
+		c.tally = NewTally()
+		t.Started = true
+		t.Requests = c.behaviour().isPeriodic()
 		for _, m := range c.members {
 			m.addStateToTally(t, now)
 		}

@@ -21,8 +21,11 @@ func startCohort(t *testing.T, c *fleet.Cohort) (*fleet.Population, func() (*fle
 	f, err := fleet.New(0)
 	g.Expect(err).NotTo(HaveOccurred())
 	t.Cleanup(func() { g.Expect(f.Close()).To(Succeed()) })
-	c.Name, c.Protocol = "c", fleet.Plaintext
-	p, total := fleet.NewPopulation(f, 1), fleet.NewTally()
+	c.Name = "c"
+	c.Protocol = fleet.Plaintext
+	const seed = 1
+	p := fleet.NewPopulation(f, seed)
+	total := fleet.NewTally()
 	g.Expect(p.Connect(*c)).To(Succeed())
 	return p, func() (*fleet.Tally, error) {
 		latest, err := p.Take()

@@ -72,7 +72,7 @@ func TestEachClientOfAGroupPushesItsOwnConfigs(t *testing.T) {
 		r := &records[i]
 		want := int16(0)
 		if r.Group == large.Name {
-			want = 137
+			want = 137 // the error code for a push that exceeds client.config.max.bytes
 		}
 		if r.Outcome != fleet.Up || r.Push != want || r.Pushed == 0 || r.Pushed > r.Ready {
 			t.Errorf("%s client %d = %s, error code %d after %v; want up, %d", r.Group, r.Index, r.Outcome, r.Push, r.Pushed, want)

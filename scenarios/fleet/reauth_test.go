@@ -67,8 +67,11 @@ func metricByListener(t *testing.T, b *broker.Broker, name string) map[string]in
 	values := map[string]int64{}
 	for line := range strings.Lines(string(body)) {
 		afterPrefix, ok := strings.CutPrefix(line, name+`{listener="`)
-		listener, value, cut := strings.Cut(afterPrefix, `"} `)
-		if n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64); ok && cut && err == nil && n > 0 {
+		listener, value, hasValue := strings.Cut(afterPrefix, `"} `)
+		if !ok || !hasValue {
+			continue
+		}
+		if n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64); err == nil && n > 0 {
 			values[listener] = n
 		}
 	}

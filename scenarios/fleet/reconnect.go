@@ -62,7 +62,8 @@ type backoff struct {
 // exponential returns the initial duration doubled n times, with jitter, and capped at the limit.
 func (b *backoff) exponential(initial, limit time.Duration, n int) time.Duration {
 	d := min(math.Ldexp(float64(initial), n), float64(limit))
-	d *= 1 - b.JitterDown + b.random.Float64()*(b.JitterDown+b.JitterUp)
+	jitterFactor := 1 - b.JitterDown + b.random.Float64()*(b.JitterDown+b.JitterUp)
+	d *= jitterFactor
 	return min(time.Duration(d), limit)
 }
 

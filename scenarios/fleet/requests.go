@@ -102,7 +102,9 @@ func fetchRequest(topic string, cursors ...*cursor) kmsg.Request {
 func (c *client) produceRequest(acks string, cursors ...*cursor) kmsg.Request {
 	value := fmt.Appendf(nil, "%s-%d", c.group.Name, c.index)
 	if size := c.group.RecordSize; size > 0 {
-		value = append(value, make([]byte, max(size-len(value), 0))...)[:size]
+		padding := max(size-len(value), 0)
+		value = append(value, make([]byte, padding)...)
+		value = value[:size]
 	}
 	req := kmsg.NewPtrProduceRequest()
 	req.Version = 9
@@ -110,7 +112,8 @@ func (c *client) produceRequest(acks string, cursors ...*cursor) kmsg.Request {
 	req.TimeoutMillis = int32(c.timeout.Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: c.group.Topic}}
 	for _, cur := range cursors {
-		records := record.Batch(slices.Repeat([][]byte{value}, max(cur.batchRecords, 1))...)
+		values := slices.Repeat([][]byte{value}, max(cur.batchRecords, 1))
+		records := record.Batch(values...)
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{
 			Partition: cur.partition, Records: records,
 		})
@@ -186,7 +189,8 @@ func (c *cursor) handleResponse(resp kmsg.Response) responseSummary {
 		for _, topic := range resp.Topics {
 			for i := range topic.Partitions {
 				if p := &topic.Partitions[i]; p.Partition == c.partition {
-					c.offset, c.needsOffset = p.Offset, p.ErrorCode != 0
+					c.offset = p.Offset
+					c.needsOffset = p.ErrorCode != 0
 					return responseSummary{code: p.ErrorCode, lookup: true}
 				}
 			}

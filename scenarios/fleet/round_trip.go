@@ -36,13 +36,14 @@ func (c *client) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(frame) < 4 {
+	const correlationIDSize = 4
+	if len(frame) < correlationIDSize {
 		return nil, &badResponseError{fmt.Sprintf("a response of only %d bytes", len(frame))}
 	}
 	if got := int32(binary.BigEndian.Uint32(frame)); got != c.correlationID {
 		return nil, &badResponseError{fmt.Sprintf("the response has correlation ID %d, want %d", got, c.correlationID)}
 	}
-	body := frame[4:]
+	body := frame[correlationIDSize:]
 	resp := req.ResponseKind()
 	if versions, ok := resp.(*kmsg.ApiVersionsResponse); ok {
 		// An ApiVersions response with error code 35, UNSUPPORTED_VERSION, is always encoded as v0.
@@ -97,7 +98,7 @@ func skipTags(b []byte) ([]byte, error) {
 	}
 	b = b[varintLen:]
 	for range count {
-		_, varintLen := binary.Uvarint(b)
+		_, varintLen := binary.Uvarint(b) // each field has a tag, a size and that many bytes
 		if varintLen <= 0 {
 			return nil, errTruncated
 		}
@@ -125,7 +126,7 @@ func (c *client) sendAPIVersions(version int16) (*kmsg.ApiVersionsResponse, erro
 	versions := resp.(*kmsg.ApiVersionsResponse) //nolint:forcetypeassert // roundTrip returns the request's response type
 	c.recordResponse(func(r *Record) {
 		r.Hello = versions.ErrorCode
-		if versions.ErrorCode == 0 && version >= 3 {
+		if versions.ErrorCode == 0 && version >= 3 { // earlier versions have no software fields
 			r.Software = c.group.Software
 			r.SoftwareVersion = c.group.SoftwareVersion
 		}

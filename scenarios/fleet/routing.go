@@ -83,7 +83,8 @@ func (c *cohortState) routes() []route {
 	}
 	routes := make([]route, len(c.Origins))
 	for i := range c.Origins {
-		origin, group := &c.Origins[i], *c.prepared
+		origin := &c.Origins[i]
+		group := *c.prepared
 		// firstClient is the lowest client number that Population.start assigns to this route. It is subtracted below,
 		// so that this client gets the origin's first address.
 		firstClient := (i*c.Count + len(routes) - 1) / len(routes)

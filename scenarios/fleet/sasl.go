@@ -17,7 +17,8 @@ import (
 // sendSASLHandshake sends SaslHandshake with the group's mechanism.
 func (c *client) sendSASLHandshake() error {
 	req := kmsg.NewPtrSASLHandshakeRequest()
-	req.Version, req.Mechanism = 1, c.group.mechanism()
+	req.Version = 1
+	req.Mechanism = c.group.mechanism()
 	resp, err := c.roundTrip(req)
 	if err != nil {
 		return err
@@ -72,7 +73,8 @@ func (c *client) authenticate() error {
 // broker's token.
 func (c *client) sendSASLToken(token []byte) ([]byte, error) {
 	req := kmsg.NewPtrSASLAuthenticateRequest()
-	req.Version, req.SASLAuthBytes = 2, token
+	req.Version = 2
+	req.SASLAuthBytes = token
 	c.authSentAt = time.Now() // no later than the start of the broker's session, however late the response arrives
 	resp, err := c.roundTrip(req)
 	if err != nil {
@@ -87,7 +89,8 @@ func (c *client) sendSASLToken(token []byte) ([]byte, error) {
 		return nil, &saslError{result.ErrorCode, text}
 	}
 	if ms := result.SessionLifetimeMillis; ms > 0 {
-		c.sessionLifetime = time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+		const maxMillis = math.MaxInt64 / int64(time.Millisecond) // more would overflow a Duration
+		c.sessionLifetime = time.Duration(min(ms, maxMillis)) * time.Millisecond
 	}
 	return result.SASLAuthBytes, nil
 }
@@ -108,7 +111,7 @@ func newSCRAMClient(g *Group) (*scram.Client, error) {
 // authenticateOAuthBearer authenticates with a new unsecured JSON Web Token (RFC 7628, KIP-255). If the broker responds
 // with a challenge, it has rejected the token.
 func (c *client) authenticateOAuthBearer() error {
-	now := float64(time.Now().UnixMilli()) / 1000
+	now := float64(time.Now().UnixMilli()) / 1000 // in seconds, as the claims require
 	claims, err := json.Marshal(map[string]any{
 		"sub": c.group.Username, "iat": now, "exp": now + cmp.Or(c.group.TokenLifetime, time.Hour).Seconds(),
 	})
@@ -116,8 +119,9 @@ func (c *client) authenticateOAuthBearer() error {
 		return err
 	}
 	encode := base64.RawURLEncoding.EncodeToString
-	challenge, err := c.sendSASLToken([]byte("n,,\x01auth=Bearer " + encode([]byte(`{"alg":"none"}`)) + "." +
-		encode(claims) + ".\x01\x01"))
+	header := encode([]byte(`{"alg":"none"}`))
+	initialResponse := "n,,\x01auth=Bearer " + header + "." + encode(claims) + ".\x01\x01"
+	challenge, err := c.sendSASLToken([]byte(initialResponse))
 	if len(challenge) > 0 {
 		// Acknowledge the challenge, as RFC 7628 requires. The broker then responds with the error.
 		_, err = c.sendSASLToken([]byte{1})

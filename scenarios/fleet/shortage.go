@@ -73,7 +73,8 @@ func FreeDescriptors() (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("count open file descriptors: %w", err)
 	}
-	return int64(min(limit.Cur, 1<<31)) - int64(open) - spareFDs, nil
+	softLimit := int64(min(limit.Cur, 1<<31)) // capped, because "unlimited" would overflow
+	return softLimit - int64(open) - spareFDs, nil
 }
 
 // CheckMemory returns a [ShortageError] if this machine lacks the memory for n more clients.
@@ -86,7 +87,8 @@ func CheckMemory(n int) error {
 	if err != nil {
 		return fmt.Errorf("read available memory: %w", err)
 	}
-	if need, have := int64(n)*clientBytes, memory.MemAvailableBytes; have != nil && need > int64(*have) {
+	need := int64(n) * clientBytes
+	if have := memory.MemAvailableBytes; have != nil && need > int64(*have) {
 		return &ShortageError{What: "bytes of memory", Need: need, Have: int64(*have), Hint: "use fewer clients"}
 	}
 	return nil

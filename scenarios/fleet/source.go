@@ -62,8 +62,10 @@ func Addresses(prefix netip.Prefix) int {
 
 // clientAddresses returns the number of addresses of prefix that clients use, and the offset of the first one.
 func clientAddresses(prefix netip.Prefix) (n, firstOffset int) {
-	n = 1 << min(prefix.Addr().BitLen()-prefix.Bits(), 20)
-	if n > 2 {
+	const maxHostBits = 20
+	hostBits := prefix.Addr().BitLen() - prefix.Bits()
+	n = 1 << min(hostBits, maxHostBits)
+	if n > 2 { // leave out the first and the last address
 		return n - 2, 1
 	}
 	return n, 0

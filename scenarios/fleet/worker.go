@@ -140,7 +140,8 @@ func readCommands(ctx context.Context, decoder *json.Decoder, commands chan<- re
 		}
 		cancelCommand() // releases the context of the previous command, which has finished
 		cmdCtx, cancel := context.WithCancel(ctx)
-		cmd.ctx, cancelCommand = cmdCtx, cancel
+		cmd.ctx = cmdCtx
+		cancelCommand = cancel
 		select {
 		case commands <- cmd:
 		case <-ctx.Done():
@@ -335,11 +336,14 @@ func (w *worker) roundTrip(cmd *command, resp *workerResponse, onProgress func(P
 	err := w.send(cmd)
 	for err == nil {
 		*resp = workerResponse{}
-		if err = w.decoder.Decode(resp); err == nil && resp.Progress != nil {
+		if err = w.decoder.Decode(resp); err != nil {
+			break
+		}
+		if resp.Progress != nil {
 			w.progress = *resp.Progress
 			onProgress(*resp.Progress)
 		}
-		if err == nil && !resp.Interim {
+		if !resp.Interim {
 			break
 		}
 	}
@@ -414,7 +418,8 @@ func (w *Workers) Add(ctx context.Context, plans []Plan, watch func(Progress) bo
 		// Start from the last known progress. Otherwise the total would drop until every worker has reported.
 		state.progress[i] = worker.progress
 	}
-	defer context.AfterFunc(ctx, state.stop)()
+	unregister := context.AfterFunc(ctx, state.stop)
+	defer unregister()
 	_, err := w.broadcastWithProgress(func(i int) command {
 		return command{Op: "open", Plan: &plans[i]}
 	}, state.onProgress)

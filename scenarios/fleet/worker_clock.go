@@ -83,7 +83,10 @@ func (c *workerClock) convert(cmd *command, resp *workerResponse, sent, received
 	epoch := c.epoch()
 	if cmd.Plan != nil && resp.Progress != nil {
 		c.openedPlans = append(c.openedPlans, openedPlan{
-			epoch, epoch.Add(resp.Elapsed.From), epoch.Add(resp.Elapsed.To), resp.Progress.Begun,
+			epoch: epoch,
+			from:  epoch.Add(resp.Elapsed.From),
+			to:    epoch.Add(resp.Elapsed.To),
+			begun: resp.Progress.Begun,
 		})
 	}
 	for i := range resp.Records {

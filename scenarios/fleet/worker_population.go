@@ -78,9 +78,10 @@ func (p *WorkerPopulation) Connect(cohorts ...Cohort) error {
 			return fmt.Errorf("group %q does not describe its origins to worker processes", c.Name)
 		}
 		for k, w := range p.workers.workers {
-			assigned := assignment{First: (k - p.nextWorker + workerCount) % workerCount, Of: workerCount}
+			firstClient := (k - p.nextWorker + workerCount) % workerCount // nextWorker gets client 0
+			assigned := assignment{First: firstClient, Of: workerCount}
 			assignments[k] = append(assignments[k], assigned)
-			w.clients = w.clients + assigned.count(c.Count)
+			w.clients += assigned.count(c.Count)
 		}
 		p.nextWorker = (p.nextWorker + c.Count) % workerCount
 		for _, t := range c.Origins[0].Targets {
