@@ -10,8 +10,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// defaultAdvertisedAddress returns the host:port that a broker advertises for a listener unless its config sets
-// another. The listener of an exposed port advertises 127.0.0.1.
+// defaultAdvertisedAddress returns the host:port that a broker advertises for a listener unless the broker's config
+// overrides the address. The listener of an exposed port advertises 127.0.0.1.
 func defaultAdvertisedAddress(n *topology.Node, l topology.Listener) string {
 	host := serverconfig.AdvertisedHost(l.Host, n.Name)
 	if slices.ContainsFunc(n.Expose, func(e topology.Expose) bool { return exposedListenerName(e) == l.Name }) {

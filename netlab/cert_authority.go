@@ -27,13 +27,15 @@ type certAuthority struct {
 	cert    *x509.Certificate
 	created time.Time
 	// validFor is the lifetime of the certificates issued from now on. Their expiry is rounded up to a whole second. If
-	// it is 0, they expire one year after the CA was created.
+	// validFor is 0, they expire one year after the CA was created.
 	validFor time.Duration
-	// sharedUserKey is the RSA key of the first client certificate that the CA issued. Later ones reuse it, because
-	// generating thousands of RSA keys would take minutes. It stays nil for other key types.
+	// sharedUserKey is the RSA key of the first client certificate that the CA issued. Later client certificates reuse
+	// the key, because generating thousands of RSA keys would take minutes. The field stays nil for other key types.
 	sharedUserKey crypto.Signer
 }
 
+// newCertAuthority generates a key of the given type, and returns a CA with a self-signed certificate whose common name
+// is name.
 func newCertAuthority(name, keyType string) (*certAuthority, error) {
 	key, err := tlsparams.GenerateKey(keyType)
 	if err != nil {

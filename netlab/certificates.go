@@ -47,7 +47,8 @@ type TLSChange struct {
 
 // ChangeTLS applies a change by replacing each affected key store or trust store atomically. A running broker loads the
 // new stores once the configs from [Node.ReloadConfigs] are applied. X.509 times are whole seconds, so if the
-// certificate has a ValidFor, the call waits for up to a second and installs it when ValidFor is left until its expiry.
+// certificate has a ValidFor, ChangeTLS waits for up to a second, and installs the certificate when its remaining
+// lifetime equals ValidFor.
 func (l *Lab) ChangeTLS(ctx context.Context, change TLSChange) error {
 	_, err := l.dir.call(ctx, controlRequest{Op: opTLS, TLS: change}, nil)
 	return err
@@ -62,12 +63,13 @@ func (l *Lab) TrustFile(group string) string {
 	return l.dir.groupTrustPath(group)
 }
 
+// groupTrustPath returns the path of the PEM file with the CAs that a client group accepts.
 func (dir labDir) groupTrustPath(group string) string { return dir.path("tls", "trust-"+group+".pem") }
 
-// ReloadConfigs returns dynamic configs that make a broker reload the stores of [SeparateStores]. It creates a new
-// symbolic link to each store and uses that as the location, because a new value appears in DescribeConfigs once all
-// network threads have loaded it. Setting the same location again would also make Kafka reload, but the caller could
-// not see when that has finished.
+// ReloadConfigs returns dynamic configs that make a broker reload the stores of [SeparateStores]. Each config sets a
+// store's location to a new, randomly named symbolic link to that store. The new location appears in DescribeConfigs
+// once all network threads have loaded the store. Setting the same location again would also make Kafka reload, but the
+// caller could not see when the reload has finished.
 func (n *Node) ReloadConfigs() (configs []topology.ConfigChange, err error) {
 	for key, store := range n.Config {
 		if store == keystoreFile || store == truststoreFile {
@@ -125,9 +127,9 @@ func (m *certManager) getOrCreateCA(name string) (_ *certAuthority, err error) {
 	return m.casByName[name], err
 }
 
-// reissue issues a new certificate for a user or a node, and replaces its key stores: PEM for a node, and PEM and
-// PKCS12 for a user. The expiry is rounded up to a whole second, so with cert.ValidFor it first sleeps until only that
-// much time is left. The caller holds mu.
+// reissue issues a new certificate for a user or a node, and replaces the key stores: PEM for a node, and PEM and
+// PKCS12 for a user. If cert.ValidFor is set, the expiry is rounded up to a whole second, so reissue sleeps until the
+// remaining lifetime equals cert.ValidFor before it writes the stores. The caller holds mu.
 func (m *certManager) reissue(ctx context.Context, cert *topology.Certificate) error {
 	ca, err := m.getOrCreateCA(cmp.Or(cert.CA, topology.FirstCA))
 	if err != nil {

@@ -16,6 +16,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
+// newTestCertManager writes the files of a lab with the broker "b" and the user "alice" to a temporary directory. It
+// returns the lab's certificate manager, and a function that applies a change and fails the test on error.
 func newTestCertManager(t *testing.T) (*certManager, func(TLSChange)) {
 	t.Helper()
 	lab, err := topology.Parse("lab.yaml", []byte("name: x\nnodes: {b: {kind: broker}}\nusers: {alice: {dn: 'CN=alice,OU=shop'}}"))

@@ -99,7 +99,8 @@ func (c cgroup) destroy(ctx context.Context) error {
 	return errors.Join(c.kill(ctx), c.remove(ctx))
 }
 
-// start starts cmd in the cgroup. If the cgroup is emulated, the calling thread must have private mounts.
+// start starts cmd in the cgroup. If the cgroup is emulated with a plain directory, as in a rootless lab, the calling
+// thread must have its own mount namespace.
 func (c cgroup) start(cmd *exec.Cmd) error {
 	if c.isEmulated() {
 		if err := c.markThread(); err != nil {

@@ -23,6 +23,7 @@ const (
 	membershipMount = rootless.Dir + "/member"
 )
 
+// isEmulated reports whether c is a plain directory that stands in for a cgroup, as in a rootless lab.
 func (c cgroup) isEmulated() bool { return strings.HasPrefix(string(c), emulatedRoot) }
 
 // markThread makes the programs that the calling thread starts members of an emulated cgroup. The thread must have
@@ -109,8 +110,8 @@ const (
 	threadZombie  = "Z"
 	threadStopped = "T"
 	threadTraced  = "t"
-	// uninterruptible sleep, as of a vfork(2) parent whose child is stopped; a pending SIGSTOP takes effect when it
-	// wakes
+	// threadBlocked is uninterruptible sleep, for example of a vfork(2) parent whose child is stopped. A pending
+	// SIGSTOP takes effect when the thread wakes.
 	threadBlocked = "D"
 )
 

@@ -9,8 +9,8 @@ import (
 // nodeKind configures the nodes of one kind, such as "broker" or "kafka", and describes how to run them.
 type nodeKind interface {
 	// prepare writes the files that the node's program reads. It is called when the lab is built, and again when a
-	// restart changes the node's static configs. kernelSocket is the path of the owner's socket for kernel counts, or
-	// "" if there is none.
+	// restart changes the node's static configs. kernelSocket is the path of the socket on which the lab's owner
+	// process serves the kernel's connection counts, or "" if there is no such socket.
 	prepare(dir labDir, s *labState, n *topology.Node, kernelSocket string) error
 	// command returns the program that the node runs.
 	command(dir labDir, s *labState, n *topology.Node) (program, error)

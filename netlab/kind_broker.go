@@ -22,6 +22,7 @@ const (
 // brokerKind runs a brokerlab broker, configured by the node's server.properties.
 type brokerKind struct{}
 
+// command returns the "brokerlab broker" command line. A node with the "logs" key logs at DEBUG level.
 func (brokerKind) command(dir labDir, s *labState, n *topology.Node) (program, error) {
 	args := []string{s.Binary, "broker", "--config", dir.serverPropertiesPath(n)}
 	if len(n.Logs) > 0 {
@@ -30,6 +31,7 @@ func (brokerKind) command(dir labDir, s *labState, n *topology.Node) (program, e
 	return program{args: args}, nil
 }
 
+// prepare writes the broker's server.properties.
 func (brokerKind) prepare(dir labDir, s *labState, n *topology.Node, kernelSocket string) error {
 	return dir.writeServerProperties(s.Lab, n, dir.brokerConfig(s.Lab, n, kernelSocket))
 }

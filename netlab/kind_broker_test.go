@@ -20,11 +20,11 @@ func prepareFirstNode(t *testing.T, text, kernelSocket string) map[string]string
 		t.Fatal(err)
 	}
 	dir := labDir(t.TempDir())
-	k, err := lookupKind(lab.Nodes[0].Kind)
+	kind, err := lookupKind(lab.Nodes[0].Kind)
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = k.prepare(dir, &labState{Lab: lab}, &lab.Nodes[0], kernelSocket)
+	err = kind.prepare(dir, &labState{Lab: lab}, &lab.Nodes[0], kernelSocket)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,11 +32,11 @@ func prepareFirstNode(t *testing.T, text, kernelSocket string) map[string]string
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := javaprops.Parse("server.properties", []byte(strings.ReplaceAll(string(file), string(dir), "HOME")))
+	properties, err := javaprops.Parse("server.properties", []byte(strings.ReplaceAll(string(file), string(dir), "HOME")))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return p.Map()
+	return properties.Map()
 }
 
 func TestBrokerDefaultsToAllFourSecurityProtocols(t *testing.T) {

@@ -18,6 +18,7 @@ type engineKind struct{}
 
 func (engineKind) prepare(labDir, *labState, *topology.Node, string) error { return nil }
 
+// command returns the "brokerlab engine" command line, with one engine node for each broker of the cluster.
 func (engineKind) command(dir labDir, s *labState, n *topology.Node) (program, error) {
 	brokers := s.Lab.With(n, topology.Broker)
 	return program{args: []string{

@@ -12,6 +12,7 @@ type execKind struct{}
 
 func (execKind) prepare(labDir, *labState, *topology.Node, string) error { return nil }
 
+// command returns the lab file's command, with variables that name the directories of the lab and the node.
 func (execKind) command(dir labDir, _ *labState, n *topology.Node) (program, error) {
 	env := []string{"BROKERLAB_LAB_DIR=" + string(dir), "BROKERLAB_NODE_DIR=" + dir.path("nodes", n.Name)}
 	return program{args: n.Cmd, env: append(env, nodeEnv(n)...), dir: n.Dir}, nil

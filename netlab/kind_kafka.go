@@ -52,6 +52,7 @@ const agentJar = "agent.jar"
 // kafkaKind runs Apache Kafka in KRaft's combined mode: each node is a broker and a controller.
 type kafkaKind struct{}
 
+// prepare writes the node's logging configuration, Java agent and server.properties.
 func (kafkaKind) prepare(dir labDir, s *labState, n *topology.Node, _ string) error {
 	config := dir.serverDefaults(s.Lab, n)
 	cluster := newKafkaCluster(s.Lab, n)
@@ -72,6 +73,8 @@ func (kafkaKind) prepare(dir labDir, s *labState, n *topology.Node, _ string) er
 	return dir.writeServerProperties(s.Lab, n, config)
 }
 
+// command returns the Java command line of the Kafka server, with a setup command that formats the log directories if
+// they are not formatted yet.
 func (kafkaKind) command(dir labDir, s *labState, n *topology.Node) (program, error) {
 	kafka, err := findKafkaHome(n)
 	if err != nil {

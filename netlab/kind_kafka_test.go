@@ -139,6 +139,9 @@ func TestApacheKafkaServesALabsUsersAndKeepsItsData(t *testing.T) {
 	}
 }
 
+// checkKafkaServesUsersAndKeepsData runs this Kafka version in a lab. It checks that clients can produce and consume
+// with PLAIN, SCRAM and a client certificate, that the records survive a kill and restart, and that the node's log
+// shows both starts and no credentials.
 func checkKafkaServesUsersAndKeepsData(t *testing.T, version string) {
 	t.Helper()
 	lab, err := Up(javaContext(t), parseLab(t, `

@@ -142,9 +142,9 @@ func (dir labDir) readJournal() ([]journalEntry, error) {
 	return entries, lines.Err()
 }
 
-// lock takes the lock that serializes building and removing the lab. If another caller holds it, lock calls onWait
-// once, unless that is nil, and waits. The lock is released by unlock, or when the process exits. With remove set to
-// true, unlock also deletes the lock file, and the root directory if that is then empty.
+// lock takes the lock that serializes building and removing the lab. If another caller holds the lock, this method
+// calls onWait once, unless onWait is nil, and waits. The lock is released by unlock, or when the process exits. With
+// remove set to true, unlock also deletes the lock file, and the root directory if no lab is left there.
 func (dir labDir) lock(ctx context.Context, onWait func()) (unlock func(remove bool) error, err error) {
 	var f *os.File
 	err = pollUntil(ctx, func() (done bool, err error) {
@@ -194,15 +194,15 @@ func (dir labDir) tryLock() (*os.File, error) {
 	if errors.Is(err, unix.EINTR) {
 		err = nil
 	}
-	// If err is nil, flock was interrupted or the previous holder has removed the file.
+	// If err is nil, flock was interrupted or the previous holder has removed the file, and the caller tries again.
 	return nil, errors.Join(err, f.Close())
 }
 
 // isSameFile reports whether path still refers to the open file f.
 func isSameFile(f *os.File, path string) bool {
-	a, errA := f.Stat()
-	b, errB := os.Stat(path)
-	return errA == nil && errB == nil && os.SameFile(a, b)
+	openInfo, errOpen := f.Stat()
+	pathInfo, errPath := os.Stat(path)
+	return errOpen == nil && errPath == nil && os.SameFile(openInfo, pathInfo)
 }
 
 // hasOwner reports whether the lab's owner process is alive, by testing the lock that it holds for as long as it runs.

@@ -56,6 +56,7 @@ func TestLabCertificatesVerifyAgainstItsCA(t *testing.T) {
 	}
 }
 
+// loadKeyPair loads a PEM file that holds both a certificate and its private key.
 func loadKeyPair(t *testing.T, path string) tls.Certificate {
 	t.Helper()
 	c, err := tls.LoadX509KeyPair(path, path)

@@ -15,8 +15,8 @@ type LinkStatus struct {
 	topology.Link
 
 	Seed int64        `json:"seed"` // seeds the random loss and jitter
-	Out  LinkCounters `json:"out"`  // from the subnet
-	In   LinkCounters `json:"in"`   // to the subnet
+	Out  LinkCounters `json:"out"`  // packets from the subnet
+	In   LinkCounters `json:"in"`   // packets to the subnet
 }
 
 // LinkCounters counts the packets of one direction of a link.
@@ -92,6 +92,7 @@ func (l *Lab) callLinks(ctx context.Context, req controlRequest) ([]LinkStatus, 
 	return st.Links, nil
 }
 
+// hasLinks reports whether any subnet has a link, that is, an emulated path that can delay and drop packets.
 func hasLinks(lab *topology.Lab) bool {
 	for i := range lab.Subnets {
 		if lab.Subnets[i].Link != nil {

@@ -24,19 +24,20 @@ func TestMain(m *testing.M) {
 	switch {
 	case len(os.Args) == 4 && os.Args[1] == "lab" && os.Args[2] == "owner":
 		owner := Owner{Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
-		exit(owner.Run(context.Background(), os.Args[3]))
+		exitWithResult(owner.Run(context.Background(), os.Args[3]))
 	case len(os.Args) > 2 && os.Args[1] == "serve":
-		exit(serveEcho(os.Args[2:]))
+		exitWithResult(serveEcho(os.Args[2:]))
 	case len(os.Args) == 3 && os.Args[1] == "up":
-		exit(upFromJSON(os.Args[2]))
+		exitWithResult(upFromJSON(os.Args[2]))
 	case len(os.Args) == 3 && os.Args[1] == "down":
-		exit(Down(context.Background(), os.Args[2], Options{}))
+		exitWithResult(Down(context.Background(), os.Args[2], Options{}))
 	default:
 		os.Exit(m.Run())
 	}
 }
 
-func exit(err error) {
+// exitWithResult ends the process: with status 0 if err is nil, and otherwise with status 1 after printing err.
+func exitWithResult(err error) {
 	code := 0
 	if err != nil {
 		code = 1
@@ -134,6 +135,7 @@ func startLab(tb testing.TB, text string, o Options) *Lab {
 	return lab
 }
 
+// takeDown removes the lab, even if the test's context has ended, and checks that nothing is left.
 func takeDown(tb testing.TB, lab *Lab) {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(tb.Context()), time.Minute)
@@ -144,6 +146,7 @@ func takeDown(tb testing.TB, lab *Lab) {
 	wantNoLeaks(tb, lab.Name())
 }
 
+// wantNoLeaks fails the test if any file, mount, cgroup or process of the named lab still exists.
 func wantNoLeaks(tb testing.TB, name string) {
 	tb.Helper()
 	if leaks, err := Leaks(name, Options{}); err != nil || len(leaks) != 0 {

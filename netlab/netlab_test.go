@@ -36,6 +36,7 @@ func sourceSeenByNode(t *testing.T, s *Subnet, source string) netip.Addr {
 	return readGreeting(t, c)
 }
 
+// readGreeting reads the first line that [serveEcho] sends, and returns the client address that the line reports.
 func readGreeting(t *testing.T, c net.Conn) netip.Addr {
 	t.Helper()
 	setDeadline(t, c)
@@ -199,7 +200,8 @@ func hostNetworkState(t *testing.T) string {
 		text, _ := os.ReadFile(path)
 		for line := range strings.Lines(string(text)) {
 			fields := strings.Fields(line)
-			if strings.HasSuffix(path, "route") && len(fields) > 7 { // Leave out the usage counters.
+			// Keep the first four columns and the last, which leaves out the usage counters.
+			if strings.HasSuffix(path, "route") && len(fields) > 7 {
 				fields = append(fields[:4:4], fields[len(fields)-1])
 			}
 			fmt.Fprintln(&b, path, fields)

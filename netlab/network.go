@@ -38,11 +38,19 @@ func routerV4() netip.Addr { return netip.MustParseAddr("169.254.0.1") }
 func routerV6() netip.Addr { return netip.MustParseAddr("fd00:6c61:62:ffff::1") }
 
 // memberV4 returns the IPv4 next hop of the router's routes to nodes and subnets. It is the same on every link.
-func memberV4() netip.Addr     { return netip.MustParseAddr("169.254.0.2") }
+func memberV4() netip.Addr { return netip.MustParseAddr("169.254.0.2") }
+
+// routerLinkV6 returns the IPv6 next hop of the routes from nodes and subnets to the router.
 func routerLinkV6() netip.Addr { return netip.MustParseAddr("fe80::1") }
+
+// memberLinkV6 returns the IPv6 next hop of the router's routes to nodes and subnets.
 func memberLinkV6() netip.Addr { return netip.MustParseAddr("fe80::2") }
-func routerMAC() []byte        { return net.HardwareAddr{2, 0x62, 0x6c, 0, 0, 1} }
-func memberMAC() []byte        { return net.HardwareAddr{2, 0x62, 0x6c, 0, 0, 2} }
+
+// routerMAC returns the locally administered MAC address of the router's end of every veth pair.
+func routerMAC() []byte { return net.HardwareAddr{2, 0x62, 0x6c, 0, 0, 1} }
+
+// memberMAC returns the locally administered MAC address of a node's or subnet's end of every veth pair.
+func memberMAC() []byte { return net.HardwareAddr{2, 0x62, 0x6c, 0, 0, 2} }
 
 // member describes the namespace of a node or a subnet, that is, any namespace of the lab except the router's.
 type member struct {
@@ -174,13 +182,13 @@ func ipv6Sysctls() []sysctlSetting {
 	}
 }
 
-// setUpRouter enables forwarding in the calling thread's namespace, and adds the router's addresses to its loopback
-// interface.
-func setUpRouter(v6 bool) error {
+// setUpRouter enables forwarding in the calling thread's namespace, and adds the router's addresses to the loopback
+// interface. IPv6 is configured only if withIPv6 is true.
+func setUpRouter(withIPv6 bool) error {
 	settings := []sysctlSetting{
 		{"ipv4/ip_forward", "1"}, {"ipv4/conf/all/rp_filter", "0"}, {"ipv4/conf/default/rp_filter", "0"},
 	}
-	if v6 {
+	if withIPv6 {
 		settings = append(settings, ipv6Sysctls()...)
 		settings = append(settings, sysctlSetting{"ipv6/conf/all/forwarding", "1"}, sysctlSetting{
 			"ipv6/conf/default/forwarding", "1",
@@ -198,7 +206,7 @@ func setUpRouter(v6 bool) error {
 		return fmt.Errorf("lo up: %w", err)
 	}
 	addresses := []netip.Addr{routerV4()}
-	if v6 {
+	if withIPv6 {
 		addresses = append(addresses, routerV6())
 	}
 	return addAddresses(handle, loopbackIndex, addresses)
@@ -254,14 +262,14 @@ func (b *memberBuilder) setUpMember(i int, m *member) error {
 	if err := handle.LinkSetUp(loopbackLink()); err != nil {
 		return fmt.Errorf("lo up: %w", err)
 	}
-	index := firstIndex + 1 + i
-	if err := b.connectToRouter(i, index, m); err != nil {
+	routerIfIndex := firstIndex + 1 + i
+	if err := b.connectToRouter(i, routerIfIndex, m); err != nil {
 		return fmt.Errorf("link to the router: %w", err)
 	}
 	if err := addMemberRoutes(handle, m); err != nil {
 		return err
 	}
-	return b.addRouterRoutes(index, m)
+	return b.addRouterRoutes(routerIfIndex, m)
 }
 
 // connectToRouter links the calling thread's namespace, that of the i-th member, to the router. routerIfIndex is the
@@ -325,11 +333,11 @@ func defaultSource(p netip.Prefix) netip.Addr {
 	return p.Addr().Next()
 }
 
-// addRouterRoutes adds the router's routes to the member's prefixes. index is the interface index of the router's end
-// of the link.
-func (b *memberBuilder) addRouterRoutes(index int, m *member) error {
+// addRouterRoutes adds the router's routes to the member's prefixes. routerIfIndex is the interface index of the
+// router's end of the link.
+func (b *memberBuilder) addRouterRoutes(routerIfIndex int, m *member) error {
 	for _, p := range m.prefixes {
-		if err := m.addRoute(b.routerNetlink, index, p, nextHop(p.Addr().Is6(), false), memberMAC()); err != nil {
+		if err := m.addRoute(b.routerNetlink, routerIfIndex, p, nextHop(p.Addr().Is6(), false), memberMAC()); err != nil {
 			return fmt.Errorf("route to %s: %w", p, err)
 		}
 	}
@@ -349,6 +357,7 @@ func nextHop(v6, toRouter bool) netip.Addr {
 	return memberV4()
 }
 
+// defaultRoutePrefix returns ::/0 if v6 is true, and 0.0.0.0/0 otherwise.
 func defaultRoutePrefix(v6 bool) netip.Prefix {
 	if v6 {
 		return netip.PrefixFrom(netip.IPv6Unspecified(), 0)
@@ -375,6 +384,8 @@ func (m *member) addRoute(
 	})
 }
 
+// addAddresses adds each address, as a /32 or /128, to the interface with this index. IPv6 addresses skip duplicate
+// address detection.
 func addAddresses(handle *netlink.Handle, index int, addresses []netip.Addr) error {
 	link := &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: index}}
 	for _, a := range addresses {

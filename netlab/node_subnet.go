@@ -114,10 +114,12 @@ func (n *Node) Pause(ctx context.Context) error { return n.runOp(ctx, opPause) }
 // Resume lets a paused node run again.
 func (n *Node) Resume(ctx context.Context) error { return n.runOp(ctx, opResume) }
 
+// runOp has the lab's owner process apply an operation without arguments, such as opStop, to the node.
 func (n *Node) runOp(ctx context.Context, op string) error {
 	return n.call(ctx, controlRequest{Op: op, Node: n.Name})
 }
 
+// call sends req to the lab's owner process, and adds the operation and the node's name to any error.
 func (n *Node) call(ctx context.Context, req controlRequest) error {
 	if _, err := n.lab.dir.call(ctx, req, nil); err != nil {
 		return fmt.Errorf("%s %s: %w", req.Op, n.Name, err)
@@ -193,7 +195,7 @@ func (s *Subnet) Addr(i int) netip.Addr {
 		}
 		offset -= prefixSize(p)
 	}
-	return netip.Addr{} // unreachable, because offset < total
+	return netip.Addr{} // unreachable, because offset < addressCount
 }
 
 // prefixSize returns the number of addresses in p, capped at 2^54 so that a sum of sizes does not overflow.

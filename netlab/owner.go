@@ -275,6 +275,7 @@ func (o *Owner) hasIPv6() bool {
 	return false
 }
 
+// openNodeNamespaces opens the network namespace of each node, in the order of the lab's nodes.
 func (o *Owner) openNodeNamespaces() ([]*netns.Handle, error) {
 	handles := make([]*netns.Handle, len(o.state.Lab.Nodes))
 	for i := range handles {

@@ -8,16 +8,17 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/internal/tunlink"
 )
 
-// createTUNPair connects the calling thread's namespace, that of the i-th member, to the router with two TUN devices in
-// place of a veth pair. It starts forwarding packets between them.
-func (b *memberBuilder) createTUNPair(i, index int, m *member) error {
+// createTUNPair connects the calling thread's namespace, which belongs to the i-th member, to the router with two TUN
+// devices in place of a veth pair. It starts forwarding packets between the devices. routerIfIndex is the interface
+// index for the router's device.
+func (b *memberBuilder) createTUNPair(i, routerIfIndex int, m *member) error {
 	memberDevice, err := tunlink.Open(uplinkName, firstIndex)
 	if err != nil {
 		return fmt.Errorf("%w (a subnet with a link needs TUN devices: see brokerlab doctor)", err)
 	}
 	var routerDevice *tunlink.Device
 	err = b.router.Do(func() (err error) {
-		routerDevice, err = tunlink.Open(routerLinkName(i), index)
+		routerDevice, err = tunlink.Open(routerLinkName(i), routerIfIndex)
 		return err
 	})
 	if err != nil {

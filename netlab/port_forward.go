@@ -82,8 +82,8 @@ func (f *portForwarder) forwardConn(ctx context.Context, client net.Conn) {
 	copies.Wait()
 }
 
-// copyAndClose copies from src to dst. At EOF it sends a FIN on dst. After an error, such as a reset of src, it resets
-// dst and closes both connections.
+// copyAndClose copies from src to dst. At EOF it sends a FIN on dst. After an error, such as a reset of src, it closes
+// both connections, dst with a linger time of 0, which sends RST.
 func copyAndClose(dst, src net.Conn) {
 	_, err := io.Copy(dst, src)
 	tcpDst, ok := dst.(*net.TCPConn)

@@ -200,12 +200,14 @@ func (p *nodeProcess) runSetupCommands(ctx context.Context, startCmd func(*exec.
 	return nil
 }
 
+// isRunning reports whether the program has been started and has not exited. A paused program counts as running.
 func (p *nodeProcess) isRunning() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.exited != nil && !isClosed(p.exited)
 }
 
+// isClosed reports, without blocking, whether c is closed. Nothing may ever be sent on c.
 func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:

@@ -81,7 +81,7 @@ type SubnetStatus struct {
 
 // statusFromState returns the part of a lab's status that follows from state.json alone. Its State is [LabOwnerless].
 func (dir labDir) statusFromState(s *labState) *Status {
-	st := &Status{
+	status := &Status{
 		Name: dir.name(), Folder: string(dir), State: LabOwnerless, Since: s.Since, Skipped: s.Skipped,
 		Router: []netip.Addr{routerV4(), routerV6()}, Nodes: []NodeStatus{}, Subnets: []SubnetStatus{},
 	}
@@ -100,13 +100,13 @@ func (dir labDir) statusFromState(s *labState) *Status {
 				nodeStatus.Listeners = append(nodeStatus.Listeners, dir.listenerStatus(s.Lab, n, l))
 			}
 		}
-		st.Nodes = append(st.Nodes, nodeStatus)
+		status.Nodes = append(status.Nodes, nodeStatus)
 	}
 	for i := range s.Lab.Subnets {
 		n := &s.Lab.Subnets[i]
-		st.Subnets = append(st.Subnets, SubnetStatus{Name: n.Name, Prefixes: n.Prefixes, Netns: dir.netnsPath(n.Name)})
+		status.Subnets = append(status.Subnets, SubnetStatus{Name: n.Name, Prefixes: n.Prefixes, Netns: dir.netnsPath(n.Name)})
 	}
-	return st
+	return status
 }
 
 // listenerStatus describes a broker's listener, with the paths of its client properties files.

@@ -84,8 +84,8 @@ func (dir labDir) unmount() error {
 	return nil
 }
 
-// removeFiles removes the lab's directory. It deletes the journal last, so that a later teardown still finds it if this
-// process is killed partway.
+// removeFiles removes the lab's directory. It deletes the journal last, so that a later teardown still finds the
+// journal if this process is killed partway.
 func (dir labDir) removeFiles() error {
 	entries, err := os.ReadDir(string(dir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

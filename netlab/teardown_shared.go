@@ -11,9 +11,9 @@ import (
 )
 
 // killShared kills the lab's processes in a cgroup that has no ID in its name, as created by releases up to 0.3.0. A
-// lab of the same name in another container may use the same cgroup, and killShared reports whether its processes
-// remain. It returns an error if they do and this lab's owner is still alive, because the lab itself then runs in
-// another container.
+// lab of the same name in another container may use the same cgroup, and othersRemain reports whether processes of
+// another container remain. If such processes remain and this lab's owner is still alive, the lab itself runs in
+// another container, and killShared returns an error.
 func (dir labDir) killShared(ctx context.Context, group cgroup) (othersRemain bool, err error) {
 	dirInfo, err := os.Stat(string(dir))
 	if err != nil {

@@ -24,11 +24,11 @@ func TestRepeatedUpAndDownWithTwoHundredSubnets(t *testing.T) {
 	testenv.Long(t, "it builds 200 subnets several times")
 	testenv.NeedRoot(t)
 	const rounds = 5 // a short version of "make soak", which runs 50 labs by default
-	file := parseLab(t, twoHundredSubnets)
+	definition := parseLab(t, twoHundredSubnets)
 	var up, down time.Duration
 	for range rounds {
 		begin := time.Now()
-		lab, err := Up(testContext(t), file, Options{})
+		lab, err := Up(testContext(t), definition, Options{})
 		if err != nil {
 			t.Fatalf("Up = %v, want nil", err)
 		}
@@ -60,9 +60,9 @@ func TestDownCleansUpAfterAnyKill(t *testing.T) {
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	for i := range rounds {
-		file := parseLab(t, strings.Replace(twoHundredSubnets, "200", "40", 1))
+		definition := parseLab(t, strings.Replace(twoHundredSubnets, "200", "40", 1))
 		victim := []string{"up", "owner", "node", "owner, then down", "up, then up"}[i%5]
-		command := upCommand(t, file)
+		command := upCommand(t, definition)
 		if err := command.Start(); err != nil {
 			t.Fatal(err)
 		}
@@ -72,28 +72,28 @@ func TestDownCleansUpAfterAnyKill(t *testing.T) {
 		case "up", "up, then up":
 			_ = command.Process.Kill()
 		case "node":
-			killCgroup(t, file.Name, "web")
+			killCgroup(t, definition.Name, "web")
 		default:
-			killCgroup(t, file.Name, ownerCgroup)
+			killCgroup(t, definition.Name, ownerCgroup)
 		}
 		if victim != "owner, then down" {
 			_ = command.Wait()
 		}
 		if victim == "up, then up" {
-			if _, err := Up(testContext(t), file, Options{}); err != nil {
+			if _, err := Up(testContext(t), definition, Options{}); err != nil {
 				t.Errorf("round %d: Up after a killed up = %v, want nil", i, err)
 			}
 		}
-		if err := Down(testContext(t), file.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
+		if err := Down(testContext(t), definition.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
 			t.Errorf("round %d, %s killed: Down = %v, want nil", i, victim, err)
 		}
 		if victim == "owner, then down" {
 			_ = command.Wait() // an Up that was waiting for the lock may have rebuilt the lab, or failed
-			if err := Down(testContext(t), file.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
+			if err := Down(testContext(t), definition.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
 				t.Errorf("round %d, %s killed: second Down = %v, want nil", i, victim, err)
 			}
 		}
-		wantNoLeaks(t, file.Name)
+		wantNoLeaks(t, definition.Name)
 	}
 }
 
@@ -105,11 +105,11 @@ func TestDownCleansUpAfterAKilledDown(t *testing.T) {
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	for range 8 {
-		file := parseLab(t, strings.Replace(twoHundredSubnets, "200", "40", 1))
-		if _, err := Up(testContext(t), file, Options{}); err != nil {
+		definition := parseLab(t, strings.Replace(twoHundredSubnets, "200", "40", 1))
+		if _, err := Up(testContext(t), definition, Options{}); err != nil {
 			t.Fatal(err)
 		}
-		command := exec.CommandContext(testContext(t), os.Args[0], "down", file.Name)
+		command := exec.CommandContext(testContext(t), os.Args[0], "down", definition.Name)
 		if err := command.Start(); err != nil {
 			t.Fatal(err)
 		}
@@ -117,10 +117,10 @@ func TestDownCleansUpAfterAKilledDown(t *testing.T) {
 		_ = wait.Sleep(t.Context(), time.Duration(random.Int64N(int64(200*time.Millisecond))))
 		_ = command.Process.Kill()
 		_ = command.Wait()
-		if err := Down(testContext(t), file.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
+		if err := Down(testContext(t), definition.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
 			t.Errorf("Down after a killed down = %v, want nil", err)
 		}
-		wantNoLeaks(t, file.Name)
+		wantNoLeaks(t, definition.Name)
 	}
 }
 
@@ -133,10 +133,10 @@ func killCgroup(t *testing.T, lab, node string) {
 }
 
 // upCommand returns a command that brings the lab up in a separate process.
-func upCommand(t *testing.T, file *topology.Lab) *exec.Cmd {
+func upCommand(t *testing.T, definition *topology.Lab) *exec.Cmd {
 	t.Helper()
 	path := t.TempDir() + "/lab.json"
-	if err := writeJSON(path, file); err != nil {
+	if err := writeJSON(path, definition); err != nil {
 		t.Fatal(err)
 	}
 	command := exec.CommandContext(testContext(t), os.Args[0], "up", path)

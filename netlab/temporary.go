@@ -17,6 +17,7 @@ func (l *Lab) Keep() error { return os.WriteFile(l.dir.path("kept"), nil, 0o600)
 // Kept reports whether any process has called [Lab.Keep].
 func (l *Lab) Kept() bool { return l.dir.isKept() }
 
+// isKept reports whether [Lab.Keep] has been called, which creates the file "kept".
 func (dir labDir) isKept() bool {
 	_, err := os.Lstat(dir.path("kept"))
 	return !errors.Is(err, fs.ErrNotExist)
@@ -69,8 +70,9 @@ func (o *Owner) waitUntilAbandoned(ctx context.Context) bool {
 	return false
 }
 
-// removeLab removes the owner's own lab. The owner first leaves the lab's cgroup, so that the teardown does not kill
-// it. It does so only once it holds the lab's lock, so a [Down] that gets the lock first still kills the owner.
+// removeLab removes the lab of this owner process. The owner leaves the lab's cgroup before the teardown, which would
+// otherwise kill the owner too. The owner leaves only after taking the lab's lock, so a [Down] that gets the lock first
+// still kills the owner.
 func (o *Owner) removeLab(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()

@@ -119,8 +119,8 @@ func unpack(archive io.Reader, dest string) (err error) {
 	return err
 }
 
-// createTempDir creates a world-readable temporary directory in dir. It first removes such directories that are more
-// than a day old, which killed processes have left behind.
+// createTempDir creates a world-readable temporary directory in dir. It first removes temporary directories that are
+// more than a day old, which killed processes have left behind.
 func createTempDir(dir string) (string, error) {
 	if err := outfile.MkdirAll(dir); err != nil {
 		return "", err
@@ -213,6 +213,7 @@ func isLibrary(name string) bool {
 	return atTop || inDirectory
 }
 
+// createFile writes content to a new file in root. It fails if the file exists.
 func createFile(root *os.Root, name string, content io.Reader) error {
 	file, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {

@@ -186,8 +186,9 @@ type mavenLog struct {
 }
 
 // explainFailure returns an error with the cause of Maven's failure. It distinguishes a missing release, an unreachable
-// repository and a download that the repository refused. "No plugin found" counts as a failed download if there was
-// one, because Maven then mentions the download only in a warning.
+// repository and a download that the repository refused. When the download of a plugin fails, Maven's error is only "No
+// plugin found", and the download appears in a warning. That error is therefore blamed on the last failed download, if
+// any.
 func (l *mavenLog) explainFailure(failure error) error {
 	errorText := l.errorLines.String()
 	transferIsCause := l.lastTransferError != "" && (strings.Contains(errorText, failedTransfer) ||

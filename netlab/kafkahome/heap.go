@@ -16,15 +16,15 @@ func ParseHeap(text string) (int64, error) {
 	if match == nil {
 		return 0, fmt.Errorf("invalid heap size %.100q: want a whole number with k, m or g, as for Java's -Xmx (examples: 512m, 1536m, 2g)", text)
 	}
-	shift := map[string]int{"k": 10, "m": 20, "g": 30, "t": 40}[strings.ToLower(match[2])]
+	unitShift := map[string]int{"k": 10, "m": 20, "g": 30, "t": 40}[strings.ToLower(match[2])]
 	n, err := strconv.ParseInt(match[1], 10, 64)
 	switch {
-	case err != nil || n > math.MaxInt64>>shift:
+	case err != nil || n > math.MaxInt64>>unitShift:
 		return 0, fmt.Errorf("heap size %.100s is too large", text)
-	case n<<shift < minHeapBytes:
-		return 0, fmt.Errorf("heap size %.100s is %d bytes, and Java needs at least 2m (example: 512m)", text, n<<shift)
+	case n<<unitShift < minHeapBytes:
+		return 0, fmt.Errorf("heap size %.100s is %d bytes, and Java needs at least 2m (example: 512m)", text, n<<unitShift)
 	}
-	return n << shift, nil
+	return n << unitShift, nil
 }
 
 // HeapOverride returns the name of an environment variable that sets a heap size and so overrides KAFKA_HEAP_OPTS, or

@@ -117,6 +117,7 @@ func List() ([]Home, error) {
 	return listIn(dir)
 }
 
+// listIn is like [List], for the releases in dir.
 func listIn(dir string) ([]Home, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -155,6 +156,7 @@ func compareVersions(a, b string) int {
 	return -1
 }
 
+// versionNumbers splits a version such as "3.9.1" into its numbers.
 func versionNumbers(text string) []int {
 	var numbers []int
 	for part := range strings.SplitSeq(text, ".") {

@@ -96,19 +96,19 @@ func JavaRelease(ctx context.Context, java string) int {
 // CheckJavaRelease returns an error if this Kafka version cannot run on the given [JavaRelease]. It accepts 0, an
 // unknown release. saslClient is true if the JVM authenticates with SASL, as a broker does when its inter-broker
 // listener uses SASL.
-func (h Home) CheckJavaRelease(java int, saslClient bool) error {
+func (h Home) CheckJavaRelease(javaRelease int, saslClient bool) error {
 	const firstJavaWithoutGetSubject = 23 // from this release on, Subject.getSubject throws
 	minJava := 17
 	if Before(h.Version, 4, 0) {
 		minJava = 11
 	}
 	switch {
-	case java != 0 && java < minJava:
+	case javaRelease != 0 && javaRelease < minJava:
 		return fmt.Errorf("Java %d is too old for Kafka %s in a lab: set JAVA_HOME to Java %d or later",
-			java, h.Version, minJava)
-	case saslClient && java >= firstJavaWithoutGetSubject && compareVersions(h.Version, "3.9.1") < 0:
+			javaRelease, h.Version, minJava)
+	case saslClient && javaRelease >= firstJavaWithoutGetSubject && compareVersions(h.Version, "3.9.1") < 0:
 		return fmt.Errorf("Kafka %s cannot use SASL between brokers or controllers on Java %d, which disables Subject.getSubject: "+ //nolint:staticcheck // Kafka is a proper noun
-			"set JAVA_HOME to Java 17 or 21, or use Kafka 3.9.1 or later", h.Version, java)
+			"set JAVA_HOME to Java 17 or 21, or use Kafka 3.9.1 or later", h.Version, javaRelease)
 	}
 	return nil
 }

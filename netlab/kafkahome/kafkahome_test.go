@@ -211,6 +211,7 @@ func TestFetchLeavesOneVersionOfEachJar(t *testing.T) {
 	}
 }
 
+// wantOnlyEntry fails the test unless name is the only entry of dir.
 func wantOnlyEntry(t *testing.T, dir, name string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)

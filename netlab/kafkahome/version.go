@@ -15,6 +15,8 @@ func ParseVersion(text string) (string, error) {
 	return parseVersionIn(dir, text)
 }
 
+// parseVersionIn is like [ParseVersion], but looks for installed releases in dir. Only a version of the form
+// MAJOR.MINOR needs completing.
 func parseVersionIn(dir, text string) (string, error) {
 	if !regexp.MustCompile(`^[1-9]\d{0,3}\.(0|[1-9]\d{0,3})$`).MatchString(text) {
 		return text, CheckVersion(text)

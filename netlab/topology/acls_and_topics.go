@@ -60,6 +60,8 @@ func matchEnum(text string, validValues []string) (string, bool) {
 	return "", false
 }
 
+// resolveTopics validates the entries under the "topics" key, and returns the topics sorted by name. A topic has one
+// partition by default.
 func (r *resolver) resolveTopics(f *File) []Topic {
 	var topics []Topic
 	for _, name := range naturalKeys(f.Topics) {
@@ -84,6 +86,7 @@ func (r *resolver) itemPositions(key string, n int) []Position {
 	return positions
 }
 
+// resolveACLs validates the list of ACLs at key, such as "acls". The defaults are the host *, ALLOW and LITERAL.
 func (r *resolver) resolveACLs(key string, fileACLs []FileACL) []ACL {
 	var acls []ACL
 	for i := range fileACLs {
@@ -126,6 +129,8 @@ func (r *resolver) resolveExpectations(f *File, lab *Lab) []Expectation {
 	return expectations
 }
 
+// resolveExpectation validates e, the expected authorization decisions at path, against the ACLs of f and the subnets
+// and listeners of lab.
 func (r *resolver) resolveExpectation(path string, e *FileExpectation, f *File, lab *Lab) Expectation {
 	r.checkPrincipal(path, e.Principal)
 	expectation := Expectation{Principal: e.Principal, Resource: r.parseResource(path, e.Resource)}
@@ -231,6 +236,7 @@ func (r *resolver) checkPrincipal(path, text string) {
 	r.checkLength(path+".principal", "principal", text)
 }
 
+// checkLength reports a problem at path if text, the value of key, is longer than maxTextField bytes.
 func (r *resolver) checkLength(path, key, text string) {
 	if len(text) > maxTextField {
 		r.errorAt(path, "%s has %d bytes: at most %d are allowed", key, len(text), maxTextField)

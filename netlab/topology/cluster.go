@@ -20,6 +20,7 @@ type nodeIDs struct {
 	taken map[string]map[string]string
 }
 
+// newNodeIDs returns a tracker with no IDs in use, which knows the clusters of f that have brokerlab brokers.
 func newNodeIDs(f *File) *nodeIDs {
 	result := &nodeIDs{hasBrokers: map[string]bool{}, taken: map[string]map[string]string{}}
 	for name := range f.Nodes {

@@ -14,21 +14,21 @@ import (
 
 // resolveConfig sets a broker's config: first the properties from its "config-file", then the entries under its
 // "config" key, which override them. It records where each value came from in node.ConfigSource.
-func (r *resolver) resolveConfig(path string, n FileNode, node *Node) {
+func (r *resolver) resolveConfig(path string, fileNode FileNode, node *Node) {
 	node.Config = map[string]string{}
-	if n.ConfigFile == "" && n.ConfigService != "" {
+	if fileNode.ConfigFile == "" && fileNode.ConfigService != "" {
 		r.errorAt(path+".config-service", "config-service needs config-file")
 	}
-	if n.ConfigFile == "" && len(n.Config) == 0 {
+	if fileNode.ConfigFile == "" && len(fileNode.Config) == 0 {
 		return
 	}
 	node.ConfigSource = &ConfigSource{Places: map[string]string{}, Vars: map[string][]string{}}
-	if n.ConfigFile != "" {
-		if err := r.readConfigFile(n, node); err != nil {
+	if fileNode.ConfigFile != "" {
+		if err := r.readConfigFile(fileNode, node); err != nil {
 			r.errorAt(path+".config-file", "read properties: %v", err)
 		}
 	}
-	for key, value := range n.Config {
+	for key, value := range fileNode.Config {
 		node.Config[key] = string(value)
 		node.ConfigSource.Places[key] = r.file
 		if pos, known := r.positions[path+".config."+key]; known {
@@ -43,8 +43,8 @@ func (r *resolver) resolveConfig(path string, n FileNode, node *Node) {
 // readConfigFile reads a node's "config-file" into node.Config. It also accepts a UTF-16 file, which Kafka itself
 // cannot read, and an empty file. It takes no values from this process's environment. A broker config whose value the
 // file does not reveal is an error, unless the node's "config" key sets it.
-func (r *resolver) readConfigFile(n FileNode, node *Node) error {
-	name := n.ConfigFile
+func (r *resolver) readConfigFile(fileNode FileNode, node *Node) error {
+	name := fileNode.ConfigFile
 	if !filepath.IsAbs(name) {
 		name = filepath.Join(r.dir, name)
 	}
@@ -62,7 +62,7 @@ func (r *resolver) readConfigFile(n FileNode, node *Node) error {
 		}
 	}
 	file, err := serverconfig.Parse(name, content, serverconfig.Options{
-		Service: string(n.ConfigService), ServiceFlag: "config-service", Check: r.checkFile,
+		Service: string(fileNode.ConfigService), ServiceFlag: "config-service", Check: r.checkFile,
 	})
 	if notBroker, ok := errors.AsType[*serverconfig.NotBrokerError](err); ok && notBroker.Empty {
 		return nil
@@ -74,7 +74,7 @@ func (r *resolver) readConfigFile(n FileNode, node *Node) error {
 	var unknownValues []error
 	for _, key := range slices.Sorted(maps.Keys(file.Settings)) {
 		setting := file.Settings[key]
-		if _, overridden := n.Config[key]; setting.Unknown == "" {
+		if _, overridden := fileNode.Config[key]; setting.Unknown == "" {
 			node.Config[key] = javaprops.Trim(setting.Value)
 			node.ConfigSource.Places[key] = setting.Where
 		} else if !overridden && serverconfig.IsBrokerKey(key) {

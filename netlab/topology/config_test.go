@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// loadWithConfigFile loads a lab whose only broker has a "config-file" with these properties, and max.connections 5
+// under its "config" key.
 func loadWithConfigFile(t *testing.T, properties string) (*Lab, error) {
 	t.Helper()
 	dir := t.TempDir()

@@ -46,6 +46,7 @@ func TestDistinguishedNamesAreReadAsJavaPrintsThem(t *testing.T) {
 	}
 }
 
+// oidKeyword returns the keyword of an attribute of a distinguished name, such as CN for the OID 2.5.4.3.
 func oidKeyword(oid string) string {
 	return map[string]string{
 		"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.10": "O", "2.5.4.11": "OU",

@@ -7,8 +7,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
-// checkEncoding returns an error, and its line number, if decoded text shows that the file has an unsupported encoding
-// or is damaged.
+// checkEncoding returns an error, and the line number, if decoded text shows that the file has an unsupported encoding
+// or is damaged. wasUTF16 is true if the text was converted from UTF-16.
 func checkEncoding(text []byte, wasUTF16 bool) (line int, err error) {
 	for lineText := range bytes.Lines(text) {
 		line++

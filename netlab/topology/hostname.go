@@ -25,6 +25,7 @@ func readsAsAddress(name string) bool {
 	return isOctal || isDecimal
 }
 
+// numericNameMessage returns the message for a node name that clients would parse as an IPv4 address.
 func numericNameMessage(name string) string {
 	return fmt.Sprintf(
 		"clients read the name %q as an IPv4 address, so they cannot reach the node by name: use a name such as %q",

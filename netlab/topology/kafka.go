@@ -14,26 +14,26 @@ func kafkaOnlyKeys(n FileNode) map[string]bool {
 }
 
 // resolveKafkaNode resolves a node of kind kafka.
-func (r *resolver) resolveKafkaNode(path string, n FileNode, node *Node, ids *nodeIDs) {
-	r.refuseKeys(path, Kafka, map[string]bool{"cmd": len(n.Cmd) > 0, "ports": len(n.Ports) > 0})
-	r.resolveServerKeys(path, n, node, ids)
+func (r *resolver) resolveKafkaNode(path string, fileNode FileNode, node *Node, ids *nodeIDs) {
+	r.refuseKeys(path, Kafka, map[string]bool{"cmd": len(fileNode.Cmd) > 0, "ports": len(fileNode.Ports) > 0})
+	r.resolveServerKeys(path, fileNode, node, ids)
 	var err error
-	if node.Version, err = kafkahome.ParseVersion(cmp.Or(n.Version, kafkahome.Default)); err != nil {
+	if node.Version, err = kafkahome.ParseVersion(cmp.Or(fileNode.Version, kafkahome.Default)); err != nil {
 		r.errorAt(path+".version", "%v", err)
 	}
-	if n.Home != "" {
-		r.resolveKafkaHome(path, n, node)
+	if fileNode.Home != "" {
+		r.resolveKafkaHome(path, fileNode, node)
 	}
-	node.Release = n.Release
-	if n.Release != "" && !regexp.MustCompile(`^\d{1,4}\.\d{1,4}(-IV\d{1,4})?$`).MatchString(n.Release) {
-		r.errorAt(path+".release", "invalid metadata.version %.100q (examples: 4.3, 4.4-IV1)", n.Release)
+	node.Release = fileNode.Release
+	if fileNode.Release != "" && !regexp.MustCompile(`^\d{1,4}\.\d{1,4}(-IV\d{1,4})?$`).MatchString(fileNode.Release) {
+		r.errorAt(path+".release", "invalid metadata.version %.100q (examples: 4.3, 4.4-IV1)", fileNode.Release)
 	}
 }
 
 // resolveLogs resolves a node's "logs" key, and checks that the node can write each log.
-func (r *resolver) resolveLogs(path string, n FileNode, node *Node) {
-	node.Logs = n.Logs
-	for _, log := range n.Logs {
+func (r *resolver) resolveLogs(path string, fileNode FileNode, node *Node) {
+	node.Logs = fileNode.Logs
+	for _, log := range fileNode.Logs {
 		switch {
 		case log != "authorizer" && log != "request":
 			r.errorAt(path, "unknown log %.100q%s", log, suggest(log, []string{"authorizer", "request"}))
@@ -47,11 +47,11 @@ func (r *resolver) resolveLogs(path string, n FileNode, node *Node) {
 }
 
 // resolveKafkaHome sets the node's Home and Version from the directory that the "home" key names.
-func (r *resolver) resolveKafkaHome(path string, n FileNode, node *Node) {
-	if n.Version != "" {
+func (r *resolver) resolveKafkaHome(path string, fileNode FileNode, node *Node) {
+	if fileNode.Version != "" {
 		r.errorAt(path+".home", "home and version are both set: keep one of them")
 	}
-	dir := n.Home
+	dir := fileNode.Home
 	if !filepath.IsAbs(dir) {
 		dir = filepath.Join(r.dir, dir)
 	}

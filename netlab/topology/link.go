@@ -104,6 +104,7 @@ func (c LinkChange) Apply(l Link) (Link, error) {
 	return l, l.Validate()
 }
 
+// override sets *dest to *value, unless value is nil.
 func override[T any](dest, value *T) {
 	if value != nil {
 		*dest = *value

@@ -44,6 +44,7 @@ func IsOtherYAML(content []byte) (isOther bool) {
 	return isOther
 }
 
+// hasLabKey reports whether n is a mapping with a top-level key that is typical of a lab file.
 func hasLabKey(n ast.Node) bool { return hasKey(n, "nodes", "brokers", "subnets", "clients") }
 
 // hasKey reports whether n is a mapping with one of these keys, in any case.

@@ -51,6 +51,8 @@ func ParseChecked(path string, text []byte, check func(path string) error) (*Lab
 	return parseWith(path, text, nil, check)
 }
 
+// parseWith implements [LoadWith] and [ParseChecked]. vars overrides the file's variables, and check approves each file
+// that the text names. Both may be nil.
 func parseWith(path string, text []byte, vars map[string]string, check func(path string) error) (*Lab, error) {
 	file, r := decodeFile(path, text, vars)
 	r.checkFile = check
@@ -111,9 +113,9 @@ func decodeFile(path string, content []byte, vars map[string]string) (*File, *re
 	return &file, r
 }
 
-// findTooDeepLine returns the first line on which more than maxSyntaxDepth brackets are open, or more than that many
-// list items begin. It returns 0 if there is none. It does not recognize quotes, so it also counts brackets inside
-// strings.
+// findTooDeepLine returns the number of the first line on which more than maxSyntaxDepth brackets are open, or more
+// than maxSyntaxDepth list items begin. It returns 0 if there is no such line. It does not recognize quotes, so it also
+// counts brackets inside strings.
 func findTooDeepLine(text []byte) int {
 	line, openBrackets, dashes := 1, 0, 0
 	for i, c := range text {

@@ -53,8 +53,8 @@ type reporter struct {
 const maxProblems = 100
 
 // errorAt records a problem at the position of path or, if the text does not have that key, of the nearest enclosing
-// key. It records nothing once there are more than maxProblems, or if path is inside or above a value that could not be
-// decoded.
+// key. It records nothing once there are more than maxProblems, or if path contains or lies inside a value that could
+// not be decoded.
 func (r *reporter) errorAt(path, format string, args ...any) {
 	for _, unreadable := range r.unreadablePaths {
 		if isWithin(unreadable, path) || isWithin(path, unreadable) {

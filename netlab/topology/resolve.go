@@ -371,8 +371,8 @@ func nodeKinds() []string { return []string{Broker, Engine, Kafka, Exec} }
 func (r *resolver) resolveAddresses(path string, n FileNode) []netip.Addr {
 	var addresses []netip.Addr
 	for _, text := range n.Addresses {
-		if a, err := netip.ParseAddr(text); err == nil { // An invalid address has been reported already.
-			addresses = append(addresses, a)
+		if freeAddress, err := netip.ParseAddr(text); err == nil { // An invalid address has been reported already.
+			addresses = append(addresses, freeAddress)
 		}
 	}
 	if len(n.Addresses) > 0 {
@@ -380,34 +380,34 @@ func (r *resolver) resolveAddresses(path string, n FileNode) []netip.Addr {
 	}
 	for _, pool := range []string{"198.18.0.0/15", "fd00:6c61:62::/64"} {
 		p := netip.MustParsePrefix(pool)
-		a, ok := r.claimed.findFree(p, p.Addr().Next(), p.Addr().BitLen())
+		freeAddress, ok := r.claimed.findFree(p, p.Addr().Next(), p.Addr().BitLen())
 		if !ok {
 			r.errorAt(path, "the default range for nodes, %s, has no free address: set the node's addresses", pool)
 			continue
 		}
-		r.claimed.add(a, path)
-		addresses = append(addresses, a.Addr())
+		r.claimed.add(freeAddress, path)
+		addresses = append(addresses, freeAddress.Addr())
 	}
 	return addresses
 }
 
 // resolveBrokerNode resolves a node of kind broker.
-func (r *resolver) resolveBrokerNode(path string, n FileNode, node *Node, ids *nodeIDs) {
-	r.refuseKeys(path, "broker", kafkaOnlyKeys(n), map[string]bool{
-		"cmd": len(n.Cmd) > 0, "env": len(n.Env) > 0, "ports": len(n.Ports) > 0,
+func (r *resolver) resolveBrokerNode(path string, fileNode FileNode, node *Node, ids *nodeIDs) {
+	r.refuseKeys(path, "broker", kafkaOnlyKeys(fileNode), map[string]bool{
+		"cmd": len(fileNode.Cmd) > 0, "env": len(fileNode.Env) > 0, "ports": len(fileNode.Ports) > 0,
 	})
-	r.resolveServerKeys(path, n, node, ids)
+	r.resolveServerKeys(path, fileNode, node, ids)
 }
 
 // resolveServerKeys resolves the settings that brokerlab brokers and Kafka nodes have in common: the "config", "logs"
 // and "listeners" keys, and node.id. Listeners may also come from the config, and default to one per security protocol.
 // node.id defaults to broker.id, or else to the node's position in its numbering (see [nodeIDs]).
-func (r *resolver) resolveServerKeys(path string, n FileNode, node *Node, ids *nodeIDs) {
-	r.resolveConfig(path, n, node)
-	r.resolveLogs(path+".logs", n, node)
+func (r *resolver) resolveServerKeys(path string, fileNode FileNode, node *Node, ids *nodeIDs) {
+	r.resolveConfig(path, fileNode, node)
+	r.resolveLogs(path+".logs", fileNode, node)
 	keyPath := path + ".listeners"
 	var listenerTexts []string
-	for _, list := range n.Listeners {
+	for _, list := range fileNode.Listeners {
 		listenerTexts = append(listenerTexts, strings.Split(list, ",")...)
 	}
 	if configured, set := node.Config["listeners"]; set {
@@ -449,20 +449,20 @@ func (r *resolver) resolveServerKeys(path string, n FileNode, node *Node, ids *n
 
 // resolveExecNode resolves a node that runs an arbitrary program: its command, environment, working directory and
 // ports. A command written as a single string is run with sh -c.
-func (r *resolver) resolveExecNode(path string, n FileNode, node *Node) {
-	r.refuseKeys(path, "exec", kafkaOnlyKeys(n), map[string]bool{
-		"logs": len(n.Logs) > 0, "cluster": n.Cluster != "", "config": len(n.Config) > 0,
-		"config-file": n.ConfigFile != "", "config-service": n.ConfigService != "", "listeners": len(n.Listeners) > 0,
+func (r *resolver) resolveExecNode(path string, fileNode FileNode, node *Node) {
+	r.refuseKeys(path, "exec", kafkaOnlyKeys(fileNode), map[string]bool{
+		"logs": len(fileNode.Logs) > 0, "cluster": fileNode.Cluster != "", "config": len(fileNode.Config) > 0,
+		"config-file": fileNode.ConfigFile != "", "config-service": fileNode.ConfigService != "", "listeners": len(fileNode.Listeners) > 0,
 	})
-	if len(n.Cmd) == 0 || n.Cmd[0] == "" {
+	if len(fileNode.Cmd) == 0 || fileNode.Cmd[0] == "" {
 		r.errorAt(path, "cmd is missing: the program that the node runs")
 	}
 	node.Env = r.vars.environment(node.Env)
-	if len(n.Cmd) == 1 {
-		node.Cmd = []string{"sh", "-c", n.Cmd[0]}
+	if len(fileNode.Cmd) == 1 {
+		node.Cmd = []string{"sh", "-c", fileNode.Cmd[0]}
 	}
-	invalidNames := slices.DeleteFunc(naturalKeys(n.Env), regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString)
-	if n.OpenFiles != 0 && len(invalidNames) > 0 {
+	invalidNames := slices.DeleteFunc(naturalKeys(fileNode.Env), regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString)
+	if fileNode.OpenFiles != 0 && len(invalidNames) > 0 {
 		r.errorAt(
 			path+".env",
 			"variable %.100q cannot be passed with open-files, which a shell sets: want letters, digits and _",
@@ -475,7 +475,7 @@ func (r *resolver) resolveExecNode(path string, n FileNode, node *Node) {
 			r.errorAt(path, "find the lab file's directory: %v", err)
 		}
 	}
-	for _, p := range n.Ports {
+	for _, p := range fileNode.Ports {
 		node.Ports = append(node.Ports, uint16(p))
 	}
 }
@@ -507,8 +507,8 @@ func (r *resolver) refuseKeys(path, kind string, sets ...map[string]bool) {
 
 // resolveExposedPorts resolves a node's "expose" key, and adds the ports to node.Ports. A host port can be exposed by
 // only one node.
-func (r *resolver) resolveExposedPorts(path string, n FileNode, node *Node) {
-	for i, e := range n.Expose {
+func (r *resolver) resolveExposedPorts(path string, fileNode FileNode, node *Node) {
+	for i, e := range fileNode.Expose {
 		keyPath := fmt.Sprintf("%s.expose[%d]", path, i)
 		protocol := e.Protocol
 		if node.Serves() {
@@ -542,6 +542,7 @@ func (r *resolver) resolveExposedPorts(path string, n FileNode, node *Node) {
 	}
 }
 
+// toStringMap converts the values of m to strings. It returns nil for an empty map.
 func toStringMap(m map[string]Text) map[string]string {
 	if len(m) == 0 {
 		return nil

@@ -58,6 +58,7 @@ const (
 	ActionUsePassword Action = "use-password"
 )
 
+// traits returns the properties of the action, such as whether it starts or ends nodes.
 func (a Action) traits() action.Traits { return action.Of(a) }
 
 // Step is one step of a scenario.
@@ -134,7 +135,7 @@ type Check struct {
 	condition.Condition
 
 	At Position
-	// Subnets are the subnets over which a subnet metric is summed. It is nil for other metrics.
+	// Subnets are the subnets over which a subnet metric is summed. The field is nil for other metrics.
 	Subnets []string
 	// Line is the pattern of a condition on a program's output, and nil for other conditions. The condition applies to
 	// the number of new lines that match.
@@ -159,6 +160,7 @@ func (r *resolver) resolveScenario(clients map[string]FileClients, steps []FileS
 	return scenario
 }
 
+// position returns the position of the key at path. Line and column are 0 if the text lacks that key.
 func (r *resolver) position(path string) Position {
 	return Position{r.file, r.positions[path].line, r.positions[path].column}
 }

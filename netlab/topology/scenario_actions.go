@@ -8,56 +8,56 @@ import (
 )
 
 // resolveAction resolves the step's action, whose key is at path.
-func (r *stepResolver) resolveAction(path string, f *FileStep, s *Step) {
-	switch s.Action {
+func (r *stepResolver) resolveAction(path string, f *FileStep, step *Step) {
+	switch step.Action {
 	case ActionConnect, ActionDisconnect:
-		r.resolveGroupAction(path, s)
+		r.resolveGroupAction(path, step)
 	case ActionStop, ActionStart, ActionKill, ActionRestart, ActionAwait, ActionPause, ActionResume:
 		isNotNode := func(name string) bool { return r.lab.NodeNamed(name) == nil }
-		awaitsNonNode := s.Action == ActionAwait && slices.ContainsFunc(s.Names, isNotNode)
-		if awaitsNonNode || slices.ContainsFunc(s.Names, r.isProgram) {
-			r.resolveProgramAction(path, s)
+		awaitsNonNode := step.Action == ActionAwait && slices.ContainsFunc(step.Names, isNotNode)
+		if awaitsNonNode || slices.ContainsFunc(step.Names, r.isProgram) {
+			r.resolveProgramAction(path, step)
 		} else {
-			r.resolveNodeAction(path, s)
+			r.resolveNodeAction(path, step)
 		}
 	case ActionCut, ActionHeal:
-		r.resolveCutAction(path, s)
+		r.resolveCutAction(path, step)
 	case ActionLink:
-		r.resolveLinkAction(path, f.Link, s)
+		r.resolveLinkAction(path, f.Link, step)
 	case ActionConfig:
-		r.resolveConfigAction(path, f.Config, s)
+		r.resolveConfigAction(path, f.Config, step)
 	case ActionACLs:
-		s.AddACLs = r.resolveACLs(path+".add", f.ACLs.Add)
-		s.RemoveACLs = r.resolveACLs(path+".remove", f.ACLs.Remove)
-		if len(s.AddACLs)+len(s.RemoveACLs) == 0 {
+		step.AddACLs = r.resolveACLs(path+".add", f.ACLs.Add)
+		step.RemoveACLs = r.resolveACLs(path+".remove", f.ACLs.Remove)
+		if len(step.AddACLs)+len(step.RemoveACLs) == 0 {
 			r.errorAt(path, "acls needs add or remove, with a list of ACLs")
 		}
 		return
 	case ActionQuota:
-		s.Quota = r.resolveQuota(path, &f.Quota)
+		step.Quota = r.resolveQuota(path, &f.Quota)
 		return
 	case ActionCertificate:
-		r.resolveCertificateAction(path, &f.Certificate, s)
+		r.resolveCertificateAction(path, &f.Certificate, step)
 	case ActionTrust:
-		r.resolveTrustAction(path, f.Trust, s)
+		r.resolveTrustAction(path, f.Trust, step)
 	case ActionPassword:
-		r.resolvePasswordAction(path, f.Password, s)
+		r.resolvePasswordAction(path, f.Password, step)
 	case ActionUsePassword:
-		r.resolvePasswordAction(path, f.UsePassword, s)
+		r.resolvePasswordAction(path, f.UsePassword, step)
 	case ActionExec:
-		r.resolveExecAction(path, &f.Exec, s)
+		r.resolveExecAction(path, &f.Exec, step)
 	case ActionNone:
 	}
-	if len(s.Names)+len(s.Programs) == 0 {
-		r.errorAt(path, "%s is empty", s.Action)
+	if len(step.Names)+len(step.Programs) == 0 {
+		r.errorAt(path, "%s is empty", step.Action)
 	}
 }
 
 // resolveGroupAction checks that each client group of a "connect" or "disconnect" action is in the opposite state, and
 // records the new state.
-func (r *stepResolver) resolveGroupAction(path string, s *Step) {
-	isConnect := s.Action == ActionConnect
-	for _, name := range s.Names {
+func (r *stepResolver) resolveGroupAction(path string, step *Step) {
+	isConnect := step.Action == ActionConnect
+	for _, name := range step.Names {
 		switch {
 		case !r.checkKnown(path, "client group", name, r.scope.Groups):
 		case isConnect && r.connected[name]:
@@ -71,14 +71,14 @@ func (r *stepResolver) resolveGroupAction(path string, s *Step) {
 
 // resolveNodeAction checks that an action is possible in each node's current state (running, paused or stopped), and
 // records the new state.
-func (r *stepResolver) resolveNodeAction(path string, s *Step) {
+func (r *stepResolver) resolveNodeAction(path string, step *Step) {
 	kind, validNames := "node", r.lab.nodeNames(func(*Node) bool { return true })
-	if s.Action == ActionStop && len(r.programs) > 0 {
+	if step.Action == ActionStop && len(r.programs) > 0 {
 		kind, validNames = "node or program", append(validNames, naturalKeys(r.programs)...)
 	}
-	traits := s.Action.traits()
+	traits := step.Action.traits()
 	endsPause := traits.Resumes || traits.Signals()
-	for _, name := range s.Names {
+	for _, name := range step.Names {
 		switch {
 		case !r.checkKnown(path, kind, name, validNames):
 		case traits.Resumes && !r.paused[name]:
@@ -95,31 +95,32 @@ func (r *stepResolver) resolveNodeAction(path string, s *Step) {
 	}
 }
 
+// memberNames returns the names of all nodes, followed by the names of all subnets.
 func (r *stepResolver) memberNames() []string {
 	return append(r.lab.nodeNames(func(*Node) bool { return true }), r.lab.subnetNames()...)
 }
 
 // resolveCutAction checks that a "cut" or "heal" action names two different nodes or subnets, and that "heal" follows a
-// "cut" of the same pair. It records the pair's new state.
-func (r *stepResolver) resolveCutAction(path string, s *Step) {
-	if len(s.Names) != 2 || s.Names[0] == s.Names[1] {
-		r.errorAt(path, "%s needs two different nodes or subnets (example: [wan, broker1])", s.Action)
+// "cut" of the same two. It records whether the two are now partitioned.
+func (r *stepResolver) resolveCutAction(path string, step *Step) {
+	if len(step.Names) != 2 || step.Names[0] == step.Names[1] {
+		r.errorAt(path, "%s needs two different nodes or subnets (example: [wan, broker1])", step.Action)
 		return
 	}
-	a, b := min(s.Names[0], s.Names[1]), max(s.Names[0], s.Names[1])
+	a, b := min(step.Names[0], step.Names[1]), max(step.Names[0], step.Names[1])
 	bothKnown := r.checkKnown(path, "node or subnet", a, r.memberNames()) &&
 		r.checkKnown(path, "node or subnet", b, r.memberNames())
-	if bothKnown && s.Action == ActionHeal && !r.cut[[2]string{a, b}] {
+	if bothKnown && step.Action == ActionHeal && !r.cut[[2]string{a, b}] {
 		r.errorAt(path, "no earlier step has cut %s from %s", a, b)
 	}
-	r.cut[[2]string{a, b}] = s.Action == ActionCut
+	r.cut[[2]string{a, b}] = step.Action == ActionCut
 }
 
 // resolveLinkAction resolves a "link" action against the settings that earlier steps have left. It adds a link to each
 // named subnet of the lab that has none.
-func (r *stepResolver) resolveLinkAction(path string, links map[string]FileLink, s *Step) {
-	s.Names, s.Links = naturalKeys(links), map[string]LinkChange{}
-	for _, name := range s.Names {
+func (r *stepResolver) resolveLinkAction(path string, links map[string]FileLink, step *Step) {
+	step.Names, step.Links = naturalKeys(links), map[string]LinkChange{}
+	for _, name := range step.Names {
 		keyPath := path + "." + name
 		if !r.checkKnown(keyPath, "subnet", name, r.lab.subnetNames()) {
 			continue
@@ -131,13 +132,15 @@ func (r *stepResolver) resolveLinkAction(path string, links map[string]FileLink,
 		if !changed {
 			current = *r.lab.EnableLink(name)
 		}
-		s.Links[name], r.links[name] = r.resolveLinkChange(keyPath, links[name], current)
+		step.Links[name], r.links[name] = r.resolveLinkChange(keyPath, links[name], current)
 	}
 }
 
-func (r *stepResolver) resolveConfigAction(path string, configs map[string]map[string]Text, s *Step) {
-	s.Names = naturalKeys(configs)
-	for _, node := range s.Names {
+// resolveConfigAction resolves a "config" action. configs holds the dynamic configs to change, by broker name. Each
+// broker must be running.
+func (r *stepResolver) resolveConfigAction(path string, configs map[string]map[string]Text, step *Step) {
+	step.Names = naturalKeys(configs)
+	for _, node := range step.Names {
 		keyPath := path + "." + node
 		switch {
 		case !r.checkKnown(keyPath, "broker", node, r.scope.Nodes):
@@ -147,7 +150,7 @@ func (r *stepResolver) resolveConfigAction(path string, configs map[string]map[s
 			r.errorAt(keyPath, "the config change is empty: want KEY: VALUE")
 		}
 		for _, key := range keysInFileOrder(r.resolver, keyPath, configs[node]) {
-			s.Configs = append(s.Configs, ConfigChange{
+			step.Configs = append(step.Configs, ConfigChange{
 				r.position(keyPath + "." + key), node, key, string(configs[node][key]),
 			})
 		}

@@ -29,7 +29,7 @@ func (a *App) Consumer() bool { return strings.HasSuffix(a.Name, "-consumer") }
 // resolveClientApp resolves a client group's "app" key and the keys that depend on it, and sets the group's behaviour
 // to "produce" or "consume". It reports keys that need "app" if that is missing, and keys that conflict with it if it
 // is set.
-func (r *resolver) resolveClientApp(path string, f *FileClients, c *Clients) {
+func (r *resolver) resolveClientApp(path string, f *FileClients, group *Clients) {
 	forEachSetKey := func(keys map[string]bool, report func(key string)) {
 		for _, key := range keysInFileOrder(r, path, keys) {
 			if keys[key] || r.isWritten(path+"."+key) {
@@ -78,11 +78,11 @@ func (r *resolver) resolveClientApp(path string, f *FileClients, c *Clients) {
 	for key := range app.Properties {
 		app.Places["properties."+key] = r.position(path + ".properties." + key)
 	}
-	c.App = app
-	c.Behaviour = "produce"
+	group.App = app
+	group.Behaviour = "produce"
 	if app.Consumer() {
-		c.Behaviour = "consume"
-		app.GroupID = cmp.Or(f.Group, c.Name)
+		group.Behaviour = "consume"
+		app.GroupID = cmp.Or(f.Group, group.Name)
 		r.checkLength(path+".group", "group", f.Group)
 	} else if f.Group != "" {
 		r.errorAt(path+".group", "group is the group.id of a consumer, and has no effect with app %s", app.Name)

@@ -29,13 +29,14 @@ type Certificate struct {
 	ValidFor time.Duration `json:"validFor,omitempty"` // 0 for one year
 }
 
-func (r *stepResolver) resolveCertificateAction(path string, f *FileCertificate, s *Step) {
-	s.Names = []string{cmp.Or(f.User, f.Node)}
-	s.Certificate = Certificate{
+// resolveCertificateAction resolves a "certificate" action, which must name either a user or a broker.
+func (r *stepResolver) resolveCertificateAction(path string, f *FileCertificate, step *Step) {
+	step.Names = []string{cmp.Or(f.User, f.Node)}
+	step.Certificate = Certificate{
 		User: f.User, Node: f.Node, CA: FirstCA, ValidFor: r.parseDuration(path, "valid-for", f.ValidFor, 0),
 	}
 	if f.CA != "" || r.isWritten(path+".ca") {
-		s.Certificate.CA = f.CA
+		step.Certificate.CA = f.CA
 		r.checkName(path+".ca", f.CA)
 	}
 	switch {
@@ -52,9 +53,10 @@ func (r *stepResolver) resolveCertificateAction(path string, f *FileCertificate,
 	}
 }
 
-func (r *stepResolver) resolveTrustAction(path string, trust map[string]Strings, s *Step) {
-	s.Names, s.Trust = naturalKeys(trust), map[string][]string{}
-	for _, name := range s.Names {
+// resolveTrustAction resolves a "trust" action. trust holds the names of the CAs to accept, by broker or client group.
+func (r *stepResolver) resolveTrustAction(path string, trust map[string]Strings, step *Step) {
+	step.Names, step.Trust = naturalKeys(trust), map[string][]string{}
+	for _, name := range step.Names {
 		keyPath := path + "." + name
 		switch {
 		case !r.checkKnown(keyPath, "broker or client group", name, slices.Concat(r.scope.Nodes, r.scope.Groups)):
@@ -66,6 +68,6 @@ func (r *stepResolver) resolveTrustAction(path string, trust map[string]Strings,
 		for _, ca := range trust[name] {
 			r.checkName(keyPath, ca)
 		}
-		s.Trust[name] = slices.Compact(slices.Sorted(slices.Values(trust[name])))
+		step.Trust[name] = slices.Compact(slices.Sorted(slices.Values(trust[name])))
 	}
 }

@@ -22,6 +22,7 @@ const (
 // ReconnectPresets returns the preset names that the "reconnect" key accepts.
 func ReconnectPresets() []string { return []string{"never", "java", "librdkafka", "franz-go"} }
 
+// resolveClientGroup validates the entry with this name under the "clients" key, and applies the defaults.
 func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Clients {
 	path := "clients." + name
 	group := Clients{
@@ -69,7 +70,7 @@ func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Cli
 // resolveClientSource resolves a client group's "from" key: a CIDR range or address inside a subnet, the name of a
 // subnet (which selects its first prefix), or the name of an entry that generates several subnets. It defaults to the
 // lab's only subnet.
-func (r *resolver) resolveClientSource(path, from string, c *Clients, lab *Lab) {
+func (r *resolver) resolveClientSource(path, from string, group *Clients, lab *Lab) {
 	if from == "" {
 		if len(lab.Subnets) != 1 {
 			r.errorAt(path, "from is missing: want a subnet, or a CIDR range or address inside one")
@@ -90,10 +91,10 @@ func (r *resolver) resolveClientSource(path, from string, c *Clients, lab *Lab) 
 		for _, subnetPrefix := range s.Prefixes {
 			switch {
 			case s.Name == from:
-				c.Subnet, c.From = s.Name, subnetPrefix
+				group.Subnet, group.From = s.Name, subnetPrefix
 				return
 			case err == nil && subnetPrefix.Bits() <= sourceRange.Bits() && subnetPrefix.Contains(sourceRange.Addr()):
-				c.Subnet, c.From = s.Name, sourceRange
+				group.Subnet, group.From = s.Name, sourceRange
 				return
 			}
 		}
@@ -103,14 +104,14 @@ func (r *resolver) resolveClientSource(path, from string, c *Clients, lab *Lab) 
 		return
 	}
 	if r.checkKnown(path+".from", "subnet", from, append(naturalKeys(r.generatedSubnets), lab.subnetNames()...)) {
-		c.spreadOver(r.generatedSubnets[from])
+		group.spreadOver(r.generatedSubnets[from])
 	}
 }
 
 // resolveClientTargets resolves a client group's "to", "listener" and "port" keys into endpoints. By default the group
 // connects to all brokers. An exec node, such as a load balancer, is assumed to forward to the listener of the first
 // broker.
-func (r *resolver) resolveClientTargets(path string, f *FileClients, c *Clients, lab *Lab) {
+func (r *resolver) resolveClientTargets(path string, f *FileClients, group *Clients, lab *Lab) {
 	brokers := lab.ClientBrokers()
 	if len(brokers) == 0 {
 		if len(r.problems) == 0 { // Otherwise the cause may be a node with an invalid kind, which has been reported.
@@ -132,18 +133,18 @@ func (r *resolver) resolveClientTargets(path string, f *FileClients, c *Clients,
 		if node.Kind == Exec {
 			broker = lab.NodeNamed(brokers[0])
 		}
-		l, ok := r.findClientListener(path, cmp.Or(c.Listener.Name, f.Listener), broker)
+		l, ok := r.findClientListener(path, cmp.Or(group.Listener.Name, f.Listener), broker)
 		if !ok {
 			return
 		}
-		if c.Broker == "" {
-			c.Broker, c.Listener = broker.Name, l
+		if group.Broker == "" {
+			group.Broker, group.Listener = broker.Name, l
 		}
 		port := r.resolveClientPort(path, uint16(f.Port), l.Port, node)
-		if a := node.Addr(c.From.Addr().Is6()); c.From.IsValid() && a.IsValid() {
-			c.To = append(c.To, Endpoint{name, netip.AddrPortFrom(a, port)})
-		} else if c.From.IsValid() {
-			r.errorAt(path+".from", "node %s has no address of the family of %s", name, c.From)
+		if a := node.Addr(group.From.Addr().Is6()); group.From.IsValid() && a.IsValid() {
+			group.To = append(group.To, Endpoint{name, netip.AddrPortFrom(a, port)})
+		} else if group.From.IsValid() {
+			r.errorAt(path+".from", "node %s has no address of the family of %s", name, group.From)
 		}
 	}
 }
@@ -163,9 +164,10 @@ func (r *resolver) findClientListener(path, name string, broker *Node) (Listener
 	return Listener{}, false
 }
 
-// resolveClientPort returns the port that clients connect to at node. For a broker it is listenerPort. For an exec node
-// it is explicitPort if that is set, else the node's only port if it has just one, and else listenerPort. It reports an
-// explicit port for a broker, and an exec node with several ports of which none is listenerPort.
+// resolveClientPort returns the port that clients connect to at node. For a broker, that is listenerPort. For an exec
+// node, it is explicitPort if set, else the node's port if the node has only one, and else listenerPort. Two cases are
+// reported as problems: an explicit port for a broker, and an exec node with several ports, none of which is
+// listenerPort.
 func (r *resolver) resolveClientPort(path string, explicitPort, listenerPort uint16, node *Node) uint16 {
 	switch {
 	case node.Kind != Exec && explicitPort != 0:
@@ -184,56 +186,56 @@ func (r *resolver) resolveClientPort(path string, explicitPort, listenerPort uin
 
 // resolveClientUser resolves a client group's "user" and "password" keys, and checks that they suit the listener's
 // security protocol.
-func (r *resolver) resolveClientUser(path string, f *FileClients, c *Clients, lab *Lab) {
-	usesSASL := strings.HasPrefix(c.Protocol, "SASL")
+func (r *resolver) resolveClientUser(path string, f *FileClients, group *Clients, lab *Lab) {
+	usesSASL := strings.HasPrefix(group.Protocol, "SASL")
 	var userNames []string
 	for _, u := range lab.Users {
 		userNames = append(userNames, u.Name)
 		if u.Name == f.User {
-			c.User = u
+			group.User = u
 		}
 	}
-	c.User.Password = cmp.Or(f.Password, c.User.Password)
+	group.User.Password = cmp.Or(f.Password, group.User.Password)
 	switch {
-	case f.User != "" && !r.checkKnown(path+".user", "user", f.User, userNames), c.Broker == "":
+	case f.User != "" && !r.checkKnown(path+".user", "user", f.User, userNames), group.Broker == "":
 		// The user or the broker is unknown, which has been reported already.
 	case f.User == "" && usesSASL && !slices.Contains([]string{"silent", "half-hello", "half-sasl"}, f.Behaviour):
-		r.errorAt(path, "user is missing: %s at listener %s needs SASL credentials", c.Protocol, c.Listener.Name)
-	case f.User != "" && c.Listener.Protocol == "PLAINTEXT" && c.Protocol == "PLAINTEXT":
+		r.errorAt(path, "user is missing: %s at listener %s needs SASL credentials", group.Protocol, group.Listener.Name)
+	case f.User != "" && group.Listener.Protocol == "PLAINTEXT" && group.Protocol == "PLAINTEXT":
 		r.errorAt(
 			path+".user",
 			"listener %s does not authenticate, so the clients would be anonymous: remove user, or set listener",
-			c.Listener.Name,
+			group.Listener.Name,
 		)
-	case f.Password != "" && !usesSASL && !strings.HasPrefix(c.Listener.Protocol, "SASL"):
-		r.errorAt(path+".password", "listener %s does not use SASL: remove password, or set listener", c.Listener.Name)
+	case f.Password != "" && !usesSASL && !strings.HasPrefix(group.Listener.Protocol, "SASL"):
+		r.errorAt(path+".password", "listener %s does not use SASL: remove password, or set listener", group.Listener.Name)
 	}
 }
 
 // sendsRequests reports whether the clients keep sending requests once they are connected.
-func (c *Clients) sendsRequests() bool {
-	return slices.Contains([]string{"metadata", "produce", "consume"}, c.Behaviour)
+func (group *Clients) sendsRequests() bool {
+	return slices.Contains([]string{"metadata", "produce", "consume"}, group.Behaviour)
 }
 
 // resolveClientBehaviour resolves a client group's "behaviour", "topic", "every" and "record-size" keys. It reports
 // keys that have no effect with that behaviour.
-func (r *resolver) resolveClientBehaviour(path string, f *FileClients, c *Clients, lab *Lab) {
-	c.Behaviour = cmp.Or(c.Behaviour, f.Behaviour, "idle")
-	c.Topic = f.Topic
-	description, key := "behaviour "+c.Behaviour, ".behaviour"
-	if c.App != nil {
-		description, key = "app "+c.App.Name, ".app"
+func (r *resolver) resolveClientBehaviour(path string, f *FileClients, group *Clients, lab *Lab) {
+	group.Behaviour = cmp.Or(group.Behaviour, f.Behaviour, "idle")
+	group.Topic = f.Topic
+	description, key := "behaviour "+group.Behaviour, ".behaviour"
+	if group.App != nil {
+		description, key = "app "+group.App.Name, ".app"
 	}
-	if !r.checkKnown(path+".behaviour", "behaviour", c.Behaviour, []string{"idle", "metadata", "produce", "consume", "silent", "half-hello", "half-sasl"}) {
+	if !r.checkKnown(path+".behaviour", "behaviour", group.Behaviour, []string{"idle", "metadata", "produce", "consume", "silent", "half-hello", "half-sasl"}) {
 		return
 	}
-	needsTopic := c.Behaviour == "produce" || c.Behaviour == "consume"
-	sendsRequests := c.sendsRequests()
+	needsTopic := group.Behaviour == "produce" || group.Behaviour == "consume"
+	sendsRequests := group.sendsRequests()
 	for key, unused := range map[string]bool{
 		"every": f.Every != "" && !sendsRequests, "topic": f.Topic != "" && !sendsRequests,
-		"acks":        f.Acks != "" && c.Behaviour != "produce",
-		"record-size": f.RecordSize != "" && c.Behaviour != "produce",
-		"push":        len(f.Push) > 0 && !sendsRequests && c.Behaviour != "idle",
+		"acks":        f.Acks != "" && group.Behaviour != "produce",
+		"record-size": f.RecordSize != "" && group.Behaviour != "produce",
+		"push":        len(f.Push) > 0 && !sendsRequests && group.Behaviour != "idle",
 	} {
 		if unused {
 			r.errorAt(path+"."+key, "%s has no effect with %s", key, description)
@@ -244,18 +246,19 @@ func (r *resolver) resolveClientBehaviour(path string, f *FileClients, c *Client
 		topics = append(topics, t.Name)
 	}
 	switch {
-	case c.Behaviour == "half-sasl" && c.Broker != "" && !c.UsesSASL():
+	case group.Behaviour == "half-sasl" && group.Broker != "" && !group.UsesSASL():
 		r.errorAt(path+".behaviour", "behaviour half-sasl needs a SASL listener, and %s is %s",
-			c.Listener.Name, c.Protocol)
+			group.Listener.Name, group.Protocol)
 	case needsTopic && f.Topic == "":
 		r.errorAt(path+key, "%s needs a topic", description)
 	case sendsRequests && f.Topic != "" && !slices.Contains(topics, f.Topic):
 		r.errorAt(path+".topic", "topic %.300q is not created: add it to the key topics", f.Topic)
 	}
-	c.Every = r.parseDuration(path, "every", f.Every, time.Second)
-	c.RecordSize = r.parseRecordSize(path+".record-size", cmp.Or(string(f.RecordSize), "100"))
+	group.Every = r.parseDuration(path, "every", f.Every, time.Second)
+	group.RecordSize = r.parseRecordSize(path+".record-size", cmp.Or(string(f.RecordSize), "100"))
 }
 
+// parseRecordSize parses a size such as 512 or 4KiB, and returns it in bytes. A number without a unit means bytes.
 func (r *resolver) parseRecordSize(path, text string) int {
 	size := text
 	if _, err := strconv.Atoi(text); err == nil {
@@ -268,19 +271,21 @@ func (r *resolver) parseRecordSize(path, text string) int {
 	return int(n)
 }
 
-func (r *resolver) resolveClientSoftware(path, text string, c *Clients) {
+// resolveClientSoftware parses the "software" key, NAME or NAME/VERSION, into the name and version that the group's
+// clients report.
+func (r *resolver) resolveClientSoftware(path, text string, group *Clients) {
 	if text == "" {
 		return
 	}
 	// word matches a software name or version that Kafka accepts.
 	const word = `([A-Za-z0-9](?:[A-Za-z0-9.-]{0,200}[A-Za-z0-9])?)`
-	m := regexp.MustCompile(`^` + word + `(?:[/: ]` + word + `)?$`).FindStringSubmatch(text)
-	if m == nil {
+	match := regexp.MustCompile(`^` + word + `(?:[/: ]` + word + `)?$`).FindStringSubmatch(text)
+	if match == nil {
 		r.errorAt(path+".software",
 			"invalid software %.100q: want NAME/VERSION in letters, digits, dots and hyphens (example: librdkafka/2.6.1)", text)
 		return
 	}
-	c.Software, c.SoftwareVersion = m[1], cmp.Or(m[2], "unknown")
+	group.Software, group.SoftwareVersion = match[1], cmp.Or(match[2], "unknown")
 }
 
 // resolveReconnect resolves the "reconnect" key, which is the name of a preset or a mapping with a custom backoff. The
@@ -316,26 +321,26 @@ func (r *resolver) resolveReconnect(path string, f FileReconnect) Reconnect {
 }
 
 // UsesSASL reports whether the clients get as far as sending a SASL handshake.
-func (c *Clients) UsesSASL() bool {
-	return strings.HasPrefix(c.Protocol, "SASL") && c.Behaviour != "silent" && c.Behaviour != "half-hello"
+func (group *Clients) UsesSASL() bool {
+	return strings.HasPrefix(group.Protocol, "SASL") && group.Behaviour != "silent" && group.Behaviour != "half-hello"
 }
 
 // resolveClientSASL resolves a client group's "mechanism", "token-lifetime" and "reauthenticate" keys.
-func (r *resolver) resolveClientSASL(path string, f *FileClients, c *Clients) {
-	c.Mechanism = r.optionalEnum(path, "mechanism",
+func (r *resolver) resolveClientSASL(path string, f *FileClients, group *Clients) {
+	group.Mechanism = r.optionalEnum(path, "mechanism",
 		f.Mechanism, "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
-	c.NoReauth = r.optionalEnum(path, "reauthenticate", string(f.Reauthenticate), "true", "false") == "false"
-	c.TokenLifetime = r.parseDuration(path, "token-lifetime", f.TokenLifetime, 0)
+	group.NoReauth = r.optionalEnum(path, "reauthenticate", string(f.Reauthenticate), "true", "false") == "false"
+	group.TokenLifetime = r.parseDuration(path, "token-lifetime", f.TokenLifetime, 0)
 	switch {
-	case c.TokenLifetime%time.Second != 0:
+	case group.TokenLifetime%time.Second != 0:
 		r.errorAt(path+".token-lifetime", "invalid token-lifetime %.100q: want whole seconds (examples: 5s, 1h)",
 			f.TokenLifetime)
-	case c.Mechanism != "" && f.Properties["sasl.mechanism"]+f.Properties["sasl.mechanisms"] != "":
+	case group.Mechanism != "" && f.Properties["sasl.mechanism"]+f.Properties["sasl.mechanisms"] != "":
 		r.errorAt(path+".mechanism", "the properties name a mechanism too: remove it there")
-	case c.Broker != "" && !strings.HasPrefix(c.Listener.Protocol, "SASL") && !c.UsesSASL() &&
-		(c.Mechanism != "" || c.NoReauth):
+	case group.Broker != "" && !strings.HasPrefix(group.Listener.Protocol, "SASL") && !group.UsesSASL() &&
+		(group.Mechanism != "" || group.NoReauth):
 		r.errorAt(path, "listener %s does not use SASL: remove mechanism and reauthenticate, or set listener",
-			c.Listener.Name)
+			group.Listener.Name)
 	}
 }
 

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// resolveMove resolves the addresses that a step moves its node to. It adds those that the node does not start with to
-// the node's spare addresses.
-func (r *stepResolver) resolveMove(path string, texts []string, s *Step) {
-	if len(s.Names) != 1 {
-		r.errorAt(path, "addresses belong to one node, and this step has %d: use a step for each", len(s.Names))
+// resolveMove resolves the addresses that a step moves a node to. Addresses that the node does not have when the lab
+// starts are added to the node's spare addresses.
+func (r *stepResolver) resolveMove(path string, texts []string, step *Step) {
+	if len(step.Names) != 1 {
+		r.errorAt(path, "addresses belong to one node, and this step has %d: use a step for each", len(step.Names))
 		return
 	}
-	n := r.lab.NodeNamed(s.Names[0])
+	n := r.lab.NodeNamed(step.Names[0])
 	if n == nil {
 		return // the unknown node has been reported already
 	}
@@ -24,7 +24,7 @@ func (r *stepResolver) resolveMove(path string, texts []string, s *Step) {
 		switch {
 		case !ok:
 			return
-		case slices.Contains(s.Addresses, a):
+		case slices.Contains(step.Addresses, a):
 			r.errorAt(keyPath, "%s is in the list twice", a)
 		case !n.Addr(a.Is6()).IsValid():
 			r.errorAt(keyPath, "node %s has no address of the family of %s: give it one from the start", n.Name, a)
@@ -32,12 +32,12 @@ func (r *stepResolver) resolveMove(path string, texts []string, s *Step) {
 			r.claimPrefix(keyPath, netip.PrefixFrom(a, a.BitLen()), "node "+n.Name)
 			n.Spare = append(n.Spare, a)
 		}
-		s.Addresses = append(s.Addresses, a)
+		step.Addresses = append(step.Addresses, a)
 	}
-	if reason := r.moveProblem(n, s.Addresses); reason != "" {
+	if reason := r.moveProblem(n, step.Addresses); reason != "" {
 		r.errorAt(path, "node %s cannot move: %s", n.Name, reason)
 	}
-	r.moved[n.Name] = s.Addresses
+	r.moved[n.Name] = step.Addresses
 }
 
 // moveProblem returns the reason why a node cannot move to these addresses, or "" if it can. It rejects a move that

@@ -12,9 +12,9 @@ import (
 )
 
 // resolveExecAction resolves an "exec" action. If the program has a name, it is recorded for later steps.
-func (r *stepResolver) resolveExecAction(path string, f *FileExec, s *Step) {
-	s.Names = []string{f.In}
-	s.Program = Program{Name: f.Name, Cmd: f.Cmd, Env: r.vars.environment(toStringMap(f.Env))}
+func (r *stepResolver) resolveExecAction(path string, f *FileExec, step *Step) {
+	step.Names = []string{f.In}
+	step.Program = Program{Name: f.Name, Cmd: f.Cmd, Env: r.vars.environment(toStringMap(f.Env))}
 	if f.In == "" {
 		r.errorAt(path, "in is missing: the subnet or node to run the program in")
 	} else {
@@ -24,11 +24,11 @@ func (r *stepResolver) resolveExecAction(path string, f *FileExec, s *Step) {
 		r.errorAt(path, "cmd is missing: the program to run")
 	}
 	if len(f.Cmd) == 1 {
-		s.Program.Cmd = []string{"sh", "-c", f.Cmd[0]}
+		step.Program.Cmd = []string{"sh", "-c", f.Cmd[0]}
 	}
 	if f.Background != "" {
 		var err error
-		if s.Program.Background, err = strconv.ParseBool(string(f.Background)); err != nil {
+		if step.Program.Background, err = strconv.ParseBool(string(f.Background)); err != nil {
 			r.errorAt(path+".background", "invalid background %.100q: want true or false", f.Background)
 		}
 	}
@@ -43,7 +43,7 @@ func (r *stepResolver) resolveExecAction(path string, f *FileExec, s *Step) {
 	case r.programs[f.Name]:
 		r.errorAt(path+".name", "program %s is already running: stop or await it first, or use another name", f.Name)
 	}
-	r.programs[f.Name] = s.Program.Background
+	r.programs[f.Name] = step.Program.Background
 }
 
 // isProgram reports whether an "exec" action so far has started a program with this name.
@@ -52,24 +52,25 @@ func (r *stepResolver) isProgram(name string) bool {
 	return started
 }
 
-// resolveProgramAction resolves a "stop" or "await" of named programs. It moves the names from s.Names to s.Programs,
-// checks that each program is running, and records it as ended. It reports any other action.
-func (r *stepResolver) resolveProgramAction(path string, s *Step) {
-	s.Programs, s.Names = s.Names, nil
-	if !s.Action.traits().ChecksExit {
-		r.errorAt(path, "%s is for nodes: end a program with stop or await, and start it with exec", s.Action)
+// resolveProgramAction resolves a "stop" or "await" of named programs. It moves the names from step.Names to
+// step.Programs, checks that each program is running, and records the program as ended. Any other action on a program
+// is reported as a problem.
+func (r *stepResolver) resolveProgramAction(path string, step *Step) {
+	step.Programs, step.Names = step.Names, nil
+	if !step.Action.traits().ChecksExit {
+		r.errorAt(path, "%s is for nodes: end a program with stop or await, and start it with exec", step.Action)
 		return
 	}
-	for _, name := range s.Programs {
+	for _, name := range step.Programs {
 		switch {
 		case r.lab.NodeNamed(name) != nil:
-			r.errorAt(path, "%s is a node: %s nodes and programs in separate steps", name, s.Action)
+			r.errorAt(path, "%s is a node: %s nodes and programs in separate steps", name, step.Action)
 		case len(r.programs) == 0:
 			r.errorAt(path, "unknown program %.100q: no earlier exec step has a name, and it is not a node", name)
 		case !r.checkKnown(path, "program", name, naturalKeys(r.programs)):
 		case !r.programs[name]:
 			r.errorAt(path, "program %s has ended in an earlier step: %s needs one that runs with background: true",
-				name, s.Action)
+				name, step.Action)
 		default:
 			r.programs[name] = false
 		}
@@ -78,11 +79,11 @@ func (r *stepResolver) resolveProgramAction(path string, s *Step) {
 
 // resolveExit resolves a step's "status" and "output" keys, and checks that they suit its action. It returns nil if the
 // step has neither key and does not stop or await programs. An "await" of nodes without either key is reported.
-func (r *stepResolver) resolveExit(path string, f *FileStep, s *Step) *Exit {
-	exit := &Exit{StatusAt: r.position(path + "." + string(s.Action))}
-	key := "" // "status" if the step has that key, else "output" if it has that one
+func (r *stepResolver) resolveExit(path string, f *FileStep, step *Step) *Exit {
+	exit := &Exit{StatusAt: r.position(path + "." + string(step.Action))}
+	exitKey := "" // "status" if the step has that key, else "output" if it has that one
 	if f.Output != "" || r.isWritten(path+".output") {
-		key = "output"
+		exitKey = "output"
 		exit.OutputAt = r.position(path + ".output")
 		exit.Output = r.compileLinePattern(path+".output", f.Output)
 	}
@@ -91,29 +92,29 @@ func (r *stepResolver) resolveExit(path string, f *FileStep, s *Step) *Exit {
 		if err != nil {
 			r.errorAt(path+".status", "invalid status %.100q: want an exit status from 0 to 255", f.Status)
 		}
-		key = "status"
+		exitKey = "status"
 		exit.StatusAt = r.position(path + ".status")
 		exit.Status = int(n)
 	}
-	exit.MustRun = s.Action == ActionStop && len(s.Programs) > 0 && key != "status"
-	exit.AnyStatus = s.Action == ActionAwait && len(s.Names) > 0 && key != "status"
-	nonExecNodes := r.lab.nodeNames(func(n *Node) bool { return n.Kind != Exec && slices.Contains(s.Names, n.Name) })
-	switch keyPath := path + "." + key; {
-	case key == "" && exit.AnyStatus:
+	exit.MustRun = step.Action == ActionStop && len(step.Programs) > 0 && exitKey != "status"
+	exit.AnyStatus = step.Action == ActionAwait && len(step.Names) > 0 && exitKey != "status"
+	nonExecNodes := r.lab.nodeNames(func(n *Node) bool { return n.Kind != Exec && slices.Contains(step.Names, n.Name) })
+	switch keyPath := path + "." + exitKey; {
+	case exitKey == "" && exit.AnyStatus:
 		r.errorAt(path+".await", "await would accept any end of a node, even a failed start: add status or output")
-	case key == "" && len(s.Programs) == 0:
+	case exitKey == "" && len(step.Programs) == 0:
 		return nil
-	case key == "":
-	case s.Program.Background:
+	case exitKey == "":
+	case step.Program.Background:
 		r.errorAt(
 			keyPath,
 			"%s is checked when the program ends: give the program a name, and move %[1]s to a step with stop or await",
-			key,
+			exitKey,
 		)
-	case !s.Action.traits().ChecksExit:
-		r.errorAt(keyPath, "%s has no effect without stop, await or exec", key)
-	case s.Action == ActionStop && len(nonExecNodes) > 0:
-		r.errorAt(keyPath, "%s is for programs and nodes of kind exec, and %s is not one", key, nonExecNodes[0])
+	case !step.Action.traits().ChecksExit:
+		r.errorAt(keyPath, "%s has no effect without stop, await or exec", exitKey)
+	case step.Action == ActionStop && len(nonExecNodes) > 0:
+		r.errorAt(keyPath, "%s is for programs and nodes of kind exec, and %s is not one", exitKey, nonExecNodes[0])
 	}
 	return exit
 }
@@ -153,7 +154,7 @@ const (
 // resolveOutputCheck resolves NAME.prints or NAME.never-prints into a condition on the number of new lines of a
 // program's output that match pattern: more than 0, or exactly 0. isOutputCheck is false for any other metric.
 func (r *stepResolver) resolveOutputCheck(
-	path, metric, pattern string, s *Step, isUntil bool,
+	path, metric, pattern string, step *Step, isUntil bool,
 ) (checks []Check, isOutputCheck bool) {
 	i := strings.LastIndexByte(metric, '.')
 	program := metric[:max(i, 0)]
@@ -161,7 +162,7 @@ func (r *stepResolver) resolveOutputCheck(
 	if kind != printsMetric && kind != neverPrintsMetric {
 		return nil, false
 	}
-	runsInStep := r.programs[program] || slices.Contains(s.Programs, program) || s.Program.Name == program
+	runsInStep := r.programs[program] || slices.Contains(step.Programs, program) || step.Program.Name == program
 	switch {
 	case !r.isProgram(program):
 		r.errorAt(path, "%s needs the name of a program that an exec step has started, as in app.%s", metric, kind)

@@ -112,6 +112,7 @@ func keysInFileOrder[K ~string, V any](r *resolver, path string, m map[K]V) []K 
 	})
 }
 
+// defaultName returns the name of a step that has no "name" key, such as "stop broker1".
 func (s *Step) defaultName() string {
 	switch {
 	case s.Program.Name != "":

@@ -13,6 +13,8 @@ const (
 	expectEntry      = `{"principal": "User:ann", "from": "10.1.0.1", "resource": "Topic:t", "operations": {"READ": "deny"}}`
 )
 
+// parseWithSideFiles parses labWithSideFiles, with users as the content of its "user-file" and expect as the content of
+// its "expect-file".
 func parseWithSideFiles(t *testing.T, users, expect string) (*Lab, error) {
 	t.Helper()
 	dir := t.TempDir()

@@ -64,6 +64,7 @@ func (r *resolver) resolveUsers(f *File, userFile string) []User {
 	return resolved
 }
 
+// resolveUser validates one user. The password defaults to NAME-secret.
 func (r *resolver) resolveUser(path, name string, u FileUser) User {
 	if !ValidUserName(name) {
 		r.errorAt(

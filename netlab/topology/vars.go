@@ -28,7 +28,8 @@ var (
 	variableNamePattern = regexp.MustCompile(`^[A-Za-z_]\w{0,63}$`)
 	// referencePattern matches $NAME or ${NAME}, with an optional second $ in front that escapes the reference.
 	referencePattern = regexp.MustCompile(`\$?\$(?:[A-Za-z_]\w*|\{[A-Za-z_]\w*\})`)
-	scriptOption     = regexp.MustCompile(`^-[A-Za-z]*c[A-Za-z]*$`)
+	// scriptOption matches a group of shell options that includes -c, such as -ec.
+	scriptOption = regexp.MustCompile(`^-[A-Za-z]*c[A-Za-z]*$`)
 	// valueOption matches a shell option that takes a value, as in -o pipefail.
 	valueOption = regexp.MustCompile(`^([-+][A-Za-z]*[oO][A-Za-z]*|--rcfile|--init-file)$`)
 )
@@ -48,8 +49,10 @@ type variables struct {
 	insertedBytes int // the total size of all replacements
 }
 
+// referredName returns the variable name in a reference such as $NAME or ${NAME}.
 func referredName(ref string) string { return strings.Trim(ref, "${}") }
 
+// isDeclared reports whether the file declares the variable of a reference such as $NAME.
 func (v *variables) isDeclared(ref string) bool {
 	_, declared := v.declared[referredName(ref)]
 	return declared

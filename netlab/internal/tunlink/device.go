@@ -59,6 +59,7 @@ func attach(fd int, name string, index int) error {
 	return unix.IoctlIfreq(fd, unix.TUNSETIFF, request)
 }
 
+// setUp sets the device's queue length, removes its queueing discipline and brings the device up.
 func (d *Device) setUp() error {
 	link := &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: d.index}}
 	if err := d.netlink.LinkSetTxQLen(link, txQueueLen); err != nil {

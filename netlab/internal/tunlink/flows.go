@@ -74,9 +74,9 @@ type flow struct {
 // a timeout that is set later applies to them.
 type flowTable map[flowKey]flow
 
-// admit reports whether to forward a packet, which it does unless the packet's TCP connection has been idle for the
-// timeout. A timeout of 0 means no limit. admit also tracks the connection: from its SYN until an RST, or a FIN in each
-// direction.
+// admit reports whether to forward a packet. It refuses only packets of a TCP connection that has been idle for the
+// timeout. A timeout of 0 means no limit. admit also tracks each connection, from the SYN until an RST or a FIN in each
+// direction. direction is outbound or inbound.
 func (t flowTable) admit(h *packetHeader, direction int, now, timeout time.Duration) bool {
 	if !h.isTCP {
 		return true
@@ -103,6 +103,8 @@ func (t flowTable) admit(h *packetHeader, direction int, now, timeout time.Durat
 	return true
 }
 
+// isExpired reports whether the connection is marked as expired, or has been idle for timeout. A timeout of 0 means no
+// limit.
 func (f flow) isExpired(now, timeout time.Duration) bool {
 	return f.expired || timeout > 0 && now-f.lastActive >= timeout
 }

@@ -11,7 +11,7 @@ import (
 
 // The directions of a link, used as array indexes.
 const (
-	outbound = 0 // from the subnet
+	outbound = 0 // packets from the subnet to the router
 	inbound  = 1
 )
 
@@ -70,9 +70,9 @@ func Start(name string, subnet, router *Device, settings topology.Link) (*Link, 
 // now returns the time since the link started.
 func (l *Link) now() time.Duration { return time.Since(l.start) }
 
-// receive reads the packets of one direction into its queue, until the device is closed or deleted. It drops multicast
-// packets and the packets of connections that have timed out. With the IdleReset setting, it responds to the latter
-// with RST.
+// receive reads the packets of one direction into that direction's queue, until the device is closed or deleted. It
+// drops multicast packets. It also drops the packets of connections that have timed out and, with the IdleReset
+// setting, responds to them with RST.
 func (l *Link) receive(direction int) {
 	buffer := make([]byte, maxPacket)
 	queue := &l.queues[direction]
