@@ -55,7 +55,9 @@ func newCertAuthority(name, keyType string) (*certAuthority, error) {
 
 // newTemplate returns a certificate template with a random serial number, valid for a year from the CA's creation.
 func (a *certAuthority) newTemplate(commonName string) *x509.Certificate {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
+	const serialBits = 120
+	serialLimit := new(big.Int).Lsh(big.NewInt(1), serialBits)
+	serial, err := rand.Int(rand.Reader, serialLimit)
 	if err != nil {
 		serial = big.NewInt(a.created.UnixNano()) // only a fallback: the random source never fails on Linux
 	}
@@ -101,7 +103,8 @@ func (id *identity) encodePEM() ([]byte, error) {
 		return nil, err
 	}
 	text := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
-	return append(append(text, encodeCertPEM(id.cert.Raw)...), encodeCertPEM(id.ca.Raw)...), nil
+	text = append(text, encodeCertPEM(id.cert.Raw)...)
+	return append(text, encodeCertPEM(id.ca.Raw)...), nil
 }
 
 // storePassword is the password of the PKCS12 files of every lab. Java requires at least six characters. The password

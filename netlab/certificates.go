@@ -73,7 +73,8 @@ func (dir labDir) groupTrustPath(group string) string { return dir.path("tls", "
 func (n *Node) ReloadConfigs() (configs []topology.ConfigChange, err error) {
 	for key, store := range n.Config {
 		if store == keystoreFile || store == truststoreFile {
-			link := n.lab.dir.path("nodes", n.Name, rand.Text()[:8]+"-"+store)
+			const randomLength = 8
+			link := n.lab.dir.path("nodes", n.Name, rand.Text()[:randomLength]+"-"+store)
 			configs = append(configs, topology.ConfigChange{Node: n.Name, Key: key, Value: link})
 			err = errors.Join(err, os.Symlink(store, link))
 		}
@@ -151,7 +152,8 @@ func (m *certManager) reissue(ctx context.Context, cert *topology.Certificate) e
 	}
 	pem, errPEM := id.encodePEM()
 	pkcs12, errPKCS12 := id.encodePKCS12()
-	if err = errors.Join(errPEM, errPKCS12); err == nil && cert.ValidFor > 0 {
+	err = errors.Join(errPEM, errPKCS12)
+	if err == nil && cert.ValidFor > 0 {
 		err = wait.Sleep(ctx, time.Until(id.cert.NotAfter)-cert.ValidFor)
 	}
 	if err == nil && cert.Node == "" {

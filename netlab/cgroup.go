@@ -43,7 +43,10 @@ func cgroupRoot() (string, error) {
 		return "", errors.New("cgroup v2 is not mounted, and a lab needs it to stop its processes: run mount -t cgroup2 none /sys/fs/cgroup")
 	}
 	fullMount := slices.IndexFunc(mounts, func(m *mountinfo.Info) bool { return m.Root == "/" })
-	return mounts[max(fullMount, 0)].Mountpoint, nil
+	if fullMount < 0 {
+		return mounts[0].Mountpoint, nil
+	}
+	return mounts[fullMount].Mountpoint, nil
 }
 
 // child returns the cgroup with this name directly below c. It does not create it.
@@ -58,9 +61,10 @@ const (
 
 // createAll creates the cgroup and any missing parents.
 func (c cgroup) createAll() error {
-	err := fs.ErrNotExist
+	const maxTries = 100
+	err := fs.ErrNotExist // lets the loop run the first time
 	// Retry, because another lab that is going down may remove the shared parent.
-	for try := 0; try < 100 && errors.Is(err, fs.ErrNotExist); try++ {
+	for try := 0; try < maxTries && errors.Is(err, fs.ErrNotExist); try++ {
 		err = os.MkdirAll(string(c), 0o755) //nolint:gosec // cgroups are world-readable
 	}
 	if err != nil {
@@ -150,6 +154,7 @@ func (c cgroup) join() error {
 	if c.isEmulated() {
 		return c.markThread()
 	}
+	// In cgroup.procs, PID 0 stands for the writing process.
 	if err := os.WriteFile(filepath.Join(string(c), "cgroup.procs"), []byte("0"), 0); err != nil {
 		return fmt.Errorf("join cgroup: %w", err)
 	}

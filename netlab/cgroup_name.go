@@ -47,7 +47,8 @@ func (o Options) cgroupsNamed(name string) ([]cgroup, error) {
 	}
 	var groups []cgroup
 	for _, e := range entries {
-		if lab, _, _ := strings.Cut(e.Name(), idSeparator); e.IsDir() && lab == name {
+		labName, _, _ := strings.Cut(e.Name(), idSeparator)
+		if e.IsDir() && labName == name {
 			groups = append(groups, labs.child(e.Name()))
 		}
 	}

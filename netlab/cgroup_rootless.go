@@ -41,6 +41,7 @@ func (c cgroup) markThread() error {
 // hasMember reports whether a process is in an emulated cgroup or below it.
 func (c cgroup) hasMember(pid int) bool {
 	groups, _ := c.subtree() // An error is taken to mean that the directory has been removed.
+	// Membership is marked by a mount or, for the lab's owner process, by the working directory.
 	for _, link := range []string{"root" + membershipMount, "cwd"} {
 		markerDir, err := os.Stat(fmt.Sprintf("/proc/%d/%s", pid, link))
 		if err != nil {

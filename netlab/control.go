@@ -71,6 +71,7 @@ func (dir labDir) call(ctx context.Context, req controlRequest, progress func(st
 		return nil, fmt.Errorf("%w: %w", errNoOwner, err)
 	}
 	defer conn.Close() //nolint:errcheck // the response has been read, or is no longer wanted
+	// When ctx ends, a deadline in the past interrupts the reads and writes below.
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	if err := json.NewEncoder(conn).Encode(req); err != nil {

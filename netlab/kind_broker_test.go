@@ -32,7 +32,8 @@ func prepareFirstNode(t *testing.T, text, kernelSocket string) map[string]string
 	if err != nil {
 		t.Fatal(err)
 	}
-	properties, err := javaprops.Parse("server.properties", []byte(strings.ReplaceAll(string(file), string(dir), "HOME")))
+	content := strings.ReplaceAll(string(file), string(dir), "HOME")
+	properties, err := javaprops.Parse("server.properties", []byte(content))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ func (engineKind) prepare(labDir, *labState, *topology.Node, string) error { ret
 
 // command returns the "brokerlab engine" command line, with one engine node for each broker of the cluster.
 func (engineKind) command(dir labDir, s *labState, n *topology.Node) (program, error) {
-	brokers := s.Lab.With(n, topology.Broker)
+	brokers := s.Lab.With(n, topology.Broker) // the brokers in n's cluster
 	return program{args: []string{
 		s.Binary, "engine", "--nodes", strconv.Itoa(len(brokers)),
 		"--listen", engineAddress(s.Lab, n, topology.EnginePort), "--metadata",
@@ -32,14 +32,13 @@ func (engineKind) command(dir labDir, s *labState, n *topology.Node) (program, e
 // engineAddress returns the address at which brokers reach a port of the engine node n. It uses IPv4 if the engine and
 // all its brokers have an IPv4 address, or if the engine has no IPv6 address. Otherwise it uses IPv6.
 func engineAddress(lab *topology.Lab, n *topology.Node, port uint16) string {
-	hasIPv4 := func(n *topology.Node) bool { return n.Addr(false).IsValid() }
-	brokers := lab.With(n, topology.Broker)
-	allHaveIPv4 := hasIPv4(n) && !slices.ContainsFunc(brokers, func(broker *topology.Node) bool {
-		return !hasIPv4(broker)
-	})
-	addr := n.Addr(true)
+	const ipv4, ipv6 = false, true // the argument of Node.Addr
+	lacksIPv4 := func(node *topology.Node) bool { return !node.Addr(ipv4).IsValid() }
+	clusterBrokers := lab.With(n, topology.Broker)
+	allHaveIPv4 := !lacksIPv4(n) && !slices.ContainsFunc(clusterBrokers, lacksIPv4)
+	addr := n.Addr(ipv6)
 	if allHaveIPv4 || !addr.IsValid() {
-		addr = n.Addr(false)
+		addr = n.Addr(ipv4)
 	}
 	return netip.AddrPortFrom(addr, port).String()
 }
@@ -50,7 +49,8 @@ func (dir labDir) engineConfig(lab *topology.Lab, n *topology.Node) map[string]s
 	if n.Cluster == "" || n.Config[topology.EngineServers] != "" {
 		return nil
 	}
-	if engines := lab.With(n, topology.Engine); len(engines) > 0 {
+	engines := lab.With(n, topology.Engine) // the engine nodes in n's cluster
+	if len(engines) > 0 {
 		return map[string]string{
 			topology.EngineServers:       engineAddress(lab, engines[0], topology.EnginePort),
 			"metadata.bootstrap.servers": engineAddress(lab, engines[0], topology.EngineMetadataPort),
@@ -67,7 +67,7 @@ func (dir labDir) engineConfig(lab *topology.Lab, n *topology.Node) map[string]s
 // lab has that user. metadata.bootstrap.servers is left unset, so by default the metadata log is a topic in that
 // cluster.
 func (dir labDir) upstreamKafkaConfig(lab *topology.Lab, n *topology.Node) map[string]string {
-	kafkaNodes := lab.With(n, topology.Kafka)
+	kafkaNodes := lab.With(n, topology.Kafka) // the Kafka nodes in n's cluster
 	var listener topology.Listener
 	var servers []string
 	for _, protocol := range []string{"SSL", "SASL_SSL", "SASL_PLAINTEXT", "PLAINTEXT"} {
@@ -96,7 +96,8 @@ func (dir labDir) upstreamKafkaConfig(lab *topology.Lab, n *topology.Node) map[s
 		}
 	}
 	if listener.Protocol == "SASL_SSL" || listener.Protocol == "SASL_PLAINTEXT" {
-		if i := slices.IndexFunc(lab.Users, func(u topology.User) bool { return "User:"+u.Name == SuperUsers }); i >= 0 {
+		isSuperUser := func(u topology.User) bool { return "User:"+u.Name == SuperUsers }
+		if i := slices.IndexFunc(lab.Users, isSuperUser); i >= 0 {
 			config["engine.sasl.mechanism"] = "PLAIN"
 			config["engine.sasl.jaas.config"] = fmt.Sprintf("%s required username=%s password=%s;",
 				plainModule, quoteJAAS(lab.Users[i].Name), quoteJAAS(lab.Users[i].Password))

@@ -110,10 +110,9 @@ func (kafkaKind) command(dir labDir, s *labState, n *topology.Node) (program, er
 			if err != nil {
 				return nil, err
 			}
-			return [][]string{
-				withNodeJava(kafka.FormatCommand(propertiesPath, newKafkaCluster(s.Lab, n).id(), n.Release,
-					scramArgs...)),
-			}, nil
+			clusterID := newKafkaCluster(s.Lab, n).id()
+			format := kafka.FormatCommand(propertiesPath, clusterID, n.Release, scramArgs...)
+			return [][]string{withNodeJava(format)}, nil
 		},
 	}, nil
 }
@@ -184,9 +183,10 @@ type kafkaCluster struct {
 
 // newKafkaCluster returns the cluster that n belongs to.
 func newKafkaCluster(lab *topology.Lab, n *topology.Node) kafkaCluster {
-	return kafkaCluster{
-		lab: lab.Name, name: n.ClusterName(), nodes: lab.With(n, topology.Kafka), proxies: lab.With(n, topology.Broker),
-	}
+	// Lab.With returns the nodes of one kind in n's cluster.
+	kafkaNodes := lab.With(n, topology.Kafka)
+	proxyBrokers := lab.With(n, topology.Broker)
+	return kafkaCluster{lab: lab.Name, name: n.ClusterName(), nodes: kafkaNodes, proxies: proxyBrokers}
 }
 
 // isSingleNode reports whether the cluster has only one Kafka node. Such a node connects to itself over loopback.
@@ -196,8 +196,9 @@ func (c kafkaCluster) isSingleNode() bool { return len(c.nodes) == 1 }
 // and each time that the lab is built.
 func (c kafkaCluster) id() string {
 	sum := sha256.Sum256([]byte(c.lab + "/" + c.name))
-	sum[0] &= 0x7f // The encoded ID must not begin with a hyphen, or it would look like a flag.
-	return base64.RawURLEncoding.EncodeToString(sum[:16])
+	// The encoded ID must not begin with a hyphen, or it would look like a flag.
+	sum[0] &= 0x7f
+	return base64.RawURLEncoding.EncodeToString(sum[:16]) // a cluster ID is a UUID, which has 16 bytes
 }
 
 // host returns the host name at which the cluster's nodes reach n.
@@ -235,10 +236,12 @@ func (c kafkaCluster) internalListener(n *topology.Node, name string) topology.L
 func (c kafkaCluster) defaultConfig(n *topology.Node) map[string]string {
 	var voters []string
 	for _, node := range c.nodes {
-		address := net.JoinHostPort(c.host(node), strconv.Itoa(int(c.internalListener(node, controllersListener).Port)))
+		port := c.internalListener(node, controllersListener).Port
+		address := net.JoinHostPort(c.host(node), strconv.Itoa(int(port)))
 		voters = append(voters, node.Config["node.id"]+"@"+address)
 	}
-	replicas := strconv.Itoa(min(len(c.nodes), 3))
+	const maxReplicas = 3
+	replicas := strconv.Itoa(min(len(c.nodes), maxReplicas))
 	config := map[string]string{
 		"process.roles":                                    "broker,controller",
 		"controller.listener.names":                        controllersListener,
@@ -268,12 +271,11 @@ func (c kafkaCluster) defaultConfig(n *topology.Node) map[string]string {
 // its own addresses.
 func (c kafkaCluster) addRequiredConfigs(config map[string]string, n *topology.Node) {
 	controllerListener := c.internalListener(n, controllersListener)
-	config["listeners"] += fmt.Sprintf(",%s://%s",
-		controllerListener.Name, net.JoinHostPort(controllerListener.Host, strconv.Itoa(int(controllerListener.Port))))
-	config["listener.security.protocol.map"] = strings.Join(
-		appendIfMissing(splitList(config["listener.security.protocol.map"]), controllerListener.Name+":",
-			controllerListener.Protocol), ",",
-	)
+	address := net.JoinHostPort(controllerListener.Host, strconv.Itoa(int(controllerListener.Port)))
+	config["listeners"] += fmt.Sprintf(",%s://%s", controllerListener.Name, address)
+	protocols := splitList(config["listener.security.protocol.map"])
+	protocols = appendIfMissing(protocols, controllerListener.Name+":", controllerListener.Protocol)
+	config["listener.security.protocol.map"] = strings.Join(protocols, ",")
 	superUsers := strings.Split(config["super.users"], ";")
 	overrides := splitList(config["max.connections.per.ip.overrides"])
 	exemptFromLimit := func(a netip.Addr) {

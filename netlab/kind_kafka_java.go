@@ -33,8 +33,8 @@ func isSASLClient(n *topology.Node) bool {
 		return strings.HasPrefix(strings.ToUpper(protocol), "SASL") &&
 			cmp.Or(n.Config[mechanismKey], "GSSAPI") != "GSSAPI"
 	}
-	interBrokerProtocol := cmp.Or(n.Config["security.inter.broker.protocol"],
-		protocols[strings.ToUpper(cmp.Or(n.Config["inter.broker.listener.name"], brokersListener))])
+	interBrokerListener := strings.ToUpper(cmp.Or(n.Config["inter.broker.listener.name"], brokersListener))
+	interBrokerProtocol := cmp.Or(n.Config["security.inter.broker.protocol"], protocols[interBrokerListener])
 	return usesSASL(interBrokerProtocol, "sasl.mechanism.inter.broker.protocol") ||
 		usesSASL(protocols[controllersListener], "sasl.mechanism.controller.protocol")
 }

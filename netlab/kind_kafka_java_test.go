@@ -16,7 +16,9 @@ func fakeJavaHome(t *testing.T, version string) string {
 	t.Helper()
 	dir := t.TempDir()
 	script := fmt.Appendf(nil, "#!/bin/sh\necho 'openjdk full version %q' >&2\n", version)
-	if err := errors.Join(os.Mkdir(filepath.Join(dir, "bin"), 0o700), os.WriteFile(filepath.Join(dir, "bin", "java"), script, 0o700)); err != nil {
+	errDir := os.Mkdir(filepath.Join(dir, "bin"), 0o700)
+	errScript := os.WriteFile(filepath.Join(dir, "bin", "java"), script, 0o700)
+	if err := errors.Join(errDir, errScript); err != nil {
 		t.Fatal(err)
 	}
 	return dir

@@ -175,19 +175,21 @@ subnets: {office: {cidr: [10.1.0.0/24, "fd00:1::/64"]}}
 			t.Fatal(portErr)
 		}
 		dial := lab.Subnets()[0].Dialer(netip.MustParseAddr(source))
-		return append(login, kgo.SeedBrokers("kafka1:"+itoa(int(port))), kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation(),
-			kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-			kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-				c, dialErr := dial(ctx, network, address)
-				if dialErr != nil || tlsConfig == nil {
-					return c, dialErr
-				}
-				return tls.Client(c, tlsConfig), nil
-			}))
+		dialer := kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			c, dialErr := dial(ctx, network, address)
+			if dialErr != nil || tlsConfig == nil {
+				return c, dialErr
+			}
+			return tls.Client(c, tlsConfig), nil
+		})
+		return append(login,
+			kgo.SeedBrokers("kafka1:"+itoa(int(port))), kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation(),
+			kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), dialer)
 	}
 	tlsConfig := &tls.Config{RootCAs: roots, ServerName: "kafka1", MinVersion: tls.VersionTLS12}
 	mutualTLS := tlsConfig.Clone()
 	mutualTLS.Certificates = []tls.Certificate{cert}
+	// Each call adds one record. The number is the total that the topic should then hold.
 	produceAndConsume(t, 1, clientOptions("SASL_PLAINTEXT", "10.1.0.7", nil, plainAuth))
 	produceAndConsume(t, 2, clientOptions("SASL_PLAINTEXT", "fd00:1::8", nil, scramAuth))
 	produceAndConsume(t, 3, clientOptions("SSL", "fd00:1::9", mutualTLS))

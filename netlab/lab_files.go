@@ -47,9 +47,8 @@ func (dir labDir) writeLabFiles(lab *topology.Lab) (*certManager, error) {
 	if err := dir.writeClientProperties(lab); err != nil {
 		return nil, err
 	}
-	return &certManager{
-		dir: dir, lab: lab, casByName: map[string]*certAuthority{topology.FirstCA: ca},
-	}, dir.chownToSudoUser()
+	manager := &certManager{dir: dir, lab: lab, casByName: map[string]*certAuthority{topology.FirstCA: ca}}
+	return manager, dir.chownToSudoUser()
 }
 
 // generateTLSFiles issues the certificates of all nodes and users, and returns the contents of tls/ by file name. Each
@@ -138,7 +137,8 @@ func overwriteInPlace(path, text string) error {
 	}
 	info, err := f.Stat()
 	if err == nil {
-		_, err = f.WriteString(text + strings.Repeat("\n", max(int(info.Size())-len(text), 0)))
+		padding := max(int(info.Size())-len(text), 0)
+		_, err = f.WriteString(text + strings.Repeat("\n", padding))
 	}
 	return errors.Join(err, f.Close())
 }
@@ -205,7 +205,7 @@ func (dir labDir) writeClientProperties(lab *topology.Lab) error {
 	groupsByListener := map[string]*listenerGroup{}
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
-		if !n.Serves() {
+		if !n.Serves() { // Only brokers and Kafka nodes have listeners.
 			continue
 		}
 		for _, l := range allListeners(n) {
@@ -246,7 +246,11 @@ type clientAccess struct {
 // listener, and on any listener whose ssl.client.auth is "required".
 func clientAccessFor(n *topology.Node, l topology.Listener) clientAccess {
 	clientAuth := n.Config[serverconfig.ClientAuthKey(n.Config, l.Name, l.Protocol)]
-	return clientAccess{l.Protocol, Mechanism(n, l), l.Protocol == "SSL" || strings.EqualFold(clientAuth, "required")}
+	return clientAccess{
+		protocol:         l.Protocol,
+		mechanism:        Mechanism(n, l),
+		sendsCertificate: l.Protocol == "SSL" || strings.EqualFold(clientAuth, "required"),
+	}
 }
 
 // Mechanism returns the SASL mechanism that a lab's users use on a listener. It is PLAIN, unless the broker has PLAIN
@@ -264,10 +268,10 @@ func Mechanism(n *topology.Node, l topology.Listener) string {
 
 // writeUserConfigs writes the client config files of one user for one listener.
 func (dir labDir) writeUserConfigs(listener string, access clientAccess, servers string, u topology.User) error {
+	kcatPath := dir.path("properties", strings.ToLower(listener), u.Name+".kcat")
 	files := map[string]string{
-		dir.propertiesPath(listener, u.Name): dir.formatClientProperties(access,
-			servers, u, "PEM"),
-		dir.path("properties", strings.ToLower(listener), u.Name+".kcat"): dir.formatKcatConfig(access, servers, u),
+		dir.propertiesPath(listener, u.Name): dir.formatClientProperties(access, servers, u, "PEM"),
+		kcatPath:                             dir.formatKcatConfig(access, servers, u),
 	}
 	if usesTLS(access.protocol) {
 		files[dir.pkcs12PropertiesPath(listener, u.Name)] = dir.formatClientProperties(access, servers, u, "PKCS12")
@@ -315,9 +319,9 @@ func (dir labDir) formatClientProperties(
 		if access.mechanism != "PLAIN" {
 			module = scramModule
 		}
-		fmt.Fprintf(&b, "sasl.mechanism=%s\nsasl.jaas.config=%s\n", access.mechanism,
-			javaprops.EscapeValue(fmt.Sprintf(`%s required username=%s password=%s;`,
-				module, quoteJAAS(u.SASLName()), quoteJAAS(u.Password))))
+		jaas := fmt.Sprintf(`%s required username=%s password=%s;`,
+			module, quoteJAAS(u.SASLName()), quoteJAAS(u.Password))
+		fmt.Fprintf(&b, "sasl.mechanism=%s\nsasl.jaas.config=%s\n", access.mechanism, javaprops.EscapeValue(jaas))
 	}
 	if usesTLS(access.protocol) {
 		writeStore("truststore", trustFile)

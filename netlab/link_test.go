@@ -100,7 +100,7 @@ func sendUDP(t *testing.T, s *Subnet, n int) {
 func waitForPackets(t *testing.T, s *Subnet, packets uint64) (c LinkCounters) {
 	t.Helper()
 	testenv.Eventually(t, "the link to account for all packets", func() bool {
-		c = setLink(t, s, topology.FileLink{}).Out
+		c = setLink(t, s, topology.FileLink{}).Out // an empty change only returns the status
 		return c.Delivered+c.Lost+c.Idle+c.NoCPU+c.QueueFull == packets
 	})
 	return c

@@ -47,9 +47,10 @@ func (diagRequest) Len() int { return 56 }
 
 // Serialize returns the request in the kernel's binary layout.
 func (d diagRequest) Serialize() []byte {
-	b := make([]byte, 56)
-	b[0], b[1] = d.family, unix.IPPROTO_TCP
-	const stateListen = 10 // TCP_LISTEN
-	binary.NativeEndian.PutUint32(b[4:], 1<<stateListen)
+	b := make([]byte, d.Len())
+	b[0] = d.family                                      // sdiag_family
+	b[1] = unix.IPPROTO_TCP                              // sdiag_protocol
+	const stateListen = 10                               // TCP_LISTEN
+	binary.NativeEndian.PutUint32(b[4:], 1<<stateListen) // idiag_states, with one bit per TCP state
 	return b
 }

@@ -28,7 +28,7 @@ func (o *Owner) moveNode(i int, addresses []netip.Addr) error {
 	defer o.mu.Unlock()
 	node := process.node
 	allowed := slices.Concat(node.Addresses, node.Spare)
-	if IPv6() != nil {
+	if IPv6() != nil { // The machine has no IPv6.
 		addresses = slices.DeleteFunc(addresses, netip.Addr.Is6)
 	}
 	if len(addresses) == 0 || len(subtractAddrs(addresses, allowed)) > 0 {
@@ -76,11 +76,13 @@ func replaceAddresses(added, removed []netip.Addr) error {
 // reroute routes the added addresses to the i-th member, and drops packets to the removed ones. It must run in the
 // router's namespace.
 func reroute(i int, added, removed []netip.Addr) error {
+	const toRouter = false
+	routerIfIndex := firstIndex + 1 + i // the router's interface to the member
 	for _, to := range hostPrefixes(added) {
 		route := &netlink.Route{
-			LinkIndex: firstIndex + 1 + i,
+			LinkIndex: routerIfIndex,
 			Dst:       toIPNet(to),
-			Gw:        nextHop(to.Addr().Is6(), false).AsSlice(),
+			Gw:        nextHop(to.Addr().Is6(), toRouter).AsSlice(),
 			Flags:     int(netlink.FLAG_ONLINK),
 		}
 		if err := netlink.RouteReplace(route); err != nil {

@@ -112,7 +112,8 @@ func Up(ctx context.Context, lab *topology.Lab, o Options) (*Lab, error) {
 		return nil, err
 	}
 	result, err := upLocked(ctx, dir, lab, o)
-	if unlockErr := unlock(!dir.exists()); unlockErr != nil {
+	removeLockFile := !dir.exists()
+	if unlockErr := unlock(removeLockFile); unlockErr != nil {
 		return nil, errors.Join(err, unlockErr)
 	}
 	return result, err
@@ -181,7 +182,7 @@ func (dir labDir) startExisting(ctx context.Context, lab *topology.Lab, o Option
 	if err != nil {
 		return false, err
 	}
-	existing, errExisting := json.Marshal(state.Asked)
+	existing, errExisting := json.Marshal(state.Asked) // the topology that the earlier Up was given
 	requested, errRequested := json.Marshal(lab)
 	err = errors.Join(errExisting, errRequested)
 	if err != nil {
@@ -413,6 +414,7 @@ func Down(ctx context.Context, name string, o Options) error {
 	if err != nil {
 		return err
 	}
+	// The argument of unlock selects whether the lock file is deleted too.
 	if err := dir.teardown(ctx); err != nil {
 		return errors.Join(fmt.Errorf("take down lab %s: %w", name, err), unlock(false))
 	}

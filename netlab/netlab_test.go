@@ -354,11 +354,12 @@ func TestExposedPortOfAStoppedNodeEndsConnections(t *testing.T) {
 	if err := webNode(t, lab).Kill(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []func() (net.Conn, error){
+	// Check both the open connection and a new connection.
+	for _, getConn := range []func() (net.Conn, error){
 		func() (net.Conn, error) { return c, nil },
 		func() (net.Conn, error) { return net.Dial("tcp", "127.0.0.1:"+itoa(port)) },
 	} {
-		conn, err := c()
+		conn, err := getConn()
 		if err != nil {
 			continue // a refused connection is acceptable too
 		}

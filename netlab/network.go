@@ -114,7 +114,8 @@ func (dir labDir) buildNetwork(ctx context.Context, members []member, v6 bool, o
 		return err
 	}
 	defer router.Close() //nolint:errcheck // the handle's thread exits even if Close fails
-	workers := min(2*runtime.NumCPU(), 8, max(len(members), 1))
+	const maxWorkers = 8
+	workers := min(2*runtime.NumCPU(), maxWorkers, max(len(members), 1))
 	tasks, ctx := errgroup.WithContext(ctx)
 	for worker := range workers {
 		var memberIndexes []int
@@ -190,9 +191,9 @@ func setUpRouter(withIPv6 bool) error {
 	}
 	if withIPv6 {
 		settings = append(settings, ipv6Sysctls()...)
-		settings = append(settings, sysctlSetting{"ipv6/conf/all/forwarding", "1"}, sysctlSetting{
-			"ipv6/conf/default/forwarding", "1",
-		})
+		settings = append(settings,
+			sysctlSetting{"ipv6/conf/all/forwarding", "1"},
+			sysctlSetting{"ipv6/conf/default/forwarding", "1"})
 	}
 	if err := applySysctls(settings); err != nil {
 		return err
@@ -243,9 +244,9 @@ func (b *memberBuilder) setUpMember(i int, m *member) error {
 	if m.isSubnet {
 		// Clients open many connections from few addresses. Allow all unprivileged ports, and the reuse of ports in
 		// TIME_WAIT.
-		settings = append(settings, sysctlSetting{
-			"ipv4/ip_local_port_range", "1024 65535",
-		}, sysctlSetting{"ipv4/tcp_tw_reuse", "1"})
+		settings = append(settings,
+			sysctlSetting{"ipv4/ip_local_port_range", "1024 65535"},
+			sysctlSetting{"ipv4/tcp_tw_reuse", "1"})
 		if b.v6 {
 			settings = append(settings, sysctlSetting{"ipv6/ip_nonlocal_bind", "1"})
 		}
@@ -316,8 +317,10 @@ func addMemberRoutes(handle *netlink.Handle, m *member) error {
 	if err := addAddresses(handle, firstIndex, addresses); err != nil {
 		return err
 	}
+	const toRouter = true
 	for v6 := range families {
-		if err := m.addRoute(handle, firstIndex, defaultRoutePrefix(v6), nextHop(v6, true), routerMAC()); err != nil {
+		gateway := nextHop(v6, toRouter)
+		if err := m.addRoute(handle, firstIndex, defaultRoutePrefix(v6), gateway, routerMAC()); err != nil {
 			return fmt.Errorf("default route: %w", err)
 		}
 	}
@@ -336,8 +339,10 @@ func defaultSource(p netip.Prefix) netip.Addr {
 // addRouterRoutes adds the router's routes to the member's prefixes. routerIfIndex is the interface index of the
 // router's end of the link.
 func (b *memberBuilder) addRouterRoutes(routerIfIndex int, m *member) error {
+	const toRouter = false
 	for _, p := range m.prefixes {
-		if err := m.addRoute(b.routerNetlink, routerIfIndex, p, nextHop(p.Addr().Is6(), false), memberMAC()); err != nil {
+		gateway := nextHop(p.Addr().Is6(), toRouter)
+		if err := m.addRoute(b.routerNetlink, routerIfIndex, p, gateway, memberMAC()); err != nil {
 			return fmt.Errorf("route to %s: %w", p, err)
 		}
 	}

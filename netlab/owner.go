@@ -116,7 +116,8 @@ func (o *Owner) Run(ctx context.Context, dir string) error {
 			o.Log.Error("build lab", slog.Any("error", err))
 		}
 		o.mu.Lock()
-		o.buildDone, o.buildErr = true, err
+		o.buildDone = true
+		o.buildErr = err
 		o.notifyWaiters()
 		o.mu.Unlock()
 		<-ctx.Done()
@@ -230,9 +231,9 @@ func listenOnExposedPorts(ctx context.Context, lab *topology.Lab) ([]exposedPort
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
 		for _, e := range n.Expose {
-			target := n.Addr(false)
+			target := n.Addr(false) // IPv4
 			if !target.IsValid() {
-				target = n.Addr(true)
+				target = n.Addr(true) // IPv6
 			}
 			listener, err := listenOnHost(ctx, e.Port)
 			if err != nil {
@@ -318,7 +319,7 @@ func (o *Owner) prepareNode(n *topology.Node, ns *netns.Handle, kernelSocket str
 func (o *Owner) startKernelAccounting(ctx context.Context, handles []*netns.Handle) (socket string, stop func() error) {
 	var nodes []KernelNode
 	for i := range o.state.Lab.Nodes {
-		if n := &o.state.Lab.Nodes[i]; n.Serves() {
+		if n := &o.state.Lab.Nodes[i]; n.Serves() { // a broker or a Kafka node
 			nodes = append(nodes, KernelNode{n.Name, n.Kind, handles[i], o.members[i].cookie, n.Ports})
 		}
 	}
@@ -339,7 +340,8 @@ func (o *Owner) startKernelAccounting(ctx context.Context, handles []*netns.Hand
 		}
 	}
 	if err != nil {
-		mode, socket = "off: "+err.Error(), ""
+		mode = "off: " + err.Error()
+		socket = ""
 		o.Log.Warn("count in the kernel", slog.Any("error", err))
 	}
 	o.mu.Lock()
@@ -356,7 +358,7 @@ func (o *Owner) startNodes(ctx context.Context) error {
 	o.mu.Unlock()
 	var firstToStart, proxies []*nodeProcess
 	for _, p := range nodes {
-		if p.node.Fronts() {
+		if p.node.Fronts() { // a broker with a remote engine
 			proxies = append(proxies, p)
 		} else {
 			firstToStart = append(firstToStart, p)
@@ -499,7 +501,7 @@ func (o *Owner) handleNodeRequest(ctx context.Context, i int, req controlRequest
 // checkRestart returns an error if the node cannot restart with the configs or the Kafka release in req.
 func checkRestart(ctx context.Context, n *topology.Node, req controlRequest) error {
 	switch {
-	case len(req.Config) > 0 && !n.Serves():
+	case len(req.Config) > 0 && !n.Serves(): // neither a broker nor a Kafka node
 		return fmt.Errorf("node %s is of kind %s, which has no configs", n.Name, n.Kind)
 	case req.Kafka == nil:
 		return nil
@@ -550,8 +552,10 @@ func (o *Owner) reconfigureNode(p *nodeProcess, req controlRequest) error {
 func (o *Owner) waitForBuild(ctx context.Context, progress func(string)) error {
 	for {
 		o.mu.Lock()
-		built, err := o.buildDone, o.buildErr
-		message, changed := o.progress, o.progressChanged
+		built := o.buildDone
+		err := o.buildErr
+		message := o.progress
+		changed := o.progressChanged
 		o.mu.Unlock()
 		if built {
 			return err

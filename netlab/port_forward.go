@@ -74,7 +74,10 @@ func (f *portForwarder) forwardConn(ctx context.Context, client net.Conn) {
 		return
 	}
 	defer node.Close() //nolint:errcheck // forwarding is over
-	stop := context.AfterFunc(ctx, func() { _, _ = client.Close(), node.Close() })
+	stop := context.AfterFunc(ctx, func() {
+		_ = client.Close()
+		_ = node.Close()
+	})
 	defer stop()
 	var copies sync.WaitGroup
 	copies.Go(func() { copyAndClose(node, client) })
@@ -92,7 +95,8 @@ func copyAndClose(dst, src net.Conn) {
 	}
 	if err != nil {
 		_ = tcpDst.SetLinger(0)
-		_, _ = tcpDst.Close(), src.Close()
+		_ = tcpDst.Close()
+		_ = src.Close()
 		return
 	}
 	_ = tcpDst.CloseWrite()

@@ -64,7 +64,7 @@ func (p *nodeProcess) start(ctx context.Context) error {
 	p.opMu.Lock()
 	defer p.opMu.Unlock()
 	if p.isRunning() {
-		return p.setFrozen(ctx, false)
+		return p.setFrozen(ctx, false) // resumes a paused program
 	}
 	if err := p.cgroupPath.kill(ctx); err != nil { // Kill any processes that an earlier run left behind.
 		return err
@@ -148,14 +148,16 @@ func (p *nodeProcess) command() *exec.Cmd {
 	// If the program is this binary, run it through /proc, because its file may have been replaced or removed, as under
 	// "go run".
 	if self, _ := os.Executable(); self == args[0] {
-		cmd.Path, path = "/proc/self/exe", fmt.Sprintf("/proc/%d/exe", os.Getpid())
+		cmd.Path = "/proc/self/exe"
+		path = fmt.Sprintf("/proc/%d/exe", os.Getpid())
 	}
 	// Set the open-files limit with a shell: a program reads the limit at startup, and Go cannot set it between fork
 	// and exec.
 	if limit := p.node.OpenFiles; limit > 0 {
-		cmd.Path, cmd.Args = "/bin/sh", append([]string{
-			"sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, limit), "open-files", path,
-		}, args[1:]...)
+		script := fmt.Sprintf(`ulimit -n %d && exec "$@"`, limit)
+		cmd.Path = "/bin/sh"
+		// "open-files" becomes $0, the name in the shell's error messages.
+		cmd.Args = append([]string{"sh", "-c", script, "open-files", path}, args[1:]...)
 	}
 	return cmd
 }
@@ -164,7 +166,9 @@ func (p *nodeProcess) command() *exec.Cmd {
 // Kafka's JVM a private /tmp. The calling thread must have private mounts, and must exit afterwards.
 func (p *nodeProcess) startOnThread(cmd *exec.Cmd) error {
 	if p.restorePriority != nil {
-		cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Setsid = false, true
+		// A new session takes the program out of the owner's autogroup, whose priority is raised too.
+		cmd.SysProcAttr.Setpgid = false
+		cmd.SysProcAttr.Setsid = true
 		if err := p.restorePriority(); err != nil {
 			return err
 		}
@@ -329,7 +333,8 @@ func formatTail(text []byte, label string) string {
 	if len(text) == 0 {
 		return ""
 	}
-	lines := strings.Split(strings.TrimSpace(string(text[max(0, len(text)-maxBytes):])), "\n")
+	tail := string(text[max(0, len(text)-maxBytes):])
+	lines := strings.Split(strings.TrimSpace(tail), "\n")
 	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(line, "\tat ") })
 	lines = lines[max(0, len(lines)-maxLines):]
 	return fmt.Sprintf("; the end of %s:\n  %s", label, strings.Join(lines, "\n  "))

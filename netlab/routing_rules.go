@@ -56,9 +56,11 @@ func restrictEngineAccess(lab *topology.Lab, members []member) error {
 			continue
 		}
 		for _, to := range members[memberIndex(n.Name)].prefixes {
-			for _, broker := range lab.With(n, topology.Broker) {
+			clusterBrokers := lab.With(n, topology.Broker)
+			for _, broker := range clusterBrokers {
 				r := newRule(engineAllowPriority, to)
-				r.IifName, r.Table = routerLinkName(memberIndex(broker.Name)), unix.RT_TABLE_MAIN
+				r.IifName = routerLinkName(memberIndex(broker.Name))
+				r.Table = unix.RT_TABLE_MAIN
 				if err := netlink.RuleAdd(r); err != nil {
 					return fmt.Errorf("let %s reach %s: %w", broker.Name, n.Name, err)
 				}
@@ -118,11 +120,12 @@ func (l *Lab) forEachCutRule(ctx context.Context, verb, a, b string, apply func(
 	defer router.Close() //nolint:errcheck // opened only for this call
 	return router.Do(func() error {
 		for i, sourceIndex := range memberIndexes {
-			destination := &members[memberIndexes[1-i]]
+			destination := &members[memberIndexes[1-i]] // the other of the two members
 			// Include spare addresses, so that the cut still holds after a move.
 			for _, to := range slices.Concat(destination.prefixes, destination.spare) {
 				r := newRule(cutPriority, to)
-				r.IifName, r.Type = routerLinkName(sourceIndex), actionBlackhole
+				r.IifName = routerLinkName(sourceIndex)
+				r.Type = actionBlackhole
 				if err := apply(r); err != nil {
 					return fmt.Errorf("%s %s and %s: %w", verb, a, b, err)
 				}

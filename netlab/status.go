@@ -95,7 +95,7 @@ func (dir labDir) statusFromState(s *labState) *Status {
 		for _, e := range n.Expose {
 			nodeStatus.Exposed = append(nodeStatus.Exposed, e.Port)
 		}
-		if n.Serves() {
+		if n.Serves() { // a broker or a Kafka node
 			for _, l := range allListeners(n) {
 				nodeStatus.Listeners = append(nodeStatus.Listeners, dir.listenerStatus(s.Lab, n, l))
 			}
@@ -103,8 +103,10 @@ func (dir labDir) statusFromState(s *labState) *Status {
 		status.Nodes = append(status.Nodes, nodeStatus)
 	}
 	for i := range s.Lab.Subnets {
-		n := &s.Lab.Subnets[i]
-		status.Subnets = append(status.Subnets, SubnetStatus{Name: n.Name, Prefixes: n.Prefixes, Netns: dir.netnsPath(n.Name)})
+		subnet := &s.Lab.Subnets[i]
+		status.Subnets = append(status.Subnets, SubnetStatus{
+			Name: subnet.Name, Prefixes: subnet.Prefixes, Netns: dir.netnsPath(subnet.Name),
+		})
 	}
 	return status
 }

@@ -35,8 +35,8 @@ func TestRepeatedUpAndDownWithTwoHundredSubnets(t *testing.T) {
 		up += time.Since(begin)
 		for _, name := range []string{"many-1", "many-100", "many-200"} {
 			s := mustSubnet(t, lab, name)
-			for i := range 2 {
-				source := s.In(i == 1).Addr(255)
+			for _, v6 := range []bool{false, true} {
+				source := s.In(v6).Addr(255) // the 256th address of that family
 				if got := sourceSeenByNode(t, s, source.String()); got != source {
 					t.Errorf("source seen = %s, want %s", got, source)
 				}
@@ -61,6 +61,8 @@ func TestDownCleansUpAfterAnyKill(t *testing.T) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	for i := range rounds {
 		definition := parseLab(t, strings.Replace(twoHundredSubnets, "200", "40", 1))
+		// The first word names the process to kill. ", then down" runs Down without waiting for the "up" process, and
+		// ", then up" runs another Up before Down.
 		victim := []string{"up", "owner", "node", "owner, then down", "up, then up"}[i%5]
 		command := upCommand(t, definition)
 		if err := command.Start(); err != nil {

@@ -84,5 +84,6 @@ func (o *Owner) removeLab(ctx context.Context) error {
 	if err == nil {
 		err = o.dir.teardown(ctx)
 	}
-	return errors.Join(err, unlock(err == nil))
+	removeLockFile := err == nil
+	return errors.Join(err, unlock(removeLockFile))
 }

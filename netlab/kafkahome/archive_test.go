@@ -24,10 +24,13 @@ func buildArchive(t *testing.T, names ...string) []byte {
 	var err error
 	for _, name := range names {
 		if link, target, ok := strings.Cut(name, " -> "); ok {
-			err = errors.Join(err, entries.WriteHeader(&tar.Header{Name: link, Typeflag: tar.TypeSymlink, Linkname: target}))
+			header := &tar.Header{Name: link, Typeflag: tar.TypeSymlink, Linkname: target}
+			err = errors.Join(err, entries.WriteHeader(header))
 			continue
 		}
-		err = errors.Join(err, entries.WriteHeader(&tar.Header{Name: name, Mode: 0o4777, Size: int64(len(name))}))
+		// The mode is setuid and world-writable, which unpacking must ignore.
+		header := &tar.Header{Name: name, Mode: 0o4777, Size: int64(len(name))}
+		err = errors.Join(err, entries.WriteHeader(header))
 		_, writeErr := entries.Write([]byte(name))
 		err = errors.Join(err, writeErr)
 	}

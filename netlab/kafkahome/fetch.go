@@ -250,6 +250,7 @@ func (l *mavenLog) parseLine(line string) {
 		}
 		return
 	}
+	// A download is logged as "[INFO] Downloaded from REPOSITORY: URL (SIZE)".
 	if fields := strings.Fields(line); len(fields) > 3 && strings.Contains(line, "Downloaded from") {
 		i := slices.IndexFunc(fields, func(f string) bool { return strings.Contains(f, "://") })
 		if i < 0 || !strings.HasSuffix(fields[i], ".jar") {
@@ -278,10 +279,10 @@ func isReleaseMissing(errs, version string) bool {
 // describesFailure reports whether an error line of Maven is about the failure, rather than generic advice on using
 // Maven.
 func describesFailure(text string) bool {
-	return !slices.ContainsFunc([]string{
+	advice := []string{
 		"To see the full stack trace", "Re-run Maven", "For more information about the errors", "[Help 1] http",
-	},
-		func(boilerplate string) bool { return strings.HasPrefix(text, boilerplate) })
+	}
+	return !slices.ContainsFunc(advice, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 }
 
 // fileOwner is the user who should own downloaded files. If uid is -1, ownership is not changed.

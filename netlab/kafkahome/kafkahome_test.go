@@ -127,7 +127,8 @@ func TestFetchReportsMissingMaven(t *testing.T) {
 func fakeMaven(t *testing.T, script string) {
 	t.Helper()
 	bin := t.TempDir()
-	if err := os.WriteFile(filepath.Join(bin, "mvn"), []byte("#!/bin/sh\nfor a; do case $a in -DoutputDirectory=*) out=${a#*=};; esac; done\n"+script), 0o700); err != nil {
+	const header = "#!/bin/sh\nfor a; do case $a in -DoutputDirectory=*) out=${a#*=};; esac; done\n"
+	if err := os.WriteFile(filepath.Join(bin, "mvn"), []byte(header+script), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))

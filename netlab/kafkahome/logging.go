@@ -63,9 +63,8 @@ func WriteDebugLogging(dir string, names []string) error {
 // Without a configuration, Kafka 3 logs nothing, not even why it exits.
 func (h Home) LoggingOption(dir string) string {
 	if Before(h.Version, 4, 0) {
-		return "-Dlog4j.configuration=" + (&url.URL{
-			Scheme: "file", OmitHost: true, Path: filepath.Join(dir, reload4jFile),
-		}).String()
+		fileURL := url.URL{Scheme: "file", OmitHost: true, Path: filepath.Join(dir, reload4jFile)}
+		return "-Dlog4j.configuration=" + fileURL.String()
 	}
 	return "-Dlog4j2.configurationFile=" + filepath.Join(dir, log4j2File)
 }

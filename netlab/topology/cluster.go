@@ -70,18 +70,17 @@ func (r *resolver) resolveClusters(nodes []Node) {
 		case n.Kind == Broker:
 			r.checkProxyBroker(path, lab, n)
 		case n.Kind == Engine:
-			brokers := lab.With(n, Broker)
+			brokers := lab.With(n, Broker) // the brokers in n's cluster
 			if len(brokers) == 0 {
 				r.errorAt(path+".cluster", "cluster %s has no broker that uses this engine", n.Cluster)
 			}
-			otherEngines := slices.DeleteFunc(lab.With(n, Engine, Kafka), func(o *Node) bool {
-				return o.Name == n.Name
-			})
+			engineAndKafkaNodes := lab.With(n, Engine, Kafka)
+			otherEngines := slices.DeleteFunc(engineAndKafkaNodes, func(o *Node) bool { return o.Name == n.Name })
 			if len(otherEngines) > 0 {
 				r.errorAt(path+".cluster", "cluster %s already has an engine: %s", n.Cluster, otherEngines[0].Name)
 			}
 			n.Ports = append(n.Ports, EngineMetadataPort)
-			for p := range len(brokers) + 1 {
+			for p := range len(brokers) + 1 { // The engine has a bootstrap port, and one port per broker.
 				n.Ports = append(n.Ports, EnginePort+uint16(p))
 			}
 		}
@@ -94,7 +93,9 @@ func (r *resolver) checkProxyBroker(path string, lab *Lab, n *Node) {
 	if n.Config[EngineServers] != "" { // The engine is configured explicitly, so its node IDs are not known here.
 		return
 	}
-	engines, kafkaNodes := lab.With(n, Engine), lab.With(n, Kafka)
+	// Lab.With returns the nodes of one kind in n's cluster.
+	engines := lab.With(n, Engine)
+	kafkaNodes := lab.With(n, Kafka)
 	if len(engines)+len(kafkaNodes) == 0 {
 		r.errorAt(path+".cluster",
 			"cluster %s has neither a node of kind engine nor nodes of kind kafka: its brokers need one of them to store records", n.Cluster)
@@ -106,7 +107,8 @@ func (r *resolver) checkProxyBroker(path string, lab *Lab, n *Node) {
 		validIDs = append(validIDs, k.Config["node.id"])
 	}
 	if len(engines) > 0 {
-		for i := range lab.With(n, Broker) {
+		brokers := lab.With(n, Broker)
+		for i := range brokers {
 			validIDs = append(validIDs, strconv.Itoa(i+1))
 		}
 	}

@@ -74,7 +74,8 @@ func (r *resolver) readConfigFile(fileNode FileNode, node *Node) error {
 	var unknownValues []error
 	for _, key := range slices.Sorted(maps.Keys(file.Settings)) {
 		setting := file.Settings[key]
-		if _, overridden := fileNode.Config[key]; setting.Unknown == "" {
+		_, overridden := fileNode.Config[key]
+		if setting.Unknown == "" { // Unknown is the reason why the file does not reveal the value.
 			node.Config[key] = javaprops.Trim(setting.Value)
 			node.ConfigSource.Places[key] = setting.Where
 		} else if !overridden && serverconfig.IsBrokerKey(key) {

@@ -12,7 +12,8 @@ import (
 func checkEncoding(text []byte, wasUTF16 bool) (line int, err error) {
 	for lineText := range bytes.Lines(text) {
 		line++
-		switch _, fault := texttable.Check(lineText, wasUTF16); {
+		_, fault := texttable.Check(lineText, wasUTF16)
+		switch {
 		case fault == texttable.NotUTF16:
 			return line, errors.New("the line is not valid UTF-16: the file is damaged or incomplete")
 		case fault == texttable.NotUTF8:

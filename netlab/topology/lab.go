@@ -101,7 +101,8 @@ func (n *Node) ClusterName() string {
 func (l *Lab) With(n *Node, kinds ...string) []*Node {
 	var nodes []*Node
 	for i := range l.Nodes {
-		if node := &l.Nodes[i]; node.ClusterName() == n.ClusterName() && slices.Contains(kinds, node.Kind) {
+		node := &l.Nodes[i]
+		if node.ClusterName() == n.ClusterName() && slices.Contains(kinds, node.Kind) {
 			nodes = append(nodes, node)
 		}
 	}
@@ -117,7 +118,13 @@ func (n *Node) Fronts() bool {
 }
 
 // Behind reports whether n is a Kafka node behind proxy brokers, to which clients should not connect directly.
-func (l *Lab) Behind(n *Node) bool { return n.Kind == Kafka && len(l.With(n, Broker)) > 0 }
+func (l *Lab) Behind(n *Node) bool {
+	if n.Kind != Kafka {
+		return false
+	}
+	clusterBrokers := l.With(n, Broker)
+	return len(clusterBrokers) > 0
+}
 
 // Listener is one of a broker's listeners.
 type Listener struct {

@@ -66,7 +66,7 @@ func (r *reporter) errorAt(path, format string, args ...any) {
 	}
 	pos, ok := r.positions[path]
 	for !ok && path != "" {
-		path = path[:max(strings.LastIndexAny(path, ".["), 0)]
+		path = path[:max(strings.LastIndexAny(path, ".["), 0)] // the enclosing key
 		pos, ok = r.positions[path]
 	}
 	r.problems = append(r.problems, Problem{r.file, pos.line, pos.column, fmt.Sprintf(format, args...)})

@@ -66,8 +66,9 @@ func (f *File) resolve(r *reporter, dir string) *Lab {
 	lab.ACLs = res.resolveACLs("acls", f.ACLs)
 	lab.ACLFile = res.resolveSideFile("acl-file", f.ACLFile)
 	lab.OmittedACLs = res.resolveACLs("omitted-acls", f.OmittedACLs)
-	lab.ACLPositions = append(res.itemPositions("acls", len(f.ACLs)), res.itemPositions("omitted-acls",
-		len(f.OmittedACLs))...)
+	lab.ACLPositions = res.itemPositions("acls", len(f.ACLs))
+	omittedPositions := res.itemPositions("omitted-acls", len(f.OmittedACLs))
+	lab.ACLPositions = append(lab.ACLPositions, omittedPositions...)
 	lab.OmittedACLFile = res.resolveSideFile("omitted-acl-file", f.OmittedACLFile)
 	lab.Notes = f.Notes
 	lab.Expect = res.resolveExpectations(f, lab)
@@ -236,9 +237,9 @@ func (r *resolver) resolveSubnets(f *File) []Subnet {
 		path, fileSubnet := "subnets."+name, f.Subnets[name]
 		r.checkName(path, name)
 		firstNew := len(subnets)
+		hasGeneratorKeys := fileSubnet.Count != 0 || len(fileSubnet.From) > 0 || len(fileSubnet.Prefix) > 0
 		switch {
-		case len(fileSubnet.CIDR) > 0 && (fileSubnet.Count != 0 || len(fileSubnet.From) > 0 ||
-			len(fileSubnet.Prefix) > 0):
+		case len(fileSubnet.CIDR) > 0 && hasGeneratorKeys:
 			r.errorAt(path,
 				"subnet %q has both cidr and count, from or prefix: use cidr for one subnet, or count and from for several", name)
 		case len(fileSubnet.CIDR) > 0:
@@ -294,9 +295,10 @@ func (r *resolver) generateSubnets(path, name string, s FileSubnet) []Subnet {
 		if !ok {
 			continue
 		}
-		bits := 24
+		const defaultBitsIPv4, defaultBitsIPv6 = 24, 64
+		bits := defaultBitsIPv4
 		if pool.Addr().Is6() {
-			bits = 64
+			bits = defaultBitsIPv6
 		}
 		if len(s.Prefix) > 0 {
 			bits = s.Prefix[k]
@@ -414,7 +416,8 @@ func (r *resolver) resolveServerKeys(path string, fileNode FileNode, node *Node,
 		if len(listenerTexts) > 0 {
 			r.errorAt(keyPath, "listeners are also in config or config-file: keep one of them")
 		}
-		keyPath, listenerTexts = path+".config.listeners", strings.Split(configured, ",")
+		keyPath = path + ".config.listeners"
+		listenerTexts = strings.Split(configured, ",")
 		delete(node.Config, "listeners")
 	}
 	if len(listenerTexts) == 0 {

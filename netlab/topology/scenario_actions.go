@@ -72,9 +72,11 @@ func (r *stepResolver) resolveGroupAction(path string, step *Step) {
 // resolveNodeAction checks that an action is possible in each node's current state (running, paused or stopped), and
 // records the new state.
 func (r *stepResolver) resolveNodeAction(path string, step *Step) {
-	kind, validNames := "node", r.lab.nodeNames(func(*Node) bool { return true })
+	kind := "node"
+	validNames := r.lab.nodeNames(func(*Node) bool { return true })
 	if step.Action == ActionStop && len(r.programs) > 0 {
-		kind, validNames = "node or program", append(validNames, naturalKeys(r.programs)...)
+		kind = "node or program"
+		validNames = append(validNames, naturalKeys(r.programs)...)
 	}
 	traits := step.Action.traits()
 	endsPause := traits.Resumes || traits.Signals()
@@ -85,7 +87,7 @@ func (r *stepResolver) resolveNodeAction(path string, step *Step) {
 			r.errorAt(path, "node %s is not paused", name)
 		case r.paused[name] && !endsPause:
 			r.errorAt(path, "node %s is paused: resume it first", name)
-		case traits.Starts && !traits.Ends && !r.stopped[name]:
+		case traits.Starts && !traits.Ends && !r.stopped[name]: // "start", as opposed to "restart"
 			r.errorAt(path, "node %s is already running: stop or kill it first, or use restart", name)
 		case !traits.Starts && r.stopped[name]:
 			r.errorAt(path, "node %s is already stopped", name)
@@ -173,7 +175,8 @@ func (r *stepResolver) resolveQuotaEntity(path string, f *FileQuota) map[string]
 			return nil
 		}
 	}
-	switch _, err := netip.ParseAddr(f.IP); {
+	_, err := netip.ParseAddr(f.IP)
+	switch {
 	case len(entity) == 0 || f.IP != "" && len(entity) > 1:
 		r.errorAt(path, "a quota is for a user, a client-id, both of them, or an ip")
 	case f.IP != "" && f.IP != DefaultEntity && err != nil:
@@ -189,7 +192,8 @@ func (r *stepResolver) resolveQuotaEntity(path string, f *FileQuota) map[string]
 // resolveQuota resolves a "quota" action. Each value is a positive number to set, or "none" to remove that quota.
 func (r *stepResolver) resolveQuota(path string, f *FileQuota) Quota {
 	quota := Quota{Entity: r.resolveQuotaEntity(path, f), Set: map[string]float64{}}
-	const ipQuotaKey, maxValue = "connection_creation_rate", 1 << 53
+	const ipQuotaKey = "connection_creation_rate"
+	const maxValue = 1 << 53 // a float64 holds every whole number up to this one exactly
 	values := map[string]Text{
 		"producer_byte_rate": f.ProducerByteRate, "consumer_byte_rate": f.ConsumerByteRate,
 		"request_percentage": f.RequestPercentage, "controller_mutation_rate": f.ControllerMutationRate,
@@ -229,8 +233,9 @@ func (r *stepResolver) checkQuotaUser(path, name string) {
 	for _, u := range r.lab.Users {
 		userNames = append(userNames, u.Name, u.SASLName())
 	}
-	if hint := suggest(name, slices.Clone(userNames)); !slices.Contains(userNames, name) &&
-		strings.Contains(hint, "did you mean") {
+	hint := suggest(name, slices.Clone(userNames))
+	resemblesUser := strings.Contains(hint, "did you mean")
+	if resemblesUser && !slices.Contains(userNames, name) {
 		r.errorAt(path, "unknown user %.100q%s", name, hint)
 	}
 }

@@ -52,7 +52,8 @@ func (c *Clients) addAddress(text string, lab *Lab) error {
 		return fmt.Errorf("%s differs from %s in subnet or address family: give it a group of its own",
 			address, c.From.Addr())
 	}
-	for range min(count, min(c.Count, maxClients)-len(c.Addresses)) {
+	clientsWithoutAddress := min(c.Count, maxClients) - len(c.Addresses)
+	for range min(count, clientsWithoutAddress) {
 		c.Addresses = append(c.Addresses, address)
 	}
 	return nil

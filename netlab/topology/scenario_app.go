@@ -47,28 +47,29 @@ func (r *resolver) resolveClientApp(path string, f *FileClients, group *Clients)
 	r.checkKnown(path+".app", "app", f.App, []string{
 		"java-producer", "java-consumer", "librdkafka-producer", "librdkafka-consumer",
 	})
-	forEachSetKey(map[string]bool{
+	libraryKeys := map[string]bool{
 		"behaviour": f.Behaviour != "",
 		"reconnect": f.Reconnect != FileReconnect{},
 		"software":  f.Software != "",
 		"push":      len(f.Push) > 0,
-	},
-		func(key string) {
-			r.errorAt(path+"."+key, "the library of app decides %s: remove it, or remove app", key)
-		})
-	forEachSetKey(map[string]bool{"setup-timeout": f.SetupTimeout != "", "request-timeout": f.RequestTimeout != ""}, func(key string) {
+	}
+	forEachSetKey(libraryKeys, func(key string) {
+		r.errorAt(path+"."+key, "the library of app decides %s: remove it, or remove app", key)
+	})
+	timeoutKeys := map[string]bool{"setup-timeout": f.SetupTimeout != "", "request-timeout": f.RequestTimeout != ""}
+	forEachSetKey(timeoutKeys, func(key string) {
 		r.errorAt(path+"."+key, "%s is for groups without app: set the library's own config under properties", key)
 	})
-	forEachSetKey(map[string]bool{
+	plainClientKeys := map[string]bool{
 		"lifetime":       f.Lifetime != "",
 		"protocol":       f.Protocol != "",
 		"reauthenticate": f.Reauthenticate != "",
 		"acks":           f.Acks != "",
-	},
-		func(key string) {
-			r.errorAt(path+"."+key,
-				"%s is for groups without app: replace app by keys such as behaviour: produce and reconnect: java", key)
-		})
+	}
+	forEachSetKey(plainClientKeys, func(key string) {
+		r.errorAt(path+"."+key,
+			"%s is for groups without app: replace app by keys such as behaviour: produce and reconnect: java", key)
+	})
 	app := &App{
 		Name:       f.App,
 		Version:    f.Version,

@@ -50,14 +50,14 @@ func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Cli
 	r.resolveClientOrigin(path, f, &group, lab)
 	r.resolveClientTargets(path, f, &group, lab)
 	r.resolveExtraOriginTargets(path, &group, lab)
-	group.Protocol = cmp.Or(r.optionalEnum(path, "protocol",
-		f.Protocol, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"),
-		group.Listener.Protocol)
+	protocol := r.optionalEnum(path, "protocol", f.Protocol, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
+	group.Protocol = cmp.Or(protocol, group.Listener.Protocol)
 	r.resolveClientUser(path, f, &group, lab)
 	r.resolveClientApp(path, f, &group)
 	r.resolveClientBehaviour(path, f, &group, lab)
 	r.resolveClientSASL(path, f, &group)
-	group.Acks = r.optionalEnum(path, "acks", strings.Replace(string(f.Acks), "-1", "all", 1), "0", "1", "all")
+	acks := strings.Replace(string(f.Acks), "-1", "all", 1) // in Kafka, -1 means all
+	group.Acks = r.optionalEnum(path, "acks", acks, "0", "1", "all")
 	r.resolveClientSoftware(path, f.Software, &group)
 	group.Lifetime = r.parseDuration(path, "lifetime", f.Lifetime, 0)
 	group.Reconnect = r.resolveReconnect(path+".reconnect", f.Reconnect)
@@ -141,7 +141,8 @@ func (r *resolver) resolveClientTargets(path string, f *FileClients, group *Clie
 			group.Broker, group.Listener = broker.Name, l
 		}
 		port := r.resolveClientPort(path, uint16(f.Port), l.Port, node)
-		if a := node.Addr(group.From.Addr().Is6()); group.From.IsValid() && a.IsValid() {
+		a := node.Addr(group.From.Addr().Is6()) // the node's address in the clients' address family
+		if group.From.IsValid() && a.IsValid() {
 			group.To = append(group.To, Endpoint{name, netip.AddrPortFrom(a, port)})
 		} else if group.From.IsValid() {
 			r.errorAt(path+".from", "node %s has no address of the family of %s", name, group.From)
@@ -226,7 +227,8 @@ func (r *resolver) resolveClientBehaviour(path string, f *FileClients, group *Cl
 	if group.App != nil {
 		description, key = "app "+group.App.Name, ".app"
 	}
-	if !r.checkKnown(path+".behaviour", "behaviour", group.Behaviour, []string{"idle", "metadata", "produce", "consume", "silent", "half-hello", "half-sasl"}) {
+	behaviours := []string{"idle", "metadata", "produce", "consume", "silent", "half-hello", "half-sasl"}
+	if !r.checkKnown(path+".behaviour", "behaviour", group.Behaviour, behaviours) {
 		return
 	}
 	needsTopic := group.Behaviour == "produce" || group.Behaviour == "consume"

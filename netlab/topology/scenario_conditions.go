@@ -18,11 +18,12 @@ func (r *stepResolver) resolveChecks(path string, valuesByMetric map[string]Text
 	var resolved []Check
 	for _, metric := range keysInFileOrder(r.resolver, path, valuesByMetric) {
 		keyPath := path + "." + metric
-		if checks, isOutputCheck := r.resolveOutputCheck(keyPath, metric, string(valuesByMetric[metric]), s, isUntil); isOutputCheck {
+		value := string(valuesByMetric[metric])
+		if checks, isOutputCheck := r.resolveOutputCheck(keyPath, metric, value, s, isUntil); isOutputCheck {
 			resolved = append(resolved, checks...)
 			continue
 		}
-		conditions := r.parseConditions(keyPath, metric, string(valuesByMetric[metric]))
+		conditions := r.parseConditions(keyPath, metric, value)
 		for i := range conditions {
 			switch c := &conditions[i]; {
 			case c.Metric.Prefix == condition.GroupPrefix && len(r.scope.Groups) == 0:

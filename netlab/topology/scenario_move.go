@@ -53,6 +53,8 @@ func (r *stepResolver) moveProblem(n *Node, newAddresses []netip.Addr) string {
 		host, err := netip.ParseAddr(strings.Trim(l.Host, "[]"))
 		return err == nil && slices.Contains(n.Addresses, host)
 	}
+	hasIPv4 := n.Addr(false).IsValid()
+	hasIPv6 := n.Addr(true).IsValid()
 	switch {
 	case !slices.ContainsFunc(newAddresses, isNew):
 		return "it already has these addresses"
@@ -60,9 +62,9 @@ func (r *stepResolver) moveProblem(n *Node, newAddresses []netip.Addr) string {
 		return "its exposed ports would not follow: remove expose"
 	case slices.ContainsFunc(n.Listeners, isBound):
 		return "a listener is bound to its old address: leave out the listener's host"
-	case n.Addr(false).IsValid() && !slices.ContainsFunc(newAddresses, netip.Addr.Is4):
+	case hasIPv4 && !slices.ContainsFunc(newAddresses, netip.Addr.Is4):
 		return "it needs a new IPv4 address too"
-	case slices.ContainsFunc(newAddresses, netip.Addr.Is6) || !n.Addr(true).IsValid():
+	case slices.ContainsFunc(newAddresses, netip.Addr.Is6) || !hasIPv6:
 		return ""
 	}
 	isIPv6 := func(o Origin) bool { return o.From.Addr().Is6() }

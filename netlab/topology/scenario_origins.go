@@ -63,7 +63,9 @@ func (r *resolver) checkEphemeralPorts(path string, c *Clients) {
 	origins := c.Origins()
 	perOrigin := (c.Count + len(origins) - 1) / len(origins)
 	for _, o := range origins {
-		addressCount := 1 << min(o.From.Addr().BitLen()-o.From.Bits(), 10)
+		const maxHostBits = 10 // 1024 addresses have enough ports for maxClients
+		hostBits := o.From.Addr().BitLen() - o.From.Bits()
+		addressCount := 1 << min(hostBits, maxHostBits)
 		if capacity := addressCount * len(c.To) * ephemeralPorts; perOrigin > capacity {
 			r.errorAt(path+".count", "%d clients do not fit %s, which has ports for %d: use more addresses",
 				perOrigin, formatPrefix(o.From), capacity)

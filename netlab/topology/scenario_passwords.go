@@ -8,8 +8,9 @@ func (r *stepResolver) resolvePasswordAction(path string, passwords map[string]T
 	step.Names, step.Passwords = naturalKeys(passwords), toStringMap(passwords)
 	for _, name := range step.Names {
 		// The message does not quote the key: with an empty value, it may be part of an unquoted password.
-		if password := step.Passwords[name]; password == "" ||
-			strings.ContainsFunc(password, func(c rune) bool { return c < ' ' }) {
+		password := step.Passwords[name]
+		hasControlChars := strings.ContainsFunc(password, func(c rune) bool { return c < ' ' })
+		if password == "" || hasControlChars {
 			r.errorAt(path,
 				"a password is empty or has control characters: want NAME: PASSWORD, with quotes around a password that has a comma")
 		} else if step.Action == ActionUsePassword {

@@ -88,9 +88,11 @@ func (r *stepResolver) resolveStep(path string, f *FileStep) Step {
 	step.Exit = r.resolveExit(path, f, &step)
 	step.Timeout = r.parseDuration(path, "timeout", f.Timeout, defaultStepTimeout)
 	step.For = r.parseDuration(path, "for", f.For, 0)
-	step.Until = r.resolveChecks(path+".until", f.Until, &step, true)
-	step.Assert = r.resolveChecks(path+".assert", f.Assert, &step, false)
+	const isUntil = true
+	step.Until = r.resolveChecks(path+".until", f.Until, &step, isUntil)
+	step.Assert = r.resolveChecks(path+".assert", f.Assert, &step, !isUntil)
 	r.checkWait(path, f, &step)
+	// While a node is paused, warn about conditions that count only clients that cannot notice the pause.
 	isSilentCheck := func(c Check) bool { return r.countsOnlySilentClients(&Step{Action: ActionPause}, &c) }
 	anyNodePaused := slices.Contains(slices.Collect(maps.Values(r.paused)), true)
 	if anyNodePaused && slices.ContainsFunc(slices.Concat(step.Until, step.Assert), isSilentCheck) {
@@ -135,6 +137,7 @@ func (r *stepResolver) checkWait(path string, f *FileStep, s *Step) {
 	waitsForExit := (traits.Runs || s.Exit != nil) && !s.Program.Background
 	waits := len(f.Until) > 0 || s.For > 0
 	isSilentCheck := func(c Check) bool { return r.countsOnlySilentClients(s, &c) }
+	canDetectAction := func(c Check) bool { return !isSilentCheck(c) && !holdsAtStart(c) }
 	switch {
 	case len(f.Until) > 0 && s.For > 0:
 		r.errorAt(path+".for", "a step waits with until or with for: use two steps for both")
@@ -150,9 +153,7 @@ func (r *stepResolver) checkWait(path string, f *FileStep, s *Step) {
 	case traits.Runs && !waitsForExit && !waits && len(f.Assert) > 0:
 		r.errorAt(path+".assert",
 			"assert would be checked before the background program has done anything: add until or for")
-	case slices.ContainsFunc(s.Until, isSilentCheck) && !slices.ContainsFunc(s.Until, func(c Check) bool {
-		return !isSilentCheck(c) && !holdsAtStart(c)
-	}):
+	case slices.ContainsFunc(s.Until, isSilentCheck) && !slices.ContainsFunc(s.Until, canDetectAction):
 		r.errorAt(path+".until",
 			"clients that send no requests cannot notice %s: give them a behaviour such as metadata", s.Action)
 	case waitsForExit || traits.TakesTime:

@@ -44,7 +44,8 @@ func (r *resolver) resolveUsers(f *File, userFile string) []User {
 	names, usersByLogin := map[string]bool{}, map[string]string{}
 	add := func(res *resolver, path, name string, fileUser FileUser) {
 		u := res.resolveUser(path, name, fileUser)
-		switch otherUser, taken := usersByLogin[u.SASLName()]; {
+		otherUser, taken := usersByLogin[u.SASLName()]
+		switch {
 		case names[name]:
 			res.errorAt(path, "user %.100q is defined twice", name)
 		case taken:

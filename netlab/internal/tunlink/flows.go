@@ -37,17 +37,23 @@ func parseHeader(data []byte) (h packetHeader) {
 	var segment []byte
 	switch {
 	case len(data) >= 20 && data[0]>>4 == 4: // IPv4, whose header has at least 20 bytes
-		from, to = netip.AddrFrom4([4]byte(data[12:])), netip.AddrFrom4([4]byte(data[16:]))
-		if isFragment := binary.BigEndian.Uint16(data[6:])&0x3fff != 0; data[9] == unix.IPPROTO_TCP && !isFragment {
-			segment = data[min(int(data[0]&0xf)*4, len(data)):]
+		from = netip.AddrFrom4([4]byte(data[12:]))
+		to = netip.AddrFrom4([4]byte(data[16:]))
+		const fragmentMask = 0x3fff // the More Fragments flag and the fragment offset
+		isFragment := binary.BigEndian.Uint16(data[6:])&fragmentMask != 0
+		protocol := data[9]
+		if protocol == unix.IPPROTO_TCP && !isFragment {
+			headerBytes := int(data[0]&0xf) * 4 // the header length is given in 32-bit words
+			segment = data[min(headerBytes, len(data)):]
 		}
 	case len(data) >= 40 && data[0]>>4 == 6: // IPv6, whose header has 40 bytes
 		from, to = netip.AddrFrom16([16]byte(data[8:])), netip.AddrFrom16([16]byte(data[24:]))
-		if data[6] == unix.IPPROTO_TCP {
+		if nextHeader := data[6]; nextHeader == unix.IPPROTO_TCP {
 			segment = data[40:]
 		}
 	}
-	if len(segment) < 20 {
+	const minTCPHeaderBytes = 20
+	if len(segment) < minTCPHeaderBytes {
 		return packetHeader{from: netip.AddrPortFrom(from, 0), to: netip.AddrPortFrom(to, 0)}
 	}
 	return packetHeader{

@@ -9,7 +9,7 @@ import (
 // tcpSegment returns the header of a segment of one fixed TCP connection. direction is outbound or inbound.
 func tcpSegment(direction int, flags byte) *packetHeader {
 	ends := flowKey{netip.MustParseAddrPort("10.1.0.1:40000"), netip.MustParseAddrPort("198.18.0.1:9092")}
-	return &packetHeader{ends[direction], ends[1-direction], true, flags, 0}
+	return &packetHeader{from: ends[direction], to: ends[1-direction], isTCP: true, flags: flags}
 }
 
 func TestASilentConnectionIsDroppedInBothDirectionsUntilANewSYN(t *testing.T) {

@@ -118,7 +118,7 @@ func (l *Link) deliver(direction int) {
 	for l.timers[direction].wait() == nil {
 		for data := l.popDue(direction); data != nil; data = l.popDue(direction) {
 			// Write fails while the device is down. The packet is then lost, as it would be on a veth pair.
-			_, _ = l.devices[1-direction].file.Write(data)
+			_, _ = l.devices[1-direction].file.Write(data) // the device at the far end
 		}
 	}
 }
@@ -145,7 +145,8 @@ func (l *Link) Change(c topology.LinkChange) error {
 	if settings.IdleTimeout != l.settings.IdleTimeout {
 		l.flows.markExpired(l.now(), l.settings.IdleTimeout)
 	}
-	l.settings, l.changedAt = settings, l.now()
+	l.settings = settings
+	l.changedAt = l.now()
 	l.schedule(outbound)
 	l.schedule(inbound)
 	return nil

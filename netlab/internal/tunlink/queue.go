@@ -77,10 +77,12 @@ func (q *delayQueue) jitter(arrival, width time.Duration) time.Duration {
 	randomAt := func(i time.Duration) float64 {
 		var r rand.PCG
 		r.Seed(q.jitterSeed, uint64(i))
-		return float64(r.Uint64()>>11)/(1<<53) - 0.5
+		return float64(r.Uint64()>>11)/(1<<53) - 0.5 // 53 random bits, scaled to [-0.5, 0.5)
 	}
 	fraction := float64(arrival%width) / float64(width)
-	return time.Duration(((1-fraction)*randomAt(arrival/width) + fraction*randomAt(arrival/width+1)) * float64(width))
+	interval := arrival / width
+	noise := (1-fraction)*randomAt(interval) + fraction*randomAt(interval+1)
+	return time.Duration(noise * float64(width))
 }
 
 // pop removes and returns the first packet if it is due, and returns nil otherwise. changedAt is the time of the last
