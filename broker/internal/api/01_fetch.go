@@ -105,9 +105,9 @@ func (c *call) reauthorizeFetch(resp *kmsg.FetchResponse) {
 	}
 }
 
-// trimFetchResponse limits the records in resp to budget bytes. The first partition that does not fit, and every later
-// one, loses all its records. The first batch of the response is always kept, so that the consumer makes progress. It
-// returns the approximate size of the trimmed response.
+// trimFetchResponse limits the records in resp to budget bytes, and returns the approximate size of the trimmed
+// response in bytes. The first partition that does not fit loses all its records, and so does every later partition.
+// The first batch of the response is always kept, so that the consumer makes progress.
 //
 // A response can exceed the budget because many fetches may be started while memory is still available.
 func trimFetchResponse(resp *kmsg.FetchResponse, budget int64) (size int) {

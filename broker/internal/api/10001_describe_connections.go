@@ -108,6 +108,8 @@ func parseFilter(filter connFilter, addressText, listener, securityProtocol *str
 	return filter, ""
 }
 
+// describedConnectionRow returns the DescribeConnections row of an open connection, without the kernel's details. The
+// idle time is measured up to now.
 func describedConnectionRow(conn *network.Conn, now time.Time) protocol.DescribeConnectionsResponseConnection {
 	row := protocol.DescribeConnectionsResponseConnection{
 		ConnectionID:     conn.ID(),

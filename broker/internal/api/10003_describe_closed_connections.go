@@ -59,6 +59,7 @@ func describeClosedConnections(
 	return resp, nil
 }
 
+// closedConnectionRow returns the DescribeClosedConnections row of a connection.
 func closedConnectionRow(conn *network.Closed) protocol.DescribeClosedConnectionsResponseConnection {
 	row := protocol.DescribeClosedConnectionsResponseConnection{
 		Sequence:         int64(conn.Sequence),

@@ -34,8 +34,8 @@ const (
 	maxAddressRows     = 1_000
 )
 
-// perIPOverrides is the config that sets connection limits for individual addresses. Unlike the other limit configs, it
-// has no quota.Limit that could supply its name.
+// perIPOverrides is the name of the config that sets connection limits for individual addresses. The other limit
+// configs get their names from [quota.Limit], which has no value for this config.
 const perIPOverrides = "max.connections.per.ip.overrides"
 
 // describeLimits returns each connection limit with its source, usage and waiting connections, and what would happen to
@@ -111,6 +111,8 @@ func (d *limitsDescriber) limitRows(listenerFilter *string) []protocol.DescribeL
 		config.MaxPerIP, float64(d.maxIPConnections)), ipRateRow)
 }
 
+// limitRow returns the response row of one limit, with the configured value and the current usage. listener is ""
+// unless the limit belongs to a listener.
 func (d *limitsDescriber) limitRow(
 	limit quota.Limit, listener string, value int, inUse float64,
 ) protocol.DescribeLimitsResponseLimit {
@@ -123,6 +125,7 @@ func (d *limitsDescriber) limitRow(
 	return row
 }
 
+// limitUnit returns the unit of a limit's value, as responses show it.
 func limitUnit(l quota.Limit) string {
 	switch l {
 	case quota.ConnectionRate, quota.ListenerConnectionRate, quota.IPConnectionRate:
@@ -132,6 +135,7 @@ func limitUnit(l quota.Limit) string {
 	}
 }
 
+// limitScope returns whether a limit applies to the broker, a listener or an address, or "" for [quota.None].
 func limitScope(l quota.Limit) string {
 	switch l {
 	case quota.None:
@@ -188,6 +192,8 @@ func quotaSource(quotaExists bool) (source, config string) {
 	return protocol.SourceDefault, ""
 }
 
+// listenerRows returns a row for each listener, or only for the listener that listenerFilter names. A row has the
+// listener's connections, any connection that waits for a limit, and the accept queue.
 func (d *limitsDescriber) listenerRows(
 	ctx context.Context, listenerFilter *string,
 ) []protocol.DescribeLimitsResponseListener {
@@ -244,8 +250,8 @@ func (d *limitsDescriber) kernelPorts(ctx context.Context) map[string]*protocol.
 }
 
 // acceptQueue describes a listener's accept queue. It reads the length and the backlog from the listening socket, which
-// needs no privileges. If that fails, it takes them from kernelPort. The number of overflows is known only from
-// kernelPort, which is nil if kernel accounting has no report for the listener.
+// needs no privileges. If that read fails, both numbers come from kernelPort. The number of overflows is known only
+// from kernelPort, and is -1 otherwise. kernelPort is nil if kernel accounting has no report for the listener.
 func (d *limitsDescriber) acceptQueue(
 	listener string, kernelPort *protocol.DescribeKernelResponsePort,
 ) protocol.DescribeLimitsResponseQueue {
@@ -270,16 +276,18 @@ func (d *limitsDescriber) acceptQueue(
 	return row
 }
 
-// forecastNext predicts what would happen to the next connection to a listener, from an address that has no connections
-// yet.
+// forecastNext predicts what would happen if a client whose address has no connections yet connected to the listener
+// now. In the forecast, Rate names the rate limit that would delay the connection, and Slot names the connection limit
+// that has no room.
 func (d *limitsDescriber) forecastNext(listener *quota.ListenerState) protocol.DescribeLimitsResponseNext {
 	forecast, err := d.server.opts.Limits.Forecast(listener.Name, netip.Addr{})
 	if err != nil { // the listener was removed meanwhile
 		return protocol.DescribeLimitsResponseNext{Outcome: protocol.NextClosedAtOnce}
 	}
-	// A connection is already waiting for a limit, and a new one would queue behind it.
+	// Another connection, the waiter, is already held by a limit, and a new connection would queue behind the waiter.
 	if waiter := listener.Waiting; waiter != nil {
-		// While its delay lasts, it waits for a rate limit. After that, it waits for a slot.
+		// Until its delay is over, the waiter is held by a rate limit. Afterwards the waiter needs a free connection
+		// slot.
 		if remaining := waiter.Delay - time.Since(waiter.Since); remaining > 0 {
 			forecast.Delay += remaining
 			if forecast.Rate == quota.None {
@@ -320,9 +328,9 @@ func perIPOutcome(forecast quota.Forecast) protocol.DescribeLimitsResponseNext {
 	return protocol.DescribeLimitsResponseNext{Outcome: protocol.NextAdmitted}
 }
 
-// addAddressRows adds the client addresses that match filter to resp, those with the most connections first. It
-// includes addresses that have connections, have recently connected under a rate quota, or have their own limit. The
-// limit parameter caps the number of rows, up to maxAddressRows, and 0 selects the default. It also sets
+// addAddressRows adds the client addresses that match filter to resp, sorted by number of connections, highest first.
+// An address is listed if it has connections, has recently connected under a rate quota, or has its own limit. The
+// limit parameter caps the number of rows, up to maxAddressRows, and 0 selects the default. addAddressRows also sets
 // d.maxIPConnections and d.maxIPRate.
 func (d *limitsDescriber) addAddressRows(resp *protocol.DescribeLimitsResponse, filter *connFilter, limit int) {
 	if limit == 0 {
@@ -373,6 +381,8 @@ func (d *limitsDescriber) addAddressRows(resp *protocol.DescribeLimitsResponse, 
 	}
 }
 
+// addressRow returns the limits and the usage of one client address, and what would happen to the next connection from
+// that address.
 func (d *limitsDescriber) addressRow(addr netip.Addr) protocol.DescribeLimitsResponseAddress {
 	state := d.server.opts.Limits.IP(addr)
 	row := protocol.DescribeLimitsResponseAddress{

@@ -55,8 +55,8 @@ func closeConnections(
 }
 
 // selectConnections returns the connections that req selects, and sets Matched, NotFound and Spared in resp. The
-// caller's own connection is selected only if req names its ID. If more than req.Most connections match, it returns
-// those that have been idle the longest.
+// caller's own connection is selected only if req names its ID. req.Most is the maximum number of connections, or 0 for
+// no limit. If more match, the connections that have been idle the longest are returned.
 func (c *call) selectConnections(
 	req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse, filter *connFilter,
 ) []*network.Conn {
@@ -102,6 +102,8 @@ func (c *call) selectConnections(
 	return selected
 }
 
+// closingConnectionRow returns the CloseConnections row of a connection. Most fields are copied from the connection's
+// ListClientConnections row.
 func closingConnectionRow(conn *network.Conn, now time.Time) protocol.CloseConnectionsResponseConnection {
 	listed := new(rowBuffer).fill(conn)
 	row := protocol.CloseConnectionsResponseConnection{
@@ -118,8 +120,8 @@ func closingConnectionRow(conn *network.Conn, now time.Time) protocol.CloseConne
 	return row
 }
 
-// closeSelected closes the selected connections, records and logs which client requested that, and waits up to
-// closeTimeout for them to end. If the caller's own connection is selected, it is closed after the response.
+// closeSelected closes the selected connections, records and logs which client sent the request, and waits up to
+// closeTimeout for the connections to end. If the caller's own connection is selected, it is closed after the response.
 // resp.Pending counts the connections that are still open.
 func (c *call) closeSelected(
 	ctx context.Context, req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse,

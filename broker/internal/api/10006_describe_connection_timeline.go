@@ -72,13 +72,13 @@ type connTimeline struct {
 }
 
 // refineEstablishedTimes replaces the rounded establishment time of each open connection, which was read at accept,
-// with the exact time from the eBPF programs. Some times may stay rounded, and reason then explains why, if the cause
-// is known.
+// with the exact time from the eBPF programs. If some times stay rounded, the result explains why, provided that the
+// cause is known.
 func (s *Server) refineEstablishedTimes(ctx context.Context, timelines []connTimeline) (reason string) {
 	if s.opts.Kernel == nil {
 		return "kernel accounting is off"
 	}
-	timesByPort := map[uint16]map[uint64]time.Time{}
+	establishedByPort := map[uint16]map[uint64]time.Time{}
 	for i := range timelines {
 		conn := timelines[i].open
 		if conn == nil {
@@ -86,14 +86,14 @@ func (s *Server) refineEstablishedTimes(ctx context.Context, timelines []connTim
 			continue
 		}
 		port := conn.Local().Port()
-		if timesByPort[port] == nil {
+		if establishedByPort[port] == nil {
 			known, err := s.opts.Kernel.Established(ctx, port)
 			if err != nil {
 				return err.Error()
 			}
-			timesByPort[port] = known
+			establishedByPort[port] = known
 		}
-		if established, known := timesByPort[port][conn.Cookie()]; known {
+		if established, known := establishedByPort[port][conn.Cookie()]; known {
 			timelines[i].stages.Established, timelines[i].establishedIsExact = established, true
 		} else {
 			_, reason = s.opts.Kernel.Source(ctx)
@@ -213,7 +213,7 @@ func limitForCloseReason(r network.Reason) quota.Limit {
 }
 
 // timelineEvents returns the events of a connection, sorted by time. A stage that the connection has not reached has no
-// event. If the establishment time is after the accept time, it also corrects it in timeline.
+// event. An establishment time that is later than the accept time is replaced by the accept time, in timeline too.
 func timelineEvents(timeline *connTimeline, now time.Time) []protocol.DescribeConnectionTimelineResponseEvent {
 	var events []protocol.DescribeConnectionTimelineResponseEvent
 	add := func(name string, when time.Time, e protocol.DescribeConnectionTimelineResponseEvent) {

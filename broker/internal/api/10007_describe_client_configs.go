@@ -68,7 +68,7 @@ func describeClientConfigs(
 	if err != nil {
 		return fail(kerr.UnknownServerError.Code, fmt.Sprintf("the policy cannot list its configurations: %v", err))
 	}
-	// One more client than the page size was requested. If it exists, there is another page.
+	// The filter asked for one client more than fits on the page. If that extra client exists, there is another page.
 	if len(clients) == listFilter.Most {
 		clients = clients[:len(clients)-1]
 		resp.NextID = clients[len(clients)-1].ID
@@ -80,6 +80,7 @@ func describeClientConfigs(
 	return resp, nil
 }
 
+// clientConfigsRow returns the DescribeClientConfigs row of a client, with its stored configurations.
 func clientConfigsRow(client *configpush.Client) protocol.DescribeClientConfigsResponseClient {
 	row := protocol.DescribeClientConfigsResponseClient{
 		ID: client.ID, Principal: client.Principal, ClientAddress: network.JavaAddr(client.Address),

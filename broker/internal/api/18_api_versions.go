@@ -69,10 +69,10 @@ func (c *call) recordSoftware(req *kmsg.ApiVersionsRequest) {
 	if req.Version < 3 || id == nil {
 		return
 	}
-	next := *id
-	next.Software, next.SoftwareVersion = intern(req.ClientSoftwareName), intern(req.ClientSoftwareVersion)
-	if next != *id {
-		c.conn.SetIdentity(&next)
+	updated := *id
+	updated.Software, updated.SoftwareVersion = intern(req.ClientSoftwareName), intern(req.ClientSoftwareVersion)
+	if updated != *id {
+		c.conn.SetIdentity(&updated)
 	}
 }
 

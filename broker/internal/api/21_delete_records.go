@@ -39,17 +39,17 @@ func (c *call) rejectInternalTopics(req *kmsg.DeleteRecordsRequest) bool {
 		if !engine.IsInternalTopic(t.Topic) {
 			return false
 		}
-		rejected := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
+		topicResult := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			code := kerr.InvalidTopicException.Code
 			if p.Partition < 0 || int(p.Partition) >= c.server.opts.Engine.PartitionCount(t.Topic) {
 				code = kerr.UnknownTopicOrPartition.Code
 			}
-			rejected.Partitions = append(rejected.Partitions, kmsg.DeleteRecordsResponseTopicPartition{
+			topicResult.Partitions = append(topicResult.Partitions, kmsg.DeleteRecordsResponseTopicPartition{
 				Partition: p.Partition, LowWatermark: -1, ErrorCode: code,
 			})
 		}
-		refused.Topics = append(refused.Topics, rejected)
+		refused.Topics = append(refused.Topics, topicResult)
 		return true
 	})
 	if len(refused.Topics) == 0 {

@@ -65,4 +65,5 @@ type unknownACLCodeError struct{}
 
 func (*unknownACLCodeError) Error() string { return "an ACL field has the code 0 (UNKNOWN)" }
 
+// hasUnknownCode reports whether any of the enum fields of an ACL has the code 0, which means UNKNOWN.
 func hasUnknownCode(codes ...int8) bool { return slices.Contains(codes, 0) }

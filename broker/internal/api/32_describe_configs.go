@@ -103,8 +103,8 @@ func hasConfigs(resourceType kmsg.ConfigResourceType) bool {
 	}
 }
 
-// completeSynonyms makes the effective value the first synonym of config, as Kafka does. If requested is false, because
-// the client does not want synonyms, it removes them all instead.
+// completeSynonyms makes the effective value the first synonym of config, as Kafka does. requested is false if the
+// client does not want synonyms, and all synonyms are then removed instead.
 func completeSynonyms(config *kmsg.DescribeConfigsResponseResourceConfig, requested bool) {
 	if !requested {
 		config.ConfigSynonyms = nil

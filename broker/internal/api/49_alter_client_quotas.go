@@ -64,13 +64,14 @@ type quotaAlteration struct {
 	orderedOutcomes []*quotaOutcome
 }
 
-// quotaOutcome holds the requested changes and the result for one entity. values has the quotas to set by name, with
-// nil for a quota to remove.
+// quotaOutcome holds the requested changes and the result for one entity. The values field maps the name of each quota
+// to its new value, or to nil if the quota is to be removed.
 type quotaOutcome struct {
 	requested quotaEntity     // as written in the request
 	entity    metadata.Entity // normalized, as it is stored
 	values    map[string]*float64
-	// the error for the response; values is still applied if the error is that a later entry repeats the entity
+	// errMsg is the error message for the response, or "". If the error is only that a later entry repeats the entity,
+	// the quotas in values are still applied.
 	errMsg string
 }
 

@@ -122,21 +122,22 @@ func validateScramChange(supported bool, user, mechanism string) *scramError {
 // deriveScramCredential derives the stored key and the server key from a salted password. These keys let a broker
 // verify a client, but not impersonate it (RFC 5802).
 func deriveScramCredential(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) metadata.ScramCredential {
-	digest := sha256.New
+	newHash := sha256.New
 	if u.Mechanism == scramSHA512 {
-		digest = sha512.New
+		newHash = sha512.New
 	}
-	clientKey := computeHMAC(digest, u.SaltedPassword, "Client Key")
-	stored := digest()
-	stored.Write(clientKey)
+	clientKey := computeHMAC(newHash, u.SaltedPassword, "Client Key")
+	storedKeyHash := newHash()
+	storedKeyHash.Write(clientKey)
 	return metadata.ScramCredential{
 		Mechanism: scramMechanismName(u.Mechanism), Salt: append([]byte(nil), u.Salt...), Iterations: u.Iterations,
-		StoredKey: stored.Sum(nil), ServerKey: computeHMAC(digest, u.SaltedPassword, "Server Key"),
+		StoredKey: storedKeyHash.Sum(nil), ServerKey: computeHMAC(newHash, u.SaltedPassword, "Server Key"),
 	}
 }
 
-func computeHMAC(digest func() hash.Hash, key []byte, text string) []byte {
-	h := hmac.New(digest, key)
+// computeHMAC returns the HMAC of text under key, with the hash function that newHash creates.
+func computeHMAC(newHash func() hash.Hash, key []byte, text string) []byte {
+	h := hmac.New(newHash, key)
 	h.Write([]byte(text))
 	return h.Sum(nil)
 }

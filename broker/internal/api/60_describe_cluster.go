@@ -23,12 +23,12 @@ func describeCluster(
 	_ context.Context, c *call, req *kmsg.DescribeClusterRequest,
 ) (*kmsg.DescribeClusterResponse, error) {
 	resp := kmsg.NewPtrDescribeClusterResponse()
-	kind := int8(endpointBrokers)
+	endpointType := int8(endpointBrokers)
 	if req.Version >= 1 {
-		kind = req.EndpointType
+		endpointType = req.EndpointType
 	}
-	resp.EndpointType = kind
-	switch kind {
+	resp.EndpointType = endpointType
+	switch endpointType {
 	case endpointBrokers:
 	case endpointControllers:
 		resp.ErrorCode = kerr.MismatchedEndpointType.Code
@@ -36,7 +36,7 @@ func describeCluster(
 		return resp, nil
 	default:
 		resp.ErrorCode = kerr.UnsupportedEndpointType.Code
-		resp.ErrorMessage = nonEmpty(fmt.Sprintf("Unsupported endpoint type %d", kind))
+		resp.ErrorMessage = nonEmpty(fmt.Sprintf("Unsupported endpoint type %d", endpointType))
 		return resp, nil
 	}
 	brokers := c.brokerView()

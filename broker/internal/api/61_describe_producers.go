@@ -46,16 +46,16 @@ func (c *call) rejectInvalidTopicNames(req *kmsg.DescribeProducersRequest) bool 
 		if errMsg == "" {
 			return false
 		}
-		rejected := kmsg.NewDescribeProducersResponseTopic()
-		rejected.Topic = t.Topic
+		topicResult := kmsg.NewDescribeProducersResponseTopic()
+		topicResult.Topic = t.Topic
 		for _, partition := range t.Partitions {
 			p := kmsg.NewDescribeProducersResponseTopicPartition()
 			p.Partition = partition
 			p.ErrorCode = kerr.InvalidTopicException.Code
 			p.ErrorMessage = &errMsg
-			rejected.Partitions = append(rejected.Partitions, p)
+			topicResult.Partitions = append(topicResult.Partitions, p)
 		}
-		refused.Topics = append(refused.Topics, rejected)
+		refused.Topics = append(refused.Topics, topicResult)
 		return true
 	})
 	if len(refused.Topics) > 0 {

@@ -42,6 +42,8 @@ func consumerGroupDescribe() forwardHooks[*kmsg.ConsumerGroupDescribeRequest, *k
 // describe.
 const groupTopicsDeniedMessage = "The group has described topic(s) that the client is not authorized to describe."
 
+// assignedTopics iterates over the topics in the current and target assignments of a group's members. A topic can occur
+// more than once.
 func assignedTopics(g *kmsg.ConsumerGroupDescribeResponseGroup) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for i := range g.Members {

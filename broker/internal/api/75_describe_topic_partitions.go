@@ -42,10 +42,10 @@ func describeTopicPartitions() forwardHooks[*kmsg.DescribeTopicPartitionsRequest
 // maxPartitionsPerPage is the maximum number of partitions in one response (max.request.partition.size.limit).
 const maxPartitionsPerPage = 2000
 
-// authorizeTopicPage rewrites req so that it names only the topics, from its cursor on, that the client may describe.
-// Filtering the response would not be enough, because the engine's cursor to the next page could reveal another topic.
-// A denied topic that req names gets an error result. It returns false if it has sent the response, because the cursor
-// is invalid or no topic is left.
+// authorizeTopicPage rewrites req to name only the topics that the client may describe, starting at the request's
+// cursor. Filtering the response would not be enough, because the engine's cursor to the next page could reveal another
+// topic. A denied topic that req names gets an error result. authorizeTopicPage returns false if it has sent the
+// response, because the cursor is invalid or no topic is left.
 func (c *call) authorizeTopicPage(req *kmsg.DescribeTopicPartitionsRequest) bool {
 	var names []string
 	for _, t := range req.Topics {
@@ -74,9 +74,9 @@ func (c *call) authorizeTopicPage(req *kmsg.DescribeTopicPartitionsRequest) bool
 		case allTopics && len(req.Topics) == maxTopics:
 		case allTopics && !c.isAuthorizedQuietly(acl.Describe, acl.Topic, name):
 		case !allTopics && !c.isAuthorized(acl.Describe, acl.Topic, name):
-			rejected := kmsg.NewDescribeTopicPartitionsResponseTopic()
-			rejected.Topic, rejected.ErrorCode = &name, kerr.TopicAuthorizationFailed.Code
-			refused.Topics = append(refused.Topics, rejected)
+			topicResult := kmsg.NewDescribeTopicPartitionsResponseTopic()
+			topicResult.Topic, topicResult.ErrorCode = &name, kerr.TopicAuthorizationFailed.Code
+			refused.Topics = append(refused.Topics, topicResult)
 		default:
 			t := kmsg.NewDescribeTopicPartitionsRequestTopic()
 			t.Topic = name

@@ -38,6 +38,8 @@ func shareGroupDescribe() forwardHooks[*kmsg.ShareGroupDescribeRequest, *kmsg.Sh
 	}
 }
 
+// assignedShareTopics iterates over the topics that are assigned to the members of a share group. A topic can occur
+// more than once.
 func assignedShareTopics(g *kmsg.ShareGroupDescribeResponseGroup) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for i := range g.Members {

@@ -127,8 +127,8 @@ type leaderHints struct {
 }
 
 // newLeaderHints returns an empty collection for the response to this call. The supported parameter is true if the
-// response version has leader hints. The engine sets hints in every version, but the Java client cannot parse them in
-// older ones.
+// response version has leader hints. The engine sets hints in every version, but the Java client cannot parse hints in
+// older versions.
 func (c *call) newLeaderHints(supported bool) *leaderHints {
 	return &leaderHints{brokers: c.brokerView(), supported: supported}
 }

@@ -27,7 +27,8 @@ type alterRequest struct {
 	validateOnly bool
 	replace      bool // if set, the request replaces all dynamic configs of each resource, as AlterConfigs does
 	resources    []resourceChange
-	// functions that close the connections which a change ends; they run after the response is sent
+	// afterResponse holds functions that run after the response is sent. Each closes the connections that a config
+	// change no longer allows.
 	afterResponse []func()
 }
 
@@ -46,6 +47,7 @@ type configChange struct {
 	value *string
 }
 
+// setError sets the resource's result to err, with a formatted message.
 func (r *resourceChange) setError(err *kerr.Error, format string, args ...any) {
 	r.code, r.message = err.Code, nonEmpty(fmt.Sprintf(format, args...))
 }
@@ -81,8 +83,8 @@ func (a *alterRequest) run(
 	})
 }
 
-// respond sends resp and then closes the connections that the change ends. It responds first because the caller's
-// connection may be one of them.
+// respond sends resp and then closes the connections that the config change no longer allows. The response goes first
+// because the caller's own connection may be among them.
 func (a *alterRequest) respond(resp kmsg.Response) {
 	a.call.respond(resp)
 	for _, finish := range a.afterResponse {
@@ -219,7 +221,8 @@ func aclResourceForConfigs(kind kmsg.ConfigResourceType, name string) (acl.Resou
 }
 
 // validateNodeID returns an error message if name is not this broker's node ID, and "" otherwise. noun is "Broker" or
-// "Node", as in Kafka's message. format is the message for a different ID, and takes the expected and the received ID.
+// "Node", and begins Kafka's message for a name that is not an integer. format is the message for a different ID, and
+// takes the expected and the received ID.
 func (c *call) validateNodeID(noun, name, format string) string {
 	id, err := strconv.ParseInt(name, 10, 32)
 	if err != nil {
@@ -400,6 +403,7 @@ type configError struct {
 
 func (e *configError) Error() string { return e.message }
 
+// invalidRequest returns a [configError] with INVALID_REQUEST and a formatted message.
 func invalidRequest(format string, args ...any) error {
 	return &configError{kerr.InvalidRequest, fmt.Sprintf(format, args...)}
 }

@@ -15,14 +15,14 @@ type apiEntry struct {
 	name                        string // Kafka's name for the API
 	firstFlexibleVersion        int16  // the first version with request header v2, which has tagged fields
 	unadvertised                bool   // handled, but not listed in ApiVersions
-	// local is true if the API has a local handler. Otherwise it is forwarded, in the versions that the engine
-	// supports.
+	// local is true if the API has a local handler. Otherwise requests are forwarded to the engine, and only the
+	// versions that the engine supports are served.
 	local      bool
 	usesEngine bool // true if the local handler also sends the request to the engine
 	newRequest func() kmsg.Request
 	handle     func(c *call, req kmsg.Request)
 	// topicFields holds the paths of the request fields that identify a topic by name or ID, such as Topics.Topic. Only
-	// a test reads it: it compares the list with the request type, so that no such field is overlooked in
+	// a test reads the list. The test compares the paths with the request type, so that no such field is overlooked in
 	// authorization.
 	topicFields []string
 	// permissions are checked before the handler runs, in Kafka's order.
@@ -74,8 +74,8 @@ type forwardHooks[Q kmsg.Request, P kmsg.Response] struct {
 	// permissions becomes apiEntry.permissions.
 	permissions []permission
 	// The authorize hook runs after the permissions have been checked. It makes the checks that a list of permissions
-	// cannot express, and any validation that Kafka does before those checks. It returns false if it takes care of the
-	// response, and the request is then not forwarded.
+	// cannot express, and any validation that Kafka does before such checks. The hook returns false if it takes care of
+	// the response itself, and the request is then not forwarded.
 	authorize func(*call, Q) bool
 	// The send hook forwards the request. If it is nil, [call.sendToEngine] is used.
 	send func(*call, Q, func(kmsg.Response))
@@ -146,8 +146,9 @@ func blocking(entry apiEntry) apiEntry {
 	return entry
 }
 
-// continueInGoroutine runs the function next on its own goroutine, where it may block. If such calls already hold
-// maxDetachedBytes, it runs next on the current goroutine instead. That may block, so only a worker may call it.
+// continueInGoroutine runs the function next on a new goroutine, where next may block. If the requests on such
+// goroutines would then exceed maxDetachedBytes, next runs on the current goroutine instead. continueInGoroutine can
+// therefore block, and only a worker may call it.
 func (c *call) continueInGoroutine(next func()) {
 	c.step = func(*call) { next() }
 	if !c.server.pool.runDetached(c, len(c.body)) {
@@ -155,9 +156,9 @@ func (c *call) continueInGoroutine(next func()) {
 	}
 }
 
-// sendToEngine sends req to the engine without its hidden topics, and calls onResponse with the response on another
-// goroutine. It does not call onResponse if the call ends in another way: the request fails, it is refused because of
-// hidden topics, the connection is closed, or the response is streamed to the client.
+// sendToEngine sends req to the engine without the hidden topics, and calls onResponse with the response on another
+// goroutine. onResponse is not called if the request fails or is refused because of hidden topics, if the connection is
+// closed, or if the response is streamed to the client.
 func (c *call) sendToEngine(req kmsg.Request, onResponse func(kmsg.Response)) {
 	engineDone := c.onEngineDone
 	if engineDone == nil {
@@ -187,6 +188,7 @@ func (c *call) sendToEngine(req kmsg.Request, onResponse func(kmsg.Response)) {
 	})
 }
 
+// newAPIEntry returns an entry without a handler for the API whose request type is T. Q is *T.
 func newAPIEntry[T any, Q requestPointer[T]](key, minVersion, maxVersion int16) apiEntry {
 	return apiEntry{
 		key: key, minVersion: minVersion, maxVersion: maxVersion,

@@ -31,9 +31,9 @@ func clusterPermission(op acl.Operation) permission {
 }
 
 // authorize checks the permissions of a request in order. If a permission on the cluster or on a single resource is
-// denied, it refuses the whole request. It removes denied elements of a list from req and records their errors in
-// c.partialErrors. It returns false if it has sent the response, which it also does when every element of a list was
-// denied.
+// denied, the whole request is refused. Denied elements of a list are removed from req, and their errors are recorded
+// in c.partialErrors. authorize returns false if it has sent the response, either because the whole request was refused
+// or because every element of a list was denied.
 func (c *call) authorize(req kmsg.Request, permissions ...permission) (ok bool) {
 	if c.server.opts.Authorizer == nil {
 		return true
@@ -121,8 +121,8 @@ func (c *call) removeElements(
 	return removed.Interface().(kmsg.Request)
 }
 
-// referenceCount returns an element's resourceRefCount for the authorizer log. That is its number of partitions, or 1
-// if it has none.
+// referenceCount returns the resourceRefCount of a request element for the authorizer log: the number of partitions in
+// the element, or 1 if there are none.
 func referenceCount(element reflect.Value) int {
 	if element.Kind() == reflect.Struct {
 		if partitions := element.FieldByName("Partitions"); partitions.IsValid() && partitions.Kind() == reflect.Slice {
@@ -133,8 +133,8 @@ func referenceCount(element reflect.Value) int {
 }
 
 // resourceName returns the name of the resource that a request field or list element refers to. ok is false if the
-// value has no name or has an unknown topic ID. Such an element is not authorized, because it fails later with another
-// error.
+// value has no name or has an unknown topic ID. No ACL check is made for such an element, which fails later with
+// another error.
 func (c *call) resourceName(v reflect.Value, kind acl.ResourceType) (name string, ok bool) {
 	switch v.Kind() {
 	case reflect.String:
@@ -277,7 +277,7 @@ func (c *call) isAuthorizedQuietly(op acl.Operation, kind acl.ResourceType, name
 	return c.checkPermission(op, kind, name, 1, false)
 }
 
-// checkPermission calls the authorizer, and logs and counts its decision. Without an authorizer, everything is allowed.
+// checkPermission calls the authorizer, and logs and counts the decision. Without an authorizer, everything is allowed.
 // refCount is the resourceRefCount for the log. The explicit parameter is true if the request itself needs the
 // resource.
 //

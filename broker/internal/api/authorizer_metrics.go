@@ -19,6 +19,7 @@ type authorizerMetrics struct {
 	requestsGauge, allowedGauge, deniedGauge prometheus.GaugeFunc
 }
 
+// newAuthorizerMetrics creates the metrics of an authorizer. The caller registers them.
 func newAuthorizerMetrics(authorizer *acl.Authorizer) *authorizerMetrics {
 	m := &authorizerMetrics{total: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "brokerlab_authorizations_total", Help: "Authorization decisions, by result: allowed or denied.",
@@ -49,6 +50,7 @@ func (m *authorizerMetrics) collectors() []prometheus.Collector {
 	return []prometheus.Collector{m.total, m.aclsGauge, m.requestsGauge, m.allowedGauge, m.deniedGauge}
 }
 
+// record counts one authorization decision.
 func (m *authorizerMetrics) record(allowed bool) {
 	if allowed {
 		m.allowed.Inc()
@@ -62,29 +64,31 @@ func (m *authorizerMetrics) record(allowed bool) {
 // minuteCounter counts the events of the last minute in one-second buckets. It is safe for concurrent use.
 type minuteCounter struct {
 	mu      sync.Mutex
-	seconds [60]struct{ second, count int64 }
+	buckets [60]struct{ second, count int64 }
 }
 
+// add counts one event in the bucket of the current second. A bucket from an earlier minute is reset first.
 func (m *minuteCounter) add() {
 	now := time.Now().Unix()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := &m.seconds[now%int64(len(m.seconds))]
-	if s.second != now {
-		s.second, s.count = now, 0
+	bucket := &m.buckets[now%int64(len(m.buckets))]
+	if bucket.second != now {
+		bucket.second, bucket.count = now, 0
 	}
-	s.count++
+	bucket.count++
 }
 
+// value returns the number of events in the last minute.
 func (m *minuteCounter) value() float64 {
 	now := time.Now().Unix()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var sum int64
-	for i := range m.seconds {
-		s := &m.seconds[i]
-		if now-s.second < int64(len(m.seconds)) {
-			sum += s.count
+	for i := range m.buckets {
+		bucket := &m.buckets[i]
+		if now-bucket.second < int64(len(m.buckets)) {
+			sum += bucket.count
 		}
 	}
 	return float64(sum)

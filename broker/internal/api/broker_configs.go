@@ -42,9 +42,9 @@ type Alteration struct {
 	stored *brokerConfigs // the new configs by level; nil when only the key stores are reloaded
 }
 
-// UnappliedMessage returns the message that Kafka logs when it cannot apply a stored config. The message gives the
-// level of the named config and all configs at that level. For a reload of key stores, which has no levels, it gives
-// only the name.
+// UnappliedMessage returns the message that Kafka logs when a stored config cannot be applied. The message states
+// whether the named config is per-broker or cluster-wide, and lists all configs of that kind. For a reload of key
+// stores, the message gives only the name.
 func (a Alteration) UnappliedMessage(name string) string {
 	if a.stored == nil {
 		return "Configs could not be applied: [" + name + "]"
@@ -59,8 +59,8 @@ func (a Alteration) UnappliedMessage(name string) string {
 
 // Prepared is a validated config change that holds its resources. Exactly one of Commit and Discard must be called.
 type Prepared struct {
-	// Commit applies the change. The returned function closes the connections that the change ends. If a client
-	// requested the change, that function is called after the response.
+	// Commit applies the change. It returns a function that closes the connections which the change no longer allows.
+	// If a client requested the change, the returned function is called after the response.
 	Commit func() (finish func())
 	// Discard releases the acquired resources.
 	Discard func()
@@ -74,6 +74,7 @@ type brokerConfigs struct {
 	clusterWide map[string]string // dynamic defaults for all brokers
 }
 
+// brokerConfigs returns the static configs, and the dynamic configs of the current metadata image.
 func (s *Server) brokerConfigs() *brokerConfigs {
 	image, node := s.opts.Metadata.Image(), strconv.Itoa(int(s.opts.NodeID))
 	return &brokerConfigs{

@@ -20,8 +20,8 @@ import (
 )
 
 // A decoded request can take thirty times its wire size, because each list element becomes a struct. Requests above
-// largeBodySize are therefore decoded one at a time, and those above maxBodySize are refused. Produce (keyProduce) is
-// exempt, because its bytes are mostly records, which are not decoded.
+// largeBodySize bytes are therefore decoded one at a time, and requests above maxBodySize bytes are refused. Produce
+// (keyProduce) is exempt, because most of its bytes are records, which are not decoded.
 const (
 	keyProduce         = 0
 	minPooledFrameSize = 64 << 10 // responses of at least this size are encoded into pooled buffers
@@ -29,9 +29,9 @@ const (
 	maxBodySize        = 16 << 20
 )
 
-// call holds the state of one request until its response is sent. A call ends with exactly one response or close, such
-// as [call.respond], [call.respondError] or [call.closeConnection], on whichever goroutine has the result. The body
-// field belongs to the network layer and must not be used after that.
+// call holds the state of one request until the response is sent. A call ends exactly once, with a response or by
+// closing the connection: see [call.respond], [call.respondError] and [call.closeConnection]. Any goroutine may end it.
+// The body field belongs to the network layer and must not be used after the call has ended.
 type call struct {
 	server      *Server
 	conn        *network.Conn
@@ -64,7 +64,7 @@ type call struct {
 	// aclChanges is the value of the ACL change counter when a Fetch or ShareFetch was authorized.
 	aclChanges uint64
 	// the member's new subscription, which is stored if the ConsumerGroupHeartbeat succeeds
-	nextSubscription *regexSubscription
+	pendingSubscription *regexSubscription
 	// memberLookedUp is true once [call.lookUpUnknownMember] has queried the engine.
 	memberLookedUp   bool
 	nextShareSession *shareSession // the updated share session, which is stored if the ShareFetch succeeds
@@ -137,8 +137,9 @@ func (c *call) dispatch() {
 var errAcksZeroRefused = errors.New("a request with acks=0 was refused")
 
 // respond adds c.partialErrors to result, applies the quotas, records the metrics and sends the response. A fetch
-// response that exceeds the client's quota is sent without its records. A Produce with acks=0 gets no response, and its
-// connection is closed if part of it was refused. A call that was started early waits for its turn first.
+// response that exceeds the client's quota is sent without records. A Produce with acks=0 gets no response, and the
+// connection is closed if part of that request was refused. A pipelined Produce first waits until the previous request
+// is complete.
 func (c *call) respond(result kmsg.Response) {
 	if c.startedEarly && c.deferUntilTurn(func() { c.respond(result) }) {
 		return
@@ -173,19 +174,19 @@ func (c *call) respond(result kmsg.Response) {
 
 // encode returns the frame for resp, or nil if the client expects no response. A pooled frame must be returned to
 // Server.frames.
-func (c *call) encode(resp kmsg.Response) (frame []byte, pooled bool) {
-	pooled = c.sizeHint >= minPooledFrameSize && !c.closing
+func (c *call) encode(resp kmsg.Response) (frame []byte, isPooled bool) {
+	isPooled = c.sizeHint >= minPooledFrameSize && !c.closing
 	switch {
 	case c.noResponse:
 		return nil, false
-	case pooled:
+	case isPooled:
 		frame = c.server.frames.Get(c.sizeHint)
 	default:
 		frame = make([]byte, 0, max(c.sizeHint, 128))
 	}
 	// An ApiVersions response has the old header in every version, so that any client can parse it.
 	return wire.AppendResponse(frame, c.header.CorrelationID,
-		resp.IsFlexible() && c.header.Key != keyAPIVersions, resp), pooled
+		resp.IsFlexible() && c.header.Key != keyAPIVersions, resp), isPooled
 }
 
 // sendPooled sends a pooled frame and then returns it to the pool. It is a separate function so that other responses do
@@ -250,8 +251,8 @@ func (c *call) handleError(req kmsg.Request, err error) {
 	c.respondError(req, kerr.UnknownServerError, "")
 }
 
-// closeConnection closes the connection without a response. If it was already marked to be closed, the earlier reason
-// and delay apply. A call that was started early waits for its turn first.
+// closeConnection closes the connection without a response. If the connection was already marked to be closed, the
+// earlier reason and delay apply. A pipelined Produce first waits until the previous request is complete.
 func (c *call) closeConnection(reason network.Reason, err error) {
 	if c.startedEarly && c.deferUntilTurn(func() { c.closeConnection(reason, err) }) {
 		return
@@ -271,14 +272,14 @@ func (c *call) recordClientID() {
 	if c.header.ClientID == nil || id == nil || id.ClientID == *c.header.ClientID {
 		return
 	}
-	next := *id
-	next.ClientID = intern(*c.header.ClientID)
-	c.conn.SetIdentity(&next)
+	updated := *id
+	updated.ClientID = intern(*c.header.ClientID)
+	c.conn.SetIdentity(&updated)
 }
 
-// admitSASL lets the SASL session decide on a request before it is decoded. If the request is part of authentication or
-// must be refused, it sets c.step accordingly. The supported parameter is true if the broker supports the API and
-// version. It returns false if it has closed the connection.
+// admitSASL lets the SASL session decide on a request that is not decoded yet. If the request is part of authentication
+// or must be refused, c.step is set accordingly. The supported parameter is true if the broker supports the API and
+// version. admitSASL returns false if it has closed the connection.
 func (c *call) admitSASL(supported bool) bool {
 	verdict := c.session.sasl.Admit(c.header.Key, c.header.Version, supported, c.received)
 	if verdict.Reason == sasl.AuthenticationFailed {
@@ -350,6 +351,7 @@ func (c *call) respondIllegalSASLState(message string) {
 	c.respondError(req, kerr.IllegalSaslState, message)
 }
 
+// toCloseReason converts a SASL session's reason for closing a connection to the network layer's reason.
 func toCloseReason(r sasl.Reason) network.Reason {
 	switch r {
 	case sasl.AuthenticationFailed:

@@ -38,6 +38,7 @@ func clientMetricsConfigs() []kafkaconfig.Config {
 	}
 }
 
+// subscriptionResource returns the metadata resource of a client metrics subscription.
 func subscriptionResource(name string) metadata.Resource {
 	return metadata.Resource{Type: metadata.ResourceClientMetrics, Name: name}
 }
@@ -163,7 +164,7 @@ func isJavaPattern(text string) bool {
 // describeSubscription adds the configs of a client metrics subscription to out, or an error if the name is empty. A
 // subscription that does not exist is described with the defaults.
 func (s *Server) describeSubscription(
-	out *kmsg.DescribeConfigsResponseResource, r *kmsg.DescribeConfigsRequestResource, synonyms, documentation bool,
+	out *kmsg.DescribeConfigsResponseResource, r *kmsg.DescribeConfigsRequestResource, withSynonyms, withDocumentation bool,
 ) {
 	if r.ResourceName == "" {
 		out.ErrorCode = kerr.InvalidRequest.Code
@@ -187,9 +188,9 @@ func (s *Server) describeSubscription(
 			config.Value = new(canonicalSubscriptionValue(*definition, value))
 			config.Source = clientMetricsSource
 			config.IsDefault = false
-			completeSynonyms(&config, synonyms)
+			completeSynonyms(&config, withSynonyms)
 		}
-		if documentation {
+		if withDocumentation {
 			config.Documentation = &definition.Doc
 		}
 		out.Configs = append(out.Configs, config)

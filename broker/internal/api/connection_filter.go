@@ -7,9 +7,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/network"
 )
 
-// connectionPrincipal returns the principal that listings show for a connection, and its type. That is normally the
-// principal of the last completed authentication. On an SSL listener, it is ANONYMOUS during the TLS handshake. It is
-// empty before the first SASL authentication, and if no rule maps the certificate's subject.
+// connectionPrincipal returns the principal that listings show for a connection, as Type:name, and the type alone. The
+// principal normally comes from the last completed authentication. On an SSL listener, it is ANONYMOUS during the TLS
+// handshake. Both results are empty before the first SASL authentication, and if no rule maps the certificate's
+// subject.
 func connectionPrincipal(conn *network.Conn) (full, kind string) {
 	return joinPrincipal(principalParts(conn, conn.Identity()))
 }
@@ -33,9 +34,9 @@ func closedConnectionPrincipal(conn *network.Closed) (full, kind string) {
 	return joinPrincipal(defaultPrincipal(conn.Listener, conn.Opened))
 }
 
-// defaultPrincipal returns the principal to show for a connection whose identity has none. On a listener without SASL,
-// that is ANONYMOUS while opened is false, which means that the TLS handshake is not complete. In all other cases it is
-// empty.
+// defaultPrincipal returns the principal to show for a connection that has not been given a principal. opened is false
+// while the TLS handshake is incomplete. During that time, the result is User and ANONYMOUS on a listener without SASL.
+// In all other cases the result is empty.
 func defaultPrincipal(l *network.Listener, opened bool) (kind, name string) {
 	if l.Protocol.SASL() || opened {
 		return "", ""
@@ -70,6 +71,7 @@ type connFilter struct {
 	software       *string
 }
 
+// matches reports whether an open connection matches every filter that is set.
 func (f *connFilter) matches(conn *network.Conn) bool {
 	if !f.matchesAddressAndListener(conn.Remote().Addr(), conn.Listener()) {
 		return false

@@ -9,8 +9,8 @@ import (
 // Kafka's message classes refuse null for a non-nullable array, but kmsg decodes it as an empty array.
 func TestHasNullArrayDetectsNullInNonNullableArray(t *testing.T) {
 	t.Parallel()
-	null4 := []byte{0xff, 0xff, 0xff, 0xff}
-	none4 := []byte{0, 0, 0, 0}
+	nullArray := []byte{0xff, 0xff, 0xff, 0xff}
+	emptyArray := []byte{0, 0, 0, 0}
 	for _, c := range []struct {
 		name    string
 		req     kmsg.Request
@@ -18,16 +18,16 @@ func TestHasNullArrayDetectsNullInNonNullableArray(t *testing.T) {
 		body    []byte
 		want    bool
 	}{
-		{"metadata of no topics before nulls", kmsg.NewPtrMetadataRequest(), 0, null4, true},
-		{"metadata of empty topics", kmsg.NewPtrMetadataRequest(), 0, none4, false},
-		{"metadata of all topics", kmsg.NewPtrMetadataRequest(), 1, null4, false},
-		{"metadata of none", kmsg.NewPtrMetadataRequest(), 1, none4, false},
-		{"groups", kmsg.NewPtrDescribeGroupsRequest(), 0, null4, true},
-		{"no groups", kmsg.NewPtrDescribeGroupsRequest(), 0, none4, false},
+		{"metadata of no topics before nulls", kmsg.NewPtrMetadataRequest(), 0, nullArray, true},
+		{"metadata of empty topics", kmsg.NewPtrMetadataRequest(), 0, emptyArray, false},
+		{"metadata of all topics", kmsg.NewPtrMetadataRequest(), 1, nullArray, false},
+		{"metadata of none", kmsg.NewPtrMetadataRequest(), 1, emptyArray, false},
+		{"groups", kmsg.NewPtrDescribeGroupsRequest(), 0, nullArray, true},
+		{"no groups", kmsg.NewPtrDescribeGroupsRequest(), 0, emptyArray, false},
 		{"groups of a flexible version", kmsg.NewPtrDescribeGroupsRequest(), 5, []byte{0, 0, 0}, true},
 		{"no groups of a flexible version", kmsg.NewPtrDescribeGroupsRequest(), 5, []byte{1, 0, 0}, false},
 		{"all topics of a flexible version", kmsg.NewPtrMetadataRequest(), 9, []byte{0, 1, 0, 0, 0}, false},
-		{"what is behind the end", kmsg.NewPtrDescribeGroupsRequest(), 0, append(none4, null4...), false},
+		{"what is behind the end", kmsg.NewPtrDescribeGroupsRequest(), 0, append(emptyArray, nullArray...), false},
 	} {
 		c.req.SetVersion(c.version)
 		if err := c.req.ReadFrom(c.body); err != nil {

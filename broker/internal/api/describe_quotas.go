@@ -64,13 +64,13 @@ func (s *Server) quotaRows() []protocol.DescribeLimitsResponseQuota {
 
 // addUsage adds one group of clients that falls under a quota to that quota's row. The row reports the rate of the
 // busiest group.
-func addUsage(row *protocol.DescribeLimitsResponseQuota, u *quota.Usage) {
+func addUsage(row *protocol.DescribeLimitsResponseQuota, usage *quota.Usage) {
 	row.Groups++
-	row.Overflow = row.Overflow || u.Overflow
-	if u.PerSecond > row.InUse {
-		row.InUse = u.PerSecond
-		row.BusiestUser = ShortName(u.Group.User)
-		row.BusiestClientID = ShortName(u.Group.ClientID)
+	row.Overflow = row.Overflow || usage.Overflow
+	if usage.PerSecond > row.InUse {
+		row.InUse = usage.PerSecond
+		row.BusiestUser = ShortName(usage.Group.User)
+		row.BusiestClientID = ShortName(usage.Group.ClientID)
 	}
 }
 

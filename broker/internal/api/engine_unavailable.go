@@ -148,12 +148,13 @@ func (c *call) cachedCoordinators(req *kmsg.FindCoordinatorRequest) kmsg.Respons
 	return resp
 }
 
-// holdProduce waits for brokerlab's engine to return and then retries a Produce. It waits for half of the request's
-// timeout, up to maxProduceHold, and then fails the request with code. This lets a producer with few retries survive an
-// engine restart, and preserves the order of a connection's requests.
+// holdProduce waits until brokerlab's engine is available again and then retries a Produce. If the engine is not back
+// within half of the request's timeout, or within maxProduceHold, the request fails with code. The wait lets a producer
+// with few retries survive an engine restart, and preserves the order of a connection's requests.
 //
-// The request fails without waiting if it may have been written and is not idempotent, or if it exceeds maxHeldParts or
-// maxHeldBytes. It also does if the engine is Apache Kafka, where another broker may become the leader.
+// mayHaveRun is true if the engine may have written the records. The request then fails without waiting, unless it is
+// idempotent. It also fails without waiting if it exceeds maxHeldParts or maxHeldBytes, or if the engine is Apache
+// Kafka, where another broker may become the leader.
 func (c *call) holdProduce(req *kmsg.ProduceRequest, mayHaveRun bool, code *kerr.Error) {
 	maxHold := min(time.Duration(req.TimeoutMillis)*time.Millisecond/2, maxProduceHold)
 	remaining := time.Until(c.received.Add(maxHold))

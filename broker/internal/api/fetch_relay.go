@@ -52,9 +52,11 @@ func (r fetchRelay) More(n int) {
 // Splices reports whether records can be moved to the client's socket with splice(2), which TLS rules out.
 func (r fetchRelay) Splices() bool { return !r.conn.Listener().Protocol.TLS() }
 
-func (r fetchRelay) Splice(pipe, n int, until time.Time) int {
+// Splice moves up to n bytes of the response from the pipe with the given descriptor to the client's socket. See
+// [network.Conn.ReplySplice] for the deadline and the result.
+func (r fetchRelay) Splice(pipe, n int, deadline time.Time) int {
 	defer r.recoverPanic()
-	return r.conn.ReplySplice(pipe, n, until)
+	return r.conn.ReplySplice(pipe, n, deadline)
 }
 
 // Leads reports whether the client can reach node, so that the response may name it as the preferred read replica.

@@ -30,9 +30,9 @@ const (
 )
 
 // sendFetch limits the size of a Fetch and sends it to the engine. Most Fetches get a share of fetchBudget. A lagging
-// consumer with a quota instead queues for a full response, and falls back to its share if the queue is too long or too
-// slow. If the full response has fewer bytes than the request's minimum, the Fetch is repeated with its share and may
-// then wait for more records.
+// consumer with a quota instead queues for a full response, which is as large as Kafka's would be, and falls back to
+// its share if the queue is too long or too slow. If the full response has fewer bytes than the request's minimum, the
+// Fetch is repeated with its share and may then wait for more records.
 func (c *call) sendFetch(req *kmsg.FetchRequest, onResponse func(kmsg.Response)) {
 	s := c.server
 	c.fetchShareBytes = int32(min(max(fetchBudget/(s.fetches.Load()+1), minFetchShare), maxFetchShare))
@@ -65,7 +65,7 @@ func (c *call) sendFetch(req *kmsg.FetchRequest, onResponse func(kmsg.Response))
 		req.MaxBytes = min(req.MaxBytes, int32(min(freeBytes, link.MaxFetchBytes)))
 		c.sendToEngine(req, func(resp kmsg.Response) {
 			if maxWaitMillis <= 0 || throttleTime(resp) > 0 ||
-				recordBytes(resp.(*kmsg.FetchResponse)) >= int(min(req.MinBytes, c.fetchShareBytes)) {
+				countRecordBytes(resp.(*kmsg.FetchResponse)) >= int(min(req.MinBytes, c.fetchShareBytes)) {
 				onResponse(resp)
 				return
 			}
@@ -77,9 +77,9 @@ func (c *call) sendFetch(req *kmsg.FetchRequest, onResponse func(kmsg.Response))
 }
 
 // sendFetchWithShare sends a Fetch to the engine, limited to its share of the budget. Shares alone could exceed the
-// budget, because earlier Fetches got larger shares while there were fewer of them. A consumer that may be lagging
-// therefore also reserves its bytes from the budget. A consumer that has caught up does not, because it would hold the
-// reservation while it waits for records.
+// budget, because earlier Fetches got larger shares while fewer were in progress. The Fetch of a consumer that may be
+// lagging therefore also reserves its bytes from the budget. Nothing is reserved for a consumer that has caught up,
+// because that consumer would hold the reservation while waiting for records.
 func (c *call) sendFetchWithShare(req *kmsg.FetchRequest, onResponse func(kmsg.Response)) {
 	s, reserved := c.server, int64(0)
 	// Limit the share to the requested size, because [call.reserveFetch] compares the response with the share to detect
@@ -113,7 +113,8 @@ func requestedBytes(req *kmsg.FetchRequest) (n int64) {
 	return min(n, int64(req.MaxBytes))
 }
 
-func recordBytes(resp *kmsg.FetchResponse) (n int) {
+// countRecordBytes returns the total size of the record batches in resp, in bytes.
+func countRecordBytes(resp *kmsg.FetchResponse) (n int) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			n += len(t.Partitions[i].RecordBatches)

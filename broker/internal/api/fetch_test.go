@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// makeBatches returns consecutive record batches of the given sizes in bytes. Only their length fields are set.
 func makeBatches(sizes ...int) (all []byte) {
 	for _, size := range sizes {
 		b := make([]byte, size)

@@ -11,9 +11,10 @@ import (
 )
 
 // memberHosts records the client host of each group member that joins or heartbeats through this broker, because a
-// remote engine sees only the broker's address. Brokers need not share these records: a group's members, and the
-// clients that describe it, all connect to the broker in front of its coordinator. After a restart, a host is unknown
-// until the member's next heartbeat. Entries may be removed after memberExpiry. It is safe for concurrent use.
+// remote engine sees only the broker's address. Brokers need not share these records: the members of a group and the
+// clients that describe the group all connect to the broker in front of the group's coordinator. After a restart, a
+// host is unknown until the member's next heartbeat. Entries may be removed after memberExpiry. memberHosts is safe for
+// concurrent use.
 type memberHosts struct {
 	mu             sync.Mutex
 	hosts          map[string]memberHost // keyed by group ID and member ID
@@ -76,16 +77,17 @@ func setMemberHosts[M any](c *call, group string, groupMembers []M, fields func(
 	}
 }
 
-// classicMemberFields returns the member ID and the host field for [setMemberHosts]. The next two functions do the same
-// for the other group types.
+// classicMemberFields returns the ID and the host field of a classic group's member, for [setMemberHosts].
 func classicMemberFields(m *kmsg.DescribeGroupsResponseGroupMember) (string, *string) {
 	return m.MemberID, &m.ClientHost
 }
 
+// consumerMemberFields returns the ID and the host field of a consumer group's member, for [setMemberHosts].
 func consumerMemberFields(m *kmsg.ConsumerGroupDescribeResponseGroupMember) (string, *string) {
 	return m.MemberID, &m.ClientHost
 }
 
+// shareMemberFields returns the ID and the host field of a share group's member, for [setMemberHosts].
 func shareMemberFields(m *kmsg.ShareGroupDescribeResponseGroupMember) (string, *string) {
 	return m.MemberID, &m.ClientHost
 }

@@ -10,15 +10,15 @@ import (
 )
 
 // When a group member subscribes with a regular expression, a remote engine receives only the list of matching topics,
-// so only this broker knows the expression. It is lost when the broker restarts or the group moves here from another
-// coordinator. The member sends the expression only once, so it would keep its topics forever, despite later changes of
-// topics or ACLs. The broker therefore looks up any unknown member that is not joining, and makes it rejoin if it
-// subscribes by a regular expression.
+// so only this broker knows the expression. The expression is lost when the broker restarts or the group moves here
+// from another coordinator. A member sends its expression only once, and would then keep the same topics forever,
+// despite later changes of topics or ACLs. The broker therefore looks up any unknown member that is not joining, and
+// forces a rejoin if the member subscribes by a regular expression.
 
 // lookUpUnknownMember returns true if the heartbeat can proceed now. If the engine is remote and the heartbeat is from
-// an existing member that this broker has not seen, it returns false and describes the group asynchronously. A member
-// that subscribes by a regular expression then gets FENCED_MEMBER_EPOCH. For any other member, the heartbeat is handled
-// again.
+// an existing member that this broker has not seen, the function returns false and describes the group asynchronously.
+// A member that subscribes by a regular expression then gets FENCED_MEMBER_EPOCH. For any other member, the heartbeat
+// is handled again.
 func (c *call) lookUpUnknownMember(req *kmsg.ConsumerGroupHeartbeatRequest) bool {
 	s := c.server
 	skipLookup := req.MemberEpoch <= 0 || req.SubscribedTopicRegex != nil

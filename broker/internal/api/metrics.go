@@ -82,6 +82,8 @@ func (s *Server) Collectors() []prometheus.Collector {
 // Load returns the number of queued requests, of busy workers and of configured workers.
 func (s *Server) Load() (waiting, busy, workers int) { return s.pool.load() }
 
+// recordAuthSuccess counts a successful SASL authentication. reauthentication is true if the connection had
+// authenticated before.
 func (m *metrics) recordAuthSuccess(listener string, reauthentication bool) {
 	if reauthentication {
 		m.listenerCounters(listener).reauthSucceeded.Add(1)
@@ -90,6 +92,8 @@ func (m *metrics) recordAuthSuccess(listener string, reauthentication bool) {
 	m.listenerCounters(listener).succeeded.Add(1)
 }
 
+// recordAuthFailure counts a failed SASL authentication. reauthentication is true if the connection had authenticated
+// before.
 func (m *metrics) recordAuthFailure(listener string, reauthentication bool) {
 	if reauthentication {
 		m.listenerCounters(listener).reauthFailed.Add(1)
@@ -98,6 +102,7 @@ func (m *metrics) recordAuthFailure(listener string, reauthentication bool) {
 	m.listenerCounters(listener).failed.Add(1)
 }
 
+// listenerCounters returns the authentication counters of a listener, which are created on first use.
 func (m *metrics) listenerCounters(listener string) *authCounters {
 	value, _ := m.sasl.LoadOrStore(listener, new(authCounters))
 	return value.(*authCounters)
@@ -122,6 +127,7 @@ func (m *metrics) recordResponse(entry *apiEntry, version int16, resp kmsg.Respo
 	}
 }
 
+// errorName returns Kafka's name for an error code, or the number if the code is unknown.
 func errorName(code int16) string {
 	if code == 0 {
 		return "NONE"
@@ -154,6 +160,7 @@ func (f *codeFields) count(v reflect.Value, counts map[int16]int) {
 	}
 }
 
+// cachedCodeFields returns the result of [findCodeFields], which is computed once for each type.
 func (m *metrics) cachedCodeFields(t reflect.Type) *codeFields {
 	if cached, ok := m.codeFieldsByType.Load(t); ok {
 		return cached.(*codeFields)

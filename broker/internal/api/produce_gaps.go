@@ -13,12 +13,12 @@ import (
 // the gap in their sequence numbers. librdkafka would then start a new producer epoch and resend batches that may
 // already be written. So the broker fails those batches too, until the client has had time to see the first error.
 
-// gapTimeout is how long the batches behind a failed one are failed too.
+// gapTimeout is how long the broker also fails the batches that follow a failed batch.
 const gapTimeout = 2 * time.Second
 
-// sequenceGaps records the batches of a connection that the broker has recently failed: the one with the lowest
-// sequence number for each producer and partition. Until the time expires, the batches behind them are failed with
-// code.
+// sequenceGaps records the batches of a connection that the broker has recently failed. For each producer and
+// partition, firstFailed holds the failed batch with the lowest sequence number. Until the time in expires, batches
+// with higher sequence numbers are failed too, with the error in code.
 type sequenceGaps struct {
 	code        *kerr.Error
 	expires     time.Time
@@ -60,8 +60,8 @@ func (g *sequenceGaps) record(req *kmsg.ProduceRequest) {
 	})
 }
 
-// failIfBehindGap fails a Produce that has a batch behind a recently failed one, and reports whether it has sent that
-// response. It also forgets gaps that have expired or that req closes.
+// failIfBehindGap fails a Produce if one of its batches follows a batch that the broker has recently failed, and
+// reports whether the Produce was failed. It also forgets gaps that have expired or that req closes.
 func (c *call) failIfBehindGap(req *kmsg.ProduceRequest) bool {
 	gaps := c.session.gaps
 	if gaps == nil {

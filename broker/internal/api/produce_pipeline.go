@@ -9,24 +9,25 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
-// Producers pipeline their requests, so Kafka normally finds the next one in its socket. A proxy that waited for each
-// response would leave Kafka idle for a round trip. So once a Produce has been sent to Kafka, the next Produce is
-// started early. It is decoded and authorized like any other request, and sent over the same pooled connection. Every
-// other step waits for the request's turn, which begins when the network layer passes its frame to [Server.Frame]. That
-// includes responding, refusing the request, and sending it to the engine without pipelining.
+// Producers pipeline their requests, so Kafka normally finds the next request already waiting in the socket. A proxy
+// that waited for each response would leave Kafka idle for a round trip. So once a Produce has been sent to Kafka, the
+// next Produce is started early: it is decoded and authorized like any other request, and sent over the same pooled
+// connection. Every other step waits for the request's turn, which begins when the previous request is complete and the
+// network layer passes the frame to [Server.Frame]. The steps that wait include responding, refusing the request, and
+// sending it to the engine without pipelining.
 
 // requestOrder tracks the order of a connection's requests, which are numbered from 1. It is guarded by session.mu.
 type requestOrder struct {
-	current  uint64 // the number of the request whose turn it is
+	current  uint64 // the number of the oldest request that is not complete, which has its turn
 	lastSent uint64 // the number of the last Produce that was sent to the engine and allows pipelining behind it
 
 	next   *call  // the Produce that follows the current request, once its whole frame has arrived
-	resume func() // the deferred step of that Produce, which runs when its turn comes; nil if there is none
+	resume func() // the step that the next Produce has deferred until it is the current request, or nil
 }
 
-// Ahead receives the frame that follows the request which awaits its response. If it is a Produce for Apache Kafka, it
-// becomes a candidate to start early: see [session.startNextEarly]. Other frames are ignored until they reach
-// [Server.Frame]. brokerlab's engine gets one request at a time: see [call.holdProduce].
+// Ahead receives the next frame of a connection while the current request still awaits its response. If the frame is a
+// Produce for Apache Kafka, it may be started early: see [session.startNextEarly]. Other frames are ignored until they
+// reach [Server.Frame]. brokerlab's engine gets one request at a time: see [call.holdProduce].
 func (s *Server) Ahead(conn *network.Conn, frame []byte) {
 	defer s.recoverPanic(conn)
 	header, body, err := wire.ParseHeader(frame, s.isFlexible)
@@ -48,9 +49,9 @@ func (s *Server) Ahead(conn *network.Conn, frame []byte) {
 	}
 }
 
-// startNextEarly marks the next Produce as started and returns it, if it may start before its turn. That requires that
-// the current request allows pipelining and that any SASL session is still valid. It returns nil otherwise, and for a
-// call that it has already returned. The caller must hold sess.mu.
+// startNextEarly marks the next Produce as started and returns it, if that Produce may start before the current request
+// is complete. The current request must allow pipelining, and any SASL session must still be valid. The result is nil
+// otherwise, and if the Produce was already started. The caller must hold sess.mu.
 func (sess *session) startNextEarly() *call {
 	next := sess.order.next
 	if next == nil || next.startedEarly || sess.order.lastSent != sess.order.current ||
@@ -61,8 +62,9 @@ func (sess *session) startNextEarly() *call {
 	return next
 }
 
-// advanceTurn gives the next request its turn and returns its sequence number. If that request was started early, it
-// resumes any deferred step, and the caller must not handle the frame again.
+// advanceTurn makes the connection's next request the current request, and returns its sequence number. If the request
+// is a Produce that was started early, advanceTurn queues the step that the Produce has deferred, if any, and the
+// caller must not handle the frame again.
 func (sess *session) advanceTurn() (sequence uint64, startedEarly bool) {
 	sess.mu.Lock()
 	previous := sess.order
@@ -74,8 +76,8 @@ func (sess *session) advanceTurn() (sequence uint64, startedEarly bool) {
 	return previous.current + 1, previous.next != nil && previous.next.startedEarly
 }
 
-// deferUntilTurn arranges for a worker to run resume when it is c's turn. It returns false if the turn has already
-// come, and the caller then continues itself.
+// deferUntilTurn arranges for a worker to run resume once c is the connection's current request. If c is current
+// already, it returns false without running resume, and the caller continues by itself.
 func (c *call) deferUntilTurn(resume func()) bool {
 	sess := c.session
 	sess.mu.Lock()
@@ -87,7 +89,8 @@ func (c *call) deferUntilTurn(resume func()) bool {
 	return true
 }
 
-// runInTurn runs the function next immediately if it is c's turn, and otherwise when the turn comes.
+// runInTurn runs the function next immediately if c is the connection's current request, and otherwise once c becomes
+// the current request.
 func (c *call) runInTurn(next func()) {
 	if !c.deferUntilTurn(next) {
 		next()
@@ -119,8 +122,8 @@ func (c *call) sendProduce(req *kmsg.ProduceRequest, onResponse func(kmsg.Respon
 	})
 }
 
-// sendPipelined sends req behind the Produce that is in flight. It returns false if it has sent nothing, for example
-// because that Produce has completed.
+// sendPipelined sends req behind the Produce that is in flight. It returns false if nothing was sent, for example
+// because the earlier Produce has completed.
 func (c *call) sendPipelined(req *kmsg.ProduceRequest, onResponse func(kmsg.Response)) bool {
 	client := c.engineClient()
 	return client != nil && client.SendPipelined(req, func(resp kmsg.Response, err error) {
@@ -135,7 +138,7 @@ func (c *call) sendPipelined(req *kmsg.ProduceRequest, onResponse func(kmsg.Resp
 	})
 }
 
-// allowNextProduce lets the next Produce be pipelined behind c, which may already have its response. Nothing is
+// allowNextProduce lets the next Produce be pipelined behind c, even if c already has its response. Nothing is
 // pipelined behind a throttled request.
 func (c *call) allowNextProduce() {
 	if c.throttle > 0 {

@@ -33,7 +33,9 @@ type pushMetrics struct {
 	recent      recentTimes
 }
 
-func newPushMetrics(waiting func() float64) *pushMetrics {
+// newPushMetrics creates the metrics of config pushes. queueLength returns the number of pushes that wait for the
+// policy.
+func newPushMetrics(queueLength func() float64) *pushMetrics {
 	m := &pushMetrics{}
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
@@ -51,7 +53,7 @@ func newPushMetrics(waiting func() float64) *pushMetrics {
 	m.calls = counter("brokerlab_config_push_policy_calls_total", "Pushes processed by the policy.")
 	m.totalMillis = counter("brokerlab_config_push_policy_time_ms_sum",
 		"Total milliseconds spent in the policy; a batch of pushes counts once.")
-	m.queue = gauge("brokerlab_config_push_queue", "Pushes waiting for the policy.", waiting)
+	m.queue = gauge("brokerlab_config_push_queue", "Pushes waiting for the policy.", queueLength)
 	m.averageTime = gauge("brokerlab_config_push_policy_time_ms_avg", "Average milliseconds in the policy per push, over the last minute.", func() float64 {
 		average, _ := m.recent.averageAndMax(time.Now())
 		return average
@@ -69,33 +71,35 @@ func (m *pushMetrics) collectors() []prometheus.Collector {
 
 func (m *pushMetrics) countResult(r pushResult) { m.results.WithLabelValues(string(r)).Inc() }
 
-// recordPolicyTime records the duration of one policy call that processed n pushes.
-func (m *pushMetrics) recordPolicyTime(d time.Duration, n int) {
-	ms := float64(d) / float64(time.Millisecond)
-	m.calls.Add(float64(n))
+// recordPolicyTime records the duration of one policy call, which has processed the given number of pushes.
+func (m *pushMetrics) recordPolicyTime(elapsed time.Duration, pushes int) {
+	ms := float64(elapsed) / float64(time.Millisecond)
+	m.calls.Add(float64(pushes))
 	m.totalMillis.Add(ms)
-	m.recent.add(time.Now(), ms, n)
+	m.recent.add(time.Now(), ms, pushes)
 }
 
 // recentTimes holds the policy durations of the last minute in one-second buckets. It is safe for concurrent use.
 type recentTimes struct {
 	mu      sync.Mutex
-	seconds [60]struct {
+	buckets [60]struct {
 		second, count int64
 		sum, longest  float64
 	}
 }
 
-func (r *recentTimes) add(now time.Time, ms float64, n int) {
+// add records a policy call that took ms milliseconds for the given number of pushes. A bucket from an earlier minute
+// is reset first.
+func (r *recentTimes) add(now time.Time, ms float64, pushes int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := &r.seconds[now.Unix()%int64(len(r.seconds))]
-	if s.second != now.Unix() {
-		s.second, s.count, s.sum, s.longest = now.Unix(), 0, 0, 0
+	bucket := &r.buckets[now.Unix()%int64(len(r.buckets))]
+	if bucket.second != now.Unix() {
+		bucket.second, bucket.count, bucket.sum, bucket.longest = now.Unix(), 0, 0, 0
 	}
-	s.count += int64(n)
-	s.sum += ms
-	s.longest = max(s.longest, ms)
+	bucket.count += int64(pushes)
+	bucket.sum += ms
+	bucket.longest = max(bucket.longest, ms)
 }
 
 // averageAndMax returns the average time per push and the longest call of the last minute, in milliseconds. Both are 0
@@ -105,11 +109,11 @@ func (r *recentTimes) averageAndMax(now time.Time) (average, longest float64) {
 	defer r.mu.Unlock()
 	var count int64
 	var sum float64
-	for i := range r.seconds {
-		if s := &r.seconds[i]; now.Unix()-s.second < int64(len(r.seconds)) {
-			count += s.count
-			sum += s.sum
-			longest = max(longest, s.longest)
+	for i := range r.buckets {
+		if bucket := &r.buckets[i]; now.Unix()-bucket.second < int64(len(r.buckets)) {
+			count += bucket.count
+			sum += bucket.sum
+			longest = max(longest, bucket.longest)
 		}
 	}
 	if count == 0 {

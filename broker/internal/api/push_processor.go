@@ -74,6 +74,8 @@ type pushJob struct {
 	claimed atomic.Bool
 }
 
+// newPushProcessor creates a processor and starts its workers, which run until ctx ends. It returns nil if opts has no
+// client config policy.
 func newPushProcessor(ctx context.Context, opts *Options) *pushProcessor {
 	if opts.ConfigPolicy == nil {
 		return nil
@@ -157,6 +159,7 @@ func (p *pushProcessor) expire(job *pushJob) {
 		fmt.Sprintf("The client config policy took longer than %v.", p.timeout))
 }
 
+// worker passes queued pushes to the policy until the processor is stopped. It reuses one slice for all batches.
 func (p *pushProcessor) worker() {
 	var batch []*pushJob
 	for {
@@ -308,8 +311,8 @@ func (s *Server) WaitForPolicy(ctx context.Context) error {
 	}
 }
 
-// recordTooLarge counts a push that is too large. It logs at most the 1st, 2nd, 4th, 8th and so on of a connection,
-// because a client that ignores the error keeps pushing.
+// recordTooLarge counts a push that is too large. Of a connection's oversized pushes, at most the 1st, 2nd, 4th, 8th
+// and so on are logged, because a client that ignores the error keeps pushing. size and limit are in bytes.
 func (p *pushProcessor) recordTooLarge(c *call, entries []configpush.Entry, size, limit int) {
 	p.metrics.countResult(pushTooLarge)
 	sess := c.session

@@ -52,6 +52,8 @@ const (
 	matchNothing = `[^\x00-\x{10FFFF}]`
 )
 
+// memberKey returns the key of the heartbeat's sender in [regexSubscriptions]: the group and member IDs, separated by a
+// NUL byte.
 func memberKey(req *kmsg.ConsumerGroupHeartbeatRequest) string {
 	return req.Group + "\x00" + req.MemberID
 }
@@ -85,9 +87,10 @@ func (s *regexSubscriptions) store(key string, subscription *regexSubscription) 
 	}
 }
 
-// expandRegex replaces a member's regular expression in req with one that lists the matching topics that the member may
-// describe. A member sends its expression only once, so if the list has changed since, expandRegex adds the new list to
-// a heartbeat that has no expression. The new state is kept in c.nextSubscription until the engine accepts it.
+// expandRegex replaces a member's regular expression in req with an expression that lists the matching topics that the
+// member may describe. A member sends its expression only once, so if the list has changed since, expandRegex adds the
+// new list to a heartbeat that has no expression. The new state is kept in c.pendingSubscription until the engine
+// accepts the heartbeat.
 func (c *call) expandRegex(req *kmsg.ConsumerGroupHeartbeatRequest) {
 	authorizer := c.server.opts.Authorizer
 	if authorizer == nil && !c.server.opts.Engine.IsRemote() {
@@ -138,7 +141,7 @@ func (c *call) expandRegex(req *kmsg.ConsumerGroupHeartbeatRequest) {
 		}
 		next.sentRegex = expanded
 	}
-	c.nextSubscription = &next
+	c.pendingSubscription = &next
 }
 
 // authorizedTopicsRegex returns a regular expression that lists the topics that match pattern and that the client may
@@ -163,9 +166,9 @@ func (c *call) commitSubscription(req *kmsg.ConsumerGroupHeartbeatRequest, resp 
 	switch {
 	case c.server.opts.Authorizer == nil && !c.server.opts.Engine.IsRemote():
 	case resp.ErrorCode == 0 || req.MemberEpoch < 0:
-		c.server.subscriptions.store(memberKey(req), c.nextSubscription)
-	// After an error, the stored subscription stays: either it is still valid, or the member rejoins and sends it
-	// again.
+		c.server.subscriptions.store(memberKey(req), c.pendingSubscription)
+	// After an error, the stored subscription stays. Either the subscription is still valid, or the member will rejoin
+	// and send a new one.
 	default:
 	}
 }

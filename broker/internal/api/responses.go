@@ -164,8 +164,8 @@ func isUnknownOnError(field string) bool {
 }
 
 // fillError sets the error in the struct resp, copies the identifying fields from the struct req, and adds a failed
-// element for each element of req's lists. Fields are paired by name. If mayOmitParts is set and [omitsPartsOnError] is
-// true for resp, the lists that are paired by name stay empty.
+// element for each element of req's lists. A response field is filled from the request field of the same name. If
+// mayOmitParts is set and [omitsPartsOnError] is true for resp, the lists that have the same name in req stay empty.
 func fillError(resp, req reflect.Value, code int16, message string, mayOmitParts bool) {
 	mayOmitParts = mayOmitParts && omitsPartsOnError(resp)
 	for i := range resp.NumField() {
@@ -246,6 +246,8 @@ func fillErrorList(respList, reqList reflect.Value, code int16, message string) 
 	respList.Set(out)
 }
 
+// isScalar reports whether v is anything but a slice, struct, map or interface. Pointers and arrays, such as nullable
+// strings and topic IDs, count as scalars.
 func isScalar(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.Slice, reflect.Struct, reflect.Map, reflect.Interface:

@@ -196,7 +196,8 @@ func (s *Server) Close() {
 func (s *Server) ClusterID() string { return s.opts.ClusterID }
 
 // session holds this package's state for one connection. The network loop and the worker of the connection's current
-// request use it in turn. mu guards the fields that [Server.Closed] and pipelined requests can access at any time.
+// request both use the session, but never at the same time. mu guards the fields that [Server.Closed] and pipelined
+// requests can access at any time.
 type session struct {
 	sasl              *sasl.Session // nil on listeners without SASL
 	unmappableSubject string        // the certificate's subject, if no mapping rule matches it
@@ -273,9 +274,10 @@ func (*Server) Closed(conn *network.Conn, _ network.Reason) {
 	}
 }
 
-// Frame parses a request's header, checks its version and the SASL state, and queues it for a worker. If a check fails,
-// it may close the connection instead. A bare SASL token has no header and is queued as it is, and a Produce that
-// [Server.Ahead] has started only gets its turn. Frame blocks while the queue is full.
+// Frame parses a request's header, checks the version and the SASL state, and queues the request for a worker. If a
+// check fails, Frame may close the connection instead. A bare SASL token has no header and is queued unparsed. A
+// Produce that [Server.Ahead] has already started only becomes the connection's current request. Frame blocks while the
+// queue is full.
 func (s *Server) Frame(conn *network.Conn, frame []byte) {
 	defer s.recoverPanic(conn)
 	sess := conn.State().(*session)
@@ -354,8 +356,8 @@ func (s *Server) isFlexible(key, version int16) bool {
 	return entry != nil && version >= entry.firstFlexibleVersion
 }
 
-// engineClient returns the connection's engine client, which it creates on first use, and sets its client ID to that of
-// this request. It returns nil if the connection is closed.
+// engineClient returns the connection's engine client, which is created on first use. The engine client takes on the
+// client ID of this request. The result is nil if the connection is closed.
 func (c *call) engineClient() *engine.Client {
 	sess := c.session
 	sess.mu.Lock()

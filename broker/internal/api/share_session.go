@@ -154,6 +154,7 @@ func (c *call) removeUnreadableTopics(req kmsg.Request) {
 	}
 }
 
+// shareFetchRequestTopic returns a ShareFetch request entry that adds the given partitions of a topic to the session.
 func shareFetchRequestTopic(id [16]byte, partitions map[int32]struct{}) kmsg.ShareFetchRequestTopic {
 	t := kmsg.NewShareFetchRequestTopic()
 	t.TopicID = id
@@ -165,6 +166,7 @@ func shareFetchRequestTopic(id [16]byte, partitions map[int32]struct{}) kmsg.Sha
 	return t
 }
 
+// shareFetchErrorTopic returns a ShareFetch result in which the given partitions of a topic fail with code.
 func shareFetchErrorTopic(id [16]byte, partitions []int32, code int16) kmsg.ShareFetchResponseTopic {
 	t := kmsg.NewShareFetchResponseTopic()
 	t.TopicID = id
@@ -174,6 +176,8 @@ func shareFetchErrorTopic(id [16]byte, partitions []int32, code int16) kmsg.Shar
 	return t
 }
 
+// emptySharePartition returns a ShareFetch result for a partition, with an error code and with empty records instead of
+// null.
 func emptySharePartition(partition int32, code int16) kmsg.ShareFetchResponseTopicPartition {
 	p := kmsg.NewShareFetchResponseTopicPartition()
 	p.Partition, p.ErrorCode, p.Records = partition, code, []byte{}

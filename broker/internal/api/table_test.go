@@ -19,6 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
+// allAPIs returns the entries of every API, including brokerlab's own.
 func allAPIs() []apiEntry { return apiTable(Options{Keys: protocol.DefaultKeys(), OwnAPIs: true}) }
 
 // contract holds the versions and the headings from the doc comment of an API handler.
@@ -224,9 +225,9 @@ func TestEveryAPIHasAnErrorResponse(t *testing.T) {
 			req := entry.newRequest()
 			req.SetVersion(version)
 			resp := errorResponse(req, 34, "no")
-			read := req.ResponseKind()
-			read.SetVersion(version)
-			if err := read.ReadFrom(resp.AppendTo(nil)); err != nil {
+			decoded := req.ResponseKind()
+			decoded.SetVersion(version)
+			if err := decoded.ReadFrom(resp.AppendTo(nil)); err != nil {
 				t.Errorf("%s v%d: %v", entry.name, version, err)
 			}
 		}

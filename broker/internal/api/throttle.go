@@ -83,7 +83,8 @@ func partialBatchBytes(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) int {
 	return max(min(partialBytes, int(req.MaxBytes)-sentBytes), 0)
 }
 
-// hasMoreRecords reports whether p has records, and the client could read more after them.
+// hasMoreRecords reports whether p has records and the client could read further records after them. isolation is the
+// request's isolation level.
 func hasMoreRecords(p *kmsg.FetchResponseTopicPartition, isolation int8) bool {
 	const readCommitted = 1
 	readable := p.HighWatermark
@@ -97,9 +98,9 @@ func hasMoreRecords(p *kmsg.FetchResponseTopicPartition, isolation int8) bool {
 	return end < readable
 }
 
-// reserveFetch counts a fetch response against the quota and reports whether it may be sent. If not, it sets
-// c.throttle, and later calls return false without counting. It also records in the session whether the consumer has
-// caught up.
+// reserveFetch counts a fetch response against the quota and reports whether the response may be sent. If not,
+// c.throttle is set, and later calls return false without counting. reserveFetch also records in the session whether
+// the consumer has caught up, which is assumed if the response fills less than half of the Fetch's share of memory.
 func (c *call) reserveFetch(frame []byte) bool {
 	if c.throttle == 0 {
 		c.session.caughtUp = len(frame) < int(c.fetchShareBytes/2)
@@ -148,11 +149,11 @@ func acknowledgedOnly(
 		t := &topics[i]
 		var kept []kmsg.ShareFetchResponseTopicPartition
 		for j := range t.Partitions {
-			if original := &t.Partitions[j]; original.AcknowledgeErrorCode != 0 ||
-				acknowledged[partition{t.TopicID, original.Partition}] {
-				p := emptySharePartition(original.Partition, 0)
-				p.AcknowledgeErrorCode = original.AcknowledgeErrorCode
-				p.AcknowledgeErrorMessage = original.AcknowledgeErrorMessage
+			if result := &t.Partitions[j]; result.AcknowledgeErrorCode != 0 ||
+				acknowledged[partition{t.TopicID, result.Partition}] {
+				p := emptySharePartition(result.Partition, 0)
+				p.AcknowledgeErrorCode = result.AcknowledgeErrorCode
+				p.AcknowledgeErrorMessage = result.AcknowledgeErrorMessage
 				kept = append(kept, p)
 			}
 		}
@@ -183,6 +184,7 @@ func (c *call) muteConnection(resp kmsg.Response) {
 	}
 }
 
+// throttleTime returns the throttle time in resp, or 0 if the response type has none.
 func throttleTime(resp kmsg.Response) time.Duration {
 	r, ok := resp.(kmsg.ThrottleResponse)
 	if !ok {

@@ -56,8 +56,8 @@ func (c *call) resolveTopicIDs(req kmsg.Request, next func()) {
 	})
 }
 
-// unknownTopicIDs returns up to maxUnknownTopicIDs topic IDs in req whose names must be looked up in a remote engine
-// before req can be authorized.
+// unknownTopicIDs returns the topic IDs in req whose names must be looked up in a remote engine before req can be
+// authorized. It returns at most maxUnknownTopicIDs IDs.
 func (c *call) unknownTopicIDs(req kmsg.Request) (ids [][16]byte) {
 	if !c.server.opts.Engine.IsRemote() {
 		return nil // all topics of an embedded engine are known immediately
@@ -76,7 +76,7 @@ func (c *call) unknownTopicIDs(req kmsg.Request) (ids [][16]byte) {
 		for i := range r.Topics {
 			addIfUnknown(r.Topics[i].TopicID)
 		}
-	// These requests are authorized by topic name, so their topic IDs need no lookup.
+	// These requests are not authorized by their topic IDs, so no lookup is needed.
 	case *kmsg.MetadataRequest, *kmsg.ConsumerGroupHeartbeatRequest:
 	default:
 		forEachTopicID(reflect.ValueOf(req).Elem(), addIfUnknown)

@@ -23,6 +23,8 @@ type workerPool struct {
 	done           sync.WaitGroup
 }
 
+// newWorkerPool starts a pool with the given number of workers. maxQueued is the queue length at which
+// [workerPool.admit] blocks, or 0 for no limit.
 func newWorkerPool(workers, maxQueued int) *workerPool {
 	p := &workerPool{queue: make([]*call, 64), maxQueued: maxQueued}
 	p.notEmpty.L, p.notFull.L = &p.mu, &p.mu
@@ -78,8 +80,8 @@ func (p *workerPool) enqueue(c *call) {
 	p.notEmpty.Signal()
 }
 
-// maxDetachedBytes limits the total size of the requests that run on their own goroutines. Beyond it, for example under
-// attack, such requests block workers instead, which bounds their number.
+// maxDetachedBytes limits the total size of the requests that run on their own goroutines. Beyond this limit, for
+// example under attack, such requests block workers instead, which bounds the number of requests.
 const maxDetachedBytes = 64 << 20
 
 // runDetached runs c, whose request has the given size, on its own goroutine. It returns false without running c if
@@ -101,6 +103,7 @@ func (p *workerPool) runDetached(c *call, bytes int) bool {
 	return true
 }
 
+// releaseDetached returns the bytes of a finished call to the budget of [workerPool.runDetached].
 func (p *workerPool) releaseDetached(bytes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -130,9 +133,10 @@ func (p *workerPool) next() *call {
 	return c
 }
 
+// worker runs queued calls until the pool shrinks, or is closed and empty.
 func (p *workerPool) worker() {
 	p.mu.Lock()
-	p.busyWorkers++ // The next method starts by decrementing this count, so a new worker begins as busy.
+	p.busyWorkers++ // A new worker begins as busy, because [workerPool.next] starts by decrementing this count.
 	p.mu.Unlock()
 	for c := p.next(); c != nil; c = p.next() {
 		c.run()
