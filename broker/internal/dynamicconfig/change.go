@@ -131,14 +131,14 @@ func (c Change) checkCordonedDirs() error {
 func (c Change) checkPrefixedValues() error {
 	for _, name := range slices.Sorted(maps.Keys(c.Next)) {
 		oldValue, wasSet := c.Now[name]
-		definition, ok := kafkaconfig.Resolve(name)
+		definition, known := kafkaconfig.Resolve(name)
 		listener, baseName, prefixed := kafkaconfig.SplitListener(name)
 		if !prefixed || wasSet && oldValue == c.Next[name] ||
 			!slices.Contains(c.runningListeners(), strings.ToUpper(listener)) {
 			continue
 		}
-		if !ok {
-			if definition.Config, ok = kafkaconfig.Lookup(baseName); !ok {
+		if !known {
+			if definition.Config, known = kafkaconfig.Lookup(baseName); !known {
 				continue
 			}
 		}

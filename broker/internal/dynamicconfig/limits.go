@@ -59,8 +59,9 @@ func (c Change) checkPerIPLimits() error {
 	return err
 }
 
-// parseCSVMap parses comma-separated key:value entries, splitting each at its last colon. As in Kafka, trailing commas
-// are ignored, and any other empty entry is an error.
+// parseCSVMap parses comma-separated key:value entries, splitting each at its last colon, and returns them as {key,
+// value}. As in Kafka, trailing commas are ignored, and any other empty entry is an error. name is the config's name
+// for error messages.
 func parseCSVMap(name, text string) (entries [][2]string, err error) {
 	parts := regexp.MustCompile(`\s*,\s*`).Split(strings.TrimSpace(text), -1)
 	for len(parts) > 0 && parts[len(parts)-1] == "" {
@@ -77,8 +78,9 @@ func parseCSVMap(name, text string) (entries [][2]string, err error) {
 	return entries, nil
 }
 
-// checkConnectionLimits refuses a connection limit or rate of 0 or less, for each listener that it would apply to. Like
-// Kafka, it checks both values of a listener if either has changed. It also checks max.ssl.connections.
+// checkConnectionLimits refuses a max.connections or max.connection.creation.rate of 0 or less on any listener that
+// remains after the change. As in Kafka, both values of a listener are checked if either has changed. A changed
+// max.ssl.connections must be positive too.
 func (c Change) checkConnectionLimits() error {
 	for _, listener := range c.keptListeners() {
 		listenerValue := func(v Values, name string) int64 { return v.IntForListener(listener, name) }

@@ -48,6 +48,7 @@ func (v Values) listenerNames(key string) (names []string) {
 	return names
 }
 
+// controllerListeners returns the names in controller.listener.names, in upper case.
 func (v Values) controllerListeners() (names []string) {
 	for _, name := range kafkaconfig.SplitList(v.Get("controller.listener.names")) {
 		names = append(names, strings.ToUpper(name))
@@ -236,7 +237,7 @@ func immutableConfigs(v Values, listener string) map[string]string {
 }
 
 // formatScalaSet formats listener names as Scala prints a set. Scala keeps the insertion order for up to four elements.
-// Its hash order for larger sets is not imitated: those are sorted.
+// Larger sets are sorted here, although Scala would print them in hash order.
 func formatScalaSet(names []string) string {
 	const maxOrderedSize = 4
 	elements := make([]string, 0, len(names))

@@ -31,8 +31,8 @@ func CheckNames(newValues map[string]string, perBroker bool, isReadOnly func(nam
 		})
 	}
 	for i := 0; i < len(sortedNames) && err == nil; i++ {
-		_, base, _ := kafkaconfig.SplitListener(sortedNames[i])
-		if c, ok := kafkaconfig.Lookup(base); ok && c.Mode != kafkaconfig.ReadOnly {
+		_, baseName, _ := kafkaconfig.SplitListener(sortedNames[i])
+		if c, ok := kafkaconfig.Lookup(baseName); ok && c.Mode != kafkaconfig.ReadOnly {
 			err = checkType(c, newValues[sortedNames[i]])
 		}
 	}
@@ -45,9 +45,9 @@ func CheckNames(newValues map[string]string, perBroker bool, isReadOnly func(nam
 
 // isPerBrokerOnly reports whether a config can be set only for a single broker, and not as a cluster-wide default.
 func isPerBrokerOnly(name string) bool {
-	_, base, prefixed := kafkaconfig.SplitListener(name)
+	_, baseName, prefixed := kafkaconfig.SplitListener(name)
 	c, ok := kafkaconfig.Lookup(name)
-	return ok && c.Mode == kafkaconfig.PerBroker || prefixed && !isClusterWideListenerConfig(base)
+	return ok && c.Mode == kafkaconfig.PerBroker || prefixed && !isClusterWideListenerConfig(baseName)
 }
 
 // isClusterWideListenerConfig reports whether a listener config may also be set as a cluster-wide default.
@@ -57,8 +57,8 @@ func isClusterWideListenerConfig(name string) bool {
 
 // checkType returns a [*RefusedError] if value is not valid for the config c.
 func checkType(c kafkaconfig.Config, value string) error {
-	// A config of type Class accepts only this value. It is Kafka's default principal builder, which brokerlab does not
-	// need to load.
+	// A config of type Class accepts only Kafka's default principal builder, because brokerlab cannot load Java
+	// classes.
 	const defaultBuilder = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
 	// Kafka validates the provider names only at startup, so any value is accepted here.
 	if c.Name == "config.providers" {

@@ -55,8 +55,8 @@ func unitGroups() [][]string {
 	}
 }
 
-// overriddenSynonyms returns the configs that a dynamic value of name overrides at lower levels, including name. It
-// returns nil if name has no such synonyms.
+// overriddenSynonyms returns the configs that a dynamic value of the named config overrides at lower levels, including
+// the config itself. It returns nil if the config has no such synonyms.
 func overriddenSynonyms(name string) []string {
 	for _, names := range append(unitGroups(), []string{"log.flush.interval.ms", "log.flush.scheduler.interval.ms"}) {
 		// log.flush.interval.ms overrides the scheduler's interval, but not the other way round.
@@ -120,8 +120,9 @@ func (v Values) IntForListener(listener, name string) int64 {
 	return parseInt(v.GetForListener(listener, name))
 }
 
+// parseInt returns the decimal number in text, or 0 if text is not a number.
 func parseInt(text string) int64 {
-	// The value was validated earlier. Text that is not a number yields 0.
+	// The value was validated earlier, so the error is ignored.
 	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 	return n
 }
@@ -130,19 +131,19 @@ func parseInt(text string) int64 {
 // retention.
 func (v Values) retentionMillis() int64 {
 	const minute = 60_000
-	var ms int64
+	var millis int64
 	switch {
 	case v["log.retention.ms"] != "":
-		ms = v.Int("log.retention.ms")
+		millis = v.Int("log.retention.ms")
 	case v["log.retention.minutes"] != "":
-		ms = v.Int("log.retention.minutes") * minute
+		millis = v.Int("log.retention.minutes") * minute
 	default:
-		ms = v.Int("log.retention.hours") * 60 * minute
+		millis = v.Int("log.retention.hours") * 60 * minute
 	}
-	if ms < 0 {
+	if millis < 0 {
 		return -1
 	}
-	return ms
+	return millis
 }
 
 // JavaSet formats names as Java prints a HashSet of them, such as "[a, b]".
