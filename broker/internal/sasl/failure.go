@@ -45,7 +45,8 @@ func (e plainExchange) diagnose(token []byte, err error) (cause, detail, user st
 	_, userExists := e.users[user]
 	_, passwordIsUserName := e.users[password]
 	switch {
-	// With an unknown user, no password and an authorization ID, the fields may be shifted by one.
+	// If the user is unknown, the password is empty and an authorization ID is set, the client may have sent the user
+	// name and the password one field too early.
 	case user == "", !userExists && password == "" && authorizationID != "":
 		return protocol.CauseSASLError, detail, ""
 	case password == "", err.Error() == authorizationIDMismatch:

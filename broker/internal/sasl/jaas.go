@@ -141,7 +141,7 @@ type tokenizer struct {
 	starIsLetter bool // if set, "*" counts as a letter, as it does in a JAAS file
 }
 
-// peek returns the character that is the given distance after the current position, or tokenEOF.
+// peek returns the character at the given distance after the current position, or tokenEOF.
 func (t *tokenizer) peek(ahead int) rune {
 	if t.pos+ahead < len(t.input) {
 		return t.input[t.pos+ahead]
@@ -149,6 +149,7 @@ func (t *tokenizer) peek(ahead int) rune {
 	return tokenEOF
 }
 
+// isWordStart reports whether a word can start with r. As in Java, every character from U+00A0 up counts as a letter.
 func (t *tokenizer) isWordStart(r rune) bool {
 	return t.starIsLetter && r == '*' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= 0xa0 || r == '-' ||
 		r == '_' || r == '$'

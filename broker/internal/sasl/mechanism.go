@@ -35,6 +35,7 @@ type deniedError struct{ text string }
 
 func (e *deniedError) Error() string { return e.text }
 
+// denied returns a [deniedError] with a formatted message.
 func denied(format string, args ...any) error { return &deniedError{fmt.Sprintf(format, args...)} }
 
 // authorizationIDMismatch is the message for an authorization ID other than the user name, in both PLAIN and SCRAM.
@@ -44,12 +45,13 @@ const authorizationIDMismatch = "Authentication failed: Client requested an auth
 // password, separated by NUL bytes.
 type plainExchange struct{ users map[string]string }
 
+// step checks the single message of PLAIN, so the exchange either fails or is done.
 func (e plainExchange) step(message []byte) (reply []byte, user string, done bool, err error) {
-	tokens := strings.SplitN(strings.ToValidUTF8(string(message), "\ufffd"), "\x00", 5)
-	if n := min(len(tokens), 4); n != 3 {
+	fields := strings.SplitN(strings.ToValidUTF8(string(message), "\ufffd"), "\x00", 5)
+	if n := min(len(fields), 4); n != 3 {
 		return nil, "", false, denied("Invalid SASL/PLAIN response: expected 3 tokens, got %d", n)
 	}
-	authorizationID, user, password := tokens[0], tokens[1], tokens[2]
+	authorizationID, user, password := fields[0], fields[1], fields[2]
 	storedPassword, userExists := e.users[user]
 	switch {
 	case user == "":

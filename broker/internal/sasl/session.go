@@ -153,6 +153,7 @@ func (s *Server) Update(
 // Session creates the session for a new connection on a SASL listener.
 func (s *Server) Session(listener string) *Session { return &Session{server: s, listener: listener} }
 
+// newExchange starts an authentication attempt with a mechanism that the listener has enabled.
 func (s *Server) newExchange(opts *Options, listener, mechanism string) exchange {
 	if mechanism == Plain {
 		return plainExchange{users: opts.Plain[listener]}
@@ -213,6 +214,7 @@ func (s *Session) Raw() bool { return s.raw && s.state == stateAuthenticate }
 // Authenticated reports whether authentication is complete. It is false during a re-authentication.
 func (s *Session) Authenticated() bool { return s.state == stateComplete }
 
+// reauthenticating reports whether the session has authenticated a user before, and is no longer in stateComplete.
 func (s *Session) reauthenticating() bool { return s.user != "" && s.state != stateComplete }
 
 // Admit decides how to handle a request before it is decoded, and updates the session's state. The supported parameter
@@ -284,8 +286,8 @@ func requestName(key int16) string {
 }
 
 // admitAuthenticated is [Session.Admit] for an authenticated session. A SaslHandshake starts a re-authentication if the
-// session has a lifetime and the previous re-authentication began at least minReauthInterval ago. That is allowed even
-// after the session has expired, when any other request closes the connection.
+// session has a lifetime and the previous re-authentication began at least minReauthInterval ago. Re-authentication is
+// allowed even after the session has expired. Any other request on an expired session closes the connection.
 func (s *Session) admitAuthenticated(key int16, now time.Time) Verdict {
 	if key == keyHandshake && !s.expires.IsZero() &&
 		(s.lastReauthStart.IsZero() || now.Sub(s.lastReauthStart) >= minReauthInterval) {
@@ -308,6 +310,7 @@ func (s *Session) admitAuthenticated(key int16, now time.Time) Verdict {
 	return Verdict{Action: Serve}
 }
 
+// expired reports whether the session has a lifetime that ended before now.
 func (s *Session) expired(now time.Time) bool { return !s.expires.IsZero() && now.After(s.expires) }
 
 // APIVersions records the error code of the response to an admitted ApiVersions request. Only a successful response

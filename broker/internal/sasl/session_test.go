@@ -60,13 +60,13 @@ func deriveCredential(mechanism, password string, iterations int) (scram.StoredC
 }
 
 // newScramClient starts the client side of a SCRAM exchange.
-func newScramClient(t *testing.T, mechanism, user, password, authz string) *scram.ClientConversation {
+func newScramClient(t *testing.T, mechanism, user, password, authorizationID string) *scram.ClientConversation {
 	t.Helper()
 	generator := scram.HashGeneratorFcn(sha256.New)
 	if mechanism == sasl.ScramSHA512 {
 		generator = sha512.New
 	}
-	c, err := generator.NewClientUnprepped(user, password, authz)
+	c, err := generator.NewClientUnprepped(user, password, authorizationID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,9 +97,11 @@ func newServer(t *testing.T, maxReauth time.Duration) *sasl.Server {
 	})
 }
 
-func start() time.Time { return time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC) }
+// startTime returns the fixed time at which the sessions of the tests begin.
+func startTime() time.Time { return time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC) }
 
-func plain(user, password string) []byte { return []byte("\x00" + user + "\x00" + password) }
+// plainToken returns the PLAIN message for a user and password, without an authorization ID.
+func plainToken(user, password string) []byte { return []byte("\x00" + user + "\x00" + password) }
 
 // login authenticates or re-authenticates a session with PLAIN.
 func login(t *testing.T, session *sasl.Session, user, password string, now time.Time) sasl.TokenResult {
@@ -113,13 +115,14 @@ func login(t *testing.T, session *sasl.Session, user, password string, now time.
 	if v := session.Admit(saslAuthenticate, 2, true, now); v.Action != sasl.Authenticate {
 		t.Fatalf("Admit(SaslAuthenticate) = %+v, want Authenticate", v)
 	}
-	return session.Token(2, plain(user, password), now)
+	return session.Token(2, plainToken(user, password), now)
 }
 
-func wantVerdict(t *testing.T, what string, got, want sasl.Verdict) {
+// wantVerdict fails the test unless got equals want. description names the request in the failure message.
+func wantVerdict(t *testing.T, description string, got, want sasl.Verdict) {
 	t.Helper()
 	if got != want {
-		t.Errorf("%s: Admit = %+v, want %+v", what, got, want)
+		t.Errorf("%s: Admit = %+v, want %+v", description, got, want)
 	}
 }
 
@@ -131,13 +134,13 @@ var (
 func TestTheFirstRequestIsApiVersionsOrSaslHandshake(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, 0)
-	wantVerdict(t, "ApiVersions first", s.Session(listener).Admit(apiVersions, 3, true, start()), authenticateVerdict)
-	wantVerdict(t, "SaslHandshake first", s.Session(listener).Admit(saslHandshake, 1, true, start()), authenticateVerdict)
-	wantVerdict(t, "ApiVersions of an unknown version", s.Session(listener).Admit(apiVersions, 99, false, start()), authenticateVerdict)
-	wantVerdict(t, "Metadata first", s.Session(listener).Admit(metadata, 12, true, start()), closeVerdict)
-	wantVerdict(t, "SaslAuthenticate first", s.Session(listener).Admit(saslAuthenticate, 2, true, start()), closeVerdict)
-	wantVerdict(t, "SaslHandshake of an unknown version", s.Session(listener).Admit(saslHandshake, 7, false, start()), closeVerdict)
-	wantVerdict(t, "an unknown key", s.Session(listener).Admit(999, 0, false, start()), closeVerdict)
+	wantVerdict(t, "ApiVersions first", s.Session(listener).Admit(apiVersions, 3, true, startTime()), authenticateVerdict)
+	wantVerdict(t, "SaslHandshake first", s.Session(listener).Admit(saslHandshake, 1, true, startTime()), authenticateVerdict)
+	wantVerdict(t, "ApiVersions of an unknown version", s.Session(listener).Admit(apiVersions, 99, false, startTime()), authenticateVerdict)
+	wantVerdict(t, "Metadata first", s.Session(listener).Admit(metadata, 12, true, startTime()), closeVerdict)
+	wantVerdict(t, "SaslAuthenticate first", s.Session(listener).Admit(saslAuthenticate, 2, true, startTime()), closeVerdict)
+	wantVerdict(t, "SaslHandshake of an unknown version", s.Session(listener).Admit(saslHandshake, 7, false, startTime()), closeVerdict)
+	wantVerdict(t, "an unknown key", s.Session(listener).Admit(999, 0, false, startTime()), closeVerdict)
 }
 
 func TestOnlySaslHandshakeIsAdmittedAfterSuccessfulApiVersions(t *testing.T) {
@@ -160,10 +163,10 @@ func TestOnlySaslHandshakeIsAdmittedAfterSuccessfulApiVersions(t *testing.T) {
 	} {
 		session := newServer(t, 0).Session(listener)
 		for _, code := range c.outcomes {
-			wantVerdict(t, c.what+" (before)", session.Admit(apiVersions, 3, true, start()), authenticateVerdict)
+			wantVerdict(t, c.what+" (before)", session.Admit(apiVersions, 3, true, startTime()), authenticateVerdict)
 			session.APIVersions(code)
 		}
-		wantVerdict(t, c.what, session.Admit(c.key, c.version, c.served, start()), c.want)
+		wantVerdict(t, c.what, session.Admit(c.key, c.version, c.served, startTime()), c.want)
 	}
 }
 
@@ -171,8 +174,8 @@ func TestUnsupportedMechanismReturnsEnabledMechanismsAndCloses(t *testing.T) {
 	t.Parallel()
 	for _, mechanism := range []string{"plain", "GSSAPI", "OAUTHBEARER", "", "SCRAM-SHA-1"} {
 		x := newServer(t, 0).Session("INTERNAL")
-		x.Admit(saslHandshake, 1, true, start())
-		h := x.Handshake(1, mechanism, start())
+		x.Admit(saslHandshake, 1, true, startTime())
+		h := x.Handshake(1, mechanism, startTime())
 		if h.Code != 33 || !h.Close || !h.Delay || h.NoResponse || h.Reason != sasl.AuthenticationFailed || !slices.Equal(h.Mechanisms, []string{sasl.Plain}) {
 			t.Errorf("Handshake(%q) = %+v, want 33 with [PLAIN], delayed close", mechanism, h)
 		}
@@ -194,17 +197,17 @@ func TestOtherRequestAfterHandshakeGetsIllegalSaslStateAndCloses(t *testing.T) {
 		{50, true, "Unexpected Kafka request of type DESCRIBE_USER_SCRAM_CREDENTIALS during SASL authentication."},
 	} {
 		x := newServer(t, 0).Session(listener)
-		x.Admit(saslHandshake, 1, true, start())
-		x.Handshake(1, sasl.Plain, start())
-		wantVerdict(t, c.text, x.Admit(c.key, 1, c.served, start()), sasl.Verdict{
+		x.Admit(saslHandshake, 1, true, startTime())
+		x.Handshake(1, sasl.Plain, startTime())
+		wantVerdict(t, c.text, x.Admit(c.key, 1, c.served, startTime()), sasl.Verdict{
 			Action: sasl.RefuseState, Message: c.text, Close: true, Delay: true, Reason: sasl.AuthenticationFailed,
 		})
-		wantVerdict(t, "after a refusal", x.Admit(saslAuthenticate, 1, true, start()), closeVerdict)
+		wantVerdict(t, "after a refusal", x.Admit(saslAuthenticate, 1, true, startTime()), closeVerdict)
 	}
 	x := newServer(t, 0).Session(listener)
-	x.Admit(saslHandshake, 1, true, start())
-	x.Handshake(1, sasl.Plain, start())
-	wantVerdict(t, "SaslAuthenticate of an unknown version", x.Admit(saslAuthenticate, 9, false, start()), closeVerdict)
+	x.Admit(saslHandshake, 1, true, startTime())
+	x.Handshake(1, sasl.Plain, startTime())
+	wantVerdict(t, "SaslAuthenticate of an unknown version", x.Admit(saslAuthenticate, 9, false, startTime()), closeVerdict)
 }
 
 func TestPlainFailuresHaveKafkasMessages(t *testing.T) {
@@ -224,10 +227,10 @@ func TestPlainFailuresHaveKafkasMessages(t *testing.T) {
 		{"a\x00b\x00c\x00d\x00e\x00f", "Invalid SASL/PLAIN response: expected 3 tokens, got 4"},
 	} {
 		x := newServer(t, 0).Session(listener)
-		x.Admit(saslHandshake, 1, true, start())
-		x.Handshake(1, sasl.Plain, start())
-		x.Admit(saslAuthenticate, 1, true, start())
-		r := x.Token(1, []byte(c.token), start())
+		x.Admit(saslHandshake, 1, true, startTime())
+		x.Handshake(1, sasl.Plain, startTime())
+		x.Admit(saslAuthenticate, 1, true, startTime())
+		r := x.Token(1, []byte(c.token), startTime())
 		if r.Code != 58 || r.Message != c.want || !r.Close || !r.Delay || r.NoResponse || r.Reason != sasl.AuthenticationFailed || r.Principal != nil {
 			t.Errorf("Token(%q) = %+v, want 58 %q", c.token, r, c.want)
 		}
@@ -241,28 +244,28 @@ func TestPlainAuthenticates(t *testing.T) {
 	t.Parallel()
 	for _, token := range []string{"\x00alice\x00alice-secret", "alice\x00alice\x00alice-secret"} {
 		x := newServer(t, 0).Session(listener)
-		x.Admit(saslHandshake, 1, true, start())
-		x.Handshake(1, sasl.Plain, start())
-		r := x.Token(2, []byte(token), start())
+		x.Admit(saslHandshake, 1, true, startTime())
+		x.Handshake(1, sasl.Plain, startTime())
+		r := x.Token(2, []byte(token), startTime())
 		if r.Code != 0 || r.Message != "" || r.Close || r.Principal == nil || *r.Principal != (sasl.Principal{Type: "User", Name: "alice", Mechanism: sasl.Plain}) || r.Token == nil || r.LifetimeMs != 0 || r.Reauthenticated {
 			t.Errorf("Token(%q) = %+v, want User:alice", token, r)
 		}
-		wantVerdict(t, "Metadata when authenticated", x.Admit(metadata, 1, true, start().Add(1000*time.Hour)), sasl.Verdict{Action: sasl.Serve})
-		wantVerdict(t, "ApiVersions when authenticated", x.Admit(apiVersions, 1, true, start()), sasl.Verdict{Action: sasl.Serve})
+		wantVerdict(t, "Metadata when authenticated", x.Admit(metadata, 1, true, startTime().Add(1000*time.Hour)), sasl.Verdict{Action: sasl.Serve})
+		wantVerdict(t, "ApiVersions when authenticated", x.Admit(apiVersions, 1, true, startTime()), sasl.Verdict{Action: sasl.Serve})
 	}
 }
 
 func TestSaslRequestAfterAuthenticationGetsIllegalSaslStateWithoutClose(t *testing.T) {
 	t.Parallel()
 	x := newServer(t, 0).Session(listener)
-	login(t, x, "alice", "alice-secret", start())
-	v := x.Admit(saslAuthenticate, 1, true, start())
+	login(t, x, "alice", "alice-secret", startTime())
+	v := x.Admit(saslAuthenticate, 1, true, startTime())
 	wantVerdict(t, "SaslAuthenticate", v, sasl.Verdict{Action: sasl.RefuseState, Message: "SaslAuthenticate request received after successful authentication"})
-	v = x.Admit(saslHandshake, 1, true, start())
+	v = x.Admit(saslHandshake, 1, true, startTime())
 	if v.Action != sasl.RefuseState || v.Close {
 		t.Errorf("Admit(SaslHandshake) without a session lifetime = %+v, want 34 and kept", v)
 	}
-	wantVerdict(t, "Metadata after them", x.Admit(metadata, 1, true, start()), sasl.Verdict{Action: sasl.Serve})
+	wantVerdict(t, "Metadata after them", x.Admit(metadata, 1, true, startTime()), sasl.Verdict{Action: sasl.Serve})
 }
 
 func TestScramAuthenticates(t *testing.T) {
@@ -274,21 +277,21 @@ func TestScramAuthenticates(t *testing.T) {
 		{sasl.ScramSHA256, "a=b,c", "odd", ""},
 	} {
 		x := newServer(t, time.Hour).Session(listener)
-		x.Admit(saslHandshake, 1, true, start())
-		x.Handshake(1, c.mechanism, start())
+		x.Admit(saslHandshake, 1, true, startTime())
+		x.Handshake(1, c.mechanism, startTime())
 		conversation := newScramClient(t, c.mechanism, c.user, c.password, c.authz)
 		message, err := conversation.Step("")
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := x.Token(2, []byte(message), start())
+		r := x.Token(2, []byte(message), startTime())
 		if r.Code != 0 || r.Close || r.Principal != nil || r.LifetimeMs != 0 {
 			t.Fatalf("%s: first Token = %+v, want a challenge", c.user, r)
 		}
 		if message, err = conversation.Step(string(r.Token)); err != nil {
 			t.Fatal(err)
 		}
-		r = x.Token(2, []byte(message), start())
+		r = x.Token(2, []byte(message), startTime())
 		if r.Code != 0 || r.Principal == nil || r.Principal.Name != c.user || r.Principal.Mechanism != c.mechanism || r.LifetimeMs != time.Hour.Milliseconds() {
 			t.Fatalf("%s: second Token = %+v, want User:%s for an hour", c.user, r, c.user)
 		}
@@ -302,21 +305,21 @@ func TestScramAuthenticates(t *testing.T) {
 func TestScramIgnoresReservedExtension(t *testing.T) {
 	t.Parallel()
 	session := newServer(t, 0).Session(listener)
-	session.Admit(saslHandshake, 1, true, start())
-	session.Handshake(1, sasl.ScramSHA256, start())
+	session.Admit(saslHandshake, 1, true, startTime())
+	session.Handshake(1, sasl.ScramSHA256, startTime())
 	conversation := newScramClient(t, sasl.ScramSHA256, "alice", "alice-secret", "")
 	message, err := conversation.Step("")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := session.Token(2, []byte(strings.Replace(message, ",,n=", ",,m=later,n=", 1)), start())
+	r := session.Token(2, []byte(strings.Replace(message, ",,n=", ",,m=later,n=", 1)), startTime())
 	if r.Code != 0 {
 		t.Fatalf("first Token = %+v, want a challenge", r)
 	}
 	if message, err = conversation.Step(string(r.Token)); err != nil {
 		t.Fatal(err)
 	}
-	if r = session.Token(2, []byte(message), start()); r.Code != 0 || r.Principal == nil || r.Principal.Name != "alice" {
+	if r = session.Token(2, []byte(message), startTime()); r.Code != 0 || r.Principal == nil || r.Principal.Name != "alice" {
 		t.Errorf("second Token = %+v, want User:alice", r)
 	}
 }
@@ -325,8 +328,8 @@ func TestScramIgnoresReservedExtension(t *testing.T) {
 func TestMechanismsAreListedInKafkasOrder(t *testing.T) {
 	t.Parallel()
 	session := newServer(t, 0).Session(listener)
-	session.Admit(saslHandshake, 1, true, start())
-	if h, want := session.Handshake(1, sasl.Plain, start()), []string{sasl.Plain, sasl.ScramSHA512, sasl.ScramSHA256}; !slices.Equal(h.Mechanisms, want) {
+	session.Admit(saslHandshake, 1, true, startTime())
+	if h, want := session.Handshake(1, sasl.Plain, startTime()), []string{sasl.Plain, sasl.ScramSHA512, sasl.ScramSHA256}; !slices.Equal(h.Mechanisms, want) {
 		t.Errorf("Handshake tells %v, want %v", h.Mechanisms, want)
 	}
 }
@@ -336,14 +339,14 @@ func TestScramFailsUnknownUserAtFirstMessageAndWrongPasswordAtSecond(t *testing.
 	first := func(t *testing.T, user, authz string) (*sasl.Session, *scram.ClientConversation, sasl.TokenResult) {
 		t.Helper()
 		x := newServer(t, 0).Session(listener)
-		x.Admit(saslHandshake, 1, true, start())
-		x.Handshake(1, sasl.ScramSHA256, start())
+		x.Admit(saslHandshake, 1, true, startTime())
+		x.Handshake(1, sasl.ScramSHA256, startTime())
 		conversation := newScramClient(t, sasl.ScramSHA256, user, "wrong", authz)
 		message, err := conversation.Step("")
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := x.Token(1, []byte(message), start())
+		r := x.Token(1, []byte(message), startTime())
 		return x, conversation, r
 	}
 	failed := func(t *testing.T, what string, r sasl.TokenResult, message string) {
@@ -369,7 +372,7 @@ func TestScramFailsUnknownUserAtFirstMessageAndWrongPasswordAtSecond(t *testing.
 	if err != nil {
 		t.Fatal(err)
 	}
-	failed(t, "wrong password", x.Token(1, []byte(message), start()), invalidScram)
+	failed(t, "wrong password", x.Token(1, []byte(message), startTime()), invalidScram)
 }
 
 func TestScramRefusesMalformedMessages(t *testing.T) {
@@ -380,19 +383,19 @@ func TestScramRefusesMalformedMessages(t *testing.T) {
 		strings.Repeat("n", 100000),
 	} {
 		x := newServer(t, 0).Session(listener)
-		x.Admit(saslHandshake, 1, true, start())
-		x.Handshake(1, sasl.ScramSHA256, start())
-		if r := x.Token(1, []byte(message), start()); r.Code != 58 || r.Message != invalidScram {
+		x.Admit(saslHandshake, 1, true, startTime())
+		x.Handshake(1, sasl.ScramSHA256, startTime())
+		if r := x.Token(1, []byte(message), startTime()); r.Code != 58 || r.Message != invalidScram {
 			t.Errorf("Token(%.60q) = %+v, want 58", message, r)
 		}
 	}
 	for _, final := range []string{"", "c=biws", "c=biws,r=NONCE", "c=biws,r=NONCE,p=", "c=biws,r=NONCE,p=AAAA", "c=biws,r=other,p=AAAA", "c=eSws,r=NONCE,p=AAAA", "c=bi,r=NONCE,p=AAAA", "c=biws,r=NONCE,p=AAAA,x=y", "e=other-error"} {
 		x := newServer(t, 0).Session(listener)
-		x.Admit(saslHandshake, 1, true, start())
-		x.Handshake(1, sasl.ScramSHA256, start())
-		r := x.Token(1, []byte("n,,n=alice,r=abc,foo=bar"), start())
+		x.Admit(saslHandshake, 1, true, startTime())
+		x.Handshake(1, sasl.ScramSHA256, startTime())
+		r := x.Token(1, []byte("n,,n=alice,r=abc,foo=bar"), startTime())
 		nonce, _, _ := strings.Cut(strings.TrimPrefix(string(r.Token), "r="), ",")
-		if r = x.Token(1, []byte(strings.ReplaceAll(final, "NONCE", nonce)), start()); r.Code != 58 || r.Message != invalidScram || r.Principal != nil {
+		if r = x.Token(1, []byte(strings.ReplaceAll(final, "NONCE", nonce)), startTime()); r.Code != 58 || r.Message != invalidScram || r.Principal != nil {
 			t.Errorf("final %q: Token = %+v, want 58", final, r)
 		}
 	}
@@ -406,29 +409,29 @@ func TestVersion0OfTheHandshakeIsFollowedByRawTokens(t *testing.T) {
 		if x.Raw() {
 			t.Error("Raw before the handshake")
 		}
-		x.Admit(saslHandshake, 0, true, start())
-		if h := x.Handshake(0, mechanism, start()); h.Code != 0 || !x.Raw() {
+		x.Admit(saslHandshake, 0, true, startTime())
+		if h := x.Handshake(0, mechanism, startTime()); h.Code != 0 || !x.Raw() {
 			t.Errorf("Handshake v0 = %+v, Raw = %v, want raw tokens", h, x.Raw())
 		}
 		return x
 	}
 	x := raw(sasl.Plain)
-	r := x.Token(-1, plain("alice", "alice-secret"), start())
+	r := x.Token(-1, plainToken("alice", "alice-secret"), startTime())
 	if r.Principal == nil || len(r.Token) != 0 || r.Token == nil || r.Close || x.Raw() {
 		t.Errorf("Token = %+v, want success by an empty frame", r)
 	}
-	if end := start().Add(time.Hour); !x.Valid(end) || x.Valid(end.Add(1)) {
+	if end := startTime().Add(time.Hour); !x.Valid(end) || x.Valid(end.Add(1)) {
 		t.Errorf("the session does not end at %v: clients that are not told the lifetime expire too", end)
 	}
-	r = raw(sasl.Plain).Token(-1, plain("alice", "wrong"), start())
+	r = raw(sasl.Plain).Token(-1, plainToken("alice", "wrong"), startTime())
 	if !r.NoResponse || !r.Close || !r.Delay || r.Reason != sasl.AuthenticationFailed {
 		t.Errorf("wrong password: Token = %+v, want a delayed close without answer", r)
 	}
-	r = raw(sasl.Plain).Token(-1, nil, start())
+	r = raw(sasl.Plain).Token(-1, nil, startTime())
 	if !r.NoResponse || !r.Close {
 		t.Errorf("empty token: Token = %+v, want close without answer", r)
 	}
-	r = raw(sasl.ScramSHA256).Token(-1, []byte("n,,n=nobody,r=abc"), start())
+	r = raw(sasl.ScramSHA256).Token(-1, []byte("n,,n=nobody,r=abc"), startTime())
 	if !r.NoResponse || !r.Close || r.Delay {
 		t.Errorf("unknown SCRAM user: Token = %+v, want a close at once", r)
 	}
@@ -438,15 +441,15 @@ func TestSessionsExpire(t *testing.T) {
 	t.Parallel()
 	const lifetime = 10 * time.Second
 	x := newServer(t, lifetime).Session(listener)
-	if r := login(t, x, "alice", "alice-secret", start()); r.LifetimeMs != 10000 {
+	if r := login(t, x, "alice", "alice-secret", startTime()); r.LifetimeMs != 10000 {
 		t.Errorf("LifetimeMs = %d, want 10000", r.LifetimeMs)
 	}
-	wantVerdict(t, "at the last moment", x.Admit(metadata, 1, true, start().Add(lifetime)), sasl.Verdict{Action: sasl.Serve})
-	late := start().Add(lifetime + time.Millisecond)
+	wantVerdict(t, "at the last moment", x.Admit(metadata, 1, true, startTime().Add(lifetime)), sasl.Verdict{Action: sasl.Serve})
+	late := startTime().Add(lifetime + time.Millisecond)
 	expired := sasl.Verdict{Action: sasl.CloseSilently, Close: true, Reason: sasl.SessionExpired}
 	for _, key := range []int16{metadata, apiVersions, saslAuthenticate} {
 		y := newServer(t, lifetime).Session(listener)
-		login(t, y, "alice", "alice-secret", start())
+		login(t, y, "alice", "alice-secret", startTime())
 		wantVerdict(t, fmt.Sprintf("key %d after expiry", key), y.Admit(key, 1, true, late), expired)
 	}
 	if r := login(t, x, "alice", "alice-secret", late.Add(time.Hour)); !r.Reauthenticated || r.LifetimeMs != 10000 {
@@ -459,15 +462,15 @@ func TestSessionsExpire(t *testing.T) {
 func TestUpdateDoesNotAffectExchangeInProgress(t *testing.T) {
 	s := newServer(t, 10*time.Second)
 	session := s.Session(listener)
-	if h := session.Handshake(1, sasl.Plain, start()); h.Code != 0 {
+	if h := session.Handshake(1, sasl.Plain, startTime()); h.Code != 0 {
 		t.Fatalf("Handshake = %+v, want success", h)
 	}
 	s.Update(nil, nil, nil)
-	r := session.Token(2, plain("alice", "alice-secret"), start())
-	if want := start().Add(10 * time.Second); r.Code != 0 || r.LifetimeMs != 10_000 || !session.Valid(want) || session.Valid(want.Add(1)) {
+	r := session.Token(2, plainToken("alice", "alice-secret"), startTime())
+	if want := startTime().Add(10 * time.Second); r.Code != 0 || r.LifetimeMs != 10_000 || !session.Valid(want) || session.Valid(want.Add(1)) {
 		t.Errorf("Token = %+v, want a session until %v", r, want)
 	}
-	if h := s.Session(listener).Handshake(1, sasl.Plain, start()); h.Code == 0 {
+	if h := s.Session(listener).Handshake(1, sasl.Plain, startTime()); h.Code == 0 {
 		t.Error("a mechanism that was taken away is begun")
 	}
 }
@@ -475,21 +478,21 @@ func TestUpdateDoesNotAffectExchangeInProgress(t *testing.T) {
 func TestReauthenticationsStartASecondApart(t *testing.T) {
 	t.Parallel()
 	session := newServer(t, time.Minute).Session(listener)
-	login(t, session, "alice", "alice-secret", start())
-	if r := login(t, session, "alice", "alice-secret", start()); !r.Reauthenticated {
+	login(t, session, "alice", "alice-secret", startTime())
+	if r := login(t, session, "alice", "alice-secret", startTime()); !r.Reauthenticated {
 		t.Errorf("the first re-authentication, at once = %+v, want success", r)
 	}
-	if v := session.Admit(saslHandshake, 1, true, start().Add(999*time.Millisecond)); v.Action != sasl.RefuseState || v.Close {
+	if v := session.Admit(saslHandshake, 1, true, startTime().Add(999*time.Millisecond)); v.Action != sasl.RefuseState || v.Close {
 		t.Errorf("Admit(SaslHandshake) within a second = %+v, want 34 and kept", v)
 	}
-	if r := login(t, session, "alice", "alice-secret", start().Add(time.Second)); !r.Reauthenticated {
+	if r := login(t, session, "alice", "alice-secret", startTime().Add(time.Second)); !r.Reauthenticated {
 		t.Errorf("re-authentication a second later = %+v, want success", r)
 	}
 	// This session expires before the minimum interval between re-authentications has passed.
 	shortSession := newServer(t, 500*time.Millisecond).Session(listener)
-	login(t, shortSession, "alice", "alice-secret", start())
-	login(t, shortSession, "alice", "alice-secret", start())
-	wantVerdict(t, "SaslHandshake within a second of an expired session", shortSession.Admit(saslHandshake, 1, true, start().Add(900*time.Millisecond)),
+	login(t, shortSession, "alice", "alice-secret", startTime())
+	login(t, shortSession, "alice", "alice-secret", startTime())
+	wantVerdict(t, "SaslHandshake within a second of an expired session", shortSession.Admit(saslHandshake, 1, true, startTime().Add(900*time.Millisecond)),
 		sasl.Verdict{Action: sasl.CloseSilently, Close: true, Reason: sasl.SessionExpired})
 }
 
@@ -498,64 +501,65 @@ func TestReauthenticationKeepsPrincipalAndMechanism(t *testing.T) {
 	s := newServer(t, time.Minute)
 	fresh := func() *sasl.Session {
 		x := s.Session(listener)
-		login(t, x, "alice", "alice-secret", start())
+		login(t, x, "alice", "alice-secret", startTime())
 		return x
 	}
-	r := login(t, fresh(), "bob", "bob-secret", start())
+	r := login(t, fresh(), "bob", "bob-secret", startTime())
 	if r.Code != 58 || r.Message != "Cannot change principals during re-authentication from User.alice: User.bob" || !r.Close || !r.Delay {
 		t.Errorf("another principal: Token = %+v, want 58", r)
 	}
 
 	x := fresh()
-	x.Admit(saslHandshake, 1, true, start())
+	x.Admit(saslHandshake, 1, true, startTime())
 	if x.Authenticated() {
 		t.Error("Authenticated during a re-authentication")
 	}
-	if h := x.Handshake(1, sasl.ScramSHA256, start()); h.Code != 0 || h.Close {
+	if h := x.Handshake(1, sasl.ScramSHA256, startTime()); h.Code != 0 || h.Close {
 		t.Errorf("another mechanism: Handshake = %+v, want 0", h)
 	}
-	wantVerdict(t, "what follows", x.Admit(saslAuthenticate, 1, true, start()), sasl.Verdict{Action: sasl.CloseSilently, Close: true, Delay: true, Reason: sasl.AuthenticationFailed})
+	wantVerdict(t, "what follows", x.Admit(saslAuthenticate, 1, true, startTime()), sasl.Verdict{Action: sasl.CloseSilently, Close: true, Delay: true, Reason: sasl.AuthenticationFailed})
 
 	x = fresh()
-	x.Admit(saslHandshake, 1, true, start())
-	if h := x.Handshake(1, "GSSAPI", start()); !h.NoResponse || !h.Close || h.Delay {
+	x.Admit(saslHandshake, 1, true, startTime())
+	if h := x.Handshake(1, "GSSAPI", startTime()); !h.NoResponse || !h.Close || h.Delay {
 		t.Errorf("a mechanism not enabled: Handshake = %+v, want a close at once without 33", h)
 	}
 
 	x = fresh()
-	x.Admit(saslHandshake, 1, true, start())
-	x.Handshake(1, sasl.Plain, start())
-	v := x.Admit(metadata, 1, true, start())
+	x.Admit(saslHandshake, 1, true, startTime())
+	x.Handshake(1, sasl.Plain, startTime())
+	v := x.Admit(metadata, 1, true, startTime())
 	if v.Action != sasl.RefuseState || !v.Close || !v.Delay {
 		t.Errorf("Metadata during a re-authentication = %+v, want 34, then close", v)
 	}
 
 	y := s.Session(listener)
-	y.Admit(saslHandshake, 1, true, start())
-	y.Handshake(1, sasl.ScramSHA256, start())
+	y.Admit(saslHandshake, 1, true, startTime())
+	y.Handshake(1, sasl.ScramSHA256, startTime())
 	scramLogin(t, y)
-	y.Admit(saslHandshake, 1, true, start())
-	y.Handshake(1, sasl.ScramSHA256, start())
-	if r := y.Token(1, []byte("n,,n=nobody,r=abc"), start()); r.Message != "Authentication failed during re-authentication due to invalid credentials with SASL mechanism SCRAM-SHA-256" {
+	y.Admit(saslHandshake, 1, true, startTime())
+	y.Handshake(1, sasl.ScramSHA256, startTime())
+	if r := y.Token(1, []byte("n,,n=nobody,r=abc"), startTime()); r.Message != "Authentication failed during re-authentication due to invalid credentials with SASL mechanism SCRAM-SHA-256" {
 		t.Errorf("SCRAM failure during a re-authentication: %+v", r)
 	}
 }
 
+// scramLogin authenticates as alice with SCRAM-SHA-256, on a session whose handshake has selected that mechanism.
 func scramLogin(t *testing.T, session *sasl.Session) {
 	t.Helper()
-	c := newScramClient(t, sasl.ScramSHA256, "alice", "alice-secret", "")
-	message := ""
-	var r sasl.TokenResult
+	client := newScramClient(t, sasl.ScramSHA256, "alice", "alice-secret", "")
+	serverMessage := ""
+	var result sasl.TokenResult
 	for range 2 {
-		next, err := c.Step(message)
+		clientMessage, err := client.Step(serverMessage)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r = session.Token(1, []byte(next), start())
-		message = string(r.Token)
+		result = session.Token(1, []byte(clientMessage), startTime())
+		serverMessage = string(result.Token)
 	}
-	if r.Principal == nil {
-		t.Fatalf("SCRAM login = %+v", r)
+	if result.Principal == nil {
+		t.Fatalf("SCRAM login = %+v", result)
 	}
 }
 
@@ -587,10 +591,10 @@ func FuzzSessionNeverAuthenticatesWithoutTheSecret(f *testing.F) {
 	})
 	f.Fuzz(func(t *testing.T, which uint8, first, second []byte) {
 		session := s.Session(listener)
-		session.Admit(saslHandshake, 1, true, start())
-		session.Handshake(int16(which>>7), sasl.Supported()[int(which)%3], start())
+		session.Admit(saslHandshake, 1, true, startTime())
+		session.Handshake(int16(which>>7), sasl.Supported()[int(which)%3], startTime())
 		for _, token := range [][]byte{first, second} {
-			r := session.Token(1, token, start())
+			r := session.Token(1, token, startTime())
 			if r.Principal != nil || session.Authenticated() {
 				t.Fatalf("Token(%q) authenticates %v", token, r.Principal)
 			}
