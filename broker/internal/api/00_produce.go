@@ -30,7 +30,8 @@ func produce() forwardHooks[*kmsg.ProduceRequest, *kmsg.ProduceResponse] {
 		},
 		send: (*call).sendProduce,
 		after: func(c *call, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) {
-			hints := c.newLeaderHints(req.Version >= 10)
+			const firstVersionWithLeaderHints = 10
+			hints := c.newLeaderHints(req.Version >= firstVersionWithLeaderHints)
 			for i := range resp.Topics {
 				for j := range resp.Topics[i].Partitions {
 					p := &resp.Topics[i].Partitions[j]
@@ -53,8 +54,8 @@ func hasTransactionalBatch(req *kmsg.ProduceRequest) bool {
 	const attributesOffset, transactionalBit = 21, 1 << 4
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
-			if records := req.Topics[i].Partitions[j].Records; len(records) > attributesOffset+1 &&
-				records[attributesOffset+1]&transactionalBit != 0 {
+			records := req.Topics[i].Partitions[j].Records
+			if len(records) > attributesOffset+1 && records[attributesOffset+1]&transactionalBit != 0 {
 				return true
 			}
 		}

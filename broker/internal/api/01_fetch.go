@@ -46,8 +46,10 @@ func fetch() forwardHooks[*kmsg.FetchRequest, *kmsg.FetchResponse] {
 			if c.countsPartialBatches() {
 				c.partialBytes = partialBatchBytes(req, resp)
 			}
-			c.sizeHint = trimFetchResponse(resp, maxUnsentBytes-c.server.opts.Unsent())
-			hints := c.newLeaderHints(req.Version >= 16)
+			freeBytes := maxUnsentBytes - c.server.opts.Unsent()
+			c.sizeHint = trimFetchResponse(resp, freeBytes)
+			const firstVersionWithLeaderHints = 16
+			hints := c.newLeaderHints(req.Version >= firstVersionWithLeaderHints)
 			for i := range resp.Topics {
 				for j := range resp.Topics[i].Partitions {
 					p := &resp.Topics[i].Partitions[j]
@@ -111,7 +113,7 @@ func (c *call) reauthorizeFetch(resp *kmsg.FetchResponse) {
 //
 // A response can exceed the budget because many fetches may be started while memory is still available.
 func trimFetchResponse(resp *kmsg.FetchResponse, budget int64) (size int) {
-	const partitionOverhead = 100
+	const partitionOverhead = 100 // approximate bytes of a partition's result without its records
 	noRecordsYet := true
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
@@ -137,5 +139,7 @@ func firstBatch(batches []byte) []byte {
 	if len(batches) < batch.HeaderSize {
 		return batches
 	}
-	return slices.Clone(batches[:min(max(batch.Size(batches), batch.HeaderSize), int64(len(batches)))])
+	size := max(batch.Size(batches), batch.HeaderSize)
+	size = min(size, int64(len(batches)))
+	return slices.Clone(batches[:size])
 }

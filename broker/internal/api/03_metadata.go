@@ -39,13 +39,15 @@ func describeMetadata(c *call, req *kmsg.MetadataRequest) {
 	engineReq := *req
 	// The broker creates missing topics itself, because a topic that the engine auto-creates would be lost in a crash.
 	engineReq.AllowAutoTopicCreation = false
-	if version < 4 {
-		engineReq.Version = 4 // the first version with AllowAutoTopicCreation
+	const firstVersionWithAutoCreateFlag = 4 // older versions always allow auto-creation
+	if version < firstVersionWithAutoCreateFlag {
+		engineReq.Version = firstVersionWithAutoCreateFlag
 		if version == 0 && len(req.Topics) == 0 {
 			engineReq.Topics = nil // In version 0 an empty list requests all topics. Version 4 uses null for that.
 		}
 	}
-	autoCreate := c.server.opts.AutoCreateTopics && (req.AllowAutoTopicCreation || version < 4)
+	clientAllowsCreation := req.AllowAutoTopicCreation || version < firstVersionWithAutoCreateFlag
+	autoCreate := c.server.opts.AutoCreateTopics && clientAllowsCreation
 	c.sendToEngine(&engineReq, func(engineResp kmsg.Response) {
 		resp := engineResp.(*kmsg.MetadataResponse)
 		c.authorizeMetadataTopics(req, resp, autoCreate)
@@ -209,7 +211,7 @@ func (c *call) autoCreateTopics(names []string) {
 		return
 	}
 	for _, t := range resp.(*kmsg.CreateTopicsResponse).Topics {
-		switch err := kerr.ErrorForCode(t.ErrorCode); t.ErrorCode {
+		switch t.ErrorCode {
 		case 0:
 			opts.Log.Info("created topic", slog.String("topic", t.Topic), slog.Int("partitions", int(t.NumPartitions)),
 				slog.String("connection", c.conn.ID()))
@@ -217,8 +219,9 @@ func (c *call) autoCreateTopics(names []string) {
 				opts.Log.Warn("this internal topic stays empty: offsets and transactions are not stored in topics",
 					slog.String("topic", t.Topic))
 			}
-		case kerr.TopicAlreadyExists.Code:
+		case kerr.TopicAlreadyExists.Code: // another request has created the topic meanwhile
 		default:
+			err := kerr.ErrorForCode(t.ErrorCode)
 			opts.Log.Warn("auto-creation of topic failed", slog.String("topic", t.Topic), slog.Any("error", err))
 		}
 	}

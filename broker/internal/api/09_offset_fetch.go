@@ -139,7 +139,9 @@ func (c *call) authorizeGroupTopics(group *kmsg.OffsetFetchRequestGroup) {
 		refused.Topic, refused.TopicID = t.Topic, t.TopicID
 		for _, partition := range t.Partitions {
 			p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-			p.Partition, p.Offset, p.LeaderEpoch, p.ErrorCode = partition, -1, -1, code
+			p.Partition = partition
+			p.ErrorCode = code
+			p.Offset, p.LeaderEpoch = -1, -1 // unknown
 			p.Metadata = new(string)
 			refused.Partitions = append(refused.Partitions, p)
 		}

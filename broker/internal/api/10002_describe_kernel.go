@@ -69,7 +69,8 @@ func (s *Server) addBrokerCounts(resp *protocol.DescribeKernelResponse) {
 	counts := s.opts.Counts()
 	for index := range counts {
 		count := &counts[index]
-		port, address := int32(count.Bound.Port()), network.JavaAddr(count.Bound.Addr().Unmap().WithZone(""))
+		port := int32(count.Bound.Port())
+		address := network.JavaAddr(count.Bound.Addr().Unmap().WithZone(""))
 		i := slices.IndexFunc(resp.Ports, func(p protocol.DescribeKernelResponsePort) bool {
 			return p.Port == port && (p.Address == "" || p.Address == address)
 		})

@@ -50,8 +50,8 @@ func describeClosedConnections(
 		resp.CompleteSince = completeSince.UnixMilli()
 	}
 	for i := range closed {
-		if conn := &closed[i]; filter.matchesClosed(conn) &&
-			(closeReason == "" || conn.Reason.String() == closeReason) {
+		conn := &closed[i]
+		if filter.matchesClosed(conn) && (closeReason == "" || conn.Reason.String() == closeReason) {
 			resp.Connections = append(resp.Connections, closedConnectionRow(conn))
 		}
 	}

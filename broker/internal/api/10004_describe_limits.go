@@ -107,8 +107,8 @@ func (d *limitsDescriber) limitRows(listenerFilter *string) []protocol.DescribeL
 	}
 	ipRateRow := d.limitRow(quota.IPConnectionRate, "", d.state.IPDefaultRate, d.maxIPRate)
 	ipRateRow.Source, ipRateRow.SetBy = quotaSource(d.state.IPDefaultRate != quota.Unlimited)
-	return append(rows, d.limitRow(quota.MaxConnectionsPerIP, "",
-		config.MaxPerIP, float64(d.maxIPConnections)), ipRateRow)
+	ipConnectionsRow := d.limitRow(quota.MaxConnectionsPerIP, "", config.MaxPerIP, float64(d.maxIPConnections))
+	return append(rows, ipConnectionsRow, ipRateRow)
 }
 
 // limitRow returns the response row of one limit, with the configured value and the current usage. listener is ""
@@ -161,12 +161,13 @@ func limitName(l quota.Limit) string {
 // (upper case) is not "", a config with that listener's prefix at any level takes precedence over the config without a
 // prefix.
 func (b *brokerConfigs) valueSource(listener, name string) (source, config string) {
-	var synonyms []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
+	const sensitive = false
+	var synonyms []dynamicconfig.Synonym
 	if listener != "" {
-		synonyms = b.levels().Synonyms(dynamicconfig.Prefix(listener)+name, false)
+		synonyms = b.levels().Synonyms(dynamicconfig.Prefix(listener)+name, sensitive)
 	}
 	if len(synonyms) == 0 {
-		synonyms = b.levels().Synonyms(name, false)
+		synonyms = b.levels().Synonyms(name, sensitive)
 	}
 	if len(synonyms) == 0 {
 		return protocol.SourceDefault, ""
@@ -221,7 +222,10 @@ func (d *limitsDescriber) listenerRows(
 				DelayMillis: waiter.Delay.Milliseconds(),
 			}
 		}
-		if index := slices.IndexFunc(counts, func(count network.ListenerCounts) bool { return count.Listener.Name == listener.Name }); index >= 0 {
+		index := slices.IndexFunc(counts, func(count network.ListenerCounts) bool {
+			return count.Listener.Name == listener.Name
+		})
+		if index >= 0 {
 			count := &counts[index]
 			row.SecurityProtocol, row.Port = count.Listener.Protocol.String(), int32(count.Bound.Port())
 			row.Throttled, row.Queued = count.Throttled, count.Queued
@@ -362,6 +366,7 @@ func (d *limitsDescriber) addAddressRows(resp *protocol.DescribeLimitsResponse, 
 		rowFor(addr).perSecond = perSecond
 		return true
 	})
+	// An address with its own limit or rate gets a row even if it has never connected.
 	for addr := range d.state.Config.PerIP {
 		rowFor(addr)
 	}

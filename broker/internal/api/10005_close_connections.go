@@ -181,11 +181,15 @@ func (c *call) logClosedConnections(req *protocol.CloseConnectionsRequest, resp 
 		slog.String("request", c.api.name), slog.Int("closed", len(resp.Connections)),
 		slog.Int64("matched", resp.Matched),
 	}
-	for name, text := range map[string]*string{
-		"principal_filter": req.PrincipalFilter, "address_filter": req.AddressFilter,
-		"listener_filter": req.ListenerFilter,
-		"protocol_filter": req.ProtocolFilter, "software_filter": req.SoftwareFilter,
-	} {
+	fixedAttrCount := len(attrs)
+	filters := map[string]*string{
+		"principal_filter": req.PrincipalFilter,
+		"address_filter":   req.AddressFilter,
+		"listener_filter":  req.ListenerFilter,
+		"protocol_filter":  req.ProtocolFilter,
+		"software_filter":  req.SoftwareFilter,
+	}
+	for name, text := range filters {
 		if text != nil {
 			attrs = append(attrs, slog.String(name, *text))
 		}
@@ -193,8 +197,8 @@ func (c *call) logClosedConnections(req *protocol.CloseConnectionsRequest, resp 
 	if len(req.ConnectionIDs) > 0 {
 		attrs = append(attrs, slog.Int("ids", len(req.ConnectionIDs)))
 	}
-	// Sort the optional attributes, which follow the five fixed ones, because map order is random.
-	slices.SortStableFunc(attrs[5:], func(a, b slog.Attr) int { return cmp.Compare(a.Key, b.Key) })
+	// Sort the optional attributes, because map order is random.
+	slices.SortStableFunc(attrs[fixedAttrCount:], func(a, b slog.Attr) int { return cmp.Compare(a.Key, b.Key) })
 	attrs = append(attrs, slog.Any("connections", ids))
 	if len(resp.Connections) > maxLoggedIDs {
 		attrs = append(attrs, slog.Int("not_named", len(resp.Connections)-maxLoggedIDs))

@@ -50,11 +50,14 @@ func describeConnectionTimeline(
 		resp.CompleteSince = completeSince.UnixMilli()
 	}
 	resp.Time, resp.Matched = now.UnixMicro(), int64(len(timelines))
-	limit := int(req.Most)
+	limit := int(req.Most) // the maximum number of connections that the client wants
 	if limit == 0 {
 		limit = defaultTimelineRows
 	}
-	timelines = timelines[max(len(timelines)-min(limit, maxTimelineRows), 0):]
+	limit = min(limit, maxTimelineRows)
+	if len(timelines) > limit {
+		timelines = timelines[len(timelines)-limit:] // keep the newest
+	}
 	resp.KernelWhy = c.server.refineEstablishedTimes(ctx, timelines)
 	for i := range timelines {
 		resp.Connections = append(resp.Connections, c.server.timelineRow(&timelines[i], now))
@@ -87,11 +90,11 @@ func (s *Server) refineEstablishedTimes(ctx context.Context, timelines []connTim
 		}
 		port := conn.Local().Port()
 		if establishedByPort[port] == nil {
-			known, err := s.opts.Kernel.Established(ctx, port)
+			timesByCookie, err := s.opts.Kernel.Established(ctx, port)
 			if err != nil {
 				return err.Error()
 			}
-			establishedByPort[port] = known
+			establishedByPort[port] = timesByCookie
 		}
 		if established, known := establishedByPort[port][conn.Cookie()]; known {
 			timelines[i].stages.Established, timelines[i].establishedIsExact = established, true
@@ -226,7 +229,8 @@ func timelineEvents(timeline *connTimeline, now time.Time) []protocol.DescribeCo
 		events = append(events, e)
 	}
 	var noDetails protocol.DescribeConnectionTimelineResponseEvent
-	stages, wait := &timeline.stages, timeline.stages.Waited
+	stages := &timeline.stages
+	wait := stages.Waited // how long a rate limit (Rate) and then a connection limit (Slot) held the connection
 	established := protocol.DescribeConnectionTimelineResponseEvent{
 		CountedBy: protocol.CountedByKernel, Exactness: protocol.ExactnessRounded,
 	}
@@ -250,9 +254,10 @@ func timelineEvents(timeline *connTimeline, now time.Time) []protocol.DescribeCo
 		add(protocol.EventWaitedRate, stages.Accepted.Add(wait.Rate), waited)
 	}
 	if wait.Slot > 0 {
-		add(protocol.EventWaitedSlot, stages.Accepted.Add(wait.Rate+wait.Slot), protocol.DescribeConnectionTimelineResponseEvent{
+		waited := protocol.DescribeConnectionTimelineResponseEvent{
 			Micros: wait.Slot.Microseconds(), Limit: limitName(wait.Limit), Scope: limitScope(wait.Limit),
-		})
+		}
+		add(protocol.EventWaitedSlot, stages.Accepted.Add(wait.Rate+wait.Slot), waited)
 	}
 	add(protocol.EventAdmitted, stages.Admitted, noDetails)
 	add(protocol.EventRegistered, stages.Registered, noDetails)
@@ -285,7 +290,8 @@ func closeEvent(timeline *connTimeline) protocol.DescribeConnectionTimelineRespo
 	}
 	if cause == quota.IPConnectionRate { // report how long the connection was held before the close
 		wait := timeline.stages.Waited
-		e.Micros = timeline.stages.Closed.Sub(timeline.stages.Accepted.Add(wait.Rate + wait.Slot)).Microseconds()
+		heldSince := timeline.stages.Accepted.Add(wait.Rate + wait.Slot)
+		e.Micros = timeline.stages.Closed.Sub(heldSince).Microseconds()
 	}
 	return e
 }

@@ -49,7 +49,8 @@ func describeClientConfigs(
 	if errMsg != "" {
 		return fail(kerr.InvalidRequest.Code, errMsg)
 	}
-	limit, maxLimit := int(req.Most), maxClientRows
+	limit := int(req.Most) // the maximum number of clients on the page
+	maxLimit := maxClientRows
 	if req.WithEntries {
 		maxLimit = maxClientRowsWithEntries
 	}

@@ -43,7 +43,8 @@ func (c *call) handleSASLHandshake(req *kmsg.SASLHandshakeRequest) {
 		return
 	}
 	if result.Code == 0 {
-		c.session.reauthenticating.Store(c.conn.Identity().Type != "")
+		hasPrincipal := c.conn.Identity().Type != ""
+		c.session.reauthenticating.Store(hasPrincipal)
 		// This restores the frame size limit of unauthenticated connections, which also applies during
 		// re-authentication.
 		c.conn.SetAuthenticated(false)

@@ -23,11 +23,14 @@ func apiVersions(c *call, req *kmsg.ApiVersionsRequest) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	identity.Mark(resp)
 	switch {
+	// From version 3, the request names the client's software.
 	case req.Version >= 3 && (!isValidSoftwareName(req.ClientSoftwareName) ||
 		!isValidSoftwareName(req.ClientSoftwareVersion)):
 		resp.ErrorCode = kerr.InvalidRequest.Code
-	case req.Version >= 5 && (req.ClusterID == nil) != (req.NodeID == -1):
+		// From version 5, the client may state the cluster ID and the node ID that it expects: both or neither.
+	case req.Version >= 5 && (req.ClusterID == nil) != (req.NodeID == noNode):
 		resp.ErrorCode = kerr.InvalidRequest.Code
+		// The client expects another cluster or another node, so its metadata is stale.
 	case c.isAuthenticated() && req.Version >= 5 && req.ClusterID != nil &&
 		(*req.ClusterID != c.server.opts.ClusterID || req.NodeID != c.server.opts.NodeID):
 		resp.ErrorCode = kerr.RebootstrapRequired.Code

@@ -66,7 +66,8 @@ func (c *call) rejectDuplicateAndReservedTopics(req *kmsg.CreateTopicsRequest) b
 	refused := kmsg.NewPtrCreateTopicsResponse()
 	requested := len(req.Topics)
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.CreateTopicsRequestTopic) bool {
-		errMsg, code := "", kerr.InvalidRequest.Code
+		var errMsg string
+		code := kerr.InvalidRequest.Code
 		switch {
 		case count[t.Topic] == 0: // a duplicate whose error is already recorded
 			return true
@@ -75,7 +76,8 @@ func (c *call) rejectDuplicateAndReservedTopics(req *kmsg.CreateTopicsRequest) b
 		case t.Topic == engine.ClusterMetadata:
 			errMsg = "Creation of internal topic " + engine.ClusterMetadata + " is prohibited."
 		case c.server.isHidden(t.Topic):
-			errMsg, code = "Creation of internal topic "+t.Topic+" is prohibited.", kerr.InvalidTopicException.Code
+			errMsg = "Creation of internal topic " + t.Topic + " is prohibited."
+			code = kerr.InvalidTopicException.Code
 		default:
 			return false
 		}

@@ -16,7 +16,9 @@ func addPartitionsToTxn() forwardHooks[*kmsg.AddPartitionsToTxnRequest, *kmsg.Ad
 	return forwardHooks[*kmsg.AddPartitionsToTxnRequest, *kmsg.AddPartitionsToTxnResponse]{
 		topicFields: []string{"Topics.Topic", "Transactions.Topics.Topic"},
 		authorize: func(c *call, req *kmsg.AddPartitionsToTxnRequest) bool {
-			if !c.authorize(req, permission{acl.Write, acl.TransactionalID, "TransactionalID"}, permission{acl.Write, acl.Topic, "Topics"}) {
+			writeTransaction := permission{acl.Write, acl.TransactionalID, "TransactionalID"}
+			writeTopics := permission{acl.Write, acl.Topic, "Topics"}
+			if !c.authorize(req, writeTransaction, writeTopics) {
 				return false
 			}
 			if len(c.partialErrors) == 0 {

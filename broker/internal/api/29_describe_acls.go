@@ -28,7 +28,8 @@ func describeACLs(_ context.Context, c *call, req *kmsg.DescribeACLsRequest) (*k
 		Principal: req.Principal, Host: req.Host, Operation: acl.Operation(req.Operation),
 		Permission: acl.Permission(req.PermissionType),
 	}
-	if hasUnknownCode(int8(req.ResourceType), int8(req.ResourcePatternType), int8(req.Operation), int8(req.PermissionType)) {
+	if hasUnknownCode(int8(req.ResourceType), int8(req.ResourcePatternType),
+		int8(req.Operation), int8(req.PermissionType)) {
 		return nil, errUnknownACLCode
 	}
 	if !c.isAuthorized(acl.Describe, acl.Cluster, acl.ClusterName) {

@@ -38,7 +38,8 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kms
 	bindings := make([]acl.Binding, len(req.Creations))
 	for i := range req.Creations {
 		creation := &req.Creations[i]
-		if hasUnknownCode(int8(creation.ResourceType), int8(creation.ResourcePatternType), int8(creation.Operation), int8(creation.PermissionType)) {
+		if hasUnknownCode(int8(creation.ResourceType), int8(creation.ResourcePatternType),
+			int8(creation.Operation), int8(creation.PermissionType)) {
 			return nil, errUnknownACLCode
 		}
 		bindings[i] = acl.Binding{
@@ -68,7 +69,8 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kms
 			addedBindings[binding] = true
 			records = append(records, metadata.AddACL{Binding: binding})
 		}
-		if added = len(records); added > maxACLsPerRequest {
+		added = len(records)
+		if added > maxACLsPerRequest {
 			return nil, kerr.PolicyViolation
 		}
 		return records, nil

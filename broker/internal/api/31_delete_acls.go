@@ -35,7 +35,8 @@ func deleteACLs(ctx context.Context, c *call, req *kmsg.DeleteACLsRequest) (*kms
 	}
 	for i := range req.Filters {
 		f := &req.Filters[i]
-		if hasUnknownCode(int8(f.ResourceType), int8(f.ResourcePatternType), int8(f.Operation), int8(f.PermissionType)) {
+		if hasUnknownCode(int8(f.ResourceType), int8(f.ResourcePatternType),
+			int8(f.Operation), int8(f.PermissionType)) {
 			return nil, errUnknownACLCode
 		}
 	}
@@ -85,11 +86,11 @@ func (c *call) matchDeleteFilter(
 	}
 	// String returns this name for a code that Kafka does not define.
 	const unknownCodeName = "UNKNOWN"
-	switch unknownCodeName {
-	case filter.Type.String(), filter.Kind.String():
+	switch {
+	case filter.Type.String() == unknownCodeName, filter.Kind.String() == unknownCodeName:
 		result.ErrorCode, result.ErrorMessage = kerr.InvalidRequest.Code, nonEmpty("Unknown patternFilter.")
 		return result
-	case filter.Operation.String(), filter.Permission.String():
+	case filter.Operation.String() == unknownCodeName, filter.Permission.String() == unknownCodeName:
 		result.ErrorCode, result.ErrorMessage = kerr.InvalidRequest.Code, nonEmpty("Unknown entryFilter.")
 		return result
 	}

@@ -19,7 +19,8 @@ func describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) {
 	resp.Resources = make([]kmsg.DescribeConfigsResponseResource, len(req.Resources))
 	engineReq := *req
 	engineReq.Resources = nil
-	if slices.ContainsFunc(req.Resources, func(resource kmsg.DescribeConfigsRequestResource) bool { return !hasConfigs(resource.ResourceType) }) {
+	isUnsupported := func(r kmsg.DescribeConfigsRequestResource) bool { return !hasConfigs(r.ResourceType) }
+	if slices.ContainsFunc(req.Resources, isUnsupported) {
 		c.respondError(req, kerr.InvalidRequest, malformedRequestMessage)
 		return
 	}
@@ -133,7 +134,8 @@ func (c *call) describeLocalResource(
 	switch resource.ResourceType {
 	case kmsg.ConfigResourceTypeBroker:
 		if resource.ResourceName != "" {
-			if errMsg := c.validateNodeID("Broker", resource.ResourceName, "Unexpected broker id, expected %d or empty string, but received %s"); errMsg != "" {
+			const wrongIDFormat = "Unexpected broker id, expected %d or empty string, but received %s"
+			if errMsg := c.validateNodeID("Broker", resource.ResourceName, wrongIDFormat); errMsg != "" {
 				return refuse(errMsg)
 			}
 		}
@@ -144,7 +146,8 @@ func (c *call) describeLocalResource(
 		if resource.ResourceName == "" {
 			return refuse("Broker id must not be empty")
 		}
-		if errMsg := c.validateNodeID("Broker", resource.ResourceName, "Unexpected broker id, expected %d but received %s"); errMsg != "" {
+		const wrongIDFormat = "Unexpected broker id, expected %d but received %s"
+		if errMsg := c.validateNodeID("Broker", resource.ResourceName, wrongIDFormat); errMsg != "" {
 			return refuse(errMsg)
 		}
 	default:

@@ -23,17 +23,19 @@ func alterConfigs(c *call, req *kmsg.AlterConfigsRequest) {
 		}
 		alter.resources = append(alter.resources, change)
 	}
-	alter.run(func(indexes []int) kmsg.Request {
+	buildEngineRequest := func(indexes []int) kmsg.Request {
 		engineReq := *req
 		engineReq.Resources = pickByIndex(req.Resources, indexes)
 		return &engineReq
-	}, func(engineResp kmsg.Response, i int) (int16, *string) {
+	}
+	readResult := func(engineResp kmsg.Response, i int) (code int16, message *string) {
 		results := engineResp.(*kmsg.AlterConfigsResponse).Resources
 		if i >= len(results) {
 			return kerr.UnknownServerError.Code, nil
 		}
 		return results[i].ErrorCode, results[i].ErrorMessage
-	}, func() kmsg.Response {
+	}
+	buildResponse := func() kmsg.Response {
 		resp := kmsg.NewPtrAlterConfigsResponse()
 		for _, r := range alter.resources {
 			out := kmsg.NewAlterConfigsResponseResource()
@@ -44,5 +46,6 @@ func alterConfigs(c *call, req *kmsg.AlterConfigsRequest) {
 			resp.Resources = append(resp.Resources, out)
 		}
 		return resp
-	})
+	}
+	alter.run(buildEngineRequest, readResult, buildResponse)
 }

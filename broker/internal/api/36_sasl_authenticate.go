@@ -68,7 +68,8 @@ func (c *call) dispatchAuthentication() {
 // handleRawToken handles a SASL token without a request header, as clients send after SaslHandshake v0. This format has
 // no error field, so a failure closes the connection.
 func (c *call) handleRawToken() {
-	result := c.session.sasl.Token(-1, c.body, time.Now())
+	const noVersion = -1 // a raw token has no request version
+	result := c.session.sasl.Token(noVersion, c.body, time.Now())
 	if !c.applyTokenResult(result) {
 		return
 	}
@@ -76,7 +77,8 @@ func (c *call) handleRawToken() {
 		c.closeWithoutResponse()
 		return
 	}
-	c.send(append(binary.BigEndian.AppendUint32(nil, uint32(len(result.Token))), result.Token...))
+	sizePrefix := binary.BigEndian.AppendUint32(nil, uint32(len(result.Token)))
+	c.send(append(sizePrefix, result.Token...))
 }
 
 // applyTokenResult updates the connection's identity, the metrics and the log with the result of a SASL token. If the
@@ -101,8 +103,8 @@ func (c *call) applyTokenResult(result sasl.TokenResult) bool {
 		c.recordAuthFailure()
 		c.server.opts.Log.Info("failed authentication",
 			slog.String("connection", c.conn.ID()), slog.String("listener", c.conn.Listener().Name),
-			slog.String("host", network.JavaAddr(c.conn.Remote().Addr())), slog.String("message",
-				protocol.Truncate(result.Message)),
+			slog.String("host", network.JavaAddr(c.conn.Remote().Addr())),
+			slog.String("message", protocol.Truncate(result.Message)),
 			slog.String("error", protocol.Truncate(fmt.Sprint(result.Err))))
 	}
 	if result.NoResponse {
@@ -115,7 +117,8 @@ func (c *call) applyTokenResult(result sasl.TokenResult) bool {
 // recordAuthFailure counts a failed authentication and records its cause on the connection.
 func (c *call) recordAuthFailure() {
 	c.conn.Explain(c.session.sasl.Failure())
-	c.server.metrics.recordAuthFailure(c.conn.Listener().Name, c.conn.Identity().Type != "")
+	isReauthentication := c.conn.Identity().Type != "" // the connection already has a principal
+	c.server.metrics.recordAuthFailure(c.conn.Listener().Name, isReauthentication)
 }
 
 // closeWithoutResponse closes the connection after c.closeDelay and sends no response. If no close reason is set yet,

@@ -48,7 +48,8 @@ func (c *call) failElectionsOfDownLeaders(
 			c.handleError(req, err)
 			return
 		}
-		c.failLeaderless(resp, metadata.(*kmsg.MetadataResponse), req.ElectionType, req.Topics == nil)
+		allPartitions := req.Topics == nil
+		c.failLeaderless(resp, metadata.(*kmsg.MetadataResponse), req.ElectionType, allPartitions)
 		onResponse(resp)
 	})
 }
@@ -100,8 +101,10 @@ func findOrAddElectionResult(
 		t.Partitions = append(t.Partitions, kmsg.ElectLeadersResponseTopicPartition{Partition: partition})
 		return &t.Partitions[len(t.Partitions)-1]
 	}
-	if j := slices.IndexFunc(t.Partitions, func(p kmsg.ElectLeadersResponseTopicPartition) bool { return p.Partition == partition }); j >= 0 {
-		return &t.Partitions[j]
+	for j := range t.Partitions {
+		if t.Partitions[j].Partition == partition {
+			return &t.Partitions[j]
+		}
 	}
 	return nil
 }

@@ -26,20 +26,22 @@ func incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConfigsRequest) 
 		}
 		alter.resources = append(alter.resources, change)
 	}
-	alter.run(func(indexes []int) kmsg.Request {
+	buildEngineRequest := func(indexes []int) kmsg.Request {
 		engineReq := *req
 		engineReq.Resources = pickByIndex(req.Resources, indexes)
 		for i := range engineReq.Resources {
 			c.resolveListOperations(&engineReq.Resources[i])
 		}
 		return &engineReq
-	}, func(engineResp kmsg.Response, i int) (int16, *string) {
+	}
+	readResult := func(engineResp kmsg.Response, i int) (code int16, message *string) {
 		results := engineResp.(*kmsg.IncrementalAlterConfigsResponse).Resources
 		if i >= len(results) {
 			return kerr.UnknownServerError.Code, nil
 		}
 		return results[i].ErrorCode, results[i].ErrorMessage
-	}, func() kmsg.Response {
+	}
+	buildResponse := func() kmsg.Response {
 		resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 		for _, r := range alter.resources {
 			out := kmsg.NewIncrementalAlterConfigsResponseResource()
@@ -50,7 +52,8 @@ func incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConfigsRequest) 
 			resp.Resources = append(resp.Resources, out)
 		}
 		return resp
-	})
+	}
+	alter.run(buildEngineRequest, readResult, buildResponse)
 }
 
 // resolveListOperations rewrites each APPEND or SUBTRACT on a topic's list config as a SET of the resulting list. Like
@@ -64,8 +67,9 @@ func (c *call) resolveListOperations(r *kmsg.IncrementalAlterConfigsRequestResou
 	r.Configs = slices.Clone(r.Configs) // The slice is shared with the client's request, which must not be modified.
 	for i := range r.Configs {
 		config := &r.Configs[i]
-		if config.Op != kmsg.IncrementalAlterConfigOpAppend && config.Op != kmsg.IncrementalAlterConfigOpSubtract ||
-			config.Value == nil {
+		isListOperation := config.Op == kmsg.IncrementalAlterConfigOpAppend ||
+			config.Op == kmsg.IncrementalAlterConfigOpSubtract
+		if !isListOperation || config.Value == nil {
 			continue
 		}
 		list, ok := topicListDefault(config.Name)
@@ -122,7 +126,8 @@ func (c *call) fetchTopicOverrides(topic string) map[string]string {
 // blocks until the engine responds.
 func (c *call) replaceGroupConfigs(r *resourceChange, validateOnly bool) {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Version, req.ValidateOnly = 1, validateOnly
+	req.Version = 1
+	req.ValidateOnly = validateOnly
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = r.kind, r.name
 	namedConfigs := map[string]bool{}

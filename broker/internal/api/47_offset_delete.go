@@ -21,7 +21,8 @@ func offsetDelete() forwardHooks[*kmsg.OffsetDeleteRequest, *kmsg.OffsetDeleteRe
 			// Unlike in other APIs, the request goes to the engine even if every topic is denied. If the engine reports
 			// an error for the group, such as that it does not exist, the response has only that error.
 			topics := permission{acl.Read, acl.Topic, "Topics"}
-			if removed := c.removeUnauthorized(req, topics, reflect.ValueOf(req).Elem().FieldByName(topics.field)); removed != nil {
+			topicsField := reflect.ValueOf(req).Elem().FieldByName(topics.field)
+			if removed := c.removeUnauthorized(req, topics, topicsField); removed != nil {
 				c.partialErrors = append(c.partialErrors,
 					partialErrorResponse(removed, kerr.TopicAuthorizationFailed.Code, ""))
 			}

@@ -97,11 +97,13 @@ func (a *quotaAlteration) add(ctx context.Context, log *slog.Logger, entry *kmsg
 	case refusal != "":
 		outcome.errMsg = refusal
 	default:
+		// Only the first invalid value is reported, so the keys are checked in the order of Kafka's hash map.
 		for _, key := range dynamicconfig.JavaOrder(keys, len(entry.Ops)) {
 			if values[key] == nil {
 				continue
 			}
-			if outcome.errMsg = validateQuotaValue(quotaKeys(outcome.entity), key, *values[key]); outcome.errMsg != "" {
+			outcome.errMsg = validateQuotaValue(quotaKeys(outcome.entity), key, *values[key])
+			if outcome.errMsg != "" {
 				return
 			}
 		}
@@ -199,9 +201,8 @@ func validateQuotaValue(typeByKey map[string]string, key string, value float64) 
 	case valueType == "DOUBLE":
 		return ""
 	case value > maxValue:
-		return "Proposed value for " + key + " is too large for " + map[string]string{
-			"INT": "an INT.", "LONG": "a LONG.",
-		}[valueType]
+		typeWithArticle := map[string]string{"INT": "an INT.", "LONG": "a LONG."}[valueType]
+		return "Proposed value for " + key + " is too large for " + typeWithArticle
 	case math.Mod(value, 1) > tolerance:
 		return key + " cannot be a fractional value."
 	}

@@ -62,9 +62,11 @@ func (c *scramChanges) buildRecords(image *metadata.Image) ([]metadata.Record, e
 	c.users, c.errors = nil, map[string]*scramError{}
 	records := map[string]metadata.Record{}
 	addChange := func(user string, cause *scramError, record metadata.Record) {
-		if earlier, seen := c.errors[user]; seen && earlier != nil {
+		earlierError, seen := c.errors[user]
+		if earlierError != nil {
 			return // keep the first error
-		} else if seen {
+		}
+		if seen {
 			cause = &scramError{kerr.DuplicateResource, "A user credential cannot be altered twice in the same request"}
 		} else {
 			c.users = append(c.users, user)

@@ -56,12 +56,15 @@ func (c *call) describeQuorumPartition(topic string, partition int32) kmsg.Descr
 		return p
 	}
 	image := c.server.opts.Metadata.Image()
-	p.LeaderID, p.LeaderEpoch, p.HighWatermark = noNode, 1, image.Offset()
+	p.LeaderID = noNode // until the loop finds the first live broker
+	p.LeaderEpoch = 1   // there are no elections, so the epoch never changes
+	p.HighWatermark = image.Offset()
 	for _, node := range liveBrokerIDs(image, c.server.opts.NodeID) {
 		state := c.replicaState(node, image.Offset())
 		if p.LeaderID == noNode {
 			// The leader's real offset may be unknown, but its log reaches at least as far as this broker has read.
-			p.LeaderID, state.LogEndOffset = node, image.Offset()
+			state.LogEndOffset = image.Offset()
+			p.LeaderID = node
 			p.CurrentVoters = append(p.CurrentVoters, state)
 			continue
 		}

@@ -90,7 +90,7 @@ func featureResults(req *kmsg.UpdateFeaturesRequest, name string) (results []kms
 // inControllerOrder returns the updates in the order in which Kafka's controller iterates over its hash map of them. If
 // a feature occurs more than once, only its last update is kept.
 func inControllerOrder(updates []kmsg.UpdateFeaturesRequestFeatureUpdate) []kmsg.UpdateFeaturesRequestFeatureUpdate {
-	const capacity = 16
+	const capacity = 16 // the default capacity of a Java HashMap
 	lastByFeature := make(map[string]kmsg.UpdateFeaturesRequestFeatureUpdate, len(updates))
 	var names []string
 	for _, u := range updates {
@@ -146,10 +146,14 @@ func (s *Server) validateFeatureUpdate(image *metadata.Image, name string, level
 	supported := s.supportedFeatures()
 	index := slices.IndexFunc(supported, func(f feature.Feature) bool { return f.Name == name })
 	var supportedRange feature.Feature
-	if index >= 0 {
+	isSupported := index >= 0
+	if isSupported {
 		supportedRange = supported[index]
 	}
-	switch isSupported := index >= 0; {
+	// Level 0 disables a feature, which is allowed for every feature but metadata.version.
+	belowMinimum := level != 0 && level < supportedRange.Min
+	disablesMetadataVersion := level == 0 && name == feature.MetadataVersion
+	switch {
 	case upgradeType != upgrade && upgradeType != safeDowngrade && upgradeType != unsafeDowngrade:
 		return refuse("The controller does not support the given upgrade type.")
 	case level < 0:
@@ -158,8 +162,7 @@ func (s *Server) validateFeatureUpdate(image *metadata.Image, name string, level
 		return refuse("Feature %s not found.", name)
 	case !isSupported:
 		return refuse("Local controller %d does not support this feature.", s.opts.NodeID)
-	case level != 0 && level < supportedRange.Min || level > supportedRange.Max ||
-		level == 0 && name == feature.MetadataVersion:
+	case belowMinimum || level > supportedRange.Max || disablesMetadataVersion:
 		return refuse("Local controller %d only supports versions %d-%d",
 			s.opts.NodeID, supportedRange.Min, supportedRange.Max)
 	}

@@ -19,9 +19,10 @@ func listTransactions() forwardHooks[*kmsg.ListTransactionsRequest, *kmsg.ListTr
 			resp.UnknownStateFilters = slices.DeleteFunc(slices.Clone(req.StateFilters), func(s string) bool {
 				return slices.Contains(transactionStates(), s)
 			})
-			resp.TransactionStates = slices.DeleteFunc(resp.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool {
+			isDenied := func(s kmsg.ListTransactionsResponseTransactionState) bool {
 				return !c.isAuthorizedQuietly(acl.Describe, acl.TransactionalID, s.TransactionalID)
-			})
+			}
+			resp.TransactionStates = slices.DeleteFunc(resp.TransactionStates, isDenied)
 		},
 	}
 }

@@ -20,8 +20,8 @@ func listConfigResources() forwardHooks[*kmsg.ListConfigResourcesRequest, *kmsg.
 		after: func(c *call, req *kmsg.ListConfigResourcesRequest, resp *kmsg.ListConfigResourcesResponse) {
 			// The broker stores client metrics subscriptions, so it adds them unless the request excludes their type.
 			const kind = int8(metadata.ResourceClientMetrics)
-			if resp.ErrorCode != 0 ||
-				req.Version > 0 && len(req.ResourceTypes) > 0 && !slices.Contains(req.ResourceTypes, kind) {
+			filtersByType := req.Version > 0 && len(req.ResourceTypes) > 0
+			if resp.ErrorCode != 0 || filtersByType && !slices.Contains(req.ResourceTypes, kind) {
 				return
 			}
 			for _, subscription := range c.server.opts.Metadata.Image().Resources(metadata.ResourceClientMetrics) {

@@ -30,9 +30,10 @@ func describeTopicPartitions() forwardHooks[*kmsg.DescribeTopicPartitionsRequest
 					p.LeaderID, _ = brokers.advertisedLeader(p.LeaderID, p.ErrorCode, false)
 					p.OfflineReplicas = brokers.offlineReplicas(p.Replicas, p.OfflineReplicas)
 				}
-				if t := &resp.Topics[i]; t.Topic != nil &&
-					(t.ErrorCode == 0 || t.ErrorCode == kerr.UnknownTopicOrPartition.Code) {
-					t.AuthorizedOperations = c.authorizedOperations(true, acl.Topic, *t.Topic)
+				t := &resp.Topics[i]
+				if t.Topic != nil && (t.ErrorCode == 0 || t.ErrorCode == kerr.UnknownTopicOrPartition.Code) {
+					const requested = true // this API always returns the authorized operations
+					t.AuthorizedOperations = c.authorizedOperations(requested, acl.Topic, *t.Topic)
 				}
 			}
 		},
@@ -58,12 +59,12 @@ func (c *call) authorizeTopicPage(req *kmsg.DescribeTopicPartitionsRequest) bool
 	slices.Sort(names)
 	names = slices.Compact(names)
 	if cursor := req.Cursor; cursor != nil {
-		if _, found := slices.BinarySearch(names, cursor.Topic); !allTopics && cursor.Topic != "" && !found {
+		cursorIndex, found := slices.BinarySearch(names, cursor.Topic)
+		if !allTopics && cursor.Topic != "" && !found {
 			c.respondError(req, kerr.InvalidRequest, "")
 			return false
 		}
-		from, _ := slices.BinarySearch(names, cursor.Topic)
-		names = names[from:]
+		names = names[cursorIndex:]
 	}
 	// Request one topic more than can fit on a page, so that the engine returns a cursor to the next page.
 	maxTopics := int(min(max(req.ResponsePartitionLimit, 1), maxPartitionsPerPage)) + 1

@@ -28,7 +28,7 @@ func shareFetch() forwardHooks[*kmsg.ShareFetchRequest, *kmsg.ShareFetchResponse
 				resp.AcquisitionLockTimeoutMillis = 0
 				c.meteredFetch = nil // Kafka does not count a request that fails as a whole against the quota.
 			}
-			hints := c.newLeaderHints(true)
+			hints := c.newLeaderHints(true) // every version of this API has leader hints
 			for i := range resp.Topics {
 				for j := range resp.Topics[i].Partitions {
 					if p := &resp.Topics[i].Partitions[j]; hasLeaderHint(p.ErrorCode) {

@@ -38,7 +38,7 @@ func shareAcknowledge() forwardHooks[*kmsg.ShareAcknowledgeRequest, *kmsg.ShareA
 			if req.ShareSessionEpoch == finalShareEpoch {
 				c.storeShareSession(shareSessionKey(req.GroupID, req.MemberID), finalShareEpoch, nil)
 			}
-			hints := c.newLeaderHints(true)
+			hints := c.newLeaderHints(true) // every version of this API has leader hints
 			for i := range resp.Topics {
 				for j := range resp.Topics[i].Partitions {
 					if p := &resp.Topics[i].Partitions[j]; hasLeaderHint(p.ErrorCode) {

@@ -54,14 +54,15 @@ type listingResponse struct {
 
 // AppendTo appends the encoded response body to dst.
 func (l *listingResponse) AppendTo(dst []byte) []byte {
-	return l.AppendRows(dst, len(l.connections), func(yield func(*protocol.ListClientConnectionsResponseConnection) bool) {
+	rows := func(yield func(*protocol.ListClientConnectionsResponseConnection) bool) {
 		var r rowBuffer
 		for _, conn := range l.connections {
 			if !yield(r.fill(conn)) {
 				return
 			}
 		}
-	})
+	}
+	return l.AppendRows(dst, len(l.connections), rows)
 }
 
 // rowBuffer is reused for every row of a listing, to avoid an allocation per row.
@@ -79,11 +80,14 @@ func (r *rowBuffer) fill(conn *network.Conn) *protocol.ListClientConnectionsResp
 	text = acl.AppendHostText(text, conn.Remote().Addr())
 	principalOffset := len(text)
 	if kind != "" {
-		text = append(append(append(text, kind...), ':'), name...)
+		text = append(text, kind...)
+		text = append(text, ':')
+		text = append(text, name...)
 	}
 	r.text = text
 
-	row, joined := &r.row, kbin.UnsafeString(text)
+	row := &r.row
+	joined := kbin.UnsafeString(text) // shares its memory with r.text
 	row.ConnectionID = joined[:addressOffset]
 	row.ClientAddress = joined[addressOffset:principalOffset]
 	row.Principal = joined[principalOffset:]
@@ -104,6 +108,6 @@ func (c *call) logListing(api string, rows int) {
 	}
 	c.server.opts.Log.Log(c.server.ctx, level, "listed connections",
 		slog.String("principal", formatPrincipal(c.conn.Identity())),
-		slog.String("host", network.JavaAddr(c.conn.Remote().Addr())), slog.String("request",
-			api), slog.Int("rows", rows))
+		slog.String("host", network.JavaAddr(c.conn.Remote().Addr())), slog.String("request", api),
+		slog.Int("rows", rows))
 }

@@ -36,7 +36,8 @@ func pushConfig(c *call, req *protocol.PushConfigRequest) {
 			Key: config.Key, Value: config.Value, Type: config.Type, Default: config.IsDefault,
 		}
 	}
-	size, limit := configpush.Size(entries), int(processor.maxBytes.Load())
+	size := configpush.Size(entries)
+	limit := int(processor.maxBytes.Load())
 	processor.metrics.bytes.Add(float64(size))
 	if size > limit {
 		processor.recordTooLarge(c, entries, size, limit)

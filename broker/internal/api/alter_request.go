@@ -66,9 +66,9 @@ func (r *resourceChange) setStoreError(err error) {
 // for the i-th of those resources from the engine's response. buildResponse builds the client's response from all
 // results.
 func (a *alterRequest) run(
-	buildEngineRequest func(indexes []int) kmsg.Request, readResult func(
-		engineResp kmsg.Response, i int,
-	) (code int16, message *string), buildResponse func() kmsg.Response,
+	buildEngineRequest func(indexes []int) kmsg.Request,
+	readResult func(engineResp kmsg.Response, i int) (code int16, message *string),
+	buildResponse func() kmsg.Response,
 ) {
 	indexes := a.alterLocalResources()
 	if len(indexes) == 0 {
@@ -118,7 +118,8 @@ func (a *alterRequest) alterLocalResources() []int {
 			continue
 		}
 		// The errors of precheck are returned even to an unauthorized client. All later checks need authorization.
-		if kind, name := aclResourceForConfigs(r.kind, r.name); !a.call.isAuthorized(acl.AlterConfigs, kind, name) {
+		kind, name := aclResourceForConfigs(r.kind, r.name)
+		if !a.call.isAuthorized(acl.AlterConfigs, kind, name) {
 			r.code = authorizationError(kind).Code
 			if r.kind != kmsg.ConfigResourceTypeBroker && r.kind != kmsg.ConfigResourceTypeBrokerLogger {
 				// Kafka's controller authorizes these resource types and sends a message. For broker and logger
@@ -236,14 +237,14 @@ func (c *call) validateNodeID(noun, name, format string) string {
 
 // alterLogger refuses any change to a broker logger, because brokerlab has none.
 func (a *alterRequest) alterLogger(r *resourceChange) {
-	if errMsg := a.call.validateNodeID("Node", r.name, "Unexpected node id. Expected %d, but received %s"); errMsg != "" {
+	const wrongIDFormat = "Unexpected node id. Expected %d, but received %s"
+	if errMsg := a.call.validateNodeID("Node", r.name, wrongIDFormat); errMsg != "" {
 		r.setError(kerr.InvalidRequest, "%s", errMsg)
 		return
 	}
 	// Only the first config is reported.
-	for _, config := range r.configs {
-		r.setError(kerr.InvalidConfig, "Logger %s does not exist!", config.name)
-		return
+	if len(r.configs) > 0 {
+		r.setError(kerr.InvalidConfig, "Logger %s does not exist!", r.configs[0].name)
 	}
 }
 
@@ -252,7 +253,8 @@ func (a *alterRequest) alterLogger(r *resourceChange) {
 func (a *alterRequest) alterBroker(r *resourceChange) {
 	c := a.call
 	if r.name != "" {
-		if errMsg := c.validateNodeID("Node", r.name, "Unexpected broker id, expected %d, but received %s"); errMsg != "" {
+		const wrongIDFormat = "Unexpected broker id, expected %d, but received %s"
+		if errMsg := c.validateNodeID("Node", r.name, wrongIDFormat); errMsg != "" {
 			r.setError(kerr.InvalidRequest, "%s", errMsg)
 			return
 		}
@@ -360,8 +362,9 @@ func (s *Server) validateForSharedEngine(current, next *brokerConfigs) error {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(next.perBroker)) {
-		if oldValue, wasSet := current.perBroker[name]; (!wasSet || oldValue != next.perBroker[name]) &&
-			engine.UsesConfig(name) {
+		oldValue, wasSet := current.perBroker[name]
+		changed := !wasSet || oldValue != next.perBroker[name]
+		if changed && engine.UsesConfig(name) {
 			return invalidRequest("Cannot set %s for one broker: brokerlab engine has one value for all brokers. Set it as a cluster-wide default.", name)
 		}
 	}
@@ -376,9 +379,11 @@ func (s *Server) validateMinISRChange(r *resourceChange, records []metadata.Reco
 		return nil
 	}
 	namesMinISR := slices.ContainsFunc(r.configs, func(c configChange) bool { return c.name == minInsyncReplicas })
-	removesMinISR := slices.ContainsFunc(r.configs, func(c configChange) bool {
+	hasDeleteOperation := slices.ContainsFunc(r.configs, func(c configChange) bool {
 		return c.name == minInsyncReplicas && c.op == kmsg.IncrementalAlterConfigOpDelete
-	}) || slices.ContainsFunc(records, func(record metadata.Record) bool { // AlterConfigs removes a config by omitting it, which shows only in the records.
+	})
+	// AlterConfigs removes a config by omitting it, which shows only in the records.
+	removesMinISR := hasDeleteOperation || slices.ContainsFunc(records, func(record metadata.Record) bool {
 		set, ok := record.(metadata.SetConfig)
 		return ok && set.Name == minInsyncReplicas && set.Value == nil
 	})
@@ -414,9 +419,11 @@ func invalidRequest(format string, args ...any) error {
 func (b *brokerConfigs) planChange(
 	r *resourceChange, replace bool, isReadOnly func(string) bool,
 ) (records []metadata.Record, next *brokerConfigs, err error) {
-	resource, oldValues := metadata.Resource{Type: metadata.ResourceBroker, Name: b.node}, b.perBroker
-	if r.name == "" {
-		resource.Name, oldValues = "", b.clusterWide
+	resource := metadata.Resource{Type: metadata.ResourceBroker, Name: b.node}
+	oldValues := b.perBroker
+	if r.name == "" { // the cluster-wide defaults
+		resource.Name = ""
+		oldValues = b.clusterWide
 	}
 	newValues := map[string]string{}
 	if !replace {

@@ -204,8 +204,8 @@ func kafkaAPIName(name string) string {
 	if name == "AlterPartitionAssignments" {
 		return "AlterPartitionReassignments"
 	}
-	return strings.NewReplacer("ACLs", "Acls",
-		"SASL", "Sasl", "SCRAM", "Scram", "ProducerID", "ProducerId").Replace(name)
+	acronyms := strings.NewReplacer("ACLs", "Acls", "SASL", "Sasl", "SCRAM", "Scram", "ProducerID", "ProducerId")
+	return acronyms.Replace(name)
 }
 
 // findFirstFlexibleVersion returns the first version of req with request header v2, or [math.MaxInt16] if there is none

@@ -59,8 +59,9 @@ func (c *call) authorize(req kmsg.Request, permissions ...permission) (ok bool) 
 		if removed == nil {
 			continue
 		}
-		c.partialErrors = append(c.partialErrors, partialErrorResponse(removed,
-			authorizationError(required.resourceType).Code, c.partialDenialMessage(required.resourceType)))
+		code := authorizationError(required.resourceType).Code
+		message := c.partialDenialMessage(required.resourceType)
+		c.partialErrors = append(c.partialErrors, partialErrorResponse(removed, code, message))
 		if field.Len() == 0 {
 			c.respond(emptyResponse(req))
 			return false
@@ -82,7 +83,8 @@ func emptyResponse(req kmsg.Request) kmsg.Response {
 // It returns a copy of req with only the removed elements, or nil if there are none.
 func (c *call) removeUnauthorized(req kmsg.Request, required permission, field reflect.Value) kmsg.Request {
 	return c.removeElements(req, required, field, func(name string, hasName bool, element reflect.Value) bool {
-		return hasName && !c.checkPermission(required.op, required.resourceType, name, referenceCount(element), true)
+		const explicit = true // the request names the resource, so a denial is logged at INFO
+		return hasName && !c.checkPermission(required.op, required.resourceType, name, referenceCount(element), explicit)
 	})
 }
 
@@ -113,10 +115,12 @@ func (c *call) removeElements(
 	if len(removedElements) == 0 {
 		return nil
 	}
+	removedList := reflect.MakeSlice(field.Type(), 0, len(removedElements))
+	removedList = reflect.Append(removedList, removedElements...)
+	// Make a shallow copy of req, and give it the list of removed elements.
 	removed := reflect.New(reflect.TypeOf(req).Elem())
 	removed.Elem().Set(reflect.ValueOf(req).Elem())
-	removed.Elem().FieldByName(required.field).Set(reflect.Append(reflect.MakeSlice(field.Type(),
-		0, len(removedElements)), removedElements...))
+	removed.Elem().FieldByName(required.field).Set(removedList)
 	field.SetLen(kept)
 	return removed.Interface().(kmsg.Request)
 }
@@ -268,13 +272,15 @@ func clusterAuthorizationError() error {
 // isAuthorized reports whether the client may perform op on a resource that the request names. A denial is logged at
 // INFO.
 func (c *call) isAuthorized(op acl.Operation, kind acl.ResourceType, name string) bool {
-	return c.checkPermission(op, kind, name, 1, true)
+	const refCount, explicit = 1, true
+	return c.checkPermission(op, kind, name, refCount, explicit)
 }
 
 // isAuthorizedQuietly is like [call.isAuthorized], but logs a denial only at TRACE. It is for checks that filter a
 // response, and for a permission that has an alternative.
 func (c *call) isAuthorizedQuietly(op acl.Operation, kind acl.ResourceType, name string) bool {
-	return c.checkPermission(op, kind, name, 1, false)
+	const refCount, explicit = 1, false
+	return c.checkPermission(op, kind, name, refCount, explicit)
 }
 
 // checkPermission calls the authorizer, and logs and counts the decision. Without an authorizer, everything is allowed.
@@ -319,9 +325,10 @@ func (c *call) authorizedOperations(requested bool, kind acl.ResourceType, name 
 	if !requested {
 		return operationsOmitted
 	}
+	const refCount, explicit = 0, false // these checks are logged only at TRACE
 	var bits int32
 	for _, op := range acl.Operations(kind) {
-		if c.checkPermission(op, kind, name, 0, false) {
+		if c.checkPermission(op, kind, name, refCount, explicit) {
 			bits |= 1 << op
 		}
 	}

@@ -40,9 +40,8 @@ func newAuthorizerMetrics(authorizer *acl.Authorizer) *authorizerMetrics {
 		m.allowedRate.value)
 	m.deniedGauge = gauge("authorization_denied_rate_per_minute", "Authorizations denied in the last minute.",
 		m.deniedRate.value)
-	m.requestsGauge = gauge("authorization_request_rate_per_minute", "Authorization requests in the last minute.", func() float64 {
-		return m.allowedRate.value() + m.deniedRate.value()
-	})
+	m.requestsGauge = gauge("authorization_request_rate_per_minute", "Authorization requests in the last minute.",
+		func() float64 { return m.allowedRate.value() + m.deniedRate.value() })
 	return m
 }
 

@@ -76,7 +76,8 @@ type brokerConfigs struct {
 
 // brokerConfigs returns the static configs, and the dynamic configs of the current metadata image.
 func (s *Server) brokerConfigs() *brokerConfigs {
-	image, node := s.opts.Metadata.Image(), strconv.Itoa(int(s.opts.NodeID))
+	image := s.opts.Metadata.Image()
+	node := strconv.Itoa(int(s.opts.NodeID))
 	return &brokerConfigs{
 		node:        node,
 		static:      s.static,
@@ -131,7 +132,8 @@ func (b *brokerConfigs) describeConfig(
 	name string, perBroker, withSynonyms, withDocumentation bool,
 ) kmsg.DescribeConfigsResponseResourceConfig {
 	definition, isKnown := kafkaconfig.Resolve(name)
-	if listener, baseName, prefixed := kafkaconfig.SplitListener(name); !isKnown && prefixed {
+	listener, baseName, prefixed := kafkaconfig.SplitListener(name)
+	if !isKnown && prefixed {
 		definition.Listener = listener
 		// Kafka does not define this config per listener. It is stored, but no listener uses it.
 		definition.Config, isKnown = kafkaconfig.Lookup(baseName)
@@ -212,9 +214,13 @@ func (s *Server) prepare(current, next *brokerConfigs, namedConfigs map[string]b
 	if err != nil {
 		return Prepared{}, invalidRequest("%s", dynamicconfig.Inapplicable("engine: "+err.Error()))
 	}
-	components := Prepared{Commit: func() func() { return func() {} }, Discard: func() {}}
+	doNothing := func() {}
+	components := Prepared{Commit: func() func() { return doNothing }, Discard: doNothing}
 	if s.opts.Properties.Prepare != nil {
-		if components, err = s.opts.Properties.Prepare(Alteration{current.dynamicValues(), next.dynamicValues(), namedConfigs, next}); err != nil {
+		components, err = s.opts.Properties.Prepare(Alteration{
+			Now: current.dynamicValues(), Next: next.dynamicValues(), Named: namedConfigs, stored: next,
+		})
+		if err != nil {
 			return Prepared{}, invalidRequest("%s", dynamicconfig.Inapplicable(err.Error()))
 		}
 	}
@@ -245,7 +251,8 @@ func (s *Server) ReloadStores(listener string) error {
 	if err != nil {
 		return err
 	}
-	prepared.Commit()()
+	finish := prepared.Commit()
+	finish()
 	return nil
 }
 
@@ -293,7 +300,8 @@ func (s *Server) applyStoredConfigs() {
 				slog.Any("configs", group), slog.Any("error", err))
 			continue
 		}
-		prepared.Commit()()
+		finish := prepared.Commit()
+		finish()
 		applied = next
 	}
 }
@@ -318,5 +326,6 @@ func groupConfigNames(configs map[string]string) [][]string {
 	for _, listener := range slices.Sorted(maps.Keys(byListener)) {
 		groups = append(groups, byListener[listener])
 	}
-	return slices.DeleteFunc(append(groups, general, listenerSet), func(g []string) bool { return len(g) == 0 })
+	groups = append(groups, general, listenerSet)
+	return slices.DeleteFunc(groups, func(g []string) bool { return len(g) == 0 })
 }

@@ -182,11 +182,12 @@ func (c *call) encode(resp kmsg.Response) (frame []byte, isPooled bool) {
 	case isPooled:
 		frame = c.server.frames.Get(c.sizeHint)
 	default:
-		frame = make([]byte, 0, max(c.sizeHint, 128))
+		const minCapacity = 128 // bytes
+		frame = make([]byte, 0, max(c.sizeHint, minCapacity))
 	}
 	// An ApiVersions response has the old header in every version, so that any client can parse it.
-	return wire.AppendResponse(frame, c.header.CorrelationID,
-		resp.IsFlexible() && c.header.Key != keyAPIVersions, resp), isPooled
+	flexibleHeader := resp.IsFlexible() && c.header.Key != keyAPIVersions
+	return wire.AppendResponse(frame, c.header.CorrelationID, flexibleHeader, resp), isPooled
 }
 
 // sendPooled sends a pooled frame and then returns it to the pool. It is a separate function so that other responses do

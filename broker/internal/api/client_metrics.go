@@ -115,11 +115,12 @@ func checkSubscription(name string, configs map[string]string) error {
 			continue
 		}
 		// Duplicate list entries are not an error (Unique), because Kafka's controller removes them before this check.
-		if err := (kafkaconfig.ResourceConfig{Name: definitions[i].Name, Type: definitions[i].Type, Unique: true}).Check(value); err != nil {
+		definition := kafkaconfig.ResourceConfig{Name: definitions[i].Name, Type: definitions[i].Type, Unique: true}
+		if err := definition.Check(value); err != nil {
 			return &configError{kerr.InvalidConfig, err.Error()}
 		}
 	}
-	const minInterval, maxInterval = 100, 3_600_000
+	const minInterval, maxInterval = 100, 3_600_000 // milliseconds
 	if value, set := configs["interval.ms"]; set {
 		// The loop above has checked that the value is a number.
 		if ms, err := strconv.Atoi(strings.TrimSpace(value)); err != nil || ms < minInterval || ms > maxInterval {
@@ -157,14 +158,19 @@ func isClientPattern(text string) bool {
 func isJavaPattern(text string) bool {
 	_, err := regexp.Compile(text)
 	invalid, ok := errors.AsType[*syntax.Error](err)
-	return !ok || invalid.Code == syntax.ErrInvalidPerlOp ||
-		invalid.Code == syntax.ErrInvalidRepeatOp && strings.HasSuffix(invalid.Expr, "+")
+	if !ok {
+		return true
+	}
+	isPerlExtension := invalid.Code == syntax.ErrInvalidPerlOp // such as the lookahead (?=x)
+	isPossessive := invalid.Code == syntax.ErrInvalidRepeatOp && strings.HasSuffix(invalid.Expr, "+")
+	return isPerlExtension || isPossessive
 }
 
 // describeSubscription adds the configs of a client metrics subscription to out, or an error if the name is empty. A
 // subscription that does not exist is described with the defaults.
 func (s *Server) describeSubscription(
-	out *kmsg.DescribeConfigsResponseResource, r *kmsg.DescribeConfigsRequestResource, withSynonyms, withDocumentation bool,
+	out *kmsg.DescribeConfigsResponseResource, r *kmsg.DescribeConfigsRequestResource,
+	withSynonyms, withDocumentation bool,
 ) {
 	if r.ResourceName == "" {
 		out.ErrorCode = kerr.InvalidRequest.Code

@@ -36,7 +36,7 @@ func (s *Server) quotaRows() []protocol.DescribeLimitsResponseQuota {
 	enforced := s.opts.Quotas.enforced()
 	for _, stored := range s.opts.Metadata.Image().Quotas() {
 		entity := clientEntity(stored.Entity)
-		if entity == (quota.ClientEntity{}) {
+		if entity == (quota.ClientEntity{}) { // an IP quota
 			continue
 		}
 		for _, name := range slices.Sorted(maps.Keys(stored.Values)) {
@@ -82,8 +82,12 @@ func (s *Server) throttledRows(filter *connFilter) []protocol.DescribeLimitsResp
 	rowIndex := map[key]int{}
 	for conn := range s.opts.Connections() {
 		mute, muted := conn.Muted()
-		if !muted || filter.listener != nil && conn.Listener().Name != *filter.listener ||
-			filter.address != nil && !filter.address.Contains(conn.Remote().Addr()) {
+		if !muted {
+			continue
+		}
+		otherListener := filter.listener != nil && conn.Listener().Name != *filter.listener
+		otherAddress := filter.address != nil && !filter.address.Contains(conn.Remote().Addr())
+		if otherListener || otherAddress {
 			continue
 		}
 		id := conn.Identity()

@@ -129,7 +129,8 @@ func (c *call) respondCachedMetadata(req *kmsg.MetadataRequest) {
 		c.handleError(req, err)
 		return
 	}
-	c.authorizeMetadataTopics(req, resp, false)
+	const autoCreate = false // topics cannot be created without the engine
+	c.authorizeMetadataTopics(req, resp, autoCreate)
 	c.respondMetadata(req, resp)
 }
 
@@ -161,9 +162,9 @@ func (c *call) holdProduce(req *kmsg.ProduceRequest, mayHaveRun bool, code *kerr
 	retry := c.retry
 	heldBytes := &c.server.heldProduceBytes
 	size := int64(len(c.body))
-	if retry == nil || remaining <= minRetryInterval || c.server.opts.Engine.IsKafka() ||
-		mayHaveRun && !isIdempotent(req) ||
-		countProduceParts(req) > maxHeldParts {
+	canRetry := retry != nil && remaining > minRetryInterval && !c.server.opts.Engine.IsKafka()
+	mayDuplicate := mayHaveRun && !isIdempotent(req)
+	if !canRetry || mayDuplicate || countProduceParts(req) > maxHeldParts {
 		c.failProduce(req, code)
 		return
 	}
@@ -176,7 +177,7 @@ func (c *call) holdProduce(req *kmsg.ProduceRequest, mayHaveRun bool, code *kerr
 		c.server.opts.Engine.WhenAvailable(remaining-minRetryInterval, func() {
 			defer c.recoverPanic()
 			heldBytes.Add(-size)
-			if c.server.opts.Engine.Available() != nil {
+			if err := c.server.opts.Engine.Available(); err != nil {
 				c.failProduce(req, code)
 				return
 			}

@@ -35,7 +35,8 @@ const (
 // Fetch is repeated with its share and may then wait for more records.
 func (c *call) sendFetch(req *kmsg.FetchRequest, onResponse func(kmsg.Response)) {
 	s := c.server
-	c.fetchShareBytes = int32(min(max(fetchBudget/(s.fetches.Load()+1), minFetchShare), maxFetchShare))
+	equalShare := fetchBudget / (s.fetches.Load() + 1) // among the Fetches in progress and this Fetch
+	c.fetchShareBytes = int32(min(max(equalShare, minFetchShare), maxFetchShare))
 	sendWithShare := func() { c.sendFetchWithShare(req, onResponse) }
 	if c.quotaBurst == 0 || c.session.caughtUp || requestedBytes(req) <= int64(c.fetchShareBytes) {
 		sendWithShare()
@@ -64,8 +65,8 @@ func (c *call) sendFetch(req *kmsg.FetchRequest, onResponse func(kmsg.Response))
 		freeBytes := max(maxUnsentBytes-s.opts.Unsent(), 1)
 		req.MaxBytes = min(req.MaxBytes, int32(min(freeBytes, link.MaxFetchBytes)))
 		c.sendToEngine(req, func(resp kmsg.Response) {
-			if maxWaitMillis <= 0 || throttleTime(resp) > 0 ||
-				countRecordBytes(resp.(*kmsg.FetchResponse)) >= int(min(req.MinBytes, c.fetchShareBytes)) {
+			minBytes := int(min(req.MinBytes, c.fetchShareBytes))
+			if maxWaitMillis <= 0 || throttleTime(resp) > 0 || countRecordBytes(resp.(*kmsg.FetchResponse)) >= minBytes {
 				onResponse(resp)
 				return
 			}
@@ -81,14 +82,18 @@ func (c *call) sendFetch(req *kmsg.FetchRequest, onResponse func(kmsg.Response))
 // lagging therefore also reserves its bytes from the budget. Nothing is reserved for a consumer that has caught up,
 // because that consumer would hold the reservation while waiting for records.
 func (c *call) sendFetchWithShare(req *kmsg.FetchRequest, onResponse func(kmsg.Response)) {
-	s, reserved := c.server, int64(0)
+	s := c.server
+	var reserved int64
 	// Limit the share to the requested size, because [call.reserveFetch] compares the response with the share to detect
 	// a lagging consumer.
-	c.fetchShareBytes = int32(max(min(requestedBytes(req), int64(c.fetchShareBytes)), 1))
+	share := min(requestedBytes(req), int64(c.fetchShareBytes))
+	share = max(share, 1)
 	if !c.session.caughtUp {
-		c.fetchShareBytes = int32(min(int64(c.fetchShareBytes), max(fetchBudget-s.fetchReserved.Load(), minFetchShare)))
-		reserved = int64(c.fetchShareBytes)
+		available := max(fetchBudget-s.fetchReserved.Load(), minFetchShare)
+		share = min(share, available)
+		reserved = share
 	}
+	c.fetchShareBytes = int32(share)
 	s.fetches.Add(1)
 	s.fetchReserved.Add(reserved)
 	c.onEngineDone = sync.OnceFunc(func() {

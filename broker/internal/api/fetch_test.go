@@ -9,9 +9,10 @@ import (
 
 // makeBatches returns consecutive record batches of the given sizes in bytes. Only their length fields are set.
 func makeBatches(sizes ...int) (all []byte) {
+	const lengthOffset, lengthEnd = 8, 12 // the length field counts the bytes after itself
 	for _, size := range sizes {
 		b := make([]byte, size)
-		binary.BigEndian.PutUint32(b[8:], uint32(size-12))
+		binary.BigEndian.PutUint32(b[lengthOffset:], uint32(size-lengthEnd))
 		all = append(all, b...)
 	}
 	return all

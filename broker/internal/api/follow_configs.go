@@ -39,8 +39,10 @@ func (s *Server) applyLatestConfigs() {
 	if s.engineConfigsStale {
 		s.sendConfigsToEngine(next)
 	}
-	if current == nil ||
-		maps.Equal(current.clusterWide, next.clusterWide) && maps.Equal(current.perBroker, next.perBroker) {
+	if current == nil {
+		return
+	}
+	if maps.Equal(current.clusterWide, next.clusterWide) && maps.Equal(current.perBroker, next.perBroker) {
 		return
 	}
 	s.appliedConfigs = next
@@ -55,6 +57,7 @@ func (s *Server) applyLatestConfigs() {
 		s.opts.Log.Error("cannot apply broker configs altered through another broker", slog.Any("error", err))
 		return
 	}
-	prepared.Commit()()
+	finish := prepared.Commit()
+	finish()
 	s.opts.Log.Info("applied broker configs altered through another broker")
 }

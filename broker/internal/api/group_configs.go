@@ -54,7 +54,8 @@ func (b *brokerConfigs) validateGroupConfigs(configs []configChange) string {
 				definition.Name, value, strings.Join(kafkaconfig.SplitList(brokerValues.Get(definition.Synonym)), ", "))
 		case definition.Name == "streams.rack.aware.assignment.tags":
 			tags := kafkaconfig.SplitList(value)
-			if len(slices.Compact(slices.Sorted(slices.Values(tags)))) != len(tags) {
+			sortedTags := slices.Sorted(slices.Values(tags))
+			if distinctTags := slices.Compact(sortedTags); len(distinctTags) != len(tags) {
 				return definition.Name + " must not contain duplicate tag keys."
 			}
 		}

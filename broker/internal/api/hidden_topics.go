@@ -29,7 +29,8 @@ func (c *call) removeHiddenTopics(req kmsg.Request) bool {
 		// Hidden topics are dropped from a subscription without an error, because subscribing to a missing topic is not
 		// an error either. A nil list stays nil, which means that the subscription is unchanged.
 		list, _ := reflect.TypeAssert[[]string](names)
-		names.Set(reflect.ValueOf(slices.DeleteFunc(slices.Clone(list), c.server.isHidden)))
+		visible := slices.DeleteFunc(slices.Clone(list), c.server.isHidden)
+		names.Set(reflect.ValueOf(visible))
 		return true
 	}
 	switch req.(type) {
@@ -47,15 +48,17 @@ func (c *call) removeHiddenTopics(req kmsg.Request) bool {
 		if !field.IsValid() || field.Len() == 0 {
 			continue
 		}
-		removed := c.removeElements(req, permission{resourceType: acl.Topic, field: fieldName}, field, func(topic string, hasName bool, _ reflect.Value) bool {
+		isHidden := func(topic string, hasName bool, _ reflect.Value) bool {
 			return hasName && c.server.isHidden(topic)
-		})
+		}
+		removed := c.removeElements(req, permission{resourceType: acl.Topic, field: fieldName}, field, isHidden)
 		if removed == nil {
 			continue
 		}
 		c.partialErrors = append(c.partialErrors, partialErrorResponse(removed, kerr.UnknownTopicOrPartition.Code, ""))
-		switch txn, ok := req.(*kmsg.AddPartitionsToTxnRequest); {
-		case ok && len(txn.Topics) > 0:
+		txn, isTxn := req.(*kmsg.AddPartitionsToTxnRequest)
+		switch {
+		case isTxn && len(txn.Topics) > 0:
 			// Partitions are added to a transaction either all or not at all, so the remaining ones fail too.
 			c.respond(errorResponse(req, kerr.OperationNotAttempted.Code, ""))
 			return false

@@ -21,6 +21,7 @@ import (
 // is handled again.
 func (c *call) lookUpUnknownMember(req *kmsg.ConsumerGroupHeartbeatRequest) bool {
 	s := c.server
+	// No lookup is needed for a member that is joining (epoch 0), is leaving (below 0) or sends its expression.
 	skipLookup := req.MemberEpoch <= 0 || req.SubscribedTopicRegex != nil
 	if c.memberLookedUp || skipLookup || !s.opts.Engine.IsRemote() ||
 		s.memberHosts.host(req.Group, req.MemberID) != "" {
@@ -32,7 +33,8 @@ func (c *call) lookUpUnknownMember(req *kmsg.ConsumerGroupHeartbeatRequest) bool
 		return false // the connection is closed
 	}
 	engineReq := kmsg.NewPtrConsumerGroupDescribeRequest()
-	engineReq.Version, engineReq.Groups = 1, []string{req.Group}
+	engineReq.Version = 1
+	engineReq.Groups = []string{req.Group}
 	client.Do(engineReq, func(resp kmsg.Response, err error) {
 		defer c.recoverPanic()
 		switch {

@@ -64,12 +64,13 @@ func newMetrics() *metrics {
 // Collectors returns the server's Prometheus collectors, for requests, panics, authorization and config pushes.
 func (s *Server) Collectors() []prometheus.Collector {
 	m := s.metrics
-	collectors := []prometheus.Collector{m.requests, m.errors, m.totalMillis, m.totalTimeCount, prometheus.NewCounterFunc(
+	panicCounter := prometheus.NewCounterFunc(
 		prometheus.CounterOpts{
 			Name: "brokerlab_panics_total", Help: "Panics that closed a connection or stopped the broker.",
 		},
 		func() float64 { return float64(s.opts.Panics.Count()) },
-	)}
+	)
+	collectors := []prometheus.Collector{m.requests, m.errors, m.totalMillis, m.totalTimeCount, panicCounter}
 	if s.authorizerMetrics != nil {
 		collectors = append(collectors, s.authorizerMetrics.collectors()...)
 	}

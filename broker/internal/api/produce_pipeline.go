@@ -32,12 +32,15 @@ func (s *Server) Ahead(conn *network.Conn, frame []byte) {
 	defer s.recoverPanic(conn)
 	header, body, err := wire.ParseHeader(frame, s.isFlexible)
 	entry := s.apis.Load().byKey[keyProduce]
-	if err != nil || header.Key != keyProduce || entry == nil || !entry.supportsVersion(header.Version) ||
-		!s.opts.Engine.IsKafka() {
+	isValidProduce := err == nil && header.Key == keyProduce && entry != nil && entry.supportsVersion(header.Version)
+	if !isValidProduce || !s.opts.Engine.IsKafka() {
 		return
 	}
 	c := s.newCall(conn)
-	c.api, c.header, c.body, c.requestSize, c.step = entry, header, body, len(frame), (*call).dispatch
+	c.api = entry
+	c.header, c.body = header, body
+	c.requestSize = len(frame)
+	c.step = (*call).dispatch
 	sess := c.session
 	sess.mu.Lock()
 	c.sequence = sess.order.current + 1
@@ -54,8 +57,11 @@ func (s *Server) Ahead(conn *network.Conn, frame []byte) {
 // otherwise, and if the Produce was already started. The caller must hold sess.mu.
 func (sess *session) startNextEarly() *call {
 	next := sess.order.next
-	if next == nil || next.startedEarly || sess.order.lastSent != sess.order.current ||
-		sess.sasl != nil && !sess.sasl.Valid(time.Now()) {
+	currentAllowsPipelining := sess.order.lastSent == sess.order.current
+	if next == nil || next.startedEarly || !currentAllowsPipelining {
+		return nil
+	}
+	if sess.sasl != nil && !sess.sasl.Valid(time.Now()) {
 		return nil
 	}
 	next.startedEarly = true
@@ -67,13 +73,15 @@ func (sess *session) startNextEarly() *call {
 // caller must not handle the frame again.
 func (sess *session) advanceTurn() (sequence uint64, startedEarly bool) {
 	sess.mu.Lock()
-	previous := sess.order
-	sess.order = requestOrder{current: previous.current + 1, lastSent: previous.lastSent}
+	sequence = sess.order.current + 1
+	produceCall := sess.order.next // the request that becomes current, if Server.Ahead has kept it; otherwise nil
+	deferredStep := sess.order.resume
+	sess.order = requestOrder{current: sequence, lastSent: sess.order.lastSent}
 	sess.mu.Unlock()
-	if previous.resume != nil {
-		previous.next.continueOnWorker(previous.resume)
+	if deferredStep != nil {
+		produceCall.continueOnWorker(deferredStep)
 	}
-	return previous.current + 1, previous.next != nil && previous.next.startedEarly
+	return sequence, produceCall != nil && produceCall.startedEarly
 }
 
 // deferUntilTurn arranges for a worker to run resume once c is the connection's current request. If c is current
@@ -126,7 +134,10 @@ func (c *call) sendProduce(req *kmsg.ProduceRequest, onResponse func(kmsg.Respon
 // because the earlier Produce has completed.
 func (c *call) sendPipelined(req *kmsg.ProduceRequest, onResponse func(kmsg.Response)) bool {
 	client := c.engineClient()
-	return client != nil && client.SendPipelined(req, func(resp kmsg.Response, err error) {
+	if client == nil {
+		return false // the connection is closed
+	}
+	return client.SendPipelined(req, func(resp kmsg.Response, err error) {
 		defer c.recoverPanic()
 		c.runInTurn(func() {
 			if err != nil {

@@ -46,7 +46,10 @@ func newPushMetrics(queueLength func() float64) *pushMetrics {
 	m.results = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "brokerlab_config_pushes_total", Help: "Configuration pushes, by result.",
 	}, []string{"result"})
-	for _, r := range []pushResult{pushAccepted, pushTooLarge, pushInvalid, pushTooOften, pushOverload, pushTimeout, pushError, pushPanic} {
+	// Create the series of every result, so that each is exported as 0 before its first push.
+	for _, r := range []pushResult{
+		pushAccepted, pushTooLarge, pushInvalid, pushTooOften, pushOverload, pushTimeout, pushError, pushPanic,
+	} {
 		m.results.WithLabelValues(string(r))
 	}
 	m.bytes = counter("brokerlab_config_push_bytes_total", "Bytes of pushed keys and values, including refused pushes.")
@@ -54,14 +57,18 @@ func newPushMetrics(queueLength func() float64) *pushMetrics {
 	m.totalMillis = counter("brokerlab_config_push_policy_time_ms_sum",
 		"Total milliseconds spent in the policy; a batch of pushes counts once.")
 	m.queue = gauge("brokerlab_config_push_queue", "Pushes waiting for the policy.", queueLength)
-	m.averageTime = gauge("brokerlab_config_push_policy_time_ms_avg", "Average milliseconds in the policy per push, over the last minute.", func() float64 {
+	averageMillis := func() float64 {
 		average, _ := m.recent.averageAndMax(time.Now())
 		return average
-	})
-	m.maxTime = gauge("brokerlab_config_push_policy_time_ms_max", "Longest policy call in the last minute, in milliseconds.", func() float64 {
+	}
+	longestMillis := func() float64 {
 		_, longest := m.recent.averageAndMax(time.Now())
 		return longest
-	})
+	}
+	m.averageTime = gauge("brokerlab_config_push_policy_time_ms_avg",
+		"Average milliseconds in the policy per push, over the last minute.", averageMillis)
+	m.maxTime = gauge("brokerlab_config_push_policy_time_ms_max",
+		"Longest policy call in the last minute, in milliseconds.", longestMillis)
 	return m
 }
 
@@ -95,7 +102,8 @@ func (r *recentTimes) add(now time.Time, ms float64, pushes int) {
 	defer r.mu.Unlock()
 	bucket := &r.buckets[now.Unix()%int64(len(r.buckets))]
 	if bucket.second != now.Unix() {
-		bucket.second, bucket.count, bucket.sum, bucket.longest = now.Unix(), 0, 0, 0
+		bucket.second = now.Unix()
+		bucket.count, bucket.sum, bucket.longest = 0, 0, 0
 	}
 	bucket.count += int64(pushes)
 	bucket.sum += ms

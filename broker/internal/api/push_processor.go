@@ -167,7 +167,8 @@ func (p *pushProcessor) worker() {
 		case <-p.ctx.Done():
 			return
 		case job := <-p.queue:
-			if batch = p.collectBatch(batch[:0], job); len(batch) > 0 {
+			batch = p.collectBatch(batch[:0], job)
+			if len(batch) > 0 {
 				p.processBatch(batch)
 			}
 			clear(batch)
@@ -262,8 +263,8 @@ func (p *pushProcessor) finish(job *pushJob, err error) {
 	default:
 		p.metrics.countResult(pushError)
 	}
-	p.logRateLimited(&p.failureLog, slog.LevelError, "the client config policy failed", slog.String("connection",
-		job.push.ConnectionID), slog.Any("error", err))
+	p.logRateLimited(&p.failureLog, slog.LevelError, "the client config policy failed",
+		slog.String("connection", job.push.ConnectionID), slog.Any("error", err))
 	job.call.respondError(job.req, kerr.UnknownServerError, "The client config policy failed.")
 }
 
@@ -324,8 +325,8 @@ func (p *pushProcessor) recordTooLarge(c *call, entries []configpush.Entry, size
 	info := c.pushContext()
 	p.logRateLimited(&p.tooLargeLog, slog.LevelWarn, "a client's configuration is too large", slog.Int("bytes", size),
 		slog.Int("max", limit), slog.Int("configs", len(entries)),
-		slog.Int("refused_on_connection", sess.oversizedPushes), slog.String("connection",
-			info.ConnectionID), slog.String("principal", info.Principal),
+		slog.Int("refused_on_connection", sess.oversizedPushes), slog.String("connection", info.ConnectionID),
+		slog.String("principal", info.Principal),
 		slog.String("client_id", configpush.Printable(info.ClientID)), slog.String("software", info.Software))
 }
 

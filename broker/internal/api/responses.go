@@ -41,13 +41,15 @@ func ErrorResponse(req kmsg.Request, code int16, message string) kmsg.Response {
 // req. Each element copies the fields that it has in common with the request's element. See [omitsPartsOnError] for the
 // responses that get no elements.
 func errorResponse(req kmsg.Request, code int16, message string) kmsg.Response {
-	return buildErrorResponse(req, code, message, false)
+	const partial = false
+	return buildErrorResponse(req, code, message, partial)
 }
 
 // partialErrorResponse builds the error results for elements that were removed from a request. removed is a request
 // with only those elements. [mergePartialErrors] later adds the results to the response for the rest.
 func partialErrorResponse(removed kmsg.Request, code int16, message string) kmsg.Response {
-	return buildErrorResponse(removed, code, message, true)
+	const partial = true
+	return buildErrorResponse(removed, code, message, partial)
 }
 
 // buildErrorResponse implements [errorResponse] and, if partial is set, [partialErrorResponse].
@@ -192,7 +194,7 @@ func fillError(resp, req reflect.Value, code int16, message string, mayOmitParts
 		}
 	}
 	// These lists have one name in the request and another in the response.
-	for _, name := range [][2]string{
+	for _, list := range []struct{ inRequest, inResponse string }{
 		{"TopicNames", "Topics"},
 		{"CoordinatorKeys", "Coordinators"},
 		{"Creations", "Results"},
@@ -202,7 +204,7 @@ func fillError(resp, req reflect.Value, code int16, message string, mayOmitParts
 		{"TransactionalIDs", "TransactionStates"},
 		{"GroupIDs", "Groups"},
 	} {
-		reqField, field := req.FieldByName(name[0]), resp.FieldByName(name[1])
+		reqField, field := req.FieldByName(list.inRequest), resp.FieldByName(list.inResponse)
 		if reqField.IsValid() && reqField.Kind() == reflect.Slice && field.IsValid() && field.Len() == 0 {
 			fillErrorList(field, reqField, code, message)
 		}
@@ -218,7 +220,8 @@ func fillErrorList(respList, reqList reflect.Value, code int16, message string) 
 			d.Default()
 		}
 		if reqElement.Kind() == reflect.Struct {
-			fillError(respElement, reqElement, code, message, true)
+			const mayOmitParts = true
+			fillError(respElement, reqElement, code, message, mayOmitParts)
 			continue
 		}
 		// The request lists names or numbers. Each is copied to the element's first field of the same type.

@@ -238,7 +238,8 @@ func (s *Server) Open(conn *network.Conn, state *tls.ConnectionState) {
 		dn := keystore.DistinguishedName(state.PeerCertificates[0])
 		name, err := s.principalName(l.Name, dn)
 		if err != nil {
-			sess.unmappableSubject, name = dn, ""
+			sess.unmappableSubject = dn
+			name = ""
 			id.Type = ""
 		}
 		id.Name = intern(name)
@@ -294,7 +295,8 @@ func (s *Server) Frame(conn *network.Conn, frame []byte) {
 	c := s.newCall(conn)
 	c.sequence = sequence
 	if sess.sasl != nil && sess.sasl.Raw() {
-		c.body, c.step = frame, (*call).handleRawToken
+		c.body = frame
+		c.step = (*call).handleRawToken
 		s.pool.admit(c)
 		return
 	}
@@ -305,7 +307,8 @@ func (s *Server) Frame(conn *network.Conn, frame []byte) {
 	}
 	c.header, c.body, c.requestSize = header, body, len(frame)
 	c.api = s.apis.Load().byKey[header.Key]
-	supported := c.api != nil && c.api.minVersion <= header.Version && header.Version <= c.api.maxVersion
+	supported := c.api != nil && c.api.supportsVersion(header.Version)
+	// ApiVersions is let through in any version, because its response tells the client the supported range.
 	if sess.sasl != nil {
 		if !c.admitSASL(supported || header.Key == keyAPIVersions) {
 			return
@@ -324,7 +327,8 @@ func (s *Server) Frame(conn *network.Conn, frame []byte) {
 // protect the network loop.
 func (s *Server) recoverPanic(conn *network.Conn) {
 	if p := recover(); p != nil {
-		_ = s.opts.Panics.Report(p, false, slog.String("connection", conn.ID()))
+		const fatal = false // only this connection is affected
+		_ = s.opts.Panics.Report(p, fatal, slog.String("connection", conn.ID()))
 		conn.Close(network.ReasonInternalError)
 	}
 }

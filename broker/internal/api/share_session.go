@@ -79,7 +79,7 @@ func (c *call) authorizeShareSession(req *kmsg.ShareFetchRequest) bool {
 		c.respondError(req, kerr.ShareSessionNotFound, "") // a session of another connection cannot be continued here
 		return false
 	}
-	if req.ShareSessionEpoch == 0 {
+	if req.ShareSessionEpoch == 0 { // epoch 0 opens a new session
 		current = nil
 	}
 	next := current.updatedBy(req)
@@ -149,7 +149,8 @@ func withheldErrorCode(known bool) int16 {
 func (c *call) removeUnreadableTopics(req kmsg.Request) {
 	c.removeUnknownTopicIDs(req)
 	topics := permission{acl.Read, acl.Topic, "Topics"}
-	if removed := c.removeUnauthorized(req, topics, reflect.ValueOf(req).Elem().FieldByName(topics.field)); removed != nil {
+	topicsField := reflect.ValueOf(req).Elem().FieldByName(topics.field)
+	if removed := c.removeUnauthorized(req, topics, topicsField); removed != nil {
 		c.partialErrors = append(c.partialErrors, partialErrorResponse(removed, kerr.TopicAuthorizationFailed.Code, ""))
 	}
 }

@@ -132,7 +132,9 @@ func TestEveryFieldThatNamesATopicIsDeclared(t *testing.T) {
 		if entry.key == kmsg.DescribeQuorum.Int16() {
 			continue // its only topic is the metadata log, which is not a real topic
 		}
-		got, want := slices.Sorted(slices.Values(entry.topicFields)), topicPaths(reflect.TypeOf(entry.newRequest()).Elem(), "")
+		got := slices.Sorted(slices.Values(entry.topicFields))
+		requestType := reflect.TypeOf(entry.newRequest()).Elem()
+		want := topicPaths(requestType, "")
 		slices.Sort(want)
 		if !slices.Equal(got, want) {
 			t.Errorf("%s declares topics %v, its request has %v", entry.name, got, want)
@@ -146,8 +148,9 @@ func topicPaths(t reflect.Type, prefix string) []string {
 	var paths []string
 	for f := range t.Fields() {
 		path := prefix + f.Name
+		hasTopicName := slices.Contains([]string{"Topic", "TopicID", "TopicNames", "SubscribedTopicNames"}, f.Name)
 		switch {
-		case slices.Contains([]string{"Topic", "TopicID", "TopicNames", "SubscribedTopicNames"}, f.Name) && f.Type.Kind() != reflect.Struct:
+		case hasTopicName && f.Type.Kind() != reflect.Struct:
 			paths = append(paths, path)
 		case f.Type.Kind() == reflect.Slice && f.Type.Elem().Kind() == reflect.Struct:
 			paths = append(paths, topicPaths(f.Type.Elem(), path+".")...)
@@ -224,7 +227,8 @@ func TestEveryAPIHasAnErrorResponse(t *testing.T) {
 		for version := entry.minVersion; version <= entry.maxVersion; version++ {
 			req := entry.newRequest()
 			req.SetVersion(version)
-			resp := errorResponse(req, 34, "no")
+			const illegalSASLState = 34 // any error code will do
+			resp := errorResponse(req, illegalSASLState, "no")
 			decoded := req.ResponseKind()
 			decoded.SetVersion(version)
 			if err := decoded.ReadFrom(resp.AppendTo(nil)); err != nil {

@@ -149,8 +149,8 @@ func acknowledgedOnly(
 		t := &topics[i]
 		var kept []kmsg.ShareFetchResponseTopicPartition
 		for j := range t.Partitions {
-			if result := &t.Partitions[j]; result.AcknowledgeErrorCode != 0 ||
-				acknowledged[partition{t.TopicID, result.Partition}] {
+			result := &t.Partitions[j]
+			if result.AcknowledgeErrorCode != 0 || acknowledged[partition{t.TopicID, result.Partition}] {
 				p := emptySharePartition(result.Partition, 0)
 				p.AcknowledgeErrorCode = result.AcknowledgeErrorCode
 				p.AcknowledgeErrorMessage = result.AcknowledgeErrorMessage

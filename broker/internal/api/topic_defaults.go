@@ -43,9 +43,8 @@ func (s *Server) autoCreatedTopic(name string) kmsg.CreateTopicsRequestTopic {
 	)
 	switch name {
 	case engine.ConsumerOffsets:
-		prefix, configs = "offsets.topic.", map[string]string{
-			"cleanup.policy": "compact", "compression.type": "producer",
-		}
+		prefix = "offsets.topic."
+		configs = map[string]string{"cleanup.policy": "compact", "compression.type": "producer"}
 	case engine.TransactionState:
 		prefix = "transaction.state.log."
 		configs = map[string]string{

@@ -63,7 +63,8 @@ func (c *call) unknownTopicIDs(req kmsg.Request) (ids [][16]byte) {
 		return nil // all topics of an embedded engine are known immediately
 	}
 	addIfUnknown := func(id [16]byte) {
-		if _, known := c.server.opts.Engine.TopicName(id); !known && id != [16]byte{} && len(ids) < maxUnknownTopicIDs {
+		_, known := c.server.opts.Engine.TopicName(id)
+		if !known && id != [16]byte{} && len(ids) < maxUnknownTopicIDs {
 			ids = append(ids, id)
 		}
 	}

@@ -26,7 +26,8 @@ type workerPool struct {
 // newWorkerPool starts a pool with the given number of workers. maxQueued is the queue length at which
 // [workerPool.admit] blocks, or 0 for no limit.
 func newWorkerPool(workers, maxQueued int) *workerPool {
-	p := &workerPool{queue: make([]*call, 64), maxQueued: maxQueued}
+	const initialCapacity = 64 // calls; enqueue grows the ring buffer
+	p := &workerPool{queue: make([]*call, initialCapacity), maxQueued: maxQueued}
 	p.notEmpty.L, p.notFull.L = &p.mu, &p.mu
 	p.resize(workers)
 	return p

@@ -38,7 +38,7 @@ func TestPoolConcurrencyIsLimitedToWorkerCount(t *testing.T) {
 			t.Errorf("%d calls at once after resize, want 5", n)
 		}
 		p.resize(1)
-		for range 4 {
+		for range 4 { // let four of the five running calls end
 			gate <- struct{}{}
 		}
 		synctest.Wait()
@@ -68,6 +68,7 @@ func TestPoolAdmitBlocksWhileQueueIsFull(t *testing.T) {
 				admitted.Add(1)
 			}()
 		}
+		// At first, 4 of the 10 calls are admitted: 1 runs and 3 are queued. Each call that ends admits one more.
 		for n := range int64(7) {
 			synctest.Wait()
 			if waiting, busy, _ := p.load(); waiting != 3 || busy != 1 || admitted.Load() != 4+min(n, 6) {
