@@ -49,7 +49,12 @@ func inapplicable(format string, args ...any) error {
 // checkLogRequirements checks the requirements on log rolling, retention and cleaner memory from Kafka's
 // KafkaConfig.validateValues.
 func (c Change) checkLogRequirements() error {
-	const millisPerHour, threadsConfig, bufferConfig = 3_600_000, "log.cleaner.threads", "log.cleaner.dedupe.buffer.size"
+	const (
+		millisPerHour = 3_600_000
+		mebibyte      = 1 << 20
+		threadsConfig = "log.cleaner.threads"
+		bufferConfig  = "log.cleaner.dedupe.buffer.size"
+	)
 	millis := func(inMillis, inHours string) int64 {
 		if c.Next[inMillis] != "" {
 			return c.Next.Int(inMillis)
@@ -68,7 +73,7 @@ func (c Change) checkLogRequirements() error {
 	case threadCount == 0:
 		// Kafka divides the buffer size by the thread count and reports the resulting exception.
 		return refuse("/ by zero")
-	case c.Next.Int(bufferConfig)/threadCount <= 1<<20:
+	case c.Next.Int(bufferConfig)/threadCount <= mebibyte:
 		return refuse("requirement failed: log.cleaner.dedupe.buffer.size must be at least 1MB per cleaner thread.")
 	}
 	return nil
@@ -78,8 +83,8 @@ func (c Change) checkLogRequirements() error {
 func (c Change) checkAssignmentIntervals() error {
 	for _, groupType := range []string{"consumer", "share", "streams"} {
 		intervalKey := "group." + groupType + ".assignment.interval.ms"
-		minKey, maxKey := "group."+groupType+".min.assignment.interval.ms", "group."+groupType+
-			".max.assignment.interval.ms"
+		minKey := "group." + groupType + ".min.assignment.interval.ms"
+		maxKey := "group." + groupType + ".max.assignment.interval.ms"
 		switch newValue := c.Next.Int(intervalKey); {
 		case !c.changed(intervalKey):
 		case newValue < c.Next.Int(minKey):
@@ -133,14 +138,15 @@ func (c Change) checkPrefixedValues() error {
 		oldValue, wasSet := c.Now[name]
 		definition, known := kafkaconfig.Resolve(name)
 		listener, baseName, prefixed := kafkaconfig.SplitListener(name)
-		if !prefixed || wasSet && oldValue == c.Next[name] ||
-			!slices.Contains(c.runningListeners(), strings.ToUpper(listener)) {
+		unchanged := wasSet && oldValue == c.Next[name]
+		if !prefixed || unchanged || !slices.Contains(c.runningListeners(), strings.ToUpper(listener)) {
 			continue
 		}
 		if !known {
-			if definition.Config, known = kafkaconfig.Lookup(baseName); !known {
-				continue
-			}
+			definition.Config, known = kafkaconfig.Lookup(baseName)
+		}
+		if !known {
+			continue
 		}
 		if err := definition.Check(c.Next[name]); err != nil {
 			return inapplicable("%s", err)
@@ -153,8 +159,9 @@ func (c Change) checkPrefixedValues() error {
 // brokerlab cannot load Java classes.
 func (c Change) checkMetricReporters() error {
 	const name, jmxReporter = "metric.reporters", "org.apache.kafka.common.metrics.JmxReporter"
-	if c.changed(name) &&
-		slices.ContainsFunc(kafkaconfig.SplitList(c.Next.Get(name)), func(class string) bool { return class != jmxReporter }) {
+	isOtherClass := func(class string) bool { return class != jmxReporter }
+	if c.changed(name) && slices.ContainsFunc(kafkaconfig.SplitList(c.Next.Get(name)), isOtherClass) {
+		// Kafka's message has the word "class" twice.
 		return inapplicable(
 			"Validation of dynamic config update of Set(%s) failed with class %s kafka.server.DynamicMetricsReporters",
 			name, "class",
@@ -166,14 +173,17 @@ func (c Change) checkMetricReporters() error {
 // checkThreadCounts checks that the broker's main thread pools, and each listener's network threads, are at most halved
 // or doubled.
 func (c Change) checkThreadCounts() error {
-	for _, name := range []string{"num.io.threads", "num.replica.fetchers", "num.recovery.threads.per.data.dir", "background.threads"} {
+	for _, name := range []string{
+		"num.io.threads", "num.replica.fetchers", "num.recovery.threads.per.data.dir", "background.threads",
+	} {
 		if err := checkThreadCountChange(name, c.Now.Int(name), c.Next.Int(name)); err != nil {
 			return err
 		}
 	}
 	for _, listener := range c.keptListeners() {
 		const name = "num.network.threads"
-		if err := checkThreadCountChange(name, c.Now.IntForListener(listener, name), c.Next.IntForListener(listener, name)); err != nil {
+		oldValue, newValue := c.Now.IntForListener(listener, name), c.Next.IntForListener(listener, name)
+		if err := checkThreadCountChange(name, oldValue, newValue); err != nil {
 			return err
 		}
 	}
@@ -241,7 +251,8 @@ func (c Change) checkCopyLag() error {
 		if localRetention == inherit {
 			localRetention = r.totalRetention
 		}
-		if lag := c.Next.Int(r.lag); c.changed(r.lag) && localRetention >= 0 && lag > localRetention {
+		lag := c.Next.Int(r.lag)
+		if c.changed(r.lag) && localRetention >= 0 && lag > localRetention {
 			return inapplicable("Invalid value %d for configuration %s: Value must not exceed %s (effective value: %d)",
 				lag, r.lag, r.local, localRetention)
 		}

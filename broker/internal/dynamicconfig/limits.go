@@ -32,14 +32,15 @@ func (v Values) PerIP() ([]Override, error) {
 	overrides := make([]Override, 0, len(entries))
 	var invalidHosts []string
 	for _, entry := range entries {
-		count, err := strconv.ParseInt(entry[1], 10, 32)
+		host, countText := entry[0], entry[1]
+		count, err := strconv.ParseInt(countText, 10, 32)
 		if err != nil {
-			return nil, refuse("For input string: %q", entry[1])
+			return nil, refuse("For input string: %q", countText)
 		}
-		if !regexp.MustCompile(`\A[0-9a-zA-Z\-%._:]*\z`).MatchString(entry[0]) {
-			invalidHosts = append(invalidHosts, entry[0])
+		if !regexp.MustCompile(`\A[0-9a-zA-Z\-%._:]*\z`).MatchString(host) {
+			invalidHosts = append(invalidHosts, host)
 		}
-		overrides = append(overrides, Override{entry[0], int(count)})
+		overrides = append(overrides, Override{host, int(count)})
 	}
 	if v.Int(MaxPerIP) == 0 && len(overrides) == 0 {
 		return nil, refuse("requirement failed: max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set.")

@@ -12,7 +12,8 @@ func TestPerIPOverridesAllowTrailingCommas(t *testing.T) {
 	t.Parallel()
 	singleOverride := []dynamicconfig.Override{{Host: "127.0.0.1", Count: 5}}
 	for text, want := range map[string][]dynamicconfig.Override{
-		"": nil, " ": nil, ",": nil, " , ,": nil, "127.0.0.1:5": singleOverride, "127.0.0.1:5,": singleOverride, " 127.0.0.1 : 5 , ": singleOverride,
+		"": nil, " ": nil, ",": nil, " , ,": nil,
+		"127.0.0.1:5": singleOverride, "127.0.0.1:5,": singleOverride, " 127.0.0.1 : 5 , ": singleOverride,
 	} {
 		values := dynamicconfig.Merge(nil, nil, map[string]string{dynamicconfig.PerIPOverrides: text})
 		if got, err := values.PerIP(); err != nil || !slices.Equal(got, want) {

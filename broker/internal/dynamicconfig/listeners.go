@@ -29,11 +29,12 @@ func ParseEndpoints(texts []string) ([]Endpoint, error) {
 		if match == nil {
 			return nil, refuse("Unable to parse %s to a broker endpoint", text)
 		}
-		port, err := strconv.Atoi(match[3])
+		name, host, portText := match[1], match[2], match[3]
+		port, err := strconv.Atoi(portText)
 		if err != nil {
 			return nil, refuse("Unable to parse %s to a broker endpoint", text)
 		}
-		endpoints = append(endpoints, Endpoint{strings.ToUpper(match[1]), match[2], port})
+		endpoints = append(endpoints, Endpoint{strings.ToUpper(name), host, port})
 	}
 	return endpoints, nil
 }
@@ -92,12 +93,13 @@ func (v Values) securityProtocols() (map[string]string, error) {
 			protocols[n] = "PLAINTEXT"
 		}
 	}
-	for _, e := range entries {
-		protocol := strings.ToUpper(e[1])
+	for _, entry := range entries {
+		listener, protocolText := entry[0], entry[1]
+		protocol := strings.ToUpper(protocolText)
 		if !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
-			return nil, refuse("Invalid security protocol `%s` defined in %s", e[1], name)
+			return nil, refuse("Invalid security protocol `%s` defined in %s", protocolText, name)
 		}
-		protocols[strings.ToUpper(e[0])] = protocol
+		protocols[strings.ToUpper(listener)] = protocol
 	}
 	return protocols, nil
 }
@@ -129,12 +131,12 @@ func (c Change) checkListeners() error {
 			return invalid("Each listener must have a different name, listeners: %s", listText)
 		}
 	}
-	for i, e := range endpoints {
+	for _, e := range endpoints {
 		// Two listeners may share a port only if one has an IPv4 and the other an IPv6 address. Port 0 is exempt.
 		samePort := slices.DeleteFunc(slices.Clone(endpoints), func(o Endpoint) bool { return o.Port != e.Port })
-		isDualStackPair := len(samePort) == 2 && ipFamily(samePort[0].Host)*ipFamily(samePort[1].Host) == 4*6
+		isDualStackPair := len(samePort) == 2 && isIPv4AndIPv6(samePort[0].Host, samePort[1].Host)
 		if e.Port != 0 && len(samePort) > 1 && !isDualStackPair {
-			return invalid("If you have two listeners on the same port then one needs to be IPv4 and the other IPv6, listeners: %s, port: %d", listText, endpoints[i].Port)
+			return invalid("If you have two listeners on the same port then one needs to be IPv4 and the other IPv6, listeners: %s, port: %d", listText, e.Port)
 		}
 	}
 	return c.checkRequiredListeners()
@@ -170,16 +172,11 @@ func (c Change) checkRequiredListeners() error {
 	return nil
 }
 
-// ipFamily returns 4 or 6 for an IP address, and 0 for any other host.
-func ipFamily(host string) int {
-	addr, err := netip.ParseAddr(host)
-	switch {
-	case err != nil:
-		return 0
-	case addr.Is4():
-		return 4
-	}
-	return 6
+// isIPv4AndIPv6 reports whether one host is an IPv4 address and the other an IPv6 address, in either order.
+func isIPv4AndIPv6(hostA, hostB string) bool {
+	addrA, errA := netip.ParseAddr(hostA)
+	addrB, errB := netip.ParseAddr(hostB)
+	return errA == nil && errB == nil && addrA.Is4() != addrB.Is4()
 }
 
 // checkRunningListeners checks that no advertised listener is removed, and that each remaining listener keeps its
@@ -189,7 +186,8 @@ func (c Change) checkRunningListeners() error {
 		return nil
 	}
 	names := c.Next.listenerNames("listeners")
-	if advertised := c.Now.advertisedListeners(); slices.ContainsFunc(advertised, func(n string) bool { return !slices.Contains(names, n) }) {
+	advertised := c.Now.advertisedListeners()
+	if slices.ContainsFunc(advertised, func(n string) bool { return !slices.Contains(names, n) }) {
 		return inapplicable("Advertised listeners '%s' must be a subset of listeners '%s'",
 			formatScalaSet(advertised), formatScalaSet(names))
 	}
@@ -228,8 +226,9 @@ func immutableConfigs(v Values, listener string) map[string]string {
 	configs := map[string]string{}
 	for name, value := range v {
 		baseName, hasPrefix := strings.CutPrefix(name, Prefix(listener))
-		if c, known := kafkaconfig.Lookup(baseName); hasPrefix && (!known || !c.Security) &&
-			!isClusterWideListenerConfig(baseName) {
+		definition, known := kafkaconfig.Lookup(baseName)
+		isMutable := known && definition.Security || isClusterWideListenerConfig(baseName)
+		if hasPrefix && !isMutable {
 			configs[baseName] = value
 		}
 	}

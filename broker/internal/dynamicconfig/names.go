@@ -24,23 +24,32 @@ func CheckNames(newValues map[string]string, perBroker bool, isReadOnly func(nam
 		c, ok := kafkaconfig.Lookup(name)
 		return ok && c.Mode == kafkaconfig.ReadOnly || !ok && isReadOnly(name)
 	})
-	if err == nil {
-		err = refuseMatching("These security configs can be dynamically updated only per-listener using the listener prefix", func(name string) bool {
-			c, ok := kafkaconfig.Lookup(name)
-			return ok && c.Security
-		})
+	if err != nil {
+		return err
 	}
-	for i := 0; i < len(sortedNames) && err == nil; i++ {
-		_, baseName, _ := kafkaconfig.SplitListener(sortedNames[i])
-		if c, ok := kafkaconfig.Lookup(baseName); ok && c.Mode != kafkaconfig.ReadOnly {
-			err = checkType(c, newValues[sortedNames[i]])
+	const needsPrefix = "These security configs can be dynamically updated only per-listener using the listener prefix"
+	err = refuseMatching(needsPrefix, func(name string) bool {
+		c, ok := kafkaconfig.Lookup(name)
+		return ok && c.Security
+	})
+	if err != nil {
+		return err
+	}
+	for _, name := range sortedNames {
+		_, baseName, _ := kafkaconfig.SplitListener(name)
+		c, ok := kafkaconfig.Lookup(baseName)
+		if !ok || c.Mode == kafkaconfig.ReadOnly {
+			continue
+		}
+		if err := checkType(c, newValues[name]); err != nil {
+			return err
 		}
 	}
-	if err == nil && !perBroker {
-		err = refuseMatching("Cannot update these configs at default cluster level, broker id must be specified",
-			isPerBrokerOnly)
+	if perBroker {
+		return nil
 	}
-	return err
+	return refuseMatching("Cannot update these configs at default cluster level, broker id must be specified",
+		isPerBrokerOnly)
 }
 
 // isPerBrokerOnly reports whether a config can be set only for a single broker, and not as a cluster-wide default.

@@ -130,7 +130,7 @@ func parseInt(text string) int64 {
 // retentionMillis returns the log retention in milliseconds, from whichever unit is set. It returns -1 for unlimited
 // retention.
 func (v Values) retentionMillis() int64 {
-	const minute = 60_000
+	const minute = 60_000 // milliseconds
 	var millis int64
 	switch {
 	case v["log.retention.ms"] != "":
@@ -148,23 +148,26 @@ func (v Values) retentionMillis() int64 {
 
 // JavaSet formats names as Java prints a HashSet of them, such as "[a, b]".
 func JavaSet(names []string) string {
-	const capacity = 16
-	return "[" + strings.Join(JavaOrder(slices.Sorted(slices.Values(names)), capacity), ", ") + "]"
+	const capacity = 16 // the default capacity of a Java HashSet
+	sorted := slices.Sorted(slices.Values(names))
+	return "[" + strings.Join(JavaOrder(sorted, capacity), ", ") + "]"
 }
 
 // JavaOrder returns a copy of names in the iteration order of a Java HashMap or HashSet with the given initial
 // capacity. It sorts by the bucket of each name's String.hashCode. Names in the same bucket keep their order.
 func JavaOrder(names []string, capacity int) []string {
+	// Java's table size is a power of two, and doubles when the load factor is exceeded.
+	const loadFactor = 0.75
 	buckets := uint32(1)
-	for int(buckets) < capacity || float64(len(names)) > float64(buckets)*0.75 {
+	for int(buckets) < capacity || float64(len(names)) > float64(buckets)*loadFactor {
 		buckets *= 2
 	}
 	bucket := func(name string) uint32 {
 		var h uint32
 		for _, c := range name {
-			h = 31*h + uint32(c)
+			h = 31*h + uint32(c) // String.hashCode
 		}
-		return (h ^ h>>16) & (buckets - 1)
+		return (h ^ h>>16) & (buckets - 1) // HashMap mixes the high bits into the bucket index
 	}
 	names = slices.Clone(names)
 	slices.SortStableFunc(names, func(a, b string) int { return int(bucket(a)) - int(bucket(b)) })
