@@ -36,6 +36,7 @@ const wrongPassword = "the password does not match"
 // diagnose returns the cause and a description of the error with which the exchange refused token, and the user name
 // that the client claimed. The name is "" if a misconfigured client may have put its password in that field.
 func (e plainExchange) diagnose(token []byte, err error) (cause, detail, user string) {
+	// A valid token has three fields. A fourth holds any surplus.
 	fields := strings.SplitN(strings.ToValidUTF8(string(token), "\ufffd"), "\x00", 4)
 	detail = strings.TrimPrefix(err.Error(), "Authentication failed: ")
 	if len(fields) != 3 {
@@ -65,7 +66,8 @@ func (e *scramExchange) diagnose(token []byte, err error) (cause, detail, user s
 	if e.conversation != nil {
 		user = e.conversation.Username()
 	} else if parts := e.mechanism.clientFirst.FindSubmatch(token); parts != nil {
-		user = strings.NewReplacer("=2C", ",", "=3D", "=").Replace(string(parts[2]))
+		escapedUser := string(parts[2]) // SCRAM escapes commas and equals signs
+		user = strings.NewReplacer("=2C", ",", "=3D", "=").Replace(escapedUser)
 	}
 	switch {
 	case errors.Is(err, errUnknownUser):

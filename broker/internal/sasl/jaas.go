@@ -69,8 +69,8 @@ func ParseJAAS(text string) ([]LoginModule, error) {
 // mark can make the parser quote parts of a password.
 func WithoutSecrets(text string) string {
 	return regexp.MustCompile(`'[^']*'`).ReplaceAllStringFunc(text, func(quoted string) string {
-		if name := strings.Trim(quoted, "'"); strings.HasPrefix(name, "user_") || name == "username" ||
-			name == "password" {
+		name := strings.Trim(quoted, "'")
+		if strings.HasPrefix(name, "user_") || name == "username" || name == "password" {
 			return quoted
 		}
 		return "'…'"
@@ -98,7 +98,7 @@ func parseModule(t *tokenizer) (LoginModule, error) {
 	for t.next(); t.kind != tokenEOF && t.kind != ';'; t.next() {
 		key := t.text
 		if !t.hasText {
-			key = "null"
+			key = "null" // as Java prints a token without text
 		}
 		t.next()
 		if t.kind == '=' {
@@ -151,8 +151,8 @@ func (t *tokenizer) peek(ahead int) rune {
 
 // isWordStart reports whether a word can start with r. As in Java, every character from U+00A0 up counts as a letter.
 func (t *tokenizer) isWordStart(r rune) bool {
-	return t.starIsLetter && r == '*' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= 0xa0 || r == '-' ||
-		r == '_' || r == '$'
+	isLetter := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= 0xa0
+	return isLetter || r == '-' || r == '_' || r == '$' || t.starIsLetter && r == '*'
 }
 
 func isDigit(r rune) bool { return r >= '0' && r <= '9' }

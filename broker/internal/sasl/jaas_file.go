@@ -43,13 +43,17 @@ func OpenJAASFile(javaOptions, path string) *JAASFile {
 		if !isSet {
 			return nil
 		}
+		configuredPath = strings.TrimPrefix(configuredPath, "=") // Java also accepts -Dproperty==path
+		configuredPath = strings.TrimPrefix(configuredPath, "file:")
 		// A reference to an unset property stays in the path, so the file is later reported as missing.
-		f.Path, _ = f.expand(strings.TrimPrefix(strings.TrimPrefix(configuredPath, "="), "file:"))
+		f.Path, _ = f.expand(configuredPath)
 	}
 	content, err := javaprops.ReadFile(f.Path)
-	if f.err = err; err == nil {
-		f.sections, f.err = parseSections(f.Path, string(content))
+	if err != nil {
+		f.err = err
+		return f
 	}
+	f.sections, f.err = parseSections(f.Path, string(content))
 	return f
 }
 
@@ -103,7 +107,8 @@ var systemProperty = regexp.MustCompile(`\$\{\{.*?(\}\}|\z)|\$\{[^}]*\}`)
 func (f *JAASFile) expand(text string) (expanded string, ok bool) {
 	ok = true
 	expanded = systemProperty.ReplaceAllStringFunc(text, func(reference string) string {
-		value, set := f.systemProperties[reference[2:len(reference)-1]]
+		name := reference[len("${") : len(reference)-len("}")]
+		value, set := f.systemProperties[name]
 		if !set {
 			ok = ok && strings.HasPrefix(reference, "${{")
 			return reference
@@ -134,10 +139,9 @@ func parseSections(path, text string) (map[string][]LoginModule, error) {
 			if name == "\ufeff" {
 				err = errors.New("the byte order mark is not valid here for Java; save the file without the mark")
 			}
-			return nil, &javaprops.SyntaxError{
-				File: path, Line: 1 + strings.Count(string(t.input[:min(t.pos, len(t.input))]), "\n"),
-				Reason: err.Error(),
-			}
+			consumed := string(t.input[:min(t.pos, len(t.input))])
+			line := 1 + strings.Count(consumed, "\n")
+			return nil, &javaprops.SyntaxError{File: path, Line: line, Reason: err.Error()}
 		}
 		sections[name] = modules
 	}

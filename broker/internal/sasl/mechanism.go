@@ -47,8 +47,10 @@ type plainExchange struct{ users map[string]string }
 
 // step checks the single message of PLAIN, so the exchange either fails or is done.
 func (e plainExchange) step(message []byte) (reply []byte, user string, done bool, err error) {
-	fields := strings.SplitN(strings.ToValidUTF8(string(message), "\ufffd"), "\x00", 5)
-	if n := min(len(fields), 4); n != 3 {
+	const wantFields, maxCountedFields = 3, 4 // Kafka stops counting at the fourth field
+	text := strings.ToValidUTF8(string(message), "\ufffd")
+	fields := strings.SplitN(text, "\x00", maxCountedFields)
+	if n := len(fields); n != wantFields {
 		return nil, "", false, denied("Invalid SASL/PLAIN response: expected 3 tokens, got %d", n)
 	}
 	authorizationID, user, password := fields[0], fields[1], fields[2]
@@ -144,12 +146,12 @@ func (e *scramExchange) step(message []byte) (reply []byte, user string, done bo
 		}
 		return []byte(response), e.conversation.Username(), e.conversation.Valid(), nil
 	}
-	// The submatches are the authorization ID, the user name and the extensions.
 	parts := e.mechanism.clientFirst.FindStringSubmatch(text)
 	if parts == nil {
 		return nil, "", false, errFormat
 	}
-	for extension := range strings.SplitSeq(parts[3], ",") {
+	authorizationID, extensions := parts[1], parts[3] // parts[2] is the user name
+	for extension := range strings.SplitSeq(extensions, ",") {
 		if name, value, _ := strings.Cut(extension, "="); name == "tokenauth" && strings.EqualFold(value, "true") {
 			return nil, "", false, errTokens
 		}
@@ -160,7 +162,7 @@ func (e *scramExchange) step(message []byte) (reply []byte, user string, done bo
 	if err != nil {
 		return nil, "", false, err
 	}
-	if parts[1] != "" && parts[1] != e.conversation.Username() {
+	if authorizationID != "" && authorizationID != e.conversation.Username() {
 		return nil, "", false, denied(authorizationIDMismatch)
 	}
 	return []byte(response), "", false, nil

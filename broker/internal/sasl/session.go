@@ -272,8 +272,8 @@ func (s *Session) Valid(now time.Time) bool { return s.state == stateComplete &&
 
 // requestName returns an API's name as it appears in Kafka's error messages, such as SASL_HANDSHAKE.
 func requestName(key int16) string {
-	name := strings.NewReplacer("ACLs", "Acls",
-		"SASL", "Sasl", "SCRAM", "Scram", "ISR", "Isr", "IDs", "Ids", "ID", "Id",
+	// Spell acronyms as words first, because every capital letter starts a new word below.
+	name := strings.NewReplacer("ACLs", "Acls", "SASL", "Sasl", "SCRAM", "Scram", "ISR", "Isr", "IDs", "Ids", "ID", "Id",
 		"PartitionAssignments", "PartitionReassignments").Replace(kmsg.NameForKey(key))
 	var b strings.Builder
 	for i, r := range name {
@@ -289,8 +289,9 @@ func requestName(key int16) string {
 // session has a lifetime and the previous re-authentication began at least minReauthInterval ago. Re-authentication is
 // allowed even after the session has expired. Any other request on an expired session closes the connection.
 func (s *Session) admitAuthenticated(key int16, now time.Time) Verdict {
-	if key == keyHandshake && !s.expires.IsZero() &&
-		(s.lastReauthStart.IsZero() || now.Sub(s.lastReauthStart) >= minReauthInterval) {
+	hasLifetime := !s.expires.IsZero()
+	tooSoon := !s.lastReauthStart.IsZero() && now.Sub(s.lastReauthStart) < minReauthInterval
+	if key == keyHandshake && hasLifetime && !tooSoon {
 		s.lastReauthStart = now
 		s.state = stateReauthHandshake
 		return Verdict{Action: Authenticate}

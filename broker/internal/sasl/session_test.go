@@ -106,16 +106,18 @@ func plainToken(user, password string) []byte { return []byte("\x00" + user + "\
 // login authenticates or re-authenticates a session with PLAIN.
 func login(t *testing.T, session *sasl.Session, user, password string, now time.Time) sasl.TokenResult {
 	t.Helper()
-	if v := session.Admit(saslHandshake, 1, true, now); v.Action != sasl.Authenticate {
+	const handshakeVersion, authenticateVersion = 1, 2
+	const supported = true // the broker supports both request versions
+	if v := session.Admit(saslHandshake, handshakeVersion, supported, now); v.Action != sasl.Authenticate {
 		t.Fatalf("Admit(SaslHandshake) = %+v, want Authenticate", v)
 	}
-	if h := session.Handshake(1, sasl.Plain, now); h.Code != 0 || h.Close {
+	if h := session.Handshake(handshakeVersion, sasl.Plain, now); h.Code != 0 || h.Close {
 		t.Fatalf("Handshake = %+v, want success", h)
 	}
-	if v := session.Admit(saslAuthenticate, 2, true, now); v.Action != sasl.Authenticate {
+	if v := session.Admit(saslAuthenticate, authenticateVersion, supported, now); v.Action != sasl.Authenticate {
 		t.Fatalf("Admit(SaslAuthenticate) = %+v, want Authenticate", v)
 	}
-	return session.Token(2, plainToken(user, password), now)
+	return session.Token(authenticateVersion, plainToken(user, password), now)
 }
 
 // wantVerdict fails the test unless got equals want. description names the request in the failure message.
@@ -329,7 +331,8 @@ func TestMechanismsAreListedInKafkasOrder(t *testing.T) {
 	t.Parallel()
 	session := newServer(t, 0).Session(listener)
 	session.Admit(saslHandshake, 1, true, startTime())
-	if h, want := session.Handshake(1, sasl.Plain, startTime()), []string{sasl.Plain, sasl.ScramSHA512, sasl.ScramSHA256}; !slices.Equal(h.Mechanisms, want) {
+	want := []string{sasl.Plain, sasl.ScramSHA512, sasl.ScramSHA256}
+	if h := session.Handshake(1, sasl.Plain, startTime()); !slices.Equal(h.Mechanisms, want) {
 		t.Errorf("Handshake tells %v, want %v", h.Mechanisms, want)
 	}
 }
@@ -467,7 +470,9 @@ func TestUpdateDoesNotAffectExchangeInProgress(t *testing.T) {
 	}
 	s.Update(nil, nil, nil)
 	r := session.Token(2, plainToken("alice", "alice-secret"), startTime())
-	if want := startTime().Add(10 * time.Second); r.Code != 0 || r.LifetimeMs != 10_000 || !session.Valid(want) || session.Valid(want.Add(1)) {
+	want := startTime().Add(10 * time.Second)
+	expiresOnTime := session.Valid(want) && !session.Valid(want.Add(time.Nanosecond))
+	if r.Code != 0 || r.LifetimeMs != 10_000 || !expiresOnTime {
 		t.Errorf("Token = %+v, want a session until %v", r, want)
 	}
 	if h := s.Session(listener).Handshake(1, sasl.Plain, startTime()); h.Code == 0 {
@@ -550,12 +555,14 @@ func scramLogin(t *testing.T, session *sasl.Session) {
 	client := newScramClient(t, sasl.ScramSHA256, "alice", "alice-secret", "")
 	serverMessage := ""
 	var result sasl.TokenResult
-	for range 2 {
+	const authenticateVersion = 1
+	const roundTrips = 2 // the client-first and the client-final message
+	for range roundTrips {
 		clientMessage, err := client.Step(serverMessage)
 		if err != nil {
 			t.Fatal(err)
 		}
-		result = session.Token(1, []byte(clientMessage), startTime())
+		result = session.Token(authenticateVersion, []byte(clientMessage), startTime())
 		serverMessage = string(result.Token)
 	}
 	if result.Principal == nil {
@@ -592,7 +599,9 @@ func FuzzSessionNeverAuthenticatesWithoutTheSecret(f *testing.F) {
 	f.Fuzz(func(t *testing.T, which uint8, first, second []byte) {
 		session := s.Session(listener)
 		session.Admit(saslHandshake, 1, true, startTime())
-		session.Handshake(int16(which>>7), sasl.Supported()[int(which)%3], startTime())
+		version := int16(which >> 7) // 0 or 1
+		mechanism := sasl.Supported()[int(which)%3]
+		session.Handshake(version, mechanism, startTime())
 		for _, token := range [][]byte{first, second} {
 			r := session.Token(1, token, startTime())
 			if r.Principal != nil || session.Authenticated() {
