@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -424,6 +425,42 @@ func TestGroupOffsetsDoNotRevealHiddenTopics(t *testing.T) {
 					t.Errorf("DescribeShareGroupOffsets of %s = %+v, want no id", topic, result)
 				}
 			}
+		}
+	}
+}
+
+func TestOffsetFetchOmitsHiddenTopicsEvenIfAnotherGroupNamesATopic(t *testing.T) {
+	h := startHost(t, 1)
+	unfiltered := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}})
+	commit := kmsg.NewPtrOffsetCommitRequest()
+	commit.Version, commit.Group = 8, "all"
+	for _, topic := range []string{"__secret", "t"} {
+		createTopic(t, unfiltered, topic, 1)
+		commit.Topics = append(commit.Topics, kmsg.OffsetCommitRequestTopic{
+			Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}},
+		})
+	}
+	mustRequest[*kmsg.OffsetCommitResponse](t, unfiltered, commit)
+
+	isHidden := func(topic string) bool { return topic == "__secret" }
+	proxy := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Hidden: isHidden})
+	for _, version := range []int16{8, 9} {
+		req := kmsg.NewPtrOffsetFetchRequest()
+		req.Version = version
+		req.Groups = []kmsg.OffsetFetchRequestGroup{
+			{Group: "all"},
+			{Group: "named", Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "__secret", Partitions: []int32{0}}}},
+		}
+		got := map[string][]string{}
+		for _, group := range mustRequest[*kmsg.OffsetFetchResponse](t, proxy, req).Groups {
+			for _, topic := range group.Topics {
+				got[group.Group] = append(got[group.Group], topic.Topic)
+			}
+		}
+		// A topic that the request names keeps its result, as a topic that does not exist would.
+		want := map[string][]string{"all": {"t"}, "named": {"__secret"}}
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("OffsetFetch v%d has the topics %v, want %v", version, got, want)
 		}
 	}
 }

@@ -243,17 +243,31 @@ func topicIDField(element reflect.Value) (id [16]byte) {
 	return id
 }
 
-// planRemoteOffsetFetch removes hidden topics from the response to a request for all topics of its groups. A request
-// that names any topic is forwarded unchanged.
+// planRemoteOffsetFetch removes hidden topics from the results of each group for which the request asks for all topics.
+// The results for topics that the request names are not changed.
 func planRemoteOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (requestPlan, error) {
-	wantsAllTopics := req.Topics == nil
+	const firstVersionWithGroups = 8
+	if req.Version < firstVersionWithGroups {
+		if req.Topics != nil {
+			return requestPlan{req: req}, nil
+		}
+		return planWithoutHiddenTopics(e, req)
+	}
+	wantsAllTopics := map[string]bool{} // by group ID
 	for i := range req.Groups {
-		wantsAllTopics = wantsAllTopics && req.Groups[i].Topics == nil
+		if req.Groups[i].Topics == nil {
+			wantsAllTopics[req.Groups[i].Group] = true
+		}
 	}
-	if !wantsAllTopics {
-		return requestPlan{req: req}, nil
-	}
-	return planWithoutHiddenTopics(e, req)
+	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+		r, _ := resp.(*kmsg.OffsetFetchResponse)
+		for i := range r.Groups {
+			if group := &r.Groups[i]; wantsAllTopics[group.Group] {
+				e.removeHiddenTopics(reflect.ValueOf(group).Elem())
+			}
+		}
+		return r, nil
+	}}, nil
 }
 
 // planRemoteDescribeShareGroupOffsets treats a hidden topic as one that does not exist. If the request named the topic,
