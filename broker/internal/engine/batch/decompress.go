@@ -39,11 +39,11 @@ var errTooLarge = errors.New("the batch is too large after decompression")
 // decompressors decompresses record batches in order to validate them, and pools the decoders. The zero value is ready
 // to use.
 type decompressors struct {
-	gzip, snappy, lz4, zstd, buffers sync.Pool
+	gzip, snappy, lz4, zstd, bufferedReaders sync.Pool
 }
 
-// check decompresses and validates records: their number must equal the count parameter, each must pass isValid, and
-// their decompressed size must not exceed *budget or maxDecompressedBatch. It subtracts the decompressed size from
+// check decompresses and validates records. There must be exactly count records, each must pass isValid, and their
+// decompressed size must exceed neither *budget nor maxDecompressedBatch. check subtracts the decompressed size from
 // *budget.
 func (d *decompressors) check(
 	compressed []byte, codec uint16, count int32, budget *int64, isValid recordCheck,
@@ -74,8 +74,8 @@ func hasDependentBlocks(frame []byte) bool {
 	return len(frame) > flagsOffset && frame[flagsOffset]&independentBlocks == 0
 }
 
-// newReader returns a reader of the decompressed records. The caller must call release when it has finished reading,
-// which returns the decoder to its pool.
+// newReader returns a reader of the decompressed records. When the caller has finished reading, it must call release to
+// return the decoder to its pool.
 func (d *decompressors) newReader(compressed []byte, codec uint16) (src io.Reader, release func(), err error) {
 	in := bytes.NewReader(compressed)
 	switch codec {
@@ -126,21 +126,21 @@ func (d *decompressors) newReader(compressed []byte, codec uint16) (src io.Reade
 	}
 }
 
-// checkWithinBudget runs checkRecordStream on src, and subtracts the bytes that it read from *budget. It returns
-// errTooLarge if src has more than *budget or maxDecompressedBatch bytes, which it detects by allowing one byte more to
-// be read.
+// checkWithinBudget runs checkRecordStream on src, and subtracts the number of bytes read from *budget. It returns
+// errTooLarge if src has more than *budget or maxDecompressedBatch bytes. To detect that, it reads up to one byte
+// beyond the limit.
 func (d *decompressors) checkWithinBudget(src io.Reader, count int32, budget *int64, isValid recordCheck) error {
 	maxRead := min(*budget, maxDecompressedBatch) + 1
 	limited := &io.LimitedReader{R: src, N: maxRead}
 	defer func() { *budget = max(0, *budget-(maxRead-limited.N)) }()
-	r, ok := d.buffers.Get().(*bufio.Reader)
+	r, ok := d.bufferedReaders.Get().(*bufio.Reader)
 	if !ok {
 		r = bufio.NewReaderSize(nil, 16<<10)
 	}
 	r.Reset(limited)
 	defer func() {
 		r.Reset(nil)
-		d.buffers.Put(r)
+		d.bufferedReaders.Put(r)
 	}()
 	err := checkRecordStream(r, limited, count, isValid)
 	if err != nil && limited.N <= 0 {
@@ -227,6 +227,8 @@ func (s *snappyReader) reset(compressed []byte) {
 	}
 }
 
+// Read returns decompressed bytes. When the current block is used up, it checks the next block's declared size and
+// decompresses that block.
 func (s *snappyReader) Read(p []byte) (int, error) {
 	for len(s.unread) == 0 {
 		if len(s.compressed) == 0 {
@@ -252,7 +254,7 @@ func (s *snappyReader) Read(p []byte) (int, error) {
 		if size > maxDecompressedBatch {
 			return 0, errTooLarge
 		}
-		// no valid block expands by more: at best, snappy turns a 3-byte copy instruction into 64 bytes
+		// No valid block expands by a larger factor: at best, snappy turns a 3-byte copy instruction into 64 bytes.
 		const maxExpansion = 32
 		if size > (len(block)+1)*maxExpansion {
 			return 0, errors.New("a snappy block declares an impossible size")

@@ -22,6 +22,7 @@ func Attributes(b []byte) uint16 { return binary.BigEndian.Uint16(b[AttributesAt
 // HasValidCRC reports whether the checksum of a batch matches.
 func HasValidCRC(b []byte) bool { return checksum(b) == binary.BigEndian.Uint32(b[CRCAt:]) }
 
+// checksum computes the CRC-32C of a batch, which covers everything from the attributes on.
 func checksum(b []byte) uint32 {
 	return crc32.Checksum(b[AttributesAt:], crc32.MakeTable(crc32.Castagnoli))
 }

@@ -7,14 +7,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Marker returns the control batch that ends a transaction in a partition.
+// Marker returns the control batch that ends a transaction in a partition: a commit marker if commit is set, and
+// otherwise an abort marker. epoch is the producer's epoch.
 func Marker(offset int64, leaderEpoch int32, producerID int64, epoch int16, commit bool) []byte {
 	key := kmsg.ControlRecordKey{Type: kmsg.ControlRecordKeyTypeAbort}
 	if commit {
 		key.Type = kmsg.ControlRecordKeyTypeCommit
 	}
 	record := kmsg.Record{Key: key.AppendTo(nil), Value: new(kmsg.EndTxnMarker).AppendTo(nil)}
-	// Length excludes the length field itself, which takes one byte while it is 0
+	// Length excludes the length field itself, which takes one byte here because Length is still 0
 	record.Length = int32(len(record.AppendTo(nil)) - 1)
 	now := time.Now().UnixMilli()
 	header := kmsg.RecordBatch{

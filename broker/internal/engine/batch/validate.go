@@ -30,7 +30,8 @@ const (
 	AttrControl       = 0x20
 )
 
-// rejection holds the error code and message with which a batch is rejected. The zero value means that it is valid.
+// rejection holds the error code and message with which a batch is rejected. The zero value means that the batch is
+// valid.
 type rejection struct {
 	err     *kerr.Error
 	message string
@@ -196,6 +197,7 @@ func (r *recordReader) readVarint() int64 {
 	return v
 }
 
+// skip skips n bytes. It sets r.failed if fewer are left.
 func (r *recordReader) skip(n int64) {
 	switch {
 	case n <= 0: // a null or empty field has no bytes to skip
