@@ -83,9 +83,9 @@ func checkCluster(path, clusterID string) error {
 	return nil
 }
 
-// prepare reads the saved state, and repairs it if the last stop was not clean or a partition has changed since its
-// snapshot. It then brings each partition's snapshot up to date. It removes the file that marks a clean stop, and
-// kfake's saved broker configs.
+// prepare reads the saved state, and repairs the files if the last stop was not clean or a partition has changed since
+// its snapshot. It then brings each partition's snapshot up to date. It also removes two files: the marker of a clean
+// stop, and kfake's saved broker configs.
 func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 	partitions, err := d.read(durable)
 	if err != nil {
@@ -131,8 +131,9 @@ func (d *Dir) read(durable bool) (partitions []*partition, err error) {
 	return partitions, d.adoptSnapshotStarts(partitions)
 }
 
-// adoptSnapshotStarts raises each log start offset in d.Starts to the one in the partition's snapshot and to the base
-// offset of its first segment, and saves the result. It must run before the snapshots are rewritten.
+// adoptSnapshotStarts raises each log start offset in d.Starts to at least the start offset in the partition's snapshot
+// and the base offset of the partition's first segment, and saves the result. It must run before the snapshots are
+// rewritten.
 func (d *Dir) adoptSnapshotStarts(partitions []*partition) error {
 	var starts []Start
 	topics := map[[16]byte]bool{}

@@ -51,7 +51,8 @@ func WriteFile(path string, data []byte) error {
 }
 
 // TempFileTarget reports whether name is a temporary file that [WriteFile] created for a .json, .log or .properties
-// file, and returns the name of that file. Such a name consists of a dot, the file's name and a random number.
+// file, and returns the name of the file that was being replaced. The name of a temporary file consists of a dot, the
+// target's name and a random number.
 func TempFileTarget(name string) (target string, ok bool) {
 	stem := strings.TrimRight(name, "0123456789")
 	target, hasDotPrefix := strings.CutPrefix(stem, ".")
@@ -72,9 +73,9 @@ func RemoveTempFiles(dir string) {
 	}
 }
 
-// write writes data to a file, which it creates if necessary, and syncs the file if the sync parameter is set. mode is
+// writeInPlace writes data to a file, which it creates if necessary, and syncs the file if the sync parameter is set. mode is
 // [os.O_TRUNC] or [os.O_APPEND].
-func write(path string, mode int, data []byte, sync bool) error {
+func writeInPlace(path string, mode int, data []byte, sync bool) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|mode, 0o600)
 	if err != nil {
 		return err
@@ -85,6 +86,7 @@ func write(path string, mode int, data []byte, sync bool) error {
 	return errors.Join(err, f.Close())
 }
 
+// syncDir syncs a directory, which makes the creation, renaming and removal of its files durable.
 func syncDir(path string) error {
 	f, err := os.Open(path)
 	if err != nil {

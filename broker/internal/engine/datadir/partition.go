@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// snapshot is kfake's snapshot.json. kfake uses it only if it lists exactly the segment files that exist, and at least
-// one.
+// snapshot is the content of kfake's snapshot.json. kfake uses a snapshot only if the partition has segment files and
+// the snapshot lists exactly those files.
 type snapshot struct {
 	Version          int          `json:"version"`
 	HighWatermark    int64        `json:"high_watermark"`
@@ -104,6 +104,7 @@ func (p *partition) read() error {
 	return nil
 }
 
+// addSegment adds s to p.emptySegments if its size is 0, and otherwise to p.segments.
 func (p *partition) addSegment(s segment) {
 	if s.Size == 0 {
 		p.emptySegments = append(p.emptySegments, s)
@@ -112,6 +113,7 @@ func (p *partition) addSegment(s segment) {
 	}
 }
 
+// file returns the path of a segment's data or index file, depending on suffix.
 func (p *partition) file(s segment, suffix string) string {
 	return filepath.Join(p.dir, strconv.FormatInt(s.Base, 10)+suffix)
 }
@@ -122,9 +124,9 @@ func (p *partition) changedSinceSnapshot() bool {
 	return !slices.Equal(listed, p.segments)
 }
 
-// save writes the snapshot from which kfake loads the partition, unless it is up to date or not needed. start is the
-// partition's saved log start offset. It also removes empty segment files, and all segments if the log ends before that
-// offset.
+// save writes the snapshot from which kfake loads the partition, unless the snapshot is up to date or not needed. start
+// is the partition's saved log start offset. save also removes empty segment files, and all segments if the log ends
+// before start.Offset.
 //
 // The snapshot says that the log starts at the first segment, because kfake miscounts the size of a log that it loads
 // with a later start offset. The engine deletes the records before start.Offset once kfake has loaded the log.
@@ -142,36 +144,36 @@ func (p *partition) save(start Start, log *slog.Logger) error {
 			return err
 		}
 	}
-	next := p.state
-	next.Version = version
-	next.Epoch = max(next.Epoch, start.Epoch)
-	next.Segments = p.segments
+	updated := p.state
+	updated.Version = formatVersion
+	updated.Epoch = max(updated.Epoch, start.Epoch)
+	updated.Segments = p.segments
 	switch {
 	case len(p.segments) > 0:
-		next.LogStartOffset = p.segments[0].Base
-		if !p.scanned && next.LogStartOffset == p.state.LogStartOffset {
+		updated.LogStartOffset = p.segments[0].Base
+		if !p.scanned && updated.LogStartOffset == p.state.LogStartOffset {
 			return nil
 		}
 	case start.Offset == 0: // an empty log that starts at 0 needs no snapshot
 		return nil
 	default: // the log is empty but starts above 0: create an empty segment, or kfake would begin again at offset 0
-		next.LogStartOffset, next.LastStableOffset, next.HighWatermark = start.Offset, start.Offset, start.Offset
-		next.Segments, next.AbortedTxns = []segment{{Base: start.Offset}}, nil
+		updated.LogStartOffset, updated.LastStableOffset, updated.HighWatermark = start.Offset, start.Offset, start.Offset
+		updated.Segments, updated.AbortedTxns = []segment{{Base: start.Offset}}, nil
 		if err := os.MkdirAll(p.dir, 0o750); err != nil {
 			return err
 		}
-		if err := write(p.file(next.Segments[0], segmentSuffix), os.O_TRUNC, nil, false); err != nil {
+		if err := writeInPlace(p.file(updated.Segments[0], segmentSuffix), os.O_TRUNC, nil, false); err != nil {
 			return err
 		}
 	}
-	raw, err := json.Marshal(next)
+	raw, err := json.Marshal(updated)
 	if err != nil {
 		return err
 	}
 	// [WriteFile] is not used here because it syncs, which is slow for thousands of snapshots. A snapshot that a power
 	// failure loses is rebuilt by the repair.
 	file := filepath.Join(p.dir, snapshotFile)
-	if err := write(file+".tmp", os.O_TRUNC, raw, false); err != nil {
+	if err := writeInPlace(file+".tmp", os.O_TRUNC, raw, false); err != nil {
 		return err
 	}
 	return os.Rename(file+".tmp", file)

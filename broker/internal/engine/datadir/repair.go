@@ -46,7 +46,8 @@ type producer struct {
 	journal        *pendingTxn
 }
 
-// repair rebuilds what kfake saves only at a clean stop, and ends every transaction that was in progress.
+// repair rebuilds the state that kfake saves only at a clean stop, and ends every transaction that was in progress. For
+// an interrupted commit, it also commits the consumer offsets from the transaction's journal.
 func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
 	pidLogEntries, _, _, err := readStateLog(d.file(pidsFile))
 	if err != nil {
@@ -59,7 +60,7 @@ func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
 	var pidEntries, groupEntries []any
 	ordered := slices.SortedFunc(maps.Values(producers), func(a, b *producer) int { return cmp.Compare(a.id, b.id) })
 	for _, p := range ordered {
-		pidEntries = append(pidEntries, p.missingEntries()...)
+		pidEntries = append(pidEntries, p.missingPIDEntries()...)
 		if p.shouldCommit() {
 			for _, o := range p.journal.Offsets {
 				// an earlier release journaled the offsets of TxnOffsetCommit v6 without topic names, so they cannot be
@@ -86,11 +87,11 @@ func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
 			return err
 		}
 	}
-	return errors.Join(d.Transactions.clear(), WriteJSON(d.file(windowsFile), savedWindows{version, d.Windows}))
+	return errors.Join(d.Transactions.clear(), WriteJSON(d.file(windowsFile), savedWindows{formatVersion, d.Windows}))
 }
 
-// loggedProducers builds the producers from the entries of pids.log, by producer ID. It attaches the journal of each
-// producer's transactional ID if that has the same producer ID, or if a kill left it incomplete.
+// loggedProducers builds the producers from the entries of pids.log, by producer ID. Each producer gets the journal of
+// its transactional ID, provided that the journal names the same producer ID or was left incomplete by a kill.
 func (d *Dir) loggedProducers(pidLogEntries [][]byte) map[int64]*producer {
 	producers := map[int64]*producer{}
 	for _, data := range pidLogEntries {
@@ -146,10 +147,10 @@ func (d *Dir) scanAll(partitions []*partition, producers map[int64]*producer, lo
 	return nil
 }
 
-// shouldCommit reports whether the kill interrupted a commit that the repair must complete. The journal must have the
-// commit request, and the producer no batch with a later epoch. In addition, either kfake has written a marker for this
-// commit, or the transaction has no records and the epoch is still current. Other commits are not completed, because
-// kfake might have rejected the request.
+// shouldCommit reports whether the kill interrupted a commit that the repair must complete. That requires a commit
+// request in the journal, and that the producer has written no batch with a later epoch. In addition, either kfake must
+// have written a marker for this commit, or the transaction must have no records and a current epoch. Other commits are
+// not completed, because kfake might have rejected the request.
 func (p *producer) shouldCommit() bool {
 	journal := p.journal
 	if journal == nil || journal.CommitAt == 0 || p.batchEpoch > journal.Epoch {
@@ -179,15 +180,15 @@ func (p *producer) epochAfterRepair() int16 {
 	return epoch
 }
 
-// missingEntries returns the entries that the repair must append to pids.log for the producer.
-func (p *producer) missingEntries() []any {
+// missingPIDEntries returns the entries that the repair must append to pids.log for the producer.
+func (p *producer) missingPIDEntries() []any {
 	var entries []any
 	// the producer is not in pids.log, and without an "init" entry kfake would ignore its windows
 	if p.logEntry.Type == "" {
 		entries = append(entries, pidEntry{Type: "init", PID: p.id, Epoch: p.batchEpoch})
 	}
-	// Record the outcome of a transaction that the repair ends. A last entry of type "timeout" needs that too: kfake
-	// would otherwise load the outcome of the previous transaction, and could acknowledge a late commit.
+	// Record the outcome of a transaction that the repair ends. Do so also if the last entry has the type "timeout":
+	// kfake would otherwise load the outcome of the previous transaction, and could acknowledge a late commit.
 	if p.shouldCommit() || p.shouldAbort() || p.logEntry.Type == "timeout" {
 		entry := pidEntry{Type: "endtx", PID: p.id, Epoch: p.epochAfterRepair()}
 		entries = append(entries, endEntry{entry, p.shouldCommit()})

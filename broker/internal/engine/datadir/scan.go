@@ -29,8 +29,8 @@ type commitMarker struct {
 	millis int64
 }
 
-// scan reads all batches of a partition. It truncates each segment at its first damaged batch, as kfake would, and
-// completes the segment's index.
+// scan reads all batches of a partition, with r as a reusable read buffer, and rebuilds p.state and p.segments. It
+// truncates each segment at its first damaged batch, as kfake would, and completes the segment's index.
 func (p *partition) scan(r *bufio.Reader, log *slog.Logger) (*scanner, error) {
 	s := &scanner{
 		partition: p, windows: map[int64]*Window{}, openTxns: map[int64]int64{}, commits: map[int64]commitMarker{},
@@ -98,7 +98,7 @@ func (s *scanner) applyBatch(b []byte) {
 	var header kmsg.RecordBatch
 	_ = header.ReadFrom(b) // cannot fail, because the batch is known to be complete
 	s.state.HighWatermark = batch.End(b)
-	// correct once the repair has ended every open transaction, which it does before the snapshot is saved
+	// This value is valid once the repair has ended every open transaction, which happens before the snapshot is saved.
 	s.state.LastStableOffset = s.state.HighWatermark
 	s.state.Epoch = max(s.state.Epoch, header.PartitionLeaderEpoch)
 	pid := header.ProducerID
@@ -128,10 +128,10 @@ func (s *scanner) applyBatch(b []byte) {
 func (s *scanner) appendMarker(pid int64, epoch int16, commit bool) error {
 	b := batch.Marker(s.state.HighWatermark, s.state.Epoch, pid, epoch, commit)
 	last := &s.segments[len(s.segments)-1]
-	if err := write(s.file(*last, segmentSuffix), os.O_APPEND, b, true); err != nil {
+	if err := writeInPlace(s.file(*last, segmentSuffix), os.O_APPEND, b, true); err != nil {
 		return err
 	}
 	last.Size += int64(len(b))
 	s.applyBatch(b)
-	return write(s.file(*last, indexSuffix), os.O_APPEND, indexEntry(b), false)
+	return writeInPlace(s.file(*last, indexSuffix), os.O_APPEND, indexEntry(b), false)
 }

@@ -56,7 +56,7 @@ func (index *segmentIndex) addBatch(b []byte) {
 // indexEntry returns the segment index entry for the batch b.
 func indexEntry(b []byte) []byte {
 	entry := make([]byte, indexEntrySize)
-	entry[0] = version
+	entry[0] = formatVersion
 	binary.LittleEndian.PutUint32(entry[indexEpochAt:], binary.BigEndian.Uint32(b[batch.LeaderEpochAt:]))
 	if batch.Attributes(b)&(batch.AttrTransactional|batch.AttrControl) == batch.AttrTransactional {
 		entry[indexTransactionalAt] = 1
@@ -76,5 +76,5 @@ func (index *segmentIndex) complete() error {
 			return err
 		}
 	}
-	return write(index.file, os.O_APPEND, index.missingEntries, true)
+	return writeInPlace(index.file, os.O_APPEND, index.missingEntries, true)
 }

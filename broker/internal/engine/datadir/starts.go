@@ -59,6 +59,8 @@ func (t *topicID) UnmarshalText(text []byte) error {
 	return nil
 }
 
+// readStarts loads the log start offsets from a file, to which the result also saves later changes. A missing file
+// counts as empty.
 func readStarts(file string) (*Starts, error) {
 	var saved savedStarts
 	if err := ReadJSON(file, &saved); err != nil {
@@ -99,7 +101,7 @@ func (s *Starts) Raise(starts []Start, topicExists func(topic [16]byte) bool) er
 	if maps.Equal(updated, s.All()) {
 		return nil
 	}
-	saved := savedStarts{Version: version}
+	saved := savedStarts{Version: formatVersion}
 	for _, start := range updated {
 		saved.Starts = append(saved.Starts, savedStart{start.Topic, start.Partition, start.Offset, start.Epoch})
 	}

@@ -34,8 +34,9 @@ func readLogEntry(raw []byte, offset int) (data []byte, next int, ok bool) {
 	return b[entryDataAt:size], offset + int(size), true
 }
 
+// appendLogEntry appends data to dst as an entry of a kfake state log: length, checksum, version and data.
 func appendLogEntry(dst, data []byte) []byte {
-	body := binary.LittleEndian.AppendUint16(nil, version)
+	body := binary.LittleEndian.AppendUint16(nil, formatVersion)
 	body = append(body, data...)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(body)))
 	dst = binary.LittleEndian.AppendUint32(dst, crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
@@ -43,7 +44,7 @@ func appendLogEntry(dst, data []byte) []byte {
 }
 
 // readStateLog returns the JSON of each entry of groups.log or pids.log. A missing file counts as empty. The intact
-// result is the file's content before its first incomplete or corrupt entry, and the torn result reports whether there
+// result is the file's content before the first incomplete or corrupt entry, and the torn result reports whether there
 // is such an entry. An entry with an unknown format version is an error.
 func readStateLog(file string) (entries [][]byte, intact []byte, torn bool, err error) {
 	raw, err := os.ReadFile(file)
@@ -55,7 +56,7 @@ func readStateLog(file string) (entries [][]byte, intact []byte, torn bool, err 
 		if !ok {
 			return entries, raw[:offset], offset < len(raw), nil
 		}
-		if v := int(binary.LittleEndian.Uint16(raw[offset+entryVersionAt:])); v != version {
+		if v := int(binary.LittleEndian.Uint16(raw[offset+entryVersionAt:])); v != formatVersion {
 			return nil, nil, false, unknownVersion(file, v)
 		}
 		entries, offset = append(entries, data), next
@@ -66,7 +67,7 @@ func readStateLog(file string) (entries [][]byte, intact []byte, torn bool, err 
 // incomplete or corrupt end, even if there are no entries to append: kfake would write its own entries after the
 // damage, and could never read them back.
 func appendEntries(file string, entries []any) error {
-	_, raw, torn, err := readStateLog(file)
+	_, content, torn, err := readStateLog(file)
 	if err != nil || !torn && len(entries) == 0 {
 		return err
 	}
@@ -75,7 +76,7 @@ func appendEntries(file string, entries []any) error {
 		if err != nil {
 			return err
 		}
-		raw = appendLogEntry(raw, data)
+		content = appendLogEntry(content, data)
 	}
-	return WriteFile(file, raw)
+	return WriteFile(file, content)
 }

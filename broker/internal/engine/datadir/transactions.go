@@ -133,7 +133,7 @@ func (t *Transactions) update(producer Producer, edit func(*pendingTxn)) error {
 	p := t.pending[name]
 	switch {
 	case p == nil || p.PID != producer.ID || p.Epoch < producer.Epoch:
-		p = &pendingTxn{Version: version, PID: producer.ID, Epoch: producer.Epoch}
+		p = &pendingTxn{Version: formatVersion, PID: producer.ID, Epoch: producer.Epoch}
 	case p.Epoch > producer.Epoch:
 		return nil
 	}
@@ -153,7 +153,7 @@ func (t *Transactions) save(name string, p *pendingTxn) error {
 		err = removeIfExists(file)
 	} else {
 		t.pending[name] = p
-		err = write(file, os.O_TRUNC, raw, t.durable)
+		err = writeInPlace(file, os.O_TRUNC, raw, t.durable)
 	}
 	if err != nil || !t.durable {
 		return err

@@ -8,12 +8,13 @@ import (
 	"path/filepath"
 )
 
-// version is the format version of kfake's files and of this package's.
-const version = 1
+// formatVersion is the format version of both kfake's files and this package's files.
+const formatVersion = 1
 
+// unknownVersion returns the error for a file that has the unsupported format version v.
 func unknownVersion(file string, v int) error {
 	return fmt.Errorf("%s has format version %d, but this release of brokerlab reads only version %d: "+
-		"use the release that wrote it; nothing was changed", file, v, version)
+		"use the release that wrote it; nothing was changed", file, v, formatVersion)
 }
 
 // CheckVersion returns an error if a JSON file, a state log or a segment index in a kfake directory declares an unknown
@@ -44,13 +45,13 @@ func CheckVersion(dir string) error {
 	return nil
 }
 
-// checkJSON checks the "version" field of a JSON file, if it has one. It accepts a file that cannot be read or parsed:
-// a kill can leave some files like that, so the code that loads each file decides whether that is an error.
+// checkJSON checks the "version" field of a JSON file, if there is one. A file that cannot be read or parsed passes,
+// because a kill can leave some files in that state. The code that loads such a file decides whether to fail.
 func checkJSON(file string) error {
 	var header struct {
 		Version *int `json:"version"`
 	}
-	if ReadJSON(file, &header) == nil && header.Version != nil && *header.Version != version {
+	if ReadJSON(file, &header) == nil && header.Version != nil && *header.Version != formatVersion {
 		return unknownVersion(file, *header.Version)
 	}
 	return nil
@@ -64,7 +65,7 @@ func checkIndex(file string) error {
 		return err
 	}
 	var first [1]byte
-	if n, _ := f.Read(first[:]); n == 1 && first[0] > version {
+	if n, _ := f.Read(first[:]); n == 1 && first[0] > formatVersion {
 		err = unknownVersion(file, int(first[0]))
 	}
 	return errors.Join(err, f.Close())
