@@ -10,7 +10,8 @@ import (
 // MaxFetchBytes is the upper limit for the MaxBytes of a Fetch request. The first batch of a response may exceed it.
 const MaxFetchBytes = 64 << 20
 
-// AppendRequest appends a request with its length prefix and header.
+// AppendRequest appends a request with its length prefix and header. A client ID that is too long for the header is
+// truncated.
 func AppendRequest(dst []byte, correlationID int32, clientID string, req kmsg.Request) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)

@@ -25,9 +25,9 @@ type Conn interface {
 	// Send sends req without waiting for the response. callback is called exactly once, on another goroutine, and must
 	// not block. It may send the next request on this connection.
 	Send(caller Caller, req kmsg.Request, callback func(kmsg.Response, error))
-	// WhenIdle calls f as soon as no response callback is running: immediately, or on the callback's goroutine after it
-	// returns. The connection must not go to another client before that, because that client would have to wait for the
-	// callback.
+	// WhenIdle calls f as soon as no response callback is running: immediately, or on the callback's goroutine after
+	// the callback returns. The connection must not go to another client until then, because the new client would have
+	// to wait for the callback.
 	WhenIdle(f func())
 	// Alive reports whether the connection can take another request.
 	Alive() bool
