@@ -25,8 +25,8 @@ import (
 )
 
 // Config describes an upstream cluster, which can be any cluster that speaks the Kafka protocol. The broker forwards
-// requests only to the upstream node with its own node ID. It contacts other nodes only to fetch metadata while it
-// looks for that node.
+// requests only to the upstream node that has the broker's node ID. While the broker looks for that node, it also
+// fetches metadata from other nodes.
 type Config struct {
 	// Seeds are the bootstrap addresses, as host:port.
 	Seeds []string
@@ -73,8 +73,8 @@ const (
 // MaxPendingBytes bounds the bytes of the requests that are being sent or wait for a response.
 const MaxPendingBytes = 256 << 20
 
-// Features in ApiVersions responses. EngineFeature identifies a brokerlab engine, and MetadataLogFeature one that
-// serves only the metadata log.
+// Features in ApiVersions responses. EngineFeature identifies a brokerlab engine. MetadataLogFeature identifies an
+// engine that serves only the metadata log.
 const (
 	EngineFeature      = "brokerlab.engine"
 	MetadataLogFeature = "brokerlab.metadata"
@@ -202,7 +202,7 @@ func (cl *Cluster) OpenConns() int {
 func (cl *Cluster) PendingBytes() int64 { return cl.pendingBytes.Load() }
 
 // Await waits until the node has been reached once. It returns an error if ctx ends first. Meanwhile it checks the
-// latest connection error every waitLogInterval, and logs it if it has changed.
+// latest connection error every waitLogInterval, and logs each new error.
 func (cl *Cluster) Await(ctx context.Context) error {
 	tick := time.NewTicker(waitLogInterval)
 	defer tick.Stop()
@@ -223,6 +223,7 @@ func (cl *Cluster) Await(ctx context.Context) error {
 	}
 }
 
+// unavailableReason returns the text of the watcher's latest connection error, or a placeholder if there has been none.
 func (cl *Cluster) unavailableReason() string {
 	if reason := cl.lastError.Load(); reason != nil {
 		return *reason
@@ -252,6 +253,7 @@ func (cl *Cluster) Open(bool) (link.Conn, error) {
 // WriteFailures returns 0: the upstream cluster reports its own storage errors.
 func (*Cluster) WriteFailures() uint64 { return 0 }
 
+// removeConn forgets a connection that has been closed, so that Close no longer waits for it.
 func (cl *Cluster) removeConn(conn *pooledConn) {
 	cl.mu.Lock()
 	delete(cl.conns, conn)
@@ -300,8 +302,8 @@ func (cl *Cluster) RequestRefresh() {
 }
 
 // RefreshForUnknownTopic calls [Cluster.RequestRefresh] for a client that named an unknown topic. Any client can make
-// up such names, and a refresh is expensive in a large cluster. So it does nothing until ten times the duration of the
-// last refresh has passed since that refresh.
+// up such names, and a refresh is expensive in a large cluster. The call is therefore skipped if the last refresh was
+// too recent: less than ten times its own duration ago.
 func (cl *Cluster) RefreshForUnknownTopic() {
 	const intervalFactor = 10
 	cl.mu.Lock()
@@ -312,7 +314,8 @@ func (cl *Cluster) RefreshForUnknownTopic() {
 	}
 }
 
-// wakeWatcher interrupts the watcher's wait for the next refresh.
+// wakeWatcher interrupts the watcher's wait for the next refresh. The watcher waits in a read, so an expired read
+// deadline wakes it.
 func (cl *Cluster) wakeWatcher() {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
@@ -374,16 +377,16 @@ func (cl *Cluster) connectToNode() (*wireConn, error) {
 	return nil, errors.Join(errs...)
 }
 
-// connectVia requests the metadata from address, looks up the broker's upstream node in it, and returns a connection to
-// that node. On success it marks the cluster as available. It fails if address serves only the metadata log, or if the
-// cluster ID has changed since the last connection.
+// connectVia requests the metadata from address, looks up the broker's upstream node in the response, and returns a
+// connection to that node. On success it marks the cluster as available. It fails if address serves only the metadata
+// log, or if the cluster ID has changed since the last connection.
 func (cl *Cluster) connectVia(address string) (_ *wireConn, err error) {
 	conn, err := cl.connect(cl.ctx, address)
 	if err != nil {
 		return nil, err
 	}
 	defer func() {
-		// c is nil if dialling the broker's node failed, and the connection to address is then closed already
+		// conn is nil if dialling the broker's node failed; the first connection has then been closed already
 		if err != nil && conn != nil {
 			_ = conn.conn.Close()
 		}

@@ -17,7 +17,7 @@ const minZeroCopySize = 8 << 10
 
 // encodedRequest is a request in wire format. Large records are not copied into buf, and still belong to the caller.
 type encodedRequest struct {
-	// a pooled buffer with everything but the external records; the length prefix in it counts those too
+	// a pooled buffer with everything except the external records; its length prefix includes their size
 	buf      []byte
 	external []externalRecords
 	size     int
@@ -114,6 +114,8 @@ func (req *zeroCopyProduce) AppendTo(dst []byte) []byte {
 	return appendTags(dst, &req.UnknownTags, flexible)
 }
 
+// appendTags appends the count and the content of tagged fields. It appends nothing unless the message's version is
+// flexible.
 func appendTags(dst []byte, tags *kmsg.Tags, flexible bool) []byte {
 	if !flexible {
 		return dst

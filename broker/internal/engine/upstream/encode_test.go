@@ -51,6 +51,7 @@ func TestAZeroCopyProduceEncodesLikeKmsg(t *testing.T) {
 	}
 }
 
+// produceOfSize returns a Produce request whose records are n zero bytes.
 func produceOfSize(n int) *kmsg.ProduceRequest {
 	return &kmsg.ProduceRequest{Version: 9, Acks: -1, Topics: produceTopics(make([]byte, n))}
 }

@@ -76,6 +76,7 @@ func (pool *pipePool) put(p *pipe) {
 	}
 }
 
+// close closes the idle pipes, and makes put close the pipes that are returned later.
 func (pool *pipePool) close() {
 	pool.mu.Lock()
 	idle := pool.idle

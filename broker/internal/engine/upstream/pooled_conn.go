@@ -58,14 +58,15 @@ type pendingRequest struct {
 	// request's own goroutine may call callback. It is guarded by pooledConn.mu.
 	sent bool
 	// The wait group "writing" is done once the attempt to write the request has ended, and "running" once the
-	// request's goroutine has ended. A request that is pipelined behind this one waits for the first before it writes,
-	// and for the second before it reads.
+	// request's goroutine has ended. The next pipelined request waits for "writing" before it writes, and for "running"
+	// before it reads.
 	writing, running sync.WaitGroup
 }
 
 // errNothingInFlight means that a request cannot be pipelined, because the previous one has completed or was not sent.
 var errNothingInFlight = errors.New("no request is in flight")
 
+// Send sends req on an idle connection, without pipelining. If the request cannot be started, callback gets the error.
 func (c *pooledConn) Send(caller link.Caller, req kmsg.Request, callback func(kmsg.Response, error)) {
 	if err := c.startRequest(&pendingRequest{caller: caller, req: req, callback: callback}, false); err != nil {
 		go callback(nil, err)
@@ -79,7 +80,8 @@ func (c *pooledConn) SendPipelined(caller link.Caller, req kmsg.Request, callbac
 }
 
 // startRequest encodes a request and starts the goroutine that sends it. It fails if the connection is closed or too
-// many bytes are pending. A pipelined request also fails if no request is in flight, and any other request if one is.
+// many bytes are pending. With the pipelined flag, another request must be in flight. Without the flag, the connection
+// must be idle.
 func (c *pooledConn) startRequest(request *pendingRequest, pipelined bool) (err error) {
 	cluster := c.cluster
 	request.encoded = encodeRequest(&cluster.requestBuffers, request.caller.ClientID, request.req)
@@ -211,25 +213,25 @@ func (c *pooledConn) transmit(request, previous *pendingRequest) (_ int32, err e
 	case c.muted.Load():
 		allowedStall = request.timeout
 	}
-	wc := c.wire
-	if wc.needsReauthentication() {
+	netConn := c.wire
+	if netConn.needsReauthentication() {
 		if previous != nil {
 			previous.running.Wait() // the SASL exchange reads from the connection too
 		}
-		if err := wc.conn.SetDeadline(time.Now().Add(request.timeout)); err != nil {
+		if err := netConn.conn.SetDeadline(time.Now().Add(request.timeout)); err != nil {
 			return 0, err
 		}
-		if err := c.cluster.authenticate(c.ctx, wc); err != nil {
+		if err := c.cluster.authenticate(c.ctx, netConn); err != nil {
 			return 0, err
 		}
 	}
-	wc.setUserTimeout(tcpUserTimeout + allowedStall)
-	if err := wc.conn.SetWriteDeadline(time.Now().Add(request.timeout + allowedStall)); err != nil {
+	netConn.setUserTimeout(tcpUserTimeout + allowedStall)
+	if err := netConn.conn.SetWriteDeadline(time.Now().Add(request.timeout + allowedStall)); err != nil {
 		return 0, err
 	}
-	wc.correlationID++
-	link.SetCorrelationID(request.encoded.buf, wc.correlationID)
-	return wc.correlationID, wc.write(&request.encoded)
+	netConn.correlationID++
+	link.SetCorrelationID(request.encoded.buf, netConn.correlationID)
+	return netConn.correlationID, netConn.write(&request.encoded)
 }
 
 // connect dials the upstream node. It fails if the pooledConn was closed in the meantime.
@@ -269,8 +271,8 @@ func (c *pooledConn) fail(request *pendingRequest, err error) {
 	}
 }
 
-// deliver calls a request's callback, unless closeWithError has taken over that call. It then runs the function from
-// WhenIdle, if there is one and no other callback is running.
+// deliver calls a request's callback, unless closeWithError has already arranged to call it. If no other callback is
+// running afterwards, deliver runs the function that was passed to WhenIdle, if any.
 func (c *pooledConn) deliver(request *pendingRequest, resp kmsg.Response, err error) {
 	c.mu.Lock()
 	callback := request.callback
@@ -295,6 +297,7 @@ func (c *pooledConn) deliver(request *pendingRequest, resp kmsg.Response, err er
 	}
 }
 
+// WhenIdle calls f now, unless a response callback is running. In that case deliver calls f after the last callback.
 func (c *pooledConn) WhenIdle(f func()) {
 	c.mu.Lock()
 	if c.runningCallbacks > 0 {

@@ -38,16 +38,16 @@ var errMalformedFetch = errors.New("malformed Fetch response")
 // fetchStream parses a Fetch response while it arrives and passes it on to a relay. It parses everything except the
 // records.
 //
-// Fields that clients must not see are overwritten in place. The response has to keep its length, because that is sent
-// to the client before the rest is known. A current-leader hint therefore becomes "no leader", and the node endpoints
-// that go with such hints are erased. Clients then send a Metadata request, as they do before Fetch v16.
+// Fields that clients must not see are overwritten in place. The response has to keep its length, because the length
+// prefix is sent to the client before the rest is known. A current-leader hint therefore becomes "no leader", and the
+// node endpoints that go with such hints are erased. Clients then send a Metadata request, as they do before Fetch v16.
 type fetchStream struct {
 	*incomingResponse
 
 	relay    link.Relay
 	version  int16
 	flexible bool
-	// the parser's offset in the frame; the bytes before it have been parsed or are records that are being forwarded
+	// the parser's offset in the frame; all earlier bytes have been parsed, or are records that are being forwarded
 	pos       int
 	announced int   // how many bytes of the frame were announced to the relay or spliced
 	err       error // the first error; nothing is read after it
@@ -58,8 +58,8 @@ type fetchStream struct {
 	spliceDeadline time.Time // when to stop waiting for the client to accept spliced bytes
 }
 
-// streamFetch offers a Fetch response to the request's relay, and streams it if the relay accepts. It returns the
-// parsed response without records. It returns nil, nil if the response is not streamed, and has then not modified it.
+// streamFetch offers a Fetch response to the request's relay, and streams the response if the relay accepts. It returns
+// the parsed response without records. If it returns nil, nil, the response was neither streamed nor modified.
 func (c *pooledConn) streamFetch(
 	request *pendingRequest, correlationID int32, incoming *incomingResponse,
 ) (*kmsg.FetchResponse, error) {
@@ -281,6 +281,7 @@ func (s *fetchStream) overwriteInt32(n int32) {
 	}
 }
 
+// readInt16 reads a big-endian int16. It returns 0 after an error.
 func (s *fetchStream) readInt16() int16 {
 	if b := s.readBytes(2); b != nil {
 		return int16(binary.BigEndian.Uint16(b))
@@ -288,6 +289,7 @@ func (s *fetchStream) readInt16() int16 {
 	return 0
 }
 
+// readInt32 reads a big-endian int32. It returns 0 after an error.
 func (s *fetchStream) readInt32() int32 {
 	if b := s.readBytes(4); b != nil {
 		return int32(binary.BigEndian.Uint32(b))

@@ -30,6 +30,7 @@ type fakeRelay struct {
 	splicedToEnd bool // a splice delivered the frame's last byte
 }
 
+// Begin accepts the response unless c.declines is set, and writes the client's correlation ID into the frame.
 func (c *fakeRelay) Begin(frame []byte, _ func()) bool {
 	if c.declines {
 		return false
@@ -39,21 +40,23 @@ func (c *fakeRelay) Begin(frame []byte, _ func()) bool {
 	return true
 }
 
+// More collects the frame's bytes up to offset n that the client does not have yet.
 func (c *fakeRelay) More(n int) { c.got = append(c.got, c.frame[len(c.got):n]...) }
 
 func (c *fakeRelay) Splices() bool { return c.splices }
 
-func (c *fakeRelay) Splice(pipe, n int, _ time.Time) int {
+// Splice collects up to n bytes from the pipe, as far as c.spliceLimit allows, and returns their number.
+func (c *fakeRelay) Splice(pipeFD, n int, _ time.Time) int {
 	sent := 0
-	for take := min(n, c.spliceLimit-c.spliced); sent < take; {
-		b := make([]byte, take-sent)
-		k, err := unix.Read(pipe, b)
+	for accepted := min(n, c.spliceLimit-c.spliced); sent < accepted; {
+		b := make([]byte, accepted-sent)
+		bytesRead, err := unix.Read(pipeFD, b)
 		if err != nil {
 			panic(err)
 		}
-		c.got = append(c.got, b[:k]...)
-		sent += k
-		c.spliced += k
+		c.got = append(c.got, b[:bytesRead]...)
+		sent += bytesRead
+		c.spliced += bytesRead
 	}
 	c.splicedToEnd = len(c.got) == len(c.frame)
 	return sent
@@ -67,8 +70,9 @@ const (
 	clientCorrelation = 5
 )
 
-// randomFetchResponse returns a random response with at least the given number of record bytes.
-func randomFetchResponse(random *rand.Rand, version int16, records int) *kmsg.FetchResponse {
+// randomFetchResponse returns a response with random topics, partitions, tagged fields and node endpoints. It adds
+// topics until the records have at least minRecordBytes.
+func randomFetchResponse(random *rand.Rand, version int16, minRecordBytes int) *kmsg.FetchResponse {
 	fetched := kmsg.NewPtrFetchResponse()
 	fetched.Version = version
 	fetched.ThrottleMillis = random.Int32N(3)
@@ -80,7 +84,7 @@ func randomFetchResponse(random *rand.Rand, version int16, records int) *kmsg.Fe
 			tags.Set(uint32(5+random.IntN(400)), bytes.Repeat([]byte("tag"), random.IntN(100)))
 		}
 	}
-	for sum := 0; sum < records; {
+	for recordBytes := 0; recordBytes < minRecordBytes; {
 		topic := kmsg.NewFetchResponseTopic()
 		topic.Topic = fmt.Sprintf("topic-%d", random.IntN(1000))
 		topic.TopicID = [16]byte{byte(random.Uint32())}
@@ -106,7 +110,7 @@ func randomFetchResponse(random *rand.Rand, version int16, records int) *kmsg.Fe
 					binary.BigEndian.PutUint64(p.RecordBatches[i:], random.Uint64())
 				}
 			}
-			sum += len(p.RecordBatches)
+			recordBytes += len(p.RecordBatches)
 			if random.IntN(2) == 0 {
 				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = random.Int32N(5), random.Int32()
 			}
@@ -128,7 +132,8 @@ func randomFetchResponse(random *rand.Rand, version int16, records int) *kmsg.Fe
 
 const engineHost = "an-address-of-the-engine"
 
-// redactForClient changes a response into the one that a client should receive.
+// redactForClient changes a response into the one that a client should receive: without a session ID, node endpoints
+// and leader hints, and without a preferred read replica other than node 1, which [fakeRelay.Leads] allows.
 func redactForClient(fetched *kmsg.FetchResponse) {
 	fetched.SessionID, fetched.Brokers = 0, nil
 	for i := range fetched.Topics {
@@ -153,7 +158,8 @@ func encodeFetchResponse(correlationID uint32, fetched *kmsg.FetchResponse) []by
 	return frame
 }
 
-// decodeFetchResponse decodes a frame. It checks that the field with erasedTag is zeroed, and removes it.
+// decodeFetchResponse decodes a frame. If there is a tagged field with erasedTag, it checks that the value is all
+// zeros, and removes the field.
 func decodeFetchResponse(tb testing.TB, frame []byte, version int16) *kmsg.FetchResponse {
 	tb.Helper()
 	fetched := kmsg.NewPtrFetchResponse()
@@ -173,10 +179,11 @@ func decodeFetchResponse(tb testing.TB, frame []byte, version int16) *kmsg.Fetch
 	return fetched
 }
 
-// relayOverTCP sends frame over a TCP connection in random fragments, and streams it to a relay.
+// relayOverTCP sends frame over a TCP connection in random fragments, and streams it to a relay. It returns the result
+// of [pooledConn.streamFetch], and checks that SO_RCVLOWAT is reset after a success.
 func relayOverTCP(t *testing.T, random *rand.Rand, frame []byte, version int16, relay *fakeRelay) (*kmsg.FetchResponse, error) {
 	t.Helper()
-	near, far := tcpPair(t)
+	near, far := tcpConnEnds(t)
 	// the goroutine below needs its own generator, because a rand.Rand is not safe for concurrent use
 	random = rand.New(rand.NewPCG(random.Uint64(), 0))
 	go func() {
@@ -193,15 +200,15 @@ func relayOverTCP(t *testing.T, random *rand.Rand, frame []byte, version int16, 
 	cluster := &Cluster{}
 	defer cluster.pipes.close()
 	c := newWireConn(near, "")
-	in, err := c.beginResponse(&cluster.responseBuffers, len(frame))
+	incoming, err := c.beginResponse(&cluster.responseBuffers, len(frame))
 	if err != nil {
 		t.Fatal(err)
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = version
-	resp, err := (&pooledConn{cluster: cluster}).streamFetch(&pendingRequest{req: req, caller: link.Caller{Relay: relay}}, engineCorrelation, in)
+	resp, err := (&pooledConn{cluster: cluster}).streamFetch(&pendingRequest{req: req, caller: link.Caller{Relay: relay}}, engineCorrelation, incoming)
 	if resp != nil && err == nil {
-		relay.More(len(in.frame))
+		relay.More(len(incoming.frame))
 	}
 	if err == nil && c.lowWater != 0 {
 		t.Errorf("the next answer is waited for %d bytes at a time, want none", c.lowWater)
@@ -209,8 +216,8 @@ func relayOverTCP(t *testing.T, random *rand.Rand, frame []byte, version int16, 
 	return resp, err
 }
 
-// tcpPair returns both ends of a loopback TCP connection.
-func tcpPair(t *testing.T) (near, far *net.TCPConn) {
+// tcpConnEnds returns both ends of a loopback TCP connection.
+func tcpConnEnds(t *testing.T) (near, far *net.TCPConn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -393,7 +400,7 @@ func TestAPipeSplicesAllBytesAndIsReused(t *testing.T) {
 	if firstPipe == nil {
 		t.Fatal("the kernel gives no pipe")
 	}
-	near, far := tcpPair(t)
+	near, far := tcpConnEnds(t)
 	want := bytes.Repeat([]byte("pipe"), 100_000)
 	go func() {
 		_, _ = far.Write(want)

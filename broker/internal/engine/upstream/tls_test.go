@@ -17,6 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
+// connectTLS connects to address with a TLS config, as a Cluster does.
 func connectTLS(t *testing.T, config *tls.Config, address string) (*wireConn, error) {
 	t.Helper()
 	return (&Cluster{config: &Config{TLS: config}, dialSlots: make(chan struct{}, 1)}).connect(t.Context(), address)
@@ -55,31 +56,31 @@ func TestTLSErrorsDistinguishAPlaintextListenerFromAnUnknownCA(t *testing.T) {
 // of chunkSize bytes.
 func dialTLSEchoServer(t *testing.T, version uint16, chunkSize int) *wireConn {
 	t.Helper()
-	web := httptest.NewTLSServer(nil) // this server is started only to get a certificate that is valid for 127.0.0.1
-	web.Close()
-	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: web.TLS.Certificates, MaxVersion: version})
+	certSource := httptest.NewTLSServer(nil) // this server is started only to get a certificate that is valid for 127.0.0.1
+	certSource.Close()
+	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: certSource.TLS.Certificates, MaxVersion: version})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
 	go func() {
-		far, acceptErr := l.Accept()
+		serverConn, acceptErr := l.Accept()
 		if acceptErr != nil {
 			return
 		}
-		defer far.Close()
-		for c := newWireConn(far, ""); ; {
+		defer serverConn.Close()
+		for c := newWireConn(serverConn, ""); ; {
 			body, readErr := c.readResponse()
 			if readErr != nil {
 				return
 			}
 			for part := range slices.Chunk(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...), chunkSize) {
-				_, _ = far.Write(part) // the error is ignored, because the test then fails on the missing response
+				_, _ = serverConn.Write(part) // the error is ignored, because the test then fails on the missing response
 			}
 		}
 	}()
 	roots := x509.NewCertPool()
-	roots.AddCert(web.Certificate())
+	roots.AddCert(certSource.Certificate())
 	c, err := connectTLS(t, &tls.Config{RootCAs: roots}, l.Addr().String())
 	if err == nil {
 		err = c.conn.SetDeadline(time.Now().Add(time.Minute))

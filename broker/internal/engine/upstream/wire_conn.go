@@ -58,6 +58,8 @@ type wireConn struct {
 	metadataVersion int16
 }
 
+// newWireConn wraps a connection that was dialled to address. The socket field stays nil unless conn is a TCP
+// connection.
 func newWireConn(conn net.Conn, address string) *wireConn {
 	conn = nonblock.Wrap(conn)
 	socket, _ := conn.(*nonblock.Conn)
@@ -314,8 +316,8 @@ func (c *wireConn) readResponse() ([]byte, error) {
 }
 
 // setLowWater sets SO_RCVLOWAT, so that the socket becomes readable only when it has n bytes or is closed. n = 1
-// restores the default. It skips the system call if the option has that value already, or if it still has its default
-// and n is below lowWaterThreshold.
+// restores the default. The system call is skipped if the option is n already, or if the option has its default and n
+// is below lowWaterThreshold.
 func (c *wireConn) setLowWater(n int) {
 	if n == c.lowWater || n < lowWaterThreshold && c.lowWater == 0 {
 		return
