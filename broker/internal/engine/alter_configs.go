@@ -10,8 +10,8 @@ import (
 )
 
 // planAlterConfigs validates the names and values of topic and group configs, which kfake would accept unchecked, and
-// forwards the valid resources. After the response it drops their cached cleanup policies. On a [Host] it also applies
-// the cluster-wide defaults that brokers send.
+// forwards the valid resources. After the response it drops the cached cleanup policies of the resources. A request
+// with which a broker sends its cluster-wide defaults to a [Host] is handled by [Engine.handleClusterConfigs] instead.
 func planAlterConfigs(e *Engine, req *kmsg.AlterConfigsRequest) (requestPlan, error) {
 	if resp := e.handleClusterConfigs(req); resp != nil {
 		return requestPlan{response: resp}, nil
@@ -23,8 +23,8 @@ func planAlterConfigs(e *Engine, req *kmsg.AlterConfigsRequest) (requestPlan, er
 		r := &req.Resources[i]
 		values := make(map[string]*string, len(r.Configs))
 		names := make([]string, len(r.Configs))
-		for j, result := range r.Configs {
-			values[result.Name], names[j] = result.Value, result.Name
+		for j, config := range r.Configs {
+			values[config.Name], names[j] = config.Value, config.Name
 		}
 		rejected := checkResourceConfigs(r.ResourceType, r.ResourceName, names, values)
 		if rejected.err == nil {
@@ -36,13 +36,13 @@ func planAlterConfigs(e *Engine, req *kmsg.AlterConfigsRequest) (requestPlan, er
 		failure.ErrorCode, failure.ErrorMessage = rejected.err.Code, &rejected.message
 		refused[i] = failure
 	}
-	return requestPlan{req: &forwarded, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &forwarded, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.AlterConfigsResponse)
 		r.Resources = interleave(len(req.Resources), refused, r.Resources)
 		for i := range r.Resources {
-			result := &r.Resources[i]
-			e.policies.invalidate(result.ResourceName)
-			result.ErrorMessage = missingTopicMessage(result.ErrorCode, result.ResourceName, result.ErrorMessage)
+			config := &r.Resources[i]
+			e.policies.invalidate(config.ResourceName)
+			config.ErrorMessage = missingTopicMessage(config.ErrorCode, config.ResourceName, config.ErrorMessage)
 		}
 		return r, nil
 	}}, nil
@@ -66,13 +66,13 @@ func planIncrementalAlterConfigs(e *Engine, req *kmsg.IncrementalAlterConfigsReq
 		failure.ErrorCode, failure.ErrorMessage = rejected.err.Code, &rejected.message
 		refused[i] = failure
 	}
-	return requestPlan{req: &forwarded, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &forwarded, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.IncrementalAlterConfigsResponse)
 		r.Resources = interleave(len(req.Resources), refused, r.Resources)
 		for i := range r.Resources {
-			c := &r.Resources[i]
-			e.policies.invalidate(c.ResourceName)
-			c.ErrorMessage = missingTopicMessage(c.ErrorCode, c.ResourceName, c.ErrorMessage)
+			result := &r.Resources[i]
+			e.policies.invalidate(result.ResourceName)
+			result.ErrorMessage = missingTopicMessage(result.ErrorCode, result.ResourceName, result.ErrorMessage)
 		}
 		if err := e.groupConfigs.alter(req, r); err != nil {
 			return nil, fmt.Errorf("save group configs: %w", err)
@@ -99,8 +99,8 @@ func checkConfigChanges(
 			continue
 		case change.Op == kmsg.IncrementalAlterConfigOpDelete:
 		case (change.Op == kmsg.IncrementalAlterConfigOpAppend || change.Op == kmsg.IncrementalAlterConfigOpSubtract) &&
-			// APPEND and SUBTRACT need a list, and only topic configs can be lists: Kafka treats no group config as
-			// one.
+			// APPEND and SUBTRACT need a list, and only topic configs can be lists: Kafka has no group config of that
+			// type.
 			(config.Type != kafkaconfig.List || resource.ResourceType != kmsg.ConfigResourceTypeTopic):
 			verb := map[kmsg.IncrementalAlterConfigOp]string{
 				kmsg.IncrementalAlterConfigOpAppend: "APPEND", kmsg.IncrementalAlterConfigOpSubtract: "SUBTRACT",
@@ -166,8 +166,8 @@ func resourceConfigs(
 	}
 }
 
-// missingTopicMessage returns Kafka's message for an unknown topic if kfake sent that error without one. Otherwise it
-// returns message.
+// missingTopicMessage returns Kafka's message for an unknown topic if code is UNKNOWN_TOPIC_OR_PARTITION and the
+// message parameter is nil. Otherwise it returns that parameter unchanged.
 func missingTopicMessage(code int16, name string, message *string) *string {
 	if code == kerr.UnknownTopicOrPartition.Code && message == nil {
 		return new(fmt.Sprintf("The topic '%s' does not exist.", name))

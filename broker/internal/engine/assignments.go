@@ -16,9 +16,9 @@ import (
 const assignmentsFile = "engine.assignments.json"
 
 // replicaAssignments stores the replica lists that clients chose on an engine with several nodes. kfake keeps only a
-// topic's replication factor, and reports the leader and the nodes after it as replicas. The first replica is the
-// leader. The others are nominal, because there is only one copy of the records. The zero value is empty and has no
-// file. It is safe for concurrent use.
+// topic's replication factor, and reports the leader and the following nodes as replicas. The first replica of a list
+// is the leader. The others exist in name only, because there is only one copy of the records. The zero value is empty
+// and has no file. A replicaAssignments is safe for concurrent use.
 type replicaAssignments struct {
 	path string
 
@@ -32,6 +32,7 @@ type replicaLists map[int32][]int32
 // replicaListsByTopic holds the replica lists that one request has chosen, by topic name.
 type replicaListsByTopic map[string]replicaLists
 
+// set stores a copy of a partition's replica list.
 func (lists replicaListsByTopic) set(topic string, partition int32, replicas []int32) {
 	if lists[topic] == nil {
 		lists[topic] = replicaLists{}
@@ -40,14 +41,14 @@ func (lists replicaListsByTopic) set(topic string, partition int32, replicas []i
 }
 
 // chosenReplicas returns the replicas that a client chose for a partition. It returns nil if no client chose any, if
-// the engine has a single node, or if it was restarted without one of the chosen nodes.
-func (e *Engine) chosenReplicas(topic [16]byte, partition int32) []int32 {
+// the engine has a single node, or if one of the chosen nodes no longer exists after a restart.
+func (e *Engine) chosenReplicas(topicID [16]byte, partition int32) []int32 {
 	if len(e.nodes) == 1 {
 		return nil
 	}
 	e.assignments.mu.RLock()
 	defer e.assignments.mu.RUnlock()
-	replicas := e.assignments.topics[hex.EncodeToString(topic[:])][partition]
+	replicas := e.assignments.topics[hex.EncodeToString(topicID[:])][partition]
 	if slices.ContainsFunc(replicas, func(node int32) bool { return !slices.Contains(e.nodes, node) }) {
 		return nil
 	}
@@ -224,8 +225,9 @@ func (e *Engine) recordAddedPartitions(req *kmsg.CreatePartitionsRequest, resp *
 }
 
 // planAlterPartitionAssignments handles reassignments without kfake, which would acknowledge and forget them. A
-// reassignment that keeps the leader as the first replica completes immediately. One that moves the leader is rejected:
-// a kill could lose the higher leader epoch, and clients ignore a leader whose epoch has decreased.
+// reassignment that keeps the leader as the first replica completes immediately. A reassignment that would move the
+// leader is rejected: a move raises the leader epoch, a kill could undo that, and clients ignore a leader whose epoch
+// has decreased.
 func planAlterPartitionAssignments(e *Engine, req *kmsg.AlterPartitionAssignmentsRequest) (requestPlan, error) {
 	resp, _ := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange

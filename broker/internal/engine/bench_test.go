@@ -14,13 +14,13 @@ import (
 func BenchmarkDo(b *testing.B) {
 	e := openEngine(b, Options{NodeID: 1})
 	createTopic(b, e, "t", 1)
-	beat := kmsg.NewPtrHeartbeatRequest()
-	beat.Version, beat.Group, beat.MemberID = 4, "g", "m"
+	heartbeat := kmsg.NewPtrHeartbeatRequest()
+	heartbeat.Version, heartbeat.Group, heartbeat.MemberID = 4, "g", "m"
 	batch := batchtest.Make(100, -1, -1, -1)
 	metadata := kmsg.NewPtrMetadataRequest()
 	metadata.Version, metadata.Topics = 12, []kmsg.MetadataRequestTopic{{Topic: new("t")}}
 	for name, req := range map[string]kmsg.Request{
-		"heartbeat": beat,
+		"heartbeat": heartbeat,
 		"metadata":  metadata,
 		"produce":   produceRequest(11, "t", 0, batch),
 		"fetch":     fetchRequest("t", 0),

@@ -76,10 +76,11 @@ type brokerConfigs struct {
 	levels   atomic.Pointer[dynamicconfig.Levels]
 	// the file in which a [Host] with a data directory saves the cluster-wide defaults; otherwise empty
 	path string
-	// the cluster-wide defaults that a remote engine has acknowledged; nil if it is not known which ones it has
+	// the cluster-wide defaults that a remote engine has acknowledged; nil if its current defaults are unknown
 	confirmed *map[string]string
 }
 
+// get returns the current static and dynamic broker configs.
 func (b *brokerConfigs) get() dynamicconfig.Levels { return *b.levels.Load() }
 
 // levels returns the static and dynamic broker configs that an engine starts with.

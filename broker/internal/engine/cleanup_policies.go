@@ -10,8 +10,8 @@ import (
 )
 
 // cleanupPolicies caches which topics have the cleanup policy "compact", because such topics reject records without a
-// key, as in Kafka. Callers request the policy of an uncached topic from kfake and store it here. The zero value is
-// empty, and it is safe for concurrent use.
+// key, as in Kafka. Callers request the policy of an uncached topic from kfake and store the result here. The zero
+// value is an empty cache. It is safe for concurrent use.
 type cleanupPolicies struct {
 	mu               sync.RWMutex
 	compactedByTopic map[string]bool
@@ -58,8 +58,7 @@ func (p *cleanupPolicies) noteChange() {
 	}
 }
 
-// setDefault sets the policy of topics that have none of their own. If it differs from the previous default, the cache
-// is cleared.
+// setDefault sets the policy of topics that have none of their own. If the default changes, the cache is cleared.
 func (p *cleanupPolicies) setDefault(policy string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -44,9 +44,13 @@ func (c *Client) SetClientID(id string) { c.caller.ClientID = id }
 // acks=0 gets the same response as one with acks=1, which the caller must not send to the client.
 func (c *Client) Do(req kmsg.Request, done func(kmsg.Response, error)) { c.Relay(req, nil, done) }
 
-// Relay is like [Client.Do], but can stream a large Fetch response from an upstream cluster to relay while it arrives.
-// relay may be nil. If relay.Begin accepts the response, done gets a decoded response without records, and from that
-// call on the relay may read the whole frame. If done gets an error, the relay must not send any more of the frame.
+// Relay is like [Client.Do], but can stream a large Fetch response from an upstream cluster to the relay parameter,
+// which may be nil. If relay.Begin accepts the response, done gets a decoded response without records, and the relay
+// may read the whole frame as soon as done is called. If done gets an error, the relay must not send any more of the
+// frame.
+//
+// Relay plans the request, and passes the plan's final response to done if there is one already. Otherwise it sends the
+// request, either to the controller on a new connection or on a pooled connection.
 func (c *Client) Relay(req kmsg.Request, relay link.Relay, done func(kmsg.Response, error)) {
 	e, originalDone := c.engine, done
 	defer c.recoverPanic(req, nil, originalDone)
@@ -64,7 +68,7 @@ func (c *Client) Relay(req kmsg.Request, relay link.Relay, done func(kmsg.Respon
 		sendOnNewConn(func() (link.Conn, error) { return e.backend.Open(true) }, c.caller, plan.req, func(resp kmsg.Response, err error) {
 			defer c.recoverPanic(req, plan.req, originalDone)
 			if err == nil {
-				resp, err = plan.applyCorrection(resp)
+				resp, err = plan.rewriteResponse(resp)
 			}
 			if err == nil {
 				err = e.checkPersisted(req, writeFailures)
@@ -100,8 +104,8 @@ func (c *Client) Relay(req kmsg.Request, relay link.Relay, done func(kmsg.Respon
 
 // recoverPanic is deferred wherever the engine works on req. After a panic it passes an error to done and closes c. The
 // processed parameter is the request that the backend has just handled on behalf of req, or nil if nothing was sent
-// yet. If that request stored data in kfake, the journal and the engine's other state may now be incomplete, so the
-// panic is reported as fatal.
+// yet. If the processed request stored data in kfake, the journal and the engine's other state may now be incomplete,
+// so the panic is reported as fatal.
 func (c *Client) recoverPanic(req, processed kmsg.Request, done func(kmsg.Response, error)) {
 	value := recover()
 	if value == nil {
@@ -119,11 +123,12 @@ func (c *Client) recoverPanic(req, processed kmsg.Request, done func(kmsg.Respon
 	}()
 }
 
-// SendPipelined sends a Produce request behind the one in flight, on the same upstream connection. The request fails if
-// that connection fails, so it cannot overtake the earlier one.
+// SendPipelined sends a Produce request behind the request in flight, on the same upstream connection. If that
+// connection fails, both requests fail, so req cannot overtake the earlier request.
 //
-// It returns false if it sent nothing, for example because the earlier request has completed, req has acks=0, or the
-// backend is kfake. In that case done is not called, and the caller should use [Client.Do] after the earlier response.
+// SendPipelined returns false if it sent nothing, for example because the earlier request has completed, req has
+// acks=0, or the backend is kfake. In that case done is not called, and the caller should use [Client.Do] after the
+// earlier response.
 func (c *Client) SendPipelined(req *kmsg.ProduceRequest, done func(kmsg.Response, error)) bool {
 	conn := c.pool.acquireForPipelining(c)
 	if conn == nil {
@@ -152,9 +157,9 @@ func (e *Engine) checkPersisted(req kmsg.Request, failuresBefore uint64) error {
 }
 
 // forward sends the requests of a plan one after the other on conn, which the client holds until the last response. On
-// a [Host] with several nodes, a request for a transaction coordinator uses a new connection to that node instead. The
-// done callback gets the final result. It wraps originalDone, the caller's callback, which is called directly after a
-// panic.
+// a [Host] with several nodes, a request for a transaction coordinator uses a new connection to the coordinator
+// instead. The final result goes to done, which is a wrapper around originalDone, the callback that was passed to
+// [Client.Relay]. After a panic, originalDone is called directly.
 func (c *Client) forward(
 	conn link.Conn, req kmsg.Request, plan requestPlan, originalDone, done func(kmsg.Response, error),
 ) {
@@ -175,14 +180,14 @@ func (c *Client) forward(
 				return
 			}
 			resp, err = next.response, nextErr
-			plan = requestPlan{} // this response is final, so no correction applies to it
+			plan = requestPlan{} // this response is final, so it must not be rewritten
 		}
 		if err == nil {
 			c.trackShareSessions(plan.req, resp)
 		}
 		c.pool.finishRequest(c, err != nil, len(c.shareSessions))
 		if err == nil {
-			resp, err = plan.applyCorrection(resp)
+			resp, err = plan.rewriteResponse(resp)
 		}
 		if err != nil {
 			done(nil, err)

@@ -13,13 +13,14 @@ import (
 )
 
 // The brokers in front of a [Host] keep dynamic configs in their metadata log, which the host does not read. So each
-// broker sends it the cluster-wide defaults at its start and after every change, as an AlterConfigs request for the
-// default broker resource. The host saves them, because it applies retention before any broker has connected.
+// broker sends the cluster-wide defaults to the host, at startup and after every change, as an AlterConfigs request for
+// the default broker resource. The host saves the defaults, because it applies retention before any broker has
+// connected.
 
 const clusterConfigsFile = "engine.cluster_configs.json"
 
-// UsesConfig reports whether a broker config matters to the engine: either the engine acts on the config, or a topic or
-// group config inherits its value from it.
+// UsesConfig reports whether a broker config matters to the engine: either the engine acts on the config, or the config
+// provides the default of a topic or group config.
 func UsesConfig(name string) bool {
 	inherits := func(r kafkaconfig.ResourceConfig) bool { return r.Synonym == name }
 	return brokerConfigValidators()[name] != nil || slices.ContainsFunc(kafkaconfig.Topic(), inherits) ||
@@ -30,16 +31,16 @@ func UsesConfig(name string) bool {
 // if the engine has acknowledged the same values before, or if the upstream cluster is Apache Kafka. The caller must
 // hold e.configs.changeMu.
 func (e *Engine) sendClusterConfigs(ctx context.Context, clusterWide map[string]string) error {
-	values := maps.Clone(clusterWide)
-	maps.DeleteFunc(values, func(name, _ string) bool { return !UsesConfig(name) })
-	if e.IsKafka() || e.configs.confirmed != nil && maps.Equal(*e.configs.confirmed, values) {
+	used := maps.Clone(clusterWide)
+	maps.DeleteFunc(used, func(name, _ string) bool { return !UsesConfig(name) })
+	if e.IsKafka() || e.configs.confirmed != nil && maps.Equal(*e.configs.confirmed, used) {
 		return nil
 	}
 	e.configs.confirmed = nil
-	if err := alterConfigsError(e.Request(ctx, newAlterBrokerConfigsRequest(values))); err != nil {
+	if err := alterConfigsError(e.Request(ctx, newAlterBrokerConfigsRequest(used))); err != nil {
 		return fmt.Errorf("send the cluster-wide configs to the engine: %w", err)
 	}
-	e.configs.confirmed = &values
+	e.configs.confirmed = &used
 	return nil
 }
 

@@ -84,6 +84,7 @@ func configsByName(definitions []kafkaconfig.ResourceConfig) map[string]kafkacon
 	return m
 }
 
+// anyValue is the [configValidator] that accepts every value.
 func anyValue(string) string { return "" }
 
 // likeTopicConfig returns a validator that accepts the same values as the named topic config.
@@ -110,6 +111,7 @@ func intBetween(low, high int64) configValidator {
 	}
 }
 
+// oneOf returns a validator that accepts only the given values.
 func oneOf(values ...string) configValidator {
 	return func(value string) string {
 		if slices.Contains(values, value) {
@@ -161,8 +163,8 @@ func checkOptions(o *Options) error {
 	return errors.Join(errs...)
 }
 
-// interleave merges n results back into request order. refused holds the results of the rejected elements by index, and
-// forwarded holds the backend's results for the others, in order.
+// interleave merges n results back into request order. The refused map holds the results of the rejected elements, by
+// their index in the request. The forwarded slice holds the backend's results for the other elements, in order.
 func interleave[T any](n int, refused map[int]T, forwarded []T) []T {
 	out := make([]T, 0, n)
 	for i := range n {

@@ -121,8 +121,9 @@ func (p *connPool) acquireForPipelining(c *Client) link.Pipeliner {
 }
 
 // finishRequest ends one of c's requests. shareSessions is the number of share sessions that c has open now. The
-// connection is closed if the request failed or the pool is closed. Otherwise it starts to linger, unless c has a share
-// session or another request in flight.
+// connection is closed if the request failed, or if the pool or c is closed. Otherwise c keeps the connection. If c has
+// no share session and no other request in flight, it starts to linger: the pool takes the connection back after
+// p.linger.
 func (p *connPool) finishRequest(c *Client, failed bool, shareSessions int) {
 	p.mu.Lock()
 	conn := c.lease.conn
@@ -181,7 +182,8 @@ func (p *connPool) putIdle(conn link.Conn) {
 	}
 }
 
-// startLingering appends c to the list of lingering clients. The caller must hold p.mu.
+// startLingering appends c to the list of lingering clients, which keep their connection for p.linger after a response.
+// The caller must hold p.mu.
 func (p *connPool) startLingering(c *Client) {
 	c.lease.lingerStart = time.Now()
 	c.lease.older, c.lease.newer = p.newest, nil
@@ -227,8 +229,8 @@ func (p *connPool) scheduleSweep(delay time.Duration) {
 	p.timer.Reset(delay)
 }
 
-// sweep takes back the connections of clients whose linger time is over, and closes those that have been idle for too
-// long.
+// sweep takes connections back from the clients that have sent no request for p.linger, and closes the connections that
+// have been idle for p.idleTimeout. It schedules the next sweep if any client or connection has time left.
 func (p *connPool) sweep() {
 	p.mu.Lock()
 	p.sweepScheduled = false

@@ -66,6 +66,8 @@ type child struct {
 	addr string
 }
 
+// startChild runs this test binary as a child process that serves an engine on addr, with its data in dir (see
+// [runChild]). It waits until the child has printed the address on which it listens.
 func startChild(t *testing.T, dir, addr string) *child {
 	t.Helper()
 	c := &child{cmd: exec.CommandContext(t.Context(), os.Args[0], "-test.run=^$")}
@@ -87,6 +89,7 @@ func startChild(t *testing.T, dir, addr string) *child {
 	return c
 }
 
+// end sends sig to the child and waits for it to exit. After SIGTERM, the child must exit successfully.
 func (c *child) end(t *testing.T, sig syscall.Signal) {
 	t.Helper()
 	if err := c.cmd.Process.Signal(sig); err != nil {

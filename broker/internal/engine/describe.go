@@ -28,7 +28,7 @@ func planMetadata(e *Engine, req *kmsg.MetadataRequest) (requestPlan, error) {
 	if out.Topics != nil {
 		out.Topics, unknown = e.splitKnownTopics(out.Topics, req.Version)
 	}
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.MetadataResponse)
 		r.Version = req.Version
 		r.ControllerID = e.nodeID
@@ -106,7 +106,7 @@ func correctInvalidNameCode(code int16, name *string) int16 {
 // planDescribeCluster reports the engine's node as the controller, because kfake's controller may be a node that
 // clients do not know.
 func planDescribeCluster(e *Engine, req *kmsg.DescribeClusterRequest) (requestPlan, error) {
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DescribeClusterResponse)
 		r.ControllerID = e.nodeID
 		return r, nil
@@ -126,7 +126,7 @@ func planDescribeTopicPartitions(e *Engine, req *kmsg.DescribeTopicPartitionsReq
 			return requestPlan{}, refuse(req, kerr.InvalidRequest, "the cursor's topic is not among the topics")
 		}
 	}
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DescribeTopicPartitionsResponse)
 		for i := range r.Topics {
 			e.correctDescribedTopic(&r.Topics[i])
@@ -168,7 +168,7 @@ func planListGroups(_ *Engine, req *kmsg.ListGroupsRequest) (requestPlan, error)
 	for _, s := range req.StatesFilter {
 		out.StatesFilter = append(out.StatesFilter, canonicalGroupState(s))
 	}
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ListGroupsResponse)
 		r.Version = req.Version
 		for i := range r.Groups {
@@ -206,7 +206,7 @@ func planDescribeGroups(_ *Engine, req *kmsg.DescribeGroupsRequest) (requestPlan
 func planConsumerGroupDescribe(e *Engine, req *kmsg.ConsumerGroupDescribeRequest) (requestPlan, error) {
 	out := *req
 	out.Groups = link.Distinct(req.Groups, link.Identity)
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ConsumerGroupDescribeResponse)
 		for i := range r.Groups {
 			if g := &r.Groups[i]; g.ErrorCode == 0 {
@@ -259,7 +259,7 @@ func planFindCoordinator(_ *Engine, req *kmsg.FindCoordinatorRequest) (requestPl
 
 // planDescribeLogDirs reports the engine's data directory and the size of its file system.
 func planDescribeLogDirs(e *Engine, req *kmsg.DescribeLogDirsRequest) (requestPlan, error) {
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DescribeLogDirsResponse)
 		path, total, usable := e.dir.Disk()
 		if len(r.Dirs) == 0 { // the directory is listed even if it has no partitions

@@ -41,7 +41,7 @@ func planDescribeConfigs(e *Engine, req *kmsg.DescribeConfigsRequest) (requestPl
 			r.ConfigNames = nil
 		}
 	}
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DescribeConfigsResponse)
 		r.Version = req.Version
 		for i := range min(len(r.Resources), len(req.Resources)) {
@@ -127,7 +127,8 @@ func describeInherited(
 		}
 	}
 	described.ConfigSynonyms = levels.Synonyms(definition.Synonym, false)
-	// The last synonym is the default. Add it here if the table of broker configs lacks the synonym.
+	// The list of synonyms must end with the default. Add that entry here if Kafka's table of broker configs does not
+	// have the synonym, because the list then lacks it.
 	if _, known := kafkaconfig.Lookup(definition.Synonym); !known {
 		described.ConfigSynonyms = append(described.ConfigSynonyms, dynamicconfig.Synonym{
 			Name: definition.Synonym, Value: definition.Default, Source: kmsg.ConfigSourceDefaultConfig,
@@ -164,9 +165,9 @@ func (e *Engine) newTopicConfigs(
 	out := make([]kmsg.CreateTopicsResponseTopicConfig, 0, len(definitions))
 	for _, definition := range definitions {
 		value, source := inheritedValue(levels, definition)
-		for _, g := range requested {
-			if g.Name == definition.Name && g.Value != nil {
-				value, source = g.Value, kmsg.ConfigSourceDynamicTopicConfig
+		for _, requestedConfig := range requested {
+			if requestedConfig.Name == definition.Name && requestedConfig.Value != nil {
+				value, source = requestedConfig.Value, kmsg.ConfigSourceDynamicTopicConfig
 			}
 		}
 		c := kmsg.NewCreateTopicsResponseTopicConfig()

@@ -11,20 +11,20 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
-// maxWindows limits the number of producer windows, which bounds their memory to about 15 MB.
+// maxWindows limits the entries of [producerWindows], which bounds their memory to about 15 MB.
 const maxWindows = 1 << 16
 
 // producerWindows remembers the last batches that each idempotent producer wrote to each partition, to recognize
-// duplicates.
+// duplicates. The batches of one producer and partition are called a window.
 //
-// kfake does that too, but it keeps one epoch per producer, whereas Kafka keeps one per producer and partition. After
-// an error, a client may start a new epoch in one partition while it retries a written but unacknowledged batch in
-// another one, with the old epoch. kfake rejects the retry with INVALID_PRODUCER_EPOCH, and the client then writes the
-// batch a second time. Every batch still goes to kfake, which checks the leader, the size and the sequence first. Only
-// that one error is corrected.
+// kfake recognizes duplicates too, but it keeps one epoch per producer, whereas Kafka keeps one per producer and
+// partition. After an error, a client may start a new epoch in one partition, and in another partition still retry a
+// written but unacknowledged batch with the old epoch. kfake rejects the retry with INVALID_PRODUCER_EPOCH, and the
+// client then writes the batch a second time. To prevent that, the engine replaces this error with a success if the
+// window has the batch. Every batch still goes to kfake, which checks the leader, the size and the sequence first.
 //
-// Transactional batches are not corrected, because that error fences their producer. The zero value is empty, and it is
-// safe for concurrent use.
+// A transactional batch keeps the error, which fences its producer. The zero value is empty, and it is safe for
+// concurrent use.
 type producerWindows struct {
 	mu    sync.Mutex
 	byKey map[windowKey]*datadir.Window
@@ -139,7 +139,8 @@ func (w *producerWindows) put(key windowKey, window *datadir.Window) {
 	w.byKey[key] = window
 }
 
-// load adds the saved windows that are valid and whose topic exists. It takes ownership of them.
+// load takes ownership of the saved windows and adds them to w. It skips a window that is empty or invalid, or whose
+// topic is unknown to the topicID function.
 func (w *producerWindows) load(saved []*datadir.Window, topicID func(topic string) ([16]byte, bool)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -32,6 +32,7 @@ func sendBatch(tb testing.TB, e *Engine, topic string, partition int32, epoch in
 	return sendRecords(tb, e, topic, partition, batchtest.Make(1, testPID, epoch, sequence))
 }
 
+// sendRecords produces an encoded batch to one partition, and returns the error code and base offset of the response.
 func sendRecords(tb testing.TB, e *Engine, topic string, partition int32, records []byte) batchResult {
 	tb.Helper()
 	p := mustRequest[*kmsg.ProduceResponse](tb, e, produceRequest(9, topic, partition, records)).Topics[0].Partitions[0]

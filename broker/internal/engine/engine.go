@@ -92,7 +92,7 @@ type Engine struct {
 	// the log start offsets that DeleteRecords and retention have set; nil for an upstream cluster
 	logStarts     *datadir.Starts
 	journal       *datadir.Transactions // the journal of transactions in progress; nil without Options.Dir
-	stopRetention func()                // stops the retention goroutine; nil until that has started
+	stopRetention func()                // stops the retention goroutine; nil until the goroutine has started
 	opened        bool                  // Open succeeded, so Close may mark the directory as clean
 	closeOnce     sync.Once
 	closeErr      error
@@ -202,7 +202,7 @@ func (e *Engine) loadVersionsAndTopics(ctx context.Context) error {
 	return nil
 }
 
-// rawRequest sends a request to the backend without validation or correction, and waits for the response.
+// rawRequest sends a request to the backend without validating it, and returns the backend's response unchanged.
 func (e *Engine) rawRequest(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	return requestOnNewConn(ctx, func() (link.Conn, error) { return e.backend.Open(false) }, req)
 }
@@ -285,8 +285,8 @@ func (e *Engine) TopicID(name string) ([16]byte, bool) {
 	return id, ok
 }
 
-// TopicChanges returns a counter that grows whenever a topic is added, updated or removed. As long as it stays the
-// same, [Engine.TopicNames] returns the same set of names.
+// TopicChanges returns a counter that grows whenever a topic is added or removed, and sometimes for other changes. As
+// long as the counter stays the same, [Engine.TopicNames] returns the same set of names.
 func (e *Engine) TopicChanges() uint64 {
 	e.topics.mu.RLock()
 	defer e.topics.mu.RUnlock()

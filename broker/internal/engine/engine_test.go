@@ -263,13 +263,13 @@ func TestAClientMaySendFromItsCallback(t *testing.T) {
 // joinShareGroup makes a client a member of a share group that subscribes to the topic "shared".
 func joinShareGroup(t *testing.T, c *Client) *kmsg.ShareGroupHeartbeatRequest {
 	t.Helper()
-	beat := kmsg.NewPtrShareGroupHeartbeatRequest()
-	beat.Version = 1
-	beat.GroupID, beat.MemberID, beat.SubscribedTopicNames = "s", "AAAAAAAAAAAAAAAAAAAAAQ", []string{"shared"}
-	if r := do(t, c, beat).(*kmsg.ShareGroupHeartbeatResponse); r.ErrorCode != 0 {
+	heartbeat := kmsg.NewPtrShareGroupHeartbeatRequest()
+	heartbeat.Version = 1
+	heartbeat.GroupID, heartbeat.MemberID, heartbeat.SubscribedTopicNames = "s", "AAAAAAAAAAAAAAAAAAAAAQ", []string{"shared"}
+	if r := do(t, c, heartbeat).(*kmsg.ShareGroupHeartbeatResponse); r.ErrorCode != 0 {
 		t.Fatalf("heartbeat = error %d", r.ErrorCode)
 	}
-	return beat
+	return heartbeat
 }
 
 func TestAnOpenShareSessionKeepsItsConnection(t *testing.T) {
@@ -442,6 +442,7 @@ func do(tb testing.TB, c *Client, req kmsg.Request) kmsg.Response {
 	return resp
 }
 
+// doErr sends one request through a client, waits, and returns the response or the error.
 func doErr(tb testing.TB, c *Client, req kmsg.Request) (kmsg.Response, error) {
 	tb.Helper()
 	type outcome struct {
@@ -459,6 +460,8 @@ func doErr(tb testing.TB, c *Client, req kmsg.Request) (kmsg.Response, error) {
 	}
 }
 
+// fetchRequest returns a Fetch request for partition 0 of a topic, from offset 0, that waits for records for the given
+// time at most.
 func fetchRequest(topic string, wait time.Duration) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = 11
@@ -472,6 +475,7 @@ func fetchRequest(topic string, wait time.Duration) *kmsg.FetchRequest {
 	return req
 }
 
+// produceRequest returns a Produce request with acks=all for one partition.
 func produceRequest(version int16, topic string, partition int32, records []byte) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = version, -1, 1000

@@ -8,8 +8,8 @@ type topicPartition struct {
 	partition int32
 }
 
-// planOffsetForLeaderEpoch corrects the result for a past leader epoch if no later epoch has any records. Such an epoch
-// ends at the log end offset, which the plan gets with a second request, ListOffsets. kfake reports the epoch as
+// planOffsetForLeaderEpoch fills in the end offset of a past leader epoch if no later epoch has any records. Such an
+// epoch ends at the log end offset, which the plan gets with a second request, ListOffsets. kfake reports the epoch as
 // unknown, so consumers would assume lost records and reset their position after every restart of the broker.
 func planOffsetForLeaderEpoch(_ *Engine, req *kmsg.OffsetForLeaderEpochRequest) (requestPlan, error) {
 	return requestPlan{req: req, next: func(resp kmsg.Response) (requestPlan, error) {
@@ -41,7 +41,7 @@ func planOffsetForLeaderEpoch(_ *Engine, req *kmsg.OffsetForLeaderEpochRequest) 
 		if len(listOffsets.Topics) == 0 {
 			return requestPlan{response: epochsResp}, nil
 		}
-		return requestPlan{req: listOffsets, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+		return requestPlan{req: listOffsets, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 			ends, _ := resp.(*kmsg.ListOffsetsResponse)
 			fillEpochEnds(epochsResp, requestedEpochs, ends)
 			return epochsResp, nil
@@ -50,7 +50,7 @@ func planOffsetForLeaderEpoch(_ *Engine, req *kmsg.OffsetForLeaderEpochRequest) 
 }
 
 // fillEpochEnds sets each missing end offset in resp to the partition's log end offset from logEnds, if the requested
-// epoch is older than the current one.
+// epoch is older than the partition's current epoch.
 func fillEpochEnds(
 	resp *kmsg.OffsetForLeaderEpochResponse, requestedEpochs map[topicPartition]int32, logEnds *kmsg.ListOffsetsResponse,
 ) {

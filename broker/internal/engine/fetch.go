@@ -54,7 +54,7 @@ func planFetch(e *Engine, req *kmsg.FetchRequest) (requestPlan, error) {
 			return completeFetch(&out, r), nil
 		}}, nil
 	}
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.FetchResponse)
 		r.SessionID = 0
 		return r, nil
@@ -69,8 +69,9 @@ func planFetch(e *Engine, req *kmsg.FetchRequest) (requestPlan, error) {
 // of the interrupted partition is the size of the records that are read again. The other partitions have a limit of 0,
 // for which kfake returns one batch at most.
 
-// completeFetch returns a plan that adds the partitions and aborted transactions that kfake omitted from resp, its
-// response to req. If nothing is missing, the plan just returns resp. Either way the last stable offsets are corrected.
+// completeFetch takes kfake's response to req, and returns a plan that fetches the partitions and aborted transactions
+// that kfake omitted. If nothing is missing, the plan just returns resp. Either way the plan applies
+// [clampLastStableOffsets].
 func completeFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) requestPlan {
 	// The partitions in resp are the first ones of req, because kfake works in request order.
 	returnedPartitions := 0
@@ -101,8 +102,8 @@ func completeFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) requestPlan
 	return planFollowUpFetch(followUp, resp, rereadBytes > 0)
 }
 
-// removePartitionToReread removes the last partition of the requested topic from resp if its list of aborted
-// transactions may be missing. It returns the size of that partition's records, or 0 if it removed nothing.
+// removePartitionToReread removes the last partition of the requested topic from resp if kfake may have omitted that
+// partition's aborted transactions. It returns the size in bytes of the removed records, or 0 if it removed nothing.
 func removePartitionToReread(resp *kmsg.FetchResponse, requested *kmsg.FetchRequestTopic) int {
 	i := slices.IndexFunc(resp.Topics, func(t kmsg.FetchResponseTopic) bool {
 		if resp.Version >= link.FirstFetchByID {
@@ -133,8 +134,8 @@ func mayLackAbortedTxns(p *kmsg.FetchResponseTopicPartition) bool {
 	return transactional && len(p.AbortedTransactions) == 0 && end < p.LastStableOffset
 }
 
-// planFollowUpFetch returns a plan that sends followUp and adds its partitions to resp. It drops their records, because
-// resp is full already, except for those of the first partition if keepFirstRecords is set.
+// planFollowUpFetch returns a plan that sends followUp and adds the returned partitions to resp. The plan drops their
+// records, because resp is full already. If keepFirstRecords is set, the first partition keeps its records.
 func planFollowUpFetch(followUp *kmsg.FetchRequest, resp *kmsg.FetchResponse, keepFirstRecords bool) requestPlan {
 	return requestPlan{req: followUp, next: func(followUpResp kmsg.Response) (requestPlan, error) {
 		r, _ := followUpResp.(*kmsg.FetchResponse)

@@ -12,9 +12,9 @@ import (
 func TestAFetchAtAnyLimitHasEveryPartitionAndItsAbortedTransactions(t *testing.T) {
 	t.Parallel()
 	l := newTestLog(t, Options{}, 3)
-	x := l.producer()
+	x := l.newTxnProducer()
 	x.send(0, 0, 0, 1, 1, 2, 2, 2)
-	l.ok(x.end(3, false))
+	l.requireNoError(x.end(3, false))
 	size := int32(len(batchtest.Plain(1)))
 	for limit := int32(0); limit < 13*size; limit += size / 2 {
 		partitions, total := l.fetchAll(limit), 0
@@ -51,7 +51,7 @@ func TestAFetchIsCompletedEvenIfKfakeTruncatesItAgain(t *testing.T) {
 func TestTheLastStableOffsetIsNotBeforeTheLogStart(t *testing.T) {
 	t.Parallel()
 	l := newTestLog(t, Options{}, 1)
-	l.producer().send(0, 0, 0)
+	l.newTxnProducer().send(0, 0, 0)
 	l.deleteBefore(2)
 	req := &kmsg.ListOffsetsRequest{Version: 6, ReplicaID: -1, IsolationLevel: readCommitted}
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: latestOffset}}}}

@@ -41,7 +41,7 @@ func FuzzAnEngineOpensAgain(f *testing.F) {
 		o := Options{NodeID: int32(seed % 2), ClusterID: "fuzz", Dir: t.TempDir()}
 		e := openEngine(t, o)
 		sendRandomRequests(t, e, seed, n)
-		want := topicNames(t, e)
+		want := topicSummaries(t, e)
 
 		killed := o
 		killed.Dir = filepath.Join(t.TempDir(), "killed")
@@ -53,7 +53,7 @@ func FuzzAnEngineOpensAgain(f *testing.F) {
 		}
 		for _, o := range []*Options{&o, &killed} {
 			e := openEngine(t, *o)
-			if got := topicNames(t, e); !slices.Equal(got, want) {
+			if got := topicSummaries(t, e); !slices.Equal(got, want) {
 				t.Errorf("topics in %s = %v, want %v", o.Dir, got, want)
 			}
 			sendRandomRequests(t, e, seed+1, 50)
@@ -61,7 +61,8 @@ func FuzzAnEngineOpensAgain(f *testing.F) {
 	})
 }
 
-func topicNames(tb testing.TB, e *Engine) []string {
+// topicSummaries returns a sorted list with the name, ID and partition count of each topic.
+func topicSummaries(tb testing.TB, e *Engine) []string {
 	tb.Helper()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 12
@@ -83,16 +84,16 @@ func sendRandomRequests(t *testing.T, e *Engine, seed uint64, n uint8) {
 		if !ok {
 			id = createTopic(t, e, name, 2)
 		}
-		g.ids = append(g.ids, id)
+		g.topicIDs = append(g.topicIDs, id)
 	}
-	g.ids = append(g.ids, [16]byte{}, [16]byte{1}, [16]byte{2})
+	g.topicIDs = append(g.topicIDs, [16]byte{}, [16]byte{1}, [16]byte{2})
 	clients := make([]*Client, 3)
 	for i := range clients {
 		clients[i] = e.Client(netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 1), "fuzz")
 	}
 	for range int(n) {
 		c := &clients[g.IntN(len(clients))]
-		req := g.request()
+		req := g.randomRequest()
 		answered := make(chan struct{})
 		(*c).Do(req, func(resp kmsg.Response, err error) {
 			defer close(answered)
@@ -127,7 +128,7 @@ type generator struct {
 	*rand.Rand
 	keys     []int16
 	versions map[int16]VersionRange
-	ids      [][16]byte
+	topicIDs [][16]byte
 	texts    []string
 	numbers  []int64
 
@@ -293,7 +294,7 @@ func (g *generator) fillPlausible(name string, v reflect.Value) bool {
 	case name == "SubscribedTopicNames":
 		v.Set(reflect.ValueOf([]string{"t0", "t1"}))
 	case name == "TopicID":
-		v.Set(reflect.ValueOf(g.ids[g.IntN(3)]))
+		v.Set(reflect.ValueOf(g.topicIDs[g.IntN(3)]))
 	default:
 		return false
 	}
@@ -334,13 +335,15 @@ func (g *generator) collectValues(v reflect.Value) {
 	}
 }
 
+// newGenerator returns a generator for the API versions of e. The seed also selects the set of APIs for which it
+// generates requests. A key that a set lists several times is chosen more often.
 func newGenerator(e *Engine, seed uint64) *generator {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), versions: e.Versions(), members: map[string][]*groupMember{}}
 	for k := range g.versions {
 		g.keys = append(g.keys, k)
 	}
 	slices.Sort(g.keys)
-	families := [][]int16{
+	keySets := [][]int16{
 		g.keys,
 		{0, 1, 2, 10, 21, 22, 24, 25, 26, 28, 61, 65, 66, 8, 9},
 		{11, 11, 12, 13, 14, 14, 8, 9, 15, 16, 42, 47},
@@ -348,11 +351,12 @@ func newGenerator(e *Engine, seed uint64) *generator {
 		{76, 76, 77, 78, 78, 78, 79, 79, 0, 90, 91, 92, 20, 19},
 		{3, 19, 20, 32, 33, 35, 37, 43, 44, 45, 46, 60, 74, 75},
 	}
-	g.keys = families[seed%uint64(len(families))]
+	g.keys = keySets[seed%uint64(len(keySets))]
 	return g
 }
 
-func (g *generator) request() kmsg.Request {
+// randomRequest returns a request with a random API, version and content.
+func (g *generator) randomRequest() kmsg.Request {
 	key := g.keys[g.IntN(len(g.keys))]
 	v := g.versions[key]
 	req := kmsg.RequestForKey(key)
@@ -362,12 +366,14 @@ func (g *generator) request() kmsg.Request {
 	return req
 }
 
+// fill sets v to a random value. Nine in ten fields of a struct get a plausible value if [generator.fillPlausible]
+// knows one. Pointers and slices are sometimes left nil.
 func (g *generator) fill(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Struct:
 		if d, ok := reflect.TypeAssert[interface{ Default() }](v.Addr()); ok && g.IntN(2) == 0 && v.Type().Name() != "" {
-			keep := v.FieldByName("Version")
-			if !keep.IsValid() {
+			versionField := v.FieldByName("Version")
+			if !versionField.IsValid() {
 				d.Default()
 			}
 		}
@@ -387,7 +393,7 @@ func (g *generator) fill(v reflect.Value) {
 		}
 	case reflect.Slice:
 		if v.Type().Elem().Kind() == reflect.Uint8 {
-			v.SetBytes(g.bytes())
+			v.SetBytes(g.randomBytes())
 			return
 		}
 		n := g.IntN(5) - 1
@@ -400,21 +406,22 @@ func (g *generator) fill(v reflect.Value) {
 		}
 		v.Set(s)
 	case reflect.Array:
-		v.Set(reflect.ValueOf(g.ids[g.IntN(len(g.ids))]))
+		v.Set(reflect.ValueOf(g.topicIDs[g.IntN(len(g.topicIDs))]))
 	case reflect.String:
-		v.SetString(g.text())
+		v.SetString(g.randomString())
 	case reflect.Bool:
 		v.SetBool(g.IntN(2) == 0)
 	case reflect.Float64:
 		v.SetFloat(g.Float64())
 	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		v.SetInt(g.int(v.Type().Bits()))
+		v.SetInt(g.randomInt(v.Type().Bits()))
 	default:
 		panic("no way to fill a " + v.Kind().String())
 	}
 }
 
-func (g *generator) int(bits int) int64 {
+// randomInt returns a signed integer of the given width, often an edge case or a number from an earlier response.
+func (g *generator) randomInt(bits int) int64 {
 	switch g.IntN(9) {
 	case 8:
 		if len(g.numbers) > 0 {
@@ -436,7 +443,8 @@ func (g *generator) int(bits int) int64 {
 	}
 }
 
-func (g *generator) text() string {
+// randomString returns a string from an earlier response, or one from a fixed list of names, configs and values.
+func (g *generator) randomString() string {
 	if len(g.texts) > 0 && g.IntN(3) == 0 {
 		return g.texts[g.IntN(len(g.texts))]
 	}
@@ -448,7 +456,8 @@ func (g *generator) text() string {
 	return pool[g.IntN(len(pool))]
 }
 
-func (g *generator) bytes() []byte {
+// randomBytes returns nil, random bytes, a consumer's metadata, or a record batch that may be corrupt.
+func (g *generator) randomBytes() []byte {
 	switch g.IntN(5) {
 	case 0:
 		return nil

@@ -48,16 +48,18 @@ func planJoinGroup(e *Engine, req *kmsg.JoinGroupRequest) (requestPlan, error) {
 // returns GROUP_ID_NOT_FOUND, which is fatal to Java's consumer. planHeartbeat, planSyncGroup and planLeaveGroup
 // correct that error code.
 
+// planHeartbeat replaces GROUP_ID_NOT_FOUND in the response with UNKNOWN_MEMBER_ID, which Kafka returns.
 func planHeartbeat(_ *Engine, req *kmsg.HeartbeatRequest) (requestPlan, error) {
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.HeartbeatResponse)
 		r.ErrorCode = groupNotFoundToUnknownMember(r.ErrorCode)
 		return r, nil
 	}}, nil
 }
 
+// planSyncGroup replaces GROUP_ID_NOT_FOUND in the response with UNKNOWN_MEMBER_ID, which Kafka returns.
 func planSyncGroup(_ *Engine, req *kmsg.SyncGroupRequest) (requestPlan, error) {
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.SyncGroupResponse)
 		r.ErrorCode = groupNotFoundToUnknownMember(r.ErrorCode)
 		return r, nil
@@ -68,7 +70,7 @@ func planSyncGroup(_ *Engine, req *kmsg.SyncGroupRequest) (requestPlan, error) {
 // separately.
 func planLeaveGroup(_ *Engine, req *kmsg.LeaveGroupRequest) (requestPlan, error) {
 	const firstVersionWithMembers = 3
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.LeaveGroupResponse)
 		if r.ErrorCode != kerr.GroupIDNotFound.Code {
 			return r, nil
@@ -100,10 +102,10 @@ func planOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (requestPlan, erro
 	const firstVersionWithGroups, firstVersionWithIDs = 8, 10
 	out := *req
 	out.Groups = link.Distinct(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.OffsetFetchResponse)
 		if req.Version < firstVersionWithGroups {
-			// Handle an unknown group. v1 has no top-level error code, so there it shows as a response without topics.
+			// Handle an unknown group. Version 1 has no top-level error code, and responds without topics instead.
 			if r.ErrorCode == kerr.GroupIDNotFound.Code || r.ErrorCode == 0 && len(r.Topics) == 0 {
 				r.ErrorCode, r.Topics = 0, uncommittedOffsetsBeforeV8(req.Topics)
 			}
@@ -179,7 +181,7 @@ func planOffsetCommit(_ *Engine, req *kmsg.OffsetCommitRequest) (requestPlan, er
 	}
 	out := *req
 	out.Topics = make([]kmsg.OffsetCommitRequestTopic, 0, len(req.Topics))
-	var refused []kmsg.OffsetCommitResponseTopic
+	var allRejected []kmsg.OffsetCommitResponseTopic
 	for _, t := range req.Topics {
 		accepted := t
 		accepted.Partitions = make([]kmsg.OffsetCommitRequestTopicPartition, 0, len(t.Partitions))
@@ -198,20 +200,20 @@ func planOffsetCommit(_ *Engine, req *kmsg.OffsetCommitRequest) (requestPlan, er
 			out.Topics = append(out.Topics, accepted)
 		}
 		if len(rejected.Partitions) > 0 {
-			refused = append(refused, rejected)
+			allRejected = append(allRejected, rejected)
 		}
 	}
-	if len(refused) == 0 {
+	if len(allRejected) == 0 {
 		return requestPlan{req: req}, nil
 	}
 	if len(out.Topics) == 0 {
 		resp, _ := req.ResponseKind().(*kmsg.OffsetCommitResponse)
-		resp.Topics = refused
+		resp.Topics = allRejected
 		return requestPlan{response: resp}, nil
 	}
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.OffsetCommitResponse)
-		r.Topics = append(r.Topics, refused...)
+		r.Topics = append(r.Topics, allRejected...)
 		return r, nil
 	}}, nil
 }
@@ -220,7 +222,7 @@ func planOffsetCommit(_ *Engine, req *kmsg.OffsetCommitRequest) (requestPlan, er
 func planOffsetDelete(e *Engine, req *kmsg.OffsetDeleteRequest) (requestPlan, error) {
 	out := *req
 	out.Topics = make([]kmsg.OffsetDeleteRequestTopic, 0, len(req.Topics))
-	var missing []kmsg.OffsetDeleteResponseTopic
+	var allUnknown []kmsg.OffsetDeleteResponseTopic
 	for _, t := range req.Topics {
 		existing := kmsg.OffsetDeleteRequestTopic{Topic: t.Topic}
 		unknown := kmsg.NewOffsetDeleteResponseTopic()
@@ -239,12 +241,12 @@ func planOffsetDelete(e *Engine, req *kmsg.OffsetDeleteRequest) (requestPlan, er
 			out.Topics = append(out.Topics, existing)
 		}
 		if len(unknown.Partitions) > 0 {
-			missing = append(missing, unknown)
+			allUnknown = append(allUnknown, unknown)
 		}
 	}
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.OffsetDeleteResponse)
-		for _, t := range missing {
+		for _, t := range allUnknown {
 			if r.ErrorCode != 0 {
 				break
 			}
@@ -269,7 +271,7 @@ func planConsumerGroupHeartbeat(_ *Engine, req *kmsg.ConsumerGroupHeartbeatReque
 		resp.ErrorCode, resp.ErrorMessage = rejected.err.Code, &rejected.message
 		return requestPlan{response: resp}, nil
 	}
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
 		if r.ErrorCode != 0 {
 			r.HeartbeatIntervalMillis = 0

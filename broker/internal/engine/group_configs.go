@@ -29,9 +29,9 @@ func isKfakeGroupConfig(name string) bool {
 	return false
 }
 
-// groupConfigs stores the configs of groups, including those that kfake does not know. It saves all of them before a
-// change is acknowledged, because kfake saves its own only at a clean stop. The zero value is empty and has no file. It
-// is safe for concurrent use.
+// groupConfigs stores the configs of groups, including configs that kfake does not know. It saves all of them before a
+// change is acknowledged, because kfake saves configs only at a clean stop. The zero value is empty and has no file. A
+// groupConfigs is safe for concurrent use.
 type groupConfigs struct {
 	path string // the file in which the configs are saved; empty for an engine without a data directory
 
@@ -117,7 +117,7 @@ func (g *groupConfigs) groupNames() []string {
 // planListConfigResources replaces the groups in kfake's response with those that currently have configs. kfake would
 // also list groups whose configs have all been deleted.
 func planListConfigResources(e *Engine, req *kmsg.ListConfigResourcesRequest) (requestPlan, error) {
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		const groupType = int8(kmsg.ConfigResourceTypeGroupConfig)
 		r, _ := resp.(*kmsg.ListConfigResourcesResponse)
 		wantsGroups := req.Version > 0 && (len(req.ResourceTypes) == 0 || slices.Contains(req.ResourceTypes, groupType))

@@ -116,6 +116,8 @@ func TestOnlyOffsetsWithTooMuchMetadataAreRefused(t *testing.T) {
 	}
 }
 
+// consumerHeartbeat returns the request with which member "m" joins group "g" and subscribes to topic "t", after
+// applying the change function to it.
 func consumerHeartbeat(change func(*kmsg.ConsumerGroupHeartbeatRequest)) *kmsg.ConsumerGroupHeartbeatRequest {
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.Version, req.Group, req.MemberID, req.RebalanceTimeoutMillis = 1, "g", "m", 10_000
@@ -155,7 +157,7 @@ func TestAssignedTopicsAreDescribedByName(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 1)
-	for range 2 { // the second heartbeat reports the assignment that the member has accepted
+	for range 2 { // send the joining heartbeat of the same member twice
 		if resp := mustRequest[*kmsg.ConsumerGroupHeartbeatResponse](t, e, consumerHeartbeat(func(*kmsg.ConsumerGroupHeartbeatRequest) {})); resp.ErrorCode != 0 {
 			t.Fatalf("joining = error %d", resp.ErrorCode)
 		}

@@ -46,8 +46,9 @@ type HostOptions struct {
 }
 
 // Host serves an engine with one or more nodes over TCP, for `brokerlab engine`. Each broker forwards its requests to
-// the node with its own node ID. Requests are validated and corrected here rather than in the brokers, so that the
-// state for that is in one place. A Host has no authentication: anyone who can reach its ports can do anything.
+// the node that has the broker's node ID. The Host, not the brokers, validates the requests and rewrites kfake's
+// responses to match Kafka's, because that needs data that all brokers must share, such as the topic index and the
+// producers' last batches. A Host has no authentication: anyone who can reach its ports can do anything.
 type Host struct {
 	engine    *Engine
 	log       *slog.Logger
@@ -94,7 +95,7 @@ func Listen(ctx context.Context, o HostOptions) (*Host, error) {
 }
 
 // bind opens the bootstrap listener and one listener per node, and records the nodes' advertised addresses in o. With
-// MetadataLogOnly, it opens only the bootstrap listener, which is also that of the single node.
+// MetadataLogOnly, it opens only the bootstrap listener, which then also serves the single node.
 func (h *Host) bind(ctx context.Context, o *HostOptions) error {
 	host, portText, err := net.SplitHostPort(o.Listen)
 	if err != nil {
@@ -239,7 +240,7 @@ func (h *Host) Close() error {
 }
 
 // serve handles the requests of one connection in order. A second goroutine reads ahead, so that a disconnect is
-// noticed while a request is waiting.
+// noticed while a request is waiting. The response buffer is reused unless it has grown large.
 func (h *Host) serve(conn net.Conn, node int32) {
 	upstream.EnableDeadPeerDetection(conn)
 	remote, _ := netip.ParseAddrPort(conn.RemoteAddr().String())
@@ -364,28 +365,28 @@ func (h *Host) handleRequest(client *Client, frame, out []byte, disconnected <-c
 	}
 	client.Do(req, func(resp kmsg.Response, err error) { results <- result{resp, err} })
 	select {
-	case res := <-results:
+	case outcome := <-results:
 		var refused *RefusedError
-		if errors.As(res.err, &refused) && h.refuse != nil {
-			res.resp, res.err = h.refuse(req, refused.Code, refused.Reason), nil
+		if errors.As(outcome.err, &refused) && h.refuse != nil {
+			outcome.resp, outcome.err = h.refuse(req, refused.Code, refused.Reason), nil
 		}
-		if res.err != nil {
-			return nil, res.err
+		if outcome.err != nil {
+			return nil, outcome.err
 		}
 		if produce, ok := req.(*kmsg.ProduceRequest); ok && produce.Acks == 0 {
 			return nil, nil
 		}
-		h.engine.placeNewLeaders(res.resp)
-		h.removeOtherNodesPartitions(client.node, res.resp)
-		res.resp.SetVersion(header.Version)
-		return wire.AppendResponse(out, header.CorrelationID, res.resp.IsFlexible(), res.resp), nil
+		h.engine.placeNewLeaders(outcome.resp)
+		h.removeOtherNodesPartitions(client.node, outcome.resp)
+		outcome.resp.SetVersion(header.Version)
+		return wire.AppendResponse(out, header.CorrelationID, outcome.resp.IsFlexible(), outcome.resp), nil
 	case <-disconnected:
 		return nil, io.EOF
 	}
 }
 
-// removeOtherNodesPartitions removes the partitions that other nodes lead from a DescribeLogDirs response, because each
-// kfake node lists all of them. It ignores other responses.
+// removeOtherNodesPartitions keeps only the partitions that the given node leads in a DescribeLogDirs response, because
+// each kfake node lists all partitions. Topics without such a partition are removed. Other responses are not changed.
 func (h *Host) removeOtherNodesPartitions(node int32, resp kmsg.Response) {
 	backend, _ := h.engine.backend.(*kfakeBackend)
 	if r, ok := resp.(*kmsg.DescribeLogDirsResponse); ok {

@@ -53,6 +53,7 @@ func (e *Engine) journalTransaction(
 	}, nil
 }
 
+// journalError returns the KAFKA_STORAGE_ERROR with which req fails if the transaction journal cannot be written.
 func journalError(req kmsg.Request) error {
 	return refuse(req, kerr.KafkaStorageError, "the transaction journal could not be written")
 }

@@ -57,7 +57,7 @@ func TestAPanicIsFatalOnlyAfterSomethingWasStored(t *testing.T) {
 	t.Parallel()
 	before := func(*Engine, kmsg.Request) (requestPlan, error) { panic("before") }
 	after := func(_ *Engine, req kmsg.Request) (requestPlan, error) {
-		return requestPlan{req: req, correct: func(kmsg.Response) (kmsg.Response, error) { panic("after") }}, nil
+		return requestPlan{req: req, rewrite: func(kmsg.Response) (kmsg.Response, error) { panic("after") }}, nil
 	}
 	for name, c := range map[string]struct {
 		req   kmsg.Request

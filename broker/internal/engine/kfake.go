@@ -33,8 +33,8 @@ type kfakeBackend struct {
 
 	frames sync.Pool
 
-	// read-locked by the call method, so that Close waits for it: kfake's methods would block forever after kfake is
-	// closed
+	// callMu is read-locked while the call method runs, so that Close waits for running calls. kfake's methods would
+	// block forever after kfake is closed.
 	callMu sync.RWMutex
 
 	mu          sync.Mutex
@@ -95,6 +95,7 @@ func startKfake(o Options) (*kfakeBackend, error) {
 	return backend, nil
 }
 
+// Open opens a connection to kfake's controller if toController is set, and otherwise to the engine's own node.
 func (b *kfakeBackend) Open(toController bool) (link.Conn, error) {
 	if toController {
 		return b.openTo(b.controllerListener)
@@ -134,6 +135,7 @@ func (b *kfakeBackend) openTo(listener *memListener) (link.Conn, error) {
 
 func (b *kfakeBackend) WriteFailures() uint64 { return b.log.writeFailures.Load() }
 
+// removeConn forgets a connection that has been closed, so that Close no longer waits for it.
 func (b *kfakeBackend) removeConn(conn *memConn) {
 	b.mu.Lock()
 	delete(b.conns, conn)
@@ -176,13 +178,14 @@ func (b *kfakeBackend) Close() error {
 }
 
 // kfakeLogger forwards kfake's log messages to slog. It also keeps the last error and counts failed writes, because
-// kfake reports those only in its log.
+// kfake reports both only in its log.
 type kfakeLogger struct {
 	log           *slog.Logger
 	lastError     atomic.Pointer[string]
 	writeFailures atomic.Uint64
 }
 
+// Logf logs one of kfake's messages. It also keeps an error's text, and counts a warning about a failed write.
 func (l *kfakeLogger) Logf(level kfake.LogLevel, format string, args ...any) {
 	var slogLevel slog.Level
 	switch level {
@@ -197,7 +200,7 @@ func (l *kfakeLogger) Logf(level kfake.LogLevel, format string, args ...any) {
 		if strings.HasPrefix(format, "persist ") && !strings.HasPrefix(format, "persist batch") {
 			l.writeFailures.Add(1)
 		}
-	default: // kfake logs every unusual request at its info level, which is too noisy for the broker's
+	default: // kfake logs every unusual request at the info level, which is too noisy for the broker's log
 		slogLevel = slog.LevelDebug
 	}
 	ctx := context.Background()

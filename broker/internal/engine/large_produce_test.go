@@ -54,13 +54,13 @@ func TestLargeRecordsPassThroughAProxy(t *testing.T) {
 type writeTrackingConn struct {
 	net.Conn
 
-	writers *atomic.Int64
+	largeWrites *atomic.Int64
 }
 
 func (w writeTrackingConn) Write(p []byte) (int, error) {
 	if len(p) >= 1<<20 {
-		w.writers.Add(1)
-		defer w.writers.Add(-1)
+		w.largeWrites.Add(1)
+		defer w.largeWrites.Add(-1)
 	}
 	return w.Conn.Write(p)
 }

@@ -22,6 +22,7 @@ type testLog struct {
 	o Options
 }
 
+// newTestLog opens an engine and creates the topic "t" in it. Each of configs has the form name=value.
 func newTestLog(t *testing.T, o Options, partitions int32, configs ...string) *testLog {
 	t.Helper()
 	o.NodeID = 1
@@ -31,19 +32,20 @@ func newTestLog(t *testing.T, o Options, partitions int32, configs ...string) *t
 		name, value, _ := strings.Cut(c, "=")
 		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
 	}
-	l.ok(mustRequest[*kmsg.CreateTopicsResponse](t, l.e, &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{topic}}).Topics[0].ErrorCode)
+	l.requireNoError(mustRequest[*kmsg.CreateTopicsResponse](t, l.e, &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{topic}}).Topics[0].ErrorCode)
 	return l
 }
 
-func (l *testLog) ok(code int16) {
+// requireNoError fails the test unless a Kafka error code is 0.
+func (l *testLog) requireNoError(code int16) {
 	l.Helper()
 	if code != 0 {
 		l.Fatalf("unexpected error: %v", kerr.ErrorForCode(code))
 	}
 }
 
-// stop restarts the engine after a clean stop.
-func (l *testLog) stop() {
+// restart restarts the engine after a clean stop.
+func (l *testLog) restart() {
 	l.Helper()
 	if err := l.e.Close(); err != nil {
 		l.Fatal(err)
@@ -70,28 +72,33 @@ func batchWithTimestamp(millis int64) []byte {
 	return batchtest.UpdateCRC(b)
 }
 
+// append produces each batch to a partition of the test's topic, in a request of its own.
 func (l *testLog) append(partition int32, batches ...[]byte) {
 	l.Helper()
 	for _, b := range batches {
-		l.ok(mustRequest[*kmsg.ProduceResponse](l.T, l.e, produceRequest(12, "t", partition, b)).Topics[0].Partitions[0].ErrorCode)
+		l.requireNoError(mustRequest[*kmsg.ProduceResponse](l.T, l.e, produceRequest(12, "t", partition, b)).Topics[0].Partitions[0].ErrorCode)
 	}
 }
 
+// deleteBefore deletes the records before an offset in partition 0, and returns the new log start offset.
 func (l *testLog) deleteBefore(offset int64) (lowWatermark int64) {
 	l.Helper()
 	topic := kmsg.DeleteRecordsRequestTopic{Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}}
 	p := mustRequest[*kmsg.DeleteRecordsResponse](l.T, l.e, &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{topic}}).Topics[0].Partitions[0]
-	l.ok(p.ErrorCode)
+	l.requireNoError(p.ErrorCode)
 	return p.LowWatermark
 }
 
-func (l *testLog) info() *kfake.PartitionInfo {
+// partitionInfo returns kfake's state of partition 0 of the test's topic.
+func (l *testLog) partitionInfo() *kfake.PartitionInfo {
 	return l.e.backend.(*kfakeBackend).cluster.PartitionInfo("t", 0)
 }
 
+// wantOffsets checks the log start offset and the high-water mark of partition 0. The when parameter names the step of
+// the test in a failure message.
 func (l *testLog) wantOffsets(when string, start, end int64) {
 	l.Helper()
-	if i := l.info(); i.LogStartOffset != start || i.HighWatermark != end {
+	if i := l.partitionInfo(); i.LogStartOffset != start || i.HighWatermark != end {
 		l.Fatalf("%s: offsets %d to %d, want %d to %d", when, i.LogStartOffset, i.HighWatermark, start, end)
 	}
 }
@@ -119,43 +126,49 @@ type testTxn struct {
 	sequences map[int32]int32
 }
 
-func (l *testLog) producer() *testTxn {
+// newTxnProducer initializes a producer with the transactional ID "txn".
+func (l *testLog) newTxnProducer() *testTxn {
 	l.Helper()
 	id, epoch := initProducer(l.T, l.e, "txn")
 	return &testTxn{l, datadir.Producer{TransactionalID: "txn", ID: id, Epoch: epoch}, map[int32]int32{}}
 }
 
-func (x *testTxn) send(partitions ...int32) {
-	x.Helper()
+// send writes one transactional record to each of the partitions.
+func (txn *testTxn) send(partitions ...int32) {
+	txn.Helper()
 	for _, p := range partitions {
-		b := batchtest.Make(1, x.identity.ID, x.identity.Epoch, x.sequences[p])
+		b := batchtest.Make(1, txn.identity.ID, txn.identity.Epoch, txn.sequences[p])
 		b[batch.AttributesAt+1] |= batch.AttrTransactional
-		x.sequences[p]++
-		x.append(p, batchtest.UpdateCRC(b))
+		txn.sequences[p]++
+		txn.append(p, batchtest.UpdateCRC(b))
 	}
 }
 
-func (x *testTxn) sendOffset(offset int64) {
-	x.Helper()
+// sendOffset adds an offset of group "g" for partition 0 to the transaction.
+func (txn *testTxn) sendOffset(offset int64) {
+	txn.Helper()
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	req.Version, req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = 5, "txn", "g", x.identity.ID, x.identity.Epoch
+	req.Version, req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = 5, "txn", "g", txn.identity.ID, txn.identity.Epoch
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset}}}}
-	x.ok(mustRequest[*kmsg.TxnOffsetCommitResponse](x.T, x.e, req).Topics[0].Partitions[0].ErrorCode)
+	txn.requireNoError(mustRequest[*kmsg.TxnOffsetCommitResponse](txn.T, txn.e, req).Topics[0].Partitions[0].ErrorCode)
 }
 
-func (x *testTxn) end(version int16, commit bool) (code int16) {
-	x.Helper()
-	req := &kmsg.EndTxnRequest{Version: version, TransactionalID: "txn", ProducerID: x.identity.ID, ProducerEpoch: x.identity.Epoch, Commit: commit}
-	return mustRequest[*kmsg.EndTxnResponse](x.T, x.e, req).ErrorCode
+// end commits or aborts the transaction with an EndTxn request of the given version, and returns the error code.
+func (txn *testTxn) end(version int16, commit bool) (code int16) {
+	txn.Helper()
+	req := &kmsg.EndTxnRequest{Version: version, TransactionalID: "txn", ProducerID: txn.identity.ID, ProducerEpoch: txn.identity.Epoch, Commit: commit}
+	return mustRequest[*kmsg.EndTxnResponse](txn.T, txn.e, req).ErrorCode
 }
 
+// commitOffset commits an offset of group "g" for partition 0, outside any transaction.
 func (l *testLog) commitOffset(offset int64) {
 	l.Helper()
 	req := &kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1}
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset}}}}
-	l.ok(mustRequest[*kmsg.OffsetCommitResponse](l.T, l.e, req).Topics[0].Partitions[0].ErrorCode)
+	l.requireNoError(mustRequest[*kmsg.OffsetCommitResponse](l.T, l.e, req).Topics[0].Partitions[0].ErrorCode)
 }
 
+// committedOffset returns the offset that group "g" has committed for partition 0.
 func (l *testLog) committedOffset() int64 {
 	l.Helper()
 	req := &kmsg.OffsetFetchRequest{Version: 7, Group: "g", Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}}

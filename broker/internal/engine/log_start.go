@@ -10,8 +10,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
-// raiseLogStarts raises the log start offsets of partitions, which deletes the records before them. No offset may
-// exceed the end of its log. It saves the offsets first, because after a kill kfake would forget them, and with them
+// raiseLogStarts raises the log start offsets of partitions, which deletes the earlier records. No offset may exceed
+// the end of its log. The offsets are saved first, because after a kill kfake would forget them, and would also lose
 // the end offset of an emptied log.
 func (e *Engine) raiseLogStarts(starts []datadir.Start) error {
 	exists := func(topic [16]byte) bool {
@@ -57,7 +57,7 @@ func planDeleteRecords(e *Engine, req *kmsg.DeleteRecordsRequest) (requestPlan, 
 		}
 		listOffsets.Topics = append(listOffsets.Topics, topic)
 	}
-	return requestPlan{req: listOffsets, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: listOffsets, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		listed, _ := resp.(*kmsg.ListOffsetsResponse)
 		out, _ := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
 		var starts []datadir.Start
@@ -117,7 +117,7 @@ func planListOffsets(e *Engine, req *kmsg.ListOffsetsRequest) (requestPlan, erro
 		return requestPlan{req: req}, nil
 	}
 	starts := e.logStarts.All() // read before the request, so that no start exceeds the end offset in the response
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ListOffsetsResponse)
 		for _, t := range r.Topics {
 			topicID, _ := e.topics.id(t.Topic)

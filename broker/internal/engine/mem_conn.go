@@ -54,12 +54,16 @@ var (
 	_ net.Conn  = (*memConn)(nil)
 )
 
+// newMemConn returns a connection that takes its request buffers from the frames pool, and calls onClosed once it is
+// closed.
 func newMemConn(frames *sync.Pool, onClosed func()) *memConn {
 	c := &memConn{frames: frames, onClosed: onClosed}
 	c.readable.L = &c.mu
 	return c
 }
 
+// Send encodes req and wakes the Read call in which kfake is waiting. Write later passes the response to callback. If
+// the connection is closing or has a request in flight, callback gets an error instead.
 func (c *memConn) Send(caller link.Caller, req kmsg.Request, callback func(kmsg.Response, error)) {
 	frame, _ := c.frames.Get().(*[]byte)
 	c.mu.Lock()
@@ -89,6 +93,7 @@ func (c *memConn) Alive() bool {
 	return !c.closed && !c.closeAfterResponse
 }
 
+// ShouldDiscard reports whether the connection has carried a large response, whose buffer kfake would keep.
 func (c *memConn) ShouldDiscard() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -185,6 +190,7 @@ func (c *memConn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// WhenIdle calls f now, unless a response callback is running. In that case Write calls f after the callback.
 func (c *memConn) WhenIdle(f func()) {
 	c.mu.Lock()
 	if c.inCallback {
@@ -196,7 +202,7 @@ func (c *memConn) WhenIdle(f func()) {
 	f()
 }
 
-// readResponse decodes a response that starts with its length prefix. It copies p, so resp does not refer to it.
+// readResponse decodes p, a response that starts with its length prefix, into resp. resp keeps no reference to p.
 func readResponse(p []byte, correlationID int32, resp kmsg.Response) error {
 	const prefix = 4
 	if len(p) < prefix {
@@ -258,6 +264,7 @@ type memListener struct {
 	done chan struct{}
 }
 
+// newMemListener returns a listener that reports addr as its address. With ignoreClose, only forceClose closes it.
 func newMemListener(addr net.Addr, ignoreClose bool) *memListener {
 	return &memListener{
 		addr:        addr,
@@ -283,6 +290,7 @@ func (l *memListener) Close() error {
 	return nil
 }
 
+// forceClose closes the listener even if ignoreClose is set.
 func (l *memListener) forceClose() { l.once.Do(func() { close(l.done) }) }
 
 func (l *memListener) Addr() net.Addr { return l.addr }

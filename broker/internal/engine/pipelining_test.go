@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
+// produceOfSize returns a Produce request whose records are n zero bytes.
 func produceOfSize(n int) *kmsg.ProduceRequest {
 	return &kmsg.ProduceRequest{Version: 9, Acks: -1, Topics: produceTopics(make([]byte, n))}
 }
@@ -49,16 +50,16 @@ func (l stallingListener) Accept() (net.Conn, error) {
 type stallingConn struct {
 	net.Conn
 
-	resume chan struct{}
-	read   atomic.Int64
+	resume    chan struct{}
+	bytesRead atomic.Int64
 }
 
 func (c *stallingConn) Read(p []byte) (int, error) {
-	if c.read.Load() > 1<<20 {
+	if c.bytesRead.Load() > 1<<20 {
 		<-c.resume
 	}
 	n, err := c.Conn.Read(p)
-	c.read.Add(int64(n))
+	c.bytesRead.Add(int64(n))
 	return n, err
 }
 

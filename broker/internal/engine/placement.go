@@ -14,9 +14,9 @@ import (
 // functions in this file move each leader to a node that is computed from the topic ID and the partition number, and so
 // stays the same. A partition with [replicaAssignments] goes to its first replica instead.
 
-// placeAllLeaders loads the replica assignments and places every leader at startup. It moves a partition even if kfake
-// picked the right node, so that its leader epoch always rises by the same amount. Otherwise the epoch could end up
-// lower than in the previous run, and clients would ignore the leader.
+// placeAllLeaders loads the replica assignments at startup, and moves every partition to its [Engine.intendedLeader].
+// It moves a partition even if kfake picked the right node, so that the leader epoch always rises by the same amount.
+// Otherwise the epoch could end up lower than in the previous run, and clients would ignore the leader.
 func (e *Engine) placeAllLeaders(dir string) error {
 	if dir != "" {
 		e.assignments.path = filepath.Join(dir, assignmentsFile)
@@ -28,14 +28,15 @@ func (e *Engine) placeAllLeaders(dir string) error {
 	for _, topic := range e.topics.allNames() {
 		id, _ := e.topics.id(topic)
 		for partition := range int32(e.topics.partitionCount(topic)) {
-			// The move cannot fail: no client is served yet, so none can have deleted the topic.
+			// The move cannot fail: clients are not served yet, so the topic cannot have been deleted.
 			_ = backend.cluster.MoveTopicPartition(topic, partition, e.intendedLeader(id, partition))
 		}
 	}
 	return nil
 }
 
-// placeNewLeaders places the leaders of the topics in a CreateTopics or CreatePartitions response.
+// placeNewLeaders moves the partitions of the topics in a CreateTopics or CreatePartitions response to their intended
+// leaders. It ignores other responses.
 func (e *Engine) placeNewLeaders(resp kmsg.Response) {
 	switch r := resp.(type) {
 	case *kmsg.CreateTopicsResponse:
@@ -65,11 +66,12 @@ func (e *Engine) placeTopicLeaders(topic string, code int16) {
 	}
 }
 
-// intendedLeader returns the node that should lead a partition: the first replica if a client chose the replicas, and
-// otherwise a node in round-robin order, starting at one that depends on the topic ID.
-func (e *Engine) intendedLeader(topic [16]byte, partition int32) int32 {
-	if replicas := e.chosenReplicas(topic, partition); replicas != nil {
+// intendedLeader returns the node that should lead a partition. That is the first replica if a client chose the
+// replicas. Otherwise a topic's partitions go to the nodes in round-robin order, and the first byte of the topic ID
+// selects the starting node.
+func (e *Engine) intendedLeader(topicID [16]byte, partition int32) int32 {
+	if replicas := e.chosenReplicas(topicID, partition); replicas != nil {
 		return replicas[0]
 	}
-	return e.nodes[(int(topic[0])+int(partition))%len(e.nodes)]
+	return e.nodes[(int(topicID[0])+int(partition))%len(e.nodes)]
 }

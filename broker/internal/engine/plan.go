@@ -17,15 +17,15 @@ const (
 	maxElements = 100_000
 )
 
-// rejection holds the error and Kafka's message for an invalid element of a request. The zero value means that it is
-// valid.
+// rejection holds the error and Kafka's message for an invalid element of a request. The zero value means that the
+// element is valid.
 type rejection struct {
 	err     *kerr.Error
 	message string
 }
 
 // requestPlan describes how the engine handles a validated request. Either the response field holds the final response,
-// or req is sent to the backend and its response is passed to the next or correct function.
+// or req is sent to the backend and the backend's response is passed to the next or rewrite function.
 type requestPlan struct {
 	req          kmsg.Request  // the request to send to the backend
 	response     kmsg.Response // if set, the final response; nothing is sent
@@ -34,16 +34,18 @@ type requestPlan struct {
 	transactionalID string
 	// The next function, if set, returns the following step of the plan from the response to req.
 	next func(kmsg.Response) (requestPlan, error)
-	// The correct function, if set, turns the response to req into the response for the client.
-	correct func(kmsg.Response) (kmsg.Response, error)
+	// The rewrite function, if set, turns the backend's response to req into the response for the client.
+	rewrite func(kmsg.Response) (kmsg.Response, error)
 	relay   link.Relay // receives a large Fetch response while it arrives, and may be nil; see [Client.Relay]
 }
 
-func (p *requestPlan) applyCorrection(resp kmsg.Response) (kmsg.Response, error) {
-	if p.correct == nil {
+// rewriteResponse returns the response for the client: the result of p.rewrite, or resp if the plan has no such
+// function.
+func (p *requestPlan) rewriteResponse(resp kmsg.Response) (kmsg.Response, error) {
+	if p.rewrite == nil {
 		return resp, nil
 	}
-	return p.correct(resp)
+	return p.rewrite(resp)
 }
 
 // apiRule describes how the engine handles one API.

@@ -8,8 +8,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-// planProduce limits the number of topics and partitions in a Produce request, and plans it with [Engine.planBatches].
-// If the cleanup policy of a topic is not cached, the plan first requests it from kfake.
+// planProduce limits the number of topics and partitions in a Produce request, and plans the request with
+// [Engine.planBatches]. If the cleanup policy of a topic is not cached, the plan first requests the policy from kfake.
 func planProduce(e *Engine, req *kmsg.ProduceRequest) (requestPlan, error) {
 	elements := len(req.Topics)
 	for i := range req.Topics {
@@ -85,7 +85,7 @@ func (e *Engine) planBatches(req *kmsg.ProduceRequest) (requestPlan, error) {
 		resp.Topics = refused
 		return requestPlan{response: resp}, nil
 	}
-	return requestPlan{req: &forwarded, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &forwarded, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ProduceResponse)
 		e.windows.reconcile(&forwarded, r)
 		r.Version = req.Version

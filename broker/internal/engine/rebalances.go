@@ -95,8 +95,9 @@ func (r *rebalanceHeartbeats) recordGeneration(group string, number int32) {
 	}
 }
 
-// keepAlive sends heartbeats for member until stop is called or the member sends a newer request. If the member is
-// removed from the group meanwhile, kfake would not respond to req, so keepAlive fails it with UNKNOWN_MEMBER_ID.
+// keepAlive sends heartbeats for member, whose request req is waiting on conn, until stop is called or the member sends
+// a newer request. If the member is removed from the group meanwhile, kfake would never respond, so keepAlive fails req
+// with UNKNOWN_MEMBER_ID.
 func (r *rebalanceHeartbeats) keepAlive(
 	member memberKey, req kmsg.Request, conn *memConn, pool *connPool,
 ) (stop func()) {

@@ -19,6 +19,8 @@ type twoMemberGroup struct {
 	generation       int32
 }
 
+// startTwoMemberGroup opens an engine and lets two members join group "g". The leader joins alone first, and joins
+// again to complete the rebalance that the follower starts.
 func startTwoMemberGroup(t *testing.T) *twoMemberGroup {
 	t.Helper()
 	e := openEngine(t, Options{NodeID: 1, BrokerConfigs: map[string]string{"group.min.session.timeout.ms": "1"}})
@@ -32,7 +34,7 @@ func startTwoMemberGroup(t *testing.T) *twoMemberGroup {
 	return g
 }
 
-// sendAsync sends a request from a new client. wait waits for the response.
+// sendAsync sends a request from a new client, and returns a function that waits for the response.
 func (g *twoMemberGroup) sendAsync(req kmsg.Request) (wait func() kmsg.Response) {
 	client, got := g.Client(netip.AddrPort{}, ""), make(chan kmsg.Response, 1)
 	g.t.Cleanup(client.Close)
@@ -43,17 +45,19 @@ func (g *twoMemberGroup) sendAsync(req kmsg.Request) (wait func() kmsg.Response)
 	}
 }
 
-func (g *twoMemberGroup) sync(member *kmsg.JoinGroupRequest) *kmsg.SyncGroupRequest {
+// syncRequest returns the SyncGroup request of the member that joined with the given request.
+func (g *twoMemberGroup) syncRequest(member *kmsg.JoinGroupRequest) *kmsg.SyncGroupRequest {
 	return &kmsg.SyncGroupRequest{Group: "g", MemberID: member.MemberID, Generation: g.generation}
 }
 
-// rejoin returns a JoinGroup request of the follower that starts a rebalance.
-func (g *twoMemberGroup) rejoin() *kmsg.JoinGroupRequest {
+// rejoinRequest returns a JoinGroup request of the follower that starts a rebalance.
+func (g *twoMemberGroup) rejoinRequest() *kmsg.JoinGroupRequest {
 	again := *g.follower
 	again.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: []byte("other topics")}}
 	return &again
 }
 
+// describe returns the group's DescribeGroups result.
 func (g *twoMemberGroup) describe() kmsg.DescribeGroupsResponseGroup {
 	return mustRequest[*kmsg.DescribeGroupsResponse](g.t, g.Engine, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}).Groups[0]
 }
@@ -67,7 +71,7 @@ func TestAMemberOutlivesItsSessionWhileItWaitsToJoin(t *testing.T) {
 	testenv.Long(t, "it waits for a session timeout")
 	t.Parallel()
 	p := startTwoMemberGroup(t)
-	got := p.sendAsync(p.rejoin())().(*kmsg.JoinGroupResponse)
+	got := p.sendAsync(p.rejoinRequest())().(*kmsg.JoinGroupResponse)
 	if got.ErrorCode != 0 || got.LeaderID != p.follower.MemberID || len(got.Members) != 1 {
 		t.Errorf("JoinGroup = %+v, want it to lead a group without the dead member", got)
 	}
@@ -77,7 +81,7 @@ func TestAMemberOutlivesItsSessionWhileItWaitsToJoin(t *testing.T) {
 func TestAMemberOutlivesItsSessionWhileItWaitsForADeadLeader(t *testing.T) {
 	t.Parallel()
 	p := startTwoMemberGroup(t)
-	if got, want := p.sendAsync(p.sync(p.follower))().(*kmsg.SyncGroupResponse).ErrorCode, kerr.RebalanceInProgress.Code; got != want {
+	if got, want := p.sendAsync(p.syncRequest(p.follower))().(*kmsg.SyncGroupResponse).ErrorCode, kerr.RebalanceInProgress.Code; got != want {
 		t.Errorf("SyncGroup = error %d, want %d", got, want)
 	}
 }
@@ -87,7 +91,7 @@ func TestAMemberRemovedWhileItWaitsGetsUnknownMemberID(t *testing.T) {
 	p := startTwoMemberGroup(t)
 	client, got := p.Client(netip.AddrPort{}, ""), make(chan error, 1)
 	defer client.Close()
-	client.Do(p.rejoin(), func(_ kmsg.Response, err error) { got <- err })
+	client.Do(p.rejoinRequest(), func(_ kmsg.Response, err error) { got <- err })
 	testenv.Eventually(t, "it waits", func() bool { return p.describe().State == "PreparingRebalance" })
 	mustRequest[*kmsg.LeaveGroupResponse](t, p.Engine, &kmsg.LeaveGroupRequest{Group: "g", MemberID: p.follower.MemberID})
 	testenv.Eventually(t, "it is answered", func() bool { return len(got) > 0 })

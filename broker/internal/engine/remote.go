@@ -43,9 +43,9 @@ func openRemote(ctx context.Context, o *Options) (*Engine, error) {
 	return e, nil
 }
 
-// updateVersions records the API versions that the engine can serve with the upstream cluster's current ones. If they
-// differ from the versions recorded before, it calls onChange on a new goroutine, unless onChange is nil or this is the
-// first call.
+// updateVersions records the API versions that the engine can serve, given the upstream cluster's ApiVersions response.
+// If they differ from the versions recorded before, it calls onChange on a new goroutine, unless onChange is nil or
+// this is the first call.
 func (e *Engine) updateVersions(versions *kmsg.ApiVersionsResponse, onChange func()) {
 	current := e.supportedVersions(versions)
 	previous := *e.versions.Swap(&current)
@@ -91,7 +91,7 @@ func (e *Engine) CachedMetadata(req *kmsg.MetadataRequest) (*kmsg.MetadataRespon
 	if err != nil {
 		return nil, err
 	}
-	resp, err := plan.applyCorrection(e.remote.CachedMetadata(req))
+	resp, err := plan.rewriteResponse(e.remote.CachedMetadata(req))
 	if err != nil {
 		return nil, err
 	}

@@ -58,18 +58,22 @@ func (f *faultyNetwork) isPartitioned() bool {
 	}
 }
 
+// partition cuts the network: data is dropped and dialling blocks, until heal is called.
 func (f *faultyNetwork) partition() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	close(f.partitioned)
 }
 
+// heal ends the partition. A connection that lost data stays dead.
 func (f *faultyNetwork) heal() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.partitioned = make(chan struct{})
 }
 
+// dial connects to address through an in-memory pipe, whose data two goroutines copy until the network is partitioned.
+// During a partition, dial blocks until ctx ends.
 func (f *faultyNetwork) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if f.isPartitioned() {
 		<-ctx.Done()
@@ -104,6 +108,7 @@ func (f *faultyNetwork) dial(ctx context.Context, network, address string) (net.
 	return clientEnd, nil
 }
 
+// metadataRequest returns a Metadata request for all topics.
 func metadataRequest() kmsg.Request {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 12
@@ -229,8 +234,8 @@ func TestAnUpstreamLongPollDoesNotDelayOtherClients(t *testing.T) {
 	}
 }
 
-// Pending requests hold memory. Requests beyond the limit fail immediately, and succeed again once the pending ones
-// have ended.
+// Pending requests hold memory. A request beyond the limit fails immediately, and new requests succeed again once the
+// pending ones have ended.
 func TestTheMemoryOfPendingRequestsIsBounded(t *testing.T) {
 	h := startHost(t, 1)
 	faulty := newFaultyNetwork(t)
@@ -268,7 +273,7 @@ func TestTheMemoryOfPendingRequestsIsBounded(t *testing.T) {
 
 // startRawUpstream starts a server that responds correctly to Metadata and ApiVersions, and to all other requests with
 // the bytes that the respond function returns. It returns the server's address.
-func startRawUpstream(tb testing.TB, respond func(corr int32) []byte) string {
+func startRawUpstream(tb testing.TB, respond func(correlationID int32) []byte) string {
 	tb.Helper()
 	host := startHost(tb, 1)
 	lis, err := new(net.ListenConfig).Listen(tb.Context(), "tcp", "127.0.0.1:0")
@@ -288,7 +293,7 @@ func startRawUpstream(tb testing.TB, respond func(corr int32) []byte) string {
 			if _, err := io.ReadFull(conn, frame); err != nil {
 				return
 			}
-			key, version, corr := int16(binary.BigEndian.Uint16(frame)), int16(binary.BigEndian.Uint16(frame[2:])), int32(binary.BigEndian.Uint32(frame[4:]))
+			key, version, correlationID := int16(binary.BigEndian.Uint16(frame)), int16(binary.BigEndian.Uint16(frame[2:])), int32(binary.BigEndian.Uint32(frame[4:]))
 			var resp kmsg.Response
 			switch key {
 			case kmsg.ApiVersions.Int16():
@@ -299,10 +304,10 @@ func startRawUpstream(tb testing.TB, respond func(corr int32) []byte) string {
 				m.Brokers = []kmsg.MetadataResponseBroker{{NodeID: 1, Host: addr.IP.String(), Port: int32(addr.Port)}}
 				resp = m
 			default:
-				_, _ = conn.Write(respond(corr))
+				_, _ = conn.Write(respond(correlationID))
 				continue
 			}
-			out := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(corr))
+			out := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(correlationID))
 			if resp.IsFlexible() && key != kmsg.ApiVersions.Int16() {
 				out = append(out, 0)
 			}

@@ -26,11 +26,11 @@ type partialWriteConn struct {
 	halt *atomic.Bool
 }
 
-func (h *partialWriteConn) Write(b []byte) (int, error) {
-	if !h.halt.Load() {
-		return h.Conn.Write(b)
+func (c *partialWriteConn) Write(b []byte) (int, error) {
+	if !c.halt.Load() {
+		return c.Conn.Write(b)
 	}
-	n, _ := h.Conn.Write(b[:len(b)/2])
+	n, _ := c.Conn.Write(b[:len(b)/2])
 	return n, net.ErrClosed
 }
 
@@ -44,6 +44,8 @@ type gatedDialer struct {
 	conns  []net.Conn
 }
 
+// dial connects to address. For an address that the gate applies to, it fails while the gate is closed, and otherwise
+// remembers the connection so that the close method can close it.
 func (g *gatedDialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if g.gatedAddress != "" && address != g.gatedAddress {
 		return new(net.Dialer).DialContext(ctx, network, address)

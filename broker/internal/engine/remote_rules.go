@@ -69,10 +69,12 @@ func planRemoteProduce(_ *Engine, req *kmsg.ProduceRequest) (requestPlan, error)
 	return requestPlan{req: &out}, nil
 }
 
+// planRemoteFetch plans a Fetch for an upstream cluster. [planFetch] handles both kinds of backend.
 func planRemoteFetch(e *Engine, req *kmsg.FetchRequest) (requestPlan, error) {
 	return planFetch(e, req)
 }
 
+// planRemoteShareFetch plans a ShareFetch for an upstream cluster, in the same way as for kfake.
 func planRemoteShareFetch(e *Engine, req *kmsg.ShareFetchRequest) (requestPlan, error) {
 	return planShareFetch(e, req)
 }
@@ -87,7 +89,7 @@ func planRemoteMetadata(e *Engine, req *kmsg.MetadataRequest) (requestPlan, erro
 	if req.Version == 0 && len(req.Topics) == 0 {
 		out.Topics = nil
 	}
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.MetadataResponse)
 		r.Version = req.Version
 		e.topics.merge(r)
@@ -148,7 +150,7 @@ func planRemoteCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (requestPl
 		resp.Topics = refused
 		return requestPlan{response: resp}, nil
 	}
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.CreateTopicsResponse)
 		r.Version = req.Version
 		for i := range r.Topics {
@@ -163,7 +165,7 @@ func planRemoteCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (requestPl
 
 // planRemoteDeleteTopics removes the deleted topics from the topic index.
 func planRemoteDeleteTopics(e *Engine, req *kmsg.DeleteTopicsRequest) (requestPlan, error) {
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DeleteTopicsResponse)
 		for i := range r.Topics {
 			t := &r.Topics[i]
@@ -182,7 +184,7 @@ func planRemoteDeleteTopics(e *Engine, req *kmsg.DeleteTopicsRequest) (requestPl
 
 // planRemoteCreatePartitions records the new partition counts in the topic index.
 func planRemoteCreatePartitions(e *Engine, req *kmsg.CreatePartitionsRequest) (requestPlan, error) {
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.CreatePartitionsResponse)
 		for _, result := range r.Topics {
 			i := slices.IndexFunc(req.Topics, func(t kmsg.CreatePartitionsRequestTopic) bool {
@@ -196,10 +198,10 @@ func planRemoteCreatePartitions(e *Engine, req *kmsg.CreatePartitionsRequest) (r
 	}}, nil
 }
 
-// planWithoutHiddenTopics forwards a request and removes hidden topics from the response. They can appear even in the
-// descriptions of groups and transactions, if a client that connects directly to the upstream cluster uses them.
+// planWithoutHiddenTopics forwards a request and removes hidden topics from the response. Hidden topics can appear even
+// in the descriptions of groups and transactions, if a client uses them directly on the upstream cluster.
 func planWithoutHiddenTopics(e *Engine, req kmsg.Request) (requestPlan, error) {
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		e.removeHiddenTopics(reflect.ValueOf(resp).Elem())
 		return resp, nil
 	}}, nil
@@ -259,7 +261,7 @@ func planRemoteOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (requestPlan
 			wantsAllTopics[req.Groups[i].Group] = true
 		}
 	}
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.OffsetFetchResponse)
 		for i := range r.Groups {
 			if group := &r.Groups[i]; wantsAllTopics[group.Group] {
@@ -279,7 +281,7 @@ func planRemoteDescribeShareGroupOffsets(e *Engine, req *kmsg.DescribeShareGroup
 			requestedTopics[req.Groups[i].Topics[j].Topic] = true
 		}
 	}
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DescribeShareGroupOffsetsResponse)
 		for i := range r.Groups {
 			g := &r.Groups[i]
@@ -301,6 +303,7 @@ func planRemoteDescribeShareGroupOffsets(e *Engine, req *kmsg.DescribeShareGroup
 	}}, nil
 }
 
+// planUnchanged returns a plan that forwards req and its response as they are.
 func planUnchanged(_ *Engine, req kmsg.Request) (requestPlan, error) {
 	return requestPlan{req: req}, nil
 }
@@ -312,13 +315,13 @@ func withRedactedAuthErrors(
 ) func(*Engine, kmsg.Request) (requestPlan, error) {
 	return func(e *Engine, req kmsg.Request) (requestPlan, error) {
 		plan, err := planner(e, req)
-		correct := plan.correct
-		plan.correct = func(resp kmsg.Response) (kmsg.Response, error) {
+		innerRewrite := plan.rewrite
+		plan.rewrite = func(resp kmsg.Response) (kmsg.Response, error) {
 			redactAuthErrors(reflect.ValueOf(resp).Elem())
-			if correct == nil {
+			if innerRewrite == nil {
 				return resp, nil
 			}
-			return correct(resp)
+			return innerRewrite(resp)
 		}
 		return plan, err
 	}
@@ -356,7 +359,7 @@ func planRemoteElectLeaders(e *Engine, req *kmsg.ElectLeadersRequest) (requestPl
 		}
 		out.Topics = append(out.Topics, t)
 	}
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ElectLeadersResponse)
 		for i := range r.Topics {
 			r.Topics[i].Partitions = slices.DeleteFunc(r.Topics[i].Partitions, func(p kmsg.ElectLeadersResponseTopicPartition) bool {
@@ -369,7 +372,7 @@ func planRemoteElectLeaders(e *Engine, req *kmsg.ElectLeadersRequest) (requestPl
 
 // planRemoteListConfigResources removes hidden topics from the response.
 func planRemoteListConfigResources(e *Engine, req *kmsg.ListConfigResourcesRequest) (requestPlan, error) {
-	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ListConfigResourcesResponse)
 		r.ConfigResources = slices.DeleteFunc(r.ConfigResources, func(c kmsg.ListConfigResourcesResponseConfigResource) bool {
 			return c.Type == int8(kmsg.ConfigResourceTypeTopic) && e.isHidden(c.Name)

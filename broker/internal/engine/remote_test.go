@@ -41,9 +41,10 @@ func startHost(tb testing.TB, n int) *Host {
 	return h
 }
 
-func openProxyEngine(tb testing.TB, node int32, r upstream.Config) *Engine {
+// openProxyEngine opens an engine that forwards requests to the given node of an upstream cluster.
+func openProxyEngine(tb testing.TB, node int32, config upstream.Config) *Engine {
 	tb.Helper()
-	return openEngine(tb, Options{NodeID: node, Remote: &r})
+	return openEngine(tb, Options{NodeID: node, Remote: &config})
 }
 
 func TestAProxyLearnsTheUpstreamNodesAndVersions(t *testing.T) {

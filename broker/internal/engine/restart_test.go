@@ -22,11 +22,11 @@ func TestOffsetsNeverGoBackAtARestart(t *testing.T) {
 		l.deleteBefore(start)
 		end, kill := int64(10), func() { l.kill() }
 		write := func() { l.append(0, batchtest.Plain(1)); end++ }
-		for i, step := range []func(){kill, l.stop, l.stop, kill, write, kill, l.stop, write, l.stop, write, kill} {
-			epoch := l.info().Epoch
+		for i, step := range []func(){kill, l.restart, l.restart, kill, write, kill, l.restart, write, l.restart, write, kill} {
+			epoch := l.partitionInfo().Epoch
 			step()
 			l.wantOffsets(fmt.Sprintf("step %d", i), start, end)
-			if now := l.info().Epoch; now < epoch {
+			if now := l.partitionInfo().Epoch; now < epoch {
 				t.Errorf("start %d, step %d: the leader epoch fell from %d to %d", start, i, epoch, now)
 			}
 		}
@@ -41,7 +41,7 @@ func TestARecreatedTopicStartsAtZero(t *testing.T) {
 	l := newTestLog(t, Options{Dir: t.TempDir()}, 1)
 	l.append(0, batchtest.Plain(5))
 	l.deleteBefore(latestOffset)
-	l.ok(mustRequest[*kmsg.DeleteTopicsResponse](t, l.e, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"t"}}).Topics[0].ErrorCode)
+	l.requireNoError(mustRequest[*kmsg.DeleteTopicsResponse](t, l.e, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"t"}}).Topics[0].ErrorCode)
 	createTopic(t, l.e, "t", 1)
 	l.append(0, batchtest.Plain(7))
 	l.kill()
@@ -100,7 +100,7 @@ func TestAKillDuringACommitLeavesAllOrNothing(t *testing.T) {
 	t.Parallel()
 	for markers := range 3 {
 		l := newTestLog(t, Options{Dir: t.TempDir()}, 3)
-		x := l.producer()
+		x := l.newTxnProducer()
 		x.send(0, 1, 2)
 		x.sendOffset(5)
 		if err := l.e.journal.BeginCommit(x.identity); err != nil {
@@ -108,7 +108,7 @@ func TestAKillDuringACommitLeavesAllOrNothing(t *testing.T) {
 		}
 		var written []func(string)
 		for p := range markers {
-			marker := batch.Marker(1, l.info().Epoch, x.identity.ID, x.identity.Epoch, true)
+			marker := batch.Marker(1, l.partitionInfo().Epoch, x.identity.ID, x.identity.Epoch, true)
 			written = append(written, damage(t, fmt.Sprintf("partitions/t-%d/0.dat", p), func(raw []byte) []byte { return append(raw, marker...) }))
 		}
 		l.kill(written...)
@@ -124,9 +124,9 @@ func TestAKillDuringACommitLeavesAllOrNothing(t *testing.T) {
 func TestAnEarlierCommitDoesNotCommitAnOpenTransaction(t *testing.T) {
 	t.Parallel()
 	l := newTestLog(t, Options{Dir: t.TempDir()}, 2)
-	x := l.producer()
+	x := l.newTxnProducer()
 	x.send(0)
-	l.ok(x.end(3, true))
+	l.requireNoError(x.end(3, true))
 	x.send(1)
 	l.kill()
 	if p := l.fetchAll(1 << 20); len(p[0].AbortedTransactions) != 0 || len(p[1].AbortedTransactions) != 1 {
@@ -137,11 +137,11 @@ func TestAnEarlierCommitDoesNotCommitAnOpenTransaction(t *testing.T) {
 func TestATransactionThatWasOpenAtAStopIsAbortedByAKill(t *testing.T) {
 	t.Parallel()
 	l := newTestLog(t, Options{Dir: t.TempDir()}, 2)
-	l.producer().send(0, 1)
-	l.stop()
+	l.newTxnProducer().send(0, 1)
+	l.restart()
 	l.kill()
 	l.wantOutcome(false)
-	l.stop()
+	l.restart()
 	l.wantOutcome(false)
 }
 
@@ -149,9 +149,9 @@ func TestACommitOfOffsetsThatAKillLostIsNotAcknowledged(t *testing.T) {
 	t.Parallel()
 	for _, version := range []int16{3, 5} {
 		l := newTestLog(t, Options{Dir: t.TempDir()}, 1)
-		x := l.producer()
+		x := l.newTxnProducer()
 		x.sendOffset(1)
-		l.ok(x.end(3, true))
+		l.requireNoError(x.end(3, true))
 		x.sendOffset(2)
 		l.kill()
 		if code, offset := x.end(version, true), l.committedOffset(); code == 0 || offset != 1 {
@@ -163,11 +163,11 @@ func TestACommitOfOffsetsThatAKillLostIsNotAcknowledged(t *testing.T) {
 func TestAnIdleTransactionalProducerContinuesAfterAKill(t *testing.T) {
 	t.Parallel()
 	l := newTestLog(t, Options{Dir: t.TempDir()}, 1)
-	x := l.producer()
+	x := l.newTxnProducer()
 	for offset := range int64(3) {
 		x.send(0)
 		x.sendOffset(offset)
-		l.ok(x.end(3, true))
+		l.requireNoError(x.end(3, true))
 		l.kill()
 	}
 	l.wantOutcome(true)

@@ -40,8 +40,8 @@ type retention struct {
 	marks  map[datadir.PartitionID]appendMark // each partition's appendMark, as the previous check left it
 }
 
-// appendMark records that all offsets below its end field had been appended by the time in its millis field, in Unix
-// milliseconds. It gives a minimum age to batches whose timestamps cannot be used.
+// appendMark records that a partition had reached a certain end offset at a certain time, in Unix milliseconds. Earlier
+// batches are at least that old, which retention uses if their timestamps are unusable.
 type appendMark struct {
 	end    int64
 	millis int64
@@ -49,12 +49,12 @@ type appendMark struct {
 
 // retentionLimits holds a topic's retention.ms and retention.bytes. A negative value means no limit.
 type retentionLimits struct {
-	millis, bytes int64
-	appendTime    bool // the topic has message.timestamp.type=LogAppendTime, so producers' timestamps do not count
+	maxAgeMillis, maxBytes int64
+	appendTime             bool // the topic has message.timestamp.type=LogAppendTime, so producers' timestamps do not count
 }
 
-// checkInterval returns log.retention.check.interval.ms. If only log.cleaner.backoff.ms is set, it returns that, as
-// earlier releases did.
+// checkInterval returns the time between retention checks: log.retention.check.interval.ms, or else
+// log.cleaner.backoff.ms, which earlier releases used, or else 5 minutes.
 func checkInterval(values map[string]string) time.Duration {
 	const defaultInterval, maxMillis = 5 * time.Minute, math.MaxInt64 / int64(time.Millisecond)
 	ms, err := strconv.ParseInt(strings.TrimSpace(cmp.Or(values[checkIntervalConfig], values[backoffConfig])), 10, 64)
@@ -95,8 +95,8 @@ func (e *Engine) startRetention(ctx context.Context, log *slog.Logger) (stop fun
 	}
 }
 
-// warnAboutCompactedTopics logs a warning, once per topic, that topics with the cleanup policy "compact" are not
-// compacted. It first caches the policies of all topics.
+// warnAboutCompactedTopics warns once about each topic with the cleanup policy "compact", because the engine does not
+// compact. It first caches the policies of all topics. It rebuilds r.warned, so that deleted topics are forgotten.
 func (r *retention) warnAboutCompactedTopics(ctx context.Context) error {
 	topics := r.engine.topics.allNames()
 	if describe, generation := r.engine.policies.requestForUncached(topics); describe != nil {
@@ -150,7 +150,7 @@ func (r *retention) newLogStarts(
 ) ([]datadir.Start, error) {
 	id, _ := r.engine.topics.id(topic)
 	limits, err := r.topicLimits(ctx, topic)
-	if err != nil || limits.millis < 0 && limits.bytes < 0 {
+	if err != nil || limits.maxAgeMillis < 0 && limits.maxBytes < 0 {
 		return nil, err
 	}
 	var infos []*kfake.PartitionInfo
@@ -180,7 +180,7 @@ func (r *retention) newLogStarts(
 		if start.Offset > info.LogStartOffset {
 			starts = append(starts, start)
 		}
-		// Set a new mark only if the old one covers no remaining batch or has expired. Batches without usable
+		// Set a new mark only if the previous mark covers no remaining batch or has expired. Batches without usable
 		// timestamps therefore stay for one to two retention periods.
 		if scan.mark.end <= start.Offset || scan.isExpired(scan.mark.millis) {
 			scan.mark = appendMark{info.HighWatermark, markTime}
@@ -194,7 +194,7 @@ func (r *retention) newLogStarts(
 // or its cleanup.policy does not include "delete".
 func (r *retention) topicLimits(ctx context.Context, topic string) (retentionLimits, error) {
 	const millisConfig, bytesConfig, timestampTypeConfig = "retention.ms", "retention.bytes", "message.timestamp.type"
-	unlimited := retentionLimits{millis: -1, bytes: -1}
+	unlimited := retentionLimits{maxAgeMillis: -1, maxBytes: -1}
 	resp, err := r.engine.Request(ctx,
 		newDescribeTopicConfigsRequest([]string{topic}, policyConfig, millisConfig, bytesConfig, timestampTypeConfig))
 	if err != nil {
@@ -209,10 +209,10 @@ func (r *retention) topicLimits(ctx context.Context, topic string) (retentionLim
 		return unlimited, nil
 	}
 	limits := retentionLimits{appendTime: values[timestampTypeConfig] == "LogAppendTime"}
-	if limits.millis, err = strconv.ParseInt(values[millisConfig], 10, 64); err != nil {
+	if limits.maxAgeMillis, err = strconv.ParseInt(values[millisConfig], 10, 64); err != nil {
 		return unlimited, err
 	}
-	limits.bytes, err = strconv.ParseInt(values[bytesConfig], 10, 64)
+	limits.maxBytes, err = strconv.ParseInt(values[bytesConfig], 10, 64)
 	return limits, err
 }
 
@@ -265,8 +265,9 @@ type retentionScan struct {
 	size       int64 // the size of the log in bytes, without the batches that were dropped so far
 }
 
-func (s *retentionScan) isExpired(timestamp int64) bool {
-	return s.millis >= 0 && s.nowMillis-timestamp > s.millis
+// isExpired reports whether a Unix time is older than the topic's retention.ms. A negative retention.ms means never.
+func (s *retentionScan) isExpired(timestampMillis int64) bool {
+	return s.maxAgeMillis >= 0 && s.nowMillis-timestampMillis > s.maxAgeMillis
 }
 
 // tryDrop decides whether the next batch b should be deleted, and if so subtracts it from s.size. It returns the offset
@@ -281,7 +282,7 @@ func (s *retentionScan) tryDrop(b []byte) (end int64, dropped bool) {
 	if s.appendTime || header.MaxTimestamp < max(header.FirstTimestamp, 0) {
 		expired = end <= s.mark.end && s.isExpired(s.mark.millis)
 	}
-	overSizeLimit := s.bytes >= 0 && s.size-int64(len(b)) >= s.bytes
+	overSizeLimit := s.maxBytes >= 0 && s.size-int64(len(b)) >= s.maxBytes
 	if end > s.lastStable || !expired && !overSizeLimit {
 		return end, false
 	}

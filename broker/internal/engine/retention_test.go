@@ -11,7 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func (l *testLog) check(r *retention, at time.Time) {
+// applyRetention runs one retention check on the current engine, as if at the given time.
+func (l *testLog) applyRetention(r *retention, at time.Time) {
 	l.Helper()
 	r.engine = l.e
 	if err := r.deleteExpired(l.Context(), at); err != nil {
@@ -44,8 +45,8 @@ func TestRetentionDeletesOnlyAnExpiredPrefix(t *testing.T) {
 			l := newTestLog(t, Options{}, 1, c.configs...)
 			l.append(0, c.batches...)
 			r := &retention{}
-			l.check(r, now)
-			l.check(r, now)
+			l.applyRetention(r, now)
+			l.applyRetention(r, now)
 			l.wantOffsets("after two checks", c.start, int64(len(c.batches)))
 		})
 	}
@@ -55,9 +56,9 @@ func TestBatchesWithoutATimestampExpireByWhenTheyWereAppended(t *testing.T) {
 	t.Parallel()
 	l, r := newTestLog(t, Options{}, 1, "retention.ms=3600000"), &retention{}
 	l.append(0, batchWithTimestamp(-1))
-	l.check(r, time.Now())
+	l.applyRetention(r, time.Now())
 	l.append(0, batchWithTimestamp(-1))
-	l.check(r, time.Now().Add(2*time.Hour))
+	l.applyRetention(r, time.Now().Add(2*time.Hour))
 	l.wantOffsets("two hours after the first check", 1, 2)
 }
 
@@ -65,8 +66,8 @@ func TestRetentionKeepsAnOpenTransaction(t *testing.T) {
 	t.Parallel()
 	l := newTestLog(t, Options{}, 1, "retention.bytes=0")
 	l.append(0, batchtest.Plain(2))
-	l.producer().send(0, 0)
-	l.check(&retention{}, time.Now())
+	l.newTxnProducer().send(0, 0)
+	l.applyRetention(&retention{}, time.Now())
 	l.wantOffsets("with a transaction open from offset 2", 2, 4)
 }
 
@@ -80,9 +81,9 @@ func TestRetentionRunsPeriodicallyAndKfakesCleanerDoesNot(t *testing.T) {
 	}
 	fresh := batchWithTimestamp(time.Now().UnixMilli())
 	l.append(0, batchWithTimestamp(1), fresh, fresh, batchWithTimestamp(1), fresh)
-	testenv.Eventually(t, "the first batch has expired", func() bool { return l.info().LogStartOffset > 0 })
+	testenv.Eventually(t, "the first batch has expired", func() bool { return l.partitionInfo().LogStartOffset > 0 })
 	testenv.Eventually(t, "the topic is logged", func() bool { return logged.contains("does not compact") })
-	if i := l.info(); i.LogStartOffset != 1 || i.NumBytes != int64(4*len(fresh)) {
+	if i := l.partitionInfo(); i.LogStartOffset != 1 || i.NumBytes != int64(4*len(fresh)) {
 		t.Errorf("the log starts at %d and has %d bytes, want 1 and four batches of one key", i.LogStartOffset, i.NumBytes)
 	}
 }

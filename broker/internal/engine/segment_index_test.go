@@ -26,8 +26,8 @@ func copyAsAfterKill(t *testing.T, dir string) string {
 	return copied
 }
 
-// indexTruncations returns functions that put a segment index into each state that a kill can leave, by the name of the
-// subtest.
+// indexTruncations returns one function for each state in which a kill can leave a segment index, keyed by subtest
+// name. Each function puts an index file of the given size into that state.
 func indexTruncations() map[string]func(file string, size int64) error {
 	return map[string]func(string, int64) error{
 		"whole":    func(string, int64) error { return nil },

@@ -25,6 +25,7 @@ type testServer struct {
 	conns  map[net.Conn]struct{}
 }
 
+// openEngine opens an engine that is closed at the end of the test. The cluster ID has a default.
 func openEngine(tb testing.TB, o Options) *Engine {
 	tb.Helper()
 	if o.ClusterID == "" {
@@ -42,6 +43,7 @@ func openEngine(tb testing.TB, o Options) *Engine {
 	return e
 }
 
+// newTestServer serves e on a free loopback port until the test ends.
 func newTestServer(tb testing.TB, e *Engine) *testServer {
 	tb.Helper()
 	lis, err := new(net.ListenConfig).Listen(tb.Context(), "tcp", "127.0.0.1:0")
@@ -53,6 +55,7 @@ func newTestServer(tb testing.TB, e *Engine) *testServer {
 	return s
 }
 
+// startTestServer serves e on lis in the background. The caller must close the server.
 func startTestServer(e *Engine, lis net.Listener) *testServer {
 	s := &testServer{engine: e, lis: lis, conns: map[net.Conn]struct{}{}}
 	s.wg.Go(func() {
@@ -80,6 +83,9 @@ func (s *testServer) close() {
 	s.wg.Wait()
 }
 
+// serve handles the requests of one connection in order. It responds to ApiVersions itself, passes other requests to
+// the engine, and closes the connection after any error. A second goroutine reads the frames, so that a disconnect is
+// noticed while a request is waiting.
 func (s *testServer) serve(conn net.Conn) {
 	defer func() { _ = conn.Close() }()
 	remote := conn.RemoteAddr().(*net.TCPAddr).AddrPort()
@@ -113,7 +119,7 @@ func (s *testServer) serve(conn net.Conn) {
 			return
 		}
 		r := kbin.Reader{Src: frame}
-		key, version, corr, id := r.Int16(), r.Int16(), r.Int32(), r.NullableString()
+		key, version, correlationID, clientID := r.Int16(), r.Int16(), r.Int32(), r.NullableString()
 		req := kmsg.RequestForKey(key)
 		req.SetVersion(version)
 		if req.IsFlexible() {
@@ -122,8 +128,8 @@ func (s *testServer) serve(conn net.Conn) {
 		if err := req.ReadFrom(r.Src); err != nil {
 			return
 		}
-		if id != nil {
-			client.SetClientID(*id)
+		if clientID != nil {
+			client.SetClientID(*clientID)
 		}
 		type outcome struct {
 			resp kmsg.Response
@@ -135,24 +141,24 @@ func (s *testServer) serve(conn net.Conn) {
 		} else {
 			client.Do(req, func(resp kmsg.Response, err error) { got <- outcome{resp, err} })
 		}
-		var o outcome
+		var result outcome
 		select {
-		case o = <-got:
+		case result = <-got:
 		case <-disconnected:
 			return
 		}
-		if o.err != nil {
+		if result.err != nil {
 			return
 		}
 		if p, ok := req.(*kmsg.ProduceRequest); ok && p.Acks == 0 {
 			continue
 		}
-		out := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(corr))
-		if o.resp.IsFlexible() && key != 18 {
+		out := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(correlationID))
+		if result.resp.IsFlexible() && key != 18 {
 			out = append(out, 0)
 		}
-		s.setAddresses(o.resp)
-		out = o.resp.AppendTo(out)
+		s.setAddresses(result.resp)
+		out = result.resp.AppendTo(out)
 		binary.BigEndian.PutUint32(out, uint32(len(out)-4))
 		if _, err := conn.Write(out); err != nil {
 			return
@@ -160,6 +166,7 @@ func (s *testServer) serve(conn net.Conn) {
 	}
 }
 
+// setAddresses replaces the broker addresses in a Metadata or FindCoordinator response with the server's address.
 func (s *testServer) setAddresses(resp kmsg.Response) {
 	addr := s.lis.Addr().(*net.TCPAddr)
 	host, port := addr.IP.String(), int32(addr.Port)
@@ -176,6 +183,7 @@ func (s *testServer) setAddresses(resp kmsg.Response) {
 	}
 }
 
+// apiVersions returns a response with the engine's API versions and those of ApiVersions itself.
 func (s *testServer) apiVersions(req *kmsg.ApiVersionsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
 	for key, v := range s.engine.Versions() {
@@ -185,6 +193,7 @@ func (s *testServer) apiVersions(req *kmsg.ApiVersionsRequest) kmsg.Response {
 	return resp
 }
 
+// client returns a franz-go client of the server, which is closed at the end of the test.
 func (s *testServer) client(tb testing.TB, opts ...kgo.Opt) *kgo.Client {
 	tb.Helper()
 	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(s.lis.Addr().String())}, opts...)...)
@@ -209,6 +218,7 @@ func mustRequest[R kmsg.Response](tb testing.TB, e *Engine, req kmsg.Request) R 
 	return r
 }
 
+// createTopic creates a topic with one replica, and returns its ID.
 func createTopic(tb testing.TB, e *Engine, name string, partitions int32) [16]byte {
 	tb.Helper()
 	req := kmsg.NewPtrCreateTopicsRequest()
@@ -223,11 +233,13 @@ func createTopic(tb testing.TB, e *Engine, name string, partitions int32) [16]by
 	return resp.Topics[0].TopicID
 }
 
+// isRefused reports whether err is a [*RefusedError] with the given Kafka error code.
 func isRefused(err error, code int16) bool {
 	var r *RefusedError
 	return errors.As(err, &r) && r.Code == code
 }
 
+// testContext returns a context that ends after a minute, or with the test.
 func testContext(tb testing.TB) context.Context {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(tb.Context(), time.Minute)

@@ -28,7 +28,7 @@ func planShareFetch(_ *Engine, req *kmsg.ShareFetchRequest) (requestPlan, error)
 	if acks.tooMany() {
 		return requestPlan{}, refuse(req, kerr.InvalidRequest, "too many offsets are acknowledged")
 	}
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ShareFetchResponse)
 		for i := range r.Topics {
 			for j := range r.Topics[i].Partitions {

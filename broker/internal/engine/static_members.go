@@ -15,7 +15,7 @@ const maxStaticBytes = 16 << 20
 // In Kafka, a static member that restarts does not rebalance a stable group unless the group's protocol changes. kfake
 // also compares the protocols' metadata, which differs after every restart of a real consumer. The engine therefore
 // sends kfake the metadata from the member's previous join. A member that is not remembered causes a rebalance. The
-// zero value is empty, and it is safe for concurrent use.
+// zero value remembers no member. It is safe for concurrent use.
 type staticMembers struct {
 	mu    sync.Mutex
 	joins map[memberKey][]kmsg.JoinGroupRequestProtocol // by group and instance ID
@@ -28,7 +28,7 @@ type staticMembers struct {
 // if it succeeds.
 func (s *staticMembers) planJoin(req *kmsg.JoinGroupRequest) requestPlan {
 	key := memberKey{req.Group, *req.InstanceID}
-	join := requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	join := requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		if r, _ := resp.(*kmsg.JoinGroupResponse); r.ErrorCode == 0 {
 			s.remember(key, req.Protocols)
 		}

@@ -23,7 +23,7 @@ func planCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (requestPlan, er
 	forwarded.Version = 7
 	forwarded.Topics = make([]kmsg.CreateTopicsRequestTopic, 0, len(req.Topics))
 	var refused []kmsg.CreateTopicsResponseTopic
-	reported := map[string]bool{} // topics that already have an error in the response
+	hasErrorResult := map[string]bool{} // topics that already have an error in the response
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		rejected := e.checkNewTopic(t)
@@ -39,10 +39,10 @@ func planCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (requestPlan, er
 			forwarded.Topics = append(forwarded.Topics, withDefaultReplicationFactor(*t))
 			continue
 		}
-		if reported[t.Topic] {
+		if hasErrorResult[t.Topic] {
 			continue
 		}
-		reported[t.Topic] = true
+		hasErrorResult[t.Topic] = true
 		failure := kmsg.NewCreateTopicsResponseTopic()
 		failure.Topic, failure.ErrorCode, failure.ErrorMessage = t.Topic, rejected.err.Code, &rejected.message
 		refused = append(refused, failure)
@@ -52,7 +52,7 @@ func planCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (requestPlan, er
 		resp.Topics = refused
 		return requestPlan{response: resp}, nil
 	}
-	return requestPlan{req: &forwarded, toController: true, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &forwarded, toController: true, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.CreateTopicsResponse)
 		r.Version = req.Version
 		for i := range r.Topics {
@@ -164,7 +164,7 @@ func planDeleteTopics(e *Engine, req *kmsg.DeleteTopicsRequest) (requestPlan, er
 	forwarded := *req
 	forwarded.TopicNames, forwarded.Topics = nil, nil
 	var refused []kmsg.DeleteTopicsResponseTopic
-	occurrences, reported := map[string]int{}, map[string]bool{}
+	occurrences, hasErrorResult := map[string]int{}, map[string]bool{}
 	for i := range requested {
 		occurrences[e.nameOfTopicToDelete(&requested[i])]++
 	}
@@ -185,8 +185,8 @@ func planDeleteTopics(e *Engine, req *kmsg.DeleteTopicsRequest) (requestPlan, er
 			forwarded.TopicNames = append(forwarded.TopicNames, *t.Topic)
 		case message == "":
 			forwarded.Topics = append(forwarded.Topics, *t)
-		case !reported[name]:
-			reported[name] = true
+		case !hasErrorResult[name]:
+			hasErrorResult[name] = true
 			failure := kmsg.NewDeleteTopicsResponseTopic()
 			failure.Topic, failure.TopicID = t.Topic, t.TopicID
 			failure.ErrorCode, failure.ErrorMessage = kerr.InvalidRequest.Code, &message
@@ -198,7 +198,7 @@ func planDeleteTopics(e *Engine, req *kmsg.DeleteTopicsRequest) (requestPlan, er
 		resp.Topics = refused
 		return requestPlan{response: resp}, nil
 	}
-	return requestPlan{req: &forwarded, toController: true, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &forwarded, toController: true, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DeleteTopicsResponse)
 		e.recordDeletedTopics(r.Topics)
 		r.Topics = append(r.Topics, refused...)
@@ -290,7 +290,7 @@ func planCreatePartitions(e *Engine, req *kmsg.CreatePartitionsRequest) (request
 		resp.Topics = refused
 		return requestPlan{response: resp}, nil
 	}
-	return requestPlan{req: &forwarded, toController: true, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &forwarded, toController: true, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.CreatePartitionsResponse)
 		err := e.recordAddedPartitions(&forwarded, r)
 		r.Topics = append(r.Topics, refused...)

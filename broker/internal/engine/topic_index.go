@@ -112,6 +112,7 @@ func (t *topicIndex) removeLocked(name string) {
 	delete(t.ids, name)
 }
 
+// name returns the name of the topic with an ID, and whether the topic is known.
 func (t *topicIndex) name(id [16]byte) (string, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -125,6 +126,7 @@ func (t *topicIndex) allNames() []string {
 	return slices.Collect(maps.Keys(t.ids))
 }
 
+// id returns the ID of the named topic, and whether the topic is known.
 func (t *topicIndex) id(name string) ([16]byte, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -195,8 +197,8 @@ func (t *topicIndex) isCurrent(topic *kmsg.MetadataResponseTopic) bool {
 	return exists && id == topic.TopicID && t.partitionCounts[*topic.Topic] >= len(topic.Partitions)
 }
 
-// replaceAll updates the index from a Metadata response that lists all topics. It removes the topics that are missing
-// from it, except for those in their grace period.
+// replaceAll updates the index from a Metadata response that lists all topics. It removes the topics that the response
+// lacks, unless they were created within the last creationGracePeriod.
 func (t *topicIndex) replaceAll(r *kmsg.MetadataResponse) {
 	t.merge(r)
 	listedTopics := make(map[string]bool, len(r.Topics))

@@ -11,10 +11,10 @@ type txnOwner struct {
 	producerID      int64
 }
 
-// planIfOwner returns a plan that continues with the plan next only if the producer ID owns the transactional ID.
-// Otherwise the client gets the response that errorResponse builds. kfake checks only the producer ID, so anyone who
-// knew a producer's ID could end its transaction under any transactional ID, and a producer without a transaction would
-// get a successful commit.
+// planIfOwner returns a plan that first checks that the producer ID owns the transactional ID, and only then runs the
+// plan in the next parameter. If the check fails, the client gets the response that errorResponse builds. kfake checks
+// only the producer ID, so anyone who knew a producer's ID could end its transaction under any transactional ID, and a
+// producer without a transaction would get a successful commit.
 func planIfOwner(next requestPlan, owner txnOwner, errorResponse func(code int16) kmsg.Response) (requestPlan, error) {
 	return planWithTxnState(func(*transactionState) requestPlan { return next }, owner, errorResponse)
 }
@@ -43,7 +43,7 @@ func planWithTxnState(
 // e.outcomes.
 func planEndTxn(e *Engine, req *kmsg.EndTxnRequest) (requestPlan, error) {
 	planEnd := func(stateBefore *transactionState) requestPlan {
-		return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+		return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 			if r, _ := resp.(*kmsg.EndTxnResponse); r.ErrorCode == 0 {
 				e.outcomes.record(req, r, stateBefore)
 			}

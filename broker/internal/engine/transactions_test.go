@@ -7,13 +7,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func initProducer(t *testing.T, e *Engine, id string) (producer int64, epoch int16) {
+// initProducer sends InitProducerId for a transactional ID, and returns the producer's ID and new epoch.
+func initProducer(t *testing.T, e *Engine, transactionalID string) (producerID int64, epoch int16) {
 	t.Helper()
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.Version, req.TransactionalID, req.TransactionTimeoutMillis = 4, &id, 60_000
+	req.Version, req.TransactionalID, req.TransactionTimeoutMillis = 4, &transactionalID, 60_000
 	resp := mustRequest[*kmsg.InitProducerIDResponse](t, e, req)
 	if resp.ErrorCode != 0 {
-		t.Fatalf("InitProducerId(%s) = error %d", id, resp.ErrorCode)
+		t.Fatalf("InitProducerId(%s) = error %d", transactionalID, resp.ErrorCode)
 	}
 	return resp.ProducerID, resp.ProducerEpoch
 }

@@ -23,8 +23,8 @@ type txnOutcomes struct {
 	last map[string]txnOutcome
 }
 
-// txnOutcome is the final state of a transaction. It applies only as long as the producer keeps this ID and epoch, so
-// it ends with an InitProducerId or a transaction timeout, which both raise the epoch.
+// txnOutcome is the final state of a transaction. It is valid only as long as the producer keeps this ID and epoch. An
+// InitProducerId request or a transaction timeout raises the epoch, and so invalidates the outcome.
 type txnOutcome struct {
 	producerID  int64
 	epoch       int16
@@ -82,7 +82,7 @@ func (o *txnOutcomes) correctStates(states []transactionState) {
 func planDescribeTransactions(e *Engine, req *kmsg.DescribeTransactionsRequest) (requestPlan, error) {
 	out := *req
 	out.TransactionalIDs = link.Distinct(req.TransactionalIDs, link.Identity)
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DescribeTransactionsResponse)
 		e.outcomes.correctStates(r.TransactionStates)
 		return r, nil
@@ -101,7 +101,7 @@ func planListTransactions(e *Engine, req *kmsg.ListTransactionsRequest) (request
 		for _, s := range list.TransactionStates {
 			describe.TransactionalIDs = append(describe.TransactionalIDs, s.TransactionalID)
 		}
-		return requestPlan{req: describe, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+		return requestPlan{req: describe, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 			described, _ := resp.(*kmsg.DescribeTransactionsResponse)
 			e.outcomes.correctStates(described.TransactionStates)
 			list.TransactionStates = filterTransactions(req, described.TransactionStates)

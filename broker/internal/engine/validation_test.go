@@ -419,6 +419,7 @@ func TestAMemberWithoutProtocolsIsRefused(t *testing.T) {
 	}
 }
 
+// joinGroupRequest returns the JoinGroup request of a new consumer that supports the named protocols.
 func joinGroupRequest(group string, protocols ...string) *kmsg.JoinGroupRequest {
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Version = 3 // the last version in which a new member joins without first getting MEMBER_ID_REQUIRED
