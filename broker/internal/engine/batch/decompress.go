@@ -132,10 +132,14 @@ func (d *decompressors) newReader(compressed []byte, codec uint16) (src io.Reade
 func (d *decompressors) checkWithinBudget(src io.Reader, count int32, budget *int64, isValid recordCheck) error {
 	maxRead := min(*budget, maxDecompressedBatch) + 1
 	limited := &io.LimitedReader{R: src, N: maxRead}
-	defer func() { *budget = max(0, *budget-(maxRead-limited.N)) }()
+	defer func() {
+		bytesRead := maxRead - limited.N
+		*budget = max(0, *budget-bytesRead)
+	}()
 	r, ok := d.bufferedReaders.Get().(*bufio.Reader)
 	if !ok {
-		r = bufio.NewReaderSize(nil, 16<<10)
+		const bufferSize = 16 << 10
+		r = bufio.NewReaderSize(nil, bufferSize)
 	}
 	r.Reset(limited)
 	defer func() {

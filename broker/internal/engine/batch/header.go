@@ -13,7 +13,9 @@ func Size(b []byte) int64 { return int64(int32(binary.BigEndian.Uint32(b[LengthA
 
 // End returns the offset after the last record of a batch.
 func End(b []byte) int64 {
-	return int64(binary.BigEndian.Uint64(b)) + int64(binary.BigEndian.Uint32(b[LastDeltaAt:])) + 1
+	baseOffset := int64(binary.BigEndian.Uint64(b))
+	lastOffsetDelta := int64(binary.BigEndian.Uint32(b[LastDeltaAt:]))
+	return baseOffset + lastOffsetDelta + 1
 }
 
 // Attributes returns the attribute bits of a batch.

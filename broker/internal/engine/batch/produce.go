@@ -31,7 +31,9 @@ func (v *Validator) SplitValid(
 			continue
 		}
 		if invalid == nil {
-			valid = append(make([]kmsg.ProduceRequestTopicPartition, 0, len(partitions)-1), partitions[:i]...)
+			// This is the first invalid batch, so valid can no longer be t.Partitions itself.
+			valid = make([]kmsg.ProduceRequestTopicPartition, 0, len(partitions)-1)
+			valid = append(valid, partitions[:i]...)
 		}
 		invalid = append(invalid, RefusePartition(partitions[i].Partition, rejected.err, rejected.message))
 	}

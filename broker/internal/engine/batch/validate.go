@@ -58,10 +58,11 @@ func (v *Validator) check(batch []byte, version int16, budget *int64) rejection 
 	epoch := int16(binary.BigEndian.Uint16(batch[EpochAt:]))
 	sequence := int32(binary.BigEndian.Uint32(batch[SequenceAt:]))
 	codec := attributes & AttrCodec
+	const firstProduceWithZstd = 7
 	switch {
 	case codec > codecZstd:
 		return rejection{kerr.CorruptMessage, "Unknown compression type."}
-	case codec == codecZstd && version < 7:
+	case codec == codecZstd && version < firstProduceWithZstd:
 		return rejection{kerr.UnsupportedCompressionType, "Produce requests with this version may not use zstd."}
 	case attributes&AttrControl != 0:
 		return rejection{kerr.InvalidRecord, "Clients are not allowed to write control records."}
@@ -128,9 +129,9 @@ func (v *Validator) allRecordsHaveKeys(b []byte) bool {
 
 // hasKey is the [recordCheck] that reports whether a well-formed record has a key that is not null.
 func hasKey(record []byte, _ int32) bool {
-	r := recordReader{buf: record[1:]}
-	r.readVarint() // skip the timestamp delta
-	r.readVarint() // skip the offset delta; the key's length follows, and is negative for a null key
+	r := recordReader{buf: record[1:]} // skip the attributes
+	r.readVarint()                     // skip the timestamp delta
+	r.readVarint()                     // skip the offset delta; the key's length follows, and is negative for a null key
 	return r.readVarint() >= 0
 }
 

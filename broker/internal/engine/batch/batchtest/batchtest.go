@@ -78,7 +78,7 @@ func Compressed(tb testing.TB, codec int, records []byte, n int32) []byte {
 func Keyless() []byte {
 	r := kmsg.NewRecord()
 	r.Value = []byte("value")
-	body := r.AppendTo(nil)[1:]
+	body := r.AppendTo(nil)[1:] // skip the length field, which takes one byte while it is 0
 	r.Length = int32(len(body))
 	b := kmsg.NewRecordBatch()
 	b.Magic, b.PartitionLeaderEpoch, b.NumRecords = 2, -1, 1
