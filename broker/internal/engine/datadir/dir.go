@@ -72,7 +72,7 @@ func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 func checkCluster(path, clusterID string) error {
 	meta := struct {
 		ClusterID string `json:"cluster_id"`
-	}{clusterID}
+	}{clusterID} // a directory without the file keeps this value, and so passes
 	if err := ReadJSON(filepath.Join(path, metaFile), &meta); err != nil {
 		return fmt.Errorf("read cluster id: %w", err)
 	}
@@ -94,7 +94,8 @@ func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 	_, cleanFileErr := os.Stat(d.file(cleanFile))
 	// kfake's saved configs are removed because kfake would otherwise keep properties that the broker's configuration
 	// no longer has.
-	if removeErr := errors.Join(removeIfExists(d.file(cleanFile)), removeIfExists(d.file(configsFile))); removeErr != nil {
+	removeErr := errors.Join(removeIfExists(d.file(cleanFile)), removeIfExists(d.file(configsFile)))
+	if removeErr != nil {
 		return removeErr
 	}
 	if cleanFileErr == nil && !slices.ContainsFunc(partitions, (*partition).changedSinceSnapshot) {

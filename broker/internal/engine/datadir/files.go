@@ -73,8 +73,8 @@ func RemoveTempFiles(dir string) {
 	}
 }
 
-// writeInPlace writes data to a file, which it creates if necessary, and syncs the file if the sync parameter is set. mode is
-// [os.O_TRUNC] or [os.O_APPEND].
+// writeInPlace writes data to a file, which it creates if necessary, and syncs the file if the sync parameter is set.
+// mode is [os.O_TRUNC] or [os.O_APPEND].
 func writeInPlace(path string, mode int, data []byte, sync bool) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|mode, 0o600)
 	if err != nil {

@@ -140,7 +140,9 @@ func (p *partition) save(start Start, log *slog.Logger) error {
 		p.segments = nil
 	}
 	for _, seg := range obsolete {
-		if err := errors.Join(removeIfExists(p.file(seg, indexSuffix)), removeIfExists(p.file(seg, segmentSuffix))); err != nil {
+		indexErr := removeIfExists(p.file(seg, indexSuffix))
+		segmentErr := removeIfExists(p.file(seg, segmentSuffix))
+		if err := errors.Join(indexErr, segmentErr); err != nil {
 			return err
 		}
 	}

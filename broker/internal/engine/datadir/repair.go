@@ -105,8 +105,10 @@ func (d *Dir) loggedProducers(pidLogEntries [][]byte) map[int64]*producer {
 		producers[entry.PID] = &producer{id: entry.PID, logEntry: entry}
 	}
 	for _, p := range producers {
-		if journal := d.Transactions.pending[journalFileName(p.logEntry.TxID)]; journal != nil &&
-			(journal.PID == p.id || journal.Version == 0) {
+		journal := d.Transactions.pending[journalFileName(p.logEntry.TxID)]
+		incomplete := journal != nil && journal.Version == 0
+		sameProducer := journal != nil && journal.PID == p.id
+		if sameProducer || incomplete {
 			p.journal = journal
 		}
 	}

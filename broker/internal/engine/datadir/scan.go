@@ -128,10 +128,11 @@ func (s *scanner) applyBatch(b []byte) {
 func (s *scanner) appendMarker(pid int64, epoch int16, commit bool) error {
 	b := batch.Marker(s.state.HighWatermark, s.state.Epoch, pid, epoch, commit)
 	last := &s.segments[len(s.segments)-1]
-	if err := writeInPlace(s.file(*last, segmentSuffix), os.O_APPEND, b, true); err != nil {
+	const synced, unsynced = true, false // a lost index entry is rebuilt by the next repair
+	if err := writeInPlace(s.file(*last, segmentSuffix), os.O_APPEND, b, synced); err != nil {
 		return err
 	}
 	last.Size += int64(len(b))
 	s.applyBatch(b)
-	return writeInPlace(s.file(*last, indexSuffix), os.O_APPEND, indexEntry(b), false)
+	return writeInPlace(s.file(*last, indexSuffix), os.O_APPEND, indexEntry(b), unsynced)
 }

@@ -72,9 +72,11 @@ func (index *segmentIndex) complete() error {
 		return nil
 	}
 	if index.fileSize > 0 {
-		if err := os.Truncate(index.file, wantSize-int64(len(index.missingEntries))); err != nil {
+		keptSize := wantSize - int64(len(index.missingEntries)) // cuts off a partial entry, and surplus entries
+		if err := os.Truncate(index.file, keptSize); err != nil {
 			return err
 		}
 	}
-	return writeInPlace(index.file, os.O_APPEND, index.missingEntries, true)
+	const synced = true
+	return writeInPlace(index.file, os.O_APPEND, index.missingEntries, synced)
 }

@@ -28,7 +28,8 @@ func readLogEntry(raw []byte, offset int) (data []byte, next int, ok bool) {
 	if size < entryDataAt || size > int64(len(b)) {
 		return nil, offset, false
 	}
-	if crc32.Checksum(b[entryVersionAt:size], crc32.MakeTable(crc32.Castagnoli)) != binary.LittleEndian.Uint32(b[entryCRCAt:]) {
+	storedCRC := binary.LittleEndian.Uint32(b[entryCRCAt:])
+	if crc32.Checksum(b[entryVersionAt:size], crc32.MakeTable(crc32.Castagnoli)) != storedCRC {
 		return nil, offset, false
 	}
 	return b[entryDataAt:size], offset + int(size), true
@@ -59,7 +60,8 @@ func readStateLog(file string) (entries [][]byte, intact []byte, torn bool, err 
 		if v := int(binary.LittleEndian.Uint16(raw[offset+entryVersionAt:])); v != formatVersion {
 			return nil, nil, false, unknownVersion(file, v)
 		}
-		entries, offset = append(entries, data), next
+		entries = append(entries, data)
+		offset = next
 	}
 }
 

@@ -148,7 +148,8 @@ func (t *Transactions) save(name string, p *pendingTxn) error {
 	if err != nil {
 		return err
 	}
-	if file := filepath.Join(t.dir, name); len(p.Offsets) == 0 && p.CommitAt == 0 {
+	file := filepath.Join(t.dir, name)
+	if len(p.Offsets) == 0 && p.CommitAt == 0 {
 		delete(t.pending, name)
 		err = removeIfExists(file)
 	} else {
