@@ -14,18 +14,19 @@ const MaxFetchBytes = 64 << 20
 // truncated.
 func AppendRequest(dst []byte, correlationID int32, clientID string, req kmsg.Request) []byte {
 	start := len(dst)
-	dst = append(dst, 0, 0, 0, 0)
+	dst = append(dst, 0, 0, 0, 0) // the length prefix, which is filled in at the end
 	dst = binary.BigEndian.AppendUint16(dst, uint16(req.Key()))
 	dst = binary.BigEndian.AppendUint16(dst, uint16(req.GetVersion()))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(correlationID))
-	clientID = clientID[:min(len(clientID), 1<<15-1)]
+	const maxStringLength = 1<<15 - 1
+	clientID = clientID[:min(len(clientID), maxStringLength)]
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(clientID)))
 	dst = append(dst, clientID...)
 	if req.IsFlexible() {
 		dst = append(dst, 0) // the header has no tagged fields
 	}
 	dst = req.AppendTo(dst)
-	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
+	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-SizePrefix))
 	return dst
 }
 
