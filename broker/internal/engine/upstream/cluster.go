@@ -206,7 +206,8 @@ func (cl *Cluster) PendingBytes() int64 { return cl.pendingBytes.Load() }
 func (cl *Cluster) Await(ctx context.Context) error {
 	tick := time.NewTicker(waitLogInterval)
 	defer tick.Stop()
-	loggedReason, seeds := "", strings.Join(cl.config.Seeds, ",")
+	seeds := strings.Join(cl.config.Seeds, ",")
+	loggedReason := ""
 	for {
 		select {
 		case <-cl.firstConnected:
@@ -363,8 +364,8 @@ func (cl *Cluster) markUnavailable(err error) {
 func (cl *Cluster) connectToNode() (*wireConn, error) {
 	addresses := cl.config.Seeds
 	if lastView := cl.lastView.Load(); lastView != nil {
-		addresses = link.Distinct(slices.Concat([]string{lastView.address}, addresses, lastView.otherAddresses),
-			link.Identity)
+		addresses = slices.Concat([]string{lastView.address}, addresses, lastView.otherAddresses)
+		addresses = link.Distinct(addresses, link.Identity)
 	}
 	var errs []error
 	for _, address := range addresses {
@@ -478,7 +479,8 @@ func (cl *Cluster) refreshLoop(c *wireConn) error {
 		cl.mu.Lock()
 		cl.refreshDuration = elapsed
 		cl.mu.Unlock()
-		interval = max(refreshInterval, 20*elapsed)
+		const intervalFactor = 20 // so that slow refreshes take only a small part of the node's time
+		interval = max(refreshInterval, intervalFactor*elapsed)
 		cl.updateTopics(metadata)
 		if err := cl.updateNodes(metadata); err != nil {
 			return err
@@ -500,8 +502,8 @@ func (cl *Cluster) updateNodes(metadata *kmsg.MetadataResponse) error {
 	if address != "" && address != view.address {
 		return fmt.Errorf("node %d has moved to %s", cl.nodeID, address)
 	}
-	if last := cl.lastView.Load(); !slices.Equal(view.nodeIDs, last.nodeIDs) ||
-		!slices.Equal(view.otherAddresses, last.otherAddresses) {
+	last := cl.lastView.Load()
+	if !slices.Equal(view.nodeIDs, last.nodeIDs) || !slices.Equal(view.otherAddresses, last.otherAddresses) {
 		cl.lastView.Store(&view)
 	}
 	return nil
@@ -574,7 +576,7 @@ func (cl *Cluster) requestAPIVersions(c *wireConn) (*kmsg.ApiVersionsResponse, e
 				return nil, errors.New("the cluster has no topic IDs: Kafka 2.8 or later is required")
 			}
 			return versions, nil
-		case kerr.UnsupportedVersion.Code:
+		case kerr.UnsupportedVersion.Code: // try the next version
 		default:
 			return nil, fmt.Errorf("request API versions: %w", kerr.ErrorForCode(versions.ErrorCode))
 		}
@@ -585,9 +587,11 @@ func (cl *Cluster) requestAPIVersions(c *wireConn) (*kmsg.ApiVersionsResponse, e
 // watcherRequest sends one request on the watcher's connection, with the metadata timeout. It re-authenticates first if
 // necessary.
 func (cl *Cluster) watcherRequest(c *wireConn, req kmsg.Request) (kmsg.Response, error) {
-	if err := c.conn.SetDeadline(time.Now().Add(cmp.Or(cl.config.MetadataTimeout, defaultMetadataTimeout))); err != nil {
+	timeout := cmp.Or(cl.config.MetadataTimeout, defaultMetadataTimeout)
+	if err := c.conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return nil, err
 	}
+	// Closing the Cluster interrupts the request.
 	stop := context.AfterFunc(cl.ctx, func() { _ = c.conn.SetDeadline(time.Now()) })
 	defer stop()
 	if c.needsReauthentication() {

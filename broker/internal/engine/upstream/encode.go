@@ -32,9 +32,13 @@ type externalRecords struct {
 // encodeRequest encodes a request into a buffer from pool, with correlation ID 0. The large records of a Produce
 // request are not copied, but referenced in the result.
 func encodeRequest(pool *wire.Buffers, clientID string, req kmsg.Request) encodedRequest {
-	const baseSize, overheadPerElement = 1 << 10, 64
+	const (
+		baseSize             = 1 << 10 // estimated bytes of a request without its topics
+		overheadPerElement   = 64      // estimated bytes of a topic or partition without its name or records
+		firstZeroCopyVersion = 3       // the lowest version that zeroCopyProduce can encode
+	)
 	produce, ok := req.(*kmsg.ProduceRequest)
-	if !ok || produce.Version < 3 || produce.Version > link.FirstProduceByID {
+	if !ok || produce.Version < firstZeroCopyVersion || produce.Version > link.FirstProduceByID {
 		buf := link.AppendRequest(pool.Get(baseSize), 0, clientID, req)
 		return encodedRequest{buf: buf, size: len(buf)}
 	}
@@ -84,7 +88,9 @@ func (req *zeroCopyProduce) AppendTo(dst []byte) []byte {
 	flexible := req.IsFlexible()
 	appendString, appendBytes, appendLen := kbin.AppendNullableString, kbin.AppendNullableBytes, kbin.AppendArrayLen
 	if flexible {
-		appendString, appendBytes, appendLen = kbin.AppendCompactNullableString, kbin.AppendCompactNullableBytes, kbin.AppendCompactArrayLen
+		appendString = kbin.AppendCompactNullableString
+		appendBytes = kbin.AppendCompactNullableBytes
+		appendLen = kbin.AppendCompactArrayLen
 	}
 	dst = appendString(dst, req.TransactionID)
 	dst = kbin.AppendInt16(dst, req.Acks)

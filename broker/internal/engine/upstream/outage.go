@@ -35,7 +35,8 @@ func newTopicSnapshot(topics []kmsg.MetadataResponseTopic) *topicSnapshot {
 
 // CachedMetadata builds a Metadata response from the cached topics. An unknown topic gets LEADER_NOT_AVAILABLE.
 func (cl *Cluster) CachedMetadata(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
-	resp, snapshot := kmsg.NewPtrMetadataResponse(), cl.topics.Load()
+	snapshot := cl.topics.Load()
+	resp := kmsg.NewPtrMetadataResponse()
 	resp.Version = req.Version
 	if req.Topics == nil {
 		for i := range snapshot.topics {
@@ -97,7 +98,8 @@ func coordinatorTopic(coordinatorType int8) string {
 // topics, or -1 if there is none. It is used while the upstream node is unreachable. If the internal topic does not
 // exist, as is usual on a brokerlab engine, it picks a node by the key's hash, so that all brokers return the same one.
 func (cl *Cluster) CachedCoordinator(coordinatorType int8, key string) int32 {
-	snapshot, hash := cl.topics.Load(), int(javaHash(key)&math.MaxInt32)
+	snapshot := cl.topics.Load()
+	hash := int(javaHash(key) & math.MaxInt32) // without the sign bit
 	index, known := snapshot.indexByName[coordinatorTopic(coordinatorType)]
 	if !known {
 		nodes := cl.lastView.Load().nodeIDs

@@ -68,7 +68,9 @@ var errNothingInFlight = errors.New("no request is in flight")
 
 // Send sends req on an idle connection, without pipelining. If the request cannot be started, callback gets the error.
 func (c *pooledConn) Send(caller link.Caller, req kmsg.Request, callback func(kmsg.Response, error)) {
-	if err := c.startRequest(&pendingRequest{caller: caller, req: req, callback: callback}, false); err != nil {
+	const pipelined = false
+	request := &pendingRequest{caller: caller, req: req, callback: callback}
+	if err := c.startRequest(request, pipelined); err != nil {
 		go callback(nil, err)
 	}
 }
@@ -76,7 +78,9 @@ func (c *pooledConn) Send(caller link.Caller, req kmsg.Request, callback func(km
 // SendPipelined sends req behind the request in flight. If it returns false, req was not sent and callback is not
 // called.
 func (c *pooledConn) SendPipelined(caller link.Caller, req kmsg.Request, callback func(kmsg.Response, error)) bool {
-	return c.startRequest(&pendingRequest{caller: caller, req: req, callback: callback}, true) == nil
+	const pipelined = true
+	request := &pendingRequest{caller: caller, req: req, callback: callback}
+	return c.startRequest(request, pipelined) == nil
 }
 
 // startRequest encodes a request and starts the goroutine that sends it. It fails if the connection is closed or too
@@ -260,7 +264,7 @@ func (c *pooledConn) fail(request *pendingRequest, err error) {
 	c.mu.Unlock()
 	c.closeWithError(fmt.Errorf("%w: %w", link.ErrUnavailable, err))
 	c.mu.Lock()
-	err = c.closeErr
+	err = c.closeErr // the error that first closed the connection, which may be an earlier one
 	c.mu.Unlock()
 	if request.sent {
 		err = link.MarkUnanswered(err)

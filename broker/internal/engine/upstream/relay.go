@@ -65,8 +65,8 @@ func (c *pooledConn) streamFetch(
 ) (*kmsg.FetchResponse, error) {
 	fetch, ok := request.req.(*kmsg.FetchRequest)
 	relay := request.caller.Relay
-	if !ok || relay == nil || fetch.Version < firstFetchWithAborted || incoming.size < minRelaySize ||
-		len(incoming.frame) < incoming.size {
+	fitsInBuffer := len(incoming.frame) >= incoming.size
+	if !ok || relay == nil || fetch.Version < firstFetchWithAborted || incoming.size < minRelaySize || !fitsInBuffer {
 		return nil, nil
 	}
 	stream := &fetchStream{
@@ -77,8 +77,11 @@ func (c *pooledConn) streamFetch(
 		pos:              link.CorrelationAt,
 		pipes:            &c.cluster.pipes,
 	}
-	if stream.readInt32() != correlationID ||
-		!relay.Begin(incoming.frame, func() { c.cluster.responseBuffers.Put(incoming.frame) }) {
+	if stream.readInt32() != correlationID {
+		return nil, stream.err
+	}
+	release := func() { c.cluster.responseBuffers.Put(incoming.frame) }
+	if !relay.Begin(incoming.frame, release) {
 		return nil, stream.err
 	}
 	if relay.Splices() {
@@ -86,7 +89,7 @@ func (c *pooledConn) streamFetch(
 	}
 	resp := stream.readResponse()
 	switch {
-	case stream.pipe == nil:
+	case stream.pipe == nil: // nothing was spliced
 	case stream.err == nil:
 		stream.pipes.put(stream.pipe)
 	default: // the pipe may still hold this client's bytes, so it cannot be reused
@@ -159,7 +162,7 @@ func (s *fetchStream) readPartition() kmsg.FetchResponseTopicPartition {
 	const offsetSize, abortedTxnSize = 8, 2 * 8
 	s.readBytes(2 * offsetSize) // skip the high-water mark and the last stable offset
 	if s.version >= firstFetchWithLogStart {
-		s.readBytes(offsetSize)
+		s.readBytes(offsetSize) // skip the log start offset
 	}
 	for range s.readArrayLen() {
 		if s.err != nil {
@@ -217,7 +220,8 @@ func (s *fetchStream) spliceEnd() int { return min(s.pos, s.size-1) }
 // announce tells the relay how many bytes of the frame it may read, if at least minBytes of them are new. It never
 // announces the frame's last byte.
 func (s *fetchStream) announce(minBytes int) {
-	if ready := min(s.pos, s.received); ready-s.announced >= minBytes && ready < s.size {
+	ready := min(s.pos, s.received)
+	if ready-s.announced >= minBytes && ready < s.size {
 		s.announced = ready
 		s.relay.More(ready)
 	}
@@ -233,16 +237,18 @@ func (s *fetchStream) splice() {
 		return
 	}
 	if s.pipe == nil {
-		if s.pipe = s.pipes.get(); s.pipe == nil {
+		s.pipe = s.pipes.get()
+		if s.pipe == nil {
 			s.spliceSource = nil
 			return
 		}
 		s.spliceDeadline = time.Now().Add(spliceTimeout)
 	}
-	s.announce(1)
+	s.announce(1) // the client must get all earlier bytes before the spliced ones
 	s.conn.setLowWater(min(s.size-s.received, pipeSize))
 	n, err := s.spliceSource.Splice(s.pipe.writeFD, min(s.spliceEnd()-s.received, pipeSize))
-	if s.err = err; err != nil {
+	s.err = err
+	if err != nil {
 		return
 	}
 	sent := s.relay.Splice(s.pipe.readFD, n, s.spliceDeadline)
@@ -305,7 +311,9 @@ func (s *fetchStream) readUvarint() uint32 {
 		if next == nil {
 			return 0
 		}
-		if b[i] = next[0]; b[i] < 1<<7 {
+		b[i] = next[0]
+		const continuationBit = 1 << 7
+		if b[i] < continuationBit {
 			n, _ := binary.Uvarint(b[:i+1])
 			return uint32(n)
 		}
@@ -317,7 +325,7 @@ func (s *fetchStream) readUvarint() uint32 {
 // readLength reads the length of a byte string or an array. It returns -1 for null.
 func (s *fetchStream) readLength() int {
 	if s.flexible {
-		return int(s.readUvarint()) - 1
+		return int(s.readUvarint()) - 1 // flexible versions encode the length plus one
 	}
 	return int(s.readInt32())
 }

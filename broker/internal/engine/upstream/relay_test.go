@@ -164,7 +164,8 @@ func decodeFetchResponse(tb testing.TB, frame []byte, version int16) *kmsg.Fetch
 	tb.Helper()
 	fetched := kmsg.NewPtrFetchResponse()
 	fetched.Version = version
-	if err := link.DecodeResponse(frame[link.SizePrefix:], int32(binary.BigEndian.Uint32(frame[link.CorrelationAt:])), fetched); err != nil {
+	correlationID := int32(binary.BigEndian.Uint32(frame[link.CorrelationAt:]))
+	if err := link.DecodeResponse(frame[link.SizePrefix:], correlationID, fetched); err != nil {
 		tb.Fatalf("the answer of version %d is none any more: %v", version, err)
 	}
 	var keptTags kmsg.Tags
@@ -206,7 +207,9 @@ func relayOverTCP(t *testing.T, random *rand.Rand, frame []byte, version int16, 
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = version
-	resp, err := (&pooledConn{cluster: cluster}).streamFetch(&pendingRequest{req: req, caller: link.Caller{Relay: relay}}, engineCorrelation, incoming)
+	pooled := &pooledConn{cluster: cluster}
+	request := &pendingRequest{req: req, caller: link.Caller{Relay: relay}}
+	resp, err := pooled.streamFetch(request, engineCorrelation, incoming)
 	if resp != nil && err == nil {
 		relay.More(len(incoming.frame))
 	}

@@ -46,7 +46,8 @@ type tlsTransport struct {
 // Read sets SO_RCVLOWAT and reads from the socket. crypto/tls calls it only when it has no complete record buffered, so
 // all of remainingRead except at most one record is still to come from the socket.
 func (t *tlsTransport) Read(p []byte) (int, error) {
-	t.setLowWater(min(max(t.remainingRead-maxTLSRecord, 1), lowWaterThreshold))
+	certainToArrive := max(t.remainingRead-maxTLSRecord, 1)
+	t.setLowWater(min(certainToArrive, lowWaterThreshold))
 	return t.Conn.Read(p)
 }
 
@@ -84,8 +85,8 @@ func (c *wireConn) startTLS(ctx context.Context, config *tls.Config, pool *wire.
 	if _, unknownCA := errors.AsType[x509.UnknownAuthorityError](err); unknownCA {
 		return fmt.Errorf("%w: add its CA to engine.ssl.truststore.location", err)
 	}
-	if _, notTLS := errors.AsType[tls.RecordHeaderError](err); notTLS || errors.Is(err, io.EOF) ||
-		errors.Is(err, syscall.ECONNRESET) {
+	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
+	if notTLS || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		return fmt.Errorf("TLS handshake: %w (engine.security.protocol requires TLS; does that listener use it?)", err)
 	}
 	return err

@@ -20,7 +20,8 @@ import (
 // connectTLS connects to address with a TLS config, as a Cluster does.
 func connectTLS(t *testing.T, config *tls.Config, address string) (*wireConn, error) {
 	t.Helper()
-	return (&Cluster{config: &Config{TLS: config}, dialSlots: make(chan struct{}, 1)}).connect(t.Context(), address)
+	cluster := &Cluster{config: &Config{TLS: config}, dialSlots: make(chan struct{}, 1)}
+	return cluster.connect(t.Context(), address)
 }
 
 func TestTLSErrorsDistinguishAPlaintextListenerFromAnUnknownCA(t *testing.T) {
@@ -74,7 +75,9 @@ func dialTLSEchoServer(t *testing.T, version uint16, chunkSize int) *wireConn {
 			if readErr != nil {
 				return
 			}
-			for part := range slices.Chunk(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...), chunkSize) {
+			frame := binary.BigEndian.AppendUint32(nil, uint32(len(body)))
+			frame = append(frame, body...)
+			for part := range slices.Chunk(frame, chunkSize) {
 				_, _ = serverConn.Write(part) // the error is ignored, because the test then fails on the missing response
 			}
 		}

@@ -87,7 +87,8 @@ func (cl *Cluster) connect(ctx context.Context, address string) (*wireConn, erro
 	c := newWireConn(conn, address)
 	EnableDeadPeerDetection(conn)
 	deadline, _ := ctx.Deadline()
-	if err = conn.SetDeadline(deadline); err == nil && cl.config.TLS != nil {
+	err = conn.SetDeadline(deadline)
+	if err == nil && cl.config.TLS != nil {
 		err = c.startTLS(ctx, cl.config.TLS, &cl.requestBuffers)
 	}
 	if err == nil && cl.config.SASL != nil {
@@ -116,8 +117,10 @@ func EnableDeadPeerDetection(conn net.Conn) {
 // setUserTimeout sets TCP_USER_TIMEOUT, the time for which sent bytes may stay unacknowledged. Linux also counts the
 // time during which a live peer has a full receive window.
 func (c *wireConn) setUserTimeout(d time.Duration) {
-	if d != c.userTimeout && c.socket != nil &&
-		setSocketOption(c.socket, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds())) {
+	if d == c.userTimeout || c.socket == nil {
+		return
+	}
+	if setSocketOption(c.socket, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds())) {
 		c.userTimeout = d
 	}
 }
@@ -244,7 +247,8 @@ func (c *wireConn) beginResponse(pool *wire.Buffers, expectedSize int) (*incomin
 		return nil, err
 	}
 	size := int64(int32(binary.BigEndian.Uint32(prefix[:])))
-	if size < 4 || size > maxResponseSize {
+	const correlationIDSize = 4
+	if size < correlationIDSize || size > maxResponseSize {
 		if prefix[0] == tlsAlert && prefix[1] == tlsMajorVersion {
 			return nil, errors.New("the server expects TLS: check engine.security.protocol")
 		}
@@ -273,7 +277,8 @@ func (r *incomingResponse) readMore(limit int) error {
 	if c.transport == nil && c.reader.Buffered() == 0 {
 		c.setLowWater(min(r.chunkSize(), r.size-r.received))
 	}
-	n, err := c.reader.Read(r.frame[r.received:min(len(r.frame), r.received+limit)])
+	end := min(len(r.frame), r.received+limit)
+	n, err := c.reader.Read(r.frame[r.received:end])
 	r.advance(n)
 	if n > 0 {
 		return nil
