@@ -24,7 +24,8 @@ func planAlterConfigs(e *Engine, req *kmsg.AlterConfigsRequest) (requestPlan, er
 		values := make(map[string]*string, len(r.Configs))
 		names := make([]string, len(r.Configs))
 		for j, config := range r.Configs {
-			values[config.Name], names[j] = config.Value, config.Name
+			values[config.Name] = config.Value
+			names[j] = config.Name
 		}
 		rejected := checkResourceConfigs(r.ResourceType, r.ResourceName, names, values)
 		if rejected.err == nil {
@@ -94,14 +95,15 @@ func checkConfigChanges(
 	var names []string
 	for _, change := range changes {
 		config, known := configs[change.Name]
+		isListOp := change.Op == kmsg.IncrementalAlterConfigOpAppend ||
+			change.Op == kmsg.IncrementalAlterConfigOpSubtract
+		// Only topic configs can be lists: Kafka treats no group config as a list.
+		isList := config.Type == kafkaconfig.List && resource.ResourceType == kmsg.ConfigResourceTypeTopic
 		switch {
 		case change.Op == kmsg.IncrementalAlterConfigOpDelete && !known:
 			continue
-		case change.Op == kmsg.IncrementalAlterConfigOpDelete:
-		case (change.Op == kmsg.IncrementalAlterConfigOpAppend || change.Op == kmsg.IncrementalAlterConfigOpSubtract) &&
-			// APPEND and SUBTRACT need a list, and only topic configs can be lists: Kafka has no group config of that
-			// type.
-			(config.Type != kafkaconfig.List || resource.ResourceType != kmsg.ConfigResourceTypeTopic):
+		case change.Op == kmsg.IncrementalAlterConfigOpDelete: // a deletion has no value to validate
+		case isListOp && !isList:
 			verb := map[kmsg.IncrementalAlterConfigOp]string{
 				kmsg.IncrementalAlterConfigOpAppend: "APPEND", kmsg.IncrementalAlterConfigOpSubtract: "SUBTRACT",
 			}[change.Op]
@@ -134,9 +136,10 @@ func checkResourceConfigs(
 	case resourceName == "": // an empty resource name selects default configs, which exist only for brokers
 		return rejection{kerr.InvalidRequest, fmt.Sprintf("Default %s resources are not allowed.", kind)}
 	}
-	if message := kafkaconfig.CheckTopicName(resourceName); resourceType == kmsg.ConfigResourceTypeTopic &&
-		message != "" {
-		return rejection{kerr.InvalidTopicException, message}
+	if resourceType == kmsg.ConfigResourceTypeTopic {
+		if message := kafkaconfig.CheckTopicName(resourceName); message != "" {
+			return rejection{kerr.InvalidTopicException, message}
+		}
 	}
 	for _, configName := range configNames {
 		if _, known := configs[configName]; !known {

@@ -67,7 +67,8 @@ func (e *Engine) saveAssignments(chosen replicaListsByTopic) error {
 	updated := map[string]replicaLists{}
 	for _, name := range e.topics.allNames() {
 		id, _ := e.topics.id(name)
-		key, lists := hex.EncodeToString(id[:]), replicaLists{}
+		key := hex.EncodeToString(id[:])
+		lists := replicaLists{}
 		maps.Copy(lists, assignments.topics[key])
 		maps.Copy(lists, chosen[name])
 		if len(lists) > 0 {
@@ -103,7 +104,7 @@ func (e *Engine) checkAssignment(t *kmsg.CreateTopicsRequestTopic) rejection {
 	switch {
 	case len(t.ReplicaAssignment) == 0:
 		return rejection{}
-	case t.ReplicationFactor != -1:
+	case t.ReplicationFactor != -1: // -1 means that the request does not set the field
 		return rejection{
 			kerr.InvalidRequest,
 			"A manual partition assignment was specified, but replication factor was not set to -1.",
@@ -121,7 +122,8 @@ func (e *Engine) checkAssignment(t *kmsg.CreateTopicsRequestTopic) rejection {
 				fmt.Sprint("Found multiple manual partition assignments for partition ", a.Partition),
 			}
 		}
-		if rejected := e.checkReplicas(a.Replicas, len(t.ReplicaAssignment[0].Replicas)); rejected.err != nil {
+		factor := len(t.ReplicaAssignment[0].Replicas) // all partitions must have as many replicas as the first
+		if rejected := e.checkReplicas(a.Replicas, factor); rejected.err != nil {
 			return rejected
 		}
 		assignedPartitions[a.Partition] = true
@@ -147,7 +149,7 @@ func (e *Engine) checkAddedPartitions(t *kmsg.CreatePartitionsRequestTopic, curr
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
 			added, len(t.Assignment))}
 	}
-	factor := e.replicationFactor(t.Topic, 0)
+	factor := e.replicationFactor(t.Topic, 0) // new partitions must have as many replicas as partition 0
 	for _, a := range t.Assignment {
 		if rejected := e.checkReplicas(a.Replicas, factor); rejected.err != nil {
 			return rejected
@@ -217,8 +219,9 @@ func (e *Engine) recordAddedPartitions(req *kmsg.CreatePartitionsRequest, resp *
 			continue
 		}
 		e.topics.setPartitionCount(t.Topic, int(t.Count))
+		firstNewPartition := t.Count - int32(len(t.Assignment))
 		for j, a := range t.Assignment {
-			chosen.set(t.Topic, t.Count-int32(len(t.Assignment)-j), a.Replicas)
+			chosen.set(t.Topic, firstNewPartition+int32(j), a.Replicas)
 		}
 	}
 	return e.saveAssignments(chosen)
@@ -263,6 +266,7 @@ func (e *Engine) checkReassignment(topic string, partition int32, replicas []int
 	case replicas == nil:
 		return rejection{kerr.NoReassignmentInProgress, ""}
 	}
+	// Pass the list's own length, because the replication factor is checked below.
 	if rejected := e.checkReplicas(replicas, len(replicas)); rejected.err != nil {
 		return rejected
 	}

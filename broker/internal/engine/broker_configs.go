@@ -36,8 +36,10 @@ func CheckBrokerConfigs(values map[string]string) error {
 			errs = append(errs, fmt.Errorf("%s=%s: %s", name, values[name], message))
 		}
 	}
-	if ms, _, _ := (dynamicconfig.Levels{Static: values}).Inherited("log.retention.ms"); ms == "0" &&
-		values["log.retention.ms"] == "" {
+	// A retention of 0 may be set in milliseconds, but must not be inherited from the hours or minutes property.
+	levels := dynamicconfig.Levels{Static: values}
+	retentionMillis, _, _ := levels.Inherited("log.retention.ms")
+	if retentionMillis == "0" && values["log.retention.ms"] == "" {
 		errs = append(errs,
 			errors.New("log.retention.hours and log.retention.minutes must be unlimited (-1) or at least 1, not 0"))
 	}
@@ -99,7 +101,8 @@ type DynamicConfigs struct {
 // cluster-wide defaults.
 func (e *Engine) loadConfigs(ctx context.Context, o *Options) error {
 	levels := o.levels()
-	if len(o.nodeAddrs) > 0 && o.Dir != "" {
+	isHost := len(o.nodeAddrs) > 0
+	if isHost && o.Dir != "" {
 		e.configs.path = filepath.Join(o.Dir, clusterConfigsFile)
 		if err := datadir.ReadJSON(e.configs.path, &levels.ClusterWide); err != nil {
 			return fmt.Errorf("read cluster-wide configs: %w", err)
@@ -134,7 +137,8 @@ func (e *Engine) applyConfigs(ctx context.Context, levels dynamicconfig.Levels) 
 	if err := datadir.WriteJSON(e.configs.path, levels.ClusterWide); err != nil {
 		return fmt.Errorf("save cluster-wide configs: %w", err)
 	}
-	if err := alterConfigsError(e.rawRequest(ctx, newAlterBrokerConfigsRequest(kfakeConfigs(levels)))); err != nil {
+	req := newAlterBrokerConfigsRequest(kfakeConfigs(levels))
+	if err := alterConfigsError(e.rawRequest(ctx, req)); err != nil {
 		return fmt.Errorf("alter the engine's broker configs: %w", err)
 	}
 	e.configs.levels.Store(&levels)

@@ -52,7 +52,8 @@ func (c *Client) Do(req kmsg.Request, done func(kmsg.Response, error)) { c.Relay
 // Relay plans the request, and passes the plan's final response to done if there is one already. Otherwise it sends the
 // request, either to the controller on a new connection or on a pooled connection.
 func (c *Client) Relay(req kmsg.Request, relay link.Relay, done func(kmsg.Response, error)) {
-	e, originalDone := c.engine, done
+	e := c.engine
+	originalDone := done // done is wrapped below
 	defer c.recoverPanic(req, nil, originalDone)
 	plan, err := e.planRequest(req)
 	switch {
@@ -65,7 +66,8 @@ func (c *Client) Relay(req kmsg.Request, relay link.Relay, done func(kmsg.Respon
 	}
 	writeFailures := e.backend.WriteFailures()
 	if plan.toController && e.separateController {
-		sendOnNewConn(func() (link.Conn, error) { return e.backend.Open(true) }, c.caller, plan.req, func(resp kmsg.Response, err error) {
+		openController := func() (link.Conn, error) { return e.backend.Open(true) }
+		sendOnNewConn(openController, c.caller, plan.req, func(resp kmsg.Response, err error) {
 			defer c.recoverPanic(req, plan.req, originalDone)
 			if err == nil {
 				resp, err = plan.rewriteResponse(resp)
@@ -83,10 +85,11 @@ func (c *Client) Relay(req kmsg.Request, relay link.Relay, done func(kmsg.Respon
 		return
 	}
 	if embedded, ok := conn.(*memConn); ok {
+		// Keep a group member's session alive while its JoinGroup or SyncGroup request waits.
 		done = e.rebalances.watch(req, embedded, c.pool, done)
 	}
 	if done, err = e.journalTransaction(req, done); err != nil {
-		c.pool.finishRequest(c, false, len(c.shareSessions))
+		c.pool.finishRequest(c, false, len(c.shareSessions)) // nothing was sent, so the connection has not failed
 		go done(nil, err)
 		return
 	}
@@ -141,7 +144,7 @@ func (c *Client) SendPipelined(req *kmsg.ProduceRequest, done func(kmsg.Response
 		done(resp, err)
 	})
 	if !sent {
-		c.pool.finishRequest(c, false, len(c.shareSessions))
+		c.pool.finishRequest(c, false, len(c.shareSessions)) // nothing was sent, so the connection has not failed
 	}
 	return sent
 }
@@ -222,7 +225,7 @@ func (c *Client) trackShareSessions(req kmsg.Request, resp kmsg.Response) {
 	if group == nil || member == nil {
 		return
 	}
-	const finalEpoch = -1
+	const finalEpoch = -1 // the epoch with which a client closes its share session
 	key := *group + "\x00" + *member
 	switch {
 	case code == 0 && epoch == finalEpoch, code == kerr.ShareSessionNotFound.Code:
@@ -266,7 +269,7 @@ func (e *Engine) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 		err  error
 	}
 	c := e.Client(netip.AddrPort{}, "")
-	c.caller.BorrowsRecords = false
+	c.caller.BorrowsRecords = false // the response is used after the callback has returned
 	results := make(chan result, 1)
 	c.Do(req, func(resp kmsg.Response, err error) { results <- result{resp, err} })
 	defer c.Close()

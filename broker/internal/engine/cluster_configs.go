@@ -33,11 +33,13 @@ func UsesConfig(name string) bool {
 func (e *Engine) sendClusterConfigs(ctx context.Context, clusterWide map[string]string) error {
 	used := maps.Clone(clusterWide)
 	maps.DeleteFunc(used, func(name, _ string) bool { return !UsesConfig(name) })
-	if e.IsKafka() || e.configs.confirmed != nil && maps.Equal(*e.configs.confirmed, used) {
+	alreadySent := e.configs.confirmed != nil && maps.Equal(*e.configs.confirmed, used)
+	if e.IsKafka() || alreadySent {
 		return nil
 	}
-	e.configs.confirmed = nil
-	if err := alterConfigsError(e.Request(ctx, newAlterBrokerConfigsRequest(used))); err != nil {
+	e.configs.confirmed = nil // a request that fails may still have been applied
+	req := newAlterBrokerConfigsRequest(used)
+	if err := alterConfigsError(e.Request(ctx, req)); err != nil {
 		return fmt.Errorf("send the cluster-wide configs to the engine: %w", err)
 	}
 	e.configs.confirmed = &used

@@ -98,7 +98,7 @@ func intBetween(low, high int64) configValidator {
 		n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
 		switch {
 		case err != nil:
-			if high > math.MaxInt32 {
+			if high > math.MaxInt32 { // Kafka's message names the Java type of the config
 				return "Not a number of type LONG"
 			}
 			return "Not a number of type INT"
@@ -171,7 +171,8 @@ func interleave[T any](n int, refused map[int]T, forwarded []T) []T {
 		if r, ok := refused[i]; ok {
 			out = append(out, r)
 		} else if len(forwarded) > 0 {
-			out, forwarded = append(out, forwarded[0]), forwarded[1:]
+			out = append(out, forwarded[0])
+			forwarded = forwarded[1:]
 		}
 	}
 	return out

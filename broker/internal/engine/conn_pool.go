@@ -78,10 +78,11 @@ func (p *connPool) acquire(c *Client) (link.Conn, error) {
 		}
 		c.lease.conn = nil
 	}
-	for n := len(p.idle); n > 0; n = len(p.idle) {
-		conn := p.idle[n-1].conn
-		p.idle[n-1] = idleConn{}
-		p.idle = p.idle[:n-1]
+	for len(p.idle) > 0 {
+		last := len(p.idle) - 1
+		conn := p.idle[last].conn
+		p.idle[last] = idleConn{}
+		p.idle = p.idle[:last]
 		if !conn.Alive() {
 			continue
 		}
@@ -91,7 +92,8 @@ func (p *connPool) acquire(c *Client) (link.Conn, error) {
 	}
 	p.mu.Unlock()
 
-	conn, err := p.open(false)
+	const toController = false
+	conn, err := p.open(toController)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err != nil {
@@ -133,7 +135,8 @@ func (p *connPool) finishRequest(c *Client, failed bool, shareSessions int) {
 	switch {
 	case conn == nil: // c no longer has the connection: c was closed, or an earlier pipelined request failed
 	case failed || p.closed || c.lease.clientClosed:
-		c.lease.conn, discard = nil, conn
+		discard = conn
+		c.lease.conn = nil
 	case shareSessions > 0 || c.lease.inFlight > 0: // c still needs the connection, so it does not linger
 	default:
 		p.startLingering(c)
@@ -218,7 +221,8 @@ func (p *connPool) stopLingering(c *Client) {
 // p.mu.
 func (p *connPool) scheduleSweep(delay time.Duration) {
 	due := time.Now().Add(delay)
-	if p.closed || p.sweepScheduled && !due.Before(p.sweepAt) {
+	scheduledInTime := p.sweepScheduled && !due.Before(p.sweepAt)
+	if p.closed || scheduledInTime {
 		return
 	}
 	p.sweepScheduled, p.sweepAt = true, due

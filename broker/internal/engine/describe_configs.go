@@ -61,7 +61,8 @@ func (e *Engine) describeResource(
 		definitions    []kafkaconfig.ResourceConfig
 		resourceSource kmsg.ConfigSource
 	)
-	switch isTopic := result.ResourceType == kmsg.ConfigResourceTypeTopic; {
+	isTopic := result.ResourceType == kmsg.ConfigResourceTypeTopic
+	switch {
 	case result.ErrorCode != 0:
 		if message := kafkaconfig.CheckTopicName(result.ResourceName); isTopic && message != "" {
 			result.ErrorCode, result.ErrorMessage = kerr.InvalidTopicException.Code, &message
@@ -137,6 +138,7 @@ func describeInherited(
 	if n := len(described.ConfigSynonyms); n > 0 {
 		described.Source = described.ConfigSynonyms[0].Source
 		if definition.Name == "segment.bytes" {
+			// Report kfake's default, which is smaller than Kafka's.
 			described.ConfigSynonyms[n-1].Value = new(defaultSegmentBytes)
 		}
 	}
@@ -161,7 +163,8 @@ func inheritedValue(levels dynamicconfig.Levels, definition kafkaconfig.Resource
 func (e *Engine) newTopicConfigs(
 	requested []kmsg.CreateTopicsResponseTopicConfig,
 ) []kmsg.CreateTopicsResponseTopicConfig {
-	levels, definitions := e.configs.get(), kafkaconfig.Topic()
+	levels := e.configs.get()
+	definitions := kafkaconfig.Topic()
 	out := make([]kmsg.CreateTopicsResponseTopicConfig, 0, len(definitions))
 	for _, definition := range definitions {
 		value, source := inheritedValue(levels, definition)

@@ -56,8 +56,9 @@ func (w *producerWindows) reconcile(req *kmsg.ProduceRequest, resp *kmsg.Produce
 	defer w.mu.Unlock()
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		if r := &resp.Topics[indexByName[t.Topic]]; r.Topic == t.Topic && t.TopicID != [16]byte{} {
-			w.reconcileTopic(t, r.Partitions)
+		result := &resp.Topics[indexByName[t.Topic]] // a nil map gives index 0
+		if result.Topic == t.Topic && t.TopicID != [16]byte{} {
+			w.reconcileTopic(t, result.Partitions)
 		}
 	}
 }
@@ -82,7 +83,8 @@ func (w *producerWindows) reconcileTopic(t *kmsg.ProduceRequestTopic, results []
 	for i := range results {
 		result, p := &results[i], &t.Partitions[i]
 		relevant := result.ErrorCode == 0 || result.ErrorCode == kerr.InvalidProducerEpoch.Code
-		if producerID := batch.ProducerID(p.Records); producerID >= 0 && relevant && result.Partition == p.Partition {
+		producerID := batch.ProducerID(p.Records)
+		if producerID >= 0 && relevant && result.Partition == p.Partition {
 			w.reconcileBatch(windowKey{producerID, t.TopicID, p.Partition}, p.Records, result)
 		}
 	}
@@ -117,7 +119,7 @@ func (w *producerWindows) reconcileBatch(key windowKey, records []byte, result *
 		if _, duplicate := window.Find(epoch, firstSequence, count); !duplicate {
 			window.Push(epoch, firstSequence, count, result.BaseOffset)
 		}
-	default:
+	default: // kfake rejected the batch's epoch
 		if offset, duplicate := window.Find(epoch, firstSequence, count); duplicate {
 			*result = kmsg.NewProduceResponseTopicPartition() // the same result that kfake returns for a duplicate
 			result.Partition, result.BaseOffset = key.partition, offset
@@ -146,7 +148,9 @@ func (w *producerWindows) load(saved []*datadir.Window, topicID func(topic strin
 	defer w.mu.Unlock()
 	for _, window := range saved {
 		topic, exists := topicID(window.Topic)
-		if !exists || !window.Seen || window.Count > datadir.WindowSlots || window.NextSlot >= datadir.WindowSlots {
+		isEmpty := !window.Seen
+		isInvalid := window.Count > datadir.WindowSlots || window.NextSlot >= datadir.WindowSlots
+		if !exists || isEmpty || isInvalid {
 			continue
 		}
 		window.Topic = "" // the name is no longer needed, because the map's key has the topic ID

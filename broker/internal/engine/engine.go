@@ -139,13 +139,15 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 	e.pool.open = backend.Open
 	e.pool.linger = lingerTime
 	e.pool.maxIdle = maxIdleConns
-	if len(o.nodeAddrs) > 0 {
+	isHost := len(o.nodeAddrs) > 0
+	if isHost {
 		e.openNodePools(backend)
 	}
-	if err = e.loadConfigs(ctx, &o); err == nil {
+	err = e.loadConfigs(ctx, &o)
+	if err == nil {
 		err = e.loadVersionsAndTopics(ctx)
 	}
-	if err == nil && len(o.nodeAddrs) > 0 {
+	if err == nil && isHost {
 		err = e.placeAllLeaders(o.Dir)
 	}
 	if err == nil && e.dir != nil {
@@ -164,7 +166,8 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 func (e *Engine) restore(ctx context.Context, o Options) error {
 	e.windows.load(e.dir.Windows, e.topics.id)
 	e.dir.Windows = nil
-	if err := e.applyLogStarts(slices.Collect(maps.Values(e.logStarts.All()))); err != nil {
+	starts := slices.Collect(maps.Values(e.logStarts.All()))
+	if err := e.applyLogStarts(starts); err != nil {
 		return fmt.Errorf("restore the log start offsets: %w", err)
 	}
 	if err := e.groupConfigs.load(o.Dir); err != nil {
@@ -204,7 +207,9 @@ func (e *Engine) loadVersionsAndTopics(ctx context.Context) error {
 
 // rawRequest sends a request to the backend without validating it, and returns the backend's response unchanged.
 func (e *Engine) rawRequest(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return requestOnNewConn(ctx, func() (link.Conn, error) { return e.backend.Open(false) }, req)
+	const toController = false
+	open := func() (link.Conn, error) { return e.backend.Open(toController) }
+	return requestOnNewConn(ctx, open, req)
 }
 
 // requestOnNewConn calls [sendOnNewConn], and waits for the response or for the end of ctx.
@@ -310,10 +315,13 @@ func (e *Engine) LogDir() string {
 
 // defaultMaxPartitions derives a partition limit from RLIMIT_NOFILE that leaves most file descriptors for other uses.
 func defaultMaxPartitions() int {
-	const descriptorsPerPartition = 8
+	const (
+		descriptorsPerPartition = 8       // a partition uses two; the others are left for connections and other files
+		maxDescriptors          = 1 << 30 // applies if the process has a higher limit, or none
+	)
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return maxNewPartitions
 	}
-	return int(min(limit.Cur, 1<<30) / descriptorsPerPartition)
+	return int(min(limit.Cur, maxDescriptors) / descriptorsPerPartition)
 }

@@ -21,17 +21,21 @@ func planOffsetForLeaderEpoch(_ *Engine, req *kmsg.OffsetForLeaderEpochRequest) 
 			}
 		}
 		listOffsets := kmsg.NewPtrListOffsetsRequest()
-		listOffsets.Version, listOffsets.ReplicaID = 6, -1
+		listOffsets.Version = 6
+		listOffsets.ReplicaID = consumerReplicaID
 		for i := range epochsResp.Topics {
 			topic := kmsg.NewListOffsetsRequestTopic()
 			topic.Topic = epochsResp.Topics[i].Topic
 			for _, p := range epochsResp.Topics[i].Partitions {
-				if p.ErrorCode != 0 || p.EndOffset != -1 ||
-					requestedEpochs[topicPartition{topic.Topic, p.Partition}] < 0 {
+				lacksEndOffset := p.ErrorCode == 0 && p.EndOffset == -1
+				requestedEpoch := requestedEpochs[topicPartition{topic.Topic, p.Partition}]
+				if !lacksEndOffset || requestedEpoch < 0 {
 					continue
 				}
 				partition := kmsg.NewListOffsetsRequestTopicPartition()
-				partition.Partition, partition.CurrentLeaderEpoch, partition.Timestamp = p.Partition, -1, -1
+				partition.Partition = p.Partition
+				partition.CurrentLeaderEpoch = -1 // do not check the epoch
+				partition.Timestamp = latestOffset
 				topic.Partitions = append(topic.Partitions, partition)
 			}
 			if len(topic.Partitions) > 0 {

@@ -17,6 +17,8 @@ const (
 	maxWaitMillis = 60_000
 	// readCommitted is the value of the isolation level read_committed.
 	readCommitted = 1
+	// consumerReplicaID is the replica ID in a request that comes from a consumer rather than from a broker.
+	consumerReplicaID = -1
 )
 
 // planFetch limits a Fetch request's wait time and size, and disables fetch sessions: an incremental fetch does not
@@ -24,6 +26,7 @@ const (
 // makes clients send full fetches, and an incremental fetch gets FETCH_SESSION_ID_NOT_FOUND. A response from kfake is
 // completed by [completeFetch].
 func planFetch(e *Engine, req *kmsg.FetchRequest) (requestPlan, error) {
+	const firstVersionWithMaxBytes, firstVersionWithSessions = 3, 7
 	elements := len(req.Topics)
 	for i := range req.Topics {
 		elements += len(req.Topics[i].Partitions)
@@ -31,18 +34,18 @@ func planFetch(e *Engine, req *kmsg.FetchRequest) (requestPlan, error) {
 	if elements > maxElements {
 		return requestPlan{}, refuse(req, kerr.InvalidRequest, "too many elements")
 	}
-	if req.Version >= 7 && req.SessionEpoch > 0 {
+	if req.Version >= firstVersionWithSessions && req.SessionEpoch > 0 {
 		resp, _ := req.ResponseKind().(*kmsg.FetchResponse)
 		resp.ErrorCode = kerr.FetchSessionIDNotFound.Code
 		return requestPlan{response: resp}, nil
 	}
 	out := *req
-	out.ReplicaID = -1
+	out.ReplicaID = consumerReplicaID
 	out.ReplicaState = kmsg.NewFetchRequestReplicaState()
-	out.SessionID, out.SessionEpoch, out.ForgottenTopics = 0, -1, nil
+	out.SessionID, out.SessionEpoch, out.ForgottenTopics = 0, -1, nil // a full fetch without a session
 	out.MaxWaitMillis = min(max(out.MaxWaitMillis, 0), maxWaitMillis)
 	out.MaxBytes = min(max(out.MaxBytes, 0), link.MaxFetchBytes)
-	if req.Version < 3 {
+	if req.Version < firstVersionWithMaxBytes {
 		out.MaxBytes = link.MaxFetchBytes
 	}
 	if e.remote == nil {
@@ -81,7 +84,8 @@ func completeFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) requestPlan
 	rereadBytes := 0 // how many bytes of the last returned partition must be read again
 	if req.IsolationLevel == readCommitted && returnedPartitions > 0 {
 		lastReturnedTopic := &withoutFirstPartitions(req, returnedPartitions-1).Topics[0]
-		if rereadBytes = removePartitionToReread(resp, lastReturnedTopic); rereadBytes > 0 {
+		rereadBytes = removePartitionToReread(resp, lastReturnedTopic)
+		if rereadBytes > 0 {
 			returnedPartitions--
 		}
 	}
@@ -90,7 +94,9 @@ func completeFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) requestPlan
 		clampLastStableOffsets(resp)
 		return requestPlan{response: resp}
 	}
-	followUp.MaxWaitMillis, followUp.MinBytes, followUp.MaxBytes = 0, 0, math.MaxInt32
+	// The follow-up does not wait, and has no overall size limit. Only a partition that is read again needs records.
+	followUp.MaxWaitMillis, followUp.MinBytes = 0, 0
+	followUp.MaxBytes = math.MaxInt32
 	for i := range followUp.Topics {
 		t := &followUp.Topics[i]
 		t.Partitions = slices.Clone(t.Partitions)
@@ -126,7 +132,8 @@ func removePartitionToReread(resp *kmsg.FetchResponse, requested *kmsg.FetchRequ
 
 // mayLackAbortedTxns reports whether kfake may have stopped in this partition before listing its aborted transactions.
 func mayLackAbortedTxns(p *kmsg.FetchResponseTopicPartition) bool {
-	transactional, end := false, int64(0)
+	transactional := false
+	var end int64 // the offset after the last returned record
 	for b := range batch.All(p.RecordBatches) {
 		transactional = transactional || batch.Attributes(b)&batch.AttrTransactional != 0
 		end = batch.End(b)
@@ -151,9 +158,9 @@ func planFollowUpFetch(followUp *kmsg.FetchRequest, resp *kmsg.FetchResponse, ke
 		mergeFetchResponses(resp, r)
 		// kfake counts the batches that it omits toward MaxBytes, so with thousands of partitions even the follow-up
 		// response can be incomplete. Then fetch the remaining partitions too.
-		if next := withoutFirstPartitions(followUp, returnedPartitions); returnedPartitions > 0 &&
-			len(next.Topics) > 0 {
-			return planFollowUpFetch(next, resp, false), nil
+		remaining := withoutFirstPartitions(followUp, returnedPartitions)
+		if returnedPartitions > 0 && len(remaining.Topics) > 0 {
+			return planFollowUpFetch(remaining, resp, false), nil
 		}
 		clampLastStableOffsets(resp)
 		return requestPlan{response: resp}, nil

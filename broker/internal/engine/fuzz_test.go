@@ -345,10 +345,15 @@ func newGenerator(e *Engine, seed uint64) *generator {
 	slices.Sort(g.keys)
 	keySets := [][]int16{
 		g.keys,
+		// records and transactions
 		{0, 1, 2, 10, 21, 22, 24, 25, 26, 28, 61, 65, 66, 8, 9},
+		// classic groups
 		{11, 11, 12, 13, 14, 14, 8, 9, 15, 16, 42, 47},
+		// consumer groups
 		{68, 68, 68, 69, 8, 9, 15, 16, 19, 20, 42, 47},
+		// share groups
 		{76, 76, 77, 78, 78, 78, 79, 79, 0, 90, 91, 92, 20, 19},
+		// topics, configs and the cluster
 		{3, 19, 20, 32, 33, 35, 37, 43, 44, 45, 46, 60, 74, 75},
 	}
 	g.keys = keySets[seed%uint64(len(keySets))]
@@ -373,7 +378,7 @@ func (g *generator) fill(v reflect.Value) {
 	case reflect.Struct:
 		if d, ok := reflect.TypeAssert[interface{ Default() }](v.Addr()); ok && g.IntN(2) == 0 && v.Type().Name() != "" {
 			versionField := v.FieldByName("Version")
-			if !versionField.IsValid() {
+			if !versionField.IsValid() { // do not reset the request itself, whose version is already chosen
 				d.Default()
 			}
 		}
@@ -396,7 +401,7 @@ func (g *generator) fill(v reflect.Value) {
 			v.SetBytes(g.randomBytes())
 			return
 		}
-		n := g.IntN(5) - 1
+		n := g.IntN(5) - 1 // -1 leaves the slice nil
 		if n < 0 {
 			return
 		}

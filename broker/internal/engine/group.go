@@ -106,21 +106,24 @@ func planOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (requestPlan, erro
 		r, _ := resp.(*kmsg.OffsetFetchResponse)
 		if req.Version < firstVersionWithGroups {
 			// Handle an unknown group. Version 1 has no top-level error code, and responds without topics instead.
-			if r.ErrorCode == kerr.GroupIDNotFound.Code || r.ErrorCode == 0 && len(r.Topics) == 0 {
+			isEmpty := r.ErrorCode == 0 && len(r.Topics) == 0
+			if r.ErrorCode == kerr.GroupIDNotFound.Code || isEmpty {
 				r.ErrorCode, r.Topics = 0, uncommittedOffsetsBeforeV8(req.Topics)
 			}
 			return r, nil
 		}
 		// The requested topics by group ID, from which the results for unknown groups are built.
-		requested := make(map[string][][]kmsg.OffsetFetchRequestGroupTopic, len(out.Groups))
+		requested := make(map[string][]kmsg.OffsetFetchRequestGroupTopic, len(out.Groups))
 		for i := range out.Groups {
-			requested[out.Groups[i].Group] = append(requested[out.Groups[i].Group], out.Groups[i].Topics)
+			requested[out.Groups[i].Group] = out.Groups[i].Topics
 		}
 		for i := range r.Groups {
-			if g := &r.Groups[i]; g.ErrorCode == kerr.GroupIDNotFound.Code && len(requested[g.Group]) > 0 {
+			g := &r.Groups[i]
+			topics, wasRequested := requested[g.Group]
+			if g.ErrorCode == kerr.GroupIDNotFound.Code && wasRequested {
 				g.ErrorCode = 0
-				g.Topics = e.uncommittedOffsets(requested[g.Group][0], req.Version >= firstVersionWithIDs)
-				requested[g.Group] = requested[g.Group][1:]
+				g.Topics = e.uncommittedOffsets(topics, req.Version >= firstVersionWithIDs)
+				delete(requested, g.Group)
 			}
 		}
 		return r, nil
@@ -136,7 +139,8 @@ func (e *Engine) uncommittedOffsets(
 		topic := kmsg.NewOffsetFetchResponseGroupTopic()
 		topic.Topic, topic.TopicID = t.Topic, t.TopicID
 		code := int16(0)
-		if _, known := e.topics.name(t.TopicID); byID && !known {
+		_, known := e.topics.name(t.TopicID)
+		if byID && !known {
 			code = kerr.UnknownTopicID.Code
 		}
 		for _, p := range t.Partitions {

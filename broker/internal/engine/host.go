@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"math"
 	"net"
 	"net/netip"
 	"slices"
@@ -78,7 +79,7 @@ func Listen(ctx context.Context, o HostOptions) (*Host, error) {
 	h := &Host{log: o.Log, refuse: o.Refuse, metadataLogOnly: o.MetadataLogOnly, conns: map[net.Conn]struct{}{}}
 	err := h.bind(ctx, &o)
 	if err == nil {
-		o.NodeID = int32(o.Nodes)
+		o.NodeID = int32(o.Nodes) // the last node is kfake's controller
 		h.engine, err = Open(ctx, o.Options)
 	}
 	if err != nil {
@@ -108,14 +109,16 @@ func (h *Host) bind(ctx context.Context, o *HostOptions) error {
 		return fmt.Errorf("address %q: %w", o.Listen, err)
 	case o.Nodes < 1 || o.Nodes > maxNodes || o.MetadataLogOnly && o.Nodes != 1:
 		return fmt.Errorf("invalid node count %d (allowed: 1 to %d)", o.Nodes, maxNodes)
-	case port != 0 && int(port)+o.Nodes >= 1<<16:
+	case port != 0 && int(port)+o.Nodes > math.MaxUint16:
 		return fmt.Errorf("address %q: the nodes need the next %d ports, which would exceed 65535", o.Listen, o.Nodes)
 	}
 	advertised := o.Advertised
 	if advertised == "" {
 		advertised = host
 	}
-	if ip, err := netip.ParseAddr(advertised); advertised == "" || err == nil && ip.IsUnspecified() {
+	ip, parseErr := netip.ParseAddr(advertised)
+	isWildcard := advertised == "" || parseErr == nil && ip.IsUnspecified()
+	if isWildcard {
 		return fmt.Errorf("address %q: cannot advertise a wildcard address: set a host to advertise", o.Listen)
 	}
 	listenerCount := 1 + o.Nodes
@@ -127,15 +130,17 @@ func (h *Host) bind(ctx context.Context, o *HostOptions) error {
 		if port != 0 {
 			listenPort = port + uint64(i)
 		}
-		l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, strconv.FormatUint(listenPort, 10)))
+		address := net.JoinHostPort(host, strconv.FormatUint(listenPort, 10))
+		l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
 		if err != nil {
 			return err
 		}
 		h.listeners = append(h.listeners, l)
-		h.listenerNodes = append(h.listenerNodes, int32(max(i, 1)))
+		h.listenerNodes = append(h.listenerNodes, int32(max(i, 1))) // the bootstrap listener, i = 0, serves node 1
 		if i > 0 || o.MetadataLogOnly {
 			bound, _ := l.Addr().(*net.TCPAddr)
-			o.nodeAddrs = append(o.nodeAddrs, nodeAddr(net.JoinHostPort(advertised, strconv.Itoa(bound.Port))))
+			hostPort := net.JoinHostPort(advertised, strconv.Itoa(bound.Port))
+			o.nodeAddrs = append(o.nodeAddrs, nodeAddr(hostPort))
 		}
 	}
 	return nil
@@ -164,12 +169,13 @@ func (e *Engine) openNodePools(backend *kfakeBackend) {
 
 // coordinatorOpener returns a function that opens a connection to the coordinator of a group or transactional ID.
 func (e *Engine) coordinatorOpener(id string) func() (link.Conn, error) {
+	const toController = false
 	if len(e.nodePools) == 0 {
-		return func() (link.Conn, error) { return e.backend.Open(false) }
+		return func() (link.Conn, error) { return e.backend.Open(toController) }
 	}
 	backend, _ := e.backend.(*kfakeBackend)
 	pool := e.nodePools[backend.cluster.CoordinatorFor(id)]
-	return func() (link.Conn, error) { return pool.open(false) }
+	return func() (link.Conn, error) { return pool.open(toController) }
 }
 
 // Addr returns the bootstrap address.
@@ -245,7 +251,9 @@ func (h *Host) serve(conn net.Conn, node int32) {
 	upstream.EnableDeadPeerDetection(conn)
 	remote, _ := netip.ParseAddrPort(conn.RemoteAddr().String())
 	client := &Client{engine: h.engine, node: node, pool: h.engine.nodePools[node], caller: link.Caller{Addr: remote}}
-	frames, disconnected, quit := make(chan []byte), make(chan struct{}), make(chan struct{})
+	frames := make(chan []byte)
+	disconnected := make(chan struct{}) // closed when the reading goroutine has stopped
+	quit := make(chan struct{})         // closed to stop the reading goroutine
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		defer close(disconnected)
@@ -273,7 +281,8 @@ func (h *Host) serve(conn net.Conn, node int32) {
 			if _, err := conn.Write(response); err != nil {
 				return
 			}
-			if responseBuf = response; cap(responseBuf) > largeResponseSize {
+			responseBuf = response
+			if cap(responseBuf) > largeResponseSize {
 				responseBuf = nil
 			}
 		case <-disconnected:
@@ -316,7 +325,8 @@ func readFrame(reader *bufio.Reader) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if received += n; int64(received) == size {
+		received += n
+		if int64(received) == size {
 			return frame, nil
 		}
 		grown := make([]byte, min(size, 2*int64(received)))
@@ -340,10 +350,11 @@ func (h *Host) handleRequest(client *Client, frame, out []byte, disconnected <-c
 	}
 	req.SetVersion(header.Version)
 	if header.Key == kmsg.ApiVersions.Int16() {
-		return wire.AppendResponse(out, header.CorrelationID, false, h.apiVersions(header.Version)), nil
+		const flexibleHeader = false // an ApiVersions response never has a flexible header
+		return wire.AppendResponse(out, header.CorrelationID, flexibleHeader, h.apiVersions(header.Version)), nil
 	}
-	if supported, ok := (*h.engine.versions.Load())[header.Key]; !ok || header.Version < supported.Min ||
-		header.Version > supported.Max {
+	supported, ok := (*h.engine.versions.Load())[header.Key]
+	if !ok || header.Version < supported.Min || header.Version > supported.Max {
 		return nil, fmt.Errorf("key %d version %d is not served", header.Key, header.Version)
 	}
 	if err := req.ReadFrom(body); err != nil {
@@ -355,6 +366,7 @@ func (h *Host) handleRequest(client *Client, frame, out []byte, disconnected <-c
 		err  error
 	}
 	results := make(chan result, 1)
+	// Clients must not see the leader of a new partition before placeNewLeaders has moved it.
 	switch req.(type) {
 	case *kmsg.CreateTopicsRequest, *kmsg.CreatePartitionsRequest:
 		h.placementMu.Lock()
@@ -425,7 +437,7 @@ func (h *Host) apiVersions(version int16) *kmsg.ApiVersionsResponse {
 			})
 		}
 	}
-	resp.FinalizedFeaturesEpoch = -1
+	resp.FinalizedFeaturesEpoch = -1 // no finalized features are reported
 	return &resp
 }
 

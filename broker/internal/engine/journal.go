@@ -25,12 +25,14 @@ func (e *Engine) journalTransaction(
 		producer := datadir.Producer{TransactionalID: req.TransactionalID, ID: req.ProducerID, Epoch: req.ProducerEpoch}
 		if req.Commit {
 			if err := e.journal.BeginCommit(producer); err != nil {
-				return done, errors.Join(journalError(req), e.journal.Finish(producer, false))
+				const ended = false // the transaction stays open, and only the decision to commit is dropped
+				return done, errors.Join(journalError(req), e.journal.Finish(producer, ended))
 			}
 		}
 		record = func(resp kmsg.Response) error {
 			r, _ := resp.(*kmsg.EndTxnResponse)
-			return e.journal.Finish(producer, r != nil && r.ErrorCode == 0)
+			ended := r != nil && r.ErrorCode == 0
+			return e.journal.Finish(producer, ended)
 		}
 	case *kmsg.TxnOffsetCommitRequest:
 		record = func(resp kmsg.Response) error {

@@ -61,7 +61,9 @@ func startKfake(o Options) (*kfakeBackend, error) {
 			if !isNodeZero && len(o.nodeAddrs) > 0 {
 				addr = o.nodeAddrs[len(listeners)-1]
 			}
-			l := newMemListener(addr, isNodeZero && o.NodeID != 0 && len(o.nodeAddrs) == 0)
+			// In an embedded engine, node 0 is still the controller after it has been removed.
+			ignoreClose := isNodeZero && o.NodeID != 0 && len(o.nodeAddrs) == 0
+			l := newMemListener(addr, ignoreClose)
 			listeners = append(listeners, l)
 			return l, nil
 		}),
@@ -78,7 +80,8 @@ func startKfake(o Options) (*kfakeBackend, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the engine: %w", err)
 	}
-	backend.cluster, backend.controllerListener = cluster, listeners[len(listeners)-1]
+	backend.cluster = cluster
+	backend.controllerListener = listeners[len(listeners)-1]
 	// Replace node 0 with the broker's node. The nodes of a Host exist already, so there node 0 is only removed.
 	if o.NodeID != 0 {
 		if len(o.nodeAddrs) == 0 {
@@ -91,7 +94,8 @@ func startKfake(o Options) (*kfakeBackend, error) {
 			return nil, errors.Join(fmt.Errorf("add engine node %d: %w", o.NodeID, err), backend.Close())
 		}
 	}
-	backend.dataListener, backend.nodeListeners = listeners[len(listeners)-1], listeners[1:]
+	backend.dataListener = listeners[len(listeners)-1] // AddNode may have appended a listener
+	backend.nodeListeners = listeners[1:]
 	return backend, nil
 }
 

@@ -32,7 +32,9 @@ func newTestLog(t *testing.T, o Options, partitions int32, configs ...string) *t
 		name, value, _ := strings.Cut(c, "=")
 		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
 	}
-	l.requireNoError(mustRequest[*kmsg.CreateTopicsResponse](t, l.e, &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{topic}}).Topics[0].ErrorCode)
+	req := &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{topic}}
+	resp := mustRequest[*kmsg.CreateTopicsResponse](t, l.e, req)
+	l.requireNoError(resp.Topics[0].ErrorCode)
 	return l
 }
 
@@ -76,7 +78,9 @@ func batchWithTimestamp(millis int64) []byte {
 func (l *testLog) append(partition int32, batches ...[]byte) {
 	l.Helper()
 	for _, b := range batches {
-		l.requireNoError(mustRequest[*kmsg.ProduceResponse](l.T, l.e, produceRequest(12, "t", partition, b)).Topics[0].Partitions[0].ErrorCode)
+		req := produceRequest(12, "t", partition, b)
+		resp := mustRequest[*kmsg.ProduceResponse](l.T, l.e, req)
+		l.requireNoError(resp.Topics[0].Partitions[0].ErrorCode)
 	}
 }
 
@@ -84,7 +88,8 @@ func (l *testLog) append(partition int32, batches ...[]byte) {
 func (l *testLog) deleteBefore(offset int64) (lowWatermark int64) {
 	l.Helper()
 	topic := kmsg.DeleteRecordsRequestTopic{Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}}
-	p := mustRequest[*kmsg.DeleteRecordsResponse](l.T, l.e, &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{topic}}).Topics[0].Partitions[0]
+	req := &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{topic}}
+	p := mustRequest[*kmsg.DeleteRecordsResponse](l.T, l.e, req).Topics[0].Partitions[0]
 	l.requireNoError(p.ErrorCode)
 	return p.LowWatermark
 }
@@ -138,7 +143,7 @@ func (txn *testTxn) send(partitions ...int32) {
 	txn.Helper()
 	for _, p := range partitions {
 		b := batchtest.Make(1, txn.identity.ID, txn.identity.Epoch, txn.sequences[p])
-		b[batch.AttributesAt+1] |= batch.AttrTransactional
+		b[batch.AttributesAt+1] |= batch.AttrTransactional // the flag is in the low byte of the attributes
 		txn.sequences[p]++
 		txn.append(p, batchtest.UpdateCRC(b))
 	}
@@ -148,7 +153,10 @@ func (txn *testTxn) send(partitions ...int32) {
 func (txn *testTxn) sendOffset(offset int64) {
 	txn.Helper()
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	req.Version, req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = 5, "txn", "g", txn.identity.ID, txn.identity.Epoch
+	req.Version = 5
+	req.TransactionalID = "txn"
+	req.Group = "g"
+	req.ProducerID, req.ProducerEpoch = txn.identity.ID, txn.identity.Epoch
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset}}}}
 	txn.requireNoError(mustRequest[*kmsg.TxnOffsetCommitResponse](txn.T, txn.e, req).Topics[0].Partitions[0].ErrorCode)
 }

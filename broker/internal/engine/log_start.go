@@ -42,8 +42,10 @@ func (e *Engine) applyLogStarts(starts []datadir.Start) error {
 // kfake check each partition and its leader, and then deletes the records with [Engine.raiseLogStarts].
 func planDeleteRecords(e *Engine, req *kmsg.DeleteRecordsRequest) (requestPlan, error) {
 	listOffsets := kmsg.NewPtrListOffsetsRequest()
-	listOffsets.Version, listOffsets.ReplicaID = 6, -1
-	deleteBefore, ids := map[topicPartition]int64{}, map[string][16]byte{}
+	listOffsets.Version = 6
+	listOffsets.ReplicaID = consumerReplicaID
+	deleteBefore := map[topicPartition]int64{} // if a partition is named twice, the last offset counts
+	ids := map[string][16]byte{}               // topic IDs by name
 	for _, t := range req.Topics {
 		ids[t.Topic], _ = e.topics.id(t.Topic)
 		topic := kmsg.ListOffsetsRequestTopic{Topic: t.Topic}
@@ -123,7 +125,8 @@ func planListOffsets(e *Engine, req *kmsg.ListOffsetsRequest) (requestPlan, erro
 			topicID, _ := e.topics.id(t.Topic)
 			for i := range t.Partitions {
 				if p := &t.Partitions[i]; p.ErrorCode == 0 && p.Offset >= 0 {
-					p.Offset = max(p.Offset, starts[datadir.PartitionID{Topic: topicID, Partition: p.Partition}].Offset)
+					id := datadir.PartitionID{Topic: topicID, Partition: p.Partition}
+					p.Offset = max(p.Offset, starts[id].Offset)
 				}
 			}
 		}

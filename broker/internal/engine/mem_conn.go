@@ -208,7 +208,8 @@ func readResponse(p []byte, correlationID int32, resp kmsg.Response) error {
 	if len(p) < prefix {
 		return fmt.Errorf("response for API key %d is truncated", resp.Key())
 	}
-	return link.DecodeResponse(append([]byte(nil), p[prefix:]...), correlationID, resp)
+	frame := append([]byte(nil), p[prefix:]...)
+	return link.DecodeResponse(frame, correlationID, resp)
 }
 
 // Close is called by kfake when it drops the connection.
@@ -266,9 +267,10 @@ type memListener struct {
 
 // newMemListener returns a listener that reports addr as its address. With ignoreClose, only forceClose closes it.
 func newMemListener(addr net.Addr, ignoreClose bool) *memListener {
+	const backlog = 64 // connections that may wait for Accept
 	return &memListener{
 		addr:        addr,
-		conns:       make(chan net.Conn, 64),
+		conns:       make(chan net.Conn, backlog),
 		ignoreClose: ignoreClose,
 		done:        make(chan struct{}),
 	}

@@ -59,7 +59,8 @@ func (e *Engine) placeTopicLeaders(topic string, code int16) {
 	}
 	backend, _ := e.backend.(*kfakeBackend)
 	for partition := range int32(e.topics.partitionCount(topic)) {
-		if leader := e.intendedLeader(id, partition); backend.cluster.LeaderFor(topic, partition) != leader {
+		leader := e.intendedLeader(id, partition)
+		if backend.cluster.LeaderFor(topic, partition) != leader {
 			// The error is ignored: it means that the topic was deleted in the meantime.
 			_ = backend.cluster.MoveTopicPartition(topic, partition, leader)
 		}

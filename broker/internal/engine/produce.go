@@ -76,7 +76,8 @@ func (e *Engine) planBatches(req *kmsg.ProduceRequest) (requestPlan, error) {
 				Topic: t.Topic, TopicID: ids[t.Topic], Partitions: invalid,
 			})
 		}
-		if t.Partitions = valid; len(valid) > 0 {
+		t.Partitions = valid
+		if len(valid) > 0 {
 			forwarded.Topics = append(forwarded.Topics, t)
 		}
 	}

@@ -55,9 +55,11 @@ func (r *rebalanceHeartbeats) watch(
 	)
 	switch req := req.(type) {
 	case *kmsg.JoinGroupRequest:
-		group, stop = req.Group, r.keepAlive(memberKey{req.Group, req.MemberID}, req, conn, pool)
+		group = req.Group
+		stop = r.keepAlive(memberKey{req.Group, req.MemberID}, req, conn, pool)
 	case *kmsg.SyncGroupRequest:
-		group, stop = req.Group, r.keepAlive(memberKey{req.Group, req.MemberID}, req, conn, pool)
+		group = req.Group
+		stop = r.keepAlive(memberKey{req.Group, req.MemberID}, req, conn, pool)
 	case *kmsg.HeartbeatRequest:
 		group, generation = req.Group, req.Generation
 	default:
@@ -68,8 +70,8 @@ func (r *rebalanceHeartbeats) watch(
 		if joined, ok := resp.(*kmsg.JoinGroupResponse); ok && joined.ErrorCode == 0 {
 			r.recordGeneration(group, joined.Generation)
 		}
-		if heartbeat, ok := resp.(*kmsg.HeartbeatResponse); ok &&
-			(heartbeat.ErrorCode == 0 || heartbeat.ErrorCode == kerr.RebalanceInProgress.Code) {
+		heartbeat, isHeartbeat := resp.(*kmsg.HeartbeatResponse)
+		if isHeartbeat && (heartbeat.ErrorCode == 0 || heartbeat.ErrorCode == kerr.RebalanceInProgress.Code) {
 			// after a restart of the broker, a group may continue without a JoinGroup to learn the generation from
 			r.recordGeneration(group, generation)
 		}
@@ -112,7 +114,8 @@ func (r *rebalanceHeartbeats) keepAlive(
 	onResponse := func(resp kmsg.Response, _ error) {
 		r.mu.Lock() // while r.mu is held, the stop function cannot return, so conn cannot be given to another client
 		defer r.mu.Unlock()
-		switch heartbeat, ok := resp.(*kmsg.HeartbeatResponse); {
+		heartbeat, ok := resp.(*kmsg.HeartbeatResponse)
+		switch {
 		case !ok || r.waiting[member] != timer: // the heartbeat got no response, or req is no longer waiting
 		case !isFirstHeartbeat && groupNotFoundToUnknownMember(heartbeat.ErrorCode) == kerr.UnknownMemberID.Code:
 			conn.closeWithError(refuse(req, kerr.UnknownMemberID, "the member was removed while it waited"))
@@ -127,7 +130,9 @@ func (r *rebalanceHeartbeats) keepAlive(
 			Version: 4, Group: member.group, MemberID: member.id, Generation: r.generations[member.group].number,
 		}
 		r.mu.Unlock()
-		sendOnNewConn(func() (link.Conn, error) { return pool.open(false) }, link.Caller{}, heartbeat, onResponse)
+		const toController = false
+		open := func() (link.Conn, error) { return pool.open(toController) }
+		sendOnNewConn(open, link.Caller{}, heartbeat, onResponse)
 	})
 	if r.waiting == nil {
 		r.waiting = map[memberKey]*time.Timer{}

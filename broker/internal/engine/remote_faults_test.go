@@ -118,7 +118,9 @@ func metadataRequest() kmsg.Request {
 // longPoll returns a Fetch request that waits up to 50 seconds for records of the topic "t".
 func longPoll() kmsg.Request {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 12, 50_000, 1, 1<<20
+	req.Version = 12
+	req.MaxWaitMillis = 50_000
+	req.MinBytes, req.MaxBytes = 1, 1<<20
 	t := kmsg.NewFetchRequestTopic()
 	t.Topic = "t"
 	p := kmsg.NewFetchRequestTopicPartition()
@@ -293,7 +295,9 @@ func startRawUpstream(tb testing.TB, respond func(correlationID int32) []byte) s
 			if _, err := io.ReadFull(conn, frame); err != nil {
 				return
 			}
-			key, version, correlationID := int16(binary.BigEndian.Uint16(frame)), int16(binary.BigEndian.Uint16(frame[2:])), int32(binary.BigEndian.Uint32(frame[4:]))
+			key := int16(binary.BigEndian.Uint16(frame))
+			version := int16(binary.BigEndian.Uint16(frame[2:]))
+			correlationID := int32(binary.BigEndian.Uint32(frame[4:]))
 			var resp kmsg.Response
 			switch key {
 			case kmsg.ApiVersions.Int16():
@@ -309,7 +313,7 @@ func startRawUpstream(tb testing.TB, respond func(correlationID int32) []byte) s
 			}
 			out := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(correlationID))
 			if resp.IsFlexible() && key != kmsg.ApiVersions.Int16() {
-				out = append(out, 0)
+				out = append(out, 0) // the header has no tagged fields
 			}
 			out = resp.AppendTo(out)
 			binary.BigEndian.PutUint32(out, uint32(len(out)-4))

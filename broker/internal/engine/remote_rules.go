@@ -86,7 +86,7 @@ func planRemoteMetadata(e *Engine, req *kmsg.MetadataRequest) (requestPlan, erro
 	out := *req
 	out.AllowAutoTopicCreation = false
 	out.Version = max(req.Version, firstVersionWithAutoCreateFlag)
-	if req.Version == 0 && len(req.Topics) == 0 {
+	if req.Version == 0 && len(req.Topics) == 0 { // all topics, for which later versions need a null list
 		out.Topics = nil
 	}
 	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
@@ -131,7 +131,9 @@ func (*Engine) hiddenTopicResponse(
 func planRemoteCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (requestPlan, error) {
 	const firstVersionWithIDs = 7
 	out := *req
-	out.Version = max(req.Version, min(firstVersionWithIDs, (*e.versions.Load())[req.Key()].Max))
+	// Send a version whose response has the new topic IDs, if the upstream cluster supports one.
+	supported := (*e.versions.Load())[req.Key()]
+	out.Version = max(req.Version, min(firstVersionWithIDs, supported.Max))
 	out.Topics = make([]kmsg.CreateTopicsRequestTopic, 0, len(req.Topics))
 	var refused []kmsg.CreateTopicsResponseTopic
 	for i := range req.Topics {

@@ -57,7 +57,8 @@ type retentionLimits struct {
 // log.cleaner.backoff.ms, which earlier releases used, or else 5 minutes.
 func checkInterval(values map[string]string) time.Duration {
 	const defaultInterval, maxMillis = 5 * time.Minute, math.MaxInt64 / int64(time.Millisecond)
-	ms, err := strconv.ParseInt(strings.TrimSpace(cmp.Or(values[checkIntervalConfig], values[backoffConfig])), 10, 64)
+	configured := cmp.Or(values[checkIntervalConfig], values[backoffConfig])
+	ms, err := strconv.ParseInt(strings.TrimSpace(configured), 10, 64)
 	if err != nil {
 		return defaultInterval
 	}
@@ -140,7 +141,8 @@ func (r *retention) deleteExpired(ctx context.Context, now time.Time) error {
 		starts = append(starts, topicStarts...)
 	}
 	r.marks = marks
-	return errors.Join(append(errs, r.engine.raiseLogStarts(starts))...)
+	errs = append(errs, r.engine.raiseLogStarts(starts))
+	return errors.Join(errs...)
 }
 
 // newLogStarts returns the new log start offset of each partition of a topic that has records to delete. It deletes
@@ -150,12 +152,17 @@ func (r *retention) newLogStarts(
 ) ([]datadir.Start, error) {
 	id, _ := r.engine.topics.id(topic)
 	limits, err := r.topicLimits(ctx, topic)
-	if err != nil || limits.maxAgeMillis < 0 && limits.maxBytes < 0 {
+	unlimited := limits.maxAgeMillis < 0 && limits.maxBytes < 0
+	if err != nil || unlimited {
 		return nil, err
 	}
 	var infos []*kfake.PartitionInfo
 	backend, _ := r.engine.backend.(*kfakeBackend)
-	if err := backend.call(func(c *kfake.Cluster) error { infos = c.PartitionInfos(topic); return nil }); err != nil {
+	err = backend.call(func(c *kfake.Cluster) error {
+		infos = c.PartitionInfos(topic)
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
 	// taken after the end offsets were read, so that everything below them was appended before this time
@@ -244,10 +251,12 @@ func (r *retention) fetchBatches(ctx context.Context, start *datadir.Start, maxB
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = start.Partition, start.Offset, maxBytes
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.MaxBytes = link.FirstFetchByID, -1, maxBytes
+	req.Version, req.ReplicaID, req.MaxBytes = link.FirstFetchByID, consumerReplicaID, maxBytes
 	req.Topics = []kmsg.FetchRequestTopic{{TopicID: start.Topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	pool := cmp.Or(r.engine.nodePools[leader], &r.engine.pool)
-	resp, err := requestOnNewConn(ctx, func() (link.Conn, error) { return pool.open(false) }, req)
+	pool := cmp.Or(r.engine.nodePools[leader], &r.engine.pool) // only a Host has a pool for each node
+	const toController = false
+	open := func() (link.Conn, error) { return pool.open(toController) }
+	resp, err := requestOnNewConn(ctx, open, req)
 	if err != nil {
 		return nil, err
 	}

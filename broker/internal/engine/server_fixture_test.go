@@ -154,8 +154,8 @@ func (s *testServer) serve(conn net.Conn) {
 			continue
 		}
 		out := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(correlationID))
-		if result.resp.IsFlexible() && key != 18 {
-			out = append(out, 0)
+		if result.resp.IsFlexible() && key != kmsg.ApiVersions.Int16() {
+			out = append(out, 0) // the header has no tagged fields
 		}
 		s.setAddresses(result.resp)
 		out = result.resp.AppendTo(out)
@@ -189,7 +189,7 @@ func (s *testServer) apiVersions(req *kmsg.ApiVersionsRequest) kmsg.Response {
 	for key, v := range s.engine.Versions() {
 		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MinVersion: v.Min, MaxVersion: v.Max})
 	}
-	resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: 18, MaxVersion: 4})
+	resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: kmsg.ApiVersions.Int16(), MaxVersion: 4})
 	return resp
 }
 

@@ -82,7 +82,7 @@ func (s *staticMembers) remember(key memberKey, protocols []kmsg.JoinGroupReques
 
 // joinSize estimates the bytes that one member takes in [staticMembers]. It returns 0 if there are no protocols.
 func joinSize(key memberKey, protocols []kmsg.JoinGroupRequestProtocol) (bytes int) {
-	const overhead = 128
+	const overhead = 128 // estimated bytes of bookkeeping per protocol
 	for _, p := range protocols {
 		bytes += overhead + len(key.group) + len(key.id) + len(p.Name) + len(p.Metadata)
 	}

@@ -13,7 +13,8 @@ import (
 // created topics to the topic index. The request goes to the controller as version 7, whose response has the new topic
 // IDs.
 func planCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (requestPlan, error) {
-	totalPartitions, occurrences := 0, map[string]int{}
+	totalPartitions := 0
+	occurrences := map[string]int{} // how often the request names each topic
 	for i := range req.Topics {
 		occurrences[req.Topics[i].Topic]++
 		totalPartitions += e.requestedPartitions(&req.Topics[i])
@@ -98,7 +99,7 @@ func (e *Engine) requestedPartitions(t *kmsg.CreateTopicsRequestTopic) int {
 	switch {
 	case len(t.ReplicaAssignment) > 0:
 		return len(t.ReplicaAssignment)
-	case t.NumPartitions == -1:
+	case t.NumPartitions == -1: // the request asks for the default
 		return e.defaultPartitions
 	default:
 		return int(max(t.NumPartitions, 0))
@@ -164,7 +165,8 @@ func planDeleteTopics(e *Engine, req *kmsg.DeleteTopicsRequest) (requestPlan, er
 	forwarded := *req
 	forwarded.TopicNames, forwarded.Topics = nil, nil
 	var refused []kmsg.DeleteTopicsResponseTopic
-	occurrences, hasErrorResult := map[string]int{}, map[string]bool{}
+	occurrences := map[string]int{} // how often the request names each topic
+	hasErrorResult := map[string]bool{}
 	for i := range requested {
 		occurrences[e.nameOfTopicToDelete(&requested[i])]++
 	}
@@ -264,7 +266,8 @@ func planCreatePartitions(e *Engine, req *kmsg.CreatePartitionsRequest) (request
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		var rejected rejection
-		switch current := e.topics.partitionCount(t.Topic); {
+		current := e.topics.partitionCount(t.Topic) // 0 for an unknown topic, which kfake rejects
+		switch {
 		case totalPartitions > maxNewPartitions:
 			rejected = rejection{kerr.PolicyViolation, "Unable to perform excessively large batch operation."}
 		case overLimit:

@@ -111,8 +111,10 @@ func planTxnOffsetCommit(_ *Engine, req *kmsg.TxnOffsetCommitRequest) (requestPl
 	// kfake reports offsets as pending only if their group exists. An empty OffsetCommit creates the group, and does
 	// not affect an existing one.
 	createGroup := kmsg.NewPtrOffsetCommitRequest()
-	createGroup.Version, createGroup.Group, createGroup.Generation = 8, req.Group, -1
-	return planIfOwner(requestPlan{req: createGroup, next: func(kmsg.Response) (requestPlan, error) {
+	createGroup.Version, createGroup.Group = 8, req.Group
+	createGroup.Generation = -1 // the commit does not come from a member
+	createThenCommit := requestPlan{req: createGroup, next: func(kmsg.Response) (requestPlan, error) {
 		return requestPlan{req: req}, nil
-	}}, txnOwner{req.TransactionalID, req.ProducerID}, errorResponse)
+	}}
+	return planIfOwner(createThenCommit, txnOwner{req.TransactionalID, req.ProducerID}, errorResponse)
 }

@@ -71,8 +71,9 @@ func (o *txnOutcomes) correctStates(states []transactionState) {
 	defer o.mu.Unlock()
 	for i := range states {
 		s := &states[i]
-		if last, ok := o.last[s.TransactionalID]; ok && s.State == "Empty" && last.producerID == s.ProducerID &&
-			last.epoch == s.ProducerEpoch {
+		last, known := o.last[s.TransactionalID]
+		sameProducer := last.producerID == s.ProducerID && last.epoch == s.ProducerEpoch
+		if known && sameProducer && s.State == "Empty" {
 			s.State, s.StartTimestamp = last.state, last.startMillis
 		}
 	}
@@ -119,7 +120,8 @@ func filterTransactions(
 	for i := range states {
 		s := &states[i]
 		tooYoung := req.Version >= 1 && req.DurationFilterMillis >= 0 && now-s.StartTimestamp < req.DurationFilterMillis
-		if s.ErrorCode != 0 || tooYoung || len(req.StateFilters) > 0 && !slices.Contains(req.StateFilters, s.State) {
+		wrongState := len(req.StateFilters) > 0 && !slices.Contains(req.StateFilters, s.State)
+		if s.ErrorCode != 0 || tooYoung || wrongState {
 			continue
 		}
 		out = append(out, kmsg.ListTransactionsResponseTransactionState{

@@ -423,7 +423,9 @@ func TestAMemberWithoutProtocolsIsRefused(t *testing.T) {
 func joinGroupRequest(group string, protocols ...string) *kmsg.JoinGroupRequest {
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Version = 3 // the last version in which a new member joins without first getting MEMBER_ID_REQUIRED
-	join.Group, join.ProtocolType, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = group, "consumer", 10_000, 10_000
+	join.Group = group
+	join.ProtocolType = "consumer"
+	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 10_000, 10_000
 	for _, name := range protocols {
 		p := kmsg.NewJoinGroupRequestProtocol()
 		p.Name = name
