@@ -19,7 +19,8 @@ func aclForHost(host string) acl.Binding {
 	}
 }
 
-func setVersion(n int16) Record { return SetFeature{Name: MetadataVersion, Level: n} }
+// setVersion returns a record that sets metadata.version to level.
+func setVersion(level int16) Record { return SetFeature{Name: MetadataVersion, Level: level} }
 
 func TestCIDRACLsRequireTheFinalizedMetadataVersion(t *testing.T) {
 	t.Parallel()
@@ -52,11 +53,12 @@ func TestCIDRACLsRequireTheFinalizedMetadataVersion(t *testing.T) {
 	}
 }
 
-func asError(r *RejectedError) error {
-	if r == nil {
+// asError converts a rejection to an error. A nil pointer becomes a nil error, which a plain conversion would not do.
+func asError(rejected *RejectedError) error {
+	if rejected == nil {
 		return nil
 	}
-	return r
+	return rejected
 }
 
 func TestACLsOfARejectedChangeAreNeverVisible(t *testing.T) {
@@ -165,6 +167,7 @@ func BenchmarkLoadRules(b *testing.B) {
 	}
 }
 
+// liveHeapBytes runs the garbage collector, and returns the size of the heap objects that remain.
 func liveHeapBytes() int64 {
 	runtime.GC()
 	var m runtime.MemStats

@@ -53,6 +53,8 @@ type imageBuilder struct {
 	keepUndo bool
 }
 
+// newImageBuilder returns a builder that starts with the contents of the given image. The builder does not modify the
+// image, but modifies the ACL index in place.
 func newImageBuilder(from *Image, acls *acl.Index) *imageBuilder {
 	return &imageBuilder{
 		acls:               acls,
@@ -74,8 +76,8 @@ func newImageBuilder(from *Image, acls *acl.Index) *imageBuilder {
 	}
 }
 
-// image returns the current state as an immutable image. The builder stays usable, and its later changes do not affect
-// that image.
+// image returns the current state as an immutable image. The builder stays usable: it gives up the ownership of the
+// maps that it now shares with the image, so it copies them before any later change.
 func (b *imageBuilder) image() *Image {
 	clear(b.ownedConfigs)
 	clear(b.ownedQuotas)
@@ -98,20 +100,20 @@ func (b *imageBuilder) image() *Image {
 	return i
 }
 
-// apply applies all records of an entry, or none if one of them is rejected. In both cases the entry becomes the last
-// one of its node. If the entry is not newer than the last one of its node, it is a duplicate or comes from an older
-// incarnation. Then nothing changes, and the repeated result is true.
+// apply applies all records of an entry, or none if a record is rejected. In both cases the entry is recorded in
+// b.writers as the last entry of the node that wrote it. An entry that is not newer than the recorded entry is a
+// duplicate, or comes from an older incarnation of the node. Then nothing changes, and the repeated result is true.
 func (b *imageBuilder) apply(e *entry) (repeated bool, rejected *RejectedError) {
-	mark := b.writers[e.node]
-	if e.incarnation < mark.incarnation || e.incarnation == mark.incarnation && e.sequence <= mark.sequence {
+	lastApplied := b.writers[e.node]
+	if e.incarnation < lastApplied.incarnation || e.incarnation == lastApplied.incarnation && e.sequence <= lastApplied.sequence {
 		return true, nil
 	}
 	b.writers[e.node] = writerMark{incarnation: e.incarnation, sequence: e.sequence}
 	b.undo = b.undo[:0]
 	b.keepUndo = len(e.records) > 1
 	for i, r := range e.records {
-		err := b.check(r)
-		if err == nil {
+		rejection := b.check(r)
+		if rejection == nil {
 			b.put(r)
 			continue
 		}
@@ -119,8 +121,8 @@ func (b *imageBuilder) apply(e *entry) (repeated bool, rejected *RejectedError) 
 			undo()
 		}
 		b.clearPendingACLs()
-		err.Index = i
-		return false, err
+		rejection.Index = i
+		return false, rejection
 	}
 	clear(b.undo)
 	b.flushACLs()
@@ -184,8 +186,8 @@ func (b *imageBuilder) check(r Record) *RejectedError {
 			return &RejectedError{Record: r, Detail: "SCRAM needs metadata.version 3.5-IV2", Err: ErrUnsupported}
 		}
 	case RemoveScram:
-		u, _ := b.scram.get(r.User)
-		if u[scramIndex(r.Mechanism)] == nil {
+		credentials, _ := b.scram.get(r.User)
+		if credentials[scramIndex(r.Mechanism)] == nil {
 			return &RejectedError{
 				Record: r, Detail: fmt.Sprintf("user %q has no %s credential", r.User, r.Mechanism), Err: ErrNotFound,
 			}
@@ -291,20 +293,20 @@ func (b *imageBuilder) putConfig(r SetConfig) {
 	if !b.ownedConfigs[r.Resource] {
 		configs = cloneOrMake(configs)
 	}
-	store := func() {
+	storeConfigs := func() {
 		setOrRemove(b.configs, r.Resource, configs, len(configs) > 0)
 		b.ownedConfigs[r.Resource] = len(configs) > 0
 	}
 	if b.keepUndo {
 		restore := saveMapEntry(configs, r.Name)
-		b.undo = append(b.undo, func() { restore(); store() })
+		b.undo = append(b.undo, func() { restore(); storeConfigs() })
 	}
 	if r.Value == nil {
 		delete(configs, r.Name)
 	} else {
 		configs[r.Name] = *r.Value
 	}
-	store()
+	storeConfigs()
 }
 
 // putQuota sets or removes one quota value. It first copies the entity's map of values if an image may share it. An
@@ -319,22 +321,23 @@ func (b *imageBuilder) putQuota(r SetQuota) {
 	if !b.ownedQuotas[key] {
 		q.Values = cloneOrMake(q.Values)
 	}
-	store := func() {
+	storeQuota := func() {
 		setOrRemove(b.quotas, key, q, len(q.Values) > 0)
 		b.ownedQuotas[key] = len(q.Values) > 0
 	}
 	if b.keepUndo {
 		restore := saveMapEntry(q.Values, r.Name)
-		b.undo = append(b.undo, func() { restore(); store() })
+		b.undo = append(b.undo, func() { restore(); storeQuota() })
 	}
 	if r.Value == nil {
 		delete(q.Values, r.Name)
 	} else {
 		q.Values[r.Name] = *r.Value
 	}
-	store()
+	storeQuota()
 }
 
+// putFeature sets the level of a feature, or removes the feature if the level is 0, and increments the feature epoch.
 func (b *imageBuilder) putFeature(r SetFeature) {
 	if b.keepUndo {
 		epoch, restore := b.featureEpoch, saveMapEntry(b.features, r.Name)
@@ -348,6 +351,7 @@ func (b *imageBuilder) putFeature(r SetFeature) {
 	}
 }
 
+// putCluster sets the cluster ID.
 func (b *imageBuilder) putCluster(r setCluster) {
 	if b.keepUndo {
 		old := b.clusterID
@@ -377,6 +381,7 @@ func saveMapEntry[V any](m map[string]V, k string) func() {
 	}
 }
 
+// cloneOrMake returns a copy of m that is never nil.
 func cloneOrMake[V any](m map[string]V) map[string]V {
 	if m == nil {
 		return make(map[string]V)

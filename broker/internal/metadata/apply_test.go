@@ -21,11 +21,11 @@ func applyChanges(t *testing.T, changes ...[]Record) (*Image, *RejectedError) {
 	t.Helper()
 	b := newImageBuilder(emptyImage(), acl.NewIndex())
 	var rejected *RejectedError
-	for n, records := range changes {
-		e := &entry{node: 1, incarnation: 1, sequence: uint64(n + 1), records: records}
+	for i, records := range changes {
+		e := &entry{node: 1, incarnation: 1, sequence: uint64(i + 1), records: records}
 		var repeated bool
 		if repeated, rejected = b.apply(e); repeated {
-			t.Fatalf("change %d counts as repeated", n)
+			t.Fatalf("change %d counts as repeated", i)
 		}
 	}
 	return b.image(), rejected

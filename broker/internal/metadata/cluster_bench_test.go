@@ -66,8 +66,8 @@ func joinChild(servers []string, stdout io.Writer) {
 	// The peak RSS is read from /proc. Rusage.Maxrss is kept across exec, so it would be at least the parent's peak.
 	// If the read fails, the peak RSS is missing from the output, and the parent reports that.
 	status, _ := os.ReadFile("/proc/self/status")
-	_, peak, _ := strings.Cut(string(status), "VmHWM:")
-	peakKB, _, _ := strings.Cut(peak, "kB")
+	_, afterLabel, _ := strings.Cut(string(status), "VmHWM:")
+	peakKB, _, _ := strings.Cut(afterLabel, "kB")
 	printLine(stdout, s.ACLs().Len(), fmt.Sprintf("%x", s.Image().aclDigest), opened.Milliseconds(), joined.Milliseconds(),
 		time.Duration(usage.Utime.Nano()+usage.Stime.Nano()).Milliseconds(), strings.TrimSpace(peakKB))
 	_ = s.Leave(ctx) // errors do not matter, because the measurements have been printed

@@ -182,7 +182,7 @@ func appendRecordBody(w *writer, r Record) int {
 		return typeUnregisterBroker
 	case snapshotTaken:
 		w.varint(r.Offset)
-		w.varint(r.First)
+		w.varint(r.FirstPart)
 		w.varint(r.Bytes)
 		return typeSnapshotTaken
 	}
@@ -219,7 +219,7 @@ func readRecord(r *reader, kind uint64) Record {
 	case typeUnregisterBroker:
 		return UnregisterBroker{ID: r.int32()}
 	case typeSnapshotTaken:
-		return snapshotTaken{Offset: r.varint(), First: r.varint(), Bytes: r.varint()}
+		return snapshotTaken{Offset: r.varint(), FirstPart: r.varint(), Bytes: r.varint()}
 	}
 	return nil
 }

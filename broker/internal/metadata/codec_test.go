@@ -33,7 +33,7 @@ func everyRecord() []Record {
 		}},
 		FenceBroker{ID: 3, Epoch: 7},
 		UnregisterBroker{ID: 3},
-		snapshotTaken{Offset: 100, First: 7, Bytes: 1 << 33},
+		snapshotTaken{Offset: 100, FirstPart: 7, Bytes: 1 << 33},
 	}
 }
 
@@ -69,7 +69,7 @@ func TestEntryFormatIsStable(t *testing.T) {
 		}}, "0002040301" + "090011" + "0204" + "0169" + "0172" + "01" + "014c" + "0150" + "0168" + "12" + "0e4200"},
 		"fence":     {FenceBroker{ID: 1, Epoch: 2}, "0002040301" + "0a0002" + "0204"},
 		"no broker": {UnregisterBroker{ID: 1}, "0002040301" + "0b0001" + "02"},
-		"snapshot":  {snapshotTaken{Offset: 3, First: 2, Bytes: 1}, "0002040301" + "0c0003" + "060402"},
+		"snapshot":  {snapshotTaken{Offset: 3, FirstPart: 2, Bytes: 1}, "0002040301" + "0c0003" + "060402"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := entry{node: 1, incarnation: 2, sequence: 3, records: []Record{c.record}}

@@ -117,7 +117,8 @@ func checkChangesAreAtomic(t *testing.T, s *Store) {
 // printLine prints a line for the parent process. It ignores errors, which mean that the parent is gone.
 func printLine(w io.Writer, words ...any) { _, _ = fmt.Fprintln(w, words...) }
 
-// startChild starts a child process, and returns it with a scanner of its output.
+// startChild starts a child process that runs runAppendingChild in dir, with the additional environment variables env.
+// It returns the process and a scanner of its output.
 func startChild(t *testing.T, dir string, env ...string) (*exec.Cmd, *bufio.Scanner) {
 	t.Helper()
 	exe, err := os.Executable()
@@ -171,7 +172,7 @@ func TestAcknowledgedChangesSurviveKill(t *testing.T) {
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
-		// The next round uses the same directory, and acked is kept, so it checks this round's changes again.
+		// The next iteration uses the same directory, and acked is kept, so the changes so far are checked again.
 	}
 }
 

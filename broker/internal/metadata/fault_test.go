@@ -117,7 +117,8 @@ func TestListenersChangedDuringAPartitionAreRegisteredLater(t *testing.T) {
 	testenv.Eventually(t, "broker 1 knows the new listener", func() bool { got, _ := a.Image().Broker(2); return got.sameRegistration(me) })
 }
 
-// startRestartableKafka starts a kfake cluster that can be restarted with the same directory and port.
+// startRestartableKafka starts a kfake cluster that can be restarted with the same directory and port. Port 0 selects a
+// free port. The caller must close the cluster.
 func startRestartableKafka(tb testing.TB, dir string, port int) *kfake.Cluster {
 	tb.Helper()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(port), kfake.DataDir(dir))
@@ -173,7 +174,7 @@ func TestStoreThatFellBehindReadsTheSnapshot(t *testing.T) {
 	if err := a.Append(testContext(t), RemoveACL{Binding: aclForHost("1.0.0.0/8")}); err != nil {
 		t.Fatal(err)
 	}
-	fill(t, a, 0, 60)
+	appendTestEntries(t, a, 0, 60)
 	testenv.Eventually(t, "the log was shortened", func() bool { return logStart(t, a) > b.Image().Offset() })
 	// A snapshot that covers the waiting change would leave its result unknown.
 	testenv.Eventually(t, "no snapshot is running or nearly due", func() bool {
@@ -363,7 +364,7 @@ func TestRecreatedLogStopsTheStore(t *testing.T) {
 	t.Parallel()
 	c := newSharedCluster(t, 1)
 	s := open(t, remoteOptions(c, 1))
-	fill(t, s, 0, 3)
+	appendTestEntries(t, s, 0, 3)
 	admin, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
 	if err != nil {
 		t.Fatal(err)

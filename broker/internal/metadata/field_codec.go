@@ -92,6 +92,7 @@ func (r *reader) varint() int64 {
 	return v
 }
 
+// int32 decodes a signed varint, and fails if the value does not fit into 32 bits.
 func (r *reader) int32() int32 {
 	v := r.varint()
 	if int64(int32(v)) != v {
@@ -101,6 +102,7 @@ func (r *reader) int32() int32 {
 	return int32(v)
 }
 
+// int16 decodes a signed varint, and fails if the value does not fit into 16 bits.
 func (r *reader) int16() int16 {
 	v := r.varint()
 	if int64(int16(v)) != v {
@@ -155,6 +157,7 @@ func (r *reader) nullableString() *string {
 	return &s
 }
 
+// nullableFloat decodes a presence flag and, if the flag is set, the 8 bytes of a float.
 func (r *reader) nullableFloat() *float64 {
 	if !r.bool() {
 		return nil
@@ -167,6 +170,8 @@ func (r *reader) nullableFloat() *float64 {
 	return &f
 }
 
+// entity decodes a quota entity. It fails without allocating if the remaining bytes cannot hold the stated number of
+// parts.
 func (r *reader) entity() Entity {
 	const minPartSize = 2
 	n := r.uvarint()
@@ -188,6 +193,7 @@ func (w *writer) binding(b acl.Binding) {
 	w.string(b.Host)
 }
 
+// binding decodes an ACL.
 func (r *reader) binding() acl.Binding {
 	b := acl.Binding{Pattern: acl.Pattern{Type: acl.ResourceType(r.byte()), Kind: acl.PatternType(r.byte())}}
 	b.Operation, b.Permission = acl.Operation(r.byte()), acl.Permission(r.byte())
@@ -212,6 +218,7 @@ func (w *writer) broker(b Broker) {
 	w.bool(b.Fenced)
 }
 
+// broker decodes a broker's registration. It fails if the remaining bytes cannot hold the stated number of listeners.
 func (r *reader) broker() Broker {
 	const minListenerSize = 4
 	b := Broker{ID: r.int32(), Epoch: r.varint(), Incarnation: r.string(), Rack: r.string()}

@@ -41,6 +41,7 @@ func recordDigest(scratch *writer, r Record) digest {
 // first use, which can be slow with very many users.
 func (i *Image) Hash() string { return i.hash() }
 
+// computeHash adds the digests of the image's records to the digest of its ACLs, and returns the sum in hexadecimal.
 func (i *Image) computeHash() string {
 	sum := i.aclDigest
 	var scratch writer

@@ -58,15 +58,15 @@ func (i *Image) ClusterID() string { return i.clusterID }
 
 // Scram returns the credential of user for mechanism.
 func (i *Image) Scram(user, mechanism string) (ScramCredential, bool) {
-	n := scramIndex(mechanism)
-	if n < 0 {
+	index := scramIndex(mechanism)
+	if index < 0 {
 		return ScramCredential{}, false
 	}
-	u, _ := i.scram.get(user)
-	if u[n] == nil {
+	credentials, _ := i.scram.get(user)
+	if credentials[index] == nil {
 		return ScramCredential{}, false
 	}
-	return *u[n], true
+	return *credentials[index], true
 }
 
 // Users returns the names of all users that have a SCRAM credential, sorted.
@@ -81,9 +81,9 @@ func (i *Image) Users() []string {
 
 // UserScram returns the credentials of user, at most one per mechanism, sorted by mechanism.
 func (i *Image) UserScram(user string) []ScramCredential {
-	u, _ := i.scram.get(user)
+	byMechanism, _ := i.scram.get(user)
 	var credentials []ScramCredential
-	for _, c := range u {
+	for _, c := range byMechanism {
 		if c != nil {
 			credentials = append(credentials, *c)
 		}

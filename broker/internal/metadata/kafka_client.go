@@ -43,6 +43,8 @@ const (
 	inProcessOverhead = time.Minute
 )
 
+// newKafkaClient returns a client with the given connection options. overhead is the time that is added to each
+// request's own timeout. It is also the timeout for dialling and for retrying.
 func newKafkaClient(overhead time.Duration, opts ...kgo.Opt) (*kafkaClient, error) {
 	versions := kversion.Stable()
 	// From v13 on, Produce and Fetch identify topics by ID, so they cannot reach a topic of the same name in another
@@ -67,8 +69,8 @@ func newKafkaClient(overhead time.Duration, opts ...kgo.Opt) (*kafkaClient, erro
 }
 
 // findLeader returns the leader of a topic's only partition, from the cache if possible. It returns a logMissingError
-// if a topic that it found earlier is missing now. It returns a [permanentError] if the topic does not have exactly one
-// partition, or if its ID has changed, because a re-created topic has a different history.
+// if an earlier call found the topic and the topic is missing now. It returns a [permanentError] if the topic does not
+// have exactly one partition, or if the topic's ID has changed, because a re-created topic has a different history.
 func (k *kafkaClient) findLeader(ctx context.Context, topic string) (partitionLeader, error) {
 	k.mu.Lock()
 	cached, wasCached := k.leaders[topic]

@@ -38,8 +38,8 @@ type topicLog struct {
 func (l *topicLog) snapshotTopic() string  { return l.topic + "_snapshots" }
 func (l *topicLog) heartbeatTopic() string { return l.topic + "_heartbeats" }
 
-// openPrivate opens a log in an in-process kfake cluster. That cluster listens on an in-memory pipe, so no client can
-// reach it.
+// openPrivate opens a log in an in-process kfake cluster, which stores its data in dir, or in memory if dir is "". The
+// cluster listens on an in-memory pipe, so no client can reach it.
 func openPrivate(dir string, log *slog.Logger) (*topicLog, error) {
 	l := &topicLog{topic: privateTopic}
 	opts := []kfake.Opt{

@@ -39,7 +39,7 @@ type member struct {
 	ctx         context.Context // cancelled by stop
 	stop        func()          // stops the heartbeats and the session timer, and closes the client
 	workers     sync.WaitGroup
-	wake        chan struct{} // makes run start the next round without waiting for the heartbeat interval
+	wake        chan struct{} // makes run call maintainMembership without waiting for the heartbeat interval
 	fenced      atomic.Bool
 
 	mu             sync.Mutex  // guards the fields below
@@ -47,11 +47,11 @@ type member struct {
 	sessionTimer   *time.Timer // fires when the session expires
 	sessionExpired bool        // the session has expired and has not been renewed
 	expiredAt      time.Time   // when the session last expired
-	// while the broker is joining or leaving, keeps updateFenced from logging and from waking run
+	// set while the broker is joining or leaving; keeps updateFenced from logging and from waking run
 	quiet bool
 
-	// The fields below are used only by the goroutine that calls runRound. That is the caller of Join at first, and the
-	// goroutine of run afterwards.
+	// The fields below are used only by the goroutine that calls maintainMembership: at first the caller of Join, and
+	// afterwards the goroutine of run.
 	heartbeatOffset int64                     // offset of the next heartbeat to read; -1 means the end of the topic
 	lastHeartbeats  map[brokerEpoch]time.Time // when each broker's last heartbeat was read
 	lastPoll        time.Time                 // when the heartbeat topic was last read
@@ -110,12 +110,12 @@ func (s *Store) Join(ctx context.Context, b Broker, o JoinOptions) error {
 	return nil
 }
 
-// join calls runRound until the broker is registered and unfenced. It gives up if ctx ends, the store stops, or the
+// join calls maintainMembership until the broker is registered and unfenced. It gives up if ctx ends, the store stops, or the
 // registration is invalid or does not support the cluster's metadata.version.
 func (m *member) join(ctx context.Context) error {
-	var lastErr error // error of the last round that ctx did not interrupt
+	var lastErr error // error of the last attempt that ctx did not interrupt
 	for {
-		err := m.runRound(ctx)
+		err := m.maintainMembership(ctx)
 		if err == nil && !m.fenced.Load() {
 			m.mu.Lock()
 			m.quiet = false
@@ -136,7 +136,7 @@ func (m *member) join(ctx context.Context) error {
 	}
 }
 
-// run calls runRound once per heartbeat interval, and immediately if the broker loses its registration.
+// run calls maintainMembership once per heartbeat interval, and immediately if the broker loses its registration.
 func (m *member) run() {
 	tick := time.NewTicker(m.Heartbeat)
 	defer tick.Stop()
@@ -147,13 +147,13 @@ func (m *member) run() {
 		case <-m.ctx.Done():
 			return
 		}
-		err := m.runRound(m.ctx)
+		err := m.maintainMembership(m.ctx)
 		if m.ctx.Err() != nil {
 			return
 		}
 		var rejected *RejectedError
 		switch {
-		// Only log the rejection, because the next round tries again.
+		// Only log the rejection, because the next iteration tries again.
 		case errors.As(err, &rejected), errors.Is(err, ErrDuplicateBroker):
 			m.store.logger.Warn("the cluster rejected this broker", slog.Any("error", err))
 		case err != nil:
@@ -164,11 +164,12 @@ func (m *member) run() {
 	}
 }
 
-// runRound sends a heartbeat if this broker is registered, reads those of the other brokers, and fences the silent
-// ones. If this broker is fenced or its registration is missing or outdated, it then catches up with the log, and
-// registers if needed. Finally it renews the session.
-func (m *member) runRound(ctx context.Context) error {
-	// A round may take a third of the session. That leaves time for another round, perhaps on a new connection, before
+// maintainMembership does the work of one heartbeat interval. It sends a heartbeat if this broker is registered, reads
+// the heartbeats of the other brokers, and fences the silent brokers. If this broker is fenced, or its registration is
+// missing or outdated, it then catches up with the log and registers if needed. Finally it renews the session. It stops
+// at the first error.
+func (m *member) maintainMembership(ctx context.Context) error {
+	// One call may take a third of the session. That leaves time for another call, perhaps on a new connection, before
 	// the session expires.
 	ctx, cancel := context.WithTimeout(ctx, m.Session/3)
 	defer cancel()
@@ -223,10 +224,9 @@ func (m *member) waitForRecentLogRead(ctx context.Context) error {
 	}
 }
 
-// exchangeHeartbeats sends a heartbeat, if the broker is registered, and reads those of the other brokers. If the
-// heartbeat topic is missing or was replaced while the log still exists, it creates or adopts a new heartbeat topic,
-// since old heartbeats are not needed. It still returns an error then, because this round's heartbeat was not
-// exchanged.
+// exchangeHeartbeats sends a heartbeat, if the broker is registered, and reads the heartbeats of the other brokers. If
+// the heartbeat topic is missing or was replaced while the log still exists, it creates or adopts a new heartbeat
+// topic, since old heartbeats are not needed. It still returns an error then, because no heartbeats were exchanged.
 func (m *member) exchangeHeartbeats(ctx context.Context, registration Broker, registered bool) error {
 	var err error
 	if registered {
@@ -356,7 +356,8 @@ func (m *member) fenceSilentBrokers(ctx context.Context, registered bool) error 
 	return nil
 }
 
-// fence appends a FenceBroker record for b. It is not an error if b is already fenced.
+// fence appends a FenceBroker record for b, and logs for how long b was silent. It is not an error if b is already
+// fenced, or no longer has this registration.
 func (m *member) fence(ctx context.Context, b Broker, silence time.Duration) error {
 	err := m.store.Append(ctx, FenceBroker{ID: b.ID, Epoch: b.Epoch})
 	switch {
@@ -390,9 +391,9 @@ func (m *member) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// renewSession starts a new session that counts from sessionStart, and unfences the broker if it is registered. It does
-// nothing if that session would already be over, or if the last session has expired and the log has not been read
-// since.
+// renewSession starts a new session that counts from sessionStart, and unfences the broker if the broker is registered.
+// It does nothing if the new session would already be over, or if the last session has expired and the log has not been
+// read since.
 func (m *member) renewSession(sessionStart time.Time) {
 	m.mu.Lock()
 	remaining := m.Session - time.Since(sessionStart)
@@ -414,8 +415,8 @@ func (m *member) expireSession() {
 	m.updateFenced()
 }
 
-// updateFenced recomputes whether the broker is fenced. If that has changed, it logs the change, and wakes run if the
-// broker must register again. It does neither while m.quiet is set.
+// updateFenced recomputes whether the broker is fenced. After a change, unless m.quiet is set, it logs the new state
+// and, if the broker must register again, wakes run.
 func (m *member) updateFenced() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -441,8 +442,9 @@ func (m *member) updateFenced() {
 	}
 }
 
-// Reregister updates this broker's registration, for example its listeners. If the broker is fenced in the log or the
-// write fails, a later heartbeat round writes the update. It returns an error if the broker has not joined a cluster.
+// Reregister updates this broker's registration, for example its listeners. If the broker is fenced in the log,
+// Reregister writes nothing and returns nil. If the write fails, it returns the error. In both cases the heartbeat
+// goroutine writes the update later. Reregister also returns an error if the broker has not joined a cluster.
 func (s *Store) Reregister(ctx context.Context, b Broker) error {
 	m := s.member.Load()
 	if m == nil {

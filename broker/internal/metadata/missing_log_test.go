@@ -54,7 +54,8 @@ func portOf(tb testing.TB, c *kfake.Cluster) int {
 	return port
 }
 
-// startKafkaWithID starts a single-node kfake cluster with the given data directory, port and cluster ID.
+// startKafkaWithID starts a single-node kfake cluster with the given data directory, port and cluster ID. Port 0
+// selects a free port.
 func startKafkaWithID(tb testing.TB, dir string, port int, cluster string) *kfake.Cluster {
 	tb.Helper()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(port), kfake.DataDir(dir), kfake.ClusterID(cluster))
@@ -103,7 +104,7 @@ func TestWrongClusterAtTheLogsAddressCountsAsUnreachable(t *testing.T) {
 			if c.entries > 0 {
 				foreignCluster := startKafkaWithID(t, foreignDir, 0, c.cluster)
 				s := open(t, remoteOptions(foreignCluster, 1))
-				fill(t, s, 0, c.entries)
+				appendTestEntries(t, s, 0, c.entries)
 				if err := s.Close(); err != nil {
 					t.Fatal(err)
 				}
@@ -214,7 +215,7 @@ func TestOlderCopyOfTheLogStopsTheStore(t *testing.T) {
 	c = startKafkaWithID(t, dir, port, "own")
 	s := open(t, remoteOptions(c, 1))
 	join(t, s, shortSession)
-	fill(t, s, 0, 3)
+	appendTestEntries(t, s, 0, 3)
 	c.Close()
 	testenv.Eventually(t, "the broker is fenced", s.Fenced)
 	startKafkaWithID(t, copied, port, "own")

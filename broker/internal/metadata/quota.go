@@ -29,7 +29,8 @@ type EntityPart struct {
 // Entity identifies the clients that a quota applies to. It has at most one part of each type, in any order.
 type Entity []EntityPart
 
-// Identity returns a map key for the entity, which does not depend on the order of its parts.
+// Identity returns a map key for the entity. The key does not depend on the order of the entity's parts. NUL bytes
+// separate the fields, "-" marks a default part, and "+" precedes a name.
 func (e Entity) Identity() string {
 	var b strings.Builder
 	for _, p := range e.sorted() {

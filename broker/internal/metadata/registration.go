@@ -60,6 +60,8 @@ func (i *Image) liveBroker(id int32) (Broker, bool) {
 	return b, ok && !b.Fenced
 }
 
+// checkRegister rejects a registration if another incarnation of the broker is registered and unfenced, or if the
+// broker does not support the finalized metadata.version. Otherwise it returns nil.
 func (b *imageBuilder) checkRegister(r RegisterBroker) *RejectedError {
 	old, ok := b.brokers[r.ID]
 	if ok && !old.Fenced && old.Incarnation != r.Incarnation {
@@ -68,7 +70,7 @@ func (b *imageBuilder) checkRegister(r RegisterBroker) *RejectedError {
 		}
 	}
 	if level := b.features[MetadataVersion]; !r.supports(level) {
-		return rejectedLevel(r, level, r.Broker)
+		return levelRejection(r, level, r.Broker)
 	}
 	return nil
 }
@@ -81,20 +83,22 @@ func (b *imageBuilder) checkLevel(r SetFeature) *RejectedError {
 	}
 	for _, id := range slices.Sorted(maps.Keys(b.brokers)) {
 		if broker := b.brokers[id]; !broker.Fenced && !broker.supports(r.Level) {
-			return rejectedLevel(r, r.Level, broker)
+			return levelRejection(r, r.Level, broker)
 		}
 	}
 	return nil
 }
 
-func rejectedLevel(r Record, level int16, b Broker) *RejectedError {
+// levelRejection returns the rejection of record r because broker b does not support the given metadata.version level.
+func levelRejection(r Record, level int16, b Broker) *RejectedError {
 	err := &LevelError{Feature: MetadataVersion, Level: level, Broker: b.ID, Min: b.MinLevel, Max: b.MaxLevel}
 	return &RejectedError{Record: r, Detail: err.Error(), Err: err}
 }
 
 func (b *imageBuilder) putBroker(r Broker) { b.setOrRemoveBroker(r.ID, &r) }
 
-// setOrRemoveBroker sets the registration of a broker, or removes it if next is nil.
+// setOrRemoveBroker sets the registration of a broker, or removes the registration if next is nil. It first copies the
+// map of brokers if an image may share the map.
 func (b *imageBuilder) setOrRemoveBroker(id int32, next *Broker) {
 	if !b.ownsBrokers {
 		b.brokers, b.ownsBrokers = maps.Clone(b.brokers), true

@@ -13,7 +13,7 @@ import (
 // or close every connection.
 type relay struct {
 	mu        sync.Mutex
-	open      chan struct{} // a closed channel while data may flow; replaced by an open channel to stall the data
+	flowing   chan struct{} // a closed channel while data may flow; replaced by an open channel to stall the data
 	refuse    bool          // new connections are closed immediately
 	listeners map[string]net.Listener
 	conns     map[net.Conn]struct{}
@@ -23,8 +23,8 @@ type relay struct {
 
 func newRelay(tb testing.TB) *relay {
 	tb.Helper()
-	r := &relay{open: make(chan struct{}), listeners: map[string]net.Listener{}, conns: map[net.Conn]struct{}{}, ended: make(chan struct{})}
-	close(r.open)
+	r := &relay{flowing: make(chan struct{}), listeners: map[string]net.Listener{}, conns: map[net.Conn]struct{}{}, ended: make(chan struct{})}
+	close(r.flowing)
 	tb.Cleanup(func() {
 		close(r.ended)
 		r.mu.Lock()
@@ -117,10 +117,10 @@ func (r *relay) pump(to, from net.Conn) {
 	for {
 		n, err := from.Read(b)
 		r.mu.Lock()
-		open := r.open
+		flowing := r.flowing
 		r.mu.Unlock()
 		select {
-		case <-open:
+		case <-flowing:
 		case <-r.ended:
 			return
 		}
@@ -140,7 +140,7 @@ func (r *relay) cut(reset bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !reset {
-		r.open = make(chan struct{})
+		r.flowing = make(chan struct{})
 		return
 	}
 	r.refuse = true
@@ -154,8 +154,8 @@ func (r *relay) heal() {
 	defer r.mu.Unlock()
 	r.refuse = false
 	select {
-	case <-r.open:
+	case <-r.flowing:
 	default:
-		close(r.open)
+		close(r.flowing)
 	}
 }

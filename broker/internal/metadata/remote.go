@@ -47,9 +47,9 @@ func openRemote(ctx context.Context, r *Remote, log *slog.Logger) (*topicLog, er
 	return l, nil
 }
 
-// retryUntilReachable calls the attempt function until it succeeds, fails with an error that is not retriable, or ctx
-// ends. If ctx ends, it returns the last error that was not caused by that, if there is one. It must be used only for a
-// shared log.
+// retryUntilReachable calls the attempt function until an attempt succeeds, an attempt fails with an error that is not
+// retriable, or ctx ends. If ctx ends, it reports the error of the last attempt that ctx did not interrupt, if there
+// was such an attempt. It must be used only for a shared log.
 func (l *topicLog) retryUntilReachable(
 	ctx context.Context, log *slog.Logger, attempt func(context.Context) error,
 ) error {
@@ -124,8 +124,8 @@ func (l *topicLog) ensureTopics(ctx context.Context, log *slog.Logger) error {
 	return nil
 }
 
-// ensureTopic creates a topic if it is missing. If the log or snapshot topic already exists, it checks that topic's
-// configs.
+// ensureTopic creates a topic if it is missing, with one replica per broker up to three. If the log or snapshot topic
+// already exists, it checks that topic's configs.
 func (l *topicLog) ensureTopic(ctx context.Context, log *slog.Logger, name string, configs map[string]string) error {
 	_, err := l.kafka.describe(ctx, name)
 	if err == nil && name == l.heartbeatTopic() {
@@ -146,15 +146,15 @@ func (l *topicLog) ensureTopic(ctx context.Context, log *slog.Logger, name strin
 	replicas := min(len(meta.Brokers), 3)
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, 1, int16(replicas)
-	set := func(k, v string) {
+	addConfig := func(k, v string) {
 		c := kmsg.NewCreateTopicsRequestTopicConfig()
 		c.Name, c.Value = k, &v
 		t.Configs = append(t.Configs, c)
 	}
 	for k, v := range configs {
-		set(k, v)
+		addConfig(k, v)
 	}
-	set("min.insync.replicas", strconv.Itoa(max(replicas-1, 1)))
+	addConfig("min.insync.replicas", strconv.Itoa(max(replicas-1, 1)))
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = int32(produceTimeout.Milliseconds())
 	req.Topics = append(req.Topics, t)

@@ -54,11 +54,13 @@ type snapshotMark struct {
 // log entries before the previous snapshot. It is therefore rejected unless it is newer than the last announced
 // snapshot. Otherwise one broker could delete parts of a snapshot that another relies on.
 type snapshotTaken struct {
-	Offset, First, Bytes int64
+	Offset, FirstPart, Bytes int64
 }
 
+// checkSnapshot rejects the announcement of a snapshot unless, compared with the last announced snapshot, it covers
+// more of the log and does not start earlier in the snapshot topic.
 func (b *imageBuilder) checkSnapshot(r snapshotTaken) *RejectedError {
-	if r.Offset > b.snapshot.offset && r.First >= b.snapshot.firstPart {
+	if r.Offset > b.snapshot.offset && r.FirstPart >= b.snapshot.firstPart {
 		return nil
 	}
 	return &RejectedError{
@@ -66,12 +68,13 @@ func (b *imageBuilder) checkSnapshot(r snapshotTaken) *RejectedError {
 	}
 }
 
+// putSnapshot records r as the last announced snapshot, and resets the count of log bytes since the last snapshot.
 func (b *imageBuilder) putSnapshot(r snapshotTaken) {
 	if b.keepUndo {
 		snapshot, size := b.snapshot, b.bytesSinceSnapshot
 		b.undo = append(b.undo, func() { b.snapshot, b.bytesSinceSnapshot = snapshot, size })
 	}
-	b.snapshot, b.bytesSinceSnapshot = snapshotMark{offset: r.Offset, firstPart: r.First, bytes: r.Bytes}, 0
+	b.snapshot, b.bytesSinceSnapshot = snapshotMark{offset: r.Offset, firstPart: r.FirstPart, bytes: r.Bytes}, 0
 }
 
 // snapshotID identifies one attempt to write a snapshot.
@@ -111,7 +114,7 @@ func (s *Store) maybeSnapshot() {
 	s.workers.Go(func() {
 		defer s.panics.Stop()
 		defer s.snapshotting.Store(false)
-		began := time.Now()
+		start := time.Now()
 		err := s.takeSnapshot(s.ctx, id, image, bindings)
 		var rejected *RejectedError
 		switch {
@@ -123,7 +126,7 @@ func (s *Store) maybeSnapshot() {
 				slog.Int64("offset", id.offset), slog.Any("error", err))
 		default:
 			s.logger.Info("took snapshot of the metadata log",
-				slog.Int64("offset", id.offset), slog.Duration("took", time.Since(began)))
+				slog.Int64("offset", id.offset), slog.Duration("took", time.Since(start)))
 		}
 	})
 }
@@ -131,9 +134,10 @@ func (s *Store) maybeSnapshot() {
 // snapshotRetryBackoff is the minimum wait after a failed snapshot.
 const snapshotRetryBackoff = 10 * time.Second
 
-// isSnapshotWriter reports whether this process is responsible for snapshots. That is the job of the unfenced broker
-// with the lowest ID or, if no broker is registered, of every store. The incarnation must match too: if a second
-// process with the same node ID wrote to the log, the registered broker's later changes would be ignored as outdated.
+// isSnapshotWriter reports whether this process is responsible for snapshots. They are the job of the unfenced broker
+// with the lowest ID (the first in Image.Brokers) or, if no broker is registered, of every store. The incarnation must
+// match too: if a second process with the same node ID wrote to the log, the registered broker's later changes would be
+// ignored as outdated.
 func (s *Store) isSnapshotWriter(image *Image) bool {
 	brokers := image.Brokers()
 	for _, b := range brokers {
@@ -164,7 +168,7 @@ func (s *Store) takeSnapshot(ctx context.Context, id snapshotID, image *Image, b
 		return w.err
 	}
 	s.onSnapshotStage("end written")
-	if err := s.Append(ctx, snapshotTaken{Offset: id.offset, First: w.firstPart, Bytes: w.size}); err != nil {
+	if err := s.Append(ctx, snapshotTaken{Offset: id.offset, FirstPart: w.firstPart, Bytes: w.size}); err != nil {
 		return err
 	}
 	s.onSnapshotStage("log told")
@@ -195,6 +199,7 @@ type snapshotWriter struct {
 	queuedBytes int // total size of queued
 }
 
+// add encodes a record into the current part, and ends the part once it has reached partSize bytes.
 func (w *snapshotWriter) add(r Record) {
 	if w.err != nil {
 		return
@@ -222,6 +227,8 @@ func (w *snapshotWriter) endPart() {
 	w.enqueue(value.buf)
 }
 
+// addEndMarker queues the end marker of the snapshot. Besides the number of parts, the marker holds the state of the
+// image that no record describes.
 func (w *snapshotWriter) addEndMarker(image *Image) {
 	var value writer
 	value.snapshotHeader(snapshotEnd, w.id)
@@ -240,6 +247,7 @@ func (w *snapshotWriter) addEndMarker(image *Image) {
 	w.enqueue(value.buf)
 }
 
+// enqueue queues the value of one Kafka record, and flushes the queue once it holds batchSize bytes.
 func (w *snapshotWriter) enqueue(value []byte) {
 	w.queued = append(w.queued, value)
 	if w.queuedBytes += len(value); w.queuedBytes >= batchSize {
@@ -251,11 +259,11 @@ func (w *snapshotWriter) enqueue(value []byte) {
 // errors.
 func (w *snapshotWriter) flush() {
 	for w.err == nil && len(w.queued) > 0 {
-		base, err := w.log.kafka.produce(w.ctx, w.log.snapshotTopic(), w.queued, produceTimeout)
+		baseOffset, err := w.log.kafka.produce(w.ctx, w.log.snapshotTopic(), w.queued, produceTimeout)
 		switch {
 		case err == nil:
 			if w.firstPart < 0 {
-				w.firstPart = base
+				w.firstPart = baseOffset
 			}
 			w.size += int64(w.queuedBytes)
 			w.queued, w.queuedBytes = w.queued[:0], 0
@@ -302,6 +310,7 @@ func (l *topicLog) latestSnapshot(ctx context.Context) (*snapshot, error) {
 	}
 }
 
+// readSnapshots reads the whole snapshot topic once, and returns the newest complete snapshot, or nil if there is none.
 func (l *topicLog) readSnapshots(ctx context.Context) (*snapshot, error) {
 	offset, err := l.kafka.listOffset(ctx, l.snapshotTopic(), earliestOffset)
 	if err != nil {
@@ -411,19 +420,19 @@ func (b *imageBuilder) restore(s *snapshot, addACLs func([]acl.Binding)) error {
 // reload replaces the image with the newest snapshot. It is needed when the log has been truncated past the store's
 // next entry.
 func (s *Store) reload(ctx context.Context) error {
-	from := s.Image().offset
+	nextOffset := s.Image().offset
 	snapshot, err := s.log.latestSnapshot(ctx)
 	if err != nil {
 		return err
 	}
-	if snapshot == nil || snapshot.offset <= from {
-		return truncatedLogError(from)
+	if snapshot == nil || snapshot.offset <= nextOffset {
+		return truncatedLogError(nextOffset)
 	}
 	b := newImageBuilder(emptyImage(), s.acls)
 	wanted := map[acl.Binding]struct{}{}
 	err = b.restore(snapshot, func(bindings []acl.Binding) {
-		for _, r := range bindings {
-			wanted[r] = struct{}{}
+		for _, binding := range bindings {
+			wanted[binding] = struct{}{}
 		}
 	})
 	if err != nil {
@@ -431,7 +440,7 @@ func (s *Store) reload(ctx context.Context) error {
 	}
 	s.replaceACLs(wanted)
 	s.logger.Warn("reloaded metadata from a snapshot because the log was truncated",
-		slog.Int64("from", from), slog.Int64("to", snapshot.offset))
+		slog.Int64("from", nextOffset), slog.Int64("to", snapshot.offset))
 	err = s.publish(b.image(), true)
 	s.failSkippedChanges(b.writers[s.node])
 	return err
@@ -470,12 +479,12 @@ func (s *Store) replaceACLs(wanted map[acl.Binding]struct{}) {
 }
 
 // failSkippedChanges completes pending changes with ErrResultLost if the reloaded snapshot covers their entries, which
-// this store will never read.
-func (s *Store) failSkippedChanges(mark writerMark) {
+// this store will never read. lastInSnapshot identifies the last entry of this node that the snapshot covers.
+func (s *Store) failSkippedChanges(lastInSnapshot writerMark) {
 	s.mu.Lock()
 	var skipped []uint64
 	for sequence := range s.pending {
-		if mark.incarnation > s.incarnation || mark.incarnation == s.incarnation && sequence <= mark.sequence {
+		if lastInSnapshot.incarnation > s.incarnation || lastInSnapshot.incarnation == s.incarnation && sequence <= lastInSnapshot.sequence {
 			skipped = append(skipped, sequence)
 		}
 	}

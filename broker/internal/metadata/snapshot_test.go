@@ -15,17 +15,19 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// fill appends n entries. Each has an ACL, a config, a quota and one of seven SCRAM users.
-func fill(tb testing.TB, s *Store, from, n int) {
+// appendTestEntries appends n entries from testEntryRecords, numbered from first on.
+func appendTestEntries(tb testing.TB, s *Store, first, n int) {
 	tb.Helper()
-	for i := from; i < from+n; i++ {
-		if err := s.Append(testContext(tb), fillRecords(i)...); err != nil {
+	for i := first; i < first+n; i++ {
+		if err := s.Append(testContext(tb), testEntryRecords(i)...); err != nil {
 			tb.Fatal(err)
 		}
 	}
 }
 
-func fillRecords(i int) []Record {
+// testEntryRecords returns the records of test entry number i: an ACL that is unique to the entry, one of 7 SCRAM
+// users, one of 11 configs, and a quota of that user.
+func testEntryRecords(i int) []Record {
 	rule := aclForHost(fmt.Sprintf("10.%d.%d.0/24", i/256%256, i%256))
 	rule.Name = "topic-" + strconv.Itoa(i)
 	user := alice()
@@ -54,8 +56,8 @@ func TestSnapshotBoundsTheReplay(t *testing.T) {
 	dir := t.TempDir()
 	o := Options{Dir: dir, NodeID: 1, thresholds: snapshotThresholds{entries: 20, bytes: 1 << 30}}
 	s := open(t, o)
-	fill(t, s, 0, 50)
-	if err := s.Append(testContext(t), RemoveACL{Binding: fillRecords(3)[0].(AddACL).Binding}, SetFeature{Name: "group.version", Level: 1}); err != nil {
+	appendTestEntries(t, s, 0, 50)
+	if err := s.Append(testContext(t), RemoveACL{Binding: testEntryRecords(3)[0].(AddACL).Binding}, SetFeature{Name: "group.version", Level: 1}); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the log was shortened", func() bool { return logStart(t, s) >= 19 })
@@ -76,7 +78,7 @@ func TestSnapshotBoundsTheReplay(t *testing.T) {
 	if n := s.ACLs().Len(); n != 49 {
 		t.Errorf("%d rules, want 49", n)
 	}
-	fill(t, s, 50, 10)
+	appendTestEntries(t, s, 50, 10)
 	if n := s.ACLs().Len(); n != 59 {
 		t.Errorf("%d rules after more changes, want 59", n)
 	}
@@ -88,7 +90,7 @@ func TestSnapshotRestoresTheSameImageAsTheLog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := open(t, Options{Dir: dir, NodeID: 4})
-	fill(t, s, 0, 30)
+	appendTestEntries(t, s, 0, 30)
 	image := s.Image()
 	id := snapshotID{node: 4, incarnation: s.incarnation, attempt: 1, offset: image.Offset()}
 	var rules []acl.Binding
@@ -174,7 +176,7 @@ func TestKillInTheMiddleOfASnapshotLosesNothing(t *testing.T) {
 			// The next snapshot succeeds and truncates the log.
 			s := open(t, Options{Dir: dir, NodeID: 1, thresholds: snapshotThresholds{entries: 1, bytes: 1 << 30}})
 			before := s.Image().Offset()
-			fill(t, s, 0, 2)
+			appendTestEntries(t, s, 0, 2)
 			testenv.Eventually(t, "the log is shortened", func() bool { return logStart(t, s) >= before-1 })
 		})
 	}
@@ -200,7 +202,7 @@ func TestSnapshotsOfSeveralBrokersDoNotInterfere(t *testing.T) {
 				// Snapshots are so frequent here that an entry may be deleted before its writer has read it back. Retry
 				// in that case.
 				for errors.Is(err, ErrResultLost) {
-					err = s.Append(testContext(t), fillRecords(n*perStore+i)...)
+					err = s.Append(testContext(t), testEntryRecords(n*perStore+i)...)
 				}
 				if err != nil {
 					t.Error(err)
@@ -250,7 +252,7 @@ func TestAnotherBrokerTakesOverAfterAnInterruptedSnapshot(t *testing.T) {
 			o.thresholds = snapshotThresholds{entries: 20, bytes: 1 << 30}
 			second := open(t, o)
 			join(t, second, longSession)
-			fill(t, first, 0, 20)
+			appendTestEntries(t, first, 0, 20)
 			select {
 			case <-stageReached:
 			case <-testContext(t).Done():
@@ -262,7 +264,7 @@ func TestAnotherBrokerTakesOverAfterAnInterruptedSnapshot(t *testing.T) {
 			if err := first.Close(); err != nil {
 				t.Fatal(err)
 			}
-			fill(t, second, 20, 60)
+			appendTestEntries(t, second, 20, 60)
 			testenv.Eventually(t, "broker 2 has shortened the log", func() bool { return logStart(t, second) >= 30 })
 			fresh := open(t, remoteOptions(c, 3))
 			waitForSameImage(t, second, fresh)

@@ -95,7 +95,8 @@ type Store struct {
 	onSnapshotStage func(string)
 	member          atomic.Pointer[member] // nil until the broker joins
 
-	// true while a snapshot is in progress; also acts as the lock for nextSnapshot and snapshotNumber
+	// snapshotting is true while a snapshot is in progress. It also acts as the lock for nextSnapshot and
+	// snapshotNumber.
 	snapshotting   atomic.Bool
 	nextSnapshot   time.Time // after a failed snapshot, the earliest time for the next attempt
 	snapshotNumber uint64
@@ -117,8 +118,9 @@ type change struct {
 	encoded []byte          // the encoded records
 	result  chan error      // buffered, so that sending the result never blocks
 
-	sequence uint64 // appendLoop assigns the sequence number, and builds entry from a header and the encoded records.
-	entry    []byte
+	sequence uint64 // assigned by appendLoop
+	// entry is the log entry, which appendLoop builds from a header and the encoded records.
+	entry []byte
 }
 
 // Open opens or creates the log. It returns once the image holds every change that was acknowledged before.
@@ -327,17 +329,17 @@ func (s *Store) Append(ctx context.Context, records ...Record) error {
 // maxUpdateAttempts bounds the attempts of Update. Each retry follows a rejected change.
 const maxUpdateAttempts = 16
 
-// Update catches up with the log ([Store.CatchUp]), calls the admit function with the image, and appends the records
-// that it returns. If the change is rejected and the log has advanced since that image, Update calls the function again
-// with the new image, for up to maxUpdateAttempts attempts. A rejected entry advances the log too. An error from the
-// function is returned unchanged. If it returns no records, nothing is written.
-func (s *Store) Update(ctx context.Context, admit func(*Image) ([]Record, error)) error {
+// Update catches up with the log ([Store.CatchUp]), calls buildRecords with the image, and appends the resulting
+// records. If the change is rejected and the log has advanced since that image, Update calls buildRecords again with
+// the new image, for up to maxUpdateAttempts attempts. A rejected entry advances the log too. An error from
+// buildRecords is returned unchanged. If there are no records, nothing is written.
+func (s *Store) Update(ctx context.Context, buildRecords func(*Image) ([]Record, error)) error {
 	if err := s.CatchUp(ctx); err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
 		image := s.Image()
-		records, err := admit(image)
+		records, err := buildRecords(image)
 		if err != nil {
 			return err
 		}
@@ -363,9 +365,9 @@ func (s *Store) appendLoop() {
 		}
 		for _, c := range batch {
 			sequence++
-			head := entry{node: s.node, incarnation: s.incarnation, sequence: sequence}
+			header := entry{node: s.node, incarnation: s.incarnation, sequence: sequence}
 			c.sequence = sequence
-			c.entry = append(head.appendHeader(make([]byte, 0, len(c.encoded)+maxHeaderSize)), c.encoded...)
+			c.entry = append(header.appendHeader(make([]byte, 0, len(c.encoded)+maxHeaderSize)), c.encoded...)
 		}
 		if !s.addPending(batch) {
 			return
@@ -544,9 +546,9 @@ func (s *Store) applyAll(records []*kgo.Record) (results map[uint64]error, err e
 			return results, err
 		case e.node != s.node || e.incarnation != s.incarnation: // another process wrote the entry
 		case repeated:
-			// The entry is a duplicate, or a newer process has written with this node's ID. For a duplicate, the first
-			// copy's result counts: it is either in results already, or was delivered after an earlier fetch, in which
-			// case this one is ignored.
+			// The entry is a duplicate, or a newer process has written with this node's ID. For a duplicate, the result
+			// of the first copy counts. If that result was delivered after an earlier fetch, the change is no longer
+			// pending, so ErrSuperseded reaches no caller.
 			if _, ok := results[e.sequence]; !ok {
 				results[e.sequence] = ErrSuperseded
 			}
@@ -559,8 +561,8 @@ func (s *Store) applyAll(records []*kgo.Record) (results map[uint64]error, err e
 	return results, nil
 }
 
-// publish makes image the latest image, and notifies the callbacks and waiters. It returns an error if the broker does
-// not support the image's metadata.version.
+// publish makes image the latest image, and notifies the callbacks and waiters. The QuotasChanged callback runs only if
+// quotasChanged is true. publish returns an error if the broker does not support the image's metadata.version.
 func (s *Store) publish(image *Image, quotasChanged bool) error {
 	s.image.Store(image)
 	s.newImage.notify()
@@ -577,7 +579,9 @@ func (s *Store) publish(image *Image, quotasChanged bool) error {
 	return nil
 }
 
-// applyAt decodes and applies the entry at offset, which must be the next one.
+// applyAt decodes and applies the entry at offset, which must be the builder's next offset. It returns the entry and
+// the results of [imageBuilder.apply]. The error is permanent, and means that the offset is wrong or the entry cannot
+// be decoded.
 func (b *imageBuilder) applyAt(
 	offset int64, value []byte,
 ) (e *entry, repeated bool, rejected *RejectedError, err error) {
@@ -616,6 +620,7 @@ func (s *Store) terminate(err error) {
 	s.cancel()
 }
 
+// stopErr returns the error that stopped the store, or nil while the store is running.
 func (s *Store) stopErr() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -50,7 +50,7 @@ func newTableEdit[K comparable, V any](t *table[K, V]) *tableEdit[K, V] {
 	return &tableEdit[K, V]{table: *t}
 }
 
-// ownedShard returns shard i for modification, after copying it if it is shared.
+// ownedShard returns shard i for modification, after copying the shard if a table shares it.
 func (e *tableEdit[K, V]) ownedShard(i int) map[K]V {
 	if !e.owned[i] {
 		e.owned[i] = true

@@ -40,6 +40,7 @@ func (r RemoveScram) validate() error {
 	return nil
 }
 
+// scramIndex returns the index of a mechanism in a userScram, or -1 for an unknown mechanism.
 func scramIndex(mechanism string) int {
 	switch mechanism {
 	case ScramSHA256:
