@@ -33,6 +33,7 @@ func (s *Server) AcceptQueue(name string) (AcceptQueue, error) {
 	return AcceptQueue{Length: int64(info.Unacked), Backlog: int64(info.Sacked)}, nil
 }
 
+// listenerNamed returns the listener with the given name, or nil if there is none.
 func (s *Server) listenerNamed(name string) *listener {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -58,7 +58,8 @@ type listener struct {
 	lastPauseLog time.Time
 }
 
-// bind creates the socket and binds it, but does not listen yet.
+// bind creates the socket and binds it, but does not listen yet. A listener for all addresses falls back to IPv4 if the
+// kernel has no IPv6.
 func (l *listener) bind() error {
 	addr, dualStack, err := resolveHost(l.Host)
 	if err != nil {
@@ -144,7 +145,8 @@ func (l *listener) stopReason() Reason {
 	return ReasonListenerChanged
 }
 
-// acceptSocket blocks until a connection arrives, and accepts it.
+// acceptSocket blocks until a connection arrives, and accepts it. The callback of RawConn.Read returns false to wait
+// until the listening socket is readable.
 func (l *listener) acceptSocket() (fd int, peer netip.AddrPort, err error) {
 	waitErr := l.raw.Read(func(listenFD uintptr) bool {
 		for {
@@ -177,6 +179,7 @@ func (l *listener) pauseAccepting(ctx context.Context, cause error) {
 	l.server.log.LogAttrs(ctx, slog.LevelWarn, "accepting is paused: too few file descriptors are left", attrs...)
 }
 
+// waitForDescriptors blocks until file descriptors are free again, or ctx ends.
 func (l *listener) waitForDescriptors(ctx context.Context) {
 	ticker := time.NewTicker(descriptorPollInterval)
 	defer ticker.Stop()
@@ -228,7 +231,8 @@ func resolveHost(host string) (addr netip.Addr, dualStack bool, err error) {
 	return addrs[0], false, nil
 }
 
-// newBoundSocket creates a non-blocking TCP socket and binds it. Accepted sockets inherit its options.
+// newBoundSocket creates a non-blocking TCP socket and binds it. If dualStack is true, an IPv6 socket also serves IPv4.
+// Accepted sockets inherit the socket's options.
 func newBoundSocket(addr netip.AddrPort, dualStack bool) (fd int, err error) {
 	family := unix.AF_INET
 	if addr.Addr().Is6() {
@@ -245,7 +249,7 @@ func newBoundSocket(addr netip.AddrPort, dualStack bool) (fd int, err error) {
 	return fd, nil
 }
 
-// configureAndBind sets a socket's options and binds it.
+// configureAndBind sets a socket's options and binds the socket. If dualStack is true, an IPv6 socket also serves IPv4.
 func configureAndBind(fd, family int, addr netip.AddrPort, dualStack bool) error {
 	type option struct{ level, name, value int }
 	options := []option{
@@ -275,6 +279,7 @@ func configureAndBind(fd, family int, addr netip.AddrPort, dualStack bool) error
 	return nil
 }
 
+// sockaddr converts addr to a socket address. An IPv6 zone may be the index or the name of a network interface.
 func sockaddr(addr netip.AddrPort) (unix.Sockaddr, error) {
 	if addr.Addr().Is4() {
 		return &unix.SockaddrInet4{Port: int(addr.Port()), Addr: addr.Addr().As4()}, nil
@@ -294,6 +299,7 @@ func sockaddr(addr netip.AddrPort) (unix.Sockaddr, error) {
 	return sa, nil
 }
 
+// socketName returns the local address of a socket.
 func socketName(fd int) (netip.AddrPort, error) {
 	sa, err := unix.Getsockname(fd)
 	if err != nil {

@@ -18,6 +18,7 @@ func connectionID(local, remote netip.AddrPort, processor, index int32) string {
 	return string(appendConnectionID(text[:0], local, remote, processor, index))
 }
 
+// appendConnectionID appends an ID in the format localHost:localPort-remoteHost:remotePort-processorId-index to dst.
 func appendConnectionID(dst []byte, local, remote netip.AddrPort, processor, index int32) []byte {
 	dst = acl.AppendHostText(dst, local.Addr())
 	dst = append(dst, ':')

@@ -16,12 +16,12 @@ import (
 // queue is full, and the acceptor holds one more socket.
 func startWithBlockedLoop(t *testing.T) (s *testServer, unblock func()) {
 	t.Helper()
-	stuck := make(chan struct{})
+	unblocked := make(chan struct{})
 	s = startServer(t, &echoHandler{onFrame: func(c *Conn, frame []byte) {
-		<-stuck
+		<-unblocked
 		c.Reply(framed(frame))
 	}}, Listener{Threads: 1, Backlog: 100}, withLimits(quota.Default()))
-	unblock = sync.OnceFunc(func() { close(stuck) })
+	unblock = sync.OnceFunc(func() { close(unblocked) })
 	t.Cleanup(unblock) // cleanups run in reverse order, so this unblocks the loop before the server is shut down
 	send(t, s.dial(t), framed([]byte("holds the loop")))
 	testenv.Eventually(t, "the loop to be busy", func() bool { return s.counts().BytesIn > 0 })
@@ -32,6 +32,7 @@ func startWithBlockedLoop(t *testing.T) (s *testServer, unblock func()) {
 	return s, unblock
 }
 
+// blockedNanos returns the total blocked time of the first listener's acceptor, in nanoseconds.
 func (s *testServer) blockedNanos() uint64 { return s.limits.State().Listeners[0].Blocked.Count }
 
 // As in Kafka's own tests, the acceptor's wait for room in a loop's queue counts as blocked time, once that wait has

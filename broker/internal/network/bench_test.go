@@ -38,7 +38,7 @@ func BenchmarkAccept(b *testing.B) {
 	frame := framed([]byte("x"))
 	var cpuNanos [2]int64
 	const batch = 50
-	turns := 0
+	iterations := 0
 	for b.Loop() {
 		for i, s := range servers {
 			before, err := ownUsage()
@@ -62,9 +62,9 @@ func BenchmarkAccept(b *testing.B) {
 			}
 			cpuNanos[i] += after.CPU - before.CPU
 		}
-		turns++
+		iterations++
 	}
-	divisor := float64(turns * batch * 1000)
+	divisor := float64(iterations * batch * 1000)
 	b.ReportMetric(float64(cpuNanos[0])/divisor, "cpu-us/unlimited")
 	b.ReportMetric(float64(cpuNanos[1])/divisor, "cpu-us/limited")
 	b.ReportMetric(float64(cpuNanos[1])/float64(cpuNanos[0]), "ratio")

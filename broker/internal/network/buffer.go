@@ -39,7 +39,8 @@ func (p *bufferPool) get(n int) *buffer {
 	return &buffer{data: make([]byte, 0, 1<<(class+minBufferShift))}
 }
 
-// put returns a buffer to the pool. No slice of it may be used afterwards. A nil buffer is ignored.
+// put returns a buffer to the pool. No slice of the buffer may be used afterwards. put ignores a nil buffer, and a
+// buffer whose capacity is not exactly a size class.
 func (p *bufferPool) put(buf *buffer) {
 	if buf == nil {
 		return
@@ -52,8 +53,8 @@ func (p *bufferPool) put(buf *buffer) {
 	p.classes[class].Put(buf)
 }
 
-// append appends data to buf, which may be nil, and returns the resulting buffer. If buf is too small, it goes back to
-// the pool. The capacity grows by doubling, so memory stays proportional to the bytes received.
+// append appends data to buf, which may be nil, and returns the resulting buffer. A buf that is too small is replaced
+// and goes back to the pool. The capacity grows by doubling, so memory stays proportional to the bytes received.
 func (p *bufferPool) append(buf *buffer, data []byte) *buffer {
 	buf = p.grow(buf, len(data))
 	buf.data = append(buf.data, data...)
@@ -76,9 +77,8 @@ func (p *bufferPool) grow(buf *buffer, n int) *buffer {
 	return grown
 }
 
-// shrinkToFit returns a buffer of the smallest size class that holds data, with a copy of data, which may be a slice of
-// buf. If buf has that size class, it is reused. Otherwise it goes back to the pool. The result is nil if data is
-// empty.
+// shrinkToFit returns a copy of data in a buffer of the smallest size class that fits, or nil if data is empty. data
+// may be a slice of buf. If buf already has the right size class, buf is reused. Otherwise buf goes back to the pool.
 func (p *bufferPool) shrinkToFit(buf *buffer, data []byte) *buffer {
 	if len(data) == 0 {
 		p.put(buf)

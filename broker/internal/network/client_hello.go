@@ -65,25 +65,25 @@ func scanHello(b []byte) helloState {
 	if (b[0] != recordHandshake && b[0] != recordAlert) || b[1] != 3 {
 		return helloPlaintext
 	}
-	var head [4]byte         // the handshake message's header: one byte for its type, and three for its length
-	received := 0            // bytes of the handshake message, without record headers
-	messageSize := len(head) // grows by the body's length once the header is complete
+	var messageHeader [4]byte         // the handshake message's header: one byte for its type, and three for its length
+	received := 0                     // bytes of the handshake message, without record headers
+	messageSize := len(messageHeader) // grows by the body's length once the header is complete
 	lengthKnown := false
 	for len(b) >= recordHeaderSize {
-		size := int(b[3])<<8 | int(b[4])
-		if b[0] != recordHandshake || b[1] != 3 || size == 0 || size > maxRecordPlaintext {
+		bodySize := int(b[3])<<8 | int(b[4])
+		if b[0] != recordHandshake || b[1] != 3 || bodySize == 0 || bodySize > maxRecordPlaintext {
 			return helloInvalid
 		}
-		body := b[recordHeaderSize:min(len(b), recordHeaderSize+size)]
-		if received < len(head) {
-			copy(head[received:], body)
+		body := b[recordHeaderSize:min(len(b), recordHeaderSize+bodySize)]
+		if received < len(messageHeader) {
+			copy(messageHeader[received:], body)
 		}
 		received += len(body)
-		if received >= len(head) && !lengthKnown {
+		if received >= len(messageHeader) && !lengthKnown {
 			lengthKnown = true
-			messageSize += int(head[1])<<16 | int(head[2])<<8 | int(head[3])
+			messageSize += int(messageHeader[1])<<16 | int(messageHeader[2])<<8 | int(messageHeader[3])
 		}
-		if received > 0 && head[0] != typeClientHello || messageSize > maxHelloSize {
+		if received > 0 && messageHeader[0] != typeClientHello || messageSize > maxHelloSize {
 			return helloInvalid
 		}
 		if lengthKnown && received >= messageSize {

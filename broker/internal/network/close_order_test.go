@@ -16,7 +16,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// quotaMutex returns the mutex under which q acquires and releases slots.
+// quotaMutex returns the mutex under which q acquires and releases slots. The field is unexported, so it is reached by
+// reflection.
 func quotaMutex(q *quota.Connections) *sync.Mutex {
 	return (*sync.Mutex)(reflect.ValueOf(q).Elem().FieldByName("mu").Addr().UnsafePointer())
 }
@@ -27,10 +28,10 @@ func establishedOn(port uint16) (peers []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	local := ":" + strings.ToUpper(hex.EncodeToString([]byte{byte(port >> 8), byte(port)}))
+	portSuffix := ":" + strings.ToUpper(hex.EncodeToString([]byte{byte(port >> 8), byte(port)}))
 	for line := range strings.Lines(string(table)) {
-		if f := strings.Fields(line); len(f) > 3 && strings.HasSuffix(f[1], local) && f[3] == "01" {
-			peers = append(peers, f[2])
+		if fields := strings.Fields(line); len(fields) > 3 && strings.HasSuffix(fields[1], portSuffix) && fields[3] == "01" {
+			peers = append(peers, fields[2])
 		}
 	}
 	return peers, nil

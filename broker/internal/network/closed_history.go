@@ -52,8 +52,8 @@ type closedRing struct {
 }
 
 // add calls the release function and records c, replacing the oldest entry once the ring is full. It does both under
-// r.mu. So a reader that has seen an effect of the release, such as a free slot, also finds the record, and the other
-// way round.
+// r.mu. So a reader that has seen an effect of the release, such as a free slot, also finds the record, and a reader
+// that has found the record also sees those effects.
 func (r *closedRing) add(c *Closed, release func()) {
 	c.At = time.Now()
 	r.mu.Lock()
@@ -67,8 +67,9 @@ func (r *closedRing) add(c *Closed, release func()) {
 	r.entries[(r.sequence-1)%ClosedHistorySize] = *c
 }
 
-// after returns the records with a sequence number greater than the given one. [Server.ClosedConnections] describes the
-// results.
+// after returns the available records with a sequence number greater than the given number, oldest first, and the
+// latest sequence number. completeSince is the time of the oldest record once records have been overwritten, and the
+// zero time before that.
 func (r *closedRing) after(sequence uint64) (records []Closed, latest uint64, completeSince time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -223,7 +223,7 @@ func (c *Conn) respond(frame []byte, ready int, onSent func(), closeAfter Reason
 
 // afterResponse runs once a response is written. It closes the connection if closeAfter is not ReasonNone. Otherwise it
 // marks the connection as idle or, if more input may be waiting, asks the loop to resume reading. The loop owns c again
-// after this call, so the caller must not touch its fields.
+// after this call, so the caller must not touch the fields of c.
 func (c *Conn) afterResponse(closeAfter Reason) {
 	switch {
 	case closeAfter != ReasonNone:
@@ -233,8 +233,8 @@ func (c *Conn) afterResponse(closeAfter Reason) {
 	}
 }
 
-// releaseFrame consumes the current request, and returns its buffer to the pool unless that holds more input. c.mu must
-// be held.
+// releaseFrame consumes the current request, and returns the request's buffer to the pool unless the buffer holds more
+// input. c.mu must be held.
 func (c *Conn) releaseFrame() {
 	pool := &c.loop.server.buffers
 	if c.frameBuf != nil {

@@ -62,6 +62,8 @@ func (s *Server) Counts() []ListenerCounts {
 	return counts
 }
 
+// counts returns a snapshot of the listener's gauges and counters. The byte totals include the loops that Resize has
+// retired.
 func (l *listener) counts() ListenerCounts {
 	counts := ListenerCounts{
 		Listener:          &l.Listener,

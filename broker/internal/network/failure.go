@@ -25,8 +25,9 @@ func (c *Conn) Explain(f *protocol.ConnectionFailure) {
 	})
 }
 
-// closeFailure derives the default explanation for a close, or returns nil if there is nothing to add to the reason. It
-// runs on the loop, while the connection still has its buffers.
+// closeFailure derives the default explanation for a close, or returns nil if there is nothing to add to the reason. A
+// PROXY protocol header at the start of the input takes precedence over the reason. closeFailure runs on the loop,
+// while the connection still has its buffers.
 func (c *Conn) closeFailure(reason Reason, err error) *protocol.ConnectionFailure {
 	if version := proxyVersion(c.firstBytes()); version != 0 {
 		return &protocol.ConnectionFailure{
@@ -66,9 +67,9 @@ func (c *Conn) closeFailure(reason Reason, err error) *protocol.ConnectionFailur
 	return &protocol.ConnectionFailure{Cause: cause, Detail: err.Error()}
 }
 
-// firstBytes returns the first bytes that the client sent. It returns nil once the TLS handshake has started, or a
-// frame has been passed to the handler. After a TLS handshake and before the first frame, it returns the first
-// decrypted bytes.
+// firstBytes returns the first bytes that the client sent. On a TLS listener they are the raw bytes before the
+// handshake, and the decrypted bytes after the handshake. It returns nil during the handshake, and once a frame has
+// been passed to the handler.
 func (c *Conn) firstBytes() []byte {
 	switch {
 	case c.phase == phaseHello:

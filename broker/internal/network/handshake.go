@@ -51,8 +51,8 @@ func (l *loop) startHandshake(c *Conn) {
 	})
 }
 
-// runHandshake performs the TLS handshake. The caller must hold a token of the handshake limiter, which runHandshake
-// releases.
+// runHandshake performs the TLS handshake, or returns [net.ErrClosed] if the connection is already closed. The caller
+// must hold a token of the handshake limiter, which runHandshake releases.
 func (s *tlsSession) runHandshake() error {
 	s.handshake.holdsToken = true
 	err := net.ErrClosed
@@ -71,8 +71,9 @@ func (s *tlsSession) runHandshake() error {
 	return err
 }
 
-// finishHandshake continues on the loop after a handshake has ended with err. It opens and serves the connection, or
-// closes it if the handshake failed.
+// finishHandshake continues on the loop after a handshake has ended with err. If the handshake failed, it closes the
+// connection. Otherwise it opens the connection, frees the memory that crypto/tls kept from the handshake, and serves
+// the first requests.
 func (l *loop) finishHandshake(c *Conn, err error) {
 	s := c.session
 	s.handshake = nil
@@ -114,7 +115,8 @@ func handshakeReason(err error) Reason {
 	}
 }
 
-// newTLSInfo extracts the details of a handshake that are kept for the life of the connection.
+// newTLSInfo extracts the details of a handshake that are kept for the life of the connection. Strings that many
+// connections share are interned with [unique.Make].
 func (s *Server) newTLSInfo(state *tls.ConnectionState) *TLSInfo {
 	info := &TLSInfo{
 		Version:     state.Version,

@@ -109,12 +109,12 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// startServer starts a server with the listener l. An empty Host means 127.0.0.1, and "*" means all addresses. When the
-// test ends, the server is shut down and checked for leaks.
-func startServer(t *testing.T, handler *echoHandler, l Listener, change ...func(*Options)) *testServer {
+// startServer starts a server with the listener l, after applying optionFuncs to the server's options. An empty Host
+// means 127.0.0.1, and "*" means all addresses. When the test ends, the server is shut down and checked for leaks.
+func startServer(t *testing.T, handler *echoHandler, l Listener, optionFuncs ...func(*Options)) *testServer {
 	t.Helper()
-	before := countOpenDescriptors(t)
-	ignore := goleak.IgnoreCurrent()
+	descriptorsBefore := countOpenDescriptors(t)
+	ignoreExistingGoroutines := goleak.IgnoreCurrent()
 	switch l.Host {
 	case "":
 		l.Host = "127.0.0.1"
@@ -126,7 +126,7 @@ func startServer(t *testing.T, handler *echoHandler, l Listener, change ...func(
 	}
 	log := &lockedBuffer{}
 	options := Options{Handler: handler, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
-	for _, f := range change {
+	for _, f := range optionFuncs {
 		f(&options)
 	}
 	s := New(options)
@@ -161,8 +161,8 @@ func startServer(t *testing.T, handler *echoHandler, l Listener, change ...func(
 		for c := range s.Connections() {
 			t.Errorf("after shutdown the table holds %v", c.ID())
 		}
-		goleak.VerifyNone(t, ignore)
-		testenv.Eventually(t, fmt.Sprintf("open files to return to %d", before), func() bool { return countOpenDescriptors(t) <= before })
+		goleak.VerifyNone(t, ignoreExistingGoroutines)
+		testenv.Eventually(t, fmt.Sprintf("open files to return to %d", descriptorsBefore), func() bool { return countOpenDescriptors(t) <= descriptorsBefore })
 	})
 	return &testServer{Server: s, handler: handler, addr: addr, log: log, limits: options.Limits}
 }
@@ -177,11 +177,12 @@ func withLimits(c quota.Config) func(*Options) {
 func (s *testServer) wantSlots(t *testing.T, total, ssl int) {
 	t.Helper()
 	testenv.Eventually(t, fmt.Sprintf("%d slots to be taken, %d of them by TLS; there are %+v", total, ssl, s.limits.State()), func() bool {
-		n := s.limits.State()
-		return n.Connections == total && n.SSL == ssl
+		state := s.limits.State()
+		return state.Connections == total && state.SSL == ssl
 	})
 }
 
+// counts returns the counters of the server's first listener.
 func (s *testServer) counts() ListenerCounts { return s.Counts()[0] }
 
 // firstConn returns the first connection in the table, or nil if it is empty.
@@ -260,15 +261,15 @@ func wantFrame(t *testing.T, conn io.Reader, body []byte) {
 	}
 }
 
-// wantEnd reads until the connection ends, and checks that it received exactly want.
-func wantEnd(t *testing.T, conn io.Reader, want string) {
+// wantEnd reads until the connection ends, and checks that exactly wantBytes arrived before the end.
+func wantEnd(t *testing.T, conn io.Reader, wantBytes string) {
 	t.Helper()
 	got, err := io.ReadAll(conn)
 	if isTimeout(err) {
 		t.Fatalf("connection is still open after %v", testTimeout)
 	}
-	if string(got) != want {
-		t.Fatalf("read %q before the end, want %q", got, want)
+	if string(got) != wantBytes {
+		t.Fatalf("read %q before the end, want %q", got, wantBytes)
 	}
 }
 

@@ -48,8 +48,8 @@ func (l *idleList) first() *Conn {
 	return l.head
 }
 
-// inactiveSince returns the connections that have had no activity after cutoff. nextLastActive is the last activity of
-// the least recently active other connection. The last result is false if there is no other connection.
+// inactiveSince returns the connections that have had no activity after cutoff, a time on the server's clock. If there
+// are other connections, ok is true and nextLastActive is the earliest of their last activity times.
 func (l *idleList) inactiveSince(cutoff int64) (inactive []*Conn, nextLastActive int64, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -50,11 +50,11 @@ func (l *loop) growForLargeFrame(c *Conn) (missing int) {
 		return 0
 	}
 	c.compactInput()
-	extra := 1
+	growBy := 1
 	if l.acquireCredit(c, frameSize) {
-		extra = frameSize - received
+		growBy = frameSize - received
 	}
-	c.in = l.server.buffers.grow(c.in, extra)
+	c.in = l.server.buffers.grow(c.in, growBy)
 	return frameSize - received
 }
 
@@ -66,13 +66,13 @@ func (l *loop) largeFrameSpace(c *Conn) []byte {
 	if missing == 0 {
 		return nil
 	}
-	b := c.in.data
-	return b[len(b):min(len(b)+min(missing, maxReadSize), cap(b))]
+	data := c.in.data
+	return data[len(data):min(len(data)+min(missing, maxReadSize), cap(data))]
 }
 
-// scratchBuffer returns the loop's buffer for a read whose bytes are then copied to c's input. At the start of a frame
-// that follows a big one, the buffer is cut to creditThreshold bytes. That frame is probably big too, and after that
-// many bytes the rest of it can be read without copying.
+// scratchBuffer returns the loop's buffer for a read whose bytes are then copied to c's input. If the previous frame
+// was big (c.readingAhead), the next frame is probably big too. At the start of such a frame the buffer is cut to
+// creditThreshold bytes, because the rest of a large frame can be read without copying.
 func (l *loop) scratchBuffer(c *Conn) []byte {
 	if c.readingAhead && len(c.unread()) < creditThreshold {
 		return l.plainBuf[:creditThreshold]
@@ -80,8 +80,8 @@ func (l *loop) scratchBuffer(c *Conn) []byte {
 	return l.plainBuf
 }
 
-// acquireCredit reserves credit for a frame of frameSize bytes, unless c already has credit. It reports whether c has
-// credit now.
+// acquireCredit reserves frameSize bytes of the server's memory budget for large frames as c's credit, unless c already
+// has credit. It reports whether c has credit now.
 func (l *loop) acquireCredit(c *Conn, frameSize int) bool {
 	if c.credit > 0 {
 		return true
@@ -97,7 +97,7 @@ func (l *loop) acquireCredit(c *Conn, frameSize int) bool {
 	return true
 }
 
-// releaseCredit returns c's credit to the server's budget.
+// releaseCredit returns c's credit, the bytes reserved for a large frame, to the server's memory budget.
 func (l *loop) releaseCredit(c *Conn) {
 	l.server.credit.Add(-c.credit)
 	c.credit = 0
@@ -118,12 +118,15 @@ func (l *loop) detachFrame(c *Conn) {
 	c.appendInput(following)
 }
 
-// readAhead reads the next frame while the current one awaits its response, and previews it once it is complete. It
-// does nothing unless c.readingAhead is set. The frame is not passed to Handler.Frame before that response. c.runState
-// is runPending whenever there may be more input, so the response posts a task that resumes the loop.
+// readAhead reads the next frame while the current frame awaits its response, and previews the next frame once it is
+// complete. It does nothing unless c.readingAhead is set. After maxConsecutiveReads reads, it posts a task to continue
+// later.
+//
+// The next frame is not passed to Handler.Frame before the response. c.runState is runPending whenever there may be
+// more input, so the response posts a task that resumes the loop.
 func (l *loop) readAhead(c *Conn) {
 	for reads := 0; c.readingAhead && c.phase == phaseOpen && !c.drained && !c.sawEOF && l.shouldReadAhead(c); reads++ {
-		if reads == maxReadsPerTurn {
+		if reads == maxConsecutiveReads {
 			l.post(task{conn: c, kind: taskReadAhead})
 			return
 		}
@@ -147,8 +150,8 @@ func (l *loop) previewNextFrame(c *Conn) {
 	}
 }
 
-// shouldReadAhead reports whether more bytes of c's next frame should be read ahead. Beyond its first creditThreshold
-// bytes, a large frame needs credit for that, which this function tries to acquire.
+// shouldReadAhead reports whether more bytes of c's next frame should be read ahead. To be read beyond its first
+// creditThreshold bytes, a large frame needs credit (reserved memory), which this function tries to acquire.
 func (l *loop) shouldReadAhead(c *Conn) bool {
 	frameSize, received := l.nextFrameSize(c), len(c.unread())
 	switch {

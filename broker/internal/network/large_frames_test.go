@@ -11,7 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// runOverPlaintextAndTLS runs test on a plaintext and on a TLS listener.
+// runOverPlaintextAndTLS runs test on a plaintext and on a TLS listener. Each run has its own server, with a new
+// handler from the handler function.
 func runOverPlaintextAndTLS(t *testing.T, handler func() *echoHandler, test func(t *testing.T, s *testServer, dial func() io.ReadWriteCloser)) {
 	t.Helper()
 	keys := newPKI(t)

@@ -44,10 +44,11 @@ const (
 
 // task asks a loop to do something with one of its connections.
 type task struct {
-	conn  *Conn
-	err   error
-	frame uint32
-	kind  taskKind
+	conn *Conn
+	err  error
+	// frameNumber is, for taskHalfCloseTimeout, the value of Conn.frameCount when the timer was started.
+	frameNumber uint32
+	kind        taskKind
 }
 
 // loop is an epoll loop, the equivalent of Kafka's network processor. It owns some of a listener's connections, and is
@@ -128,7 +129,7 @@ func (l *loop) run() {
 	defer l.server.options.Panics.Stop()
 	l.iterate()
 	l.mu.Lock()
-	// A panic may have left parked set. Clear it, so that wake does not write to the eventfd after that is closed.
+	// A panic may have left parked set. Clear it, so that wake does not write to the closed eventfd.
 	l.parked = false
 	l.mu.Unlock()
 	l.closeAll()
@@ -150,8 +151,8 @@ func (l *loop) iterate() {
 	}
 }
 
-// wait fills l.events from epoll and returns the number of events. If the loop has other work, it does not block.
-// Otherwise it blocks until an event, a wake-up or the deadline.
+// wait fills l.events from epoll and returns the number of events. If the loop has other work, wait does not block.
+// Otherwise it marks the loop as parked, and blocks until an event, a wake-up or the deadline.
 func (l *loop) wait() int {
 	n := 0
 	var err error
@@ -183,9 +184,9 @@ func (l *loop) wake() {
 	l.wakeLocked()
 }
 
-// wakeLocked writes to the eventfd if the loop is parked. l.mu must be held during the write. Otherwise the loop could
-// end first, and the bytes would go to the next file that gets the descriptor's number. The eventfd's counter cannot
-// overflow, because there is at most one write each time that the loop parks.
+// wakeLocked writes to the eventfd if the loop is parked, that is, waiting for events. l.mu must be held during the
+// write. Otherwise the loop could end first, and the bytes would go to the next file that gets the descriptor's number.
+// The eventfd's counter cannot overflow, because there is at most one write each time that the loop parks.
 func (l *loop) wakeLocked() {
 	if !l.parked {
 		return
@@ -212,8 +213,8 @@ func (l *loop) stop() {
 }
 
 // handleEvent handles one epoll event. If the socket is writable, it continues any pending output. On input or a
-// hang-up, it wakes the handshake if that is running, and serves the connection if that is idle. If a request awaits
-// its response, it marks that input is pending, and may read ahead.
+// hang-up, it wakes a running handshake, or serves an idle connection. If a request awaits its response, it marks that
+// input is pending, and may read ahead.
 func (l *loop) handleEvent(event unix.EpollEvent) {
 	if event.Fd == wakeSlot {
 		var count [8]byte
@@ -276,6 +277,7 @@ func (l *loop) runTasks() (stopping bool) {
 	return stopping
 }
 
+// runTask runs one posted task, unless the task's connection is already closed.
 func (l *loop) runTask(t task) {
 	c := t.conn
 	if c.phase == phaseClosed {
@@ -287,7 +289,7 @@ func (l *loop) runTask(t task) {
 	case taskHandshakeDone:
 		l.finishHandshake(c, t.err)
 	case taskHalfCloseTimeout:
-		l.closeIfUnanswered(c, t.frame)
+		l.closeIfUnanswered(c, t.frameNumber)
 	case taskFlush:
 		l.flush(c)
 	case taskReadAhead:

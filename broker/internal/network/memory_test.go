@@ -131,10 +131,10 @@ func goroutinePerConnection(ln net.Listener) {
 	}
 }
 
-// memoryClient opens connections, sends a request on each, prints "ready", and keeps them open until its standard input
-// ends.
-func memoryClient(kind, addr, number string) error {
-	n, err := strconv.Atoi(number)
+// memoryClient opens connections to a server of the given kind, sends a request on each, prints "ready", and keeps them
+// open until its standard input ends. countText is the number of connections, in decimal.
+func memoryClient(kind, addr, countText string) error {
+	n, err := strconv.Atoi(countText)
 	if err != nil {
 		return err
 	}
@@ -206,11 +206,12 @@ func ownUsage() (usage, error) {
 	return usage{RSS: pages * int64(os.Getpagesize()), CPU: spent.Utime.Nano() + spent.Stime.Nano()}, nil
 }
 
-// startRole starts the test binary in the named role. The process exits when its standard input is closed.
-func startRole(ctx context.Context, tb testing.TB, name string, args ...string) (in io.Writer, out *json.Decoder) {
+// startRole starts the test binary in a role: "client", or one of memoryServers. It returns the process's standard
+// input and a decoder of its output. The process exits when its standard input is closed.
+func startRole(ctx context.Context, tb testing.TB, role string, args ...string) (in io.Writer, out *json.Decoder) {
 	tb.Helper()
 	cmd := exec.CommandContext(ctx, os.Args[0], args...)
-	cmd.Env = append(os.Environ(), roleVariable+"="+name)
+	cmd.Env = append(os.Environ(), roleVariable+"="+role)
 	cmd.Stderr = os.Stderr
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
@@ -231,7 +232,7 @@ func startRole(ctx context.Context, tb testing.TB, name string, args ...string) 
 }
 
 // bytesPerConnection measures by how much a server's resident memory grows per idle connection, after garbage
-// collection.
+// collection. kind is one of memoryServers, and n is the number of connections to open.
 func bytesPerConnection(tb testing.TB, kind string, n int) int64 {
 	tb.Helper()
 	receive := func(from *json.Decoder, v any) {

@@ -13,8 +13,9 @@ const (
 	// previous one is written, which bounds the extra memory for a slow reader. The records of one chunk fit into a 256
 	// KiB buffer.
 	encryptChunkSize = 240 << 10
-	// maxWritePerTurn is roughly how many bytes are written to one connection before other connections get a turn.
-	maxWritePerTurn = 1 << 20
+	// maxConsecutiveWriteBytes is roughly how many bytes are written to one connection before other connections are
+	// served.
+	maxConsecutiveWriteBytes = 1 << 20
 )
 
 // output holds the data that is still to be written to a connection's socket. It is guarded by Conn.mu.
@@ -39,13 +40,14 @@ type output struct {
 	writable chan struct{}
 }
 
-// startResponse starts to write frame, and reports whether all of it was written. The ready parameter is the number of
-// bytes at the start of frame that are filled in already. Whatever cannot be written now is kept in c.out. c.mu must be
-// held, and the connection must not be closed.
+// startResponse starts to write frame, and reports whether the whole frame was written. The ready parameter is the
+// number of bytes at the start of frame that are filled in already. onSent, if not nil, is called once the whole frame
+// is written. Whatever cannot be written now is kept in c.out, together with closeAfter, the reason for closing the
+// connection after the response. c.mu must be held, and the connection must not be closed.
 func (c *Conn) startResponse(frame []byte, ready int, onSent func(), closeAfter Reason) (done bool, err error) {
 	size := int64(len(frame))
 	// Fast path: write a complete plaintext response directly, which usually saves allocating an output.
-	if c.out == nil && c.session == nil && ready == len(frame) && ready <= maxWritePerTurn {
+	if c.out == nil && c.session == nil && ready == len(frame) && ready <= maxConsecutiveWriteBytes {
 		n, writeErr := c.writeSocket(frame)
 		if writeErr != nil || n == len(frame) {
 			if writeErr == nil && onSent != nil {
@@ -73,9 +75,10 @@ func (c *Conn) startResponse(frame []byte, ready int, onSent func(), closeAfter 
 }
 
 // writeOutput writes as much of c.out as it can, and reports whether everything was written, in which case c.out is
-// nil. After maxWritePerTurn bytes it stops and posts a task to continue. c.mu must be held.
+// nil. With TLS it alternates between encrypting a chunk of the response into c.out.cipher and writing that chunk.
+// After maxConsecutiveWriteBytes bytes it stops and posts a task to continue. c.mu must be held.
 func (c *Conn) writeOutput() (done bool, err error) {
-	limit := c.bytesOut.Load() + maxWritePerTurn
+	limit := c.bytesOut.Load() + maxConsecutiveWriteBytes
 	for c.out != nil {
 		out := c.out
 		if c.bytesOut.Load() >= limit {
@@ -105,7 +108,7 @@ func (c *Conn) writeOutput() (done bool, err error) {
 			}
 			out.advance(len(part))
 		default:
-			part := out.remaining[:min(out.ready, maxWritePerTurn)]
+			part := out.remaining[:min(out.ready, maxConsecutiveWriteBytes)]
 			n, err := c.writeSocket(part)
 			if err != nil {
 				return false, err

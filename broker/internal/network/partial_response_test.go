@@ -14,7 +14,7 @@ import (
 )
 
 // filledPipe returns the read end of a pipe that contains b.
-func filledPipe(t *testing.T, b []byte) (out int) {
+func filledPipe(t *testing.T, b []byte) (readFD int) {
 	t.Helper()
 	var fds [2]int
 	if err := unix.Pipe2(fds[:], unix.O_NONBLOCK|unix.O_CLOEXEC); err != nil {

@@ -31,23 +31,24 @@ type direction struct {
 	seq    uint64
 }
 
-// newRawTLS takes over the session of conn, which must not be used afterwards.
+// newRawTLS takes over the session of conn, which must not be used afterwards. It copies the keys, the sequence numbers
+// and the buffered input from the unexported fields of [tls.Conn].
 func newRawTLS(t *testing.T, conn *tls.Conn) *rawTLS {
 	t.Helper()
 	if got := conn.ConnectionState().CipherSuite; got != tls.TLS_AES_128_GCM_SHA256 {
 		t.Skipf("cipher suite is %s, and this client knows TLS_AES_128_GCM_SHA256 alone", tls.CipherSuiteName(got))
 	}
 	copyDirection := func(name string) direction {
-		v := reflect.ValueOf(conn).Elem().FieldByName(name)
-		seq := v.FieldByName("seq")
-		var n [8]byte
-		reflect.Copy(reflect.ValueOf(n[:]), reflect.NewAt(seq.Type(), unsafe.Pointer(seq.UnsafeAddr())).Elem())
-		d := direction{secret: bytes.Clone(v.FieldByName("trafficSecret").Bytes()), seq: binary.BigEndian.Uint64(n[:])}
+		halfConn := reflect.ValueOf(conn).Elem().FieldByName(name)
+		seq := halfConn.FieldByName("seq")
+		var seqBytes [8]byte
+		reflect.Copy(reflect.ValueOf(seqBytes[:]), reflect.NewAt(seq.Type(), unsafe.Pointer(seq.UnsafeAddr())).Elem())
+		d := direction{secret: bytes.Clone(halfConn.FieldByName("trafficSecret").Bytes()), seq: binary.BigEndian.Uint64(seqBytes[:])}
 		d.derive(t)
 		return d
 	}
-	raw := reflect.ValueOf(conn).Elem().FieldByName("rawInput")
-	bufferedInput := (*bytes.Buffer)(unsafe.Pointer(raw.UnsafeAddr())).Bytes()
+	rawInput := reflect.ValueOf(conn).Elem().FieldByName("rawInput")
+	bufferedInput := (*bytes.Buffer)(unsafe.Pointer(rawInput.UnsafeAddr())).Bytes()
 	return &rawTLS{
 		conn: conn.NetConn(), reader: io.MultiReader(bytes.NewReader(bytes.Clone(bufferedInput)), conn.NetConn()),
 		in: copyDirection("in"), out: copyDirection("out"),
@@ -66,7 +67,7 @@ func (d *direction) derive(t *testing.T) {
 	d.iv = expandLabel(t, d.secret, "iv", 12)
 }
 
-// update switches to the next generation of keys.
+// update switches to the next generation of keys (RFC 8446, section 7.2).
 func (d *direction) update(t *testing.T) {
 	t.Helper()
 	d.secret = expandLabel(t, d.secret, "traffic upd", 32)
@@ -98,8 +99,8 @@ func expandLabel(t *testing.T, secret []byte, label string, size int) []byte {
 }
 
 // seal returns one encrypted TLS record with the given content type and data.
-func (r *rawTLS) seal(kind byte, data []byte) []byte {
-	inner := append(bytes.Clone(data), kind)
+func (r *rawTLS) seal(contentType byte, data []byte) []byte {
+	inner := append(bytes.Clone(data), contentType)
 	header := []byte{23, 3, 3, 0, 0}
 	binary.BigEndian.PutUint16(header[3:], uint16(len(inner)+r.out.aead.Overhead()))
 	return r.out.aead.Seal(header, r.out.nonce(), inner, header)
@@ -113,8 +114,8 @@ func (r *rawTLS) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// record reads and decrypts one TLS record, and returns its content type and data.
-func (r *rawTLS) record(t *testing.T) (kind byte, data []byte) {
+// readRecord reads and decrypts one TLS record, and returns its content type and data.
+func (r *rawTLS) readRecord(t *testing.T) (contentType byte, data []byte) {
 	t.Helper()
 	header := make([]byte, recordHeaderSize)
 	if _, err := io.ReadFull(r.reader, header); err != nil {
@@ -136,10 +137,10 @@ func (r *rawTLS) wantFrame(t *testing.T, body []byte) {
 	t.Helper()
 	want := framed(body)
 	for len(r.pending) < len(want) {
-		switch kind, data := r.record(t); {
-		case kind == 23:
+		switch contentType, data := r.readRecord(t); {
+		case contentType == 23:
 			r.pending = append(r.pending, data...)
-		case kind == recordHandshake && data[0] == 24:
+		case contentType == recordHandshake && data[0] == 24:
 			r.in.update(t)
 		}
 	}

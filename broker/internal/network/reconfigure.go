@@ -20,11 +20,11 @@ type Bound struct {
 }
 
 // Bind creates a listener's socket and loops, and starts to listen. It is the part of [Server.Listen] that can fail
-// while the server is running.
-func (s *Server) Bind(l Listener) (*Bound, error) {
-	added, err := s.bind(l)
+// while the server is running. The work is done by Server.bind; Bind adds the listener's name to any error.
+func (s *Server) Bind(config Listener) (*Bound, error) {
+	added, err := s.bind(config)
 	if err != nil {
-		return nil, fmt.Errorf("listener %s: %w", l.Name, err)
+		return nil, fmt.Errorf("listener %s: %w", config.Name, err)
 	}
 	return &Bound{listener: added}, nil
 }
@@ -52,7 +52,8 @@ func (b *Bound) Serve() error {
 	}
 	if s.started {
 		b.listener.start()
-		// with a second listener, the inter-broker listener becomes protected, which changes where to evict
+		// With a second listener, the inter-broker listener becomes exempt from the broker-wide limits. That changes
+		// which loops must evict connections.
 		s.requestEvictionCheck()
 	}
 	return nil
@@ -166,8 +167,8 @@ func (s *Server) Resize(name string, threads int) (finish func(), err error) {
 	}, nil
 }
 
-// loopStopped does nothing unless lp is a retiring loop. In that case it removes lp from l.retiringLoops, and adds its
-// byte counts to l.retiredBytes, so that the listener's totals keep them.
+// loopStopped does nothing unless lp is a loop that Resize has taken out of use. It removes such a loop from
+// l.retiringLoops, and adds the loop's byte counts to l.retiredBytes, so that the listener's totals keep them.
 func (l *listener) loopStopped(lp *loop) {
 	l.mu.Lock()
 	i := slices.Index(l.retiringLoops, lp)

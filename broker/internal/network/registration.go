@@ -153,6 +153,7 @@ func (l *loop) close(c *Conn, reason Reason, err error) {
 }
 
 // release frees the slot of a closed connection, and removes the connection from the table and the counts.
+// previousPhase is the connection's phase before the close.
 func (l *loop) release(c *Conn, previousPhase phase, reason Reason) {
 	c.quotaSlot.Release()
 	l.conns.Add(-1)
@@ -182,7 +183,8 @@ func (l *loop) open(c *Conn, state *tls.ConnectionState) {
 	l.server.options.Handler.Open(c, state)
 }
 
-// closeAll closes every connection of a stopping loop.
+// closeAll closes every connection of a stopping loop. It finds them in the idle list, which holds all registered
+// connections.
 func (l *loop) closeAll() {
 	conns, _, _ := l.idle.inactiveSince(math.MaxInt64)
 	for _, c := range conns {
@@ -250,6 +252,6 @@ func appendFailure(attrs []slog.Attr, f *protocol.ConnectionFailure, err error) 
 }
 
 // unmapped converts an IPv4-mapped address of a dual-stack socket to plain IPv4.
-func unmapped(socket netip.AddrPort) netip.AddrPort {
-	return netip.AddrPortFrom(socket.Addr().Unmap(), socket.Port())
+func unmapped(addr netip.AddrPort) netip.AddrPort {
+	return netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 }

@@ -13,8 +13,8 @@ import (
 
 const (
 	sizePrefixLen = 4
-	// maxReadsPerTurn is how many reads one connection gets before other connections get a turn.
-	maxReadsPerTurn = 16
+	// maxConsecutiveReads is how many times a loop reads from one connection before it serves other connections.
+	maxConsecutiveReads = 16
 	// halfCloseTimeout is how long a connection stays open for a pending response after the client has sent its FIN. A
 	// FIN does not show whether the client has only half-closed or is gone. In the first case it still gets a response
 	// that is ready in time, and in the second its connection does not linger.
@@ -31,8 +31,8 @@ var (
 )
 
 // serve reads from c until it can dispatch a frame or start the TLS handshake, or the connection closes. It also stops,
-// and marks c as idle, if the socket has no more data, or if c is muted and has input. After maxReadsPerTurn reads, it
-// posts a task to continue later. c.runState must not be runIdle.
+// and marks c as idle, if the socket has no more data, or if c is muted and has input. After maxConsecutiveReads reads,
+// it posts a task to continue later. c.runState must not be runIdle.
 func (l *loop) serve(c *Conn) {
 	for reads := 0; c.closeReason.Load() == uint32(ReasonNone); reads++ {
 		switch {
@@ -54,7 +54,7 @@ func (l *loop) serve(c *Conn) {
 		case c.drained:
 			l.setIdle(c)
 			return
-		case reads == maxReadsPerTurn:
+		case reads == maxConsecutiveReads:
 			c.runState.Store(runPending)
 			l.post(task{conn: c, kind: taskResume})
 			return
@@ -75,8 +75,8 @@ func (l *loop) setIdle(c *Conn) {
 	c.runState.Store(runIdle)
 }
 
-// processHello starts the handshake if the ClientHello is complete, and closes the connection if it is invalid. It
-// returns false if more bytes are needed.
+// processHello starts the handshake if the ClientHello is complete, and closes the connection if the bytes are not a
+// valid ClientHello. It returns false if more bytes are needed.
 func (l *loop) processHello(c *Conn) (done bool) {
 	switch scanHello(c.session.bufferedCiphertext()) {
 	case helloIncomplete:
@@ -162,8 +162,9 @@ func (l *loop) refuseFrame(c *Conn, data []byte, size, limit int, unauthenticate
 	l.close(c, reason, err)
 }
 
-// readOnce reads from the socket once, and buffers the data. A reason other than ReasonNone means that the connection
-// must be closed.
+// readOnce reads from the socket once, and buffers the data. Bytes of a large frame are read directly into c's input,
+// and the bytes of a ClientHello go to the TLS session's buffer. A reason other than ReasonNone means that the
+// connection must be closed.
 func (l *loop) readOnce(c *Conn) (Reason, error) {
 	if c.session != nil && c.phase == phaseOpen {
 		return l.readOnceTLS(c)
@@ -188,14 +189,14 @@ func (l *loop) readOnce(c *Conn) (Reason, error) {
 	return ReasonNone, nil
 }
 
-// recordRead updates c.drained and c.sawEOF from the result of a read into a buffer of the given size. It returns
-// ReasonClientReset if the read failed, and otherwise ReasonNone.
-func (c *Conn) recordRead(n int, err error, want int) Reason {
+// recordRead updates c.drained and c.sawEOF from the results n and err of a read into a buffer of bufferSize bytes. It
+// returns ReasonClientReset if the read failed with any error but EAGAIN, and otherwise ReasonNone.
+func (c *Conn) recordRead(n int, err error, bufferSize int) Reason {
 	switch {
 	case n > 0:
 		// A short read has emptied the socket. But if epoll has already reported a hang-up, no new event will come, so
 		// reading must continue up to the EOF.
-		c.drained = n < want && !c.peerHungUp
+		c.drained = n < bufferSize && !c.peerHungUp
 	case errors.Is(err, unix.EAGAIN):
 		c.drained = true
 	case err != nil:
@@ -213,18 +214,18 @@ func (l *loop) readOnceTLS(c *Conn) (Reason, error) {
 	s := c.session
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	carried := 0
+	partialLen := 0
 	if s.buffered != nil {
-		carried = copy(l.cipherBuf, s.buffered.data)
+		partialLen = copy(l.cipherBuf, s.buffered.data)
 		l.server.buffers.put(s.buffered)
 		s.buffered = nil
 	}
-	buf := l.cipherBuf[carried:max(scratchSize, len(l.largeFrameSpace(c)))]
+	buf := l.cipherBuf[partialLen:max(scratchSize, len(l.largeFrameSpace(c)))]
 	n, err := c.readSocket(buf)
 	if reason := c.recordRead(n, err, len(buf)); reason != ReasonNone {
 		return reason, err
 	}
-	s.raw = l.cipherBuf[:carried+n]
+	s.raw = l.cipherBuf[:partialLen+n]
 	reason, err := l.decrypt(c)
 	if len(s.raw) > 0 && reason == ReasonNone {
 		s.buffered = l.server.buffers.append(nil, s.raw)
@@ -328,15 +329,15 @@ func (l *loop) startHalfCloseTimer(c *Conn) {
 		l.halfClosed = map[*Conn]struct{}{}
 	}
 	l.halfClosed[c] = struct{}{}
-	t := task{conn: c, kind: taskHalfCloseTimeout, frame: c.frameCount}
+	t := task{conn: c, kind: taskHalfCloseTimeout, frameNumber: c.frameCount}
 	time.AfterFunc(halfCloseTimeout, func() { l.post(t) })
 }
 
-// closeIfUnanswered runs when the half-close timer of the given frame fires. It closes the connection if that frame
-// still has no response.
-func (l *loop) closeIfUnanswered(c *Conn, frame uint32) {
+// closeIfUnanswered runs when the half-close timer fires. frameNumber is the value of c.frameCount when the timer was
+// started. The connection is closed if it is still busy with that frame, unless a response is being written.
+func (l *loop) closeIfUnanswered(c *Conn, frameNumber uint32) {
 	c.mu.Lock()
-	unanswered := c.frameCount == frame && (c.frameSize != 0 || c.out == nil) && c.runState.Load() != runIdle
+	unanswered := c.frameCount == frameNumber && (c.frameSize != 0 || c.out == nil) && c.runState.Load() != runIdle
 	c.mu.Unlock()
 	if unanswered {
 		l.close(c, ReasonClientClosed, nil)

@@ -88,24 +88,25 @@ func New(options Options) *Server {
 	return s
 }
 
-// Listen binds a listener and starts to listen. Its connections are served from [Server.Start] on, or immediately if
-// the server has started. Loops are numbered consecutively across all listeners, in the order of the calls.
-func (s *Server) Listen(l Listener) (netip.AddrPort, error) {
-	bound, err := s.Bind(l)
+// Listen binds a listener, starts to listen, and returns the bound address. It combines [Server.Bind] and
+// [Bound.Serve], so the listener's connections are served from [Server.Start] on, or immediately if the server has
+// started.
+func (s *Server) Listen(config Listener) (netip.AddrPort, error) {
+	bound, err := s.Bind(config)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
 	return bound.Addr(), bound.Serve()
 }
 
-// bind applies the defaults to l, and creates a listener with a listening socket and loops, none of which is running
-// yet.
-func (s *Server) bind(l Listener) (*listener, error) {
-	l.Backlog = cmp.Or(l.Backlog, 50)
-	l.Threads = cmp.Or(l.Threads, 3)
-	l.MaxFrame = cmp.Or(l.MaxFrame, 100<<20)
-	l.MaxAuthFrame = cmp.Or(l.MaxAuthFrame, 512<<10)
-	if l.Protocol.TLS() && l.TLS == nil {
+// bind applies Kafka's defaults to config, and creates a listener with a listening socket and with loops that are not
+// running yet.
+func (s *Server) bind(config Listener) (*listener, error) {
+	config.Backlog = cmp.Or(config.Backlog, 50)
+	config.Threads = cmp.Or(config.Threads, 3)
+	config.MaxFrame = cmp.Or(config.MaxFrame, 100<<20)
+	config.MaxAuthFrame = cmp.Or(config.MaxAuthFrame, 512<<10)
+	if config.Protocol.TLS() && config.TLS == nil {
 		return nil, errNoTLSConfig
 	}
 	s.mu.Lock()
@@ -113,7 +114,7 @@ func (s *Server) bind(l Listener) (*listener, error) {
 	if s.stopped {
 		return nil, errStopped
 	}
-	added := &listener{Listener: l, server: s}
+	added := &listener{Listener: config, server: s}
 	added.loops.Store(&[]*loop{})
 	added.throttled.listener = added
 	if err := added.bind(); err != nil {
@@ -127,7 +128,8 @@ func (s *Server) bind(l Listener) (*listener, error) {
 	return added, nil
 }
 
-// newLoops creates n loops with the next processor numbers. Server.mu must be held.
+// newLoops creates n loops with the next processor numbers, which are consecutive across all listeners of the server.
+// Server.mu must be held.
 func (l *listener) newLoops(n int) ([]*loop, error) {
 	var loops []*loop
 	for i := range n {
@@ -207,6 +209,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 }
 
+// stop closes the listening sockets and asks all loops to exit, without waiting for them. Later calls do nothing.
 func (s *Server) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -233,7 +236,8 @@ func (s *Server) Connections() iter.Seq[*Conn] { return s.table.all() }
 // Unsent returns the total size in bytes of the responses that have not been written completely.
 func (s *Server) Unsent() int64 { return s.unsent.Load() }
 
-// Connection returns the connection with the given ID, or nil if there is none.
+// Connection returns the connection with the given ID, or nil if there is none. An ID ends in the processor number and
+// the index. Comparing those first avoids formatting the ID of every connection.
 func (s *Server) Connection(id string) *Conn {
 	parts := strings.Split(id, "-")
 	if len(parts) < 4 {

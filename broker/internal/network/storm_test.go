@@ -164,7 +164,8 @@ func TestNoSlotIsLeftAfterAStormOfEverything(t *testing.T) {
 	s.wantEstablished(t, 0)
 }
 
-// misbehave uses and closes a connection in a randomly chosen way. It does nothing if conn is nil.
+// misbehave uses and closes a connection in a randomly chosen way. hello is a ClientHello to send, or nil for a
+// listener that never uses TLS. It does nothing if conn is nil.
 func misbehave(conn *net.TCPConn, keys *pki, hello []byte) {
 	if conn == nil {
 		return

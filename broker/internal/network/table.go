@@ -79,6 +79,7 @@ func (t *table) all() iter.Seq[*Conn] {
 	}
 }
 
+// load returns the current chunks, or nil if nothing was ever added.
 func (t *table) load() []*chunk {
 	if chunks := t.chunks.Load(); chunks != nil {
 		return *chunks

@@ -69,8 +69,9 @@ func (t *throttledSockets) closeAll() {
 	t.closeUntil(math.MaxInt64)
 }
 
-func (t *throttledSockets) closeUntil(now int64) {
-	for len(t.held) > 0 && t.held[0].due <= now {
+// closeUntil closes the sockets that are due at or before cutoff, a time on the server's clock. t.mu must be held.
+func (t *throttledSockets) closeUntil(cutoff int64) {
+	for len(t.held) > 0 && t.held[0].due <= cutoff {
 		socket := heap.Pop(&t.held).(heldSocket) //nolint:forcetypeassert // The heap holds only heldSocket values.
 		t.listener.closeRefused(&socket.acceptedSocket, ReasonPerIPRate)
 	}

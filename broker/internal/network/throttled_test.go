@@ -15,7 +15,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// withIPRates returns an option that sets per-IP rate quotas, measured over two samples of the given size.
+// withIPRates returns an option that sets per-IP rate quotas, in connections per second. Rates are measured over two
+// samples that each last for window.
 func withIPRates(window time.Duration, byDefault int, overrides map[netip.Addr]int) func(*Options) {
 	return func(o *Options) {
 		o.Limits = quota.New(quota.Window{Samples: 2, Size: window}, quota.Default())
@@ -23,6 +24,7 @@ func withIPRates(window time.Duration, byDefault int, overrides map[netip.Addr]i
 	}
 }
 
+// wantThrottled waits until the first listener holds exactly n throttled sockets.
 func (s *testServer) wantThrottled(t *testing.T, n int64) {
 	t.Helper()
 	testenv.Eventually(t, fmt.Sprintf("%d sockets to be held", n), func() bool { return s.counts().Throttled == n })

@@ -73,7 +73,7 @@ func atomicLoadDuration(d *compactDuration) compactDuration {
 }
 
 // timestamps is the compact form of a [Timeline]. Stages are stored as offsets from the time of the accept. The fields
-// above the blank line are set before the value is shared. Those below it are set once each, atomically, by any
+// up to waitLimit are set before the value is shared. The remaining fields are set once each, atomically, by any
 // goroutine.
 type timestamps struct {
 	acceptedUnix  int64           // time of the accept, in Unix nanoseconds
@@ -132,8 +132,8 @@ func (s *timestamps) waited() quota.Waited {
 }
 
 // wallTime converts a time on the server's clock to wall-clock time.
-func (s *timestamps) wallTime(moment int64) time.Time {
-	return time.Unix(0, s.acceptedUnix+moment-s.accepted)
+func (s *timestamps) wallTime(clockNanos int64) time.Time {
+	return time.Unix(0, s.acceptedUnix+clockNanos-s.accepted)
 }
 
 // since returns when the socket was admitted, or when it was accepted if it was never admitted.

@@ -89,6 +89,7 @@ func (s *tlsSession) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// enqueue appends ciphertext to the connection's pending output. Conn.mu must be held.
 func (s *tlsSession) enqueue(p []byte) {
 	c := s.conn
 	if c.out == nil {
@@ -97,7 +98,8 @@ func (s *tlsSession) enqueue(p []byte) {
 	c.out.cipher = c.loop.server.buffers.append(c.out.cipher, p)
 }
 
-// readHandshake implements Read during the handshake. It blocks until a complete record has arrived.
+// readHandshake implements Read during the handshake. It blocks until a complete record has arrived, and remembers in
+// s.handshake.plainAlert whether the record is an unencrypted alert.
 func (s *tlsSession) readHandshake(p []byte) (int, error) {
 	if s.recordLeft == 0 {
 		if err := s.awaitRecord(); err != nil {
