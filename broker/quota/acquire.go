@@ -56,8 +56,8 @@ func (q *Connections) Acquire(ctx context.Context, name string, addr netip.Addr)
 }
 
 // recordRates records a connection on the creation rates of the broker and of the listener. It returns the longer of
-// their delays and the limit that imposed it. exempt is true if the listener is protected, so that the broker's rate
-// was skipped.
+// the two delays, and the limit that imposed that delay. exempt is true if the listener is protected (exempt from the
+// broker-wide limits), so that the broker's rate was skipped.
 func (q *Connections) recordRates(l *listener, now time.Time) (delay time.Duration, limit Limit, exempt bool) {
 	nowMs := q.millisSinceStart(now)
 	exempt = q.isProtected(l)
@@ -76,7 +76,9 @@ func (q *Connections) recordRates(l *listener, now time.Time) (delay time.Durati
 }
 
 // admit applies the per-IP limits and counts the connection (steps 3 and 4 of Acquire). The caller has found a free
-// slot. exempt means that the connection was not recorded on the broker's rate.
+// slot. If the address exceeds its rate quota, admit takes the connection off all rates again and returns a
+// ThrottledError. If the address is at its maximum, admit returns both a slot and a TooManyError. exempt means that the
+// connection was not recorded on the broker's rate.
 func (q *Connections) admit(l *listener, addr netip.Addr, exempt bool, now time.Time) (Slot, error) {
 	nowMs := q.millisSinceStart(now)
 	q.ips.expireSensors(nowMs, expiriesPerAdmission)

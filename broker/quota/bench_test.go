@@ -18,7 +18,8 @@ func connectAddresses(b *testing.B, q *Connections, n int) {
 }
 
 // benchmarkAdmissions measures one Acquire and its Release, which the acceptor and the network loop run for every
-// connection. They must not allocate.
+// connection. They must not allocate. ipRate is the default per-IP rate quota, and addresses is the number of addresses
+// that are connected beforehand.
 func benchmarkAdmissions(b *testing.B, c Config, ipRate, addresses int) {
 	b.Helper()
 	// a short sample size, so that the ring of samples fills up during the benchmark

@@ -45,7 +45,7 @@ type byteSensor struct {
 	group        Group
 	bytes        rate
 	throttleTime average
-	lastUse      int64
+	lastUseMs    int64
 }
 
 // cost returns the estimated memory of the group's sensor, in bytes.
@@ -55,7 +55,7 @@ func (g Group) cost() int { return sensorCost + len(g.User) + len(g.ClientID) }
 func NewByteRates(w Window) *ByteRates {
 	w = w.withDefaults()
 	return &ByteRates{
-		window: window{samples: w.Samples, size: w.Size.Milliseconds()}, start: time.Now(), budget: sensorBudget,
+		window: window{samples: w.Samples, sizeMs: w.Size.Milliseconds()}, start: time.Now(), budget: sensorBudget,
 		sensors: map[Group]*list.Element{}, overflow: map[ClientEntity]*byteSensor{},
 	}
 }
@@ -93,7 +93,7 @@ func (b *ByteRates) Burst(user, clientID string) (bytes float64, limited bool) {
 		return 0, false
 	}
 	_, limit, limited := limits.quota(limits.group(user, clientID))
-	return limit * float64(b.window.samples-1) * float64(b.window.size) / 1000, limited
+	return limit * float64(b.window.samples-1) * float64(b.window.sizeMs) / 1000, limited
 }
 
 // record counts bytes for a client and returns its throttle time. If the client is throttled, the bytes stay counted
@@ -108,46 +108,47 @@ func (b *ByteRates) record(user, clientID string, bytes int, countIfThrottled bo
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	now := b.now()
-	s := b.sensor(group, entity, now)
+	nowMs := b.nowMs()
+	s := b.sensor(group, entity, nowMs)
 	if s == nil {
 		return 0
 	}
-	s.lastUse = now
-	s.bytes.record(b.window, int64(bytes), now)
-	s.bytes.purge(b.window, now)
-	perSecond, elapsed := s.bytes.measure(b.window, now)
+	s.lastUseMs = nowMs
+	s.bytes.record(b.window, int64(bytes), nowMs)
+	s.bytes.purge(b.window, nowMs)
+	perSecond, elapsedMs := s.bytes.measure(b.window, nowMs)
 	if !limited || perSecond <= limit {
 		return 0
 	}
-	delay := time.Duration(min(excessMillis(perSecond, limit, elapsed), math.MaxInt32)) * time.Millisecond
+	delay := time.Duration(min(excessMillis(perSecond, limit, elapsedMs), math.MaxInt32)) * time.Millisecond
 	if delay > 0 {
-		s.throttleTime.record(delay, now)
+		s.throttleTime.record(delay, nowMs)
 		if !countIfThrottled {
-			s.bytes.record(b.window, -int64(bytes), now)
+			s.bytes.record(b.window, -int64(bytes), nowMs)
 		}
 	}
 	return delay
 }
 
-func (b *ByteRates) now() int64 { return time.Since(b.start).Milliseconds() }
+// nowMs returns the milliseconds since b was created.
+func (b *ByteRates) nowMs() int64 { return time.Since(b.start).Milliseconds() }
 
 // sensor drops expired sensors, and returns the sensor that measures a group, creating it if needed. If there is no
 // memory for a new sensor, it returns nil for a group without a quota, and the entity's shared overflow sensor for a
 // group whose quota comes from a default entity.
-func (b *ByteRates) sensor(group Group, entity ClientEntity, now int64) *byteSensor {
-	b.expire(now)
+func (b *ByteRates) sensor(group Group, entity ClientEntity, nowMs int64) *byteSensor {
+	b.expire(nowMs)
 	if e := b.sensors[group]; e != nil {
 		b.byUse.MoveToBack(e)
 		return sensorOf(e)
 	}
 	switch {
 	case entity == ClientEntity{}:
-		if !b.makeRoom(b.budget/2-group.cost(), now) {
+		if !b.makeRoom(b.budget/2-group.cost(), nowMs) {
 			return nil
 		}
 	case entity.User.Default || entity.ClientID.Default:
-		if !b.makeRoom(b.budget-group.cost(), now) {
+		if !b.makeRoom(b.budget-group.cost(), nowMs) {
 			if b.overflow[entity] == nil {
 				b.overflow[entity] = &byteSensor{}
 			}
@@ -158,7 +159,7 @@ func (b *ByteRates) sensor(group Group, entity ClientEntity, now int64) *byteSen
 	default:
 	}
 	s := &byteSensor{group: group}
-	if shared := b.overflow[entity]; shared != nil && b.hasRecentUse(shared, now) {
+	if shared := b.overflow[entity]; shared != nil && b.hasRecentUse(shared, nowMs) {
 		// Start with a copy of the shared sensor's samples, because the group may have been counted there. With empty
 		// samples it could send a second burst.
 		s.bytes = shared.bytes
@@ -170,27 +171,28 @@ func (b *ByteRates) sensor(group Group, entity ClientEntity, now int64) *byteSen
 }
 
 // hasRecentUse reports whether s has recorded anything within its window.
-func (b *ByteRates) hasRecentUse(s *byteSensor, now int64) bool {
-	return now-s.lastUse < b.window.expireAge()
+func (b *ByteRates) hasRecentUse(s *byteSensor, nowMs int64) bool {
+	return nowMs-s.lastUseMs < b.window.expireAgeMs()
 }
 
 // makeRoom drops sensors that have recorded nothing within their window, least recently used first, until b.used is at
-// most the target. It reports whether it reached the target.
-func (b *ByteRates) makeRoom(target int, now int64) bool {
-	for e := b.byUse.Front(); e != nil && b.used > target && !b.hasRecentUse(sensorOf(e), now); e = b.byUse.Front() {
+// most targetBytes. It reports whether enough memory was freed.
+func (b *ByteRates) makeRoom(targetBytes int, nowMs int64) bool {
+	for e := b.byUse.Front(); e != nil && b.used > targetBytes && !b.hasRecentUse(sensorOf(e), nowMs); e = b.byUse.Front() {
 		b.drop(e)
 	}
-	return b.used <= target
+	return b.used <= targetBytes
 }
 
 // expire drops the sensors that have been unused for sensorExpiryMs, or for the whole window if that is longer.
-func (b *ByteRates) expire(now int64) {
-	maxIdleMs := max(sensorExpiryMs, b.window.expireAge())
-	for e := b.byUse.Front(); e != nil && now-sensorOf(e).lastUse >= maxIdleMs; e = b.byUse.Front() {
+func (b *ByteRates) expire(nowMs int64) {
+	maxIdleMs := max(sensorExpiryMs, b.window.expireAgeMs())
+	for e := b.byUse.Front(); e != nil && nowMs-sensorOf(e).lastUseMs >= maxIdleMs; e = b.byUse.Front() {
 		b.drop(e)
 	}
 }
 
+// drop removes the sensor in e, and returns the sensor's memory to the budget.
 func (b *ByteRates) drop(e *list.Element) {
 	group := sensorOf(e).group
 	b.byUse.Remove(e)
@@ -198,6 +200,7 @@ func (b *ByteRates) drop(e *list.Element) {
 	b.used -= group.cost()
 }
 
+// sensorOf returns the sensor in an element of ByteRates.byUse.
 func sensorOf(e *list.Element) *byteSensor { return e.Value.(*byteSensor) } //nolint:forcetypeassert // byUse holds only *byteSensor values.
 
 // Usage is the measured rate of one group.
@@ -215,12 +218,12 @@ type Usage struct {
 // Usage returns the rate of every measured group, in no particular order.
 func (b *ByteRates) Usage() []Usage {
 	b.mu.Lock()
-	now := b.now()
-	b.expire(now)
+	nowMs := b.nowMs()
+	b.expire(nowMs)
 	usages := make([]Usage, 0, len(b.sensors)+len(b.overflow))
 	add := func(s *byteSensor, u Usage) {
-		u.PerSecond, _ = s.bytes.measure(b.window, now)
-		u.ThrottleTime = s.throttleTime.measure(now)
+		u.PerSecond, _ = s.bytes.measure(b.window, nowMs)
+		u.ThrottleTime = s.throttleTime.measure(nowMs)
 		usages = append(usages, u)
 	}
 	for group, e := range b.sensors {
@@ -228,7 +231,7 @@ func (b *ByteRates) Usage() []Usage {
 	}
 	groupCount := len(usages)
 	for entity, s := range b.overflow {
-		if b.hasRecentUse(s, now) {
+		if b.hasRecentUse(s, nowMs) {
 			add(s, Usage{Entity: entity, Overflow: true})
 		}
 	}

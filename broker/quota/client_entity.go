@@ -21,6 +21,7 @@ type byteLimits struct {
 	allUsers, allClientIDs, anyClientID bool
 }
 
+// newByteLimits wraps the given quotas, and records which parts (user, client ID) their entities have.
 func newByteLimits(byEntity map[ClientEntity]float64) *byteLimits {
 	l := &byteLimits{byEntity: byEntity, allUsers: true, allClientIDs: true}
 	for e := range byEntity {
@@ -41,13 +42,13 @@ func (l *byteLimits) group(user, clientID string) Group {
 	case !l.anyClientID:
 		return Group{User: user}
 	}
-	for _, u := range [...]Name{{Value: user}, {Default: true}} {
-		for _, c := range [...]Name{{Value: clientID}, {Default: true}} {
-			if _, set := l.byEntity[ClientEntity{u, c}]; set && u != (Name{}) && c != (Name{}) {
+	for _, userPart := range [...]Name{{Value: user}, {Default: true}} {
+		for _, clientPart := range [...]Name{{Value: clientID}, {Default: true}} {
+			if _, set := l.byEntity[ClientEntity{userPart, clientPart}]; set && userPart != (Name{}) && clientPart != (Name{}) {
 				return Group{user, clientID}
 			}
 		}
-		if _, set := l.byEntity[ClientEntity{User: u}]; set {
+		if _, set := l.byEntity[ClientEntity{User: userPart}]; set {
 			return Group{User: user}
 		}
 	}
@@ -57,10 +58,10 @@ func (l *byteLimits) group(user, clientID string) Group {
 // quota returns the most specific entity with a quota that matches a group, and that quota. The last result is false if
 // there is none. As in Kafka, a default does not match an empty name.
 func (l *byteLimits) quota(g Group) (entity ClientEntity, limit float64, limited bool) {
-	for _, u := range [...]Name{{Value: g.User}, {Default: g.User != ""}} {
-		for _, c := range [...]Name{{Value: g.ClientID}, {Default: g.ClientID != ""}} {
-			if limit, limited = l.byEntity[ClientEntity{u, c}]; limited {
-				return ClientEntity{u, c}, limit, true
+	for _, userPart := range [...]Name{{Value: g.User}, {Default: g.User != ""}} {
+		for _, clientPart := range [...]Name{{Value: g.ClientID}, {Default: g.ClientID != ""}} {
+			if limit, limited = l.byEntity[ClientEntity{userPart, clientPart}]; limited {
+				return ClientEntity{userPart, clientPart}, limit, true
 			}
 		}
 	}

@@ -45,7 +45,9 @@ func TestConcurrentUseLeaksNoSlots(t *testing.T) {
 	t.Logf("%d open at the end, loops woken %d times", n, woken.Load())
 }
 
-func runAcceptor(ctx context.Context, t *testing.T, q *Connections, name string, open *sync.Map, r *rand.Rand) {
+// runAcceptor simulates the acceptor of the named listener until ctx ends. It acquires slots for random addresses, with
+// random timeouts, and stores the slots of admitted connections in openSlots.
+func runAcceptor(ctx context.Context, t *testing.T, q *Connections, name string, openSlots *sync.Map, r *rand.Rand) {
 	t.Helper()
 	for ctx.Err() == nil {
 		attemptCtx, cancel := context.WithTimeout(ctx, time.Duration(1+r.IntN(20))*time.Millisecond)
@@ -55,7 +57,7 @@ func runAcceptor(ctx context.Context, t *testing.T, q *Connections, name string,
 		var throttled *ThrottledError
 		switch {
 		case err == nil:
-			open.Store(&slot, name)
+			openSlots.Store(&slot, name)
 		case errors.As(err, &tooMany):
 			slot.Release()
 		case errors.As(err, &throttled), errors.Is(err, ErrNoListener), errors.Is(err, context.DeadlineExceeded):
@@ -67,9 +69,9 @@ func runAcceptor(ctx context.Context, t *testing.T, q *Connections, name string,
 }
 
 // runCloser simulates a listener's network loops. It evicts excess connections, and closes others at random.
-func runCloser(ctx context.Context, q *Connections, name string, open *sync.Map, r *rand.Rand) {
+func runCloser(ctx context.Context, q *Connections, name string, openSlots *sync.Map, r *rand.Rand) {
 	for ctx.Err() == nil {
-		open.Range(func(slot, listenerName any) bool {
+		openSlots.Range(func(slot, listenerName any) bool {
 			s := slot.(*Slot)
 			if listenerName != name {
 				return true
@@ -79,7 +81,7 @@ func runCloser(ctx context.Context, q *Connections, name string, open *sync.Map,
 				_, evict = s.Evict()
 			}
 			if evict || r.IntN(4) == 0 {
-				open.Delete(s)
+				openSlots.Delete(s)
 				s.Release()
 			}
 			return ctx.Err() == nil
@@ -87,6 +89,7 @@ func runCloser(ctx context.Context, q *Connections, name string, open *sync.Map,
 	}
 }
 
+// runReconfigurer sets random limits every few milliseconds until ctx ends, and sometimes replaces a listener.
 func runReconfigurer(ctx context.Context, q *Connections, r *rand.Rand) {
 	pick := func(values ...int) int { return values[r.IntN(len(values))] }
 	for ctx.Err() == nil {
@@ -105,6 +108,7 @@ func runReconfigurer(ctx context.Context, q *Connections, r *rand.Rand) {
 	}
 }
 
+// runStateReader reads the state and records blocked time, once per millisecond until ctx ends.
 func runStateReader(ctx context.Context, q *Connections) {
 	for ctx.Err() == nil {
 		q.State()

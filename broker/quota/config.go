@@ -88,6 +88,7 @@ func canonical(addr netip.Addr) netip.Addr {
 	return addr.Unmap().WithZone("")
 }
 
+// canonicalKeys returns a copy of m whose addresses are in canonical form.
 func canonicalKeys(m map[netip.Addr]int) map[netip.Addr]int {
 	c := make(map[netip.Addr]int, len(m))
 	for addr, value := range m {

@@ -32,7 +32,7 @@ type Connections struct {
 func New(w Window, c Config) *Connections {
 	w = w.withDefaults()
 	q := &Connections{
-		window:    window{samples: w.Samples, size: w.Size.Milliseconds()},
+		window:    window{samples: w.Samples, sizeMs: w.Size.Milliseconds()},
 		start:     time.Now(),
 		config:    c.clone(),
 		listeners: map[string]*listener{},
@@ -79,8 +79,8 @@ func (q *Connections) beginUpdate() {
 	q.recordBlockingLimits()
 }
 
-// endUpdate unlocks q.mu after counts or limits may have changed. It publishes the new excess, and calls onExcess if
-// the excess has grown.
+// endUpdate unlocks q.mu after counts or limits may have changed. It publishes the new excess, which is the number of
+// connections that must still be evicted, and calls onExcess if the excess has grown.
 func (q *Connections) endUpdate() {
 	before := q.excess.Load()
 	after := q.unclaimedExcess()

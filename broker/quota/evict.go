@@ -1,9 +1,9 @@
 package quota
 
-// Exceeded reports whether a connection of the named listener should be evicted. That is the case if the broker is
-// above max.connections, or if the listener uses TLS and the broker is above max.ssl.connections. It is never the case
-// for a protected listener, and a listener's own limit evicts nothing. While no limit is exceeded, the call costs one
-// atomic load.
+// Exceeded reports whether a connection of the named listener should be evicted: the broker is above max.connections,
+// or the listener uses TLS and the broker is above max.ssl.connections. Connections that [Slot.Evict] has already
+// claimed do not count. The result is always false for a protected listener (see [Config.InterBroker]), and a
+// listener's own limit evicts nothing. While no limit is exceeded, the call costs one atomic load.
 //
 // If the result is true, a network loop calls [Slot.Evict] on its least recently used connection.
 func (q *Connections) Exceeded(name string) bool {
@@ -39,6 +39,7 @@ func (s *Slot) Evict() (Limit, bool) {
 	return limit, true
 }
 
+// unclaim removes a slot that is being released from the counts of connections that are claimed for eviction.
 func (q *Connections) unclaim(s *Slot) {
 	q.claims--
 	if s.tls {

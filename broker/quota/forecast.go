@@ -54,10 +54,10 @@ func (q *Connections) Forecast(name string, addr netip.Addr) (Forecast, error) {
 }
 
 // predictThrottle returns the delay that throttle would return, without recording an event.
-func (r *rate) predictThrottle(w window, limit int, now int64) time.Duration {
+func (r *rate) predictThrottle(w window, limit int, nowMs int64) time.Duration {
 	if limit == Unlimited {
 		return 0
 	}
 	clone := rate{sampledStat{ring: slices.Clone(r.ring), current: r.current}}
-	return clone.throttle(w, limit, now)
+	return clone.throttle(w, limit, nowMs)
 }

@@ -23,6 +23,9 @@ func TestForecastMatchesAcquireAndChangesNothing(t *testing.T) {
 	}
 }
 
+// checkRandomForecasts opens and closes connections at random times, from four addresses on three listeners. Before
+// each connection it gets a forecast. It checks that this leaves the state unchanged, and that Acquire then does what
+// was predicted.
 func checkRandomForecasts(t *testing.T, r *rand.Rand) {
 	t.Helper()
 	c := Default()
@@ -47,11 +50,11 @@ func checkRandomForecasts(t *testing.T, r *rand.Rand) {
 		}
 		name, addr := names[r.IntN(len(names))], netip.AddrFrom4([4]byte{10, 0, 0, byte(1 + r.IntN(4))})
 		before := fmt.Sprint(q.State(), q.IP(addr))
-		f, err := q.Forecast(name, addr)
+		forecast, err := q.Forecast(name, addr)
 		if after := fmt.Sprint(q.State(), q.IP(addr)); err != nil || after != before {
 			t.Fatalf("Forecast() = %v, and the state went from %s to %s", err, before, after)
 		}
-		open = append(open, f.checkAgainstAcquire(t, q, name, addr))
+		open = append(open, forecast.checkAgainstAcquire(t, q, name, addr))
 	}
 	for _, s := range open {
 		s.Release()

@@ -20,7 +20,8 @@ const (
 
 func addr(s string) netip.Addr { return netip.MustParseAddr(s) }
 
-// clientAddr returns the default client address for a listener.
+// clientAddr returns the default client address for a listener. Its last byte is the first letter of the listener's
+// name, so that each listener has a different address.
 func clientAddr(listener string) netip.Addr {
 	return netip.AddrFrom4([4]byte{10, 0, 0, listener[0]})
 }
@@ -98,6 +99,8 @@ func (a *attempt) mustWait(t *testing.T, why string) {
 	}
 }
 
+// mustBeAdmitted fails the test if the connection is still waiting or was refused. description identifies the
+// connection in the message.
 func (a *attempt) mustBeAdmitted(t *testing.T, description string) {
 	t.Helper()
 	if a.isWaiting() || a.err != nil {

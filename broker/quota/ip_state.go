@@ -59,16 +59,16 @@ func (q *Connections) EachIPRate(f func(addr netip.Addr, perSecond float64) bool
 		addr      netip.Addr
 		perSecond float64
 	}
-	now := q.millisSinceStart(time.Now())
+	nowMs := q.millisSinceStart(time.Now())
 	q.mu.Lock()
-	for !q.ips.expireSensors(now, entriesPerLock) {
+	for !q.ips.expireSensors(nowMs, entriesPerLock) {
 		q.yieldLock()
 	}
 	q.mu.Unlock()
 	var rows []row
 	q.forEachIPEntry(func(e *ipEntry) {
 		if e.sensor != nil {
-			perSecond, _ := e.sensor.measure(q.window, now)
+			perSecond, _ := e.sensor.measure(q.window, nowMs)
 			rows = append(rows, row{e.addr, perSecond})
 		}
 	})

@@ -32,7 +32,7 @@ type ipEntry struct {
 type ipSensor struct {
 	rate
 	entry      *ipEntry
-	lastUse    int64
+	lastUseMs  int64
 	prev, next *ipSensor
 }
 
@@ -71,8 +71,8 @@ func (t *ipTable) getOrCreate(addr netip.Addr) *ipEntry {
 	return e
 }
 
-// dropIfUnused removes the entry if it has neither connections nor a sensor, and may keep it for reuse. It also
-// rebuilds the map, to free memory, once that has shrunk far below a large peak.
+// dropIfUnused removes the entry if it has neither connections nor a sensor, and may keep the entry for reuse. It also
+// rebuilds the map, to free memory, once the map has shrunk to less than a sixteenth of a large peak.
 func (t *ipTable) dropIfUnused(e *ipEntry) {
 	if e.count > 0 || e.sensor != nil {
 		return
@@ -98,31 +98,32 @@ func (t *ipTable) rateLimit(addr netip.Addr) (perSecond int, override bool) {
 	return t.defaultRate, false
 }
 
-// touchSensor returns the sensor of an address, creating it if needed, and marks it as the most recently used.
-func (t *ipTable) touchSensor(e *ipEntry, now int64) *ipSensor {
+// touchSensor returns the sensor of an address, creating the sensor if needed, and moves it to the end of the circular
+// list, as the most recently used.
+func (t *ipTable) touchSensor(e *ipEntry, nowMs int64) *ipSensor {
 	s := e.sensor
 	if s == nil {
 		s = &ipSensor{entry: e}
 		e.sensor = s
 	} else {
 		s.prev.next, s.next.prev = s.next, s.prev
-		if now-s.lastUse > sensorExpiryMs { // The sensor has expired but was not dropped yet, so start it empty.
+		if nowMs-s.lastUseMs > sensorExpiryMs { // The sensor has expired but was not dropped yet, so start it empty.
 			s.rate = rate{}
 		}
 	}
-	s.lastUse = now
-	root := &t.sensors
-	s.prev, s.next = root.prev, root
-	root.prev.next, root.prev = s, s
+	s.lastUseMs = nowMs
+	sentinel := &t.sensors
+	s.prev, s.next = sentinel.prev, sentinel
+	sentinel.prev.next, sentinel.prev = s, s
 	return s
 }
 
-// expireSensors drops sensors that have been unused for over an hour, but no more than the given number. It returns
-// false if it dropped that many, in which case expired sensors may remain.
-func (t *ipTable) expireSensors(now int64, budget int) bool {
-	for ; budget > 0; budget-- {
+// expireSensors drops up to maxDrops sensors that have been unused for over an hour. It returns true if it ran out of
+// expired sensors, and false if it dropped maxDrops sensors, in which case more may remain.
+func (t *ipTable) expireSensors(nowMs int64, maxDrops int) bool {
+	for ; maxDrops > 0; maxDrops-- {
 		s := t.sensors.next
-		if s == &t.sensors || now-s.lastUse <= sensorExpiryMs {
+		if s == &t.sensors || nowMs-s.lastUseMs <= sensorExpiryMs {
 			return true
 		}
 		s.prev.next, s.next.prev = s.next, s.prev

@@ -108,6 +108,7 @@ func TestMemoryOfManyAddressesIsFreed(t *testing.T) {
 	}
 }
 
+// measuredIPRates returns the connections per second of each address whose rate is measured.
 func measuredIPRates(q *Connections) map[netip.Addr]float64 {
 	rates := map[netip.Addr]float64{}
 	q.EachIPRate(func(a netip.Addr, perSecond float64) bool {

@@ -40,6 +40,8 @@ func (q *Connections) RemoveListener(name string) {
 	q.admitWaiters()
 }
 
+// removeListenerLocked removes the named listener, if it exists, and fails the connections that wait on it. q.mu must
+// be held.
 func (q *Connections) removeListenerLocked(name string) {
 	l, ok := q.listeners[name]
 	if !ok {

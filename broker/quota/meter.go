@@ -38,27 +38,29 @@ func (m *meter) mark(d time.Duration, now time.Time) {
 	m.sinceTick += uint64(max(d, 0))
 }
 
-// catchUp applies the ticks that are due by now to the exponentially weighted moving averages. The first of those ticks
-// gets the time that was marked since the previous tick. The others get zero, so they only decay the averages.
+// catchUp applies the ticks that are due by now to the exponentially weighted moving averages. The first due tick gets
+// the blocked time that was marked since the previous tick. The other ticks get zero, so they only decay the averages.
+// The meter's very first tick sets the averages directly.
 func (m *meter) catchUp(now time.Time) {
 	ticks := int64(now.Sub(m.start) / tickInterval)
-	missed := ticks - m.ticks
-	if missed <= 0 {
+	dueTicks := ticks - m.ticks
+	if dueTicks <= 0 {
 		return
 	}
-	instant := float64(m.sinceTick) / float64(tickInterval)
+	latestRate := float64(m.sinceTick) / float64(tickInterval)
 	for i, minutes := range movingRateMinutes() {
 		alpha := 1 - math.Exp(-tickInterval.Minutes()/minutes)
 		if m.ticks == 0 {
-			m.rates[i] = instant
+			m.rates[i] = latestRate
 		} else {
-			m.rates[i] += alpha * (instant - m.rates[i])
+			m.rates[i] += alpha * (latestRate - m.rates[i])
 		}
-		m.rates[i] *= math.Pow(1-alpha, float64(missed-1))
+		m.rates[i] *= math.Pow(1-alpha, float64(dueTicks-1))
 	}
 	m.ticks, m.sinceTick = ticks, 0
 }
 
+// read applies the ticks that are due, and returns a snapshot of the meter.
 func (m *meter) read(now time.Time) Meter {
 	m.catchUp(now)
 	result := Meter{Count: m.count, OneMinute: m.rates[0], FiveMinute: m.rates[1], FifteenMinute: m.rates[2]}

@@ -74,6 +74,7 @@ func (r *scriptRunner) nextChoice(n int) int {
 	return int(b) % n
 }
 
+// pickOne returns the value that the next byte of the script selects.
 func pickOne[T any](r *scriptRunner, values ...T) T { return values[r.nextChoice(len(values))] }
 
 func modelListeners() []string { return []string{"PLAIN", "SSL", "SASL_SSL", internal} }
@@ -82,11 +83,14 @@ func modelAddrs() []netip.Addr {
 	return []netip.Addr{addr("10.0.0.1"), addr("10.0.0.2"), addr("::1"), addr("10.0.0.4")}
 }
 
+// runScript creates a Connections and a reference model with the same window, config and listeners, applies each
+// operation of the script to both, and compares them. The script's bytes make all choices. Every second listener uses
+// TLS.
 func runScript(t *testing.T, script []byte) {
 	t.Helper()
 	r := &scriptRunner{t: t, script: script}
 	w := Window{Samples: pickOne(r, 11, 2, 3, 1), Size: pickOne(r, time.Second, 2*time.Second, 300*time.Millisecond)}
-	c := r.config()
+	c := r.nextConfig()
 	r.actual, r.model = New(w, c), newReference(w, c)
 	r.actual.OnExcess(func() { r.woken.Add(1) })
 	for i, name := range modelListeners()[:2+r.nextChoice(3)] {
@@ -99,7 +103,9 @@ func runScript(t *testing.T, script []byte) {
 	r.finish()
 }
 
-func (r *scriptRunner) config() Config {
+// nextConfig returns a config whose limits the next bytes of the script select. A value is listed several times to make
+// it more likely.
+func (r *scriptRunner) nextConfig() Config {
 	limit := func() int { return pickOne(r, Unlimited, Unlimited, 0, 1, 2, 3, 5, 8, 12) }
 	rate := func() int { return pickOne(r, Unlimited, Unlimited, Unlimited, 0, 1, 3, 7, 20) }
 	c := Config{
@@ -115,7 +121,8 @@ func (r *scriptRunner) config() Config {
 	return c
 }
 
-// step applies one operation and compares the results.
+// step applies the operation that the script selects, and compares the results. Each operation has a range of the
+// numbers from 0 to 31, and a wider range makes the operation more frequent.
 func (r *scriptRunner) step() {
 	r.steps++
 	excessBefore, wokenBefore, stateBefore := r.model.excess(), r.woken.Load(), r.actual.State()
@@ -129,9 +136,9 @@ func (r *scriptRunner) step() {
 	case op < 20:
 		r.cancel()
 	case op < 21 && len(r.released) > 0:
-		r.released[r.nextChoice(len(r.released))].real.slot.Release() // a second Release must have no effect
+		r.released[r.nextChoice(len(r.released))].actual.slot.Release() // a second Release must have no effect
 	case op < 22:
-		c := r.config()
+		c := r.nextConfig()
 		r.model.configure(c)
 		r.actual.Configure(c)
 	case op < 23:
@@ -145,9 +152,9 @@ func (r *scriptRunner) step() {
 		r.model.removeListener(name)
 		r.actual.RemoveListener(name)
 	default:
-		d := pickOne(r, 1, 10, 37, 100, 333, 1000, 1000, 2500, 12_000, 61_000, 3_700_000)
-		r.model.advanceTime(time.Duration(d) * time.Millisecond)
-		advanceTime(time.Duration(d) * time.Millisecond)
+		millis := pickOne(r, 1, 10, 37, 100, 333, 1000, 1000, 2500, 12_000, 61_000, 3_700_000)
+		r.model.advanceTime(time.Duration(millis) * time.Millisecond)
+		advanceTime(time.Duration(millis) * time.Millisecond)
 	}
 	synctest.Wait()
 	if r.model.excess() > excessBefore && r.woken.Load() == wokenBefore {
@@ -157,6 +164,8 @@ func (r *scriptRunner) step() {
 	r.checkInvariants(stateBefore)
 }
 
+// connect opens a connection in the model and in the Connections, with the listener and the address that the script
+// selects.
 func (r *scriptRunner) connect() {
 	name, from := pickOne(r, modelListeners()...), pickOne(r, modelAddrs()...)
 	c := r.model.connect(name, from)
@@ -167,21 +176,23 @@ func (r *scriptRunner) connect() {
 		}
 		return
 	}
-	c.real = a
+	c.actual = a
 	r.pending = append(r.pending, c)
 }
 
+// release releases the slot of an open connection that the script selects, in the model and in the Connections.
 func (r *scriptRunner) release() {
 	if n := len(r.model.conns); n > 0 {
 		c := r.model.conns[r.nextChoice(n)]
 		r.model.release(c)
-		c.real.slot.Release()
+		c.actual.slot.Release()
 		if len(r.released) < 8 {
 			r.released = append(r.released, c)
 		}
 	}
 }
 
+// evict calls Evict on an open connection that the script selects, and compares the result with the model.
 func (r *scriptRunner) evict() {
 	if n := len(r.model.conns); n > 0 {
 		c := r.model.conns[r.nextChoice(n)]
@@ -190,20 +201,22 @@ func (r *scriptRunner) evict() {
 			want = r.model.exceeded(c.listener, c.listener.tls)
 			c.claimed = want != None
 		}
-		if got, ok := c.real.slot.Evict(); got != want || ok != (want != None) {
+		if got, ok := c.actual.slot.Evict(); got != want || ok != (want != None) {
 			r.t.Errorf("Evict() = %v, %v, want %v", got, ok, want)
 		}
 	}
 }
 
+// cancel aborts the wait of a connection that the script selects, in the model and in the Connections.
 func (r *scriptRunner) cancel() {
 	if n := len(r.model.waiting); n > 0 {
 		c := r.model.waiting[r.nextChoice(n)]
 		r.model.abort(c, isAborted)
-		c.real.cancel()
+		c.actual.cancel()
 	}
 }
 
+// setIPRates sets per-IP rate quotas that the script selects, in the model and in the Connections.
 func (r *scriptRunner) setIPRates() {
 	byDefault, rates := pickOne(r, Unlimited, Unlimited, 0, 2, 10), map[netip.Addr]int{}
 	for range r.nextChoice(3) {
@@ -213,17 +226,18 @@ func (r *scriptRunner) setIPRates() {
 	r.actual.SetIPRates(byDefault, rates)
 }
 
-// compare checks all outcomes and the state against the reference model.
+// compare checks the outcomes of the pending connections and the state against the reference model. It compares the
+// per-IP sensors only at every eighth step.
 func (r *scriptRunner) compare() {
 	r.pending = slices.DeleteFunc(r.pending, func(c *refConn) bool {
-		if c.real.isWaiting() != (c.outcome == waits) {
-			r.t.Errorf("step %d: waits = %v, want %v", r.steps, c.real.isWaiting(), c.outcome)
+		if c.actual.isWaiting() != (c.outcome == waits) {
+			r.t.Errorf("step %d: waits = %v, want %v", r.steps, c.actual.isWaiting(), c.outcome)
 		}
 		if c.outcome == waits || r.t.Failed() {
 			return false
 		}
-		if got := outcomeOf(c.real.err); got != c.outcome || c.real.waited != c.waited {
-			r.t.Errorf("step %d: %s after %+v, want %s after %+v", r.steps, got, c.real.waited, c.outcome, c.waited)
+		if got := outcomeOf(c.actual.err); got != c.outcome || c.actual.waited != c.waited {
+			r.t.Errorf("step %d: %s after %+v, want %s after %+v", r.steps, got, c.actual.waited, c.outcome, c.waited)
 		}
 		return true
 	})
@@ -273,6 +287,8 @@ func outcomeOf(err error) outcome {
 	return isAborted
 }
 
+// compareListener checks a listener's counts and rates, the result of Exceeded, and the listener's waiting connection
+// against the reference model.
 func (r *scriptRunner) compareListener(got ListenerState) {
 	l, now := r.model.listeners[got.Name], r.model.ms()
 	perSecond, _ := l.created.clone().rate(now)
@@ -292,7 +308,7 @@ func (r *scriptRunner) compareListener(got ListenerState) {
 		r.t.Errorf("step %d: waiting = %+v, want %v", r.steps, got.Waiting, i >= 0)
 	} else if i >= 0 {
 		c := r.model.waiting[i]
-		want := Waiting{Addr: c.addr, Since: c.since, Limit: c.rate, Delay: c.delay}
+		want := Waiting{Addr: c.addr, Since: c.since, Limit: c.rateLimit, Delay: c.delay}
 		if !r.model.now.Before(c.since.Add(c.delay)) {
 			want.Limit = r.model.blockingLimit(l)
 		}
@@ -305,28 +321,29 @@ func (r *scriptRunner) compareListener(got ListenerState) {
 // compareSensors compares the per-IP rates, and checks that no unused address is still tracked.
 func (r *scriptRunner) compareSensors() {
 	got := measuredIPRates(r.actual)
-	entries := 0
+	wantEntries := 0
 	for _, a := range modelAddrs() {
 		s := r.model.sensors[a]
-		alive := s != nil && r.model.ms()-s.last <= 3_600_000
+		wantSensor := s != nil && r.model.ms()-s.last <= 3_600_000
 		perSecond, measured := got[a]
-		if measured != alive {
-			r.t.Errorf("step %d: %v has a sensor: %v, want %v", r.steps, a, measured, alive)
-		} else if alive {
+		if measured != wantSensor {
+			r.t.Errorf("step %d: %v has a sensor: %v, want %v", r.steps, a, measured, wantSensor)
+		} else if wantSensor {
 			if want, _ := s.clone().rate(r.model.ms()); perSecond != want {
 				r.t.Errorf("step %d: %v has a rate of %v, want %v", r.steps, a, perSecond, want)
 			}
 		}
-		if alive || count(r.model.conns, func(c *refConn) bool { return c.addr == a }) > 0 {
-			entries++
+		if wantSensor || count(r.model.conns, func(c *refConn) bool { return c.addr == a }) > 0 {
+			wantEntries++
 		}
 	}
-	if len(r.actual.ips.entries) != entries {
-		r.t.Errorf("step %d: %d addresses are remembered, want %d", r.steps, len(r.actual.ips.entries), entries)
+	if len(r.actual.ips.entries) != wantEntries {
+		r.t.Errorf("step %d: %d addresses are remembered, want %d", r.steps, len(r.actual.ips.entries), wantEntries)
 	}
 }
 
-// checkInvariants checks the invariants of the state, without the reference model.
+// checkInvariants checks, without the reference model, that no count has grown beyond its limit since the state before
+// the step, and that no connection waits for a slot while one is free.
 func (r *scriptRunner) checkInvariants(before State) {
 	s := r.actual.State()
 	grown := map[string]bool{}
@@ -358,7 +375,7 @@ func (r *scriptRunner) checkInvariants(before State) {
 // finish closes all connections and checks that no state is left.
 func (r *scriptRunner) finish() {
 	for len(r.model.waiting) > 0 {
-		r.model.waiting[0].real.cancel()
+		r.model.waiting[0].actual.cancel()
 		synctest.Wait()
 		r.model.abort(r.model.waiting[0], isAborted)
 	}
@@ -366,7 +383,7 @@ func (r *scriptRunner) finish() {
 	for len(r.model.conns) > 0 {
 		c := r.model.conns[len(r.model.conns)-1]
 		r.model.release(c)
-		c.real.slot.Release()
+		c.actual.slot.Release()
 	}
 	r.compare()
 	advanceTime(2 * time.Hour)

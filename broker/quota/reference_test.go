@@ -45,17 +45,17 @@ func (s *javaStat) purge(now int64) {
 }
 
 // rate is a port of Kafka's Rate.measure. It also returns the period, in milliseconds, over which it measured.
-func (s *javaStat) rate(now int64) (perSecond float64, windowSize int64) {
-	s.purge(now)
+func (s *javaStat) rate(nowMs int64) (perSecond float64, windowSize int64) {
+	s.purge(nowMs)
 	if len(s.all) == 0 {
-		s.all = append(s.all, javaSample{startTime: now, lastEvent: now})
+		s.all = append(s.all, javaSample{startTime: nowMs, lastEvent: nowMs})
 	}
 	total, oldest := 0.0, int64(math.MaxInt64)
 	for _, sample := range s.all {
 		total += sample.value
 		oldest = min(oldest, sample.startTime)
 	}
-	elapsed := now - oldest
+	elapsed := nowMs - oldest
 	if wholeSamples, minSamples := elapsed/s.windowMs, int64(s.samples-1); wholeSamples < minSamples {
 		elapsed += (minSamples - wholeSamples) * s.windowMs
 	}
@@ -65,9 +65,9 @@ func (s *javaStat) rate(now int64) (perSecond float64, windowSize int64) {
 
 // throttleMs records one event and returns the delay in milliseconds. It is a port of Kafka's Sensor.record and
 // QuotaUtils.boundedThrottleTime.
-func (s *javaStat) throttleMs(limit int, now int64) int64 {
-	s.record(1, now)
-	value, windowSize := s.rate(now)
+func (s *javaStat) throttleMs(limit int, nowMs int64) int64 {
+	s.record(1, nowMs)
+	value, windowSize := s.rate(nowMs)
 	if value <= float64(limit) {
 		return 0
 	}
@@ -76,8 +76,8 @@ func (s *javaStat) throttleMs(limit int, now int64) int64 {
 }
 
 // avg returns the average of the recorded values, or NaN if there are none. It is a port of Kafka's Avg.combine.
-func (s *javaStat) avg(now int64) float64 {
-	s.purge(now)
+func (s *javaStat) avg(nowMs int64) float64 {
+	s.purge(nowMs)
 	total, count := 0.0, int64(0)
 	for _, sample := range s.all {
 		total += sample.value
@@ -126,17 +126,17 @@ type refSensor struct {
 
 // refConn is the reference model's record of a connection, which may be waiting, open or ended.
 type refConn struct {
-	listener *refListener
-	addr     netip.Addr
-	since    time.Time
-	delay    time.Duration
-	rate     Limit
-	onBroker bool // the connection was recorded on the broker's creation rate
-	claimed  bool
+	listener  *refListener
+	addr      netip.Addr
+	since     time.Time
+	delay     time.Duration
+	rateLimit Limit
+	onBroker  bool // the connection was recorded on the broker's creation rate
+	claimed   bool
 
 	outcome outcome
 	waited  Waited
-	real    *attempt
+	actual  *attempt
 }
 
 type outcome string
@@ -236,9 +236,9 @@ func (m *reference) connect(name string, addr netip.Addr) *refConn {
 	delay := max(brokerDelay, listenerDelay)
 	if delay > 0 {
 		l.throttle.record(float64(delay), m.ms())
-		c.rate = ConnectionRate
+		c.rateLimit = ConnectionRate
 		if listenerDelay > brokerDelay {
-			c.rate = ListenerConnectionRate
+			c.rateLimit = ListenerConnectionRate
 		}
 	}
 	c.delay = time.Duration(delay) * time.Millisecond
@@ -256,7 +256,8 @@ func (m *reference) recordBlockingLimits() {
 	}
 }
 
-// admitWaiters admits waiters one at a time, until none can proceed.
+// admitWaiters admits waiters one at a time, until none can proceed. After each admission it starts again with the
+// first waiter.
 func (m *reference) admitWaiters() {
 	for i := 0; i < len(m.waiting); i++ {
 		c := m.waiting[i]
@@ -303,7 +304,7 @@ func (m *reference) end(c *refConn, o outcome) {
 	c.outcome = o
 	spent := m.now.Sub(c.since)
 	if c.waited.Limit == None {
-		c.waited = Waited{Rate: spent, Limit: c.rate}
+		c.waited = Waited{Rate: spent, Limit: c.rateLimit}
 		return
 	}
 	c.waited.Rate = min(spent, c.delay)

@@ -34,7 +34,7 @@ func acceptOnAllListeners(t *testing.T, q *Connections, n int, interval time.Dur
 	return took
 }
 
-// isRateNear reports whether n connections in d are within epsilon of the rate want.
+// isRateNear reports whether n connections in d are within epsilon of the rate want, in connections per second.
 func isRateNear(n int, d time.Duration, want, epsilon float64) bool {
 	return math.Abs(float64(n)/d.Seconds()-want) <= epsilon
 }

@@ -19,6 +19,7 @@ func withTLS(c Config, internalTLS bool) *Connections {
 	return q
 }
 
+// wantCounts checks the number of all connections and the number of TLS connections.
 func wantCounts(t *testing.T, q *Connections, total, ssl int) {
 	t.Helper()
 	if s := q.State(); s.Connections != total || s.SSL != ssl {

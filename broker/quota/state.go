@@ -31,8 +31,8 @@ type ListenerState struct {
 	// Blocked measures the time that the acceptor was blocked.
 	Blocked Meter
 	// ThrottleTime is the recent average of the delays that the broker's and the listener's rate limits imposed.
-	// IPThrottleTime is the same for the per-IP rate quotas. Both are in milliseconds, and NaN if there was no recent
-	// delay.
+	// IPThrottleTime is the same average for the per-IP rate quotas. Both are in milliseconds, and NaN if there was no
+	// recent delay.
 	ThrottleTime, IPThrottleTime float64
 	// Waiting is the connection for which the acceptor is blocked, or nil.
 	Waiting *Waiting
@@ -64,6 +64,7 @@ func (q *Connections) State() State {
 	return s
 }
 
+// listenerState returns the state of one listener, including the first connection that waits on it. q.mu must be held.
 func (q *Connections) listenerState(l *listener, now time.Time) ListenerState {
 	nowMs := q.millisSinceStart(now)
 	perSecond, _ := l.creationRate.measure(q.window, nowMs)

@@ -38,6 +38,8 @@ func TestRatesMatchRecordedKafkaTraces(t *testing.T) {
 	}
 }
 
+// readTraces returns the lines of the recorded Kafka traces, grouped by scenario. Each group starts with its "scenario"
+// line.
 func readTraces(t *testing.T) (scenarios [][]string) {
 	t.Helper()
 	f, err := os.Open("testdata/connections-4.4.0.txt")
@@ -77,7 +79,9 @@ func number(s string) int {
 	return n
 }
 
-// runLine executes one line, and returns it with the results that Connections produced.
+// runLine executes one line of a trace, and returns the line with the results that Connections produced. The first
+// field names the operation. A "scenario" line has the number of samples, their size in milliseconds, the broker's
+// creation rate and the per-IP maximum. A "pass" line has the milliseconds to let pass.
 func (r *traceReplayer) runLine(fields []string) string {
 	switch fields[0] {
 	case "scenario":
@@ -97,7 +101,7 @@ func (r *traceReplayer) runLine(fields []string) string {
 		r.config.Listeners[fields[1]] = ListenerConfig{MaxConnections: Unlimited, CreationRate: number(fields[2])}
 		r.q.Configure(r.config)
 	case "ip-rate":
-		r.ipRate(fields[1], number(fields[2]))
+		r.setIPRate(fields[1], number(fields[2]))
 	case "close":
 		index := number(fields[1])
 		r.open[index].Release()
@@ -110,7 +114,9 @@ func (r *traceReplayer) runLine(fields []string) string {
 	return strings.Join(fields, " ")
 }
 
-func (r *traceReplayer) ipRate(name string, perSecond int) {
+// setIPRate sets the rate quota of the address in name, or the default quota if name is "default". A negative rate
+// removes the quota of an address.
+func (r *traceReplayer) setIPRate(name string, perSecond int) {
 	switch {
 	case name == "default":
 		r.ipDefault = perSecond
@@ -122,6 +128,7 @@ func (r *traceReplayer) ipRate(name string, perSecond int) {
 	r.q.SetIPRates(r.ipDefault, r.ipRates)
 }
 
+// connect opens a connection, and returns the trace's "connect" line with the wait in milliseconds and the outcome.
 func (r *traceReplayer) connect(listener, from string) string {
 	ctx, cancel := context.WithTimeout(r.t.Context(), time.Hour)
 	defer cancel()

@@ -25,8 +25,8 @@ type waiter struct {
 	waited Waited
 }
 
-// wait blocks until w is admitted or refused, or ctx ends. When the rate delay of w is over, it calls admitWaiters,
-// because no other goroutine would notice that.
+// wait blocks until w is admitted or refused, or ctx ends. When the rate delay of w is over, wait calls admitWaiters,
+// because no other goroutine would notice the end of the delay.
 func (q *Connections) wait(ctx context.Context, w *waiter) (Slot, Waited, error) {
 	var delayOver <-chan time.Time
 	if w.delay > 0 {
@@ -88,8 +88,9 @@ func (q *Connections) admitWaiters() {
 	q.waiters = stillWaiting
 }
 
-// tryAdmit ends the wait of w if its delay is over and a slot is free, and reports whether it did. It then records the
-// wait as the acceptor's blocked time. The per-IP limits may still refuse w. The caller removes w from q.waiters.
+// tryAdmit ends the wait of w if the rate delay is over and a slot is free, and reports whether the wait has ended. An
+// ended wait is recorded as the acceptor's blocked time. The per-IP limits may still refuse w. The caller removes w
+// from q.waiters.
 func (q *Connections) tryAdmit(w *waiter, now time.Time) bool {
 	if now.Sub(w.since) < w.delay || q.blockingLimit(w.listener) != None {
 		return false
