@@ -18,6 +18,12 @@ type writerMark struct {
 	sequence    uint64
 }
 
+// covers reports whether an entry of the same node, with this incarnation and sequence number, is not newer than the
+// marked entry.
+func (m writerMark) covers(incarnation int64, sequence uint64) bool {
+	return incarnation < m.incarnation || incarnation == m.incarnation && sequence <= m.sequence
+}
+
 // imageBuilder applies log entries to an image to build the next one. The result must depend only on the entry and the
 // previous image, because every broker of a cluster applies the same log. It is used by one goroutine.
 type imageBuilder struct {
@@ -105,7 +111,7 @@ func (b *imageBuilder) image() *Image {
 // duplicate, or comes from an older incarnation of the node. Then nothing changes, and the repeated result is true.
 func (b *imageBuilder) apply(e *entry) (repeated bool, rejected *RejectedError) {
 	lastApplied := b.writers[e.node]
-	if e.incarnation < lastApplied.incarnation || e.incarnation == lastApplied.incarnation && e.sequence <= lastApplied.sequence {
+	if lastApplied.covers(e.incarnation, e.sequence) {
 		return true, nil
 	}
 	b.writers[e.node] = writerMark{incarnation: e.incarnation, sequence: e.sequence}
@@ -159,7 +165,8 @@ func (b *imageBuilder) flushACLs() {
 }
 
 func (b *imageBuilder) clearPendingACLs() {
-	b.pendingACLs, b.pendingIndexed = b.pendingACLs[:0], 0
+	b.pendingACLs = b.pendingACLs[:0]
+	b.pendingIndexed = 0
 	clear(b.pendingByBinding)
 }
 
@@ -255,9 +262,9 @@ func (b *imageBuilder) put(r Record) {
 	case SetFeature:
 		b.putFeature(r)
 	case AddACL:
-		b.pendingACLs = append(b.pendingACLs, aclChange{r.Binding, true})
+		b.pendingACLs = append(b.pendingACLs, aclChange{binding: r.Binding, add: true})
 	case RemoveACL:
-		b.pendingACLs = append(b.pendingACLs, aclChange{r.Binding, false})
+		b.pendingACLs = append(b.pendingACLs, aclChange{binding: r.Binding, add: false})
 	case RegisterBroker:
 		r.Epoch, r.Fenced = b.offset, false
 		b.putBroker(r.Broker)
@@ -299,7 +306,10 @@ func (b *imageBuilder) putConfig(r SetConfig) {
 	}
 	if b.keepUndo {
 		restore := saveMapEntry(configs, r.Name)
-		b.undo = append(b.undo, func() { restore(); storeConfigs() })
+		b.undo = append(b.undo, func() {
+			restore()
+			storeConfigs()
+		})
 	}
 	if r.Value == nil {
 		delete(configs, r.Name)
@@ -327,7 +337,10 @@ func (b *imageBuilder) putQuota(r SetQuota) {
 	}
 	if b.keepUndo {
 		restore := saveMapEntry(q.Values, r.Name)
-		b.undo = append(b.undo, func() { restore(); storeQuota() })
+		b.undo = append(b.undo, func() {
+			restore()
+			storeQuota()
+		})
 	}
 	if r.Value == nil {
 		delete(q.Values, r.Name)
@@ -340,8 +353,12 @@ func (b *imageBuilder) putQuota(r SetQuota) {
 // putFeature sets the level of a feature, or removes the feature if the level is 0, and increments the feature epoch.
 func (b *imageBuilder) putFeature(r SetFeature) {
 	if b.keepUndo {
-		epoch, restore := b.featureEpoch, saveMapEntry(b.features, r.Name)
-		b.undo = append(b.undo, func() { b.featureEpoch = epoch; restore() })
+		oldEpoch := b.featureEpoch
+		restoreLevel := saveMapEntry(b.features, r.Name)
+		b.undo = append(b.undo, func() {
+			b.featureEpoch = oldEpoch
+			restoreLevel()
+		})
 	}
 	b.featureEpoch++
 	if r.Level == 0 {

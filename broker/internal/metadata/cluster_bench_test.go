@@ -29,9 +29,11 @@ func appendMillionACLs(b *testing.B, s *Store) {
 				Principal: fmt.Sprint("User:u-", id/5000%40), Host: fmt.Sprintf("10.%d.%d.0/24", id/200_000, id%256),
 				Operation: acl.Read, Permission: acl.Allow,
 			}}
-			if id%2 == 1 {
+			if id%2 == 1 { // every second ACL has a principal of its own, and a single address as its host
 				r, _ := records[i].(AddACL)
-				r.Name, r.Principal, r.Host = fmt.Sprint("team-", id%300), fmt.Sprint("User:own-", id), fmt.Sprintf("10.1.%d.%d", id/256%256, id%256)
+				r.Name = fmt.Sprint("team-", id%300)
+				r.Principal = fmt.Sprint("User:own-", id)
+				r.Host = fmt.Sprintf("10.1.%d.%d", id/256%256, id%256)
 				records[i] = r
 			}
 		}
@@ -100,11 +102,15 @@ func BenchmarkJoin(b *testing.B) {
 					b.Fatalf("%v: %s", err, out)
 				}
 				measurements, ok := strings.CutPrefix(string(out), want)
-				var o, j, u, m float64
-				if _, err := fmt.Sscan(measurements, &o, &j, &u, &m); !ok || err != nil {
+				var childOpenMillis, childJoinMillis, childCPUMillis, childPeakKB float64
+				_, err = fmt.Sscan(measurements, &childOpenMillis, &childJoinMillis, &childCPUMillis, &childPeakKB)
+				if !ok || err != nil {
 					b.Fatalf("a child says %q, want %s first", out, want)
 				}
-				openMillis, joinMillis, cpuMillis, peakKB = openMillis+o, joinMillis+j, cpuMillis+u, max(peakKB, m)
+				openMillis += childOpenMillis
+				joinMillis += childJoinMillis
+				cpuMillis += childCPUMillis
+				peakKB = max(peakKB, childPeakKB)
 			}
 			b.ReportMetric(float64(first.ACLs().Len()), "rules")
 			b.ReportMetric(float64(first.Image().snapshot.bytes>>20), "snapshot-MB")

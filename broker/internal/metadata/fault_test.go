@@ -244,7 +244,9 @@ func TestWritersAtSeveralBrokersAgree(t *testing.T) {
 				t.Error(err)
 			}
 			markerName, value := fmt.Sprint("mark-", w), "1"
-			if err := s.Append(testContext(t), AddACL{Binding: aclForHost(fmt.Sprintf("10.0.%d.0/24", n))}, SetConfig{Resource: broker1, Name: markerName, Value: &value}); err != nil {
+			addACL := AddACL{Binding: aclForHost(fmt.Sprintf("10.0.%d.0/24", n))}
+			setMarker := SetConfig{Resource: broker1, Name: markerName, Value: &value}
+			if err := s.Append(testContext(t), addACL, setMarker); err != nil {
 				t.Error(err)
 				return
 			}
@@ -294,7 +296,7 @@ func TestCIDRACLsDoNotRaceWithMetadataVersionChanges(t *testing.T) {
 	}
 	wg.Go(func() {
 		for n := range rounds {
-			level := int16(31 + n%2*2)
+			level := int16(31 + n%2*2) // alternately 31, which does not allow CIDR ranges, and 33
 			if err := stores[0].Append(testContext(t), SetFeature{Name: MetadataVersion, Level: level}); err != nil {
 				t.Error(err)
 			}

@@ -118,10 +118,15 @@ func (r *reader) string() string { return string(r.take(r.uvarint())) }
 // credentials.
 func (r *reader) credential() ScramCredential {
 	c := ScramCredential{Mechanism: r.mechanism()}
-	salt, stored, server := r.take(r.uvarint()), r.take(r.uvarint()), r.take(r.uvarint())
-	joined := slices.Concat(salt, stored, server)
-	saltEnd, storedEnd := len(salt), len(salt)+len(stored)
-	c.Salt, c.StoredKey, c.ServerKey = joined[:saltEnd:saltEnd], joined[saltEnd:storedEnd:storedEnd], joined[storedEnd:]
+	salt := r.take(r.uvarint())
+	storedKey := r.take(r.uvarint())
+	serverKey := r.take(r.uvarint())
+	joined := slices.Concat(salt, storedKey, serverKey)
+	saltEnd := len(salt)
+	storedKeyEnd := saltEnd + len(storedKey)
+	c.Salt = joined[:saltEnd:saltEnd]
+	c.StoredKey = joined[saltEnd:storedKeyEnd:storedKeyEnd]
+	c.ServerKey = joined[storedKeyEnd:]
 	c.Iterations = r.int32()
 	return c
 }
@@ -173,7 +178,7 @@ func (r *reader) nullableFloat() *float64 {
 // entity decodes a quota entity. It fails without allocating if the remaining bytes cannot hold the stated number of
 // parts.
 func (r *reader) entity() Entity {
-	const minPartSize = 2
+	const minPartSize = 2 // bytes: the length of the type, and the presence flag of the name
 	n := r.uvarint()
 	if n > uint64(len(r.buf)/minPartSize) {
 		r.fail()
@@ -220,7 +225,7 @@ func (w *writer) broker(b Broker) {
 
 // broker decodes a broker's registration. It fails if the remaining bytes cannot hold the stated number of listeners.
 func (r *reader) broker() Broker {
-	const minListenerSize = 4
+	const minListenerSize = 4 // bytes: at least one for each field
 	b := Broker{ID: r.int32(), Epoch: r.varint(), Incarnation: r.string(), Rack: r.string()}
 	n := r.uvarint()
 	if n > uint64(len(r.buf)/minListenerSize) {

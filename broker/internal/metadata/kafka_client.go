@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -51,17 +52,20 @@ func newKafkaClient(overhead time.Duration, opts ...kgo.Opt) (*kafkaClient, erro
 	// cluster.
 	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 13)
 	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), 13)
-	client, err := kgo.NewClient(append([]kgo.Opt{
+	// The caller's options may override the defaults, but not the required options.
+	defaults := []kgo.Opt{
 		kgo.ClientID("brokerlab-metadata"),
 		kgo.DialTimeout(overhead),
-	}, append(opts,
+	}
+	required := []kgo.Opt{
 		kgo.RequestTimeoutOverhead(overhead),
 		kgo.RequestRetries(1), // further retries are up to the caller
 		kgo.RetryTimeout(overhead),
 		kgo.MaxVersions(versions),
 		kgo.RequiredAcks(kgo.AllISRAcks()), // kgo overwrites the acks of raw Produce requests with this value
 		kgo.DisableIdempotentWrite(),       // the entries' own sequence numbers make duplicates harmless
-	)...)...)
+	}
+	client, err := kgo.NewClient(slices.Concat(defaults, opts, required)...)
 	if err != nil {
 		return nil, fmt.Errorf("create metadata log client: %w", err)
 	}
@@ -217,11 +221,13 @@ func (k *kafkaClient) produce(
 		return 0, fmt.Errorf("write topic %s: %w", topic, err)
 	}
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = -1, int32(timeout.Milliseconds())
+	req.Acks = -1 // all in-sync replicas
+	req.TimeoutMillis = int32(timeout.Milliseconds())
 	p := kmsg.NewProduceRequestTopicPartition()
 	p.Records = encodeBatch(values)
 	t := kmsg.NewProduceRequestTopic()
-	t.Topic, t.TopicID, t.Partitions = topic, leader.topicID, append(t.Partitions, p)
+	t.Topic, t.TopicID = topic, leader.topicID
+	t.Partitions = append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	rawResp, err := k.sendToLeader(ctx, topic, leader, req)
 	if err != nil {
@@ -242,7 +248,7 @@ func (k *kafkaClient) produce(
 func encodeBatch(values [][]byte) []byte {
 	size := 0
 	for _, v := range values {
-		size += len(v) + 4*binary.MaxVarintLen32
+		size += len(v) + 4*binary.MaxVarintLen32 // the value, and room for the other fields of its record
 	}
 	records := make([]byte, 0, size)
 	var head []byte
@@ -252,7 +258,8 @@ func encodeBatch(values [][]byte) []byte {
 		head = binary.AppendVarint(head, int64(i))      // offset delta
 		head = binary.AppendVarint(head, -1)            // no key
 		head = binary.AppendVarint(head, int64(len(v))) // value length
-		records = binary.AppendVarint(records, int64(len(head)+len(v)+1))
+		recordLen := len(head) + len(v) + 1             // the last byte is the number of headers
+		records = binary.AppendVarint(records, int64(recordLen))
 		records = append(records, head...)
 		records = append(records, v...)
 		records = binary.AppendVarint(records, 0) // number of headers
@@ -273,9 +280,11 @@ func encodeBatch(values [][]byte) []byte {
 	// The positions of the length and CRC fields in a batch. Each is 4 bytes long, and is computed from the bytes that
 	// follow it.
 	const lengthAt, crcAt = 8, 17
-	raw := b.AppendTo(make([]byte, 0, len(records)+64))
+	const batchHeaderRoom = 64
+	raw := b.AppendTo(make([]byte, 0, len(records)+batchHeaderRoom))
 	binary.BigEndian.PutUint32(raw[lengthAt:], uint32(len(raw)-lengthAt-4))
-	binary.BigEndian.PutUint32(raw[crcAt:], crc32.Checksum(raw[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
+	checksum := crc32.Checksum(raw[crcAt+4:], crc32.MakeTable(crc32.Castagnoli))
+	binary.BigEndian.PutUint32(raw[crcAt:], checksum)
 	return raw
 }
 
@@ -289,12 +298,16 @@ func (k *kafkaClient) fetch(
 		return nil, 0, fmt.Errorf("read topic %s: %w", topic, err)
 	}
 	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.SessionEpoch = -1, -1
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), 1, maxBatchBytes
+	req.ReplicaID = -1    // a client, not a follower
+	req.SessionEpoch = -1 // no fetch session
+	req.MaxWaitMillis = int32(wait.Milliseconds())
+	req.MinBytes, req.MaxBytes = 1, maxBatchBytes
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.FetchOffset, p.PartitionMaxBytes = from, maxBatchBytes
+	p.FetchOffset = from
+	p.PartitionMaxBytes = maxBatchBytes
 	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.TopicID, t.Partitions = topic, leader.topicID, append(t.Partitions, p)
+	t.Topic, t.TopicID = topic, leader.topicID
+	t.Partitions = append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	rawResp, err := k.sendToLeader(ctx, topic, leader, req)
 	if err != nil {
@@ -330,11 +343,12 @@ func (k *kafkaClient) listOffset(ctx context.Context, topic string, timestamp in
 		return 0, fmt.Errorf("list offsets of topic %s: %w", topic, err)
 	}
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = -1
+	req.ReplicaID = -1 // a client, not a follower
 	p := kmsg.NewListOffsetsRequestTopicPartition()
 	p.Timestamp = timestamp
 	t := kmsg.NewListOffsetsRequestTopic()
-	t.Topic, t.Partitions = topic, append(t.Partitions, p)
+	t.Topic = topic
+	t.Partitions = append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	rawResp, err := k.sendToLeader(ctx, topic, leader, req)
 	if err != nil {
@@ -363,7 +377,8 @@ func (k *kafkaClient) deleteBefore(ctx context.Context, topic string, offset int
 	p := kmsg.NewDeleteRecordsRequestTopicPartition()
 	p.Offset = offset
 	t := kmsg.NewDeleteRecordsRequestTopic()
-	t.Topic, t.Partitions = topic, append(t.Partitions, p)
+	t.Topic = topic
+	t.Partitions = append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	rawResp, err := k.sendToLeader(ctx, topic, leader, req)
 	if err != nil {

@@ -57,6 +57,9 @@ type member struct {
 	lastPoll        time.Time                 // when the heartbeat topic was last read
 }
 
+// heartbeatFormat is the first byte of a heartbeat. The broker's ID and epoch follow as varints.
+const heartbeatFormat = 0
+
 // brokerEpoch identifies the registration that a heartbeat belongs to.
 type brokerEpoch struct {
 	id    int32
@@ -230,7 +233,9 @@ func (m *member) waitForRecentLogRead(ctx context.Context) error {
 func (m *member) exchangeHeartbeats(ctx context.Context, registration Broker, registered bool) error {
 	var err error
 	if registered {
-		value := binary.AppendVarint(binary.AppendVarint([]byte{0}, int64(registration.ID)), registration.Epoch)
+		value := []byte{heartbeatFormat}
+		value = binary.AppendVarint(value, int64(registration.ID))
+		value = binary.AppendVarint(value, registration.Epoch)
 		_, err = m.kafka.produce(ctx, m.topic, [][]byte{value}, m.Session/3)
 	}
 	if err == nil {
@@ -241,12 +246,13 @@ func (m *member) exchangeHeartbeats(ctx context.Context, registration Broker, re
 	if !topicLost {
 		return err
 	}
+	// Check that the log still exists.
 	m.kafka.invalidateLeader(m.store.log.topic)
 	if _, err := m.kafka.findLeader(ctx, m.store.log.topic); err != nil {
 		return err
 	}
 	m.kafka.forgetTopic(m.topic)
-	m.heartbeatOffset = -1
+	m.heartbeatOffset = -1 // continue at the end of the new topic
 	if createErr := m.store.log.ensureTopic(ctx, m.store.logger, m.topic, heartbeatTopicConfigs()); createErr != nil {
 		return createErr
 	}
@@ -298,7 +304,7 @@ func (m *member) readHeartbeats(ctx context.Context) error {
 			m.heartbeatOffset = r.Offset + 1
 			body := reader{buf: r.Value}
 			format, id, epoch := body.byte(), body.int32(), body.varint()
-			if format == 0 && !body.failed {
+			if format == heartbeatFormat && !body.failed {
 				m.lastHeartbeats[brokerEpoch{id, epoch}] = now
 			}
 		}
@@ -318,7 +324,8 @@ func (m *member) fenceSilentBrokers(ctx context.Context, registered bool) error 
 	lowestLiveID := m.id
 	var unfenced []Broker
 	for _, b := range m.store.Image().Brokers() {
-		if b.Fenced || b.ID == m.id && b.Incarnation == m.incarnation {
+		isSelf := b.ID == m.id && b.Incarnation == m.incarnation
+		if b.Fenced || isSelf {
 			continue
 		}
 		key := brokerEpoch{b.ID, b.Epoch}
@@ -341,7 +348,7 @@ func (m *member) fenceSilentBrokers(ctx context.Context, registered bool) error 
 		silence := now.Sub(lastSeen[brokerEpoch{b.ID, b.Epoch}])
 		limit := peerTimeout
 		switch {
-		case b.ID == m.id:
+		case b.ID == m.id: // an earlier incarnation of this broker
 			limit = m.Session
 		case !registered:
 			continue
@@ -410,7 +417,8 @@ func (m *member) renewSession(sessionStart time.Time) {
 // expireSession fences the broker locally. It runs when the session timer fires.
 func (m *member) expireSession() {
 	m.mu.Lock()
-	m.sessionExpired, m.expiredAt = true, time.Now()
+	m.sessionExpired = true
+	m.expiredAt = time.Now()
 	m.mu.Unlock()
 	m.updateFenced()
 }
@@ -422,7 +430,8 @@ func (m *member) updateFenced() {
 	defer m.mu.Unlock()
 	_, registered := m.registration()
 	fenced := m.sessionExpired || !registered
-	if m.fenced.Swap(fenced) == fenced || m.quiet {
+	wasFenced := m.fenced.Swap(fenced)
+	if wasFenced == fenced || m.quiet {
 		return
 	}
 	if !registered {

@@ -101,7 +101,8 @@ func (b *imageBuilder) putBroker(r Broker) { b.setOrRemoveBroker(r.ID, &r) }
 // map of brokers if an image may share the map.
 func (b *imageBuilder) setOrRemoveBroker(id int32, next *Broker) {
 	if !b.ownsBrokers {
-		b.brokers, b.ownsBrokers = maps.Clone(b.brokers), true
+		b.brokers = maps.Clone(b.brokers)
+		b.ownsBrokers = true
 	}
 	if b.keepUndo {
 		old, ok := b.brokers[id]

@@ -145,7 +145,9 @@ func (l *topicLog) ensureTopic(ctx context.Context, log *slog.Logger, name strin
 	}
 	replicas := min(len(meta.Brokers), 3)
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, 1, int16(replicas)
+	t.Topic = name
+	t.NumPartitions = 1
+	t.ReplicationFactor = int16(replicas)
 	addConfig := func(k, v string) {
 		c := kmsg.NewCreateTopicsRequestTopicConfig()
 		c.Name, c.Value = k, &v

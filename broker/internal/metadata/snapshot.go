@@ -74,7 +74,8 @@ func (b *imageBuilder) putSnapshot(r snapshotTaken) {
 		snapshot, size := b.snapshot, b.bytesSinceSnapshot
 		b.undo = append(b.undo, func() { b.snapshot, b.bytesSinceSnapshot = snapshot, size })
 	}
-	b.snapshot, b.bytesSinceSnapshot = snapshotMark{offset: r.Offset, firstPart: r.FirstPart, bytes: r.Bytes}, 0
+	b.snapshot = snapshotMark{offset: r.Offset, firstPart: r.FirstPart, bytes: r.Bytes}
+	b.bytesSinceSnapshot = 0
 }
 
 // snapshotID identifies one attempt to write a snapshot.
@@ -97,8 +98,9 @@ func (w *writer) snapshotHeader(kind byte, id snapshotID) {
 // the goroutine of applyLoop, so that the image and the ACLs are from the same offset.
 func (s *Store) maybeSnapshot() {
 	image := s.Image()
-	if image.offset-image.snapshot.offset < s.thresholds.entries &&
-		image.bytesSinceSnapshot < max(s.thresholds.bytes, image.snapshot.bytes) {
+	entriesSinceSnapshot := image.offset - image.snapshot.offset
+	bytesThreshold := max(s.thresholds.bytes, image.snapshot.bytes)
+	if entriesSinceSnapshot < s.thresholds.entries && image.bytesSinceSnapshot < bytesThreshold {
 		return
 	}
 	if !s.isSnapshotWriter(image) || !s.snapshotting.CompareAndSwap(false, true) {
@@ -118,7 +120,7 @@ func (s *Store) maybeSnapshot() {
 		err := s.takeSnapshot(s.ctx, id, image, bindings)
 		var rejected *RejectedError
 		switch {
-		case s.ctx.Err() != nil:
+		case s.ctx.Err() != nil: // the store is stopping
 		case errors.As(err, &rejected): // another broker has announced a snapshot that is at least as new
 		case err != nil:
 			s.nextSnapshot = time.Now().Add(snapshotRetryBackoff)
@@ -217,7 +219,8 @@ func (w *snapshotWriter) endPart() {
 		return
 	}
 	var value writer
-	value.buf = make([]byte, 0, len(w.body.buf)+64)
+	const headerRoom = 64
+	value.buf = make([]byte, 0, len(w.body.buf)+headerRoom)
 	value.snapshotHeader(snapshotPart, w.id)
 	value.uvarint(w.parts)
 	value.uvarint(w.count)
@@ -250,7 +253,8 @@ func (w *snapshotWriter) addEndMarker(image *Image) {
 // enqueue queues the value of one Kafka record, and flushes the queue once it holds batchSize bytes.
 func (w *snapshotWriter) enqueue(value []byte) {
 	w.queued = append(w.queued, value)
-	if w.queuedBytes += len(value); w.queuedBytes >= batchSize {
+	w.queuedBytes += len(value)
+	if w.queuedBytes >= batchSize {
 		w.flush()
 	}
 }
@@ -441,7 +445,8 @@ func (s *Store) reload(ctx context.Context) error {
 	s.replaceACLs(wanted)
 	s.logger.Warn("reloaded metadata from a snapshot because the log was truncated",
 		slog.Int64("from", nextOffset), slog.Int64("to", snapshot.offset))
-	err = s.publish(b.image(), true)
+	const quotasChanged = true // any quota may differ in the new image
+	err = s.publish(b.image(), quotasChanged)
 	s.failSkippedChanges(b.writers[s.node])
 	return err
 }
@@ -457,25 +462,28 @@ func truncatedLogError(from int64) error {
 // allows. All additions precede the removals, so a resource that has ACLs in both sets is never without any. Otherwise
 // allow.everyone.if.no.acl.found could open it to everyone.
 func (s *Store) replaceACLs(wanted map[acl.Binding]struct{}) {
-	var add, remove [2][]acl.Binding // index 0 holds DENY ACLs, and index 1 ALLOW ACLs
-	permissionIndex := func(binding acl.Binding) int {
-		if binding.Permission == acl.Allow {
-			return 1
-		}
-		return 0
-	}
+	var addAllow, addDeny, removeAllow, removeDeny []acl.Binding
 	for binding := range wanted {
-		add[permissionIndex(binding)] = append(add[permissionIndex(binding)], binding)
+		if binding.Permission == acl.Allow {
+			addAllow = append(addAllow, binding)
+		} else {
+			addDeny = append(addDeny, binding)
+		}
 	}
 	for binding := range s.acls.All() {
-		if _, ok := wanted[binding]; !ok {
-			remove[permissionIndex(binding)] = append(remove[permissionIndex(binding)], binding)
+		if _, ok := wanted[binding]; ok {
+			continue
+		}
+		if binding.Permission == acl.Allow {
+			removeAllow = append(removeAllow, binding)
+		} else {
+			removeDeny = append(removeDeny, binding)
 		}
 	}
-	s.acls.Add(add[0]...)
-	s.acls.Add(add[1]...)
-	s.acls.Remove(remove[1]...)
-	s.acls.Remove(remove[0]...)
+	s.acls.Add(addDeny...)
+	s.acls.Add(addAllow...)
+	s.acls.Remove(removeAllow...)
+	s.acls.Remove(removeDeny...)
 }
 
 // failSkippedChanges completes pending changes with ErrResultLost if the reloaded snapshot covers their entries, which
@@ -484,7 +492,7 @@ func (s *Store) failSkippedChanges(lastInSnapshot writerMark) {
 	s.mu.Lock()
 	var skipped []uint64
 	for sequence := range s.pending {
-		if lastInSnapshot.incarnation > s.incarnation || lastInSnapshot.incarnation == s.incarnation && sequence <= lastInSnapshot.sequence {
+		if lastInSnapshot.covers(s.incarnation, sequence) {
 			skipped = append(skipped, sequence)
 		}
 	}

@@ -102,7 +102,7 @@ func (h *logHealth) recordRead(end int64) {
 func (h *logHealth) recordFailure(op logOperation, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if missing := new(logMissingError); errors.As(err, &missing) {
+	if missing, ok := errors.AsType[*logMissingError](err); ok {
 		if !slices.Contains(h.missingMessages[:], missing.text) {
 			h.log.Error("metadata log was lost or replaced: continuing with the last known metadata",
 				slog.String("servers", strings.Join(h.servers, ",")), slog.String("error", missing.text))

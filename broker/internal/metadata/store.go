@@ -248,7 +248,8 @@ func (s *Store) replay(ctx context.Context) error {
 		}
 	}
 	s.health.recordRead(end)
-	return s.publish(b.image(), true)
+	const quotasChanged = true // the callback always gets the first image
+	return s.publish(b.image(), quotasChanged)
 }
 
 // bootstrap writes the first entry of a new log. If several stores do so at the same time, the first entry wins, and
@@ -367,7 +368,9 @@ func (s *Store) appendLoop() {
 			sequence++
 			header := entry{node: s.node, incarnation: s.incarnation, sequence: sequence}
 			c.sequence = sequence
-			c.entry = append(header.appendHeader(make([]byte, 0, len(c.encoded)+maxHeaderSize)), c.encoded...)
+			c.entry = make([]byte, 0, len(c.encoded)+maxHeaderSize)
+			c.entry = header.appendHeader(c.entry)
+			c.entry = append(c.entry, c.encoded...)
 		}
 		if !s.addPending(batch) {
 			return
@@ -394,7 +397,8 @@ func (s *Store) writeBatch(batch []*change) {
 			s.health.recordSuccess(opWrite)
 			return
 		}
-		if !isRetriable(err) || s.log.remote == nil && !isUnanswered(err) {
+		privateLogRefused := s.log.remote == nil && !isUnanswered(err)
+		if !isRetriable(err) || privateLogRefused {
 			for _, c := range batch {
 				s.complete(c.sequence, err)
 			}
@@ -421,11 +425,13 @@ func (s *Store) isPending(c *change) bool {
 // collectBatch returns c together with the changes that are already waiting in the queue. It stops at maxBatchChanges,
 // or once another change of the maximum size might no longer fit into maxBatchBytes.
 func (s *Store) collectBatch(c *change) []*change {
-	batch, size := []*change{c}, len(c.encoded)
+	batch := []*change{c}
+	size := len(c.encoded)
 	for len(batch) < maxBatchChanges && size < maxBatchBytes-maxEntryBytes-batchHeaderReserve {
 		select {
 		case c := <-s.queue:
-			batch, size = append(batch, c), size+len(c.encoded)
+			batch = append(batch, c)
+			size += len(c.encoded)
 		default:
 			return batch
 		}

@@ -77,6 +77,7 @@ func (r SetQuota) validate() error {
 	if r.Name == "" {
 		return errors.New("quota name must not be empty")
 	}
+	// The negated comparison also rejects NaN.
 	if r.Value != nil && (!(*r.Value > 0) || math.IsInf(*r.Value, 0)) {
 		return fmt.Errorf("quota %s must be greater than 0", r.Name)
 	}
