@@ -43,10 +43,11 @@ type listener struct {
 	// removed is set by Server.Remove. The listener is then missing from Server.Counts and from Options.Limits.
 	removed atomic.Bool
 
-	mu sync.Mutex // guards retiringLoops and retiredBytes
+	mu sync.Mutex // guards retiringLoops, retiredBytesIn and retiredBytesOut
 	// loops that Resize has taken out of use; they keep their connections until they are stopped
 	retiringLoops []*loop
-	retiredBytes  [2]uint64 // total bytes read (index 0) and written (index 1) by the retiring loops that have stopped
+	// total bytes read and written by the retiring loops that have stopped
+	retiredBytesIn, retiredBytesOut uint64
 
 	established, handshaking, queued, held      atomic.Int64
 	accepted, admitted, ended, descriptorPauses atomic.Uint64
@@ -67,7 +68,8 @@ func (l *listener) bind() error {
 	}
 	fd, err := newBoundSocket(netip.AddrPortFrom(addr, uint16(l.Port)), dualStack)
 	if errors.Is(err, unix.EAFNOSUPPORT) && l.Host == "" {
-		fd, err = newBoundSocket(netip.AddrPortFrom(netip.IPv4Unspecified(), uint16(l.Port)), false)
+		dualStack = false
+		fd, err = newBoundSocket(netip.AddrPortFrom(netip.IPv4Unspecified(), uint16(l.Port)), dualStack)
 	}
 	if err != nil {
 		return err

@@ -99,7 +99,9 @@ func TestFailedRegistrationReleasesTheSlot(t *testing.T) {
 	}
 	// Make every registration at the first loop fail. That loop still waits for events, because a blocking wait uses
 	// epoll.Raw and not epoll.FD.
-	(*(*server.listenerSnapshot.Load())[0].loops.Load())[0].epoll.FD = -1
+	listeners := *server.listenerSnapshot.Load()
+	loops := *listeners[0].loops.Load()
+	loops[0].epoll.FD = -1
 	server.Start()
 	s := &testServer{Server: server, addr: addr, limits: options.Limits}
 	for range 3 {

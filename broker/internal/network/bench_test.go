@@ -64,7 +64,7 @@ func BenchmarkAccept(b *testing.B) {
 		}
 		iterations++
 	}
-	divisor := float64(iterations * batch * 1000)
+	divisor := float64(iterations * batch * 1000) // converts total nanoseconds to microseconds per connection
 	b.ReportMetric(float64(cpuNanos[0])/divisor, "cpu-us/unlimited")
 	b.ReportMetric(float64(cpuNanos[1])/divisor, "cpu-us/limited")
 	b.ReportMetric(float64(cpuNanos[1])/float64(cpuNanos[0]), "ratio")

@@ -24,7 +24,8 @@ type bufferPool struct {
 // sizeClass returns the index of the smallest size class that holds n bytes. The index is out of range if n exceeds the
 // largest class.
 func sizeClass(n int) int {
-	return max(bits.Len(uint(max(n, 1)-1)), minBufferShift) - minBufferShift
+	shift := bits.Len(uint(max(n, 1) - 1)) // the smallest exponent for which 1<<shift >= n
+	return max(shift, minBufferShift) - minBufferShift
 }
 
 // get returns an empty buffer with capacity for at least n bytes.
@@ -85,7 +86,8 @@ func (p *bufferPool) shrinkToFit(buf *buffer, data []byte) *buffer {
 		return nil
 	}
 	if sizeClass(cap(buf.data)) == sizeClass(len(data)) {
-		buf.data = buf.data[:copy(buf.data[:cap(buf.data)], data)]
+		n := copy(buf.data[:cap(buf.data)], data)
+		buf.data = buf.data[:n]
 		return buf
 	}
 	fitting := p.get(len(data))

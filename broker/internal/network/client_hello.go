@@ -13,6 +13,7 @@ const (
 	recordAlert        = 21
 	recordHandshake    = 22
 	typeClientHello    = 1
+	tlsMajorVersion    = 3 // the first version byte of SSL 3.0 and of every TLS version
 	maxRecordPlaintext = 16384
 	// maxRecordSize is the most ciphertext that a TLS 1.2 record may carry.
 	maxRecordSize = maxRecordPlaintext + 2048
@@ -30,12 +31,21 @@ const (
 
 // internalErrorAlert returns a TLS record with the fatal internal_error alert. Java's TLS implementation sends this
 // alert when the first five bytes from a client are not a TLS record header.
-func internalErrorAlert() []byte { return []byte{recordAlert, 3, 3, 0, 2, 2, 80} }
+func internalErrorAlert() []byte {
+	return []byte{
+		recordAlert,
+		3, 3, // version: TLS 1.2
+		0, 2, // length
+		2,  // level: fatal
+		80, // description: internal_error
+	}
+}
 
 // looksLikeTLS reports whether b starts with a handshake record of SSL 3.0 to TLS 1.3. It needs the record type and
 // both version bytes.
 func looksLikeTLS(b []byte) bool {
-	return len(b) >= 3 && b[0] == recordHandshake && b[1] == 3 && b[2] <= 4
+	const tls13MinorVersion = 4
+	return len(b) >= 3 && b[0] == recordHandshake && b[1] == tlsMajorVersion && b[2] <= tls13MinorVersion
 }
 
 var errInvalidHello = errors.New("the first TLS record is not a valid ClientHello")
@@ -62,7 +72,7 @@ func scanHello(b []byte) helloState {
 	if len(b) < recordHeaderSize {
 		return helloIncomplete
 	}
-	if (b[0] != recordHandshake && b[0] != recordAlert) || b[1] != 3 {
+	if (b[0] != recordHandshake && b[0] != recordAlert) || b[1] != tlsMajorVersion {
 		return helloPlaintext
 	}
 	var messageHeader [4]byte         // the handshake message's header: one byte for its type, and three for its length
@@ -70,8 +80,9 @@ func scanHello(b []byte) helloState {
 	messageSize := len(messageHeader) // grows by the body's length once the header is complete
 	lengthKnown := false
 	for len(b) >= recordHeaderSize {
+		// A record header has one byte for the type, two for the version, and two for the size of the body.
 		bodySize := int(b[3])<<8 | int(b[4])
-		if b[0] != recordHandshake || b[1] != 3 || bodySize == 0 || bodySize > maxRecordPlaintext {
+		if b[0] != recordHandshake || b[1] != tlsMajorVersion || bodySize == 0 || bodySize > maxRecordPlaintext {
 			return helloInvalid
 		}
 		body := b[recordHeaderSize:min(len(b), recordHeaderSize+bodySize)]

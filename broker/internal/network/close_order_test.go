@@ -30,8 +30,14 @@ func establishedOn(port uint16) (peers []string, err error) {
 	}
 	portSuffix := ":" + strings.ToUpper(hex.EncodeToString([]byte{byte(port >> 8), byte(port)}))
 	for line := range strings.Lines(string(table)) {
-		if fields := strings.Fields(line); len(fields) > 3 && strings.HasSuffix(fields[1], portSuffix) && fields[3] == "01" {
-			peers = append(peers, fields[2])
+		const localColumn, peerColumn, stateColumn = 1, 2, 3
+		const established = "01"
+		fields := strings.Fields(line)
+		if len(fields) <= stateColumn {
+			continue
+		}
+		if strings.HasSuffix(fields[localColumn], portSuffix) && fields[stateColumn] == established {
+			peers = append(peers, fields[peerColumn])
 		}
 	}
 	return peers, nil

@@ -262,7 +262,8 @@ func (c *Conn) appendInput(data []byte) {
 // compactInput moves the unconsumed input to the front of its buffer.
 func (c *Conn) compactInput() {
 	if c.inOffset > 0 {
-		c.in.data = c.in.data[:copy(c.in.data, c.in.data[c.inOffset:])]
+		n := copy(c.in.data, c.in.data[c.inOffset:])
+		c.in.data = c.in.data[:n]
 		c.inOffset = 0
 	}
 }

@@ -90,7 +90,7 @@ func (l *listener) counts() ListenerCounts {
 	counts.Threads = len(*l.loops.Load())
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	counts.BytesIn, counts.BytesOut = l.retiredBytes[0], l.retiredBytes[1]
+	counts.BytesIn, counts.BytesOut = l.retiredBytesIn, l.retiredBytesOut
 	now := l.server.clock.now()
 	for _, lp := range slices.Concat(*l.loops.Load(), l.retiringLoops) {
 		counts.Loops = append(counts.Loops, LoopCounts{

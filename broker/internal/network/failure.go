@@ -87,7 +87,8 @@ func (s *tlsSession) handshakeFailure(err error) *protocol.ConnectionFailure {
 	failure := &protocol.ConnectionFailure{Cause: protocol.CauseTLSError, Detail: err.Error()}
 	presented := s.tls.ConnectionState().PeerCertificates
 	verifyErr, unverified := errors.AsType[*tls.CertificateVerificationError](err)
-	switch alert := s.clientAlert(err); {
+	alert := s.clientAlert(err)
+	switch {
 	case unverified:
 		presented = verifyErr.UnverifiedCertificates
 		failure.Cause, failure.Detail = certificateFailure(verifyErr.Err, presented[0], formatSubject)
@@ -97,15 +98,18 @@ func (s *tlsSession) handshakeFailure(err error) *protocol.ConnectionFailure {
 			failure.Cause = protocol.CauseBrokerCertificateRejected
 		}
 	case strings.HasPrefix(failure.Detail, "tls: client didn't provide a certificate"):
-		failure.Cause, failure.Detail = protocol.CauseNoCertificate, "the client has none, or none from a CA that the broker asked for"
+		failure.Cause = protocol.CauseNoCertificate
+		failure.Detail = "the client has none, or none from a CA that the broker asked for"
 	case strings.HasPrefix(failure.Detail, "tls: client offered only unsupported versions"):
-		failure.Cause, failure.Detail = protocol.CauseUnsupportedTLSVersion, "the client offered no version in ssl.enabled.protocols"
+		failure.Cause = protocol.CauseUnsupportedTLSVersion
+		failure.Detail = "the client offered no version in ssl.enabled.protocols"
 	case strings.HasPrefix(failure.Detail, "tls: no cipher suite"),
 		strings.HasPrefix(failure.Detail, "tls: no key exchanges"):
 		failure.Cause = protocol.CauseNoCommonCipher
 	// crypto/x509 refuses to parse such a certificate, so the failure has no subject.
 	case strings.HasSuffix(failure.Detail, "x509: negative serial number"):
-		failure.Cause, failure.Detail = protocol.CauseNegativeSerial, "unlike Kafka, brokerlab refuses a certificate with a negative serial number"
+		failure.Cause = protocol.CauseNegativeSerial
+		failure.Detail = "unlike Kafka, brokerlab refuses a certificate with a negative serial number"
 	case strings.Contains(failure.Detail, "client certificate"):
 		failure.Cause = protocol.CauseCertificateInvalid
 		// Use the inner error, because the outer one may include a long certificate subject that would crowd out the
@@ -137,11 +141,12 @@ func certificateFailure(
 	err error, leaf *x509.Certificate, formatSubject func(*x509.Certificate) string,
 ) (cause, detail string) {
 	if invalidErr, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalidErr.Reason == x509.Expired {
-		cause, detail = protocol.CauseCertificateNotYetValid, "valid from "+invalidErr.Cert.NotBefore.UTC().
-			Format(time.RFC3339)
+		// x509.Expired also covers a certificate that is not valid yet.
+		cause = protocol.CauseCertificateNotYetValid
+		detail = "valid from " + invalidErr.Cert.NotBefore.UTC().Format(time.RFC3339)
 		if time.Now().After(invalidErr.Cert.NotAfter) {
-			cause, detail = protocol.CauseCertificateExpired, "valid until "+invalidErr.Cert.NotAfter.UTC().
-				Format(time.RFC3339)
+			cause = protocol.CauseCertificateExpired
+			detail = "valid until " + invalidErr.Cert.NotAfter.UTC().Format(time.RFC3339)
 		}
 		if !invalidErr.Cert.Equal(leaf) {
 			return protocol.CauseCANotValid, "a CA is " + detail + ": " + formatSubject(invalidErr.Cert)
@@ -159,7 +164,8 @@ func certificateFailure(
 	})
 	_, hint, _ := strings.Cut(err.Error(), `(possibly because of "`)
 	hint, _, _ = strings.Cut(hint, `" while trying`)
-	switch _, algorithm, insecure := strings.Cut(hint, "insecure algorithm "); {
+	_, algorithm, insecure := strings.Cut(hint, "insecure algorithm ")
+	switch {
 	case insecure && strings.Contains(algorithm, "SHA1"):
 		return protocol.CauseInsecureSignature, "unlike Kafka, brokerlab refuses SHA-1 signatures (" + algorithm +
 			"); issuer " + issuer

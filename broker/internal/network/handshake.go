@@ -42,7 +42,7 @@ func (l *loop) startHandshake(c *Conn) {
 	l.server.running.Add(1)
 	l.server.handshakeLimiter.start(func() {
 		defer l.server.running.Done()
-		tlsstate.GrowStack(0)
+		tlsstate.GrowStack(0) // grow the stack while that is still cheap; the argument must be 0
 		err := s.runHandshake()
 		if err != nil && !errors.Is(err, net.ErrClosed) && handshakeReason(err) == ReasonTLSFailed {
 			c.Explain(s.handshakeFailure(err))
@@ -88,7 +88,8 @@ func (l *loop) finishHandshake(c *Conn, err error) {
 	l.listener.handshakes.Add(1)
 	c.timestamps.mark(&c.timestamps.handshakeDone, l.server.clock.now())
 	l.listener.handshaking.Add(-1)
-	c.phase, c.drained = phaseOpen, false
+	c.phase = phaseOpen
+	c.drained = false
 	state := s.tls.ConnectionState()
 	c.tlsInfo.Store(l.server.newTLSInfo(&state))
 	l.open(c, &state)

@@ -462,9 +462,9 @@ func TestKeyUpdatesAreAnswered(t *testing.T) {
 	}
 	// Send several key updates in one write, between the two halves of a frame.
 	frame := framed([]byte("cut by new keys"))
-	records := append(raw.seal(23, frame[:7]), raw.keyUpdate(t)...)
+	records := append(raw.seal(recordApplicationData, frame[:7]), raw.keyUpdate(t)...)
 	records = append(records, raw.keyUpdate(t)...)
-	send(t, raw.conn, append(records, raw.seal(23, frame[7:])...))
+	send(t, raw.conn, append(records, raw.seal(recordApplicationData, frame[7:])...))
 	raw.wantFrame(t, frame[4:])
 }
 
@@ -487,7 +487,7 @@ func TestKeyUpdatesOfAClientThatDoesNotReadCannotPileUp(t *testing.T) {
 		for range 50 {
 			// After each key update, send one byte of the frame, because crypto/tls limits the number of consecutive
 			// key updates.
-			batch = append(append(batch, raw.keyUpdate(t)...), raw.seal(23, []byte{0})...)
+			batch = append(append(batch, raw.keyUpdate(t)...), raw.seal(recordApplicationData, []byte{0})...)
 		}
 		if _, err := raw.conn.Write(batch); err != nil {
 			break
@@ -576,7 +576,8 @@ func TestKilledTLSConnectionGetsCloseNotify(t *testing.T) {
 	// crypto/tls can return io.EOF for a bare FIN as well as for close_notify, so check the raw bytes.
 	raw := conn.NetConn()
 	got, err := io.ReadAll(raw)
-	if err != nil || len(got) < recordHeaderSize || got[0] != 23 || len(got) != recordHeaderSize+int(binary.BigEndian.Uint16(got[3:])) {
+	if err != nil || len(got) < recordHeaderSize || got[0] != recordApplicationData ||
+		len(got) != recordHeaderSize+int(binary.BigEndian.Uint16(got[3:])) {
 		t.Fatalf("read %x, %v before the end, want one encrypted alert", got, err)
 	}
 	s.wantClosed(t, ReasonKilled, 1)

@@ -50,7 +50,7 @@ func (l *loop) growForLargeFrame(c *Conn) (missing int) {
 		return 0
 	}
 	c.compactInput()
-	growBy := 1
+	growBy := 1 // without credit, the buffer grows only if it is full
 	if l.acquireCredit(c, frameSize) {
 		growBy = frameSize - received
 	}
@@ -67,7 +67,9 @@ func (l *loop) largeFrameSpace(c *Conn) []byte {
 		return nil
 	}
 	data := c.in.data
-	return data[len(data):min(len(data)+min(missing, maxReadSize), cap(data))]
+	readSize := min(missing, maxReadSize)
+	end := min(len(data)+readSize, cap(data))
+	return data[len(data):end]
 }
 
 // scratchBuffer returns the loop's buffer for a read whose bytes are then copied to c's input. If the previous frame
@@ -89,8 +91,8 @@ func (l *loop) acquireCredit(c *Conn, frameSize int) bool {
 	if frameSize > maxFrameCredit {
 		return false
 	}
-	if credit := &l.server.credit; credit.Add(int64(frameSize)) > maxTotalCredit {
-		credit.Add(-int64(frameSize))
+	if total := l.server.credit.Add(int64(frameSize)); total > maxTotalCredit {
+		l.server.credit.Add(-int64(frameSize))
 		return false
 	}
 	c.credit = int64(frameSize)
@@ -125,7 +127,7 @@ func (l *loop) detachFrame(c *Conn) {
 // The next frame is not passed to Handler.Frame before the response. c.runState is runPending whenever there may be
 // more input, so the response posts a task that resumes the loop.
 func (l *loop) readAhead(c *Conn) {
-	for reads := 0; c.readingAhead && c.phase == phaseOpen && !c.drained && !c.sawEOF && l.shouldReadAhead(c); reads++ {
+	for reads := 0; c.readingAhead && c.mayHaveInput() && l.shouldReadAhead(c); reads++ {
 		if reads == maxConsecutiveReads {
 			l.post(task{conn: c, kind: taskReadAhead})
 			return
@@ -137,6 +139,9 @@ func (l *loop) readAhead(c *Conn) {
 	}
 	l.previewNextFrame(c)
 }
+
+// mayHaveInput reports whether the connection is open, and its socket may have more data to read.
+func (c *Conn) mayHaveInput() bool { return c.phase == phaseOpen && !c.drained && !c.sawEOF }
 
 // previewNextFrame passes the frame that was read ahead to Handler.Ahead, once it is complete. Nothing more is read
 // until the frame is dispatched, so it does not move in memory.

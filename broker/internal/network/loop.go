@@ -108,7 +108,8 @@ func newLoop(s *Server, l *listener, processor int32) (*loop, error) {
 		_ = lp.epoll.File.Close()
 		return nil, fmt.Errorf("create eventfd: %w", err)
 	}
-	if err = unix.EpollCtl(lp.epoll.FD, unix.EPOLL_CTL_ADD, lp.wakeFD, &unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET, Fd: wakeSlot}); err != nil {
+	wakeEvent := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET, Fd: wakeSlot}
+	if err = unix.EpollCtl(lp.epoll.FD, unix.EPOLL_CTL_ADD, lp.wakeFD, &wakeEvent); err != nil {
 		lp.closeDescriptors()
 		return nil, fmt.Errorf("set up epoll: %w", err)
 	}
@@ -139,7 +140,8 @@ func (l *loop) run() {
 func (l *loop) iterate() {
 	defer l.server.options.Panics.Stop()
 	for {
-		for _, event := range l.events[:l.wait()] {
+		eventCount := l.wait()
+		for _, event := range l.events[:eventCount] {
 			l.handleEvent(event)
 		}
 		if stopping := l.runTasks(); stopping {
@@ -156,6 +158,7 @@ func (l *loop) iterate() {
 func (l *loop) wait() int {
 	n := 0
 	var err error
+	// poll does not block. It returns false to make Raw.Read wait for events and call poll again.
 	poll := func(fd uintptr) bool {
 		n, err = nonblock.PollEpoll(int(fd), l.events[:])
 		return n != 0 || !errors.Is(err, unix.EINTR) && err != nil
@@ -221,6 +224,7 @@ func (l *loop) handleEvent(event unix.EpollEvent) {
 		_, _ = nonblock.Read(l.wakeFD, count[:])
 		return
 	}
+	// register has stored the connection's table slot in Fd, and its generation in Pad.
 	c := l.server.table.find(event.Fd, uint32(event.Pad))
 	if c == nil || c.phase == phaseClosed {
 		return // the connection was closed earlier in this iteration
@@ -228,7 +232,8 @@ func (l *loop) handleEvent(event unix.EpollEvent) {
 	if event.Events&unix.EPOLLOUT != 0 {
 		l.flush(c)
 	}
-	if event.Events&^uint32(unix.EPOLLOUT) == 0 || c.phase == phaseClosed {
+	onlyWritable := event.Events&^uint32(unix.EPOLLOUT) == 0
+	if onlyWritable || c.phase == phaseClosed {
 		return
 	}
 	switch {
@@ -271,7 +276,8 @@ func (l *loop) runTasks() (stopping bool) {
 		l.runTask(t)
 		l.runningTasks[i] = task{}
 	}
-	if cap(l.runningTasks) > 4096 {
+	const maxKeptCapacity = 4096
+	if cap(l.runningTasks) > maxKeptCapacity {
 		l.runningTasks = nil // free the memory that a burst of tasks has used
 	}
 	return stopping

@@ -91,14 +91,15 @@ func (c *Conn) writeOutput() (done bool, err error) {
 			if err != nil {
 				return false, err
 			}
-			if out.cipherSent += n; out.cipherSent < len(out.cipher.data) {
+			out.cipherSent += n
+			if out.cipherSent < len(out.cipher.data) {
 				return false, nil
 			}
 			c.loop.server.buffers.put(out.cipher)
 			out.cipher, out.cipherSent = nil, 0
 		case len(out.remaining) == 0:
 			c.finishOutput()
-		case out.ready == 0:
+		case out.ready == 0: // the rest of the response is not filled in yet
 			return false, nil
 		case c.session != nil:
 			part := out.remaining[:min(out.ready, encryptChunkSize)]
@@ -123,7 +124,10 @@ func (c *Conn) writeOutput() (done bool, err error) {
 }
 
 // advance drops the first n bytes of o.remaining, after they have been written or encrypted.
-func (o *output) advance(n int) { o.remaining, o.ready = o.remaining[n:], o.ready-n }
+func (o *output) advance(n int) {
+	o.remaining = o.remaining[n:]
+	o.ready -= n
+}
 
 // signalWritable wakes a waiting ReplySplice, because the socket may accept more data or has been closed.
 func (o *output) signalWritable() {

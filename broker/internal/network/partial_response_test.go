@@ -39,7 +39,8 @@ func replyInRandomParts(t *testing.T, c *Conn, want []byte, random *rand.Rand) {
 	c.ReplyInParts(frame, func() { clear(frame) })
 	const prefix = 4
 	for supplied := prefix; supplied < len(frame); {
-		n := min(1+random.IntN(random.IntN(400_000)+1), len(frame)-supplied)
+		maxSize := random.IntN(400_000) + 1 // a random maximum makes small parts more frequent
+		n := min(1+random.IntN(maxSize), len(frame)-supplied)
 		part := want[supplied-prefix : supplied-prefix+n]
 		if !c.Listener().Protocol.TLS() && random.IntN(2) == 0 && supplied+n < len(frame) {
 			c.ReplyMore(supplied)
@@ -101,7 +102,8 @@ func TestReplySpliceWaitsForASlowClientOnlyUntilItsDeadline(t *testing.T) {
 				pipe := filledPipe(t, want[offset:offset+n])
 				spliced := c.ReplySplice(pipe, n, deadline)
 				_ = unix.Close(pipe)
-				if offset += spliced; spliced < n {
+				offset += spliced
+				if spliced < n {
 					break
 				}
 			}

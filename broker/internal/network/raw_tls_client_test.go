@@ -15,6 +15,12 @@ import (
 	"unsafe"
 )
 
+// The TLS record type of application data, and the handshake message type of a key update.
+const (
+	recordApplicationData = 23
+	typeKeyUpdate         = 24
+)
+
 // rawTLS is a TLS 1.3 client that can write records that crypto/tls would not. It takes over the keys of a connection
 // after its handshake.
 type rawTLS struct {
@@ -101,14 +107,14 @@ func expandLabel(t *testing.T, secret []byte, label string, size int) []byte {
 // seal returns one encrypted TLS record with the given content type and data.
 func (r *rawTLS) seal(contentType byte, data []byte) []byte {
 	inner := append(bytes.Clone(data), contentType)
-	header := []byte{23, 3, 3, 0, 0}
+	header := []byte{recordApplicationData, 3, 3, 0, 0} // type, version and room for the length
 	binary.BigEndian.PutUint16(header[3:], uint16(len(inner)+r.out.aead.Overhead()))
 	return r.out.aead.Seal(header, r.out.nonce(), inner, header)
 }
 
 // Write sends p as one record.
 func (r *rawTLS) Write(p []byte) (int, error) {
-	if _, err := r.conn.Write(r.seal(23, p)); err != nil {
+	if _, err := r.conn.Write(r.seal(recordApplicationData, p)); err != nil {
 		return 0, err
 	}
 	return len(p), nil
@@ -138,9 +144,9 @@ func (r *rawTLS) wantFrame(t *testing.T, body []byte) {
 	want := framed(body)
 	for len(r.pending) < len(want) {
 		switch contentType, data := r.readRecord(t); {
-		case contentType == 23:
+		case contentType == recordApplicationData:
 			r.pending = append(r.pending, data...)
-		case contentType == recordHandshake && data[0] == 24:
+		case contentType == recordHandshake && data[0] == typeKeyUpdate:
 			r.in.update(t)
 		}
 	}
@@ -154,7 +160,8 @@ func (r *rawTLS) wantFrame(t *testing.T, body []byte) {
 // keys.
 func (r *rawTLS) keyUpdate(t *testing.T) []byte {
 	t.Helper()
-	record := r.seal(recordHandshake, []byte{24, 0, 0, 1, 1})
+	message := []byte{typeKeyUpdate, 0, 0, 1, 1} // the type, a three-byte length of 1, and update_requested
+	record := r.seal(recordHandshake, message)
 	r.out.update(t)
 	return record
 }

@@ -168,14 +168,14 @@ func (s *Server) Resize(name string, threads int) (finish func(), err error) {
 }
 
 // loopStopped does nothing unless lp is a loop that Resize has taken out of use. It removes such a loop from
-// l.retiringLoops, and adds the loop's byte counts to l.retiredBytes, so that the listener's totals keep them.
+// l.retiringLoops, and adds the loop's byte counts to the retired bytes, so that the listener's totals keep them.
 func (l *listener) loopStopped(lp *loop) {
 	l.mu.Lock()
 	i := slices.Index(l.retiringLoops, lp)
 	if i >= 0 {
 		l.retiringLoops = slices.Delete(l.retiringLoops, i, i+1)
-		l.retiredBytes[0] += uint64(lp.bytesIn.Load())
-		l.retiredBytes[1] += uint64(lp.bytesOut.Load())
+		l.retiredBytesIn += uint64(lp.bytesIn.Load())
+		l.retiredBytesOut += uint64(lp.bytesOut.Load())
 	}
 	l.mu.Unlock()
 }

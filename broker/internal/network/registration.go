@@ -66,7 +66,7 @@ func (l *loop) register(socket acceptedSocket) {
 	now := l.server.clock.now()
 	c.timestamps.mark(&c.timestamps.registered, now)
 	l.conns.Add(1)
-	l.nextIndex = (l.nextIndex + 1) & math.MaxInt32
+	l.nextIndex = (l.nextIndex + 1) & math.MaxInt32 // wraps to 0 instead of becoming negative
 	if cookie, err := nonblock.Option[uint64](socket.fd, unix.SOL_SOCKET, unix.SO_COOKIE); err == nil {
 		c.cookie = cookie
 	}
@@ -80,6 +80,7 @@ func (l *loop) register(socket acceptedSocket) {
 	l.server.table.add(c)
 	l.listener.established.Add(1)
 	l.idle.touch(c, now)
+	// Fd and Pad are user data, which epoll returns with each event. handleEvent finds the connection by them.
 	event := unix.EpollEvent{Events: epollEventMask, Fd: c.tableSlot, Pad: int32(c.generation)}
 	if err := unix.EpollCtl(l.epoll.FD, unix.EPOLL_CTL_ADD, socket.fd, &event); err != nil {
 		l.close(c, ReasonRefusedFull, err)
@@ -210,7 +211,8 @@ func (l *loop) logClose(c *Conn, reason Reason, err error) {
 	suppressed := uint64(0)
 	if failed {
 		var shouldLog bool
-		if shouldLog, suppressed = l.listener.logLimiters[reason].Allow(l.server.clock.now()); !shouldLog {
+		shouldLog, suppressed = l.listener.logLimiters[reason].Allow(l.server.clock.now())
+		if !shouldLog {
 			return
 		}
 	}

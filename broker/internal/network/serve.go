@@ -70,7 +70,8 @@ func (l *loop) serve(c *Conn) {
 // credit, or holds a frame that the handler has previewed.
 func (l *loop) setIdle(c *Conn) {
 	if c.in != nil && c.credit == 0 && !c.nextPreviewed {
-		c.in, c.inOffset = l.server.buffers.shrinkToFit(c.in, c.unread()), 0
+		c.in = l.server.buffers.shrinkToFit(c.in, c.unread())
+		c.inOffset = 0
 	}
 	c.runState.Store(runIdle)
 }
@@ -112,7 +113,8 @@ func (l *loop) dispatchFrame(c *Conn) bool {
 		l.refuseFrame(c, data, size, limit, unauthenticated)
 		return true
 	}
-	if len(data) < sizePrefixLen+size {
+	frameEnd := sizePrefixLen + size
+	if len(data) < frameEnd {
 		return false
 	}
 	c.frameCount++
@@ -121,18 +123,18 @@ func (l *loop) dispatchFrame(c *Conn) bool {
 		c.timestamps.mark(&c.timestamps.firstRequest, l.server.clock.now())
 	}
 	state := runBusy
-	if len(data) > sizePrefixLen+size || !c.drained || c.sawEOF {
+	if len(data) > frameEnd || !c.drained || c.sawEOF { // more input, or an EOF, may follow this frame
 		state = runPending
 	}
 	c.runState.Store(state)
 	c.mu.Lock()
-	c.frameSize = sizePrefixLen + size
+	c.frameSize = frameEnd
 	l.detachFrame(c)
 	c.mu.Unlock()
 	if c.peerHungUp {
 		l.startHalfCloseTimer(c)
 	}
-	l.server.options.Handler.Frame(c, data[sizePrefixLen:sizePrefixLen+size:sizePrefixLen+size])
+	l.server.options.Handler.Frame(c, data[sizePrefixLen:frameEnd:frameEnd])
 	return true
 }
 
@@ -220,7 +222,8 @@ func (l *loop) readOnceTLS(c *Conn) (Reason, error) {
 		l.server.buffers.put(s.buffered)
 		s.buffered = nil
 	}
-	buf := l.cipherBuf[partialLen:max(scratchSize, len(l.largeFrameSpace(c)))]
+	readEnd := max(scratchSize, len(l.largeFrameSpace(c))) // within a large frame, read more at a time
+	buf := l.cipherBuf[partialLen:readEnd]
 	n, err := c.readSocket(buf)
 	if reason := c.recordRead(n, err, len(buf)); reason != ReasonNone {
 		return reason, err
@@ -237,8 +240,8 @@ func (l *loop) readOnceTLS(c *Conn) (Reason, error) {
 	} else if _, writeErr := c.writeOutput(); writeErr != nil && reason == ReasonNone {
 		return ReasonClientReset, writeErr
 	}
-	if c.out != nil && c.out.cipher != nil && len(c.out.cipher.data)-c.out.cipherSent > unsentLimit &&
-		reason == ReasonNone {
+	tooMuchUnsent := c.out != nil && c.out.cipher != nil && len(c.out.cipher.data)-c.out.cipherSent > unsentLimit
+	if tooMuchUnsent && reason == ReasonNone {
 		return ReasonTLSFailed, errNotReading
 	}
 	return reason, err
@@ -253,6 +256,7 @@ func (l *loop) decrypt(c *Conn) (reason Reason, err error) {
 		if !whole {
 			return ReasonNone, nil
 		}
+		// If possible, let crypto/tls use the record in place. Otherwise it copies the record through s.Read.
 		if fields.LendRecord(s.tls, s.raw[:size:size]) {
 			s.raw = s.raw[size:]
 		}

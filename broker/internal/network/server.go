@@ -78,7 +78,8 @@ func New(options Options) *Server {
 		s.options.MaxFiles = defaultMaxFiles()
 	}
 	var err error
-	if s.tlsFields, err = tlsstate.Find(); s.options.renamedTLSFields {
+	s.tlsFields, err = tlsstate.Find()
+	if s.options.renamedTLSFields {
 		s.tlsFields = tlsstate.Fields{}
 	}
 	if err != nil {
@@ -240,7 +241,8 @@ func (s *Server) Unsent() int64 { return s.unsent.Load() }
 // the index. Comparing those first avoids formatting the ID of every connection.
 func (s *Server) Connection(id string) *Conn {
 	parts := strings.Split(id, "-")
-	if len(parts) < 4 {
+	const minParts = 4 // local address, remote address, processor, index
+	if len(parts) < minParts {
 		return nil
 	}
 	processor, err := strconv.Atoi(parts[len(parts)-2])

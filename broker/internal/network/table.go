@@ -32,7 +32,8 @@ func (t *table) add(c *Conn) {
 	t.generation++
 	c.generation = t.generation
 	if n := len(t.freeSlots); n > 0 {
-		c.tableSlot, t.freeSlots = t.freeSlots[n-1], t.freeSlots[:n-1]
+		c.tableSlot = t.freeSlots[n-1]
+		t.freeSlots = t.freeSlots[:n-1]
 	} else {
 		c.tableSlot = t.nextNewSlot
 		t.nextNewSlot++

@@ -36,7 +36,7 @@ func (t *throttledSockets) hold(socket acceptedSocket, delay time.Duration) {
 	defer t.mu.Unlock()
 	heap.Push(&t.held, heldSocket{acceptedSocket: socket, due: t.listener.server.clock.now() + int64(delay)})
 	switch {
-	case len(t.held) > 1:
+	case len(t.held) > 1: // the timer is already running
 	case t.timer == nil:
 		t.timer = time.AfterFunc(throttleCheckInterval, t.closeDue)
 	default:

@@ -106,14 +106,16 @@ func (s *timestamps) markAdmitted(now int64) {
 }
 
 func (s *timestamps) setWaited(w quota.Waited) {
-	s.rateWait, s.slotWait, s.waitLimit = toCompactDuration(w.Rate), toCompactDuration(w.Slot), w.Limit
+	s.rateWait = toCompactDuration(w.Rate)
+	s.slotWait = toCompactDuration(w.Slot)
+	s.waitLimit = w.Limit
 }
 
 // mark records now as the time of a stage, unless the stage is already set.
 func (s *timestamps) mark(stage *compactDuration, now int64) {
 	if atomicLoadDuration(stage) == unset {
-		atomic.CompareAndSwapUint32((*uint32)(stage), uint32(unset),
-			uint32(toCompactDuration(time.Duration(now-s.accepted))))
+		sinceAccept := toCompactDuration(time.Duration(now - s.accepted))
+		atomic.CompareAndSwapUint32((*uint32)(stage), uint32(unset), uint32(sinceAccept))
 	}
 }
 

@@ -107,13 +107,15 @@ func (s *tlsSession) readHandshake(p []byte) (int, error) {
 		}
 		s.recordLeft, _ = recordSize(s.buffered.data)
 		s.handshake.plainAlert = 0
-		if s.buffered.data[0] == recordAlert && s.recordLeft == recordHeaderSize+2 {
+		const plainAlertSize = 2 // one byte for the level, and one for the description
+		if s.buffered.data[0] == recordAlert && s.recordLeft == recordHeaderSize+plainAlertSize {
 			s.handshake.plainAlert = tls.AlertError(s.buffered.data[s.recordLeft-1])
 		}
 	}
 	n := copy(p, s.buffered.data[:s.recordLeft])
 	s.recordLeft -= n
-	s.buffered.data = s.buffered.data[:copy(s.buffered.data, s.buffered.data[n:])]
+	remaining := copy(s.buffered.data, s.buffered.data[n:]) // move the unread bytes to the front
+	s.buffered.data = s.buffered.data[:remaining]
 	return n, nil
 }
 
@@ -179,7 +181,7 @@ func recordSize(b []byte) (size int, whole bool) {
 	if len(b) < recordHeaderSize {
 		return 0, false
 	}
-	size = int(b[3])<<8 | int(b[4])
+	size = int(b[3])<<8 | int(b[4]) // the length field of the header
 	if size > maxRecordSize {
 		return recordHeaderSize, true
 	}
