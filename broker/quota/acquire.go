@@ -62,7 +62,8 @@ func (q *Connections) recordRates(l *listener, now time.Time) (delay time.Durati
 	nowMs := q.millisSinceStart(now)
 	exempt = q.isProtected(l)
 	if !exempt {
-		if delay = q.creationRate.throttle(q.window, q.config.CreationRate, nowMs); delay > 0 {
+		delay = q.creationRate.throttle(q.window, q.config.CreationRate, nowMs)
+		if delay > 0 {
 			limit = ConnectionRate
 		}
 	}

@@ -76,13 +76,15 @@ func (b *ByteRates) SetLimits(limits map[ClientEntity]float64) {
 // Record counts bytes that a client has sent, and returns its throttle time: how long it must pause for its rate to
 // fall to the quota.
 func (b *ByteRates) Record(user, clientID string, bytes int) time.Duration {
-	return b.record(user, clientID, bytes, true)
+	const countIfThrottled = true
+	return b.record(user, clientID, bytes, countIfThrottled)
 }
 
 // Reserve is like Record, for bytes that have not been sent yet. If it returns a throttle time above zero, the bytes
 // are not counted, and the caller must not send them.
 func (b *ByteRates) Reserve(user, clientID string, bytes int) time.Duration {
-	return b.record(user, clientID, bytes, false)
+	const countIfThrottled = false
+	return b.record(user, clientID, bytes, countIfThrottled)
 }
 
 // Burst returns the most bytes that a client with no recent traffic can transfer at once without being throttled. The
@@ -93,6 +95,7 @@ func (b *ByteRates) Burst(user, clientID string) (bytes float64, limited bool) {
 		return 0, false
 	}
 	_, limit, limited := limits.quota(limits.group(user, clientID))
+	// A rate is measured over at least samples-1 whole samples. Dividing by 1000 converts their length to seconds.
 	return limit * float64(b.window.samples-1) * float64(b.window.sizeMs) / 1000, limited
 }
 
@@ -120,7 +123,8 @@ func (b *ByteRates) record(user, clientID string, bytes int, countIfThrottled bo
 	if !limited || perSecond <= limit {
 		return 0
 	}
-	delay := time.Duration(min(excessMillis(perSecond, limit, elapsedMs), math.MaxInt32)) * time.Millisecond
+	delayMs := min(excessMillis(perSecond, limit, elapsedMs), math.MaxInt32)
+	delay := time.Duration(delayMs) * time.Millisecond
 	if delay > 0 {
 		s.throttleTime.record(delay, nowMs)
 		if !countIfThrottled {
@@ -143,7 +147,7 @@ func (b *ByteRates) sensor(group Group, entity ClientEntity, nowMs int64) *byteS
 		return sensorOf(e)
 	}
 	switch {
-	case entity == ClientEntity{}:
+	case entity == ClientEntity{}: // a group without a quota may use only half of the budget
 		if !b.makeRoom(b.budget/2-group.cost(), nowMs) {
 			return nil
 		}
@@ -178,8 +182,12 @@ func (b *ByteRates) hasRecentUse(s *byteSensor, nowMs int64) bool {
 // makeRoom drops sensors that have recorded nothing within their window, least recently used first, until b.used is at
 // most targetBytes. It reports whether enough memory was freed.
 func (b *ByteRates) makeRoom(targetBytes int, nowMs int64) bool {
-	for e := b.byUse.Front(); e != nil && b.used > targetBytes && !b.hasRecentUse(sensorOf(e), nowMs); e = b.byUse.Front() {
-		b.drop(e)
+	for b.used > targetBytes {
+		oldest := b.byUse.Front()
+		if oldest == nil || b.hasRecentUse(sensorOf(oldest), nowMs) {
+			break
+		}
+		b.drop(oldest)
 	}
 	return b.used <= targetBytes
 }
@@ -187,8 +195,12 @@ func (b *ByteRates) makeRoom(targetBytes int, nowMs int64) bool {
 // expire drops the sensors that have been unused for sensorExpiryMs, or for the whole window if that is longer.
 func (b *ByteRates) expire(nowMs int64) {
 	maxIdleMs := max(sensorExpiryMs, b.window.expireAgeMs())
-	for e := b.byUse.Front(); e != nil && nowMs-sensorOf(e).lastUseMs >= maxIdleMs; e = b.byUse.Front() {
-		b.drop(e)
+	for {
+		oldest := b.byUse.Front()
+		if oldest == nil || nowMs-sensorOf(oldest).lastUseMs < maxIdleMs {
+			return
+		}
+		b.drop(oldest)
 	}
 }
 

@@ -44,7 +44,9 @@ func (l *byteLimits) group(user, clientID string) Group {
 	}
 	for _, userPart := range [...]Name{{Value: user}, {Default: true}} {
 		for _, clientPart := range [...]Name{{Value: clientID}, {Default: true}} {
-			if _, set := l.byEntity[ClientEntity{userPart, clientPart}]; set && userPart != (Name{}) && clientPart != (Name{}) {
+			_, set := l.byEntity[ClientEntity{userPart, clientPart}]
+			hasBothParts := userPart != Name{} && clientPart != Name{}
+			if set && hasBothParts {
 				return Group{user, clientID}
 			}
 		}

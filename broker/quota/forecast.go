@@ -30,11 +30,13 @@ func (q *Connections) Forecast(name string, addr netip.Addr) (Forecast, error) {
 	nowMs := q.millisSinceStart(time.Now())
 	forecast := Forecast{Slot: q.blockingLimit(l)}
 	if !q.isProtected(l) {
-		if forecast.Delay = q.creationRate.predictThrottle(q.window, q.config.CreationRate, nowMs); forecast.Delay > 0 {
+		forecast.Delay = q.creationRate.predictThrottle(q.window, q.config.CreationRate, nowMs)
+		if forecast.Delay > 0 {
 			forecast.Rate = ConnectionRate
 		}
 	}
-	if listenerDelay := l.creationRate.predictThrottle(q.window, l.limits.CreationRate, nowMs); listenerDelay > forecast.Delay {
+	listenerDelay := l.creationRate.predictThrottle(q.window, l.limits.CreationRate, nowMs)
+	if listenerDelay > forecast.Delay {
 		forecast.Delay, forecast.Rate = listenerDelay, ListenerConnectionRate
 	}
 	connected := 0

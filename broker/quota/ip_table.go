@@ -49,7 +49,8 @@ type ipTable struct {
 }
 
 func (t *ipTable) init() {
-	t.entries, t.defaultRate = map[netip.Addr]*ipEntry{}, Unlimited
+	t.entries = map[netip.Addr]*ipEntry{}
+	t.defaultRate = Unlimited
 	t.sensors.prev, t.sensors.next = &t.sensors, &t.sensors
 }
 
@@ -106,8 +107,8 @@ func (t *ipTable) touchSensor(e *ipEntry, nowMs int64) *ipSensor {
 		s = &ipSensor{entry: e}
 		e.sensor = s
 	} else {
-		s.prev.next, s.next.prev = s.next, s.prev
-		if nowMs-s.lastUseMs > sensorExpiryMs { // The sensor has expired but was not dropped yet, so start it empty.
+		s.prev.next, s.next.prev = s.next, s.prev // unlink s
+		if nowMs-s.lastUseMs > sensorExpiryMs {   // The sensor has expired but was not dropped yet, so start it empty.
 			s.rate = rate{}
 		}
 	}
@@ -126,7 +127,7 @@ func (t *ipTable) expireSensors(nowMs int64, maxDrops int) bool {
 		if s == &t.sensors || nowMs-s.lastUseMs <= sensorExpiryMs {
 			return true
 		}
-		s.prev.next, s.next.prev = s.next, s.prev
+		s.prev.next, s.next.prev = s.next, s.prev // unlink s
 		s.entry.sensor = nil
 		t.dropIfUnused(s.entry)
 	}

@@ -324,7 +324,7 @@ func (r *scriptRunner) compareSensors() {
 	wantEntries := 0
 	for _, a := range modelAddrs() {
 		s := r.model.sensors[a]
-		wantSensor := s != nil && r.model.ms()-s.last <= 3_600_000
+		wantSensor := s != nil && r.model.ms()-s.last <= time.Hour.Milliseconds()
 		perSecond, measured := got[a]
 		if measured != wantSensor {
 			r.t.Errorf("step %d: %v has a sensor: %v, want %v", r.steps, a, measured, wantSensor)
@@ -391,7 +391,11 @@ func (r *scriptRunner) finish() {
 		r.t.Errorf("the rate of %v is still measured", a)
 		return true
 	})
-	if s := r.actual.State(); s.Connections != 0 || s.SSL != 0 || s.IPs != 0 || len(r.actual.ips.entries) != 0 || len(r.actual.waiters) != 0 || r.actual.claims != 0 || r.actual.sslClaims != 0 || r.actual.excess.Load() != 0 {
+	s := r.actual.State()
+	countsLeft := s.Connections != 0 || s.SSL != 0 || s.IPs != 0
+	entriesLeft := len(r.actual.ips.entries) != 0 || len(r.actual.waiters) != 0
+	evictionsLeft := r.actual.claims != 0 || r.actual.sslClaims != 0 || r.actual.excess.Load() != 0
+	if countsLeft || entriesLeft || evictionsLeft {
 		r.t.Errorf("left: %+v, %d entries, %d waiting, %d claims", s, len(r.actual.ips.entries), len(r.actual.waiters), r.actual.claims)
 	}
 }

@@ -119,7 +119,7 @@ func (r *rate) throttle(w window, limit int, nowMs int64) time.Duration {
 // excessMillis returns Kafka's throttle time, in milliseconds: how much longer the measured period must become, without
 // new events, for the rate to fall to the bound. The elapsed parameter is that period, in milliseconds.
 func excessMillis(perSecond, bound float64, elapsedMs int64) float64 {
-	return math.Floor((perSecond-bound)/bound*float64(elapsedMs) + 0.5)
+	return math.Floor((perSecond-bound)/bound*float64(elapsedMs) + 0.5) // rounds like Java's Math.round
 }
 
 // unrecord undoes one event by recording -1. The event may be in an earlier sample, so a sample's value can become

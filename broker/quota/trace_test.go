@@ -86,9 +86,12 @@ func (r *traceReplayer) runLine(fields []string) string {
 	switch fields[0] {
 	case "scenario":
 		r.config = Default()
-		r.config.CreationRate, r.config.MaxPerIP, r.config.InterBroker = number(fields[3]), number(fields[4]), internal
+		r.config.CreationRate = number(fields[3])
+		r.config.MaxPerIP = number(fields[4])
+		r.config.InterBroker = internal
 		r.config.Listeners = map[string]ListenerConfig{}
-		r.q = New(Window{Samples: number(fields[1]), Size: time.Duration(number(fields[2])) * time.Millisecond}, r.config)
+		sampleSize := time.Duration(number(fields[2])) * time.Millisecond
+		r.q = New(Window{Samples: number(fields[1]), Size: sampleSize}, r.config)
 		for _, name := range []string{external, admin, internal} {
 			r.q.AddListener(name, false)
 		}

@@ -125,7 +125,8 @@ func (w *waiter) complete(slot Slot, err error, now time.Time) {
 	total := now.Sub(w.since)
 	w.waited = Waited{Rate: total, Limit: w.rateLimit}
 	if w.slotLimit != None {
-		w.waited = Waited{Rate: min(total, w.delay), Slot: total - min(total, w.delay), Limit: w.slotLimit}
+		rateWait := min(total, w.delay)
+		w.waited = Waited{Rate: rateWait, Slot: total - rateWait, Limit: w.slotLimit}
 	}
 	close(w.ready)
 }
