@@ -103,8 +103,8 @@ func TestMappedAddressesMatchAsIPv4(t *testing.T) {
 		{"127.0.0.01/32", true, false},
 	} {
 		topic := fmt.Sprint("t", i)
-		rule := aclCreation(func(c2 *kmsg.CreateACLsRequestCreation) {
-			c2.ResourceName, c2.Host, c2.Principal, c2.Operation = topic, c.host, "User:*", kmsg.ACLOperationDescribe
+		rule := aclCreation(func(creation *kmsg.CreateACLsRequestCreation) {
+			creation.ResourceName, creation.Host, creation.Principal, creation.Operation = topic, c.host, "User:*", kmsg.ACLOperationDescribe
 		})
 		if results := four.createACLs(rule); results[0] != `0 ""` {
 			t.Fatalf("host %q: %s", c.host, results[0])

@@ -22,21 +22,21 @@ func startBenchBroker(b *testing.B, authorizer string) netip.AddrPort {
 	b.Helper()
 	cfg := plainConfig()
 	cfg.Authorizer, cfg.AllowEveryone = authorizer, true
-	br, err := broker.New(cfg, broker.WithLog(slog.New(slog.DiscardHandler)))
+	server, err := broker.New(cfg, broker.WithLog(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		b.Fatal(err)
 	}
 	served := make(chan error, 1)
 	ctx, stop := context.WithCancel(b.Context())
-	go func() { served <- br.Serve(ctx) }()
+	go func() { served <- server.Serve(ctx) }()
 	b.Cleanup(func() {
 		stop()
 		if err := <-served; err != nil {
 			b.Error(err)
 		}
 	})
-	<-br.Ready()
-	return br.Addr("PLAINTEXT")
+	<-server.Ready()
+	return server.Addr("PLAINTEXT")
 }
 
 // benchClient is a connection that can repeat a request without encoding it again.
@@ -46,6 +46,7 @@ type benchClient struct {
 	buf   []byte
 }
 
+// newBenchClient connects to addr, with a response buffer of 16 MiB.
 func newBenchClient(b *testing.B, addr netip.AddrPort) *benchClient {
 	b.Helper()
 	var d net.Dialer
@@ -57,6 +58,8 @@ func newBenchClient(b *testing.B, addr netip.AddrPort) *benchClient {
 	return &benchClient{conn: conn, buf: make([]byte, 16<<20)}
 }
 
+// roundTrip encodes and sends req, and keeps the frame for [benchClient.repeat]. It returns the undecoded response,
+// including the response header.
 func (c *benchClient) roundTrip(b *testing.B, req kmsg.Request) []byte {
 	b.Helper()
 	head := binary.BigEndian.AppendUint16(make([]byte, 4), uint16(req.Key()))

@@ -11,7 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// errorCodes returns the distinct non-zero error codes of a response, as text.
+// errorCodes returns the distinct non-zero error codes of a response, as in "ErrorCode=29 ErrorCode=30". ids maps topic
+// names to topic IDs.
 func errorCodes(resp kmsg.Response, ids map[string][16]byte) string {
 	found := regexp.MustCompile(`ErrorCode=(-?\d+)`).FindAllString(formatResponse(reflect.ValueOf(resp).Elem(), ids), -1)
 	slices.Sort(found)

@@ -28,6 +28,7 @@ type authorizerLog struct {
 
 func (*authorizerLog) Enabled(context.Context, slog.Level) bool { return true }
 
+// Handle appends the record's level and message to the root handler's lines, if l belongs to the authorizer's logger.
 func (l *authorizerLog) Handle(_ context.Context, r slog.Record) error {
 	if l.isAuthorizer {
 		l.root.mu.Lock()
@@ -37,6 +38,8 @@ func (l *authorizerLog) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
+// WithAttrs returns a handler with the same root as l. The new handler collects lines if l does, or if attrs name the
+// authorizer's logger.
 func (l *authorizerLog) WithAttrs(attrs []slog.Attr) slog.Handler {
 	isAuthorizer := slices.ContainsFunc(attrs, func(a slog.Attr) bool { return a.Key == "logger" && a.Value.String() == "kafka.authorizer.logger" })
 	root := l
@@ -48,6 +51,7 @@ func (l *authorizerLog) WithAttrs(attrs []slog.Attr) slog.Handler {
 
 func (l *authorizerLog) WithGroup(string) slog.Handler { return l }
 
+// has reports whether exactly this line was logged.
 func (l *authorizerLog) has(line string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -88,6 +92,8 @@ type aclFixture struct {
 	admin *kgo.Client
 }
 
+// newACLFixture starts the broker, allows 127.0.0.1 everything on topics, groups and the cluster, and creates the
+// topics "open" and "shut" with two partitions each.
 func newACLFixture(t *testing.T) *aclFixture {
 	t.Helper()
 	cfg := plainConfig()
@@ -151,6 +157,7 @@ func (f *aclFixture) dialAsGuest() *rawConn {
 	return r
 }
 
+// metadataRequest returns a Metadata request for the named topics.
 func metadataRequest(names ...string) *kmsg.MetadataRequest {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 9
@@ -162,17 +169,19 @@ func metadataRequest(names ...string) *kmsg.MetadataRequest {
 	return req
 }
 
+// fetchRequest returns a request that fetches up to 1 MiB from the start of the given partitions, and waits at most
+// waitMillis for the first byte.
 func fetchRequest(topic string, waitMillis int32, partitions ...int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 12, waitMillis, 1, 1<<20
-	t := kmsg.NewFetchRequestTopic()
-	t.Topic = topic
+	fetchTopic := kmsg.NewFetchRequestTopic()
+	fetchTopic.Topic = topic
 	for _, p := range partitions {
-		one := kmsg.NewFetchRequestTopicPartition()
-		one.Partition, one.PartitionMaxBytes = p, 1<<20
-		t.Partitions = append(t.Partitions, one)
+		partition := kmsg.NewFetchRequestTopicPartition()
+		partition.Partition, partition.PartitionMaxBytes = p, 1<<20
+		fetchTopic.Partitions = append(fetchTopic.Partitions, partition)
 	}
-	req.Topics = append(req.Topics, t)
+	req.Topics = append(req.Topics, fetchTopic)
 	return req
 }
 

@@ -110,7 +110,7 @@ func TestACLRequestsAreAtomicAndSurviveKill9UnderLoad(t *testing.T) {
 	var writers []*aclWriter
 	for round := range 4 {
 		b := startChild(t, dir, childAuthorizerEnv+"=1")
-		addr := netip.MustParseAddrPort(b.seed)
+		addr := netip.MustParseAddrPort(b.addr)
 		reader := dial(t, addr)
 		aclCounts := reader.countACLsPerTopic()
 		total := 0

@@ -15,6 +15,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
+// describeBrokerConfigs returns the named broker configs, or all if there are no names, keyed by name. resource is a
+// node ID, or "" for the cluster-wide defaults.
 func describeBrokerConfigs(r *rawConn, resource string, names ...string) map[string]kmsg.DescribeConfigsResponseResourceConfig {
 	r.t.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
@@ -33,7 +35,8 @@ func describeBrokerConfigs(r *rawConn, resource string, names ...string) map[str
 	return found
 }
 
-// alterBrokerConfigs sets broker configs, or deletes those with a nil value. It returns the error code and message.
+// alterBrokerConfigs sets broker configs, and deletes the configs whose value is nil. resource is a node ID, or "" for
+// the cluster-wide defaults. It returns the error code and message.
 func alterBrokerConfigs(r *rawConn, resource string, configs map[string]*string) (int16, string) {
 	r.t.Helper()
 	out := roundTrip[*kmsg.IncrementalAlterConfigsResponse](r, alterRequest(resource, configs)).Resources[0]

@@ -45,28 +45,28 @@ type alterationCase struct {
 // substitutes the broker's ports and files for the placeholders in the cases.
 func startAlterableBroker(t *testing.T) (*broker.Broker, *strings.Replacer) {
 	t.Helper()
-	stores := t.TempDir()
+	storeDir := t.TempDir()
 	for name, sans := range map[string][]string{"one": {"localhost"}, "renewed": {"localhost"}, "other": {"localhost"}, "more": {"localhost", "extra"}, "less": nil} {
 		cn := "one"
 		if name == "other" {
 			cn = name
 		}
-		writePEMStores(t, filepath.Join(stores, name+".pem"), cn, sans)
+		writePEMStores(t, filepath.Join(storeDir, name+".pem"), cn, sans)
 	}
-	if err := os.WriteFile(filepath.Join(stores, "garbage.pem"), []byte("garbage\n"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(storeDir, "garbage.pem"), []byte("garbage\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	taken, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	takenSocket, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = taken.Close() })
-	b := start(t, loadConfig(t, alterableProperties(stores, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0")))
+	t.Cleanup(func() { _ = takenSocket.Close() })
+	b := start(t, loadConfig(t, alterableProperties(storeDir, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0")))
 	free := freePort(t) // chosen after the start, so that the broker cannot get the same port
 	port := func(listener string) string { return strconv.Itoa(int(b.Addr(listener).Port())) }
 	return b, strings.NewReplacer(
 		"$PLAINTEXT", port("PLAINTEXT"), "$CONTROLLER", "19311", "$SECURE", port("SECURE"), "$INTERNAL", port("INTERNAL"),
-		"$FREE", strconv.Itoa(int(free)), "$TAKEN", strconv.Itoa(taken.Addr().(*net.TCPAddr).Port), "$STORES", stores)
+		"$FREE", strconv.Itoa(int(free)), "$TAKEN", strconv.Itoa(takenSocket.Addr().(*net.TCPAddr).Port), "$STORES", storeDir)
 }
 
 func alterableProperties(stores, plain, secure, internal string) string {
@@ -85,16 +85,16 @@ listener.name.internal.plain.sasl.jaas.config=org.apache.kafka.common.security.p
 `
 }
 
-// writePEMStores writes a key with its self-signed certificate to path. It also writes the certificate alone to a file
-// whose name has the prefix "trust-".
-func writePEMStores(t *testing.T, path, cn string, sans []string) {
+// writePEMStores writes a key store, with a new key and its self-signed certificate, to path. Beside that file it
+// writes a trust store with the certificate alone, whose name has the prefix "trust-".
+func writePEMStores(t *testing.T, path, commonName string, dnsNames []string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: cn}, DNSNames: sans,
+		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: commonName}, DNSNames: dnsNames,
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
@@ -106,8 +106,8 @@ func writePEMStores(t *testing.T, path, cn string, sans []string) {
 		t.Fatal(err)
 	}
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	both := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), certificate...)
-	for name, content := range map[string][]byte{path: both, filepath.Join(filepath.Dir(path), "trust-"+filepath.Base(path)): certificate} {
+	keyAndCertificate := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), certificate...)
+	for name, content := range map[string][]byte{path: keyAndCertificate, filepath.Join(filepath.Dir(path), "trust-"+filepath.Base(path)): certificate} {
 		if err := os.WriteFile(name, content, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -124,6 +124,7 @@ func freePort(t *testing.T) uint16 {
 	return socket.Addr().(*net.TCPAddr).AddrPort().Port()
 }
 
+// alterConfigOp converts an operation from a JSON test file, which is either its number or its name.
 func alterConfigOp(op any) kmsg.IncrementalAlterConfigOp {
 	if n, ok := op.(float64); ok {
 		return kmsg.IncrementalAlterConfigOp(n)

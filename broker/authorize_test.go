@@ -120,6 +120,8 @@ type superUser struct {
 	ids map[string][16]byte
 }
 
+// replaceACLs deletes all ACLs, creates the given bindings, and waits until the broker lists as many ACLs as were
+// created.
 func (u *superUser) replaceACLs(bindings []acl.Binding) {
 	u.t.Helper()
 	remove := kmsg.NewPtrDeleteACLsRequest()
@@ -157,6 +159,8 @@ func (u *superUser) replaceACLs(bindings []acl.Binding) {
 	u.t.Fatal("the rules are not in force")
 }
 
+// createTopics creates the missing topics with one partition each, waits until the broker lists them all, and stores
+// their IDs in u.ids.
 func (u *superUser) createTopics(topics ...string) {
 	u.t.Helper()
 	create := kmsg.NewPtrCreateTopicsRequest()
@@ -189,6 +193,7 @@ func (u *superUser) createTopics(topics ...string) {
 	u.t.Fatal("the topics are not there")
 }
 
+// deleteTopics deletes the topics. It ignores errors, such as that of a missing topic.
 func (u *superUser) deleteTopics(topics ...string) {
 	u.t.Helper()
 	remove := kmsg.NewPtrDeleteTopicsRequest()
@@ -354,7 +359,7 @@ func requestFromJSON(t *testing.T, ids map[string][16]byte, api string, version 
 
 // fillFromJSON sets v from a decoded JSON value. It is used in place of encoding/json, which would refuse numbers for
 // kmsg's enum types.
-func fillFromJSON(t *testing.T, v reflect.Value, from any) {
+func fillFromJSON(t *testing.T, v reflect.Value, decoded any) {
 	t.Helper()
 	if v.Kind() == reflect.Pointer {
 		v.Set(reflect.New(v.Type().Elem()))
@@ -363,9 +368,9 @@ func fillFromJSON(t *testing.T, v reflect.Value, from any) {
 	if d, ok := reflect.TypeAssert[interface{ Default() }](v.Addr()); ok {
 		d.Default()
 	}
-	switch from := from.(type) {
+	switch decoded := decoded.(type) {
 	case map[string]any:
-		for name, value := range from {
+		for name, value := range decoded {
 			field := v.FieldByName(name)
 			if !field.IsValid() {
 				t.Fatalf("%s has no field %s", v.Type(), name)
@@ -373,24 +378,24 @@ func fillFromJSON(t *testing.T, v reflect.Value, from any) {
 			fillFromJSON(t, field, value)
 		}
 	case []any:
-		v.Set(reflect.MakeSlice(v.Type(), len(from), len(from)))
-		for i := range from {
-			fillFromJSON(t, v.Index(i), from[i])
+		v.Set(reflect.MakeSlice(v.Type(), len(decoded), len(decoded)))
+		for i := range decoded {
+			fillFromJSON(t, v.Index(i), decoded[i])
 		}
 	case float64:
 		if v.CanFloat() {
-			v.SetFloat(from)
+			v.SetFloat(decoded)
 		} else {
-			v.SetInt(int64(from))
+			v.SetInt(int64(decoded))
 		}
 	case string:
 		if v.Kind() == reflect.Slice {
-			v.SetBytes([]byte(from))
+			v.SetBytes([]byte(decoded))
 		} else {
-			v.SetString(from)
+			v.SetString(decoded)
 		}
 	case bool:
-		v.SetBool(from)
+		v.SetBool(decoded)
 	}
 }
 

@@ -124,7 +124,8 @@ func New(cfg *Config, opts ...Option) (*Broker, error) {
 }
 
 // open acquires the broker's resources: the kernel source, the data directory, the engine, the metadata log and the
-// listeners. If it fails, the caller must call [Broker.close] to release those acquired so far.
+// listeners. It first logs the configuration's warnings and sets up the quotas. If open fails, the caller must call
+// [Broker.close] to release the resources acquired so far.
 func (b *Broker) open() error {
 	if b.cfg.KernelAccounting == "require" && b.kernel == nil && b.openKernel == nil {
 		return errNoKernelSource
@@ -354,18 +355,19 @@ func (b *Broker) newAuthorizer() *acl.Authorizer {
 	return authorizer
 }
 
-// listenAll binds the listeners of the static configuration, and then applies the stored dynamic configs.
+// listenAll binds the listeners of the static configuration and applies their limits. It then starts the API server,
+// which applies the stored dynamic configs.
 func (b *Broker) listenAll() error {
-	change := &reconfiguration{broker: b}
+	initial := &reconfiguration{broker: b}
 	for i := range b.cfg.Listeners {
-		if err := change.addListener(b.cfg.Listeners[i]); err != nil {
-			change.discard()
+		if err := initial.addListener(b.cfg.Listeners[i]); err != nil {
+			initial.discard()
 			return err
 		}
 	}
-	change.planLimits(api.Alteration{}, b.cfg.Properties)
-	change.values = b.cfg.Properties
-	change.commit()() // commit returns a function that finishes the change
+	initial.planLimits(api.Alteration{}, b.cfg.Properties)
+	initial.values = b.cfg.Properties
+	initial.commit()() // commit returns a function that finishes the change
 	b.api.Start()
 	return nil
 }
@@ -431,8 +433,8 @@ func (b *Broker) MetricsAddr() netip.AddrPort {
 	return b.metrics.bound
 }
 
-// Ready returns a channel that is closed once the broker serves clients. It stays open if [Broker.Serve] returns before
-// that.
+// Ready returns a channel that is closed once the broker serves clients. The channel stays open if [Broker.Serve]
+// returns without having served.
 func (b *Broker) Ready() <-chan struct{} { return b.ready }
 
 // Serve registers the broker in the shared metadata log, if there is one, and then serves clients. It runs until ctx
@@ -489,8 +491,8 @@ func (b *Broker) Serve(ctx context.Context) error {
 // error, and the shutdown continues in the background. It may also be called on a broker that has never served.
 func (b *Broker) Shutdown(ctx context.Context) error { return b.shutdown(ctx) }
 
-// shutdown starts [Broker.close] in the background on the first call. Every call waits until that has finished or ctx
-// ends.
+// shutdown starts [Broker.close] in the background on the first call. Every call waits until the broker is closed or
+// ctx ends.
 func (b *Broker) shutdown(ctx context.Context) error {
 	b.stopOnce.Do(func() {
 		close(b.stop)

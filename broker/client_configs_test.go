@@ -21,12 +21,12 @@ func TestPushedConfigurationsAreDescribedPageByPage(t *testing.T) {
 	// A second client with the same identity pushes another configuration, which marks the stored client as ambiguous.
 	wantPushResult(dial(t, b.Addr("PLAINTEXT")), pushRequest("acks", "1\x1b[2J"), 0)
 	wantPushResult(dial(t, b.Addr("OTHER")), pushRequest("acks", "0"), 0)
-	described := func(set func(*protocol.DescribeClientConfigsRequest)) *protocol.DescribeClientConfigsResponse {
+	describe := func(set func(*protocol.DescribeClientConfigsRequest)) *protocol.DescribeClientConfigsResponse {
 		req := protocol.NewPtrDescribeClientConfigsRequest()
 		set(req)
 		return roundTrip[*protocol.DescribeClientConfigsResponse](operator, req)
 	}
-	first := described(func(req *protocol.DescribeClientConfigsRequest) { req.Most, req.WithEntries = 1, true })
+	first := describe(func(req *protocol.DescribeClientConfigsRequest) { req.Most, req.WithEntries = 1, true })
 	if len(first.Clients) != 1 || len(first.Clients[0].Configurations) != 2 || first.NextID != first.Clients[0].ID || first.NodeID != cfg.NodeID {
 		t.Fatalf("first page = %+v, want the ambiguous client and where to go on", first)
 	}
@@ -37,7 +37,7 @@ func TestPushedConfigurationsAreDescribedPageByPage(t *testing.T) {
 			}
 		}
 	}
-	last := described(func(req *protocol.DescribeClientConfigsRequest) { req.AfterID = first.NextID })
+	last := describe(func(req *protocol.DescribeClientConfigsRequest) { req.AfterID = first.NextID })
 	if len(last.Clients) != 1 || last.NextID != 0 || last.Clients[0].ListenerName != "OTHER" || last.Clients[0].Configurations[0].Entries != nil {
 		t.Errorf("last page = %+v, want the other client without entries", last)
 	}
@@ -51,7 +51,7 @@ func TestPushedConfigurationsAreDescribedPageByPage(t *testing.T) {
 		"nobody":    {func(req *protocol.DescribeClientConfigsRequest) { req.PrincipalFilter = new("User:nobody") }, 0},
 		"most":      {func(req *protocol.DescribeClientConfigsRequest) { req.Most = 1 << 30 }, 2},
 	} {
-		if got := described(c.set); got.ErrorCode != 0 || len(got.Clients) != c.want {
+		if got := describe(c.set); got.ErrorCode != 0 || len(got.Clients) != c.want {
 			t.Errorf("by %s = %+v, want %d clients", name, got, c.want)
 		}
 	}
@@ -60,7 +60,7 @@ func TestPushedConfigurationsAreDescribedPageByPage(t *testing.T) {
 		"id":      func(req *protocol.DescribeClientConfigsRequest) { req.AfterID = -1 },
 		"number":  func(req *protocol.DescribeClientConfigsRequest) { req.Most = -1 },
 	} {
-		if got := described(set); got.ErrorCode != kerr.InvalidRequest.Code || got.ErrorMessage == nil || len(got.Clients) != 0 {
+		if got := describe(set); got.ErrorCode != kerr.InvalidRequest.Code || got.ErrorMessage == nil || len(got.Clients) != 0 {
 			t.Errorf("wrong %s = %+v, want INVALID_REQUEST and why", name, got)
 		}
 	}

@@ -22,8 +22,8 @@ const (
 	defaultHeartbeat    = 2 * time.Second
 	defaultSession      = 9 * time.Second
 	defaultStartTimeout = time.Minute
-	// leaveTimeout limits how long a stopping broker tries to record its shutdown in the metadata log. If that fails,
-	// the other brokers notice its missing heartbeats.
+	// leaveTimeout limits how long a stopping broker tries to record its shutdown in the metadata log. If the record
+	// cannot be written, the other brokers notice the missing heartbeats instead.
 	leaveTimeout = 3 * time.Second
 )
 
@@ -87,7 +87,8 @@ func (b *Broker) imageChanged(*metadata.Image) {
 	}
 }
 
-// registration returns the broker's entry for the metadata log, from which other brokers advertise it to their clients.
+// registration returns the broker's entry for the metadata log. Other brokers use the entry to advertise this broker to
+// their clients.
 func (b *Broker) registration() metadata.Broker {
 	levels := b.cfg.supportedLevels()
 	entry := metadata.Broker{
@@ -166,8 +167,8 @@ func (b *Broker) leave(ctx context.Context) {
 	}
 }
 
-// isFencedOn reports whether a listener must refuse new connections because the broker is fenced. The inter-broker
-// listener keeps accepting connections, so that an operator can still connect, unless it is the only listener.
+// isFencedOn reports whether a listener must refuse new connections because the broker is fenced. If the broker has
+// several listeners, the inter-broker listener keeps accepting connections, so that an operator can still connect.
 func (b *Broker) isFencedOn(listener string) bool {
 	return b.meta.Fenced() && (listener != b.cfg.protectedListener() || len(*b.listeners.Load()) == 1)
 }

@@ -31,7 +31,7 @@ import (
 const engineHost = "127.0.0.9"
 
 // startEngine runs an engine, by default for three brokers, until the test ends or the returned stop function is
-// called.
+// called. It returns the addresses of the engine and of the metadata log; the latter is "" unless cfg.Metadata is set.
 func startEngine(t *testing.T, cfg broker.EngineConfig) (bootstrap, metadata string, stop func()) {
 	t.Helper()
 	ready := make(chan [2]string, 1)
@@ -48,8 +48,8 @@ func startEngine(t *testing.T, cfg broker.EngineConfig) (bootstrap, metadata str
 	})
 	t.Cleanup(stop)
 	select {
-	case at := <-ready:
-		return at[0], at[1], stop
+	case addrs := <-ready:
+		return addrs[0], addrs[1], stop
 	case err := <-ended:
 		ended <- nil
 		t.Fatalf("ServeEngine() = %v", err)
@@ -59,8 +59,8 @@ func startEngine(t *testing.T, cfg broker.EngineConfig) (bootstrap, metadata str
 	return "", "", nil
 }
 
-// proxyConfig returns the configuration of a broker in front of a remote engine. It has the listeners PLAINTEXT and
-// INTERNAL, which is the inter-broker listener.
+// proxyConfig returns the configuration of a proxy broker with the given node ID, in front of the engine at bootstrap
+// and the metadata log at metadata. The broker's listeners are PLAINTEXT and the inter-broker listener INTERNAL.
 func proxyConfig(t *testing.T, node int, bootstrap, metadata string, extraProperties ...string) *broker.Config {
 	t.Helper()
 	cfg, err := broker.LoadConfig("", append([]string{
@@ -112,6 +112,7 @@ func startStoppable(t *testing.T, cfg *broker.Config, opts ...broker.Option) (*b
 	return b, stop
 }
 
+// fetchMetadata returns the Metadata response for the named topics, or for all topics if none is named.
 func fetchMetadata(r *rawConn, topics ...string) *kmsg.MetadataResponse {
 	r.t.Helper()
 	req := kmsg.NewPtrMetadataRequest()
@@ -254,34 +255,34 @@ func TestMetadataLogTopicsAreHidden(t *testing.T) {
 	if _, err := adm.CreateTopic(ctx, 1, 1, nil, "seen"); err != nil {
 		t.Fatal(err)
 	}
-	const log = "__brokerlab_metadata"
+	const logTopic = "__brokerlab_metadata"
 	r := dial(t, b.Addr("PLAINTEXT"))
-	if brokers := fetchMetadata(r).Topics; len(brokers) != 1 || *brokers[0].Topic != "seen" {
-		t.Errorf("Metadata of all = %+v, want seen alone", brokers)
+	if topics := fetchMetadata(r).Topics; len(topics) != 1 || *topics[0].Topic != "seen" {
+		t.Errorf("Metadata of all = %+v, want seen alone", topics)
 	}
-	if got := fetchMetadata(r, log).Topics[0]; got.ErrorCode != kerr.UnknownTopicOrPartition.Code || len(got.Partitions) != 0 {
+	if got := fetchMetadata(r, logTopic).Topics[0]; got.ErrorCode != kerr.UnknownTopicOrPartition.Code || len(got.Partitions) != 0 {
 		t.Errorf("Metadata of the log = %+v, want UNKNOWN_TOPIC_OR_PARTITION", got)
 	}
-	for _, name := range []string{log, log + "_heartbeats", log + "_of_another"} {
+	for _, name := range []string{logTopic, logTopic + "_heartbeats", logTopic + "_of_another"} {
 		if _, err := adm.CreateTopic(ctx, 1, 1, nil, name); !strings.Contains(fmt.Sprint(err), "INVALID_TOPIC_EXCEPTION") {
 			t.Errorf("CreateTopic(%s) = %v, want INVALID_TOPIC_EXCEPTION", name, err)
 		}
 	}
 	// Every API must treat the topics of the metadata log as nonexistent.
 	for _, req := range []kmsg.Request{
-		&kmsg.ProduceRequest{Version: 9, Acks: 1, Topics: []kmsg.ProduceRequestTopic{{Topic: log, Partitions: []kmsg.ProduceRequestTopicPartition{{}}}}},
-		&kmsg.FetchRequest{Version: 12, ReplicaID: -1, Topics: []kmsg.FetchRequestTopic{{Topic: log, Partitions: []kmsg.FetchRequestTopicPartition{{}}}}},
-		&kmsg.ListOffsetsRequest{Version: 7, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: log, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: -1}}}}},
-		&kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{log}},
-		&kmsg.DeleteTopicsRequest{Version: 6, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new(log)}}},
-		&kmsg.DeleteRecordsRequest{Version: 2, Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: log, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}}}},
-		&kmsg.CreatePartitionsRequest{Version: 3, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: log, Count: 5}}},
-		&kmsg.OffsetForLeaderEpochRequest{Version: 4, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: log, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{}}}}},
-		&kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: log, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}}}},
-		&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: log, Partitions: []int32{0}}}},
-		&kmsg.DescribeTopicPartitionsRequest{Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: log}}, ResponsePartitionLimit: 10},
-		&kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: log}}},
-		&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: log, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: new("1")}}}}},
+		&kmsg.ProduceRequest{Version: 9, Acks: 1, Topics: []kmsg.ProduceRequestTopic{{Topic: logTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{}}}}},
+		&kmsg.FetchRequest{Version: 12, ReplicaID: -1, Topics: []kmsg.FetchRequestTopic{{Topic: logTopic, Partitions: []kmsg.FetchRequestTopicPartition{{}}}}},
+		&kmsg.ListOffsetsRequest{Version: 7, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: logTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: -1}}}}},
+		&kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{logTopic}},
+		&kmsg.DeleteTopicsRequest{Version: 6, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new(logTopic)}}},
+		&kmsg.DeleteRecordsRequest{Version: 2, Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: logTopic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}}}},
+		&kmsg.CreatePartitionsRequest{Version: 3, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: logTopic, Count: 5}}},
+		&kmsg.OffsetForLeaderEpochRequest{Version: 4, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: logTopic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{}}}}},
+		&kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: logTopic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}}}},
+		&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: logTopic, Partitions: []int32{0}}}},
+		&kmsg.DescribeTopicPartitionsRequest{Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: logTopic}}, ResponsePartitionLimit: 10},
+		&kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: logTopic}}},
+		&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: logTopic, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: new("1")}}}}},
 	} {
 		resp := roundTrip[kmsg.Response](r, req)
 		if codes := innermostErrorCodes(reflect.ValueOf(resp).Elem()); !slices.Equal(codes, []int16{kerr.UnknownTopicOrPartition.Code}) {
@@ -299,10 +300,10 @@ func TestMetadataLogTopicsAreHidden(t *testing.T) {
 	}
 	join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	join.Version, join.MemberID, join.RebalanceTimeoutMillis = 1, "AAAAAAAAAAAAAAAAAAAAAQ", 60_000
-	for _, at := range roundTrip[*kmsg.FindCoordinatorResponse](r, find).Coordinators {
+	for _, coordinator := range roundTrip[*kmsg.FindCoordinatorResponse](r, find).Coordinators {
 		// pick a group whose coordinator is broker 1; the other keys belong to nodes without a proxy broker
-		if at.ErrorCode == 0 {
-			join.Group = at.Key
+		if coordinator.ErrorCode == 0 {
+			join.Group = coordinator.Key
 		}
 	}
 	join.SubscribedTopicRegex, join.Topics = new(".*"), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
@@ -325,16 +326,16 @@ func TestMetadataLogTopicsAreHidden(t *testing.T) {
 // innermostErrorCodes returns the distinct error codes of the most deeply nested parts of a response, sorted.
 func innermostErrorCodes(v reflect.Value) []int16 {
 	var codes []int16
-	inner := false
+	hasNestedParts := false
 	for _, f := range v.Fields() {
 		if f.Kind() == reflect.Slice && f.Type().Elem().Kind() == reflect.Struct && f.Len() > 0 {
 			for j := range f.Len() {
 				codes = append(codes, innermostErrorCodes(f.Index(j))...)
 			}
-			inner = true
+			hasNestedParts = true
 		}
 	}
-	if f := v.FieldByName("ErrorCode"); f.IsValid() && !inner {
+	if f := v.FieldByName("ErrorCode"); f.IsValid() && !hasNestedParts {
 		codes = append(codes, int16(f.Int()))
 	}
 	slices.Sort(codes)
@@ -458,6 +459,7 @@ type wiretap struct {
 	read bytes.Buffer // guarded by mu
 }
 
+// dial opens a connection whose incoming bytes w records.
 func (w *wiretap) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	c, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err != nil {
@@ -466,6 +468,7 @@ func (w *wiretap) dial(ctx context.Context, network, address string) (net.Conn, 
 	return &tappedConn{c, w}, nil
 }
 
+// tappedConn is a connection that copies the bytes it reads to a wiretap.
 type tappedConn struct {
 	net.Conn
 	tap *wiretap
@@ -507,12 +510,12 @@ func TestNoResponseRevealsTheEngineAddress(t *testing.T) {
 	if f := c.PollFetches(ctx); f.Err() != nil {
 		t.Fatal(f.Err())
 	}
-	for _, described := range []func() error{
+	for _, describe := range []func() error{
 		func() error { _, err := adm.DescribeGroups(ctx, "consumer"); return err },
 		func() error { _, err := adm.BrokerMetadata(ctx); return err },
 		func() error { _, err := adm.DescribeAllLogDirs(ctx, nil); return err },
 	} {
-		if err := described(); err != nil {
+		if err := describe(); err != nil {
 			t.Error(err)
 		}
 	}
@@ -535,24 +538,24 @@ func TestNoResponseRevealsTheEngineAddress(t *testing.T) {
 	}
 }
 
-// sendAllRequests sends the given number of random requests for every key and version that a broker supports. The
+// sendAllRequests sends requestsPerVersion random requests for every key and version that a broker supports. The
 // wiretap records the responses. A request that gets no response within 100 ms is abandoned, and the connection is
 // replaced.
-func (w *wiretap) sendAllRequests(t *testing.T, b *broker.Broker, filler *randomFiller, rounds int) {
+func (w *wiretap) sendAllRequests(t *testing.T, b *broker.Broker, filler *randomFiller, requestsPerVersion int) {
 	t.Helper()
 	connect := func() *rawConn {
 		conn, err := w.dial(t.Context(), "tcp", b.Addr("PLAINTEXT").String())
 		if err != nil {
 			t.Fatal(err)
 		}
-		one := &rawConn{t, conn}
-		t.Cleanup(one.close)
-		return one
+		raw := &rawConn{t, conn}
+		t.Cleanup(raw.close)
+		return raw
 	}
 	current := connect()
 	for _, k := range roundTrip[*kmsg.ApiVersionsResponse](current, versionsRequest(4)).ApiKeys {
 		for version := k.MinVersion; version <= k.MaxVersion; version++ {
-			for range rounds {
+			for range requestsPerVersion {
 				req := requestFor(k.ApiKey)
 				req.SetVersion(version)
 				filler.fill(reflect.ValueOf(req).Elem())

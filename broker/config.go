@@ -325,8 +325,8 @@ func (l *configLoader) markNoEffect(key string) {
 	l.noEffect[key] = cmp.Or(l.noEffect[key], l.warnings[len(l.warnings)-1])
 }
 
-// checkAPIKey returns apiKey as an int16. If it is not between 1 and 32767, it records a problem with the named
-// property.
+// checkAPIKey returns apiKey as an int16. If apiKey is not between 1 and 32767, checkAPIKey also records a problem with
+// the named property.
 func (l *configLoader) checkAPIKey(name string, apiKey int32) int16 {
 	if apiKey < 1 || apiKey > 1<<15-1 {
 		l.addProblem(name, "invalid API key %d (allowed: 1 to 32767)", apiKey)
@@ -388,20 +388,20 @@ func (l *configLoader) parseAuthorizer(class string) string {
 
 // parseSuperUsers returns the principals of super.users, sorted. It records a problem for each line of a parse error.
 func (l *configLoader) parseSuperUsers(text string) []string {
-	users, err := acl.ParseSuperUsers(text)
+	superUsers, err := acl.ParseSuperUsers(text)
 	if err != nil {
 		for text := range strings.Lines(err.Error()) {
 			l.addProblem("super.users", "%s", strings.TrimSuffix(text, "\n"))
 		}
 	}
-	return slices.Sorted(maps.Keys(users))
+	return slices.Sorted(maps.Keys(superUsers))
 }
 
 // scope selects the prefixes under which a property is looked up: those of a listener (in upper case) and of a SASL
 // mechanism. The zero value selects only the key without a prefix.
 type scope struct{ listener, mechanism string }
 
-// keys returns the keys that can set the named property in the scope, the one with the highest precedence first.
+// keys returns the keys that can set the named property in the scope, from the highest precedence to the lowest.
 func (s scope) keys(name string) []string {
 	mechanism := strings.ToLower(s.mechanism)
 	var keys []string

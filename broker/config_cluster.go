@@ -67,9 +67,9 @@ func (c *Config) loadCluster(l *configLoader, p properties) {
 	}
 }
 
-// loadLevels reads the highest metadata.version that the broker supports, and the metadata.version of a new cluster. A
-// metadata.version above the supported level is a problem if it was set explicitly. If it is the default, it is lowered
-// to the supported level.
+// loadLevels reads the highest metadata.version that the broker supports, and the metadata.version of a new cluster. An
+// explicit metadata.version above the supported level is a problem, whereas the default version is lowered to the
+// supported level.
 func (c *Config) loadLevels(l *configLoader, p properties) {
 	c.SupportedLevel = feature.Latest
 	if p.SupportedLevel != "" {
@@ -156,9 +156,9 @@ func (l *configLoader) loadRemoteCluster(prefix, serversKey string, servers []st
 
 // checkServer checks that an entry of a bootstrap server list has the form host:port.
 func (l *configLoader) checkServer(key, server string) {
-	host, port, err := net.SplitHostPort(server)
-	n, portErr := strconv.ParseUint(port, 10, 16)
-	if err != nil || host == "" || portErr != nil || n == 0 {
+	host, portText, err := net.SplitHostPort(server)
+	portNumber, portErr := strconv.ParseUint(portText, 10, 16)
+	if err != nil || host == "" || portErr != nil || portNumber == 0 {
 		l.addProblem(key, "invalid address %q (expected host:port, with an IPv6 address in brackets)", server)
 	}
 }

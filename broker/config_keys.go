@@ -167,8 +167,8 @@ func classifyUnreadKey(key string) keyUse {
 // refusalReason returns the reason why the broker refuses to start with a property, or "". It refuses the unsupported
 // Kafka properties that affect who can connect, because ignoring them would admit different clients than Kafka does.
 func refusalReason(name, value string) string {
-	if bare, mechanism := splitMechanism(name); mechanism != "" {
-		name = bare
+	if unprefixed, mechanism := splitMechanism(name); mechanism != "" {
+		name = unprefixed
 	}
 	switch name {
 	case "principal.builder.class":

@@ -116,8 +116,8 @@ func (c *Config) quotaConfig(
 }
 
 // nextIPOverrides returns the per-IP overrides that the given config values specify. It looks up host names only if the
-// config's text has changed. If that fails, it returns the error together with the previous limits, which stay in
-// effect as in Kafka.
+// config's text has changed. If the new overrides cannot be resolved, it returns the error together with the previous
+// limits, which stay in effect as in Kafka.
 func (b *Broker) nextIPOverrides(values dynamicconfig.Values) (ipOverrides, error) {
 	next := ipOverrides{text: values.Get(dynamicconfig.PerIPOverrides), addresses: b.ipOverrides.addresses}
 	if next.text == b.ipOverrides.text {

@@ -247,15 +247,15 @@ func (l *configLoader) loadTLS(listener string, protocol Protocol) *tls.Config {
 		l.warnings = append(l.warnings, "listener "+listener+": "+w)
 	}
 	for _, e := range splitErrors(err) {
-		name, reason := "ssl.keystore.location", e
+		name, cause := "ssl.keystore.location", e
 		if storeErr, ok := errors.AsType[*keystore.Error](e); ok {
-			name, reason = storeErr.Property, storeErr.Err
+			name, cause = storeErr.Property, storeErr.Err
 			if storeErr.Location != "" {
-				l.addStoreProblem(name, listenerScope, listener, storeErr.Location+": "+reason.Error())
+				l.addStoreProblem(name, listenerScope, listener, storeErr.Location+": "+cause.Error())
 				continue
 			}
 		}
-		l.addStoreProblem(name, listenerScope, listener, reason.Error())
+		l.addStoreProblem(name, listenerScope, listener, cause.Error())
 	}
 	return config
 }
@@ -342,8 +342,8 @@ func (l *configLoader) loadMechanism(c *ListenerConfig, mechanism string) {
 }
 
 // loadUsersFromJAASFile reads a listener's PLAIN users from the JAAS file. It uses the section <listener>.KafkaServer,
-// or else the section KafkaServer. It records a problem if there is no file, no such section or no PlainLoginModule in
-// it.
+// or else the section KafkaServer. It records a problem if there is no file, no such section, or no PlainLoginModule in
+// the section.
 func (l *configLoader) loadUsersFromJAASFile(c *ListenerConfig) {
 	key := serverconfig.Prefix(c.Name) + "plain.sasl.jaas.config"
 	if l.jaas == nil {

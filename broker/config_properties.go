@@ -272,7 +272,7 @@ func listProperties(t reflect.Type) []property {
 }
 
 // lookupProperty looks for the named property among the fields of [properties] and [listenerProperties]. The ok result
-// reports whether it was found, and perListener whether it can be set per listener.
+// reports whether the property was found, and perListener whether the property can be set per listener.
 func lookupProperty(name string) (perListener, ok bool) {
 	hasName := func(p property) bool { return p.name == name }
 	if slices.ContainsFunc(listProperties(reflect.TypeFor[listenerProperties]()), hasName) {
@@ -282,8 +282,8 @@ func lookupProperty(name string) (perListener, ok bool) {
 }
 
 // decode fills target, a pointer to [properties] or [listenerProperties], from the settings in a scope. A property that
-// is not set gets its default. An invalid value is recorded as a problem; if Kafka's rules reject it, the field gets
-// its default too.
+// is not set gets its default. An invalid value is recorded as a problem. If Kafka's rules reject the value, the field
+// also gets its default.
 func (l *configLoader) decode(target any, s scope) {
 	fields := reflect.ValueOf(target).Elem()
 	for _, p := range listProperties(fields.Type()) {

@@ -56,13 +56,13 @@ func (c *Config) loadConfigPush(l *configLoader, p properties) {
 			l.addProblem(name, "%v", err)
 		}
 	}
-	if ms := p.ConfigFaultSleepMillis; ms < 0 || ms > fault.MaxSleepMillis {
-		l.addProblem(fault.SleepMillis, "%d is out of range (allowed: 0 to %d)", ms, fault.MaxSleepMillis)
+	if sleepMillis := p.ConfigFaultSleepMillis; sleepMillis < 0 || sleepMillis > fault.MaxSleepMillis {
+		l.addProblem(fault.SleepMillis, "%d is out of range (allowed: 0 to %d)", sleepMillis, fault.MaxSleepMillis)
 	}
 }
 
-// openPolicy creates and configures the config push policy. It returns nil if no policy is set. If the policy cannot be
-// configured, it is closed again.
+// openPolicy creates and configures the config push policy. It returns nil if no policy is set. If configuring fails or
+// panics, openPolicy closes the policy and returns an error.
 func (b *Broker) openPolicy() (configpush.Policy, error) {
 	name := b.cfg.ConfigPolicy
 	var newPolicy func() configpush.Policy
@@ -98,8 +98,8 @@ func (b *Broker) openPolicy() (configpush.Policy, error) {
 	return nil, fmt.Errorf("%s: configure %s: %w", configPolicyKey, name, err)
 }
 
-// policyProperties returns the properties to pass to the config push policy. They are the given values, the defaults of
-// the push limits that are missing from them, and the broker's log.dirs.
+// policyProperties returns the properties to pass to the config push policy. The result is a copy of values, with
+// defaults for the push limits that values lacks, and with the broker's log.dirs.
 func (b *Broker) policyProperties(values map[string]string) map[string]string {
 	merged := map[string]string{
 		configMaxBytesKey:  strconv.Itoa(configpush.DefaultMaxBytes),
@@ -112,7 +112,8 @@ func (b *Broker) policyProperties(values map[string]string) map[string]string {
 	return merged
 }
 
-// connectPolicyObserver gives the policy access to the open connections, if it implements [configpush.Observer].
+// connectPolicyObserver gives the config push policy access to the open connections, if the policy implements
+// [configpush.Observer]. A panic in the policy is only logged.
 func (b *Broker) connectPolicyObserver() {
 	if observer, ok := b.policy.(configpush.Observer); ok {
 		if err := api.CatchPanic(func() error { observer.Observe(b.api.AuthenticatedConnections); return nil }); err != nil {
@@ -121,9 +122,9 @@ func (b *Broker) connectPolicyObserver() {
 	}
 }
 
-// closePolicy waits until the config push policy has processed its last push, and then closes it. If ctx ends first, it
-// returns an error and leaves the policy open. If ctx has no deadline, shutdownTimeout applies, so that a policy that
-// hangs in a push cannot keep the data directory locked.
+// closePolicy waits until the config push policy has processed its last push, and then closes the policy. If ctx ends
+// first, closePolicy returns an error and leaves the policy open. If ctx has no deadline, shutdownTimeout applies, so
+// that a policy that hangs in a push cannot keep the data directory locked.
 func (b *Broker) closePolicy(ctx context.Context) error {
 	if b.policy == nil {
 		return nil

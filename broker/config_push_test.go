@@ -78,14 +78,14 @@ func (r *recordingPolicy) Close() error {
 	return nil
 }
 
-func (r *recordingPolicy) calls() int {
+func (r *recordingPolicy) pushCount() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.pushes)
 }
 
-// last returns the latest push.
-func (r *recordingPolicy) last() *configpush.Push {
+// lastPush returns the latest push.
+func (r *recordingPolicy) lastPush() *configpush.Push {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.pushes[len(r.pushes)-1]
@@ -98,6 +98,7 @@ func (r *recordingPolicy) history() (closed int, configured, reconfigured []map[
 	return r.closed, slices.Clone(r.configured), slices.Clone(r.reconfigured)
 }
 
+// setProcess replaces the function that is called for each push.
 func (r *recordingPolicy) setProcess(process func(context.Context, *configpush.Push) error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -130,7 +131,7 @@ func pushRequest(configs ...string) *protocol.PushConfigRequest {
 }
 
 // wantPushResult sends a push, and checks that the response has the given error code and a message that contains all
-// texts.
+// texts. The response must not be throttled, and must have a message if and only if code is not 0.
 func wantPushResult(r *rawConn, req *protocol.PushConfigRequest, code int16, texts ...string) {
 	r.t.Helper()
 	resp := roundTrip[*protocol.PushConfigResponse](r, req)
@@ -177,11 +178,11 @@ func TestPushConfigIsAdvertisedWithAPolicyAndNeverWithout(t *testing.T) {
 	t.Parallel()
 	pki := newPKI(t)
 	rec := registerRecordingPolicy(t)
-	with, without := fourProtocols(t, pki), fourProtocols(t, pki)
-	with.ConfigPolicy = rec.name
-	for wantAdvertised, b := range map[bool]*broker.Broker{true: start(t, with), false: start(t, without)} {
-		for i := range with.Listeners {
-			name := with.Listeners[i].Name
+	withPolicy, withoutPolicy := fourProtocols(t, pki), fourProtocols(t, pki)
+	withPolicy.ConfigPolicy = rec.name
+	for wantAdvertised, b := range map[bool]*broker.Broker{true: start(t, withPolicy), false: start(t, withoutPolicy)} {
+		for i := range withPolicy.Listeners {
+			name := withPolicy.Listeners[i].Name
 			for _, version := range []int16{0, 3, 4} {
 				// before authentication, SASL listeners are checked with version 3 only
 				if name[:4] != "SASL" || version == 3 {
@@ -250,7 +251,7 @@ func TestPolicyGetsClientIdentityOverEveryProtocol(t *testing.T) {
 		if got, err := r.readResponse(true); err != nil || !bytes.Equal(got, []byte{0, 0, 0, 0, 0, 0, 0, 0}) {
 			t.Fatalf("%s: answer = %x, %v, want success", l.Name, got, err)
 		}
-		got := rec.last()
+		got := rec.lastPush()
 		want := configpush.Context{
 			Listener: l.Name, Protocol: string(l.Protocol), Address: netip.MustParseAddr(l.Host), ClientID: "app", CorrelationID: 7,
 			Principal: map[broker.Protocol]string{broker.Plaintext: "User:ANONYMOUS", broker.SSL: "User:bob", broker.SASLPlaintext: "User:alice", broker.SASLSSL: "User:alice"}[l.Protocol],
@@ -292,7 +293,7 @@ func TestPushSizeLimitIsExact(t *testing.T) {
 	// A duplicate key counts twice towards the size, and the size is checked before the check for duplicates.
 	wantPushResult(r, pushRequest("k", value[:5120], "k", value[:5120]), 137, "10242")
 	wantPushResult(r, pushRequest("k", "v", "k", "v"), 42, "duplicate key")
-	if n := rec.calls(); n != 2 {
+	if n := rec.pushCount(); n != 2 {
 		t.Errorf("the policy was called %d times, want 2", n)
 	}
 }
@@ -328,7 +329,7 @@ func TestUnusualPushesGetTheExpectedResponses(t *testing.T) {
 	wantPushResult(r, pushRequest(many...), 137)
 	wantPushResult(r, pushRequest(make([]string, 200_000)...), 42, "empty")
 	wantPushResult(r, pushRequest("\xff\xfe\x00", "\x00\xff"), 0)
-	if got := rec.last().Entries[0]; got.Key != "\xff\xfe\x00" || got.Value != "\x00\xff" {
+	if got := rec.lastPush().Entries[0]; got.Key != "\xff\xfe\x00" || got.Value != "\x00\xff" {
 		t.Errorf("the policy saw %q, want what was sent", []string{got.Key, got.Value})
 	}
 }
@@ -351,7 +352,7 @@ func TestAnUnauthenticatedPushEndsTheConnection(t *testing.T) {
 	// 34 is ILLEGAL_SASL_STATE, which any other request gets during authentication too.
 	wantPushResult(r, pushRequest("acks", "all"), 34, "")
 	r.wantClosedWithoutResponse("PushConfig during authentication")
-	if n := rec.calls(); n != 0 {
+	if n := rec.pushCount(); n != 0 {
 		t.Errorf("the policy was called %d times, want never", n)
 	}
 }
@@ -410,7 +411,7 @@ func TestBlockedPolicyDoesNotDelayOtherRequests(t *testing.T) {
 		pushers = append(pushers, r)
 	}
 	other := dial(t, b.Addr("PLAINTEXT"))
-	testenv.Eventually(t, "the policy has all that it takes at a time", func() bool { return rec.calls() == 4 })
+	testenv.Eventually(t, "the policy has all that it takes at a time", func() bool { return rec.pushCount() == 4 })
 	roundTrip[*kmsg.ApiVersionsResponse](other, versionsRequest(3)) // other requests are served meanwhile
 	for _, r := range pushers {
 		response, err := r.readResponse(true)
@@ -425,7 +426,7 @@ func TestBlockedPolicyDoesNotDelayOtherRequests(t *testing.T) {
 	rec.setProcess(nil)
 	close(wake)
 	wantPushResult(other, pushRequest("acks", "all"), 0)
-	if n := rec.calls(); n != 5 { // pushes that timed out in the queue never reach the policy
+	if n := rec.pushCount(); n != 5 { // pushes that timed out in the queue never reach the policy
 		t.Errorf("the policy was called %d times, want 5", n)
 	}
 }
@@ -443,6 +444,7 @@ type pendingBatch struct {
 	results chan func(n int) []error
 }
 
+// ProcessAll hands the pushes to the test, and waits for the function with which the test computes their results.
 func (b *batchingPolicy) ProcessAll(_ context.Context, pushes []*configpush.Push) []error {
 	pending := pendingBatch{pushes, make(chan func(int) []error)}
 	b.batches <- pending
@@ -517,8 +519,9 @@ func TestBatchingPolicyReceivesQueuedPushesTogether(t *testing.T) {
 	}
 }
 
-// startWithBlockedPolicy starts a broker and sends it a push. The policy blocks in Process until its context has ended
-// and the returned release function has been called. The stopping channel is closed when that context ends.
+// startWithBlockedPolicy starts a broker and sends a push to the broker. The policy blocks in Process until the context
+// of that call has ended and the returned release function has been called. The stopping channel is closed when the
+// context ends.
 func startWithBlockedPolicy(t *testing.T) (b *broker.Broker, rec *recordingPolicy, stopping <-chan struct{}, release func()) {
 	t.Helper()
 	rec = registerRecordingPolicy(t)
@@ -542,7 +545,7 @@ func startWithBlockedPolicy(t *testing.T) (b *broker.Broker, rec *recordingPolic
 	t.Cleanup(func() { release(); served.Wait() })
 	<-b.Ready()
 	dial(t, b.Addr("PLAINTEXT")).send(pushRequest("acks", "all"))
-	testenv.Eventually(t, "the policy has the push", func() bool { return rec.calls() == 1 })
+	testenv.Eventually(t, "the policy has the push", func() bool { return rec.pushCount() == 1 })
 	return b, rec, ended, release
 }
 
@@ -612,8 +615,8 @@ func TestRepeatedPushesOnOneConnectionAreThrottled(t *testing.T) {
 			t.Fatalf("PushConfig = %+v, want -1", resp)
 		}
 	}
-	if passed < 100 || passed == 300 || passed != rec.calls() {
-		t.Errorf("%d of 300 pushes passed, and the policy saw %d; want a hundred, and few more", passed, rec.calls())
+	if passed < 100 || passed == 300 || passed != rec.pushCount() {
+		t.Errorf("%d of 300 pushes passed, and the policy saw %d; want a hundred, and few more", passed, rec.pushCount())
 	}
 	wantPushResult(dial(t, b.Addr("PLAINTEXT")), pushRequest("acks", "all"), 0)
 }
@@ -639,8 +642,8 @@ func TestRepeatedOversizedPushesAreLoggedWithBackoff(t *testing.T) {
 	}
 }
 
-// A policy whose disk is full fails every push. The broker must limit its log lines about that, because its log may be
-// on the same disk.
+// A policy whose disk is full fails every push. The broker must limit how many of these failures it logs, because its
+// log may be on the same disk.
 func TestAPolicyThatFailsForEveryClientDoesNotFillTheLog(t *testing.T) {
 	t.Parallel()
 	rec := registerRecordingPolicy(t)
@@ -770,9 +773,9 @@ func TestPushSizeLimitIsDynamicAndSurvivesRestart(t *testing.T) {
 		t.Helper()
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		req.Version, req.IncludeSynonyms = 4, true
-		one := kmsg.NewDescribeConfigsRequestResource()
-		one.ResourceType, one.ResourceName, one.ConfigNames = kmsg.ConfigResourceTypeBroker, resource, []string{name}
-		req.Resources = append(req.Resources, one)
+		brokerResource := kmsg.NewDescribeConfigsRequestResource()
+		brokerResource.ResourceType, brokerResource.ResourceName, brokerResource.ConfigNames = kmsg.ConfigResourceTypeBroker, resource, []string{name}
+		req.Resources = append(req.Resources, brokerResource)
 		all := roundTrip[*kmsg.DescribeConfigsResponse](r, req).Resources[0].Configs
 		if len(all) != 1 || all[0].Value == nil {
 			return fmt.Sprintf("%+v", all)
@@ -877,7 +880,7 @@ func TestStorePolicyDistinguishesClientsByConnection(t *testing.T) {
 	}
 }
 
-// Each of thousands of concurrent pushes gets a response, and memory use stays bounded.
+// The test sends one push on each of 1000 connections before it reads any response. Every push must succeed.
 func TestThousandsOfConcurrentPushes(t *testing.T) {
 	t.Parallel()
 	cfg := loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.policy.class.name=store\nclient.config.policy.timeout.ms=60000\nlog.dirs="+t.TempDir()+"\n")

@@ -44,8 +44,8 @@ func (l *configLoader) readFile(path, service string) error {
 	return nil
 }
 
-// readJavaOptions opens the JAAS file that this process's KAFKA_OPTS names, if any. That file replaces a JAAS file that
-// a container's configuration names, with a warning if their paths differ.
+// readJavaOptions opens the JAAS file that this process's KAFKA_OPTS names, if any. If a container's configuration
+// names a JAAS file too, the file of this process replaces the container's, with a warning if the paths differ.
 func (l *configLoader) readJavaOptions() {
 	jaasFile := sasl.OpenJAASFile(os.Getenv("KAFKA_OPTS"), "")
 	if jaasFile == nil {
@@ -105,8 +105,8 @@ func (l *configLoader) resolveValues() bool {
 	return len(l.problems) == problemsBefore
 }
 
-// affectsBroker reports whether a key's value may change the broker's behaviour, or make it refuse to start. The key
-// sasl.jaas.config does not, because it takes effect only with a mechanism prefix.
+// affectsBroker reports whether a key's value may change the broker's behaviour or make the broker refuse to start. The
+// result is false for plain "sasl.jaas.config", which takes effect only with a mechanism prefix.
 func affectsBroker(key string) bool {
 	_, unprefixed, _ := kafkaconfig.SplitListener(key)
 	name, _ := splitMechanism(unprefixed)

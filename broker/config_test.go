@@ -20,10 +20,12 @@ const withTLS = "ssl.keystore.type=PKCS12\nssl.keystore.location=" + storesDir +
 
 const plainUsers = `listener.name.%s.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="alice-secret";`
 
+// plainJAASProperty returns the line of a properties file that defines a listener's PLAIN users.
 func plainJAASProperty(listener string) string {
 	return strings.ReplaceAll(plainUsers, "%s", listener) + "\n"
 }
 
+// writeProperties writes text to a temporary server.properties, and returns the file's path.
 func writeProperties(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "server.properties")
@@ -33,6 +35,7 @@ func writeProperties(t *testing.T, text string) string {
 	return path
 }
 
+// loadConfig loads text as a server.properties, with the key=value overrides. Unknown keys are only warnings.
 func loadConfig(t *testing.T, text string, overrides ...string) *broker.Config {
 	t.Helper()
 	c, err := broker.LoadConfig(writeProperties(t, text), overrides, false)

@@ -35,6 +35,7 @@ type failureFixture struct {
 	operator *rawConn
 }
 
+// newFailureFixture starts a broker and connects the operator to its listener PLAINTEXT_V4.
 func newFailureFixture(t *testing.T, cfg *broker.Config) *failureFixture {
 	t.Helper()
 	log := new(searchableLog)
@@ -46,8 +47,9 @@ func newFailureFixture(t *testing.T, cfg *broker.Config) *failureFixture {
 // actual detail. The claimed field is the type and name of the identity that the client claimed, separated by a space.
 type expectedFailure struct{ reason, cause, detail, claimed string }
 
-// wantFailure waits until r is closed, and checks the failure in the list of closed connections, the timeline and the
-// log. The identity that the client claimed must not be reported as its principal.
+// wantFailure waits until r is closed, and checks the failure in the timeline, the list of closed connections and the
+// log. The identity that the client claimed must not be reported as its principal. The name parameter identifies the
+// case in failure messages.
 func (fixture *failureFixture) wantFailure(t *testing.T, name string, r *rawConn, want expectedFailure) {
 	t.Helper()
 	req := protocol.NewPtrDescribeConnectionTimelineRequest()

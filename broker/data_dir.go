@@ -105,8 +105,8 @@ func checkNoForeignFiles(path string) error {
 	return nil
 }
 
-// readOrCreateMeta checks the IDs in meta.properties against the expected ones, or creates the file if it is missing.
-// It sets d.clusterID if that is empty.
+// readOrCreateMeta checks the IDs in meta.properties against nodeID and d.clusterID, or creates the file if it is
+// missing. An empty d.clusterID is not checked, but set to the stored or a generated ID.
 func (d *dataDir) readOrCreateMeta(nodeID int32) error {
 	file := filepath.Join(d.path, metaFile)
 	stored, err := readMeta(file)

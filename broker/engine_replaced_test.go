@@ -26,20 +26,20 @@ func freePorts(t *testing.T, n int) int {
 		if err != nil {
 			t.Fatal(err)
 		}
-		port, taken := first.Addr().(*net.TCPAddr).Port, []net.Listener{first}
-		for len(taken) < n {
-			l, err := net.Listen("tcp", restartHost+":"+strconv.Itoa(port+len(taken)))
+		port, sockets := first.Addr().(*net.TCPAddr).Port, []net.Listener{first}
+		for len(sockets) < n {
+			l, err := net.Listen("tcp", restartHost+":"+strconv.Itoa(port+len(sockets)))
 			if err != nil {
 				break
 			}
-			taken = append(taken, l)
+			sockets = append(sockets, l)
 		}
-		for _, l := range taken {
+		for _, l := range sockets {
 			if err := l.Close(); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if len(taken) == n {
+		if len(sockets) == n {
 			return port
 		}
 	}
@@ -60,8 +60,8 @@ func admitsNewClient(t *testing.T, b *broker.Broker, listener string) bool {
 }
 
 // An engine that is restarted without its data directory no longer has the cluster's metadata log, whether the log has
-// its own address or not. The brokers must fence themselves, log the reason, and create no topic there. They are
-// unfenced when the original data is back.
+// its own address or not. The brokers must fence themselves, log the reason, and create no topic in the empty engine.
+// They are unfenced when the engine is restarted with its data directory.
 func TestBrokersAreFencedWhileEngineServesAnotherCluster(t *testing.T) {
 	t.Parallel()
 	for name, separateLog := range map[string]bool{"log of its own": true, "log beside the topics": false} {

@@ -26,22 +26,22 @@ import (
 func TestBrokersAreDescribedWhileEngineIsDown(t *testing.T) {
 	t.Parallel()
 	bootstrap, metadata, stop := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
-	var all [2]*broker.Broker
-	for i := range all {
-		all[i], _ = startStoppable(t, proxyConfig(t, i+1, bootstrap, metadata, "broker.session.timeout.ms=600000", "initial.broker.registration.timeout.ms=600000"))
+	var proxies [2]*broker.Broker
+	for i := range proxies {
+		proxies[i], _ = startStoppable(t, proxyConfig(t, i+1, bootstrap, metadata, "broker.session.timeout.ms=600000", "initial.broker.registration.timeout.ms=600000"))
 	}
-	r := dial(t, all[0].Addr("PLAINTEXT"))
-	brokers := func() int {
+	r := dial(t, proxies[0].Addr("PLAINTEXT"))
+	countBrokers := func() int {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Version, req.Topics = 12, []kmsg.MetadataRequestTopic{}
 		return len(roundTrip[*kmsg.MetadataResponse](r, req).Brokers)
 	}
-	testenv.Eventually(t, "both brokers are known", func() bool { return brokers() == len(all) })
+	testenv.Eventually(t, "both brokers are known", func() bool { return countBrokers() == len(proxies) })
 	stop()
-	if n := brokers(); n != len(all) {
-		t.Errorf("Metadata of no topics names %d brokers without an engine, want %d", n, len(all))
+	if n := countBrokers(); n != len(proxies) {
+		t.Errorf("Metadata of no topics names %d brokers without an engine, want %d", n, len(proxies))
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(all[0].Addr("PLAINTEXT").String()))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(proxies[0].Addr("PLAINTEXT").String()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,8 +152,8 @@ func TestProduceIsHeldWhileEngineIsDown(t *testing.T) {
 	stop()
 	const timeout = 600 * time.Millisecond
 	req := &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: int32(timeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{}}}}}
-	// The first request has an idempotent batch. The broker may forward it before it notices that the engine has
-	// stopped, and after such a failure it delays the response only for idempotent batches.
+	// The first request has an idempotent batch. The broker may forward this request before noticing that the engine
+	// has stopped, and after such a failure the broker delays the response only for idempotent batches.
 	for _, records := range [][]byte{idempotentBatch("v", 77, 0, 0), nil} {
 		req.Topics[0].Partitions[0].Records = records
 		began := time.Now()
@@ -177,10 +177,11 @@ func TestProduceIsHeldWhileEngineIsDown(t *testing.T) {
 	}
 }
 
-// Requests that are sent while the engine is down are written in order when it is back, and the client sees no error.
+// Produce requests that are sent while the engine is down are written in order when the engine is back, and the client
+// sees no error.
 func TestRecordsProducedDuringEngineRestartAreWrittenAfterwards(t *testing.T) {
 	t.Parallel()
-	const nodes, n = 3, 5
+	const nodes, batches = 3, 5
 	port := freePorts(t, 1+nodes)
 	cfg := broker.EngineConfig{Listen: restartHost + ":" + strconv.Itoa(port), Dir: t.TempDir()}
 	bootstrap, _, stop := startEngine(t, cfg)
@@ -213,17 +214,17 @@ func TestRecordsProducedDuringEngineRestartAreWrittenAfterwards(t *testing.T) {
 	send(0)
 	wantWritten(0)
 	stop()
-	for sequence := range int32(n) {
+	for sequence := range int32(batches) {
 		send(1 + sequence) // send does not wait for the response, so the requests are pipelined
 	}
 	startEngine(t, cfg)
-	for sequence := range int32(n) {
+	for sequence := range int32(batches) {
 		wantWritten(1 + sequence)
 	}
 }
 
-// After a batch has timed out, the producer's later batches time out too, until the first one is retried. The engine
-// would otherwise refuse them because of the gap in sequence numbers.
+// After a batch has timed out, the producer's later batches time out too, until the failed batch is retried. The engine
+// would otherwise refuse the later batches because of the gap in sequence numbers.
 func TestLaterBatchesTimeOutUntilTimedOutBatchIsRetried(t *testing.T) {
 	t.Parallel()
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
@@ -276,11 +277,11 @@ func wantClosedForUnavailableEngine(t *testing.T, r *rawConn, b *broker.Broker, 
 	r.send(req)
 	r.wantClosedWithoutResponse(fmt.Sprintf("%s v%d", kmsg.NameForKey(req.Key()), req.GetVersion()))
 	port := int32(localAddr(r).Port())
-	listed := protocol.NewPtrDescribeClosedConnectionsRequest()
+	describeClosed := protocol.NewPtrDescribeClosedConnectionsRequest()
 	testenv.Eventually(t, "the closed connection is listed", func() bool {
-		ended := roundTrip[*protocol.DescribeClosedConnectionsResponse](dial(t, b.Addr("PLAINTEXT")), listed).Connections
-		for i := range ended {
-			if c := &ended[i]; c.ClientPort == port {
+		closed := roundTrip[*protocol.DescribeClosedConnectionsResponse](dial(t, b.Addr("PLAINTEXT")), describeClosed).Connections
+		for i := range closed {
+			if c := &closed[i]; c.ClientPort == port {
 				if c.Reason != "engine_unavailable" {
 					t.Errorf("reason = %s, want engine_unavailable", c.Reason)
 				}

@@ -14,8 +14,8 @@ import (
 
 const fetchedBatch = 1_000_000
 
-// startLaggingConsumer starts a broker whose topic "t" has the given number of batches of fetchedBatch bytes. It sets
-// alice's consumer_byte_rate if quota is positive, and returns her connection.
+// startLaggingConsumer starts a broker whose topic "t" has the given number of batches, each with a record of
+// fetchedBatch bytes. If quota is positive, it becomes alice's consumer_byte_rate. The result is alice's connection.
 func startLaggingConsumer(t *testing.T, batches int, quota float64, properties ...string) *rawConn {
 	t.Helper()
 	b, root := startQuotaBroker(t, properties...)
@@ -29,6 +29,8 @@ func startLaggingConsumer(t *testing.T, batches int, quota float64, properties .
 	return login(t, b.Addr("SASL_PLAINTEXT"), "alice")
 }
 
+// batchesFetched sends req and returns the number of batches in the first partition of the response, computed from the
+// partition's size.
 func batchesFetched(r *rawConn, req *kmsg.FetchRequest) int {
 	r.t.Helper()
 	return len(roundTrip[*kmsg.FetchResponse](r, req).Topics[0].Partitions[0].RecordBatches) / fetchedBatch
@@ -49,7 +51,7 @@ func TestAFetchIsLimitedByFetchMaxBytesAndByItsQuotaOrShare(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if got := batchesFetched(startLaggingConsumer(t, c.want+1, c.quota, c.properties...), fetchAll()); got != c.want {
+			if got := batchesFetched(startLaggingConsumer(t, c.want+1, c.quota, c.properties...), fetchAllRequest()); got != c.want {
 				t.Errorf("Fetch = %d batches, want %d", got, c.want)
 			}
 		})
@@ -58,7 +60,7 @@ func TestAFetchIsLimitedByFetchMaxBytesAndByItsQuotaOrShare(t *testing.T) {
 
 func TestAConsumerWithAQuotaWaitsForRecordsAndGetsFullResponsesOnceItLags(t *testing.T) {
 	t.Parallel()
-	alice, atEnd := startLaggingConsumer(t, 10, 1e9), fetchAll()
+	alice, atEnd := startLaggingConsumer(t, 10, 1e9), fetchAllRequest()
 	atEnd.MinBytes, atEnd.MaxWaitMillis, atEnd.Topics[0].Partitions[0].FetchOffset = 1, 100, 10
 	for range 2 {
 		began := time.Now()
@@ -67,7 +69,7 @@ func TestAConsumerWithAQuotaWaitsForRecordsAndGetsFullResponsesOnceItLags(t *tes
 		}
 	}
 	for _, want := range []int{8, 10, 10} {
-		if got := batchesFetched(alice, fetchAll()); got != want {
+		if got := batchesFetched(alice, fetchAllRequest()); got != want {
 			t.Errorf("Fetch from the start = %d batches, want %d", got, want)
 		}
 	}
@@ -82,7 +84,7 @@ func TestUnreadResponsesOfLaggingConsumersWithAQuotaAreBounded(t *testing.T) {
 		all[i] = login(t, addr, "alice")
 	}
 	for _, r := range all {
-		r.send(fetchAll())
+		r.send(fetchAllRequest())
 	}
 	total := 0
 	for _, r := range all {

@@ -125,6 +125,7 @@ func TestAPortThatCannotBeWatchedIsNotServed(t *testing.T) {
 
 var errRefused = errors.New("not today")
 
+// refusingKernel is a kernel source that fails to watch any port.
 type refusingKernel struct{ *fakeKernel }
 
 func (refusingKernel) Watch([]uint16) error { return errRefused }

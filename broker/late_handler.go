@@ -10,8 +10,8 @@ import (
 )
 
 // lateHandler forwards the network server's callbacks to the API server. The indirection is needed because the API
-// server depends on the network server, and is therefore created after it. No callback arrives before the network
-// server is started, and by then the API server is set.
+// server depends on the network server, and is therefore created later. No callback arrives before the network server
+// is started, and by then the API server is set.
 type lateHandler struct{ server atomic.Pointer[api.Server] }
 
 // Open forwards a new connection to the API server.
@@ -30,4 +30,5 @@ func (h *lateHandler) Closed(c *network.Conn, reason network.Reason) {
 	h.server.Load().Closed(c, reason)
 }
 
+// resolver returns the DNS resolver with which the broker checks the machine's host name.
 func resolver() *net.Resolver { return net.DefaultResolver }

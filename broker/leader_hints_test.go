@@ -12,13 +12,13 @@ import (
 
 func TestLeaderHintsAreSentOnlyInVersionsThatSupportThem(t *testing.T) {
 	t.Parallel()
-	all, _ := startThreeProxies(t)
+	proxies, _ := startThreeProxies(t)
 	const partitions = 60 // the chance that broker 1 leads all of them is below 1 in 10²⁸
-	if _, err := kadm.NewClient(client(t, all[0].Addr("PLAINTEXT"))).CreateTopic(testContext(t), partitions, 1, nil, "spread"); err != nil {
+	if _, err := kadm.NewClient(client(t, proxies[0].Addr("PLAINTEXT"))).CreateTopic(testContext(t), partitions, 1, nil, "spread"); err != nil {
 		t.Fatal(err)
 	}
-	r := dial(t, all[0].Addr("PLAINTEXT"))
-	testenv.Eventually(t, "broker 1 knows the others", func() bool { return len(fetchMetadata(r, "spread").Brokers) == len(all) })
+	r := dial(t, proxies[0].Addr("PLAINTEXT"))
+	testenv.Eventually(t, "broker 1 knows the others", func() bool { return len(fetchMetadata(r, "spread").Brokers) == len(proxies) })
 	described := fetchMetadata(r, "spread").Topics[0]
 	for _, p := range described.Partitions {
 		if p.Leader == 1 {
@@ -57,10 +57,10 @@ func TestLeaderHintsAreSentOnlyInVersionsThatSupportThem(t *testing.T) {
 
 // checkLeaderHint checks the response of a broker that does not lead a partition. The error must be
 // NOT_LEADER_OR_FOLLOWER, and the response must name the leader and its address if and only if wantHint is set.
-func checkLeaderHint(t *testing.T, api string, version int16, wantHint bool, code int16, leader int32, brokers int) {
+func checkLeaderHint(t *testing.T, api string, version int16, wantHint bool, code int16, leader int32, addressCount int) {
 	t.Helper()
-	if code != kerr.NotLeaderForPartition.Code || (leader > 1) != wantHint || (brokers == 1) != wantHint || !wantHint && brokers != 0 {
+	if code != kerr.NotLeaderForPartition.Code || (leader > 1) != wantHint || (addressCount == 1) != wantHint || !wantHint && addressCount != 0 {
 		t.Errorf("%s, version %d, of a partition that another leads = %v, leader %d, %d addresses, want NOT_LEADER_OR_FOLLOWER with a hint: %v",
-			api, version, kerr.ErrorForCode(code), leader, brokers, wantHint)
+			api, version, kerr.ErrorForCode(code), leader, addressCount, wantHint)
 	}
 }

@@ -36,7 +36,8 @@ func connectServed(t *testing.T, n int, source string, b *broker.Broker, listene
 	return all
 }
 
-// inUse returns the number of connections that count towards a limit.
+// inUse returns the number of connections that count towards the named limit of a listener, or of the whole broker if
+// listener is "".
 func inUse(admin *rawConn, name, listener string) int {
 	admin.t.Helper()
 	return int(limitRow(describeLimits(admin, nil), name, listener).InUse)
@@ -562,7 +563,7 @@ func TestLimitsAndRatesSurviveKill9(t *testing.T) {
 // childAddr returns the address of a child broker.
 func childAddr(t *testing.T, c *childProcess) netip.AddrPort {
 	t.Helper()
-	addr, err := netip.ParseAddrPort(c.seed)
+	addr, err := netip.ParseAddrPort(c.addr)
 	if err != nil {
 		t.Fatal(err)
 	}

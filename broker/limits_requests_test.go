@@ -38,12 +38,12 @@ func setConfig(r *rawConn, node, name, value string) {
 	r.t.Helper()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version = 1
-	res := kmsg.NewIncrementalAlterConfigsRequestResource()
-	res.ResourceType, res.ResourceName = kmsg.ConfigResourceTypeBroker, node
+	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
+	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeBroker, node
 	c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	c.Name, c.Value = name, &value
-	res.Configs = append(res.Configs, c)
-	req.Resources = append(req.Resources, res)
+	resource.Configs = append(resource.Configs, c)
+	req.Resources = append(req.Resources, resource)
 	if got := roundTrip[*kmsg.IncrementalAlterConfigsResponse](r, req).Resources[0]; got.ErrorCode != 0 {
 		r.t.Fatalf("set %s=%s: %d %s", name, value, got.ErrorCode, *got.ErrorMessage)
 	}
@@ -67,6 +67,8 @@ func setIPRate(r *rawConn, addr *string, perSecond float64) {
 	}
 }
 
+// describeLimits sends a DescribeLimits request and returns the response. The set function, if not nil, modifies the
+// request first.
 func describeLimits(r *rawConn, set func(*protocol.DescribeLimitsRequest)) *protocol.DescribeLimitsResponse {
 	r.t.Helper()
 	req := protocol.NewPtrDescribeLimitsRequest()
@@ -172,12 +174,12 @@ func TestDescribeLimitsReportsValuesSourcesAndUsage(t *testing.T) {
 		t.Errorf("address with a limit of its own = %+v", a)
 	}
 
-	one := describeLimits(operator, func(req *protocol.DescribeLimitsRequest) {
+	filtered := describeLimits(operator, func(req *protocol.DescribeLimitsRequest) {
 		req.ListenerFilter, req.AddressFilter, req.AddressLimit = new("client"), new("127.0.0.8/31"), 1
 	})
-	if len(one.Listeners) != 1 || limitRow(one, "max.connections", "INSIDE").Name != "" || limitRow(one, "max.connections", "").Name == "" ||
-		one.AddressCount != 2 || len(one.Addresses) != 1 || one.Addresses[0].Address != "127.0.0.9" {
-		t.Errorf("filtered = %+v", one)
+	if len(filtered.Listeners) != 1 || limitRow(filtered, "max.connections", "INSIDE").Name != "" || limitRow(filtered, "max.connections", "").Name == "" ||
+		filtered.AddressCount != 2 || len(filtered.Addresses) != 1 || filtered.Addresses[0].Address != "127.0.0.9" {
+		t.Errorf("filtered = %+v", filtered)
 	}
 	for name, set := range map[string]func(*protocol.DescribeLimitsRequest){
 		"address": func(req *protocol.DescribeLimitsRequest) { req.AddressFilter = new("here\x1b[2J") },
@@ -193,11 +195,11 @@ func TestDescribeLimitsReportsWaitingConnectionsAndNextOutcome(t *testing.T) {
 	t.Parallel()
 	b := startTwoListenerBroker(t, nil, "listener.name.client.max.connections=2")
 	operator := dial(t, b.Addr("INSIDE"))
-	var inside []*rawConn
+	var admitted []*rawConn
 	for range 2 {
 		r := dial(t, b.Addr("CLIENT"))
 		roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
-		inside = append(inside, r)
+		admitted = append(admitted, r)
 	}
 	began := time.Now().UnixMilli()
 	var waiting []*rawConn
@@ -221,12 +223,12 @@ func TestDescribeLimitsReportsWaitingConnectionsAndNextOutcome(t *testing.T) {
 	closeRequest := protocol.NewPtrCloseConnectionsRequest()
 	closeRequest.ListenerFilter, closeRequest.Most = new("CLIENT"), 1
 	// Use the first connection, so that the second becomes the least recently active.
-	roundTrip[*kmsg.ApiVersionsResponse](inside[0], versionsRequest(3))
+	roundTrip[*kmsg.ApiVersionsResponse](admitted[0], versionsRequest(3))
 	closed := roundTrip[*protocol.CloseConnectionsResponse](operator, closeRequest)
-	if closed.ErrorCode != 0 || closed.Matched != 2 || len(closed.Connections) != 1 || closed.Connections[0].ClientPort != int32(localAddr(inside[1]).Port()) || closed.Pending != 0 {
+	if closed.ErrorCode != 0 || closed.Matched != 2 || len(closed.Connections) != 1 || closed.Connections[0].ClientPort != int32(localAddr(admitted[1]).Port()) || closed.Pending != 0 {
 		t.Errorf("closed = %+v, want the least recently active one", closed)
 	}
-	inside[1].wantClosedWithoutResponse("a connection that was closed on request")
+	admitted[1].wantClosedWithoutResponse("a connection that was closed on request")
 	if _, err := waiting[0].readResponse(false); err != nil {
 		t.Errorf("who waited first is not served: %v", err)
 	}
@@ -242,6 +244,7 @@ func TestDescribeLimitsReportsWaitingConnectionsAndNextOutcome(t *testing.T) {
 	}
 }
 
+// findEvent returns the first event of a timeline that has the given name, or the zero value.
 func findEvent(c protocol.DescribeConnectionTimelineResponseConnection, name string) protocol.DescribeConnectionTimelineResponseEvent {
 	for _, e := range c.Events {
 		if e.Name == name {
@@ -464,8 +467,8 @@ func TestCloseConnectionsClosesOnlySelectedConnections(t *testing.T) {
 	}
 }
 
-// If the kernel source has observed when a connection was established, the timeline starts at that time and rates it as
-// exact. Otherwise the time is rated as rounded, and the response gives the reason.
+// If the kernel source has observed when a connection was established, the timeline starts at the observed time, which
+// is rated as exact. Otherwise the start is rated as rounded, and the response gives the reason.
 func TestTimelineUsesKernelTimeIfAvailable(t *testing.T) {
 	t.Parallel()
 	kernel := &fakeKernel{report: func(ports []uint16) broker.KernelReport {
@@ -501,7 +504,7 @@ func TestTimelineUsesKernelTimeIfAvailable(t *testing.T) {
 
 func TestTimelineHasTheStagesOfItsListenersProtocol(t *testing.T) {
 	t.Parallel()
-	names := func(r *rawConn) (all []string) {
+	eventNames := func(r *rawConn) (all []string) {
 		req := protocol.NewPtrDescribeConnectionTimelineRequest()
 		req.ClientPort = int32(localAddr(r).Port())
 		resp := roundTrip[*protocol.DescribeConnectionTimelineResponse](r, req)
@@ -525,7 +528,7 @@ func TestTimelineHasTheStagesOfItsListenersProtocol(t *testing.T) {
 			[]string{"established", "accepted", "admitted", "registered", "authenticated", "first request", "last active"},
 		},
 	} {
-		got := names(test.of)
+		got := eventNames(test.of)
 		// Ignore the order: bytes can arrive before the stage that they complete has ended.
 		slices.Sort(got)
 		slices.Sort(test.want)

@@ -122,6 +122,8 @@ func startLimitsBroker(t *testing.T, extraProperties string) *broker.Broker {
 	return start(t, loadConfig(t, limitsBrokerProperties(t)+extraProperties))
 }
 
+// limitsBrokerProperties writes a key store and returns the properties of the broker that [startLimitsBroker]
+// describes.
 func limitsBrokerProperties(t *testing.T) string {
 	t.Helper()
 	store := filepath.Join(t.TempDir(), "one.pem")
@@ -138,12 +140,12 @@ ssl.keystore.location=%s
 
 // limitCase describes one connection limit and the exact number of clients that it admits.
 type limitCase struct {
-	name     string
-	static   string             // the limit as static properties
-	dynamic  map[string]*string // the same limit as dynamic configs
-	listener string
-	clients  int    // number of clients admitted, besides the admin connection on INSIDE from 127.0.0.1
-	outcome  string // outcome of the next connection: "waits", "delayed" or "refused"
+	name            string
+	static          string             // the limit as static properties
+	dynamic         map[string]*string // the same limit as dynamic configs
+	listener        string
+	admittedClients int    // number of clients admitted, besides the admin connection on INSIDE from 127.0.0.1
+	outcome         string // outcome of the next connection: "waits", "delayed" or "refused"
 }
 
 // limitCases returns a case for every connection limit, in which only that limit is reached. A rate of one per second
@@ -228,11 +230,11 @@ func limitCases() []limitCase {
 // The test catches a limit that is parsed and described but not enforced.
 func TestEachLimitAdmitsExactlyItsValue(t *testing.T) {
 	t.Parallel()
-	for _, k := range limitCases() {
+	for _, limit := range limitCases() {
 		for _, level := range []string{"static", "dynamic", "dynamic default"} {
-			t.Run(k.name+" "+level, func(t *testing.T) {
+			t.Run(limit.name+" "+level, func(t *testing.T) {
 				t.Parallel()
-				extraProperties := k.static
+				extraProperties := limit.static
 				if level != "static" {
 					extraProperties = "quota.window.num=2\nquota.window.size.seconds=10\n"
 				}
@@ -240,11 +242,11 @@ func TestEachLimitAdmitsExactlyItsValue(t *testing.T) {
 				admin := dial(t, b.Addr("INSIDE"))
 				switch level {
 				case "dynamic":
-					mustAlter(admin, "1", k.dynamic)
+					mustAlter(admin, "1", limit.dynamic)
 				case "dynamic default":
-					mustAlter(admin, "", k.dynamic)
+					mustAlter(admin, "", limit.dynamic)
 				}
-				checkLimit(t, b, &k)
+				checkLimit(t, b, &limit)
 			})
 		}
 	}
@@ -259,9 +261,9 @@ func checkLimit(t *testing.T, b *broker.Broker, c *limitCase) {
 		config = insecureTLS()
 	}
 	var admitted []*connectionAttempt
-	for i := range c.clients {
+	for i := range c.admittedClients {
 		a := connect(t, "127.0.0.2", addr, config)
-		a.wantServed(fmt.Sprintf("client %d of %d", i+1, c.clients))
+		a.wantServed(fmt.Sprintf("client %d of %d", i+1, c.admittedClients))
 		admitted = append(admitted, a)
 	}
 	begin := time.Now()

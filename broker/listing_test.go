@@ -18,6 +18,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
+// listConnections sends a ListClientConnections request with the given filters. A nil filter matches every connection.
 func listConnections(r *rawConn, principal, address, listener *string) *protocol.ListClientConnectionsResponse {
 	r.t.Helper()
 	req := protocol.NewPtrListClientConnectionsRequest()
@@ -204,6 +205,8 @@ func TestReauthenticationKeepsThePreviousPrincipal(t *testing.T) {
 	}
 }
 
+// describeConnections sends a DescribeConnections request and returns the response. The change function, if not nil,
+// modifies the request first.
 func describeConnections(r *rawConn, change func(*protocol.DescribeConnectionsRequest)) *protocol.DescribeConnectionsResponse {
 	r.t.Helper()
 	req := protocol.NewPtrDescribeConnectionsRequest()

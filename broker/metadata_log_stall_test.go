@@ -35,10 +35,10 @@ func TestChangesBlockedOnMetadataLogDoNotDelayOtherRequests(t *testing.T) {
 	}
 	var waiting []*rawConn
 	for range changes {
-		one := dial(t, b.Addr("INTERNAL"))
+		conn := dial(t, b.Addr("INTERNAL"))
 		// ensures that the connection is admitted before the broker can be fenced
-		roundTrip[*kmsg.ApiVersionsResponse](one, versionsRequest(3))
-		waiting = append(waiting, one)
+		roundTrip[*kmsg.ApiVersionsResponse](conn, versionsRequest(3))
+		waiting = append(waiting, conn)
 	}
 	stopLog()
 	for i, req := range changes {

@@ -69,6 +69,7 @@ func listenMetrics(ctx context.Context, address string, b *Broker) (*metricsServ
 	return m, nil
 }
 
+// start serves HTTP requests in the background.
 func (m *metricsServer) start() {
 	m.done = make(chan struct{})
 	go func() {
@@ -164,10 +165,12 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
+// gauge sends one gauge sample to the out channel. The labels are alternating names and values.
 func gauge(out chan<- prometheus.Metric, name, help string, value float64, labels ...string) {
 	sendMetric(out, prometheus.GaugeValue, name, help, value, labels...)
 }
 
+// counter sends one counter sample to the out channel. The labels are alternating names and values.
 func counter(out chan<- prometheus.Metric, name, help string, value float64, labels ...string) {
 	sendMetric(out, prometheus.CounterValue, name, help, value, labels...)
 }
@@ -197,11 +200,13 @@ func (b *Broker) collectConnectionCounts(out chan<- prometheus.Metric) {
 	}
 }
 
+// collectConnectionCount sends the number of open connections of one listener.
 func collectConnectionCount(out chan<- prometheus.Metric, counts *network.ListenerCounts) {
 	gauge(out, "kafka_server_socket_server_metrics_connection_count",
 		"Open connections.", float64(counts.Established), "listener", counts.Listener.Name)
 }
 
+// collectListenerMetrics sends one listener's counts of connections, bytes and TLS handshakes.
 func collectListenerMetrics(out chan<- prometheus.Metric, counts *network.ListenerCounts) {
 	labels := []string{"listener", counts.Listener.Name}
 	for _, reason := range network.Reasons() {
@@ -310,14 +315,15 @@ func (b *Broker) collectKernelMetrics(out chan<- prometheus.Metric) {
 	}
 }
 
+// collectKernelPortMetrics sends the kernel's counts of one port, except for served connections.
 func collectKernelPortMetrics(out chan<- prometheus.Metric, p *KernelPort) {
 	labels := []string{"listener", p.Listener, "port", strconv.Itoa(int(p.Port))}
-	for _, k := range []struct {
+	for _, byProtocol := range []struct {
 		name string
 		n    int64
 	}{{"tls", p.TLS}, {"plaintext", p.Plaintext}, {"undecided", p.Undecided}, {"unknown", p.Unknown}} {
 		gauge(out, "brokerlab_kernel_connections", "Established server sockets, by the protocol of their first bytes.",
-			float64(k.n), append(labels, "protocol", k.name)...)
+			float64(byProtocol.n), append(labels, "protocol", byProtocol.name)...)
 	}
 	gauge(out, "brokerlab_kernel_established", "Established server sockets.", float64(p.Established), labels...)
 	counter(out, "brokerlab_kernel_opened_total",

@@ -8,7 +8,7 @@ import (
 // metricAlias is an additional name of a kafka_network_* series.
 type metricAlias struct {
 	name string
-	// if not empty, the value of an extra label "name", in which jmx_exporter puts the MBean's name if no rule matches
+	// if not empty, the value of an extra label "name"; jmx_exporter puts the MBean's name there if no rule matches
 	mbean string
 }
 

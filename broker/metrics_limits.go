@@ -59,6 +59,7 @@ func collectLimitMetrics(out chan<- prometheus.Metric, limits *quota.Connections
 	}
 }
 
+// collectAcceptRate sends the connection accept rate of the listener or IP address that the labels name.
 func collectAcceptRate(out chan<- prometheus.Metric, perSecond float64, labels ...string) {
 	gauge(out, "kafka_server_socket_server_metrics_connection_accept_rate",
 		"Connections accepted per second, by listener, and by IP address where it has a quota.", perSecond, labels...)

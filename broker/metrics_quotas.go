@@ -33,9 +33,9 @@ func (b *Broker) collectClientQuotaMetrics(out chan<- prometheus.Metric) {
 	collectQuotaGroupMetrics(out, "fetch", b.clientQuotas.Fetch.Usage())
 }
 
-// collectQuotaGroupMetrics sends the byte rate and throttle time of the busiest quota groups, and sorts usage for that.
-// It also sends the total byte rate of the clients that share a quota because too many groups are tracked. The kind
-// parameter is "produce" or "fetch".
+// collectQuotaGroupMetrics sorts usage in place by byte rate, and sends the byte rate and throttle time of the busiest
+// quota groups. It also sends the total byte rate of the clients that share a quota because too many groups are
+// tracked. The kind parameter is "produce" or "fetch".
 func collectQuotaGroupMetrics(out chan<- prometheus.Metric, kind string, usage []quota.Usage) {
 	slices.SortFunc(usage, func(a, b quota.Usage) int {
 		return cmp.Or(cmp.Compare(b.PerSecond, a.PerSecond), cmp.Compare(a.Group.User, b.Group.User),

@@ -45,6 +45,8 @@ func panicAt(text string, loggedPanics *atomic.Int32) broker.Option {
 	})))
 }
 
+// configFromProperties loads a configuration with one PLAINTEXT listener, no kernel accounting, and the given key=value
+// properties. An unknown key fails the test.
 func configFromProperties(t *testing.T, properties ...string) *broker.Config {
 	t.Helper()
 	cfg, err := broker.LoadConfig("", append([]string{"listeners=PLAINTEXT://127.0.0.1:0", "kernel.accounting=off"}, properties...), true)
@@ -114,7 +116,7 @@ func TestAPanicInANetworkLoopStopsTheBrokerAndKeepsItsData(t *testing.T) {
 		t.Fatalf("Serve() = %v after %d logged panics, want the error of one", err, logged.Load())
 	}
 	other.wantClosedWithoutResponse("the shutdown")
-	resp := roundTrip[*kmsg.FetchResponse](dial(t, start(t, cfg).Addr("PLAINTEXT")), fetchAll())
+	resp := roundTrip[*kmsg.FetchResponse](dial(t, start(t, cfg).Addr("PLAINTEXT")), fetchAllRequest())
 	if end := resp.Topics[0].Partitions[0].HighWatermark; end != 1 {
 		t.Errorf("high watermark after a restart = %d, want 1", end)
 	}

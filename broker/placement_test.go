@@ -25,15 +25,16 @@ func formatPlacement(t *testing.T, r *rawConn, topic string) string {
 	describe.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: topic}}
 	described := roundTrip[*kmsg.DescribeTopicPartitionsResponse](r, describe).Topics[0].Partitions
 	for i, p := range fetchMetadata(r, topic).Topics[0].Partitions {
-		one := fmt.Sprint(p.Leader, p.Replicas)
-		if other := fmt.Sprint(described[i].LeaderID, described[i].Replicas); other != one {
-			t.Errorf("partition %d is %s in Metadata and %s in DescribeTopicPartitions", i, one, other)
+		inMetadata := fmt.Sprint(p.Leader, p.Replicas)
+		if inDescription := fmt.Sprint(described[i].LeaderID, described[i].Replicas); inDescription != inMetadata {
+			t.Errorf("partition %d is %s in Metadata and %s in DescribeTopicPartitions", i, inMetadata, inDescription)
 		}
-		listed = append(listed, one)
+		listed = append(listed, inMetadata)
 	}
 	return strings.Join(listed, ", ")
 }
 
+// createWithReplicas requests a topic with one partition for each list of replicas, and returns the topic's result.
 func createWithReplicas(r *rawConn, name string, replicas ...[]int32) kmsg.CreateTopicsResponseTopic {
 	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 	for i, list := range replicas {
@@ -44,9 +45,11 @@ func createWithReplicas(r *rawConn, name string, replicas ...[]int32) kmsg.Creat
 	return roundTrip[*kmsg.CreateTopicsResponse](r, req).Topics[0]
 }
 
-func reassign(r *rawConn, topic string, partition int32, resize bool, replicas ...int32) error {
+// reassign requests new replicas for a partition, and returns the partition's error. allowFactorChange permits a
+// different number of replicas than before.
+func reassign(r *rawConn, topic string, partition int32, allowFactorChange bool, replicas ...int32) error {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.Version, req.AllowReplicationFactorChange = 1, resize
+	req.Version, req.AllowReplicationFactorChange = 1, allowFactorChange
 	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{
 		{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: partition, Replicas: replicas}}},
 	}

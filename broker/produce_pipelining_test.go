@@ -101,7 +101,7 @@ func idempotentProduce(sequence int32, size int) *kmsg.ProduceRequest {
 	}}}
 }
 
-// wantProduced reads the response to a Produce request. It checks the error code and, if that is 0, the batch's offset.
+// wantProduced reads the response to a Produce request. It checks the error code and, if code is 0, the batch's offset.
 func wantProduced(r *rawConn, req kmsg.Request, code int16, offset int32) {
 	r.t.Helper()
 	got := decodeResponse[*kmsg.ProduceResponse](r, req).Topics[0].Partitions[0]

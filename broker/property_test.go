@@ -178,9 +178,9 @@ func valuePools() map[string][]any {
 }
 
 // recreateResources ensures that there are two topics, a deleted topic, and a producer with a transactional ID.
-func (g *requester) recreateResources() {
+func (sender *requester) recreateResources() {
 	// a random ACL may have denied access to the topic "live"
-	g.send(&kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
+	sender.send(&kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
 		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: new("live"), ResourcePatternType: kmsg.ACLResourcePatternTypeMatch,
 		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
 	}}})
@@ -188,23 +188,23 @@ func (g *requester) recreateResources() {
 	for _, name := range []string{"live", "other", "deleted"} {
 		create.Topics = append(create.Topics, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 2, ReplicationFactor: 1})
 	}
-	g.send(create)
-	g.send(&kmsg.CreatePartitionsRequest{Version: 3, TimeoutMillis: 30_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "live", Count: 2}}})
-	g.pools["TopicID"] = []any{[16]byte{}, [16]byte{1}}
-	if resp, ok := g.send(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse); ok {
+	sender.send(create)
+	sender.send(&kmsg.CreatePartitionsRequest{Version: 3, TimeoutMillis: 30_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "live", Count: 2}}})
+	sender.pools["TopicID"] = []any{[16]byte{}, [16]byte{1}}
+	if resp, ok := sender.send(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse); ok {
 		slices.SortFunc(resp.Topics, func(a, b kmsg.MetadataResponseTopic) int { return strings.Compare(*a.Topic, *b.Topic) })
 		for _, topic := range resp.Topics {
-			g.pools["TopicID"] = append(g.pools["TopicID"], topic.TopicID)
+			sender.pools["TopicID"] = append(sender.pools["TopicID"], topic.TopicID)
 		}
 	}
-	g.send(&kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 30_000, TopicNames: []string{"deleted"}})
-	g.send(&kmsg.InitProducerIDRequest{Version: 4, TransactionalID: new("tx"), TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1})
+	sender.send(&kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 30_000, TopicNames: []string{"deleted"}})
+	sender.send(&kmsg.InitProducerIDRequest{Version: 4, TransactionalID: new("tx"), TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1})
 }
 
 // send returns the response to req, or nil if there is none, in which case it reconnects. It waits only 10 ms for
 // JoinGroup and SyncGroup, which may block on other members, and for a Produce with acks=0. Any other request must get
 // a response or a closed connection within a minute. CloseConnections requests are changed to validate only.
-func (g *requester) send(req kmsg.Request) kmsg.Response {
+func (sender *requester) send(req kmsg.Request) kmsg.Response {
 	wait := time.Minute
 	switch r := req.(type) {
 	case *protocol.CloseConnectionsRequest:
@@ -216,64 +216,64 @@ func (g *requester) send(req kmsg.Request) kmsg.Response {
 			wait = 10 * time.Millisecond
 		}
 	}
-	if err := g.conn.conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
-		g.t.Fatal(err)
+	if err := sender.conn.conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+		sender.t.Fatal(err)
 	}
-	g.conn.send(req)
-	_ = g.conn.conn.SetReadDeadline(time.Now().Add(wait))
+	sender.conn.send(req)
+	_ = sender.conn.conn.SetReadDeadline(time.Now().Add(wait))
 	resp := req.ResponseKind()
-	body, err := g.conn.readResponse(resp.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16())
+	body, err := sender.conn.readResponse(resp.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16())
 	if err != nil {
 		if wait == time.Minute && errors.Is(err, os.ErrDeadlineExceeded) {
-			g.t.Fatalf("no response to %T%+v", req, req)
+			sender.t.Fatalf("no response to %T%+v", req, req)
 		}
-		g.conn.close()
-		g.conn = dial(g.t, g.addr)
+		sender.conn.close()
+		sender.conn = dial(sender.t, sender.addr)
 		return nil
 	}
 	if err := resp.ReadFrom(body); err != nil {
-		g.t.Errorf("decode the response to %T%+v: %v", req, req, err)
+		sender.t.Errorf("decode the response to %T%+v: %v", req, req, err)
 	}
-	g.trackState(req, resp)
+	sender.trackState(req, resp)
 	return resp
 }
 
 // trackState updates the pools with the producer of "tx" and the newest group member. After a successful
 // UnregisterBroker, it waits for the broker to register again.
-func (g *requester) trackState(req kmsg.Request, resp kmsg.Response) {
+func (sender *requester) trackState(req kmsg.Request, resp kmsg.Response) {
 	switch r := resp.(type) {
 	case *kmsg.InitProducerIDResponse:
 		if id := req.(*kmsg.InitProducerIDRequest).TransactionalID; r.ErrorCode == 0 && id != nil && *id == "tx" {
-			g.pools["ProducerID"], g.pools["ProducerEpoch"] = []any{r.ProducerID}, []any{r.ProducerEpoch}
+			sender.pools["ProducerID"], sender.pools["ProducerEpoch"] = []any{r.ProducerID}, []any{r.ProducerEpoch}
 		}
 	case *kmsg.EndTxnResponse:
 		if r.ErrorCode == 0 && r.Version >= 5 {
-			g.pools["ProducerEpoch"] = []any{r.ProducerEpoch}
+			sender.pools["ProducerEpoch"] = []any{r.ProducerEpoch}
 		}
 	case *kmsg.UnregisterBrokerResponse:
 		if r.ErrorCode == 0 {
-			g.awaitRegistration()
+			sender.awaitRegistration()
 		}
 	case *kmsg.JoinGroupResponse:
-		g.pools["MemberID"] = append(g.pools["MemberID"][:3:3], r.MemberID)
+		sender.pools["MemberID"] = append(sender.pools["MemberID"][:3:3], r.MemberID)
 	}
 }
 
 // awaitRegistration waits for a broker that has unregistered itself. It refuses new connections until it has registered again.
-func (g *requester) awaitRegistration() {
-	g.conn.close()
-	g.conn = dial(g.t, g.addr)
-	testenv.Eventually(g.t, "the broker to accept connections again", func() bool { return g.send(versionsRequest(3)) != nil })
+func (sender *requester) awaitRegistration() {
+	sender.conn.close()
+	sender.conn = dial(sender.t, sender.addr)
+	testenv.Eventually(sender.t, "the broker to accept connections again", func() bool { return sender.send(versionsRequest(3)) != nil })
 }
 
 // fill gives v, a field of this name or an element of it, a value from its pool or a small one of its type.
-func (g *requester) fill(name string, v reflect.Value) {
-	pool := g.pools[name]
+func (sender *requester) fill(name string, v reflect.Value) {
+	pool := sender.pools[name]
 	if v.Kind() == reflect.String && (len(pool) == 0 || reflect.TypeOf(pool[0]).Kind() != reflect.String) {
-		pool = g.pools[""]
+		pool = sender.pools[""]
 	}
 	if pool != nil {
-		if value := reflect.ValueOf(pool[g.IntN(len(pool))]); value.Kind() == v.Kind() || value.CanInt() && v.CanInt() {
+		if value := reflect.ValueOf(pool[sender.IntN(len(pool))]); value.Kind() == v.Kind() || value.CanInt() && v.CanInt() {
 			v.Set(value.Convert(v.Type()))
 			return
 		}
@@ -284,22 +284,22 @@ func (g *requester) fill(name string, v reflect.Value) {
 		v.SetBytes(batch("v"))
 	case kind == reflect.Struct:
 		for field, value := range v.Fields() {
-			g.fill(field.Name, value)
+			sender.fill(field.Name, value)
 		}
-	case kind == reflect.Pointer && g.IntN(3) > 0 && (name != "InstanceID" || g.IntN(4) == 0):
+	case kind == reflect.Pointer && sender.IntN(3) > 0 && (name != "InstanceID" || sender.IntN(4) == 0):
 		v.Set(reflect.New(v.Type().Elem()))
-		g.fill(name, v.Elem())
+		sender.fill(name, v.Elem())
 	case kind == reflect.Slice:
-		if n := g.IntN(6) - 1; n >= 0 {
+		if n := sender.IntN(6) - 1; n >= 0 {
 			v.Set(reflect.MakeSlice(v.Type(), n, n))
 			for i := range n {
-				g.fill(name, v.Index(i))
+				sender.fill(name, v.Index(i))
 			}
 		}
 	case kind == reflect.Bool:
-		v.SetBool(g.IntN(2) == 0)
+		v.SetBool(sender.IntN(2) == 0)
 	case v.CanInt():
-		v.SetInt([]int64{0, 0, 1, 1, 2, 3, -1}[g.IntN(7)])
+		v.SetInt([]int64{0, 0, 1, 1, 2, 3, -1}[sender.IntN(7)])
 	}
 }
 

@@ -18,14 +18,14 @@ func TestTransactionsAndGroupsOfBothProtocolsPassThroughProxies(t *testing.T) {
 	t.Parallel()
 	brokers, _ := startThreeProxies(t)
 	ctx := testContext(t)
-	first := client(t, brokers[0].Addr("PLAINTEXT"), kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
-	adm := kadm.NewClient(first)
+	producer := client(t, brokers[0].Addr("PLAINTEXT"), kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	adm := kadm.NewClient(producer)
 	if _, err := adm.CreateTopics(ctx, 6, 1, nil, "in", "out-classic", "out-consumer"); err != nil {
 		t.Fatal(err)
 	}
 	const n = 60
 	for i := range n {
-		if err := first.ProduceSync(ctx, kgo.StringRecord(strconv.Itoa(i))).FirstErr(); err != nil {
+		if err := producer.ProduceSync(ctx, kgo.StringRecord(strconv.Itoa(i))).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -44,9 +44,9 @@ func TestTransactionsAndGroupsOfBothProtocolsPassThroughProxies(t *testing.T) {
 				t.Fatal(err)
 			}
 			fetches.EachRecord(func(r *kgo.Record) { s.Produce(ctx, &kgo.Record{Value: r.Value}, nil) })
-			committed, failed := s.End(ctx, kgo.TryCommit)
-			if failed != nil {
-				t.Fatalf("%s: end: %v", name, failed)
+			committed, endErr := s.End(ctx, kgo.TryCommit)
+			if endErr != nil {
+				t.Fatalf("%s: end: %v", name, endErr)
 			}
 			if committed {
 				moved += fetches.NumRecords()
@@ -95,7 +95,7 @@ func TestAcksZeroProducePassesThroughAProxy(t *testing.T) {
 // use API key 93 for something other than ListClientConnections, and the proxy must not advertise those versions.
 func TestProxyForwardsThrottleTimeButNotUpstreamKey93(t *testing.T) {
 	t.Parallel()
-	const wait = 1234
+	const throttleMillis = 1234
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
 		t.Fatal(err)
@@ -103,7 +103,7 @@ func TestProxyForwardsThrottleTimeButNotUpstreamKey93(t *testing.T) {
 	t.Cleanup(kafka.Close)
 	kafka.ControlKey(kmsg.ListGroups.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		kafka.KeepControl()
-		return &kmsg.ListGroupsResponse{Version: req.GetVersion(), ThrottleMillis: wait}, nil, true
+		return &kmsg.ListGroupsResponse{Version: req.GetVersion(), ThrottleMillis: throttleMillis}, nil, true
 	})
 	kafka.ControlKey(kmsg.ApiVersions.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		kafka.KeepControl()
@@ -117,8 +117,8 @@ func TestProxyForwardsThrottleTimeButNotUpstreamKey93(t *testing.T) {
 	for _, extraProperties := range [][]string{nil, {"list.client.connections.api.key=96"}} {
 		b, stop := startStoppable(t, proxyConfig(t, 0, kafka.ListenAddrs()[0], metadata, extraProperties...))
 		r := dial(t, b.Addr("PLAINTEXT"))
-		if resp := roundTrip[*kmsg.ListGroupsResponse](r, &kmsg.ListGroupsRequest{Version: 4}); resp.ThrottleMillis != wait {
-			t.Errorf("ListGroups tells to wait for %d ms, want %d", resp.ThrottleMillis, wait)
+		if resp := roundTrip[*kmsg.ListGroupsResponse](r, &kmsg.ListGroupsRequest{Version: 4}); resp.ThrottleMillis != throttleMillis {
+			t.Errorf("ListGroups tells to wait for %d ms, want %d", resp.ThrottleMillis, throttleMillis)
 		}
 		maxVersion := map[int16]int16{}
 		for _, k := range roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3)).ApiKeys {

@@ -29,6 +29,7 @@ type quotaCase struct {
 	}
 }
 
+// quotaEntry is one entry of an AlterClientQuotas request, in the format of the JSON test file.
 type quotaEntry struct {
 	Entity []struct {
 		Type string
@@ -100,6 +101,8 @@ func TestTooManyQuotasInOneRequestAreAllRefused(t *testing.T) {
 	}
 }
 
+// alterQuotas sends the entries in an AlterClientQuotas request. It returns a sorted line per entity, of the form
+// "entity: code message". If validateOnly is set, the broker changes nothing.
 func alterQuotas(r *rawConn, entries []quotaEntry, validateOnly bool) []string {
 	r.t.Helper()
 	req := kmsg.NewPtrAlterClientQuotasRequest()
@@ -124,15 +127,15 @@ func alterQuotas(r *rawConn, entries []quotaEntry, validateOnly bool) []string {
 		}
 		req.Entries = append(req.Entries, entry)
 	}
-	answers := []string{}
+	results := []string{}
 	for _, e := range roundTrip[*kmsg.AlterClientQuotasResponse](r, req).Entries {
 		var parts []string
 		for _, p := range e.Entity {
 			parts = append(parts, p.Type+"="+orNil(p.Name))
 		}
-		answers = append(answers, fmt.Sprintf("%s: %d %s", strings.Join(sorted(parts), ","), e.ErrorCode, orNil(e.ErrorMessage)))
+		results = append(results, fmt.Sprintf("%s: %d %s", strings.Join(sorted(parts), ","), e.ErrorCode, orNil(e.ErrorMessage)))
 	}
-	return sorted(answers)
+	return sorted(results)
 }
 
 // describeQuotas sends req. It returns a line with the error code and message, followed by a line for each entity and
@@ -158,6 +161,8 @@ func describeQuotas(r *rawConn, req *kmsg.DescribeClientQuotasRequest) []string 
 	return append([]string{head}, sorted(entries)...)
 }
 
+// allQuotas returns the lines of [describeQuotas] for all entities. With no quotas, there is only the line with the
+// error code.
 func allQuotas(r *rawConn) []string {
 	r.t.Helper()
 	req := kmsg.NewPtrDescribeClientQuotasRequest()
@@ -172,7 +177,7 @@ func orNil(s *string) string {
 	return *s
 }
 
-// removeAllQuotas removes every client quota.
+// removeAllQuotas removes every client quota, and checks that none is left.
 func removeAllQuotas(r *rawConn) {
 	r.t.Helper()
 	all := kmsg.NewPtrDescribeClientQuotasRequest()

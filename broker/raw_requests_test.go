@@ -23,6 +23,7 @@ type rawConn struct {
 	conn net.Conn
 }
 
+// dial opens a connection that has a deadline of one minute and is closed when the test ends.
 func dial(t *testing.T, addr netip.AddrPort) *rawConn {
 	t.Helper()
 	var d net.Dialer
@@ -47,7 +48,8 @@ func (r *rawConn) sendFrame(key, version int16, flexible bool, body []byte) {
 	r.sendBytes(encodeFrame(key, version, flexible, body))
 }
 
-// encodeFrame returns a request's length prefix, header and body.
+// encodeFrame returns a request's length prefix, header and body. If flexible is set, the header ends with an empty
+// list of tagged fields.
 func encodeFrame(key, version int16, flexible bool, body []byte) []byte {
 	b := binary.BigEndian.AppendUint16(nil, uint16(key))
 	b = binary.BigEndian.AppendUint16(b, uint16(version))
@@ -59,6 +61,7 @@ func encodeFrame(key, version int16, flexible bool, body []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b)+len(body))), append(b, body...)...)
 }
 
+// encodeRequest returns req as a frame, with its length prefix and header.
 func encodeRequest(req kmsg.Request) []byte {
 	return encodeFrame(req.Key(), req.GetVersion(), req.IsFlexible(), req.AppendTo(nil))
 }
@@ -70,6 +73,7 @@ func (r *rawConn) sendBytes(b []byte) {
 	}
 }
 
+// send sends req without reading the response.
 func (r *rawConn) send(req kmsg.Request) {
 	r.t.Helper()
 	r.sendBytes(encodeRequest(req))
@@ -303,6 +307,7 @@ func saslHandshakeRequest(mechanism string) *kmsg.SASLHandshakeRequest {
 	return req
 }
 
+// saslAuthenticateRequest returns a SaslAuthenticate request whose SASL message is text.
 func saslAuthenticateRequest(text string) *kmsg.SASLAuthenticateRequest {
 	req := kmsg.NewPtrSASLAuthenticateRequest()
 	req.Version, req.SASLAuthBytes = 2, []byte(text)
@@ -434,9 +439,9 @@ func checkAcksZero(t *testing.T, r *rawConn, topic string, n int) {
 	}
 	offsets := kmsg.NewPtrListOffsetsRequest()
 	offsets.Version, offsets.ReplicaID = 5, -1
-	end := kmsg.NewListOffsetsRequestTopicPartition()
-	end.Timestamp = -1
-	offsets.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{end}}}
+	latest := kmsg.NewListOffsetsRequestTopicPartition()
+	latest.Timestamp = -1
+	offsets.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{latest}}}
 	if resp := roundTrip[*kmsg.ListOffsetsResponse](r, offsets); resp.Topics[0].Partitions[0].Offset != int64(n) {
 		t.Errorf("ListOffsets = %+v, want end offset %d: the answer to what came after the produce", resp, n)
 	}

@@ -44,8 +44,8 @@ type reconfiguration struct {
 	valuesChanged bool                 // whether any dynamic config gets a different value
 }
 
-// prepareReconfiguration validates a change of dynamic configs and acquires what it needs, such as new sockets and key
-// stores. It applies nothing yet.
+// prepareReconfiguration validates a change of dynamic configs and acquires the resources for the change, such as new
+// sockets and key stores. It applies nothing yet.
 func (b *Broker) prepareReconfiguration(change api.Alteration) (api.Prepared, error) {
 	r := &reconfiguration{broker: b, resized: map[string]int{}}
 	if err := r.plan(change); err != nil {
@@ -63,8 +63,8 @@ func isAltered(change api.Alteration, name string) bool {
 	return wasSet != isSet || oldValue != newValue || change.Named[name]
 }
 
-// alteredProperties returns the names, without prefixes, of the altered properties that apply to a listener. These are
-// the properties with its prefix and those without a listener prefix.
+// alteredProperties returns the names, without prefixes, of the altered properties that apply to a listener. A property
+// applies if its key has this listener's prefix or no listener prefix.
 func alteredProperties(change api.Alteration, listener string) map[string]bool {
 	names := map[string]bool{}
 	for _, keys := range []iter.Seq[string]{maps.Keys(change.Now), maps.Keys(change.Next), maps.Keys(change.Named)} {
@@ -99,8 +99,9 @@ func (r *reconfiguration) plan(change api.Alteration) error {
 	for i := range wanted {
 		listener := &wanted[i]
 		index := slices.IndexFunc(current, func(l *boundListener) bool { return l.Name == listener.Name })
-		// An existing listener keeps its socket. Once the broker serves clients, it also keeps its address until a
-		// restart, as in Kafka. Before that, a listener whose address has changed is bound again below.
+		// An existing listener keeps its socket if its address is unchanged. Once the broker serves clients, a changed
+		// address is ignored until a restart, as in Kafka. During startup, a listener with a changed address is bound
+		// again below.
 		if index >= 0 &&
 			(b.serving.Load() || current[index].Host == listener.Host && current[index].Port == listener.Port) {
 			updated, updateErr := r.updateListener(change, merged, current[index])
@@ -121,7 +122,8 @@ func (r *reconfiguration) plan(change api.Alteration) error {
 			return err
 		}
 	}
-	// An updated listener shares its tls pointer with the old one, so a listener without such a successor is removed.
+	// An updated listener shares its tls pointer with the listener that it replaces. A current listener whose pointer
+	// is not in r.nextListeners is therefore removed.
 	for _, l := range current {
 		if !slices.ContainsFunc(r.nextListeners, func(n *boundListener) bool { return n.tls == l.tls }) {
 			r.removed = append(r.removed, l)
@@ -134,7 +136,7 @@ func (r *reconfiguration) plan(change api.Alteration) error {
 }
 
 // planLimits computes the connection limits after the change. A failure to resolve the per-IP overrides does not fail
-// the change: it is stored, and [reconfiguration.commit] logs it.
+// the change. The error is stored in r, for [reconfiguration.commit] to log.
 func (r *reconfiguration) planLimits(change api.Alteration, merged dynamicconfig.Values) {
 	b := r.broker
 	r.ipOverrides, r.overridesErr = b.nextIPOverrides(merged)
@@ -144,9 +146,10 @@ func (r *reconfiguration) planLimits(change api.Alteration, merged dynamicconfig
 	}
 }
 
-// wantedListeners returns the listeners that should exist after the change. These are the current ones if neither the
-// "listeners" config nor the protocol map is altered, and otherwise the static ones if there is no dynamic "listeners"
-// config. Listeners from a dynamic config have only their name, protocol and addresses filled in.
+// wantedListeners returns the listeners that should exist after the change:
+//   - the current listeners, if neither the "listeners" config nor the protocol map is altered;
+//   - otherwise the static listeners, if there is no dynamic "listeners" config;
+//   - otherwise the listeners of the dynamic config, with only their names, protocols and addresses filled in.
 func (r *reconfiguration) wantedListeners(
 	change api.Alteration, merged dynamicconfig.Values, current []*boundListener,
 ) ([]ListenerConfig, error) {
@@ -229,13 +232,13 @@ func (r *reconfiguration) updateListener(
 		config.Threads = p.Threads
 		r.resized[old.Name] = p.Threads
 	}
-	isSASL := func(n string) bool { return strings.HasPrefix(n, "sasl.") || n == "connections.max.reauth.ms" }
-	isTLS := func(n string) bool { return strings.HasPrefix(n, "ssl.") }
-	if config.Protocol.SASL() && slices.ContainsFunc(slices.Collect(maps.Keys(altered)), isSASL) {
+	isSASLProperty := func(n string) bool { return strings.HasPrefix(n, "sasl.") || n == "connections.max.reauth.ms" }
+	isTLSProperty := func(n string) bool { return strings.HasPrefix(n, "ssl.") }
+	if config.Protocol.SASL() && slices.ContainsFunc(slices.Collect(maps.Keys(altered)), isSASLProperty) {
 		l.loadSASL(&config, p)
 		r.reloaded = append(r.reloaded, old.Name)
 	}
-	if config.Protocol.TLS() && slices.ContainsFunc(slices.Collect(maps.Keys(altered)), isTLS) {
+	if config.Protocol.TLS() && slices.ContainsFunc(slices.Collect(maps.Keys(altered)), isTLSProperty) {
 		if err := r.renewTLS(l, updated); err != nil {
 			return nil, err
 		}
@@ -245,7 +248,7 @@ func (r *reconfiguration) updateListener(
 }
 
 // renewTLS reloads a listener's key store, trust store and principal mapping rules, and stores the results in the
-// listener. The new certificate must keep the subject and alternative names of the old one, unless the static
+// listener. The new certificate must keep the subject and alternative names of the old certificate, unless the static
 // configuration sets ssl.allow.dn.changes or ssl.allow.san.changes. Dynamic values of these two properties have no
 // effect.
 func (r *reconfiguration) renewTLS(l *configLoader, listener *boundListener) error {
@@ -268,8 +271,8 @@ func (r *reconfiguration) renewTLS(l *configLoader, listener *boundListener) err
 	return nil
 }
 
-// reloadTLS loads a listener's key and trust stores for a config change. Errors have Kafka's wording where Kafka has a
-// message.
+// reloadTLS loads a listener's key and trust stores for a config change, and returns the listener's new TLS
+// configuration. Errors that Kafka reports too have Kafka's wording.
 func (l *configLoader) reloadTLS(c *ListenerConfig, p listenerProperties) (*tls.Config, error) {
 	switch {
 	case p.KeystoreLocation != "" && p.KeystoreType == "PEM" && p.KeystorePassword != "":

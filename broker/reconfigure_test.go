@@ -37,6 +37,7 @@ metrics.listener=127.0.0.1:0
 `+extraProperties), opts...)
 }
 
+// mustAlter is like [alterBrokerConfigs], but fails the test if the broker refuses the change.
 func mustAlter(r *rawConn, resource string, configs map[string]*string) {
 	r.t.Helper()
 	if code, message := alterBrokerConfigs(r, resource, configs); code != 0 {
@@ -44,6 +45,7 @@ func mustAlter(r *rawConn, resource string, configs map[string]*string) {
 	}
 }
 
+// scrapeMetrics returns the body of the broker's /metrics page.
 func scrapeMetrics(t *testing.T, b *broker.Broker) string {
 	t.Helper()
 	req, err := http.NewRequestWithContext(testContext(t), http.MethodGet, "http://"+b.MetricsAddr().String()+"/metrics", http.NoBody)
@@ -135,13 +137,13 @@ func TestClientsKeepWorkingWhileThreadCountsChange(t *testing.T) {
 	b := startReconfigurableBroker(t, "num.network.threads=2\n")
 	ctx := testContext(t)
 	const clients, rounds = 6, 6
-	stop, cancel := context.WithCancel(ctx)
+	producingCtx, cancel := context.WithCancel(ctx)
 	var producing sync.WaitGroup
 	sent := make([]int, clients)
 	for i := range clients {
 		c := client(t, b.Addr("PLAINTEXT"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("carried"), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
 		producing.Go(func() {
-			for stop.Err() == nil {
+			for producingCtx.Err() == nil {
 				// If a connection closes before its first response, franz-go assumes that SASL or TLS is missing and
 				// does not retry. Removing a network thread can cause that, so these errors are tolerated.
 				if err := c.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr(); err == nil {
@@ -154,7 +156,8 @@ func TestClientsKeepWorkingWhileThreadCountsChange(t *testing.T) {
 		})
 	}
 	for round := range rounds {
-		// The change may close this connection, after its response, so each round uses a new one.
+		// A change may close the connection that requested it, after the response, so each change uses a new
+		// connection.
 		mustAlter(dial(t, b.Addr("PLAINTEXT")), "1", map[string]*string{
 			"num.network.threads": &[]string{"4", "8", "4", "2", "1", "2"}[round], "num.io.threads": &[]string{"8", "16", "8", "4", "4", "8"}[round],
 		})
@@ -193,6 +196,7 @@ func processorIDs(connections []protocol.ListClientConnectionsResponseConnection
 	return ids
 }
 
+// plainLogin authenticates with PLAIN and returns the broker's response, which may be a failure.
 func plainLogin(r *rawConn, user, password string) *kmsg.SASLAuthenticateResponse {
 	r.t.Helper()
 	roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
@@ -344,7 +348,7 @@ func TestAlteredConfigsSurviveKill9(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	first := startChild(t, dir)
-	seed, err := netip.ParseAddrPort(first.seed)
+	seed, err := netip.ParseAddrPort(first.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -377,7 +381,7 @@ func TestBrokerStartsIfPortOfStoredListenerIsTaken(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	first := startChild(t, dir)
-	seed, err := netip.ParseAddrPort(first.seed)
+	seed, err := netip.ParseAddrPort(first.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -392,7 +396,7 @@ func TestBrokerStartsIfPortOfStoredListenerIsTaken(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = taken.Close() }()
-	second, err := netip.ParseAddrPort(startChild(t, dir).seed)
+	second, err := netip.ParseAddrPort(startChild(t, dir).addr)
 	if err != nil {
 		t.Fatal(err)
 	}

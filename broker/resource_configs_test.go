@@ -67,6 +67,8 @@ func TestResourceConfigRequestsGetKafkasResponses(t *testing.T) { //nolint:tpara
 	}
 }
 
+// runResourceStep sends the step's request and returns the response in the format of s.Answer: a line with the error
+// code, followed by any configs or resources, sorted.
 func runResourceStep(r *rawConn, s *resourceStep) []string {
 	r.t.Helper()
 	kind := kmsg.ConfigResourceType(s.Kind)

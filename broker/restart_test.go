@@ -67,9 +67,11 @@ func runChildBroker(dir string) int {
 // childProcess is a broker that runs in a separate process.
 type childProcess struct {
 	cmd  *exec.Cmd
-	seed string
+	addr string
 }
 
+// startChild runs this test binary as a broker on the data directory dir, and waits until the child has printed its
+// address. env holds additional NAME=value variables. The child is killed when the test ends.
 func startChild(t *testing.T, dir string, env ...string) *childProcess {
 	t.Helper()
 	exe, err := os.Executable()
@@ -100,7 +102,7 @@ func startChild(t *testing.T, dir string, env ...string) *childProcess {
 	if err != nil {
 		t.Fatalf("the child broker said nothing: %v", err)
 	}
-	c.seed = strings.TrimSpace(string(line[:n]))
+	c.addr = strings.TrimSpace(string(line[:n]))
 	return c
 }
 
@@ -118,7 +120,7 @@ func TestAcknowledgedWritesSurviveKill9(t *testing.T) {
 	var cluster string
 	for round := range 3 {
 		b := startChild(t, dir)
-		c, err := kgo.NewClient(kgo.SeedBrokers(b.seed), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("kept"))
+		c, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("kept"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -149,7 +151,7 @@ func TestAcknowledgedWritesSurviveKill9(t *testing.T) {
 	}
 
 	b := startChild(t, dir)
-	c, err := kgo.NewClient(kgo.SeedBrokers(b.seed), kgo.ConsumeTopics("kept"))
+	c, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.ConsumeTopics("kept"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -209,13 +211,13 @@ func TestADirectoryOfAnotherClusterOrBrokerIsRefused(t *testing.T) {
 // After New has failed, the same port can be bound and the same directory can be locked.
 func TestFailedStartReleasesAllResources(t *testing.T) {
 	t.Parallel()
-	taken := start(t, plainConfig())
+	otherBroker := start(t, plainConfig())
 	dir := t.TempDir()
 	cfg := plainConfig()
 	cfg.LogDirs = []string{dir}
 	first := broker.ListenerConfig{Name: "FIRST", Protocol: broker.Plaintext, Host: "127.0.0.1", Threads: 1}
 	second := first
-	second.Name, second.Port = "SECOND", int(taken.Addr("PLAINTEXT").Port())
+	second.Name, second.Port = "SECOND", int(otherBroker.Addr("PLAINTEXT").Port())
 	cfg.Listeners = []broker.ListenerConfig{first, second}
 	if b, err := broker.New(cfg); err == nil || !strings.Contains(err.Error(), "listener SECOND") {
 		t.Fatalf("New = %v, %v, want an error of listener SECOND", b, err)
@@ -225,13 +227,13 @@ func TestFailedStartReleasesAllResources(t *testing.T) {
 	if err != nil {
 		t.Fatalf("New afterwards: %v", err)
 	}
-	port := b.Addr("FIRST")
+	firstAddr := b.Addr("FIRST")
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	if err := b.Shutdown(ctx); err != nil {
 		t.Fatalf("Shutdown of a broker that never served: %v", err)
 	}
-	first.Port = int(port.Port())
+	first.Port = int(firstAddr.Port())
 	cfg.Listeners = []broker.ListenerConfig{first}
 	start(t, cfg)
 }
@@ -267,6 +269,7 @@ func TestShutdownEndsPendingRequests(t *testing.T) {
 	r.wantClosedWithoutResponse("a long poll at shutdown")
 }
 
+// autoCreateRequest returns a Metadata request that creates the topic if it is missing.
 func autoCreateRequest(topic string) *kmsg.MetadataRequest {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version, req.AllowAutoTopicCreation = 4, true

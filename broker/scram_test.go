@@ -12,28 +12,28 @@ import (
 func TestFirstErrorForASCRAMUserIsReturned(t *testing.T) {
 	t.Parallel()
 	r := dial(t, start(t, plainConfig()).Addr("PLAINTEXT"))
-	put := func(user string, iterations int32, salt string) kmsg.AlterUserSCRAMCredentialsRequestUpsertion {
+	upsertion := func(user string, iterations int32, salt string) kmsg.AlterUserSCRAMCredentialsRequestUpsertion {
 		u := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
 		u.Name, u.Mechanism, u.Iterations, u.Salt, u.SaltedPassword = user, 1, iterations, []byte(salt), []byte("salted")
 		return u
 	}
-	drop := kmsg.NewAlterUserSCRAMCredentialsRequestDeletion()
-	drop.Name, drop.Mechanism = "a", 2
+	deletion := kmsg.NewAlterUserSCRAMCredentialsRequestDeletion()
+	deletion.Name, deletion.Mechanism = "a", 2
 	for _, c := range []struct {
 		name  string
 		puts  []kmsg.AlterUserSCRAMCredentialsRequestUpsertion
 		drops []kmsg.AlterUserSCRAMCredentialsRequestDeletion
 		want  string
 	}{
-		{"twice", []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{put("a", 4096, "s"), put("a", 8192, "s")}, nil, "92 A user credential cannot be altered twice in the same request"},
-		{"bad, then good", []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{put("a", 1, "s"), put("a", 4096, "s")}, nil, "93 Too few iterations"},
+		{"twice", []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{upsertion("a", 4096, "s"), upsertion("a", 8192, "s")}, nil, "92 A user credential cannot be altered twice in the same request"},
+		{"bad, then good", []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{upsertion("a", 1, "s"), upsertion("a", 4096, "s")}, nil, "93 Too few iterations"},
 		{
 			"dropped that is not there, and put",
-			[]kmsg.AlterUserSCRAMCredentialsRequestUpsertion{put("a", 4096, "s")},
-			[]kmsg.AlterUserSCRAMCredentialsRequestDeletion{drop},
+			[]kmsg.AlterUserSCRAMCredentialsRequestUpsertion{upsertion("a", 4096, "s")},
+			[]kmsg.AlterUserSCRAMCredentialsRequestDeletion{deletion},
 			"91 Attempt to delete a user credential that does not exist",
 		},
-		{"without salt", []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{put("a", 4096, "")}, nil, "0 "},
+		{"without salt", []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{upsertion("a", 4096, "")}, nil, "0 "},
 	} {
 		req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 		req.Upsertions, req.Deletions = c.puts, c.drops

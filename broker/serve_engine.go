@@ -40,9 +40,9 @@ type EngineConfig struct {
 	Log *slog.Logger
 }
 
-// ServeEngine runs an engine and a metadata log that several brokers share. They connect to it with
-// engine.bootstrap.servers and metadata.bootstrap.servers. It runs until ctx ends or the engine fails, and closes the
-// data before it returns.
+// ServeEngine runs an engine and a metadata log that several brokers share. The brokers connect with
+// engine.bootstrap.servers and metadata.bootstrap.servers. ServeEngine runs until ctx ends or the engine fails, and
+// closes the data files before it returns.
 //
 // The engine has no authentication: any client that can reach its ports has full access.
 func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
@@ -120,8 +120,8 @@ func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
 }
 
 // extractFlushInterval returns the properties without log.flush.interval.messages, which the engine does not accept as
-// a property. syncWrites reports whether its value is 1, which syncs each batch before it is acknowledged. Larger
-// values leave flushing to the kernel, and any other value is an error.
+// a property. syncWrites reports whether the interval is 1, which syncs each batch before it is acknowledged. Larger
+// intervals leave flushing to the kernel, and any other value is an error.
 func extractFlushInterval(properties map[string]string) (remaining map[string]string, syncWrites bool, err error) {
 	const name = "log.flush.interval.messages"
 	text, ok := properties[name]

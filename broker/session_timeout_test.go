@@ -25,6 +25,7 @@ func (s *searchableLog) Write(p []byte) (int, error) {
 	return s.text.Write(p)
 }
 
+// has reports whether the log contains part.
 func (s *searchableLog) has(part string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

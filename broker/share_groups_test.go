@@ -118,7 +118,7 @@ func (u *superUser) produce() {
 }
 
 // A ShareFetch names only the topics that it adds, so the broker must authorize the whole session. The expected results
-// are Kafka 4.4.0's, except that Kafka lets the other user's connection continue the session.
+// are Kafka 4.4.0's, except that Kafka lets bob's connection continue alice's session.
 func TestAShareSessionIsAuthorizedEachTime(t *testing.T) {
 	t.Parallel()
 	addr := authorizedBroker(t)

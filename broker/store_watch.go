@@ -41,9 +41,9 @@ func (b *Broker) allStoreStates() map[string]map[string]fileState {
 	return states
 }
 
-// reloadStoresIfChanged reloads a listener's key and trust stores if a file's state differs from the one recorded in
-// the states map, and records the current states there. A path that was not recorded before does not count as a change.
-// A failed reload is logged, and is not retried until a file changes again.
+// reloadStoresIfChanged reloads a listener's key and trust stores if a file's current state differs from its entry in
+// the states map. It always updates the map. A path without an entry does not count as a change. A failed reload is
+// logged, and is not retried until a file changes again.
 func (b *Broker) reloadStoresIfChanged(l *boundListener, states map[string]map[string]fileState) {
 	current, previous := b.storeStates(l), states[l.Name]
 	states[l.Name] = current

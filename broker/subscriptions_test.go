@@ -49,8 +49,8 @@ func (m *regexMember) heartbeat(regex string) ([]string, bool) {
 	return names, true
 }
 
-// Kafka's coordinator excludes the topics that a member may not describe from its regular expression, because their IDs
-// in an assignment would reveal them.
+// Kafka's coordinator does not match a member's regular expression against topics that the member may not describe,
+// because an assignment would reveal the IDs of these topics.
 func TestRegexSubscriptionMatchesOnlyDescribableTopics(t *testing.T) {
 	t.Parallel()
 	addr := authorizedBroker(t)
@@ -86,14 +86,14 @@ func TestRegexSubscriptionMatchesOnlyDescribableTopics(t *testing.T) {
 	}
 }
 
-// A restarted broker does not know the members' regular expressions, and the engine has only the topic names that they
-// resolved to. A member must still be assigned a matching topic that is created after the restart.
+// A restarted broker does not know the members' regular expressions, and the engine has only the topic names that the
+// expressions matched. A member must still be assigned a matching topic that is created after the restart.
 func TestRegexSubscriptionMatchesNewTopicsAfterARestart(t *testing.T) {
 	t.Parallel()
 	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	var r *rawConn
 	var stop func()
-	start := func() {
+	startAndConnect := func() {
 		var b *broker.Broker
 		b, stop = startStoppable(t, proxyConfig(t, 1, bootstrap, metadata))
 		r = dial(t, b.Addr("PLAINTEXT"))
@@ -132,24 +132,24 @@ func TestRegexSubscriptionMatchesNewTopicsAfterARestart(t *testing.T) {
 			return len(resp.Assignment.Topics) == n
 		}
 	}
-	start()
+	startAndConnect()
 	makeTopic("seen-1")
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.Version = 4
 	for i := range 50 {
 		find.CoordinatorKeys = append(find.CoordinatorKeys, fmt.Sprint("group-", i))
 	}
-	for _, at := range roundTrip[*kmsg.FindCoordinatorResponse](r, find).Coordinators {
+	for _, coordinator := range roundTrip[*kmsg.FindCoordinatorResponse](r, find).Coordinators {
 		// pick a group whose coordinator is broker 1; the other keys belong to nodes without a proxy broker
-		if at.ErrorCode == 0 {
-			heartbeat.Group = at.Key
+		if coordinator.ErrorCode == 0 {
+			heartbeat.Group = coordinator.Key
 		}
 	}
 	heartbeat.Version, heartbeat.MemberID = 1, "AAAAAAAAAAAAAAAAAAAAAQ"
 	rejoin()
 	testenv.Eventually(t, "the member to have its topic", isAssigned(1))
 	stop()
-	start()
+	startAndConnect()
 	makeTopic("seen-2")
 	testenv.Eventually(t, "the member to have the topic that was made after the restart", isAssigned(2))
 }

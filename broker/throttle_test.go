@@ -24,6 +24,8 @@ const (
 	longWindowSeconds = 3600
 )
 
+// startQuotaBroker starts a broker with an authorizer and a long quota window. alice may use all topics and read all
+// groups. It returns the broker and root's connection.
 func startQuotaBroker(t *testing.T, extraProperties ...string) (*broker.Broker, *superUser) {
 	t.Helper()
 	b := admintest.Real(t, authorizedConfig(append(strings.Fields(longWindow), extraProperties...)...))
@@ -49,21 +51,22 @@ func setByteRate(r *rawConn, user, key string, rate float64) {
 	}
 }
 
+// produceRequest returns a Produce request for partition 0, with one record whose value has size bytes.
 func produceRequest(topic string, size int) *kmsg.ProduceRequest {
 	return &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
 		Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch(strings.Repeat("v", size))}},
 	}}}
 }
 
-// fetchAll returns a request that fetches the topic "t" from its start.
-func fetchAll() *kmsg.FetchRequest {
+// fetchAllRequest returns a request that fetches the topic "t" from its start.
+func fetchAllRequest() *kmsg.FetchRequest {
 	req, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	req.Version, req.MaxBytes, partition.PartitionMaxBytes = 12, math.MaxInt32, math.MaxInt32
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 	return req
 }
 
-func clientQuotas(r *rawConn) *protocol.DescribeLimitsResponseClientQuotas {
+func describeClientQuotas(r *rawConn) *protocol.DescribeLimitsResponseClientQuotas {
 	r.t.Helper()
 	return roundTrip[*protocol.DescribeLimitsResponse](r, protocol.NewPtrDescribeLimitsRequest()).ClientQuotas
 }
@@ -72,7 +75,7 @@ func clientQuotas(r *rawConn) *protocol.DescribeLimitsResponseClientQuotas {
 func wantThrottled(r *rawConn, cause string) {
 	r.t.Helper()
 	testenv.Eventually(r.t, "alice to be throttled by "+cause, func() bool {
-		got := clientQuotas(r).Throttled
+		got := describeClientQuotas(r).Throttled
 		return len(got) == 1 && got[0].User == "alice" && got[0].Cause == cause && got[0].Connections == 1 && got[0].RemainingMillis > 0
 	})
 }
@@ -103,7 +106,7 @@ func TestAProducerOverItsQuotaIsThrottledInEveryVersion(t *testing.T) {
 		}
 		wantThrottled(root.rawConn, protocol.ProducerByteRate)
 		alice.close()
-		testenv.Eventually(t, "the close to be noticed", func() bool { return clientQuotas(root.rawConn).ThrottledCount == 0 })
+		testenv.Eventually(t, "the close to be noticed", func() bool { return describeClientQuotas(root.rawConn).ThrottledCount == 0 })
 	}
 	if resp := roundTrip[*kmsg.ProduceResponse](root.rawConn, produceRequest("t", 50_000)); resp.ThrottleMillis != 0 {
 		t.Errorf("another user's throttle time = %d, want 0", resp.ThrottleMillis)
@@ -122,7 +125,7 @@ func TestAcksZeroIsCountedAndMutedAlsoWhenItFails(t *testing.T) {
 	alice.wantClosedWithoutResponse("acks=0 to an unknown partition")
 	login(t, b.Addr("SASL_PLAINTEXT"), "alice").sendBytes(bytes.Repeat(encodeRequest(small), 3))
 	wantThrottled(root.rawConn, protocol.ProducerByteRate)
-	if end := roundTrip[*kmsg.FetchResponse](root.rawConn, fetchAll()).Topics[0].Partitions[0].HighWatermark; end != 1 {
+	if end := roundTrip[*kmsg.FetchResponse](root.rawConn, fetchAllRequest()).Topics[0].Partitions[0].HighWatermark; end != 1 {
 		t.Errorf("%d of 3 pipelined requests were written, want 1", end)
 	}
 }
@@ -183,7 +186,7 @@ func TestAThrottledFetchIsEmptyAndNotCounted(t *testing.T) {
 			const rate = 70 // 252,000 bytes in a window
 			setByteRate(root.rawConn, "alice", protocol.ConsumerByteRate, rate)
 			alice, began := login(t, b.Addr("SASL_PLAINTEXT"), "alice"), time.Now()
-			first := roundTrip[*kmsg.FetchResponse](alice, fetchAll())
+			first := roundTrip[*kmsg.FetchResponse](alice, fetchAllRequest())
 			if got := len(first.Topics[0].Partitions[0].RecordBatches); first.ThrottleMillis != 0 || got/100_000 != 2 {
 				t.Fatalf("first Fetch = %d bytes, throttle time %d, want the two batches that fit a window", got, first.ThrottleMillis)
 			}
@@ -194,7 +197,7 @@ func TestAThrottledFetchIsEmptyAndNotCounted(t *testing.T) {
 			for range 2 {
 				alice.close()
 				alice = login(t, b.Addr("SASL_PLAINTEXT"), "alice")
-				resp := roundTrip[*kmsg.FetchResponse](alice, fetchAll())
+				resp := roundTrip[*kmsg.FetchResponse](alice, fetchAllRequest())
 				if len(resp.Topics) != 0 || resp.ErrorCode != 0 || resp.SessionID != 0 {
 					t.Errorf("throttled Fetch has %d topics and error %d, want neither", len(resp.Topics), resp.ErrorCode)
 				}
@@ -211,7 +214,7 @@ func TestAFollowerIsNotThrottled(t *testing.T) {
 	root.createTopics("t")
 	roundTrip[*kmsg.ProduceResponse](root.rawConn, produceRequest("t", 50_000))
 	setByteRate(root.rawConn, "root", protocol.ConsumerByteRate, 1)
-	req := fetchAll()
+	req := fetchAllRequest()
 	req.ReplicaID = 2
 	if resp := roundTrip[*kmsg.FetchResponse](root.rawConn, req); resp.ThrottleMillis != 0 || len(resp.Topics) != 1 {
 		t.Errorf("Fetch has %d topics and throttle time %d, want 1 and 0", len(resp.Topics), resp.ThrottleMillis)
@@ -318,7 +321,7 @@ func TestQuotaUsageIsDescribedAndMeasuredWithBoundedNames(t *testing.T) {
 	}
 	produce("noisy", 36_000)
 
-	got := clientQuotas(root.rawConn)
+	got := describeClientQuotas(root.rawConn)
 	if got.QuotaCount != 2 || got.Quotas[1].Enforced || got.Quotas[1].User != "CN=a b*~" {
 		t.Fatalf("quotas = %+v, want request_percentage last and not enforced", got.Quotas)
 	}

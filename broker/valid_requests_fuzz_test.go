@@ -24,14 +24,14 @@ func FuzzValidRequests(f *testing.F) {
 	for seed := range uint64(40) {
 		f.Add(seed, uint8(60))
 	}
-	f.Fuzz(func(t *testing.T, seed uint64, n uint8) {
+	f.Fuzz(func(t *testing.T, seed uint64, requestCount uint8) {
 		b := startInMemoryBroker(t)
 		bystander := dial(t, b.Addr("PLAINTEXT"))
 		apiKeys := roundTrip[*kmsg.ApiVersionsResponse](bystander, versionsRequest(3)).ApiKeys
 		before := heapBytes()
 		filler := &randomFiller{Rand: rand.New(rand.NewPCG(seed, 0))}
 		r := dial(t, b.Addr("PLAINTEXT"))
-		for range n {
+		for range requestCount {
 			row := apiKeys[filler.IntN(len(apiKeys))]
 			req := requestFor(row.ApiKey)
 			if req == nil {
@@ -153,69 +153,73 @@ type randomFiller struct {
 	extraStrings []string // strings to choose from, in addition to the built-in ones
 }
 
-func (g *randomFiller) fill(v reflect.Value) {
+// fill sets v to a random value, recursively. Pointers and slices are sometimes left nil, and numbers are often extreme
+// values.
+func (filler *randomFiller) fill(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
 			name := v.Type().Field(i).Name
 			if name != "Version" && name != "UnknownTags" && v.Type().Field(i).IsExported() {
-				g.fill(v.Field(i))
+				filler.fill(v.Field(i))
 			}
 		}
 	case reflect.Pointer:
-		if g.IntN(4) > 0 {
+		if filler.IntN(4) > 0 {
 			v.Set(reflect.New(v.Type().Elem()))
-			g.fill(v.Elem())
+			filler.fill(v.Elem())
 		}
 	case reflect.Slice:
 		if v.Type().Elem().Kind() == reflect.Uint8 {
-			v.SetBytes(g.bytes())
+			v.SetBytes(filler.bytes())
 			return
 		}
-		if n := g.IntN(5) - 1; n >= 0 {
+		if n := filler.IntN(5) - 1; n >= 0 {
 			v.Set(reflect.MakeSlice(v.Type(), n, n))
 			for i := range n {
-				g.fill(v.Index(i))
+				filler.fill(v.Index(i))
 			}
 		}
 	case reflect.Array:
 		for i := range v.Len() {
-			v.Index(i).SetUint(uint64(g.IntN(256)))
+			v.Index(i).SetUint(uint64(filler.IntN(256)))
 		}
 	case reflect.String:
-		v.SetString(g.text())
+		v.SetString(filler.text())
 	case reflect.Bool:
-		v.SetBool(g.IntN(2) == 0)
+		v.SetBool(filler.IntN(2) == 0)
 	case reflect.Float64:
-		v.SetFloat([]float64{0, 1, -1, math.Inf(1), math.NaN(), g.Float64()}[g.IntN(6)])
+		v.SetFloat([]float64{0, 1, -1, math.Inf(1), math.NaN(), filler.Float64()}[filler.IntN(6)])
 	default:
 		if !v.CanInt() {
 			panic("no way to fill a " + v.Kind().String())
 		}
 		bits := v.Type().Bits()
 		v.SetInt([]int64{
-			0, 0, 1, -1, int64(g.IntN(10)), math.MaxInt64 >> (64 - bits), math.MinInt64 >> (64 - bits), int64(g.Uint64()) >> (64 - bits) >> g.IntN(bits),
-		}[g.IntN(8)])
+			0, 0, 1, -1, int64(filler.IntN(10)), math.MaxInt64 >> (64 - bits), math.MinInt64 >> (64 - bits), int64(filler.Uint64()) >> (64 - bits) >> filler.IntN(bits),
+		}[filler.IntN(8)])
 	}
 }
 
-func (g *randomFiller) text() string {
+// text returns a random string, nearly always from a list of strings that have a meaning in requests.
+func (filler *randomFiller) text() string {
 	texts := []string{
 		"", "t", "t", "u", "User:alice", "User:*", "*", "1", "-1", "PLAIN", "SCRAM-SHA-256", "consumer", "range", "retention.ms", "listeners", "max.connections",
 		"num.network.threads", "PLAINTEXT://127.0.0.1:0", "10.0.0.0/8", "::1", "\x00", "ä", "99999999999999999999", "metadata.version", "ip", "client-id", "user",
 	}
-	texts = append(texts, g.extraStrings...)
-	i := g.IntN(len(texts) + 1)
+	texts = append(texts, filler.extraStrings...)
+	i := filler.IntN(len(texts) + 1)
 	if i == len(texts) {
-		return fmt.Sprintf("n%d", g.IntN(1000))
+		return fmt.Sprintf("n%d", filler.IntN(1000))
 	}
 	return texts[i]
 }
 
-func (g *randomFiller) bytes() []byte {
-	b := make([]byte, g.IntN(120))
+// bytes returns fewer than 120 random bytes.
+func (filler *randomFiller) bytes() []byte {
+	b := make([]byte, filler.IntN(120))
 	for i := range b {
-		b[i] = byte(g.Uint32())
+		b[i] = byte(filler.Uint32())
 	}
 	return b
 }
