@@ -28,17 +28,27 @@ func TestStringsTooLongForOldVersionsCloseTheConnection(t *testing.T) {
 	longACLName.Version = 3
 	longACLName.Creations = append(longACLName.Creations, aclCreation(func(c *kmsg.CreateACLsRequestCreation) { c.ResourceName = strings.Repeat("n", maxLength+1) }))
 	longFilterHost := kmsg.NewPtrDescribeACLsRequest()
-	longFilterHost.Version, longFilterHost.ResourceType, longFilterHost.ResourcePatternType, longFilterHost.Operation, longFilterHost.PermissionType = 3, 1, 1, 1, 1
+	longFilterHost.Version = 3
+	longFilterHost.ResourceType = kmsg.ACLResourceTypeAny
+	longFilterHost.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+	longFilterHost.Operation = kmsg.ACLOperationAny
+	longFilterHost.PermissionType = kmsg.ACLPermissionTypeAny
 	longFilterHost.Host = new(strings.Repeat("h", maxLength+1))
 	longGroupName := kmsg.NewPtrOffsetCommitRequest()
-	longGroupName.Version, longGroupName.Group, longGroupName.Generation = 8, strings.Repeat("g", maxLength+1), -1
+	longGroupName.Version = 8
+	longGroupName.Group = strings.Repeat("g", maxLength+1)
+	longGroupName.Generation = -1
 	for what, req := range map[string]kmsg.Request{"a rule's name": longACLName, "a filter's host": longFilterHost, "a group's name": longGroupName} {
 		r := login(t, addr, "root")
 		r.send(req)
 		r.wantClosedWithoutResponse(what)
 	}
 	describe := kmsg.NewPtrDescribeACLsRequest()
-	describe.Version, describe.ResourceType, describe.ResourcePatternType, describe.Operation, describe.PermissionType = 1, 1, 1, 1, 1
+	describe.Version = 1
+	describe.ResourceType = kmsg.ACLResourceTypeAny
+	describe.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+	describe.Operation = kmsg.ACLOperationAny
+	describe.PermissionType = kmsg.ACLPermissionTypeAny
 	for _, resource := range roundTrip[*kmsg.DescribeACLsResponse](root, describe).Resources {
 		if len(resource.ResourceName) > maxLength {
 			t.Errorf("a name of %d bytes is there", len(resource.ResourceName))
@@ -104,7 +114,10 @@ func TestMappedAddressesMatchAsIPv4(t *testing.T) {
 	} {
 		topic := fmt.Sprint("t", i)
 		rule := aclCreation(func(creation *kmsg.CreateACLsRequestCreation) {
-			creation.ResourceName, creation.Host, creation.Principal, creation.Operation = topic, c.host, "User:*", kmsg.ACLOperationDescribe
+			creation.ResourceName = topic
+			creation.Host = c.host
+			creation.Principal = "User:*"
+			creation.Operation = kmsg.ACLOperationDescribe
 		})
 		if results := four.createACLs(rule); results[0] != `0 ""` {
 			t.Fatalf("host %q: %s", c.host, results[0])

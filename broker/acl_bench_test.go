@@ -62,14 +62,7 @@ func newBenchClient(b *testing.B, addr netip.AddrPort) *benchClient {
 // including the response header.
 func (c *benchClient) roundTrip(b *testing.B, req kmsg.Request) []byte {
 	b.Helper()
-	head := binary.BigEndian.AppendUint16(make([]byte, 4), uint16(req.Key()))
-	head = binary.BigEndian.AppendUint16(head, uint16(req.GetVersion()))
-	head = append(head, 0, 0, 0, 7, 0xff, 0xff)
-	if req.IsFlexible() {
-		head = append(head, 0)
-	}
-	c.frame = req.AppendTo(head)
-	binary.BigEndian.PutUint32(c.frame, uint32(len(c.frame)-4))
+	c.frame = encodeRequest(req)
 	return c.repeat(b)
 }
 
@@ -79,7 +72,7 @@ func (c *benchClient) repeat(b *testing.B) []byte {
 	if _, err := c.conn.Write(c.frame); err != nil {
 		b.Fatal(err)
 	}
-	if _, err := io.ReadFull(c.conn, c.buf[:4]); err != nil {
+	if _, err := io.ReadFull(c.conn, c.buf[:4]); err != nil { // the length prefix
 		b.Fatal(err)
 	}
 	response := c.buf[4 : 4+binary.BigEndian.Uint32(c.buf)]
@@ -118,16 +111,17 @@ func BenchmarkAuthorizedRequest(b *testing.B) {
 	list := kmsg.NewPtrListOffsetsRequest()
 	list.Version, list.ReplicaID = 7, -1
 	partition := kmsg.NewListOffsetsRequestTopicPartition()
-	partition.Timestamp = -2
+	partition.Timestamp = -2 // requests the earliest offset
 	list.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "topic-0", Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}}}
 	for _, a := range []*benchClient{withACLs, withoutACLs} {
+		body := a.roundTrip(b, list)[flexibleHeaderSize:]
 		resp := kmsg.NewPtrListOffsetsResponse()
 		resp.Version = 7
-		if err := resp.ReadFrom(a.roundTrip(b, list)[5:]); err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+		if err := resp.ReadFrom(body); err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 			b.Fatalf("ListOffsets = %+v, %v", resp, err)
 		}
 	}
-	var took [2]time.Duration
+	var took [2]time.Duration // with and without ACLs
 	b.ResetTimer()
 	for b.Loop() {
 		for i, a := range []*benchClient{withACLs, withoutACLs} {

@@ -97,7 +97,9 @@ type aclFixture struct {
 func newACLFixture(t *testing.T) *aclFixture {
 	t.Helper()
 	cfg := plainConfig()
-	cfg.Authorizer, cfg.AllowEveryone, cfg.NumPartitions = broker.StandardAuthorizer, true, 2
+	cfg.Authorizer = broker.StandardAuthorizer
+	cfg.AllowEveryone = true
+	cfg.NumPartitions = 2
 	f := &aclFixture{t: t, log: &authorizerLog{}}
 	f.addr = start(t, cfg, broker.WithLog(slog.New(f.log))).Addr("PLAINTEXT")
 	f.admin = client(t, f.addr, kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -110,7 +112,9 @@ func newACLFixture(t *testing.T) *aclFixture {
 	create := kmsg.NewPtrCreateTopicsRequest()
 	for _, name := range []string{"open", "shut"} {
 		topic := kmsg.NewCreateTopicsRequestTopic()
-		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, 2, 1
+		topic.Topic = name
+		topic.NumPartitions = 2
+		topic.ReplicationFactor = 1
 		create.Topics = append(create.Topics, topic)
 	}
 	if _, err := create.RequestWith(testContext(t), f.admin); err != nil {
@@ -123,8 +127,13 @@ func newACLFixture(t *testing.T) *aclFixture {
 func (f *aclFixture) addACL(b acl.Binding) {
 	f.t.Helper()
 	c := kmsg.NewCreateACLsRequestCreation()
-	c.ResourceType, c.ResourceName, c.ResourcePatternType = kmsg.ACLResourceType(b.Type), b.Name, kmsg.ACLResourcePatternType(b.Kind)
-	c.Principal, c.Host, c.Operation, c.PermissionType = b.Principal, b.Host, kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
+	c.ResourceType = kmsg.ACLResourceType(b.Type)
+	c.ResourceName = b.Name
+	c.ResourcePatternType = kmsg.ACLResourcePatternType(b.Kind)
+	c.Principal = b.Principal
+	c.Host = b.Host
+	c.Operation = kmsg.ACLOperation(b.Operation)
+	c.PermissionType = kmsg.ACLPermissionType(b.Permission)
 	req := kmsg.NewPtrCreateACLsRequest()
 	req.Creations = append(req.Creations, c)
 	resp, err := req.RequestWith(testContext(f.t), f.admin)
@@ -173,7 +182,10 @@ func metadataRequest(names ...string) *kmsg.MetadataRequest {
 // waitMillis for the first byte.
 func fetchRequest(topic string, waitMillis int32, partitions ...int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 12, waitMillis, 1, 1<<20
+	req.Version = 12
+	req.MaxWaitMillis = waitMillis
+	req.MinBytes = 1
+	req.MaxBytes = 1 << 20
 	fetchTopic := kmsg.NewFetchRequestTopic()
 	fetchTopic.Topic = topic
 	for _, p := range partitions {

@@ -45,7 +45,10 @@ func (w *aclWriter) write(t *testing.T, addr netip.AddrPort) {
 		remove.Version = 3
 		for i := range aclsDeleted {
 			f := kmsg.NewDeleteACLsRequestFilter()
-			f.ResourceType, f.ResourcePatternType, f.Operation, f.PermissionType = 1, 1, 1, 1
+			f.ResourceType = kmsg.ACLResourceTypeAny
+			f.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+			f.Operation = kmsg.ACLOperationAny
+			f.PermissionType = kmsg.ACLPermissionTypeAny
 			f.ResourceName, f.Host = &topic, new(fmt.Sprintf("10.0.%d.0/24", i))
 			remove.Filters = append(remove.Filters, f)
 		}
@@ -61,12 +64,7 @@ func (w *aclWriter) write(t *testing.T, addr netip.AddrPort) {
 // tryACLRequest sends a CreateAcls or DeleteAcls request, and reports whether a response arrived in which every part
 // succeeded.
 func (r *rawConn) tryACLRequest(req kmsg.Request) bool {
-	body := req.AppendTo(nil)
-	b := binary.BigEndian.AppendUint16(nil, uint16(req.Key()))
-	b = binary.BigEndian.AppendUint16(b, uint16(req.GetVersion()))
-	b = append(b, 0, 0, 0, 7, 0xff, 0xff, 0)
-	frame := append(binary.BigEndian.AppendUint32(nil, uint32(len(b)+len(body))), b...)
-	if _, err := r.conn.Write(append(frame, body...)); err != nil {
+	if _, err := r.conn.Write(encodeRequest(req)); err != nil {
 		return false
 	}
 	var size [4]byte
@@ -78,7 +76,7 @@ func (r *rawConn) tryACLRequest(req kmsg.Request) bool {
 		return false
 	}
 	resp := req.ResponseKind()
-	if err := resp.ReadFrom(response[5:]); err != nil {
+	if err := resp.ReadFrom(response[flexibleHeaderSize:]); err != nil {
 		r.t.Errorf("decode: %v", err)
 		return false
 	}
@@ -123,7 +121,11 @@ func TestACLRequestsAreAtomicAndSurviveKill9UnderLoad(t *testing.T) {
 		for _, w := range writers {
 			for _, entry := range w.acknowledged {
 				topic, partlyDeleted := strings.CutSuffix(entry, " less")
-				if want := map[bool]int{false: aclsPerRequest, true: aclsPerRequest - aclsDeleted}[partlyDeleted]; aclCounts[topic] != want {
+				want := aclsPerRequest
+				if partlyDeleted {
+					want -= aclsDeleted
+				}
+				if aclCounts[topic] != want {
 					t.Errorf("%d rules of %s are there, and %d were acknowledged", aclCounts[topic], topic, want)
 				}
 			}
@@ -131,7 +133,7 @@ func TestACLRequestsAreAtomicAndSurviveKill9UnderLoad(t *testing.T) {
 				t.Errorf("%s has %d requests without an answer", w.name, lost)
 			}
 		}
-		if round == 3 {
+		if round == 3 { // the last start only checks the ACLs
 			break
 		}
 		var writing sync.WaitGroup

@@ -17,8 +17,13 @@ const aclHostsFile = "testdata/acl-hosts.txt"
 // aclCreation returns an ACL that allows User:h to read the topic "h", as modified by the change function.
 func aclCreation(change func(*kmsg.CreateACLsRequestCreation)) kmsg.CreateACLsRequestCreation {
 	c := kmsg.NewCreateACLsRequestCreation()
-	c.ResourceType, c.ResourceName, c.ResourcePatternType = kmsg.ACLResourceTypeTopic, "h", kmsg.ACLResourcePatternTypeLiteral
-	c.Principal, c.Host, c.Operation, c.PermissionType = "User:h", "*", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
+	c.ResourceType = kmsg.ACLResourceTypeTopic
+	c.ResourceName = "h"
+	c.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral
+	c.Principal = "User:h"
+	c.Host = "*"
+	c.Operation = kmsg.ACLOperationRead
+	c.PermissionType = kmsg.ACLPermissionTypeAllow
 	change(&c)
 	return c
 }

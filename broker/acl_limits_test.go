@@ -16,7 +16,11 @@ import (
 func (r *rawConn) allACLs(topic string) []string {
 	r.t.Helper()
 	req := kmsg.NewPtrDescribeACLsRequest()
-	req.Version, req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = 3, 1, 1, 1, 1
+	req.Version = 3
+	req.ResourceType = kmsg.ACLResourceTypeAny
+	req.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+	req.Operation = kmsg.ACLOperationAny
+	req.PermissionType = kmsg.ACLPermissionTypeAny
 	if topic != "" {
 		req.ResourceName = &topic
 	}
@@ -82,7 +86,10 @@ func TestARequestCreatesAtMostTenThousandACLs(t *testing.T) {
 	remove := kmsg.NewPtrDeleteACLsRequest()
 	remove.Version = 3
 	matchAll := kmsg.NewDeleteACLsRequestFilter()
-	matchAll.ResourceType, matchAll.ResourcePatternType, matchAll.Operation, matchAll.PermissionType = 1, 1, 1, 1
+	matchAll.ResourceType = kmsg.ACLResourceTypeAny
+	matchAll.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+	matchAll.Operation = kmsg.ACLOperationAny
+	matchAll.PermissionType = kmsg.ACLPermissionTypeAny
 	matchAll.ResourceName = new("most")
 	remove.Filters = append(remove.Filters, matchAll)
 	resp := roundTrip[*kmsg.DeleteACLsResponse](root, remove)
@@ -132,7 +139,9 @@ func (r *rawConn) upgradeMetadataVersion(t *testing.T, level int16) {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.Version = 2
 	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-	u.Feature, u.MaxVersionLevel, u.UpgradeType = "metadata.version", level, 1
+	u.Feature = "metadata.version"
+	u.MaxVersionLevel = level
+	u.UpgradeType = 1
 	req.FeatureUpdates = append(req.FeatureUpdates, u)
 	if resp := roundTrip[*kmsg.UpdateFeaturesResponse](r, req); resp.ErrorCode != 0 {
 		t.Fatalf("metadata.version %d: %d %s", level, resp.ErrorCode, *resp.ErrorMessage)
@@ -148,7 +157,9 @@ func TestPermissionToChangeACLsDependsOnClientAddress(t *testing.T) {
 	})
 	fixture := &aclFixture{t: t, addr: b.Addr("PLAINTEXT"), admin: client(t, b.Addr("PLAINTEXT"))}
 	admin := aclCreation(func(c *kmsg.CreateACLsRequestCreation) {
-		c.ResourceType, c.ResourceName, c.Principal = kmsg.ACLResourceTypeCluster, "kafka-cluster", "User:ANONYMOUS"
+		c.ResourceType = kmsg.ACLResourceTypeCluster
+		c.ResourceName = "kafka-cluster"
+		c.Principal = "User:ANONYMOUS"
 		c.Host, c.Operation = "127.0.0.0/31", kmsg.ACLOperationAlter
 	})
 	if results := dial(t, fixture.addr).createACLs(admin); results[0] != `0 ""` {

@@ -20,9 +20,13 @@ import (
 func describeBrokerConfigs(r *rawConn, resource string, names ...string) map[string]kmsg.DescribeConfigsResponseResourceConfig {
 	r.t.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Version, req.IncludeSynonyms, req.IncludeDocumentation = 4, true, true
+	req.Version = 4
+	req.IncludeSynonyms = true
+	req.IncludeDocumentation = true
 	brokerResource := kmsg.NewDescribeConfigsRequestResource()
-	brokerResource.ResourceType, brokerResource.ResourceName, brokerResource.ConfigNames = kmsg.ConfigResourceTypeBroker, resource, names
+	brokerResource.ResourceType = kmsg.ConfigResourceTypeBroker
+	brokerResource.ResourceName = resource
+	brokerResource.ConfigNames = names
 	req.Resources = append(req.Resources, brokerResource)
 	resp := roundTrip[*kmsg.DescribeConfigsResponse](r, req)
 	if resp.Resources[0].ErrorCode != 0 {
@@ -199,7 +203,9 @@ func TestClusterRequestsGetResponses(t *testing.T) {
 	b := start(t, cfg)
 	r := dial(t, b.Addr("PLAINTEXT"))
 	cluster := kmsg.NewPtrDescribeClusterRequest()
-	cluster.Version, cluster.EndpointType, cluster.IncludeClusterAuthorizedOperations = 2, 1, true
+	cluster.Version = 2
+	cluster.EndpointType = 1
+	cluster.IncludeClusterAuthorizedOperations = true
 	if resp := roundTrip[*kmsg.DescribeClusterResponse](r, cluster); resp.ErrorCode != 0 || resp.ControllerID != 1 || len(resp.ClusterID) != 22 ||
 		resp.ClusterAuthorizedOperations != 8096 || *resp.Brokers[0].Rack != "r1" || resp.Brokers[0].Port != int32(b.Addr("PLAINTEXT").Port()) {
 		t.Errorf("DescribeCluster = %+v", resp)
@@ -215,7 +221,11 @@ func TestClusterRequestsGetResponses(t *testing.T) {
 		t.Errorf("DescribeQuorum = %+v, want leader and voter 1", p)
 	}
 	acls := kmsg.NewPtrDescribeACLsRequest()
-	acls.Version, acls.ResourceType, acls.ResourcePatternType, acls.Operation, acls.PermissionType = 3, 1, 1, 1, 1
+	acls.Version = 3
+	acls.ResourceType = kmsg.ACLResourceTypeAny
+	acls.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+	acls.Operation = kmsg.ACLOperationAny
+	acls.PermissionType = kmsg.ACLPermissionTypeAny
 	if resp := roundTrip[*kmsg.DescribeACLsResponse](r, acls); resp.ErrorCode != 54 || *resp.ErrorMessage != "No Authorizer is configured on the broker" {
 		t.Errorf("DescribeAcls = %+v, want 54", resp)
 	}
@@ -234,7 +244,9 @@ func TestFeatureLevelsChangeAsInKafka(t *testing.T) {
 		req := kmsg.NewPtrUpdateFeaturesRequest()
 		req.Version = 2
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-		u.Feature, u.MaxVersionLevel, u.UpgradeType = name, level, kind
+		u.Feature = name
+		u.MaxVersionLevel = level
+		u.UpgradeType = kind
 		req.FeatureUpdates = append(req.FeatureUpdates, u)
 		resp := roundTrip[*kmsg.UpdateFeaturesResponse](r, req)
 		if resp.ErrorMessage == nil {
@@ -382,7 +394,9 @@ func TestTopicConfigsAreDescribedAsKafkaDescribesThem(t *testing.T) {
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Version, create.TimeoutMillis = 7, 5000
 	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t", 1, 1
+	topic.Topic = "t"
+	topic.NumPartitions = 1
+	topic.ReplicationFactor = 1
 	topic.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "retention.ms", Value: new("1000")}}
 	create.Topics = append(create.Topics, topic)
 	created := roundTrip[*kmsg.CreateTopicsResponse](r, create)
@@ -396,7 +410,9 @@ func TestTopicConfigsAreDescribedAsKafkaDescribesThem(t *testing.T) {
 	}
 
 	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Version, req.IncludeSynonyms, req.IncludeDocumentation = 4, true, true
+	req.Version = 4
+	req.IncludeSynonyms = true
+	req.IncludeDocumentation = true
 	one := kmsg.NewDescribeConfigsRequestResource()
 	one.ResourceType, one.ResourceName = kmsg.ConfigResourceTypeTopic, "t"
 	req.Resources = append(req.Resources, one)

@@ -238,7 +238,9 @@ func sendAlteration(r *rawConn, legacy, validateOnly bool, resource string, conf
 	brokerResource.ResourceType, brokerResource.ResourceName = kmsg.ConfigResourceTypeBroker, resource
 	configs(func(name string, op kmsg.IncrementalAlterConfigOp, value *string) {
 		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		c.Name, c.Op, c.Value = name, op, value
+		c.Name = name
+		c.Op = op
+		c.Value = value
 		brokerResource.Configs = append(brokerResource.Configs, c)
 	})
 	req.Resources = append(req.Resources, brokerResource)

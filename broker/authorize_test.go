@@ -93,7 +93,7 @@ func parseACLs(t *testing.T, text string) []acl.Binding {
 		if words[0] == "deny" {
 			b.Permission = acl.Deny
 		}
-		for op := range acl.Operation(20) {
+		for op := range acl.Operation(20) { // 20 is above the highest operation code
 			if op.String() == words[1] {
 				b.Operation = op
 			}
@@ -127,15 +127,23 @@ func (u *superUser) replaceACLs(bindings []acl.Binding) {
 	remove := kmsg.NewPtrDeleteACLsRequest()
 	remove.Version = 3
 	matchAll := kmsg.NewDeleteACLsRequestFilter()
-	matchAll.ResourceType, matchAll.ResourcePatternType, matchAll.Operation, matchAll.PermissionType = 1, 1, 1, 1
+	matchAll.ResourceType = kmsg.ACLResourceTypeAny
+	matchAll.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+	matchAll.Operation = kmsg.ACLOperationAny
+	matchAll.PermissionType = kmsg.ACLPermissionTypeAny
 	remove.Filters = append(remove.Filters, matchAll)
 	roundTrip[*kmsg.DeleteACLsResponse](u.rawConn, remove)
 	create := kmsg.NewPtrCreateACLsRequest()
 	create.Version = 3
 	for _, b := range bindings {
 		c := kmsg.NewCreateACLsRequestCreation()
-		c.ResourceType, c.ResourceName, c.ResourcePatternType = kmsg.ACLResourceType(b.Type), b.Name, kmsg.ACLResourcePatternType(b.Kind)
-		c.Principal, c.Host, c.Operation, c.PermissionType = b.Principal, b.Host, kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
+		c.ResourceType = kmsg.ACLResourceType(b.Type)
+		c.ResourceName = b.Name
+		c.ResourcePatternType = kmsg.ACLResourcePatternType(b.Kind)
+		c.Principal = b.Principal
+		c.Host = b.Host
+		c.Operation = kmsg.ACLOperation(b.Operation)
+		c.PermissionType = kmsg.ACLPermissionType(b.Permission)
 		create.Creations = append(create.Creations, c)
 	}
 	for _, r := range roundTrip[*kmsg.CreateACLsResponse](u.rawConn, create).Results {
@@ -146,7 +154,11 @@ func (u *superUser) replaceACLs(bindings []acl.Binding) {
 	// A Kafka broker learns of ACLs only after the controller has acknowledged them, so poll until it lists as many as
 	// were created.
 	describe := kmsg.NewPtrDescribeACLsRequest()
-	describe.Version, describe.ResourceType, describe.ResourcePatternType, describe.Operation, describe.PermissionType = 3, 1, 1, 1, 1
+	describe.Version = 3
+	describe.ResourceType = kmsg.ACLResourceTypeAny
+	describe.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+	describe.Operation = kmsg.ACLOperationAny
+	describe.PermissionType = kmsg.ACLPermissionTypeAny
 	for range 1000 {
 		n := 0
 		for _, r := range roundTrip[*kmsg.DescribeACLsResponse](u.rawConn, describe).Resources {
@@ -167,11 +179,13 @@ func (u *superUser) createTopics(topics ...string) {
 	create.Version, create.TimeoutMillis = 7, 30_000
 	for _, name := range topics {
 		c := kmsg.NewCreateTopicsRequestTopic()
-		c.Topic, c.NumPartitions, c.ReplicationFactor = name, 1, 1
+		c.Topic = name
+		c.NumPartitions = 1
+		c.ReplicationFactor = 1
 		create.Topics = append(create.Topics, c)
 	}
 	for _, topic := range roundTrip[*kmsg.CreateTopicsResponse](u.rawConn, create).Topics {
-		if topic.ErrorCode != 0 && topic.ErrorCode != 36 {
+		if topic.ErrorCode != 0 && topic.ErrorCode != 36 { // 36 is TOPIC_ALREADY_EXISTS
 			u.t.Fatalf("create %s: %d", topic.Topic, topic.ErrorCode)
 		}
 	}
@@ -252,7 +266,10 @@ func TestRequestsAreAuthorizedAsInKafka(t *testing.T) {
 			resp := roundTrip[*kmsg.InitProducerIDResponse](root.rawConn, init)
 			if resp.ErrorCode == 0 {
 				add := kmsg.NewPtrAddPartitionsToTxnRequest()
-				add.Version, add.TransactionalID, add.ProducerID, add.ProducerEpoch = 3, id, resp.ProducerID, resp.ProducerEpoch
+				add.Version = 3
+				add.TransactionalID = id
+				add.ProducerID = resp.ProducerID
+				add.ProducerEpoch = resp.ProducerEpoch
 				for _, name := range []string{"one", "two"} {
 					topic := kmsg.NewAddPartitionsToTxnRequestTopic()
 					topic.Topic, topic.Partitions = name, []int32{0}
@@ -321,7 +338,7 @@ func dataLines(t *testing.T, name string) func(func(string) bool) {
 	t.Cleanup(func() { _ = f.Close() })
 	return func(yield func(string) bool) {
 		s := bufio.NewScanner(f)
-		s.Buffer(nil, 1<<20)
+		s.Buffer(nil, 1<<20) // allows lines of up to 1 MiB
 		for s.Scan() {
 			if line := s.Text(); line != "" && !strings.HasPrefix(line, "#") && !yield(line) {
 				return
@@ -336,7 +353,7 @@ func dataLines(t *testing.T, name string) func(func(string) bool) {
 func requestFromJSON(t *testing.T, ids map[string][16]byte, api string, version int16, body string) kmsg.Request {
 	t.Helper()
 	var req kmsg.Request
-	for key := range int16(100) {
+	for key := range int16(100) { // 100 is above the highest API key of Kafka
 		if kmsg.NameForKey(key) == api {
 			req = kmsg.RequestForKey(key)
 		}
@@ -445,8 +462,10 @@ func fillTopicIDsAndRecords(v reflect.Value, ids map[string][16]byte) {
 func batchOfKind(kind string) []byte {
 	b := batch("v")
 	if kind == "transactional" {
-		binary.BigEndian.PutUint16(b[21:], 1<<4)
-		binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
+		const transactionalFlag = 1 << 4
+		binary.BigEndian.PutUint16(b[batchAttributesOffset:], transactionalFlag)
+		crc := crc32.Checksum(b[batchAttributesOffset:], crc32.MakeTable(crc32.Castagnoli))
+		binary.BigEndian.PutUint32(b[batchCRCOffset:], crc)
 	}
 	return b
 }

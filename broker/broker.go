@@ -137,8 +137,12 @@ func (b *Broker) open() error {
 		b.log.Info("properties of Kafka that have no use here",
 			slog.String("properties", strings.Join(b.cfg.Ignored, ", ")))
 	}
-	b.ipOverrides = ipOverrides{b.cfg.Properties[dynamicconfig.PerIPOverrides], b.cfg.PerIPOverrides}
-	b.connectionQuotas = quota.New(b.cfg.Window, b.cfg.quotaConfig(b.cfg.Properties, nil, b.ipOverrides))
+	b.ipOverrides = ipOverrides{
+		text:      b.cfg.Properties[dynamicconfig.PerIPOverrides],
+		addresses: b.cfg.PerIPOverrides,
+	}
+	limits := b.cfg.quotaConfig(b.cfg.Properties, nil, b.ipOverrides) // no listener is bound yet
+	b.connectionQuotas = quota.New(b.cfg.Window, limits)
 	b.clientQuotas = api.NewClientQuotas(b.cfg.Window)
 	ctx, cancel := context.WithTimeout(b.startCtx, cmp.Or(b.cfg.StartTimeout, defaultStartTimeout))
 	defer cancel()
@@ -218,9 +222,10 @@ func (b *Broker) openMetadata(ctx context.Context, clusterID string) error {
 	if err != nil {
 		return err
 	}
+	minInSyncReplicas := dynamicconfig.Values(b.cfg.Properties).Get("min.insync.replicas")
 	options := metadata.Options{
 		NodeID: b.cfg.NodeID, ClusterID: clusterID, Log: b.log, Panics: b.panics, Supported: b.cfg.supportedLevels(),
-		Bootstrap:     api.Bootstrap(level, dynamicconfig.Values(b.cfg.Properties).Get("min.insync.replicas")),
+		Bootstrap:     api.Bootstrap(level, minInSyncReplicas),
 		QuotasChanged: b.applyQuotas, Changed: b.imageChanged,
 	}
 	if b.cfg.Metadata == nil {
@@ -367,7 +372,8 @@ func (b *Broker) listenAll() error {
 	}
 	initial.planLimits(api.Alteration{}, b.cfg.Properties)
 	initial.values = b.cfg.Properties
-	initial.commit()() // commit returns a function that finishes the change
+	finish := initial.commit()
+	finish()
 	b.api.Start()
 	return nil
 }
@@ -383,7 +389,9 @@ func (b *Broker) advertisedAddress(ctx context.Context, l *boundListener) (host 
 	if host == "" {
 		host = l.Host
 	}
-	if addr, err := netip.ParseAddr(host); host == "" || err == nil && addr.IsUnspecified() {
+	addr, err := netip.ParseAddr(host)
+	isWildcard := err == nil && addr.IsUnspecified()
+	if host == "" || isWildcard {
 		host = b.hostName(ctx)
 	}
 	return host, port
@@ -408,10 +416,11 @@ func (b *Broker) hostName(ctx context.Context) string {
 // newSASLServer returns a SASL server that looks up SCRAM users in the metadata image. Each listener's mechanisms and
 // PLAIN users are set later, by [Broker.publishListeners].
 func (b *Broker) newSASLServer() *sasl.Server {
-	return sasl.NewServer(sasl.Options{Scram: func(mechanism, user string) (salt, storedKey, serverKey []byte, iterations int, ok bool) {
+	lookUpUser := func(mechanism, user string) (salt, storedKey, serverKey []byte, iterations int, ok bool) {
 		credential, ok := b.meta.Image().Scram(user, mechanism)
 		return credential.Salt, credential.StoredKey, credential.ServerKey, int(credential.Iterations), ok
-	}})
+	}
+	return sasl.NewServer(sasl.Options{Scram: lookUpUser})
 }
 
 // Addr returns the address that the named listener is bound to, or the zero value if there is no such listener. The

@@ -111,7 +111,7 @@ func (b *Broker) join(ctx context.Context) error {
 	began := time.Now()
 	joinCtx, cancel := context.WithTimeout(ctx, cmp.Or(b.cfg.StartTimeout, defaultStartTimeout))
 	defer cancel()
-	go func() {
+	go func() { // cancels the registration at shutdown
 		select {
 		case <-b.stop:
 			cancel()
@@ -170,7 +170,11 @@ func (b *Broker) leave(ctx context.Context) {
 // isFencedOn reports whether a listener must refuse new connections because the broker is fenced. If the broker has
 // several listeners, the inter-broker listener keeps accepting connections, so that an operator can still connect.
 func (b *Broker) isFencedOn(listener string) bool {
-	return b.meta.Fenced() && (listener != b.cfg.protectedListener() || len(*b.listeners.Load()) == 1)
+	if !b.meta.Fenced() {
+		return false
+	}
+	isOnlyListener := len(*b.listeners.Load()) == 1
+	return listener != b.cfg.protectedListener() || isOnlyListener
 }
 
 // collectClusterMetrics sends the metrics that show whether the broker is fenced, and the state of its metadata log.

@@ -35,7 +35,8 @@ const engineHost = "127.0.0.9"
 func startEngine(t *testing.T, cfg broker.EngineConfig) (bootstrap, metadata string, stop func()) {
 	t.Helper()
 	ready := make(chan [2]string, 1)
-	cfg.Nodes, cfg.Log = cmp.Or(cfg.Nodes, 3), cmp.Or(cfg.Log, testLog(t))
+	cfg.Nodes = cmp.Or(cfg.Nodes, 3)
+	cfg.Log = cmp.Or(cfg.Log, testLog(t))
 	cfg.Ready = func(b, m string) { ready <- [2]string{b, m} }
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
@@ -51,7 +52,7 @@ func startEngine(t *testing.T, cfg broker.EngineConfig) (bootstrap, metadata str
 	case addrs := <-ready:
 		return addrs[0], addrs[1], stop
 	case err := <-ended:
-		ended <- nil
+		ended <- nil // lets the cleanup finish
 		t.Fatalf("ServeEngine() = %v", err)
 	case <-time.After(time.Minute):
 		t.Fatal("the engine is not ready")
@@ -106,7 +107,7 @@ func startStoppable(t *testing.T, cfg *broker.Config, opts ...broker.Option) (*b
 	select {
 	case <-b.Ready():
 	case err := <-served:
-		served <- nil
+		served <- nil // lets the cleanup finish
 		t.Fatalf("Serve: %v", err)
 	}
 	return b, stop
@@ -299,7 +300,9 @@ func TestMetadataLogTopicsAreHidden(t *testing.T) {
 		find.CoordinatorKeys = append(find.CoordinatorKeys, fmt.Sprint("group-", i))
 	}
 	join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	join.Version, join.MemberID, join.RebalanceTimeoutMillis = 1, "AAAAAAAAAAAAAAAAAAAAAQ", 60_000
+	join.Version = 1
+	join.MemberID = "AAAAAAAAAAAAAAAAAAAAAQ"
+	join.RebalanceTimeoutMillis = 60_000
 	for _, coordinator := range roundTrip[*kmsg.FindCoordinatorResponse](r, find).Coordinators {
 		// pick a group whose coordinator is broker 1; the other keys belong to nodes without a proxy broker
 		if coordinator.ErrorCode == 0 {
@@ -312,7 +315,9 @@ func TestMetadataLogTopicsAreHidden(t *testing.T) {
 		if resp.ErrorCode != 0 {
 			t.Fatalf("ConsumerGroupHeartbeat = %+v", resp)
 		}
-		join.MemberEpoch, join.SubscribedTopicRegex, join.Topics = resp.MemberEpoch, nil, nil
+		join.MemberEpoch = resp.MemberEpoch
+		join.SubscribedTopicRegex = nil
+		join.Topics = nil
 		if resp.Assignment == nil || len(resp.Assignment.Topics) == 0 {
 			return false
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net/netip"
 	"slices"
 	"strings"
@@ -204,7 +205,8 @@ func (c *Config) loadGeneral(l *configLoader, p properties) {
 	c.NodeID = p.NodeID
 	if brokerID, brokerIDSet := l.settings["broker.id"]; brokerIDSet {
 		// broker.id is the deprecated name of node.id, and applies if node.id is not set.
-		switch _, nodeIDSet := l.settings["node.id"]; {
+		_, nodeIDSet := l.settings["node.id"]
+		switch {
 		case p.BrokerID == -1: // in ZooKeeper mode, -1 made Kafka generate an ID
 			if !nodeIDSet {
 				l.warn("broker.id", "-1 does not generate an ID: the broker's ID is %d", c.NodeID)
@@ -220,11 +222,13 @@ func (c *Config) loadGeneral(l *configLoader, p properties) {
 	if c.NodeID < 0 {
 		l.addProblem("broker.id", "must be at least 0")
 	}
-	c.ClusterID, c.Rack = p.ClusterID, p.Rack
+	c.ClusterID = p.ClusterID
+	c.Rack = p.Rack
 	if strings.ContainsFunc(c.ClusterID, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		l.addProblem("cluster.id", "%q must contain only visible ASCII characters", c.ClusterID)
 	}
-	if c.LogDirs = p.LogDirs; len(c.LogDirs) == 0 {
+	c.LogDirs = p.LogDirs
+	if len(c.LogDirs) == 0 {
 		c.LogDirs = p.LogDir
 	}
 	c.FetchMaxBytes = p.FetchMaxBytes
@@ -238,23 +242,28 @@ func (c *Config) loadGeneral(l *configLoader, p properties) {
 		l.addProblem("connection.failed.authentication.delay.ms",
 			"%d must be less than connections.max.idle.ms, which is %d", p.FailedAuthDelay, p.IdleTimeout)
 	}
-	c.Authorizer, c.AllowEveryone = l.parseAuthorizer(p.Authorizer), p.AllowEveryone
+	c.Authorizer = l.parseAuthorizer(p.Authorizer)
+	c.AllowEveryone = p.AllowEveryone
 	c.SuperUsers = l.parseSuperUsers(p.SuperUsers)
-	c.AutoCreateTopics, c.NumPartitions = p.AutoCreateTopics, p.NumPartitions
+	c.AutoCreateTopics = p.AutoCreateTopics
+	c.NumPartitions = p.NumPartitions
 	c.DefaultReplicationFactor = 1
 	if p.DefaultReplicationFactor != 1 && len(p.EngineServers) == 0 {
 		l.warn("default.replication.factor",
 			"replication factor %d is not possible with one broker; topics get 1 replica", p.DefaultReplicationFactor)
 	}
 	c.SyncWrites = p.FlushInterval == 1
-	c.MetricsListener, c.KernelAccounting = p.MetricsListener, p.KernelAccounting
+	c.MetricsListener = p.MetricsListener
+	c.KernelAccounting = p.KernelAccounting
 	l.checkAddress("metrics.listener", p.MetricsListener)
 	socket, isLab := strings.CutPrefix(p.KernelAccounting, "lab:")
-	if isLab && socket == "" || !isLab && !slices.Contains([]string{"auto", "require", "off"}, p.KernelAccounting) {
+	isLabWithSocket := isLab && socket != ""
+	if !isLabWithSocket && !slices.Contains([]string{"auto", "require", "off"}, p.KernelAccounting) {
 		l.addProblem("kernel.accounting", "%q is not one of auto, require, off, lab:<socket>", p.KernelAccounting)
 	}
 	c.APIsEnabled = p.APIsEnabled
-	if c.StoreWatch = time.Duration(p.StoreWatch) * time.Millisecond; p.StoreWatch < 0 {
+	c.StoreWatch = time.Duration(p.StoreWatch) * time.Millisecond
+	if p.StoreWatch < 0 {
 		l.addProblem("brokerlab.ssl.store.watch.ms", "%d must not be negative; 0 disables it", p.StoreWatch)
 	}
 	c.ListClientConnectionsKey = l.checkAPIKey("list.client.connections.api.key", p.ListClientConnectionsKey)
@@ -328,7 +337,7 @@ func (l *configLoader) markNoEffect(key string) {
 // checkAPIKey returns apiKey as an int16. If apiKey is not between 1 and 32767, checkAPIKey also records a problem with
 // the named property.
 func (l *configLoader) checkAPIKey(name string, apiKey int32) int16 {
-	if apiKey < 1 || apiKey > 1<<15-1 {
+	if apiKey < 1 || apiKey > math.MaxInt16 {
 		l.addProblem(name, "invalid API key %d (allowed: 1 to 32767)", apiKey)
 	}
 	return int16(apiKey)
@@ -354,7 +363,7 @@ func (l *configLoader) joinProblems() error {
 // parseTimeout converts a timeout in milliseconds to a duration, capped at the largest [time.Duration]. It returns 0
 // for a negative value, which means no timeout. A value of 0 is recorded as a problem with key.
 func (l *configLoader) parseTimeout(key string, millis int64) time.Duration {
-	const maxMillis = int64(1<<63-1) / int64(time.Millisecond)
+	const maxMillis = math.MaxInt64 / int64(time.Millisecond)
 	switch {
 	case millis == 0:
 		l.addProblem(key, "0 would close every connection immediately; use -1 for no timeout")
@@ -390,8 +399,8 @@ func (l *configLoader) parseAuthorizer(class string) string {
 func (l *configLoader) parseSuperUsers(text string) []string {
 	superUsers, err := acl.ParseSuperUsers(text)
 	if err != nil {
-		for text := range strings.Lines(err.Error()) {
-			l.addProblem("super.users", "%s", strings.TrimSuffix(text, "\n"))
+		for line := range strings.Lines(err.Error()) {
+			l.addProblem("super.users", "%s", strings.TrimSuffix(line, "\n"))
 		}
 	}
 	return slices.Sorted(maps.Keys(superUsers))

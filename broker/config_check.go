@@ -37,7 +37,8 @@ func IneffectiveProperties(
 func checkForBrokerlab(properties map[string]string, where func(key string) string) *configLoader {
 	l := newOfflineLoader(properties, where)
 	providerKeys := l.warnOfProviderKeys()
-	c := l.load(false)
+	const strict = false
+	c := l.load(strict)
 	l.problems = slices.DeleteFunc(l.problems, func(p *PropertyError) bool {
 		return isStoreKey(p.Key) || slices.Contains(providerKeys, p.Key)
 	})

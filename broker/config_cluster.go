@@ -52,7 +52,8 @@ func (c *Config) loadCluster(l *configLoader, p properties) {
 	if reason := checkMetadataTopic(p.MetadataTopic); reason != "" {
 		l.addProblem(metadataTopicKey, "%q %s", p.MetadataTopic, reason)
 	}
-	c.Heartbeat, c.Session = time.Duration(p.Heartbeat)*time.Millisecond, time.Duration(p.Session)*time.Millisecond
+	c.Heartbeat = time.Duration(p.Heartbeat) * time.Millisecond
+	c.Session = time.Duration(p.Session) * time.Millisecond
 	c.StartTimeout = time.Duration(p.StartTimeout) * time.Millisecond
 	if c.Heartbeat >= c.Session {
 		l.addProblem(heartbeatKey, "%d must be less than %s, which is %d", p.Heartbeat, sessionKey, p.Session)
@@ -198,7 +199,8 @@ func isSensitive(name string) bool {
 	if c, ok := kafkaconfig.Lookup(name); ok {
 		return c.Sensitive()
 	}
-	if _, clientKey, _ := strings.Cut(name, "."); isRemoteClientKey(name) {
+	if isRemoteClientKey(name) {
+		_, clientKey, _ := strings.Cut(name, ".") // removes "engine." or "metadata."
 		c, ok := kafkaconfig.Lookup(clientKey)
 		return !ok || c.Sensitive()
 	}

@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -24,12 +25,7 @@ func (l *configLoader) classifyKeys(c *Config, controllers []string, strict bool
 	for i := range c.Listeners {
 		listenerNames = append(listenerNames, c.Listeners[i].Name)
 	}
-	keys := make([]string, 0, len(l.settings))
-	for key := range l.settings {
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
-	for _, key := range keys {
+	for _, key := range slices.Sorted(maps.Keys(l.settings)) {
 		value := l.settings[key].value
 		listener, unprefixed, prefixed := kafkaconfig.SplitListener(key)
 		if reason := refusalReason(unprefixed, value); reason != "" {
@@ -54,8 +50,10 @@ func (l *configLoader) classifyKeys(c *Config, controllers []string, strict bool
 func (l *configLoader) reportUnknownKey(key string, strict bool) {
 	s := l.settings[key]
 	e := &PropertyError{Where: s.location, Key: key, Err: errors.New(unknownKeyMessage(key))}
-	if s.line < afterAllLines && !javaprops.Printable(key) {
-		e.Key, e.Err = "syntax", errors.New("not a key=value line; is a backslash missing at the end of the previous line?")
+	isFromFile := s.line < afterAllLines
+	if isFromFile && !javaprops.Printable(key) {
+		e.Key = "syntax"
+		e.Err = errors.New("not a key=value line; is a backslash missing at the end of the previous line?")
 	}
 	if strict {
 		l.problems = append(l.problems, e)
@@ -138,8 +136,9 @@ func unenforcedWarning(name, value string) string {
 func splitMechanism(key string) (name, mechanism string) {
 	for _, m := range append(sasl.Supported(), "GSSAPI", "OAUTHBEARER") {
 		lower := strings.ToLower(m)
-		name, ok := strings.CutPrefix(key, lower+".")
-		if c, known := kafkaconfig.Lookup(name); ok && known && c.PerMechanism() {
+		name, hasPrefix := strings.CutPrefix(key, lower+".")
+		definition, known := kafkaconfig.Lookup(name)
+		if hasPrefix && known && definition.PerMechanism() {
 			return name, lower
 		}
 	}
@@ -216,5 +215,6 @@ func nearestName(name string) string {
 	for c := range kafkaconfig.All() {
 		candidates = append(candidates, c.Name)
 	}
-	return textfmt.Nearest(name, candidates, len(name)/3)
+	maxDistance := len(name) / 3
+	return textfmt.Nearest(name, candidates, maxDistance)
 }

@@ -54,7 +54,8 @@ func resolvePerIPOverrides(
 	defer cancel()
 	byAddress := make(map[netip.Addr]int, len(overrides))
 	var lookupErrs []error
-	chosenAddrs, otherAddrs := make([]netip.Addr, len(overrides)), make([][]netip.Addr, len(overrides))
+	chosenAddrs := make([]netip.Addr, len(overrides))  // per override, the address that gets the limit
+	otherAddrs := make([][]netip.Addr, len(overrides)) // per override, the host's further addresses
 	for i, override := range overrides {
 		chosenAddrs[i], otherAddrs[i], err = inetaddress.ResolveAll(lookupCtx, override.Host)
 		if err != nil {
@@ -143,7 +144,8 @@ func (b *Broker) nextIPOverrides(values dynamicconfig.Values) (ipOverrides, erro
 
 // setIPRates applies the per-IP connection_creation_rate quotas of a metadata image.
 func (b *Broker) setIPRates(image *metadata.Image) {
-	defaultRate, rates := quota.Unlimited, map[netip.Addr]int{}
+	defaultRate := quota.Unlimited
+	rates := map[netip.Addr]int{}
 	for _, clientQuota := range image.Quotas() {
 		rate, ok := clientQuota.Values[metadata.ConnectionCreationRate]
 		if !ok || len(clientQuota.Entity) != 1 || clientQuota.Entity[0].Type != metadata.EntityIP {
@@ -152,7 +154,10 @@ func (b *Broker) setIPRates(image *metadata.Image) {
 		name := clientQuota.Entity[0].Name
 		if name == nil {
 			defaultRate = int(rate)
-		} else if addr, isAddress := inetaddress.Parse(*name); isAddress { // stored names are IP addresses, because host names are resolved before a quota is stored
+			continue
+		}
+		// Stored names are IP addresses, because host names are resolved before a quota is stored.
+		if addr, isAddress := inetaddress.Parse(*name); isAddress {
 			rates[addr] = int(rate)
 		}
 	}

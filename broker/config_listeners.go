@@ -172,14 +172,16 @@ func (l *configLoader) interBrokerListener(p properties, listeners []ListenerCon
 	for i := range listeners {
 		candidates = append(candidates, listeners[i].Name)
 	}
-	name, key := strings.ToUpper(p.InterBrokerListener), "inter.broker.listener.name"
+	name := strings.ToUpper(p.InterBrokerListener)
+	key := "inter.broker.listener.name" // the property under which problems are reported
 	_, protocolSet := l.settings["security.inter.broker.protocol"]
 	switch {
 	case name != "" && protocolSet:
 		l.addProblem(key, "only one of inter.broker.listener.name and security.inter.broker.protocol may be set")
 		return ""
 	case protocolSet:
-		name, key = strings.ToUpper(p.InterBrokerProtocol), "security.inter.broker.protocol"
+		name = strings.ToUpper(p.InterBrokerProtocol)
+		key = "security.inter.broker.protocol"
 	case name == "":
 		if len(candidates) > 0 && !slices.Contains(candidates, string(Plaintext)) {
 			return candidates[0]
@@ -202,7 +204,8 @@ func (l *configLoader) interBrokerListener(p properties, listeners []ListenerCon
 func (l *configLoader) loadSecurity(c *ListenerConfig) {
 	var p listenerProperties
 	l.decode(&p, scope{listener: c.Name})
-	c.Threads, c.MaxAuthFrame = p.Threads, p.MaxAuthFrame
+	c.Threads = p.Threads
+	c.MaxAuthFrame = p.MaxAuthFrame
 	if c.Protocol.TLS() {
 		c.TLS = l.loadTLS(c.Name, c.Protocol)
 		rules, err := sasl.ParseRules(p.MappingRules)
@@ -224,7 +227,9 @@ func (l *configLoader) loadTLS(listener string, protocol Protocol) *tls.Config {
 	listenerScope := scope{listener: listener}
 	var p listenerProperties
 	l.decode(&p, listenerScope)
-	if serverconfig.ClientAuthKey(l.values(), listener, string(protocol)) == "" {
+	// The key is empty if no ssl.client.auth setting can apply to this listener.
+	clientAuthKey := serverconfig.ClientAuthKey(l.values(), listener, string(protocol))
+	if clientAuthKey == "" {
 		if p.ClientAuth != principal.ClientAuthNone {
 			l.warn("ssl.client.auth", "has no effect on the SASL_SSL listener %s; set %sssl.client.auth instead",
 				listener, serverconfig.Prefix(listener))
@@ -284,7 +289,9 @@ func splitErrors(err error) []error {
 // loadSASL fills in a listener's SASL mechanisms, PLAIN users and session lifetimes.
 func (l *configLoader) loadSASL(c *ListenerConfig, p listenerProperties) {
 	key, _, mechanismsSet := l.lookup("sasl.enabled.mechanisms", scope{listener: c.Name})
-	c.Mechanisms, c.Plain, c.MaxReauth = p.Mechanisms, map[string]string{}, map[string]time.Duration{}
+	c.Mechanisms = p.Mechanisms
+	c.Plain = map[string]string{}
+	c.MaxReauth = map[string]time.Duration{}
 	supported := strings.Join(sasl.Supported(), ", ")
 	if len(p.Mechanisms) == 0 {
 		l.addProblem(key, "the %s listener %s needs a mechanism (allowed: %s)", c.Protocol, c.Name, supported)
@@ -353,8 +360,8 @@ func (l *configLoader) loadUsersFromJAASFile(c *ListenerConfig) {
 		return
 	}
 	modules, err := l.jaas.Section(strings.ToLower(c.Name)+".KafkaServer", "KafkaServer")
-	if err == nil &&
-		!slices.ContainsFunc(modules, func(m sasl.LoginModule) bool { return m.Class == sasl.PlainLoginModule }) {
+	isPlainModule := func(m sasl.LoginModule) bool { return m.Class == sasl.PlainLoginModule }
+	if err == nil && !slices.ContainsFunc(modules, isPlainModule) {
 		err = fmt.Errorf("its section of %s has no %s", l.jaas.Path, sasl.PlainLoginModule)
 	}
 	if err != nil {

@@ -101,11 +101,11 @@ func (b *Broker) openPolicy() (configpush.Policy, error) {
 // policyProperties returns the properties to pass to the config push policy. The result is a copy of values, with
 // defaults for the push limits that values lacks, and with the broker's log.dirs.
 func (b *Broker) policyProperties(values map[string]string) map[string]string {
+	timeout := cmp.Or(b.cfg.ConfigPolicyTimeout, api.DefaultPolicyTimeout)
 	merged := map[string]string{
-		configMaxBytesKey:  strconv.Itoa(configpush.DefaultMaxBytes),
-		store.MaxInstances: strconv.Itoa(store.DefaultMaxInstances),
-		"client.config.policy.timeout.ms": strconv.FormatInt(cmp.Or(b.cfg.ConfigPolicyTimeout,
-			api.DefaultPolicyTimeout).Milliseconds(), 10),
+		configMaxBytesKey:                 strconv.Itoa(configpush.DefaultMaxBytes),
+		store.MaxInstances:                strconv.Itoa(store.DefaultMaxInstances),
+		"client.config.policy.timeout.ms": strconv.FormatInt(timeout.Milliseconds(), 10),
 	}
 	maps.Copy(merged, values)
 	merged[logDirsKey] = strings.Join(b.cfg.LogDirs, ",")
@@ -115,10 +115,16 @@ func (b *Broker) policyProperties(values map[string]string) map[string]string {
 // connectPolicyObserver gives the config push policy access to the open connections, if the policy implements
 // [configpush.Observer]. A panic in the policy is only logged.
 func (b *Broker) connectPolicyObserver() {
-	if observer, ok := b.policy.(configpush.Observer); ok {
-		if err := api.CatchPanic(func() error { observer.Observe(b.api.AuthenticatedConnections); return nil }); err != nil {
-			b.log.Error("the client config policy cannot observe connections", slog.Any("error", err))
-		}
+	observer, ok := b.policy.(configpush.Observer)
+	if !ok {
+		return
+	}
+	err := api.CatchPanic(func() error {
+		observer.Observe(b.api.AuthenticatedConnections)
+		return nil
+	})
+	if err != nil {
+		b.log.Error("the client config policy cannot observe connections", slog.Any("error", err))
 	}
 }
 

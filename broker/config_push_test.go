@@ -29,6 +29,11 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
+const (
+	pushConfigKey  = 95  // the default API key of PushConfig
+	configTooLarge = 137 // the error code of a push that exceeds client.config.max.bytes
+)
+
 // recordingPolicy is a config push policy that records its calls. A test can replace its behaviour.
 type recordingPolicy struct {
 	name string
@@ -190,12 +195,12 @@ func TestPushConfigIsAdvertisedWithAPolicyAndNeverWithout(t *testing.T) {
 					if strings.Contains(name, "SSL") {
 						r.conn = tls.Client(r.conn, insecureTLS())
 					}
-					if got := advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(version)), 95); got != wantAdvertised {
+					if got := advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(version)), pushConfigKey); got != wantAdvertised {
 						t.Errorf("%s, before authentication: ApiVersions v%d has PushConfig: %v, want %v", name, version, got, wantAdvertised)
 					}
 				}
 				r := dialAuthenticated(t, pki, name, b.Addr(name))
-				if got := advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(version)), 95); got != wantAdvertised {
+				if got := advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(version)), pushConfigKey); got != wantAdvertised {
 					t.Errorf("%s: ApiVersions v%d has PushConfig: %v, want %v", name, version, got, wantAdvertised)
 				}
 			}
@@ -214,7 +219,7 @@ func TestPushWithoutAPolicyIsUnsupported(t *testing.T) {
 		for range 2 { // the connection stays open after the error
 			wantPushResult(r, pushRequest("acks", "all"), 35, "client.config.policy.class.name")
 		}
-		r.sendFrame(95, 1, true, nil)
+		r.sendFrame(pushConfigKey, 1, true, nil)
 		r.wantClosedWithoutResponse("version 1 of PushConfig")
 	}
 }
@@ -227,7 +232,7 @@ func TestControllerListenersAreNotOpened(t *testing.T) {
 	if addr := b.Addr("CONTROLLER"); addr.IsValid() {
 		t.Errorf("the controller's listener is at %v", addr)
 	}
-	if !advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](dial(t, b.Addr("PLAINTEXT")), versionsRequest(3)), 95) {
+	if !advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](dial(t, b.Addr("PLAINTEXT")), versionsRequest(3)), pushConfigKey) {
 		t.Error("the broker's listener does not have PushConfig")
 	}
 }
@@ -283,15 +288,15 @@ func TestPushSizeLimitIsExact(t *testing.T) {
 	r := dial(t, start(t, cfg).Addr("PLAINTEXT"))
 	value := strings.Repeat("x", 10240-1)
 	wantPushResult(r, pushRequest("k", value), 0)
-	wantPushResult(r, pushRequest("k", value+"x"), 137, "10240", "10241")
-	wantPushResult(r, pushRequest("kk", value), 137, "10240", "10241")
+	wantPushResult(r, pushRequest("k", value+"x"), configTooLarge, "10240", "10241")
+	wantPushResult(r, pushRequest("kk", value), configTooLarge, "10240", "10241")
 	// The limit counts bytes, not characters.
 	wide := strings.Repeat("語", (10240-1)/3)
 	wantPushResult(r, pushRequest("k", wide), 0)
-	wantPushResult(r, pushRequest("k", wide+"é"), 137, "10240", "10242")
-	wantPushResult(r, pushRequest("é", wide, "k", "v"), 137, "10243")
+	wantPushResult(r, pushRequest("k", wide+"é"), configTooLarge, "10240", "10242")
+	wantPushResult(r, pushRequest("é", wide, "k", "v"), configTooLarge, "10243")
 	// A duplicate key counts twice towards the size, and the size is checked before the check for duplicates.
-	wantPushResult(r, pushRequest("k", value[:5120], "k", value[:5120]), 137, "10242")
+	wantPushResult(r, pushRequest("k", value[:5120], "k", value[:5120]), configTooLarge, "10242")
 	wantPushResult(r, pushRequest("k", "v", "k", "v"), 42, "duplicate key")
 	if n := rec.pushCount(); n != 2 {
 		t.Errorf("the policy was called %d times, want 2", n)
@@ -326,7 +331,7 @@ func TestUnusualPushesGetTheExpectedResponses(t *testing.T) {
 	for i := range 100_000 {
 		many = append(many, fmt.Sprint("key", i), "")
 	}
-	wantPushResult(r, pushRequest(many...), 137)
+	wantPushResult(r, pushRequest(many...), configTooLarge)
 	wantPushResult(r, pushRequest(make([]string, 200_000)...), 42, "empty")
 	wantPushResult(r, pushRequest("\xff\xfe\x00", "\x00\xff"), 0)
 	if got := rec.lastPush().Entries[0]; got.Key != "\xff\xfe\x00" || got.Value != "\x00\xff" {
@@ -374,7 +379,7 @@ func TestPolicyErrorsAndPanicsAreReportedAndCounted(t *testing.T) {
 	wantPushResult(r, pushRequest("acks", "all"), -1)
 	rec.setProcess(nil)
 	wantPushResult(r, pushRequest("acks", "all"), 0)
-	wantPushResult(r, pushRequest("acks", strings.Repeat("x", 10241)), 137)
+	wantPushResult(r, pushRequest("acks", strings.Repeat("x", 10241)), configTooLarge)
 	wantPushResult(r, pushRequest("a", "1", "a", "2"), 42)
 	body := scrapeMetrics(t, b)
 	for name, want := range map[string]float64{
@@ -448,7 +453,8 @@ type pendingBatch struct {
 func (b *batchingPolicy) ProcessAll(_ context.Context, pushes []*configpush.Push) []error {
 	pending := pendingBatch{pushes, make(chan func(int) []error)}
 	b.batches <- pending
-	return (<-pending.results)(len(pushes))
+	computeResults := <-pending.results
+	return computeResults(len(pushes))
 }
 
 func TestBatchingPolicyReceivesQueuedPushesTogether(t *testing.T) {
@@ -585,7 +591,7 @@ func TestAPolicyThatOutlastsTheShutdownIsNeverClosed(t *testing.T) {
 func TestThePolicyNullTurnsPushesOff(t *testing.T) {
 	t.Parallel()
 	b := start(t, loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.policy.class.name=null\n"))
-	if advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](dial(t, b.Addr("PLAINTEXT")), versionsRequest(3)), 95) {
+	if advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](dial(t, b.Addr("PLAINTEXT")), versionsRequest(3)), pushConfigKey) {
 		t.Error("PushConfig is advertised, want it off")
 	}
 }
@@ -630,7 +636,7 @@ func TestRepeatedOversizedPushesAreLoggedWithBackoff(t *testing.T) {
 	b := start(t, cfg, broker.WithLog(slog.New(slog.NewTextHandler(text, nil))))
 	r := dial(t, b.Addr("PLAINTEXT"))
 	for range 1000 {
-		wantPushResult(r, pushRequest("k", strings.Repeat("x", 20000)), 137)
+		wantPushResult(r, pushRequest("k", strings.Repeat("x", 20000)), configTooLarge)
 	}
 	for _, want := range []string{"refused_on_connection=1 ", "refused_on_connection=512 "} {
 		if !strings.Contains(text.String(), want) {
@@ -739,7 +745,7 @@ func TestPushSizeLimitIsDynamicAndSurvivesRestart(t *testing.T) {
 	wantSizeLimit := func(n int) {
 		t.Helper()
 		wantPushResult(r, pushRequest("k", strings.Repeat("x", n-1)), 0)
-		wantPushResult(r, pushRequest("k", strings.Repeat("x", n)), 137, strconv.Itoa(n), strconv.Itoa(n+1))
+		wantPushResult(r, pushRequest("k", strings.Repeat("x", n)), configTooLarge, strconv.Itoa(n), strconv.Itoa(n+1))
 	}
 	wantSizeLimit(100)
 	// a new cluster starts with some dynamic configs, so the policy may have been reconfigured already
@@ -774,7 +780,9 @@ func TestPushSizeLimitIsDynamicAndSurvivesRestart(t *testing.T) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		req.Version, req.IncludeSynonyms = 4, true
 		brokerResource := kmsg.NewDescribeConfigsRequestResource()
-		brokerResource.ResourceType, brokerResource.ResourceName, brokerResource.ConfigNames = kmsg.ConfigResourceTypeBroker, resource, []string{name}
+		brokerResource.ResourceType = kmsg.ConfigResourceTypeBroker
+		brokerResource.ResourceName = resource
+		brokerResource.ConfigNames = []string{name}
 		req.Resources = append(req.Resources, brokerResource)
 		all := roundTrip[*kmsg.DescribeConfigsResponse](r, req).Resources[0].Configs
 		if len(all) != 1 || all[0].Value == nil {
@@ -894,9 +902,13 @@ func TestThousandsOfConcurrentPushes(t *testing.T) {
 	for i, r := range all {
 		body := pushRequest("n", strconv.Itoa(i), "value", strings.Repeat("x", 1000)).AppendTo(nil)
 		id := fmt.Sprint("client-", i)
-		header := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint32([]byte{0, 95, 0, 0}, 7), uint16(len(id)))
-		header = append(append(header, id...), 0)
-		r.sendBytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(header)+len(body))), append(header, body...)...))
+		header := []byte{0, pushConfigKey, 0, 0}          // API key and version
+		header = binary.BigEndian.AppendUint32(header, 7) // correlation ID
+		header = binary.BigEndian.AppendUint16(header, uint16(len(id)))
+		header = append(header, id...)
+		header = append(header, 0) // no tagged fields
+		lengthPrefix := binary.BigEndian.AppendUint32(nil, uint32(len(header)+len(body)))
+		r.sendBytes(slices.Concat(lengthPrefix, header, body))
 	}
 	for _, r := range all {
 		if response, err := r.readResponse(true); err != nil || !bytes.Equal(response, make([]byte, 8)) {
@@ -922,7 +934,7 @@ func FuzzPushConfig(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		r := dial(t, b.Addr("PLAINTEXT"))
 		defer r.close()
-		r.sendFrame(95, 0, true, body)
+		r.sendFrame(pushConfigKey, 0, true, body)
 		response, err := r.readResponse(true)
 		if err != nil {
 			if !isReset(err) && err.Error() != "EOF" {
@@ -934,7 +946,7 @@ func FuzzPushConfig(f *testing.F) {
 		if err = resp.ReadFrom(response); err != nil {
 			t.Fatalf("%x is answered %x: %v", body, response, err)
 		}
-		if !slices.Contains([]int16{0, 42, 137}, resp.ErrorCode) {
+		if !slices.Contains([]int16{0, 42, configTooLarge}, resp.ErrorCode) {
 			t.Fatalf("%x is answered %+v", body, resp)
 		}
 	})

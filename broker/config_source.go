@@ -66,7 +66,8 @@ const afterAllLines = 1 << 30
 func (l *configLoader) readOverrides(overrides []string) {
 	for i, o := range overrides {
 		key, value, ok := strings.Cut(o, "=")
-		if key = strings.TrimSpace(key); !ok || key == "" {
+		key = strings.TrimSpace(key)
+		if !ok || key == "" {
 			l.problems = append(l.problems, &PropertyError{
 				Where: "--set", Key: o, Err: errors.New("expected key=value"),
 			})
@@ -111,7 +112,8 @@ func affectsBroker(key string) bool {
 	_, unprefixed, _ := kafkaconfig.SplitListener(key)
 	name, _ := splitMechanism(unprefixed)
 	_, readByBroker := lookupProperty(name)
-	return readByBroker && key != "sasl.jaas.config" || refusalReason(unprefixed, "any") != "" ||
-		slices.Contains(engine.SupportedConfigNames(), key) || isRemoteClientKey(key) ||
-		strings.HasPrefix(key, "config.providers")
+	isUsed := readByBroker && key != "sasl.jaas.config"
+	mayBeRefused := refusalReason(unprefixed, "any") != "" // "any" stands for an arbitrary value
+	readByEngine := slices.Contains(engine.SupportedConfigNames(), key)
+	return isUsed || mayBeRefused || readByEngine || isRemoteClientKey(key) || strings.HasPrefix(key, "config.providers")
 }

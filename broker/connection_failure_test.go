@@ -53,7 +53,8 @@ type expectedFailure struct{ reason, cause, detail, claimed string }
 func (fixture *failureFixture) wantFailure(t *testing.T, name string, r *rawConn, want expectedFailure) {
 	t.Helper()
 	req := protocol.NewPtrDescribeConnectionTimelineRequest()
-	req.ClientPort, req.Most = int32(localAddr(r).Port()), 1
+	req.ClientPort = int32(localAddr(r).Port())
+	req.Most = 1 // return at most one connection
 	var timeline protocol.DescribeConnectionTimelineResponseConnection
 	testenv.Eventually(t, name+" to close", func() bool {
 		if timelines := roundTrip[*protocol.DescribeConnectionTimelineResponse](fixture.operator, req).Connections; len(timelines) > 0 {
@@ -110,10 +111,13 @@ func (p *pki) clientCertificate(t *testing.T, change func(*x509.Certificate)) tl
 func (p *pki) chainedCertificate(t *testing.T, change func(*x509.Certificate)) tls.Certificate {
 	t.Helper()
 	ca := p.clientCertificate(t, func(c *x509.Certificate) {
-		c.Subject.CommonName, c.IsCA, c.BasicConstraintsValid = "intermediate", true, true
+		c.Subject.CommonName = "intermediate"
+		c.IsCA = true
+		c.BasicConstraintsValid = true
 		change(c)
 	})
-	cert := (&pki{cert: ca.Leaf, key: ca.PrivateKey.(*ecdsa.PrivateKey)}).clientCertificate(t, func(*x509.Certificate) {})
+	intermediate := &pki{cert: ca.Leaf, key: ca.PrivateKey.(*ecdsa.PrivateKey)}
+	cert := intermediate.clientCertificate(t, func(*x509.Certificate) {})
 	cert.Certificate = append(cert.Certificate, ca.Certificate...)
 	return cert
 }
@@ -134,7 +138,8 @@ func TestAFailedTLSHandshakeHasACauseAndTheClaimedSubject(t *testing.T) {
 	d := newFailureFixture(t, cfg)
 	same := func(*x509.Certificate) {}
 	expired := func(c *x509.Certificate) {
-		c.NotBefore, c.NotAfter = time.Date(2019, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
+		c.NotBefore = time.Date(2019, 1, 1, 0, 0, 0, 0, time.UTC)
+		c.NotAfter = time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
 	}
 	with := func(cert tls.Certificate) func(*tls.Config) {
 		return func(c *tls.Config) {
@@ -186,7 +191,9 @@ func TestAFailedTLSHandshakeHasACauseAndTheClaimedSubject(t *testing.T) {
 		},
 		"RSA only": {
 			func(c *tls.Config) {
-				c.MinVersion, c.MaxVersion, c.CipherSuites = tls.VersionTLS12, tls.VersionTLS12, []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}
+				c.MinVersion = tls.VersionTLS12
+				c.MaxVersion = tls.VersionTLS12
+				c.CipherSuites = []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}
 			},
 			expectedFailure{failed, "no_common_cipher", "", ""},
 		},

@@ -63,8 +63,9 @@ func checkVersions(path string) error {
 		return fmt.Errorf("%s has version %q, but this release of brokerlab reads only version 1: use the release that wrote it; nothing was changed",
 			file, stored["version"])
 	}
-	return cmp.Or(datadir.CheckVersion(filepath.Join(path, "data")),
-		datadir.CheckVersion(filepath.Join(path, "metadata")))
+	dataErr := datadir.CheckVersion(filepath.Join(path, "data"))
+	metadataErr := datadir.CheckVersion(filepath.Join(path, "metadata"))
+	return cmp.Or(dataErr, metadataErr)
 }
 
 // readMeta parses the key=value lines of a meta.properties file, skipping comments.

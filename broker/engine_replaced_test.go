@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/testenv"
@@ -21,12 +22,14 @@ const restartHost = "127.0.0.19"
 // freePorts finds n consecutive free ports on restartHost, and returns the first.
 func freePorts(t *testing.T, n int) int {
 	t.Helper()
-	for range 100 {
+	const maxAttempts = 100
+	for range maxAttempts {
 		first, err := net.Listen("tcp", restartHost+":0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		port, sockets := first.Addr().(*net.TCPAddr).Port, []net.Listener{first}
+		port := first.Addr().(*net.TCPAddr).Port
+		sockets := []net.Listener{first}
 		for len(sockets) < n {
 			l, err := net.Listen("tcp", restartHost+":"+strconv.Itoa(port+len(sockets)))
 			if err != nil {
@@ -52,7 +55,7 @@ func admitsNewClient(t *testing.T, b *broker.Broker, listener string) bool {
 	t.Helper()
 	r := dial(t, b.Addr(listener))
 	defer r.close()
-	if _, err := r.conn.Write(encodeFrame(18, 0, false, nil)); err != nil {
+	if _, err := r.conn.Write(encodeFrame(kmsg.ApiVersions.Int16(), 0, false, nil)); err != nil {
 		return false
 	}
 	_, err := r.readResponse(false)
@@ -68,7 +71,7 @@ func TestBrokersAreFencedWhileEngineServesAnotherCluster(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const nodes = 3
-			port := freePorts(t, 2+nodes)
+			port := freePorts(t, 2+nodes) // the bootstrap port, one per node, and the metadata log
 			cfg := broker.EngineConfig{Listen: restartHost + ":" + strconv.Itoa(port)}
 			if separateLog {
 				cfg.Metadata = restartHost + ":" + strconv.Itoa(port+1+nodes)

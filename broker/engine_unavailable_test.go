@@ -85,7 +85,9 @@ func TestClientsGetRetriableErrorsWhileEngineIsDown(t *testing.T) {
 				coordinators[fmt.Sprint(found.NodeID, found.Port, found.ErrorCode)] = true
 			}
 		}
-		none, first, second := fmt.Sprint(-1, -1, kerr.CoordinatorNotAvailable.Code), fmt.Sprint(1, b.Addr("PLAINTEXT").Port(), 0), fmt.Sprint(2, other.Addr("PLAINTEXT").Port(), 0)
+		none := fmt.Sprint(-1, -1, kerr.CoordinatorNotAvailable.Code)
+		first := fmt.Sprint(1, b.Addr("PLAINTEXT").Port(), 0)
+		second := fmt.Sprint(2, other.Addr("PLAINTEXT").Port(), 0)
 		if want := map[string]string{"e": none, "f": first, "g": second}[key]; len(coordinators) != 1 || !coordinators[want] {
 			t.Errorf("FindCoordinator of %s = %v, want %s whoever is asked", key, coordinators, want)
 		}
@@ -182,7 +184,7 @@ func TestProduceIsHeldWhileEngineIsDown(t *testing.T) {
 func TestRecordsProducedDuringEngineRestartAreWrittenAfterwards(t *testing.T) {
 	t.Parallel()
 	const nodes, batches = 3, 5
-	port := freePorts(t, 1+nodes)
+	port := freePorts(t, 1+nodes) // the bootstrap port, and one per node
 	cfg := broker.EngineConfig{Listen: restartHost + ":" + strconv.Itoa(port), Dir: t.TempDir()}
 	bootstrap, _, stop := startEngine(t, cfg)
 	b, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, bootstrap, "broker.session.timeout.ms=600000"))

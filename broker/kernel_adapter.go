@@ -84,11 +84,10 @@ func (k kernelAdapter) namedReport(ctx context.Context) (KernelReport, error) {
 			continue // the listener was removed, and its last connection has ended
 		}
 		port.Listener = cmp.Or(port.Listener, name)
-		if port.Listener == "" &&
-			slices.ContainsFunc(ports, func(earlier KernelPort) bool {
-				return earlier.Port == port.Port &&
-					earlier.Listener == ""
-			}) {
+		isUnnamedOnSamePort := func(earlier KernelPort) bool {
+			return earlier.Port == port.Port && earlier.Listener == ""
+		}
+		if port.Listener == "" && slices.ContainsFunc(ports, isUnnamedOnSamePort) {
 			// A second removed listener on this port is named by its address, so that their metrics get distinct
 			// labels.
 			port.Listener = port.Address.String()
@@ -104,7 +103,8 @@ func (k kernelAdapter) namedReport(ctx context.Context) (KernelReport, error) {
 // matches.
 func findListenerName(names map[netip.AddrPort]string, counts *KernelPort) (name string, known bool) {
 	for bound, candidate := range names {
-		matches := bound.Port() == counts.Port && (!counts.Address.IsValid() || counts.Address == bound.Addr())
+		coversWholePort := !counts.Address.IsValid()
+		matches := bound.Port() == counts.Port && (coversWholePort || counts.Address == bound.Addr())
 		if matches && (!known || candidate < name) {
 			name, known = candidate, true
 		}

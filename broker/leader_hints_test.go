@@ -39,7 +39,9 @@ func TestLeaderHintsAreSentOnlyInVersionsThatSupportThem(t *testing.T) {
 		}
 		for _, version := range []int16{9, 10} {
 			produce := kmsg.NewPtrProduceRequest()
-			produce.Version, produce.Acks, produce.TimeoutMillis = version, -1, 1000
+			produce.Version = version
+			produce.Acks = -1
+			produce.TimeoutMillis = 1000
 			topic := kmsg.NewProduceRequestTopic()
 			topic.Topic = "spread"
 			partition := kmsg.NewProduceRequestTopicPartition()
@@ -59,7 +61,12 @@ func TestLeaderHintsAreSentOnlyInVersionsThatSupportThem(t *testing.T) {
 // NOT_LEADER_OR_FOLLOWER, and the response must name the leader and its address if and only if wantHint is set.
 func checkLeaderHint(t *testing.T, api string, version int16, wantHint bool, code int16, leader int32, addressCount int) {
 	t.Helper()
-	if code != kerr.NotLeaderForPartition.Code || (leader > 1) != wantHint || (addressCount == 1) != wantHint || !wantHint && addressCount != 0 {
+	namesLeader := leader > 1 // the request went to broker 1
+	wantAddresses := 0
+	if wantHint {
+		wantAddresses = 1
+	}
+	if code != kerr.NotLeaderForPartition.Code || namesLeader != wantHint || addressCount != wantAddresses {
 		t.Errorf("%s, version %d, of a partition that another leads = %v, leader %d, %d addresses, want NOT_LEADER_OR_FOLLOWER with a hint: %v",
 			api, version, kerr.ErrorForCode(code), leader, addressCount, wantHint)
 	}

@@ -99,7 +99,8 @@ func limitListener(resp *protocol.DescribeLimitsResponse, name string) protocol.
 // dialFrom connects from the given loopback address.
 func dialFrom(t *testing.T, source string, to netip.AddrPort) *rawConn {
 	t.Helper()
-	d := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(source), 0))}
+	sourceAddr := netip.AddrPortFrom(netip.MustParseAddr(source), 0)
+	d := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(sourceAddr)}
 	conn, err := d.DialContext(t.Context(), "tcp", to.String())
 	if err != nil {
 		t.Fatal(err)
@@ -175,7 +176,9 @@ func TestDescribeLimitsReportsValuesSourcesAndUsage(t *testing.T) {
 	}
 
 	filtered := describeLimits(operator, func(req *protocol.DescribeLimitsRequest) {
-		req.ListenerFilter, req.AddressFilter, req.AddressLimit = new("client"), new("127.0.0.8/31"), 1
+		req.ListenerFilter = new("client")
+		req.AddressFilter = new("127.0.0.8/31")
+		req.AddressLimit = 1
 	})
 	if len(filtered.Listeners) != 1 || limitRow(filtered, "max.connections", "INSIDE").Name != "" || limitRow(filtered, "max.connections", "").Name == "" ||
 		filtered.AddressCount != 2 || len(filtered.Addresses) != 1 || filtered.Addresses[0].Address != "127.0.0.9" {
@@ -221,7 +224,8 @@ func TestDescribeLimitsReportsWaitingConnectionsAndNextOutcome(t *testing.T) {
 	}
 
 	closeRequest := protocol.NewPtrCloseConnectionsRequest()
-	closeRequest.ListenerFilter, closeRequest.Most = new("CLIENT"), 1
+	closeRequest.ListenerFilter = new("CLIENT")
+	closeRequest.Most = 1 // close at most one connection
 	// Use the first connection, so that the second becomes the least recently active.
 	roundTrip[*kmsg.ApiVersionsResponse](admitted[0], versionsRequest(3))
 	closed := roundTrip[*protocol.CloseConnectionsResponse](operator, closeRequest)
@@ -430,7 +434,8 @@ func TestCloseConnectionsClosesOnlySelectedConnections(t *testing.T) {
 		t.Errorf("closed by id = %+v", byID)
 	}
 	if other := closeRequest(func(req *protocol.CloseConnectionsRequest) {
-		req.ConnectionIDs, req.PrincipalFilter = []string{would.Connections[3].ConnectionID}, new("User:bob")
+		req.ConnectionIDs = []string{would.Connections[3].ConnectionID}
+		req.PrincipalFilter = new("User:bob")
 	}); len(other.Connections) != 0 || len(other.NotFound) != 1 || open() != 4 {
 		t.Errorf("an id whose connection is another's = %+v, want it left", other)
 	}
@@ -589,7 +594,9 @@ func TestLimitRequestsNeedClusterPermissionsAndRefusalsRevealNothing(t *testing.
 	root := &superUser{rawConn: login(t, addr, "root")}
 	alice, victim := login(t, addr, "alice"), login(t, addr, "bob")
 	id := findConnection(listConnections(root.rawConn, nil, nil, nil).Connections, victim).ConnectionID
-	limits, timeline, closeRequest := protocol.NewPtrDescribeLimitsRequest(), protocol.NewPtrDescribeConnectionTimelineRequest(), protocol.NewPtrCloseConnectionsRequest()
+	limits := protocol.NewPtrDescribeLimitsRequest()
+	timeline := protocol.NewPtrDescribeConnectionTimelineRequest()
+	closeRequest := protocol.NewPtrCloseConnectionsRequest()
 	closeRequest.ConnectionIDs, closeRequest.ValidateOnly = []string{id}, true
 	for _, test := range []struct {
 		rules          string
@@ -604,7 +611,9 @@ func TestLimitRequestsNeedClusterPermissionsAndRefusalsRevealNothing(t *testing.
 		{"allow ALL Cluster kafka-cluster", true, true},
 	} {
 		root.replaceACLs(parseACLs(t, test.rules))
-		l, tl, c := roundTrip[*protocol.DescribeLimitsResponse](alice, limits), roundTrip[*protocol.DescribeConnectionTimelineResponse](alice, timeline), roundTrip[*protocol.CloseConnectionsResponse](alice, closeRequest)
+		l := roundTrip[*protocol.DescribeLimitsResponse](alice, limits)
+		tl := roundTrip[*protocol.DescribeConnectionTimelineResponse](alice, timeline)
+		c := roundTrip[*protocol.CloseConnectionsResponse](alice, closeRequest)
 		if test.describe != (l.ErrorCode == 0 && len(l.Limits) > 0) || test.describe != (tl.ErrorCode == 0 && len(tl.Connections) > 0) || test.kill != (c.ErrorCode == 0 && len(c.Connections) == 1) {
 			t.Errorf("with %q: limits %+v, timeline %+v, close %+v", test.rules, l, tl, c)
 		}
@@ -629,7 +638,7 @@ func TestLimitRequestsNeedClusterPermissionsAndRefusalsRevealNothing(t *testing.
 // nothing else.
 func isBareClusterAuthorizationFailure(resp kmsg.Response) bool {
 	code, text := kerr.ClusterAuthorizationFailed.Code, new("Cluster authorization failed.")
-	want := resp.RequestKind().ResponseKind()
+	want := resp.RequestKind().ResponseKind() // an empty response of the same type
 	switch r := want.(type) {
 	case *protocol.DescribeLimitsResponse:
 		r.ErrorCode, r.ErrorMessage = code, text

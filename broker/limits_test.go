@@ -256,7 +256,8 @@ func TestEachLimitAdmitsExactlyItsValue(t *testing.T) {
 // it also checks that closing a connection frees a slot.
 func checkLimit(t *testing.T, b *broker.Broker, c *limitCase) {
 	t.Helper()
-	addr, config := b.Addr(c.listener), (*tls.Config)(nil)
+	addr := b.Addr(c.listener)
+	var config *tls.Config
 	if c.listener == "SECURE" || c.listener == "LOGIN" {
 		config = insecureTLS()
 	}

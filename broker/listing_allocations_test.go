@@ -74,18 +74,21 @@ func TestTheListAllocatesNothingPerRow(t *testing.T) {
 // several runs: timers allocate too, and under the race detector a [sync.Pool] drops items at random.
 func countAllocations(r *rawConn, req kmsg.Request) int {
 	r.t.Helper()
-	frame, least := encodeRequest(req), math.MaxInt
-	for range 10 {
-		least = min(least, int(testing.AllocsPerRun(1, func() {
-			r.sendBytes(frame)
-			var size uint32
-			if err := binary.Read(r.conn, binary.BigEndian, &size); err != nil {
-				r.t.Fatal(err)
-			}
-			if _, err := io.CopyN(io.Discard, r.conn, int64(size)); err != nil {
-				r.t.Fatal(err)
-			}
-		})))
+	frame := encodeRequest(req)
+	exchange := func() {
+		r.sendBytes(frame)
+		var size uint32
+		if err := binary.Read(r.conn, binary.BigEndian, &size); err != nil {
+			r.t.Fatal(err)
+		}
+		if _, err := io.CopyN(io.Discard, r.conn, int64(size)); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	const runs = 10
+	least := math.MaxInt
+	for range runs {
+		least = min(least, int(testing.AllocsPerRun(1, exchange)))
 	}
 	return least
 }

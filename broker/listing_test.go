@@ -22,7 +22,9 @@ import (
 func listConnections(r *rawConn, principal, address, listener *string) *protocol.ListClientConnectionsResponse {
 	r.t.Helper()
 	req := protocol.NewPtrListClientConnectionsRequest()
-	req.PrincipalFilter, req.ClientAddressFilter, req.ListenerFilter = principal, address, listener
+	req.PrincipalFilter = principal
+	req.ClientAddressFilter = address
+	req.ListenerFilter = listener
 	return roundTrip[*protocol.ListClientConnectionsResponse](r, req)
 }
 

@@ -38,7 +38,12 @@ func listenMetrics(ctx context.Context, address string, b *Broker) (*metricsServ
 		return nil, fmt.Errorf("metrics.listener: %w", err)
 	}
 	registry := prometheus.NewRegistry()
-	for _, c := range append(b.api.Collectors(), &collector{broker: b}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})) {
+	allCollectors := append(b.api.Collectors(),
+		&collector{broker: b},
+		collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	)
+	for _, c := range allCollectors {
 		if err := registry.Register(c); err != nil {
 			return nil, errors.Join(fmt.Errorf("register metrics: %w", err), socket.Close())
 		}
@@ -182,7 +187,8 @@ func sendMetric(
 ) {
 	names, values := make([]string, 0, len(labels)/2), make([]string, 0, len(labels)/2)
 	for i := 0; i+1 < len(labels); i += 2 {
-		names, values = append(names, labels[i]), append(values, labels[i+1])
+		names = append(names, labels[i])
+		values = append(values, labels[i+1])
 	}
 	m, err := prometheus.NewConstMetric(prometheus.NewDesc(name, help, names, nil), kind, value, values...)
 	if err != nil {
@@ -265,19 +271,20 @@ func collectAuthenticationMetrics(
 
 // collectIdleMetrics sends the idle fraction of each network thread, and their average.
 func collectIdleMetrics(out chan<- prometheus.Metric, counts []network.ListenerCounts) {
-	threads, sum := 0, 0.0
+	threads := 0
+	idleSum := 0.0
 	for i := range counts {
 		for _, loop := range counts[i].Loops {
 			gauge(out, "kafka_network_processor_idlepercent_value",
 				"Fraction of the last 30 to 60 seconds that a network thread was idle, 0 to 1.", loop.Idle,
 				"networkprocessor", strconv.Itoa(int(loop.Processor)))
-			sum += loop.Idle
+			idleSum += loop.Idle
 			threads++
 		}
 	}
 	if threads > 0 {
 		gauge(out, "kafka_network_socketserver_networkprocessoravgidlepercent_value",
-			"Average idle fraction of all network threads, 0 to 1.", sum/float64(threads))
+			"Average idle fraction of all network threads, 0 to 1.", idleSum/float64(threads))
 	}
 }
 
@@ -286,7 +293,8 @@ func collectIdleMetrics(out chan<- prometheus.Metric, counts []network.ListenerC
 func (b *Broker) collectKernelMetrics(out chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	report, err := kernelAdapter{source: b.kernel, listenerNames: b.listenerNames}.namedReport(ctx)
+	adapter := kernelAdapter{source: b.kernel, listenerNames: b.listenerNames}
+	report, err := adapter.namedReport(ctx)
 	if err != nil {
 		report = KernelReport{Mode: KernelModeOff, Exactness: KernelUnavailable, Why: err.Error()}
 	}

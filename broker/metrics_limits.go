@@ -89,7 +89,11 @@ func collectAdmissionMetrics(out chan<- prometheus.Metric, counts *network.Liste
 			"Accepted sockets, by outcome.", float64(sockets), "listener", counts.Listener.Name, "reason", reason)
 	}
 	sendOutcome("admitted", counts.Admitted)
-	for _, reason := range []network.Reason{network.ReasonPerIPLimit, network.ReasonPerIPRate, network.ReasonFenced, network.ReasonListenerChanged, network.ReasonShutdown} {
+	refusalReasons := []network.Reason{
+		network.ReasonPerIPLimit, network.ReasonPerIPRate, network.ReasonFenced, network.ReasonListenerChanged,
+		network.ReasonShutdown,
+	}
+	for _, reason := range refusalReasons {
 		sendOutcome(reason.String(), counts.RefusedFor[reason])
 	}
 	gauge(out, "brokerlab_connections_throttled",
@@ -110,9 +114,12 @@ func collectSoftwareMetrics(out chan<- prometheus.Metric, s *network.Server) {
 	counts := map[softwareKey]int{}
 	for c := range s.Connections() {
 		identity := c.Identity()
-		counts[softwareKey{
-			c.Listener().Name, cmp.Or(identity.Software, "unknown"), cmp.Or(identity.SoftwareVersion, "unknown"),
-		}]++
+		key := softwareKey{
+			listener: c.Listener().Name,
+			name:     cmp.Or(identity.Software, "unknown"),
+			version:  cmp.Or(identity.SoftwareVersion, "unknown"),
+		}
+		counts[key]++
 	}
 	keys := make([]softwareKey, 0, len(counts))
 	for key := range counts {

@@ -59,7 +59,8 @@ func collectQuotaGroupMetrics(out chan<- prometheus.Metric, kind string, usage [
 		}
 		exported[shortGroup] = true
 		labels := []string{"user", shortGroup.User, "client_id", shortGroup.ClientID}
-		const rateHelp, throttleHelp = "Bytes per second over the quota window.", "Average throttle time in milliseconds; NaN if there was none."
+		const rateHelp = "Bytes per second over the quota window."
+		const throttleHelp = "Average throttle time in milliseconds; NaN if there was none."
 		if kind == "produce" {
 			gauge(out, "kafka_server_produce_byte_rate", rateHelp, u.PerSecond, labels...)
 			gauge(out, "kafka_server_produce_throttle_time", throttleHelp, u.ThrottleTime, labels...)
@@ -74,5 +75,7 @@ func collectQuotaGroupMetrics(out chan<- prometheus.Metric, kind string, usage [
 
 // sanitizeUser encodes a user name as Kafka does in metric tags.
 func sanitizeUser(user string) string {
-	return strings.ReplaceAll(strings.ReplaceAll(url.QueryEscape(user), "+", "%20"), "~", "%7E")
+	escaped := url.QueryEscape(user)
+	escaped = strings.ReplaceAll(escaped, "+", "%20")
+	return strings.ReplaceAll(escaped, "~", "%7E")
 }

@@ -128,7 +128,9 @@ func TestAnElectionFailsForAPartitionWhoseBrokerIsDown(t *testing.T) {
 	testenv.Eventually(t, "only broker 3 to be fenced", func() bool { return len(fetchMetadata(r, "t").Brokers) == 2 })
 	elect := func(election int8, topics ...kmsg.ElectLeadersRequestTopic) string {
 		req := kmsg.NewPtrElectLeadersRequest()
-		req.Version, req.ElectionType, req.Topics = 2, election, topics
+		req.Version = 2
+		req.ElectionType = election
+		req.Topics = topics
 		var results []string
 		for _, topic := range roundTrip[*kmsg.ElectLeadersResponse](r, req).Topics {
 			for _, p := range topic.Partitions {

@@ -75,7 +75,8 @@ func sendEveryVersion(t *testing.T, seed uint64, upstream *string) {
 	}))
 	dir, engineDir := t.TempDir(), t.TempDir()
 	startBroker := func() (addr netip.AddrPort, stop func()) {
-		properties, stopEngine := []string{"node.id=1", "log.dirs=" + dir}, func() {}
+		properties := []string{"node.id=1", "log.dirs=" + dir}
+		stopEngine := func() {}
 		if seed%2 == 0 {
 			properties = append(properties, withAuthorizer, "allow.everyone.if.no.acl.found=true")
 		}
@@ -255,6 +256,7 @@ func (sender *requester) trackState(req kmsg.Request, resp kmsg.Response) {
 			sender.awaitRegistration()
 		}
 	case *kmsg.JoinGroupResponse:
+		// Keep the first three IDs, and replace the previous newest member.
 		sender.pools["MemberID"] = append(sender.pools["MemberID"][:3:3], r.MemberID)
 	}
 }

@@ -65,7 +65,9 @@ func TestClientQuotaRequestsGetKafkasResponses(t *testing.T) { //nolint:tparalle
 					req.Version, req.Strict = 1, s.Strict
 					for _, d := range *s.Describe {
 						component := kmsg.NewDescribeClientQuotasRequestComponent()
-						component.EntityType, component.MatchType, component.Match = d.Type, kmsg.QuotasMatchType(d.Kind), d.Match
+						component.EntityType = d.Type
+						component.MatchType = kmsg.QuotasMatchType(d.Kind)
+						component.Match = d.Match
 						req.Components = append(req.Components, component)
 					}
 					got = describeQuotas(r, req)

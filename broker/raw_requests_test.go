@@ -17,6 +17,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
+// flexibleHeaderSize is the size in bytes of a response header with a correlation ID and an empty list of tagged fields.
+const flexibleHeaderSize = 5
+
 // rawConn is a connection for sending arbitrary requests or bytes to a broker, without a Kafka client.
 type rawConn struct {
 	t    *testing.T
@@ -56,9 +59,11 @@ func encodeFrame(key, version int16, flexible bool, body []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, 7)      // correlation ID
 	b = binary.BigEndian.AppendUint16(b, 0xffff) // null client ID
 	if flexible {
-		b = append(b, 0)
+		b = append(b, 0) // no tagged fields
 	}
-	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b)+len(body))), append(b, body...)...)
+	b = append(b, body...)
+	lengthPrefix := binary.BigEndian.AppendUint32(nil, uint32(len(b)))
+	return append(lengthPrefix, b...)
 }
 
 // encodeRequest returns req as a frame, with its length prefix and header.
@@ -91,11 +96,12 @@ func (r *rawConn) readResponse(flexible bool) ([]byte, error) {
 	if _, err := io.ReadFull(r.conn, b); err != nil {
 		return nil, err
 	}
-	if id := binary.BigEndian.Uint32(b); id != 7 {
+	if id := binary.BigEndian.Uint32(b); id != 7 { // encodeFrame gives every request this correlation ID
 		r.t.Fatalf("correlation id = %d, want 7", id)
 	}
-	if b = b[4:]; flexible {
-		b = b[1:]
+	b = b[4:] // skips the correlation ID
+	if flexible {
+		b = b[1:] // skips the empty list of tagged fields
 	}
 	return b, nil
 }
@@ -111,7 +117,9 @@ func roundTrip[P kmsg.Response](r *rawConn, req kmsg.Request) P {
 func decodeResponse[P kmsg.Response](r *rawConn, req kmsg.Request) P {
 	r.t.Helper()
 	resp := req.ResponseKind().(P)
-	b, err := r.readResponse(resp.IsFlexible() && req.Key() != 18)
+	// The header of an ApiVersions response has no tagged fields in any version.
+	flexibleHeader := resp.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16()
+	b, err := r.readResponse(flexibleHeader)
 	if err != nil {
 		r.t.Fatalf("answer to %s v%d: %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
 	}
@@ -137,7 +145,9 @@ func isReset(err error) bool {
 
 func versionsRequest(version int16) *kmsg.ApiVersionsRequest {
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = version, "raw-test", "1.0"
+	req.Version = version
+	req.ClientSoftwareName = "raw-test"
+	req.ClientSoftwareVersion = "1.0"
 	return req
 }
 
@@ -161,7 +171,7 @@ func TestInvalidRequestsCloseTheConnectionAsInKafka(t *testing.T) {
 		"a negative size":            func(r *rawConn) { r.sendBytes([]byte{0xff, 0xff, 0xff, 0xff}) },
 		"an oversize frame":          func(r *rawConn) { r.sendBytes([]byte{0x7f, 0xff, 0xff, 0xff}) },
 		"a body that ends early":     func(r *rawConn) { r.sendFrame(3, 12, true, whole[:len(whole)-1]) },
-		"an array that is not there": func(r *rawConn) { r.sendFrame(3, 1, false, []byte{0x7f, 0xff, 0xff, 0xff}) },
+		"an array that is not there": func(r *rawConn) { r.sendFrame(kmsg.Metadata.Int16(), 1, false, []byte{0x7f, 0xff, 0xff, 0xff}) },
 		"a client id that is not there": func(r *rawConn) {
 			r.sendBytes([]byte{0, 0, 0, 12, 0, 3, 0, 1, 0, 0, 0, 7, 0x7f, 0xff, 'a', 'b'})
 		},
@@ -180,7 +190,7 @@ func TestApiVersionsRespondsToUnknownVersions(t *testing.T) {
 	b := start(t, plainConfig())
 	r := dial(t, b.Addr("PLAINTEXT"))
 	for _, version := range []int16{6, 99, -1, -32768, 32767} {
-		r.sendFrame(18, version, version >= 3, nil)
+		r.sendFrame(kmsg.ApiVersions.Int16(), version, version >= 3, nil)
 		body, err := r.readResponse(false)
 		if err != nil {
 			t.Fatalf("ApiVersions v%d: %v", version, err)
@@ -326,7 +336,7 @@ func TestSASLListenerRequiresAuthenticationFirst(t *testing.T) {
 	r.wantClosedWithoutResponse("Metadata before anything")
 
 	r = dial(t, addr)
-	r.sendBytes([]byte{0, 0, 0x10, 0})
+	r.sendBytes([]byte{0, 0, 0x10, 0}) // a length prefix of 4096 bytes
 	r.wantClosedWithoutResponse("a frame over sasl.server.max.receive.size")
 
 	r = dial(t, addr)
@@ -350,7 +360,7 @@ func TestSASLListenerRequiresAuthenticationFirst(t *testing.T) {
 
 	r = dial(t, addr)
 	roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
-	r.sendFrame(18, 99, true, nil)
+	r.sendFrame(kmsg.ApiVersions.Int16(), 99, true, nil)
 	// ILLEGAL_SASL_STATE (34) without API keys.
 	if body, err := r.readResponse(false); err != nil || !bytes.Equal(body, []byte{0, 34, 0, 0, 0, 0}) {
 		t.Errorf("ApiVersions v99 during authentication = %v, %v, want 34 in the shape of v0", body, err)
@@ -419,7 +429,9 @@ func TestAcksZeroGetsNoResponseAndClosesConnectionOnError(t *testing.T) {
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Version, create.TimeoutMillis = 5, 10_000
 	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "silent", 1, 1
+	topic.Topic = "silent"
+	topic.NumPartitions = 1
+	topic.ReplicationFactor = 1
 	create.Topics = append(create.Topics, topic)
 	if resp := roundTrip[*kmsg.CreateTopicsResponse](r, create); resp.Topics[0].ErrorCode != 0 {
 		t.Fatalf("CreateTopics = %+v", resp)
@@ -432,7 +444,9 @@ func TestAcksZeroGetsNoResponseAndClosesConnectionOnError(t *testing.T) {
 func checkAcksZero(t *testing.T, r *rawConn, topic string, n int) {
 	t.Helper()
 	produce := kmsg.NewPtrProduceRequest()
-	produce.Version, produce.Acks, produce.TimeoutMillis = 9, 0, 1000
+	produce.Version = 9
+	produce.Acks = 0
+	produce.TimeoutMillis = 1000
 	produce.Topics = []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch("one")}}}}
 	for range n {
 		r.send(produce)
@@ -440,7 +454,7 @@ func checkAcksZero(t *testing.T, r *rawConn, topic string, n int) {
 	offsets := kmsg.NewPtrListOffsetsRequest()
 	offsets.Version, offsets.ReplicaID = 5, -1
 	latest := kmsg.NewListOffsetsRequestTopicPartition()
-	latest.Timestamp = -1
+	latest.Timestamp = -1 // requests the end offset
 	offsets.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{latest}}}
 	if resp := roundTrip[*kmsg.ListOffsetsResponse](r, offsets); resp.Topics[0].Partitions[0].Offset != int64(n) {
 		t.Errorf("ListOffsets = %+v, want end offset %d: the answer to what came after the produce", resp, n)
@@ -456,7 +470,8 @@ func TestARequestThatWouldDecodeIntoAGigabyteIsRefused(t *testing.T) {
 	b := start(t, plainConfig())
 	r := dial(t, b.Addr("PLAINTEXT"))
 	const names = 12 << 20
-	body := append(binary.BigEndian.AppendUint32(nil, names), make([]byte, 2*names)...)
+	emptyNames := make([]byte, 2*names) // each name is a 16-bit length of 0
+	body := append(binary.BigEndian.AppendUint32(nil, names), emptyNames...)
 	r.sendFrame(3, 1, false, body)
 	r.wantClosedWithoutResponse("twelve million topic names")
 }

@@ -60,7 +60,8 @@ func (b *Broker) prepareReconfiguration(change api.Alteration) (api.Prepared, er
 func isAltered(change api.Alteration, name string) bool {
 	oldValue, wasSet := change.Now[name]
 	newValue, isSet := change.Next[name]
-	return wasSet != isSet || oldValue != newValue || change.Named[name]
+	namedInRequest := change.Named[name]
+	return wasSet != isSet || oldValue != newValue || namedInRequest
 }
 
 // alteredProperties returns the names, without prefixes, of the altered properties that apply to a listener. A property
@@ -90,6 +91,7 @@ func alteredProperties(change api.Alteration, listener string) map[string]bool {
 // the listeners that stay, and binds the new listeners. If it fails, the caller must discard the reconfiguration.
 func (r *reconfiguration) plan(change api.Alteration) error {
 	b := r.broker
+	// change.Now and change.Next hold the dynamic configs before and after the change.
 	merged := dynamicconfig.Merge(b.cfg.Properties, nil, change.Next)
 	current := *b.listeners.Load()
 	wanted, err := r.wantedListeners(change, merged, current)
@@ -102,8 +104,9 @@ func (r *reconfiguration) plan(change api.Alteration) error {
 		// An existing listener keeps its socket if its address is unchanged. Once the broker serves clients, a changed
 		// address is ignored until a restart, as in Kafka. During startup, a listener with a changed address is bound
 		// again below.
-		if index >= 0 &&
-			(b.serving.Load() || current[index].Host == listener.Host && current[index].Port == listener.Port) {
+		exists := index >= 0
+		sameAddress := exists && current[index].Host == listener.Host && current[index].Port == listener.Port
+		if sameAddress || exists && b.serving.Load() {
 			updated, updateErr := r.updateListener(change, merged, current[index])
 			if updateErr != nil {
 				return updateErr
@@ -112,8 +115,8 @@ func (r *reconfiguration) plan(change api.Alteration) error {
 			continue
 		}
 		// A static listener's loaded settings can be used as they are, unless a dynamic config applies to it.
-		if r.isStaticListener(listener) &&
-			len(alteredProperties(api.Alteration{Next: change.Next}, listener.Name)) == 0 {
+		allDynamicConfigs := api.Alteration{Next: change.Next} // a change in which every dynamic config is new
+		if r.isStaticListener(listener) && len(alteredProperties(allDynamicConfigs, listener.Name)) == 0 {
 			err = r.addListener(*listener)
 		} else {
 			err = r.loadAndAddListener(merged, *listener)
@@ -193,7 +196,7 @@ func (r *reconfiguration) wantedListeners(
 // whose TLS and SASL settings are loaded already.
 func (r *reconfiguration) isStaticListener(c *ListenerConfig) bool {
 	staticListeners := r.broker.cfg.Listeners
-	return len(staticListeners) > 0 && slices.ContainsFunc(staticListeners, func(static ListenerConfig) bool {
+	return slices.ContainsFunc(staticListeners, func(static ListenerConfig) bool {
 		return static.Name == c.Name && static.Host == c.Host && static.Port == c.Port && static.Threads == c.Threads
 	})
 }
@@ -234,11 +237,12 @@ func (r *reconfiguration) updateListener(
 	}
 	isSASLProperty := func(n string) bool { return strings.HasPrefix(n, "sasl.") || n == "connections.max.reauth.ms" }
 	isTLSProperty := func(n string) bool { return strings.HasPrefix(n, "ssl.") }
-	if config.Protocol.SASL() && slices.ContainsFunc(slices.Collect(maps.Keys(altered)), isSASLProperty) {
+	alteredNames := slices.Collect(maps.Keys(altered))
+	if config.Protocol.SASL() && slices.ContainsFunc(alteredNames, isSASLProperty) {
 		l.loadSASL(&config, p)
 		r.reloaded = append(r.reloaded, old.Name)
 	}
-	if config.Protocol.TLS() && slices.ContainsFunc(slices.Collect(maps.Keys(altered)), isTLSProperty) {
+	if config.Protocol.TLS() && slices.ContainsFunc(alteredNames, isTLSProperty) {
 		if err := r.renewTLS(l, updated); err != nil {
 			return nil, err
 		}
@@ -259,15 +263,20 @@ func (r *reconfiguration) renewTLS(l *configLoader, listener *boundListener) err
 	if err != nil {
 		return errors.New(errorPrefix + "errors.InvalidConfigurationException: " + err.Error())
 	}
-	r.newLoader(r.broker.cfg.Properties).decode(&static, scope{listener: listener.Name})
-	if err = keystore.CheckRenewals(listener.nextTLS.Certificates, config.Certificates, static.AllowDNChanges, static.AllowSANChanges); err != nil {
+	staticLoader := r.newLoader(r.broker.cfg.Properties)
+	staticLoader.decode(&static, scope{listener: listener.Name})
+	oldCertificates := listener.nextTLS.Certificates // nextTLS still holds the current configuration
+	err = keystore.CheckRenewals(oldCertificates, config.Certificates, static.AllowDNChanges, static.AllowSANChanges)
+	if err != nil {
 		return errors.New(errorPrefix + "config.ConfigException: " + err.Error())
 	}
 	rules, err := sasl.ParseRules(effective.MappingRules)
 	if err != nil {
 		return err
 	}
-	listener.nextTLS, listener.TLS, listener.Principals = config, config, rules
+	listener.nextTLS = config
+	listener.TLS = config
+	listener.Principals = rules
 	return nil
 }
 
@@ -281,10 +290,11 @@ func (l *configLoader) reloadTLS(c *ListenerConfig, p listenerProperties) (*tls.
 		return nil, errors.New("SSL key store is specified, but key store password is not specified.") //nolint:revive,staticcheck // the message is Kafka's, with its capital letter and period
 	}
 	config := l.loadTLS(c.Name, c.Protocol)
+	storeTypes := map[string]string{p.KeystoreLocation: p.KeystoreType, p.TruststoreLocation: p.TruststoreType}
 	// A problem with a store's file starts with the file's location. Reword it as Kafka does.
 	for _, problem := range l.problems {
 		text := problem.Err.Error()
-		for location, storeType := range map[string]string{p.KeystoreLocation: p.KeystoreType, p.TruststoreLocation: p.TruststoreType} {
+		for location, storeType := range storeTypes {
 			if location != "" && strings.HasPrefix(text, location+": ") {
 				return nil, fmt.Errorf("Failed to load %s SSL keystore %s", storeType, text) //nolint:staticcheck // the message is Kafka's, with its capital letter
 			}
@@ -372,7 +382,7 @@ func (r *reconfiguration) commit() (finish func()) {
 			closeConnections()
 		}
 		if len(r.removed) > 0 {
-			b.publishListeners(nil)
+			b.publishListeners(nil) // the removed listeners have no connections any more
 		}
 	}
 }
@@ -408,18 +418,20 @@ func (b *Broker) publishListeners(removed []*boundListener) {
 	plainUsers := map[string]map[string]string{}
 	lifetimes := map[string]map[string]time.Duration{}
 	for _, l := range slices.Concat(removed, *b.listeners.Load()) {
-		if l.advertised.Port == 0 {
+		if l.advertised.Port == 0 { // a new listener
 			host, port := b.advertisedAddress(context.Background(), l)
 			l.advertised = api.Endpoint{Host: host, Port: port}
+			advertised := net.JoinHostPort(host, strconv.Itoa(int(port)))
 			b.log.Info("listening", slog.String("listener", l.Name), slog.String("protocol", string(l.Protocol)),
-				slog.String("address", l.bound.String()), slog.String("advertised",
-					net.JoinHostPort(host, strconv.Itoa(int(port)))))
+				slog.String("address", l.bound.String()), slog.String("advertised", advertised))
 		}
 		apiListeners[l.Name] = api.Listener{
 			Advertised: l.advertised, Protocol: string(l.Protocol), Principals: l.Principals,
 		}
 		if l.Protocol.SASL() {
-			mechanisms[l.Name], plainUsers[l.Name], lifetimes[l.Name] = l.Mechanisms, l.Plain, l.MaxReauth
+			mechanisms[l.Name] = l.Mechanisms
+			plainUsers[l.Name] = l.Plain
+			lifetimes[l.Name] = l.MaxReauth
 		}
 	}
 	b.api.SetListeners(apiListeners)

@@ -155,11 +155,13 @@ func TestClientsKeepWorkingWhileThreadCountsChange(t *testing.T) {
 			}
 		})
 	}
+	networkThreads := []string{"4", "8", "4", "2", "1", "2"}
+	ioThreads := []string{"8", "16", "8", "4", "4", "8"}
 	for round := range rounds {
 		// A change may close the connection that requested it, after the response, so each change uses a new
 		// connection.
 		mustAlter(dial(t, b.Addr("PLAINTEXT")), "1", map[string]*string{
-			"num.network.threads": &[]string{"4", "8", "4", "2", "1", "2"}[round], "num.io.threads": &[]string{"8", "16", "8", "4", "4", "8"}[round],
+			"num.network.threads": &networkThreads[round], "num.io.threads": &ioThreads[round],
 		})
 	}
 	cancel()
@@ -188,6 +190,7 @@ func TestClientsKeepWorkingWhileThreadCountsChange(t *testing.T) {
 // processorIDs returns the distinct IDs of the network threads that serve the connections.
 func processorIDs(connections []protocol.ListClientConnectionsResponseConnection) (ids []string) {
 	for i := range connections {
+		// A connection ID has the form local-remote-thread-index.
 		parts := strings.Split(connections[i].ConnectionID, "-")
 		if id := parts[len(parts)-2]; !slices.Contains(ids, id) {
 			ids = append(ids, id)
@@ -409,7 +412,11 @@ func TestValidatedOrFailedListenerChangeLeavesNoSocket(t *testing.T) {
 	r := dial(t, b.Addr("PLAINTEXT"))
 	port := freePort(t)
 	value := fmt.Sprintf("PLAINTEXT://127.0.0.1:0,ADDED://127.0.0.1:%d", port)
-	code, message := sendAlteration(r, false, true, "1", func(add func(string, kmsg.IncrementalAlterConfigOp, *string)) { add("listeners", 0, &value) })
+	const legacy, validateOnly = false, true
+	setListeners := func(add func(string, kmsg.IncrementalAlterConfigOp, *string)) {
+		add("listeners", kmsg.IncrementalAlterConfigOpSet, &value)
+	}
+	code, message := sendAlteration(r, legacy, validateOnly, "1", setListeners)
 	if code != 0 {
 		t.Fatalf("validate = %d %s", code, message)
 	}

@@ -45,7 +45,9 @@ func TestResourceConfigRequestsGetKafkasResponses(t *testing.T) { //nolint:tpara
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Version = 7
 	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t", 1, 1
+	topic.Topic = "t"
+	topic.NumPartitions = 1
+	topic.ReplicationFactor = 1
 	create.Topics = append(create.Topics, topic)
 	if got := roundTrip[*kmsg.CreateTopicsResponse](r, create).Topics[0]; got.ErrorCode != 0 {
 		t.Fatalf("create topic t: %d", got.ErrorCode)
@@ -80,7 +82,9 @@ func runResourceStep(r *rawConn, s *resourceStep) []string {
 		resource.ResourceType, resource.ResourceName = kind, s.Name
 		for _, c := range s.Configs {
 			config := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-			config.Name, config.Op, config.Value = c.Name, alterConfigOp(c.Op), c.Value
+			config.Name = c.Name
+			config.Op = alterConfigOp(c.Op)
+			config.Value = c.Value
 			resource.Configs = append(resource.Configs, config)
 		}
 		req.Resources = append(req.Resources, resource)
@@ -103,7 +107,9 @@ func runResourceStep(r *rawConn, s *resourceStep) []string {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		req.Version, req.IncludeSynonyms = 4, true
 		resource := kmsg.NewDescribeConfigsRequestResource()
-		resource.ResourceType, resource.ResourceName, resource.ConfigNames = kind, s.Name, s.Names
+		resource.ResourceType = kind
+		resource.ResourceName = s.Name
+		resource.ConfigNames = s.Names
 		req.Resources = append(req.Resources, resource)
 		got := roundTrip[*kmsg.DescribeConfigsResponse](r, req).Resources[0]
 		var configs []string
@@ -118,7 +124,8 @@ func runResourceStep(r *rawConn, s *resourceStep) []string {
 		return append([]string{fmt.Sprintf("%d %s", got.ErrorCode, orNil(got.ErrorMessage))}, sorted(configs)...)
 	default:
 		req := kmsg.NewPtrListConfigResourcesRequest()
-		if req.Version = 1; s.Kind > 0 {
+		req.Version = 1
+		if s.Kind > 0 {
 			req.ResourceTypes = []int8{s.Kind}
 		}
 		got := roundTrip[*kmsg.ListConfigResourcesResponse](r, req)
@@ -209,7 +216,9 @@ func TestTopicListConfigsHaveNoDuplicates(t *testing.T) {
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Version = 7
 	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t", 1, 1
+	topic.Topic = "t"
+	topic.NumPartitions = 1
+	topic.ReplicationFactor = 1
 	create.Topics = append(create.Topics, topic)
 	roundTrip[*kmsg.CreateTopicsResponse](r, create)
 	for _, c := range []struct {

@@ -79,7 +79,8 @@ func startChild(t *testing.T, dir string, env ...string) *childProcess {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(context.WithoutCancel(t.Context()), exe)
-	cmd.Env = append(append(os.Environ(), childDirEnv+"="+dir), env...)
+	cmd.Env = append(os.Environ(), childDirEnv+"="+dir)
+	cmd.Env = append(cmd.Env, env...)
 	cmd.Stderr = t.Output()
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
@@ -97,7 +98,7 @@ func startChild(t *testing.T, dir string, env ...string) *childProcess {
 		_ = stdin.Close() // the pipe is closed already if the child was killed
 		c.kill()
 	})
-	line := make([]byte, 64)
+	line := make([]byte, 64) // enough for an address and port
 	n, err := stdout.Read(line)
 	if err != nil {
 		t.Fatalf("the child broker said nothing: %v", err)
@@ -251,7 +252,10 @@ func TestShutdownEndsPendingRequests(t *testing.T) {
 	r := dial(t, b.Addr("PLAINTEXT"))
 	roundTrip[*kmsg.MetadataResponse](r, autoCreateRequest("waited-for"))
 	fetch := kmsg.NewPtrFetchRequest()
-	fetch.Version, fetch.MaxWaitMillis, fetch.MinBytes, fetch.MaxBytes = 12, 60_000, 1, 1<<20
+	fetch.Version = 12
+	fetch.MaxWaitMillis = 60_000
+	fetch.MinBytes = 1
+	fetch.MaxBytes = 1 << 20
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.PartitionMaxBytes = 1 << 20
 	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "waited-for", Partitions: []kmsg.FetchRequestTopicPartition{p}}}

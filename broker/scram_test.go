@@ -14,7 +14,11 @@ func TestFirstErrorForASCRAMUserIsReturned(t *testing.T) {
 	r := dial(t, start(t, plainConfig()).Addr("PLAINTEXT"))
 	upsertion := func(user string, iterations int32, salt string) kmsg.AlterUserSCRAMCredentialsRequestUpsertion {
 		u := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
-		u.Name, u.Mechanism, u.Iterations, u.Salt, u.SaltedPassword = user, 1, iterations, []byte(salt), []byte("salted")
+		u.Name = user
+		u.Mechanism = 1
+		u.Iterations = iterations
+		u.Salt = []byte(salt)
+		u.SaltedPassword = []byte("salted")
 		return u
 	}
 	deletion := kmsg.NewAlterUserSCRAMCredentialsRequestDeletion()

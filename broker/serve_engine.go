@@ -72,10 +72,14 @@ func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var hosts []*engine.Host
-	serveErrs := make(chan error, 2)
+	serveErrs := make(chan error, 2) // room for the results of the engine and the metadata log
 	panicHandler := panics.New(cfg.Log)
+	// startHost starts a server in the background and returns its address. The name is used in errors.
 	startHost := func(name string, options engine.HostOptions) (string, error) {
-		options.ClusterID, options.Advertised, options.Log, options.Refuse = clusterID, cfg.Advertised, cfg.Log, api.ErrorResponse
+		options.ClusterID = clusterID
+		options.Advertised = cfg.Advertised
+		options.Log = cfg.Log
+		options.Refuse = api.ErrorResponse
 		options.Panics = panicHandler
 		h, listenErr := engine.Listen(ctx, options)
 		if listenErr != nil {

@@ -38,7 +38,10 @@ func joinShareGroup(root *superUser, member *rawConn) *shareMember {
 		root.t.Fatalf("alter the group: %+v", resp.Resources[0])
 	}
 	join := kmsg.NewPtrShareGroupHeartbeatRequest()
-	join.Version, join.GroupID, join.MemberID, join.SubscribedTopicNames = 1, shareGroupID, shareMemberID, []string{"one", "two"}
+	join.Version = 1
+	join.GroupID = shareGroupID
+	join.MemberID = shareMemberID
+	join.SubscribedTopicNames = []string{"one", "two"}
 	if resp := roundTrip[*kmsg.ShareGroupHeartbeatResponse](member, join); resp.ErrorCode != 0 {
 		root.t.Fatalf("join the group: %d", resp.ErrorCode)
 	}
@@ -55,11 +58,17 @@ const (
 func (s *shareMember) sendShareFetch(maxWait time.Duration, topics ...string) *kmsg.ShareFetchRequest {
 	s.t.Helper()
 	req := kmsg.NewPtrShareFetchRequest()
-	req.Version, req.GroupID, req.MemberID, req.ShareSessionEpoch = 1, new(shareGroupID), new(shareMemberID), s.epoch
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.MaxRecords, req.BatchSize = int32(maxWait.Milliseconds()), 1, 1<<20, 100, 100
+	req.Version = 1
+	req.GroupID = new(shareGroupID)
+	req.MemberID = new(shareMemberID)
+	req.ShareSessionEpoch = s.epoch
+	req.MaxWaitMillis = int32(maxWait.Milliseconds())
+	req.MinBytes, req.MaxBytes = 1, 1<<20
+	req.MaxRecords, req.BatchSize = 100, 100
 	for _, name := range topics {
 		topic := kmsg.NewShareFetchRequestTopic()
-		topic.TopicID, topic.Partitions = s.ids[name], []kmsg.ShareFetchRequestTopicPartition{kmsg.NewShareFetchRequestTopicPartition()}
+		topic.TopicID = s.ids[name]
+		topic.Partitions = []kmsg.ShareFetchRequestTopicPartition{kmsg.NewShareFetchRequestTopicPartition()}
 		req.Topics = append(req.Topics, topic)
 	}
 	s.send(req)
@@ -109,7 +118,9 @@ func (u *superUser) produce() {
 	u.t.Helper()
 	for _, name := range []string{"one", "two"} {
 		p := kmsg.NewPtrProduceRequest()
-		p.Version, p.Acks, p.TimeoutMillis = 9, 1, 1000
+		p.Version = 9
+		p.Acks = 1
+		p.TimeoutMillis = 1000
 		p.Topics = []kmsg.ProduceRequestTopic{{Topic: name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: 0, Records: batch("v")}}}}
 		if resp := roundTrip[*kmsg.ProduceResponse](u.rawConn, p); resp.Topics[0].Partitions[0].ErrorCode != 0 {
 			u.t.Fatalf("produce: %+v", resp.Topics[0])

@@ -25,9 +25,14 @@ type regexMember struct {
 func (m *regexMember) heartbeat(regex string) ([]string, bool) {
 	m.t.Helper()
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	req.Version, req.Group, req.MemberID, req.MemberEpoch = 1, "regular", "member", m.epoch
+	req.Version = 1
+	req.Group = "regular"
+	req.MemberID = "member"
+	req.MemberEpoch = m.epoch
 	if regex != "" {
-		req.RebalanceTimeoutMillis, req.SubscribedTopicRegex, req.Topics = 10_000, &regex, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		req.RebalanceTimeoutMillis = 10_000
+		req.SubscribedTopicRegex = &regex
+		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 	resp := roundTrip[*kmsg.ConsumerGroupHeartbeatResponse](m.rawConn, req)
 	if resp.ErrorCode != 0 {
@@ -108,7 +113,9 @@ func TestRegexSubscriptionMatchesNewTopicsAfterARestart(t *testing.T) {
 	}
 	heartbeat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	rejoin := func() {
-		heartbeat.MemberEpoch, heartbeat.SubscribedTopicRegex, heartbeat.RebalanceTimeoutMillis = 0, new("seen.*"), 60_000
+		heartbeat.MemberEpoch = 0
+		heartbeat.SubscribedTopicRegex = new("seen.*")
+		heartbeat.RebalanceTimeoutMillis = 60_000
 		heartbeat.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 	// returns a condition that sends a heartbeat and reports whether the assignment has n topics
@@ -122,7 +129,10 @@ func TestRegexSubscriptionMatchesNewTopicsAfterARestart(t *testing.T) {
 			if resp.ErrorCode != 0 {
 				t.Fatalf("ConsumerGroupHeartbeat = %+v", resp)
 			}
-			heartbeat.MemberEpoch, heartbeat.SubscribedTopicRegex, heartbeat.RebalanceTimeoutMillis, heartbeat.Topics = resp.MemberEpoch, nil, -1, nil
+			heartbeat.MemberEpoch = resp.MemberEpoch
+			heartbeat.SubscribedTopicRegex = nil
+			heartbeat.RebalanceTimeoutMillis = -1
+			heartbeat.Topics = nil
 			if resp.Assignment == nil {
 				return false
 			}

@@ -28,7 +28,8 @@ const (
 // groups. It returns the broker and root's connection.
 func startQuotaBroker(t *testing.T, extraProperties ...string) (*broker.Broker, *superUser) {
 	t.Helper()
-	b := admintest.Real(t, authorizedConfig(append(strings.Fields(longWindow), extraProperties...)...))
+	properties := append(strings.Fields(longWindow), extraProperties...)
+	b := admintest.Real(t, authorizedConfig(properties...))
 	root := &superUser{login(t, b.Addr("SASL_PLAINTEXT"), "root"), map[string][16]byte{}}
 	root.replaceACLs(parseACLs(t, "allow ALL Topic *; allow READ Group *"))
 	return b, root
@@ -61,7 +62,9 @@ func produceRequest(topic string, size int) *kmsg.ProduceRequest {
 // fetchAllRequest returns a request that fetches the topic "t" from its start.
 func fetchAllRequest() *kmsg.FetchRequest {
 	req, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	req.Version, req.MaxBytes, partition.PartitionMaxBytes = 12, math.MaxInt32, math.MaxInt32
+	req.Version = 12
+	req.MaxBytes = math.MaxInt32
+	partition.PartitionMaxBytes = math.MaxInt32
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 	return req
 }
@@ -296,7 +299,9 @@ func TestAProxySendsNothingAheadOfAThrottledProduce(t *testing.T) {
 // sendAs sends req with a client ID.
 func sendAs(r *rawConn, clientID string, req kmsg.Request) {
 	r.t.Helper()
-	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, 7)
+	const correlationID = 7 // the ID that readResponse expects
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID))
+	frame := formatter.AppendRequest(nil, req, correlationID)
 	r.sendBytes(frame)
 }
 

@@ -43,7 +43,8 @@ func TestTopicJustCreatedByAnotherBrokerIsAuthorizedByID(t *testing.T) {
 		},
 		"fetch": func(id [16]byte) kmsg.Request {
 			req := kmsg.NewPtrFetchRequest()
-			req.Version, req.Topics = 13, []kmsg.FetchRequestTopic{{TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{{}, {Partition: 1}}}}
+			req.Version = 13
+			req.Topics = []kmsg.FetchRequestTopic{{TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{{}, {Partition: 1}}}}
 			return req
 		},
 		"commit": func(id [16]byte) kmsg.Request {

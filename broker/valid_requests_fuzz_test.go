@@ -37,7 +37,8 @@ func FuzzValidRequests(f *testing.F) {
 			if req == nil {
 				t.Fatalf("key %d is served, but the test has no request for it", row.ApiKey)
 			}
-			req.SetVersion(row.MinVersion + int16(filler.IntN(int(row.MaxVersion-row.MinVersion)+1)))
+			versionCount := int(row.MaxVersion-row.MinVersion) + 1
+			req.SetVersion(row.MinVersion + int16(filler.IntN(versionCount)))
 			filler.fill(reflect.ValueOf(req).Elem())
 			if closeRequest, ok := req.(*protocol.CloseConnectionsRequest); ok {
 				closeRequest.ValidateOnly = true // otherwise it would legitimately close the other connections
@@ -174,7 +175,7 @@ func (filler *randomFiller) fill(v reflect.Value) {
 			v.SetBytes(filler.bytes())
 			return
 		}
-		if n := filler.IntN(5) - 1; n >= 0 {
+		if n := filler.IntN(5) - 1; n >= 0 { // -1 leaves the slice nil
 			v.Set(reflect.MakeSlice(v.Type(), n, n))
 			for i := range n {
 				filler.fill(v.Index(i))
@@ -189,15 +190,18 @@ func (filler *randomFiller) fill(v reflect.Value) {
 	case reflect.Bool:
 		v.SetBool(filler.IntN(2) == 0)
 	case reflect.Float64:
-		v.SetFloat([]float64{0, 1, -1, math.Inf(1), math.NaN(), filler.Float64()}[filler.IntN(6)])
+		candidates := []float64{0, 1, -1, math.Inf(1), math.NaN(), filler.Float64()}
+		v.SetFloat(candidates[filler.IntN(len(candidates))])
 	default:
 		if !v.CanInt() {
 			panic("no way to fill a " + v.Kind().String())
 		}
 		bits := v.Type().Bits()
-		v.SetInt([]int64{
-			0, 0, 1, -1, int64(filler.IntN(10)), math.MaxInt64 >> (64 - bits), math.MinInt64 >> (64 - bits), int64(filler.Uint64()) >> (64 - bits) >> filler.IntN(bits),
-		}[filler.IntN(8)])
+		unusedBits := 64 - bits
+		small := int64(filler.IntN(10))
+		anyMagnitude := int64(filler.Uint64()) >> unusedBits >> filler.IntN(bits)
+		candidates := []int64{0, 0, 1, -1, small, math.MaxInt64 >> unusedBits, math.MinInt64 >> unusedBits, anyMagnitude}
+		v.SetInt(candidates[filler.IntN(len(candidates))])
 	}
 }
 

@@ -19,7 +19,10 @@ func TestALongPollHoldsNoWorker(t *testing.T) {
 	roundTrip[*kmsg.MetadataResponse](operator, autoCreateRequest("quiet"))
 	for range 10 {
 		fetch := kmsg.NewPtrFetchRequest()
-		fetch.Version, fetch.MaxWaitMillis, fetch.MinBytes, fetch.MaxBytes = 12, 60_000, 1, 1<<20
+		fetch.Version = 12
+		fetch.MaxWaitMillis = 60_000
+		fetch.MinBytes = 1
+		fetch.MaxBytes = 1 << 20
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.PartitionMaxBytes = 1 << 20
 		fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "quiet", Partitions: []kmsg.FetchRequestTopicPartition{p}}}
