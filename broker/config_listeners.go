@@ -227,7 +227,7 @@ func (l *configLoader) loadTLS(listener string, protocol Protocol) *tls.Config {
 	listenerScope := scope{listener: listener}
 	var p listenerProperties
 	l.decode(&p, listenerScope)
-	// The key is empty if no ssl.client.auth setting can apply to this listener.
+	// The key is empty if no ssl.client.auth setting applies to this listener.
 	clientAuthKey := serverconfig.ClientAuthKey(l.values(), listener, string(protocol))
 	if clientAuthKey == "" {
 		if p.ClientAuth != principal.ClientAuthNone {

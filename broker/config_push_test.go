@@ -83,6 +83,7 @@ func (r *recordingPolicy) Close() error {
 	return nil
 }
 
+// pushCount returns the number of pushes that the policy has received.
 func (r *recordingPolicy) pushCount() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

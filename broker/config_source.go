@@ -107,7 +107,7 @@ func (l *configLoader) resolveValues() bool {
 }
 
 // affectsBroker reports whether a key's value may change the broker's behaviour or make the broker refuse to start. The
-// result is false for plain "sasl.jaas.config", which takes effect only with a mechanism prefix.
+// result is false for the key "sasl.jaas.config", which takes effect only with a mechanism prefix.
 func affectsBroker(key string) bool {
 	_, unprefixed, _ := kafkaconfig.SplitListener(key)
 	name, _ := splitMechanism(unprefixed)

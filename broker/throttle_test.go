@@ -69,6 +69,7 @@ func fetchAllRequest() *kmsg.FetchRequest {
 	return req
 }
 
+// describeClientQuotas returns the client quota section of a DescribeLimits response.
 func describeClientQuotas(r *rawConn) *protocol.DescribeLimitsResponseClientQuotas {
 	r.t.Helper()
 	return roundTrip[*protocol.DescribeLimitsResponse](r, protocol.NewPtrDescribeLimitsRequest()).ClientQuotas
