@@ -18,6 +18,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
 		before := s.Port(ctx, "SSL")
+		// The stage's own admin connections count too.
 		adminCount := s.Own(ctx, "SSL")
 		descriptors := s.BrokerFiles(ctx)
 
@@ -29,6 +30,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		halfHello.Behaviour = fleet.HalfHello
 		clients := s.Fleet(ctx, silent, halfHello)
 		Expect(clients.FirstError()).NotTo(HaveOccurred(), "the kernel takes them all into the accept queue")
+		// Clients with an even ID reset their connections, and the others close theirs.
 		for i, how := range []fleet.How{fleet.RST, fleet.FIN} {
 			_, err := clients.CloseWhere(func(r fleet.Record) bool { return r.ID%2 == i }, how)
 			Expect(err).NotTo(HaveOccurred())

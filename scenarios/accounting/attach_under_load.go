@@ -17,7 +17,7 @@ import (
 
 var _ = Describe("The kernel's count", Label("accounting"), func() {
 	It("includes both existing and new connections when it starts under load", Label(stage.NoTarget), func(ctx SpecContext) {
-		stage.Alone()
+		stage.Alone() // This spec needs no lab, only the checks for leaks.
 		stage.Need(ctx, kernel.Seeding)
 		server := stage.Listen(ctx, "[::]:0")
 		silentGroup := func(clientCount int, host, sources string) fleet.Group {
@@ -58,6 +58,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		By("after the churn, the count equals the existing connections")
 		Eventually(churning.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
 		clientCount := existing.Stats().Up
+		// Held is the number of connections that the server has open.
 		Eventually(server.Held).WithContext(ctx).WithTimeout(20 * time.Second).Should(Equal(clientCount))
 		Eventually(func() int64 { return counter.Port(ctx, server).Established }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEquivalentTo(clientCount))
@@ -67,6 +68,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		report.Attach(report.Figure{
 			Name: "connections lost while attaching", Value: float64(clientCount) - float64(port.Established),
 		})
+		// Seeded is the number of connections that existed when the counter was attached.
 		Expect(port.Seeded).To(BeNumerically(">=", clientCount))
 		Expect(port.Seeded + port.Opened - port.Closed).To(BeEquivalentTo(clientCount))
 		Expect(counter.Sockets(ctx, server)).To(HaveLen(clientCount))

@@ -36,6 +36,7 @@ var _ = Describe("Every gauge of the kernel's count", Label("accounting"), func(
 		connected := clients.Stats().Connected
 
 		By("a quarter of the clients close their connections, and a quarter reset them")
+		// Of every four clients, the first closes its connection and the second resets it.
 		for i, how := range []fleet.How{fleet.FIN, fleet.RST} {
 			_, err := clients.CloseWhere(func(r fleet.Record) bool { return r.ID%4 == i }, how)
 			Expect(err).NotTo(HaveOccurred())
@@ -46,7 +47,7 @@ var _ = Describe("Every gauge of the kernel's count", Label("accounting"), func(
 
 		By("the gauges count only the stage's admin connections")
 		for listener := range users {
-			adminCount := s.Own(ctx, listener)
+			adminCount := s.Own(ctx, listener) // the stage's own admin connections
 			Eventually(func() protocol.DescribeKernelResponseGauge {
 				g := s.Port(ctx, listener).Gauge
 				return protocol.DescribeKernelResponseGauge{

@@ -16,6 +16,7 @@ var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/16"), stage.Broker("socket.listen.backlog.size=4096"))
 		uniqueClient := func(i int) fleet.Group {
 			g := s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, 1)
+			// Client i gets an address of its own, with 250 addresses in each /24.
 			g.Source = s.Network("10.1.0.0/16").At(fmt.Sprintf("10.1.%d.%d", i/250, i%250+1))
 			g.ClientID = fmt.Sprintf("id-%d", i)
 			g.Software = fmt.Sprintf("tool-%d", i)

@@ -16,17 +16,20 @@ import (
 
 // partialKafkaRequest returns the first bytes of an ApiVersions request.
 func partialKafkaRequest() []byte {
+	// The fields are the frame's length (40), API key (18), version (3), correlation ID (1) and client ID.
 	return []byte{0, 0, 0, 40, 0, 18, 0, 3, 0, 0, 0, 1, 0, 4, 't', 'e', 's', 't'}
 }
 
 var _ = Describe("The kernel's count", Label("accounting"), func() {
 	It("distinguishes TLS from plaintext by the first bytes, on any port and in any segment size", Label(stage.NoTarget), func(ctx SpecContext) {
-		stage.Alone()
+		stage.Alone() // This spec needs no lab, only the checks for leaks.
 		v4, dualStack := stage.Listen(ctx, "127.0.0.1:0"), stage.Listen(ctx, "[::]:0")
 		counter := stage.Attach(ctx, v4, dualStack)
 		hello, err := fleet.ClientHello(&tls.Config{ServerName: "broker", MinVersion: tls.VersionTLS12})
 		Expect(err).NotTo(HaveOccurred())
 
+		// send connects count clients that each write the payload in pieces of segmentSize bytes, or in one piece if
+		// segmentSize is 0. With a nil payload, the clients send nothing.
 		send := func(server *stage.Program, host string, payload []byte, segmentSize, count int) {
 			GinkgoHelper()
 			g := fleet.Group{
@@ -64,6 +67,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 			}
 
 			By("checking how the kernel classified the connections")
+			// For each host, the calls above made 10+3+5 TLS, 7+2+1 plaintext and 4+6 undecided connections.
 			hostCount := int64(len(target.hosts))
 			Eventually(protocolCounts(target.program)).WithContext(ctx).WithTimeout(20*time.Second).
 				Should(Equal([4]int64{18 * hostCount, 10 * hostCount, 10 * hostCount, 0}),

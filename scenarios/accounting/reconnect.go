@@ -99,6 +99,7 @@ var _ = Describe("After a restart", Label("accounting"), func() {
 	It("2,000 clients that reconnect, 300 at a time, overflow a backlog of 50, and every overflow is counted", func(ctx SpecContext) {
 		count := stage.Scale(2000)
 		result := reconnectAfterRestart(ctx, 50, count, 500*time.Millisecond)
+		// An overflow is certain only if there are enough clients to keep 300 connecting at a time.
 		if count > 300 {
 			Expect(result.overflows).To(BeNumerically(">", 0))
 		} else if result.overflows == 0 {

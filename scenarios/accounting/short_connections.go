@@ -17,6 +17,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/16", "fd00:1::/64"), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
 		before := s.Port(ctx, "PLAINTEXT").Gauge
+		// The stage's own admin connections count too.
 		adminCount := s.Own(ctx, "PLAINTEXT")
 
 		By("clients connect and disconnect immediately, for four seconds")

@@ -17,7 +17,7 @@ import (
 
 var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
 	It("has only the server side of a local connection, with the client's address and port", Label(stage.NoTarget), func(ctx SpecContext) {
-		stage.Alone()
+		stage.Alone() // This spec needs no lab, only the checks for leaks.
 		program := stage.Listen(ctx, "127.0.0.1:0")
 		counter := stage.Attach(ctx, program)
 
