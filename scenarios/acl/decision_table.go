@@ -35,6 +35,7 @@ func (table *decisionTable) attach() {
 	})
 }
 
+// asAny converts strings to the []any that Gomega's variadic matchers take.
 func asAny(texts []string) []any {
 	values := make([]any, len(texts))
 	for i := range texts {

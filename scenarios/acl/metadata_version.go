@@ -72,11 +72,11 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 
 		By("CIDR hosts are refused at 4.3-IV0 and at 4.4-IV0")
 		expectCIDRRefused()
-		Expect(dropMessage(setMetadataVersion(ctx, s, 31, upgrade))).To(BeZero())
+		Expect(dropMessage(setMetadataVersion(ctx, s, 31, upgrade))).To(BeZero()) // level 31 is 4.4-IV0
 		expectCIDRRefused()
 
 		By("they are accepted after the upgrade to 4.4-IV1")
-		Expect(dropMessage(setMetadataVersion(ctx, s, 32, upgrade))).To(BeZero())
+		Expect(dropMessage(setMetadataVersion(ctx, s, 32, upgrade))).To(BeZero()) // level 32 is 4.4-IV1
 		Expect(s.Create(ctx, bindingsForHosts("10.1.7.0/24", "bad/path", "10.1.7.1")...)).To(Equal([]stage.Refusal{
 			{}, {
 				Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation 'bad/path': Could not parse [bad/path]",
@@ -90,6 +90,7 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		expectDowngradesRefused := func() {
 			GinkgoHelper()
+			// The broker runs at feature level 33. Level 32 is 4.4-IV1, and 7 is the lowest supported level.
 			for _, level := range []int16{32, 31, 30, 29, 7} {
 				code, text := setMetadataVersion(ctx, s, level, safeDowngrade)
 				Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code), "to %d", level)
@@ -124,6 +125,7 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 
 	It("can be downgraded between levels without metadata changes", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Broker("metadata.version=4.4-IV0"), stage.Subnet(net4))
+		// The broker starts at feature level 31. It can go down to level 30 (4.3-IV0), but not to level 29.
 		Expect(dropMessage(setMetadataVersion(ctx, s, 30, safeDowngrade))).To(BeZero())
 		code, _ := setMetadataVersion(ctx, s, 29, safeDowngrade)
 		Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code))

@@ -16,6 +16,7 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 		s := stage.New(ctx, stage.Authorizer(), stage.Broker("auto.create.topics.enable=true"), stage.Subnet(net4))
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.8.0", "10.1.7.0")
 		bob := connectFrom(ctx, s, net4, "bob", "10.1.7.0", "10.1.8.0")
+		// metadataCode returns the topic's error code in a Metadata response to the stage's admin client.
 		metadataCode := func(topic string) int16 {
 			GinkgoHelper()
 			p := describeTopicProbe(topic)
@@ -85,6 +86,7 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 		By("a request for all topics returns only those with DESCRIBE")
 		allTopicsRequest := kmsg.NewPtrMetadataRequest()
 		allTopicsRequest.Version = 9
+		// Client 0 is at the allowed address 10.1.7.0, and client 1 is at 10.1.8.0.
 		for id, want := range [][]string{{"mine"}, {}} {
 			resp, err := alice.fleet.Call(ctx, id, allTopicsRequest)
 			Expect(err).NotTo(HaveOccurred())

@@ -17,6 +17,8 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		s.CreateTopic(ctx, "orders", 1)
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.255", "10.1.8.0")
 		inside := []string{"10.1.7.0", "10.1.7.255"}
+		// checkChanges grants the rules, adds a DENY and revokes everything, 20 times over. It checks the broker's
+		// decisions after each change.
 		checkChanges := func(allowRules ...string) {
 			for range 20 {
 				Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty(), "%v", allowRules)
@@ -72,6 +74,7 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		s.Grant(ctx, "allow bob WRITE Topic:orders")
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.1")
 		producer := connectFrom(ctx, s, net4, "bob", "10.1.9.1")
+		// checkRemoval grants the rule, and revokes it while one of alice's fetches is waiting for records.
 		checkRemoval := func(rule string) {
 			By("starting a fetch that waits for records")
 			s.Grant(ctx, rule)

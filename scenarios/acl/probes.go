@@ -29,8 +29,8 @@ type probe struct {
 }
 
 // typedCode adapts a function on a concrete response type to the signature of probe.errorCode.
-func typedCode[R kmsg.Response](code func(R) int16) func(kmsg.Response) int16 {
-	return func(resp kmsg.Response) int16 { return code(resp.(R)) } //nolint:forcetypeassert // the response type matches the request
+func typedCode[R kmsg.Response](extractCode func(R) int16) func(kmsg.Response) int16 {
+	return func(resp kmsg.Response) int16 { return extractCode(resp.(R)) } //nolint:forcetypeassert // the response type matches the request
 }
 
 // firstErrorCode returns the first code that is not 0, or 0 if there is none.
@@ -79,16 +79,16 @@ func fetchErrorCode(r *kmsg.FetchResponse) int16 {
 func fetchRequest(topic string, maxWait time.Duration) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = 11
-	req.ReplicaID = -1
+	req.ReplicaID = -1 // a consumer, not a follower
 	req.MaxWaitMillis = int32(maxWait.Milliseconds())
 	req.MaxBytes = 1 << 20
 	req.MinBytes = 1
-	req.SessionEpoch = -1
+	req.SessionEpoch = -1 // no fetch session
 	t := kmsg.NewFetchRequestTopic()
 	t.Topic = topic
 	partition := kmsg.NewFetchRequestTopicPartition()
 	partition.PartitionMaxBytes = 1 << 20
-	partition.CurrentLeaderEpoch = -1
+	partition.CurrentLeaderEpoch = -1 // unknown
 	t.Partitions = append(t.Partitions, partition)
 	req.Topics = append(req.Topics, t)
 	return req
@@ -138,7 +138,7 @@ func describeGroupProbe(group string) probe {
 func idempotenceProbe() probe {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.Version = 4
-	req.ProducerID = -1
+	req.ProducerID = -1 // The producer has no ID or epoch yet.
 	req.ProducerEpoch = -1
 	return probe{req, typedCode(func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })}
 }

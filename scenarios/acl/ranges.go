@@ -58,6 +58,7 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		By("the ACLs allow no other user and no other operation")
 		Expect(bob.allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty(), "the ACL allows only alice")
 		Expect(inside4.allowedAddresses(ctx, produceProbe("orders"))).To(BeEmpty(), "the ACL allows only READ")
+		// The spec sent four probes from 256 addresses each, and one probe from the 12 addresses outside the ranges.
 		reportDecisionCount(256*4+12, "one connection each")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
@@ -173,7 +174,7 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
-// intersect returns the addresses that are also in the wanted list, in their original order.
+// intersect returns the elements of addresses that are also in wanted, keeping their order.
 func intersect(addresses, wanted []string) []string {
 	var common []string
 	for _, address := range addresses {

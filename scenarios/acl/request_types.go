@@ -30,6 +30,8 @@ func checkRequests(ctx SpecContext, wideHost string, narrowHosts []string, extra
 	inside, outside := []string{"10.1.7.0", "10.1.7.255"}, []string{"10.1.6.255", "10.1.8.0"}
 	alice := connectFrom(ctx, s, net4, "alice", append(inside, outside...)...)
 	admin := connectFrom(ctx, s, net4, "admin", inside...)
+	// grant creates ACLs for all operations on each resource that the probes use. permission is the start of the rule
+	// text, such as "allow alice".
 	grant := func(permission string, hosts ...string) {
 		for _, host := range hosts {
 			var rules []string

@@ -33,6 +33,7 @@ type userClients struct {
 func connectFrom(ctx context.Context, s *stage.Stage, subnet, user string, addresses ...string) *userClients {
 	GinkgoHelper()
 	g := s.Group(subnet, "SASL_PLAINTEXT", user, len(addresses))
+	// Replace the group's default source addresses. From describes those defaults, so it is cleared.
 	g.Source, g.From = s.Network(subnet).These(addresses...), nil
 	return connect(ctx, s, g)
 }
@@ -42,6 +43,7 @@ func connectFrom(ctx context.Context, s *stage.Stage, subnet, user string, addre
 func connectFromRange(ctx context.Context, s *stage.Stage, subnet, prefix, user string, count int) *userClients {
 	GinkgoHelper()
 	g := s.Group(subnet, "SASL_PLAINTEXT", user, count)
+	// Replace the group's default source addresses. From describes those defaults, so it is cleared.
 	g.Source, g.From = s.Network(subnet).Every(prefix), nil
 	return connect(ctx, s, g)
 }
@@ -72,7 +74,7 @@ func (c *userClients) errorCodes(ctx context.Context, p probe) map[string]int16 
 		}
 		codes[address] = send()
 		if isCoordinatorPending(codes[address]) {
-			c.stage.Coordinators(ctx)
+			c.stage.Coordinators(ctx) // waits until the coordinators are available
 			Eventually(func() int16 {
 				codes[address] = send()
 				return codes[address]
