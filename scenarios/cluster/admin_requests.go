@@ -36,6 +36,7 @@ func deleteACLs(ctx context.Context, broker kmsg.Requestor, topic string) (code 
 	return aclErrorCode(err)
 }
 
+// topicPattern returns the ACL resource pattern that matches exactly this topic.
 func topicPattern(topic string) acl.Pattern {
 	return acl.Pattern{Type: acl.Topic, Name: topic, Kind: acl.Literal}
 }

@@ -27,15 +27,15 @@ const (
 	adminTimeout = 5 * time.Second
 )
 
-// adminWriter creates ACLs and users in the background, on each broker in turn. It remembers the acknowledged changes,
-// so that [adminWriter.finish] can check that none was lost.
+// adminWriter creates ACLs and users in the background, cycling through the brokers. It remembers the acknowledged
+// changes, so that [adminWriter.finish] can check that none was lost.
 type adminWriter struct {
 	stage   *stage.Stage
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	// Only the goroutine of [adminWriter.run] may use the following fields until it has exited. The two sets hold the
-	// topics of the ACLs, and the names of the users, whose creation a broker acknowledged.
+	// The following fields belong to the goroutine of [adminWriter.run] until that goroutine has exited. The two sets
+	// hold the ACL topics and the user names whose creation a broker acknowledged.
 	ackedACLTopics, ackedUsers map[string]bool
 	// failures counts the failed requests by error text.
 	failures map[string]int
@@ -119,7 +119,7 @@ func (w *adminWriter) finish(ctx context.Context) {
 	}
 }
 
-// missingNames returns the sorted names that are in the first set but not in the second.
+// missingNames returns the sorted names that are in want but not in got.
 func missingNames(want, got map[string]bool) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(name string) bool { return got[name] })
 }

@@ -19,6 +19,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		advertised := map[string]bool{}
 		for _, b := range s.All() {
 			for _, listener := range []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} {
+				// Told returns the host:port addresses that the broker advertises to a client of this listener.
 				for _, host := range b.Told(ctx, clientNet, listener, "alice", topic, franzGo.group()) {
 					advertised[host] = true
 				}

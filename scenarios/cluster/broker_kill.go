@@ -19,6 +19,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		killed := s.Broker(2)
 		Expect(killed.Node().Kill(ctx)).To(Succeed())
 		start := time.Now()
+		// Faces returns the IDs of the brokers that broker 1 advertises.
 		Eventually(s.Broker(1).Faces).WithContext(ctx).WithTimeout(timeout).
 			Should(Equal([]int32{1, 3}), "advertised brokers")
 		report.Attach(report.Figure{

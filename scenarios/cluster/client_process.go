@@ -30,6 +30,7 @@ func startClientProcess(ctx context.Context, s *stage.Stage, lib library, args [
 	GinkgoHelper()
 	const producerListener, consumerListener = "SASL_SSL", "SSL"
 	configFile := s.Lab().Properties
+	// librdkafka reads the kcat version of each configuration file.
 	if lib == librdkafka {
 		configFile = func(listener, user string) string {
 			return strings.TrimSuffix(s.Lab().Properties(listener, user), ".properties") + ".kcat"
@@ -42,7 +43,7 @@ func startClientProcess(ctx context.Context, s *stage.Stage, lib library, args [
 			s.Bootstrap(producerListener), s.Bootstrap(consumerListener),
 			topic, strconv.Itoa(partitions), lib.group(), strconv.FormatInt(produceInterval.Milliseconds(), 10)),
 		Stdout: &stage.Lines{Each: func(line string) {
-			if line == "settled" {
+			if line == "settled" { // The program prints this line when it has flushed.
 				markFlushed()
 			} else if !recordOutputLine(j, lib, line) {
 				GinkgoWriter.Println(lib, line)
@@ -71,6 +72,7 @@ func recordOutputLine(j *journal, lib library, line string) bool {
 		return false
 	}
 	key := stream{lib, int32(partition)}
+	// The program prints only the record's number, so rebuild the record's value.
 	value := strings.ToLower(string(lib)) + "-" + words[2]
 	if words[0] == "refused" {
 		j.recordFailure(key, words[3])

@@ -21,8 +21,8 @@ const (
 	// writerCount is the number of concurrent admin clients. Half of them send their requests to broker 1, and half to
 	// broker 2.
 	writerCount = 100
-	// sharedNameCount is the number of names that the writers share for ACL topics, users and quotas. In each of its
-	// roundsPerWriter rounds, a writer changes the ACLs, the user and the quota of one name.
+	// sharedNameCount is the number of names that the writers share for ACL topics, users and quotas. roundsPerWriter
+	// is how many times each writer picks a name and changes the ACLs, the user and the quota with that name.
 	sharedNameCount, roundsPerWriter = 5, 5
 )
 
@@ -45,6 +45,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		By("changing the same ACLs, users and quotas on two brokers")
 		begin := time.Now()
 		writeConflictingChanges(ctx, s)
+		// A writer makes four changes in each of its rounds.
 		report.Attach(report.Figure{Name: "concurrent changes", Value: 4 * writerCount * roundsPerWriter})
 		report.Attach(report.Figure{
 			Name: "time for the concurrent changes", Value: time.Since(begin).Seconds(), Unit: "s",

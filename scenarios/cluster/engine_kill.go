@@ -16,7 +16,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		s := newCluster(ctx)
 		load := startWorkload(ctx, s)
 		earlierRule := createMarkerACL(ctx, s.Broker(1), "before-the-kill")
-		s.Scram(ctx, "dave", "SCRAM-SHA-256")
+		s.Scram(ctx, "dave", "SCRAM-SHA-256") // creates the user
 		pids := make([]int, 0, len(s.All()))
 		for _, b := range s.All() {
 			pids = append(pids, b.PID(ctx))

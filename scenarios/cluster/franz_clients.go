@@ -65,8 +65,8 @@ func failoverOptions() []kgo.Opt {
 	}
 }
 
-// produce sends records to the partitions in turn, and adds each result to the journal. When ctx ends, it waits for the
-// records in flight and returns.
+// produce sends one record per [produceInterval], cycling through the partitions, and adds each result to the journal.
+// When ctx ends, it waits for the records in flight and returns.
 func (f *franzClients) produce(ctx context.Context, producer *kgo.Client, producerID int) {
 	tick := time.NewTicker(produceInterval)
 	defer tick.Stop()

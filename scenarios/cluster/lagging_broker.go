@@ -31,8 +31,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			slowest = max(slowest, time.Since(start))
 			expectACLOnAllBrokers(ctx, s, "deny carol READ Topic:"+topic)
 			s.Broker(2).Revoke(ctx, "deny carol READ Topic:"+topic)
-			// Wait until every broker has applied the removal. Otherwise the next round could mistake the old ACL for
-			// the new one.
+			// Wait until every broker has applied the removal. Otherwise the next iteration could mistake the old ACL
+			// for the new ACL.
 			for _, b := range s.All() {
 				Eventually(func() bool { return b.HasRule(ctx, "deny carol READ Topic:"+topic) }).
 					WithContext(ctx).WithTimeout(timeout).WithPolling(time.Millisecond).Should(BeFalse())

@@ -37,6 +37,7 @@ func (lib library) group() string { return groupPrefix + strings.ToLower(string(
 //go:embed programs
 var programs embed.FS
 
+// programSource returns the content of a file in the embedded "programs" directory.
 func programSource(name string) []byte {
 	text, err := programs.ReadFile("programs/" + name)
 	if err != nil {
@@ -108,8 +109,11 @@ type javaBuild struct {
 	loggingJars     []string
 }
 
+// archive returns the path of the JVM's class data sharing archive.
 func (b javaBuild) archive() string { return filepath.Join(b.dir, "load.jsa") }
-func (b javaBuild) jar() string     { return filepath.Join(b.dir, "load.jar") }
+
+// jar returns the path of the compiled program.
+func (b javaBuild) jar() string { return filepath.Join(b.dir, "load.jar") }
 
 // command returns the program's command line with extra JVM options, without the program's arguments.
 func (b javaBuild) command(options ...string) []string {

@@ -19,16 +19,16 @@ func TestJavaLoadProgramIsCompiledAndCached(t *testing.T) {
 	if _, err := exec.LookPath(jdkTool("javac")); err != nil {
 		t.Skipf("missing dependency: %v", err)
 	}
-	line, err := javaProgram(t.Context())
+	args, err := javaProgram(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	const option = "-XX:SharedArchiveFile="
-	i := slices.IndexFunc(line, func(arg string) bool { return strings.HasPrefix(arg, option) })
+	i := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, option) })
 	if i < 0 {
-		t.Fatalf("javaProgram = %q, want a command line with %s", line, option)
+		t.Fatalf("javaProgram = %q, want a command line with %s", args, option)
 	}
-	if _, err := os.Stat(strings.TrimPrefix(line[i], option)); err != nil {
+	if _, err := os.Stat(strings.TrimPrefix(args[i], option)); err != nil {
 		t.Errorf("the class archive was not kept: %v", err)
 	}
 }

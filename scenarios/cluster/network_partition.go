@@ -19,6 +19,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		partitioned := s.Broker(3)
 		heal := partitioned.Cut(ctx, "engine")
 		start := time.Now()
+		// Faces returns the IDs of the brokers that broker 1 advertises.
 		Eventually(s.Broker(1).Faces).WithContext(ctx).WithTimeout(timeout).
 			Should(Equal([]int32{1, 2}), "advertised brokers")
 		report.Attach(report.Figure{
@@ -26,7 +27,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			Value: time.Since(start).Seconds(),
 			Unit:  "s",
 		})
-		// Connect to a client listener, because a fenced broker keeps its inter-broker listener open.
+		// Knock connects and sends ApiVersions. Use a client listener, because a fenced broker keeps its inter-broker
+		// listener open.
 		Eventually(func() error { return partitioned.Knock(ctx, clientNet, "SASL_PLAINTEXT") }).
 			WithContext(ctx).WithTimeout(timeout).
 			ShouldNot(Succeed(), "a fenced broker must refuse new clients")

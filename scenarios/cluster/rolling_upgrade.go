@@ -20,7 +20,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		for _, b := range s.All() {
 			Expect(s.Upgrade(ctx, "4.4-IV1")).
 				NotTo(BeZero(), "the upgrade must fail while %s runs the older version", b.Name())
-			b.Rewrite(maxVersionKey, "")
+			b.Rewrite(maxVersionKey, "") // removes the key from server.properties
 			Expect(b.Node().Restart(ctx)).To(Succeed())
 			Eventually(b.Ping).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 			load.expectProgress(ctx)

@@ -139,14 +139,14 @@ func (w *workload) stopAndVerify(ctx context.Context) {
 func (w *workload) expectExactlyOnce(positionsByValue map[string][]position) {
 	GinkgoHelper()
 	var lost, duplicated []string
-	for value, location := range w.ackedRecords() {
+	for value, ackedAt := range w.ackedRecords() {
 		if len(positionsByValue[value]) == 0 {
-			lost = append(lost, fmt.Sprintf("%s %v", value, location))
+			lost = append(lost, fmt.Sprintf("%s %v", value, ackedAt))
 		}
 	}
-	for value, location := range positionsByValue {
-		if len(location) > 1 {
-			duplicated = append(duplicated, fmt.Sprintf("%s %v", value, location))
+	for value, positions := range positionsByValue {
+		if len(positions) > 1 {
+			duplicated = append(duplicated, fmt.Sprintf("%s %v", value, positions))
 		}
 	}
 	ackCounts, longestGaps := w.statsByLibrary()
@@ -166,6 +166,7 @@ func (w *workload) expectExactlyOnce(positionsByValue map[string][]position) {
 // record value occurs.
 func (w *workload) readTopic(ctx context.Context) map[string][]position {
 	GinkgoHelper()
+	// unreadEndOffsets holds the end offset of each partition that has not been read to its end yet.
 	unreadEndOffsets := map[int32]int64{}
 	for p := range int32(partitions) {
 		var end int64
@@ -203,6 +204,7 @@ func (w *workload) readTopic(ctx context.Context) map[string][]position {
 	return positionsByValue
 }
 
+// sum returns the total of a map's values.
 func sum[K comparable, N int | int64](counts map[K]N) N {
 	n := N(0)
 	for _, c := range counts {
