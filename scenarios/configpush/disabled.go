@@ -21,7 +21,7 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 		for _, login := range suitekit.Logins() {
 			By(login.Listener)
 			g := f.pushingClient(login.Listener, login.User)
-			g.HelloVersion = -1
+			g.HelloVersion = -1 // The client sends no ApiVersions request while it connects.
 			// On a listener without SASL, also check an ApiVersions request that is the very first request of its
 			// connection.
 			if !g.Protocol.SASL() {

@@ -59,6 +59,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 
 		By("the broker counted and logged each failure, and other clients were served")
 		listenerCount := len(suitekit.Logins())
+		// On each listener, two pushes panicked, one failed and two were accepted.
 		Expect(f.pushCount(ctx, "policy_panic")).To(Equal(2 * listenerCount))
 		Expect(f.pushCount(ctx, "policy_error")).To(Equal(listenerCount))
 		Expect(f.pushCount(ctx, "accepted")).To(Equal(2 * listenerCount))
@@ -182,7 +183,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		}
 		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_bytes_total"] }).
 			WithContext(ctx).WithTimeout(timeout).
-			Should(BeEquivalentTo(policyWorkers * len("fatesleep")))
+			Should(BeEquivalentTo(policyWorkers * len("fatesleep"))) // the key and value of each push
 		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).
 			WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 

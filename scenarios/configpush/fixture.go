@@ -75,6 +75,7 @@ func sendPush(ctx context.Context, clients *fleet.Fleet, configs ...fleet.Config
 	return resp.(*protocol.PushConfigResponse) //nolint:forcetypeassert // the response type matches the request
 }
 
+// stringOrEmpty returns the string that text points to, or "" if text is nil.
 func stringOrEmpty(text *string) string {
 	if text == nil {
 		return ""
@@ -89,6 +90,7 @@ func (f *fixture) newRecordedClient(listener, user string, traffic *recorder, op
 	network := f.Network(clientNet)
 	dial := network.Dialer(network.Addr(0))
 	if g := f.Group(clientNet, listener, user, 1); g.Protocol.TLS() {
+		// Present the user's certificate only if a fleet client of this listener would have a certificate too.
 		certificateUser := user
 		if g.TLS.Certificate == "" {
 			certificateUser = stage.Nobody

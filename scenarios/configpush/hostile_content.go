@@ -52,6 +52,7 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 				}
 			}
 			Expect(e.Type).To(Equal(hostileConfigs[i].Type))
+			// Only the last three configs contain secrets.
 			Expect(e.Redacted).To(Equal(i >= len(hostileConfigs)-3), "%s", e.Key)
 		}
 		Expect(f.LogText()).NotTo(ContainSubstring("hunter2"))

@@ -54,7 +54,7 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		groups := make([]fleet.Group, 0, len(suitekit.Logins()))
 		for i, login := range suitekit.Logins() {
 			perListener := count / len(suitekit.Logins())
-			if i == 0 {
+			if i == 0 { // The first listener also gets the remainder of the division.
 				perListener = count - perListener*(len(suitekit.Logins())-1)
 			}
 			groups = append(groups, f.Group(clientNet, login.Listener, login.User, perListener))
@@ -106,6 +106,7 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 			Expect(rows[i].Configurations).To(HaveLen(1))
 			entries := rows[i].Configurations[0].Entries
 			Expect(entries).To(HaveLen(len(applicationConfigs())))
+			// Entry 0 is client.id, and entry 2 is linger.ms.
 			distinctConfigs[rows[i].ListenerName+" "+entries[0].Value+" "+entries[2].Value]++
 		}
 		Expect(distinctConfigs).To(HaveLen(count), "each client's configuration is distinct")

@@ -20,6 +20,7 @@ var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(sta
 		// configOfSize returns a config whose key and value together have the given size in bytes. Most of its
 		// characters take two, three or four bytes.
 		configOfSize := func(size int) fleet.Config {
+			// The three characters take 9 bytes together. Single-byte characters fill up the rest.
 			text := strings.Repeat("й日𝄞", (size-len(key))/9)
 			return fleet.Config{Key: key, Value: text + strings.Repeat("a", size-len(key)-len(text))}
 		}

@@ -75,6 +75,7 @@ func (c *recordedConn) Read(b []byte) (int, error) {
 // frameSize returns the size of the frame that starts in buf, including its four-byte length field.
 func frameSize(buf []byte) int { return 4 + int(binary.BigEndian.Uint32(buf)) }
 
+// allEvents returns a copy of the events recorded so far, in order.
 func (r *recorder) allEvents() []event {
 	r.mu.Lock()
 	defer r.mu.Unlock()

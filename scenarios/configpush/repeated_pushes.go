@@ -43,7 +43,7 @@ var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(
 		g := f.pushingClient("PLAINTEXT", stage.Nobody, fleet.Config{Key: "x", Value: strings.Repeat("v", 5<<10)})
 		g.ClientID = "stubborn"
 		client := f.Connect(ctx, g)
-		for range 63 {
+		for range 63 { // With the push that the client sent when it connected, that makes 64.
 			Expect(sendPush(ctx, client, g.Push...).ErrorCode).To(Equal(codeTooLarge))
 		}
 		Expect(f.pushCount(ctx, "too_large")).To(Equal(64))

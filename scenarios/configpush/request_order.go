@@ -79,4 +79,5 @@ func eventsOfFirstConnection(events []event) []event {
 	return matching
 }
 
+// milliseconds returns d as a fractional number of milliseconds.
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
