@@ -35,7 +35,7 @@ func send(b []byte) func(*attackConn) error {
 func encodeRequest(req kmsg.Request) []byte {
 	b := requestHeader(req.Key(), req.GetVersion())
 	if req.IsFlexible() {
-		b = append(b, 0)
+		b = append(b, 0) // no tagged fields in the header
 	}
 	return withLengthPrefix(req.AppendTo(b))
 }
@@ -78,10 +78,10 @@ func afterLogin(password string, nextStep func(*attackConn) error) func(*attackC
 		if err := a.roundTrip(handshake); err != nil {
 			return fmt.Errorf("SASL: %w", err)
 		}
-		token := kmsg.NewPtrSASLAuthenticateRequest()
-		token.Version = 1
-		token.SASLAuthBytes = []byte("\x00bob\x00" + password)
-		if err := a.roundTrip(token); err != nil {
+		authenticate := kmsg.NewPtrSASLAuthenticateRequest()
+		authenticate.Version = 1
+		authenticate.SASLAuthBytes = []byte("\x00bob\x00" + password)
+		if err := a.roundTrip(authenticate); err != nil {
 			return fmt.Errorf("SASL: %w", err)
 		}
 		return nextStep(a)

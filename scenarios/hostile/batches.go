@@ -17,7 +17,7 @@ func encodeBatch(attributes int16, count int32, records []byte) []byte {
 	}
 	batch.Length = int32(len(batch.AppendTo(nil)) - 12)
 	raw := batch.AppendTo(nil)
-	const checksumStart = 21
+	const checksumStart = 21 // The checksum covers the bytes after the CRC field.
 	batch.CRC = int32(crc32.Checksum(raw[checksumStart:], crc32.MakeTable(crc32.Castagnoli)))
 	return batch.AppendTo(nil)
 }
@@ -25,7 +25,7 @@ func encodeBatch(attributes int16, count int32, records []byte) []byte {
 // batchWithFalseLength returns a batch that claims to be 2 GiB long and to have 2^31-1 records.
 func batchWithFalseLength() []byte {
 	b := encodeBatch(0, 0x7fffffff, []byte{1, 2, 3, 4})
-	binary.BigEndian.PutUint32(b[8:], 0x7fffffff)
+	binary.BigEndian.PutUint32(b[8:], 0x7fffffff) // The length field follows the 8-byte base offset.
 	return b
 }
 
@@ -34,7 +34,7 @@ func gzipBomb() []byte {
 	var compressed bytes.Buffer
 	w := gzip.NewWriter(&compressed)
 	zeros := make([]byte, 64<<10)
-	for range 160 {
+	for range 160 { // 160 times 64 KiB is 10 MiB.
 		_, _ = w.Write(zeros) // writing to memory cannot fail
 	}
 	_ = w.Close()

@@ -49,7 +49,7 @@ var _ = Describe("Clients that send very expensive requests", Label("hostile"), 
 		for i := range int32(100_000) {
 			p := kmsg.NewListOffsetsRequestTopicPartition()
 			p.Partition = i
-			p.Timestamp = -1
+			p.Timestamp = -1 // the latest offset
 			t.Partitions = append(t.Partitions, p)
 		}
 		listOffsets.Topics = append(listOffsets.Topics, t)
@@ -57,8 +57,9 @@ var _ = Describe("Clients that send very expensive requests", Label("hostile"), 
 		describe := protocol.NewPtrDescribeConnectionsRequest()
 		encodedDescribe := encodeRequest(describe)
 
-		// The broker has two budgets of 128 MiB: one for responses that clients have not read, and one for Fetches in
-		// progress. The second counts double here, because the data of a Fetch in progress is in memory twice.
+		// The broker has two memory budgets of 128 MiB: one for responses that clients have not read, and one for
+		// Fetches in progress. The Fetch budget counts double here, because the data of a Fetch in progress is in
+		// memory twice.
 		const unreadBudget = 3 * 128 * mebibyte
 
 		f.runAttacks(ctx,
@@ -144,7 +145,7 @@ func hugeFetchRequest(topic string) kmsg.Request {
 	req.MaxWaitMillis = 100
 	req.MinBytes = 1
 	req.MaxBytes = 0x7fffffff
-	req.ReplicaID = -1
+	req.ReplicaID = -1 // a consumer, not a follower
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.PartitionMaxBytes = 0x7fffffff
 	t := kmsg.NewFetchRequestTopic()
@@ -168,8 +169,8 @@ func sendWithoutReading(b []byte) func(*attackConn) error {
 // fillTopic produces the given number of MiB of random, uncompressed records to a topic.
 func (f *fixture) fillTopic(ctx SpecContext, topic string, mebibytes int) {
 	GinkgoHelper()
-	n := f.Network(goodNet)
-	client, err := kgo.NewClient(kgo.SeedBrokers("broker:9092"), kgo.Dialer(n.Dialer(n.Addr(250))),
+	network := f.Network(goodNet)
+	client, err := kgo.NewClient(kgo.SeedBrokers("broker:9092"), kgo.Dialer(network.Dialer(network.Addr(250))),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	Expect(err).NotTo(HaveOccurred())
 	defer client.Close()

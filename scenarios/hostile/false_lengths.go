@@ -15,10 +15,11 @@ var _ = Describe("Clients that lie about lengths", Label("hostile"), func() {
 	It("cost one connection each and no memory for what they claim", Label(stage.Long), func(ctx SpecContext) {
 		f := newFixture(ctx)
 		const connections = 100
+		// metadataFrame returns the frame of a Metadata request (API key 3) with the given raw body.
 		metadataFrame := func(version int16, body ...byte) []byte {
 			h := requestHeader(3, version)
 			if version >= 9 {
-				h = append(h, 0)
+				h = append(h, 0) // no tagged fields in the header of a flexible version
 			}
 			return withLengthPrefix(append(h, body...))
 		}

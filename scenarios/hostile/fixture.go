@@ -89,6 +89,7 @@ func newFixture(ctx SpecContext, properties ...string) *fixture {
 		stage.Broker(append([]string{"socket.listen.backlog.size=4096", "connection.failed.authentication.delay.ms=50"},
 			properties...)...))}
 	f.goodClients = f.ConnectBystanders(ctx, goodNet, 5)
+	// Wait for enough requests to measure a latency.
 	Eventually(f.goodClients.Records).WithContext(ctx).WithTimeout(timeout).
 		Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
 	f.addRow("no attack", 0, 0, 0, f.goodClients.Latencies()[fleet.RequestLatency], "")
@@ -122,6 +123,7 @@ func (f *fixture) runAttacks(ctx context.Context, attacks ...attack) {
 		f.runAttack(ctx, a)
 	}
 	By("checking for leaks")
+	// Up to two more file descriptors than at the start are tolerated.
 	Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).
 		Should(BeNumerically("<=", descriptorsBefore+2))
 	if stage.Target().IsKafka() {
@@ -154,6 +156,7 @@ func (f *fixture) runAttack(ctx context.Context, a attack) {
 	sent := f.runConnections(ctx, &a)
 	waitUntilClosed()
 	growth := max(0, f.Memory(ctx).Peak-residentBefore)
+	// Wait until the well-behaved clients have had 100 responses since the attack began.
 	var latencyDuring *hdrhistogram.Histogram
 	Eventually(func() int64 {
 		latencyDuring = stage.Since(f.goodClients.Latencies()[fleet.RequestLatency], latencyBefore)
@@ -175,8 +178,8 @@ func (f *fixture) runAttack(ctx context.Context, a attack) {
 }
 
 // watchCloses returns a function that waits until all of an attack's connections have closed. If the target has
-// metrics, they must have closed with the attack's closeReason. Call watchCloses before the attack, because it reads
-// the starting counts.
+// metrics, the connections must have closed with the attack's closeReason. Call watchCloses before the attack, so that
+// it can read the starting counts.
 func (f *fixture) watchCloses(ctx context.Context, a *attack) func() {
 	GinkgoHelper()
 	if !stage.Has(stage.Metrics) {
@@ -220,13 +223,14 @@ func (f *fixture) runConnections(ctx context.Context, a *attack) int64 {
 	}
 	running.Wait()
 	close(errs)
+	// This receives the first error, or nil if the closed channel is empty.
 	Expect(<-errs).NotTo(HaveOccurred(), a.name)
 	return sent.Load()
 }
 
-// runConnection runs the i-th connection of an attack from dial to close, and returns how many bytes it sent. The
-// client closes the connection itself if the expected close reason names the client, and otherwise waits for the broker
-// to close it.
+// runConnection runs the i-th connection of an attack from dial to close, and returns how many bytes the client sent.
+// If the expected close reason is client_closed or client_reset, the client closes the connection. Otherwise the client
+// waits for the broker to close the connection.
 func (f *fixture) runConnection(ctx context.Context, a *attack, i int) (int64, error) {
 	network := f.Network(hostileNet)
 	port := map[string]string{

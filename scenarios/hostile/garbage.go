@@ -83,12 +83,14 @@ var _ = Describe("Clients that send garbage", Label("hostile"), func() {
 				listener:    "SSL",
 				connections: stage.Scale(connections),
 				closeReason: "tls_failed",
-				run:         send(append([]byte{22, 3, 1, 0, 200}, noise[:200]...)),
+				// The five bytes are the header of a TLS handshake record of 200 bytes.
+				run: send(append([]byte{22, 3, 1, 0, 200}, noise[:200]...)),
 			},
 			attack{name: "noise into a TLS session", listener: "SSL", connections: stage.Scale(connections), closeReason: "tls_failed", run: func(a *attackConn) error {
 				if err := overTLS(send(nil))(a); err != nil {
 					return err
 				}
+				// The five bytes are the header of a TLS application data record of 256 bytes.
 				_, err := a.Write(append([]byte{23, 3, 3, 1, 0}, noise[:256]...))
 				return err
 			}},
