@@ -43,7 +43,7 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 		f := newFixture(ctx, "listener.name.internal.max.connections=1000")
 		limitKey := "max.ssl.connections"
 		listeners := []string{ssl, saslSSL}
-		adminCount := 0
+		adminCount := 0 // the stage's admin connections that count toward the limit
 		groups := []fleet.Group{f.Group(clientNet, ssl, stage.Nobody, 2), f.Group(otherNet, saslSSL, "alice", 1)}
 		clientTimeout := 2 * time.Second
 		if !stage.Checks("max.ssl.connections", stage.MaxSSL) {

@@ -64,6 +64,7 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 			port := f.Port(ctx, saslSSL)
 			current := f.readCounts(ctx)
 			eventually.Expect(port.Broker.Held).To(BeNumerically(">", 0))
+			// Three earlier TLS clients remain, and the rate admits at most two more.
 			eventually.Expect(current.ssl).To(BeNumerically("<=", 3+2), "with %d held", port.Broker.Held)
 		}).WithContext(ctx).WithTimeout(timeout).WithPolling(5 * time.Millisecond).Should(Succeed())
 		admittedCount := 0

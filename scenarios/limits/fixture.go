@@ -90,7 +90,8 @@ func (f *fixture) connectInBackground(ctx context.Context, plan fleet.Plan) *fle
 	DeferCleanup(connecting.Wait)
 	clients := f.NewFleetOf(cmp.Or(plan.Timeout, slotTimeout))
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	// Cleanups run in reverse order, so this one makes waiting clients give up before the cleanups above wait for them.
+	// Cleanups run in reverse order, so stop makes waiting clients give up before the cleanups above wait for those
+	// clients.
 	DeferCleanup(stop)
 	if plan.Parallel == 0 {
 		plan.Parallel = max(1, plan.Connections())
@@ -153,6 +154,7 @@ func expectWaiting(ctx context.Context, clients *fleet.Fleet, n int) {
 	for i := range records {
 		r := &records[i]
 		Expect(r.Outcome).To(Equal(fleet.Opening), "%+v", r)
+		// r.TLS is the time until the handshake finished.
 		Expect(r.TLS).To(BeZero(), "no handshake yet: %+v", r)
 		Expect(r.Requests).To(BeZero(), "%+v", r)
 	}

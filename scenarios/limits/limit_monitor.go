@@ -103,10 +103,11 @@ func (m *limitMonitor) sample(ctx context.Context) {
 // violationKind returns the part of a violation message before the colon. That part contains no counts, so it is the
 // same in different readings.
 func violationKind(violation string) string {
-	subject, _, _ := strings.Cut(violation, ": ")
-	return subject
+	kind, _, _ := strings.Cut(violation, ": ")
+	return kind
 }
 
+// violationKinds returns the [violationKind] of each message.
 func violationKinds(violations []string) []string {
 	kinds := make([]string, len(violations))
 	for i, violation := range violations {
@@ -120,13 +121,13 @@ func violationKinds(violations []string) []string {
 func acceptQueueCapacity(backlog int64) int64 { return backlog + int64(runtime.NumCPU()) }
 
 // check returns the violations in one reading of the counts, and adds the reading to the monitor's statistics.
-func (m *limitMonitor) check(kernel *protocol.DescribeKernelResponse) []string {
+func (m *limitMonitor) check(counts *protocol.DescribeKernelResponse) []string {
 	var violations []string
 	var established, queued, closing int64
 	// waitingCapacity is how many connections may be waiting: those that the acceptors hold, plus full accept queues.
 	var waitingCapacity int64
-	for i := range kernel.Ports {
-		port := &kernel.Ports[i]
+	for i := range counts.Ports {
+		port := &counts.Ports[i]
 		isMonitored := slices.ContainsFunc(m.listenerNames, func(name string) bool {
 			return strings.EqualFold(name, port.ListenerName)
 		})
@@ -188,7 +189,7 @@ func (m *limitMonitor) setLimit(ctx context.Context, limit int) {
 				maxServed, oldLimit, limit))
 		m.mu.Unlock()
 	}
-	m.witness.Again(ctx)
+	m.witness.Again(ctx) // restarts the kernel's counts
 	m.startSampling(ctx)
 }
 

@@ -15,6 +15,7 @@ import (
 var _ = Describe("A listener that is added and removed while max.ssl.connections is reached", Label("limits"), stage.Needs(stage.MaxSSL), func() {
 	It("keeps SslConnectionsCount exact, as SSL, then as PLAINTEXT, then as SSL again", func(ctx SpecContext) {
 		const port = 9096
+		// protocols is the config without its last word, which is the protocol of the PARTNERS listener.
 		protocols := "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL,PARTNERS:"
 		f := newFixtureWithListeners(ctx, standardListeners(), "max.ssl.connections=5", protocols+"SSL")
 		partners := func(protocol, user string, count int) fleet.Group {

@@ -83,7 +83,7 @@ var _ = Describe("Clients behind one address", Label("limits"), func() {
 	It("share its limit: 100 of 150 are served, and the broker names the address of the 50 refused", func(ctx SpecContext) {
 		const natAddress = "10.2.0.99"
 		f := newFixture(ctx, "max.connections.per.ip=100")
-		monitor := f.monitorLimit(ctx, 110, plain, ssl)
+		monitor := f.monitorLimit(ctx, 110, plain, ssl) // 100 clients behind the NAT, and 10 direct ones
 
 		By("150 clients connect through a NAT, and 10 directly")
 		nat := f.startNAT(ctx, otherNet, natAddress, ssl)

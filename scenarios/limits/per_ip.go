@@ -21,7 +21,7 @@ import (
 
 var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 	It("is refused at startup without overrides, with a message that names both configs", func(ctx SpecContext) {
-		stage.Alone()
+		stage.Alone() // This spec needs no lab, only the checks for leaks.
 		out, err := runBroker(ctx, "max.connections.per.ip=0")
 		exit, failed := errors.AsType[*exec.ExitError](err)
 		Expect(failed).To(BeTrue(), "%v: %s", err, out)
@@ -32,6 +32,7 @@ var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 
 	It("admits only the addresses that have overrides", func(ctx SpecContext) {
 		f := newFixture(ctx)
+		// The addresses of the stage's admin client need overrides too, or it would be locked out.
 		overrides := []string{"10.1.0.10:3"}
 		for _, address := range f.OwnAddresses(ctx) {
 			overrides = append(overrides, address+":1000")

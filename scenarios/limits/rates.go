@@ -23,6 +23,7 @@ func admissionTimes(clients *fleet.Fleet) []time.Duration {
 	var times []time.Time
 	records := clients.Records()
 	for i := range records {
+		// First is the time from the client's start to its first response, or 0 if there was no response.
 		if r := &records[i]; r.First > 0 {
 			times = append(times, r.Started.Add(r.First))
 		}
@@ -97,7 +98,7 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 
 		By("clients that run out of ports report it")
 		network := f.Network(otherNet)
-		network.SetPortRange(ctx, 20000, 20039)
+		network.SetPortRange(ctx, 20000, 20039) // 40 source ports
 		group := f.Group(otherNet, plain, stage.Nobody, 1000)
 		group.Source = network.At("10.2.0.7")
 		group.From = nil
@@ -199,7 +200,7 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 		})
 
 		By("deleting the quota admits all clients")
-		f.SetIPRate(ctx, "10.1.0.10", -1)
+		f.SetIPRate(ctx, "10.1.0.10", -1) // A negative rate removes the quota.
 		Eventually(func() error {
 			lateClients := f.NewFleet()
 			Expect(lateClients.Add(ctx, fleet.Plan{Groups: []fleet.Group{tooFast}})).To(Succeed())
@@ -241,7 +242,7 @@ func (f *fixture) timeline(
 	req := protocol.NewPtrDescribeConnectionTimelineRequest()
 	req.AddressFilter = &address
 	req.ClientPort = int32(r.Local.Port())
-	req.Most = 1
+	req.Most = 1 // return at most one connection
 	resp, ok := f.Ask(ctx, req).(*protocol.DescribeConnectionTimelineResponse)
 	Expect(ok).To(BeTrue())
 	Expect(resp.ErrorCode).To(BeZero(), "%v", resp.ErrorMessage)

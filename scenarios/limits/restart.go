@@ -74,7 +74,7 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 
 		By("comparing the overflows of the two backlogs")
 		report.Attach(table)
-		if count > 200 {
+		if count > 200 { // Fewer clients may not overflow even the small backlog.
 			Expect(overflows[0]).To(BeNumerically(">", 0), "a backlog of 50 overflows")
 			Expect(overflows[1]).To(BeNumerically("<", overflows[0]))
 		} else {

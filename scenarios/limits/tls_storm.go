@@ -126,6 +126,7 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 				Hold: 300 * time.Millisecond, How: []fleet.How{fleet.FIN, fleet.RST},
 			}
 		}
+		// Each worker process resets half of its share of the limit, which frees slots for the churn.
 		_, err = workers.CloseSome(limit/processes/2, fleet.RST)
 		Expect(err).NotTo(HaveOccurred())
 		Expect(workers.Churn(churns, 4*time.Second)).To(Succeed())
