@@ -21,6 +21,7 @@ type snapshot struct {
 	rows                []admin.ClientConnection
 }
 
+// takeSnapshot lists the broker's connections, and records when the request was sent and the response arrived.
 func takeSnapshot(ctx context.Context, s *stage.Stage) snapshot {
 	GinkgoHelper()
 	requested := time.Now()
@@ -28,9 +29,9 @@ func takeSnapshot(ctx context.Context, s *stage.Stage) snapshot {
 	return snapshot{requested: requested, received: time.Now(), rows: rows}
 }
 
-// contradictions describes each row of the snapshot that is invalid, is a duplicate or has no client, and each client
-// that is missing from the snapshot. It ignores differences that are explained by a client connecting or disconnecting
-// during the list request. closeLag is how long the broker may take to notice a disconnect.
+// contradictions returns one message for each row of the snapshot that is invalid, is a duplicate or has no client, and
+// for each client that is missing from the snapshot. It ignores differences that are explained by a client connecting
+// or disconnecting during the list request. closeLag is how long the broker may take to notice a disconnect.
 func (s *snapshot) contradictions(clients []fleet.Record, closeLag time.Duration) []string {
 	var problems []string
 	// Ports can be reused, so a client is identified by its endpoint and the time during which it was connected.

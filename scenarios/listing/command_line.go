@@ -43,7 +43,7 @@ var _ = Describe("The command line", Label("listing"), stage.Needs(stage.Listing
 		By("connections list with filters")
 		out = s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--principal", "User:bob",
 			"--listener", "sasl_ssl")
-		Expect(strings.Split(strings.TrimSpace(out), "\n")).To(HaveLen(6))
+		Expect(strings.Split(strings.TrimSpace(out), "\n")).To(HaveLen(6)) // the header and bob's five connections
 
 		By("connections list --format json")
 		var output struct {

@@ -33,7 +33,7 @@ func TestDifferencesReportsEveryMismatch(t *testing.T) {
 	if got := differences(clients, rows); len(got) != 0 {
 		t.Fatalf("differences of equals = %v, want none", got)
 	}
-	changed := func(change func(*admin.ClientConnection)) []admin.ClientConnection {
+	rowsWithSecondChanged := func(change func(*admin.ClientConnection)) []admin.ClientConnection {
 		other := twoRow
 		change(&other)
 		return []admin.ClientConnection{oneRow, other}
@@ -51,22 +51,22 @@ func TestDifferencesReportsEveryMismatch(t *testing.T) {
 	}{
 		{"missing", rows[:1], "is up but not listed"},
 		{"twice", []admin.ClientConnection{oneRow, twoRow, twoRow}, "listed twice"},
-		{"a stranger", changed(func(r *admin.ClientConnection) { r.ClientPort = 3 }), "not a client of this spec"},
-		{"no address", changed(func(r *admin.ClientConnection) { r.ClientAddress = "x" }), "is not an address"},
-		{"no port", changed(func(r *admin.ClientConnection) { r.ClientPort = 0 }), "is not an address"},
+		{"a stranger", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.ClientPort = 3 }), "not a client of this spec"},
+		{"no address", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.ClientAddress = "x" }), "is not an address"},
+		{"no port", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.ClientPort = 0 }), "is not an address"},
 		{
-			"principal", changed(func(r *admin.ClientConnection) { r.Principal = "User:bob" }),
+			"principal", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.Principal = "User:bob" }),
 			`principal = "User:bob", want "User:alice"`,
 		},
 		{
-			"listener", changed(func(r *admin.ClientConnection) { r.ListenerName = "ssl" }),
+			"listener", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.ListenerName = "ssl" }),
 			"at ssl is listed as id but is not a client of this spec",
 		},
-		{"protocol", changed(func(r *admin.ClientConnection) { r.SecurityProtocol = "PLAINTEXT" }), "protocol ="},
-		{"software", changed(func(r *admin.ClientConnection) { r.SoftwareName = "unknown" }), "software name ="},
-		{"version", changed(func(r *admin.ClientConnection) { r.SoftwareVersion = "" }), "software version ="},
-		{"since never", changed(func(r *admin.ClientConnection) { r.ConnectedSince = 0 }), "since ="},
-		{"since later", changed(func(r *admin.ClientConnection) { r.ConnectedSince += 5000 }), "since ="},
+		{"protocol", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.SecurityProtocol = "PLAINTEXT" }), "protocol ="},
+		{"software", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.SoftwareName = "unknown" }), "software name ="},
+		{"version", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.SoftwareVersion = "" }), "software version ="},
+		{"since never", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.ConnectedSince = 0 }), "since ="},
+		{"since later", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.ConnectedSince += 5000 }), "since ="},
 	} {
 		if got := strings.Join(differences(clients, test.rows), "\n"); !strings.Contains(got, test.want) {
 			t.Errorf("%s: differences = %q, want %q in it", test.name, got, test.want)
@@ -78,7 +78,7 @@ func TestContradictionsIgnoresOnlyConnectionsInTransit(t *testing.T) {
 	const lag = time.Second
 	requested := time.Now()
 	received := requested.Add(100 * time.Millisecond)
-	at := requested.Add
+	afterRequest := requested.Add
 	for _, test := range []struct {
 		name string
 		// started and ended are relative to the list request. The ended field is 0 for a client that is still
@@ -98,9 +98,9 @@ func TestContradictionsIgnoresOnlyConnectionsInTransit(t *testing.T) {
 		{"went long before, still listed", -5 * time.Second, -2 * time.Second, true, false},
 		{"went after the answer, not listed", -time.Second, 200 * time.Millisecond, false, false},
 	} {
-		client, row := clientAndRow(1, at(test.started))
+		client, row := clientAndRow(1, afterRequest(test.started))
 		if test.ended != 0 {
-			client.Ended = at(test.ended)
+			client.Ended = afterRequest(test.ended)
 		}
 		s := snapshot{requested: requested, received: received}
 		if test.listed {

@@ -24,6 +24,7 @@ func addressSpellings(addr netip.Addr) []string {
 	}
 	groups := strings.Split(addr.StringExpanded(), ":")
 	for i := range groups {
+		// Strip leading zeros, but keep the last of the four digits.
 		groups[i] = strings.TrimLeft(groups[i][:3], "0") + groups[i][3:]
 	}
 	java := strings.Join(groups, ":")

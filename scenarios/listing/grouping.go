@@ -21,6 +21,7 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 		// Columns are separated by two or more spaces. A single space occurs within a column, between a subnet's prefix
 		// and its name.
 		columns := regexp.MustCompile(` {2,}`)
+		// groupBy returns the cells of the printed table: the header in row 0, and then at most three groups.
 		groupBy := func(field string) [][]string {
 			GinkgoHelper()
 			out := s.Command(ctx, "connections",

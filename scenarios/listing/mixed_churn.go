@@ -53,6 +53,7 @@ func mixedGroupsWithSilent(s *stage.Stage, clientCount int, prefixes ...string) 
 	return groups
 }
 
+// isChurnAddress reports whether a is in one of the subnets of the churning clients.
 func isChurnAddress(a netip.Addr) bool {
 	return netip.MustParsePrefix(churnNet4).Contains(a) || netip.MustParsePrefix(churnNet6).Contains(a)
 }

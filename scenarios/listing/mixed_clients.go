@@ -28,6 +28,8 @@ func mixedGroups(ctx context.Context, s *stage.Stage, clientCount int) []fleet.G
 	s.Scram(ctx, "carol", fleet.ScramSHA256)
 	s.Scram(ctx, "dave", fleet.ScramSHA512)
 	var groups []fleet.Group
+	// add appends a group. Each group gets a software version of its own, and a software name that ends in the first
+	// three letters of its protocol.
 	add := func(prefix, listener, user, mechanism string, count int) {
 		g := s.Group(prefix, listener, user, count)
 		g.Mechanism = mechanism
@@ -104,6 +106,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			if onListener[0].Protocol.TLS() {
 				matching, mismatched = port.Gauge.TLS, port.Gauge.Plaintext
 			}
+			// Own is the number of the stage's own admin connections.
 			Expect(matching-s.Own(ctx, port.ListenerName)).
 				To(BeEquivalentTo(len(onListener)), "connections of %s by their first bytes", port.ListenerName)
 			Expect(mismatched).To(BeZero(), "connections of %s that speak the wrong protocol", port.ListenerName)

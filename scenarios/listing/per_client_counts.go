@@ -95,6 +95,7 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		Expect(output.Clients[0].Excess).
 			To(And(BeNumerically(">", 0), Equal(output.Clients[0].Actual-output.Clients[0].Bound)))
 		for id, c := range summaries {
+			// A client ID starts with the client's role, as in "producer-7".
 			Expect(c.Role).To(Equal(strings.SplitN(id, "-", 2)[0]), id)
 			if c.Role == "producer" {
 				Expect(c.Actual).To(BeNumerically(">=", 3), "%s is connected to every broker", id)

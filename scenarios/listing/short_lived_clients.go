@@ -19,8 +19,8 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 		const network, duration = "10.1.0.0/16", 5 * time.Second
 		s := stage.New(ctx, stage.Subnet(network), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
-		admin := s.Group(network, "SASL_PLAINTEXT", "alice", 1)
-		admin.ClientID, admin.Software = "reconciler", "adminclient"
+		adminClient := s.Group(network, "SASL_PLAINTEXT", "alice", 1)
+		adminClient.ClientID, adminClient.Software = "reconciler", "adminclient"
 		before := s.Port(ctx, "SASL_PLAINTEXT")
 		Expect(before.Broker).NotTo(BeNil())
 
@@ -30,7 +30,7 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 		churnCtx, stop := context.WithTimeout(ctx, duration)
 		defer stop()
 		Expect(shortLived.Churn(churnCtx, fleet.Churn{
-			Plan: fleet.Plan{Rate: float64(stage.Scale(100)), Groups: []fleet.Group{admin}},
+			Plan: fleet.Plan{Rate: float64(stage.Scale(100)), Groups: []fleet.Group{adminClient}},
 			Hold: time.Nanosecond, How: []fleet.How{fleet.FIN}, Seed: uint64(GinkgoRandomSeed()),
 		})).To(Succeed())
 		took := time.Since(begin)

@@ -54,6 +54,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
 		}
 		expectClosed(ctx, s, "idle", BeNumerically(">=", hostile.Stats().Connected))
+		// At most the 20 steady and the 20 late clients remain.
 		Eventually(func() int { return len(s.Connections(ctx)) }).WithContext(ctx).WithTimeout(30 * time.Second).
 			Should(BeNumerically("<=", 40))
 	}, SpecTimeout(stage.Within(3*time.Minute)))

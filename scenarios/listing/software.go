@@ -18,7 +18,8 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 	It("shows only names that KIP-511 allows; an invalid one gets an error and the connection stays open", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"))
 		group := s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 1)
-		group.HelloVersion = -1
+		group.HelloVersion = -1 // The client sends no ApiVersions request while it connects.
+		// listedSoftware returns "name/version" of the only listed connection.
 		listedSoftware := func(client *fleet.Fleet) string {
 			GinkgoHelper()
 			rows := s.Connections(ctx)

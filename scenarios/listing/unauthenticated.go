@@ -52,7 +52,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		stage.AllUp(clients)
 		Eventually(func() []string { return differences(clients.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
-		Expect(s.Connections(ctx)).To(HaveLen(45))
+		Expect(s.Connections(ctx)).To(HaveLen(45)) // nine groups of five clients
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 
 		By("filtering by principal: clients without one match only the empty principal")
