@@ -126,6 +126,7 @@ func (f *fixture) runWithoutErrors(ctx context.Context, d time.Duration, groups 
 // Kafka may apply the change only shortly after this function returns.
 func (f *fixture) setQuota(ctx context.Context, quotaKey string, rate float64) {
 	GinkgoHelper()
+	// Of(nil) sends the request through the stage's admin client.
 	Expect(labclient.AlterQuota(ctx, f.Of(nil), labclient.Quota("user", limitedUser, quotaKey, rate))).
 		To(HaveField("Code", BeZero()))
 }

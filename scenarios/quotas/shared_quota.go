@@ -99,7 +99,7 @@ func checkSharedQuota(ctx SpecContext, w workload, options ...stage.Option) {
 	Expect(otherRate).To(BeNumerically(">", 0), "rate of the other user")
 
 	By("removing the quota ends the throttling of the open connections")
-	f.setQuota(ctx, produceQuota, -1)
+	f.setQuota(ctx, produceQuota, -1) // -1 removes the quota
 	Eventually(ctx, func() int {
 		f.resetTallies()
 		f.waitForCount(ctx, limitedUser, fleet.CountResponses, 3*clientCount)
@@ -144,6 +144,7 @@ var _ = Describe("A user's consumer_byte_rate", Label("quotas"), func() {
 		limitedTally := f.tally(limitedUser)
 		Expect(limitedTally.Counts[fleet.CountThrottled]).To(BeNumerically(">", 0))
 		Expect(limitedTally.Counts[fleet.CountErrors]).To(BeZero(), limitedTally.LastError)
+		// The bound is the quota for the elapsed time plus one quota window, with a margin of 50%.
 		Expect(limitedTally.Counts[fleet.CountRecords]*recordSize).To(BeNumerically("<",
 			1.5*quota*(time.Since(began).Seconds()+samples)), "bytes read")
 		Expect(f.tally(otherUser).Counts[fleet.CountThrottled]).To(BeZero(), "throttled responses of the other user")
