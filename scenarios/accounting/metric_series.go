@@ -43,7 +43,8 @@ var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.
 		// The broker adds a series for at most this many software names, and one more series for all other names
 		// together.
 		const maxSoftwareNames = 100
-		Expect(len(after)-len(before)).To(BeNumerically("<=",
-			maxSoftwareNames+16), "new series: only for software names and the first use of a reason or an API")
+		const otherNewSeries = 16 // a margin for series that appear on first use
+		Expect(len(after)-len(before)).To(BeNumerically("<=", maxSoftwareNames+otherNewSeries),
+			"new series: only for software names and the first use of a reason or an API")
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })
