@@ -52,11 +52,10 @@ var _ = Describe("An exact host", Label("acl"), func() {
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.0.0.5")
 
 		By("only the address in the ACL is allowed")
-		Expect(connectFrom(ctx, s, "10.0.0.0/24", "alice", "10.0.0.5", "10.0.0.6").allowedAddresses(ctx,
-			fetchProbe("orders"))).To(Equal([]string{"10.0.0.5"}))
-		Expect(connectFrom(ctx, s, "2001:db8::/64", "alice", "2001:db8::1").allowedAddresses(ctx,
-			fetchProbe("orders"))).
-			To(BeEmpty())
+		v4 := connectFrom(ctx, s, "10.0.0.0/24", "alice", "10.0.0.5", "10.0.0.6")
+		Expect(v4.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal([]string{"10.0.0.5"}))
+		v6 := connectFrom(ctx, s, "2001:db8::/64", "alice", "2001:db8::1")
+		Expect(v6.allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty())
 
 		By("the log names the denied addresses")
 		Eventually(s.LogText).WithContext(ctx).WithTimeout(10 * time.Second).Should(And(

@@ -20,7 +20,8 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 		invalidClusterACL := stage.Rule("allow alice DESCRIBE Cluster")
 		invalidClusterACL.Name = "cluster"
 		validHosts := []string{"10.0.0.5", "10.0.0.05", "badhost", "10.0.0.1-10.0.0.9"}
-		results := s.Create(ctx, append([]acl.Binding{invalidClusterACL}, bindingsForHosts(validHosts...)...)...)
+		bindings := append([]acl.Binding{invalidClusterACL}, bindingsForHosts(validHosts...)...)
+		results := s.Create(ctx, bindings...)
 		Expect(results[0]).To(Equal(stage.Refusal{
 			Code: kerr.InvalidRequest.Code, Text: "The only valid name for the CLUSTER resource is kafka-cluster",
 		}))
@@ -81,7 +82,7 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 		}
 		s.Revoke(ctx, "allow alice READ Topic:orders from 10.0.0.0/8")
 		Expect(describeHosts(ctx, s, "10.0.0.5/8")).To(HaveLen(1))
-		Expect(s.Create(ctx, append(bindingsForHosts("10.0.0.5/8"), bindingsForHosts("10.0.0.5/8")...)...)).
+		Expect(s.Create(ctx, bindingsForHosts("10.0.0.5/8", "10.0.0.5/8")...)).
 			To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
 		Expect(describeHosts(ctx, s, "10.0.0.5/8")).To(HaveLen(1))
 	}, SpecTimeout(stage.Within(time.Minute)))
@@ -92,7 +93,8 @@ func describeHosts(ctx SpecContext, s *stage.Stage, host string) []string {
 	GinkgoHelper()
 	filter := acl.AnyFilter()
 	filter.Host = &host
-	described, err := admin.ACLs(s.Of(nil)).Describe(ctx, filter)
+	adminClient := s.Of(nil)
+	described, err := admin.ACLs(adminClient).Describe(ctx, filter)
 	Expect(err).NotTo(HaveOccurred())
 	hosts := []string{}
 	for _, b := range described {

@@ -61,11 +61,11 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 		unsupported := stage.Refusal{Code: kerr.UnsupportedVersion.Code, Text: cidrUnsupportedText}
 		expectCIDRRefused := func() {
 			GinkgoHelper()
-			Expect(s.Create(ctx, bindingsForHosts("10.1.7.0/24", "bad/path", "", "10.1.8.0", "badhost", "*")...)).To(Equal([]stage.Refusal{
-				unsupported, unsupported, {
-					Code: kerr.InvalidRequest.Code, Text: "Host pattern cannot be null or empty",
-				}, {}, {}, {},
-			}))
+			bindings := bindingsForHosts("10.1.7.0/24", "bad/path", "", "10.1.8.0", "badhost", "*")
+			emptyHost := stage.Refusal{Code: kerr.InvalidRequest.Code, Text: "Host pattern cannot be null or empty"}
+			var accepted stage.Refusal
+			Expect(s.Create(ctx, bindings...)).
+				To(Equal([]stage.Refusal{unsupported, unsupported, emptyHost, accepted, accepted, accepted}))
 			s.Revoke(ctx, "allow alice READ Topic:orders from *")
 			Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal([]string{"10.1.8.0"}))
 		}

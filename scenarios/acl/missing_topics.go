@@ -72,7 +72,11 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 
 		By("existing and missing topics get the same error")
-		for _, p := range []probe{describeTopicProbe("there"), describeTopicProbe("missing"), produceProbe("there"), produceProbe("missing"), fetchProbe("there"), fetchProbe("missing")} {
+		for _, p := range []probe{
+			describeTopicProbe("there"), describeTopicProbe("missing"),
+			produceProbe("there"), produceProbe("missing"),
+			fetchProbe("there"), fetchProbe("missing"),
+		} {
 			Expect(alice.errorCodes(ctx, p)).To(Equal(map[string]int16{
 				"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": kerr.TopicAuthorizationFailed.Code,
 			}))

@@ -155,7 +155,8 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		By("IPv4 clients match only the IPv4 range, on both listeners")
 		for _, listener := range []string{"BOTH", "FOUR"} {
 			g := s.Group(net4, listener, "alice", 2)
-			g.Source, g.From = s.Network(net4).These("10.1.7.1", "10.1.8.1"), nil
+			g.Source = s.Network(net4).These("10.1.7.1", "10.1.8.1")
+			g.From = nil // From describes the default source addresses, which no longer apply.
 			v4 := connect(ctx, s, g)
 			Expect(v4.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal([]string{"10.1.7.1"}), listener)
 			Expect(v4.allowedAddresses(ctx, produceProbe("orders"))).To(BeEmpty(), "%s: ::/0 is IPv6 only", listener)

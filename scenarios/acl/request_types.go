@@ -47,7 +47,8 @@ func checkRequests(ctx SpecContext, wideHost string, narrowHosts []string, extra
 	defer table.attach()
 	check := func(description string, want []string) {
 		for _, p := range probes {
-			table.check(ctx, description+", "+reflect.TypeOf(p.request).Elem().Name(), alice, p, want...)
+			requestType := reflect.TypeOf(p.request).Elem().Name()
+			table.check(ctx, description+", "+requestType, alice, p, want...)
 		}
 	}
 

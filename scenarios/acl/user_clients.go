@@ -34,7 +34,8 @@ func connectFrom(ctx context.Context, s *stage.Stage, subnet, user string, addre
 	GinkgoHelper()
 	g := s.Group(subnet, "SASL_PLAINTEXT", user, len(addresses))
 	// Replace the group's default source addresses. From describes those defaults, so it is cleared.
-	g.Source, g.From = s.Network(subnet).These(addresses...), nil
+	g.Source = s.Network(subnet).These(addresses...)
+	g.From = nil
 	return connect(ctx, s, g)
 }
 
@@ -44,7 +45,8 @@ func connectFromRange(ctx context.Context, s *stage.Stage, subnet, prefix, user 
 	GinkgoHelper()
 	g := s.Group(subnet, "SASL_PLAINTEXT", user, count)
 	// Replace the group's default source addresses. From describes those defaults, so it is cleared.
-	g.Source, g.From = s.Network(subnet).Every(prefix), nil
+	g.Source = s.Network(subnet).Every(prefix)
+	g.From = nil
 	return connect(ctx, s, g)
 }
 
