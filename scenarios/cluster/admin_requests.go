@@ -53,7 +53,11 @@ func aclErrorCode(err error) (int16, error) {
 // upsertUser creates or replaces a user's SCRAM-SHA-256 credentials. The salted password is all zeros, so the
 // credentials are not meant for logging in.
 func upsertUser(ctx context.Context, broker kmsg.Requestor, name string, salt []byte) (code int16, err error) {
-	const sha256, keySize, iterations = 1, 32, 4096
+	const (
+		sha256     = 1  // Kafka's code for the SCRAM-SHA-256 mechanism
+		keySize    = 32 // bytes
+		iterations = 4096
+	)
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	upsertion := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
 	upsertion.Name = name

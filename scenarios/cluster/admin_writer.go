@@ -62,7 +62,9 @@ func (w *adminWriter) run(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		broker := w.stage.All()[n/2%len(w.stage.All())].Of(nil) // each broker gets one ACL and then one user
+		brokers := w.stage.All()
+		brokerIndex := (n / 2) % len(brokers)  // each broker gets one ACL and then one user
+		broker := brokers[brokerIndex].Of(nil) // sends through the stage's admin client
 		name := adminNamePrefix + strconv.Itoa(n)
 		requestCtx, cancel := context.WithTimeout(ctx, adminTimeout)
 		if n%2 == 0 {
@@ -121,15 +123,18 @@ func (w *adminWriter) finish(ctx context.Context) {
 
 // missingNames returns the sorted names that are in want but not in got.
 func missingNames(want, got map[string]bool) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(name string) bool { return got[name] })
+	names := slices.Sorted(maps.Keys(want))
+	return slices.DeleteFunc(names, func(name string) bool { return got[name] })
 }
 
 // describeACLTopics returns the topics for which a broker has an ACL of aclPrincipal.
 func describeACLTopics(ctx context.Context, b *stage.Stage) map[string]bool {
 	GinkgoHelper()
 	filter := acl.AnyFilter()
-	filter.Type, filter.Principal = acl.Topic, new(aclPrincipal)
-	found, err := admin.ACLs(b.Of(nil)).Describe(ctx, filter)
+	filter.Type = acl.Topic
+	filter.Principal = new(aclPrincipal)
+	adminClient := b.Of(nil)
+	found, err := admin.ACLs(adminClient).Describe(ctx, filter)
 	Expect(err).NotTo(HaveOccurred())
 	names := map[string]bool{}
 	for _, binding := range found {
@@ -141,8 +146,8 @@ func describeACLTopics(ctx context.Context, b *stage.Stage) map[string]bool {
 // describeUsers returns the users for which a broker has SCRAM credentials.
 func describeUsers(ctx context.Context, b *stage.Stage) map[string]bool {
 	GinkgoHelper()
-	resp, ok := b.Ask(ctx,
-		kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()).(*kmsg.DescribeUserSCRAMCredentialsResponse)
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	resp, ok := b.Ask(ctx, req).(*kmsg.DescribeUserSCRAMCredentialsResponse)
 	Expect(ok).To(BeTrue())
 	Expect(errorForCode(resp.ErrorCode)).To(Succeed())
 	names := map[string]bool{}

@@ -32,12 +32,14 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		s := newCluster(ctx, stage.Broker("metadata.version="+oldVersion))
 
 		By("creating CIDR ACLs on two brokers while the third upgrades metadata.version")
-		created, refused := createCIDRACLs(ctx, s, func() { Expect(s.Broker(3).Upgrade(ctx, newVersion)).To(BeZero()) })
+		upgrade := func() { Expect(s.Broker(3).Upgrade(ctx, newVersion)).To(BeZero()) }
+		created, refused := createCIDRACLs(ctx, s, upgrade)
 		expectSameMetadata(ctx, s)
 		for _, b := range s.All() {
-			Expect(slices.Collect(maps.Keys(describeACLTopics(ctx, b)))).
-				To(ConsistOf(slices.Collect(maps.Keys(created))),
-					"ACLs on %s: all that were created, and none that was refused", b.Name())
+			storedTopics := slices.Collect(maps.Keys(describeACLTopics(ctx, b)))
+			createdTopics := slices.Collect(maps.Keys(created))
+			Expect(storedTopics).To(ConsistOf(createdTopics),
+				"ACLs on %s: all that were created, and none that was refused", b.Name())
 		}
 		report.Attach(report.Figure{Name: "CIDR ACLs refused before the upgrade", Value: float64(refused)})
 		report.Attach(report.Figure{Name: "CIDR ACLs created after the upgrade", Value: float64(len(created))})
@@ -72,7 +74,8 @@ func runWriters(s *stage.Stage, write func(i int, w writer) error) {
 		c := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 100+i), "PLAINTEXT", stage.Nobody, failoverOptions()...)
 		running.Go(func() {
 			defer c.Close()
-			errs[i] = write(i, writer{s.Broker(node).Of(c), node})
+			broker := s.Broker(node).Of(c) // sends requests to that node through c
+			errs[i] = write(i, writer{broker: broker, node: node})
 		})
 	}
 	running.Wait()

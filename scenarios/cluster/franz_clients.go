@@ -32,20 +32,22 @@ func startFranzClients(ctx context.Context, s *stage.Stage, j *journal) *franzCl
 	consumeCtx, stopConsuming := context.WithCancel(context.WithoutCancel(ctx))
 	f.stopProducing, f.stopConsuming = stopProducing, stopConsuming
 	for i, listener := range []string{"SASL_SSL", "SSL", "SASL_PLAINTEXT"} {
-		producer := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 10+i), listener, "alice", append(failoverOptions(),
+		options := append(failoverOptions(),
 			kgo.DefaultProduceTopic(topic), kgo.RequiredAcks(kgo.AllISRAcks()),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(10_000),
 			// Do not compress, because the Java consumer would extract a native library to decompress the batches, and
 			// leave that file in /tmp.
-			kgo.ProducerBatchCompression(kgo.NoCompression()))...)
+			kgo.ProducerBatchCompression(kgo.NoCompression()))
+		producer := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 10+i), listener, "alice", options...)
 		f.producers = append(f.producers, producer)
 		f.producing.Go(func() { f.produce(produceCtx, producer, i) })
 	}
 	for i, listener := range []string{"SSL", "SASL_SSL"} {
-		consumer := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 20+i), listener, "bob", append(failoverOptions(),
+		options := append(failoverOptions(),
 			kgo.ConsumeTopics(topic), kgo.ConsumerGroup(franzGo.group()),
 			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-			kgo.SessionTimeout(10*time.Second), kgo.RebalanceTimeout(10*time.Second))...)
+			kgo.SessionTimeout(10*time.Second), kgo.RebalanceTimeout(10*time.Second))
+		consumer := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 20+i), listener, "bob", options...)
 		f.consumers = append(f.consumers, consumer)
 		f.consuming.Go(func() { f.consume(consumeCtx, consumer) })
 	}
@@ -80,9 +82,11 @@ func (f *franzClients) produce(ctx context.Context, producer *kgo.Client, produc
 		}
 		value := strconv.Itoa(producerID) + "-" + strconv.Itoa(n)
 		inFlight.Add(1)
-		producer.TryProduce(context.WithoutCancel(ctx), &kgo.Record{Partition: int32(n % partitions), Value: []byte(value)}, func(r *kgo.Record, err error) {
+		record := &kgo.Record{Partition: int32(n % partitions), Value: []byte(value)}
+		producer.TryProduce(context.WithoutCancel(ctx), record, func(r *kgo.Record, err error) {
 			defer inFlight.Done()
-			if key := (stream{franzGo, r.Partition}); err != nil {
+			key := stream{library: franzGo, partition: r.Partition}
+			if err != nil {
 				f.journal.recordFailure(key, err.Error())
 			} else {
 				f.journal.recordAck(key, value, r.Offset)

@@ -111,7 +111,8 @@ func (j *journal) stalledStreams(libraries []library, cutoff time.Time) []stream
 	var stalled []stream
 	for _, lib := range libraries {
 		for p := range int32(partitions) {
-			if key := (stream{lib, p}); j.lastAck[key].Before(cutoff) {
+			key := stream{library: lib, partition: p}
+			if j.lastAck[key].Before(cutoff) {
 				stalled = append(stalled, key)
 			}
 		}

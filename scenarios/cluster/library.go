@@ -86,10 +86,11 @@ func javaProgram(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Another Kafka installation or a changed source gets a build directory of its own.
+	fingerprint := sha256.Sum256(append([]byte(home.Folder), programSource("Load.java")...))
 	build := javaBuild{
 		clientsJar: filepath.Join(home.Folder, "libs", "kafka-clients-"+home.Version+".jar"),
-		dir: filepath.Join(cache, "brokerlab-load", fmt.Sprintf("%s-%x",
-			home.Version, sha256.Sum256(append([]byte(home.Folder), programSource("Load.java")...)))),
+		dir:        filepath.Join(cache, "brokerlab-load", fmt.Sprintf("%s-%x", home.Version, fingerprint)),
 	}
 	if build.loggingJars, err = filepath.Glob(filepath.Join(home.Folder, "libs", "slf4j-api-*.jar")); err != nil {
 		return nil, err
@@ -119,7 +120,8 @@ func (b javaBuild) jar() string { return filepath.Join(b.dir, "load.jar") }
 func (b javaBuild) command(options ...string) []string {
 	classPath := strings.Join(append([]string{b.jar(), b.clientsJar}, b.loggingJars...), ":")
 	args := append([]string{jdkTool("java")}, smallJVMOptions()...)
-	return append(append(args, options...), "-cp", classPath, "Load")
+	args = append(args, options...)
+	return append(args, "-cp", classPath, "Load")
 }
 
 // compile builds the program's jar, and runs the program once without a broker to create the class data sharing
@@ -133,7 +135,9 @@ func (b javaBuild) compile(ctx context.Context) error {
 	if err := errors.Join(os.RemoveAll(filepath.Dir(b.dir)), os.MkdirAll(classes, 0o700)); err != nil {
 		return err
 	}
-	if err := errors.Join(os.WriteFile(sourceFile, programSource("Load.java"), 0o600), os.WriteFile(emptyConfig, nil, 0o600)); err != nil {
+	sourceErr := os.WriteFile(sourceFile, programSource("Load.java"), 0o600)
+	configErr := os.WriteFile(emptyConfig, nil, 0o600)
+	if err := errors.Join(sourceErr, configErr); err != nil {
 		return err
 	}
 	for _, args := range [][]string{
@@ -144,9 +148,12 @@ func (b javaBuild) compile(ctx context.Context) error {
 			return err
 		}
 	}
-	// The program fails because there is no broker. That does not matter as long as it writes the archive.
-	err := runCommand(ctx, append(b.command("-XX:ArchiveClassesAtExit="+b.archive()), emptyConfig, emptyConfig,
-		noBroker, noBroker, topic, "1", "nobody", "5"))
+	const partitionCount, group, intervalMillis = "1", "nobody", "5"
+	trialRun := b.command("-XX:ArchiveClassesAtExit=" + b.archive())
+	trialRun = append(trialRun, emptyConfig, emptyConfig, noBroker, noBroker,
+		topic, partitionCount, group, intervalMillis)
+	// The program fails because there is no broker. The failure does not matter as long as the JVM writes the archive.
+	err := runCommand(ctx, trialRun)
 	if _, statErr := os.Stat(b.archive()); statErr != nil {
 		return errors.Join(statErr, err)
 	}

@@ -189,9 +189,9 @@ func (w *workload) readTopic(ctx context.Context) map[string][]position {
 		fetches := consumer.PollFetches(timeoutCtx)
 		Expect(timeoutCtx.Err()).NotTo(HaveOccurred(), "read %s to its end: %v are left", topic, unreadEndOffsets)
 		fetches.EachRecord(func(r *kgo.Record) {
-			positionsByValue[string(r.Value)] = append(positionsByValue[string(r.Value)], position{
-				stream{partition: r.Partition}, r.Offset,
-			})
+			value := string(r.Value)
+			foundAt := position{stream: stream{partition: r.Partition}, offset: r.Offset}
+			positionsByValue[value] = append(positionsByValue[value], foundAt)
 		})
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			for _, r := range p.Records {
