@@ -53,9 +53,11 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 			Expect(advertisesPushConfig(ctx, clients)).To(BeTrue())
 			withoutHook, withDisabledHook := &recorder{}, &recorder{}
 			hook := push.New(push.Config{Disable: true})
-			for traffic, options := range map[*recorder][]kgo.Opt{withoutHook: nil, withDisabledHook: {kgo.WithHooks(hook)}} {
-				Expect(f.newRecordedClient(login.Listener, login.User, traffic,
-					append(options, kgo.DisableClientMetrics())...).Ping(ctx)).To(Succeed())
+			optionsByRecorder := map[*recorder][]kgo.Opt{withoutHook: nil, withDisabledHook: {kgo.WithHooks(hook)}}
+			for traffic, options := range optionsByRecorder {
+				options = append(options, kgo.DisableClientMetrics())
+				client := f.newRecordedClient(login.Listener, login.User, traffic, options...)
+				Expect(client.Ping(ctx)).To(Succeed())
 				Expect(traffic.pushCount()).To(BeZero())
 			}
 			Expect(withDisabledHook.allEvents()).To(Equal(withoutHook.allEvents()), "both look the same to the broker")

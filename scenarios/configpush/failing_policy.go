@@ -45,14 +45,15 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 
 		for _, login := range suitekit.Logins() {
 			By(login.Listener)
-			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, faultTrigger("panic")),
-				f.pushingClient(login.Listener, login.User, faultTrigger("fail")), f.pushingClient(login.Listener,
-					login.User, faultTrigger("none")))
+			clients := f.Connect(ctx,
+				f.pushingClient(login.Listener, login.User, faultTrigger("panic")),
+				f.pushingClient(login.Listener, login.User, faultTrigger("fail")),
+				f.pushingClient(login.Listener, login.User, faultTrigger("none")))
 			for i, want := range []int16{kerr.UnknownServerError.Code, kerr.UnknownServerError.Code, 0} {
 				Expect(clients.Records()[i].Push).To(Equal(want))
 			}
-			Expect(stringOrEmpty(sendPush(ctx, clients, faultTrigger("panic")).ErrorMessage)).
-				To(Equal("The client config policy failed."))
+			resp := sendPush(ctx, clients, faultTrigger("panic"))
+			Expect(stringOrEmpty(resp.ErrorMessage)).To(Equal("The client config policy failed."))
 			Expect(sendPush(ctx, clients, faultTrigger("none")).ErrorCode).To(BeZero(), "the connection stays open")
 			stage.AllUp(clients)
 		}
@@ -77,8 +78,8 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			By(login.Listener)
 			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, faultTrigger("sleep")))
 			Expect(clients.Records()[0].Push).To(BeEquivalentTo(kerr.UnknownServerError.Code))
-			Expect(stringOrEmpty(sendPush(ctx, clients, faultTrigger("sleep")).ErrorMessage)).
-				To(Equal("The client config policy took longer than 400ms."))
+			resp := sendPush(ctx, clients, faultTrigger("sleep"))
+			Expect(stringOrEmpty(resp.ErrorMessage)).To(Equal("The client config policy took longer than 400ms."))
 			Eventually(func() int16 { return sendPush(ctx, clients, faultTrigger("none")).ErrorCode }).
 				WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 		}

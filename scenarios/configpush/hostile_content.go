@@ -27,7 +27,7 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 			{Key: "unknown type", Value: "", Type: -128},
 			{Key: "sasl.jaas.config", Value: "org.example.PlainLoginModule required password=\"hunter2\";"},
 			{Key: "harmless", Value: "password=hunter2"},
-			{Key: "ssl.key.password", Value: "hunter2", Type: 9},
+			{Key: "ssl.key.password", Value: "hunter2", Type: 9}, // the type PASSWORD
 		}
 
 		By("pushing control characters, invalid UTF-8, injection attempts and secrets")

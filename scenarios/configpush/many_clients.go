@@ -23,14 +23,15 @@ func hugePushKeys() int { return stage.Scale(100_000) }
 // placeholder [fleet.Number], so they differ between the clients of a group.
 func applicationConfigs() []fleet.Config {
 	configs := []fleet.Config{
-		{Key: "client.id", Value: "billing-" + fleet.Number, Type: 2},
-		{Key: "group.id", Value: "billing", Type: 2},
-		{Key: "linger.ms", Value: fleet.Number, Type: 5},
-		{Key: "acks", Value: "all", Type: 2, Default: true},
+		{Key: "client.id", Value: "billing-" + fleet.Number, Type: protocol.ConfigTypeString},
+		{Key: "group.id", Value: "billing", Type: protocol.ConfigTypeString},
+		{Key: "linger.ms", Value: fleet.Number, Type: protocol.ConfigTypeLong},
+		{Key: "acks", Value: "all", Type: protocol.ConfigTypeString, Default: true},
 	}
 	for i := range 30 {
 		configs = append(configs, fleet.Config{
-			Key: fmt.Sprintf("application.setting.%d", i), Value: "as in the other instances", Type: 2, Default: true,
+			Key: fmt.Sprintf("application.setting.%d", i), Value: "as in the other instances",
+			Type: protocol.ConfigTypeString, Default: true,
 		})
 	}
 	return configs

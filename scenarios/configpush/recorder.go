@@ -47,10 +47,12 @@ type recordedConn struct {
 func (c *recordedConn) Write(b []byte) (int, error) {
 	c.recorder.mu.Lock()
 	c.partialRequest = append(c.partialRequest, b...)
-	for len(c.partialRequest) >= 12 && len(c.partialRequest) >= frameSize(c.partialRequest) {
-		key := int16(binary.BigEndian.Uint16(c.partialRequest[4:]))
-		c.requestKeys[int32(binary.BigEndian.Uint32(c.partialRequest[8:]))] = key
-		c.recorder.events = append(c.recorder.events, event{c.index, key, false})
+	const keyOffset, correlationIDOffset, headerSize = 4, 8, 12
+	for len(c.partialRequest) >= headerSize && len(c.partialRequest) >= frameSize(c.partialRequest) {
+		key := int16(binary.BigEndian.Uint16(c.partialRequest[keyOffset:]))
+		correlationID := int32(binary.BigEndian.Uint32(c.partialRequest[correlationIDOffset:]))
+		c.requestKeys[correlationID] = key
+		c.recorder.events = append(c.recorder.events, event{connection: c.index, apiKey: key})
 		c.partialRequest = c.partialRequest[frameSize(c.partialRequest):]
 	}
 	c.recorder.mu.Unlock()
@@ -64,9 +66,11 @@ func (c *recordedConn) Read(b []byte) (int, error) {
 	c.recorder.mu.Lock()
 	defer c.recorder.mu.Unlock()
 	c.partialResponse = append(c.partialResponse, b[:n]...)
-	for len(c.partialResponse) >= 8 && len(c.partialResponse) >= frameSize(c.partialResponse) {
-		key := c.requestKeys[int32(binary.BigEndian.Uint32(c.partialResponse[4:]))]
-		c.recorder.events = append(c.recorder.events, event{c.index, key, true})
+	const correlationIDOffset, headerSize = 4, 8
+	for len(c.partialResponse) >= headerSize && len(c.partialResponse) >= frameSize(c.partialResponse) {
+		correlationID := int32(binary.BigEndian.Uint32(c.partialResponse[correlationIDOffset:]))
+		key := c.requestKeys[correlationID]
+		c.recorder.events = append(c.recorder.events, event{connection: c.index, apiKey: key, isResponse: true})
 		c.partialResponse = c.partialResponse[frameSize(c.partialResponse):]
 	}
 	return n, err

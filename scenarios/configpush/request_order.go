@@ -38,7 +38,8 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 				want = append(want, exchangeEvents(keySASLHandshake, keySASLAuthenticate)...)
 			}
 			want = append(want, exchangeEvents(keyAPIVersions, keyPushConfig)...)
-			Expect(eventsOfFirstConnection(traffic.allEvents())[:len(want)]).To(Equal(want))
+			firstConnection := eventsOfFirstConnection(traffic.allEvents())
+			Expect(firstConnection[:len(want)]).To(Equal(want))
 			Expect(traffic.allEvents()).To(ContainElement(Satisfy(func(e event) bool { return e.connection > 1 })),
 				"it has several connections")
 			Expect(traffic.pushCount()).To(Equal(1))
