@@ -15,7 +15,8 @@ func encodeBatch(attributes int16, count int32, records []byte) []byte {
 		PartitionLeaderEpoch: -1, Magic: 2, Attributes: attributes, LastOffsetDelta: count - 1,
 		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: count, Records: records,
 	}
-	batch.Length = int32(len(batch.AppendTo(nil)) - 12)
+	const offsetAndLengthSize = 12 // The length excludes the base offset and the length field itself.
+	batch.Length = int32(len(batch.AppendTo(nil)) - offsetAndLengthSize)
 	raw := batch.AppendTo(nil)
 	const checksumStart = 21 // The checksum covers the bytes after the CRC field.
 	batch.CRC = int32(crc32.Checksum(raw[checksumStart:], crc32.MakeTable(crc32.Castagnoli)))

@@ -123,17 +123,25 @@ var _ = Describe("Clients that send very expensive requests", Label("hostile"), 
 				holdFor:      time.Second,
 				run:          sendWithoutReading(bytes.Repeat(encodedDescribe, 1000)),
 			},
-			attack{name: "responses read byte by byte", listener: "PLAINTEXT", connections: stage.Scale(50), closeReason: "client_reset", extraGrowth: unreadBudget, run: func(a *attackConn) error {
-				if _, err := a.Write(encodeRequest(hugeFetchRequest("big"))); err != nil {
-					return err
-				}
-				for b, n := make([]byte, 1), 0; n < 1000; n++ {
-					if _, err := a.Read(b); err != nil {
+			attack{
+				name:        "responses read byte by byte",
+				listener:    "PLAINTEXT",
+				connections: stage.Scale(50),
+				closeReason: "client_reset",
+				extraGrowth: unreadBudget,
+				run: func(a *attackConn) error {
+					if _, err := a.Write(encodeRequest(hugeFetchRequest("big"))); err != nil {
 						return err
 					}
-				}
-				return nil
-			}},
+					oneByte := make([]byte, 1)
+					for range 1000 {
+						if _, err := a.Read(oneByte); err != nil {
+							return err
+						}
+					}
+					return nil
+				},
+			},
 		)
 	}, SpecTimeout(stage.Within(4*time.Minute)))
 })

@@ -85,10 +85,11 @@ type fixture struct {
 // Their latency before any attack becomes the first row of the report's table.
 func newFixture(ctx SpecContext, properties ...string) *fixture {
 	GinkgoHelper()
-	f := &fixture{Fixture: suitekit.NewFixture(ctx, stage.Subnet(goodNet, hostileNet),
-		stage.Broker(append([]string{"socket.listen.backlog.size=4096", "connection.failed.authentication.delay.ms=50"},
-			properties...)...))}
-	f.goodClients = f.ConnectBystanders(ctx, goodNet, 5)
+	defaults := []string{"socket.listen.backlog.size=4096", "connection.failed.authentication.delay.ms=50"}
+	properties = append(defaults, properties...)
+	f := &fixture{Fixture: suitekit.NewFixture(ctx, stage.Subnet(goodNet, hostileNet), stage.Broker(properties...))}
+	const clientsPerListener = 5
+	f.goodClients = f.ConnectBystanders(ctx, goodNet, clientsPerListener)
 	// Wait for enough requests to measure a latency.
 	Eventually(f.goodClients.Records).WithContext(ctx).WithTimeout(timeout).
 		Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
@@ -112,7 +113,8 @@ func (f *fixture) addRow(
 // and the attacks that have skipOnKafka set.
 func (f *fixture) runAttacks(ctx context.Context, attacks ...attack) {
 	GinkgoHelper()
-	descriptorsBefore, residentBefore := f.BrokerFiles(ctx), f.Memory(ctx).Resident
+	descriptorsBefore := f.BrokerFiles(ctx)
+	residentBefore := f.Memory(ctx).Resident
 	for _, a := range attacks {
 		if a.skipOnKafka != "" && stage.Target().IsKafka() {
 			f.rows = append(f.rows, []string{a.name, "0", "", "", "", "", "not run against Kafka: " + a.skipOnKafka})
@@ -236,7 +238,8 @@ func (f *fixture) runConnection(ctx context.Context, a *attack, i int) (int64, e
 	port := map[string]string{
 		"PLAINTEXT": "9092", "SSL": "9093", "SASL_PLAINTEXT": "9094", "SASL_SSL": "9095",
 	}[a.listener]
-	conn, err := network.Dialer(network.Addr(i))(ctx, "tcp", net.JoinHostPort("broker", port))
+	dial := network.Dialer(network.Addr(i))
+	conn, err := dial(ctx, "tcp", net.JoinHostPort("broker", port))
 	if err != nil {
 		return 0, err
 	}
@@ -269,10 +272,12 @@ func waitForResponse(conn net.Conn) error {
 		return err
 	}
 	var peekErr error
-	if err := raw.Read(func(fd uintptr) bool {
+	// peek reports whether the wait is over. If it returns false, raw.Read calls it again when the socket is readable.
+	peek := func(fd uintptr) bool {
 		_, _, peekErr = unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK)
 		return !errors.Is(peekErr, unix.EAGAIN) && !errors.Is(peekErr, unix.EINTR)
-	}); err != nil {
+	}
+	if err := raw.Read(peek); err != nil {
 		return err
 	}
 	return peekErr

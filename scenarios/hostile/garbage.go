@@ -26,7 +26,9 @@ var _ = Describe("Clients that send garbage", Label("hostile"), func() {
 		httpRequest := []byte("GET / HTTP/1.1\r\nHost: broker\r\n\r\n")
 		metadata := kmsg.NewPtrMetadataRequest()
 		metadata.Version = 1
-		unknownAPI, unknownVersion := withLengthPrefix(requestHeader(9999, 0)), withLengthPrefix(requestHeader(3, 99))
+		unknownAPI := withLengthPrefix(requestHeader(9999, 0))
+		unknownVersion := withLengthPrefix(requestHeader(3, 99))       // Metadata v99
+		noiseFrame := withLengthPrefix(append([]byte{0xff}, noise...)) // 0xff makes the API key negative
 
 		f.runAttacks(ctx,
 			attack{
@@ -76,7 +78,7 @@ var _ = Describe("Clients that send garbage", Label("hostile"), func() {
 				listener:    "PLAINTEXT",
 				connections: stage.Scale(connections),
 				closeReason: "malformed_request",
-				run:         send(withLengthPrefix(append([]byte{0xff}, noise...))),
+				run:         send(noiseFrame),
 			},
 			attack{
 				name:        "noise where a TLS record should be",
@@ -86,20 +88,26 @@ var _ = Describe("Clients that send garbage", Label("hostile"), func() {
 				// The five bytes are the header of a TLS handshake record of 200 bytes.
 				run: send(append([]byte{22, 3, 1, 0, 200}, noise[:200]...)),
 			},
-			attack{name: "noise into a TLS session", listener: "SSL", connections: stage.Scale(connections), closeReason: "tls_failed", run: func(a *attackConn) error {
-				if err := overTLS(send(nil))(a); err != nil {
+			attack{
+				name:        "noise into a TLS session",
+				listener:    "SSL",
+				connections: stage.Scale(connections),
+				closeReason: "tls_failed",
+				run: func(a *attackConn) error {
+					if err := overTLS(send(nil))(a); err != nil {
+						return err
+					}
+					// The five bytes are the header of a TLS application data record of 256 bytes.
+					_, err := a.Write(append([]byte{23, 3, 3, 1, 0}, noise[:256]...))
 					return err
-				}
-				// The five bytes are the header of a TLS application data record of 256 bytes.
-				_, err := a.Write(append([]byte{23, 3, 3, 1, 0}, noise[:256]...))
-				return err
-			}},
+				},
+			},
 			attack{
 				name:        "a frame of noise inside TLS",
 				listener:    "SSL",
 				connections: stage.Scale(connections),
 				closeReason: "malformed_request",
-				run:         overTLS(send(withLengthPrefix(append([]byte{0xff}, noise...)))),
+				run:         overTLS(send(noiseFrame)),
 			},
 			attack{
 				name:        "an API that does not exist",
@@ -148,7 +156,7 @@ var _ = Describe("Clients that send garbage", Label("hostile"), func() {
 				listener:    "SASL_PLAINTEXT",
 				connections: stage.Scale(connections),
 				closeReason: "malformed_request",
-				run:         afterLogin(f.bobPassword(), send(withLengthPrefix(append([]byte{0xff}, noise...)))),
+				run:         afterLogin(f.bobPassword(), send(noiseFrame)),
 			},
 			attack{
 				name:        "an unknown API after authentication, inside TLS",

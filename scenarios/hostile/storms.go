@@ -32,12 +32,18 @@ var _ = Describe("Connection and request storms", Label("hostile"), func() {
 				closeReason: "client_reset",
 				run:         resetOnClose,
 			},
-			attack{name: "TLS handshake and reset", listener: "SSL", connections: stage.Scale(500), closeReason: "client_reset", run: func(a *attackConn) error {
-				if err := overTLS(send(nil))(a); err != nil {
-					return err
-				}
-				return resetOnClose(a)
-			}},
+			attack{
+				name:        "TLS handshake and reset",
+				listener:    "SSL",
+				connections: stage.Scale(500),
+				closeReason: "client_reset",
+				run: func(a *attackConn) error {
+					if err := overTLS(send(nil))(a); err != nil {
+						return err
+					}
+					return resetOnClose(a)
+				},
+			},
 			attack{
 				name:        "connect, one request, close",
 				listener:    "PLAINTEXT",
@@ -45,32 +51,50 @@ var _ = Describe("Connection and request storms", Label("hostile"), func() {
 				closeReason: "client_closed",
 				run:         func(a *attackConn) error { return a.roundTrip(versions) },
 			},
-			attack{name: "1,000 SASL handshakes after authentication", listener: "SASL_PLAINTEXT", connections: stage.Scale(50), closeReason: "client_closed", run: afterLogin(f.bobPassword(), func(a *attackConn) error {
-				for range 1000 {
-					if err := a.roundTrip(handshake); err != nil {
-						return err
+			attack{
+				name:        "1,000 SASL handshakes after authentication",
+				listener:    "SASL_PLAINTEXT",
+				connections: stage.Scale(50),
+				closeReason: "client_closed",
+				run: afterLogin(f.bobPassword(), func(a *attackConn) error {
+					for range 1000 {
+						if err := a.roundTrip(handshake); err != nil {
+							return err
+						}
 					}
-				}
-				return nil
-			})},
-			attack{name: "a request in single bytes", listener: "PLAINTEXT", connections: stage.Scale(500), closeReason: "client_closed", run: func(a *attackConn) error {
-				for _, b := range encodeRequest(versions) {
-					if _, err := a.Write([]byte{b}); err != nil {
-						return err
+					return nil
+				}),
+			},
+			attack{
+				name:        "a request in single bytes",
+				listener:    "PLAINTEXT",
+				connections: stage.Scale(500),
+				closeReason: "client_closed",
+				run: func(a *attackConn) error {
+					for _, b := range encodeRequest(versions) {
+						if _, err := a.Write([]byte{b}); err != nil {
+							return err
+						}
 					}
-				}
-				return a.discardResponse()
-			}},
-			attack{name: "1,000 requests in one write, all responses read", listener: "SSL", connections: stage.Scale(50), closeReason: "client_closed", run: overTLS(func(a *attackConn) error {
-				const requests = 1000
-				go func() { _, _ = a.Write(bytes.Repeat(encodeRequest(versions), requests)) }()
-				for range requests {
-					if err := a.discardResponse(); err != nil {
-						return err
+					return a.discardResponse()
+				},
+			},
+			attack{
+				name:        "1,000 requests in one write, all responses read",
+				listener:    "SSL",
+				connections: stage.Scale(50),
+				closeReason: "client_closed",
+				run: overTLS(func(a *attackConn) error {
+					const requests = 1000
+					go func() { _, _ = a.Write(bytes.Repeat(encodeRequest(versions), requests)) }()
+					for range requests {
+						if err := a.discardResponse(); err != nil {
+							return err
+						}
 					}
-				}
-				return nil
-			})},
+					return nil
+				}),
+			},
 		)
 	}, SpecTimeout(stage.Within(4*time.Minute)))
 })
