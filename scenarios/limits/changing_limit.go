@@ -107,7 +107,8 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 		tick := time.NewTicker(50 * time.Millisecond)
 		defer tick.Stop()
 		for i := range stage.Scale(80) {
-			f.Set(ctx, "max.connections.per.ip="+strconv.Itoa([]int{1, 100}[i%2]))
+			limit := []int{1, 100}[i%2]
+			f.Set(ctx, "max.connections.per.ip="+strconv.Itoa(limit))
 			select {
 			case <-tick.C:
 			case <-ctx.Done():

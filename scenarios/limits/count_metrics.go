@@ -34,7 +34,8 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		wrongServerName := f.Group(clientNet, ssl, "alice", 5)
 		wrongServerName.TLS.ServerName = "somebody.else"
 		garbage := f.Group(clientNet, saslSSL, "alice", 5)
-		garbage.Behaviour, garbage.Payload = fleet.Raw, []byte("GET / HTTP/1.1\r\n\r\n")
+		garbage.Behaviour = fleet.Raw
+		garbage.Payload = []byte("GET / HTTP/1.1\r\n\r\n")
 		failing := f.Fleet(ctx, wrongServerName, garbage)
 		Eventually(failing.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 		Eventually(f.Closed).WithContext(ctx).WithTimeout(timeout).Should(And(

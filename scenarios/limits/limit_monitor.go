@@ -45,7 +45,8 @@ type limitMonitor struct {
 // ends. It skips the spec if the kernel cannot count exactly.
 func (f *fixture) monitorLimit(ctx context.Context, limit int, listeners ...string) *limitMonitor {
 	GinkgoHelper()
-	m := &limitMonitor{fixture: f, witness: f.Witness(ctx, listeners...), limit: limit, listenerNames: listeners}
+	kernelCounter := f.Witness(ctx, listeners...)
+	m := &limitMonitor{fixture: f, witness: kernelCounter, limit: limit, listenerNames: listeners}
 	m.startSampling(ctx)
 	return m
 }
@@ -156,7 +157,8 @@ func (m *limitMonitor) check(counts *protocol.DescribeKernelResponse) []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.samples++
-	m.maxEstablished, m.maxQueued = max(m.maxEstablished, established), max(m.maxQueued, queued)
+	m.maxEstablished = max(m.maxEstablished, established)
+	m.maxQueued = max(m.maxQueued, queued)
 	return violations
 }
 
@@ -182,7 +184,8 @@ func (m *limitMonitor) setLimit(ctx context.Context, limit int) {
 	Eventually(func() int64 { return max(m.witness.Report(ctx).Group.Served, m.listedConnections(ctx)) }).
 		WithContext(ctx).WithTimeout(timeout).
 		Should(BeNumerically("<=", limit))
-	if maxServed, allowed := m.maxServed(ctx), int64(max(oldLimit, limit)); maxServed > allowed {
+	maxServed := m.maxServed(ctx)
+	if maxServed > int64(max(oldLimit, limit)) {
 		m.mu.Lock()
 		m.violations = append(m.violations,
 			fmt.Sprintf("served: the kernel saw %d at one instant while a limit of %d became %d",

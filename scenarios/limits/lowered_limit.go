@@ -75,7 +75,8 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<=", 50-adminCount))
 		f.expectCountsMatch(ctx, clients)
 		// Slightly too many clients may be evicted. As in Kafka, several network threads can see the last excess
-		// connection at the same time, and each then evicts a connection.
+		// connection at the same time, and each then evicts a connection. The margin allows for three threads
+		// on each of four listeners.
 		Expect(clients.UpCount()).To(BeNumerically(">",
 			50-adminCount-4*3), "no more are evicted than there are threads")
 		f.expectClosed(ctx, "evicted_max_connections", 100-clients.UpCount())

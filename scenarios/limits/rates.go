@@ -40,9 +40,11 @@ func admissionTimes(clients *fleet.Fleet) []time.Duration {
 // clients may be admitted. The rate is per second, and the times are those that [admissionTimes] returns.
 func checkRate(rate, burst int, times []time.Duration) error {
 	for i, t := range times {
-		if allowed := float64(burst) + float64(rate)*t.Seconds(); float64(i+1) > allowed {
+		admitted := i + 1
+		allowed := float64(burst) + float64(rate)*t.Seconds()
+		if float64(admitted) > allowed {
 			return fmt.Errorf("%d were admitted within %v, but at most %.1f are allowed at %d per second",
-				i+1, t, allowed, rate)
+				admitted, t, allowed, rate)
 		}
 	}
 	return nil
@@ -71,11 +73,12 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 			Value: suitekit.Round(times[49].Seconds()),
 			Unit:  "s",
 		})
+		firstBurst := slices.DeleteFunc(slices.Clone(times), func(t time.Duration) bool {
+			return t > 800*time.Millisecond
+		})
 		report.Attach(report.Figure{
 			Name: "clients admitted in the first burst", Note: "within 0.8 s; Kafka: 19",
-			Value: float64(len(slices.DeleteFunc(slices.Clone(times), func(t time.Duration) bool {
-				return t > 800*time.Millisecond
-			}))),
+			Value: float64(len(firstBurst)),
 		})
 
 		By("disconnecting all clients")
@@ -219,7 +222,8 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 // the kernel's count of opened connections instead.
 func (f *fixture) openedConnections(ctx context.Context, listener string) uint64 {
 	GinkgoHelper()
-	if port := f.Port(ctx, listener); stage.Target().IsKafka() {
+	port := f.Port(ctx, listener)
+	if stage.Target().IsKafka() {
 		return port.Gauge.Opened
 	}
 	return f.Port(ctx, listener).Broker.Accepted

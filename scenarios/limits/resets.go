@@ -35,7 +35,8 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		Eventually(func() int {
 			if hasMetrics {
 				m := f.Metrics(ctx)
-				lowest.total, lowest.ssl = min(lowest.total, int(m[totalSeries])), min(lowest.ssl, int(m[sslSeries]))
+				lowest.total = min(lowest.total, int(m[totalSeries]))
+				lowest.ssl = min(lowest.ssl, int(m[sslSeries]))
 			}
 			return storm.Stats().Connected
 		}).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically(">", stage.Scale(2000)))
@@ -60,7 +61,8 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 			var groups []fleet.Group
 			for _, listener := range []string{plain, ssl} {
 				group := f.Group(clientNet, listener, stage.Nobody, 20)
-				group.Behaviour, group.Source = fleet.Silent, f.Network(clientNet).At("10.1.0.10")
+				group.Behaviour = fleet.Silent
+				group.Source = f.Network(clientNet).At("10.1.0.10")
 				groups = append(groups, group)
 			}
 			unaccepted := f.Connect(ctx, groups...)

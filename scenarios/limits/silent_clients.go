@@ -36,8 +36,9 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 		expectWaiting(ctx, waitingClients, 20)
 		expectConnected(ctx, waitingClients, 20)
 		for _, r := range waitingClients.Records() {
-			Expect(r.Started.Add(r.TLS).Sub(begin)).To(BeNumerically(">=",
-				idleTimeout), "admitted before a slot was free: %+v", r)
+			handshakeDone := r.Started.Add(r.TLS)
+			Expect(handshakeDone.Sub(begin)).To(BeNumerically(">=", idleTimeout),
+				"admitted before a slot was free: %+v", r)
 		}
 		Eventually(quietClients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 		f.expectClosed(ctx, "idle", BeNumerically(">=", 30))
@@ -70,7 +71,9 @@ func (f *fixture) dial(ctx context.Context, listener string, i int) net.Conn {
 	GinkgoHelper()
 	network := f.Network(clientNet)
 	port := f.Group(clientNet, listener, "alice", 1).Target.Port()
-	c, err := network.Dialer(network.Addr(i))(ctx, "tcp", net.JoinHostPort("broker", strconv.Itoa(int(port))))
+	dial := network.Dialer(network.Addr(i))
+	address := net.JoinHostPort("broker", strconv.Itoa(int(port)))
+	c, err := dial(ctx, "tcp", address)
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(func() { _ = c.Close() }) // the spec may already have closed it
 	return c
