@@ -50,7 +50,8 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 		By("the broker closes clients that send garbage or a wrong password")
 		sendGarbage := func(port, text, listener, reason string) {
 			GinkgoHelper()
-			c, err := s.Network("10.1.0.0/24").Dialer(netip.MustParseAddr("10.1.0.77"))(ctx, "tcp", "broker:"+port)
+			dial := s.Network("10.1.0.0/24").Dialer(netip.MustParseAddr("10.1.0.77"))
+			c, err := dial(ctx, "tcp", "broker:"+port)
 			Expect(err).NotTo(HaveOccurred())
 			defer func() { _ = c.Close() }()
 			want[netip.MustParseAddrPort(c.LocalAddr().String())] = [3]string{stage.Anonymous, listener, reason}

@@ -30,8 +30,8 @@ var _ = Describe("The command line", Label("listing"), stage.Needs(stage.Listing
 		}))
 		for _, row := range s.Connections(ctx) {
 			Expect(lines).To(ContainElement(And(
-				HavePrefix(row.ConnectionID+" "), ContainSubstring(" %s ", row.Principal), ContainSubstring(" %s ",
-					row.ClientAddress),
+				HavePrefix(row.ConnectionID+" "),
+				ContainSubstring(" %s ", row.Principal), ContainSubstring(" %s ", row.ClientAddress),
 				ContainSubstring(" %d ", row.ClientPort), ContainSubstring(" %s ", row.SecurityProtocol),
 				HaveSuffix(time.UnixMilli(row.ConnectedSince).UTC().Format("2006-01-02T15:04:05Z")),
 			)))
@@ -50,8 +50,8 @@ var _ = Describe("The command line", Label("listing"), stage.Needs(stage.Listing
 			Connections []struct{ ConnectionID string }
 			Errors      []any
 		}
-		Expect(json.Unmarshal([]byte(s.Command(ctx, "connections",
-			"list", "--bootstrap-server", "broker:9092", "--format", "json")), &output)).To(Succeed())
+		out = s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--format", "json")
+		Expect(json.Unmarshal([]byte(out), &output)).To(Succeed())
 		Expect(len(output.Connections)).To(BeNumerically(">=", 20))
 		Expect(output.Errors).To(BeEmpty())
 

@@ -79,7 +79,8 @@ func fieldDifferences(client *fleet.Record, row *admin.ClientConnection) []strin
 	// The listed connect time must lie between the client's SYN and the end of its setup, with a second of tolerance on
 	// each side. The broker and the client use the same clock.
 	connectedSince := time.UnixMilli(row.ConnectedSince)
-	earliest, latest := client.Started.Add(-time.Second), client.Started.Add(client.Ready+time.Second)
+	earliest := client.Started.Add(-time.Second)
+	latest := client.Started.Add(client.Ready + time.Second)
 	if connectedSince.Before(earliest) || connectedSince.After(latest) {
 		problems = append(problems, fmt.Sprintf("since = %v, want between %v and %v", connectedSince, earliest, latest))
 	}

@@ -19,9 +19,13 @@ func clientAndRow(port uint16, started time.Time) (fleet.Record, admin.ClientCon
 		Ready: 10 * time.Millisecond, Outcome: fleet.Up,
 	}
 	var row admin.ClientConnection
-	row.ConnectionID, row.Principal, row.ListenerName, row.SecurityProtocol = "id", "User:alice", "SSL", "SSL"
+	row.ConnectionID = "id"
+	row.Principal = "User:alice"
+	row.ListenerName = "SSL"
+	row.SecurityProtocol = "SSL"
 	row.ClientAddress, row.ClientPort = "2001:db8:0:0:0:0:0:1", int32(port)
-	row.SoftwareName, row.SoftwareVersion, row.ConnectedSince = "tool", "1.0", started.UnixMilli()
+	row.SoftwareName, row.SoftwareVersion = "tool", "1.0"
+	row.ConnectedSince = started.UnixMilli()
 	return client, row
 }
 
@@ -33,7 +37,8 @@ func TestDifferencesReportsEveryMismatch(t *testing.T) {
 	if got := differences(clients, rows); len(got) != 0 {
 		t.Fatalf("differences of equals = %v, want none", got)
 	}
-	rowsWithSecondChanged := func(change func(*admin.ClientConnection)) []admin.ClientConnection {
+	// editRows returns the two rows, with the change applied to a copy of the second row.
+	editRows := func(change func(*admin.ClientConnection)) []admin.ClientConnection {
 		other := twoRow
 		change(&other)
 		return []admin.ClientConnection{oneRow, other}
@@ -51,22 +56,22 @@ func TestDifferencesReportsEveryMismatch(t *testing.T) {
 	}{
 		{"missing", rows[:1], "is up but not listed"},
 		{"twice", []admin.ClientConnection{oneRow, twoRow, twoRow}, "listed twice"},
-		{"a stranger", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.ClientPort = 3 }), "not a client of this spec"},
-		{"no address", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.ClientAddress = "x" }), "is not an address"},
-		{"no port", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.ClientPort = 0 }), "is not an address"},
+		{"a stranger", editRows(func(r *admin.ClientConnection) { r.ClientPort = 3 }), "not a client of this spec"},
+		{"no address", editRows(func(r *admin.ClientConnection) { r.ClientAddress = "x" }), "is not an address"},
+		{"no port", editRows(func(r *admin.ClientConnection) { r.ClientPort = 0 }), "is not an address"},
 		{
-			"principal", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.Principal = "User:bob" }),
+			"principal", editRows(func(r *admin.ClientConnection) { r.Principal = "User:bob" }),
 			`principal = "User:bob", want "User:alice"`,
 		},
 		{
-			"listener", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.ListenerName = "ssl" }),
+			"listener", editRows(func(r *admin.ClientConnection) { r.ListenerName = "ssl" }),
 			"at ssl is listed as id but is not a client of this spec",
 		},
-		{"protocol", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.SecurityProtocol = "PLAINTEXT" }), "protocol ="},
-		{"software", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.SoftwareName = "unknown" }), "software name ="},
-		{"version", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.SoftwareVersion = "" }), "software version ="},
-		{"since never", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.ConnectedSince = 0 }), "since ="},
-		{"since later", rowsWithSecondChanged(func(r *admin.ClientConnection) { r.ConnectedSince += 5000 }), "since ="},
+		{"protocol", editRows(func(r *admin.ClientConnection) { r.SecurityProtocol = "PLAINTEXT" }), "protocol ="},
+		{"software", editRows(func(r *admin.ClientConnection) { r.SoftwareName = "unknown" }), "software name ="},
+		{"version", editRows(func(r *admin.ClientConnection) { r.SoftwareVersion = "" }), "software version ="},
+		{"since never", editRows(func(r *admin.ClientConnection) { r.ConnectedSince = 0 }), "since ="},
+		{"since later", editRows(func(r *admin.ClientConnection) { r.ConnectedSince += 5000 }), "since ="},
 	} {
 		if got := strings.Join(differences(clients, test.rows), "\n"); !strings.Contains(got, test.want) {
 			t.Errorf("%s: differences = %q, want %q in it", test.name, got, test.want)

@@ -11,8 +11,9 @@ import (
 )
 
 var _ = Describe("A listed connection", Label("listing"), func() {
+	closeNames := map[fleet.How]string{fleet.FIN: "FIN", fleet.RST: "reset"}
 	for _, how := range []fleet.How{fleet.FIN, fleet.RST} {
-		It("is removed when its client disconnects with a "+map[fleet.How]string{fleet.FIN: "FIN", fleet.RST: "reset"}[how], func(ctx SpecContext) {
+		It("is removed when its client disconnects with a "+closeNames[how], func(ctx SpecContext) {
 			s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 			var groups []fleet.Group
 			for i, listener := range []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} {

@@ -46,8 +46,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 
 		expectListed := func(filter admin.ListFilter, match func(*fleet.Record) bool) {
 			GinkgoHelper()
-			Expect(listedAddresses(s.ListWhere(ctx, filter))).
-				To(Equal(suitekit.LocalAddresses(filterRecords(records, match))))
+			got := listedAddresses(s.ListWhere(ctx, filter))
+			want := suitekit.LocalAddresses(filterRecords(records, match))
+			Expect(got).To(Equal(want))
 		}
 		matchNone := func(*fleet.Record) bool { return false }
 
@@ -90,7 +91,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		alice, ssl := "User:alice", "SSL"
 		for i := range records {
 			addr := records[i].Local.Addr().String()
-			expectListed(admin.ListFilter{Principal: &alice, ClientAddress: &addr, Listener: &ssl}, func(r *fleet.Record) bool {
+			filter := admin.ListFilter{Principal: &alice, ClientAddress: &addr, Listener: &ssl}
+			expectListed(filter, func(r *fleet.Record) bool {
 				return r.Principal == alice && r.Local.Addr().String() == addr && r.Listener == ssl
 			})
 		}
@@ -101,7 +103,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		var groups []fleet.Group
 		for i, listener := range []string{"PLAINTEXT", "SSL", "SASL_SSL", "SASL_PLAINTEXT"} {
 			for _, prefix := range []string{"10.1.0.0/24", "fd00:1::/64"} {
-				g := s.Group(prefix, listener, []string{stage.Nobody, "alice", "bob", "alice"}[i], 6)
+				user := []string{stage.Nobody, "alice", "bob", "alice"}[i]
+				g := s.Group(prefix, listener, user, 6)
 				g.Software = fmt.Sprintf("tool-%d", i%3)
 				g.SoftwareVersion = "2.0"
 				g.ClientID = "who-" + listener
@@ -126,7 +129,10 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		}
 
 		By("filtering by network")
-		for _, cidr := range []string{"10.1.0.0/24", "10.1.0.0/30", "10.0.0.0/8", "0.0.0.0/0", "::/0", "fd00:1::/64", "fd00:1::4/126", "10.9.0.0/16"} {
+		for _, cidr := range []string{
+			"10.1.0.0/24", "10.1.0.0/30", "10.0.0.0/8", "0.0.0.0/0",
+			"::/0", "fd00:1::/64", "fd00:1::4/126", "10.9.0.0/16",
+		} {
 			prefix := netip.MustParsePrefix(cidr)
 			expectDescribed(admin.DescribeFilter{Address: &cidr}, func(r *fleet.Record) bool {
 				return prefix.Contains(r.Local.Addr())
@@ -155,7 +161,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		}
 
 		By("checking all fields of each connection")
-		exact, clientIDs := s.KernelExact(ctx), stage.Checks("client IDs", stage.ClientIDs)
+		exact := s.KernelExact(ctx)
+		clientIDs := stage.Checks("client IDs", stage.ClientIDs)
 		for _, row := range s.Describe(ctx, admin.DescribeFilter{Kernel: true}) {
 			if clientIDs {
 				Expect(row.ClientID).To(HaveValue(Equal("who-" + row.ListenerName)))

@@ -47,7 +47,12 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 		leakyGroup.Software, leakyGroup.SoftwareVersion = "leaky-pool", "0.1"
 		leakyClients := s.Fleet(ctx, leakyGroup)
 		stage.AllUp(leakyClients)
-		for field, name := range map[string]string{"subnet": "10.3.0.0/24 clients-3", "principal": "User:bob", "software": "leaky-pool/0.1", "listener": "SASL_PLAINTEXT"} {
+		for field, name := range map[string]string{
+			"subnet":    "10.3.0.0/24 clients-3",
+			"principal": "User:bob",
+			"software":  "leaky-pool/0.1",
+			"listener":  "SASL_PLAINTEXT",
+		} {
 			rows := groupBy(field)
 			Expect(rows[0]).To(Equal([]string{
 				strings.ToUpper(field), "CONNECTIONS", "OPENED/MIN", "CLOSED/MIN", "MEDIAN-LIFETIME", "REFUSED/MIN",

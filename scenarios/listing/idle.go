@@ -21,7 +21,8 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			s.Group("10.1.0.0/24", "SASL_SSL", "bob", 10),
 		)
 		busy := s.Group("10.1.0.0/24", "SSL", "bob", 10)
-		busy.Behaviour, busy.Every = fleet.Metadata, 200*time.Millisecond
+		busy.Behaviour = fleet.Metadata
+		busy.Every = 200 * time.Millisecond
 		busyClients := s.Fleet(ctx, busy)
 		stage.AllUp(busyClients)
 		Expect(idle.FirstError()).NotTo(HaveOccurred())
@@ -72,7 +73,8 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		partitioned := s.Fleet(ctx, s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, count))
 		stage.AllUp(partitioned)
 		group := s.Group("10.2.0.0/24", "SSL", "alice", 5)
-		group.Behaviour, group.Every = fleet.Metadata, time.Second
+		group.Behaviour = fleet.Metadata
+		group.Every = time.Second
 		reachableClients := s.Fleet(ctx, group)
 		records := partitioned.Up()
 

@@ -39,7 +39,8 @@ func mixedGroupsWithSilent(s *stage.Stage, clientCount int, prefixes ...string) 
 			s.Group(prefix, "SASL_SSL", "bob", 2*tenth), scram,
 		}
 		for i := range active {
-			active[i].Software, active[i].SoftwareVersion = "mixed", string(rune('1'+i))
+			active[i].Software = "mixed"
+			active[i].SoftwareVersion = string(rune('1' + i)) // "1", "2" and so on
 		}
 		silentPlain := s.Group(prefix, "PLAINTEXT", stage.Nobody, tenth)
 		silentTLS := s.Group(prefix, "SSL", stage.Nobody, tenth)

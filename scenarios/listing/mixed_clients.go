@@ -34,7 +34,8 @@ func mixedGroups(ctx context.Context, s *stage.Stage, clientCount int) []fleet.G
 		g := s.Group(prefix, listener, user, count)
 		g.Mechanism = mechanism
 		g.ClientID = "client-of-" + user
-		g.Software, g.SoftwareVersion = fmt.Sprintf("suite-%s", g.Protocol[:3]), "1."+strconv.Itoa(len(groups))
+		g.Software = fmt.Sprintf("suite-%s", g.Protocol[:3])
+		g.SoftwareVersion = "1." + strconv.Itoa(len(groups))
 		groups = append(groups, g)
 	}
 	// Even at a small scale, each subnet needs 12 clients so that none of its groups is empty.

@@ -26,8 +26,8 @@ var _ = Describe("The listener filter", Label("listing"), func() {
 		By("filtering by the retired listener")
 		retired := "SASL_PLAINTEXT"
 		rows := s.ListWhere(ctx, admin.ListFilter{Listener: &retired})
-		Expect(differences(filterRecords(clients.Up(), func(r *fleet.Record) bool { return r.Listener == retired }),
-			rows)).To(BeEmpty())
+		stragglers := filterRecords(clients.Up(), func(r *fleet.Record) bool { return r.Listener == retired })
+		Expect(differences(stragglers, rows)).To(BeEmpty())
 		principals := make([]string, len(rows))
 		for i := range rows {
 			principals[i] = rows[i].Principal

@@ -20,7 +20,8 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 		s := stage.New(ctx, stage.Subnet(network), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
 		adminClient := s.Group(network, "SASL_PLAINTEXT", "alice", 1)
-		adminClient.ClientID, adminClient.Software = "reconciler", "adminclient"
+		adminClient.ClientID = "reconciler"
+		adminClient.Software = "adminclient"
 		before := s.Port(ctx, "SASL_PLAINTEXT")
 		Expect(before.Broker).NotTo(BeNil())
 

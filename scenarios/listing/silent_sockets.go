@@ -17,16 +17,19 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/16", "10.2.0.0/24"),
 			stage.Broker("connections.max.idle.ms=8000", "socket.listen.backlog.size=4096"))
 		steady := s.Group("10.2.0.0/24", "SSL", "alice", 20)
-		steady.Behaviour, steady.Every = fleet.Metadata, 100*time.Millisecond
+		steady.Behaviour = fleet.Metadata
+		steady.Every = 100 * time.Millisecond
 		steadyClients := s.Fleet(ctx, steady)
 		stage.AllUp(steadyClients)
 		baseline := steadyClients.Latencies()[fleet.RequestLatency]
 
 		By("sockets that never finish a handshake are listed, and new clients are still served")
 		silent := s.Group("10.1.0.0/16", "SSL", stage.Nobody, stage.Scale(2500))
-		silent.Behaviour, silent.Principal = fleet.Silent, principalBeforeHandshake()
+		silent.Behaviour = fleet.Silent
+		silent.Principal = principalBeforeHandshake()
 		halfHello := s.Group("10.1.0.0/16", "SSL", stage.Nobody, stage.Scale(2500))
-		halfHello.Behaviour, halfHello.Principal = fleet.HalfHello, principalBeforeHandshake()
+		halfHello.Behaviour = fleet.HalfHello
+		halfHello.Principal = principalBeforeHandshake()
 		hostile := s.Fleet(ctx, silent, halfHello)
 		Expect(hostile.FirstError()).NotTo(HaveOccurred())
 		Eventually(func() []string {

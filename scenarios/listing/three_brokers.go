@@ -45,10 +45,11 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			}
 			Expect(b.Reconcile(ctx)).To(stage.BeExplained())
 			alice, ssl := "User:alice", "SSL"
-			Expect(listedAddresses(b.ListWhere(ctx, admin.ListFilter{Principal: &alice, Listener: &ssl}))).
-				To(Equal(suitekit.LocalAddresses(filterRecords(clients, func(r *fleet.Record) bool {
-					return r.Principal == alice && r.Listener == ssl
-				}))))
+			rows := b.ListWhere(ctx, admin.ListFilter{Principal: &alice, Listener: &ssl})
+			want := filterRecords(clients, func(r *fleet.Record) bool {
+				return r.Principal == alice && r.Listener == ssl
+			})
+			Expect(listedAddresses(rows)).To(Equal(suitekit.LocalAddresses(want)))
 		}
 
 		By("listing all brokers with one command")

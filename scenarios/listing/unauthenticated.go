@@ -32,7 +32,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 				user = "alice"
 			}
 			g := s.Group(prefix, listener, user, 5)
-			g.Behaviour, g.Principal = behaviour, principal
+			g.Behaviour = behaviour
+			g.Principal = principal
 			g.Name = string(behaviour) + " at " + g.Name
 			return g
 		}

@@ -32,11 +32,13 @@ func forgeCertificate(trustedCA string) (certificate, key string) {
 	Expect(err).NotTo(HaveOccurred())
 	privateKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	Expect(err).NotTo(HaveOccurred())
-	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
+	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "stranger"},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	}, &x509.Certificate{RawSubject: ca.RawSubject}, privateKey.Public(), privateKey)
+	}
+	claimedIssuer := &x509.Certificate{RawSubject: ca.RawSubject}
+	der, err := x509.CreateCertificate(rand.Reader, template, claimedIssuer, privateKey.Public(), privateKey)
 	Expect(err).NotTo(HaveOccurred())
 	keyDER, err := x509.MarshalPKCS8PrivateKey(privateKey)
 	Expect(err).NotTo(HaveOccurred())
@@ -49,7 +51,8 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		const duration = 5 * time.Second
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "10.9.0.0/16"), stage.Broker("socket.listen.backlog.size=4096"))
 		good := s.Group("10.1.0.0/24", "SSL", "alice", 20)
-		good.Behaviour, good.Every = fleet.Metadata, 100*time.Millisecond
+		good.Behaviour = fleet.Metadata
+		good.Every = 100 * time.Millisecond
 		goodClients := s.Fleet(ctx, good)
 		stage.AllUp(goodClients)
 		Eventually(goodClients.Records).WithContext(ctx).WithTimeout(time.Minute).
@@ -69,8 +72,10 @@ var _ = Describe("Good clients", Label("listing"), func() {
 			Plan: fleet.Plan{Rate: float64(stage.Scale(200)), Groups: []fleet.Group{bad}},
 			Hold: time.Nanosecond, Seed: uint64(GinkgoRandomSeed()),
 		})
-		for tick := time.NewTicker(200 * time.Millisecond); churnCtx.Err() == nil; <-tick.C {
+		tick := time.NewTicker(200 * time.Millisecond)
+		for churnCtx.Err() == nil {
 			Expect(s.ListWhere(ctx, admin.ListFilter{Principal: new("User:alice")})).To(HaveLen(20))
+			<-tick.C
 		}
 		waitForChurn()
 		took := time.Since(begin)
