@@ -42,10 +42,13 @@ type fixture struct {
 // newFixture starts a broker whose quota window consists of the given number of one-second samples.
 func newFixture(ctx SpecContext, samples int, options ...stage.Option) *fixture {
 	GinkgoHelper()
-	s := stage.New(ctx, append(options, stage.Subnet(subnet),
-		stage.Broker(fmt.Sprint("quota.window.num=", samples), "socket.listen.backlog.size=4096"))...)
+	options = append(options, stage.Subnet(subnet),
+		stage.Broker(fmt.Sprint("quota.window.num=", samples), "socket.listen.backlog.size=4096"))
+	s := stage.New(ctx, options...)
 	s.CreateTopic(ctx, topic, 1)
-	return &fixture{Stage: s, clients: fleet.NewPopulation(s.NewFleet(), 1), tallies: map[string]*fleet.Tally{}}
+	const jitterSeed = 1
+	clients := fleet.NewPopulation(s.NewFleet(), jitterSeed)
+	return &fixture{Stage: s, clients: clients, tallies: map[string]*fleet.Tally{}}
 }
 
 // clientGroup describes a group of clients. All groups have the same client ID, so the broker can distinguish them only

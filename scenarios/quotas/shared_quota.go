@@ -59,9 +59,11 @@ func checkSharedQuota(ctx SpecContext, w workload, options ...stage.Option) {
 		name: limitedUser, user: limitedUser, count: clientCount,
 		behaviour: fleet.Produce, requestInterval: w.roundDuration / 5, recordSize: recordSize,
 	})
+	// At this interval, each of the other user's clients sends as many bytes as the whole quota allows.
+	otherInterval := time.Duration(otherRecordSize / quota * float64(time.Second))
 	f.connect(ctx, clientGroup{
 		name: otherUser, user: otherUser, count: 4,
-		behaviour: fleet.Produce, requestInterval: time.Duration(otherRecordSize / quota * float64(time.Second)),
+		behaviour: fleet.Produce, requestInterval: otherInterval,
 		recordSize: otherRecordSize,
 	})
 
