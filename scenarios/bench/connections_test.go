@@ -67,7 +67,7 @@ func BenchmarkConnections(b *testing.B) {
 // with other key exchange groups and with mutual TLS.
 func startContenders(b *testing.B, protocol fleet.Protocol, cert certificate) (contenders []contender) {
 	b.Helper()
-	add := func(name string, p *peer) *caller {
+	addCase := func(name string, p *peer) *caller {
 		if p.cmd == nil {
 			p.launch(b)
 		}
@@ -76,27 +76,27 @@ func startContenders(b *testing.B, protocol fleet.Protocol, cert certificate) (c
 	}
 	peers := comparedPeers(b, protocol, cert, concurrentCalls)
 	for _, p := range peers {
-		add(p.name, p)
+		addCase(p.name, p)
 	}
 	if !protocol.TLS() {
 		return contenders
 	}
-	add(plainGoName, plainGoPeer(b, cert))
-	add("resumed", peers[0]).tickets.resume = true
+	addCase(plainGoName, plainGoPeer(b, cert))
+	addCase("resumed", peers[0]).tickets.resume = true
 	if cert.keyType != tlsparams.DefaultKeyType {
 		return contenders
 	}
 	for _, name := range []string{"secp256r1", "x25519mlkem768", "secp384r1"} {
-		add(name, peers[0]).config.CurvePreferences = []tls.CurveID{tlsparams.Group(name)}
+		addCase(name, peers[0]).config.CurvePreferences = []tls.CurveID{tlsparams.Group(name)}
 	}
 	clientCert := newCertificate(b, cert.keyType)
-	pair, err := tls.LoadX509KeyPair(clientCert.store, clientCert.store)
+	keyPair, err := tls.LoadX509KeyPair(clientCert.store, clientCert.store)
 	if err != nil {
 		b.Fatal(err)
 	}
 	mutualTLSPeer := brokerlabPeer(b, protocol, cert, "ssl.client.auth=required", "ssl.truststore.type=PEM",
 		"ssl.truststore.location="+peers[0].writeFile(b, "client.pem", clientCert.ca))
-	add("mutual", mutualTLSPeer).config.Certificates = []tls.Certificate{pair}
+	addCase("mutual", mutualTLSPeer).config.Certificates = []tls.Certificate{keyPair}
 	return contenders
 }
 

@@ -64,14 +64,14 @@ func generatorGroup(b *testing.B, mutualTLS bool, count int) *fleet.Group {
 	g := &fleet.Group{Name: "generator", Count: count, Protocol: fleet.SSL, From: &fleet.SourceSpec{Prefix: netip.MustParsePrefix("127.1.0.0/24")}}
 	properties := []string{"socket.listen.backlog.size=4096"}
 	if mutualTLS {
-		user := &server{dir: b.TempDir()}
-		pair, err := os.ReadFile(user.makeCertificate(b))
-		trusted := filepath.Join(user.dir, "trusted.pem")
-		if err = errors.Join(err, os.WriteFile(trusted, []byte(user.ca), 0o600)); err != nil {
+		clientIdentity := &server{dir: b.TempDir()}
+		keyStore, err := os.ReadFile(clientIdentity.makeCertificate(b))
+		truststorePath := filepath.Join(clientIdentity.dir, "trusted.pem")
+		if err = errors.Join(err, os.WriteFile(truststorePath, []byte(clientIdentity.ca), 0o600)); err != nil {
 			b.Fatal(err)
 		}
-		g.TLS.Certificate, g.TLS.Key = string(pair), string(pair)
-		properties = append(properties, "ssl.client.auth=required", "ssl.truststore.type=PEM", "ssl.truststore.location="+trusted)
+		g.TLS.Certificate, g.TLS.Key = string(keyStore), string(keyStore)
+		properties = append(properties, "ssl.client.auth=required", "ssl.truststore.type=PEM", "ssl.truststore.location="+truststorePath)
 	}
 	s := startBroker(b, "SSL", properties...)
 	g.Target, g.TLS.CA, g.Source = s.addr, s.ca, fleet.Loopback(g.From.Prefix)
@@ -115,8 +115,8 @@ func checkResumed(b *testing.B, g *fleet.Group, handshakes []fleet.Handshakes) {
 	}
 }
 
-// workerTurn returns a function that opens and closes g's clients in a fleet-worker process, and returns the CPU time
-// that this took.
+// workerTurn returns a function that opens and closes all of g's clients once, in a fleet-worker process. That function
+// returns the CPU time that the worker used.
 func workerTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 	b.Helper()
 	w, process := startGenerator(b)
@@ -136,7 +136,8 @@ func workerTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 
 func thisProcess() *server { return &server{cmd: &exec.Cmd{Process: &os.Process{Pid: os.Getpid()}}} }
 
-// populationTurn is like [workerTurn], with a fleet.Population in this process.
+// populationTurn returns a function that opens and closes all of g's clients once, with a [fleet.Population] in this
+// process. That function returns the CPU time that this process used.
 func populationTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 	b.Helper()
 	f, err := fleet.New(0)
@@ -165,7 +166,7 @@ func populationTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 			b.Fatal(err)
 		}
 		spent := thisProcess().cpu(b) - before
-		// in the first turn, all clients may start before any has a session ticket
+		// Skip the check on the first call, in which all clients may start before any has a session ticket.
 		if handshakes := f.TakeHandshakes(); !isFirstTurn {
 			checkResumed(b, g, handshakes)
 		}
@@ -174,7 +175,8 @@ func populationTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 	}
 }
 
-// bareTurn is like [workerTurn], with plain crypto/tls clients in this process.
+// bareTurn returns a function that opens and closes all of g's clients once, with plain crypto/tls in this process.
+// That function returns the CPU time that this process used.
 func bareTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 	b.Helper()
 	config := bareConfig(b, g)

@@ -100,7 +100,8 @@ func openAll(b *testing.B, group fleet.Group) *fleet.Fleet {
 	return f
 }
 
-// timeFreedSlot closes the n-th admitted client, and returns the time until a waiting client got its first response.
+// timeFreedSlot closes the admitted client with ID n, and returns the time until a waiting client got its first
+// response. Exactly n of waitingClients must have been admitted before.
 func timeFreedSlot(b *testing.B, admitted, waitingClients *fleet.Fleet, n int) time.Duration {
 	b.Helper()
 	wasUp := map[int]bool{}

@@ -39,10 +39,10 @@ func BenchmarkListing(b *testing.B) {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = workers.Close() })
-	call := startLister(b, broker)
+	newListing := startLister(b, broker)
 	for _, request := range []string{"list", "wide"} {
-		call(request)(b) // an untimed first call, which connects and warms up
-		b.Run(request, func(b *testing.B) { timeListings(b, broker, fullOrShort(51, 3), call(request)) })
+		newListing(request)(b) // an untimed first call, which connects and warms up
+		b.Run(request, func(b *testing.B) { timeListings(b, broker, fullOrShort(51, 3), newListing(request)) })
 	}
 	for _, format := range []string{"table", "json"} {
 		b.Run(format, func(b *testing.B) { timeListings(b, broker, fullOrShort(7, 1), listCommand(binary, broker, format)) })
@@ -65,7 +65,7 @@ func startLister(b *testing.B, broker *server) func(request string) listing {
 	if err != nil {
 		b.Fatal(err)
 	}
-	pipe, err := cmd.StdoutPipe()
+	stdoutPipe, err := cmd.StdoutPipe()
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func startLister(b *testing.B, broker *server) func(request string) listing {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = cmd.Wait() })
-	lister, stdout := &server{cmd: cmd}, bufio.NewReader(pipe)
+	lister, stdout := &server{cmd: cmd}, bufio.NewReader(stdoutPipe)
 	return func(request string) listing {
 		return func(b *testing.B) (took, cpu time.Duration) {
 			b.Helper()

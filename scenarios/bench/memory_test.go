@@ -22,8 +22,8 @@ const (
 )
 
 // BenchmarkIdleMemory measures the growth of anonymous resident memory per idle connection. Each connection has sent a
-// small request and one of 16 KB. Each round starts new processes, because all three servers reuse memory that was
-// freed.
+// small request and a request of 16 KB. Each repetition starts new processes, because all three servers reuse memory
+// that was freed.
 func BenchmarkIdleMemory(b *testing.B) {
 	testenv.NeedDescriptors(b, 2*(idleConnections+warmUpConnections)/othersDivisor+idleConnections+warmUpConnections+500)
 	eachListener(b, func(b *testing.B, protocol fleet.Protocol, cert certificate) {
@@ -36,8 +36,9 @@ func BenchmarkIdleMemory(b *testing.B) {
 	})
 }
 
-// idleRound starts the peers, opens idle connections to them, and reports each peer's memory per connection, and
-// Kafka's live heap too. Without -short, it fails if brokerlab uses more than maxIdleTLSBytes per TLS connection.
+// idleRound measures idle memory once. It starts the peers, opens idle connections to them, and reports each peer's
+// memory per connection, and Kafka's live heap too. Without -short, it fails if brokerlab uses more than
+// maxIdleTLSBytes per TLS connection.
 func idleRound(b *testing.B, protocol fleet.Protocol, peers []*peer) {
 	b.Helper()
 	conns := make([][]net.Conn, len(peers))

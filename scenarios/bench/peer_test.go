@@ -55,8 +55,8 @@ type peer struct {
 // lowPorts counts the ports that lowAddr has tried.
 var lowPorts atomic.Int32
 
-// lowAddr returns a free address with a port below the ephemeral range, so that no outgoing connection takes it while
-// Kafka starts.
+// lowAddr returns a free address with a port below the ephemeral range, so that no outgoing connection takes the port
+// while Kafka starts.
 func lowAddr(b *testing.B) netip.AddrPort {
 	b.Helper()
 	const firstPort, portCount, tries = 12000, 6000, 100
@@ -89,7 +89,7 @@ func (p *peer) writeFile(b *testing.B, name string, lines ...string) string {
 }
 
 // properties returns the server.properties lines that brokerlab and Kafka share. It also sets p.internalAddr to a free
-// address. moreListeners is appended to the "listeners" config, so it must be empty or start with a comma.
+// address. moreListeners is appended to the "listeners" config, and must be empty or start with a comma.
 func (p *peer) properties(b *testing.B, protocol fleet.Protocol, cert certificate, moreListeners string) []string {
 	b.Helper()
 	p.internalAddr = lowAddr(b)
@@ -127,8 +127,8 @@ func needKafka(b *testing.B) kafkahome.Home {
 	return home
 }
 
-// kafkaPeer configures a Kafka broker that is also its own controller, and formats its data directory. It uses the
-// cipher suite that brokerlab chooses.
+// kafkaPeer configures a Kafka broker that is also its own controller, and formats its data directory. The broker is
+// limited to the cipher suite that brokerlab chooses.
 func kafkaPeer(b *testing.B, protocol fleet.Protocol, cert certificate, extraProperties ...string) *peer {
 	b.Helper()
 	home, p, controller := needKafka(b), newPeer(b, kafkaName, cert), lowAddr(b).String()
@@ -211,7 +211,7 @@ func findNginx() (string, error) {
 }
 
 // nginxPeer configures nginx with its own prefix directory. worker_connections is set so high that a single worker
-// could hold all the connections, because a worker that runs short closes idle ones.
+// could hold all the connections, because a worker that reaches that limit closes idle connections.
 func nginxPeer(b *testing.B, path string, cert certificate, connections int) *peer {
 	b.Helper()
 	p := newPeer(b, nginxName, cert)
@@ -270,11 +270,11 @@ func (p *peer) launch(b *testing.B) time.Duration {
 			b.Logf("%s said:\n%s", p.name, tail(log.String(), 4000))
 		}
 	})
-	wait, addr := waitResponding, p.internalAddr
+	waitReady, addr := waitResponding, p.internalAddr
 	if !addr.IsValid() {
-		wait, addr = waitAccepting, p.addr
+		waitReady, addr = waitAccepting, p.addr
 	}
-	if err := wait(ctx, addr); err != nil {
+	if err := waitReady(ctx, addr); err != nil {
 		b.Fatalf("%s does not respond: %v", p.name, err)
 	}
 	took := time.Since(begun)
@@ -287,6 +287,7 @@ func (p *peer) launch(b *testing.B) time.Duration {
 	return took
 }
 
+// childPIDs returns the IDs of the direct children of a process.
 func childPIDs(b *testing.B, pid int) (children []int) {
 	b.Helper()
 	all, err := procfs.AllProcs()

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 // serveGoroutines runs a plain Go server: crypto/tls and one goroutine per connection. It treats every request as
 // ApiVersions.
 func serveGoroutines(address, store string) error {
-	pair, err := tls.LoadX509KeyPair(store, store)
+	keyPair, err := tls.LoadX509KeyPair(store, store)
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func serveGoroutines(address, store string) error {
 	if err != nil {
 		return err
 	}
-	config := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
+	config := &tls.Config{Certificates: []tls.Certificate{keyPair}, MinVersion: tls.VersionTLS12}
 	for {
 		c, err := l.Accept()
 		if err != nil {
@@ -46,6 +46,8 @@ func serveGoroutines(address, store string) error {
 	}
 }
 
+// serveConnection reads Kafka requests from c and sends an ApiVersions response to each, until an I/O error or an
+// invalid size.
 func serveConnection(c net.Conn) {
 	defer c.Close()
 	var size [4]byte

@@ -28,7 +28,7 @@ const (
 	proxyLatencyRate = 500     // records per second while latency is measured
 )
 
-// proxyRecordCount returns the number of records that one round writes and reads on each route.
+// proxyRecordCount returns the number of records that one measurement writes or reads.
 func proxyRecordCount() int { return fullOrShort(400_000, 4000) }
 
 // BenchmarkFrontDoor measures the cost of proxy mode. The same clients write to and read from the same Kafka,
@@ -76,6 +76,7 @@ func (p *proxyBench) tlsRoutes() [2]route {
 	return [2]route{{p.kafka.addr, opts}, {p.proxyTLSAddr, opts}}
 }
 
+// start launches Apache Kafka, and a proxy broker that connects to Kafka over plaintext.
 func (p *proxyBench) start(b *testing.B) {
 	b.Helper()
 	// The short delays make Kafka remove a deleted topic's files promptly, so that their removal does not slow down a
@@ -134,9 +135,9 @@ func newRouteClient(b *testing.B, via route, extraOpts ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-// createTopic creates a new topic directly in Kafka, and returns its name once both plaintext routes serve it. The wait
-// is needed because Metadata names a leader before that leader has created its log, and a client that arrives too early
-// backs off for 5 s.
+// createTopic creates a new topic directly in Kafka, and returns its name once both plaintext routes serve the topic.
+// The wait is needed because Metadata names a leader before that leader has created its log, and a client that arrives
+// too early backs off for 5 s.
 func (p *proxyBench) createTopic(b *testing.B) string {
 	b.Helper()
 	const partitions = 6
@@ -156,8 +157,8 @@ func (p *proxyBench) createTopic(b *testing.B) string {
 	return name
 }
 
-// deleteTopic deletes a topic and waits until its files are gone, so that the next round has as much disk and memory as
-// this one.
+// deleteTopic deletes a topic and waits until its files are gone, so that every measurement starts with the same free
+// disk space and memory.
 func (p *proxyBench) deleteTopic(b *testing.B, topic string) {
 	b.Helper()
 	deleted, err := kadm.NewClient(newRouteClient(b, p.plaintextRoutes()[0])).DeleteTopics(b.Context(), topic)
@@ -179,8 +180,8 @@ func (p *proxyBench) cpuTimes(b *testing.B) [2]time.Duration {
 	return [2]time.Duration{p.kafka.cpu(b), p.proxy.cpu(b)}
 }
 
-// routeOrder returns the indexes of the direct and the proxied route in the order in which a round uses them. The order
-// alternates from round to round.
+// routeOrder returns the indexes of the direct route (0) and the proxied route (1), in the order in which to measure
+// them. round counts the repetitions of a benchmark, and the order alternates between repetitions.
 func routeOrder(round int) [2]int {
 	if round%2 == 1 {
 		return [2]int{1, 0}
@@ -190,12 +191,13 @@ func routeOrder(round int) [2]int {
 
 // transferStats holds the throughput and the CPU time of writing or reading all records once.
 type transferStats struct {
-	perSecond          float64 // MB/s
+	megabytesPerSecond float64 // MB/s
 	kafkaCPU, proxyCPU float64 // CPU ms per MB
 }
 
-// benchThroughput runs a sub-benchmark with the name load. Each round writes and reads a new topic on each route. The
-// results of every round after the warm-up are reported.
+// benchThroughput runs a sub-benchmark that is named by the load parameter. In each repetition, it writes and reads a
+// new topic on the direct route, routes[0], and on the proxied route, routes[1]. It reports the results of every
+// repetition after the warm-up.
 func (p *proxyBench) benchThroughput(b *testing.B, load string, routes [2]route) {
 	b.Helper()
 	b.Run(load, func(b *testing.B) {
@@ -230,11 +232,13 @@ func (p *proxyBench) measure(b *testing.B, transfer func()) transferStats {
 	return transferStats{megabytes / took.Seconds(), millis(after[0]-before[0]) / megabytes, millis(after[1]-before[1]) / megabytes}
 }
 
+// reportTransfers reports the throughput and CPU cost of the direct and the proxied route under the given name, and the
+// ratio of their throughputs.
 func reportTransfers(b *testing.B, name string, direct, proxied transferStats) {
 	b.Helper()
-	report(b, name, proxied.perSecond, "MB/s")
-	report(b, name, direct.perSecond, "direct-MB/s")
-	report(b, name, proxied.perSecond/direct.perSecond, "ratio")
+	report(b, name, proxied.megabytesPerSecond, "MB/s")
+	report(b, name, direct.megabytesPerSecond, "direct-MB/s")
+	report(b, name, proxied.megabytesPerSecond/direct.megabytesPerSecond, "ratio")
 	report(b, name, proxied.proxyCPU, "cpu-ms/MB")
 	report(b, name, proxied.kafkaCPU, "kafka-cpu-ms/MB")
 	report(b, name, direct.kafkaCPU, "direct-kafka-cpu-ms/MB")

@@ -41,6 +41,7 @@ func (l quotaLoad) String() string {
 	return fmt.Sprintf("%s-%d-clients-%dkBps-%s", l.kind, l.clients, l.quota/1000, l.topic.name)
 }
 
+// quotaTopic describes a topic that the quota benchmark writes or reads.
 type quotaTopic struct {
 	name              string
 	partitions, batch int32

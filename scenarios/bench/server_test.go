@@ -175,7 +175,7 @@ func (s *server) statusBytes(b *testing.B, field string) (sum int64) {
 // cpu returns the CPU time of all threads of the server's processes, to the nanosecond.
 func (s *server) cpu(b *testing.B) (sum time.Duration) {
 	b.Helper()
-	const cpuClockSched = 2 // CPUCLOCK_SCHED of linux/posix-timers.h; ^pid<<3 below selects a process's clock
+	const cpuClockSched = 2 // CPUCLOCK_SCHED of linux/posix-timers.h
 	for _, pid := range s.pids() {
 		var t unix.Timespec
 		if err := unix.ClockGettime(int32(^pid<<3|cpuClockSched), &t); err != nil {
