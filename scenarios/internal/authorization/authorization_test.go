@@ -74,8 +74,8 @@ func (c comparison) runKafka(t *testing.T, version string) {
 	})
 }
 
-// runBrokerlab starts brokerlab's broker with these properties, and compares its results with the table and with
-// Kafka's results in c.reference.
+// runBrokerlab starts brokerlab's broker with these properties, and compares the broker's results with the table in
+// internal/aclneeds and with Kafka's results in c.reference.
 func (c comparison) runBrokerlab(t *testing.T, properties ...string) {
 	t.Helper()
 	cl := newClient(t, startBrokerlab(t, properties...))
@@ -93,9 +93,10 @@ func (c comparison) runBrokerlab(t *testing.T, properties ...string) {
 	})
 }
 
-// run sends the request of each row of the table to a broker under generated ACL sets, and compares the outcomes with
-// the table. It then passes each row's results to extraCheck. It logs the rows that it could not check, and fails if
-// the broker advertises an API that the table lacks.
+// run sends the request of each row of the table in internal/aclneeds to a broker under generated ACL sets, and
+// compares the outcomes with the table. It then passes each row's results to extraCheck. It logs the rows that it could
+// not check, and fails if the broker advertises an API that the table lacks. version is the Kafka version that the
+// broker should behave like.
 func (c comparison) run(t *testing.T, cl *client, version string, extraCheck func(*testing.T, aclneeds.Request, []aclSet, results)) {
 	t.Helper()
 	for key := range cl.versions {
@@ -137,14 +138,14 @@ func (c comparison) run(t *testing.T, cl *client, version string, extraCheck fun
 func skipReason(t *testing.T, cl *client, version string, row aclneeds.Request, p *probe) string {
 	t.Helper()
 	maxVersion, advertised := cl.versions[row.Key]
-	major, _ := strconv.Atoi(p.since)
+	firstMajorVersion, _ := strconv.Atoi(p.since)
 	setsVersion := strings.Contains(p.send, `"Version"`)
 	switch {
 	case p.unchecked != "":
 		return p.unchecked
 	case !advertised:
 		return "the broker does not advertise the API"
-	case kafkahome.Before(version, major, 0):
+	case kafkahome.Before(version, firstMajorVersion, 0):
 		return "it needs Kafka " + p.since
 	case setsVersion && cl.parse(t, row.API+" "+p.send).GetVersion() > maxVersion:
 		return "the broker does not advertise the version"
@@ -152,6 +153,8 @@ func skipReason(t *testing.T, cl *client, version string, row aclneeds.Request, 
 	return ""
 }
 
+// compareWithTable fails the test if the observed outcome under any ACL set differs from the outcome that the table's
+// row predicts. It prints the first few such sets.
 func compareWithTable(t *testing.T, row aclneeds.Request, sets []aclSet, observed results) {
 	t.Helper()
 	differing := slices.DeleteFunc(slices.Clone(sets), func(s aclSet) bool { return observed[s.String()].outcome == predict(row, s) })

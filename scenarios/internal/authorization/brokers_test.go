@@ -82,6 +82,8 @@ type kafkaCluster struct {
 	brokerLog, controllerLog *os.File
 }
 
+// startKafka starts a controller and a broker of this Kafka version, and waits until the broker is up. It skips the
+// test if that version or Java is not installed.
 func startKafka(t *testing.T, version string) *kafkaCluster {
 	t.Helper()
 	home, err := kafkahome.Find(version)
@@ -93,9 +95,9 @@ func startKafka(t *testing.T, version string) *kafkaCluster {
 	}
 	addresses := freeAddresses(t, 3)
 	k := &kafkaCluster{clientAddr: addresses[0], internalAddr: addresses[1]}
-	controller := addresses[2]
-	shared := strings.Join(commonProperties(), "\n") + `
-controller.quorum.voters=2@` + controller + `
+	controllerAddr := addresses[2]
+	sharedProperties := strings.Join(commonProperties(), "\n") + `
+controller.quorum.voters=2@` + controllerAddr + `
 controller.listener.names=CONTROLLER
 listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT
 controller.quorum.append.linger.ms=0
@@ -122,10 +124,10 @@ share.coordinator.state.topic.replication.factor=1
 share.coordinator.state.topic.min.isr=1
 `
 	if kafkahome.Before(version, 4, 0) {
-		shared += "group.coordinator.rebalance.protocols=classic,consumer\n"
+		sharedProperties += "group.coordinator.rebalance.protocols=classic,consumer\n"
 	}
-	k.controllerLog = startNode(t, home, shared+"node.id=2\nprocess.roles=controller\nlisteners=CONTROLLER://"+controller)
-	k.brokerLog = startNode(t, home, shared+"node.id=1\nprocess.roles=broker\nlisteners=SASL_PLAINTEXT://"+k.clientAddr+",PLAINTEXT://"+k.internalAddr)
+	k.controllerLog = startNode(t, home, sharedProperties+"node.id=2\nprocess.roles=controller\nlisteners=CONTROLLER://"+controllerAddr)
+	k.brokerLog = startNode(t, home, sharedProperties+"node.id=1\nprocess.roles=broker\nlisteners=SASL_PLAINTEXT://"+k.clientAddr+",PLAINTEXT://"+k.internalAddr)
 	testenv.Eventually(t, "Kafka has started", func() bool {
 		text, err := os.ReadFile(k.brokerLog.Name())
 		must(t, err)
@@ -165,6 +167,7 @@ func startNode(t *testing.T, home kafkahome.Home, properties string) *os.File {
 	return log
 }
 
+// freeAddresses returns n different host:port addresses on 127.0.0.2 that nothing listens on.
 func freeAddresses(t *testing.T, n int) (addresses []string) {
 	t.Helper()
 	for range n {
@@ -178,8 +181,8 @@ func freeAddresses(t *testing.T, n int) (addresses []string) {
 	return addresses
 }
 
-// readNewLogLines returns the authorizer's log lines about the generated users that a node has written since the last
-// call.
+// readNewLogLines returns the authorizer's log lines that a node has written since the last call. It keeps only the
+// lines about the generated users u0, u1 and so on.
 func readNewLogLines(t *testing.T, file *os.File) string {
 	t.Helper()
 	text, err := io.ReadAll(file)
@@ -197,6 +200,7 @@ func linesWith(text, part string) string {
 	return lines.String()
 }
 
+// parseLogLines parses lines of Kafka's authorizer log, and fails the test if a line is not understood.
 func parseLogLines(t *testing.T, entries string) *kafkalog.Log {
 	t.Helper()
 	if entries == "" {

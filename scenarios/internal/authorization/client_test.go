@@ -61,6 +61,7 @@ func (c *client) connection(t *testing.T, user string) net.Conn {
 	return c.connections[user]
 }
 
+// exchange sends a request on the user's connection, and returns the decoded response.
 func (c *client) exchange(t *testing.T, user string, request kmsg.Request) kmsg.Response {
 	t.Helper()
 	conn := c.connection(t, user)
@@ -77,12 +78,12 @@ func (c *client) exchange(t *testing.T, user string, request kmsg.Request) kmsg.
 	_, err = io.ReadFull(conn, frame)
 	must(t, err)
 
-	header := 4 // the correlation ID
+	headerSize := 4 // the correlation ID
 	if request.IsFlexible() && kmsg.Key(request.Key()) != kmsg.ApiVersions {
-		header++ // the header's empty list of tagged fields
+		headerSize++ // the header's empty list of tagged fields
 	}
 	response := request.ResponseKind()
-	must(t, response.ReadFrom(frame[header:]))
+	must(t, response.ReadFrom(frame[headerSize:]))
 	return response
 }
 

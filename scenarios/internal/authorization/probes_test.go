@@ -83,111 +83,112 @@ type trial struct {
 // run replaces the broker's ACLs with the sets, sends the request once as the user of each set, and returns the
 // results. The sets that should be denied go first, so that a single check afterwards shows that none of them changed
 // the broker's state.
-func (r *trial) run(t *testing.T, sets []aclSet) results {
+func (tr *trial) run(t *testing.T, sets []aclSet) results {
 	t.Helper()
-	r.client.replaceACLs(t, sets)
-	r.recordBaseline(t)
+	tr.client.replaceACLs(t, sets)
+	tr.recordBaseline(t)
 	observed := results{}
 	var notDenied []int
 	for i, set := range sets {
-		if predict(r.row, set) == denied {
-			observed[set.String()] = r.try(t, userName(i))
+		if predict(tr.row, set) == denied {
+			observed[set.String()] = tr.try(t, userName(i))
 		} else {
 			notDenied = append(notDenied, i)
 		}
 	}
-	if r.probe.state != "" {
-		r.client.awaitMetadata(t)
-		if stateAfter := r.client.send(t, root, r.probe.state); stateAfter != r.stateBefore {
-			t.Errorf("denied requests changed the state from %s to %s", r.stateBefore, stateAfter)
+	if tr.probe.state != "" {
+		tr.client.awaitMetadata(t)
+		if stateAfter := tr.client.send(t, root, tr.probe.state); stateAfter != tr.stateBefore {
+			t.Errorf("denied requests changed the state from %s to %s", tr.stateBefore, stateAfter)
 		}
 	}
 	for _, i := range notDenied {
-		observed[sets[i].String()] = r.try(t, userName(i))
+		observed[sets[i].String()] = tr.try(t, userName(i))
 	}
 	return observed
 }
 
 // recordBaseline sends the request as the super user until it gets a full response, and records that response's error
 // codes. It then undoes the request's effect, and prepares for the next request.
-func (r *trial) recordBaseline(t *testing.T) {
+func (tr *trial) recordBaseline(t *testing.T) {
 	t.Helper()
-	r.shows = regexp.MustCompile(r.probe.shows)
-	r.client.serial = 100
-	r.prepare(t)
+	tr.shows = regexp.MustCompile(tr.probe.shows)
+	tr.client.serial = 100
+	tr.prepare(t)
 	testenv.Eventually(t, "a full response for the super user", func() bool {
-		r.client.apply(t, r.probe.first)
-		response := r.request(t, root)
-		r.baselineErrors = errorCodes(response)
-		return r.shows.MatchString(response) && !slices.ContainsFunc(r.baselineErrors, isCoordinatorStarting)
+		tr.client.apply(t, tr.probe.first)
+		response := tr.request(t, root)
+		tr.baselineErrors = errorCodes(response)
+		return tr.shows.MatchString(response) && !slices.ContainsFunc(tr.baselineErrors, isCoordinatorStarting)
 	})
-	r.awaitEffect(t)
-	r.prepare(t)
+	tr.awaitEffect(t)
+	tr.prepare(t)
 }
 
-// prepare gives $N its next value. If the probe has a state query, prepare also sends the probe's setup request, and
-// records the state in r.stateBefore.
-func (r *trial) prepare(t *testing.T) {
+// prepare gives the placeholder $N of [client.parse] its next value. If the probe has a state query, prepare also sends
+// the probe's setup request, waits for its effect if the controller handles the row's request, and records the state in
+// tr.stateBefore.
+func (tr *trial) prepare(t *testing.T) {
 	t.Helper()
-	r.client.serial++
-	if r.probe.state == "" {
+	tr.client.serial++
+	if tr.probe.state == "" {
 		return
 	}
-	r.stateBefore = r.client.send(t, root, r.probe.state)
-	r.client.apply(t, r.probe.setup)
-	if r.probe.setup == "" {
+	tr.stateBefore = tr.client.send(t, root, tr.probe.state)
+	tr.client.apply(t, tr.probe.setup)
+	if tr.probe.setup == "" {
 		return
 	}
-	previous := r.stateBefore
-	testenv.Eventually(t, "the broker has applied "+r.probe.setup, func() bool {
-		return !r.row.Controller || r.client.send(t, root, r.probe.state) != previous
+	previous := tr.stateBefore
+	testenv.Eventually(t, "the broker has applied "+tr.probe.setup, func() bool {
+		return !tr.row.Controller || tr.client.send(t, root, tr.probe.state) != previous
 	})
 	// Read the state again, because the first response that differs may mix both states. For example, Kafka's Metadata
 	// can contain a new topic's ID and still report the topic as unknown.
-	r.stateBefore = r.client.send(t, root, r.probe.state)
+	tr.stateBefore = tr.client.send(t, root, tr.probe.state)
 }
 
-func (r *trial) request(t *testing.T, user string) string {
+func (tr *trial) request(t *testing.T, user string) string {
 	t.Helper()
-	if r.probe.after != "" {
-		r.client.send(t, user, r.probe.after)
+	if tr.probe.after != "" {
+		tr.client.send(t, user, tr.probe.after)
 	}
-	return r.client.send(t, user, r.row.API+" "+r.probe.send)
+	return tr.client.send(t, user, tr.row.API+" "+tr.probe.send)
 }
 
 // awaitEffect waits until a served request has changed the broker's state, and then sends the probe's undo request, if
 // any. It does nothing for a probe without a state query.
-func (r *trial) awaitEffect(t *testing.T) {
+func (tr *trial) awaitEffect(t *testing.T) {
 	t.Helper()
-	if r.probe.state == "" {
+	if tr.probe.state == "" {
 		return
 	}
-	testenv.Eventually(t, "a served request changes "+r.stateBefore, func() bool {
-		return r.client.send(t, root, r.probe.state) != r.stateBefore
+	testenv.Eventually(t, "a served request changes "+tr.stateBefore, func() bool {
+		return tr.client.send(t, root, tr.probe.state) != tr.stateBefore
 	})
-	r.client.apply(t, r.probe.undo)
+	tr.client.apply(t, tr.probe.undo)
 }
 
 // try sends the request as a user, and returns whether it was denied, filtered or served. A request that is not denied
 // must take effect, and may return only the errors that the super user got too, or the probe's pending error. After
 // such a request, try undoes the effect and prepares for the next one.
-func (r *trial) try(t *testing.T, user string) result {
+func (tr *trial) try(t *testing.T, user string) result {
 	t.Helper()
-	response := r.request(t, user)
+	response := tr.request(t, user)
 	codes := errorCodes(response)
-	refusedInText := r.probe.refusal != "" && strings.Contains(response, r.probe.refusal)
+	refusedInText := tr.probe.refusal != "" && strings.Contains(response, tr.probe.refusal)
 	if refusedInText || slices.ContainsFunc(codes, isDenial) {
 		return result{denied, fmt.Sprint(codes)}
 	}
 	for _, code := range codes {
-		pending := kerr.TypedErrorForCode(code).Message == r.probe.pending
-		if !pending && !slices.Contains(r.baselineErrors, code) {
-			t.Fatalf("error %d shows no decision, since the super user got %v: %s", code, r.baselineErrors, response)
+		pending := kerr.TypedErrorForCode(code).Message == tr.probe.pending
+		if !pending && !slices.Contains(tr.baselineErrors, code) {
+			t.Fatalf("error %d shows no decision, since the super user got %v: %s", code, tr.baselineErrors, response)
 		}
 	}
-	r.awaitEffect(t)
-	r.prepare(t)
-	if !r.shows.MatchString(response) {
+	tr.awaitEffect(t)
+	tr.prepare(t)
+	if !tr.shows.MatchString(response) {
 		return result{outcome: filtered}
 	}
 	return result{outcome: served}
@@ -197,6 +198,7 @@ func isDenial(code int16) bool {
 	return strings.HasSuffix(kerr.TypedErrorForCode(code).Message, "_AUTHORIZATION_FAILED")
 }
 
+// isCoordinatorStarting reports whether an error code means that a coordinator is not ready yet.
 func isCoordinatorStarting(code int16) bool {
 	return slices.Contains([]int16{kerr.CoordinatorLoadInProgress.Code, kerr.CoordinatorNotAvailable.Code, kerr.NotCoordinator.Code}, code)
 }

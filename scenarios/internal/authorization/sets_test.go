@@ -32,8 +32,8 @@ func (s aclSet) String() string {
 
 func (s aclSet) policy() *audit.Policy { return &audit.Policy{Rules: s} }
 
-// with returns s plus an ACL that allows or denies p. The ACL covers all resources of p's type that the probes use. s
-// is not modified, and is returned as it is if it has that ACL already.
+// with returns a copy of s plus an ACL that allows or denies p. The ACL covers all resources of p's type that the
+// probes use. If s has that ACL already, with returns s itself.
 func (s aclSet) with(permission acl.Permission, p aclneeds.Permission) aclSet {
 	q := queryFor(p)
 	pattern := acl.Pattern{Type: q.Type, Name: q.Name, Kind: acl.Prefixed}
