@@ -33,11 +33,11 @@ func readCPUs() usage {
 	}
 	stat, _ := fs.Stat() // after an error, stat has no CPUs
 	var u usage
-	for id, c := range stat.CPU {
+	for id, times := range stat.CPU {
 		if allowed.IsSet(int(id)) {
-			used := c.User + c.Nice + c.System + c.IRQ + c.SoftIRQ + c.Steal
+			used := times.User + times.Nice + times.System + times.IRQ + times.SoftIRQ + times.Steal
 			u.saturated += used
-			u.total += used + c.Idle + c.Iowait
+			u.total += used + times.Idle + times.Iowait
 		}
 	}
 	return u
@@ -62,28 +62,30 @@ func quotaCgroups() []string {
 	if err != nil {
 		return nil
 	}
-	groups, _ := self.Cgroups() // after an error there are no groups, and so no directories
+	cgroups, _ := self.Cgroups() // after an error there are no groups, and so no directories
 	var dirs []string
-	for _, group := range groups {
+	for _, cgroup := range cgroups {
 		mount := "/sys/fs/cgroup"
-		if slices.Contains(group.Controllers, "cpu") {
+		if slices.Contains(cgroup.Controllers, "cpu") {
 			mount += "/cpu"
-		} else if group.HierarchyID != 0 {
+		} else if cgroup.HierarchyID != 0 {
 			continue
 		}
-		for dir := filepath.Join(mount, group.Path); strings.HasPrefix(dir, mount); dir = filepath.Dir(dir) {
+		for dir := filepath.Join(mount, cgroup.Path); strings.HasPrefix(dir, mount); dir = filepath.Dir(dir) {
 			dirs = append(dirs, dir)
 		}
 	}
 	return dirs
 }
 
+// sample holds the CPU counters at one moment.
 type sample struct {
 	at     time.Time
 	cpus   usage
 	quotas []usage // one for each cgroup
 }
 
+// takeSample reads the usage of the CPUs, and of the CPU quota of each cgroup directory.
 func takeSample(cgroups []string) sample {
 	s := sample{at: time.Now(), cpus: readCPUs()}
 	for _, dir := range cgroups {
@@ -106,6 +108,7 @@ const (
 
 func (c CPU) isSaturated() bool { return c.Busy >= fullyBusy || c.Throttled >= mostlyThrottled }
 
+// String describes the load: the throttled fraction if that is high, and otherwise the busy fraction.
 func (c CPU) String() string {
 	if c.Throttled >= mostlyThrottled {
 		return fmt.Sprintf("the cgroup's CPU quota ran out in %.0f%% of its periods", 100*c.Throttled)
@@ -157,9 +160,9 @@ func (w *Watch) Stop() {
 	w.sample()
 }
 
-// Before returns the CPU load that preceded a moment, such as a failure. If the CPUs were saturated in the last ten
-// seconds before it, that load is returned. Otherwise the result is the load since the watch started. Call it after
-// [Watch.Stop].
+// Before returns the CPU load that preceded a moment, such as a failure. If the CPUs were saturated in the ten seconds
+// before the moment, the result is the load of those ten seconds. Otherwise it is the load from the start of the watch
+// to the moment. Call Before after [Watch.Stop].
 func (w *Watch) Before(moment time.Time) CPU {
 	last := w.sampleAt(moment)
 	if recent := loadBetween(w.sampleAt(moment.Add(-10*time.Second)), last); recent.isSaturated() {

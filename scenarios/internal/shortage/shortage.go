@@ -54,8 +54,9 @@ type Failure struct {
 }
 
 // Explain returns the message to report, and whether a shortage of CPU time, file descriptors or client capacity makes
-// the spec inconclusive. If so, the message begins with the shortage and advice on what to do. A timeout without a
-// shortage gets the CPU load appended. If the logs show a crash, the spec is not inconclusive.
+// the spec inconclusive. If so, the message begins with the shortage and advice on what to do. If the spec was too slow
+// although nothing ran short, the message ends with the CPU load. If the logs show a crash, the spec is never
+// inconclusive.
 func (f Failure) Explain() (message string, inconclusive bool) {
 	if crashed.MatchString(f.Logs) {
 		return f.Message, false
