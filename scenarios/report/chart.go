@@ -119,11 +119,11 @@ func plotChart(p Plot) (template.HTML, error) {
 	return c.draw()
 }
 
-// useNumericAxis makes the horizontal axis end just after the last point, and puts a tick at each point that has room
-// for its label, working from right to left. It also makes the tooltips show the points' labels. position returns the
-// position of the i-th point.
+// useNumericAxis makes the horizontal axis end just after the last point. Working from right to left, it puts a tick at
+// each point whose label has room. It also makes the tooltips show the points' labels. The position parameter returns
+// the position of the i-th point.
 func (c *chart) useNumericAxis(labels []string, position func(i int) time.Duration) {
-	// a right margin of 1/20; ticks position least 15% of the axis apart
+	// The right margin is 1/20 of the last position. Ticks are at least 15% of the axis apart.
 	const marginDivisor, minTickDistance = 20, 15.0
 	last := position(len(labels) - 1)
 	c.end = last + last/marginDivisor + 1
@@ -157,18 +157,18 @@ func (c *chart) draw() (template.HTML, error) {
 	}
 	for _, s := range c.Steps {
 		m := marker{Step: s, X: c.x(s.At), Width: c.x(s.Until - s.At)}
-		m.Crowded = slices.ContainsFunc(c.Markers, func(o marker) bool {
-			return o.Failed && !o.Crowded && math.Abs(o.X-m.X) < wideBadge
+		m.Crowded = slices.ContainsFunc(c.Markers, func(earlier marker) bool {
+			return earlier.Failed && !earlier.Crowded && math.Abs(earlier.X-m.X) < wideBadge
 		})
 		c.Markers = append(c.Markers, m)
 	}
 	c.Badges = map[string][]label{"narrow": c.badges(narrowBadge), "wide": c.badges(wideBadge)}
-	page, err := template.New("chart.gohtml").Funcs(template.FuncMap{
+	tmpl, err := template.New("chart.gohtml").Funcs(template.FuncMap{
 		"since": func(at time.Duration) string { return formatTimeSpan(at, at) },
 	}).ParseFS(templates, "chart.gohtml")
 	var out strings.Builder
 	if err == nil {
-		err = page.Execute(&out, c)
+		err = tmpl.Execute(&out, c)
 	}
 	if err != nil {
 		return "", fmt.Errorf("draw a chart: %w", err)
@@ -219,8 +219,8 @@ func (c *chart) splitIntoPanels() {
 }
 
 // assignColour returns the CSS class that colours a line. A line with a role gets that role's colour. Any other line
-// gets the next colour when its name is first seen, and the same colour afterwards. Once all colours are taken they are
-// reused, with a dashed line.
+// gets the next free colour when its name is first seen, and the same colour afterwards. Once all colours are taken
+// they are reused, with the class "again", which makes the line dashed.
 func (c *chart) assignColour(s Series) string {
 	if s.Role != "" {
 		return string(s.Role)
@@ -241,7 +241,7 @@ func (c *chart) x(at time.Duration) float64 {
 }
 
 // badges returns labels with the numbers of the steps that did not fail. A step that is less than minDistance percent
-// from the previous label is merged into it, as in "2–4".
+// from the previous label joins that label, as in "2–4".
 func (c *chart) badges(minDistance float64) []label {
 	var labels []label
 	firstNumber := 0
@@ -264,10 +264,12 @@ func barWidth(l Latency, b Bar) float64 {
 	return percent(float64(b.Count), float64(max(longest.Count, 1)))
 }
 
+// formatTimeSpan formats a period in seconds, as in "1.5–2.0 s".
 func formatTimeSpan(from, to time.Duration) string {
 	return formatRange(fmt.Sprintf("%.1f", from.Seconds()), fmt.Sprintf("%.1f", to.Seconds())) + "\u00a0s"
 }
 
+// formatRange returns "from–to", or only from if both are equal.
 func formatRange(from, to string) string {
 	if from == to {
 		return from

@@ -85,7 +85,8 @@ func (p *panel) layOut() {
 func (p *panel) y(value float64) float64 { return percent(p.top-max(value, 0), p.top) }
 
 // addLines adds a line to p.Lines for each series, with its path, colour and width. A secondary series without a role
-// takes the colour of the series before it. A line that later lines would hide is drawn wider, and in some cases paler.
+// takes the colour of the preceding series. A line that later lines would hide is drawn wider. A widened line is also
+// drawn paler if it has no role or was widened more than once.
 func (p *panel) addLines() {
 	const baseWidth, widthStep, maxWidenings = 2, 3, 3
 	colour := ""
@@ -112,7 +113,7 @@ func (p *panel) addLines() {
 	}
 }
 
-// covers reports whether the upper line hides most of the lower one. It samples both at evenly spaced times, and
+// covers reports whether the upper line hides most of the lower line. It samples both at evenly spaced times, and
 // ignores the times at which the lower line is unknown or close to 0. The thresholds are fractions of the panel's
 // height.
 func (p *panel) covers(upper, lower Series) bool {
@@ -134,7 +135,7 @@ func (p *panel) covers(upper, lower Series) bool {
 // path returns two SVG paths for s: its line and its dots. The line omits the inner points of horizontal stretches.
 // Every point gets a dot if the chart has Dots set, and an isolated point always does.
 func (p *panel) path(s Series) (lines, dots string) {
-	var path, marks strings.Builder
+	var linePath, dotPath strings.Builder
 	if p.chart.joinGaps {
 		s.Points = slices.DeleteFunc(slices.Clone(s.Points), Point.unknown)
 	}
@@ -143,16 +144,16 @@ func (p *panel) path(s Series) (lines, dots string) {
 			x, y := p.chart.x(point.At), p.y(point.Value)
 			switch {
 			case i == 0:
-				fmt.Fprintf(&path, "M%g %gh0.01", x, y)
+				fmt.Fprintf(&linePath, "M%g %gh0.01", x, y)
 			case i+1 == len(segment) || point.Value != segment[i-1].Value || point.Value != segment[i+1].Value:
-				fmt.Fprintf(&path, "L%g %g", x, y)
+				fmt.Fprintf(&linePath, "L%g %g", x, y)
 			}
 			if p.chart.Dots || len(segment) == 1 {
-				fmt.Fprintf(&marks, "M%g %gh0.01", x, y)
+				fmt.Fprintf(&dotPath, "M%g %gh0.01", x, y)
 			}
 		}
 	}
-	return path.String(), marks.String()
+	return linePath.String(), dotPath.String()
 }
 
 // addLimits adds the panel's limits to p.Lines. Limits with the same name and scope are one limit that changes over
@@ -198,8 +199,8 @@ func (p *panel) addLimits() {
 	p.spreadLabels()
 }
 
-// spreadLabels moves the limits' labels down so that they do not overlap. It drops a label that repeats the one above
-// it or no longer fits.
+// spreadLabels moves the limits' labels down so that they do not overlap. It drops a label that has the same text as
+// the label above, and any label that is pushed below the panel.
 func (p *panel) spreadLabels() {
 	slices.SortStableFunc(p.LimitLabels, func(a, b label) int { return cmp.Compare(a.At, b.At) })
 	p.LimitLabels = slices.CompactFunc(p.LimitLabels, func(a, b label) bool { return a.Text == b.Text })
@@ -211,8 +212,7 @@ func (p *panel) spreadLabels() {
 
 // addReadings computes the panel's tooltips. It divides the horizontal axis into maxReadings parts, and creates a
 // reading for each part that has points. Adjacent readings with the same values are merged, unless the chart marks each
-// point with a dot. Finally each reading is widened to the midpoints between it and its neighbours, so that together
-// they cover the panel.
+// point with a dot. Finally each reading is widened halfway to its neighbours, so that the readings cover the panel.
 func (p *panel) addReadings() {
 	var parts [maxReadings + 1]*reading
 	for _, s := range p.series {
@@ -245,7 +245,7 @@ func (p *panel) addReadings() {
 	}
 }
 
-// formatReading lists the range of each line's values in a period, and the limits that apply at its end.
+// formatReading lists the range of each line's values in a period, and the limits that apply at the end of the period.
 func (p *panel) formatReading(from, to time.Duration) string {
 	var text strings.Builder
 	for _, s := range p.series {

@@ -17,6 +17,7 @@ func withValues(s Series, values ...float64) Series {
 	return s
 }
 
+// drawPanels draws a timeline, and returns the chart's panels after their layout.
 func drawPanels(t *testing.T, timeline Timeline) []*panel {
 	t.Helper()
 	c := chart{Timeline: timeline, end: timeline.end(), formatSpan: formatTimeSpan}

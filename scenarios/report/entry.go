@@ -48,27 +48,27 @@ func NewLatency(name string, h *hdrhistogram.Histogram) Latency {
 // coarseBuckets merges the fine buckets of h into buckets with the bounds 1, 2, 5, 10 and so on. It omits the empty
 // ones at both ends.
 func coarseBuckets(h *hdrhistogram.Histogram) []Bar {
-	var out []Bar
+	var buckets []Bar
 	nextBound := roundNumbers()
 	upTo := nextBound()
 	for _, fine := range h.Distribution() {
 		for fine.To > upTo {
 			upTo = nextBound()
-			if len(out) > 0 {
-				out = append(out, Bar{UpTo: upTo})
+			if len(buckets) > 0 {
+				buckets = append(buckets, Bar{UpTo: upTo})
 			}
 		}
 		switch {
-		case len(out) > 0:
-			out[len(out)-1].Count += fine.Count
+		case len(buckets) > 0:
+			buckets[len(buckets)-1].Count += fine.Count
 		case fine.Count > 0:
-			out = append(out, Bar{upTo, fine.Count})
+			buckets = append(buckets, Bar{upTo, fine.Count})
 		}
 	}
-	for len(out) > 0 && out[len(out)-1].Count == 0 {
-		out = out[:len(out)-1]
+	for len(buckets) > 0 && buckets[len(buckets)-1].Count == 0 {
+		buckets = buckets[:len(buckets)-1]
 	}
-	return out
+	return buckets
 }
 
 // roundNumbers returns a generator of the sequence 1, 2, 5, 10, 20, 50 …

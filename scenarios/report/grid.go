@@ -53,9 +53,9 @@ type GridDecision struct {
 	Why       string // shown when the cell is selected
 }
 
-// ExplainDecision returns the authorizer's reason for a request, and a [GridDecision] that explains it. If an ACL
-// decided, the decision lists every matching ACL with the winning permission, starting with the one that Kafka logs.
-// numbers maps each ACL to its number in the grid. The caller sets the decision's Result.
+// ExplainDecision returns the authorizer's reason for a request, and a [GridDecision] that explains that reason. If an
+// ACL decided, the decision lists every matching ACL with the winning permission, starting with the ACL that Kafka
+// logs. numbers maps each ACL to its number in the grid. The caller sets the decision's Result.
 func ExplainDecision(a *acl.Authorizer, numbers map[acl.Binding]int, q acl.Query) (acl.Reason, GridDecision) {
 	reason, d := a.Reason(q), GridDecision{Operation: q.Operation}
 	switch {

@@ -38,6 +38,7 @@ type gridView struct {
 	operations      map[acl.Operation]bool
 }
 
+// principalView holds the sheets of one principal, and a summary of their results.
 type principalView struct {
 	Name, Label string
 	Others      bool
@@ -49,6 +50,7 @@ type principalView struct {
 	counts []int // number of decisions for each result
 }
 
+// sheetView is a table with a row for each resource and a column for each network.
 type sheetView struct {
 	Wide, Long bool
 	Columns    []columnView
@@ -71,6 +73,8 @@ type cellView struct {
 
 type lineView struct{ Colour, Text string }
 
+// newGridView groups the grid's sheets by principal, and splits its ACLs into the uncovered (Gaps) and the covered
+// (Rest). It applies [Clean] to the names and texts that may come from clients.
 func newGridView(g *Grid) *gridView {
 	v := &gridView{
 		Grid: g, OpenCells: maxOpenCells, decisionIndexes: map[string]int{}, operations: map[acl.Operation]bool{},
@@ -104,9 +108,9 @@ func newGridView(g *Grid) *gridView {
 	return v
 }
 
-// summarize builds each principal's summary of results, without the default result. It moves the principals that have a
-// result with [GridResult.First] to the top. Those start expanded, and so do all others if the grid is small or has one
-// principal, but only until maxOpenCells cells are showing.
+// summarize builds each principal's summary of results, without the default result. A principal is urgent if it has a
+// result with [GridResult.First]. Urgent principals move to the top and start expanded. The others start expanded too
+// if the grid is small or has one principal. No more principals are expanded once maxOpenCells cells are showing.
 func (v *gridView) summarize() {
 	var urgentPrincipals, otherPrincipals []*principalView
 	for _, p := range v.Principals {
@@ -132,23 +136,25 @@ func (v *gridView) summarize() {
 	}
 }
 
+// addSheet adds the table of one sheet to a principal's view, and counts the sheet's cells and results. cells is
+// indexed by resource and network.
 func (v *gridView) addSheet(p *principalView, s *audit.Sheet, cells [][]GridCell) {
 	sheet := sheetView{
 		Wide: len(s.Networks) > maxColumns, Long: len(s.Resources) > longSheetRows, Columns: columns(s.Networks),
 	}
-	for i, r := range s.Resources {
-		row := rowView{Type: r.Type, Name: Clean(r.Name), Label: gridName(r.Name), Prefix: r.Others != ""}
+	for i, resource := range s.Resources {
+		row := rowView{Type: resource.Type, Name: Clean(resource.Name), Label: gridName(resource.Name), Prefix: resource.Others != ""}
 		if row.Prefix {
-			prefix := strings.TrimSuffix(r.Others, acl.AnyName)
+			prefix := strings.TrimSuffix(resource.Others, acl.AnyName)
 			row.Name, row.Label = Clean(prefix), gridName(prefix)+acl.AnyName
 		}
-		for k, c := range cells[i] {
+		for k, cell := range cells[i] {
 			column := sheet.Columns[k]
 			row.Cells = append(row.Cells, cellView{
-				Network: strings.TrimSpace(column.Label + " " + column.Except), Note: Clean(c.Note),
-				Decisions: v.intern(c.Decisions), Lines: v.lines(c.Decisions),
+				Network: strings.TrimSpace(column.Label + " " + column.Except), Note: Clean(cell.Note),
+				Decisions: v.intern(cell.Decisions), Lines: v.lines(cell.Decisions),
 			})
-			for _, d := range c.Decisions {
+			for _, d := range cell.Decisions {
 				p.counts[d.Result]++
 			}
 		}
@@ -179,6 +185,8 @@ func (v *gridView) intern(decisions []GridDecision) string {
 	return strings.Join(indexes, " ")
 }
 
+// text returns the symbol of a decision's result, followed by the decision's text, or by the result's label if the
+// decision has no text.
 func (v *gridView) text(d GridDecision) string {
 	r := v.Results[d.Result]
 	return r.Symbol + " " + cmp.Or(d.Text, r.Label)
@@ -216,8 +224,8 @@ func (v *gridView) lines(decisions []GridDecision) []lineView {
 }
 
 // describeDecisions lists the operations and the deciding ACLs of some of a cell's decisions. cellTotal is the number
-// of all decisions in the cell. If it describes all of them and they have more than maxNamed operations, it writes "all
-// operations" instead.
+// of all decisions in the cell. If decisions holds all of those, and they have more than maxNamed operations, the text
+// says "all operations" instead of naming each.
 func describeDecisions(decisions []GridDecision, cellTotal int) string {
 	var operations, acls []string
 	for _, d := range decisions {
@@ -240,6 +248,7 @@ func describeDecisions(decisions []GridDecision, cellTotal int) string {
 	return text
 }
 
+// abbreviateList joins names with commas. It replaces those after the first maxNamed with "and N more".
 func abbreviateList(names []string) string {
 	if len(names) > maxNamed {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed)
@@ -247,9 +256,9 @@ func abbreviateList(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// columns returns the column heading of each network. A heading names the widest networks inside it that have their own
-// columns, as in "10.0.0.0/8 except 10.1.0.0/16". The argument must be sorted so that each network is directly followed
-// by those that it contains.
+// columns returns the column heading of each network. If narrower networks have their own columns, the heading names
+// the widest of those as exceptions, as in "10.0.0.0/8 except 10.1.0.0/16". The argument must be sorted so that each
+// network is directly followed by the networks that it contains.
 func columns(networks []audit.Network) []columnView {
 	headings := make([]columnView, len(networks))
 	for i, n := range networks {
@@ -272,6 +281,7 @@ func columns(networks []audit.Network) []columnView {
 	return headings
 }
 
+// networkLabel returns the name of a network's column. networkCount is the number of columns in the sheet.
 func networkLabel(n audit.Network, networkCount int) string {
 	switch {
 	case n.Exact:
@@ -285,7 +295,7 @@ func networkLabel(n audit.Network, networkCount int) string {
 }
 
 // networkBits encodes a network for the filter in grid.js: "4" or "6" for the address family, followed by the bits of
-// its prefix. One network then contains another if its string is a prefix of the other's.
+// the network's prefix. Network A then contains network B if A's string is a prefix of B's.
 //
 // A single link-local or site-local IPv6 address gets the suffix "z", because clients with that address can differ by
 // zone. The filter then treats the column as one part of the address that the user typed, and shows the enclosing

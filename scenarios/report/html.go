@@ -70,6 +70,7 @@ func breakable(text string) template.HTML {
 	return template.HTML(strings.ReplaceAll(template.HTMLEscapeString(text), "/", "/<wbr>")) //nolint:gosec // the text is escaped before the tags are added
 }
 
+// formatSeconds formats a number of seconds, in milliseconds if it is below 1.
 func formatSeconds(s float64) string {
 	if s < 1 {
 		return fmt.Sprintf("%.0f ms", s*1000)

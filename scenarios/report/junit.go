@@ -30,15 +30,17 @@ func (r *Report) junitOfSpecs(dir string) (*reporters.JUnitTestSuites, error) {
 	}
 	suite := &suites.TestSuites[0]
 	for i := range suite.TestCases {
-		c := &suite.TestCases[i]
-		c.Classname = cmp.Or(SuiteOf(&run.SpecReports[i]), c.Classname)
+		testCase := &suite.TestCases[i]
+		testCase.Classname = cmp.Or(SuiteOf(&run.SpecReports[i]), testCase.Classname)
 		if i < len(r.Specs) {
-			r.Specs[i].annotateTestCase(c)
+			r.Specs[i].annotateTestCase(testCase)
 		}
 	}
 	return suites, nil
 }
 
+// writeJUnit writes junit.xml into dir. It lists the cases of [Report.SetCases] if there are any, and otherwise the
+// specs. The target and the scale become properties of the suite.
 func (r *Report) writeJUnit(dir string) error {
 	suites, err := r.junitOfSpecs(dir)
 	if err != nil {
@@ -65,30 +67,30 @@ func (r *Report) writeJUnit(dir string) error {
 
 // annotateTestCase adds to a spec's JUnit test case the details that Ginkgo does not know: the diagnosis, notes,
 // unchecked parts and the command to run it again.
-func (s *Spec) annotateTestCase(c *reporters.JUnitTestCase) {
-	if s.Inconclusive && c.Error != nil {
-		c.Error.Message = s.Message
+func (s *Spec) annotateTestCase(testCase *reporters.JUnitTestCase) {
+	if s.Inconclusive && testCase.Error != nil {
+		testCase.Error.Message = s.Message
 	}
-	if c.Failure != nil {
-		c.Failure.Message = s.Message
+	if testCase.Failure != nil {
+		testCase.Failure.Message = s.Message
 		if s.Inconclusive {
-			c.Failure.Type = "inconclusive"
-			c.Failure.Description = s.Message
+			testCase.Failure.Type = "inconclusive"
+			testCase.Failure.Description = s.Message
 		}
 	}
 	for _, note := range s.Notes {
-		c.SystemOut += note + "\n"
+		testCase.SystemOut += note + "\n"
 	}
 	for _, part := range s.Unchecked {
-		c.SystemOut += "Not checked: " + part + "\n"
+		testCase.SystemOut += "Not checked: " + part + "\n"
 	}
 	if s.Rerun != "" {
-		c.SystemOut += "Run it again: " + s.Rerun + "\n"
+		testCase.SystemOut += "Run it again: " + s.Rerun + "\n"
 	}
 }
 
-// ginkgoJUnit returns Ginkgo's JUnit report of run: one suite, with a case for each spec. Ginkgo can only write it to a
-// file, so this reads it back from a temporary directory below dir.
+// ginkgoJUnit returns Ginkgo's JUnit report of run: one suite, with a case for each spec. Ginkgo can only write the
+// report to a file, so ginkgoJUnit reads the report back from a temporary directory below dir.
 func ginkgoJUnit(run types.Report, dir string) (*reporters.JUnitTestSuites, error) {
 	// Ginkgo writes into a new directory, not to the final junit.xml. That path could be a symlink, which Ginkgo would
 	// follow, or a pipe, which cannot be read back.

@@ -19,6 +19,7 @@ type Case struct {
 }
 
 // SetCases makes junit.xml list these cases instead of the specs, unless cases is empty. The other files do not change.
+// The cases are stored in an extra entry of Ginkgo's report, where [Report.cases] finds them.
 func (r *Report) SetCases(cases []Case) {
 	entries := types.ReportEntries{{Value: types.WrapEntryValue(cases)}}
 	r.ginkgo.SpecReports = append(slices.Clip(r.ginkgo.SpecReports), types.SpecReport{
@@ -31,8 +32,8 @@ func (r *Report) cases() (cases []Case) {
 	for i := range r.ginkgo.SpecReports {
 		entries := r.ginkgo.SpecReports[i].ReportEntries
 		for k := range entries {
-			if given, ok := entries[k].GetRawValue().([]Case); ok {
-				cases = given
+			if stored, ok := entries[k].GetRawValue().([]Case); ok {
+				cases = stored
 			}
 		}
 	}
@@ -41,14 +42,14 @@ func (r *Report) cases() (cases []Case) {
 
 // replaceCases replaces the test cases of the only suite, and recomputes the totals.
 func replaceCases(suites *reporters.JUnitTestSuites, cases []Case) {
-	original := &suites.TestSuites[0]
+	ginkgoSuite := &suites.TestSuites[0]
 	suite := reporters.JUnitTestSuite{
-		Name: original.Name, Package: original.Package, Time: original.Time, Timestamp: original.Timestamp,
-		Properties: original.Properties,
+		Name: ginkgoSuite.Name, Package: ginkgoSuite.Package, Time: ginkgoSuite.Time, Timestamp: ginkgoSuite.Timestamp,
+		Properties: ginkgoSuite.Properties,
 		Tests:      len(cases),
 	}
 	for _, c := range cases {
-		out := reporters.JUnitTestCase{
+		testCase := reporters.JUnitTestCase{
 			Classname: Clean(c.Class),
 			Name:      Clean(c.Name),
 			Status:    string(c.State),
@@ -59,20 +60,20 @@ func replaceCases(suites *reporters.JUnitTestSuites, cases []Case) {
 		switch {
 		case c.State == Passed:
 		case c.State == Skipped:
-			out.Skipped = &reporters.JUnitSkipped{Message: message}
+			testCase.Skipped = &reporters.JUnitSkipped{Message: message}
 			suite.Skipped++
 		case c.Interrupted:
-			out.Status = "interrupted"
-			out.Error = &reporters.JUnitError{Type: out.Status, Message: message, Description: message}
+			testCase.Status = "interrupted"
+			testCase.Error = &reporters.JUnitError{Type: testCase.Status, Message: message, Description: message}
 			suite.Errors++
 		default:
-			out.Failure = &reporters.JUnitFailure{Type: "failed", Message: message, Description: message}
+			testCase.Failure = &reporters.JUnitFailure{Type: "failed", Message: message, Description: message}
 			if c.Inconclusive {
-				out.Failure.Type = "inconclusive"
+				testCase.Failure.Type = "inconclusive"
 			}
 			suite.Failures++
 		}
-		suite.TestCases = append(suite.TestCases, out)
+		suite.TestCases = append(suite.TestCases, testCase)
 	}
 	suites.TestSuites[0] = suite
 	suites.Tests = suite.Tests

@@ -62,6 +62,7 @@ type resultCounts struct {
 	Seconds      float64
 }
 
+// count adds a spec's result and duration to c.
 func (c *resultCounts) count(s *Spec) {
 	c.add(s.State)
 	c.Seconds += s.Seconds
@@ -73,30 +74,33 @@ func (c *resultCounts) count(s *Spec) {
 	}
 }
 
-// coverageGap is one reason why specs were skipped or not checked in full, with the first such spec and their number.
+// coverageGap is one reason why specs were skipped or not checked in full. It holds the first spec with that reason,
+// and the number of such specs.
 type coverageGap struct {
 	Text  string
 	First *specRow
 	Specs int
 }
 
+// overview builds the data of report.gohtml. It groups the specs by suite, and selects the failures, the coverage gaps
+// and the chart that are shown at the top.
 func (r *Report) overview() *overview {
 	o := &overview{Report: r, Verdict: r.verdict()}
 	rows := make([]*specRow, len(r.Specs))
 	suites := map[string]*suiteView{}
 	for i := range r.Specs {
-		s := newSpecRow(&r.Specs[i], i)
-		s.Open = len(r.Specs) == 1
-		rows[i] = s
-		if suites[s.Suite] == nil {
-			suites[s.Suite] = &suiteView{Name: s.Suite, Open: len(r.Specs) <= maxSpecsExpanded}
-			o.Suites = append(o.Suites, suites[s.Suite])
+		row := newSpecRow(&r.Specs[i], i)
+		row.Open = len(r.Specs) == 1
+		rows[i] = row
+		if suites[row.Suite] == nil {
+			suites[row.Suite] = &suiteView{Name: row.Suite, Open: len(r.Specs) <= maxSpecsExpanded}
+			o.Suites = append(o.Suites, suites[row.Suite])
 		}
-		suites[s.Suite].Rows = append(suites[s.Suite].Rows, s)
-		suites[s.Suite].Counts.count(s.Spec)
-		o.Counts.count(s.Spec)
-		if s.State == Failed && len(o.Failures) < failuresShown {
-			o.Failures = append(o.Failures, s)
+		suites[row.Suite].Rows = append(suites[row.Suite].Rows, row)
+		suites[row.Suite].Counts.count(row.Spec)
+		o.Counts.count(row.Spec)
+		if row.State == Failed && len(o.Failures) < failuresShown {
+			o.Failures = append(o.Failures, row)
 		}
 	}
 	o.Gaps = collectGaps(rows)
@@ -115,7 +119,7 @@ func newSpecRow(s *Spec, index int) *specRow {
 		return t.end() == 0 || (!keepIfFlat && t.isFlat())
 	})
 	// Drop histograms with too few samples or bars. Of two equal histograms keep the earlier, which is the spec's own,
-	// because fleets attach theirs when the spec ends.
+	// because fleets attach their histograms when the spec ends.
 	for _, l := range slices.Backward(s.Latencies) {
 		same := func(other Latency) bool { return slices.Equal(other.Buckets, l.Buckets) }
 		if l.Count >= minHistogramSamples && len(l.Buckets) >= minHistogramBars {
@@ -137,8 +141,8 @@ func (o *overview) chooseLead(rows []*specRow) *specRow {
 	return nil
 }
 
-// Heading returns the page's heading, followed by the target. The heading is the report's title if a custom one is set,
-// and otherwise names or counts the suites or scenarios that ran.
+// Heading returns the page's heading, followed by the target. The heading is the report's title if that is not the
+// default. Otherwise the heading names or counts the suites or scenarios that ran.
 func (o *overview) Heading() string {
 	var names []string
 	for _, s := range o.Suites {
@@ -174,6 +178,7 @@ func withoutFile(title string) string {
 	return title
 }
 
+// isCompared reports whether a spec is part of a [Comparison].
 func (o *overview) isCompared(s *Spec) bool {
 	return slices.ContainsFunc(o.Comparisons, func(c Comparison) bool { return slices.Contains(c.Specs, s.Name) })
 }
@@ -215,7 +220,7 @@ func collectGaps(rows []*specRow) []*coverageGap {
 }
 
 // verdict returns the overall result. It is an unqualified "passed" only if specs ran, and all of them passed with all
-// their checks.
+// their checks. The verdict's State selects its colour, and is [Skipped] for every incomplete result.
 func (r *Report) verdict() Verdict {
 	anySpec := func(matches func(Spec) bool) bool { return slices.ContainsFunc(r.Specs, matches) }
 	switch {

@@ -70,6 +70,7 @@ type Totals struct {
 	Skipped int `json:"skipped"`
 }
 
+// add counts one more spec with this state.
 func (t *Totals) add(s State) {
 	t.Specs++
 	switch s {
@@ -196,6 +197,7 @@ func StateOf(s *types.SpecReport) State {
 	return Failed
 }
 
+// newSpec converts Ginkgo's report of a spec, including the entries that the spec attached.
 func newSpec(s *types.SpecReport) Spec {
 	spec := Spec{
 		Suite: SuiteOf(s),
@@ -285,6 +287,7 @@ func (s *Spec) add(entry any) {
 	}
 }
 
+// cleanAll returns a copy of texts with [Clean] applied to each.
 func cleanAll(texts []string) []string {
 	texts = slices.Clone(texts)
 	for i := range texts {
@@ -375,6 +378,7 @@ func (r *Report) Write(folder string) error {
 	)
 }
 
+// writeFile writes a world-readable file of the report into dir.
 func writeFile(dir, name string, content []byte) error {
 	if err := outfile.Write(filepath.Join(dir, name), content, 0o644); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)

@@ -31,32 +31,32 @@ func sampleRun() types.Report {
 	for i := range int64(5000) {
 		_ = h.RecordValue(50 + i*i/1000)
 	}
-	var line []report.Point
+	var points []report.Point
 	for i := range 300 {
-		line = append(line, report.Point{At: time.Duration(i) * 10 * time.Millisecond, Value: float64(i * 7 % 300)})
+		points = append(points, report.Point{At: time.Duration(i) * 10 * time.Millisecond, Value: float64(i * 7 % 300)})
 	}
-	it := func(state types.SpecState, text string, entries ...types.ReportEntry) types.SpecReport {
+	newSpec := func(state types.SpecState, text string, entries ...types.ReportEntry) types.SpecReport {
 		return types.SpecReport{
 			LeafNodeType: types.NodeTypeIt, LeafNodeText: text, State: state, RunTime: time.Second,
 			ContainerHierarchyTexts: []string{"The list"}, ContainerHierarchyLabels: [][]string{{"listing"}}, LeafNodeLabels: []string{"fast"}, ReportEntries: entries,
 		}
 	}
-	failed := it(types.SpecStateFailed, "never breaks "+hostile, entry(report.Table{Name: hostile, Columns: []string{"software"}, Rows: [][]string{{hostile}}}))
+	failed := newSpec(types.SpecStateFailed, "never breaks "+hostile, entry(report.Table{Name: hostile, Columns: []string{"software"}, Rows: [][]string{{hostile}}}))
 	failed.Failure = types.Failure{Message: hostile, Location: types.CodeLocation{FileName: "/src/x.go", LineNumber: 7}}
 	failed.CapturedGinkgoWriterOutput = hostile
-	skipped := it(types.SpecStateSkipped, "needs a kernel")
+	skipped := newSpec(types.SpecStateSkipped, "needs a kernel")
 	skipped.Failure = types.Failure{Message: "no BPF here"}
 	return types.Report{
 		StartTime: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), RunTime: 3 * time.Second,
 		SpecReports: types.SpecReports{
-			it(types.SpecStatePassed, "agrees",
+			newSpec(types.SpecStatePassed, "agrees",
 				entry(report.Unchecked("kernel counts")), entry(report.Unchecked("kernel counts")),
 				entry(report.Figure{Name: "clients", Value: 3000}),
 				entry(report.NewLatency(hostile, h)),
 				entry(report.Checks{{Step: hostile, Name: "connected", Expected: "= 1", Observed: "1", Source: "clients", State: report.Passed}}),
-				entry(report.Timeline{Name: hostile, Series: []report.Series{{Name: hostile, Source: "broker", Points: line}, {Name: "kernel", Source: "exact", Points: line[:200]}}}),
+				entry(report.Timeline{Name: hostile, Series: []report.Series{{Name: hostile, Source: "broker", Points: points}, {Name: "kernel", Source: "exact", Points: points[:200]}}}),
 			),
-			failed, skipped, it(types.SpecStateSkipped, "was left out by the filter"),
+			failed, skipped, newSpec(types.SpecStateSkipped, "was left out by the filter"),
 		},
 	}
 }

@@ -117,6 +117,7 @@ func (s Series) MarshalJSON() ([]byte, error) {
 	return json.Marshal(out)
 }
 
+// unknown reports whether the point has no value that can be drawn.
 func (p Point) unknown() bool { return p.Unknown || math.IsNaN(p.Value) || math.IsInf(p.Value, 0) }
 
 // extremes returns the lowest and the highest value. Both are 0 if none is known.
@@ -134,14 +135,15 @@ func (s Series) extremes() (low, high float64) {
 	return low, high
 }
 
+// peak returns the highest known value, or 0 if none is known.
 func (s Series) peak() float64 {
 	_, high := s.extremes()
 	return high
 }
 
-// rangeDuring returns the lowest and the highest known value in a period, including both its ends. If the period lies
-// between two known points, it returns the earlier point's value. The last result is false if there is no such value.
-// The points must be sorted by time.
+// rangeDuring returns the lowest and the highest known value in a period, including both its ends. If the period has no
+// point but lies between two known points, it returns the earlier point's value. known is false if there is no such
+// value. The points must be sorted by time.
 func (s Series) rangeDuring(from, to time.Duration) (low, high float64, known bool) {
 	search := func(at time.Duration) int {
 		i, _ := slices.BinarySearchFunc(s.Points, at, func(p Point, at time.Duration) int {
@@ -199,7 +201,8 @@ func (t Timeline) end() (end time.Duration) {
 }
 
 // isFlat reports whether the timeline has no limits and all of t.Series are constant. A timeline without a unit counts
-// connections, and there a variation of up to three is ignored, because an admin client may open that many.
+// connections. Its series may vary by up to three and still count as constant, because an admin client may open that
+// many connections.
 func (t Timeline) isFlat() bool {
 	const maxAdminConnections = 3
 	return len(t.Limits) == 0 && !slices.ContainsFunc(t.Series, func(s Series) bool {
