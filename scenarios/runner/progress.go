@@ -28,7 +28,7 @@ type progress struct {
 	stopHeartbeat func()
 }
 
-// beginSpec shows that a spec has started, and starts a goroutine that shows its running time at each heartbeat
+// beginSpec shows that a spec has started, and starts a goroutine that shows the spec's running time at each heartbeat
 // interval. It does nothing for a spec that is pending or excluded by a filter.
 func (p *progress) beginSpec(s ginkgo.SpecReport) {
 	if s.State.Is(types.SpecStateSkipped | types.SpecStatePending) {
@@ -65,13 +65,13 @@ func (p *progress) beginSpec(s ginkgo.SpecReport) {
 	p.mu.Unlock()
 }
 
-// stop ends the heartbeat of the current spec, if there is one, and waits for its goroutine.
+// stop ends the heartbeat of the current spec, if a spec is running, and waits for the heartbeat's goroutine.
 func (p *progress) stop() {
 	p.mu.Lock()
-	cancel := p.stopHeartbeat
+	stopHeartbeat := p.stopHeartbeat
 	p.mu.Unlock()
-	if cancel != nil {
-		cancel()
+	if stopHeartbeat != nil {
+		stopHeartbeat()
 	}
 }
 
@@ -90,6 +90,7 @@ func (p *progress) showRunning(name string, elapsed time.Duration) {
 	}
 }
 
+// print writes to the output. On a terminal, it first erases the status line.
 func (p *progress) print(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -101,16 +102,16 @@ func (p *progress) print(format string, args ...any) {
 
 // endSpec stops the heartbeat and prints a spec's result, with its message if it failed or was skipped. It prints
 // nothing for a spec that a filter excluded.
-func (p *progress) endSpec(s ginkgo.SpecReport) {
+func (p *progress) endSpec(ginkgoSpec ginkgo.SpecReport) {
 	p.stop()
-	if s.State.Is(types.SpecStateSkipped) && s.Failure.Message == "" {
+	if ginkgoSpec.State.Is(types.SpecStateSkipped) && ginkgoSpec.Failure.Message == "" {
 		return // a filter excluded the spec
 	}
 	p.mu.Lock()
 	p.finished++
 	p.mu.Unlock()
 	mark, details := "✓", ""
-	spec := report.New(runName, types.Report{SpecReports: types.SpecReports{s}}).Specs[0]
+	spec := report.New(runName, types.Report{SpecReports: types.SpecReports{ginkgoSpec}}).Specs[0]
 	message := strings.TrimSpace(spec.Message)
 	switch spec.State {
 	case report.Failed:
@@ -123,11 +124,11 @@ func (p *progress) endSpec(s ginkgo.SpecReport) {
 		mark, details = "–", formatMessage("skipped: "+message)
 	case report.Passed:
 	}
-	name := s.FullText()
-	if suite := report.SuiteOf(&s); suite != "" {
+	name := ginkgoSpec.FullText()
+	if suite := report.SuiteOf(&ginkgoSpec); suite != "" {
 		name = suite + ": " + name
 	}
-	line := fmt.Sprintf("%s [%d/%d] %s (%s)", mark, p.finished, p.total, name, s.RunTime.Round(10*time.Millisecond))
+	line := fmt.Sprintf("%s [%d/%d] %s (%s)", mark, p.finished, p.total, name, ginkgoSpec.RunTime.Round(10*time.Millisecond))
 	p.print("%s\n%s", wrapLine(line), details)
 }
 

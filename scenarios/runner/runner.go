@@ -61,7 +61,7 @@ type Options struct {
 	Keep bool
 	// Capture records the broker's packets, and saves the capture of each failed spec below Folder.
 	Capture bool
-	// Timeout limits the whole run. Zero means no limit; each spec has its own.
+	// Timeout limits the whole run. Zero means no limit. Each spec also has its own timeout.
 	Timeout time.Duration
 	// Heartbeat is the interval at which a running spec is reported as still running. Zero means 10 seconds, or 1
 	// second with Live.
@@ -104,41 +104,41 @@ func (t *failureRecorder) Fail() { t.failed = true }
 // Run runs the selected specs one after another, and returns their report. An error means that nothing was run; failed
 // specs are in the report. If the process is interrupted, the current spec stops and cleans up, and the run ends.
 func Run(o Options) (*report.Report, error) {
-	suite, reporter := ginkgo.GinkgoConfiguration()
+	suiteConfig, reporterConfig := ginkgo.GinkgoConfiguration()
 	// This must happen before Ginkgo builds the spec tree, because the specs' timeouts depend on the target.
 	if err := o.setStageEnv(); err != nil {
 		return nil, err
 	}
-	if err := o.selectSpecs(&suite); err != nil {
+	if err := o.selectSpecs(&suiteConfig); err != nil {
 		return nil, err
 	}
 	const noLimit = 100 * 365 * 24 * time.Hour // Ginkgo's default is one hour
-	suite.Timeout = cmp.Or(o.Timeout, noLimit)
-	suite.MustPassRepeatedly = o.Repeat
-	suite.RandomSeed = o.Seed
+	suiteConfig.Timeout = cmp.Or(o.Timeout, noLimit)
+	suiteConfig.MustPassRepeatedly = o.Repeat
+	suiteConfig.RandomSeed = o.Seed
 	if o.Seed == 0 {
-		suite.RandomSeed = time.Now().Unix()
+		suiteConfig.RandomSeed = time.Now().Unix()
 	}
-	reporter.NoColor, reporter.Succinct = true, true
-	total := countSelected(ginkgo.PreviewSpecs(runName, suite, reporter))
+	reporterConfig.NoColor, reporterConfig.Succinct = true, true
+	total := countSelected(ginkgo.PreviewSpecs(runName, suiteConfig, reporterConfig))
 	if total == 0 {
-		return nil, &SelectionError{fmt.Sprintf("no spec matches the label filter %q", suite.LabelFilter)}
+		return nil, &SelectionError{fmt.Sprintf("no spec matches the label filter %q", suiteConfig.LabelFilter)}
 	}
 	p := &progress{out: o.Out, total: total, heartbeat: o.Heartbeat, live: o.Live}
 	gomega.RegisterFailHandler(ginkgo.Fail)
 	ginkgo.BeforeEach(stage.SkipForTarget)
 	ginkgo.ReportBeforeEach(p.beginSpec)
 	ginkgo.ReportAfterEach(p.endSpec)
-	var run types.Report
-	ginkgo.ReportAfterSuite("report", func(r ginkgo.Report) { run = r })
+	var ginkgoReport types.Report
+	ginkgo.ReportAfterSuite("report", func(r ginkgo.Report) { ginkgoReport = r })
 	formatter.ColorableStdOut = io.Discard // the runner prints its own progress
-	var t failureRecorder
-	ginkgo.RunSpecs(&t, runName, suite, reporter)
+	var recorder failureRecorder
+	ginkgo.RunSpecs(&recorder, runName, suiteConfig, reporterConfig)
 	p.stop()
-	r := report.New(runName, run)
+	r := report.New(runName, ginkgoReport)
 	r.Target = o.Target.Title()
 	r.SetScale(stage.ScaleFactor())
-	r.Succeeded = r.Succeeded && !t.failed
+	r.Succeeded = r.Succeeded && !recorder.failed
 	return r, nil
 }
 
@@ -174,12 +174,12 @@ func (o *Options) setStageEnv() error {
 // selectSpecs configures Ginkgo to run the specs that o selects. The suites and the label filter become Ginkgo's label
 // filter. For a focus or a shard, it lists the matching specs, and sets Ginkgo's focus to a regular expression that
 // matches exactly their names.
-func (o *Options) selectSpecs(suite *types.SuiteConfig) error {
+func (o *Options) selectSpecs(suiteConfig *types.SuiteConfig) error {
 	filter, err := o.combinedLabelFilter()
 	if err != nil {
 		return err
 	}
-	suite.LabelFilter, suite.FocusStrings = filter, nil // clear the focus, which Ginkgo keeps from an earlier call
+	suiteConfig.LabelFilter, suiteConfig.FocusStrings = filter, nil // clear the focus, which Ginkgo keeps from an earlier call
 	if o.Shard.Of <= 1 && o.Focus == "" {
 		return nil
 	}
@@ -190,8 +190,8 @@ func (o *Options) selectSpecs(suite *types.SuiteConfig) error {
 		return err
 	}
 	if o.Focus != "" {
-		specs = slices.DeleteFunc(specs, func(p Promise) bool {
-			return !strings.Contains(normalizeName(p.Suite+": "+p.Name), normalizeName(o.Focus))
+		specs = slices.DeleteFunc(specs, func(spec Promise) bool {
+			return !strings.Contains(normalizeName(spec.Suite+": "+spec.Name), normalizeName(o.Focus))
 		})
 		if len(specs) == 0 {
 			return &SelectionError{fmt.Sprintf("no selected spec has %q in its name", o.Focus)}
@@ -208,7 +208,7 @@ func (o *Options) selectSpecs(suite *types.SuiteConfig) error {
 			fmt.Sprintf("shard %v is empty: there are more shards than selected specs (%d)", o.Shard, len(specs)),
 		}
 	}
-	suite.FocusStrings = []string{"^" + regexp.QuoteMeta(runName) + " (?:" + strings.Join(patterns, "|") + ")$"}
+	suiteConfig.FocusStrings = []string{"^" + regexp.QuoteMeta(runName) + " (?:" + strings.Join(patterns, "|") + ")$"}
 	return nil
 }
 
@@ -218,7 +218,7 @@ func normalizeName(text string) string {
 	return strings.ToLower(strings.Join(strings.Fields(text), " "))
 }
 
-// runName is the name of the run in Ginkgo. Ginkgo puts it before each spec's name when it matches a focus.
+// runName is the name of the run in Ginkgo. When Ginkgo matches a focus, it puts this name before each spec's name.
 const runName = "brokerlab"
 
 // combinedLabelFilter validates o.Suites and o.LabelFilter, and combines them into one Ginkgo label filter.
@@ -242,6 +242,7 @@ func (o *Options) combinedLabelFilter() (string, error) {
 	return "(" + filter + ") && (" + o.LabelFilter + ")", nil
 }
 
+// firstLine returns the first line of an error's message, without colour codes.
 func firstLine(err error) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(report.Clean(err.Error())), "\n")
 	return line
@@ -289,10 +290,12 @@ func List(o Options) ([]Promise, error) {
 	return specs, nil
 }
 
+// isSelected reports whether s is a spec that the filters did not exclude.
 func isSelected(s *types.SpecReport) bool {
 	return s.LeafNodeType.Is(types.NodeTypeIt) && !s.State.Is(types.SpecStateSkipped)
 }
 
+// countSelected returns the number of specs in a preview that the filters did not exclude.
 func countSelected(preview types.Report) int {
 	n := 0
 	for i := range preview.SpecReports {
