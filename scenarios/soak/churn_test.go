@@ -127,8 +127,8 @@ func TestAMillionConnectionsLeakNothing(t *testing.T) {
 		after.descriptors, after.goroutines, after.listed, after.resident>>20, peakResident>>20, established)
 }
 
-// runChurnClient makes the i-th connection, from a loopback address. Of every 40 connections, two use SSL, one
-// SASL_PLAINTEXT, one SASL_SSL and the rest PLAINTEXT.
+// runChurnClient makes the i-th connection, from a loopback address that depends on worker and i. Of every 40
+// connections, two use SSL, one SASL_PLAINTEXT, one SASL_SSL and the rest PLAINTEXT.
 func runChurnClient(ctx context.Context, worker int, i int64) error {
 	target, mode := churnPlain, securityMode{}
 	switch {

@@ -80,7 +80,7 @@ func TestLabDownCleansUpAfterAnyKill(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	random := rand.New(rand.NewPCG(seed, 0))
 	t.Logf("seed %d", seed)
-	links, bpfPrograms := countLinks(t), countBPFPrograms(t)
+	linksBefore, programsBefore := countLinks(t), countBPFPrograms(t)
 	victims := []string{"up", "owner", "broker"}
 	killed := map[string]int{}
 	progressLog := newProgress("labs", rounds)
@@ -102,8 +102,8 @@ func TestLabDownCleansUpAfterAnyKill(t *testing.T) {
 		}
 		progressLog.update(round+1, fmt.Sprintf(", killed %v", killed))
 	}
-	testenv.Eventually(t, "the host's links are as before", func() bool { return countLinks(t) <= links })
-	testenv.Eventually(t, "the kernel's BPF programs are as before", func() bool { return countBPFPrograms(t) <= bpfPrograms })
+	testenv.Eventually(t, "the host's links are as before", func() bool { return countLinks(t) <= linksBefore })
+	testenv.Eventually(t, "the kernel's BPF programs are as before", func() bool { return countBPFPrograms(t) <= programsBefore })
 	progressLog.summary("%d labs of 20 subnets, killed %v (victims that lived at that moment); left: no file, mount, cgroup, process, link (%d) or BPF program (%d)",
 		rounds, killed, countLinks(t), countBPFPrograms(t))
 }
@@ -121,12 +121,11 @@ func killVictim(upCmd *exec.Cmd, labName, victim string) (killed int) {
 	if victim == "owner" {
 		cgroupPattern = ".owner"
 	}
-	// cgroup2 is mounted at /sys/fs/cgroup, or at /sys/fs/cgroup/unified on a hybrid system.
-	// Glob fails only for a malformed pattern
-	unified, _ := filepath.Glob("/sys/fs/cgroup/brokerlab/" + labName + ".*/" + cgroupPattern)
-	// Glob fails only for a malformed pattern
-	hybrid, _ := filepath.Glob("/sys/fs/cgroup/unified/brokerlab/" + labName + ".*/" + cgroupPattern)
-	for _, dir := range append(unified, hybrid...) {
+	// cgroup2 is mounted at /sys/fs/cgroup, or at /sys/fs/cgroup/unified on a hybrid system. Glob fails only for a
+	// malformed pattern.
+	v2Dirs, _ := filepath.Glob("/sys/fs/cgroup/brokerlab/" + labName + ".*/" + cgroupPattern)
+	hybridDirs, _ := filepath.Glob("/sys/fs/cgroup/unified/brokerlab/" + labName + ".*/" + cgroupPattern)
+	for _, dir := range append(v2Dirs, hybridDirs...) {
 		for _, pid := range cgroupPIDs(dir) {
 			if p, err := os.FindProcess(pid); err == nil && p.Kill() == nil {
 				killed++

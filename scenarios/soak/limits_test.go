@@ -149,19 +149,19 @@ func findViolation(counts *protocol.DescribeKernelResponse) string {
 	return ""
 }
 
-// runClients makes as many connections as the total parameter says, concurrentClients at a time. Once a second it calls
-// onTick with the number started so far. It returns the number of clients that the per-IP limit rejected, and the first
-// error of any other kind.
-func runClients(t *testing.T, total int, onTick func(started int64)) (refused int64, _ error) {
+// runClients makes total connections, concurrentClients at a time. Once a second it calls onTick with the number
+// started so far. It returns the number of clients that the per-IP limit rejected, and the first error of any other
+// kind.
+func runClients(t *testing.T, total int, onTick func(started int64)) (rejectedCount int64, _ error) {
 	t.Helper()
 	var (
-		next, rejected atomic.Int64
-		workers        sync.WaitGroup
-		failed         = make(chan error, concurrentClients)
+		started, rejected atomic.Int64
+		workers           sync.WaitGroup
+		failed            = make(chan error, concurrentClients)
 	)
 	for worker := range concurrentClients {
 		workers.Go(func() {
-			for i := next.Add(1); i <= int64(total); i = next.Add(1) {
+			for i := started.Add(1); i <= int64(total); i = started.Add(1) {
 				switch err := runLimitedClient(t.Context(), worker, i); {
 				case err == nil:
 				case usesSharedIP(i) && isRejection(err):
@@ -186,12 +186,13 @@ func runClients(t *testing.T, total int, onTick func(started int64)) (refused in
 			close(failed)
 			return rejected.Load(), <-failed
 		case <-tick.C:
-			onTick(next.Load())
+			onTick(started.Load())
 		}
 	}
 }
 
-// usesSharedIP reports whether the i-th client connects from the address that many clients share.
+// usesSharedIP reports whether the i-th client connects from the address that many clients share. One client in 40
+// does.
 func usesSharedIP(i int64) bool { return i%40 == 7 }
 
 // isRejection reports whether err means that the broker closed the connection, as it does at the per-IP limit.
@@ -199,8 +200,9 @@ func isRejection(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// runLimitedClient makes the i-th connection. 10% of the connections use TLS and 15% use SASL, so that each limit has
-// more clients than slots.
+// runLimitedClient makes the i-th connection, from the shared address or from a loopback address that depends on worker
+// and i. 5% of the connections use SSL, 5% SASL_SSL and 10% SASL_PLAINTEXT, so that each limit has more clients than
+// slots.
 func runLimitedClient(ctx context.Context, worker int, i int64) error {
 	target, mode := limitsPlain, securityMode{}
 	switch {
