@@ -83,6 +83,7 @@ func (s *Stage) Create(ctx context.Context, rules ...acl.Binding) []Refusal {
 	return results
 }
 
+// stringOrEmpty returns *text, or "" if text is nil.
 func stringOrEmpty(text *string) string {
 	if text == nil {
 		return ""
@@ -138,9 +139,10 @@ func (s *Stage) LogText() string {
 	return readFile(s.node.LogPath())
 }
 
-// Client returns a franz-go client for a listener. It connects from addr, which must be an address in the subnet with
-// this prefix. It authenticates as the given user, with a password (PLAIN) on a SASL listener and with a certificate on
-// an SSL listener. All brokers of the stage are its seed brokers. It is closed when the spec ends.
+// Client returns a franz-go client for a listener. The client connects from addr, which must be an address in the
+// subnet with this prefix. It authenticates as the given user, with a password (PLAIN) on a SASL listener and with a
+// certificate on an SSL listener. Its seed brokers are all brokers of the stage. The client is closed when the spec
+// ends.
 func (s *Stage) Client(prefix, addr, listener, user string, options ...kgo.Opt) *kgo.Client {
 	GinkgoHelper()
 	protocol, dial := fleet.Protocol(s.listener(listener).Protocol), s.Network(prefix).Dialer(netip.MustParseAddr(addr))
@@ -187,6 +189,7 @@ type prefixSource struct {
 
 func (s *prefixSource) Socket(family int) (int, error) { return s.network.Socket(family) }
 
+// Addr returns the i-th address of the prefix. It starts over after the last address, or after 65,536 addresses.
 func (s *prefixSource) Addr(i int) netip.Addr {
 	a := s.prefix.Masked().Addr()
 	for range i % (1 << min(s.prefix.Addr().BitLen()-s.prefix.Bits(), 16)) {

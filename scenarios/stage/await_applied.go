@@ -53,9 +53,9 @@ func (s *Stage) hasConfigs(ctx context.Context, changes []labclient.Config) bool
 }
 
 // awaitQuotas waits until Apache Kafka enforces the quotas that were just stored. It does nothing for brokerlab's
-// broker. isDescribed reports whether DescribeClientQuotas returns them. That is not enough, because Kafka describes
-// quotas as soon as it starts to apply their metadata batch. But it applies batches in order, so awaitQuotas then sets
-// and deletes a harmless config, and waits for that.
+// broker. isDescribed reports whether DescribeClientQuotas returns the new quotas. Waiting for isDescribed is not
+// enough, because Kafka describes quotas as soon as it starts to apply their metadata batch. But Kafka applies batches
+// in order, so awaitQuotas then sets and deletes a harmless config, and waits until both changes are applied.
 func (s *Stage) awaitQuotas(ctx context.Context, isDescribed func() bool) {
 	GinkgoHelper()
 	if !Target().IsKafka() {

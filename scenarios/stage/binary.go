@@ -61,7 +61,7 @@ func buildBinary(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("build brokerlab: %w", err)
 	}
 	// The file is named after its hash, so concurrent test processes share identical builds and never overwrite a
-	// different one.
+	// different build.
 	content, err := os.ReadFile(tempPath)
 	if err != nil {
 		return "", fmt.Errorf("build brokerlab: %w", err)
@@ -73,8 +73,8 @@ func buildBinary(ctx context.Context) (string, error) {
 	return path, nil
 }
 
-// binaryCacheDir returns the directory for built binaries, and creates it if necessary. It is private to the user,
-// because the binaries run as root. Builds older than 24 hours are removed.
+// binaryCacheDir returns the directory for built binaries, and creates it if necessary. The directory is private to the
+// user, because the binaries run as root. Builds older than 24 hours are removed.
 func binaryCacheDir() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

@@ -43,22 +43,22 @@ func (s *Stage) Held(ctx context.Context) []string {
 	responses, err := s.admin.DescribeLimits(ctx, admin.LimitsFilter{Nodes: s.nodeFilter()})
 	Expect(err).NotTo(HaveOccurred())
 	Expect(responses).To(HaveLen(1))
-	var held []string
+	var messages []string
 	for i := range responses[0].Addresses {
-		if a := &responses[0].Addresses[i]; a.Connections != 0 && !isAdminAddress(a.Address) {
-			held = append(held, fmt.Sprintf("%s holds %d slots", a.Address, a.Connections))
+		if address := &responses[0].Addresses[i]; address.Connections != 0 && !isAdminAddress(address.Address) {
+			messages = append(messages, fmt.Sprintf("%s holds %d slots", address.Address, address.Connections))
 		}
 	}
 	for i := range responses[0].Listeners {
-		l := &responses[0].Listeners[i]
-		// The stage's admin connections hold slots too.
-		if adminConns := s.Own(ctx, l.ListenerName); l.Connections > adminConns {
-			held = append(held, fmt.Sprintf("%s holds %d slots, but the stage has only %d connections",
-				l.ListenerName, l.Connections, adminConns))
+		listener := &responses[0].Listeners[i]
+		// The stage's admin connections, which Own counts, hold slots too.
+		if adminConns := s.Own(ctx, listener.ListenerName); listener.Connections > adminConns {
+			messages = append(messages, fmt.Sprintf("%s holds %d slots, but the stage has only %d connections",
+				listener.ListenerName, listener.Connections, adminConns))
 		}
-		if n := l.Throttled + l.Queued; n != 0 || l.Held != nil {
-			held = append(held, fmt.Sprintf("%s has %d waiting sockets", l.ListenerName, n))
+		if n := listener.Throttled + listener.Queued; n != 0 || listener.Held != nil {
+			messages = append(messages, fmt.Sprintf("%s has %d waiting sockets", listener.ListenerName, n))
 		}
 	}
-	return held
+	return messages
 }

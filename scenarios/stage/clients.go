@@ -65,6 +65,7 @@ func (s *Stage) Group(prefix, listener, user string, count int) fleet.Group {
 	return group
 }
 
+// readFile returns the content of a file, and fails the spec if it cannot be read.
 func readFile(path string) string {
 	GinkgoHelper()
 	text, err := os.ReadFile(path)
@@ -180,8 +181,8 @@ func NewFleet(ctx context.Context, groups ...fleet.Group) *fleet.Fleet {
 	return f
 }
 
-// newFleet creates an empty fleet. When the spec ends, it closes the fleet and attaches its latencies to the report
-// under label.
+// newFleet creates an empty fleet with this timeout for each step of a client; 0 selects the default. When the spec
+// ends, the fleet is closed and its latencies are attached to the report under label.
 func newFleet(label string, timeout time.Duration) *fleet.Fleet {
 	GinkgoHelper()
 	f, err := fleet.New(timeout)
@@ -193,6 +194,7 @@ func newFleet(label string, timeout time.Duration) *fleet.Fleet {
 	return f
 }
 
+// attachLatencies attaches each histogram to the spec's report, named "LABEL: KIND".
 func attachLatencies(label string, histograms map[fleet.Latency]*hdrhistogram.Histogram) {
 	for _, name := range slices.Sorted(maps.Keys(histograms)) {
 		report.Attach(report.NewLatency(label+": "+string(name), histograms[name]))
@@ -242,7 +244,7 @@ func (n *Network) Dialer(source netip.Addr) func(ctx context.Context, network, a
 // Prefix returns the network's CIDR range.
 func (n *Network) Prefix() netip.Prefix { return n.prefix }
 
-// At returns a network whose clients all use addr, which is one of the addresses of n.
+// At returns a network whose clients all use addr, which must be an address in n.
 func (n *Network) At(addr string) *Network {
 	a := netip.MustParseAddr(addr)
 	return &Network{subnet: n.subnet, prefix: netip.PrefixFrom(a, a.BitLen())}

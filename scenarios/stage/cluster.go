@@ -211,8 +211,8 @@ func (s *Stage) Upgrade(ctx context.Context, level string) Refusal {
 	Expect(err).NotTo(HaveOccurred())
 	refusal := Refusal{Code: resp.ErrorCode, Text: stringOrEmpty(resp.ErrorMessage)}
 	for i := range resp.Results {
-		if r := &resp.Results[i]; r.ErrorCode != 0 {
-			refusal = Refusal{Code: r.ErrorCode, Text: stringOrEmpty(r.ErrorMessage)}
+		if result := &resp.Results[i]; result.ErrorCode != 0 {
+			refusal = Refusal{Code: result.ErrorCode, Text: stringOrEmpty(result.ErrorMessage)}
 		}
 	}
 	return refusal
@@ -275,9 +275,9 @@ func (s *Stage) Reach(ctx context.Context, prefix, node string, port uint16) err
 // responses: Metadata for the topic, DescribeCluster, and FindCoordinator for the consumer group.
 func (s *Stage) Told(ctx context.Context, prefix, listener, user, topic, group string) []string {
 	GinkgoHelper()
-	c := s.Client(prefix, s.Network(prefix).Addr(0).String(), listener, user)
-	defer c.Close()
-	requestor := brokerRequestor{c.Broker(int(s.id))}
+	client := s.Client(prefix, s.Network(prefix).Addr(0).String(), listener, user)
+	defer client.Close()
+	requestor := brokerRequestor{client.Broker(int(s.id))}
 	var addresses []string
 	add := func(host string, port int32) {
 		if address := fmt.Sprintf("%s:%d", host, port); !slices.Contains(addresses, address) {

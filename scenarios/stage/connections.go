@@ -21,8 +21,8 @@ import (
 )
 
 // Connections returns the broker's connection list (ListClientConnections), without the stage's admin connections.
-// Apache Kafka lacks that request, so its connections are read through a Java agent. Their connect times come from the
-// kernel, and are 0 without eBPF.
+// Apache Kafka lacks that request, so Kafka's connections are read through a Java agent. Their connect times come from
+// the kernel, and are 0 without eBPF.
 func (s *Stage) Connections(ctx context.Context) []admin.ClientConnection {
 	GinkgoHelper()
 	return s.ListWhere(ctx, admin.ListFilter{})
@@ -91,9 +91,9 @@ func isAdminAddress(address string) bool {
 // counts, and the broker's own counts have only the fields Listed and Held.
 func (s *Stage) Kernel(ctx context.Context) *protocol.DescribeKernelResponse {
 	GinkgoHelper()
-	k, err := s.describeKernel(ctx, admin.KernelFilter{Sources: true})
+	counts, err := s.describeKernel(ctx, admin.KernelFilter{Sources: true})
 	Expect(err).NotTo(HaveOccurred())
-	return k
+	return counts
 }
 
 // errNoResponse is returned for a broker that is stopped, frozen or does not respond.
@@ -105,6 +105,8 @@ func (s *Stage) TryKernel(ctx context.Context) (*protocol.DescribeKernelResponse
 	return s.describeKernel(ctx, admin.KernelFilter{})
 }
 
+// describeKernel returns this broker's DescribeKernel response. For Apache Kafka, it builds the response in this
+// process, and ignores f.
 func (s *Stage) describeKernel(ctx context.Context, f admin.KernelFilter) (*protocol.DescribeKernelResponse, error) {
 	if s.kafkaObserver != nil {
 		return s.describeKafkaKernel(ctx)
@@ -124,18 +126,18 @@ func (s *Stage) describeKernel(ctx context.Context, f admin.KernelFilter) (*prot
 // that they were not checked.
 func (s *Stage) KernelExact(ctx context.Context) bool {
 	GinkgoHelper()
-	k := s.Kernel(ctx)
-	if k.Exactness != "exact" {
-		report.Attach(report.Unchecked(fmt.Sprintf("kernel counts (%s): %s", k.Exactness, k.Why)))
+	counts := s.Kernel(ctx)
+	if counts.Exactness != "exact" {
+		report.Attach(report.Unchecked(fmt.Sprintf("kernel counts (%s): %s", counts.Exactness, counts.Why)))
 	}
-	return k.Exactness == "exact"
+	return counts.Exactness == "exact"
 }
 
 // NeedKernel skips the spec, with the reason, unless the kernel's counts for the broker are exact.
 func (s *Stage) NeedKernel(ctx context.Context) {
 	GinkgoHelper()
-	if k := s.Kernel(ctx); k.Exactness != "exact" {
-		skip(report.LackKernel, fmt.Sprintf("kernel accounting is not exact: %s (%s): %s", k.Exactness, k.Mode, k.Why))
+	if counts := s.Kernel(ctx); counts.Exactness != "exact" {
+		skip(report.LackKernel, fmt.Sprintf("kernel accounting is not exact: %s (%s): %s", counts.Exactness, counts.Mode, counts.Why))
 	}
 }
 
@@ -154,27 +156,27 @@ func (s *Stage) Port(ctx context.Context, listener string) protocol.DescribeKern
 // admin connections.
 func (s *Stage) KernelByClient(ctx context.Context) map[netip.Addr]int64 {
 	GinkgoHelper()
-	count := map[netip.Addr]int64{}
+	counts := map[netip.Addr]int64{}
 	ports := s.Kernel(ctx).Ports
 	for i := range ports {
 		for _, source := range ports[i].Sources {
 			a, err := netip.ParseAddr(source.Address)
 			Expect(err).NotTo(HaveOccurred())
 			if source.Count != 0 && !isAdminAddress(source.Address) {
-				count[a] += source.Count
+				counts[a] += source.Count
 			}
 		}
 	}
-	return count
+	return counts
 }
 
 // CountByClient returns the number of records for each client address, for comparison with [Stage.KernelByClient].
 func CountByClient(records []fleet.Record) map[netip.Addr]int64 {
-	count := map[netip.Addr]int64{}
+	counts := map[netip.Addr]int64{}
 	for i := range records {
-		count[records[i].Local.Addr()]++
+		counts[records[i].Local.Addr()]++
 	}
-	return count
+	return counts
 }
 
 // Own returns the number of the stage's own admin connections on a listener.

@@ -22,9 +22,9 @@ type diagnosis struct {
 	logs  strings.Builder // logs of the lab's nodes, collected if the spec failed
 }
 
-// start samples the CPU load until the spec ends. If the spec failed, it then attaches a [report.Diagnosis] that says
-// whether the machine was the cause. Call start before other clean-ups are registered: they run in reverse order, so
-// the diagnosis then covers their failures too.
+// start samples the CPU load until the spec ends. If the spec failed, a [report.Diagnosis] is then attached that says
+// whether the machine was the cause. Call start before other clean-ups are registered. Clean-ups run in reverse order,
+// so the diagnosis then covers their failures too.
 func (d *diagnosis) start() {
 	watch := shortage.StartWatch()
 	DeferCleanup(func(ctx context.Context) {
@@ -47,8 +47,8 @@ func (d *diagnosis) start() {
 	})
 }
 
-// failStart fails a spec whose lab did not start. It is an ordinary failure if a node exited or the spec ran out of
-// time, and the error points to no problem of the machine. In all other cases the spec is inconclusive.
+// failStart fails a spec whose lab did not start. The failure is an ordinary one if a node exited or the spec ran out
+// of time, provided that err points to no problem of the machine. In all other cases the spec is inconclusive.
 func (d *diagnosis) failStart(ctx context.Context, err error) {
 	GinkgoHelper()
 	advice := templab.NextStep(err)

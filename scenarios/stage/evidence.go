@@ -69,8 +69,8 @@ func (s *Stage) saveEvidence() {
 	})
 }
 
-// evidenceDirName builds a safe directory name from a spec's text and its lab's name. The lab's name keeps repetitions
-// of a spec apart.
+// evidenceDirName builds a safe directory name from a spec's text and the name of its lab. The lab's name keeps
+// repetitions of a spec apart.
 func evidenceDirName(text, lab string) string {
 	const maxLength = 60
 	name := strings.Trim(regexp.MustCompile(`[^a-z0-9]+`).ReplaceAllString(strings.ToLower(text), "-"), "-")
@@ -133,7 +133,7 @@ func (s *Stage) writeEvidence(dir string) error {
 }
 
 // writeBrokerEvidence writes the evidence files of one broker. In a cluster, the file names start with the broker's
-// name.
+// name. write and writeJSON save a file, or record their err argument if the content could not be collected.
 func (s *Stage) writeBrokerEvidence(
 	write func(fileName string, text []byte, err error), writeJSON func(fileName string, v any, err error),
 ) {
@@ -152,8 +152,8 @@ func (s *Stage) writeBrokerEvidence(
 			rows, listErr := s.admin.DescribeConnections(ctx, admin.DescribeFilter{Nodes: s.nodeFilter()})
 			writeJSON(fileName(connectionsFile), rows, listErr)
 		}
-		kernel, kernelErr := s.describeKernel(ctx, admin.KernelFilter{Sources: true})
-		writeJSON(fileName(kernelFile), kernel, kernelErr)
+		kernelCounts, kernelErr := s.describeKernel(ctx, admin.KernelFilter{Sources: true})
+		writeJSON(fileName(kernelFile), kernelCounts, kernelErr)
 		cancel()
 	}
 	text, err = os.ReadFile(s.node.LogPath())
@@ -194,8 +194,8 @@ func (s *Stage) socketTable() ([]byte, error) {
 	return []byte(b.String()), errors.Join(errs...)
 }
 
-// keepLabIfFailed leaves the lab of a failed spec running if [KeepVariable] is set, and marks it so that [Sweep] does
-// not remove it. It reports whether the lab was kept.
+// keepLabIfFailed leaves the lab of a failed spec running if [KeepVariable] is set, and marks the lab so that [Sweep]
+// spares it. It reports whether the lab was kept.
 func (s *Stage) keepLabIfFailed() bool {
 	if !CurrentSpecReport().Failed() || os.Getenv(KeepVariable) == "" {
 		return false

@@ -65,20 +65,20 @@ func (k *kafkaLister) close() error {
 // observeKafka sets up s.kafkaObserver, and starts counting the connections of all the broker's listeners.
 func (s *Stage) observeKafka(ctx context.Context) {
 	GinkgoHelper()
-	w := &Witness{dir: s.lab.Folder()}
+	witness := &Witness{dir: s.lab.Folder()}
 	ns, err := s.node.Netns()
 	Expect(err).NotTo(HaveOccurred())
-	w.netnsPath = ns.Path()
+	witness.netnsPath = ns.Path()
 	for _, l := range s.node.Listeners {
-		w.ports = append(w.ports, l.Port)
+		witness.ports = append(witness.ports, l.Port)
 	}
-	DeferCleanup(w.Close)
-	w.start(ctx)
-	o := &kafkaObserver{
-		witness: w, agentLister: kafkaLister{options: kafkalist.Options{Attach: true, Accounting: w.client}},
+	DeferCleanup(witness.Close)
+	witness.start(ctx)
+	observer := &kafkaObserver{
+		witness: witness, agentLister: kafkaLister{options: kafkalist.Options{Attach: true, Accounting: witness.client}},
 	}
-	DeferCleanup(func() error { return errors.Join(o.agentLister.close(), o.socketLister.close()) })
-	s.kafkaObserver = o
+	DeferCleanup(func() error { return errors.Join(observer.agentLister.close(), observer.socketLister.close()) })
+	s.kafkaObserver = observer
 }
 
 // listAcceptedByKafka returns the connections that Kafka has accepted on the stage's listeners and that match f,
@@ -165,8 +165,8 @@ func findPort(ports []protocol.DescribeKernelResponsePort, number int32) *protoc
 	return nil
 }
 
-// countBrokerConnections counts the connections on a port that a network thread serves (Listed), and those that wait
-// for one (Held).
+// countBrokerConnections counts the connections on a port that a network thread serves (Listed), and the connections
+// that still wait for a network thread (Held).
 func countBrokerConnections(port int32, rows []admin.Connection) *protocol.DescribeKernelResponseBroker {
 	counts := &protocol.DescribeKernelResponseBroker{}
 	for i := range rows {

@@ -16,6 +16,7 @@ type leakBaseline struct {
 	goroutines  map[string]bool
 }
 
+// newLeakBaseline records this process's current descriptor count and goroutines.
 func newLeakBaseline() leakBaseline {
 	b := leakBaseline{descriptors: countDescriptors(), goroutines: map[string]bool{}}
 	for id := range goroutineStacks() {

@@ -13,7 +13,7 @@ func setLinksDown() error {
 	if err != nil {
 		return fmt.Errorf("list the subnet's links: %w", err)
 	}
-	n := 0
+	takenDown := 0
 	for _, l := range links {
 		if l.Attrs().Flags&net.FlagLoopback != 0 {
 			continue
@@ -21,9 +21,9 @@ func setLinksDown() error {
 		if err := netlink.LinkSetDown(l); err != nil {
 			return fmt.Errorf("take down %s: %w", l.Attrs().Name, err)
 		}
-		n++
+		takenDown++
 	}
-	if n == 0 {
+	if takenDown == 0 {
 		return errNoLink
 	}
 	return nil

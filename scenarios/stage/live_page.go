@@ -6,9 +6,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
 )
 
-// announceLab shows the stage's lab on the web page of `brokerlab run --ui` until the spec ends. Call it after
-// registering the clean-up that removes the lab. Clean-ups run in reverse order, so the page then stops showing the lab
-// before it is removed.
+// announceLab shows the stage's lab on the web page of `brokerlab run --ui` until the spec ends. Call announceLab after
+// registering the clean-up that removes the lab. Clean-ups run in reverse order, so the lab then leaves the page before
+// the lab is removed.
 func (s *Stage) announceLab() {
 	DeferCleanup(labfeed.LabUp(s.lab.Name()))
 }

@@ -24,8 +24,8 @@ func describeLockHolder(lock *os.File) string {
 	}
 	// On some file systems the device in /proc/locks differs from the one that stat returns. So this matches only the
 	// inode, and then checks that the process has the file open.
-	entry := regexp.MustCompile(fmt.Sprintf(`(?m)^\d+: FLOCK +ADVISORY +WRITE +(\d+) +\w+:\w+:%d `, lockStat.Ino))
-	for _, match := range entry.FindAllStringSubmatch(string(locks), -1) {
+	lockEntry := regexp.MustCompile(fmt.Sprintf(`(?m)^\d+: FLOCK +ADVISORY +WRITE +(\d+) +\w+:\w+:%d `, lockStat.Ino))
+	for _, match := range lockEntry.FindAllStringSubmatch(string(locks), -1) {
 		pid := match[1]
 		descriptors, _ := filepath.Glob("/proc/" + pid + "/fd/*") // Glob fails only for a malformed pattern
 		hasFile := slices.ContainsFunc(descriptors, func(path string) bool {

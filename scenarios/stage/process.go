@@ -117,12 +117,12 @@ func (s *Stage) sockets(port uint16, states sockdiag.States) ([]sockdiag.Socket,
 	}
 	var sockets []sockdiag.Socket
 	err = ns.Do(func() error {
-		table, openErr := sockdiag.Open()
-		if openErr != nil {
-			return openErr
+		table, tableErr := sockdiag.Open()
+		if tableErr != nil {
+			return tableErr
 		}
-		sockets, openErr = table.Dump(port, states)
-		return errors.Join(openErr, table.Close())
+		sockets, tableErr = table.Dump(port, states)
+		return errors.Join(tableErr, table.Close())
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the broker's socket table: %w", err)

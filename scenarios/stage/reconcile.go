@@ -48,9 +48,9 @@ func (s *Stage) reconcileKafka(ctx context.Context) []reconcile.Result {
 	return second
 }
 
-// compareKafka compares Apache Kafka's connection list with the kernel's counts once, for each listener. It reads the
-// counts before and after the list, to know how many connections opened or closed meanwhile. It returns nil if kernel
-// accounting is off.
+// compareKafka compares Apache Kafka's connection list with the kernel's counts once, for each listener. [Stage.Kernel]
+// reads the counts and then the list. A second reading of the counts shows how many connections opened or closed
+// meanwhile. compareKafka returns nil if kernel accounting is off.
 func (s *Stage) compareKafka(ctx context.Context) []reconcile.Result {
 	GinkgoHelper()
 	earlier := s.Kernel(ctx)

@@ -51,8 +51,8 @@ func (s *Stage) TimeWait(_ context.Context, prefix, listener string) (broker, cl
 	return countTimeWait(brokerNS, localField, port), countTimeWait(clientNS, remoteField, port)
 }
 
-// countTimeWait counts the TIME_WAIT sockets in ns whose address has this port. field is the column of /proc/net/tcp
-// that holds the address: the local or the remote one.
+// countTimeWait counts the TIME_WAIT sockets in ns that have this port. field is the column of /proc/net/tcp to look
+// in: that of the local address or that of the remote address.
 func countTimeWait(ns *netns.Handle, field int, port uint16) int {
 	GinkgoHelper()
 	const stateField, timeWaitState = 3, "06"
@@ -96,7 +96,7 @@ func (s *Stage) Memory(ctx context.Context) Memory {
 	return Memory{Resident: m.Resident, Peak: m.Peak}
 }
 
-// ResetPeak resets the broker's peak memory to its current resident memory, and returns that in bytes.
+// ResetPeak resets the broker's peak memory to its current resident memory, and returns the resident memory in bytes.
 func (s *Stage) ResetPeak(ctx context.Context) int64 {
 	GinkgoHelper()
 	const resetPeak = "5" // writing 5 to clear_refs resets VmHWM; see proc(5)
@@ -107,20 +107,20 @@ func (s *Stage) ResetPeak(ctx context.Context) int64 {
 // Since returns a histogram of the values recorded between two snapshots of one histogram. A nil snapshot counts as
 // empty.
 func Since(after, before *hdrhistogram.Histogram) *hdrhistogram.Histogram {
-	h := fleet.NewHistogram()
+	current := fleet.NewHistogram()
 	if after != nil {
-		h.Merge(after)
+		current.Merge(after)
 	}
 	if before == nil {
-		return h
+		return current
 	}
 	added := fleet.NewHistogram()
-	earlier := map[int64]int64{}
+	countsBefore := map[int64]int64{}
 	for _, bar := range before.Distribution() {
-		earlier[bar.To] = bar.Count
+		countsBefore[bar.To] = bar.Count
 	}
-	for _, bar := range h.Distribution() {
-		if n := bar.Count - earlier[bar.To]; n > 0 {
+	for _, bar := range current.Distribution() {
+		if n := bar.Count - countsBefore[bar.To]; n > 0 {
 			_ = added.RecordValues(bar.To, n) // cannot fail: the value comes from a histogram with the same range
 		}
 	}

@@ -35,6 +35,7 @@ func CheckWait(text string) error {
 	return err
 }
 
+// parseWait converts a value of [WaitVariable] to the longest time to wait. It returns noWait for "no".
 func parseWait(text string) (time.Duration, error) {
 	switch text {
 	case "forever":
@@ -49,11 +50,11 @@ func parseWait(text string) (time.Duration, error) {
 }
 
 // Prepare readies this machine for a run. It takes the run lock ([TakeTurn]), and removes the labs that killed runs
-// left behind ([Sweep]). It skips that removal if it goes ahead without the lock, and does nothing without the
-// privileges for labs.
+// left behind ([Sweep]). It skips that removal if [WaitVariable] lets the run go ahead without the lock. It does
+// nothing if this process lacks the privileges for labs.
 //
-// The returned function removes the labs that this process's specs left behind, except kept ones, and releases the
-// lock.
+// The returned function removes the labs that this process's specs left behind, except those kept on purpose, and
+// releases the lock.
 func Prepare(ctx context.Context, waiting func()) (release func() error, err error) {
 	if netlab.Privileges() != nil {
 		return func() error { return nil }, nil //nolint:nilerr // not an error: each spec is skipped, and reports the reason
@@ -131,6 +132,7 @@ func openLock() (*os.File, error) {
 	return os.OpenFile(path, os.O_CREATE|os.O_RDWR|unix.O_NOFOLLOW, 0o600)
 }
 
+// tryLock tries to take an exclusive lock on f without blocking. A lock that is already held is not an error.
 func tryLock(f *os.File) (locked bool, err error) {
 	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if err != nil && !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
@@ -139,8 +141,8 @@ func tryLock(f *os.File) (locked bool, err error) {
 	return err == nil, nil
 }
 
-// awaitLock polls for the lock on f until it gets it, the time limit passes or ctx ends. It shows the wait on standard
-// error and on the web page of `brokerlab run --ui`.
+// awaitLock polls until it has locked f, the time limit passes or ctx ends. It shows the wait on standard error and on
+// the web page of `brokerlab run --ui`. If the waiting callback is not nil, it is called once at the start.
 func awaitLock(ctx context.Context, f *os.File, limit time.Duration, waiting func()) error {
 	defer labfeed.SetWaiting("")
 	tick := time.NewTicker(50 * time.Millisecond)

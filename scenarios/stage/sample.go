@@ -114,7 +114,7 @@ func (s *Stage) stepMarkers(spec SpecReport) []report.Step {
 // respond.
 func (s *Stage) readBrokers(ctx context.Context) (brokers []*observe.Broker, kernelSource string) {
 	for _, b := range s.brokers {
-		r, err := b.readCounts(ctx)
+		reading, err := b.readCounts(ctx)
 		if err != nil {
 			if _, pidErr := b.lookupPID(ctx); errors.Is(pidErr, errNoResponse) {
 				s.timeline.SetStopped(b.node.Name, true)
@@ -123,9 +123,9 @@ func (s *Stage) readBrokers(ctx context.Context) (brokers []*observe.Broker, ker
 			return nil, ""
 		}
 		s.timeline.SetStopped(b.node.Name, false)
-		brokers = append(brokers, s.timeline.Broker(b.node.Name, r))
-		if kernelSource == "" || r.Kernel.Exactness != protocol.ExactnessExact {
-			kernelSource = r.Kernel.Mode + ", " + r.Kernel.Exactness
+		brokers = append(brokers, s.timeline.Broker(b.node.Name, reading))
+		if kernelSource == "" || reading.Kernel.Exactness != protocol.ExactnessExact {
+			kernelSource = reading.Kernel.Mode + ", " + reading.Kernel.Exactness
 		}
 	}
 	return brokers, kernelSource
@@ -139,22 +139,22 @@ func (s *Stage) readCounts(ctx context.Context) (*observe.Reading, error) {
 	case s.frozen.Load():
 		return nil, errNoResponse
 	case s.kafkaObserver != nil:
-		counted, errKernel := s.kafkaObserver.witness.tryReport(ctx)
+		kernelReport, kernelErr := s.kafkaObserver.witness.tryReport(ctx)
 		listing, err := s.kafkaObserver.socketLister.list(ctx, s)
-		return &observe.Reading{Process: &listing, Kernel: counted.Message()}, errors.Join(errKernel, err)
+		return &observe.Reading{Process: &listing, Kernel: kernelReport.Message()}, errors.Join(kernelErr, err)
 	}
-	k, err := s.TryKernel(ctx)
+	kernelCounts, err := s.TryKernel(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := &observe.Reading{Kernel: k, Slots: map[string]protocol.DescribeKernelResponseBroker{}}
-	for i := range k.Ports {
-		if p := &k.Ports[i]; p.Broker != nil {
-			r.Slots[p.ListenerName] = *p.Broker
+	reading := &observe.Reading{Kernel: kernelCounts, Slots: map[string]protocol.DescribeKernelResponseBroker{}}
+	for i := range kernelCounts.Ports {
+		if p := &kernelCounts.Ports[i]; p.Broker != nil {
+			reading.Slots[p.ListenerName] = *p.Broker
 		}
 	}
-	labfeed.SetCounts(s.lab.Name(), s.node.Name, r.Slots)
-	return r, nil
+	labfeed.SetCounts(s.lab.Name(), s.node.Name, reading.Slots)
+	return reading, nil
 }
 
 // countClientsUp returns the number of clients that are up, over all fleets.

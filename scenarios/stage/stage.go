@@ -197,13 +197,13 @@ func (s *Stage) startLab(ctx context.Context, setup *settings) {
 	binary, err := Binary(ctx)
 	Expect(err).NotTo(HaveOccurred())
 	name := specLabs.Name(os.Getpid(), labCounter.Add(1))
-	nodes, brokers := setup.nodes()
-	lab, err := setup.labFile(name, nodes).Resolve("")
+	nodes, brokerNames := setup.nodes()
+	labTopology, err := setup.labFile(name, nodes).Resolve("")
 	Expect(err).NotTo(HaveOccurred())
 	options := netlab.Options{
 		Binary: binary, Temporary: true, Progress: func(line string) { GinkgoWriter.Println(line) },
 	}
-	s.lab, err = netlab.Up(ctx, lab, options)
+	s.lab, err = netlab.Up(ctx, labTopology, options)
 	if err != nil {
 		s.diagnosis.failStart(ctx, err)
 	}
@@ -215,7 +215,7 @@ func (s *Stage) startLab(ctx context.Context, setup *settings) {
 			skip(report.LackKernel, "the spec has IPv6 clients: "+skipped.Why)
 		}
 	}
-	for i, name := range brokers {
+	for i, name := range brokerNames {
 		b := s
 		if i > 0 {
 			b = &Stage{sharedState: s.sharedState}
@@ -293,6 +293,7 @@ func (s *Stage) plaintextListener() string {
 	return ""
 }
 
+// listener returns the broker's listener with this name, in any case. It fails the spec if there is none.
 func (s *Stage) listener(name string) topology.Listener {
 	GinkgoHelper()
 	for _, l := range s.node.Listeners {

@@ -138,6 +138,7 @@ func (p Product) Find() error {
 	return kafkahome.CheckJava()
 }
 
+// release returns the installed Apache Kafka release that p names.
 func (p Product) release() (kafkahome.Home, error) {
 	if p.Home != "" {
 		return kafkahome.At(p.Home)
@@ -242,8 +243,8 @@ func Needs(needs ...Ability) Labels {
 // a check, use [Checks].
 func Has(need Ability) bool { return Target().missingFeature(need) == "" }
 
-// Checks is like [Has], for a part of a spec that is omitted without the feature. If it returns false, the report lists
-// that part as not checked, under the description in the part parameter.
+// Checks is like [Has], for a part of a spec that is omitted without the feature. The part parameter describes that
+// part. If Checks returns false, the report lists the description as not checked.
 func Checks(part string, need Ability) bool {
 	reason := Target().Lacks(Needs(need))
 	if reason != "" {

@@ -36,8 +36,8 @@ func ParseWorkers(text string) (topic string, seeds []string, err error) {
 }
 
 // Workers opens the clients of each plan in a separate worker process, and closes them when the spec ends. If
-// [WorkersVariable] is set, it uses the distributed workers that wait at that topic. They must be able to enter this
-// machine's network namespaces.
+// [WorkersVariable] is set, Workers uses the distributed workers that wait on the Kafka topic which the variable names.
+// Those workers must be able to enter this machine's network namespaces.
 func (s *Stage) Workers(ctx context.Context, plans ...fleet.Plan) *fleet.Workers {
 	GinkgoHelper()
 	s.workerSets.Add(1)
@@ -49,6 +49,8 @@ func (s *Stage) Workers(ctx context.Context, plans ...fleet.Plan) *fleet.Workers
 	return w
 }
 
+// openWorkers opens the clients of the plans: with distributed workers if [WorkersVariable] is set, and otherwise in
+// new worker processes.
 func openWorkers(ctx context.Context, plans []fleet.Plan) (*fleet.Workers, error) {
 	if address := os.Getenv(WorkersVariable); address != "" {
 		return openDistributedWorkers(ctx, address, plans)
@@ -60,6 +62,8 @@ func openWorkers(ctx context.Context, plans []fleet.Plan) (*fleet.Workers, error
 	return fleet.OpenWorkers(ctx, plans, workerCommand(binary))
 }
 
+// workerCommand returns a function that builds the command of a worker process. The end of the context does not kill
+// that process.
 func workerCommand(binary string) func(context.Context) *exec.Cmd {
 	return func(ctx context.Context) *exec.Cmd {
 		cmd := exec.CommandContext(context.WithoutCancel(ctx), binary, "fleet-worker")
@@ -71,14 +75,14 @@ func workerCommand(binary string) func(context.Context) *exec.Cmd {
 // FindWorkers returns an error unless at least one worker is waiting at address, which has the form
 // TOPIC@HOST:PORT[,HOST:PORT]. config is the path of a client.properties for that cluster, or "".
 func FindWorkers(ctx context.Context, address, config string) error {
-	o, err := crewOptions(address, config)
+	options, err := crewOptions(address, config)
 	if err != nil {
 		return err
 	}
 	const timeout = 20 * time.Second
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v", timeout))
 	defer cancel()
-	names, err := crew.Waiting(ctx, o)
+	names, err := crew.Waiting(ctx, options)
 	switch {
 	case ctx.Err() != nil:
 		return fmt.Errorf("workers at %s: %w", address, context.Cause(ctx))
@@ -88,7 +92,7 @@ func FindWorkers(ctx context.Context, address, config string) error {
 		_, servers, _ := strings.Cut(address, "@")
 		return fmt.Errorf(
 			"workers at %s: no worker is waiting; start one: brokerlab fleet worker --bootstrap-server %s --topic %s",
-			address, servers, o.Topic,
+			address, servers, options.Topic,
 		)
 	}
 	return nil
@@ -117,23 +121,23 @@ func crewOptions(address, config string) (crew.Options, error) {
 // openDistributedWorkers assigns the plans to the workers that wait at address.
 func openDistributedWorkers(ctx context.Context, address string, plans []fleet.Plan) (*fleet.Workers, error) {
 	const timeout = time.Minute // how long workers may take to appear and accept their assignments
-	o, err := crewOptions(address, os.Getenv(WorkersConfigVariable))
+	options, err := crewOptions(address, os.Getenv(WorkersConfigVariable))
 	if err != nil {
 		return nil, err
 	}
 	waitCtx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("waited for %v", timeout))
 	defer cancel()
-	c, err := crew.Gather(waitCtx, o, 1)
+	workerCrew, err := crew.Gather(waitCtx, options, 1)
 	if err != nil {
 		return nil, fmt.Errorf("workers at %s: %w", address, err)
 	}
-	DeferCleanup(c.Close) // clean-ups run in reverse order, so the caller closes the workers first
-	w, _, err := c.Give(waitCtx, len(plans))
+	DeferCleanup(workerCrew.Close) // clean-ups run in reverse order, so the caller closes the workers first
+	workers, _, err := workerCrew.Give(waitCtx, len(plans))
 	if err != nil {
 		return nil, fmt.Errorf("workers at %s: %w", address, err)
 	}
-	if err := w.Add(ctx, plans, nil); err != nil {
-		return nil, errors.Join(err, w.Close()) //nolint:contextcheck // Close has its own timeout
+	if err := workers.Add(ctx, plans, nil); err != nil {
+		return nil, errors.Join(err, workers.Close()) //nolint:contextcheck // Close has its own timeout
 	}
-	return w, nil
+	return workers, nil
 }
