@@ -80,9 +80,13 @@ func peakMemory(b *testing.B, cmd *exec.Cmd) (generator, java float64) {
 			}
 			return sum
 		}
-		java = max(java, sumPeaks(roles["others"], func(_ procfs.Proc, name string) bool { return name == "java" }))
-		generator = max(generator, sumPeaks(slices.Concat(roles["others"], roles["workers"]), func(p procfs.Proc, _ string) bool {
-			return p.PID == cmd.Process.Pid || slices.ContainsFunc(roles["workers"], func(w procfs.Proc) bool { return w.PID == p.PID })
-		}))
+		isJVM := func(_ procfs.Proc, name string) bool { return name == "java" }
+		isRunnerOrWorker := func(p procfs.Proc, _ string) bool {
+			isWorker := slices.ContainsFunc(roles["workers"], func(w procfs.Proc) bool { return w.PID == p.PID })
+			return p.PID == cmd.Process.Pid || isWorker
+		}
+		java = max(java, sumPeaks(roles["others"], isJVM))
+		nonBrokers := slices.Concat(roles["others"], roles["workers"])
+		generator = max(generator, sumPeaks(nonBrokers, isRunnerOrWorker))
 	}
 }

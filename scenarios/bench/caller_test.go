@@ -73,14 +73,16 @@ func (c *caller) open() (conn net.Conn, err error) {
 	err = errors.Join(raw.SetDeadline(time.Now().Add(callTimeout)), raw.(*net.TCPConn).SetLinger(0))
 	conn = raw
 	if err == nil && c.config != nil {
-		resumes := c.tickets.resume && c.tickets.latest.Load() != nil
-		secure := tls.Client(raw, c.config)
-		if conn, err = secure, secure.Handshake(); err == nil {
-			err = c.verify(secure.ConnectionState(), resumes)
+		wantResumed := c.tickets.resume && c.tickets.latest.Load() != nil
+		tlsConn := tls.Client(raw, c.config)
+		conn = tlsConn
+		if err = tlsConn.Handshake(); err == nil {
+			err = c.verify(tlsConn.ConnectionState(), wantResumed)
 		}
 	}
 	if err == nil {
-		err = c.request(conn, false)
+		const large = false
+		err = c.request(conn, large)
 	}
 	if err != nil {
 		return nil, errors.Join(err, raw.Close())
@@ -89,7 +91,8 @@ func (c *caller) open() (conn net.Conn, err error) {
 }
 
 func (c *caller) verify(s tls.ConnectionState, resumes bool) error {
-	if s.CipherSuite != tls.TLS_AES_128_GCM_SHA256 || s.CurveID != c.config.CurvePreferences[0] || s.HelloRetryRequest || s.DidResume != resumes {
+	wrongAlgorithms := s.CipherSuite != tls.TLS_AES_128_GCM_SHA256 || s.CurveID != c.config.CurvePreferences[0]
+	if wrongAlgorithms || s.HelloRetryRequest || s.DidResume != resumes {
 		return fmt.Errorf("negotiated %s and %v, retried %v, resumed %v; want TLS_AES_128_GCM_SHA256 and %v, no retry, resumed %v",
 			tls.CipherSuiteName(s.CipherSuite), s.CurveID, s.HelloRetryRequest, s.DidResume, c.config.CurvePreferences[0], resumes)
 	}
@@ -128,7 +131,9 @@ func (c *caller) repeat(b *testing.B, n int, call func(i int) error) {
 	if err := group.Wait(); err != nil {
 		b.Fatalf("%s: %v", c.peer.name, err)
 	}
-	if got := c.tickets.count.Load() - ticketsBefore; c.config != nil && got != int64(n) {
+	got := c.tickets.count.Load() - ticketsBefore
+	usesTLS := c.config != nil
+	if usesTLS && got != int64(n) {
 		b.Fatalf("%s sent %d session tickets on %d connections, want one each", c.peer.name, got, n)
 	}
 }
@@ -138,7 +143,9 @@ func (c *caller) repeat(b *testing.B, n int, call func(i int) error) {
 func (c *caller) request(conn net.Conn, large bool) error {
 	switch {
 	case c.peer.name == nginxName && large:
-		return httpCall(conn, fmt.Sprintf("POST / HTTP/1.1\r\nHost: bench\r\nContent-Length: %d\r\n\r\n%s", largeRequest, strings.Repeat("x", largeRequest)))
+		body := strings.Repeat("x", largeRequest)
+		post := fmt.Sprintf("POST / HTTP/1.1\r\nHost: bench\r\nContent-Length: %d\r\n\r\n%s", largeRequest, body)
+		return httpCall(conn, post)
 	case c.peer.name == nginxName:
 		return httpCall(conn, "GET / HTTP/1.1\r\nHost: bench\r\n\r\n")
 	case large:
@@ -165,17 +172,20 @@ func httpCall(conn net.Conn, request string) error {
 
 func kafkaCall(conn net.Conn, req kmsg.Request) error {
 	const correlationID = 7
-	if _, err := conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench")).AppendRequest(nil, req, correlationID)); err != nil {
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench"))
+	if _, err := conn.Write(formatter.AppendRequest(nil, req, correlationID)); err != nil {
 		return err
 	}
 	var head [10]byte // size, correlation ID, and the error code if the request is ApiVersions
 	if _, err := io.ReadFull(conn, head[:]); err != nil {
 		return err
 	}
-	if binary.BigEndian.Uint32(head[4:]) != correlationID || req.Key() == kmsg.ApiVersions.Int16() && binary.BigEndian.Uint16(head[8:]) != 0 {
+	hasErrorCode := req.Key() == kmsg.ApiVersions.Int16() && binary.BigEndian.Uint16(head[8:]) != 0
+	if binary.BigEndian.Uint32(head[4:]) != correlationID || hasErrorCode {
 		return fmt.Errorf("response starts with %x, want correlation ID %d and no error", head, correlationID)
 	}
-	_, err := io.CopyN(io.Discard, conn, int64(binary.BigEndian.Uint32(head[:]))+4-int64(len(head)))
+	frameSize := 4 + int64(binary.BigEndian.Uint32(head[:])) // including the 4 bytes of the size itself
+	_, err := io.CopyN(io.Discard, conn, frameSize-int64(len(head)))
 	return err
 }
 
@@ -184,7 +194,8 @@ func largeMetadata() *kmsg.MetadataRequest {
 	const nameLength = 249 // the longest topic name, so that the request has few topics and is cheap to serve
 	req := &kmsg.MetadataRequest{Version: 9}
 	for i := range largeRequest / nameLength {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: new(fmt.Sprintf("%0*d", nameLength, i))})
+		name := fmt.Sprintf("%0*d", nameLength, i)
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
 	return req
 }

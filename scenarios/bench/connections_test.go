@@ -82,21 +82,26 @@ func startContenders(b *testing.B, protocol fleet.Protocol, cert certificate) (c
 		return contenders
 	}
 	addCase(plainGoName, plainGoPeer(b, cert))
-	addCase("resumed", peers[0]).tickets.resume = true
+	brokerlab := peers[0]
+	resuming := addCase("resumed", brokerlab)
+	resuming.tickets.resume = true
 	if cert.keyType != tlsparams.DefaultKeyType {
 		return contenders
 	}
 	for _, name := range []string{"secp256r1", "x25519mlkem768", "secp384r1"} {
-		addCase(name, peers[0]).config.CurvePreferences = []tls.CurveID{tlsparams.Group(name)}
+		client := addCase(name, brokerlab)
+		client.config.CurvePreferences = []tls.CurveID{tlsparams.Group(name)}
 	}
 	clientCert := newCertificate(b, cert.keyType)
 	keyPair, err := tls.LoadX509KeyPair(clientCert.store, clientCert.store)
 	if err != nil {
 		b.Fatal(err)
 	}
+	truststore := brokerlab.writeFile(b, "client.pem", clientCert.ca)
 	mutualTLSPeer := brokerlabPeer(b, protocol, cert, "ssl.client.auth=required", "ssl.truststore.type=PEM",
-		"ssl.truststore.location="+peers[0].writeFile(b, "client.pem", clientCert.ca))
-	addCase("mutual", mutualTLSPeer).config.Certificates = []tls.Certificate{keyPair}
+		"ssl.truststore.location="+truststore)
+	mutualTLSClient := addCase("mutual", mutualTLSPeer)
+	mutualTLSClient.config.Certificates = []tls.Certificate{keyPair}
 	return contenders
 }
 
@@ -105,11 +110,17 @@ func startContenders(b *testing.B, protocol fleet.Protocol, cert certificate) (c
 // collection or JIT compilation, and that work does not slow down the next server's batch.
 func (c contender) runBatch(b *testing.B, n int) (cpu, elapsed time.Duration) {
 	b.Helper()
-	const pollInterval, idleCPU, maxWait = 30 * time.Millisecond, 2 * time.Millisecond, 5 * time.Second
-	cpuBefore, begun := c.peer.cpu(b), time.Now()
+	const (
+		pollInterval = 30 * time.Millisecond
+		idleCPU      = 2 * time.Millisecond // a server that uses less per pollInterval is idle
+		maxWait      = 5 * time.Second
+	)
+	cpuBefore := c.peer.cpu(b)
+	begun := time.Now()
 	c.repeat(b, n, func(int) error { return c.openAndClose() })
 	elapsed = time.Since(begun)
-	lastCPU, batchEnd := cpuBefore, time.Now()
+	lastCPU := cpuBefore
+	batchEnd := time.Now()
 	for c.peer.cpu(b)-lastCPU >= idleCPU && time.Since(batchEnd) < maxWait {
 		lastCPU = c.peer.cpu(b)
 		<-time.After(pollInterval)

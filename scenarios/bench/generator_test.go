@@ -36,22 +36,30 @@ func BenchmarkGeneratorCPU(b *testing.B) {
 	rounds := fullOrShort(4, 1)
 	for _, name := range []string{"TLS", "mTLS", "mTLS-resumed"} {
 		b.Run(name, func(b *testing.B) {
-			group := generatorGroup(b, name != "TLS", connectionsPerTurn)
+			mutualTLS := name != "TLS"
+			group := generatorGroup(b, mutualTLS, connectionsPerTurn)
 			group.TLS.Resume = name == "mTLS-resumed"
-			turns := []func() time.Duration{workerTurn(b, group), populationTurn(b, group), bareTurn(b, group)}
-			for _, runTurn := range turns {
-				runTurn()
-			}
+			// Each of these functions opens and closes all clients once, and returns the CPU time used.
+			runWorker := workerTurn(b, group)
+			runPopulation := populationTurn(b, group)
+			runBare := bareTurn(b, group)
+			// Warm up.
+			runWorker()
+			runPopulation()
+			runBare()
 			for b.Loop() {
-				var spent [3]time.Duration
-				for i := range rounds * len(turns) {
-					spent[i%len(turns)] += turns[i%len(turns)]()
+				var workerCPU, populationCPU, bareCPU time.Duration
+				for range rounds {
+					workerCPU += runWorker()
+					populationCPU += runPopulation()
+					bareCPU += runBare()
 				}
-				b.ReportMetric(micros(spent[0], rounds*connectionsPerTurn), "worker-cpu-us/conn")
-				b.ReportMetric(micros(spent[1], rounds*connectionsPerTurn), "scenario-cpu-us/conn")
-				b.ReportMetric(micros(spent[2], rounds*connectionsPerTurn), "bare-cpu-us/conn")
-				b.ReportMetric(float64(spent[0])/float64(spent[2]), "worker-ratio")
-				b.ReportMetric(float64(spent[1])/float64(spent[2]), "scenario-ratio")
+				connections := rounds * connectionsPerTurn
+				b.ReportMetric(micros(workerCPU, connections), "worker-cpu-us/conn")
+				b.ReportMetric(micros(populationCPU, connections), "scenario-cpu-us/conn")
+				b.ReportMetric(micros(bareCPU, connections), "bare-cpu-us/conn")
+				b.ReportMetric(float64(workerCPU)/float64(bareCPU), "worker-ratio")
+				b.ReportMetric(float64(populationCPU)/float64(bareCPU), "scenario-ratio")
 			}
 		})
 	}
@@ -61,20 +69,26 @@ func BenchmarkGeneratorCPU(b *testing.B) {
 // requires a client certificate and the clients present one.
 func generatorGroup(b *testing.B, mutualTLS bool, count int) *fleet.Group {
 	b.Helper()
-	g := &fleet.Group{Name: "generator", Count: count, Protocol: fleet.SSL, From: &fleet.SourceSpec{Prefix: netip.MustParsePrefix("127.1.0.0/24")}}
+	g := &fleet.Group{
+		Name: "generator", Count: count, Protocol: fleet.SSL,
+		From: &fleet.SourceSpec{Prefix: netip.MustParsePrefix("127.1.0.0/24")},
+	}
 	properties := []string{"socket.listen.backlog.size=4096"}
 	if mutualTLS {
-		clientIdentity := &server{dir: b.TempDir()}
+		clientIdentity := &server{dir: b.TempDir()} // never started; it only creates the clients' certificate
 		keyStore, err := os.ReadFile(clientIdentity.makeCertificate(b))
 		truststorePath := filepath.Join(clientIdentity.dir, "trusted.pem")
-		if err = errors.Join(err, os.WriteFile(truststorePath, []byte(clientIdentity.ca), 0o600)); err != nil {
+		writeErr := os.WriteFile(truststorePath, []byte(clientIdentity.ca), 0o600)
+		if err = errors.Join(err, writeErr); err != nil {
 			b.Fatal(err)
 		}
 		g.TLS.Certificate, g.TLS.Key = string(keyStore), string(keyStore)
 		properties = append(properties, "ssl.client.auth=required", "ssl.truststore.type=PEM", "ssl.truststore.location="+truststorePath)
 	}
 	s := startBroker(b, "SSL", properties...)
-	g.Target, g.TLS.CA, g.Source = s.addr, s.ca, fleet.Loopback(g.From.Prefix)
+	g.Target = s.addr
+	g.TLS.CA = s.ca
+	g.Source = fleet.Loopback(g.From.Prefix)
 	return g
 }
 
@@ -140,12 +154,13 @@ func thisProcess() *server { return &server{cmd: &exec.Cmd{Process: &os.Process{
 // process. That function returns the CPU time that this process used.
 func populationTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 	b.Helper()
-	f, err := fleet.New(0)
+	f, err := fleet.New(0) // 0 selects the default timeout
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = f.Close() })
-	population := fleet.NewPopulation(f, 1)
+	const seed = 1
+	population := fleet.NewPopulation(f, seed)
 	cohort := fleet.Cohort{Group: *g, Targets: []fleet.Target{{Address: g.Target}}, Reconnect: fleet.Preset("java")}
 	// no early timeouts, so that a busy machine causes no retries
 	cohort.Reconnect.Setup, cohort.Reconnect.SetupMax = time.Minute, 0
@@ -167,7 +182,8 @@ func populationTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 		}
 		spent := thisProcess().cpu(b) - before
 		// Skip the check on the first call, in which all clients may start before any has a session ticket.
-		if handshakes := f.TakeHandshakes(); !isFirstTurn {
+		handshakes := f.TakeHandshakes()
+		if !isFirstTurn {
 			checkResumed(b, g, handshakes)
 		}
 		isFirstTurn = false
@@ -181,8 +197,11 @@ func bareTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 	b.Helper()
 	config := bareConfig(b, g)
 	apiVersions := kmsg.NewPtrApiVersionsRequest()
-	apiVersions.Version, apiVersions.ClientSoftwareName, apiVersions.ClientSoftwareVersion = 3, fleet.DefaultSoftware, fleet.DefaultSoftwareVersion
-	request := kmsg.NewRequestFormatter().AppendRequest(nil, apiVersions, 1)
+	apiVersions.Version = 3
+	apiVersions.ClientSoftwareName = fleet.DefaultSoftware
+	apiVersions.ClientSoftwareVersion = fleet.DefaultSoftwareVersion
+	const correlationID = 1
+	request := kmsg.NewRequestFormatter().AppendRequest(nil, apiVersions, correlationID)
 	return func() time.Duration {
 		before := thisProcess().cpu(b)
 		conns := make([]*tls.Conn, g.Count)
@@ -199,6 +218,7 @@ func bareTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 		}
 		for _, c := range conns {
 			raw := c.NetConn().(*net.TCPConn)
+			// With a linger time of 0, Close sends RST.
 			if err := errors.Join(raw.SetLinger(0), raw.Close()); err != nil {
 				b.Fatal(err)
 			}
@@ -270,13 +290,14 @@ func BenchmarkGeneratorMemory(b *testing.B) {
 			}
 		})
 	}
-	for _, arrival := range [][2]string{{"paced", ", rate: 1000"}, {"at-once", ""}} {
-		b.Run("scenario/mTLS-"+arrival[0], func(b *testing.B) {
+	// rateField is added to the clients' definition in the scenario file.
+	for _, arrival := range []struct{ name, rateField string }{{"paced", ", rate: 1000"}, {"at-once", ""}} {
+		b.Run("scenario/mTLS-"+arrival.name, func(b *testing.B) {
 			if os.Geteuid() != 0 {
 				b.Skip("a lab needs root")
 			}
 			for b.Loop() {
-				measureScenario(b, clients, arrival[1])
+				measureScenario(b, clients, arrival.rateField)
 			}
 		})
 	}
@@ -288,8 +309,10 @@ func watchGrowth(b *testing.B, process *server, clients int) func() {
 	b.Helper()
 	anonymousBefore, residentBefore := process.anonymousMemory(b), process.statusBytes(b, "VmRSS:")
 	return func() {
-		b.ReportMetric(float64(process.anonymousMemory(b)-anonymousBefore)/float64(clients), "B/client")
-		b.ReportMetric(float64(process.statusBytes(b, "VmHWM:")-residentBefore)/float64(clients), "peak-B/client")
+		anonymousGrowth := process.anonymousMemory(b) - anonymousBefore
+		b.ReportMetric(float64(anonymousGrowth)/float64(clients), "B/client")
+		peakGrowth := process.statusBytes(b, "VmHWM:") - residentBefore
+		b.ReportMetric(float64(peakGrowth)/float64(clients), "peak-B/client")
 	}
 }
 

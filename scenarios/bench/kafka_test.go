@@ -78,7 +78,8 @@ func measureFreedSlots(b *testing.B, p *peer, group fleet.Group) {
 		if waitingClients.UpCount() != n {
 			b.Fatalf("%s admitted %d waiting clients for %d freed slots", p.name, waitingClients.UpCount(), n)
 		}
-		if took := timeFreedSlot(b, admitted, waitingClients, n); n >= warmUpSlots {
+		took := timeFreedSlot(b, admitted, waitingClients, n)
+		if n >= warmUpSlots {
 			report(b, p.name, millis(took), "ms")
 		}
 	}
@@ -117,7 +118,8 @@ func timeFreedSlot(b *testing.B, admitted, waitingClients *fleet.Fleet, n int) t
 	up = waitingClients.Up()
 	for i := range up {
 		if r := &up[i]; !wasUp[r.ID] {
-			return r.Started.Add(r.First).Sub(closedAt)
+			firstResponseAt := r.Started.Add(r.First)
+			return firstResponseAt.Sub(closedAt)
 		}
 	}
 	b.Fatal("nobody is in")

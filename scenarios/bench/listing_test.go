@@ -73,11 +73,13 @@ func startLister(b *testing.B, broker *server) func(request string) listing {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = cmd.Wait() })
-	lister, stdout := &server{cmd: cmd}, bufio.NewReader(stdoutPipe)
+	lister := &server{cmd: cmd} // only for measuring the program's CPU time
+	stdout := bufio.NewReader(stdoutPipe)
 	return func(request string) listing {
 		return func(b *testing.B) (took, cpu time.Duration) {
 			b.Helper()
-			before, rows := lister.cpu(b), 0
+			before := lister.cpu(b)
+			var rows int
 			fmt.Fprintln(stdin, request)
 			if _, err := fmt.Fscanln(stdout, &rows, &took); err != nil || rows < listedRows {
 				b.Fatalf("%s = %d rows, %v, want at least %d", request, rows, err, listedRows)
@@ -106,17 +108,19 @@ func listCommand(binary string, broker *server, format string) listing {
 func timeListings(b *testing.B, broker *server, rounds int, list listing) {
 	b.Helper()
 	for b.Loop() {
-		took, before := make([]time.Duration, rounds), broker.cpu(b)
-		var client, cpu time.Duration
+		took := make([]time.Duration, rounds)
+		before := broker.cpu(b)
+		var clientCPU time.Duration
 		for i := range took {
-			took[i], cpu = list(b)
-			client += cpu
+			elapsed, cpu := list(b)
+			took[i] = elapsed
+			clientCPU += cpu
 		}
 		slices.Sort(took)
 		b.ReportMetric(millis(took[rounds/2]), "median-ms")
 		b.ReportMetric(millis(took[0]), "min-ms")
 		b.ReportMetric(millis(took[rounds-1]), "max-ms")
 		b.ReportMetric(millis(broker.cpu(b)-before)/float64(rounds), "broker-cpu-ms")
-		b.ReportMetric(millis(client)/float64(rounds), "client-cpu-ms")
+		b.ReportMetric(millis(clientCPU)/float64(rounds), "client-cpu-ms")
 	}
 }

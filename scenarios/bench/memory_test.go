@@ -25,13 +25,19 @@ const (
 // small request and a request of 16 KB. Each repetition starts new processes, because all three servers reuse memory
 // that was freed.
 func BenchmarkIdleMemory(b *testing.B) {
-	testenv.NeedDescriptors(b, 2*(idleConnections+warmUpConnections)/othersDivisor+idleConnections+warmUpConnections+500)
+	const (
+		toBrokerlab     = idleConnections + warmUpConnections
+		toKafkaAndNginx = 2 * toBrokerlab / othersDivisor
+		spare           = 500
+	)
+	testenv.NeedDescriptors(b, toBrokerlab+toKafkaAndNginx+spare)
 	eachListener(b, func(b *testing.B, protocol fleet.Protocol, cert certificate) {
 		b.Helper()
 		rounds := fullOrShort(3, 1)
 		for round := range rounds {
 			printProgress("%s: round %d of %d", b.Name(), round+1, rounds)
-			idleRound(b, protocol, comparedPeers(b, protocol, cert, (idleConnections+warmUpConnections)/othersDivisor))
+			peers := comparedPeers(b, protocol, cert, toBrokerlab/othersDivisor)
+			idleRound(b, protocol, peers)
 		}
 	})
 }
@@ -55,7 +61,8 @@ func idleRound(b *testing.B, protocol fleet.Protocol, peers []*peer) {
 	}
 	addConnections := func(n int) (resident []int64, heap int64) {
 		for i, p := range peers {
-			conns[i] = append(conns[i], holdIdle(b, newCaller(p, protocol), countFor(p, n))...)
+			opened := holdIdle(b, newCaller(p, protocol), countFor(p, n))
+			conns[i] = append(conns[i], opened...)
 			if p.name == kafkaName {
 				heap = liveHeap(b, p)
 			}
@@ -76,7 +83,8 @@ func idleRound(b *testing.B, protocol fleet.Protocol, peers []*peer) {
 		if p.name == kafkaName {
 			report(b, p.name, float64(heapAfter-heapBefore)/n, "heap-B/conn")
 		}
-		if p.name == brokerlabName && protocol.TLS() && !testing.Short() && bytesPerConn > maxIdleTLSBytes {
+		hasBudget := p.name == brokerlabName && protocol.TLS() && !testing.Short()
+		if hasBudget && bytesPerConn > maxIdleTLSBytes {
 			b.Errorf("an idle TLS connection costs brokerlab %.0f bytes, want at most %d", bytesPerConn, maxIdleTLSBytes)
 		}
 	}
@@ -97,7 +105,8 @@ func holdIdle(b *testing.B, c *caller, n int) []net.Conn {
 		if conns[i], err = c.open(); err != nil {
 			return err
 		}
-		return c.request(conns[i], true)
+		const large = true
+		return c.request(conns[i], large)
 	})
 	return conns
 }
@@ -108,7 +117,9 @@ func requireOpen(b *testing.B, p *peer, conns []net.Conn) {
 	b.Helper()
 	c := newCaller(p, fleet.Plaintext) // the connections are open already, so no TLS config is needed
 	c.repeat(b, len(conns), func(i int) error {
-		return errors.Join(conns[i].SetDeadline(time.Now().Add(callTimeout)), c.request(conns[i], false))
+		const large = false
+		deadlineErr := conns[i].SetDeadline(time.Now().Add(callTimeout))
+		return errors.Join(deadlineErr, c.request(conns[i], large))
 	})
 }
 

@@ -131,12 +131,19 @@ func needKafka(b *testing.B) kafkahome.Home {
 // limited to the cipher suite that brokerlab chooses.
 func kafkaPeer(b *testing.B, protocol fleet.Protocol, cert certificate, extraProperties ...string) *peer {
 	b.Helper()
-	home, p, controller := needKafka(b), newPeer(b, kafkaName, cert), lowAddr(b).String()
-	config := p.writeFile(b, "server.properties", slices.Concat(p.properties(b, protocol, cert, ",CONTROLLER://"+controller), []string{
-		"process.roles=broker,controller", "controller.listener.names=CONTROLLER", "controller.quorum.voters=1@" + controller,
+	home := needKafka(b)
+	p := newPeer(b, kafkaName, cert)
+	controller := lowAddr(b).String()
+	common := p.properties(b, protocol, cert, ",CONTROLLER://"+controller)
+	kafkaOnly := []string{
+		"process.roles=broker,controller",
+		"controller.listener.names=CONTROLLER",
+		"controller.quorum.voters=1@" + controller,
 		"ssl.cipher.suites=TLS_AES_128_GCM_SHA256",
-	}, extraProperties)...)
-	p.args = home.JavaWith(append(kafkaOptions(), "-Dlog4j2.configurationFile="+writeQuietLogConfig(b, p.dir)), kafkahome.Server, config)
+	}
+	config := p.writeFile(b, "server.properties", slices.Concat(common, kafkaOnly, extraProperties)...)
+	jvmOptions := append(kafkaOptions(), "-Dlog4j2.configurationFile="+writeQuietLogConfig(b, p.dir))
+	p.args = home.JavaWith(jvmOptions, kafkahome.Server, config)
 	if err := formatDataDir(b, home, config, filepath.Join(p.dir, "data")); err != nil {
 		b.Fatal(err)
 	}
@@ -153,7 +160,8 @@ func formatDataDir(b *testing.B, home kafkahome.Home, config, dataDir string) er
 	if len(formattedFiles) > 0 {
 		return os.CopyFS(dataDir, formattedFiles)
 	}
-	if err := home.Format(b.Context(), config, "MkU3OEVBNTcwNTJENDM2Qg", ""); err != nil {
+	const clusterID, defaultRelease = "MkU3OEVBNTcwNTJENDM2Qg", ""
+	if err := home.Format(b.Context(), config, clusterID, defaultRelease); err != nil {
 		return err
 	}
 	files := os.DirFS(dataDir)
@@ -216,7 +224,9 @@ func nginxPeer(b *testing.B, path string, cert certificate, connections int) *pe
 	b.Helper()
 	p := newPeer(b, nginxName, cert)
 	const spare = 500
-	config := p.writeFile(b, "nginx.conf", fmt.Sprintf(nginxConfig, nginxWorkers, connections+connections/8+spare, p.addr, cert.store))
+	workerConnections := connections + connections/8 + spare
+	text := fmt.Sprintf(nginxConfig, nginxWorkers, workerConnections, p.addr, cert.store)
+	config := p.writeFile(b, "nginx.conf", text)
 	p.args = []string{path, "-p", p.dir, "-c", config, "-e", "stderr"}
 	return p
 }
@@ -233,13 +243,16 @@ func plainGoPeer(b *testing.B, cert certificate) *peer {
 func comparedPeers(b *testing.B, protocol fleet.Protocol, cert certificate, connections int) []*peer {
 	b.Helper()
 	peers := []*peer{brokerlabPeer(b, protocol, cert)}
-	if path, err := findNginx(); protocol.TLS() && err != nil {
+	nginxPath, nginxErr := findNginx()
+	switch {
+	case !protocol.TLS(): // nginx is compared only for TLS
+	case nginxErr != nil:
 		b.Run(nginxName, func(b *testing.B) { b.Skip("nginx is not installed (Debian's package: nginx)") })
-	} else if protocol.TLS() {
-		peers = append(peers, nginxPeer(b, path, cert, connections))
+	default:
+		peers = append(peers, nginxPeer(b, nginxPath, cert, connections))
 	}
 	if _, err := kafkahome.Find(kafkahome.Default); err != nil || kafkahome.CheckJava() != nil {
-		b.Run(kafkaName, func(b *testing.B) { needKafka(b) })
+		b.Run(kafkaName, func(b *testing.B) { needKafka(b) }) // skips, and prints the reason
 		return peers
 	}
 	return append(peers, kafkaPeer(b, protocol, cert))
@@ -251,14 +264,16 @@ func (p *peer) launch(b *testing.B) time.Duration {
 	b.Helper()
 	log := &bytes.Buffer{}
 	cmd := exec.Command(p.args[0], p.args[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.Env = log, log, append(os.Environ(), p.env...)
+	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Env = append(os.Environ(), p.env...)
 	begun := time.Now()
 	if err := cmd.Start(); err != nil {
 		b.Fatalf("start %s: %v", p.name, err)
 	}
 	ctx, cancel := context.WithTimeout(b.Context(), startTimeout)
 	defer cancel()
-	p.cmd, p.ended = cmd, make(chan struct{})
+	p.cmd = cmd
+	p.ended = make(chan struct{})
 	go func() {
 		_ = cmd.Wait() // the peer's output is logged if the benchmark fails
 		close(p.ended)
@@ -271,7 +286,7 @@ func (p *peer) launch(b *testing.B) time.Duration {
 		}
 	})
 	waitReady, addr := waitResponding, p.internalAddr
-	if !addr.IsValid() {
+	if !addr.IsValid() { // only brokers have an internal listener
 		waitReady, addr = waitAccepting, p.addr
 	}
 	if err := waitReady(ctx, addr); err != nil {

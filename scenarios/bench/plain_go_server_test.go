@@ -56,7 +56,8 @@ func serveConnection(c net.Conn) {
 			return
 		}
 		n := binary.BigEndian.Uint32(size[:])
-		if n < 8 || n > 1<<20 {
+		const minSize, maxSize = 8, 1 << 20 // bytes; the minimum holds the API key, version and correlation ID
+		if n < minSize || n > maxSize {
 			return
 		}
 		frame := make([]byte, n)
@@ -72,8 +73,13 @@ func serveConnection(c net.Conn) {
 // apiVersionsResponse returns a response, with its size prefix, to the ApiVersions request in frame. The response lists
 // no APIs.
 func apiVersionsResponse(frame []byte) []byte {
-	resp := kmsg.ApiVersionsResponse{Version: int16(binary.BigEndian.Uint16(frame[2:])), FinalizedFeaturesEpoch: -1}
-	out := resp.AppendTo(append(make([]byte, 4, 256), frame[4:8]...))
-	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
+	version := int16(binary.BigEndian.Uint16(frame[2:]))
+	correlationID := frame[4:8]
+	resp := kmsg.ApiVersionsResponse{Version: version, FinalizedFeaturesEpoch: -1}
+	const sizePrefix = 4 // bytes
+	out := make([]byte, sizePrefix, 256)
+	out = append(out, correlationID...)
+	out = resp.AppendTo(out)
+	binary.BigEndian.PutUint32(out, uint32(len(out)-sizePrefix))
 	return out
 }

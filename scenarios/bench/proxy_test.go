@@ -81,7 +81,8 @@ func (p *proxyBench) start(b *testing.B) {
 	b.Helper()
 	// The short delays make Kafka remove a deleted topic's files promptly, so that their removal does not slow down a
 	// later round.
-	p.kafka = kafkaPeer(b, fleet.SSL, newCertificate(b, tlsparams.DefaultKeyType), "log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100")
+	cert := newCertificate(b, tlsparams.DefaultKeyType)
+	p.kafka = kafkaPeer(b, fleet.SSL, cert, "log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100")
 	printProgress("start Apache Kafka, and a broker in front of it")
 	p.kafka.launch(b)
 	p.startProxy(b, "engine.bootstrap.servers="+p.kafka.internalAddr.String())
@@ -140,15 +141,18 @@ func newRouteClient(b *testing.B, via route, extraOpts ...kgo.Opt) *kgo.Client {
 // too early backs off for 5 s.
 func (p *proxyBench) createTopic(b *testing.B) string {
 	b.Helper()
-	const partitions = 6
+	const partitions, replicationFactor = 6, 1
 	p.topicsCreated++
 	name := "bench-" + strconv.Itoa(p.topicsCreated)
-	if _, err := kadm.NewClient(newRouteClient(b, p.plaintextRoutes()[0])).CreateTopic(b.Context(), partitions, 1, nil, name); err != nil {
+	directRoute := p.plaintextRoutes()[0]
+	kafkaAdmin := kadm.NewClient(newRouteClient(b, directRoute))
+	if _, err := kafkaAdmin.CreateTopic(b.Context(), partitions, replicationFactor, nil, name); err != nil {
 		b.Fatal(err)
 	}
 	for _, via := range p.plaintextRoutes() {
 		// Without these options the client caches an unknown topic for 5 s.
-		admin := kadm.NewClient(newRouteClient(b, via, kgo.RequestRetries(0), kgo.MetadataMinAge(10*time.Millisecond)))
+		client := newRouteClient(b, via, kgo.RequestRetries(0), kgo.MetadataMinAge(10*time.Millisecond))
+		admin := kadm.NewClient(client)
 		testenv.Eventually(b, name+" is served at "+via.addr.String(), func() bool {
 			offsets, err := admin.ListEndOffsets(b.Context(), name)
 			return err == nil && offsets.Error() == nil && len(offsets[name]) == partitions
@@ -161,7 +165,9 @@ func (p *proxyBench) createTopic(b *testing.B) string {
 // disk space and memory.
 func (p *proxyBench) deleteTopic(b *testing.B, topic string) {
 	b.Helper()
-	deleted, err := kadm.NewClient(newRouteClient(b, p.plaintextRoutes()[0])).DeleteTopics(b.Context(), topic)
+	directRoute := p.plaintextRoutes()[0]
+	kafkaAdmin := kadm.NewClient(newRouteClient(b, directRoute))
+	deleted, err := kafkaAdmin.DeleteTopics(b.Context(), topic)
 	if err == nil {
 		err = deleted.Error()
 	}
@@ -202,7 +208,7 @@ func (p *proxyBench) benchThroughput(b *testing.B, load string, routes [2]route)
 	b.Helper()
 	b.Run(load, func(b *testing.B) {
 		warmUpRounds, rounds := fullOrShort(2, 0), fullOrShort(9, 1) // the warm-up is for Kafka's JIT compiler
-		if p.topicsCreated == 0 {
+		if p.topicsCreated == 0 {                                    // Kafka has not had any load yet
 			warmUpRounds *= 2
 		}
 		for round := range warmUpRounds + rounds {
@@ -226,10 +232,17 @@ func (p *proxyBench) benchThroughput(b *testing.B, load string, routes [2]route)
 func (p *proxyBench) measure(b *testing.B, transfer func()) transferStats {
 	b.Helper()
 	megabytes := float64(proxyRecordCount()) * proxyRecordSize / 1e6
-	before, begun := p.cpuTimes(b), time.Now()
+	const kafka, proxy = 0, 1 // indexes into the result of cpuTimes
+	before := p.cpuTimes(b)
+	begun := time.Now()
 	transfer()
-	took, after := time.Since(begun), p.cpuTimes(b)
-	return transferStats{megabytes / took.Seconds(), millis(after[0]-before[0]) / megabytes, millis(after[1]-before[1]) / megabytes}
+	took := time.Since(begun)
+	after := p.cpuTimes(b)
+	return transferStats{
+		megabytesPerSecond: megabytes / took.Seconds(),
+		kafkaCPU:           millis(after[kafka]-before[kafka]) / megabytes,
+		proxyCPU:           millis(after[proxy]-before[proxy]) / megabytes,
+	}
 }
 
 // reportTransfers reports the throughput and CPU cost of the direct and the proxied route under the given name, and the
@@ -283,8 +296,10 @@ func (p *proxyBench) benchLatency(b *testing.B) {
 		for _, i := range routeOrder(round) {
 			latencies := fleet.NewHistogram()
 			writeAtFixedRate(b, p.plaintextRoutes()[i], p.createTopic(b), latencies)
-			for _, q := range []float64{50, 99} {
-				report(b, [2]string{"direct", "proxied"}[i], float64(latencies.ValueAtQuantile(q))/1000, fmt.Sprintf("p%.0f-ms", q))
+			routeName := [2]string{"direct", "proxied"}[i]
+			for _, percentile := range []float64{50, 99} {
+				latencyMillis := float64(latencies.ValueAtQuantile(percentile)) / 1000
+				report(b, routeName, latencyMillis, fmt.Sprintf("p%.0f-ms", percentile))
 			}
 		}
 	}
@@ -323,14 +338,21 @@ func writeAtFixedRate(b *testing.B, via route, topic string, latencies *hdrhisto
 func (p *proxyBench) benchIdleClients(b *testing.B) {
 	b.Helper()
 	testenv.NeedDescriptors(b, idleConnections+500)
-	before, n := p.countKafkaConnections(b), fullOrShort(idleConnections, 100)
+	before := p.countKafkaConnections(b)
+	n := fullOrShort(idleConnections, 100)
 	printProgress("%d idle TLS clients", n)
-	clients := openAll(b, fleet.Group{Name: "idle", Count: n, Target: p.proxyTLSAddr, Protocol: fleet.SSL, TLS: fleet.TLS{Pin: p.proxy.ca}, Source: loopbackSources()})
+	clients := openAll(b, fleet.Group{
+		Name: "idle", Count: n, Target: p.proxyTLSAddr, Protocol: fleet.SSL,
+		TLS: fleet.TLS{Pin: p.proxy.ca}, Source: loopbackSources(),
+	})
 	if clients.UpCount() != n {
 		b.Fatalf("%d of %d clients are up", clients.UpCount(), n)
 	}
 	after := 0
-	testenv.Eventually(b, "the proxy releases its connections to Kafka", func() bool { after = p.countKafkaConnections(b); return after <= before+1 })
+	testenv.Eventually(b, "the proxy releases its connections to Kafka", func() bool {
+		after = p.countKafkaConnections(b)
+		return after <= before+1
+	})
 	report(b, "kafka", float64(max(0, after-before)), "connections")
 	if err := clients.Close(); err != nil {
 		b.Fatal(err)
@@ -348,7 +370,12 @@ func (p *proxyBench) countKafkaConnections(b *testing.B) int {
 			continue // tcp6 is absent without IPv6
 		}
 		for line := range strings.Lines(string(text)) {
-			if fields := strings.Fields(line); len(fields) > 3 && strings.HasSuffix(fields[1], port) && fields[3] == "01" {
+			const localField, stateField, established = 1, 3, "01"
+			fields := strings.Fields(line)
+			if len(fields) <= stateField {
+				continue
+			}
+			if strings.HasSuffix(fields[localField], port) && fields[stateField] == established {
 				n++
 			}
 		}

@@ -50,16 +50,27 @@ type quotaTopic struct {
 
 func quotaLoads() (loads []quotaLoad) {
 	const fill = 1.25 * defaultQuota
-	wide := quotaTopic{"48-partitions", 48, javaBatch, 3 * fill}
-	empty, small := quotaTopic{"empty", 1, javaBatch, 0}, quotaTopic{"small-batches", 1, javaBatch, fill}
+	var (
+		empty        = quotaTopic{name: "empty", partitions: 1, batch: javaBatch}
+		smallBatches = quotaTopic{name: "small-batches", partitions: 1, batch: javaBatch, fill: fill}
+		largeBatches = quotaTopic{name: "large-batches", partitions: 1, batch: 400_000, fill: fill}
+		partitions12 = quotaTopic{name: "12-partitions", partitions: 12, batch: javaBatch, fill: fill}
+		partitions48 = quotaTopic{name: "48-partitions", partitions: 48, batch: javaBatch, fill: 3 * fill}
+	)
 	for _, quota := range []int{defaultQuota, lowQuota} {
 		for _, clients := range []int{1, 20} {
-			loads = append(loads, quotaLoad{"produce", clients, quota, empty}, quotaLoad{"fetch", clients, quota, small})
+			loads = append(loads,
+				quotaLoad{kind: "produce", clients: clients, quota: quota, topic: empty},
+				quotaLoad{kind: "fetch", clients: clients, quota: quota, topic: smallBatches},
+			)
 		}
 	}
-	return append(loads, quotaLoad{"fetch", 1, defaultQuota, quotaTopic{"large-batches", 1, 400_000, fill}},
-		quotaLoad{"fetch", 1, defaultQuota, quotaTopic{"12-partitions", 12, javaBatch, fill}},
-		quotaLoad{"fetch", 1, 2_500_000, wide}, quotaLoad{"fetch", 1, 5_000_000, wide})
+	return append(loads,
+		quotaLoad{kind: "fetch", clients: 1, quota: defaultQuota, topic: largeBatches},
+		quotaLoad{kind: "fetch", clients: 1, quota: defaultQuota, topic: partitions12},
+		quotaLoad{kind: "fetch", clients: 1, quota: 2_500_000, topic: partitions48},
+		quotaLoad{kind: "fetch", clients: 1, quota: 5_000_000, topic: partitions48},
+	)
 }
 
 // BenchmarkQuotasBesideKafka runs franz-go clients as fast as a byte-rate quota lets them, against brokerlab and Apache Kafka at
@@ -98,11 +109,13 @@ func quotaClient(b *testing.B, p *peer, id string, topic quotaTopic, options ...
 // prepareQuotas creates the topics and sets a quota for each load's client ID.
 func prepareQuotas(b *testing.B, p *peer, loads []quotaLoad) {
 	b.Helper()
-	admin, created := kadm.NewClient(quotaClient(b, p, "setup", loads[0].topic)), map[quotaTopic]bool{}
+	const replicationFactor = 1
+	admin := kadm.NewClient(quotaClient(b, p, "setup", loads[0].topic))
+	created := map[quotaTopic]bool{}
 	for _, l := range loads {
 		if !created[l.topic] {
 			created[l.topic] = true
-			if _, err := admin.CreateTopic(b.Context(), l.topic.partitions, 1, nil, l.topic.name); err != nil {
+			if _, err := admin.CreateTopic(b.Context(), l.topic.partitions, replicationFactor, nil, l.topic.name); err != nil {
 				b.Fatal(err)
 			}
 			if l.kind == "fetch" {
@@ -123,7 +136,10 @@ func prepareQuotas(b *testing.B, p *peer, loads []quotaLoad) {
 // fillTopic writes more records than a throttled consumer can read, in full batches.
 func fillTopic(b *testing.B, p *peer, topic quotaTopic) {
 	b.Helper()
-	records, value := make([]*kgo.Record, int(topic.fill*(quotaWarmUp()+quotaMeasureTime()).Seconds()/quotaRecordSize)), make([]byte, quotaRecordSize)
+	runTime := quotaWarmUp() + quotaMeasureTime()
+	totalBytes := topic.fill * runTime.Seconds()
+	records := make([]*kgo.Record, int(totalBytes/quotaRecordSize))
+	value := make([]byte, quotaRecordSize)
 	for i := range records {
 		records[i] = &kgo.Record{Value: value, Partition: int32(i) % topic.partitions}
 	}
@@ -146,9 +162,11 @@ func sustainedRates(b *testing.B, both [2]*peer, loads []quotaLoad) (rates [2][]
 		moved[i] = make([]deliveries, len(loads))
 		for j, l := range loads {
 			for range l.clients {
-				work, options := produceUntilDone, []kgo.Opt{kgo.MaxBufferedRecords(500)}
+				work := produceUntilDone
+				options := []kgo.Opt{kgo.MaxBufferedRecords(500)}
 				if l.kind == "fetch" {
-					work, options = fetchUntilDone, []kgo.Opt{kgo.ConsumeTopics(l.topic.name)}
+					work = fetchUntilDone
+					options = []kgo.Opt{kgo.ConsumeTopics(l.topic.name)}
 				}
 				cl := quotaClient(b, p, l.String(), l.topic, options...)
 				running.Go(func() { work(ctx, cl, &moved[i][j]) })
@@ -202,7 +220,8 @@ type deliveries struct {
 func (d *deliveries) add(bytes int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.last = time.Now(); d.first.IsZero() {
+	d.last = time.Now()
+	if d.first.IsZero() {
 		d.first = d.last
 		return
 	}

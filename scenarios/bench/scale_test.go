@@ -95,8 +95,10 @@ func watchScenario(b *testing.B, cmd *exec.Cmd, thresholds ...int) []scaleReadin
 		if len(readings) == 0 { // all processes have started before the first threshold is reached
 			roles = processRoles(cmd.Process.Pid)
 		}
-		if n := countEstablished(roles["brokers"]); len(readings) < len(thresholds) && n >= float64(thresholds[len(readings)]) {
-			readings = append(readings, readProcesses(roles, n))
+		established := countEstablished(roles["brokers"])
+		next := len(readings) // index of the next threshold
+		if next < len(thresholds) && established >= float64(thresholds[next]) {
+			readings = append(readings, readProcesses(roles, established))
 		}
 	}
 }
@@ -106,14 +108,15 @@ func watchScenario(b *testing.B, cmd *exec.Cmd, thresholds ...int) []scaleReadin
 func processRoles(root int) map[string][]procfs.Proc {
 	// after an error the result is empty, so watchScenario reaches no threshold and fails
 	processes, _ := procfs.AllProcs()
-	treePIDs, roles := []int{root}, map[string][]procfs.Proc{}
+	roles := map[string][]procfs.Proc{}
 	parents := map[int]int{}
 	for _, p := range processes {
 		if stat, err := p.Stat(); err == nil {
 			parents[p.PID] = stat.PPID
 		}
 	}
-	for i := 0; i < len(treePIDs); i++ {
+	treePIDs := []int{root}
+	for i := 0; i < len(treePIDs); i++ { // the slice grows as children are found
 		for pid, parent := range parents {
 			if parent == treePIDs[i] {
 				treePIDs = append(treePIDs, pid)
@@ -124,7 +127,8 @@ func processRoles(root int) map[string][]procfs.Proc {
 		if !slices.Contains(treePIDs, p.PID) {
 			continue
 		}
-		switch args, _ := p.CmdLine(); {
+		args, _ := p.CmdLine() // a process that has exited counts among the others
+		switch {
 		case slices.Contains(args, "broker"):
 			roles["brokers"] = append(roles["brokers"], p)
 		case slices.Contains(args, "fleet-worker"):

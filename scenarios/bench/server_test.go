@@ -177,8 +177,9 @@ func (s *server) cpu(b *testing.B) (sum time.Duration) {
 	b.Helper()
 	const cpuClockSched = 2 // CPUCLOCK_SCHED of linux/posix-timers.h
 	for _, pid := range s.pids() {
+		clockID := int32(^pid<<3 | cpuClockSched) // how Linux encodes the CPU clock of a process
 		var t unix.Timespec
-		if err := unix.ClockGettime(int32(^pid<<3|cpuClockSched), &t); err != nil {
+		if err := unix.ClockGettime(clockID, &t); err != nil {
 			b.Fatal(err)
 		}
 		sum += time.Duration(t.Nano())
@@ -198,13 +199,17 @@ func stableMemory(b *testing.B, servers ...*server) []int64 {
 	b.Helper()
 	const noise, stableFor = 64 << 10, 3 * time.Second
 	highest, current := make([]int64, len(servers)), make([]int64, len(servers))
-	for lastDrop := time.Now(); time.Since(lastDrop) < stableFor; <-time.After(100 * time.Millisecond) {
+	lastDrop := time.Now()
+	for time.Since(lastDrop) < stableFor {
 		for i, s := range servers {
-			if current[i] = s.anonymousMemory(b); current[i] < highest[i]-noise {
-				highest[i], lastDrop = current[i], time.Now()
+			current[i] = s.anonymousMemory(b)
+			if current[i] < highest[i]-noise {
+				highest[i] = current[i] // the next drop is measured from here
+				lastDrop = time.Now()
 			}
 			highest[i] = max(highest[i], current[i])
 		}
+		<-time.After(100 * time.Millisecond)
 	}
 	return current
 }
