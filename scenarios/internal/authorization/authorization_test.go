@@ -119,12 +119,13 @@ func (c comparison) run(t *testing.T, cl *client, version string, extraCheck fun
 			}
 			permissions := c.permissionsFor(row)
 			if kafkahome.Before(version, 4, 1) { // older versions cannot store a TWO_PHASE_COMMIT ACL
-				permissions = slices.DeleteFunc(permissions, func(rowProbe aclneeds.Permission) bool {
-					return acl.Operation(rowProbe.Operation) == acl.TwoPhaseCommit
+				permissions = slices.DeleteFunc(permissions, func(p aclneeds.Permission) bool {
+					return acl.Operation(p.Operation) == acl.TwoPhaseCommit
 				})
 			}
 			sets := generateSets(row, permissions)
-			observed := (&trial{client: cl, probe: rowProbe, row: row}).run(t, sets)
+			rowTrial := &trial{client: cl, probe: rowProbe, row: row}
+			observed := rowTrial.run(t, sets)
 			rows++
 			cases += len(sets)
 			compareWithTable(t, row, sets, observed)
@@ -157,12 +158,18 @@ func skipReason(t *testing.T, cl *client, version string, row aclneeds.Request, 
 // row predicts. It prints the first few such sets.
 func compareWithTable(t *testing.T, row aclneeds.Request, sets []aclSet, observed results) {
 	t.Helper()
-	differing := slices.DeleteFunc(slices.Clone(sets), func(s aclSet) bool { return observed[s.String()].outcome == predict(row, s) })
+	var differing []aclSet
+	for _, set := range sets {
+		if observed[set.String()].outcome != predict(row, set) {
+			differing = append(differing, set)
+		}
+	}
 	if len(differing) == 0 {
 		return
 	}
 	t.Errorf("%d of %d cases differ from the table; the smallest follow", len(differing), len(sets))
-	for _, set := range differing[:min(len(differing), 4)] {
+	const maxShown = 4
+	for _, set := range differing[:min(len(differing), maxShown)] {
 		t.Errorf("under %s: broker = %v, table = %s", set, observed[set.String()], predict(row, set))
 	}
 }

@@ -60,7 +60,8 @@ func commonProperties() []string {
 func startBrokerlab(t *testing.T, properties ...string) string {
 	t.Helper()
 	properties = append(properties, "node.id=1", "listeners=SASL_PLAINTEXT://127.0.0.1:0", "inter.broker.listener.name=SASL_PLAINTEXT")
-	config, err := broker.LoadConfig("", append(commonProperties(), properties...), false)
+	overrides := append(commonProperties(), properties...)
+	config, err := broker.LoadConfig("", overrides, false) // no properties file, and not strict
 	must(t, err)
 	b, err := broker.New(config, broker.WithLog(slog.New(slog.DiscardHandler)))
 	must(t, err)
@@ -143,14 +144,16 @@ func startNode(t *testing.T, home kafkahome.Home, properties string) *os.File {
 	config := filepath.Join(dir, "server.properties")
 	must(t, os.WriteFile(config, []byte(properties+"\nlog.dirs="+filepath.Join(dir, "data")), 0o600))
 	must(t, kafkahome.WriteDebugLogging(dir, []string{"authorizer"}))
-	must(t, home.Format(t.Context(), config, "MkU3OEVBNTcwNTJENDM2Qg", ""))
+	const clusterID, defaultRelease = "MkU3OEVBNTcwNTJENDM2Qg", ""
+	must(t, home.Format(t.Context(), config, clusterID, defaultRelease))
 	output, err := os.Create(filepath.Join(dir, "server.log"))
 	must(t, err)
 	defer output.Close()
 	log, err := os.Open(output.Name())
 	must(t, err)
 
-	args := home.JavaWith([]string{"-Xmx768m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", home.LoggingOption(dir)}, "kafka.Kafka", config)
+	jvmOptions := []string{"-Xmx768m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", home.LoggingOption(dir)}
+	args := home.JavaWith(jvmOptions, "kafka.Kafka", config)
 	java := exec.CommandContext(t.Context(), args[0], args[1:]...)
 	java.Stdout = output
 	java.Stderr = output
@@ -206,7 +209,8 @@ func parseLogLines(t *testing.T, entries string) *kafkalog.Log {
 	if entries == "" {
 		return &kafkalog.Log{}
 	}
-	log, err := kafkalog.Read(t.Context(), []string{"-"}, strings.NewReader(entries), kafkalog.Options{})
+	stdinOnly := []string{"-"}
+	log, err := kafkalog.Read(t.Context(), stdinOnly, strings.NewReader(entries), kafkalog.Options{})
 	must(t, err)
 	if log.NotUnderstood > 0 {
 		t.Fatalf("log lines were not understood: %q", log.Examples)

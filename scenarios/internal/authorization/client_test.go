@@ -42,7 +42,8 @@ func newClient(t *testing.T, address string) *client {
 			conn.Close()
 		}
 	})
-	for _, api := range c.exchange(t, root, &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys {
+	response := c.exchange(t, root, &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse)
+	for _, api := range response.ApiKeys {
 		c.versions[api.ApiKey] = api.MaxVersion
 	}
 	return c
@@ -66,7 +67,9 @@ func (c *client) exchange(t *testing.T, user string, request kmsg.Request) kmsg.
 	t.Helper()
 	conn := c.connection(t, user)
 	must(t, conn.SetDeadline(time.Now().Add(testenv.Timeout)))
-	_, err := conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("test")).AppendRequest(nil, request, 1))
+	const correlationID = 1
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("test"))
+	_, err := conn.Write(formatter.AppendRequest(nil, request, correlationID))
 	must(t, err)
 	var size uint32
 	if err = binary.Read(conn, binary.BigEndian, &size); err != nil {
@@ -131,7 +134,8 @@ func (c *client) topicID(t *testing.T, name string) string {
 	t.Helper()
 	if c.topicIDs[name] == "" {
 		var metadata kmsg.MetadataResponse
-		must(t, json.Unmarshal([]byte(c.apply(t, fmt.Sprintf(`Metadata {"Topics":[{"Topic":%q}]}`, name))), &metadata))
+		response := c.apply(t, fmt.Sprintf(`Metadata {"Topics":[{"Topic":%q}]}`, name))
+		must(t, json.Unmarshal([]byte(response), &metadata))
 		c.topicIDs[name] = asJSON(t, metadata.Topics[0].TopicID)
 	}
 	return c.topicIDs[name]
@@ -153,7 +157,8 @@ func (c *client) createResources(t *testing.T) {
 	c.apply(t, `FindCoordinator {"CoordinatorKeys":["app"],"CoordinatorType":1}`)
 	c.apply(t, `OffsetCommit {"Group":"app","Topics":[{"Topic":"app","TopicID":$ID(app),"Partitions":[{}]}]}`)
 	var producer kmsg.InitProducerIDResponse
-	must(t, json.Unmarshal([]byte(c.apply(t, `InitProducerId {"TransactionalID":"app","TransactionTimeoutMillis":7200000}`)), &producer))
+	response := c.apply(t, `InitProducerId {"TransactionalID":"app","TransactionTimeoutMillis":7200000}`)
+	must(t, json.Unmarshal([]byte(response), &producer))
 	const begin = `AddPartitionsToTxn {"Version":3,"TransactionalID":"app","ProducerID":%d,"ProducerEpoch":%d,"Topics":[{"Topic":"app","Partitions":[0]}]}`
 	c.apply(t, fmt.Sprintf(begin, producer.ProducerID, producer.ProducerEpoch))
 }
@@ -196,7 +201,9 @@ func (c *client) awaitMetadata(t *testing.T) {
 		})
 		forwarded := fmt.Sprintf(`DeleteTopics {"TimeoutMillis":60000,"Topics":[{"Topic":"barrier-%d"}]}`, c.barriers)
 		testenv.Eventually(t, "the controller has the latest ACL", func() bool {
-			return !slices.ContainsFunc(errorCodes(c.send(t, observer, forwarded)), isDenial)
+			// The broker forwards DeleteTopics to the controller, which allows it only with the marker ACL.
+			response := c.send(t, observer, forwarded)
+			return !slices.ContainsFunc(errorCodes(response), isDenial)
 		})
 	}
 }

@@ -41,7 +41,8 @@ func readProbes(t *testing.T) map[string]*probe {
 	text, err := os.ReadFile("testdata/probes.txt")
 	must(t, err)
 	probes := map[string]*probe{}
-	for _, paragraph := range strings.Split(strings.TrimSpace(string(text)), "\n\n")[1:] {
+	paragraphs := strings.Split(strings.TrimSpace(string(text)), "\n\n")
+	for _, paragraph := range paragraphs[1:] { // the first paragraph is not a probe
 		lines := strings.Split(paragraph, "\n")
 		p := &probe{}
 		fields := map[string]*string{
@@ -113,7 +114,7 @@ func (tr *trial) run(t *testing.T, sets []aclSet) results {
 func (tr *trial) recordBaseline(t *testing.T) {
 	t.Helper()
 	tr.shows = regexp.MustCompile(tr.probe.shows)
-	tr.client.serial = 100
+	tr.client.serial = 100 // so that $N always has three digits
 	tr.prepare(t)
 	testenv.Eventually(t, "a full response for the super user", func() bool {
 		tr.client.apply(t, tr.probe.first)

@@ -56,14 +56,16 @@ func (o *kafkaObservation) checkLogs(t *testing.T, k *kafkaCluster) {
 	loggedDenial := map[aclneeds.Permission]bool{}
 	for c := range parseLogLines(t, o.logged).Checks() {
 		p := aclneeds.Of(c.Operation, c.Type)
-		if !slices.ContainsFunc(rowsForAPI(c.Request), func(r aclneeds.Request) bool { return slices.Contains(r.Permissions(), p) }) {
+		listsPermission := func(r aclneeds.Request) bool { return slices.Contains(r.Permissions(), p) }
+		if !slices.ContainsFunc(rowsForAPI(c.Request), listsPermission) {
 			t.Fatalf("Kafka checked %s on %s for %s, which the table lacks", c.Operation, c.Type, c.Request)
 		}
 		loggedDenial[p] = loggedDenial[p] || !c.Allowed
 	}
 	for i, check := range o.row.Checks {
 		want := check.Denial == aclneeds.Filters
-		if got := loggedDenial[check.Permission]; check.Denial != aclneeds.Refuses && got != want {
+		got := loggedDenial[check.Permission]
+		if check.Denial != aclneeds.Refuses && got != want {
 			t.Errorf("Kafka logged denials of check %d = %t, table = %t", i, got, want)
 		}
 	}
@@ -155,7 +157,10 @@ func (o *kafkaObservation) checkLogTools(t *testing.T) {
 	sufficient := sufficientACLs(o.row).String()
 	userIndex := slices.IndexFunc(o.sets, func(s aclSet) bool { return s.String() == sufficient })
 	allowedPhrase := "User:" + userName(userIndex) + " is Allowed"
-	traffic := acltraffic.New(parseLogLines(t, strings.ReplaceAll(linesWith(o.logged, allowedPhrase), allowedPhrase, sender+" is Allowed")))
+	// Keep the lines of the user with sufficient ACLs, and attribute them to the principal that the sets name.
+	userLines := linesWith(o.logged, allowedPhrase)
+	senderLines := strings.ReplaceAll(userLines, allowedPhrase, sender+" is Allowed")
+	traffic := acltraffic.New(parseLogLines(t, senderLines))
 	suggestion, err := acltraffic.Suggest(traffic, aclSet{}.setup(), acltraffic.Options{})
 	must(t, err)
 
