@@ -14,9 +14,10 @@ import (
 func Batch(values ...[]byte) []byte {
 	now := time.Now()
 	batch := kmsg.NewRecordBatch()
-	batch.PartitionLeaderEpoch, batch.Magic = -1, 2
+	batch.PartitionLeaderEpoch = -1 // the broker sets it
+	batch.Magic = 2                 // the version of the record format
 	batch.FirstTimestamp, batch.MaxTimestamp = now.UnixMilli(), now.UnixMilli()
-	batch.ProducerID, batch.ProducerEpoch, batch.FirstSequence = -1, -1, -1
+	batch.ProducerID, batch.ProducerEpoch, batch.FirstSequence = -1, -1, -1 // not idempotent
 	batch.NumRecords, batch.LastOffsetDelta = int32(len(values)), int32(len(values)-1)
 	for i, value := range values {
 		r := kmsg.Record{OffsetDelta: int32(i), Value: value}
@@ -24,8 +25,10 @@ func Batch(values ...[]byte) []byte {
 		batch.Records = r.AppendTo(batch.Records)
 	}
 	raw := batch.AppendTo(nil)
-	const lengthOffset, crcOffset = 8, 17
-	binary.BigEndian.PutUint32(raw[lengthOffset:], uint32(len(raw)-lengthOffset-4))
-	binary.BigEndian.PutUint32(raw[crcOffset:], crc32.Checksum(raw[crcOffset+4:], crc32.MakeTable(crc32.Castagnoli)))
+	// The length and the CRC each cover all bytes after their own field.
+	const lengthOffset, crcOffset, fieldSize = 8, 17, 4
+	binary.BigEndian.PutUint32(raw[lengthOffset:], uint32(len(raw)-lengthOffset-fieldSize))
+	crc := crc32.Checksum(raw[crcOffset+fieldSize:], crc32.MakeTable(crc32.Castagnoli))
+	binary.BigEndian.PutUint32(raw[crcOffset:], crc)
 	return raw
 }
