@@ -67,9 +67,9 @@ func quotaCgroups() []string {
 	for _, cgroup := range cgroups {
 		mount := "/sys/fs/cgroup"
 		if slices.Contains(cgroup.Controllers, "cpu") {
-			mount += "/cpu"
+			mount += "/cpu" // cgroup v1 mounts each controller separately
 		} else if cgroup.HierarchyID != 0 {
-			continue
+			continue // another controller of cgroup v1; the hierarchy of cgroup v2 has the ID 0
 		}
 		for dir := filepath.Join(mount, cgroup.Path); strings.HasPrefix(dir, mount); dir = filepath.Dir(dir) {
 			dirs = append(dirs, dir)
@@ -165,7 +165,8 @@ func (w *Watch) Stop() {
 // to the moment. Call Before after [Watch.Stop].
 func (w *Watch) Before(moment time.Time) CPU {
 	last := w.sampleAt(moment)
-	if recent := loadBetween(w.sampleAt(moment.Add(-10*time.Second)), last); recent.isSaturated() {
+	tenSecondsEarlier := w.sampleAt(moment.Add(-10 * time.Second))
+	if recent := loadBetween(tenSecondsEarlier, last); recent.isSaturated() {
 		return recent
 	}
 	return loadBetween(w.samples[0], last)
