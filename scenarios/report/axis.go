@@ -27,9 +27,8 @@ func timeTicks(end time.Duration) []tick {
 	}
 	var ticks []tick
 	for at := time.Duration(0); at <= end; at += step {
-		ticks = append(ticks, tick{
-			percent(float64(at), float64(end)), strconv.FormatFloat(float64(at)/float64(unit), 'f', -1, 64) + suffix,
-		})
+		number := strconv.FormatFloat(float64(at)/float64(unit), 'f', -1, 64)
+		ticks = append(ticks, tick{At: percent(float64(at), float64(end)), Label: number + suffix})
 	}
 	return ticks
 }
@@ -41,7 +40,8 @@ func timeStep(end time.Duration) time.Duration {
 	needsFractions := end <= time.Second*maxIntervals/2 // whole seconds would give too few ticks
 	for _, unit := range []time.Duration{time.Second, time.Minute} {
 		for _, n := range []int{1, 2, 5, 10, 15, 30} {
-			if step := time.Duration(n) * unit; !needsFractions && end <= maxIntervals*step {
+			step := time.Duration(n) * unit
+			if !needsFractions && end <= maxIntervals*step {
 				return step
 			}
 		}
@@ -55,8 +55,11 @@ func timeStep(end time.Duration) time.Duration {
 
 // roundStep returns the smallest of 1, 2, 5, 10, 20 … that divides span into at most maxIntervals intervals.
 func roundStep(span float64) float64 {
-	for next := roundNumbers(); ; {
-		if step := float64(next()); step*maxIntervals >= span || step >= math.MaxInt64/10 {
+	next := roundNumbers()
+	for {
+		step := float64(next())
+		nearOverflow := step >= math.MaxInt64/10
+		if step*maxIntervals >= span || nearOverflow {
 			return step
 		}
 	}
@@ -73,11 +76,12 @@ func valueTicks(peak float64) (ticks []tick, top float64) {
 	}
 	step := roundStep(peak * scale * headroom)
 	top = max(peak*scale*headroom, 1)
+	// Extend the axis to the next tick if that is less than half a step away.
 	if nextTick := math.Ceil(top/step) * step; nextTick-top < step/2 {
 		top = nextTick
 	}
 	for v := 0.0; v <= top; v += step {
-		ticks = append(ticks, tick{percent(top-v, top), formatValue(v / scale)})
+		ticks = append(ticks, tick{At: percent(top-v, top), Label: formatValue(v / scale)})
 	}
 	return ticks, top / scale
 }

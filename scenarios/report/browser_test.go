@@ -59,8 +59,11 @@ func TestReportsInABrowser(t *testing.T) {
 
 func checkLinks(t *testing.T, b *browsertest.Browser, width int64) {
 	t.Helper()
-	g, r := NewWithT(t), report.New("brokerlab", sampleRun())
-	r.Specs[1].Timelines, r.Specs[1].Rerun = r.Specs[0].Timelines, "brokerlab run again"
+	g := NewWithT(t)
+	r := report.New("brokerlab", sampleRun())
+	passed, failed := &r.Specs[0], &r.Specs[1]
+	failed.Timelines = passed.Timelines
+	failed.Rerun = "brokerlab run again"
 	for range 40 { // so many that the suite is collapsed
 		r.Specs = append(r.Specs, report.Spec{Suite: "listing", Name: "passes", State: report.Passed})
 	}

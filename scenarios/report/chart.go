@@ -129,8 +129,9 @@ func (c *chart) useNumericAxis(labels []string, position func(i int) time.Durati
 	c.end = last + last/marginDivisor + 1
 	c.Ticks = nil
 	for i, text := range slices.Backward(labels) {
-		if len(c.Ticks) == 0 || c.Ticks[0].At-c.x(position(i)) >= minTickDistance {
-			c.Ticks = slices.Insert(c.Ticks, 0, tick{c.x(position(i)), text})
+		x := c.x(position(i))
+		if len(c.Ticks) == 0 || c.Ticks[0].At-x >= minTickDistance {
+			c.Ticks = slices.Insert(c.Ticks, 0, tick{At: x, Label: text})
 		}
 	}
 	labelAt := func(target time.Duration) string {
@@ -195,11 +196,14 @@ func (c *chart) splitIntoPanels() {
 		c.Panels[indexOfScope(s.Scope)].add(s)
 	}
 	for _, l := range c.Limits {
-		if indexOfScope(l.Scope) < 0 &&
-			slices.ContainsFunc(c.Series, func(s Series) bool { return s.Scope == l.Scope }) {
-			l.LegendOnly = true // the series of its scope were omitted above
+		index := indexOfScope(l.Scope)
+		if index < 0 {
+			index = 0 // the total's panel
+			if slices.ContainsFunc(c.Series, func(s Series) bool { return s.Scope == l.Scope }) {
+				l.LegendOnly = true // the series of the limit's scope were omitted above
+			}
 		}
-		p := c.Panels[max(indexOfScope(l.Scope), 0)]
+		p := c.Panels[index]
 		p.limits = append(p.limits, l)
 	}
 	groups := &panel{chart: c, Title: "clients by group"}
@@ -247,7 +251,7 @@ func (c *chart) badges(minDistance float64) []label {
 	firstNumber := 0
 	for _, m := range c.Markers {
 		switch n := len(labels); {
-		case m.Failed:
+		case m.Failed: // gets no label
 		case n > 0 && m.X-labels[n-1].At < minDistance:
 			labels[n-1].Text = fmt.Sprintf("%d–%d", firstNumber, m.Number)
 		default:

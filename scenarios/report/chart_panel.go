@@ -95,18 +95,23 @@ func (p *panel) addLines() {
 			colour = p.chart.assignColour(s)
 		}
 		l := line{Name: s.Name, Note: s.Source, Class: "series " + colour, Width: baseWidth}
-		if l.Path, l.Dots = p.path(s); l.Path == "" {
+		l.Path, l.Dots = p.path(s)
+		if l.Path == "" {
 			l.Name += ": not measured"
 		}
 		if s.Secondary {
 			l.Class += " secondary"
 		}
 		for _, later := range p.series[i+1:] { // widen the line for each later one that would hide it
-			if !s.Secondary && !later.Secondary && l.Width < baseWidth+maxWidenings*widthStep && p.covers(later, s) {
+			bothPrimary := !s.Secondary && !later.Secondary
+			canWiden := l.Width < baseWidth+maxWidenings*widthStep
+			if bothPrimary && canWiden && p.covers(later, s) {
 				l.Width += widthStep
 			}
 		}
-		if l.Width > baseWidth+widthStep || l.Width > baseWidth && s.Role == "" {
+		widened := l.Width > baseWidth
+		widenedTwice := l.Width > baseWidth+widthStep
+		if widenedTwice || (widened && s.Role == "") {
 			l.Class += " pale"
 		}
 		p.Lines = append(p.Lines, l)
@@ -121,12 +126,14 @@ func (p *panel) covers(upper, lower Series) bool {
 	hidden, sampled := 0, 0
 	for i := range maxReadings {
 		at := p.chart.end * time.Duration(i) / maxReadings
-		if _, lowerValue, known := lower.rangeDuring(at, at); known && lowerValue > minHeight*p.top {
-			if _, upperValue, upperKnown := upper.rangeDuring(at, at); upperKnown &&
-				math.Abs(upperValue-lowerValue) < maxDistance*p.top {
-				hidden++
-			}
-			sampled++
+		_, lowerValue, lowerKnown := lower.rangeDuring(at, at)
+		if !lowerKnown || lowerValue <= minHeight*p.top {
+			continue
+		}
+		sampled++
+		_, upperValue, upperKnown := upper.rangeDuring(at, at)
+		if upperKnown && math.Abs(upperValue-lowerValue) < maxDistance*p.top {
+			hidden++
 		}
 	}
 	return 2*hidden > sampled
@@ -139,7 +146,9 @@ func (p *panel) path(s Series) (lines, dots string) {
 	if p.chart.joinGaps {
 		s.Points = slices.DeleteFunc(slices.Clone(s.Points), Point.unknown)
 	}
-	for _, segment := range s.segments(max(p.chart.end/lineResolution, 1)) {
+	period := max(p.chart.end/lineResolution, 1)
+	// In an SVG path, M moves to a position and L draws a line. "h0.01" is a line so short that it shows as a dot.
+	for _, segment := range s.segments(period) {
 		for i, point := range segment {
 			x, y := p.chart.x(point.At), p.y(point.Value)
 			switch {
@@ -181,12 +190,12 @@ func (p *panel) addLimits() {
 			case l.Value > p.top:
 				values[len(values)-1] += " (above the chart)"
 			default:
-				limitLine.Path += fmt.Sprintf("M%g %gH%g",
-					p.chart.x(l.From), p.y(l.Value), p.chart.x(cmp.Or(l.Until, p.chart.end)))
+				y := p.y(l.Value)
+				left, right := p.chart.x(l.From), p.chart.x(cmp.Or(l.Until, p.chart.end))
+				limitLine.Path += fmt.Sprintf("M%g %gH%g", left, y, right) // a horizontal line
 				if l.Until == 0 {
-					p.LimitLabels = append(p.LimitLabels, label{
-						p.y(l.Value), "limit " + formatValue(l.Value), limitLine.Class,
-					})
+					text := "limit " + formatValue(l.Value)
+					p.LimitLabels = append(p.LimitLabels, label{At: y, Text: text, Class: limitLine.Class})
 				}
 			}
 		}
@@ -217,14 +226,18 @@ func (p *panel) addReadings() {
 	var parts [maxReadings + 1]*reading
 	for _, s := range p.series {
 		for _, point := range s.Points {
-			part := &parts[int(p.chart.x(point.At))*maxReadings/100]
-			if *part == nil {
-				*part = &reading{from: point.At, to: point.At}
+			i := int(p.chart.x(point.At)) * maxReadings / 100 // x is in percent
+			if parts[i] == nil {
+				parts[i] = &reading{from: point.At, to: point.At}
 			}
-			(*part).from, (*part).to = min((*part).from, point.At), max((*part).to, point.At)
+			parts[i].from = min(parts[i].from, point.At)
+			parts[i].to = max(parts[i].to, point.At)
 		}
 	}
-	for _, r := range slices.DeleteFunc(parts[:], func(r *reading) bool { return r == nil }) {
+	for _, r := range parts {
+		if r == nil {
+			continue
+		}
 		r.Text = p.formatReading(r.from, r.to)
 		if n := len(p.Readings); n > 0 && p.Readings[n-1].Text == r.Text && !p.chart.Dots {
 			p.Readings[n-1].to = r.to
@@ -234,7 +247,8 @@ func (p *panel) addReadings() {
 	}
 	left := 0.0
 	for i := range p.Readings {
-		r, right := &p.Readings[i], 100.0
+		r := &p.Readings[i]
+		right := 100.0 // percent
 		if i+1 < len(p.Readings) {
 			right = p.chart.x((r.to + p.Readings[i+1].from) / 2)
 		}

@@ -73,13 +73,17 @@ func coarseBuckets(h *hdrhistogram.Histogram) []Bar {
 
 // roundNumbers returns a generator of the sequence 1, 2, 5, 10, 20, 50 …
 func roundNumbers() (next func() int64) {
-	decade, i := int64(1), 0
+	factors := [...]int64{1, 2, 5}
+	decade := int64(1)
+	i := 0
 	return func() int64 {
-		if i == 3 {
-			decade, i = decade*10, 0
+		if i == len(factors) {
+			decade *= 10
+			i = 0
 		}
+		number := decade * factors[i]
 		i++
-		return decade * []int64{1, 2, 5}[i-1]
+		return number
 	}
 }
 

@@ -57,7 +57,8 @@ type GridDecision struct {
 // ACL decided, the decision lists every matching ACL with the winning permission, starting with the ACL that Kafka
 // logs. numbers maps each ACL to its number in the grid. The caller sets the decision's Result.
 func ExplainDecision(a *acl.Authorizer, numbers map[acl.Binding]int, q acl.Query) (acl.Reason, GridDecision) {
-	reason, d := a.Reason(q), GridDecision{Operation: q.Operation}
+	reason := a.Reason(q)
+	d := GridDecision{Operation: q.Operation}
 	switch {
 	case reason.Rule == acl.SuperUser:
 		d.Why = "a super user: ACLs do not apply"

@@ -80,7 +80,8 @@ func newGridView(g *Grid) *gridView {
 		Grid: g, OpenCells: maxOpenCells, decisionIndexes: map[string]int{}, operations: map[acl.Operation]bool{},
 	}
 	for i := range g.Sheets {
-		if principal := g.Sheets[i].Principal; i == 0 || principal != g.Sheets[i-1].Principal {
+		principal := g.Sheets[i].Principal
+		if i == 0 || principal != g.Sheets[i-1].Principal {
 			p := &principalView{
 				Name:   Clean(principal),
 				Label:  gridName(principal),
@@ -116,7 +117,8 @@ func (v *gridView) summarize() {
 	for _, p := range v.Principals {
 		urgent := false
 		for i, n := range p.counts[:len(p.counts)-1] {
-			if r := v.Results[i]; n > 0 {
+			if n > 0 {
+				r := v.Results[i]
 				p.Counts = append(p.Counts, lineView{r.Colour, fmt.Sprintf("%s %d %s", r.Symbol, n, r.Label)})
 				urgent = urgent || r.First
 			}
@@ -176,9 +178,8 @@ func (v *gridView) intern(decisions []GridDecision) string {
 			index = len(v.Decisions)
 			v.decisionIndexes[key] = index
 			v.operations[d.Operation] = true
-			v.Decisions = append(v.Decisions, []any{
-				d.Operation.String(), d.Result, v.text(d), Clean(d.Why), append([]int{}, d.ACLs...),
-			})
+			aclNumbers := append([]int{}, d.ACLs...) // never nil, so that the JSON has an array
+			v.Decisions = append(v.Decisions, []any{d.Operation.String(), d.Result, v.text(d), Clean(d.Why), aclNumbers})
 		}
 		indexes[i] = strconv.Itoa(index)
 	}
@@ -203,14 +204,15 @@ func (v *gridView) lines(decisions []GridDecision) []lineView {
 		return []lineView{{v.Results[defaultResult].Colour, v.text(GridDecision{Result: defaultResult})}}
 	}
 	compareLines := func(a, b GridDecision) int {
-		return cmp.Or(a.Result-b.Result, cmp.Compare(a.Text, b.Text), min(len(b.ACLs), 1)-min(len(a.ACLs), 1))
+		withACLsFirst := min(len(b.ACLs), 1) - min(len(a.ACLs), 1)
+		return cmp.Or(a.Result-b.Result, cmp.Compare(a.Text, b.Text), withACLsFirst)
 	}
 	slices.SortStableFunc(remaining, func(a, b GridDecision) int {
 		return cmp.Or(compareLines(a, b), cmp.Compare(a.Operation, b.Operation))
 	})
 	var lines []lineView
 	for len(remaining) > 0 {
-		n := 1
+		n := 1 // the number of decisions that share the next line
 		for n < len(remaining) && compareLines(remaining[n], remaining[0]) == 0 {
 			n++
 		}

@@ -70,7 +70,8 @@ func (c *resultCounts) count(s *Spec) {
 		c.Partial++
 	}
 	if s.Inconclusive {
-		c.Failed, c.Inconclusive = c.Failed-1, c.Inconclusive+1
+		c.Failed-- // add has counted the spec as failed
+		c.Inconclusive++
 	}
 }
 
@@ -120,10 +121,13 @@ func newSpecRow(s *Spec, index int) *specRow {
 	})
 	// Drop histograms with too few samples or bars. Of two equal histograms keep the earlier, which is the spec's own,
 	// because fleets attach their histograms when the spec ends.
-	for _, l := range slices.Backward(s.Latencies) {
-		same := func(other Latency) bool { return slices.Equal(other.Buckets, l.Buckets) }
-		if l.Count >= minHistogramSamples && len(l.Buckets) >= minHistogramBars {
-			r.Histograms = slices.Insert(slices.DeleteFunc(r.Histograms, same), 0, l)
+	for _, l := range s.Latencies {
+		hasEnoughData := l.Count >= minHistogramSamples && len(l.Buckets) >= minHistogramBars
+		isDuplicate := slices.ContainsFunc(r.Histograms, func(kept Latency) bool {
+			return slices.Equal(kept.Buckets, l.Buckets)
+		})
+		if hasEnoughData && !isDuplicate {
+			r.Histograms = append(r.Histograms, l)
 		}
 	}
 	r.Histograms = r.Histograms[:min(len(r.Histograms), histogramsShown)]
@@ -150,12 +154,12 @@ func (o *overview) Heading() string {
 	}
 	subject := o.Title
 	switch n := len(names); {
-	case subject != "" && subject != defaultTitle:
+	case subject != "" && subject != defaultTitle: // keep the custom title
 	case o.Noun() == "scenario" && len(o.Specs) == 1:
 		subject = withoutFile(o.Specs[0].Name)
 	case o.Noun() == "scenario":
 		subject = fmt.Sprintf("%d scenarios", len(o.Specs))
-	case n == 0 || slices.Contains(names, ""):
+	case n == 0 || slices.Contains(names, ""): // keep the title, because the suites cannot be named
 	case n == 1:
 		subject = "Suite " + names[0]
 	case n <= suitesNamed:
@@ -163,7 +167,7 @@ func (o *overview) Heading() string {
 	default:
 		subject = fmt.Sprintf("%d suites", n)
 	}
-	return strings.TrimSuffix(subject+" on "+o.Target, " on ")
+	return strings.TrimSuffix(subject+" on "+o.Target, " on ") // the target may be empty
 }
 
 // withoutFile returns a scenario's title, which has the form "NAME (FILE)", without the file. NAME and FILE may contain
@@ -209,7 +213,8 @@ func collectGaps(rows []*specRow) []*coverageGap {
 		byText[text].Specs++
 	}
 	for _, r := range rows {
-		if reason, _, _ := strings.Cut(r.Message, "\n"); r.State == Skipped {
+		if r.State == Skipped {
+			reason, _, _ := strings.Cut(r.Message, "\n")
 			add(strings.TrimSuffix("skipped: "+reason, ": "), r)
 		}
 		for _, part := range r.Unchecked {
@@ -256,7 +261,9 @@ func (r *specRow) Excerpt() string {
 	const maxBytes = 1000
 	lines := strings.SplitAfterN(r.Message, "\n", messageLines+1)
 	text := strings.Join(lines[:min(len(lines), messageLines)], "")
-	if text = strings.ToValidUTF8(text[:min(len(text), maxBytes)], ""); text != r.Message {
+	text = text[:min(len(text), maxBytes)]
+	text = strings.ToValidUTF8(text, "") // the cut may have split a character
+	if text != r.Message {
 		text += "…"
 	}
 	return text

@@ -271,7 +271,9 @@ func (s *Spec) add(entry any) {
 	case Notes:
 		s.Notes = cleanAll(v)
 	case Table:
-		v.Name, v.Columns, v.Rows = Clean(v.Name), cleanAll(v.Columns), slices.Clone(v.Rows)
+		v.Name = Clean(v.Name)
+		v.Columns = cleanAll(v.Columns)
+		v.Rows = slices.Clone(v.Rows)
 		for i := range v.Rows {
 			v.Rows[i] = cleanAll(v.Rows[i])
 		}

@@ -38,10 +38,19 @@ func sampleRun() types.Report {
 	newSpec := func(state types.SpecState, text string, entries ...types.ReportEntry) types.SpecReport {
 		return types.SpecReport{
 			LeafNodeType: types.NodeTypeIt, LeafNodeText: text, State: state, RunTime: time.Second,
-			ContainerHierarchyTexts: []string{"The list"}, ContainerHierarchyLabels: [][]string{{"listing"}}, LeafNodeLabels: []string{"fast"}, ReportEntries: entries,
+			ContainerHierarchyTexts: []string{"The list"}, ContainerHierarchyLabels: [][]string{{"listing"}},
+			LeafNodeLabels: []string{"fast"}, ReportEntries: entries,
 		}
 	}
-	failed := newSpec(types.SpecStateFailed, "never breaks "+hostile, entry(report.Table{Name: hostile, Columns: []string{"software"}, Rows: [][]string{{hostile}}}))
+	table := report.Table{Name: hostile, Columns: []string{"software"}, Rows: [][]string{{hostile}}}
+	checks := report.Checks{
+		{Step: hostile, Name: "connected", Expected: "= 1", Observed: "1", Source: "clients", State: report.Passed},
+	}
+	timeline := report.Timeline{Name: hostile, Series: []report.Series{
+		{Name: hostile, Source: "broker", Points: points},
+		{Name: "kernel", Source: "exact", Points: points[:200]},
+	}}
+	failed := newSpec(types.SpecStateFailed, "never breaks "+hostile, entry(table))
 	failed.Failure = types.Failure{Message: hostile, Location: types.CodeLocation{FileName: "/src/x.go", LineNumber: 7}}
 	failed.CapturedGinkgoWriterOutput = hostile
 	skipped := newSpec(types.SpecStateSkipped, "needs a kernel")
@@ -53,8 +62,8 @@ func sampleRun() types.Report {
 				entry(report.Unchecked("kernel counts")), entry(report.Unchecked("kernel counts")),
 				entry(report.Figure{Name: "clients", Value: 3000}),
 				entry(report.NewLatency(hostile, h)),
-				entry(report.Checks{{Step: hostile, Name: "connected", Expected: "= 1", Observed: "1", Source: "clients", State: report.Passed}}),
-				entry(report.Timeline{Name: hostile, Series: []report.Series{{Name: hostile, Source: "broker", Points: points}, {Name: "kernel", Source: "exact", Points: points[:200]}}}),
+				entry(checks),
+				entry(timeline),
 			),
 			failed, skipped, newSpec(types.SpecStateSkipped, "was left out by the filter"),
 		},

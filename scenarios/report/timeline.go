@@ -44,7 +44,8 @@ func (g Groups) MarshalJSON() ([]byte, error) {
 	for i, s := range series {
 		series[i].Points = nil
 		for k, p := range s.Points {
-			if k == 0 || k == len(s.Points)-1 || !same(p, s.Points[k-1]) || !same(p, s.Points[k+1]) {
+			isFirstOrLast := k == 0 || k == len(s.Points)-1
+			if isFirstOrLast || !same(p, s.Points[k-1]) || !same(p, s.Points[k+1]) {
 				series[i].Points = append(series[i].Points, p)
 			}
 		}
@@ -152,7 +153,8 @@ func (s Series) rangeDuring(from, to time.Duration) (low, high float64, known bo
 		return i
 	}
 	first, end := search(from), search(to+1)
-	if first == end && first > 0 && end < len(s.Points) && !s.Points[end].unknown() {
+	betweenPoints := first == end && first > 0 && end < len(s.Points)
+	if betweenPoints && !s.Points[end].unknown() {
 		first--
 	}
 	s.Points = s.Points[first:end]
@@ -173,7 +175,7 @@ func (s Series) segments(period time.Duration) [][]Point {
 			points = points[1:]
 			continue
 		}
-		n := 1
+		n := 1 // the number of consecutive known points in this period
 		for n < len(points) && !points[n].unknown() && points[n].At/period == points[0].At/period {
 			n++
 		}
@@ -214,7 +216,10 @@ func (t Timeline) isFlat() bool {
 // cleaned returns a copy of t with [Clean] applied to all its text.
 func (t Timeline) cleaned() Timeline {
 	t.Name, t.Unit, t.Note = Clean(t.Name), Clean(t.Unit), Clean(t.Note)
-	t.Series, t.Groups, t.Limits, t.Steps = slices.Clone(t.Series), slices.Clone(t.Groups), slices.Clone(t.Limits), slices.Clone(t.Steps)
+	t.Series = slices.Clone(t.Series)
+	t.Groups = slices.Clone(t.Groups)
+	t.Limits = slices.Clone(t.Limits)
+	t.Steps = slices.Clone(t.Steps)
 	for _, series := range [][]Series{t.Series, t.Groups} {
 		for i, s := range series {
 			series[i].Name, series[i].Source, series[i].Scope = Clean(s.Name), Clean(s.Source), Clean(s.Scope)
