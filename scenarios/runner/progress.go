@@ -36,13 +36,14 @@ func (p *progress) beginSpec(s ginkgo.SpecReport) {
 	}
 	interval := p.heartbeat
 	switch {
-	case interval != 0:
+	case interval != 0: // the caller has chosen one
 	case p.live:
 		interval = time.Second
 	default:
 		interval = 10 * time.Second
 	}
-	started, done := time.Now(), make(chan struct{})
+	started := time.Now()
+	done := make(chan struct{})
 	p.showRunning(s.FullText(), 0)
 	var heartbeat sync.WaitGroup
 	heartbeat.Go(func() {
@@ -84,6 +85,7 @@ func (p *progress) showRunning(name string, elapsed time.Duration) {
 		name = textfmt.Truncate(name, maxNameWidth)
 		p.mu.Lock()
 		defer p.mu.Unlock()
+		// \r\x1b[K returns to the start of the line and erases it.
 		_, _ = fmt.Fprintf(p.out, "\r\x1b[K… [%d/%d] %s %s", p.finished+1, p.total, name, elapsed.Round(time.Second))
 	case elapsed > 0:
 		p.print("%s\n", wrapLine(fmt.Sprintf("… %s: %s so far", name, elapsed.Round(time.Second))))
@@ -111,7 +113,9 @@ func (p *progress) endSpec(ginkgoSpec ginkgo.SpecReport) {
 	p.finished++
 	p.mu.Unlock()
 	mark, details := "✓", ""
-	spec := report.New(runName, types.Report{SpecReports: types.SpecReports{ginkgoSpec}}).Specs[0]
+	// Package report converts only whole runs, so wrap the spec in a run.
+	singleSpecRun := types.Report{SpecReports: types.SpecReports{ginkgoSpec}}
+	spec := report.New(runName, singleSpecRun).Specs[0]
 	message := strings.TrimSpace(spec.Message)
 	switch spec.State {
 	case report.Failed:

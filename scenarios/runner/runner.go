@@ -281,7 +281,12 @@ func List(o Options) ([]Promise, error) {
 	var specs []Promise
 	for i := range preview.SpecReports {
 		if s := &preview.SpecReports[i]; isSelected(s) {
-			specs = append(specs, Promise{report.SuiteOf(s), s.FullText(), s.Labels(), o.Target.Lacks(s.Labels())})
+			specs = append(specs, Promise{
+				Suite:  report.SuiteOf(s),
+				Name:   s.FullText(),
+				Labels: s.Labels(),
+				Skips:  o.Target.Lacks(s.Labels()),
+			})
 		}
 	}
 	slices.SortFunc(specs, func(a, b Promise) int {
