@@ -63,16 +63,23 @@ func TestAMillionConnectionsLeakNothing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return resourceUsage{brokerProc.countDescriptors(t), int(readMetric(t, churnMetrics, "go_goroutines")), len(rows), brokerProc.residentBytes(t)}
+		return resourceUsage{
+			descriptors: brokerProc.countDescriptors(t),
+			goroutines:  int(readMetric(t, churnMetrics, "go_goroutines")),
+			listed:      len(rows),
+			resident:    brokerProc.residentBytes(t),
+		}
 	}
-	before, peakResident := measure(), 0
+	before := measure()
+	peakResident := 0
+	const workerCount = 64
 	progressLog := newProgress("churn", total)
 	var (
 		started atomic.Int64
 		workers sync.WaitGroup
-		failed  = make(chan error, 64)
+		failed  = make(chan error, workerCount)
 	)
-	for worker := range 64 {
+	for worker := range workerCount {
 		workers.Go(func() {
 			for i := started.Add(1); i <= int64(total); i = started.Add(1) {
 				if err := runChurnClient(t.Context(), worker, i); err != nil {
@@ -154,9 +161,10 @@ func dialFrom(ctx context.Context, from net.IP, target string) (net.Conn, error)
 		LocalAddr: &net.TCPAddr{IP: from},
 		Control: func(_, _ string, c syscall.RawConn) error {
 			var sockoptErr error
-			return errors.Join(c.Control(func(fd uintptr) {
+			controlErr := c.Control(func(fd uintptr) {
 				sockoptErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1)
-			}), sockoptErr)
+			})
+			return errors.Join(controlErr, sockoptErr)
 		},
 	}
 	return d.DialContext(ctx, "tcp", target)
@@ -194,11 +202,15 @@ func sendRequests(tcp net.Conn, mode securityMode, i int64) error {
 		_, err := conn.Write([]byte{0, 0, 0, 17, 0, 17, 0, 1, 0, 0, 0, 2, 0xff, 0xff, 0, 5, 'P'})
 		return err
 	}
-	if err := roundTrip(conn, append([]byte{0, 17, 0, 1, 0, 0, 0, 2, 0xff, 0xff, 0, 5}, "PLAIN"...)); err != nil {
+	// Each request starts with the API key, the version, the correlation ID and a null client ID. The length of the
+	// mechanism or token follows.
+	saslHandshake := append([]byte{0, 17, 0, 1, 0, 0, 0, 2, 0xff, 0xff, 0, 5}, "PLAIN"...)
+	if err := roundTrip(conn, saslHandshake); err != nil {
 		return err
 	}
 	const token = "\x00alice\x00secret"
-	return roundTrip(conn, append([]byte{0, 36, 0, 1, 0, 0, 0, 3, 0xff, 0xff, 0, 0, 0, byte(len(token))}, token...))
+	saslAuthenticate := append([]byte{0, 36, 0, 1, 0, 0, 0, 3, 0xff, 0xff, 0, 0, 0, byte(len(token))}, token...)
+	return roundTrip(conn, saslAuthenticate)
 }
 
 // apiVersionsRequest returns an encoded ApiVersions v0 request without a client ID.
@@ -206,7 +218,9 @@ func apiVersionsRequest() []byte { return []byte{0, 18, 0, 0, 0, 0, 0, 1, 0xff, 
 
 // roundTrip sends a request with its size prefix, and reads and discards the response.
 func roundTrip(conn net.Conn, request []byte) error {
-	if _, err := conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(request))), request...)); err != nil {
+	frame := binary.BigEndian.AppendUint32(nil, uint32(len(request)))
+	frame = append(frame, request...)
+	if _, err := conn.Write(frame); err != nil {
 		return err
 	}
 	var size [4]byte

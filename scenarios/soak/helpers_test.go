@@ -18,6 +18,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -106,7 +107,9 @@ func (l *lockedBuffer) String() string {
 // startBroker runs `brokerlab broker` with a properties file, and kills it when the test ends.
 func startBroker(t *testing.T, config string) *brokerProcess {
 	t.Helper()
-	p := &brokerProcess{exec.CommandContext(context.WithoutCancel(t.Context()), brokerlabBinary(t), "broker", "--config", config, "--log-level", "WARN"), &lockedBuffer{}}
+	ctx := context.WithoutCancel(t.Context())
+	cmd := exec.CommandContext(ctx, brokerlabBinary(t), "broker", "--config", config, "--log-level", "WARN")
+	p := &brokerProcess{cmd: cmd, log: &lockedBuffer{}}
 	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -144,7 +147,8 @@ func (p *brokerProcess) residentBytes(t *testing.T) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pages, err := strconv.Atoi(strings.Fields(string(text))[1])
+	const residentField = 1
+	pages, err := strconv.Atoi(strings.Fields(string(text))[residentField])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -229,7 +233,9 @@ func writeSelfSignedKeyStore(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	store := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})
+	certificatePEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	store := slices.Concat(keyPEM, certificatePEM)
 	path := filepath.Join(t.TempDir(), "keystore.pem")
 	if err := os.WriteFile(path, store, 0o600); err != nil {
 		t.Fatal(err)

@@ -276,7 +276,8 @@ func fillAllSlots(t *testing.T, adminConns int) {
 		}
 	}
 	plaintext := func(c net.Conn) net.Conn { return c }
-	fill(limitsTLS, maxTLSConnections, func(c net.Conn) net.Conn { return tls.Client(c, &tls.Config{InsecureSkipVerify: true}) })
+	overTLS := func(c net.Conn) net.Conn { return tls.Client(c, &tls.Config{InsecureSkipVerify: true}) }
+	fill(limitsTLS, maxTLSConnections, overTLS)
 	fill(limitsSASL, maxSASLConnections, plaintext)
 	fill(limitsPlain, maxConnections-maxTLSConnections-maxSASLConnections-adminConns, plaintext)
 }
