@@ -35,6 +35,7 @@ func Authorizer() Option {
 func Rule(text string) acl.Binding {
 	GinkgoHelper()
 	words := strings.Fields(text)
+	// The words are: permission, user, operation, resource, "from", host. The last two are optional.
 	if len(words) == 4 {
 		words = append(words, "from", "*")
 	}
@@ -145,8 +146,10 @@ func (s *Stage) LogText() string {
 // ends.
 func (s *Stage) Client(prefix, addr, listener, user string, options ...kgo.Opt) *kgo.Client {
 	GinkgoHelper()
-	protocol, dial := fleet.Protocol(s.listener(listener).Protocol), s.Network(prefix).Dialer(netip.MustParseAddr(addr))
-	defaults := []kgo.Opt{kgo.SeedBrokers(strings.Split(s.Bootstrap(listener), ",")...)}
+	protocol := fleet.Protocol(s.listener(listener).Protocol)
+	dial := s.Network(prefix).Dialer(netip.MustParseAddr(addr))
+	seeds := strings.Split(s.Bootstrap(listener), ",")
+	defaults := []kgo.Opt{kgo.SeedBrokers(seeds...)}
 	if protocol.SASL() {
 		defaults = append(defaults, kgo.SASL(plain.Auth{User: user, Pass: s.password(user)}.AsMechanism()))
 		user = Nobody // a SASL client presents no client certificate
@@ -192,7 +195,9 @@ func (s *prefixSource) Socket(family int) (int, error) { return s.network.Socket
 // Addr returns the i-th address of the prefix. It starts over after the last address, or after 65,536 addresses.
 func (s *prefixSource) Addr(i int) netip.Addr {
 	a := s.prefix.Masked().Addr()
-	for range i % (1 << min(s.prefix.Addr().BitLen()-s.prefix.Bits(), 16)) {
+	hostBits := s.prefix.Addr().BitLen() - s.prefix.Bits()
+	addressCount := 1 << min(hostBits, 16)
+	for range i % addressCount {
 		a = a.Next()
 	}
 	return a

@@ -93,7 +93,8 @@ func (s *Stage) Coordinators(ctx context.Context) {
 	for _, coordinatorType := range []int8{0, 1} { // 0 is the group coordinator, 1 the transaction coordinator
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		// Old request versions take one key, and new ones a list.
-		req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = coordinatorType, "any", []string{"any"}
+		req.CoordinatorKey, req.CoordinatorKeys = "any", []string{"any"}
+		req.CoordinatorType = coordinatorType
 		Eventually(func(eventually Gomega) {
 			resp, err := req.RequestWith(ctx, s.client)
 			eventually.Expect(err).NotTo(HaveOccurred())

@@ -56,7 +56,8 @@ func (s *Stage) Held(ctx context.Context) []string {
 			messages = append(messages, fmt.Sprintf("%s holds %d slots, but the stage has only %d connections",
 				listener.ListenerName, listener.Connections, adminConns))
 		}
-		if n := listener.Throttled + listener.Queued; n != 0 || listener.Held != nil {
+		n := listener.Throttled + listener.Queued
+		if n != 0 || listener.Held != nil {
 			messages = append(messages, fmt.Sprintf("%s has %d waiting sockets", listener.ListenerName, n))
 		}
 	}

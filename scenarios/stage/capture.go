@@ -91,7 +91,7 @@ func (c *capture) writePackets() error {
 	header := binary.LittleEndian.AppendUint32(nil, magic)
 	header = binary.LittleEndian.AppendUint16(header, 2) // pcap version 2.4
 	header = binary.LittleEndian.AppendUint16(header, 4)
-	header = append(header, make([]byte, 8)...)
+	header = append(header, make([]byte, 8)...) // two reserved fields
 	header = binary.LittleEndian.AppendUint32(header, snapLength)
 	header = binary.LittleEndian.AppendUint32(header, ethernet)
 	if _, err := out.Write(header); err != nil {
@@ -99,8 +99,11 @@ func (c *capture) writePackets() error {
 	}
 	totalBytes := len(header)
 	writePacket := func(packet []byte) error {
-		now, captured := time.Now(), min(len(packet), snapLength)
-		if totalBytes += 16 + captured; totalBytes > captureLimit {
+		const recordHeaderSize = 16 // bytes: seconds, nanoseconds, captured length and original length
+		now := time.Now()
+		captured := min(len(packet), snapLength)
+		totalBytes += recordHeaderSize + captured
+		if totalBytes > captureLimit {
 			return nil
 		}
 		header = binary.LittleEndian.AppendUint32(header[:0], uint32(now.Unix()))
@@ -149,7 +152,7 @@ func (c *capture) drain(buffer []byte, writePacket func([]byte) error) error {
 // stop ends the capture and returns the content of the pcap file. Later calls return the same result.
 func (c *capture) stop() ([]byte, error) {
 	c.stopOnce.Do(func() {
-		deadlineErr := c.socket.SetReadDeadline(time.Unix(1, 0))
+		deadlineErr := c.socket.SetReadDeadline(time.Unix(1, 0)) // a deadline in the past ends writePackets
 		c.reader.Wait()
 		pcap, err := io.ReadAll(io.NewSectionReader(c.file, 0, captureLimit))
 		c.pcap = pcap

@@ -158,7 +158,7 @@ func (s *Stage) Open(ctx context.Context, plan fleet.Plan) *fleet.Fleet {
 // and its latencies are added to the report.
 func (s *Stage) NewFleet() *fleet.Fleet {
 	GinkgoHelper()
-	return s.NewFleetOf(0)
+	return s.NewFleetOf(0) // the default timeout
 }
 
 // NewFleetOf is like [Stage.NewFleet], but sets the timeout for each step that a client takes, such as connecting or
@@ -289,7 +289,8 @@ func (n *Network) Listen(addr netip.AddrPort) net.Listener {
 	f := os.NewFile(uintptr(fd), "listen")
 	defer func() { Expect(f.Close()).To(Succeed()) }() // net.FileListener duplicates the descriptor
 	Expect(unix.Bind(fd, &unix.SockaddrInet4{Port: int(addr.Port()), Addr: addr.Addr().As4()})).To(Succeed())
-	Expect(unix.Listen(fd, 1024)).To(Succeed())
+	const backlog = 1024
+	Expect(unix.Listen(fd, backlog)).To(Succeed())
 	l, err := net.FileListener(f)
 	Expect(err).NotTo(HaveOccurred())
 	return l

@@ -205,7 +205,9 @@ func (s *Stage) Upgrade(ctx context.Context, level string) Refusal {
 	Expect(err).NotTo(HaveOccurred())
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	update := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-	update.Feature, update.MaxVersionLevel, update.UpgradeType = feature.MetadataVersion, featureLevel, 1
+	update.Feature = feature.MetadataVersion
+	update.MaxVersionLevel = featureLevel
+	update.UpgradeType = 1 // an upgrade, not a downgrade
 	req.FeatureUpdates = append(req.FeatureUpdates, update)
 	resp, err := req.RequestWith(ctx, s.requestor())
 	Expect(err).NotTo(HaveOccurred())
@@ -243,14 +245,18 @@ func (s *Stage) Knock(ctx context.Context, prefix, listener string) error {
 	const timeout = 5 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	c, err := s.Network(prefix).Dialer(netip.Addr{})(ctx, "tcp",
-		fmt.Sprintf("%s:%d", s.node.Name, s.listener(listener).Port))
+	dial := s.Network(prefix).Dialer(netip.Addr{}) // from any of the subnet's addresses
+	c, err := dial(ctx, "tcp", fmt.Sprintf("%s:%d", s.node.Name, s.listener(listener).Port))
 	if err != nil {
 		return err
 	}
 	defer c.Close() //nolint:errcheck // a failed Close does not change the result of the check
-	defer context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })()
-	_, writeErr := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 0))
+	// When ctx ends, a deadline in the past interrupts the write and the read.
+	stopWatching := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })
+	defer stopWatching()
+	const correlationID = 0
+	request := kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), correlationID)
+	_, writeErr := c.Write(request)
 	var size [4]byte
 	_, readErr := io.ReadFull(c, size[:])
 	return errors.Join(writeErr, readErr)
@@ -263,7 +269,8 @@ func (s *Stage) Reach(ctx context.Context, prefix, node string, port uint16) err
 	const timeout = 2 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	c, err := s.Network(prefix).Dialer(netip.Addr{})(ctx, "tcp", fmt.Sprintf("%s:%d", node, port))
+	dial := s.Network(prefix).Dialer(netip.Addr{}) // from any of the subnet's addresses
+	c, err := dial(ctx, "tcp", fmt.Sprintf("%s:%d", node, port))
 	if err != nil {
 		return err
 	}
@@ -275,7 +282,8 @@ func (s *Stage) Reach(ctx context.Context, prefix, node string, port uint16) err
 // responses: Metadata for the topic, DescribeCluster, and FindCoordinator for the consumer group.
 func (s *Stage) Told(ctx context.Context, prefix, listener, user, topic, group string) []string {
 	GinkgoHelper()
-	client := s.Client(prefix, s.Network(prefix).Addr(0).String(), listener, user)
+	firstAddress := s.Network(prefix).Addr(0).String()
+	client := s.Client(prefix, firstAddress, listener, user)
 	defer client.Close()
 	requestor := brokerRequestor{client.Broker(int(s.id))}
 	var addresses []string

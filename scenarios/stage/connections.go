@@ -212,8 +212,8 @@ func (s *Stage) Metrics(ctx context.Context) map[string]float64 {
 	GinkgoHelper()
 	transport := &http.Transport{DialContext: s.adminSubnet.Dialer(netip.Addr{}), DisableKeepAlives: true}
 	defer transport.CloseIdleConnections()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://%s:%d/metrics",
-		s.node.Name, metricsPort), http.NoBody)
+	url := fmt.Sprintf("http://%s:%d/metrics", s.node.Name, metricsPort)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	Expect(err).NotTo(HaveOccurred())
 	resp, err := (&http.Client{Transport: transport}).Do(req)
 	Expect(err).NotTo(HaveOccurred())

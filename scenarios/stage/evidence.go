@@ -73,7 +73,9 @@ func (s *Stage) saveEvidence() {
 // repetitions of a spec apart.
 func evidenceDirName(text, lab string) string {
 	const maxLength = 60
-	name := strings.Trim(regexp.MustCompile(`[^a-z0-9]+`).ReplaceAllString(strings.ToLower(text), "-"), "-")
+	separators := regexp.MustCompile(`[^a-z0-9]+`)
+	name := separators.ReplaceAllString(strings.ToLower(text), "-")
+	name = strings.Trim(name, "-")
 	if len(name) > maxLength {
 		name = strings.TrimRight(name[:maxLength], "-")
 	}
@@ -104,8 +106,8 @@ func (s *Stage) writeEvidence(dir string) error {
 		write(name, append(text, '\n'), err)
 	}
 	spec := CurrentSpecReport()
-	write(specFile, []byte(report.Clean(fmt.Sprintf("%s\n%s\n\n%s\n",
-		spec.FullText(), spec.Failure.Location, spec.Failure.Message))), nil)
+	summary := fmt.Sprintf("%s\n%s\n\n%s\n", spec.FullText(), spec.Failure.Location, spec.Failure.Message)
+	write(specFile, []byte(report.Clean(summary)), nil)
 	s.mu.Lock()
 	var clients []fleet.Record
 	for _, f := range s.fleets {
@@ -127,7 +129,8 @@ func (s *Stage) writeEvidence(dir string) error {
 		write(packetsFile, text, err)
 	}
 	if len(missing) > 0 {
-		write(missingFile, []byte(report.Clean(errors.Join(missing...).Error()+"\n")), nil)
+		errorList := errors.Join(missing...).Error() + "\n"
+		write(missingFile, []byte(report.Clean(errorList)), nil)
 	}
 	return errors.Join(missing...)
 }

@@ -58,16 +58,22 @@ func TestCaptureRecordsPacketsAndLeavesNoFile(t *testing.T) {
 	g.Expect(err).To(MatchError(os.ErrNotExist))
 	g.Expect(binary.LittleEndian.Uint32(text)).To(BeEquivalentTo(0xa1b23c4d))
 	found := 0
-	for records := text[24:]; len(records) > 0; {
+	const fileHeaderSize, recordHeaderSize = 24, 16
+	for records := text[fileHeaderSize:]; len(records) > 0; {
 		capturedLen, originalLen := binary.LittleEndian.Uint32(records[8:]), binary.LittleEndian.Uint32(records[12:])
 		g.Expect(capturedLen).To(And(BeNumerically("<=", snapLength), BeNumerically("<=", originalLen)))
-		packet := records[16 : 16+capturedLen]
-		const ethernet, ipv4, dstPortOffset = 14, 20, 2
-		if len(packet) >= ethernet+ipv4+dstPortOffset+2 && packet[12] == 8 && packet[13] == 0 && packet[ethernet+9] == 6 &&
-			binary.BigEndian.Uint16(packet[ethernet+ipv4+dstPortOffset:]) == port {
+		packet := records[recordHeaderSize : recordHeaderSize+capturedLen]
+		records = records[recordHeaderSize+capturedLen:]
+		const ethernet, ipv4, dstPortOffset = 14, 20, 2 // two header sizes and an offset, in bytes
+		if len(packet) < ethernet+ipv4+dstPortOffset+2 {
+			continue
+		}
+		isIPv4 := packet[12] == 8 && packet[13] == 0 // the EtherType is 0x0800
+		isTCP := packet[ethernet+9] == 6             // the IP protocol number
+		dstPort := binary.BigEndian.Uint16(packet[ethernet+ipv4+dstPortOffset:])
+		if isIPv4 && isTCP && dstPort == port {
 			found++
 		}
-		records = records[16+capturedLen:]
 	}
 	g.Expect(found).To(BeNumerically(">=", 3), "SYN, ACK and FIN to port %d", port)
 	again, err := c.stop()

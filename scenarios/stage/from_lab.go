@@ -36,7 +36,7 @@ func FromLab(ctx context.Context, lab *topology.Lab, progress func(string)) (*St
 	DeferCleanup(s.tearDown, NodeTimeout(teardownTimeout))
 	s.announceLab()
 	for _, name := range lab.ClientBrokers() {
-		b := s
+		b := s // s itself addresses the first broker
 		if len(s.brokers) > 0 {
 			b = &Stage{sharedState: s.sharedState}
 		}
@@ -70,7 +70,8 @@ func (s *Stage) StartWorkers(ctx context.Context, n int) (*fleet.Workers, error)
 		latencies, _ := w.Latencies()
 		attachLatencies("clients", latencies)
 		lost := len(w.Lost()) > 0
-		if err := w.Close(); !lost {
+		err := w.Close()
+		if !lost {
 			Expect(err).NotTo(HaveOccurred())
 		}
 	})
@@ -87,8 +88,8 @@ func (s *Stage) saveWorkerRecords(w *fleet.Workers) {
 	records, recordsErr := w.Records()
 	text, err := json.MarshalIndent(records, "", "  ")
 	dir := filepath.Join(os.Getenv(ReportVariable), s.evidenceDir)
-	err = errors.Join(err, outfile.Write(filepath.Join(dir, clientsFile), append(text, '\n'), 0o644))
-	if err = errors.Join(recordsErr, err); err != nil {
+	writeErr := outfile.Write(filepath.Join(dir, clientsFile), append(text, '\n'), 0o644)
+	if err = errors.Join(recordsErr, err, writeErr); err != nil {
 		GinkgoWriter.Printf("%s is incomplete: %v\n", clientsFile, err)
 	}
 }

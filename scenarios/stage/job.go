@@ -31,10 +31,12 @@ func (s *Stage) Job(ctx context.Context, prefix string, c netlab.Command) *Job {
 	subnet := s.Network(prefix).subnet.Name
 	j := &Job{stdin: writeEnd, ended: make(chan struct{})}
 	started := make(chan *os.Process, 1)
-	c.Stdin, c.Started = readEnd, func(p *os.Process) { started <- p }
+	c.Stdin = readEnd
+	c.Started = func(p *os.Process) { started <- p }
 	go func() {
 		defer close(j.ended)
-		j.err = errors.Join(s.lab.Exec(context.WithoutCancel(ctx), subnet, c), readEnd.Close())
+		execErr := s.lab.Exec(context.WithoutCancel(ctx), subnet, c)
+		j.err = errors.Join(execErr, readEnd.Close())
 	}()
 	DeferCleanup(func(ctx SpecContext) { //nolint:contextcheck // the spec's context has ended when clean-ups run
 		j.Kill()

@@ -92,7 +92,8 @@ func (s *Stage) listAcceptedByKafka(ctx context.Context, f admin.DescribeFilter)
 	rows, err := result.Filter(f)
 	var conns []admin.Connection
 	for i := range rows {
-		if slices.ContainsFunc(s.node.Listeners, func(l topology.Listener) bool { return l.Port == rows[i].Local.Port() }) {
+		hasLocalPort := func(l topology.Listener) bool { return l.Port == rows[i].Local.Port() }
+		if slices.ContainsFunc(s.node.Listeners, hasLocalPort) {
 			conns = append(conns, rows[i].Connection)
 		}
 	}
@@ -114,10 +115,17 @@ func (s *Stage) listKafkaConnections(ctx context.Context, f admin.ListFilter) ([
 	})
 	rows := make([]admin.ClientConnection, len(described))
 	for i := range described {
-		d, r := &described[i], &rows[i]
-		r.NodeID, r.ConnectionID, r.Principal, r.ConnectedSince = d.NodeID, d.ConnectionID, d.Principal, d.ConnectedSince
-		r.ClientAddress, r.ClientPort, r.ListenerName, r.SecurityProtocol = d.ClientAddress, d.ClientPort, d.ListenerName, d.SecurityProtocol
-		r.SoftwareName, r.SoftwareVersion = d.SoftwareName, d.SoftwareVersion
+		conn, row := &described[i], &rows[i]
+		row.NodeID = conn.NodeID
+		row.ConnectionID = conn.ConnectionID
+		row.Principal = conn.Principal
+		row.ConnectedSince = conn.ConnectedSince
+		row.ClientAddress = conn.ClientAddress
+		row.ClientPort = conn.ClientPort
+		row.ListenerName = conn.ListenerName
+		row.SecurityProtocol = conn.SecurityProtocol
+		row.SoftwareName = conn.SoftwareName
+		row.SoftwareVersion = conn.SoftwareVersion
 	}
 	return rows, err
 }
@@ -150,7 +158,8 @@ func (s *Stage) describeKafkaKernel(ctx context.Context) (*protocol.DescribeKern
 	resp.Ports = nil
 	for _, l := range s.node.Listeners {
 		if port := findPort(watchedPorts, int32(l.Port)); port != nil {
-			port.ListenerName, port.Broker = l.Name, countBrokerConnections(port.Port, rows)
+			port.ListenerName = l.Name
+			port.Broker = countBrokerConnections(port.Port, rows)
 			resp.Ports = append(resp.Ports, *port)
 		}
 	}

@@ -51,7 +51,8 @@ func countDescriptors() int {
 func goroutineStacks() map[string]string {
 	buf := make([]byte, 1<<20)
 	for {
-		if n := runtime.Stack(buf, true); n < len(buf) {
+		const allGoroutines = true
+		if n := runtime.Stack(buf, allGoroutines); n < len(buf) {
 			buf = buf[:n]
 			break
 		}

@@ -32,9 +32,10 @@ func describeLockHolder(lock *os.File) string {
 			var opened unix.Stat_t
 			return unix.Stat(path, &opened) == nil && opened.Dev == lockStat.Dev && opened.Ino == lockStat.Ino
 		})
-		if args, err := os.ReadFile("/proc/" + pid + "/cmdline"); err == nil && hasFile { //nolint:gosec // pid has only digits
-			return fmt.Sprintf("PID %s (%s)",
-				pid, commandWithoutFlags(strings.Split(strings.TrimSuffix(string(args), "\x00"), "\x00")))
+		cmdline, err := os.ReadFile("/proc/" + pid + "/cmdline") //nolint:gosec // pid has only digits
+		if err == nil && hasFile {
+			args := strings.Split(strings.TrimSuffix(string(cmdline), "\x00"), "\x00")
+			return fmt.Sprintf("PID %s (%s)", pid, commandWithoutFlags(args))
 		}
 	}
 	return unknown
@@ -45,7 +46,8 @@ func describeLockHolder(lock *os.File) string {
 // as --set may be a secret.
 func commandWithoutFlags(args []string) string {
 	const maxLength = 60
-	plainWord, scenarioFile := regexp.MustCompile(`^[\pL\pN_./][\pL\pN_./-]*$`), regexp.MustCompile(`\.ya?ml$`)
+	plainWord := regexp.MustCompile(`^[\pL\pN_./][\pL\pN_./-]*$`)
+	scenarioFile := regexp.MustCompile(`\.ya?ml$`)
 	var shown []string
 	beforeFlags := true
 	for i, arg := range args {

@@ -22,8 +22,8 @@ func (s *Stage) Reconcile(ctx context.Context) []reconcile.Result {
 	if s.kafkaObserver != nil {
 		return s.reconcileKafka(ctx)
 	}
-	const readings = 2
-	brokers, err := reconcile.Cluster(ctx, s.admin, readings, 0)
+	const readings, pause = 2, 0
+	brokers, err := reconcile.Cluster(ctx, s.admin, readings, pause)
 	i := slices.IndexFunc(brokers, func(b reconcile.Broker) bool { return len(s.brokers) == 1 || b.Node == s.id })
 	Expect(i).To(BeNumerically(">=", 0), "%s did not respond: %v", s.node.Name, err)
 	if len(brokers[i].Listeners) == 0 {

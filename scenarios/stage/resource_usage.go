@@ -56,7 +56,8 @@ func (s *Stage) TimeWait(_ context.Context, prefix, listener string) (broker, cl
 func countTimeWait(ns *netns.Handle, field int, port uint16) int {
 	GinkgoHelper()
 	const stateField, timeWaitState = 3, "06"
-	portSuffix, n := fmt.Sprintf(":%04X", port), 0
+	portSuffix := fmt.Sprintf(":%04X", port)
+	n := 0
 	for line := range strings.Lines(readProcNet(ns, "tcp") + readProcNet(ns, "tcp6")) {
 		fields := strings.Fields(line)
 		if len(fields) > stateField && fields[stateField] == timeWaitState &&

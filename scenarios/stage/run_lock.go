@@ -106,7 +106,7 @@ func acquireRunLock(ctx context.Context, waiting func()) (release func() error, 
 	}
 	locked, err = tryLock(f)
 	switch {
-	case locked || err != nil:
+	case locked || err != nil: // nothing to wait for
 	case limit == noWait:
 		fmt.Fprintf(
 			os.Stderr,
@@ -114,7 +114,8 @@ func acquireRunLock(ctx context.Context, waiting func()) (release func() error, 
 			describeLockHolder(f),
 		)
 	default:
-		locked, err = true, awaitLock(ctx, f, limit, waiting)
+		err = awaitLock(ctx, f, limit, waiting)
+		locked = err == nil
 	}
 	if err != nil {
 		return nil, false, errors.Join(err, f.Close())
@@ -147,15 +148,18 @@ func awaitLock(ctx context.Context, f *os.File, limit time.Duration, waiting fun
 	defer labfeed.SetWaiting("")
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
-	start, holder := time.Now(), describeLockHolder(f)
+	start := time.Now()
+	holder := describeLockHolder(f)
 	fmt.Fprintf(os.Stderr, "waiting for another run on this machine to finish: %s\n", holder)
 	if waiting != nil {
 		waiting()
 	}
-	lastShown, lastPrinted := time.Duration(-1), time.Duration(0)
+	lastShown := time.Duration(-1)  // the waiting time that the web page shows; negative until it shows any
+	lastPrinted := time.Duration(0) // the waiting time in the last message on standard error
 	for time.Since(start) < limit {
 		if waited := time.Since(start).Truncate(time.Second); waited > lastShown {
-			lastShown, holder = waited, describeLockHolder(f) // another waiting run may have taken the lock meanwhile
+			lastShown = waited
+			holder = describeLockHolder(f) // another waiting run may have taken the lock meanwhile
 			labfeed.SetWaiting(fmt.Sprintf("Waiting for another run on this machine to finish: %s. Waited %v.",
 				holder, waited))
 		}

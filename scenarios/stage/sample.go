@@ -36,9 +36,11 @@ func (s *Stage) startSampling() {
 	s.timeline = conntimeline.New(brokers, func(n *topology.Node, dynamic map[string]string) (map[string]string, error) {
 		return observe.NodeConfigs(s.lab, n, dynamic)
 	})
-	interval, source := sampleInterval, "connection table"
+	interval := sampleInterval
+	source := "connection table"
 	if s.kafkaObserver != nil {
-		source, interval = "file descriptors of the process", 3*sampleInterval // listing Kafka's descriptors is slower
+		source = "file descriptors of the process"
+		interval = 3 * sampleInterval // listing Kafka's descriptors is slower
 	}
 	clients := report.Series{Name: "clients", Source: "client records"}
 	ctx, stop := context.WithCancel(context.Background())
@@ -58,7 +60,8 @@ func (s *Stage) startSampling() {
 	})
 	sampling.Go(func() {
 		repeat(ctx, interval, func() {
-			if readings, kernelSource := s.readBrokers(ctx); ctx.Err() == nil {
+			readings, kernelSource := s.readBrokers(ctx)
+			if ctx.Err() == nil {
 				s.timeline.Add(readings, kernelSource)
 			}
 		})
@@ -94,7 +97,8 @@ func (s *Stage) stepMarkers(spec SpecReport) []report.Step {
 	var steps []report.Step
 	for i := range spec.SpecEvents {
 		e := &spec.SpecEvents[i]
-		if at := s.timeline.At(e.TimelineLocation.Time); e.SpecEventType == types.SpecEventByStart && at > 0 {
+		at := s.timeline.At(e.TimelineLocation.Time)
+		if e.SpecEventType == types.SpecEventByStart && at > 0 {
 			steps = append(steps, report.Step{Number: len(steps) + 1, Name: e.Message, At: at})
 		}
 	}
@@ -103,7 +107,8 @@ func (s *Stage) stepMarkers(spec SpecReport) []report.Step {
 	}
 	at := s.timeline.At(spec.Failure.TimelineLocation.Time)
 	if n := len(steps); n > 0 && steps[n-1].At <= at {
-		steps[n-1].Failed, steps[n-1].Until = true, at
+		steps[n-1].Failed = true
+		steps[n-1].Until = at
 		return steps
 	}
 	return append(steps, report.Step{Name: "the spec failed", At: at, Failed: true})

@@ -19,4 +19,8 @@ func ScaleFactor() float64 {
 }
 
 // Scale multiplies a client count by [ScaleFactor] and rounds down. A positive n gives at least 1.
-func Scale(n int) int { return max(min(n, 1), int(float64(n)*ScaleFactor())) }
+func Scale(n int) int {
+	scaled := int(float64(n) * ScaleFactor())
+	lowest := min(n, 1)
+	return max(lowest, scaled)
+}

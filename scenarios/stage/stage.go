@@ -135,7 +135,8 @@ func New(ctx SpecContext, options ...Option) *Stage {
 	})
 
 	setup := settings{config: map[string]topology.Text{}, users: map[string]topology.FileUser{}}
-	Broker(fmt.Sprintf("metrics.listener=0.0.0.0:%d", metricsPort))(&setup)
+	enableMetrics := Broker(fmt.Sprintf("metrics.listener=0.0.0.0:%d", metricsPort))
+	enableMetrics(&setup)
 	for _, option := range options {
 		option(&setup)
 	}
@@ -216,7 +217,7 @@ func (s *Stage) startLab(ctx context.Context, setup *settings) {
 		}
 	}
 	for i, name := range brokerNames {
-		b := s
+		b := s // s itself addresses the first broker
 		if i > 0 {
 			b = &Stage{sharedState: s.sharedState}
 		}
@@ -263,9 +264,10 @@ func (s *Stage) printLogs() {
 // broker responds.
 func (s *Stage) connectAdmin(ctx context.Context) {
 	GinkgoHelper()
+	seeds := strings.Split(s.Bootstrap(s.plaintextListener()), ",")
 	var err error
 	s.client, err = kgo.NewClient(
-		kgo.SeedBrokers(strings.Split(s.Bootstrap(s.plaintextListener()), ",")...),
+		kgo.SeedBrokers(seeds...),
 		kgo.Dialer(s.adminSubnet.Dialer(netip.Addr{})),
 		kgo.ClientID("stage"),
 		admin.Versions(),

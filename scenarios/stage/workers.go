@@ -127,12 +127,13 @@ func openDistributedWorkers(ctx context.Context, address string, plans []fleet.P
 	}
 	waitCtx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("waited for %v", timeout))
 	defer cancel()
-	workerCrew, err := crew.Gather(waitCtx, options, 1)
+	const minWorkers = 1
+	workerCrew, err := crew.Gather(waitCtx, options, minWorkers)
 	if err != nil {
 		return nil, fmt.Errorf("workers at %s: %w", address, err)
 	}
-	DeferCleanup(workerCrew.Close) // clean-ups run in reverse order, so the caller closes the workers first
-	workers, _, err := workerCrew.Give(waitCtx, len(plans))
+	DeferCleanup(workerCrew.Close)                          // clean-ups run in reverse order, so the caller closes the workers first
+	workers, _, err := workerCrew.Give(waitCtx, len(plans)) // assigns a share of the work for each plan
 	if err != nil {
 		return nil, fmt.Errorf("workers at %s: %w", address, err)
 	}
