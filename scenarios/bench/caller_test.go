@@ -52,6 +52,7 @@ func (t *ticketCounter) Put(_ string, session *tls.ClientSessionState) {
 	t.count.Add(1)
 }
 
+// newCaller returns a client for a peer. For a protocol with TLS, the client uses TLS 1.3 with X25519.
 func newCaller(p *peer, protocol fleet.Protocol) *caller {
 	c := &caller{peer: p, tickets: &ticketCounter{}}
 	if protocol.TLS() {
@@ -90,11 +91,13 @@ func (c *caller) open() (conn net.Conn, err error) {
 	return conn, nil
 }
 
-func (c *caller) verify(s tls.ConnectionState, resumes bool) error {
+// verify returns an error unless the handshake used the expected cipher suite, key exchange group and certificate,
+// without a retry. wantResumed says whether the session must have been resumed.
+func (c *caller) verify(s tls.ConnectionState, wantResumed bool) error {
 	wrongAlgorithms := s.CipherSuite != tls.TLS_AES_128_GCM_SHA256 || s.CurveID != c.config.CurvePreferences[0]
-	if wrongAlgorithms || s.HelloRetryRequest || s.DidResume != resumes {
+	if wrongAlgorithms || s.HelloRetryRequest || s.DidResume != wantResumed {
 		return fmt.Errorf("negotiated %s and %v, retried %v, resumed %v; want TLS_AES_128_GCM_SHA256 and %v, no retry, resumed %v",
-			tls.CipherSuiteName(s.CipherSuite), s.CurveID, s.HelloRetryRequest, s.DidResume, c.config.CurvePreferences[0], resumes)
+			tls.CipherSuiteName(s.CipherSuite), s.CurveID, s.HelloRetryRequest, s.DidResume, c.config.CurvePreferences[0], wantResumed)
 	}
 	if len(s.PeerCertificates) != 1 || certificatePEM(s.PeerCertificates[0].Raw) != c.peer.ca {
 		return errors.New("the server did not send exactly the benchmark's certificate")
@@ -154,6 +157,8 @@ func (c *caller) request(conn net.Conn, large bool) error {
 	return kafkaCall(conn, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "bench", ClientSoftwareVersion: "1.0"})
 }
 
+// httpCall sends a raw HTTP request and discards the response. It returns an error unless the status is 200 and the
+// connection stays open.
 func httpCall(conn net.Conn, request string) error {
 	if _, err := io.WriteString(conn, request); err != nil {
 		return err
@@ -170,6 +175,8 @@ func httpCall(conn net.Conn, request string) error {
 	return err
 }
 
+// kafkaCall sends a Kafka request and discards the response, after checking its correlation ID and, for ApiVersions,
+// its error code.
 func kafkaCall(conn net.Conn, req kmsg.Request) error {
 	const correlationID = 7
 	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench"))

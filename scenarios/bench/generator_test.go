@@ -231,6 +231,8 @@ func bareTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 	}
 }
 
+// bareConfig returns a crypto/tls config with the same CA, key exchanges, session resumption and client certificate as
+// g's clients.
 func bareConfig(b *testing.B, g *fleet.Group) *tls.Config {
 	b.Helper()
 	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: g.Target.Addr().String(), CurvePreferences: g.TLS.KeyExchanges()}
@@ -239,19 +241,19 @@ func bareConfig(b *testing.B, g *fleet.Group) *tls.Config {
 		config.ClientSessionCache = tls.NewLRUClientSessionCache(0)
 	}
 	if g.TLS.Certificate != "" {
-		pair, err := tls.X509KeyPair([]byte(g.TLS.Certificate), []byte(g.TLS.Key))
+		keyPair, err := tls.X509KeyPair([]byte(g.TLS.Certificate), []byte(g.TLS.Key))
 		if err != nil {
 			b.Fatal(err)
 		}
-		config.Certificates = []tls.Certificate{pair}
+		config.Certificates = []tls.Certificate{keyPair}
 	}
 	return config
 }
 
 // bareClient connects, sends an encoded request and reads the response, without decoding it.
-func bareClient(to netip.AddrPort, config *tls.Config, request []byte) (*tls.Conn, error) {
+func bareClient(target netip.AddrPort, config *tls.Config, request []byte) (*tls.Conn, error) {
 	dialer := net.Dialer{KeepAlive: -1}
-	raw, err := dialer.Dial("tcp", to.String())
+	raw, err := dialer.Dial("tcp", target.String())
 	if err != nil {
 		return nil, err
 	}
@@ -332,11 +334,11 @@ steps:
 `
 
 // measureScenario runs generatorScenario, and reads the runner's memory when it prints the end of the two named steps.
-func measureScenario(b *testing.B, clients int, rate string) {
+func measureScenario(b *testing.B, clients int, rateField string) {
 	b.Helper()
 	dir := b.TempDir()
 	file := filepath.Join(dir, "generator.yaml")
-	if err := os.WriteFile(file, fmt.Appendf(nil, generatorScenario, clients, rate), 0o600); err != nil {
+	if err := os.WriteFile(file, fmt.Appendf(nil, generatorScenario, clients, rateField), 0o600); err != nil {
 		b.Fatal(err)
 	}
 	runner := &server{cmd: exec.Command(brokerBinary(b), "run", file)}

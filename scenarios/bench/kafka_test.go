@@ -88,6 +88,8 @@ func measureFreedSlots(b *testing.B, p *peer, group fleet.Group) {
 	}
 }
 
+// openAll connects all clients of a group, and fails the benchmark if any client fails. The clients are closed when the
+// benchmark ends.
 func openAll(b *testing.B, group fleet.Group) *fleet.Fleet {
 	b.Helper()
 	f, err := fleet.Open(b.Context(), fleet.Plan{Groups: []fleet.Group{group}, Parallel: 32, Timeout: 5 * time.Minute})

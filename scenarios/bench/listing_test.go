@@ -105,6 +105,8 @@ func listCommand(binary string, broker *server, format string) listing {
 	}
 }
 
+// timeListings calls list as many times as rounds says. It reports the median, lowest and highest duration, and the
+// mean CPU time of the broker and the client.
 func timeListings(b *testing.B, broker *server, rounds int, list listing) {
 	b.Helper()
 	for b.Loop() {

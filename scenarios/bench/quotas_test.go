@@ -48,6 +48,7 @@ type quotaTopic struct {
 	fill              float64 // bytes written to the topic in advance, per second that the run lasts
 }
 
+// quotaLoads returns the loads that the quota benchmark measures. Quotas are in bytes per second.
 func quotaLoads() (loads []quotaLoad) {
 	const fill = 1.25 * defaultQuota
 	var (
@@ -95,6 +96,8 @@ func BenchmarkQuotasBesideKafka(b *testing.B) {
 	}
 }
 
+// quotaClient returns a client of p with this client ID, which by default produces uncompressed batches to the topic.
+// The client is closed when the benchmark ends.
 func quotaClient(b *testing.B, p *peer, id string, topic quotaTopic, options ...kgo.Opt) *kgo.Client {
 	b.Helper()
 	cl, err := kgo.NewClient(append(options, kgo.SeedBrokers(p.addr.String()), kgo.ClientID(id),
@@ -151,15 +154,15 @@ func fillTopic(b *testing.B, p *peer, topic quotaTopic) {
 }
 
 // sustainedRates runs all loads at once and returns their bytes per second, by peer.
-func sustainedRates(b *testing.B, both [2]*peer, loads []quotaLoad) (rates [2][]float64) {
+func sustainedRates(b *testing.B, peers [2]*peer, loads []quotaLoad) (rates [2][]float64) {
 	b.Helper()
 	ctx, stop := context.WithCancel(b.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
-	var moved [2][]deliveries
-	for i, p := range both {
-		moved[i] = make([]deliveries, len(loads))
+	var delivered [2][]deliveries
+	for i, p := range peers {
+		delivered[i] = make([]deliveries, len(loads))
 		for j, l := range loads {
 			for range l.clients {
 				work := produceUntilDone
@@ -169,33 +172,34 @@ func sustainedRates(b *testing.B, both [2]*peer, loads []quotaLoad) (rates [2][]
 					options = []kgo.Opt{kgo.ConsumeTopics(l.topic.name)}
 				}
 				cl := quotaClient(b, p, l.String(), l.topic, options...)
-				running.Go(func() { work(ctx, cl, &moved[i][j]) })
+				running.Go(func() { work(ctx, cl, &delivered[i][j]) })
 			}
 		}
 	}
 	printProgress("warming up for %v", quotaWarmUp())
 	<-time.After(quotaWarmUp())
-	for i := range moved {
-		for j := range moved[i] {
-			moved[i][j].reset()
+	for i := range delivered {
+		for j := range delivered[i] {
+			delivered[i][j].reset()
 		}
 	}
 	printProgress("measuring for %v", quotaMeasureTime())
 	<-time.After(quotaMeasureTime())
-	for i := range moved {
-		for j := range moved[i] {
-			rates[i] = append(rates[i], moved[i][j].rate())
+	for i := range delivered {
+		for j := range delivered[i] {
+			rates[i] = append(rates[i], delivered[i][j].rate())
 		}
 	}
 	return rates
 }
 
-func produceUntilDone(ctx context.Context, cl *kgo.Client, moved *deliveries) {
+// produceUntilDone produces records until ctx ends, and adds each acknowledged record to delivered.
+func produceUntilDone(ctx context.Context, cl *kgo.Client, delivered *deliveries) {
 	value := make([]byte, quotaRecordSize)
 	for ctx.Err() == nil {
 		cl.Produce(ctx, &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
 			if err == nil {
-				moved.add(quotaRecordSize)
+				delivered.add(quotaRecordSize)
 			}
 		})
 	}
@@ -217,6 +221,7 @@ type deliveries struct {
 	bytes       int // bytes received, not counting the first delivery
 }
 
+// add records a delivery of this many bytes. The first delivery only starts the clock.
 func (d *deliveries) add(bytes int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -56,18 +56,18 @@ type scaleReading struct {
 // reportSince reports the rate and the CPU time per connection since an earlier reading.
 func (r *scaleReading) reportSince(b *testing.B, earlier *scaleReading, name string) {
 	b.Helper()
-	n := r.connections - earlier.connections
-	if n <= 0 {
+	newConnections := r.connections - earlier.connections
+	if newConnections <= 0 {
 		b.Fatalf("the %s readings are too close together", name)
 	}
-	var cpu float64
+	var totalMicrosPerConn float64
 	for role, seconds := range r.cpu {
-		each := (seconds - earlier.cpu[role]) / n * 1e6
-		b.ReportMetric(each, fmt.Sprintf("%s-%s-us/conn", name, role))
-		cpu += each
+		microsPerConn := (seconds - earlier.cpu[role]) / newConnections * 1e6
+		b.ReportMetric(microsPerConn, fmt.Sprintf("%s-%s-us/conn", name, role))
+		totalMicrosPerConn += microsPerConn
 	}
-	b.ReportMetric(n/r.at.Sub(earlier.at).Seconds(), name+"-conn/s")
-	b.ReportMetric(cpu, name+"-us/conn")
+	b.ReportMetric(newConnections/r.at.Sub(earlier.at).Seconds(), name+"-conn/s")
+	b.ReportMetric(totalMicrosPerConn, name+"-us/conn")
 }
 
 // watchScenario runs a scenario, and fails the benchmark unless the scenario passes. For each threshold it returns a
@@ -150,6 +150,8 @@ func countEstablished(processes []procfs.Proc) (n float64) {
 	return n
 }
 
+// readProcesses returns a reading with the given connection count, the CPU seconds of the processes of each role, and
+// the resident memory of all processes.
 func readProcesses(roles map[string][]procfs.Proc, connections float64) scaleReading {
 	r := scaleReading{at: time.Now(), connections: connections, cpu: map[string]float64{}}
 	for role, processes := range roles {

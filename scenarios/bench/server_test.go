@@ -225,6 +225,7 @@ func certificatePEM(der []byte) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
+// newCertificate creates a self-signed certificate for 127.0.0.1, and writes it with its key to a PEM key store.
 func newCertificate(b *testing.B, keyType string) certificate {
 	b.Helper()
 	key, err := tlsparams.GenerateKey(keyType)
@@ -260,6 +261,7 @@ func (s *server) makeCertificate(b *testing.B) (store string) {
 	return c.store
 }
 
+// freeAddr returns an address on 127.0.0.1 that nothing listens on.
 func freeAddr(b *testing.B) netip.AddrPort {
 	b.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
