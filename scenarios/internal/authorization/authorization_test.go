@@ -58,19 +58,21 @@ type comparison struct {
 	reference      map[string]results // results of the default Kafka version, keyed by the name of the table's row
 }
 
+// runKafka starts this version of Apache Kafka, and checks the table in internal/aclneeds and the ACL tools against
+// Kafka's results. It stores the results of the default version in c.reference.
 func (c comparison) runKafka(t *testing.T, version string) {
 	t.Helper()
-	k := startKafka(t, version)
-	c.run(t, newClient(t, k.clientAddr), version, func(t *testing.T, row aclneeds.Request, sets []aclSet, observed results) {
+	cluster := startKafka(t, version)
+	c.run(t, newClient(t, cluster.clientAddr), version, func(t *testing.T, row aclneeds.Request, sets []aclSet, observed results) {
 		t.Helper()
 		if version == kafkahome.Default {
 			c.reference[row.String()] = observed
 		}
-		e := kafkaObservation{row: row, sets: sets, observed: observed}
-		e.checkLogs(t, k)
-		e.checkExplain(t)
-		e.checkDiffMatrixAndLint(t)
-		e.checkLogTools(t)
+		observation := kafkaObservation{row: row, sets: sets, observed: observed}
+		observation.checkLogs(t, cluster)
+		observation.checkExplain(t)
+		observation.checkDiffMatrixAndLint(t)
+		observation.checkLogTools(t)
 	})
 }
 

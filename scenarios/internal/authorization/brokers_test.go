@@ -193,6 +193,7 @@ func readNewLogLines(t *testing.T, file *os.File) string {
 	return linesWith(string(text), "Principal = User:u")
 }
 
+// linesWith returns the lines of text that contain part.
 func linesWith(text, part string) string {
 	var lines strings.Builder
 	for line := range strings.Lines(text) {

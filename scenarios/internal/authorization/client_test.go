@@ -34,6 +34,8 @@ type client struct {
 	barriers int
 }
 
+// newClient connects to a broker as the super user, and reads the API versions that the broker advertises. The client's
+// connections are closed when the test ends.
 func newClient(t *testing.T, address string) *client {
 	t.Helper()
 	c := &client{address: address, connections: map[string]net.Conn{}, versions: map[int16]int16{}, topicIDs: map[string]string{}}
@@ -49,6 +51,7 @@ func newClient(t *testing.T, address string) *client {
 	return c
 }
 
+// connection returns the user's connection. On first use, it connects and logs in with SASL/PLAIN.
 func (c *client) connection(t *testing.T, user string) net.Conn {
 	t.Helper()
 	if c.connections[user] == nil {
@@ -130,6 +133,7 @@ func (c *client) parse(t *testing.T, text string) kmsg.Request {
 	return request
 }
 
+// topicID returns a topic's ID, encoded as JSON. It requests the ID from the broker only once.
 func (c *client) topicID(t *testing.T, name string) string {
 	t.Helper()
 	if c.topicIDs[name] == "" {

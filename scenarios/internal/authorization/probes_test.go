@@ -36,6 +36,8 @@ type probe struct {
 	unchecked string // if not empty, the reason why the row is skipped
 }
 
+// readProbes parses testdata/probes.txt, and returns the probes by the name of their row. Each probe is a paragraph: a
+// line with the row's name, followed by lines of the form "KEY VALUE".
 func readProbes(t *testing.T) map[string]*probe {
 	t.Helper()
 	text, err := os.ReadFile("testdata/probes.txt")

@@ -53,6 +53,8 @@ func (s aclSet) with(permission acl.Permission, p aclneeds.Permission) aclSet {
 
 func (s aclSet) without(i int) aclSet { return slices.Delete(slices.Clone(s), i, i+1) }
 
+// queryFor returns the authorizer query in which the sender needs permission p on the resource named "app", or on the
+// cluster.
 func queryFor(p aclneeds.Permission) acl.Query {
 	q := acl.Query{Principal: sender, Client: netip.MustParseAddr("127.0.0.1"), Name: "app"}
 	q.Operation = acl.Operation(p.Operation)
