@@ -39,6 +39,7 @@ const jsHelpers = `var all = s => [...document.querySelectorAll(s)], box = e => 
 	at = (p, f) => { const q = p.getPointAtLength(f * p.getTotalLength()); return new DOMPoint(q.x, q.y).matrixTransform(p.getScreenCTM()) },
 	text = s => all('svg text, .bars span').find(e => e.textContent === s);`
 
+// eval evaluates a JavaScript expression in the open page, with the functions of jsHelpers defined.
 func eval[T any](b *browsertest.Browser, expression string) T {
 	return browsertest.Eval[T](b, jsHelpers+expression)
 }
@@ -57,6 +58,8 @@ func TestReportsInABrowser(t *testing.T) {
 	}
 }
 
+// checkLinks opens a report with a collapsed suite in a window of this width, in pixels. It checks that the summary
+// comes first, that every link has a target, and that a failure's link expands the failed spec.
 func checkLinks(t *testing.T, b *browsertest.Browser, width int64) {
 	t.Helper()
 	g := NewWithT(t)
@@ -79,6 +82,8 @@ func checkLinks(t *testing.T, b *browsertest.Browser, width int64) {
 	g.Expect(eval[int](b, `all('.spec[open]').length`)).To(Equal(1))
 }
 
+// checkText opens a report with all details expanded in a window of this width, in pixels. It checks that HTML from
+// clients is shown as text, that nothing is loaded, and that labels and headings are readable.
 func checkText(t *testing.T, b *browsertest.Browser, width int64) {
 	t.Helper()
 	g := NewWithT(t)
@@ -95,6 +100,8 @@ func checkText(t *testing.T, b *browsertest.Browser, width int64) {
 	}).map(e => e.textContent)`)).To(BeEmpty(), "headings that break inside a word")
 }
 
+// checkHistogram checks that each bar of a histogram is beside its label, with a length proportional to its count.
+// width is the window's width in pixels.
 func checkHistogram(t *testing.T, b *browsertest.Browser, width int64) {
 	t.Helper()
 	counts := map[string]float64{"≤ 200 ms": 100, "≤ 500 ms": 20, "≤ 1 s": 40, "≤ 2 s": 80, "≤ 5 s": 10}
@@ -102,14 +109,16 @@ func checkHistogram(t *testing.T, b *browsertest.Browser, width int64) {
 		{UpTo: 200e3, Count: 100}, {UpTo: 500e3, Count: 20}, {UpTo: 1e6, Count: 40}, {UpTo: 2e6, Count: 80}, {UpTo: 5e6, Count: 10},
 	}}
 	b.Open(savePage(t, &report.Page{Sections: []report.Section{{Latencies: []report.Latency{l}}}}), width)
-	beside := func(label string) float64 { // the length of the bar at the label's height
+	barLength := func(label string) float64 { // the length of the bar at the label's height
 		return eval[float64](b, `all('.bars i').map(box).find(r => r.top < middle(text('`+label+`')).y && middle(text('`+label+`')).y < r.bottom).width`)
 	}
 	for label, count := range counts {
-		NewWithT(t).Expect(100*beside(label)/beside("≤ 200 ms")).To(BeNumerically("~", count, 1.5), label)
+		NewWithT(t).Expect(100*barLength(label)/barLength("≤ 200 ms")).To(BeNumerically("~", count, 1.5), label)
 	}
 }
 
+// checkTimeline checks that a timeline's lines, limits and steps are drawn where the axes say, and that the keyboard
+// shows its tooltips. width is the window's width in pixels.
 func checkTimeline(t *testing.T, b *browsertest.Browser, width int64) {
 	t.Helper()
 	g := NewWithT(t)
