@@ -67,6 +67,7 @@ func (p *progress) update(n int, detail string) {
 	_, _ = fmt.Fprintf(os.Stderr, "%s: %d of %d (%d %%), %s%s\n", p.name, n, p.total, 100*n/p.total, time.Since(p.started).Round(time.Second), detail)
 }
 
+// summary prints the final line, with the total time and a formatted message.
 func (p *progress) summary(format string, args ...any) {
 	_, _ = fmt.Fprintf(os.Stderr, "%s: done in %s: %s\n", p.name, time.Since(p.started).Round(time.Second), fmt.Sprintf(format, args...))
 }

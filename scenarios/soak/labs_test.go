@@ -135,6 +135,7 @@ func killVictim(upCmd *exec.Cmd, labName, victim string) (killed int) {
 	return killed
 }
 
+// countLinks returns the number of this machine's network interfaces.
 func countLinks(t *testing.T) int {
 	t.Helper()
 	names, err := os.ReadDir("/sys/class/net")
