@@ -13,9 +13,12 @@ func (m permissionMasks) union(other permissionMasks) permissionMasks {
 	return permissionMasks{m.allow | other.allow, m.deny | other.deny}
 }
 
+// without returns m with the allow and deny bits of the other masks cleared.
 func (m permissionMasks) without(other permissionMasks) permissionMasks {
 	return permissionMasks{m.allow &^ other.allow, m.deny &^ other.deny}
 }
+
+// contains reports whether every bit of the other masks is also set in m.
 func (m permissionMasks) contains(other permissionMasks) bool { return m.union(other) == m }
 func (m permissionMasks) isEmpty() bool                       { return m == permissionMasks{} }
 
@@ -46,6 +49,7 @@ func (g *aclGroup) masksFor(client netip.Addr) permissionMasks {
 	return g.anyHostMasks.union(g.hosts.masksFor(client))
 }
 
+// has reports whether the group contains b. A nil group contains no ACL.
 func (g *aclGroup) has(b Binding) bool { return g != nil && g.keys.has(newACLKey(b)) }
 
 func (g *aclGroup) isEmpty() bool { return g.keys.len() == 0 }
@@ -160,6 +164,7 @@ func (s *aclKeySet) has(key aclKey) bool {
 	return slices.Contains(s.small, key)
 }
 
+// add adds a key that is not yet in the set. If the slice is full, it first moves all keys to the map.
 func (s *aclKeySet) add(key aclKey) {
 	if s.large == nil && len(s.small) < maxSmallKeys {
 		s.small = append(s.small, key)

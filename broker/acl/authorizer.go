@@ -61,9 +61,10 @@ func (a *Authorizer) isSuperUser(principal string) bool {
 const probeResourceName = "hardcode"
 
 // AuthorizeByType reports whether a principal may perform op on at least one resource of type t. An idempotent producer
-// needs this for WRITE on topics. It follows Kafka's Authorizer.authorizeByResourceType, as corrected by KAFKA-20816:
-// it first authorizes a resource with a made-up name. If that is denied, it searches the ACLs whose operation is op or
-// ALL. That search ignores implied operations, so an ACL for READ does not count for DESCRIBE.
+// needs this for WRITE on topics. The method follows Kafka's Authorizer.authorizeByResourceType, with the fix for
+// KAFKA-20816: it first authorizes a resource with a made-up name. If that resource is denied, the method searches the
+// ACLs whose operation is op or ALL. The search ignores implied operations, so an ACL for READ does not count for
+// DESCRIBE.
 func (a *Authorizer) AuthorizeByType(principal string, client netip.Addr, op Operation, t ResourceType) bool {
 	if a.Authorize(Query{Principal: principal, Client: client, Operation: op, Type: t, Name: probeResourceName}) {
 		return true

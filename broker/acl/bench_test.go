@@ -17,6 +17,7 @@ type workload struct {
 	query func(r *rand.Rand, n int) Query
 }
 
+// topicACL returns an ACL on a topic pattern for the principal "User:u<user>".
 func topicACL(name string, kind PatternType, user int, host string, op Operation, p Permission) Binding {
 	return Binding{Pattern{Topic, name, kind}, fmt.Sprintf("User:u%d", user), host, op, p}
 }
@@ -164,6 +165,7 @@ func BenchmarkIndex(b *testing.B) {
 	}
 }
 
+// liveHeapBytes runs the garbage collector and returns the size of the heap objects that remain.
 func liveHeapBytes() int64 {
 	runtime.GC()
 	var m runtime.MemStats

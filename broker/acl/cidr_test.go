@@ -150,6 +150,7 @@ func TestParseCIDRAgreesWithKafka(t *testing.T) {
 	}
 }
 
+// describeParseResult returns the text of the error or, if err is nil, the text of the range.
 func describeParseResult(p netip.Prefix, err error) string {
 	if err != nil {
 		return err.Error()

@@ -73,6 +73,7 @@ const (
 // enumNames holds the names of an enumeration's values, indexed by code. The name at index 0 is UNKNOWN.
 type enumNames []string
 
+// name returns the name for a code, or UNKNOWN if the code is out of range.
 func (e enumNames) name(code int8) string {
 	if code < 0 || int(code) >= len(e) {
 		return e[0]

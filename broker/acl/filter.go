@@ -61,7 +61,7 @@ func (f Filter) matchesPattern(p Pattern) bool {
 }
 
 // Covers reports whether the pattern applies to the resource with the given name. The wildcard "*" does not cover
-// longer names that start with an asterisk, such as a group named "*a". For those names, Kafka's authorizer treats the
+// longer names that start with an asterisk, such as a group named "*a". For such a name, Kafka's authorizer treats the
 // wildcard as an ordinary literal (StandardAuthorizerData.checkSection).
 func (p Pattern) Covers(name string) bool {
 	if p.Kind == Prefixed {

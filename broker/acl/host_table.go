@@ -144,8 +144,8 @@ func (t *hostTable) masksFor(client netip.Addr) permissionMasks {
 }
 
 // add records that one ACL allows or denies the operation in masks for a host, which must be a zonedHost or a
-// rangeHost. If another ACL has set the same bit for the same range, it only counts a duplicate. When rangeList is
-// full, it moves all ranges to rangeTable.
+// rangeHost. If another ACL has set the same bit for the same range, add only counts a duplicate. When rangeList is
+// full, add moves all ranges to rangeTable.
 func (t *hostTable) add(host parsedHost, masks permissionMasks) {
 	if host.kind == zonedHost {
 		if t.zoned == nil {
@@ -181,6 +181,7 @@ func (t *hostTable) add(host parsedHost, masks permissionMasks) {
 	t.rangeTable.add(host.prefix, masks)
 }
 
+// indexInRangeList returns the index of the range p in rangeList, or -1 if p is not listed.
 func (t *hostTable) indexInRangeList(p netip.Prefix) int {
 	return slices.IndexFunc(t.rangeList, func(entry rangeMasks) bool { return entry.prefix == p })
 }

@@ -15,8 +15,8 @@ import (
 // ACLs are indexed by resource type, pattern, principal and host, in that order. Each host maps to bit masks of the
 // allowed and denied operations, so one address lookup evaluates all ACLs of a pattern and a principal.
 type Index struct {
-	// writeMu serializes changes. Holding it is also enough to read the whole index. Scans take it instead of mu, so
-	// that they do not block decisions.
+	// writeMu serializes changes. A goroutine that holds writeMu may also read the whole index. Scans lock writeMu
+	// instead of mu, so that they do not block decisions.
 	writeMu sync.Mutex
 	// mu guards the data that decisions read. Writers also hold writeMu, and lock mu for at most one ACL at a time.
 	mu      sync.RWMutex
@@ -136,6 +136,7 @@ func (x *Index) findGroup(b Binding) *aclGroup {
 	return p.byPrincipal[x.principals[b.Principal]]
 }
 
+// get returns the ACLs of exactly the pattern p, or nil if there are none.
 func (t *patternTable) get(p Pattern) *patternACLs {
 	if p.Kind == Prefixed {
 		return t.prefixed.get(p.Name)
@@ -310,8 +311,8 @@ func (t *patternTable) visitCovering(name string, yield func(*patternACLs) bool)
 
 // allowsAnyResource reports whether the ACLs let a principal perform op on at least one resource of the given type.
 // Only ACLs whose operation is op or ALL count. If such an ACL on the wildcard name "*" matches the client, the
-// wildcard alone decides. Otherwise it searches for an allowed pattern that is not itself denied and whose name does
-// not start with a denied prefix.
+// wildcard alone decides. Otherwise the method searches for an allowed pattern that is not itself denied and whose name
+// does not start with a denied prefix.
 func (x *Index) allowsAnyResource(principal string, client netip.Addr, op Operation, resourceType ResourceType) bool {
 	x.mu.RLock()
 	defer x.mu.RUnlock()

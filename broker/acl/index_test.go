@@ -17,8 +17,10 @@ import (
 // ranges.
 type generator struct{ *rand.Rand }
 
+// pick returns one of the choices at random.
 func pick[T any](g generator, choices ...T) T { return choices[g.IntN(len(choices))] }
 
+// name returns a random resource name, joined from a few fragments so that names often share a prefix.
 func (g generator) name() string {
 	return pick(g, "", "a", "b", "ab", "-") + pick(g, "", "a", "b", "ab", "-") + pick(g, "", "a", "-b") + pick(g, "a", "b", "*", "hardcode")
 }
@@ -27,6 +29,7 @@ func (g generator) principal() string {
 	return pick(g, "User:a", "User:b", "User:A", "Group:a", "User:*", "Group:*", "User:CN=x,O=y")
 }
 
+// addr returns a random client address from a small pool: IPv4, IPv4-mapped, link-local with a zone, or global IPv6.
 func (g generator) addr() netip.Addr {
 	switch g.IntN(8) {
 	case 0, 1, 2:
@@ -39,6 +42,8 @@ func (g generator) addr() netip.Addr {
 	return netip.MustParseAddr(fmt.Sprintf("2001:db8:%x::%x", g.IntN(2), g.IntN(64)))
 }
 
+// host returns a random ACL host: the wildcard, an exact address, a text that is no address, or a CIDR range in one of
+// several spellings.
 func (g generator) host() string {
 	a := g.addr()
 	switch g.IntN(8) {
@@ -65,6 +70,7 @@ func (g generator) host() string {
 	return netip.PrefixFrom(a, bits).Masked().String()
 }
 
+// binding returns a random ACL. A value that is listed twice is picked twice as often.
 func (g generator) binding() Binding {
 	b := Binding{
 		Pattern:    Pattern{pick(g, Topic, Topic, Group), g.name(), pick(g, Literal, Prefixed)},
@@ -76,6 +82,7 @@ func (g generator) binding() Binding {
 	return b
 }
 
+// query returns a random query. Topics are picked twice as often as groups.
 func (g generator) query() Query {
 	return Query{
 		Principal: g.principal(), Client: g.addr(), Type: pick(g, Topic, Topic, Group), Name: g.name(),
@@ -86,19 +93,19 @@ func (g generator) query() Query {
 func TestDecisionsMatchTheReferenceAuthorizer(t *testing.T) {
 	t.Parallel()
 	const queries = 1000
-	sets := uint64(100)
+	policyCount := uint64(100)
 	if testenv.Race {
-		sets = 10 // fewer sets suffice: the test cannot race, and "make unit" also runs it without the race detector
+		policyCount = 10 // fewer sets suffice: the test cannot race, and "make unit" also runs it without the race detector
 	}
-	for seed := range sets {
+	for seed := range policyCount {
 		g := generator{rand.New(rand.NewPCG(seed, 1))}
 		x, ref := NewIndex(), &referenceAuthorizer{acls: map[Binding]struct{}{}, ranges: map[string]netip.Prefix{}, allowEveryone: g.IntN(2) == 0}
 		if g.IntN(3) == 0 {
 			ref.superUsers = map[string]struct{}{g.principal(): {}}
 		}
 		a := &Authorizer{Index: x, SuperUsers: ref.superUsers, AllowEveryone: ref.allowEveryone}
-		size := []int{1, 5, 40, 400, 3000}[seed%5]
-		for range size {
+		aclCount := []int{1, 5, 40, 400, 3000}[seed%5]
+		for range aclCount {
 			b := g.binding()
 			x.Add(b)
 			ref.acls[b] = struct{}{}
@@ -195,13 +202,13 @@ func TestDecisionsContinueDuringABulkLoad(t *testing.T) {
 func TestTwoSpellingsOfARangeAreTwoACLs(t *testing.T) {
 	t.Parallel()
 	// with 0 extra ranges hostTable uses its rangeList, and with 20 its rangeTable
-	for _, ranges := range []int{0, 20} {
+	for _, extraRanges := range []int{0, 20} {
 		x := NewIndex()
 		a := &Authorizer{Index: x}
 		rule := func(host string) Binding {
 			return Binding{Pattern{Topic, "t", Literal}, "User:a", host, Read, Allow}
 		}
-		for i := range ranges {
+		for i := range extraRanges {
 			x.Add(rule(fmt.Sprintf("172.16.%d.0/24", i)))
 		}
 		q := Query{"User:a", netip.MustParseAddr("10.0.0.9"), Read, Topic, "t"}
@@ -209,12 +216,12 @@ func TestTwoSpellingsOfARangeAreTwoACLs(t *testing.T) {
 		for _, host := range []string{"10.0.0.5/8", "10.0.0.0/8", "10.0.0.9"} {
 			x.Remove(rule(host))
 			if !a.Authorize(q) {
-				t.Errorf("%d more ranges: after removing %s the others allow nothing", ranges, host)
+				t.Errorf("%d more ranges: after removing %s the others allow nothing", extraRanges, host)
 			}
 		}
 		x.Remove(rule("010.0.0.0/08"))
 		if a.Authorize(q) {
-			t.Errorf("%d more ranges: all spellings are removed, and still allowed", ranges)
+			t.Errorf("%d more ranges: all spellings are removed, and still allowed", extraRanges)
 		}
 	}
 }
@@ -282,19 +289,19 @@ func TestADecisionIsFarFasterThanALinearScan(t *testing.T) {
 	}
 	// The goal is to be 1,000 times as fast as a linear scan of a million ACLs. To be quick, the test uses a tenth of
 	// the ACLs and expects a tenth of the speedup.
-	const n, ratio = 100_000, 100
+	const aclCount, minSpeedup = 100_000, 100
 	for _, load := range workloads()[:3] {
-		acls := load.acls(n)
+		acls := load.acls(aclCount)
 		a := &Authorizer{Index: NewIndex()}
 		a.Index.Add(acls...)
-		queries := randomQueries(load, n)
+		queries := randomQueries(load, aclCount)
 		began := time.Now()
 		for _, q := range queries {
 			a.Authorize(q)
 		}
 		nsPerDecision := float64(time.Since(began).Nanoseconds()) / float64(len(queries))
-		if linear := timeLinearScan(acls, queries[:20]); linear < ratio*nsPerDecision {
-			t.Errorf("%s: %.0f ns a decision, %.0f ns by looking at each of %d rules: not %d times as fast", load.name, nsPerDecision, linear, n, ratio)
+		if nsPerScan := timeLinearScan(acls, queries[:20]); nsPerScan < minSpeedup*nsPerDecision {
+			t.Errorf("%s: %.0f ns a decision, %.0f ns by looking at each of %d rules: not %d times as fast", load.name, nsPerDecision, nsPerScan, aclCount, minSpeedup)
 		}
 	}
 }
@@ -304,14 +311,14 @@ func TestAWideRangeCostsNoMoreThanANarrowOne(t *testing.T) {
 	if testenv.Race {
 		t.Skip("it measures, which the race detector is in the way of")
 	}
-	const n, times = 100_000, 50
+	const aclCount, repetitions = 100_000, 50
 	x := NewIndex()
-	for i := range n {
+	for i := range aclCount {
 		x.Add(topicACL("t", Literal, 1, address(i*2).String()+"/32", Read, Allow))
 	}
-	cost := func(hosts ...string) float64 {
+	nsPerAddAndRemove := func(hosts ...string) float64 {
 		began := time.Now()
-		for range times {
+		for range repetitions {
 			for _, h := range hosts {
 				x.Add(topicACL("t", Literal, 1, h, Read, Deny))
 			}
@@ -319,11 +326,11 @@ func TestAWideRangeCostsNoMoreThanANarrowOne(t *testing.T) {
 				x.Remove(topicACL("t", Literal, 1, h, Read, Deny))
 			}
 		}
-		return float64(time.Since(began).Nanoseconds()) / float64(times*len(hosts))
+		return float64(time.Since(began).Nanoseconds()) / float64(repetitions*len(hosts))
 	}
-	narrow := cost("10.0.0.1/32", "10.0.1.1/32", "10.0.2.1/32")
+	narrow := nsPerAddAndRemove("10.0.0.1/32", "10.0.1.1/32", "10.0.2.1/32")
 	// The factor 50 allows for noise. Updating all 100,000 subranges would cost many thousand times as much.
-	if wide := cost("10.0.0.0/9", "10.0.0.0/8", "0.0.0.0/0"); wide > 50*narrow {
+	if wide := nsPerAddAndRemove("10.0.0.0/9", "10.0.0.0/8", "0.0.0.0/0"); wide > 50*narrow {
 		t.Errorf("%.0f ns to add and remove a wide range, %.0f ns for a narrow one", wide, narrow)
 	}
 }
@@ -337,7 +344,7 @@ func timeLinearScan(acls []Binding, queries []Query) float64 {
 	}
 	began := time.Now()
 	for _, q := range queries {
-		allows, denies, client := allowingOperations(q.Operation), denyingOperations(q.Operation), normalizeAddr(q.Client)
+		allowingOps, denyingOps, client := allowingOperations(q.Operation), denyingOperations(q.Operation), normalizeAddr(q.Client)
 		denied := false
 		for i := range acls {
 			b := &acls[i]
@@ -348,7 +355,7 @@ func timeLinearScan(acls []Binding, queries []Query) float64 {
 				continue
 			}
 			m := b.Permission.masksFor(b.Operation)
-			denied = denied || m.deny&denies != 0 || m.allow&allows == 0
+			denied = denied || m.deny&denyingOps != 0 || m.allow&allowingOps == 0
 		}
 		runtime.KeepAlive(denied)
 	}

@@ -5,6 +5,7 @@ import "github.com/brokerlab/brokerlab/internal/aclneeds"
 // operationMask is a set of operations, in which bit n stands for the operation with code n.
 type operationMask uint16
 
+// newOperationMask returns the set of the given operations.
 func newOperationMask(ops ...Operation) (m operationMask) {
 	for _, o := range ops {
 		m |= 1 << o

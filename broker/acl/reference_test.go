@@ -15,6 +15,7 @@ type referenceAuthorizer struct {
 	ranges        map[string]netip.Prefix // caches the parsed CIDR hosts
 }
 
+// authorize is the reference for [Authorizer.Authorize].
 func (r *referenceAuthorizer) authorize(q Query) bool {
 	if _, ok := r.superUsers[q.Principal]; ok {
 		return true
@@ -66,6 +67,8 @@ func covers(b Binding, name string) bool {
 	return len(b.Name) <= len(name) && name[:len(b.Name)] == b.Name
 }
 
+// matchesClient reports whether the principal and the host of b match the query's client. No ACL matches a user who is
+// really named "*".
 func (r *referenceAuthorizer) matchesClient(b Binding, q Query) bool {
 	if q.Principal == "User:*" || (b.Principal != q.Principal && b.Principal != "User:*") {
 		return false
@@ -84,6 +87,7 @@ func (r *referenceAuthorizer) matchesClient(b Binding, q Query) bool {
 	return p.Contains(q.Client.Unmap().WithZone(""))
 }
 
+// implyingOperations returns the operations for which an ALLOW ACL permits o.
 func implyingOperations(o Operation) []Operation {
 	switch o {
 	case Describe:
