@@ -61,6 +61,7 @@ func (r Range) Prefixes() []netip.Prefix {
 	return prefixes
 }
 
+// prefixToRange returns the first and the last address of a CIDR range.
 func prefixToRange(p netip.Prefix) Range { return Range{p.Masked().Addr(), cidr.Last(p)} }
 
 // mergeRanges sorts ranges in place, IPv4 first, and returns them with overlapping and adjacent ranges merged.

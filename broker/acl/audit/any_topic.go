@@ -82,8 +82,8 @@ func (d *differ) affectedWriters(hosts map[string][]parsedHost) []string {
 			continue
 		}
 		maps.Copy(affected, principals)
-		_, hasWildcard := principals[acl.Everybody]
-		affectsAll = affectsAll || hasWildcard || d.usesAllowEveryone
+		_, hasWildcardPrincipal := principals[acl.Everybody]
+		affectsAll = affectsAll || hasWildcardPrincipal || d.usesAllowEveryone
 	}
 	if affectsAll {
 		affected[SomebodyElse] = struct{}{}

@@ -17,8 +17,10 @@ import (
 // and many spellings of hosts.
 type generator struct{ *rand.Rand }
 
+// pick returns one of the choices at random.
 func pick[T any](g generator, choices ...T) T { return choices[g.IntN(len(choices))] }
 
+// addr returns a random client address from a small pool: link-local with or without a zone, global IPv6, or IPv4.
 func (g generator) addr() netip.Addr {
 	switch g.IntN(8) {
 	case 0:
@@ -31,6 +33,7 @@ func (g generator) addr() netip.Addr {
 	return netip.AddrFrom4([4]byte{10, 0, byte(g.IntN(2)), byte(g.IntN(64))})
 }
 
+// host returns a random ACL host: the wildcard, a text that matches no client, an exact address, or a small CIDR range.
 func (g generator) host() string {
 	a := g.addr()
 	switch g.IntN(10) {
@@ -46,6 +49,7 @@ func (g generator) host() string {
 	return netip.PrefixFrom(plain, max(plain.BitLen()-g.IntN(8), 0)).String()
 }
 
+// binding returns a random ACL. A value that is listed twice is picked twice as often.
 func (g generator) binding() acl.Binding {
 	return acl.Binding{
 		Pattern:   acl.Pattern{Type: pick(g, acl.Topic, acl.Topic, acl.Group), Name: pick(g, "a", "ab", "abc", "b", "*"), Kind: pick(g, acl.Literal, acl.Prefixed)},
@@ -54,6 +58,8 @@ func (g generator) binding() acl.Binding {
 	}
 }
 
+// policy returns a random policy with up to n distinct ACLs. AllowEveryone and a super user each occur in a quarter of
+// the policies.
 func (g generator) policy(n int) *Policy {
 	p := &Policy{AllowEveryone: g.IntN(4) == 0}
 	seen := map[acl.Binding]bool{}
@@ -69,6 +75,7 @@ func (g generator) policy(n int) *Policy {
 	return p
 }
 
+// query returns a random query for an operation that Kafka checks on the query's resource type.
 func (g generator) query() acl.Query {
 	q := acl.Query{
 		Principal: pick(g, "User:a", "User:b", "User:c", "User:z"), Client: g.addr(), Type: pick(g, acl.Topic, acl.Group),
@@ -89,15 +96,15 @@ func TestDiffFindsEveryDecisionThatChanges(t *testing.T) {
 	}
 	for seed := range seedCount {
 		g := generator{rand.New(rand.NewPCG(seed, 2))}
-		a, b := g.policy(1+g.IntN(30)), g.policy(1+g.IntN(30))
+		oldPolicy, newPolicy := g.policy(1+g.IntN(30)), g.policy(1+g.IntN(30))
 		if seed%3 == 0 { // for every third seed, the second policy is the first plus one ACL
-			b = &Policy{Rules: append(slices.Clone(a.Rules), g.binding()), SuperUsers: a.SuperUsers, AllowEveryone: a.AllowEveryone}
+			newPolicy = &Policy{Rules: append(slices.Clone(oldPolicy.Rules), g.binding()), SuperUsers: oldPolicy.SuperUsers, AllowEveryone: oldPolicy.AllowEveryone}
 		}
-		changes, err := Diff(a, b, nil)
+		changes, err := Diff(oldPolicy, newPolicy, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		before, after, patterns := a.Authorizer(), b.Authorizer(), newPatternIndex(a, b)
+		before, after, patterns := oldPolicy.Authorizer(), newPolicy.Authorizer(), newPatternIndex(oldPolicy, newPolicy)
 		for _, c := range changes {
 			if c.Resource.Name == AtLeastOne {
 				allowedBefore, allowedAfter := before.AuthorizeByType(c.Principal, c.Witness, acl.Write, acl.Topic), after.AuthorizeByType(c.Principal, c.Witness, acl.Write, acl.Topic)
@@ -119,13 +126,13 @@ func TestDiffFindsEveryDecisionThatChanges(t *testing.T) {
 			if allowedBefore != allowedAfter && !slices.ContainsFunc(changes, func(c Change) bool {
 				return c.Resource.Name == AtLeastOne && (c.Principal == q.Principal || c.Principal == SomebodyElse) && containsClient(c.Ranges, q.Client) && allowedAfter == (len(c.Allowed) == 1)
 			}) {
-				t.Fatalf("seed %d: whether %s may write to a topic from %s changes, which is in none of %d changes\na: %v\nb: %v", seed, q.Principal, q.Client, len(changes), a.Rules, b.Rules)
+				t.Fatalf("seed %d: whether %s may write to a topic from %s changes, which is in none of %d changes\na: %v\nb: %v", seed, q.Principal, q.Client, len(changes), oldPolicy.Rules, newPolicy.Rules)
 			}
 			if before.Authorize(q) == after.Authorize(q) {
 				continue
 			}
 			if !slices.ContainsFunc(changes, func(c Change) bool { return changeCoversQuery(c, q, patterns) }) {
-				t.Fatalf("seed %d: the decision about %+v changes, which is in none of %d changes\na: %v\nb: %v", seed, q, len(changes), a.Rules, b.Rules)
+				t.Fatalf("seed %d: the decision about %+v changes, which is in none of %d changes\na: %v\nb: %v", seed, q, len(changes), oldPolicy.Rules, newPolicy.Rules)
 			}
 		}
 	}

@@ -31,6 +31,7 @@ type changeEffect struct {
 	key string
 }
 
+// effect returns the key by which changes are grouped and compared. See [changeEffect].
 func (c *Change) effect() changeEffect {
 	return changeEffect{
 		c.Principal, c.Resource.Type, c.Resource.Name == AtLeastOne,

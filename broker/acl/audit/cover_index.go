@@ -100,8 +100,8 @@ func (x *coverIndex) enclosingPatterns(p acl.Pattern) []acl.Pattern {
 	return kept
 }
 
-// visitCovering calls yield for each ACL whose host is at least as wide as h. It stops and returns false if yield
-// returns false.
+// visitCovering calls yield with the index of each ACL whose host is at least as wide as the given host. It stops and
+// returns false if yield returns false.
 func (t *hostTable) visitCovering(host parsedHost, yield func(int) bool) bool {
 	yieldAll := func(acls []int) bool {
 		for _, i := range acls {

@@ -99,12 +99,12 @@ type differ struct {
 }
 
 // findChangedACLs returns, by pattern, the principals that have an ACL in only one of the two policies.
-func findChangedACLs(a, b *Policy) map[acl.Pattern]map[string]struct{} {
-	policyBits := make(map[acl.Binding]uint8, len(a.Rules))
-	for _, binding := range a.Rules {
+func findChangedACLs(oldPolicy, newPolicy *Policy) map[acl.Pattern]map[string]struct{} {
+	policyBits := make(map[acl.Binding]uint8, len(oldPolicy.Rules))
+	for _, binding := range oldPolicy.Rules {
 		policyBits[binding] |= 1
 	}
-	for _, binding := range b.Rules {
+	for _, binding := range newPolicy.Rules {
 		policyBits[binding] |= 2
 	}
 	differing := map[acl.Pattern]map[string]struct{}{}

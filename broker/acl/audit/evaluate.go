@@ -19,6 +19,8 @@ type evaluator struct {
 	evaluations int
 }
 
+// newEvaluator returns an evaluator for a policy. It builds a second authorizer for Kafka before 4.4 only if the
+// options ask for that comparison and the policy has a valid CIDR host.
 func newEvaluator(p *Policy, o MatrixOptions) *evaluator {
 	e := &evaluator{MatrixOptions: o, patternIndex: newPatternIndex(p), authorizer: p.Authorizer()}
 	if o.Before44 && slices.ContainsFunc(p.Rules, acl.Binding.HasRange) {
@@ -44,7 +46,8 @@ func (e *evaluator) selectedResources() []Resource {
 	})
 }
 
-// minPairCount returns a lower bound on the number of pairs of a resource and a principal that has ACLs on it.
+// minPairCount returns a lower bound on the number of (resource, principal) combinations in which the principal has
+// ACLs on the resource.
 func (e *evaluator) minPairCount(resources []Resource) (count int) {
 	for _, r := range resources {
 		principalCount := 0
@@ -75,7 +78,9 @@ type classResult struct {
 
 func (r classResult) allowedSince44() int32  { return r.allowed }
 func (r classResult) allowedBefore44() int32 { return r.before44 }
-func (r classResult) differs() bool          { return r.allowed != r.before44 }
+
+// differs reports whether Kafka before 4.4 allows other operations than Kafka 4.4.
+func (r classResult) differs() bool { return r.allowed != r.before44 }
 
 // evaluate returns the operations that a principal may perform on r, for each address class. The patterns parameter
 // lists the patterns that cover r. It returns [ErrTooMany] once the evaluator has exceeded maxDecisions.

@@ -9,9 +9,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/principal/cidr"
 )
 
-// Proof describes the check that rewritten ACLs match the same clients as the originals. Groups is the number of groups
-// of ACLs that differ only in their host. Addresses is the number of addresses that were checked in all groups: those
-// at and next to the boundaries of the old and the new hosts.
+// Proof describes the check that ACLs match the same clients after their hosts were rewritten as before. Groups is the
+// number of groups of ACLs that differ only in their host. Addresses is the total number of addresses that were
+// checked: the addresses at and next to the boundaries of the old and the new hosts.
 type Proof struct {
 	Groups    int
 	Addresses int
@@ -103,6 +103,7 @@ func foldHosts(texts []string) []string {
 	return append(hosts, unmatchable...)
 }
 
+// rangesContain reports whether one of the ranges contains the address.
 func rangesContain(ranges []Range, a netip.Addr) bool {
 	for _, r := range ranges {
 		if r.First.BitLen() == a.BitLen() && r.First.Compare(a) <= 0 && a.Compare(r.Last) <= 0 {

@@ -131,6 +131,7 @@ type linter struct {
 	findings []Finding
 }
 
+// report adds a finding for the ACL with the given index. The suggestion may be empty.
 func (l *linter) report(code Code, index int, text, suggestion string) {
 	l.findings = append(l.findings, Finding{code, index, text, suggestion})
 }
@@ -251,8 +252,8 @@ func (l *linter) checkHost(i int) {
 	}
 }
 
-// cidrAdvice takes a suggestion that uses CIDR ranges, and returns it if the cluster can use ranges. Otherwise it
-// returns the advice to write exact hosts. An empty suggestion stays empty.
+// cidrAdvice returns a suggestion that uses CIDR ranges unchanged if the cluster can use ranges. Otherwise it returns
+// the advice to write exact hosts. An empty suggestion stays empty.
 func (l *linter) cidrAdvice(suggestion string) string {
 	if l.NoCIDRAdvice && suggestion != "" {
 		return exactHostsAdvice
@@ -354,9 +355,9 @@ func (l *linter) diagnoseHost(text string) (code Code, problem, suggestion strin
 			l.suggestSpelling(netip.PrefixFrom(normalized, normalized.BitLen()))
 	}
 	if first, last, ok := strings.Cut(trimmed, "-"); ok {
-		firstAddr, errA := netip.ParseAddr(strings.TrimSpace(first))
-		lastAddr, errB := netip.ParseAddr(strings.TrimSpace(last))
-		if errA == nil && errB == nil && firstAddr.BitLen() == lastAddr.BitLen() && firstAddr.Compare(lastAddr) <= 0 {
+		firstAddr, firstErr := netip.ParseAddr(strings.TrimSpace(first))
+		lastAddr, lastErr := netip.ParseAddr(strings.TrimSpace(last))
+		if firstErr == nil && lastErr == nil && firstAddr.BitLen() == lastAddr.BitLen() && firstAddr.Compare(lastAddr) <= 0 {
 			return HostRange, "never matches: Kafka has no first-last form of hosts",
 				l.cidrAdvice(formatPrefixes(Range{firstAddr, lastAddr}.Prefixes()))
 		}
@@ -463,7 +464,8 @@ func (l *linter) checkCovered(i int) {
 		switch {
 		case j == i:
 		case covering.Permission == acl.Deny && b.Permission == acl.Allow:
-			// Name the DENY that overrides the ACL's own operation or, failing that, the last that adds to deniedOps.
+			// Choose the DENY that the finding names: the first that overrides the ACL's own operation or, if none
+			// does, the last that adds to deniedOps.
 			if overlap&^deniedOps != 0 && deniedOps&operationBit == 0 {
 				denyIndex = j
 			}
@@ -490,7 +492,7 @@ func (l *linter) checkCovered(i int) {
 }
 
 // isImplied reports whether b allows DESCRIBE or DESCRIBE_CONFIGS, and an otherwise identical ACL allows an operation
-// that implies it.
+// that implies b's operation.
 func (l *linter) isImplied(b acl.Binding) bool {
 	describes := b.Operation == acl.Describe || b.Operation == acl.DescribeConfigs
 	if b.Permission != acl.Allow || !describes {
@@ -568,6 +570,7 @@ func (l *linter) checkHostGroups() {
 // exact host is counted twice. Hosts that match no client are not counted.
 type hostCounts struct{ wildcard, exact, v4, v6 int }
 
+// countHosts counts the hosts by kind and by address family. See [hostCounts].
 func countHosts(hosts []string) (counts hostCounts) {
 	for _, text := range hosts {
 		h := parseHost(text)

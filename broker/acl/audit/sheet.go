@@ -66,16 +66,16 @@ func Sheets(p *Policy, o MatrixOptions) ([]Sheet, error) {
 	return s.patternIndex.buildSheets(rows)
 }
 
-// rowPrincipals returns the principals that need a row for r, because the lookup described at [Sheets] could otherwise
+// rowPrincipals returns the principals that need a row for r. Without that row, the lookup described at [Sheets] could
 // find a row with different ACLs, or no row. If [Want.Principal] is set, the result is at most that principal.
 func (s *summarizer) rowPrincipals(p *Policy, r Resource) []string {
 	patterns := s.distinguishingPatterns(r, s.patternIndex.coveringPatterns(r.Type, r.Name))
 	principals := s.patternIndex.principals(patterns)
 	isTopLevel := r.Others == acl.AnyName || r.Type == acl.Cluster || s.Name != ""
-	hasWildcard := slices.ContainsFunc(patterns, func(pattern acl.Pattern) bool {
+	hasWildcardPrincipal := slices.ContainsFunc(patterns, func(pattern acl.Pattern) bool {
 		return s.patternIndex.hostsByPattern[pattern][acl.Everybody] != nil
 	})
-	needsFallbackRow := isTopLevel || hasWildcard || p.AllowEveryone
+	needsFallbackRow := isTopLevel || hasWildcardPrincipal || p.AllowEveryone
 	if isTopLevel {
 		principals = slices.AppendSeq(principals, maps.Keys(p.SuperUsers))
 	}
@@ -126,8 +126,8 @@ type sheetDraft struct {
 }
 
 // packResources distributes a principal's resources over sheets by first-fit bin packing: each resource goes to the
-// first sheet that accepts its hosts, or else to a new sheet. On a single sheet, the number of cells would be the
-// product of all hosts and all resources of the principal.
+// first sheet that has room for the resource's hosts, or else to a new sheet. This keeps the sheets small: a single
+// sheet would need a cell for every combination of the principal's hosts and resources.
 func (x *patternIndex) packResources(principal string, resources []Resource) []*sheetDraft {
 	var drafts []*sheetDraft
 	for _, r := range resources {

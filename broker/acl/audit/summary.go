@@ -136,17 +136,20 @@ func (s *summarizer) addResource(r Resource) error {
 // patterns that cover r.
 //
 // Usually the result is only the pattern with r's own name or prefix, which keeps the work linear in the number of
-// ACLs. It is all covering patterns if r's own pattern has an ACL for User:*, or if the enclosing prefix may not have
-// been evaluated or may not lead to r.
+// ACLs. The result is all covering patterns, plus the wildcard, in these cases:
+//   - r's own pattern has an ACL for User:*.
+//   - r is irregular, which means that it may not inherit its permissions from an enclosing prefix.
+//   - The enclosing prefix may not have been evaluated, because it has no representative resource or a single name is
+//     selected.
 func (s *summarizer) distinguishingPatterns(r Resource, patterns []acl.Pattern) []acl.Pattern {
 	resourcePattern := acl.Pattern{Type: r.Type, Name: r.nameOrPrefix(), Kind: acl.Literal}
 	if r.Others != "" {
 		resourcePattern.Kind = acl.Prefixed
 	}
-	_, hasWildcard := s.patternIndex.hostsByPattern[resourcePattern][acl.Everybody]
+	_, hasWildcardPrincipal := s.patternIndex.hostsByPattern[resourcePattern][acl.Everybody]
 	irregular := r.Type == acl.Cluster || r.Type == acl.User || r.Others == acl.AnyName ||
 		strings.HasPrefix(r.Name, acl.AnyName)
-	if hasWildcard || irregular || !s.allPrefixesPresent || s.Name != "" {
+	if hasWildcardPrincipal || irregular || !s.allPrefixesPresent || s.Name != "" {
 		// Include the wildcard pattern even if it does not cover r, as for a name that starts with "*". The lookup
 		// would still find the wildcard's entries for r, so their principals may need an exception.
 		return append(slices.Clip(patterns), acl.Pattern{Type: r.Type, Name: acl.AnyName, Kind: acl.Literal})

@@ -33,6 +33,7 @@ func findEntry(s *Summary, q acl.Query) (best Entry) {
 	return best
 }
 
+// isGranted reports whether one of the grants allows the query's operation from the query's client address.
 func isGranted(grants []Grant, q acl.Query) bool {
 	return slices.ContainsFunc(grants, func(g Grant) bool {
 		return containsClient(g.Ranges, q.Client) && slices.Contains(g.Allowed, q.Operation)
@@ -73,9 +74,9 @@ func topicRead(principal, name, host string, permission acl.Permission) acl.Bind
 
 // mirrorPolicy returns a policy with one reader per topic, and a principal User:mirror that may read every topic except
 // t7. The ALLOW of User:mirror is the first ACL.
-func mirrorPolicy(topics int) *Policy {
+func mirrorPolicy(topicCount int) *Policy {
 	p := &Policy{Rules: []acl.Binding{topicRead("User:mirror", "*", "*", acl.Allow), topicRead("User:mirror", "t7", "*", acl.Deny)}}
-	for i := range topics {
+	for i := range topicCount {
 		p.Rules = append(p.Rules, topicRead(fmt.Sprintf("User:u%d", i%2), fmt.Sprintf("t%d", i), "*", acl.Allow))
 	}
 	return p
