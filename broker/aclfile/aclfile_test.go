@@ -36,9 +36,10 @@ func bindings(entries []Entry) []acl.Binding {
 	return all
 }
 
-// sameACLs compares two lists as sets, because a format may reorder ACLs to group them.
+// sameACLs reports whether two lists have the same ACLs. It ignores order and duplicates, because a format may reorder
+// ACLs to group them.
 func sameACLs(a, b []acl.Binding) bool {
-	key := func(all []acl.Binding) []string {
+	sortedTexts := func(all []acl.Binding) []string {
 		var texts []string
 		for _, x := range all {
 			texts = append(texts, fmt.Sprintf("%+q", x.String()))
@@ -46,7 +47,7 @@ func sameACLs(a, b []acl.Binding) bool {
 		slices.Sort(texts)
 		return slices.Compact(texts)
 	}
-	return slices.Equal(key(a), key(b))
+	return slices.Equal(sortedTexts(a), sortedTexts(b))
 }
 
 func TestEveryFormatRoundTripsACLsAndIsDetected(t *testing.T) {

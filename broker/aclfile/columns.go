@@ -116,8 +116,9 @@ func findColumns(names []string) (*columnLayout, error) {
 	return layout, err
 }
 
-// assignAmbiguous looks for the columns that have no position yet under their ambiguous names. The keys parameter holds
-// the normalized names of the input. Each column takes the first of its ambiguous names that no other column has taken.
+// assignAmbiguous finds the columns that have no position yet by their ambiguous names. The keys parameter holds the
+// normalized names of the input. Each such column takes the first of its ambiguous names that occurs in keys and that
+// no other column has taken.
 func (c *columnLayout) assignAmbiguous(keys []string) {
 	for col := range columnCount {
 		for name := range strings.FieldsSeq(columnNames[col].ambiguous) {
@@ -128,12 +129,12 @@ func (c *columnLayout) assignAmbiguous(keys []string) {
 	}
 }
 
-// validate returns an error if a required column is missing. It also returns one if the resource name was found under
-// an ambiguous name and there are unknown columns, since one of those might hold the real name.
+// validate returns an error if a required column is missing. It also returns an error if the resource name was found
+// under an ambiguous name and there are unknown columns, since an unknown column might hold the real name.
 //
 // If there are no unknown columns, one column may be missing. A file of kafka-security-manager may lack the pattern
-// type, which it did not have before version 0.4. Any other file may lack the host, which Confluent Cloud does not
-// print.
+// type, which that tool did not have before version 0.4. Any other file may lack the host, which Confluent Cloud does
+// not print.
 func (c *columnLayout) validate() error {
 	var missing []string
 	for col := range hostColumn + 1 {
@@ -156,6 +157,7 @@ func (c *columnLayout) validate() error {
 	return nil
 }
 
+// unknownNames returns the unrecognized column names as one shortened text for a message.
 func (c *columnLayout) unknownNames() string { return shorten(strings.Join(c.unknown, ", ")) }
 
 // columnReader converts the rows of a table, or the objects of a list, to ACLs.

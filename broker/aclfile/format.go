@@ -41,6 +41,7 @@ func ParseFormat(text string) (Format, error) { return parseFormat(text, Formats
 // ParseInputFormat parses the name of one of the [InputFormats].
 func ParseInputFormat(text string) (Format, error) { return parseFormat(text, InputFormats()) }
 
+// parseFormat returns the format with the given name, or an error unless it is one of the listed formats.
 func parseFormat(text string, formats []Format) (Format, error) {
 	if !slices.Contains(formats, Format(text)) {
 		return "", fmt.Errorf("unknown format %q: one of %s", text, formatNames(formats))
@@ -48,6 +49,7 @@ func parseFormat(text string, formats []Format) (Format, error) {
 	return Format(text), nil
 }
 
+// formatNames joins the names of the formats with commas.
 func formatNames(formats []Format) string {
 	var names []string
 	for _, f := range formats {

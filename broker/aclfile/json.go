@@ -26,6 +26,7 @@ type jsonRow struct {
 	Permission   string `json:"permissionType"`
 }
 
+// writeJSONLines writes each ACL as a JSON object on a line of its own.
 func writeJSONLines(w io.Writer, acls []acl.Binding) error {
 	out := bufio.NewWriter(w)
 	for _, b := range acls {

@@ -43,8 +43,8 @@ type listingKey struct {
 	resource  rawACL
 }
 
-// readKafkaACLs reads the output of kafka-acls.sh --list. If it has both ACLs and unrecognized lines, it adds advice on
-// those lines to the problems.
+// readKafkaACLs reads the output of kafka-acls.sh --list. If the text has both ACLs and unrecognized lines, and no
+// problem has advice yet, it adds the advice to delete the unrecognized lines.
 func (l *loader) readKafkaACLs(text string) {
 	listing := listingReader{loader: l}
 	lineNumber := 0
@@ -175,6 +175,7 @@ func (l *listingReader) endBlock() {
 	}
 }
 
+// String names the block's resource for a message, such as: the resource "TOPIC:LITERAL:orders".
 func (b *resourceBlock) String() string {
 	return fmt.Sprintf("the resource %q",
 		shorten(b.resource.resourceType+":"+b.resource.patternType+":"+b.resource.name))
@@ -266,19 +267,21 @@ func cutLast(text, separator string) (before, after string, ok bool) {
 	return text[:i], text[i+len(separator):], true
 }
 
+// formatListingHeader returns the line with which kafka-acls.sh --list introduces a resource pattern.
 func formatListingHeader(p acl.Pattern) string {
 	return "Current ACLs for resource `ResourcePattern(resourceType=" + p.Type.String() + ", name=" + p.Name +
 		", patternType=" + p.Kind.String() + ")`: "
 }
 
+// formatListingEntry returns the text that kafka-acls.sh --list prints for an ACL below its resource.
 func formatListingEntry(b acl.Binding) string {
 	return "(principal=" + b.Principal + ", host=" + b.Host + ", operation=" + b.Operation.String() +
 		", permissionType=" + b.Permission.String() + ")"
 }
 
 // listingLimitation returns the reason why a kafka-acls.sh listing cannot express b, or "" if it can. A listing has no
-// quoting, so the function formats b and checks that it reads back unchanged. It resets and reuses the scratch loader
-// for this, which keeps its keyword cache from call to call.
+// quoting, so the function formats b as a listing and checks that reading the listing gives b again. The scratch loader
+// does the reading. All its fields except the keyword cache are reset first.
 func listingLimitation(scratch *loader, b acl.Binding) string {
 	*scratch = loader{keywordCache: scratch.keywordCache}
 	scratch.set = NewSet()

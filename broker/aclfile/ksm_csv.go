@@ -16,6 +16,7 @@ func ksmColumns() []string {
 	}
 }
 
+// ksmFields returns the CSV cells of an ACL, in the order of [ksmColumns].
 func ksmFields(b acl.Binding) []string {
 	return []string{
 		b.Principal, camelCase(b.Type.String()), b.Kind.String(), b.Name, camelCase(b.Operation.String()),
@@ -46,6 +47,7 @@ func formulaWarnings(acls []acl.Binding) []string {
 	}
 }
 
+// writeKSM writes the CSV file of kafka-security-manager, with a header and one row per ACL.
 func writeKSM(w io.Writer, acls []acl.Binding) error {
 	out := csv.NewWriter(w)
 	_ = out.Write(ksmColumns()) // out.Error returns any write error below

@@ -177,6 +177,7 @@ func parseSingleDocument(text []byte) *yaml.Node {
 	return document.Content[0]
 }
 
+// hasAlias reports whether the YAML tree n contains an alias.
 func hasAlias(n *yaml.Node) bool {
 	return n.Kind == yaml.AliasNode || slices.ContainsFunc(n.Content, hasAlias)
 }

@@ -93,8 +93,9 @@ func (f fieldList) hasColumn(columns ...column) bool {
 	})
 }
 
-// readGroup reads the items of an object that has a list of ACLs. The items inherit the object's fields. It rejects the
-// file if the object states a total that exceeds its number of items, because it is then one page of a longer response.
+// readGroup reads the items of an object that has a list of ACLs. The items inherit the object's fields. If the object
+// states a total that exceeds its number of items, the object is one page of a longer response, and the file is
+// rejected.
 func (l *listReader) readGroup(object *listObject, depth int) {
 	if object.total != nil {
 		if total, err := strconv.Atoi(object.total.Value); err == nil && total > len(object.items) {

@@ -8,7 +8,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/aclfile"
 )
 
-// yamlList returns a YAML list of n ACLs, each of which takes two lines.
+// yamlList returns the head text followed by a YAML list of n ACLs. Each ACL takes two lines, which start with the
+// given indentation.
 func yamlList(head, indent string, n int) string {
 	var text strings.Builder
 	text.WriteString(head)

@@ -169,6 +169,7 @@ func (l *loader) load(r io.Reader, format Format) error {
 // stopped reports whether reading should stop, because a limit was exceeded or there are too many problems.
 func (l *loader) stopped() bool { return l.fatal != nil || len(l.problems) > maxProblems }
 
+// formatAtLine formats a message and prefixes it with "file:line: ".
 func (l *loader) formatAtLine(line int, format string, args ...any) string {
 	return fmt.Sprintf("%s:%d: %s", l.name, line, fmt.Sprintf(format, args...))
 }
@@ -200,6 +201,7 @@ func (l *loader) firstTime(key string) bool {
 	return true
 }
 
+// warn records a warning about a line. The file still loads.
 func (l *loader) warn(line int, format string, args ...any) {
 	l.warnings = append(l.warnings, l.formatAtLine(line, format, args...))
 }

@@ -28,6 +28,7 @@ func kafkaUserYAML(name, cluster string) string {
 		"\nspec:\n  authorization:\n    type: simple\n    acls:\n      - resource: {type: topic, name: orders}\n        operations: [Read]\n"
 }
 
+// terraformState returns a Terraform state of version 4 with the given resources, each a JSON object.
 func terraformState(resources ...string) string {
 	return `{"version":4,"terraform_version":"1.9.5","resources":[` + strings.Join(resources, ",\n") + "]}\n"
 }

@@ -29,6 +29,7 @@ func (n *nameList) add(line int, name string) {
 
 func (n *nameList) hasSeveral() bool { return len(n.names) > 1 }
 
+// String returns the quoted names, separated by commas, and adds "and more" if names were dropped.
 func (n *nameList) String() string {
 	quoted := make([]string, len(n.names))
 	for i, name := range n.names {

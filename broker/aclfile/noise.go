@@ -40,30 +40,31 @@ func isNoise(line string) bool {
 	return logLine.MatchString(line) && !hasACL(line)
 }
 
+// isCommand reports whether a line starts with a shell prompt, or is a kafka-acls --list command without a prompt.
 func isCommand(line string) bool { return prompt.MatchString(line) || listCommand.MatchString(line) }
 
 // skipNoise reports whether a trimmed line is noise or continues a command, and if so counts it as skipped. It also
 // inspects commands. It rejects the file if a command deletes ACLs, and warns if a command may print only some ACLs or
 // names different bootstrap servers than an earlier command.
-func (l *loader) skipNoise(line int, text string) bool {
-	continued := l.continuationLine == line && !hasACL(text)
+func (l *loader) skipNoise(lineNumber int, text string) bool {
+	continued := l.continuationLine == lineNumber && !hasACL(text)
 	if !continued && !isNoise(text) {
 		return false
 	}
-	l.countSkipped(line)
+	l.countSkipped(lineNumber)
 	if !continued && !isCommand(text) {
 		return true
 	}
 	if strings.HasSuffix(text, `\`) {
-		l.continuationLine = line + 1
+		l.continuationLine = lineNumber + 1
 	}
-	l.checkBootstrapServers(line, text)
+	l.checkBootstrapServers(lineNumber, text)
 	switch {
 	case removeCommand.MatchString(text):
-		l.rejectWithAdvice(line, "this command deletes ACLs, so its output is not a list of the cluster's ACLs: %s",
+		l.rejectWithAdvice(lineNumber, "this command deletes ACLs, so its output is not a list of the cluster's ACLs: %s",
 			adviceSaveListing)
 	case (addCommand.MatchString(text) || filterOption.MatchString(" "+text)) && l.firstTime("filtered"):
-		l.warnPartial(line, "this command may print only some ACLs: to read all, %s", adviceSaveListing)
+		l.warnPartial(lineNumber, "this command may print only some ACLs: to read all, %s", adviceSaveListing)
 	}
 	return true
 }

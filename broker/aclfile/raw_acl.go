@@ -37,8 +37,8 @@ func (r rawACL) parse() (acl.Binding, []error) {
 	return b, validateACL(b)
 }
 
-// validateACL returns an error if no cluster would have accepted b, as a list with one element, or else nil. It does
-// not check CIDR hosts: older clusters accepted any host, so even an invalid range may exist.
+// validateACL returns a list with one error if no cluster would have accepted b, and nil otherwise. It does not check
+// CIDR hosts: older clusters accepted any host, so even an invalid range may exist.
 func validateACL(b acl.Binding) []error {
 	if acl.IsCIDR(b.Host) {
 		b.Host = acl.AnyHost

@@ -21,6 +21,7 @@ const adviceSelectCluster = "Keep those of one cluster, for example with `kubect
 // strimziReader reads the KafkaUser resources of a file, one per document or in a List.
 type strimziReader struct{ yamlReader }
 
+// userKey identifies a KafkaUser resource.
 type userKey struct{ namespace, cluster, name string }
 
 // readStrimzi reads a file of KafkaUser resources. It then checks that the users with ACLs, including those of earlier
@@ -85,9 +86,9 @@ func (s *strimziReader) checkOtherKind(n *yaml.Node, kind string, fields mapping
 		s.kafkaUsers.otherResources = append(s.kafkaUsers.otherResources, location{s.name, n.Line})
 	}
 	lowerKind := strings.ToLower(strings.TrimSpace(kind))
-	group, _, hasGroup := strings.Cut(s.text("apiVersion", fields.values["apiVersion"], ""), "/")
-	knownGroup := !hasGroup || !strings.Contains(group, ".") || strings.HasSuffix(group, ".k8s.io") ||
-		strings.HasSuffix(group, ".strimzi.io")
+	apiGroup, _, hasGroup := strings.Cut(s.text("apiVersion", fields.values["apiVersion"], ""), "/")
+	knownGroup := !hasGroup || !strings.Contains(apiGroup, ".") || strings.HasSuffix(apiGroup, ".k8s.io") ||
+		strings.HasSuffix(apiGroup, ".strimzi.io")
 	kindNamesACLs := strings.HasSuffix(lowerKind, "acl") || strings.Contains(lowerKind, "accesscontrol") ||
 		strings.HasPrefix(lowerKind, "kafkaprincipal")
 	switch {
@@ -110,7 +111,7 @@ func (s *strimziReader) checkOtherKind(n *yaml.Node, kind string, fields mapping
 		}
 	case !knownGroup && s.firstTime("kind "+kind):
 		s.warn(n.Line, "resources of kind %q (%q) are left out: only KafkaUser resources are read",
-			shorten(kind), shorten(group))
+			shorten(kind), shorten(apiGroup))
 	}
 }
 
@@ -128,8 +129,9 @@ func (s *strimziReader) findACLs(n *yaml.Node, includeEmbedded bool) *yaml.Node 
 	})
 }
 
-// checkFields checks the keys of m against the known names. An unknown field that holds a list or a mapping could
-// contain ACLs, so it rejects the file. An unknown field with a scalar value gets only a warning.
+// checkFields checks the keys of m against the known names. It rejects the file for an unknown field that holds a list
+// or a mapping, because such a field could contain ACLs. An unknown field with a scalar value gets only a warning. The
+// label is the name of m in messages.
 func (s *strimziReader) checkFields(label string, m mapping, names ...string) {
 	nested := mapping{}
 	for _, key := range m.keys {
@@ -179,8 +181,9 @@ func (s *strimziReader) readUser(line int, fields mapping) {
 	s.recordUser(key, definition{location{s.name, line}, slices.Clone(s.entries[firstEntry:])})
 }
 
-// recordUser records a user's definition in the [Set] and, if the user has ACLs, also its cluster and namespace. It
-// rejects a second definition with different ACLs, because applying it would replace the ACLs of the first.
+// recordUser records a user's definition in the [Set] and, if the user has ACLs, also the user's cluster and namespace.
+// It rejects a second definition with different ACLs, because in Kubernetes the second definition would replace the
+// ACLs of the first.
 func (s *strimziReader) recordUser(key userKey, user definition) {
 	if first, seen := s.set.users[key]; seen {
 		if _, differing := compareEntries(first.entries, user.entries); differing > 0 {

@@ -176,6 +176,7 @@ func (u *kafkaUser) fields() (metadata, spec mapping) {
 }
 
 // hasOnlyNameAndACLs reports whether the user has ACLs, and nothing else that a format other than Strimzi would lose.
+// Every user has the metadata key "name", so a single metadata key must be the name.
 func (u *kafkaUser) hasOnlyNameAndACLs() bool {
 	metadata, spec := u.fields()
 	return u.hasACLs && len(spec.keys) == 0 && len(metadata.keys) == 1
@@ -191,18 +192,18 @@ func (m *mapping) without(names ...string) mapping {
 	return kept
 }
 
-// buildHeaders returns the principals of the users to export, in file order, and for each principal its header: the
-// YAML of its KafkaUser up to the list of ACLs.
+// buildHeaders returns the principals of the users to export, in file order, and a header for each principal. A header
+// is the YAML of a KafkaUser up to the list of ACLs.
 //
 // It returns an error if the option StrimziCluster would merge several clusters or namespaces, if a user's fields
-// cannot be copied, or if two users with the same name differ. It also returns one if an ACL's principal would need a
-// new KafkaUser whose name is taken.
+// cannot be copied, or if two users with the same name differ. It also returns an error if an ACL's principal would
+// need a new KafkaUser whose name is taken.
 func (k *KafkaUsers) buildHeaders(
 	acls []acl.Binding, o Options,
 ) (principals []string, headers map[string]string, err error) {
 	_, byPrincipal := groupBy(acls, func(b acl.Binding) string { return b.Principal })
-	written, _ := k.splitForeign()
-	if clusters, namespaces := clustersAndNamespaces(written); o.StrimziCluster != "" &&
+	usersToWrite, _ := k.splitForeign()
+	if clusters, namespaces := clustersAndNamespaces(usersToWrite); o.StrimziCluster != "" &&
 		(clusters.hasSeveral() || namespaces.hasSeveral()) {
 		return nil, nil, fmt.Errorf("the KafkaUsers belong to several Kafka clusters or namespaces, and the label %s=%s would move them to one. %s",
 			clusterLabel, o.StrimziCluster, adviceSelectCluster)
@@ -210,7 +211,7 @@ func (k *KafkaUsers) buildHeaders(
 	headers = map[string]string{}
 	userByName := map[string]*kafkaUser{}
 	copier := nodeCopier{yamlReader: yamlReader{loader: &loader{name: "a KafkaUser"}}}
-	for _, u := range written {
+	for _, u := range usersToWrite {
 		var text strings.Builder
 		encoder := yaml.NewEncoder(&text)
 		encoder.SetIndent(2)

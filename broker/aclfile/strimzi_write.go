@@ -32,12 +32,12 @@ func isObjectName(name string) bool {
 // the KafkaUser NAME, and Strimzi's User Operator deletes the ACLs of the principal that the KafkaUser does not use.
 func findPrincipalConflicts(acls []acl.Binding) []error {
 	var problems []error
-	users, byPrincipal := groupBy(acls, func(b acl.Binding) string { return b.Principal })
-	for _, user := range users {
-		if name, ok := strings.CutPrefix(user, "User:CN="); ok && byPrincipal["User:"+name] != nil {
+	principals, byPrincipal := groupBy(acls, func(b acl.Binding) string { return b.Principal })
+	for _, principal := range principals {
+		if name, ok := strings.CutPrefix(principal, "User:CN="); ok && byPrincipal["User:"+name] != nil {
 			problems = append(problems, fmt.Errorf("%s cannot keep both %q and %q: a KafkaUser named %q has one of these principals, "+
 				"and Strimzi deletes the ACLs of the other. Remove or rename one of them", Strimzi,
-				"User:"+name, user, name))
+				"User:"+name, principal, name))
 		}
 	}
 	return problems
@@ -89,20 +89,20 @@ func writeStrimzi(w io.Writer, acls []acl.Binding, o Options) error {
 		host       string
 		permission acl.Permission
 	}
-	users, headers, err := o.KafkaUsers.buildHeaders(acls, o)
+	principals, headers, err := o.KafkaUsers.buildHeaders(acls, o)
 	if err != nil {
 		return err
 	}
 	out := bufio.NewWriter(w)
 	_, byPrincipal := groupBy(acls, func(b acl.Binding) string { return b.Principal })
-	for _, user := range append(users, o.KafkaUsers.principalsWithoutUser(acls)...) {
-		fmt.Fprint(out, "---\n", cmp.Or(headers[user], newUserHeader(user, o)))
-		if len(byPrincipal[user]) > 0 {
+	for _, principal := range append(principals, o.KafkaUsers.principalsWithoutUser(acls)...) {
+		fmt.Fprint(out, "---\n", cmp.Or(headers[principal], newUserHeader(principal, o)))
+		if len(byPrincipal[principal]) > 0 {
 			fmt.Fprintln(out, "    acls:")
-		} else if strings.HasSuffix(headers[user], simpleAuthorization) {
+		} else if strings.HasSuffix(headers[principal], simpleAuthorization) {
 			fmt.Fprintln(out, "    acls: []")
 		}
-		entries, byEntry := groupBy(byPrincipal[user], func(b acl.Binding) entry {
+		entries, byEntry := groupBy(byPrincipal[principal], func(b acl.Binding) entry {
 			return entry{b.Pattern, b.Host, b.Permission}
 		})
 		for _, e := range entries {

@@ -104,6 +104,7 @@ func (s *stateReader) readModule(module []byte, start, depth int) {
 	}))
 }
 
+// rejectOnError rejects the file at the line of a JSON syntax error. It does nothing if err is nil.
 func (s *stateReader) rejectOnError(err *syntaxError) {
 	if err != nil {
 		s.reject(s.lines.lineAt(err.offset), "%v", err)
@@ -263,6 +264,7 @@ func parseID(id string) (rawACL, bool) {
 	return found[0], true
 }
 
+// terraformResourceType returns a resource type as the provider Mongey/kafka spells it.
 func terraformResourceType(t acl.ResourceType) string {
 	if t == acl.TransactionalID {
 		return "TransactionalID"

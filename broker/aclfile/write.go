@@ -70,16 +70,16 @@ func Export(w io.Writer, f Format, acls []acl.Binding, o Options) ([]string, err
 }
 
 // checkExpressible returns an error that names the ACLs that the format f cannot express, or nil if there are none.
-func checkExpressible(f Format, acls []acl.Binding) error {
+func checkExpressible(format Format, acls []acl.Binding) error {
 	var problems []error
 	scratch := &loader{}
 	for i := 0; i < len(acls) && len(problems) <= maxProblems; i++ {
-		if reason := formatLimitation(scratch, f, acls[i]); reason != "" {
+		if reason := formatLimitation(scratch, format, acls[i]); reason != "" {
 			problems = append(problems, fmt.Errorf("row %d, %q: %s cannot keep it: %s",
-				i+1, acls[i].String(), f, reason))
+				i+1, acls[i].String(), format, reason))
 		}
 	}
-	if f == Strimzi {
+	if format == Strimzi {
 		problems = append(problems, findPrincipalConflicts(acls)...)
 	}
 	if len(problems) > maxProblems {

@@ -31,9 +31,9 @@ type yamlReader struct {
 // forEachDocument calls f with the root of each document that is not empty. The text may be JSON. If splitLongLists is
 // set, f may be called with several pieces of one long list. Syntax errors and exceeded limits are recorded in the
 // loader.
-func (y *yamlReader) forEachDocument(text []byte, f func(root *yaml.Node)) {
+func (y *yamlReader) forEachDocument(text []byte, visit func(root *yaml.Node)) {
 	if jsonStart.Match(bytes.TrimSpace(text)) && !bytes.Contains(text, []byte("\n---")) {
-		y.forEachJSONDocument(text, f)
+		y.forEachJSONDocument(text, visit)
 		return
 	}
 	if exceedsYAMLLimits(text) {
@@ -47,13 +47,13 @@ func (y *yamlReader) forEachDocument(text []byte, f func(root *yaml.Node)) {
 	}
 	linesAbove := 0
 	for _, piece := range pieces { // pad each piece with empty lines to keep its line numbers
-		y.decode(slices.Concat(head, bytes.Repeat([]byte("\n"), linesAbove), piece), f)
+		y.decode(slices.Concat(head, bytes.Repeat([]byte("\n"), linesAbove), piece), visit)
 		linesAbove += bytes.Count(piece, []byte("\n"))
 	}
 }
 
-// exceedsYAMLLimits reports whether text exceeds [MaxYAMLBytes] or [maxYAMLItems]. It estimates the items without
-// parsing, by counting the characters that can start one.
+// exceedsYAMLLimits reports whether text exceeds [MaxYAMLBytes] or [maxYAMLItems]. It estimates the number of items
+// without parsing, by counting the characters that can start an item.
 func exceedsYAMLLimits(text []byte) bool {
 	items := 0
 	for _, start := range []string{"\n", ",", "[", "{", "- ", "? "} {
@@ -131,6 +131,7 @@ func (y *yamlReader) reportYAMLError(text []byte, err error) {
 	y.reject(line, "invalid YAML: %s", shorten(reason))
 }
 
+// isNull reports whether a YAML value is missing or null.
 func isNull(n *yaml.Node) bool { return n == nil || n.Kind == yaml.ScalarNode && n.Tag == "!!null" }
 
 // visit returns n, or its target if it is an alias, and counts the visit against [maxYAMLVisits]. It returns nil once

@@ -33,11 +33,13 @@ func appendNode(dst []byte, n *yaml.Node, linesAbove int) []byte {
 	return dst
 }
 
+// unpack decodes the YAML tree that [pack] encoded.
 func (p packedNode) unpack() *yaml.Node { return (&unpacker{p}).readNode() }
 
 // unpacker decodes the output of [appendNode].
 type unpacker struct{ remaining []byte }
 
+// readNode decodes the next node and its children, in the order in which [appendNode] wrote them.
 func (u *unpacker) readNode() *yaml.Node {
 	n := &yaml.Node{}
 	n.Kind = yaml.Kind(u.readNumber())
@@ -52,12 +54,14 @@ func (u *unpacker) readNode() *yaml.Node {
 	return n
 }
 
+// readNumber decodes the next varint.
 func (u *unpacker) readNumber() int {
 	number, size := binary.Uvarint(u.remaining)
 	u.remaining = u.remaining[size:]
 	return int(number)
 }
 
+// readText decodes the next string, which is preceded by its length in bytes.
 func (u *unpacker) readText() string {
 	size := u.readNumber()
 	text := string(u.remaining[:size])
@@ -74,6 +78,7 @@ func (m *mapping) pack() packedNode {
 	return pack(n, 0)
 }
 
+// unpackMapping decodes a packed mapping, whose children are alternating keys and values.
 func (p packedNode) unpackMapping() mapping {
 	m := mapping{values: map[string]*yaml.Node{}}
 	for pair := range slices.Chunk(p.unpack().Content, 2) {
