@@ -24,6 +24,7 @@ func parseCertificate(der []byte) (*x509.Certificate, error) {
 	return cert, err
 }
 
+// parseCertificates parses DER certificates. An error names the position of the invalid certificate, counting from 1.
 func parseCertificates(ders [][]byte) ([]*x509.Certificate, error) {
 	certs := make([]*x509.Certificate, len(ders))
 	for i, der := range ders {
@@ -37,8 +38,8 @@ func parseCertificates(ders [][]byte) ([]*x509.Certificate, error) {
 
 // warnOfSHA1 warns of each certificate in a key's chain that is signed with SHA-1, because brokerlab refuses such a
 // certificate when a peer presents it. It skips self-issued (root) certificates, whose own signatures are not checked.
-func (r *storeReader) warnOfSHA1(id tls.Certificate) {
-	for _, der := range id.Certificate {
+func (r *storeReader) warnOfSHA1(identity tls.Certificate) {
+	for _, der := range identity.Certificate {
 		c, err := x509.ParseCertificate(der)
 		if err == nil && (c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1) &&
 			!isSelfIssued(c) {

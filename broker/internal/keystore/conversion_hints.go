@@ -14,6 +14,7 @@ import (
 
 const legacyProviderFlags = "-provider default -provider legacy"
 
+// convertToJKSHint returns the hint for converting the store at the given path to JKS with keytool.
 func convertToJKSHint(location string) string {
 	return fmt.Sprintf("Convert it, and use the new file with type JKS: keytool -importkeystore -srckeystore %s -destkeystore %s -deststoretype JKS",
 		textfmt.ShellQuote(location), convertedPath(location, ".jks"))

@@ -54,6 +54,7 @@ func (r *storeReader) identitiesFromJKS(content []byte) ([]tls.Certificate, erro
 	return ids, nil
 }
 
+// readJKSKey decrypts the private key with the given alias, and returns it with its certificate chain.
 func readJKSKey(store jks.KeyStore, alias, password string) (tls.Certificate, error) {
 	entry, err := store.GetPrivateKeyEntry(alias, []byte(password))
 	if err != nil {

@@ -47,6 +47,7 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
+// propertyError returns an [*Error] about a property, without a file location.
 func propertyError(property, format string, args ...any) error {
 	return &Error{Property: property, Err: fmt.Errorf(format, args...)}
 }
@@ -83,6 +84,8 @@ func LoadIdentities(s Store) (ids []tls.Certificate, warnings []string, err erro
 	return ids, r.warnings, err
 }
 
+// parseIdentities parses the content of a key store file in any supported format. A PEM file holds both the key and the
+// chain.
 func (r *storeReader) parseIdentities(content []byte) ([]tls.Certificate, error) {
 	switch detectFormat(content, r.Type == "PEM") {
 	case "PEM":
@@ -171,6 +174,7 @@ func (s Store) checkTrust() error {
 	return nil
 }
 
+// typeName returns the store's type, or the default JKS if no type is set.
 func (s Store) typeName() string {
 	if s.Type == "" {
 		return "JKS"
@@ -214,6 +218,7 @@ func (e *Error) wrap(err error) error {
 	return &Error{Property: e.Property, Location: e.Location, Err: err}
 }
 
+// warn records a warning that names the store's property and file.
 func (r *storeReader) warn(format string, args ...any) {
 	r.warnings = append(r.warnings, r.origin.wrap(fmt.Errorf(format, args...)).Error())
 }

@@ -45,6 +45,7 @@ func loadTrust(s keystore.Store) (*x509.CertPool, error) {
 	return pool, err
 }
 
+// testCAPool returns a pool with the CA certificate in testdata/ca.pem.
 func testCAPool(t *testing.T) *x509.CertPool {
 	t.Helper()
 	pool, err := loadTrust(keystore.Store{Type: "PEM", Location: testdataPath("ca.pem")})
@@ -397,19 +398,19 @@ func TestStoresCreatedByInstalledKeytoolLoad(t *testing.T) {
 		t.Skip("missing dependency:", err)
 	}
 	dir := t.TempDir()
-	for _, kind := range [][]string{{"JKS", "-keyalg", "EC", "-groupname", "secp384r1"}, {"PKCS12", "-keyalg", "RSA", "-keysize", "2048"}, {"PKCS12", "-keyalg", "Ed25519"}} {
-		path := filepath.Join(dir, strings.Join(kind, ""))
-		args := append([]string{"-genkeypair", "-alias", "a", "-dname", "CN=a, O=x", "-keystore", path, "-storepass", "pass1word", "-keypass", "pass1word", "-storetype"}, kind...)
+	for _, typeAndKeyArgs := range [][]string{{"JKS", "-keyalg", "EC", "-groupname", "secp384r1"}, {"PKCS12", "-keyalg", "RSA", "-keysize", "2048"}, {"PKCS12", "-keyalg", "Ed25519"}} {
+		path := filepath.Join(dir, strings.Join(typeAndKeyArgs, ""))
+		args := append([]string{"-genkeypair", "-alias", "a", "-dname", "CN=a, O=x", "-keystore", path, "-storepass", "pass1word", "-keypass", "pass1word", "-storetype"}, typeAndKeyArgs...)
 		if out, err := exec.CommandContext(t.Context(), "keytool", args...).CombinedOutput(); err != nil {
 			t.Fatalf("keytool: %v\n%s", err, out)
 		}
 		c, err := loadIdentity(keystore.Store{Location: path, Password: "pass1word"})
 		if err != nil {
-			t.Errorf("%v: %v", kind, err)
+			t.Errorf("%v: %v", typeAndKeyArgs, err)
 			continue
 		}
 		if got := keystore.DistinguishedName(c.Leaf); got != "CN=a,O=x" {
-			t.Errorf("%v: subject %q, want CN=a,O=x", kind, got)
+			t.Errorf("%v: subject %q, want CN=a,O=x", typeAndKeyArgs, got)
 		}
 	}
 }

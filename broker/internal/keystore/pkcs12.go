@@ -84,8 +84,8 @@ func (r *storeReader) decodePKCS12(content []byte) (keys []crypto.PrivateKey, ce
 }
 
 // trustedInPKCS12 returns the DER certificates that Java trusts in a PKCS12 file: the trusted certificate entries, and
-// the first certificate of each key. It first reads the file as a pure trust store. If that fails, it reads it as a key
-// store, and if both fail, it returns the more relevant of the two errors.
+// the first certificate of each key. The file is first read as a pure trust store and, if that fails, as a key store.
+// If both attempts fail, the more relevant of the two errors is returned.
 func (r *storeReader) trustedInPKCS12(content []byte) ([][]byte, error) {
 	if err := checkPKCS12Iterations(content); err != nil {
 		return nil, err

@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// CheckRenewals applies [CheckRenewal] to whole key stores: each existing certificate must have a valid replacement. If
-// one has none, the error compares it with the first replacement. The list of replacements must not be empty.
+// CheckRenewals applies [CheckRenewal] to whole key stores: each existing certificate must have a valid replacement.
+// For a certificate without a valid replacement, the error describes how the first replacement differs. The list of
+// replacements must not be empty.
 func CheckRenewals(existing, replacements []tls.Certificate, allowDNChange, allowSANChange bool) error {
 	for _, old := range existing {
 		if !slices.ContainsFunc(replacements, func(candidate tls.Certificate) bool {

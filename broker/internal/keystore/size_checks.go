@@ -75,6 +75,7 @@ func (r *lengthReader) skip(n int64) []byte {
 	return skipped
 }
 
+// uint16 reads two bytes. It returns 0 if the input is truncated.
 func (r *lengthReader) uint16() uint16 {
 	if b := r.skip(2); b != nil {
 		return binary.BigEndian.Uint16(b)
@@ -82,6 +83,7 @@ func (r *lengthReader) uint16() uint16 {
 	return 0
 }
 
+// uint32 reads four bytes. It returns 0 if the input is truncated.
 func (r *lengthReader) uint32() uint32 {
 	if b := r.skip(4); b != nil {
 		return binary.BigEndian.Uint32(b)

@@ -17,6 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 )
 
+// unusualPath returns the path of a file in testdata/unusual.
 func unusualPath(name string) string { return testdataPath(filepath.Join("unusual", name)) }
 
 func testCA() keystore.Store { return keystore.Store{Type: "PEM", Location: testdataPath("ca.pem")} }
@@ -130,8 +131,8 @@ func TestSHA1AndNegativeSerialNumbersAreReported(t *testing.T) {
 	}
 }
 
-// runConversionHint runs the command at the end of an error message in the directory dir, and writes the passwords to
-// its standard input. It skips the test if the tool is not installed.
+// runConversionHint runs the command at the end of the refusal's message in the directory dir, and writes the passwords
+// to the command's standard input. It skips the test if the tool is not installed.
 func runConversionHint(t *testing.T, dir string, refusal error, passwords ...string) {
 	t.Helper()
 	if refusal == nil {

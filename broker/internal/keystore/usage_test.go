@@ -17,19 +17,20 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 )
 
-// issue creates a certificate with the given extension, or with none if id is nil. It is self-signed if issuer is nil.
-func issue(t *testing.T, name string, issuer *tls.Certificate, id asn1.ObjectIdentifier, value string) tls.Certificate {
+// issue creates a certificate with the given common name. If extensionID is not nil, the certificate has that
+// extension, with extensionDER as its value. If issuer is nil, the certificate is a self-signed CA.
+func issue(t *testing.T, commonName string, issuer *tls.Certificate, extensionID asn1.ObjectIdentifier, extensionDER string) tls.Certificate {
 	t.Helper()
 	public, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		Subject: pkix.Name{CommonName: commonName}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		IsCA: issuer == nil, BasicConstraintsValid: true,
 	}
-	if id != nil {
-		template.ExtraExtensions = []pkix.Extension{{Id: id, Value: []byte(value)}}
+	if extensionID != nil {
+		template.ExtraExtensions = []pkix.Extension{{Id: extensionID, Value: []byte(extensionDER)}}
 	}
 	if issuer == nil {
 		issuer = &tls.Certificate{Leaf: template, PrivateKey: key}
@@ -86,9 +87,11 @@ func serverHandshake(t *testing.T, server, client *tls.Config) (resumed bool, er
 	return c.ConnectionState().DidResume, err
 }
 
-func clientWithCertificate(cert tls.Certificate, version uint16) *tls.Config {
+// clientWithCertificate returns the configuration of a client that presents cert, does not verify the server, and
+// caches one session for resumption.
+func clientWithCertificate(cert tls.Certificate, maxVersion uint16) *tls.Config {
 	return &tls.Config{
-		Certificates: []tls.Certificate{cert}, InsecureSkipVerify: true, ServerName: "localhost", MaxVersion: version,
+		Certificates: []tls.Certificate{cert}, InsecureSkipVerify: true, ServerName: "localhost", MaxVersion: maxVersion,
 		ClientSessionCache: tls.NewLRUClientSessionCache(1),
 	}
 }
