@@ -56,8 +56,8 @@ func providerNames(properties map[string]string) []string {
 	})
 }
 
-// ReferringKeys returns the sorted keys whose values refer to one of the configured providers. It does not resolve the
-// references.
+// ReferringKeys returns the sorted keys of the properties whose values refer to a configured provider. It does not
+// resolve the references.
 func ReferringKeys(properties map[string]string) []string {
 	providers := providerNames(properties)
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(properties)), func(key string) bool {
@@ -120,10 +120,10 @@ func (r *Result) resolveReference(key string, lookup source, match []string) str
 
 var wordPattern = regexp.MustCompile(`[\pL\pN]+`)
 
-// Hide removes the values that providers supplied for a property from a message about that property, and appends the
-// references that they came from. A message may quote part of a value or change its case, so every word of the value is
-// replaced with "[hidden]". On a nil Result, or for a property without resolved references, it returns the message
-// unchanged.
+// Hide takes a message about the property with the given key, and hides the values that providers supplied for that
+// property. It appends the references that the values came from. A message may quote part of a value or change its
+// case, so every word of a value is replaced with "[hidden]". On a nil Result, or for a property without resolved
+// references, Hide returns the message unchanged.
 func (r *Result) Hide(key, message string) string {
 	if r == nil || len(r.resolved[key]) == 0 {
 		return message
