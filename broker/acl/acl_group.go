@@ -120,7 +120,8 @@ func (g *aclGroup) keysForHost(host string, ops operationMask) []aclKey {
 			continue
 		}
 		for _, permission := range []Permission{Deny, Allow} {
-			if key := (aclKey{host, op, permission}); g.keys.has(key) {
+			key := aclKey{host, op, permission}
+			if g.keys.has(key) {
 				found = append(found, key)
 			}
 		}

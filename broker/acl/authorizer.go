@@ -77,6 +77,7 @@ func (a *Authorizer) AuthorizeByType(principal string, client netip.Addr, op Ope
 // or "" if the principal has none. It assumes a KRaft cluster, and that a query for DELETE on a topic stands for a
 // DeleteTopics request, not for DeleteRecords.
 func (a *Authorizer) Bypass(q Query) string {
+	// Overridden lists the checks in which an alternative permission, check.Or, can replace check.Permission.
 	for _, check := range aclneeds.Overridden() {
 		if check.Permission != aclneeds.Of(q.Operation, q.Type) {
 			continue

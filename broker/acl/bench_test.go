@@ -28,7 +28,8 @@ func address(n int) netip.Addr {
 
 // workloads returns three workloads that resemble the ACLs of real clusters, and one worst case.
 func workloads() []workload {
-	const nested = 25
+	const nested = 25     // the number of nested prefixes in the workload "nested"
+	const rangeUsers = 97 // the number of principals in the workload "ranges"
 	return []workload{
 		{
 			// A single topic has one /32 range per ACL. Half of the queries come from an address that is in no range.
@@ -36,15 +37,16 @@ func workloads() []workload {
 			acls: func(n int) []Binding {
 				acls := make([]Binding, n)
 				for i := range acls {
-					acls[i] = topicACL("t", Literal, i%97, address(i*2).String()+"/32", Read, Allow)
+					acls[i] = topicACL("t", Literal, i%rangeUsers, address(i*2).String()+"/32", Read, Allow)
 				}
 				return acls
 			},
 			query: func(r *rand.Rand, n int) Query {
 				i := r.IntN(2 * n)
-				return Query{fmt.Sprintf("User:u%d", i/2%97), address(i), Read, Topic, "t"}
+				return Query{fmt.Sprintf("User:u%d", i/2%rangeUsers), address(i), Read, Topic, "t"}
 			},
 		}, {
+			// Each topic has ten ACLs, for the users 0 to 9. Half of the queries come from other users.
 			name: "topics",
 			acls: func(n int) []Binding {
 				acls := make([]Binding, n)
@@ -77,7 +79,9 @@ func workloads() []workload {
 						acls[i] = Binding{Pattern{Topic, AnyName, Literal}, Everybody, fmt.Sprintf("192.168.%d.0/24", i), All, Deny}
 					case i%5 == 0:
 						name := fmt.Sprintf("team-%03d.app-%d.", team, r.IntN(50))
-						acls[i] = topicACL(name[:r.IntN(4)*(len(name)-8)/3+8], Prefixed, r.IntN(5000), host, Write, Allow)
+						const shortest = len("team-000")
+						prefixLen := shortest + r.IntN(4)*(len(name)-shortest)/3
+						acls[i] = topicACL(name[:prefixLen], Prefixed, r.IntN(5000), host, Write, Allow)
 					default:
 						name := fmt.Sprintf("team-%03d.app-%d.topic-%d", team, r.IntN(50), r.IntN(20))
 						acls[i] = topicACL(name, Literal, r.IntN(5000), host, Read, Allow)
@@ -99,12 +103,15 @@ func workloads() []workload {
 				acls := make([]Binding, n)
 				for i := range acls {
 					name := fmt.Sprintf("%025d", i/nested%4)[:1+i%nested]
-					acls[i] = topicACL(name, Prefixed, 1, address(i/nested/4%(1<<16)<<8).String()+"/24", Write, Allow)
+					subnet := i / nested / 4 % (1 << 16) // each /24 subnet gets all prefixes of the four names
+					host := address(subnet<<8).String() + "/24"
+					acls[i] = topicACL(name, Prefixed, 1, host, Write, Allow)
 				}
 				return acls
 			},
 			query: func(r *rand.Rand, n int) Query {
-				client := address(r.IntN(max(1, n/nested/4))<<8 + 9)
+				subnet := r.IntN(max(1, n/nested/4))
+				client := address(subnet<<8 + 9)
 				return Query{"User:u1", client, Read, Topic, fmt.Sprintf("%025d", r.IntN(4)) + "-tail"}
 			},
 		},
@@ -199,7 +206,8 @@ func BenchmarkChange(b *testing.B) {
 					began := time.Now()
 					x.Add(rule)
 					took := time.Since(began)
-					addTime, slowestAdd = addTime+took, max(slowestAdd, took)
+					addTime += took
+					slowestAdd = max(slowestAdd, took)
 					addCount++
 				}
 				began := time.Now()

@@ -24,16 +24,19 @@ func TestDecisionsAreStableWhileOtherACLsChange(t *testing.T) {
 	}
 	var done atomic.Bool
 	var readers sync.WaitGroup
-	for seed := range uint64(3) {
+	const readerCount = 3
+	for seed := range uint64(readerCount) {
 		readers.Go(func() {
 			random := rand.New(rand.NewPCG(seed, 1))
 			for !done.Load() {
 				low := [2]byte{byte(random.Uint32()), byte(random.Uint32())}
-				if denied := netip.AddrFrom4([4]byte{10, 1, low[0], low[1]}); a.Authorize(query(denied)) {
+				denied := netip.AddrFrom4([4]byte{10, 1, low[0], low[1]})
+				if a.Authorize(query(denied)) {
 					t.Errorf("%s is allowed", denied)
 					return
 				}
-				if allowed := netip.AddrFrom4([4]byte{10, 2 + byte(random.Uint32N(250)), low[0], low[1]}); !a.Authorize(query(allowed)) {
+				allowed := netip.AddrFrom4([4]byte{10, 2 + byte(random.Uint32N(250)), low[0], low[1]})
+				if !a.Authorize(query(allowed)) {
 					t.Errorf("%s is denied", allowed)
 					return
 				}
@@ -42,8 +45,12 @@ func TestDecisionsAreStableWhileOtherACLsChange(t *testing.T) {
 	}
 	random := rand.New(rand.NewPCG(7, 7))
 	var added []Binding
-	for range 6000 {
-		host := fmt.Sprintf("10.%d.%d.%d/%d", random.Uint32N(4), random.Uint32N(256), random.Uint32N(256), []int{1, 4, 7, 8, 9, 12, 16, 20, 24, 32}[random.Uint32N(10)])
+	const additions, maxAdded = 6000, 400
+	prefixLengths := []int{1, 4, 7, 8, 9, 12, 16, 20, 24, 32}
+	// Add random ACLs that change no decision of the readers, and remove some of them again.
+	for range additions {
+		host := fmt.Sprintf("10.%d.%d.%d/%d",
+			random.Uint32N(4), random.Uint32N(256), random.Uint32N(256), prefixLengths[random.Uint32N(10)])
 		b := rule(host, Allow)
 		if random.Uint32N(3) == 0 { // a DENY inside 10.1.0.0/16, which is denied anyway
 			b = rule(fmt.Sprintf("10.1.%d.%d/%d", random.Uint32N(256), random.Uint32N(256), 16+random.Uint32N(17)), Deny)
@@ -53,7 +60,7 @@ func TestDecisionsAreStableWhileOtherACLsChange(t *testing.T) {
 		}
 		x.Add(b)
 		added = append(added, b)
-		if len(added) > 400 || random.Uint32N(3) == 0 {
+		if len(added) > maxAdded || random.Uint32N(3) == 0 {
 			i := random.IntN(len(added))
 			if b := added[i]; b != rule("10.0.0.0/8", Allow) && b != rule("10.1.0.0/16", Deny) {
 				x.Remove(b)

@@ -31,9 +31,10 @@ func ParseCIDR(host string) (netip.Prefix, error) {
 func parseCIDR4(host string) (netip.Prefix, error) {
 	address, length, found := strings.Cut(host, "/")
 	octets := strings.Split(address, ".")
-	wellFormed := found && len(octets) == 4 && isDigits(length, 2)
+	const maxLengthDigits, maxOctetDigits = 2, 3
+	wellFormed := found && len(octets) == 4 && isDigits(length, maxLengthDigits)
 	for _, octet := range octets {
-		wellFormed = wellFormed && isDigits(octet, 3)
+		wellFormed = wellFormed && isDigits(octet, maxOctetDigits)
 	}
 	if !wellFormed {
 		return netip.Prefix{}, fmt.Errorf("Could not parse [%s]", host) //nolint:staticcheck // ST1005: the capital letter is part of Kafka's message
@@ -101,7 +102,8 @@ var errNotJavaInt = errors.New("not an int")
 // in 32 bits.
 func parseJavaInt(s string) (int, error) {
 	digits := strings.TrimLeft(s, "+-")
-	if len(s)-len(digits) > 1 || !isDigits(digits, len(digits)) {
+	signCount := len(s) - len(digits)
+	if signCount > 1 || !isDigits(digits, len(digits)) {
 		return 0, errNotJavaInt
 	}
 	n, err := strconv.ParseInt(s, 10, 32)
@@ -119,7 +121,7 @@ func ParseJavaIPv6(s string) (netip.Addr, bool) {
 		s = s[1 : len(s)-1]
 	}
 	if address, zone, found := strings.Cut(s, "%"); found {
-		if _, err := strconv.ParseUint(zone, 10, 31); err != nil {
+		if _, err := strconv.ParseUint(zone, 10, 31); err != nil { // the zone must fit in a Java int
 			return netip.Addr{}, false
 		}
 		a, ok := parseBareIPv6(address)
@@ -131,7 +133,8 @@ func ParseJavaIPv6(s string) (netip.Addr, bool) {
 // parseBareIPv6 parses an IPv6 address that has neither brackets nor a zone.
 func parseBareIPv6(s string) (netip.Addr, bool) {
 	head, tail, compressed := strings.Cut(s, "::")
-	headBytes, ok := parseIPv6Groups(head, !compressed)
+	headEndsAddress := !compressed
+	headBytes, ok := parseIPv6Groups(head, headEndsAddress)
 	if !ok {
 		return netip.Addr{}, false
 	}
@@ -143,7 +146,8 @@ func parseBareIPv6(s string) (netip.Addr, bool) {
 		copy(addrBytes[:], headBytes)
 		return netip.AddrFrom16(addrBytes), true
 	}
-	tailBytes, ok := parseIPv6Groups(tail, true)
+	const tailEndsAddress = true
+	tailBytes, ok := parseIPv6Groups(tail, tailEndsAddress)
 	// "::" must stand for at least one group.
 	if !ok || len(headBytes)+len(tailBytes) > len(addrBytes)-2 {
 		return netip.Addr{}, false

@@ -141,10 +141,12 @@ func TestParseCIDRAgreesWithKafka(t *testing.T) {
 			t.Errorf("the slow reading of %q = %s, want %s", host, got, want)
 		}
 		refusal := Validate(topicACL("t", Literal, 1, host, Read, Allow), minCIDRLevel)
+		wantRefusal := Refusal{codeInvalidRequest, "Invalid CIDR notation '" + host + "': " + want}
+		// want is either a range or an error text.
 		switch _, err := netip.ParsePrefix(want); {
 		case err == nil && refusal != nil:
 			t.Errorf("Validate with host %q = %v, want nothing to refuse", host, *refusal)
-		case err != nil && (refusal == nil || *refusal != Refusal{codeInvalidRequest, "Invalid CIDR notation '" + host + "': " + want}):
+		case err != nil && (refusal == nil || *refusal != wantRefusal):
 			t.Errorf("Validate with host %q = %v, want code 42 and %s", host, refusal, want)
 		}
 	}
@@ -180,7 +182,8 @@ func FuzzParseCIDR(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if got != got.Masked() || got.Addr().Is4() == strings.Contains(host, ":") || !Matches(host, got.Addr()) {
+		wrongFamily := got.Addr().Is4() == strings.Contains(host, ":")
+		if got != got.Masked() || wrongFamily || !Matches(host, got.Addr()) {
 			t.Fatalf("ParseCIDR(%q) = %v: not masked, of the wrong family, or does not match its own address", host, got)
 		}
 	})
@@ -194,14 +197,16 @@ func referenceParseCIDR(host string) (netip.Prefix, error) {
 		if m == nil {
 			return netip.Prefix{}, fmt.Errorf("Could not parse [%s]", host)
 		}
-		var numbers [5]int
+		var numbers [5]int // four octets and the prefix length
+		maxValues := []int{255, 255, 255, 255, 32}
 		for i, digits := range m[1:] {
 			numbers[i], _ = strconv.Atoi(digits) // cannot fail, because the regular expression matches only digits
-			if maxValue := []int{255, 255, 255, 255, 32}[i]; numbers[i] > maxValue {
+			if maxValue := maxValues[i]; numbers[i] > maxValue {
 				return netip.Prefix{}, fmt.Errorf("Value [%d] not in range [0,%d]", numbers[i], maxValue)
 			}
 		}
-		return netip.MustParseAddr(fmt.Sprintf("%d.%d.%d.%d", numbers[0], numbers[1], numbers[2], numbers[3])).Prefix(numbers[4])
+		dotted := fmt.Sprintf("%d.%d.%d.%d", numbers[0], numbers[1], numbers[2], numbers[3])
+		return netip.MustParseAddr(dotted).Prefix(numbers[4])
 	}
 	slash := strings.Index(host, "/")
 	if slash < 0 || !regexp.MustCompile(`\A[+-]?\d+\z`).MatchString(host[slash+1:]) {
@@ -215,7 +220,9 @@ func referenceParseCIDR(host string) (netip.Prefix, error) {
 	if bits < 0 || bits > 128 {
 		return netip.Prefix{}, fmt.Errorf("Could not parse [%s] - prefix length must be between 0 and 128", host)
 	}
-	strict, zoned := address, false
+	// Remove the brackets, then a numeric zone.
+	strict := address
+	zoned := false
 	if m := regexp.MustCompile(`\A\[([^\[\]]+)\]\z`).FindStringSubmatch(strict); m != nil {
 		strict = m[1]
 	}

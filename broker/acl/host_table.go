@@ -201,7 +201,8 @@ func (t *hostTable) exactMasks(p netip.Prefix) permissionMasks {
 // duplicates. It returns the ranges in rangeTable whose subranges may still hold a copy of the removed masks.
 func (t *hostTable) remove(host parsedHost, masks permissionMasks) []staleRange {
 	if host.kind == zonedHost {
-		if t.zoned[host.addr] = t.zoned[host.addr].without(masks); t.zoned[host.addr].isEmpty() {
+		t.zoned[host.addr] = t.zoned[host.addr].without(masks)
+		if t.zoned[host.addr].isEmpty() {
 			delete(t.zoned, host.addr)
 		}
 		return nil
@@ -218,7 +219,8 @@ func (t *hostTable) remove(host parsedHost, masks permissionMasks) []staleRange 
 		return t.rangeTable.remove(host.prefix, masks)
 	}
 	i := t.indexInRangeList(host.prefix)
-	if t.rangeList[i].masks = t.rangeList[i].masks.without(masks); t.rangeList[i].masks.isEmpty() {
+	t.rangeList[i].masks = t.rangeList[i].masks.without(masks)
+	if t.rangeList[i].masks.isEmpty() {
 		t.rangeList = slices.Delete(t.rangeList, i, i+1)
 	}
 	return nil
@@ -296,15 +298,17 @@ func addToLayer(layer *bart.Table[rangeNode], prefix netip.Prefix, masks permiss
 		subranges[count] = subrange
 		count++
 	}
+	// parent is the narrowest stored range that contains prefix, and may be prefix itself.
 	parent, _ := layer.LookupPrefix(prefix)
+	const deleteNode = false
 	layer.Modify(prefix, func(node rangeNode, _ bool) (rangeNode, bool) {
-		return rangeNode{
-			exact: node.exact.union(masks), effective: node.effective.union(parent.effective).union(masks),
-		}, false
+		node.exact = node.exact.union(masks)
+		node.effective = node.effective.union(parent.effective).union(masks)
+		return node, deleteNode
 	})
 	for _, subrange := range subranges[:count] {
 		layer.Modify(subrange, func(node rangeNode, _ bool) (rangeNode, bool) {
-			return rangeNode{node.exact, node.effective.union(masks)}, false
+			return rangeNode{node.exact, node.effective.union(masks)}, deleteNode
 		})
 	}
 	return true
@@ -331,6 +335,7 @@ func (t *layeredTable) remove(prefix netip.Prefix, masks permissionMasks) []stal
 			continue
 		}
 		node.exact = node.exact.without(removed)
+		// Delete the range first, so that the lookup finds the next wider range.
 		layer.Delete(prefix)
 		parent, _ := layer.LookupPrefix(prefix)
 		node.effective = node.exact.union(parent.effective)
@@ -361,11 +366,9 @@ func (s staleRange) computeUpdates() []rangeUpdate {
 		for !ancestors[len(ancestors)-1].prefix.Contains(subrange.Addr()) {
 			ancestors = ancestors[:len(ancestors)-1]
 		}
-		update := rangeUpdate{
-			subrange, rangeNode{
-				exact: node.exact, effective: node.exact.union(ancestors[len(ancestors)-1].node.effective),
-			},
-		}
+		parent := ancestors[len(ancestors)-1].node
+		effective := node.exact.union(parent.effective)
+		update := rangeUpdate{subrange, rangeNode{exact: node.exact, effective: effective}}
 		ancestors = append(ancestors, update)
 		if update.node != node {
 			updates = append(updates, update)

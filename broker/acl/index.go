@@ -166,7 +166,8 @@ func (x *Index) createGroup(b Binding) *aclGroup {
 		x.principals[b.Principal] = principal
 	}
 	group := &aclGroup{}
-	pattern.byPrincipal[principal], principal.byPattern[pattern] = group, group
+	pattern.byPrincipal[principal] = group
+	principal.byPattern[pattern] = group
 	return group
 }
 
@@ -174,7 +175,8 @@ func (x *Index) createGroup(b Binding) *aclGroup {
 // have no other group. The caller holds writeMu and mu.
 func (x *Index) removeGroup(b Binding) {
 	table := &x.types[b.Type]
-	pattern, principal := table.get(b.Pattern), x.principals[b.Principal]
+	pattern := table.get(b.Pattern)
+	principal := x.principals[b.Principal]
 	delete(pattern.byPrincipal, principal)
 	delete(principal.byPattern, pattern)
 	if len(principal.byPattern) == 0 {
@@ -273,12 +275,14 @@ func (x *Index) decide(q Query) decision {
 	clientACLs, wildcardACLs := x.lookupPrincipal(q.Principal)
 	x.types[q.Type].visitCovering(q.Name, func(p *patternACLs) bool {
 		result.covered = true
-		m := p.byPrincipal[clientACLs].masksFor(q.Client).union(p.byPrincipal[wildcardACLs].masksFor(q.Client))
-		if m.deny&denyingOps != 0 {
+		clientMasks := p.byPrincipal[clientACLs].masksFor(q.Client)
+		wildcardMasks := p.byPrincipal[wildcardACLs].masksFor(q.Client)
+		masks := clientMasks.union(wildcardMasks)
+		if masks.deny&denyingOps != 0 {
 			result.allowed = false
 			return false
 		}
-		result.allowed = result.allowed || m.allow&allowingOps != 0
+		result.allowed = result.allowed || masks.allow&allowingOps != 0
 		return true
 	})
 	return result
@@ -323,8 +327,9 @@ func (x *Index) allowsAnyResource(principal string, client netip.Addr, op Operat
 		if pattern == nil {
 			return permissionMasks{}
 		}
-		return pattern.byPrincipal[clientACLs].masksFor(client).
-			union(pattern.byPrincipal[wildcardACLs].masksFor(client))
+		clientMasks := pattern.byPrincipal[clientACLs].masksFor(client)
+		wildcardMasks := pattern.byPrincipal[wildcardACLs].masksFor(client)
+		return clientMasks.union(wildcardMasks)
 	}
 	if masks := masksFor(table.literal[AnyName]); masks.deny&ops != 0 || masks.allow&ops != 0 {
 		return masks.deny&ops == 0

@@ -99,7 +99,10 @@ func TestDecisionsMatchTheReferenceAuthorizer(t *testing.T) {
 	}
 	for seed := range policyCount {
 		g := generator{rand.New(rand.NewPCG(seed, 1))}
-		x, ref := NewIndex(), &referenceAuthorizer{acls: map[Binding]struct{}{}, ranges: map[string]netip.Prefix{}, allowEveryone: g.IntN(2) == 0}
+		x := NewIndex()
+		ref := &referenceAuthorizer{
+			acls: map[Binding]struct{}{}, ranges: map[string]netip.Prefix{}, allowEveryone: g.IntN(2) == 0,
+		}
 		if g.IntN(3) == 0 {
 			ref.superUsers = map[string]struct{}{g.principal(): {}}
 		}
@@ -110,6 +113,8 @@ func TestDecisionsMatchTheReferenceAuthorizer(t *testing.T) {
 			x.Add(b)
 			ref.acls[b] = struct{}{}
 		}
+		// check compares both authorizers on random queries. The reference finds the deciding ACL slowly, so that
+		// ACL is compared only for every eighth query.
 		check := func(stage string) {
 			for n := range queries / 2 {
 				q := g.query()
@@ -290,7 +295,7 @@ func TestADecisionIsFarFasterThanALinearScan(t *testing.T) {
 	// The goal is to be 1,000 times as fast as a linear scan of a million ACLs. To be quick, the test uses a tenth of
 	// the ACLs and expects a tenth of the speedup.
 	const aclCount, minSpeedup = 100_000, 100
-	for _, load := range workloads()[:3] {
+	for _, load := range workloads()[:3] { // all but the worst case
 		acls := load.acls(aclCount)
 		a := &Authorizer{Index: NewIndex()}
 		a.Index.Add(acls...)
@@ -344,7 +349,8 @@ func timeLinearScan(acls []Binding, queries []Query) float64 {
 	}
 	began := time.Now()
 	for _, q := range queries {
-		allowingOps, denyingOps, client := allowingOperations(q.Operation), denyingOperations(q.Operation), normalizeAddr(q.Client)
+		allowingOps, denyingOps := allowingOperations(q.Operation), denyingOperations(q.Operation)
+		client := normalizeAddr(q.Client)
 		denied := false
 		for i := range acls {
 			b := &acls[i]
@@ -357,7 +363,7 @@ func timeLinearScan(acls []Binding, queries []Query) float64 {
 			m := b.Permission.masksFor(b.Operation)
 			denied = denied || m.deny&denyingOps != 0 || m.allow&allowingOps == 0
 		}
-		runtime.KeepAlive(denied)
+		runtime.KeepAlive(denied) // keeps the compiler from removing the scan
 	}
 	return float64(time.Since(began).Nanoseconds()) / float64(len(queries))
 }

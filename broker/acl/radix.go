@@ -68,7 +68,8 @@ func (r *radixNode) put(name string, p *patternACLs) {
 			r.children[i] = split
 			child = split
 		}
-		r, name = child, name[commonLen:]
+		r = child
+		name = name[commonLen:]
 	}
 	r.pattern = p
 }
@@ -94,10 +95,10 @@ func (r *radixNode) remove(name string) {
 	child := r.children[i]
 	child.remove(name[len(child.edge):])
 	switch {
-	case child.pattern != nil:
+	case child.pattern != nil: // the child is still needed
 	case len(child.children) == 0:
 		r.children = slices.Delete(r.children, i, i+1)
-	case len(child.children) == 1:
+	case len(child.children) == 1: // merge the child with its only child
 		grandchild := child.children[0]
 		grandchild.edge = child.edge + grandchild.edge
 		r.children[i] = grandchild

@@ -108,7 +108,8 @@ func (r *referenceAuthorizer) authorizeByType(principal string, client netip.Add
 	allow, deny := map[Pattern]bool{}, map[Pattern]bool{}
 	wildcardAllowed := false
 	for b := range r.acls {
-		if b.Type != t || !r.matchesClient(b, Query{Principal: principal, Client: client}) || (b.Operation != op && b.Operation != All) {
+		otherOperation := b.Operation != op && b.Operation != All
+		if b.Type != t || !r.matchesClient(b, Query{Principal: principal, Client: client}) || otherOperation {
 			continue
 		}
 		isWildcard := b.Kind == Literal && b.Name == "*"
