@@ -34,6 +34,7 @@ func (r Range) String() string {
 // asPrefix returns the CIDR range that has exactly the addresses of r, and reports whether there is one.
 func (r Range) asPrefix() (netip.Prefix, bool) {
 	first, last := r.First.As16(), r.Last.As16()
+	// In a CIDR range, the first and the last address differ in exactly the host bits.
 	hostBits := 0
 	for i := range first {
 		hostBits += bits.OnesCount8(first[i] ^ last[i])
@@ -46,6 +47,7 @@ func (r Range) asPrefix() (netip.Prefix, bool) {
 func (r Range) Prefixes() []netip.Prefix {
 	var prefixes []netip.Prefix
 	for start := r.First; start.IsValid() && start.Compare(r.Last) <= 0; {
+		// Find the widest CIDR range that begins at start and ends within r.
 		length := start.BitLen()
 		for length > 0 {
 			wider := netip.PrefixFrom(start, length-1)
@@ -69,10 +71,13 @@ func mergeRanges(ranges []Range) []Range {
 	slices.SortFunc(ranges, func(a, b Range) int { return a.First.Compare(b.First) })
 	var merged []Range
 	for _, r := range ranges {
-		if n := len(merged); n > 0 && merged[n-1].First.BitLen() == r.First.BitLen() {
-			if end := merged[n-1].Last; r.First.Compare(end) <= 0 || r.First == end.Next() {
-				if r.Last.Compare(end) > 0 {
-					merged[n-1].Last = r.Last
+		if len(merged) > 0 {
+			previous := &merged[len(merged)-1]
+			sameFamily := previous.First.BitLen() == r.First.BitLen()
+			overlapsOrAdjoins := r.First.Compare(previous.Last) <= 0 || r.First == previous.Last.Next()
+			if sameFamily && overlapsOrAdjoins {
+				if r.Last.Compare(previous.Last) > 0 {
+					previous.Last = r.Last
 				}
 				continue
 			}
@@ -185,6 +190,7 @@ func partitionAddresses(hosts []parsedHost) []addressClass {
 	starts = slices.Compact(starts)
 	classes := make([]addressClass, 0, len(starts)+len(zoned))
 	for i, first := range starts {
+		// A class ends just before the next class, or else at the highest address of its family.
 		last := cidr.Last(netip.PrefixFrom(first, 0))
 		if i+1 < len(starts) && starts[i+1].BitLen() == first.BitLen() {
 			last = starts[i+1].Prev()
@@ -194,5 +200,6 @@ func partitionAddresses(hosts []parsedHost) []addressClass {
 		}
 	}
 	slices.SortFunc(zoned, func(a, b addressClass) int { return a.client.Compare(b.client) })
-	return append(classes, slices.CompactFunc(zoned, func(a, b addressClass) bool { return a.client == b.client })...)
+	zoned = slices.CompactFunc(zoned, func(a, b addressClass) bool { return a.client == b.client })
+	return append(classes, zoned...)
 }

@@ -15,7 +15,9 @@ const AtLeastOne = "(at least one)"
 // compareAnyTopic records changes for the principals that gain or lose the permission to write to at least one topic
 // (see [AtLeastOne]). It returns [ErrTooMany] if the comparison exceeds maxDecisions.
 func (d *differ) compareAnyTopic() error {
-	hosts, aclCounts := map[string][]parsedHost{}, map[string]int{}
+	// Collect the hosts and the number of the WRITE and ALL ACLs on topics, by principal.
+	hosts := map[string][]parsedHost{}
+	aclCounts := map[string]int{}
 	for _, acls := range [][]acl.Binding{d.oldPolicy.Rules, d.newPolicy.Rules} {
 		for _, b := range acls {
 			if b.Type == acl.Topic && (b.Operation == acl.Write || b.Operation == acl.All) {
@@ -26,6 +28,7 @@ func (d *differ) compareAnyTopic() error {
 	}
 	for _, principal := range d.affectedWriters(hosts) {
 		classes := partitionAddresses(slices.Concat(hosts[principal], hosts[acl.Everybody]))
+		// For each class, AuthorizeByType makes one decision and may then search all these ACLs.
 		d.evaluations += len(classes) * (1 + aclCounts[principal] + aclCounts[acl.Everybody])
 		if d.evaluations > maxDecisions {
 			return ErrTooMany
@@ -43,7 +46,7 @@ func (d *differ) compareAnyTopicFor(principal string, classes []addressClass) {
 	for _, c := range classes {
 		allowedBefore := d.before.AuthorizeByType(principal, c.client, acl.Write, acl.Topic)
 		allowedAfter := d.after.AuthorizeByType(principal, c.client, acl.Write, acl.Topic)
-		template.Witness = c.client
+		template.Witness = c.client // the sample address
 		template.Allowed, template.Denied = nil, nil
 		switch {
 		case allowedAfter && !allowedBefore:

@@ -104,10 +104,13 @@ func TestDiffFindsEveryDecisionThatChanges(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		before, after, patterns := oldPolicy.Authorizer(), newPolicy.Authorizer(), newPatternIndex(oldPolicy, newPolicy)
+		before, after := oldPolicy.Authorizer(), newPolicy.Authorizer()
+		patterns := newPatternIndex(oldPolicy, newPolicy)
+		// Each reported change must be real at its sample address, c.Witness.
 		for _, c := range changes {
 			if c.Resource.Name == AtLeastOne {
-				allowedBefore, allowedAfter := before.AuthorizeByType(c.Principal, c.Witness, acl.Write, acl.Topic), after.AuthorizeByType(c.Principal, c.Witness, acl.Write, acl.Topic)
+				allowedBefore := before.AuthorizeByType(c.Principal, c.Witness, acl.Write, acl.Topic)
+				allowedAfter := after.AuthorizeByType(c.Principal, c.Witness, acl.Write, acl.Topic)
 				if allowedBefore == allowedAfter || allowedAfter != (len(c.Allowed) == 1) {
 					t.Fatalf("seed %d: %+v: it was %t and is %t", seed, c, allowedBefore, allowedAfter)
 				}
@@ -115,17 +118,23 @@ func TestDiffFindsEveryDecisionThatChanges(t *testing.T) {
 			}
 			for _, op := range append(slices.Clone(c.Allowed), c.Denied...) {
 				q := acl.Query{Principal: c.Principal, Client: c.Witness, Operation: op, Type: c.Resource.Type, Name: c.Resource.Name}
-				if allowedBefore, allowedAfter := before.Authorize(q), after.Authorize(q); allowedBefore == allowedAfter || allowedAfter != slices.Contains(c.Allowed, op) {
+				allowedBefore, allowedAfter := before.Authorize(q), after.Authorize(q)
+				if allowedBefore == allowedAfter || allowedAfter != slices.Contains(c.Allowed, op) {
 					t.Fatalf("seed %d: %+v: %+v was %t and is %t", seed, c, q, allowedBefore, allowedAfter)
 				}
 			}
 		}
+		// Each random query whose decision changes must be part of a reported change.
 		for range 1000 {
 			q := g.query()
-			allowedBefore, allowedAfter := before.AuthorizeByType(q.Principal, q.Client, acl.Write, acl.Topic), after.AuthorizeByType(q.Principal, q.Client, acl.Write, acl.Topic)
-			if allowedBefore != allowedAfter && !slices.ContainsFunc(changes, func(c Change) bool {
-				return c.Resource.Name == AtLeastOne && (c.Principal == q.Principal || c.Principal == SomebodyElse) && containsClient(c.Ranges, q.Client) && allowedAfter == (len(c.Allowed) == 1)
-			}) {
+			allowedBefore := before.AuthorizeByType(q.Principal, q.Client, acl.Write, acl.Topic)
+			allowedAfter := after.AuthorizeByType(q.Principal, q.Client, acl.Write, acl.Topic)
+			coversAnyTopicQuery := func(c Change) bool {
+				principalMatches := c.Principal == q.Principal || c.Principal == SomebodyElse
+				sameDirection := allowedAfter == (len(c.Allowed) == 1)
+				return c.Resource.Name == AtLeastOne && principalMatches && containsClient(c.Ranges, q.Client) && sameDirection
+			}
+			if allowedBefore != allowedAfter && !slices.ContainsFunc(changes, coversAnyTopicQuery) {
 				t.Fatalf("seed %d: whether %s may write to a topic from %s changes, which is in none of %d changes\na: %v\nb: %v", seed, q.Principal, q.Client, len(changes), oldPolicy.Rules, newPolicy.Rules)
 			}
 			if before.Authorize(q) == after.Authorize(q) {
@@ -164,7 +173,8 @@ func TestDiffReportsIdempotentProducersEvenIfNoTopicDecisionChanges(t *testing.T
 // changeCoversQuery reports whether a change includes the decision on q.
 func changeCoversQuery(c Change, q acl.Query, index *patternIndex) bool {
 	ops := append(slices.Clone(c.Allowed), c.Denied...)
-	if c.Resource.Name == AtLeastOne || c.Resource.Type != q.Type || !slices.Contains(ops, q.Operation) || !containsClient(c.Ranges, q.Client) {
+	sameType := c.Resource.Name != AtLeastOne && c.Resource.Type == q.Type
+	if !sameType || !slices.Contains(ops, q.Operation) || !containsClient(c.Ranges, q.Client) {
 		return false
 	}
 	principalMatches := c.Principal == q.Principal || c.Principal == SomebodyElse
@@ -292,7 +302,8 @@ func TestCellsOfAMatrixAgreeWithTheAuthorizer(t *testing.T) {
 			}
 			var got bool
 			for _, c := range cells {
-				got = got || containsClient(c.Ranges, q.Client) && c.Witness.Zone() == "" && slices.Contains(c.Allowed, q.Operation)
+				isClientsCell := containsClient(c.Ranges, q.Client) && c.Witness.Zone() == "" // Witness is the sample address
+				got = got || isClientsCell && slices.Contains(c.Allowed, q.Operation)
 			}
 			if want := a.Authorize(q); got != want && !isScoped(q.Client) {
 				t.Fatalf("seed %d: the matrix says %t of %+v, the authorizer %t\n%v\n%+v", seed, got, q, want, p.Rules, cells)
@@ -392,7 +403,8 @@ func TestLintFindsACLsWithoutEffect(t *testing.T) {
 			acls = append(acls, rule(text))
 		}
 		var got []string
-		for _, f := range Lint(acls, false, nil) {
+		const dualStack = false
+		for _, f := range Lint(acls, dualStack, nil) {
 			got = append(got, fmt.Sprintf("%d %s", f.Rule, f.Code))
 		}
 		if strings.Join(got, "; ") != test.want {
@@ -409,7 +421,8 @@ func TestRemovingAnACLThatLintFindsRedundantChangesNoDecision(t *testing.T) {
 		p := g.policy(1 + g.IntN(40))
 		// with AllowEveryone, even a redundant ACL can matter, because it turns off that default
 		p.AllowEveryone = false
-		for _, f := range Lint(p.Rules, true, nil) {
+		const dualStack = true
+		for _, f := range Lint(p.Rules, dualStack, nil) {
 			if f.Code != Hidden && f.Code != NoEffect && f.Code != Duplicate {
 				continue
 			}

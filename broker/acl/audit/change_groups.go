@@ -33,9 +33,13 @@ type changeEffect struct {
 
 // effect returns the key by which changes are grouped and compared. See [changeEffect].
 func (c *Change) effect() changeEffect {
+	key := appendKey(nil, c.Ranges, c.Allowed)
+	key = appendKey(key, nil, c.Denied)
 	return changeEffect{
-		c.Principal, c.Resource.Type, c.Resource.Name == AtLeastOne,
-		string(appendKey(appendKey(nil, c.Ranges, c.Allowed), nil, c.Denied)),
+		principal:    c.Principal,
+		resourceType: c.Resource.Type,
+		anyTopic:     c.Resource.Name == AtLeastOne,
+		key:          string(key),
 	}
 }
 
@@ -59,21 +63,23 @@ func GroupChanges(changes []Change) []ChangeGroup {
 	for changeIndex := range indexes {
 		indexes[changeIndex] = changeIndex
 	}
+	effectOf := func(i int) changeEffect { return changes[i].effect() }
+	reasonsOf := func(i int) [2]reasonKey {
+		return [2]reasonKey{newReasonKey(changes[i].Before), newReasonKey(changes[i].After)}
+	}
+	widerFirst := func(i, j int) int { return compareWiderFirst(changes[i].Resource, changes[j].Resource) }
 	var groups []ChangeGroup
-	for _, members := range groupBy(indexes, func(changeIndex int) changeEffect { return changes[changeIndex].effect() }) {
+	for _, members := range groupBy(indexes, effectOf) {
 		group := ChangeGroup{Members: members}
-		for _, sameReasons := range groupBy(members, func(changeIndex int) [2]reasonKey {
-			return [2]reasonKey{newReasonKey(changes[changeIndex].Before), newReasonKey(changes[changeIndex].After)}
-		}) {
-			slices.SortFunc(sameReasons, func(changeIndex, j int) int {
-				return compareWiderFirst(changes[changeIndex].Resource, changes[j].Resource)
-			})
+		for _, sameReasons := range groupBy(members, reasonsOf) {
+			slices.SortFunc(sameReasons, widerFirst)
 			for position, changeIndex := range sameReasons {
-				if last := len(group.Listed) - 1; position > 0 &&
-					group.Listed[last].Resource.includes(changes[changeIndex].Resource) {
+				change := changes[changeIndex]
+				last := len(group.Listed) - 1
+				if position > 0 && group.Listed[last].Resource.includes(change.Resource) {
 					group.Listed[last].Within++
 				} else {
-					group.Listed = append(group.Listed, ListedChange{Change: changes[changeIndex]})
+					group.Listed = append(group.Listed, ListedChange{Change: change})
 				}
 			}
 		}

@@ -68,12 +68,12 @@ func (x *coverIndex) coveringACLs(b acl.Binding, host parsedHost) iter.Seq[int] 
 	return func(yield func(int) bool) {
 		for _, p := range x.enclosingPatterns(b.Pattern) {
 			for _, principal := range []string{b.Principal, acl.Everybody} {
-				if table := x.hostTables[hostTableKey{p, principal}]; table != nil &&
-					!table.visitCovering(host, yield) {
+				table := x.hostTables[hostTableKey{p, principal}]
+				if table != nil && !table.visitCovering(host, yield) {
 					return
 				}
 				if b.Principal == acl.Everybody {
-					break
+					break // both principals of the loop are the same
 				}
 			}
 		}
@@ -120,7 +120,9 @@ func (t *hostTable) visitCovering(host parsedHost, yield func(int) bool) bool {
 	if host.kind == exactHost && isScoped(host.addr) && !yieldAll(t.scoped[host.addr]) {
 		return false
 	}
-	for bits, used := range t.usedLengths[familyIndex(host.prefix.Addr())][:host.prefix.Bits()+1] {
+	// Look up the host's enclosing range for each prefix length that is in use.
+	usedLengths := &t.usedLengths[familyIndex(host.prefix.Addr())]
+	for bits, used := range usedLengths[:host.prefix.Bits()+1] {
 		if !used {
 			continue
 		}

@@ -100,16 +100,17 @@ type differ struct {
 
 // findChangedACLs returns, by pattern, the principals that have an ACL in only one of the two policies.
 func findChangedACLs(oldPolicy, newPolicy *Policy) map[acl.Pattern]map[string]struct{} {
+	const inOld, inNew = 1, 2 // bit flags
 	policyBits := make(map[acl.Binding]uint8, len(oldPolicy.Rules))
 	for _, binding := range oldPolicy.Rules {
-		policyBits[binding] |= 1
+		policyBits[binding] |= inOld
 	}
 	for _, binding := range newPolicy.Rules {
-		policyBits[binding] |= 2
+		policyBits[binding] |= inNew
 	}
 	differing := map[acl.Pattern]map[string]struct{}{}
 	for binding, bits := range policyBits {
-		if bits == 3 { // both bits are set, so the ACL is in both policies
+		if bits == inOld|inNew {
 			continue
 		}
 		if differing[binding.Pattern] == nil {
@@ -123,8 +124,9 @@ func findChangedACLs(oldPolicy, newPolicy *Policy) map[acl.Pattern]map[string]st
 // affectedPrincipals returns the sorted principals whose decisions may differ on a resource that the patterns cover.
 func (d *differ) affectedPrincipals(patterns []acl.Pattern) []string {
 	if d.allowEveryoneChanged {
-		return slices.Compact(slices.Sorted(slices.Values(append(d.patternIndex.principals(patterns),
-			d.changedSuperUsers...))))
+		principals := append(d.patternIndex.principals(patterns), d.changedSuperUsers...)
+		slices.Sort(principals)
+		return slices.Compact(principals)
 	}
 	affected := map[string]struct{}{}
 	affectsAll := false
@@ -154,13 +156,14 @@ func (d *differ) compareAccess(resource Resource, patterns []acl.Pattern, princi
 	var keyOrder []key
 	changeByKey := map[key]*Change{}
 	classes := partitionAddresses(d.patternIndex.hosts(patterns, principal))
-	if d.evaluations += len(classes); d.evaluations > maxDecisions || len(d.changes) > maxRows {
+	d.evaluations += len(classes)
+	if d.evaluations > maxDecisions || len(d.changes) > maxRows {
 		return ErrTooMany
 	}
 	for _, class := range classes {
 		before := allowedBits(d.before, principal, class.client, resource)
 		after := allowedBits(d.after, principal, class.client, resource)
-		opsKey := key{after &^ before, before &^ after}
+		opsKey := key{allowed: after &^ before, denied: before &^ after}
 		if before == after {
 			continue
 		}
@@ -169,11 +172,12 @@ func (d *differ) compareAccess(resource Resource, patterns []acl.Pattern, princi
 			change = &Change{
 				Principal: principal,
 				Resource:  resource,
-				Witness:   class.client,
+				Witness:   class.client, // the sample address
 				Allowed:   operationsFromBits(resource.Type, opsKey.allowed),
 				Denied:    operationsFromBits(resource.Type, opsKey.denied),
 			}
-			op := append(slices.Clone(change.Allowed), change.Denied...)[0]
+			// Take the reasons from a sample query for the first operation that changes.
+			op := slices.Concat(change.Allowed, change.Denied)[0]
 			q := acl.Query{
 				Principal: principal, Client: class.client, Operation: op, Type: resource.Type, Name: resource.Name,
 			}
@@ -193,8 +197,9 @@ func (d *differ) compareAccess(resource Resource, patterns []acl.Pattern, princi
 // allowedBits returns the [acl.CheckedOperations] that a principal may perform on r from a client address, as a bit
 // field indexed by operation code.
 func allowedBits(a *acl.Authorizer, principal string, client netip.Addr, r Resource) (bits int32) {
-	for _, code := range aclneeds.Operations(int8(r.Type)) {
-		if a.Authorize(acl.Query{Principal: principal, Client: client, Operation: acl.Operation(code), Type: r.Type, Name: r.Name}) {
+	for _, code := range aclneeds.Operations(int8(r.Type)) { // the codes of acl.CheckedOperations
+		q := acl.Query{Principal: principal, Client: client, Operation: acl.Operation(code), Type: r.Type, Name: r.Name}
+		if a.Authorize(q) {
 			bits |= 1 << code
 		}
 	}

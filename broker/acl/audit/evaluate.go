@@ -86,13 +86,14 @@ func (r classResult) differs() bool { return r.allowed != r.before44 }
 // lists the patterns that cover r. It returns [ErrTooMany] once the evaluator has exceeded maxDecisions.
 func (e *evaluator) evaluate(r Resource, patterns []acl.Pattern, principal string) ([]classResult, error) {
 	classes := partitionAddresses(e.patternIndex.hosts(patterns, principal))
-	if e.evaluations += len(classes); e.evaluations > maxDecisions {
+	e.evaluations += len(classes)
+	if e.evaluations > maxDecisions {
 		return nil, ErrTooMany
 	}
 	results := make([]classResult, len(classes))
 	for i, c := range classes {
 		bits := allowedBits(e.authorizer, principal, c.client, r)
-		results[i] = classResult{c, bits, bits}
+		results[i] = classResult{addressClass: c, allowed: bits, before44: bits}
 		if e.before44 != nil {
 			results[i].before44 = allowedBits(e.before44, principal, c.client, r)
 		}
@@ -105,7 +106,8 @@ func (e *evaluator) evaluate(r Resource, patterns []acl.Pattern, principal strin
 func groupIntoGrants(t acl.ResourceType, results []classResult, allowed func(classResult) int32) []Grant {
 	var grants []Grant
 	for _, group := range groupBy(results, allowed) {
-		grants = append(grants, Grant{mergeResultRanges(group), operationsFromBits(t, allowed(group[0]))})
+		ops := operationsFromBits(t, allowed(group[0]))
+		grants = append(grants, Grant{Ranges: mergeResultRanges(group), Allowed: ops})
 	}
 	return grants
 }

@@ -95,6 +95,7 @@ func foldHosts(texts []string) []string {
 			hosts = append(hosts, text)
 		}
 	}
+	// Keep a link-local or site-local host only if no range covers it.
 	for _, a := range scopedAddrs {
 		if !rangesContain(ranges, a.WithZone("")) {
 			hosts = append(hosts, acl.HostText(a))
@@ -130,12 +131,14 @@ func Expand(acls []acl.Binding, limit int, progress func(done, total int)) ([]ac
 					err,
 				)
 			}
-			hostCount.Lsh(hostCount, uint(p.Addr().BitLen()-p.Bits()))
+			hostBits := p.Addr().BitLen() - p.Bits()
+			hostCount.Lsh(hostCount, uint(hostBits)) // 2 to the power of hostBits
 			if p.Overlaps(netip.MustParsePrefix("fe80::/10")) || p.Overlaps(netip.MustParsePrefix("fec0::/10")) {
 				return nil, Proof{}, fmt.Errorf("%s: the range %s cannot be expanded: its clients' addresses have a zone, which an exact host must name", b, b.Host)
 			}
 		}
-		if total.Add(total, hostCount).Cmp(big.NewInt(int64(limit))) > 0 {
+		total.Add(total, hostCount)
+		if total.Cmp(big.NewInt(int64(limit))) > 0 {
 			return nil, Proof{}, fmt.Errorf("%s: with the %s addresses of %s there would be more than %d ACLs",
 				b, hostCount, b.Host, limit)
 		}
@@ -177,9 +180,10 @@ func rewriteHosts(
 ) ([]acl.Binding, Proof, error) {
 	var rewritten []acl.Binding
 	var proof Proof
+	const groupsPerReport = 100
 	groups := groupHosts(acls)
 	for i, group := range groups {
-		if progress != nil && i%100 == 0 {
+		if progress != nil && i%groupsPerReport == 0 {
 			progress(i, len(groups))
 		}
 		newHosts := transform(group.hosts)
@@ -225,7 +229,8 @@ func verifySameCoverage(oldHosts, newHosts []string) (checked int, err error) {
 			Type:      template.Type,
 			Name:      template.Name,
 		}
-		if coveredBefore, coveredAfter := oldAuthorizer.Authorize(q), newAuthorizer.Authorize(q); coveredBefore != coveredAfter {
+		coveredBefore, coveredAfter := oldAuthorizer.Authorize(q), newAuthorizer.Authorize(q)
+		if coveredBefore != coveredAfter {
 			return 0, fmt.Errorf("the rewritten hosts differ: %s was covered: %t, is: %t",
 				acl.HostText(client), coveredBefore, coveredAfter)
 		}

@@ -97,8 +97,9 @@ func LintWith(acls []acl.Binding, o LintOptions) []Finding {
 		l.aclSet[acls[i]] = struct{}{}
 	}
 	l.coverIndex = newCoverIndex(acls, l.hosts)
+	const aclsPerReport = 1000
 	for i := range acls {
-		if o.Progress != nil && i%1000 == 0 {
+		if o.Progress != nil && i%aclsPerReport == 0 {
 			o.Progress(i, len(acls))
 		}
 		l.checkACL(i)
@@ -108,9 +109,11 @@ func LintWith(acls []acl.Binding, o LintOptions) []Finding {
 	}
 	l.checkHostGroups()
 	if len(l.implied) > 0 {
-		l.report(Implied, l.implied[0], fmt.Sprintf("another allowed operation implies %s, so this ACL is redundant (%d in all); "+
+		// All implied ACLs share one finding, which refers to the first of them.
+		text := fmt.Sprintf("another allowed operation implies %s, so this ACL is redundant (%d in all); "+
 			"such ACLs do no harm, and kafka-acls.sh adds some for --producer and --consumer",
-			acls[l.implied[0]].Operation, len(l.implied)), "")
+			acls[l.implied[0]].Operation, len(l.implied))
+		l.report(Implied, l.implied[0], text, "")
 	}
 	slices.SortStableFunc(l.findings, func(a, b Finding) int { return a.Rule - b.Rule })
 	return l.findings
@@ -145,7 +148,8 @@ func (l *linter) checkACL(i int) {
 	if withAnyHost.Host != "" {
 		withAnyHost.Host = acl.AnyHost // keeps Validate from repeating what checkHost has reported
 	}
-	if refusal := acl.Validate(withAnyHost, 0); refusal != nil {
+	const anyLevel = 0 // metadata.version matters only for CIDR hosts
+	if refusal := acl.Validate(withAnyHost, anyLevel); refusal != nil {
 		l.report(Invalid, i, refusal.Message, "")
 		return
 	}
@@ -187,15 +191,16 @@ func (l *linter) checkName(i int) {
 func (l *linter) checkPrincipal(i int) {
 	b := l.acls[i]
 	kind, name, _ := acl.SplitPrincipal(b.Principal)
+	// WhoPattern is the code of all findings about a principal.
 	switch {
 	case kind != "User" && strings.EqualFold(strings.Trim(kind, quotes), "User"):
 		l.report(WhoPattern, i, "the principal type is case-sensitive and has no quotes: User, not "+kind,
 			"User:"+strings.Trim(name, quotes))
 	case kind != "User":
-		l.report(WhoPattern,
-			i, fmt.Sprintf(
-				"Kafka's principals have the type User: the type %s matches only with a custom principal builder", kind,
-			), "")
+		text := fmt.Sprintf(
+			"Kafka's principals have the type User: the type %s matches only with a custom principal builder", kind,
+		)
+		l.report(WhoPattern, i, text, "")
 	case name == "":
 		l.report(WhoPattern, i, "no client has an empty name", "")
 	case name != "*" && strings.Contains(name, "*"):
@@ -266,8 +271,9 @@ func (l *linter) cidrAdvice(suggestion string) string {
 func (l *linter) checkValidCIDR(i int, p netip.Prefix) {
 	text := l.acls[i].Host
 	address, _, _ := strings.Cut(text, "/")
-	if a, err := netip.ParseAddr(address); err == nil && a.Is6() && strings.Contains(address, ".") &&
-		strings.HasPrefix(address, "::") && isV4Compatible(a) {
+	a, err := netip.ParseAddr(address)
+	looksLikeIPv4 := strings.HasPrefix(address, "::") && strings.Contains(address, ".")
+	if err == nil && a.Is6() && looksLikeIPv4 && isV4Compatible(a) {
 		addrBytes := a.As16()
 		v4 := netip.AddrFrom4([4]byte(addrBytes[12:]))
 		bits := p.Bits()
@@ -282,7 +288,9 @@ func (l *linter) checkValidCIDR(i int, p netip.Prefix) {
 			l.cidrAdvice(suggestion))
 		return
 	}
-	if single, err := acl.ParseCIDR(address + singleAddressSuffix(address)); err == nil && single.Addr() != p.Addr() {
+	// Parse the address alone, which keeps the host bits that p has lost.
+	single, err := acl.ParseCIDR(address + singleAddressSuffix(address))
+	if err == nil && single.Addr() != p.Addr() {
 		l.report(RangeHostBits, i, "has host bits set: it matches all of "+p.String(), l.cidrAdvice(p.String()))
 	}
 }
@@ -306,8 +314,9 @@ func (l *linter) checkInvalidCIDR(i int) {
 	address, length, _ := strings.Cut(text, "/")
 	if a, parseErr := netip.ParseAddr(address); parseErr == nil && a.Is4In6() {
 		suggestion := ""
-		if p, parseErr := netip.ParsePrefix(text); parseErr == nil && p.Bits() >= 96 {
-			suggestion = netip.PrefixFrom(a.Unmap(), p.Bits()-96).Masked().String()
+		const mappedBits = 96 // the bits that precede the IPv4 address
+		if p, parseErr := netip.ParsePrefix(text); parseErr == nil && p.Bits() >= mappedBits {
+			suggestion = netip.PrefixFrom(a.Unmap(), p.Bits()-mappedBits).Masked().String()
 		}
 		l.report(
 			RangeMapped, i, "is an IPv4-mapped range, which Kafka refuses: IPv4 clients always have IPv4 addresses",
@@ -349,8 +358,8 @@ func (l *linter) diagnoseHost(text string) (code Code, problem, suggestion strin
 		return HostSpelling, "never matches: exact hosts are compared with the text that Java prints",
 			l.suggestSpelling(p)
 	}
-	if firstAddr, err := netip.ParseAddr(trimmed); err == nil {
-		normalized := firstAddr.Unmap().WithZone("")
+	if addr, err := netip.ParseAddr(trimmed); err == nil {
+		normalized := addr.Unmap().WithZone("")
 		return HostSpelling, "never matches: exact hosts are compared with the text that Java prints",
 			l.suggestSpelling(netip.PrefixFrom(normalized, normalized.BitLen()))
 	}
@@ -430,6 +439,7 @@ func (l *linter) checkDuplicate(i int) bool {
 		key.text = b.Host
 	}
 	if l.hosts[i].kind == exactHost && !isScoped(l.hosts[i].addr) {
+		// An exact address is a duplicate of the /32 or /128 range of the same address.
 		key.host = parsedHost{kind: cidrHost, prefix: l.hosts[i].prefix}
 	}
 	firstIndex, seen := l.firstByKey[key]
@@ -478,9 +488,8 @@ func (l *linter) checkCovered(i int) {
 	case deniedOps == affectedOps:
 		l.report(Hidden, i, "has no effect: "+l.describe(denyIndex)+" overrides it", "nothing, or narrow the DENY")
 	case deniedOps&operationBit != 0:
-		impliedName := slices.DeleteFunc(acl.CheckedOperations(b.Type), func(op acl.Operation) bool {
-			return affectedOps&^deniedOps&(1<<op) == 0
-		})[0].String()
+		remainingOps := operationsFromBits(b.Type, int32(affectedOps&^deniedOps))
+		impliedName := remainingOps[0].String()
 		l.report(Cancelled, i, "allows only the implied "+impliedName+": "+l.describe(denyIndex)+" overrides it",
 			"allow "+impliedName+" only, or narrow the DENY")
 	case widerIndex >= 0 && l.isImplied(b):
@@ -509,8 +518,10 @@ func (l *linter) isImplied(b acl.Binding) bool {
 // areEquivalent reports whether ACLs i and j affect the same operations for the same principal, pattern and addresses.
 func (l *linter) areEquivalent(i, j int) bool {
 	a, b := l.acls[i], l.acls[j]
+	hostA, hostB := l.hosts[i], l.hosts[j]
+	sameAddresses := hostA.prefix == hostB.prefix && (hostA.kind == anyHost) == (hostB.kind == anyHost)
 	return a.Pattern == b.Pattern && a.Principal == b.Principal && affectedOperations(a) == affectedOperations(b) &&
-		l.hosts[i].prefix == l.hosts[j].prefix && (l.hosts[i].kind == anyHost) == (l.hosts[j].kind == anyHost)
+		sameAddresses
 }
 
 // affectedOperations returns the operations that an ACL allows or denies, including implied ones, as a bit field

@@ -19,8 +19,8 @@ func lintTopicName(p acl.Pattern) (problem, suggestion string) {
 	illegalIndex := strings.IndexFunc(p.Name, kafkaconfig.IllegalInTopic)
 	switch {
 	case illegalIndex >= 0:
-		if trimmed := strings.Trim(strings.TrimSpace(p.Name), quotes); trimmed != "" &&
-			!strings.ContainsFunc(trimmed, kafkaconfig.IllegalInTopic) {
+		trimmed := strings.Trim(strings.TrimSpace(p.Name), quotes)
+		if trimmed != "" && !strings.ContainsFunc(trimmed, kafkaconfig.IllegalInTopic) {
 			suggestion = fmt.Sprintf("name %q", trimmed)
 		} else if strings.Contains(p.Name, ",") {
 			suggestion = "one ACL for each topic"

@@ -66,8 +66,9 @@ func MatrixWith(p *Policy, o MatrixOptions) ([]Cell, error) {
 		patterns := e.patternIndex.coveringPatterns(r.Type, r.Name)
 		principals := []string{o.Principal}
 		if o.Principal == "" {
-			principals = slices.Compact(slices.Sorted(slices.Values(append(e.patternIndex.principals(patterns),
-				superUsers...))))
+			principals = append(e.patternIndex.principals(patterns), superUsers...)
+			slices.Sort(principals)
+			principals = slices.Compact(principals)
 		}
 		for _, principal := range principals {
 			results, err := e.evaluate(r, patterns, principal)
@@ -94,7 +95,7 @@ func appendCells(cells []Cell, r Resource, principal string, results []classResu
 			Principal: principal,
 			Resource:  r,
 			Ranges:    mergeResultRanges(group),
-			Witness:   group[0].client,
+			Witness:   group[0].client, // the sample address
 			Allowed:   operationsFromBits(r.Type, group[0].allowed),
 		}
 		if differs {

@@ -82,8 +82,8 @@ func newPatternIndex(policies ...*Policy) *patternIndex {
 					lengths[b.Type][len(b.Name)] = struct{}{}
 				}
 			}
-			x.hostsByPattern[b.Pattern][b.Principal] = append(x.hostsByPattern[b.Pattern][b.Principal],
-				parseHost(b.Host))
+			byPrincipal := x.hostsByPattern[b.Pattern]
+			byPrincipal[b.Principal] = append(byPrincipal[b.Principal], parseHost(b.Host))
 		}
 	}
 	for t, set := range lengths {
@@ -203,7 +203,8 @@ func (x *patternIndex) principals(patterns []acl.Pattern) []string {
 func (x *patternIndex) hosts(patterns []acl.Pattern, principal string) []parsedHost {
 	var hosts []parsedHost
 	for _, p := range patterns {
-		hosts = append(append(hosts, x.hostsByPattern[p][principal]...), x.hostsByPattern[p][acl.Everybody]...)
+		hosts = append(hosts, x.hostsByPattern[p][principal]...)
+		hosts = append(hosts, x.hostsByPattern[p][acl.Everybody]...)
 	}
 	return hosts
 }

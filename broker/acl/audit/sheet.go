@@ -31,12 +31,15 @@ type Network struct {
 // NetworkOf returns the index in Networks of the network that contains a client address.
 func (s *Sheet) NetworkOf(client netip.Addr) int {
 	client = client.Unmap()
+	// Search backwards, so that the narrowest network is found first.
 	for i, n := range slices.Backward(s.Networks) {
-		if n.Exact && n.Client == client || !n.Exact && n.Prefix.Contains(client.WithZone("")) {
+		isExactMatch := n.Exact && n.Client == client
+		isInRange := !n.Exact && n.Prefix.Contains(client.WithZone(""))
+		if isExactMatch || isInRange {
 			return i
 		}
 	}
-	return len(s.Networks) - 1
+	return len(s.Networks) - 1 // the network of all remaining addresses
 }
 
 // maxSheetHosts limits the number of distinct ACL hosts on a sheet, and thereby its columns. A single resource may have
@@ -71,6 +74,7 @@ func Sheets(p *Policy, o MatrixOptions) ([]Sheet, error) {
 func (s *summarizer) rowPrincipals(p *Policy, r Resource) []string {
 	patterns := s.distinguishingPatterns(r, s.patternIndex.coveringPatterns(r.Type, r.Name))
 	principals := s.patternIndex.principals(patterns)
+	// A top-level resource has no wider row that the lookup could fall back to.
 	isTopLevel := r.Others == acl.AnyName || r.Type == acl.Cluster || s.Name != ""
 	hasWildcardPrincipal := slices.ContainsFunc(patterns, func(pattern acl.Pattern) bool {
 		return s.patternIndex.hostsByPattern[pattern][acl.Everybody] != nil
@@ -107,10 +111,12 @@ func (x *patternIndex) buildSheets(rows map[string][]Resource) ([]Sheet, error) 
 	var sheets []Sheet
 	cellCount := 0
 	for _, principal := range principals {
-		resources := slices.Compact(slices.SortedFunc(slices.Values(rows[principal]), compareWiderFirst))
+		resources := slices.SortedFunc(slices.Values(rows[principal]), compareWiderFirst)
+		resources = slices.Compact(resources)
 		for _, draft := range x.packResources(principal, resources) {
 			sheet := Sheet{Principal: principal, Resources: draft.resources, Networks: buildNetworks(draft.hosts)}
-			if cellCount += len(sheet.Resources) * len(sheet.Networks); cellCount > maxRows {
+			cellCount += len(sheet.Resources) * len(sheet.Networks)
+			if cellCount > maxRows {
 				return nil, ErrTooMany
 			}
 			sheets = append(sheets, sheet)
@@ -196,12 +202,14 @@ func (n Network) rank() int {
 // narrowestHost returns the most specific host that matches a client, or the zero parsedHost if none does.
 func narrowestHost(hosts map[parsedHost]bool, client netip.Addr) parsedHost {
 	unzoned := client.WithZone("")
-	if h := (parsedHost{exactHost, client, netip.PrefixFrom(unzoned, unzoned.BitLen())}); hosts[h] {
-		return h
+	exact := parsedHost{exactHost, client, netip.PrefixFrom(unzoned, unzoned.BitLen())}
+	if hosts[exact] {
+		return exact
 	}
 	for bits := unzoned.BitLen(); bits >= 0; bits-- {
-		if h := (parsedHost{kind: cidrHost, prefix: netip.PrefixFrom(unzoned, bits).Masked()}); hosts[h] {
-			return h
+		enclosing := parsedHost{kind: cidrHost, prefix: netip.PrefixFrom(unzoned, bits).Masked()}
+		if hosts[enclosing] {
+			return enclosing
 		}
 	}
 	return parsedHost{}

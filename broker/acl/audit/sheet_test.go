@@ -20,7 +20,10 @@ func representativeQuery(sheets []Sheet, q acl.Query) (acl.Query, bool) {
 			for k, r := range s.Resources {
 				matches := r == Resource{Type: q.Type, Name: q.Name} || r.includes(Resource{Type: q.Type, Name: q.Name})
 				if s.Principal == principal && matches && (best == nil || compareWiderFirst(*best, r) < 0) {
-					best, cell.Principal, cell.Name, cell.Client = &s.Resources[k], principal, r.Name, s.Networks[s.NetworkOf(q.Client)].Client
+					best = &s.Resources[k]
+					cell.Principal = principal
+					cell.Name = r.Name
+					cell.Client = s.Networks[s.NetworkOf(q.Client)].Client
 				}
 			}
 		}

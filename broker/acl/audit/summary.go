@@ -100,6 +100,7 @@ type entryKey struct {
 // hasResourceForEachPrefix reports whether resources has a representative for each prefixed pattern of the selected
 // type.
 func (s *summarizer) hasResourceForEachPrefix(resources []Resource) bool {
+	// Count the prefixed patterns, and subtract the resources that represent a prefix.
 	missing := 0
 	for p := range s.patternIndex.hostsByPattern {
 		if p.Kind == acl.Prefixed && p.Type != acl.Cluster && (s.Type == acl.UnknownResource || s.Type == p.Type) {
@@ -117,12 +118,13 @@ func (s *summarizer) hasResourceForEachPrefix(resources []Resource) bool {
 // addResource lists r in the summary for each principal for which the lookup described at [Summary] would otherwise
 // give the wrong permissions. If [Want.Principal] is set, it considers only that principal.
 func (s *summarizer) addResource(r Resource) error {
+	const noFallback = false // there is no entry of SomebodyElse for the lookup to fall back to
 	patterns := s.patternIndex.coveringPatterns(r.Type, r.Name)
 	if s.Principal != "" {
-		_, err := s.addIfNeeded(r, patterns, s.Principal, false)
+		_, err := s.addIfNeeded(r, patterns, s.Principal, noFallback)
 		return err
 	}
-	fallbackAllows, err := s.addIfNeeded(r, patterns, SomebodyElse, false)
+	fallbackAllows, err := s.addIfNeeded(r, patterns, SomebodyElse, noFallback)
 	for _, principal := range s.patternIndex.principals(s.distinguishingPatterns(r, patterns)) {
 		if err == nil && principal != SomebodyElse {
 			_, err = s.addIfNeeded(r, patterns, principal, fallbackAllows)
