@@ -122,8 +122,10 @@ func findColumns(names []string) (*columnLayout, error) {
 func (c *columnLayout) assignAmbiguous(keys []string) {
 	for col := range columnCount {
 		for name := range strings.FieldsSeq(columnNames[col].ambiguous) {
-			if i := slices.Index(keys, name); c.index[col] < 0 && !slices.Contains(c.index[:], i) {
-				c.index[col] = i
+			position := slices.Index(keys, name) // -1 if the input lacks the name
+			taken := slices.Contains(c.index[:], position)
+			if c.index[col] < 0 && !taken {
+				c.index[col] = position
 			}
 		}
 	}
@@ -137,7 +139,7 @@ func (c *columnLayout) assignAmbiguous(keys []string) {
 // not print.
 func (c *columnLayout) validate() error {
 	var missing []string
-	for col := range hostColumn + 1 {
+	for col := range hostColumn + 1 { // the seven parts of an ACL
 		hasDefault := col == hostColumn && !c.hasKSMHeader || col == patternColumn && c.hasKSMHeader
 		optional := len(c.unknown) == 0 && hasDefault
 		if c.index[col] < 0 && !optional {
@@ -222,10 +224,12 @@ func (r *columnReader) addRecord(line int, layout *columnLayout, cells []string)
 	}
 	r.set.columnClusters.add(line, trimmedCell(clusterColumn, ""))
 	raw := rawACL{
-		resourceType: trimmedCell(typeColumn, ""), patternType: trimmedCell(patternColumn, acl.Literal.String()),
-		permission: trimmedCell(permissionColumn, ""),
-		name:       layout.cell(cells, nameColumn, ""), principal: layout.cell(cells, principalColumn, ""),
-		host: layout.cell(cells, hostColumn, acl.AnyHost),
+		resourceType: trimmedCell(typeColumn, ""),
+		patternType:  trimmedCell(patternColumn, acl.Literal.String()),
+		permission:   trimmedCell(permissionColumn, ""),
+		name:         layout.cell(cells, nameColumn, ""),
+		principal:    layout.cell(cells, principalColumn, ""),
+		host:         layout.cell(cells, hostColumn, acl.AnyHost),
 	}
 	if strings.EqualFold(raw.patternType, "prefix") {
 		raw.patternType = acl.Prefixed.String()

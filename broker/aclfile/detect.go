@@ -22,9 +22,11 @@ var (
 // that turns out not to be in it. Detect returns an error for Terraform source files, and if it recognizes no format.
 func Detect(name string, head []byte) (Format, error) {
 	extension := strings.ToLower(filepath.Ext(name))
-	format := detectFromContent(bytes.TrimSpace(bytes.TrimPrefix(head, []byte(bom))))
-	if extension == ".tf" && format != Terraform ||
-		format == "" && (extension == ".tfvars" || terraformSource.Match(head)) {
+	content := bytes.TrimPrefix(head, []byte(bom))
+	format := detectFromContent(bytes.TrimSpace(content))
+	isSourceByName := extension == ".tf" && format != Terraform
+	isUnrecognizedSource := format == "" && (extension == ".tfvars" || terraformSource.Match(head))
+	if isSourceByName || isUnrecognizedSource {
 		return "", fmt.Errorf("%s: Terraform source files are not supported: %s", name, advicePullState)
 	}
 	if format != "" {
@@ -62,7 +64,8 @@ func detectFromContent(text []byte) Format {
 	case contains("kind: KafkaUser"):
 		return Strimzi
 	}
-	head := text[:min(len(text), 1<<20)]
+	const maxHeadBytes = 1 << 20
+	head := text[:min(len(text), maxHeadBytes)]
 	switch t := texttable.Find(string(head), isColumn); {
 	case t != nil && slices.Contains(t.Header.Cells, "KafkaPrincipal"):
 		return KSM

@@ -59,8 +59,8 @@ func writeJSON(w io.Writer, v any, indent string) error {
 // valid JSON they occur only inside strings, so the document keeps its meaning.
 func EscapeJSON(doc []byte) []byte {
 	needsEscape := func(r rune) bool { return r >= 0x7f && !unicode.IsPrint(r) }
-	if i := slices.IndexFunc(doc, func(b byte) bool { return b >= 0x7f }); i < 0 ||
-		!bytes.ContainsFunc(doc[i:], needsEscape) {
+	firstHighByte := slices.IndexFunc(doc, func(b byte) bool { return b >= 0x7f })
+	if firstHighByte < 0 || !bytes.ContainsFunc(doc[firstHighByte:], needsEscape) {
 		return doc
 	}
 	var out []byte
@@ -133,8 +133,10 @@ func forEachChild(text []byte, start int, opening json.Delim, visit func(string,
 		if err = decoder.Decode(&part); err != nil {
 			return newSyntaxError(start, decoder, err)
 		}
-		visit(key, part, start+int(decoder.InputOffset())-len(part))
+		partEnd := start + int(decoder.InputOffset())
+		visit(key, part, partEnd-len(part))
 	}
+	// Read the closing bracket, which must be followed by the end of the text.
 	if _, err = decoder.Token(); err != nil {
 		return newSyntaxError(start, decoder, err)
 	}

@@ -24,19 +24,21 @@ func (y *yamlReader) forEachJSONDocument(text []byte, f func(root *yaml.Node)) {
 			return
 		}
 		p := jsonParser{lines: &lines, offset: int(d.InputOffset()) - len(document)}
-		if document[0] == '[' {
-			p.offset++
+		isArray := document[0] == '['
+		if isArray {
+			p.offset++ // skip the opening bracket
 		}
 		for p.advanceToNext() && !y.stopped() {
 			p.budget = maxYAMLItems
-			if root := p.parseValue(); p.budget < 0 {
+			root := p.parseValue()
+			if p.budget < 0 {
 				y.fatal = errors.New(y.formatAtLine(root.Line,
 					"the JSON object has more than the limit of %d keys and values: %s", maxYAMLItems, adviceSplitFile))
 			} else {
 				y.visits = 0 // the limit on visits guards against YAML aliases, which JSON lacks
 				f(root)
 			}
-			if document[0] != '[' {
+			if !isArray {
 				break
 			}
 		}
@@ -87,12 +89,14 @@ func (p *jsonParser) parseValue() *yaml.Node {
 			node.Kind = yaml.SequenceNode
 		}
 		node.Content = make([]*yaml.Node, 0, 16)
-		for p.offset++; p.budget >= 0 && p.advanceToNext(); {
+		p.offset++ // skip the opening bracket
+		for p.budget >= 0 && p.advanceToNext() {
 			node.Content = append(node.Content, p.parseValue())
 		}
-		p.offset++
+		p.offset++ // skip the closing bracket
 	case '"':
-		node.Value, node.Style = p.parseString(remaining), yaml.DoubleQuotedStyle
+		node.Value = p.parseString(remaining)
+		node.Style = yaml.DoubleQuotedStyle
 	default:
 		end := bytes.IndexAny(remaining, " \t\n\r,]}[{\"")
 		if end < 0 {
@@ -109,7 +113,8 @@ func (p *jsonParser) parseValue() *yaml.Node {
 
 // parseString decodes the quoted string at the start of the remaining text, and moves past it.
 func (p *jsonParser) parseString(remaining []byte) string {
-	end, escaped := 1, false
+	end := 1 // the index of the closing quote, once the loop has found it
+	escaped := false
 	for ; remaining[end] != '"'; end++ {
 		if remaining[end] == '\\' {
 			escaped = true

@@ -91,7 +91,7 @@ func (l *listingReader) readLine(lineNumber int, line string) {
 	case strings.HasPrefix(line, "ACLs for principal `") && !strings.Contains(line, "(principal="):
 		l.endBlock()
 		l.principal = line
-	case l.skipNoise(lineNumber, line):
+	case l.skipNoise(lineNumber, line): // skipNoise has handled the line
 	case strings.HasPrefix(line, "#") && !hasACL(line):
 		l.countSkipped(lineNumber)
 	case hasACL(line):
@@ -110,8 +110,9 @@ func (l *listingReader) readLine(lineNumber int, line string) {
 func (l *listingReader) beginBlock(lineNumber int, line string) {
 	resource, ok := parseResource(line)
 	linePrefix, _, _ := strings.Cut(line, "for resource `")
-	if !ok || strings.Contains(linePrefix, "(principal=") || strings.Contains(linePrefix, " permission for ") ||
-		strings.Contains(linePrefix, "ACLs for principal") {
+	linesJoined := strings.Contains(linePrefix, "(principal=") || strings.Contains(linePrefix, " permission for ") ||
+		strings.Contains(linePrefix, "ACLs for principal")
+	if !ok || linesJoined {
 		l.reject(lineNumber,
 			"want Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)`, got %q", shorten(line))
 		return

@@ -30,7 +30,8 @@ func formulaWarnings(acls []acl.Binding) []string {
 	var cells []string
 	for _, b := range acls {
 		for _, cell := range []string{b.Principal, b.Name, b.Host} {
-			if strings.IndexAny(strings.TrimSpace(cell), "=+-@") == 0 {
+			startsLikeFormula := strings.IndexAny(strings.TrimSpace(cell), "=+-@") == 0
+			if startsLikeFormula {
 				cells = append(cells, cell)
 			}
 		}

@@ -63,7 +63,8 @@ func (y *yamlReader) readKSMUser(name string, n *yaml.Node) {
 			if t == acl.Cluster && raw.name == acl.AnyName {
 				raw.name = acl.ClusterName
 			}
-			for _, item := range y.list(strconv.Quote(shorten(key.Value)), resources.values[key.Value]) {
+			resourceLabel := strconv.Quote(shorten(key.Value))
+			for _, item := range y.list(resourceLabel, resources.values[key.Value]) {
 				y.addKSMPermission(item.Line, raw, y.text("permission", item, ""))
 			}
 		}

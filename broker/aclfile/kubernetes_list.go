@@ -27,7 +27,7 @@ func (s *strimziReader) forEachDocument(text []byte, f func(root *yaml.Node)) {
 	}
 	for i := 0; i < len(items) && !s.stopped(); i++ {
 		item := items[i].unpack()
-		items[i] = nil
+		items[i] = nil // let the garbage collector free the packed item
 		list := &yaml.Node{Kind: yaml.MappingNode, Line: item.Line}
 		appendField(list, "items", &yaml.Node{Kind: yaml.SequenceNode, Line: item.Line, Content: []*yaml.Node{item}})
 		usersBefore := len(s.kafkaUsers.users)
@@ -52,7 +52,7 @@ func kubernetesItems(text []byte) []packedNode {
 // block style. It also returns nil if the List has an unknown or duplicate field, so that the file is read as a whole
 // and the problem is reported.
 func findItemsKey(list *yaml.Node) *yaml.Node {
-	if list == nil || list.Kind != yaml.MappingNode || list.Style != 0 {
+	if list == nil || list.Kind != yaml.MappingNode || list.Style != 0 { // style 0 is block style
 		return nil
 	}
 	keys := map[string]*yaml.Node{}
@@ -86,11 +86,12 @@ func jsonItems(text []byte) []packedNode {
 			continue
 		}
 		list.Content = append(list.Content, key, &yaml.Node{Kind: yaml.SequenceNode})
-		p.offset++
+		p.offset++ // skip the opening bracket
 		for p.budget >= 0 && p.advanceToNext() {
-			items = append(items, pack(p.parseValue(), 0))
+			const linesAbove = 0 // the parser's line numbers already count from the start of the file
+			items = append(items, pack(p.parseValue(), linesAbove))
 		}
-		p.offset++
+		p.offset++ // skip the closing bracket
 	}
 	if p.budget < 0 || findItemsKey(list) == nil {
 		return nil
@@ -116,7 +117,8 @@ func yamlItems(text []byte) []packedNode {
 		return nil
 	}
 	linesAbove := bytes.Count(head, []byte("\n"))
-	key := findItemsKey(parseSingleDocument(slices.Concat(head, []byte("items: []\n"), tail)))
+	withoutItems := slices.Concat(head, []byte("items: []\n"), tail)
+	key := findItemsKey(parseSingleDocument(withoutItems))
 	startsLine := len(head) == 0 || bytes.HasSuffix(head, []byte("\n"))
 	if !startsLine || key == nil || key.Line != linesAbove+1 {
 		return nil
@@ -124,6 +126,7 @@ func yamlItems(text []byte) []packedNode {
 	items := make([]packedNode, len(parts))
 	for i, part := range parts {
 		list := parseSingleDocument(slices.Concat([]byte(itemsLine), part))
+		// The mapping must have only the key "items" (Content[0]), whose value (Content[1]) has one item.
 		if list == nil || len(list.Content) != 2 || len(list.Content[1].Content) != 1 {
 			return nil
 		}

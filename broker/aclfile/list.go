@@ -75,7 +75,7 @@ func (l *listReader) readItem(n *yaml.Node, inherited fieldList, depth int) {
 		l.collectFields(&object, n, "")
 	}
 	switch {
-	case len(l.problems) > problemsBefore:
+	case len(l.problems) > problemsBefore: // the node was rejected above
 	// The object is a single ACL. That includes an object with an operation or permission whose list, such as a "data"
 	// field, is empty.
 	case !object.isGroup, len(object.items) == 0 && object.hasColumn(operationColumn, permissionColumn):
@@ -136,16 +136,16 @@ func (l *listReader) addRecord(line int, f fieldList) {
 // flattened. The parentKey parameter is the key of that nested part in the recursive call, and "" otherwise.
 func (l *listReader) collectFields(object *listObject, n *yaml.Node, parentKey string) {
 	members := l.mapping("ACL", n)
-	object.names, object.values = slices.Grow(object.names, len(members.keys)), slices.Grow(object.values,
-		len(members.keys))
+	object.names = slices.Grow(object.names, len(members.keys))
+	object.values = slices.Grow(object.values, len(members.keys))
+	mayGrantAccess := func(key string, _ *yaml.Node) bool { return grantKey.MatchString(key) }
 	for _, name := range members.keys {
-		key, value := texttable.Key(name.Value), members.values[name.Value]
+		key := texttable.Key(name.Value)
+		value := members.values[name.Value]
 		switch {
 		case l.checkPagingField(object, key, value):
 			// A list of topics beside the ACLs can be left out, unless a tool might derive further ACLs from it.
-		case key == "topics" && members.values["acls"] != nil && l.find(value, func(key string, _ *yaml.Node) bool {
-			return grantKey.MatchString(key)
-		}) == nil:
+		case key == "topics" && members.values["acls"] != nil && l.find(value, mayGrantAccess) == nil:
 			l.warn(name.Line, "the topics beside the list of ACLs are left out")
 		case (value.Kind == yaml.SequenceNode || isNull(value)) && itemsKey.MatchString(key):
 			object.items = slices.Concat(object.items, value.Content)
@@ -180,14 +180,15 @@ func (l *listReader) addField(object *listObject, name string, value *yaml.Node)
 		l.rejectWithAdvice(value.Line,
 			"the field %q is not part of a flat list of ACLs: if it grants no access, delete it in a copy of the file. %s", shorten(name), adviceDerivedACLs)
 	}
-	object.names, object.values = append(object.names, name), append(object.values, strings.Join(texts, ","))
+	object.names = append(object.names, name)
+	object.values = append(object.values, strings.Join(texts, ","))
 }
 
 // checkPagingField reports whether a field belongs to the pagination of a response. It rejects the file if the field
 // shows that there are other pages. It stores a total number of items in the object, for readGroup to check.
 func (l *listReader) checkPagingField(object *listObject, key string, value *yaml.Node) bool {
-	isOnlyPage := len(value.Content) == 0 && (isNull(value) || value.Value == "" || value.Value == "false" ||
-		value.Value == "0")
+	isUnset := isNull(value) || value.Value == "" || value.Value == "false" || value.Value == "0"
+	isOnlyPage := len(value.Content) == 0 && isUnset
 	switch key {
 	case "total", "totalsize", "totalcount", "totalelements", "totalitems", "count":
 		object.total = value

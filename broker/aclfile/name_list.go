@@ -21,7 +21,8 @@ func (n *nameList) add(line int, name string) {
 	case len(n.names) == maxNames:
 		n.truncated = true
 	default:
-		if n.names = append(n.names, name); len(n.names) == 2 {
+		n.names = append(n.names, name)
+		if len(n.names) == 2 {
 			n.secondLine = line
 		}
 	}

@@ -98,8 +98,9 @@ func (l *loader) countSkipped(line int) {
 func (l *loader) trimNoise(text []byte) []byte {
 	linesAbove, start := 0, 0
 	for line := range bytes.Lines(text) {
-		if s := bytes.TrimSpace(line); len(s) > 0 &&
-			(len(s) > maxNoiseLineBytes || !l.skipNoise(linesAbove+1, string(s))) {
+		trimmed := bytes.TrimSpace(line)
+		tooLong := len(trimmed) > maxNoiseLineBytes
+		if len(trimmed) > 0 && (tooLong || !l.skipNoise(linesAbove+1, string(trimmed))) {
 			break
 		}
 		linesAbove++
@@ -113,8 +114,8 @@ func (l *loader) trimNoise(text []byte) []byte {
 	for lineNumber := 1 + bytes.Count(text, []byte("\n")); lineNumber > linesAbove; lineNumber-- {
 		start = bytes.LastIndexByte(text[:end], '\n') + 1
 		line := bytes.TrimRight(text[start:end], " \t") // keep the indentation, because an indented line may be YAML
-		if len(line) > 0 && (len(line) > maxNoiseLineBytes || line[0] == ' ' ||
-			!l.skipNoise(lineNumber, string(line))) {
+		tooLong := len(line) > maxNoiseLineBytes
+		if len(line) > 0 && (tooLong || line[0] == ' ' || !l.skipNoise(lineNumber, string(line))) {
 			break
 		}
 		text = text[:start]

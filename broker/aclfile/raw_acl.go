@@ -83,8 +83,9 @@ func (l *loader) addACL(line int, r rawACL) {
 		return
 	}
 	b, problems := l.parseACL(r)
+	const maxErrorBytes = 3 * maxQuoteBytes
 	for _, err := range problems {
-		l.reject(line, "%s", shortenTo(err.Error(), 3*maxQuoteBytes))
+		l.reject(line, "%s", shortenTo(err.Error(), maxErrorBytes))
 	}
 	if problems != nil {
 		return

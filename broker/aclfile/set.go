@@ -41,6 +41,7 @@ func (s *Set) Load(r io.Reader, name string, format Format) (*File, error) {
 	saved := *s
 	file, err := (&loader{name: name, set: s, inSet: true}).loadFile(r, format)
 	if err != nil {
+		// Undo the effects of the rejected file. The saved copy shares the maps, so they need cleaning too.
 		*s = saved
 		maps.DeleteFunc(s.users, func(_ userKey, d definition) bool { return d.file == name })
 		maps.DeleteFunc(s.listedResources, func(_ listingKey, d definition) bool { return d.file == name })

@@ -87,15 +87,17 @@ func (s *strimziReader) checkOtherKind(n *yaml.Node, kind string, fields mapping
 	}
 	lowerKind := strings.ToLower(strings.TrimSpace(kind))
 	apiGroup, _, hasGroup := strings.Cut(s.text("apiVersion", fields.values["apiVersion"], ""), "/")
+	// The built-in API groups of Kubernetes have no dot or end in .k8s.io.
 	knownGroup := !hasGroup || !strings.Contains(apiGroup, ".") || strings.HasSuffix(apiGroup, ".k8s.io") ||
 		strings.HasSuffix(apiGroup, ".strimzi.io")
 	kindNamesACLs := strings.HasSuffix(lowerKind, "acl") || strings.Contains(lowerKind, "accesscontrol") ||
 		strings.HasPrefix(lowerKind, "kafkaprincipal")
+	const includeEmbedded = true
 	switch {
 	case kind == "CustomResourceDefinition": // Strimzi's CRDs describe ACL fields, but hold no ACLs
 	case strings.HasPrefix(lowerKind, "kafkauser"):
 		s.rejectWithAdvice(n.Line, "unknown kind %q, whose ACLs would be left out: write KafkaUser", shorten(kind))
-	case kindNamesACLs || s.findACLs(n, true) != nil:
+	case kindNamesACLs || s.findACLs(n, includeEmbedded) != nil:
 		if s.firstTime("kind " + kind) {
 			s.rejectWithAdvice(
 				n.Line, "the ACLs in resources of kind %q cannot be read (supported: Strimzi's KafkaUser): %s",
@@ -103,10 +105,8 @@ func (s *strimziReader) checkOtherKind(n *yaml.Node, kind string, fields mapping
 			)
 		}
 	case kind == "Kafka":
-		if found := s.find(n, func(key string, value *yaml.Node) bool {
-			return key == "superUsers" &&
-				len(value.Content) > 0
-		}); found != nil && !s.inSet {
+		isSuperUsers := func(key string, value *yaml.Node) bool { return key == "superUsers" && len(value.Content) > 0 }
+		if found := s.find(n, isSuperUsers); found != nil && !s.inSet {
 			s.warn(found.Line, "superUsers are not ACLs and are not read: set super.users in the broker properties")
 		}
 	case !knownGroup && s.firstTime("kind "+kind):
@@ -162,8 +162,12 @@ func (s *strimziReader) readUser(line int, fields mapping) {
 	}
 	spec := s.mapping("spec", fields.values["spec"])
 	s.checkFields("spec", spec, "authentication", "authorization", "quotas", "template")
-	for _, n := range []*yaml.Node{fields.values["metadata"], spec.values["authentication"], spec.values["quotas"], spec.values["template"]} {
-		if found := s.findACLs(n, false); found != nil {
+	sectionsWithoutACLs := []*yaml.Node{
+		fields.values["metadata"], spec.values["authentication"], spec.values["quotas"], spec.values["template"],
+	}
+	const includeEmbedded = false
+	for _, n := range sectionsWithoutACLs {
+		if found := s.findACLs(n, includeEmbedded); found != nil {
 			s.reject(found.Line, "acls must be under spec.authorization: check the indentation")
 		}
 	}
@@ -171,12 +175,16 @@ func (s *strimziReader) readUser(line int, fields mapping) {
 	principal := s.principal(key.name, spec.values["authentication"])
 	s.readAuthorization(principal, spec.values["authorization"])
 	s.kafkaUsers.users = append(s.kafkaUsers.users, &kafkaUser{
-		location: location{s.name, line}, userKey: key, hasACLs: len(s.entries) > firstEntry,
-		principal: principal, apiVersion: s.text("apiVersion", fields.values["apiVersion"], ""),
-		metadata: metadata.without("creationTimestamp", "deletionGracePeriodSeconds",
-			"deletionTimestamp", "generation", "managedFields",
-			"ownerReferences", "resourceVersion", "selfLink", "uid"),
-		spec: spec.without("authorization"), hasAuthorization: !isNull(spec.values["authorization"]),
+		location:   location{s.name, line},
+		userKey:    key,
+		hasACLs:    len(s.entries) > firstEntry,
+		principal:  principal,
+		apiVersion: s.text("apiVersion", fields.values["apiVersion"], ""),
+		// Leave out the metadata that Kubernetes sets.
+		metadata: metadata.without("creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp",
+			"generation", "managedFields", "ownerReferences", "resourceVersion", "selfLink", "uid"),
+		spec:             spec.without("authorization"),
+		hasAuthorization: !isNull(spec.values["authorization"]),
 	})
 	s.recordUser(key, definition{location{s.name, line}, slices.Clone(s.entries[firstEntry:])})
 }
@@ -212,7 +220,8 @@ func (s *strimziReader) principal(name string, authentication *yaml.Node) string
 	if isNull(authentication) {
 		return "User:" + name
 	}
-	switch kind := s.text("authentication: type", s.mapping("authentication", authentication).values["type"], ""); kind {
+	fields := s.mapping("authentication", authentication)
+	switch kind := s.text("authentication: type", fields.values["type"], ""); kind {
 	case "tls", "tls-external":
 		return "User:CN=" + name
 	case "scram-sha-512":

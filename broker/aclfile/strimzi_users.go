@@ -47,11 +47,13 @@ func (k *KafkaUsers) CheckReplace(format Format, isReplaced func(file string) bo
 			return fmt.Errorf("%s: resources other than KafkaUsers would be lost", loc)
 		}
 	}
+	// A Strimzi export loses only the users that it leaves out. Other formats keep nothing but names and ACLs.
 	_, lost := k.splitForeign()
 	if format != Strimzi {
 		lost = slices.DeleteFunc(slices.Clone(k.users), (*kafkaUser).hasOnlyNameAndACLs)
 	}
-	for _, u := range slices.CompactFunc(lost, func(a, b *kafkaUser) bool { return a.location.file == b.location.file }) {
+	sameFile := func(a, b *kafkaUser) bool { return a.location.file == b.location.file }
+	for _, u := range slices.CompactFunc(lost, sameFile) {
 		if isReplaced(u.location.file) {
 			return fmt.Errorf("%s: the metadata, authentication and quotas of the KafkaUser %q would be lost",
 				u.location, shorten(u.name))
@@ -60,11 +62,14 @@ func (k *KafkaUsers) CheckReplace(format Format, isReplaced func(file string) bo
 	return nil
 }
 
+// noLine is passed to [nameList.add] if the message does not need a line number.
+const noLine = 0
+
 // clustersAndNamespaces returns the distinct clusters and namespaces of the users.
 func clustersAndNamespaces(users []*kafkaUser) (clusters, namespaces nameList) {
 	for _, u := range users {
-		clusters.add(0, u.cluster)
-		namespaces.add(0, u.namespace)
+		clusters.add(noLine, u.cluster)
+		namespaces.add(noLine, u.namespace)
 	}
 	return clusters, namespaces
 }
@@ -74,8 +79,8 @@ func clustersAndNamespaces(users []*kafkaUser) (clusters, namespaces nameList) {
 // namespaces.
 func (k *KafkaUsers) splitForeign() (written, foreign []*kafkaUser) {
 	clusters, namespaces := clustersAndNamespaces(k.users)
-	clustersWithACLs, namespacesWithACLs := clustersAndNamespaces(slices.DeleteFunc(slices.Clone(k.users),
-		func(u *kafkaUser) bool { return !u.hasACLs }))
+	usersWithACLs := slices.DeleteFunc(slices.Clone(k.users), func(u *kafkaUser) bool { return !u.hasACLs })
+	clustersWithACLs, namespacesWithACLs := clustersAndNamespaces(usersWithACLs)
 	isForeign := func(name string, allNames, namesWithACLs nameList) bool {
 		return name != "" && allNames.hasSeveral() && !slices.Contains(namesWithACLs.names, name)
 	}
@@ -112,7 +117,7 @@ func (k *KafkaUsers) warnings(acls []acl.Binding) (warnings []string) {
 	if withoutUser := k.principalsWithoutUser(acls); len(withoutUser) > 0 {
 		var names nameList
 		for _, principal := range withoutUser {
-			names.add(0, principal)
+			names.add(noLine, principal)
 		}
 		warnings = append(warnings, fmt.Sprintf("the input has no KafkaUser for %s, so only their ACLs are known. Applied to existing users, the output "+
 			"makes Strimzi delete their SCRAM credentials, Secrets, quotas and other ACLs. To keep those, give the output of "+
@@ -122,7 +127,7 @@ func (k *KafkaUsers) warnings(acls []acl.Binding) (warnings []string) {
 	if _, foreign := k.splitForeign(); len(foreign) > 0 {
 		var names nameList
 		for _, u := range foreign {
-			names.add(0, u.name)
+			names.add(noLine, u.name)
 		}
 		warnings = append(warnings, fmt.Sprintf("%s: the KafkaUsers belong to several Kafka clusters or namespaces, so these without ACLs are not "+
 			"written: %s. %s", foreign[0].location, &names, adviceSelectCluster))
@@ -156,8 +161,9 @@ type kafkaUser struct {
 func (u *kafkaUser) pack() {
 	if annotations := u.metadata.values["annotations"]; annotations != nil && annotations.Kind == yaml.MappingNode {
 		for pair := range slices.Chunk(annotations.Content, 2) {
-			if pair[0].Value == lastApplied {
-				pair[1].Value = ""
+			key, value := pair[0], pair[1]
+			if key.Value == lastApplied {
+				value.Value = ""
 			}
 		}
 	}
@@ -184,10 +190,8 @@ func (u *kafkaUser) hasOnlyNameAndACLs() bool {
 
 // without returns a copy of m without the given keys.
 func (m *mapping) without(names ...string) mapping {
-	kept := mapping{
-		slices.DeleteFunc(slices.Clone(m.keys), func(key *yaml.Node) bool { return slices.Contains(names, key.Value) }),
-		maps.Clone(m.values),
-	}
+	isRemoved := func(key *yaml.Node) bool { return slices.Contains(names, key.Value) }
+	kept := mapping{keys: slices.DeleteFunc(slices.Clone(m.keys), isRemoved), values: maps.Clone(m.values)}
 	maps.DeleteFunc(kept.values, func(name string, _ *yaml.Node) bool { return slices.Contains(names, name) })
 	return kept
 }
@@ -203,8 +207,8 @@ func (k *KafkaUsers) buildHeaders(
 ) (principals []string, headers map[string]string, err error) {
 	_, byPrincipal := groupBy(acls, func(b acl.Binding) string { return b.Principal })
 	usersToWrite, _ := k.splitForeign()
-	if clusters, namespaces := clustersAndNamespaces(usersToWrite); o.StrimziCluster != "" &&
-		(clusters.hasSeveral() || namespaces.hasSeveral()) {
+	clusters, namespaces := clustersAndNamespaces(usersToWrite)
+	if o.StrimziCluster != "" && (clusters.hasSeveral() || namespaces.hasSeveral()) {
 		return nil, nil, fmt.Errorf("the KafkaUsers belong to several Kafka clusters or namespaces, and the label %s=%s would move them to one. %s",
 			clusterLabel, o.StrimziCluster, adviceSelectCluster)
 	}
@@ -215,10 +219,11 @@ func (k *KafkaUsers) buildHeaders(
 		var text strings.Builder
 		encoder := yaml.NewEncoder(&text)
 		encoder.SetIndent(2)
-		document := copier.buildUser(u, o, len(byPrincipal[u.principal]) > 0)
+		hasACLs := len(byPrincipal[u.principal]) > 0
+		document := copier.buildUser(u, o, hasACLs)
 		if copier.stopped() || len(copier.problems) > 0 {
 			return nil, nil, fmt.Errorf("%s: the fields of the KafkaUser cannot be kept: %w",
-				u.location, cmp.Or(copier.fatal, append(copier.problems, nil)[0]))
+				u.location, cmp.Or(copier.fatal, cmp.Or(copier.problems...)))
 		}
 		if err = cmp.Or(encoder.Encode(document), encoder.Close()); err != nil {
 			return nil, nil, fmt.Errorf("%s: write the KafkaUser: %w", u.location, err)
@@ -235,7 +240,8 @@ func (k *KafkaUsers) buildHeaders(
 		}
 	}
 	for _, principal := range k.principalsWithoutUser(acls) {
-		if u := userByName[strings.TrimPrefix(strings.TrimPrefix(principal, "User:"), "CN=")]; u != nil {
+		name := strings.TrimPrefix(strings.TrimPrefix(principal, "User:"), "CN=")
+		if u := userByName[name]; u != nil {
 			return nil, nil, fmt.Errorf(
 				"%s: the KafkaUser %q is %q by its authentication, so it cannot have the ACLs of %q", u.location,
 				u.name, u.principal, principal,
@@ -275,16 +281,19 @@ func (c *nodeCopier) buildUser(u *kafkaUser, o Options, hasACLs bool) *yaml.Node
 		metadata = appendField(c.copyMapping(keptMetadata.without("labels"), 0), "labels", labels)
 	}
 	if hasACLs || u.hasAuthorization {
-		appendField(spec, "authorization",
-			appendField(&yaml.Node{Kind: yaml.MappingNode}, "type", scalarNode("simple")))
+		authorization := appendField(&yaml.Node{Kind: yaml.MappingNode}, "type", scalarNode("simple"))
+		appendField(spec, "authorization", authorization)
 	}
 	version := u.apiVersion
 	if o.StrimziAPIVersion != "" || version == "" {
 		version = "kafka.strimzi.io/" + cmp.Or(o.StrimziAPIVersion, StrimziV1Beta2)
 	}
-	document := appendField(appendField(&yaml.Node{Kind: yaml.MappingNode}, "apiVersion", scalarNode(version)), "kind",
-		scalarNode("KafkaUser"))
-	return appendField(appendField(document, "metadata", metadata), "spec", spec)
+	document := &yaml.Node{Kind: yaml.MappingNode}
+	appendField(document, "apiVersion", scalarNode(version))
+	appendField(document, "kind", scalarNode("KafkaUser"))
+	appendField(document, "metadata", metadata)
+	appendField(document, "spec", spec)
+	return document
 }
 
 func scalarNode(text string) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Value: text} }

@@ -20,12 +20,14 @@ const (
 // isObjectName reports whether Kubernetes accepts a name: a DNS subdomain of RFC 1123.
 func isObjectName(name string) bool {
 	for label := range strings.SplitSeq(name, ".") {
-		if label == "" || strings.Trim(label, "-") != label ||
-			strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
+		hasOuterHyphen := strings.Trim(label, "-") != label
+		hasIllegalChar := strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") != ""
+		if label == "" || hasOuterHyphen || hasIllegalChar {
 			return false
 		}
 	}
-	return len(name) <= 253
+	const maxSubdomainLen = 253
+	return len(name) <= maxSubdomainLen
 }
 
 // findPrincipalConflicts returns an error for each name that has ACLs as both User:NAME and User:CN=NAME. Both map to
@@ -107,8 +109,9 @@ func writeStrimzi(w io.Writer, acls []acl.Binding, o Options) error {
 		})
 		for _, e := range entries {
 			kind := e.Type.String()
+			lowerCamelKind := strings.ToLower(kind[:1]) + camelCase(kind)[1:] // such as transactionalId
 			_, _ = fmt.Fprintf(out, "      - type: %s\n        host: %q\n        resource:\n          type: %s\n",
-				strings.ToLower(e.permission.String()), e.host, strings.ToLower(kind[:1])+camelCase(kind)[1:])
+				strings.ToLower(e.permission.String()), e.host, lowerCamelKind)
 			if e.Type != acl.Cluster {
 				pattern := "literal"
 				if e.Kind == acl.Prefixed {

@@ -37,8 +37,10 @@ func (l *loader) readTable(text string) {
 // skipTitle skips a line above the table's header. It rejects the file if the line looks like an ACL, or like a message
 // about an error, a deletion or paging, because the table may then not be the complete list of ACLs.
 func (l *loader) skipTitle(line int, text string) {
+	isBorder := strings.Trim(text, "-=+,;|\t─━═┌┬┐╭╮┏┳┓╔╦╤╗") == ""
+	isExcelHint := strings.HasPrefix(text, "sep=") // names the separator of a CSV file
 	switch {
-	case strings.Trim(text, "-=+,;|\t─━═┌┬┐╭╮┏┳┓╔╦╤╗") == "", strings.HasPrefix(text, "sep="), l.skipNoise(line, text):
+	case isBorder, isExcelHint, l.skipNoise(line, text):
 	case hasACL(text) || suspiciousTitle.MatchString(text):
 		l.rejectWithAdvice(
 			line,
@@ -56,8 +58,8 @@ func (l *loader) skipTitle(line int, text string) {
 // be meant as a comment.
 func (l *loader) checkCells(row texttable.Row, layout *columnLayout) bool {
 	padded := false
-	for col := range hostColumn + 1 {
-		cell := layout.cell(row.Cells, col, "-")
+	for col := range hostColumn + 1 { // the seven parts of an ACL
+		cell := layout.cell(row.Cells, col, "-") // the fallback keeps a missing column from counting as empty
 		text := strings.TrimSpace(cell)
 		if text == "" {
 			l.rejectWithAdvice(row.Line,
@@ -76,8 +78,8 @@ func (l *loader) checkCells(row texttable.Row, layout *columnLayout) bool {
 			l.warn(row.Line, "the spaces in %q are read as part of the value", shorten(cell))
 		}
 	}
-	if principal := layout.cell(row.Cells, principalColumn, ""); strings.HasPrefix(principal, "#") &&
-		l.firstTime("comment") {
+	principal := layout.cell(row.Cells, principalColumn, "")
+	if strings.HasPrefix(principal, "#") && l.firstTime("comment") {
 		l.warn(row.Line, "the format has no comments: %q is read as a principal", shorten(principal))
 	}
 	return true

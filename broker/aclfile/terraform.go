@@ -190,7 +190,8 @@ func (s *stateReader) withMember(object []byte, start int, name string, f func([
 	if s.stopped() {
 		return
 	}
-	line, found := s.lines.lineAt(start), false
+	line := s.lines.lineAt(start)
+	found := false
 	s.rejectOnError(forEachMember(object, start, func(key string, part []byte, start int) {
 		if key == name {
 			found = true
@@ -245,16 +246,22 @@ func (s *stateReader) readKafkaACL(line int, attributes []byte) {
 func parseID(id string) (rawACL, bool) {
 	fields := strings.Split(id, "|")
 	var found []rawACL
-	for i := 1; i+5 < len(fields); i++ {
+	const fieldsAfterHost, maxHostIndex = 5, 1000
+	last := len(fields) - 1
+	for i := 1; i+fieldsAfterHost <= last; i++ {
 		r := rawACL{
-			principal: strings.Join(fields[:i], "|"), host: fields[i], operation: fields[i+1], permission: fields[i+2],
-			resourceType: fields[i+3], name: strings.Join(fields[i+4:len(fields)-1], "|"),
-			patternType: fields[len(fields)-1],
+			principal:    strings.Join(fields[:i], "|"),
+			host:         fields[i],
+			operation:    fields[i+1],
+			permission:   fields[i+2],
+			resourceType: fields[i+3],
+			name:         strings.Join(fields[i+4:last], "|"),
+			patternType:  fields[last],
 		}
 		if _, problems := r.parse(); problems == nil {
 			found = append(found, r)
 		}
-		if len(found) > 1 || i > 1000 {
+		if len(found) > 1 || i > maxHostIndex {
 			return rawACL{}, false
 		}
 	}
@@ -305,8 +312,11 @@ func writeTerraform(w io.Writer, acls []acl.Binding) error {
 		}
 		a.ID = strings.Join([]string{a.Principal, a.Host, a.Operation, a.Permission, a.Type, a.Name, a.Pattern}, "|")
 		resources = append(resources, resource{
-			"managed", "kafka_acl", "rule_" + strconv.Itoa(i+1), `provider["registry.terraform.io/mongey/kafka"]`,
-			[]instance{{1, a}},
+			Mode:      "managed",
+			Type:      "kafka_acl",
+			Name:      "rule_" + strconv.Itoa(i+1),
+			Provider:  `provider["registry.terraform.io/mongey/kafka"]`,
+			Instances: []instance{{SchemaVersion: 1, Attributes: a}},
 		})
 	}
 	return writeJSON(w, map[string]any{

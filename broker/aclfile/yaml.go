@@ -41,7 +41,8 @@ func (y *yamlReader) forEachDocument(text []byte, visit func(root *yaml.Node)) {
 			y.name, MaxYAMLBytes>>20, maxYAMLItems, adviceSplitFile)
 		return
 	}
-	head, pieces := []byte(nil), [][]byte{text}
+	var head []byte
+	pieces := [][]byte{text}
 	if y.splitLongLists {
 		head, pieces = splitList(text)
 	}
@@ -71,8 +72,13 @@ var listHead = regexp.MustCompile(`\A((?: *(?:#.*|---)?\n)*(?:\w+: *\n(?: *(?:#.
 // tree takes 30 times the size of its text. Any other file, or a file that may have anchors, is returned as one piece.
 func splitList(text []byte) (head []byte, pieces [][]byte) {
 	const pieceBytes = 1 << 20
-	m := listHead.FindSubmatch(text[:min(len(text), 1<<16)])
-	if m == nil || bytes.Contains(text, []byte(" &")) || bytes.Contains(text, []byte("[&")) {
+	const maxHeadBytes = 1 << 16
+	m := listHead.FindSubmatch(text[:min(len(text), maxHeadBytes)])
+	if m == nil {
+		return nil, [][]byte{text}
+	}
+	mayHaveAnchors := bytes.Contains(text, []byte(" &")) || bytes.Contains(text, []byte("[&"))
+	if mayHaveAnchors {
 		return nil, [][]byte{text}
 	}
 	head, dash := m[1], m[2]
@@ -119,7 +125,8 @@ func (y *yamlReader) decode(text []byte, f func(root *yaml.Node)) {
 // reportYAMLError rejects the file for an error of the YAML parser. It takes the line number from the error's text, and
 // adds a hint if the file looks like a Helm template.
 func (y *yamlReader) reportYAMLError(text []byte, err error) {
-	line, reason := 1, strings.TrimPrefix(err.Error(), "yaml: ")
+	line := 1
+	reason := strings.TrimPrefix(err.Error(), "yaml: ")
 	if position, message, ok := strings.Cut(reason, ": "); ok {
 		if n, err := strconv.Atoi(strings.TrimPrefix(position, "line ")); err == nil {
 			line, reason = n, message
@@ -254,7 +261,7 @@ func (y *yamlReader) find(n *yaml.Node, match func(key string, value *yaml.Node)
 		return nil
 	}
 	for i, child := range n.Content {
-		if n.Kind == yaml.MappingNode && i%2 == 1 {
+		if n.Kind == yaml.MappingNode && i%2 == 1 { // a mapping's children are alternating keys and values
 			if value := y.visit(child); value != nil && match(n.Content[i-1].Value, value) {
 				return n.Content[i-1]
 			}
