@@ -61,9 +61,11 @@ func ResolveAll(ctx context.Context, host string) (chosen netip.Addr, others []n
 	for i, a := range addrs {
 		addrs[i] = a.Unmap().WithZone("")
 	}
-	chosen = addrs[max(slices.IndexFunc(addrs, netip.Addr.Is4), 0)]
+	firstIPv4 := slices.IndexFunc(addrs, netip.Addr.Is4)
+	chosen = addrs[max(firstIPv4, 0)] // the first address if there is no IPv4 address
 	slices.SortFunc(addrs, netip.Addr.Compare)
-	return chosen, slices.DeleteFunc(slices.Compact(addrs), func(a netip.Addr) bool { return a == chosen }), nil
+	others = slices.DeleteFunc(slices.Compact(addrs), func(a netip.Addr) bool { return a == chosen })
+	return chosen, others, nil
 }
 
 // LeftOut formats the warning that a limit for a host name covers only the chosen address, and not the host's other
