@@ -41,8 +41,11 @@ func parseCertificates(ders [][]byte) ([]*x509.Certificate, error) {
 func (r *storeReader) warnOfSHA1(identity tls.Certificate) {
 	for _, der := range identity.Certificate {
 		c, err := x509.ParseCertificate(der)
-		if err == nil && (c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1) &&
-			!isSelfIssued(c) {
+		if err != nil {
+			continue
+		}
+		usesSHA1 := c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1
+		if usesSHA1 && !isSelfIssued(c) {
 			r.warn(
 				"certificate %s is signed with SHA-1: Kafka accepts it, but brokerlab's broker and clients refuse it",
 				DistinguishedName(c),

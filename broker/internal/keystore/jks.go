@@ -19,8 +19,8 @@ func loadJKS(content []byte, password string) (jks.KeyStore, error) {
 	}
 	// Without a password, ignore a digest mismatch. The library checks the digest only after it has read all entries,
 	// so the store is complete. It has no sentinel error for the mismatch, so match the text.
-	if err := store.Load(bytes.NewReader(content), []byte(password)); err != nil &&
-		(password != "" || err.Error() != "got invalid digest") {
+	err := store.Load(bytes.NewReader(content), []byte(password))
+	if err != nil && (password != "" || err.Error() != "got invalid digest") {
 		return store, fmt.Errorf("%w (%w)", ErrPassword, err)
 	}
 	return store, nil

@@ -129,8 +129,11 @@ func (s Store) checkIdentity() error {
 // LoadTrust reads the certificates of a trust store. If no store is configured, it returns a nil pool, which means that
 // the system's certificates are trusted. The error is an [*Error].
 func LoadTrust(s Store) (pool *x509.CertPool, warnings []string, err error) {
-	if err = s.checkTrust(); err != nil || s.Location == "" && s.Certificates == "" {
+	if err = s.checkTrust(); err != nil {
 		return nil, nil, err
+	}
+	if s.Location == "" && s.Certificates == "" {
+		return nil, nil, nil
 	}
 	r := storeReader{Store: s, origin: &Error{Property: "ssl.truststore.location", Location: s.Location}}
 	content := []byte(s.Certificates)
@@ -207,7 +210,7 @@ func detectFormat(content []byte, isPEM bool) string {
 	switch {
 	case isPEM:
 		return "PEM"
-	case bytes.HasPrefix(content, []byte{0xfe, 0xed, 0xfe, 0xed}):
+	case bytes.HasPrefix(content, []byte{0xfe, 0xed, 0xfe, 0xed}): // the magic number of JKS
 		return "JKS"
 	}
 	return "PKCS12"
@@ -227,7 +230,8 @@ func (r *storeReader) warn(format string, args ...any) {
 // and system bundles can contain, is skipped with a warning. It returns an error if any other certificate is invalid,
 // or if no certificate remains.
 func (r *storeReader) buildTrustPool(certs [][]byte) (*x509.CertPool, error) {
-	pool, trustedCount := x509.NewCertPool(), 0
+	pool := x509.NewCertPool()
+	trustedCount := 0
 	var skipped []error
 	for i, der := range certs {
 		cert, err := parseCertificate(der)
@@ -236,7 +240,8 @@ func (r *storeReader) buildTrustPool(certs [][]byte) (*x509.CertPool, error) {
 			trustedCount++
 			continue
 		}
-		if err = fmt.Errorf("certificate %d: %w", i+1, err); !errors.Is(err, errNegativeSerial) {
+		err = fmt.Errorf("certificate %d: %w", i+1, err)
+		if !errors.Is(err, errNegativeSerial) {
 			return nil, r.origin.wrap(err)
 		}
 		skipped = append(skipped, err)

@@ -228,10 +228,12 @@ func handshake(t *testing.T, server, client *tls.Config) (state tls.ConnectionSt
 	}
 	defer func() { _ = c.Close() }()
 	clientTLS := tls.Client(c, client)
+	// Wait for the server's byte: in TLS 1.3, a client learns only from a read that its certificate was refused.
 	if _, clientErr = io.ReadFull(clientTLS, make([]byte, 1)); clientErr == nil {
 		clientErr = clientTLS.CloseWrite()
 	}
-	return state, <-done, clientErr
+	serverErr = <-done
+	return state, serverErr, clientErr
 }
 
 func serverOptions(clientAuth string) keystore.Options {
@@ -291,7 +293,8 @@ func TestClientCertificates(t *testing.T) {
 		if len(state.PeerCertificates) > 0 {
 			subject = keystore.DistinguishedName(state.PeerCertificates[0])
 		}
-		if (serverErr != nil) != (c.want == "-") || (clientErr != nil) != (c.want == "-") || (c.want != "-" && subject != c.want) {
+		wantFailure := c.want == "-"
+		if (serverErr != nil) != wantFailure || (clientErr != nil) != wantFailure || (!wantFailure && subject != c.want) {
 			t.Errorf("ssl.client.auth=%s: subject %q, server error %v, client error %v, want %q", c.auth, subject, serverErr, clientErr, c.want)
 		}
 	}

@@ -24,17 +24,19 @@ type pemBlock struct {
 // if there are none, or if one has invalid base64. As in Kafka, any white space may separate the markers from the
 // content, because a value in a properties file has often lost its line breaks. Text outside the blocks is ignored.
 func findPEMBlocks(text []byte, kind string) ([]pemBlock, error) {
-	re := regexp.MustCompile(`-+BEGIN\s+([A-Z0-9 ]*?` + strings.ReplaceAll(kind, " ",
-		`\s+`) + `)\s*-+\s+((?:[A-Za-z0-9-]+:[^\r\n]*[\r\n]+)*)\s*([a-zA-Z0-9/+=\s]*?)\s*-+END\s[^-]*-+`)
+	kindPattern := strings.ReplaceAll(kind, " ", `\s+`)
+	re := regexp.MustCompile(`-+BEGIN\s+([A-Z0-9 ]*?` + kindPattern +
+		`)\s*-+\s+((?:[A-Za-z0-9-]+:[^\r\n]*[\r\n]+)*)\s*([a-zA-Z0-9/+=\s]*?)\s*-+END\s[^-]*-+`)
 	var found []pemBlock
 	for _, m := range re.FindAllSubmatch(text, -1) {
-		der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(string(m[3])), ""))
+		label, headers, body := string(m[1]), string(m[2]), string(m[3])
+		body = strings.Join(strings.Fields(body), "") // remove all white space
+		der, err := base64.StdEncoding.DecodeString(body)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", m[1], err)
+			return nil, fmt.Errorf("%s: %w", label, err)
 		}
-		found = append(found, pemBlock{
-			label: strings.Join(strings.Fields(string(m[1])), " "), headers: string(m[2]), der: der,
-		})
+		label = strings.Join(strings.Fields(label), " ")
+		found = append(found, pemBlock{label: label, headers: headers, der: der})
 	}
 	if len(found) == 0 {
 		return nil, fmt.Errorf("no PEM block of type %s found", kind)

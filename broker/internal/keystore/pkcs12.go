@@ -127,7 +127,9 @@ func (r *storeReader) trustedInKeyStore(
 		return slices.ContainsFunc(keys, func(key crypto.PrivateKey) bool { return keyMatches(key, c) })
 	}
 	leafIndex := slices.IndexFunc(certs, isLeaf)
-	if _, err := pkcs12.ToPEM(content, r.Password); !errorContains(err, pkcs12TrustedMark) || leafIndex < 0 { //nolint:staticcheck // the deprecated ToPEM is called only because its error reveals a trusted entry
+	_, err := pkcs12.ToPEM(content, r.Password) //nolint:staticcheck // the deprecated ToPEM is called only because its error reveals a trusted entry
+	hasTrustedEntry := errorContains(err, pkcs12TrustedMark)
+	if !hasTrustedEntry || leafIndex < 0 {
 		return slices.DeleteFunc(certs, func(c *x509.Certificate) bool { return !isLeaf(c) })
 	}
 	chainEnd := leafIndex + 1
@@ -140,8 +142,9 @@ func (r *storeReader) trustedInKeyStore(
 		chainEnd--
 	}
 	trusted := slices.Concat(certs[:leafIndex+1], certs[chainEnd:])
-	if lastInChain := certs[chainEnd-1]; chainEnd > leafIndex+1 && chainEnd == len(certs) &&
-		!slices.ContainsFunc(trusted, lastInChain.Equal) {
+	lastInChain := certs[chainEnd-1]
+	fileEndsWithIssuer := chainEnd > leafIndex+1 && chainEnd == len(certs)
+	if fileEndsWithIssuer && !slices.ContainsFunc(trusted, lastInChain.Equal) {
 		r.warn("%s is read as part of the key's chain and is not trusted. If keytool -list shows it as a trustedCertEntry: %s",
 			DistinguishedName(lastInChain), convertToJKSHint(r.Location))
 	}
@@ -159,7 +162,7 @@ func (r *storeReader) explainPKCS12(content []byte, err error) error {
 		return fmt.Errorf("the file is a DER certificate, not a store. %s", convertDERHint(r.Location))
 	case bytes.Contains(content, []byte("-----BEGIN")):
 		return errors.New("the file is PEM: set the store type to PEM")
-	case bytes.HasPrefix(content, []byte{0xce, 0xce, 0xce, 0xce}):
+	case bytes.HasPrefix(content, []byte{0xce, 0xce, 0xce, 0xce}): // the magic number of JCEKS
 		return fmt.Errorf("JCEKS is not supported. %s", convertToJKSHint(r.Location))
 	case wrongPassword && r.Password == "":
 		return errors.New("this PKCS12 file needs its password (ssl.truststore.password), in Kafka too")

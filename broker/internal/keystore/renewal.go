@@ -13,9 +13,10 @@ import (
 // replacements must not be empty.
 func CheckRenewals(existing, replacements []tls.Certificate, allowDNChange, allowSANChange bool) error {
 	for _, old := range existing {
-		if !slices.ContainsFunc(replacements, func(candidate tls.Certificate) bool {
+		canReplace := func(candidate tls.Certificate) bool {
 			return CheckRenewal(old.Leaf, candidate.Leaf, allowDNChange, allowSANChange) == nil
-		}) {
+		}
+		if !slices.ContainsFunc(replacements, canReplace) {
 			return CheckRenewal(old.Leaf, replacements[0].Leaf, allowDNChange, allowSANChange)
 		}
 	}
@@ -27,13 +28,14 @@ func CheckRenewals(existing, replacements []tls.Certificate, allowDNChange, allo
 // replacement must have all subject alternative names of the existing certificate. The errors have Kafka's wording,
 // including the alias "kafka" that Kafka gives to PEM keys.
 func CheckRenewal(existing, replacement *x509.Certificate, allowDNChange, allowSANChange bool) error {
-	if before, after := DistinguishedName(existing), DistinguishedName(replacement); !allowDNChange &&
-		!strings.EqualFold(before, after) {
-		return fmt.Errorf("Keystore DistinguishedName does not match:  existing={alias=kafka, DN=%s}, new={alias=kafka, DN=%s}", before, after) //nolint:staticcheck // ST1005: the capital letter is part of Kafka's message
+	oldDN, newDN := DistinguishedName(existing), DistinguishedName(replacement)
+	if !allowDNChange && !strings.EqualFold(oldDN, newDN) {
+		return fmt.Errorf("Keystore DistinguishedName does not match:  existing={alias=kafka, DN=%s}, new={alias=kafka, DN=%s}", oldDN, newDN) //nolint:staticcheck // ST1005: the capital letter is part of Kafka's message
 	}
-	before, after := alternativeNames(existing), alternativeNames(replacement)
-	if !allowSANChange && slices.ContainsFunc(before, func(name string) bool { return !slices.Contains(after, name) }) {
-		return fmt.Errorf("Keystore SubjectAltNames do not match:  existing={alias=kafka, SAN=%s}, new={alias=kafka, SAN=%s}", formatJavaList(before), formatJavaList(after)) //nolint:staticcheck // ST1005: the capital letter is part of Kafka's message
+	oldNames, newNames := alternativeNames(existing), alternativeNames(replacement)
+	isDropped := func(name string) bool { return !slices.Contains(newNames, name) }
+	if !allowSANChange && slices.ContainsFunc(oldNames, isDropped) {
+		return fmt.Errorf("Keystore SubjectAltNames do not match:  existing={alias=kafka, SAN=%s}, new={alias=kafka, SAN=%s}", formatJavaList(oldNames), formatJavaList(newNames)) //nolint:staticcheck // ST1005: the capital letter is part of Kafka's message
 	}
 	return nil
 }

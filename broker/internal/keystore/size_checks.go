@@ -31,9 +31,9 @@ func checkJKSLengths(content []byte) error {
 	hasCertificateType := r.uint32() >= firstVersionWithCertType
 	skipCertificate := func() {
 		if hasCertificateType {
-			r.skip(int64(r.uint16()))
+			r.skip(int64(r.uint16())) // the certificate's type, which has a 16-bit length
 		}
-		r.skip(int64(r.uint32()))
+		r.skip(int64(r.uint32())) // the certificate, which has a 32-bit length
 	}
 	for entriesLeft := r.uint32(); entriesLeft > 0 && !r.truncated; entriesLeft-- {
 		tag := r.uint32()
@@ -41,7 +41,7 @@ func checkJKSLengths(content []byte) error {
 		r.skip(timestampSize)
 		switch tag {
 		case privateKeyTag:
-			r.skip(int64(r.uint32()))
+			r.skip(int64(r.uint32())) // the encrypted key
 			for certsLeft := r.uint32(); certsLeft > 0 && !r.truncated; certsLeft-- {
 				skipCertificate()
 			}

@@ -142,14 +142,16 @@ func runConversionHint(t *testing.T, dir string, refusal error, passwords ...str
 	if command == nil {
 		t.Fatalf("%q ends with no command", refusal)
 	}
-	if _, err := exec.LookPath(command[2]); err != nil {
+	commandLine, tool := command[1], command[2]
+	if _, err := exec.LookPath(tool); err != nil {
 		t.Skip("missing dependency:", err)
 	}
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", command[1])
-	cmd.Dir, cmd.Stdin = dir, strings.NewReader(strings.Join(passwords, "\n")+"\n")
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", commandLine)
+	cmd.Dir = dir
+	cmd.Stdin = strings.NewReader(strings.Join(passwords, "\n") + "\n")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // without a terminal, the tools read passwords from standard input
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", command[1], err, out)
+		t.Fatalf("%s: %v\n%s", commandLine, err, out)
 	}
 }
 
