@@ -53,14 +53,16 @@ func (h *Handler) Report(value any, fatal bool, attrs ...slog.Attr) error {
 // changes no shared state.
 func (h *Handler) Catch(err *error) { //nolint:gocritic // err must be a pointer, because Catch sets the caller's named result
 	if p := recover(); p != nil {
-		*err = h.Report(p, false)
+		const fatal = false
+		*err = h.Report(p, fatal)
 	}
 }
 
 // Stop recovers from a panic and reports it as fatal. Defer it in a goroutine that all connections depend on.
 func (h *Handler) Stop() {
 	if p := recover(); p != nil {
-		_ = h.Report(p, true)
+		const fatal = true
+		_ = h.Report(p, fatal)
 	}
 }
 
