@@ -60,10 +60,11 @@ func providerNames(properties map[string]string) []string {
 // resolve the references.
 func ReferringKeys(properties map[string]string) []string {
 	providers := providerNames(properties)
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(properties)), func(key string) bool {
-		return !slices.ContainsFunc(referencePattern.FindAllStringSubmatch(properties[key], -1), func(m []string) bool {
-			return slices.Contains(providers, m[1])
-		})
+	namesProvider := func(match []string) bool { return slices.Contains(providers, match[1]) } // group 1 is the provider
+	keys := slices.Sorted(maps.Keys(properties))
+	return slices.DeleteFunc(keys, func(key string) bool {
+		references := referencePattern.FindAllStringSubmatch(properties[key], -1)
+		return !slices.ContainsFunc(references, namesProvider)
 	})
 }
 
@@ -75,7 +76,8 @@ func Resolve(properties map[string]string) *Result {
 	sources := map[string]source{}
 	for _, name := range providerNames(properties) {
 		providerSource, problem := newSource(properties, providersKey+"."+name+".")
-		if sources[name] = providerSource; problem != nil {
+		sources[name] = providerSource
+		if problem != nil {
 			result.Errors = append(result.Errors, *problem)
 		}
 	}
@@ -86,12 +88,15 @@ func Resolve(properties map[string]string) *Result {
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
 		result.Values[key] = referencePattern.ReplaceAllStringFunc(properties[key], func(text string) string {
 			match := referencePattern.FindStringSubmatch(text)
-			if providerSource, ok := sources[match[1]]; ok {
+			providerName := match[1]
+			if providerSource, ok := sources[providerName]; ok {
 				return result.resolveReference(key, providerSource, match)
 			}
-			if commonProviderName.MatchString(match[1]) || slices.Contains(listedNames, match[1]) {
-				result.Warnings = append(result.Warnings, Problem{key, fmt.Errorf("${%[1]s:…} is used as it is written, because there is no config provider %[1]s: "+
-					"list it in config.providers, without spaces, and set config.providers.%[1]s.class", match[1])})
+			// Warn only if the text was probably meant as a reference.
+			if commonProviderName.MatchString(providerName) || slices.Contains(listedNames, providerName) {
+				warning := fmt.Errorf("${%[1]s:…} is used as it is written, because there is no config provider %[1]s: "+
+					"list it in config.providers, without spaces, and set config.providers.%[1]s.class", providerName)
+				result.Warnings = append(result.Warnings, Problem{key, warning})
 			}
 			return text
 		})
@@ -103,18 +108,19 @@ func Resolve(properties map[string]string) *Result {
 // [Result.Hide]. The match parameter holds the groups of referencePattern: the whole reference, the provider, the path
 // and the key to look up. On failure it records a warning or an error, and returns the reference unchanged.
 func (r *Result) resolveReference(key string, lookup source, match []string) string {
-	value, err := lookup(match[2], match[3])
+	reference, providerName, path, lookupKey := match[0], match[1], match[2], match[3]
+	value, err := lookup(path, lookupKey)
 	if _, absent := errors.AsType[absentError](err); absent {
 		r.Warnings = append(r.Warnings, Problem{
-			key, fmt.Errorf("%s is used as it is written, as in Kafka: %w", match[0], err),
+			key, fmt.Errorf("%s is used as it is written, as in Kafka: %w", reference, err),
 		})
-		return match[0]
+		return reference
 	}
 	if err != nil { // the error omits the reference, because ${env:NAME:-default} may contain a secret
-		r.Errors = append(r.Errors, Problem{key, fmt.Errorf("config provider %s: %w", match[1], err)})
-		return match[0]
+		r.Errors = append(r.Errors, Problem{key, fmt.Errorf("config provider %s: %w", providerName, err)})
+		return reference
 	}
-	r.resolved[key] = append(r.resolved[key], replacement{match[0], value})
+	r.resolved[key] = append(r.resolved[key], replacement{reference, value})
 	return value
 }
 

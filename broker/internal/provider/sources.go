@@ -18,7 +18,8 @@ const javaPackage = "org.apache.kafka.common.config.provider."
 // newSource creates the provider whose properties start with the given prefix, such as "config.providers.env.". It
 // returns a Problem if the provider's allowlist or allowed paths are invalid.
 func newSource(properties map[string]string, prefix string) (source, *Problem) {
-	class, paramKey := properties[prefix+"class"], prefix+"param.allowed.paths"
+	class := properties[prefix+"class"]
+	paramKey := prefix + "param.allowed.paths"
 	var providerSource source
 	var err error
 	switch class {
@@ -92,8 +93,8 @@ func restrictToPaths(allowedPaths string, read source) (source, error) {
 			return read(path, key)
 		}
 		target, err := realPath(path)
-		if err != nil ||
-			!slices.ContainsFunc(allowed, func(dir string) bool { return strings.HasPrefix(target+"/", dir) }) {
+		containsTarget := func(dir string) bool { return strings.HasPrefix(target+"/", dir) }
+		if err != nil || !slices.ContainsFunc(allowed, containsTarget) {
 			return "", absentError("the path does not exist within allowed.paths")
 		}
 		return read(target, key)
