@@ -18,7 +18,8 @@ const (
 
 // Get returns an empty slice with a capacity of at least n bytes.
 func (b *Buffers) Get(n int) []byte {
-	class := max(bits.Len(uint(max(n, 1)-1)), minSizeClass)
+	exponent := bits.Len(uint(max(n, 1) - 1)) // of the smallest power of two that is at least n
+	class := max(exponent, minSizeClass)
 	if class > maxSizeClass {
 		return make([]byte, 0, n)
 	}

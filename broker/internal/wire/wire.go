@@ -30,7 +30,7 @@ type Header struct {
 // If the frame ends inside the client ID or the tagged fields, the error wraps [ErrTruncated], and the returned header
 // still has the key, version and correlation ID. The header is empty only if the frame is too short for these three.
 func ParseHeader(frame []byte, isFlexible func(key, version int16) bool) (Header, []byte, error) {
-	const fixedSize = 2 + 2 + 4
+	const fixedSize = 2 + 2 + 4 // the bytes of the key, the version and the correlation ID
 	if len(frame) < fixedSize {
 		return Header{}, nil, fmt.Errorf("request header of %d bytes: %w", len(frame), ErrTruncated)
 	}
@@ -56,14 +56,15 @@ func ParseHeader(frame []byte, isFlexible func(key, version int16) bool) (Header
 // flexible parameter is true, it writes response header v1, which has an empty list of tagged fields before the body.
 // Pass false for ApiVersions, because the client cannot know the header version before it has read that response.
 func AppendResponse(dst []byte, correlationID int32, flexible bool, body interface{ AppendTo([]byte) []byte }) []byte {
+	const lengthBytes = 4
 	start := len(dst)
-	dst = binary.BigEndian.AppendUint32(dst, 0)
+	dst = binary.BigEndian.AppendUint32(dst, 0) // the length, which is filled in below
 	dst = binary.BigEndian.AppendUint32(dst, uint32(correlationID))
 	if flexible {
-		dst = append(dst, 0)
+		dst = append(dst, 0) // the number of tagged fields
 	}
 	dst = body.AppendTo(dst)
-	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
+	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-lengthBytes))
 	return dst
 }
 
@@ -93,7 +94,7 @@ func skipTags(b []byte) ([]byte, error) {
 		return nil, err
 	}
 	for range count {
-		if _, b, err = readUvarint(b); err != nil {
+		if _, b, err = readUvarint(b); err != nil { // skip the tag
 			return nil, err
 		}
 		var size uint32
