@@ -20,9 +20,9 @@ func BenchmarkConnection(b *testing.B) {
 		closeQuietly(listener)
 		server.Wait()
 	}()
-	// Programs and caches are cold after loading, so each round starts with some warm-up connections.
+	// Programs and caches are cold after loading, so each measurement starts with some warm-up connections.
 	const warmUp, connectionsPerRound = 100, 500
-	cost := map[string][]time.Duration{} // by setup: the CPU time per connection in each round
+	cost := map[string][]time.Duration{} // by setup: the CPU time per connection in each measurement
 	connect := func(times int) {
 		for range times {
 			if err := ns.shortConnection(netip.Addr{}, loopback(port)); err != nil {
@@ -49,7 +49,7 @@ func BenchmarkConnection(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	// Use the median, so that a round with unrelated load on the machine does not count.
+	// Use the median, so that a measurement with unrelated load on the machine does not count.
 	medianMicros := func(name string) float64 {
 		slices.Sort(cost[name])
 		return float64(cost[name][len(cost[name])/2].Nanoseconds()) / 1e3
@@ -63,6 +63,7 @@ func BenchmarkConnection(b *testing.B) {
 	}
 }
 
+// processCPUTime returns the user and system CPU time that this process has used so far.
 func processCPUTime(b *testing.B) time.Duration {
 	b.Helper()
 	var u unix.Rusage

@@ -100,7 +100,7 @@ func TestShortConnectionsAreAllCounted(t *testing.T) {
 	if p.ClosedBytesOut != 2*n {
 		t.Errorf("bytes out = %d, want %d", p.ClosedBytesOut, 2*n)
 	}
-	drift, err := c.Drift(ns.cookie, ns.within)
+	drift, err := c.Drift(ns.cookie, ns.runInside)
 	if err != nil || len(drift) > 0 {
 		t.Errorf("Drift() = %v, %v, want none", drift, err)
 	}
@@ -227,7 +227,7 @@ func TestIPv4ClientsOfADualStackSocketAreShownAsIPv4(t *testing.T) {
 	if !slices.Equal(sources, want) {
 		t.Errorf("Sources() = %v, want %v", sources, want)
 	}
-	sockets, err := c.Sockets(ns.within)
+	sockets, err := c.Sockets(ns.runInside)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -265,7 +265,7 @@ func TestListedSocketsHaveTheirCookieAndDetails(t *testing.T) {
 		t.Fatal(err)
 	}
 	list := func() Socket {
-		sockets, err := c.Sockets(ns.within)
+		sockets, err := c.Sockets(ns.runInside)
 		if err != nil || len(sockets) != 1 {
 			t.Fatalf("Sockets() = %v, %v, want one", sockets, err)
 		}
@@ -434,7 +434,7 @@ func TestWatchFailsAboveMaxPorts(t *testing.T) {
 func (ns *namespace) countWithSockDiag(t *testing.T, port uint16) int64 {
 	t.Helper()
 	var n int64
-	err := ns.within(func() error {
+	err := ns.runInside(func() error {
 		sockets, err := netlink.SocketDiagTCP(unix.AF_INET)
 		for _, socket := range sockets {
 			if socket.ID.SourcePort == port && socket.State == netlink.TCP_ESTABLISHED {
@@ -490,7 +490,7 @@ func TestSeedingUnderLoadLosesNone(t *testing.T) {
 				skipWithoutSeeding(t, err.Error())
 			}
 			watch(t, c, ns, port, 0)
-			if err := c.Seed(ns.within); err != nil {
+			if err := c.Seed(ns.runInside); err != nil {
 				t.Error(err)
 			}
 			afterSeed := readCounts(t, c, ns, port)
@@ -515,7 +515,7 @@ func TestSeedingUnderLoadLosesNone(t *testing.T) {
 			// A seeded connection that had sent nothing still gets a verdict.
 			write(t, fds[1], clientHello)
 			waitForCounts(t, c, ns, port, "a seeded connection speaks TLS", func(p Port) bool { return p.TLS == 1 })
-			if err := c.Seed(ns.within); err != nil {
+			if err := c.Seed(ns.runInside); err != nil {
 				t.Error(err)
 			}
 			if afterSecondSeed := readCounts(t, c, ns, port); afterSecondSeed.Seeded != p.Seeded {
@@ -539,10 +539,10 @@ func TestWithoutSeedingOldConnectionsAreNotCountedAndNeverSubtracted(t *testing.
 	old := ns.mustConnect(t, loopback(port))
 	c := loadCounter(t, Options{NoSeeding: true, NoListing: true})
 	watch(t, c, ns, port, 0)
-	if err := c.Seed(ns.within); !errors.Is(err, ErrDisabled) {
+	if err := c.Seed(ns.runInside); !errors.Is(err, ErrDisabled) {
 		t.Errorf("Seed() = %v, want ErrDisabled", err)
 	}
-	if _, err := c.Sockets(ns.within); !errors.Is(err, ErrDisabled) {
+	if _, err := c.Sockets(ns.runInside); !errors.Is(err, ErrDisabled) {
 		t.Errorf("Sockets() = %v, want ErrDisabled", err)
 	}
 	young := ns.mustConnect(t, loopback(port))
@@ -563,7 +563,7 @@ func TestListingIncludesUncountedConnections(t *testing.T) {
 	defer closeFD(ns.mustConnect(t, loopback(port)))
 	c := loadCounter(t, Options{NoSeeding: true})
 	watch(t, c, ns, port, 0)
-	sockets, err := c.Sockets(ns.within)
+	sockets, err := c.Sockets(ns.runInside)
 	if err != nil || len(sockets) != 1 {
 		t.Fatalf("Sockets() = %v, %v, want one", sockets, err)
 	}

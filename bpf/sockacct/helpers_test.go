@@ -38,6 +38,8 @@ type namespace struct {
 	cookie uint64
 }
 
+// newNamespace creates a network namespace that exists until the test ends. A goroutine stays in the namespace and runs
+// the functions that are sent to ns.work.
 func newNamespace(tb testing.TB) *namespace {
 	tb.Helper()
 	testenv.NeedRoot(tb)
@@ -45,7 +47,7 @@ func newNamespace(tb testing.TB) *namespace {
 	ready := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread() //nolint:forbidigo // the thread stays locked, so that it exits with the goroutine
-		ready <- ns.enter()
+		ready <- ns.unshare()
 		for f := range ns.work {
 			f()
 		}
@@ -57,7 +59,9 @@ func newNamespace(tb testing.TB) *namespace {
 	return ns
 }
 
-func (ns *namespace) enter() error {
+// unshare moves the calling thread into a new network namespace, stores the namespace's cookie, and brings up the
+// loopback interface.
+func (ns *namespace) unshare() error {
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		return err
 	}
@@ -72,26 +76,28 @@ func (ns *namespace) enter() error {
 	return netlink.LinkSetUp(lo)
 }
 
-// within runs f in the namespace.
-func (ns *namespace) within(f func() error) error {
+// runInside runs f in the namespace.
+func (ns *namespace) runInside(f func() error) error {
 	result := make(chan error, 1)
 	ns.work <- func() { result <- f() }
 	return <-result
 }
 
-func (ns *namespace) sysctl(tb testing.TB, name, value string) {
+// setSysctl sets one of the namespace's sysctls. The name is a path below /proc/sys/net.
+func (ns *namespace) setSysctl(tb testing.TB, name, value string) {
 	tb.Helper()
-	err := ns.within(func() error { return os.WriteFile("/proc/sys/net/"+name, []byte(value), 0) })
+	err := ns.runInside(func() error { return os.WriteFile("/proc/sys/net/"+name, []byte(value), 0) })
 	if err != nil {
 		tb.Fatalf("set %s: %v", name, err)
 	}
 }
 
-// listen listens on address in the namespace until the test ends.
+// listen opens a listener in the namespace, and returns the listener and its port. The listener is closed when the test
+// ends.
 func (ns *namespace) listen(tb testing.TB, address string) (*net.TCPListener, uint16) {
 	tb.Helper()
 	var l net.Listener
-	err := ns.within(func() (err error) {
+	err := ns.runInside(func() (err error) {
 		l, err = net.Listen("tcp", address)
 		return err
 	})
@@ -109,7 +115,7 @@ func (ns *namespace) socket(to netip.AddrPort) (int, error) {
 		family = unix.AF_INET6
 	}
 	fd := -1
-	err := ns.within(func() (err error) {
+	err := ns.runInside(func() (err error) {
 		fd, err = unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 		return err
 	})
@@ -143,23 +149,26 @@ func (ns *namespace) connect(source netip.Addr, target netip.AddrPort) (int, err
 	return fd, nil
 }
 
+// connectFD connects a blocking socket. If a signal interrupts the call, it waits for the connection attempt to finish.
 func connectFD(fd int, to netip.AddrPort) error {
 	err := unix.Connect(fd, sockaddr(to))
 	if errors.Is(err, unix.EINTR) { // the kernel continues to connect; wait for the result
-		p := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}
+		pollFDs := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}
 		for {
-			if _, err = unix.Poll(p, -1); !errors.Is(err, unix.EINTR) {
+			if _, err = unix.Poll(pollFDs, -1); !errors.Is(err, unix.EINTR) {
 				break
 			}
 		}
-		var code int
-		if code, err = unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ERROR); err == nil && code != 0 {
-			err = unix.Errno(code)
+		var errno int
+		if errno, err = unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ERROR); err == nil && errno != 0 {
+			err = unix.Errno(errno)
 		}
 	}
 	return err
 }
 
+// mustConnect opens a client socket to the given address and returns its descriptor. The kernel chooses the source
+// address.
 func (ns *namespace) mustConnect(tb testing.TB, to netip.AddrPort) int {
 	tb.Helper()
 	fd, err := ns.connect(netip.Addr{}, to)
@@ -187,6 +196,7 @@ func loopback(port uint16) netip.AddrPort {
 
 func loopback6(port uint16) netip.AddrPort { return netip.AddrPortFrom(netip.IPv6Loopback(), port) }
 
+// watch starts counting a whole port of the namespace. Ports with the same non-zero group also share a gauge.
 func watch(tb testing.TB, c *Counter, ns *namespace, port uint16, group uint32) {
 	tb.Helper()
 	if err := c.Watch(ns.cookie, port, group); err != nil {
@@ -194,6 +204,7 @@ func watch(tb testing.TB, c *Counter, ns *namespace, port uint16, group uint32) 
 	}
 }
 
+// readCounts returns the current counts of a watched port.
 func readCounts(tb testing.TB, c *Counter, ns *namespace, port uint16) Port {
 	tb.Helper()
 	p, err := c.Port(ns.cookie, port)
@@ -239,6 +250,7 @@ func waitForCounts(tb testing.TB, c *Counter, ns *namespace, port uint16, descri
 	return pollUntil(tb, description, func() Port { return readCounts(tb, c, ns, port) }, ok)
 }
 
+// expectNothingLost fails the test if the eBPF programs could not count some event.
 func expectNothingLost(tb testing.TB, c *Counter) {
 	tb.Helper()
 	lost, err := c.Lost()

@@ -51,7 +51,7 @@ func TestAConnectionStaysWithTheListenerThatAcceptedIt(t *testing.T) {
 			t.Errorf("source = %+v, want a count of %d", source, n)
 		}
 	}
-	if drift, err := c.Drift(ns.cookie, ns.within); err != nil || len(drift) > 0 {
+	if drift, err := c.Drift(ns.cookie, ns.runInside); err != nil || len(drift) > 0 {
 		t.Errorf("Drift() = %v, %v, want none", drift, err)
 	}
 }

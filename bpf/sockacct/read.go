@@ -58,6 +58,7 @@ func (c *Counter) Group(id uint32) (Gauge, error) {
 	return toGauge(g), nil
 }
 
+// toPort converts an entry of the "ports" map.
 func toPort(key sockacctPortKey, c sockacctPortCount) Port {
 	return Port{
 		Netns: key.Netns, Port: key.Port, Group: c.Group, Addr: key.listener().Addr,
@@ -86,9 +87,9 @@ func (c *Counter) Sources() ([]Source, error) { return c.readSources(false) }
 // [Options.CountOpens].
 func (c *Counter) Opens() ([]Source, error) { return c.readSources(true) }
 
-// readSources returns a count for each pair of listener and client address: of all connections opened so far if
-// wantOpens is true, and of the current connections otherwise. The "sources" map can hold a pair's current count in
-// several entries, called banks, so these are summed.
+// readSources returns one count for each combination of listener and client address. If wantOpens is true, it counts
+// all connections opened so far, and otherwise the current connections. The "sources" map can spread a current count
+// over several entries, called banks, which readSources sums.
 func (c *Counter) readSources(wantOpens bool) ([]Source, error) {
 	const opensBank = 255 // OPENS_BANK in sockacct.h
 	type client struct {
@@ -136,15 +137,15 @@ func (c *Counter) Sweep() (int, error) {
 		// The program receives the key as a packet. The kernel strips an Ethernet header from the packet first, so the
 		// key is preceded by padding of that size.
 		const ethernetHeader = 14
-		var ret uint32
+		var deletedByProgram uint32
 		packet, err := binary.Append(make([]byte, ethernetHeader), binary.NativeEndian, key)
 		if err == nil {
-			ret, err = c.progs.SweepSource.Run(&ebpf.RunOptions{Data: packet})
+			deletedByProgram, err = c.progs.SweepSource.Run(&ebpf.RunOptions{Data: packet})
 		}
 		if err != nil {
 			return deleted, fmt.Errorf("sweep sources: %w", err)
 		}
-		deleted += int(ret)
+		deleted += int(deletedByProgram)
 	}
 	return deleted, nil
 }
@@ -172,8 +173,8 @@ func (c *Counter) Lost() (map[string]uint64, error) {
 	return lost, nil
 }
 
-// Sockets lists the connections of watched ports in one network namespace, in no particular order. The inNetns function
-// must run its argument in that namespace.
+// Sockets lists the connections of watched ports in one network namespace, in no particular order. The inNetns
+// parameter selects the namespace: it must call the function that it receives on a thread in that namespace.
 func (c *Counter) Sockets(inNetns func(func() error) error) ([]Socket, error) {
 	if c.listingErr != nil {
 		return nil, fmt.Errorf("list sockets: %w", c.listingErr)
@@ -188,7 +189,8 @@ func (c *Counter) Sockets(inNetns func(func() error) error) ([]Socket, error) {
 		return nil, fmt.Errorf("list sockets: %w", err)
 	}
 	var r io.ReadCloser
-	// An iterator uses the network namespace of the thread that opens it. Any thread can then read it.
+	// An iterator lists the network namespace of the thread that opens the iterator. Any thread can then read the
+	// output.
 	err = inNetns(func() (err error) {
 		r, err = iterator.Open()
 		return err
@@ -204,7 +206,8 @@ func (c *Counter) Sockets(inNetns func(func() error) error) ([]Socket, error) {
 	return sockets, nil
 }
 
-// readSockets decodes the rows that the "list" iterator wrote to r. The boot parameter is the result of bootTime.
+// readSockets decodes the rows that the "list" iterator wrote to r. The rows' timestamps are relative to boot, the time
+// at which the monotonic clock was zero.
 func readSockets(r io.Reader, boot time.Time) ([]Socket, error) {
 	buffered := bufio.NewReaderSize(r, 1<<16)
 	raw := make([]byte, binary.Size(sockacctConnRow{}))
@@ -234,20 +237,20 @@ const (
 
 // toSocket converts a row of the "list" iterator. A connection that is not counted has phase 0, and gets the verdict
 // Unknown.
-func toSocket(r *sockacctConnRow, boot time.Time) Socket {
-	c := &r.Conn
-	verdict := Verdict(c.Phase & phaseVerdict)
-	if c.Phase == 0 {
+func toSocket(row *sockacctConnRow, boot time.Time) Socket {
+	conn := &row.Conn
+	verdict := Verdict(conn.Phase & phaseVerdict)
+	if conn.Phase == 0 {
 		verdict = Unknown
 	}
 	return Socket{
-		Netns: c.Netns, Cookie: c.Cookie,
-		Local:  netip.AddrPortFrom(netip.AddrFrom16(c.Local).Unmap(), c.LocalPort),
-		Remote: netip.AddrPortFrom(netip.AddrFrom16(c.Remote).Unmap(), c.RemotePort),
-		Since:  boot.Add(time.Duration(c.SinceNs)), Seeded: c.Seeded != 0,
-		Counted: c.Phase&phaseCounted != 0, Verdict: verdict, Served: c.Phase&phaseServed != 0,
-		State: r.State, BytesIn: r.BytesIn, BytesOut: r.BytesOut, RTT: time.Duration(r.RttUs) * time.Microsecond,
-		Listener: netip.AddrFrom16(c.Listener).Unmap(), ByListener: c.ByListener != 0,
+		Netns: conn.Netns, Cookie: conn.Cookie,
+		Local:  netip.AddrPortFrom(netip.AddrFrom16(conn.Local).Unmap(), conn.LocalPort),
+		Remote: netip.AddrPortFrom(netip.AddrFrom16(conn.Remote).Unmap(), conn.RemotePort),
+		Since:  boot.Add(time.Duration(conn.SinceNs)), Seeded: conn.Seeded != 0,
+		Counted: conn.Phase&phaseCounted != 0, Verdict: verdict, Served: conn.Phase&phaseServed != 0,
+		State: row.State, BytesIn: row.BytesIn, BytesOut: row.BytesOut, RTT: time.Duration(row.RttUs) * time.Microsecond,
+		Listener: netip.AddrFrom16(conn.Listener).Unmap(), ByListener: conn.ByListener != 0,
 	}
 }
 
@@ -319,8 +322,8 @@ func (c *Counter) findDifferences(netns uint64, inNetns func(func() error) error
 		if before.Netns != netns {
 			continue
 		}
-		l := Listener{netns, before.Addr, before.Port}
-		after, err := c.Listener(l)
+		listener := Listener{netns, before.Addr, before.Port}
+		after, err := c.Listener(listener)
 		if errors.Is(err, ErrNotWatched) {
 			continue
 		}
@@ -328,8 +331,8 @@ func (c *Counter) findDifferences(netns uint64, inNetns func(func() error) error
 			return nil, err
 		}
 		unchanged := before.Opened == after.Opened && before.Closed == after.Closed && before.Seeded == after.Seeded
-		if n := listed[l]; unchanged && n != after.Established {
-			differences[Drift{netns, after.Port, after.Established, n, l.Addr}] = true
+		if listedCount := listed[listener]; unchanged && listedCount != after.Established {
+			differences[Drift{netns, after.Port, after.Established, listedCount, listener.Addr}] = true
 		}
 	}
 	return differences, nil

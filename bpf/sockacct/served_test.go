@@ -9,8 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// startLimitedServer starts a server with a connection limit, which sends one message per connection. It closes
-// connections above the limit without sending a byte, and releases a slot after closing its connection.
+// startLimitedServer starts a server that serves at most limit connections at a time, and sends one message on each.
+// The server closes connections above the limit without sending a byte. It releases a slot only after closing the
+// slot's connection. The WaitGroup is done when the listener and all connections are closed.
 func startLimitedServer(l net.Listener, limit int) *sync.WaitGroup {
 	slots := make(chan struct{}, limit)
 	var wg sync.WaitGroup
@@ -38,6 +39,9 @@ func startLimitedServer(l net.Listener, limit int) *sync.WaitGroup {
 	return &wg
 }
 
+// runClients runs concurrent clients, half over IPv6 and half over IPv4, and waits for them. On each of its
+// connections, a client sends a TLS ClientHello, waits for data or a close, and calls the disconnect function. Errors
+// are ignored, because the server may refuse connections.
 func runClients(ns *namespace, port uint16, clients, connectionsPerClient int, disconnect func(fd int)) {
 	var wg sync.WaitGroup
 	for i := range clients {

@@ -53,8 +53,8 @@ type Options struct {
 	NoSeeding bool
 	// NoListing omits the program for [Counter.Sockets], which lists individual connections.
 	NoListing bool
-	// CountOpens enables [Counter.Opens]. Each pair of listener and client address that has ever connected then
-	// permanently uses one of the MaxSources map entries.
+	// CountOpens enables [Counter.Opens]. Each client address then permanently uses one of the MaxSources map entries
+	// for each listener that it has connected to.
 	CountOpens bool
 
 	// MaxPorts, MaxSources and MaxEarly are the capacities for watched ports, for client addresses, and for connections
@@ -98,7 +98,8 @@ func Load(o Options) (*Counter, error) {
 	if err := c.load(spec, o); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	// Attach on_state last. It starts tracking connections, so the programs that update them must already be in place.
+	// Attach on_state last. It starts tracking connections, so the programs that update those connections must already
+	// be in place.
 	for _, p := range []struct {
 		prog   *ebpf.Program
 		attach ebpf.AttachType
@@ -142,10 +143,10 @@ func loadSpec(o Options) (*ebpf.CollectionSpec, error) {
 	return spec, nil
 }
 
-// load creates the maps and loads the programs. If the kernel refuses one program, it fails all programs that are
-// loaded together with it. So if loading them together fails, or o disables one, load loads the required programs first
-// and then each enabled optional program separately. The error of an optional program is stored in c and is not
-// returned.
+// load creates the maps and loads the programs. It first tries to load all programs in one call, which fails as a whole
+// if the kernel refuses any of them. If that call fails, or if o disables an optional program, load loads the required
+// programs and then each enabled optional program separately. The error of an optional program is stored in c and is
+// not returned.
 func (c *Counter) load(spec *ebpf.CollectionSpec, o Options) error {
 	if err := spec.LoadAndAssign(&c.maps, nil); err != nil {
 		return fmt.Errorf("create BPF maps: %w", err)
@@ -211,9 +212,9 @@ func (c *Counter) Close() error {
 	return errors.Join(errs...)
 }
 
-// Cgroup returns the directory that the programs are attached to. If it is not the root of the hierarchy
-// ([IsRootCgroup]), the programs miss the connections of listeners that were created outside it. [Counter.Seed] does
-// count such connections, but their close is then never counted.
+// Cgroup returns the directory that the programs are attached to. If that directory is not the root of the hierarchy
+// ([IsRootCgroup]), the programs miss the connections of listeners that were created outside the directory.
+// [Counter.Seed] does count such connections, but they are then never counted as closed.
 func (c *Counter) Cgroup() string { return c.cgroup }
 
 // Seeding returns nil if [Counter.Seed] is available, and otherwise the reason why it is not.
@@ -233,6 +234,7 @@ type Listener struct {
 	Port uint16
 }
 
+// key returns the listener's key in the "ports" map. ByListener is 1 if the key has an address, and 0 for a whole port.
 func (l Listener) key() sockacctPortKey {
 	key := sockacctPortKey{Netns: l.Netns, Port: l.Port}
 	if l.Addr.IsValid() {
@@ -241,6 +243,7 @@ func (l Listener) key() sockacctPortKey {
 	return key
 }
 
+// listener returns the listener, or the whole port, that a key of the "ports" map identifies.
 func (k sockacctPortKey) listener() Listener {
 	l := Listener{Netns: k.Netns, Port: k.Port}
 	if k.ByListener != 0 {
@@ -294,13 +297,13 @@ func (c *Counter) Forget(netns uint64, port uint16) error {
 func (c *Counter) ForgetListener(l Listener) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p, err := c.Listener(l)
+	counts, err := c.Listener(l)
 	switch {
 	case errors.Is(err, ErrNotWatched):
 		return nil
 	case err != nil:
 		return err
-	case p.Established != 0:
+	case counts.Established != 0:
 		return fmt.Errorf("forget port %d: %w", l.Port, ErrBusy)
 	}
 	if err := c.maps.Ports.Delete(l.key()); err != nil {
@@ -310,8 +313,8 @@ func (c *Counter) ForgetListener(l Listener) error {
 }
 
 // Seed counts the connections that already existed when their ports began to be watched, in one network namespace. The
-// inNetns function must run its argument in that namespace. Seed may be called repeatedly, because a connection that is
-// already counted is skipped.
+// inNetns parameter selects the namespace: it must call the function that it receives on a thread in that namespace.
+// Seed may be called repeatedly, because a connection that is already counted is skipped.
 func (c *Counter) Seed(inNetns func(func() error) error) error {
 	if c.seedingErr != nil {
 		return fmt.Errorf("seed: %w", c.seedingErr)
@@ -321,7 +324,8 @@ func (c *Counter) Seed(inNetns func(func() error) error) error {
 		return fmt.Errorf("seed: attach iterator: %w", err)
 	}
 	defer iterator.Close() //nolint:errcheck // the seeding does not depend on a successful detach
-	// An iterator uses the network namespace of the thread that opens it. Any thread can then read it.
+	// An iterator visits the network namespace of the thread that opens the iterator. Any thread can then read the
+	// output.
 	var r io.ReadCloser
 	err = inNetns(func() (err error) {
 		r, err = iterator.Open()
@@ -345,11 +349,11 @@ func (c *Counter) ResetMarks(netns uint64, port uint16) error {
 
 // ResetListenerMarks resets the high-water marks of a listener and of its group to the current served counts.
 func (c *Counter) ResetListenerMarks(l Listener) error {
-	ret, err := c.progs.ResetMarks.Run(&ebpf.RunOptions{Context: l.key()})
+	exitCode, err := c.progs.ResetMarks.Run(&ebpf.RunOptions{Context: l.key()})
 	if err != nil {
 		return fmt.Errorf("reset high-water marks of port %d: %w", l.Port, err)
 	}
-	if ret != 0 {
+	if exitCode != 0 {
 		return fmt.Errorf("reset high-water marks of port %d: %w", l.Port, ErrNotWatched)
 	}
 	return nil

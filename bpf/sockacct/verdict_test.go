@@ -27,12 +27,14 @@ var (
 type firstBytesCase struct {
 	name string
 	want Verdict
-	// if not nil, the server accepts the connection and calls this
+	// server, if not nil, is called with the server's end of the connection. If it is nil, the connection is not
+	// accepted.
 	server  func(*net.TCPConn)
 	connect func(t *testing.T, fd int, to netip.AddrPort)         // replaces the ordinary connect, if not nil
 	send    func(t *testing.T, ns *namespace, fd int, c *Counter) // if not nil, called after connecting
 }
 
+// sendParts returns a send function for a [firstBytesCase] that writes each part with a separate system call.
 func sendParts(parts ...[]byte) func(*testing.T, *namespace, int, *Counter) {
 	return func(t *testing.T, _ *namespace, fd int, _ *Counter) {
 		t.Helper()
@@ -70,6 +72,8 @@ func fastOpen(first []byte) func(*testing.T, int, netip.AddrPort) {
 	}
 }
 
+// firstBytesCases returns the cases for TLS detection. The byte literals are the start of a TLS record: the content
+// type, two bytes of version, two bytes of length, and the handshake type.
 func firstBytesCases() []firstBytesCase {
 	return []firstBytesCase{
 		{name: "says nothing", want: Undecided},
@@ -117,7 +121,7 @@ func TestTLSIsDetectedFromTheFirstBytes(t *testing.T) {
 		t.Run(family.name, func(t *testing.T) {
 			c, ns := loadCounter(t, Options{}), newNamespace(t)
 			// 519 (0x207) enables TCP Fast Open for clients and servers, and allows data in the SYN without a cookie.
-			ns.sysctl(t, "ipv4/tcp_fastopen", "519")
+			ns.setSysctl(t, "ipv4/tcp_fastopen", "519")
 			for _, tc := range firstBytesCases() {
 				t.Run(tc.name, func(t *testing.T) { tc.run(t, c, ns, family.listen, family.to) })
 			}
@@ -126,16 +130,16 @@ func TestTLSIsDetectedFromTheFirstBytes(t *testing.T) {
 	}
 }
 
-// run listens on address, connects and sends as the case describes, and waits until the connection is counted with the
-// expected verdict.
-func (tc *firstBytesCase) run(t *testing.T, c *Counter, ns *namespace, address string, to func(uint16) netip.AddrPort) {
+// run listens on listenAddress, and connects and sends as the case describes. It then waits until the connection is
+// counted with the expected verdict. If the case has a server function, the connection must also count as served.
+func (tc *firstBytesCase) run(t *testing.T, c *Counter, ns *namespace, listenAddress string, targetForPort func(uint16) netip.AddrPort) {
 	t.Helper()
-	l, port := ns.listen(t, address)
+	l, port := ns.listen(t, listenAddress)
 	if raw, err := l.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_FASTOPEN, 16) })
 	}
 	watch(t, c, ns, port, 0)
-	fd, err := ns.socket(to(port))
+	fd, err := ns.socket(targetForPort(port))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,8 +147,8 @@ func (tc *firstBytesCase) run(t *testing.T, c *Counter, ns *namespace, address s
 		t.Fatal(err)
 	}
 	if tc.connect != nil {
-		tc.connect(t, fd, to(port))
-	} else if err := connectFD(fd, to(port)); err != nil {
+		tc.connect(t, fd, targetForPort(port))
+	} else if err := connectFD(fd, targetForPort(port)); err != nil {
 		t.Fatal(err)
 	}
 	if tc.server != nil {
@@ -169,9 +173,10 @@ func (tc *firstBytesCase) run(t *testing.T, c *Counter, ns *namespace, address s
 	closeQuietly(l)
 }
 
-// expectedVerdict is the reference implementation of the TLS detection in hello.h.
+// expectedVerdict is the reference implementation of the TLS detection in hello.h. It compares the first six bytes of b
+// with the start of a TLS ClientHello.
 func expectedVerdict(b []byte) Verdict {
-	for i, fits := range []func(byte) bool{
+	for i, matchesHello := range []func(byte) bool{
 		func(b byte) bool { return b == 0x16 },
 		func(b byte) bool { return b == 3 },
 		func(b byte) bool { return b <= 4 },
@@ -182,7 +187,7 @@ func expectedVerdict(b []byte) Verdict {
 		switch {
 		case i == len(b):
 			return Undecided
-		case !fits(b[i]):
+		case !matchesHello(b[i]):
 			return Plaintext
 		}
 	}
