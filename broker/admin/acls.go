@@ -80,12 +80,12 @@ func (c ACLClient) Describe(ctx context.Context, f acl.Filter) ([]acl.Binding, e
 		return nil, err
 	}
 	var bindings []acl.Binding
-	for _, r := range resp.Resources {
-		p := toPattern(resp.Version, r.ResourceType, r.ResourceName, r.ResourcePatternType)
-		for _, e := range r.ACLs {
+	for _, resource := range resp.Resources {
+		pattern := toPattern(resp.Version, resource.ResourceType, resource.ResourceName, resource.ResourcePatternType)
+		for _, entry := range resource.ACLs {
 			bindings = append(bindings, acl.Binding{
-				Pattern: p, Principal: e.Principal, Host: e.Host,
-				Operation: acl.Operation(e.Operation), Permission: acl.Permission(e.PermissionType),
+				Pattern: pattern, Principal: entry.Principal, Host: entry.Host,
+				Operation: acl.Operation(entry.Operation), Permission: acl.Permission(entry.PermissionType),
 			})
 		}
 	}
@@ -111,16 +111,16 @@ func (c ACLClient) Delete(ctx context.Context, filters ...acl.Filter) (deleted [
 	if len(resp.Results) != len(filters) {
 		return nil, fmt.Errorf("the DeleteAcls response has %d results for %d filters", len(resp.Results), len(filters))
 	}
-	for _, r := range resp.Results {
-		err = cmp.Or(err, newACLError(r.ErrorCode, r.ErrorMessage))
-		for i := range r.MatchingACLs {
-			m := &r.MatchingACLs[i]
-			err = cmp.Or(err, newACLError(m.ErrorCode, m.ErrorMessage))
-			if m.ErrorCode == 0 {
+	for _, result := range resp.Results {
+		err = cmp.Or(err, newACLError(result.ErrorCode, result.ErrorMessage))
+		for i := range result.MatchingACLs {
+			match := &result.MatchingACLs[i]
+			err = cmp.Or(err, newACLError(match.ErrorCode, match.ErrorMessage))
+			if match.ErrorCode == 0 {
 				deleted = append(deleted, acl.Binding{
-					Pattern:   toPattern(resp.Version, m.ResourceType, m.ResourceName, m.ResourcePatternType),
-					Principal: m.Principal, Host: m.Host,
-					Operation: acl.Operation(m.Operation), Permission: acl.Permission(m.PermissionType),
+					Pattern:   toPattern(resp.Version, match.ResourceType, match.ResourceName, match.ResourcePatternType),
+					Principal: match.Principal, Host: match.Host,
+					Operation: acl.Operation(match.Operation), Permission: acl.Permission(match.PermissionType),
 				})
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 )
 
+// readOrdersACL returns an ACL that allows alice to read the topic "orders" from host.
 func readOrdersACL(kind acl.PatternType, host string) acl.Binding {
 	return acl.Binding{
 		Pattern:   acl.Pattern{Type: acl.Topic, Name: "orders", Kind: kind},

@@ -40,9 +40,9 @@ type Option func(*Client)
 // unless the broker is recognized as Apache Kafka using that key for one of its own APIs.
 func WithKeys(keys protocol.Keys) Option { return func(c *Client) { c.keys = keys } }
 
-// WithListKey sets the API key of ListClientConnections. The request is then also sent to brokers that list the key but
-// are not brokerlab's, unless the broker is recognized as Apache Kafka using that key for one of its own APIs. Unlike
-// with [WithKeys], that holds even if key is the default. Pass the same key to [Versions].
+// WithListKey sets the API key of ListClientConnections. The request is then also sent to other vendors' brokers that
+// list the key, even if key is the default. ([WithKeys] has that effect only for a non-default key.) The exception is a
+// broker that is recognized as Apache Kafka using the key for one of its own APIs. Pass the same key to [Versions].
 func WithListKey(key int16) Option {
 	return func(c *Client) {
 		c.keys.ListClientConnections = key

@@ -9,9 +9,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 )
 
-// checkOffered returns nil if req may be sent to the broker that returned versions. The broker must list the key of
-// req, and must not be Apache Kafka using that key for its own API. It must also be brokerlab's, unless the caller set
-// the key explicitly. Otherwise the error wraps [ErrNotOffered].
+// checkOffered returns nil if req may be sent to the broker whose ApiVersions response is versions. The broker must
+// list the key of req, and must not be Apache Kafka using that key for its own API. The broker must also be a brokerlab
+// broker, unless the caller set the key explicitly. Otherwise the error wraps [ErrNotOffered].
 func (c *Client) checkOffered(versions *kmsg.ApiVersionsResponse, req kmsg.Request) error {
 	key := req.Key()
 	name := c.keys.Names()[key]
@@ -25,9 +25,9 @@ func (c *Client) checkOffered(versions *kmsg.ApiVersionsResponse, req kmsg.Reque
 		name, ErrNotOffered, key, c.notOfferedHint(key))
 }
 
-// hasExplicitKey reports whether the caller chose the key of req, and so confirmed that the broker uses it for this
-// API. For ListClientConnections, that is any key from [WithListKey], or a key other than its default. For the other
-// APIs, it is a key that is not the default of any API.
+// hasExplicitKey reports whether the caller chose the key of req, and so confirmed that the broker uses the key for
+// this API. The key of ListClientConnections counts as chosen if [WithListKey] set it or if it differs from its
+// default. The key of another API counts as chosen if it is not the default of any API.
 func (c *Client) hasExplicitKey(req kmsg.Request) bool {
 	if _, isList := req.(listRequest); isList {
 		return c.listKeyExplicit || req.Key() != protocol.DefaultListClientConnectionsKey
@@ -37,8 +37,8 @@ func (c *Client) hasExplicitKey(req kmsg.Request) bool {
 }
 
 // usesKafkasKey reports whether the broker appears to use key for one of Apache Kafka's own APIs, as Kafka 4.4 does
-// with 93. Kafka's keys are below the default key of PushConfig. Such a broker is recognized by its Streams APIs, which
-// brokerlab lacks. It would log brokerlab's request as an error.
+// with 93. Such a broker would log brokerlab's request as an error. Kafka is recognized by its Streams APIs, which
+// brokerlab lacks, and Kafka's keys are all below the default key of PushConfig.
 func usesKafkasKey(versions *kmsg.ApiVersionsResponse, key int16) bool {
 	const streamsGroupHeartbeat, streamsGroupDescribe = 88, 89
 	hasStreams := identity.Lists(versions, streamsGroupHeartbeat) && identity.Lists(versions, streamsGroupDescribe)

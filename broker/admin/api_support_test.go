@@ -15,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv/vendormock"
 )
 
+// errorOnly drops the first of a call's two results and returns the error.
 func errorOnly[T any](_ T, err error) error { return err }
 
 func TestAnotherVendorGetsOnlyRequestsWithANamedKey(t *testing.T) {

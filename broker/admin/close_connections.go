@@ -23,11 +23,11 @@ type CloseFilter struct {
 	Nodes     []int32  // the brokers to send the request to; empty means all
 }
 
-// CloseConnections closes the connections that f selects on every broker, and returns them. When it returns, their
-// slots are free, except for those that a response counts as Pending. The connections that carry the request stay open,
-// unless f.IDs names them. The responses are sorted by node ID, and errors are as for [Client.ListClientConnections].
-// If a broker did not respond, it is unknown which connections it closed. The call can be repeated, but f.Most applies
-// to each request separately.
+// CloseConnections closes the connections that f selects on every broker, and returns them. When the call returns, the
+// slots of the closed connections are free, except for connections that a response counts as Pending. The connections
+// that carry the request stay open, unless f.IDs names them. The responses are sorted by node ID, and errors are as for
+// [Client.ListClientConnections]. If a broker did not respond, it is unknown which connections that broker closed. The
+// call can be repeated, but the maximum in f.Most applies to each request separately.
 //
 // The call needs ALTER on the cluster, even for a dry run. The broker logs which principal closed which connections.
 func (c *Client) CloseConnections(ctx context.Context, f CloseFilter) ([]*protocol.CloseConnectionsResponse, error) {

@@ -111,20 +111,20 @@ func (c *Client) findBrokers(
 			missing = append(missing, &BrokerError{NodeID: b.NodeID, Addr: hostPort(b.Host, b.Port), Err: ErrFenced})
 		}
 	}
-	for _, n := range nodes {
-		if slices.ContainsFunc(fenced, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == n }) {
+	for _, nodeID := range nodes {
+		if slices.ContainsFunc(fenced, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == nodeID }) {
 			continue
 		}
-		if !slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == n }) {
-			missing = append(missing, &BrokerError{NodeID: n, Err: errors.New("the cluster has no such broker")})
+		if !slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == nodeID }) {
+			missing = append(missing, &BrokerError{NodeID: nodeID, Err: errors.New("the cluster has no such broker")})
 		}
 	}
 	return brokers, missing, nil
 }
 
-// fencedBrokers returns the cluster's fenced brokers (KIP-1073), which clients cannot reach by ID. It returns nil if
-// the request is not supported or fails. b should be a broker that has just responded, because any other broker might
-// hang.
+// fencedBrokers requests the cluster's fenced brokers (KIP-1073) from b. Clients cannot reach a fenced broker by its
+// ID. The result is nil if the request is not supported or fails. Pass a broker that has just responded, because any
+// other broker might hang.
 func (c *Client) fencedBrokers(ctx context.Context, b *kgo.Broker) []kmsg.DescribeClusterResponseBroker {
 	const minVersion = 2
 	req := kmsg.NewPtrDescribeClusterRequest()
@@ -195,9 +195,9 @@ func (c *Client) fetchAPIVersions(ctx context.Context, b kmsg.Requestor) (*kmsg.
 	return resp, responseError(resp.ErrorCode, nil)
 }
 
-// sendWithRetry sends req to b, and retries once if the connection was closed, which a broker does to idle connections.
-// A retry is harmless for all requests of its callers except CloseConnections: if the broker executed the first request
-// and its response was lost, the retry can close up to Most further connections.
+// sendWithRetry sends req to b, and retries once if the connection was closed, because brokers close idle connections.
+// Among the requests of this package, only CloseConnections is affected by a retry: if the broker executed the first
+// request and the response was lost, the retry can close further connections, up to the request's maximum.
 func sendWithRetry(ctx context.Context, b kmsg.Requestor, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := b.Request(ctx, req)
 	if isConnectionClosed(err) {

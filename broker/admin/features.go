@@ -19,8 +19,9 @@ type MetadataVersion struct {
 	Finalized int16 // the level that is in effect in the cluster
 }
 
-// BootstrapMetadataVersion returns the metadata version of the first bootstrap server that responds. It works even if
-// the advertised addresses are unreachable.
+// BootstrapMetadataVersion returns the metadata version of the first bootstrap server that responds. The result's
+// NodeID is -1, because a bootstrap server's ID is not known. The call works even if the advertised addresses are
+// unreachable.
 func (c *Client) BootstrapMetadataVersion(ctx context.Context) (MetadataVersion, error) {
 	var errs []error
 	for _, b := range c.cl.SeedBrokers() {
@@ -46,30 +47,30 @@ func (c *Client) MetadataVersions(ctx context.Context) ([]MetadataVersion, error
 }
 
 // fetchMetadataVersion reads metadata.version from the features in b's ApiVersions response. It returns an error if the
-// broker could report features but the client used an ApiVersions version without them, because the levels would then
+// broker supports ApiVersions v3, which added the features, but the client sent an older version. The levels would then
 // wrongly appear as 0.
 func (c *Client) fetchMetadataVersion(ctx context.Context, b *kgo.Broker, node int32) (MetadataVersion, error) {
-	v := MetadataVersion{NodeID: node}
+	levels := MetadataVersion{NodeID: node}
 	resp, err := c.fetchAPIVersions(ctx, b)
 	if err != nil {
-		return v, err
+		return levels, err
 	}
 	const firstVersionWithFeatures = 3
-	for _, k := range resp.ApiKeys {
-		if k.ApiKey == int16(kmsg.ApiVersions) && k.MaxVersion >= firstVersionWithFeatures &&
+	for _, api := range resp.ApiKeys {
+		if api.ApiKey == int16(kmsg.ApiVersions) && api.MaxVersion >= firstVersionWithFeatures &&
 			resp.Version < firstVersionWithFeatures {
-			return v, fmt.Errorf("the client is limited to ApiVersions v%d, which reports no features", resp.Version)
+			return levels, fmt.Errorf("the client is limited to ApiVersions v%d, which reports no features", resp.Version)
 		}
 	}
 	for _, f := range resp.SupportedFeatures {
 		if f.Name == feature.MetadataVersion {
-			v.Supported = f.MaxVersion
+			levels.Supported = f.MaxVersion
 		}
 	}
 	for _, f := range resp.FinalizedFeatures {
 		if f.Name == feature.MetadataVersion {
-			v.Finalized = f.MaxVersionLevel
+			levels.Finalized = f.MaxVersionLevel
 		}
 	}
-	return v, nil
+	return levels, nil
 }

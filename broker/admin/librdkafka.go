@@ -47,7 +47,8 @@ func (r *propertyReader) translateLibrdkafka() {
 	r.translateLibrdkafkaStores(usesTLS)
 }
 
-// copyToJavaKey copies the value of librdkafkaKey, if the file has that key, to javaKey, unless javaKey has a value.
+// copyToJavaKey copies the value of librdkafkaKey to javaKey. It copies nothing if the file lacks librdkafkaKey, or if
+// javaKey already has a value.
 func (r *propertyReader) copyToJavaKey(librdkafkaKey, javaKey string) {
 	if value, isSet := r.props[librdkafkaKey]; isSet && r.useUnlessOverridden(librdkafkaKey, javaKey) {
 		r.props[javaKey] = value
@@ -55,8 +56,8 @@ func (r *propertyReader) copyToJavaKey(librdkafkaKey, javaKey string) {
 	}
 }
 
-// useUnlessOverridden marks a librdkafka key as used, and returns true if its value applies, because none of the
-// equivalent Java keys has a value. If a Java key overrides it with a different value, it also adds a warning.
+// useUnlessOverridden marks a librdkafka key as used, and reports whether the key's value applies. The value does not
+// apply if one of the equivalent javaKeys has a value. If the two values differ, a warning is added.
 func (r *propertyReader) useUnlessOverridden(key string, javaKeys ...string) bool {
 	r.usedKeys[key] = true
 	for _, javaKey := range javaKeys {
@@ -70,9 +71,9 @@ func (r *propertyReader) useUnlessOverridden(key string, javaKeys ...string) boo
 	return true
 }
 
-// translateLibrdkafkaStores converts librdkafka's CA certificates, client certificate and key to the Java client's
-// inline PEM properties. Each comes from NAME.pem, or else from the path in NAME.location. It is skipped if TLS is not
-// used or if a Java key overrides it.
+// translateLibrdkafkaStores converts librdkafka's settings for CA certificates, client certificate and private key to
+// the Java client's inline PEM properties. A setting such as ssl.ca is read from ssl.ca.pem, or else from the path in
+// ssl.ca.location. A setting is skipped if TLS is not used or if a Java key overrides it.
 func (r *propertyReader) translateLibrdkafkaStores(usesTLS bool) {
 	for _, setting := range []struct{ name, inline, store string }{
 		{"ssl.ca", "ssl.truststore.certificates", "ssl.truststore"},
@@ -104,8 +105,8 @@ func (r *propertyReader) translateLibrdkafkaStores(usesTLS bool) {
 	}
 }
 
-// readPEM returns the content of a file. If path is a directory such as /etc/ssl/certs, it returns the concatenated
-// certificates that OpenSSL would use from it.
+// readPEM returns the content of a file. If path is a directory such as /etc/ssl/certs, readPEM concatenates the
+// certificates that OpenSSL would use from that directory. An empty result is an error.
 func readPEM(path string) (string, error) {
 	entries, err := os.ReadDir(path)
 	if err != nil {

@@ -12,6 +12,7 @@ type listRequest struct {
 	node int32
 }
 
+// ResponseKind returns the empty [listResponse] that kgo decodes the response into.
 func (r listRequest) ResponseKind() kmsg.Response {
 	resp, _ := r.ListClientConnectionsRequest.ResponseKind().(*protocol.ListClientConnectionsResponse)
 	return &listResponse{ListClientConnectionsResponse: resp, node: r.node}
@@ -24,6 +25,7 @@ type listResponse struct {
 	rows []ClientConnection
 }
 
+// ReadFrom decodes the connections in src into r.rows, and sets the broker's node ID in each row.
 func (r *listResponse) ReadFrom(src []byte) (err error) {
 	r.rows, err = protocol.ReadRows(r.ListClientConnectionsResponse, src, func(c *ClientConnection) *protocol.ListClientConnectionsResponseConnection {
 		c.NodeID = r.node

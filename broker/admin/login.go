@@ -88,9 +88,9 @@ func (r *propertyReader) readLoginOptions(mechanism string) (map[string]string, 
 	return options, nil
 }
 
-// findCredentials returns the options of the first login module that has a user name. It returns an error if there is
-// none, or if a module is neither a PlainLoginModule nor a ScramLoginModule. As in Java, PLAIN works with either
-// module, but SCRAM needs at least one ScramLoginModule.
+// findCredentials returns the options of the first login module that has a user name. It returns an error if no module
+// has a user name, or if a module is neither a PlainLoginModule nor a ScramLoginModule. As in Java, PLAIN works with
+// either class, but SCRAM needs at least one ScramLoginModule.
 func findCredentials(modules []sasl.LoginModule, mechanism string) (map[string]string, error) {
 	supportsMechanism := mechanism == sasl.Plain ||
 		slices.ContainsFunc(modules, func(m sasl.LoginModule) bool { return m.Class == sasl.ScramLoginModule })

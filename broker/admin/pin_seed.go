@@ -9,13 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// PinSeed requests the host:port of each broker, including fenced ones, from the first bootstrap server. The caller
-// passes that server's host:port as the address parameter. The node result is the ID of the broker that advertises this
-// address, or -1 if none does.
+// PinSeed sends a Metadata request to the first bootstrap server, whose host:port the caller passes as bootstrapAddr.
+// The brokers result has the host:port of each broker by node ID, including fenced brokers. The node result is the ID
+// of the broker that advertises bootstrapAddr, or -1 if none does.
 //
 // If such a broker is found, later calls that select only this broker use only the bootstrap connection, so no other
-// broker can delay them. This ends when a call to the broker fails or the cluster's brokers change.
-func (c *Client) PinSeed(ctx context.Context, address string) (node int32, brokers map[int32]string, _ error) {
+// broker can delay them. The client stops using the connection when a call to the broker fails or the cluster's brokers
+// change.
+func (c *Client) PinSeed(ctx context.Context, bootstrapAddr string) (node int32, brokers map[int32]string, _ error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{} // no topics; nil would request all
 	bootstrap := c.cl.SeedBrokers()[0]
@@ -35,7 +36,7 @@ func (c *Client) PinSeed(ctx context.Context, address string) (node int32, broke
 		brokers[b.NodeID] = hostPort(b.Host, b.Port)
 	}
 	for id, advertised := range brokers {
-		if strings.EqualFold(advertised, address) {
+		if strings.EqualFold(advertised, bootstrapAddr) {
 			node = id
 			c.seed.Store(&seedBroker{broker: bootstrap, node: id, brokers: slices.Clone(resp.Brokers)})
 		}

@@ -69,7 +69,7 @@ func LoadClientConfig(path string) (*ClientConfig, error) {
 		return nil, fmt.Errorf("read client properties: %w", err)
 	}
 	r := newFileReader(path, file)
-	if len(r.problems) == 0 { // after a problem, values may be missing, which would add misleading problems
+	if len(r.problems) == 0 { // translate only if all values were read: a missing value would cause misleading problems
 		r.translateLibrdkafka()
 	}
 	var c *ClientConfig
@@ -167,8 +167,8 @@ func (r *propertyReader) buildConfig() (*ClientConfig, error) {
 	// Clamp the timeout to the range that kgo accepts.
 	c.Options = append(c.Options,
 		kgo.RequestTimeoutOverhead(min(max(c.RequestTimeout, 100*time.Millisecond), 15*time.Minute)))
-	if d := r.readMillis("socket.connection.setup.timeout.ms", 10*time.Second); d > 0 {
-		c.Options = append(c.Options, kgo.DialTimeout(d))
+	if dialTimeout := r.readMillis("socket.connection.setup.timeout.ms", 10*time.Second); dialTimeout > 0 {
+		c.Options = append(c.Options, kgo.DialTimeout(dialTimeout))
 	}
 
 	protocol := strings.ToUpper(r.readString("security.protocol", "PLAINTEXT"))
@@ -226,13 +226,14 @@ func (r *propertyReader) readString(key, defaultValue string) string {
 	return defaultValue
 }
 
+// readList returns the non-empty items of a comma-separated value, or defaultValue if the key is absent or empty.
 func (r *propertyReader) readList(key string, defaultValue []string) []string {
-	v := r.readString(key, "")
-	if v == "" {
+	text := r.readString(key, "")
+	if text == "" {
 		return defaultValue
 	}
 	var values []string
-	for part := range strings.SplitSeq(v, ",") {
+	for part := range strings.SplitSeq(text, ",") {
 		if part = strings.TrimSpace(part); part != "" {
 			values = append(values, part)
 		}
@@ -240,19 +241,21 @@ func (r *propertyReader) readList(key string, defaultValue []string) []string {
 	return values
 }
 
+// readMillis returns a value in milliseconds as a duration, or defaultValue if the key is absent or empty. For an
+// invalid value, it records a problem and returns defaultValue.
 func (r *propertyReader) readMillis(key string, defaultValue time.Duration) time.Duration {
-	v := r.readString(key, "")
-	if v == "" {
+	text := r.readString(key, "")
+	if text == "" {
 		return defaultValue
 	}
-	n, err := strconv.ParseInt(v, 10, 64)
+	millis, err := strconv.ParseInt(text, 10, 64)
 	switch {
 	case err != nil:
-		r.addProblem(key, fmt.Sprintf("invalid value %q (allowed: a number of milliseconds)", v))
-	case n < 0 || n > math.MaxInt32:
-		r.addProblem(key, fmt.Sprintf("%d is not between 0 and %d milliseconds", n, math.MaxInt32))
+		r.addProblem(key, fmt.Sprintf("invalid value %q (allowed: a number of milliseconds)", text))
+	case millis < 0 || millis > math.MaxInt32:
+		r.addProblem(key, fmt.Sprintf("%d is not between 0 and %d milliseconds", millis, math.MaxInt32))
 	default:
-		return time.Duration(n) * time.Millisecond
+		return time.Duration(millis) * time.Millisecond
 	}
 	return defaultValue
 }

@@ -11,6 +11,7 @@ import (
 	kgosasl "github.com/twmb/franz-go/pkg/sasl"
 )
 
+// loadProperties writes text to a temporary client.properties file and loads that file.
 func loadProperties(t *testing.T, text string) (*ClientConfig, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "client.properties")

@@ -11,8 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// WithSeedReuse makes the client query a broker over its bootstrap connection if that broker advertises the bootstrap
-// address. Otherwise kgo opens a second connection to it, which takes a second slot of the broker's connection limits.
+// WithSeedReuse makes the client query a broker over the bootstrap connection if that broker advertises the bootstrap
+// address. Otherwise kgo opens a second connection to the same broker, which takes a second slot of the broker's
+// connection limits.
 func WithSeedReuse() Option { return func(c *Client) { c.reuseSeed = true } }
 
 // seedBroker is a bootstrap connection whose broker's node ID is known.
@@ -25,18 +26,18 @@ type seedBroker struct {
 // fetchBrokers sends a Metadata request, and returns the cluster's brokers and the broker that responded. It stores the
 // response for [Client.LastCluster].
 //
-// It also maintains c.seed. It tries that connection first, and forgets it if the request fails or the brokers have
-// changed. With [WithSeedReuse], it stores the bootstrap connection that responded if exactly one broker advertises its
-// address.
+// If c.seed holds a bootstrap connection, fetchBrokers tries that connection first, and clears c.seed if the request
+// fails or the brokers have changed. With [WithSeedReuse], if a bootstrap server responds and exactly one broker
+// advertises that server's address, the connection is stored in c.seed.
 func (c *Client) fetchBrokers(ctx context.Context) ([]kmsg.MetadataResponseBroker, *kgo.Broker, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{} // no topics; nil would request all
-	if s := c.seed.Load(); s != nil {
+	if seed := c.seed.Load(); seed != nil {
 		// kgo does not update its own list of brokers from a request to a specific broker. If the cluster has changed,
 		// the request is therefore repeated below, through the kgo client.
-		if resp, err := req.RequestWith(ctx, s.broker); err == nil && s.hasSameBrokers(resp.Brokers) {
+		if resp, err := req.RequestWith(ctx, seed.broker); err == nil && seed.hasSameBrokers(resp.Brokers) {
 			c.lastMetadata.Store(resp)
-			return slices.Clone(resp.Brokers), s.broker, nil
+			return slices.Clone(resp.Brokers), seed.broker, nil
 		}
 		c.seed.Store(nil)
 	}

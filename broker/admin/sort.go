@@ -6,16 +6,17 @@ import (
 	"strings"
 )
 
-// sortByID sorts rows stably by the strings that the id function returns. It sorts an integer key for each row, and
-// then moves each row once. Rows are large and IDs have long common prefixes, so an ordinary sort would take most of a
-// listing's time.
+// sortByID sorts rows stably by the strings that the id function returns. It first sorts one small integer key per row,
+// and then moves each row once, to its final position. Rows are large and IDs have long common prefixes, so an ordinary
+// sort would take most of a listing's time.
 func sortByID[T any](rows []T, id func(*T) string) {
 	keys, ids := make([]sortKey, len(rows)), make([]string, len(rows))
 	for i := range rows {
 		keys[i], ids[i] = sortKey(i), id(&rows[i])
 	}
 	sortKeys(keys, ids, 0)
-	// keys[i] names the row that belongs at i. Follow each cycle of that permutation.
+	// The row that belongs at index i is now at keys[i].row(). Move the rows in place, one cycle of that permutation at
+	// a time: set a row aside, fill each gap with the row that belongs there, and put the first row into the last gap.
 	for cycleStart := range keys {
 		if keys[cycleStart].row() == cycleStart {
 			continue
@@ -37,7 +38,10 @@ type sortKey uint64
 
 const keyBytes, rowBits = 4, 32
 
-func (k sortKey) row() int        { return int(uint32(k)) }
+// row returns the index of the key's row.
+func (k sortKey) row() int { return int(uint32(k)) }
+
+// idBytes returns the four bytes of the row's ID that the key holds.
 func (k sortKey) idBytes() uint32 { return uint32(k >> rowBits) }
 
 // sortKeys sorts keys by the IDs of their rows, like a most-significant-digit radix sort with digits of four bytes. It

@@ -75,6 +75,7 @@ func Start(tb testing.TB, brokers ...*Broker) *Cluster {
 // Addr returns the address of the broker at index i of the arguments to [Start].
 func (c *Cluster) Addr(i int) string { return c.listeners[i].Addr().String() }
 
+// stop closes all connections and listeners, and waits for their goroutines to return.
 func (c *Cluster) stop() {
 	c.mu.Lock()
 	c.closed = true
@@ -120,15 +121,15 @@ var errNoResponse = errors.New("no answer")
 // serveOne reads one request and writes its response. It returns an error if the connection should be closed: after an
 // I/O error, or for a request that cannot be decoded or has no response.
 func (c *Cluster) serveOne(b *Broker, conn net.Conn) error {
-	var size [4]byte
-	if _, err := io.ReadFull(conn, size[:]); err != nil {
+	var sizePrefix [4]byte
+	if _, err := io.ReadFull(conn, sizePrefix[:]); err != nil {
 		return err
 	}
-	frame := make([]byte, binary.BigEndian.Uint32(size[:]))
-	if _, err := io.ReadFull(conn, frame); err != nil {
+	reqFrame := make([]byte, binary.BigEndian.Uint32(sizePrefix[:]))
+	if _, err := io.ReadFull(conn, reqFrame); err != nil {
 		return err
 	}
-	r := kbin.Reader{Src: frame}
+	r := kbin.Reader{Src: reqFrame}
 	key, version, correlationID := r.Int16(), r.Int16(), r.Int32()
 	r.NullableString() // skip the client ID
 	req := newRequest(key)
@@ -147,16 +148,18 @@ func (c *Cluster) serveOne(b *Broker, conn net.Conn) error {
 		return errNoResponse
 	}
 	resp.SetVersion(version)
-	out := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(correlationID))
+	respFrame := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(correlationID))
 	if resp.IsFlexible() && key != int16(kmsg.ApiVersions) {
-		out = append(out, 0) // a flexible header ends with its number of tagged fields
+		respFrame = append(respFrame, 0) // a flexible header ends with its number of tagged fields
 	}
-	out = resp.AppendTo(out)
-	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
-	_, err := conn.Write(out)
+	respFrame = resp.AppendTo(respFrame)
+	binary.BigEndian.PutUint32(respFrame, uint32(len(respFrame)-4))
+	_, err := conn.Write(respFrame)
 	return err
 }
 
+// newRequest returns an empty request for a Kafka API key or one of brokerlab's default keys. It returns nil for an
+// unknown key.
 func newRequest(key int16) kmsg.Request {
 	switch key {
 	case protocol.DefaultListClientConnectionsKey:
