@@ -96,9 +96,9 @@ type Policy interface {
 	// Reconfigure receives the effective properties after a dynamic config change. An error is logged, but does not
 	// undo the change.
 	Reconfigure(properties map[string]string) error
-	// Process handles one push, while the client that sent it waits for the response. ctx ends
-	// client.config.policy.timeout.ms after the push was received. The client gets an error response if that happens,
-	// if Process returns an error, or if it panics.
+	// Process handles one push, while the client waits for the response. The deadline of ctx is
+	// client.config.policy.timeout.ms after the push was received. The client gets an error response if the deadline
+	// passes, or if Process returns an error or panics.
 	Process(ctx context.Context, p *Push) error
 	Close() error
 }
@@ -114,10 +114,9 @@ type Batcher interface {
 	ProcessAll(ctx context.Context, pushes []*Push) []error
 }
 
-// Observer is a policy that needs to know the open connections. The broker calls Observe once, after Configure, and
-// passes it a function that iterates over the authenticated connections of one identity, or of all identities if its
-// argument is nil. The policy may call that function at any time until Close. The contexts that it yields have no
-// CorrelationID or Version.
+// Observer is a policy that needs to know the open connections. The broker calls Observe once, after Configure. The
+// open function iterates over the authenticated connections of one identity, or of all identities if the identity is
+// nil. The policy may call open at any time until Close. The yielded contexts have no CorrelationID or Version.
 type Observer interface {
 	Policy
 	Observe(open func(of *Identity) iter.Seq[Context])

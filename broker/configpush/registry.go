@@ -29,13 +29,13 @@ var registered = struct { //nolint:gochecknoglobals // policies are registered b
 // Register adds a policy constructor under a name that client.config.policy.class.name can select. Call it before
 // [broker.LoadConfig]. Like [sql.Register], it panics if the name is taken or the constructor is nil. It also panics if
 // the name is empty or belongs to a built-in policy.
-func Register(name string, policy func() Policy) {
+func Register(name string, newPolicy func() Policy) {
 	registered.Lock()
 	defer registered.Unlock()
-	if _, taken := registered.byName[name]; taken || name == "" || slices.Contains(Own(), name) || policy == nil {
+	if _, taken := registered.byName[name]; taken || name == "" || slices.Contains(Own(), name) || newPolicy == nil {
 		panic(fmt.Sprintf("configpush: Register(%q): the name is empty or taken, or the function is nil", name))
 	}
-	registered.byName[name] = policy
+	registered.byName[name] = newPolicy
 }
 
 // DeclareKeys declares the broker properties that a registered policy reads, so that [broker.LoadConfig] does not
@@ -54,11 +54,11 @@ func DeclaredKeys() []string {
 }
 
 // Lookup returns the policy constructor that [Register] added under name.
-func Lookup(name string) (policy func() Policy, ok bool) {
+func Lookup(name string) (newPolicy func() Policy, ok bool) {
 	registered.Lock()
 	defer registered.Unlock()
-	policy, ok = registered.byName[name]
-	return policy, ok
+	newPolicy, ok = registered.byName[name]
+	return newPolicy, ok
 }
 
 // Names returns the valid values of client.config.policy.class.name, sorted.

@@ -54,8 +54,8 @@ func SensitiveValue(value string) bool {
 	return false
 }
 
-// hasAssignment reports whether text contains name followed by = or :, ignoring quotes, backslashes and blanks between
-// them.
+// hasAssignment reports whether text contains name followed by = or :. Quotes, backslashes and blanks may come between
+// the name and that character.
 func hasAssignment(text, name string) bool {
 	for {
 		_, after, found := strings.Cut(text, name)
@@ -89,13 +89,13 @@ func hasPasswordInURL(text string) bool {
 
 // Redact replaces the values of entries that look like secrets with [Redacted], and returns how many it replaced.
 func Redact(entries []Entry) int {
-	n := 0
+	replaced := 0
 	for i := range entries {
 		e := &entries[i]
 		if Sensitive(e.Key, e.Type) || SensitiveValue(e.Value) {
 			e.Value, e.Redacted = Redacted, true
-			n++
+			replaced++
 		}
 	}
-	return n
+	return replaced
 }

@@ -50,7 +50,8 @@ type checker struct {
 	findings []Finding
 }
 
-// addFinding records a finding for the pushed value of key. The reason parameter is a format string for args.
+// addFinding records a finding for the pushed value of key. The defaultValue parameter is Kafka's default for the key,
+// and reason is a format string for args.
 func (c *checker) addFinding(key, defaultValue, reason string, args ...any) {
 	c.findings = append(c.findings, Finding{
 		Key: key, Value: c.values[key].Value, Default: defaultValue, Reason: fmt.Sprintf(reason, args...),
@@ -114,28 +115,28 @@ func (c *checker) checkDurability() {
 // idempotence.
 func (c *checker) checkOrdering() {
 	const key = "max.in.flight.requests.per.connection"
-	inFlight, ok := c.intValue(key)
+	inFlight, hasInFlight := c.intValue(key)
 	const maxIdempotentInFlight = 5
 	switch {
-	case ok && inFlight > 1 && c.hasValue("enable.idempotence", "false") && !c.hasValue("retries", "0"):
+	case hasInFlight && inFlight > 1 && c.hasValue("enable.idempotence", "false") && !c.hasValue("retries", "0"):
 		c.addFinding(key, "5", "without idempotence, a retry can reorder records")
-	case ok && inFlight > maxIdempotentInFlight && !c.hasValue("enable.idempotence", "false"):
+	case hasInFlight && inFlight > maxIdempotentInFlight && !c.hasValue("enable.idempotence", "false"):
 		c.addFinding(key, "5", "idempotence allows at most 5: the Java producer disables it or refuses to start")
 	}
 }
 
 // checkTimeouts finds timeouts and backoffs that contradict each other, and a batch size that exceeds the buffer.
 func (c *checker) checkTimeouts() {
-	delivery, hasDelivery := c.intValue("delivery.timeout.ms")
-	request, hasRequest := c.intValue("request.timeout.ms")
-	linger, _ := c.intValue("linger.ms")
-	if hasDelivery && hasRequest && delivery < request+linger {
+	deliveryMillis, hasDelivery := c.intValue("delivery.timeout.ms")
+	requestMillis, hasRequest := c.intValue("request.timeout.ms")
+	lingerMillis, _ := c.intValue("linger.ms")
+	if hasDelivery && hasRequest && deliveryMillis < requestMillis+lingerMillis {
 		c.addFinding("delivery.timeout.ms", "120000",
-			"less than linger.ms + request.timeout.ms (%d): the Java producer refuses to start", request+linger)
+			"less than linger.ms + request.timeout.ms (%d): the Java producer refuses to start", requestMillis+lingerMillis)
 	}
-	if wait, hasWait := c.intValue("fetch.max.wait.ms"); hasWait && hasRequest && wait >= request {
+	if waitMillis, hasWait := c.intValue("fetch.max.wait.ms"); hasWait && hasRequest && waitMillis >= requestMillis {
 		c.addFinding("fetch.max.wait.ms", "500",
-			"a fetch from an idle topic waits as long as the request timeout (%d ms), so it times out", request)
+			"a fetch from an idle topic waits as long as the request timeout (%d ms), so it times out", requestMillis)
 	}
 	if c.exceeds("retry.backoff.ms", "retry.backoff.max.ms") {
 		c.addFinding("retry.backoff.ms",
@@ -152,28 +153,28 @@ func (c *checker) checkTimeouts() {
 // or too little time to process the records of one poll.
 func (c *checker) checkPolling() {
 	const intervalKey = "max.poll.interval.ms"
-	heartbeat, ok := c.intValue("heartbeat.interval.ms")
-	session, hasSession := c.intValue("session.timeout.ms")
+	heartbeatMillis, ok := c.intValue("heartbeat.interval.ms")
+	sessionMillis, hasSession := c.intValue("session.timeout.ms")
 	const minHeartbeats = 3
-	if ok && hasSession && heartbeat*minHeartbeats > session {
+	if ok && hasSession && heartbeatMillis*minHeartbeats > sessionMillis {
 		c.addFinding("heartbeat.interval.ms", "3000",
-			"a session of %d ms allows fewer than three heartbeats: one late heartbeat can end it", session)
+			"a session of %d ms allows fewer than three heartbeats: one late heartbeat can end it", sessionMillis)
 	}
 	intervalMillis, ok := c.intValue(intervalKey)
-	records, hasRecords := c.intValue("max.poll.records")
-	if !ok || !hasRecords || records <= 0 || intervalMillis <= 0 {
+	maxRecords, hasRecords := c.intValue("max.poll.records")
+	if !ok || !hasRecords || maxRecords <= 0 || intervalMillis <= 0 {
 		return
 	}
-	perRecord := time.Duration(min(intervalMillis, math.MaxInt32)) * time.Millisecond / time.Duration(records)
+	perRecord := time.Duration(min(intervalMillis, math.MaxInt32)) * time.Millisecond / time.Duration(maxRecords)
 	const minPerRecord = 20 * time.Millisecond
 	switch {
 	case c.options.Processing > perRecord:
 		c.addFinding(intervalKey, "300000",
-			"%d records at %v each take longer: the consumer is removed from its group, and its records are delivered again", records, c.options.Processing)
+			"%d records at %v each take longer: the consumer is removed from its group, and its records are delivered again", maxRecords, c.options.Processing)
 	case c.options.Processing == 0 && perRecord < minPerRecord:
 		c.addFinding(intervalKey, "300000",
 			"leaves %v per record (max.poll.records is %d): a slower consumer is removed from its group",
-			perRecord, records)
+			perRecord, maxRecords)
 	}
 }
 

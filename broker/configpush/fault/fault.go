@@ -74,6 +74,8 @@ func CheckRules(list string) error {
 	return err
 }
 
+// parseProperties parses the three lists of patterns and the sleep duration. The error joins the problems of all
+// invalid properties.
 func parseProperties(properties map[string]string) (*rules, error) {
 	r := &rules{sleep: DefaultSleepMillis * time.Millisecond}
 	var errs []error

@@ -24,15 +24,17 @@ func newConfiguredPolicy(t *testing.T, properties map[string]string) *fault.Poli
 	return p
 }
 
-func newPush(configs ...string) *configpush.Push {
+// newPush returns a push whose entries are given as alternating keys and values.
+func newPush(keysAndValues ...string) *configpush.Push {
 	p := &configpush.Push{}
-	for i := 0; i < len(configs); i += 2 {
-		p.Entries = append(p.Entries, configpush.Entry{Key: configs[i], Value: configs[i+1]})
+	for i := 0; i < len(keysAndValues); i += 2 {
+		p.Entries = append(p.Entries, configpush.Entry{Key: keysAndValues[i], Value: keysAndValues[i+1]})
 	}
 	return p
 }
 
-// processOutcome calls Process and returns the outcome, such as "taken", "failed" or "panic".
+// processOutcome calls Process and returns the outcome: "taken" if the push was accepted, "failed" for the injected
+// error, or "panic" for a runtime error. Any other text describes an unexpected outcome.
 func processOutcome(p *fault.Policy, push *configpush.Push) (outcome string) {
 	defer func() {
 		if v := recover(); v != nil {

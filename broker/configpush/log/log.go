@@ -29,7 +29,7 @@ func (*Policy) Reconfigure(map[string]string) error { return nil }
 // Close does nothing.
 func (*Policy) Close() error { return nil }
 
-// Process logs one push.
+// Process logs a summary of the push at INFO, and the keys and values at DEBUG.
 func (p *Policy) Process(ctx context.Context, push *configpush.Push) error {
 	nonDefault, redacted := 0, 0
 	for i := range push.Entries {

@@ -11,6 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush/log"
 )
 
+// samplePush returns a push with terminal control characters in its client ID and entries, and with one redacted
+// secret.
 func samplePush() *configpush.Push {
 	p := &configpush.Push{
 		Context: configpush.Context{Listener: "SSL", Protocol: "SSL", Principal: "User:alice", Address: netip.MustParseAddr("10.0.0.5"), ClientID: "a\x1b[2Jpp"},

@@ -20,7 +20,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 )
 
-// withBody returns a frame that has the correlation ID of the given response frame, followed by the given body.
+// withBody returns a copy of a response frame in which body replaces everything after the correlation ID.
 func withBody(response, body []byte) []byte {
 	frame := append(make([]byte, 4, 8+len(body)), response[4:8]...)
 	frame = append(frame, body...)
@@ -28,8 +28,8 @@ func withBody(response, body []byte) []byte {
 	return frame
 }
 
-// respondWithVersions returns an interceptor that sends its own ApiVersions response. The arguments are pairs of a
-// minimum and a maximum version, and the response lists PushConfig once for each pair.
+// respondWithVersions returns an interceptor that replaces the ApiVersions response. The arguments alternate between a
+// minimum and a maximum version. The new response lists PushConfig once for each such version range.
 func respondWithVersions(versions ...int16) func(io.Writer, []byte) bool {
 	return rewriteResponse(func(response []byte) []byte {
 		resp := kmsg.NewPtrApiVersionsResponse()
@@ -44,7 +44,8 @@ func respondWithVersions(versions ...int16) func(io.Writer, []byte) bool {
 	})
 }
 
-// respondToPush returns an interceptor that sends its own PushConfig response, which the change function fills in.
+// respondToPush returns an interceptor that replaces the PushConfig response. The change function fills in the new
+// response.
 func respondToPush(change func(*protocol.PushConfigResponse)) func(io.Writer, []byte) bool {
 	return rewriteResponse(func(response []byte) []byte {
 		resp := protocol.NewPtrPushConfigResponse()
@@ -53,6 +54,8 @@ func respondToPush(change func(*protocol.PushConfigResponse)) func(io.Writer, []
 	})
 }
 
+// respondWithBody returns an interceptor that replaces everything after the response's correlation ID with the given
+// bytes.
 func respondWithBody(b ...byte) func(io.Writer, []byte) bool {
 	return rewriteResponse(func(response []byte) []byte { return withBody(response, b) })
 }
@@ -106,10 +109,10 @@ func TestClientSurvivesAnyBrokerResponse(t *testing.T) {
 			f.onVersions, f.onPush = c.onVersions, c.onPush
 			results := make(chan push.Result, 10)
 			f.hook = push.New(push.Config{Timeout: time.Second, OnResult: func(r push.Result) { results <- r }})
-			f.start(t)
+			f.startClient(t)
 			f.expectClientWorks(t)
 			r := f.expectOutcome(t, c.want)
-			if got := f.count(keyPush); got != c.pushes || len(results) != 1 {
+			if got := f.countRequests(keyPush); got != c.pushes || len(results) != 1 {
 				t.Errorf("%d pushes and %d results, want %d and one", got, len(results), c.pushes)
 			}
 			if (r.Err != nil) != (c.want == push.Failed) {
@@ -138,7 +141,7 @@ func TestHookSendsNothingOnAConnectionWithoutDeadlines(t *testing.T) {
 	silent := func(io.Writer, []byte) bool { return true }
 	f.onVersions, f.onPush = silent, silent
 	f.hook = push.New(push.Config{})
-	f.start(t, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+	f.startClient(t, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := f.dial(ctx, network, addr)
 		return tunnel{conn}, err
 	}))
@@ -146,7 +149,7 @@ func TestHookSendsNothingOnAConnectionWithoutDeadlines(t *testing.T) {
 	if r := f.expectOutcome(t, push.Failed); !errors.Is(r.Err, os.ErrNoDeadline) {
 		t.Errorf("Result() = %v, want %v", r.Err, os.ErrNoDeadline)
 	}
-	if got := f.count(keyPush); got != 0 {
+	if got := f.countRequests(keyPush); got != 0 {
 		t.Errorf("%d pushes, want none", got)
 	}
 }

@@ -171,9 +171,9 @@ func options() []option {
 	}
 }
 
-// applicableLists returns the built-in lists that apply to the client. It always includes listAll. A kgo client can be
-// both a producer (see isProducer) and a consumer, which means that it has topics, partitions or a group to consume. A
-// client that is neither gets listAdmin.
+// applicableLists returns the built-in lists that apply to the client. The result always includes listAll. It includes
+// listProducer for a producer, and listConsumer for a client that has topics, partitions or a group to consume. A
+// client can be both. A client that is neither gets listAdmin.
 func applicableLists(cl *kgo.Client, table []option) []keyList {
 	lists := []keyList{listAll}
 	if isProducer(cl, table) {
@@ -254,8 +254,8 @@ func collectEntries(cl *kgo.Client, c *Config) (entries []configpush.Entry, with
 	return entries, withheld
 }
 
-// findOption returns the table row for key, or nil. If several rows have that name, it prefers one that is in one of
-// the given lists.
+// findOption returns the table row for key, or nil. If several rows have that name, findOption prefers a row that
+// belongs to one of the given lists.
 func findOption(table []option, key string, lists []keyList) *option {
 	var found *option
 	for i := range table {
@@ -314,6 +314,7 @@ func millisValue(opt any) valueFunc {
 	}
 }
 
+// intValue returns a valueFunc for a kgo option of any signed integer type.
 func intValue(opt any) valueFunc {
 	return func(cl *kgo.Client, _ *Config) (string, bool) {
 		v := reflect.ValueOf(cl.OptValue(opt))
@@ -353,6 +354,7 @@ func onlyInGroup(value valueFunc) valueFunc {
 	}
 }
 
+// groupID returns the ID of the client's consumer group or share group, and false if the client has neither.
 func groupID(cl *kgo.Client, _ *Config) (string, bool) {
 	for _, opt := range []any{kgo.ConsumerGroup, kgo.ShareGroup} {
 		if id, _ := cl.OptValue(opt).(string); id != "" {
@@ -362,6 +364,7 @@ func groupID(cl *kgo.Client, _ *Config) (string, bool) {
 	return "", false
 }
 
+// groupProtocol returns the value of group.protocol, and false for a share consumer.
 func groupProtocol(cl *kgo.Client, _ *Config) (string, bool) {
 	if cl.OptValue(kgo.ShareGroup) != "" {
 		return "", false // share consumers do not have this config
@@ -372,6 +375,8 @@ func groupProtocol(cl *kgo.Client, _ *Config) (string, bool) {
 	return "classic", true
 }
 
+// balancerNames returns the value of partition.assignment.strategy: the names of the client's group balancers,
+// separated by commas.
 func balancerNames(cl *kgo.Client, _ *Config) (string, bool) {
 	balancers, ok := cl.OptValue(kgo.Balancers).([]kgo.GroupBalancer)
 	var names []string
@@ -381,6 +386,7 @@ func balancerNames(cl *kgo.Client, _ *Config) (string, bool) {
 	return strings.Join(names, ","), ok
 }
 
+// acksValue returns the value of acks, and false if kgo's setting is not recognized.
 func acksValue(cl *kgo.Client, _ *Config) (string, bool) {
 	switch cl.OptValue(kgo.RequiredAcks) {
 	case kgo.AllISRAcks():
@@ -426,6 +432,7 @@ func maxInFlight(cl *kgo.Client, c *Config) (string, bool) {
 	return "5", true
 }
 
+// isolationLevel returns the value of isolation.level. kgo stores the level as its number in Kafka's protocol.
 func isolationLevel(cl *kgo.Client, _ *Config) (string, bool) {
 	switch cl.OptValue(kgo.FetchIsolationLevel) {
 	case int8(0):

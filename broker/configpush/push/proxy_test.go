@@ -83,6 +83,7 @@ func (p *proxy) record(event proxyEvent) {
 	p.log = append(p.log, event)
 }
 
+// track adds c to the proxy's list of connections, so that it can be closed later.
 func (p *proxy) track(c net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -147,11 +148,11 @@ func (p *proxy) serve(n int, client net.Conn) {
 const firstHookCorrelationID = 1 << 30
 
 // interceptor returns the function that handles a response, or nil if the response is forwarded unchanged.
-func (p *proxy) interceptor(key int16, correlation int32) func(client io.Writer, response []byte) bool {
+func (p *proxy) interceptor(key int16, correlationID int32) func(client io.Writer, response []byte) bool {
 	switch {
 	case key == keyPush:
 		return p.onPush
-	case key == keyVersions && correlation >= firstHookCorrelationID:
+	case key == keyVersions && correlationID >= firstHookCorrelationID:
 		return p.onVersions
 	}
 	return nil
@@ -167,8 +168,8 @@ func readFrame(r io.Reader) ([]byte, error) {
 	return frame, err
 }
 
-// requests returns the API keys of the first requests on a connection, up to the given limit.
-func (p *proxy) requests(connection, limit int) []int16 {
+// firstRequestKeys returns the API keys of the first requests on a connection, up to the given limit.
+func (p *proxy) firstRequestKeys(connection, limit int) []int16 {
 	var keys []int16
 	for _, event := range p.events() {
 		if event.connection == connection && !event.isResponse && len(keys) < limit {
@@ -184,8 +185,8 @@ func (p *proxy) events() []proxyEvent {
 	return slices.Clone(p.log)
 }
 
-// count returns the number of requests with this API key on all connections.
-func (p *proxy) count(key int16) int {
+// countRequests returns the number of requests with this API key on all connections.
+func (p *proxy) countRequests(key int16) int {
 	n := 0
 	for _, event := range p.events() {
 		if !event.isResponse && event.key == key {
@@ -195,8 +196,8 @@ func (p *proxy) count(key int16) int {
 	return n
 }
 
-// sent returns all bytes that clients sent.
-func (p *proxy) sent() []byte {
+// sentBytes returns all bytes that clients sent.
+func (p *proxy) sentBytes() []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return bytes.Clone(p.bytes.Bytes())

@@ -147,24 +147,24 @@ func (h *Hook) OnNewClient(cl *kgo.Client) {
 		return
 	}
 	entries, withheld := collectEntries(cl, &h.config)
-	r := Result{Entries: entries, Withheld: withheld, Bytes: configpush.Size(entries)}
+	result := Result{Entries: entries, Withheld: withheld, Bytes: configpush.Size(entries)}
 	if len(withheld) > 0 {
 		logWarning(cl, "configs that may be secrets are not pushed", "keys", withheld)
 	}
 	switch {
 	case len(entries) == 0:
-		r.Outcome = Nothing
-	case r.Bytes > configpush.DefaultMaxBytes:
-		r.Outcome = TooLarge
+		result.Outcome = Nothing
+	case result.Bytes > configpush.DefaultMaxBytes:
+		result.Outcome = TooLarge
 		logWarning(cl, "the configuration is too large to be pushed",
-			"bytes", r.Bytes, "max", configpush.DefaultMaxBytes)
+			"bytes", result.Bytes, "max", configpush.DefaultMaxBytes)
 	default:
 		h.mu.Lock()
-		h.result = r
+		h.result = result
 		h.mu.Unlock()
 		return
 	}
-	h.finish(&r)
+	h.finish(&result)
 }
 
 // OnBrokerConnect sends the push on the first connection that is ready, and stores the result. kgo calls it before it
@@ -175,7 +175,7 @@ func (h *Hook) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, conn ne
 		return
 	}
 	h.mu.Lock()
-	cl, r := h.client, h.result
+	cl, result := h.client, h.result
 	h.mu.Unlock()
 	if cl == nil || mayHaveReader(cl, meta) {
 		return
@@ -189,22 +189,22 @@ func (h *Hook) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, conn ne
 	if h.done.Load() {
 		return
 	}
-	r.Broker = meta
+	result.Broker = meta
 	start := time.Now()
-	if pushAttempted := h.push(cl, conn, &r); !pushAttempted && errors.Is(r.Err, net.ErrClosed) {
+	if pushAttempted := h.push(cl, conn, &result); !pushAttempted && errors.Is(result.Err, net.ErrClosed) {
 		return // kgo had already closed the connection; push on the next one
 	}
-	r.Took = time.Since(start)
-	if r.Outcome == Failed {
+	result.Took = time.Since(start)
+	if result.Outcome == Failed {
 		_ = conn.Close() // kgo opens a new connection
 	}
-	logResult(cl, &r)
-	h.finish(&r)
+	logResult(cl, &result)
+	h.finish(&result)
 }
 
-// mayHaveReader reports whether kgo may already be reading from the connection, so that it would consume the hook's
-// responses. kgo does that for a producer with acks=0, except on connections to seed brokers. The client's first
-// connection is to a seed broker, so such a producer can still push.
+// mayHaveReader reports whether kgo may already be reading from the connection, and so would consume the hook's
+// responses. kgo reads early for a producer with acks=0, except on connections to seed brokers, which have negative
+// node IDs. The client's first connection is to a seed broker, so such a producer can still push.
 func mayHaveReader(cl *kgo.Client, meta kgo.BrokerMetadata) bool {
 	return cl.OptValue(kgo.RequiredAcks) == kgo.NoAck() && meta.NodeID >= 0
 }
@@ -220,6 +220,7 @@ func (h *Hook) finish(r *Result) {
 	}
 }
 
+// logResult logs the outcome of a push to the client's kgo logger.
 func logResult(cl *kgo.Client, r *Result) {
 	broker := kgo.NodeName(r.Broker.NodeID)
 	switch r.Outcome {
@@ -241,6 +242,8 @@ func logWarning(cl *kgo.Client, text string, values ...any) {
 	logAt(cl, kgo.LogLevelWarn, text, values...)
 }
 
+// logAt writes to the client's kgo logger, if that logger has the level enabled. The values are alternating keys and
+// values.
 func logAt(cl *kgo.Client, level kgo.LogLevel, text string, values ...any) {
 	if logger, ok := cl.OptValue(kgo.WithLogger).(kgo.Logger); ok && logger.Level() >= level {
 		logger.Log(level, text, values...)

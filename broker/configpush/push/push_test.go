@@ -87,14 +87,16 @@ type fixture struct {
 	log    *logRecorder
 }
 
+// connect starts a proxy for the broker, and creates a client with a push hook that connects through the proxy.
 func connect(t *testing.T, broker netip.AddrPort, c push.Config, opts ...kgo.Opt) *fixture {
 	t.Helper()
 	f := &fixture{proxy: startProxy(t, broker.String()), hook: push.New(c), log: &logRecorder{}}
-	f.start(t, opts...)
+	f.startClient(t, opts...)
 	return f
 }
 
-func (f *fixture) start(t *testing.T, opts ...kgo.Opt) {
+// startClient creates f.client with the fixture's proxy, hook and logger. The client ID is the test's name.
+func (f *fixture) startClient(t *testing.T, opts ...kgo.Opt) {
 	t.Helper()
 	cl, err := kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(f.broker), kgo.Dialer(f.dial), kgo.WithHooks(f.hook), kgo.WithLogger(f.log), kgo.AllowAutoTopicCreation(),
@@ -126,6 +128,7 @@ func (f *fixture) expectClientWorks(t *testing.T) {
 	f.client.RemoveConsumePartitions(map[string][]int32{topic: {0}})
 }
 
+// expectOutcome returns the hook's result. It fails the test unless the result is final and has the wanted outcome.
 func (f *fixture) expectOutcome(t *testing.T, want push.Outcome) push.Result {
 	t.Helper()
 	got, ok := f.hook.Result()
@@ -149,6 +152,7 @@ func (l *logRecorder) Log(level kgo.LogLevel, text string, values ...any) {
 	l.lines = append(l.lines, fmt.Sprint(level, " ", text, values))
 }
 
+// hasWarning reports whether the client logged a warning that contains text.
 func (l *logRecorder) hasWarning(text string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -175,10 +179,10 @@ func TestAClientPushesAfterAuthenticationAndBeforeItsFirstRequest(t *testing.T) 
 			if r.Took <= 0 || r.Bytes == 0 || r.Broker.Port != int32(c.addr.Port()) {
 				t.Errorf("Result() = %+v, want the time, the size and the broker", r)
 			}
-			if got := f.requests(0, len(c.want)); !slices.Equal(got, c.want) {
+			if got := f.firstRequestKeys(0, len(c.want)); !slices.Equal(got, c.want) {
 				t.Errorf("requests = %v, want %v first", got, c.want)
 			}
-			if got := f.count(keyPush); got != 1 {
+			if got := f.countRequests(keyPush); got != 1 {
 				t.Errorf("%d pushes, want 1", got)
 			}
 			pushResponseIndex := slices.Index(f.events(), proxyEvent{0, true, keyPush})
@@ -215,7 +219,7 @@ func TestAnEarlyProduceWaitsForThePush(t *testing.T) {
 		_, err := client.Write(response)
 		return err == nil
 	}
-	s.start(t)
+	s.startClient(t)
 	var all sync.WaitGroup
 	for i := range clients {
 		all.Go(func() {
@@ -229,12 +233,12 @@ func TestAnEarlyProduceWaitsForThePush(t *testing.T) {
 	if err := s.client.Ping(contextWithTimeout(t, 200*time.Millisecond)); err == nil {
 		t.Error("Ping() = nil while the push is not answered, want an error")
 	}
-	if got := s.requests(0, 10); !slices.Equal(got, []int16{keyVersions, keyVersions, keyPush}) {
+	if got := s.firstRequestKeys(0, 10); !slices.Equal(got, []int16{keyVersions, keyVersions, keyPush}) {
 		t.Errorf("requests = %v while the push is not answered", got)
 	}
 	close(release)
 	all.Wait()
-	if got := s.count(keyPush); got != 1 {
+	if got := s.countRequests(keyPush); got != 1 {
 		t.Errorf("%d pushes, want 1", got)
 	}
 	if r := s.expectOutcome(t, push.Accepted); r.Took < 200*time.Millisecond {
@@ -270,7 +274,7 @@ func TestSecretsAreNeverOnTheWire(t *testing.T) {
 		t.Errorf("pushed %v, want %v once", got, want)
 	}
 	for _, text := range []string{"hunter2", "jaas", "bootstrap", "password", "token"} {
-		if bytes.Contains(s.sent(), []byte(text)) {
+		if bytes.Contains(s.sentBytes(), []byte(text)) {
 			t.Errorf("%q is on the wire", text)
 		}
 	}
@@ -308,10 +312,10 @@ func TestNoPushIsSentIfThereIsNothingToPush(t *testing.T) {
 				t.Fatal(err)
 			}
 			f.expectOutcome(t, c.want)
-			if f.count(keyPush) != 0 || f.count(1234) != 0 {
+			if f.countRequests(keyPush) != 0 || f.countRequests(1234) != 0 {
 				t.Error("a push is sent, want none")
 			}
-			if got := f.count(keyVersions); got != c.versions {
+			if got := f.countRequests(keyVersions); got != c.versions {
 				t.Errorf("%d requests for ApiVersions, want %d", got, c.versions)
 			}
 			if c.warning == "" && f.log.hasWarning("") || !f.log.hasWarning(c.warning) && c.warning != "" {
@@ -360,13 +364,13 @@ func TestAFailedPushDoesNotBreakTheClientAndIsNotRepeated(t *testing.T) {
 			s.onPush = c.onPush
 			told := make(chan push.Result, 10)
 			s.hook = push.New(push.Config{Timeout: time.Second, OnResult: func(r push.Result) { told <- r }})
-			s.start(t)
+			s.startClient(t)
 			s.expectClientWorks(t)
 			r := s.expectOutcome(t, c.want)
 			if r.Code != c.code || (r.Err != nil) != (c.want == push.Failed) {
 				t.Errorf("Result() = code %d, error %v; want code %d", r.Code, r.Err, c.code)
 			}
-			if got := s.count(keyPush); got != 1 {
+			if got := s.countRequests(keyPush); got != 1 {
 				t.Errorf("%d pushes, want 1", got)
 			}
 			if len(told) != 1 {
@@ -405,8 +409,8 @@ func TestARefusedPushIsNotRepeatedOnReconnect(t *testing.T) {
 		f.mu.Unlock()
 	}
 	r := f.expectOutcome(t, push.Refused)
-	if f.count(keyPush) != 1 || !strings.Contains(r.Message, "5136") || !strings.Contains(r.Message, "1024") {
-		t.Errorf("%d pushes, refused with %q; want 1, and both sizes", f.count(keyPush), r.Message)
+	if f.countRequests(keyPush) != 1 || !strings.Contains(r.Message, "5136") || !strings.Contains(r.Message, "1024") {
+		t.Errorf("%d pushes, refused with %q; want 1, and both sizes", f.countRequests(keyPush), r.Message)
 	}
 }
 
@@ -431,7 +435,7 @@ func TestClosingAClientEndsItsPush(t *testing.T) {
 	s := &fixture{proxy: startProxy(t, open.String()), hook: push.New(push.Config{Timeout: time.Hour}), log: &logRecorder{}}
 	pushed := make(chan struct{})
 	s.onPush = func(io.Writer, []byte) bool { close(pushed); return true }
-	s.start(t)
+	s.startClient(t)
 	pinged := make(chan error, 1)
 	go func() { pinged <- s.client.Ping(context.WithoutCancel(t.Context())) }()
 	<-pushed
@@ -446,12 +450,12 @@ func TestAHookServesOneClient(t *testing.T) {
 	open, _ := startBroker(t, useAcceptingPolicy)
 	s := connect(t, open, push.Config{})
 	first := s.client
-	s.start(t, kgo.ClientID("second"))
+	s.startClient(t, kgo.ClientID("second"))
 	if err := cmp.Or(s.client.Ping(t.Context()), first.Ping(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	if !s.log.hasWarning("one client") || s.count(keyPush) != 1 {
-		t.Errorf("%d pushes and log %q, want one push and a warning", s.count(keyPush), s.log.lines)
+	if !s.log.hasWarning("one client") || s.countRequests(keyPush) != 1 {
+		t.Errorf("%d pushes and log %q, want one push and a warning", s.countRequests(keyPush), s.log.lines)
 	}
 }
 

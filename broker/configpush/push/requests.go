@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// apiVersionsKey is the API key of ApiVersions. apiVersionsVersion is the version that the hook sends, which is the
-	// first with the client's software name. A broker without that version does not support PushConfig either.
+	// apiVersionsKey is the API key of ApiVersions. The hook sends version apiVersionsVersion, the first version that
+	// carries the client's software name. A broker without that version does not support PushConfig either.
 	apiVersionsKey     = 18
 	apiVersionsVersion = 3
 
@@ -32,16 +32,16 @@ const (
 	unsupportedVersion = 35
 )
 
-// push checks that the broker supports PushConfig, sends the push, and stores the outcome in r. It reports whether it
-// tried to write the PushConfig request, even if the write failed.
-func (h *Hook) push(cl *kgo.Client, conn net.Conn, r *Result) (pushAttempted bool) {
+// push checks that the broker supports PushConfig, sends result.Entries, and stores the outcome in result. It reports
+// whether it tried to write the PushConfig request, even if the write failed.
+func (h *Hook) push(cl *kgo.Client, conn net.Conn, result *Result) (pushAttempted bool) {
 	timeout := h.config.Timeout
 	if timeout <= 0 {
 		timeout, _ = cl.OptValue(kgo.RequestTimeoutOverhead).(time.Duration)
 	}
 	clearDeadline, err := applyDeadline(cl.Context(), conn, timeout)
 	if err != nil {
-		r.Outcome, r.Err = Failed, err
+		result.Outcome, result.Err = Failed, err
 		return false
 	}
 	defer clearDeadline()
@@ -55,25 +55,25 @@ func (h *Hook) push(cl *kgo.Client, conn net.Conn, r *Result) (pushAttempted boo
 	}
 	supported, err := rc.supportsKey(cl, req.Key(), h.config.Key != 0)
 	if err != nil {
-		r.Outcome, r.Err = Failed, err
+		result.Outcome, result.Err = Failed, err
 		return false
 	}
 	if !supported {
-		r.Outcome = Unsupported
+		result.Outcome = Unsupported
 		return false
 	}
-	req.Configs = toRequestConfigs(r.Entries)
+	req.Configs = toRequestConfigs(result.Entries)
 	resp := req.ResponseKind().(*protocol.PushConfigResponse) //nolint:forcetypeassert // ResponseKind always returns this type
 	if err := rc.roundTrip(req, resp); err != nil {
-		r.Outcome, r.Err = Failed, fmt.Errorf("push the configuration: %w", err)
+		result.Outcome, result.Err = Failed, fmt.Errorf("push the configuration: %w", err)
 		return true
 	}
-	r.Outcome, r.Code = Accepted, resp.ErrorCode
+	result.Outcome, result.Code = Accepted, resp.ErrorCode
 	if resp.ErrorCode != 0 {
-		r.Outcome = Refused
+		result.Outcome = Refused
 	}
 	if resp.ErrorMessage != nil {
-		r.Message = *resp.ErrorMessage
+		result.Message = *resp.ErrorMessage
 	}
 	return true
 }
@@ -129,12 +129,12 @@ func (rc *requestConn) supportsKey(cl *kgo.Client, key int16, explicitKey bool) 
 // roundTrip sends req and decodes the response into resp, whose version must already be set. Except for ApiVersions,
 // the response must have a flexible header.
 func (rc *requestConn) roundTrip(req kmsg.Request, resp kmsg.Response) error {
-	id := firstCorrelationID + rc.requestCount
+	correlationID := firstCorrelationID + rc.requestCount
 	rc.requestCount++
-	if _, err := rc.conn.Write(rc.formatter.AppendRequest(nil, req, id)); err != nil {
+	if _, err := rc.conn.Write(rc.formatter.AppendRequest(nil, req, correlationID)); err != nil {
 		return err
 	}
-	body, err := rc.readResponse(id)
+	body, err := rc.readResponse(correlationID)
 	if err != nil {
 		return err
 	}
@@ -145,26 +145,26 @@ func (rc *requestConn) roundTrip(req kmsg.Request, resp kmsg.Response) error {
 		}
 		return resp.ReadFrom(body)
 	}
-	tags := kbin.Reader{Src: body}
-	kmsg.SkipTags(&tags)
-	if err := tags.Complete(); err != nil {
+	reader := kbin.Reader{Src: body}
+	kmsg.SkipTags(&reader)
+	if err := reader.Complete(); err != nil {
 		return err
 	}
-	return resp.ReadFrom(tags.Src)
+	return resp.ReadFrom(reader.Src)
 }
 
 // readResponse reads one response, checks that it has this correlation ID, and returns the bytes after the ID.
-func (rc *requestConn) readResponse(id int32) ([]byte, error) {
-	var head [8]byte
-	if _, err := io.ReadFull(rc.conn, head[:]); err != nil {
+func (rc *requestConn) readResponse(correlationID int32) ([]byte, error) {
+	var header [8]byte
+	if _, err := io.ReadFull(rc.conn, header[:]); err != nil {
 		return nil, err
 	}
-	size := binary.BigEndian.Uint32(head[:])
+	size := binary.BigEndian.Uint32(header[:])
 	if size < 4 || size > maxResponseSize {
 		return nil, fmt.Errorf("invalid response size: %d bytes", size)
 	}
-	if got := int32(binary.BigEndian.Uint32(head[4:])); got != id {
-		return nil, fmt.Errorf("response has correlation ID %d, expected %d", got, id)
+	if got := int32(binary.BigEndian.Uint32(header[4:])); got != correlationID {
+		return nil, fmt.Errorf("response has correlation ID %d, expected %d", got, correlationID)
 	}
 	body := make([]byte, size-4)
 	_, err := io.ReadFull(rc.conn, body)

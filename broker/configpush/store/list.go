@@ -16,7 +16,7 @@ import (
 // no longer use: see applyOpenConnections. It implements [configpush.Lister].
 func (p *Policy) List(ctx context.Context, f configpush.Filter) ([]configpush.Client, error) {
 	p.mu.Lock()
-	tick := p.tick
+	snapshotTick := p.tick
 	p.mu.Unlock()
 	openByIdentity := p.openConnectionsByIdentity()
 	rows, err := p.queryClients(ctx, &f)
@@ -25,7 +25,7 @@ func (p *Policy) List(ctx context.Context, f configpush.Filter) ([]configpush.Cl
 	}
 	clients := make([]configpush.Client, 0, len(rows))
 	for i := range rows {
-		p.applyOpenConnections(&rows[i], tick, openByIdentity)
+		p.applyOpenConnections(&rows[i], snapshotTick, openByIdentity)
 		matches := !f.Ambiguous || rows[i].client.Ambiguous()
 		withinLimit := f.Most <= 0 || len(clients) < f.Most
 		if matches && withinLimit {
@@ -105,7 +105,8 @@ func buildListQuery(f *configpush.Filter) (query string, args []any) {
 	return b.String(), args
 }
 
-// scanClientRow reads one row of buildListQuery's query, as a client with a single configuration.
+// scanClientRow reads one row of buildListQuery's query, as a client with a single configuration. It decodes the
+// configuration's entries only if withEntries is true.
 func scanClientRow(rows *sql.Rows, withEntries bool) (row clientRow, err error) {
 	var address, encodedEntries string
 	var firstPushed, lastPushed int64
@@ -155,11 +156,12 @@ func (p *Policy) openConnectionsByIdentity() map[string][]string {
 
 // applyOpenConnections sets the Open fields of a client and its configurations, and removes from row the configurations
 // that are no longer in use. It does not change the database. It removes nothing if no configuration is in use, or if
-// an open connection has pushed none of them and so could be using any.
+// an open connection has pushed none of the configurations and so could be using any of them.
 //
-// A configuration is in use if an open connection pushed it. It also counts as in use if it was pushed after
-// snapshotTick, the value of p.tick before openByIdentity was collected, because its connection may be missing from
-// that map. A nil map means that the open connections are unknown.
+// A configuration is in use if an open connection pushed it. snapshotTick is the value of p.tick from before
+// openByIdentity was collected. A configuration that was pushed later also counts as in use, because its connection may
+// be missing from openByIdentity. If openByIdentity is nil, the open connections are unknown, and the client's Open is
+// set to -1.
 func (p *Policy) applyOpenConnections(row *clientRow, snapshotTick int64, openByIdentity map[string][]string) {
 	row.client.Open = -1
 	if openByIdentity == nil {
@@ -172,8 +174,8 @@ func (p *Policy) applyOpenConnections(row *clientRow, snapshotTick int64, openBy
 	inUse, hasUnattributed := p.configurationsInUse(row, openIDs)
 	anyInUse := false
 	for i := range inUse {
-		c := &row.client.Configurations[i]
-		c.Open = row.runs[i] == p.run && slices.Contains(openIDs, c.ConnectionID)
+		config := &row.client.Configurations[i]
+		config.Open = row.runs[i] == p.run && slices.Contains(openIDs, config.ConnectionID)
 		pushers := p.pushers[row.configIDs[i]]
 		pushedAfterSnapshot := pushers != nil && pushers.lastTick > snapshotTick
 		inUse[i] = inUse[i] || pushedAfterSnapshot

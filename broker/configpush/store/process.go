@@ -17,9 +17,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush"
 )
 
-// newClientWindow is used to recognize a client that has just started: a connection's first push comes from such a
-// client if it arrives within this time after the connection was accepted. Connections with the same identity that were
-// accepted later are then assumed to belong to that client.
+// newClientWindow is used to recognize a client that has just started. A client counts as new if a connection's first
+// push arrives within this time after the broker accepted the connection. Connections with the same identity that were
+// accepted later are then assumed to belong to the new client.
 const newClientWindow = 10 * time.Second
 
 // storedConfiguration holds the columns of the "configuration" table that are needed to store a push.
@@ -79,8 +79,8 @@ func (p *Policy) ProcessAll(ctx context.Context, pushes []*configpush.Push) []er
 }
 
 // storeBatch stores a batch in one transaction, and sets errs[i] to the result of batch[i]. It skips pushes whose
-// deadline has passed, and stores either all of the others or none. If it stores none, it undoes the changes to the
-// in-memory state, and sets all of errs to the error that it returns. The caller must hold mu.
+// deadline has passed. If the transaction fails, no push is stored: storeBatch undoes the changes to the in-memory
+// state, sets every element of errs to the error, and returns the error. The caller must hold mu.
 func (p *Policy) storeBatch(ctx context.Context, batch []preparedPush, errs []error) error {
 	clear(errs)
 	var undo []func()
@@ -90,7 +90,7 @@ func (p *Policy) storeBatch(ctx context.Context, batch []preparedPush, errs []er
 	err := p.inTransaction(ctx, func(tx *sql.Tx) error {
 		for i := range batch {
 			prepared := &batch[i]
-			if d := prepared.push.Deadline; !d.IsZero() && time.Now().After(d) {
+			if deadline := prepared.push.Deadline; !deadline.IsZero() && time.Now().After(deadline) {
 				errs[i] = context.DeadlineExceeded // the broker has already responded with an error
 				continue
 			}
@@ -104,8 +104,8 @@ func (p *Policy) storeBatch(ctx context.Context, batch []preparedPush, errs []er
 		return nil
 	})
 	if err != nil {
-		for _, u := range slices.Backward(undo) {
-			u()
+		for _, undoChange := range slices.Backward(undo) {
+			undoChange()
 		}
 		err = fmt.Errorf("store client configurations: %w", p.explainCorruption(err))
 		fillErrors(errs, err)
@@ -119,8 +119,8 @@ func fillErrors(errs []error, err error) {
 	}
 }
 
-// applyToMemory updates the in-memory state after a push, and returns functions that undo the update. The caller must
-// hold mu.
+// applyToMemory updates p.clientCount and p.pushers with the database changes of one push. It returns functions that
+// undo the update when they are called in reverse order. The caller must hold mu.
 func (p *Policy) applyToMemory(push *configpush.Push, changes *pushChanges) (undo []func()) {
 	p.clientCount += changes.clientDelta
 	undo = append(undo, func() { p.clientCount -= changes.clientDelta })
@@ -150,7 +150,7 @@ type pushChanges struct {
 }
 
 // storePush writes one push in tx, and returns the changes that it made. If there are then too many clients, it evicts
-// those whose latest push is oldest.
+// the clients that have gone longest without a push.
 func (p *Policy) storePush(ctx context.Context, tx *sql.Tx, prepared *preparedPush) (changes pushChanges, err error) {
 	clientRowID, isNew, err := p.upsertClient(ctx, tx, prepared, p.tick)
 	if err != nil {
@@ -173,15 +173,15 @@ func (p *Policy) storePush(ctx context.Context, tx *sql.Tx, prepared *preparedPu
 	return changes, nil
 }
 
-// upsertClient finds or inserts the client row for a push's identity, and stores the now parameter as the time of its
-// latest push.
+// upsertClient finds or inserts the client row for a push's identity, and stores nowMillis as the time of the client's
+// latest push. It returns the row's ID, and whether the row was inserted.
 func (p *Policy) upsertClient(
-	ctx context.Context, tx *sql.Tx, prepared *preparedPush, now int64,
+	ctx context.Context, tx *sql.Tx, prepared *preparedPush, nowMillis int64,
 ) (id int64, isNew bool, err error) {
 	err = p.stmt(ctx, tx, findClient).QueryRowContext(ctx, prepared.identity).Scan(&id)
 	switch {
 	case err == nil:
-		_, err = p.stmt(ctx, tx, touchClient).ExecContext(ctx, now, id)
+		_, err = p.stmt(ctx, tx, touchClient).ExecContext(ctx, nowMillis, id)
 		return id, false, err
 	case !errors.Is(err, sql.ErrNoRows):
 		return 0, false, err
@@ -190,7 +190,7 @@ func (p *Policy) upsertClient(
 	push := prepared.push
 	result, err := p.stmt(ctx, tx, addClient).ExecContext(ctx, prepared.identity, printable(push.Principal),
 		printable(push.ClientID), push.Address.String(), printable(push.Listener),
-		push.Protocol, printable(push.Software), printable(push.SoftwareVersion), now)
+		push.Protocol, printable(push.Software), printable(push.SoftwareVersion), nowMillis)
 	if err != nil {
 		return 0, false, err
 	}
@@ -217,19 +217,21 @@ func (p *Policy) loadConfigurations(
 	return stored, rows.Err()
 }
 
-// upsertConfiguration inserts the pushed configuration, or updates the row of an equal one. It deletes the client's
-// superseded configurations, and then the oldest ones above maxConfigurationsPerClient. The client's "more" column
-// counts the latter, and is reset once only the pushed configuration remains. It returns the ID of the push's row and
-// the IDs of the deleted rows.
+// upsertConfiguration inserts the pushed configuration, or updates the row of an equal configuration in stored. It
+// returns the ID of that row and the IDs of the rows that it deleted.
+//
+// It first deletes the client's superseded configurations. If the client would still have more than
+// maxConfigurationsPerClient, it also drops the oldest configurations, and counts them in the client's "more" column.
+// That count is reset once only the pushed configuration remains.
 func (p *Policy) upsertConfiguration(
 	ctx context.Context, tx *sql.Tx, clientRowID int64, stored []storedConfiguration, prepared *preparedPush,
 ) (id int64, deleted []int64, err error) {
 	push := prepared.push
-	now := push.Received.UnixMilli()
+	nowMillis := push.Received.UnixMilli()
 	sameIndex := slices.IndexFunc(stored, func(config storedConfiguration) bool {
 		return bytes.Equal(config.digest, prepared.digest)
 	})
-	for configID := range p.superseded(stored, sameIndex, push) {
+	for configID := range p.supersededIDs(stored, sameIndex, push) {
 		deleted = append(deleted, configID)
 	}
 	excess := len(stored) - len(deleted) - maxConfigurationsPerClient
@@ -264,11 +266,11 @@ func (p *Policy) upsertConfiguration(
 		shared := config.shared || config.connectionID != push.ConnectionID
 		_, err = p.stmt(ctx, tx, recordRepeatedPush).ExecContext(ctx, shared,
 			p.run, push.ConnectionID, push.Connected.UnixMilli(),
-			now, push.Bytes, prepared.encodedEntries, config.id)
+			nowMillis, push.Bytes, prepared.encodedEntries, config.id)
 		return config.id, deleted, err
 	}
 	result, err := p.stmt(ctx, tx, addConfiguration).ExecContext(ctx, clientRowID, prepared.digest, p.run,
-		push.ConnectionID, push.Connected.UnixMilli(), now, now, push.Bytes, prepared.encodedEntries)
+		push.ConnectionID, push.Connected.UnixMilli(), nowMillis, nowMillis, push.Bytes, prepared.encodedEntries)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -276,10 +278,10 @@ func (p *Policy) upsertConfiguration(
 	return id, deleted, err
 }
 
-// superseded iterates over the IDs of the stored configurations that this push replaces, because no open connection
+// supersededIDs iterates over the IDs of the stored configurations that this push replaces, because no open connection
 // appears to use them any more. sameIndex is the index of the configuration that equals the push, or -1. That
 // configuration is never superseded.
-func (p *Policy) superseded(stored []storedConfiguration, sameIndex int, push *configpush.Push) func(func(int64) bool) {
+func (p *Policy) supersededIDs(stored []storedConfiguration, sameIndex int, push *configpush.Push) func(func(int64) bool) {
 	return func(yield func(int64) bool) {
 		if len(stored) == 0 || sameIndex == 0 && len(stored) == 1 {
 			return
@@ -293,11 +295,12 @@ func (p *Policy) superseded(stored []storedConfiguration, sameIndex int, push *c
 			case slices.ContainsFunc(openIDs, func(id string) bool {
 				return id != push.ConnectionID && p.wasPushedBy(config.id, id)
 			}):
-				continue // another open connection pushed it
+				continue // another open connection pushed this configuration
 			case !config.shared && config.connectionID == push.ConnectionID:
-				// It is superseded: the only connection that pushed it has now replaced it.
+				// The configuration is superseded: only this connection pushed it, and the connection has now pushed
+				// another.
 			case hasUnattributed:
-				continue // an open connection that has not pushed may belong to the client that uses it
+				continue // an open connection that has not pushed may be using this configuration
 			}
 			if !yield(config.id) {
 				return
@@ -307,9 +310,10 @@ func (p *Policy) superseded(stored []storedConfiguration, sameIndex int, push *c
 }
 
 // openConnectionsForPush returns the IDs of the open connections with the push's identity, or nil if Observe was not
-// called. hasUnattributed is true if one of them, other than the push's own, has pushed none of the stored
+// called. hasUnattributed is true if a connection other than the pushing one has pushed none of the stored
 // configurations, and so could be using any of them. If the push comes from a client that has just started (see
-// newClientWindow), connections accepted after the push's own are assumed to be that client's and do not count.
+// newClientWindow), connections that were accepted after the pushing connection are assumed to belong to the new
+// client, and do not set hasUnattributed.
 func (p *Policy) openConnectionsForPush(
 	stored []storedConfiguration, push *configpush.Push,
 ) (openIDs []string, hasUnattributed bool) {
@@ -355,8 +359,8 @@ func (p *Policy) addPusher(configID int64, push *configpush.Push) (undo func()) 
 		return func() { delete(p.pushers, configID) }
 	}
 	const pruneThreshold = 64
-	// Prune closed connections, so that the set does not grow forever. This happens only when its size is a power of
-	// two, to spread the cost.
+	// Prune closed connections, so that the set does not grow forever. To spread the cost, prune only when the size of
+	// the set is a power of two.
 	if n := len(set.connectionIDs); n >= pruneThreshold && n&(n-1) == 0 && p.openConnections != nil {
 		stillOpen := map[string]struct{}{}
 		identity := push.Identity()
@@ -475,16 +479,17 @@ func appendJSONString(text []byte, s string) []byte {
 	return append(text, '"')
 }
 
+// decodeEntries decodes the output of [encodeEntries]: a JSON array with one array of five fields per entry.
 func decodeEntries(text string) ([]configpush.Entry, error) {
-	var list [][5]json.RawMessage
-	if err := json.Unmarshal([]byte(text), &list); err != nil {
+	var rows [][5]json.RawMessage
+	if err := json.Unmarshal([]byte(text), &rows); err != nil {
 		return nil, fmt.Errorf("decode a client's configuration: %w", err)
 	}
-	entries := make([]configpush.Entry, len(list))
-	for i := range list {
+	entries := make([]configpush.Entry, len(rows))
+	for i := range rows {
 		e := &entries[i]
 		for j, field := range []any{&e.Key, &e.Value, &e.Type, &e.Default, &e.Redacted} {
-			if err := json.Unmarshal(list[i][j], field); err != nil {
+			if err := json.Unmarshal(rows[i][j], field); err != nil {
 				return nil, fmt.Errorf("decode a client's configuration: %w", err)
 			}
 		}

@@ -24,6 +24,7 @@ const (
 	dropOldest
 )
 
+// statements returns the SQL text of each statement.
 func statements() map[statement]string {
 	const oldest = "(SELECT id FROM client ORDER BY last, id LIMIT ?)"
 	return map[statement]string{

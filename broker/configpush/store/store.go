@@ -46,7 +46,7 @@ const (
 	File = "configs.db"
 	// MaxInstances is the property that limits the number of stored clients.
 	MaxInstances = "client.config.store.max.instances"
-	// DefaultMaxInstances is the default value of that property.
+	// DefaultMaxInstances is the default value of [MaxInstances].
 	DefaultMaxInstances = 10_000
 	// maxConfigurationsPerClient limits the number of configurations that are stored for one identity.
 	maxConfigurationsPerClient = 8
@@ -69,8 +69,9 @@ type Policy struct {
 	clientCount int64 // number of rows in the "client" table
 	// tick orders the pushes. It is the time of the latest push in Unix milliseconds, raised where necessary so that it
 	// increases with every push.
-	tick    int64
-	pushers map[int64]*pusherSet // by configuration ID: the connections that pushed it in this broker run
+	tick int64
+	// by configuration ID: the connections that pushed that configuration in this broker run
+	pushers map[int64]*pusherSet
 }
 
 // pusherSet holds the connections whose latest push was one particular configuration.
@@ -136,6 +137,7 @@ func (p *Policy) Close() error {
 	return nil
 }
 
+// openMemory creates an in-memory database, with one connection for both reading and writing.
 func (p *Policy) openMemory() error {
 	var err error
 	if p.writeDB, err = sql.Open("sqlite", "file::memory:?"+pragmas(false)); err != nil {
@@ -180,8 +182,9 @@ func (p *Policy) openFile(dir string) error {
 	return nil
 }
 
-// pragmas returns the URL parameters that set up each database connection. In WAL mode, synchronous=NORMAL preserves
-// commits if the process crashes, and keeps the file consistent if the machine crashes.
+// pragmas returns the URL parameters that set up each database connection. A database file (isFile) uses a write-ahead
+// log with synchronous=NORMAL, which preserves commits if the process crashes, and keeps the file consistent if the
+// machine crashes.
 func pragmas(isFile bool) string {
 	params := []string{"_pragma=busy_timeout(4000)", "_pragma=foreign_keys(1)", "_pragma=trusted_schema(0)"}
 	if isFile {
@@ -286,7 +289,8 @@ func (p *Policy) migrateView(ctx context.Context) error {
 	})
 }
 
-// integrityCheckTimeout limits the integrity check at startup. A store of 10,000 clients needs about a tenth of it.
+// integrityCheckTimeout limits the integrity check at startup. Checking a store of 10,000 clients takes about a tenth
+// of this time.
 const integrityCheckTimeout = 3 * time.Second
 
 // checkIntegrity checks every page of the database, so that corruption is found at startup rather than at the first
@@ -310,10 +314,10 @@ func (p *Policy) checkIntegrity(ctx context.Context) error {
 
 // explainCorruption adds recovery advice to err if it reports a corrupt database. It returns other errors unchanged.
 func (p *Policy) explainCorruption(err error) error {
-	var e *sqlite.Error
+	var sqliteErr *sqlite.Error
 	const primaryCodeMask = 0xff
-	if errors.As(err, &e) && (e.Code()&primaryCodeMask == codes.SQLITE_CORRUPT ||
-		e.Code()&primaryCodeMask == codes.SQLITE_NOTADB) {
+	if errors.As(err, &sqliteErr) && (sqliteErr.Code()&primaryCodeMask == codes.SQLITE_CORRUPT ||
+		sqliteErr.Code()&primaryCodeMask == codes.SQLITE_NOTADB) {
 		return fmt.Errorf("%s is damaged; pushes fail until you move it away and restart the broker: %w",
 			p.location, err)
 	}

@@ -29,7 +29,8 @@ type fakeConnections struct {
 	lastID int
 }
 
-func (c *fakeConnections) seq(identity *configpush.Identity) iter.Seq[configpush.Context] {
+// openConnections iterates over the open connections with this identity, or over all connections if identity is nil.
+func (c *fakeConnections) openConnections(identity *configpush.Identity) iter.Seq[configpush.Context] {
 	return func(yield func(configpush.Context) bool) {
 		c.mu.Lock()
 		snapshot := slices.Clone(c.open)
@@ -42,31 +43,35 @@ func (c *fakeConnections) seq(identity *configpush.Identity) iter.Seq[configpush
 	}
 }
 
-func (c *fakeConnections) add(ctx configpush.Context) configpush.Context {
+// add records an open connection, and returns it with a new connection ID and connection time.
+func (c *fakeConnections) add(conn configpush.Context) configpush.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.lastID++
-	ctx.ConnectionID = strconv.Itoa(c.lastID)
+	conn.ConnectionID = strconv.Itoa(c.lastID)
 	// each connection is newer than the previous one
-	ctx.Connected = time.Now().Add(time.Duration(c.lastID) * time.Nanosecond)
-	c.open = append(c.open, ctx)
-	return ctx
+	conn.Connected = time.Now().Add(time.Duration(c.lastID) * time.Nanosecond)
+	c.open = append(c.open, conn)
+	return conn
 }
 
-func (c *fakeConnections) close(ctx configpush.Context) {
+func (c *fakeConnections) close(conn configpush.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.open = slices.DeleteFunc(c.open, func(o configpush.Context) bool { return o.ConnectionID == ctx.ConnectionID })
+	c.open = slices.DeleteFunc(c.open, func(o configpush.Context) bool { return o.ConnectionID == conn.ConnectionID })
 }
 
-func clientContext(client string) configpush.Context {
+// clientContext returns the details of a connection from alice with this client ID.
+func clientContext(clientID string) configpush.Context {
 	return configpush.Context{
-		Listener: "SASL_SSL", Protocol: "SASL_SSL", Principal: "User:alice", Address: netip.MustParseAddr("10.0.0.5"), ClientID: client,
+		Listener: "SASL_SSL", Protocol: "SASL_SSL", Principal: "User:alice", Address: netip.MustParseAddr("10.0.0.5"), ClientID: clientID,
 		Software: "kgo", SoftwareVersion: "1.0",
 	}
 }
 
-func openStore(t *testing.T, dir string, c *fakeConnections, properties ...string) *store.Policy {
+// openStore opens a store in dir, or in memory if dir is "", and closes it when the test ends. The store observes
+// conns, unless that is nil. The properties are alternating keys and values.
+func openStore(t *testing.T, dir string, conns *fakeConnections, properties ...string) *store.Policy {
 	t.Helper()
 	p := store.New(slog.New(slog.DiscardHandler))
 	propertyMap := map[string]string{"log.dirs": dir}
@@ -76,8 +81,8 @@ func openStore(t *testing.T, dir string, c *fakeConnections, properties ...strin
 	if err := p.Configure(propertyMap); err != nil {
 		t.Fatal(err)
 	}
-	if c != nil {
-		p.Observe(c.seq)
+	if conns != nil {
+		p.Observe(conns.openConnections)
 	}
 	t.Cleanup(func() {
 		if err := p.Close(); err != nil {
@@ -87,21 +92,24 @@ func openStore(t *testing.T, dir string, c *fakeConnections, properties ...strin
 	return p
 }
 
-func mustPush(t *testing.T, p *store.Policy, c configpush.Context, configs ...string) {
+// mustPush stores a push from connection c, whose entries are given as alternating keys and values.
+func mustPush(t *testing.T, p *store.Policy, c configpush.Context, keysAndValues ...string) {
 	t.Helper()
-	if err := process(t.Context(), p, c, configs...); err != nil {
+	if err := process(t.Context(), p, c, keysAndValues...); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func process(ctx context.Context, p *store.Policy, c configpush.Context, configs ...string) error {
-	return p.Process(ctx, newPush(c, configs...))
+// process stores a push from connection c, whose entries are given as alternating keys and values.
+func process(ctx context.Context, p *store.Policy, c configpush.Context, keysAndValues ...string) error {
+	return p.Process(ctx, newPush(c, keysAndValues...))
 }
 
-func newPush(c configpush.Context, configs ...string) *configpush.Push {
+// newPush returns a push from connection c, whose entries are given as alternating keys and values.
+func newPush(c configpush.Context, keysAndValues ...string) *configpush.Push {
 	push := &configpush.Push{Context: c, Received: time.Now()}
-	for i := 0; i < len(configs); i += 2 {
-		push.Entries = append(push.Entries, configpush.Entry{Key: configs[i], Value: configs[i+1], Type: protocol.ConfigTypeString})
+	for i := 0; i < len(keysAndValues); i += 2 {
+		push.Entries = append(push.Entries, configpush.Entry{Key: keysAndValues[i], Value: keysAndValues[i+1], Type: protocol.ConfigTypeString})
 	}
 	push.Bytes = configpush.Size(push.Entries)
 	return push
@@ -199,7 +207,7 @@ func TestAConfigurationOutlivesTheConnectionThatPushedIt(t *testing.T) {
 		p := openStore(t, dir, c)
 		a := c.add(clientContext("app"))
 		mustPush(t, p, a, "acks", "1")
-		c.add(clientContext("app")) // another connection of the client that pushed on a; it stays open
+		c.add(clientContext("app")) // a second connection of the first client, which stays open
 		c.close(a)
 		b := c.add(clientContext("app"))
 		mustPush(t, p, b, "acks", "all")
@@ -563,6 +571,7 @@ func TestCorruptionDuringUseIsReported(t *testing.T) {
 	}
 }
 
+// fillStore stores a configuration of about 3 KB for each of the given number of clients.
 func fillStore(tb testing.TB, p *store.Policy, clients int) {
 	tb.Helper()
 	all := make([]*configpush.Push, clients)
