@@ -36,7 +36,7 @@ type CloseConnectionsResponse struct {
 	ErrorCode      int16   // Kafka error code; 0: no error
 	ErrorMessage   *string // description of the error; nil without one
 	NodeID         int32   // ID of the responding broker
-	Time           int64   // response time on the broker's clock, in Unix milliseconds
+	Time           int64   // the broker's clock when it responded, in Unix milliseconds
 	Matched        int64   // matching connections, regardless of Most; includes the caller's only if its ID was given
 	Spared         bool    // the caller's connection matched a filter and was left open
 	Pending        int64   // how many of Connections were still closing when the response was built

@@ -143,8 +143,8 @@ func (c *codec) clientAddress(v *string, connectionID string) {
 		return
 	}
 	text := c.src.Span(int(c.src.Uvarint()) - 1)
-	remote := connectionID[strings.IndexByte(connectionID, '-')+1:]
-	*v = remote[:min(len(text), len(remote))]
+	afterHyphen := connectionID[strings.IndexByte(connectionID, '-')+1:]
+	*v = afterHyphen[:min(len(text), len(afterHyphen))]
 	if *v != string(text) {
 		*v = string(text)
 	}
@@ -182,12 +182,12 @@ func (c *codec) tags(v *kmsg.Tags) {
 		return
 	}
 	*v = kmsg.Tags{}
-	n := c.src.Uvarint()
-	if n > maxTags {
+	count := c.src.Uvarint()
+	if count > maxTags {
 		c.fail()
 		return
 	}
-	for ; n > 0 && c.src.Ok(); n-- {
+	for ; count > 0 && c.src.Ok(); count-- {
 		key, size := c.src.Uvarint(), c.src.Uvarint()
 		value := c.src.Span(int(size))
 		if c.src.Ok() {
@@ -196,9 +196,9 @@ func (c *codec) tags(v *kmsg.Tags) {
 	}
 }
 
-// tagsWithField is like [codec.tags], for a struct that defines tagged field 0. When encoding, it calls codeField to
-// write that field if the present parameter is true. When decoding, it calls codeField if the input contains the field.
-// The unknown parameter holds all other tags.
+// tagsWithField is like [codec.tags], for a struct that defines the tagged field with tag 0. The codeField function
+// encodes or decodes that field. When encoding, the field is written only if the present parameter is true. When
+// decoding, the field is read if the input contains it. The unknown parameter holds all other tags.
 func (c *codec) tagsWithField(unknown *kmsg.Tags, present bool, codeField func(*codec)) {
 	var wireTags, otherTags kmsg.Tags
 	if !c.reading {
@@ -252,15 +252,15 @@ func array[T any](c *codec, v *[]T, minElementSize int, fields func(*T, *codec))
 		return
 	}
 	*v = nil
-	n := int64(c.src.Uvarint()) - 1
-	if n*int64(minElementSize) > int64(len(c.src.Src)) {
+	count := int64(c.src.Uvarint()) - 1
+	if count*int64(minElementSize) > int64(len(c.src.Src)) {
 		c.fail()
 		return
 	}
-	if n <= 0 {
+	if count <= 0 {
 		return
 	}
-	elements := make([]T, n)
+	elements := make([]T, count)
 	for i := range elements {
 		fields(&elements[i], c)
 		if !c.src.Ok() {

@@ -34,7 +34,7 @@ type DescribeClientConfigsResponse struct {
 	ErrorMessage   *string // description of the error; nil without one
 	NodeID         int32   // ID of the responding broker
 	NextID         int64   // AfterID for the next page; 0 after the last page
-	Time           int64   // response time on the broker's clock, in Unix milliseconds
+	Time           int64   // the broker's clock when it responded, in Unix milliseconds
 	Clients        []DescribeClientConfigsResponseClient
 
 	UnknownTags kmsg.Tags

@@ -36,8 +36,8 @@ type DescribeClosedConnectionsResponse struct {
 	Incarnation    int64   // changes when the broker restarts, which resets Sequence
 	Sequence       int64   // connections closed since the broker started, regardless of filters
 	Capacity       int32   // maximum number of connections in the history
-	CompleteSince  int64   // the history is complete after this Unix millisecond; 0: nothing was dropped
-	Time           int64   // response time on the broker's clock, in Unix milliseconds
+	CompleteSince  int64   // the history is complete after this time, in Unix milliseconds; 0: nothing was dropped
+	Time           int64   // the broker's clock when it responded, in Unix milliseconds
 	Connections    []DescribeClosedConnectionsResponseConnection
 
 	UnknownTags kmsg.Tags
@@ -60,12 +60,12 @@ type DescribeClosedConnectionsResponseConnection struct {
 	SoftwareVersion  string  // "" if the client did not send it in ApiVersions
 	ClientID         *string // client ID of the latest request; nil without one
 	ConnectedSince   int64   // when the broker accepted the connection
-	ClosedAt         int64   // when it was closed
+	ClosedAt         int64   // when the connection was closed
 	Reason           string  // close reason, from a fixed list in snake case
 	BytesIn          int64   // bytes received from the client; with TLS, the encrypted bytes
 	BytesOut         int64   // bytes sent to the client; with TLS, the encrypted bytes
 
-	Failure *ConnectionFailure // why it failed; nil if it did not, or if the broker predates this field
+	Failure *ConnectionFailure // why the connection failed; nil if it did not, or if the broker predates this field
 
 	UnknownTags kmsg.Tags
 }

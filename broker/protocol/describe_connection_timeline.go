@@ -28,7 +28,7 @@ type DescribeConnectionTimelineResponse struct {
 	ErrorCode      int16   // Kafka error code; 0: no error
 	ErrorMessage   *string // description of the error; nil without one
 	NodeID         int32   // ID of the responding broker
-	Time           int64   // response time on the broker's clock, in Unix microseconds
+	Time           int64   // the broker's clock when it responded, in Unix microseconds
 	CompleteSince  int64   // the history is complete after this time, in Unix milliseconds; 0: nothing was dropped
 	KernelWhy      string  // why kernel times are rounded; "" if they are exact
 	Matched        int64   // matching connections, regardless of Most
@@ -55,10 +55,10 @@ type DescribeConnectionTimelineResponseConnection struct {
 	State     string
 	Reason    string // close reason, from a fixed list in snake case; "" while open
 	ClosedBy  string // who closed the connection: "client", "broker" or "operator"; "" while open
-	ClosedFor string // principal and address of the operator who closed it; otherwise ""
+	ClosedFor string // principal and address of the operator who closed the connection; otherwise ""
 	Events    []DescribeConnectionTimelineResponseEvent
 
-	Failure *ConnectionFailure // why it failed; nil if it did not, or if the broker predates this field
+	Failure *ConnectionFailure // why the connection failed; nil if it did not, or if the broker predates this field
 
 	UnknownTags kmsg.Tags
 }
@@ -84,7 +84,7 @@ type DescribeConnectionTimelineResponseEvent struct {
 	// "last active" event, it is the idle time that followed. Otherwise it is 0.
 	Micros    int64
 	Limit     string // name of the limit that caused a wait; otherwise ""
-	Scope     string // scope of that limit: broker, listener or address; otherwise ""
+	Scope     string // scope of the limit in Limit: broker, listener or address; "" without a limit
 	CountedBy string // source of the timestamp: "kernel" or "broker"
 	Exactness string // "exact", or "rounded" if At is rounded to a tick of the kernel's clock
 	Detail    string // further detail as text, or ""

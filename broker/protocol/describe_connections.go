@@ -81,7 +81,7 @@ type DescribeConnectionsResponseConnection struct {
 const (
 	StateHandshaking      = "handshaking"      // the TLS handshake is in progress
 	StateAuthenticating   = "authenticating"   // the first SASL authentication has not completed
-	StateOpen             = "open"             // the broker serves its requests
+	StateOpen             = "open"             // the broker serves the connection's requests
 	StateReauthenticating = "reauthenticating" // SASL re-authentication is in progress
 	StateClosing          = "closing"          // the final response is being delayed or sent
 )

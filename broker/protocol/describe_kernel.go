@@ -50,7 +50,7 @@ type DescribeKernelResponseGauge struct {
 	Opened    uint64 // established since counting began
 	Closed    uint64 // closed since counting began
 
-	// Served counts connections on which the broker has sent data and that it has not begun to close.
+	// Served counts the connections on which the broker has sent data, until the broker begins to close them.
 	Served       int64
 	ServedMax    int64  // high-water mark of Served; a value above a limit proves that the limit was exceeded
 	ServedTLS    int64  // served connections that use TLS
@@ -72,7 +72,7 @@ type DescribeKernelResponsePort struct {
 	AcceptQueue int64  // established connections that the server has not yet accepted
 	Closing     int64  // established connections that the server has closed but TCP has not yet ended
 	Backlog     int64  // capacity of the accept queue
-	Overflows   int64  // at most this many connection attempts found the accept queue full
+	Overflows   int64  // upper bound on the connection attempts that found the accept queue full
 	Sources     []DescribeKernelResponseSource
 	Broker      *DescribeKernelResponseBroker // the broker's own counts; nil for a port of another program
 	// the listener's bound address in Java's notation; "" if only the port is known

@@ -26,7 +26,7 @@ type DescribeLimitsResponse struct {
 	ErrorCode      int16   // Kafka error code; 0: no error
 	ErrorMessage   *string // description of the error; nil without one
 	NodeID         int32   // ID of the responding broker
-	Time           int64   // response time on the broker's clock, in Unix milliseconds
+	Time           int64   // the broker's clock when it responded, in Unix milliseconds
 
 	Limits       []DescribeLimitsResponseLimit
 	Listeners    []DescribeLimitsResponseListener
@@ -99,7 +99,7 @@ type DescribeLimitsResponseListener struct {
 	ListenerName     string // listener name in upper case
 	SecurityProtocol string // the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	Port             int32  // listening port
-	TLS              bool   // whether its connections count towards max.ssl.connections
+	TLS              bool   // whether the listener's connections count towards max.ssl.connections
 	// Protected is true for the inter-broker listener of a broker that also has other listeners. Broker-wide limits do
 	// not block a protected listener.
 	Protected   bool
@@ -138,8 +138,8 @@ type DescribeLimitsResponseQueue struct {
 type DescribeLimitsResponseHeld struct {
 	Address     string // client address in Java's notation
 	Since       int64  // when the wait began, in Unix milliseconds
-	WaitsFor    string // name of the limit that it waits for; "" if it is about to be admitted
-	Scope       string // scope of that limit
+	WaitsFor    string // name of the limit that the socket waits for; "" if the socket is about to be admitted
+	Scope       string // scope of the limit in WaitsFor
 	DelayMillis int64  // delay from a rate limit, counted from Since; 0 if it only waits for a slot
 
 	UnknownTags kmsg.Tags
@@ -149,7 +149,7 @@ type DescribeLimitsResponseHeld struct {
 type DescribeLimitsResponseNext struct {
 	Outcome string // what would happen, such as "admitted"; see the Next constants
 	Limit   string // name of the limit that causes the outcome; "" if admitted
-	Scope   string // scope of that limit
+	Scope   string // scope of the limit in Limit
 	Millis  int64  // estimated delay from a rate limit; it grows with each new connection
 
 	UnknownTags kmsg.Tags
@@ -159,9 +159,9 @@ type DescribeLimitsResponseNext struct {
 // rate: the broker holds the socket for a while and then closes it.
 const (
 	NextAdmitted     = "admitted"
-	NextWaitsForSlot = "waits for a slot" // it waits, without a timeout, until a connection closes or a limit is raised
-	NextWaitsForRate = "waits for a rate" // it waits for Millis, and then for a slot if none is free
-	NextClosedAtOnce = "closed at once"   // it is accepted and closed immediately, before any byte is sent
+	NextWaitsForSlot = "waits for a slot" // waits, without a timeout, until a connection closes or a limit is raised
+	NextWaitsForRate = "waits for a rate" // waits for Millis, and then for a slot if none is free
+	NextClosedAtOnce = "closed at once"   // accepted and closed immediately, before any byte is sent
 	NextHeldThenShut = "held, then closed"
 )
 
@@ -178,7 +178,7 @@ type DescribeLimitsResponseAddress struct {
 	RateOwn    bool    // the address has its own quota instead of the default
 	InUseRate  float64 // current rate in connections/s; 0 if the address has no rate limit
 
-	Next DescribeLimitsResponseNext // what would happen to its next connection, if the listener has a free slot
+	Next DescribeLimitsResponseNext // the outcome for this address's next connection, if a slot is free
 
 	UnknownTags kmsg.Tags
 }

@@ -24,7 +24,7 @@ type DescribeMetadataResponse struct {
 	ErrorMessage   *string // description of the error; nil without one
 	NodeID         int32   // ID of the responding broker
 	ClusterID      string  // cluster ID
-	Time           int64   // response time on the broker's clock, in Unix milliseconds
+	Time           int64   // the broker's clock when it responded, in Unix milliseconds
 	Shared         bool    // true if brokers share the metadata log; false if it is private to this broker
 	Offset         int64   // offset of the next log entry to apply
 	End            int64   // end offset of the metadata log, as this broker last saw it
@@ -49,8 +49,8 @@ type DescribeMetadataResponseBroker struct {
 	Epoch       int64   // log offset of the broker's registration; -1 with a private log
 	Incarnation string  // identifies the broker's current process; "" with a private log
 	Rack        *string // broker.rack; nil without one
-	MinLevel    int16   // the lowest metadata.version that it supports
-	MaxLevel    int16   // the highest metadata.version that it supports
+	MinLevel    int16   // the lowest metadata.version that the broker supports
+	MaxLevel    int16   // the highest metadata.version that the broker supports
 	Fenced      bool    // the broker is not advertised to clients: it stopped or lost contact with the log
 	Listeners   []DescribeMetadataResponseListener
 

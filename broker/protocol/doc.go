@@ -78,8 +78,8 @@ func (k Keys) Names() map[int16]string {
 	}
 }
 
-// keyOr returns key, or defaultKey if key is 0. Zero can mean unset because it is the key of Produce, which no message
-// of this package can use.
+// keyOr returns key, or defaultKey if key is 0. Zero can mean unset, because API key 0 belongs to Produce and no
+// message of this package can use it.
 func keyOr(key, defaultKey int16) int16 {
 	if key == 0 {
 		return defaultKey

@@ -88,6 +88,8 @@ func fillFields(v reflect.Value, next *int) {
 	}
 }
 
+// diffMessages returns the differences between two messages, including their unexported fields, or "" if they are
+// equal.
 func diffMessages(a, b message) string {
 	return cmp.Diff(a, b, cmp.AllowUnexported(
 		ListClientConnectionsRequest{}, ListClientConnectionsResponse{}, DescribeConnectionsRequest{},
@@ -100,6 +102,7 @@ func diffMessages(a, b message) string {
 	))
 }
 
+// newEmptyMessage returns a zero message of the same type as m.
 func newEmptyMessage(m message) message {
 	return reflect.New(reflect.TypeOf(m).Elem()).Interface().(message)
 }
@@ -247,6 +250,7 @@ func TestEncodingOfBrokerlabMessagesIsStable(t *testing.T) {
 		"02"+"09"+hex.EncodeToString([]byte("map full"))+"0000000000000005"+"00"+"00")
 }
 
+// checkEncoding fails the test unless m encodes to want, which is in hexadecimal.
 func checkEncoding(t *testing.T, name string, m message, want string) {
 	t.Helper()
 	if got := hex.EncodeToString(m.AppendTo(nil)); got != want {
@@ -387,9 +391,9 @@ func FuzzReadFrom(f *testing.F) {
 		f.Add(uint8(i), m.AppendTo(nil))
 	}
 	const listResponseIndex = 1 // the index of ListClientConnectionsResponse in constructors
-	rows := similarRows(3).AppendTo(nil)
-	for n := range len(rows) + 1 {
-		f.Add(uint8(listResponseIndex), rows[:n])
+	encodedListing := similarRows(3).AppendTo(nil)
+	for n := range len(encodedListing) + 1 {
+		f.Add(uint8(listResponseIndex), encodedListing[:n])
 	}
 	f.Fuzz(func(t *testing.T, kind uint8, b []byte) {
 		m := constructors[int(kind)%len(constructors)]()

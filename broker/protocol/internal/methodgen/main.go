@@ -13,12 +13,12 @@ import (
 	"text/template"
 )
 
-const output = "methods_gen.go"
+const outputFile = "methods_gen.go"
 
 //go:embed methods.tmpl
-var methods string
+var methodsTemplate string
 
-// api names a request and response pair, and the constant of its default key.
+// api holds the name of an API and the name of the constant for its default key.
 type api struct{ Name, Key string }
 
 // Types returns the names of the API's request and response structs.
@@ -40,7 +40,7 @@ func apis() []api {
 }
 
 func main() {
-	check := flag.Bool("check", false, "fail if "+output+" is stale, and write nothing")
+	check := flag.Bool("check", false, "fail if "+outputFile+" is stale, and write nothing")
 	flag.Parse()
 	if err := run(*check); err != nil {
 		_, _ = os.Stderr.WriteString("methodgen: " + err.Error() + "\n")
@@ -48,21 +48,23 @@ func main() {
 	}
 }
 
-func run(check bool) error {
+// run generates the methods and writes them to outputFile. With checkOnly, it writes nothing, and returns an error if
+// the existing file differs.
+func run(checkOnly bool) error {
 	var raw bytes.Buffer
-	if err := template.Must(template.New(output).Parse(methods)).Execute(&raw, apis()); err != nil {
+	if err := template.Must(template.New(outputFile).Parse(methodsTemplate)).Execute(&raw, apis()); err != nil {
 		return err
 	}
 	source, err := format.Source(raw.Bytes())
 	if err != nil {
 		return err
 	}
-	if !check {
-		return os.WriteFile(output, source, 0o600)
+	if !checkOnly {
+		return os.WriteFile(outputFile, source, 0o600)
 	}
-	committed, err := os.ReadFile(output)
+	committed, err := os.ReadFile(outputFile)
 	if err == nil && !bytes.Equal(committed, source) {
-		return errors.New(output + " is stale: run go generate ./broker/protocol")
+		return errors.New(outputFile + " is stale: run go generate ./broker/protocol")
 	}
 	return err
 }
