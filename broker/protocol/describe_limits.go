@@ -178,7 +178,7 @@ type DescribeLimitsResponseAddress struct {
 	RateOwn    bool    // the address has its own quota instead of the default
 	InUseRate  float64 // current rate in connections/s; 0 if the address has no rate limit
 
-	Next DescribeLimitsResponseNext // the outcome for this address's next connection, if a slot is free
+	Next DescribeLimitsResponseNext // the outcome for this address's next connection, if the listener has room
 
 	UnknownTags kmsg.Tags
 }

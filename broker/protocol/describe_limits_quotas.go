@@ -14,7 +14,7 @@ const ThrottledByUpstream = "upstream"
 // DescribeLimitsResponseClientQuotas holds the quotas of users and client IDs, with their usage on one broker. Names
 // are truncated after 256 bytes.
 type DescribeLimitsResponseClientQuotas struct {
-	QuotaCount     int32 // total number of quotas; Quotas lists the 1,000 most used at most
+	QuotaCount     int32 // total number of quotas; Quotas lists up to 1,000, choosing the most used
 	Quotas         []DescribeLimitsResponseQuota
 	ThrottledCount int32 // number of matching throttled clients; Throttled lists up to 1,000, longest wait first
 	Throttled      []DescribeLimitsResponseThrottled
