@@ -154,8 +154,9 @@ func connectFD(fd int, to netip.AddrPort) error {
 	err := unix.Connect(fd, sockaddr(to))
 	if errors.Is(err, unix.EINTR) { // the kernel continues to connect; wait for the result
 		pollFDs := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}
+		const noTimeout = -1
 		for {
-			if _, err = unix.Poll(pollFDs, -1); !errors.Is(err, unix.EINTR) {
+			if _, err = unix.Poll(pollFDs, noTimeout); !errors.Is(err, unix.EINTR) {
 				break
 			}
 		}
@@ -223,7 +224,10 @@ func pollUntil[V any](tb testing.TB, description string, get func() V, ok func(V
 			tb.Logf("%s: last seen %+v", description, last)
 		}
 	}()
-	testenv.Eventually(tb, description, func() bool { last = get(); return ok(last) })
+	testenv.Eventually(tb, description, func() bool {
+		last = get()
+		return ok(last)
+	})
 	return last
 }
 
@@ -264,7 +268,9 @@ func expectNothingLost(tb testing.TB, c *Counter) {
 func waitForZeroCounts(tb testing.TB, c *Counter, ns *namespace, port uint16) {
 	tb.Helper()
 	waitForCounts(tb, c, ns, port, "all gauges return to zero", func(p Port) bool {
-		return p.Established == 0 && p.TLS == 0 && p.Plaintext == 0 && p.Undecided == 0 && p.Unknown == 0 &&
-			p.Gauge.Served == 0 && p.Gauge.ServedTLS == 0 && p.Gauge.ServedPlaintext == 0 && p.Opened+p.Seeded == p.Closed
+		noneEstablished := p.Established == 0 && p.TLS == 0 && p.Plaintext == 0 && p.Undecided == 0 && p.Unknown == 0
+		noneServed := p.Gauge.Served == 0 && p.Gauge.ServedTLS == 0 && p.Gauge.ServedPlaintext == 0
+		allClosed := p.Opened+p.Seeded == p.Closed
+		return noneEstablished && noneServed && allClosed
 	})
 }

@@ -100,7 +100,8 @@ func (c *Counter) readSources(wantOpens bool) ([]Source, error) {
 	err := forEachEntry(c.maps.Sources, func(key sockacctSourceKey, n int64) {
 		// Skip an entry whose count is zero (the address has no connections) or negative (Sweep is deleting the entry).
 		// Also skip the banks that hold the other kind of count.
-		if n > 0 && (key.Bank == opensBank) == wantOpens {
+		countsOpens := key.Bank == opensBank
+		if n > 0 && countsOpens == wantOpens {
 			counts[client{key.Port.listener(), key.Addr}] += n
 		}
 	})
@@ -137,7 +138,7 @@ func (c *Counter) Sweep() (int, error) {
 		// The program receives the key as a packet. The kernel strips an Ethernet header from the packet first, so the
 		// key is preceded by padding of that size.
 		const ethernetHeader = 14
-		var deletedByProgram uint32
+		var deletedByProgram uint32 // 1 if the program deleted the entry, and 0 otherwise
 		packet, err := binary.Append(make([]byte, ethernetHeader), binary.NativeEndian, key)
 		if err == nil {
 			deletedByProgram, err = c.progs.SweepSource.Run(&ebpf.RunOptions{Data: packet})
@@ -209,7 +210,8 @@ func (c *Counter) Sockets(inNetns func(func() error) error) ([]Socket, error) {
 // readSockets decodes the rows that the "list" iterator wrote to r. The rows' timestamps are relative to boot, the time
 // at which the monotonic clock was zero.
 func readSockets(r io.Reader, boot time.Time) ([]Socket, error) {
-	buffered := bufio.NewReaderSize(r, 1<<16)
+	const bufferBytes = 64 << 10
+	buffered := bufio.NewReaderSize(r, bufferBytes)
 	raw := make([]byte, binary.Size(sockacctConnRow{}))
 	var sockets []Socket
 	for {
@@ -331,8 +333,13 @@ func (c *Counter) findDifferences(netns uint64, inNetns func(func() error) error
 			return nil, err
 		}
 		unchanged := before.Opened == after.Opened && before.Closed == after.Closed && before.Seeded == after.Seeded
-		if listedCount := listed[listener]; unchanged && listedCount != after.Established {
-			differences[Drift{netns, after.Port, after.Established, listedCount, listener.Addr}] = true
+		listedCount := listed[listener]
+		if unchanged && listedCount != after.Established {
+			drift := Drift{
+				Netns: netns, Port: after.Port, Addr: listener.Addr,
+				Established: after.Established, Listed: listedCount,
+			}
+			differences[drift] = true
 		}
 	}
 	return differences, nil
@@ -350,7 +357,7 @@ func forEachEntry[K, V any](m *ebpf.Map, visit func(K, V)) error {
 			visit(keys[i], values[i])
 		}
 		switch {
-		case errors.Is(err, ebpf.ErrKeyNotExist):
+		case errors.Is(err, ebpf.ErrKeyNotExist): // this was the last batch
 			return nil
 		case errors.Is(err, unix.ENOSPC): // one hash bucket has more entries than the batch can hold
 			size *= 2

@@ -114,8 +114,8 @@ func Load(o Options) (*Counter, error) {
 			err = fmt.Errorf("the cgroup already has the kernel's maximum number of programs: %w", err)
 		}
 		if err != nil {
-			return nil, errors.Join(fmt.Errorf("attach the program for %s to cgroup %s: %w",
-				p.name, o.Cgroup, err), c.Close())
+			err = fmt.Errorf("attach the program for %s to cgroup %s: %w", p.name, o.Cgroup, err)
+			return nil, errors.Join(err, c.Close())
 		}
 		c.links = append(c.links, l)
 	}
@@ -157,8 +157,10 @@ func (c *Counter) load(spec *ebpf.CollectionSpec, o Options) error {
 		sockacctMapLost:  c.maps.Lost, sockacctMapPorts: c.maps.Ports, sockacctMapSources: c.maps.Sources,
 	}}
 	// Try to load all programs together first, because each load reads the kernel's BTF again.
-	if !o.NoSeeding && !o.NoListing && spec.LoadAndAssign(&c.progs, &sharedMaps) == nil {
-		return nil
+	if !o.NoSeeding && !o.NoListing {
+		if err := spec.LoadAndAssign(&c.progs, &sharedMaps); err == nil {
+			return nil
+		}
 	}
 	var required struct {
 		OnEgress    *ebpf.Program `ebpf:"on_egress"`
@@ -206,7 +208,9 @@ func (c *Counter) Close() error {
 	} {
 		errs = append(errs, p.Close())
 	}
-	for _, m := range []*ebpf.Map{c.maps.Conns, c.maps.Early, c.maps.Groups, c.maps.Hints, c.maps.Lost, c.maps.Ports, c.maps.Sources} {
+	for _, m := range []*ebpf.Map{
+		c.maps.Conns, c.maps.Early, c.maps.Groups, c.maps.Hints, c.maps.Lost, c.maps.Ports, c.maps.Sources,
+	} {
 		errs = append(errs, m.Close())
 	}
 	return errors.Join(errs...)
@@ -269,10 +273,13 @@ func (c *Counter) WatchListener(l Listener, group uint32) error {
 	}
 	key := l.key()
 	// The programs look a port up only if its hint is set. The index must match has_hint in sockacct.h.
-	if err := c.maps.Hints.Put((uint32(l.Port)*2+uint32(key.ByListener))%c.maps.Hints.MaxEntries(), uint32(1)); err != nil {
+	hintIndex := (uint32(l.Port)*2 + uint32(key.ByListener)) % c.maps.Hints.MaxEntries()
+	const hintSet = uint32(1)
+	if err := c.maps.Hints.Put(hintIndex, hintSet); err != nil {
 		return fmt.Errorf("watch port %d: %w", l.Port, err)
 	}
-	if err := insertIfAbsent(c.maps.Ports, key, sockacctPortCount{Group: group, Recorded: c.countOpens}); err != nil {
+	initial := sockacctPortCount{Group: group, Recorded: c.countOpens} // Recorded enables the counts of Counter.Opens
+	if err := insertIfAbsent(c.maps.Ports, key, initial); err != nil {
 		return fmt.Errorf("watch port %d: %w", l.Port, err)
 	}
 	return nil
@@ -353,7 +360,7 @@ func (c *Counter) ResetListenerMarks(l Listener) error {
 	if err != nil {
 		return fmt.Errorf("reset high-water marks of port %d: %w", l.Port, err)
 	}
-	if exitCode != 0 {
+	if exitCode != 0 { // the program did not find the listener
 		return fmt.Errorf("reset high-water marks of port %d: %w", l.Port, ErrNotWatched)
 	}
 	return nil

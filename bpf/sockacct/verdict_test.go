@@ -55,7 +55,8 @@ func splitIntoBytes(b []byte) [][]byte {
 // connectWithDeferredACK connects, but delays the handshake's final ACK until the client has data to send with it.
 func connectWithDeferredACK(t *testing.T, fd int, to netip.AddrPort) {
 	t.Helper()
-	if err := unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_DEFER_ACCEPT, 5); err != nil {
+	const deferSeconds = 5
+	if err := unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_DEFER_ACCEPT, deferSeconds); err != nil {
 		t.Fatal(err)
 	}
 	if err := connectFD(fd, to); err != nil {
@@ -136,9 +137,14 @@ func (tc *firstBytesCase) run(t *testing.T, c *Counter, ns *namespace, listenAdd
 	t.Helper()
 	l, port := ns.listen(t, listenAddress)
 	if raw, err := l.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_FASTOPEN, 16) })
+		// Enable TCP Fast Open, for the cases that send data in the SYN.
+		const fastOpenQueueLength = 16
+		_ = raw.Control(func(fd uintptr) {
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_FASTOPEN, fastOpenQueueLength)
+		})
 	}
-	watch(t, c, ns, port, 0)
+	const noGroup = 0
+	watch(t, c, ns, port, noGroup)
 	fd, err := ns.socket(targetForPort(port))
 	if err != nil {
 		t.Fatal(err)
@@ -177,12 +183,12 @@ func (tc *firstBytesCase) run(t *testing.T, c *Counter, ns *namespace, listenAdd
 // with the start of a TLS ClientHello.
 func expectedVerdict(b []byte) Verdict {
 	for i, matchesHello := range []func(byte) bool{
-		func(b byte) bool { return b == 0x16 },
-		func(b byte) bool { return b == 3 },
-		func(b byte) bool { return b <= 4 },
-		func(b byte) bool { return b <= 0x40 },
-		func(byte) bool { return true },
-		func(b byte) bool { return b == 1 },
+		func(b byte) bool { return b == 0x16 }, // content type: handshake
+		func(b byte) bool { return b == 3 },    // major version
+		func(b byte) bool { return b <= 4 },    // minor version
+		func(b byte) bool { return b <= 0x40 }, // record length, high byte
+		func(byte) bool { return true },        // record length, low byte
+		func(b byte) bool { return b == 1 },    // handshake type: ClientHello
 	} {
 		switch {
 		case i == len(b):
