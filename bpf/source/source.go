@@ -89,7 +89,9 @@ func (c *Clients) add(client int, address netip.Addr) error {
 	var stat unix.Stat_t
 	err := os.Mkdir(dir, 0o700)
 	if err == nil {
-		err = errors.Join(os.WriteFile(filepath.Join(dir, "cgroup.type"), []byte("threaded"), 0), unix.Stat(dir, &stat))
+		writeErr := os.WriteFile(filepath.Join(dir, "cgroup.type"), []byte("threaded"), 0)
+		statErr := unix.Stat(dir, &stat)
+		err = errors.Join(writeErr, statErr)
 	}
 	if err != nil {
 		return fmt.Errorf("create a threaded cgroup: %w", err)
@@ -100,8 +102,8 @@ func (c *Clients) add(client int, address netip.Addr) error {
 
 // Join moves a thread into a client's cgroup. The thread's process must be in the cgroup that was passed to [Attach].
 func (c *Clients) Join(client, thread int) error {
-	return os.WriteFile(filepath.Join(c.cgroup, strconv.Itoa(client), "cgroup.threads"),
-		[]byte(strconv.Itoa(thread)), 0)
+	threadsFile := filepath.Join(c.cgroup, strconv.Itoa(client), "cgroup.threads")
+	return os.WriteFile(threadsFile, []byte(strconv.Itoa(thread)), 0)
 }
 
 // Counts returns the count of each client.
