@@ -48,7 +48,8 @@ func (c ACLClient) Create(ctx context.Context, acls ...acl.Binding) (refused []e
 		creation.ResourceType, creation.ResourceName = kmsg.ACLResourceType(b.Type), b.Name
 		creation.ResourcePatternType = kmsg.ACLResourcePatternType(b.Kind)
 		creation.Principal, creation.Host = b.Principal, b.Host
-		creation.Operation, creation.PermissionType = kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
+		creation.Operation = kmsg.ACLOperation(b.Operation)
+		creation.PermissionType = kmsg.ACLPermissionType(b.Permission)
 		req.Creations = append(req.Creations, creation)
 	}
 	resp, err := req.RequestWith(ctx, c.requestor)
@@ -69,7 +70,8 @@ func (c ACLClient) Create(ctx context.Context, acls ...acl.Binding) (refused []e
 // needs DESCRIBE on the cluster.
 func (c ACLClient) Describe(ctx context.Context, f acl.Filter) ([]acl.Binding, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourceName, req.ResourcePatternType = kmsg.ACLResourceType(f.Type), f.Name, kmsg.ACLResourcePatternType(f.Kind)
+	req.ResourceType, req.ResourceName = kmsg.ACLResourceType(f.Type), f.Name
+	req.ResourcePatternType = kmsg.ACLResourcePatternType(f.Kind)
 	req.Principal, req.Host = f.Principal, f.Host
 	req.Operation, req.PermissionType = kmsg.ACLOperation(f.Operation), kmsg.ACLPermissionType(f.Permission)
 	resp, err := req.RequestWith(ctx, c.requestor)
@@ -99,7 +101,8 @@ func (c ACLClient) Delete(ctx context.Context, filters ...acl.Filter) (deleted [
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, f := range filters {
 		filter := kmsg.NewDeleteACLsRequestFilter()
-		filter.ResourceType, filter.ResourceName, filter.ResourcePatternType = kmsg.ACLResourceType(f.Type), f.Name, kmsg.ACLResourcePatternType(f.Kind)
+		filter.ResourceType, filter.ResourceName = kmsg.ACLResourceType(f.Type), f.Name
+		filter.ResourcePatternType = kmsg.ACLResourcePatternType(f.Kind)
 		filter.Principal, filter.Host = f.Principal, f.Host
 		filter.Operation, filter.PermissionType = kmsg.ACLOperation(f.Operation), kmsg.ACLPermissionType(f.Permission)
 		req.Filters = append(req.Filters, filter)
@@ -112,7 +115,7 @@ func (c ACLClient) Delete(ctx context.Context, filters ...acl.Filter) (deleted [
 		return nil, fmt.Errorf("the DeleteAcls response has %d results for %d filters", len(resp.Results), len(filters))
 	}
 	for _, result := range resp.Results {
-		err = cmp.Or(err, newACLError(result.ErrorCode, result.ErrorMessage))
+		err = cmp.Or(err, newACLError(result.ErrorCode, result.ErrorMessage)) // keeps the first error
 		for i := range result.MatchingACLs {
 			match := &result.MatchingACLs[i]
 			err = cmp.Or(err, newACLError(match.ErrorCode, match.ErrorMessage))

@@ -170,7 +170,8 @@ func (c *Client) describeConnectionPages(
 	req.SetKey(c.keys.DescribeConnections)
 	req.PrincipalFilter, req.AddressFilter, req.ListenerFilter = f.Principal, f.Address, f.Listener
 	req.ProtocolFilter, req.SoftwareFilter = f.Protocol, f.Software
-	req.Kernel, req.PageSize = f.Kernel, f.PageSize
+	req.Kernel = f.Kernel
+	req.PageSize = f.PageSize
 	var pages []*protocol.DescribeConnectionsResponse
 	for {
 		resp, err := sendIfOffered[*protocol.DescribeConnectionsResponse](ctx, c, b, req)
@@ -201,10 +202,11 @@ type KernelFilter struct {
 // DescribeKernel returns, for each broker, the kernel's connection counts and the broker's own. The responses are
 // sorted by node ID, and errors are as for [Client.ListClientConnections].
 func (c *Client) DescribeKernel(ctx context.Context, f KernelFilter) ([]*protocol.DescribeKernelResponse, error) {
-	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeKernelResponse, error) {
+	call := func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeKernelResponse, error) {
 		req := protocol.NewPtrDescribeKernelRequest()
 		req.SetKey(c.keys.DescribeKernel)
-		req.ListenerFilter, req.Sources = f.Listener, f.Sources
+		req.ListenerFilter = f.Listener
+		req.Sources = f.Sources
 		resp, err := sendIfOffered[*protocol.DescribeKernelResponse](ctx, c, b, req)
 		if err != nil {
 			return nil, err
@@ -213,7 +215,8 @@ func (c *Client) DescribeKernel(ctx context.Context, f KernelFilter) ([]*protoco
 			return nil, err
 		}
 		return []*protocol.DescribeKernelResponse{resp}, nil
-	})
+	}
+	return fanOut(ctx, c, f.Nodes, call)
 }
 
 func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }

@@ -26,7 +26,7 @@ type ClientConfigsFilter struct {
 func (c *Client) DescribeClientConfigs(
 	ctx context.Context, f ClientConfigsFilter,
 ) ([]*protocol.DescribeClientConfigsResponse, error) {
-	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeClientConfigsResponse, error) {
+	call := func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeClientConfigsResponse, error) {
 		var merged *protocol.DescribeClientConfigsResponse
 		for afterID := int64(0); ; afterID = merged.NextID {
 			req := protocol.NewPtrDescribeClientConfigsRequest()
@@ -51,5 +51,6 @@ func (c *Client) DescribeClientConfigs(
 				return []*protocol.DescribeClientConfigsResponse{merged}, nil
 			}
 		}
-	})
+	}
+	return fanOut(ctx, c, f.Nodes, call)
 }

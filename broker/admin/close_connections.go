@@ -31,7 +31,7 @@ type CloseFilter struct {
 //
 // The call needs ALTER on the cluster, even for a dry run. The broker logs which principal closed which connections.
 func (c *Client) CloseConnections(ctx context.Context, f CloseFilter) ([]*protocol.CloseConnectionsResponse, error) {
-	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.CloseConnectionsResponse, error) {
+	call := func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.CloseConnectionsResponse, error) {
 		req := protocol.NewPtrCloseConnectionsRequest()
 		req.SetKey(c.keys.CloseConnections)
 		req.PrincipalFilter, req.AddressFilter, req.ListenerFilter = f.Principal, f.Address, f.Listener
@@ -48,5 +48,6 @@ func (c *Client) CloseConnections(ctx context.Context, f CloseFilter) ([]*protoc
 			return nil, err
 		}
 		return []*protocol.CloseConnectionsResponse{resp}, nil
-	})
+	}
+	return fanOut(ctx, c, f.Nodes, call)
 }

@@ -17,7 +17,7 @@ type MetadataFilter struct {
 // DescribeMetadata returns each broker's metadata status and the brokers that it knows, sorted by node ID. Errors are
 // as for [Client.ListClientConnections]. The call needs DESCRIBE on the cluster.
 func (c *Client) DescribeMetadata(ctx context.Context, f MetadataFilter) ([]*protocol.DescribeMetadataResponse, error) {
-	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeMetadataResponse, error) {
+	call := func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeMetadataResponse, error) {
 		req := protocol.NewPtrDescribeMetadataRequest()
 		req.SetKey(c.keys.DescribeMetadata)
 		req.WithHash = f.Hash
@@ -29,5 +29,6 @@ func (c *Client) DescribeMetadata(ctx context.Context, f MetadataFilter) ([]*pro
 			return nil, err
 		}
 		return []*protocol.DescribeMetadataResponse{resp}, nil
-	})
+	}
+	return fanOut(ctx, c, f.Nodes, call)
 }

@@ -55,7 +55,8 @@ func fanOut[T any](
 		})
 	}
 	wg.Wait()
-	failed := BrokerErrors(errors.Join(slices.Concat(errs, missing)...))
+	allErrs := slices.Concat(errs, missing)
+	failed := BrokerErrors(errors.Join(allErrs...))
 	slices.SortStableFunc(failed, func(a, b *BrokerError) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	sortedErrs := make([]error, len(failed))
 	for i := range failed {
@@ -223,7 +224,7 @@ func responseError(code int16, message *string) error {
 // of a connection's latest ApiVersions request, so this package must send the same ones.
 func (c *Client) softwareNameAndVersion() (name, version string) {
 	values := c.cl.OptValues(kgo.SoftwareNameAndVersion)
-	if len(values) == 2 {
+	if len(values) == 2 { // the option's two arguments
 		name, _ = values[0].(string)
 		version, _ = values[1].(string)
 	}

@@ -57,8 +57,8 @@ func (c *Client) fetchMetadataVersion(ctx context.Context, b *kgo.Broker, node i
 	}
 	const firstVersionWithFeatures = 3
 	for _, api := range resp.ApiKeys {
-		if api.ApiKey == int16(kmsg.ApiVersions) && api.MaxVersion >= firstVersionWithFeatures &&
-			resp.Version < firstVersionWithFeatures {
+		canReportFeatures := api.ApiKey == int16(kmsg.ApiVersions) && api.MaxVersion >= firstVersionWithFeatures
+		if canReportFeatures && resp.Version < firstVersionWithFeatures {
 			return levels, fmt.Errorf("the client is limited to ApiVersions v%d, which reports no features", resp.Version)
 		}
 	}

@@ -109,17 +109,18 @@ func (r *propertyReader) translateLibrdkafkaStores(usesTLS bool) {
 // certificates that OpenSSL would use from that directory. An empty result is an error.
 func readPEM(path string) (string, error) {
 	entries, err := os.ReadDir(path)
-	if err != nil {
+	if err != nil { // not a readable directory, so read it as a file
 		content, readErr := javaprops.ReadFile(path)
 		if readErr == nil && len(content) == 0 {
 			readErr = fmt.Errorf("%s is empty", path)
 		}
 		return string(content), readErr
 	}
+	hashedName := strings.Repeat("[0-9a-f]", 8) + ".[0-9]*" // such as 5ed36f99.0
 	var certificates strings.Builder
 	for _, e := range entries {
 		// OpenSSL trusts only the files that are named by their subject's hash.
-		if hashed, _ := filepath.Match(strings.Repeat("[0-9a-f]", 8)+".[0-9]*", e.Name()); hashed {
+		if hashed, _ := filepath.Match(hashedName, e.Name()); hashed {
 			if content, err := javaprops.ReadFile(filepath.Join(path, e.Name())); err == nil {
 				certificates.WriteString(string(content) + "\n")
 			}

@@ -21,10 +21,11 @@ type LimitsFilter struct {
 // what would happen to the next connection. The responses are sorted by node ID, and errors are as for
 // [Client.ListClientConnections]. The call needs DESCRIBE on the cluster.
 func (c *Client) DescribeLimits(ctx context.Context, f LimitsFilter) ([]*protocol.DescribeLimitsResponse, error) {
-	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeLimitsResponse, error) {
+	call := func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeLimitsResponse, error) {
 		req := protocol.NewPtrDescribeLimitsRequest()
 		req.SetKey(c.keys.DescribeLimits)
-		req.ListenerFilter, req.AddressFilter, req.AddressLimit = f.Listener, f.Address, f.Addresses
+		req.ListenerFilter, req.AddressFilter = f.Listener, f.Address
+		req.AddressLimit = f.Addresses
 		resp, err := sendIfOffered[*protocol.DescribeLimitsResponse](ctx, c, b, req)
 		if err != nil {
 			return nil, err
@@ -33,5 +34,6 @@ func (c *Client) DescribeLimits(ctx context.Context, f LimitsFilter) ([]*protoco
 			return nil, err
 		}
 		return []*protocol.DescribeLimitsResponse{resp}, nil
-	})
+	}
+	return fanOut(ctx, c, f.Nodes, call)
 }

@@ -18,7 +18,11 @@ import (
 func dialMixedCluster(t *testing.T, key int16, handle func(node int32, req kmsg.Request) kmsg.Response) *admin.Client {
 	t.Helper()
 	newBroker := func(node int32) *admintest.Broker {
-		return &admintest.Broker{NodeID: node, Keys: []int16{key}, Handle: func(req kmsg.Request) kmsg.Response { return handle(node, req) }}
+		return &admintest.Broker{
+			NodeID: node,
+			Keys:   []int16{key},
+			Handle: func(req kmsg.Request) kmsg.Response { return handle(node, req) },
+		}
 	}
 	return dial(t, admintest.Start(t, newBroker(2), newBroker(1), &admintest.Broker{NodeID: 3}))
 }

@@ -27,9 +27,10 @@ type listResponse struct {
 
 // ReadFrom decodes the connections in src into r.rows, and sets the broker's node ID in each row.
 func (r *listResponse) ReadFrom(src []byte) (err error) {
-	r.rows, err = protocol.ReadRows(r.ListClientConnectionsResponse, src, func(c *ClientConnection) *protocol.ListClientConnectionsResponseConnection {
+	initRow := func(c *ClientConnection) *protocol.ListClientConnectionsResponseConnection {
 		c.NodeID = r.node
 		return &c.ListClientConnectionsResponseConnection
-	})
+	}
+	r.rows, err = protocol.ReadRows(r.ListClientConnectionsResponse, src, initRow)
 	return err
 }

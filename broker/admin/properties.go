@@ -110,7 +110,9 @@ func newFileReader(path string, file *serverconfig.File) *propertyReader {
 		r.warnings = append(r.warnings, p.Key+": "+p.Err.Error())
 	}
 	r.props, r.resolved = resolved.Values, resolved
-	r.jaas = cmp.Or(sasl.OpenJAASFile(os.Getenv("KAFKA_OPTS"), ""), sasl.OpenJAASFile(file.JavaOptions, ""))
+	jaasFromEnv := sasl.OpenJAASFile(os.Getenv("KAFKA_OPTS"), "")
+	jaasFromFile := sasl.OpenJAASFile(file.JavaOptions, "")
+	r.jaas = cmp.Or(jaasFromEnv, jaasFromFile)
 	return r
 }
 
@@ -165,8 +167,9 @@ func (r *propertyReader) buildConfig() (*ClientConfig, error) {
 	c.RequestTimeout = r.readMillis("request.timeout.ms", 30*time.Second)
 	c.CallTimeout = r.readMillis("default.api.timeout.ms", time.Minute)
 	// Clamp the timeout to the range that kgo accepts.
-	c.Options = append(c.Options,
-		kgo.RequestTimeoutOverhead(min(max(c.RequestTimeout, 100*time.Millisecond), 15*time.Minute)))
+	const minTimeout, maxTimeout = 100 * time.Millisecond, 15 * time.Minute
+	clampedTimeout := min(max(c.RequestTimeout, minTimeout), maxTimeout)
+	c.Options = append(c.Options, kgo.RequestTimeoutOverhead(clampedTimeout))
 	if dialTimeout := r.readMillis("socket.connection.setup.timeout.ms", 10*time.Second); dialTimeout > 0 {
 		c.Options = append(c.Options, kgo.DialTimeout(dialTimeout))
 	}
@@ -200,8 +203,9 @@ func (r *propertyReader) buildConfig() (*ClientConfig, error) {
 // addProblem records an error for a key. If the key was translated from librdkafka, the error names the original key.
 // Values that came from config providers are hidden in the text.
 func (r *propertyReader) addProblem(key, text string) {
+	key = cmp.Or(r.originalKeys[key], key)
 	// The messages about sasl.jaas.config are already free of secrets, so nothing is hidden in them.
-	if key = cmp.Or(r.originalKeys[key], key); key != "sasl.jaas.config" {
+	if key != "sasl.jaas.config" {
 		text = r.resolved.Hide(key, text)
 	}
 	r.problems = append(r.problems, &PropertyError{Key: key, Err: errors.New(text)})
@@ -341,9 +345,9 @@ func (r *propertyReader) checkUnusedKeys(protocol string) []string {
 	supportedKeys := slices.Sorted(maps.Keys(r.usedKeys))
 	var warnings []string
 	for _, key := range slices.Sorted(maps.Keys(r.props)) {
+		isKnown := r.usedKeys[key] || slices.Contains(ignoredKeys(), key) || strings.HasPrefix(key, "config.providers")
 		// A key that is not printable is a separator line, or may be part of a secret.
-		if r.usedKeys[key] || slices.Contains(ignoredKeys(), key) || strings.HasPrefix(key, "config.providers") ||
-			!javaprops.Printable(key) {
+		if isKnown || !javaprops.Printable(key) {
 			continue
 		}
 		hint := ""

@@ -69,16 +69,26 @@ func (c *Client) LastCluster() (id string, brokers []int32) {
 	for _, b := range resp.Brokers {
 		brokers = append(brokers, b.NodeID)
 	}
-	return *cmp.Or(resp.ClusterID, new(string)), brokers
+	if resp.ClusterID != nil {
+		id = *resp.ClusterID
+	}
+	return id, brokers
 }
 
 // hasSameBrokers reports whether the cluster still has the same brokers at the same addresses.
 func (s *seedBroker) hasSameBrokers(brokers []kmsg.MetadataResponseBroker) bool {
-	return len(brokers) == len(s.brokers) && !slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool {
-		return !slices.ContainsFunc(s.brokers, func(old kmsg.MetadataResponseBroker) bool {
+	if len(brokers) != len(s.brokers) {
+		return false
+	}
+	for _, b := range brokers {
+		isUnchanged := slices.ContainsFunc(s.brokers, func(old kmsg.MetadataResponseBroker) bool {
 			return old.NodeID == b.NodeID && old.Host == b.Host && old.Port == b.Port
 		})
-	})
+		if !isUnchanged {
+			return false
+		}
+	}
+	return true
 }
 
 // broker returns the kgo broker through which to reach a node: the reused bootstrap connection if it leads to that

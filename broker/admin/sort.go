@@ -12,7 +12,8 @@ import (
 func sortByID[T any](rows []T, id func(*T) string) {
 	keys, ids := make([]sortKey, len(rows)), make([]string, len(rows))
 	for i := range rows {
-		keys[i], ids[i] = sortKey(i), id(&rows[i])
+		keys[i] = sortKey(i)
+		ids[i] = id(&rows[i])
 	}
 	sortKeys(keys, ids, 0)
 	// The row that belongs at index i is now at keys[i].row(). Move the rows in place, one cycle of that permutation at
@@ -51,17 +52,22 @@ func sortKeys(keys []sortKey, ids []string, offset int) {
 	if len(keys) < 2 {
 		return
 	}
-	suffix := func(k sortKey) string { s := ids[k.row()]; return s[min(offset, len(s)):] }
+	suffix := func(k sortKey) string {
+		id := ids[k.row()]
+		return id[min(offset, len(id)):]
+	}
 	commonPrefix := suffix(keys[0])
 	for _, k := range keys {
-		for s := suffix(k); !strings.HasPrefix(s, commonPrefix); {
+		s := suffix(k)
+		for !strings.HasPrefix(s, commonPrefix) {
 			commonPrefix = commonPrefix[:len(commonPrefix)-1]
 		}
 	}
 	for i, k := range keys {
 		var chunk [keyBytes]byte
 		copy(chunk[:], suffix(k)[len(commonPrefix):])
-		keys[i] = sortKey(binary.BigEndian.Uint32(chunk[:]))<<rowBits | sortKey(k.row())
+		idBytes := binary.BigEndian.Uint32(chunk[:])
+		keys[i] = sortKey(idBytes)<<rowBits | sortKey(k.row())
 	}
 	slices.Sort(keys)
 	// These four bytes separated none of the keys: the IDs are equal, or differ in zero bytes that look like the

@@ -24,11 +24,12 @@ type TimelineFilter struct {
 func (c *Client) DescribeConnectionTimeline(
 	ctx context.Context, f TimelineFilter,
 ) ([]*protocol.DescribeConnectionTimelineResponse, error) {
-	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeConnectionTimelineResponse, error) {
+	call := func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeConnectionTimelineResponse, error) {
 		req := protocol.NewPtrDescribeConnectionTimelineRequest()
 		req.SetKey(c.keys.DescribeTimeline)
 		req.ConnectionID, req.AddressFilter, req.ClientPort = f.ID, f.Address, f.Port
-		req.ListenerFilter, req.Most = f.Listener, f.Most
+		req.ListenerFilter = f.Listener
+		req.Most = f.Most // the maximum number of connections
 		resp, err := sendIfOffered[*protocol.DescribeConnectionTimelineResponse](ctx, c, b, req)
 		if err != nil {
 			return nil, err
@@ -37,5 +38,6 @@ func (c *Client) DescribeConnectionTimeline(
 			return nil, err
 		}
 		return []*protocol.DescribeConnectionTimelineResponse{resp}, nil
-	})
+	}
+	return fanOut(ctx, c, f.Nodes, call)
 }

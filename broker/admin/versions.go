@@ -14,7 +14,7 @@ func Versions(keys ...protocol.Keys) kgo.Opt {
 	if len(keys) == 0 {
 		keys = []protocol.Keys{protocol.DefaultKeys()}
 	}
-	for _, k := range keys {
+	for _, k := range keys { // each of these APIs has only version 0
 		versions.SetMaxKeyVersion(k.ListClientConnections, 0)
 		versions.SetMaxKeyVersion(k.DescribeConnections, 0)
 		versions.SetMaxKeyVersion(k.DescribeKernel, 0)

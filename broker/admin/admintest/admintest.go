@@ -110,7 +110,10 @@ func (c *Cluster) accept(b *Broker, l net.Listener) {
 				c.mu.Unlock()
 				_ = conn.Close() // stop may have closed it already
 			}()
-			for c.serveOne(b, conn) == nil {
+			for {
+				if err := c.serveOne(b, conn); err != nil {
+					return
+				}
 			}
 		})
 	}
@@ -148,12 +151,13 @@ func (c *Cluster) serveOne(b *Broker, conn net.Conn) error {
 		return errNoResponse
 	}
 	resp.SetVersion(version)
-	respFrame := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(correlationID))
+	respFrame := make([]byte, len(sizePrefix)) // the size is filled in below
+	respFrame = binary.BigEndian.AppendUint32(respFrame, uint32(correlationID))
 	if resp.IsFlexible() && key != int16(kmsg.ApiVersions) {
 		respFrame = append(respFrame, 0) // a flexible header ends with its number of tagged fields
 	}
 	respFrame = resp.AppendTo(respFrame)
-	binary.BigEndian.PutUint32(respFrame, uint32(len(respFrame)-4))
+	binary.BigEndian.PutUint32(respFrame, uint32(len(respFrame)-len(sizePrefix)))
 	_, err := conn.Write(respFrame)
 	return err
 }
@@ -190,8 +194,11 @@ func (c *Cluster) respond(b *Broker, req kmsg.Request) kmsg.Response {
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
 		resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
-		resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: 18, MaxVersion: 4}, {ApiKey: 3, MaxVersion: 12}}
-		identity.Mark(resp)
+		resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{
+			{ApiKey: int16(kmsg.ApiVersions), MaxVersion: 4},
+			{ApiKey: int16(kmsg.Metadata), MaxVersion: 12},
+		}
+		identity.Mark(resp) // identifies the broker as a brokerlab broker
 		for _, k := range b.Keys {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: k})
 		}

@@ -11,7 +11,9 @@ import (
 // caller enables it. Real returns when the broker is ready, and shuts it down when the test ends.
 func Real(tb testing.TB, properties []string, options ...broker.Option) *broker.Broker {
 	tb.Helper()
-	cfg, err := broker.LoadConfig("", append([]string{"node.id=1", "kernel.accounting=off"}, properties...), true)
+	overrides := append([]string{"node.id=1", "kernel.accounting=off"}, properties...)
+	const noFile, strict = "", true
+	cfg, err := broker.LoadConfig(noFile, overrides, strict)
 	if err != nil {
 		tb.Fatal(err)
 	}
