@@ -21,11 +21,11 @@ func Printable(s string) string {
 	for i, r := range s {
 		switch {
 		case r == utf8.RuneError && !strings.HasPrefix(s[i:], string(utf8.RuneError)):
-			// An invalid byte. Adding 0x100 and dropping the first digit pads it to two hexadecimal digits.
-			b.WriteString(`\x` + strconv.FormatUint(uint64(s[i])|0x100, 16)[1:])
+			// An invalid byte. It is at least 0x80, so it always has two hexadecimal digits.
+			b.WriteString(`\x` + strconv.FormatUint(uint64(s[i]), 16))
 		case needsEscape(r):
 			quoted := strconv.QuoteToASCII(string(r))
-			b.WriteString(quoted[1 : len(quoted)-1])
+			b.WriteString(quoted[1 : len(quoted)-1]) // without the quotes
 		default:
 			b.WriteRune(r)
 		}
@@ -45,5 +45,6 @@ func isPrintableASCII(s string) bool {
 
 // needsEscape reports whether r is a non-graphic character, or a line or paragraph separator.
 func needsEscape(r rune) bool {
-	return r != utf8.RuneError && !unicode.IsGraphic(r) || unicode.In(r, unicode.Zl, unicode.Zp)
+	isNonGraphic := r != utf8.RuneError && !unicode.IsGraphic(r)
+	return isNonGraphic || unicode.In(r, unicode.Zl, unicode.Zp)
 }

@@ -32,7 +32,9 @@ var registered = struct { //nolint:gochecknoglobals // policies are registered b
 func Register(name string, newPolicy func() Policy) {
 	registered.Lock()
 	defer registered.Unlock()
-	if _, taken := registered.byName[name]; taken || name == "" || slices.Contains(Own(), name) || newPolicy == nil {
+	_, isTaken := registered.byName[name]
+	isBuiltin := slices.Contains(Own(), name)
+	if isTaken || isBuiltin || name == "" || newPolicy == nil {
 		panic(fmt.Sprintf("configpush: Register(%q): the name is empty or taken, or the function is nil", name))
 	}
 	registered.byName[name] = newPolicy

@@ -105,7 +105,8 @@ func (c *checker) checkDurability() {
 	if c.hasValue("check.crcs", "false") {
 		c.addFinding("check.crcs", "true", "records corrupted in transit or on disk reach the application")
 	}
-	if n, ok := c.intValue("transaction.timeout.ms"); ok && n > 900_000 {
+	const brokerMaxTimeoutMillis = 900_000
+	if n, ok := c.intValue("transaction.timeout.ms"); ok && n > brokerMaxTimeoutMillis {
 		c.addFinding("transaction.timeout.ms", "60000",
 			"exceeds the brokers' default transaction.max.timeout.ms of 900000: unless that was raised, the producer does not start")
 	}
@@ -165,12 +166,14 @@ func (c *checker) checkPolling() {
 	if !ok || !hasRecords || maxRecords <= 0 || intervalMillis <= 0 {
 		return
 	}
-	perRecord := time.Duration(min(intervalMillis, math.MaxInt32)) * time.Millisecond / time.Duration(maxRecords)
+	interval := time.Duration(min(intervalMillis, math.MaxInt32)) * time.Millisecond // capped to avoid an overflow
+	perRecord := interval / time.Duration(maxRecords)
 	const minPerRecord = 20 * time.Millisecond
 	switch {
 	case c.options.Processing > perRecord:
 		c.addFinding(intervalKey, "300000",
-			"%d records at %v each take longer: the consumer is removed from its group, and its records are delivered again", maxRecords, c.options.Processing)
+			"%d records at %v each take longer: the consumer is removed from its group, and its records are delivered again",
+			maxRecords, c.options.Processing)
 	case c.options.Processing == 0 && perRecord < minPerRecord:
 		c.addFinding(intervalKey, "300000",
 			"leaves %v per record (max.poll.records is %d): a slower consumer is removed from its group",

@@ -49,8 +49,11 @@ func (p *Policy) Process(ctx context.Context, push *configpush.Push) error {
 		slog.String("connection", push.ConnectionID),
 	}
 	p.log.LogAttrs(ctx, slog.LevelInfo, "a client pushed its configuration", append(clientAttrs,
-		slog.Int("configs", len(push.Entries)), slog.Int("not_default", nonDefault), slog.Int("redacted",
-			redacted), slog.Int("bytes", push.Bytes))...)
+		slog.Int("configs", len(push.Entries)),
+		slog.Int("not_default", nonDefault),
+		slog.Int("redacted", redacted),
+		slog.Int("bytes", push.Bytes),
+	)...)
 	if p.log.Enabled(ctx, slog.LevelDebug) {
 		p.log.LogAttrs(ctx, slog.LevelDebug, "pushed client configuration",
 			append(clientAttrs, slog.Any("configs", formatEntries(push.Entries)))...)

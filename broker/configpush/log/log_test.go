@@ -15,9 +15,14 @@ import (
 // secret.
 func samplePush() *configpush.Push {
 	p := &configpush.Push{
-		Context: configpush.Context{Listener: "SSL", Protocol: "SSL", Principal: "User:alice", Address: netip.MustParseAddr("10.0.0.5"), ClientID: "a\x1b[2Jpp"},
+		Context: configpush.Context{
+			Listener: "SSL", Protocol: "SSL", Principal: "User:alice",
+			Address: netip.MustParseAddr("10.0.0.5"), ClientID: "a\x1b[2Jpp",
+		},
 		Entries: []configpush.Entry{
-			{Key: "acks", Value: "all", Default: true}, {Key: "evil\nlevel=ERROR", Value: "\xff\u202e"}, {Key: "sasl.jaas.config", Value: "hunter2"},
+			{Key: "acks", Value: "all", Default: true},
+			{Key: "evil\nlevel=ERROR", Value: "\xff\u202e"},
+			{Key: "sasl.jaas.config", Value: "hunter2"},
 		},
 	}
 	configpush.Redact(p.Entries)

@@ -52,10 +52,11 @@ func Example() {
 
 // exampleBroker starts an embedded broker that stores pushed configurations.
 func exampleBroker(dir string) (addr string, stop func()) {
-	config, err := broker.LoadConfig("", []string{
+	const noFile, strict = "", true
+	config, err := broker.LoadConfig(noFile, []string{
 		"node.id=1", "listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=" + dir, "kernel.accounting=off",
 		"client.config.policy.class.name=store",
-	}, true)
+	}, strict)
 	if err != nil {
 		panic(err)
 	}

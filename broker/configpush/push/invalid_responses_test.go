@@ -22,9 +22,11 @@ import (
 
 // withBody returns a copy of a response frame in which body replaces everything after the correlation ID.
 func withBody(response, body []byte) []byte {
-	frame := append(make([]byte, 4, 8+len(body)), response[4:8]...)
+	const sizeBytes, headerBytes = 4, 8 // the header is the size, then the correlation ID
+	frame := make([]byte, sizeBytes, headerBytes+len(body))
+	frame = append(frame, response[sizeBytes:headerBytes]...)
 	frame = append(frame, body...)
-	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-sizeBytes))
 	return frame
 }
 
@@ -33,8 +35,8 @@ func withBody(response, body []byte) []byte {
 func respondWithVersions(versions ...int16) func(io.Writer, []byte) bool {
 	return rewriteResponse(func(response []byte) []byte {
 		resp := kmsg.NewPtrApiVersionsResponse()
-		resp.Version = 3
-		identity.Mark(resp)
+		resp.Version = 3    // the version that the hook requests
+		identity.Mark(resp) // identifies the broker as a brokerlab broker
 		for i := 0; i < len(versions); i += 2 {
 			k := kmsg.NewApiVersionsResponseApiKey()
 			k.ApiKey, k.MinVersion, k.MaxVersion = keyPush, versions[i], versions[i+1]

@@ -181,10 +181,11 @@ func applicableLists(cl *kgo.Client, table []option) []keyList {
 	}
 	topics, _ := cl.OptValue(kgo.ConsumeTopics).([]string)
 	partitions, _ := cl.OptValue(kgo.ConsumePartitions).(map[string]map[int32]kgo.Offset)
-	if _, grouped := groupID(cl, nil); grouped || len(topics) > 0 || len(partitions) > 0 {
+	_, hasGroup := groupID(cl, nil)
+	if hasGroup || len(topics) > 0 || len(partitions) > 0 {
 		lists = append(lists, listConsumer)
 	}
-	if len(lists) == 1 {
+	if len(lists) == 1 { // neither a producer nor a consumer
 		lists = append(lists, listAdmin)
 	}
 	return lists
@@ -193,7 +194,9 @@ func applicableLists(cl *kgo.Client, table []option) []keyList {
 // isProducer reports whether the client has a default topic, a transactional ID, or a producer option with a
 // non-default value.
 func isProducer(cl *kgo.Client, table []option) bool {
-	if cl.OptValue(kgo.DefaultProduceTopic) != "" || cl.OptValues(kgo.TransactionalID)[1] == true {
+	hasDefaultTopic := cl.OptValue(kgo.DefaultProduceTopic) != ""
+	hasTransactionalID := cl.OptValues(kgo.TransactionalID)[1] == true // kgo returns the ID and whether it is set
+	if hasDefaultTopic || hasTransactionalID {
 		return true
 	}
 	for i := range table {
@@ -231,7 +234,7 @@ func collectEntries(cl *kgo.Client, c *Config) (entries []configpush.Entry, with
 		}
 		value, ok := o.value(cl, c)
 		switch {
-		case !ok:
+		case !ok: // a null value is not pushed
 		case configpush.SensitiveValue(value):
 			withheld = append(withheld, key)
 		default:
@@ -416,7 +419,7 @@ func compressionType(cl *kgo.Client, _ *Config) (string, bool) {
 		{kgo.Lz4Compression(), "lz4"},
 		{kgo.ZstdCompression(), "zstd"},
 	} {
-		if codecs[0].WithLevel(0) == known.codec.WithLevel(0) {
+		if codecs[0].WithLevel(0) == known.codec.WithLevel(0) { // ignore the compression level
 			return known.name, true
 		}
 	}

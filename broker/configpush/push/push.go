@@ -158,7 +158,7 @@ func (h *Hook) OnNewClient(cl *kgo.Client) {
 		result.Outcome = TooLarge
 		logWarning(cl, "the configuration is too large to be pushed",
 			"bytes", result.Bytes, "max", configpush.DefaultMaxBytes)
-	default:
+	default: // OnBrokerConnect sends the entries and completes the result
 		h.mu.Lock()
 		h.result = result
 		h.mu.Unlock()
@@ -191,7 +191,8 @@ func (h *Hook) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, conn ne
 	}
 	result.Broker = meta
 	start := time.Now()
-	if pushAttempted := h.push(cl, conn, &result); !pushAttempted && errors.Is(result.Err, net.ErrClosed) {
+	pushAttempted := h.push(cl, conn, &result)
+	if !pushAttempted && errors.Is(result.Err, net.ErrClosed) {
 		return // kgo had already closed the connection; push on the next one
 	}
 	result.Took = time.Since(start)
@@ -262,7 +263,7 @@ func applyDeadline(ctx context.Context, conn net.Conn, timeout time.Duration) (c
 		if stop() {
 			_ = conn.SetDeadline(time.Time{})
 		}
-		if ctx.Err() != nil {
+		if ctx.Err() != nil { // ctx may have ended while the deadline was being cleared
 			_ = conn.SetDeadline(time.Now())
 		}
 	}, nil

@@ -99,8 +99,9 @@ func connect(t *testing.T, broker netip.AddrPort, c push.Config, opts ...kgo.Opt
 func (f *fixture) startClient(t *testing.T, opts ...kgo.Opt) {
 	t.Helper()
 	cl, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(f.broker), kgo.Dialer(f.dial), kgo.WithHooks(f.hook), kgo.WithLogger(f.log), kgo.AllowAutoTopicCreation(),
-		kgo.DisableClientMetrics(), kgo.ClientID(t.Name()), kgo.RetryTimeout(20 * time.Second),
+		kgo.SeedBrokers(f.broker), kgo.Dialer(f.dial), kgo.WithHooks(f.hook), kgo.WithLogger(f.log),
+		kgo.AllowAutoTopicCreation(), kgo.DisableClientMetrics(), kgo.ClientID(t.Name()),
+		kgo.RetryTimeout(20 * time.Second),
 	}, opts...)...)
 	if err != nil {
 		t.Fatal(err)
@@ -122,8 +123,8 @@ func (f *fixture) expectClientWorks(t *testing.T) {
 		t.Fatalf("ProduceSync() = %v, want nil", err)
 	}
 	f.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}})
-	if f := f.client.PollFetches(ctx); f.NumRecords() == 0 || f.Err() != nil {
-		t.Errorf("PollFetches() = %d records and %v, want some", f.NumRecords(), f.Err())
+	if fetches := f.client.PollFetches(ctx); fetches.NumRecords() == 0 || fetches.Err() != nil {
+		t.Errorf("PollFetches() = %d records and %v, want some", fetches.NumRecords(), fetches.Err())
 	}
 	f.client.RemoveConsumePartitions(map[string][]int32{topic: {0}})
 }
@@ -156,7 +157,9 @@ func (l *logRecorder) Log(level kgo.LogLevel, text string, values ...any) {
 func (l *logRecorder) hasWarning(text string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.lines, func(line string) bool { return strings.HasPrefix(line, "WARN") && strings.Contains(line, text) })
+	return slices.ContainsFunc(l.lines, func(line string) bool {
+		return strings.HasPrefix(line, "WARN") && strings.Contains(line, text)
+	})
 }
 
 func TestAClientPushesAfterAuthenticationAndBeforeItsFirstRequest(t *testing.T) {

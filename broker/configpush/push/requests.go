@@ -46,14 +46,17 @@ func (h *Hook) push(cl *kgo.Client, conn net.Conn, result *Result) (pushAttempte
 	}
 	defer clearDeadline()
 	rc := requestConn{conn: conn, formatter: kmsg.NewRequestFormatter()}
-	if id := cl.OptValues(kgo.ClientID); len(id) == 2 && id[1] == true {
-		rc.formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID(id[0].(string))) //nolint:forcetypeassert // kgo returns the string and whether it is set
+	// kgo returns the client ID and whether it is set.
+	if values := cl.OptValues(kgo.ClientID); len(values) == 2 && values[1] == true {
+		clientID := values[0].(string) //nolint:forcetypeassert // the client ID is always a string
+		rc.formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID))
 	}
 	req := protocol.NewPtrPushConfigRequest()
-	if h.config.Key != 0 {
+	explicitKey := h.config.Key != 0
+	if explicitKey {
 		req.SetKey(h.config.Key)
 	}
-	supported, err := rc.supportsKey(cl, req.Key(), h.config.Key != 0)
+	supported, err := rc.supportsKey(cl, req.Key(), explicitKey)
 	if err != nil {
 		result.Outcome, result.Err = Failed, err
 		return false
@@ -140,7 +143,8 @@ func (rc *requestConn) roundTrip(req kmsg.Request, resp kmsg.Response) error {
 	}
 	if resp.Key() == apiVersionsKey {
 		// An ApiVersions response header never has tagged fields, and an UNSUPPORTED_VERSION response is encoded as v0.
-		if len(body) >= 2 && binary.BigEndian.Uint16(body) == unsupportedVersion {
+		const errorCodeBytes = 2 // the body starts with the error code
+		if len(body) >= errorCodeBytes && binary.BigEndian.Uint16(body) == unsupportedVersion {
 			resp.SetVersion(0)
 		}
 		return resp.ReadFrom(body)
@@ -155,18 +159,19 @@ func (rc *requestConn) roundTrip(req kmsg.Request, resp kmsg.Response) error {
 
 // readResponse reads one response, checks that it has this correlation ID, and returns the bytes after the ID.
 func (rc *requestConn) readResponse(correlationID int32) ([]byte, error) {
-	var header [8]byte
+	const sizeBytes, correlationIDBytes = 4, 4
+	var header [sizeBytes + correlationIDBytes]byte
 	if _, err := io.ReadFull(rc.conn, header[:]); err != nil {
 		return nil, err
 	}
 	size := binary.BigEndian.Uint32(header[:])
-	if size < 4 || size > maxResponseSize {
+	if size < correlationIDBytes || size > maxResponseSize {
 		return nil, fmt.Errorf("invalid response size: %d bytes", size)
 	}
-	if got := int32(binary.BigEndian.Uint32(header[4:])); got != correlationID {
+	if got := int32(binary.BigEndian.Uint32(header[sizeBytes:])); got != correlationID {
 		return nil, fmt.Errorf("response has correlation ID %d, expected %d", got, correlationID)
 	}
-	body := make([]byte, size-4)
+	body := make([]byte, size-correlationIDBytes)
 	_, err := io.ReadFull(rc.conn, body)
 	return body, err
 }

@@ -27,7 +27,7 @@ func (p *Policy) List(ctx context.Context, f configpush.Filter) ([]configpush.Cl
 	for i := range rows {
 		p.applyOpenConnections(&rows[i], snapshotTick, openByIdentity)
 		matches := !f.Ambiguous || rows[i].client.Ambiguous()
-		withinLimit := f.Most <= 0 || len(clients) < f.Most
+		withinLimit := f.Most <= 0 || len(clients) < f.Most // Most is the maximum number of clients
 		if matches && withinLimit {
 			clients = append(clients, rows[i].client)
 		}
@@ -201,7 +201,8 @@ func (p *Policy) configurationsInUse(row *clientRow, openIDs []string) (inUse []
 		hasPushed := false
 		for i := range row.configIDs {
 			if p.wasPushedBy(row.configIDs[i], id) {
-				hasPushed, inUse[i] = true, true
+				hasPushed = true
+				inUse[i] = true
 			}
 		}
 		hasUnattributed = hasUnattributed || !hasPushed

@@ -55,7 +55,10 @@ func (p *Policy) ProcessAll(ctx context.Context, pushes []*configpush.Push) []er
 	prepared := make([]preparedPush, len(pushes))
 	for i, push := range pushes {
 		prepared[i] = preparedPush{
-			push, hashIdentity(push.Identity()), hashEntries(push.Entries), encodeEntries(push.Entries),
+			push:           push,
+			identity:       hashIdentity(push.Identity()),
+			digest:         hashEntries(push.Entries),
+			encodedEntries: encodeEntries(push.Entries),
 		}
 	}
 	errs := make([]error, len(pushes))
@@ -67,7 +70,8 @@ func (p *Policy) ProcessAll(ctx context.Context, pushes []*configpush.Push) []er
 	var pushErr *pushError
 	if len(prepared) > 1 && errors.As(err, &pushErr) {
 		for i := range prepared {
-			if err = p.storeBatch(ctx, prepared[i:i+1], errs[i:i+1]); err != nil && !errors.As(err, &pushErr) {
+			err = p.storeBatch(ctx, prepared[i:i+1], errs[i:i+1])
+			if err != nil && !errors.As(err, &pushErr) {
 				// The transaction itself failed. The remaining pushes would fail too, each after waiting for the
 				// database.
 				fillErrors(errs[i+1:], err)
@@ -161,7 +165,8 @@ func (p *Policy) storePush(ctx context.Context, tx *sql.Tx, prepared *preparedPu
 	} else if changes.existing, err = p.loadConfigurations(ctx, tx, clientRowID); err != nil {
 		return changes, err
 	}
-	if changes.configID, changes.deleted, err = p.upsertConfiguration(ctx, tx, clientRowID, changes.existing, prepared); err != nil {
+	changes.configID, changes.deleted, err = p.upsertConfiguration(ctx, tx, clientRowID, changes.existing, prepared)
+	if err != nil {
 		return changes, err
 	}
 	if excess := p.clientCount + changes.clientDelta - p.maxClients.Load(); excess > 0 {
@@ -235,7 +240,7 @@ func (p *Policy) upsertConfiguration(
 		deleted = append(deleted, configID)
 	}
 	excess := len(stored) - len(deleted) - maxConfigurationsPerClient
-	if sameIndex < 0 {
+	if sameIndex < 0 { // the push adds a row
 		excess++
 	}
 	for i := range stored { // stored is ordered oldest first, so the oldest are dropped
@@ -283,18 +288,18 @@ func (p *Policy) upsertConfiguration(
 // configuration is never superseded.
 func (p *Policy) supersededIDs(stored []storedConfiguration, sameIndex int, push *configpush.Push) func(func(int64) bool) {
 	return func(yield func(int64) bool) {
-		if len(stored) == 0 || sameIndex == 0 && len(stored) == 1 {
+		onlyEqualIsStored := len(stored) == 1 && sameIndex == 0
+		if len(stored) == 0 || onlyEqualIsStored {
 			return
 		}
 		openIDs, hasUnattributed := p.openConnectionsForPush(stored, push)
 		for i := range stored {
 			config := &stored[i]
+			isOtherPusher := func(id string) bool { return id != push.ConnectionID && p.wasPushedBy(config.id, id) }
 			switch {
 			case i == sameIndex:
 				continue
-			case slices.ContainsFunc(openIDs, func(id string) bool {
-				return id != push.ConnectionID && p.wasPushedBy(config.id, id)
-			}):
+			case slices.ContainsFunc(openIDs, isOtherPusher):
 				continue // another open connection pushed this configuration
 			case !config.shared && config.connectionID == push.ConnectionID:
 				// The configuration is superseded: only this connection pushed it, and the connection has now pushed
@@ -320,15 +325,17 @@ func (p *Policy) openConnectionsForPush(
 	if p.openConnections == nil {
 		return nil, false
 	}
-	isFirstPush := !slices.ContainsFunc(stored, func(config storedConfiguration) bool {
-		return p.wasPushedBy(config.id, push.ConnectionID)
-	})
+	pushedAnyStored := func(connectionID string) bool {
+		return slices.ContainsFunc(stored, func(config storedConfiguration) bool {
+			return p.wasPushedBy(config.id, connectionID)
+		})
+	}
+	isFirstPush := !pushedAnyStored(push.ConnectionID)
 	isNewClient := isFirstPush && push.Received.Sub(push.Connected) < newClientWindow
 	identity := push.Identity()
 	for c := range p.openConnections(&identity) {
 		openIDs = append(openIDs, c.ConnectionID)
-		hasPushed := c.ConnectionID == push.ConnectionID || slices.ContainsFunc(stored,
-			func(config storedConfiguration) bool { return p.wasPushedBy(config.id, c.ConnectionID) })
+		hasPushed := c.ConnectionID == push.ConnectionID || pushedAnyStored(c.ConnectionID)
 		belongsToNewClient := isNewClient && c.Connected.After(push.Connected)
 		if !hasPushed && !belongsToNewClient {
 			hasUnattributed = true
@@ -361,7 +368,9 @@ func (p *Policy) addPusher(configID int64, push *configpush.Push) (undo func()) 
 	const pruneThreshold = 64
 	// Prune closed connections, so that the set does not grow forever. To spread the cost, prune only when the size of
 	// the set is a power of two.
-	if n := len(set.connectionIDs); n >= pruneThreshold && n&(n-1) == 0 && p.openConnections != nil {
+	size := len(set.connectionIDs)
+	isPowerOfTwo := size&(size-1) == 0
+	if size >= pruneThreshold && isPowerOfTwo && p.openConnections != nil {
 		stillOpen := map[string]struct{}{}
 		identity := push.Identity()
 		for c := range p.openConnections(&identity) {
@@ -425,11 +434,15 @@ func hashEntries(entries []configpush.Entry) []byte {
 	slices.SortFunc(sorted, func(a, b *configpush.Entry) int {
 		return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Value, b.Value), cmp.Compare(a.Type, b.Type))
 	})
-	texts := make([]string, 0, 3*len(sorted))
+	const textsPerEntry = 3 // the key, the value, and flags such as "2 true false"
+	texts := make([]string, 0, textsPerEntry*len(sorted))
 	for _, e := range sorted {
-		flags := append(strconv.AppendInt(nil, int64(e.Type), 10), ' ')
-		flags = append(strconv.AppendBool(flags, e.Default), ' ')
-		texts = append(texts, e.Key, e.Value, string(strconv.AppendBool(flags, e.Redacted)))
+		flags := strconv.AppendInt(nil, int64(e.Type), 10)
+		flags = append(flags, ' ')
+		flags = strconv.AppendBool(flags, e.Default)
+		flags = append(flags, ' ')
+		flags = strconv.AppendBool(flags, e.Redacted)
+		texts = append(texts, e.Key, e.Value, string(flags))
 	}
 	return hashStrings(texts...)
 }
@@ -447,7 +460,9 @@ func hashStrings(texts ...string) []byte {
 // encodeEntries encodes entries as the JSON that the "pushed" view reads: a list of [key, value, type, is default,
 // redacted]. It redacts values that look like secrets, and escapes the strings with [configpush.Printable].
 func encodeEntries(entries []configpush.Entry) string {
-	text := append(make([]byte, 0, 64*len(entries)+2), '[')
+	const estimatedEntryBytes = 64
+	text := make([]byte, 0, estimatedEntryBytes*len(entries)+len("[]"))
+	text = append(text, '[')
 	for i := range entries {
 		e := entries[i]
 		// the caller may not have redacted the entries
@@ -461,7 +476,8 @@ func encodeEntries(entries []configpush.Entry) string {
 		text = appendJSONString(append(text, ','), e.Value)
 		text = strconv.AppendInt(append(text, ','), int64(e.Type), 10)
 		text = strconv.AppendBool(append(text, ','), e.Default)
-		text = append(strconv.AppendBool(append(text, ','), e.Redacted), ']')
+		text = strconv.AppendBool(append(text, ','), e.Redacted)
+		text = append(text, ']')
 	}
 	return string(append(text, ']'))
 }

@@ -140,12 +140,13 @@ func (p *Policy) Close() error {
 // openMemory creates an in-memory database, with one connection for both reading and writing.
 func (p *Policy) openMemory() error {
 	var err error
-	if p.writeDB, err = sql.Open("sqlite", "file::memory:?"+pragmas(false)); err != nil {
+	const isFile = false
+	if p.writeDB, err = sql.Open("sqlite", "file::memory:?"+pragmas(isFile)); err != nil {
 		return fmt.Errorf("open client configurations: %w", err)
 	}
 	p.writeDB.SetMaxOpenConns(1) // a second connection would get its own empty database
 	p.writeDB.SetMaxIdleConns(1)
-	p.writeDB.SetConnMaxLifetime(0)
+	p.writeDB.SetConnMaxLifetime(0) // no limit, because closing the connection discards the database
 	p.readDB = p.writeDB
 	p.location = "in memory"
 	return p.initDatabase()
@@ -164,8 +165,10 @@ func (p *Policy) openFile(dir string) error {
 	if err != nil {
 		return fmt.Errorf("open client configurations: %w", err)
 	}
-	fileURL := (&url.URL{Scheme: "file", Opaque: (&url.URL{Path: path}).EscapedPath()}).String()
-	if p.writeDB, err = sql.Open("sqlite", fileURL+"?_txlock=immediate&"+pragmas(true)); err != nil {
+	escapedPath := (&url.URL{Path: path}).EscapedPath()
+	fileURL := (&url.URL{Scheme: "file", Opaque: escapedPath}).String()
+	const isFile = true
+	if p.writeDB, err = sql.Open("sqlite", fileURL+"?_txlock=immediate&"+pragmas(isFile)); err != nil {
 		return fmt.Errorf("open %s: %w", path, err)
 	}
 	p.writeDB.SetMaxOpenConns(1)
@@ -175,7 +178,7 @@ func (p *Policy) openFile(dir string) error {
 		return initErr
 	}
 	const readers = 2
-	if p.readDB, err = sql.Open("sqlite", fileURL+"?"+pragmas(true)+"&_pragma=query_only(1)"); err != nil {
+	if p.readDB, err = sql.Open("sqlite", fileURL+"?"+pragmas(isFile)+"&_pragma=query_only(1)"); err != nil {
 		return fmt.Errorf("open %s: %w", path, err)
 	}
 	p.readDB.SetMaxOpenConns(readers)
@@ -251,7 +254,7 @@ func (p *Policy) initDatabase() error {
 	case version > schemaVersion:
 		return fail(fmt.Errorf("schema version %d is from a newer release; this release supports version %d",
 			version, schemaVersion))
-	case version == 0:
+	case version == 0: // a new database
 		if err := p.inTransaction(ctx, func(tx *sql.Tx) error {
 			_, err := tx.ExecContext(ctx, schema+fmt.Sprintf("PRAGMA user_version = %d;", schemaVersion))
 			return err
@@ -266,7 +269,8 @@ func (p *Policy) initDatabase() error {
 			return fail(fmt.Errorf("replace the view pushed: %w", err))
 		}
 	}
-	if err := p.writeDB.QueryRowContext(ctx, "SELECT count(*), coalesce(max(last), 0) FROM client").Scan(&p.clientCount, &p.tick); err != nil {
+	const countAndLatestPush = "SELECT count(*), coalesce(max(last), 0) FROM client"
+	if err := p.writeDB.QueryRowContext(ctx, countAndLatestPush).Scan(&p.clientCount, &p.tick); err != nil {
 		return fail(err)
 	}
 	if err := p.prepareStatements(ctx); err != nil {
@@ -299,7 +303,8 @@ func (p *Policy) checkIntegrity(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, integrityCheckTimeout)
 	defer cancel()
 	var result string
-	switch err := p.writeDB.QueryRowContext(ctx, "PRAGMA quick_check(1)").Scan(&result); {
+	err := p.writeDB.QueryRowContext(ctx, "PRAGMA quick_check(1)").Scan(&result) // reports at most one problem
+	switch {
 	case ctx.Err() != nil:
 		p.log.Warn("integrity check of the client configuration store timed out; continuing without it",
 			slog.String("file", p.location), slog.Duration("timeout", integrityCheckTimeout))
@@ -315,9 +320,12 @@ func (p *Policy) checkIntegrity(ctx context.Context) error {
 // explainCorruption adds recovery advice to err if it reports a corrupt database. It returns other errors unchanged.
 func (p *Policy) explainCorruption(err error) error {
 	var sqliteErr *sqlite.Error
-	const primaryCodeMask = 0xff
-	if errors.As(err, &sqliteErr) && (sqliteErr.Code()&primaryCodeMask == codes.SQLITE_CORRUPT ||
-		sqliteErr.Code()&primaryCodeMask == codes.SQLITE_NOTADB) {
+	if !errors.As(err, &sqliteErr) {
+		return err
+	}
+	const primaryCodeMask = 0xff // the higher bits hold SQLite's extended result code
+	code := sqliteErr.Code() & primaryCodeMask
+	if code == codes.SQLITE_CORRUPT || code == codes.SQLITE_NOTADB {
 		return fmt.Errorf("%s is damaged; pushes fail until you move it away and restart the broker: %w",
 			p.location, err)
 	}

@@ -64,7 +64,8 @@ func (c *fakeConnections) close(conn configpush.Context) {
 // clientContext returns the details of a connection from alice with this client ID.
 func clientContext(clientID string) configpush.Context {
 	return configpush.Context{
-		Listener: "SASL_SSL", Protocol: "SASL_SSL", Principal: "User:alice", Address: netip.MustParseAddr("10.0.0.5"), ClientID: clientID,
+		Listener: "SASL_SSL", Protocol: "SASL_SSL", Principal: "User:alice",
+		Address: netip.MustParseAddr("10.0.0.5"), ClientID: clientID,
 		Software: "kgo", SoftwareVersion: "1.0",
 	}
 }
@@ -109,7 +110,9 @@ func process(ctx context.Context, p *store.Policy, c configpush.Context, keysAnd
 func newPush(c configpush.Context, keysAndValues ...string) *configpush.Push {
 	push := &configpush.Push{Context: c, Received: time.Now()}
 	for i := 0; i < len(keysAndValues); i += 2 {
-		push.Entries = append(push.Entries, configpush.Entry{Key: keysAndValues[i], Value: keysAndValues[i+1], Type: protocol.ConfigTypeString})
+		push.Entries = append(push.Entries, configpush.Entry{
+			Key: keysAndValues[i], Value: keysAndValues[i+1], Type: protocol.ConfigTypeString,
+		})
 	}
 	push.Bytes = configpush.Size(push.Entries)
 	return push
