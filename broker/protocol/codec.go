@@ -35,7 +35,7 @@ func readFrom(src []byte, fields func(*codec)) error {
 
 // fail marks the input as invalid. Every later field decodes as its zero value, and readFrom returns an error.
 func (c *codec) fail() {
-	c.src.Span(-1)
+	c.src.Span(-1) // a negative length puts the reader into its error state
 }
 
 func (c *codec) bool(v *bool) {
@@ -112,7 +112,7 @@ func (c *codec) sharedString(v *string) {
 		c.dst = kbin.AppendCompactString(c.dst, *v)
 		return
 	}
-	text := c.src.Span(int(c.src.Uvarint()) - 1)
+	text := c.src.Span(int(c.src.Uvarint()) - 1) // a compact string stores its length plus one
 	n := len(text)
 	if n == 0 {
 		*v = ""
@@ -142,7 +142,7 @@ func (c *codec) clientAddress(v *string, connectionID string) {
 		c.dst = kbin.AppendCompactString(c.dst, *v)
 		return
 	}
-	text := c.src.Span(int(c.src.Uvarint()) - 1)
+	text := c.src.Span(int(c.src.Uvarint()) - 1) // a compact string stores its length plus one
 	afterHyphen := connectionID[strings.IndexByte(connectionID, '-')+1:]
 	*v = afterHyphen[:min(len(text), len(afterHyphen))]
 	if *v != string(text) {
@@ -252,7 +252,7 @@ func array[T any](c *codec, v *[]T, minElementSize int, fields func(*T, *codec))
 		return
 	}
 	*v = nil
-	count := int64(c.src.Uvarint()) - 1
+	count := int64(c.src.Uvarint()) - 1 // a compact array stores its length plus one, or 0 for null
 	if count*int64(minElementSize) > int64(len(c.src.Src)) {
 		c.fail()
 		return

@@ -18,20 +18,24 @@ var ErrCursor = errors.New("invalid cursor: expected the NextCursor of an earlie
 
 const cursorSize = 1 + 8 + 8 // a version byte, then Incarnation and Slot
 
+// cursorVersion is the first byte of an encoded cursor.
+const cursorVersion = 0
+
 // AppendTo appends the encoded cursor to dst.
 func (c Cursor) AppendTo(dst []byte) []byte {
-	dst = append(dst, 0)
+	dst = append(dst, cursorVersion)
 	dst = binary.BigEndian.AppendUint64(dst, uint64(c.Incarnation))
 	return binary.BigEndian.AppendUint64(dst, c.Slot)
 }
 
 // ParseCursor decodes the output of [Cursor.AppendTo]. It returns [ErrCursor] for other input.
 func ParseCursor(b []byte) (Cursor, error) {
-	if len(b) != cursorSize || b[0] != 0 {
+	if len(b) != cursorSize || b[0] != cursorVersion {
 		return Cursor{}, ErrCursor
 	}
+	const incarnationOffset, slotOffset = 1, 9
 	return Cursor{
-		Incarnation: int64(binary.BigEndian.Uint64(b[1:])),
-		Slot:        binary.BigEndian.Uint64(b[9:]),
+		Incarnation: int64(binary.BigEndian.Uint64(b[incarnationOffset:])),
+		Slot:        binary.BigEndian.Uint64(b[slotOffset:]),
 	}, nil
 }

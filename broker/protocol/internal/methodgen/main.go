@@ -52,7 +52,8 @@ func main() {
 // the existing file differs.
 func run(checkOnly bool) error {
 	var raw bytes.Buffer
-	if err := template.Must(template.New(outputFile).Parse(methodsTemplate)).Execute(&raw, apis()); err != nil {
+	tmpl := template.Must(template.New(outputFile).Parse(methodsTemplate))
+	if err := tmpl.Execute(&raw, apis()); err != nil {
 		return err
 	}
 	source, err := format.Source(raw.Bytes())
