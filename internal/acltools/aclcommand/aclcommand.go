@@ -163,22 +163,22 @@ func (o Args) changes(patternType acl.PatternType) ([]Change, error) {
 		resources = append(resources, acl.Pattern{Type: acl.Cluster, Name: acl.ClusterName, Kind: acl.Literal})
 	}
 	var changes []Change
-	for _, r := range resources {
+	for _, resource := range resources {
 		ops := explicitOps
 		if o.Has("producer") || o.Has("consumer") {
-			ops = o.roleOperations(r.Type)
+			ops = o.roleOperations(resource.Type)
 		}
 		if len(ops) == 0 {
 			continue
 		}
-		entries := o.bindings(r, ops)
-		if err := checkOperations(r.Type, entries); err != nil {
+		entries := o.bindings(resource, ops)
+		if err := checkOperations(resource.Type, entries); err != nil {
 			return nil, err
 		}
 		if o.Has("add") && len(entries) == 0 {
 			return nil, errors.New("You must specify one of: --allow-principal, --deny-principal when trying to add ACLs.") //nolint:revive,staticcheck // the message is copied from Kafka
 		}
-		changes = append(changes, Change{r, entries})
+		changes = append(changes, Change{resource, entries})
 	}
 	return changes, nil
 }
@@ -194,10 +194,10 @@ func parseOperation(text string) acl.Operation {
 }
 
 // roleOperations returns the operations that --producer and --consumer imply for a resource type.
-func (o Args) roleOperations(t acl.ResourceType) []acl.Operation {
+func (o Args) roleOperations(resourceType acl.ResourceType) []acl.Operation {
 	var ops []acl.Operation
 	if o.Has("producer") {
-		switch t {
+		switch resourceType {
 		case acl.Topic:
 			ops = append(ops, acl.Write, acl.Describe, acl.Create)
 		case acl.TransactionalID:
@@ -210,7 +210,7 @@ func (o Args) roleOperations(t acl.ResourceType) []acl.Operation {
 		}
 	}
 	if o.Has("consumer") {
-		switch t {
+		switch resourceType {
 		case acl.Topic:
 			ops = append(ops, acl.Read, acl.Describe)
 		case acl.Group:

@@ -80,11 +80,15 @@ func (r *realShell) read(name string) string {
 // environment holds concrete values for everything that is unknown to the script reader, so that bash can run the
 // script.
 type environment struct {
-	probeStatuses int    // a bit mask of the exit statuses of the test's "probe" command
+	// probeStatuses holds the exit status of each call of the test's "probe" command: bit 0 for the first call, bit 1
+	// for the second, and so on. A set bit makes that call fail.
+	probeStatuses int
 	value         string // the value of unknown variables, arguments and command output
 	unset         bool   // leave unknown variables and arguments unset instead of giving them the value
 }
 
+// nthEnvironment returns the environment for run n of a script, counted from 0. The first three are fixed. Later
+// environments are random, with n as the seed.
 func nthEnvironment(n int) environment {
 	fixed := []environment{{probeStatuses: 0, value: "prod"}, {probeStatuses: 0xff, unset: true}, {probeStatuses: 0b011010, value: "a b"}}
 	if n < len(fixed) {
@@ -95,10 +99,10 @@ func nthEnvironment(n int) environment {
 	return environment{probeStatuses: random.IntN(1 << 8), value: values[random.IntN(len(values))], unset: random.IntN(4) == 0}
 }
 
-// start returns the environment variables and arguments with which bash runs a script. The assumed parameter lists the
-// variables and argument positions that the reader assumed to be unset. They stay unset unless o provides them or marks
-// them as unknown.
-func (e environment) start(o aclscript.Options, assumed []string) (env, args []string) {
+// envAndArgs returns the environment variables and arguments with which bash runs a script. The assumed parameter lists
+// the variables and argument positions that the reader assumed to be unset. These stay unset unless o provides them or
+// marks them as unknown.
+func (e environment) envAndArgs(o aclscript.Options, assumed []string) (env, args []string) {
 	for _, name := range []string{"A", "B", "C", "X", "STAGE"} {
 		mayBeSet := o.AnyUnknown || slices.Contains(o.Unknown, name) || !slices.Contains(assumed, name)
 		if mayBeSet && !e.unset {
@@ -126,11 +130,14 @@ type outcome struct {
 	failed bool
 }
 
-func (r *realShell) run(text string, choice environment, env, args []string) outcome {
+// run runs the script text with bash. It returns whether bash failed, and the kafka-acls calls that had --add or
+// --remove. The stub programs read their results from the files "bits" and "value", and the kafka-acls stub logs its
+// arguments to "calls", separated by the byte \037.
+func (r *realShell) run(text string, values environment, env, args []string) outcome {
 	r.write("script", text)
 	r.write("calls", "")
-	r.write("bits", fmt.Sprintln(choice.probeStatuses))
-	r.write("value", choice.value+"\n")
+	r.write("bits", fmt.Sprintln(values.probeStatuses))
+	r.write("value", values.value+"\n")
 	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, r.bash, append([]string{"--norc", "../script"}, args...)...)

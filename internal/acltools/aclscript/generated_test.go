@@ -78,9 +78,10 @@ func (r *realShell) compare(text string, o aclscript.Options) (result verdict, d
 		wantCalls = append(wantCalls, fmt.Sprintf("%q", c.Words))
 	}
 	result = stopped
+	// Try more than minEnvironments only while bash has stopped early in every environment.
 	for n := 0; n < minEnvironments || result == stopped && n < maxEnvironments; n++ {
 		choice := nthEnvironment(n)
-		env, args := choice.start(o, script.Assumed)
+		env, args := choice.envAndArgs(o, script.Assumed)
 		run := r.run(text, choice, env, args)
 		reachedCheck := isPrefix(wantCalls[:script.BeforeChecks], run.calls)
 		switch {

@@ -78,9 +78,9 @@ func (m *removal) isOrdered(e Entry) bool {
 	return m.script.isNamed() || (e.File == m.script.path && m.own[e.Binding])
 }
 
-// firstMatch returns the first ACL that the removal matches, or nil. If ordered is true, it searches the ACLs for which
-// it is known whether they are added before or after the removal. Otherwise it searches the remaining ACLs. It fails
-// once the reader's total number of comparisons exceeds maxComparisons.
+// firstMatch returns the first ACL that the removal matches, or nil. If ordered is true, it searches only the ACLs that
+// are known to be added before the removal, or known to be added after the removal. Otherwise it searches the ACLs
+// whose order is unknown. It fails once the reader's total number of comparisons exceeds maxComparisons.
 func (r *reader) firstMatch(remove *removal, ordered bool) (*Entry, error) {
 	r.comparisons += len(remove.filters) * len(r.Entries)
 	if r.comparisons > maxComparisons {

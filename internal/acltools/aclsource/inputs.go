@@ -154,9 +154,10 @@ func (in *input) load() {
 	}
 }
 
-// loadText classifies the file by its first [filekind.HeadBytes] bytes, and stores its text in in.text. It reads the
-// rest of the file only if the file's kind is parsed, or if it is a longer text file that is not hidden. If that second
-// read fails, loadText returns the error only for a file with ACLs. Any other long file becomes [filekind.Unknown].
+// loadText sets in.kind from the file's first [filekind.HeadBytes] bytes, and stores the file's text in in.text. It
+// reads the whole file in two cases: if files of that kind are parsed, or if the file is text, longer than the head and
+// not hidden. If that second read fails, loadText returns the error only for a file with ACLs. Any other long file then
+// becomes [filekind.Unknown].
 func (in *input) loadText(size int64) error {
 	file, err := os.Open(in.path)
 	if err != nil {

@@ -18,7 +18,8 @@ type Options struct {
 	// the log shows it as a super user.
 	Principals    []string
 	IncludeDenied bool
-	// prefixed and wildcard patterns; an ACL uses the first that covers its resource instead of the literal name
+	// Prefixes holds prefixed and wildcard patterns. If any of them covers a resource, the suggested ACL uses the first
+	// such pattern instead of the resource's literal name.
 	Prefixes []acl.Pattern
 	// Bits maps an address length (32 or 128) to the prefix length of the CIDR hosts in the ACLs. If it is nil, the
 	// ACLs have the host "*".
