@@ -99,6 +99,7 @@ func (b *frameBuffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// setDeadline gives the connection the deadline of ctx or, if ctx has none, a deadline callTimeout from now.
 func (c *Client) setDeadline(ctx context.Context) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -121,6 +122,8 @@ type ownerError string
 
 func (e ownerError) Error() string { return string(e) }
 
+// readResponse reads one frame into resp. It fails if the protocol versions differ, and returns an [ownerError] if the
+// response reports an error.
 func (c *Client) readResponse(resp *response) error {
 	if err := readFrame(c.conn, maxResponse, resp); err != nil {
 		return err
@@ -187,6 +190,7 @@ func (c *Client) WatchListener(bound netip.AddrPort) error {
 	return c.watch(request{Op: opWatch, Address: bound.Addr(), Ports: []uint16{bound.Port()}})
 }
 
+// watch sends a watch request. If the request succeeds, it is kept for resending after a reconnect.
 func (c *Client) watch(req request) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

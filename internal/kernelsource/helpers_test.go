@@ -23,6 +23,8 @@ type testNetns struct {
 	file *os.File
 }
 
+// newTestNetns creates a network namespace, with a dedicated thread in it that runs the functions passed to
+// [testNetns.do]. It skips the test without root.
 func newTestNetns(t *testing.T) *testNetns {
 	t.Helper()
 	testenv.NeedRoot(t)
@@ -45,6 +47,8 @@ func newTestNetns(t *testing.T) *testNetns {
 	return n
 }
 
+// unshare moves the calling thread into a new network namespace, stores the namespace's file in n.file, and brings up
+// the loopback interface.
 func (n *testNetns) unshare() error {
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		return err
@@ -77,6 +81,7 @@ func (n *testNetns) listen(t *testing.T) (l *net.TCPListener, port uint16) {
 	return n.listenOn(t, ":0")
 }
 
+// listenOn listens on address in the namespace until the test ends. It returns the listener and its port.
 func (n *testNetns) listenOn(t *testing.T, address string) (l *net.TCPListener, port uint16) {
 	t.Helper()
 	var bound net.Listener

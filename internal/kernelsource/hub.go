@@ -98,6 +98,7 @@ func (h *hub) close() error {
 	return h.counter.Close()
 }
 
+// runMaintenance runs the hub's periodic tasks until h.stop is closed.
 func (h *hub) runMaintenance() {
 	tick := time.NewTicker(maintenanceInterval)
 	defer tick.Stop()
@@ -256,6 +257,7 @@ func (h *hub) countedListeners(netns uint64) []sockacct.Listener {
 func (h *hub) newView(inNetns func(func() error) error) (*view, error) {
 	v := &view{hub: h, inNetns: inNetns, rows: map[sockacct.Listener]*counterRow{}}
 	err := inNetns(func() (err error) {
+		// Only the BPF counter needs the namespace's cookie, so the error is ignored without a counter.
 		if v.netns, err = sockacct.NetnsCookie(); err != nil && h.counter != nil {
 			return err
 		}

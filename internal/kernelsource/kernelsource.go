@@ -82,6 +82,8 @@ func Local(mode Mode, o Options) (broker.KernelSource, error) {
 	return l, nil
 }
 
+// newLocal creates a hub with one view of the namespace in which inNetns runs its argument. With mode [Require], it
+// fails if the BPF counter is unavailable.
 func newLocal(mode Mode, inNetns func(func() error) error, o Options) (*local, error) {
 	h, err := newHub(o)
 	if err != nil {

@@ -43,6 +43,8 @@ func startOwner(t *testing.T, socket string, o Options) (stop func()) {
 	return stop
 }
 
+// mustDial returns a client of the lab owner at socket, which reports on namespace n, or on this process's namespace if
+// n is nil. The client is closed when the test ends.
 func mustDial(t *testing.T, socket string, n *testNetns) *Client {
 	t.Helper()
 	var file *os.File

@@ -42,6 +42,7 @@ func portsOf(watched []sockacct.Listener) []uint16 {
 // listenersByPort holds the listening sockets of a network namespace, by port.
 type listenersByPort map[uint16][]sockdiag.Socket
 
+// dumpListeners returns the listening sockets of all ports in the namespace of diag.
 func dumpListeners(diag *sockdiag.Conn) (listenersByPort, error) {
 	sockets, err := diag.Dump(0, sockdiag.Set(sockdiag.Listen))
 	if err != nil {
@@ -58,9 +59,9 @@ func groupByPort(sockets []sockdiag.Socket) listenersByPort {
 	return grouped
 }
 
-// acceptingAddr returns the address of the listener that would accept the connection of s now, or the zero Addr. As in
-// the kernel, a specific address takes precedence over a wildcard, and only listeners with the socket's address family
-// qualify.
+// acceptingAddr returns the address of the listener that would accept the connection of s now, or the zero
+// [netip.Addr]. As in the kernel, a specific address takes precedence over a wildcard, and only listeners with the
+// socket's address family qualify.
 func (l listenersByPort) acceptingAddr(s *sockdiag.Socket) netip.Addr {
 	var wildcard netip.Addr
 	local := s.Local.Addr()

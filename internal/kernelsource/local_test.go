@@ -17,6 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
+// needAccounting skips the test unless it runs as root and can count connections with BPF.
 func needAccounting(t *testing.T) {
 	t.Helper()
 	testenv.NeedRoot(t)
@@ -75,6 +76,7 @@ func TestABrokersPortsAreCountedExactlyAsOneGroup(t *testing.T) {
 	}
 }
 
+// socketCookie returns the kernel's unique ID of the connection's socket (SO_COOKIE).
 func socketCookie(t *testing.T, conn *net.TCPConn) uint64 {
 	t.Helper()
 	raw, err := conn.SyscallConn()
@@ -148,6 +150,9 @@ func TestForcedOffAccountingFallsBackToTheSocketTable(t *testing.T) {
 	}
 }
 
+// checkPollsSocketTable checks that s counts by polling the socket table, and that its report gives wantReason for
+// that. It opens one connection before the port is watched and another afterwards, sends the 6 bytes of tlsClientHello
+// on the second connection, and then closes that connection.
 func checkPollsSocketTable(t *testing.T, s broker.KernelSource, wantReason string) {
 	t.Helper()
 	var host *testNetns

@@ -11,9 +11,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// The kernel has no count of one listener's accept queue overflows. A listener's drops include them, but also packets such as a late
-// RST. ListenOverflows counts only overflows, but those of the whole network namespace. Each is an upper bound, and so is the lower
-// of the two over any interval.
+// The kernel has no count of one listener's accept queue overflows. A listener's drops include the overflows, but also
+// packets such as a late RST. ListenOverflows counts only overflows, but for the whole network namespace. Both counters
+// are upper bounds, so over any interval the smaller of their increases is an upper bound too.
 
 // overflowBound holds a listening socket's drop count at the last reading, and the upper bound of its accept queue
 // overflows at that time.

@@ -45,20 +45,21 @@ func inProcess(pid int, o Options) (*local, error) {
 // that namespace, and is valid until release is called. No privileges are needed if the namespace is this process's
 // own.
 func openProcessNetns(pid int) (inNetns func(func() error) error, release func() error, _ error) {
-	nothing := func() error { return nil }
+	noop := func() error { return nil }
 	if pid == 0 || pid == os.Getpid() {
-		return inCurrentNetns, nothing, nil
+		return inCurrentNetns, noop, nil
 	}
 	targetNetns, err := namespaceOf(strconv.Itoa(pid))
 	if err != nil {
 		return nil, nil, fmt.Errorf("find process %d: %w", pid, err)
 	}
 	if selfNetns, _ := namespaceOf(ownProcess); selfNetns == targetNetns {
-		return inCurrentNetns, nothing, nil
+		return inCurrentNetns, noop, nil
 	}
 	ns, err := netns.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
 	if err == nil {
-		if err = ns.Do(nothing); err != nil {
+		// Enter the namespace once, to find out now whether that is permitted.
+		if err = ns.Do(noop); err != nil {
 			err = errors.Join(err, ns.Close())
 		}
 	}

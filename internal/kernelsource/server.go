@@ -123,6 +123,8 @@ func (s *server) serveClient(ctx context.Context, conn *net.UnixConn) error {
 	}
 }
 
+// handleRequest runs one request on the client's view. If the operation fails, the response has the error's text and no
+// report.
 func handleRequest(ctx context.Context, v *view, req *request) response {
 	resp := response{Version: protocolVersion}
 	var err error

@@ -90,6 +90,7 @@ func (t *tablePoller) poll() (listenersByPort, error) {
 	return listeners, nil
 }
 
+// report polls the socket table, and returns the counts of the watched listeners as lower bounds.
 func (t *tablePoller) report(watched []sockacct.Listener) (broker.KernelReport, error) {
 	r := broker.KernelReport{
 		Mode: broker.KernelModeSockDiag, Exactness: broker.KernelLowerBound,
@@ -111,6 +112,7 @@ func (t *tablePoller) report(watched []sockacct.Listener) (broker.KernelReport, 
 	return r, nil
 }
 
+// sockets polls the socket table, and returns the open connections of the watched listeners on a port.
 func (t *tablePoller) sockets(port uint16) ([]broker.KernelSocket, error) {
 	if _, err := t.poll(); err != nil {
 		return nil, err

@@ -216,6 +216,7 @@ func (v *view) Close() error {
 	return v.diag.Close()
 }
 
+// addToGauge adds the connection counts of one port to the totals in g. It leaves the high-water marks unchanged.
 func addToGauge(g *broker.KernelGauge, p *broker.KernelPort) {
 	g.Established += p.Established
 	g.TLS += p.TLS

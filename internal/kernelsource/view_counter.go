@@ -17,9 +17,10 @@ import (
 type counterRow struct {
 	openBytes     byteCounts // bytes of the open connections that the counter tracks, as of the last listing
 	reportedBytes byteCounts
-	unfollowed    polledConns // connections that the counter does not track
+	untracked     polledConns // connections that the counter does not track
 }
 
+// rowFor returns the view's row for l, and creates the row if necessary.
 func (v *view) rowFor(l sockacct.Listener) *counterRow {
 	if v.rows[l] == nil {
 		v.rows[l] = &counterRow{}
@@ -58,12 +59,12 @@ func (v *view) seed(added []sockacct.Listener) error {
 		}
 		return v.fallBack("connections existed before counting began, and the BPF programs cannot follow them: " + unseeded.Error())
 	}
-	if err := v.follow(slices.Concat(v.watched, added)); err != nil {
+	if err := v.updateRows(slices.Concat(v.watched, added)); err != nil {
 		return err
 	}
 	for _, l := range added {
-		v.rowFor(l).unfollowed.markSeeded()
-		for _, s := range v.rowFor(l).unfollowed.current {
+		v.rowFor(l).untracked.markSeeded()
+		for _, s := range v.rowFor(l).untracked.current {
 			v.preexisting = append(v.preexisting, sockacct.Source{Port: l.Port, Addr: s.Remote.Addr(), Count: 1})
 		}
 	}
@@ -131,13 +132,13 @@ func (v *view) listFromTable(watched []sockacct.Listener) ([]sockacct.Socket, er
 	return sockets, nil
 }
 
-// follow updates the rows from a list of the connections.
-func (v *view) follow(watched []sockacct.Listener) error {
+// updateRows updates the rows from a list of the connections.
+func (v *view) updateRows(watched []sockacct.Listener) error {
 	sockets, err := v.list(watched)
 	if err != nil {
 		return err
 	}
-	open, unfollowed := map[sockacct.Listener]byteCounts{}, map[sockacct.Listener][]sockdiag.Socket{}
+	open, untracked := map[sockacct.Listener]byteCounts{}, map[sockacct.Listener][]sockdiag.Socket{}
 	for i := range sockets {
 		s := &sockets[i]
 		if l := s.CountedFor(); s.Counted && covers(watched, l) {
@@ -148,14 +149,14 @@ func (v *view) follow(watched []sockacct.Listener) error {
 		if !slices.Contains(watched, l) {
 			l.Addr = s.Listener
 		}
-		unfollowed[l] = append(unfollowed[l], sockdiag.Socket{
+		untracked[l] = append(untracked[l], sockdiag.Socket{
 			Cookie: s.Cookie, Remote: s.Remote, State: sockdiag.State(s.State), BytesIn: s.BytesIn, BytesOut: s.BytesOut,
 		})
 	}
 	for _, l := range v.countedFor(watched) {
 		r := v.rowFor(l)
 		r.openBytes = open[l]
-		r.unfollowed.update(unfollowed[l])
+		r.untracked.update(untracked[l])
 	}
 	return nil
 }
@@ -168,7 +169,7 @@ func (v *view) countedFor(watched []sockacct.Listener) []sockacct.Listener {
 // reportFromCounter builds a report from the BPF counter. The caller holds v.mu.
 func (v *view) reportFromCounter() (broker.KernelReport, error) {
 	r := broker.KernelReport{Mode: broker.KernelModeFull, Ports: make([]broker.KernelPort, 0, len(v.watched))}
-	if err := v.follow(v.watched); err != nil {
+	if err := v.updateRows(v.watched); err != nil {
 		return r, err
 	}
 	sources, err := v.hub.counter.Sources()
@@ -228,7 +229,7 @@ func (v *view) reportListener(l sockacct.Listener, sources []sockacct.Source, to
 	}
 	port.BytesIn = counts.ClosedBytesIn + row.openBytes.in
 	port.BytesOut = counts.ClosedBytesOut + row.openBytes.out
-	row.unfollowed.addTo(&port, bySource)
+	row.untracked.addTo(&port, bySource)
 	port.Sources = sourcesOf(bySource)
 	// A connection that closed after it was listed is counted twice until the next report. Do not let the totals
 	// decrease when that is corrected.
@@ -241,7 +242,7 @@ func (v *view) reportListener(l sockacct.Listener, sources []sockacct.Source, to
 // events of each kind.
 func (v *view) exactness(lost map[string]uint64) (exactness, explanation string) {
 	var reasons []string
-	preexisting, missed := v.unfollowed()
+	preexisting, missed := v.countUntracked()
 	if preexisting > 0 {
 		reasons = append(reasons, fmt.Sprintf("%d connections existed before counting began and are taken from the socket table, "+
 			"without TLS and served counts: %v", preexisting, cmp.Or(v.seedErr, errors.New("they are counted for their whole port"))))
@@ -266,10 +267,11 @@ func (v *view) exactness(lost map[string]uint64) (exactness, explanation string)
 	return broker.KernelLowerBound, strings.Join(reasons, "; ")
 }
 
-// unfollowed returns how many connections the counter did not follow: those from before counting began, and later ones.
-func (v *view) unfollowed() (before, later uint64) {
+// countUntracked returns how many connections the counter does not track: those from before counting began, and those that
+// the counter missed later.
+func (v *view) countUntracked() (before, later uint64) {
 	for _, r := range v.rows {
-		before, later = before+r.unfollowed.seeded, later+r.unfollowed.opened
+		before, later = before+r.untracked.seeded, later+r.untracked.opened
 	}
 	return before, later
 }
@@ -279,7 +281,7 @@ func (v *view) unfollowed() (before, later uint64) {
 func (v *view) StartUpGap() int64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	preexisting, _ := v.unfollowed()
+	preexisting, _ := v.countUntracked()
 	return int64(preexisting)
 }
 

@@ -58,6 +58,8 @@ func writeFrame(w io.Writer, v any) error {
 	return err
 }
 
+// readFrame reads a four-byte big-endian length, and decodes that many bytes of JSON into v. It rejects a length above
+// maxSize.
 func readFrame(r io.Reader, maxSize uint32, v any) error {
 	var size [4]byte
 	if _, err := io.ReadFull(r, size[:]); err != nil {
