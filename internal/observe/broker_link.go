@@ -76,6 +76,7 @@ func (l *brokerLink) connect(ctx context.Context) (*session, error) {
 	return l.session, err
 }
 
+// close closes the link's client and releases the resolved selection. The link can connect again afterwards.
 func (l *brokerLink) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -37,31 +37,33 @@ type Closing struct {
 	Pending  int64    // the number of connections that are still open although the broker was asked to close them
 }
 
-// Find sends a CloseConnections request with filter f, which should be a dry run, and stores the matching connections
-// in c.Rows, the longest idle first. It leaves out cl's own connections unless f selects by ID. If all brokers respond,
-// it stores the IDs that none of them has in c.NotFound.
-func (c *Closing) Find(ctx context.Context, cl *target.Cluster, f admin.CloseFilter) error {
-	limit := int(f.Most)
+// Find stores the connections that match filter in c.Rows, the longest idle first. It gets them from a CloseConnections
+// request, so the caller should set the filter's dry-run flag. It leaves out cl's own connections unless the filter
+// selects by ID. If all brokers respond, it stores the requested IDs that no broker has in c.NotFound.
+func (c *Closing) Find(ctx context.Context, cl *target.Cluster, filter admin.CloseFilter) error {
+	// Most is the maximum number of connections to select, or 0 for no limit.
+	limit := int(filter.Most)
 	if limit > 0 {
 		// request extra rows, because cl's own connections are removed below
-		f.Most = min(f.Most, math.MaxInt32-maxOwnConnections) + maxOwnConnections
+		filter.Most = min(filter.Most, math.MaxInt32-maxOwnConnections) + maxOwnConnections
 	}
-	responses, err := cl.Admin.CloseConnections(ctx, f)
+	responses, err := cl.Admin.CloseConnections(ctx, filter)
 	missing := map[string]bool{}
-	for _, id := range f.IDs {
+	for _, id := range filter.IDs {
 		missing[id] = true
 	}
 	for _, resp := range responses {
 		for i := range resp.Connections {
+			// kafkalist.Closing only converts an entry of the response to a Row.
 			row := kafkalist.Closing(resp.NodeID, &resp.Connections[i])
 			delete(missing, row.ConnectionID)
-			if len(f.IDs) == 0 && cl.Own.Is(&row) {
+			if len(filter.IDs) == 0 && cl.Own.Is(&row) {
 				continue
 			}
 			c.Rows = append(c.Rows, &Selected{row, OutcomePlanned})
 		}
 	}
-	for _, id := range f.IDs {
+	for _, id := range filter.IDs {
 		if missing[id] && err == nil { // after an error, the connection may be on a broker that did not respond
 			delete(missing, id)
 			c.NotFound = append(c.NotFound, id)

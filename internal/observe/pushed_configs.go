@@ -41,20 +41,21 @@ type pushKey struct {
 	principal, address, clientID, listener, name, version string
 }
 
-// ReadPushed requests the configurations that clients have pushed. They only supplement the connection list, so errors
+// ReadPushed requests the configurations that clients have pushed. These only supplement the connection list, so errors
 // are ignored: a broker that stores no pushes or does not support the request adds nothing. listErr is the error of the
-// preceding list request. Brokers that failed in it are skipped.
-func ReadPushed(ctx context.Context, cl *admin.Client, f admin.DescribeFilter, listErr error) Pushed {
+// preceding list request. Brokers for which that request failed are skipped.
+func ReadPushed(ctx context.Context, cl *admin.Client, filter admin.DescribeFilter, listErr error) Pushed {
 	var responses []*protocol.DescribeClientConfigsResponse
-	_ = target.FollowUp(ctx, cl, f.Nodes, listErr, func(nodes []int32) (err error) {
+	_ = target.FollowUp(ctx, cl, filter.Nodes, listErr, func(nodes []int32) (err error) {
 		responses, err = cl.DescribeClientConfigs(ctx, admin.ClientConfigsFilter{
-			Principal: f.Principal, Address: f.Address, Listener: f.Listener, Software: withoutVersion(f.Software), Nodes: nodes,
+			Principal: filter.Principal, Address: filter.Address, Listener: filter.Listener, Software: withoutVersion(filter.Software), Nodes: nodes,
 		})
 		return err
 	})
 	return indexPushed(responses)
 }
 
+// indexPushed indexes the pushed configurations in the responses by broker and client.
 func indexPushed(responses []*protocol.DescribeClientConfigsResponse) Pushed {
 	pushed := Pushed{}
 	for _, resp := range responses {
@@ -66,8 +67,9 @@ func indexPushed(responses []*protocol.DescribeClientConfigsResponse) Pushed {
 	return pushed
 }
 
-// Lookup returns the configuration that the client of a connection has pushed, or nil. If it was pushed over this same
-// connection, exact is true. Otherwise it is the client's latest configuration.
+// Lookup returns the configuration that the client of connection r has pushed, or nil. If a configuration was pushed
+// over r itself, Lookup returns that configuration and exact is true. Otherwise config is the client's latest
+// configuration.
 func (pushed Pushed) Lookup(r *Row) (pusher *Pusher, config *protocol.DescribeClientConfigsResponseConfiguration, exact bool) {
 	p, ok := pushed[pushKey{
 		r.NodeID, configpush.Printable(r.Principal), r.ClientAddress, configpush.Printable(r.Client()), r.ListenerName,

@@ -103,6 +103,7 @@ func (w *Watcher) open(ctx context.Context, note func(string)) error {
 	return err
 }
 
+// linkTo returns a link to the broker at address, not yet connected, that uses the watcher's client config file.
 func (w *Watcher) linkTo(address string) *brokerLink {
 	return &brokerLink{selection: target.Selection{Options: target.Options{Servers: address, Config: w.selection.Config, ReuseSeed: true}}}
 }

@@ -84,12 +84,13 @@ type Survey struct {
 
 // SurveyClients queries the brokers and counts the connections of each client. It returns an error only if there is no
 // result to show.
-func SurveyClients(ctx context.Context, cl *target.Cluster, f admin.DescribeFilter) (*Survey, error) {
+func SurveyClients(ctx context.Context, cl *target.Cluster, filter admin.DescribeFilter) (*Survey, error) {
 	s := new(Survey)
 	var closed []*protocol.DescribeClosedConnectionsResponse
 	s.Failed = cl.Call(ctx, func(ctx context.Context) (err error) {
-		if s.open, err = observe.Describe(ctx, cl.Admin, f); !target.IsTotalFailure(err) {
-			closed, err = observe.ClosedBeside(ctx, cl.Admin, observe.ClosedFilter(f), err)
+		// List the open connections, and then the closed connections of the brokers that responded.
+		if s.open, err = observe.Describe(ctx, cl.Admin, filter); !target.IsTotalFailure(err) {
+			closed, err = observe.ClosedBeside(ctx, cl.Admin, observe.ClosedFilter(filter), err)
 		}
 		return err
 	})
@@ -102,9 +103,11 @@ func SurveyClients(ctx context.Context, cl *target.Cluster, f admin.DescribeFilt
 	s.open = slices.DeleteFunc(s.open, cl.Own.Is)
 	s.history = Of(closed...)
 	var consumers map[[2]string]bool
+	// NoRoles holds the error that prevents telling consumers from producers, if any.
 	s.NoRoles = cl.Call(ctx, func(ctx context.Context) (err error) {
 		adm := kadm.NewClient(cl.Kgo)
-		brokers, err := adm.ListBrokers(ctx) // a client connects to all brokers, not only to those that f selects
+		// a client connects to all brokers, not only to the brokers that the filter selects
+		brokers, err := adm.ListBrokers(ctx)
 		if err != nil {
 			return err
 		}

@@ -120,8 +120,8 @@ func (g *Grouping) seesRefusals(name string) bool {
 }
 
 // bySubnet returns a function that maps a connection to its client's subnet. prefixes is the value of --subnet-prefix:
-// the prefix lengths for IPv4 and IPv6. If it is empty, an address maps to the result of the subnets function that
-// contains it, or else to a prefix of the default length.
+// the prefix lengths for IPv4 and IPv6. If prefixes is empty, bySubnet calls the subnets function for the known
+// subnets. An address outside all known subnets then maps to a prefix of the default length.
 func bySubnet(prefixes string, subnets func() []target.Subnet) (func(*Row) string, error) {
 	bits := [2]int{PrefixBits4, PrefixBits6}
 	var knownSubnets []target.Subnet

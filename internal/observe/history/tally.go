@@ -43,8 +43,8 @@ func (t *Tally) LastSequences() map[int32]int64 {
 // connections of the brokers that responded. The listed parameter names further nodes that responded, but may have no
 // connections.
 func (t *Tally) Update(now time.Time, open []*Row, closed []*protocol.DescribeClosedConnectionsResponse, listed ...int32) Change {
-	zero := observe.Count{Known: !t.lastSample.IsZero()}
-	change := Change{Open: len(open), Opened: zero, Closed: zero, elapsed: now.Sub(t.lastSample)}
+	initialCount := observe.Count{Known: !t.lastSample.IsZero()}
+	change := Change{Open: len(open), Opened: initialCount, Closed: initialCount, elapsed: now.Sub(t.lastSample)}
 	if t.brokers == nil {
 		t.brokers = map[int32]*brokerState{}
 	}
@@ -75,7 +75,7 @@ func (t *Tally) Update(now time.Time, open []*Row, closed []*protocol.DescribeCl
 			change.Opened.N += int64(opened)
 			change.Closed.N += int64(closedCount)
 			change.Opened.Lower = change.Opened.Lower || isLowerBound
-		} else if zero.Known {
+		} else if initialCount.Known {
 			change.Opened.Lower = true // this broker has no earlier sample
 		}
 		t.brokers[node] = previous.next(ids, responses[node])
@@ -108,6 +108,7 @@ func (s *brokerState) countChanges(openIDs map[string]bool, resp *protocol.Descr
 		}
 	}
 	for id := range closedIDs {
+		// This connection both opened and closed between the two samples.
 		if !s.open[id] && !openIDs[id] {
 			opened++
 		}

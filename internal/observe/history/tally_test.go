@@ -57,6 +57,7 @@ func TestTallyIsALowerBoundIfItMayHaveMissedConnections(t *testing.T) {
 	}
 }
 
+// timeAt returns the time that is this many seconds after an arbitrary fixed start.
 func timeAt(second int) time.Time { return time.Unix(1_790_000_000+int64(second), 0) }
 
 func rowsOf(ids string) []*Row {

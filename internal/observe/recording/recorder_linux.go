@@ -58,6 +58,7 @@ func Record(ctx context.Context, s *observe.Source, duration, interval time.Dura
 		r.kernel[listing.NodeID] = observer
 	}
 	r.poll(ctx)
+	// Gap is set if the first poll failed.
 	if r.Gap != nil {
 		return nil, errors.New("nothing is saved")
 	}

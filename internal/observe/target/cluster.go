@@ -266,18 +266,18 @@ func (o *OwnConnections) Has(port int32) bool {
 // partial result to show.
 func IsTotalFailure(err error) bool { return err != nil && len(admin.BrokerErrors(err)) == 0 }
 
-// FollowUp calls send for a second request to the brokers that responded to a first request. The err parameter is the
-// first request's error. Skipping the other brokers avoids waiting twice for a broker that hangs. FollowUp returns the
-// errors of both requests, joined. A broker that does not support the second request causes no error. If the second
-// request fails as a whole, its error is returned only if err is nil.
-func FollowUp(ctx context.Context, cl *admin.Client, nodes []int32, err error, send func(nodes []int32) error) error {
-	errs := []error{err}
-	responsive, sendErr := cl.Answering(ctx, nodes, err)
+// FollowUp calls send for a second request to the brokers that responded to a first request, whose error is firstErr.
+// Skipping the other brokers avoids waiting twice for a broker that hangs. FollowUp returns the errors of both
+// requests, joined. A broker that does not support the second request causes no error. If the second request fails as a
+// whole, that error is returned only if firstErr is nil.
+func FollowUp(ctx context.Context, cl *admin.Client, nodes []int32, firstErr error, send func(nodes []int32) error) error {
+	errs := []error{firstErr}
+	responsive, sendErr := cl.Answering(ctx, nodes, firstErr)
 	if sendErr == nil && (responsive == nil || len(responsive) > 0) {
 		sendErr = send(responsive)
 	}
-	if IsTotalFailure(sendErr) && err == nil {
-		// If err is set, the caller has partial results to show, and a total failure must not hide them.
+	if IsTotalFailure(sendErr) && firstErr == nil {
+		// If firstErr is set, the caller has partial results to show, and a total failure must not hide them.
 		return sendErr
 	}
 	for _, b := range admin.BrokerErrors(sendErr) {

@@ -7,8 +7,7 @@ import (
 	"runtime"
 )
 
-// resolveLab opens the selected lab, and records the processes of its selected nodes in s.Processes and s.Brokers. If
-// any of the nodes is to receive requests, it also sets up the options for connecting to them.
+// resolveLab returns a usage error, because labs need Linux.
 func (*Selection) resolveLab(context.Context) error {
 	return usage("--lab needs Linux, and this is %s: use --bootstrap-server", runtime.GOOS)
 }

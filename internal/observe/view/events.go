@@ -9,8 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// EventDetail describes a timeline event for display next to its time and name. previousTime is the time of the preceding
-// event.
+// EventDetail describes event e of connection c for display next to the event's time and name. previousTime is the time
+// of the preceding event, in microseconds like e.At.
 func EventDetail(c *protocol.DescribeConnectionTimelineResponseConnection, e *protocol.DescribeConnectionTimelineResponseEvent, previousTime int64) string {
 	exactness := ""
 	if e.Exactness != protocol.ExactnessExact {
