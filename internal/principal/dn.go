@@ -66,6 +66,7 @@ func ParseDN(text string) (pkix.RDNSequence, error) {
 	}
 	allValuesEmpty := true
 	var name pkix.RDNSequence
+	// Each pass parses one relative name, whose attributes are joined by "+".
 	for remaining := text; ; {
 		var rdn pkix.RelativeDistinguishedNameSET
 		for {

@@ -166,6 +166,8 @@ func (t *regexpTranslator) translateEscape(inClass bool) error {
 	if t.pos == len(t.in) {
 		return errors.New("unexpected end after a backslash")
 	}
+	// writeSet writes the characters in inside as a class, or bare if a class is already open. A non-empty negated
+	// selects the complement, which is requested only outside a class.
 	writeSet := func(inside, negated string) {
 		switch {
 		case negated != "" && inClass:
@@ -233,6 +235,7 @@ func (t *regexpTranslator) translateEscape(inClass bool) error {
 		t.pos++
 		t.out.WriteString(regexp.QuoteMeta(string(c)))
 		if inClass && strings.IndexByte(`-&^`, c) >= 0 {
+			// These characters are special in a class, so replace the text just written with a hex escape.
 			rewritten := t.out.String()
 			t.out.Reset()
 			t.out.WriteString(rewritten[:len(rewritten)-len(regexp.QuoteMeta(string(c)))] + fmt.Sprintf(`\x%02x`, c))
@@ -258,6 +261,7 @@ func (t *regexpTranslator) translateCodePoint() error {
 			continue
 		}
 		n, err := strconv.ParseInt(m[1], f.base, 32)
+		// Reject values beyond Unicode, and UTF-16 surrogates.
 		if err != nil || n > 0x10ffff || (n >= 0xd800 && n <= 0xdfff) {
 			return fmt.Errorf(`illegal code point \%s`, m[0])
 		}
@@ -265,6 +269,7 @@ func (t *regexpTranslator) translateCodePoint() error {
 		fmt.Fprintf(&t.out, `\x{%x}`, n)
 		return nil
 	}
+	// \cX is the control character for the ASCII character X, which is X with bit 6 flipped.
 	if t.hasPrefix("c") && t.pos+1 < len(t.in) && t.in[t.pos+1] < 0x80 {
 		fmt.Fprintf(&t.out, `\x{%x}`, t.in[t.pos+1]^0x40)
 		t.pos += 2
@@ -279,14 +284,15 @@ func (t *regexpTranslator) translateProperty(inClass bool) error {
 	if m == nil {
 		return errors.New("unknown character property")
 	}
+	// The name is either in braces (group 1) or a single character (group 2).
 	name := m[1] + m[2]
 	negated := m[0][0] == 'P'
-	posix := map[string]string{
+	posixClasses := map[string]string{
 		"Lower": "a-z", "Upper": "A-Z", "ASCII": `\x00-\x7f`, "Alpha": "a-zA-Z", "Digit": "0-9", "Alnum": "a-zA-Z0-9",
 		"Punct": "!-/:-@\\[-`{-~", "Graph": "!-~", "Print": " -~", "Blank": ` \t`, "Cntrl": `\x00-\x1f\x7f`,
 		"XDigit": "0-9a-fA-F", "Space": whitespace,
 	}
-	if inside, ok := posix[name]; ok {
+	if inside, ok := posixClasses[name]; ok {
 		switch {
 		case negated && inClass:
 			return fmt.Errorf(`\P{%s} inside a character class is not supported`, name)

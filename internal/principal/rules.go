@@ -53,6 +53,8 @@ func ParseRules(text string) (*Rules, error) {
 		if parts[1] != len(ruleText) {
 			return nil, fmt.Errorf("Invalid rule: `%s`, unmatched substring: `%s`", ruleText, ruleText[parts[1]:]) //nolint:staticcheck // the message is copied from Kafka
 		}
+		// parts holds the start and end offset of each group of ruleForms, or -1 for a group that did not match.
+		// Group 1 is DEFAULT. Groups 2, 4 and 6 are the pattern, replacement and case flag of a RULE.
 		group := func(n int) string { return ruleText[parts[2*n]:parts[2*n+1]] }
 		switch {
 		case parts[2] >= 0:
@@ -122,6 +124,7 @@ type rule struct {
 	caseFlag       string // "L" for lower case, "U" for upper case, or ""
 }
 
+// newRule compiles a mapping rule from its Java pattern, its replacement and its case flag ("L", "U" or "").
 func newRule(pattern, replacement, caseFlag string) (rule, error) {
 	translated, err := translateRegexp(pattern)
 	if err != nil {
@@ -203,8 +206,8 @@ func (r rule) findAll(s string) [][]int {
 // escapeMissingGroups inserts a backslash before each $n that refers to no group, even after trailing digits are
 // removed from n. Like Kafka, it uses offsets into the original text, so each backslash after the first lands too
 // early, by one character for each earlier insertion. If the pattern has no groups, nothing is escaped.
-func escapeMissingGroups(text string, groups int) (string, error) {
-	if groups == 0 {
+func escapeMissingGroups(text string, groupCount int) (string, error) {
+	if groupCount == 0 {
 		return text, nil
 	}
 	escaped := []rune(text)
@@ -227,10 +230,10 @@ func escapeMissingGroups(text string, groups int) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("invalid group reference $%s", digits)
 		}
-		for n > int64(groups) && n >= 10 {
+		for n > int64(groupCount) && n >= 10 {
 			n /= 10
 		}
-		if n > int64(groups) {
+		if n > int64(groupCount) {
 			escaped = append(escaped[:start-1:start-1], append([]rune{'\\'}, escaped[start-1:]...)...)
 		}
 	}
@@ -240,10 +243,11 @@ func escapeMissingGroups(text string, groups int) (string, error) {
 func isDigit(r rune) bool { return r >= '0' && r <= '9' }
 
 // appendReplacement appends the replacement for one match, expanding template as Java's Matcher.appendReplacement does.
-func appendReplacement(out *strings.Builder, template, s string, match []int, names []string) error {
+// The match parameter holds the start and end offset in subject of each group.
+func appendReplacement(out *strings.Builder, template, subject string, match []int, groupNames []string) error {
 	writeGroup := func(n int) {
 		if match[2*n] >= 0 {
-			out.WriteString(s[match[2*n]:match[2*n+1]])
+			out.WriteString(subject[match[2*n]:match[2*n+1]])
 		}
 	}
 	for i := 0; i < len(template); i++ {
@@ -255,7 +259,7 @@ func appendReplacement(out *strings.Builder, template, s string, match []int, na
 			}
 			out.WriteByte(template[i])
 		case '$':
-			n, width, err := parseGroupReference(template[i+1:], names)
+			n, width, err := parseGroupReference(template[i+1:], groupNames)
 			if err != nil {
 				return err
 			}
@@ -270,12 +274,12 @@ func appendReplacement(out *strings.Builder, template, s string, match []int, na
 
 // parseGroupReference parses the group number or {name} after a dollar sign. It returns the group's index and the
 // number of bytes consumed.
-func parseGroupReference(text string, names []string) (group, width int, err error) {
+func parseGroupReference(text string, groupNames []string) (group, width int, err error) {
 	if text == "" {
 		return 0, 0, errors.New("Illegal group reference: group index is missing") //nolint:staticcheck // the message is copied from Java
 	}
 	if text[0] == '{' {
-		return parseNamedReference(text, names)
+		return parseNamedReference(text, groupNames)
 	}
 	if !isDigit(rune(text[0])) {
 		return 0, 0, errors.New("Illegal group reference") //nolint:staticcheck // the message is copied from Java
@@ -284,13 +288,13 @@ func parseGroupReference(text string, names []string) (group, width int, err err
 	width = 1
 	for width < len(text) && isDigit(rune(text[width])) {
 		longer := group*10 + int(text[width]-'0')
-		if longer >= len(names) {
+		if longer >= len(groupNames) {
 			break
 		}
 		group = longer
 		width++
 	}
-	if group >= len(names) {
+	if group >= len(groupNames) {
 		return 0, 0, fmt.Errorf("No group %d", group) //nolint:staticcheck // the message is copied from Java
 	}
 	return group, width, nil
@@ -298,7 +302,7 @@ func parseGroupReference(text string, names []string) (group, width int, err err
 
 // parseNamedReference parses the {name} at the start of text. It returns the group's index and the number of bytes
 // consumed.
-func parseNamedReference(text string, names []string) (group, width int, err error) {
+func parseNamedReference(text string, groupNames []string) (group, width int, err error) {
 	end := 1
 	for end < len(text) && (isDigit(rune(text[end])) || isLetter(text[end])) {
 		end++
@@ -310,7 +314,7 @@ func parseNamedReference(text string, names []string) (group, width int, err err
 	case isDigit(rune(name[0])):
 		return 0, 0, fmt.Errorf("capturing group name {%s} starts with digit character", name)
 	}
-	for i, n := range names {
+	for i, n := range groupNames {
 		if n == name {
 			return i, end + 1, nil
 		}
