@@ -92,6 +92,7 @@ func check(t *testing.T, o *Options, r *connbench.Result) *Report {
 	return g.Check([]connbench.Named{{Name: "run", Result: r}})
 }
 
+// saveBaseline writes r as JSON to a temporary file, and returns the file's path.
 func saveBaseline(t *testing.T, r *connbench.Result) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "baseline.json")

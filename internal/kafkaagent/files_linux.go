@@ -77,6 +77,8 @@ var errNoWriter = errors.New("brokerlab cannot run /bin/sh and cat to create the
 // directory. A child process is needed because root cannot create files in a file system whose user namespace does not
 // map root.
 func (t *tmpDir) writeCommand(ctx context.Context, name string) *exec.Cmd {
+	// Descriptor 3 is the directory, and $0 is the file name. The script exits with 127 if cat is missing. The umask
+	// makes the file read-only for its owner, and set -C refuses to overwrite a file.
 	const script = `command -v cat || exit 127; umask 277; set -C; exec cat >"/proc/self/fd/3/$0"`
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script, name) //nolint:gosec // the script is a constant, and this package chooses the file name
 	cmd.ExtraFiles, cmd.Dir = []*os.File{t.dir}, "/"

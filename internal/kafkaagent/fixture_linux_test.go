@@ -146,6 +146,7 @@ func startKafka(t *testing.T, k kafka) *kafka {
 		testenv.Eventually(t, step, func() bool { return strings.Contains(k.log(), step) })
 	}
 	if k.isolated {
+		// k.pid is the wrapper that creates the namespaces. The JVM is its only child.
 		children := must(os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", k.pid)))
 		k.pid = must(strconv.Atoi(strings.TrimSpace(string(children))))
 	}
@@ -186,10 +187,10 @@ func (k *kafka) configure(t *testing.T) {
 		}
 		der := must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
 		k.certificates[name] = tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
-		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-		trustedPEM = append(trustedPEM, text...)
+		certPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+		trustedPEM = append(trustedPEM, certPEM...)
 		if name == "server" {
-			serverPEM = append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}), text...)
+			serverPEM = append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}), certPEM...)
 		}
 	}
 	config := fmt.Appendf(nil, "%slog.dirs=data\nlisteners=%s\nlistener.security.protocol.map=%s\ncontroller.quorum.voters=7@%s\n",

@@ -117,12 +117,12 @@ func (p *process) threads() (map[string]int, error) {
 // sharesWithSelf reports whether a link below /proc/PID, such as ns/mnt, leads to the same file for p as for the
 // calling process.
 func (p *process) sharesWithSelf(link string) bool {
-	theirs, err := os.Stat(p.path(link))
+	processFile, err := os.Stat(p.path(link))
 	if err != nil {
 		return false
 	}
-	ours, err := os.Stat("/proc/self/" + link)
-	return err == nil && os.SameFile(theirs, ours)
+	selfFile, err := os.Stat("/proc/self/" + link)
+	return err == nil && os.SameFile(processFile, selfFile)
 }
 
 func (p *process) refuse(reason Reason, format string, args ...any) error {

@@ -125,6 +125,7 @@ func Topic() []ResourceConfig { return slices.Clone(topicTable()) }
 // Group returns the group configs, sorted by name.
 func Group() []ResourceConfig { return slices.Clone(groupTable()) }
 
+// parseResourceConfigs decodes an embedded JSON table of topic or group configs. It panics if the table is invalid.
 func parseResourceConfigs(source []byte) (rows []ResourceConfig) {
 	if err := json.Unmarshal(source, &rows); err != nil {
 		// a test parses the embedded tables, so this cannot happen in a release

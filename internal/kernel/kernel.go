@@ -192,7 +192,7 @@ func dependencies(f Feature) []Feature {
 
 // Has reports whether f, or a feature that f depends on, is forced off.
 func (s Set) Has(f Feature) bool {
-	return s[f] || slices.ContainsFunc(dependencies(f), func(n Feature) bool { return s[n] })
+	return s[f] || slices.ContainsFunc(dependencies(f), func(dependency Feature) bool { return s[dependency] })
 }
 
 // Check returns an [*Error] if f, or a feature that f depends on, is forced off.

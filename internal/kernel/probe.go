@@ -76,8 +76,8 @@ func probeSeeding(ctx context.Context) error {
 	return errors.Join(seedTestConnection(ctx, counter), counter.Close())
 }
 
-// seedTestConnection opens a loopback connection, and checks that the counter finds it although its port is watched
-// only afterwards.
+// seedTestConnection opens a loopback connection, and only then starts watching the listener's port. It returns an
+// error unless the counter still finds the connection.
 func seedTestConnection(ctx context.Context, counter *sockacct.Counter) error {
 	if err := counter.Seeding(); err != nil {
 		return err
@@ -99,20 +99,20 @@ func seedTestConnection(ctx context.Context, counter *sockacct.Counter) error {
 
 // seedPort watches the port of addr, and checks that seeding counts its single connection.
 func seedPort(counter *sockacct.Counter, addr net.Addr) error {
-	netns, err := sockacct.NetnsCookie()
+	netnsCookie, err := sockacct.NetnsCookie()
 	if err != nil {
 		return err
 	}
 	tcp, _ := addr.(*net.TCPAddr)
 	port := uint16(tcp.Port)
-	err = counter.Watch(netns, port, 0)
+	err = counter.Watch(netnsCookie, port, 0)
 	if err == nil {
 		err = counter.Seed(func(f func() error) error { return f() })
 	}
 	if err != nil {
 		return err
 	}
-	counted, err := counter.Port(netns, port)
+	counted, err := counter.Port(netnsCookie, port)
 	if err != nil {
 		return err
 	}
@@ -141,6 +141,7 @@ func probeRepair(context.Context) error {
 	return errors.Join(err, unix.Close(fd))
 }
 
+// probeDescriptors returns an error if the hard limit on file descriptors is below minDescriptors.
 func probeDescriptors(context.Context) error {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
@@ -191,6 +192,7 @@ func missingCapabilities(required []capability) []string {
 	if err := unix.Capget(&header, &data[0]); err != nil {
 		return nil
 	}
+	// Each element of data has one bit for each of 32 capabilities.
 	has := func(c capability) bool { return data[c/32].Effective&(1<<(c%32)) != 0 }
 	var missing []string
 	for _, c := range required {

@@ -105,8 +105,9 @@ func skipBytes(buffers net.Buffers, n int) net.Buffers {
 	return buffers
 }
 
-// callWhenReady runs the call function, retries it after EINTR, and waits for the descriptor and retries after EAGAIN.
-// The ready parameter is the Read or Write method of a [syscall.RawConn]. n is never negative.
+// callWhenReady runs the system call in the call parameter. After EINTR it retries immediately. After EAGAIN it waits
+// until the descriptor is ready, and then retries. The ready parameter is the Read or Write method of a
+// [syscall.RawConn]. n is never negative.
 func (*Conn) callWhenReady(ready func(func(uintptr) bool) error, call func(fd int) (int, error)) (n int, err error) {
 	var callErr error
 	err = ready(func(fd uintptr) bool {

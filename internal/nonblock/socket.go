@@ -40,6 +40,7 @@ func callWithAddress(syscallNumber uintptr, fd int, addrPort netip.AddrPort) err
 // Accept calls accept4(2) on a TCP listener. The new socket is non-blocking and closed on exec. If the peer's IPv6
 // address has a zone, the zone is the interface index, not its name.
 func Accept(listenerFD int) (fd int, peer netip.AddrPort, err error) {
+	// An IPv4 address fits into this struct too, and has its family and port at the same offsets.
 	var v6 unix.RawSockaddrInet6
 	size := uint32(unix.SizeofSockaddrInet6)
 	addrPtr, sizePtr := unsafe.Pointer(&v6), unsafe.Pointer(&size) //nolint:gosec // the size is passed with the pointer

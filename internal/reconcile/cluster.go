@@ -70,7 +70,8 @@ func (r *reader) compare(ctx context.Context, maxReads int, pause time.Duration)
 	return previous, errors.Join(r.failed...)
 }
 
-// confirmAll updates current so that a difference stays unexplained only if it was also unexplained in previous.
+// confirmAll updates current so that a difference stays unexplained only if the previous reading also had that
+// unexplained difference.
 func confirmAll(previous, current []Broker) {
 	for i := range current {
 		b := &current[i]

@@ -114,14 +114,14 @@ func Compare(c *Counts) Result {
 	// because the list and the count are read at different times.
 	missing := max(0, c.Broker-int64(len(c.Unmatched))-c.Kernel)
 	kernelOnly := r.attributeUnlisted(c.Kernel-r.Matched, c.Unlisted)
-	changed := min(missing, c.Changed)
-	r.Changed -= changed
-	missing -= changed
+	missingButChanged := min(missing, c.Changed)
+	r.Changed -= missingButChanged
+	missing -= missingButChanged
 	if c.LowerBound {
 		r.Uncounted, missing = missing, 0
 	}
 	r.BrokerOnly += missing
-	r.attributeRemainder(kernelOnly, c.Unmatched, c.Changed-changed, c.LowerBound)
+	r.attributeRemainder(kernelOnly, c.Unmatched, c.Changed-missingButChanged, c.LowerBound)
 	return r
 }
 

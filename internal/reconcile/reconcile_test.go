@@ -18,6 +18,7 @@ func conn(id string, cookie uint64, port uint16) Conn {
 	return Conn{ID: id, Cookie: cookie, Remote: remote(port)}
 }
 
+// cmpOptions returns options for comparing results: nil and empty slices are equal, and addresses are compared with ==.
 func cmpOptions() []cmp.Option {
 	return []cmp.Option{cmpopts.EquateEmpty(), cmp.Comparer(func(a, b netip.AddrPort) bool { return a == b })}
 }

@@ -131,7 +131,7 @@ func (c *Config) Listener(name string) (Listener, error) {
 	return Listener{}, fmt.Errorf("no listener %q for clients (listeners: %s)", name, strings.Join(names, ", "))
 }
 
-// Where is the place that sets a key: "file:line", "--set", or "" if it is not known.
+// Where returns the place that sets a key: "file:line", "--set", or "" if the place is not known.
 func (c *Config) Where(key string) string { return c.locations[key] }
 
 func (r *reading) resolve() (*Config, error) {

@@ -33,6 +33,7 @@ const leastWidth = 8
 // table fits into [TableWidth] or all these columns are down to minWidth, and reports whether the table fits. A
 // negative width marks a hidden column.
 func shrinkToFit(widths, flexible []int, minWidth int) bool {
+	// excess is the table's width minus TableWidth. There is one gap fewer than there are columns.
 	excess := -columnGap - TableWidth
 	for _, n := range widths {
 		if n >= 0 {
@@ -68,6 +69,8 @@ func columnWidths(rows [][]string) []int {
 	return widths
 }
 
+// writeRows writes one line for each row. It truncates each cell to its column's width, and pads the cell on the left
+// if alignRight is set, or else on the right.
 func writeRows(text *strings.Builder, rows [][]string, widths []int, alignRight bool) {
 	for _, row := range rows {
 		var line strings.Builder

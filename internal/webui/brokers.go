@@ -61,6 +61,7 @@ func (Brokers) Table(sample *observe.Sample, values url.Values) (*Table, error) 
 	hasConnectTimes := slices.ContainsFunc(openRows, func(r *observe.Row) bool { return r.ConnectedSince != 0 })
 	q.Saved = sample.Saved
 	matches, err := kafkalist.Matcher(q.DescribeFilter)
+	// Reject a query that needs data that the sample does not have.
 	err = cmp.Or(err, q.RefuseUnknown(q.fields, hasConnectTimes), q.RefuseCounters(openRows), q.refuseUnsampled())
 	if err != nil {
 		return nil, err

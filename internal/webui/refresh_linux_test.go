@@ -107,6 +107,7 @@ func crowdedBroker(b *testing.B, connections int) string {
 	return address
 }
 
+// cpuTime returns the user and system CPU time that this process has used so far.
 func cpuTime() time.Duration {
 	var used syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used) // cannot fail for RUSAGE_SELF

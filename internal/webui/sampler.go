@@ -124,6 +124,7 @@ func renderSection(ctx context.Context, section Section, sample *observe.Sample)
 	return html
 }
 
+// errorHTML renders err as a warning paragraph for the page.
 func errorHTML(err error) template.HTML {
 	return template.HTML(`<p class="alert warn">` + template.HTMLEscapeString(err.Error()) + `</p>`) //nolint:gosec // the error text is escaped on this line
 }

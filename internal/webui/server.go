@@ -158,6 +158,7 @@ func localHost(header string) bool {
 	return err == nil && a.IsLoopback() || strings.EqualFold(host, "localhost")
 }
 
+// route serves the style sheet, the script or a page. The name parameter selects which, and is "" for the main page.
 func (s *Server) route(w http.ResponseWriter, r *http.Request, name string) {
 	switch name {
 	case "style.css":

@@ -64,6 +64,8 @@ func TestNoSpecIsFocusedOrPending(t *testing.T) {
 	}
 }
 
+// calleeName returns the name of the called function without its package or receiver, or "" if the function has no
+// name.
 func calleeName(call *ast.CallExpr) string {
 	switch fun := call.Fun.(type) {
 	case *ast.Ident:

@@ -19,6 +19,7 @@ func upperPackages() []string {
 		"scenariofile", "snapshot", "webui")
 }
 
+// underInternal prefixes each directory with "internal/", in place, and returns the slice.
 func underInternal(dirs ...string) []string {
 	for i := range dirs {
 		dirs[i] = "internal/" + dirs[i]
@@ -97,7 +98,7 @@ func TestPackagesFollowTheImportRules(t *testing.T) {
 	}
 }
 
-// findPart returns the key of allowedImports that dir belongs to, and the parts that it may import.
+// findPart returns the longest key of allowedImports that contains dir, and the parts that dir may therefore import.
 func findPart(dir string) (part string, allowed []string) {
 	for candidate, imports := range allowedImports() {
 		if isUnder(dir, candidate) && len(candidate) > len(part) {

@@ -93,16 +93,16 @@ func readContract(file string) (contract, error) {
 	return api, nil
 }
 
-// parseDoc fills in the contract from text, which is the doc comment of a handler. The function parameter is the
-// handler's name, which is removed from the start of the summary.
-func (c *contract) parseDoc(function, text string) {
+// parseDoc fills in the contract from text, which is the doc comment of a handler. The text before "Versions:" becomes
+// the summary, without the leading handlerName. Each later line is appended to the field of the most recent heading.
+func (c *contract) parseDoc(handlerName, text string) {
 	summary, rest, _ := strings.Cut(text, "\nVersions: ")
-	c.summary = strings.TrimSuffix(strings.Join(strings.Fields(strings.TrimPrefix(summary, function+" ")), " "), ".")
-	parts := map[string]*string{"Versions": &c.versions, "Needs": &c.needs, "Errors": &c.errors, "Differs from Kafka": &c.differences}
+	c.summary = strings.TrimSuffix(strings.Join(strings.Fields(strings.TrimPrefix(summary, handlerName+" ")), " "), ".")
+	fieldByHeading := map[string]*string{"Versions": &c.versions, "Needs": &c.needs, "Errors": &c.errors, "Differs from Kafka": &c.differences}
 	var current *string
 	for line := range strings.SplitSeq("Versions: "+rest, "\n") {
-		if heading, value, ok := strings.Cut(line, ": "); ok && parts[heading] != nil {
-			current, line = parts[heading], value
+		if heading, value, ok := strings.Cut(line, ": "); ok && fieldByHeading[heading] != nil {
+			current, line = fieldByHeading[heading], value
 		}
 		*current = strings.TrimSpace(*current + " " + line)
 	}
@@ -161,7 +161,7 @@ func writeTables(b *strings.Builder, apis []contract, standalone, shared maxVers
 			name = fmt.Sprintf("[%s](#%s-key-%d)", name, strings.ToLower(name), api.key)
 		}
 		fmt.Fprintf(b, "| %d | %s | %s | %s | %s | %s | %s |\n",
-			api.key, name, standalone.versions(api), shared.versions(api), api.versions, escapeCell(api.summary), escapeCell(strings.TrimSuffix(api.needs, ".")))
+			api.key, name, standalone.formatRange(api), shared.formatRange(api), api.versions, escapeCell(api.summary), escapeCell(strings.TrimSuffix(api.needs, ".")))
 	}
 	b.WriteString("\n## Differences from Kafka\n\nAPIs that are not listed have no known difference of their own.\n" +
 		"[differences.md](differences.md) covers the broker as a whole.\n\n| API | difference |\n|---|---|\n")

@@ -19,6 +19,7 @@ type protocolTypes struct {
 	fieldsMethods map[string]*ast.FuncDecl     // each struct's method named "fields"
 }
 
+// readProtocolTypes parses the sources of package protocol in the repository at root.
 func readProtocolTypes(root string) (*protocolTypes, error) {
 	p := &protocolTypes{structDocs: map[string]string{}, fieldDocs: map[string]map[string]string{}, fieldTypes: map[string]map[string]string{}, fieldsMethods: map[string]*ast.FuncDecl{}}
 	files, err := filepath.Glob(filepath.Join(root, "broker", "protocol", "*.go"))
@@ -37,6 +38,7 @@ func readProtocolTypes(root string) (*protocolTypes, error) {
 	return p, nil
 }
 
+// addDecl records d if it declares structs, or a method named "fields" with a pointer receiver.
 func (p *protocolTypes) addDecl(d ast.Decl) {
 	switch d := d.(type) {
 	case *ast.FuncDecl:
@@ -56,6 +58,7 @@ func (p *protocolTypes) addDecl(d ast.Decl) {
 	}
 }
 
+// addStruct records a struct's doc comment, and the comment and type name of each field.
 func (p *protocolTypes) addStruct(name, doc string, s *ast.StructType) {
 	p.structDocs[name] = commentToText(doc)
 	p.fieldDocs[name] = map[string]string{}

@@ -18,23 +18,23 @@ import (
 // maxVersions holds the highest version of each API that a running broker advertises, by API key.
 type maxVersions map[int16]int16
 
-// versions formats the range of versions of an API that the broker serves, or "none". The lowest version comes from the
+// formatRange formats the range of versions of an API that the broker serves, or "none". The lowest version comes from the
 // contract and not from the broker, because the broker, like Kafka, advertises Produce from version 0 but serves it
 // only from version 3.
-func (m maxVersions) versions(api *contract) string {
+func (m maxVersions) formatRange(api *contract) string {
 	highest, ok := m[api.key]
 	lowest, _, _ := strings.Cut(api.versions, "-")
-	switch text := strconv.Itoa(int(highest)); {
+	switch highestText := strconv.Itoa(int(highest)); {
 	case !ok:
 		return "none"
-	case text != lowest:
-		return lowest + "-" + text
+	case highestText != lowest:
+		return lowest + "-" + highestText
 	}
 	return lowest
 }
 
-// fetchMaxVersions starts a temporary broker on the loopback interface, and returns the highest version of each API in
-// its ApiVersions response.
+// fetchMaxVersions starts a temporary broker on the loopback interface, with the given additional KEY=VALUE properties.
+// It returns the highest version of each API in the broker's ApiVersions response.
 func fetchMaxVersions(ctx context.Context, properties ...string) (_ maxVersions, err error) {
 	properties = append(properties, "node.id=1", "listeners=PLAINTEXT://127.0.0.1:0", "kernel.accounting=off", "client.config.policy.class.name=log")
 	cfg, err := broker.LoadConfig("", properties, true) //nolint:contextcheck // LoadConfig takes no context, and these properties need no DNS lookup
@@ -74,18 +74,18 @@ func fetchMaxVersions(ctx context.Context, properties ...string) (_ maxVersions,
 }
 
 // fetchSharedEngineMaxVersions is [fetchMaxVersions] for a broker in front of a brokerlab engine.
-func fetchSharedEngineMaxVersions(ctx context.Context) (o maxVersions, err error) {
+func fetchSharedEngineMaxVersions(ctx context.Context) (versions maxVersions, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	ready, served := make(chan string, 1), make(chan error, 1)
+	ready, serveErr := make(chan string, 1), make(chan error, 1)
 	cfg := broker.EngineConfig{Nodes: 1, Listen: "127.0.0.1:0", Ready: func(bootstrap, _ string) { ready <- bootstrap }}
-	go func() { served <- broker.ServeEngine(ctx, cfg) }()
+	go func() { serveErr <- broker.ServeEngine(ctx, cfg) }()
 	select {
-	case err = <-served:
+	case err = <-serveErr:
 		return nil, errors.Join(err, ctx.Err())
 	case address := <-ready:
-		o, err = fetchMaxVersions(ctx, "engine.bootstrap.servers="+address)
+		versions, err = fetchMaxVersions(ctx, "engine.bootstrap.servers="+address)
 		stop()
-		return o, errors.Join(err, <-served)
+		return versions, errors.Join(err, <-serveErr)
 	}
 }

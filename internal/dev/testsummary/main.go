@@ -15,6 +15,8 @@ func main() {
 	os.Exit(run(os.Args[1:])) //nolint:forbidigo // main may exit the process
 }
 
+// run prints the summary of the test events in the files, and returns the exit status. The status is 2 if a file cannot
+// be read or the summary cannot be written.
 func run(files []string) int {
 	collected := results{}
 	for _, name := range files {

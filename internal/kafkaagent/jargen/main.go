@@ -23,6 +23,8 @@ func main() {
 	}
 }
 
+// run compiles the Java files of the current directory, and writes the jar to the path args[0]. The optional args[1] is
+// a directory of jars to compile against.
 func run(ctx context.Context, args []string) error {
 	javacArgs, _ := filepath.Glob("*.java") // Glob fails only for an invalid pattern
 	if len(args) < 1 || len(args) > 2 {

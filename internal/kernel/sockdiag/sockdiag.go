@@ -231,6 +231,7 @@ var errTruncated = errors.New("truncated netlink message")
 func parse(sockets []Socket, batch []byte, seq uint32) (_ []Socket, done bool, _ error) {
 	endian := binary.NativeEndian
 	for len(batch) >= unix.SizeofNlMsghdr {
+		// struct nlmsghdr has the size at offset 0, the type at 4 and the sequence number at 8.
 		size := int(endian.Uint32(batch))
 		if size < unix.SizeofNlMsghdr || size > len(batch) {
 			return sockets, false, errTruncated
@@ -274,6 +275,7 @@ func parseSocket(msg []byte) (s Socket, isLive bool, _ error) {
 		return s, false, errTruncated
 	}
 	endian := binary.NativeEndian
+	// The offsets are those of struct inet_diag_msg in linux/inet_diag.h.
 	s.State = State(msg[1])
 	s.IPv6 = msg[0] == unix.AF_INET6
 	s.Local = parseAddrPort(msg[0], msg[8:24], msg[4:6])
@@ -286,6 +288,7 @@ func parseSocket(msg []byte) (s Socket, isLive bool, _ error) {
 	if s.State != Listen {
 		s.Queue, s.Backlog = 0, 0 // for a connection, the kernel puts byte counts in these fields
 	}
+	// Netlink attributes follow. Each has a 2-byte size, a 2-byte type and a value.
 	for msg = msg[responseLen:]; len(msg) >= unix.SizeofNlAttr; {
 		size := int(endian.Uint16(msg))
 		if size < unix.SizeofNlAttr || size > len(msg) {
@@ -339,6 +342,8 @@ func (s *Socket) readInfo(info []byte, unacked uint32) {
 	}
 }
 
+// parseAddrPort decodes the 16-byte address and the big-endian port of an inet_diag_sockid. An AF_INET address occupies
+// the first four bytes. An IPv4-mapped address is returned as IPv4.
 func parseAddrPort(family uint8, addr, port []byte) netip.AddrPort {
 	ip := netip.AddrFrom16([16]byte(addr)).Unmap()
 	if family == unix.AF_INET {

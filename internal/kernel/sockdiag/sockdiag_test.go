@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// mustOpen opens a [Conn]. When the test ends it closes the Conn twice, to check that a second Close succeeds too.
 func mustOpen(t *testing.T) *Conn {
 	t.Helper()
 	c, err := Open()

@@ -75,6 +75,7 @@ func ParseCompose(name, dir, text string, lookup Lookup, check func(string) erro
 	if parseErr := p.addFiles(c, text); parseErr != nil {
 		return nil, parseErr
 	}
+	// This entry exists if the file has a top-level "include" key.
 	if include, ok := p.places[[2]string{"", "include="}]; ok {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("%s:%d: included files are not read; docker compose config merges them", include.File, include.Line))
 	}

@@ -225,7 +225,7 @@ func IsLog(path string, knownLogs []string) bool {
 	for r.file.Lines < maxLines && lines.Scan() {
 		r.file.Lines++
 		if line := lines.Text(); !strings.HasPrefix(line, "#") {
-			r.notUnderstood(r.readLine(line))
+			r.countIfNotUnderstood(r.readLine(line))
 		}
 		if !hasLogName {
 			break

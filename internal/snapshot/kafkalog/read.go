@@ -130,16 +130,18 @@ func (r *reader) finish() *Log {
 	return log
 }
 
-func (r *reader) readFile(ctx context.Context, in io.Reader, o Options) error {
+// readFile parses the lines of the file r.file.Name, or of input if that name is "-". It stops early if ctx is done or
+// a limit is exceeded, and fails if the file is not one of Kafka's logs.
+func (r *reader) readFile(ctx context.Context, input io.Reader, o Options) error {
 	if r.file.Name != "-" {
 		f, err := os.Open(r.file.Name)
 		if err != nil {
 			return errors.Unwrap(err)
 		}
 		defer f.Close() //nolint:errcheck // the file is only read
-		in = f
+		input = f
 	}
-	lines, err := linesOf(in)
+	lines, err := linesOf(input)
 	if err != nil {
 		return err
 	}
@@ -155,11 +157,11 @@ func (r *reader) readFile(ctx context.Context, in io.Reader, o Options) error {
 		if r.file.Lines%4096 == 1 && o.Progress != nil {
 			o.Progress(fmt.Sprintf("reading %s: %d lines", textfmt.Printable(r.file.Name), r.file.Lines))
 		}
-		r.limit(r.position(), math.MaxInt32, "lines")
-		r.notUnderstood(r.readLine(line))
+		r.checkLimit(r.position(), math.MaxInt32, "lines")
+		r.countIfNotUnderstood(r.readLine(line))
 	}
 	if len(r.partialLine) > 0 {
-		r.notUnderstood(errCutOff)
+		r.countIfNotUnderstood(errCutOff)
 	}
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
 		return fmt.Errorf("line %d is longer than 16 MiB; to read the other lines, filter the log with cut -b -16000000", r.file.Lines+1)
@@ -197,8 +199,8 @@ func (r *reader) checkIsLog(first string, hasMessage bool) error {
 	return fmt.Errorf("%w: no line has %q or %q, and the first starts with %.40q", errNoLog, authorizerMark, requestMark, first)
 }
 
-// notUnderstood counts the current line, unless cause is nil.
-func (r *reader) notUnderstood(cause error) {
+// countIfNotUnderstood counts the current line, unless cause is nil.
+func (r *reader) countIfNotUnderstood(cause error) {
 	if cause == nil {
 		return
 	}
@@ -215,12 +217,12 @@ func (r *reader) notUnderstood(cause error) {
 // keep counts a distinct use, and returns a copy of its name. A long name counts as several.
 func (r *reader) keep(name string) string {
 	r.uses += 1 + len(name)/512
-	r.limit(r.uses, MaxUses, "distinct uses")
+	r.checkLimit(r.uses, MaxUses, "distinct uses")
 	return strings.Clone(name)
 }
 
-// limit ends the reading if a count is too high.
-func (r *reader) limit(count, most int, what string) {
+// checkLimit ends the reading if a count is too high.
+func (r *reader) checkLimit(count, most int, what string) {
 	if count > most {
 		r.err = fmt.Errorf("line %d: the logs have more than %d %s; read a shorter period, or select one principal's lines with grep",
 			r.file.Lines, most, what)

@@ -158,7 +158,7 @@ func (r *reader) addCheck(s *Series, name string, at moment) {
 		c.position[c.index] = uint32(r.position())
 		if !s.Allowed {
 			r.denials++
-			r.limit(r.denials, maxDenials, "distinct denials")
+			r.checkLimit(r.denials, maxDenials, "distinct denials")
 		}
 	}
 	c.count[c.index]++
@@ -182,7 +182,7 @@ func (r *reader) cellOf(s *Series, name string) cell {
 		p = &page{}
 		s.pages[id/pageSize] = p
 		r.pages++
-		r.limit(r.pages, maxPages, "distinct checks")
+		r.checkLimit(r.pages, maxPages, "distinct checks")
 	}
 	return cell{p, id % pageSize}
 }

@@ -74,6 +74,7 @@ func resolveLinks(path string) (target string, descriptor int, _ error) {
 	descriptorDir, _ := filepath.EvalSymlinks("/dev/fd") // if /dev/fd is missing, no path is taken for a descriptor
 	for range maxLinks {
 		dir, name := filepath.Split(path)
+		// The dot turns an empty dir into the current directory.
 		dir, err := filepath.EvalSymlinks(dir + ".")
 		if err != nil {
 			break

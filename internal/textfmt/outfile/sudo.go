@@ -35,7 +35,7 @@ func MkdirAll(dir string) error {
 	if errors.Is(err, fs.ErrExist) {
 		return os.MkdirAll(dir, 0o755) //nolint:gosec // succeeds if another process created dir first, and fails if dir is not a directory
 	}
-	if _, _, sudo := SudoUser(); err != nil || !sudo {
+	if _, _, underSudo := SudoUser(); err != nil || !underSudo {
 		return err
 	}
 	f, err := os.OpenFile(trimmed, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW, 0)
@@ -70,13 +70,13 @@ func chownToSudoUser(f *os.File) {
 		return
 	}
 	defer parent.Close() //nolint:errcheck // the directory is only read
-	info, errInfo := parent.Stat(".")
+	dirInfo, errDir := parent.Stat(".")
 	entry, errEntry := parent.Lstat(name)
 	created, errCreated := f.Stat()
-	if errors.Join(errInfo, errEntry, errCreated) != nil || !os.SameFile(entry, created) || !mayCreate(uid, gid, info) {
+	if errors.Join(errDir, errEntry, errCreated) != nil || !os.SameFile(entry, created) || !mayCreate(uid, gid, dirInfo) {
 		return
 	}
-	if info.Mode()&fs.ModeSetgid != 0 {
+	if dirInfo.Mode()&fs.ModeSetgid != 0 {
 		gid = -1 // keep the group that f inherited from the directory
 	}
 	_ = f.Chown(uid, gid) // best effort: some file systems have no owners
