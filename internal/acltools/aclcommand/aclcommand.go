@@ -53,17 +53,16 @@ func (r Change) Filters() []acl.Filter {
 // Plan validates the command line, with Kafka's error messages. It returns the pattern type and the changes that --add
 // or --remove requests. For --list there are no changes.
 func (o Args) Plan() (acl.PatternType, []Change, error) {
-	hasOption := o.Has
-	patternTypes := o.or("resource-pattern-type", "literal")
+	patternTypes := o.or("resource-pattern-type", "literal") // the option's values, or this default
 	patternType, err := acl.ParsePatternType(patternTypes[0])
 	switch {
 	case len(patternTypes) > 1:
 		return 0, nil, IllegalArgumentError("Found multiple arguments for option resource-pattern-type, but you asked for only one")
 	case err != nil:
 		return 0, nil, IllegalArgumentError(fmt.Sprintf("Cannot parse argument '%s' of option resource-pattern-type", patternTypes[0]))
-	case hasOption("bootstrap-server") && hasOption("bootstrap-controller"):
+	case o.Has("bootstrap-server") && o.Has("bootstrap-controller"):
 		return 0, nil, errors.New("Only one of --bootstrap-server or --bootstrap-controller must be specified") //nolint:staticcheck // the message is copied from Kafka
-	case !hasOption("bootstrap-server") && !hasOption("bootstrap-controller"):
+	case !o.Has("bootstrap-server") && !o.Has("bootstrap-controller"):
 		return 0, nil, errors.New("One of --bootstrap-server or --bootstrap-controller must be specified") //nolint:staticcheck // the message is copied from Kafka
 	}
 	actions := 0
@@ -77,9 +76,9 @@ func (o Args) Plan() (acl.PatternType, []Change, error) {
 	switch {
 	case actions != 1:
 		err = errors.New("Command must include exactly one action: --list, --add, --remove. ") //nolint:staticcheck // the message is copied from Kafka
-	case checkConflicts(hasOption) != nil:
-		err = checkConflicts(hasOption)
-	case hasOption("principal") && !o.Has("list"):
+	case checkConflicts(o.Has) != nil:
+		err = checkConflicts(o.Has)
+	case o.Has("principal") && !o.Has("list"):
 		err = errors.New("The --principal option is only available if --list is set") //nolint:staticcheck // the message is copied from Kafka
 	case o.Has("producer") && len(o["topic"]) == 0:
 		err = errors.New("With --producer you must specify a --topic") //nolint:staticcheck // the message is copied from Kafka
@@ -130,7 +129,8 @@ func (o Args) Resources(patternType acl.PatternType) []acl.Pattern {
 	var resources []acl.Pattern
 	add := func(t acl.ResourceType, names []string) {
 		for _, name := range names {
-			if p := (acl.Pattern{Type: t, Name: strings.TrimSpace(name), Kind: patternType}); !slices.Contains(resources, p) {
+			p := acl.Pattern{Type: t, Name: strings.TrimSpace(name), Kind: patternType}
+			if !slices.Contains(resources, p) {
 				resources = append(resources, p)
 			}
 		}
@@ -152,7 +152,7 @@ func (o Args) changes(patternType acl.PatternType) ([]Change, error) {
 		return nil, err
 	}
 	var explicitOps []acl.Operation
-	for _, text := range o.or("operation", "All") {
+	for _, text := range o.or("operation", "All") { // the option's values, or this default
 		explicitOps = append(explicitOps, parseOperation(text))
 	}
 	resources := o.Resources(patternType)

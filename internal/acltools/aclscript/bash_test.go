@@ -90,13 +90,21 @@ type environment struct {
 // nthEnvironment returns the environment for run n of a script, counted from 0. The first three are fixed. Later
 // environments are random, with n as the seed.
 func nthEnvironment(n int) environment {
-	fixed := []environment{{probeStatuses: 0, value: "prod"}, {probeStatuses: 0xff, unset: true}, {probeStatuses: 0b011010, value: "a b"}}
+	fixed := []environment{
+		{probeStatuses: 0, value: "prod"},       // every probe succeeds
+		{probeStatuses: 0xff, unset: true},      // the first eight probes fail
+		{probeStatuses: 0b011010, value: "a b"}, // some probes fail
+	}
 	if n < len(fixed) {
 		return fixed[n]
 	}
 	random := rand.New(rand.NewPCG(uint64(n), 0))
 	values := []string{"", "prod", "a", "b", "yes", "1", "a b"}
-	return environment{probeStatuses: random.IntN(1 << 8), value: values[random.IntN(len(values))], unset: random.IntN(4) == 0}
+	return environment{
+		probeStatuses: random.IntN(1 << 8), // random statuses for the first eight probes
+		value:         values[random.IntN(len(values))],
+		unset:         random.IntN(4) == 0, // in a quarter of the environments
+	}
 }
 
 // envAndArgs returns the environment variables and arguments with which bash runs a script. The assumed parameter lists

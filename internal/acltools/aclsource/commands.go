@@ -86,7 +86,8 @@ func (r *reader) firstMatch(remove *removal, ordered bool) (*Entry, error) {
 	if r.comparisons > maxComparisons {
 		return nil, fmt.Errorf("%s: removals times ACLs exceed the limit of %d: use the output of kafka-acls.sh --list", remove.place, maxComparisons)
 	}
-	if i := slices.IndexFunc(r.Entries, func(e Entry) bool { return remove.matches(e) && remove.isOrdered(e) == ordered }); i >= 0 {
+	isMatch := func(e Entry) bool { return remove.matches(e) && remove.isOrdered(e) == ordered }
+	if i := slices.IndexFunc(r.Entries, isMatch); i >= 0 {
 		return &r.Entries[i], nil
 	}
 	return nil, nil //nolint:nilnil // no ACL matches
