@@ -105,7 +105,8 @@ func (n *testNetns) connect(t *testing.T, l *net.TCPListener) (client net.Conn, 
 	addr, _ := l.Addr().(*net.TCPAddr)
 	err := n.do(func() (err error) {
 		d := net.Dialer{}
-		client, err = d.DialContext(t.Context(), "tcp", netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), uint16(addr.Port)).String())
+		target := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), uint16(addr.Port))
+		client, err = d.DialContext(t.Context(), "tcp", target.String())
 		return err
 	})
 	if err != nil {

@@ -122,7 +122,7 @@ func (h *hub) runMaintenance() {
 // checkDrift looks for counts that permanently differ from the kernel's list of sockets. Such drift has never been
 // observed, but it would make the high-water marks unreliable.
 func (h *hub) checkDrift() {
-	if h.counter == nil || h.counter.Listing() != nil {
+	if h.counter == nil || h.counter.Listing() != nil { // Listing returns an error if sockets cannot be listed
 		return
 	}
 	for _, v := range h.allViews() {
@@ -168,7 +168,9 @@ func (h *hub) forgetUnwatched() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for l, use := range h.ports {
-		if whole := h.ports[wholePort(l)]; use.watchers > 0 || whole != nil && whole.watchers > 0 {
+		whole := h.ports[wholePort(l)]
+		isPortWatched := whole != nil && whole.watchers > 0
+		if use.watchers > 0 || isPortWatched {
 			continue
 		}
 		err := h.counter.ForgetListener(l)

@@ -54,7 +54,8 @@ func dumpListeners(diag *sockdiag.Conn) (listenersByPort, error) {
 func groupByPort(sockets []sockdiag.Socket) listenersByPort {
 	grouped := listenersByPort{}
 	for i := range sockets {
-		grouped[sockets[i].Local.Port()] = append(grouped[sockets[i].Local.Port()], sockets[i])
+		port := sockets[i].Local.Port()
+		grouped[port] = append(grouped[port], sockets[i])
 	}
 	return grouped
 }
@@ -94,7 +95,7 @@ func (l listenersByPort) addAcceptQueues(p *broker.KernelPort, rows []sockacct.L
 func (l listenersByPort) countedBy(p *broker.KernelPort, rows []sockacct.Listener) (sockets []*sockdiag.Socket) {
 	for i := range l[p.Port] {
 		s := &l[p.Port][i]
-		var rowAddr netip.Addr
+		var rowAddr netip.Addr // the zero value stands for the row of the whole port
 		if slices.ContainsFunc(rows, func(r sockacct.Listener) bool { return r.Port == p.Port && r.Addr == s.Local.Addr() }) {
 			rowAddr = s.Local.Addr()
 		}

@@ -40,7 +40,11 @@ func OpenSockets(pid int) (*ProcessSockets, error) {
 		return nil, err
 	}
 	defer release() //nolint:errcheck // release only closes the namespace's descriptor; the netlink socket stays in the namespace
-	if err := inNetns(func() (err error) { p.diag, err = sockdiag.Open(); return err }); err != nil {
+	openDiag := func() (err error) {
+		p.diag, err = sockdiag.Open()
+		return err
+	}
+	if err := inNetns(openDiag); err != nil {
 		return nil, err
 	}
 	return p, nil

@@ -142,7 +142,8 @@ func handleRequest(ctx context.Context, v *view, req *request) response {
 		err = fmt.Errorf("unknown operation %q", req.Op)
 	}
 	if err != nil {
-		resp.Report, resp.Error = nil, err.Error()
+		resp.Report = nil
+		resp.Error = err.Error()
 	}
 	return resp
 }
@@ -156,10 +157,10 @@ func checkPeerUser(conn *net.UnixConn) error {
 	}
 	var peer *unix.Ucred
 	var optErr error
-	err = errors.Join(raw.Control(func(fd uintptr) {
+	controlErr := raw.Control(func(fd uintptr) {
 		peer, optErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
-	}), optErr)
-	if err != nil {
+	})
+	if err := errors.Join(controlErr, optErr); err != nil {
 		return err
 	}
 	if !slices.Contains([]int{0, os.Geteuid()}, int(peer.Uid)) {
@@ -172,7 +173,9 @@ func checkPeerUser(conn *net.UnixConn) error {
 func readHello(conn *net.UnixConn) (*os.File, error) {
 	// The descriptor is attached to the first byte of the frame, so read that byte separately with its control
 	// messages.
-	firstByte, oob := make([]byte, 1), make([]byte, unix.CmsgSpace(4*4))
+	const maxDescriptors, descriptorBytes = 4, 4
+	firstByte := make([]byte, 1)
+	oob := make([]byte, unix.CmsgSpace(maxDescriptors*descriptorBytes))
 	n, oobn, flags, _, err := conn.ReadMsgUnix(firstByte, oob)
 	if err != nil {
 		return nil, err

@@ -233,7 +233,8 @@ func (v *view) reportListener(l sockacct.Listener, sources []sockacct.Source, to
 	port.Sources = sourcesOf(bySource)
 	// A connection that closed after it was listed is counted twice until the next report. Do not let the totals
 	// decrease when that is corrected.
-	port.BytesIn, port.BytesOut = max(port.BytesIn, row.reportedBytes.in), max(port.BytesOut, row.reportedBytes.out)
+	port.BytesIn = max(port.BytesIn, row.reportedBytes.in)
+	port.BytesOut = max(port.BytesOut, row.reportedBytes.out)
 	row.reportedBytes = byteCounts{port.BytesIn, port.BytesOut}
 	return port, nil
 }
@@ -244,8 +245,9 @@ func (v *view) exactness(lost map[string]uint64) (exactness, explanation string)
 	var reasons []string
 	preexisting, missed := v.countUntracked()
 	if preexisting > 0 {
+		cause := cmp.Or(v.seedErr, errors.New("they are counted for their whole port"))
 		reasons = append(reasons, fmt.Sprintf("%d connections existed before counting began and are taken from the socket table, "+
-			"without TLS and served counts: %v", preexisting, cmp.Or(v.seedErr, errors.New("they are counted for their whole port"))))
+			"without TLS and served counts: %v", preexisting, cause))
 	}
 	if missed > 0 {
 		reasons = append(reasons, fmt.Sprintf("the BPF programs missed %d connections, which are taken from the socket table", missed))
