@@ -16,7 +16,7 @@ import (
 // share a Pusher.
 type Pusher struct {
 	Node int32
-	Now  int64 // the broker's clock when it responded, in Unix milliseconds
+	Now  int64 // in Unix milliseconds: the time on the broker's clock at which the broker responded
 	*protocol.DescribeClientConfigsResponseClient
 }
 
@@ -61,7 +61,11 @@ func indexPushed(responses []*protocol.DescribeClientConfigsResponse) Pushed {
 	for _, resp := range responses {
 		for i := range resp.Clients {
 			c := &resp.Clients[i]
-			pushed[pushKey{resp.NodeID, c.Principal, c.ClientAddress, c.ClientID, c.ListenerName, c.SoftwareName, c.SoftwareVersion}] = Pusher{resp.NodeID, resp.Time, c}
+			key := pushKey{
+				node: resp.NodeID, principal: c.Principal, address: c.ClientAddress, clientID: c.ClientID,
+				listener: c.ListenerName, name: c.SoftwareName, version: c.SoftwareVersion,
+			}
+			pushed[key] = Pusher{Node: resp.NodeID, Now: resp.Time, DescribeClientConfigsResponseClient: c}
 		}
 	}
 	return pushed
@@ -93,11 +97,14 @@ func (pushed Pushed) Text(r *Row) string {
 	case p == nil:
 		return ""
 	case !exact && p.Ambiguous():
-		return fmt.Sprintf("AMBIGUOUS: one of %s, see brokerlab clients show", textfmt.Plural(len(p.Configurations)+int(p.More), "configuration"))
+		total := len(p.Configurations) + int(p.More) // More counts configurations that the broker has dropped
+		return fmt.Sprintf("AMBIGUOUS: one of %s, see brokerlab clients show", textfmt.Plural(total, "configuration"))
 	}
 	via := "over another connection of this client"
 	if exact {
 		via = "over this connection"
 	}
-	return fmt.Sprintf("%s pushed %s ago %s", textfmt.Bytes(uint64(max(config.Bytes, 0))), textfmt.Age(time.Duration(p.Now-config.LastPushed)*time.Millisecond), via)
+	size := uint64(max(config.Bytes, 0))
+	age := time.Duration(p.Now-config.LastPushed) * time.Millisecond
+	return fmt.Sprintf("%s pushed %s ago %s", textfmt.Bytes(size), textfmt.Age(age), via)
 }

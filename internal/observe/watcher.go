@@ -105,7 +105,8 @@ func (w *Watcher) open(ctx context.Context, note func(string)) error {
 
 // linkTo returns a link to the broker at address, not yet connected, that uses the watcher's client config file.
 func (w *Watcher) linkTo(address string) *brokerLink {
-	return &brokerLink{selection: target.Selection{Options: target.Options{Servers: address, Config: w.selection.Config, ReuseSeed: true}}}
+	options := target.Options{Servers: address, Config: w.selection.Config, ReuseSeed: true}
+	return &brokerLink{selection: target.Selection{Options: options}}
 }
 
 func (w *Watcher) selects(node int32) bool {

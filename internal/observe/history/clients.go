@@ -119,7 +119,11 @@ func SurveyClients(ctx context.Context, cl *target.Cluster, filter admin.Describ
 		return nil, cmp.Or(errors.Join(s.NoRoles, s.Failed), errors.New("the cluster's metadata lists no broker"))
 	}
 	historyIsComplete := len(closed) > 0 && s.history.covers(s.open)
-	s.Bounds = TrendBounds{Known: historyIsComplete, Earlier: s.history.Cut || !historyIsComplete, Smaller: s.history.CutRecently}
+	s.Bounds = TrendBounds{
+		Known:   historyIsComplete,
+		Earlier: s.history.Cut || !historyIsComplete, // Cut: a broker has dropped entries from its history
+		Smaller: s.history.CutRecently,
+	}
 	s.count(consumers)
 	return s, nil
 }
@@ -188,7 +192,10 @@ func groupMembers(ctx context.Context, adm *kadm.Client) (map[[2]string]bool, er
 		return nil, err
 	}
 	members := map[[2]string]bool{}
-	add := func(id, host string) { members[[2]string{protocol.Truncate(id), strings.TrimPrefix(host, "/")}] = true }
+	add := func(id, host string) {
+		address := strings.TrimPrefix(host, "/") // Kafka reports a member's host as "/address"
+		members[[2]string{protocol.Truncate(id), address}] = true
+	}
 	var classicGroups, consumerGroups []string
 	for name, g := range listed {
 		if strings.EqualFold(g.GroupType, "consumer") {
@@ -202,9 +209,9 @@ func groupMembers(ctx context.Context, adm *kadm.Client) (map[[2]string]bool, er
 		groups, err := adm.DescribeGroups(ctx, classicGroups...)
 		errs = append(errs, err)
 		for name := range groups {
-			members := groups[name].Members
-			for i := range members {
-				add(members[i].ClientID, members[i].ClientHost)
+			described := groups[name].Members
+			for i := range described {
+				add(described[i].ClientID, described[i].ClientHost)
 			}
 		}
 	}
@@ -212,9 +219,9 @@ func groupMembers(ctx context.Context, adm *kadm.Client) (map[[2]string]bool, er
 		groups, err := adm.DescribeConsumerGroups(ctx, consumerGroups...)
 		errs = append(errs, err)
 		for name := range groups {
-			members := groups[name].Members
-			for i := range members {
-				add(members[i].ClientID, members[i].ClientHost)
+			described := groups[name].Members
+			for i := range described {
+				add(described[i].ClientID, described[i].ClientHost)
 			}
 		}
 	}

@@ -50,9 +50,12 @@ func Record(ctx context.Context, s *observe.Source, duration, interval time.Dura
 		if err != nil {
 			return nil, err
 		}
-		defer observer.Close() //nolint:errcheck,gocritic // each observer must keep counting until Record returns
-		if _, err = observer.Opens(); err != nil || r.nodes[listing.NodeID] != nil {
-			return nil, cmp.Or(err, fmt.Errorf("two of the processes have the node ID %d: record them separately", listing.NodeID))
+		defer observer.Close()                     //nolint:errcheck,gocritic // each observer must keep counting until Record returns
+		if _, err = observer.Opens(); err != nil { // Opens fails without eBPF
+			return nil, err
+		}
+		if r.nodes[listing.NodeID] != nil {
+			return nil, fmt.Errorf("two of the processes have the node ID %d: record them separately", listing.NodeID)
 		}
 		r.nodes[listing.NodeID] = listing
 		r.kernel[listing.NodeID] = observer
@@ -62,7 +65,8 @@ func Record(ctx context.Context, s *observe.Source, duration, interval time.Dura
 	if r.Gap != nil {
 		return nil, errors.New("nothing is saved")
 	}
-	r.Kafka, r.Coverage = s.Listed, s.Coverage
+	r.Kafka = s.Listed
+	r.Coverage = s.Coverage
 	if slices.ContainsFunc(r.Kafka, func(listing *target.Listing) bool {
 		return listing.ClusterID != "" && listing.ClusterID != r.Coverage.ClusterID
 	}) {

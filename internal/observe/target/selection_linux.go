@@ -77,7 +77,8 @@ func (s *Selection) EachNode(context.Context) (selected []Node, _ error) {
 	for _, n := range nodes {
 		node := Node{Name: n.Name, ID: NodeID(n)}
 		if n.Kind == topology.Kafka {
-			node.Process = s.addProcess(lab, n, true) //nolint:contextcheck // the dial to the lab's owner has its own timeout
+			const attachAgent = true
+			node.Process = s.addProcess(lab, n, attachAgent) //nolint:contextcheck // the dial to the lab's owner has its own timeout
 		}
 		selected = append(selected, node)
 	}
@@ -96,7 +97,8 @@ func (s *Selection) resolveLab(ctx context.Context) error {
 		return err
 	}
 	for _, n := range nodesToList {
-		s.addProcess(lab, n, s.Kafka == KafkaProcesses) //nolint:contextcheck // the dial to the lab's owner has its own timeout
+		attachAgent := s.Kafka == KafkaProcesses
+		s.addProcess(lab, n, attachAgent) //nolint:contextcheck // the dial to the lab's owner has its own timeout
 	}
 	for _, n := range nodesToQuery {
 		s.Brokers = append(s.Brokers, s.nodeProcess(lab, n, kafkalist.Options{}))

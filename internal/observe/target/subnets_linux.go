@@ -63,7 +63,9 @@ func exposesAny(lab *topology.Lab, servers []string) bool {
 		if err != nil {
 			continue
 		}
-		if a, err := netip.ParseAddr(host); host != "localhost" && (err != nil || !a.IsLoopback()) {
+		addr, err := netip.ParseAddr(host)
+		isLoopback := host == "localhost" || err == nil && addr.IsLoopback()
+		if !isLoopback {
 			continue
 		}
 		for i := range lab.Nodes {
