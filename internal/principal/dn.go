@@ -74,7 +74,8 @@ func ParseDN(text string) (pkix.RDNSequence, error) {
 			if err != nil {
 				return invalid(err)
 			}
-			rdn, remaining = append(rdn, attribute), after
+			rdn = append(rdn, attribute)
+			remaining = after
 			allValuesEmpty = allValuesEmpty && Text(attribute) == ""
 			if !strings.HasPrefix(remaining, "+") {
 				break
@@ -194,7 +195,9 @@ func parseValue(text string) (value, rest string, err error) {
 			return "", "", err
 		}
 	}
-	if !utf8.ValidString(value) || strings.ContainsRune(text[:len(text)-len(rest)], 0) {
+	consumed := text[:len(text)-len(rest)]
+	hasRawNUL := strings.ContainsRune(consumed, 0)
+	if !utf8.ValidString(value) || hasRawNUL {
 		return "", "", errors.New("it is not UTF-8 text")
 	}
 	return value, rest, nil

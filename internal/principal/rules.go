@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -47,7 +48,8 @@ func ParseRules(text string) (*Rules, error) {
 	splitter := regexp.MustCompile(`\s*(` + ruleForms + `)\s*(,\s*|\z)`)
 	parser := regexp.MustCompile(`\A(?:` + ruleForms + `)`)
 	rs := &Rules{text: text}
-	for _, split := range splitter.FindAllStringSubmatch(strings.TrimFunc(text, func(r rune) bool { return r <= ' ' }), -1) {
+	trimmed := strings.TrimFunc(text, func(r rune) bool { return r <= ' ' }) // as Java's String.trim
+	for _, split := range splitter.FindAllStringSubmatch(trimmed, -1) {
 		ruleText := split[1]
 		parts := parser.FindStringSubmatchIndex(ruleText)
 		if parts[1] != len(ruleText) {
@@ -57,9 +59,9 @@ func ParseRules(text string) (*Rules, error) {
 		// Group 1 is DEFAULT. Groups 2, 4 and 6 are the pattern, replacement and case flag of a RULE.
 		group := func(n int) string { return ruleText[parts[2*n]:parts[2*n+1]] }
 		switch {
-		case parts[2] >= 0:
+		case parts[2] >= 0: // group 1 matched
 			rs.rules = append(rs.rules, rule{isDefault: true})
-		case parts[4] >= 0:
+		case parts[4] >= 0: // group 2 matched
 			r, err := newRule(group(2), group(4), group(6))
 			if err != nil {
 				return nil, fmt.Errorf("rule `%s`: %w", ruleText, err)
@@ -234,7 +236,7 @@ func escapeMissingGroups(text string, groupCount int) (string, error) {
 			n /= 10
 		}
 		if n > int64(groupCount) {
-			escaped = append(escaped[:start-1:start-1], append([]rune{'\\'}, escaped[start-1:]...)...)
+			escaped = slices.Insert(escaped, start-1, '\\')
 		}
 	}
 	return string(escaped), nil
