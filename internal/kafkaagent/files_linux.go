@@ -81,8 +81,11 @@ func (t *tmpDir) writeCommand(ctx context.Context, name string) *exec.Cmd {
 	// makes the file read-only for its owner, and set -C refuses to overwrite a file.
 	const script = `command -v cat || exit 127; umask 277; set -C; exec cat >"/proc/self/fd/3/$0"`
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script, name) //nolint:gosec // the script is a constant, and this package chooses the file name
-	cmd.ExtraFiles, cmd.Dir = []*os.File{t.dir}, "/"
-	cmd.Env, cmd.SysProcAttr, cmd.WaitDelay = []string{"PATH=/usr/bin:/bin"}, t.owner.asUser(), time.Second
+	cmd.ExtraFiles = []*os.File{t.dir}
+	cmd.Dir = "/"
+	cmd.Env = []string{"PATH=/usr/bin:/bin"}
+	cmd.SysProcAttr = t.owner.asUser()
+	cmd.WaitDelay = time.Second
 	return cmd
 }
 

@@ -103,7 +103,8 @@ func javas() map[int]string {
 func startKafka(t *testing.T, k kafka) *kafka {
 	t.Helper()
 	testenv.Long(t, "starts Apache Kafka")
-	k.version, k.java = cmp.Or(k.version, "4.4.0"), cmp.Or(k.java, "java")
+	k.version = cmp.Or(k.version, "4.4.0")
+	k.java = cmp.Or(k.java, "java")
 	need(t, k.java, "javac")
 	libs := must(filepath.Abs(filepath.Join(kafkaDir(), k.version, "libs")))
 	if _, err := os.Stat(libs); err != nil {
@@ -129,7 +130,8 @@ func startKafka(t *testing.T, k kafka) *kafka {
 	cmd := exec.Command(command[0], command[1:]...)
 	log := must(os.Create(filepath.Join(k.dir, "log")))
 	defer log.Close()
-	cmd.Dir, cmd.Stdout, cmd.Stderr = k.dir, log, log
+	cmd.Dir = k.dir
+	cmd.Stdout, cmd.Stderr = log, log
 	check(t, cmd.Start())
 	k.pid = cmd.Process.Pid
 	t.Cleanup(func() {
@@ -138,8 +140,10 @@ func startKafka(t *testing.T, k kafka) *kafka {
 		if !k.isolated {
 			_ = os.Remove(fmt.Sprintf("/tmp/.java_pid%d", k.pid))
 		}
-		if log := k.log(); t.Failed() {
-			t.Log(log[max(0, len(log)-3000):])
+		const tailBytes = 3000
+		output := k.log()
+		if t.Failed() {
+			t.Log(output[max(0, len(output)-tailBytes):])
 		}
 	})
 	for _, step := range []string{"Starting controller", "Kafka Server started"} {
@@ -168,7 +172,8 @@ func (k *kafka) log() string { return string(must(os.ReadFile(filepath.Join(k.di
 // PEM files to k.dir.
 func (k *kafka) configure(t *testing.T) {
 	t.Helper()
-	k.addresses, k.certificates = map[string]netip.AddrPort{}, map[string]tls.Certificate{}
+	k.addresses = map[string]netip.AddrPort{}
+	k.certificates = map[string]tls.Certificate{}
 	// Derive a loopback address from the PID, so that other test processes do not take the chosen ports.
 	host := netip.AddrFrom4([4]byte{127, 28, byte(os.Getpid() >> 8), byte(os.Getpid()) | 1})
 	var listeners, protocolMap []string
@@ -176,7 +181,8 @@ func (k *kafka) configure(t *testing.T) {
 		l := must(net.Listen("tcp", host.String()+":0"))
 		defer l.Close() //nolint:gocritic // all listeners stay open until the function returns, so that their ports differ
 		k.addresses[name] = netip.MustParseAddrPort(l.Addr().String())
-		listeners, protocolMap = append(listeners, name+"://"+l.Addr().String()), append(protocolMap, name+":"+protocol)
+		listeners = append(listeners, name+"://"+l.Addr().String())
+		protocolMap = append(protocolMap, name+":"+protocol)
 	}
 	var trustedPEM, serverPEM []byte
 	for name, organization := range map[string]string{"server": "Test", "Alice": "Test", "unmapped": "Other"} {
@@ -190,7 +196,9 @@ func (k *kafka) configure(t *testing.T) {
 		certPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 		trustedPEM = append(trustedPEM, certPEM...)
 		if name == "server" {
-			serverPEM = append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}), certPEM...)
+			keyDER := must(x509.MarshalPKCS8PrivateKey(key))
+			keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})
+			serverPEM = slices.Concat(keyPEM, certPEM)
 		}
 	}
 	config := fmt.Appendf(nil, "%slog.dirs=data\nlisteners=%s\nlistener.security.protocol.map=%s\ncontroller.quorum.voters=7@%s\n",

@@ -75,8 +75,9 @@ func (r ResourceConfig) Canonical(value string) string {
 // checkThrottledReplicas accepts a list of partition:broker pairs, or "*" for all replicas.
 func (r ResourceConfig) checkThrottledReplicas(value string) error {
 	entries := SplitList(value)
+	isWildcard := strings.TrimSpace(strings.Join(entries, "")) == "*"
 	for _, e := range entries {
-		if !replicaPattern().MatchString(e) && strings.TrimSpace(strings.Join(entries, "")) != "*" {
+		if !replicaPattern().MatchString(e) && !isWildcard {
 			return &InvalidError{
 				Name: r.Name, Value: "[" + strings.Join(entries, ", ") + "]",
 				Reason: r.Name + " must be the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...",
@@ -100,7 +101,9 @@ func (r ResourceConfig) checkOffsetReset(value string) error {
 		return nil
 	}
 	duration, byDuration := strings.CutPrefix(value, "by_duration:")
-	if byDuration && durationPattern().MatchString(duration) && strings.ContainsAny(duration, "0123456789") && !strings.Contains(duration, "-") {
+	hasNumber := strings.ContainsAny(duration, "0123456789")
+	isNegative := strings.Contains(duration, "-")
+	if byDuration && durationPattern().MatchString(duration) && hasNumber && !isNegative {
 		return nil
 	}
 	return &InvalidError{Name: r.Name, Value: value, Reason: "Invalid value `" + value + "` for configuration " + r.Name +

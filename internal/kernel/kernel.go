@@ -222,7 +222,8 @@ func Probe(ctx context.Context, off Set) []Status {
 		s := Status{Feature: info.feature, Purpose: info.purpose}
 		switch {
 		case off.Has(info.feature):
-			s.Err, s.Remedy = ErrForcedOff, "unset "+EnvOff
+			s.Err = ErrForcedOff
+			s.Remedy = "unset " + EnvOff
 		default:
 			if err := info.probe(ctx); err != nil {
 				explained := info.explain(err)

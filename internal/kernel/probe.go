@@ -105,9 +105,11 @@ func seedPort(counter *sockacct.Counter, addr net.Addr) error {
 	}
 	tcp, _ := addr.(*net.TCPAddr)
 	port := uint16(tcp.Port)
-	err = counter.Watch(netnsCookie, port, 0)
+	const noGroup = 0
+	err = counter.Watch(netnsCookie, port, noGroup)
 	if err == nil {
-		err = counter.Seed(func(f func() error) error { return f() })
+		inCurrentNetns := func(f func() error) error { return f() }
+		err = counter.Seed(inCurrentNetns)
 	}
 	if err != nil {
 		return err

@@ -55,7 +55,8 @@ func (c *Conn) Write(p []byte) (written int, err error) {
 // Splice moves up to n received bytes into a pipe, which must be empty. It blocks until at least one byte is available,
 // and returns [io.ErrUnexpectedEOF] at the end of the stream.
 func (c *Conn) Splice(pipe, n int) (moved int, err error) {
-	if moved, err = c.callWhenReady(c.raw.Read, func(fd int) (int, error) { return Splice(fd, pipe, n) }); moved == 0 && err == nil {
+	moved, err = c.callWhenReady(c.raw.Read, func(fd int) (int, error) { return Splice(fd, pipe, n) })
+	if moved == 0 && err == nil {
 		err = io.ErrUnexpectedEOF
 	}
 	return moved, err

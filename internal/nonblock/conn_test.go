@@ -25,7 +25,9 @@ func newConnPair(t *testing.T) (client, server *Conn) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	return wrap(new(net.Dialer).DialContext(t.Context(), "tcp", l.Addr().String())), wrap(l.Accept())
+	client = wrap(new(net.Dialer).DialContext(t.Context(), "tcp", l.Addr().String()))
+	server = wrap(l.Accept())
+	return client, server
 }
 
 func TestWriteBuffersKeepsOrderAcrossSeveralWritevCalls(t *testing.T) {

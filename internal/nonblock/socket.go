@@ -29,9 +29,11 @@ func callWithAddress(syscallNumber uintptr, fd int, addrPort netip.AddrPort) err
 	var address unsafe.Pointer
 	var size uintptr
 	if addrPort.Addr().Is4() {
-		address, size = unsafe.Pointer(&unix.RawSockaddrInet4{Family: unix.AF_INET, Port: port, Addr: addrPort.Addr().As4()}), unix.SizeofSockaddrInet4 //nolint:gosec // the size is passed with the pointer
+		size = unix.SizeofSockaddrInet4
+		address = unsafe.Pointer(&unix.RawSockaddrInet4{Family: unix.AF_INET, Port: port, Addr: addrPort.Addr().As4()}) //nolint:gosec // the size is passed with the pointer
 	} else {
-		address, size = unsafe.Pointer(&unix.RawSockaddrInet6{Family: unix.AF_INET6, Port: port, Addr: addrPort.Addr().As16()}), unix.SizeofSockaddrInet6 //nolint:gosec // the size is passed with the pointer
+		size = unix.SizeofSockaddrInet6
+		address = unsafe.Pointer(&unix.RawSockaddrInet6{Family: unix.AF_INET6, Port: port, Addr: addrPort.Addr().As16()}) //nolint:gosec // the size is passed with the pointer
 	}
 	_, err := syscallResult(unix.RawSyscall(syscallNumber, uintptr(fd), uintptr(address), size))
 	return err

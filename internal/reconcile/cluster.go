@@ -89,7 +89,8 @@ func confirmAll(previous, current []Broker) {
 func findSameListener(brokers []Broker, node int32, want *Result) *Result {
 	for i := range brokers {
 		for j := range brokers[i].Listeners {
-			if l := &brokers[i].Listeners[j]; brokers[i].Node == node && l.Port == want.Port && l.Listener == want.Listener {
+			l := &brokers[i].Listeners[j]
+			if brokers[i].Node == node && l.Port == want.Port && l.Listener == want.Listener {
 				return l
 			}
 		}
@@ -111,7 +112,8 @@ func (r *reader) dropFailedBrokers(ctx context.Context, err error) error {
 	for _, b := range failed {
 		r.failed = append(r.failed, b)
 	}
-	if r.nodes = nodes; len(nodes) == 0 {
+	r.nodes = nodes
+	if len(nodes) == 0 {
 		return errors.Join(r.failed...)
 	}
 	return nil

@@ -76,11 +76,15 @@ func replaceKernelCounts(ctx context.Context, source broker.KernelSource, respon
 		resp.Mode, resp.Exactness, resp.Why = counted.Mode, counted.Exactness, counted.Why
 		for i := range resp.Ports {
 			p := &resp.Ports[i]
-			j := slices.IndexFunc(counted.Ports, func(c protocol.DescribeKernelResponsePort) bool { return c.Port == p.Port && c.Address == p.Address })
+			j := slices.IndexFunc(counted.Ports, func(c protocol.DescribeKernelResponsePort) bool {
+				return c.Port == p.Port && c.Address == p.Address
+			})
 			if j < 0 {
 				return errors.New("listener " + p.ListenerName + " was added during the comparison: try again")
 			}
-			p.Gauge, p.AcceptQueue, p.Closing = counted.Ports[j].Gauge, counted.Ports[j].AcceptQueue, counted.Ports[j].Closing
+			p.Gauge = counted.Ports[j].Gauge
+			p.AcceptQueue = counted.Ports[j].AcceptQueue
+			p.Closing = counted.Ports[j].Closing
 		}
 	}
 	return nil

@@ -106,19 +106,21 @@ func (r *Result) String() string {
 
 // Compare classifies the difference between the kernel's and the broker's counts for one listener.
 func Compare(c *Counts) Result {
+	listedWithSocket := c.Broker - int64(len(c.Unmatched))
 	r := Result{
 		Listener: c.Listener, Port: c.Port, Kernel: c.Kernel, Broker: c.Broker, Handshaking: c.Handshaking,
-		Matched: max(0, min(c.Kernel, c.Broker-int64(len(c.Unmatched)))),
+		Matched: max(0, min(c.Kernel, listedWithSocket)),
 	}
 	// missing counts the listed connections with a kernel socket that exceed the kernel's count. That can happen
 	// because the list and the count are read at different times.
-	missing := max(0, c.Broker-int64(len(c.Unmatched))-c.Kernel)
+	missing := max(0, listedWithSocket-c.Kernel)
 	kernelOnly := r.attributeUnlisted(c.Kernel-r.Matched, c.Unlisted)
 	missingButChanged := min(missing, c.Changed)
 	r.Changed -= missingButChanged
 	missing -= missingButChanged
 	if c.LowerBound {
-		r.Uncounted, missing = missing, 0
+		r.Uncounted = missing
+		missing = 0
 	}
 	r.BrokerOnly += missing
 	r.attributeRemainder(kernelOnly, c.Unmatched, c.Changed-missingButChanged, c.LowerBound)
@@ -177,7 +179,9 @@ func Confirm(first, second *Result) Result {
 	r.BrokerConns = slices.DeleteFunc(slices.Clone(second.BrokerConns), func(c Conn) bool {
 		return !slices.ContainsFunc(first.BrokerConns, func(f Conn) bool { return f.ID == c.ID && f.Cookie == c.Cookie })
 	})
-	unidentified := min(first.BrokerOnly-int64(len(first.BrokerConns)), second.BrokerOnly-int64(len(second.BrokerConns)))
+	firstUnidentified := first.BrokerOnly - int64(len(first.BrokerConns))
+	secondUnidentified := second.BrokerOnly - int64(len(second.BrokerConns))
+	unidentified := min(firstUnidentified, secondUnidentified)
 	brokerOnly := max(0, unidentified) + int64(len(r.BrokerConns))
 	r.Changed += second.KernelOnly - kernelOnly - (second.BrokerOnly - brokerOnly)
 	r.KernelOnly, r.BrokerOnly = kernelOnly, brokerOnly

@@ -45,7 +45,7 @@ func run() (int, error) {
 	if len(startError) == 0 {
 		go sendSignals(catchSignals(), control)
 	}
-	status := await(initPID, initPID)
+	status := await(initPID, initPID) // wait for process 1, and reap no other child
 	if len(startError) > 0 {
 		return 0, errors.New(string(startError))
 	}

@@ -23,7 +23,10 @@ func MarkdownCode(s string) string {
 	}
 	// Renderers disagree on backslashes before a pipe in a code span, so use an HTML element with character references
 	// instead.
-	return "<code>" + notLetter.ReplaceAllStringFunc(s, func(c string) string { return fmt.Sprintf("&#%d;", []rune(c)[0]) }) + "</code>" //nolint:gocritic // c is one rune
+	toReference := func(c string) string {
+		return fmt.Sprintf("&#%d;", []rune(c)[0]) //nolint:gocritic // c is one rune
+	}
+	return "<code>" + notLetter.ReplaceAllStringFunc(s, toReference) + "</code>"
 }
 
 // MarkdownText returns a sentence that may contain users' text as one line of GitHub Markdown. Each word that is not plain prose becomes

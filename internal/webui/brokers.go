@@ -69,7 +69,7 @@ func (Brokers) Table(sample *observe.Sample, values url.Values) (*Table, error) 
 	openRows = slices.DeleteFunc(openRows, func(r *observe.Row) bool { return !matches(r) })
 	switch {
 	case q.GroupBy != "" && q.Saved != nil:
-		return q.groupTable(openRows, history.Of())
+		return q.groupTable(openRows, history.Of()) // with an empty history of closed connections
 	case q.GroupBy != "":
 		return q.groupTable(openRows, q.history(matches))
 	case q.Closed:
@@ -83,7 +83,9 @@ func (Brokers) Table(sample *observe.Sample, values url.Values) (*Table, error) 
 	if q.Saved != nil && q.Saved.Recording {
 		return q.connectionTable("row", openRows, view.RecordedKeys, strings.TrimPrefix(view.RecordedKeys, "node"))
 	}
-	return q.connectionTable("connection", slices.DeleteFunc(openRows, (*observe.Row).Earlier), view.ProcessKeys, view.OpenPage(q.fields, hasConnectTimes))
+	// Drop the rows of an earlier saved list, which are kept only for comparison.
+	openRows = slices.DeleteFunc(openRows, (*observe.Row).Earlier)
+	return q.connectionTable("connection", openRows, view.ProcessKeys, view.OpenPage(q.fields, hasConnectTimes))
 }
 
 func (q *tableQuery) selectBrokers(lists []string) error {

@@ -56,7 +56,9 @@ func parseModule(t *testing.T) []sourceFile {
 			return err
 		}
 		if d.IsDir() {
-			if name := d.Name(); rel != "." && (strings.HasPrefix(name, ".") || name == "testdata" || name == "bin" || name == "reports") {
+			name := d.Name()
+			isSkipped := strings.HasPrefix(name, ".") || name == "testdata" || name == "bin" || name == "reports"
+			if isSkipped && rel != "." {
 				return fs.SkipDir
 			}
 			return nil
@@ -77,7 +79,7 @@ func parseModule(t *testing.T) []sourceFile {
 	if err != nil {
 		t.Fatalf("parse the tree: %v", err)
 	}
-	if len(files) < 10 {
+	if len(files) < 10 { // so few files mean that root is wrong
 		t.Fatalf("parsed %d files, want the whole tree", len(files))
 	}
 	return files

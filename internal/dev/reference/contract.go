@@ -53,7 +53,7 @@ func readContracts(root string) ([]contract, error) {
 		}
 		contracts = append(contracts, api)
 	}
-	slices.SortFunc(contracts, func(api, b contract) int { return cmp.Compare(api.key, b.key) })
+	slices.SortFunc(contracts, func(a, b contract) int { return cmp.Compare(a.key, b.key) })
 	return contracts, nil
 }
 
@@ -97,12 +97,14 @@ func readContract(file string) (contract, error) {
 // the summary, without the leading handlerName. Each later line is appended to the field of the most recent heading.
 func (c *contract) parseDoc(handlerName, text string) {
 	summary, rest, _ := strings.Cut(text, "\nVersions: ")
-	c.summary = strings.TrimSuffix(strings.Join(strings.Fields(strings.TrimPrefix(summary, handlerName+" ")), " "), ".")
+	words := strings.Fields(strings.TrimPrefix(summary, handlerName+" "))
+	c.summary = strings.TrimSuffix(strings.Join(words, " "), ".")
 	fieldByHeading := map[string]*string{"Versions": &c.versions, "Needs": &c.needs, "Errors": &c.errors, "Differs from Kafka": &c.differences}
 	var current *string
 	for line := range strings.SplitSeq("Versions: "+rest, "\n") {
 		if heading, value, ok := strings.Cut(line, ": "); ok && fieldByHeading[heading] != nil {
-			current, line = fieldByHeading[heading], value
+			current = fieldByHeading[heading]
+			line = value
 		}
 		*current = strings.TrimSpace(*current + " " + line)
 	}
@@ -160,8 +162,10 @@ func writeTables(b *strings.Builder, apis []contract, standalone, shared maxVers
 		if api.isExtension() {
 			name = fmt.Sprintf("[%s](#%s-key-%d)", name, strings.ToLower(name), api.key)
 		}
+		needs := strings.TrimSuffix(api.needs, ".")
 		fmt.Fprintf(b, "| %d | %s | %s | %s | %s | %s | %s |\n",
-			api.key, name, standalone.formatRange(api), shared.formatRange(api), api.versions, escapeCell(api.summary), escapeCell(strings.TrimSuffix(api.needs, ".")))
+			api.key, name, standalone.formatRange(api), shared.formatRange(api), api.versions,
+			escapeCell(api.summary), escapeCell(needs))
 	}
 	b.WriteString("\n## Differences from Kafka\n\nAPIs that are not listed have no known difference of their own.\n" +
 		"[differences.md](differences.md) covers the broker as a whole.\n\n| API | difference |\n|---|---|\n")

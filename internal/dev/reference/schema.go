@@ -21,7 +21,12 @@ type protocolTypes struct {
 
 // readProtocolTypes parses the sources of package protocol in the repository at root.
 func readProtocolTypes(root string) (*protocolTypes, error) {
-	p := &protocolTypes{structDocs: map[string]string{}, fieldDocs: map[string]map[string]string{}, fieldTypes: map[string]map[string]string{}, fieldsMethods: map[string]*ast.FuncDecl{}}
+	p := &protocolTypes{
+		structDocs:    map[string]string{},
+		fieldDocs:     map[string]map[string]string{},
+		fieldTypes:    map[string]map[string]string{},
+		fieldsMethods: map[string]*ast.FuncDecl{},
+	}
 	files, err := filepath.Glob(filepath.Join(root, "broker", "protocol", "*.go"))
 	if err != nil {
 		return nil, err
@@ -143,7 +148,9 @@ func (p *protocolTypes) writeFieldRows(b *strings.Builder, name string, depth in
 
 // structSummary returns a struct's doc comment without the leading "Name is" and the final period.
 func (p *protocolTypes) structSummary(name string) string {
-	return strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(p.structDocs[name], name+" "), "is "), ".")
+	summary := strings.TrimPrefix(p.structDocs[name], name+" ")
+	summary = strings.TrimPrefix(summary, "is ")
+	return strings.TrimSuffix(summary, ".")
 }
 
 // parseFieldStatement parses one statement of a "fields" method. It returns the field's name, its wire type and, if the

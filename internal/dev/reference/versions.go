@@ -24,7 +24,8 @@ type maxVersions map[int16]int16
 func (m maxVersions) formatRange(api *contract) string {
 	highest, ok := m[api.key]
 	lowest, _, _ := strings.Cut(api.versions, "-")
-	switch highestText := strconv.Itoa(int(highest)); {
+	highestText := strconv.Itoa(int(highest))
+	switch {
 	case !ok:
 		return "none"
 	case highestText != lowest:
@@ -37,7 +38,8 @@ func (m maxVersions) formatRange(api *contract) string {
 // It returns the highest version of each API in the broker's ApiVersions response.
 func fetchMaxVersions(ctx context.Context, properties ...string) (_ maxVersions, err error) {
 	properties = append(properties, "node.id=1", "listeners=PLAINTEXT://127.0.0.1:0", "kernel.accounting=off", "client.config.policy.class.name=log")
-	cfg, err := broker.LoadConfig("", properties, true) //nolint:contextcheck // LoadConfig takes no context, and these properties need no DNS lookup
+	const strict = true
+	cfg, err := broker.LoadConfig("", properties, strict) //nolint:contextcheck // LoadConfig takes no context, and these properties need no DNS lookup
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +79,8 @@ func fetchMaxVersions(ctx context.Context, properties ...string) (_ maxVersions,
 func fetchSharedEngineMaxVersions(ctx context.Context) (versions maxVersions, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	ready, serveErr := make(chan string, 1), make(chan error, 1)
+	ready := make(chan string, 1) // receives the engine's bootstrap address
+	serveErr := make(chan error, 1)
 	cfg := broker.EngineConfig{Nodes: 1, Listen: "127.0.0.1:0", Ready: func(bootstrap, _ string) { ready <- bootstrap }}
 	go func() { serveErr <- broker.ServeEngine(ctx, cfg) }()
 	select {

@@ -25,8 +25,10 @@ func Thread() PID { return PID(unix.Gettid()) }
 // CPU returns the CPU time of all threads of the process, with nanosecond resolution.
 func (p PID) CPU() (time.Duration, error) {
 	const cpuClockSched = 2 // CPUCLOCK_SCHED in linux/posix-timers.h: the run time that the scheduler has accounted
+	// The ID of a process's CPU clock is the complement of its PID, followed by three bits for the kind of clock.
+	clockID := int32(^int(p)<<3 | cpuClockSched)
 	var t unix.Timespec
-	if err := unix.ClockGettime(int32(^int(p)<<3|cpuClockSched), &t); err != nil {
+	if err := unix.ClockGettime(clockID, &t); err != nil {
 		return 0, fmt.Errorf("read the CPU time of process %d: %w", p, err)
 	}
 	return time.Duration(t.Nano()), nil

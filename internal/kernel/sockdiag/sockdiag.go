@@ -236,7 +236,8 @@ func parse(sockets []Socket, batch []byte, seq uint32) (_ []Socket, done bool, _
 		if size < unix.SizeofNlMsghdr || size > len(batch) {
 			return sockets, false, errTruncated
 		}
-		messageType, body := endian.Uint16(batch[4:]), batch[unix.SizeofNlMsghdr:size]
+		messageType := endian.Uint16(batch[4:])
+		body := batch[unix.SizeofNlMsghdr:size]
 		// a message with another sequence number belongs to an abandoned dump
 		isCurrent := endian.Uint32(batch[8:]) == seq
 		batch = batch[min(align(size), len(batch)):]

@@ -69,8 +69,10 @@ func ParseCompose(name, dir, text string, lookup Lookup, check func(string) erro
 	p.scope = scope{shell: lookup, layers: []map[string]Variable{{}}, inserted: new(int)}
 	info, statErr := os.Stat(p.path(".env"))
 	hasEnvFile := statErr == nil && !info.IsDir()
-	if parseErr := p.envFile(p.scope, p.layers[0], ".env", false); parseErr != nil && hasEnvFile && !errors.Is(parseErr, fs.ErrNotExist) {
-		return nil, parseErr
+	const rawFormat = false
+	envErr := p.envFile(p.scope, p.layers[0], ".env", rawFormat)
+	if envErr != nil && hasEnvFile && !errors.Is(envErr, fs.ErrNotExist) {
+		return nil, envErr
 	}
 	if parseErr := p.addFiles(c, text); parseErr != nil {
 		return nil, parseErr

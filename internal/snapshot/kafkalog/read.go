@@ -145,6 +145,7 @@ func (r *reader) readFile(ctx context.Context, input io.Reader, o Options) error
 	if err != nil {
 		return err
 	}
+	const linesPerProgress = 4096
 	firstLine := ""
 	hasMessage := false
 	for r.err == nil && ctx.Err() == nil && lines.Scan() {
@@ -154,7 +155,7 @@ func (r *reader) readFile(ctx context.Context, input io.Reader, o Options) error
 		}
 		hasMessage = hasMessage || r.file.Entries() > 0 || isMessage(line)
 		r.file.Lines++
-		if r.file.Lines%4096 == 1 && o.Progress != nil {
+		if r.file.Lines%linesPerProgress == 1 && o.Progress != nil {
 			o.Progress(fmt.Sprintf("reading %s: %d lines", textfmt.Printable(r.file.Name), r.file.Lines))
 		}
 		r.checkLimit(r.position(), math.MaxInt32, "lines")

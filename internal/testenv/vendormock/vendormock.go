@@ -88,7 +88,8 @@ func (b *Broker) serve(client net.Conn, target string) {
 	var versionRequests sync.Map // the version of each ApiVersions request, by correlation ID
 	go forwardResponses(client, broker, &versionRequests)
 	for {
-		request, err := readFrame(client, 8)
+		const headerBytes = 8 // the API key (2 bytes), the version (2) and the correlation ID (4)
+		request, err := readFrame(client, headerBytes)
 		if err != nil {
 			return
 		}
@@ -97,7 +98,9 @@ func (b *Broker) serve(client net.Conn, target string) {
 		b.requests = append(b.requests, key)
 		b.mu.Unlock()
 		if key == kmsg.ApiVersions.Int16() {
-			versionRequests.Store(binary.BigEndian.Uint32(request[4:]), int16(binary.BigEndian.Uint16(request[2:])))
+			version := int16(binary.BigEndian.Uint16(request[2:]))
+			correlationID := binary.BigEndian.Uint32(request[4:])
+			versionRequests.Store(correlationID, version)
 		}
 		if isPrivate(key) || writeFrame(broker, request) != nil {
 			return
@@ -110,13 +113,16 @@ func (b *Broker) serve(client net.Conn, target string) {
 func forwardResponses(client, broker net.Conn, versionRequests *sync.Map) {
 	defer client.Close() //nolint:errcheck // a failed close does not matter in a mock
 	for {
-		response, err := readFrame(broker, 4)
+		const headerBytes = 4 // the correlation ID
+		response, err := readFrame(broker, headerBytes)
 		if err != nil {
 			return
 		}
-		stored, _ := versionRequests.LoadAndDelete(binary.BigEndian.Uint32(response))
+		correlationID := binary.BigEndian.Uint32(response)
+		stored, _ := versionRequests.LoadAndDelete(correlationID)
 		if version, ok := stored.(int16); ok {
-			response = append(response[:4:4], disguise(response[4:], version)...)
+			body := disguise(response[headerBytes:], version)
+			response = append(response[:headerBytes:headerBytes], body...)
 		}
 		if writeFrame(client, response) != nil {
 			return

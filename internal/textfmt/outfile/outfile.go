@@ -22,12 +22,14 @@ import (
 // directory or may create files in it. A stream (see [IsStream]) is written to directly. If path is a link, it must
 // belong to root, the effective user or the user who ran sudo.
 func Write(path string, content []byte, perm fs.FileMode) error {
-	return write(path, content, perm, true)
+	const allowInPlace = true
+	return write(path, content, perm, allowInPlace)
 }
 
 // Replace is [Write] for a file that another process may have open. It fails where Write would overwrite the file in place.
 func Replace(path string, content []byte, perm fs.FileMode) error {
-	return write(path, content, perm, false)
+	const allowInPlace = false
+	return write(path, content, perm, allowInPlace)
 }
 
 func write(path string, content []byte, perm fs.FileMode, inPlace bool) error {
@@ -115,7 +117,8 @@ func checkLinkOwner(link string) error {
 // replace writes content to a temporary file and renames it to path. The old parameter describes the existing file,
 // whose mode and owner are kept if possible, or is nil if there is none.
 func replace(path string, content []byte, perm fs.FileMode, old fs.FileInfo) error {
-	f, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithPermissions(perm), renameio.WithExistingPermissions())
+	f, err := renameio.NewPendingFile(path,
+		renameio.WithTempDir(filepath.Dir(path)), renameio.WithPermissions(perm), renameio.WithExistingPermissions())
 	if err != nil {
 		return err
 	}

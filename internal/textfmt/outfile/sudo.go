@@ -35,7 +35,8 @@ func MkdirAll(dir string) error {
 	if errors.Is(err, fs.ErrExist) {
 		return os.MkdirAll(dir, 0o755) //nolint:gosec // succeeds if another process created dir first, and fails if dir is not a directory
 	}
-	if _, _, underSudo := SudoUser(); err != nil || !underSudo {
+	_, _, underSudo := SudoUser()
+	if err != nil || !underSudo {
 		return err
 	}
 	f, err := os.OpenFile(trimmed, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW, 0)

@@ -92,7 +92,8 @@ func thin(points []report.Point, period time.Duration) (kept []report.Point) {
 func (b *banner) Render(context.Context, *observe.Sample) (template.HTML, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	t, err := template.New("").Funcs(template.FuncMap{"micros": report.Micros, "chart": b.chart, "steps": b.steps}).Parse(bannerTemplate)
+	funcs := template.FuncMap{"micros": report.Micros, "chart": b.chart, "steps": b.steps}
+	t, err := template.New("").Funcs(funcs).Parse(bannerTemplate)
 	var html strings.Builder
 	if err == nil {
 		err = t.Execute(&html, b.latest)

@@ -135,7 +135,8 @@ func (p *Page) Close(verdict string) error {
 // scenario.
 func finalUpdate(verdict string) *update {
 	u := &update{State: labfeed.Current(), Note: "The run has ended: " + verdict, Ended: true}
-	if u.Scenario = cmp.Or(labfeed.Failed(), u.Scenario); u.Scenario != nil {
+	u.Scenario = cmp.Or(labfeed.Failed(), u.Scenario)
+	if u.Scenario != nil {
 		u.Step = "Scenario " + u.Scenario.Title
 	}
 	return u
@@ -146,7 +147,11 @@ func finalUpdate(verdict string) *update {
 func (p *Page) sendUpdates() {
 	tick := time.NewTicker(updateInterval)
 	defer tick.Stop()
-	for out := json.NewEncoder(p.pipe); out.Encode(p.buildUpdate()) == nil; { //nolint:errchkjson // any error ends the updates
+	out := json.NewEncoder(p.pipe)
+	for {
+		if err := out.Encode(p.buildUpdate()); err != nil {
+			return
+		}
 		select {
 		case <-tick.C:
 		case <-p.stop:

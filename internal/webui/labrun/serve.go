@@ -32,7 +32,8 @@ func Serve(ctx context.Context, address string, in io.Reader, out io.Writer) err
 	}
 	var latest atomic.Pointer[update]
 	runBanner := newBanner()
-	for updates := json.NewDecoder(in); ; {
+	updates := json.NewDecoder(in)
+	for {
 		u := &update{}
 		if updates.Decode(u) != nil {
 			return nil // the input ended without a final update, so the run was killed

@@ -46,7 +46,8 @@ func (s *Section) draw(r *reading, readErr error) (template.HTML, error) {
 		p = s.last.picture()
 	}
 	if readErr != nil {
-		p.Stale, p.Problem = true, fmt.Sprintf("The lab cannot be read: %v.", readErr)
+		p.Stale = true
+		p.Problem = fmt.Sprintf("The lab cannot be read: %v.", readErr)
 		if errors.Is(readErr, netlab.ErrNoLab) {
 			p.Problem = "The lab is down."
 		}
