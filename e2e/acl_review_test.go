@@ -82,6 +82,7 @@ func newReviewJob(t *testing.T) reviewJob {
 	return j
 }
 
+// file returns the contents of a file in the job's temporary directory.
 func (j reviewJob) file(name string) string { return readFile(j.t, filepath.Join(j.temporary, name)) }
 
 func (j reviewJob) shell(script string, env ...string) error {

@@ -42,6 +42,7 @@ type benchResult struct {
 	}
 }
 
+// readBench parses a file that "brokerlab bench" has written with --save.
 func readBench(t *testing.T, file string) benchResult {
 	t.Helper()
 	text, err := os.ReadFile(file)

@@ -42,8 +42,8 @@ type situation struct {
 	stalls bool
 }
 
-// behaviour holds the measurements of one client group: the number of its applications that work, and its connections
-// and connection attempts.
+// behaviour holds the measurements of one client group: the number of working applications, of connections and of
+// connection attempts.
 type behaviour struct {
 	working               int
 	connections, attempts float64

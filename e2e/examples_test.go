@@ -45,8 +45,8 @@ func exampleOutputs() map[string][]string {
 	}
 }
 
-// Each example begins with a comment that has the commands to try it, ending with the lab's removal. This test runs
-// those commands unchanged.
+// Each example begins with a comment that lists commands for trying the example. The last command removes the lab. This
+// test runs the commands unchanged.
 func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 	needRoot(t)
 	needKcat(t)
@@ -58,7 +58,7 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 	if err := os.Symlink(binaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
-	command := regexp.MustCompile(`(?m)^# {3}(.*)$`)
+	commandLine := regexp.MustCompile(`(?m)^# {3}(.*)$`)
 	var exampleNames []string
 	for _, file := range files {
 		name := filepath.Base(file)
@@ -82,7 +82,7 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 			}
 			t.Cleanup(func() { brokerlab(t, "lab", "down", file) }) // in case a command fails and leaves the lab up
 			script := &strings.Builder{}
-			for _, m := range command.FindAllStringSubmatch(text, -1) {
+			for _, m := range commandLine.FindAllStringSubmatch(text, -1) {
 				script.WriteString(m[1] + "\n")
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // Java is slow on a busy machine
@@ -131,7 +131,7 @@ func kafkaVersions(text string) []string {
 	return slices.Compact(versions)
 }
 
-// needKafka skips t if that version of Apache Kafka or Java is not installed.
+// needKafka skips t unless Java and the given version of Apache Kafka are installed.
 func needKafka(t *testing.T, version string) {
 	t.Helper()
 	if r := brokerlab(t, "kafka", "path", version); r.code != 0 {

@@ -56,8 +56,8 @@ func TestTheHelpExamplesWork(t *testing.T) {
 		}
 		help := mustRun(t, "", binaryPath(t), append(command[1:], "--help")...)
 		commands := helpSection(help, "Available Commands")
-		// The root command lists its subcommands in several groups, below its examples. Those examples have a test of
-		// their own.
+		// The root command lists its subcommands in several groups, below its examples. A separate test runs the root
+		// command's examples.
 		if len(command) == 1 {
 			_, commands, _ = strings.Cut(help, helpSection(help, "Examples"))
 		} else if examples := helpSection(help, "Examples"); examples != "" {

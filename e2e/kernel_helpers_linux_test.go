@@ -38,16 +38,17 @@ func ownNetwork(t *testing.T) (pid string) {
 	runtime.LockOSThread() //nolint:forbidigo // a network namespace is set per thread, so the goroutine must stay on this one
 	originalNamespace, err := os.Open("/proc/thread-self/ns/net")
 	must(t, err)
-	// Move the thread back. It may be the main thread, whose namespace /proc shows as that of the whole process.
+	// Move the thread back to the original namespace. The thread may be the main thread, and /proc shows the main
+	// thread's namespace as the namespace of the whole process.
 	t.Cleanup(func() {
 		must(t, errors.Join(unix.Setns(int(originalNamespace.Fd()), unix.CLONE_NEWNET), originalNamespace.Close()))
 		runtime.UnlockOSThread()
 	})
 	must(t, unix.Unshare(unix.CLONE_NEWNET))
 	mustRun(t, "", "ip", "link", "set", "lo", "up")
-	holder := exec.Command("sleep", "3600")
-	background(t, holder)
-	return strconv.Itoa(holder.Process.Pid)
+	sleeper := exec.Command("sleep", "3600")
+	background(t, sleeper)
+	return strconv.Itoa(sleeper.Process.Pid)
 }
 
 // fromOutside is a command prefix: the program runs in an empty network namespace.

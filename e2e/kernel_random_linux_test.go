@@ -25,17 +25,17 @@ func TestKernelCountsEqualTheClientsOwnRecords(t *testing.T) {
 		seeds = 10
 	}
 	needRoot(t)
-	exact := 0
+	exactReports := 0
 	for seed := range seeds {
 		for i, by := range []string{"port", "address"} {
 			t.Run(fmt.Sprintf("by %s, seed %d", by, seed), func(t *testing.T) {
 				rn := newRandomNetwork(t, rand.New(rand.NewPCG(seed, uint64(i))), by == "address")
 				rn.run()
-				exact += rn.exactReports
+				exactReports += rn.exactReports
 			})
 		}
 	}
-	if exact == 0 && brokerlab(t, "doctor").code == 0 {
+	if exactReports == 0 && brokerlab(t, "doctor").code == 0 {
 		t.Error("no count above zero was exact, on a machine that has every feature")
 	}
 }
@@ -75,6 +75,8 @@ type randomObserver struct {
 	before kernelRow      // the test's own counts for target when the observer started
 }
 
+// newRandomNetwork moves the test into a new network namespace, and opens the listener that connectOut connects to. For
+// byAddress, see the field of that name.
 func newRandomNetwork(t *testing.T, r *rand.Rand, byAddress bool) *randomNetwork {
 	t.Helper()
 	rn := &randomNetwork{t: t, rand: r, byAddress: byAddress, pid: ownNetwork(t), sink: netip.MustParseAddrPort("127.0.0.1:9000")}
@@ -90,9 +92,9 @@ func (rn *randomNetwork) randomPort() uint16 { return pick[uint16](rn.rand, 9092
 // run starts an observer of each kind in random order, with random socket activity before and after each start, and
 // checks the observers' counts. At the end it closes all connections and checks the counts again.
 func (rn *randomNetwork) run() {
-	box := newContainer(rn.t)
+	cgroup := newContainer(rn.t)
 	prefixByKind := map[string][]string{
-		"root": nil, "root again": nil, "cgroup namespace": box.inNamespace(), "part of the hierarchy": box.onlyMounted(),
+		"root": nil, "root again": nil, "cgroup namespace": cgroup.inNamespace(), "part of the hierarchy": cgroup.onlyMounted(),
 		"no BPF": {"env", "BROKERLAB_KERNEL_OFF=bpf"}, "no seeding": {"env", "BROKERLAB_KERNEL_OFF=seeding"},
 		"no listing": {"env", "BROKERLAB_KERNEL_OFF=listing"},
 	}
@@ -172,8 +174,8 @@ func (rn *randomNetwork) connectOut() {
 	}
 }
 
-// connect connects a client to a random address, accepts the connection, and records which listener got it. Each end
-// may then send data. If nothing listens at the address, nothing is recorded.
+// connect connects a client to a random address, accepts the connection, and records which listener accepted it. Each
+// end may then send data. If nothing listens at the address, nothing is recorded.
 func (rn *randomNetwork) connect() {
 	to := netip.AddrPortFrom(netip.MustParseAddr(pick(rn.rand, "127.0.0.1", "127.0.0.2", "127.0.0.3", "::1")), rn.randomPort())
 	c := &randomConn{source: loopbackFor(to.Addr(), 1+rn.rand.IntN(3)), served: rn.rand.IntN(2) == 0}
@@ -215,8 +217,9 @@ func (rn *randomNetwork) closeConn(c *randomConn) {
 	c.closed = true
 }
 
-// startObserver starts "brokerlab kernel watch" behind the command prefix, and stops the oldest observer if three are
-// running. It also runs "brokerlab kernel show" once in the same way, and checks its count.
+// startObserver starts "brokerlab kernel watch" under a wrapper command, such as env, which is given in prefix. If
+// three observers are running, it first stops the oldest. It also runs "brokerlab kernel show" once with the same
+// arguments, and checks that command's count. The kind parameter names the observer in failure messages.
 func (rn *randomNetwork) startObserver(kind string, prefix []string) {
 	if len(rn.observers) == 3 {
 		rn.observers[0].kill()
@@ -248,6 +251,8 @@ func (rn *randomNetwork) checkObservers() {
 	}
 }
 
+// belongsTo reports whether the listener at target accepted c. A target without an IP address stands for all listeners
+// on its port.
 func (c *randomConn) belongsTo(target netip.AddrPort) bool {
 	return c.listener == target || !target.Addr().IsValid() && c.listener.Port() == target.Port()
 }
@@ -270,21 +275,27 @@ func (rn *randomNetwork) expectedCounts(target netip.AddrPort) (r kernelRow) {
 	return r
 }
 
-// check compares the report c of an observer with the test's records. The established connections and their source
-// addresses must match even in a report that is not exact, because no socket is changing state. Such a report must give
-// a reason, and its other counts may be too low. Its other counts are not compared if it selects an address and its
-// mode is not "full". In that case, nothing is compared while an open connection may be attributed to a wrong listener.
-func (rn *randomNetwork) check(command string, o *randomObserver, c *kernelCount) {
+// check compares an observer's report with the test's records. The command parameter, "show" or "watch", is only for
+// the failure message.
+//
+// The established connections and their source addresses must match even in an inexact report, because no socket is
+// changing state. An inexact report must give a reason, and its other counts may be too low.
+//
+// If the observer selects an address and the report's mode is not "full", the other counts of an inexact report are
+// ignored. With such an address and mode, nothing is compared while an open connection may be attributed to the wrong
+// listener.
+func (rn *randomNetwork) check(command string, o *randomObserver, count *kernelCount) {
 	mayBeMisattributed := func(c *randomConn) bool {
 		return c.listenersChanged && !c.closed && c.listener.Port() == o.target.Port()
 	}
-	if rn.byAddress && c.Report.Mode != "full" && slices.ContainsFunc(rn.conns, mayBeMisattributed) {
+	if rn.byAddress && count.Report.Mode != "full" && slices.ContainsFunc(rn.conns, mayBeMisattributed) {
 		// The socket table attributes connections to the current listeners, so the count per address is unreliable
 		// after a listener has opened or closed.
 		return
 	}
-	got, want := c.Report.Ports[0], rn.expectedCounts(o.target)
-	// An observer counts opens and closes from its own start. Connections that were open then are its seeded ones.
+	got, want := count.Report.Ports[0], rn.expectedCounts(o.target)
+	// An observer counts only the opens and closes since it started. It reports the connections that were already open
+	// at its start as Seeded.
 	want.Opened -= o.before.Opened
 	want.Closed -= o.before.Closed
 	want.Seeded = o.before.Established
@@ -300,16 +311,16 @@ func (rn *randomNetwork) check(command string, o *randomObserver, c *kernelCount
 	maps.DeleteFunc(surplusBySource, func(_ netip.Addr, n int) bool { return n == 0 })
 	matches := got.Established == want.Established && len(surplusBySource) == 0 && got.Overflows <= listenOverflows(rn.t)
 	switch {
-	case c.Report.Exactness == "exact":
+	case count.Report.Exactness == "exact":
 		rn.exactReports += min(1, want.Established)
 		matches = matches && got.Served == want.Served && got.Opened == want.Opened && got.Closed == want.Closed && got.Seeded == want.Seeded
-	case rn.byAddress && c.Report.Mode != "full":
-		matches = matches && c.Report.Why != ""
+	case rn.byAddress && count.Report.Mode != "full":
+		matches = matches && count.Report.Why != ""
 	default:
-		matches = matches && c.Report.Why != "" && got.Served <= want.Served && got.Opened <= want.Opened && got.Closed <= want.Closed
+		matches = matches && count.Report.Why != "" && got.Served <= want.Served && got.Opened <= want.Opened && got.Closed <= want.Closed
 	}
 	if !matches {
 		got.Sources = nil
-		rn.t.Errorf("%s (%s) is %s (%s):\n got %+v\nwant %+v\nsources differ by %v", command, o.name, c.Report.Exactness, c.Report.Why, got, want, surplusBySource)
+		rn.t.Errorf("%s (%s) is %s (%s):\n got %+v\nwant %+v\nsources differ by %v", command, o.name, count.Report.Exactness, count.Report.Why, got, want, surplusBySource)
 	}
 }

@@ -88,7 +88,8 @@ subnets: {four: {cidr: 10.9.0.0/24}, six: {cidr: "fd00:9::/64"}}
 		for _, name := range []string{"b1", "web"} {
 			mustRun(t, "", binaryPath(t), "lab", "exec", file, from, "--", "getent", "hosts", name)
 		}
-		// The node must also be reachable by its name. The connection that the command lists is its own.
+		// The node must also be reachable by name. "connections list" shows at least the connection that the command
+		// itself has opened.
 		got := mustRun(t, "", binaryPath(t), "lab", "exec", file, from, "--", binaryPath(t), "connections", "list", "--bootstrap-server", "b1:9092")
 		if !strings.Contains(got, "PLAINTEXT") {
 			t.Errorf("from %s: %s, want a connection", from, got)

@@ -53,6 +53,8 @@ func decodeRun(t *testing.T, document any, args ...string) int {
 	return cmd.ProcessState.ExitCode()
 }
 
+// runLimitsSize runs "brokerlab limits size" with args and returns the result. It fails t unless the exit status is
+// wantStatus.
 func runLimitsSize(t *testing.T, wantStatus int, args ...string) sizeResult {
 	t.Helper()
 	var result sizeResult
@@ -76,6 +78,7 @@ func fillHeap(t *testing.T, ceiling int, target ...string) int {
 	return v.Connections
 }
 
+// isWithinFraction reports whether got differs from want by at most fraction times want.
 func isWithinFraction(fraction float64, got, want int) bool {
 	return math.Abs(float64(got-want)) <= fraction*float64(want)
 }

@@ -57,6 +57,7 @@ func TestTheMetricsOfALiveBrokerMatchTheDocs(t *testing.T) {
 	}
 }
 
+// metricDescription holds a metric's Prometheus type and its sorted label names.
 type metricDescription struct {
 	kind   string
 	labels []string
@@ -65,7 +66,7 @@ type metricDescription struct {
 // readDocumentedMetrics parses the tables of docs/metrics.md, and returns the metrics by name.
 func readDocumentedMetrics(t *testing.T) map[string]metricDescription {
 	t.Helper()
-	names := regexp.MustCompile("`([a-z_]+)`")
+	quotedName := regexp.MustCompile("`([a-z_]+)`")
 	found := map[string]metricDescription{}
 	for line := range strings.Lines(readFile(t, "../docs/metrics.md")) {
 		cells := strings.Split(line, "|")
@@ -75,12 +76,12 @@ func readDocumentedMetrics(t *testing.T) map[string]metricDescription {
 		d := metricDescription{kind: strings.TrimSpace(cells[2])}
 		if text := strings.TrimSpace(cells[3]); text == "" || strings.HasPrefix(text, "`") && !strings.Contains(strings.ReplaceAll(text, "`, `", ""), " ") {
 			d.labels = []string{}
-			for _, m := range names.FindAllStringSubmatch(text, -1) {
+			for _, m := range quotedName.FindAllStringSubmatch(text, -1) {
 				d.labels = append(d.labels, m[1])
 			}
 			slices.Sort(d.labels)
 		}
-		for _, m := range names.FindAllStringSubmatch(cells[1], -1) {
+		for _, m := range quotedName.FindAllStringSubmatch(cells[1], -1) {
 			found[m[1]] = d
 		}
 	}
@@ -99,15 +100,15 @@ func scrapeMetrics(t *testing.T, url string) map[string]metricDescription {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kind := regexp.MustCompile(`^# TYPE ((?:kafka|brokerlab)_\S+) (\S+)`)
-	sample := regexp.MustCompile(`^((?:kafka|brokerlab)_[a-z_]+)(?:\{(.*)\})? `)
+	typeLine := regexp.MustCompile(`^# TYPE ((?:kafka|brokerlab)_\S+) (\S+)`)
+	sampleLine := regexp.MustCompile(`^((?:kafka|brokerlab)_[a-z_]+)(?:\{(.*)\})? `)
 	label := regexp.MustCompile(`([a-z_]+)="(?:[^"\\]|\\.)*"`)
 	found := map[string]metricDescription{}
 	for line := range strings.Lines(string(body)) {
-		if m := kind.FindStringSubmatch(line); m != nil {
+		if m := typeLine.FindStringSubmatch(line); m != nil {
 			found[m[1]] = metricDescription{kind: m[2]}
 		}
-		if m := sample.FindStringSubmatch(line); m != nil {
+		if m := sampleLine.FindStringSubmatch(line); m != nil {
 			labels := []string{}
 			for _, l := range label.FindAllStringSubmatch(m[2], -1) {
 				labels = append(labels, l[1])
