@@ -41,6 +41,7 @@ func (tr transport) listener() string {
 	return tr.protocol
 }
 
+// host returns the loopback address of the transport's IP version.
 func (tr transport) host() string {
 	if tr.family == "IPv6" {
 		return "::1"
@@ -83,8 +84,8 @@ func hasIPv6() bool {
 }
 
 // broker is a running `brokerlab broker`, or Apache Kafka if the -kafka flag is set. It has a listener for each
-// transport and two more. The ADMIN listener is for the test's own admin client, which the limits spare. The OTHER
-// listener is for a second client, so that its connections are counted separately from the first client's.
+// transport and two more. The ADMIN listener is for the test's own admin client, which is exempt from the connection
+// limits. The OTHER listener is for a second client, so that the two clients' connections are counted separately.
 type broker struct {
 	t              *testing.T
 	env            *buildEnv
@@ -108,11 +109,11 @@ const (
 func startBroker(t *testing.T, env *buildEnv, extraProperties ...string) *broker {
 	t.Helper()
 	b := &broker{t: t, env: env, dir: t.TempDir(), port: map[string]int{}, log: &kit.Log{}}
-	listeners, mapping := []string{}, []string{"ADMIN:SASL_PLAINTEXT", "OTHER:PLAINTEXT"}
+	listeners, protocolMap := []string{}, []string{"ADMIN:SASL_PLAINTEXT", "OTHER:PLAINTEXT"}
 	hostByListener := map[string]string{"ADMIN": "127.0.0.1", "OTHER": "127.0.0.1"}
 	for _, tr := range transports() {
 		hostByListener[tr.listener()] = tr.host()
-		mapping = append(mapping, tr.listener()+":"+tr.protocol)
+		protocolMap = append(protocolMap, tr.listener()+":"+tr.protocol)
 	}
 	saslProperties := []string{}
 	for name, host := range hostByListener {
@@ -133,12 +134,12 @@ func startBroker(t *testing.T, env *buildEnv, extraProperties ...string) *broker
 		controller := "127.0.0.1:" + strconv.Itoa(kit.FreePort())
 		kafkaProperties = append(kafkaOnlyProperties(), "controller.quorum.bootstrap.servers="+controller)
 		listeners = append(listeners, "CONTROLLER://"+controller)
-		mapping = append(mapping, "CONTROLLER:SASL_PLAINTEXT")
+		protocolMap = append(protocolMap, "CONTROLLER:SASL_PLAINTEXT")
 	}
 	config := append([]string{
 		"node.id=1",
 		"listeners=" + strings.Join(listeners, ","),
-		"listener.security.protocol.map=" + strings.Join(mapping, ","),
+		"listener.security.protocol.map=" + strings.Join(protocolMap, ","),
 		"inter.broker.listener.name=ADMIN",
 		"log.dirs=" + b.dir + "/data",
 		"ssl.keystore.type=PEM", "ssl.keystore.location=" + env.pki.Server,

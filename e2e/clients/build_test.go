@@ -21,8 +21,7 @@ type unavailableError struct{ reason string }
 
 func (e unavailableError) Error() string { return e.reason }
 
-// buildEnv holds the directories and the results of building the client programs. It has a temporary directory for each
-// run, and a lasting one for downloaded packages.
+// buildEnv holds the directories and the results of building the client programs.
 type buildEnv struct {
 	// dir holds the built programs and the certificates. It is removed after the run.
 	dir string
@@ -159,8 +158,8 @@ func javaProgram(env *buildEnv) ([]string, error) {
 	if _, err := runBuild(filepath.Join(env.sourceDir, "java"), nil, "javac", "-d", classes, "-cp", libs+"/*", "Client.java"); err != nil {
 		return nil, err
 	}
-	log := filepath.Join(env.sourceDir, "java", "log4j2.properties")
-	return append(javaCommand(), "-Dlog4j2.configurationFile="+log, "-cp", classes+":"+libs+"/*", "Client"), nil
+	logConfig := filepath.Join(env.sourceDir, "java", "log4j2.properties")
+	return append(javaCommand(), "-Dlog4j2.configurationFile="+logConfig, "-cp", classes+":"+libs+"/*", "Client"), nil
 }
 
 // kafkaToolsProgram builds the program that runs Kafka's command-line tools.

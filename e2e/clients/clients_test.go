@@ -84,8 +84,8 @@ var buildOnce = sync.OnceValues(func() (*buildEnv, error) {
 	}
 	for _, c := range allClients() {
 		if c.skipReason() == "" {
-			command, failed := c.build(env)
-			env.builds[c.name] = buildResult{command, failed}
+			command, buildErr := c.build(env)
+			env.builds[c.name] = buildResult{command, buildErr}
 		}
 	}
 	return env, nil

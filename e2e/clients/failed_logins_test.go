@@ -155,9 +155,9 @@ func (a *loginAttempt) mustFail(t *testing.T, k *auditedKafka, address string) f
 
 // checkFailedLogins runs "brokerlab connections clients" on a log file, and checks that it reports the failed logins in
 // want. The want slice must be sorted by address.
-func checkFailedLogins(t *testing.T, env *buildEnv, log string, want []failedLogin) {
+func checkFailedLogins(t *testing.T, env *buildEnv, logFile string, want []failedLogin) {
 	t.Helper()
-	out, _ := env.brokerlab(t, 0, "connections", "clients", "--log", log, "--format", "json")
+	out, _ := env.brokerlab(t, 0, "connections", "clients", "--log", logFile, "--format", "json")
 	var report struct{ FailedLogins []failedLogin }
 	must(t, json.Unmarshal([]byte(out), &report))
 	if len(report.FailedLogins) != len(want) {

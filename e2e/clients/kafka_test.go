@@ -91,8 +91,8 @@ func kafkaCommand(t *testing.T, class string, args ...string) []string {
 	if err != nil {
 		t.Skipf("missing dependency: %v", err)
 	}
-	log := filepath.Join(repoRoot(), "e2e", "clients", "testdata", "kafka-log4j2.properties")
-	return append(append(javaCommand(), "-Xmx512m", "-Dlog4j2.configurationFile="+log, "-cp", libs+"/*", class), args...)
+	logConfig := filepath.Join(repoRoot(), "e2e", "clients", "testdata", "kafka-log4j2.properties")
+	return append(append(javaCommand(), "-Xmx512m", "-Dlog4j2.configurationFile="+logConfig, "-cp", libs+"/*", class), args...)
 }
 
 // formatKafkaStorage formats the data directory of an Apache Kafka broker.

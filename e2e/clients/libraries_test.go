@@ -202,7 +202,7 @@ func TestLibrariesReadWhatTheOthersCompress(t *testing.T) {
 	}
 }
 
-// Two members of a group share its partitions. When one leaves, the other gets all of them back.
+// Two members of a group share a topic's partitions. When one member leaves, the other member gets all partitions.
 func TestGroupMembersOfLibrariesRebalanceOnJoinAndLeave(t *testing.T) {
 	t.Parallel()
 	env := buildAll(t)
@@ -250,7 +250,7 @@ func TestAStaticMemberOfALibraryRejoinsWithoutARebalance(t *testing.T) {
 			two := startMember(t, command, r)
 			two.awaitAssignment(t, "the second member has half", func(partitions []int) bool { return len(partitions) == 2 })
 			one.awaitAssignment(t, "the first member keeps half", func(partitions []int) bool { return len(partitions) == 2 })
-			partitionsBefore, changes := two.partitions(), len(one.output())
+			partitionsBefore, changesBefore := two.partitions(), len(one.output())
 			if err := two.cmd.Process.Signal(syscall.SIGKILL); err != nil {
 				t.Fatal(err)
 			}
@@ -260,8 +260,8 @@ func TestAStaticMemberOfALibraryRejoinsWithoutARebalance(t *testing.T) {
 			if got := restarted.partitions(); !slices.Equal(got, partitionsBefore) {
 				t.Errorf("back it has %v, want what it had, %v", got, partitionsBefore)
 			}
-			if got := len(one.output()); got != changes {
-				t.Errorf("the other member saw %d changes, want the %d from before", got, changes)
+			if got := len(one.output()); got != changesBefore {
+				t.Errorf("the other member saw %d changes, want the %d from before", got, changesBefore)
 			}
 		})
 	}
@@ -306,6 +306,8 @@ func (m member) partitions() []int {
 	return partitions
 }
 
+// awaitAssignment waits until ok returns true for the member's partitions. After kit.Timeout it fails t with the
+// description.
 func (m member) awaitAssignment(t *testing.T, description string, ok func(partitions []int) bool) {
 	t.Helper()
 	if !kit.WaitFor(kit.Timeout, func() bool { return ok(m.partitions()) }) {
@@ -317,8 +319,8 @@ func (m member) awaitAssignment(t *testing.T, description string, ok func(partit
 	}
 }
 
-// A broker's host name may resolve to an IPv4 and an IPv6 address while the broker listens on only one. Every client
-// must fall back to that one.
+// A broker's host name may resolve to an IPv4 and an IPv6 address, although the broker listens on only one of them.
+// Every client must find the address that works.
 func TestClientsTryBothAddressesOfADualStackName(t *testing.T) {
 	t.Parallel()
 	if err := requireCommands("unshare", "mount"); err != nil || os.Geteuid() != 0 {

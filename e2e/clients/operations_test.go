@@ -25,23 +25,23 @@ func (b *broker) tryOperations(t *testing.T, c client, recorded, got *clientResu
 	name := strings.ToLower(strings.ReplaceAll(tr.String(), "/", "-"))
 	topic := "t-" + name
 	b.createTopics(topic)
-	opened := func() int {
+	countOpened := func() int {
 		return b.sumMetric("kafka_server_socket_server_metrics_connection_creation_total", `listener="`+tr.listener()+`"`)
 	}
-	try := func(op string, r request) *outputLine {
+	tryOperation := func(op string, r request) *outputLine {
 		r.TimeoutMS = longTimeoutMS * int64(max(1, c.timeoutFactor))
 		if recorded, ok := recorded.Cells[tr.String()][op]; ok && !recorded.Works {
 			r.TimeoutMS = 8000 // a short timeout is enough to confirm a known failure
 		}
-		before := opened()
+		before := countOpened()
 		l := program.run(t, r)
-		got.recordOperation(tr, op, newOperationResult(l), opened()-before)
+		got.recordOperation(tr, op, newOperationResult(l), countOpened()-before)
 		return l
 	}
-	try("metadata", b.newRequest(tr, "metadata", topic))
-	try("admin", b.newRequest(tr, "admin", "a-"+name))
-	transacted := try("transact", b.newRequest(tr, "transact", topic))
-	produced := try("produce", b.newRequest(tr, "produce", topic))
+	tryOperation("metadata", b.newRequest(tr, "metadata", topic))
+	tryOperation("admin", b.newRequest(tr, "admin", "a-"+name))
+	transacted := tryOperation("transact", b.newRequest(tr, "transact", topic))
+	produced := tryOperation("produce", b.newRequest(tr, "produce", topic))
 	if produced.Idempotent != nil {
 		got.recordIdempotent(*produced.Idempotent)
 	}
@@ -49,14 +49,15 @@ func (b *broker) tryOperations(t *testing.T, c client, recorded, got *clientResu
 	if transacted.Unsupported == "" {
 		consume.Count *= 2
 	}
-	if l := try("consume", consume); l.Error == "" && l.Aborted > 0 {
+	if l := tryOperation("consume", consume); l.Error == "" && l.Aborted > 0 {
 		got.recordOperation(tr, "consume", operationResult{Works: true, Said: fmt.Sprintf("read %d records of an aborted transaction", l.Aborted)}, -1)
 	}
 	got.recordOperation(tr, "refused", b.tryCIDRRanges(t, recorded, program, tr), -1)
 }
 
-// tryCIDRRanges has the client produce to two topics. One denies the CIDR range of the client's own IP version, and
-// must give an error. The other denies the range of the other IP version, and must accept the records.
+// tryCIDRRanges has the client produce to two topics. The first topic's ACLs deny the loopback range of the client's IP
+// version, so the client must report an error. The second topic's ACLs deny the range of the other IP version, so the
+// write must succeed. The recorded parameter holds the committed results of an earlier run.
 func (b *broker) tryCIDRRanges(t *testing.T, recorded *clientResult, program *program, tr transport) operationResult {
 	t.Helper()
 	ranges := map[string]string{"IPv4": "127.0.0.0/8", "IPv6": "::1/128"}
@@ -121,7 +122,7 @@ func (b *broker) tryRefusals(t *testing.T, recorded, got *clientResult, program 
 	b.createTopics("refused", "open")
 	b.createACLs(kadm.NewACLs().Topics("refused").Allow("User:*").AllowHosts("*").Operations(kadm.OpDescribe))
 	b.createACLs(kadm.NewACLs().Groups("g-closed", "g-closed-again").Deny("User:*").DenyHosts("*").Operations(kadm.OpAll))
-	try := func(name string, r request, causePattern *regexp.Regexp, countAttempts func() int) {
+	tryRefusal := func(name string, r request, causePattern *regexp.Regexp, countAttempts func() int) {
 		previous, ok := recorded.Refusals[name]
 		before := 0
 		l := program.runExpectingRefusal(t, r, func(l *outputLine) bool { return ok && !previous.Told || causePattern.MatchString(l.errorText()) }, func() { before = countAttempts() })
@@ -132,21 +133,21 @@ func (b *broker) tryRefusals(t *testing.T, recorded, got *clientResult, program 
 	for name, op := range map[string]string{"write": "produce", "read": "consume"} {
 		r := b.newRequest(plaintext, op, "refused")
 		r.TimeoutMS = 20_000
-		try(name, r, authorizationError, uncounted)
+		tryRefusal(name, r, authorizationError, uncounted)
 	}
 	group := b.newRequest(plaintext, "consume", "open")
 	group.Group, group.TimeoutMS = "g-closed", 20_000
-	try("group", group, authorizationError, uncounted)
+	tryRefusal("group", group, authorizationError, uncounted)
 
 	wrongPassword := b.newRequest(transport{"SASL_PLAINTEXT", "IPv4"}, "metadata", "")
 	wrongPassword.Password, wrongPassword.TimeoutMS = "wrong", 8000
-	try("password", wrongPassword, regexp.MustCompile(`(?i)authenticat|sasl|password|credential`), func() int {
+	tryRefusal("password", wrongPassword, regexp.MustCompile(`(?i)authenticat|sasl|password|credential`), func() int {
 		return b.sumMetric("kafka_server_socket_server_metrics_failed_authentication_total", `listener="SASL_PLAINTEXT"`)
 	})
 
 	untrusted := b.newRequest(transport{"SSL", "IPv4"}, "metadata", "")
 	untrusted.CA, untrusted.TimeoutMS = b.env.pki.UntrustedCA, 8000
-	try("certificate", untrusted, regexp.MustCompile(`(?i)certificate|ssl|tls|x509|PKIX`), func() int {
+	tryRefusal("certificate", untrusted, regexp.MustCompile(`(?i)certificate|ssl|tls|x509|PKIX`), func() int {
 		return b.sumMetric("brokerlab_tls_handshakes_total", `listener="SSL"`, `result="failure"`)
 	})
 }

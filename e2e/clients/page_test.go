@@ -201,14 +201,14 @@ func (r *runResults) printRecovery(p *printer) {
 	for _, c := range r.Clients {
 		cells := []string{c.Client}
 		for _, disruption := range disruptions() {
-			recovered, tested, times := 0, 0, 0
+			recovered, tested, eventCount := 0, 0, 0
 			for _, byDisruption := range c.Troubles {
 				if s, ok := byDisruption[disruption[0]]; ok {
 					tested++
 					if s.Works {
 						recovered++
 					}
-					times += s.Times
+					eventCount += s.Times
 				}
 			}
 			summary := "recovers"
@@ -219,7 +219,7 @@ func (r *runResults) printRecovery(p *printer) {
 				summary = "does not recover"
 			case recovered < tested:
 				summary = fmt.Sprintf("recovers over %d of %d protocols", recovered, tested)
-			case disruption[0] == "reauth" && times > 0:
+			case disruption[0] == "reauth" && eventCount > 0:
 				summary = "re-authenticates"
 			case disruption[0] == "reauth":
 				summary = "reconnects"
@@ -294,14 +294,14 @@ type remark struct{ subject, result string }
 // remarksOver returns a remark for each operation that failed or had a notable result over tr. If no operation works,
 // it returns a single remark for all of them.
 func (r *clientResult) remarksOver(kafka kafkaResults, tr transport) []remark {
-	failure := func(errorText string, ops ...string) string {
+	describeFailure := func(errorText string, ops ...string) string {
 		if kafka.allFailed(r.Client, tr, ops...) {
 			return ", also with Kafka: " + formatCode(errorText)
 		}
 		return ": " + formatCode(errorText)
 	}
 	if works, supported := r.countWorking(tr); works == 0 && supported > 0 {
-		return []remark{{"Every operation fails", failure(r.Cells[tr.String()]["metadata"].Said)}}
+		return []remark{{"Every operation fails", describeFailure(r.Cells[tr.String()]["metadata"].Said)}}
 	}
 	var found []remark
 	for _, op := range operations() {
@@ -310,7 +310,7 @@ func (r *clientResult) remarksOver(kafka kafkaResults, tr transport) []remark {
 		case c.Works:
 			found = append(found, remark{operationName(op), ": " + formatCode(c.Said)})
 		default:
-			found = append(found, remark{operationName(op) + " fails", failure(c.Said, op)})
+			found = append(found, remark{operationName(op) + " fails", describeFailure(c.Said, op)})
 		}
 	}
 	return found

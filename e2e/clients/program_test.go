@@ -143,8 +143,8 @@ func (p *process) send(t *testing.T, r request) {
 	}
 }
 
-// awaitResult waits for the next "done" line or for the program's exit, and returns the new lines up to that point,
-// each with totalMS set. It returns false if the timeout expires first.
+// awaitResult waits for the next "done" line or for the program's exit, and returns the new lines up to that point. It
+// copies the last line's duration into the totalMS field of each line. It returns false if the timeout expires first.
 func (p *process) awaitResult(timeout time.Duration) ([]*outputLine, bool) {
 	var found []*outputLine
 	ok := kit.WaitFor(timeout, func() bool {
@@ -201,7 +201,8 @@ func (p *process) output() []*outputLine {
 	return slices.Clone(p.lines)
 }
 
-// successesAfter counts the successful rounds of a "loop" operation that the program reported after the given time.
+// successesAfter counts the success lines that arrived after the given time. The "loop" operation prints such a line
+// each time it has produced a record and consumed it.
 func (p *process) successesAfter(after time.Time) int {
 	n := 0
 	for _, l := range p.output() {
@@ -248,9 +249,9 @@ type program struct {
 const longTimeoutMS = 120_000
 
 // runExpectingRefusal is like run, for an operation that the broker must refuse. Some clients report the reason only
-// when their timeout expires, so r has a short timeout. A busy machine may use it up before the broker has responded.
-// So if the operation fails with an unexpected error after most of its timeout, it is repeated once, with a long
-// timeout and a new consumer group.
+// when their timeout expires, so r has a short timeout. On a busy machine, that timeout may expire before the broker
+// has responded. So if the operation fails with an unexpected error after most of the timeout, the operation is
+// repeated once, with a long timeout and a new consumer group.
 //
 // The isExpected function reports whether an error is the expected one. The beforeAttempt function, if not nil, runs
 // ahead of each attempt.

@@ -39,9 +39,9 @@ type pushRun struct {
 	log []string // the lines that Kafka's classes and the reporter logged
 }
 
-// mavenJar returns the path of a jar that programs/jars.xml lists, and fetches the jars if it is missing. It skips t if
-// they cannot be fetched. The tests need it for jars such as kafka-streams, which the server's libraries do not
-// include.
+// mavenJar returns the path of a jar that programs/jars.xml lists. If the jar is missing, mavenJar fetches all listed
+// jars, and skips t if that is impossible. The tests need jars such as kafka-streams, which the server's libraries do
+// not include.
 func mavenJar(t *testing.T, env *buildEnv, module, version string) string {
 	t.Helper()
 	jar := filepath.Join(env.cacheDir, "jars", module+"-"+version+".jar")
@@ -70,7 +70,7 @@ func startPushJVM(t *testing.T, env *buildEnv, version string) *pushJVM {
 	if version == doubleReporters {
 		libs, jars = currentLibs, mavenJar(t, env, "kafka-clients", version)+":"+currentLibs+"/*"
 	}
-	if _, missing := os.Stat(libs); err != nil || missing != nil || requireCommands("java", "javac") != nil {
+	if _, statErr := os.Stat(libs); err != nil || statErr != nil || requireCommands("java", "javac") != nil {
 		t.Skipf("missing dependency: Java and Apache Kafka %s", version)
 	}
 	dir := t.TempDir()

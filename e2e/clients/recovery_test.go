@@ -30,8 +30,8 @@ func runDisruptions(t *testing.T, env *buildEnv, recorded, got *clientResult, co
 	}
 	b := startBroker(t, env, properties...)
 	b.createTopics("loop")
-	listener := `listener="` + tr.listener() + `"`
-	openConnections := func() int { return b.sumMetric("kafka_server_socket_server_metrics_connection_count", listener) }
+	listenerLabel := `listener="` + tr.listener() + `"`
+	openConnections := func() int { return b.sumMetric("kafka_server_socket_server_metrics_connection_count", listenerLabel) }
 
 	var slotHolders []net.Conn
 	r := b.newRequest(tr, "loop", "loop")
@@ -60,7 +60,7 @@ func runDisruptions(t *testing.T, env *buildEnv, recorded, got *clientResult, co
 	}
 	loop.awaitRounds(3)
 	// A client reports its software name and version in a connection's first request. If this client is known to report
-	// them, wait for that request.
+	// them, wait until the broker's metrics show them.
 	if recorded.Software != "" {
 		kit.WaitFor(time.Minute, func() bool { return b.clientSoftware(tr) != "" || *kafkaFlag })
 	}
@@ -68,7 +68,7 @@ func runDisruptions(t *testing.T, env *buildEnv, recorded, got *clientResult, co
 	got.recordOpenConnections(openConnections())
 
 	if sasl {
-		loop.outlastSessions(b, listener, recorded.Troubles[tr.String()]["reauth"].Times > 0)
+		loop.outlastSessions(b, listenerLabel, recorded.Troubles[tr.String()]["reauth"].Times > 0)
 		// Turn session expiry off, but not on Kafka, which would accept this change and then reject everything else.
 		if !*kafkaFlag {
 			b.setConfigs(prefix + "connections.max.reauth.ms=0")
@@ -82,12 +82,12 @@ func runDisruptions(t *testing.T, env *buildEnv, recorded, got *clientResult, co
 		lowLimit = "max.connections=4" // the limit also applies to Kafka's controller listener
 	}
 	b.setConfigs(lowLimit)
-	evicted := func() int {
-		return b.sumMetric("brokerlab_connections_closed_total", listener, `reason="evicted_max_connections"`)
+	countEvicted := func() int {
+		return b.sumMetric("brokerlab_connections_closed_total", listenerLabel, `reason="evicted_max_connections"`)
 	}
-	b.awaitMetric("an idle connection is evicted", func() bool { return evicted() > 0 })
+	b.awaitMetric("an idle connection is evicted", func() bool { return countEvicted() > 0 })
 	b.setConfigs("max.connections=1000")
-	if !loop.awaitRecovery("evicted", began, recovery{Times: evicted()}) {
+	if !loop.awaitRecovery("evicted", began, recovery{Times: countEvicted()}) {
 		return
 	}
 
@@ -104,13 +104,13 @@ func runDisruptions(t *testing.T, env *buildEnv, recorded, got *clientResult, co
 	b.stop(syscall.SIGKILL)
 	b.appendProperties("max.connections.per.ip=0")
 	b.start()
-	refused := func() int {
-		return b.sumMetric("brokerlab_connections_outcome_total", listener, `reason="per_ip_limit"`)
+	countRefused := func() int {
+		return b.sumMetric("brokerlab_connections_outcome_total", listenerLabel, `reason="per_ip_limit"`)
 	}
-	b.awaitMetric("the client connects and is closed", func() bool { return refused() > 0 })
-	before := refused()
+	b.awaitMetric("the client connects and is closed", func() bool { return countRefused() > 0 })
+	before := countRefused()
 	loop.sleep(4 * time.Second)
-	refusedCount := refused() - before
+	refusedCount := countRefused() - before
 	if tr == primaryTransport() {
 		secondRequest := b.newRequest(transport{"PLAINTEXT", "IPv4"}, "metadata", "loop")
 		secondRequest.Bootstrap, secondRequest.TimeoutMS = b.otherAddress(), 5000
@@ -131,14 +131,14 @@ func runIdleTimeout(t *testing.T, env *buildEnv, got *clientResult, command []st
 	r := b.newRequest(tr, "loop", "loop")
 	r.TimeoutMS, r.PauseMS = 600_000, 3000
 	loop := &loopClient{t: t, process: startProgram(t, command, r), result: got, transport: tr}
-	closed := func() int {
+	countClosed := func() int {
 		return b.sumMetric("brokerlab_connections_closed_total", `listener="`+tr.listener()+`"`, `reason="idle"`)
 	}
 	loop.awaitRounds(1)
-	began, before := time.Now(), closed()
+	began, before := time.Now(), countClosed()
 	loop.awaitRounds(2)
-	b.awaitMetric("an idle connection is closed", func() bool { return closed() > before || loop.hasExited() })
-	loop.awaitRecovery("idle", began, recovery{Times: closed() - before})
+	b.awaitMetric("an idle connection is closed", func() bool { return countClosed() > before || loop.hasExited() })
+	loop.awaitRecovery("idle", began, recovery{Times: countClosed() - before})
 	loop.process.stop(t)
 }
 
@@ -158,7 +158,8 @@ func (*loopClient) sleep(d time.Duration) {
 	<-timer.C
 }
 
-// awaitRounds waits for n more successful rounds. It fails the test if the program exits or takes too long.
+// awaitRounds waits until the client has produced and consumed n more records. It fails the test if the program exits
+// or takes too long.
 func (c *loopClient) awaitRounds(n int) {
 	c.t.Helper()
 	now := time.Now()
@@ -169,9 +170,9 @@ func (c *loopClient) awaitRounds(n int) {
 
 func (c *loopClient) hasExited() bool { return c.process.hasExited() }
 
-// awaitRecovery waits for the first successful round after a disruption that has just ended. It completes result with
-// the outcome and the errors since disruptionStart, and records it under name. It reports whether the client recovered,
-// and fails the test if not.
+// awaitRecovery is called when a disruption has just ended, and waits until the client produces and consumes a record
+// again. It adds the outcome and the errors since disruptionStart to result, and stores result under name. It reports
+// whether the client recovered, and fails the test if not.
 func (c *loopClient) awaitRecovery(name string, disruptionStart time.Time, result recovery) bool {
 	c.t.Helper()
 	endedAt := time.Now()
@@ -195,23 +196,24 @@ func (c *loopClient) awaitRecovery(name string, disruptionStart time.Time, resul
 // machine. If canReauthenticate is set, at least one of them must be a re-authentication.
 func (c *loopClient) outlastSessions(b *broker, listenerLabel string, canReauthenticate bool) {
 	c.t.Helper()
-	reauthentications := func() int {
+	countReauthentications := func() int {
 		return b.sumMetric("kafka_server_socket_server_metrics_successful_reauthentication_total", listenerLabel)
 	}
-	killed := func() int {
+	countExpired := func() int {
 		return b.sumMetric("kafka_network_socketserver_expiredconnectionskilledcount_value", listenerLabel)
 	}
 	began := time.Now()
 	kit.WaitFor(kit.Timeout, func() bool {
-		happened := reauthentications()+killed() > 1 && (reauthentications() > 0 || !canReauthenticate)
+		happened := countReauthentications()+countExpired() > 1 && (countReauthentications() > 0 || !canReauthenticate)
 		return time.Since(began) > 7*time.Second && (*kafkaFlag || happened) || c.hasExited()
 	})
-	result := recovery{Times: reauthentications(), Killed: killed()}
+	result := recovery{Times: countReauthentications(), Killed: countExpired()}
 	c.awaitRecovery("reauth", began, result)
 }
 
 // countConnected counts the established client sockets whose remote port is port, whether or not the server has
-// accepted them.
+// accepted them. In a line of the socket table, the third field is the remote address and the fourth is the state,
+// where 01 means established.
 func countConnected(t *testing.T, port int) int {
 	t.Helper()
 	n, portSuffix := 0, fmt.Sprintf(":%04X", port)
@@ -240,7 +242,8 @@ func (b *broker) otherAddress() string {
 	return net.JoinHostPort("127.0.0.1", itoa(b.port["OTHER"]))
 }
 
-// checkRecordCount checks that the topic has at least as many records as there were successful rounds.
+// checkRecordCount checks that the topic has at least as many records as the client has reported as produced and
+// consumed.
 func (c *loopClient) checkRecordCount(b *broker) {
 	c.t.Helper()
 	var sent int

@@ -53,6 +53,7 @@ type operationResult struct {
 	Said string `json:"said,omitempty"`
 }
 
+// newOperationResult converts a program's result line into the form that the results file stores.
 func newOperationResult(l *outputLine) operationResult {
 	return operationResult{Works: l.Error == "" && l.Unsupported == "", Unsupported: l.Unsupported, Said: normalizeError(l.errorText())}
 }
@@ -76,7 +77,8 @@ type refusal struct {
 type recovery struct {
 	// Works is set if the client resumed after the disruption.
 	Works bool `json:"works"`
-	// ResumedMS is the time in milliseconds from the end of the disruption to the first successful round.
+	// ResumedMS is the time in milliseconds from the end of the disruption until the client had produced and consumed a
+	// record again.
 	ResumedMS int64 `json:"resumed_ms"`
 	// Said lists the distinct errors that the client reported during the disruption.
 	Said []string `json:"said,omitempty"`
@@ -119,8 +121,9 @@ func (r *runResults) find(name string) *clientResult {
 	return &clientResult{}
 }
 
-// recordOperation stores the result of op over tr. For a supported operation over PLAINTEXT and IPv4, it also stores
-// opened, the number of connections that the operation opened, unless that is negative.
+// recordOperation stores the result of op over tr. The opened parameter is the number of connections that the operation
+// opened, or negative if they were not counted. The number is stored only for a supported operation over PLAINTEXT and
+// IPv4.
 func (r *clientResult) recordOperation(tr transport, op string, result operationResult, opened int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -164,6 +167,7 @@ func (r *clientResult) recordRecovery(tr transport, name string, result recovery
 	r.Troubles[tr.String()][name] = result
 }
 
+// recordSoftware stores the software name and version that the client has reported, unless software is empty.
 func (r *clientResult) recordSoftware(software string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -172,12 +176,14 @@ func (r *clientResult) recordSoftware(software string) {
 	}
 }
 
+// recordOpenConnections raises AtOnce to n, the number of connections that the client has open now.
 func (r *clientResult) recordOpenConnections(n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.AtOnce = max(r.AtOnce, n)
 }
 
+// recordIdempotent stores whether the client's producer is idempotent.
 func (r *clientResult) recordIdempotent(idempotent bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -204,9 +210,9 @@ func normalizeError(text string) string {
 	return text
 }
 
-// compareOperations fails t if an operation's result over a tested transport differs from the recorded one, or if a
-// refusal no longer names its cause. It does so even if the installed client has another version than the recorded one.
-// If that version behaves differently, docs/clients.md must be regenerated.
+// compareOperations fails t if an operation's result over a tested transport differs from the recorded result, or if a
+// refusal's error text no longer names the cause. A client version other than the recorded version is only logged, and
+// the comparison still applies. If the new version behaves differently, docs/clients.md must be regenerated.
 func (r *clientResult) compareOperations(t *testing.T, recorded *clientResult, tried []transport) {
 	t.Helper()
 	r.mu.Lock()
@@ -229,9 +235,9 @@ func (r *clientResult) compareOperations(t *testing.T, recorded *clientResult, t
 	}
 }
 
-// compareRecoveries fails t if, for one of the named disruptions, the result differs from the recorded one in whether
-// the client recovered or (with brokerlab) re-authenticated. A subtest must name only its own disruptions, because the
-// client's other subtests may still be running.
+// compareRecoveries compares the results of the named disruptions with the recorded results. It fails t if they
+// disagree on whether the client recovered or, with brokerlab, on whether the client re-authenticated. A subtest must
+// name only its own disruptions, because the client's other subtests may still be running.
 func (r *clientResult) compareRecoveries(t *testing.T, recorded *clientResult, tr transport, names ...string) {
 	t.Helper()
 	r.mu.Lock()
@@ -301,6 +307,7 @@ func (r *runResults) update(t *testing.T) {
 	r.writePage(t)
 }
 
+// writePage regenerates docs/clients.md from r.
 func (r *runResults) writePage(t *testing.T) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(repoRoot(), "docs", "clients.md"), []byte(r.renderPage()), 0o600); err != nil {
@@ -347,6 +354,8 @@ func copyMissing[V any](dst, src map[string]V) {
 // resultsFile holds the committed results from which docs/clients.md is generated.
 const resultsFile = "testdata/results.json"
 
+// readResults returns the committed results of brokerlab and of Apache Kafka. If resultsFile is missing, the list of
+// clients is empty.
 func readResults(t *testing.T) *runResults {
 	t.Helper()
 	r := &runResults{kafka: readKafkaResults(t)}

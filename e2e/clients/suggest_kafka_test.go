@@ -129,14 +129,14 @@ func loginSettings(prefix, user string) []string {
 
 // brokerlab runs the brokerlab binary with args and returns its output. It fails t unless the binary exits with the
 // given status.
-func (env *buildEnv) brokerlab(t *testing.T, status int, args ...string) (stdout, stderr string) {
+func (env *buildEnv) brokerlab(t *testing.T, wantStatus int, args ...string) (stdout, stderr string) {
 	t.Helper()
 	var messages bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), env.brokerBinary, args...)
 	cmd.Stderr = &messages
 	out, err := cmd.Output()
-	if got := cmd.ProcessState.ExitCode(); got != status {
-		t.Fatalf("brokerlab %v = status %d (%v), want %d\n%s%s", args, got, err, status, out, &messages)
+	if got := cmd.ProcessState.ExitCode(); got != wantStatus {
+		t.Fatalf("brokerlab %v = status %d (%v), want %d\n%s%s", args, got, err, wantStatus, out, &messages)
 	}
 	return string(out), messages.String()
 }
