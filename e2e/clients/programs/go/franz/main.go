@@ -96,6 +96,7 @@ func records(r contract.Request, prefix string) []*kgo.Record {
 	return batch
 }
 
+// produce implements the "produce" operation. It sends r.Count records and waits for their acknowledgements.
 func produce(ctx context.Context, r contract.Request) (contract.Fields, error) {
 	c, err := connect(r) // idempotence and acks=all are the defaults
 	if err != nil {
@@ -193,6 +194,7 @@ func (s *session) Round(ctx context.Context, value string) error {
 	}
 }
 
+// Close closes the client, and waits at most two seconds for that to finish.
 func (s *session) Close() {
 	ended := make(chan struct{})
 	go func() {
