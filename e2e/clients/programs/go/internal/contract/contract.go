@@ -61,7 +61,7 @@ func (r Request) Encrypted() bool { return strings.HasSuffix(r.Protocol, "SSL") 
 // Authenticated reports whether the protocol uses SASL.
 func (r Request) Authenticated() bool { return strings.HasPrefix(r.Protocol, "SASL") }
 
-// Pause returns the time to wait between two rounds of a loop.
+// Pause returns how long the "loop" operation waits before it produces the next record. The default is 100 ms.
 func (r Request) Pause() time.Duration {
 	if r.PauseMS == nil {
 		return 100 * time.Millisecond
@@ -81,11 +81,11 @@ func (r Request) TLS() (*tls.Config, error) {
 	config := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
 	config.RootCAs.AppendCertsFromPEM(pem)
 	if r.Cert != "" {
-		pair, err := tls.LoadX509KeyPair(r.Cert, r.Key)
+		certificate, err := tls.LoadX509KeyPair(r.Cert, r.Key)
 		if err != nil {
 			return nil, err
 		}
-		config.Certificates = []tls.Certificate{pair}
+		config.Certificates = []tls.Certificate{certificate}
 	}
 	return config, nil
 }
@@ -171,6 +171,7 @@ type runner struct {
 	client Client
 }
 
+// run performs the operation that r names, and prints the result. The "loop" operation runs until the reader in ends.
 func (rn *runner) run(ctx context.Context, r Request, in io.Reader) {
 	c := rn.client
 	ops := map[string]Op{"metadata": c.Metadata, "admin": c.Admin, "produce": c.Produce, "transact": c.Transact, "consume": c.Consume}
@@ -195,7 +196,8 @@ func (rn *runner) run(ctx context.Context, r Request, in io.Reader) {
 	}
 }
 
-// runUntilDeadline runs op. If op has not returned one second after ctx ends, it is abandoned.
+// runUntilDeadline runs op and returns its result. If op is still running one second after ctx ends, runUntilDeadline
+// leaves op running and returns the context's error.
 func runUntilDeadline(ctx context.Context, r Request, op Op) (Fields, error) {
 	type result struct {
 		fields Fields
@@ -207,24 +209,25 @@ func runUntilDeadline(ctx context.Context, r Request, op Op) (Fields, error) {
 		done <- result{fields, err}
 	}()
 	select {
-	case e := <-done:
-		return e.fields, e.err
+	case res := <-done:
+		return res.fields, res.err
 	case <-ctx.Done():
 	}
 	select {
-	case e := <-done: // the operation's own error is more informative than a timeout
-		return e.fields, e.err
+	case res := <-done: // the operation's own error is more informative than a timeout
+		return res.fields, res.err
 	case <-time.After(time.Second):
 		return nil, fmt.Errorf("%s: %w", r.Op, ctx.Err())
 	}
 }
 
-// roundTimeout limits one round of a loop.
+// roundTimeout limits the time in which the "loop" operation must produce one record and consume it, including any
+// opening of a session.
 const roundTimeout = 10 * time.Second
 
-// loop runs rounds of producing and consuming until standard input ends or ctx expires, and prints a line for each
-// round. It keeps the session after an error. If the session could not be opened, or its optional Dead method returns
-// true, the next round opens a new one.
+// loop repeatedly produces a record and consumes it, until standard input ends or ctx expires. It prints a line for
+// each such round. The session is kept after an error. If the session could not be opened, or its optional Dead method
+// returns true, the next round opens a new session.
 func (rn *runner) loop(ctx context.Context, r Request, in io.Reader) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -291,6 +294,7 @@ func (rn *runner) fail(err error) {
 	rn.print(line)
 }
 
+// print writes the fields as one line of JSON.
 func (rn *runner) print(line Fields) {
 	rn.mu.Lock()
 	defer rn.mu.Unlock()
