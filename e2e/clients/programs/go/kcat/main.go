@@ -58,7 +58,8 @@ func command(r contract.Request, args ...string) []string {
 }
 
 // findError returns the last error in kcat's output, followed in parentheses by the last of librdkafka's log messages,
-// which usually names the cause. If the output has only one of the two, it returns that.
+// which usually names the cause. If the output lacks either part, the other part is returned alone. A librdkafka
+// message begins with % and its syslog level.
 func findError(text string) string {
 	var errorLine, cause string
 	for line := range strings.Lines(text) {
@@ -93,6 +94,7 @@ func metadata(ctx context.Context, r contract.Request) (contract.Fields, error) 
 	return contract.Fields{"brokers": len(resp.Brokers)}, nil
 }
 
+// recordLines returns kcat's input for r.Count records: one value per line, each preceded by prefix.
 func recordLines(r contract.Request, prefix string) string {
 	var b strings.Builder
 	for i := range r.Count {
