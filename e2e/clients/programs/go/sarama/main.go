@@ -281,6 +281,7 @@ type session struct {
 	cancel context.CancelFunc
 }
 
+// open creates the producer and the group consumer for the "loop" operation, and starts consuming in the background.
 func open(ctx context.Context, r contract.Request) (contract.Session, error) {
 	config, err := configure(r)
 	if err != nil {
@@ -304,7 +305,7 @@ func open(ctx context.Context, r contract.Request) (contract.Session, error) {
 		return nil, err
 	}
 	inner, cancel := context.WithCancel(context.Background())
-	s.cancel, s.failed = cancel, startMember(inner, s.g, r.Topic, s.h) //nolint:contextcheck // the consumer outlives the round that opened it
+	s.cancel, s.failed = cancel, startMember(inner, s.g, r.Topic, s.h) //nolint:contextcheck // the consumer must keep running after ctx has ended
 	return s, nil
 }
 
