@@ -101,21 +101,23 @@ func (t tools) writeProperties(r contract.Request, extraLines ...string) (string
 
 // command returns the command line of a tool, with JVM options for a fast start.
 func (t tools) command(class string, r contract.Request, args ...string) ([]string, error) {
-	path, err := t.writeProperties(r)
+	properties, err := t.writeProperties(r)
 	if err != nil {
 		return nil, err
 	}
-	log := filepath.Join(t.dir, "log4j2.properties")
-	if err := os.WriteFile(log, []byte(log4jConfig), 0o600); err != nil {
+	logConfig := filepath.Join(t.dir, "log4j2.properties")
+	if err := os.WriteFile(logConfig, []byte(log4jConfig), 0o600); err != nil {
 		return nil, err
 	}
 	return append([]string{
 		"java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto",
-		"-XX:SharedArchiveFile=" + t.archive, "-Xlog:disable", "-Dlog4j2.configurationFile=" + log,
-		"-cp", t.libs + "/*", "org.apache.kafka.tools." + class, "--bootstrap-server", r.Bootstrap, "--command-config", path,
+		"-XX:SharedArchiveFile=" + t.archive, "-Xlog:disable", "-Dlog4j2.configurationFile=" + logConfig,
+		"-cp", t.libs + "/*", "org.apache.kafka.tools." + class, "--bootstrap-server", r.Bootstrap, "--command-config", properties,
 	}, args...), nil
 }
 
+// run runs the tool with the given class name until it exits, and returns its standard output. A tool that prints an
+// error and has no standard output counts as failed, whatever its exit status.
 func (t tools) run(ctx context.Context, stdin, class string, r contract.Request, args ...string) (string, error) {
 	c, err := t.command(class, r, args...)
 	if err != nil {
@@ -133,8 +135,8 @@ func (t tools) run(ctx context.Context, stdin, class string, r contract.Request,
 
 var exception = regexp.MustCompile(`(?:org\.apache\.kafka|java)\.[\w.]*\.(\w+Exception: .*)`)
 
-// findError returns the last exception in a tool's output, which is the root cause. Without one it returns the first
-// error line, or else the last warning.
+// findError returns the last exception in a tool's output, which is the root cause. If there is no exception, it
+// returns the first error line, or else the last warning that is not about a deprecation.
 func findError(text string) string {
 	found, lastWarning := "", ""
 	for line := range strings.Lines(text) {
@@ -194,6 +196,8 @@ func (t tools) admin(ctx context.Context, r contract.Request) (contract.Fields, 
 	return nil, nil
 }
 
+// produce sends r.Count records with Kafka's console producer. The producer's timeouts are three seconds shorter than
+// the request's, but at least one second.
 func (t tools) produce(ctx context.Context, r contract.Request) (contract.Fields, error) {
 	var b strings.Builder
 	for i := range r.Count {
