@@ -12,12 +12,12 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// aclBrokers holds the pair of brokers for the ACL cases. Each of those cases begins and ends without any ACLs, so
-// other cases must not use this pair.
+// aclBrokers holds the brokerlab broker and the Kafka broker for the ACL cases. Each ACL case begins and ends without
+// any ACLs, so other cases must not use these brokers.
 var aclBrokers lazyPair
 
-// aclPair returns the pair of brokers for the ACL cases. If the machine has ::1, the brokers also have a plaintext
-// listener V6 on that address.
+// aclPair returns the brokerlab broker and the Kafka broker for the ACL cases. If the machine has ::1, the brokers also
+// have a plaintext listener V6 on that address.
 func aclPair(t *testing.T) *brokerPair {
 	t.Helper()
 	if aclBrokers.properties == nil && hasIPv6() {

@@ -200,9 +200,9 @@ func tryHosts(t *testing.T, p *brokerProcess, hosts []string, principal string) 
 		version++
 		var acls []aclCreation
 		for _, host := range chunk {
-			r := parseACL(t, "allow READ Topic hosts", principal)
-			r.Host = host
-			acls = append(acls, r)
+			acl := parseACL(t, "allow READ Topic hosts", principal)
+			acl.Host = host
+			acls = append(acls, acl)
 		}
 		for i, result := range p.createACLs(t, version, acls...) {
 			byHost[chunk[i]] = hostOutcome{Code: result.ErrorCode, Text: stringOrNull(result.ErrorMessage)}

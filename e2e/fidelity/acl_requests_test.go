@@ -218,25 +218,25 @@ func aclsToFilter(t *testing.T) []aclCreation {
 // generateFilter returns a random filter that is likely to match some of the given ACLs.
 func generateFilter(r *rand.Rand, acls []aclCreation) kmsg.DeleteACLsRequestFilter {
 	f := matchAllFilter()
-	model := acls[r.IntN(len(acls))]
+	sample := acls[r.IntN(len(acls))]
 	if r.IntN(2) == 0 {
-		f.ResourceType = model.ResourceType
+		f.ResourceType = sample.ResourceType
 	}
 	switch r.IntN(4) {
 	case 0, 1:
-		f.ResourceName = new(model.ResourceName)
+		f.ResourceName = new(sample.ResourceName)
 	case 2:
 		f.ResourceName = new([]string{"one", "ones", "o", "*", "*a", "", "kafka-cluster", "kafka", "User:a", "nosuch"}[r.IntN(10)])
 	}
 	f.ResourcePatternType = kmsg.ACLResourcePatternType(1 + r.IntN(4))
 	if r.IntN(3) == 0 {
-		f.Principal = new([]string{model.Principal, "User:*", "", "*", "User:nosuch", "nosuch", "user:a"}[r.IntN(7)])
+		f.Principal = new([]string{sample.Principal, "User:*", "", "*", "User:nosuch", "nosuch", "user:a"}[r.IntN(7)])
 	}
 	if r.IntN(3) == 0 {
-		f.Host = new([]string{model.Host, "*", "", "10.0.0.1", "10.0.0.0/8", "10.1.0.0/8", "bad/path"}[r.IntN(7)])
+		f.Host = new([]string{sample.Host, "*", "", "10.0.0.1", "10.0.0.0/8", "10.1.0.0/8", "bad/path"}[r.IntN(7)])
 	}
 	if r.IntN(3) == 0 {
-		f.Operation = []kmsg.ACLOperation{model.Operation, 2, 3, 8, 15}[r.IntN(5)]
+		f.Operation = []kmsg.ACLOperation{sample.Operation, 2, 3, 8, 15}[r.IntN(5)]
 	}
 	if r.IntN(3) == 0 {
 		f.PermissionType = kmsg.ACLPermissionType(1 + r.IntN(3))

@@ -9,9 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func apiVersionsRequest(version int16, name, software string) *kmsg.ApiVersionsRequest {
+// apiVersionsRequest returns an ApiVersions request that reports the given client software.
+func apiVersionsRequest(version int16, softwareName, softwareVersion string) *kmsg.ApiVersionsRequest {
 	r := kmsg.NewPtrApiVersionsRequest()
-	r.Version, r.ClientSoftwareName, r.ClientSoftwareVersion = version, name, software
+	r.Version, r.ClientSoftwareName, r.ClientSoftwareVersion = version, softwareName, softwareVersion
 	return r
 }
 
@@ -62,8 +63,8 @@ func (c *conn) briefResponseView(req kmsg.Request) any {
 // "the end" if there is no valid response.
 func (c *conn) sendRawAPIVersions(version int16, body []byte) any {
 	c.correlationID++
-	name := "f"
-	if failure := c.sendFrame(append(requestHeader(18, version, c.correlationID, &name, version >= 3), body...)); failure != "" {
+	clientID := "f"
+	if failure := c.sendFrame(append(requestHeader(18, version, c.correlationID, &clientID, version >= 3), body...)); failure != "" {
 		return "the end"
 	}
 	resp, failure := c.receive(apiVersionsRequest(0, "", ""), responseTimeout)

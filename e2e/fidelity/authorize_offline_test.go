@@ -91,7 +91,7 @@ func generateDecisionSet(r *rand.Rand) decisionSet {
 		}
 	}
 	types := sortedKeys(operationsByResourceType)
-	kind := func() string {
+	resourceType := func() string {
 		if r.IntN(2) == 0 {
 			return "TOPIC"
 		}
@@ -102,7 +102,7 @@ func generateDecisionSet(r *rand.Rand) decisionSet {
 		allowEveryone: pick("false", "true"),
 	}
 	for range []int{0, 2, 5, 12, 30, 80, 250}[r.IntN(7)] {
-		acl := jsonACL{kind(), name(), "LITERAL", principal(), host(), "", "ALLOW"}
+		acl := jsonACL{resourceType(), name(), "LITERAL", principal(), host(), "", "ALLOW"}
 		acl.Operation = pick(append(operationsByResourceType[acl.ResourceType], "ALL", "READ", "DESCRIBE", "WRITE", "ALTER_CONFIGS")...)
 		switch r.IntN(6) {
 		case 0:
@@ -129,7 +129,7 @@ func generateDecisionSet(r *rand.Rand) decisionSet {
 		s.acls = append(s.acls, acl)
 	}
 	for range queriesPerSet {
-		q := accessQuery{principal(), ipv4(), "", kind(), name()}
+		q := accessQuery{principal(), ipv4(), "", resourceType(), name()}
 		if r.IntN(3) == 0 {
 			q.address = ipv6()
 		}

@@ -108,6 +108,7 @@ func (r tableRequest) build(t *testing.T, p *brokerProcess, version int16) kmsg.
 	return req
 }
 
+// newRequest returns an empty request of the API that kmsg knows by the name api. It fails t if there is no such API.
 func newRequest(t *testing.T, api string) kmsg.Request {
 	t.Helper()
 	for key := range int16(200) {
@@ -259,7 +260,8 @@ func (b *brokerPair) commonVersions(t *testing.T) map[int16][2]int16 {
 				continue
 			}
 			low, high := key.MinVersion, min(key.MaxVersion, kmsgRequest.MaxVersion())
-			// The first broker contributes all its APIs. The second one keeps only those that both have.
+			// For the first broker, keep every API. For the second broker, keep only the APIs that the first broker has
+			// too.
 			if previous, ok := common[key.ApiKey]; ok || i == 0 {
 				if ok {
 					low, high = max(low, previous[0]), min(high, previous[1])
@@ -369,7 +371,7 @@ func withoutInternalTopics(view any) any {
 	return view
 }
 
-// sortAllLists sorts every list in a view.
+// sortAllLists sorts every list, at any depth, in a result of [brokerProcess.view].
 func sortAllLists(view any) any {
 	switch v := view.(type) {
 	case map[string]any:
@@ -389,9 +391,9 @@ func sortAllLists(view any) any {
 // requests make Kafka create its internal topics.
 func (p *brokerProcess) awaitCoordinators(t *testing.T) {
 	t.Helper()
-	for kind := range int8(3) {
+	for coordinatorType := range int8(3) {
 		req := kmsg.NewPtrFindCoordinatorRequest()
-		req.Version, req.CoordinatorType, req.CoordinatorKeys = 6, kind, []string{"g1:AAAAAAAAAAAAAAAAAAAAAA:0"}
+		req.Version, req.CoordinatorType, req.CoordinatorKeys = 6, coordinatorType, []string{"g1:AAAAAAAAAAAAAAAAAAAAAA:0"}
 		kit.Eventually(t, "there is a coordinator", func() bool {
 			return p.requestAsRoot(t, req).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode == 0
 		})

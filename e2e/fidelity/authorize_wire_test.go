@@ -66,8 +66,8 @@ func TestAuthorizedOperationsFromRealAddressesMatchKafka(t *testing.T) {
 	compareAuthorizedOperations(t, aclPair(t), "authorize/operations", 430)
 }
 
-// With allow.everyone.if.no.acl.found, a resource without ACLs is open to everyone. Its first ACL ends that, whichever
-// principal the ACL is for.
+// With allow.everyone.if.no.acl.found, a resource without ACLs is open to everyone. As soon as the resource has an ACL,
+// for any principal, the setting no longer applies to the resource.
 func TestAllowEveryoneIfNoACLFoundMatchesKafka(t *testing.T) {
 	kit.Long(t, "it starts an Apache Kafka of its own")
 	compareAuthorizedOperations(t, newPair(t, "allow.everyone.if.no.acl.found=true"), "authorize/everyone", 431)
@@ -78,11 +78,11 @@ func TestAllowEveryoneIfNoACLFoundMatchesKafka(t *testing.T) {
 func compareAuthorizedOperations(t *testing.T, b *brokerPair, name string, seed uint64) {
 	t.Helper()
 	r := rand.New(rand.NewPCG(seed, 1276))
-	const first, users = 900, 30
+	const firstUser, userCount = 900, 30
 	acls := []aclCreation{parseACL(t, "allow DESCRIBE Topic w~", "User:*"), parseACL(t, "allow DESCRIBE Group *", "User:*")}
 	principals := []string{"ANONYMOUS"}
-	for i := range users {
-		principals = append(principals, fmt.Sprintf("u%d", first+i))
+	for i := range userCount {
+		principals = append(principals, fmt.Sprintf("u%d", firstUser+i))
 	}
 	for _, user := range principals {
 		for range []int{1, 4, 15, 50}[r.IntN(4)] {

@@ -56,10 +56,10 @@ type brokerProcess struct {
 	sessions map[string]*conn    // idle connections by user, for [brokerProcess.requestAs]
 }
 
-// defaultProperties returns the properties that every pair has. There is a listener for each security protocol on
-// 127.0.0.1, with PEM certificates and optional client authentication. The PLAIN users are root, broker, alice, bob,
-// carol and u0 to u999, and each password is the user's name. root and broker are super users.
-// [brokerProcess.createSCRAMUsers] adds SCRAM users.
+// defaultProperties returns the properties that both brokers get unless a test overrides them. There is a listener for
+// each security protocol on 127.0.0.1, with PEM certificates and optional client authentication. The PLAIN users are
+// root, broker, alice, bob, carol and u0 to u999, and each password is the user's name. root and broker are super
+// users. [brokerProcess.createSCRAMUsers] adds SCRAM users.
 func (p *brokerProcess) defaultProperties() []string {
 	var users strings.Builder
 	for _, user := range []string{"root", "broker", "alice", "bob", "carol"} {
@@ -113,6 +113,8 @@ func (p *brokerProcess) kafkaOnlyProperties() []string {
 	}
 }
 
+// newBrokerProcess returns a broker that has not been started. The name is "ours" for brokerlab, or "kafka". The broker
+// keeps its files in a subdirectory of dir.
 func newBrokerProcess(name, dir string) *brokerProcess {
 	return &brokerProcess{
 		name: name, dir: filepath.Join(dir, name), ports: map[string]int{}, output: &kit.Log{},
@@ -147,8 +149,8 @@ func (p *brokerProcess) start(properties []string) error {
 		return err
 	}
 	p.pid, p.exited = p.cmd.Process.Pid, make(chan struct{})
-	go func(process *exec.Cmd, ended chan struct{}) {
-		_ = process.Wait()
+	go func(cmd *exec.Cmd, ended chan struct{}) {
+		_ = cmd.Wait()
 		close(ended)
 	}(p.cmd, p.exited)
 	return p.awaitReady()
@@ -196,16 +198,16 @@ func (p *brokerProcess) configure(properties []string) string {
 		return release
 	}
 	delete(p.properties, "metadata.version")
-	mapping := []string{p.properties["listener.security.protocol.map"]}
-	if mapping[0] == "" {
-		mapping = nil
+	protocolMap := []string{p.properties["listener.security.protocol.map"]}
+	if protocolMap[0] == "" {
+		protocolMap = nil
 		for _, name := range names {
-			mapping = append(mapping, name+":"+name)
+			protocolMap = append(protocolMap, name+":"+name)
 		}
 	}
 	set(append(p.kafkaOnlyProperties(),
 		"listeners="+p.properties["listeners"]+",CONTROLLER://127.0.0.1:"+strconv.Itoa(p.port("CONTROLLER")),
-		"listener.security.protocol.map="+strings.Join(append(mapping, "CONTROLLER:SASL_PLAINTEXT"), ",")))
+		"listener.security.protocol.map="+strings.Join(append(protocolMap, "CONTROLLER:SASL_PLAINTEXT"), ",")))
 	set(slices.DeleteFunc(slices.Clone(properties), func(line string) bool { return !strings.HasPrefix(line, "kafka:") }))
 	return release
 }
@@ -221,7 +223,8 @@ func (p *brokerProcess) propertiesText() string {
 	return b.String()
 }
 
-// command returns the command that runs the broker. For Kafka, it first formats the storage if that has not been done.
+// command returns the command that runs the broker with the given properties file. If Kafka's storage is not formatted
+// yet, command first formats it at the metadata.version named by release.
 func (p *brokerProcess) command(file, release string) (*exec.Cmd, error) {
 	if p.name == "ours" {
 		path, err := brokerlabBinary()
@@ -230,9 +233,9 @@ func (p *brokerProcess) command(file, release string) (*exec.Cmd, error) {
 		}
 		return exec.Command(path, "broker", "--config", file), nil
 	}
-	data := p.properties["log.dirs"]
-	if _, err := os.Stat(filepath.Join(data, "meta.properties")); err != nil {
-		if err := formatStorage(file, data, release); err != nil {
+	dataDir := p.properties["log.dirs"]
+	if _, err := os.Stat(filepath.Join(dataDir, "meta.properties")); err != nil {
+		if err := formatStorage(file, dataDir, release); err != nil {
 			return nil, err
 		}
 	}
@@ -308,18 +311,18 @@ func formatStorage(propertiesFile, dataDir, release string) error {
 // first.
 func (p *brokerProcess) awaitReady() error {
 	deadline := time.Now().Add(responseTimeout)
-	var last error
+	var lastErr error
 	for tick := time.NewTicker(50 * time.Millisecond); time.Now().Before(deadline); <-tick.C {
 		select {
 		case <-p.exited:
 			return fmt.Errorf("it ended at once:\n%s", p.logTail())
 		default:
 		}
-		if last = p.checkReady(); last == nil {
+		if lastErr = p.checkReady(); lastErr == nil {
 			return nil
 		}
 	}
-	return fmt.Errorf("not there within %v: %w\n%s", responseTimeout, last, p.logTail())
+	return fmt.Errorf("not there within %v: %w\n%s", responseTimeout, lastErr, p.logTail())
 }
 
 // checkReady returns nil if the broker responds to Metadata and lists at least one broker. It uses the inter-broker

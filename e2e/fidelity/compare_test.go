@@ -26,6 +26,7 @@ func (p *brokerProcess) view(v any, omit ...string) any {
 	return p.viewValue(reflect.ValueOf(v), append(omit, "Version", "UnknownTags"))
 }
 
+// viewValue implements [brokerProcess.view] recursively. It leaves out the struct fields that are named in omit.
 func (p *brokerProcess) viewValue(v reflect.Value, omit []string) any {
 	switch v.Kind() {
 	case reflect.Invalid:
@@ -81,6 +82,7 @@ func (p *brokerProcess) viewValue(v reflect.Value, omit []string) any {
 	return v.Interface()
 }
 
+// portName returns a placeholder with the name of the listener that uses port. If no listener does, it returns port.
 func (p *brokerProcess) portName(port int) any {
 	for name, known := range p.ports {
 		if port == known {
@@ -154,6 +156,7 @@ func sortListsNamed(view any, fieldNames ...string) any {
 	return view
 }
 
+// toJSON returns v encoded as JSON. It panics if v cannot be encoded.
 func toJSON(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -225,6 +228,7 @@ var requestInDenial = regexp.MustCompile(`^Request Request\(.*\) needs (\w+) per
 
 var plainKey = regexp.MustCompile(`^\w+$`)
 
+// unionOfKeys returns the sorted keys that occur in a or b.
 func unionOfKeys(a, b map[string]any) []string {
 	keys := sortedKeys(a)
 	for key := range b {
@@ -236,6 +240,7 @@ func unionOfKeys(a, b map[string]any) []string {
 	return keys
 }
 
+// jsonOrNothing returns v as JSON, or "nothing" if present is false.
 func jsonOrNothing(v any, present bool) string {
 	if !present {
 		return "nothing"
@@ -274,6 +279,7 @@ type allowlistLine struct {
 	casesSeen, timesHit                                  int
 }
 
+// allows reports whether the line permits the difference d in the case with the given name.
 func (l *allowlistLine) allows(name string, d difference) bool {
 	return l.caseRegexp.MatchString(name) && l.pathRegexp.MatchString(d.path) && l.brokerlabRegexp.MatchString(d.brokerlab) && l.kafkaRegexp.MatchString(d.kafka)
 }
@@ -312,6 +318,8 @@ func readAllowlist(name string) *allowlist {
 	return l
 }
 
+// compileGlob returns a regular expression that matches a whole text against pattern, in which * stands for any
+// characters.
 func compileGlob(pattern string) *regexp.Regexp {
 	return regexp.MustCompile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(strings.TrimSpace(pattern)), `\*`, ".*") + "$")
 }
@@ -370,8 +378,8 @@ func (l *allowlist) countAndFindUnlisted(name string, brokerlab, kafka any) []di
 }
 
 // staleLines returns a message for each malformed line of the allowlist, and for each line whose difference did not
-// occur. Unless fullRun is set, it judges only the lines that name a case that ran, without a wildcard. If any case was
-// incomplete, it reports only malformed lines.
+// occur. Unless fullRun is set, a line is checked only if its case pattern has no wildcard and that case has run. If
+// any case was incomplete, only malformed lines are reported.
 func (l *allowlist) staleLines(fullRun bool) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -37,7 +37,8 @@ type configChange struct {
 // setTo returns a change that sets a config to a value.
 func setTo(name, value string) configChange { return configChange{opSet, name, &value} }
 
-// incrementalAlter returns an IncrementalAlterConfigs request for one resource.
+// incrementalAlter returns an IncrementalAlterConfigs request for one resource. If validateOnly is set, the broker
+// checks the changes without applying them.
 func incrementalAlter(validateOnly bool, kind kmsg.ConfigResourceType, name string, changes ...configChange) *kmsg.IncrementalAlterConfigsRequest {
 	r := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	r.Version, r.ValidateOnly = 1, validateOnly
@@ -69,11 +70,11 @@ func legacyAlter(validateOnly bool, kind kmsg.ConfigResourceType, name string, c
 
 // describeConfigsRequest returns a DescribeConfigs request for one resource, with synonyms and documentation. Without
 // names, it requests all configs.
-func describeConfigsRequest(kind kmsg.ConfigResourceType, name string, names ...string) *kmsg.DescribeConfigsRequest {
+func describeConfigsRequest(kind kmsg.ConfigResourceType, resourceName string, configNames ...string) *kmsg.DescribeConfigsRequest {
 	r := kmsg.NewPtrDescribeConfigsRequest()
 	r.Version, r.IncludeDocumentation, r.IncludeSynonyms = 4, true, true
 	resource := kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName, resource.ConfigNames = kind, name, names
+	resource.ResourceType, resource.ResourceName, resource.ConfigNames = kind, resourceName, configNames
 	r.Resources = append(r.Resources, resource)
 	return r
 }
@@ -173,6 +174,7 @@ func sampleValues() []*string {
 	return all
 }
 
+// quoteOrNull returns *v in quotes, or "null" if v is nil.
 func quoteOrNull(v *string) string {
 	if v == nil {
 		return "null"

@@ -20,6 +20,8 @@ type quotaEntityPart struct {
 	name *string
 }
 
+// alterQuotasRequest returns an AlterClientQuotas request. If validateOnly is set, the broker checks the entries
+// without applying them.
 func alterQuotasRequest(validateOnly bool, entries ...kmsg.AlterClientQuotasRequestEntry) *kmsg.AlterClientQuotasRequest {
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	r.Version, r.ValidateOnly, r.Entries = 1, validateOnly, entries
@@ -53,6 +55,8 @@ type quotaFilterPart struct {
 	name  *string
 }
 
+// describeQuotasRequest returns a DescribeClientQuotas request. If strict is set, an entity matches only if it has no
+// entity types other than those in parts.
 func describeQuotasRequest(strict bool, parts ...quotaFilterPart) *kmsg.DescribeClientQuotasRequest {
 	r := kmsg.NewPtrDescribeClientQuotasRequest()
 	r.Version, r.Strict = 1, strict
@@ -154,6 +158,8 @@ func scramUpsertion(user string, mechanism int8, iterations int32, salt, salted 
 	return u
 }
 
+// scramDeletion returns the AlterUserScramCredentials entry that deletes a user's credential. The mechanism is 1 for
+// SCRAM-SHA-256 and 2 for SCRAM-SHA-512.
 func scramDeletion(user string, mechanism int8) kmsg.AlterUserSCRAMCredentialsRequestDeletion {
 	d := kmsg.NewAlterUserSCRAMCredentialsRequestDeletion()
 	d.Name, d.Mechanism = user, mechanism

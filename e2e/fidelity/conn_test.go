@@ -110,11 +110,11 @@ func (p *brokerProcess) clientTLSConfig(host string, clientCert bool) (*tls.Conf
 	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: host}
 	config.RootCAs.AppendCertsFromPEM(ca)
 	if clientCert {
-		pair, err := tls.LoadX509KeyPair(p.pki.Client, p.pki.ClientKey)
+		certificate, err := tls.LoadX509KeyPair(p.pki.Client, p.pki.ClientKey)
 		if err != nil {
 			return nil, err
 		}
-		config.Certificates = []tls.Certificate{pair}
+		config.Certificates = []tls.Certificate{certificate}
 	}
 	return config, nil
 }

@@ -17,11 +17,12 @@ const (
 	unsafeDowngrade = 3
 )
 
-// featureUpdate returns the UpdateFeatures entry for one feature.
-func featureUpdate(name string, level int16, kind int8) kmsg.UpdateFeaturesRequestFeatureUpdate {
+// featureUpdate returns the UpdateFeatures entry for one feature. It also sets AllowDowngrade, which version 0 of the
+// request has in place of the upgrade type.
+func featureUpdate(name string, level int16, upgradeType int8) kmsg.UpdateFeaturesRequestFeatureUpdate {
 	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-	u.Feature, u.MaxVersionLevel, u.UpgradeType = name, level, kind
-	u.AllowDowngrade = kind == safeDowngrade || kind == unsafeDowngrade
+	u.Feature, u.MaxVersionLevel, u.UpgradeType = name, level, upgradeType
+	u.AllowDowngrade = upgradeType == safeDowngrade || upgradeType == unsafeDowngrade
 	return u
 }
 
@@ -188,7 +189,7 @@ func TestAnUpgradeFrom43EnablesCIDRRangesLikeKafka(t *testing.T) {
 		r.Filters = append(r.Filters, f)
 		return r
 	}
-	step := func(name string, reqs ...kmsg.Request) {
+	compareStep := func(name string, reqs ...kmsg.Request) {
 		b.compare(t, "features/from 4.3/"+name, func(t *testing.T, p *brokerProcess) any {
 			var observed []any
 			for i, req := range reqs {
@@ -211,33 +212,33 @@ func TestAnUpgradeFrom43EnablesCIDRRangesLikeKafka(t *testing.T) {
 	}
 
 	b.compare(t, "features/from 4.3/features before", func(t *testing.T, p *brokerProcess) any { return p.featuresView(t) })
-	step("ranges before", createRequests...)
-	step("rules before", describe(""), describe("10.0.0.0/8"), deleteByHost("10.0.0.0/8"))
+	compareStep("ranges before", createRequests...)
+	compareStep("rules before", describe(""), describe("10.0.0.0/8"), deleteByHost("10.0.0.0/8"))
 	b.compareFeatureValidation(t, "features/from 4.3/validate")
-	step("a downgrade that loses something", updateFeaturesRequest(2, false, featureUpdate("metadata.version", 29, safeDowngrade)))
-	step("unsafe", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 29, unsafeDowngrade)))
-	step("good and bad at once", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 33, upgrade), featureUpdate("nosuch", 1, upgrade)))
-	step("validated upgrade", updateFeaturesRequest(2, true, featureUpdate("metadata.version", 33, upgrade)))
+	compareStep("a downgrade that loses something", updateFeaturesRequest(2, false, featureUpdate("metadata.version", 29, safeDowngrade)))
+	compareStep("unsafe", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 29, unsafeDowngrade)))
+	compareStep("good and bad at once", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 33, upgrade), featureUpdate("nosuch", 1, upgrade)))
+	compareStep("validated upgrade", updateFeaturesRequest(2, true, featureUpdate("metadata.version", 33, upgrade)))
 	b.compare(t, "features/from 4.3/features after refusals", func(t *testing.T, p *brokerProcess) any { return p.featuresView(t) })
 
-	step("upgrade to 31", updateFeaturesRequest(0, false, featureUpdate("metadata.version", 31, upgrade)))
+	compareStep("upgrade to 31", updateFeaturesRequest(0, false, featureUpdate("metadata.version", 31, upgrade)))
 	level(31)
-	step("ranges at 31", createRequests...)
-	step("safe downgrade to 30", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 30, safeDowngrade)))
+	compareStep("ranges at 31", createRequests...)
+	compareStep("safe downgrade to 30", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 30, safeDowngrade)))
 	level(30)
-	step("upgrade to 32", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 32, upgrade)))
+	compareStep("upgrade to 32", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 32, upgrade)))
 	level(32)
-	step("ranges at 32", createRequests...)
-	step("rules at 32", describe(""), describe("10.0.0.0/8"))
+	compareStep("ranges at 32", createRequests...)
+	compareStep("rules at 32", describe(""), describe("10.0.0.0/8"))
 	b.compare(t, "features/from 4.3/features at 32", func(t *testing.T, p *brokerProcess) any { return p.featuresView(t) })
 	b.compareFeatureValidation(t, "features/from 4.3/validate at 32")
-	step("safe downgrade across ranges", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 31, safeDowngrade)))
-	step("unsafe downgrade across ranges", updateFeaturesRequest(2, false, featureUpdate("metadata.version", 31, unsafeDowngrade)))
-	step("without ranges it is no better", deleteByHost("10.0.0.0/8"), deleteByHost("::/0"), deleteByHost("10.1.0.0/8"), updateFeaturesRequest(2, false, featureUpdate("metadata.version", 31, unsafeDowngrade)))
-	step("upgrade to 33 and share.version", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 33, upgrade), featureUpdate("share.version", 2, upgrade)))
+	compareStep("safe downgrade across ranges", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 31, safeDowngrade)))
+	compareStep("unsafe downgrade across ranges", updateFeaturesRequest(2, false, featureUpdate("metadata.version", 31, unsafeDowngrade)))
+	compareStep("without ranges it is no better", deleteByHost("10.0.0.0/8"), deleteByHost("::/0"), deleteByHost("10.1.0.0/8"), updateFeaturesRequest(2, false, featureUpdate("metadata.version", 31, unsafeDowngrade)))
+	compareStep("upgrade to 33 and share.version", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 33, upgrade), featureUpdate("share.version", 2, upgrade)))
 	level(33)
-	step("back to 32", updateFeaturesRequest(2, false, featureUpdate("metadata.version", 32, unsafeDowngrade)))
-	step("others up and down",
+	compareStep("back to 32", updateFeaturesRequest(2, false, featureUpdate("metadata.version", 32, unsafeDowngrade)))
+	compareStep("others up and down",
 		updateFeaturesRequest(1, false, featureUpdate("share.version", 1, safeDowngrade)), updateFeaturesRequest(1, false, featureUpdate("transaction.version", 1, safeDowngrade)),
 		updateFeaturesRequest(1, false, featureUpdate("group.version", 0, safeDowngrade)), updateFeaturesRequest(1, false, featureUpdate("eligible.leader.replicas.version", 0, safeDowngrade)),
 		updateFeaturesRequest(1, false, featureUpdate("streams.version", 0, safeDowngrade)), updateFeaturesRequest(1, false, featureUpdate("kraft.version", 1, upgrade)))
@@ -248,5 +249,5 @@ func TestAnUpgradeFrom43EnablesCIDRRangesLikeKafka(t *testing.T) {
 	b.compare(t, "features/from 4.3/features after", func(t *testing.T, p *brokerProcess) any { return p.featuresView(t) })
 	b.restart(t, "metadata.version=4.3-IV0")
 	b.compare(t, "features/from 4.3/features after a restart", func(t *testing.T, p *brokerProcess) any { return p.featuresView(t) })
-	step("a range after a restart", acl("192.168.0.0/16"), describe("192.168.0.0/16"))
+	compareStep("a range after a restart", acl("192.168.0.0/16"), describe("192.168.0.0/16"))
 }

@@ -17,15 +17,15 @@ import (
 )
 
 // requestHeader encodes a request header. If flexible is set, it is a v2 header with an empty list of tags.
-func requestHeader(key, version int16, correlation int32, client *string, flexible bool) []byte {
+func requestHeader(key, version int16, correlationID int32, clientID *string, flexible bool) []byte {
 	b := binary.BigEndian.AppendUint16(nil, uint16(key))
 	b = binary.BigEndian.AppendUint16(b, uint16(version))
-	b = binary.BigEndian.AppendUint32(b, uint32(correlation))
-	if client == nil {
+	b = binary.BigEndian.AppendUint32(b, uint32(correlationID))
+	if clientID == nil {
 		b = append(b, 0xff, 0xff)
 	} else {
-		b = binary.BigEndian.AppendUint16(b, uint16(len(*client)))
-		b = append(b, *client...)
+		b = binary.BigEndian.AppendUint16(b, uint16(len(*clientID)))
+		b = append(b, *clientID...)
 	}
 	if flexible {
 		b = append(b, 0)
@@ -35,8 +35,8 @@ func requestHeader(key, version int16, correlation int32, client *string, flexib
 
 // encodeRequest returns the header and body of req, with correlation ID 7 and without a size prefix.
 func encodeRequest(req kmsg.Request) []byte {
-	name := "f"
-	return req.AppendTo(requestHeader(req.Key(), req.GetVersion(), 7, &name, req.IsFlexible()))
+	clientID := "f"
+	return req.AppendTo(requestHeader(req.Key(), req.GetVersion(), 7, &clientID, req.IsFlexible()))
 }
 
 // observeReaction reads the broker's reaction to the bytes that were just sent. If no response arrives, it returns a
@@ -59,8 +59,8 @@ func (c *conn) observeReaction(wait time.Duration) any {
 	}
 	c.correlationID = 100
 	_ = c.SetDeadline(time.Now().Add(responseTimeout))
-	served, _ := c.briefResponseView(apiVersionsRequest(3, "fidelity", "1")).(map[string]any)
-	observed["goes on"] = served != nil
+	nextResponse, _ := c.briefResponseView(apiVersionsRequest(3, "fidelity", "1")).(map[string]any)
+	observed["goes on"] = nextResponse != nil
 	return observed
 }
 

@@ -14,9 +14,9 @@ import (
 func (p *brokerProcess) awaitGroups(t *testing.T) {
 	t.Helper()
 	kit.Eventually(t, "the group coordinator is ready", func() bool {
-		found := p.requestAsRoot(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "none"}).(*kmsg.FindCoordinatorResponse)
-		beat := p.requestAsRoot(t, &kmsg.HeartbeatRequest{Version: 4, Group: "none", MemberID: "none"}).(*kmsg.HeartbeatResponse)
-		return found.ErrorCode == 0 && beat.ErrorCode == kerr.UnknownMemberID.Code
+		coordinator := p.requestAsRoot(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "none"}).(*kmsg.FindCoordinatorResponse)
+		heartbeat := p.requestAsRoot(t, &kmsg.HeartbeatRequest{Version: 4, Group: "none", MemberID: "none"}).(*kmsg.HeartbeatResponse)
+		return coordinator.ErrorCode == 0 && heartbeat.ErrorCode == kerr.UnknownMemberID.Code
 	})
 }
 
@@ -50,9 +50,9 @@ func (p *brokerProcess) joinAndSync(t *testing.T, req *kmsg.JoinGroupRequest) ma
 // listedGroup returns a group's row in the ListGroups response, or nil if the group is not listed.
 func (p *brokerProcess) listedGroup(t *testing.T, version int16, group string) any {
 	t.Helper()
-	for _, f := range p.requestAsRoot(t, &kmsg.ListGroupsRequest{Version: version}).(*kmsg.ListGroupsResponse).Groups {
-		if f.Group == group {
-			return p.view(f)
+	for _, listed := range p.requestAsRoot(t, &kmsg.ListGroupsRequest{Version: version}).(*kmsg.ListGroupsResponse).Groups {
+		if listed.Group == group {
+			return p.view(listed)
 		}
 	}
 	return nil

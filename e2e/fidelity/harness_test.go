@@ -39,8 +39,8 @@ func newPair(t *testing.T, properties ...string) *brokerPair {
 	return b
 }
 
-// sharedPair returns the pair for all cases that undo their changes or use resource names of their own. TestMain stops
-// it.
+// sharedPair returns the brokerlab broker and the Kafka broker that most cases share. Such a case must undo its changes
+// or use resource names of its own. TestMain stops the brokers.
 func sharedPair(t *testing.T) *brokerPair {
 	t.Helper()
 	return sharedBrokers.get(t)
@@ -48,18 +48,18 @@ func sharedPair(t *testing.T) *brokerPair {
 
 var sharedBrokers lazyPair
 
-// lazyPair holds a pair that starts on first use and runs until TestMain stops it. After Kafka has timed out, the next
-// test gets a new pair.
+// lazyPair holds a brokerlab broker and a Kafka broker that start on first use and run until TestMain stops them. After
+// Kafka has timed out, the next test gets new brokers.
 type lazyPair struct {
-	mu         sync.Mutex // held by get while it starts or replaces the pair
+	mu         sync.Mutex // held by get while it starts or replaces the brokers
 	properties []string
 	pair       *brokerPair
 	dir        string
 	err        error
 }
 
-// get returns the pair, and starts it on first use or after Kafka has stalled. It skips t if Kafka is missing, and
-// fails t if the pair cannot be started.
+// get returns the two brokers. It starts them on first use, and replaces them after a request to Kafka has timed out.
+// It skips t if Kafka is missing, and fails t if the brokers cannot be started.
 func (l *lazyPair) get(t *testing.T) *brokerPair {
 	t.Helper()
 	needKafka(t)
@@ -82,6 +82,7 @@ func (l *lazyPair) get(t *testing.T) *brokerPair {
 	return l.pair
 }
 
+// stop stops both brokers, if they were started, and removes their directory.
 func (l *lazyPair) stop() error {
 	if l.pair == nil {
 		return nil
@@ -90,6 +91,8 @@ func (l *lazyPair) stop() error {
 	return l.pair.inParallel((*brokerProcess).stop)
 }
 
+// startPair starts a brokerlab broker and a Kafka broker in parallel. It returns the brokers even after an error, so
+// that the caller can stop them.
 func startPair(dir string, properties []string) (*brokerPair, error) {
 	b := &brokerPair{brokerlab: newBrokerProcess("ours", dir), kafka: newBrokerProcess("kafka", dir)}
 	err := b.inParallel(func(p *brokerProcess) error { return p.start(properties) })
@@ -125,6 +128,7 @@ func (b *brokerPair) restart(t *testing.T, properties ...string) {
 	}
 }
 
+// stop stops both brokers. If t has failed, it logs the end of each broker's output.
 func (b *brokerPair) stop(t *testing.T) {
 	t.Helper()
 	if err := b.inParallel((*brokerProcess).stop); err != nil {
@@ -184,9 +188,8 @@ func (b *brokerPair) timeouts() [2]int64 {
 	return [2]int64{b.brokerlab.timeouts.Load(), b.kafka.timeouts.Load()}
 }
 
-// kafkaTimedOut reports whether more requests have timed out at Kafka than at brokerlab since the earlier result of
-// [brokerPair.timeouts] in the before parameter. It compares the two, because a case may provoke a timeout at both
-// brokers.
+// kafkaTimedOut reports whether Kafka has had more new timeouts than brokerlab. The before parameter is an earlier
+// result of [brokerPair.timeouts]. The counts are compared because a case may provoke a timeout at both brokers.
 func (b *brokerPair) kafkaTimedOut(before [2]int64) bool {
 	now := b.timeouts()
 	return now[1]-before[1] > now[0]-before[0]
@@ -218,8 +221,8 @@ func TestMain(m *testing.M) {
 	}
 	begun := time.Now()
 	code := m.Run()
-	for _, k := range []*lazyPair{&sharedBrokers, &aclBrokers} {
-		if err := k.stop(); err != nil {
+	for _, brokers := range []*lazyPair{&sharedBrokers, &aclBrokers} {
+		if err := brokers.stop(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			code = max(code, 1)
 		}

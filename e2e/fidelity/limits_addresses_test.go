@@ -167,8 +167,9 @@ func addressCases() []limitCase {
 	}
 }
 
-// fillAddressLimit opens n connections from the IP address source and expects them to be served. It then opens one
-// more, and expects the broker to close it. It returns the first n clients.
+// fillAddressLimit opens n connections from the IP address source and expects them to be served. It then opens one more
+// connection, and expects the broker to close that connection. It returns the first n clients, whose names begin with
+// prefix.
 func (f *limitFixture) fillAddressLimit(prefix, listener, source string, n int) []*limitClient {
 	f.t.Helper()
 	admitted := f.connectServed(prefix+" ", listener, source, n)

@@ -30,8 +30,8 @@ const (
 )
 
 const (
-	// eventTimeout limits the wait for an event that must happen eventually. It is generous, because the cases compare
-	// what happens and not how soon.
+	// eventTimeout limits the wait for an event that must happen eventually. The limit is generous, because the cases
+	// compare what happens and not how soon.
 	eventTimeout = responseTimeout
 	// quietPeriod is how long a client must get no response to count as waiting.
 	quietPeriod = 500 * time.Millisecond
@@ -134,12 +134,12 @@ func (c *limitClient) poll(timeout time.Duration) string {
 	if c.endState != "" || c.pending != nil {
 		return c.awaitResponse(timeout)
 	}
-	source := net.Conn(c.tcp)
+	reader := net.Conn(c.tcp)
 	if c.handshakeStarted {
-		source = c.stream
+		reader = c.stream
 	}
 	_ = c.tcp.SetReadDeadline(time.Now().Add(timeout))
-	n, err := source.Read(make([]byte, 1))
+	n, err := reader.Read(make([]byte, 1))
 	if n > 0 {
 		return stateUnsolicited
 	}

@@ -181,9 +181,9 @@ func (f *limitFixture) connect(name, listener, source string) *limitClient {
 // connectTo is like connect, but dials the given address of the listener.
 func (f *limitFixture) connectTo(name, listener, address, source string) *limitClient {
 	f.t.Helper()
-	tcp, dialErr := dialTCP(f.ctx, address, source)
-	if dialErr != "" {
-		f.t.Fatalf("%s: %s cannot connect to %s: %s", f.broker.name, name, listener, dialErr)
+	tcp, failure := dialTCP(f.ctx, address, source)
+	if failure != "" {
+		f.t.Fatalf("%s: %s cannot connect to %s: %s", f.broker.name, name, listener, failure)
 	}
 	client := &limitClient{name: name, tcp: tcp, stream: tcp, connectedAt: time.Now()}
 	if strings.HasSuffix(f.broker.protocol(listener), "SSL") {
@@ -358,23 +358,26 @@ func (f *limitFixture) waitFor(condition func() bool) bool {
 
 // setConfigs alters configs of the broker and waits until it has applied them. "key=value" sets a config and "key"
 // deletes it. A rejection is recorded as a mismatch.
-func (f *limitFixture) setConfigs(pairs ...string) { f.t.Helper(); f.setConfigsAt("1", pairs...) }
+func (f *limitFixture) setConfigs(changes ...string) { f.t.Helper(); f.setConfigsAt("1", changes...) }
 
 // setClusterConfigs is like setConfigs, but alters the cluster-wide defaults.
-func (f *limitFixture) setClusterConfigs(pairs ...string) { f.t.Helper(); f.setConfigsAt("", pairs...) }
+func (f *limitFixture) setClusterConfigs(changes ...string) {
+	f.t.Helper()
+	f.setConfigsAt("", changes...)
+}
 
 // setConfigsAt implements setConfigs and setClusterConfigs. The level parameter is the broker ID, or "" for the
 // cluster-wide defaults.
-func (f *limitFixture) setConfigsAt(level string, pairs ...string) {
+func (f *limitFixture) setConfigsAt(level string, changes ...string) {
 	f.t.Helper()
 	marker := ""
-	// For a single broker, the marker can go into the same request, because its configs are applied together.
+	// A single broker's configs are applied together, so the change of markerConfig can go into the same request.
 	if level != "" {
 		marker = f.nextMarker()
-		pairs = append(pairs, markerConfig+"="+marker)
+		changes = append(changes, markerConfig+"="+marker)
 	}
-	if got := f.alterConfigs(level, pairs...); got != "0" {
-		f.record("alter "+strings.Join(pairs[:max(1, len(pairs)-1)], " "), got, "0")
+	if got := f.alterConfigs(level, changes...); got != "0" {
+		f.record("alter "+strings.Join(changes[:max(1, len(changes)-1)], " "), got, "0")
 		return
 	}
 	if marker == "" {
@@ -387,22 +390,22 @@ func (f *limitFixture) setConfigsAt(level string, pairs ...string) {
 // alterConfigs sends the changes and returns the error code and message, which is "0" on success. It notes the configs
 // for cleanUp, and does not wait until the broker has applied them. The level parameter is the broker ID, or "" for the
 // cluster-wide defaults.
-func (f *limitFixture) alterConfigs(level string, pairs ...string) string {
+func (f *limitFixture) alterConfigs(level string, changes ...string) string {
 	f.t.Helper()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version = 1
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeBroker, level
-	for _, pair := range pairs {
-		key, value, ok := strings.Cut(pair, "=")
+	for _, change := range changes {
+		key, value, hasValue := strings.Cut(change, "=")
 		config := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		if config.Name = key; ok {
+		if config.Name = key; hasValue {
 			config.Value = &value
 		} else {
 			config.Op = kmsg.IncrementalAlterConfigOpDelete
 		}
 		resource.Configs = append(resource.Configs, config)
-		f.altered[level+" "+key] = ok
+		f.altered[level+" "+key] = hasValue
 	}
 	req.Resources = append(req.Resources, resource)
 	result := f.control.mustExchange(f.t, req).(*kmsg.IncrementalAlterConfigsResponse).Resources[0]
@@ -446,8 +449,8 @@ func (f *limitFixture) alterIPRate(address string, perSecond float64) string {
 	return formatError(result.ErrorCode, result.ErrorMessage)
 }
 
-// markerConfig is a config that no case tests. Once the broker describes a new value for it, the broker has also
-// received the changes that were stored before it.
+// markerConfig is a config that no case tests. Once DescribeConfigs returns a new value for this config, the broker has
+// also received the changes that were stored before that value.
 const markerConfig = "log.message.timestamp.before.max.ms"
 
 // nextMarker returns a new value for markerConfig.
@@ -466,9 +469,9 @@ func (f *limitFixture) awaitMarker(value string) {
 	}
 }
 
-// awaitChangesApplied waits until the broker has applied all changes that were stored before the call. It takes two
-// marker rounds, because changes that are published in one batch are not always applied in the order in which they were
-// stored.
+// awaitChangesApplied waits until the broker has applied all changes that were stored before the call. It sets
+// markerConfig and waits for the new value twice, because changes that are published in one batch are not always
+// applied in the order in which they were stored.
 func (f *limitFixture) awaitChangesApplied() {
 	f.t.Helper()
 	for range 2 {
@@ -540,9 +543,9 @@ func (f *limitFixture) cleanUp(brokerStopped bool) {
 // countSockets returns the number of connections that the broker has accepted on its client listeners and not yet
 // closed, according to the kernel's socket table.
 func (f *limitFixture) countSockets() int {
-	ports := map[string]bool{}
+	isClientPort := map[string]bool{}
 	for listener, port := range f.broker.ports {
-		ports[fmt.Sprintf("%04X", port)] = listener != "CONTROLLER"
+		isClientPort[fmt.Sprintf("%04X", port)] = listener != "CONTROLLER"
 	}
 	n := 0
 	for _, file := range []string{"/proc/self/net/tcp", "/proc/self/net/tcp6"} {
@@ -557,7 +560,7 @@ func (f *limitFixture) countSockets() int {
 				continue
 			}
 			const established, closeWait = "01", "08"
-			if _, port, _ := strings.Cut(fields[1], ":"); ports[port] && (fields[3] == established || fields[3] == closeWait) {
+			if _, port, _ := strings.Cut(fields[1], ":"); isClientPort[port] && (fields[3] == established || fields[3] == closeWait) {
 				n++
 			}
 		}

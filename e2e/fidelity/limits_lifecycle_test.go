@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// idleAfter is connections.max.idle.ms of the pair for the idle case.
+	// idleAfter is the value of connections.max.idle.ms in [idleProperties].
 	idleAfter = 5 * time.Second
-	// failureDelay is connection.failed.authentication.delay.ms of the pair for the other cases.
+	// failureDelay is the value of connection.failed.authentication.delay.ms in [lifecycleProperties].
 	failureDelay = 3 * time.Second
 )
 
@@ -31,10 +31,12 @@ func idleProperties() []string {
 	return limitProperties("connections.max.idle.ms=" + strconv.Itoa(int(idleAfter.Milliseconds())))
 }
 
+// idleCases returns the case about connections.max.idle.ms.
 func idleCases() []limitCase {
 	return []limitCase{{name: "life/who is idle is ended, whatever it is in the middle of, and who asks is not", run: runIdleCase}}
 }
 
+// lifecycleProperties returns the broker properties for [lifecycleCases].
 func lifecycleProperties() []string {
 	return limitProperties(
 		"queued.max.requests=1", "num.io.threads=2", "socket.listen.backlog.size=5", "auto.create.topics.enable=false",
@@ -44,6 +46,8 @@ func lifecycleProperties() []string {
 	)
 }
 
+// lifecycleCases returns the cases about the life of a connection: pipelined requests, half-closed connections, removed
+// listeners and broker shutdown.
 func lifecycleCases() []limitCase {
 	return []limitCase{
 		{name: "life/requests of one connection are answered in their order", run: func(f *limitFixture) {
@@ -301,23 +305,23 @@ func (*limitFixture) pipeline(client *limitClient, closeWrite bool, requests ...
 		_ = client.tcp.CloseWrite()
 	}
 	c := &conn{Conn: client.stream}
-	var answered []string
+	var respondedIDs []string
 	for {
 		wait := eventTimeout
-		if !closeWrite && len(answered) > 0 && answered[len(answered)-1] == strconv.Itoa(len(requests)) {
+		if !closeWrite && len(respondedIDs) > 0 && respondedIDs[len(respondedIDs)-1] == strconv.Itoa(len(requests)) {
 			// the last response has arrived, so wait only briefly to see whether the broker closes
 			wait = quietPeriod / 2
 		}
 		b, failure := c.readFrame(wait)
 		switch {
 		case failure == "timeout" && wait != eventTimeout:
-			return strings.Join(answered, " ") + ", open"
+			return strings.Join(respondedIDs, " ") + ", open"
 		case failure != "":
-			return strings.TrimPrefix(strings.Join(answered, " ")+", ", ", ") + map[string]string{"EOF": stateEOF, "reset": stateReset}[failure]
+			return strings.TrimPrefix(strings.Join(respondedIDs, " ")+", ", ", ") + map[string]string{"EOF": stateEOF, "reset": stateReset}[failure]
 		case len(b) < 4:
 			return "a frame of " + strconv.Itoa(len(b))
 		}
-		answered = append(answered, strconv.Itoa(int(b[3])|int(b[2])<<8))
+		respondedIDs = append(respondedIDs, strconv.Itoa(int(b[3])|int(b[2])<<8))
 	}
 }
 

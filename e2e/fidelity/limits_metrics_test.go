@@ -83,7 +83,7 @@ type jmxReader struct {
 	stop func()
 }
 
-// startJMXReader starts a reader for the JVM with the process ID pid.
+// startJMXReader starts a helper JVM that reads the MBeans of the JVM with the process ID pid.
 func startJMXReader(pid int) (*jmxReader, error) {
 	classes, err := javaClassPath()
 	if err != nil {
@@ -123,7 +123,9 @@ func (r *jmxReader) read(pattern string) (map[string]map[string]string, error) {
 	return beans, err
 }
 
-// readKafkaMetrics returns Kafka's metrics under their Prometheus names. It sums the values of the network threads.
+// readKafkaMetrics reads the MBeans of the Kafka process pid, and returns their values under Prometheus names. A bean's
+// domain, type, name and attribute form the metric name, and its other keys become labels. The values of the network
+// threads are summed.
 func (c *controlConn) readKafkaMetrics(pid int) (metricValues, error) {
 	if c.jmx == nil {
 		var err error
@@ -230,6 +232,7 @@ func (f *limitFixture) expectDeltas(title string, baseline metricValues, deltas 
 	}
 }
 
+// metricCases returns the cases that compare how connection metrics change.
 func metricCases() []limitCase {
 	return []limitCase{
 		{name: "metrics/a connection is counted from its admission to its end, by its listener", run: func(f *limitFixture) {

@@ -24,8 +24,9 @@ func rateProperties() []string {
 // next client for a whole window.
 const burstSize = 12
 
+// rateCases returns the cases about limits on the connection creation rate of a broker, a listener or an IP address.
 func rateCases() []limitCase {
-	const fast = 1_000_000
+	const unlimitedRate = 1_000_000
 	return []limitCase{
 		{name: "rates/the broker's rate counts all listeners but the brokers', and holds whoever comes to any other", run: func(f *limitFixture) {
 			f.connectServed("a", "R1", "", burstSize/2)
@@ -93,7 +94,7 @@ func rateCases() []limitCase {
 		}},
 		{name: "rates/who comes too fast from its address is held without a slot, and ended, and others are served meanwhile", run: func(f *limitFixture) {
 			const from = "127.0.1.2"
-			f.setIPRate(from, fast)
+			f.setIPRate(from, unlimitedRate)
 			admitted := f.connectServed("a", "EXT", from, burstSize)
 			f.setIPRate(from, 1)
 			f.setConfigs(fmt.Sprintf("listener.name.ext.max.connections=%d", burstSize+1))
@@ -112,7 +113,7 @@ func rateCases() []limitCase {
 		}},
 		{name: "rates/who is held for its address's rate is ended in time although the acceptor waits for a slot", run: func(f *limitFixture) {
 			const from = "127.0.1.12"
-			f.setIPRate(from, fast)
+			f.setIPRate(from, unlimitedRate)
 			admitted := f.connectServed("a", "R1", from, burstSize)
 			f.setIPRate(from, 1)
 			f.setConfigs(fmt.Sprintf("listener.name.r1.max.connections=%d", burstSize))
@@ -133,7 +134,7 @@ func rateCases() []limitCase {
 		}},
 		{name: "rates/an address's rate counts all listeners, the brokers' too, and holds over TLS", run: func(f *limitFixture) {
 			const from = "127.0.1.4"
-			f.setIPRate(from, fast)
+			f.setIPRate(from, unlimitedRate)
 			f.connectServed("a", "EXT", from, burstSize/3)
 			f.connectServed("b", "PLAINTEXT", from, burstSize/3)
 			f.connectServed("c", "SSL", from, burstSize/3)
@@ -144,30 +145,30 @@ func rateCases() []limitCase {
 		}},
 		{name: "rates/the default rate is for addresses without their own, and an own one goes over it", run: func(f *limitFixture) {
 			const addr1, addr2 = "127.0.1.5", "127.0.1.6"
-			f.setIPRate("127.0.0.1", fast)
-			f.setIPRate("", fast)
+			f.setIPRate("127.0.0.1", unlimitedRate)
+			f.setIPRate("", unlimitedRate)
 			f.connectServed("a", "EXT", addr1, burstSize)
-			f.setIPRate(addr2, fast)
+			f.setIPRate(addr2, unlimitedRate)
 			f.connectServed("b", "EXT", addr2, burstSize)
 			f.setIPRate("", 1)
 			f.expectWaiting(f.connect("by the default", "EXT", addr1))
 			f.expectServed(f.connect("by its own", "EXT", addr2))
 			f.setIPRate(addr2, 0)
 			f.expectWaiting(f.connect("by the default now", "EXT", addr2))
-			f.setIPRate(addr1, fast)
+			f.setIPRate(addr1, unlimitedRate)
 			f.expectServed(f.connect("by its own now", "EXT", addr1))
 			f.setIPRate("", 0)
 			f.expectServed(f.connect("by none", "EXT", addr2))
 			f.expectServed(f.connect("by its own still", "EXT", addr1))
 		}},
 		{name: "rates/an address is meant however it is written, and IPv4 over a listener of both families", run: func(f *limitFixture) {
-			f.setIPRate("0:0:0:0:0:0:0:1", fast)
+			f.setIPRate("0:0:0:0:0:0:0:1", unlimitedRate)
 			f.connectServed("a", "V6", "", burstSize)
 			f.setIPRate("0:0:0:0:0:0:0:1", 1)
 			f.expectWaiting(f.connect("held", "V6", ""), f.connect("held over both families", "ANY", ""))
 			const from = "127.0.1.7"
 			any4 := net.JoinHostPort("127.0.0.1", strconv.Itoa(f.broker.ports["ANY"]))
-			f.setIPRate(from, fast)
+			f.setIPRate(from, unlimitedRate)
 			for i := range burstSize {
 				f.expectServed(f.connectTo(fmt.Sprintf("b%d", i), "ANY", any4, from))
 			}
@@ -176,7 +177,7 @@ func rateCases() []limitCase {
 		}},
 		{name: "rates/who comes too fast and has its maximum is held", run: func(f *limitFixture) {
 			const from = "127.0.1.8"
-			f.setIPRate(from, fast)
+			f.setIPRate(from, unlimitedRate)
 			f.connectServed("a", "EXT", from, burstSize)
 			f.setConfigs(fmt.Sprintf("max.connections.per.ip=%d", burstSize), "max.connections.per.ip.overrides="+loopbackOverride)
 			f.expectClosed(stateEOF, f.connect("over", "EXT", from))
@@ -194,8 +195,8 @@ func rateCases() []limitCase {
 		}},
 		{name: "rates/who is held for less is ended before who is held for longer", run: func(f *limitFixture) {
 			const addr1, addr2 = "127.0.1.10", "127.0.1.11"
-			f.setIPRate(addr1, fast)
-			f.setIPRate(addr2, fast)
+			f.setIPRate(addr1, unlimitedRate)
+			f.setIPRate(addr2, unlimitedRate)
 			begun := time.Now()
 			f.connectServed("b", "EXT", addr2, burstSize)
 			f.setIPRate(addr2, 1)

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// slotCases returns the cases about max.connections of a broker or a listener. A slot is the room for one connection
+// under such a limit.
 func slotCases() []limitCase {
 	return []limitCase{
 		{name: "slots/a listener's limit lets the next wait until a slot is free, and costs other listeners nothing", run: func(f *limitFixture) {
@@ -216,7 +218,8 @@ func slotCases() []limitCase {
 	}
 }
 
-// configViews describes the configs with the given keys at a level, and returns their views by name.
+// configViews sends DescribeConfigs for the given keys, and returns each config as converted by [brokerProcess.view],
+// by name. The level parameter is the broker ID, or "" for the cluster-wide defaults.
 func (f *limitFixture) configViews(level string, keys ...string) any {
 	f.t.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()

@@ -55,11 +55,11 @@ func TestProxyWorksInFrontOfKafkaWithSASLSSL(t *testing.T) {
 
 	// A single client sends requests continuously, so that the proxy keeps using the same connection to Kafka.
 	c := proxy.dial(t, "SASL_PLAINTEXT", dialOptions{})
-	find := kmsg.NewPtrMetadataRequest()
-	find.Version, find.Topics = 12, []kmsg.MetadataRequestTopic{{Topic: new("behind")}}
+	metadata := kmsg.NewPtrMetadataRequest()
+	metadata.Version, metadata.Topics = 12, []kmsg.MetadataRequestTopic{{Topic: new("behind")}}
 	requests := 0
 	for begin := time.Now(); time.Since(begin) < 5*saslSessionLifetime/2; requests++ {
-		resp, _ := c.mustExchange(t, find).(*kmsg.MetadataResponse)
+		resp, _ := c.mustExchange(t, metadata).(*kmsg.MetadataResponse)
 		if len(resp.Brokers) != 1 || resp.Brokers[0].Port != int32(proxy.ports["SASL_PLAINTEXT"]) || resp.Topics[0].ErrorCode != 0 || resp.Topics[0].Partitions[0].Leader != 1 {
 			t.Fatalf("Metadata = %+v, want the face alone, which leads", resp)
 		}
@@ -94,17 +94,17 @@ func TestProxyWorksInFrontOfKafkaWithSASLSSL(t *testing.T) {
 // runUntilEngineError runs a broker that cannot connect to its engine until it logs wantError, and returns its log.
 func runUntilEngineError(t *testing.T, p *brokerProcess, file, wantError string) string {
 	t.Helper()
-	process, err := p.command(file, "")
+	cmd, err := p.command(file, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	process.Stdout, process.Stderr = p.output, p.output
-	killOnParentExit(process)
-	if err := process.Start(); err != nil {
+	cmd.Stdout, cmd.Stderr = p.output, p.output
+	killOnParentExit(cmd)
+	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = process.Wait() }()
-	defer func(process *exec.Cmd) { _ = process.Process.Kill() }(process)
+	defer func() { _ = cmd.Wait() }()
+	defer func(cmd *exec.Cmd) { _ = cmd.Process.Kill() }(cmd)
 	kit.Eventually(t, "the broker says "+wantError, func() bool { return strings.Contains(p.log(), wantError) })
 	return p.log()
 }
@@ -113,7 +113,7 @@ func runUntilEngineError(t *testing.T, p *brokerProcess, file, wantError string)
 // each record at its expected offset.
 func checkBulkTraffic(t *testing.T, proxy *brokerProcess, topic string, opts ...kgo.Opt) {
 	t.Helper()
-	const partitions, recordsPerBurst, size = 4, 400, 16 << 10
+	const partitions, recordsPerBurst, recordBytes = 4, 400, 16 << 10
 	proxy.createTopics(t, partitions, topic)
 	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(proxy.address("SASL_PLAINTEXT")), kgo.SASL(plain.Auth{User: "root", Pass: "root"}.AsMechanism()),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))...)
@@ -123,7 +123,9 @@ func checkBulkTraffic(t *testing.T, proxy *brokerProcess, topic string, opts ...
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	value := func(n int64) []byte { return bytes.Repeat(binary.BigEndian.AppendUint64(nil, uint64(n)), size/8) }
+	value := func(n int64) []byte {
+		return bytes.Repeat(binary.BigEndian.AppendUint64(nil, uint64(n)), recordBytes/8)
+	}
 	var written int64
 	tick := time.Tick(saslSessionLifetime / 10)
 	for range 15 {

@@ -27,6 +27,7 @@ type tenant struct {
 	clientID string
 }
 
+// dialTenant logs in as user, and returns a connection whose requests carry clientID.
 func (p *brokerProcess) dialTenant(t *testing.T, user, clientID string) tenant {
 	t.Helper()
 	return tenant{p.dial(t, "SASL_PLAINTEXT", dialOptions{user: user}), clientID}
@@ -76,9 +77,10 @@ func pollUntil(t *testing.T, description string, done func() bool) {
 
 var markerQuotaCount atomic.Int64
 
-// setQuotas alters quotas and waits until the broker has applied them. To find that out, it sets a marker quota for an
-// unused client ID and waits until that client is throttled. It does so twice, because Kafka applies changes in
-// batches, in no particular order within a batch, and the second marker must be in a later batch.
+// setQuotas alters quotas and waits until the broker has applied them. To detect that moment, it sets a marker quota
+// for an unused client ID and waits until that client is throttled. Kafka applies changes in batches, in no particular
+// order within a batch. So setQuotas repeats the step with a second marker, which is certain to be in a later batch
+// than the entries.
 func (p *brokerProcess) setQuotas(t *testing.T, entries ...kmsg.AlterClientQuotasRequestEntry) {
 	t.Helper()
 	alter := func(entries ...kmsg.AlterClientQuotasRequestEntry) {
@@ -126,8 +128,8 @@ func produceRequestOfSize(topic string, size int) *kmsg.ProduceRequest {
 	return req
 }
 
-// produceBatches writes one batch for each size to partition 0 of the topic. Each has one record with a value of that
-// size. It retries each write until it succeeds.
+// produceBatches writes one batch for each size to partition 0 of the topic. Each batch has one record whose value has
+// that many bytes. A failed write is retried until it succeeds.
 func (p *brokerProcess) produceBatches(t *testing.T, topic string, sizes ...int) {
 	t.Helper()
 	for _, size := range sizes {
@@ -137,6 +139,7 @@ func (p *brokerProcess) produceBatches(t *testing.T, topic string, sizes ...int)
 	}
 }
 
+// fetchRequest returns a Fetch request for up to 1 MiB of partition 0 of the topic, starting at offset.
 func (p *brokerProcess) fetchRequest(topic string, version int16, offset int64) *kmsg.FetchRequest {
 	req, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	req.Version, req.MaxBytes, partition.FetchOffset, partition.PartitionMaxBytes = version, 1<<20, offset, 1<<20

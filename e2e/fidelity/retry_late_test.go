@@ -22,9 +22,10 @@ type reporter interface {
 	Skipf(format string, args ...any)
 }
 
-// retryUntilOnTime calls attempt until both brokers are on time, at most maxAttempts times, and reports whether they
-// were. It does not look at results, so a difference is never retried. If every attempt was late but Kafka never was,
-// it fails t. If Kafka was late too, the machine is the cause and there is no reference result, so it skips t.
+// retryUntilOnTime calls attempt until neither broker misses a time limit, and reports whether that happened within
+// maxAttempts calls. The attempts are numbered from 0. Different results never cause a retry. If brokerlab was late in
+// every attempt and Kafka in none, retryUntilOnTime fails t. If all attempts were late and Kafka was late in any, the
+// machine is too slow to get a reference result, so t is skipped.
 func retryUntilOnTime(t reporter, attempt func(n int) lateness) bool {
 	t.Helper()
 	var last lateness

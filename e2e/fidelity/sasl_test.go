@@ -36,8 +36,10 @@ type saslMessage struct {
 	raw []byte // the body of a frame; used if req is nil
 }
 
+// requestMessage returns a message that is sent as an ordinary request.
 func requestMessage(req kmsg.Request) saslMessage { return saslMessage{req: req} }
 
+// rawToken returns a message that is sent as a bare SASL token, without a request header.
 func rawToken(s string) saslMessage { return saslMessage{raw: []byte(s)} }
 
 // saslScript is a named series of messages. The client sends each in turn and reads the response, until the connection
@@ -52,13 +54,13 @@ type saslScript struct {
 // of SCRAM messages.
 func (c *conn) play(messages []saslMessage) any {
 	var observed []any
-	for _, s := range append(messages, requestMessage(metadataRequest(9))) {
+	for _, message := range append(messages, requestMessage(metadataRequest(9))) {
 		var result any
 		switch {
-		case s.req != nil:
-			result = c.briefResponseView(s.req)
+		case message.req != nil:
+			result = c.briefResponseView(message.req)
 		default:
-			if failure := c.sendFrame(s.raw); failure != "" {
+			if failure := c.sendFrame(message.raw); failure != "" {
 				result = failure
 				break
 			}
@@ -249,8 +251,8 @@ func TestSASLExchangesEndLikeKafka(t *testing.T) {
 	})
 }
 
-// compareRenewal plays a script that must fit within one SASL session on both brokers, and compares the results. An
-// attempt that takes too long is repeated.
+// compareRenewal plays a script on both brokers and compares the results. The script must finish within one SASL
+// session, so an attempt that takes too long is repeated.
 func compareRenewal(t *testing.T, b *brokerPair, s saslScript) {
 	t.Helper()
 	limit := 5 * time.Second

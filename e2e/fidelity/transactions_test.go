@@ -34,8 +34,8 @@ func (p *brokerProcess) transactionView(t *testing.T, id string) any {
 		state = p.requestAsRoot(t, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}}).(*kmsg.DescribeTransactionsResponse).TransactionStates[0]
 		return !strings.HasPrefix(state.State, "Prepare")
 	})
-	isListed := func(duration int64, states ...string) bool {
-		rows := p.requestAsRoot(t, &kmsg.ListTransactionsRequest{Version: 1, StateFilters: states, DurationFilterMillis: duration}).(*kmsg.ListTransactionsResponse).TransactionStates
+	isListed := func(minDurationMillis int64, states ...string) bool {
+		rows := p.requestAsRoot(t, &kmsg.ListTransactionsRequest{Version: 1, StateFilters: states, DurationFilterMillis: minDurationMillis}).(*kmsg.ListTransactionsResponse).TransactionStates
 		return slices.ContainsFunc(rows, func(r kmsg.ListTransactionsResponseTransactionState) bool {
 			return r.TransactionalID == id && r.TransactionState == state.State
 		})
