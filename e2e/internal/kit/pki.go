@@ -98,11 +98,11 @@ func issueCertificate(template *x509.Certificate, issuer *keyPair) (*keyPair, er
 	if err != nil {
 		return nil, err
 	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
+	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, err
 	}
-	return &keyPair{key, certificate, encodePEM("PRIVATE KEY", private), encodePEM("CERTIFICATE", der)}, nil
+	return &keyPair{key, certificate, encodePEM("PRIVATE KEY", keyDER), encodePEM("CERTIFICATE", der)}, nil
 }
 
 func encodePEM(blockType string, der []byte) string {

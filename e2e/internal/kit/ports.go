@@ -51,8 +51,8 @@ func FreePort() int {
 	panic(fmt.Sprintf("there is no free port from %d to %d", firstPort, firstPort+portCount))
 }
 
-// claimBlock claims a block of ports that no process holds yet, by locking a file for it, and reports whether it found
-// one. It panics if there is none and this process owns no block either.
+// claimBlock claims a block of ports that no process holds yet, by locking the block's file, and reports whether there
+// was such a block. It panics if all blocks belong to other processes, or if the lock files cannot be created.
 func claimBlock() bool {
 	dir := filepath.Join(os.TempDir(), "brokerlab-test-ports-"+strconv.Itoa(os.Getuid()))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -68,8 +68,8 @@ func claimBlock() bool {
 			continue
 		}
 		ports.claims = append(ports.claims, f)
-		for port := range blockSize {
-			ports.owned = append(ports.owned, first+port)
+		for offset := range blockSize {
+			ports.owned = append(ports.owned, first+offset)
 		}
 		return true
 	}
