@@ -34,6 +34,7 @@ func upBenchLabFromText(t *testing.T, kind, dir, text string) benchLab {
 	if kind == "kafka" {
 		needKafka(t, "4.4.0")
 	}
+	// The port is not used. Its number only makes the name unique within this process.
 	l := benchLab{fmt.Sprintf("verdict-%d-%d", os.Getpid(), kit.FreePort())}
 	file := writeFile(t, dir, "lab.yaml", "name: "+l.name+"\n"+text)
 	t.Cleanup(func() { brokerlab(t, "lab", "down", l.name) })
@@ -75,7 +76,8 @@ func (l benchLab) bench(t *testing.T, args ...string) benchResult {
 	if !slices.Contains(args, "--listener") {
 		args = append([]string{"--listener", "SSL"}, args...)
 	}
-	p := runLong(t, append([]string{"bench", "connections", "--lab", l.name, "--subnet", "clients", "--settle", "0", "--save", file}, args...)...)
+	command := []string{"bench", "connections", "--lab", l.name, "--subnet", "clients", "--settle", "0", "--save", file}
+	p := runLong(t, append(command, args...)...)
 	if code := p.cmd.ProcessState.ExitCode(); code != 0 {
 		t.Fatalf("bench connections = exit %d\n%s", code, p.logTail())
 	}

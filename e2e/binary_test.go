@@ -120,7 +120,8 @@ func start(t *testing.T, args ...string) *process {
 func startIn(t *testing.T, dir string, args ...string) *process {
 	t.Helper()
 	p := &process{cmd: exec.Command(binaryPath(t), args...), log: &kit.Log{}, done: make(chan struct{})}
-	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = dir, p.log, p.log
+	p.cmd.Dir = dir
+	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
 	if err := p.cmd.Start(); err != nil {
 		t.Fatalf("start brokerlab %s: %v", args[0], err)
 	}

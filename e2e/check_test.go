@@ -31,7 +31,8 @@ type checkReport struct {
 
 func TestCheckTestsEveryExpectationAndRemovesItsLab(t *testing.T) {
 	needRoot(t)
-	file, dir := initExampleLab(t, "check-right"), t.TempDir()
+	file := initExampleLab(t, "check-right")
+	dir := t.TempDir()
 	t.Cleanup(func() { brokerlab(t, "lab", "down", "check-right") }) // in case the command fails and leaves the lab up
 	r := brokerlab(t, "check", file, "--format", "json", "--report-dir", dir)
 	if r.code != 0 {
@@ -42,13 +43,16 @@ func TestCheckTestsEveryExpectationAndRemovesItsLab(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectations := len(regexp.MustCompile(`: (allow|deny)\b`).FindAllString(readFile(t, file), -1))
-	if len(doc.Results) != expectations || doc.Totals["kept"]+doc.Totals["unproven"] != expectations || doc.Totals["kept"] < expectations*9/10 {
+	passed, unproven := doc.Totals["kept"], doc.Totals["unproven"]
+	if len(doc.Results) != expectations || passed+unproven != expectations || passed < expectations*9/10 {
 		t.Errorf("results = %d, %v, want %d, nearly all kept", len(doc.Results), doc.Totals, expectations)
 	}
 	requests := map[string]bool{}
 	for _, res := range doc.Results {
 		requests[res.Request] = true
-		if res.Outcome == "unproven" && res.Why == "" || res.Outcome == "kept" && (res.Seen != res.Expected || res.Rule == "") {
+		lacksReason := res.Outcome == "unproven" && res.Why == ""
+		lacksEvidence := res.Outcome == "kept" && (res.Seen != res.Expected || res.Rule == "")
+		if lacksReason || lacksEvidence {
 			t.Errorf("result = %+v", res)
 		}
 	}

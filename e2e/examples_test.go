@@ -124,7 +124,9 @@ func needProgram(t *testing.T, name string) {
 // kafkaVersions returns the versions of Apache Kafka that an example or a guide uses.
 func kafkaVersions(text string) []string {
 	var versions []string
-	for _, m := range regexp.MustCompile(`(?:[ {]version: |restart .*--(?:kafka-)?version |kafka (?:path|fetch) |--target kafka:)(\d+\.\d+(?:\.\d+)?)`).FindAllStringSubmatch(text, -1) {
+	// A version follows a lab file's "version:" key, or is an argument of one of these commands.
+	versionPattern := regexp.MustCompile(`(?:[ {]version: |restart .*--(?:kafka-)?version |kafka (?:path|fetch) |--target kafka:)(\d+\.\d+(?:\.\d+)?)`)
+	for _, m := range versionPattern.FindAllStringSubmatch(text, -1) {
 		versions = append(versions, m[1])
 	}
 	slices.Sort(versions)

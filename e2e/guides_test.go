@@ -45,6 +45,7 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(bin, "sudo"), []byte("#!/bin/sh\nexec \"$@\"\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
+	// The guides run in parallel, so no two may use the same port. Any number from 18000 to 29999 counts as a port.
 	portPattern := regexp.MustCompile(`\b(?:1[89]|2\d)\d{3}\b`)
 	portOwner := map[string]string{}
 	for _, guide := range guides {

@@ -45,7 +45,8 @@ func TestASymlinkNamedAfterAKafkaScriptActsAsThatScript(t *testing.T) {
 		"kafka-configs.sh":  {[]string{"--describe", "--broker", "1", "--all"}, []string{"configs", "--describe", "--broker", "1", "--all"}},
 		"kafka-features.sh": {[]string{"describe"}, []string{"features", "describe"}},
 	} {
-		got, want := runAsKafkaScript(t, name, append(same.script, server...)...), brokerlab(t, append(same.command, server...)...)
+		got := runAsKafkaScript(t, name, append(same.script, server...)...)
+		want := brokerlab(t, append(same.command, server...)...)
 		if got != want || got.stdout == "" {
 			t.Errorf("%s = %+v, want what brokerlab says, %+v", name, got, want)
 		}
@@ -189,6 +190,7 @@ func TestADeniedConsumerGetsAnErrorAndExits(t *testing.T) {
 	mustRun(t, "x\n", "kcat", b.kcatArgs("PLAINTEXT", "-P", "-t", "orders")...)
 	brokerlab(t, "acls", "--bootstrap-server", b.address("PLAINTEXT"), "--add", "--allow-principal", "User:alice", "--operation", "Describe", "--topic", "orders").
 		expect(t, 0)
+		// These are arguments for timeout(1), which stops a looping kcat after 20 seconds.
 	args := append([]string{"20", "kcat"}, b.kcatArgs("SASL_SSL", "-C", "-t", "orders", "-o", "beginning", "-e")...)
 	run(t, "", "timeout", args...).expect(t, 1, "Broker: Topic authorization failed")
 	brokerlab(t, "acls", "--bootstrap-server", b.address("PLAINTEXT"), "--add", "--allow-principal", "User:alice", "--operation", "Read", "--topic", "orders").

@@ -20,7 +20,7 @@ func needEveryFeature(t *testing.T) {
 	t.Helper()
 	switch r := brokerlab(t, "doctor"); r.code {
 	case 0:
-	case 3:
+	case 3: // a feature is missing
 		t.Skip(r.stdout)
 	default:
 		t.Fatalf("doctor: exit %d\n%s%s", r.code, r.stdout, r.stderr)

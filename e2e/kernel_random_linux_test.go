@@ -80,7 +80,9 @@ type randomObserver struct {
 func newRandomNetwork(t *testing.T, r *rand.Rand, byAddress bool) *randomNetwork {
 	t.Helper()
 	rn := &randomNetwork{t: t, rand: r, byAddress: byAddress, pid: ownNetwork(t), sink: netip.MustParseAddrPort("127.0.0.1:9000")}
-	must(t, unix.Listen(boundSocket(t, rn.sink, false).fd, 1000))
+	const v6only, backlog = false, 1000
+	sink := boundSocket(t, rn.sink, v6only)
+	must(t, unix.Listen(sink.fd, backlog))
 	return rn
 }
 
@@ -100,7 +102,8 @@ func (rn *randomNetwork) run() {
 	}
 	order := slices.Sorted(maps.Keys(prefixByKind))
 	rn.rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
-	for range 4 {
+	const initialListeners = 4
+	for range initialListeners {
 		rn.listen()
 	}
 	for _, kind := range order {
@@ -119,6 +122,7 @@ func (rn *randomNetwork) run() {
 // runRandomSteps takes 10 to 49 random steps, each of which tries to open or close a listener or a connection.
 func (rn *randomNetwork) runRandomSteps() {
 	for range 10 + rn.rand.IntN(40) {
+		// The thresholds weight the steps, so that most steps open or close an incoming connection.
 		switch n := rn.rand.IntN(40); {
 		case n < 2:
 			rn.listen()
@@ -139,8 +143,10 @@ func (rn *randomNetwork) runRandomSteps() {
 func (rn *randomNetwork) listen() {
 	addr := netip.MustParseAddr(pick(rn.rand, "0.0.0.0", "::", "::", "127.0.0.1", "127.0.0.2", "::1", "::ffff:127.0.0.3"))
 	port := rn.randomPort()
-	s := boundSocket(rn.t, netip.AddrPortFrom(addr, port), addr == netip.IPv6Unspecified() && rn.rand.IntN(2) == 0)
-	must(rn.t, unix.Listen(s.fd, pick(rn.rand, 0, 16, 16)))
+	v6only := addr == netip.IPv6Unspecified() && rn.rand.IntN(2) == 0
+	s := boundSocket(rn.t, netip.AddrPortFrom(addr, port), v6only)
+	backlog := pick(rn.rand, 0, 16, 16)
+	must(rn.t, unix.Listen(s.fd, backlog))
 	rn.listeners = append(rn.listeners, &randomListener{s, netip.AddrPortFrom(addr.Unmap(), port)})
 	rn.markListenersChanged(port)
 }
@@ -167,7 +173,9 @@ func (rn *randomNetwork) markListenersChanged(port uint16) {
 // it.
 func (rn *randomNetwork) connectOut() {
 	rn.outgoingCount++
-	s := boundSocket(rn.t, netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 9, byte(rn.outgoingCount)}), rn.randomPort()), false)
+	source := netip.AddrFrom4([4]byte{127, 0, 9, byte(rn.outgoingCount)})
+	const v6only = false
+	s := boundSocket(rn.t, netip.AddrPortFrom(source, rn.randomPort()), v6only)
 	must(rn.t, s.connect(rn.sink))
 	if rn.rand.IntN(3) > 0 {
 		s.send(rn.t)
@@ -177,16 +185,20 @@ func (rn *randomNetwork) connectOut() {
 // connect connects a client to a random address, accepts the connection, and records which listener accepted it. Each
 // end may then send data. If nothing listens at the address, nothing is recorded.
 func (rn *randomNetwork) connect() {
-	to := netip.AddrPortFrom(netip.MustParseAddr(pick(rn.rand, "127.0.0.1", "127.0.0.2", "127.0.0.3", "::1")), rn.randomPort())
+	host := pick(rn.rand, "127.0.0.1", "127.0.0.2", "127.0.0.3", "::1")
+	to := netip.AddrPortFrom(netip.MustParseAddr(host), rn.randomPort())
 	c := &randomConn{source: loopbackFor(to.Addr(), 1+rn.rand.IntN(3)), served: rn.rand.IntN(2) == 0}
 	clientSends := rn.rand.IntN(2) == 0
-	c.client = boundSocket(rn.t, netip.AddrPortFrom(c.source, uint16(20000+len(rn.conns))), false)
+	sourcePort := uint16(20000 + len(rn.conns)) // unique for each connection
+	const v6only = false
+	c.client = boundSocket(rn.t, netip.AddrPortFrom(c.source, sourcePort), v6only)
 	err := c.client.connect(to)
 	if errors.Is(err, unix.ECONNREFUSED) {
 		c.client.close()
 		return
 	}
 	must(rn.t, err)
+	// Poll all listeners to find out which of them the kernel has chosen.
 	polled := make([]unix.PollFd, len(rn.listeners))
 	for i, l := range rn.listeners {
 		polled[i] = unix.PollFd{Fd: int32(l.fd), Events: unix.POLLIN}
@@ -195,7 +207,8 @@ func (rn *randomNetwork) connect() {
 		_, failed := unix.Poll(polled, int(kit.Timeout.Milliseconds()))
 		return failed
 	}))
-	l := rn.listeners[slices.IndexFunc(polled, func(p unix.PollFd) bool { return p.Revents != 0 })]
+	ready := slices.IndexFunc(polled, func(p unix.PollFd) bool { return p.Revents != 0 })
+	l := rn.listeners[ready]
 	fd, _, err := unix.Accept4(l.fd, unix.SOCK_CLOEXEC)
 	must(rn.t, err)
 	c.server, c.listener = &tcpSocket{fd}, l.bound
@@ -211,7 +224,7 @@ func (rn *randomNetwork) connect() {
 
 // closeConn closes both ends of c in random order. An end with unread bytes sends RST, and otherwise FIN.
 func (rn *randomNetwork) closeConn(c *randomConn) {
-	pick(rn.rand, c.client, c.server).close()
+	pick(rn.rand, c.client, c.server).close() // this end goes first; closing it again below does nothing
 	c.client.close()
 	c.server.close()
 	c.closed = true
@@ -233,11 +246,12 @@ func (rn *randomNetwork) startObserver(kind string, prefix []string) {
 		args = []string{"--port", strconv.Itoa(int(o.target.Port())), "--address", o.target.Addr().String(), "--pid", rn.pid}
 		prefix = slices.Concat(fromOutside(), prefix)
 	}
-	o.name, o.before = fmt.Sprintf("%s, %v", kind, args), rn.expectedCounts(o.target)
+	o.name = fmt.Sprintf("%s, %v", kind, args)
+	o.before = rn.expectedCounts(o.target)
 	o.kernelWatch = startKernelWatch(rn.t, prefix, args...)
 	shown := kernelShow(rn.t, prefix, args...)
 	rn.check("show", o, &shown)
-	o.after(rn.t, time.Now())
+	o.after(rn.t, time.Now()) // wait for the observer's first count
 	rn.observers = append(rn.observers, o)
 }
 
@@ -312,7 +326,9 @@ func (rn *randomNetwork) check(command string, o *randomObserver, count *kernelC
 	matches := got.Established == want.Established && len(surplusBySource) == 0 && got.Overflows <= listenOverflows(rn.t)
 	switch {
 	case count.Report.Exactness == "exact":
-		rn.exactReports += min(1, want.Established)
+		if want.Established > 0 {
+			rn.exactReports++
+		}
 		matches = matches && got.Served == want.Served && got.Opened == want.Opened && got.Closed == want.Closed && got.Seeded == want.Seeded
 	case rn.byAddress && count.Report.Mode != "full":
 		matches = matches && count.Report.Why != ""

@@ -30,7 +30,8 @@ func TestTheMetricsOfALiveBrokerMatchTheDocs(t *testing.T) {
 	}
 	mustRun(t, "", "kcat", b.kcatArgs("PLAINTEXT", "-C", "-t", "counted", "-c", "1")...)
 	mustRun(t, "", "../examples/push_config.py", b.address("PLAINTEXT"), "pusher", "acks=all")
-	documented, text := readDocumentedMetrics(t), readFile(t, "../docs/metrics.md")
+	documented := readDocumentedMetrics(t)
+	text := readFile(t, "../docs/metrics.md")
 	live := scrapeMetrics(t, "http://127.0.0.1:"+port+"/metrics")
 	for name, got := range live {
 		if strings.Contains(text, "| `"+strings.TrimPrefix(name, "kafka_network_")+"` | `") {
@@ -69,12 +70,15 @@ func readDocumentedMetrics(t *testing.T) map[string]metricDescription {
 	quotedName := regexp.MustCompile("`([a-z_]+)`")
 	found := map[string]metricDescription{}
 	for line := range strings.Lines(readFile(t, "../docs/metrics.md")) {
-		cells := strings.Split(line, "|")
+		cells := strings.Split(line, "|") // cells 1 to 3 hold the names, the type and the labels
 		if len(cells) < 5 || !strings.HasPrefix(line, "| `") {
 			continue
 		}
 		d := metricDescription{kind: strings.TrimSpace(cells[2])}
-		if text := strings.TrimSpace(cells[3]); text == "" || strings.HasPrefix(text, "`") && !strings.Contains(strings.ReplaceAll(text, "`, `", ""), " ") {
+		text := strings.TrimSpace(cells[3])
+		// If the cell describes the labels in prose and is not a plain list, d.labels stays nil.
+		isLabelList := strings.HasPrefix(text, "`") && !strings.Contains(strings.ReplaceAll(text, "`, `", ""), " ")
+		if text == "" || isLabelList {
 			d.labels = []string{}
 			for _, m := range quotedName.FindAllStringSubmatch(text, -1) {
 				d.labels = append(d.labels, m[1])

@@ -34,7 +34,8 @@ func startWatchedRun(t *testing.T, args ...string) *watchedRun {
 	r.cmd.Cancel = func() error { return r.cmd.Process.Signal(syscall.SIGTERM) }
 	must(t, r.cmd.Start())
 	t.Cleanup(func() {
-		if _ = r.cmd.Wait(); t.Failed() {
+		_ = r.cmd.Wait()
+		if t.Failed() {
 			t.Logf("brokerlab run printed:\n%s%s", r.stdout.String(), r.stderr.String())
 		}
 	})

@@ -39,7 +39,8 @@ func startWithLimit(t *testing.T, limit int, args ...string) *process {
 	t.Setenv("TMPDIR", t.TempDir())
 	args = append([]string{"-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, limit), "sh", binaryPath(t), "run"}, args...)
 	p := &process{cmd: exec.Command("sh", args...), log: &kit.Log{}, done: make(chan struct{})}
-	p.cmd.Stdout, p.cmd.Stderr, p.cmd.SysProcAttr = p.log, p.log, &syscall.SysProcAttr{Setpgid: true}
+	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
