@@ -175,7 +175,8 @@ func startBroker(t *testing.T, env *buildEnv, extraProperties ...string) *broker
 func (b *broker) newAdminClient() *kadm.Client {
 	b.t.Helper()
 	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(adminIP)}}
-	c, err := kgo.NewClient(kgo.SeedBrokers(net.JoinHostPort("127.0.0.1", strconv.Itoa(b.port["ADMIN"]))), kgo.Dialer(dialer.DialContext),
+	address := net.JoinHostPort("127.0.0.1", strconv.Itoa(b.port["ADMIN"]))
+	c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.Dialer(dialer.DialContext),
 		kgo.SASL(plain.Auth{User: "admin", Pass: password}.AsMechanism()))
 	if err != nil {
 		b.t.Fatal(err)
@@ -213,7 +214,8 @@ func (b *broker) start() {
 		command = kafkaCommand(b.t, "kafka.Kafka", b.dir+"/server.properties")
 		b.log = &kit.Log{}
 	}
-	b.cmd, b.done = exec.Command(command[0], command[1:]...), make(chan struct{})
+	b.cmd = exec.Command(command[0], command[1:]...)
+	b.done = make(chan struct{})
 	b.cmd.Stdout, b.cmd.Stderr = b.log, b.log
 	if err := b.cmd.Start(); err != nil {
 		b.t.Fatalf("start the broker: %v", err)
@@ -276,7 +278,8 @@ func (b *broker) newRequest(tr transport, op, topic string) request {
 // createTopics creates topics with one partition each.
 func (b *broker) createTopics(names ...string) {
 	b.t.Helper()
-	created, err := b.admin.CreateTopics(b.ctx(), 1, 1, nil, names...)
+	const partitions, replicationFactor = 1, 1
+	created, err := b.admin.CreateTopics(b.ctx(), partitions, replicationFactor, nil, names...)
 	if err == nil {
 		err = created.Error()
 	}
@@ -293,7 +296,8 @@ func (b *broker) setConfigs(settings ...string) {
 		name, value, _ := strings.Cut(p, "=")
 		configs = append(configs, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value})
 	}
-	results, err := b.admin.AlterBrokerConfigs(b.ctx(), configs, 1)
+	const brokerID = 1
+	results, err := b.admin.AlterBrokerConfigs(b.ctx(), configs, brokerID)
 	if err != nil {
 		b.t.Fatalf("set %v: %v", settings, err)
 	}
@@ -324,7 +328,8 @@ func (b *broker) sumMetric(name string, labels ...string) int {
 lines:
 	for l := range strings.Lines(string(text)) {
 		series, value, ok := strings.Cut(strings.TrimSpace(l), " ")
-		if base, _, _ := strings.Cut(series, "{"); !ok || base != name {
+		metricName, _, _ := strings.Cut(series, "{")
+		if !ok || metricName != name {
 			continue
 		}
 		for _, label := range labels {
@@ -355,11 +360,15 @@ func (b *broker) clientSoftware(tr transport) string {
 	defer resp.Body.Close()
 	text, _ := io.ReadAll(resp.Body)
 	series := regexp.MustCompile(`metrics_connections\{([^}]*)\} [1-9]`)
-	name, version := regexp.MustCompile(`clientsoftwarename="([^"]*)"`), regexp.MustCompile(`clientsoftwareversion="([^"]*)"`)
+	nameLabel := regexp.MustCompile(`clientsoftwarename="([^"]*)"`)
+	versionLabel := regexp.MustCompile(`clientsoftwareversion="([^"]*)"`)
 	for _, m := range series.FindAllStringSubmatch(string(text), -1) {
-		n, v := name.FindStringSubmatch(m[1]), version.FindStringSubmatch(m[1])
-		if strings.Contains(m[1], `listener="`+tr.listener()+`"`) && n != nil && v != nil && n[1] != "unknown" {
-			return n[1] + " " + v[1]
+		labels := m[1]
+		name := nameLabel.FindStringSubmatch(labels)
+		version := versionLabel.FindStringSubmatch(labels)
+		onListener := strings.Contains(labels, `listener="`+tr.listener()+`"`)
+		if onListener && name != nil && version != nil && name[1] != "unknown" {
+			return name[1] + " " + version[1]
 		}
 	}
 	return ""

@@ -40,7 +40,8 @@ func TestMain(m *testing.M) {
 // tests its recovery.
 func selectTransports(c client) (forOperations, forRecovery []transport) {
 	if *overFlag != "" {
-		chosen := slices.DeleteFunc(transports(), func(tr transport) bool { return !slices.Contains(strings.Split(*overFlag, ","), tr.String()) })
+		names := strings.Split(*overFlag, ",")
+		chosen := slices.DeleteFunc(transports(), func(tr transport) bool { return !slices.Contains(names, tr.String()) })
 		return chosen, chosen
 	}
 	if *matrixFlag {
@@ -106,7 +107,8 @@ func buildAll(t *testing.T) *buildEnv {
 // disruption.
 func TestEveryClientBehavesAsDocumented(t *testing.T) {
 	t.Parallel()
-	env, run := buildAll(t), &runResults{}
+	env := buildAll(t)
+	run := &runResults{}
 	t.Cleanup(func() {
 		name := "results.json"
 		if *kafkaFlag {
@@ -146,7 +148,8 @@ func TestEveryClientBehavesAsDocumented(t *testing.T) {
 			forOperations, forRecovery := selectTransports(c)
 			t.Run("works", func(t *testing.T) {
 				t.Parallel()
-				b, program := startBroker(t, env), &program{command: command, reusable: c.reusable}
+				b := startBroker(t, env)
+				program := &program{command: command, reusable: c.reusable}
 				for _, tr := range forOperations {
 					b.tryOperations(t, c, recorded, got, program, tr)
 				}

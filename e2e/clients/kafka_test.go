@@ -92,7 +92,8 @@ func kafkaCommand(t *testing.T, class string, args ...string) []string {
 		t.Skipf("missing dependency: %v", err)
 	}
 	logConfig := filepath.Join(repoRoot(), "e2e", "clients", "testdata", "kafka-log4j2.properties")
-	return append(append(javaCommand(), "-Xmx512m", "-Dlog4j2.configurationFile="+logConfig, "-cp", libs+"/*", class), args...)
+	command := append(javaCommand(), "-Xmx512m", "-Dlog4j2.configurationFile="+logConfig, "-cp", libs+"/*", class)
+	return append(command, args...)
 }
 
 // formatKafkaStorage formats the data directory of an Apache Kafka broker.

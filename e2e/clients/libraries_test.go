@@ -63,7 +63,9 @@ func (c client) commandOrSkip(t *testing.T, env *buildEnv) []string {
 // newAdminRequest returns a request that runs as the super user admin.
 func (b *broker) newAdminRequest(op, topic string) request {
 	r := b.newRequest(transport{"SASL_PLAINTEXT", "IPv4"}, op, topic)
-	r.Mechanism, r.User, r.TimeoutMS = "PLAIN", "admin", 120_000
+	r.Mechanism = "PLAIN"
+	r.User = "admin"
+	r.TimeoutMS = 120_000
 	return r
 }
 
@@ -84,7 +86,8 @@ func TestAdminCallsOfLibrariesGetKafkasResponses(t *testing.T) {
 		t.Run(l.name, func(t *testing.T) {
 			t.Parallel()
 			r := b.newAdminRequest("manage", "m-"+l.name)
-			if r.PauseMS = 0; *kafkaFlag {
+			r.PauseMS = 0
+			if *kafkaFlag {
 				r.PauseMS, r.TimeoutMS = 1500, 400_000
 			}
 			p := startProgram(t, l.commandOrSkip(t, env), r)
@@ -219,7 +222,9 @@ func TestGroupMembersOfLibrariesRebalanceOnJoinAndLeave(t *testing.T) {
 				second := startMember(t, command, r)
 				second.awaitAssignment(t, "the second member has half", func(partitions []int) bool { return len(partitions) == 2 })
 				first.awaitAssignment(t, "the first member keeps half", func(partitions []int) bool { return len(partitions) == 2 })
-				if all := append(first.partitions(), second.partitions()...); len(slices.Compact(slices.Sorted(slices.Values(all)))) != 4 {
+				all := append(first.partitions(), second.partitions()...)
+				sorted := slices.Sorted(slices.Values(all))
+				if len(slices.Compact(sorted)) != 4 {
 					t.Errorf("they have %v, want each of four partitions once", all)
 				}
 				second.stop(t)
@@ -250,7 +255,8 @@ func TestAStaticMemberOfALibraryRejoinsWithoutARebalance(t *testing.T) {
 			two := startMember(t, command, r)
 			two.awaitAssignment(t, "the second member has half", func(partitions []int) bool { return len(partitions) == 2 })
 			one.awaitAssignment(t, "the first member keeps half", func(partitions []int) bool { return len(partitions) == 2 })
-			partitionsBefore, changesBefore := two.partitions(), len(one.output())
+			partitionsBefore := two.partitions()
+			changesBefore := len(one.output()) // a member prints a line for each change of its assignment
 			if err := two.cmd.Process.Signal(syscall.SIGKILL); err != nil {
 				t.Fatal(err)
 			}
@@ -270,7 +276,8 @@ func TestAStaticMemberOfALibraryRejoinsWithoutARebalance(t *testing.T) {
 // newMemberRequest creates a topic with four partitions, and returns the request for a group member that consumes it.
 func (b *broker) newMemberRequest(t *testing.T, name string) request {
 	t.Helper()
-	created, err := b.admin.CreateTopics(b.ctx(), 4, 1, nil, name)
+	const partitions, replicationFactor = 4, 1
+	created, err := b.admin.CreateTopics(b.ctx(), partitions, replicationFactor, nil, name)
 	if err == nil {
 		err = created.Error()
 	}

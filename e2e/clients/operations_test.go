@@ -47,12 +47,14 @@ func (b *broker) tryOperations(t *testing.T, c client, recorded, got *clientResu
 	}
 	consume := b.newRequest(tr, "consume", topic)
 	if transacted.Unsupported == "" {
-		consume.Count *= 2
+		consume.Count *= 2 // the committed transaction has written as many records as "produce"
 	}
+	const notCounted = -1 // in place of the number of opened connections
 	if l := tryOperation("consume", consume); l.Error == "" && l.Aborted > 0 {
-		got.recordOperation(tr, "consume", operationResult{Works: true, Said: fmt.Sprintf("read %d records of an aborted transaction", l.Aborted)}, -1)
+		note := fmt.Sprintf("read %d records of an aborted transaction", l.Aborted)
+		got.recordOperation(tr, "consume", operationResult{Works: true, Said: note}, notCounted)
 	}
-	got.recordOperation(tr, "refused", b.tryCIDRRanges(t, recorded, program, tr), -1)
+	got.recordOperation(tr, "refused", b.tryCIDRRanges(t, recorded, program, tr), notCounted)
 }
 
 // tryCIDRRanges has the client produce to two topics. The first topic's ACLs deny the loopback range of the client's IP
@@ -125,7 +127,9 @@ func (b *broker) tryRefusals(t *testing.T, recorded, got *clientResult, program 
 	tryRefusal := func(name string, r request, causePattern *regexp.Regexp, countAttempts func() int) {
 		previous, ok := recorded.Refusals[name]
 		before := 0
-		l := program.runExpectingRefusal(t, r, func(l *outputLine) bool { return ok && !previous.Told || causePattern.MatchString(l.errorText()) }, func() { before = countAttempts() })
+		knownToHideCause := ok && !previous.Told
+		isExpected := func(l *outputLine) bool { return knownToHideCause || causePattern.MatchString(l.errorText()) }
+		l := program.runExpectingRefusal(t, r, isExpected, func() { before = countAttempts() })
 		got.recordRefusal(t, name, l, causePattern, countAttempts()-before)
 	}
 	uncounted := func() int { return 0 }

@@ -195,15 +195,16 @@ func (r *runResults) printRecovery(p *printer) {
 	p.text("A producer and a group consumer exchange records in a loop during each of these events.")
 	head := []string{"client"}
 	for _, disruption := range disruptions() {
-		head = append(head, disruption[1])
+		head = append(head, disruption[1]) // the title
 	}
 	p.header(head...)
 	for _, c := range r.Clients {
 		cells := []string{c.Client}
 		for _, disruption := range disruptions() {
+			key := disruption[0]
 			recovered, tested, eventCount := 0, 0, 0
 			for _, byDisruption := range c.Troubles {
-				if s, ok := byDisruption[disruption[0]]; ok {
+				if s, ok := byDisruption[key]; ok {
 					tested++
 					if s.Works {
 						recovered++
@@ -219,9 +220,9 @@ func (r *runResults) printRecovery(p *printer) {
 				summary = "does not recover"
 			case recovered < tested:
 				summary = fmt.Sprintf("recovers over %d of %d protocols", recovered, tested)
-			case disruption[0] == "reauth" && eventCount > 0:
+			case key == "reauth" && eventCount > 0:
 				summary = "re-authenticates"
-			case disruption[0] == "reauth":
+			case key == "reauth":
 				summary = "reconnects"
 			}
 			cells = append(cells, summary)
@@ -249,17 +250,19 @@ func (r *clientResult) printSection(p *printer, kafka kafkaResults) {
 	p.header("event", "client behaviour")
 	for _, event := range disruptions() {
 		for _, tr := range transports() {
-			switch result, ok := r.Troubles[tr.String()][event[0]]; {
+			key, title := event[0], event[1]
+			switch result, ok := r.Troubles[tr.String()][key]; {
 			case ok && tr == primaryTransport():
-				p.row(event[1], result.describe(event[0]))
+				p.row(title, result.describe(key))
 			case ok && !result.Works:
-				p.row(event[1]+", over "+tr.String(), result.describe(event[0]))
+				p.row(title+", over "+tr.String(), result.describe(key))
 			}
 		}
 	}
 	for _, event := range refusals() {
-		if result, ok := r.Refusals[event[0]]; ok {
-			p.row(event[1], result.describe())
+		key, title := event[0], event[1]
+		if result, ok := r.Refusals[key]; ok {
+			p.row(title, result.describe())
 		}
 	}
 	p.blank()
@@ -419,7 +422,8 @@ func (s recovery) describe(disruption string) string {
 	if len(s.Said) == 0 {
 		return strings.Join(append(parts, "No error."), " ")
 	}
-	parts = append(parts, formatClientError(slices.MinFunc(s.Said, func(a, b string) int { return len(a) - len(b) })))
+	shortestError := slices.MinFunc(s.Said, func(a, b string) int { return len(a) - len(b) })
+	parts = append(parts, formatClientError(shortestError))
 	if len(s.Said) > 1 {
 		parts = append(parts, fmt.Sprintf("(and %d more)", len(s.Said)-1))
 	}

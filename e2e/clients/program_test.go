@@ -105,7 +105,8 @@ func startProgram(t *testing.T, command []string, r request) *process {
 	p := &process{stderr: &kit.Log{}, done: make(chan struct{})}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	p.cmd = exec.CommandContext(ctx, command[0], command[1:]...)
-	p.cmd.Stderr, p.cmd.WaitDelay = p.stderr, time.Second
+	p.cmd.Stderr = p.stderr
+	p.cmd.WaitDelay = time.Second
 	stdin, err := p.cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -269,7 +270,8 @@ func (p *program) runExpectingRefusal(t *testing.T, r request, isExpected func(*
 		return l
 	}
 	t.Logf("%s used up its timeout of %d ms with %q: repeating it with %d ms", r.Op, r.TimeoutMS, l.errorText(), longTimeoutMS)
-	r.TimeoutMS, r.Group = longTimeoutMS, r.Group+"-again"
+	r.TimeoutMS = longTimeoutMS
+	r.Group = r.Group + "-again"
 	return attempt()
 }
 
@@ -286,8 +288,10 @@ func (p *program) run(t *testing.T, r request) *outputLine {
 	} else {
 		p.process.send(t, r)
 	}
-	lines, ok := p.process.awaitResult(time.Duration(r.TimeoutMS)*time.Millisecond*2 + 60*time.Second)
-	stderr, proc := lastLine(p.process.stderr.String()), p.process
+	proc := p.process
+	requestTimeout := time.Duration(r.TimeoutMS) * time.Millisecond
+	lines, ok := proc.awaitResult(2*requestTimeout + time.Minute)
+	stderr := lastLine(proc.stderr.String())
 	if !p.reusable || !ok {
 		p.process = nil
 	}

@@ -132,7 +132,10 @@ func (j *pushJVM) run(t *testing.T, kind string, settings ...string) pushRun {
 // reporter's thread.
 func (r *pushRun) messages() []string {
 	return slices.DeleteFunc(slices.Clone(r.log), func(l string) bool {
-		return !strings.Contains(l, "] brokerlab.ConfigPush ") && (strings.HasPrefix(l, "INFO") || !strings.Contains(l, "[brokerlab-config-push]"))
+		fromReporter := strings.Contains(l, "] brokerlab.ConfigPush ")
+		onReporterThread := strings.Contains(l, "[brokerlab-config-push]")
+		keep := fromReporter || onReporterThread && !strings.HasPrefix(l, "INFO")
+		return !keep
 	})
 }
 

@@ -114,7 +114,10 @@ func runDisruptions(t *testing.T, env *buildEnv, recorded, got *clientResult, co
 	if tr == primaryTransport() {
 		secondRequest := b.newRequest(transport{"PLAINTEXT", "IPv4"}, "metadata", "loop")
 		secondRequest.Bootstrap, secondRequest.TimeoutMS = b.otherAddress(), 5000
-		got.recordRefusal(t, "eof", (&program{command: command}).run(t, secondRequest), nil, b.sumMetric("brokerlab_connections_outcome_total", `listener="OTHER"`, `reason="per_ip_limit"`))
+		// A second client shows which error a new client reports when its connections are closed.
+		line := runOnce(t, command, secondRequest)
+		attempts := b.sumMetric("brokerlab_connections_outcome_total", `listener="OTHER"`, `reason="per_ip_limit"`)
+		got.recordRefusal(t, "eof", line, nil, attempts)
 	}
 	b.setConfigs("max.connections.per.ip=1000")
 	loop.awaitRecovery("eof", began, recovery{Times: refusedCount})
@@ -135,7 +138,8 @@ func runIdleTimeout(t *testing.T, env *buildEnv, got *clientResult, command []st
 		return b.sumMetric("brokerlab_connections_closed_total", `listener="`+tr.listener()+`"`, `reason="idle"`)
 	}
 	loop.awaitRounds(1)
-	began, before := time.Now(), countClosed()
+	began := time.Now()
+	before := countClosed()
 	loop.awaitRounds(2)
 	b.awaitMetric("an idle connection is closed", func() bool { return countClosed() > before || loop.hasExited() })
 	loop.awaitRecovery("idle", began, recovery{Times: countClosed() - before})
@@ -163,7 +167,8 @@ func (*loopClient) sleep(d time.Duration) {
 func (c *loopClient) awaitRounds(n int) {
 	c.t.Helper()
 	now := time.Now()
-	if !kit.WaitFor(kit.Timeout, func() bool { return c.process.successesAfter(now) >= n || c.hasExited() }) || c.hasExited() {
+	doneOrExited := func() bool { return c.process.successesAfter(now) >= n || c.hasExited() }
+	if !kit.WaitFor(kit.Timeout, doneOrExited) || c.hasExited() {
 		c.t.Fatalf("%d more rounds went well, want %d; stderr: %s", c.process.successesAfter(now), n, kit.LastLines(c.process.stderr.String(), 5))
 	}
 }
@@ -176,7 +181,8 @@ func (c *loopClient) hasExited() bool { return c.process.hasExited() }
 func (c *loopClient) awaitRecovery(name string, disruptionStart time.Time, result recovery) bool {
 	c.t.Helper()
 	endedAt := time.Now()
-	result.Works = kit.WaitFor(kit.Timeout, func() bool { return c.process.successesAfter(endedAt) > 0 || c.hasExited() }) && !c.hasExited()
+	resumedOrExited := func() bool { return c.process.successesAfter(endedAt) > 0 || c.hasExited() }
+	result.Works = kit.WaitFor(kit.Timeout, resumedOrExited) && !c.hasExited()
 	result.ResumedMS = time.Since(endedAt).Milliseconds()
 	for _, l := range c.process.errorsBetween(disruptionStart, time.Now()) {
 		result.Said = append(result.Said, l.errorText())
@@ -216,7 +222,8 @@ func (c *loopClient) outlastSessions(b *broker, listenerLabel string, canReauthe
 // where 01 means established.
 func countConnected(t *testing.T, port int) int {
 	t.Helper()
-	n, portSuffix := 0, fmt.Sprintf(":%04X", port)
+	n := 0
+	portSuffix := fmt.Sprintf(":%04X", port)
 	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 		text, err := os.ReadFile(table)
 		if err != nil {

@@ -193,7 +193,7 @@ func (r *clientResult) recordIdempotent(idempotent bool) {
 // normalizeError replaces the parts of an error text that vary between runs, such as ports, long IDs, directories and
 // times. It also truncates long text.
 func normalizeError(text string) string {
-	for _, r := range []struct{ of, by string }{
+	for _, r := range []struct{ pattern, replacement string }{
 		{`(127\.0\.0\.1|\[::1\]|::1|localhost)([:/ ]+)\d+`, "$1${2}PORT"},
 		{`/tmp/\S*/`, "/…/"},
 		{`0x[0-9a-f]+`, "0x…"},
@@ -202,10 +202,12 @@ func normalizeError(text string) string {
 		{`\b\d{9,}\b`, "N"},
 		{`('127\.0\.0\.1', )\d+`, "${1}PORT"},
 	} {
-		text = regexp.MustCompile(r.of).ReplaceAllString(text, r.by)
+		text = regexp.MustCompile(r.pattern).ReplaceAllString(text, r.replacement)
 	}
-	if len(text) > 400 {
-		text = text[:strings.LastIndexAny(text[:400], " ")+1] + "…"
+	const maxBytes = 400
+	if len(text) > maxBytes {
+		lastSpace := strings.LastIndexAny(text[:maxBytes], " ")
+		text = text[:lastSpace+1] + "…"
 	}
 	return text
 }
