@@ -199,7 +199,8 @@ func PadLine(line string, n int) string {
 	if n == 0 {
 		return line
 	}
-	return line + strings.Repeat(" ", (n-(len(line)+1)%n)%n)
+	inLastBlock := (len(line) + 1) % n // the 1 is for the newline
+	return line + strings.Repeat(" ", (n-inLastBlock)%n)
 }
 
 // Dead reports whether the producer or the consumer has exited, in which case both must be restarted.
