@@ -85,8 +85,9 @@ func (p *brokerProcess) createACLs(t *testing.T, version int16, acls ...aclCreat
 // mustCreateACLs creates ACLs and waits until the broker applies them. It fails t if any is rejected.
 func (p *brokerProcess) mustCreateACLs(t *testing.T, acls ...aclCreation) {
 	t.Helper()
-	for chunk := range slices.Chunk(acls, 5000) {
-		for i, result := range p.createACLs(t, 3, chunk...) {
+	const version, aclsPerRequest = 3, 5000
+	for chunk := range slices.Chunk(acls, aclsPerRequest) {
+		for i, result := range p.createACLs(t, version, chunk...) {
 			if result.ErrorCode != 0 {
 				t.Fatalf("%s: create %+v: error %d %s", p.name, chunk[i], result.ErrorCode, stringOrNull(result.ErrorMessage))
 			}
@@ -99,8 +100,7 @@ func (p *brokerProcess) mustCreateACLs(t *testing.T, acls ...aclCreation) {
 // function changes it. If the broker responds with an error, the only line describes that error.
 func (p *brokerProcess) describeACLs(t *testing.T, narrow func(*kmsg.DescribeACLsRequest)) []string {
 	t.Helper()
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.Version, req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = 3, 1, 1, 1, 1
+	req := describeAllACLsRequest()
 	narrow(req)
 	resp := p.requestAsRoot(t, req).(*kmsg.DescribeACLsResponse)
 	if resp.ErrorCode != 0 {
@@ -130,7 +130,8 @@ func (p *brokerProcess) awaitACLChanges(t *testing.T) {
 	countMarkers := func() int {
 		return len(p.describeACLs(t, func(req *kmsg.DescribeACLsRequest) { req.Principal = &marker.Principal }))
 	}
-	p.createACLs(t, 3, marker)
+	const version = 3
+	p.createACLs(t, version, marker)
 	kit.Eventually(t, "a rule is in force", func() bool { return countMarkers() == 1 })
 	p.deleteACLs(t, func(filter *kmsg.DeleteACLsRequestFilter) { filter.Principal = &marker.Principal })
 	kit.Eventually(t, "a rule is in force no more", func() bool { return countMarkers() == 0 })
@@ -139,7 +140,10 @@ func (p *brokerProcess) awaitACLChanges(t *testing.T) {
 // matchAllFilter returns a filter that matches every ACL.
 func matchAllFilter() kmsg.DeleteACLsRequestFilter {
 	filter := kmsg.NewDeleteACLsRequestFilter()
-	filter.ResourceType, filter.ResourcePatternType, filter.Operation, filter.PermissionType = 1, 1, 1, 1
+	filter.ResourceType = kmsg.ACLResourceTypeAny
+	filter.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+	filter.Operation = kmsg.ACLOperationAny
+	filter.PermissionType = kmsg.ACLPermissionTypeAny
 	return filter
 }
 

@@ -138,7 +138,7 @@ func generateHosts(count int) []string {
 			return host
 		}
 		at := r.IntN(len(host) + 1)
-		for at < len(host) && host[at]&0xc0 == 0x80 {
+		for at < len(host) && host[at]&0xc0 == 0x80 { // do not split a UTF-8 sequence
 			at++
 		}
 		extra := pick(" ", "/", ":", ".", "%", "[", "]", "0", "f", "x", "\t", "\n", "\u00a0", "-", "+", "*", "é", "\x00")
@@ -196,7 +196,8 @@ func tryHosts(t *testing.T, p *brokerProcess, hosts []string, principal string) 
 	t.Helper()
 	byHost := map[string]hostOutcome{}
 	version := int16(0)
-	for chunk := range slices.Chunk(hosts, (len(hosts)+2)/3) {
+	hostsPerVersion := (len(hosts) + 2) / 3 // a third, rounded up
+	for chunk := range slices.Chunk(hosts, hostsPerVersion) {
 		version++
 		var acls []aclCreation
 		for _, host := range chunk {
@@ -209,8 +210,7 @@ func tryHosts(t *testing.T, p *brokerProcess, hosts []string, principal string) 
 		}
 	}
 	p.awaitACLChanges(t)
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.Version, req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = 3, 1, 1, 1, 1
+	req := describeAllACLsRequest()
 	req.Principal = &principal
 	for _, resource := range p.requestAsRoot(t, req).(*kmsg.DescribeACLsResponse).Resources {
 		for _, a := range resource.ACLs {
@@ -229,7 +229,8 @@ func tryHosts(t *testing.T, p *brokerProcess, hosts []string, principal string) 
 		}), "; ")
 		byHost[host] = outcome
 	}
-	for chunk := range slices.Chunk(hosts, 700) {
+	const filtersPerRequest = 700
+	for chunk := range slices.Chunk(hosts, filtersPerRequest) {
 		remove := kmsg.NewPtrDeleteACLsRequest()
 		remove.Version = 3
 		for _, host := range chunk {
@@ -260,8 +261,12 @@ func TestCIDRRangesNeedTheSameMetadataVersionAsInKafka(t *testing.T) {
 		b.compare(t, fmt.Sprintf("acl/hosts/level-%d", level), func(t *testing.T, p *brokerProcess) any {
 			req := kmsg.NewPtrUpdateFeaturesRequest()
 			update := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-			update.Feature, update.MaxVersionLevel, update.UpgradeType = "metadata.version", level, 1
-			req.Version, req.TimeoutMillis, req.FeatureUpdates = 1, 60_000, append(req.FeatureUpdates, update)
+			update.Feature = "metadata.version"
+			update.MaxVersionLevel = level
+			update.UpgradeType = upgrade
+			req.Version = 1
+			req.TimeoutMillis = 60_000
+			req.FeatureUpdates = append(req.FeatureUpdates, update)
 			if resp := p.requestAsRoot(t, req).(*kmsg.UpdateFeaturesResponse); resp.ErrorCode != 0 {
 				t.Fatalf("%s: to level %d: error %d %s", p.name, level, resp.ErrorCode, stringOrNull(resp.ErrorMessage))
 			}

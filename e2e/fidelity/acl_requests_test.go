@@ -32,7 +32,9 @@ func unusualACLs(t *testing.T) (names []string, acls []aclCreation) {
 		add(fmt.Sprintf("resource type %d", code), func(r *aclCreation) { r.ResourceType = code })
 		add(fmt.Sprintf("resource type %d kafka-cluster", code), func(r *aclCreation) { r.ResourceType, r.ResourceName = code, "kafka-cluster" })
 		add(fmt.Sprintf("resource type %d all", code), func(r *aclCreation) { r.ResourceType, r.ResourceName = code, "*" })
-		add(fmt.Sprintf("resource type %d prefixed", code), func(r *aclCreation) { r.ResourceType, r.ResourcePatternType = code, 4 })
+		add(fmt.Sprintf("resource type %d prefixed", code), func(r *aclCreation) {
+			r.ResourceType, r.ResourcePatternType = code, kmsg.ACLResourcePatternTypePrefixed
+		})
 	}
 	for _, code := range []kmsg.ACLResourceType{99, 127, -1, -128} {
 		add(fmt.Sprintf("resource type %d", code), func(r *aclCreation) { r.ResourceType = code })
@@ -40,7 +42,7 @@ func unusualACLs(t *testing.T) (names []string, acls []aclCreation) {
 	for _, code := range []kmsg.ACLResourcePatternType{1, 2, 3, 4, 5, 99, -1} {
 		add(fmt.Sprintf("pattern type %d", code), func(r *aclCreation) { r.ResourcePatternType = code })
 		add(fmt.Sprintf("pattern type %d of the cluster", code), func(r *aclCreation) {
-			r.ResourceType, r.ResourceName, r.ResourcePatternType = 4, "kafka-cluster", code
+			r.ResourceType, r.ResourceName, r.ResourcePatternType = kmsg.ACLResourceTypeCluster, "kafka-cluster", code
 		})
 	}
 	for code := kmsg.ACLOperation(1); code <= 17; code++ {
@@ -57,10 +59,12 @@ func unusualACLs(t *testing.T) (names []string, acls []aclCreation) {
 		"very long": strings.Repeat("n", 30_000), "unicode": "é", "control": "a\x00b", "newline": "a\nb", "star inside": "a*", "cluster's name": "kafka-cluster",
 	} {
 		add("name "+name, func(r *aclCreation) { r.ResourceName = value })
-		add("group "+name, func(r *aclCreation) { r.ResourceType, r.ResourceName = 3, value })
-		add("cluster "+name, func(r *aclCreation) { r.ResourceType, r.ResourceName = 4, value })
-		add("user "+name, func(r *aclCreation) { r.ResourceType, r.ResourceName = 7, value })
-		add("prefix "+name, func(r *aclCreation) { r.ResourceName, r.ResourcePatternType = value, 4 })
+		add("group "+name, func(r *aclCreation) { r.ResourceType, r.ResourceName = kmsg.ACLResourceTypeGroup, value })
+		add("cluster "+name, func(r *aclCreation) { r.ResourceType, r.ResourceName = kmsg.ACLResourceTypeCluster, value })
+		add("user "+name, func(r *aclCreation) { r.ResourceType, r.ResourceName = kmsg.ACLResourceTypeUser, value })
+		add("prefix "+name, func(r *aclCreation) {
+			r.ResourceName, r.ResourcePatternType = value, kmsg.ACLResourcePatternTypePrefixed
+		})
 	}
 	for name, value := range map[string]string{
 		"empty": "", "no colon": "alice", "colon alone": ":", "no name": "User:", "no type": ":alice", "other type": "Foo:alice", "lower case": "user:alice",
@@ -91,7 +95,7 @@ func unusualACLs(t *testing.T) (names []string, acls []aclCreation) {
 	badPrincipal := func(r *aclCreation) { r.Principal = "alice" }
 	noHost := func(r *aclCreation) { r.Host = "" }
 	badHost := func(r *aclCreation) { r.Host = "10.0.0.0/99" }
-	cluster := func(r *aclCreation) { r.ResourceType = 4 }
+	cluster := func(r *aclCreation) { r.ResourceType = kmsg.ACLResourceTypeCluster }
 	addCombined("all wrong", badType, badPattern, badOperation, badPermission, noName, badPrincipal, noHost)
 	addCombined("all wrong but the type", badPattern, badOperation, badPermission, badPrincipal, noHost)
 	addCombined("operation, permission, principal, host", badOperation, badPermission, badPrincipal, badHost)
@@ -106,7 +110,11 @@ func unusualACLs(t *testing.T) (names []string, acls []aclCreation) {
 
 // throwsInKafka reports whether Kafka's ACL classes throw an exception for r, which fails the whole request.
 func throwsInKafka(r *aclCreation) bool {
-	return r.ResourceType == 1 || r.ResourcePatternType == 1 || r.ResourcePatternType == 2 || r.Operation == 1 || r.PermissionType == 1
+	return r.ResourceType == kmsg.ACLResourceTypeAny ||
+		r.ResourcePatternType == kmsg.ACLResourcePatternTypeAny ||
+		r.ResourcePatternType == kmsg.ACLResourcePatternTypeMatch ||
+		r.Operation == kmsg.ACLOperationAny ||
+		r.PermissionType == kmsg.ACLPermissionTypeAny
 }
 
 func TestCreateACLsIsValidatedLikeKafka(t *testing.T) {
@@ -228,7 +236,7 @@ func generateFilter(r *rand.Rand, acls []aclCreation) kmsg.DeleteACLsRequestFilt
 	case 2:
 		f.ResourceName = new([]string{"one", "ones", "o", "*", "*a", "", "kafka-cluster", "kafka", "User:a", "nosuch"}[r.IntN(10)])
 	}
-	f.ResourcePatternType = kmsg.ACLResourcePatternType(1 + r.IntN(4))
+	f.ResourcePatternType = kmsg.ACLResourcePatternType(1 + r.IntN(4)) // ANY, MATCH, LITERAL or PREFIXED
 	if r.IntN(3) == 0 {
 		f.Principal = new([]string{sample.Principal, "User:*", "", "*", "User:nosuch", "nosuch", "user:a"}[r.IntN(7)])
 	}
@@ -236,10 +244,11 @@ func generateFilter(r *rand.Rand, acls []aclCreation) kmsg.DeleteACLsRequestFilt
 		f.Host = new([]string{sample.Host, "*", "", "10.0.0.1", "10.0.0.0/8", "10.1.0.0/8", "bad/path"}[r.IntN(7)])
 	}
 	if r.IntN(3) == 0 {
+		// The codes stand for ALL, READ, DESCRIBE and TWO_PHASE_COMMIT.
 		f.Operation = []kmsg.ACLOperation{sample.Operation, 2, 3, 8, 15}[r.IntN(5)]
 	}
 	if r.IntN(3) == 0 {
-		f.PermissionType = kmsg.ACLPermissionType(1 + r.IntN(3))
+		f.PermissionType = kmsg.ACLPermissionType(1 + r.IntN(3)) // ANY, DENY or ALLOW
 	}
 	return f
 }
@@ -361,8 +370,9 @@ func TestACLRequestsAreAuthorizedLikeKafka(t *testing.T) {
 				unknown.Operation = 99
 				remove.Version, remove.Filters = version, []kmsg.DeleteACLsRequestFilter{filter, unknown}
 				observed[user+" deletes"] = p.responseViewAs(t, user, remove)
-				describe := kmsg.NewPtrDescribeACLsRequest()
-				describe.Version, describe.ResourceType, describe.ResourcePatternType, describe.Operation, describe.PermissionType = version, 4, 1, 1, 1
+				describe := describeAllACLsRequest()
+				describe.Version = version
+				describe.ResourceType = kmsg.ACLResourceTypeCluster
 				p.awaitACLChanges(t)
 				observed[user+" describes"] = sortListsNamed(p.responseViewAs(t, user, describe), "Resources", "ACLs")
 			}

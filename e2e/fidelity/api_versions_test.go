@@ -64,7 +64,9 @@ func (c *conn) briefResponseView(req kmsg.Request) any {
 func (c *conn) sendRawAPIVersions(version int16, body []byte) any {
 	c.correlationID++
 	clientID := "f"
-	if failure := c.sendFrame(append(requestHeader(18, version, c.correlationID, &clientID, version >= 3), body...)); failure != "" {
+	flexible := version >= 3
+	header := requestHeader(kmsg.ApiVersions.Int16(), version, c.correlationID, &clientID, flexible)
+	if failure := c.sendFrame(append(header, body...)); failure != "" {
 		return "the end"
 	}
 	resp, failure := c.receive(apiVersionsRequest(0, "", ""), responseTimeout)

@@ -174,7 +174,8 @@ func TestAuthorizerDecisionsMatchKafka(t *testing.T) {
 		}
 	}
 	knownDifferences.check(t, "authorize/decisions", brokerlab, kafka)
-	t.Logf("%d decisions, %d of them allowed", len(kafka), len(slices.DeleteFunc(sortedKeys(kafka), func(q string) bool { return !kafka[q].Allowed })))
+	allowed := slices.DeleteFunc(sortedKeys(kafka), func(q string) bool { return !kafka[q].Allowed })
+	t.Logf("%d decisions, %d of them allowed", len(kafka), len(allowed))
 }
 
 // authorizeJavaCommand returns the command that runs e2e/java/Authorize.java, with Kafka's authorizer log on standard
@@ -295,7 +296,8 @@ func decideWithBrokerlab(t *testing.T, s decisionSet) map[string]decision {
 		Allowed bool
 		Rule    string
 	}
-	if code := cmd.ProcessState.ExitCode(); code > 1 || json.Unmarshal(out, &all) != nil || len(all) != len(s.queries) {
+	exitCode := cmd.ProcessState.ExitCode() // 1 only means that a query was denied
+	if exitCode > 1 || json.Unmarshal(out, &all) != nil || len(all) != len(s.queries) {
 		t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, stderr.Bytes())
 	}
 	decisions := map[string]decision{}

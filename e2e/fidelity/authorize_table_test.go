@@ -2,10 +2,8 @@ package fidelity
 
 import (
 	"bufio"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"reflect"
 	"regexp"
@@ -67,7 +65,8 @@ func readRequests(t *testing.T) []tableRequest {
 			entry.user = fmt.Sprintf("u%d", n)
 			uniqueName := func(name string) string { return fmt.Sprintf("%s-%d", name, n) }
 			entry.body = perRequestTopics.ReplaceAllStringFunc(entry.body, uniqueName)
-			if entry.acls = perRequestTopics.ReplaceAllStringFunc(strings.TrimSpace(line), uniqueName); entry.acls == "-" {
+			entry.acls = perRequestTopics.ReplaceAllStringFunc(strings.TrimSpace(line), uniqueName)
+			if entry.acls == "-" {
 				entry.acls = ""
 			}
 			requests = append(requests, entry)
@@ -85,7 +84,7 @@ func (r tableRequest) parseACLs(t *testing.T) []aclCreation {
 		if len(words) == 0 {
 			continue
 		}
-		if len(words) > 4 {
+		if len(words) > 4 { // the fifth word names a user
 			words[4] = "User:" + words[4]
 		}
 		acls = append(acls, parseACL(t, strings.Join(words, " "), "User:"+r.user))
@@ -111,7 +110,8 @@ func (r tableRequest) build(t *testing.T, p *brokerProcess, version int16) kmsg.
 // newRequest returns an empty request of the API that kmsg knows by the name api. It fails t if there is no such API.
 func newRequest(t *testing.T, api string) kmsg.Request {
 	t.Helper()
-	for key := range int16(200) {
+	const keyLimit int16 = 200 // above every API key in kmsg
+	for key := range keyLimit {
 		if kmsg.NameForKey(key) == api {
 			return kmsg.RequestForKey(key)
 		}
@@ -230,12 +230,9 @@ func singleRecordBatch(kind string) []byte {
 		FirstTimestamp: now, MaxTimestamp: now,
 	}
 	if kind == "transactional" {
-		batch.Attributes = 1 << 4
+		batch.Attributes = 1 << 4 // the transactional flag
 	}
-	b := batch.AppendTo(nil)
-	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
-	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
-	return b
+	return encodeBatch(batch)
 }
 
 // readOnlyAPIs lists the APIs whose requests change nothing, so they can be sent in every version that both brokers
@@ -393,7 +390,10 @@ func (p *brokerProcess) awaitCoordinators(t *testing.T) {
 	t.Helper()
 	for coordinatorType := range int8(3) {
 		req := kmsg.NewPtrFindCoordinatorRequest()
-		req.Version, req.CoordinatorType, req.CoordinatorKeys = 6, coordinatorType, []string{"g1:AAAAAAAAAAAAAAAAAAAAAA:0"}
+		req.Version = 6
+		req.CoordinatorType = coordinatorType
+		// A share coordinator requires a key of the form group:topicID:partition. The others accept any key.
+		req.CoordinatorKeys = []string{"g1:AAAAAAAAAAAAAAAAAAAAAA:0"}
 		kit.Eventually(t, "there is a coordinator", func() bool {
 			return p.requestAsRoot(t, req).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode == 0
 		})
@@ -405,7 +405,9 @@ func (p *brokerProcess) commitOffsets(t *testing.T) {
 	t.Helper()
 	for _, group := range []string{"g1", "g2"} {
 		req := kmsg.NewPtrOffsetCommitRequest()
-		req.Version, req.Group, req.Generation = 8, group, -1
+		req.Version = 8
+		req.Group = group
+		req.Generation = -1
 		for i, name := range []string{"one", "two"} {
 			topic := kmsg.NewOffsetCommitRequestTopic()
 			partition := kmsg.NewOffsetCommitRequestTopicPartition()
@@ -424,14 +426,21 @@ func (p *brokerProcess) beginTransactions(t *testing.T) {
 	t.Helper()
 	for _, id := range []string{"x1", "x2"} {
 		begin := kmsg.NewPtrInitProducerIDRequest()
-		begin.Version, begin.TransactionalID, begin.TransactionTimeoutMillis, begin.ProducerID, begin.ProducerEpoch = 4, &id, 600_000, -1, -1
+		begin.Version = 4
+		begin.TransactionalID = &id
+		begin.TransactionTimeoutMillis = 600_000
+		begin.ProducerID = -1
+		begin.ProducerEpoch = -1
 		var producer *kmsg.InitProducerIDResponse
 		kit.Eventually(t, id+" has a producer", func() bool {
 			producer = p.requestAsRoot(t, begin).(*kmsg.InitProducerIDResponse)
 			return producer.ErrorCode == 0
 		})
 		add := kmsg.NewPtrAddPartitionsToTxnRequest()
-		add.Version, add.TransactionalID, add.ProducerID, add.ProducerEpoch = 3, id, producer.ProducerID, producer.ProducerEpoch
+		add.Version = 3
+		add.TransactionalID = id
+		add.ProducerID = producer.ProducerID
+		add.ProducerEpoch = producer.ProducerEpoch
 		for _, name := range []string{"one", "two"} {
 			topic := kmsg.NewAddPartitionsToTxnRequestTopic()
 			topic.Topic, topic.Partitions = name, []int32{0}

@@ -28,7 +28,10 @@ func randomLoopbackHost(r *rand.Rand) string {
 	case 2:
 		return pick("::/0", "::1/128", "::/127", "::2/127", "[::1]/8", "0:0:0:0:0:0:0:1/128", "::%1/64", "0.0.0.0/0", "::127.0.0.0/104")
 	default:
-		return fmt.Sprintf("127.%d.0.%d/%d", 9*r.IntN(2), r.IntN(12), []int{0, 1, 7, 8, 9, 12, 13, 24, 28, 29, 30, 31, 32}[r.IntN(13)])
+		secondOctet := 9 * r.IntN(2) // 0 or 9, as in the clients' addresses
+		lastOctet := r.IntN(12)
+		prefixLengths := []int{0, 1, 7, 8, 9, 12, 13, 24, 28, 29, 30, 31, 32}
+		return fmt.Sprintf("127.%d.0.%d/%d", secondOctet, lastOctet, prefixLengths[r.IntN(len(prefixLengths))])
 	}
 }
 
@@ -36,7 +39,10 @@ func randomLoopbackHost(r *rand.Rand) string {
 // wireGroups.
 func randomWireACL(r *rand.Rand, principal string) aclCreation {
 	c := kmsg.NewCreateACLsRequestCreation()
-	c.Principal, c.Host, c.ResourcePatternType, c.PermissionType = principal, randomLoopbackHost(r), kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLPermissionTypeAllow
+	c.Principal = principal
+	c.Host = randomLoopbackHost(r)
+	c.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral
+	c.PermissionType = kmsg.ACLPermissionTypeAllow
 	switch r.IntN(5) {
 	case 0:
 		c.ResourceType, c.ResourceName = kmsg.ACLResourceTypeCluster, "kafka-cluster"
@@ -53,7 +59,7 @@ func randomWireACL(r *rand.Rand, principal string) aclCreation {
 			c.ResourcePatternType = kmsg.ACLResourcePatternTypePrefixed
 		}
 	}
-	c.Operation = kmsg.ACLOperation(2 + r.IntN(11))
+	c.Operation = kmsg.ACLOperation(2 + r.IntN(11)) // from ALL to IDEMPOTENT_WRITE
 	if r.IntN(5) == 0 {
 		c.PermissionType = kmsg.ACLPermissionTypeDeny
 	}
@@ -126,7 +132,9 @@ func queryAuthorizedOperations(t *testing.T, c *conn, index int) map[string]any 
 	t.Helper()
 	observed := map[string]any{}
 	metadata := kmsg.NewPtrMetadataRequest()
-	metadata.Version, metadata.IncludeTopicAuthorizedOperations, metadata.IncludeClusterAuthorizedOperations = int16(8+index%6), true, true
+	metadata.Version = int16(8 + index%6)
+	metadata.IncludeTopicAuthorizedOperations = true
+	metadata.IncludeClusterAuthorizedOperations = true
 	describe := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	describe.ResponsePartitionLimit = 1000
 	for _, name := range append([]string{"nosuch"}, wireTopics...) {
@@ -137,7 +145,9 @@ func queryAuthorizedOperations(t *testing.T, c *conn, index int) map[string]any 
 	observed["metadata"] = sortAllLists(c.broker.view(c.mustExchange(t, metadata)))
 	observed["partitions"] = sortAllLists(c.broker.view(c.mustExchange(t, describe)))
 	groups := kmsg.NewPtrDescribeGroupsRequest()
-	groups.Version, groups.Groups, groups.IncludeAuthorizedOperations = int16(3+index%3), wireGroups, true
+	groups.Version = int16(3 + index%3)
+	groups.Groups = wireGroups
+	groups.IncludeAuthorizedOperations = true
 	observed["groups"] = sortAllLists(c.broker.view(c.mustExchange(t, groups)))
 	cluster := kmsg.NewPtrDescribeClusterRequest()
 	cluster.Version, cluster.IncludeClusterAuthorizedOperations = int16(index%3), true
@@ -155,11 +165,13 @@ func TestIdempotentProducersAreAuthorizedLikeKafka(t *testing.T) {
 		principal := fmt.Sprintf("User:u%d", i)
 		for range 1 + r.IntN(5) {
 			acl := randomWireACL(r, principal)
-			acl.ResourceType, acl.Operation = kmsg.ACLResourceTypeTopic, []kmsg.ACLOperation{2, 3, 4, 4, 4}[r.IntN(5)]
+			acl.ResourceType = kmsg.ACLResourceTypeTopic
+			acl.Operation = []kmsg.ACLOperation{2, 3, 4, 4, 4}[r.IntN(5)] // ALL, READ or, most often, WRITE
 			if acl.ResourceName == "kafka-cluster" {
 				acl.ResourceName = []string{"hardcode", "hard", "w"}[r.IntN(3)]
 			}
-			if acl.PermissionType = kmsg.ACLPermissionTypeAllow; r.IntN(2) == 0 {
+			acl.PermissionType = kmsg.ACLPermissionTypeAllow
+			if r.IntN(2) == 0 {
 				acl.PermissionType = kmsg.ACLPermissionTypeDeny
 			}
 			acls = append(acls, acl)
@@ -190,7 +202,10 @@ func TestIdempotentProducersAreAuthorizedLikeKafka(t *testing.T) {
 func initIdempotentProducer(t *testing.T, c *conn, version int16) *kmsg.InitProducerIDResponse {
 	t.Helper()
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.Version, req.TransactionTimeoutMillis, req.ProducerID, req.ProducerEpoch = version, 60_000, -1, -1
+	req.Version = version
+	req.TransactionTimeoutMillis = 60_000
+	req.ProducerID = -1
+	req.ProducerEpoch = -1
 	return c.mustExchange(t, req).(*kmsg.InitProducerIDResponse)
 }
 

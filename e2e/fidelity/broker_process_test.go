@@ -148,7 +148,8 @@ func (p *brokerProcess) start(properties []string) error {
 	if err := p.cmd.Start(); err != nil {
 		return err
 	}
-	p.pid, p.exited = p.cmd.Process.Pid, make(chan struct{})
+	p.pid = p.cmd.Process.Pid
+	p.exited = make(chan struct{})
 	go func(cmd *exec.Cmd, ended chan struct{}) {
 		_ = cmd.Wait()
 		close(ended)
@@ -208,7 +209,9 @@ func (p *brokerProcess) configure(properties []string) string {
 	set(append(p.kafkaOnlyProperties(),
 		"listeners="+p.properties["listeners"]+",CONTROLLER://127.0.0.1:"+strconv.Itoa(p.port("CONTROLLER")),
 		"listener.security.protocol.map="+strings.Join(append(protocolMap, "CONTROLLER:SASL_PLAINTEXT"), ",")))
-	set(slices.DeleteFunc(slices.Clone(properties), func(line string) bool { return !strings.HasPrefix(line, "kafka:") }))
+	// Apply the "kafka:" lines again, so that they override the controller's settings.
+	kafkaLines := slices.DeleteFunc(slices.Clone(properties), func(line string) bool { return !strings.HasPrefix(line, "kafka:") })
+	set(kafkaLines)
 	return release
 }
 

@@ -386,7 +386,8 @@ func (l *allowlist) staleLines(fullRun bool) []string {
 	out := slices.Clone(l.problems)
 	fullRun = fullRun && !l.incomplete.Load()
 	for _, line := range l.lines {
-		canJudge := fullRun || line.casesSeen > 0 && !strings.Contains(line.casePattern, "*") && !l.incomplete.Load()
+		exactCaseRan := line.casesSeen > 0 && !strings.Contains(line.casePattern, "*")
+		canJudge := fullRun || exactCaseRan && !l.incomplete.Load()
 		if !canJudge || line.timesHit > 0 {
 			continue
 		}

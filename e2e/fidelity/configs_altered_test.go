@@ -129,7 +129,8 @@ func TestAlterConfigsRequestsAreValidatedLikeKafka(t *testing.T) {
 			"legacy broker": legacyAlter(true, brokerResource, "1", setTo("max.connections", "5")), "legacy topic": legacyAlter(true, topicResource, "configs.t", setTo("segment.ms", "x")),
 		} {
 			resp, err := p.requestAs(t, "alice", req)
-			if observed[name] = p.view(resp); err != nil {
+			observed[name] = p.view(resp)
+			if err != nil {
 				observed[name] = err.Error()
 			}
 		}

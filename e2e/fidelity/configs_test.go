@@ -72,7 +72,9 @@ func legacyAlter(validateOnly bool, kind kmsg.ConfigResourceType, name string, c
 // names, it requests all configs.
 func describeConfigsRequest(kind kmsg.ConfigResourceType, resourceName string, configNames ...string) *kmsg.DescribeConfigsRequest {
 	r := kmsg.NewPtrDescribeConfigsRequest()
-	r.Version, r.IncludeDocumentation, r.IncludeSynonyms = 4, true, true
+	r.Version = 4
+	r.IncludeDocumentation = true
+	r.IncludeSynonyms = true
 	resource := kmsg.NewDescribeConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName, resource.ConfigNames = kind, resourceName, configNames
 	r.Resources = append(r.Resources, resource)
@@ -119,7 +121,7 @@ func (p *brokerProcess) dynamicValue(t *testing.T, kind kmsg.ConfigResourceType,
 		metricsResource: {kmsg.ConfigSourceClientMetricsConfig}, groupResource: {kmsg.ConfigSourceGroupConfig},
 	}[kind]
 	if resource == "" {
-		sources = sources[1:]
+		sources = sources[1:] // the cluster-wide resource has only the dynamic default
 	}
 	for _, r := range described.Resources {
 		for _, c := range r.Configs {
@@ -232,7 +234,8 @@ func (p *brokerProcess) normalizeMessage(s string) string {
 		s = strings.ReplaceAll(s, ":"+strconv.Itoa(port), ":("+name+")")
 	}
 	s = strings.ReplaceAll(s, p.dir, "(folder)")
-	return strings.ReplaceAll(strings.ReplaceAll(s, ", CONTROLLER://127.0.0.1:(CONTROLLER)", ""), ",CONTROLLER://127.0.0.1:(CONTROLLER)", "")
+	s = strings.ReplaceAll(s, ", CONTROLLER://127.0.0.1:(CONTROLLER)", "")
+	return strings.ReplaceAll(s, ",CONTROLLER://127.0.0.1:(CONTROLLER)", "")
 }
 
 // uncomparableConfigs returns the configs that the cases leave out: the settings of Kafka's controller, which brokerlab

@@ -39,7 +39,8 @@ func quotaEntry(values map[string]float64, parts ...quotaEntityPart) kmsg.AlterC
 	}
 	for _, key := range sortedKeys(values) {
 		op := kmsg.NewAlterClientQuotasRequestEntryOp()
-		if op.Key, op.Value = key, values[key]; op.Key != "" && math.IsInf(op.Value, -1) {
+		op.Key, op.Value = key, values[key]
+		if op.Key != "" && math.IsInf(op.Value, -1) {
 			op.Value, op.Remove = 0, true
 		}
 		e.Ops = append(e.Ops, op)

@@ -181,13 +181,15 @@ func (c *conn) sendBytes(b []byte) string {
 
 // sendFrame writes body with its size prefix. It returns "" on success, and otherwise a description of the failure.
 func (c *conn) sendFrame(body []byte) string {
-	return c.sendBytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
+	sizePrefix := binary.BigEndian.AppendUint32(nil, uint32(len(body)))
+	return c.sendBytes(append(sizePrefix, body...))
 }
 
 // send writes req with its header. It returns "" on success, and otherwise a description of the failure.
 func (c *conn) send(req kmsg.Request) string {
 	c.correlationID++
-	return c.sendBytes(kmsg.NewRequestFormatter(kmsg.FormatterClientID("fidelity")).AppendRequest(nil, req, c.correlationID))
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("fidelity"))
+	return c.sendBytes(formatter.AppendRequest(nil, req, c.correlationID))
 }
 
 // readFrame reads one frame and returns it without the size prefix. The second result is "" on success, and otherwise
@@ -199,7 +201,8 @@ func (c *conn) readFrame(timeout time.Duration) ([]byte, string) {
 		return nil, describeIOError(err)
 	}
 	n := binary.BigEndian.Uint32(size[:])
-	if n > 1<<28 {
+	const maxFrameBytes = 256 << 20
+	if n > maxFrameBytes {
 		return nil, fmt.Sprintf("a frame of %d bytes", n)
 	}
 	b := make([]byte, n)
@@ -226,8 +229,9 @@ func (c *conn) receive(req kmsg.Request, timeout time.Duration) (kmsg.Response, 
 	resp := req.ResponseKind()
 	resp.SetVersion(req.GetVersion())
 	b = b[4:]
-	if resp.IsFlexible() && req.Key() != 18 {
-		for len(b) > 0 && b[0] != 0 {
+	// A flexible response has a tag count after the correlation ID, except for ApiVersions.
+	if resp.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16() {
+		if len(b) > 0 && b[0] != 0 {
 			return nil, "tags in a response's header"
 		}
 		b = b[min(1, len(b)):]
@@ -362,7 +366,10 @@ func (p *brokerProcess) createSCRAMUsers(t *testing.T, users ...string) {
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	for i, user := range users {
 		upsertion := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
-		upsertion.Name, upsertion.Iterations, upsertion.Salt = user, 4096, []byte("salt of "+user)
+		upsertion.Name = user
+		upsertion.Iterations = 4096
+		upsertion.Salt = []byte("salt of " + user)
+		// Mechanism 1 is SCRAM-SHA-256, and 2 is SCRAM-SHA-512.
 		for upsertion.Mechanism = 1; upsertion.Mechanism <= 2; upsertion.Mechanism++ {
 			var err error
 			if upsertion.Mechanism == 1 {
@@ -403,7 +410,8 @@ func (p *brokerProcess) createTopics(t *testing.T, partitions int32, names ...st
 		create.Topics = append(create.Topics, topic)
 	}
 	for _, topic := range p.requestAsRoot(t, create).(*kmsg.CreateTopicsResponse).Topics {
-		if topic.ErrorCode != 0 && topic.ErrorCode != 36 {
+		const topicAlreadyExists = 36
+		if topic.ErrorCode != 0 && topic.ErrorCode != topicAlreadyExists {
 			t.Fatalf("%s: create topic %s: error %d %s", p.name, topic.Topic, topic.ErrorCode, stringOrNull(topic.ErrorMessage))
 		}
 	}

@@ -30,7 +30,10 @@ func featureUpdate(name string, level int16, upgradeType int8) kmsg.UpdateFeatur
 // validate-only.
 func updateFeaturesRequest(version int16, validateOnly bool, updates ...kmsg.UpdateFeaturesRequestFeatureUpdate) *kmsg.UpdateFeaturesRequest {
 	r := kmsg.NewPtrUpdateFeaturesRequest()
-	r.Version, r.ValidateOnly, r.TimeoutMillis, r.FeatureUpdates = version, validateOnly, 60_000, updates
+	r.Version = version
+	r.ValidateOnly = validateOnly
+	r.TimeoutMillis = 60_000
+	r.FeatureUpdates = updates
 	return r
 }
 
@@ -76,7 +79,8 @@ func indexByName(list any) any {
 				break
 			}
 		}
-		for ; table[key] != nil; key += " again" {
+		for table[key] != nil {
+			key += " again"
 		}
 		table[key] = element
 	}
@@ -173,9 +177,7 @@ func TestAnUpgradeFrom43EnablesCIDRRangesLikeKafka(t *testing.T) {
 		return r
 	}
 	describe := func(host string) *kmsg.DescribeACLsRequest {
-		r := kmsg.NewPtrDescribeACLsRequest()
-		r.Version = 3
-		r.ResourceType, r.ResourcePatternType, r.Operation, r.PermissionType = 1, 1, 1, 1
+		r := describeAllACLsRequest()
 		if host != "" {
 			r.Host = &host
 		}
@@ -184,8 +186,8 @@ func TestAnUpgradeFrom43EnablesCIDRRangesLikeKafka(t *testing.T) {
 	deleteByHost := func(host string) *kmsg.DeleteACLsRequest {
 		r := kmsg.NewPtrDeleteACLsRequest()
 		r.Version = 3
-		f := kmsg.NewDeleteACLsRequestFilter()
-		f.ResourceType, f.ResourcePatternType, f.Operation, f.PermissionType, f.Host = 1, 1, 1, 1, &host
+		f := matchAllFilter()
+		f.Host = &host
 		r.Filters = append(r.Filters, f)
 		return r
 	}

@@ -22,7 +22,7 @@ func requestHeader(key, version int16, correlationID int32, clientID *string, fl
 	b = binary.BigEndian.AppendUint16(b, uint16(version))
 	b = binary.BigEndian.AppendUint32(b, uint32(correlationID))
 	if clientID == nil {
-		b = append(b, 0xff, 0xff)
+		b = append(b, 0xff, 0xff) // the length -1 marks a null string
 	} else {
 		b = binary.BigEndian.AppendUint16(b, uint16(len(*clientID)))
 		b = append(b, *clientID...)

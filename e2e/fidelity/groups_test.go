@@ -24,7 +24,10 @@ func (p *brokerProcess) awaitGroups(t *testing.T) {
 func joinGroupRequest(group, userData string) *kmsg.JoinGroupRequest {
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}, UserData: []byte(userData)}
 	req := kmsg.NewPtrJoinGroupRequest()
-	req.Version, req.Group, req.InstanceID, req.ProtocolType = 9, group, new("a"), "consumer"
+	req.Version = 9
+	req.Group = group
+	req.InstanceID = new("a")
+	req.ProtocolType = "consumer"
 	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 600_000, 60_000
 	for _, name := range []string{"range", "sticky"} {
 		req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: subscription.AppendTo(nil)})
@@ -38,7 +41,11 @@ func (p *brokerProcess) joinAndSync(t *testing.T, req *kmsg.JoinGroupRequest) ma
 	t.Helper()
 	joined := p.requestAsRoot(t, req).(*kmsg.JoinGroupResponse)
 	sync := kmsg.NewPtrSyncGroupRequest()
-	sync.Version, sync.Group, sync.Generation, sync.MemberID, sync.InstanceID = 4, req.Group, joined.Generation, joined.MemberID, req.InstanceID
+	sync.Version = 4
+	sync.Group = req.Group
+	sync.Generation = joined.Generation
+	sync.MemberID = joined.MemberID
+	sync.InstanceID = req.InstanceID
 	if !joined.SkipAssignment {
 		sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: req.Protocols[0].Metadata}}
 	}

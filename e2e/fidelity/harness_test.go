@@ -192,14 +192,17 @@ func (b *brokerPair) timeouts() [2]int64 {
 // result of [brokerPair.timeouts]. The counts are compared because a case may provoke a timeout at both brokers.
 func (b *brokerPair) kafkaTimedOut(before [2]int64) bool {
 	now := b.timeouts()
-	return now[1]-before[1] > now[0]-before[0]
+	brokerlabTimeouts := now[0] - before[0]
+	kafkaTimeouts := now[1] - before[1]
+	return kafkaTimeouts > brokerlabTimeouts
 }
 
 // prepare runs a step between cases, such as set-up or clean-up, on each broker. If the step ends t because Kafka timed
 // out, prepare reports that as the cause.
 func (b *brokerPair) prepare(t *testing.T, step func(*brokerProcess)) {
 	t.Helper()
-	before, finished := b.timeouts(), false
+	before := b.timeouts()
+	finished := false
 	defer func() {
 		if !finished && b.kafkaTimedOut(before) {
 			b.stalled.Store(true)
@@ -229,7 +232,8 @@ func TestMain(m *testing.M) {
 	}
 	_ = os.RemoveAll(binaryDir)
 	_ = os.RemoveAll(classesDir)
-	fullRun := code == 0 && kit.RunsLong() && flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == ""
+	unfiltered := flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == ""
+	fullRun := code == 0 && kit.RunsLong() && unfiltered
 	if stale := knownDifferences.staleLines(fullRun); len(stale) > 0 {
 		for _, line := range stale {
 			fmt.Fprintln(os.Stderr, line)

@@ -88,7 +88,8 @@ func (c *limitClient) sendRequest() {
 		return
 	}
 	pending := make(chan string, 1)
-	c.pending, c.handshakeStarted = pending, true
+	c.pending = pending
+	c.handshakeStarted = true
 	wire := &conn{Conn: c.stream}
 	go func() {
 		req := kmsg.NewPtrApiVersionsRequest()

@@ -105,19 +105,21 @@ const rateMemory = 12 * time.Second
 // limitFixture.late), but not because of a difference. It also fails t if Kafka did not behave as the case expects.
 func (c limitCase) compare(t *testing.T, b *brokerPair, controls map[*brokerProcess]*controlConn) {
 	t.Helper()
-	name, compared := "limits/"+c.name, false
+	name := "limits/" + c.name
+	compared := false
 	defer func() {
 		if !compared {
 			knownDifferences.incomplete.Store(true)
 		}
 	}()
 	var brokerlab, kafka *limitFixture
-	if !retryUntilOnTime(t, func(n int) lateness {
+	attempt := func(n int) lateness {
 		if n > 0 {
-			brokerlab.sleep(rateMemory)
+			brokerlab.sleep(rateMemory) // let the brokers forget the previous attempt's connection rates
 		}
 		before := b.timeouts()
-		brokerlabDone, kafkaDone := c.start(t, b.brokerlab, controls[b.brokerlab]), c.start(t, b.kafka, controls[b.kafka])
+		brokerlabDone := c.start(t, b.brokerlab, controls[b.brokerlab])
+		kafkaDone := c.start(t, b.kafka, controls[b.kafka])
 		brokerlab, kafka = <-brokerlabDone, <-kafkaDone
 		if b.kafkaTimedOut(before) {
 			t.Fatalf("%s: %s", name, referenceTimedOut)
@@ -126,7 +128,8 @@ func (c limitCase) compare(t *testing.T, b *brokerPair, controls map[*brokerProc
 			t.Fatalf("%s: the case did not run to its end", name)
 		}
 		return lateness{brokerlab.late, kafka.late}
-	}) {
+	}
+	if !retryUntilOnTime(t, attempt) {
 		return
 	}
 	for _, mismatch := range kafka.mismatches {
@@ -272,7 +275,7 @@ func (f *limitFixture) checkDuration(step string, start time.Time, limit time.Du
 // independently, so the order of connections to different listeners is otherwise undefined.
 func (f *limitFixture) awaitAccepted() {
 	f.t.Helper()
-	want := 1 + f.control.leaked
+	want := 1 + f.control.leaked // the 1 is the control connection
 	for _, client := range f.clients {
 		if client.endState == "" {
 			want++
@@ -317,7 +320,8 @@ func (f *limitFixture) expectEvicted(n int, want string, clients ...*limitClient
 	for _, client := range closed {
 		closeKinds[client.endState] = true
 	}
-	f.record(fmt.Sprintf("gone of %d", len(clients)), strings.Join(append([]string{joinNames(closed)}, sortedKeys(closeKinds)...), ", "), want)
+	parts := append([]string{joinNames(closed)}, sortedKeys(closeKinds)...)
+	f.record(fmt.Sprintf("gone of %d", len(clients)), strings.Join(parts, ", "), want)
 }
 
 // awaitClosed waits until n of the clients are closed or eventTimeout expires. It then waits for quietPeriod, in case
@@ -399,7 +403,8 @@ func (f *limitFixture) alterConfigs(level string, changes ...string) string {
 	for _, change := range changes {
 		key, value, hasValue := strings.Cut(change, "=")
 		config := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		if config.Name = key; hasValue {
+		config.Name = key
+		if hasValue {
 			config.Value = &value
 		} else {
 			config.Op = kmsg.IncrementalAlterConfigOpDelete
@@ -436,12 +441,16 @@ func (f *limitFixture) alterIPRate(address string, perSecond float64) string {
 	f.t.Helper()
 	req := kmsg.NewPtrAlterClientQuotasRequest()
 	req.Version = 1
-	entry, entity, op := kmsg.NewAlterClientQuotasRequestEntry(), kmsg.NewAlterClientQuotasRequestEntryEntity(), kmsg.NewAlterClientQuotasRequestEntryOp()
+	entry := kmsg.NewAlterClientQuotasRequestEntry()
+	entity := kmsg.NewAlterClientQuotasRequestEntryEntity()
+	op := kmsg.NewAlterClientQuotasRequestEntryOp()
 	entity.Type = "ip"
 	if address != "" {
 		entity.Name = &address
 	}
-	op.Key, op.Value, op.Remove = "connection_creation_rate", perSecond, perSecond == 0
+	op.Key = "connection_creation_rate"
+	op.Value = perSecond
+	op.Remove = perSecond == 0
 	f.rates[address] = perSecond != 0
 	entry.Entity, entry.Ops = append(entry.Entity, entity), append(entry.Ops, op)
 	req.Entries = append(req.Entries, entry)
@@ -463,7 +472,7 @@ func (f *limitFixture) nextMarker() string {
 // the broker's markerConfig.
 func (f *limitFixture) awaitMarker(value string) {
 	f.t.Helper()
-	delete(f.altered, "1 "+markerConfig)
+	delete(f.altered, "1 "+markerConfig) // 1 is the broker ID
 	if !f.waitFor(func() bool { return f.configValue(markerConfig) == value }) {
 		f.t.Fatalf("%s does not describe what was altered", f.broker.name)
 	}
@@ -516,7 +525,8 @@ func (f *limitFixture) cleanUp(brokerStopped bool) {
 	}
 	namesByLevel := map[string][]string{}
 	for _, key := range slices.Sorted(maps.Keys(f.altered)) {
-		if level, name, _ := strings.Cut(key, " "); f.altered[key] {
+		if f.altered[key] {
+			level, name, _ := strings.Cut(key, " ")
 			namesByLevel[level] = append(namesByLevel[level], name)
 		}
 	}
@@ -560,7 +570,9 @@ func (f *limitFixture) countSockets() int {
 				continue
 			}
 			const established, closeWait = "01", "08"
-			if _, port, _ := strings.Cut(fields[1], ":"); isClientPort[port] && (fields[3] == established || fields[3] == closeWait) {
+			_, localPort, _ := strings.Cut(fields[1], ":")
+			state := fields[3]
+			if isClientPort[localPort] && (state == established || state == closeWait) {
 				n++
 			}
 		}

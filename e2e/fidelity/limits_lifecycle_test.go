@@ -270,10 +270,13 @@ func runIdleCase(f *limitFixture) {
 	ctx, stop := context.WithCancel(f.ctx)
 	var polling sync.WaitGroup
 	polling.Go(func() {
-		for last, got := busy.connectedAt, stateServed; ctx.Err() == nil && got == stateServed; f.sleep(100 * time.Millisecond) {
+		last := busy.connectedAt
+		got := stateServed
+		for ctx.Err() == nil && got == stateServed {
 			got = busy.awaitResponse(eventTimeout)
 			f.checkDuration("the next response to the busy client", last, idleAfter/2)
 			last = time.Now()
+			f.sleep(100 * time.Millisecond)
 		}
 	})
 	for _, client := range idle {
@@ -321,7 +324,8 @@ func (*limitFixture) pipeline(client *limitClient, closeWrite bool, requests ...
 		case len(b) < 4:
 			return "a frame of " + strconv.Itoa(len(b))
 		}
-		respondedIDs = append(respondedIDs, strconv.Itoa(int(b[3])|int(b[2])<<8))
+		correlationID := binary.BigEndian.Uint16(b[2:]) // the IDs are small, so the two low bytes are enough
+		respondedIDs = append(respondedIDs, strconv.Itoa(int(correlationID)))
 	}
 }
 
@@ -362,9 +366,14 @@ func (*limitFixture) metadataRequest() kmsg.Request {
 // more than lifecycleTopic ever holds.
 func (*limitFixture) fetchRequest(maxWait time.Duration) kmsg.Request {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 11, int32(maxWait.Milliseconds()), 1<<20, 1<<20
+	req.Version = 11
+	req.MaxWaitMillis = int32(maxWait.Milliseconds())
+	req.MinBytes = 1 << 20
+	req.MaxBytes = 1 << 20
 	topic, partition := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
-	topic.Topic, partition.PartitionMaxBytes, partition.CurrentLeaderEpoch = lifecycleTopic, 1<<20, -1
+	topic.Topic = lifecycleTopic
+	partition.PartitionMaxBytes = 1 << 20
+	partition.CurrentLeaderEpoch = -1
 	topic.Partitions = append(topic.Partitions, partition)
 	req.Topics = append(req.Topics, topic)
 	return req
@@ -380,10 +389,12 @@ func (*limitFixture) produceRequest(topicName string, acks int16, corrupt bool) 
 	}
 	b := encodeBatch(batch)
 	if corrupt {
-		b[17] ^= 0xff
+		b[17] ^= 0xff // the first byte of the CRC
 	}
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = 8, acks, 30_000
+	req.Version = 8
+	req.Acks = acks
+	req.TimeoutMillis = 30_000
 	topic, partition := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
 	topic.Topic, partition.Records = topicName, b
 	topic.Partitions = append(topic.Partitions, partition)
@@ -393,8 +404,11 @@ func (*limitFixture) produceRequest(topicName string, acks int16, corrupt bool) 
 
 // encodeBatch encodes a batch and fills in its length and CRC.
 func encodeBatch(batch kmsg.RecordBatch) []byte {
+	// These are the offsets of two 4-byte fields. Each field covers the bytes that follow it.
+	const lengthAt, crcAt = 8, 17
 	b := batch.AppendTo(nil)
-	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
-	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
+	binary.BigEndian.PutUint32(b[lengthAt:], uint32(len(b)-lengthAt-4))
+	crc := crc32.Checksum(b[crcAt+4:], crc32.MakeTable(crc32.Castagnoli))
+	binary.BigEndian.PutUint32(b[crcAt:], crc)
 	return b
 }

@@ -144,7 +144,8 @@ func (c *controlConn) readKafkaMetrics(pid int) (metricValues, error) {
 		}
 		for bean, attributes := range beans {
 			domain, rest, _ := strings.Cut(bean, ":")
-			labels, name := map[string]string{}, strings.ReplaceAll(domain, ".", "_")
+			name := strings.ReplaceAll(domain, ".", "_")
+			labels := map[string]string{}
 			for pair := range strings.SplitSeq(rest, ",") {
 				key, value, _ := strings.Cut(pair, "=")
 				labels[strings.ToLower(key)] = value
@@ -221,11 +222,14 @@ func (f *limitFixture) expectDeltas(title string, baseline metricValues, deltas 
 		}
 	}
 	var now metricValues
-	for deadline := time.Now().Add(eventTimeout / 4); ; f.sleep(20 * time.Millisecond) {
+	isUnmet := func(m metricDelta) bool { return !slices.Contains(strings.Split(m.want, "|"), describeChange(now, m)) }
+	deadline := time.Now().Add(eventTimeout / 4)
+	for {
 		now = f.readMetrics()
-		if time.Now().After(deadline) || !slices.ContainsFunc(deltas, func(m metricDelta) bool { return !slices.Contains(strings.Split(m.want, "|"), describeChange(now, m)) }) {
+		if time.Now().After(deadline) || !slices.ContainsFunc(deltas, isUnmet) {
 			break
 		}
+		f.sleep(20 * time.Millisecond)
 	}
 	for _, m := range deltas {
 		f.record(title+": "+m.series, describeChange(now, m), strings.Split(m.want, "|")...)

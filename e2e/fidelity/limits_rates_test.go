@@ -127,7 +127,10 @@ func rateCases() []limitCase {
 			if got == stateEOF || got == stateReset {
 				got = stateClosed
 			}
-			f.record("held, after two windows", map[bool]string{true: "open", false: got}[got == ""])
+			if got == "" {
+				got = "open"
+			}
+			f.record("held, after two windows", got)
 			admitted[1].close()
 			f.expectServed(w)
 			f.expectClosed(stateClosed, held)

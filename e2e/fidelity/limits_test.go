@@ -20,10 +20,11 @@ func limitProperties(extraProperties ...string) []string {
 			host = "127.0.0.1"
 		}
 		protocol := name
-		if !strings.HasPrefix(name, "S") {
+		if !strings.HasPrefix(name, "S") { // only the SSL and SASL listeners are named after their protocols
 			protocol = "PLAINTEXT"
 		}
-		listeners, protocols = append(listeners, name+"://"+host+":0"), append(protocols, name+":"+protocol)
+		listeners = append(listeners, name+"://"+host+":0")
+		protocols = append(protocols, name+":"+protocol)
 	}
 	return append([]string{
 		"listeners=" + strings.Join(listeners, ","), "listener.security.protocol.map=" + strings.Join(protocols, ","),

@@ -128,7 +128,8 @@ func checkBulkTraffic(t *testing.T, proxy *brokerProcess, topic string, opts ...
 	}
 	var written int64
 	tick := time.Tick(saslSessionLifetime / 10)
-	for range 15 {
+	const bursts = 15 // ten bursts take one session lifetime
+	for range bursts {
 		<-tick
 		records := make([]*kgo.Record, recordsPerBurst)
 		for i := range records {

@@ -111,16 +111,19 @@ func (p *brokerProcess) removeQuotas(t *testing.T, entries ...kmsg.AlterClientQu
 	}
 	p.setQuotas(t, removals...)
 	pollUntil(t, "the quotas to be removed", func() bool {
-		return len(p.requestAsRoot(t, describeQuotasRequest(false, quotaFilterPart{"user", 0, new("broker")})).(*kmsg.DescribeClientQuotasResponse).Entries) == 0
+		markers := describeQuotasRequest(false, quotaFilterPart{kind: "user", name: new("broker")})
+		resp := p.requestAsRoot(t, markers).(*kmsg.DescribeClientQuotasResponse)
+		return len(resp.Entries) == 0
 	})
 }
 
 // produceRequestOfSize returns a Produce of one record with a value of size bytes.
 func produceRequestOfSize(topic string, size int) *kmsg.ProduceRequest {
 	record := kmsg.Record{Value: make([]byte, size)}
-	record.Length = int32(len(record.AppendTo(nil)) - 1)
+	record.Length = int32(len(record.AppendTo(nil)) - 1) // without the one-byte length field itself
 	now := time.Now().UnixMilli()
-	req := produceRequest(topic, 0, nil, -1, -1)
+	const partition, noProducerID, noEpoch = 0, -1, -1
+	req := produceRequest(topic, partition, nil, noProducerID, noEpoch)
 	req.Topics[0].Partitions[0].Records = encodeBatch(kmsg.RecordBatch{
 		PartitionLeaderEpoch: -1, Magic: 2, FirstTimestamp: now, MaxTimestamp: now, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
 		NumRecords: 1, Records: record.AppendTo(nil),
@@ -142,7 +145,10 @@ func (p *brokerProcess) produceBatches(t *testing.T, topic string, sizes ...int)
 // fetchRequest returns a Fetch request for up to 1 MiB of partition 0 of the topic, starting at offset.
 func (p *brokerProcess) fetchRequest(topic string, version int16, offset int64) *kmsg.FetchRequest {
 	req, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	req.Version, req.MaxBytes, partition.FetchOffset, partition.PartitionMaxBytes = version, 1<<20, offset, 1<<20
+	req.Version = version
+	req.MaxBytes = 1 << 20
+	partition.FetchOffset = offset
+	partition.PartitionMaxBytes = 1 << 20
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: p.topicID(topic), Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 	return req
 }
@@ -250,7 +256,9 @@ func TestConsumersAreThrottledLikeKafka(t *testing.T) {
 		follower.ReplicaID = 2
 		observed["follower"] = p.measureThrottle(t, "root", "follower", follower)
 
-		c, req, began := p.dialTenant(t, "root", "capped"), p.fetchRequest(many, 12, 0), time.Now()
+		c := p.dialTenant(t, "root", "capped")
+		req := p.fetchRequest(many, 12, 0)
+		began := time.Now()
 		req.MinBytes, req.MaxWaitMillis = 1<<20, 20_000
 		var records []byte
 		pollUntil(t, "records", func() bool {
@@ -260,7 +268,9 @@ func TestConsumersAreThrottledLikeKafka(t *testing.T) {
 			}
 			return len(records) > 0
 		})
-		observed["whole batches in one window"] = len(records) / int(12+binary.BigEndian.Uint32(records[8:]))
+		// A batch begins with an 8-byte offset and a 4-byte length, which the length does not include.
+		batchBytes := int(12 + binary.BigEndian.Uint32(records[8:]))
+		observed["whole batches in one window"] = len(records) / batchBytes
 		observed["MinBytes is capped"] = time.Since(began) < 20*time.Second
 		return observed
 	})

@@ -65,7 +65,8 @@ func (c *conn) play(messages []saslMessage) any {
 				break
 			}
 			b, failure := c.readFrame(responseTimeout)
-			if result = "token " + withoutNonce(string(b)); failure != "" {
+			result = "token " + withoutNonce(string(b))
+			if failure != "" {
 				result = failure
 			}
 		}
@@ -206,7 +207,11 @@ func withVersion[R kmsg.Request](req R, version int16) R {
 
 func describeAllACLsRequest() *kmsg.DescribeACLsRequest {
 	r := kmsg.NewPtrDescribeACLsRequest()
-	r.Version, r.ResourceType, r.ResourcePatternType, r.Operation, r.PermissionType = 3, 1, 1, 1, 1
+	r.Version = 3
+	r.ResourceType = kmsg.ACLResourceTypeAny
+	r.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+	r.Operation = kmsg.ACLOperationAny
+	r.PermissionType = kmsg.ACLPermissionTypeAny
 	return r
 }
 
@@ -262,11 +267,13 @@ func compareRenewal(t *testing.T, b *brokerPair, s saslScript) {
 	}
 	var brokerlab, kafka any
 	play := func(p *brokerProcess, observed *any) string {
-		c, begun := p.dial(t, "SASL_PLAINTEXT", dialOptions{noSASL: true}), time.Now()
+		c := p.dial(t, "SASL_PLAINTEXT", dialOptions{noSASL: true})
+		begun := time.Now()
 		*observed = c.play(s.messages)
 		return overdue("the script", begun, limit)
 	}
-	if retryUntilOnTime(t, func(int) lateness { return lateness{play(b.brokerlab, &brokerlab), play(b.kafka, &kafka)} }) {
+	attempt := func(int) lateness { return lateness{play(b.brokerlab, &brokerlab), play(b.kafka, &kafka)} }
+	if retryUntilOnTime(t, attempt) {
 		knownDifferences.check(t, "sasl/renewal/"+s.name, brokerlab, kafka)
 	}
 }

@@ -1,8 +1,6 @@
 package fidelity
 
 import (
-	"encoding/binary"
-	"hash/crc32"
 	"testing"
 	"time"
 
@@ -15,7 +13,7 @@ import (
 // non-idempotent. transactionalID is nil outside a transaction.
 func produceRequest(topic string, partition int32, transactionalID *string, producerID int64, epoch int16) *kmsg.ProduceRequest {
 	record := kmsg.Record{Key: []byte("k"), Value: []byte("v")}
-	record.Length = int32(len(record.AppendTo(nil)) - 1)
+	record.Length = int32(len(record.AppendTo(nil)) - 1) // without the one-byte length field itself
 	now := time.Now().UnixMilli()
 	batch := kmsg.RecordBatch{
 		PartitionLeaderEpoch: -1, Magic: 2, FirstTimestamp: now, MaxTimestamp: now, ProducerID: producerID, ProducerEpoch: epoch,
@@ -25,14 +23,14 @@ func produceRequest(topic string, partition int32, transactionalID *string, prod
 		batch.FirstSequence = -1
 	}
 	if transactionalID != nil {
-		batch.Attributes = 0x10
+		batch.Attributes = 0x10 // the transactional flag
 	}
-	const lengthAt, crcAt = 8, 17
-	raw := batch.AppendTo(nil)
-	binary.BigEndian.PutUint32(raw[lengthAt:], uint32(len(raw)-lengthAt-4))
-	binary.BigEndian.PutUint32(raw[crcAt:], crc32.Checksum(raw[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
+	raw := encodeBatch(batch)
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis, req.TransactionID = 12, -1, 60_000, transactionalID
+	req.Version = 12
+	req.Acks = -1
+	req.TimeoutMillis = 60_000
+	req.TransactionID = transactionalID
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: raw}}}}
 	return req
 }

@@ -15,8 +15,11 @@ import (
 func (p *brokerProcess) initProducer(t *testing.T, transactionalID *string) (producer int64, epoch int16) {
 	t.Helper()
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.Version, req.TransactionalID, req.TransactionTimeoutMillis = 4, transactionalID, 600_000
+	req.Version = 4
+	req.TransactionalID = transactionalID
+	req.TransactionTimeoutMillis = 600_000
 	kit.Eventually(t, "the transaction coordinator is ready", func() bool {
+		// Looking up a transaction coordinator (type 1) makes Kafka create its internal topic.
 		p.requestAsRoot(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: 1, CoordinatorKey: "any"})
 		resp := p.requestAsRoot(t, req).(*kmsg.InitProducerIDResponse)
 		producer, epoch = resp.ProducerID, resp.ProducerEpoch
