@@ -42,14 +42,14 @@ func Eventually(tb testing.TB, description string, condition func() bool) {
 func WaitFor(timeout time.Duration, condition func() bool) bool {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(timeout); ; <-tick.C {
-		if condition() {
-			return true
-		}
+	deadline := time.Now().Add(timeout)
+	for !condition() {
 		if time.Now().After(deadline) {
 			return false
 		}
+		<-tick.C
 	}
+	return true
 }
 
 // Log collects the output of running processes for a test to read. The zero value is ready for use, and Log is safe for
