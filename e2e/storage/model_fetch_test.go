@@ -119,6 +119,7 @@ func (w *wireBatch) is(b *batch) bool {
 // markerOutcome returns the transaction outcome that a control batch records.
 func (w *wireBatch) markerOutcome() outcome {
 	var r kmsg.Record
+	// A control record's key is a 16-bit version and a 16-bit type. Type 1 is a commit.
 	if r.ReadFrom(w.Records) == nil && len(r.Key) == 4 && r.Key[3] == 1 {
 		return committed
 	}
