@@ -59,10 +59,11 @@ type jsonLoss struct {
 type jsonAtRisk struct {
 	Address     string `json:"address"`
 	Connections int    `json:"connections"`
-	// the new ALLOW ACLs of those principals name hosts or CIDR ranges, and none of them covers this address
+	// the principals that would lose a permission have new ALLOW ACLs for hosts or CIDR ranges, none of which covers
+	// this address
 	Outside    bool     `json:"outside"`
 	Losers     int      `json:"losers"`     // the number of principals that lose a permission from this address
-	Principals []string `json:"principals"` // the first few of those principals, or all of them with --all
+	Principals []string `json:"principals"` // the first few principals that Losers counts, or all of them with --all
 }
 
 func (r *impactReport) printJSON(out io.Writer) error {

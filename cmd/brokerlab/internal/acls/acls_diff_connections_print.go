@@ -30,8 +30,8 @@ func firstItems[T any](items []T, limit int, showAll bool) ([]T, int) {
 	return items[:limit], len(items) - limit
 }
 
-// joinFirst formats the first few texts, or all of them with --all, and joins them with commas. It appends the number
-// of texts that it left out.
+// joinFirst applies format to the first few texts, or to all texts with --all, and joins the results with commas. If
+// texts were left out, their number follows.
 func (r *impactReport) joinFirst(texts []string, format func(string) string) string {
 	listed, omitted := firstItems(texts, listedItems, r.all)
 	names := make([]string, len(listed))
@@ -74,8 +74,8 @@ func (r *impactReport) printGroup(w wrapped, g *aclimpact.Group) {
 	w.line("", fmt.Sprintf("%s: %s", textfmt.Printable(g.Principal), textfmt.Plural(g.Connections, "connection")))
 	lossGroups, omitted := firstItems(audit.GroupChanges(g.Losses), listedItems, r.all)
 	for _, lossGroup := range lossGroups {
-		c := &lossGroup.Listed[0]
-		if c.Resource.Name == audit.AtLeastOne {
+		change := &lossGroup.Listed[0]
+		if change.Resource.Name == audit.AtLeastOne {
 			printField("loses", "WRITE on its last topic, which an idempotent producer needs")
 			continue
 		}
@@ -83,17 +83,17 @@ func (r *impactReport) printGroup(w wrapped, g *aclimpact.Group) {
 		for i := range lossGroup.Listed {
 			names[i] = changedName(&lossGroup.Listed[i])
 		}
-		printField("loses", fmt.Sprintf("%s on %s %s", operationsText(c.Denied), c.Resource.Type, r.joinFirst(names, strings.Clone)))
-		printField("", "by "+reasonsText(lossGroup.Listed, func(c *audit.ListedChange) acl.Reason { return c.After }))
+		printField("loses", fmt.Sprintf("%s on %s %s", operationsText(change.Denied), change.Resource.Type, r.joinFirst(names, strings.Clone)))
+		printField("", "by "+reasonsText(lossGroup.Listed, func(change *audit.ListedChange) acl.Reason { return change.After }))
 	}
 	if omitted > 0 {
 		printField("loses", textfmt.Plural(omitted, "more set")+" of operations (--all lists them)")
 	}
 	clients, omitted := firstItems(g.Clients, listedItems, r.all)
 	rows := [][]string{{"  ADDRESS", "CONNECTIONS", "SOFTWARE"}}
-	for _, c := range clients {
-		software := strings.TrimSuffix(c.Software+"/"+c.Version, "/")
-		rows = append(rows, []string{"  " + textfmt.Printable(acl.HostText(c.Address)), strconv.Itoa(c.Connections), textfmt.Printable(software)})
+	for _, change := range clients {
+		software := strings.TrimSuffix(change.Software+"/"+change.Version, "/")
+		rows = append(rows, []string{"  " + textfmt.Printable(acl.HostText(change.Address)), strconv.Itoa(change.Connections), textfmt.Printable(software)})
 	}
 	_ = textfmt.PrintTable(w, rows, 2) // the caller's w.Flush returns any write error
 	if omitted > 0 {
@@ -128,8 +128,8 @@ func (r *impactReport) printAtRisk(w wrapped) {
 }
 
 // printAddresses prints a titled table of client addresses, which is shortened unless --all is given. Each row names
-// the first principal that would lose a permission from the address, and counts the others. It prints nothing if there
-// are no addresses.
+// the first principal that would lose a permission from the address, and counts the other such principals. If there are
+// no addresses, nothing is printed.
 func (r *impactReport) printAddresses(w wrapped, title string, addresses []aclimpact.Address) {
 	if len(addresses) == 0 {
 		return

@@ -357,32 +357,34 @@ func decisionOf(c *audit.Change) jsonDecision {
 	}
 }
 
-// printJSON writes the changes to standard output, and the notes to standard error.
+// printJSON writes a JSON array to standard output. Its rows are the changed decisions, then the decisions that change
+// because a client gets a different principal, and then the changed broker settings whose effect was not evaluated. All
+// changed settings and the notes go to standard error as text.
 func (r *diffReport) printJSON(env cli.Env) error {
 	rows := make([]jsonDecision, len(r.changes))
-	for n, g := range r.groups(r.changes) {
-		for _, i := range g.Members {
-			c := &r.changes[i]
-			rows[i] = decisionOf(c)
-			rows[i].Group, rows[i].KafkaVersion, rows[i].NotBefore44 = n+1, r.version, r.differs && r.notBefore44[i]
-			if c.Resource.Name != audit.AtLeastOne {
-				rows[i].Before, rows[i].After = c.Before.String(), c.After.String()
+	for groupIndex, group := range r.groups(r.changes) {
+		for _, i := range group.Members {
+			change := &r.changes[i]
+			rows[i] = decisionOf(change)
+			rows[i].Group, rows[i].KafkaVersion, rows[i].NotBefore44 = groupIndex+1, r.version, r.differs && r.notBefore44[i]
+			if change.Resource.Name != audit.AtLeastOne {
+				rows[i].Before, rows[i].After = change.Before.String(), change.After.String()
 			}
 		}
 	}
-	var more []jsonDecision
-	for _, l := range r.logins {
-		for i := range l.Changes {
-			row := decisionOf(&l.Changes[i])
-			row.Principal, row.Login = cmp.Or(l.Before, l.After), l
-			more = append(more, row)
+	var otherRows []jsonDecision
+	for _, login := range r.logins {
+		for i := range login.Changes {
+			row := decisionOf(&login.Changes[i])
+			row.Principal, row.Login = cmp.Or(login.Before, login.After), login
+			otherRows = append(otherRows, row)
 		}
 	}
 	notes := newWrapped(env.Stderr)
-	for i, s := range r.settings {
-		notes.line("setting  ", textfmt.Printable(s.String()))
-		if !s.Evaluated {
-			more = append(more, jsonDecision{From: []string{}, Allowed: []string{}, Denied: []string{}, Setting: &r.settings[i]})
+	for i, setting := range r.settings {
+		notes.line("setting  ", textfmt.Printable(setting.String()))
+		if !setting.Evaluated {
+			otherRows = append(otherRows, jsonDecision{From: []string{}, Allowed: []string{}, Denied: []string{}, Setting: &r.settings[i]})
 		}
 	}
 	for _, note := range r.notes() {
@@ -393,6 +395,6 @@ func (r *diffReport) printJSON(env cli.Env) error {
 	}
 	r.printRemovals(notes)
 	_ = notes.Flush() // a failed write to standard error cannot be reported
-	all := slices.Concat(rows, more)
+	all := slices.Concat(rows, otherRows)
 	return printJSONRows(env.Stdout, len(all), func(i int) jsonDecision { return all[i] })
 }

@@ -141,8 +141,9 @@ func printExplanation(out io.Writer, v kafkaversion.Version, a *aclexplain.Answe
 	return w.Flush()
 }
 
-// candidateText describes the role of an ACL in a decision: whether it applies, or why it does not. If the ACL's host
-// is a CIDR range that is not in canonical form, the text also gives the canonical form.
+// candidateText describes the role of an ACL in a decision: whether the ACL applies, or why not. reason is the decision
+// that was made. If the ACL's host is a CIDR range that is not in canonical form, the text also gives the canonical
+// form.
 func candidateText(candidate acl.Candidate, reason acl.Reason) string {
 	text := candidate.Mismatch.String()
 	switch {

@@ -75,8 +75,8 @@ Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit, or the page
 	return c
 }
 
-// selection returns the principal and the resource to which the flags restrict the matrix. It prints any notes about
-// how the principal was derived as warnings.
+// selection returns the principal and the resource to which the flags restrict the matrix. Any notes about how the
+// principal was derived are printed as warnings.
 func (o *aclsMatrixOptions) selection(env cli.Env, setup *aclsource.Setup) (audit.Want, error) {
 	var selected audit.Want
 	resourceFlags := 0

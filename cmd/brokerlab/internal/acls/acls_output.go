@@ -17,9 +17,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// withProgress runs work in a goroutine, and shows the progress that it reports on standard error, such as "3 of 10
-// resources" for the unit "resources". It returns when work returns or ctx ends. In the second case work keeps running,
-// possibly until the process exits.
+// withProgress runs work in a goroutine. work calls report with its progress, which is shown on standard error, such as
+// "3 of 10 resources" for the unit "resources". withProgress returns the error of work, or ctx.Err() as soon as ctx
+// ends. In the second case work keeps running, possibly until the process exits.
 func withProgress(ctx context.Context, env cli.Env, unit string, work func(report func(done, total int)) error) error {
 	progress := cli.NewProgress(env.Stderr)
 	defer progress.Stop()

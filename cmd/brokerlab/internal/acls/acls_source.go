@@ -72,7 +72,8 @@ func withExampleFiles(examples string) string {
 	return "  brokerlab lab init --example acls\n" + examples
 }
 
-// addACLFormat adds a flag that selects an ACL file format: --from for the input, or --to for the output.
+// addACLFormat adds a flag that selects an ACL file format, and binds it to format. flag is the flag's name, "from" or
+// "to", and direction is the matching word for the help text, "input" or "output".
 func addACLFormat(c *cobra.Command, format *string, flag, direction string) {
 	formats, defaultHint := aclfile.Formats(), ""
 	if flag != "to" {
