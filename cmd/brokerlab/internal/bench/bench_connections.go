@@ -138,9 +138,9 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 	return c
 }
 
-// connectionSteps returns the connection counts to measure, in increasing order. They are those of --steps, or else the
-// powers of ten from 100 on. If --max is given, larger counts are dropped and it becomes the last step. Without either
-// flag the last step is 10,000.
+// connectionSteps returns the connection counts to measure, in increasing order: the values of --steps, or else the
+// powers of ten from 100 on. If --max is given, larger counts are dropped and --max becomes the last step. Without
+// either flag the last step is 10,000.
 func (o *benchOptions) connectionSteps() ([]int, error) {
 	const defaultMax = 10000
 	maxConnections := o.maxConnections

@@ -183,22 +183,22 @@ func (o *benchTarget) labUser(lab *netlab.Lab) string {
 	return o.user
 }
 
-// useLabSubnets makes the clients connect from the lab's subnets, or from those of --subnet. It uses their IPv6
-// prefixes if v6 is set, and their IPv4 prefixes otherwise. Unless t already has a dialer, it gets one in the first
-// such subnet.
+// useLabSubnets makes the clients connect from all of the lab's subnets, or only from the subnets of --subnet. It uses
+// the IPv6 prefixes if v6 is set, and the IPv4 prefixes otherwise. If t has no dialer yet, t gets a dialer in the first
+// subnet that has such a prefix.
 func (o *benchTarget) useLabSubnets(t *loadTarget, lab *netlab.Lab, status *netlab.Status, v6 bool) error {
-	var names []string
+	var subnetNames []string
 	for i := range status.Subnets {
 		s := &status.Subnets[i]
-		names = append(names, s.Name)
+		subnetNames = append(subnetNames, s.Name)
 		if len(o.subnets) > 0 && !slices.Contains(o.subnets, s.Name) {
 			continue
 		}
-		for _, p := range s.Prefixes {
-			if p.Addr().Is6() != v6 {
+		for _, prefix := range s.Prefixes {
+			if prefix.Addr().Is6() != v6 {
 				continue
 			}
-			t.options.Sources = append(t.options.Sources, fleet.SourceSpec{Namespace: s.Netns, Prefix: p})
+			t.options.Sources = append(t.options.Sources, fleet.SourceSpec{Namespace: s.Netns, Prefix: prefix})
 			if t.dial != nil {
 				continue
 			}
@@ -209,11 +209,11 @@ func (o *benchTarget) useLabSubnets(t *loadTarget, lab *netlab.Lab, status *netl
 			t.dial = connbench.Dial(subnet.Dialer(subnet.In(v6).Addr(1)))
 		}
 	}
-	if len(names) == 0 {
+	if len(subnetNames) == 0 {
 		return cli.Usage(fmt.Sprintf("lab %s has no subnet to connect from: add one to its file", status.Name))
 	}
 	if t.dial == nil {
-		return cli.Usage(fmt.Sprintf("--subnet: choose a subnet of lab %s (%s) with the node's address family", status.Name, strings.Join(names, ", ")))
+		return cli.Usage(fmt.Sprintf("--subnet: choose a subnet of lab %s (%s) with the node's address family", status.Name, strings.Join(subnetNames, ", ")))
 	}
 	return nil
 }

@@ -190,10 +190,12 @@ func (o *benchOptions) printJSON(env cli.Env, runs, all []connbench.Named) error
 	return cli.PrintJSON(env.Stdout, doc)
 }
 
-// printText prints the results as text. comparedRuns holds primaryRuns together with the saved runs to compare them
-// with. A single run that was just measured or checked gets its full table and its findings, and a comparison if there
-// are other runs. Otherwise printText prints the comparison and each run's verdict, and fails if there is nothing to
-// compare and no check was made.
+// printText writes the results to text. primaryRuns are the runs that the command is about, and comparedRuns holds them
+// together with the saved runs to compare with.
+//
+// A single primary run that was just measured or checked gets its full table and its findings, and a comparison if
+// there are other runs. Otherwise printText writes the comparison and each run's verdict. It fails if there is nothing
+// to compare and no --assert or --baseline check was made.
 func (o *benchOptions) printText(text *strings.Builder, primaryRuns, comparedRuns []connbench.Named) error {
 	if len(primaryRuns) == 1 && (o.measuring() || o.checked != nil) {
 		r := primaryRuns[0].Result
@@ -223,9 +225,9 @@ func (o *benchOptions) printText(text *strings.Builder, primaryRuns, comparedRun
 	return nil
 }
 
-// printComparison prints a table that compares the runs, and the settings in which they differ. If the runs' names make
-// the table too wide, it numbers the runs and prints a legend. If the runs have no step in common, it prints a note
-// instead and returns false.
+// printComparison prints a table that compares the runs, and the settings in which the runs differ. If their names make
+// the table too wide, the runs are numbered, and a legend precedes the table. If no two runs have a step (a connection
+// count) in common, printComparison prints a note instead and returns false.
 func printComparison(text *strings.Builder, runs []connbench.Named) bool {
 	comparison := connbench.NewComparison(runs)
 	rows := comparison.Rows()

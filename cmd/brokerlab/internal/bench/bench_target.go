@@ -108,6 +108,7 @@ type loadTarget struct {
 	dial       connbench.Dial
 }
 
+// release closes the admin clients, the network namespaces and the lab's handles.
 func (t *loadTarget) release() {
 	for _, cl := range t.clients {
 		cl.Close()
@@ -135,20 +136,20 @@ func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *loadTarge
 			return cli.Usage(flag + " needs --lab")
 		}
 	}
-	names, config, err := target.LoadClient(env.Stderr, o.Servers, o.Config)
+	servers, config, err := target.LoadClient(env.Stderr, o.Servers, o.Config)
 	if err != nil {
 		return err
 	}
-	if len(o.pids) > 1 && len(o.pids) != len(names) {
-		return cli.Usage(fmt.Sprintf("--pid: %d processes for %s: give one, or one per server", len(o.pids), textfmt.Plural(len(names), "server")))
+	if len(o.pids) > 1 && len(o.pids) != len(servers) {
+		return cli.Usage(fmt.Sprintf("--pid: %d processes for %s: give one, or one per server", len(o.pids), textfmt.Plural(len(servers), "server")))
 	}
-	if err := confirmRemoteTarget(ctx, env, names, loadText(maxConnections, o.produceTopic), confirmed); err != nil {
+	if err := confirmRemoteTarget(ctx, env, servers, loadText(maxConnections, o.produceTopic), confirmed); err != nil {
 		return err
 	}
 	o.eviction.apply(env, t.options)
 	var d net.Dialer
 	t.dial = d.DialContext
-	for i, name := range names {
+	for i, name := range servers {
 		addr, err := connbench.Resolve(ctx, name)
 		if err != nil {
 			return fmt.Errorf("connect to %s: %w", name, err)
@@ -232,19 +233,19 @@ func (o *benchTarget) setSources(t *loadTarget) error {
 	return nil
 }
 
-// addServer adds one broker to the targets, and copies the security settings of config into the benchmark options. It
-// verifies the broker's certificate if TLS is used, and creates the admin client that queries the broker's limits. The
-// advertised parameter is the broker's address in Metadata responses.
+// addServer adds one broker to the targets, and copies the security settings of config into the benchmark options. With
+// TLS it first verifies the broker's certificate. It also creates the admin client that queries the broker's limits.
+// advertised is the broker's address in Metadata responses.
 func (t *loadTarget) addServer(ctx context.Context, config *admin.ClientConfig, server connbench.Target, advertised string) error {
 	security := config.Security
-	benchOptions := t.options
-	benchOptions.Protocol = fleet.Protocol(security.Protocol)
-	benchOptions.Mechanism, benchOptions.Username, benchOptions.Password = security.Mechanism, security.Username, security.Password
+	options := t.options
+	options.Protocol = fleet.Protocol(security.Protocol)
+	options.Mechanism, options.Username, options.Password = security.Mechanism, security.Username, security.Password
 	if security.TLS != nil {
 		prepareCtx, cancel := context.WithTimeout(ctx, config.RequestTimeout)
 		defer cancel()
 		var err error
-		if benchOptions.TLS, server.Pin, err = connbench.Prepare(prepareCtx, t.dial, server.Name, server.Addr, security.TLS); err != nil {
+		if options.TLS, server.Pin, err = connbench.Prepare(prepareCtx, t.dial, server.Name, server.Addr, security.TLS); err != nil {
 			return err
 		}
 	}
@@ -269,9 +270,9 @@ func (t *loadTarget) addServer(ctx context.Context, config *admin.ClientConfig, 
 	}
 	t.clients = append(t.clients, cl)
 	control := &connbench.Cluster{
-		Client: cl, CloseClient: true, Name: advertised, Addr: server.Addr, TLS: benchOptions.Protocol.TLS(), Timeout: config.CallTimeout,
+		Client: cl, CloseClient: true, Name: advertised, Addr: server.Addr, TLS: options.Protocol.TLS(), Timeout: config.CallTimeout,
 	}
 	server.Control = control
-	benchOptions.Targets = append(benchOptions.Targets, server)
+	options.Targets = append(options.Targets, server)
 	return nil
 }

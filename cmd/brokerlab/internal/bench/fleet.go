@@ -59,8 +59,8 @@ func (o *topicOptions) addFlags(c *cobra.Command) {
 // topicNamePattern matches valid Kafka topic names that are short enough to leave room for a suffix.
 var topicNamePattern = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,199}$`)
 
-// crewOptions validates the flags and converts them to the options of package crew, which coordinates the workers. That
-// package calls the report function with status messages. If --name is empty, crewOptions sets it to host/pid.
+// crewOptions validates the flags and converts them to the options of package crew, which coordinates the workers and
+// passes its status messages to report. If --name is empty, crewOptions sets the name to host/pid.
 func (o *topicOptions) crewOptions(env cli.Env, report func(string)) (crew.Options, error) {
 	if !topicNamePattern.MatchString(o.topic) {
 		return crew.Options{}, cli.Usage(fmt.Sprintf("invalid --topic %q: want up to 200 letters, digits, '.', '_' or '-', not starting with '.' or '-'", o.topic))

@@ -42,6 +42,7 @@ type fleetRunOptions struct {
 	format       cli.Format
 }
 
+// newFleetRun returns the command brokerlab fleet run.
 func newFleetRun(env cli.Env) *cobra.Command {
 	var o fleetRunOptions
 	c := &cobra.Command{
@@ -96,42 +97,42 @@ start.`,
 // it fails if the clients could make a broker evict other connections.
 func (o *fleetRunOptions) buildPlan(ctx context.Context, env cli.Env, progress *cli.Progress) (fleet.Plan, error) {
 	plan := fleet.Plan{Rate: o.rate}
-	names, config, err := target.LoadClient(env.Stderr, o.target, o.targetConfig)
+	servers, config, err := target.LoadClient(env.Stderr, o.target, o.targetConfig)
 	if err != nil {
 		return plan, err
 	}
-	if confirmErr := confirmRemoteTarget(ctx, env, names, loadText(o.connections, o.producedTopic()), o.yes); confirmErr != nil {
+	if confirmErr := confirmRemoteTarget(ctx, env, servers, loadText(o.connections, o.producedTopic()), o.yes); confirmErr != nil {
 		return plan, confirmErr
 	}
-	t := &loadTarget{options: &connbench.Options{Steps: []int{o.connections}}, dial: new(net.Dialer).DialContext}
-	defer t.release()
+	brokers := &loadTarget{options: &connbench.Options{Steps: []int{o.connections}}, dial: new(net.Dialer).DialContext}
+	defer brokers.release()
 	security := config.Security
-	for i, name := range names {
+	for i, name := range servers {
 		group := fleet.Group{
 			Name: name, Protocol: fleet.Protocol(security.Protocol), Username: security.Username, Password: security.Password, Mechanism: security.Mechanism,
 			ClientID: o.clientID, Behaviour: fleet.Behaviour(o.behaviour), Every: o.every, Topic: o.records,
-			Count: o.connections / len(names),
+			Count: o.connections / len(servers),
 		}
-		if i < o.connections%len(names) {
+		if i < o.connections%len(servers) {
 			group.Count++
 		}
 		if group.Target, err = connbench.Resolve(ctx, name); err != nil {
 			return plan, fmt.Errorf("connect to %s: %w", name, err)
 		}
-		err = t.addServer(ctx, config, connbench.Target{Name: name, Addr: group.Target}, name)
+		err = brokers.addServer(ctx, config, connbench.Target{Name: name, Addr: group.Target}, name)
 		if err != nil {
 			return plan, err
 		}
-		group.TLS = t.options.TLS
-		group.TLS.Pin = t.options.Targets[i].Pin
+		group.TLS = brokers.options.TLS
+		group.TLS.Pin = brokers.options.Targets[i].Pin
 		plan.Groups = append(plan.Groups, group)
 	}
 	if err = plan.Validate(); err != nil || o.eviction.allow {
 		return plan, err
 	}
 	progress.Set("reading the limits of the target")
-	o.eviction.apply(env, t.options)
-	return plan, o.eviction.explain(connbench.CheckEviction(ctx, t.options))
+	o.eviction.apply(env, brokers.options)
+	return plan, o.eviction.explain(connbench.CheckEviction(ctx, brokers.options))
 }
 
 func (o *fleetRunOptions) run(ctx context.Context, env cli.Env) error {
@@ -217,8 +218,8 @@ type jsonPercentile struct {
 }
 
 // runPlan waits for the workers, distributes the plan among them, keeps the clients connected for the time of --hold,
-// and collects the results. Errors after the distribution are listed in the result's Problems. If it returns both a
-// result and an error, the run was interrupted.
+// and collects the results. Errors after the distribution are listed in the result's Problems. A result together with
+// an error means that the run was interrupted.
 func (o *fleetRunOptions) runPlan(ctx context.Context, options crew.Options, plan fleet.Plan, progress *cli.Progress) (*jsonFleet, error) {
 	waitCtx, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("waited for %v (--wait)", o.wait))
 	defer cancel()
@@ -295,7 +296,7 @@ func (o *fleetRunOptions) holdClients(ctx context.Context, workers *fleet.Worker
 }
 
 // summarize fills in the totals, the results per worker and the latency percentiles. plans, workerNames and stats have
-// one element per assignment.
+// one element per assignment. The JSON output calls an assignment a share.
 func (r *jsonFleet) summarize(plans []fleet.Plan, workerNames []string, stats []fleet.Stats, workers *fleet.Workers) {
 	byName := map[string]*jsonFleetWorker{}
 	lost := workers.Lost()
@@ -342,6 +343,8 @@ func (r *jsonFleet) summarize(plans []fleet.Plan, workerNames []string, stats []
 // synRetransmitMillis is the time in milliseconds after which Linux first retransmits an unanswered SYN.
 const synRetransmitMillis = 1000
 
+// print writes the result of a run as JSON, or as a table of the workers followed by the lost assignments, the
+// latencies and the problems.
 func (o *fleetRunOptions) print(env cli.Env, r *jsonFleet) error {
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, r)
@@ -362,12 +365,12 @@ func (o *fleetRunOptions) print(env cli.Env, r *jsonFleet) error {
 		return err
 	}
 	var text strings.Builder
-	for _, l := range r.LostShares {
-		fmt.Fprintf(&text, "LOST: assignment %d of %d, %s of worker %s: %s\n", l.Share, l.Of, textfmt.Plural(l.Clients, "client"), textfmt.Printable(l.Worker), textfmt.Printable(l.Why))
+	for _, entry := range r.LostShares {
+		fmt.Fprintf(&text, "LOST: assignment %d of %d, %s of worker %s: %s\n", entry.Share, entry.Of, textfmt.Plural(entry.Clients, "client"), textfmt.Printable(entry.Worker), textfmt.Printable(entry.Why))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Latencies)) {
-		l := r.Latencies[name]
-		fmt.Fprintf(&text, "%-15s p50 %8.1f ms   p99 %8.1f ms   max %8.1f ms\n", name, l.P50, l.P99, l.Max)
+		entry := r.Latencies[name]
+		fmt.Fprintf(&text, "%-15s p50 %8.1f ms   p99 %8.1f ms   max %8.1f ms\n", name, entry.P50, entry.P99, entry.Max)
 	}
 	if o.rate == 0 && r.Latencies[string(fleet.ConnectLatency)].Max >= synRetransmitMillis {
 		text.WriteString(textfmt.Fold("Some TCP connects took a second or more, which usually means that the accept queue was full and the SYN was sent again. "+
