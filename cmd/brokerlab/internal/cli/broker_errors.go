@@ -24,14 +24,14 @@ func PrintResponses(env Env, queryErr error, show func() error) error {
 }
 
 // ReportBrokerErrors prints the error of each failed broker in err as a line of standard error, and returns an
-// [ExitError] with status 1 that prints nothing more. If err is nil or holds no errors of individual brokers, it is
-// returned unchanged.
+// [ExitError] with status 1 that prints nothing more. If err is nil or is a failure of the whole query,
+// ReportBrokerErrors just returns err.
 func ReportBrokerErrors(env Env, err error) error {
 	if err == nil || target.IsTotalFailure(err) {
 		return err
 	}
-	for _, b := range admin.BrokerErrors(err) {
-		if _, writeErr := fmt.Fprintf(env.Stderr, "brokerlab: %v\n", b); writeErr != nil {
+	for _, brokerErr := range admin.BrokerErrors(err) {
+		if _, writeErr := fmt.Fprintf(env.Stderr, "brokerlab: %v\n", brokerErr); writeErr != nil {
 			return writeErr
 		}
 	}
@@ -48,8 +48,8 @@ type JSONError struct {
 // JSONErrors returns the errors of individual brokers in err, in the form for --format json. It never returns nil.
 func JSONErrors(err error) []JSONError {
 	brokerErrors := []JSONError{} // encode an empty list as [], not as null
-	for _, b := range admin.BrokerErrors(err) {
-		brokerErrors = append(brokerErrors, JSONError{NodeID: b.NodeID, Address: b.Addr, Error: b.Err.Error()})
+	for _, brokerErr := range admin.BrokerErrors(err) {
+		brokerErrors = append(brokerErrors, JSONError{NodeID: brokerErr.NodeID, Address: brokerErr.Addr, Error: brokerErr.Err.Error()})
 	}
 	return brokerErrors
 }

@@ -38,8 +38,8 @@ func (p *Progress) Set(text string) {
 	p.text = text
 }
 
-// run writes the progress text when it has changed, starting after [progressDelay], until Stop is called. On a terminal
-// it then clears the line.
+// run writes the progress text whenever the text has changed, starting after [progressDelay], until Stop is called. On
+// a terminal, run clears the line before it returns.
 func (p *Progress) run() {
 	timer := time.NewTimer(progressDelay)
 	defer timer.Stop()

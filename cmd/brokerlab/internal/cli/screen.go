@@ -18,14 +18,15 @@ const screenHeight = 30
 
 // Draw replaces the terminal's content with text and a footer, shortened so that nothing scrolls. Empty lines divide
 // text into blocks. Blocks are shortened from their end, so each should have its most important lines first. The first
-// block is the heading. The brokers that did not respond are listed below it.
+// block is the heading, below which Draw lists the brokers that did not respond.
 func (w *Watcher) Draw(text string) error { return w.draw(text, w.failedBrokers) }
 
+// draw implements [Watcher.Draw]. failedBrokers maps node IDs to the errors to list below the heading.
 func (w *Watcher) draw(text string, failedBrokers map[int32]string) error {
 	width, height := textfmt.TableWidth, screenHeight
 	if f, ok := w.Env.Stdout.(*os.File); ok {
-		if x, y, err := term.GetSize(int(f.Fd())); err == nil && x > 0 && y > 0 {
-			width, height = x, y
+		if columns, rows, err := term.GetSize(int(f.Fd())); err == nil && columns > 0 && rows > 0 {
+			width, height = columns, rows
 		}
 	}
 	var blocks [][]string
@@ -57,20 +58,23 @@ func (w *Watcher) draw(text string, failedBrokers map[int32]string) error {
 	return err
 }
 
-// fitBlocks joins blocks into at most height lines. It shortens the blocks from the last to the first, and then drops the end.
-func fitBlocks(blocks [][]string, height int) (lines []string, cut bool) {
-	const minBlockLines = 3 // a header, one row and the note
-	excess := len(blocks) - 1 - height
+// fitBlocks joins blocks, with an empty line between them, into at most height lines, and reports whether it had to
+// shorten the text. It shortens the blocks from the last to the first, and ends each shortened block with a note such
+// as "… 5 more lines". If that is not enough, it drops whole blocks from the end, except for the first two, and finally
+// cuts off the lines that still do not fit.
+func fitBlocks(blocks [][]string, height int) (lines []string, shortened bool) {
+	const minBlockLines = 3 // a header, one row and the note about the omitted lines
+	excessLines := len(blocks) - 1 - height
 	for _, block := range blocks {
-		excess += len(block)
+		excessLines += len(block)
 	}
-	cut = excess > 0
-	keep := make([]int, len(blocks))
+	shortened = excessLines > 0
+	keptLines := make([]int, len(blocks))
 	for i, block := range slices.Backward(blocks) {
-		keep[i] = len(block) - max(min(excess, len(block)-minBlockLines), 0)
-		excess -= len(block) - keep[i]
+		keptLines[i] = len(block) - max(min(excessLines, len(block)-minBlockLines), 0)
+		excessLines -= len(block) - keptLines[i]
 	}
-	if excess > 0 && len(blocks) > 2 { // still too long: drop the last block and try again
+	if excessLines > 0 && len(blocks) > 2 { // still too long: drop the last block and try again
 		lines, _ = fitBlocks(blocks[:len(blocks)-1], height)
 		return lines, true
 	}
@@ -78,10 +82,10 @@ func fitBlocks(blocks [][]string, height int) (lines []string, cut bool) {
 		if i > 0 {
 			lines = append(lines, "")
 		}
-		lines = append(lines, block[:keep[i]]...)
-		if hidden := len(block) - keep[i]; hidden > 0 {
+		lines = append(lines, block[:keptLines[i]]...)
+		if hidden := len(block) - keptLines[i]; hidden > 0 {
 			lines[len(lines)-1] = fmt.Sprintf("… %d more lines", hidden+1)
 		}
 	}
-	return lines[:min(len(lines), height)], cut
+	return lines[:min(len(lines), height)], shortened
 }

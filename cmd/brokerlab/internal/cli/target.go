@@ -35,8 +35,8 @@ func AddServers(f *pflag.FlagSet, o *BootstrapOptions, usage string) {
 	f.Var(serversFlag{o}, "bootstrap-server", usage)
 }
 
-// AddBootstrap adds the flags --bootstrap-server and --command-config to c. The first is required unless --lab replaces
-// it.
+// AddBootstrap adds the flags --bootstrap-server and --command-config to c. --bootstrap-server is required unless --lab
+// is given instead.
 func AddBootstrap(c *cobra.Command, o *BootstrapOptions) {
 	f := c.Flags()
 	AddServers(f, o, "comma-separated `host:port` list of brokers; IPv6 addresses in brackets")
@@ -51,9 +51,10 @@ func AddNodes(c *cobra.Command, o *BootstrapOptions) {
 	c.Flags().StringSliceVar(&o.Nodes, "node", nil, "query only the broker with this `id`, or with --lab this node name; repeatable")
 }
 
-// OfferLab adds --lab to c and to each command below it that has the flag of [AddServers] and no --lab of its own. It
-// also adds --node if the command lacks it, and lets --lab replace --bootstrap-server. It wraps the command's RunE, so
-// that the flags are validated and the lab's brokers are filled into the options before the command runs.
+// OfferLab adds --lab, as an alternative to --bootstrap-server, to c and to all commands below c. It skips commands
+// that have no --bootstrap-server or that define --lab themselves. A command without --node gets that flag too.
+// OfferLab wraps each command's RunE, so that the flags are validated and the lab's brokers are filled into the options
+// before the command runs.
 func OfferLab(c *cobra.Command) {
 	for _, sub := range c.Commands() {
 		OfferLab(sub)
@@ -62,19 +63,19 @@ func OfferLab(c *cobra.Command) {
 	if c.PersistentFlags().Lookup("bootstrap-server") != nil { // the subcommands inherit the flag, so wrap them too
 		flags, commands = c.PersistentFlags(), append(commands, c.Commands()...)
 	}
-	serversOption := flags.Lookup("bootstrap-server")
-	if serversOption == nil || flags.Lookup("lab") != nil {
+	bootstrapFlag := flags.Lookup("bootstrap-server")
+	if bootstrapFlag == nil || flags.Lookup("lab") != nil {
 		return
 	}
-	o := serversOption.Value.(serversFlag).o //nolint:forcetypeassert // a command without its own --lab defines this flag with AddServers
+	o := bootstrapFlag.Value.(serversFlag).o //nolint:forcetypeassert // a command without its own --lab defines this flag with AddServers
 	usage := "use the brokers of this running `lab` (name or file) instead of --bootstrap-server; needs root, and on a full broker can displace a client"
 	if !o.Observes {
 		usage += "; exit status 2 if the lab cannot be used"
 	}
 	flags.StringVar(&o.Lab, "lab", "", usage)
-	serversRequired := serversOption.Annotations[cobra.BashCompOneRequiredFlag] != nil
+	serversRequired := bootstrapFlag.Annotations[cobra.BashCompOneRequiredFlag] != nil
 	o.Whole = flags.Lookup("node") == nil
-	delete(serversOption.Annotations, cobra.BashCompOneRequiredFlag)
+	delete(bootstrapFlag.Annotations, cobra.BashCompOneRequiredFlag)
 	if o.Whole {
 		flags.StringSliceVar(&o.Nodes, "node", nil, "with --lab, a `node` of the cluster to use, if the lab has several")
 	}
@@ -90,7 +91,7 @@ func OfferLab(c *cobra.Command) {
 			}
 			// Mark --bootstrap-server as given if --lab has supplied the servers, because the Kafka-compatible tools
 			// require the flag.
-			serversOption.Changed = serversOption.Changed || o.Servers != ""
+			bootstrapFlag.Changed = bootstrapFlag.Changed || o.Servers != ""
 			return o.explain(originalRun(c, args))
 		}
 	}

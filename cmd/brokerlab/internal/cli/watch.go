@@ -14,13 +14,13 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
-// Watcher runs the loop of a watch command: it takes and prints a sample once per interval.
+// Watcher runs the loop of a watch command, which takes and prints a sample once per interval.
 type Watcher struct {
 	Env           Env
 	Interval      time.Duration
 	Count         int              // the number of samples to take; 0 means until interrupted
 	failedBrokers map[int32]string // the errors of the brokers that failed in the last sample, by node ID
-	quitKey       bool             // Run is reading the keyboard, so that pressing q ends it
+	quitKey       bool             // Run is reading the keyboard, so that pressing q ends the watch
 	outage        *outage          // set by Outlast; if nil, Run ends as soon as no broker responds
 }
 
@@ -41,8 +41,9 @@ func (w *Watcher) Validate() error {
 	return nil
 }
 
-// watchTimeout is how long a watch waits for a broker, unless its interval is longer or the client's request timeout is
-// shorter. It is short so that a hanging broker does not delay the results of the others for long.
+// watchTimeout is how long a watch waits for a broker, unless the watch interval is longer or the client's request
+// timeout is shorter. The value is low so that a hanging broker does not delay the results of the other brokers for
+// long.
 const watchTimeout = 5 * time.Second
 
 // timeoutOptions returns the client options that shorten the request and dial timeouts for a watch. requestTimeout,
@@ -97,17 +98,18 @@ func (w *Watcher) Run(ctx context.Context, query func(context.Context) (responde
 
 // reportChanges prints a line on standard error for each broker that has started to fail, fails with a different error
 // than before, or responds again. It stores the current failures in w.failedBrokers. An error that belongs to no
-// individual broker is printed every time. wasInOutage means that no broker responded to the previous sample.
+// individual broker is printed every time. wasInOutage means that no broker responded to the previous sample, and adds
+// a line that reports the recovery.
 func (w *Watcher) reportChanges(err error, wasInOutage bool) error {
 	failedNow := map[int32]string{}
 	var lines []string
 	if wasInOutage {
 		lines = append(lines, "a broker responds again")
 	}
-	for _, b := range admin.BrokerErrors(err) {
-		failedNow[b.NodeID] = b.Error()
-		if w.failedBrokers[b.NodeID] != b.Error() {
-			lines = append(lines, b.Error())
+	for _, brokerErr := range admin.BrokerErrors(err) {
+		failedNow[brokerErr.NodeID] = brokerErr.Error()
+		if w.failedBrokers[brokerErr.NodeID] != brokerErr.Error() {
+			lines = append(lines, brokerErr.Error())
 		}
 	}
 	for node := range w.failedBrokers {
@@ -128,8 +130,8 @@ func (w *Watcher) reportChanges(err error, wasInOutage bool) error {
 	return nil
 }
 
-// repeatEvery calls sample immediately and then once per interval, until it has been called count times, it fails or
-// ctx ends. A count of 0 means no limit.
+// repeatEvery calls sample immediately and then once per interval. It stops after count calls, when sample fails, or
+// when ctx ends. A count of 0 means no limit.
 func repeatEvery(ctx context.Context, interval time.Duration, count int, sample func() error) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
