@@ -17,11 +17,13 @@ const (
 		"(channelId=10.0.0.1:9094-10.0.0.9:50000-0-1) (Authentication failed: Invalid username or password) (org.apache.kafka.common.network.Selector)"
 )
 
-func writeRequestLog(t *testing.T, key int, body, response string) string {
+// writeRequestLog writes a Kafka request log with one completed request of User:app, and returns the file's path.
+// request and response are the bodies as JSON.
+func writeRequestLog(t *testing.T, apiKey int, request, response string) string {
 	t.Helper()
 	return fileOfLines(t, "request.log", fmt.Sprintf(`[2026-03-02 09:15:04,120] DEBUG Completed request:{"isForwarded":false,"requestHeader":`+
 		`{"requestApiKey":%d,"requestApiVersion":5,"clientId":"c"},"request":%s,"response":%s,"connection":"10.0.0.1:9092-10.0.0.7:40000-0","principal":"User:app"}`,
-		key, body, response))
+		apiKey, request, response))
 }
 
 func TestALossPassesOnlyIfTheLogsCouldHaveShownItsUse(t *testing.T) {

@@ -117,8 +117,8 @@ func (g *generatedLog) send(row aclneeds.Request) {
 }
 
 // logStartupRequest logs the requests, if any, that a real client sends before a request to api, such as Metadata
-// before Produce. If a DESCRIBE among them is denied, no real client would have continued, so the log is marked as
-// incomplete.
+// before Produce. If such a request needs DESCRIBE and is denied, no real client would have continued, so the log is
+// marked as incomplete.
 func (g *generatedLog) logStartupRequest(q acl.Query, api string, kind acl.ResourceType) {
 	startupAPI := map[string]string{"Produce": "Metadata", "Fetch": "ListOffsets"}[api]
 	if kind == acl.Group && strings.HasSuffix(api, "Heartbeat") {

@@ -35,10 +35,12 @@ func suggestRows(t *testing.T, args ...string) (code int, rows, errs string) {
 	return code, strings.TrimSpace(strings.TrimPrefix(out, aclCSVHeader)), errs
 }
 
-// servedRead is the log entry of an allowed Fetch. Tests add it so that a log counts as complete. It needs only the ACL
-// that [writeACLsWithRead] always writes.
+// servedRead is the log entry of an allowed Fetch. Tests add this entry so that a log counts as complete. The Fetch
+// needs only the ACL that [writeACLsWithRead] always writes.
 const servedRead = "User:app Allowed READ 10.0.0.7 Topic:LITERAL:prices Fetch DefaultAllow"
 
+// writeACLsWithRead writes a CSV file of ACLs and returns its path. The file has the given rows, after an ACL that lets
+// User:app read the topic "prices".
 func writeACLsWithRead(t *testing.T, rows ...string) string {
 	t.Helper()
 	return fileOfLines(t, "acls.csv", append([]string{aclCSVHeader, "User:app,Topic,LITERAL,prices,Read,Allow,*"}, rows...)...)

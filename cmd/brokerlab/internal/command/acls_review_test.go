@@ -35,7 +35,7 @@ const (
 )
 
 // repository maps the names of a test repository's files, other than grant.sh, to their content. Tests simulate a
-// change by replacing text in them, such as OLD by NEW.
+// change by replacing text in the files, such as OLD by NEW.
 type repository map[string]string
 
 func (files repository) writeTo(t *testing.T, dir string, replacements ...string) string {

@@ -11,6 +11,8 @@ import (
 
 const exampleACLs, exampleLog = "../../../../examples/acls/acls.txt", "../../../../examples/acls/kafka-authorizer.log"
 
+// denialLogLine returns the line that Kafka's authorizer logs when no ACL allows a request from 10.0.0.7. level is the
+// log level, and request is the name of the API.
 func denialLogLine(level, principal, operation, resource, request string) string {
 	return "[2026-03-02 09:15:04,120] " + level + " Principal = " + principal + " is Denied operation = " + operation + " from host = 10.0.0.7 on resource = " +
 		resource + " for request = " + request + " with resourceRefCount = 1 based on rule DefaultDeny (kafka.authorizer.logger)"

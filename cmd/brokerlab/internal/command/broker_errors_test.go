@@ -27,7 +27,7 @@ func brokerlabAPIKeys() []int16 {
 }
 
 // startStandaloneBroker starts a real single-node broker. It also returns a fake broker that forwards requests to the
-// real one. Several such fake brokers can be combined into a fake cluster.
+// real broker. Several such fake brokers can be combined into a fake cluster.
 func startStandaloneBroker(t *testing.T, node int32, properties ...string) (b *broker.Broker, proxy *admintest.Broker) {
 	t.Helper()
 	b = admintest.Real(t, append([]string{"node.id=" + strconv.Itoa(int(node)), "listeners=PLAINTEXT://127.0.0.1:0"}, properties...))

@@ -18,15 +18,15 @@ const pushTime = 1_790_000_000_000
 
 // pushedConfiguration builds a configuration from space-separated key=value pairs. A key that ends with * has its
 // default value.
-func pushedConfiguration(words string) protocol.DescribeClientConfigsResponseConfiguration {
-	k := protocol.DescribeClientConfigsResponseConfiguration{Bytes: int32(len(words)), FirstPushed: pushTime, LastPushed: pushTime, Pushes: 1, Open: true}
-	for word := range strings.FieldsSeq(words) {
+func pushedConfiguration(pairs string) protocol.DescribeClientConfigsResponseConfiguration {
+	config := protocol.DescribeClientConfigsResponseConfiguration{Bytes: int32(len(pairs)), FirstPushed: pushTime, LastPushed: pushTime, Pushes: 1, Open: true}
+	for word := range strings.FieldsSeq(pairs) {
 		key, value, _ := strings.Cut(word, "=")
-		e := protocol.DescribeClientConfigsResponseEntry{Key: key, Value: value, Type: protocol.ConfigTypeString}
-		e.Key, e.Default = strings.TrimSuffix(key, "*"), strings.HasSuffix(key, "*")
-		k.Entries = append(k.Entries, e)
+		entry := protocol.DescribeClientConfigsResponseEntry{Key: key, Value: value, Type: protocol.ConfigTypeString}
+		entry.Key, entry.Default = strings.TrimSuffix(key, "*"), strings.HasSuffix(key, "*")
+		config.Entries = append(config.Entries, entry)
 	}
-	return k
+	return config
 }
 
 func pushingClient(id int64, clientID string, configurations ...protocol.DescribeClientConfigsResponseConfiguration) protocol.DescribeClientConfigsResponseClient {
@@ -36,8 +36,9 @@ func pushingClient(id int64, clientID string, configurations ...protocol.Describ
 	}
 }
 
-// startConfigStore starts a fake broker that stores the configurations of three clients, one of them ambiguous. It
-// returns one client per page, and appends each request to requests.
+// startConfigStore starts a fake broker that stores the pushed configurations of three clients. The last client is
+// ambiguous: it has two configurations. The broker responds with one client per page, and appends each request to
+// requests.
 func startConfigStore(t *testing.T, requests *[]*protocol.DescribeClientConfigsRequest) *admintest.Cluster {
 	t.Helper()
 	clients := []protocol.DescribeClientConfigsResponseClient{

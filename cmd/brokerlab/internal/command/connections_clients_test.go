@@ -129,8 +129,8 @@ func TestClientsGetTheConsumerBoundIfGroupsCannotBeListed(t *testing.T) {
 	}
 }
 
-// Two real brokers form a fake cluster. Their only clients are the franz-go clients that forward the requests to them,
-// and those must have no excess connections.
+// Two real brokers form a fake cluster. Their only clients are the franz-go clients that forward the fake brokers'
+// requests, and these clients must have no excess connections.
 func TestARealClientStaysWithinItsBound(t *testing.T) {
 	t.Parallel()
 	_, one := startStandaloneBroker(t, 1)

@@ -20,14 +20,14 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe"
 )
 
-// connectSilentClients opens n connections to the address in the listener parameter, and sends nothing on them. It
-// waits until the broker lists them under the listener name CLIENT.
-func connectSilentClients(t *testing.T, bootstrap, listener string, n int) []net.Conn {
+// connectSilentClients opens n connections to addr, and sends nothing on them. It waits until the broker at bootstrap
+// lists them under the listener name CLIENT.
+func connectSilentClients(t *testing.T, bootstrap, addr string, n int) []net.Conn {
 	t.Helper()
 	var d net.Dialer
 	conns := make([]net.Conn, n)
 	for i := range conns {
-		conn, err := d.DialContext(t.Context(), "tcp", listener)
+		conn, err := d.DialContext(t.Context(), "tcp", addr)
 		if err != nil {
 			t.Fatal(err)
 		}

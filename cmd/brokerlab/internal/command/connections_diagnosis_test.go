@@ -135,6 +135,7 @@ func startWithHistory(t *testing.T, connections *fakeConnections, completeSince 
 	return admintest.Start(t, b).Addr(0)
 }
 
+// secondsAgo returns the time n seconds before [responseTime], in Unix milliseconds.
 func secondsAgo(n int64) int64 { return responseTime - 1000*n }
 
 func TestACountFromAnIncompleteHistoryIsALowerBound(t *testing.T) {
@@ -162,18 +163,18 @@ func TestACauseThatAnOlderBrokerDoesNotReportIsUnknown(t *testing.T) {
 	})
 }
 
-// leakingAndChurningClients returns the open and closed connections of four applications. The first leaks connections,
-// the second keeps replacing its connection, the third has closed one of its two, and the fourth has replaced its
-// client with a new one.
+// leakingAndChurningClients returns the open and closed connections of four applications. "leaker" never closes its
+// connections, "churner" keeps replacing its only connection, "shrinker" has closed one of two connections, and
+// "producer-1" was replaced by a new client, "producer-2".
 func leakingAndChurningClients() *fakeConnections {
-	l := new(fakeConnections)
+	connections := new(fakeConnections)
 	add := func(id, address string, opened, closed int64) {
-		name := strconv.Itoa(len(l.wide) + len(l.closed))
+		name := strconv.Itoa(len(connections.wide) + len(connections.closed))
 		if closed < 0 {
-			l.wide = append(l.wide, openRow{ConnectionID: name, ClientID: &id, ClientAddress: address, ConnectedSince: secondsAgo(opened)})
+			connections.wide = append(connections.wide, openRow{ConnectionID: name, ClientID: &id, ClientAddress: address, ConnectedSince: secondsAgo(opened)})
 			return
 		}
-		l.closed = append(l.closed, closedRow{
+		connections.closed = append(connections.closed, closedRow{
 			ConnectionID: name, ClientID: new(protocol.Truncate(id)), ClientAddress: address, ConnectedSince: secondsAgo(opened), ClosedAt: secondsAgo(closed),
 		})
 	}
@@ -188,7 +189,7 @@ func leakingAndChurningClients() *fakeConnections {
 	add("shrinker", "10.0.0.3", 200, 30)
 	add("producer-1", "10.0.0.4", 90, 20)
 	add("producer-2", "10.0.0.4", 20, open)
-	return l
+	return connections
 }
 
 func TestALeakIsGrowthAndChurnIsNot(t *testing.T) {

@@ -79,8 +79,9 @@ func (k *kafkaLab) command(args ...string) []byte {
 	return out.Bytes()
 }
 
-// group returns a group of clients for the listener that is named after the protocol. Clients without a user send
-// nothing, except on PLAINTEXT.
+// group returns a group of count clients that connect from the office subnet, over IPv6 if v6 is set, to the listener
+// that is named after the protocol. They authenticate as user, with a password for SASL and with a certificate for SSL.
+// Clients without a user send nothing, except on PLAINTEXT.
 func (k *kafkaLab) group(protocol fleet.Protocol, user string, v6 bool, count int) fleet.Group {
 	g := fleet.Group{
 		Name: fmt.Sprint(protocol, user, v6), Count: count, Protocol: protocol, Listener: string(protocol), Source: k.office.In(v6),

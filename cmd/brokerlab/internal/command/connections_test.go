@@ -44,9 +44,11 @@ type fakeConnections struct {
 // responseTime is the time in the responses of fake brokers, in Unix milliseconds.
 const responseTime = 1_790_000_100_000
 
-func (f *fakeConnections) broker(node int32) *admintest.Broker {
+// broker returns a fake broker that responds to ListClientConnections with f.rows, to DescribeConnections with f.wide,
+// and to DescribeClosedConnections with f.closed.
+func (f *fakeConnections) broker(nodeID int32) *admintest.Broker {
 	return &admintest.Broker{
-		NodeID: node,
+		NodeID: nodeID,
 		Keys:   []int16{protocol.DefaultListClientConnectionsKey, protocol.DefaultDescribeConnectionsKey, protocol.DefaultDescribeClosedKey},
 		Handle: func(req kmsg.Request) kmsg.Response {
 			f.lastRequest = req
@@ -58,7 +60,7 @@ func (f *fakeConnections) broker(node int32) *admintest.Broker {
 				resp.ErrorCode, resp.Connections, resp.KernelSource, resp.KernelWhy = f.errorCode, f.wide, "full", f.kernelWhy
 				return resp
 			case *protocol.DescribeClosedConnectionsResponse:
-				resp.ErrorCode, resp.Connections, resp.NodeID, resp.Time = f.errorCode, f.closed, node, responseTime
+				resp.ErrorCode, resp.Connections, resp.NodeID, resp.Time = f.errorCode, f.closed, nodeID, responseTime
 				resp.Sequence, resp.Capacity = int64(len(f.closed)), 4
 				return resp
 			}
@@ -67,12 +69,14 @@ func (f *fakeConnections) broker(node int32) *admintest.Broker {
 	}
 }
 
-func connectionRow(id, principal, address string, port int32, software string, since int64) protocol.ListClientConnectionsResponseConnection {
-	kind, _, _ := strings.Cut(principal, ":")
+// connectionRow returns one connection of a ListClientConnections response, on the listener SASL_SSL. principal has the
+// form "Type:name", and software the form "name/version". sinceMillis is the time of connecting, in Unix milliseconds.
+func connectionRow(id, principal, address string, port int32, software string, sinceMillis int64) protocol.ListClientConnectionsResponseConnection {
+	principalType, _, _ := strings.Cut(principal, ":")
 	name, version, _ := strings.Cut(software, "/")
 	return protocol.ListClientConnectionsResponseConnection{
-		ConnectionID: id, Principal: principal, PrincipalType: kind, ClientAddress: address, ClientPort: port,
-		ListenerName: "SASL_SSL", SecurityProtocol: "SASL_SSL", SoftwareName: name, SoftwareVersion: version, ConnectedSince: since,
+		ConnectionID: id, Principal: principal, PrincipalType: principalType, ClientAddress: address, ClientPort: port,
+		ListenerName: "SASL_SSL", SecurityProtocol: "SASL_SSL", SoftwareName: name, SoftwareVersion: version, ConnectedSince: sinceMillis,
 	}
 }
 

@@ -15,8 +15,10 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-func timelineEvent(name string, at, took int64, limit, scope, source, exactness string) protocol.DescribeConnectionTimelineResponseEvent {
-	return protocol.DescribeConnectionTimelineResponseEvent{Name: name, At: at, Micros: took, Limit: limit, Scope: scope, CountedBy: source, Exactness: exactness}
+// timelineEvent returns one event of a connection's timeline. limit and scope identify the limit that caused a wait or
+// a refusal, and source names what observed the event: "broker" or "kernel".
+func timelineEvent(name string, atMicros, durationMicros int64, limit, scope, source, exactness string) protocol.DescribeConnectionTimelineResponseEvent {
+	return protocol.DescribeConnectionTimelineResponseEvent{Name: name, At: atMicros, Micros: durationMicros, Limit: limit, Scope: scope, CountedBy: source, Exactness: exactness}
 }
 
 const timelineStart = 1_790_000_000_000_000

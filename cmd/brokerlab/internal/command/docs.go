@@ -40,6 +40,8 @@ func writeCommandReference(w io.Writer, root *cobra.Command) error {
 	return writeCommandHelp(w, root)
 }
 
+// writeCommandHelp writes a Markdown section with the help of c, followed by a section for each command below c. It
+// skips hidden commands, "help" and "completion".
 func writeCommandHelp(w io.Writer, c *cobra.Command) error {
 	if c.Hidden || c.Name() == "help" || c.Name() == "completion" {
 		return nil

@@ -64,8 +64,8 @@ func splitShell(line string) []string {
 	return words
 }
 
-// normalizeLines trims the lines, drops empty ones and sorts the rest. Kafka prints lists of operations and of quotas
-// in hash order, so it also sorts those within a line.
+// normalizeLines trims the lines, drops empty lines and sorts the rest. It also sorts lists of operations and of quotas
+// within a line, because Kafka prints such lists in hash order.
 func normalizeLines(lines []string) []string {
 	var out []string
 	operations := regexp.MustCompile(`only supports operations \[(.*)\]`)
@@ -126,8 +126,8 @@ func TestKafkaScriptsMatchTheOutputOfKafkasTools(t *testing.T) {
 	}
 }
 
-// rerunUntilEqual reruns a command line for up to five seconds, until its result equals want. It returns the last
-// result.
+// rerunUntilEqual reruns the command line of want for up to five seconds, until the result equals want, and returns the
+// last result. got is the result of the first run.
 func rerunUntilEqual(t *testing.T, want, got toolRun, server string) toolRun {
 	t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)
@@ -140,14 +140,14 @@ func rerunUntilEqual(t *testing.T, want, got toolRun, server string) toolRun {
 
 // runTool runs a command line of the golden file. It replaces the placeholder BS with the server's address, and BC with
 // a dummy controller address.
-func runTool(t *testing.T, line, server string) toolRun {
+func runTool(t *testing.T, commandLine, server string) toolRun {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
-	args := splitShell(strings.NewReplacer("BS", server, "BC", "127.0.0.1:1").Replace(line))
+	args := splitShell(strings.NewReplacer("BS", server, "BC", "127.0.0.1:1").Replace(commandLine))
 	code := Run(t.Context(), args, cli.Env{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr})
 	// Drop the warning about hosts that brokerlab prints at the end of --add. Kafka's tool has no such warning.
 	stderrWithoutWarning, _, _ := strings.Cut(stderr.String(), "warning: host ")
-	return toolRun{line, toolLines(stdout.String(), server), toolLines(stderrWithoutWarning, server), string(rune('0' + code))}
+	return toolRun{commandLine, toolLines(stdout.String(), server), toolLines(stderrWithoutWarning, server), string(rune('0' + code))}
 }
 
 func toolLines(text, server string) []string {

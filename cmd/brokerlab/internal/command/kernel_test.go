@@ -39,8 +39,8 @@ func needSeeding(t *testing.T) {
 	}
 }
 
-// startForeignServer listens like a program that is not a broker. It accepts two connections, one of which has sent
-// data.
+// startForeignServer opens a listening socket that does not belong to a broker, and returns its port. It connects two
+// clients, and the first client sends six bytes.
 func startForeignServer(t *testing.T) (port string) {
 	t.Helper()
 	var lc net.ListenConfig
@@ -77,6 +77,7 @@ func startForeignServer(t *testing.T) (port string) {
 	return port
 }
 
+// decodeJSON decodes a command's standard output as a T, or fails the test.
 func decodeJSON[T any](t *testing.T, got commandResult) T {
 	t.Helper()
 	var v T
@@ -241,6 +242,8 @@ type fakeKernelCounts struct {
 	modify       func(c *fakeKernelCounts, listRequests int64, r *protocol.DescribeKernelResponse)
 }
 
+// broker returns a fake broker that responds to DescribeKernel with a copy of f.kernel, which f.modify may change
+// first, and to DescribeConnections with f.conns.
 func (f *fakeKernelCounts) broker(node int32) *admintest.Broker {
 	return &admintest.Broker{
 		NodeID: node,
@@ -312,6 +315,8 @@ func TestKernelShowQueriesEveryBrokerOfACluster(t *testing.T) {
 	}
 }
 
+// runReconcile starts a fake broker that serves c, and runs "brokerlab kernel reconcile" against it with the additional
+// args.
 func runReconcile(t *testing.T, c *fakeKernelCounts, args ...string) commandResult {
 	t.Helper()
 	cluster := admintest.Start(t, c.broker(1))
@@ -415,13 +420,15 @@ func TestReconcileExplainsARealBrokerUnderChurn(t *testing.T) {
 	}
 }
 
+// reconcileUnderChurn checks that "brokerlab kernel reconcile" succeeds repeatedly while several goroutines keep
+// opening and closing connections to a real broker.
 func reconcileUnderChurn(t *testing.T) {
 	t.Helper()
 	b := startCountedBroker(t)
 	stop := make(chan struct{})
-	var churn sync.WaitGroup
+	var churners sync.WaitGroup
 	for i := range 3 {
-		churn.Go(func() {
+		churners.Go(func() {
 			for {
 				select {
 				case <-stop:
@@ -448,7 +455,7 @@ func reconcileUnderChurn(t *testing.T) {
 		}
 	}
 	close(stop)
-	churn.Wait()
+	churners.Wait()
 }
 
 func TestDoctorExitStatusReflectsMissingFeatures(t *testing.T) {

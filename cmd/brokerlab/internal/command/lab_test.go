@@ -31,18 +31,18 @@ func TestMain(m *testing.M) {
 // runWithStdin runs brokerlab with the given standard input, and returns its exit status and output.
 func runWithStdin(t *testing.T, stdin string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
-	var out, err bytes.Buffer
+	var out, errOut bytes.Buffer
 	// "lab exec" replaces the process that runs it, so it must run in a child process.
 	if len(args) > 1 && args[0] == "lab" && args[1] == "exec" {
 		cmd := exec.CommandContext(t.Context(), "/proc/self/exe", args...)
-		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &err
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &errOut
 		if runErr := cmd.Run(); cmd.ProcessState == nil {
 			t.Fatal(runErr)
 		}
-		return cmd.ProcessState.ExitCode(), out.String(), err.String()
+		return cmd.ProcessState.ExitCode(), out.String(), errOut.String()
 	}
-	code = Run(t.Context(), append([]string{"brokerlab"}, args...), cli.Env{Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &err})
-	return code, out.String(), err.String()
+	code = Run(t.Context(), append([]string{"brokerlab"}, args...), cli.Env{Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &errOut})
+	return code, out.String(), errOut.String()
 }
 
 // writeLabFile writes text as a lab file with a unique lab name. If the test runs as root, its cleanup takes the lab

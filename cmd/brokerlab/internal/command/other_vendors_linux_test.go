@@ -139,26 +139,26 @@ func TestNoCommandSendsItsOwnRequestsToAnotherVendor(t *testing.T) {
 //     result.
 //   - WITH_WORKER: also run a fleet worker.
 //   - OVER_TLS: connect over TLS.
-func runAgainst(t *testing.T, vendor *vendormock.Broker, path, args string) commandResult {
+func runAgainst(t *testing.T, vendor *vendormock.Broker, commandPath, args string) commandResult {
 	t.Helper()
-	server := " --bootstrap-server " + vendor.Addr() + " "
+	serverFlags := " --bootstrap-server " + vendor.Addr() + " "
 	if rest, ok := strings.CutSuffix(args, "UNTIL_STOPPED"); ok {
-		defer startCommand(t, path+server+rest)()
+		defer startCommand(t, commandPath+serverFlags+rest)()
 		testenv.Eventually(t, "the command's requests", func() bool { return vendor.Requests() >= 8 })
 		return commandResult{}
 	}
 	if rest, ok := strings.CutSuffix(args, "WITH_WORKER"); ok {
-		defer startCommand(t, "brokerlab fleet worker --topic fleet"+server)()
+		defer startCommand(t, "brokerlab fleet worker --topic fleet"+serverFlags)()
 		args = rest
 	}
 	if rest, ok := strings.CutSuffix(args, "OVER_TLS"); ok {
-		server = overTLS(t, vendor.Addr())
+		serverFlags = overTLS(t, vendor.Addr())
 		args = rest
 	}
 	// a file instead of a buffer, because the command's worker processes write to it too
 	output := must(os.Create(t.TempDir() + "/output"))
 	defer output.Close()
-	code := Run(t.Context(), strings.Fields(path+server+args), cli.Env{Stdin: strings.NewReader(""), Stdout: output, Stderr: output})
+	code := Run(t.Context(), strings.Fields(commandPath+serverFlags+args), cli.Env{Stdin: strings.NewReader(""), Stdout: output, Stderr: output})
 	return commandResult{code: code, out: string(must(os.ReadFile(output.Name())))}
 }
 

@@ -66,8 +66,8 @@ func Run(ctx context.Context, args []string, env cli.Env) int {
 	return code
 }
 
-// newRoot returns the root command for the program name. If name is that of one of Kafka's scripts, as when the binary
-// is called through a link, the root is that script's command.
+// newRoot returns the root command. name is the name by which the binary was called. If that is the name of a Kafka
+// script, as when the binary is called through a link, the root is the command for that script.
 func newRoot(env cli.Env, name string) *cobra.Command {
 	if script, ok := scripts()[name]; ok {
 		return finish(script(env), env)

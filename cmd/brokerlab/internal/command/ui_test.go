@@ -162,6 +162,8 @@ func (p livePage) waitForRefresh() {
 	p.Wait(`document.getElementById("top").innerText != window.before`)
 }
 
+// checkFitsAllWidths resizes the browser window to each of the standard widths, and checks that the page fits. name
+// identifies the page.
 func (p livePage) checkFitsAllWidths(name string) {
 	p.t.Helper()
 	const height = 900

@@ -45,6 +45,8 @@ func newVersion(env cli.Env) *cobra.Command {
 	return c
 }
 
+// readBuildInfo returns the version and Git commit of this binary, and the system that it runs on. Details that are not
+// available stay empty.
 func readBuildInfo() buildInfo {
 	b := buildInfo{Version: target.SoftwareVersion, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
 	if info, ok := debug.ReadBuildInfo(); ok {
