@@ -57,7 +57,7 @@ func (o *clientsOptions) addFlags(c *cobra.Command) {
 
 // run fetches the matching clients from all brokers and passes them to show, sorted by node and ID. It calls show even
 // if some brokers failed. withEntries also fetches the keys and values of each configuration.
-func (o *clientsOptions) run(c *cobra.Command, env cli.Env, withEntries bool, show func(rows []observe.Pusher, queryErr error) error) error {
+func (o *clientsOptions) run(c *cobra.Command, env cli.Env, withEntries bool, show func(clients []observe.Pusher, queryErr error) error) error {
 	filter := o.filter
 	if err := cmp.Or(view.CheckAddress(filter.Address), view.CheckSoftware(filter.Software)); err != nil {
 		return cli.Usage(err.Error())
@@ -65,13 +65,13 @@ func (o *clientsOptions) run(c *cobra.Command, env cli.Env, withEntries bool, sh
 	filter.Entries, filter.Nodes = withEntries, o.IDs
 	return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
 		responses, err := cl.DescribeClientConfigs(ctx, filter)
-		var rows []observe.Pusher
+		var clients []observe.Pusher
 		for _, resp := range responses {
 			for i := range resp.Clients {
-				rows = append(rows, observe.Pusher{Node: resp.NodeID, Now: resp.Time, DescribeClientConfigsResponseClient: &resp.Clients[i]})
+				clients = append(clients, observe.Pusher{Node: resp.NodeID, Now: resp.Time, DescribeClientConfigsResponseClient: &resp.Clients[i]})
 			}
 		}
-		return cli.PrintResponses(env, err, func() error { return show(rows, err) })
+		return cli.PrintResponses(env, err, func() error { return show(clients, err) })
 	})
 }
 

@@ -84,25 +84,25 @@ func (i instance) name() string {
 
 // groupByApplication groups the pushed configurations by their client's software, by the kind of client for the Java
 // client, and by the attribute of --by. The result is sorted by name.
-func (o *clientsDiffOptions) groupByApplication(rows []observe.Pusher) []application {
+func (o *clientsDiffOptions) groupByApplication(clients []observe.Pusher) []application {
 	byName := map[string]*application{}
-	for i := range rows {
-		r := &rows[i]
-		for j := range r.Configurations {
-			config := &r.Configurations[j]
-			name := textfmt.Printable(r.SoftwareName) + javaKind(r.SoftwareName, config)
+	for i := range clients {
+		client := &clients[i]
+		for j := range client.Configurations {
+			config := &client.Configurations[j]
+			name := textfmt.Printable(client.SoftwareName) + javaKind(client.SoftwareName, config)
 			switch o.by {
 			case "client-id":
-				name = textfmt.Printable(r.ClientID) + "  " + name
+				name = textfmt.Printable(client.ClientID) + "  " + name
 			case "group":
 				name = "group " + textfmt.Printable(configValue(config, "group.id")) + "  " + name
 			case "principal":
-				name = textfmt.Printable(r.Principal) + "  " + name
+				name = textfmt.Printable(client.Principal) + "  " + name
 			}
 			if byName[name] == nil {
 				byName[name] = &application{name: name}
 			}
-			byName[name].instances = append(byName[name].instances, instance{r, config})
+			byName[name].instances = append(byName[name].instances, instance{client, config})
 		}
 	}
 	var applications []application
@@ -113,10 +113,10 @@ func (o *clientsDiffOptions) groupByApplication(rows []observe.Pusher) []applica
 }
 
 // javaKind returns a suffix that names the kind of a Java client, such as " producer", or "" for other clients. All
-// kinds have the same software name, so it recognizes them by their config keys.
-func javaKind(software string, k *protocol.DescribeClientConfigsResponseConfiguration) string {
+// kinds have the same software name, so the kind is recognized by a config key that is typical of it.
+func javaKind(software string, config *protocol.DescribeClientConfigsResponseConfiguration) string {
 	for _, kind := range [][2]string{{"application.id", " Streams"}, {"buffer.memory", " producer"}, {"fetch.min.bytes", " consumer"}} {
-		if software == "apache-kafka-java" && configValue(k, kind[0]) != "" {
+		if software == "apache-kafka-java" && configValue(config, kind[0]) != "" {
 			return kind[1]
 		}
 	}
@@ -146,8 +146,8 @@ type jsonValue struct {
 	Who       []string `json:"who"` // the client ID and address of each instance
 }
 
-// differences returns the config keys whose values differ between the instances. It skips keys that are redacted for
-// any instance, and keys that identify an instance, such as client.id.
+// differences returns the config keys whose values differ between the application's instances. It skips keys that are
+// redacted for any instance, and keys that identify an instance, such as client.id.
 func (a *application) differences() []jsonDifference {
 	redactedByKey := map[string]bool{}
 	for _, inst := range a.instances {
@@ -205,10 +205,13 @@ func pushedValue(v *string) string {
 	return textfmt.Printable(*v)
 }
 
-func (o *clientsDiffOptions) print(env cli.Env, rows []observe.Pusher, queryErr error) error {
-	noteNoClients(env, rows, queryErr)
+// print writes the config keys whose values differ within an application, as JSON or as tables. If there are
+// differences and no broker failed, it returns an error with exit status 1. queryErr holds the errors of the brokers
+// that failed.
+func (o *clientsDiffOptions) print(env cli.Env, clients []observe.Pusher, queryErr error) error {
+	noteNoClients(env, clients, queryErr)
 	diffs := []jsonDifference{} // encode an empty list as [], not as null
-	for _, a := range o.groupByApplication(rows) {
+	for _, a := range o.groupByApplication(clients) {
 		diffs = append(diffs, a.differences()...)
 	}
 	var err error

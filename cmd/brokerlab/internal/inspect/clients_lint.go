@@ -57,22 +57,24 @@ type jsonAdvice struct {
 	Default       string `json:"default"`
 }
 
-func (o *clientsLintOptions) print(env cli.Env, rows []observe.Pusher, queryErr error) error {
-	noteNoClients(env, rows, queryErr)
+// print checks each client's pushed configurations, and writes the findings as JSON or as text. If there are findings
+// and no broker failed, it returns an error with exit status 1. queryErr holds the errors of the brokers that failed.
+func (o *clientsLintOptions) print(env cli.Env, clients []observe.Pusher, queryErr error) error {
+	noteNoClients(env, clients, queryErr)
 	findings := []jsonAdvice{} // encode an empty list as [], not as null
-	for i := range rows {
-		r := &rows[i]
+	for i := range clients {
+		client := &clients[i]
 		clientFindings := 0
-		for j := range r.Configurations {
-			for _, f := range advice.Check(configEntries(&r.Configurations[j]), advice.Options{Processing: o.processing}) {
-				findings = append(findings, jsonAdvice{r.Node, r.Principal, r.ClientAddress, r.ClientID, f.Key, f.Value, f.Reason, f.Default})
+		for j := range client.Configurations {
+			for _, f := range advice.Check(configEntries(&client.Configurations[j]), advice.Options{Processing: o.processing}) {
+				findings = append(findings, jsonAdvice{client.Node, client.Principal, client.ClientAddress, client.ClientID, f.Key, f.Value, f.Reason, f.Default})
 				clientFindings++
 			}
 		}
 		if o.format == cli.FormatJSON || clientFindings == 0 {
 			continue
 		}
-		if err := textfmt.PrintHanging(env.Stdout, "", clientTitle(r)); err != nil {
+		if err := textfmt.PrintHanging(env.Stdout, "", clientTitle(client)); err != nil {
 			return err
 		}
 		if err := printAdvice(env, findings[len(findings)-clientFindings:]); err != nil {
@@ -86,7 +88,7 @@ func (o *clientsLintOptions) print(env cli.Env, rows []observe.Pusher, queryErr 
 			Errors   []cli.JSONError `json:"errors"`
 		}{findings, cli.JSONErrors(queryErr)})
 	} else {
-		_, err = fmt.Fprintf(env.Stdout, "Findings: %d in %s.\n", len(findings), textfmt.Plural(len(rows), "client"))
+		_, err = fmt.Fprintf(env.Stdout, "Findings: %d in %s.\n", len(findings), textfmt.Plural(len(clients), "client"))
 	}
 	if err == nil && queryErr == nil && len(findings) > 0 {
 		return cli.Failed(nil)
@@ -94,8 +96,9 @@ func (o *clientsLintOptions) print(env cli.Env, rows []observe.Pusher, queryErr 
 	return err
 }
 
-func noteNoClients(env cli.Env, rows []observe.Pusher, queryErr error) {
-	if len(rows) == 0 && queryErr == nil {
+// noteNoClients prints a note on standard error if the query succeeded but found no client.
+func noteNoClients(env cli.Env, clients []observe.Pusher, queryErr error) {
+	if len(clients) == 0 && queryErr == nil {
 		cli.Noting(env.Stderr)("nothing was checked: no client that matches has pushed its configuration")
 	}
 }

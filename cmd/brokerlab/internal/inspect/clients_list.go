@@ -76,10 +76,12 @@ type jsonEntry struct {
 	Redacted bool   `json:"redacted"`
 }
 
-func clientsToJSON(rows []observe.Pusher, queryErr error) JSONClients {
-	doc := JSONClients{Clients: make([]jsonClient, len(rows)), Errors: cli.JSONErrors(queryErr)}
-	for i := range rows {
-		r := &rows[i]
+// clientsToJSON returns the JSON document for the clients and their pushed configurations. queryErr holds the errors of
+// the brokers that failed.
+func clientsToJSON(clients []observe.Pusher, queryErr error) JSONClients {
+	doc := JSONClients{Clients: make([]jsonClient, len(clients)), Errors: cli.JSONErrors(queryErr)}
+	for i := range clients {
+		r := &clients[i]
 		client := jsonClient{
 			NodeID: r.Node, ID: r.ID, Principal: r.Principal, ClientAddress: r.ClientAddress, ClientID: r.ClientID,
 			ListenerName: r.ListenerName, SecurityProtocol: r.SecurityProtocol,
@@ -102,28 +104,30 @@ func clientsToJSON(rows []observe.Pusher, queryErr error) JSONClients {
 	return doc
 }
 
-func (o *clientsOptions) printList(env cli.Env, rows []observe.Pusher, queryErr error) error {
+// printList writes the clients as JSON, or as a table with the size and age of each client's latest configuration.
+// queryErr holds the errors of the brokers that failed.
+func (o *clientsOptions) printList(env cli.Env, clients []observe.Pusher, queryErr error) error {
 	if o.format == cli.FormatJSON {
-		return cli.PrintJSON(env.Stdout, clientsToJSON(rows, queryErr))
+		return cli.PrintJSON(env.Stdout, clientsToJSON(clients, queryErr))
 	}
-	if len(rows) == 0 && queryErr != nil {
+	if len(clients) == 0 && queryErr != nil {
 		return nil //nolint:nilerr // the caller prints the errors, and an empty table would add nothing
 	}
 	table := [][]string{{"NODE", "PRINCIPAL", "CLIENT-ID", "ADDRESS", "LISTENER", "SOFTWARE", "CONNS", "VARIANTS", "BYTES", "PUSHED"}}
-	for i := range rows {
-		r := &rows[i]
-		latest := r.Latest()
+	for i := range clients {
+		client := &clients[i]
+		latest := client.Latest()
 		table = append(table, []string{
-			strconv.Itoa(int(r.Node)), textfmt.Printable(r.Principal), textfmt.ShownName(r.ClientID), textfmt.Printable(r.ClientAddress), textfmt.Printable(r.ListenerName),
-			view.Software(r.SoftwareName, r.SoftwareVersion), observe.CountOf(int64(r.Connections)).String(), configurationCount(r),
-			textfmt.Bytes(uint64(max(latest.Bytes, 0))), textfmt.Age(time.Duration(r.Now-latest.LastPushed)*time.Millisecond) + " ago",
+			strconv.Itoa(int(client.Node)), textfmt.Printable(client.Principal), textfmt.ShownName(client.ClientID), textfmt.Printable(client.ClientAddress), textfmt.Printable(client.ListenerName),
+			view.Software(client.SoftwareName, client.SoftwareVersion), observe.CountOf(int64(client.Connections)).String(), configurationCount(client),
+			textfmt.Bytes(uint64(max(latest.Bytes, 0))), textfmt.Age(time.Duration(client.Now-latest.LastPushed)*time.Millisecond) + " ago",
 		})
 	}
-	l := textfmt.Layout{
+	layout := textfmt.Layout{
 		CutMiddle: []string{"CLIENT-ID"}, CutEnd: []string{"PRINCIPAL", "LISTENER"},
 		Movable: [][]string{{"LISTENER", "SOFTWARE"}, {"BYTES"}},
 	}
-	return l.Print(env.Stdout, table)
+	return layout.Print(env.Stdout, table)
 }
 
 // configurationCount formats the number of a client's configurations. A trailing + means that the broker did not store

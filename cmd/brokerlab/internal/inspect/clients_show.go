@@ -53,23 +53,25 @@ Needs DESCRIBE on the cluster. Exit status: 0, or 1 if a broker did not respond 
 	return c
 }
 
-func (o *clientsShowOptions) print(env cli.Env, rows []observe.Pusher, queryErr error) error {
+// print writes each client with all of its pushed configurations, as JSON or as text. queryErr holds the errors of the
+// brokers that failed, and appears only in the JSON.
+func (o *clientsShowOptions) print(env cli.Env, clients []observe.Pusher, queryErr error) error {
 	if o.format == cli.FormatJSON {
-		return cli.PrintJSON(env.Stdout, clientsToJSON(rows, queryErr))
+		return cli.PrintJSON(env.Stdout, clientsToJSON(clients, queryErr))
 	}
-	for i := range rows {
-		r := &rows[i]
-		if err := textfmt.PrintHanging(env.Stdout, "", clientTitle(r)); err != nil {
+	for i := range clients {
+		client := &clients[i]
+		if err := textfmt.PrintHanging(env.Stdout, "", clientTitle(client)); err != nil {
 			return err
 		}
-		if r.Ambiguous() {
-			text := fmt.Sprintf("AMBIGUOUS: %s came from clients with the same identity", textfmt.Plural(len(r.Configurations)+int(r.More), "configuration"))
+		if client.Ambiguous() {
+			text := fmt.Sprintf("AMBIGUOUS: %s came from clients with the same identity", textfmt.Plural(len(client.Configurations)+int(client.More), "configuration"))
 			if _, err := fmt.Fprintf(env.Stdout, "  %s\n", text); err != nil {
 				return err
 			}
 		}
-		for j := range r.Configurations {
-			if err := o.printConfiguration(env.Stdout, r, &r.Configurations[j]); err != nil {
+		for j := range client.Configurations {
+			if err := o.printConfiguration(env.Stdout, client, &client.Configurations[j]); err != nil {
 				return err
 			}
 		}
@@ -83,12 +85,14 @@ func clientTitle(p *observe.Pusher) string {
 		textfmt.Printable(p.ListenerName), textfmt.Printable(p.SecurityProtocol), view.Software(p.SoftwareName, p.SoftwareVersion))
 }
 
-func (o *clientsShowOptions) printConfiguration(w io.Writer, r *observe.Pusher, config *protocol.DescribeClientConfigsResponseConfiguration) error {
+// printConfiguration writes when a configuration was pushed, and a table of its entries sorted by key. Entries that
+// have the default value are only counted, unless --all is given.
+func (o *clientsShowOptions) printConfiguration(w io.Writer, client *observe.Pusher, config *protocol.DescribeClientConfigsResponseConfiguration) error {
 	state := "connection closed"
 	if config.Open {
 		state = "connection open"
 	}
-	_, err := fmt.Fprintf(w, "  pushed %s ago, %s, %s\n", textfmt.Age(time.Duration(r.Now-config.LastPushed)*time.Millisecond), textfmt.Plural(int(config.Pushes), "time"), state)
+	_, err := fmt.Fprintf(w, "  pushed %s ago, %s, %s\n", textfmt.Age(time.Duration(client.Now-config.LastPushed)*time.Millisecond), textfmt.Plural(int(config.Pushes), "time"), state)
 	if err != nil {
 		return err
 	}

@@ -113,7 +113,7 @@ type jsonClusterListener struct {
 }
 
 // mergeResponses combines the brokers' responses into one view of the cluster. The list of brokers comes from the
-// broker that has read the metadata log furthest, and the status of each broker from its own response.
+// broker that has read the metadata log furthest. The status of each broker comes from that broker's own response.
 func mergeResponses(responses []*protocol.DescribeMetadataResponse) jsonCluster {
 	cluster := jsonCluster{Brokers: []jsonClusterBroker{}}
 	if len(responses) == 0 {
@@ -165,6 +165,8 @@ func brokerToJSON(registration *protocol.DescribeMetadataResponseBroker, respons
 	return row
 }
 
+// printCluster writes the state of the cluster as JSON or as a table of brokers. err holds the errors of the brokers
+// that failed, and appears only in the JSON.
 func (o *clusterOptions) printCluster(w io.Writer, responses []*protocol.DescribeMetadataResponse, err error) error {
 	cluster := mergeResponses(responses)
 	if o.format == cli.FormatJSON {

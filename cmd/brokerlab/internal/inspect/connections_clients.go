@@ -207,12 +207,12 @@ func (o *connectionsOptions) clientDocument(rows []*history.Client, total int, s
 	}
 	sum := func(c *history.Client) JSONClientSum { return JSONClientSum{c.Clients, c.Actual, c.Bound, c.Excess} }
 	if o.query.GroupBy != "" {
-		groups := each(rows, func(c *history.Client) jsonClientGroup {
+		groups := mapSlice(rows, func(c *history.Client) jsonClientGroup {
 			return jsonClientGroup{sum(c), trend(c), o.groupName(c.Group)}
 		})
 		return JSONPerClient{exactness, o.query.GroupBy, s.Brokers, nil, groups, totalIfTruncated(len(rows), total), sum(&s.Sum), cli.JSONErrors(s.Failed)}
 	}
-	return JSONPerClient{exactness, "", s.Brokers, each(rows, func(c *history.Client) jsonClientCount {
+	return JSONPerClient{exactness, "", s.Brokers, mapSlice(rows, func(c *history.Client) jsonClientCount {
 		return jsonClientCount{
 			ClientID: orNull(c.ID), Principal: orNull(c.Principal), ClientAddress: c.Address, SoftwareName: orNull(c.Software), Role: orNull(c.Role),
 			Actual: c.Actual, ByNode: c.ByNode, Bound: c.Bound, Assumed: c.Assumed, Excess: c.Excess, jsonTrend: trend(c),

@@ -101,8 +101,8 @@ func (o *connectionsOptions) printApplications(env cli.Env, log *kafkalog.Log, t
 		err = cli.PrintJSON(env.Stdout, r)
 	} else {
 		cli.PrintFailedLogins(env.Stdout, r.FailedLogins)
-		doubts := each(r.Doubts, func(doubt string) string { return textfmt.Hanging("Not checked: ", doubt+".") })
-		_, err = fmt.Fprint(env.Stdout, strings.Join(each(shown, (*loggedApplication).text), ""), result, "\n", strings.Join(doubts, ""), textfmt.Hanging("Logs: ", log.Summary()+"."))
+		doubts := mapSlice(r.Doubts, func(doubt string) string { return textfmt.Hanging("Not checked: ", doubt+".") })
+		_, err = fmt.Fprint(env.Stdout, strings.Join(mapSlice(shown, (*loggedApplication).text), ""), result, "\n", strings.Join(doubts, ""), textfmt.Hanging("Logs: ", log.Summary()+"."))
 	}
 	return cli.Verdict(cmp.Or(r.Outcome, condition.Passed), err)
 }
@@ -161,20 +161,20 @@ func (r *applicationReport) checkUpgrade() (refused []*loggedApplication, result
 // text is a block of labelled lines, without those that would be empty.
 func (a *loggedApplication) text() string {
 	line := func(label string, values ...string) string {
-		return textfmt.Hanging(textfmt.Pad(label, 16), strings.Join(each(values, textfmt.ShownName), ", "))
+		return textfmt.Hanging(textfmt.Pad(label, 16), strings.Join(mapSlice(values, textfmt.ShownName), ", "))
 	}
 	text := line("principal", a.Principal)
 	if len(a.Requests) > 0 {
 		text += line("  client ID", a.ClientID) + line("  software", strings.TrimSpace(a.Software+" "+a.SoftwareVersion))
 	}
-	text += line("  addresses", each(a.Addresses, netip.Addr.String)...) + line("  listeners", a.Listeners...)
-	topics := each([]string{"produces", "consumes", "manages", "describes"}, func(use string) string { return line("  "+use, a.Topics[use]...) })
+	text += line("  addresses", mapSlice(a.Addresses, netip.Addr.String)...) + line("  listeners", a.Listeners...)
+	topics := mapSlice([]string{"produces", "consumes", "manages", "describes"}, func(use string) string { return line("  "+use, a.Topics[use]...) })
 	return text + strings.Join(topics, "") + line("  groups", a.Groups...) + line("  transactions", a.TransactionalIDs...) +
-		line("  requests", each(a.Requests, applicationRequest.text)...) + line("  refused", each(a.Refused, applicationRequest.text)...) + "\n"
+		line("  requests", mapSlice(a.Requests, applicationRequest.text)...) + line("  refused", mapSlice(a.Refused, applicationRequest.text)...) + "\n"
 }
 
 func (r applicationRequest) text() string {
-	text := r.Name + " " + strings.Join(each(r.Versions, func(v int16) string { return fmt.Sprintf("v%d", v) }), "/")
+	text := r.Name + " " + strings.Join(mapSlice(r.Versions, func(v int16) string { return fmt.Sprintf("v%d", v) }), "/")
 	if r.Oldest > 0 {
 		text += fmt.Sprintf(" (needs v%d)", r.Oldest)
 	}

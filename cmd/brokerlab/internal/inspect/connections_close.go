@@ -130,12 +130,12 @@ func (o *closeOptions) printClosing(env cli.Env, r *observe.Closing, err error) 
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, JSONClosing{
 			Closed: o.yes, NotFound: append([]string{}, r.NotFound...), StillOpen: r.Pending, Errors: cli.JSONErrors(err),
-			Connections: each(r.Rows, func(d *observe.Selected) jsonCloseOutcome {
+			Connections: mapSlice(r.Rows, func(d *observe.Selected) jsonCloseOutcome {
 				return jsonCloseOutcome{connectionToJSON(&d.Row), d.ClientID, d.IdleMillis, d.Outcome}
 			}),
 		})
 	}
-	rows := view.Connections().Pick(view.ClosingTable).Table(each(r.Rows, func(d *observe.Selected) *observe.Row { return &d.Row }))
+	rows := view.Connections().Pick(view.ClosingTable).Table(mapSlice(r.Rows, func(d *observe.Selected) *observe.Row { return &d.Row }))
 	rows[0] = append(rows[0], "OUTCOME")
 	outcomes := map[string]int{}
 	for i, d := range r.Rows {

@@ -64,6 +64,7 @@ type jsonCloseHistory struct {
 	CompleteSince *string `json:"completeSince"`
 }
 
+// historyToJSON returns the state of a broker's history of closed connections, for JSON output.
 func historyToJSON(resp *protocol.DescribeClosedConnectionsResponse) jsonCloseHistory {
 	return jsonCloseHistory{resp.NodeID, resp.Sequence, resp.Capacity, textfmt.Timestamp(resp.CompleteSince)}
 }
@@ -73,7 +74,7 @@ func (o *connectionsOptions) printClosed(
 ) error {
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, JSONClosed{
-			Connections: each(rows, closedConnectionToJSON), Total: totalIfTruncated(len(rows), total), Brokers: each(responses, historyToJSON), Errors: cli.JSONErrors(err),
+			Connections: mapSlice(rows, closedConnectionToJSON), Total: totalIfTruncated(len(rows), total), Brokers: mapSlice(responses, historyToJSON), Errors: cli.JSONErrors(err),
 		})
 	}
 	err = o.writeClosed(env, rows)
@@ -82,6 +83,7 @@ func (o *connectionsOptions) printClosed(
 	return err
 }
 
+// writeClosed writes closed connections as a table, or with --wide as a block of details each.
 func (o *connectionsOptions) writeClosed(env cli.Env, rows []*observe.Row) error {
 	if o.wide {
 		w := bufio.NewWriter(env.Stdout)
@@ -90,11 +92,11 @@ func (o *connectionsOptions) writeClosed(env cli.Env, rows []*observe.Row) error
 		}
 		return w.Flush() // Flush returns the first write error
 	}
-	l := textfmt.Layout{
+	layout := textfmt.Layout{
 		CutEnd: []string{"PRINCIPAL", "LISTENER"}, Least: 12, Movable: [][]string{{"IN", "OUT"}, {"LISTENER"}, {"LASTED"}, {"PRINCIPAL"}},
 		Below: func(i int) string { return view.FailureLines(rows[i].End.Failure) },
 	}
-	return l.Print(env.Stdout, view.Connections().Pick(view.ClosedTable).Table(rows))
+	return layout.Print(env.Stdout, view.Connections().Pick(view.ClosedTable).Table(rows))
 }
 
 // writeClosedConnection writes the details of one closed connection. Write errors are left for w.Flush to return.
@@ -125,6 +127,8 @@ type jsonFailure struct {
 	UnverifiedUser    *string `json:"unverifiedUser"`
 }
 
+// failureToJSON converts the cause of a failed connection for JSON output, including the unverified identity that the
+// client claimed. It returns nil if f is nil.
 func failureToJSON(f *protocol.ConnectionFailure) *jsonFailure {
 	if f == nil {
 		return nil

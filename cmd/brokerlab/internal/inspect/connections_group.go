@@ -15,14 +15,14 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// grouped returns the grouping of --group-by, and a function that applies --sort and --limit to the groups. The keys
-// parameter names the columns by which they can be sorted.
-func (o *connectionsOptions) grouped(keys string) (*history.Grouping, func([]*history.Group) []*history.Group, error) {
+// grouped returns the grouping of --group-by, and a function that applies --sort and --limit to the groups. sortColumns
+// names the columns by which the groups can be sorted.
+func (o *connectionsOptions) grouped(sortColumns string) (*history.Grouping, func([]*history.Group) []*history.Group, error) {
 	grouping, err := o.query.Grouping(o.Subnets)
 	if err != nil {
 		return nil, nil, err
 	}
-	order, err := view.Groups(&o.query).Pick(keys).Order(&o.query)
+	order, err := view.Groups(&o.query).Pick(sortColumns).Order(&o.query)
 	return grouping, order, err
 }
 
@@ -152,11 +152,11 @@ func (o *connectionsOptions) groupDocument(
 	}
 	exactness, total, errs := groups.Exactness.Exactness(), totalIfTruncated(len(shown), len(groups.All)), cli.JSONErrors(failed)
 	if o.query.Closed {
-		return jsonGroups[jsonClosedGroup]{o.query.GroupBy, exactness, each(shown, func(g *history.Group) jsonClosedGroup {
+		return jsonGroups[jsonClosedGroup]{o.query.GroupBy, exactness, mapSlice(shown, func(g *history.Group) jsonClosedGroup {
 			return jsonClosedGroup{o.groupName(g.Name), g.Closed.N, g.Refused.JSON(), g.Reasons, median(g), textfmt.Timestamp(g.Last.End.At)}
-		}), total, each(closed, historyToJSON), errs, nil}
+		}), total, mapSlice(closed, historyToJSON), errs, nil}
 	}
-	return JSONGroups{o.query.GroupBy, exactness, each(shown, func(g *history.Group) jsonGroup {
+	return JSONGroups{o.query.GroupBy, exactness, mapSlice(shown, func(g *history.Group) jsonGroup {
 		return jsonGroup{
 			o.groupName(g.Name), ptrIf(!g.Opens.Known, g.Connections), g.Opens.JSON(), g.Change.JSON(), g.Opened.JSON(), g.Closed.JSON(), g.Refused.JSON(), median(g),
 		}

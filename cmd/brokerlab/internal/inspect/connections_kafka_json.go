@@ -36,7 +36,7 @@ type jsonKafkaListener struct {
 }
 
 func jsonKafkaProcessOf(l *target.Listing) jsonKafkaProcess {
-	listeners := each(l.Listeners, func(at kafkalist.Listener) jsonKafkaListener {
+	listeners := mapSlice(l.Listeners, func(at kafkalist.Listener) jsonKafkaListener {
 		return jsonKafkaListener{
 			ListenerName: orNull(at.Name), SecurityProtocol: orNull(at.Protocol), Address: acl.HostText(at.Address.Addr()), Port: at.Address.Port(),
 			Connections: at.Connections, AcceptQueue: at.Queue, Controller: ptrIf(at.Name != "", at.Controller),

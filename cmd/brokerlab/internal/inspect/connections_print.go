@@ -57,7 +57,7 @@ func (o *connectionsOptions) printList(env cli.Env, list *listed, source *observ
 		document := documentOf[JSONWide](list)
 		document.Snapshots = o.query.Saved
 		if listsProcesses {
-			document.Sources, document.Processes = sourcesOf(source), each(source.Listed, jsonKafkaProcessOf)
+			document.Sources, document.Processes = sourcesOf(source), mapSlice(source.Listed, jsonKafkaProcessOf)
 		}
 		return cli.PrintJSONRows(env.Stdout, document, list.rows, list.jsonWide)
 	case asJSON:
@@ -101,8 +101,8 @@ func documentOf[T any](l *listed) jsonList[T] {
 	}
 }
 
-// each converts rows for a JSON document, in which no rows are an empty list.
-func each[R, T any](rows []R, convert func(R) T) []T {
+// mapSlice returns the result of convert for each row. It never returns nil, so that JSON shows an empty list as [].
+func mapSlice[R, T any](rows []R, convert func(R) T) []T {
 	all := make([]T, len(rows))
 	for i, r := range rows {
 		all[i] = convert(r)
@@ -260,6 +260,7 @@ func hexSerial(decimal string) string {
 	return fmt.Sprintf("%.*X", 2*max(len(n.Bytes()), 1), n)
 }
 
+// orNull returns a pointer to s, or nil, which is null in JSON, if s is empty.
 func orNull(s string) *string { return ptrIf(s != "", s) }
 
 // ptrIf returns a pointer to value if it is known. Otherwise it returns nil, which is null in JSON.

@@ -82,8 +82,8 @@ func (o *recordOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
-	list := jsonList[any]{Connections: each(r.Rows, func(row *recording.Row) any { return row }), Errors: cli.JSONErrors(r.Gap), Coverage: r.Coverage, Recording: true}
-	list.Processes = each(r.Kafka, jsonKafkaProcessOf)
+	list := jsonList[any]{Connections: mapSlice(r.Rows, func(row *recording.Row) any { return row }), Errors: cli.JSONErrors(r.Gap), Coverage: r.Coverage, Recording: true}
+	list.Processes = mapSlice(r.Kafka, jsonKafkaProcessOf)
 	var content bytes.Buffer
 	_ = cli.PrintJSON(&content, list) // plain values, into memory
 	if err := cli.WriteOutput("--output", o.output, content.Bytes()); err != nil {

@@ -53,7 +53,7 @@ Needs DESCRIBE on the cluster. Exit status: 0, or 1 if a broker did not respond 
 		RunE: func(c *cobra.Command, args []string) error { return o.run(c, env, args) },
 	}
 	o.Kafka = target.NoKafka
-	observing(c, &o.BootstrapOptions, &o.filter.Nodes, &o.filter.Listener, new(true))
+	addObserverFlags(c, &o.BootstrapOptions, &o.filter.Nodes, &o.filter.Listener, new(true))
 	f := c.Flags()
 	addFilter(c, &o.filter.Address, "client-address", "only connections from this IP `address` or CIDR range, such as 10.0.0.0/8")
 	f.Int32Var(&o.filter.Port, "client-port", 0, "only connections from this `port` of the client; 0 for any")
@@ -138,6 +138,9 @@ type jsonEvent struct {
 	Detail    *string `json:"detail"`
 }
 
+// printTimelines writes the timelines of the connections, as JSON or as charts. With charts, it notes on standard error
+// each broker that has no matching connection, or more than --limit. err holds the errors of the brokers that failed,
+// and appears only in the JSON.
 func (o *timelineOptions) printTimelines(env cli.Env, responses []*protocol.DescribeConnectionTimelineResponse, err error) error {
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, timelinesToJSON(responses, err))
@@ -170,8 +173,9 @@ func (o *timelineOptions) printTimelines(env cli.Env, responses []*protocol.Desc
 	return err
 }
 
-func timelinesToJSON(responses []*protocol.DescribeConnectionTimelineResponse, err error) JSONTimelines {
-	doc := JSONTimelines{Connections: []jsonTimeline{}, Brokers: make([]jsonTimelineBroker, len(responses)), Errors: cli.JSONErrors(err)}
+// timelinesToJSON combines the brokers' responses and errors into the JSON document of connections timeline.
+func timelinesToJSON(responses []*protocol.DescribeConnectionTimelineResponse, queryErr error) JSONTimelines {
+	doc := JSONTimelines{Connections: []jsonTimeline{}, Brokers: make([]jsonTimelineBroker, len(responses)), Errors: cli.JSONErrors(queryErr)}
 	for i, resp := range responses {
 		doc.Brokers[i] = jsonTimelineBroker{resp.NodeID, resp.Matched, textfmt.Timestamp(resp.CompleteSince)}
 		for j := range resp.Connections {
@@ -198,39 +202,39 @@ func microTimestamp(micros int64) *string {
 	return ptrIf(micros != 0, time.UnixMicro(micros).UTC().Format("2006-01-02T15:04:05.000000Z"))
 }
 
-// writeTimeline writes a heading that identifies the connection, and then a line for each of its events, with a bar
-// that shows its time span. A connection that is still open gets a final line for its idle time until now.
-func writeTimeline(text *strings.Builder, resp *protocol.DescribeConnectionTimelineResponse, c *protocol.DescribeConnectionTimelineResponseConnection) {
+// writeTimeline writes a heading that identifies the connection, and then a line for each event, with a bar for the
+// time since the previous event. A connection that is still open gets a final line for its idle time until now.
+func writeTimeline(text *strings.Builder, resp *protocol.DescribeConnectionTimelineResponse, conn *protocol.DescribeConnectionTimelineResponseConnection) {
 	writeLine := func(s string) {
 		for part := range strings.SplitSeq(s, "\n") {
 			text.WriteString(textfmt.Truncate(strings.TrimRight(part, " "), textfmt.TableWidth) + "\n")
 		}
 	}
-	client := kafkalist.Traced(resp.NodeID, c)
-	writeLine(fmt.Sprintf("%s to %s (%s) of broker %d, %s, %s", view.Client(&client), textfmt.Printable(c.ListenerName), textfmt.Printable(c.SecurityProtocol), resp.NodeID, textfmt.Printable(c.Principal), textfmt.Printable(c.State)))
-	if c.ConnectionID != "" {
-		writeLine("id " + textfmt.Printable(c.ConnectionID))
+	client := kafkalist.Traced(resp.NodeID, conn)
+	writeLine(fmt.Sprintf("%s to %s (%s) of broker %d, %s, %s", view.Client(&client), textfmt.Printable(conn.ListenerName), textfmt.Printable(conn.SecurityProtocol), resp.NodeID, textfmt.Printable(conn.Principal), textfmt.Printable(conn.State)))
+	if conn.ConnectionID != "" {
+		writeLine("id " + textfmt.Printable(conn.ConnectionID))
 	}
-	if c.SoftwareName != "" || c.ClientID != nil {
-		writeLine("software " + view.Software(c.SoftwareName, c.SoftwareVersion) + ", client-id " + textfmt.Printable(client.Client()))
+	if conn.SoftwareName != "" || conn.ClientID != nil {
+		writeLine("software " + view.Software(conn.SoftwareName, conn.SoftwareVersion) + ", client-id " + textfmt.Printable(client.Client()))
 	}
-	if len(c.Events) == 0 {
+	if len(conn.Events) == 0 {
 		return
 	}
-	first, last := c.Events[0].At, c.Events[len(c.Events)-1].At
-	isOpen := c.ClosedBy == "" && resp.Time > last
+	first, last := conn.Events[0].At, conn.Events[len(conn.Events)-1].At
+	isOpen := conn.ClosedBy == "" && resp.Time > last
 	if isOpen {
 		last = resp.Time
 	}
 	writeLine("from " + time.UnixMicro(first).UTC().Format("2006-01-02T15:04:05.000Z"))
 	chart := &waterfall{first, last}
 	previous := first
-	for i := range c.Events {
-		e := &c.Events[i]
-		writeLine(chart.row(previous, e.At, textfmt.Printable(e.CountedBy), textfmt.Printable(e.Name), view.EventDetail(c, e, previous)))
-		previous = e.At
+	for i := range conn.Events {
+		event := &conn.Events[i]
+		writeLine(chart.row(previous, event.At, textfmt.Printable(event.CountedBy), textfmt.Printable(event.Name), view.EventDetail(conn, event, previous)))
+		previous = event.At
 	}
-	text.WriteString(view.FailureLines(kafkalist.FailureOf(c.Reason, c.Failure)))
+	text.WriteString(view.FailureLines(kafkalist.FailureOf(conn.Reason, conn.Failure)))
 	if isOpen {
 		writeLine(chart.row(previous, last, protocol.CountedByBroker, "now", "idle "+textfmt.Micros(last-previous)))
 	}

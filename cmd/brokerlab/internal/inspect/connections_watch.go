@@ -63,6 +63,8 @@ otherwise 0.`,
 	return c
 }
 
+// runWatch runs connections watch. For each sample it fetches the open connections and the connections that closed
+// since the previous sample. It then redraws the terminal, or prints one line if the output is JSON or not a terminal.
 func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watcher) error {
 	if len(o.PIDs) > 0 && !o.Attach && !c.Flags().Changed("group-by") {
 		o.query.GroupBy = history.BySubnet
@@ -100,7 +102,7 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 		return len(open)+len(closed)+len(source.Listed) > 0, err
 	}
 	return w.Run(c.Context(), query, func(queryErr error) error {
-		change := tally.Update(time.Now(), open, closed, each(source.Listed, func(l *target.Listing) int32 { return l.NodeID })...)
+		change := tally.Update(time.Now(), open, closed, mapSlice(source.Listed, func(l *target.Listing) int32 { return l.NodeID })...)
 		groups := grouping.Open(open, history.Of(), true).All
 		if onScreen {
 			return screen.draw(o, &change, sortAndLimit(groups), len(groups))
@@ -145,13 +147,15 @@ type jsonGroupCount struct {
 	Connections int `json:"connections"`
 }
 
+// printChange writes one sample of connections watch, as a line of JSON or of key=value pairs. Only the JSON includes
+// groups and queryErr. total is the number of groups before --limit.
 func (o *connectionsOptions) printChange(env cli.Env, change *history.Change, groups []*history.Group, total int, queryErr error) error {
 	now := time.Now().UTC()
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSONLine(env.Stdout, JSONChange{
 			Time: now, Connections: change.Open, Opened: change.Opened.JSON(), Closed: change.Closed.JSON(), OpenedPerSecond: change.PerSecond(change.Opened),
 			ClosedPerSecond: change.PerSecond(change.Closed), Exactness: change.Opened.Exactness(), GroupBy: o.query.GroupBy,
-			Groups: each(groups, func(g *history.Group) jsonGroupCount { return jsonGroupCount{o.groupName(g.Name), g.Connections} }),
+			Groups: mapSlice(groups, func(g *history.Group) jsonGroupCount { return jsonGroupCount{o.groupName(g.Name), g.Connections} }),
 			Total:  totalIfTruncated(len(groups), total), Errors: cli.JSONErrors(queryErr),
 		})
 	}

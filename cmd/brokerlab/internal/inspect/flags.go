@@ -79,15 +79,16 @@ func addFilter(c *cobra.Command, value **string, name, usage string) {
 	c.Flags().Var(filterFlag{value}, name, usage)
 }
 
-// observing prepares a command that reports on connections. It must have its RunE, which then gets the selected IDs in nodes.
-// listener is its filter. history says whether it shows closed connections, which can be of a listener that was removed.
-func observing(c *cobra.Command, o *cli.BootstrapOptions, nodes *[]int32, listener **string, history *bool) {
+// addObserverFlags adds the flags that select a cluster and its nodes to a command that reports on connections. c.RunE
+// must already be set, and is wrapped so that the selected node IDs are stored in *nodes first. *listener is the value
+// of --listener. *showsClosed is true if the command shows closed connections, whose listener may no longer exist.
+func addObserverFlags(c *cobra.Command, o *cli.BootstrapOptions, nodes *[]int32, listener **string, showsClosed *bool) {
 	cli.AddBootstrap(c, o)
 	cli.AddNodes(c, o)
 	o.Observes, o.ReuseSeed = true, true
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
-		*nodes, o.Check = o.IDs, observe.Check(&o.Selection, *listener, o.Lab != "" && !*history, cli.Noting(c.ErrOrStderr()))
+		*nodes, o.Check = o.IDs, observe.Check(&o.Selection, *listener, o.Lab != "" && !*showsClosed, cli.Noting(c.ErrOrStderr()))
 		return run(c, args)
 	}
 }
@@ -95,7 +96,7 @@ func observing(c *cobra.Command, o *cli.BootstrapOptions, nodes *[]int32, listen
 // addFlags gives c the flags that select brokers and connections.
 func (o *connectionsOptions) addFlags(c *cobra.Command) {
 	o.Kafka = target.NoKafka
-	observing(c, &o.BootstrapOptions, &o.query.Nodes, &o.query.Listener, &o.query.Closed)
+	addObserverFlags(c, &o.BootstrapOptions, &o.query.Nodes, &o.query.Listener, &o.query.Closed)
 	o.addListFilters(c)
 	c.Flags().Lookup("client-address").Usage = "only connections from this IP `address` or CIDR range, such as 10.0.0.0/8"
 	addFilter(c, &o.query.Protocol, "protocol", "only connections with this security `protocol`")

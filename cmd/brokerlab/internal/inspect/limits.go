@@ -80,7 +80,7 @@ Errors of single brokers go to standard error, and the results of the others are
 			}
 			return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
 				responses, err := observe.Limits(ctx, cl, &o.Selection, o.filter)
-				return cli.PrintResponses(env, err, func() error { return o.printLimits(env, each(responses, observe.WithoutHeld), err) })
+				return cli.PrintResponses(env, err, func() error { return o.printLimits(env, mapSlice(responses, observe.WithoutHeld), err) })
 			})
 		},
 	}
@@ -92,7 +92,7 @@ Errors of single brokers go to standard error, and the results of the others are
 // addFlags adds the flags that "limits show" and "limits watch" share to c. defaultAddresses is the default of
 // --addresses.
 func (o *limitsOptions) addFlags(c *cobra.Command, defaultAddresses int32) {
-	observing(c, &o.BootstrapOptions, &o.filter.Nodes, &o.filter.Listener, new(false))
+	addObserverFlags(c, &o.BootstrapOptions, &o.filter.Nodes, &o.filter.Listener, new(false))
 	addFilter(c, &o.filter.Listener, "listener", "only the listener with this `NAME`, and the broker-wide limits")
 	addFilter(c, &o.filter.Address, "client-address", "only client addresses in this IP `address` or CIDR range, such as 10.0.0.0/8")
 	f := c.Flags()

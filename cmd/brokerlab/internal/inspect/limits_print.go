@@ -118,6 +118,7 @@ type jsonAddressLimits struct {
 	Next       *jsonNext `json:"next"`
 }
 
+// limitsToJSON converts one broker's limits, listeners, addresses and client quotas for JSON output.
 func limitsToJSON(resp *protocol.DescribeLimitsResponse) jsonBrokerLimits {
 	doc := jsonBrokerLimits{
 		NodeID: resp.NodeID, Time: textfmt.Timestamp(resp.Time), AddressCount: resp.AddressCount, Limits: make([]jsonLimit, len(resp.Limits)),
@@ -161,11 +162,14 @@ func limitsToJSON(resp *protocol.DescribeLimitsResponse) jsonBrokerLimits {
 	return doc
 }
 
+// acceptQueueToJSON converts the state of an accept queue for JSON output. Counts that are unknown become null.
 func acceptQueueToJSON(q *protocol.DescribeLimitsResponseQueue) jsonAcceptQueue {
 	known := q.Exactness != protocol.ExactnessUnknown
 	return jsonAcceptQueue{ptrIf(known, q.Length), ptrIf(known, q.Backlog), ptrIf(q.Overflows >= 0, q.Overflows), q.CountedBy, q.Exactness, orNull(q.Why)}
 }
 
+// nextToJSON converts the predicted outcome for the next connection for JSON output. It returns nil if there is no
+// prediction.
 func nextToJSON(n *protocol.DescribeLimitsResponseNext) *jsonNext {
 	return ptrIf(n.Outcome != "", jsonNext{n.Outcome, orNull(n.Limit), orNull(n.Scope), n.Millis})
 }
@@ -176,6 +180,8 @@ func limitValue(n int64) *int64 { return ptrIf(n != protocol.NoLimit, n) }
 // finiteOrNull returns a pointer to f, or nil if f is NaN or infinite, which JSON cannot represent.
 func finiteOrNull(f float64) *float64 { return ptrIf(!math.IsNaN(f) && !math.IsInf(f, 0), f) }
 
+// printLimits writes the brokers' limits as JSON or as tables. err holds the errors of the brokers that failed, and
+// appears only in the JSON.
 func (o *limitsOptions) printLimits(env cli.Env, responses []*protocol.DescribeLimitsResponse, err error) error {
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, limitResponsesToJSON(responses, err))
@@ -189,8 +195,8 @@ func (o *limitsOptions) printLimits(env cli.Env, responses []*protocol.DescribeL
 	return err
 }
 
-func limitResponsesToJSON(responses []*protocol.DescribeLimitsResponse, err error) JSONLimits {
-	return JSONLimits{each(responses, limitsToJSON), cli.JSONErrors(err)}
+func limitResponsesToJSON(responses []*protocol.DescribeLimitsResponse, queryErr error) JSONLimits {
+	return JSONLimits{mapSlice(responses, limitsToJSON), cli.JSONErrors(queryErr)}
 }
 
 // noteUncounted prints notes on standard error about gaps in the output: a per-IP limit for a host name, which is not
@@ -238,6 +244,8 @@ func writeLimits(text *strings.Builder, responses []*protocol.DescribeLimitsResp
 	return nil
 }
 
+// limitRows returns the table of a broker's limits, with the usage and the source of each. The source of a listener's
+// limit is marked "(broker's)" if the value comes from the broker-wide config of the same name.
 func limitRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	rows := [][]string{{"LIMIT", "OF", "VALUE", "IN USE", "LEFT", "SET BY"}}
 	for i := range resp.Limits {
@@ -273,6 +281,7 @@ func formatQuantity(l *protocol.DescribeLimitsResponseLimit, n float64) string {
 	return strconv.FormatFloat(n, 'f', 1, 64) + "/s"
 }
 
+// formatHeadroom formats how much of a limit is still unused. It returns a dash if the limit is not set.
 func formatHeadroom(l *protocol.DescribeLimitsResponseLimit) string {
 	if l.Value == protocol.NoLimit {
 		return textfmt.Unknown
@@ -280,6 +289,7 @@ func formatHeadroom(l *protocol.DescribeLimitsResponseLimit) string {
 	return formatQuantity(l, float64(l.Value)-l.InUse)
 }
 
+// listenerRows returns the table of a broker's listeners, with their open and waiting connections.
 func listenerRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	rows := [][]string{{"LISTENER", "PROTOCOL", "OPEN", "ACCEPT QUEUE", "OVERFLOWS", "HELD", "HELD BY RATE", "QUEUED", "BLOCKED"}}
 	for i := range resp.Listeners {
@@ -304,6 +314,8 @@ func heldCount(resp *protocol.DescribeLimitsResponse, l *protocol.DescribeLimits
 	return "0"
 }
 
+// formatQueueLength formats the length and the capacity of an accept queue, such as "3 of 50". It marks a lower bound
+// with ≥, and returns a dash if the length is unknown.
 func formatQueueLength(q *protocol.DescribeLimitsResponseQueue) string {
 	switch q.Exactness {
 	case protocol.ExactnessUnknown:
@@ -314,16 +326,18 @@ func formatQueueLength(q *protocol.DescribeLimitsResponseQueue) string {
 	return fmt.Sprintf("%d of %d", q.Length, q.Backlog)
 }
 
+// formatOverflows formats how often an accept queue has overflowed. A negative count means unknown, and becomes a dash.
 func formatOverflows(q *protocol.DescribeLimitsResponseQueue) string {
 	return observe.Count{N: q.Overflows, Known: q.Overflows >= 0}.String()
 }
 
+// formatPercent formats a fraction as a percentage with one decimal, and NaN as a dash.
 func formatPercent(fraction float64) string {
-	const hundred = 100
+	const percentPerUnit = 100
 	if math.IsNaN(fraction) {
 		return textfmt.Unknown
 	}
-	return strconv.FormatFloat(fraction*hundred, 'f', 1, 64) + "%"
+	return strconv.FormatFloat(fraction*percentPerUnit, 'f', 1, 64) + "%"
 }
 
 // heldRows returns the table of the sockets that acceptors hold, with the limit that each waits for.
@@ -358,8 +372,8 @@ func nextRows(resp *protocol.DescribeLimitsResponse) [][]string {
 }
 
 // addressNextPhrase describes what would happen to the next connection from an address, like [observe.NextPhrase]. The
-// broker's prediction considers only the per-IP limits, so a connection that they admit may still have to wait for the
-// listener's limits.
+// broker's prediction considers only the per-IP limits, so a connection that passes these limits may still have to wait
+// for the listener's limits.
 func addressNextPhrase(n *protocol.DescribeLimitsResponseNext) string {
 	if n.Outcome == protocol.NextAdmitted {
 		return "depends on the listener"
@@ -369,6 +383,8 @@ func addressNextPhrase(n *protocol.DescribeLimitsResponseNext) string {
 	return observe.NextPhrase(&unscoped)
 }
 
+// addressRows returns the table of client addresses, with the usage of their per-IP limits. A limit that was set for
+// one particular address is marked "(own)".
 func addressRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	rows := [][]string{{"ADDRESS", "OPEN", "MAX", "RATE", "MAX RATE", "NEXT CONNECTION"}}
 	perSecond := &protocol.DescribeLimitsResponseLimit{Unit: "connections/s"}
@@ -404,10 +420,10 @@ func limitSources(resp *protocol.DescribeLimitsResponse) string {
 	return "limits from its configs; for usage, add --pid on its host"
 }
 
-// countedBy returns the source and the exactness of a count of connections.
-func countedBy(resp *protocol.DescribeLimitsResponse, n int64) (source, exactness string) {
+// countedBy returns the source and the exactness of count, which is a number of connections in resp.
+func countedBy(resp *protocol.DescribeLimitsResponse, count int64) (source, exactness string) {
 	switch {
-	case n == kafkalimits.Unknown:
+	case count == kafkalimits.Unknown:
 		return kafkalimits.CountedByNobody, protocol.ExactnessUnknown
 	case kafkalimits.FromConfigs(resp):
 		return protocol.CountedByKernel, kafkalimits.ExactnessSockets

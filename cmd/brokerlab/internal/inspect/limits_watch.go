@@ -53,6 +53,8 @@ Needs DESCRIBE on the cluster. Exit status: 1 if a broker did not respond to the
 	return c
 }
 
+// runWatch runs limits watch. It prints each sample of the brokers' limits as a line of JSON, as a redrawn screen on a
+// terminal, or else as lines of key=value pairs.
 func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watcher) error {
 	if err := o.validate(); err != nil {
 		return err
@@ -76,7 +78,7 @@ func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watcher) 
 	}
 	var screen listenerScreen
 	return w.Run(c.Context(), query, func(queryErr error) error {
-		withoutHeld := each(responses, observe.WithoutHeld)
+		withoutHeld := mapSlice(responses, observe.WithoutHeld)
 		switch {
 		case o.format == cli.FormatJSON:
 			return cli.PrintJSONLine(env.Stdout, limitResponsesToJSON(withoutHeld, queryErr))
@@ -105,7 +107,7 @@ func drawLimits(w *cli.Watcher, screen *listenerScreen, responses []*protocol.De
 	err := errors.Join(
 		screen.write(&text, responses),
 		writeScreenTable(&text, rowsByNode(responses, heldRows), 1, 2),
-		writeScreenTable(&text, rowsByNode(each(responses, observe.WithoutHeld), setLimitRows), 2, 6),
+		writeScreenTable(&text, rowsByNode(mapSlice(responses, observe.WithoutHeld), setLimitRows), 2, 6),
 		writeScreenTable(&text, rowsByNode(responses, addressRows), 1, 6),
 	)
 	for _, resp := range responses {

@@ -104,6 +104,8 @@ func (o *uiOptions) validate(c *cobra.Command) error {
 	return nil
 }
 
+// run serves the live web page, prints its URL, and waits until ctx ends. The page shows a cluster, a lab, saved
+// connections or a process, depending on the flags.
 func (o *uiOptions) run(ctx context.Context, env cli.Env) error {
 	server, err := webui.Listen(o.listen, o.interval) //nolint:contextcheck // the server's sampler runs until server.Close, not until a context ends
 	if errors.Is(err, webui.ErrAddress) {
