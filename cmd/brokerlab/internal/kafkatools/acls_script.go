@@ -172,6 +172,9 @@ func (o *aclsOptions) runAdd(ctx context.Context, env cli.Env, cl *target.Cluste
 	return o.warnOfHosts(ctx, env, cl, rules)
 }
 
+// runRemove deletes the ACLs of each change. Unless --force is given, it first asks for confirmation, and skips a
+// change that the user does not confirm with "y". A change without entries deletes all ACLs that match its resource
+// filter.
 func (o *aclsOptions) runRemove(ctx context.Context, env cli.Env, cl *target.Cluster, changes []aclcommand.Change) error {
 	stdin := bufio.NewReader(env.Stdin)
 	for _, change := range changes {

@@ -55,6 +55,7 @@ type entityFlag struct {
 	entityNames             []string
 }
 
+// entityFlags returns the definitions of the shorthand flags that select an entity.
 func entityFlags() []entityFlag {
 	return []entityFlag{
 		{name: "topic", entityType: typeTopics, usage: "a topic's `name`"},
@@ -175,6 +176,8 @@ func (o *configsOptions) run(c *cobra.Command, env cli.Env) error {
 	return toolError(env, text)
 }
 
+// execute describes or alters the configs of the entity that types and names select. After a change it prints Kafka's
+// confirmation.
 func (o *configsOptions) execute(ctx context.Context, env cli.Env, cl *target.Cluster, types, names []string) error {
 	if o.describe {
 		return o.runDescribe(ctx, env, cl, types, names)
@@ -203,7 +206,7 @@ func (o *configsOptions) execute(ctx context.Context, env cli.Env, cl *target.Cl
 }
 
 // singular drops the last letter of an entity type, as Kafka does: even client-metrics becomes client-metric.
-func singular(kind string) string { return kind[:len(kind)-1] }
+func singular(entityType string) string { return entityType[:len(entityType)-1] }
 
 // parseEntities validates the command line, and returns the entity types and names that it selects. The name "" stands
 // for the default entity. The checks have the same order and messages as in Kafka's tool.
@@ -223,7 +226,7 @@ func (o *configsOptions) parseEntities(c *cobra.Command) (types, names []string,
 	selectsName := slices.ContainsFunc(names, func(name string) bool { return name != "" })
 	selectsDefault := slices.Contains(names, "")
 	hasAnyType := func(kinds ...string) bool {
-		return slices.ContainsFunc(kinds, func(kind string) bool { return slices.Contains(types, kind) })
+		return slices.ContainsFunc(kinds, func(entityType string) bool { return slices.Contains(types, entityType) })
 	}
 	switch {
 	case o.alter == o.describe:
@@ -239,10 +242,10 @@ func (o *configsOptions) parseEntities(c *cobra.Command) (types, names []string,
 	if !isGiven("bootstrap-server") && !isGiven("bootstrap-controller") {
 		return nil, nil, errors.New("Either --bootstrap-server or --bootstrap-controller must be specified.")
 	}
-	for _, kind := range types {
-		if !slices.Contains(entityTypes(), kind) {
+	for _, entityType := range types {
+		if !slices.Contains(entityTypes(), entityType) {
 			return nil, nil, fmt.Errorf("Invalid entity type %s, the entity type must be one of %s with a --bootstrap-server or --bootstrap-controller argument",
-				kind, strings.Join(entityTypes(), ", "))
+				entityType, strings.Join(entityTypes(), ", "))
 		}
 	}
 	switch {
@@ -289,13 +292,13 @@ func (o *configsOptions) parseEntities(c *cobra.Command) (types, names []string,
 func (o *configsOptions) checkSingleValues() error {
 	checkSingle := func(flag string, values []string) error {
 		if len(values) > 1 {
-			return fmt.Errorf("Found multiple arguments for option %s, but you asked for only one", flag) //nolint:staticcheck // ST1005: Kafka's text
+			return fmt.Errorf("Found multiple arguments for option %s, but you asked for only one", flag) //nolint:staticcheck // ST1005: the message is copied from Kafka
 		}
 		return nil
 	}
 	problems := []error{checkSingle("add-config", o.add), checkSingle("add-config-file", o.addFile)}
-	for _, s := range o.entityFlags {
-		problems = append(problems, checkSingle(s.name, s.entityNames))
+	for _, flag := range o.entityFlags {
+		problems = append(problems, checkSingle(flag.name, flag.entityNames))
 	}
 	return errors.Join(problems...)
 }
@@ -303,7 +306,7 @@ func (o *configsOptions) checkSingleValues() error {
 // checkNames returns an error if the name of a broker is not an integer, or the name of an IP entity is neither an
 // address nor a resolvable host.
 //
-//nolint:staticcheck // ST1005: Kafka's texts
+//nolint:staticcheck // ST1005: the error messages are copied from Kafka, with its capitals
 func checkNames(types, names []string) error {
 	for _, name := range names {
 		if name == "" {

@@ -47,7 +47,7 @@ func (o *configsOptions) configsToSet(env cli.Env) (map[string]string, error) {
 		if strings.ContainsFunc(key, func(r rune) bool {
 			return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("$._-", r)
 		}) {
-			return nil, fmt.Errorf("Invalid character found for config key: %s", key) //nolint:staticcheck // ST1005: Kafka's text
+			return nil, fmt.Errorf("Invalid character found for config key: %s", key) //nolint:staticcheck // ST1005: the message is copied from Kafka
 		}
 	}
 	return set, nil
@@ -61,17 +61,17 @@ func parseConfigs(text string, set map[string]string) error {
 		fields = fields[:len(fields)-1]
 	}
 	for _, field := range fields {
-		pair := strings.Split(markSeparators(field, '='), "\x00")
-		if len(pair) != 2 {
-			return errors.New("Invalid entity config: all configs to be added must be in the format \"key=val\" or  \"key=[val1,val2]\" to group values which contain commas.") //nolint:revive,staticcheck // ST1005: Kafka's text
+		keyAndValue := strings.Split(markSeparators(field, '='), "\x00")
+		if len(keyAndValue) != 2 {
+			return errors.New("Invalid entity config: all configs to be added must be in the format \"key=val\" or  \"key=[val1,val2]\" to group values which contain commas.") //nolint:revive,staticcheck // ST1005: the message is copied from Kafka
 		}
-		set[strings.TrimSpace(pair[0])] = strings.TrimSpace(strings.NewReplacer("[", "", "]", "").Replace(pair[1]))
+		set[strings.TrimSpace(keyAndValue[0])] = strings.TrimSpace(strings.NewReplacer("[", "", "]", "").Replace(keyAndValue[1]))
 	}
 	return nil
 }
 
 // markSeparators replaces each sep that is outside brackets with a zero byte. A position is inside brackets if the next
-// bracket after it is a closing one.
+// bracket after that position is "]".
 func markSeparators(text string, sep byte) string {
 	out := []byte(text)
 	for i := range out {
@@ -85,19 +85,19 @@ func markSeparators(text string, sep byte) string {
 	return string(out)
 }
 
-// alterEntity sets the configs in the set map and deletes those in the unset list, for one entity. The entity may be a
-// pair of a user and a client ID.
+// alterEntity sets the configs in the set map and deletes the keys in the unset list, for one entity. types and names
+// identify the entity. They have two elements for the combination of a user and a client ID, and otherwise one.
 func alterEntity(ctx context.Context, cl *target.Cluster, types, names []string, set map[string]string, unset []string) error {
-	switch kind := types[0]; kind {
+	switch entityType := types[0]; entityType {
 	case typeUsers, typeClients:
 		return alterUserOrClient(ctx, cl, types, names, set, unset)
 	case typeIPs:
 		if unknown := removeKnown(slices.Concat(slices.Sorted(maps.Keys(set)), unset), isIPQuota); len(unknown) > 0 {
-			return fmt.Errorf("Only connection quota configs can be added for 'ips' using --bootstrap-server. Unexpected config names: %s", strings.Join(unknown, ", ")) //nolint:staticcheck // ST1005: Kafka's text
+			return fmt.Errorf("Only connection quota configs can be added for 'ips' using --bootstrap-server. Unexpected config names: %s", strings.Join(unknown, ", ")) //nolint:staticcheck // ST1005: the message is copied from Kafka
 		}
 		return alterQuotas(ctx, cl, types, names, set, unset)
 	case typeBrokerLoggers:
-		loggers, err := describeResource(ctx, cl, kind, names[0], false)
+		loggers, err := describeResource(ctx, cl, entityType, names[0], false)
 		if err != nil {
 			return err
 		}
@@ -105,11 +105,11 @@ func alterEntity(ctx context.Context, cl *target.Cluster, types, names []string,
 			return slices.ContainsFunc(loggers, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Name == name })
 		}
 		if unknown := removeKnown(slices.Concat(unset, slices.Sorted(maps.Keys(set))), isKnown); len(unknown) > 0 {
-			return fmt.Errorf("Invalid broker logger(s): %s", strings.Join(unknown, ",")) //nolint:staticcheck // ST1005: Kafka's text
+			return fmt.Errorf("Invalid broker logger(s): %s", strings.Join(unknown, ",")) //nolint:staticcheck // ST1005: the message is copied from Kafka
 		}
-		return alterResource(ctx, cl, kind, names[0], set, unset)
+		return alterResource(ctx, cl, entityType, names[0], set, unset)
 	default:
-		return alterResource(ctx, cl, kind, names[0], set, unset)
+		return alterResource(ctx, cl, entityType, names[0], set, unset)
 	}
 }
 
@@ -139,7 +139,7 @@ func scramMechanism(name string) kadm.ScramMechanism {
 // alterUserOrClient alters the quotas of a user or client, or the SCRAM credentials of a user. It rejects a mix of
 // quotas and credentials.
 //
-//nolint:revive,staticcheck // ST1005: Kafka's texts
+//nolint:revive,staticcheck // ST1005: the error messages are copied from Kafka, with its capitals and full stops
 func alterUserOrClient(ctx context.Context, cl *target.Cluster, types, names []string, set map[string]string, unset []string) error {
 	addedKeys := slices.Sorted(maps.Keys(set))
 	isClient := types[0] == typeClients || len(types) == 2
@@ -202,10 +202,11 @@ func alterSCRAM(ctx context.Context, cl *target.Cluster, user string, set map[st
 	})
 }
 
-// newSCRAMUpsert validates a credential from --add-config and converts it for kadm. match holds the submatches of text,
-// with the iterations at index 1 and the password at index 2. It is nil if text is malformed.
+// newSCRAMUpsert validates text, a credential from --add-config, and converts the credential for kadm. match holds the
+// regular expression's submatches of text, with the iterations at index 1 and the password at index 2. match is nil if
+// text is malformed.
 //
-//nolint:staticcheck // ST1005: Kafka's and Java's texts
+//nolint:staticcheck // ST1005: the error messages are copied from Kafka and Java, with their capitals
 func newSCRAMUpsert(user, mechanism string, match []string, text string) (u kadm.UpsertSCRAM, err error) {
 	if match == nil {
 		return u, fmt.Errorf("Invalid credential property %s=%s", strings.ReplaceAll(mechanism, "-", "_"), text)
@@ -230,8 +231,8 @@ func newSCRAMUpsert(user, mechanism string, match []string, text string) (u kadm
 }
 
 // quotaType returns the name of an entity type in the client quota APIs.
-func quotaType(kind string) string {
-	switch kind {
+func quotaType(entityType string) string {
+	switch entityType {
 	case typeUsers:
 		return "user"
 	case typeClients:
@@ -241,6 +242,9 @@ func quotaType(kind string) string {
 	}
 }
 
+// alterQuotas sets the quotas in the set map and removes the keys in the unset list, for the entity that types and
+// names identify. The name "" selects the default entity. It fails without a change if the entity lacks a quota that is
+// to be removed.
 func alterQuotas(ctx context.Context, cl *target.Cluster, types, names []string, set map[string]string, unset []string) error {
 	currentQuotas, err := describeQuotas(ctx, cl, types, names)
 	if err != nil {
@@ -250,12 +254,12 @@ func alterQuotas(ctx context.Context, cl *target.Cluster, types, names []string,
 		return len(currentQuotas) > 0 && slices.ContainsFunc(currentQuotas[0].Values, func(v kmsg.DescribeClientQuotasResponseEntryValue) bool { return v.Key == name })
 	})
 	if len(missingKeys) > 0 {
-		return fmt.Errorf("Invalid config(s): %s", strings.Join(missingKeys, ",")) //nolint:staticcheck // ST1005: Kafka's text
+		return fmt.Errorf("Invalid config(s): %s", strings.Join(missingKeys, ",")) //nolint:staticcheck // ST1005: the message is copied from Kafka
 	}
 	entry := kmsg.NewAlterClientQuotasRequestEntry()
-	for i, kind := range types {
+	for i, entityType := range types {
 		part := kmsg.NewAlterClientQuotasRequestEntryEntity()
-		part.Type = quotaType(kind)
+		part.Type = quotaType(entityType)
 		if names[i] != "" {
 			part.Name = &names[i]
 		}
@@ -265,7 +269,7 @@ func alterQuotas(ctx context.Context, cl *target.Cluster, types, names []string,
 		op := kmsg.NewAlterClientQuotasRequestEntryOp()
 		op.Key = key
 		if op.Value, err = strconv.ParseFloat(set[key], 64); err != nil {
-			return fmt.Errorf("Cannot parse quota configuration value for %s: %s", key, set[key]) //nolint:staticcheck // ST1005: Kafka's text
+			return fmt.Errorf("Cannot parse quota configuration value for %s: %s", key, set[key]) //nolint:staticcheck // ST1005: the message is copied from Kafka
 		}
 		entry.Ops = append(entry.Ops, op)
 	}
@@ -289,8 +293,8 @@ func alterQuotas(ctx context.Context, cl *target.Cluster, types, names []string,
 }
 
 // resourceType returns the config resource type for an entity type that is neither a user, a client nor an IP address.
-func resourceType(kind string) kmsg.ConfigResourceType {
-	switch kind {
+func resourceType(entityType string) kmsg.ConfigResourceType {
+	switch entityType {
 	case typeTopics:
 		return kmsg.ConfigResourceTypeTopic
 	case typeBrokers:
@@ -304,9 +308,9 @@ func resourceType(kind string) kmsg.ConfigResourceType {
 	}
 }
 
-func alterResource(ctx context.Context, cl *target.Cluster, kind, name string, set map[string]string, unset []string) error {
+func alterResource(ctx context.Context, cl *target.Cluster, entityType, name string, set map[string]string, unset []string) error {
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = resourceType(kind), name
+	resource.ResourceType, resource.ResourceName = resourceType(entityType), name
 	for _, key := range unset {
 		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 		c.Name, c.Op, c.Value = key, kmsg.IncrementalAlterConfigOpDelete, new("")

@@ -72,20 +72,20 @@ func (o *configsOptions) runDescribe(ctx context.Context, env cli.Env, cl *targe
 }
 
 // printEntities fetches and prints the configs of entities of one type.
-func (o *configsOptions) printEntities(ctx context.Context, env cli.Env, cl *target.Cluster, kind string, entities []string) error {
+func (o *configsOptions) printEntities(ctx context.Context, env cli.Env, cl *target.Cluster, entityType string, entities []string) error {
 	rows := []configRow{}
 	for _, name := range entities {
 		if o.format != cli.FormatJSON {
-			if err := o.printHeading(env, kind, name); err != nil {
+			if err := o.printHeading(env, entityType, name); err != nil {
 				return err
 			}
 		}
-		configs, err := describeResource(ctx, cl, kind, name, !o.all)
+		configs, err := describeResource(ctx, cl, entityType, name, !o.all)
 		if err != nil {
 			return err
 		}
 		for _, c := range configs {
-			rows = append(rows, newConfigRow(kind, name, c))
+			rows = append(rows, newConfigRow(entityType, name, c))
 		}
 		if o.format != cli.FormatJSON {
 			if err := printConfigs(env, configs); err != nil {
@@ -108,48 +108,50 @@ func printConfigs(env cli.Env, configs []kmsg.DescribeConfigsResponseResourceCon
 	return nil
 }
 
-func (o *configsOptions) printHeading(env cli.Env, kind, name string) error {
+// printHeading prints the line that Kafka's tool puts above an entity's configs. The name "" stands for the default
+// entity.
+func (o *configsOptions) printHeading(env cli.Env, entityType, name string) error {
 	scope := "Dynamic"
 	if o.all {
 		scope = "All"
 	}
-	heading := fmt.Sprintf("%s configs for %s %s are:", scope, singular(kind), name)
+	heading := fmt.Sprintf("%s configs for %s %s are:", scope, singular(entityType), name)
 	if name == "" {
-		heading = fmt.Sprintf("Default configs for %s in the cluster are:", kind)
+		heading = fmt.Sprintf("Default configs for %s in the cluster are:", entityType)
 	}
 	_, err := fmt.Fprintln(env.Stdout, heading)
 	return err
 }
 
-// isMissing reports whether the named entity does not exist. It returns an error for an invalid topic name. It returns
-// false without a lookup for the default broker entity, and with --all: like Kafka's tool, it then leaves it to the
-// broker to return an error.
-func (o *configsOptions) isMissing(ctx context.Context, cl *target.Cluster, kind, name string) (bool, error) {
-	if kind == typeTopics {
+// isMissing reports whether the named entity does not exist. It returns an error for an invalid topic name, or if the
+// lookup fails. For the default broker entity, and with --all, it returns false without a lookup: as with Kafka's tool,
+// any error then comes from the broker.
+func (o *configsOptions) isMissing(ctx context.Context, cl *target.Cluster, entityType, name string) (bool, error) {
+	if entityType == typeTopics {
 		if problem := kafkaconfig.CheckTopicName(name); problem != "" {
 			return false, errors.New(problem)
 		}
 	}
-	if o.all || name == "" && kind == typeBrokers {
+	if o.all || name == "" && entityType == typeBrokers {
 		return false, nil
 	}
-	existing, err := listEntities(ctx, cl, kind, false)
+	existing, err := listEntities(ctx, cl, entityType, false)
 	return !slices.Contains(existing, name), err
 }
 
 // listEntities returns the names of the entities of a type. For brokers and broker loggers, withDefault adds "" for the
 // default entity.
-func listEntities(ctx context.Context, cl *target.Cluster, kind string, withDefault bool) ([]string, error) {
+func listEntities(ctx context.Context, cl *target.Cluster, entityType string, withDefault bool) ([]string, error) {
 	var names []string
-	addResources := func(code int8, optional bool) error {
+	addResources := func(resourceCode int8, ignoreError bool) error {
 		req := kmsg.NewPtrListConfigResourcesRequest()
-		req.ResourceTypes = []int8{code}
+		req.ResourceTypes = []int8{resourceCode}
 		resp, err := target.Ask[*kmsg.ListConfigResourcesResponse](ctx, cl, req)
 		if err == nil {
 			err = javaError(resp.ErrorCode, nil)
 		}
 		if err != nil {
-			if optional {
+			if ignoreError {
 				// ignore the error: the broker may be too old, or the principal may not list config resources
 				return nil
 			}
@@ -161,7 +163,7 @@ func listEntities(ctx context.Context, cl *target.Cluster, kind string, withDefa
 		return nil
 	}
 	var err error
-	switch kind {
+	switch entityType {
 	case typeTopics:
 		err = cl.Call(ctx, func(ctx context.Context) error {
 			topics, listErr := kadm.NewClient(cl.Kgo).ListTopicsWithInternal(ctx)
@@ -213,9 +215,9 @@ func listNodes(ctx context.Context, cl *target.Cluster) ([]string, error) {
 
 // describeResource returns the configs of one resource, sorted by name. If dynamicOnly is set, it returns only those
 // that are set dynamically on that resource. Loggers are never filtered.
-func describeResource(ctx context.Context, cl *target.Cluster, kind, name string, dynamicOnly bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+func describeResource(ctx context.Context, cl *target.Cluster, entityType, name string, dynamicOnly bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	resource := kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = resourceType(kind), name
+	resource.ResourceType, resource.ResourceName = resourceType(entityType), name
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources, req.IncludeSynonyms = append(req.Resources, resource), true
 	resp, err := target.Ask[*kmsg.DescribeConfigsResponse](ctx, cl, req)
@@ -229,7 +231,7 @@ func describeResource(ctx context.Context, cl *target.Cluster, kind, name string
 		}
 		configs = append(configs, r.Configs...)
 	}
-	if source := dynamicSource(kind, name); dynamicOnly && source != 0 {
+	if source := dynamicSource(entityType, name); dynamicOnly && source != 0 {
 		configs = slices.DeleteFunc(configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Source != source })
 	}
 	slices.SortFunc(configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
@@ -238,8 +240,8 @@ func describeResource(ctx context.Context, cl *target.Cluster, kind, name string
 
 // dynamicSource returns the config source that marks the dynamic configs of an entity. It returns 0 for loggers, which
 // are always described in full.
-func dynamicSource(kind, name string) kmsg.ConfigSource {
-	switch kind {
+func dynamicSource(entityType, name string) kmsg.ConfigSource {
+	switch entityType {
 	case typeTopics:
 		return kmsg.ConfigSourceDynamicTopicConfig
 	case typeBrokers:
@@ -268,6 +270,7 @@ func sourceText(s kmsg.ConfigSource) string {
 	return names[s]
 }
 
+// valueOrNull returns *value, or "null" as Java prints a missing value.
 func valueOrNull(value *string) string {
 	if value == nil {
 		return "null"
@@ -283,8 +286,8 @@ func synonymsText(c kmsg.DescribeConfigsResponseResourceConfig) string {
 	return strings.Join(all, ", ")
 }
 
-func newConfigRow(kind, name string, c kmsg.DescribeConfigsResponseResourceConfig) configRow {
-	row := configRow{EntityType: kind, Name: c.Name, Value: c.Value, Sensitive: c.IsSensitive, Source: sourceText(c.Source)}
+func newConfigRow(entityType, name string, c kmsg.DescribeConfigsResponseResourceConfig) configRow {
+	row := configRow{EntityType: entityType, Name: c.Name, Value: c.Value, Sensitive: c.IsSensitive, Source: sourceText(c.Source)}
 	if name != "" {
 		row.EntityName = &name
 	}
@@ -298,13 +301,13 @@ func newConfigRow(kind, name string, c kmsg.DescribeConfigsResponseResourceConfi
 // the name for types[i], where "" selects the default entity. A type without a name matches all its entities.
 func describeQuotas(ctx context.Context, cl *target.Cluster, types, names []string) ([]kmsg.DescribeClientQuotasResponseEntry, error) {
 	if len(names) > len(types) {
-		return nil, errors.New("More entity names specified than entity types") //nolint:staticcheck // ST1005: Kafka's text
+		return nil, errors.New("More entity names specified than entity types") //nolint:staticcheck // ST1005: the message is copied from Kafka
 	}
 	req := kmsg.NewPtrDescribeClientQuotasRequest()
 	req.Strict = true
-	for i, kind := range types {
+	for i, entityType := range types {
 		part := kmsg.NewDescribeClientQuotasRequestComponent()
-		part.EntityType = quotaType(kind)
+		part.EntityType = quotaType(entityType)
 		switch {
 		case i >= len(names):
 			part.MatchType = kmsg.QuotasMatchTypeAny
@@ -329,18 +332,18 @@ func describeQuotas(ctx context.Context, cl *target.Cluster, types, names []stri
 // quotaEntityText formats an entity as Kafka's tool does, such as "user-principal 'alice', the default client-id".
 func quotaEntityText(e kmsg.DescribeClientQuotasResponseEntry) string {
 	var parts []string
-	for _, kind := range []string{"user", "client-id", "ip"} {
+	for _, entityType := range []string{"user", "client-id", "ip"} {
 		for _, part := range e.Entity {
-			if part.Type != kind {
+			if part.Type != entityType {
 				continue
 			}
-			if kind == "user" {
-				kind = "user-principal"
+			if entityType == "user" {
+				entityType = "user-principal"
 			}
 			if part.Name == nil || *part.Name == "" {
-				parts = append(parts, "the default "+kind)
+				parts = append(parts, "the default "+entityType)
 			} else {
-				parts = append(parts, kind+" '"+*part.Name+"'")
+				parts = append(parts, entityType+" '"+*part.Name+"'")
 			}
 		}
 	}

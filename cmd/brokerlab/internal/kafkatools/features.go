@@ -156,8 +156,8 @@ type featureRow struct {
 	Epoch     *int64 `json:"epoch"`
 }
 
-// describeFeatures prints the supported and finalized levels of each feature. If hasNode is set, it queries the broker
-// whose ID is in the node parameter, unless the client is connected to controllers.
+// describeFeatures prints the supported and finalized levels of each feature. If hasNode is set and the client is not
+// connected to controllers, the request goes to the broker with the ID node.
 func describeFeatures(ctx context.Context, env cli.Env, cl *target.Cluster, node int32, hasNode bool, format cli.Format) error {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = target.SoftwareName, target.SoftwareVersion
@@ -326,6 +326,8 @@ func (o *featuresOptions) parseUpdates(env cli.Env, verb string) ([]kmsg.UpdateF
 	return updates, nil
 }
 
+// update sends the feature updates that the flags request, and prints a line with the outcome of each. verb is the
+// subcommand: "upgrade", "downgrade" or "disable". It returns an error if any update failed.
 func (o *featuresOptions) update(ctx context.Context, env cli.Env, cl *target.Cluster, verb string) error {
 	updates, err := o.parseUpdates(env, verb)
 	if err != nil {
@@ -367,7 +369,7 @@ func (o *featuresOptions) update(ctx context.Context, env cli.Env, cl *target.Cl
 		}
 	}
 	if failed > 0 {
-		return fmt.Errorf("%d out of %d operation(s) failed.", failed, len(updates)) //nolint:revive,staticcheck // ST1005: Kafka's text
+		return fmt.Errorf("%d out of %d operation(s) failed.", failed, len(updates)) //nolint:revive,staticcheck // ST1005: the message is copied from Kafka
 	}
 	return nil
 }

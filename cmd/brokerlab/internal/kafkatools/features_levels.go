@@ -13,7 +13,7 @@ import (
 
 // parseLevel parses feature=level.
 //
-//nolint:revive,staticcheck // ST1005: Kafka's texts
+//nolint:revive,staticcheck // ST1005: the error messages are copied from Kafka, with its capitals and full stops
 func parseLevel(text string) (string, int16, error) {
 	name, value, ok := strings.Cut(text, "=")
 	if !ok {
@@ -85,9 +85,10 @@ func newFeaturesDependencies(env cli.Env) *cobra.Command {
 	return c
 }
 
-// checkLevel returns an error if Kafka 4.4 does not know the feature or the level.
+// checkLevel returns an error if kafka-features.sh of Kafka 4.4 does not know the feature or the level. For
+// metadata.version, that tool also knows the level after [feature.Latest], which is 4.5-IV0.
 //
-//nolint:staticcheck // ST1005: Kafka's texts
+//nolint:staticcheck // ST1005: the error messages are copied from Kafka, with its capitals
 func checkLevel(name string, level int16) error {
 	f, ok := feature.Find(name)
 	switch {

@@ -40,5 +40,5 @@ func joptText(err error) string {
 
 // conflictingOptionsError returns the error of Kafka's tools for two mutually exclusive flags.
 func conflictingOptionsError(first, second string) error {
-	return fmt.Errorf("Option \"[%s]\" can't be used with option \"[%s]\"", first, second) //nolint:staticcheck // ST1005: Kafka's text
+	return fmt.Errorf("Option \"[%s]\" can't be used with option \"[%s]\"", first, second) //nolint:staticcheck // ST1005: the message is copied from Kafka
 }
