@@ -61,6 +61,8 @@ func validateVersionArgs(_ *cobra.Command, args []string) error {
 	return nil
 }
 
+// runKafkaFetch downloads the Kafka versions into dir, and prints the directory of each release. An empty dir or an
+// empty list of versions selects the default.
 func runKafkaFetch(ctx context.Context, env cli.Env, dir string, versions []string) error {
 	if dir == "" {
 		var err error
@@ -72,11 +74,11 @@ func runKafkaFetch(ctx context.Context, env cli.Env, dir string, versions []stri
 		versions = []string{kafkahome.Default}
 	}
 	for _, v := range versions {
-		h, err := fetchKafka(ctx, env, dir, v)
+		release, err := fetchKafka(ctx, env, dir, v)
 		if err != nil {
 			return err
 		}
-		if _, err = fmt.Fprintf(env.Stdout, "Kafka %s: %s\n", h.Version, h.Folder); err != nil {
+		if _, err = fmt.Fprintf(env.Stdout, "Kafka %s: %s\n", release.Version, release.Folder); err != nil {
 			return err
 		}
 	}
@@ -117,12 +119,13 @@ func newKafkaList(env cli.Env) *cobra.Command {
 	return c
 }
 
-func runKafkaList(env cli.Env, f cli.Format) error {
+// runKafkaList prints the Kafka releases that are installed on this machine.
+func runKafkaList(env cli.Env, format cli.Format) error {
 	releases, err := kafkahome.List()
 	if err != nil {
 		return err
 	}
-	if f == cli.FormatJSON {
+	if format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, append([]kafkahome.Home{}, releases...))
 	}
 	if len(releases) == 0 {

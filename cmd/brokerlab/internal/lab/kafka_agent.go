@@ -39,6 +39,8 @@ such as a mount point or one in a read-only directory, is refused.`,
 	return c
 }
 
+// writeAgent writes the JAR of the Java agent to the path output. Unless output is a stream, it then prints how to add
+// the agent to Kafka.
 func writeAgent(env cli.Env, output string) error {
 	if err := cli.CheckOutputPath("--output", output); err != nil {
 		return err

@@ -162,6 +162,7 @@ type countSource struct {
 }
 
 // openSource validates the flags, and opens the source of counts that they select: this machine, a lab or a cluster.
+// "kernel watch" passes its watcher, and "kernel show" passes none.
 func (o *kernelOptions) openSource(env cli.Env, watch ...*cli.Watcher) (*countSource, error) {
 	local := len(o.ports) > 0 || o.pid != 0
 	switch {
@@ -203,12 +204,14 @@ func (o *kernelOptions) target() (t kernelsource.Target, err error) {
 	return t, nil
 }
 
-func (o *kernelOptions) openLocalSource(isWatch bool) (*countSource, error) {
+// openLocalSource returns a source that counts the listeners of --port or --pid on this machine. isWatchCommand is set
+// for "kernel watch".
+func (o *kernelOptions) openLocalSource(isWatchCommand bool) (*countSource, error) {
 	listeners, err := o.target()
 	if err != nil {
 		return nil, err
 	}
-	observer, err := kernelsource.Observe(listeners, kernelsource.Options{WholeHierarchy: isWatch})
+	observer, err := kernelsource.Observe(listeners, kernelsource.Options{WholeHierarchy: isWatchCommand})
 	if err != nil {
 		return nil, cli.NotRun(err)
 	}
@@ -226,6 +229,8 @@ func (o *kernelOptions) openLocalSource(isWatch bool) (*countSource, error) {
 	return &countSource{read, observer.Close}, nil
 }
 
+// openClusterSource returns a source that queries the brokers of --bootstrap-server for their kernel counts. If a
+// watcher is passed, the client uses the shorter timeouts of a watch.
 func (o *kernelOptions) openClusterSource(env cli.Env, watch ...*cli.Watcher) (*countSource, error) {
 	ids, err := target.ParseIDs(o.nodes)
 	if err != nil {
@@ -255,13 +260,13 @@ func (o *kernelOptions) openClusterSource(env cli.Env, watch ...*cli.Watcher) (*
 
 // toKernelReport converts a DescribeKernel response to a report.
 func toKernelReport(resp *protocol.DescribeKernelResponse) broker.KernelReport {
-	g := &resp.Group
+	total := &resp.Group
 	r := broker.KernelReport{
 		Mode: resp.Mode, Exactness: resp.Exactness, Why: resp.Why, Ports: []broker.KernelPort{}, Lost: map[string]uint64{},
 		Group: broker.KernelGauge{
-			Established: g.Established, TLS: g.TLS, Plaintext: g.Plaintext, Undecided: g.Undecided, Unknown: g.Unknown,
-			Opened: g.Opened, Closed: g.Closed, Served: g.Served, ServedMax: g.ServedMax,
-			ServedTLS: g.ServedTLS, ServedTLSMax: g.ServedTLSMax, ServedTotal: g.ServedTotal,
+			Established: total.Established, TLS: total.TLS, Plaintext: total.Plaintext, Undecided: total.Undecided, Unknown: total.Unknown,
+			Opened: total.Opened, Closed: total.Closed, Served: total.Served, ServedMax: total.ServedMax,
+			ServedTLS: total.ServedTLS, ServedTLSMax: total.ServedTLSMax, ServedTotal: total.ServedTotal,
 		},
 	}
 	for _, l := range resp.Lost {
@@ -289,6 +294,8 @@ func toKernelReport(resp *protocol.DescribeKernelResponse) broker.KernelReport {
 	return r
 }
 
+// runKernelShow reads the kernel counts once and prints them, followed by the errors of the brokers that failed. It
+// returns a usage error if no broker has the listener of --listener.
 func runKernelShow(ctx context.Context, env cli.Env, o *kernelOptions) error {
 	source, err := o.openSource(env) //nolint:contextcheck // connecting has its own timeout
 	if err != nil {
@@ -317,6 +324,8 @@ func appendFailedBrokers(counts []KernelCounts, queryErr error) []KernelCounts {
 	return counts
 }
 
+// runKernelWatch opens the source of counts, and prints the counts once per interval. With --bootstrap-server, the
+// watch continues through periods in which no broker responds.
 func runKernelWatch(ctx context.Context, w *cli.Watcher, o *kernelOptions) error {
 	if err := w.Validate(); err != nil {
 		return err

@@ -16,9 +16,9 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// openLabSource returns a source that reads the counts for a lab's brokers, or for those of --node, from the lab's
-// owner process. That process has been counting since before they started. The brokers themselves are not queried,
-// because they may be Apache Kafka or may be stopped.
+// openLabSource returns a source that reads the counts for all of a lab's brokers, or only for the brokers of --node.
+// The counts come from the lab's owner process, which has been counting since before the brokers started. The brokers
+// themselves are not queried, because they may be Apache Kafka or may be stopped.
 func (o *kernelOptions) openLabSource() (*countSource, error) {
 	if err := netlab.Privileges(); err != nil {
 		return nil, err
@@ -28,7 +28,7 @@ func (o *kernelOptions) openLabSource() (*countSource, error) {
 		return nil, err
 	}
 	var sources labSource
-	selected, unknown := target.SelectNodes(lab.Topology(), o.nodes)
+	selected, unmatchedNames := target.SelectNodes(lab.Topology(), o.nodes)
 	for _, n := range lab.Nodes() {
 		if !n.Serves() || len(o.nodes) > 0 && !slices.ContainsFunc(selected, func(s *topology.Node) bool { return s.Name == n.Name }) {
 			continue
@@ -39,8 +39,8 @@ func (o *kernelOptions) openLabSource() (*countSource, error) {
 		}
 		sources = append(sources, nodeSource{n, client})
 	}
-	if len(unknown) > 0 {
-		name := unknown[0]
+	if len(unmatchedNames) > 0 {
+		name := unmatchedNames[0]
 		err := fmt.Errorf("node %s of lab %s is not a broker: count its ports with brokerlab lab exec %s %s -- brokerlab kernel show --port PORT", name, lab.Name(), lab.Name(), name)
 		if _, lookupErr := lab.Node(name); lookupErr != nil {
 			err = lookupErr
@@ -62,6 +62,7 @@ type nodeSource struct {
 // labSource reads the counts of the selected nodes of a lab.
 type labSource []nodeSource
 
+// read returns the counts of each node that could be read, together with the joined errors of the other nodes.
 func (l labSource) read(ctx context.Context) ([]KernelCounts, error) {
 	var counts []KernelCounts
 	var errs error

@@ -138,6 +138,8 @@ func (f countFormatter) exactCount(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
+// printCounts writes the tables of "kernel show" for each source of counts. maxPrefixes limits the number of source
+// prefixes that are listed; 0 lists all.
 func printCounts(w io.Writer, counts []KernelCounts, maxPrefixes int) error {
 	var text strings.Builder
 	for i := range counts {
@@ -214,10 +216,10 @@ func writePorts(text *strings.Builder, r *broker.KernelReport) {
 	current := [][]string{{"LISTENER", "PORT", "TOTAL", "TLS", "PLAINTEXT", "UNDECIDED", "UNKNOWN", "SERVED", "MOST SERVED"}}
 	traffic := [][]string{{"LISTENER", "PORT", "OPENED", "CLOSED", "BYTES IN", "BYTES OUT", "CLOSING", "QUEUE", "BACKLOG", "OVERFLOWS"}}
 	format := newCountFormatter(r)
-	var in, out uint64
+	var totalBytesIn, totalBytesOut uint64
 	for i := range r.Ports {
 		p := &r.Ports[i]
-		in, out = in+p.BytesIn, out+p.BytesOut
+		totalBytesIn, totalBytesOut = totalBytesIn+p.BytesIn, totalBytesOut+p.BytesOut
 		name, port := listenerName(p), strconv.Itoa(int(p.Port))
 		current = append(current, []string{
 			name, port, format.count(p.Established), format.bpfCount(p.TLS), format.bpfCount(p.Plaintext), format.bpfCount(p.Undecided), format.bpfCount(p.Unknown),
@@ -229,18 +231,19 @@ func writePorts(text *strings.Builder, r *broker.KernelReport) {
 		})
 	}
 	if len(r.Ports) > 1 {
-		g := &r.Group
+		total := &r.Group
 		current = append(current, []string{
-			"all", "", format.count(g.Established), format.bpfCount(g.TLS), format.bpfCount(g.Plaintext), format.bpfCount(g.Undecided), format.bpfCount(g.Unknown),
-			format.bpfCount(g.Served), format.bpfCount(g.ServedMax),
+			"all", "", format.count(total.Established), format.bpfCount(total.TLS), format.bpfCount(total.Plaintext), format.bpfCount(total.Undecided), format.bpfCount(total.Unknown),
+			format.bpfCount(total.Served), format.bpfCount(total.ServedMax),
 		})
-		traffic = append(traffic, []string{"all", "", format.count(int64(g.Opened)), format.count(int64(g.Closed)), format.count(int64(in)), format.count(int64(out)), "", "", "", ""})
+		traffic = append(traffic, []string{"all", "", format.count(int64(total.Opened)), format.count(int64(total.Closed)), format.count(int64(totalBytesIn)), format.count(int64(totalBytesOut)), "", "", "", ""})
 	}
 	textfmt.Columns(text, current, textfmt.AlignRight)
 	text.WriteByte('\n')
 	textfmt.Columns(text, traffic, textfmt.AlignRight)
 }
 
+// writePrefixes writes the table of connections per source prefix, with at most maxPrefixes rows; 0 means no limit.
 func writePrefixes(text *strings.Builder, c *KernelCounts, maxPrefixes int) {
 	if len(c.Prefixes) == 0 {
 		return

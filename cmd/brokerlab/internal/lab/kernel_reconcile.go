@@ -106,6 +106,9 @@ func runReconcile(ctx context.Context, env cli.Env, o *reconcileOptions) error {
 	return brokerErr
 }
 
+// compare compares each broker's connections with the kernel's counts. Without --pid, the brokers report these counts
+// themselves. With --pid, the counts are read for that process on this machine, and the client connects from the
+// network namespace of that process.
 func (o *reconcileOptions) compare(ctx context.Context, env cli.Env) (results []reconcile.Broker, err error) {
 	if o.pid == 0 {
 		err = o.cluster.WithCluster(ctx, env, func(ctx context.Context, adm *admin.Client) (err error) {

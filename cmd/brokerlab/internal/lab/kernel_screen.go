@@ -14,8 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// drawCounts shows one sample in a terminal. A single broker gets the tables of "kernel show". Those would not fit for
-// several brokers, which therefore share one shorter table, with the listeners that have waiting clients first.
+// drawCounts shows one sample in a terminal. A single broker gets the tables of "kernel show". Several brokers would
+// not fit that way, so they share one shorter table, in which listeners with waiting clients come first.
 func drawCounts(w *cli.Watcher, counts []KernelCounts, maxPrefixes int) error {
 	var text strings.Builder
 	var err error

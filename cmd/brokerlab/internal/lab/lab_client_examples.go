@@ -40,12 +40,12 @@ func clientExamples(st *netlab.Status) []clientExample {
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
 		for _, l := range n.Listeners {
-			if k := slices.IndexFunc(examples, func(example clientExample) bool { return example.listener == l.Name }); k >= 0 {
-				if first := examples[k].firstNode; n.Kind == first.Kind && n.Cluster == first.Cluster {
+			if existing := slices.IndexFunc(examples, func(example clientExample) bool { return example.listener == l.Name }); existing >= 0 {
+				if first := examples[existing].firstNode; n.Kind == first.Kind && n.Cluster == first.Cluster {
 					// drop repeats, because brokers behind a load balancer advertise the same address
-					examples[k].servers = slices.Compact(append(examples[k].servers, l.Advertised))
+					examples[existing].servers = slices.Compact(append(examples[existing].servers, l.Advertised))
 				} else {
-					examples[k].otherServers = append(examples[k].otherServers, l.Advertised)
+					examples[existing].otherServers = append(examples[existing].otherServers, l.Advertised)
 				}
 				continue
 			}
@@ -89,8 +89,8 @@ func (e clientExample) commands() []string {
 	}
 }
 
-// printClientExamples prints commands that produce and consume. If the wide parameter is set, it prints them for every
-// listener. Otherwise it prints them for the last listener inside the lab and the last one that is exposed on the host.
+// printClientExamples prints commands that produce and consume. If wide is set, every listener gets such commands.
+// Otherwise only two listeners do: the last listener inside the lab, and the last listener that is exposed on the host.
 func printClientExamples(b *strings.Builder, st *netlab.Status, wide bool) {
 	examples := clientExamples(st)
 	shown := examples

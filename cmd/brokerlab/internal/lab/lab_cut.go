@@ -17,7 +17,7 @@ import (
 const cutExample = runningLab + "  sudo brokerlab lab cut one-broker office broker1\n  sudo brokerlab lab heal one-broker office broker1"
 
 func newLabCut(env cli.Env) *cobra.Command {
-	return newPairCommand(env, "cut", &cobra.Command{
+	return newTwoEndpointCommand(env, "cut", &cobra.Command{
 		Short: "Partition two nodes or subnets from each other",
 		Long: `Drop all packets between two nodes or subnets, in both directions. Neither side is notified, and their other traffic
 continues. lab heal ends the partition. The lab can be omitted if only one is up.`,
@@ -26,23 +26,23 @@ continues. lab heal ends the partition. The lab can be omitted if only one is up
 }
 
 func newLabHeal(env cli.Env) *cobra.Command {
-	return newPairCommand(env, "heal", &cobra.Command{
+	return newTwoEndpointCommand(env, "heal", &cobra.Command{
 		Short:   "End a partition that lab cut created",
 		Long:    "Let packets pass again between two nodes or subnets that lab cut partitioned.",
 		Example: cutExample,
 	}, "can reach each other", (*netlab.Lab).Heal)
 }
 
-// newPairCommand completes c as a command that applies action to two nodes or subnets of a lab, and then prints their
+// newTwoEndpointCommand completes c as a command that applies action to two nodes or subnets of a lab, and then prints their
 // names followed by resultText. verb is the command's name.
-func newPairCommand(env cli.Env, verb string, c *cobra.Command, resultText string, action func(l *netlab.Lab, ctx context.Context, a, b string) error) *cobra.Command {
-	const pairArgs = 2
-	c.Use, c.Args = verb+" [FILE|NAME]"+strings.Repeat(" NODE|SUBNET", pairArgs), cobra.RangeArgs(pairArgs, pairArgs+1)
+func newTwoEndpointCommand(env cli.Env, verb string, c *cobra.Command, resultText string, action func(l *netlab.Lab, ctx context.Context, a, b string) error) *cobra.Command {
+	const endpointArgs = 2
+	c.Use, c.Args = verb+" [FILE|NAME]"+strings.Repeat(" NODE|SUBNET", endpointArgs), cobra.RangeArgs(endpointArgs, endpointArgs+1)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := netlab.Privileges(); err != nil {
 			return err
 		}
-		name, err := selectLab(args[:len(args)-pairArgs])
+		name, err := selectLab(args[:len(args)-endpointArgs])
 		if err != nil {
 			return err
 		}
@@ -50,7 +50,7 @@ func newPairCommand(env cli.Env, verb string, c *cobra.Command, resultText strin
 		if err != nil {
 			return err
 		}
-		a, b := args[len(args)-pairArgs], args[len(args)-1]
+		a, b := args[len(args)-endpointArgs], args[len(args)-1]
 		err = action(lab, c.Context(), a, b)
 		if err != nil {
 			return err

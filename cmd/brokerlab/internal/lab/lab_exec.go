@@ -38,9 +38,9 @@ shell reports 128 plus the signal's number.`,
 	return c
 }
 
-// splitExecArgs splits args into the location, [LAB] NODE|SUBNET, and the program with its arguments. It splits at "--"
-// if that is among the first three arguments. Otherwise the location is the first two arguments, or only the first if
-// exactly one lab is up and the first argument is neither its name nor a file.
+// splitExecArgs splits args into the location, [LAB] NODE|SUBNET, and the program with its arguments. If "--" is among
+// the first three arguments, it marks the split. Otherwise the location is the first two arguments. The location is
+// only the first argument if exactly one lab is up, and that argument is neither the lab's name nor a file.
 func splitExecArgs(args []string) (location, program []string) {
 	for i, arg := range args[:min(3, len(args))] {
 		if arg == "--" {
@@ -55,12 +55,13 @@ func splitExecArgs(args []string) (location, program []string) {
 	return args[:n], args[n:]
 }
 
-// labExec replaces this process with the program, in the network of the node or subnet that location names. It returns
-// only if the program could not be started, with exit status 127 if it was not found and 126 otherwise.
+// labExec replaces this process with the program, in the network of the node or subnet that location names. labExec
+// returns only if the program could not be started. The error has exit status 127 if the program was not found, and 126
+// otherwise.
 func labExec(env cli.Env, location, program []string) error {
-	lab, place, err := openExecTarget(env, location, program)
+	lab, nodeOrSubnet, err := openExecTarget(env, location, program)
 	if err == nil {
-		if err = lab.ReplaceProcess(place, program); errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
+		if err = lab.ReplaceProcess(nodeOrSubnet, program); errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
 			return &cli.ExitError{Code: cli.StatusNotFound, Err: err}
 		}
 	}

@@ -112,6 +112,7 @@ type exposedPort struct {
 	node   int
 }
 
+// newDrawing builds the graph of a lab. Unless wide is set, a long series of numbered subnets shares one box.
 func newDrawing(lab *topology.Lab, wide bool) drawing {
 	d := drawing{title: lab.Name}
 	for i := range lab.Nodes {
@@ -181,7 +182,7 @@ func findEngineEdges(lab *topology.Lab, i int) []engineEdge {
 }
 
 // seriesLength returns how many of the first subnets form a series name-1, name-2 and so on with equally many prefixes.
-// Such a series is drawn as one box. It returns 1 if the series is shorter than [minCollapsedSubnets].
+// Such a series is drawn as one box. If the series is shorter than [minCollapsedSubnets], the result is 1.
 func seriesLength(subnets []topology.Subnet) int {
 	stem, ok := strings.CutSuffix(subnets[0].Name, "-1")
 	n := 1

@@ -135,12 +135,12 @@ func printClusters(b *strings.Builder, st *netlab.Status) {
 	var printed []string
 	for i := range st.Nodes {
 		cluster := st.Nodes[i].Cluster
-		proxies, engine := nodeNamesOfKinds(cluster, topology.Broker), nodeNamesOfKinds(cluster, topology.Engine, topology.Kafka)
-		if len(proxies) == 0 || len(engine) == 0 || slices.Contains(printed, cluster) {
+		proxies, engineNodes := nodeNamesOfKinds(cluster, topology.Broker), nodeNamesOfKinds(cluster, topology.Engine, topology.Kafka)
+		if len(proxies) == 0 || len(engineNodes) == 0 || slices.Contains(printed, cluster) {
 			continue
 		}
 		printed = append(printed, cluster)
-		fmt.Fprintf(b, "\nCluster %s: %s, in front of %s\n", cluster, strings.Join(proxies, ", "), strings.Join(engine, ", "))
+		fmt.Fprintf(b, "\nCluster %s: %s, in front of %s\n", cluster, strings.Join(proxies, ", "), strings.Join(engineNodes, ", "))
 	}
 }
 

@@ -77,6 +77,8 @@ func logsAdvice(lab string, n *topology.Node) string {
 	return text
 }
 
+// labLogs prints the log of the node that args select: all of it, or the last lines with --tail. With --follow it keeps
+// printing new lines.
 func labLogs(ctx context.Context, env cli.Env, args []string, o labLogsOptions) error {
 	_, node, err := openNode(args)
 	if err != nil {

@@ -97,6 +97,7 @@ func (r kafkaRelease) resolve(ctx context.Context, env cli.Env) (kafkahome.Home,
 	return findOrFetchKafka(ctx, env, r.version)
 }
 
+// runNodeOperation applies op to the node that args select, and prints the node's resulting state.
 func runNodeOperation(ctx context.Context, env cli.Env, op nodeOperation, args []string) error {
 	lab, node, err := openNode(args)
 	if err != nil {

@@ -133,6 +133,8 @@ func printUp(w io.Writer, lab *netlab.Lab, st *netlab.Status) error {
 	return err
 }
 
+// printNode writes a node's addresses, and a line for each listener with its first client properties file, relative to
+// labDir. For a node without listeners, it lists the ports that are exposed on the host.
 func printNode(b *strings.Builder, labDir string, n *netlab.NodeStatus) {
 	fmt.Fprintf(b, "\n%s %s at", n.Kind, n.Name)
 	for _, a := range n.Addresses {
