@@ -40,6 +40,8 @@ func Watch(ctx context.Context, burst Burst) (stop func()) {
 	return stop
 }
 
+// watch samples the heap allocation once per [tickInterval] until ctx ends, and releases unused memory to the operating
+// system whenever a burst has ended. burst is the number of allocated bytes that counts as a burst.
 func watch(ctx context.Context, burst Burst) {
 	previous, lastRelease := sampleAllocation(), allocationSample{}
 	for {
@@ -80,6 +82,8 @@ func (a allocationSample) endsBurst(previous, lastRelease allocationSample, minB
 	return Burst(a.totalBytes-previous.totalBytes) < minBurst/quietDivisor && (lastRelease.takenAt.IsZero() || Burst(sinceRelease) > minBurst)
 }
 
+// sampleAllocation reads the runtime's cumulative allocation counters. It computes the bytes of small objects from the
+// histogram of allocation sizes.
 func sampleAllocation() allocationSample {
 	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/allocs-by-size:bytes"}}
 	metrics.Read(samples)
