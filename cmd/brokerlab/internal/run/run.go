@@ -211,6 +211,8 @@ func (o *runOptions) check(ctx context.Context, target stage.Product) error {
 	return nil
 }
 
+// runSuites runs the selected specs of the built-in suites, or only lists the specs with --list. It prints the summary
+// and the failures, writes the report, and returns an error that determines the exit status.
 func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions) error {
 	options, err := o.runnerOptions(suites, env.Stdout)
 	if err != nil {

@@ -183,7 +183,8 @@ func figureLine(f report.Figure, width int) string {
 }
 
 // printFailures ends the output of a run. It prints the path of the report, and then lists the inconclusive and the
-// failed specs again with pointers to their details, because their progress lines may have scrolled away.
+// failed specs again, because their progress lines may have scrolled away. Each spec comes with pointers to its
+// details.
 func printFailures(w io.Writer, r *report.Report, reportDir string) error {
 	var text strings.Builder
 	if reportDir != "" {
