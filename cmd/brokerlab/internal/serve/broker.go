@@ -62,6 +62,7 @@ Exit status: 0 after a clean stop, 1 if the broker failed, 2 if it could not sta
 	return c
 }
 
+// runBroker loads the configuration, starts a broker, and serves until ctx ends.
 func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 	if o.service != "" && o.config == "" {
 		return cli.Usage("--service needs --properties")
