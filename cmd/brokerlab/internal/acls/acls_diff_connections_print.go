@@ -70,6 +70,7 @@ func (r *impactReport) print(out io.Writer) error {
 // clients. Both lists are shortened unless --all is given.
 func (r *impactReport) printGroup(w wrapped, g *aclimpact.Group) {
 	const labelWidth = 9
+	unchanged := func(text string) string { return text }
 	printField := func(label, text string) { w.line("  "+textfmt.Pad(label, labelWidth), text) }
 	w.line("", fmt.Sprintf("%s: %s", textfmt.Printable(g.Principal), textfmt.Plural(g.Connections, "connection")))
 	lossGroups, omitted := firstItems(audit.GroupChanges(g.Losses), listedItems, r.all)
@@ -83,8 +84,10 @@ func (r *impactReport) printGroup(w wrapped, g *aclimpact.Group) {
 		for i := range lossGroup.Listed {
 			names[i] = changedName(&lossGroup.Listed[i])
 		}
-		printField("loses", fmt.Sprintf("%s on %s %s", operationsText(change.Denied), change.Resource.Type, r.joinFirst(names, strings.Clone)))
-		printField("", "by "+reasonsText(lossGroup.Listed, func(change *audit.ListedChange) acl.Reason { return change.After }))
+		resources := r.joinFirst(names, unchanged)
+		printField("loses", fmt.Sprintf("%s on %s %s", operationsText(change.Denied), change.Resource.Type, resources))
+		newReason := func(change *audit.ListedChange) acl.Reason { return change.After }
+		printField("", "by "+reasonsText(lossGroup.Listed, newReason))
 	}
 	if omitted > 0 {
 		printField("loses", textfmt.Plural(omitted, "more set")+" of operations (--all lists them)")
@@ -95,9 +98,12 @@ func (r *impactReport) printGroup(w wrapped, g *aclimpact.Group) {
 		software := strings.TrimSuffix(change.Software+"/"+change.Version, "/")
 		rows = append(rows, []string{"  " + textfmt.Printable(acl.HostText(change.Address)), strconv.Itoa(change.Connections), textfmt.Printable(software)})
 	}
-	_ = textfmt.PrintTable(w, rows, 2) // the caller's w.Flush returns any write error
+	const truncatedColumn = 2 // the column that is truncated if the table is too wide
+	// The caller's w.Flush returns any write error.
+	_ = textfmt.PrintTable(w, rows, truncatedColumn)
 	if omitted > 0 {
-		w.line("  ", fmt.Sprintf("and %d more in %s (--all lists them)", omitted, r.joinFirst(networks(g.Clients[len(clients):]), strings.Clone)))
+		omittedNetworks := r.joinFirst(networks(g.Clients[len(clients):]), unchanged)
+		w.line("  ", fmt.Sprintf("and %d more in %s (--all lists them)", omitted, omittedNetworks))
 	}
 	fmt.Fprintln(w)
 }
@@ -140,11 +146,15 @@ func (r *impactReport) printAddresses(w wrapped, title string, addresses []aclim
 	for _, a := range listed {
 		losers := principalText(a.Losers[0])
 		if len(a.Losers) > 1 {
-			losers = fmt.Sprintf("%s or %s", textfmt.Truncate(losers, 28), textfmt.Plural(len(a.Losers)-1, "other"))
+			const principalWidth = 28
+			others := textfmt.Plural(len(a.Losers)-1, "other")
+			losers = fmt.Sprintf("%s or %s", textfmt.Truncate(losers, principalWidth), others)
 		}
 		rows = append(rows, []string{"  " + textfmt.Printable(acl.HostText(a.Address)), strconv.Itoa(a.Connections), losers})
 	}
-	_ = textfmt.PrintTable(w, rows, 2) // the caller's w.Flush returns any write error
+	const truncatedColumn = 2 // the column that is truncated if the table is too wide
+	// The caller's w.Flush returns any write error.
+	_ = textfmt.PrintTable(w, rows, truncatedColumn)
 	if omitted > 0 {
 		w.line("  ", fmt.Sprintf("and %d more (--all lists them)", omitted))
 	}

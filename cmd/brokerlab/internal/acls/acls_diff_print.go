@@ -366,7 +366,10 @@ func (r *diffReport) printJSON(env cli.Env) error {
 		for _, i := range group.Members {
 			change := &r.changes[i]
 			rows[i] = decisionOf(change)
-			rows[i].Group, rows[i].KafkaVersion, rows[i].NotBefore44 = groupIndex+1, r.version, r.differs && r.notBefore44[i]
+			rows[i].Group = groupIndex + 1
+			rows[i].KafkaVersion = r.version
+			// r.differs means that the version was assumed, and that Kafka before 4.4 gives another result.
+			rows[i].NotBefore44 = r.differs && r.notBefore44[i]
 			if change.Resource.Name != audit.AtLeastOne {
 				rows[i].Before, rows[i].After = change.Before.String(), change.After.String()
 			}
@@ -376,7 +379,8 @@ func (r *diffReport) printJSON(env cli.Env) error {
 	for _, login := range r.logins {
 		for i := range login.Changes {
 			row := decisionOf(&login.Changes[i])
-			row.Principal, row.Login = cmp.Or(login.Before, login.After), login
+			row.Principal = cmp.Or(login.Before, login.After)
+			row.Login = login
 			otherRows = append(otherRows, row)
 		}
 	}

@@ -152,8 +152,10 @@ func candidateText(candidate acl.Candidate, reason acl.Reason) string {
 	case candidate.Mismatch == acl.Applies && candidate.Binding.Permission == acl.Allow && !reason.Allowed:
 		text = "applies, but a DENY overrides it"
 	}
-	if p, err := acl.ParseCIDR(candidate.Binding.Host); err == nil && acl.IsCIDR(candidate.Binding.Host) && p.String() != candidate.Binding.Host {
-		text += " (the range is " + p.String() + ")"
+	host := candidate.Binding.Host
+	canonical, err := acl.ParseCIDR(host)
+	if err == nil && acl.IsCIDR(host) && canonical.String() != host {
+		text += " (the range is " + canonical.String() + ")"
 	}
 	return text
 }

@@ -80,7 +80,10 @@ Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit, or the page
 func (o *aclsMatrixOptions) selection(env cli.Env, setup *aclsource.Setup) (audit.Want, error) {
 	var selected audit.Want
 	resourceFlags := 0
-	for resourceType, name := range map[acl.ResourceType]string{acl.Topic: o.topic, acl.Group: o.group, acl.TransactionalID: o.transactionalID} {
+	namesByType := map[acl.ResourceType]string{
+		acl.Topic: o.topic, acl.Group: o.group, acl.TransactionalID: o.transactionalID,
+	}
+	for resourceType, name := range namesByType {
 		if name != "" {
 			selected.Type, selected.Name = resourceType, name
 			resourceFlags++

@@ -75,9 +75,11 @@ func withExampleFiles(examples string) string {
 // addACLFormat adds a flag that selects an ACL file format, and binds it to format. flag is the flag's name, "from" or
 // "to", and direction is the matching word for the help text, "input" or "output".
 func addACLFormat(c *cobra.Command, format *string, flag, direction string) {
-	formats, defaultHint := aclfile.Formats(), ""
+	formats := aclfile.Formats()
+	defaultHint := ""
 	if flag != "to" {
-		formats, defaultHint = append(aclfile.InputFormats(), aclsource.ScriptFormat), " (default: detected from the file)"
+		formats = append(aclfile.InputFormats(), aclsource.ScriptFormat)
+		defaultHint = " (default: detected from the file)"
 	}
 	var names []string
 	for _, f := range formats {
