@@ -155,7 +155,8 @@ func (o *benchOptions) connectionSteps() ([]int, error) {
 		}
 	}
 	if maxConnections != 0 {
-		steps = append(slices.DeleteFunc(steps, func(n int) bool { return n >= maxConnections }), maxConnections)
+		steps = slices.DeleteFunc(steps, func(n int) bool { return n >= maxConnections })
+		steps = append(steps, maxConnections)
 	}
 	if steps[0] < 1 || !slices.IsSorted(steps) {
 		return nil, fmt.Errorf("invalid --steps or --max %v: counts must be at least 1 and in increasing order", steps)

@@ -101,7 +101,7 @@ func (o *benchGate) writeJUnit(r *benchgate.Report) error {
 // printChecks prints a line for each check, and then a summary. If severalRuns is set, the checks are grouped under the
 // name of their run.
 func printChecks(text *strings.Builder, report *benchgate.Report, severalRuns bool) {
-	const width = len(condition.NotMeasured) + 2
+	const width = len(condition.NotMeasured) + 2 // the longest outcome and two spaces
 	currentRun := ""
 	for i := range report.Checks {
 		check := &report.Checks[i]
@@ -109,15 +109,17 @@ func printChecks(text *strings.Builder, report *benchgate.Report, severalRuns bo
 			currentRun = check.Run
 			text.WriteString(currentRun + ":\n")
 		}
-		outcome, line := string(check.Outcome), check.Name
+		outcome := string(check.Outcome)
+		line := check.Name
 		if check.Outcome != condition.Passed {
 			outcome = strings.ToUpper(outcome)
 		}
 		if detail := check.Detail(); detail != "" {
 			line += ": " + detail
 		}
+		singleSpaced := strings.Join(strings.Fields(line), " ")
 		// writing to a strings.Builder cannot fail
-		_ = textfmt.PrintHanging(text, textfmt.PadGap(outcome, width), textfmt.Printable(strings.Join(strings.Fields(line), " ")))
+		_ = textfmt.PrintHanging(text, textfmt.PadGap(outcome, width), textfmt.Printable(singleSpaced))
 	}
 	text.WriteString("checks: " + report.Summary() + "\n")
 }

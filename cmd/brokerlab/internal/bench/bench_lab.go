@@ -42,7 +42,8 @@ func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *loadTarget) e
 	if err != nil {
 		return err
 	}
-	_, config, err := target.LoadClient(env.Stderr, routes[0].Name, lab.Properties(routes[0].listener, o.labUser(lab)))
+	propertiesFile := lab.Properties(routes[0].listener, o.labUser(lab))
+	_, config, err := target.LoadClient(env.Stderr, routes[0].Name, propertiesFile)
 	if err != nil {
 		return err
 	}
@@ -177,7 +178,8 @@ func sourceFor(proxy, broker *netlab.NodeStatus) netip.Addr {
 
 // labUser returns the user to connect as: the value of --user, or else the lab's first user, or "" if it has none.
 func (o *benchTarget) labUser(lab *netlab.Lab) string {
-	if users := lab.Topology().Users; o.user == "" && len(users) > 0 {
+	users := lab.Topology().Users
+	if o.user == "" && len(users) > 0 {
 		return users[0].Name
 	}
 	return o.user
@@ -206,7 +208,8 @@ func (o *benchTarget) useLabSubnets(t *loadTarget, lab *netlab.Lab, status *netl
 			if err != nil {
 				return err
 			}
-			t.dial = connbench.Dial(subnet.Dialer(subnet.In(v6).Addr(1)))
+			sourceAddr := subnet.In(v6).Addr(1) // a client address of the chosen family
+			t.dial = connbench.Dial(subnet.Dialer(sourceAddr))
 		}
 	}
 	if len(subnetNames) == 0 {

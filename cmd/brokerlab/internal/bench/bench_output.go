@@ -87,7 +87,8 @@ func (o *benchOptions) checkOutputsWritable() error {
 // run.json becomes run-kafka-4.4.0.json or run-heap-512m.json.
 func runFilePath(path, run string) string {
 	ext := filepath.Ext(path)
-	return strings.TrimSuffix(path, ext) + "-" + strings.NewReplacer(":", "-", "=", "-", " ", "-", "/", "_").Replace(run) + ext
+	safeName := strings.NewReplacer(":", "-", "=", "-", " ", "-", "/", "_").Replace(run)
+	return strings.TrimSuffix(path, ext) + "-" + safeName + ext
 }
 
 // finish checks runs, writes the files that were asked for and prints the result. runs were measured or, without a target, read.
@@ -208,7 +209,8 @@ func (o *benchOptions) printText(text *strings.Builder, primaryRuns, comparedRun
 		text.WriteString("\n" + strings.Join(r.Findings(), "\n") + "\n")
 		return nil
 	}
-	if !printComparison(text, comparedRuns) && o.checked == nil {
+	haveCommonStep := printComparison(text, comparedRuns)
+	if !haveCommonStep && o.checked == nil {
 		text.Reset()
 		if len(comparedRuns) == 1 {
 			return errors.New("a comparison needs two runs: give --compare twice, or add --assert, --baseline or a target")
@@ -231,18 +233,23 @@ func (o *benchOptions) printText(text *strings.Builder, primaryRuns, comparedRun
 func printComparison(text *strings.Builder, runs []connbench.Named) bool {
 	comparison := connbench.NewComparison(runs)
 	rows := comparison.Rows()
-	if len(rows) == 1 {
+	if len(rows) == 1 { // only the heading
 		text.WriteString("no two of these runs have a step in common\n")
 		return false
 	}
 	var table strings.Builder
 	textfmt.Columns(&table, rows, 0)
-	if heading, _, _ := strings.Cut(table.String(), "\n"); utf8.RuneCountInString(heading) > textfmt.TableWidth {
+	heading, _, _ := strings.Cut(table.String(), "\n")
+	if utf8.RuneCountInString(heading) > textfmt.TableWidth {
+		// After two leading columns, the table has a column per run, and then the ratio of each later run to the first.
+		const firstRunColumn = 2
+		firstRatioColumn := firstRunColumn + len(runs)
 		for i, r := range runs {
-			rows[0][2+i] = "#" + strconv.Itoa(i+1)
-			text.WriteString(rows[0][2+i] + ": " + r.Name + "\n")
+			label := "#" + strconv.Itoa(i+1)
+			rows[0][firstRunColumn+i] = label
+			text.WriteString(label + ": " + r.Name + "\n")
 			if i > 0 {
-				rows[0][1+len(runs)+i] = rows[0][2+i] + "/#1"
+				rows[0][firstRatioColumn+i-1] = label + "/#1"
 			}
 		}
 	}

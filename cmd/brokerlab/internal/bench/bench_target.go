@@ -131,7 +131,13 @@ func workerCommand(env cli.Env) func(context.Context) *exec.Cmd {
 // openServers adds the brokers of --bootstrap-server to t, and sets the addresses that the clients connect from. It
 // first validates the flags and, unless confirmed is set, asks the user to confirm brokers that are not on loopback.
 func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *loadTarget, maxConnections int, confirmed bool) error {
-	for flag, used := range map[string]bool{"--node": o.node != "", "--listener": o.listener != "", "--user": o.user != "", "--subnet": len(o.subnets) > 0} {
+	labFlagsUsed := map[string]bool{
+		"--node":     o.node != "",
+		"--listener": o.listener != "",
+		"--user":     o.user != "",
+		"--subnet":   len(o.subnets) > 0,
+	}
+	for flag, used := range labFlagsUsed {
 		if used {
 			return cli.Usage(flag + " needs --lab")
 		}
@@ -156,7 +162,7 @@ func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *loadTarge
 		}
 		pid := 0
 		if len(o.pids) > 0 {
-			pid = o.pids[min(i, len(o.pids)-1)]
+			pid = o.pids[min(i, len(o.pids)-1)] // a single PID applies to all servers
 			if listens, err := kernelsource.HoldsListener(pid); err == nil && !listens {
 				return cli.Usage(fmt.Sprintf("--pid %d: that process listens on no TCP port; name the broker itself, not its start script or wrapper", pid))
 			}
@@ -187,10 +193,10 @@ func confirmRemoteTarget(ctx context.Context, env cli.Env, servers []string, loa
 		if err != nil {
 			return fmt.Errorf("resolve %s: %w", name, err)
 		}
-		if !slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }) {
-			continue
+		isRemote := func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }
+		if slices.ContainsFunc(addrs, isRemote) {
+			remote = append(remote, fmt.Sprintf("%s (%s)", name, textfmt.Join(addrs)))
 		}
-		remote = append(remote, fmt.Sprintf("%s (%s)", name, textfmt.Join(addrs)))
 	}
 	if len(remote) == 0 || confirmed {
 		return nil
@@ -214,9 +220,11 @@ func confirmRemoteTarget(ctx context.Context, env cli.Env, servers []string, loa
 func (o *benchTarget) setSources(t *loadTarget) error {
 	const defaultSource = "127.1.0.0/24"
 	texts := o.sources
-	if len(texts) == 0 && !slices.ContainsFunc(t.options.Targets, func(t connbench.Target) bool {
-		return !t.Addr.Addr().Is4() || !t.Addr.Addr().IsLoopback()
-	}) {
+	isOutsideIPv4Loopback := func(server connbench.Target) bool {
+		addr := server.Addr.Addr()
+		return !addr.Is4() || !addr.IsLoopback()
+	}
+	if len(texts) == 0 && !slices.ContainsFunc(t.options.Targets, isOutsideIPv4Loopback) {
 		texts = []string{defaultSource}
 	}
 	for _, text := range texts {
@@ -240,12 +248,16 @@ func (t *loadTarget) addServer(ctx context.Context, config *admin.ClientConfig, 
 	security := config.Security
 	options := t.options
 	options.Protocol = fleet.Protocol(security.Protocol)
-	options.Mechanism, options.Username, options.Password = security.Mechanism, security.Username, security.Password
+	options.Mechanism = security.Mechanism
+	options.Username = security.Username
+	options.Password = security.Password
 	if security.TLS != nil {
 		prepareCtx, cancel := context.WithTimeout(ctx, config.RequestTimeout)
 		defer cancel()
 		var err error
-		if options.TLS, server.Pin, err = connbench.Prepare(prepareCtx, t.dial, server.Name, server.Addr, security.TLS); err != nil {
+		// Prepare verifies the certificate. server.Pin identifies that certificate for the benchmark's clients.
+		options.TLS, server.Pin, err = connbench.Prepare(prepareCtx, t.dial, server.Name, server.Addr, security.TLS)
+		if err != nil {
 			return err
 		}
 	}

@@ -113,7 +113,7 @@ func (o *fleetRunOptions) buildPlan(ctx context.Context, env cli.Env, progress *
 			ClientID: o.clientID, Behaviour: fleet.Behaviour(o.behaviour), Every: o.every, Topic: o.records,
 			Count: o.connections / len(servers),
 		}
-		if i < o.connections%len(servers) {
+		if i < o.connections%len(servers) { // the first servers share the remainder
 			group.Count++
 		}
 		if group.Target, err = connbench.Resolve(ctx, name); err != nil {
@@ -127,7 +127,8 @@ func (o *fleetRunOptions) buildPlan(ctx context.Context, env cli.Env, progress *
 		group.TLS.Pin = brokers.options.Targets[i].Pin
 		plan.Groups = append(plan.Groups, group)
 	}
-	if err = plan.Validate(); err != nil || o.eviction.allow {
+	err = plan.Validate()
+	if err != nil || o.eviction.allow {
 		return plan, err
 	}
 	progress.Set("reading the limits of the target")
@@ -238,21 +239,24 @@ func (o *fleetRunOptions) runPlan(ctx context.Context, options crew.Options, pla
 	result := &jsonFleet{Topic: o.topic, Connections: o.connections, Outcomes: map[fleet.Outcome]int{}, LostShares: []jsonLostShare{}, Problems: []string{}}
 	addProblems := func(err error) {
 		for _, e := range target.Flatten([]error{err}) {
-			if _, lost := errors.AsType[*fleet.LostError](e); !lost && !errors.Is(e, context.Canceled) {
+			_, isLostWorker := errors.AsType[*fleet.LostError](e) // summarize reports lost workers
+			if !isLostWorker && !errors.Is(e, context.Canceled) {
 				result.Problems = append(result.Problems, e.Error())
 			}
 		}
 	}
-	addProblems(workers.Add(ctx, plans, func(total fleet.Progress) bool {
+	showProgress := func(total fleet.Progress) bool {
 		progress.Set(fmt.Sprintf("%d of %d clients connected, %d failed", total.Up, o.connections, total.Failed))
-		return true
-	}))
+		return true // keep connecting
+	}
+	addProblems(workers.Add(ctx, plans, showProgress))
 	addProblems(o.holdClients(ctx, workers, progress))
 	stats, err := workers.Stats()
 	addProblems(err)
 	result.histograms, err = workers.Latencies()
 	addProblems(err)
-	failures, err := workers.Failures(1)
+	const failuresPerWorker = 1
+	failures, err := workers.Failures(failuresPerWorker)
 	addProblems(err)
 	for i := range failures {
 		result.Problems = append(result.Problems, fmt.Sprintf("client %d to %s: %v", failures[i].Index, failures[i].Group, failures[i].Err()))
@@ -311,7 +315,10 @@ func (r *jsonFleet) summarize(plans []fleet.Plan, workerNames []string, stats []
 		worker.Clients += plans[i].Connections()
 		if lostErr := lost[i]; lostErr != nil {
 			worker.Lost += plans[i].Connections()
-			r.LostShares = append(r.LostShares, jsonLostShare{i + 1, len(workerNames), name, plans[i].Connections(), lostErr.Err.Error()})
+			r.LostShares = append(r.LostShares, jsonLostShare{
+				Share: i + 1, Of: len(workerNames), Worker: name,
+				Clients: plans[i].Connections(), Why: lostErr.Err.Error(),
+			})
 			continue
 		}
 		assignmentStats := &stats[i]
@@ -350,7 +357,8 @@ func (o *fleetRunOptions) print(env cli.Env, r *jsonFleet) error {
 		return cli.PrintJSON(env.Stdout, r)
 	}
 	rows := [][]string{{"WORKER", "ASSIGNMENTS", "CLIENTS", "UP", "FAILED", "LOST", "REQUESTS", "REAUTHS"}}
-	for _, w := range append(r.Workers, jsonFleetWorker{"all", r.shares, r.Connections, r.Up, r.Failed, r.Lost, r.Requests, r.Reauths}) {
+	total := jsonFleetWorker{"all", r.shares, r.Connections, r.Up, r.Failed, r.Lost, r.Requests, r.Reauths}
+	for _, w := range append(r.Workers, total) {
 		rows = append(rows, []string{
 			textfmt.Printable(w.Name), strconv.Itoa(w.Shares), strconv.Itoa(w.Clients), strconv.Itoa(w.Up), strconv.Itoa(w.Failed), strconv.Itoa(w.Lost),
 			strconv.FormatInt(w.Requests, 10), strconv.FormatInt(w.Reauths, 10),

@@ -28,7 +28,8 @@ func NewFleetWorker(env cli.Env) *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			var namespaces namespaceCache
 			defer namespaces.close()
-			defer memory.Watch(c.Context(), memory.Clients)()
+			stopReleasingMemory := memory.Watch(c.Context(), memory.Clients)
+			defer stopReleasingMemory()
 			return fleet.Serve(c.Context(), env.Stdin, env.Stdout, namespaces.resolve)
 		},
 	}
@@ -65,7 +66,8 @@ Exit status: 0 interrupted; 1 the topic was unreachable at startup. After startu
 			}
 			var namespaces namespaceCache
 			defer namespaces.close()
-			defer memory.Watch(c.Context(), memory.Clients)()
+			stopReleasingMemory := memory.Watch(c.Context(), memory.Clients)
+			defer stopReleasingMemory()
 			return crew.Work(c.Context(), options, namespaces.resolve)
 		},
 	}
