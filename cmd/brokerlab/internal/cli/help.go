@@ -23,7 +23,7 @@ func RenameScriptExamples(examples string) string {
 func StyleHelp(c *cobra.Command) {
 	c.Long = textfmt.Fold(c.Long, textfmt.HelpWidth)
 	if c.HasSubCommands() && !c.Runnable() {
-		c.SuggestionsMinimumDistance = 2
+		c.SuggestionsMinimumDistance = 2 // suggest subcommands that are at most two edits away from a mistyped name
 		c.Args = UnknownCommand
 		c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
 		c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {

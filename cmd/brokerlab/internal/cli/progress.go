@@ -41,6 +41,10 @@ func (p *Progress) Set(text string) {
 // run writes the progress text whenever the text has changed, starting after [progressDelay], until Stop is called. On
 // a terminal, run clears the line before it returns.
 func (p *Progress) run() {
+	const (
+		pollInterval = 100 * time.Millisecond
+		clearLine    = "\r\x1b[K" // moves the cursor to the start of the line, and erases the line
+	)
 	timer := time.NewTimer(progressDelay)
 	defer timer.Stop()
 	shown := ""
@@ -48,19 +52,19 @@ func (p *Progress) run() {
 		select {
 		case <-p.done:
 			if p.terminal && shown != "" {
-				_, _ = io.WriteString(p.w, "\r\x1b[K")
+				_, _ = io.WriteString(p.w, clearLine)
 			}
 			return
 		case <-timer.C:
 		}
-		timer.Reset(100 * time.Millisecond)
+		timer.Reset(pollInterval)
 		p.mu.Lock()
 		text := p.text
 		p.mu.Unlock()
 		switch {
 		case text == shown:
 		case p.terminal:
-			_, _ = io.WriteString(p.w, "\r\x1b[K"+text)
+			_, _ = io.WriteString(p.w, clearLine+text)
 		default:
 			_, _ = io.WriteString(p.w, text+"\n")
 			timer.Reset(progressLogInterval)

@@ -64,15 +64,18 @@ func (w *Watcher) draw(text string, failedBrokers map[int32]string) error {
 // cuts off the lines that still do not fit.
 func fitBlocks(blocks [][]string, height int) (lines []string, shortened bool) {
 	const minBlockLines = 3 // a header, one row and the note about the omitted lines
-	excessLines := len(blocks) - 1 - height
+	separators := len(blocks) - 1
+	excessLines := separators - height
 	for _, block := range blocks {
 		excessLines += len(block)
 	}
 	shortened = excessLines > 0
 	keptLines := make([]int, len(blocks))
 	for i, block := range slices.Backward(blocks) {
-		keptLines[i] = len(block) - max(min(excessLines, len(block)-minBlockLines), 0)
-		excessLines -= len(block) - keptLines[i]
+		removable := len(block) - minBlockLines
+		removed := max(min(excessLines, removable), 0)
+		keptLines[i] = len(block) - removed
+		excessLines -= removed
 	}
 	if excessLines > 0 && len(blocks) > 2 { // still too long: drop the last block and try again
 		lines, _ = fitBlocks(blocks[:len(blocks)-1], height)
@@ -84,6 +87,7 @@ func fitBlocks(blocks [][]string, height int) (lines []string, shortened bool) {
 		}
 		lines = append(lines, block[:keptLines[i]]...)
 		if hidden := len(block) - keptLines[i]; hidden > 0 {
+			// The note replaces the last kept line, which hides one more.
 			lines[len(lines)-1] = fmt.Sprintf("… %d more lines", hidden+1)
 		}
 	}

@@ -59,9 +59,11 @@ func OfferLab(c *cobra.Command) {
 	for _, sub := range c.Commands() {
 		OfferLab(sub)
 	}
-	flags, commands := c.Flags(), []*cobra.Command{c}
+	flags := c.Flags()
+	commands := []*cobra.Command{c}
 	if c.PersistentFlags().Lookup("bootstrap-server") != nil { // the subcommands inherit the flag, so wrap them too
-		flags, commands = c.PersistentFlags(), append(commands, c.Commands()...)
+		flags = c.PersistentFlags()
+		commands = append(commands, c.Commands()...)
 	}
 	bootstrapFlag := flags.Lookup("bootstrap-server")
 	if bootstrapFlag == nil || flags.Lookup("lab") != nil {
@@ -74,8 +76,9 @@ func OfferLab(c *cobra.Command) {
 	}
 	flags.StringVar(&o.Lab, "lab", "", usage)
 	serversRequired := bootstrapFlag.Annotations[cobra.BashCompOneRequiredFlag] != nil
+	// Without a --node flag of its own, the command acts on a whole cluster, and --node only selects that cluster.
 	o.Whole = flags.Lookup("node") == nil
-	delete(bootstrapFlag.Annotations, cobra.BashCompOneRequiredFlag)
+	delete(bootstrapFlag.Annotations, cobra.BashCompOneRequiredFlag) // o.validate checks this instead of cobra
 	if o.Whole {
 		flags.StringSliceVar(&o.Nodes, "node", nil, "with --lab, a `node` of the cluster to use, if the lab has several")
 	}

@@ -50,7 +50,8 @@ const watchTimeout = 5 * time.Second
 // which comes from the properties file and suits a single query, is the upper limit.
 func (w *Watcher) timeoutOptions(requestTimeout time.Duration) []kgo.Opt {
 	timeout := min(max(w.Interval, watchTimeout), requestTimeout)
-	return []kgo.Opt{kgo.RequestTimeoutOverhead(max(timeout, 100*time.Millisecond)), kgo.DialTimeout(timeout)}
+	const minOverhead = 100 * time.Millisecond // kgo rejects a shorter value
+	return []kgo.Opt{kgo.RequestTimeoutOverhead(max(timeout, minOverhead)), kgo.DialTimeout(timeout)}
 }
 
 // Run takes Count samples, or stops earlier when ctx ends or q is pressed in a terminal. For each sample it calls the
