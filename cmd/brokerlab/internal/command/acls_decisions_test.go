@@ -15,8 +15,10 @@ func writeReadACLs(t *testing.T, acls ...string) string {
 	t.Helper()
 	var b strings.Builder
 	for _, text := range acls {
-		f := strings.Fields(text)
-		fmt.Fprintf(&b, `{"resourceType":"TOPIC","name":%q,"patternType":"LITERAL","principal":%q,"host":%q,"operation":"READ","permissionType":%q}`+"\n", f[2], f[1], f[3], f[0])
+		fields := strings.Fields(text)
+		permission, principal, topic, host := fields[0], fields[1], fields[2], fields[3]
+		fmt.Fprintf(&b, `{"resourceType":"TOPIC","name":%q,"patternType":"LITERAL","principal":%q,"host":%q,"operation":"READ","permissionType":%q}`+"\n",
+			topic, principal, host, permission)
 	}
 	path := filepath.Join(t.TempDir(), "acls.jsonl")
 	if err := os.WriteFile(path, []byte(b.String()), 0o600); err != nil {
@@ -47,7 +49,9 @@ func expectACLs(t *testing.T, line string, code int, texts ...string) commandRes
 		t.Errorf("acls %s = exit %d, want %d:\n%s%s", line, got.code, code, got.out, got.errout)
 	}
 	for _, want := range texts {
-		if text, mustBeAbsent := strings.CutPrefix(want, "!"); containsWrapped(got.out+got.errout, text) == mustBeAbsent {
+		text, mustBeAbsent := strings.CutPrefix(want, "!")
+		found := containsWrapped(got.out+got.errout, text)
+		if found == mustBeAbsent {
 			t.Errorf("acls %s: want %q in:\n%s%s", line, want, got.out, got.errout)
 		}
 	}

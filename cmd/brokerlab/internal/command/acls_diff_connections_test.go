@@ -15,9 +15,12 @@ func writeSnapshotFile(t *testing.T, extraFields string, rows ...string) string 
 	t.Helper()
 	var jsonRows []string
 	for i, text := range rows {
-		f := strings.Fields(text)
-		jsonRows = append(jsonRows, strings.ReplaceAll(fmt.Sprintf(`{"nodeId":1,"principal":%q,"clientAddress":%q,"clientPort":%d,"softwareName":%q,`+
-			`"listenerName":"CLIENTS","securityProtocol":"SASL_SSL"}`, f[0], f[1], i+1, f[2]), `"-"`, "null"))
+		fields := strings.Fields(text)
+		principal, address, software := fields[0], fields[1], fields[2]
+		port := i + 1
+		row := fmt.Sprintf(`{"nodeId":1,"principal":%q,"clientAddress":%q,"clientPort":%d,"softwareName":%q,`+
+			`"listenerName":"CLIENTS","securityProtocol":"SASL_SSL"}`, principal, address, port, software)
+		jsonRows = append(jsonRows, strings.ReplaceAll(row, `"-"`, "null"))
 	}
 	path := filepath.Join(t.TempDir(), "snapshot.json")
 	if err := os.WriteFile(path, fmt.Appendf(nil, `{%s"connections":[%s]}`, extraFields, strings.Join(jsonRows, ",")), 0o600); err != nil {

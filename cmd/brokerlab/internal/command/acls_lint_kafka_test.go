@@ -168,7 +168,8 @@ func (k *lintedKafka) annConsumes(options ...kgo.Opt) func(context.Context) erro
 // the output.
 func (k *lintedKafka) lint(rows []string, status int, texts ...string) {
 	k.t.Helper()
-	checkACLCommand(k.t, "lint --properties "+k.properties+" "+fileOfLines(k.t, "acls.csv", append([]string{aclCSVHeader}, rows...)...), status, texts...)
+	aclFile := fileOfLines(k.t, "acls.csv", append([]string{aclCSVHeader}, rows...)...)
+	checkACLCommand(k.t, "lint --properties "+k.properties+" "+aclFile, status, texts...)
 }
 
 func TestLongLintRulesHoldOnKafka(t *testing.T) {

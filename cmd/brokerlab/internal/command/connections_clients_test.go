@@ -30,7 +30,10 @@ func brokerWithClients(node int32) *admintest.Broker {
 	}
 	group := kmsg.DescribeGroupsResponseGroup{Group: "g", State: "Stable", ProtocolType: "consumer"}
 	// broker 1 also has the bootstrap connections, and the consumers' coordinator connections
-	bootstrapConns := map[int32]int{1: 1}[node]
+	bootstrapConns := 0
+	if node == 1 {
+		bootstrapConns = 1
+	}
 	for i := range 900 {
 		leak := 0
 		if i == 7 {
@@ -44,7 +47,10 @@ func brokerWithClients(node int32) *admintest.Broker {
 		group.Members = append(group.Members, kmsg.DescribeGroupsResponseGroupMember{MemberID: id, ClientID: id, ClientHost: "/10.0.0.2"})
 	}
 	return &admintest.Broker{
-		NodeID: node, Keys: []int16{protocol.DefaultDescribeConnectionsKey, 10, 15, 16},
+		NodeID: node, Keys: []int16{
+			protocol.DefaultDescribeConnectionsKey,
+			kmsg.FindCoordinator.Int16(), kmsg.DescribeGroups.Int16(), kmsg.ListGroups.Int16(),
+		},
 		Handle: func(req kmsg.Request) kmsg.Response {
 			switch resp := req.ResponseKind().(type) {
 			case *protocol.DescribeConnectionsResponse:

@@ -38,7 +38,7 @@ func connectSilentClients(t *testing.T, bootstrap, addr string, n int) []net.Con
 	defer tick.Stop()
 	for deadline := time.Now().Add(30 * time.Second); ; <-tick.C {
 		got := run(t, "brokerlab", "connections", "list", "--bootstrap-server", bootstrap, "--listener", "CLIENT")
-		if strings.Count(got.out, "\n") == n+1 {
+		if strings.Count(got.out, "\n") == n+1 { // a heading and n rows
 			return conns
 		}
 		if time.Now().After(deadline) {

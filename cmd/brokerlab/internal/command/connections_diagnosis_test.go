@@ -31,7 +31,9 @@ func runConnections(t *testing.T, server, args string) string {
 	}
 	var text strings.Builder
 	for line := range strings.Lines(got.out + got.errout) {
-		if textfmt.Width(line) > textfmt.TableWidth && !strings.Contains(args, "json") && !strings.Contains(args, "--group-by client-id") && !strings.HasPrefix(line, "brokerlab:") {
+		mayBeWide := strings.Contains(args, "json") || strings.Contains(args, "--group-by client-id") ||
+			strings.HasPrefix(line, "brokerlab:")
+		if textfmt.Width(line) > textfmt.TableWidth && !mayBeWide {
 			t.Errorf("%s prints a line of %d columns: %s", args, textfmt.Width(line), line)
 		}
 		text.WriteString(strings.Join(strings.Fields(line), " ") + "\n")
@@ -168,6 +170,7 @@ func TestACauseThatAnOlderBrokerDoesNotReportIsUnknown(t *testing.T) {
 // "producer-1" was replaced by a new client, "producer-2".
 func leakingAndChurningClients() *fakeConnections {
 	connections := new(fakeConnections)
+	// opened and closed are in seconds ago. A negative value of closed means that the connection is still open.
 	add := func(id, address string, opened, closed int64) {
 		name := strconv.Itoa(len(connections.wide) + len(connections.closed))
 		if closed < 0 {

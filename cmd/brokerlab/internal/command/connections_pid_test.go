@@ -47,7 +47,9 @@ func startSocketHolder(t *testing.T, credential *syscall.Credential) (pid string
 	defer listenerFile.Close()
 	defer connFile.Close()
 	cmd := exec.CommandContext(t.Context(), "sleep", "600")
-	cmd.ExtraFiles, cmd.SysProcAttr, cmd.Dir = []*os.File{listenerFile, connFile}, &syscall.SysProcAttr{Credential: credential}, "/"
+	cmd.ExtraFiles = []*os.File{listenerFile, connFile}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: credential}
+	cmd.Dir = "/"
 	if err := errors.Join(writeErr, readErr, listenerFileErr, connFileErr, cmd.Start()); err != nil {
 		return "", nil, err
 	}

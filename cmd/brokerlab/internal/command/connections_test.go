@@ -57,11 +57,15 @@ func (f *fakeConnections) broker(nodeID int32) *admintest.Broker {
 				resp.ErrorCode, resp.Connections = f.errorCode, f.rows
 				return resp
 			case *protocol.DescribeConnectionsResponse:
-				resp.ErrorCode, resp.Connections, resp.KernelSource, resp.KernelWhy = f.errorCode, f.wide, "full", f.kernelWhy
+				resp.ErrorCode, resp.Connections = f.errorCode, f.wide
+				resp.KernelSource, resp.KernelWhy = "full", f.kernelWhy
 				return resp
 			case *protocol.DescribeClosedConnectionsResponse:
-				resp.ErrorCode, resp.Connections, resp.NodeID, resp.Time = f.errorCode, f.closed, nodeID, responseTime
-				resp.Sequence, resp.Capacity = int64(len(f.closed)), 4
+				resp.ErrorCode, resp.Connections = f.errorCode, f.closed
+				resp.NodeID = nodeID
+				resp.Time = responseTime
+				resp.Sequence = int64(len(f.closed))
+				resp.Capacity = 4 // the number of closed connections that the history can hold
 				return resp
 			}
 			return nil

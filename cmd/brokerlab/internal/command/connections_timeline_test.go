@@ -26,7 +26,8 @@ const timelineStart = 1_790_000_000_000_000
 // sampleTimelines returns a response with a refused socket, and an open connection that waited for a rate limit and for
 // a slot.
 func sampleTimelines() *protocol.DescribeConnectionTimelineResponse {
-	const ms, start = 1000, timelineStart
+	const ms = 1000 // the times of events are in microseconds
+	const start = timelineStart
 	return &protocol.DescribeConnectionTimelineResponse{
 		NodeID: 1, Time: start + 4000*ms, Matched: 9, CompleteSince: start / ms,
 		Connections: []protocol.DescribeConnectionTimelineResponseConnection{

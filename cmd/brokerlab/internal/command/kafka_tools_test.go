@@ -147,7 +147,12 @@ func runTool(t *testing.T, commandLine, server string) toolRun {
 	code := Run(t.Context(), args, cli.Env{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr})
 	// Drop the warning about hosts that brokerlab prints at the end of --add. Kafka's tool has no such warning.
 	stderrWithoutWarning, _, _ := strings.Cut(stderr.String(), "warning: host ")
-	return toolRun{commandLine, toolLines(stdout.String(), server), toolLines(stderrWithoutWarning, server), string(rune('0' + code))}
+	return toolRun{
+		line:   commandLine,
+		stdout: toolLines(stdout.String(), server),
+		stderr: toolLines(stderrWithoutWarning, server),
+		code:   string(rune('0' + code)), // the exit status as a digit
+	}
 }
 
 func toolLines(text, server string) []string {

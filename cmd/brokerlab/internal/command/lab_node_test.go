@@ -95,8 +95,8 @@ func TestLogsAreFollowedUntilTheLabIsGone(t *testing.T) {
 func waitForText(t *testing.T, text func() string, want string) {
 	t.Helper()
 	deadline := time.Now().Add(20 * time.Second)
-	got := text()
-	for tick := time.NewTicker(20 * time.Millisecond); got != want; got = text() {
+	tick := time.NewTicker(20 * time.Millisecond)
+	for got := text(); got != want; got = text() {
 		if time.Now().After(deadline) {
 			t.Fatalf("got %q, want %q within 20 s", got, want)
 		}

@@ -36,7 +36,8 @@ func runWithStdin(t *testing.T, stdin string, args ...string) (code int, stdout,
 	if len(args) > 1 && args[0] == "lab" && args[1] == "exec" {
 		cmd := exec.CommandContext(t.Context(), "/proc/self/exe", args...)
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &errOut
-		if runErr := cmd.Run(); cmd.ProcessState == nil {
+		runErr := cmd.Run()
+		if cmd.ProcessState == nil { // the process did not start
 			t.Fatal(runErr)
 		}
 		return cmd.ProcessState.ExitCode(), out.String(), errOut.String()

@@ -143,12 +143,14 @@ func runAgainst(t *testing.T, vendor *vendormock.Broker, commandPath, args strin
 	t.Helper()
 	serverFlags := " --bootstrap-server " + vendor.Addr() + " "
 	if rest, ok := strings.CutSuffix(args, "UNTIL_STOPPED"); ok {
-		defer startCommand(t, commandPath+serverFlags+rest)()
+		stopCommand := startCommand(t, commandPath+serverFlags+rest)
+		defer stopCommand()
 		testenv.Eventually(t, "the command's requests", func() bool { return vendor.Requests() >= 8 })
 		return commandResult{}
 	}
 	if rest, ok := strings.CutSuffix(args, "WITH_WORKER"); ok {
-		defer startCommand(t, "brokerlab fleet worker --topic fleet"+serverFlags)()
+		stopWorker := startCommand(t, "brokerlab fleet worker --topic fleet"+serverFlags)
+		defer stopWorker()
 		args = rest
 	}
 	if rest, ok := strings.CutSuffix(args, "OVER_TLS"); ok {

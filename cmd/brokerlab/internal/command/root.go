@@ -45,8 +45,9 @@ func Main() int {
 func Run(ctx context.Context, args []string, env cli.Env) int {
 	name := filepath.Base(args[0])
 	env.Args = args[1:]
-	if _, script := scripts()[name]; !script && len(env.Args) > 0 {
-		env.Args = env.Args[1:]
+	_, isKafkaScript := scripts()[name]
+	if !isKafkaScript && len(env.Args) > 0 {
+		env.Args = env.Args[1:] // drop the top-level subcommand
 	}
 	root := newRoot(env, name) //nolint:contextcheck // commands get ctx when they run
 	root.SetArgs(args[1:])

@@ -89,7 +89,8 @@ func versionLine() string {
 	b := readBuildInfo()
 	text := b.Version
 	if b.Commit != "" {
-		text += " " + b.Commit[:min(12, len(b.Commit))]
+		const shortHashLength = 12
+		text += " " + b.Commit[:min(shortHashLength, len(b.Commit))]
 	}
 	if b.Modified {
 		text += " (modified)"
