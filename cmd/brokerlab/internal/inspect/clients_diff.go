@@ -115,9 +115,14 @@ func (o *clientsDiffOptions) groupByApplication(clients []observe.Pusher) []appl
 // javaKind returns a suffix that names the kind of a Java client, such as " producer", or "" for other clients. All
 // kinds have the same software name, so the kind is recognized by a config key that is typical of it.
 func javaKind(software string, config *protocol.DescribeClientConfigsResponseConfiguration) string {
-	for _, kind := range [][2]string{{"application.id", " Streams"}, {"buffer.memory", " producer"}, {"fetch.min.bytes", " consumer"}} {
-		if software == "apache-kafka-java" && configValue(config, kind[0]) != "" {
-			return kind[1]
+	kinds := []struct{ typicalKey, suffix string }{
+		{"application.id", " Streams"},
+		{"buffer.memory", " producer"},
+		{"fetch.min.bytes", " consumer"},
+	}
+	for _, kind := range kinds {
+		if software == "apache-kafka-java" && configValue(config, kind.typicalKey) != "" {
+			return kind.suffix
 		}
 	}
 	return ""
@@ -243,12 +248,13 @@ func printDifferences(env cli.Env, diffs []jsonDifference) error {
 				table = append(table, []string{key, pushedValue(v.Value), strconv.Itoa(v.Instances), summarizeNames(v.Who)})
 			}
 		}
-		_, err := fmt.Fprintf(env.Stdout, "%s: %s, %s\n", diffs[first].Application, textfmt.Plural(diffs[first].Instances, "instance"), differingKeysText(end-first))
+		instances := textfmt.Plural(diffs[first].Instances, "instance")
+		_, err := fmt.Fprintf(env.Stdout, "%s: %s, %s\n", diffs[first].Application, instances, differingKeysText(end-first))
 		if err != nil {
 			return err
 		}
-		const key, value, whoColumn = 0, 1, 3
-		if err := textfmt.PrintTable(env.Stdout, table, key, value, whoColumn); err != nil {
+		const keyColumn, valueColumn, whoColumn = 0, 1, 3 // truncated if the table is too wide
+		if err := textfmt.PrintTable(env.Stdout, table, keyColumn, valueColumn, whoColumn); err != nil {
 			return err
 		}
 		first = end

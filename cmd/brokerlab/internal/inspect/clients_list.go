@@ -117,10 +117,11 @@ func (o *clientsOptions) printList(env cli.Env, clients []observe.Pusher, queryE
 	for i := range clients {
 		client := &clients[i]
 		latest := client.Latest()
+		age := time.Duration(client.Now-latest.LastPushed) * time.Millisecond
 		table = append(table, []string{
 			strconv.Itoa(int(client.Node)), textfmt.Printable(client.Principal), textfmt.ShownName(client.ClientID), textfmt.Printable(client.ClientAddress), textfmt.Printable(client.ListenerName),
 			view.Software(client.SoftwareName, client.SoftwareVersion), observe.CountOf(int64(client.Connections)).String(), configurationCount(client),
-			textfmt.Bytes(uint64(max(latest.Bytes, 0))), textfmt.Age(time.Duration(client.Now-latest.LastPushed)*time.Millisecond) + " ago",
+			textfmt.Bytes(uint64(max(latest.Bytes, 0))), textfmt.Age(age) + " ago",
 		})
 	}
 	layout := textfmt.Layout{

@@ -92,7 +92,9 @@ func (o *clientsShowOptions) printConfiguration(w io.Writer, client *observe.Pus
 	if config.Open {
 		state = "connection open"
 	}
-	_, err := fmt.Fprintf(w, "  pushed %s ago, %s, %s\n", textfmt.Age(time.Duration(client.Now-config.LastPushed)*time.Millisecond), textfmt.Plural(int(config.Pushes), "time"), state)
+	age := time.Duration(client.Now-config.LastPushed) * time.Millisecond
+	pushes := textfmt.Plural(int(config.Pushes), "time")
+	_, err := fmt.Fprintf(w, "  pushed %s ago, %s, %s\n", textfmt.Age(age), pushes, state)
 	if err != nil {
 		return err
 	}
@@ -109,9 +111,9 @@ func (o *clientsShowOptions) printConfiguration(w io.Writer, client *observe.Pus
 		}
 		table = append(table, []string{"   ", textfmt.Printable(e.Key), textfmt.Printable(e.Value), typeName(e.Type), origin})
 	}
-	slices.SortFunc(table, func(a, b []string) int { return strings.Compare(a[1], b[1]) })
-	const key, value = 1, 2
-	err = textfmt.PrintTable(w, table, key, value)
+	const keyColumn, valueColumn = 1, 2
+	slices.SortFunc(table, func(a, b []string) int { return strings.Compare(a[keyColumn], b[keyColumn]) })
+	err = textfmt.PrintTable(w, table, keyColumn, valueColumn)
 	if err == nil && hidden > 0 {
 		_, err = fmt.Fprintf(w, "    %s with the default value (--all shows them)\n", textfmt.Plural(hidden, "key"))
 	}

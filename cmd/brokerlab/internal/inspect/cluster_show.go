@@ -124,7 +124,9 @@ func mergeResponses(responses []*protocol.DescribeMetadataResponse) jsonCluster 
 	for _, resp := range responses {
 		logEnd = max(logEnd, resp.End)
 	}
-	cluster.ClusterID, cluster.Level, cluster.LevelName = newest.ClusterID, newest.Level, feature.Name(newest.Level)
+	cluster.ClusterID = newest.ClusterID
+	cluster.Level = newest.Level
+	cluster.LevelName = feature.Name(newest.Level)
 	for i := range newest.Brokers {
 		cluster.Brokers = append(cluster.Brokers, brokerToJSON(&newest.Brokers[i], responses, logEnd))
 	}
@@ -187,9 +189,11 @@ func (o *clusterOptions) printCluster(w io.Writer, responses []*protocol.Describ
 		}
 		for j, l := range b.Listeners {
 			if j > 0 { // each further listener gets a row of its own, with the other cells empty
-				rows, row = append(rows, row), make([]string, len(row))
+				rows = append(rows, row)
+				row = make([]string, len(row))
 			}
-			row[2] = textfmt.Printable(l.Name + "://" + net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
+			const listenersColumn = 2
+			row[listenersColumn] = textfmt.Printable(l.Name + "://" + net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
 		}
 		rows = append(rows, row)
 	}

@@ -63,7 +63,12 @@ func writeKafkaBlock(w *bufio.Writer, r *observe.Row) {
 	writeLine := newBlockLineWriter(w)
 	writeLine("node "+view.Node(r), textfmt.Printable(r.ConnectionID), textfmt.Printable(r.Principal))
 	if r.Agent {
-		writeLine(map[bool]string{true: "  agent", false: "  broker"}[r.Process], textfmt.Printable(r.State), textfmt.Printable(r.ListenerName)+" ("+textfmt.Printable(r.SecurityProtocol)+")",
+		source := "  broker"
+		if r.Process {
+			source = "  agent"
+		}
+		listener := textfmt.Printable(r.ListenerName) + " (" + textfmt.Printable(r.SecurityProtocol) + ")"
+		writeLine(source, textfmt.Printable(r.State), listener,
 			"software "+view.Software(r.SoftwareName, r.SoftwareVersion), "principal-source "+textfmt.Printable(r.PrincipalSource))
 		writeSecurity(writeLine, r)
 	}
@@ -71,9 +76,11 @@ func writeKafkaBlock(w *bufio.Writer, r *observe.Row) {
 		writeLine("", "from "+view.Client(r), "since "+textfmt.Time(r.ConnectedSince))
 		return
 	}
+	const idle, rtt, bytesIn, bytesOut = 0, 1, 2, 3 // indexes into counters
 	counters := view.Connections().Pick("idle rtt in out")
 	cell := func(i int) string { return counters[i].Name + " " + counters[i].Text(r) }
 	writeLine("  kernel", r.Kernel.State, "from "+r.ClientAddress+" port "+strconv.Itoa(int(r.ClientPort)),
 		"to "+r.LocalAddress+" port "+strconv.Itoa(int(r.LocalPort)))
-	writeLine("", "since "+textfmt.Time(r.ConnectedSince), cell(0), "carries "+textfmt.Printable(r.Kernel.Protocol), cell(1), cell(2), cell(3))
+	writeLine("", "since "+textfmt.Time(r.ConnectedSince), cell(idle), "carries "+textfmt.Printable(r.Kernel.Protocol),
+		cell(rtt), cell(bytesIn), cell(bytesOut))
 }

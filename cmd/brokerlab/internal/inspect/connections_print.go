@@ -57,7 +57,8 @@ func (o *connectionsOptions) printList(env cli.Env, list *listed, source *observ
 		document := documentOf[JSONWide](list)
 		document.Snapshots = o.query.Saved
 		if listsProcesses {
-			document.Sources, document.Processes = sourcesOf(source), mapSlice(source.Listed, jsonKafkaProcessOf)
+			document.Sources = sourcesOf(source)
+			document.Processes = mapSlice(source.Listed, jsonKafkaProcessOf)
 		}
 		return cli.PrintJSONRows(env.Stdout, document, list.rows, list.jsonWide)
 	case asJSON:
@@ -67,7 +68,7 @@ func (o *connectionsOptions) printList(env cli.Env, list *listed, source *observ
 	case o.wide:
 		w := bufio.NewWriter(env.Stdout)
 		for _, r := range list.rows {
-			if r.Process || r.Bare {
+			if r.Process || r.Bare { // from an Apache Kafka process, or from a saved list without counters
 				writeKafkaBlock(w, r)
 			} else {
 				writeWideConnection(w, r, list.pushed.Text(r))
@@ -235,7 +236,8 @@ func writeWideConnection(w *bufio.Writer, r *observe.Row, config string) {
 // facts in a padded first column, and then the facts.
 func newBlockLineWriter(w *bufio.Writer) func(source string, facts ...string) {
 	return func(source string, facts ...string) {
-		w.WriteString(textfmt.PadGap(source, 10) + strings.Join(facts, "  ") + "\n") //nolint:errcheck // the caller's w.Flush returns any write error
+		const sourceWidth = 10
+		w.WriteString(textfmt.PadGap(source, sourceWidth) + strings.Join(facts, "  ") + "\n") //nolint:errcheck // the caller's w.Flush returns any write error
 	}
 }
 

@@ -210,8 +210,10 @@ func writeTimeline(text *strings.Builder, resp *protocol.DescribeConnectionTimel
 			text.WriteString(textfmt.Truncate(strings.TrimRight(part, " "), textfmt.TableWidth) + "\n")
 		}
 	}
-	client := kafkalist.Traced(resp.NodeID, conn)
-	writeLine(fmt.Sprintf("%s to %s (%s) of broker %d, %s, %s", view.Client(&client), textfmt.Printable(conn.ListenerName), textfmt.Printable(conn.SecurityProtocol), resp.NodeID, textfmt.Printable(conn.Principal), textfmt.Printable(conn.State)))
+	client := kafkalist.Traced(resp.NodeID, conn) // the connection as a row of a connection list
+	writeLine(fmt.Sprintf("%s to %s (%s) of broker %d, %s, %s", view.Client(&client),
+		textfmt.Printable(conn.ListenerName), textfmt.Printable(conn.SecurityProtocol),
+		resp.NodeID, textfmt.Printable(conn.Principal), textfmt.Printable(conn.State)))
 	if conn.ConnectionID != "" {
 		writeLine("id " + textfmt.Printable(conn.ConnectionID))
 	}
@@ -244,16 +246,24 @@ func writeTimeline(text *strings.Builder, resp *protocol.DescribeConnectionTimel
 // microseconds.
 type waterfall struct{ first, last int64 }
 
-// The layout of a waterfall line: the width of the bar, and the column at which the description starts.
+// The layout of a waterfall line: the widths of its fields, and the column at which the description starts. The line is
+// indented by two spaces, and two more follow the bar.
 const (
-	waterfallBarWidth   = 20
-	waterfallTextColumn = 2 + 10 + 8 + 17 + waterfallBarWidth + 2
+	waterfallTimeWidth   = 10
+	waterfallSourceWidth = 8
+	waterfallEventWidth  = 17
+	waterfallBarWidth    = 20
+	waterfallTextColumn  = 2 + waterfallTimeWidth + waterfallSourceWidth + waterfallEventWidth + waterfallBarWidth + 2
 )
 
 // row formats one event, with a bar for its time span, which is given in Unix microseconds. A description that does not
 // fit is wrapped onto further lines.
 func (w *waterfall) row(from, to int64, source, event, description string) string {
-	line := "  " + textfmt.PadGap("+"+textfmt.Micros(max(to-w.first, 0)), 10) + textfmt.PadGap(source, 8) + textfmt.PadGap(event, 17) + textfmt.PadGap(w.bar(from, to), waterfallBarWidth+2)
+	sinceStart := "+" + textfmt.Micros(max(to-w.first, 0))
+	line := "  " + textfmt.PadGap(sinceStart, waterfallTimeWidth) +
+		textfmt.PadGap(source, waterfallSourceWidth) +
+		textfmt.PadGap(event, waterfallEventWidth) +
+		textfmt.PadGap(w.bar(from, to), waterfallBarWidth+2)
 	folded := strings.Split(textfmt.Fold(description, textfmt.TableWidth-waterfallTextColumn), "\n")
 	return line + strings.Join(folded, "\n"+strings.Repeat(" ", waterfallTextColumn))
 }

@@ -76,7 +76,8 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 	if err != nil {
 		return err
 	}
-	source, screen := o.source(env), &connectionsScreen{w: w}
+	source := o.source(env)
+	screen := &connectionsScreen{w: w}
 	if len(o.Processes) == 0 || source.Mixed() { // brokers are queried, so open one client and reuse it for all samples
 		if screen.cluster, err = o.Open(env, w); err != nil {
 			return err
@@ -102,8 +103,11 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 		return len(open)+len(closed)+len(source.Listed) > 0, err
 	}
 	return w.Run(c.Context(), query, func(queryErr error) error {
-		change := tally.Update(time.Now(), open, closed, mapSlice(source.Listed, func(l *target.Listing) int32 { return l.NodeID })...)
-		groups := grouping.Open(open, history.Of(), true).All
+		listedNodeIDs := mapSlice(source.Listed, func(l *target.Listing) int32 { return l.NodeID })
+		change := tally.Update(time.Now(), open, closed, listedNodeIDs...)
+		// The groups count only open connections, so they get an empty history of closed connections.
+		const historyIsPartial = true
+		groups := grouping.Open(open, history.Of(), historyIsPartial).All
 		if onScreen {
 			return screen.draw(o, &change, sortAndLimit(groups), len(groups))
 		}

@@ -92,7 +92,8 @@ Errors of single brokers go to standard error, and the results of the others are
 // addFlags adds the flags that "limits show" and "limits watch" share to c. defaultAddresses is the default of
 // --addresses.
 func (o *limitsOptions) addFlags(c *cobra.Command, defaultAddresses int32) {
-	addObserverFlags(c, &o.BootstrapOptions, &o.filter.Nodes, &o.filter.Listener, new(false))
+	showsClosed := false
+	addObserverFlags(c, &o.BootstrapOptions, &o.filter.Nodes, &o.filter.Listener, &showsClosed)
 	addFilter(c, &o.filter.Listener, "listener", "only the listener with this `NAME`, and the broker-wide limits")
 	addFilter(c, &o.filter.Address, "client-address", "only client addresses in this IP `address` or CIDR range, such as 10.0.0.0/8")
 	f := c.Flags()

@@ -165,7 +165,10 @@ func limitsToJSON(resp *protocol.DescribeLimitsResponse) jsonBrokerLimits {
 // acceptQueueToJSON converts the state of an accept queue for JSON output. Counts that are unknown become null.
 func acceptQueueToJSON(q *protocol.DescribeLimitsResponseQueue) jsonAcceptQueue {
 	known := q.Exactness != protocol.ExactnessUnknown
-	return jsonAcceptQueue{ptrIf(known, q.Length), ptrIf(known, q.Backlog), ptrIf(q.Overflows >= 0, q.Overflows), q.CountedBy, q.Exactness, orNull(q.Why)}
+	return jsonAcceptQueue{
+		ptrIf(known, q.Length), ptrIf(known, q.Backlog), ptrIf(q.Overflows >= 0, q.Overflows),
+		q.CountedBy, q.Exactness, orNull(q.Why),
+	}
 }
 
 // nextToJSON converts the predicted outcome for the next connection for JSON output. It returns nil if there is no
@@ -228,7 +231,11 @@ func writeLimits(text *strings.Builder, responses []*protocol.DescribeLimitsResp
 			rows     [][]string
 			flexible []int // the columns that may be truncated if the table is too wide
 		}{
-			{limitRows(resp), []int{1, 5}}, {listenerRows(resp), []int{0}}, {heldRows(resp), []int{0, 1}}, {nextRows(resp), []int{0, 1}}, {addressRows(resp), []int{0, 5}},
+			{limitRows(resp), []int{1, 5}},   // OF, SET BY
+			{listenerRows(resp), []int{0}},   // LISTENER
+			{heldRows(resp), []int{0, 1}},    // LISTENER, HELD ADDRESS
+			{nextRows(resp), []int{0, 1}},    // LISTENER, NEXT CONNECTION
+			{addressRows(resp), []int{0, 5}}, // ADDRESS, NEXT CONNECTION
 		} {
 			if err := writeScreenTable(text, table.rows, table.flexible...); err != nil {
 				return err
@@ -353,7 +360,8 @@ func heldRows(resp *protocol.DescribeLimitsResponse) [][]string {
 		if h.DelayMillis > 0 {
 			waits += ", " + textfmt.Age(time.Duration(h.DelayMillis)*time.Millisecond) + " in total"
 		}
-		rows = append(rows, []string{textfmt.Printable(l.ListenerName), textfmt.Printable(h.Address), textfmt.Age(time.Duration(resp.Time-h.Since) * time.Millisecond), waits})
+		heldFor := textfmt.Age(time.Duration(resp.Time-h.Since) * time.Millisecond)
+		rows = append(rows, []string{textfmt.Printable(l.ListenerName), textfmt.Printable(h.Address), heldFor, waits})
 	}
 	return rows
 }
@@ -387,10 +395,12 @@ func addressNextPhrase(n *protocol.DescribeLimitsResponseNext) string {
 // one particular address is marked "(own)".
 func addressRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	rows := [][]string{{"ADDRESS", "OPEN", "MAX", "RATE", "MAX RATE", "NEXT CONNECTION"}}
+	// formatQuantity takes the unit from a limit, so these two stand for a plain count and for a rate.
+	plainCount := new(protocol.DescribeLimitsResponseLimit)
 	perSecond := &protocol.DescribeLimitsResponseLimit{Unit: "connections/s"}
 	for i := range resp.Addresses {
 		addr := &resp.Addresses[i]
-		maxConnections := formatQuantity(new(protocol.DescribeLimitsResponseLimit), float64(addr.Max))
+		maxConnections := formatQuantity(plainCount, float64(addr.Max))
 		rate := textfmt.Unknown
 		maxRate := formatQuantity(perSecond, float64(addr.Rate))
 		if addr.MaxSetBy != "" && addr.MaxSetBy != "max.connections.per.ip" {
@@ -409,11 +419,11 @@ func addressRows(resp *protocol.DescribeLimitsResponse) [][]string {
 
 // limitSources returns a heading that explains where a broker's limits and usage counts come from.
 func limitSources(resp *protocol.DescribeLimitsResponse) string {
+	hasCount := func(l protocol.DescribeLimitsResponseListener) bool { return l.Connections != kafkalimits.Unknown }
 	switch {
 	case !kafkalimits.FromConfigs(resp):
 		return "counted by the broker, exact; accept queues by the kernel"
-	case slices.ContainsFunc(resp.Listeners, func(l protocol.DescribeLimitsResponseListener) bool { return l.Connections != kafkalimits.Unknown }),
-		resp.Limits[0].CountedBy == protocol.CountedByKernel:
+	case slices.ContainsFunc(resp.Listeners, hasCount), resp.Limits[0].CountedBy == protocol.CountedByKernel:
 		return "limits from its configs; usage from the kernel\n" +
 			"It counts accepted sockets, and takes one per listener beyond a limit to be waiting for a slot."
 	}

@@ -73,7 +73,8 @@ func quotasToJSON(quotas *protocol.DescribeLimitsResponseClientQuotas) *jsonClie
 		}
 	}
 	if quotas.ThrottledCount >= 0 {
-		doc.ThrottledCount, doc.Throttled = &quotas.ThrottledCount, make([]jsonThrottled, len(quotas.Throttled))
+		doc.ThrottledCount = &quotas.ThrottledCount
+		doc.Throttled = make([]jsonThrottled, len(quotas.Throttled))
 		for i, t := range quotas.Throttled {
 			doc.Throttled[i] = jsonThrottled{t.User, t.ClientID, t.Cause, t.Connections, t.RemainingMillis}
 		}

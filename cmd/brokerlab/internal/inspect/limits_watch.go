@@ -104,6 +104,7 @@ func drawLimits(w *cli.Watcher, screen *listenerScreen, responses []*protocol.De
 	}
 	slices.Sort(sources)
 	fmt.Fprintf(&text, "%s  %s\n", time.Now().UTC().Format(time.RFC3339), strings.Join(slices.Compact(sources), "\n"))
+	// The numbers are the columns that are truncated if a table is too wide.
 	err := errors.Join(
 		screen.write(&text, responses),
 		writeScreenTable(&text, rowsByNode(responses, heldRows), 1, 2),

@@ -123,9 +123,11 @@ func (o *uiOptions) run(ctx context.Context, env cli.Env) error {
 	page := webui.Target{Title: "Cluster at " + strings.ReplaceAll(o.Servers, ",", ", ")}
 	switch {
 	case o.Lab != "":
-		page.Title, page.Section = "Lab "+o.Lab, labSection(o.Lab)
+		page.Title = "Lab " + o.Lab
+		page.Section = labSection(o.Lab)
 	case o.saved != nil:
-		page.Title, page.Source = "Saved connections", webui.Brokers{Read: func(context.Context) *observe.Sample { return observe.SavedSample(o.saved) }}
+		page.Title = "Saved connections"
+		page.Source = webui.Brokers{Read: func(context.Context) *observe.Sample { return observe.SavedSample(o.saved) }}
 	case o.Servers == "":
 		page.Title = fmt.Sprintf("Process %d", o.pid)
 	}

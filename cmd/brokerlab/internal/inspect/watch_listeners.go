@@ -55,7 +55,8 @@ func (s *listenerScreen) write(text *strings.Builder, responses []*protocol.Desc
 		}
 	}
 	header := [][]string{{"NODE", "LISTENER", "OPEN", "LIMIT", "WAITING", "OVERFLOWS", "STATE", "TREND"}}
-	return writeScreenTable(text, slices.Concat(header, blockedRows, otherRows), 1)
+	const listenerColumn = 1 // truncated if the table is too wide
+	return writeScreenTable(text, slices.Concat(header, blockedRows, otherRows), listenerColumn)
 }
 
 // writeScreenTable writes an empty line and a table, unless the table has only its header.
@@ -82,7 +83,8 @@ func (s *listenerScreen) record(responses []*protocol.DescribeLimitsResponse) {
 	trends := make(map[listenerKey][]int64, len(latestCounts))
 	for key, count := range latestCounts {
 		earlier := s.trends[key]
-		trends[key] = append(earlier[max(len(earlier)+1-trendSamples, 0):], count)
+		dropped := max(len(earlier)+1-trendSamples, 0) // the oldest values make room for the new count
+		trends[key] = append(earlier[dropped:], count)
 	}
 	s.trends = trends
 }
