@@ -90,7 +90,7 @@ func runACLs(c *cobra.Command, env cli.Env, o *aclsOptions) error {
 		if values, ok := f.Value.(pflag.SliceValue); ok && f.Changed {
 			o.args[f.Name] = values.GetSlice()
 		} else if f.Changed && f.Value.String() != "false" {
-			o.args[f.Name] = nil
+			o.args[f.Name] = nil // record only that the flag was given
 		}
 	})
 	patternType, changes, err := o.args.Plan()

@@ -43,10 +43,12 @@ func (o *configsOptions) configsToSet(env cli.Env) (map[string]string, error) {
 			return nil, err
 		}
 	}
+	isInvalid := func(r rune) bool {
+		isAlphanumeric := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9'
+		return !isAlphanumeric && !strings.ContainsRune("$._-", r)
+	}
 	for _, key := range slices.Sorted(maps.Keys(set)) {
-		if strings.ContainsFunc(key, func(r rune) bool {
-			return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("$._-", r)
-		}) {
+		if strings.ContainsFunc(key, isInvalid) {
 			return nil, fmt.Errorf("Invalid character found for config key: %s", key) //nolint:staticcheck // ST1005: the message is copied from Kafka
 		}
 	}
@@ -57,7 +59,7 @@ func (o *configsOptions) configsToSet(env cli.Env) (map[string]string, error) {
 // inside brackets belong to the value. All brackets are removed from the value, wherever they are.
 func parseConfigs(text string, set map[string]string) error {
 	fields := strings.Split(markSeparators(text, ','), "\x00")
-	for len(fields) > 1 && fields[len(fields)-1] == "" {
+	for len(fields) > 1 && fields[len(fields)-1] == "" { // ignore trailing commas
 		fields = fields[:len(fields)-1]
 	}
 	for _, field := range fields {
@@ -65,7 +67,9 @@ func parseConfigs(text string, set map[string]string) error {
 		if len(keyAndValue) != 2 {
 			return errors.New("Invalid entity config: all configs to be added must be in the format \"key=val\" or  \"key=[val1,val2]\" to group values which contain commas.") //nolint:revive,staticcheck // ST1005: the message is copied from Kafka
 		}
-		set[strings.TrimSpace(keyAndValue[0])] = strings.TrimSpace(strings.NewReplacer("[", "", "]", "").Replace(keyAndValue[1]))
+		key := strings.TrimSpace(keyAndValue[0])
+		value := strings.NewReplacer("[", "", "]", "").Replace(keyAndValue[1])
+		set[key] = strings.TrimSpace(value)
 	}
 	return nil
 }
@@ -92,19 +96,22 @@ func alterEntity(ctx context.Context, cl *target.Cluster, types, names []string,
 	case typeUsers, typeClients:
 		return alterUserOrClient(ctx, cl, types, names, set, unset)
 	case typeIPs:
-		if unknown := removeKnown(slices.Concat(slices.Sorted(maps.Keys(set)), unset), isIPQuota); len(unknown) > 0 {
+		keys := slices.Concat(slices.Sorted(maps.Keys(set)), unset)
+		if unknown := removeKnown(keys, isIPQuota); len(unknown) > 0 {
 			return fmt.Errorf("Only connection quota configs can be added for 'ips' using --bootstrap-server. Unexpected config names: %s", strings.Join(unknown, ", ")) //nolint:staticcheck // ST1005: the message is copied from Kafka
 		}
 		return alterQuotas(ctx, cl, types, names, set, unset)
 	case typeBrokerLoggers:
-		loggers, err := describeResource(ctx, cl, entityType, names[0], false)
+		const dynamicOnly = false
+		loggers, err := describeResource(ctx, cl, entityType, names[0], dynamicOnly)
 		if err != nil {
 			return err
 		}
 		isKnown := func(name string) bool {
 			return slices.ContainsFunc(loggers, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Name == name })
 		}
-		if unknown := removeKnown(slices.Concat(unset, slices.Sorted(maps.Keys(set))), isKnown); len(unknown) > 0 {
+		keys := slices.Concat(unset, slices.Sorted(maps.Keys(set)))
+		if unknown := removeKnown(keys, isKnown); len(unknown) > 0 {
 			return fmt.Errorf("Invalid broker logger(s): %s", strings.Join(unknown, ",")) //nolint:staticcheck // ST1005: the message is copied from Kafka
 		}
 		return alterResource(ctx, cl, entityType, names[0], set, unset)
@@ -142,7 +149,7 @@ func scramMechanism(name string) kadm.ScramMechanism {
 //nolint:revive,staticcheck // ST1005: the error messages are copied from Kafka, with its capitals and full stops
 func alterUserOrClient(ctx context.Context, cl *target.Cluster, types, names []string, set map[string]string, unset []string) error {
 	addedKeys := slices.Sorted(maps.Keys(set))
-	isClient := types[0] == typeClients || len(types) == 2
+	isClient := types[0] == typeClients || len(types) == 2 // two types are a user and a client ID
 	configKinds := "quota and SCRAM credential"
 	entityType := typeUsers
 	isKnown := func(name string) bool { return isQuota(name) || isSCRAM(name) }
@@ -250,9 +257,11 @@ func alterQuotas(ctx context.Context, cl *target.Cluster, types, names []string,
 	if err != nil {
 		return err
 	}
-	missingKeys := removeKnown(slices.Clone(unset), func(name string) bool {
-		return len(currentQuotas) > 0 && slices.ContainsFunc(currentQuotas[0].Values, func(v kmsg.DescribeClientQuotasResponseEntryValue) bool { return v.Key == name })
-	})
+	hasQuota := func(name string) bool {
+		hasName := func(v kmsg.DescribeClientQuotasResponseEntryValue) bool { return v.Key == name }
+		return len(currentQuotas) > 0 && slices.ContainsFunc(currentQuotas[0].Values, hasName)
+	}
+	missingKeys := removeKnown(slices.Clone(unset), hasQuota)
 	if len(missingKeys) > 0 {
 		return fmt.Errorf("Invalid config(s): %s", strings.Join(missingKeys, ",")) //nolint:staticcheck // ST1005: the message is copied from Kafka
 	}

@@ -135,7 +135,8 @@ func (o *configsOptions) isMissing(ctx context.Context, cl *target.Cluster, enti
 	if o.all || name == "" && entityType == typeBrokers {
 		return false, nil
 	}
-	existing, err := listEntities(ctx, cl, entityType, false)
+	const withDefault = false
+	existing, err := listEntities(ctx, cl, entityType, withDefault)
 	return !slices.Contains(existing, name), err
 }
 
@@ -219,7 +220,8 @@ func describeResource(ctx context.Context, cl *target.Cluster, entityType, name 
 	resource := kmsg.NewDescribeConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = resourceType(entityType), name
 	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources, req.IncludeSynonyms = append(req.Resources, resource), true
+	req.Resources = append(req.Resources, resource)
+	req.IncludeSynonyms = true
 	resp, err := target.Ask[*kmsg.DescribeConfigsResponse](ctx, cl, req)
 	if err != nil {
 		return nil, err
@@ -231,7 +233,8 @@ func describeResource(ctx context.Context, cl *target.Cluster, entityType, name 
 		}
 		configs = append(configs, r.Configs...)
 	}
-	if source := dynamicSource(entityType, name); dynamicOnly && source != 0 {
+	source := dynamicSource(entityType, name)
+	if dynamicOnly && source != 0 {
 		configs = slices.DeleteFunc(configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Source != source })
 	}
 	slices.SortFunc(configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return cmp.Compare(a.Name, b.Name) })

@@ -268,7 +268,9 @@ func (o *featuresOptions) parseUpdates(env cli.Env, verb string) ([]kmsg.UpdateF
 			return fmt.Errorf("Feature %s was specified more than once.", name)
 		}
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-		u.Feature, u.MaxVersionLevel, u.UpgradeType = name, level, 1
+		u.Feature = name
+		u.MaxVersionLevel = level
+		u.UpgradeType = 1 // upgrade
 		if verb != "upgrade" {
 			u.UpgradeType = 2 // safe downgrade
 		}
@@ -334,7 +336,8 @@ func (o *featuresOptions) update(ctx context.Context, env cli.Env, cl *target.Cl
 		return err
 	}
 	req := kmsg.NewPtrUpdateFeaturesRequest()
-	req.FeatureUpdates, req.ValidateOnly = updates, o.dryRun
+	req.FeatureUpdates = updates
+	req.ValidateOnly = o.dryRun
 	resp, err := target.Ask[*kmsg.UpdateFeaturesResponse](ctx, cl, req)
 	if err != nil {
 		return err
@@ -345,10 +348,12 @@ func (o *featuresOptions) update(ctx context.Context, env cli.Env, cl *target.Cl
 	}
 	failed := 0
 	for _, u := range updates {
-		levelSuffix, pastTense := fmt.Sprintf(" to %d", u.MaxVersionLevel), verb+"d"
+		pastTense := verb + "d"
+		levelSuffix := fmt.Sprintf(" to %d", u.MaxVersionLevel)
 		if verb == "disable" {
 			levelSuffix = ""
 		}
+		// An error of the whole request takes precedence over the feature's own result.
 		code, message := resp.ErrorCode, resp.ErrorMessage
 		for _, r := range resp.Results {
 			if code == 0 && r.Feature == u.Feature {
