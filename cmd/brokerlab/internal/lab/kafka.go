@@ -126,7 +126,7 @@ func runKafkaList(env cli.Env, format cli.Format) error {
 		return err
 	}
 	if format == cli.FormatJSON {
-		return cli.PrintJSON(env.Stdout, append([]kafkahome.Home{}, releases...))
+		return cli.PrintJSON(env.Stdout, append([]kafkahome.Home{}, releases...)) // [] instead of null if there are none
 	}
 	if len(releases) == 0 {
 		var dir string

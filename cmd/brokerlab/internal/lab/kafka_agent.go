@@ -46,11 +46,12 @@ func writeAgent(env cli.Env, output string) error {
 		return err
 	}
 	_, statErr := os.Stat(output)
+	isNewFile := statErr != nil
 	path, err := filepath.Abs(output)
 	if err == nil {
 		err = cli.OutputError("--output", output, outfile.Replace(output, kafkaagent.Jar(), 0o644))
 	}
-	if err == nil && statErr != nil {
+	if err == nil && isNewFile {
 		err = os.Chmod(output, 0o644) //nolint:gosec // make a new file readable regardless of the umask, because Kafka usually runs as another user
 	}
 	if err != nil || outfile.IsStream(output) {

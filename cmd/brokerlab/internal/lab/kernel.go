@@ -255,7 +255,11 @@ func (o *kernelOptions) openClusterSource(env cli.Env, watch ...*cli.Watcher) (*
 		})
 		return counts, queryErr
 	}
-	return &countSource{read, func() error { cl.Kgo.Close(); return nil }}, nil
+	closeClient := func() error {
+		cl.Kgo.Close()
+		return nil
+	}
+	return &countSource{read, closeClient}, nil
 }
 
 // toKernelReport converts a DescribeKernel response to a report.
@@ -303,10 +307,12 @@ func runKernelShow(ctx context.Context, env cli.Env, o *kernelOptions) error {
 	}
 	counts, queryErr := source.read(ctx)
 	o.filterAndGroup(counts)
-	if o.listener != "" && queryErr == nil && !slices.ContainsFunc(counts, func(source KernelCounts) bool { return len(source.Report.Ports) > 0 }) {
+	hasPorts := func(c KernelCounts) bool { return len(c.Report.Ports) > 0 }
+	if o.listener != "" && queryErr == nil && !slices.ContainsFunc(counts, hasPorts) {
 		return errors.Join(cli.Usage(fmt.Sprintf("--listener: no broker has a listener %q", o.listener)), source.close())
 	}
-	if len(counts) > 0 || queryErr != nil && !target.IsTotalFailure(queryErr) { // print the counts even if some brokers failed
+	hasBrokerErrors := queryErr != nil && !target.IsTotalFailure(queryErr)
+	if len(counts) > 0 || hasBrokerErrors {
 		if o.format == cli.FormatJSON {
 			err = cli.PrintJSON(env.Stdout, appendFailedBrokers(counts, queryErr))
 		} else {

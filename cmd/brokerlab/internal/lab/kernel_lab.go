@@ -30,7 +30,9 @@ func (o *kernelOptions) openLabSource() (*countSource, error) {
 	var sources labSource
 	selected, unmatchedNames := target.SelectNodes(lab.Topology(), o.nodes)
 	for _, n := range lab.Nodes() {
-		if !n.Serves() || len(o.nodes) > 0 && !slices.ContainsFunc(selected, func(s *topology.Node) bool { return s.Name == n.Name }) {
+		isThisNode := func(s *topology.Node) bool { return s.Name == n.Name }
+		isSelected := len(o.nodes) == 0 || slices.ContainsFunc(selected, isThisNode)
+		if !n.Serves() || !isSelected { // Serves reports whether the node is a broker
 			continue
 		}
 		client, err := target.WatchNode(lab, n)

@@ -219,7 +219,8 @@ func writePorts(text *strings.Builder, r *broker.KernelReport) {
 	var totalBytesIn, totalBytesOut uint64
 	for i := range r.Ports {
 		p := &r.Ports[i]
-		totalBytesIn, totalBytesOut = totalBytesIn+p.BytesIn, totalBytesOut+p.BytesOut
+		totalBytesIn += p.BytesIn
+		totalBytesOut += p.BytesOut
 		name, port := listenerName(p), strconv.Itoa(int(p.Port))
 		current = append(current, []string{
 			name, port, format.count(p.Established), format.bpfCount(p.TLS), format.bpfCount(p.Plaintext), format.bpfCount(p.Undecided), format.bpfCount(p.Unknown),
@@ -248,7 +249,8 @@ func writePrefixes(text *strings.Builder, c *KernelCounts, maxPrefixes int) {
 	if len(c.Prefixes) == 0 {
 		return
 	}
-	shown, format := c.Prefixes, newCountFormatter(&c.Report)
+	format := newCountFormatter(&c.Report)
+	shown := c.Prefixes
 	if maxPrefixes > 0 && len(shown) > maxPrefixes {
 		shown = shown[:maxPrefixes]
 	}

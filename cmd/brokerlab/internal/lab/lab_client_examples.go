@@ -40,8 +40,10 @@ func clientExamples(st *netlab.Status) []clientExample {
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
 		for _, l := range n.Listeners {
-			if existing := slices.IndexFunc(examples, func(example clientExample) bool { return example.listener == l.Name }); existing >= 0 {
-				if first := examples[existing].firstNode; n.Kind == first.Kind && n.Cluster == first.Cluster {
+			isForListener := func(example clientExample) bool { return example.listener == l.Name }
+			if existing := slices.IndexFunc(examples, isForListener); existing >= 0 {
+				first := examples[existing].firstNode
+				if n.Kind == first.Kind && n.Cluster == first.Cluster {
 					// drop repeats, because brokers behind a load balancer advertise the same address
 					examples[existing].servers = slices.Compact(append(examples[existing].servers, l.Advertised))
 				} else {
@@ -98,7 +100,8 @@ func printClientExamples(b *strings.Builder, st *netlab.Status, wide bool) {
 		shown = nil
 		for _, onHost := range []bool{false, true} {
 			for _, example := range slices.Backward(examples) {
-				if (example.prefix == "") == onHost {
+				runsOnHost := example.prefix == ""
+				if runsOnHost == onHost {
 					shown = append(shown, example)
 					break
 				}

@@ -37,7 +37,8 @@ func newLabHeal(env cli.Env) *cobra.Command {
 // names followed by resultText. verb is the command's name.
 func newTwoEndpointCommand(env cli.Env, verb string, c *cobra.Command, resultText string, action func(l *netlab.Lab, ctx context.Context, a, b string) error) *cobra.Command {
 	const endpointArgs = 2
-	c.Use, c.Args = verb+" [FILE|NAME]"+strings.Repeat(" NODE|SUBNET", endpointArgs), cobra.RangeArgs(endpointArgs, endpointArgs+1)
+	c.Use = verb + " [FILE|NAME]" + strings.Repeat(" NODE|SUBNET", endpointArgs)
+	c.Args = cobra.RangeArgs(endpointArgs, endpointArgs+1) // the lab is optional
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := netlab.Privileges(); err != nil {
 			return err

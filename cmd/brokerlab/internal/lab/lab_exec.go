@@ -61,7 +61,8 @@ func splitExecArgs(args []string) (location, program []string) {
 func labExec(env cli.Env, location, program []string) error {
 	lab, nodeOrSubnet, err := openExecTarget(env, location, program)
 	if err == nil {
-		if err = lab.ReplaceProcess(nodeOrSubnet, program); errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
+		err = lab.ReplaceProcess(nodeOrSubnet, program)
+		if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
 			return &cli.ExitError{Code: cli.StatusNotFound, Err: err}
 		}
 	}

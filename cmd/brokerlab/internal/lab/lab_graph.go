@@ -139,7 +139,8 @@ func newDrawing(lab *topology.Lab, wide bool) drawing {
 		if !wide {
 			count = seriesLength(remaining)
 		}
-		d.subnets, remaining = append(d.subnets, subnetBox(remaining[:count])), remaining[count:]
+		d.subnets = append(d.subnets, subnetBox(remaining[:count]))
+		remaining = remaining[count:]
 	}
 	return d
 }
@@ -174,7 +175,8 @@ func findEngineEdges(lab *topology.Lab, i int) []engineEdge {
 	var edges []engineEdge
 	for k := range lab.Nodes {
 		candidate := &lab.Nodes[k]
-		if candidate.ClusterName() == proxy.ClusterName() && (candidate.Kind == topology.Engine || candidate.Kind == topology.Kafka && candidate.Config["node.id"] == proxy.Config["node.id"]) {
+		isKafkaWithSameID := candidate.Kind == topology.Kafka && candidate.Config["node.id"] == proxy.Config["node.id"]
+		if candidate.ClusterName() == proxy.ClusterName() && (candidate.Kind == topology.Engine || isKafkaWithSameID) {
 			edges = append(edges, engineEdge{i, k})
 		}
 	}
@@ -186,7 +188,11 @@ func findEngineEdges(lab *topology.Lab, i int) []engineEdge {
 func seriesLength(subnets []topology.Subnet) int {
 	stem, ok := strings.CutSuffix(subnets[0].Name, "-1")
 	n := 1
-	for ok && n < len(subnets) && subnets[n].Name == stem+"-"+strconv.Itoa(n+1) && len(subnets[n].Prefixes) == len(subnets[0].Prefixes) {
+	for ok && n < len(subnets) {
+		next := &subnets[n]
+		if next.Name != stem+"-"+strconv.Itoa(n+1) || len(next.Prefixes) != len(subnets[0].Prefixes) {
+			break
+		}
 		n++
 	}
 	if n < minCollapsedSubnets {

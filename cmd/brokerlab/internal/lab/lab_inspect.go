@@ -135,7 +135,8 @@ func printClusters(b *strings.Builder, st *netlab.Status) {
 	var printed []string
 	for i := range st.Nodes {
 		cluster := st.Nodes[i].Cluster
-		proxies, engineNodes := nodeNamesOfKinds(cluster, topology.Broker), nodeNamesOfKinds(cluster, topology.Engine, topology.Kafka)
+		proxies := nodeNamesOfKinds(cluster, topology.Broker)
+		engineNodes := nodeNamesOfKinds(cluster, topology.Engine, topology.Kafka)
 		if len(proxies) == 0 || len(engineNodes) == 0 || slices.Contains(printed, cluster) {
 			continue
 		}

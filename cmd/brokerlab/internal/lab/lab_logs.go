@@ -136,6 +136,7 @@ func seekToLastLines(f io.ReadSeeker, n int) error {
 	if err != nil || n == 0 {
 		return err
 	}
+	// Read the file backwards in blocks of 32 KiB, and count down n at the start of each line.
 	block := make([]byte, 32<<10)
 	for offset := end; offset > 0; {
 		part := block[:min(offset, int64(len(block)))]
