@@ -43,7 +43,8 @@ func Watch(ctx context.Context, burst Burst) (stop func()) {
 // watch samples the heap allocation once per [tickInterval] until ctx ends, and releases unused memory to the operating
 // system whenever a burst has ended. burst is the number of allocated bytes that counts as a burst.
 func watch(ctx context.Context, burst Burst) {
-	previous, lastRelease := sampleAllocation(), allocationSample{}
+	previous := sampleAllocation()
+	var lastRelease allocationSample
 	for {
 		select {
 		case <-ctx.Done():
@@ -79,7 +80,8 @@ func (a allocationSample) endsBurst(previous, lastRelease allocationSample, minB
 	if a.takenAt.Sub(lastRelease.takenAt) >= largeBufferInterval {
 		sinceRelease = a.totalBytes - lastRelease.totalBytes
 	}
-	return Burst(a.totalBytes-previous.totalBytes) < minBurst/quietDivisor && (lastRelease.takenAt.IsZero() || Burst(sinceRelease) > minBurst)
+	isQuiet := Burst(a.totalBytes-previous.totalBytes) < minBurst/quietDivisor
+	return isQuiet && (lastRelease.takenAt.IsZero() || Burst(sinceRelease) > minBurst)
 }
 
 // sampleAllocation reads the runtime's cumulative allocation counters. It computes the bytes of small objects from the
@@ -90,7 +92,8 @@ func sampleAllocation() allocationSample {
 	a := allocationSample{takenAt: time.Now(), totalBytes: samples[0].Value.Uint64()}
 	sizes := samples[1].Value.Float64Histogram()
 	for i, n := range sizes.Counts[:len(sizes.Counts)-1] { // skip the last bucket, which counts the objects above 32 KB
-		a.smallObjectBytes += n * uint64(sizes.Buckets[i+1]-1)
+		objectSize := uint64(sizes.Buckets[i+1] - 1) // a bucket's upper bound is exclusive
+		a.smallObjectBytes += n * objectSize
 	}
 	return a
 }
