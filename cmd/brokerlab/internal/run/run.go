@@ -318,7 +318,7 @@ func printSpecs(w io.Writer, specs []runner.Promise) error {
 	for _, spec := range specs {
 		for i, line := range strings.Split(textfmt.Wrap(spec.Name, "", "", cli.SummaryWidth-suiteWidth), "\n") {
 			if i > 0 {
-				spec.Suite = ""
+				spec.Suite = "" // only the first line of a wrapped name shows the suite
 			}
 			rows[spec.Skips] = append(rows[spec.Skips], []string{spec.Suite, line})
 		}

@@ -16,6 +16,9 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
+// The indents of a spec's name and of the details below the name, in columns.
+const specIndent, detailIndent = 2, 6
+
 // Limits on the size of a run's summary.
 const (
 	maxSpecsWithFigures = 10 // the number of specs whose measurements are shown
@@ -161,9 +164,9 @@ func addFigures(text *strings.Builder, r *report.Report) {
 		if shown == 1 {
 			text.WriteString("\nMeasured (more in the report):\n")
 		}
-		text.WriteString("  " + textfmt.Truncate(spec.Name, cli.SummaryWidth-2) + "\n")
+		text.WriteString("  " + textfmt.Truncate(spec.Name, cli.SummaryWidth-specIndent) + "\n")
 		for _, f := range spec.Figures[:min(len(spec.Figures), maxFiguresPerSpec)] {
-			text.WriteString("      " + figureLine(f, cli.SummaryWidth-6) + "\n")
+			text.WriteString("      " + figureLine(f, cli.SummaryWidth-detailIndent) + "\n")
 		}
 	}
 }
@@ -171,11 +174,13 @@ func addFigures(text *strings.Builder, r *report.Report) {
 // figureLine formats a measurement in at most width columns. It truncates the name and the note rather than the value.
 func figureLine(f report.Figure, width int) string {
 	number := fmt.Sprintf("%.4g", f.Value)
-	if strings.Contains(number, "e+") {
+	if strings.Contains(number, "e+") { // write a large number in full
 		number = fmt.Sprintf("%.0f", f.Value)
 	}
 	value := strings.TrimSpace(number + " " + f.Unit)
-	line := textfmt.Truncate(f.Name, max(width-len(value)-3, 1)) + ": " + value
+	const reserved = 3 // two columns for ": ", and a spare column
+	nameWidth := max(width-len(value)-reserved, 1)
+	line := textfmt.Truncate(f.Name, nameWidth) + ": " + value
 	if f.Note != "" {
 		line += " (" + f.Note + ")"
 	}
@@ -205,12 +210,12 @@ func addFailures(text *strings.Builder, heading string, r *report.Report, report
 			continue
 		}
 		text.WriteString(heading)
-		heading = ""
+		heading = "" // the heading precedes only the first spec
 		message, _, _ := strings.Cut(spec.Message, "\n")
-		text.WriteString("  " + textfmt.Truncate(spec.Suite+": "+spec.Name, cli.SummaryWidth-2) + "\n")
+		text.WriteString("  " + textfmt.Truncate(spec.Suite+": "+spec.Name, cli.SummaryWidth-specIndent) + "\n")
 		// an inconclusive spec's message is kept whole, because it ends with advice on what to do next
 		if !spec.Inconclusive {
-			message = textfmt.Truncate(message, cli.SummaryWidth-6)
+			message = textfmt.Truncate(message, cli.SummaryWidth-detailIndent)
 		}
 		text.WriteString(textfmt.Wrap(message, "      ", "      ", cli.SummaryWidth) + "\n")
 		if spec.Attempts > 1 {
