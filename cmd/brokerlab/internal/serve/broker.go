@@ -79,7 +79,8 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 	if err != nil {
 		return cli.NotRun(listErrors("broker cannot start", err))
 	}
-	defer memory.Watch(ctx, memory.Server)()
+	stopReleasingMemory := memory.Watch(ctx, memory.Server)
+	defer stopReleasingMemory()
 	return b.Serve(ctx)
 }
 

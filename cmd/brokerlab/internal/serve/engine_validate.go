@@ -32,7 +32,9 @@ func (o *engineOptions) validate() error {
 		return nil
 	}
 	metadataHost, metadataPort, err := o.parseAddress("--metadata", o.cfg.Metadata)
-	if err == nil && metadataHost == host && firstPort != 0 && metadataPort >= firstPort && metadataPort <= lastPort {
+	// With port 0 the kernel chooses the ports, so there is no range to collide with.
+	portIsTaken := firstPort != 0 && metadataPort >= firstPort && metadataPort <= lastPort
+	if err == nil && metadataHost == host && portIsTaken {
 		err = cli.Usage(fmt.Sprintf("--metadata %s: --listen and the nodes already use ports %d to %d", o.cfg.Metadata, firstPort, lastPort))
 	}
 	return err
@@ -50,7 +52,9 @@ func (o *engineOptions) parseAddress(flag, text string) (host string, port int, 
 	if err != nil {
 		return "", 0, cli.Usage(fmt.Sprintf("%s: invalid address %q (expected host:port, with an IPv6 address in brackets: [::1]:9192)", flag, text))
 	}
-	if ip, parseErr := netip.ParseAddr(host); o.cfg.Advertised == "" && (host == "" || parseErr == nil && ip.IsUnspecified()) {
+	ip, parseErr := netip.ParseAddr(host)
+	isWildcard := host == "" || parseErr == nil && ip.IsUnspecified()
+	if isWildcard && o.cfg.Advertised == "" {
 		return "", 0, cli.Usage(fmt.Sprintf("%s %s: brokers cannot connect to a wildcard address; set --advertised", flag, text))
 	}
 	return host, port, nil
