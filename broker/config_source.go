@@ -115,5 +115,6 @@ func affectsBroker(key string) bool {
 	isUsed := readByBroker && key != "sasl.jaas.config"
 	mayBeRefused := refusalReason(unprefixed, "any") != "" // "any" stands for an arbitrary value
 	readByEngine := slices.Contains(engine.SupportedConfigNames(), key)
-	return isUsed || mayBeRefused || readByEngine || isRemoteClientKey(key) || strings.HasPrefix(key, "config.providers")
+	return isUsed || mayBeRefused || readByEngine || isRemoteClientKey(key) ||
+		strings.HasPrefix(key, "config.providers")
 }

@@ -251,7 +251,8 @@ func toSocket(row *sockacctConnRow, boot time.Time) Socket {
 		Remote: netip.AddrPortFrom(netip.AddrFrom16(conn.Remote).Unmap(), conn.RemotePort),
 		Since:  boot.Add(time.Duration(conn.SinceNs)), Seeded: conn.Seeded != 0,
 		Counted: conn.Phase&phaseCounted != 0, Verdict: verdict, Served: conn.Phase&phaseServed != 0,
-		State: row.State, BytesIn: row.BytesIn, BytesOut: row.BytesOut, RTT: time.Duration(row.RttUs) * time.Microsecond,
+		State: row.State, BytesIn: row.BytesIn, BytesOut: row.BytesOut,
+		RTT:      time.Duration(row.RttUs) * time.Microsecond,
 		Listener: netip.AddrFrom16(conn.Listener).Unmap(), ByListener: conn.ByListener != 0,
 	}
 }

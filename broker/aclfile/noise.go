@@ -61,7 +61,8 @@ func (l *loader) skipNoise(lineNumber int, text string) bool {
 	l.checkBootstrapServers(lineNumber, text)
 	switch {
 	case removeCommand.MatchString(text):
-		l.rejectWithAdvice(lineNumber, "this command deletes ACLs, so its output is not a list of the cluster's ACLs: %s",
+		l.rejectWithAdvice(lineNumber,
+			"this command deletes ACLs, so its output is not a list of the cluster's ACLs: %s",
 			adviceSaveListing)
 	case (addCommand.MatchString(text) || filterOption.MatchString(" "+text)) && l.firstTime("filtered"):
 		l.warnPartial(lineNumber, "this command may print only some ACLs: to read all, %s", adviceSaveListing)

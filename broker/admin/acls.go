@@ -121,7 +121,8 @@ func (c ACLClient) Delete(ctx context.Context, filters ...acl.Filter) (deleted [
 			err = cmp.Or(err, newACLError(match.ErrorCode, match.ErrorMessage))
 			if match.ErrorCode == 0 {
 				deleted = append(deleted, acl.Binding{
-					Pattern:   toPattern(resp.Version, match.ResourceType, match.ResourceName, match.ResourcePatternType),
+					Pattern: toPattern(resp.Version, match.ResourceType, match.ResourceName,
+						match.ResourcePatternType),
 					Principal: match.Principal, Host: match.Host,
 					Operation: acl.Operation(match.Operation), Permission: acl.Permission(match.PermissionType),
 				})

@@ -59,7 +59,8 @@ func (c *Client) fetchMetadataVersion(ctx context.Context, b *kgo.Broker, node i
 	for _, api := range resp.ApiKeys {
 		canReportFeatures := api.ApiKey == int16(kmsg.ApiVersions) && api.MaxVersion >= firstVersionWithFeatures
 		if canReportFeatures && resp.Version < firstVersionWithFeatures {
-			return levels, fmt.Errorf("the client is limited to ApiVersions v%d, which reports no features", resp.Version)
+			return levels, fmt.Errorf("the client is limited to ApiVersions v%d, which reports no features",
+				resp.Version)
 		}
 	}
 	for _, f := range resp.SupportedFeatures {

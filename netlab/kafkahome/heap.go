@@ -22,7 +22,8 @@ func ParseHeap(text string) (int64, error) {
 	case err != nil || n > math.MaxInt64>>unitShift:
 		return 0, fmt.Errorf("heap size %.100s is too large", text)
 	case n<<unitShift < minHeapBytes:
-		return 0, fmt.Errorf("heap size %.100s is %d bytes, and Java needs at least 2m (example: 512m)", text, n<<unitShift)
+		return 0, fmt.Errorf("heap size %.100s is %d bytes, and Java needs at least 2m (example: 512m)",
+			text, n<<unitShift)
 	}
 	return n << unitShift, nil
 }

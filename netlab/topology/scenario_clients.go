@@ -201,7 +201,8 @@ func (r *resolver) resolveClientUser(path string, f *FileClients, group *Clients
 	case f.User != "" && !r.checkKnown(path+".user", "user", f.User, userNames), group.Broker == "":
 		// The user or the broker is unknown, which has been reported already.
 	case f.User == "" && usesSASL && !slices.Contains([]string{"silent", "half-hello", "half-sasl"}, f.Behaviour):
-		r.errorAt(path, "user is missing: %s at listener %s needs SASL credentials", group.Protocol, group.Listener.Name)
+		r.errorAt(path, "user is missing: %s at listener %s needs SASL credentials",
+			group.Protocol, group.Listener.Name)
 	case f.User != "" && group.Listener.Protocol == "PLAINTEXT" && group.Protocol == "PLAINTEXT":
 		r.errorAt(
 			path+".user",
@@ -209,7 +210,8 @@ func (r *resolver) resolveClientUser(path string, f *FileClients, group *Clients
 			group.Listener.Name,
 		)
 	case f.Password != "" && !usesSASL && !strings.HasPrefix(group.Listener.Protocol, "SASL"):
-		r.errorAt(path+".password", "listener %s does not use SASL: remove password, or set listener", group.Listener.Name)
+		r.errorAt(path+".password", "listener %s does not use SASL: remove password, or set listener",
+			group.Listener.Name)
 	}
 }
 

@@ -54,7 +54,8 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 				[]string{"10.1.8.0"},
 			},
 			{
-				"DENY ALTER leaves DESCRIBE", []string{"allow alice DESCRIBE Cluster", "deny alice ALTER Cluster"},
+				"DENY ALTER leaves DESCRIBE",
+				[]string{"allow alice DESCRIBE Cluster", "deny alice ALTER Cluster"},
 				bothAddresses,
 			},
 			{"CREATE does not imply it", []string{"allow alice CREATE Cluster"}, nil},

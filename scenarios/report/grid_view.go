@@ -145,7 +145,12 @@ func (v *gridView) addSheet(p *principalView, s *audit.Sheet, cells [][]GridCell
 		Wide: len(s.Networks) > maxColumns, Long: len(s.Resources) > longSheetRows, Columns: columns(s.Networks),
 	}
 	for i, resource := range s.Resources {
-		row := rowView{Type: resource.Type, Name: Clean(resource.Name), Label: gridName(resource.Name), Prefix: resource.Others != ""}
+		row := rowView{
+			Type:   resource.Type,
+			Name:   Clean(resource.Name),
+			Label:  gridName(resource.Name),
+			Prefix: resource.Others != "",
+		}
 		if row.Prefix {
 			prefix := strings.TrimSuffix(resource.Others, acl.AnyName)
 			row.Name, row.Label = Clean(prefix), gridName(prefix)+acl.AnyName
@@ -179,7 +184,9 @@ func (v *gridView) intern(decisions []GridDecision) string {
 			v.decisionIndexes[key] = index
 			v.operations[d.Operation] = true
 			aclNumbers := append([]int{}, d.ACLs...) // never nil, so that the JSON has an array
-			v.Decisions = append(v.Decisions, []any{d.Operation.String(), d.Result, v.text(d), Clean(d.Why), aclNumbers})
+			v.Decisions = append(v.Decisions, []any{
+				d.Operation.String(), d.Result, v.text(d), Clean(d.Why), aclNumbers,
+			})
 		}
 		indexes[i] = strconv.Itoa(index)
 	}

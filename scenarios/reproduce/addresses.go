@@ -371,7 +371,9 @@ func (plan *addressPlan) addClasses(tree *rangeTree) {
 			containsAddress := func(network clientNetwork) bool { return network.prefix.Contains(a) }
 			if !plan.oneSubnet && !slices.ContainsFunc(plan.networks, containsAddress) {
 				singleAddress := netip.PrefixFrom(a, a.BitLen())
-				plan.networks = append(plan.networks, clientNetwork{subnetName(singleAddress, len(plan.networks)), singleAddress})
+				plan.networks = append(plan.networks, clientNetwork{
+					subnetName(singleAddress, len(plan.networks)), singleAddress,
+				})
 			}
 		}
 		plan.addClasses(child)

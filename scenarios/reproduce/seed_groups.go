@@ -30,7 +30,8 @@ func awaitCoordinators(ctx context.Context, client *kgo.Client, labFile *topolog
 	}
 	var groups []string
 	for i := range labFile.Scenario.Clients {
-		if app := labFile.Scenario.Clients[i].App; app != nil && app.Consumer() && !slices.Contains(groups, app.GroupID) {
+		if app := labFile.Scenario.Clients[i].App; app != nil && app.Consumer() &&
+			!slices.Contains(groups, app.GroupID) {
 			groups = append(groups, app.GroupID)
 		}
 	}

@@ -132,7 +132,8 @@ func (p *progress) endSpec(ginkgoSpec ginkgo.SpecReport) {
 	if suite := report.SuiteOf(&ginkgoSpec); suite != "" {
 		name = suite + ": " + name
 	}
-	line := fmt.Sprintf("%s [%d/%d] %s (%s)", mark, p.finished, p.total, name, ginkgoSpec.RunTime.Round(10*time.Millisecond))
+	line := fmt.Sprintf("%s [%d/%d] %s (%s)",
+		mark, p.finished, p.total, name, ginkgoSpec.RunTime.Round(10*time.Millisecond))
 	p.print("%s\n%s", wrapLine(line), details)
 }
 

@@ -179,7 +179,8 @@ func (o *Options) selectSpecs(suiteConfig *types.SuiteConfig) error {
 	if err != nil {
 		return err
 	}
-	suiteConfig.LabelFilter, suiteConfig.FocusStrings = filter, nil // clear the focus, which Ginkgo keeps from an earlier call
+	// clear the focus, which Ginkgo keeps from an earlier call
+	suiteConfig.LabelFilter, suiteConfig.FocusStrings = filter, nil
 	if o.Shard.Of <= 1 && o.Focus == "" {
 		return nil
 	}

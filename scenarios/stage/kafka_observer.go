@@ -75,7 +75,9 @@ func (s *Stage) observeKafka(ctx context.Context) {
 	DeferCleanup(witness.Close)
 	witness.start(ctx)
 	observer := &kafkaObserver{
-		witness: witness, agentLister: kafkaLister{options: kafkalist.Options{Attach: true, Accounting: witness.client}},
+		witness: witness, agentLister: kafkaLister{
+			options: kafkalist.Options{Attach: true, Accounting: witness.client},
+		},
 	}
 	DeferCleanup(func() error { return errors.Join(observer.agentLister.close(), observer.socketLister.close()) })
 	s.kafkaObserver = observer

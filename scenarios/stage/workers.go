@@ -132,7 +132,8 @@ func openDistributedWorkers(ctx context.Context, address string, plans []fleet.P
 	if err != nil {
 		return nil, fmt.Errorf("workers at %s: %w", address, err)
 	}
-	DeferCleanup(workerCrew.Close)                          // clean-ups run in reverse order, so the caller closes the workers first
+	// clean-ups run in reverse order, so the caller closes the workers first
+	DeferCleanup(workerCrew.Close)
 	workers, _, err := workerCrew.Give(waitCtx, len(plans)) // assigns a share of the work for each plan
 	if err != nil {
 		return nil, fmt.Errorf("workers at %s: %w", address, err)

@@ -366,7 +366,8 @@ func (l *linter) diagnoseHost(text string) (code Code, problem, suggestion strin
 	if first, last, ok := strings.Cut(trimmed, "-"); ok {
 		firstAddr, firstErr := netip.ParseAddr(strings.TrimSpace(first))
 		lastAddr, lastErr := netip.ParseAddr(strings.TrimSpace(last))
-		if firstErr == nil && lastErr == nil && firstAddr.BitLen() == lastAddr.BitLen() && firstAddr.Compare(lastAddr) <= 0 {
+		if firstErr == nil && lastErr == nil && firstAddr.BitLen() == lastAddr.BitLen() &&
+			firstAddr.Compare(lastAddr) <= 0 {
 			return HostRange, "never matches: Kafka has no first-last form of hosts",
 				l.cidrAdvice(formatPrefixes(Range{firstAddr, lastAddr}.Prefixes()))
 		}

@@ -133,7 +133,8 @@ func (c *checker) checkTimeouts() {
 	lingerMillis, _ := c.intValue("linger.ms")
 	if hasDelivery && hasRequest && deliveryMillis < requestMillis+lingerMillis {
 		c.addFinding("delivery.timeout.ms", "120000",
-			"less than linger.ms + request.timeout.ms (%d): the Java producer refuses to start", requestMillis+lingerMillis)
+			"less than linger.ms + request.timeout.ms (%d): the Java producer refuses to start",
+			requestMillis+lingerMillis)
 	}
 	if waitMillis, hasWait := c.intValue("fetch.max.wait.ms"); hasWait && hasRequest && waitMillis >= requestMillis {
 		c.addFinding("fetch.max.wait.ms", "500",

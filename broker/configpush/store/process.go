@@ -286,7 +286,9 @@ func (p *Policy) upsertConfiguration(
 // supersededIDs iterates over the IDs of the stored configurations that this push replaces, because no open connection
 // appears to use them any more. sameIndex is the index of the configuration that equals the push, or -1. That
 // configuration is never superseded.
-func (p *Policy) supersededIDs(stored []storedConfiguration, sameIndex int, push *configpush.Push) func(func(int64) bool) {
+func (p *Policy) supersededIDs(
+	stored []storedConfiguration, sameIndex int, push *configpush.Push,
+) func(func(int64) bool) {
 	return func(yield func(int64) bool) {
 		onlyEqualIsStored := len(stored) == 1 && sameIndex == 0
 		if len(stored) == 0 || onlyEqualIsStored {

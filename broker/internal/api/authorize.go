@@ -84,7 +84,8 @@ func emptyResponse(req kmsg.Request) kmsg.Response {
 func (c *call) removeUnauthorized(req kmsg.Request, required permission, field reflect.Value) kmsg.Request {
 	return c.removeElements(req, required, field, func(name string, hasName bool, element reflect.Value) bool {
 		const explicit = true // the request names the resource, so a denial is logged at INFO
-		return hasName && !c.checkPermission(required.op, required.resourceType, name, referenceCount(element), explicit)
+		return hasName && !c.checkPermission(required.op, required.resourceType,
+			name, referenceCount(element), explicit)
 	})
 }
 

@@ -66,7 +66,8 @@ func (c *call) sendFetch(req *kmsg.FetchRequest, onResponse func(kmsg.Response))
 		req.MaxBytes = min(req.MaxBytes, int32(min(freeBytes, link.MaxFetchBytes)))
 		c.sendToEngine(req, func(resp kmsg.Response) {
 			minBytes := int(min(req.MinBytes, c.fetchShareBytes))
-			if maxWaitMillis <= 0 || throttleTime(resp) > 0 || countRecordBytes(resp.(*kmsg.FetchResponse)) >= minBytes {
+			if maxWaitMillis <= 0 || throttleTime(resp) > 0 ||
+				countRecordBytes(resp.(*kmsg.FetchResponse)) >= minBytes {
 				onResponse(resp)
 				return
 			}

@@ -50,7 +50,8 @@ type appendMark struct {
 // retentionLimits holds a topic's retention.ms and retention.bytes. A negative value means no limit.
 type retentionLimits struct {
 	maxAgeMillis, maxBytes int64
-	appendTime             bool // the topic has message.timestamp.type=LogAppendTime, so producers' timestamps do not count
+	// the topic has message.timestamp.type=LogAppendTime, so producers' timestamps do not count
+	appendTime bool
 }
 
 // checkInterval returns the time between retention checks: log.retention.check.interval.ms, or else

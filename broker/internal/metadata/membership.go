@@ -113,8 +113,8 @@ func (s *Store) Join(ctx context.Context, b Broker, o JoinOptions) error {
 	return nil
 }
 
-// join calls maintainMembership until the broker is registered and unfenced. It gives up if ctx ends, the store stops, or the
-// registration is invalid or does not support the cluster's metadata.version.
+// join calls maintainMembership until the broker is registered and unfenced. It gives up if ctx ends, the store stops,
+// or the registration is invalid or does not support the cluster's metadata.version.
 func (m *member) join(ctx context.Context) error {
 	var lastErr error // error of the last attempt that ctx did not interrupt
 	for {

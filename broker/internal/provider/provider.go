@@ -60,7 +60,8 @@ func providerNames(properties map[string]string) []string {
 // resolve the references.
 func ReferringKeys(properties map[string]string) []string {
 	providers := providerNames(properties)
-	namesProvider := func(match []string) bool { return slices.Contains(providers, match[1]) } // group 1 is the provider
+	// group 1 is the provider
+	namesProvider := func(match []string) bool { return slices.Contains(providers, match[1]) }
 	keys := slices.Sorted(maps.Keys(properties))
 	return slices.DeleteFunc(keys, func(key string) bool {
 		references := referencePattern.FindAllStringSubmatch(properties[key], -1)

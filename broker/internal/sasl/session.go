@@ -273,7 +273,8 @@ func (s *Session) Valid(now time.Time) bool { return s.state == stateComplete &&
 // requestName returns an API's name as it appears in Kafka's error messages, such as SASL_HANDSHAKE.
 func requestName(key int16) string {
 	// Spell acronyms as words first, because every capital letter starts a new word below.
-	name := strings.NewReplacer("ACLs", "Acls", "SASL", "Sasl", "SCRAM", "Scram", "ISR", "Isr", "IDs", "Ids", "ID", "Id",
+	name := strings.NewReplacer("ACLs", "Acls",
+		"SASL", "Sasl", "SCRAM", "Scram", "ISR", "Isr", "IDs", "Ids", "ID", "Id",
 		"PartitionAssignments", "PartitionReassignments").Replace(kmsg.NameForKey(key))
 	var b strings.Builder
 	for i, r := range name {

@@ -131,7 +131,8 @@ func (v *Validator) allRecordsHaveKeys(b []byte) bool {
 func hasKey(record []byte, _ int32) bool {
 	r := recordReader{buf: record[1:]} // skip the attributes
 	r.readVarint()                     // skip the timestamp delta
-	r.readVarint()                     // skip the offset delta; the key's length follows, and is negative for a null key
+	// skip the offset delta; the key's length follows, and is negative for a null key
+	r.readVarint()
 	return r.readVarint() >= 0
 }
 
