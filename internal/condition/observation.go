@@ -21,12 +21,12 @@ type Observation struct {
 	Empty bool
 }
 
-// Gap is missing evidence. A condition passes only if it also holds for every value that the evidence could show.
+// Gap describes missing evidence. A condition passes only if it also holds for every value from Low to High.
 type Gap struct {
 	Why       string
-	Low, High float64       // of those values
-	Wait      time.Duration // how long the evidence may still take; 0 if it is not on its way
-	Model     string        // the client group whose model causes the gap, if its library would not
+	Low, High float64       // the range of values that the missing evidence could show
+	Wait      time.Duration // how long the evidence may still take; 0 if none is expected
+	Model     string        // the client group whose model causes the gap, if the real library would leave none
 	Final     bool          // the model's gap stays for the rest of the step
 }
 
