@@ -31,13 +31,14 @@ type Traits struct {
 	ChecksExit bool
 	// TakesTime is set if counters count during the action, so that the step may assert them without waiting.
 	TakesTime bool
-	// Administers needs the runner's connection to these brokers.
+	// Administers selects the brokers to which the action needs the runner's admin connection.
 	Administers Scope
 	// Disturbs is set if the action may break connections without telling their clients.
 	Disturbs bool
 	// ChangesCredentials is set if the next connection of some group depends on the action.
 	ChangesCredentials bool
-	// KeepsResponses exempts the action from the rule that only responses to requests sent after it count.
+	// KeepsResponses is set if responses to requests from before the action still count. Otherwise only later requests
+	// do.
 	KeepsResponses bool
 	// KeepsErrors is set if errors from before the action count, because ending a process may cause them.
 	KeepsErrors bool
@@ -53,15 +54,17 @@ func (t Traits) Signals() bool { return t.Ends && !t.Waits }
 //
 //nolint:gochecknoglobals // immutable
 var table = map[string]Traits{
-	"":             {KeepsResponses: true},                    // the step only waits or asserts
-	"connect":      {Connects: true, KeepsResponses: true},    // it changes no path
-	"disconnect":   {Disconnects: true, KeepsResponses: true}, // it changes no path
-	"stop":         {Ends: true, ChecksExit: true, TakesTime: true, KeepsErrors: true},
-	"kill":         {Ends: true, TakesTime: true, KeepsErrors: true},
-	"start":        {Starts: true},
-	"restart":      {Ends: true, Starts: true, TakesTime: true, KeepsErrors: true},
-	"await":        {Ends: true, Waits: true, ChecksExit: true, KeepsResponses: true}, // it is about the wait
-	"exec":         {Runs: true, Waits: true, ChecksExit: true, KeepsResponses: true}, // it is about the wait
+	"":           {KeepsResponses: true},                    // the step only waits or asserts
+	"connect":    {Connects: true, KeepsResponses: true},    // no network path changes
+	"disconnect": {Disconnects: true, KeepsResponses: true}, // no network path changes
+	"stop":       {Ends: true, ChecksExit: true, TakesTime: true, KeepsErrors: true},
+	"kill":       {Ends: true, TakesTime: true, KeepsErrors: true},
+	"start":      {Starts: true},
+	"restart":    {Ends: true, Starts: true, TakesTime: true, KeepsErrors: true},
+	// the step measures the time spent waiting
+	"await": {Ends: true, Waits: true, ChecksExit: true, KeepsResponses: true},
+	// the step measures the time spent waiting
+	"exec":         {Runs: true, Waits: true, ChecksExit: true, KeepsResponses: true},
 	"pause":        {Pauses: true, Disturbs: true},
 	"resume":       {Resumes: true},
 	"cut":          {Disturbs: true},
