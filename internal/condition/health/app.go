@@ -122,6 +122,8 @@ func (a *App) lanes() iter.Seq2[int, *lane] {
 	}
 }
 
+// isOverdue reports whether more than [Spec.OverdueAfter] has passed since due. A due time of 0 means that nothing is
+// due.
 func (a *App) isOverdue(now, due Instant) bool {
 	return due != 0 && now-due > a.group.spec.OverdueAfter
 }

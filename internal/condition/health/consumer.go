@@ -110,9 +110,10 @@ func (a *App) dueAfter(t Instant) Instant {
 	return a.next + ((t-a.next)/every+1)*every
 }
 
-// finishRounds ends the delay of the rounds that have now been committed, and for which all partitions have been read
-// up to their ends of that time. last is the lane that they waited for.
-func (a *App) finishRounds(now Instant, last int) {
+// finishRounds records the delay of each round that is now complete. A round is one interval of the consumer's
+// schedule. It is complete once its commit has succeeded, and all partitions have been read up to the end offsets known
+// when it was due. lastLane identifies the lane that finished last.
+func (a *App) finishRounds(now Instant, lastLane int) {
 	if a.commits.served < a.next {
 		return
 	}
@@ -126,6 +127,6 @@ func (a *App) finishRounds(now Instant, last int) {
 	r := &a.group.report
 	for ; a.next <= served; a.next += a.group.spec.Every {
 		r.Delays = append(r.Delays, now-a.next)
-		r.noteDelay(a.operation(last, a.lane(last).broker, now-a.next))
+		r.noteDelay(a.operation(lastLane, a.lane(lastLane).broker, now-a.next))
 	}
 }

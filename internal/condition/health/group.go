@@ -23,7 +23,7 @@ type Spec struct {
 
 	// Owners is set for consumers that subscribe, and is the same for all that share a consumer group and a topic.
 	Owners *Owners
-	// Heartbeat is the time between two heartbeats of such a consumer.
+	// Heartbeat is the time between two heartbeats of a consumer that subscribes.
 	Heartbeat time.Duration
 }
 

@@ -11,7 +11,7 @@ type lane struct {
 	began       Instant // when the latest finished operation began; 0 if there is none
 	ok          bool    // that operation succeeded
 	succeeded   Instant // when an operation last succeeded
-	failedSince Instant // when the first operation that has failed since then was due; 0 if none has failed
+	failedSince Instant // when the first operation that failed after the last success was due; 0 if none has failed
 
 	// For a producer: the due times of its unacknowledged records, in ascending order.
 	waiting []Instant

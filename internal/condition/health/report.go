@@ -14,7 +14,7 @@ type Report struct {
 	Responses, Errors, Denied, Records int
 	// Rebalances counts the assignments that the members of a consumer group have received.
 	Rebalances int
-	// LastError is the latest of those errors.
+	// LastError is the text of the latest error counted in Errors.
 	LastError string
 
 	Delays  []time.Duration // the delays of the records and commits that succeeded
@@ -34,11 +34,11 @@ type Details struct {
 	Unread int
 	// Backlogged is how many models are sending more records at once than their library can.
 	Backlogged int
-	// Oldest is what has waited longest now, among the applications that do not work.
+	// Oldest is the operation that has been waiting longest, among the applications that do not work.
 	Oldest Operation
-	// Problem is the latest error or warning since that request last succeeded.
+	// Problem is the latest error or warning since the request of Oldest last succeeded.
 	Problem string
-	// Slowest is what took longest in the period.
+	// Slowest is the operation that took longest in the period.
 	Slowest Operation
 	// Outages has the longest time that each application did not work, by its index in the group.
 	Outages map[int]time.Duration
