@@ -117,7 +117,8 @@ func (r *run) operateNode(ctx context.Context, s *plan.Step, name string) error 
 	if err != nil {
 		return err
 	}
-	// A new static config can make a dynamic one of the runner obsolete. That goes as early as the broker can take it.
+	// A new static config can make obsolete a dynamic config that the runner has set. Update the dynamic configs now if
+	// the broker responds, and otherwise when it starts.
 	changes := r.plan.Changes(s, name)
 	before := s.Before.Node(name)
 	responds := !before.Stopped && !before.Paused
@@ -140,9 +141,9 @@ func (r *run) operateNode(ctx context.Context, s *plan.Step, name string) error 
 	if err != nil {
 		return err
 	}
-	_, err = wait.Poll(ctx, settleTime, func() (bool, error) { // until the clients have noticed
-		failed := r.take()
-		return r.ledger.Tallies.Sum("").Doubted == 0, failed
+	_, err = wait.Poll(ctx, settleTime, func() (bool, error) { // wait until the clients have noticed the action
+		takeErr := r.take()
+		return r.ledger.Tallies.Sum("").Doubted == 0, takeErr
 	})
 	return err
 }

@@ -149,7 +149,8 @@ func (o *Options) apply(path string, written *topology.Lab) (lab *topology.Lab, 
 	return lab, err
 }
 
-// makeReal gives the app groups that the options name real: true.
+// makeReal sets real: true on the app groups that the options select. It returns an error if Real is set and the lab
+// has no app group.
 func (o *Options) makeReal(path string, lab *topology.Lab) error {
 	found := false
 	for i := range lab.Scenario.Clients {

@@ -104,7 +104,8 @@ func (r *run) start(ctx context.Context, node *netlab.Node, version string, chan
 	return err
 }
 
-// restartNote warns that a delay across the start of a brokerlab broker says little about Apache Kafka.
+// restartNote returns a warning if the step started a brokerlab broker after a downtime and has a condition on delay,
+// because such a delay says little about Apache Kafka. Otherwise it returns nil.
 func (r *run) restartNote(s *plan.Step) []string {
 	isOnDelay := func(c topology.Check) bool { return plan.Family(c.Metric.Name) == "delay" }
 	if r.step.downtime == 0 || !slices.ContainsFunc(slices.Concat(s.Until, s.Assert), isOnDelay) {

@@ -24,8 +24,9 @@ func (s *Scenario) hasModels() bool {
 	})
 }
 
-// prepareRepeat replaces the scenario with one that runs the libraries of the undecided models, and reports whether it
-// has done so. If the run needs that and it is not possible, the result's message gets the reason.
+// prepareRepeat replaces an inconclusive scenario with a copy that runs real libraries in place of the models that
+// could not decide the last step, and reports whether it has done so. If a repetition is needed but impossible,
+// prepareRepeat appends the reason to the messages of the result and the step.
 func (s *Scenario) prepareRepeat() bool {
 	steps := s.Result.Steps
 	if s.Result.Outcome != verdict.Inconclusive || len(steps) == 0 || len(steps[len(steps)-1].undecidedModels) == 0 {
@@ -77,7 +78,8 @@ func (r *Repetition) String() string {
 		strings.Join(r.Groups, ", "), r.Step)
 }
 
-// dropSkippedTwin removes from the report the one of the scenario's two specs that was skipped.
+// dropSkippedTwin returns specs without whichever of the scenario's two specs was skipped. If the repetition's spec
+// remains, it loses the repeatSuffix of its name.
 func (r *Result) dropSkippedTwin(specs []report.Spec) []report.Spec {
 	skipped := report.Clean(r.Title() + repeatSuffix)
 	if r.Repeated != nil {

@@ -21,7 +21,7 @@ type Result struct {
 	Outcome verdict.Outcome `json:"outcome"`
 	Message string          `json:"message,omitempty"` // why it did not pass
 	Seconds float64         `json:"seconds"`
-	Steps   []StepResult    `json:"steps"` // those that ran
+	Steps   []StepResult    `json:"steps"` // the steps that ran
 	// Unchecked describes what a run whose steps all passed has left open: untried changes, partitions that nobody reads,
 	// and clients that no condition has covered.
 	Unchecked []string `json:"unchecked,omitempty"`
@@ -66,7 +66,7 @@ type StepResult struct {
 	Groups map[string]map[string]int `json:"groups"`
 
 	undecidedModels []string      // see [verdict.UndecidedModels]
-	downtime        time.Duration // the longest of the brokerlab brokers that the step has started
+	downtime        time.Duration // the longest downtime of the brokerlab brokers that the step has started
 }
 
 // Text is the step as the terminal shows it. The notes of a step that did not pass are in its message instead.

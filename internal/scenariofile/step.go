@@ -156,8 +156,8 @@ func (r *run) await(ctx context.Context, s *plan.Step) ([]verdict.CheckResult, e
 	return checks, err
 }
 
-// isUndecidable reports whether waiting for conditions is useless: one cannot be measured in this step, and none is still
-// false, which could make the step fail at its timeout.
+// isUndecidable reports whether waiting for the conditions is useless: at least one cannot be measured in this step,
+// and all others have passed or hold without evidence. Any other condition could still fail the step at its timeout.
 func isUndecidable(checks []verdict.CheckResult) bool {
 	isFinal := func(c verdict.CheckResult) bool { return c.Final }
 	isSettled := func(c verdict.CheckResult) bool { return c.Final || c.NoEvidence || c.Outcome == verdict.Passed }

@@ -29,7 +29,8 @@ type stepLatency struct {
 	latest     labfeed.Latency
 }
 
-// update takes all samples of a step so far, and reads only the new ones.
+// update returns the median and the 99th percentile of the latest step that has samples. samples holds all of the
+// step's samples so far, of which only the new ones are added to the histogram.
 func (l *stepLatency) update(step int, samples []time.Duration) labfeed.Latency {
 	if len(samples) > 0 && step != l.step {
 		*l = stepLatency{histogram: fleet.NewHistogram(), step: step}

@@ -26,8 +26,8 @@ func (r *run) finish(ctx context.Context) (verdict.Outcome, string) {
 	return verdict.Inconclusive, strings.Join(append([]string{heading}, r.Result.Unchecked...), "\nnot checked: ")
 }
 
-// awaitEvidence watches the clients for a moment after the last step. That step may have ended as soon as they were
-// connected, before each had a response.
+// awaitEvidence watches the clients for a moment after the last step, which may have ended as soon as the clients were
+// connected, before each client had a response.
 func (r *run) awaitEvidence(ctx context.Context) error {
 	limit := min(r.ledger.AwaitedEvidence(), r.planned.Timeout)
 	if limit == 0 {
@@ -36,9 +36,9 @@ func (r *run) awaitEvidence(ctx context.Context) error {
 	r.watcher.Progress("waiting for a response to each client")
 	r.ledger.Tallies = verdict.Tallies{}
 	_, err := wait.Poll(ctx, limit, func() (bool, error) {
-		failed := r.take()
+		takeErr := r.take()
 		r.ledger.Pass(nil)
-		return r.ledger.AwaitedEvidence() == 0, failed
+		return r.ledger.AwaitedEvidence() == 0, takeErr
 	})
 	return err
 }
