@@ -9,8 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// Trial describes what a client group must do to meet a step's change. The zero value means that the group meets the
-// change at once, as it meets the end of a broker.
+// Trial describes what a client group must do before a step's change takes effect for the group. The zero value means
+// that the change takes effect immediately, as the stop of a broker does.
 type Trial struct {
 	// Window is how long the group must run under a new quota. A broker throttles nobody before its window has filled.
 	Window time.Duration
@@ -21,7 +21,8 @@ type Trial struct {
 	Brokers []string
 }
 
-// TrialOf returns what a group must do to meet a step's change. ok is false if the step changes nothing for the group.
+// TrialOf returns what a group must do before a step's change takes effect for the group. ok is false if the step
+// changes nothing for the group.
 func (p *Plan) TrialOf(s *Step, c *topology.Clients) (_ Trial, ok bool) {
 	brokers := p.brokersOf(c)
 	switch {
@@ -45,14 +46,14 @@ func (p *Plan) TrialOf(s *Step, c *topology.Clients) (_ Trial, ok bool) {
 	return Trial{}, true
 }
 
-// brokersOf returns the brokers that a group's clients can reach: its targets, or the whole cluster if Metadata or an
-// exec node sends them on.
+// brokersOf returns the brokers that a group's clients can reach: the group's targets, and the whole cluster if
+// Metadata or an exec node directs the clients to other brokers.
 func (p *Plan) brokersOf(c *topology.Clients) []string {
 	cluster := p.File.NodeNamed(c.Broker).ClusterName()
-	isSentOn := c.Topic != "" || p.Pinned(c)
+	isRedirected := c.Topic != "" || p.Pinned(c)
 	return slices.DeleteFunc(p.File.ClientBrokers(), func(name string) bool {
 		isTarget := slices.ContainsFunc(c.To, func(to topology.Endpoint) bool { return to.Node == name })
-		isReachable := isTarget || isSentOn && p.File.NodeNamed(name).ClusterName() == cluster
+		isReachable := isTarget || isRedirected && p.File.NodeNamed(name).ClusterName() == cluster
 		return !isReachable
 	})
 }

@@ -35,10 +35,11 @@ type Step struct {
 
 	// Affected are the groups whose next connection depends on a certificate, trust or password that the step changes.
 	Affected []string
-	// FollowsAwaitedEnd is set if the previous step waited for a node to end. That step was about the time before the end,
-	// so the end is a change at the start of this one.
+	// FollowsAwaitedEnd is set if the previous step waited for a node to end. The previous step measured the time
+	// before the node's end, so that end counts as a change at the start of this step.
 	FollowsAwaitedEnd bool
-	// MayEnd are the nodes that may end by themselves in this step: it awaits them, or the await steps that follow directly do.
+	// MayEnd are the nodes that may end by themselves in this step, because this step or the await steps directly after
+	// it wait for them.
 	MayEnd []string
 	// ProgramExit is how this step or a later one expects the program that it starts to end; nil if none does.
 	ProgramExit *topology.Exit

@@ -49,9 +49,9 @@ func (q Quota) Entity() string {
 // newQuotaWindow returns the time over which the broker measures the quota that a step has changed for a group, or 0 if
 // it has changed none. Removing a quota changes it too, if a less specific one then applies.
 func (p *Plan) newQuotaWindow(step *Step, c *topology.Clients) time.Duration {
-	old, oldRate, _ := p.ByteRateQuota(step.Before, c)
-	now, rate, isSet := p.ByteRateQuota(step.After, c)
-	hasNewByteRate := movesRecords(c) && isSet && (now != old || rate != oldRate)
+	oldQuota, oldRate, _ := p.ByteRateQuota(step.Before, c)
+	newQuota, newRate, isSet := p.ByteRateQuota(step.After, c)
+	hasNewByteRate := movesRecords(c) && isSet && (newQuota != oldQuota || newRate != oldRate)
 	_, limitsRequests := step.Quota.Set["request_percentage"]
 	if hasNewByteRate || limitsRequests && sendsRequests(c) {
 		samples, size := step.After.Node(c.Broker).quotaWindow()
@@ -60,7 +60,8 @@ func (p *Plan) newQuotaWindow(step *Step, c *topology.Clients) time.Duration {
 	return 0
 }
 
-// quotaWindow returns the number and the length of the samples over which a broker measures rates.
+// quotaWindow returns the number and the length of the samples over which a broker measures rates. Kafka's defaults are
+// 11 samples of 1 second.
 func (n Node) quotaWindow() (samples int, size time.Duration) {
 	return cmp.Or(n.number("quota.window.num"), 11), time.Duration(cmp.Or(n.number("quota.window.size.seconds"), 1)) * time.Second
 }
