@@ -20,7 +20,8 @@ type output interface {
 	find(ctx context.Context, pattern *regexp.Regexp, progress func(percent int64)) (int, error)
 }
 
-// cappedLog copies a program's output from two pipes to a file of limited size. It searches lines before it drops them.
+// cappedLog copies a program's output from two pipes to a file of limited size. Before old lines are dropped, they are
+// searched for pattern.
 type cappedLog struct {
 	pipes   [2]syscall.RawConn // by stream
 	pattern *regexp.Regexp     // of the step that checks the output; may be nil
@@ -29,7 +30,7 @@ type cappedLog struct {
 	file    *os.File
 	buffer  []byte
 	size    int
-	dropped int // lines before the file
+	dropped int // how many lines have been dropped from the start of the file
 	match   int // the first dropped line that matches, from 1
 	cutLine int // the last line that has lost its beginning, from 1
 	err     error
@@ -44,8 +45,8 @@ const (
 	stderr
 )
 
-// newCappedLog returns a log and the pipes to it, by stream. The caller closes them. The copying ends with their last
-// writer.
+// newCappedLog returns a log and the write ends of its pipes, by stream. The caller closes the write ends. The log
+// copies from each pipe until the pipe's last writer has closed it.
 func newCappedLog(path string, pattern *regexp.Regexp) (*cappedLog, [2]*os.File, error) {
 	var readers, writers [2]*os.File
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|os.O_TRUNC|os.O_APPEND, 0o600)
@@ -88,7 +89,8 @@ func (l *cappedLog) copyAll(stream int) {
 	}
 }
 
-// copy moves a pipe's content to the file, and returns its length: 0 at the end, and -1 if there is none yet.
+// copy moves a pipe's content to the file, and returns the number of bytes read: 0 at the end of the stream, and -1 if
+// the pipe is empty for now.
 func (l *cappedLog) copy(stream int, fd uintptr) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -34,7 +34,7 @@ type process struct {
 	paused      bool
 	handlesTerm bool // it catches or ignores SIGTERM
 	ended       bool
-	status      string // how it has ended; "" once its parent has collected that
+	status      string // how the process ended; "" once its parent has reaped it
 }
 
 func readProcess(pid int) process {
