@@ -153,7 +153,8 @@ func (s *Spec) addTLS(config map[string]string, ca, pem string) {
 	}
 }
 
-// overdueAfter returns how long an operation may be unfinished. A wait that the properties ask for does not count.
+// overdueAfter returns how long an operation may stay unfinished: [condition.Overdue] plus the longest linger or fetch
+// wait that the client properties set.
 func (s *Spec) overdueAfter() time.Duration {
 	return condition.Overdue + s.longestOf("linger.ms", "queue.buffering.max.ms", "fetch.max.wait.ms", "fetch.wait.max.ms")
 }

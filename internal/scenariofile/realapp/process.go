@@ -176,7 +176,8 @@ func (p *process) close() {
 	p.stop()
 }
 
-// Check returns why the group cannot run with its library on this machine. It starts the library once, without a broker.
+// Check returns an error if the group cannot run with its library on this machine. It starts the library once, without
+// a broker, except for a Java application without properties.
 func Check(ctx context.Context, s *Spec) error {
 	if rootless.Inside() {
 		return fmt.Errorf("%s: the real applications of group %s get their addresses from eBPF, which needs root: run the command with sudo, or use models",
