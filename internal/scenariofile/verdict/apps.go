@@ -45,7 +45,7 @@ func (g *Group) why() string {
 	return text + "; last error: " + g.Health.Problem
 }
 
-// describeWait says for how long an application has waited for a request, or has been behind.
+// describeWait returns a text on how long a request has gone without success, or how long records have been unread.
 func describeWait(o health.Operation) string {
 	if o.Behind {
 		return fmt.Sprintf("records of partition %d at %s have been unread for %v", o.Partition, o.Broker, rounded(o.Wait))
@@ -132,8 +132,9 @@ func (all Groups) SlowestRequests(checks []CheckResult) []string {
 	return lines
 }
 
-// starvation returns why a condition may fail for this machine's sake, or "". That needs applications that had no CPU for so long that
-// the condition could hold without that time.
+// starvation returns a message if a lack of CPU time on this machine could explain why the condition fails, and ""
+// otherwise. It widens the observation by what the applications may have lost while they had no CPU, and checks the
+// condition again.
 //
 // Example: delay.max: < 1s for 200 Java producers that start their TLS handshakes together on two cores.
 func (q *evaluation) starvation() string {
@@ -141,22 +142,22 @@ func (q *evaluation) starvation() string {
 	if starved == 0 || !q.observed.Measured {
 		return ""
 	}
-	without := condition.Between(q.observed.Low, q.observed.High, "")
+	withoutStarvation := condition.Between(q.observed.Low, q.observed.High, "")
 	if q.Metric.Latency != "" {
-		without.Low = max(without.Low-starved.Seconds(), 0)
+		withoutStarvation.Low = max(withoutStarvation.Low-starved.Seconds(), 0)
 	}
 	for _, g := range q.groups {
 		switch {
 		case !g.isOnlyStarved():
 		case q.Metric.Name == "working":
-			without.High += float64(g.NotWorking())
+			withoutStarvation.High += float64(g.NotWorking())
 		case q.counts(fleet.CountResponses, fleet.CountRecords):
-			without.High = math.Inf(1)
-		case q.counts(fleet.CountErrors): // timeouts
-			without.Low -= float64(g.Counts[fleet.CountErrors] - g.Counts[fleet.CountDenied])
+			withoutStarvation.High = math.Inf(1)
+		case q.counts(fleet.CountErrors): // errors other than denials may be timeouts from the lack of CPU time
+			withoutStarvation.Low -= float64(g.Counts[fleet.CountErrors] - g.Counts[fleet.CountDenied])
 		}
 	}
-	if q.Check.Check(q.inUnit(without)).Outcome == condition.Failed {
+	if q.Check.Check(q.inUnit(withoutStarvation)).Outcome == condition.Failed {
 		return ""
 	}
 	return fmt.Sprintf("the clients had no CPU for %v: use fewer clients, a rate, or a faster machine", rounded(starved))

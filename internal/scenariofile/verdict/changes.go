@@ -28,6 +28,7 @@ type untriedChange struct {
 	checked  bool // a condition has passed since the group met the change
 }
 
+// isMet reports whether the change has taken effect for the group, with no quota window or reconnect outstanding.
 func (c *untriedChange) isMet() bool { return c.needs.Window == 0 && !c.needs.Reconnects }
 
 // noteChange records the change of the current step for each group that it affects, running or not.
@@ -59,8 +60,9 @@ func (l *Ledger) noteNewConnections() {
 	}
 }
 
-// noteTime records the changes that groups meet by running: a quota after its window, and others after the lifetime of
-// the connections. A window starts over until the group's whole load is on.
+// noteTime records the changes that take effect as time passes: a quota after its window, and a change that needs new
+// connections after the connections' lifetime. A window starts over while the group has no connected client, or has
+// clients that are not yet due.
 func (l *Ledger) noteTime(now time.Time) {
 	for group, changes := range l.untried {
 		tally := l.Tallies[group]
@@ -97,13 +99,13 @@ func (l *Ledger) Pass(results []CheckResult) {
 	all := l.Groups()
 	for _, g := range all {
 		name := g.Spec.Name
-		own := slices.DeleteFunc(slices.Clone(passed), func(c topology.Check) bool { return !g.isMeasuredBy(&c) })
+		groupChecks := slices.DeleteFunc(slices.Clone(passed), func(c topology.Check) bool { return !g.isMeasuredBy(&c) })
 		if g.stopped {
 			continue
 		}
-		isChecked := len(own) > 0
+		isChecked := len(groupChecks) > 0
 		l.checked[name] = l.checked[name] || isChecked
-		isSettled := slices.ContainsFunc(own, all.expectsHarm) || g.harm(own) == ""
+		isSettled := slices.ContainsFunc(groupChecks, all.expectsHarm) || g.harm(groupChecks) == ""
 		for _, c := range l.untried[name] {
 			c.checked = c.checked || isChecked && c.isMet()
 		}
@@ -111,8 +113,8 @@ func (l *Ledger) Pass(results []CheckResult) {
 	}
 }
 
-// AwaitedEvidence returns how long the running groups may need to show that they are without harm, if that is all that
-// one of their changes lacks. Otherwise it returns 0.
+// AwaitedEvidence returns how long the running groups may need to show that they are unharmed. Only groups with an
+// untried change that a passed condition has already covered count. Without such a group, it returns 0.
 func (l *Ledger) AwaitedEvidence() (wait time.Duration) {
 	for group, changes := range l.untried {
 		isChecked := slices.ContainsFunc(changes, func(c *untriedChange) bool { return c.checked })
@@ -123,6 +125,7 @@ func (l *Ledger) AwaitedEvidence() (wait time.Duration) {
 	return wait
 }
 
+// isMeasuredBy reports whether the condition covers the group, and the group reports the condition's metric.
 func (g *Group) isMeasuredBy(c *topology.Check) bool {
 	return plan.Covers(c, g.Spec.Name) && g.source(c.Metric.Name) != ""
 }

@@ -55,7 +55,7 @@ func TestAChangeStaysUntriedUntilTheGroupHasMetItAndWasChecked(t *testing.T) {
 		{producer, lowLimit + ", {restart: c}" + check, false},
 		{producer, reconnect + ", " + lowLimit + check, false},
 		{producer, "{config: {c: {max.connections.per.ip: 1}}}", true}, // another cluster
-		{producer, "{disconnect: a}, " + lowLimit, true},               // the group has retired
+		{producer, "{disconnect: a}, " + lowLimit, true},               // the group is disconnected for good
 		{producer + ", lifetime: 10s", lowLimit + check, false},
 		{producer + ", lifetime: 500ms", lowLimit + check, true},
 		{producer, `{quota: {ip: "<default>", connection_creation_rate: 1}}` + check, false},

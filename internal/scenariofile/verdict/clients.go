@@ -176,7 +176,8 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	return result
 }
 
-// unmeasurable returns the result of a condition that no wait can decide. models are the groups whose libraries could.
+// unmeasurable returns the result of a condition that no wait can decide. models names the groups whose real libraries
+// could decide the condition.
 func unmeasurable(kind string, c *topology.Check, why string, models []string) CheckResult {
 	result := Judge(kind, c, condition.Unavailable(why))
 	result.Models = models

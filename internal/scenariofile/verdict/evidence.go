@@ -11,8 +11,9 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// This file has the rules of evidence. Each returns a gap: values that the metric could also have, because some clients have not
-// been heard from. A condition passes only if it holds for all of them. The first gap that it does not hold for is reported.
+// This file has the rules of evidence. A rule returns a gap if evidence from some clients is missing, and nil
+// otherwise. A gap is the range of values that the metric could have with that evidence. A condition passes only if it
+// holds for the whole range of every gap. Otherwise the first gap in which the condition could be false is reported.
 
 // untilTimeout is the wait of a gap that only the step's timeout bounds.
 const untilTimeout = time.Duration(math.MaxInt64)
@@ -26,11 +27,13 @@ type evaluation struct {
 	total    *fleet.Tally // the sum of the groups' tallies
 }
 
+// counts reports whether the condition's metric is one of the counters.
 func (q *evaluation) counts(counters ...fleet.Counter) bool {
 	return slices.Contains(counters, fleet.Counter(q.Metric.Name))
 }
 
-// countsResponses reports whether the metric counts a part of the responses.
+// countsResponses reports whether the metric is errors, denied or throttled, each of which counts some of the
+// responses.
 func (q *evaluation) countsResponses() bool {
 	return q.counts(fleet.CountErrors, fleet.CountDenied, fleet.CountThrottled)
 }
@@ -44,15 +47,16 @@ func (q *evaluation) isSilent(g *Group) bool {
 	return needsResponses && sends && g.Counts[fleet.CountResponses] == 0
 }
 
-// mayBeHigher is the gap of a value that has no upper bound.
+// mayBeHigher returns a gap from the observed lower bound to infinity. wait is how long the missing evidence may still
+// take, and why is a format string for args.
 func (q *evaluation) mayBeHigher(wait time.Duration, why string, args ...any) *condition.Gap {
 	return &condition.Gap{Why: fmt.Sprintf(why, args...), Low: q.observed.Low, High: math.Inf(1), Wait: wait}
 }
 
-// mayBeAnything is the gap of a value that says nothing, however long the step waits.
+// mayBeAnything returns a gap from 0 to infinity, for which the step does not wait.
 func mayBeAnything(why string) *condition.Gap { return &condition.Gap{Why: why, High: math.Inf(1)} }
 
-// gaps applies all rules.
+// gaps applies all rules, and returns the gaps that they find.
 func (q *evaluation) gaps() []condition.Gap {
 	ofEachGroup := []func(*evaluation, *Group) *condition.Gap{
 		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled,
@@ -80,7 +84,8 @@ func (q *evaluation) gaps() []condition.Gap {
 	return gaps
 }
 
-// noAttemptHasEnded waits for the first result of a group that the step has just connected.
+// noAttemptHasEnded returns a gap with no upper bound if a step with "until" has just connected the group, and none of
+// the group's attempts has a result yet. The rule applies to a counter whose condition holds at 0 or is on a share.
 //
 // Example: {connect: [a, b], until: {a.connected: 5}, assert: {failed: 0}}. The step can end while b is still in its handshake.
 func noAttemptHasEnded(q *evaluation, g *Group) *condition.Gap {
@@ -94,7 +99,8 @@ func noAttemptHasEnded(q *evaluation, g *Group) *condition.Gap {
 
 const untried = "no client of group %s has connected since the change: connect it again, or check dropped for its open connections"
 
-// credentialsAreUntried does not count connections from before a change of a certificate, trust or password.
+// credentialsAreUntried returns a gap with no upper bound for the metric failed, if all of the group's connections
+// predate a change of a certificate, trust or password.
 //
 // Example: {password: {alice: new}, for: 5s, assert: {failed: 0}}. Open connections stay, so nobody has tried the old password.
 func credentialsAreUntried(q *evaluation, g *Group) *condition.Gap {
@@ -104,7 +110,9 @@ func credentialsAreUntried(q *evaluation, g *Group) *condition.Gap {
 	return q.mayBeHigher(SettleTime, untried, g.Spec.Name)
 }
 
-// connectionsWillExpire does not count connected clients that will need credentials which they have not tried.
+// connectionsWillExpire returns a gap for the metric connected, if the group's connections have a lifetime and the
+// group has not tried its changed credentials. The gap's lower bound leaves out the connected clients of all such
+// groups.
 //
 // Example: after that password step, connected: 5 for a group with lifetime: 1m. In a minute all five may be locked out.
 func connectionsWillExpire(q *evaluation, g *Group) *condition.Gap {
@@ -120,7 +128,8 @@ func connectionsWillExpire(q *evaluation, g *Group) *condition.Gap {
 	return &condition.Gap{Why: fmt.Sprintf(untried, g.Spec.Name), Low: max(low, 0), High: q.observed.High, Wait: SettleTime}
 }
 
-// sendsWithoutAcks does not trust the connections of a producer that gets no responses, once something may have broken them.
+// sendsWithoutAcks returns a gap with no upper bound for the metrics dropped and timeouts, if the group produces with
+// acks: 0 and either got errors or has connections that an action may have broken unnoticed.
 //
 // Example: {cut: [dc, broker1], for: 5s, assert: {dropped: 0}} for a group with acks: 0. Its writes still succeed, into a buffer.
 func sendsWithoutAcks(q *evaluation, g *Group) *condition.Gap {
@@ -135,7 +144,10 @@ func sendsWithoutAcks(q *evaluation, g *Group) *condition.Gap {
 	return nil
 }
 
-// isStillThrottled counts the clients that wait out a throttle time from an earlier response.
+// isStillThrottled returns a gap if some of the group's clients had a throttle time in their latest response. The rule
+// applies to the metric throttled, to request latencies, and to any metric for which [evaluation.isSilent] is true. The
+// gap has no upper bound, except for the counter of a group that is not silent, which may be higher by one for each
+// throttled client.
 //
 // Example: throttled: 0 in the step after a quota. The broker has muted the clients, so there is no response to count.
 func isStillThrottled(q *evaluation, g *Group) *condition.Gap {
@@ -152,7 +164,9 @@ func isStillThrottled(q *evaluation, g *Group) *condition.Gap {
 	return gap
 }
 
-// quotaIsUntried lets clients run for one window of a new quota. A broker throttles nobody before their bytes have filled it.
+// quotaIsUntried returns a gap if a running group has not yet run for a whole window of a new quota: a broker throttles
+// no client before the window has filled. For the metric working, the gap reaches down to 0. For throttled, delays and
+// request latencies, the gap has no upper bound.
 //
 // Example: {quota: {user: alice, producer_byte_rate: 1000}, until: {working: 5}}. The first records succeed, whatever the quota.
 func quotaIsUntried(q *evaluation, g *Group) *condition.Gap {
@@ -169,8 +183,9 @@ func quotaIsUntried(q *evaluation, g *Group) *condition.Gap {
 	return gap
 }
 
-// modelMayNotKeepUp does not let a model show that it keeps up while it is throttled or sends a backlog. Its library sends
-// other requests, and so waits other times.
+// modelMayNotKeepUp returns a gap that reaches down to 0 for the metric working, if the group's applications are
+// throttled or send a backlog. The real library would send different requests than the model, and so wait for different
+// times.
 //
 // Example: working: 1 for a producer that needs a third more than its quota. Its oldest record is sometimes overdue, and sometimes not.
 func modelMayNotKeepUp(q *evaluation, g *Group) *condition.Gap {
@@ -190,7 +205,8 @@ func modelMayNotKeepUp(q *evaluation, g *Group) *condition.Gap {
 	return gap
 }
 
-// aLeaderIsUntried does not trust the delays of applications that have not had a result from every leader since the action.
+// aLeaderIsUntried returns a gap with no upper bound for a delay, if some of the group's started applications have not
+// had a result from every partition leader since the step's action.
 //
 // Example: {cut: [dc, broker3], for: 1s, assert: {delay.max: < 1s}}. The producers' next record for broker3 is not due yet.
 func aLeaderIsUntried(q *evaluation, g *Group) *condition.Gap {
@@ -201,7 +217,8 @@ func aLeaderIsUntried(q *evaluation, g *Group) *condition.Gap {
 		g.Undecided-g.NotDue, g.Spec.Name)
 }
 
-// recordsStillWait gives a record that has failed the time until its leader gets the next one.
+// recordsStillWait returns a gap with no upper bound for a delay that is still growing, because one of the group's
+// requests has not succeeded yet. The gap makes the step wait long enough for each leader to get another request.
 //
 // Example: delay.max: < 1m right after a DENY is removed, for producers that send every 10 s.
 func recordsStillWait(q *evaluation, g *Group) *condition.Gap {
@@ -212,7 +229,8 @@ func recordsStillWait(q *evaluation, g *Group) *condition.Gap {
 		g.Spec.Name, describeWait(g.Health.Oldest))
 }
 
-// aDelayMayBeUnseen adds the time in which a consumer would not have noticed an outage.
+// aDelayMayBeUnseen returns a gap for a delay, if the group's consumers could have missed part of an outage. The gap
+// raises the upper bound by the time that they could have missed.
 //
 // Example: delay.max: < 1s across a pause of 4 s, for a real consumer with fetch.max.wait.ms: 10000.
 func aDelayMayBeUnseen(q *evaluation, g *Group) *condition.Gap {
@@ -227,7 +245,9 @@ func aDelayMayBeUnseen(q *evaluation, g *Group) *condition.Gap {
 	return gap
 }
 
-// libraryMayHaveMoreErrors does not bound the errors of a model where those of its library depend on timing.
+// libraryMayHaveMoreErrors returns a gap with no upper bound if the group is a model whose real library might have had
+// more errors, depending on timing. The rule applies to the metric errors, and to denied once the group has had a
+// denial.
 //
 // Example: errors: 0 across a short restart, for Java consumers. A commit that falls into it fails, and one that does not succeeds.
 func libraryMayHaveMoreErrors(q *evaluation, g *Group) *condition.Gap {
@@ -242,7 +262,8 @@ func libraryMayHaveMoreErrors(q *evaluation, g *Group) *condition.Gap {
 	return gap
 }
 
-// membersAreUnheard waits for a heartbeat of each member of a consumer group, which is how it learns of a rebalance.
+// membersAreUnheard returns a gap with no upper bound for the metric rebalances, if members of the consumer group are
+// rebalancing or have had no heartbeat in this step. A member learns of a rebalance only from a heartbeat.
 //
 // Example: {disconnect: a, for: 1s, assert: {b.rebalances: 0}}. The members of b send a heartbeat every 3 s.
 func membersAreUnheard(q *evaluation, g *Group) *condition.Gap {
@@ -252,37 +273,40 @@ func membersAreUnheard(q *evaluation, g *Group) *condition.Gap {
 	return q.mayBeHigher(g.Round+SettleTime, "%d members of group %s have had no heartbeat in this step, or are rebalancing", g.Health.Unheard, g.Spec.Name)
 }
 
-// responsesPredateTheChange needs, from each group that sends requests, a response to one sent after the last change.
+// responsesPredateTheChange returns a gap with no upper bound if a running group that sends requests has had no
+// response to a request sent after the lab's last change. The rule applies to errors, denied, throttled and request
+// latencies.
 //
 // Example: {stop: [lb1, lb2], for: 5s, assert: {errors: 0}}. Responses pass through lb2 while lb1 shuts down, and over a
 // slow link they arrive even after both have ended.
 func responsesPredateTheChange(q *evaluation, g *Group) *condition.Gap {
 	needsResponses := q.countsResponses() || q.Metric.Latency == "request"
-	sends := g.Requests || !g.Health.LastAnswered.IsZero() // other clients may push their configs
-	isHeardSince := !g.Health.LastAnswered.Before(g.lastChange)
-	if !needsResponses || !sends || g.running() == 0 || isHeardSince {
+	sends := g.Requests || !g.Health.LastAnswered.IsZero() // a group without Requests may still push its configs
+	hasNewResponse := !g.Health.LastAnswered.Before(g.lastChange)
+	if !needsResponses || !sends || g.running() == 0 || hasNewResponse {
 		return nil
 	}
-	instead := "connected or admission"
+	betterMetrics := "connected or admission"
 	if g.Spec.App != nil {
-		instead = "working or delay"
+		betterMetrics = "working or delay"
 	}
 	return q.mayBeHigher(g.Round+SettleTime, "group %s has had no response to a request sent after the last change: "+
-		"for an outage, check %s after the repair", g.Spec.Name, instead)
+		"for an outage, check %s after the repair", g.Spec.Name, betterMetrics)
 }
 
-// isHiddenByOthers does not let one group's responses stand for a group that got none.
+// isHiddenByOthers returns a gap with no upper bound if the condition names no group and has a measured value, but g
+// got none of the responses that the metric needs. The value may then come from the other groups alone.
 //
 // Example: errors: 0 over the groups a and b, where a got 100 responses and b cannot connect.
 func isHiddenByOthers(q *evaluation, g *Group) *condition.Gap {
-	ofSeveral := q.Prefix == "" && q.observed.Measured
-	if !ofSeveral || !q.isSilent(g) {
+	isMeasuredOverAll := q.Prefix == "" && q.observed.Measured
+	if !isMeasuredOverAll || !q.isSilent(g) {
 		return nil
 	}
 	return q.mayBeHigher(SettleTime, "group %s got no response in this step: wait longer, or check the other groups by name", g.Spec.Name)
 }
 
-// neverConnected decides nothing about clients that do not run yet.
+// neverConnected returns a gap that covers every value if no step has connected any of the groups yet.
 //
 // Example: late.connected: 0 before the step that connects the group late.
 func neverConnected(q *evaluation) *condition.Gap {
@@ -292,7 +316,8 @@ func neverConnected(q *evaluation) *condition.Gap {
 	return mayBeAnything("no step has connected these clients yet")
 }
 
-// applicationsAreUndecided waits until each application has had the time to reach every leader.
+// applicationsAreUndecided returns a gap for the metric working, if some applications have not had a result from every
+// partition leader in this step. The gap has the observed bounds, and only makes the step wait for those results.
 //
 // Example: working: 0 right after a cut, for producers that send every 10 s and have not tried yet.
 func applicationsAreUndecided(q *evaluation) *condition.Gap {
@@ -309,7 +334,8 @@ func applicationsAreUndecided(q *evaluation) *condition.Gap {
 	return gap
 }
 
-// clientsAreNotDue does not end a wait on the latency of the first few clients, or on a share of what they did.
+// clientsAreNotDue returns a gap that covers every value if some clients are not yet due to start. The rule applies to
+// an "until" condition on a latency or on a counter's share, which the first few clients could otherwise meet alone.
 //
 // Example: until: {admission.p99: < 1s} for 1,000 clients with rate: 10. The first client alone would meet it.
 func clientsAreNotDue(q *evaluation) *condition.Gap {
@@ -320,7 +346,8 @@ func clientsAreNotDue(q *evaluation) *condition.Gap {
 	return mayBeAnything(fmt.Sprintf("%d clients are not due yet", q.total.NotDue))
 }
 
-// shareIsDiluted does not let clients that have not started make a share of the clients look small.
+// shareIsDiluted returns a gap for a share of the clients, if some clients are not yet due to start and so make the
+// share look small. The gap raises the upper bound by the number of those clients.
 //
 // Example: waiting: < 5% after one second, for 1,000 clients with rate: 10. All ten that have started may be waiting.
 func shareIsDiluted(q *evaluation) *condition.Gap {
@@ -331,7 +358,8 @@ func shareIsDiluted(q *evaluation) *condition.Gap {
 	return &condition.Gap{Why: why, Low: q.observed.Low, High: q.observed.High + float64(q.total.NotDue)}
 }
 
-// gotNoResponse decides nothing about responses if there were none.
+// gotNoResponse returns a gap for the metrics errors, denied and throttled, if no client got a response in this step.
+// The gap reaches from the observed count upwards, with no upper bound.
 //
 // Example: denied: 0 for idle clients, which send no request that an ACL could deny.
 func gotNoResponse(q *evaluation) *condition.Gap {
@@ -339,13 +367,14 @@ func gotNoResponse(q *evaluation) *condition.Gap {
 		return nil
 	}
 	const why = "the clients got no response in this step (only metadata, produce and consume clients send requests)"
-	if q.observed.Low > 0 { // an application has errors without one
+	if q.observed.Low > 0 { // an application can have errors without any response
 		return q.mayBeHigher(0, why)
 	}
 	return mayBeAnything(why)
 }
 
-// allGaveUp decides no counter for clients that no longer do anything.
+// allGaveUp returns a gap that covers every value of a counter, if the clients gave up in an earlier step: none is
+// connected, waiting or still to start, and this step has counted nothing.
 //
 // Example: refused: 0 after a limit was lifted, for clients without reconnect that the limit had refused.
 func allGaveUp(q *evaluation) *condition.Gap {

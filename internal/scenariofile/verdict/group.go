@@ -20,10 +20,10 @@ type Group struct {
 
 	gaveUp   []time.Duration // see [Groups.lostInOutage]
 	fresh    bool            // the step connected it
-	hasUntil bool            // the step has until
+	hasUntil bool            // the step has "until" conditions
 	stopped  bool            // a step has disconnected it
-	changed  bool            // see [Ledger.untested]
-	earlier  int             // how many of the attempts that end in this step began before that change
+	changed  bool            // its credentials have changed; see [Ledger.untested]
+	earlier  int             // how many of the attempts that end in this step began before the change of credentials
 	moved    string          // a broker that has moved since the group was connected
 
 	lastChange  time.Time // when a step last changed the lab
@@ -106,14 +106,14 @@ func (g *Group) tried() bool {
 	return g.endedAttempts()+g.Counts[fleet.CountDropped] > 0
 }
 
-// due returns how many records and commits of the group's applications were due: those that delay has samples of.
-// Responses would not do, because a consumer's empty fetches far outnumber its commits.
+// due returns how many records and commits of the group's applications were due, whether finished, pending or given up.
+// The number of responses is no substitute, because a consumer's empty fetches far outnumber its commits.
 func (g *Group) due() int {
 	const delay = fleet.DelayLatency
 	return len(g.Finished[delay]) + len(g.Pending[delay]) + len(g.GivenUp[delay]) + g.Health.Unlisted
 }
 
-// basis returns the denominator of a counter, and its unit.
+// basis returns the total that a counter is a part of, and the noun for what that total counts, such as "attempt".
 func (g *Group) basis(m *condition.Metric) (n int, unit string) {
 	name := fleet.Counter(m.Name)
 	isErrorShare := m.Unit == condition.Share && (name == fleet.CountErrors || name == fleet.CountDenied)
@@ -121,28 +121,28 @@ func (g *Group) basis(m *condition.Metric) (n int, unit string) {
 		return max(g.due(), g.Counts[name]), "due request"
 	}
 	connections := max(g.Connected, g.Open-g.Opening) + g.Counts[fleet.CountDropped]
-	if g.Spec.Lifetime > 0 { // most of them are closed by now
+	if g.Spec.Lifetime > 0 { // most of the opened connections are closed by now
 		connections = max(connections, g.Counts[fleet.CountOpened])
 	}
-	lost := g.Counts[fleet.CountRefused] + g.Counts[fleet.CountFailed]
+	refusedOrFailed := g.Counts[fleet.CountRefused] + g.Counts[fleet.CountFailed]
 	switch name { //nolint:exhaustive // the others are parts of the responses
 	case fleet.CountRefused, fleet.CountFailed:
 		return g.endedAttempts(), "attempt"
 	case fleet.CountDropped:
 		return connections, "connection"
 	case fleet.CountTimeouts:
-		return connections + lost, "connection"
+		return connections + refusedOrFailed, "connection"
 	case fleet.CountRebalances:
 		return g.running(), "member"
 	case fleet.CountAttempts:
-		return max(g.running(), min(g.Spec.Count, g.Counts[name]+g.Counts[fleet.CountDropped]+lost)), "client"
+		return max(g.running(), min(g.Spec.Count, g.Counts[name]+g.Counts[fleet.CountDropped]+refusedOrFailed)), "client"
 	case fleet.CountResponses, fleet.CountRecords:
 		n = g.Counts[fleet.CountResponses] + len(g.Pending[fleet.RequestLatency]) + len(g.GivenUp[fleet.RequestLatency])
 		switch { // a client that cannot send its request is evidence too
 		case g.isReal():
 			n += max(g.running()+g.NotDue-g.Working-g.Undecided, 0)
 		case g.Requests:
-			n += max(g.Waiting, lost+g.Counts[fleet.CountDropped])
+			n += max(g.Waiting, refusedOrFailed+g.Counts[fleet.CountDropped])
 		}
 		return n, "due request"
 	}
@@ -152,22 +152,22 @@ func (g *Group) basis(m *condition.Metric) (n int, unit string) {
 	return g.Counts[fleet.CountResponses], "response"
 }
 
-// count reads a counter with its denominator.
+// count returns the sum of a counter over the groups, with a note such as "3 of 10 attempts".
 func (all Groups) count(m *condition.Metric) condition.Observation {
 	name := fleet.Counter(m.Name)
-	var value, of, pending int
+	var value, denominator, pending int
 	unit := "client"
 	for _, g := range all {
 		var n int
 		n, unit = g.basis(m)
-		value, of, pending = value+g.Counts[name], of+n, pending+g.Opening
+		value, denominator, pending = value+g.Counts[name], denominator+n, pending+g.Opening
 	}
-	link := "of"
+	preposition := "of"
 	if name == fleet.CountAttempts || name == fleet.CountRecords || name == fleet.CountRebalances {
-		link = "for"
+		preposition = "for"
 	}
-	note := fmt.Sprintf("%d %s %d %s", value, link, of, unit)
-	if of != 1 {
+	note := fmt.Sprintf("%d %s %d %s", value, preposition, denominator, unit)
+	if denominator != 1 {
 		note += "s"
 	}
 	if pending > 0 && (unit == "attempt" || name == fleet.CountTimeouts) {
@@ -177,6 +177,6 @@ func (all Groups) count(m *condition.Metric) condition.Observation {
 		note = source + ": " + note
 	}
 	o := condition.Exactly(float64(value), note)
-	o.Empty = of == 0 && value == 0
+	o.Empty = denominator == 0 && value == 0
 	return o
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// Ledger has what the clients saw in the current step, and the doubts that earlier steps have left.
+// Ledger holds what the clients saw in the current step, and what earlier steps have left unchecked.
 type Ledger struct {
 	Tallies Tallies
 
@@ -18,10 +18,12 @@ type Ledger struct {
 	step *plan.Step
 	// lost has, by group, the admission waits of the clients that gave up earlier in an outage that goes on.
 	lost map[string][]time.Duration
-	// untested has the groups that have not tried their credentials since a change of a certificate, trust or password that they
-	// depend on. The value is how many of the attempts that end in this step began before it.
+	// untested holds the groups that have not tried their credentials since a change of a certificate, trust or
+	// password that they depend on. The value is how many of the attempts that end in this step began before the
+	// change.
 	untested map[string]int
-	// starved has, by group, the time without a CPU of an earlier step, if the outage that it caused goes on.
+	// starved holds, by group, how long the applications had no CPU in an earlier step, if the resulting outage
+	// continues.
 	starved map[string]time.Duration
 	// untried has, by group, the changes that it has not tried yet. See changes.go.
 	untried map[string][]*untriedChange

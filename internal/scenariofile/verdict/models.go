@@ -11,7 +11,7 @@ import (
 
 // This file finds the conditions that a model cannot decide, although its library could.
 
-// unmodelled returns the groups whose models say nothing about a metric, and the reason of the first.
+// unmodelled returns the groups whose models cannot predict a metric, and the reason for the first such group in all.
 func (all Groups) unmodelled(metric string) (groups []string, why string) {
 	for _, g := range slices.Backward(all) {
 		if reason := g.unmodelled(metric); reason != "" {
@@ -37,8 +37,8 @@ func (g *Group) unmodelled(metric string) string {
 	return ""
 }
 
-// undecidedModels returns the groups whose models alone keep the condition from being decided. final reports whether one
-// of them will do so for the rest of the step.
+// undecidedModels returns the groups whose models cause the gaps that keep the condition from being decided, or nil if
+// such a gap has another cause. final reports whether one of those gaps stays for the rest of the step.
 func (q *evaluation) undecidedModels(o condition.Observation) (groups []string, final bool) {
 	for _, gap := range o.Gaps {
 		alone := o

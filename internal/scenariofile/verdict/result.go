@@ -49,11 +49,12 @@ type CheckResult struct {
 	// NoEvidence marks an inconclusive condition that holds only because there was nothing to count. Its step can still pass.
 	NoEvidence bool `json:"noEvidence,omitempty"`
 
-	// Wait is how long the evidence that decides it may still take.
+	// Wait is how long the evidence that decides the condition may still take.
 	Wait time.Duration `json:"-"`
 	// Final is set if the condition cannot be measured for the rest of its step.
 	Final bool `json:"-"`
-	// Models are the client groups whose models alone leave it inconclusive. Their libraries could decide it.
+	// Models are the client groups whose models are the only reason why the condition is inconclusive. Their real
+	// libraries could decide the condition.
 	Models []string `json:"-"`
 }
 

@@ -28,7 +28,8 @@ func (q *evaluation) inUnit(count condition.Observation) condition.Observation {
 	percent := func(n float64) float64 { return min(condition.Whole*n/float64(known+pending), condition.Whole) }
 	share := condition.Between(percent(count.Low), percent(count.High+float64(pending)), q.fraction(count, known))
 	for _, gap := range count.Gaps {
-		if q.Metric.Counter && math.IsInf(gap.High, 1) { // what is missing adds to the denominator too
+		// the missing events would enlarge the denominator too, so the share could also fall
+		if q.Metric.Counter && math.IsInf(gap.High, 1) {
 			gap.Low = 0
 		}
 		gap.Low = percent(gap.Low)
@@ -38,7 +39,8 @@ func (q *evaluation) inUnit(count condition.Observation) condition.Observation {
 	return share
 }
 
-// denominator returns the total that the metric is a part of, and how many attempts will add to it with an unknown result.
+// denominator returns the total that the metric is a part of, and the number of pending attempts that will add to the
+// total.
 func (q *evaluation) denominator() (known, pending int) {
 	for _, g := range q.groups {
 		switch {
@@ -63,7 +65,8 @@ func (g *Group) pendingAttempts() int {
 	return max(g.Opening, g.Spec.Count-g.NotDue-g.endedAttempts())
 }
 
-// fraction says what a share was computed from. The note of a counter does so already.
+// fraction returns a text on what a share was computed from, such as "3 of 10 clients". For a counter, that text is the
+// observation's own note.
 func (q *evaluation) fraction(count condition.Observation, total int) string {
 	if q.Metric.Counter {
 		return count.Note

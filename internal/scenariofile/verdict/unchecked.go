@@ -49,7 +49,9 @@ func (l *Ledger) Unchecked() []string {
 	return lines
 }
 
-// worstUntried returns the untried change that a group is furthest from trying, or nil. Of equal ones it is the first.
+// worstUntried returns the untried change that a group is furthest from trying, or nil. Progress is the index of the
+// first thing missing: a reconnect, a quota window, a passed condition, or proof of no harm. The earliest change wins a
+// tie.
 func (l *Ledger) worstUntried(group string) *untriedChange {
 	changes := slices.DeleteFunc(slices.Clone(l.untried[group]), func(c *untriedChange) bool { return !c.concerns })
 	if len(changes) == 0 {
