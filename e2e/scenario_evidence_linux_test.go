@@ -61,7 +61,7 @@ func TestAModelThatCannotDecideIsRepeatedWithItsLibrary(t *testing.T) {
 	const lab = standardLab + "clients: {c: {count: 1, app: librdkafka-consumer, topic: t, properties: {socket.timeout.ms: 599, " +
 		"reconnect.backoff.ms: 50}}}\nsteps:\n  - {connect: c, until: {responses: '> 0'}, timeout: 10m"
 	code, r := runScenarios(t, writeFile(t, dir, "s.yaml", lab+"}\n"), "--report", dir)
-	if s := r.Scenarios[0]; code != 0 || s.Repeated == nil || !slices.Equal(s.Repeated.Groups, []string{"c"}) {
+	if s := r.Scenarios[0]; code != 0 || s.StepsInFile != 1 || s.Repeated == nil || !slices.Equal(s.Repeated.Groups, []string{"c"}) {
 		t.Errorf("run = exit %d with %+v, want a pass of a repeated run", code, s)
 	}
 	var report struct{ Specs []struct{ State string } }
@@ -158,4 +158,22 @@ func TestAKafkaLabIsReadyForItsConsumers(t *testing.T) {
 			t.Errorf("run %v = exit %d with %+v, want a pass of the first run", flags, code, s)
 		}
 	}
+}
+
+func TestAConsumersQuotaIsUntriedUntilThereAreRecordsToRead(t *testing.T) {
+	t.Parallel()
+	expectScenario(t, 1, "throttled", shortWindow+"clients:\n  c: {count: 1, behaviour: consume, topic: t, every: 100ms}\n"+
+		"  p: {count: 1, behaviour: produce, topic: t, every: 100ms, record-size: 10KiB}\nsteps:\n"+
+		"  - quota: {client-id: c, consumer_byte_rate: 20000}\n"+
+		"  - {connect: c, until: {connected: 100%}, assert: {throttled: 0}}\n"+
+		"  - {connect: p, until: {connected: 100%}, assert: {throttled: 0}}\n")
+}
+
+func TestTheLossOfTheOnlyBootstrapServerIsUntriedUntilItsRepair(t *testing.T) {
+	t.Parallel()
+	const stop = "name: bootstrap\nbrokers: 2\ntopics: {t: {partitions: 2}}\n" + plainSubnet +
+		"clients: {p: {count: 1, app: java-producer, topic: t, to: broker1, every: 100ms}}\nsteps:\n  - {connect: p, " + startAll +
+		"  - {pause: broker1, until: {working: 0}}\n"
+	expectUnchecked(t, stop)
+	expectScenario(t, 0, "", stop+"  - {resume: broker1, "+startAll, "--strict")
 }

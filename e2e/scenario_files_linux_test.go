@@ -29,6 +29,7 @@ type scenarioRun struct {
 		File, Outcome, Message, Lab string
 		Seconds                     float64
 		Steps                       []struct{ Causes, Notes []string }
+		StepsInFile                 int
 		Unchecked                   []string
 		Repeated                    *struct{ Groups []string }
 	}

@@ -19,7 +19,11 @@ func compare(runs []*Result) report.Table {
 	for _, r := range runs {
 		_, values := r.heading()
 		t.Columns = append(t.Columns, values)
-		outcomes = append(outcomes, string(r.Outcome))
+		outcome := string(r.Outcome)
+		if r.Repeated != nil {
+			outcome += ", with libraries"
+		}
+		outcomes = append(outcomes, outcome)
 		steps = max(steps, len(r.Steps))
 	}
 	for i := range steps {

@@ -62,6 +62,7 @@ func New(file *inputs.Variant, o Options) (*Scenario, error) {
 	shown := o.Set.Configs.Shown()
 	s := &Scenario{file: file, options: o, plan: p, lab: p.Lab, Warnings: slices.Concat(file.Lab.VarWarnings, p.Warnings)}
 	s.Result = Result{File: file.File, Name: p.Lab.Name, Target: title(p), Outcome: verdict.Inconclusive, Steps: []StepResult{}}
+	s.Result.StepsInFile = len(p.Steps)
 	s.Result.label = slices.Concat(file.Vars.Label, o.Set.Label)
 	s.Result.Vars = file.Vars.Configs.Shown().Map()
 	s.Result.settings = cmp.Or(s.Result.label.String(), slices.Concat(file.Vars.Configs.Shown(), shown).String())

@@ -41,7 +41,9 @@ func (s *Scenario) prepareRepeat() bool {
 		last.Message += advice
 		return false
 	}
-	repeat.Result.Repeated = &Repetition{Groups: last.undecidedModels, Step: last.Number}
+	undecided := slices.IndexFunc(last.Checks, func(c verdict.CheckResult) bool { return len(c.Models) > 0 })
+	reason := last.Checks[undecided].Note
+	repeat.Result.Repeated = &Repetition{Groups: last.undecidedModels, Step: last.Number, Reason: reason}
 	*s = *repeat
 	return true
 }
@@ -58,24 +60,27 @@ func (s *Scenario) withLibraries(groups []string) (*Scenario, error) {
 	options := s.options
 	options.realGroups = groups
 	repeat, err := New(s.file, options)
-	for {
-		joined, ok := err.(interface{ Unwrap() []error }) //nolint:errorlint // only a list of problems, not a wrapped one
-		if !ok {
-			return repeat, err
-		}
-		err = joined.Unwrap()[0]
+	return repeat, firstProblem(err)
+}
+
+// firstProblem returns the first of the errors that [errors.Join] has joined, at any depth.
+func firstProblem(err error) error {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // a wrapped list keeps its context
+		return firstProblem(joined.Unwrap()[0])
 	}
+	return err
 }
 
 // Repetition says why a scenario ran a second time.
 type Repetition struct {
 	Groups []string `json:"groups"` // these ran their libraries instead of models
 	Step   int      `json:"step"`   // the step that the models could not decide
+	Reason string   `json:"reason"` // why the first undecided condition was not measured
 }
 
 func (r *Repetition) String() string {
-	return fmt.Sprintf("repeated with the library of group %s, because its model could not decide step %d",
-		strings.Join(r.Groups, ", "), r.Step)
+	return fmt.Sprintf("repeated with the library of group %s, because its model could not decide step %d (%s)",
+		strings.Join(r.Groups, ", "), r.Step, r.Reason)
 }
 
 // dropSkippedTwin returns specs without whichever of the scenario's two specs was skipped. If the repetition's spec

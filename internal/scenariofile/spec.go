@@ -36,7 +36,6 @@ type Watcher interface {
 func Register(scenarios []*Scenario, w Watcher) {
 	ginkgo.Describe("", ginkgo.Label(Suite), ginkgo.Ordered, ginkgo.ContinueOnFailure, func() {
 		for _, s := range scenarios {
-			s.Result.StepsInFile = len(s.plan.Steps)
 			at := types.CodeLocation{FileName: s.Result.File, LineNumber: 1}
 			ginkgo.It(s.Result.Title(), at, func(ctx ginkgo.SpecContext) { s.runSpec(ctx, w) })
 			if !s.hasModels() {

@@ -159,10 +159,16 @@ func (r *run) await(ctx context.Context, s *plan.Step) ([]verdict.CheckResult, e
 // isUndecidable reports whether waiting for the conditions is useless: at least one cannot be measured in this step,
 // and all others have passed or hold without evidence. Any other condition could still fail the step at its timeout.
 func isUndecidable(checks []verdict.CheckResult) bool {
-	isFinal := func(c verdict.CheckResult) bool { return c.Final }
-	isSettled := func(c verdict.CheckResult) bool { return c.Final || c.NoEvidence || c.Outcome == verdict.Passed }
-	return slices.ContainsFunc(checks, isFinal) &&
-		!slices.ContainsFunc(checks, func(c verdict.CheckResult) bool { return !isSettled(c) })
+	hasFinal := false
+	for i := range checks {
+		c := &checks[i]
+		mayChange := !c.Final && !c.NoEvidence && c.Outcome != verdict.Passed
+		if mayChange {
+			return false
+		}
+		hasFinal = hasFinal || c.Final
+	}
+	return hasFinal
 }
 
 // assert checks conditions against the step as it has ended. One whose evidence is on its way waits for it, up to limit.

@@ -29,7 +29,7 @@ func (r *run) finish(ctx context.Context) (verdict.Outcome, string) {
 // awaitEvidence watches the clients for a moment after the last step, which may have ended as soon as the clients were
 // connected, before each client had a response.
 func (r *run) awaitEvidence(ctx context.Context) error {
-	limit := min(r.ledger.AwaitedEvidence(), r.planned.Timeout)
+	limit := min(r.ledger.RecoveryTimeout(), r.planned.Timeout)
 	if limit == 0 {
 		return nil
 	}
@@ -37,8 +37,8 @@ func (r *run) awaitEvidence(ctx context.Context) error {
 	r.ledger.Tallies = verdict.Tallies{}
 	_, err := wait.Poll(ctx, limit, func() (bool, error) {
 		takeErr := r.take()
-		r.ledger.Pass(nil)
-		return r.ledger.AwaitedEvidence() == 0, takeErr
+		r.ledger.Recheck()
+		return r.ledger.RecoveryTimeout() == 0, takeErr
 	})
 	return err
 }

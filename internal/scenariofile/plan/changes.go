@@ -9,9 +9,9 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// Trial describes what a client group must do before a step's change takes effect for the group. The zero value means
+// Needs describes what a client group must do before a step's change takes effect for the group. The zero value means
 // that the change takes effect immediately, as the stop of a broker does.
-type Trial struct {
+type Needs struct {
 	// Window is how long the group must run under a new quota. A broker throttles nobody before its window has filled.
 	Window time.Duration
 	// Reconnects is set if open connections hide the change, so that all clients must connect again.
@@ -19,31 +19,84 @@ type Trial struct {
 	// Brokers are the nodes that apply such a change. Once all of them have ended, the clients have to connect again.
 	// It is empty if only a new start of the applications makes them load the change.
 	Brokers []string
+	// LostNodes are the bootstrap nodes whose loss is the change. Once one of them is back, nobody has to connect again.
+	LostNodes []string
 }
 
-// TrialOf returns what a group must do before a step's change takes effect for the group. ok is false if the step
+// NeedsOf returns what a group must do before a step's change takes effect for the group. ok is false if the step
 // changes nothing for the group.
-func (p *Plan) TrialOf(s *Step, c *topology.Clients) (_ Trial, ok bool) {
+func (p *Plan) NeedsOf(s *Step, c *topology.Clients) (_ Needs, ok bool) {
 	brokers := p.brokersOf(c)
 	switch {
+	case s.Does.Connects:
+		window := p.windowOfNewRecords(s, c)
+		return Needs{Window: window}, window > 0
 	case s.Does.KeepsResponses, len(s.Programs) > 0:
-		return Trial{}, false
+		return Needs{}, false
 	case s.Does.ChangesCredentials && !slices.Contains(s.Affected, c.Name):
-		return Trial{}, false
+		return Needs{}, false
 	case c.App != nil && s.changesOwnCredentials(c.Name):
-		return Trial{Reconnects: true}, true
+		return Needs{Reconnects: true}, true
 	case s.Quota.Entity != nil && s.Quota.Entity["ip"] == "":
 		window := p.newQuotaWindow(s, c)
-		return Trial{Window: window}, window > 0
+		return Needs{Window: window}, window > 0
 	case s.Does.Administers == action.NamedBrokers && slices.ContainsFunc(p.File.ClientBrokers(), s.IsAbout):
 		named := slices.DeleteFunc(slices.Clone(brokers), func(name string) bool { return !s.IsAbout(name) })
-		return Trial{Reconnects: true, Brokers: named}, len(named) > 0
+		return Needs{Reconnects: true, Brokers: named}, len(named) > 0
 	case s.Does.Administers != action.NoBroker, s.Does.ChangesCredentials:
-		return Trial{Reconnects: true, Brokers: brokers}, true
+		return Needs{Reconnects: true, Brokers: brokers}, true
+	case p.losesBootstrap(s, c):
+		return Needs{Reconnects: true, LostNodes: bootstrapNodes(c)}, true
 	case s.Does.Disturbs: // a client that sends nothing cannot notice that its path is lost
-		return Trial{Reconnects: !sendsRequests(c), Brokers: brokers}, s.Disturbs(c, p.File)
+		return Needs{Reconnects: !sendsRequests(c), Brokers: brokers}, s.Disturbs(c, p.File)
 	}
-	return Trial{}, true
+	return Needs{}, true
+}
+
+// windowOfNewRecords returns the window of a consumer group's quota if a step connects a producer of the group's topic,
+// and otherwise 0. The quota has not been tried while there was little to read.
+func (p *Plan) windowOfNewRecords(s *Step, c *topology.Clients) time.Duration {
+	addsRecords := slices.ContainsFunc(s.Names, func(name string) bool {
+		other := p.Group(name)
+		return fleet.Behaviour(other.Behaviour) == fleet.Produce && other.Topic == c.Topic
+	})
+	if !addsRecords || fleet.Behaviour(c.Behaviour) != fleet.Consume {
+		return 0
+	}
+	if _, _, hasQuota := p.ByteRateQuota(s.After, c); !hasQuota {
+		return 0
+	}
+	samples, size := s.After.Node(c.Broker).quotaWindow()
+	return time.Duration(samples) * size
+}
+
+// losesBootstrap reports whether a step takes the last bootstrap server from applications that may use other brokers.
+// They go on working until they start again.
+func (p *Plan) losesBootstrap(s *Step, c *topology.Clients) bool {
+	isCut := s.Action == topology.ActionCut && s.Disturbs(c, p.File)
+	if c.App == nil || !s.Does.Stops() && !s.Does.Pauses && !isCut {
+		return false
+	}
+	bootstrap := bootstrapNodes(c)
+	isUp := func(name string) bool {
+		n := s.After.Node(name)
+		return !s.IsAbout(name) && !n.Stopped && !n.Paused
+	}
+	isOtherBroker := func(name string) bool { return !slices.Contains(bootstrap, name) }
+	return !slices.ContainsFunc(bootstrap, isUp) && slices.ContainsFunc(p.brokersOf(c), isOtherBroker)
+}
+
+// Repairs reports whether the step starts or resumes a node, or heals a cut of it.
+func (s *Step) Repairs(node string) bool {
+	return s.IsAbout(node) && (s.Does.Starts || s.Does.Resumes || s.Action == topology.ActionHeal)
+}
+
+func bootstrapNodes(c *topology.Clients) []string {
+	var names []string
+	for _, to := range c.To {
+		names = append(names, to.Node)
+	}
+	return names
 }
 
 // brokersOf returns the brokers that a group's clients can reach: the group's targets, and the whole cluster if
@@ -52,7 +105,7 @@ func (p *Plan) brokersOf(c *topology.Clients) []string {
 	cluster := p.File.NodeNamed(c.Broker).ClusterName()
 	isRedirected := c.Topic != "" || p.Pinned(c)
 	return slices.DeleteFunc(p.File.ClientBrokers(), func(name string) bool {
-		isTarget := slices.ContainsFunc(c.To, func(to topology.Endpoint) bool { return to.Node == name })
+		isTarget := slices.Contains(bootstrapNodes(c), name)
 		isReachable := isTarget || isRedirected && p.File.NodeNamed(name).ClusterName() == cluster
 		return !isReachable
 	})

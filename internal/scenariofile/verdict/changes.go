@@ -14,7 +14,7 @@ import (
 // This file has the rule that a change stays untried until each group has met it. For a group, a change is tried once
 // three things have happened, in this order and in any steps:
 //
-//  1. The group has met it: see [plan.Trial].
+//  1. The group has met it: see [plan.Needs].
 //  2. A condition on the group has passed.
 //  3. The group has been seen without harm, or a condition has expected the harm.
 
@@ -22,10 +22,10 @@ import (
 type untriedChange struct {
 	step  *plan.Step
 	since time.Time  // when the change was made, or when the quota's window last started over
-	needs plan.Trial // what is left to do; the zero value once the group has met the change
-	// concerns is set if the group has been running at some time since the change.
-	concerns bool
-	checked  bool // a condition has passed since the group met the change
+	needs plan.Needs // what is left to do; the zero value once the group has met the change
+	// applies is false while the change is only an outage or a repair, and the group has not been running since.
+	applies bool
+	checked bool // a condition has passed since the group met the change
 }
 
 // isMet reports whether the change has taken effect for the group, with no quota window or reconnect outstanding.
@@ -35,9 +35,9 @@ func (c *untriedChange) isMet() bool { return c.needs.Window == 0 && !c.needs.Re
 func (l *Ledger) noteChange() {
 	for i := range l.plan.File.Scenario.Clients {
 		spec := &l.plan.File.Scenario.Clients[i]
-		if needs, ok := l.plan.TrialOf(l.step, spec); ok {
+		if needs, ok := l.plan.NeedsOf(l.step, spec); ok {
 			change := &untriedChange{step: l.step, since: time.Now(), needs: needs}
-			change.concerns = l.step.After.Group(spec.Name).Running
+			change.applies = l.step.After.Group(spec.Name).Running || !change.isMet()
 			l.untried[spec.Name] = append(l.untried[spec.Name], change)
 		}
 	}
@@ -49,7 +49,10 @@ func (l *Ledger) noteNewConnections() {
 	for group, changes := range l.untried {
 		for _, c := range changes {
 			if l.step.Does.Connects && l.step.IsAbout(group) {
-				c.concerns = true
+				c.applies = true
+				c.needs.Reconnects = false
+			}
+			if slices.ContainsFunc(c.needs.LostNodes, l.step.Repairs) {
 				c.needs.Reconnects = false
 			}
 			if l.step.Does.Ends && len(c.needs.Brokers) > 0 {
@@ -96,26 +99,36 @@ func (l *Ledger) Pass(results []CheckResult) {
 			passed = append(passed, c)
 		}
 	}
+	l.forgetTried(passed)
+}
+
+// Recheck forgets the changes that were checked earlier, if their groups are now unharmed.
+func (l *Ledger) Recheck() { l.forgetTried(nil) }
+
+// forgetTried forgets the changes that groups have tried, given the conditions that have just passed.
+func (l *Ledger) forgetTried(passed []topology.Check) {
 	all := l.Groups()
 	for _, g := range all {
-		name := g.Spec.Name
-		groupChecks := slices.DeleteFunc(slices.Clone(passed), func(c topology.Check) bool { return !g.isMeasuredBy(&c) })
 		if g.stopped {
 			continue
 		}
+		name := g.Spec.Name
+		groupChecks := slices.DeleteFunc(slices.Clone(passed), func(c topology.Check) bool { return !g.isMeasuredBy(&c) })
 		isChecked := len(groupChecks) > 0
 		l.checked[name] = l.checked[name] || isChecked
-		isSettled := slices.ContainsFunc(groupChecks, all.expectsHarm) || g.harm(groupChecks) == ""
 		for _, c := range l.untried[name] {
 			c.checked = c.checked || isChecked && c.isMet()
 		}
-		l.untried[name] = slices.DeleteFunc(l.untried[name], func(c *untriedChange) bool { return c.checked && isSettled })
+		isExpected := slices.ContainsFunc(groupChecks, func(c topology.Check) bool { return all.expectsHarm(&c, g) })
+		if isExpected || g.harm(groupChecks) == "" {
+			l.untried[name] = slices.DeleteFunc(l.untried[name], func(c *untriedChange) bool { return c.checked })
+		}
 	}
 }
 
-// AwaitedEvidence returns how long the running groups may need to show that they are unharmed. Only groups with an
+// RecoveryTimeout returns how long the running groups may need to show that they are unharmed. Only groups with an
 // untried change that a passed condition has already covered count. Without such a group, it returns 0.
-func (l *Ledger) AwaitedEvidence() (wait time.Duration) {
+func (l *Ledger) RecoveryTimeout() (wait time.Duration) {
 	for group, changes := range l.untried {
 		isChecked := slices.ContainsFunc(changes, func(c *untriedChange) bool { return c.checked })
 		if isChecked && l.step.After.Group(group).Running {
@@ -130,27 +143,36 @@ func (g *Group) isMeasuredBy(c *topology.Check) bool {
 	return plan.Covers(c, g.Spec.Name) && g.source(c.Metric.Name) != ""
 }
 
-// expectsHarm reports whether a condition would be false for clients that are all served, as denied: "> 0" would.
-// Dropped connections and timeouts do not count: they pass as soon as an action takes effect, whatever follows.
-func (all Groups) expectsHarm(c topology.Check) bool {
-	var healthy float64
+// expectsHarm reports whether a condition would be false if all of a group's clients were served, whatever happens to
+// the other groups. NAME.denied: "> 0" is an example. Dropped connections and timeouts do not count: they pass as soon
+// as an action takes effect, whatever follows.
+func (all Groups) expectsHarm(c *topology.Check, g *Group) bool {
+	others := 0.0 // the clients of the other groups that the condition covers
+	for _, other := range all {
+		if other != g && other.isMeasuredBy(c) && !other.stopped {
+			others += float64(other.Spec.Count)
+		}
+	}
+	var low, high float64 // the values that the metric can have if g is served
 	switch c.Metric.Name {
 	case "waiting", "refused", "failed", "errors", "denied", "throttled":
-	case "records", "responses":
-		healthy = math.MaxInt
-	case "connected", "working":
-		for _, g := range all {
-			if g.isMeasuredBy(&c) && !g.stopped {
-				healthy += float64(g.Spec.Count)
-			}
+		if others > 0 {
+			high = math.Inf(1)
 		}
+	case "records", "responses":
+		low = math.MaxInt
+		high = low
+	case "connected", "working":
+		low = float64(g.Spec.Count)
+		high = low + others
 		if c.Metric.Unit == condition.Share {
-			healthy = condition.Whole
+			low = condition.Whole * low / high
+			high = condition.Whole
 		}
 	default:
 		return false
 	}
-	return c.Check(condition.Exactly(healthy, "")).Outcome == condition.Failed
+	return c.Check(condition.Between(low, high, "")).Outcome == condition.Failed
 }
 
 // harm describes what is or may be wrong with the group now, or returns "". It leaves out errors and throttling that one
@@ -162,6 +184,10 @@ func (g *Group) harm(passed []topology.Check) string {
 		})
 	}
 	isApp := g.Spec.App != nil
+	errorCount := g.Counts[fleet.CountErrors]
+	if isBounded("denied") {
+		errorCount -= g.Counts[fleet.CountDenied]
+	}
 	getsResponses := g.Requests && g.Spec.Acks != "0"
 	switch {
 	case g.stalls():
@@ -170,7 +196,7 @@ func (g *Group) harm(passed []topology.Check) string {
 		return "not all applications were working"
 	case !isApp && g.Connected-g.Unconfirmed < g.Spec.Count:
 		return "not all clients were connected"
-	case g.Counts[fleet.CountErrors] > 0 && !isBounded("errors", "denied"):
+	case errorCount > 0 && !isBounded("errors"):
 		return "clients got errors"
 	case g.Throttled+g.Counts[fleet.CountThrottled] > 0 && !isBounded("throttled", "request"):
 		return "clients were throttled"

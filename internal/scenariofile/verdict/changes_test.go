@@ -55,7 +55,8 @@ func TestAChangeStaysUntriedUntilTheGroupHasMetItAndWasChecked(t *testing.T) {
 		{producer, lowLimit + ", {restart: c}" + check, false},
 		{producer, reconnect + ", " + lowLimit + check, false},
 		{producer, "{config: {c: {max.connections.per.ip: 1}}}", true}, // another cluster
-		{producer, "{disconnect: a}, " + lowLimit, true},               // the group is disconnected for good
+		{producer, "{disconnect: a}, " + lowLimit, false},
+		{producer, "{disconnect: a}, {restart: b}", true}, // the group has retired
 		{producer + ", lifetime: 10s", lowLimit + check, false},
 		{producer + ", lifetime: 500ms", lowLimit + check, true},
 		{producer, `{quota: {ip: "<default>", connection_creation_rate: 1}}` + check, false},
@@ -92,6 +93,7 @@ func TestHarmLeavesAChangeUntriedUnlessAConditionIsAboutIt(t *testing.T) {
 		{lockedOut, `refused: "> 0"`, true},
 		{denied, "connected: 100%", false},
 		{denied, `errors: "< 5"`, true},
+		{denied, "denied: 0", false}, // they are other errors
 		{denied, "records: 0", true},
 		{throttled, "errors: 0", false},
 		{throttled, `throttled: "< 5"`, true},
@@ -137,5 +139,17 @@ func TestAGroupThatNoConditionCoversIsUnchecked(t *testing.T) {
 	l.Pass([]CheckResult{{Outcome: Passed}})
 	if got := l.Unchecked(); len(got) != 1 {
 		t.Errorf("unchecked = %q, want only the group other", got)
+	}
+}
+
+func TestHarmToOneGroupDoesNotExcuseHarmToAnother(t *testing.T) {
+	app, flood := groupOf("busy", served()), groupOf("flood", served())
+	for text, want := range map[string]bool{
+		"refused > 0": false, "connected = 15": false, "connected < 100%": false,
+		"busy.refused > 0": true, "connected = 0": true, "connected < 50%": true, "records = 0": true,
+	} {
+		if got := (Groups{app, flood}).expectsHarm(parseCheck(t, text), app); got != want {
+			t.Errorf("expectsHarm(%s) = %t, want %t", text, got, want)
+		}
 	}
 }

@@ -97,7 +97,7 @@ func noAttemptHasEnded(q *evaluation, g *Group) *condition.Gap {
 	return q.mayBeHigher(untilTimeout, "no attempt of group %s has ended yet", g.Spec.Name)
 }
 
-const untried = "no client of group %s has connected since the change: connect it again, or check dropped for its open connections"
+const noNewConnection = "no client of group %s has connected since the change: connect it again, or check dropped for its open connections"
 
 // credentialsAreUntried returns a gap with no upper bound for the metric failed, if all of the group's connections
 // predate a change of a certificate, trust or password.
@@ -107,7 +107,7 @@ func credentialsAreUntried(q *evaluation, g *Group) *condition.Gap {
 	if !q.counts(fleet.CountFailed) || !g.predatesChange() {
 		return nil
 	}
-	return q.mayBeHigher(SettleTime, untried, g.Spec.Name)
+	return q.mayBeHigher(SettleTime, noNewConnection, g.Spec.Name)
 }
 
 // connectionsWillExpire returns a gap for the metric connected, if the group's connections have a lifetime and the
@@ -125,7 +125,7 @@ func connectionsWillExpire(q *evaluation, g *Group) *condition.Gap {
 			low -= float64(other.Connected)
 		}
 	}
-	return &condition.Gap{Why: fmt.Sprintf(untried, g.Spec.Name), Low: max(low, 0), High: q.observed.High, Wait: SettleTime}
+	return &condition.Gap{Why: fmt.Sprintf(noNewConnection, g.Spec.Name), Low: max(low, 0), High: q.observed.High, Wait: SettleTime}
 }
 
 // sendsWithoutAcks returns a gap with no upper bound for the metrics dropped and timeouts, if the group produces with

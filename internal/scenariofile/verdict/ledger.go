@@ -18,10 +18,10 @@ type Ledger struct {
 	step *plan.Step
 	// lost has, by group, the admission waits of the clients that gave up earlier in an outage that goes on.
 	lost map[string][]time.Duration
-	// untested holds the groups that have not tried their credentials since a change of a certificate, trust or
+	// staleCredentials holds the groups that have not tried their credentials since a change of a certificate, trust or
 	// password that they depend on. The value is how many of the attempts that end in this step began before the
 	// change.
-	untested map[string]int
+	staleCredentials map[string]int
 	// starved holds, by group, how long the applications had no CPU in an earlier step, if the resulting outage
 	// continues.
 	starved map[string]time.Duration
@@ -40,14 +40,14 @@ type Ledger struct {
 
 // NewLedger returns the ledger before the first step.
 func NewLedger(p *plan.Plan) *Ledger {
-	return &Ledger{plan: p, untested: map[string]int{}, untried: map[string][]*untriedChange{}, checked: map[string]bool{}}
+	return &Ledger{plan: p, staleCredentials: map[string]int{}, untried: map[string][]*untriedChange{}, checked: map[string]bool{}}
 }
 
 // Begin starts a step with empty tallies, and returns the groups as the previous step has left them.
 func (l *Ledger) Begin(s *plan.Step) Groups {
 	before := l.Groups()
 	l.lost = before.lostInOutage()
-	l.carryUntested(before)
+	l.carryStaleCredentials(before)
 	l.starved = map[string]time.Duration{}
 	for _, g := range before {
 		if g.isWaiting() && g.isOnlyStarved() {
@@ -58,6 +58,9 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 	l.hasChanged = false
 	if s.FollowsAwaitedEnd {
 		l.lastChange = time.Now()
+	}
+	if s.Does.Connects { // new producers put a new load on the quotas of their consumers
+		l.noteChange()
 	}
 	l.noteNewConnections()
 	l.bursts = map[string]float64{}
@@ -84,7 +87,7 @@ func (l *Ledger) Groups() Groups {
 	var all Groups
 	for _, name := range slices.Sorted(maps.Keys(l.Tallies)) {
 		spec := l.plan.Group(name)
-		earlier, changed := l.untested[name]
+		earlier, changed := l.staleCredentials[name]
 		details := &l.Tallies[name].Health
 		details.Starved = max(details.Starved, l.starved[name])
 		all = append(all, &Group{
@@ -118,7 +121,7 @@ func (l *Ledger) MarkChange() (isFirst bool) {
 	l.noteChange()
 	for _, g := range l.Groups() {
 		if slices.Contains(l.step.Affected, g.Spec.Name) {
-			l.untested[g.Spec.Name] = g.judgedAttempts() + g.Opening
+			l.staleCredentials[g.Spec.Name] = g.judgedAttempts() + g.Opening
 		}
 		if l.step.Does.KeepsErrors {
 			g.ForgetSuccesses()
@@ -129,12 +132,12 @@ func (l *Ledger) MarkChange() (isFirst bool) {
 	return true
 }
 
-// carryUntested keeps, for the next step, the groups that have still not met a change.
-func (l *Ledger) carryUntested(ended Groups) {
+// carryStaleCredentials keeps, for the next step, the groups that have still not met a change.
+func (l *Ledger) carryStaleCredentials(ended Groups) {
 	for _, g := range ended {
-		delete(l.untested, g.Spec.Name)
+		delete(l.staleCredentials, g.Spec.Name)
 		if g.changed && g.judgedAttempts() <= g.earlier {
-			l.untested[g.Spec.Name] = min(g.earlier-g.judgedAttempts(), g.Opening) // the others were refused
+			l.staleCredentials[g.Spec.Name] = min(g.earlier-g.judgedAttempts(), g.Opening) // the others were refused
 		}
 	}
 }

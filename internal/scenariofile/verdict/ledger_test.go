@@ -105,9 +105,9 @@ func TestDoubtsAboutSeveralGroupsWithALifetimeAddUp(t *testing.T) {
 func TestAttemptsFromBeforeAChangeAreForgottenOnceRefused(t *testing.T) {
 	l := NewLedger(nil)
 	tally := &fleet.Tally{Opening: 3, Counts: counts{fleet.CountRefused: 7}}
-	l.carryUntested(Groups{{Tally: tally, Spec: &topology.Clients{Name: "a"}, changed: true, earlier: 10}})
-	if l.untested["a"] != 3 {
-		t.Errorf("untested = %v, want the 3 attempts that are under way", l.untested)
+	l.carryStaleCredentials(Groups{{Tally: tally, Spec: &topology.Clients{Name: "a"}, changed: true, earlier: 10}})
+	if l.staleCredentials["a"] != 3 {
+		t.Errorf("untested = %v, want the 3 attempts that are under way", l.staleCredentials)
 	}
 }
 

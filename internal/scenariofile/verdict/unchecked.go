@@ -49,18 +49,26 @@ func (l *Ledger) Unchecked() []string {
 	return lines
 }
 
-// worstUntried returns the untried change that a group is furthest from trying, or nil. Progress is the index of the
-// first thing missing: a reconnect, a quota window, a passed condition, or proof of no harm. The earliest change wins a
-// tie.
+// worstUntried returns the untried change that a group is furthest from trying, or nil. The earliest change wins a tie.
 func (l *Ledger) worstUntried(group string) *untriedChange {
-	changes := slices.DeleteFunc(slices.Clone(l.untried[group]), func(c *untriedChange) bool { return !c.concerns })
+	changes := slices.DeleteFunc(slices.Clone(l.untried[group]), func(c *untriedChange) bool { return !c.applies })
 	if len(changes) == 0 {
 		return nil
 	}
-	progress := func(c *untriedChange) int {
-		return slices.Index([]bool{c.needs.Reconnects, c.needs.Window > 0, !c.checked, true}, true)
+	return slices.MinFunc(changes, func(a, b *untriedChange) int { return cmp.Compare(a.progress(), b.progress()) })
+}
+
+// progress returns a number that grows as the group gets closer to having tried the change.
+func (c *untriedChange) progress() int {
+	switch {
+	case c.needs.Reconnects:
+		return 0
+	case c.needs.Window > 0:
+		return 1
+	case !c.checked:
+		return 2
 	}
-	return slices.MinFunc(changes, func(a, b *untriedChange) int { return cmp.Compare(progress(a), progress(b)) })
+	return 3
 }
 
 // explain returns why the group has not tried the change, and which steps would make it do so.
@@ -69,7 +77,7 @@ func (c *untriedChange) explain(g *Group) (problem, remedy string) {
 	connect := fmt.Sprintf("{connect: GROUPS, %s}", healthy)
 	switch {
 	case g.stopped:
-		return "it was disconnected before it had tried the change", "add the step " + connect
+		return "it is disconnected, and has not tried the change", "add the step " + connect
 	case c.needs.Reconnects:
 		return "its clients have not connected since", "add the steps {disconnect: GROUPS} and " + connect
 	case c.needs.Window > 0:
