@@ -19,8 +19,9 @@ type Needs struct {
 	// Brokers are the nodes that apply such a change. Once all of them have ended, the clients have to connect again.
 	// It is empty if only a new start of the applications makes them load the change.
 	Brokers []string
-	// LostNodes are the bootstrap nodes whose loss is the change. Once one of them is back, nobody has to connect again.
-	LostNodes []string
+	// LostBootstrap is set if the change took the applications' last bootstrap server. They need not connect again once
+	// it is back: see [Plan.LacksBootstrap].
+	LostBootstrap bool
 }
 
 // NeedsOf returns what a group must do before a step's change takes effect for the group. ok is false if the step
@@ -45,8 +46,8 @@ func (p *Plan) NeedsOf(s *Step, c *topology.Clients) (_ Needs, ok bool) {
 		return Needs{Reconnects: true, Brokers: named}, len(named) > 0
 	case s.Does.Administers != action.NoBroker, s.Does.ChangesCredentials:
 		return Needs{Reconnects: true, Brokers: brokers}, true
-	case p.losesBootstrap(s, c):
-		return Needs{Reconnects: true, LostNodes: bootstrapNodes(c)}, true
+	case p.LacksBootstrap(s.After, c) && !p.LacksBootstrap(s.Before, c):
+		return Needs{Reconnects: true, LostBootstrap: true}, true
 	case s.Does.Disturbs: // a client that sends nothing cannot notice that its path is lost
 		return Needs{Reconnects: !sendsRequests(c), Brokers: brokers}, s.Disturbs(c, p.File)
 	}
@@ -70,25 +71,16 @@ func (p *Plan) windowOfNewRecords(s *Step, c *topology.Clients) time.Duration {
 	return time.Duration(samples) * size
 }
 
-// losesBootstrap reports whether a step takes the last bootstrap server from applications that may use other brokers.
-// They go on working until they start again.
-func (p *Plan) losesBootstrap(s *Step, c *topology.Clients) bool {
-	isCut := s.Action == topology.ActionCut && s.Disturbs(c, p.File)
-	if c.App == nil || !s.Does.Stops() && !s.Does.Pauses && !isCut {
-		return false
-	}
+// LacksBootstrap reports whether a group's applications can reach none of their bootstrap servers, although they may use
+// other brokers. They then go on working until they start again.
+func (p *Plan) LacksBootstrap(s *State, c *topology.Clients) bool {
 	bootstrap := bootstrapNodes(c)
-	isUp := func(name string) bool {
-		n := s.After.Node(name)
-		return !s.IsAbout(name) && !n.Stopped && !n.Paused
+	isReachable := func(name string) bool {
+		isCut := slices.ContainsFunc(s.cuts, func(cut *Step) bool { return cut.IsAbout(name) && cut.Disturbs(c, p.File) })
+		return !isCut && !s.Node(name).Stopped && !s.Node(name).Paused
 	}
 	isOtherBroker := func(name string) bool { return !slices.Contains(bootstrap, name) }
-	return !slices.ContainsFunc(bootstrap, isUp) && slices.ContainsFunc(p.brokersOf(c), isOtherBroker)
-}
-
-// Repairs reports whether the step starts or resumes a node, or heals a cut of it.
-func (s *Step) Repairs(node string) bool {
-	return s.IsAbout(node) && (s.Does.Starts || s.Does.Resumes || s.Action == topology.ActionHeal)
+	return c.App != nil && !slices.ContainsFunc(bootstrap, isReachable) && slices.ContainsFunc(p.brokersOf(c), isOtherBroker)
 }
 
 func bootstrapNodes(c *topology.Clients) []string {

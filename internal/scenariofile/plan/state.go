@@ -16,6 +16,7 @@ type State struct {
 	nodes  history[string, Node]
 	groups history[string, Group]
 	quotas history[Quota, *float64] // a nil value marks a removed quota
+	cuts   []*Step                  // the steps whose cuts have not been healed
 }
 
 // Node returns the state of a node.
@@ -110,6 +111,7 @@ func stateAfter(s *Step, groups []topology.Clients) *State {
 	after.changeGroups(s)
 	after.changeStores(s, groups)
 	after.noteMove(s, groups)
+	after.changeCuts(s)
 	for _, name := range s.Quota.Remove {
 		after.quotas.set(quotaOf(&s.Quota, name), s.Number, nil)
 	}
@@ -117,6 +119,17 @@ func stateAfter(s *Step, groups []topology.Clients) *State {
 		after.quotas.set(quotaOf(&s.Quota, name), s.Number, &value)
 	}
 	return &after
+}
+
+func (s *State) changeCuts(step *Step) {
+	if step.Action != topology.ActionCut && step.Action != topology.ActionHeal {
+		return
+	}
+	hasSameEnds := func(cut *Step) bool { return cut.IsAbout(step.Names[0]) && cut.IsAbout(step.Names[1]) }
+	s.cuts = slices.DeleteFunc(slices.Clone(s.cuts), hasSameEnds)
+	if step.Action == topology.ActionCut {
+		s.cuts = append(s.cuts, step)
+	}
 }
 
 func (s *State) changeNodes(step *Step) {

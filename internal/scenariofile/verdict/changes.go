@@ -23,7 +23,7 @@ type untriedChange struct {
 	step  *plan.Step
 	since time.Time  // when the change was made, or when the quota's window last started over
 	needs plan.Needs // what is left to do; the zero value once the group has met the change
-	// applies is false while the change is only an outage or a repair, and the group has not been running since.
+	// applies is set for a changed setting. Any other change, such as an outage, applies once the group runs.
 	applies bool
 	checked bool // a condition has passed since the group met the change
 }
@@ -37,7 +37,8 @@ func (l *Ledger) noteChange() {
 		spec := &l.plan.File.Scenario.Clients[i]
 		if needs, ok := l.plan.NeedsOf(l.step, spec); ok {
 			change := &untriedChange{step: l.step, since: time.Now(), needs: needs}
-			change.applies = l.step.After.Group(spec.Name).Running || !change.isMet()
+			isSetting := !change.isMet() && !needs.LostBootstrap && !l.step.Does.Connects
+			change.applies = isSetting || l.step.After.Group(spec.Name).Running
 			l.untried[spec.Name] = append(l.untried[spec.Name], change)
 		}
 	}
@@ -52,7 +53,7 @@ func (l *Ledger) noteNewConnections() {
 				c.applies = true
 				c.needs.Reconnects = false
 			}
-			if slices.ContainsFunc(c.needs.LostNodes, l.step.Repairs) {
+			if c.needs.LostBootstrap && !l.plan.LacksBootstrap(l.step.After, l.plan.Group(group)) {
 				c.needs.Reconnects = false
 			}
 			if l.step.Does.Ends && len(c.needs.Brokers) > 0 {
@@ -64,15 +65,12 @@ func (l *Ledger) noteNewConnections() {
 }
 
 // noteTime records the changes that take effect as time passes: a quota after its window, and a change that needs new
-// connections after the connections' lifetime. A window starts over while the group has no connected client, or has
-// clients that are not yet due.
+// connections after the connections' lifetime. A window starts over until the group's whole load is on.
 func (l *Ledger) noteTime(now time.Time) {
 	for group, changes := range l.untried {
-		tally := l.Tallies[group]
-		isUnderLoad := tally != nil && tally.NotDue == 0 && tally.Connected > 0
 		lifetime := l.plan.Group(group).Lifetime
 		for _, c := range changes {
-			if c.needs.Window > 0 && !isUnderLoad {
+			if c.needs.Window > 0 && !l.isUnderLoad(group) {
 				c.since = now
 			}
 			if now.Sub(c.since) >= c.needs.Window {
@@ -85,6 +83,17 @@ func (l *Ledger) noteTime(now time.Time) {
 	}
 }
 
+// isUnderLoad reports whether a group has a connected client, and all clients of its topic have started.
+func (l *Ledger) isUnderLoad(group string) bool {
+	topic := l.plan.Group(group).Topic
+	for name, tally := range l.Tallies {
+		if tally.NotDue > 0 && l.plan.Group(name).Topic == topic {
+			return false
+		}
+	}
+	return l.Tallies[group] != nil && l.Tallies[group].Connected > 0
+}
+
 // awaitsQuotaWindow reports whether a group has not yet run for a whole window of a new quota.
 func (l *Ledger) awaitsQuotaWindow(group string) bool {
 	return slices.ContainsFunc(l.untried[group], func(c *untriedChange) bool { return c.needs.Window > 0 })
@@ -94,9 +103,10 @@ func (l *Ledger) awaitsQuotaWindow(group string) bool {
 // conditions. It forgets the changes that groups have now tried.
 func (l *Ledger) Pass(results []CheckResult) {
 	var passed []topology.Check
-	for i, c := range slices.Concat(l.step.Until, l.step.Assert) {
-		if i < len(results) && results[i].Outcome == Passed && c.Metric.Prefix == condition.GroupPrefix {
-			passed = append(passed, c)
+	checks := slices.Concat(l.step.Until, l.step.Assert)
+	for i := range results {
+		if results[i].Outcome == Passed && checks[i].Metric.Prefix == condition.GroupPrefix {
+			passed = append(passed, checks[i])
 		}
 	}
 	l.forgetTried(passed)
@@ -180,7 +190,8 @@ func (all Groups) expectsHarm(c *topology.Check, g *Group) bool {
 func (g *Group) harm(passed []topology.Check) string {
 	isBounded := func(families ...string) bool {
 		return slices.ContainsFunc(passed, func(c topology.Check) bool {
-			return slices.Contains(families, plan.Family(c.Metric.Name))
+			isUpperBound := c.Check(condition.Exactly(math.MaxInt, "")).Outcome == condition.Failed
+			return isUpperBound && slices.Contains(families, plan.Family(c.Metric.Name))
 		})
 	}
 	isApp := g.Spec.App != nil

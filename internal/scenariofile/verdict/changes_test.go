@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -150,6 +151,15 @@ func TestHarmToOneGroupDoesNotExcuseHarmToAnother(t *testing.T) {
 	} {
 		if got := (Groups{app, flood}).expectsHarm(parseCheck(t, text), app); got != want {
 			t.Errorf("expectsHarm(%s) = %t, want %t", text, got, want)
+		}
+	}
+}
+
+func TestALowerBoundOnAllGroupsDoesNotBoundTheErrorsOfOne(t *testing.T) {
+	g := groupOf("busy", &fleet.Tally{Connected: 10, Counts: counts{fleet.CountErrors: 3, fleet.CountDenied: 3}})
+	for text, isHarmed := range map[string]bool{"denied > 0": true, "errors >= 1": true, "denied < 5": false, "errors < 50%": false} {
+		if got := g.harm([]topology.Check{*parseCheck(t, text)}); (got != "") != isHarmed {
+			t.Errorf("harm(%s) = %q, want harm: %t", text, got, isHarmed)
 		}
 	}
 }
