@@ -11,7 +11,7 @@ type gatePermission struct{ principal, operation, resource string }
 
 // acl returns the ACL that allows or denies the permission.
 func (p gatePermission) acl(permission string) string {
-	return fmt.Sprintf(`{principal: "User:%s", operation: %s, resource: "%s", permission: %s}`,
+	return fmt.Sprintf(`{principal: "User:%s", operation: %s, resource: %q, permission: %s}`,
 		p.principal, p.operation, p.resource, permission)
 }
 

@@ -30,7 +30,7 @@ defaults
     timeout server 15m
 listen kafka
     bind :9092-9095
-    server broker1 broker1
+    server first broker1
 `
 
 // gatePorts has the port of each default listener.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -125,7 +126,7 @@ func (g *gate) oneIn(n int) bool { return g.rand.IntN(n) == 0 }
 
 // flags returns the flags of the gate's run.
 func (g *gate) flags() []string {
-	flags := []string{"--seed", fmt.Sprint(g.seed)}
+	flags := []string{"--seed", strconv.FormatUint(g.seed, 10)}
 	if g.real {
 		flags = append(flags, "--real")
 	}

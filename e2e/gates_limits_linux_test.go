@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -15,7 +16,7 @@ func (g *gate) listenerConfig(key string) string {
 func (g *gate) drawConnectionLimit() {
 	g.drawGroup(gateClients)
 	g.drawConnectionForm(true)
-	limit := g.either(fmt.Sprint(g.group.count/2), "100")
+	limit := g.either(strconv.Itoa(g.group.count/2), "100")
 	config := pick(g.rand,
 		"max.connections: "+limit,
 		g.listenerConfig("max.connections: ")+limit,

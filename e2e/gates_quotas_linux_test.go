@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"strconv"
 	"time"
 )
 
@@ -28,7 +29,7 @@ func (g *gate) drawByteRate(key string, interval time.Duration) {
 	recordsPerSecond := g.group.count * int(time.Second/interval)
 	need := recordsPerSecond * g.group.recordSize
 	divisor := pick(g.rand, 2, 3, 5, 10)
-	rate := g.either(fmt.Sprint(need/divisor), fmt.Sprint(need*10))
+	rate := g.either(strconv.Itoa(need/divisor), strconv.Itoa(need*10))
 	entities := []string{"client-id: orders", `client-id: "<default>"`}
 	if g.group.listener != "PLAINTEXT" {
 		entities = append(entities, "user: alice", "user: alice, client-id: orders")

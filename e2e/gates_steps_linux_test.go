@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"strconv"
 	"time"
 )
 
@@ -66,7 +67,7 @@ func (g *gate) allHealthy() string {
 	if g.group.client.consumes() {
 		count++
 	}
-	return g.group.client.health() + ": " + pick(g.rand, fmt.Sprint(count), "100%")
+	return g.group.client.health() + ": " + pick(g.rand, strconv.Itoa(count), "100%")
 }
 
 // healthBounds returns the bounds that any change breaks if it keeps half of the group from working.

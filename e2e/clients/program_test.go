@@ -271,7 +271,7 @@ func (p *program) runExpectingRefusal(t *testing.T, r request, isExpected func(*
 	}
 	t.Logf("%s used up its timeout of %d ms with %q: repeating it with %d ms", r.Op, r.TimeoutMS, l.errorText(), longTimeoutMS)
 	r.TimeoutMS = longTimeoutMS
-	r.Group = r.Group + "-again"
+	r.Group += "-again"
 	return attempt()
 }
 

@@ -12,17 +12,23 @@ import (
 
 // population is the clients of a scenario, in this process or in worker processes.
 type population interface {
+	evidence
+
 	Connect(cohorts ...fleet.Cohort) error
 	Disconnect(name string, how fleet.How) error
 	Renew(g fleet.Group) error
 	Move(host fleet.Host)
 	Doubt(match func(fleet.Target) bool, probe bool)
 	Disturb(name string)
+	Take() (map[string]*fleet.Tally, error)
+	Connections() ([]fleet.Connection, error)
+}
+
+// evidence has the methods that discard what clients saw before a change. See [fleet.Population].
+type evidence interface {
 	ForgetResponses()
 	ForgetSuccesses()
 	ForgetWork()
-	Take() (map[string]*fleet.Tally, error)
-	Connections() ([]fleet.Connection, error)
 }
 
 // startClients creates the population, without clients.

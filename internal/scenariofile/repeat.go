@@ -65,7 +65,7 @@ func (s *Scenario) withLibraries(groups []string) (*Scenario, error) {
 
 // firstProblem returns the first of the errors that [errors.Join] has joined, at any depth.
 func firstProblem(err error) error {
-	if joined, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // a wrapped list keeps its context
+	if joined, ok := err.(interface{ Unwrap() []error }); ok { // not errors.As: a wrapped list keeps its context
 		return firstProblem(joined.Unwrap()[0])
 	}
 	return err

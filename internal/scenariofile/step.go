@@ -103,17 +103,12 @@ func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) 
 	if err != nil {
 		return err
 	}
-	limit := max(s.Timeout, settleTime)
-	for _, g := range r.groups() {
-		if g.Spec.App != nil { // working may have to wait for the next record
-			limit = max(limit, g.Round+settleTime)
-		}
-	}
+	limit := r.evidenceTimeout(s)
 	if verdict.WorstOf(until) != verdict.Passed {
 		limit = settleTime
-	}
-	if verdict.WorstOf(until) != verdict.Passed && !isUndecidable(until) {
-		r.step.Notes = append(r.step.Notes, fmt.Sprintf("until timed out after %v", s.Timeout))
+		if !isUndecidable(until) {
+			r.step.Notes = append(r.step.Notes, fmt.Sprintf("until timed out after %v", s.Timeout))
+		}
 	}
 	asserted, err := r.assert(ctx, s.Assert, limit)
 	if err == nil {
@@ -154,6 +149,17 @@ func (r *run) await(ctx context.Context, s *plan.Step) ([]verdict.CheckResult, e
 		return len(checks) > 0 && verdict.WorstOf(checks) == verdict.Passed || isUndecidable(checks), nil
 	})
 	return checks, err
+}
+
+// evidenceTimeout returns how long a step's "assert" conditions may wait for their evidence.
+func (r *run) evidenceTimeout(s *plan.Step) time.Duration {
+	limit := max(s.Timeout, settleTime)
+	for _, g := range r.groups() {
+		if g.Spec.App != nil { // working may have to wait for the next record
+			limit = max(limit, g.Round+settleTime)
+		}
+	}
+	return limit
 }
 
 // isUndecidable reports whether waiting for the conditions is useless: at least one cannot be measured in this step,

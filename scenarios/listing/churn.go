@@ -3,6 +3,7 @@ package listing
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -52,14 +53,11 @@ func (s *snapshot) contradictions(clients []fleet.Record, closeLag time.Duration
 			problems = append(problems, fmt.Sprintf("%v is listed twice", rowEndpoint))
 		}
 		listed[rowEndpoint] = true
-		hadClient := false
-		for _, c := range byEndpoint[rowEndpoint] {
+		hadClient := slices.ContainsFunc(byEndpoint[rowEndpoint], func(c *fleet.Record) bool {
 			startedBeforeResponse := c.Started.Before(s.received)
 			mayStillBeListed := c.Ended.IsZero() || c.Ended.Add(closeLag).After(s.requested)
-			if startedBeforeResponse && mayStillBeListed {
-				hadClient = true
-			}
-		}
+			return startedBeforeResponse && mayStillBeListed
+		})
 		if !hadClient {
 			problems = append(problems, fmt.Sprintf("%v is listed but no client had that address then", rowEndpoint))
 		}

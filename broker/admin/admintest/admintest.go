@@ -151,7 +151,7 @@ func (c *Cluster) serveOne(b *Broker, conn net.Conn) error {
 		return errNoResponse
 	}
 	resp.SetVersion(version)
-	respFrame := make([]byte, len(sizePrefix)) // the size is filled in below
+	respFrame := binary.BigEndian.AppendUint32(nil, 0) // the size is filled in below
 	respFrame = binary.BigEndian.AppendUint32(respFrame, uint32(correlationID))
 	if resp.IsFlexible() && key != int16(kmsg.ApiVersions) {
 		respFrame = append(respFrame, 0) // a flexible header ends with its number of tagged fields

@@ -14,12 +14,7 @@ type topicPartition struct {
 func planOffsetForLeaderEpoch(_ *Engine, req *kmsg.OffsetForLeaderEpochRequest) (requestPlan, error) {
 	return requestPlan{req: req, next: func(resp kmsg.Response) (requestPlan, error) {
 		epochsResp, _ := resp.(*kmsg.OffsetForLeaderEpochResponse)
-		requestedEpochs := map[topicPartition]int32{}
-		for i := range req.Topics {
-			for _, p := range req.Topics[i].Partitions {
-				requestedEpochs[topicPartition{req.Topics[i].Topic, p.Partition}] = p.LeaderEpoch
-			}
-		}
+		requestedEpochs := epochsByPartition(req)
 		listOffsets := kmsg.NewPtrListOffsetsRequest()
 		listOffsets.Version = 6
 		listOffsets.ReplicaID = consumerReplicaID
@@ -51,6 +46,17 @@ func planOffsetForLeaderEpoch(_ *Engine, req *kmsg.OffsetForLeaderEpochRequest) 
 			return epochsResp, nil
 		}}, nil
 	}}, nil
+}
+
+// epochsByPartition returns the leader epoch whose end req asks for, for each of its partitions.
+func epochsByPartition(req *kmsg.OffsetForLeaderEpochRequest) map[topicPartition]int32 {
+	epochs := map[topicPartition]int32{}
+	for i := range req.Topics {
+		for _, p := range req.Topics[i].Partitions {
+			epochs[topicPartition{req.Topics[i].Topic, p.Partition}] = p.LeaderEpoch
+		}
+	}
+	return epochs
 }
 
 // fillEpochEnds sets each missing end offset in resp to the partition's log end offset from logEnds, if the requested

@@ -129,7 +129,8 @@ func (s Store) checkIdentity() error {
 // LoadTrust reads the certificates of a trust store. If no store is configured, it returns a nil pool, which means that
 // the system's certificates are trusted. The error is an [*Error].
 func LoadTrust(s Store) (pool *x509.CertPool, warnings []string, err error) {
-	if err = s.checkTrust(); err != nil {
+	err = s.checkTrust()
+	if err != nil {
 		return nil, nil, err
 	}
 	if s.Location == "" && s.Certificates == "" {

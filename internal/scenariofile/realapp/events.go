@@ -42,9 +42,9 @@ func (f *fields) partitions(i, count int) []int {
 	return all
 }
 
-// partition returns one partition, of which there are count.
-func (f *fields) partition(i, count int) int {
-	n := f.number(i)
+// partition returns the partition that an event has as its fourth word. count is the number of partitions.
+func (f *fields) partition(count int) int {
+	n := f.number(3)
 	f.bad = f.bad || n >= count
 	return n
 }
@@ -71,10 +71,10 @@ func (p *part) parse(app int, f *fields) (apply func()) {
 	case "up":
 		return func() { a.Start(now(), at) }
 	case "sent":
-		partition := f.partition(3, g.partitions)
+		partition := f.partition(g.partitions)
 		return func() { a.Sent(partition, at) }
 	case "produced":
-		result := health.Result{Partition: f.partition(3, g.partitions), Through: at, Began: at, OK: f.text(4) == "1"}
+		result := health.Result{Partition: f.partition(g.partitions), Through: at, Began: at, OK: f.text(4) == "1"}
 		return func() { a.Produced(now(), result) }
 	case "committed":
 		ok := f.text(3) == "1"
@@ -85,10 +85,10 @@ func (p *part) parse(app int, f *fields) (apply func()) {
 		}
 		return forEach(f.partitions(3, g.partitions), func(partition int) { a.Fetched(now(), at, partition, kind == "fetched") })
 	case "position":
-		partition := f.partition(3, g.partitions)
+		partition := f.partition(g.partitions)
 		return func() { a.Position(now(), partition, int64(second)) }
 	case "end":
-		partition := f.partition(3, g.partitions)
+		partition := f.partition(g.partitions)
 		return func() { a.LogEnd(now(), partition, int64(second)) }
 	case "leader":
 		return forEach(f.partitions(3, g.partitions), func(partition int) { a.Route(now(), partition, g.brokerName(second)) })

@@ -109,7 +109,9 @@ func (g *Group) raceForSlots() []string {
 	if g.isReal() || !partlyAdmitted || !hasRivals {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s: if these models compete for connections, the library may have another number working: run it with --real", g.Spec.Name)}
+	return []string{
+		g.Spec.Name + ": if these models compete for connections, the library may have another number working: run it with --real",
+	}
 }
 
 // IsLateIn reports whether a condition is about the group's delay, and did not pass.

@@ -59,7 +59,7 @@ type fetchStream struct {
 }
 
 // streamFetch offers a Fetch response to the request's relay, and streams the response if the relay accepts. It returns
-// the parsed response without records. If it returns nil, nil, the response was neither streamed nor modified.
+// the parsed response without records. If both results are nil, the response was neither streamed nor modified.
 func (c *pooledConn) streamFetch(
 	request *pendingRequest, correlationID int32, incoming *incomingResponse,
 ) (*kmsg.FetchResponse, error) {
