@@ -630,7 +630,7 @@ func TestLimitRequestsNeedClusterPermissionsAndRefusalsRevealNothing(t *testing.
 	closeRequest.ValidateOnly = false
 	roundTrip[*protocol.CloseConnectionsResponse](alice, closeRequest)
 	if findConnection(listConnections(root.rawConn, nil, nil, nil).Connections, victim) == nil {
-		t.Error("who may not has closed a connection")
+		t.Error("an unauthorized client closed a connection")
 	}
 }
 

@@ -312,7 +312,7 @@ func (c *client) send(b []byte, segmentSize int) error {
 }
 
 // sendNextRequest sends the next request of the client's behaviour. It returns a summary of the response, and whether
-// the client is still up.
+// the client could be used and is still up.
 func (c *client) sendNextRequest(ctx context.Context) (summary responseSummary, up bool) {
 	up = c.exchange(ctx, c.nextRequest, func(resp kmsg.Response) int16 {
 		summary = c.handleResponse(resp)

@@ -15,8 +15,8 @@ const (
 	lineResolution = 400
 	// maxReadings is the number of equal parts into which a panel's width is divided for its tooltips. See [reading].
 	maxReadings = 50
-	// limitHeadroom bounds how far the vertical axis is extended to show a limit: to this multiple of the peak value,
-	// where a peak below maxIntervals counts as maxIntervals. Extending it further would flatten the lines.
+	// limitHeadroom decides whether the vertical axis grows to show a limit. It does so only if the limit is at most
+	// this many times the peak, because a taller axis would flatten the lines. Very low peaks are rounded up first.
 	limitHeadroom = 4
 	// maxLegendValues is the maximum number of values that the legend lists for a limit that changes.
 	maxLegendValues = 6

@@ -122,19 +122,22 @@ func (g Gap) forACL(number int, b acl.Binding) Gap {
 	return g
 }
 
-// omittedGap returns the gap of an ACL that the lab omits.
-func omittedGap(b acl.Binding) Gap {
-	reason := "has no effect: a CIDR host matches no client before Kafka 4.4"
+// explainOmittedACL returns why an ACL that the lab omits is not exercised.
+func explainOmittedACL(b acl.Binding) Gap {
 	_, noMatchReason := hostRange(b.Host)
+	isKerberosName := strings.ContainsAny(b.Principal, "@/")
+	var reason string
 	switch {
 	case noMatchReason != "":
-		reason = "has no effect: " + noMatchReason
-	case !b.HasRange() && strings.ContainsAny(b.Principal, "@/"):
-		reason = "has no effect: " + aclexplain.KerberosNamesAreShort
-	case !b.HasRange():
+		reason = noMatchReason
+	case b.HasRange():
+		reason = "a CIDR host matches no client before Kafka 4.4"
+	case isKerberosName:
+		reason = aclexplain.KerberosNamesAreShort
+	default:
 		return Gap{Kind: Untested, Reason: "the lab file omits it"}.forACL(0, b)
 	}
-	return unmatchable(reason).forACL(0, b)
+	return unmatchable("has no effect: "+reason).forACL(0, b)
 }
 
 // Coverage counts the ACLs that the results of [Book.CheckLab] or [Book.CheckCluster] exercised, and explains each of
@@ -165,7 +168,7 @@ func (b *Book) Coverage(results []Result) Coverage {
 		coverage.NotExercised = append(coverage.NotExercised, gap.forACL(i+1, binding))
 	}
 	for _, binding := range b.omitted {
-		coverage.NotExercised = append(coverage.NotExercised, omittedGap(binding))
+		coverage.NotExercised = append(coverage.NotExercised, explainOmittedACL(binding))
 	}
 	addLocations(coverage.NotExercised, b.entries)
 	return coverage

@@ -60,7 +60,7 @@ func planRequests(f *requestFinder) (*requestPlanner, []Gap) {
 		}
 	}
 	for _, b := range f.omitted {
-		gaps = append(gaps, omittedGap(b))
+		gaps = append(gaps, explainOmittedACL(b))
 		p.addIntended(b)
 	}
 	p.addBaseline()

@@ -11,7 +11,7 @@ import (
 // listGroups lists the groups.
 //
 // Versions: 0-5.
-// Needs: DESCRIBE on CLUSTER for all, else DESCRIBE on each GROUP.
+// Needs: DESCRIBE on CLUSTER, or else DESCRIBE on each GROUP.
 // Differs from Kafka: nothing known.
 func listGroups() forwardHooks[*kmsg.ListGroupsRequest, *kmsg.ListGroupsResponse] {
 	return forwardHooks[*kmsg.ListGroupsRequest, *kmsg.ListGroupsResponse]{

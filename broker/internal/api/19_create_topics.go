@@ -14,7 +14,7 @@ import (
 // createTopics creates topics.
 //
 // Versions: 2-7.
-// Needs: CREATE on CLUSTER for all, else CREATE on each TOPIC.
+// Needs: CREATE on CLUSTER, or else CREATE on each TOPIC.
 // Differs from Kafka: a standalone broker refuses a replication factor above 1. The names of brokerlab's internal
 // topics are refused as invalid.
 func createTopics() forwardHooks[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsResponse] {

@@ -12,7 +12,7 @@ import (
 // deleteTopics deletes topics and their records.
 //
 // Versions: 1-6.
-// Needs: DELETE on CLUSTER for all, else DELETE on each TOPIC, and DESCRIBE on one that is given by name.
+// Needs: DELETE on CLUSTER, or else DELETE on each TOPIC, and DESCRIBE on one that is given by name.
 // Differs from Kafka: nothing known.
 func deleteTopics() forwardHooks[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse] {
 	return forwardHooks[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse]{

@@ -6,10 +6,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// offsetForLeaderEpoch returns the end offset of a leader epoch.
+// offsetForLeaderEpoch returns the hooks for OffsetForLeaderEpoch, which looks up the end offset of a leader epoch.
 //
 // Versions: 2-4.
-// Needs: CLUSTER_ACTION on CLUSTER for all, else DESCRIBE on each TOPIC.
+// Needs: CLUSTER_ACTION on CLUSTER, or else DESCRIBE on each TOPIC.
 // Differs from Kafka: nothing known.
 func offsetForLeaderEpoch() forwardHooks[*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse] {
 	return forwardHooks[*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse]{

@@ -228,7 +228,8 @@ func requestOnNewConn(ctx context.Context, open func() (link.Conn, error), req k
 	}
 }
 
-// sendOnNewConn sends a request without validation on a new connection, which it closes after the response.
+// sendOnNewConn opens a connection, sends req unchanged, and closes the connection before it calls callback. If open
+// fails, callback gets the error on a new goroutine, so that it does not run inside this call.
 func sendOnNewConn(
 	open func() (link.Conn, error), caller link.Caller, req kmsg.Request, callback func(kmsg.Response, error),
 ) {

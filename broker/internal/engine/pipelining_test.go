@@ -90,7 +90,8 @@ func TestAnUnreadPipelinedRequestDoesNotTimeOutTheConnection(t *testing.T) {
 	client.Do(produceOfSize(10), onResponse)
 	pipelined := client.SendPipelined(produceOfSize(48<<20), onResponse) // more than the socket buffers hold
 	close(secondSent)
-	time.AfterFunc(13*time.Second, func() { close(resume) }) // TCP_USER_TIMEOUT is 10 s
+	// The stall is longer than the base TCP_USER_TIMEOUT of 10 s, which pipelining must extend.
+	time.AfterFunc(13*time.Second, func() { close(resume) })
 	if !pipelined {
 		t.Fatal("Follow = false, want true")
 	}

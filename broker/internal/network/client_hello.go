@@ -7,7 +7,7 @@ import "errors"
 // splits it into many records.
 const maxHelloSize = 32 << 10
 
-// The constants of the TLS record layer that a loop needs.
+// The TLS record and handshake constants with which the event loop recognizes a ClientHello.
 const (
 	recordHeaderSize   = 5
 	recordAlert        = 21

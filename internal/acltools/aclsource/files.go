@@ -37,7 +37,7 @@ type reader struct {
 	format         aclfile.Format
 	set            *aclfile.Set
 	inputs         []*input            // all input files, including the skipped ones
-	byName         map[string][]*input // the inputs and the entries of ConfigMaps, by base name
+	byName         map[string][]*input // the inputs and the texts embedded in them, by base name
 	hasDirectory   bool
 	mayMixClusters bool // the files may describe more than one cluster
 	warned         map[string]bool

@@ -185,7 +185,8 @@ func (p *producer) epochAfterRepair() int16 {
 // missingPIDEntries returns the entries that the repair must append to pids.log for the producer.
 func (p *producer) missingPIDEntries() []any {
 	var entries []any
-	// the producer is not in pids.log, and without an "init" entry kfake would ignore its windows
+	// The producer is not in pids.log. Without an "init" entry, kfake would ignore its recent sequence numbers (see
+	// [Window]) and miss duplicates.
 	if p.logEntry.Type == "" {
 		entries = append(entries, pidEntry{Type: "init", PID: p.id, Epoch: p.batchEpoch})
 	}

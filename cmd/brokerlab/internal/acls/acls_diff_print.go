@@ -341,7 +341,7 @@ type jsonDecision struct {
 	// KafkaVersion is set if an ACL has a CIDR host, and the version is either known or affects the result. It is not
 	// set with --upgrade.
 	KafkaVersion *JSONVersion `json:"kafkaVersion,omitempty"`
-	// NotBefore44 is true if the Kafka version was assumed and the decision would not change on versions before 4.4.
+	// NotBefore44 is true if this change occurs only on Kafka 4.4 and later. It is set only if the version was assumed.
 	NotBefore44 bool `json:"notBefore44,omitempty"`
 
 	// Login is set if the decision changes because a client gets a different principal.

@@ -91,22 +91,25 @@ func (e clientExample) commands() []string {
 	}
 }
 
+// lastExample returns the last example that runs on the host, or the last that runs inside the lab. The result is empty
+// if there is none.
+func lastExample(examples []clientExample, onHost bool) []clientExample {
+	for i := len(examples) - 1; i >= 0; i-- {
+		if runsOnHost := examples[i].prefix == ""; runsOnHost == onHost {
+			return examples[i : i+1]
+		}
+	}
+	return nil
+}
+
 // printClientExamples prints commands that produce and consume. If wide is set, every listener gets such commands.
 // Otherwise only two listeners do: the last listener inside the lab, and the last listener that is exposed on the host.
 func printClientExamples(b *strings.Builder, st *netlab.Status, wide bool) {
 	examples := clientExamples(st)
+	const inLab, onHost = false, true
 	shown := examples
 	if !wide {
-		shown = nil
-		for _, onHost := range []bool{false, true} {
-			for _, example := range slices.Backward(examples) {
-				runsOnHost := example.prefix == ""
-				if runsOnHost == onHost {
-					shown = append(shown, example)
-					break
-				}
-			}
-		}
+		shown = slices.Concat(lastExample(examples, inLab), lastExample(examples, onHost))
 	}
 	if len(shown) == 0 {
 		return
