@@ -21,12 +21,12 @@ func TestEngineSyncsEachBatchWithFlushIntervalOne(t *testing.T) {
 		rest, durable, err := extractFlushInterval(given)
 		if test.problem != "" {
 			if err == nil || !strings.Contains(err.Error(), test.problem) {
-				t.Errorf("flushed(%s) = %v, want %q", test.value, err, test.problem)
+				t.Errorf("extractFlushInterval(%s) = %v, want %q", test.value, err, test.problem)
 			}
 			continue
 		}
 		if err != nil || durable != test.durable || len(rest) != 1 || len(given) != 2 {
-			t.Errorf("flushed(%s) = %v, %t, %v, want num.partitions alone and %t", test.value, rest, durable, err, test.durable)
+			t.Errorf("extractFlushInterval(%s) = %v, %t, %v, want num.partitions alone and %t", test.value, rest, durable, err, test.durable)
 		}
 	}
 	ctx, cancel := context.WithCancel(t.Context())

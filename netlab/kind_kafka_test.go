@@ -106,7 +106,7 @@ func TestKafkaNodeUsesItsOwnJavaHome(t *testing.T) {
 		t.Errorf("before = %v, %v, want the same java", first, err)
 	}
 	if _, err := withKafkaHomes(t.Context(), lab); err == nil || !strings.Contains(err.Error(), java) {
-		t.Errorf("withKafka = %v, want that there is no java in %s", err, java)
+		t.Errorf("withKafkaHomes = %v, want that there is no java in %s", err, java)
 	}
 }
 

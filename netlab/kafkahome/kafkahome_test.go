@@ -229,7 +229,7 @@ func TestFetchDistinguishesAnUnknownVersionFromAMavenFailure(t *testing.T) {
 		"Could not find artifact org.apache.logging.log4j:log4j-core:jar:9.9.9 in central (https://repo)":                                                                   false,
 	} {
 		if got := isReleaseMissing(said, "9.9.9"); got != want {
-			t.Errorf("unknown(%q) = %t, want %t", said, got, want)
+			t.Errorf("isReleaseMissing(%q) = %t, want %t", said, got, want)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestPageEscapesTextAndOmitsUnknownValues(t *testing.T) {
 func TestTicksFitTheirAxis(t *testing.T) {
 	for v, want := range map[float64]string{0: "0", 2.5: "2.5", 1234.4: "1234", 190000: "190000", 0.123456: "0.123", -3: "-3"} {
 		if got := formatValue(v); got != want {
-			t.Errorf("measure(%v) = %q, want %q", v, got, want)
+			t.Errorf("formatValue(%v) = %q, want %q", v, got, want)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func TestProgressWrapsLongLines(t *testing.T) {
 		{margin + long, margin + long},
 	} {
 		if got := wrapLine(tt.line); got != tt.want {
-			t.Errorf("fold(%q) = %q, want %q", tt.line, got, tt.want)
+			t.Errorf("wrapLine(%q) = %q, want %q", tt.line, got, tt.want)
 		}
 	}
 }

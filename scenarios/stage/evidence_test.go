@@ -24,7 +24,7 @@ func TestEvidenceDirNameIsSafeAndShort(t *testing.T) {
 		"a promise that is far too long to be the name of a folder on anybody's disk": "a-promise-that-is-far-too-long-to-be-the-name-of-a-folder-on-spec-1-2",
 	} {
 		if got := evidenceDirName(text, "spec-1-2"); got != want {
-			t.Errorf("folderName(%q) = %q, want %q", text, got, want)
+			t.Errorf("evidenceDirName(%q) = %q, want %q", text, got, want)
 		}
 	}
 }

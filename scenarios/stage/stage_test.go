@@ -57,7 +57,7 @@ func TestLeakedGoroutinesAndDescriptorsAreDetected(t *testing.T) {
 func TestIsAdminAddressMatchesOnlyTheAdminSubnet(t *testing.T) {
 	for address, want := range map[string]bool{"192.0.2.1": true, "::ffff:192.0.2.3": true, "192.0.2.77": false, "10.1.0.1": false, "": false, "fd00::1": false} {
 		if got := isAdminAddress(address); got != want {
-			t.Errorf("own(%q) = %v, want %v", address, got, want)
+			t.Errorf("isAdminAddress(%q) = %v, want %v", address, got, want)
 		}
 	}
 }

@@ -280,7 +280,7 @@ func TestHostsFoldToTheFewestEquivalentRanges(t *testing.T) {
 		{"255.255.255.255 255.255.255.254", "255.255.255.254/31"},
 	} {
 		if got := strings.Join(foldHosts(strings.Fields(test.hosts)), " "); got != test.want {
-			t.Errorf("fold(%s) = %s, want %s", test.hosts, got, test.want)
+			t.Errorf("foldHosts(%s) = %s, want %s", test.hosts, got, test.want)
 		}
 	}
 }

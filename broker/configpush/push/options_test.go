@@ -107,7 +107,7 @@ func TestClientRoleSelectsTheKeyLists(t *testing.T) {
 		{"both", []kgo.Opt{kgo.ConsumerGroup("g"), kgo.RecordRetries(1)}, []keyList{listAll, listProducer, listConsumer}},
 	} {
 		if got := applicableLists(newClient(t, c.opts...), options()); !slices.Equal(got, c.want) {
-			t.Errorf("%s: lists() = %v, want %v", c.name, got, c.want)
+			t.Errorf("%s: applicableLists() = %v, want %v", c.name, got, c.want)
 		}
 	}
 }

@@ -185,7 +185,7 @@ func TestSoftwareNameValidationFollowsKIP511(t *testing.T) {
 		"a_b": false, "é": false, "a..b--c": true, "a\n": false,
 	} {
 		if got := isValidSoftwareName(name); got != want {
-			t.Errorf("softwareName(%q) = %v, want %v", name, got, want)
+			t.Errorf("isValidSoftwareName(%q) = %v, want %v", name, got, want)
 		}
 	}
 }

@@ -26,7 +26,7 @@ func TestPipeliningNeedsARequestInFlight(t *testing.T) {
 	answered := func(_ kmsg.Response, err error) { done <- err }
 	for range 3 {
 		if client.SendPipelined(produceOfSize(10), answered) {
-			t.Fatal("Follow = true with nothing in flight, want false")
+			t.Fatal("SendPipelined = true with nothing in flight, want false")
 		}
 		client.Do(produceOfSize(10), answered)
 		if err := <-done; err != nil {
@@ -93,7 +93,7 @@ func TestAnUnreadPipelinedRequestDoesNotTimeOutTheConnection(t *testing.T) {
 	// The stall is longer than the base TCP_USER_TIMEOUT of 10 s, which pipelining must extend.
 	time.AfterFunc(13*time.Second, func() { close(resume) })
 	if !pipelined {
-		t.Fatal("Follow = false, want true")
+		t.Fatal("SendPipelined = false, want true")
 	}
 	for range 2 {
 		if err := <-done; err != nil {

@@ -124,7 +124,7 @@ func TestMetadataIsServedFromTheCachedTopics(t *testing.T) {
 		req.Version, req.Topics = 12, topics
 		resp, err := proxy.CachedMetadata(req)
 		if err != nil {
-			t.Fatalf("Recall(%+v) = %v", topics, err)
+			t.Fatalf("CachedMetadata(%+v) = %v", topics, err)
 		}
 		return resp.Topics
 	}

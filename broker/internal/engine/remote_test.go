@@ -98,7 +98,7 @@ func TestAProxySeesTopicChangesMadeThroughAnother(t *testing.T) {
 	createTopic(t, one, "t", 3)
 	testenv.Eventually(t, "the other face sees the topic", func() bool { _, ok := two.TopicID("t"); return ok })
 	if got := two.PartitionCount("t"); got != 3 {
-		t.Errorf("Partitions(t) = %d, want 3", got)
+		t.Errorf("PartitionCount(t) = %d, want 3", got)
 	}
 	gone := kmsg.NewPtrDeleteTopicsRequest()
 	gone.Version, gone.TopicNames = 5, []string{"t"}

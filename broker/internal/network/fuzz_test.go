@@ -125,7 +125,7 @@ func TestRecordSizesAreBoundedByTheProtocol(t *testing.T) {
 	f := func(b []byte, size int, whole bool) {
 		t.Helper()
 		if gotSize, gotWhole := recordSize(b); gotSize != size || gotWhole != whole {
-			t.Errorf("record(%x) = %d, %t, want %d, %t", b, gotSize, gotWhole, size, whole)
+			t.Errorf("recordSize(%x) = %d, %t, want %d, %t", b, gotSize, gotWhole, size, whole)
 		}
 	}
 	f([]byte{23, 3, 3, 0}, 0, false)

@@ -82,7 +82,7 @@ func TestIdleListKeepsTheOrderOfActivity(t *testing.T) {
 	half := want[len(want)/2].lastActive.Load()
 	due, next, ok := list.inactiveSince(half)
 	if len(due) != len(want)/2+1 || !ok || next != want[len(want)/2+1].lastActive.Load() {
-		t.Errorf("due(%d) = %d connections, next %d %t", half, len(due), next, ok)
+		t.Errorf("inactiveSince(%d) = %d connections, next %d %t", half, len(due), next, ok)
 	}
 }
 

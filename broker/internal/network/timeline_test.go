@@ -22,7 +22,7 @@ func TestCompactDurationKeepsItsPrecision(t *testing.T) {
 	} {
 		a := toCompactDuration(test.d)
 		if got := a.duration(); got != test.want || a == unset {
-			t.Errorf("afterOf(%v).duration() = %v (never: %t), want %v", test.d, got, a == unset, test.want)
+			t.Errorf("toCompactDuration(%v).duration() = %v (never: %t), want %v", test.d, got, a == unset, test.want)
 		}
 	}
 	if d := unset.duration(); d != 0 {

@@ -37,11 +37,11 @@ func TestJAASMatchesKafkasParser(t *testing.T) {
 		got, err := sasl.ParseJAAS(c.Text)
 		switch {
 		case (err != nil) != (c.Error != nil):
-			t.Errorf("JAAS(%q) = %v, %v, want %v, error %v", c.Text, got, err, c.Modules, c.Error)
+			t.Errorf("ParseJAAS(%q) = %v, %v, want %v, error %v", c.Text, got, err, c.Modules, c.Error)
 		case err != nil && strings.Contains(*c.Error, "JAAS") && err.Error() != *c.Error:
-			t.Errorf("JAAS(%q) = %q, want %q", c.Text, err, *c.Error)
+			t.Errorf("ParseJAAS(%q) = %q, want %q", c.Text, err, *c.Error)
 		case err == nil && !cmp.Equal(got, c.Modules):
-			t.Errorf("JAAS(%q): %s", c.Text, cmp.Diff(got, c.Modules))
+			t.Errorf("ParseJAAS(%q): %s", c.Text, cmp.Diff(got, c.Modules))
 		}
 	}
 }

@@ -624,11 +624,11 @@ func FuzzJAAS(f *testing.F) {
 			return
 		}
 		if len(modules) == 0 {
-			t.Fatalf("JAAS(%q) has no modules and no error", text)
+			t.Fatalf("ParseJAAS(%q) has no modules and no error", text)
 		}
 		for _, m := range modules {
 			if m.Class == "" || !slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, m.Flag) {
-				t.Fatalf("JAAS(%q) = %+v", text, m)
+				t.Fatalf("ParseJAAS(%q) = %+v", text, m)
 			}
 		}
 	})

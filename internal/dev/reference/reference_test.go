@@ -37,7 +37,7 @@ func TestGoErrorNamesConvertToKafkaNames(t *testing.T) {
 	t.Parallel()
 	for camel, want := range map[string]string{"InvalidRequest": "INVALID_REQUEST", "UnknownServerError": "UNKNOWN_SERVER_ERROR"} {
 		if got := upperSnakeCase(camel); got != want {
-			t.Errorf("kafkaName(%q) = %q, want %q", camel, got, want)
+			t.Errorf("upperSnakeCase(%q) = %q, want %q", camel, got, want)
 		}
 	}
 }

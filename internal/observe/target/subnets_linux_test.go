@@ -17,7 +17,7 @@ func TestConnectionsAreGroupedByTheSubnetsOfALab(t *testing.T) {
 		"127.0.0.1:9092": false, "broker1:29192": false, "10.0.0.1:29192": false,
 	} {
 		if got := exposesAny(lab, []string{servers}); got != want {
-			t.Errorf("exposes(quickstart, %s) = %v, want %v", servers, got, want)
+			t.Errorf("exposesAny(quickstart, %s) = %v, want %v", servers, got, want)
 		}
 	}
 	subnet := lab.Subnets[0]

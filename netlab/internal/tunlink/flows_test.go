@@ -78,11 +78,11 @@ func TestTruncatedPacketsAreNotTCP(t *testing.T) {
 	v6[0], v6[6], v6[40+13] = 0x60, 6, flagSYN
 	for _, p := range [][]byte{v4, v6} {
 		if h := parseHeader(p); !h.isTCP || h.flags != flagSYN {
-			t.Errorf("parse(%x) = %+v, want a SYN", p, h)
+			t.Errorf("parseHeader(%x) = %+v, want a SYN", p, h)
 		}
 		for n := range p {
 			if parseHeader(p[:n]).isTCP {
-				t.Errorf("parse(%x) is TCP, want not", p[:n])
+				t.Errorf("parseHeader(%x) is TCP, want not", p[:n])
 			}
 		}
 	}

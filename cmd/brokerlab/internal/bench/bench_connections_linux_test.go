@@ -20,12 +20,12 @@ func TestStepsArePowersOfTenUnlessTheyAreGiven(t *testing.T) {
 	} {
 		o := benchOptions{steps: c.steps, maxConnections: c.most}
 		if got, err := o.connectionSteps(); err != nil || !slices.Equal(got, c.want) {
-			t.Errorf("ramp() of %v up to %d = %v, %v, want %v", c.steps, c.most, got, err, c.want)
+			t.Errorf("connectionSteps() of %v up to %d = %v, %v, want %v", c.steps, c.most, got, err, c.want)
 		}
 	}
 	for _, wrong := range [][]int{{0, 5}, {-1}, {5, 3}} {
 		if got, err := (&benchOptions{steps: wrong}).connectionSteps(); err == nil {
-			t.Errorf("ramp() of %v = %v, want an error", wrong, got)
+			t.Errorf("connectionSteps() of %v = %v, want an error", wrong, got)
 		}
 	}
 }
