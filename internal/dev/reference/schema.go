@@ -168,7 +168,7 @@ func parseFieldStatement(s ast.Stmt) (field, wireType, nestedType string) {
 	wireTypes := map[string]string{
 		"bool": "bool", "int8": "int8", "int16": "int16", "int32": "int32", "int64": "int64", "uint64": "uint64", "float64": "float64", "string": "string",
 		"nullableString": "string or null", "nullableBytes": "bytes or null", "tags": "tags", "array": "[]", "nullable": "struct or absent",
-		"tagsWithString": "string, tagged field 0", "tagsWithStruct": "struct, tagged field 0", "repeated": "string", "clientAddress": "string",
+		"tagsWithString": "string, tagged field 0", "tagsWithStruct": "struct, tagged field 0", "sharedString": "string", "clientAddress": "string",
 	}
 	if callee == "fields" { // a call such as x.Field.fields(...), which encodes a nested struct
 		if sel, ok := call.Fun.(*ast.SelectorExpr); ok {
