@@ -87,7 +87,7 @@ func TestOptionsArePushedUnderKafkasNames(t *testing.T) {
 		"isolation.level=read_committed", "max.partition.fetch.bytes=4096", "max.poll.interval.ms=300000", "session.timeout.ms=10000",
 	}
 	if !slices.Equal(got, want) || withheld != nil {
-		t.Errorf("collect() = %q, %q; want %q", got, withheld, want)
+		t.Errorf("collectEntries() = %q, %q; want %q", got, withheld, want)
 	}
 }
 

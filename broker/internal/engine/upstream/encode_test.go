@@ -41,7 +41,7 @@ func TestAZeroCopyProduceEncodesLikeKmsg(t *testing.T) {
 				encoded := encodeRequest(&pool, "client", req)
 				got := bytes.Join(encoded.buffers(), nil)
 				if want := link.AppendRequest(nil, 0, "client", req); !bytes.Equal(got, want) || encoded.size != len(want) {
-					t.Errorf("buffers = %d bytes, size %d, want the %d of kmsg:\n%.200q\n%.200q", len(got), encoded.size, len(want), got, want)
+					t.Errorf("the encoded request has %d bytes, size %d, want the %d of kmsg:\n%.200q\n%.200q", len(got), encoded.size, len(want), got, want)
 				}
 				if version >= 3 && len(encoded.buf) > 2000 {
 					t.Errorf("%d bytes are copied, want those of large records left where they are", len(encoded.buf))

@@ -69,11 +69,11 @@ func TestRunOutputEndsWithTheFailedSpecsAndTheirFiles(t *testing.T) {
 		"brokerlab lab exec spec-1-1 ops -- ", "brokerlab lab down spec-1-1\n",
 	} {
 		if !strings.Contains(out.String(), want) {
-			t.Errorf("printBroken = %q, want %q in it", out.String(), want)
+			t.Errorf("printFailures = %q, want %q in it", out.String(), want)
 		}
 	}
 	if strings.Contains(out.String(), "is kept") {
-		t.Errorf("printBroken = %q, want only what broke", out.String())
+		t.Errorf("printFailures = %q, want only what broke", out.String())
 	}
 }
 
