@@ -205,8 +205,8 @@ const maxQuoteBytes = 200
 // and truncates the text to [maxQuoteBytes].
 func shorten(text string) string { return shortenTo(text, maxQuoteBytes) }
 
-// secretPattern matches the start of a password or private key, and all text after it. Such a secret may be in a
-// command or a properties file that was copied along with the ACLs.
+// secretPattern matches a key, option or PEM header that introduces a secret, and all text after it. Its group holds
+// the part before the secret. Such a secret may be in a command or a properties file that was copied with the ACLs.
 var secretPattern = regexp.MustCompile(`(?is)((?:pass|secret|jaas\.config|\buser_)[\w.@-]*\s*=|\.(?:password|secret|jaas\.config)\s*:\s|PRIVATE KEY-----|--(?:password|secret|api-secret)\s).+`)
 
 // shortenTo is like [shorten], with the given limit in bytes.

@@ -11,7 +11,7 @@ import (
 var (
 	prompt = regexp.MustCompile(`^(\(\S+\) )?(PS [A-Z/][^>]*>|[A-Z]:\\[^>]*>|(\[[^]]+@[^]]+\]|[\w.!-]+@[\w.-]+([: ]\S*)?|(ba|z)?sh-[\d.]+|[~/]\S*) ?[$#%](\s|$)|[$%>❯➜](\s|$))`)
 	// listCommand matches a command that lists ACLs and was copied without its prompt, if some text, such as bin/, comes
-	// before the name kafka-acls.
+	// before the name kafka-acls. It does not match a line that starts with #.
 	listCommand = regexp.MustCompile(`^[^#].*kafka-acls(\.sh|\.bat)? .*--list\b`)
 	logLine     = regexp.MustCompile(`^(\[?(\d{4}-\d\d-\d\d[ T])?\d\d:\d\d:\d\d\S*\s+(\[[^]]*\]\s+)?|\[[^]]*\] )\[?(TRACE|DEBUG|INFO|WARN|WARNING)\b` +
 		`|^(SLF4J(\(.\))?: |log4j:WARN |WARNING: |Warning: |(NOTE: )?Picked up \w+: |(OpenJDK|Java HotSpot).* warning: |\[[\d.]+s\]\[(warning|info))` +
@@ -41,7 +41,7 @@ func isNoise(line string) bool {
 	return logLine.MatchString(line) && !hasACL(line)
 }
 
-// isCommand reports whether a line starts with a shell prompt, or is a kafka-acls --list command without a prompt.
+// isCommand reports whether a line starts with a shell prompt, or matches [listCommand].
 func isCommand(line string) bool { return prompt.MatchString(line) || listCommand.MatchString(line) }
 
 // skipNoise reports whether a trimmed line is noise or continues a command, and if so counts it as skipped. It also

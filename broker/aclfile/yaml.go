@@ -63,8 +63,8 @@ func exceedsYAMLLimits(text []byte) bool {
 	return len(text) > MaxYAMLBytes || items > maxYAMLItems
 }
 
-// listHead matches the start of a YAML file that is a list. Its groups are the text before the first item, and that
-// item's indentation and dash.
+// listHead matches the start of a YAML file that begins with a block list, at the top level or under its first key. Its
+// groups are the text before the first item, and that item's indentation and dash.
 var listHead = regexp.MustCompile(`\A((?: *(?:#.*|---)?\n)*(?:\w+: *\n(?: *(?:#.*)?\n)*)?)( *-)\s`)
 
 // splitList cuts a YAML file that is one list, at the top level or under one key, into pieces of whole items of about 1

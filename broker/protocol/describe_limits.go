@@ -60,7 +60,8 @@ const (
 	CountedByKernel = "kernel"
 	ExactnessExact  = "exact"
 	ExactnessLower  = "lower bound"
-	// ExactnessRounded marks a time that is rounded to a tick of the kernel's clock: 4 ms, or 20 ms on a busy machine.
+	// ExactnessRounded marks a time that is rounded to a tick of the kernel's clock, typically 4 ms. On a busy machine
+	// it can be off by 20 ms.
 	ExactnessRounded = "rounded"
 	ExactnessUnknown = "unavailable"
 )

@@ -14,7 +14,8 @@ func operations() []string {
 	return []string{"metadata", "admin", "produce", "transact", "consume", "refused"}
 }
 
-// authorizationError matches the errors with which clients report a denied topic or group.
+// authorizationError matches any text that contains "authoriz", or the number 29 or 30. Those are Kafka's error codes
+// for a denied topic and a denied group.
 var authorizationError = regexp.MustCompile(`(?i)authoriz|not authorized|\b(29|30)\b`)
 
 // tryOperations runs each operation over tr, and stores its result in got. It also counts the connections that each

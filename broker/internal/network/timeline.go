@@ -16,8 +16,8 @@ import (
 // millisecond precision. Their order is preserved if the wall clock jumps.
 type Timeline struct {
 	// Established is the end of the TCP handshake, as the kernel reports it right after accept4(2). Its precision is
-	// one kernel tick: 4 ms, or 20 ms on a busy machine. From then until Accepted, the socket was in the accept queue.
-	// It is the zero time if the kernel did not report it.
+	// one kernel tick, typically 4 ms, but it can be off by 20 ms on a busy machine. From then until Accepted, the
+	// socket was in the accept queue. It is the zero time if the kernel did not report it.
 	Established time.Time
 	// Accepted is when the acceptor accepted the socket, and Admitted is when the socket got its slot. Waited explains
 	// the time between them.

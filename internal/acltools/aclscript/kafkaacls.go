@@ -24,7 +24,7 @@ var placeholder = regexp.MustCompile(`%\w+%|\{\{|^(User:)?<.*>$`)
 
 // What is known about the words before kafka-acls.
 var (
-	// certainPrefix runs the rest of its line.
+	// certainPrefix matches a sequence of commands that are known to run the rest of their line, or an empty prefix.
 	certainPrefix = regexp.MustCompile(`^((sudo|(\S*/)?(ba)?sh( -[eux]*c?)*|` +
 		`(docker|podman)([ -]compose)? exec( -[itT]+)* [^-\s]\S*|(kubectl|oc) exec( \S+)+? --)( |$))*$`)
 	// launchers are assumed to run the rest of their line, whatever their options are.

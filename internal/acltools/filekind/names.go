@@ -53,7 +53,8 @@ var (
 	applicationName = regexp.MustCompile(`(?i)(^|/)(application|appsettings)([-.][^/]*)?\.(properties|ya?ml|json|conf)$`)
 	aclName         = regexp.MustCompile(`(?i)(\b|_)acls?(\b|_)[^/]*\.(xlsx?|ods|csv|txt|ya?ml|jsonl?|sh)$`)
 
-	// otherConfigText matches a key that shows whose settings a file has.
+	// otherConfigText matches text that shows what a file configures: a known key at the start of a line or, anywhere,
+	// the URL of JSON Schema or the type of an Avro record.
 	otherConfigText = regexp.MustCompile(`(?m)^[ \t{"-]*` + anyOf(
 		`bootstrap\.servers security\.protocol sasl\.mechanism connector\.class kafkastore\.\S+ clientPort `+ // Kafka's clients, ZooKeeper
 			`scrape_configs expr lowercaseOutputName datasources gridPos orgId `+ // monitoring

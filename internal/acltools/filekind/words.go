@@ -52,7 +52,8 @@ func isComment(line string) bool {
 // stems has a part of each match of the patterns above. They are tried only on the lines that have one, which is much faster.
 const stems = "acl principal user binding accesscontrol auth everyone mapping kafka listener protocol mechanisms scram keytool addprinc"
 
-// lineOf returns the first line that is no comment and matches one of the patterns, or 0.
+// lineOf returns the number of the first line that is not a comment and that, in lower case, contains one of the
+// [stems] and matches one of the patterns. It returns 0 if there is no such line.
 func lineOf(text string, patterns ...*regexp.Regexp) int {
 	all := strings.Fields(stems)
 	number := 0

@@ -37,7 +37,7 @@ func ThrownIn(log string) string {
 	return ""
 }
 
-// stackFrame matches the lines of a stack trace below its message.
+// stackFrame matches the indented "at" and "... 5 more" lines of a stack trace, but not its "Caused by" lines.
 var stackFrame = regexp.MustCompile(`^\s+(at \S+\(|\.{3} \d+ )`)
 
 // logs are the log files of one process: its standard output and error, and Kafka's server.log.

@@ -56,7 +56,8 @@ func (o *topicOptions) addFlags(c *cobra.Command) {
 	}
 }
 
-// topicNamePattern matches valid Kafka topic names that are short enough to leave room for a suffix.
+// topicNamePattern matches valid Kafka topic names that do not start with a dot or a dash, and that have at most 200
+// characters, which leaves room for a suffix.
 var topicNamePattern = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,199}$`)
 
 // crewOptions validates the flags and converts them to the options of package crew, which coordinates the workers and
