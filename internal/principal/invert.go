@@ -99,6 +99,7 @@ func inversions(rule Rule, name string) []string {
 }
 
 // replacementPart matches an escaped character, a reference to a group, or other text in Java's replacement syntax.
+// Unlike Java, it takes only one digit after a $ as the group's number.
 var replacementPart = regexp.MustCompile(`(?s)\\(.)|\$(\d)|\$\{(\w+)\}|([^\\$]+)`)
 
 // groupsOf returns what the groups of a rule's pattern must match for its replacement to be name.

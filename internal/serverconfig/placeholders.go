@@ -21,9 +21,11 @@ var (
 	anyPlaceholder  = regexp.MustCompile(sureForms + "|" + likelyForms)
 	providerForm    = regexp.MustCompile(`\A\$\{[\w.-]+:[^-=?+]`)
 	namedGroup      = regexp.MustCompile(`\(\?<([A-Za-z][A-Za-z0-9]*)>`)
-	// secretAssignment is a line with a secret that a stray backslash has joined to a value.
+	// secretAssignment matches the end of a secret's key and the equals sign, such as ".password=". In a value, it
+	// shows that a stray backslash has joined the next line to that value.
 	secretAssignment = regexp.MustCompile(`\.(password|secret|jaas\.config|secret\.key|keystore\.key)\s*=`)
-	// maskedHost is the host of a listener with a placeholder in it, which is replaced by NUL.
+	// maskedHost matches a listener from "://" on, if its host has a placeholder that was replaced by NUL and its port
+	// is a number. Group 1 holds the colon, the port and any comma that follows.
 	maskedHost = regexp.MustCompile(`://[^,/\x00]*\x00[^,/]*(:\d+\s*(?:,|\z))`)
 )
 

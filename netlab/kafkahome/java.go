@@ -22,8 +22,8 @@ const (
 	storageTool = "kafka.tools.StorageTool" // kafka-storage.sh
 )
 
-// Default JVM options, which environment variables can replace. They follow Kafka's scripts, except that the heap is
-// smaller than their 1 GB, because several brokers run on one machine.
+// Default JVM options, which environment variables can replace. They follow Kafka's scripts, but leave out
+// -XX:MaxInlineLevel. The heap is smaller than the scripts' 1 GB, because several brokers run on one machine.
 const (
 	defaultHeap        = "-Xms128m -Xmx512m"
 	defaultPerformance = "-server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 " +

@@ -48,7 +48,8 @@ func reconnectAfterRestart(ctx SpecContext, backlog, clientCount int, frozenFor 
 	thaw := s.Freeze(ctx)
 	reconnecting := s.NewFleet()
 	plan.Parallel = 300
-	// The timeout is long because the kernel retransmits a dropped SYN only after 1, 3, 7, 15 and 31 seconds.
+	// The timeout is long because the kernel retransmits a dropped SYN at growing intervals, which reach 16 seconds
+	// within the first 40 seconds. The exact times depend on net.ipv4.tcp_syn_linear_timeouts.
 	plan.Timeout = time.Minute
 	var opening sync.WaitGroup
 	opening.Go(func() {

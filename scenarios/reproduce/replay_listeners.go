@@ -119,7 +119,8 @@ func (r *replayPlanner) adjustListener(l *principal.Listener) {
 	}
 }
 
-// limitKey matches the configs that limit the number and the rate of connections.
+// limitKey matches the configs that limit the number and the rate of connections, the listen backlog's size, and the
+// quota window's configs. It does not match [overridesKey].
 var limitKey = regexp.MustCompile(`^((listener\.name\.([^.]+)\.)?(max\.connections|max\.connection\.creation\.rate)|max\.connections\.per\.ip|` +
 	`socket\.listen\.backlog\.size|quota\.window\.num|quota\.window\.size\.seconds)$`)
 

@@ -194,7 +194,8 @@ func quoteAll[T fmt.Stringer](values []T) string {
 	return strings.Join(quoted, ", ")
 }
 
-// plainScalar matches the names, paths and IPv4 addresses or ranges that need no quotes in YAML.
+// plainScalar matches the names, paths and IPv4 addresses or ranges that need no quotes in YAML. It also matches
+// keywords such as true and null, which do need them; [quote] checks for those separately.
 var plainScalar = regexp.MustCompile(`^[A-Za-z/][A-Za-z0-9_./-]*$|^\d+\.\d+\.\d+\.\d+(/\d+)?$`)
 
 // resourceText formats a resource as in a lab file.

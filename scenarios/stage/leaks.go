@@ -25,8 +25,8 @@ func newLeakBaseline() leakBaseline {
 	return b
 }
 
-// expectNoLeaks fails the spec if this process has new goroutines, or more descriptors than at the baseline. It waits
-// up to 10 seconds for each, because some end asynchronously.
+// expectNoLeaks fails the spec if [goroutineStacks] finds new goroutines, or if this process has more descriptors than
+// at the baseline. It waits up to 10 seconds for each, because some end asynchronously.
 func (b leakBaseline) expectNoLeaks() {
 	GinkgoHelper()
 	Eventually(func() map[string]string {

@@ -134,7 +134,8 @@ func (w *walk) yamlFile(path string) error {
 	return nil
 }
 
-// stepsKey matches in YAML and in JSON.
+// stepsKey matches the key "steps": unquoted at the start of a line, as in YAML, or in double quotes anywhere, as in
+// JSON.
 var stepsKey = regexp.MustCompile(`(?m)^steps:|"steps"\s*:`)
 
 func looksLikeScenario(path string, info os.FileInfo) bool {

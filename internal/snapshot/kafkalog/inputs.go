@@ -27,7 +27,8 @@ const (
 )
 
 var (
-	// rotation is what log4j and logrotate add to a name: .2026-03-02-09, -20260302, .log.1 and .gz.
+	// rotation matches what log4j and logrotate add to a name: a date such as .2026-03-02-09 or -20260302, a number
+	// after ".log", or a final .gz, .bz2 or .zst. The match for a number includes ".log", as group 1.
 	rotation = regexp.MustCompile(`[._-]20\d\d-?\d\d-?\d\d(?:[._-]?\d\d)*|(\.log)\.\d{1,3}\b|\.(?:gz|bz2|zst)$`)
 	number   = regexp.MustCompile(`\.log\.(\d{1,3})\b`)
 )
