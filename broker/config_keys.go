@@ -17,9 +17,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// classifyKeys checks every key that is set. An unsupported key that would change who can connect is a problem, and a
-// key without effect causes a warning. Kafka keys that brokerlab does not use are added to c.Ignored. An unknown key is
-// a warning, or a problem if strict is set, unless a config push policy has declared it.
+// classifyKeys checks every key that is set. An unsupported key that would change who can connect is an error. A known
+// key that has no effect as written gives a warning. Other Kafka keys that brokerlab does not read go to c.Ignored. An
+// unknown key gives a warning, or an error if strict is set, unless a config push policy has declared it.
 func (l *configLoader) classifyKeys(c *Config, controllers []string, strict bool) {
 	var listenerNames []string
 	for i := range c.Listeners {

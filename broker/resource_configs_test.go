@@ -209,7 +209,8 @@ func TestGroupConfigsAreLimitedToTheBrokersRanges(t *testing.T) {
 	}
 }
 
-// Entries are appended to and subtracted from a topic config of type list.
+// APPEND adds an entry to a list config only once, and rejects an empty one. SUBTRACT removes an entry, and ignores a
+// missing one.
 func TestTopicListConfigsHaveNoDuplicates(t *testing.T) {
 	t.Parallel()
 	r := dial(t, start(t, plainConfig()).Addr("PLAINTEXT"))

@@ -60,7 +60,7 @@ type CloseConnectionsResponseConnection struct {
 	SecurityProtocol string  // the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	SoftwareName     string  // "" until the client sends it in ApiVersions
 	SoftwareVersion  string  // "" until the client sends it in ApiVersions
-	ClientID         *string // client ID of the latest request; nil before the first
+	ClientID         *string // latest client ID that the client has sent; nil if there is none
 	ConnectedSince   int64   // Unix milliseconds on the broker's clock
 	IdleMillis       int64   // time since the last byte was sent or received
 

@@ -58,7 +58,7 @@ type DescribeClosedConnectionsResponseConnection struct {
 	SecurityProtocol string  // the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	SoftwareName     string  // "" if the client did not send it in ApiVersions
 	SoftwareVersion  string  // "" if the client did not send it in ApiVersions
-	ClientID         *string // client ID of the latest request; nil without one
+	ClientID         *string // latest client ID that the client has sent; nil if there is none
 	ConnectedSince   int64   // when the broker accepted the connection
 	ClosedAt         int64   // when the connection was closed
 	Reason           string  // close reason, from a fixed list in snake case

@@ -49,7 +49,7 @@ type DescribeConnectionTimelineResponseConnection struct {
 	SecurityProtocol string  // the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	SoftwareName     string  // "" if the client did not send it in ApiVersions
 	SoftwareVersion  string  // "" if the client did not send it in ApiVersions
-	ClientID         *string // client ID of the latest request; nil without one
+	ClientID         *string // latest client ID that the client has sent; nil if there is none
 	// State is the connection's DescribeConnections state while it is open. Afterwards it is "closed", or "refused" if
 	// the connection never had a slot.
 	State     string

@@ -61,7 +61,7 @@ type DescribeConnectionsResponseConnection struct {
 	SecurityProtocol string  // the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	SoftwareName     string  // "" until the client sends it in ApiVersions
 	SoftwareVersion  string  // "" until the client sends it in ApiVersions
-	ClientID         *string // client ID of the latest request; nil before the first
+	ClientID         *string // latest client ID that the client has sent; nil if there is none
 	State            string  // handshaking, authenticating, open, reauthenticating or closing; see the State constants
 	ConnectedSince   int64   // when the broker accepted the connection
 	LastActive       int64   // when the last byte was sent or received

@@ -7,8 +7,8 @@ import (
 )
 
 // ParseDN parses a distinguished name in RFC 2253 form, with the most specific part first, as Kafka prints a
-// certificate's subject. The result is in the order used inside a certificate, which is the reverse. Each value is a Go
-// string, so the result loses the ASN.1 string type of a #hex value. The lab's certificates do keep that type.
+// certificate's subject. The result is in the order used inside a certificate, which is the reverse. Values are returned
+// as Go strings, so a #hex value loses its ASN.1 string type.
 func ParseDN(text string) (pkix.RDNSequence, error) {
 	name, err := principal.ParseDN(text)
 	for _, set := range name {

@@ -320,7 +320,7 @@ func blockBits(v6 bool) int {
 }
 
 // singleAddressBlocks returns the /24 or /64 block around each direct child of the root that is a single address. It
-// leaves out a block that overlaps a reserved range, or a child with several addresses.
+// omits blocks that overlap either a reserved range or a child with several addresses.
 func singleAddressBlocks(root *rangeTree) map[netip.Prefix]bool {
 	v6 := root.prefix.Addr().Is6()
 	blocks := map[netip.Prefix]bool{}

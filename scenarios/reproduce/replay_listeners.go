@@ -16,8 +16,8 @@ import (
 var listenerName = regexp.MustCompile(`^[A-Z0-9_.-]{1,100}$`)
 
 // adaptListeners adds each listener that has clients in the snapshot to the config, unless it is there already, and
-// adjusts the listeners to their clients. It returns an error if a listener has an invalid name, or different protocols
-// in the snapshot and the config.
+// sets ssl.client.auth to "requested" where the configured value cannot explain the clients' principals. It returns an
+// error if a listener has an invalid name, or different protocols in the snapshot and the config.
 func (r *replayPlanner) adaptListeners() error {
 	hasListenerConfig := r.config.ListenersSet
 	if !hasListenerConfig {

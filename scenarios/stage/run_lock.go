@@ -86,8 +86,8 @@ func Sweep(ctx context.Context) error { return specLabs.Remove(ctx, templab.Exit
 // function that releases it. Without the lock, the suites that `go test ./...` starts in parallel would disturb each
 // other's measurements.
 //
-// While it waits, TakeTurn prints the other process and the time waited to standard error. If the waiting callback is
-// not nil, it is called once when the wait begins. [WaitVariable] limits or skips the wait.
+// While it waits, TakeTurn prints which process holds the lock, and for how long it has waited, to standard error. If
+// the waiting callback is not nil, it is called once when the wait begins. [WaitVariable] limits or skips the wait.
 func TakeTurn(ctx context.Context, waiting func()) (release func() error, err error) {
 	release, _, err = acquireRunLock(ctx, waiting)
 	return release, err

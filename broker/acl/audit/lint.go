@@ -548,8 +548,9 @@ func (l *linter) describe(i int) string {
 	return fmt.Sprintf("%s %s %s on %s %s from %s", b.Permission, b.Principal, b.Operation, b.Type, name, b.Host)
 }
 
-// checkHostGroups checks each group of ACLs that differ only in their host. It reports hosts that can be folded and,
-// for a dual-stack cluster, groups with only IPv4 hosts. A finding refers to the group's first ACL.
+// checkHostGroups checks each group of ACLs that differ only in their host. It reports hosts that can be merged into
+// fewer CIDR ranges and, for a dual-stack cluster, groups with only IPv4 hosts. A finding refers to the group's first
+// ACL.
 func (l *linter) checkHostGroups() {
 	firstIndexByGroup := make(map[acl.Binding]int, len(l.acls))
 	for i, b := range l.acls {

@@ -15,7 +15,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// saslAuthenticate carries one SASL token.
+// saslAuthenticate rejects a SaslAuthenticate request that arrives outside authentication. dispatchAuthentication
+// handles the tokens of a login.
 //
 // Versions: 0-2.
 // Needs: nothing.

@@ -57,7 +57,8 @@ func (a Alteration) UnappliedMessage(name string) string {
 		dynamicconfig.JavaSet(slices.Collect(maps.Keys(a.stored.clusterWide)))
 }
 
-// Prepared is a validated config change that holds its resources. Exactly one of Commit and Discard must be called.
+// Prepared is a validated config change that is not applied yet. It holds what the change needs, such as new sockets
+// and key stores. Exactly one of Commit and Discard must be called.
 type Prepared struct {
 	// Commit applies the change. It returns a function that closes the connections which the change no longer allows.
 	// If a client requested the change, the returned function is called after the response.

@@ -121,7 +121,7 @@ func (m *member) join(ctx context.Context) error {
 		err := m.maintainMembership(ctx)
 		if err == nil && !m.fenced.Load() {
 			m.mu.Lock()
-			m.quiet = false
+			m.quiet = false // the broker has joined
 			m.mu.Unlock()
 			return nil
 		}

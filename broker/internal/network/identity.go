@@ -11,7 +11,7 @@ type Identity struct {
 	Type, Name string
 	// Software and SoftwareVersion come from the client's ApiVersions request, and are "" before it.
 	Software, SoftwareVersion string
-	// ClientID is the client ID of the latest request.
+	// ClientID is the latest client ID that the client has sent. A request with a null ID does not change it.
 	ClientID string
 	// Mechanism is the SASL mechanism, or "" without SASL.
 	Mechanism string

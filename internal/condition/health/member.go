@@ -44,7 +44,8 @@ func (a *App) Revoked(now Instant, partitions []int) {
 	a.heartbeats = lane{due: now + a.group.spec.Heartbeat} // it has to show again that it is a member
 	a.heard = 0
 	a.idleSince = 0
-	if outage.Wait > a.group.spec.OverdueAfter { // which goes on until then
+	// An outage lasts until the next successful heartbeat, so that heartbeat is due from the start of the outage.
+	if outage.Wait > a.group.spec.OverdueAfter {
 		a.heartbeats.due = now - outage.Wait
 	}
 }
@@ -58,7 +59,8 @@ func (a *App) Heartbeat(now, began Instant, ok bool) {
 
 func (a *App) heartbeat(now, began Instant, ok bool) {
 	if a.isIdleMember() {
-		if outage, _ := a.noteOutage(now); ok && outage.Request != "" { // it has no rounds that would show it
+		// A member without partitions has no commits whose delay would show an outage, so record the outage itself.
+		if outage, _ := a.noteOutage(now); ok && outage.Request != "" {
 			a.group.report.Delays = append(a.group.report.Delays, outage.Wait)
 			a.group.report.noteDelay(outage)
 		}

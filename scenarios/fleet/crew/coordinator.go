@@ -104,8 +104,9 @@ func (c *Coordinator) checkElected(ctx context.Context, waitReason func(string) 
 	return errors.New("the coordinator group is rebalancing")
 }
 
-// checkWorkers returns nil if enough workers have joined and all partitions are assigned, and then stores the
-// partitions' order and the workers' names. Otherwise it returns the reason for waiting.
+// checkWorkers returns an error unless at least minWorkers have joined and every partition is assigned. It sets
+// c.partitionOrder, which alternates between the workers, and on success c.names. waitReason turns the text of a reason
+// for waiting into that error.
 func (c *Coordinator) checkWorkers(ctx context.Context, minWorkers int, waitReason func(string) error) error {
 	group, err := c.describeGroup(ctx, c.workerGroup())
 	if err != nil {

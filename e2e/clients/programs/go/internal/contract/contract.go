@@ -171,7 +171,7 @@ type runner struct {
 	client Client
 }
 
-// run performs the operation that r names, and prints the result. The "loop" operation runs until the reader in ends.
+// run performs the operation that r names, and prints the result. The "loop" operation runs until its input ends.
 func (rn *runner) run(ctx context.Context, r Request, in io.Reader) {
 	c := rn.client
 	ops := map[string]Op{"metadata": c.Metadata, "admin": c.Admin, "produce": c.Produce, "transact": c.Transact, "consume": c.Consume}
