@@ -159,9 +159,16 @@ func (c pathCase) checkOnlyPath(t *testing.T, file *gateFile, got gateResult) {
 	if len(got.Steps) != len(file.steps) || len(checks) != len(c.conditions()) {
 		t.Fatalf("run = exit %d, want it to check the last step:\n%s%s", got.code, file.text(), got.explanation())
 	}
+	observed := map[string]string{}
+	for _, check := range checks {
+		observed[check.Metric] = check.Observed
+	}
+	// A broker without its engine still responds, with errors that are not denials. Those two conditions are then true.
+	hasOnlyErrors := c.node == "engine" && observed["responses"] != "0" && observed["errors"] == observed["responses"]
 	var passed []string
 	for _, check := range checks {
-		if check.Outcome == "passed" {
+		isTrue := hasOnlyErrors && (check.Metric == "responses" || check.Metric == "denied")
+		if check.Outcome == "passed" && !isTrue {
 			passed = append(passed, fmt.Sprintf("%s = %s (%s)", check.Metric, check.Observed, check.Note))
 		}
 	}
