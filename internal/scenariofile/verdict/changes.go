@@ -99,11 +99,12 @@ func (l *Ledger) awaitsQuotaWindow(group string) bool {
 	return slices.ContainsFunc(l.untried[group], func(c *untriedChange) bool { return c.needs.Window > 0 })
 }
 
-// Pass records that the current step has passed with these results, which are those of its "until" and then its "assert"
-// conditions. It forgets the changes that groups have now tried.
+// Pass records that the current step has passed, and forgets the changes that groups have now tried. results ends with
+// those of the step's "until" and then its "assert" conditions. The checks of a program's exit may come before them.
 func (l *Ledger) Pass(results []CheckResult) {
 	var passed []topology.Check
 	checks := slices.Concat(l.step.Until, l.step.Assert)
+	results = results[len(results)-len(checks):]
 	for i := range results {
 		if results[i].Outcome == Passed && checks[i].Metric.Prefix == condition.GroupPrefix {
 			passed = append(passed, checks[i])

@@ -163,3 +163,14 @@ func TestALowerBoundOnAllGroupsDoesNotBoundTheErrorsOfOne(t *testing.T) {
 		}
 	}
 }
+
+func TestTheChecksOfAnExitAreNotTakenForConditions(t *testing.T) {
+	p := planSteps(t, producer, "{await: c, status: 1, assert: {a.connected: 1}}")
+	l := NewLedger(p)
+	l.Begin(&p.Steps[1])
+	l.Tallies = Tallies{"a": served()}
+	l.Pass([]CheckResult{{Kind: "await", Outcome: Passed}, {Kind: "assert", Outcome: Inconclusive, NoEvidence: true}})
+	if got := l.Unchecked(); len(got) != 1 {
+		t.Errorf("unchecked = %q, want the group, whose only condition had no evidence", got)
+	}
+}
