@@ -94,8 +94,8 @@ func (e clientExample) commands() []string {
 // lastExample returns the last example that runs on the host, or the last that runs inside the lab. The result is empty
 // if there is none.
 func lastExample(examples []clientExample, onHost bool) []clientExample {
-	for i := len(examples) - 1; i >= 0; i-- {
-		if runsOnHost := examples[i].prefix == ""; runsOnHost == onHost {
+	for i, example := range slices.Backward(examples) {
+		if runsOnHost := example.prefix == ""; runsOnHost == onHost {
 			return examples[i : i+1]
 		}
 	}
