@@ -46,7 +46,7 @@ func (p *Plan) NeedsOf(s *Step, c *topology.Clients) (_ Needs, ok bool) {
 		return Needs{Reconnects: true, Brokers: named}, len(named) > 0
 	case s.Does.Administers != action.NoBroker, s.Does.ChangesCredentials:
 		return Needs{Reconnects: true, Brokers: brokers}, true
-	case p.LacksBootstrap(s.After, c) && !p.LacksBootstrap(s.Before, c):
+	case p.losesBootstrap(s, c):
 		return Needs{Reconnects: true, LostBootstrap: true}, true
 	case s.Does.Disturbs: // a client that sends nothing cannot notice that its path is lost
 		return Needs{Reconnects: !sendsRequests(c), Brokers: brokers}, s.Disturbs(c, p.File)
@@ -69,6 +69,15 @@ func (p *Plan) windowOfNewRecords(s *Step, c *topology.Clients) time.Duration {
 	}
 	samples, size := s.After.Node(c.Broker).quotaWindow()
 	return time.Duration(samples) * size
+}
+
+// losesBootstrap reports whether a step takes the last bootstrap server from a group's applications. A server can be lost
+// twice: an earlier cut counts as a loss even if some clients of the group could still reach the server.
+func (p *Plan) losesBootstrap(s *Step, c *topology.Clients) bool {
+	cutsPath := s.Action == topology.ActionCut && s.Disturbs(c, p.File)
+	takesNode := s.Does.Stops() || s.Does.Pauses || cutsPath
+	takesBootstrap := takesNode && slices.ContainsFunc(bootstrapNodes(c), s.IsAbout)
+	return p.LacksBootstrap(s.After, c) && (takesBootstrap || !p.LacksBootstrap(s.Before, c))
 }
 
 // LacksBootstrap reports whether a group's applications can reach none of their bootstrap servers, although they may use

@@ -32,3 +32,27 @@ func TestApplicationsLackABootstrapServerWhileNoneCanBeReached(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEarlierCutDoesNotHideTheLossOfTheBootstrapServer(t *testing.T) {
+	const head = "name: s\nbrokers: 3\nsubnets: {dc: {cidr: 10.1.0.0/24}}\ntopics: {t: {}}\n" +
+		"clients: {a: {count: 1, from: dc, to: [broker1], app: java-producer, topic: t}}\n" +
+		"steps: [{cut: [broker1, broker2]}, {connect: a, until: {working: 1}}, "
+	for step, want := range map[string]bool{
+		"{stop: broker1}":      true,
+		"{pause: broker1}":     true,
+		"{cut: [dc, broker1]}": true,
+		"{stop: broker3}":      false,
+	} {
+		lab, err := topology.Parse("s.yaml", []byte(head+step+"]\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, err := New("s.yaml", lab, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if needs, _ := p.NeedsOf(&p.Steps[len(p.Steps)-1], p.Group("a")); needs.LostBootstrap != want {
+			t.Errorf("after %s, LostBootstrap = %t, want %t", step, needs.LostBootstrap, want)
+		}
+	}
+}
