@@ -15,8 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// saslAuthenticate rejects a SaslAuthenticate request that arrives outside authentication. dispatchAuthentication
-// handles the tokens of a login.
+// saslAuthenticate takes one SASL token during a login, and is rejected at any other time.
 //
 // Versions: 0-2.
 // Needs: nothing.
@@ -24,6 +23,7 @@ import (
 func saslAuthenticate(
 	_ context.Context, _ *call, _ *kmsg.SASLAuthenticateRequest,
 ) (*kmsg.SASLAuthenticateResponse, error) {
+	// dispatchAuthentication handles the tokens of a login, so only the rejected requests get here.
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
 	resp.ErrorCode = kerr.IllegalSaslState.Code
 	resp.ErrorMessage = nonEmpty("SaslAuthenticate request received after successful authentication")
