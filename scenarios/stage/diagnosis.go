@@ -10,6 +10,7 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 
 	"github.com/brokerlab/brokerlab/internal/kernel"
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
 	"github.com/brokerlab/brokerlab/scenarios/internal/shortage"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -26,7 +27,7 @@ type diagnosis struct {
 // whether the machine was the cause. Call start before other clean-ups are registered. Clean-ups run in reverse order,
 // so the diagnosis then covers their failures too.
 func (d *diagnosis) start() {
-	watch := shortage.StartWatch()
+	watch := machine.StartWatch()
 	DeferCleanup(func(ctx context.Context) {
 		watch.Stop()
 		spec := CurrentSpecReport()

@@ -1,7 +1,6 @@
-// Package shortage decides whether a spec failed because the machine is too small. A [Watch] samples the CPUs while the
-// spec runs, and [Failure.Explain] judges the failure afterwards. A failure is inconclusive only if there is both a
-// measured shortage and a symptom that this shortage can cause. A wrong result on a busy machine is still a failure,
-// and this package never makes a spec pass.
+// Package shortage decides whether a spec failed because the machine is too small. A failure is inconclusive only
+// if there is both a measured shortage and a symptom that this shortage can cause. A wrong result on a busy machine is
+// still a failure, and this package never makes a spec pass.
 package shortage
 
 import (
@@ -10,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -49,7 +49,7 @@ func tooFewConnectedInTime(message string) bool {
 type Failure struct {
 	Message  string
 	Logs     string // logs of the lab's nodes
-	CPU      CPU
+	CPU      machine.Load
 	FewFiles error // why the file descriptor limit is too low for the suites; nil if it is high enough
 }
 
@@ -76,9 +76,9 @@ func (f Failure) Explain() (message string, inconclusive bool) {
 	switch {
 	case f.FewFiles != nil && (brokerOutOfDescriptors || outOfDescriptors.MatchString(f.Message)):
 		return fmt.Sprintf("file descriptors ran out: lower --scale\n%v\n%s", f.FewFiles, f.Message), true
-	case tooSlow && !brokerOutOfDescriptors && f.CPU.isSaturated():
+	case tooSlow && !brokerOutOfDescriptors && f.CPU.Saturated():
 		return fmt.Sprintf("%v: lower --scale, or use more CPUs\n%s", f.CPU, f.Message), true
-	case tooSlow && f.CPU.Busy > 0:
+	case tooSlow && f.CPU.Busy() > 0:
 		return fmt.Sprintf("%s\nMeanwhile, %v.", f.Message, f.CPU), false
 	}
 	return f.Message, false

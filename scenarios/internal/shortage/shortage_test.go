@@ -3,13 +3,12 @@ package shortage
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -26,7 +25,7 @@ func TestOnBusyCPUsAViolatedLimitStaysAFailure(t *testing.T) {
 		{map[fleet.Outcome]int{fleet.Up: limit - 1, fleet.Reset: 51}, false},
 		{map[fleet.Outcome]int{fleet.TimedOut: 150}, true},
 	} {
-		f := Failure{CPU: CPU{Busy: 0.99}}
+		f := Failure{CPU: machine.Load{Processors: 1, BusyCores: 0.99}}
 		g := gomega.NewGomega(func(message string, _ ...int) { f.Message = message })
 		g.Expect(c.outcomes[fleet.Up]).To(gomega.Equal(limit), fmt.Sprint(c.outcomes))
 		if message, got := f.Explain(); got != c.inconclusive {
@@ -41,7 +40,7 @@ func TestOnlyAShortageWithItsSymptomIsInconclusive(t *testing.T) {
 		fence   = "this broker is fenced: no heartbeat was acknowledged"
 		noFiles = "accept: too many open files"
 	)
-	busy := CPU{Busy: 0.99}
+	busy := machine.Load{Processors: 1, BusyCores: 0.99}
 	few := errors.New("limited to 1024")
 	wrong := gomega.Equal(fleet.TimedOut).FailureMessage(fleet.Up)
 	tooLong := gomega.BeNumerically("<", time.Second).FailureMessage(time.Minute)
@@ -50,14 +49,14 @@ func TestOnlyAShortageWithItsSymptomIsInconclusive(t *testing.T) {
 		true: {
 			"too many clients":       {Message: gomega.Succeed().FailureMessage(fleet.CheckMemory(1 << 40))},
 			"timeout, busy":          {Message: timeout, CPU: busy},
-			"timeout, throttled":     {Message: timeout, CPU: CPU{Busy: 0.1, Throttled: 0.8}},
+			"timeout, throttled":     {Message: timeout, CPU: machine.Load{Processors: 1, BusyCores: 0.1, Throttled: 0.8}},
 			"too long, busy":         {Message: tooLong, CPU: busy},
 			"fenced, busy":           {Message: "EOF", Logs: fence, CPU: busy},
 			"broker at a low limit":  {Message: timeout, Logs: noFiles, FewFiles: few},
 			"clients at a low limit": {Message: noFiles, FewFiles: few},
 		},
 		false: {
-			"timeout, idle":                {Message: timeout, CPU: CPU{Busy: 0.6, Throttled: 0.1}},
+			"timeout, idle":                {Message: timeout, CPU: machine.Load{Processors: 1, BusyCores: 0.6, Throttled: 0.1}},
 			"timeout, not measured":        {Message: timeout},
 			"wrong answer, all short":      {Message: wrong, Logs: fence + noFiles, CPU: busy, FewFiles: few},
 			"too soon, busy":               {Message: tooSoon, CPU: busy},
@@ -74,35 +73,5 @@ func TestOnlyAShortageWithItsSymptomIsInconclusive(t *testing.T) {
 				t.Errorf("%s: Explain() = %q, %v, want %v", name, message, got, want)
 			}
 		}
-	}
-}
-
-func TestLoadLongBeforeOrAfterAFailureDoesNotExplainIt(t *testing.T) {
-	var w Watch
-	for second := range 100 { // busy from second 30 to 50
-		cpus := usage{saturated: float64(min(max(second, 30), 50)), total: float64(100 + second)}
-		w.samples = append(w.samples, sample{at: time.Unix(int64(second), 0), cpus: cpus})
-	}
-	for second, want := range map[int64]bool{0: false, 29: false, 45: true, 70: false, 200: false} {
-		if got := w.Before(time.Unix(second, 0)); got.isSaturated() != want {
-			t.Errorf("Before(second %d) = %v, want short to be %v", second, got, want)
-		}
-	}
-}
-
-func TestThrottlingIsReadFromCPUStat(t *testing.T) {
-	dir := t.TempDir()
-	var samples []sample
-	for _, text := range []string{"usage_usec 5\nnr_periods 10\nnr_throttled 1\n", "nr_periods 110\nnr_throttled 76\nthrottled_usec 9\n"} {
-		if err := os.WriteFile(filepath.Join(dir, "cpu.stat"), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		samples = append(samples, takeSample([]string{dir, filepath.Join(dir, "absent")}))
-	}
-	if got := loadBetween(samples[0], samples[1]).Throttled; got != 0.75 {
-		t.Errorf("Throttled = %v, want 0.75", got)
-	}
-	if cpus := samples[0].cpus; cpus.saturated <= 0 || cpus.saturated > cpus.total {
-		t.Errorf("this machine's CPUs = %+v, want some of their time used", cpus)
 	}
 }

@@ -1,0 +1,29 @@
+// Package machine says what this process may use, and whether that ran short. [ReadLimits] returns the lower of the
+// host's and the cgroup's limits. A [Sample] or a [Watch] measures the CPU load. A [Shortage] names what was lacking.
+package machine
+
+// Kind is a resource that can run short.
+type Kind string
+
+// The kinds of shortage. Their values cross process boundaries, so they must not change.
+const (
+	CPU         Kind = "cpu"
+	Memory      Kind = "memory"
+	Descriptors Kind = "descriptors"
+	Ports       Kind = "ports"
+	ReadOnly    Kind = "read-only" // a file system that a lab must write to
+)
+
+// Shortage is an error that says what this machine lacked. It is no evidence about a broker.
+type Shortage struct {
+	Kind     Kind   `json:"kind"`
+	Evidence string `json:"evidence"`         // what was measured
+	Remedy   string `json:"remedy,omitempty"` // what the user can do
+}
+
+func (s *Shortage) Error() string {
+	if s.Remedy == "" {
+		return s.Evidence
+	}
+	return s.Evidence + ": " + s.Remedy
+}
