@@ -357,6 +357,9 @@ func (c *client) exchange(ctx context.Context, build func() kmsg.Request, handle
 func (c *client) fail(err error) {
 	c.updateRecord(func(r *Record) {
 		r.Outcome = classify(err, r.Phase)
+		if r.Outcome == Shortage {
+			r.ShortageKind = string(shortageKind(err))
+		}
 		r.Error = err.Error()
 		r.Ended = time.Now()
 	})

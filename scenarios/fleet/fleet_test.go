@@ -20,6 +20,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -28,6 +29,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -420,7 +422,34 @@ func TestRunningOutOfPortsWhileOpeningIsRecordedAsAShortage(t *testing.T) {
 	group := fleet.Group{Count: 1, Target: netip.MustParseAddrPort("127.0.0.1:1"), Protocol: fleet.Plaintext}
 	group.Source = limitedSource{err: os.NewSyscallError("socket", errAddrNotAvail), lastPort: 10}
 	f := openFleet(t, fleet.Plan{Groups: []fleet.Group{group}})
-	g.Expect(f.Records()[0].Outcome).To(Equal(fleet.Shortage))
+	g.Expect(f.Records()[0]).To(And(HaveField("Outcome", fleet.Shortage), HaveField("ShortageKind", "ports")))
+}
+
+func TestAShortageKeepsItsKindOnTheWayFromAWorker(t *testing.T) {
+	g := NewWithT(t)
+	commands, toWorker := io.Pipe()
+	fromWorker, responses := io.Pipe()
+	resolve := func(fleet.SourceSpec) (fleet.Source, error) {
+		return limitedSource{err: os.NewSyscallError("socket", syscall.EMFILE), lastPort: 10}, nil
+	}
+	served := make(chan error, 1)
+	go func() { served <- fleet.Serve(t.Context(), commands, responses, resolve) }()
+	w := fleet.NewWorkers(fleet.Pipe{In: toWorker, Out: fromWorker, Wait: func(context.Context) error { return <-served }})
+	add := func(count int) error {
+		group := fleet.Group{Count: count, Target: netip.MustParseAddrPort("127.0.0.1:1"), Protocol: fleet.Plaintext}
+		group.From = &fleet.SourceSpec{Prefix: netip.MustParsePrefix("127.0.0.1/32")}
+		return w.Add(t.Context(), []fleet.Plan{{Groups: []fleet.Group{group}}}, nil)
+	}
+
+	err := add(11)
+	shortage, ok := errors.AsType[*machine.Shortage](err)
+	g.Expect(ok).To(BeTrue(), "%v", err)
+	g.Expect(shortage.Kind).To(Equal(machine.Ports))
+	g.Expect(err).To(MatchError(HaveSuffix(shortage.Error())))
+
+	g.Expect(add(1)).To(Succeed())
+	g.Expect(w.Records()).To(ConsistOf(HaveField("ShortageKind", string(machine.Descriptors))))
+	g.Expect(w.Close()).To(Succeed())
 }
 
 func TestValidateReportsAllErrorsOfAPlan(t *testing.T) {

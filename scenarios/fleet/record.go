@@ -105,6 +105,8 @@ type Record struct {
 	Ended   time.Time `json:"ended,omitzero"`
 	How     How       `json:"how,omitempty"`   // set if Outcome is ClosedByClient
 	Error   string    `json:"error,omitempty"` // the text of the error that caused Outcome
+	// ShortageKind is "ports", "descriptors" or "memory" if Outcome is Shortage. An older worker leaves it empty.
+	ShortageKind string `json:"shortageKind,omitempty"`
 
 	// Requests is the number of completed requests. It leaves out SaslAuthenticate, keep-alives, [Fleet.Call], and the
 	// Metadata request of [Group.SkipSASL].
@@ -190,9 +192,10 @@ func classify(err error, phase Phase) Outcome {
 
 // classifyErrno returns the outcome for a client whose system call failed with errno.
 func classifyErrno(errno unix.Errno) Outcome {
-	switch errno {
-	case unix.EADDRNOTAVAIL, unix.EADDRINUSE, unix.EMFILE, unix.ENFILE, unix.ENOBUFS, unix.ENOMEM, unix.EAGAIN:
+	if shortageKind(errno) != "" {
 		return Shortage
+	}
+	switch errno {
 	case unix.ECONNREFUSED:
 		return Refused
 	case unix.ECONNRESET, unix.EPIPE, unix.ECONNABORTED:

@@ -6,8 +6,9 @@ import (
 	"net/netip"
 	"os"
 
-	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 )
 
 // ShortageError reports that the client side lacks a resource for the fleet. It is detected before the first socket is
@@ -16,14 +17,34 @@ type ShortageError struct {
 	What       string // the resource that is lacking
 	Need, Have int64
 	Hint       string
+
+	kind machine.Kind
 }
 
-// ShortageText is the prefix of every [ShortageError] message. It identifies the error when only its text arrives from
-// a worker.
+// ShortageText is the prefix of every [ShortageError] message.
 const ShortageText = "the clients need "
 
-func (e *ShortageError) Error() string {
-	return fmt.Sprintf(ShortageText+"%d %s, but only %d are available: %s", e.Need, e.What, e.Have, e.Hint)
+func (e *ShortageError) Error() string { return e.Unwrap().Error() }
+
+// Unwrap returns the shortage in the form that all parts of brokerlab share, and that a worker can send.
+func (e *ShortageError) Unwrap() error {
+	evidence := fmt.Sprintf(ShortageText+"%d %s, but only %d are available", e.Need, e.What, e.Have)
+	return &machine.Shortage{Kind: e.kind, Evidence: evidence, Remedy: e.Hint}
+}
+
+// shortageKind returns the resource whose lack made a system call fail with err, or "" if there is none.
+func shortageKind(err error) machine.Kind {
+	errno, _ := errors.AsType[unix.Errno](err)
+	switch errno {
+	case unix.EADDRNOTAVAIL, unix.EADDRINUSE, unix.EAGAIN: // connect returns EAGAIN if it cannot bind a port
+		return machine.Ports
+	case unix.EMFILE, unix.ENFILE:
+		return machine.Descriptors
+	case unix.ENOBUFS, unix.ENOMEM:
+		return machine.Memory
+	default:
+		return ""
+	}
 }
 
 const (
@@ -53,6 +74,7 @@ func checkFDs(n int) error {
 		return &ShortageError{
 			What: "file descriptors", Need: int64(n), Have: max(free, 0),
 			Hint: "raise the limit (ulimit -Hn) or split the fleet over worker processes",
+			kind: machine.Descriptors,
 		}
 	}
 	return nil
@@ -61,35 +83,23 @@ func checkFDs(n int) error {
 // FreeDescriptors returns how many more file descriptors the process may open, minus a reserve for its other work. It
 // uses the soft limit, which Go raises to the hard limit when a program starts.
 func FreeDescriptors() (int64, error) {
-	var limit unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return 0, fmt.Errorf("read the file descriptor limit: %w", err)
-	}
-	self, err := procfs.Self()
+	free, err := machine.FreeDescriptors()
 	if err != nil {
-		return 0, fmt.Errorf("count open file descriptors: %w", err)
+		return 0, err
 	}
-	open, err := self.FileDescriptorsLen()
-	if err != nil {
-		return 0, fmt.Errorf("count open file descriptors: %w", err)
-	}
-	softLimit := int64(min(limit.Cur, 1<<31)) // capped, because "unlimited" would overflow
-	return softLimit - int64(open) - spareFDs, nil
+	return free - spareFDs, nil
 }
 
-// CheckMemory returns a [ShortageError] if this machine lacks the memory for n more clients.
+// CheckMemory returns a [ShortageError] if this machine, or this process's cgroup, lacks the memory for n more clients.
 func CheckMemory(n int) error {
-	proc, err := procfs.NewDefaultFS()
+	limits, err := machine.ReadLimits()
 	if err != nil {
-		return fmt.Errorf("read available memory: %w", err)
+		return err
 	}
-	memory, err := proc.Meminfo()
-	if err != nil {
-		return fmt.Errorf("read available memory: %w", err)
-	}
-	need := int64(n) * clientBytes
-	if have := memory.MemAvailableBytes; have != nil && need > int64(*have) {
-		return &ShortageError{What: "bytes of memory", Need: need, Have: int64(*have), Hint: "use fewer clients"}
+	if need := int64(n) * clientBytes; need > limits.Memory {
+		return &ShortageError{
+			What: "bytes of memory", Need: need, Have: limits.Memory, Hint: "use fewer clients", kind: machine.Memory,
+		}
 	}
 	return nil
 }
@@ -119,6 +129,7 @@ func checkPorts(plan *Plan) error {
 					What: fmt.Sprintf("ports from %v to %v", key.addr, key.target), Need: int64(g.Count),
 					Have: int64(portsAvailable),
 					Hint: "use more source addresses or widen net.ipv4.ip_local_port_range",
+					kind: machine.Ports,
 				}
 			}
 		}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 )
 
 // Many machines limit a process to fewer than 20,000 sockets, so a larger fleet is split over worker processes. A
@@ -51,6 +53,9 @@ type workerResponse struct {
 	Records   []Record                           `json:"records,omitempty"`
 	Stats     *Stats                             `json:"stats,omitempty"`
 	Latencies map[Latency]*hdrhistogram.Snapshot `json:"latencies,omitempty"`
+
+	// Shortage is the cause of Error, if the worker's machine was too small. An older worker does not send it.
+	Shortage *machine.Shortage `json:"shortage,omitempty"`
 
 	Handshakes []Handshakes `json:"handshakes,omitempty"`
 	Response   *rawMessage  `json:"response,omitempty"` // nil if the worker has no client that could send the request
@@ -93,6 +98,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, resolve func(Source
 		var resp workerResponse
 		if err := s.execute(&cmd, &resp); err != nil { //nolint:contextcheck // each command has its own context
 			resp.Error = err.Error()
+			resp.Shortage, _ = errors.AsType[*machine.Shortage](err)
 		}
 		if s.watchdog != nil {
 			s.watchdog.stamp(&resp, began)
@@ -353,9 +359,24 @@ func (w *worker) roundTrip(cmd *command, resp *workerResponse, onProgress func(P
 	}
 	w.clock.convert(cmd, resp, sent, time.Now())
 	if resp.Error != "" {
-		return fmt.Errorf("%s: %s: %s", w.Name, cmd.Op, resp.Error)
+		return fmt.Errorf("%s: %s: %w", w.Name, cmd.Op, &workerError{resp.Error, resp.Shortage})
 	}
 	return nil
+}
+
+// workerError is an error that a worker has reported.
+type workerError struct {
+	text     string
+	shortage *machine.Shortage // nil if the cause is another one, or unknown
+}
+
+func (e *workerError) Error() string { return e.text }
+
+func (e *workerError) Unwrap() error {
+	if e.shortage == nil {
+		return nil
+	}
+	return e.shortage
 }
 
 // StartWorkers starts n worker processes without clients. newCommand returns the command for one process, which must
