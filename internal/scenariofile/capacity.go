@@ -6,8 +6,7 @@ import (
 	"slices"
 	"sort" //nolint:depguard // slices cannot search a range of numbers
 
-	"golang.org/x/sys/unix"
-
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -27,8 +26,6 @@ const (
 	maxWorkers = 256
 	// maxBrokers is the highest value of the key brokers.
 	maxBrokers = 100
-	// unlimited stands for any higher descriptor limit.
-	unlimited = 1 << 30
 )
 
 // demand is the clients that run after a step. An application counts as one client for each of its connections.
@@ -92,15 +89,15 @@ func (d *demand) addApplications(c *topology.Clients, lab *topology.Lab) {
 
 // checkCapacity works out the worker processes, and refuses more clients at one time than this machine or the brokers can hold.
 func (s *Scenario) checkCapacity() error {
-	var limit unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return fmt.Errorf("read the file descriptor limit: %w", err)
+	limits, err := machine.ReadLimits()
+	if err != nil {
+		return err
 	}
 	free, err := fleet.FreeDescriptors()
 	if err != nil {
 		return err
 	}
-	return s.fit(int(min(limit.Max, unlimited)), int(min(free, unlimited)))
+	return s.fit(int(limits.Descriptors), int(free))
 }
 
 // fit is checkCapacity for a descriptor limit that every process inherits, of which this one has free left for clients.
@@ -219,7 +216,7 @@ func (s *Scenario) enoughBrokers(limit, free int) int {
 // enoughLimit returns the lowest descriptor limit above the present one under which every step fits.
 func (s *Scenario) enoughLimit(limit, free int) int {
 	demands := s.demands()
-	return limit + sort.Search(unlimited-limit, func(more int) bool {
+	return limit + sort.Search(machine.Unlimited-limit, func(more int) bool {
 		return !slices.ContainsFunc(demands, func(d demand) bool {
 			return s.fullest(&d, brokerRoom(limit+more)) != "" || !s.clientsFit(&d, free+more, len(s.lab.ClientBrokers()))
 		})

@@ -20,15 +20,15 @@ import (
 )
 
 // causes names what keeps clients out at the end of a step: stopped nodes, cuts, what the groups that suffered have met, and limits that
-// were observed to be reached. What cannot be read is left out.
-func (r *run) causes(ctx context.Context, began time.Time) []string {
+// were observed to be reached. What cannot be read is left out. explained is false if there are at most full accept
+// queues, which a lack of CPU time causes too.
+func (r *run) causes(ctx context.Context, began time.Time) (lines []string, explained bool) {
 	if ctx.Err() != nil {
-		return nil
+		return nil, false
 	}
 	ctx, cancel := context.WithTimeout(ctx, adminTime)
 	defer cancel()
 	r.progress("looking for the cause")
-	var lines []string
 	for _, n := range r.live.Nodes() {
 		if r.stopped[n.Name] {
 			lines = append(lines, n.Name+" is stopped")
@@ -47,14 +47,19 @@ func (r *run) causes(ctx context.Context, began time.Time) []string {
 	}
 	r.sampleBrokers(ctx)
 	window := time.Duration(0)
+	fullQueues := 0
 	for _, name := range r.lab.ClientBrokers() {
 		if b, err := r.readLimits(ctx, name); err == nil {
 			full := b.full(plan.AsWritten(r.state, name, b.configs))
-			lines = slices.Concat(lines, full, b.fullAddresses(r.groups()), b.rates(&r.sampler.arrivals, began, len(full) == 0), r.queueCauses(b))
+			rates := b.rates(&r.sampler.arrivals, began, len(full) == 0)
+			queues := r.queueCauses(b)
+			fullQueues += len(queues)
+			lines = slices.Concat(lines, full, b.fullAddresses(r.groups()), rates, queues)
 			window = max(window, b.window())
 		}
 	}
-	return append(lines, r.addressRates(max(window, time.Since(began)))...)
+	lines = append(lines, r.addressRates(max(window, time.Since(began)))...)
+	return lines, len(lines) > fullQueues
 }
 
 // brokerLimits is a running broker's limits and their usage.

@@ -8,8 +8,7 @@ import (
 	"os"
 	"slices"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
@@ -82,9 +81,8 @@ func (r *run) noteEnd(name, logFile string) {
 	if err != nil || !slices.Contains(r.lab.ClientBrokers(), name) || !bytes.Contains(log[max(len(log)-last, 0):], []byte("Too many open files")) {
 		return
 	}
-	var limit unix.Rlimit // which the broker inherited
-	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) == nil {
-		r.descriptors.exhausted[name] = int(min(limit.Max, unlimited))
+	if inherited, err := machine.ReadLimits(); err == nil {
+		r.descriptors.exhausted[name] = int(inherited.Descriptors)
 	}
 }
 
@@ -94,7 +92,7 @@ func (r *run) outOfDescriptors(ctx context.Context, s *plan.Step) []string {
 	if ctx.Err() != nil {
 		return nil
 	}
-	machine := map[string]int{}
+	ofMachine := map[string]int{}
 	for _, name := range r.lab.ClientBrokers() {
 		r.readDescriptors(ctx, name)
 		switch limit := r.descriptors.exhausted[name]; {
@@ -102,10 +100,10 @@ func (r *run) outOfDescriptors(ctx context.Context, s *plan.Step) []string {
 		case r.lab.NodeNamed(name).OpenFiles > 0 || r.step.Outcome == verdict.Passed: // a limit of the file is under test
 			r.step.Notes = append(r.step.Notes, descriptorNote(r.lab.NodeNamed(name), limit))
 		default:
-			machine[name] = limit
+			ofMachine[name] = limit
 		}
 	}
-	if len(machine) == 0 {
+	if len(ofMachine) == 0 {
 		return nil
 	}
 	most := 0
@@ -114,8 +112,8 @@ func (r *run) outOfDescriptors(ctx context.Context, s *plan.Step) []string {
 	}
 	var lines []string
 	remedy := fmt.Sprintf("raise the limit (with ulimit -n %d, one broker has room for all %d clients)", limitFor(most), most)
-	for _, name := range slices.Sorted(maps.Keys(machine)) {
-		limit := machine[name]
+	for _, name := range slices.Sorted(maps.Keys(ofMachine)) {
+		limit := ofMachine[name]
 		lines = append(lines, fmt.Sprintf("%s: not measured: %s ran out of file descriptors (limit %d)", s.At, name, limit))
 		if r.lab.NodeNamed(name).Kind == topology.Kafka || limit >= limitFor(most) { // the number of clients does not tell the need
 			remedy = "raise the limit (ulimit -n)"

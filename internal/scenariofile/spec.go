@@ -10,6 +10,7 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/program"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
@@ -98,6 +99,7 @@ type run struct {
 	ledger      *verdict.Ledger
 	inspected   time.Time
 	descriptors descriptors
+	cpu         cpuMeter
 	heaps       map[string]heapWatch // by Kafka node
 	sampler     *sampler
 }
@@ -112,8 +114,15 @@ func newRun(s *Scenario, w Watcher) *run {
 
 // all builds the lab and runs the steps until one does not pass.
 func (r *run) all(ctx context.Context) (verdict.Outcome, string) {
-	if err := r.setUp(ctx); err != nil {
-		return verdict.Inconclusive, fmt.Sprintf("%s: could not run: %v", r.Result.File, err)
+	watch := machine.StartWatch()
+	err := r.setUp(ctx)
+	watch.Stop()
+	if err != nil {
+		message := fmt.Sprintf("%s: could not run: %v", r.Result.File, err)
+		if load := watch.Before(time.Now()); load.Saturated() && time.Since(r.began) > settleTime {
+			message += fmt.Sprintf("\nmeanwhile, %v", load)
+		}
+		return verdict.Inconclusive, message
 	}
 	r.startSampling(ctx)
 	defer r.closeHeaps()

@@ -26,8 +26,11 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 	r.planned = s
 	r.step = &StepResult{Number: s.Number, Name: s.Name, Line: s.At.Line, Checks: []verdict.CheckResult{}}
 	r.progress(s.Name)
+	r.resetCPU(ctx)
 	err := r.perform(ctx, s, r.ledger.Begin(s))
 	r.step.Seconds = time.Since(began).Seconds()
+	cpuWait, cpuShortage := r.measureCPU(ctx)
+	r.ledger.NoteCPUWait(cpuWait)
 	r.step.Groups = r.groups().Figures()
 	r.step.Outcome = verdict.WorstOf(r.step.Checks)
 	var lines []string
@@ -52,23 +55,35 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 	if len(lines) == 0 {
 		r.step.undecidedModels = verdict.UndecidedModels(r.step.Checks)
 	}
+	r.step.Notes = append(r.step.Notes, r.restartNote(s)...)
 	if r.step.Outcome == verdict.Passed {
 		r.ledger.Pass(r.step.Checks)
+		r.step.Notes = append(r.step.Notes, r.groups().Absent()...)
+		return r.step
 	}
-	r.step.Notes = append(r.step.Notes, r.restartNote(s)...)
+	causes, explained := r.causes(ctx, began)
+	r.step.Causes = slices.Concat(full, causes)
+	explained = explained || len(full) > 0 || len(r.descriptors.exhausted) > 0
+	if cpuShortage != nil {
+		if r.step.Outcome == verdict.Failed && !explained {
+			r.excuseLateness(s, err, cpuWait, cpuShortage)
+		}
+		r.step.Notes = append(r.step.Notes, shortageNote(r.step.Outcome, cpuShortage))
+	}
+	r.describeProblems(lines)
+	return r.step
+}
+
+// describeProblems writes the message of a step that did not pass. It begins with lines.
+func (r *run) describeProblems(lines []string) {
 	for k := range r.step.Checks {
-		if c := &r.step.Checks[k]; c.Outcome != verdict.Passed && r.step.Outcome != verdict.Passed && (!c.NoEvidence || r.step.Outcome == verdict.Inconclusive) {
+		c := &r.step.Checks[k]
+		if c.Outcome != verdict.Passed && (!c.NoEvidence || r.step.Outcome == verdict.Inconclusive) {
 			lines = append(lines, c.Problem(r.Result.File))
 		}
 	}
-	if len(lines) > 0 {
-		r.step.Causes = slices.Concat(full, r.causes(ctx, began))
-		r.step.Notes = append(r.step.Notes, slices.Concat(r.groups().LastErrors(), r.groups().SlowestRequests(r.step.Checks))...)
-		r.step.Message = strings.Join(slices.Concat(lines, r.step.Causes, r.step.Notes), "\n")
-	} else {
-		r.step.Notes = append(r.step.Notes, r.groups().Absent()...)
-	}
-	return r.step
+	r.step.Notes = slices.Concat(r.step.Notes, r.groups().LastErrors(), r.groups().SlowestRequests(r.step.Checks))
+	r.step.Message = strings.Join(slices.Concat(lines, r.step.Causes, r.step.Notes), "\n")
 }
 
 // perform carries out the action, waits, and checks the conditions. It leaves them in the step's result.
@@ -91,6 +106,9 @@ func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) 
 	}
 	if err := r.act(ctx, s); err != nil {
 		return err
+	}
+	if (s.Does.Starts || s.Does.Signals()) && len(s.Programs) == 0 { // a node's own end and start are no shortage
+		r.resetCPU(ctx)
 	}
 	waitedForProgram := s.Does.Runs || (s.Does.Waits && len(s.Programs) > 0)
 	if !waitedForProgram { // applications must work after the action, not during it

@@ -334,9 +334,9 @@ func (p *Population) Take() (map[string]*Tally, error) {
 		for m := range c.connections() {
 			m.addConnectionToTally(t, now)
 		}
+		t.Health.Starved = starvedTime()
 		if c.health != nil {
 			t.AddHealth(c.health.Take(p.instant(time.Now())))
-			t.Health.Starved = starvedTime()
 			t.Health.Unmodelled = cmp.Or(c.library.unmodelled, t.Health.Unmodelled)
 		}
 	}

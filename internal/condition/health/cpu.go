@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// CPUWatch measures how long the applications of a process were starved. It divides time into windows of at least a second. Starvation
+// CPUWatch measures how long the clients of a process were starved. It divides time into windows of at least a second. Starvation
 // begins with a window in which one thread was ready to run and had no CPU for half of the time, and lasts while that is a quarter. So the
 // short waits of a busy machine do not add up. The zero value is ready to use.
 type CPUWatch struct {
@@ -29,7 +29,7 @@ func (w *CPUWatch) Take(now Instant, pid int) time.Duration {
 	before := w.waits
 	longest := w.late
 	run := w.run
-	*w = CPUWatch{read: now, waits: threadWaits(pid)}
+	*w = CPUWatch{read: now, waits: ThreadWaits(pid)}
 	for thread, wait := range w.waits {
 		longest = max(longest, wait-before[thread])
 	}
@@ -44,10 +44,14 @@ func (w *CPUWatch) Take(now Instant, pid int) time.Duration {
 	return w.run
 }
 
-// threadWaits returns the time that each thread of a process has spent in a run queue.
-func threadWaits(pid int) map[string]time.Duration {
+// ThreadWaits returns the time that each thread of some processes has spent in a run queue.
+func ThreadWaits(pids ...int) map[string]time.Duration {
+	var paths []string
+	for _, pid := range pids {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid)) // the pattern is valid
+		paths = append(paths, threads...)
+	}
 	waits := map[string]time.Duration{}
-	paths, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid)) // the pattern is valid
 	for _, path := range paths {
 		var running, waiting time.Duration
 		text, _ := os.ReadFile(path) // the thread may have ended

@@ -47,7 +47,7 @@ type Details struct {
 	OtherErrors int
 	// LastAnswered is when the newest request that got a response began. It is zero if none did.
 	LastAnswered time.Time
-	// Starved is the longest time for which the applications could not run for lack of CPU time. See [CPUWatch].
+	// Starved is the longest time for which the clients could not run for lack of CPU time. See [CPUWatch].
 	Starved time.Duration
 
 	// Unseen is how much longer a delay may have been than the samples show, and UnseenWhy the reason.

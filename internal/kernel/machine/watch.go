@@ -71,6 +71,30 @@ func (w *Watch) Between(from, until time.Time) Load {
 	return w.samples[last].Since(w.samples[first])
 }
 
+// Shortage returns the shortage of CPU time over the whole watch, or else that of its first saturated second, or nil.
+// Any burst of work fills the CPUs for a moment, so only a quota counts in a watch of less than a second. Call Shortage
+// after [Watch.Stop].
+func (w *Watch) Shortage() *Shortage {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	first := w.samples[0]
+	last := w.samples[len(w.samples)-1]
+	whole := last.Since(first)
+	if last.at.Sub(first.at) < time.Second {
+		whole.BusyCores = 0
+	}
+	shortage := whole.Shortage()
+	for i := 1; shortage == nil && i < len(w.samples); i++ {
+		if w.samples[i].at.Sub(w.samples[i-1].at) > fullSecond {
+			shortage = w.samples[i].Since(w.samples[i-1]).Shortage()
+		}
+	}
+	return shortage
+}
+
+// fullSecond is the shortest interval between two ticks, one of which may be late.
+const fullSecond = 900 * time.Millisecond
+
 // Before returns the load that preceded a moment, such as a failure. That is the load of the last ten seconds if the
 // CPUs were saturated in them, and otherwise the load since the start of the watch.
 func (w *Watch) Before(moment time.Time) Load {

@@ -114,7 +114,7 @@ func (p *Program) Judge(ctx context.Context, kind string, want *topology.Exit, e
 	check := func(key string, at topology.Position, expected, observed string, passed bool) verdict.CheckResult {
 		c := verdict.CheckResult{
 			Kind: kind, Line: at.Line, Column: at.Column, Metric: strings.TrimPrefix(p.Name+"."+key, "."),
-			Expected: expected, Observed: observed, Outcome: verdict.Failed, Note: "the " + p.Title,
+			Expected: expected, Observed: observed, Outcome: verdict.Failed, Note: "the " + p.Title, Late: e.late,
 		}
 		if passed {
 			c.Outcome = verdict.Passed

@@ -121,6 +121,7 @@ func (p *Program) judgeOutput(kind string, c *topology.Check, ended bool) verdic
 		r.Note = report.Clean(*line)
 		return r
 	}
+	r.Late = !ended
 	if why := p.whyOutputIsUnknown(forbidden); why != "" {
 		r.Outcome = verdict.Inconclusive
 		r.Observed = ""

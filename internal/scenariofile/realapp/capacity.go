@@ -1,15 +1,10 @@
 package realapp
 
 import (
-	"errors"
 	"fmt"
-	"os"
 	"sort" //nolint:depguard // slices cannot search a range of numbers
-	"strconv"
-	"strings"
 
-	"github.com/prometheus/procfs"
-	"golang.org/x/sys/unix"
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 )
 
 // Resources are what applications need, or what a machine has left.
@@ -20,27 +15,10 @@ type Resources struct {
 
 // Available returns what this machine has left.
 func Available() (Resources, error) {
-	proc, err := procfs.NewDefaultFS()
-	if err != nil {
-		return Resources{}, err
-	}
-	memory, err := proc.Meminfo()
-	if err != nil || memory.MemAvailableBytes == nil {
-		return Resources{}, errors.Join(errors.New("cannot read the available memory"), err)
-	}
-	const unlimited, forOthers = 1 << 30, 2000
-	var limit unix.Rlimit
-	err = unix.Getrlimit(unix.RLIMIT_NOFILE, &limit)
-	threads := unlimited
-	for path, perThread := range map[string]int{
-		"/proc/sys/kernel/threads-max": 1, "/proc/sys/kernel/pid_max": 1, "/sys/fs/cgroup/pids.max": 1, "/proc/sys/vm/max_map_count": 2,
-	} {
-		text, _ := os.ReadFile(path) // no such limit
-		if n, invalid := strconv.Atoi(strings.TrimSpace(string(text))); invalid == nil {
-			threads = min(threads, n/perThread-min(forOthers, n/4))
-		}
-	}
-	return Resources{int(*memory.MemAvailableBytes), threads, int(min(limit.Max, unlimited))}, err
+	limits, err := machine.ReadLimits()
+	const mostForOthers = 2000
+	threads := limits.Threads - min(mostForOthers, limits.Threads/4)
+	return Resources{Memory: int(limits.Memory), Threads: int(threads), Descriptors: int(limits.Descriptors)}, err
 }
 
 // needs returns what count of the group's applications need. The figures were measured over TLS with three brokers, and rounded up.

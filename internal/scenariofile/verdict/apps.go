@@ -2,7 +2,6 @@ package verdict
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -132,43 +131,6 @@ func (all Groups) SlowestRequests(checks []CheckResult) []string {
 		}
 	}
 	return lines
-}
-
-// starvation returns a message if a lack of CPU time on this machine could explain why the condition fails, and ""
-// otherwise. It widens the observation by what the applications may have lost while they had no CPU, and checks the
-// condition again.
-//
-// Example: delay.max: < 1s for 200 Java producers that start their TLS handshakes together on two cores.
-func (q *evaluation) starvation() string {
-	starved := q.total.Health.Starved
-	if starved == 0 || !q.observed.Measured {
-		return ""
-	}
-	withoutStarvation := condition.Between(q.observed.Low, q.observed.High, "")
-	if q.Metric.Latency != "" {
-		withoutStarvation.Low = max(withoutStarvation.Low-starved.Seconds(), 0)
-	}
-	for _, g := range q.groups {
-		switch {
-		case !g.isOnlyStarved():
-		case q.Metric.Name == "working":
-			withoutStarvation.High += float64(g.NotWorking())
-		case q.counts(fleet.CountResponses, fleet.CountRecords):
-			withoutStarvation.High = math.Inf(1)
-		case q.counts(fleet.CountErrors): // errors other than denials may be timeouts from the lack of CPU time
-			withoutStarvation.Low -= float64(g.Counts[fleet.CountErrors] - g.Counts[fleet.CountDenied])
-		}
-	}
-	if q.Check.Check(q.inUnit(withoutStarvation)).Outcome == condition.Failed {
-		return ""
-	}
-	return fmt.Sprintf("the clients had no CPU for %v: use fewer clients, a rate, or a faster machine", rounded(starved))
-}
-
-// isOnlyStarved reports whether the group's applications stopped working, and for no longer than a lack of CPU time explains.
-func (g *Group) isOnlyStarved() bool {
-	explained := g.Health.Starved > 0 && g.longestOutage() <= g.Health.Starved+condition.Overdue
-	return explained && len(g.Health.Outages) > 0 && g.Counts[fleet.CountDenied] == 0
 }
 
 func (g *Group) longestOutage() (longest time.Duration) {

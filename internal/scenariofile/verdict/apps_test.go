@@ -85,34 +85,6 @@ func TestAModelThatCannotFollowItsLibraryNeitherPassesNorFails(t *testing.T) {
 	}
 }
 
-func TestAFailureThatALackOfCPUTimeExplainsIsInconclusive(t *testing.T) {
-	for _, c := range []struct {
-		starved   time.Duration
-		denied    int
-		condition string
-		want      Outcome
-	}{
-		{0, 0, "delay.max < 5s", Failed},
-		{2 * time.Second, 0, "delay.max < 5s", Failed},
-		{7 * time.Second, 0, "delay.max < 5s", Inconclusive},
-		{7 * time.Second, 0, "delay.max > 5s", Passed},
-		{2 * time.Second, 0, "working = 10", Failed},
-		{7 * time.Second, 0, "working = 10", Inconclusive},
-		{7 * time.Second, 0, "records > 5", Inconclusive},
-		{7 * time.Second, 1, "working = 10", Failed},
-		{7 * time.Second, 1, "errors = 0", Failed},
-	} {
-		g := apps(seconds(0.1), seconds(8))
-		g.Health.Starved = c.starved
-		g.Health.Outages = map[int]time.Duration{0: 8 * time.Second}
-		g.Counts[fleet.CountErrors] = c.denied
-		g.Counts[fleet.CountDenied] = c.denied
-		if got := (Groups{g}).Check("assert", parseCheck(t, c.condition)); got.Outcome != c.want {
-			t.Errorf("%s after %v without a CPU and %d denials = %+v, want %s", c.condition, c.starved, c.denied, got, c.want)
-		}
-	}
-}
-
 func TestNotesNameTheRequestTheBrokerAndTheOutage(t *testing.T) {
 	stuck := apps(nil, seconds(8))
 	stuck.LastError = "an old error"

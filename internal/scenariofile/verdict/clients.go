@@ -169,10 +169,6 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	if result.Outcome == Inconclusive {
 		result.Models, result.Final = q.undecidedModels(q.inUnit(o))
 	}
-	if why := q.starvation(); result.Outcome == Failed && why != "" {
-		result.Outcome = Inconclusive
-		result.Note = why
-	}
 	return result
 }
 

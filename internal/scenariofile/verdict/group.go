@@ -26,6 +26,9 @@ type Group struct {
 	earlier  int             // how many of the attempts that end in this step began before the change of credentials
 	moved    string          // a broker that has moved since the group was connected
 
+	restarted     bool          // the step has ended or started a process
+	starvedBefore time.Duration // see [Ledger.starved]
+
 	lastChange  time.Time // when a step last changed the lab
 	hasNewQuota bool      // it has not run for a whole window of a new quota yet
 	exceedsRate bool      // the run has made more attempts than a connection rate of these applications admits without delay

@@ -22,9 +22,9 @@ type Ledger struct {
 	// password that they depend on. The value is how many of the attempts that end in this step began before the
 	// change.
 	staleCredentials map[string]int
-	// starved holds, by group, how long the applications had no CPU in an earlier step, if the resulting outage
-	// continues.
+	// starved holds, by group, how long a lack of CPU time held up its clients in earlier steps, if they still wait.
 	starved map[string]time.Duration
+	cpuWait CPUWait // of the step that has ended last
 	// untried has, by group, the changes that it has not tried yet. See changes.go.
 	untried map[string][]*untriedChange
 	// checked has the groups that a passed condition has covered.
@@ -50,8 +50,9 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 	l.carryStaleCredentials(before)
 	l.starved = map[string]time.Duration{}
 	for _, g := range before {
-		if g.isWaiting() && g.isOnlyStarved() {
-			l.starved[g.Spec.Name] = g.Health.Starved
+		stillWaits := g.isWaiting() || g.Waiting > 0
+		if stillWaits && g.isBehind(l.cpuWait) && !g.wasRejected(l.cpuWait) {
+			l.starved[g.Spec.Name] = g.heldUp(l.cpuWait)
 		}
 	}
 	l.step = s
@@ -82,14 +83,15 @@ func (l *Ledger) Add(later Tallies) {
 	l.noteTime(time.Now())
 }
 
+// NoteCPUWait records how long a lack of CPU time has held up the current step.
+func (l *Ledger) NoteCPUWait(w CPUWait) { l.cpuWait = w }
+
 // Groups returns the clients of the current step.
 func (l *Ledger) Groups() Groups {
 	var all Groups
 	for _, name := range slices.Sorted(maps.Keys(l.Tallies)) {
 		spec := l.plan.Group(name)
 		earlier, changed := l.staleCredentials[name]
-		details := &l.Tallies[name].Health
-		details.Starved = max(details.Starved, l.starved[name])
 		all = append(all, &Group{
 			Tally:    l.Tallies[name],
 			Spec:     spec,
@@ -101,6 +103,9 @@ func (l *Ledger) Groups() Groups {
 			changed:  changed,
 			earlier:  earlier,
 			moved:    l.step.After.Group(name).Moved,
+
+			restarted:     l.step.Does.Ends || l.step.Does.Starts,
+			starvedBefore: l.starved[name],
 
 			lastChange:  l.lastChange,
 			hasNewQuota: l.awaitsQuotaWindow(name),

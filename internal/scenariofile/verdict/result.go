@@ -28,10 +28,19 @@ func (o Outcome) Mark() string {
 const SettleTime = 2 * time.Second
 
 // FailedError is a fault of what is under test. Any other error of a step makes it inconclusive.
-type FailedError struct{ error }
+type FailedError struct {
+	error
+
+	Late bool // something has not happened in time
+}
 
 // Failf returns a [FailedError].
-func Failf(format string, args ...any) error { return FailedError{fmt.Errorf(format, args...)} }
+func Failf(format string, args ...any) error { return FailedError{error: fmt.Errorf(format, args...)} }
+
+// Latef returns a [FailedError] for something that has not happened in time.
+func Latef(format string, args ...any) error {
+	return FailedError{error: fmt.Errorf(format, args...), Late: true}
+}
 
 // CheckResult is one condition.
 type CheckResult struct {
@@ -51,6 +60,8 @@ type CheckResult struct {
 
 	// Wait is how long the evidence that decides the condition may still take.
 	Wait time.Duration `json:"-"`
+	// Late is set for a condition on a program that was still running, and so could have met it later.
+	Late bool `json:"-"`
 	// Final is set if the condition cannot be measured for the rest of its step.
 	Final bool `json:"-"`
 	// Models are the client groups whose models are the only reason why the condition is inconclusive. Their real

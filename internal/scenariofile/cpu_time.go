@@ -1,0 +1,97 @@
+package scenariofile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/condition/health"
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// cpuMeter measures whether this machine is short of CPU time in a step, and how long that holds up the lab.
+type cpuMeter struct {
+	watch *machine.Watch
+	began time.Time
+	waits map[string]time.Duration // by thread, at the beginning
+}
+
+// resetCPU starts the measurement again.
+func (r *run) resetCPU(ctx context.Context) {
+	if r.cpu.watch != nil {
+		r.cpu.watch.Stop()
+	}
+	r.cpu = cpuMeter{waits: r.threadWaits(ctx), watch: machine.StartWatch(), began: time.Now()}
+}
+
+// threadWaits returns how long each thread of the runner and of the nodes has waited for a CPU.
+func (r *run) threadWaits(ctx context.Context) map[string]time.Duration {
+	pids := []int{os.Getpid()}
+	if status, err := r.live.Inspect(ctx); err == nil { // the step's own inspection reports the error
+		for i := range status.Nodes {
+			pids = append(pids, status.Nodes[i].PID)
+		}
+	}
+	return health.ThreadWaits(pids...)
+}
+
+// measureCPU ends the measurement. The shortage is nil if neither the machine nor a process with clients was short.
+func (r *run) measureCPU(ctx context.Context) (verdict.CPUWait, *machine.Shortage) {
+	r.cpu.watch.Stop()
+	wait := verdict.CPUWait{Elapsed: time.Since(r.cpu.began)}
+	shortage := r.cpu.watch.Shortage()
+	if shortage != nil {
+		load := r.cpu.watch.Between(r.cpu.began, time.Now())
+		unavailable := max(load.Throttled, load.StolenCores/float64(max(load.Processors, 1)))
+		wait.Lost = time.Duration(unavailable * float64(wait.Elapsed))
+		for thread, total := range r.threadWaits(ctx) {
+			wait.Lost = max(wait.Lost, min(total-r.cpu.waits[thread], wait.Elapsed))
+		}
+	} else if starved := r.groups().Starvation(wait); starved > 0 {
+		shortage = &machine.Shortage{
+			Kind:     machine.CPU,
+			Evidence: fmt.Sprintf("the clients had no CPU for %v", starved.Round(100*time.Millisecond)),
+			Remedy:   "use more CPUs",
+		}
+	}
+	return wait, shortage
+}
+
+// excuseLateness makes the results of a failed step inconclusive that are only late or too low for lack of CPU time.
+// err is the step's error. The caller has found no other cause of the failure.
+func (r *run) excuseLateness(s *plan.Step, err error, wait verdict.CPUWait, shortage *machine.Shortage) {
+	if err != nil {
+		if failed, ok := errors.AsType[verdict.FailedError](err); ok && failed.Late && wait.IsSevere() {
+			r.step.Outcome = verdict.Inconclusive
+		}
+		return
+	}
+	conditions := slices.Concat(s.Until, s.Assert)
+	first := len(r.step.Checks) - len(conditions) // the checks of a program's ending come before them
+	for i := range r.step.Checks {
+		c := &r.step.Checks[i]
+		var condition *topology.Check
+		if i >= first {
+			condition = &conditions[i-first]
+		}
+		if c.Outcome == verdict.Failed && r.groups().IsOnlyLate(condition, c, wait) {
+			c.Outcome = verdict.Inconclusive
+			c.Note = shortage.Evidence
+		}
+	}
+	r.step.Outcome = verdict.WorstOf(r.step.Checks)
+}
+
+// shortageNote names a shortage in a step that did not pass.
+func shortageNote(outcome verdict.Outcome, shortage *machine.Shortage) string {
+	if outcome == verdict.Failed {
+		return fmt.Sprintf("meanwhile, %s, which does not explain the failure", shortage.Evidence)
+	}
+	return fmt.Sprintf("this machine was short of CPU time: %v, or use fewer clients or a rate", shortage)
+}

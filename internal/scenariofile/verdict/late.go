@@ -1,0 +1,140 @@
+package verdict
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// This file decides whether a lack of CPU time could explain a failed condition. That needs a result that is only late
+// or too low, and a wait for CPUs that is long enough for it. The runner rules out limits, cuts and crashes.
+
+// CPUWait is how long a step was held up by a lack of CPU time.
+type CPUWait struct {
+	Elapsed time.Duration // the measured part of the step
+	Lost    time.Duration // the longest that a process of the lab waited for a CPU; 0 unless the machine was short
+}
+
+// slowdown relates a wait to the CPU time that was lost in it: the loss explains the wait if it is a quarter of it.
+const slowdown = 4
+
+// IsSevere reports whether the lost time could explain that something did not happen within the step.
+func (w CPUWait) IsSevere() bool { return w.Lost > 0 && slowdown*w.Lost >= w.Elapsed }
+
+// starvation returns for how long the group's own process was starved in the step, and before it in a wait that goes
+// on. The process reports all of a starvation, also the part that lies in a step which it did not harm.
+func (g *Group) starvation(w CPUWait) time.Duration {
+	return g.starvedBefore + min(g.Health.Starved, w.Elapsed)
+}
+
+// heldUp returns how much of a latency of the group may be due to a lack of CPU time.
+func (g *Group) heldUp(w CPUWait) time.Duration { return max(g.starvation(w), g.starvedBefore+w.Lost) }
+
+// Starvation returns the longest time for which the process of a group was starved.
+func (all Groups) Starvation(w CPUWait) (longest time.Duration) {
+	for _, g := range all {
+		longest = max(longest, g.starvation(w))
+	}
+	return longest
+}
+
+// longestWait returns the longest time for which a client of the group went without service. For clients without app,
+// only the waits that have not ended well count.
+func (g *Group) longestWait() time.Duration {
+	const admission = fleet.AdmissionLatency
+	waits := slices.Concat(g.Pending[admission], g.GivenUp[admission], g.GivenUp[fleet.RequestLatency])
+	return slices.Max(append(waits, g.longestOutage()))
+}
+
+// isBehind reports whether clients of the group went without service, and for no longer than a lack of CPU time
+// explains.
+func (g *Group) isBehind(w CPUWait) bool {
+	explained := slowdown * w.Lost
+	if starved := g.starvation(w); starved > 0 {
+		explained = max(explained+g.starvedBefore, starved+condition.Overdue)
+	}
+	return g.longestWait() > 0 && g.longestWait() <= explained
+}
+
+// lostConnections returns how many of the group's connections ended for another reason than a timeout.
+func (g *Group) lostConnections() int {
+	return g.Counts[fleet.CountRefused] + g.Counts[fleet.CountDropped] - g.Counts[fleet.CountTimeouts]
+}
+
+// wasRejected reports whether the group met something that a faster machine would not have spared it.
+func (g *Group) wasRejected(w CPUWait) bool {
+	if g.Counts[fleet.CountDenied]+g.Counts[fleet.CountFailed]+g.Counts[fleet.CountThrottled]+g.Throttled > 0 {
+		return true
+	}
+	// A full accept queue resets a few connections, while most wait.
+	stillWaiting := g.Counts[fleet.CountTimeouts] + g.Opening
+	if !g.stopped && g.GaveUp-g.Counts[fleet.CountTimeouts] > stillWaiting {
+		return true
+	}
+	if g.restarted { // which causes errors and ends connections, but does not explain a slow recovery
+		return false
+	}
+	mayBeTimeouts := g.Spec.App != nil && g.starvation(w) > 0
+	hasErrors := g.Counts[fleet.CountErrors] > 0 && !mayBeTimeouts
+	return hasErrors || g.lostConnections() > stillWaiting
+}
+
+// IsOnlyLate reports whether a failed condition could have held without the wait for CPUs.
+//
+// Example: until: {connected: 1000} for TLS clients, of which 300 are still in their handshake under a CPU quota.
+func (all Groups) IsOnlyLate(c *topology.Check, failed *CheckResult, w CPUWait) bool {
+	if failed.Late {
+		return w.IsSevere()
+	}
+	if c == nil || failed.Value == nil {
+		return false
+	}
+	isOfClients := c.Metric.Prefix == condition.GroupPrefix
+	groups := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool {
+		return isOfClients && !plan.Covers(c, g.Spec.Name)
+	})
+	if slices.ContainsFunc(groups, func(g *Group) bool { return g.wasRejected(w) }) {
+		return false
+	}
+	return c.Check(groups.withoutWait(c, failed, w)).Outcome != condition.Failed
+}
+
+// withoutWait returns the values that the metric of a failed condition could have had on a faster machine.
+func (all Groups) withoutWait(c *topology.Check, failed *CheckResult, w CPUWait) condition.Observation {
+	low := *failed.Value
+	high := *failed.Value
+	isBehind := slices.ContainsFunc(all, func(g *Group) bool { return g.isBehind(w) })
+	counter := fleet.Counter(c.Metric.Name)
+	growsWithTime := failed.Kind == "until" || counter == fleet.CountResponses || counter == fleet.CountRecords
+	switch {
+	case c.Metric.Latency != "":
+		for _, g := range all {
+			low = min(low, max(*failed.Value-g.heldUp(w).Seconds(), 0))
+		}
+	case c.Metric.Unit == condition.Bytes:
+	case isBehind && all.countsOnlyWaits(&c.Metric):
+		low = 0
+		high = math.Inf(1)
+	case isBehind, growsWithTime && w.IsSevere():
+		high = math.Inf(1)
+	}
+	return condition.Between(low, high, "")
+}
+
+// countsOnlyWaits reports whether all that a metric has counted is clients that wait, or that have timed out.
+func (all Groups) countsOnlyWaits(m *condition.Metric) bool {
+	switch fleet.Counter(m.Name) { //nolint:exhaustive // the others are never caused by a wait
+	case "waiting", fleet.CountTimeouts:
+		return true
+	case fleet.CountRefused, fleet.CountDropped:
+		return !slices.ContainsFunc(all, func(g *Group) bool { return g.lostConnections() > 0 })
+	case fleet.CountErrors: // of starved applications; see [Group.wasRejected]
+		return !slices.ContainsFunc(all, func(g *Group) bool { return g.restarted })
+	}
+	return false
+}

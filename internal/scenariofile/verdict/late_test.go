@@ -1,0 +1,122 @@
+package verdict
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// outcomeAfter judges a condition as the runner does if it has found no limit, cut or crash.
+func outcomeAfter(t *testing.T, w CPUWait, g *Group, text string) Outcome {
+	t.Helper()
+	c := parseCheck(t, text)
+	result := Groups{g}.Check("assert", c)
+	if result.Outcome == Failed && (Groups{g}).IsOnlyLate(c, &result, w) {
+		return Inconclusive
+	}
+	return result.Outcome
+}
+
+func TestAFailureOfStarvedApplicationsIsInconclusive(t *testing.T) {
+	for _, c := range []struct {
+		starved   time.Duration
+		denied    int
+		condition string
+		want      Outcome
+	}{
+		{0, 0, "delay.max < 5s", Failed},
+		{2 * time.Second, 0, "delay.max < 5s", Failed},
+		{7 * time.Second, 0, "delay.max < 5s", Inconclusive},
+		{7 * time.Second, 0, "delay.max > 5s", Passed},
+		{2 * time.Second, 0, "working = 10", Failed},
+		{7 * time.Second, 0, "working = 10", Inconclusive},
+		{7 * time.Second, 0, "records > 5", Inconclusive},
+		{7 * time.Second, 1, "working = 10", Failed},
+		{7 * time.Second, 1, "errors = 0", Failed},
+	} {
+		g := apps(seconds(0.1), seconds(8))
+		g.Health.Starved = c.starved
+		g.Health.Outages = map[int]time.Duration{0: 8 * time.Second}
+		g.Counts[fleet.CountErrors] = c.denied
+		g.Counts[fleet.CountDenied] = c.denied
+		if got := outcomeAfter(t, CPUWait{Elapsed: 8 * time.Second}, g, c.condition); got != c.want {
+			t.Errorf("%s after %v without a CPU and %d denials = %s, want %s", c.condition, c.starved, c.denied, got, c.want)
+		}
+	}
+}
+
+func TestOnlyAResultThatIsLateOrTooLowIsExcused(t *testing.T) {
+	const step = 10 * time.Second
+	for _, c := range []struct {
+		lost      time.Duration
+		counts    counts
+		condition string
+		want      Outcome
+	}{
+		{9 * time.Second, nil, "connected = 10", Inconclusive},
+		{9 * time.Second, nil, "connected >= 90%", Inconclusive},
+		{9 * time.Second, nil, "waiting = 0", Inconclusive},
+		{9 * time.Second, nil, "admission.max < 2s", Inconclusive},
+		{9 * time.Second, counts{fleet.CountRefused: 2, fleet.CountTimeouts: 2}, "refused = 0", Inconclusive},
+		{9 * time.Second, counts{fleet.CountRefused: 1}, "connected = 10", Inconclusive}, // a reset by a full queue
+
+		{0, nil, "connected = 10", Failed},
+		{time.Second, nil, "connected = 10", Failed},
+		{5 * time.Second, nil, "admission.max < 2s", Failed},
+		{9 * time.Second, nil, "connected <= 3", Failed},
+		{9 * time.Second, counts{fleet.CountRefused: 1}, "refused = 0", Failed},
+		{9 * time.Second, counts{fleet.CountRefused: 60}, "connected = 10", Failed},
+		{9 * time.Second, counts{fleet.CountFailed: 1}, "connected = 10", Failed},
+		{9 * time.Second, counts{fleet.CountErrors: 1}, "records > 5", Failed},
+		{9 * time.Second, counts{fleet.CountThrottled: 1}, "records > 5", Failed},
+	} {
+		g := groupOf("busy", &fleet.Tally{
+			Started: true, Connected: 4, Waiting: 6, Opening: 6, Counts: c.counts,
+			Pending: samples{fleet.AdmissionLatency: slices.Repeat([]time.Duration{step}, 6)},
+		})
+		if got := outcomeAfter(t, CPUWait{Elapsed: step, Lost: c.lost}, g, c.condition); got != c.want {
+			t.Errorf("%s with %v, after %v lost = %s, want %s", c.condition, c.counts, c.lost, got, c.want)
+		}
+	}
+}
+
+func TestStarvationInAnEarlierStepCountsOnlyWhileItsOutageLasts(t *testing.T) {
+	const starved = 6 * time.Second
+	for _, outageLasts := range []bool{false, true} {
+		p := planSteps(t, "app: java-producer, topic: t", "{for: 1s, assert: {errors: 0}}")
+		l := NewLedger(p)
+		l.Begin(&p.Steps[0])
+		first := apps(nil, nil).Tally
+		if outageLasts {
+			first = apps(nil, seconds(6)).Tally
+			first.Working = 0
+		}
+		first.Health.Starved = starved
+		first.Health.Outages = map[int]time.Duration{0: starved}
+		l.Tallies["a"] = first
+		l.NoteCPUWait(CPUWait{Elapsed: starved})
+
+		l.Begin(&p.Steps[1])
+		l.Tallies["a"] = apps(seconds(7), nil).Tally
+		l.Tallies["a"].Health.Starved = starved + time.Second
+		want := map[bool]Outcome{false: Failed, true: Inconclusive}[outageLasts]
+		if got := outcomeAfter(t, CPUWait{Elapsed: time.Second}, l.Groups()[0], "delay.max < 2s"); got != want {
+			t.Errorf("outage lasts: %v: delay.max = %s, want %s", outageLasts, got, want)
+		}
+	}
+}
+
+func TestARestartExplainsErrorsButNotASlowRecovery(t *testing.T) {
+	g := apps(nil, seconds(5))
+	g.restarted = true
+	g.Health.Starved = 6 * time.Second
+	g.Health.Outages = map[int]time.Duration{0: 5 * time.Second}
+	g.Counts[fleet.CountErrors] = 1
+	for text, want := range map[string]Outcome{"errors = 0": Failed, "working = 10": Inconclusive} {
+		if got := outcomeAfter(t, CPUWait{Elapsed: 4 * time.Second, Lost: 3 * time.Second}, g, text); got != want {
+			t.Errorf("%s = %s, want %s", text, got, want)
+		}
+	}
+}
