@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 )
 
@@ -22,13 +23,17 @@ type Status struct {
 	Elapsed time.Duration `json:"elapsed"`
 	CPU     time.Duration `json:"cpu"`     // the CPU time of the process
 	Allowed int           `json:"allowed"` // the number of CPUs that the process may use
-	// Busy is the CPU time of the whole machine, and Processors is its number of CPUs.
+	// Processors is the number of CPUs that the process may run on. Busy is their CPU time, by any process and with
+	// steal time.
 	Busy       time.Duration `json:"busy"`
 	Processors int           `json:"processors"`
 	// Late is the total time for which the process was due to run and did not. Pause is the longest single such delay
 	// since the previous Status.
 	Late  time.Duration `json:"late"`
 	Pause time.Duration `json:"pause"`
+	// Load is that of the worker's CPUs and CPU quota since the previous Status. It is zero from an older worker. Its
+	// fields may change in any release.
+	Load machine.Load `json:"load,omitzero"`
 }
 
 // Status returns the status of each worker, in the order of their pipes. After the first call, the times in
@@ -47,6 +52,7 @@ func (w *Workers) Status() ([]Status, error) {
 // watchdog measures how late a process wakes from short sleeps. That shows a lack of CPU time, whatever its cause.
 type watchdog struct {
 	started time.Time
+	sample  machine.Sample // at the previous status
 
 	mu                 sync.Mutex // guards the following fields
 	last               time.Time
@@ -58,7 +64,7 @@ const watchdogInterval = 20 * time.Millisecond
 // startWatchdog returns a watchdog that runs until ctx ends.
 func startWatchdog(ctx context.Context) *watchdog {
 	now := time.Now()
-	w := &watchdog{started: now, last: now}
+	w := &watchdog{started: now, sample: machine.ReadSample(), last: now}
 	go func() {
 		tick := time.NewTicker(watchdogInterval)
 		defer tick.Stop()
@@ -96,10 +102,14 @@ func (w *watchdog) takeStatus() (*Status, error) {
 	w.longestPause = 0
 	w.mu.Unlock()
 	self := proc.PID(os.Getpid())
-	var errs [4]error
+	var errs [3]error
 	s.Machine, errs[0] = proc.BootID()
 	s.Network, errs[1] = self.Network()
 	s.CPU, errs[2] = self.CPU()
-	s.Busy, s.Processors, errs[3] = proc.MachineCPU()
+	sample := machine.ReadSample()
+	s.Load = sample.Since(w.sample)
+	s.Busy = sample.BusyTime()
+	s.Processors = s.Load.Processors
+	w.sample = sample
 	return s, errors.Join(errs[:]...)
 }

@@ -54,6 +54,9 @@ func readCPUTimes() cpuTimes {
 	return sum
 }
 
+// BusyTime returns for how long the CPUs that this process may run on have been busy together, with steal time.
+func (s Sample) BusyTime() time.Duration { return time.Duration(s.cpus.busy * float64(time.Second)) }
+
 // Since returns the load from an earlier sample to s. The kernel counts CPU time in units of 10 ms, and a quota's
 // periods last 100 ms by default, so the load of a shorter interval is coarse.
 func (s Sample) Since(earlier Sample) Load {
