@@ -57,6 +57,8 @@ type controlResponse struct {
 	Status   *Status `json:"status,omitempty"`
 	Error    string  `json:"error,omitempty"`
 	Done     bool    `json:"done,omitempty"`
+
+	Cause errorCause `json:"cause,omitzero"` // of Error
 }
 
 // errNoOwner means that the owner process could not be reached, or closed the connection before its final response.
@@ -88,7 +90,7 @@ func (dir labDir) call(ctx context.Context, req controlRequest, progress func(st
 		}
 		switch {
 		case resp.Error != "":
-			return resp.Status, errors.New(resp.Error)
+			return resp.Status, &ownerError{resp.Error, resp.Cause}
 		case resp.Done:
 			return resp.Status, nil
 		case resp.Progress != "" && progress != nil:

@@ -434,6 +434,7 @@ func (o *Owner) handleConn(ctx context.Context, conn net.Conn) {
 	}
 	if err != nil {
 		resp.Error = err.Error()
+		resp.Cause = causeOf(err)
 	}
 	_ = encoder.Encode(resp) //nolint:errchkjson // the client may have disconnected
 }

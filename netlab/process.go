@@ -235,8 +235,8 @@ func (p *nodeProcess) waitUntilReady(ctx context.Context) error {
 		if exited == nil || isClosed(exited) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			return false, fmt.Errorf("node %s exited before it was ready (%s)%s",
-				p.node.Name, p.exitReason, logTail(p.logPath()))
+			return false, fmt.Errorf("node %s %w (%s)%s",
+				p.node.Name, ErrNodeExited, p.exitReason, logTail(p.logPath()))
 		}
 		openPorts, err := listeningPorts(p.ns)
 		missingPorts = slices.DeleteFunc(slices.Clone(p.node.Ports), func(port uint16) bool { return openPorts[port] })

@@ -351,14 +351,15 @@ func (r *propertyReader) checkUnusedKeys(protocol string) []string {
 			continue
 		}
 		hint := ""
-		if suggestion := textfmt.Nearest(key, supportedKeys, maxEditDistance); suggestion != "" {
+		suggestion := textfmt.Nearest(key, supportedKeys, maxEditDistance)
+		if suggestion != "" {
 			hint = "; did you mean " + suggestion + "?"
 		}
 		// librdkafka reads its Kerberos and OAuth settings only if their mechanism is selected. readSASL refuses those
 		// mechanisms, so ignoring their settings is safe.
 		isForOtherMechanism := strings.HasPrefix(key, "sasl.kerberos.") || strings.Contains(key, "sasl.oauthbearer.")
 		// If security.protocol is misspelled, the client would silently connect in plaintext.
-		isMisspelledProtocol := protocol == "PLAINTEXT" && strings.HasSuffix(hint, " security.protocol?")
+		isMisspelledProtocol := protocol == "PLAINTEXT" && suggestion == "security.protocol"
 		if r.strict && !isForOtherMechanism && (isSecurityKey(key) || isMisspelledProtocol) {
 			r.addProblem(key, "this security setting is not supported: correct or remove it"+hint)
 			continue

@@ -105,10 +105,13 @@ func (r *reading) override(path, flag string, overrides []string) (*Config, erro
 		}
 	}
 	if path != "" && !slices.ContainsFunc(accessKeys(), func(key string) bool { return r.locations[key] != "" }) {
-		r.Warnings = append(r.Warnings, path+": sets no listeners, authorizer or super users, so Kafka's defaults are assumed")
+		r.Warnings = append(r.Warnings, path+": "+NoAccessSettings)
 	}
 	return r.resolve()
 }
+
+// NoAccessSettings follows the name of a file in the warning that it has no setting which decides access.
+const NoAccessSettings = "sets no listeners, authorizer or super users, so Kafka's defaults are assumed"
 
 // FromMap is [Load] for properties that are not in a file. It does not test whether they are a broker's.
 func FromMap(properties map[string]string) (*Config, error) {

@@ -488,9 +488,14 @@ func describeNode(n ast.Node) string {
 // none is close. It sorts candidates in place.
 func suggest(word string, candidates []string) string {
 	slices.Sort(candidates)
-	best := textfmt.Nearest(word, candidates, len(word)/2)
+	best := nearest(word, candidates)
 	if best == "" {
 		return ": want one of " + strings.Join(candidates, ", ")
 	}
 	return fmt.Sprintf(": did you mean %q?", best)
+}
+
+// nearest returns the candidate of which word may be a misspelling, or "".
+func nearest(word string, candidates []string) string {
+	return textfmt.Nearest(word, candidates, len(word)/2)
 }

@@ -233,9 +233,8 @@ func (r *stepResolver) checkQuotaUser(path, name string) {
 	for _, u := range r.lab.Users {
 		userNames = append(userNames, u.Name, u.SASLName())
 	}
-	hint := suggest(name, slices.Clone(userNames))
-	resemblesUser := strings.Contains(hint, "did you mean")
+	resemblesUser := nearest(name, userNames) != ""
 	if resemblesUser && !slices.Contains(userNames, name) {
-		r.errorAt(path, "unknown user %.100q%s", name, hint)
+		r.errorAt(path, "unknown user %.100q%s", name, suggest(name, userNames))
 	}
 }

@@ -57,8 +57,20 @@ const (
 
 // checkResources checks that there are enough file descriptors, memory and ports for the plan. It returns all
 // shortages, joined.
-func checkResources(plan *Plan) error {
-	return errors.Join(CheckCapacity(plan.Connections()), checkPorts(plan))
+func (f *Fleet) checkResources(plan *Plan) error {
+	err := errors.Join(CheckCapacity(plan.Connections()), checkPorts(plan))
+	if shortage, ok := errors.AsType[*ShortageError](err); ok {
+		f.shortage.Store(shortage)
+	}
+	return err
+}
+
+// LastShortage returns the [ShortageError] with which the fleet last refused a plan, or nil.
+func (f *Fleet) LastShortage() error {
+	if shortage := f.shortage.Load(); shortage != nil {
+		return shortage
+	}
+	return nil
 }
 
 // CheckCapacity returns a [ShortageError] if this process lacks the file descriptors or the memory for n more clients.

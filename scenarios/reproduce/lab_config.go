@@ -55,7 +55,7 @@ func (s *Setup) assumeListeners(config *serverconfig.Config) {
 		assumed = append(assumed, aclsource.AllowEveryoneKey+"=false (Amazon MSK's default is true)")
 	}
 	s.Notes = slices.DeleteFunc(s.Notes, func(note string) bool {
-		return strings.HasSuffix(note, "so Kafka's defaults are assumed")
+		return strings.HasSuffix(note, serverconfig.NoAccessSettings)
 	})
 	s.addNote("listeners is not set, as for a managed cluster. Assumed: %s. Give the cluster's own settings with lab init --properties or --set",
 		strings.Join(assumed, "; "))

@@ -1,10 +1,11 @@
 package stage
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	. "github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
@@ -12,15 +13,19 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernel"
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
+	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/scenarios/internal/shortage"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// diagnosis determines whether the machine caused a spec's failure. It needs no lock, because Ginkgo runs a spec's body
-// and clean-ups one after another.
+// diagnosis determines whether the machine caused a spec's failure. Ginkgo runs a spec's body and clean-ups one
+// after another.
 type diagnosis struct {
 	noLab bool            // true if this machine could not build the lab
 	logs  strings.Builder // logs of the lab's nodes, collected if the spec failed
+
+	mu        sync.Mutex          // guards shortages
+	shortages []*machine.Shortage // for which a fleet or a worker refused clients
 }
 
 // start samples the CPU load until the spec ends. If the spec failed, a [report.Diagnosis] is then attached that says
@@ -40,6 +45,7 @@ func (d *diagnosis) start() {
 		}
 		message, shortOfResources := shortage.Failure{
 			Message:  failureMessage(&spec),
+			Refusals: d.shortages,
 			Logs:     d.logs.String(),
 			CPU:      watch.Before(spec.Failure.TimelineLocation.Time),
 			FewFiles: kernel.Require(ctx, kernel.Descriptors, nil),
@@ -52,16 +58,27 @@ func (d *diagnosis) start() {
 // of time, provided that err points to no problem of the machine. In all other cases the spec is inconclusive.
 func (d *diagnosis) failStart(ctx context.Context, err error) {
 	GinkgoHelper()
-	advice := templab.NextStep(err)
-	// The lab's owner process returns errors only as text, so errors.Is cannot be used.
-	exited := strings.Contains(err.Error(), "exited before it was ready")
+	machineShortage := templab.Shortage(err)
 	hung := ctx.Err() != nil
-	if advice == "" && (exited || hung) {
+	if machineShortage == nil && (errors.Is(err, netlab.ErrNodeExited) || hung) {
 		d.logs.WriteString(err.Error()) // the error's text includes the nodes' logs
 		Fail(err.Error())
 	}
 	d.noLab = true
-	Fail(fmt.Sprintf("the lab cannot start: %s\n%v", cmp.Or(advice, "check this machine with brokerlab doctor"), err))
+	advice := "check this machine with brokerlab doctor"
+	if machineShortage != nil {
+		advice = machineShortage.Remedy
+	}
+	Fail(fmt.Sprintf("the lab cannot start: %s\n%v", advice, err))
+}
+
+// noteShortage keeps the shortage in err, if it has one. It counts only if the spec fails with it.
+func (d *diagnosis) noteShortage(err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if found, ok := errors.AsType[*machine.Shortage](err); ok {
+		d.shortages = append(d.shortages, found)
+	}
 }
 
 // failureMessage returns the message of a failed spec. If the whole spec timed out, it adds the current step and the

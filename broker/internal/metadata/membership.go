@@ -444,10 +444,10 @@ func (m *member) updateFenced() {
 	case !fenced:
 		m.store.logger.Info("this broker is no longer fenced")
 	case !registered:
-		m.store.logger.Warn("this broker is fenced in the cluster's metadata")
+		m.store.logger.Warn("this broker is fenced in the cluster's metadata", slog.Bool("fenced", true))
 	default:
 		m.store.logger.Warn("this broker is fenced: no heartbeat was acknowledged within the session timeout",
-			slog.Duration("session", m.Session))
+			slog.Bool("fenced", true), slog.Duration("session", m.Session))
 	}
 }
 

@@ -94,6 +94,11 @@ type File struct {
 	Note string // what was read from it, or why it was skipped
 }
 
+const roleACLs = "ACLs"
+
+// IsACLs reports whether the entry is for the ACLs of the file, and not for another part of it.
+func (f File) IsACLs() bool { return f.Note == roleACLs }
+
 // Policy returns the setup for evaluation under its Kafka version. Before 4.4 the CIDR hosts of the policy are marked: see
 // [acl.WithoutCIDRMatching].
 func (s *Setup) Policy() *audit.Policy {

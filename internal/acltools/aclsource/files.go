@@ -137,7 +137,7 @@ func (r *reader) parse(in *input) {
 func (r *reader) parseACLs(in *input) error {
 	file, err := r.loadACLs(in, r.format)
 	if err == nil {
-		in.addRole("ACLs")
+		in.addRole(roleACLs)
 		r.keepACLs(in, file)
 		return nil
 	}

@@ -71,7 +71,7 @@ func (r *reader) loadACLs(in *input, format aclfile.Format) (*aclfile.File, erro
 		return nil, err
 	}
 	if len(users) > 0 {
-		in.addRole("ACLs")
+		in.addRole(roleACLs)
 	}
 	r.kubernetes.users = append(r.kubernetes.users, users...)
 	for _, res := range others {
@@ -95,7 +95,7 @@ func (r *reader) parseManifest(in *input) error {
 	case err != nil:
 		return r.skipManifest(in, err)
 	case len(file.Entries) > 0:
-		in.addRole("ACLs")
+		in.addRole(roleACLs)
 	case in.found() && len(in.roles) == 0 && !file.Partial:
 		file.Warnings = nil // the summary names the file
 	}

@@ -3,7 +3,6 @@
 package doctor
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,7 +48,10 @@ func labStatus(ctx context.Context, off kernel.Set) kernel.Status {
 		s.Err = kernel.ErrForcedOff
 		s.Remedy = "unset " + kernel.EnvOff
 	} else if s.Err = tryLab(ctx); s.Err != nil {
-		s.Remedy = cmp.Or(templab.NextStep(s.Err), "run with sudo; start a container with --privileged")
+		s.Remedy = "run with sudo; start a container with --privileged"
+		if shortage := templab.Shortage(s.Err); shortage != nil {
+			s.Remedy = shortage.Remedy
+		}
 	}
 	return s
 }

@@ -26,7 +26,9 @@ type Recorder struct {
 	nodes   map[string]*node
 	samples []sample
 	source  string // where the kernel's counts come from
-	changes []change
+
+	isLowerBound bool // the counts of source
+	changes      []change
 }
 
 type node struct {
@@ -80,8 +82,9 @@ func (r *Recorder) Add(brokers []*observe.Broker, kernelSource string) {
 	defer r.mu.Unlock()
 	s.at = time.Since(r.began)
 	r.samples = append(r.samples, s)
-	if kernelSource != "" && !strings.Contains(r.source, "lower bound") && (s.kernel.Known || r.source == "") { // the weakest claim stays
+	if kernelSource != "" && !r.isLowerBound && (s.kernel.Known || r.source == "") { // the weakest claim stays
 		r.source = kernelSource
+		r.isLowerBound = s.kernel.Lower
 	}
 }
 

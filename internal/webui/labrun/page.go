@@ -204,7 +204,7 @@ func (w watcher) Progress(text string) {
 	p := w.page
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if number, detail, _ := strings.Cut(text, ": "); strings.HasPrefix(number, "step ") && strings.HasPrefix(p.step, number+": ") {
+	if subject, detail, _ := strings.Cut(text, ": "); strings.HasPrefix(p.step, subject+": ") {
 		p.detail = " (" + detail + ")"
 		return
 	}

@@ -10,18 +10,17 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// Patterns that recognize symptoms in failure messages and logs. Gomega, workers and nodes report errors only as text.
+// Patterns that recognize symptoms in Gomega's messages and in the logs of nodes. In the log of brokerlab's broker they
+// match attributes, whose names are stable.
 var (
-	tooManyClients   = regexp.MustCompile(fleet.ShortageText + `\d+ [^\n"]+? are available`)
-	outOfDescriptors = regexp.MustCompile(`(?i)too many open files|too few file descriptors are left`)
-	crashed          = regexp.MustCompile(`(?m)^ *panic: |^ *fatal error: |recovered from a panic|OutOfMemoryError`)
+	outOfDescriptors = regexp.MustCompile(`(?i)too many open files|\bmax_files=`)
+	crashed          = regexp.MustCompile(`(?m)^ *panic: |^ *fatal error: | panic=|OutOfMemoryError`)
 	timeoutError     = regexp.MustCompile(`(?i)timed[ _]out|timeout occurred|i/o timeout|deadline exceeded`)
 	tookTooLong      = regexp.MustCompile(`<time\.Duration>.*\nto be <`)
 	disconnected     = regexp.MustCompile(`\bEOF\b|connection reset|broken pipe|closed the connection|is fenced|unknown broker`)
-	fenced           = regexp.MustCompile(`this broker is fenced`)
+	fenced           = regexp.MustCompile(` fenced=true\b`)
 )
 
 // Patterns for messages that print a map of client outcomes. Clients beyond a connection limit time out on any machine,
@@ -50,7 +49,8 @@ type Failure struct {
 	Message  string
 	Logs     string // logs of the lab's nodes
 	CPU      machine.Load
-	FewFiles error // why the file descriptor limit is too low for the suites; nil if it is high enough
+	Refusals []*machine.Shortage // for which clients were not opened, whether or not that failed the spec
+	FewFiles error               // why the file descriptor limit is too low for the suites; nil if it is high enough
 }
 
 // Explain returns the message to report, and whether a shortage of CPU time, file descriptors or client capacity makes
@@ -61,11 +61,14 @@ func (f Failure) Explain() (message string, inconclusive bool) {
 	if crashed.MatchString(f.Logs) {
 		return f.Message, false
 	}
-	if shortfall := tooManyClients.FindString(f.Message); shortfall != "" {
-		if f.FewFiles != nil {
-			return fmt.Sprintf("%s: lower --scale\n%v", shortfall, f.FewFiles), true
+	for _, refusal := range f.Refusals {
+		switch {
+		case !strings.Contains(f.Message, refusal.Evidence): // the spec has expected it
+		case f.FewFiles != nil:
+			return fmt.Sprintf("%s: lower --scale\n%v", refusal.Evidence, f.FewFiles), true
+		default:
+			return refusal.Evidence + ": lower --scale", true
 		}
-		return shortfall + ": lower --scale", true
 	}
 	observed, _, _ := strings.Cut(f.Message, "\nto ") // drop Gomega's expected value, which may mention a timeout too
 	missedHeartbeats := disconnected.MatchString(observed) && fenced.MatchString(f.Logs)
@@ -77,7 +80,7 @@ func (f Failure) Explain() (message string, inconclusive bool) {
 	case f.FewFiles != nil && (brokerOutOfDescriptors || outOfDescriptors.MatchString(f.Message)):
 		return fmt.Sprintf("file descriptors ran out: lower --scale\n%v\n%s", f.FewFiles, f.Message), true
 	case tooSlow && !brokerOutOfDescriptors && f.CPU.Saturated():
-		return fmt.Sprintf("%v: lower --scale, or use more CPUs\n%s", f.CPU, f.Message), true
+		return fmt.Sprintf("%v: lower --scale, or %s\n%s", f.CPU, f.CPU.Shortage().Remedy, f.Message), true
 	case tooSlow && f.CPU.Busy() > 0:
 		return fmt.Sprintf("%s\nMeanwhile, %v.", f.Message, f.CPU), false
 	}

@@ -37,17 +37,20 @@ func TestOnBusyCPUsAViolatedLimitStaysAFailure(t *testing.T) {
 func TestOnlyAShortageWithItsSymptomIsInconclusive(t *testing.T) {
 	const (
 		timeout = "A spec timeout occurred"
-		fence   = "this broker is fenced: no heartbeat was acknowledged"
+		fence   = "this broker is fenced: no heartbeat was acknowledged fenced=true"
 		noFiles = "accept: too many open files"
 	)
 	busy := machine.Load{Processors: 1, BusyCores: 0.99}
+	tooMany := fleet.CheckMemory(1 << 40)
+	refusal, _ := errors.AsType[*machine.Shortage](tooMany)
+	refusals := []*machine.Shortage{refusal}
 	few := errors.New("limited to 1024")
 	wrong := gomega.Equal(fleet.TimedOut).FailureMessage(fleet.Up)
 	tooLong := gomega.BeNumerically("<", time.Second).FailureMessage(time.Minute)
 	tooSoon := gomega.BeNumerically(">", time.Minute).FailureMessage(time.Second)
 	for want, failures := range map[bool]map[string]Failure{
 		true: {
-			"too many clients":       {Message: gomega.Succeed().FailureMessage(fleet.CheckMemory(1 << 40))},
+			"too many clients":       {Message: gomega.Succeed().FailureMessage(tooMany), Refusals: refusals},
 			"timeout, busy":          {Message: timeout, CPU: busy},
 			"timeout, throttled":     {Message: timeout, CPU: machine.Load{Processors: 1, BusyCores: 0.1, Throttled: 0.8}},
 			"too long, busy":         {Message: tooLong, CPU: busy},
@@ -56,6 +59,8 @@ func TestOnlyAShortageWithItsSymptomIsInconclusive(t *testing.T) {
 			"clients at a low limit": {Message: noFiles, FewFiles: few},
 		},
 		false: {
+			"an expected refusal":          {Message: wrong, Refusals: refusals},
+			"recovered panic, busy":        {Message: timeout, Logs: `level=ERROR msg=x panic="nil map"`, CPU: busy},
 			"timeout, idle":                {Message: timeout, CPU: machine.Load{Processors: 1, BusyCores: 0.6, Throttled: 0.1}},
 			"timeout, not measured":        {Message: timeout},
 			"wrong answer, all short":      {Message: wrong, Logs: fence + noFiles, CPU: busy, FewFiles: few},

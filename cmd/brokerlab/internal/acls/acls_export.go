@@ -126,7 +126,7 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 		return err
 	}
 	for _, f := range loaded.Read {
-		if o.files = append(o.files, f.Path); o.replaces(f.Path) && (f.Note != "ACLs" || strings.HasSuffix(o.output, ".tfstate")) {
+		if o.files = append(o.files, f.Path); o.replaces(f.Path) && (!f.IsACLs() || strings.HasSuffix(o.output, ".tfstate")) {
 			return cli.Usage(o.output + " is an input with more than ACLs, which would be lost: choose another name with --output")
 		}
 	}
