@@ -135,3 +135,16 @@ func TestWithoutIPv6OnlyTheSpecsThatNeedItAreSkipped(t *testing.T) {
 		t.Errorf("a spec that connects to ::1 = exit %d, %+v, want it skipped and 2, because nothing ran", code, spec)
 	}
 }
+
+func TestWithoutRootARunSaysOnceHowManySpecsNeedIt(t *testing.T) {
+	u := newOrdinaryUser(t)
+	got := u.shell(t, 3, "brokerlab run limits --focus 'overrides' --label-filter '!long' --scale 0.05 --report report")
+	var report struct{ Specs []struct{ NeedsRoot bool } }
+	u.decode(t, "report/report.json", &report)
+	needRoot := slices.DeleteFunc(report.Specs, func(s struct{ NeedsRoot bool }) bool { return !s.NeedsRoot })
+	output := got.stdout + got.stderr
+	t.Log(output)
+	if len(needRoot) == 0 || strings.Count(output, "sudo") != 1 || strings.Contains(output, "kernel lacks") {
+		t.Errorf("%d specs need root; want some, one advice to use sudo, and no blame for the kernel", len(needRoot))
+	}
+}

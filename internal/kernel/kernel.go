@@ -126,6 +126,12 @@ func Explain(f Feature, err error) error {
 // errUserNamespace is why eBPF fails in a user namespace: the kernel checks the capabilities that a process has outside it.
 var errUserNamespace = errors.New("eBPF is not available in a user namespace")
 
+// NeedsRoot reports whether err says that a feature does not work because this process lacks privileges.
+func NeedsRoot(err error) bool {
+	_, lacksCapability := errors.AsType[*privilegeError](err)
+	return lacksCapability || errors.Is(err, errUserNamespace)
+}
+
 // explain wraps an error that occurred while the feature was used in an [*Error], with the likely cause and a remedy.
 func (info featureInfo) explain(err error) *Error {
 	e := &Error{Feature: info.feature, Purpose: info.purpose, Remedy: info.remedy, Err: wrapPrivilegeError(err, info.capabilities...)}

@@ -142,6 +142,9 @@ const (
 	LackClient     Lack = "client"     // a client library on this machine
 )
 
+// NeedsRoot marks a spec that was skipped with [LackKernel] only because this process may not use the feature.
+type NeedsRoot struct{}
+
 // Unchecked names a part of a spec that could not be checked, and why. The rest of the spec may still pass.
 type Unchecked string
 
@@ -162,6 +165,7 @@ func (Evidence) entryName() string   { return "evidence" }
 func (Unchecked) entryName() string  { return "unchecked" }
 func (Diagnosis) entryName() string  { return "diagnosis" }
 func (Lack) entryName() string       { return "lack" }
+func (NeedsRoot) entryName() string  { return "needs root" }
 
 // Attach adds e to the report of the current spec.
 func Attach(e Entry) {

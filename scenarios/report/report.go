@@ -119,6 +119,8 @@ type Spec struct {
 	Notes     Notes      `json:"notes,omitempty"`
 	// Inconclusive is true if a failed spec could not run or could not be measured.
 	Inconclusive bool `json:"inconclusive,omitempty"`
+	// NeedsRoot is true if a skipped spec has the mark [NeedsRoot].
+	NeedsRoot bool `json:"needsRoot,omitempty"`
 }
 
 // SuiteOf returns the suite that a spec belongs to, or "" if it has none. The suite is the first label of the spec's
@@ -284,6 +286,8 @@ func (s *Spec) add(entry any) {
 		if part := Clean(string(v)); !slices.Contains(s.Unchecked, part) {
 			s.Unchecked = append(s.Unchecked, part)
 		}
+	case NeedsRoot:
+		s.NeedsRoot = true
 	case Lack:
 		s.Lacks = v
 	}

@@ -319,7 +319,7 @@ var ErrInterrupted = errors.New("the run was interrupted")
 var ErrNothingTried = errors.New("every spec was skipped")
 
 // ErrKernelLacks is wrapped by the error of [Verdict] when no spec failed, but some were skipped because the kernel
-// lacks a feature.
+// lacks a feature, or because only root may use it.
 var ErrKernelLacks = errors.New("this kernel lacks a required feature")
 
 // ErrInconclusive is wrapped by the error of [Verdict] when the only specs that failed were inconclusive: the machine
@@ -332,6 +332,7 @@ var ErrInconclusive = errors.New("inconclusive")
 func Verdict(r *report.Report) error {
 	inconclusive := r.CountInconclusive()
 	failed := r.Totals.Failed - inconclusive
+	skips := kernelSkips(r)
 	switch {
 	case slices.ContainsFunc(r.Problems, func(p string) bool { return strings.HasPrefix(p, "Interrupted") }):
 		return ErrInterrupted
@@ -339,10 +340,10 @@ func Verdict(r *report.Report) error {
 		return fmt.Errorf("%d of %d specs were %w", inconclusive, r.Totals.Specs, ErrInconclusive)
 	case !r.Succeeded:
 		return fmt.Errorf("%d of %d specs failed", failed, r.Totals.Specs)
-	case countKernelSkips(r) > 0 && r.Totals.Passed == 0:
-		return fmt.Errorf("%w: %w", ErrNothingTried, ErrKernelLacks)
-	case countKernelSkips(r) > 0:
-		return fmt.Errorf("%d of %d specs were skipped: %w", countKernelSkips(r), r.Totals.Specs, ErrKernelLacks)
+	case skips != nil && r.Totals.Passed == 0:
+		return fmt.Errorf("%w: %w", ErrNothingTried, skips)
+	case skips != nil:
+		return skips
 	case r.Totals.Passed == 0:
 		for i := range r.Specs {
 			if m := r.Specs[i].Message; m != "" {
@@ -354,13 +355,33 @@ func Verdict(r *report.Report) error {
 	return nil
 }
 
-// countKernelSkips counts the specs that were skipped because the kernel lacks a feature.
-func countKernelSkips(r *report.Report) int {
-	n := 0
+// kernelSkips returns an error that counts the specs which were skipped for a kernel feature, or nil if there are none.
+func kernelSkips(r *report.Report) error {
+	var needRoot, needFeature int
 	for i := range r.Specs {
-		if r.Specs[i].State == report.Skipped && r.Specs[i].Lacks == report.LackKernel {
-			n++
+		switch s := &r.Specs[i]; {
+		case s.State != report.Skipped || s.Lacks != report.LackKernel:
+		case s.NeedsRoot:
+			needRoot++
+		default:
+			needFeature++
 		}
 	}
-	return n
+	var errs []error
+	if needFeature > 0 {
+		errs = append(errs, fmt.Errorf("%d of %d specs were skipped: %w", needFeature, r.Totals.Specs, ErrKernelLacks))
+	}
+	if needRoot > 0 {
+		errs = append(errs, needRootError{needRoot, r.Totals.Specs})
+	}
+	return errors.Join(errs...)
 }
+
+// needRootError matches [ErrKernelLacks], but does not blame the kernel.
+type needRootError struct{ skipped, total int }
+
+func (e needRootError) Error() string {
+	return fmt.Sprintf("%d of %d specs need root: run with sudo", e.skipped, e.total)
+}
+
+func (needRootError) Unwrap() error { return ErrKernelLacks }

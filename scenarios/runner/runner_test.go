@@ -144,6 +144,9 @@ func TestVerdictDistinguishesSkippedFailedAndInterruptedRuns(t *testing.T) {
 	g.Expect(runner.Verdict(r)).To(MatchError(runner.ErrNothingTried))
 	r.Totals.Passed = 1
 	g.Expect(runner.Verdict(r)).To(MatchError("1 of 2 specs were skipped: this kernel lacks a required feature"))
+	r.Specs[0].NeedsRoot = true
+	g.Expect(runner.Verdict(r)).To(And(MatchError(runner.ErrKernelLacks), MatchError(ContainSubstring("root"))))
+	g.Expect(runner.Verdict(r)).NotTo(MatchError(ContainSubstring("kernel")))
 	r.Succeeded, r.Totals.Failed = false, 1
 	g.Expect(runner.Verdict(r)).To(MatchError("1 of 2 specs failed"), "what is broken counts more")
 	g.Expect(runner.Verdict(&report.Report{Problems: []string{"Interrupted by User"}})).To(MatchError(runner.ErrInterrupted))

@@ -137,7 +137,7 @@ func (s *Stage) KernelExact(ctx context.Context) bool {
 func (s *Stage) NeedKernel(ctx context.Context) {
 	GinkgoHelper()
 	if counts := s.Kernel(ctx); counts.Exactness != "exact" {
-		skip(report.LackKernel, fmt.Sprintf("kernel accounting is not exact: %s (%s): %s",
+		skipForAccounting(ctx, fmt.Sprintf("kernel accounting is not exact: %s (%s): %s",
 			counts.Exactness, counts.Mode, counts.Why))
 	}
 }

@@ -123,8 +123,26 @@ func Need(ctx context.Context, f kernel.Feature) {
 	disabled, err := kernel.FromEnv()
 	Expect(err).NotTo(HaveOccurred())
 	if err := kernel.Require(ctx, f, disabled); err != nil {
-		skip(report.LackKernel, err.Error())
+		skipForKernel(err, err.Error())
 	}
+}
+
+// skipForKernel skips a spec that needs a kernel feature, which does not work because of err. If this process only
+// lacks the privileges for it, the spec says so in place of reason.
+func skipForKernel(err error, reason string) {
+	GinkgoHelper()
+	if kernel.NeedsRoot(err) {
+		report.Attach(report.NeedsRoot{})
+		reason = "needs root"
+	}
+	skip(report.LackKernel, reason)
+}
+
+// skipForAccounting skips a spec that needs exact kernel counts.
+func skipForAccounting(ctx context.Context, reason string) {
+	GinkgoHelper()
+	disabled, _ := kernel.FromEnv() // an invalid value disables nothing
+	skipForKernel(kernel.Require(ctx, kernel.Accounting, disabled), reason)
 }
 
 // Counter counts the connections of [Program] servers with eBPF. It runs in this process and watches this process's
@@ -137,7 +155,7 @@ func Attach(ctx context.Context, programs ...*Program) *Counter {
 	GinkgoHelper()
 	source, err := kernelsource.Local(kernelsource.Auto, kernelsource.Options{})
 	if err != nil {
-		skip(report.LackKernel, fmt.Sprintf("kernel accounting is unavailable: %v", err))
+		skipForAccounting(ctx, fmt.Sprintf("kernel accounting is unavailable: %v", err))
 	}
 	DeferCleanup(source.Close)
 	ports := make([]uint16, len(programs))
@@ -147,7 +165,7 @@ func Attach(ctx context.Context, programs ...*Program) *Counter {
 	Expect(source.Watch(ports)).To(Succeed())
 	c := &Counter{source}
 	if r := c.Report(ctx); r.Mode != broker.KernelModeFull {
-		skip(report.LackKernel, fmt.Sprintf("kernel accounting is not exact: %s (%s): %s", r.Exactness, r.Mode, r.Why))
+		skipForAccounting(ctx, fmt.Sprintf("kernel accounting is not exact: %s (%s): %s", r.Exactness, r.Mode, r.Why))
 	}
 	return c
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
-	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // Witness is an independent kernel counter for the connections of some of the broker's listeners. This process loads
@@ -52,7 +51,7 @@ func (w *Witness) startExact(ctx context.Context) {
 	r, err := w.client.Report(ctx)
 	Expect(err).NotTo(HaveOccurred())
 	if r.Exactness != broker.KernelExact {
-		skip(report.LackKernel, "kernel accounting of existing connections is not exact: "+r.Why)
+		skipForAccounting(ctx, "kernel accounting of existing connections is not exact: "+r.Why)
 	}
 }
 

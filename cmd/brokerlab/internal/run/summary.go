@@ -3,6 +3,7 @@
 package run
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/runner"
 )
 
 // The indents of a spec's name and of the details below the name, in columns.
@@ -130,8 +132,11 @@ func addUnchecked(text *strings.Builder, r *report.Report) {
 // addSkipped writes why specs were skipped.
 func addSkipped(text *strings.Builder, r *report.Report) {
 	names := map[string][]string{} // by reason
+	lastLineNamesRoot := errors.Is(runner.Verdict(r), runner.ErrKernelLacks)
 	for i := range r.Specs {
-		if s := &r.Specs[i]; s.State == report.Skipped {
+		s := &r.Specs[i]
+		isNamedLater := s.NeedsRoot && lastLineNamesRoot
+		if s.State == report.Skipped && !isNamedLater {
 			why, _, _ := strings.Cut(s.Message, "\n")
 			names[why] = append(names[why], s.Name)
 		}
