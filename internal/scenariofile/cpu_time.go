@@ -91,7 +91,7 @@ func (r *run) excuseLateness(s *plan.Step, err error, wait verdict.CPUWait, shor
 // shortageNote names a shortage in a step that did not pass.
 func shortageNote(outcome verdict.Outcome, shortage *machine.Shortage) string {
 	if outcome == verdict.Failed {
-		return fmt.Sprintf("meanwhile, %s, which does not explain the failure", shortage.Evidence)
+		return "meanwhile, " + shortage.Evidence
 	}
 	return fmt.Sprintf("this machine was short of CPU time: %v, or use fewer clients or a rate", shortage)
 }

@@ -1,0 +1,127 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// newQuotaCgroup creates a cgroup that may use this percentage of one CPU. It is removed when t ends.
+func newQuotaCgroup(t *testing.T, percent int) (dir string) {
+	t.Helper()
+	needRoot(t)
+	const period = 100_000 // microseconds; the default
+	quota := strconv.Itoa(period * percent / 100)
+	root := "/sys/fs/cgroup/cpu"
+	file := "cpu.cfs_quota_us"
+	if _, err := os.Stat(filepath.Join(root, file)); err != nil {
+		root = "/sys/fs/cgroup"
+		file = "cpu.max"
+	}
+	dir, err := os.MkdirTemp(root, "brokerlab-test-") //nolint:usetesting // it is a cgroup
+	if err != nil {
+		t.Skipf("needs a cgroup with a CPU quota: %v", err)
+	}
+	t.Cleanup(func() {
+		remove := func() error { return syscall.Rmdir(dir) } // which fails until the last process has exited
+		gomega.NewWithT(t).Eventually(remove).WithTimeout(time.Minute).Should(gomega.Succeed())
+	})
+	if _, err := os.Stat(filepath.Join(dir, file)); err != nil {
+		t.Skipf("needs the cpu controller of cgroups: %v", err)
+	}
+	must(t, os.WriteFile(filepath.Join(dir, file), []byte(quota), 0))
+	return dir
+}
+
+// underCPUQuota runs brokerlab with a quota of this percentage of one CPU. With cgroup v1 its labs share the quota, as
+// in a container. With cgroup v2 their nodes have cgroups of their own, and only the clients are limited.
+func underCPUQuota(t *testing.T, percent int, args ...string) result {
+	t.Helper()
+	const script = `echo 0 >"$0/cgroup.procs"; exec "$@"`
+	prefix := []string{"BROKERLAB_WAIT=no", "sh", "-ec", script, newQuotaCgroup(t, percent), binaryPath(t)}
+	return run(t, "", "env", append(prefix, args...)...)
+}
+
+// quotaScenario returns the arguments that run a scenario with one broker, the client group a and one step.
+func quotaScenario(t *testing.T, config, clients, step string) []string {
+	t.Helper()
+	text := "name: quota\nnodes: {broker1: {kind: broker, config: {" + config + "}}}\n" +
+		"subnets: {dc: {cidr: 10.1.0.0/16}}\ntopics: {t: {}}\n" +
+		"clients: {a: {from: dc, listener: SSL, user: alice, " + clients + "}}\nsteps: [{connect: a, " + step + "}]\n"
+	if strings.Contains(config, "authorizer") {
+		text += `acls: [{principal: "User:alice", operation: ALL, resource: "Topic:t", permission: ALLOW},` +
+			`{principal: "User:alice", operation: WRITE, resource: "Topic:t", permission: DENY}]` + "\n"
+	}
+	return []string{"run", writeFile(t, t.TempDir(), "quota.yaml", text)}
+}
+
+func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
+	const (
+		percent    = 10
+		producers  = "app: java-producer, topic: t, "
+		authorizer = "authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+		quota      = "CPU quota"
+	)
+	for _, c := range []struct {
+		name  string
+		args  []string
+		code  int
+		names string // in the output
+		quick bool
+	}{
+		{
+			name: "a suite", args: []string{"run", "limits", "--focus", "A storm of TLS clients"},
+			code: 2, names: quota,
+		},
+		{
+			name: "a scenario", args: quotaScenario(t, "", "count: 300", "until: {connected: 300}, timeout: 1s"),
+			code: 2, names: quota, quick: true,
+		},
+		{
+			name: "a scenario with app",
+			args: quotaScenario(t, "", producers+"count: 1000", "until: {working: 1000}, timeout: 10s"),
+			code: 2, names: quota,
+		},
+		{
+			name: "a latency",
+			args: quotaScenario(t, "", "count: 200", `until: {connected: 200}, assert: {admission.p99: "< 500ms"}`),
+			code: 2, names: quota,
+		},
+		{
+			name: "clients beyond max.connections",
+			args: quotaScenario(t, "max.connections: 5", "count: 200", "until: {connected: 200}, timeout: 2s"),
+			code: 1, names: "max.connections=5", quick: true,
+		},
+		{
+			name: "applications beyond max.connections",
+			args: quotaScenario(t, "max.connections: 5", producers+"count: 500", "until: {working: 500}, timeout: 10s"),
+			code: 1, names: "max.connections=5",
+		},
+		{
+			name: "a DENY",
+			args: quotaScenario(t, authorizer, producers+"count: 50, every: 50ms", "until: {working: 50}, timeout: 15s"),
+			code: 1, names: "AUTHORIZATION_FAILED",
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			if !c.quick {
+				kit.Long(t, "it runs on a tenth of a CPU")
+			}
+			got := underCPUQuota(t, percent, c.args...)
+			output := strings.Join(strings.Fields(got.stdout+got.stderr), " ")
+			if got.code != c.code || !strings.Contains(output, c.names) {
+				t.Errorf("%v = exit %d, want %d and %q", c.args, got.code, c.code, c.names)
+			}
+			t.Log(got.stdout, got.stderr)
+		})
+	}
+}
