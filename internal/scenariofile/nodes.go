@@ -55,7 +55,8 @@ func (r *run) awaitNode(ctx context.Context, node *netlab.Node, s *plan.Step) er
 	case err != nil:
 		return err
 	case !ended:
-		return verdict.Latef("await: expected node %s to end within %v, observed that it is still running", node.Name, s.Timeout)
+		return verdict.Latef("await: expected node %s to end within %v, observed that it is still running",
+			node.Name, s.Timeout)
 	}
 	return errors.Join(r.judgeEnding(ctx, string(s.Action), p, s.Exit, &program.Ending{}), node.Stop(ctx)) // which ends its children
 }

@@ -45,7 +45,8 @@ func (r *run) exec(ctx context.Context, s *plan.Step) error {
 	case s.Exit != nil:
 		return r.judgeEnding(ctx, string(s.Action), p, s.Exit, program.Late(s.Timeout))
 	case !ended:
-		return verdict.Latef("exec: expected exit status 0 within %v, observed a program that is still running%s", s.Timeout, p.Tail())
+		return verdict.Latef("exec: expected exit status 0 within %v, observed a program that is still running%s",
+			s.Timeout, p.Tail())
 	}
 	return p.Problem("exec: expected exit status 0")
 }

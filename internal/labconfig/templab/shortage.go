@@ -36,7 +36,8 @@ func Shortage(err error) *machine.Shortage {
 	isBelowRun := strings.HasPrefix(path, "/run/")
 	switch {
 	case isDenied && strings.Contains(path, "cgroup"):
-		return shortage(machine.ReadOnly, "mount the cgroup2 file system read-write; start a container with --privileged")
+		return shortage(machine.ReadOnly,
+			"mount the cgroup2 file system read-write; start a container with --privileged")
 	case isDenied && strings.HasPrefix(path, "/proc/sys/"):
 		return shortage(machine.ReadOnly, "mount /proc/sys read-write; start a container with --privileged")
 	case isBelowRun && errors.Is(err, unix.EROFS):

@@ -42,7 +42,8 @@ func TestAFailureOfStarvedApplicationsIsInconclusive(t *testing.T) {
 		g.Counts[fleet.CountErrors] = c.denied
 		g.Counts[fleet.CountDenied] = c.denied
 		if got := outcomeAfter(t, CPUWait{Elapsed: 8 * time.Second}, g, c.condition); got != c.want {
-			t.Errorf("%s after %v without a CPU and %d denials = %s, want %s", c.condition, c.starved, c.denied, got, c.want)
+			t.Errorf("%s after %v without a CPU and %d denials = %s, want %s",
+				c.condition, c.starved, c.denied, got, c.want)
 		}
 	}
 }
