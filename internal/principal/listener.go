@@ -1,6 +1,9 @@
 package principal
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Anonymous is the principal of a client that has not authenticated.
 const Anonymous = "User:ANONYMOUS"
@@ -33,6 +36,24 @@ func (l Listener) TLS() bool { return l.Protocol == "SSL" || l.Protocol == "SASL
 
 // SASL tells whether the listener's clients authenticate with SASL.
 func (l Listener) SASL() bool { return l.Protocol == "SASL_PLAINTEXT" || l.Protocol == "SASL_SSL" }
+
+// LabMechanisms returns the SASL mechanisms that a lab uses for the listener. A mechanism that a lab does not support
+// is replaced by PLAIN, which accepts the widest range of user names. A listener without mechanisms also gets PLAIN.
+func (l Listener) LabMechanisms() []string {
+	var mechanisms []string
+	for _, m := range l.Mechanisms {
+		if m != "SCRAM-SHA-256" && m != "SCRAM-SHA-512" {
+			m = "PLAIN"
+		}
+		if !slices.Contains(mechanisms, m) {
+			mechanisms = append(mechanisms, m)
+		}
+	}
+	if len(mechanisms) == 0 {
+		return []string{"PLAIN"}
+	}
+	return mechanisms
+}
 
 // UsesCertificate tells whether a client certificate decides the principal. On SASL_SSL it never does.
 func (l Listener) UsesCertificate() bool {

@@ -89,25 +89,7 @@ func explainNoIdentity(listeners []principal.Listener, user, canonicalSubject st
 // names.
 func canLogIn(l principal.Listener, user string) bool {
 	ascii := !strings.ContainsFunc(user, func(r rune) bool { return r >= utf8.RuneSelf })
-	return topology.ValidLogin(user) && (ascii || slices.Contains(labMechanisms(l), "PLAIN"))
-}
-
-// labMechanisms returns the SASL mechanisms that the lab uses for a listener. A mechanism that a lab does not support
-// is replaced by PLAIN, which accepts the widest range of user names. A listener without mechanisms also gets PLAIN.
-func labMechanisms(l principal.Listener) []string {
-	var mechanisms []string
-	for _, m := range l.Mechanisms {
-		if m != "SCRAM-SHA-256" && m != "SCRAM-SHA-512" {
-			m = "PLAIN"
-		}
-		if !slices.Contains(mechanisms, m) {
-			mechanisms = append(mechanisms, m)
-		}
-	}
-	if len(mechanisms) == 0 {
-		return []string{"PLAIN"}
-	}
-	return mechanisms
+	return topology.ValidLogin(user) && (ascii || slices.Contains(l.LabMechanisms(), "PLAIN"))
 }
 
 // unknownIdentity returns an identity that can authenticate on the listener, with a principal that is not among

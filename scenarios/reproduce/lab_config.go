@@ -126,7 +126,7 @@ func (s *Setup) copyListenerConfig(l principal.Listener) {
 	if !l.SASL() {
 		return
 	}
-	mechanisms := labMechanisms(l)
+	mechanisms := l.LabMechanisms()
 	s.Config[prefix+"sasl.enabled.mechanisms"] = strings.Join(mechanisms, ",")
 	for _, m := range l.Mechanisms {
 		switch {

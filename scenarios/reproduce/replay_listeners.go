@@ -106,7 +106,7 @@ func (r *replayPlanner) adjustListener(l *principal.Listener) {
 	if !l.SASL() || r.seenListeners[l.Name] == nil {
 		return
 	}
-	switch mechanisms := labMechanisms(*l); {
+	switch mechanisms := l.LabMechanisms(); {
 	case len(l.Mechanisms) == 0:
 		r.addNote(
 			"the SASL mechanism of listener %s is not known (connections list --wide has it): its clients use PLAIN",
