@@ -6,21 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/internal/kernel/proc"
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-const (
-	// verifyEvery is the time between two requests of a client, at the least; verifyRequests bounds the requests of all per second.
-	verifyEvery    = 5 * time.Second
-	verifyRequests = 500
-	// stallTimeout ends a phase that has come no nearer to its goal for so long. It exceeds a Java client's longest setup timeout.
-	stallTimeout = 45 * time.Second
-)
+// stallTimeout ends a phase that has made no progress for this long. It exceeds a Java client's longest setup timeout.
+const stallTimeout = 45 * time.Second
 
 // VerifyOutcome is the result of a [Verification].
 type VerifyOutcome string
@@ -32,60 +26,71 @@ const (
 	VerifyInconclusive VerifyOutcome = "inconclusive"
 )
 
-// Verification is what happened when a broker with the proposed limit got twice as many clients.
+// Verification is what happened to a broker with the proposed configs: under twice as many clients as its limit, after
+// a restart and, for Apache Kafka, under producers and consumers.
 type Verification struct {
 	Outcome VerifyOutcome `json:"outcome"`
 	Text    string        `json:"text"`
-	Clients int           `json:"clients"`
+	Clients int           `json:"clients"` // of the first two phases
 	Phases  []VerifyPhase `json:"phases"`
-	// PeakBytes is the highest resident memory of the broker, plus the kernel's memory for its connections if that is known.
+	// PeakBytes is the broker's highest resident memory, plus the kernel's memory for its connections if that is known.
 	PeakBytes int64    `json:"peakBytes,omitempty"`
 	Log       []string `json:"log,omitempty"` // the end of the log of a broker that ran out of memory or ended
 }
 
-// VerifyPhase is one time that all clients tried to connect.
+// VerifyPhase is one load that filled the limit.
 type VerifyPhase struct {
-	Name     string  `json:"name"`
-	Admitted int     `json:"admitted"`
-	Served   int     `json:"served"`  // of those, the clients that got a response to a request once the broker was full
-	Seconds  float64 `json:"seconds"` // until the broker was full
+	Name     string `json:"name"`
+	Clients  int    `json:"clients"`
+	Admitted int    `json:"admitted"`
+	// Served counts the admitted clients that got a response once the broker was full. A producer's record must have
+	// been acknowledged, and a consumer must have received one.
+	Served  int     `json:"served"`
+	Seconds float64 `json:"seconds"` // until the broker was full; for producers and consumers, until all were served
+	// RecordBytes is the size of all batches that were written or fetched.
+	RecordBytes int64 `json:"recordBytes,omitempty"`
 }
 
 // brokerError is a fault of the broker. Any other error makes the verification inconclusive.
 type brokerError struct{ error }
 
-// verifier is a verification under way.
+// verifier tests a proposal. Its phases are in size_verify_storm.go and size_verify_records.go.
 type verifier struct {
-	*run // of the target's current process
+	*run // watches the target's current process
 
-	sizing      *SizeOptions
-	limit       int
-	kernelBytes float64 // of a connection
-	result      *Verification
-	clients     *fleet.WorkerPopulation
-	processes   *fleet.Workers
-	last        *fleet.Tally
-	stopWatch   func()
-	requestGap  time.Duration
+	options      *SizeOptions
+	size         *Size
+	otherLimits  []LimitValue // the broker's limits before the proposal
+	records      *recordLoad  // nil if the proposal is for clients without records
+	machine      machine.Limits
+	verification *Verification
+	stopWatch    func()
+
+	connected int    // the clients that the broker has admitted in the current phase
+	lastError string // of any client
 }
 
-// verify applies the proposal, connects twice as many clients, and restarts the broker under them.
-func (s *sizing) verify(ctx context.Context) *Verification {
-	z := s.size
-	result := &Verification{Outcome: VerifyPassed, Clients: 2 * z.Proposal, Phases: []VerifyPhase{}}
-	v := &verifier{sizing: s.o, limit: z.Proposal, kernelBytes: z.kernel(), result: result, stopWatch: func() {}}
-	v.requestGap = max(verifyEvery, time.Duration(z.Proposal)*time.Second/verifyRequests)
-	err := s.checkLowerLimits()
-	if err == nil {
-		err = v.verify(ctx, map[string]string{z.Key: strconv.Itoa(z.Proposal)})
+func (m *sizeMeter) verifier() *verifier {
+	v := &verifier{options: m.options, size: m.size, otherLimits: m.result.Limits}
+	if m.isJava {
+		recordSize := cmp.Or(m.options.RecordSize, DefaultRecordSize)
+		v.records = newRecordLoad(&m.evidence, m.size.Proposal, recordSize, m.maxIdle)
 	}
+	return v
+}
+
+// verify applies the proposal, and runs all phases up to the first that does not pass.
+func (v *verifier) verify(ctx context.Context) *Verification {
+	result := &Verification{Outcome: VerifyPassed, Clients: 2 * v.size.Proposal, Phases: []VerifyPhase{}}
+	v.verification = result
+	v.stopWatch = func() {}
+	err := v.runPhases(ctx)
 	v.stopWatch()
 	if ctx.Err() != nil {
 		err = ErrInterrupted
 	}
 	if err == nil {
-		result.Text = fmt.Sprintf("the broker stayed up under %s clients and served the %s that it admitted, also after a restart",
-			number(result.Clients), number(z.Proposal))
+		result.Text = v.passText()
 		return result
 	}
 	result.Text = err.Error()
@@ -96,189 +101,174 @@ func (s *sizing) verify(ctx context.Context) *Verification {
 	return result
 }
 
-// checkLowerLimits returns an error if another limit of the broker would keep it from admitting the proposal.
-func (s *sizing) checkLowerLimits() error {
-	for i := range s.result.Limits {
-		l := &s.result.Limits[i]
-		total := !l.rate() && !l.perAddress()
-		if total && l.Key != s.size.Key && l.Value < float64(s.size.Proposal) {
+func (v *verifier) runPhases(ctx context.Context) error {
+	if err := cmp.Or(v.checkOtherLimits(), v.checkMachine()); err != nil {
+		return err
+	}
+	if v.records != nil {
+		if err := v.records.check(v.machine); err != nil {
+			return err
+		}
+	}
+	v.follow(v.options.Targets[0].PID)
+	if err := v.restart(ctx, "applying the proposal"); err != nil {
+		return err
+	}
+	if err := v.runStorms(ctx); err != nil || v.records == nil {
+		return err
+	}
+	return v.runRecords(ctx)
+}
+
+func (v *verifier) passText() string {
+	text := fmt.Sprintf("the broker stayed up under %s clients and served the %s that it admitted, also after a restart",
+		number(v.verification.Clients), number(v.size.Proposal))
+	if v.records == nil {
+		return text + ". No records were sent"
+	}
+	pause := "during a pause of the broker"
+	if v.options.Pause == nil {
+		pause = "without a pause of the broker"
+	}
+	return fmt.Sprintf("%s. Each then produced a record %s, and fetched it: %s", text, pause, v.records)
+}
+
+// checkOtherLimits returns an error if another limit of the broker would keep it from admitting the proposal.
+func (v *verifier) checkOtherLimits() error {
+	for i := range v.otherLimits {
+		l := &v.otherLimits[i]
+		countsAll := !l.rate() && !l.perAddress()
+		if countsAll && l.Key != v.size.Key && l.Value < float64(v.size.Proposal) {
 			return fmt.Errorf("the proposal cannot be reached, because %s is lower", l.setting())
 		}
 	}
 	return nil
 }
 
-func (v *verifier) verify(ctx context.Context, configs map[string]string) error {
-	v.follow(v.sizing.Targets[0].PID)
-	err := v.restart(ctx, "applying the limit", configs)
-	if err != nil {
+// checkMachine reads the machine's limits. With less than one CPU, the clients would arrive a few at a time, and a
+// broker that survives them has not met a storm.
+func (v *verifier) checkMachine() (err error) {
+	v.machine, err = machine.ReadLimits()
+	if err != nil || v.machine.CPUs >= 1 {
 		return err
 	}
-	count := (v.result.Clients + perProcess() - 1) / perProcess()
-	v.processes, err = fleet.StartWorkers(context.WithoutCancel(ctx), count, v.o.Worker)
-	if err != nil {
-		return err
+	return &machine.Shortage{
+		Kind:     machine.CPU,
+		Evidence: fmt.Sprintf("the cgroup's CPU quota (%.3g CPUs) is too low for a storm of clients", v.machine.CPUs),
+		Remedy:   "raise the quota to at least one CPU",
 	}
-	defer v.processes.Close() //nolint:errcheck,contextcheck // a lost worker has failed a phase; closing waits by its own clock
-	v.workers = v.processes
-	v.clients = fleet.NewWorkerPopulation(v.processes, 1)
-	err = v.clients.Connect(v.cohort())
-	if err == nil {
-		err = v.phase(ctx, "twice the limit")
-	}
-	if err != nil {
-		return err
-	}
-	v.clients.Doubt(func(fleet.Target) bool { return true }, false) // only new connections count from here on
-	err = v.restart(ctx, "restarting the broker", configs)
-	if err != nil {
-		return err
-	}
-	return v.phase(ctx, "after a restart")
 }
 
-// follow watches the target's new process.
+// follow begins to watch the target's process with this PID, in place of the previous one.
 func (v *verifier) follow(pid int) {
 	v.stopWatch()
-	options := v.sizing.Options
+	options := v.options.Options
 	options.Targets = slices.Clone(options.Targets)
 	options.Targets[0].PID = pid
 	v.run = newRun(&options)
-	v.workers = v.processes
 	v.stopWatch = v.watchMemory()
-	_ = v.guardDescriptors() // only to record whether they can be read: the limit protects them
+	_ = v.guardDescriptors() // only records whether they can be read: the proposed limit protects them
 }
 
-func (v *verifier) restart(ctx context.Context, doing string, configs map[string]string) error {
-	v.doing(doing, 0)
-	pid, err := v.sizing.Restart(ctx, configs)
-	if how := v.exhausted(); how != "" { // the new process appends to the log of the old one, and clients connect while it starts
-		return v.fault(doing + ": out of memory: " + how)
+// restart restarts the target with the proposed configs.
+func (v *verifier) restart(ctx context.Context, phase string) error {
+	v.doing(phase, 0)
+	pid, err := v.options.Restart(ctx, v.size.Configs)
+	// The new process appends to the log of the old one, and clients connect while it starts.
+	if how := v.exhausted(); how != "" {
+		return v.failWithLog(phase + ": out of memory: " + how)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", doing, err)
+		return fmt.Errorf("%s: %w", phase, err)
 	}
 	v.follow(pid)
 	return nil
 }
 
-// cohort is all clients. They connect at once, retry as Java clients do, and send Metadata requests.
-func (v *verifier) cohort() fleet.Cohort {
-	t := &v.o.Targets[0]
-	c := fleet.Cohort{Group: v.o.group(t, nil, v.result.Clients), Reconnect: fleet.Preset("java")}
-	c.Behaviour = fleet.Metadata
-	c.Every = v.requestGap
-	for i := range v.o.Sources {
-		c.Origins = append(c.Origins, fleet.Origin{From: &v.o.Sources[i], Targets: []fleet.Target{{Address: t.Addr}}})
-	}
-	return c
-}
-
-// phase waits until the broker is full, and then until each admitted client has had a response to a new request.
-func (v *verifier) phase(ctx context.Context, name string) error {
-	v.doing(name, v.limit)
-	start := time.Now()
-	err := v.await(ctx, "admitted", func() (int, error) { return v.last.Connected, nil })
-	p := VerifyPhase{Name: name, Admitted: v.last.Connected, Seconds: time.Since(start).Seconds()}
-	if err == nil {
-		v.doing(name+", awaiting responses", v.limit)
-		v.clients.Disturb(v.o.Targets[0].Name)
-		full := v.clock()
-		err = v.await(ctx, "served", func() (int, error) {
-			p.Served = v.last.Connected - v.last.Unconfirmed
-			return p.Served, v.checkAdmitted(full)
-		})
-	}
-	v.result.Phases = append(v.result.Phases, p)
-	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	return nil
-}
-
-// await waits until count reaches the limit, for as long as it rises.
-func (v *verifier) await(ctx context.Context, what string, count func() (int, error)) error {
-	v.last = fleet.NewTally()
+// await waits until count reaches the proposed limit. It fails if the broker does, or if count has not risen for the
+// timeout. state is what the counted clients are, such as "served".
+func (v *verifier) await(ctx context.Context, state string, timeout time.Duration, count func() (int, error)) error {
+	limit := v.size.Proposal
 	most := 0
-	since := v.clock()
+	progressAt := time.Now()
+	sample := machine.ReadSample()
 	return wait.Until(ctx, sampleEvery, sampleEvery, func() (bool, error) {
-		if err := cmp.Or(v.take(), v.checkBroker()); err != nil {
+		n, err := count()
+		v.live.Connections = v.connected
+		v.live.Cores = -1 // not sampled
+		v.tell()
+		if err = cmp.Or(v.checkBroker(), err); err != nil { // a full heap explains what the clients saw
 			return false, err
 		}
-		n, err := count()
 		if n > most {
 			most = n
-			since = v.clock()
+			progressAt = time.Now()
+			sample = machine.ReadSample()
 		}
-		if err == nil && time.Since(since.at) > stallTimeout+v.requestGap {
-			err = v.blame(fmt.Sprintf("only %s of %s clients were %s", number(most), number(v.limit), what), since)
+		if time.Since(progressAt) > timeout {
+			return false, v.blame(fmt.Sprintf("only %s of %s clients were %s", number(most), number(limit), state), sample)
 		}
-		return err == nil && n >= v.limit, err
+		return n >= limit, nil
 	})
 }
 
-// checkAdmitted checks that a full broker keeps its clients, and admits no more.
-func (v *verifier) checkAdmitted(since clock) error {
-	if v.last.Connected > v.limit {
-		return brokerError{fmt.Errorf("the broker admitted %s clients, so the limit does not hold on this listener", number(v.last.Connected))}
-	}
-	if dropped := v.last.Counts[fleet.CountDropped]; dropped > 0 {
-		return v.blame(number(dropped)+" admitted clients lost their connection", since)
-	}
-	return nil
-}
-
-// take adds what the clients have seen since the last call.
-func (v *verifier) take() error {
-	tallies, err := v.clients.Take()
-	if err != nil {
-		return err
-	}
-	v.last.Extend(tallies[v.o.Targets[0].Name])
-	v.live.Connections = v.last.Connected
-	v.live.Cores = -1
-	v.tell()
-	return nil
-}
-
-// checkBroker fails a broker that has run out of memory, has ended or responds with errors.
+// checkBroker fails a broker that has run out of memory or has ended.
 func (v *verifier) checkBroker() error {
-	switch how := v.exhausted(); {
-	case how != "":
-		return v.fault(fmt.Sprintf("out of memory at %s connections: %s", number(v.last.Connected), how))
-	case v.exited() != nil:
-		return v.fault("the broker has ended")
-	case v.last.Counts[fleet.CountErrors] > 0:
-		return brokerError{fmt.Errorf("the broker responded with an error: %s", v.last.LastError)}
+	if how := v.exhausted(); how != "" {
+		return v.failWithLog(fmt.Sprintf("out of memory at %s connections: %s", number(v.connected), how))
+	}
+	if v.exited() != nil {
+		return v.failWithLog("the broker has ended")
 	}
 	return v.checkMemory()
 }
 
 // checkMemory fails a broker that has needed more than [SizeOptions.Memory]. The lab does not enforce that size.
 func (v *verifier) checkMemory() error {
-	m, err := proc.PID(v.o.Targets[0].PID).Memory()
+	memory, err := proc.PID(v.o.Targets[0].PID).Memory()
 	if err != nil {
 		return err
 	}
-	needed := m.Peak + int64(v.kernelBytes)*int64(v.last.Connected)
-	v.result.PeakBytes = max(v.result.PeakBytes, needed)
-	if allowed := v.sizing.Memory; allowed > 0 && needed > allowed {
-		return brokerError{fmt.Errorf("the broker and its sockets needed %s, which is more than --memory %s", sizeText(needed), sizeText(allowed))}
+	needed := memory.Peak
+	if maxHeap := v.size.Target.MaxHeap; maxHeap > 0 && memory.Shared > maxHeap {
+		// ZGC of Java 17 maps its heap several times, and each mapping counts as resident.
+		needed = memory.Resident - memory.Shared + maxHeap
+	}
+	if v.size.KernelBytes != nil {
+		needed += int64(*v.size.KernelBytes) * int64(v.connected)
+	}
+	v.verification.PeakBytes = max(v.verification.PeakBytes, needed)
+	if allowed := v.options.Memory; allowed > 0 && needed > allowed {
+		return brokerError{fmt.Errorf("the broker and its sockets needed %s, which is more than --memory %s",
+			FormatSize(float64(needed)), FormatSize(float64(allowed)))}
 	}
 	return nil
 }
 
-// fault fails the broker, and keeps the end of its log.
-func (v *verifier) fault(text string) error {
-	v.result.Log = v.watches[0].Log()
+// failWithLog fails the broker, and keeps the end of its log.
+func (v *verifier) failWithLog(text string) error {
+	v.verification.Log = v.watches[0].Log()
 	return brokerError{errors.New(text)}
 }
 
-// blame fails the broker only if the machine had CPU time to spare.
-func (v *verifier) blame(seen string, since clock) error {
-	cpu := v.clock().since(since, 0)
-	if cpu.BusyCores == 0 || cpu.BusyCores > busyShare*float64(cpu.Processors) {
-		return fmt.Errorf("%s, possibly for lack of CPU time: %s%s. Use a machine with more CPUs", seen, cpu.saturated(), v.notRuledOut())
+// blame fails the broker for a stall or a lost client, unless the machine was short of CPU time since the sample.
+func (v *verifier) blame(symptom string, since machine.Sample) error {
+	load := machine.ReadSample().Since(since)
+	if shortage := load.Shortage(); shortage != nil {
+		return fmt.Errorf("%s, possibly for lack of CPU time%s: %w", symptom, v.notRuledOut(), shortage)
 	}
-	return brokerError{fmt.Errorf("%s, although CPUs were free; the last error of a client: %s", seen, v.last.LastError)}
+	if load.BusyCores == 0 {
+		return fmt.Errorf("%s, and the load of the CPUs could not be read", symptom)
+	}
+	return brokerError{fmt.Errorf("%s, although CPUs were free; the last error of a client: %s",
+		symptom, cmp.Or(v.lastError, "none"))}
+}
+
+// addPhase records a phase, and adds its name to the error with which it ended.
+func (v *verifier) addPhase(p VerifyPhase, err error) error {
+	v.verification.Phases = append(v.verification.Phases, p)
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.Name, err)
+	}
+	return nil
 }

@@ -40,6 +40,8 @@ type Memory struct {
 	// Growing is the anonymous and shared memory, which is the part that grows with the number of connections. It
 	// excludes mapped files, such as the program's code.
 	Growing int64
+	// Shared is the shared memory within Growing. A page counts once for each of its mappings.
+	Shared int64
 }
 
 // Read reads one thing about p from /proc. what names it in the error.
@@ -61,7 +63,10 @@ func (p PID) Memory() (Memory, error) {
 		err = fmt.Errorf("read the memory of process %d: it has ended", p)
 	}
 	// Shared memory is included because some Java garbage collectors keep the heap there.
-	return Memory{Resident: int64(s.VmRSS), Peak: int64(s.VmHWM), Growing: int64(s.RssAnon + s.RssShmem)}, err
+	return Memory{
+		Resident: int64(s.VmRSS), Peak: int64(s.VmHWM),
+		Growing: int64(s.RssAnon + s.RssShmem), Shared: int64(s.RssShmem),
+	}, err
 }
 
 // LargestMapping is the most anonymous memory that one mapping has resident. In a JVM, that is all or a part of the heap.

@@ -211,8 +211,8 @@ func TestTheLiveHeapHasNoGarbageWhateverTheFlags(t *testing.T) {
 		if live, err := LiveHeap(t.Context(), f.pid); err != nil || live < 10<<20 || live > 15<<20 {
 			t.Errorf("%s: LiveHeap() = %d, %v, want a little over 10 MiB", options, live, err)
 		}
-		if size, err := AskMaxHeap(t.Context(), f.pid); size != 64<<20 {
-			t.Errorf("%s: AskMaxHeap() = %d, %v", options, size, err)
+		if sizes, err := ReadSizes(t.Context(), f.pid); sizes.MaxHeap != 64<<20 || sizes.MaxDirect == 0 {
+			t.Errorf("%s: ReadSizes() = %+v, %v", options, sizes, err)
 		}
 	}
 	f := start(t, "-XX:+DisableAttachMechanism")

@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafkaagent"
 )
@@ -48,18 +47,4 @@ func histogram(ctx context.Context, pid int) (int64, error) {
 		return 0, fmt.Errorf("%s in process %d printed no total: %.200q", command, pid, text)
 	}
 	return strconv.ParseInt(match[1], 10, 64)
-}
-
-// AskMaxHeap attaches to a JVM whose [Watch.MaxHeap] is not known, and returns that size.
-func AskMaxHeap(ctx context.Context, pid int) (int64, error) {
-	const command = "VM.flags"
-	text, err := kafkaagent.Diagnose(ctx, pid, command)
-	if err != nil {
-		return 0, err
-	}
-	size := maxHeapOption(strings.Fields(text))
-	if size == 0 {
-		return 0, fmt.Errorf("%s in process %d printed no MaxHeapSize", command, pid)
-	}
-	return size, nil
 }

@@ -1,0 +1,173 @@
+package sizing
+
+import (
+	"fmt"
+)
+
+const (
+	// A collector needs collectorShare of the old generation to copy objects. G1 also loses about collectorRegions
+	// whole regions, which is more than that share if they are large: one for new objects, two for archived classes,
+	// and the unused ends of the regions of the log cleaner's and the controller's buffers.
+	collectorShare   = 0.03
+	collectorRegions = 6
+	// unknownCollectorShare of the free heap is left to a collector that does not report its old generation.
+	unknownCollectorShare = 1.0 / 3
+
+	// metadataBuffer is the size of a controller's buffers. It keeps another one whenever writes overlap, so a broker
+	// that works may have one more than the idle broker had.
+	metadataBuffer = 8 << 20
+
+	// fetchBuffer is the direct buffer through which Kafka encrypts fetched records. A TLS connection keeps it from its
+	// first such Fetch until it closes.
+	fetchBuffer = 32 << 10
+
+	// leastSample connections stand out from the broker's other allocations.
+	leastSample = 50
+
+	wholeProcessHint = "--memory is the whole process; leave it out to size by the heap alone"
+)
+
+// collectorRoom returns the part of the heap that long-lived objects cannot fill.
+func (v *JVM) collectorRoom() float64 {
+	if v.OldGeneration == 0 {
+		return unknownCollectorShare * float64(v.MaxHeap-v.IdleHeap)
+	}
+	young := float64(v.MaxHeap - v.OldGeneration)
+	return young + max(collectorShare*float64(v.OldGeneration), collectorRegions*float64(v.RegionSize))
+}
+
+// freeHeap returns the heap that the idle broker and the collector leave.
+func (v *JVM) freeHeap() float64 { return float64(v.MaxHeap-v.IdleHeap) - v.collectorRoom() }
+
+// metadataRoom returns the heap that one more metadata buffer takes. G1 gives whole regions to an array that exceeds
+// half of one, and the array's header makes it exceed its nominal size.
+func (v *JVM) metadataRoom() float64 {
+	if v.RegionSize == 0 || metadataBuffer < v.RegionSize/2 {
+		return metadataBuffer
+	}
+	return float64((metadataBuffer/v.RegionSize + 1) * v.RegionSize)
+}
+
+// dedupeAdvice names the largest part of an idle Kafka's heap. It continues a sentence.
+func (v *JVM) dedupeAdvice() string {
+	const (
+		format        = "%s of the idle heap is log.cleaner.dedupe.buffer.size, which can be lowered"
+		defaultBuffer = 128 << 20
+	)
+	switch {
+	case v.DedupeBuffer >= v.IdleHeap/10:
+		return "; " + fmt.Sprintf(format, size(v.DedupeBuffer))
+	case v.DedupeBuffer == 0 && v.IdleHeap > defaultBuffer:
+		return "; by default, " + fmt.Sprintf(format, size(int64(defaultBuffer)))
+	}
+	return ""
+}
+
+// SafeSample returns how many of the wanted connections can be opened to measure a JVM, without a risk to its heap. It
+// needs only e.Memory and e.JVM. An error says why there will be no proposal.
+func SafeSample(e *Evidence, wanted int) (int, error) {
+	const assumedCost = 128 << 10 // about twice the real one
+	v := e.JVM
+	if e.Memory > 0 && e.Memory <= v.MaxHeap {
+		return 0, fmt.Errorf("the heap of %s does not fit into --memory %s. %s",
+			size(v.MaxHeap), size(e.Memory), wholeProcessHint)
+	}
+	safe := int(v.freeHeap() / 2 / assumedCost)
+	if safe < leastSample {
+		return 0, fmt.Errorf("the idle broker takes %s of its heap of %s, and the garbage collector needs %s, which "+
+			"leaves too little for connections. Give it a larger heap%s",
+			size(v.IdleHeap), size(v.MaxHeap), size(v.collectorRoom()), v.dedupeAdvice())
+	}
+	if wanted < leastSample {
+		return 0, fmt.Errorf("%d connections are too few to show in a heap: give --connections %d or more",
+			wanted, leastSample)
+	}
+	return min(wanted, safe), nil
+}
+
+// boundHeap bounds by the live heap. A JVM's resident memory holds garbage and does not shrink, so it says nothing
+// about connections.
+func (j *judge) boundHeap() error {
+	if err := j.checkHeapReadings(); err != nil {
+		return err
+	}
+	v := j.JVM
+	if v.OldGeneration == 0 {
+		j.notMeasured("how much of the heap this garbage collector can fill: a third of the free heap is left to it, " +
+			"so the ceiling may be higher")
+	}
+	free := v.freeHeap()
+	j.explain("the idle broker takes %s of its heap of %s%s", size(v.IdleHeap), size(v.MaxHeap), v.dedupeAdvice())
+	j.explain("the garbage collector needs %s, which leaves %s", size(v.collectorRoom()), size(free))
+
+	reserve := free * j.Reserve
+	j.requests = j.Kafka.fitRequests(free * min(j.Reserve, requestShare))
+	forRequests := j.requests.heap()
+	forOthers := free * max(0, j.Reserve-requestShare)
+	allowed := free - max(reserve, forRequests+forOthers) - v.metadataRoom()
+	j.explain("the proposal keeps %.0f %% of that in reserve (--reserve), and %s for another metadata buffer",
+		100*j.Reserve, size(v.metadataRoom()))
+	j.explainRequests(forRequests+forOthers > reserve+1)
+
+	cost := j.largestKind(func(k Kind) float64 { return k.Heap }).Heap
+	j.explain("each connection counts as the largest kind")
+	bound := Bound{What: "the heap that it has", Name: Heap, Why: division(allowed, cost)}
+	j.addBound(bound, free/j.Kinds[0].Heap, allowed/cost)
+	return nil
+}
+
+// checkHeapReadings returns an error if something other than the connections changed the heap.
+func (j *judge) checkHeapReadings() error {
+	idle := j.Kinds[0].Heap
+	if idle <= 0 {
+		return fmt.Errorf("the live heap did not grow with %s idle connections: the broker must have no other load",
+			count(j.Sample))
+	}
+	for _, k := range j.Kinds {
+		if k.Heap < idle/2 { // each kind has the buffers of an idle connection
+			return fmt.Errorf("the heap changed for other reasons while connections were %s: use an idle broker, or "+
+				"raise --connections", k.Name)
+		}
+	}
+	return nil
+}
+
+// writeBuffers returns the direct memory of the request handlers. To append a batch to a log, a thread copies it into
+// a direct buffer, which it then keeps.
+func (j *judge) writeBuffers() float64 {
+	return float64(j.Kafka.IOThreads * min(j.Kafka.MessageMaxBytes, j.requests.RequestMaxBytes))
+}
+
+// boundDirectMemory has no ceiling, because idle connections use no direct memory.
+func (j *judge) boundDirectMemory() {
+	allowed := float64(j.JVM.MaxDirect)*(1-j.Reserve) - j.writeBuffers()
+	j.explain("direct memory is limited to %s: after the reserve, %s are for writing batches (num.io.threads times "+
+		"message.max.bytes), and the rest for consumers", size(j.JVM.MaxDirect), size(j.writeBuffers()))
+	bound := Bound{What: "direct memory", Name: DirectMemory, Why: division(allowed, fetchBuffer)}
+	j.addBound(bound, 0, allowed/fetchBuffer)
+}
+
+// boundJavaProcess bounds a JVM by [Evidence.Memory], which must hold its whole heap, its direct buffers and the
+// kernel's memory for its sockets.
+func (j *judge) boundJavaProcess() error {
+	v := j.JVM
+	idle := float64(v.MaxHeap + v.OutsideHeap)
+	allowed := float64(j.Memory)*(1-j.Reserve) - idle - j.writeBuffers()
+	parts := fmt.Sprintf("a heap of %s, %s outside it, and %s for writing batches",
+		size(v.MaxHeap), size(v.OutsideHeap), size(j.writeBuffers()))
+	if allowed <= 0 {
+		return fmt.Errorf("the broker does not fit into --memory %s with %.0f %% in reserve: it has %s. %s",
+			size(j.Memory), 100*j.Reserve, parts, wholeProcessHint)
+	}
+	j.explain("--memory %s holds %s, with %.0f %% in reserve", size(j.Memory), parts, 100*j.Reserve)
+	j.notMeasured("data that waits in sockets, which a container's limit counts: socket.receive.buffer.bytes and " +
+		"socket.send.buffer.bytes bound it for each connection")
+	ceiling := 0.0
+	if j.KernelBytes > 0 {
+		ceiling = (float64(j.Memory) - idle) / j.KernelBytes
+	}
+	cost := fetchBuffer + j.KernelBytes
+	why := division(allowed, cost) + " outside the heap"
+	j.addBound(Bound{What: "memory, with a heap as large as it allows", Name: Memory, Why: why}, ceiling, allowed/cost)
+	return nil
+}

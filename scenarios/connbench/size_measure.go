@@ -1,0 +1,351 @@
+package connbench
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
+	"github.com/brokerlab/brokerlab/scenarios/connbench/internal/sizing"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// Connections that are not idle are watched for activeFor. Active ones send a request every activeEvery.
+const (
+	activeFor   = 4 * time.Second
+	activeEvery = time.Second
+)
+
+// sizeMeter measures the cost of a target's connections. It records the readings in size, and the input of
+// [sizing.Judge] in evidence.
+type sizeMeter struct {
+	*run
+
+	options  *SizeOptions
+	pid      proc.PID
+	isJava   bool
+	size     *Size
+	evidence sizing.Evidence
+
+	idleSockets int           // of a JVM, before the first load
+	maxIdle     time.Duration // Kafka's connections.max.idle.ms
+}
+
+func newSizeMeter(o *SizeOptions) *sizeMeter {
+	options := o.Options
+	pid := proc.PID(o.Targets[0].PID)
+	return &sizeMeter{
+		run: newRun(&options), options: o, pid: pid, isJava: pid.IsJava(),
+		evidence: sizing.Evidence{Memory: o.Memory, Reserve: o.Reserve, Sample: o.Connections},
+		size: &Size{
+			Memory: o.Memory, Reserve: o.Reserve,
+			Kinds: []KindSize{}, Points: []SizePoint{}, Bounds: []Bound{}, Reasoning: []string{},
+		},
+	}
+}
+
+// measure starts the clients' processes, takes all readings, and stops the processes.
+func (m *sizeMeter) measure(ctx context.Context) error {
+	if !m.isJava && m.options.Memory == 0 {
+		return ErrNeedsMemory
+	}
+	defer m.watchMemory()()
+	if err := m.begin(ctx); err != nil {
+		return err
+	}
+	m.size.Target = m.result.Target
+	m.size.Key = m.limitKey(ctx)
+	stopSampling := m.startSampling(ctx)
+	err := m.takeReadings(ctx)
+	stopSampling()
+	err = m.preferBrokerFailure(ctx, err)
+	if closeErr := m.workers.Close(); err == nil { //nolint:contextcheck // Close has its own timeout
+		err = closeErr
+	}
+	m.size.Unknown = m.result.Unknown
+	return err
+}
+
+// limitKey returns the config that limits the target's TLS connections.
+func (m *sizeMeter) limitKey(ctx context.Context) string {
+	c, ok := m.options.Targets[0].Control.(*Cluster)
+	if !ok {
+		return MaxSSLConnections
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	switch listeners := m.result.Target.Listeners; {
+	case c.isBrokerlab(ctx):
+		return MaxSSLConnections
+	case len(listeners) == 0:
+		return MaxConnections
+	default:
+		return "listener.name." + strings.ToLower(listeners[0]) + "." + MaxConnections
+	}
+}
+
+// preferBrokerFailure replaces the result of the readings if the target has run out of memory or ended meanwhile.
+func (m *sizeMeter) preferBrokerFailure(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return ErrInterrupted
+	}
+	records, _ := m.records() // a lost worker has already failed the readings
+	verdict, failed := m.badEnd(ctx, records)
+	if !failed {
+		return err
+	}
+	text := strings.Join(append([]string{verdict.Text}, verdict.LogLines()...), "\n")
+	if verdict.Kind == EndMemory {
+		return noProposal("the measurement ended, %s", text)
+	}
+	return errors.New(text)
+}
+
+func (m *sizeMeter) takeReadings(ctx context.Context) error {
+	if m.isJava {
+		if err := m.readIdleJVM(ctx); err != nil {
+			return err
+		}
+	}
+	if err := m.readBase(ctx); err != nil {
+		return err
+	}
+	if err := m.measureKinds(ctx); err != nil {
+		return err
+	}
+	if m.isJava && m.options.Memory > 0 {
+		return m.readOutsideHeap()
+	}
+	return nil
+}
+
+// readBase warms the target up, and reads its memory and file descriptors without connections.
+func (m *sizeMeter) readBase(ctx context.Context) error {
+	if err := m.warmUp(ctx); err != nil {
+		return err
+	}
+	base, err := m.readWithoutConnections(ctx)
+	if err != nil {
+		return err
+	}
+	m.size.Base = *base
+	m.evidence.IdleResident = base.Resident
+	if m.isJava {
+		m.evidence.JVM.IdleHeap = *base.Heap
+	}
+	switch open, limit, err := m.pid.Files(); {
+	case err != nil:
+		m.unknown("the target's file descriptor limit: " + err.Error())
+	case limit != proc.Unlimited:
+		m.evidence.IdleDescriptors = open
+		m.evidence.DescriptorLimit = limit
+	}
+	return nil
+}
+
+func (m *sizeMeter) measureKinds(ctx context.Context) error {
+	idle, err := m.measureIdle(ctx)
+	if err != nil {
+		return err
+	}
+	active, err := m.measurePeak(ctx, "active", func(g *fleet.Group) {
+		g.Behaviour = fleet.Metadata
+		g.Every = activeEvery
+	})
+	if err != nil {
+		return err
+	}
+	hello, err := clientHello(&m.options.TLS)
+	if err != nil {
+		return err
+	}
+	handshake, err := m.measurePeak(ctx, "in handshake", func(g *fleet.Group) {
+		g.Behaviour = fleet.Raw
+		g.Payload = hello
+		g.TLS = fleet.TLS{}
+	})
+	if err != nil {
+		return err
+	}
+	m.size.Kinds = []KindSize{idle, handshake, active}
+	for _, k := range m.size.Kinds {
+		kind := sizing.Kind{Name: k.Kind, Resident: k.Bytes}
+		if k.Heap != nil {
+			kind.Heap = *k.Heap
+		}
+		m.evidence.Kinds = append(m.evidence.Kinds, kind)
+	}
+	return nil
+}
+
+// readWithoutConnections returns the target's memory once it has released the connections that were closed last.
+func (m *sizeMeter) readWithoutConnections(ctx context.Context) (*Memory, error) {
+	if !m.isJava {
+		reading := m.settled(ctx, settling)
+		return reading, m.checkReading(ctx, reading)
+	}
+	if err := m.awaitClosedChannels(ctx); err != nil {
+		return nil, err
+	}
+	reading := m.memory(ctx, true)
+	return reading, m.checkReading(ctx, reading)
+}
+
+// checkReading returns an error if a reading is incomplete, or does not include all connections.
+func (m *sizeMeter) checkReading(ctx context.Context, reading *Memory) error {
+	if reading == nil {
+		return errors.Join(ctx.Err(), errors.New("the target's memory cannot be read"))
+	}
+	if m.isJava && reading.Heap == nil {
+		return noProposal("the live heap could not be read at %s connections", number(m.up()))
+	}
+	if m.up() == 0 {
+		return nil
+	}
+	activity, err := m.workers.Activity(false)
+	if err != nil {
+		return err
+	}
+	if lost := m.up() - activity.Progress.Up; lost > 0 {
+		return noProposal("the broker closed %s of %s connections while they were measured: is %s too low?",
+			number(lost), number(m.up()), maxIdleKey)
+	}
+	return nil
+}
+
+// clientHello returns a client's whole first flight. The broker responds to it, and then holds the state of a
+// handshake while it waits for the second.
+func clientHello(t *fleet.TLS) ([]byte, error) {
+	hello, err := fleet.ClientHello(&tls.Config{
+		InsecureSkipVerify: true, //nolint:gosec // the handshake never gets as far as the certificate
+		MinVersion:         tls.VersionTLS12,
+		CurvePreferences:   t.KeyExchanges(),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("create a ClientHello: %w", err)
+	}
+	return hello, nil
+}
+
+// measureIdle measures connections that send nothing after their first response. It opens those of a JVM in several
+// parts, to show how the heap grows. Resident memory would have to settle after each part.
+func (m *sizeMeter) measureIdle(ctx context.Context) (KindSize, error) {
+	base := &m.size.Base
+	m.size.addPoint(0, base)
+	parts := 1
+	if m.isJava {
+		parts = 4
+	}
+	m.guard.awaitRelease(ctx)
+	reading := base
+	for part := 1; part <= parts; part++ {
+		want := m.evidence.Sample * part / parts
+		err := m.open(ctx, "idle", want, nil)
+		if err != nil {
+			return KindSize{}, err
+		}
+		if part == parts {
+			reading = m.settled(ctx, "idle, settling")
+		} else {
+			reading = m.memory(ctx, true)
+		}
+		err = m.checkReading(ctx, reading)
+		if err != nil {
+			return KindSize{}, err
+		}
+		m.size.addPoint(want, reading)
+	}
+	const noise = 4 << 20 // what a broker allocates and frees for other reasons
+	if grown := reading.Growing - base.Growing; grown < noise && !m.isJava {
+		m.unknown(fmt.Sprintf("the exact size of an idle connection: %s connections took only %s, which is within "+
+			"the noise (raise --connections)", number(m.evidence.Sample), FormatSize(float64(grown))))
+	}
+	m.recordKernelBytes(base, reading)
+	if m.isJava {
+		m.readKafkaConfigs(ctx) // now, because the request needs one of the measured connections
+	}
+	return m.costPerConnection("idle", base, reading), m.closeAll()
+}
+
+func (m *sizeMeter) recordKernelBytes(base, reading *Memory) {
+	if base.Kernel == nil || reading.Kernel == nil {
+		return
+	}
+	bothEnds, ok := reading.Kernel.by(base.Kernel, m.evidence.Sample)
+	if !ok {
+		m.unknown("kernel memory: other programs opened or closed sockets meanwhile")
+		return
+	}
+	m.evidence.KernelBytes = bothEnds / 2 // both ends are on this machine, and have the same size
+	m.size.KernelBytes = new(bothEnds / 2)
+}
+
+func (z *Size) addPoint(connections int, m *Memory) {
+	z.Points = append(z.Points, SizePoint{Connections: connections, Resident: m.Resident, Heap: m.Heap})
+}
+
+// measurePeak measures connections whose group is altered by change. Their cost is the most that they took at one time.
+func (m *sizeMeter) measurePeak(ctx context.Context, kind string, change func(*fleet.Group)) (KindSize, error) {
+	m.guard.awaitRelease(ctx)
+	before, err := m.readWithoutConnections(ctx)
+	if err != nil {
+		return KindSize{}, err
+	}
+	base := m.size.Base
+	base.Heap = before.Heap // so that what earlier connections left in caches does not count
+	err = m.open(ctx, kind, m.evidence.Sample, change)
+	if err != nil {
+		return KindSize{}, err
+	}
+	var peak int64
+	for deadline := time.Now().Add(activeFor); time.Now().Before(deadline); {
+		if reading := m.memory(ctx, false); reading != nil {
+			peak = max(peak, reading.Growing)
+		}
+		if wait.Sleep(ctx, sampleEvery) != nil {
+			return KindSize{}, ctx.Err()
+		}
+	}
+	last := m.memory(ctx, true) // by now the broker has read what each client sent
+	err = m.checkReading(ctx, last)
+	if err != nil {
+		return KindSize{}, err
+	}
+	last.Growing = max(last.Growing, peak)
+	return m.costPerConnection(kind, &base, last), m.closeAll()
+}
+
+func (m *sizeMeter) costPerConnection(kind string, base, reading *Memory) KindSize {
+	n := m.evidence.Sample
+	k := KindSize{Kind: kind, Connections: n, Bytes: float64(reading.Growing-base.Growing) / float64(n)}
+	if reading.Heap != nil && base.Heap != nil {
+		k.Heap = new(float64(*reading.Heap-*base.Heap) / float64(n))
+	}
+	return k
+}
+
+// open opens connections of one kind until want are up. It fails if any of them does not come up.
+func (m *sizeMeter) open(ctx context.Context, kind string, want int, change func(*fleet.Group)) error {
+	m.doing(kind, want)
+	start := time.Now()
+	if _, err := m.connect(ctx, want-m.up(), change); err != nil {
+		return err
+	}
+	up := m.up()
+	if up >= want {
+		return nil
+	}
+	sample := number(m.evidence.Sample)
+	if m.full != nil {
+		return fmt.Errorf("open %s connections: %s, or lower --connections", sample, stoppedShort(up, m.full).Text)
+	}
+	records, err := m.records()
+	if err != nil {
+		return err
+	}
+	return fmt.Errorf("open %s connections: %s", sample, m.ended(ctx, records, start).Text)
+}

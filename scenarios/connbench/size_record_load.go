@@ -1,0 +1,157 @@
+package connbench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/scenarios/connbench/internal/sizing"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/record"
+)
+
+const (
+	recordTopic = "brokerlab-size"
+
+	// The records of the given size add up to at most half of the heap, which is more than a proposal with the default
+	// reserve leaves free, and to at most mostRecordBytes. The other clients send smallRecordSize.
+	mostRecordBytes = 1 << 30
+	smallRecordSize = 1 << 10
+)
+
+// recordLoad says which records a verification sends.
+type recordLoad struct {
+	clients         int
+	largeClients    int // the first clients, which send a record of recordSize
+	recordSize      int
+	messageMaxBytes int64
+	large, small    []byte // the encoded batches; large is nil if the broker would not accept it
+	keepAlive       time.Duration
+}
+
+func newRecordLoad(e *sizing.Evidence, clients, recordSize int, maxIdle time.Duration) *recordLoad {
+	budget := min(e.JVM.MaxHeap/2, mostRecordBytes)
+	l := &recordLoad{
+		clients:         clients,
+		largeClients:    min(clients, max(1, int(budget)/recordSize)),
+		recordSize:      recordSize,
+		messageMaxBytes: min(e.Kafka.MessageMaxBytes, e.Kafka.RequestMaxBytes),
+		small:           record.Batch(make([]byte, min(recordSize, smallRecordSize))),
+		keepAlive:       max(0, maxIdle/2),
+	}
+	if int64(recordSize) < l.messageMaxBytes {
+		l.large = record.Batch(make([]byte, recordSize))
+	}
+	return l
+}
+
+// batch returns the batch that a client produces.
+func (l *recordLoad) batch(client int) []byte {
+	if client < l.largeClients {
+		return l.large
+	}
+	return l.small
+}
+
+func (l *recordLoad) String() string {
+	text := fmt.Sprintf("%s of %s", number(l.largeClients), FormatSize(float64(l.recordSize)))
+	if others := l.clients - l.largeClients; others > 0 {
+		text += fmt.Sprintf(", and %s of %s", number(others), FormatSize(float64(min(l.recordSize, smallRecordSize))))
+	}
+	return text
+}
+
+// check returns an error if the broker would refuse the records, or if this machine cannot hold them.
+func (l *recordLoad) check(limits machine.Limits) error {
+	if l.large == nil || int64(len(l.large)) > l.messageMaxBytes {
+		return fmt.Errorf("a record of %s bytes does not fit into the broker's largest batch of %s bytes: lower "+
+			"--record-size, or raise message.max.bytes", number(l.recordSize), number(int(l.messageMaxBytes)))
+	}
+	const copies = 3 // in the clients, in the sockets, and in the lab's log directory, which may be in memory
+	needed := copies * int64(l.largeClients) * int64(len(l.large))
+	if needed <= limits.Memory {
+		return nil
+	}
+	return &machine.Shortage{
+		Kind: machine.Memory,
+		Evidence: fmt.Sprintf("the records need %s of memory, and %s are available",
+			FormatSize(float64(needed)), FormatSize(float64(limits.Memory))),
+		Remedy: "lower --record-size, or use a larger machine",
+	}
+}
+
+// fleetConnection sends requests over the connection of one of a fleet's clients.
+type fleetConnection struct {
+	fleet *fleet.Fleet
+	id    int
+}
+
+// Request implements [kmsg.Requestor].
+func (c fleetConnection) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return c.fleet.Call(ctx, c.id, req)
+}
+
+var errNoResult = errors.New("the response has no result for topic " + recordTopic)
+
+func createRecordTopic(ctx context.Context, broker kmsg.Requestor) error {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Version = 5
+	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: recordTopic, NumPartitions: 1, ReplicationFactor: 1}}
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return err
+	}
+	if len(resp.Topics) == 0 {
+		return errNoResult
+	}
+	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+}
+
+// produceBatch writes a batch to the topic, and returns its offset.
+func produceBatch(ctx context.Context, broker kmsg.Requestor, batch []byte) (int64, error) {
+	req := kmsg.NewPtrProduceRequest()
+	req.Version = 9
+	req.Acks = 1
+	req.Topics = []kmsg.ProduceRequestTopic{{
+		Topic: recordTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}},
+	}}
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return 0, err
+	}
+	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+		return 0, errNoResult
+	}
+	result := &resp.Topics[0].Partitions[0]
+	return result.BaseOffset, kerr.ErrorForCode(result.ErrorCode)
+}
+
+// fetchBatch fetches about size bytes from an offset. It returns a retriable error if it receives no records.
+func fetchBatch(ctx context.Context, broker kmsg.Requestor, offset int64, size int) error {
+	partition := kmsg.NewFetchRequestTopicPartition()
+	partition.FetchOffset = offset
+	partition.PartitionMaxBytes = int32(size)
+	req := kmsg.NewPtrFetchRequest()
+	req.Version = 12
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: recordTopic, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return err
+	}
+	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+		return errNoResult
+	}
+	result := &resp.Topics[0].Partitions[0]
+	if result.ErrorCode == 0 && len(result.RecordBatches) == 0 {
+		return fmt.Errorf("the response has no records: %w", kerr.OffsetNotAvailable)
+	}
+	return kerr.ErrorForCode(result.ErrorCode)
+}
