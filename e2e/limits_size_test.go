@@ -24,14 +24,34 @@ func smallHeap() []string {
 
 // sizeResult holds the fields of the result of limits size that these tests check.
 type sizeResult struct {
-	Ceiling, Proposal        int
-	RunsOut, Key, NoProposal string
-	Base                     struct{ HeapBytes int }
-	Points                   []struct{ Connections, HeapBytes int }
-	Verification             struct {
+	Ceiling, Proposal                   int
+	RunsOut, LimitedBy, Key, NoProposal string
+	Configs                             map[string]string
+	Unknown                             []string
+	Target                              struct {
+		Listeners []string
+		Configs   map[string]string
+	}
+	Base         struct{ HeapBytes int }
+	Points       []struct{ Connections, HeapBytes int }
+	Verification struct {
 		Outcome, Text string
 		Clients       int
-		Phases        []struct{ Admitted, Served int }
+		Phases        []struct{ Admitted, Served, RecordBytes int }
+	}
+}
+
+// checkVerified checks that the verification passed, and that each of its phases served as many clients as proposed.
+func (z *sizeResult) checkVerified(t *testing.T, phases int) {
+	t.Helper()
+	v := z.Verification
+	if v.Outcome != "passed" || v.Clients != 2*z.Proposal || len(v.Phases) != phases {
+		t.Fatalf("verification of %v = %+v, want %d passed phases", z.Configs, v, phases)
+	}
+	for _, p := range v.Phases {
+		if p.Admitted != z.Proposal || p.Served != z.Proposal {
+			t.Errorf("phase = %+v, want %d admitted and served", p, z.Proposal)
+		}
 	}
 }
 
@@ -95,18 +115,94 @@ func checkCeiling(t *testing.T, result *sizeResult, filled int) {
 	}
 }
 
-func TestASmallHeapFillsWhereItWasPredicted(t *testing.T) {
+// smallHeapProperties is the broker of smallHeap as a member of a cluster. It cannot start as it is.
+const smallHeapProperties = `node.id=7
+process.roles=broker
+controller.quorum.voters=1@controller.invalid:9093
+controller.listener.names=CONTROLLER
+listeners=INTERNAL://kafka.invalid:9092,CLIENTS://kafka.invalid:443
+listener.security.protocol.map=INTERNAL:PLAINTEXT,CLIENTS:SSL,CONTROLLER:SSL
+inter.broker.listener.name=INTERNAL
+ssl.client.auth=required
+ssl.keystore.location=/absent/kafka.p12
+min.insync.replicas=2
+max.connections=10
+log.cleaner.dedupe.buffer.size=2000000
+message.max.bytes=5000000
+`
+
+func TestASmallHeapHoldsItsProposalAndFillsWhereItWasPredicted(t *testing.T) {
 	needKafka(t, "4.4.0")
-	page := filepath.Join(t.TempDir(), "size.html")
-	z := runLimitsSize(t, 0, append(smallHeap(), "--settle", "1ms", "--report", page)...)
-	if z.Key != "listener.name.ssl.max.connections" || len(z.Points) < 3 || z.Points[0].HeapBytes != z.Base.HeapBytes {
-		t.Errorf("result = %+v, want the listener's limit and points from the idle heap on", z)
+	dir := t.TempDir()
+	page := filepath.Join(dir, "size.html")
+	properties := writeFile(t, dir, "server.properties", smallHeapProperties)
+	z := runLimitsSize(t, 0, "--properties", properties, "--heap", "128m", "--verify", "--settle", "1ms", "--report", page)
+	if z.Key != "listener.name.clients.max.connections" || len(z.Points) < 3 || z.Points[0].HeapBytes != z.Base.HeapBytes {
+		t.Errorf("result = %+v, want the TLS listener's limit and points from the idle heap on", z)
 	}
-	text, err := os.ReadFile(page)
-	if err != nil || !strings.Contains(string(text), "<svg") || !strings.Contains(string(text), fmt.Sprintf("%s=%d", z.Key, z.Proposal)) {
-		t.Errorf("the report has no chart or no config line (%v)", err)
+	if largest, _ := strconv.Atoi(z.Configs["socket.request.max.bytes"]); largest <= 5000000 || len(z.Configs) != 3 {
+		t.Errorf("configs = %v, want three, with room for the file's message.max.bytes", z.Configs)
+	}
+	if !strings.Contains(strings.Join(z.Unknown, "\n"), "min.insync.replicas") {
+		t.Errorf("unknown = %q, want the configs that the lab left out", z.Unknown)
+	}
+	z.checkVerified(t, 4)
+	report := readFile(t, page)
+	for key, value := range z.Configs {
+		if !strings.Contains(report, "<svg") || !strings.Contains(report, key+"="+value) {
+			t.Errorf("the report has no chart, or no line for %s", key)
+		}
 	}
 	checkCeiling(t, &z, fillHeap(t, z.Ceiling, smallHeap()...))
+}
+
+// A script in place of java changes the broker once it has the proposal. The connection limit alone is what the release
+// 25e9bcae proposed: 1,000 or 1,100 for this heap, and slightly less here.
+func TestAVerificationFailsABrokerThatOnlyIdleClientsFit(t *testing.T) {
+	kit.Long(t, "it fills the heap and the direct memory of Apache Kafka")
+	needKafka(t, "4.4.0")
+	java, _ := exec.LookPath("java")
+	for name, c := range map[string]struct {
+		change, recordSize string
+		passedPhases       int
+	}{
+		"producers fill the heap":      {"", "100KiB", 2},
+		"consumers fill direct memory": {`set -- -XX:MaxDirectMemorySize=24m "$@"`, "1KiB", 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			home := t.TempDir()
+			script := `#!/bin/sh
+for properties; do :; done
+if grep -qs '^queued.max.request.bytes' -- "$properties"; then
+	sed -i '/^queued.max.request.bytes/d; /^socket.request.max.bytes/d' "$properties"
+	` + c.change + `
+fi
+exec ` + java + ` "$@"
+`
+			if err := os.Mkdir(filepath.Join(home, "bin"), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.Chmod(writeFile(t, home, "bin/java", script), 0o700); err != nil { //nolint:gosec // it is a program
+				t.Fatal(err)
+			}
+			t.Setenv("JAVA_HOME", home)
+			z := runLimitsSize(t, 1, "--target", "kafka", "--heap", "256m", "--reserve", "0.15", "--settle", "1ms",
+				"--verify", "--record-size", c.recordSize)
+			v := z.Verification
+			t.Logf("limit of %d: %+v", z.Proposal, v)
+			if v.Outcome != "failed" || len(v.Phases) != c.passedPhases+1 || !strings.Contains(v.Text, "OutOfMemoryError") {
+				t.Errorf("verification = %+v, want an OutOfMemoryError after %d phases", v, c.passedPhases)
+			}
+		})
+	}
+}
+
+func TestTheHeapOfZGCDoesNotCountTwiceInTheProcess(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka")
+	needKafka(t, "4.4.0")
+	t.Setenv("KAFKA_JVM_PERFORMANCE_OPTS", "-XX:+UseZGC")
+	z := runLimitsSize(t, 0, "--target", "kafka", "--heap", "320m", "--memory", "768MiB", "--settle", "1ms", "--verify")
+	z.checkVerified(t, 4)
 }
 
 func TestHeapsFillWhereTheyWerePredicted(t *testing.T) {
@@ -136,18 +232,10 @@ func TestHeapsFillWhereTheyWerePredicted(t *testing.T) {
 func TestAProposalHoldsUnderTwiceTheClientsAndARestart(t *testing.T) {
 	kit.Long(t, "it restarts brokers under thousands of clients")
 	needKafka(t, "4.4.0")
-	for _, target := range []string{"brokerlab --memory 96MiB", "kafka --heap 256m", "kafka --heap 512m"} {
+	for target, phases := range map[string]int{"brokerlab --memory 96MiB": 2, "kafka --heap 256m": 4, "kafka --heap 512m": 4} {
 		t.Run(target, func(t *testing.T) {
-			z := runLimitsSize(t, 0, strings.Fields("--verify --listener SSL --target "+target)...)
-			v := z.Verification
-			if v.Outcome != "passed" || v.Clients != 2*z.Proposal || len(v.Phases) != 2 {
-				t.Fatalf("verification of %d = %+v", z.Proposal, v)
-			}
-			for _, p := range v.Phases {
-				if p.Admitted != z.Proposal || p.Served != z.Proposal {
-					t.Errorf("phase = %+v, want %d admitted and served", p, z.Proposal)
-				}
-			}
+			z := runLimitsSize(t, 0, strings.Fields("--verify --target "+target)...)
+			z.checkVerified(t, phases)
 		})
 	}
 }

@@ -64,6 +64,7 @@ type route struct {
 	connbench.Target
 
 	listener, advertised string
+	tls                  bool
 }
 
 func isBroker(n *netlab.NodeStatus) bool {
@@ -84,7 +85,11 @@ func (o *benchTarget) choose(status *netlab.Status) ([]route, error) {
 		return nil, cli.Usage(fmt.Sprintf("--node %s: no broker of lab %s has %[1]s in its advertised.listeners. Add it, or run "+
 			"this command with --bootstrap-server in a subnet (brokerlab lab exec)", node.Name, status.Name))
 	}
-	want := cmp.Or(o.listener, routes[0].listener)
+	first := 0
+	if o.preferTLS {
+		first = max(0, slices.IndexFunc(routes, func(r route) bool { return r.tls }))
+	}
+	want := cmp.Or(o.listener, routes[first].listener)
 	var names []string
 	var chosen []route
 	for i := range routes {
@@ -148,7 +153,7 @@ func routesTo(node *netlab.NodeStatus, status *netlab.Status) []route {
 			} else {
 				continue
 			}
-			all = append(all, route{t, l.Name, l.Advertised})
+			all = append(all, route{t, l.Name, l.Advertised, fleet.Protocol(l.Protocol).TLS()})
 		}
 	}
 	return all

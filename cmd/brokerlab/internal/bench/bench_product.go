@@ -3,8 +3,10 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -26,8 +28,16 @@ type benchProducts struct {
 	targets []string
 	configs []string
 	heaps   []string
+	base    baseBroker
 
 	parsed []stage.Product // the parsed targets, cached because reading an archive is slow
+}
+
+// baseBroker is the configuration to which --set is added. The zero value is a lab's default broker.
+type baseBroker struct {
+	listeners []string
+	configs   map[string]string
+	where     func(key string) string // returns the file and line of one of configs
 }
 
 func (o *benchProducts) addFlags(c *cobra.Command) {
@@ -89,18 +99,34 @@ type variant struct {
 	product stage.Product
 	configs map[string]string // of --set
 	heap    string            // of --heap, or ""
+	base    baseBroker
 }
 
-// buildTopology returns the topology of the temporary lab for a variant: one broker with the standard listeners, and
-// one client subnet.
+// allConfigs returns the base's configs, with those of --set added.
+func (v *variant) allConfigs() map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, v.base.configs)
+	maps.Copy(all, v.configs)
+	return all
+}
+
+// place says where a config was set, for messages.
+func (v *variant) place(key string) string {
+	if _, set := v.configs[key]; set || v.base.where == nil {
+		return "--set"
+	}
+	return cmp.Or(v.base.where(key), "--properties")
+}
+
+// buildTopology returns the topology of the temporary lab for a variant: one broker and one client subnet.
 func (v *variant) buildTopology(name string) (*topology.Lab, error) {
 	product := v.product
 	config := map[string]topology.Text{}
-	for key, value := range v.configs {
+	for key, value := range v.allConfigs() {
 		config[key] = topology.Text(value)
 	}
 	const nodeName = "broker"
-	node := product.Node(config, nil)
+	node := product.Node(config, v.base.listeners)
 	if product.IsKafka() && os.Getenv("KAFKA_HEAP_OPTS") == "" {
 		node.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": "-Xms1G -Xmx1G"} // the default of kafka-server-start.sh
 	}
@@ -125,7 +151,7 @@ func checkConfigs(env cli.Env, variants []variant) error {
 		}
 		if source := lab.Nodes[0].ConfigSource; source != nil {
 			for key := range source.Places {
-				source.Places[key] = "--set"
+				source.Places[key] = v.place(key)
 			}
 		}
 		warnings, err := labconfig.Check(lab)
@@ -184,7 +210,9 @@ func (o *benchProducts) combine(set configset.Set) ([]variant, error) {
 		}
 		for _, heap := range heaps {
 			for _, run := range set.Runs() {
-				all = append(all, variant{name: o.variantName(i, heap, run.Label), product: p, configs: run.Configs.Map(), heap: heap})
+				all = append(all, variant{
+					name: o.variantName(i, heap, run.Label), product: p, configs: run.Configs.Map(), heap: heap, base: o.base,
+				})
 			}
 		}
 	}

@@ -36,6 +36,7 @@ type benchTarget struct {
 	lab          string
 	node         string
 	listener     string
+	preferTLS    bool // without --listener, the first TLS listener is used
 	user         string
 	subnets      []string
 	tls          benchTLS

@@ -33,6 +33,16 @@ func (l *temporaryLab) restart(ctx context.Context, configs map[string]string) (
 	return status.PID, err
 }
 
+// pause freezes the broker while it calls during.
+func (l *temporaryLab) pause(ctx context.Context, during func()) error {
+	node := l.lab.Nodes()[0]
+	if err := node.Pause(ctx); err != nil {
+		return err
+	}
+	during()
+	return node.Resume(ctx)
+}
+
 // prepareLabs checks that temporary labs can start, and removes those that an earlier command left behind.
 func (o *benchTarget) prepareLabs(ctx context.Context) error {
 	if o.given() {
@@ -75,7 +85,7 @@ func (o *benchTarget) inLab(ctx context.Context, env cli.Env, v *variant, i int,
 	}
 	defer release()
 	options.Product = v.product.Name()
-	options.Configs = v.configs
+	options.Configs = v.allConfigs()
 	options.Watch = func(l connbench.Live) { say(progressText(&l)) }
 	return use(&temporaryLab{lab: lab, options: options})
 }

@@ -7,12 +7,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/internal/observe/jvm"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
@@ -22,6 +24,9 @@ type limitsSizeOptions struct {
 	benchTarget
 
 	products    benchProducts
+	properties  string
+	service     string
+	notCopied   []string // what the lab does not take from --properties
 	memory      string
 	memoryBytes int64
 	reserve     float64
@@ -29,6 +34,8 @@ type limitsSizeOptions struct {
 	collect     bool
 	settle      time.Duration
 	verify      bool
+	recordSize  string
+	recordBytes int64
 	report      string
 	yes         bool
 	format      cli.Format
@@ -42,26 +49,34 @@ func LimitsOfSystem() []func(cli.Env) *cobra.Command {
 
 func newLimitsSize(env cli.Env) *cobra.Command {
 	var o limitsSizeOptions
+	o.preferTLS = true
 	c := &cobra.Command{
-		Use:   "size (--target PRODUCT | --lab LAB | --bootstrap-server ADDR --pid N)",
+		Use:   "size (--target PRODUCT | --properties FILE | --lab LAB | --pid N ...)",
 		Short: "Find how many TLS connections a broker can hold, and propose a limit",
-		Long: `Measure what a TLS connection costs a broker on this machine. Print at how many idle connections the broker runs out, what
-runs out first, and the config line to set. Three kinds of connection are measured in turn: idle after one response, stalled in
-the handshake after the ClientHello, and active with one request per second. The proposal counts each connection as the largest
-kind, and keeps --reserve free.
+		Long: `Measure what a TLS connection costs a broker on this machine. Print at how many idle connections the broker
+runs out, what runs out first, and the configs to set. Three kinds of connection are measured: idle, stalled
+in the handshake, and sending Metadata requests. The proposal counts each connection as the largest kind.
 
-For Apache Kafka, the heap size (-Xmx) decides. The live heap is read after a full garbage collection, which pauses the broker
-and needs jattach or a JDK's jcmd. --memory is the memory of the whole process: a JVM does not need it, other brokers do.
+For Apache Kafka, the heap (-Xmx) and direct memory decide. The proposal also has queued.max.request.bytes
+and socket.request.max.bytes, which keep requests within --reserve. Set all three configs. The live heap is
+read after a full garbage collection, which pauses the broker and needs jattach or a JDK's jcmd. --memory is
+the memory of the whole process: a JVM does not need it, other brokers do.
 
---verify applies the limit to the broker of --target, connects twice as many clients, and restarts the broker so that all
-reconnect at once. The broker must stay up and serve the clients that it admits.
+--properties starts Apache Kafka in a temporary lab, with the listeners and the tuning configs of your
+broker. The output names the configs that are left out. No host of the file is contacted.
 
-Use an otherwise idle broker: the memory used by other clients is counted too. The listener's protocol must be SSL or SASL_SSL.
+--verify applies the proposal to the lab's broker, connects twice as many clients, and restarts the broker so
+that all reconnect at once. Apache Kafka is then filled with producers, which all send while it is paused,
+and with consumers. The broker must stay up and serve every client that it admits.
 
-Exit status: 0 a limit is proposed; 1 the measurement or --verify failed; 2 there is no proposal, or --verify is inconclusive.`,
-		Example: `  brokerlab limits size --target kafka --heap 512m --listener SSL
-  brokerlab limits size --target kafka --heap 256m --listener SSL --verify --report size.html
-  brokerlab limits size --target brokerlab --memory 256MiB --listener SSL --format json
+Use an otherwise idle broker: the memory used by other clients is counted too.
+
+Exit status: 0 a limit is proposed; 1 the measurement or --verify failed; 2 there is no proposal, or --verify
+is inconclusive.`,
+		Example: `  brokerlab limits size --target kafka --heap 512m
+  brokerlab limits size --target kafka --heap 256m --verify --record-size 500KiB --report size.html
+  brokerlab limits size --properties server.properties --heap 1g
+  brokerlab limits size --target brokerlab --memory 256MiB --format json
   brokerlab limits size --bootstrap-server localhost:9093 --command-config client.properties \
       --pid $(pgrep -f server.properties)`,
 		Args: cobra.NoArgs,
@@ -70,30 +85,53 @@ Exit status: 0 a limit is proposed; 1 the measurement or --verify failed; 2 ther
 	o.addFlags(c)
 	o.products.addFlags(c)
 	f := c.Flags()
+	f.Lookup("listener").Usage = "`name` of the listener to size (default: the first with TLS)"
+	f.StringVar(&o.properties, "properties", "", "size the broker of this configuration `file`, such as server.properties, in a temporary lab")
+	f.StringVar(&o.service, "service", "", "the Compose service, Kafka resource or broker ID to read, by `name`, if --properties has several brokers")
 	f.StringVar(&o.memory, "memory", "", "`size` of the memory that the whole broker process may use, such as 8GiB; optional for a JVM")
-	f.Float64Var(&o.reserve, "reserve", 0.2, "`fraction` to keep free, of --memory and of the heap that the idle broker leaves")
+	f.Float64Var(&o.reserve, "reserve", 0.2, "`fraction` that connections do not get: of the free heap, of direct memory and of --memory")
 	f.IntVar(&o.connections, "connections", 1000, "`number` of connections of each kind to measure; a small heap gets fewer")
 	f.DurationVar(&o.settle, "settle", 3*time.Second, "read idle memory once it has not fallen for this `time`")
 	f.BoolVar(&o.collect, "gc", true, "read a Java broker's heap after a full garbage collection; without it, a JVM gets no proposal")
-	f.BoolVar(&o.verify, "verify", false, "with --target: apply the limit, and test it with twice as many clients and a restart")
+	f.BoolVar(&o.verify, "verify", false, "in a temporary lab: apply the proposal, and test it with storms, producers and consumers")
+	f.StringVar(&o.recordSize, "record-size", "", "`size` of the records that --verify sends to Apache Kafka (default 100KiB)")
 	f.StringVar(&o.report, "report", "", "write a report with a chart of memory against connections to `FILE` (HTML)")
 	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not in a lab or on loopback")
 	cli.AddFormat(c, &o.format)
 	return c
 }
 
-func (o *limitsSizeOptions) check() (err error) {
+func (o *limitsSizeOptions) parseSizes() (err error) {
 	if o.memory != "" {
-		o.memoryBytes, err = connbench.ParseSize(o.memory)
+		if o.memoryBytes, err = connbench.ParseSize(o.memory); err != nil {
+			return cli.Usage("--memory: " + err.Error())
+		}
 	}
-	temporary := len(o.products.targets) > 0
+	if o.recordSize != "" {
+		o.recordBytes, err = connbench.ParseSize(o.recordSize)
+		if err != nil || o.recordBytes > math.MaxInt32 {
+			return cli.Usage(fmt.Sprintf("invalid --record-size %q: want a size below 2GiB, such as 100KiB", o.recordSize))
+		}
+	}
+	return nil
+}
+
+func (o *limitsSizeOptions) check() error {
+	err := o.parseSizes()
+	temporary := len(o.products.targets) > 0 || o.properties != ""
 	switch {
 	case err != nil:
-		return cli.Usage("--memory: " + err.Error())
+		return err
 	case !o.given() && !temporary:
-		return cli.Usage("no target: give --target, --lab or --bootstrap-server")
+		return cli.Usage("no target: give --target, --properties, --lab or --bootstrap-server")
+	case o.given() && o.properties != "":
+		return cli.Usage("--properties starts its own lab and cannot be combined with --bootstrap-server or --lab")
+	case o.service != "" && o.properties == "":
+		return cli.Usage("--service needs --properties")
 	case o.verify && !temporary:
-		return cli.Usage("--verify needs --target: it reconfigures and restarts the broker")
+		return cli.Usage("--verify needs --target or --properties: it reconfigures and restarts the broker")
+	case o.recordSize != "" && !o.verify:
+		return cli.Usage("--record-size needs --verify: the proposal itself is for records up to message.max.bytes")
 	case o.Servers != "" && !temporary && len(o.pids) != 1:
 		return cli.Usage("--bootstrap-server needs one --pid: the broker process whose memory is measured")
 	case !(o.reserve >= 0 && o.reserve < 1): // also NaN
@@ -102,25 +140,45 @@ func (o *limitsSizeOptions) check() (err error) {
 		return cli.Usage(fmt.Sprintf("--connections (%d) must be at least 1, and --settle (%v) positive", o.connections, o.settle))
 	}
 	if o.report != "" {
-		err = cli.CheckNotInput("--report", o.report, []string{o.Config})
+		err = cli.CheckNotInput("--report", o.report, []string{o.Config, o.properties})
 	}
-	return cmp.Or(err, cli.CheckOutputPath("--report", o.report), o.products.checkUnused())
+	return cmp.Or(err, cli.CheckOutputPath("--report", o.report))
 }
 
 func (o *limitsSizeOptions) run(ctx context.Context, env cli.Env) error {
 	if err := o.check(); err != nil {
 		return err
 	}
+	if o.properties != "" {
+		if err := o.loadProperties(env); err != nil {
+			return err
+		}
+	}
+	if err := o.products.checkUnused(); err != nil {
+		return err
+	}
 	measure := o.measureRunning
 	if len(o.products.targets) > 0 {
 		measure = o.measureVariants
 	}
+	before := machine.ReadSample()
 	sizes, err := measure(ctx, env)
+	err = blameQuota(ctx, err, machine.ReadSample().Since(before))
 	if len(sizes) == 0 {
 		return err
 	}
 	err = errors.Join(err, o.writeReport(sizes), o.print(env, sizes))
 	return sizeStatus(sizes, err)
+}
+
+// blameQuota makes a failed measurement inconclusive if a CPU quota or the host took the CPU time. The measurement's
+// own load on free CPUs is no shortage.
+func blameQuota(ctx context.Context, err error, load machine.Load) error {
+	shortage := load.ShortageBeside(load.BusyCores)
+	if err == nil || shortage == nil || ctx.Err() != nil {
+		return err
+	}
+	return cli.NotRun(fmt.Errorf("%w\npossibly for lack of CPU time: %w", err, shortage))
 }
 
 // sizeStatus gives err the status of the worst result.
@@ -163,6 +221,10 @@ func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([
 			return nil, needsMemory()
 		}
 	}
+	sendsRecords := slices.ContainsFunc(variants, func(v variant) bool { return v.product.IsKafka() })
+	if o.recordSize != "" && !sendsRecords {
+		return nil, cli.Usage("--record-size needs --target kafka: the proposal for brokerlab's broker is not for records")
+	}
 	o.comparing = len(variants) > 1
 	err = o.prepareLabs(ctx)
 	if err != nil {
@@ -189,6 +251,8 @@ func (o *limitsSizeOptions) measureVariant(ctx context.Context, env cli.Env, v *
 		options := &connbench.SizeOptions{Options: *l.options}
 		if o.verify {
 			options.Restart = l.restart
+			options.Pause = l.pause
+			options.RecordSize = int(o.recordBytes)
 		}
 		z, err = o.measure(ctx, options)
 		return err
@@ -227,5 +291,6 @@ func (o *limitsSizeOptions) measure(ctx context.Context, options *connbench.Size
 	case err != nil && !errors.Is(err, connbench.ErrNoProposal):
 		return nil, o.notStarted(err)
 	}
+	z.Unknown = append(z.Unknown, o.notCopied...)
 	return z, nil
 }

@@ -5,6 +5,7 @@ package bench
 import (
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -43,9 +44,12 @@ func (o *limitsSizeOptions) print(env cli.Env, sizes []namedSize) error {
 	return err
 }
 
-// print ends with the config line, unless there is no proposal or it failed its verification.
+// print ends with the config lines, unless there is no proposal or it failed its verification.
 func (z namedSize) print(text *strings.Builder) {
 	text.WriteString(textfmt.Hanging("target: ", z.target()))
+	if len(z.Target.JVMOptions) > 0 {
+		text.WriteString(textfmt.Hanging("jvm: ", z.jvmOptions()))
+	}
 	for _, rows := range [][][]string{z.costRows(), z.boundRows(), z.phaseRows()} {
 		if len(rows) > 1 {
 			text.WriteString("\n")
@@ -57,7 +61,7 @@ func (z namedSize) print(text *strings.Builder) {
 		text.WriteString(textfmt.Hanging("- ", line))
 	}
 	for _, line := range z.Unknown {
-		text.WriteString(textfmt.Hanging("not measured: ", line))
+		text.WriteString(textfmt.Hanging("not measured: ", textfmt.Printable(line)))
 	}
 	if z.Proposal == 0 {
 		reason, log, _ := strings.Cut(z.NoProposal+"\n", "\n")
@@ -65,6 +69,10 @@ func (z namedSize) print(text *strings.Builder) {
 		return
 	}
 	text.WriteString("\n" + textfmt.Hanging("ceiling: ", z.ceiling()))
+	text.WriteString(textfmt.Hanging("proposal: ", z.proposal()))
+	if z.Caution != "" {
+		text.WriteString(textfmt.Hanging("caution: ", z.Caution))
+	}
 	if v := z.Verification; v != nil {
 		for _, line := range v.Log {
 			text.WriteString("log: " + line + "\n")
@@ -72,7 +80,7 @@ func (z namedSize) print(text *strings.Builder) {
 		text.WriteString(textfmt.Hanging("verification "+string(v.Outcome)+": ", v.Text))
 	}
 	if !z.disproved() {
-		text.WriteString("\n" + z.configLine() + "\n")
+		text.WriteString("\n" + strings.Join(z.configLines(), "\n") + "\n")
 	}
 }
 
@@ -84,7 +92,24 @@ func (z namedSize) inconclusive() bool {
 	return z.Proposal == 0 || z.Verification != nil && z.Verification.Outcome == connbench.VerifyInconclusive
 }
 
-func (z namedSize) configLine() string { return fmt.Sprintf("%s=%d", z.Key, z.Proposal) }
+// configLines returns the proposed configs as lines of server.properties. The connection limit is the last.
+func (z namedSize) configLines() []string {
+	var lines []string
+	for _, key := range slices.Sorted(maps.Keys(z.Configs)) {
+		if key != z.Key {
+			lines = append(lines, key+"="+z.Configs[key])
+		}
+	}
+	return append(lines, z.Key+"="+z.Configs[z.Key])
+}
+
+func (z namedSize) proposal() string {
+	return fmt.Sprintf("%s connections, limited by %s, for %s", countText(z.Proposal), z.LimitedBy, z.Load)
+}
+
+func (z namedSize) jvmOptions() string {
+	return textfmt.Printable(strings.Join(z.Target.JVMOptions, " "))
+}
 
 func (z namedSize) target() string {
 	if len(z.Target.Servers) == 0 { // it did not start
@@ -117,6 +142,9 @@ func (z namedSize) costRows() [][]string {
 		if k.Heap != nil {
 			k.Bytes = *k.Heap
 		}
+		if k.Kind == "active" { // it sends no records
+			k.Kind = "sends Metadata"
+		}
 		rows = append(rows, []string{"a connection, " + k.Kind, countText(int(k.Bytes))})
 	}
 	return rows
@@ -136,7 +164,9 @@ func (z namedSize) phaseRows() [][]string {
 	}
 	rows := [][]string{{"VERIFICATION", "CLIENTS", "ADMITTED", "SERVED", "SECONDS"}}
 	for _, p := range z.Verification.Phases {
-		rows = append(rows, []string{p.Name, countText(z.Verification.Clients), countText(p.Admitted), countText(p.Served), fmt.Sprintf("%.1f", p.Seconds)})
+		rows = append(rows, []string{
+			p.Name, countText(p.Clients), countText(p.Admitted), countText(p.Served), fmt.Sprintf("%.1f", p.Seconds),
+		})
 	}
 	return rows
 }

@@ -27,12 +27,18 @@ func (o *limitsSizeOptions) writeReport(sizes []namedSize) error {
 
 func (z namedSize) section() report.Section {
 	s := report.Section{Name: cmp.Or(z.Name, "Result"), Text: []string{"Target: " + z.target()}}
+	if len(z.Target.JVMOptions) > 0 {
+		s.Text = append(s.Text, "JVM: "+z.jvmOptions())
+	}
+	if z.Caution != "" {
+		s.Text = append(s.Text, "Caution: "+z.Caution)
+	}
 	if z.Proposal == 0 {
 		s.Headlines = []report.Headline{{Name: "proposal", Value: "none", Note: z.NoProposal}}
 	} else {
 		s.Headlines = []report.Headline{
 			{Name: "ceiling", Value: knownCount(z.Ceiling), Note: z.ceiling()},
-			{Name: "proposal", Value: countText(z.Proposal), Note: z.configLine()},
+			{Name: "proposal", Value: countText(z.Proposal), Note: z.proposal()},
 		}
 		s.Plots = []report.Plot{z.plot()}
 	}
@@ -40,6 +46,9 @@ func (z namedSize) section() report.Section {
 		if len(rows) > 1 {
 			s.Tables = append(s.Tables, report.Table{Name: name, Columns: rows[0], Rows: rows[1:]})
 		}
+	}
+	if z.Proposal > 0 && !z.disproved() {
+		addTable("configs to set", column("line", z.configLines()))
 	}
 	addTable("costs", z.costRows())
 	addTable("bounds", z.boundRows())

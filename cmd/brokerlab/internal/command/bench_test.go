@@ -15,6 +15,10 @@ func TestBenchExplainsAnInvalidCommandLine(t *testing.T) {
 	if err := os.WriteFile(saved, []byte(`{"schema":"brokerlab/bench-connections/v0"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	plaintext := filepath.Join(t.TempDir(), "server.properties")
+	if err := os.WriteFile(plaintext, []byte("listeners=PLAINTEXT://:9092\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	bench := []string{"bench", "connections"}
 	size := []string{"limits", "size", "--memory", "1GiB"}
 	for _, c := range []struct {
@@ -41,6 +45,12 @@ func TestBenchExplainsAnInvalidCommandLine(t *testing.T) {
 		{append(slices.Clone(bench), "--compare", saved), 1, "its schema is"},
 		{[]string{"limits", "size", "--memory", "much"}, 2, `invalid size "much"`},
 		{size, 2, "no target"},
+		{append(slices.Clone(size), "--target", "kafka", "--record-size", "1KiB"), 2, "--record-size needs --verify"},
+		{append(slices.Clone(size), "--target", "kafka", "--verify", "--record-size", "big"), 2, `--record-size "big"`},
+		{append(slices.Clone(size), "--target", "broker", "--verify", "--record-size", "1KiB"), 2, "needs --target kafka"},
+		{append(slices.Clone(size), "--properties", plaintext), 2, "no SSL or SASL_SSL listener"},
+		{append(slices.Clone(size), "--properties", plaintext+".absent"), 2, "no such file"},
+		{append(slices.Clone(size), "--properties", plaintext, "--lab", "x"), 2, "its own lab"},
 		{append(slices.Clone(size), "--bootstrap-server", "127.0.0.1:1"), 2, "--pid"},
 		{append(slices.Clone(size), "--bootstrap-server", "127.0.0.1:1", "--pid", "1", "--reserve", "1"), 2, "--reserve"},
 	} {

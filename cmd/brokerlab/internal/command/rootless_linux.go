@@ -15,7 +15,7 @@ import (
 
 // labFlags says with which flags a command builds a temporary lab.
 type labFlags struct {
-	with    string // "": none is needed
+	with    []string // one of these is needed, if there are any
 	without []string
 }
 
@@ -23,10 +23,10 @@ type labFlags struct {
 func rootlessCommands() map[string]labFlags {
 	outside := []string{"bootstrap-server", "lab", "pid"}
 	return map[string]labFlags{
-		"brokerlab bench connections": {with: "target", without: outside},
+		"brokerlab bench connections": {with: []string{"target"}, without: outside},
 		"brokerlab check":             {without: outside},
 		"brokerlab doctor":            {},
-		"brokerlab limits size":       {with: "target", without: outside},
+		"brokerlab limits size":       {with: []string{"target", "properties"}, without: outside},
 		"brokerlab run":               {without: []string{"list"}},
 	}
 }
@@ -68,8 +68,9 @@ func labCommand(args []string) *cobra.Command {
 	if !listed || c.ParseFlags(flags) != nil { // also for --help
 		return nil
 	}
-	lacksFlag := rule.with != "" && !isSet(c, rule.with)
-	excluded := slices.ContainsFunc(rule.without, func(name string) bool { return isSet(c, name) })
+	given := func(name string) bool { return isSet(c, name) }
+	lacksFlag := len(rule.with) > 0 && !slices.ContainsFunc(rule.with, given)
+	excluded := slices.ContainsFunc(rule.without, given)
 	if lacksFlag || excluded {
 		return nil
 	}

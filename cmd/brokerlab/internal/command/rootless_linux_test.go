@@ -14,6 +14,7 @@ func TestOnlyCommandsWithATemporaryLabEnterAUserNamespace(t *testing.T) {
 		"doctor":                           true,
 		"bench connections --target kafka": true,
 		"limits size --target=brokerlab":   true,
+		"limits size --properties f":       true,
 
 		"":                false,
 		"run --list":      false,

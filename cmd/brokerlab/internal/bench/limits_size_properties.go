@@ -1,0 +1,68 @@
+//go:build linux
+
+package bench
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/labconfig/labcopy"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+)
+
+// loadProperties makes the broker of --properties the base of the brokers to start. Without --target, that is Apache
+// Kafka.
+func (o *limitsSizeOptions) loadProperties(env cli.Env) error {
+	config, err := serverconfig.LoadService(o.properties, o.service, nil)
+	if err != nil {
+		return cli.NotRun(err)
+	}
+	if err := o.checkListener(config); err != nil {
+		return err
+	}
+	if len(o.products.targets) == 0 {
+		o.products.targets = []string{strings.TrimSuffix("kafka:"+config.Release.Version, ":")}
+	}
+	broker := labcopy.From(config)
+	o.products.base = baseBroker{listeners: broker.Listeners, configs: broker.Configs, where: config.Where}
+	if len(broker.LeftOut) > 0 {
+		o.notCopied = append(o.notCopied, fmt.Sprintf("these configs of %s, which the lab leaves out or has its own "+
+			"values for: %s", o.properties, strings.Join(broker.LeftOut, ", ")))
+	}
+	for _, note := range broker.Notes {
+		o.notCopied = append(o.notCopied, "a SASL mechanism that a lab cannot run: "+note)
+	}
+	warnings := config.Warnings
+	startsKafka := slices.ContainsFunc(o.products.targets, func(t string) bool { return strings.HasPrefix(t, "kafka") })
+	if startsKafka && len(o.products.heaps) == 0 && os.Getenv("KAFKA_HEAP_OPTS") == "" {
+		warnings = append(warnings, "--properties does not give a heap size, so it is 1g: give yours with --heap")
+	}
+	for _, w := range warnings {
+		fmt.Fprintln(env.Stderr, "brokerlab: warning: "+textfmt.Printable(w))
+	}
+	return nil
+}
+
+// checkListener refuses a configuration without a TLS listener to size, before a lab is started.
+func (o *limitsSizeOptions) checkListener(config *serverconfig.Config) error {
+	var tlsNames []string
+	for _, l := range config.Listeners {
+		if l.TLS() {
+			tlsNames = append(tlsNames, l.Name)
+		}
+	}
+	isChosen := func(name string) bool { return strings.EqualFold(name, o.listener) }
+	switch {
+	case len(tlsNames) == 0:
+		return cli.NotRun(fmt.Errorf("%s has no SSL or SASL_SSL listener for clients: only TLS connections are measured",
+			o.properties))
+	case o.listener != "" && !slices.ContainsFunc(tlsNames, isChosen):
+		return cli.Usage(fmt.Sprintf("invalid --listener %q: the TLS listeners of %s are %s",
+			o.listener, o.properties, strings.Join(tlsNames, ", ")))
+	}
+	return nil
+}

@@ -1,0 +1,196 @@
+package e2e
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+const (
+	sizeLongSeeds = 20
+	// sizeMissPercent of the cases may get no proposal although their broker starts.
+	sizeMissPercent = 15
+
+	// kafkaDocsG1 are the options of Kafka's documentation ("Java Version"), without the heap and the region size.
+	kafkaDocsG1 = "-XX:MetaspaceSize=96m -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 " +
+		"-XX:MinMetaspaceFreeRatio=50 -XX:MaxMetaspaceFreeRatio=80 -XX:+ExplicitGCInvokesConcurrent"
+)
+
+// sizeCase is a broker to size, and the records of its clients.
+type sizeCase struct {
+	kafka       string
+	java        int
+	heapMiB     int
+	collector   string // JVM options; "" for Kafka's defaults
+	directMiB   int    // 0 for the JVM's default
+	listener    string
+	recordKiB   int
+	compression string // of real Java producers; "" if the case has none
+}
+
+func drawSizeCase(seed uint64) sizeCase {
+	random := rand.New(rand.NewPCG(seed, 72)) //nolint:gosec // the cases must be repeatable
+	number := func(values ...int) int { return values[random.IntN(len(values))] }
+	text := func(values ...string) string { return values[random.IntN(len(values))] }
+	regions := fmt.Sprintf("%s -XX:G1HeapRegionSize=%dM", kafkaDocsG1, number(2, 4, 8, 16, 16, 32))
+	c := sizeCase{
+		kafka:   text("4.4.0", "3.9.1"),
+		java:    number(17, 25),
+		heapMiB: number(256, 320, 384, 512, 768, 1024),
+		collector: text("", "", regions, regions,
+			"-XX:+UseZGC", "-XX:+UseShenandoahGC", "-XX:+UseParallelGC", "-XX:+UseSerialGC"),
+		directMiB: number(0, 0, 0, 24, 48, 96),
+		listener:  text("SSL", "SSL", "SASL_SSL"),
+		recordKiB: number(1, 16, 100, 300, 520, 900), // 520 KiB wastes the most of a G1 region
+	}
+	if seed%4 == 0 {
+		c.compression = text("none", "gzip", "lz4", "zstd")
+	}
+	return c
+}
+
+func (c *sizeCase) String() string {
+	return fmt.Sprintf("Kafka %s, Java %d, heap %dm, direct %dm, %s, records of %d KiB, Java producers %q, options %q",
+		c.kafka, c.java, c.heapMiB, c.directMiB, c.listener, c.recordKiB, c.compression,
+		strings.Replace(c.collector, kafkaDocsG1, "(Kafka's G1)", 1))
+}
+
+// environment returns the variables that select the case's JVM and its options.
+func (c *sizeCase) environment(t *testing.T) map[string]string {
+	t.Helper()
+	heap := fmt.Sprintf("-Xms%dm -Xmx%[1]dm", c.heapMiB)
+	if c.directMiB > 0 {
+		heap += fmt.Sprintf(" -XX:MaxDirectMemorySize=%dm", c.directMiB)
+	}
+	return map[string]string{
+		"JAVA_HOME": needJavaHome(t, c.java), "KAFKA_HEAP_OPTS": heap, "KAFKA_JVM_PERFORMANCE_OPTS": c.collector,
+	}
+}
+
+// needJavaHome returns the directory of an installed JDK of a feature release, or skips the test.
+func needJavaHome(t *testing.T, release int) string {
+	t.Helper()
+	programs, _ := filepath.Glob("/usr/lib/jvm/*/bin/java")
+	version := regexp.MustCompile(fmt.Sprintf(`"%d[."+]`, release))
+	for _, java := range programs {
+		if out, _ := exec.CommandContext(t.Context(), java, "-fullversion").CombinedOutput(); version.Match(out) {
+			return filepath.Dir(filepath.Dir(java))
+		}
+	}
+	t.Skipf("missing dependency: Java %d is not installed in /usr/lib/jvm", release)
+	return ""
+}
+
+// size sizes and verifies the case's broker. It reports whether a broker that starts got no proposal.
+func (c *sizeCase) size(t *testing.T) (missed bool) {
+	t.Helper()
+	needKafka(t, c.kafka)
+	var z sizeResult
+	args := []string{
+		"limits", "size", "--verify", "--target", "kafka:" + c.kafka, "--listener", c.listener,
+		"--record-size", strconv.Itoa(c.recordKiB) + "KiB",
+	}
+	environment := c.environment(t)
+	for key, value := range environment {
+		t.Setenv(key, value)
+	}
+	status := decodeRun(t, &z, args...)
+	t.Logf("%v: exit %d, idle heap %d, ceiling %d, limited by %q, configs %v, verification %+v %s",
+		c, status, z.Base.HeapBytes, z.Ceiling, z.LimitedBy, z.Configs, z.Verification, z.NoProposal)
+	if z.Proposal == 0 && status == 2 {
+		started := len(z.Target.Listeners) > 0
+		return started
+	}
+	z.checkVerified(t, 4)
+	if hasDefaults := c.collector == "" && c.directMiB == 0; hasDefaults && 2*z.Proposal < z.Ceiling {
+		t.Errorf("proposal = %d, want at least half of the ceiling of %d", z.Proposal, z.Ceiling)
+	}
+	if c.compression != "" {
+		c.runJavaProducers(t, environment, &z)
+	}
+	return false
+}
+
+// runJavaProducers gives the proposed configs to a new broker, and pauses it under real Java producers and enough other
+// clients to fill the limit. It does not rely on --verify.
+func (c *sizeCase) runJavaProducers(t *testing.T, environment map[string]string, z *sizeResult) {
+	t.Helper()
+	needKafka(t, "4.4.0") // for the client library
+	for key := range environment {
+		t.Setenv(key, "") // they are for the broker only
+	}
+	const (
+		applications   = 20
+		connectionsPer = 2 // to the bootstrap server and to the leader
+		mostKiB        = 128 << 10
+	)
+	others := z.Proposal - applications*connectionsPer
+	writers := min(others/2, mostKiB/c.recordKiB)
+	idle := others - writers
+	file := writeFile(t, t.TempDir(), "java.yaml", fmt.Sprintf(`name: java
+nodes: {kafka1: {kind: kafka, version: %s, env: %s, config: %s}}
+subnets: {dc: {cidr: 10.1.0.0/16}}
+topics: {orders: {partitions: 6}}
+clients:
+  java: {count: %d, app: java-producer, real: true, rate: 4, listener: %s, user: alice, topic: orders,
+    record-size: %dKiB, every: 5s, properties: {compression.type: %s}}
+  idle: {count: %d, listener: %[5]s, user: alice, parallel: 48, setup-timeout: 2m}
+  writers: {count: %[9]d, listener: %[5]s, user: alice, parallel: 48, setup-timeout: 2m, request-timeout: 2m,
+    behaviour: produce, topic: orders, record-size: %[6]dKiB, every: 10s}
+steps:
+  - {connect: java, until: {java.working: 100%%}, timeout: 3m}
+  - {connect: idle, until: {idle.connected: 100%%}, timeout: 20m}
+  - {connect: writers, until: {writers.connected: 100%%}, timeout: 20m}
+  - {pause: kafka1, for: 8s}
+  - resume: kafka1
+    until: {java.working: 100%%, writers.connected: 100%%, writers.records: ">= %[9]d"}
+    timeout: 3m
+    assert: {idle.connected: 100%%, idle.dropped: 0, writers.dropped: 0}
+`, c.kafka, quotedYAMLMap(environment), quotedYAMLMap(z.Configs), applications, c.listener, c.recordKiB, c.compression, idle, writers))
+	var r scenarioRun
+	status := decodeRun(t, &r, "run", "--wait", "no", file)
+	t.Logf("with %d real Java producers, %d other producers and %d idle clients: exit %d", applications, writers, idle, status)
+	if status != 0 {
+		t.Errorf("run = exit %d, want 0: %+v", status, r)
+	}
+}
+
+// quotedYAMLMap formats the entries that have a value as YAML.
+func quotedYAMLMap(entries map[string]string) string {
+	var pairs []string
+	for key, value := range entries {
+		if value != "" {
+			pairs = append(pairs, fmt.Sprintf("%s: %q", key, value))
+		}
+	}
+	return "{" + strings.Join(pairs, ", ") + "}"
+}
+
+// The test takes BROKERLAB_SIZES cases, from the seed BROKERLAB_SIZES_SEED on.
+func TestKafkaStaysUpUnderTheProposalForDrawnBrokers(t *testing.T) {
+	if os.Getenv("BROKERLAB_SIZES") == "" {
+		kit.Long(t, "it sizes and fills Apache Kafka for minutes in each case")
+	}
+	first := positiveFromEnv(t, "BROKERLAB_SIZES_SEED", 1)
+	cases := positiveFromEnv(t, "BROKERLAB_SIZES", sizeLongSeeds)
+	var misses []uint64
+	for seed := first; seed < first+cases; seed++ {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			if c := drawSizeCase(seed); c.size(t) {
+				misses = append(misses, seed)
+			}
+		})
+	}
+	t.Logf("%d of %d cases got no proposal although their broker started: seeds %v", len(misses), cases, misses)
+	if allowed := max(cases, sizeLongSeeds) * sizeMissPercent / 100; uint64(len(misses)) > allowed {
+		t.Errorf("%d cases got no proposal, want at most %d", len(misses), allowed)
+	}
+}
