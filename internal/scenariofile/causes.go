@@ -49,14 +49,16 @@ func (r *run) causes(ctx context.Context, began time.Time) (lines []string, expl
 	window := time.Duration(0)
 	fullQueues := 0
 	for _, name := range r.lab.ClientBrokers() {
-		if b, err := r.readLimits(ctx, name); err == nil {
-			full := b.full(plan.AsWritten(r.state, name, b.configs))
-			rates := b.rates(&r.sampler.arrivals, began, len(full) == 0)
-			queues := r.queueCauses(b)
-			fullQueues += len(queues)
-			lines = slices.Concat(lines, full, b.fullAddresses(r.groups()), rates, queues)
-			window = max(window, b.window())
+		b, err := r.readLimits(ctx, name)
+		if err != nil {
+			continue
 		}
+		full := b.full(plan.AsWritten(r.state, name, b.configs))
+		rates := b.rates(&r.sampler.arrivals, began, len(full) == 0)
+		queues := r.queueCauses(b)
+		fullQueues += len(queues)
+		lines = slices.Concat(lines, full, b.fullAddresses(r.groups()), rates, queues)
+		window = max(window, b.window())
 	}
 	lines = append(lines, r.addressRates(max(window, time.Since(began)))...)
 	return lines, len(lines) > fullQueues

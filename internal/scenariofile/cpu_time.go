@@ -30,6 +30,14 @@ func (r *run) resetCPU(ctx context.Context) {
 	r.cpu = cpuMeter{waits: r.threadWaits(ctx), watch: machine.StartWatch(), began: time.Now()}
 }
 
+// skipCPUOfAction leaves the action that has just ended out of the measurement, if it has stopped or started a node.
+// That time is a cause in itself.
+func (r *run) skipCPUOfAction(ctx context.Context, s *plan.Step) {
+	if (s.Does.Starts || s.Does.Signals()) && len(s.Programs) == 0 {
+		r.resetCPU(ctx)
+	}
+}
+
 // threadWaits returns how long each thread of the runner and of the nodes has waited for a CPU.
 func (r *run) threadWaits(ctx context.Context) map[string]time.Duration {
 	pids := []int{os.Getpid()}
@@ -88,9 +96,9 @@ func (r *run) excuseLateness(s *plan.Step, err error, wait verdict.CPUWait, shor
 	r.step.Outcome = verdict.WorstOf(r.step.Checks)
 }
 
-// shortageNote names a shortage in a step that did not pass.
-func shortageNote(outcome verdict.Outcome, shortage *machine.Shortage) string {
-	if outcome == verdict.Failed {
+// shortageNote names a shortage in a step that did not pass. It gives advice only if the shortage is the cause.
+func shortageNote(shortage *machine.Shortage, isCause bool) string {
+	if !isCause {
 		return "meanwhile, " + shortage.Evidence
 	}
 	return fmt.Sprintf("this machine was short of CPU time: %v, or use fewer clients or a rate", shortage)

@@ -65,10 +65,12 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 	r.step.Causes = slices.Concat(full, causes)
 	explained = explained || len(full) > 0 || len(r.descriptors.exhausted) > 0
 	if cpuShortage != nil {
-		if r.step.Outcome == verdict.Failed && !explained {
+		hadFailed := r.step.Outcome == verdict.Failed
+		if hadFailed && !explained {
 			r.excuseLateness(s, err, cpuWait, cpuShortage)
 		}
-		r.step.Notes = append(r.step.Notes, shortageNote(r.step.Outcome, cpuShortage))
+		isCause := hadFailed && r.step.Outcome == verdict.Inconclusive
+		r.step.Notes = append(r.step.Notes, shortageNote(cpuShortage, isCause))
 	}
 	r.describeProblems(lines)
 	return r.step
@@ -107,9 +109,7 @@ func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) 
 	if err := r.act(ctx, s); err != nil {
 		return err
 	}
-	if (s.Does.Starts || s.Does.Signals()) && len(s.Programs) == 0 { // a node's own end and start are no shortage
-		r.resetCPU(ctx)
-	}
+	r.skipCPUOfAction(ctx, s)
 	waitedForProgram := s.Does.Runs || (s.Does.Waits && len(s.Programs) > 0)
 	if !waitedForProgram { // applications must work after the action, not during it
 		r.population.ForgetWork()

@@ -67,10 +67,11 @@ func (f *Fleet) checkResources(plan *Plan) error {
 
 // LastShortage returns the [ShortageError] with which the fleet last refused a plan, or nil.
 func (f *Fleet) LastShortage() error {
-	if shortage := f.shortage.Load(); shortage != nil {
-		return shortage
+	shortage := f.shortage.Load()
+	if shortage == nil {
+		return nil
 	}
-	return nil
+	return shortage
 }
 
 // CheckCapacity returns a [ShortageError] if this process lacks the file descriptors or the memory for n more clients.

@@ -21,6 +21,7 @@ type cpuTimes struct {
 	busy, stolen, total float64 // busy includes stolen
 }
 
+//nolint:gochecknoglobals // resolved once, because samples are frequent
 var cpuCgroups = sync.OnceValue(func() []cgroup { return ownCgroups("cpu") })
 
 // ReadSample reads the counters of the CPUs that this process may run on, and of its cgroups' CPU quotas.
@@ -43,13 +44,14 @@ func readCPUTimes() cpuTimes {
 	stat, _ := fs.Stat() // after an error, stat has no CPUs
 	var sum cpuTimes
 	for id, times := range stat.CPU {
-		if allowed.IsSet(int(id)) {
-			busy := times.User + times.Nice + times.System + times.IRQ + times.SoftIRQ + times.Steal
-			sum.processors++
-			sum.busy += busy
-			sum.stolen += times.Steal
-			sum.total += busy + times.Idle + times.Iowait
+		if !allowed.IsSet(int(id)) {
+			continue
 		}
+		busy := times.User + times.Nice + times.System + times.IRQ + times.SoftIRQ + times.Steal
+		sum.processors++
+		sum.busy += busy
+		sum.stolen += times.Steal
+		sum.total += busy + times.Idle + times.Iowait
 	}
 	return sum
 }

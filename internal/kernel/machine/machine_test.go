@@ -128,6 +128,24 @@ func TestLoadLongBeforeOrAfterAFailureDoesNotExplainIt(t *testing.T) {
 	}
 }
 
+func TestOneSaturatedSecondIsAShortageButAShorterBurstIsNot(t *testing.T) {
+	watch := func(interval time.Duration, busyShares ...float64) *Watch {
+		s := Sample{at: time.Unix(0, 0), cpus: cpuTimes{processors: 1}}
+		w := &Watch{stopped: true, samples: []Sample{s}}
+		for _, share := range busyShares {
+			s.at = s.at.Add(interval)
+			s.cpus.busy += share * interval.Seconds()
+			s.cpus.total += interval.Seconds()
+			w.samples = append(w.samples, s)
+		}
+		return w
+	}
+	g := NewWithT(t)
+	g.Expect(watch(time.Second, 0, 1, 0, 0).Shortage()).To(HaveField("Kind", CPU))
+	g.Expect(watch(time.Second, 0.8, 0.8).Shortage()).To(Succeed())
+	g.Expect(watch(200*time.Millisecond, 1).Shortage()).To(Succeed())
+}
+
 func TestARunningWatchAnswersUpToNow(t *testing.T) {
 	began := time.Now()
 	w := StartWatch()

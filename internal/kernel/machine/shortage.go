@@ -15,7 +15,7 @@ const (
 )
 
 // Shortage is an error that says what this machine lacked. It is no evidence about a broker.
-type Shortage struct {
+type Shortage struct { //nolint:errname // it is also plain data in results and replies
 	Kind     Kind   `json:"kind"`
 	Evidence string `json:"evidence"`         // what was measured
 	Remedy   string `json:"remedy,omitempty"` // what the user can do

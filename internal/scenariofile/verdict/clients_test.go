@@ -70,10 +70,10 @@ func TestAnUpperBoundAfterUntilWaitsForTheFirstAttemptOfEachNewGroup(t *testing.
 }
 
 func TestClientsThatGaveUpEarlierInAnOutageCountInItsAdmission(t *testing.T) {
-	samples := map[fleet.Latency][]time.Duration{fleet.AdmissionLatency: {time.Second}}
-	busy, other := groupOf("busy", &fleet.Tally{Started: true, Waiting: 1}), groupOf("other", &fleet.Tally{GaveUp: 1, GivenUp: samples})
+	admissions := map[fleet.Latency][]time.Duration{fleet.AdmissionLatency: {time.Second}}
+	busy, other := groupOf("busy", &fleet.Tally{Started: true, Waiting: 1}), groupOf("other", &fleet.Tally{GaveUp: 1, GivenUp: admissions})
 	other.gaveUp = Groups{busy, other}.lostInOutage()["other"]
-	busy.Tally, other.Tally = &fleet.Tally{Started: true, Connected: 1, Finished: samples}, &fleet.Tally{GaveUp: 1}
+	busy.Tally, other.Tally = &fleet.Tally{Started: true, Connected: 1, Finished: admissions}, &fleet.Tally{GaveUp: 1}
 	if got := (Groups{busy, other}).Check("assert", parseCheck(t, "admission.max < 9s")); got.Outcome != Inconclusive {
 		t.Errorf("admission.max = %+v, want it inconclusive", got)
 	}
