@@ -1,11 +1,9 @@
 package connbench
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"net/netip"
 	"slices"
@@ -19,160 +17,75 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 )
 
-// Control is what a run asks of a target beside connecting to it. Connections that it keeps open count towards the target's limits.
+// Control sends a run's admin requests to a target. Its open connections count toward the target's limits.
 type Control interface {
-	// Limits reads the limits on connections and what they apply to.
+	// Limits reads the target's connection limits.
 	Limits(ctx context.Context) (*Limits, error)
-	// List lists all connections and returns how many there are; [ErrNoList] where the target has no such request.
+	// List lists the target's connections and returns their number, or [ErrNoList] if the target has no such request.
 	List(ctx context.Context) (int, error)
-	// Holds is the limit that the next connection waits for, as the target itself tells; "" where it does not tell, or none waits.
-	// listener is set for a limit of the listener's own.
+	// Holds returns the name of the limit for which the target says that a connection is waiting. The name is "" if
+	// none is waiting, or if the target does not say. listener is set if the limit is the listener's own.
 	Holds(ctx context.Context) (name, listener string)
-	// Connections is how many connections the control itself has open.
+	// Connections returns how many connections the control itself has open.
 	Connections() int
 }
 
-// The limits by Kafka's names.
-const (
-	MaxConnections    = kafkalimits.MaxConnections
-	MaxSSLConnections = kafkalimits.MaxSSLConnections
-	MaxPerIP          = kafkalimits.MaxPerIP
-	CreationRate      = kafkalimits.CreationRate
-	IPCreationRate    = kafkalimits.IPCreationRate
+// ErrNoList is the error of [Control.List] for a target without KIP-1329's request.
+var ErrNoList = errors.New("the target has no request that lists its connections")
 
-	perIPOverrides = kafkalimits.PerIPOverrides
-)
-
-// LimitValue is one limit that is set.
-type LimitValue struct {
-	Name     string  `json:"name"`               // one of the names above
-	Key      string  `json:"key"`                // the config or quota that gives the value
-	Listener string  `json:"listener,omitempty"` // whose connections it counts; "": those of the whole broker
-	Value    float64 `json:"value"`
-	Source   string  `json:"source,omitempty"` // where it was set, in DescribeConfigs' words
-	Target   string  `json:"target,omitempty"` // of several
-}
-
-// rate tells whether l limits how many come a second.
-func (l *LimitValue) rate() bool { return l.Name == CreationRate || l.Name == IPCreationRate }
-
-// perAddress tells whether l counts each client address separately.
-func (l *LimitValue) perAddress() bool { return l.Name == MaxPerIP || l.Name == IPCreationRate }
-
-// owner is the address or host name that a per-address limit is set for; "" for the default of all addresses.
-func (l *LimitValue) owner() string {
-	i := strings.LastIndex(l.Key, " ")
-	if i < 0 || l.Key == IPCreationRate+" of ip default" {
-		return ""
-	}
-	return l.Key[i+1:]
-}
-
-// ownerAddr is owner as an address. It is invalid for a host name and for the default.
-func (l *LimitValue) ownerAddr() netip.Addr {
-	addr, _ := netip.ParseAddr(strings.Trim(l.owner(), "[]")) // an error leaves it invalid
-	return addr.Unmap()
-}
-
-// setting is l as key=value.
-func (l *LimitValue) setting() string { return l.Key + "=" + strconv.FormatFloat(l.Value, 'f', -1, 64) }
-
-// String is how a verdict names l.
-func (l *LimitValue) String() string {
-	text := l.setting()
-	switch {
-	case l.owner() != "":
-	case l.perAddress():
-		text += " per client address"
-	case l.Listener != "":
-		text += " of listener " + l.Listener
-	default:
-		text += " of the broker"
-	}
-	return text
-}
-
-// Limits is what a target says of its limits.
-type Limits struct {
-	Listener  string       // that the connections go to; "": not found
-	Protected bool         // the inter-broker listener beside others: the broker's own limits do not hold it
-	Apply     []LimitValue // to that listener, those that are set
-	Windows   Windows
-
-	broker    brokerID
-	brokerMax float64                 // the broker-wide max.connections, whether it applies or not; 0: not set
-	endpoints []serverconfig.Endpoint // the broker's listeners
-	maxIdle   time.Duration           // see [brokerConfigs.maxIdle]
-}
-
-// brokerID tells brokers apart. Separate test clusters often have the same cluster ID and node ID.
-type brokerID struct {
-	cluster, listeners, advertised string
-	node                           int32
-}
-
-// Windows are in what Kafka measures rates.
-type Windows struct {
-	Samples int           `json:"samples"`
-	Size    time.Duration `json:"sizeNanos"`
-}
-
-// burst is how many connections a rate admits at once after a quiet time: Kafka measures over at least all windows but one.
-func (w Windows) burst(rate float64) float64 { return rate * float64(w.Samples-1) * w.Size.Seconds() }
-
-// Cluster is a [Control] over a kgo client with the option [admin.Versions], whose first seed is the target. It uses one connection.
+// Cluster is a [Control] that uses one connection of a kgo client. The client must have the option [admin.Versions],
+// and the target as its first seed broker.
 type Cluster struct {
 	Client *kgo.Client
-	// CloseClient lets a run close Client once the limits are read. Later requests go over one of the measured connections, so that
-	// the control takes no slot of the limit under test.
+	// CloseClient lets a run close Client once the limits are read. Later requests use one of the measured connections,
+	// so that the control takes no slot of the limit under test.
 	CloseClient bool
 	Admin       *admin.Client  // not used
 	Name        string         // host:port of the target
-	Addr        netip.AddrPort // what it stands for
-	TLS         bool           // the clients speak TLS
-	// Timeout bounds each question.
+	Addr        netip.AddrPort // the address that Name resolves to
+	TLS         bool           // the clients use TLS
+	// Timeout limits each request.
 	Timeout time.Duration
 
-	borrowed kmsg.Requestor            // a measured connection; nil while Client is open
-	listener string                    // its name; "": not known
-	cluster  string                    // the cluster ID, once node has read it
-	offered  *kmsg.ApiVersionsResponse // nil: not read yet
+	measured    kmsg.Requestor            // the measured connection that replaces Client; nil while Client is open
+	listener    string                    // the name of the target's listener; "" if unknown
+	clusterID   string                    // set by nodeID
+	apiVersions *kmsg.ApiVersionsResponse // nil until they are read
 }
 
 var _ Control = (*Cluster)(nil)
 
-// Connections is 1, or 0 once a run has closed the client.
+// Connections returns 1, or 0 after a run has closed the client.
 func (c *Cluster) Connections() int {
-	if c.borrowed != nil {
+	if c.measured != nil {
 		return 0
 	}
 	return 1
 }
 
-// borrow closes the client, if that is allowed, and sends all later requests through measured.
-func (c *Cluster) borrow(ctx context.Context, measured kmsg.Requestor) {
-	if c.CloseClient {
-		bounded, cancel := context.WithTimeout(ctx, c.Timeout)
-		defer cancel()
-		c.readAPIs(bounded) // while there is certainly a connection
-		c.Client.Close()
-		c.borrowed = measured
+// switchTo closes the client and sends all later requests over a measured connection, if CloseClient allows that.
+func (c *Cluster) switchTo(ctx context.Context, measured kmsg.Requestor) {
+	if !c.CloseClient {
+		return
 	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	c.readAPIVersions(ctx) // later there may be no connection
+	c.Client.Close()
+	c.measured = measured
 }
 
 func (c *Cluster) requestor() kmsg.Requestor {
-	if c.borrowed != nil {
-		return c.borrowed
+	if c.measured != nil {
+		return c.measured
 	}
 	return c.Client.SeedBrokers()[0]
 }
 
-// List requests KIP-1329's list. Only brokerlab's brokers are asked: others use the key for another API.
+// List requests KIP-1329's list. It asks only brokerlab's brokers, because others use that key for another API.
 func (c *Cluster) List(ctx context.Context) (int, error) {
 	rows, err := c.list(ctx)
 	return len(rows), err
@@ -181,7 +94,7 @@ func (c *Cluster) List(ctx context.Context) (int, error) {
 func (c *Cluster) list(ctx context.Context) ([]protocol.ListClientConnectionsResponseConnection, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	if !c.offers(ctx, protocol.DefaultListClientConnectionsKey) {
+	if !c.hasBrokerlabAPI(ctx, protocol.DefaultListClientConnectionsKey) {
 		return nil, ErrNoList
 	}
 	resp, err := protocol.NewPtrListClientConnectionsRequest().RequestWith(ctx, c.requestor())
@@ -191,32 +104,67 @@ func (c *Cluster) list(ctx context.Context) ([]protocol.ListClientConnectionsRes
 	return resp.Connections, kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// Holds asks brokers that have brokerlab's own request for limits.
+// countClients returns the broker's ID, and the connections in its list whose client software differs from c's.
+func (c *Cluster) countClients(ctx context.Context) (node int32, clients int, _ error) {
+	rows, err := c.list(ctx)
+	if err != nil {
+		return 0, 0, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	node, err = c.nodeID(ctx)
+	ownSoftware, _ := c.Client.OptValue(kgo.SoftwareNameAndVersion).(string)
+	rows = slices.DeleteFunc(rows, func(row protocol.ListClientConnectionsResponseConnection) bool {
+		return row.SoftwareName == ownSoftware
+	})
+	return node, len(rows), err
+}
+
+// countConnections returns the connections of each listener of a brokerlab broker, or nil for any other broker.
+func (c *Cluster) countConnections(ctx context.Context) *otherConnections {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	listeners := c.describeListeners(ctx)
+	if len(listeners) == 0 {
+		return nil
+	}
+	counts := &otherConnections{byListener: map[string]int{}}
+	for i := range listeners {
+		counts.byListener[listeners[i].ListenerName] = int(listeners[i].Connections)
+	}
+	return counts
+}
+
+// Holds implements [Control] with brokerlab's DescribeLimits request. It returns "" for any other broker.
 func (c *Cluster) Holds(ctx context.Context) (name, listener string) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	if l := c.described(ctx); l != nil && l.Held != nil {
-		if l.Held.Scope == protocol.ScopeListener {
-			return l.Held.WaitsFor, l.ListenerName
-		}
-		return l.Held.WaitsFor, ""
+	l := c.describeListener(ctx)
+	switch {
+	case l == nil || l.Held == nil:
+		return "", ""
+	case l.Held.Scope == protocol.ScopeListener:
+		return l.Held.WaitsFor, l.ListenerName
 	}
-	return "", ""
+	return l.Held.WaitsFor, ""
 }
 
-// described is what a broker with brokerlab's own request tells of the target; nil: nothing.
-func (c *Cluster) described(ctx context.Context) *protocol.DescribeLimitsResponseListener {
-	listeners := c.describedListeners(ctx)
+// describeListener returns the target's listener in [Cluster.describeListeners], or nil.
+func (c *Cluster) describeListener(ctx context.Context) *protocol.DescribeLimitsResponseListener {
+	listeners := c.describeListeners(ctx)
 	for i := range listeners {
-		if l := &listeners[i]; strings.EqualFold(l.ListenerName, c.listener) || c.listener == "" && uint16(l.Port) == c.Addr.Port() {
+		l := &listeners[i]
+		matchesByPort := c.listener == "" && uint16(l.Port) == c.Addr.Port()
+		if strings.EqualFold(l.ListenerName, c.listener) || matchesByPort {
 			return l
 		}
 	}
 	return nil
 }
 
-func (c *Cluster) describedListeners(ctx context.Context) []protocol.DescribeLimitsResponseListener {
-	if !c.offers(ctx, protocol.DefaultDescribeLimitsKey) {
+// describeListeners sends DescribeLimits. It returns nil if the broker lacks that request, or after an error.
+func (c *Cluster) describeListeners(ctx context.Context) []protocol.DescribeLimitsResponseListener {
+	if !c.hasBrokerlabAPI(ctx, protocol.DefaultDescribeLimitsKey) {
 		return nil
 	}
 	resp, err := protocol.NewPtrDescribeLimitsRequest().RequestWith(ctx, c.requestor())
@@ -226,50 +174,51 @@ func (c *Cluster) describedListeners(ctx context.Context) []protocol.DescribeLim
 	return resp.Listeners
 }
 
-// ErrNoList is of a target that does not have the request.
-var ErrNoList = errors.New("the target has no request that lists its connections")
-
-// offers reports whether the target is a brokerlab broker with the API of a key. It is false if the target does not respond.
-func (c *Cluster) offers(ctx context.Context, key int16) bool {
-	return c.isBrokerlab(ctx) && identity.Lists(c.offered, key)
+// hasBrokerlabAPI reports whether the target is a brokerlab broker with an API key. It is false if the target does not
+// respond.
+func (c *Cluster) hasBrokerlabAPI(ctx context.Context, key int16) bool {
+	return c.isBrokerlab(ctx) && identity.Lists(c.apiVersions, key)
 }
 
 func (c *Cluster) isBrokerlab(ctx context.Context) bool {
-	c.readAPIs(ctx)
-	return c.offered != nil && identity.IsBrokerlab(c.offered)
+	c.readAPIVersions(ctx)
+	return c.apiVersions != nil && identity.IsBrokerlab(c.apiVersions)
 }
 
-// readAPIs requests the target's ApiVersions, unless they are known. After an error they stay unknown.
-func (c *Cluster) readAPIs(ctx context.Context) {
-	if c.offered != nil {
+// readAPIVersions requests the target's ApiVersions, unless they are known. After an error they stay unknown.
+func (c *Cluster) readAPIVersions(ctx context.Context) {
+	if c.apiVersions != nil {
 		return
 	}
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version = identity.MinVersion
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "brokerlab", "1" // names that a broker takes
+	req.ClientSoftwareName = "brokerlab" // a broker rejects an empty name or version
+	req.ClientSoftwareVersion = "1"
 	if resp, err := req.RequestWith(ctx, c.requestor()); err == nil {
-		c.offered = resp
+		c.apiVersions = resp
 	}
 }
 
-// brokersRequest is a Metadata request for the brokers and no topic.
+// brokersRequest returns a Metadata request for the brokers and no topic.
 func brokersRequest() *kmsg.MetadataRequest {
 	req := kmsg.NewPtrMetadataRequest()
-	req.Version, req.Topics = 9, []kmsg.MetadataRequestTopic{} // null would be all topics
+	req.Version = 9
+	req.Topics = []kmsg.MetadataRequestTopic{} // null would mean all topics
 	return req
 }
 
-// node is the id of the broker that the target is: the one that is advertised so, or the only one.
-func (c *Cluster) node(ctx context.Context) (int32, error) {
+// nodeID returns the ID of the broker that advertises the target's address, or else of the cluster's only broker.
+func (c *Cluster) nodeID(ctx context.Context) (int32, error) {
 	resp, err := brokersRequest().RequestWith(ctx, c.requestor())
 	if err != nil {
 		return 0, fmt.Errorf("identify the broker at %s: %w", c.Name, err)
 	}
 	if resp.ClusterID != nil {
-		c.cluster = *resp.ClusterID
+		c.clusterID = *resp.ClusterID
 	}
 	for _, b := range resp.Brokers {
-		if c.isAt(net.JoinHostPort(strings.Trim(b.Host, "[]"), strconv.Itoa(int(b.Port)))) {
+		advertised := net.JoinHostPort(strings.Trim(b.Host, "[]"), strconv.Itoa(int(b.Port)))
+		if c.isTarget(advertised) {
 			return b.NodeID, nil
 		}
 	}
@@ -286,124 +235,12 @@ type unadvertisedError struct {
 }
 
 func (e *unadvertisedError) Error() string {
-	return fmt.Sprintf("identify the broker at %s: none of the cluster's %d brokers advertises that address", e.target, len(e.brokers))
+	return fmt.Sprintf("identify the broker at %s: none of the cluster's %d brokers advertises that address",
+		e.target, len(e.brokers))
 }
 
-// isAt reports whether host:port is the target. An IPv6 address has many spellings.
-func (c *Cluster) isAt(address string) bool {
-	addr, err := netip.ParseAddrPort(address)
-	return strings.EqualFold(address, c.Name) || err == nil && addr == c.Addr
-}
-
-// Limits reads the broker's configs, and the quotas of addresses.
-func (c *Cluster) Limits(ctx context.Context) (*Limits, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	node, err := c.node(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return c.limitsOf(ctx, node)
-}
-
-// limitsOfAny asks the target for the limits of each broker until it gets some: a broker describes only itself. nil: it got none.
-func (c *Cluster) limitsOfAny(ctx context.Context, brokers []kmsg.MetadataResponseBroker) *Limits {
-	for i := 0; i < len(brokers) && ctx.Err() == nil; i++ {
-		bounded, cancel := context.WithTimeout(ctx, c.Timeout)
-		l, _ := c.limitsOf(bounded, brokers[i].NodeID) // nil for another broker
-		late := bounded.Err() != nil
-		cancel()
-		if l != nil || late {
-			return l
-		}
-	}
-	return nil
-}
-
-func (c *Cluster) limitsOf(ctx context.Context, node int32) (*Limits, error) {
-	read, err := kafkalimits.ReadConfigs(ctx, c.requestor(), node)
-	if err != nil {
-		return nil, fmt.Errorf("read the configs of %s: %w", c.Name, err)
-	}
-	configs := brokerConfigs{read}
-	// A proxy's port says nothing about the listener behind it, so the advertised address comes first.
-	c.listener = cmp.Or(configs.advertisedAs(c.isAt), configs.listenerOf(c.Addr.Port()))
-	if described := c.described(ctx); c.listener == "" && described != nil { // bound to a port of the kernel's choice
-		c.listener = described.ListenerName
-	}
-	l := configs.limits(c.listener, c.TLS)
-	l.broker = brokerID{c.cluster, configs.Text("listeners"), configs.Text("advertised.listeners"), node}
-	rates, err := kafkalimits.ReadIPRates(ctx, c.requestor())
-	if err != nil {
-		return l, fmt.Errorf("read the IP quotas of %s: %w", c.Name, err)
-	}
-	for _, r := range rates {
-		key := IPCreationRate + " of ip " + cmp.Or(r.Host, "default")
-		l.Apply = append(l.Apply, LimitValue{Name: IPCreationRate, Key: key, Value: r.Value, Source: protocol.SourceClientQuota})
-	}
-	return l, nil
-}
-
-// brokerConfigs are a broker's configs by name.
-type brokerConfigs struct{ kafkalimits.Configs }
-
-// limits are those that are set for a listener.
-func (b brokerConfigs) limits(listener string, tls bool) *Limits {
-	l := &Limits{Listener: listener, Protected: b.Protects(listener), Windows: b.windows(), endpoints: b.Endpoints("listeners")}
-	l.maxIdle = b.maxIdle()
-	if n, ok := b.Number(MaxConnections); ok && n < math.MaxInt32 {
-		l.brokerMax = max(n, 1)
-	}
-	add := func(name, key, listener string) {
-		if n, ok := b.Number(key); ok && n < math.MaxInt32 {
-			l.Apply = append(l.Apply, LimitValue{Name: name, Key: key, Listener: listener, Value: n, Source: b.Source(key)})
-		}
-	}
-	for _, name := range []string{MaxConnections, CreationRate} {
-		if key := b.Key(name, listener); key != name || l.Protected { // an inherited limit holds the protected listener too
-			add(name, key, listener)
-		}
-		if !l.Protected {
-			add(name, name, "")
-		}
-	}
-	if tls && !l.Protected {
-		add(MaxSSLConnections, MaxSSLConnections, "")
-	}
-	add(MaxPerIP, MaxPerIP, "")
-	for _, o := range b.Overrides() {
-		l.Apply = append(l.Apply, LimitValue{Name: MaxPerIP, Key: perIPOverrides + " " + o.Host, Value: o.Value, Source: b.Source(perIPOverrides)})
-	}
-	return l
-}
-
-// advertisedAs is the name of the listener that is advertised at an address that matches; "": none.
-func (b brokerConfigs) advertisedAs(matches func(string) bool) string {
-	for entry := range strings.SplitSeq(b.Text("advertised.listeners"), ",") {
-		if name, at, _ := strings.Cut(strings.TrimSpace(entry), "://"); at != "" && matches(at) {
-			return name
-		}
-	}
-	return ""
-}
-
-// listenerOf is the name of the listener at port, or "" where there is none.
-func (b brokerConfigs) listenerOf(port uint16) (name string) {
-	for _, e := range slices.Concat(b.Endpoints("advertised.listeners"), b.Endpoints("listeners")) { // a listener's own port is the surer one
-		if e.Port == int(port) {
-			name = e.Name
-		}
-	}
-	return name
-}
-
-func (b brokerConfigs) windows() Windows {
-	w := defaultWindows()
-	if n, ok := b.Number("quota.window.num"); ok {
-		w.Samples = int(n)
-	}
-	if n, ok := b.Number("quota.window.size.seconds"); ok {
-		w.Size = time.Duration(n * float64(time.Second))
-	}
-	return w
+// isTarget reports whether host:port is the target. It parses an address, because IPv6 has many spellings.
+func (c *Cluster) isTarget(hostPort string) bool {
+	addr, err := netip.ParseAddrPort(hostPort)
+	return strings.EqualFold(hostPort, c.Name) || (err == nil && addr == c.Addr)
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
 )
 
-// CreateTopic creates a topic with one partition on a broker that was started for the run, and waits until the broker serves it.
-// It uses the control's one connection, so it must be called before [Run].
+// CreateTopic creates a topic with one partition on a broker that was started for the run, and waits until the broker
+// serves it. It uses the control's own connection, so it must be called before [Run].
 func (c *Cluster) CreateTopic(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -36,13 +36,15 @@ func (c *Cluster) CreateTopic(ctx context.Context, name string) error {
 	return nil
 }
 
-// leads reports whether the target serves partition 0 of a topic. Metadata names a leader before that.
+// leads reports whether the target serves partition 0 of a topic. Metadata names the leader earlier.
 func (c *Cluster) leads(ctx context.Context, topic string) (bool, error) {
 	const latest = -1
 	partition := kmsg.NewListOffsetsRequestTopicPartition()
 	partition.Timestamp = latest
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}}}
+	req.Topics = []kmsg.ListOffsetsRequestTopic{
+		{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}},
+	}
 	resp, err := req.RequestWith(ctx, c.requestor())
 	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
 		return false, err

@@ -95,7 +95,7 @@ func TestAComparisonNamesTheRunsThatHaveALimitWhateverEndedThem(t *testing.T) {
 	after, lower := runs[1].Result, LimitValue{Name: MaxConnections, Key: "lower", Value: 20}
 	after.Limits, after.Verdict.Limit = append(after.Limits, lower), &lower
 	want := []report.Limit{{Name: MaxSSLConnections, Value: 40}, {Name: "after: lower", Value: 20, Series: "after"}}
-	if got := sharedLimits(runs, false); !slices.Equal(got, want) {
+	if got := combinedLimitLines(runs, countLimits); !slices.Equal(got, want) {
 		t.Errorf("sharedLimits() = %+v, want %+v", got, want)
 	}
 }
@@ -103,7 +103,7 @@ func TestAComparisonNamesTheRunsThatHaveALimitWhateverEndedThem(t *testing.T) {
 func TestALimitOfEachAddressIsNotDrawnAgainstTheTotal(t *testing.T) {
 	r := savedRun(t)
 	r.Limits, r.Verdict.Limit = []LimitValue{{Name: MaxPerIP, Key: MaxPerIP, Value: 5}}, nil
-	if got := r.drawnLimits(false); len(got) != 1 || !got[0].LegendOnly {
+	if got := r.chartedLimits(countLimits); len(got) != 1 || !got[0].LegendOnly {
 		t.Errorf("drawnLimits() = %+v, want it in the legend only", got)
 	}
 }

@@ -137,7 +137,7 @@ func TestASlotThatIsFreedAtTheLimitGoesToWhoWaits(t *testing.T) {
 	if a == nil || a.Admission == nil {
 		t.Fatalf("at the limit = %+v, unknown %v, verdict %+v", a, r.Unknown, r.Verdict)
 	}
-	if a.Admission.Count < waiters/2 || a.NotSeen != 0 || a.Refused != 0 || a.Lost != 0 {
+	if a.Admission.Count < waitingClients/2 || a.NotSeen != 0 || a.Refused != 0 || a.Lost != 0 {
 		t.Errorf("at the limit = %+v, want a slot for each that waited", a)
 	}
 	if a.Before.Count == 0 || a.During.Count == 0 {
@@ -206,25 +206,6 @@ func TestOptionsTellAllThatIsWrongWithThem(t *testing.T) {
 	for _, want := range []string{"more than the one before", "negative", "has no address", "process 1073741824", "parallel 0", "timeout", "client processes"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Validate() lacks %q: %v", want, err)
-		}
-	}
-}
-
-func TestAShortageOfTheClientsIsNotTheTargets(t *testing.T) {
-	for text, want := range map[string]string{
-		"connect: cannot assign requested address":  "ran out of ports at 28,231 connections",
-		"make a TCP socket: too many open files":    "ran out of file descriptors at 28,231 connections",
-		"make a TCP socket: cannot allocate memory": "ran out of memory at 28,231 connections",
-	} {
-		v := Verdict{Connections: 28231}
-		if !shortage(&v, []fleet.Record{{Outcome: fleet.TimedOut}, {Outcome: fleet.Shortage, Error: text}}) {
-			t.Errorf("%q is no shortage", text)
-		}
-		if got := v.bottleneck(&Step{Bottleneck: "CPUs"}); !strings.Contains(got, want) {
-			t.Errorf("bottleneck of %q = %q, want %q", text, got, want)
-		}
-		if v.Kind != EndShortage || v.Side != "client" || !strings.Contains(v.Text, want) || !strings.Contains(v.Text, "did not refuse") {
-			t.Errorf("verdict of %q = %+v, want %q", text, v, want)
 		}
 	}
 }

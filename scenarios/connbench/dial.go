@@ -7,23 +7,49 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
+	"syscall"
+	"time"
 
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// Dial connects, as [net.Dialer] does.
+// Dial opens a connection, like [net.Dialer.DialContext].
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-// TLS is d with TLS on top; config's ServerName, unless set, is the host that is dialed.
+// TLS returns a Dial that adds a TLS handshake to d. Without a ServerName in config, it verifies the dialed host.
 func (d Dial) TLS(config *tls.Config) Dial { return tlsparams.WrapDial(d, config) }
 
-// Verify connects to name (host:port) once, at addr, and returns the certificate that was verified as PEM. config is a client's own.
+// retryIfClosed calls try again, up to three times, while the target closes its connection without a response. The
+// connections that prepare a run follow each other closely, and a broker with a low per-address limit may not have
+// freed the slot of the previous one yet.
+func retryIfClosed(ctx context.Context, try func() error) error {
+	err := try()
+	for _, pause := range []time.Duration{100 * time.Millisecond, 300 * time.Millisecond, time.Second} {
+		if !isClosedByTarget(err) || wait.Sleep(ctx, pause) != nil {
+			break
+		}
+		err = try()
+	}
+	return err
+}
+
+func isClosedByTarget(err error) bool {
+	if client, ok := errors.AsType[*fleet.ClientError](err); ok {
+		return client.Outcome == fleet.ClosedByBroker || client.Outcome == fleet.Reset
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// Verify makes one TLS handshake with name (host:port) at addr, with a client's config. It returns the broker's
+// verified certificate as PEM.
 func Verify(ctx context.Context, d Dial, name string, addr netip.AddrPort, config *tls.Config) (pin string, err error) {
 	var c *tls.Conn
-	err = retryClosed(ctx, func() (err error) {
+	err = retryIfClosed(ctx, func() (err error) {
 		raw, err := d(ctx, "tcp", addr.String())
 		if err == nil {
 			c, err = tlsparams.Handshake(ctx, raw, config, name)
@@ -38,10 +64,13 @@ func Verify(ctx context.Context, d Dial, name string, addr netip.AddrPort, confi
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf.Raw})), nil
 }
 
-// Prepare does [Verify] and [ClientTLS] with one connection. Of several client keys it takes the one that the server asks for.
-func Prepare(ctx context.Context, d Dial, name string, addr netip.AddrPort, config *tls.Config) (t fleet.TLS, pin string, err error) {
+// Prepare combines [Verify] and [ClientTLS]. Of several client keys, it takes the first that the broker accepts.
+func Prepare(
+	ctx context.Context, d Dial, name string, addr netip.AddrPort, config *tls.Config,
+) (t fleet.TLS, pin string, err error) {
 	config = config.Clone()
-	keys, chosen := config.Certificates, config.Certificates
+	keys := config.Certificates
+	chosen := keys
 	config.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		for i := range keys {
 			if request.SupportsCertificate(&keys[i]) == nil {
@@ -59,8 +88,8 @@ func Prepare(ctx context.Context, d Dial, name string, addr netip.AddrPort, conf
 	return t, pin, err
 }
 
-// ClientTLS is what fleet clients take from a client's TLS configuration: its own certificate and the versions. What the broker is
-// verified by is left to [Verify].
+// ClientTLS returns the client's first certificate and the TLS versions of config, for fleet clients. It leaves out the
+// trusted CAs, because those clients accept only the certificate from [Verify].
 func ClientTLS(config *tls.Config) (fleet.TLS, error) {
 	t := fleet.TLS{MinVersion: config.MinVersion, MaxVersion: config.MaxVersion}
 	if len(config.Certificates) == 0 {
@@ -78,7 +107,7 @@ func ClientTLS(config *tls.Config) (fleet.TLS, error) {
 	return t, nil
 }
 
-// Resolve finds the address of name (host:port) that takes connections, IPv4 first.
+// Resolve returns the first address of name (host:port) that accepts a connection. It tries IPv4 first.
 func Resolve(ctx context.Context, name string) (netip.AddrPort, error) {
 	addrs, err := Addresses(ctx, name)
 	if err != nil {
@@ -96,7 +125,7 @@ func Resolve(ctx context.Context, name string) (netip.AddrPort, error) {
 	return netip.AddrPort{}, errors.Join(errs...)
 }
 
-// Addresses are those that name (host:port) stands for, IPv4 first.
+// Addresses resolves name (host:port), and returns the IPv4 addresses first.
 func Addresses(ctx context.Context, name string) ([]netip.AddrPort, error) {
 	host, service, err := net.SplitHostPort(name)
 	if err != nil {

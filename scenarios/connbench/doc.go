@@ -1,14 +1,17 @@
-// Package connbench measures what connections cost a Kafka broker of any make, and where they end.
+// Package connbench measures what connections cost any Kafka broker, and finds the limit that they reach.
 //
-// The life of a run: a probe connection verifies the broker's certificate, which every client is then held to; a warm-up comes and goes; then
-// connections are added step by step from fleet processes that hold less than 20,000 sockets each. After each step come the figures: how long
-// clients took, what it cost broker and clients in processor time and memory, right after the storm and once it has settled. [Run] ends
-// at the last step, at the first client that fails, where the latency passes a bound, or short of the descriptor limit of a target whose
-// process is known, and says why in a [Verdict].
+// [Run] has three parts, each in its own group of files:
 //
-// At most of Kafka's limits nothing fails: a connection waits. A limit is named only where its configured value agrees with the
-// clients' own counts, or the target itself names it. Otherwise the verdict is undetermined and lists the candidates. What cannot
-// be known (the memory of a process on another machine, the kernel's without root) is said to be unknown, never shown as 0.
+//   - measure*.go opens connections step by step from client processes, and reads the target and the machine. It
+//     decides only when to stop. Its output is the evidence, which is plain data.
+//   - judge*.go turns the evidence into a [Verdict] and a bottleneck for each step. It does no I/O and reads no clock.
+//     The table in judge.go lists the causes in their order of precedence.
+//   - print*.go renders a [Result] as tables and pages. It decides nothing.
 //
-// [MeasureSize] asks the same of three kinds of TLS connections, idle, in their handshake and active, and proposes a limit.
+// Most of Kafka's limits make a connection wait instead of fail. A verdict names a limit only if its configured value
+// agrees with the clients' own counts, or if the target itself names it. Otherwise the verdict is undetermined and
+// lists the candidates. A figure that cannot be read, such as the memory of a process on another machine, is reported
+// as unknown and never as 0.
+//
+// [MeasureSize] measures the memory of TLS connections, and proposes a connection limit.
 package connbench

@@ -43,9 +43,8 @@ func TestAnIdleTimeoutThatCannotBeReadIsACandidate(t *testing.T) {
 
 func TestClientsSendNothingBeforeHalfOfTheIdleTimeout(t *testing.T) {
 	for maxIdle, want := range map[time.Duration]time.Duration{0: 5 * time.Minute, time.Minute: 30 * time.Second, -time.Millisecond: 0} {
-		k := &known{limits: &Limits{maxIdle: maxIdle}}
-		if got := k.keepAlive(); got != want {
-			t.Errorf("keepAlive() with an idle timeout of %v = %v, want %v", maxIdle, got, want)
+		if got := keepAliveInterval(maxIdle); got != want {
+			t.Errorf("keepAliveInterval(%v) = %v, want %v", maxIdle, got, want)
 		}
 	}
 }

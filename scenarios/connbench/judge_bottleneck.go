@@ -3,175 +3,112 @@ package connbench
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/kernel/proc"
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// nearRate is the share of the requested rate above which a step has kept it.
-const nearRate = 0.9
-
-// clock is how much processor time was spent until a moment; below 0: unknown.
-type clock struct {
-	at                    time.Time
-	target, clients, busy time.Duration
-	processors            int
+// finalBottleneck returns the [Step.Bottleneck] of the i-th step. If the last step did not complete, the verdict says
+// why.
+func (a *analysis) finalBottleneck(i int, v *Verdict) string {
+	s := &a.steps[i]
+	if s != a.last || a.interrupted {
+		return a.bottleneck(i)
+	}
+	cutShort := a.incomplete || (v.targetFailed() && s.Connections < s.Want)
+	switch {
+	case v.blamesWorker() && !s.complete():
+		return string(v.Kind)
+	case !cutShort || v.Kind == EndSlow:
+		return a.bottleneck(i)
+	case v.Kind == EndLimit:
+		return "the limit " + v.Limit.String()
+	case v.Certain:
+		return v.Text
+	}
+	return "unknown, because the step did not complete"
 }
 
-func (r *run) clock() clock {
-	c := clock{at: time.Now(), target: cpuOf(r.result.Target.PIDs), clients: cpuOf(r.clientPIDs())}
-	var err error
-	if c.busy, c.processors, err = proc.MachineCPU(); err != nil {
-		r.unknown(err.Error())
-		c.busy = -1
-	}
-	return c
-}
-
-// clocksDuring reads the clock every 10 ms while f runs. Which admission is a step's last is known only afterwards.
-func (r *run) clocksDuring(f func() error) (clocks []clock, _ error) {
-	done := make(chan error, 1)
-	go func() { done <- f() }()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case err := <-done:
-			return clocks, err
-		case <-tick.C:
-			clocks = append(clocks, r.clock())
-		}
-	}
-}
-
-// lastAdmission returns when the last client came up, and the first of clocks since then. If none came up after begin, it returns
-// the last clock and its time.
-func lastAdmission(records []fleet.Record, begin time.Time, clocks []clock) (time.Time, clock) {
-	last := begin
-	for i := range records {
-		if rec := &records[i]; rec.Ready > 0 && rec.Started.Add(rec.Ready).After(last) {
-			last = rec.Started.Add(rec.Ready)
-		}
-	}
-	if i := slices.IndexFunc(clocks, func(c clock) bool { return !c.at.Before(last) }); i >= 0 && last.After(begin) {
-		return last, clocks[i]
-	}
-	end := clocks[len(clocks)-1]
-	return end.at, end
-}
-
-// cpuOf adds processes up; -1 where one cannot be read or there is none.
-func cpuOf(pids []int) time.Duration {
-	sum := time.Duration(0)
-	for _, pid := range pids {
-		spent, err := proc.PID(pid).CPU()
-		if err != nil {
-			return -1
-		}
-		sum += spent
-	}
-	if len(pids) == 0 {
-		return -1
-	}
-	return sum
-}
-
-// since is what was spent from before to c on n connections.
-func (c clock) since(before clock, n int) *CPU {
-	wall := c.at.Sub(before.at)
-	cores := func(now, then time.Duration) float64 {
-		if now < 0 || then < 0 || wall <= 0 {
-			return 0
-		}
-		return float64(now-then) / float64(wall)
-	}
-	cpu := &CPU{
-		TargetCores: cores(c.target, before.target), ClientCores: cores(c.clients, before.clients), BusyCores: cores(c.busy, before.busy),
-		Processors: c.processors,
-	}
-	if n > 0 {
-		each := float64(wall.Microseconds()) / float64(n)
-		cpu.TargetMicros, cpu.ClientMicros = cpu.TargetCores*each, cpu.ClientCores*each
-	}
-	return cpu
-}
-
-// bottleneck says what kept a step from being faster.
-func (r *run) bottleneck(s *Step) string {
-	const short = 100 * time.Millisecond // the kernel counts the machine's busy time in ticks of 10 ms
-	c := s.CPU
-	if s.Seconds < short.Seconds() {
-		c = r.wholeStep
-	}
-	if r.o.Rate > 0 && s.PerSecond > nearRate*r.o.Rate {
+// bottleneck says why the i-th step was not faster.
+func (a *analysis) bottleneck(i int) string {
+	s := &a.steps[i]
+	parallel := a.settings.parallel
+	cpu := &s.wholeStep
+	shortage := a.cpuShortage(s)
+	networkLatency, roundTrips := a.networkLatency(s)
+	networkDominates := networkLatency > 0 && networkLatency.Microseconds() >= s.First.P50/2
+	switch {
+	case a.rateOfStep[i] != nil:
+		return "the creation rate " + a.rateOfStep[i].String()
+	case a.keptRate(s):
 		return "the requested --rate"
+	case s.slowWorker != "":
+		return s.slowWorker
+	case networkDominates:
+		return fmt.Sprintf("network latency (%s) at --parallel %d", roundTrips, parallel)
+	case shortage != nil:
+		return shortage.Evidence
+	case isDistributed(a.workers):
+		return fmt.Sprintf("the target, the network or --parallel %d; no worker lacked CPU time", parallel)
+	case cpu.load.Saturated():
+		return cpu.describeSaturation() + a.notRuledOut()
+	case slices.ContainsFunc(a.targets, (*targetEvidence).isLocal):
+		return fmt.Sprintf("waiting for responses at --parallel %d; the CPUs were not saturated (%s)",
+			parallel, cpu.describeBusyCores())
 	}
-	if worker := s.saturatedWorker(); worker != "" {
-		return worker
-	}
-	if least, text := r.network(); least > 0 && 2*least.Microseconds() >= s.First.P50 {
-		return fmt.Sprintf("network latency (%s) at --parallel %d", text, r.o.Parallel)
-	}
-	if r.distributed() {
-		return fmt.Sprintf("the target, the network or --parallel %d; no worker lacked CPU time", r.o.Parallel)
-	}
-	if c.BusyCores < busyShare*float64(c.Processors) {
-		if r.result.Target.PIDs == nil && !r.local() {
-			return fmt.Sprintf("the target, the network or --parallel %[3]d; this machine's CPUs were not saturated (%[1]s of %[2]d busy)",
-				coresText(c.BusyCores), c.Processors, r.o.Parallel)
-		}
-		return fmt.Sprintf("waiting for responses at --parallel %[3]d; the CPUs were not saturated (%[1]s of %[2]d busy)",
-			coresText(c.BusyCores), c.Processors, r.o.Parallel)
-	}
-	return c.saturated() + r.notRuledOut()
+	return fmt.Sprintf("the target, the network or --parallel %d; this machine's CPUs were not saturated (%s)",
+		parallel, cpu.describeBusyCores())
 }
 
-func coresText(cores float64) string { return strconv.FormatFloat(cores, 'f', 1, 64) }
+// keptRate reports whether --rate is set, and a step was nearly that fast.
+func (a *analysis) keptRate(s *stepEvidence) bool {
+	const nearly = 0.9
+	return a.settings.rate > 0 && s.PerSecond > nearly*a.settings.rate
+}
 
-// saturated says who kept the machine's CPUs busy.
-func (c *CPU) saturated() string {
-	text := fmt.Sprintf("this machine's CPUs, %s of %d busy: clients %s", coresText(c.BusyCores), c.Processors, coresText(c.ClientCores))
-	if c.TargetCores > 0 {
-		text += ", target " + coresText(c.TargetCores)
+func (p *cpuPeriod) describeBusyCores() string {
+	return fmt.Sprintf("%.1f of %d busy", p.load.BusyCores, p.load.Processors)
+}
+
+// describeSaturation says which processes kept the CPUs busy.
+func (p *cpuPeriod) describeSaturation() string {
+	const noticeable = 0.2
+	text := fmt.Sprintf("this machine's CPUs, %s: clients %.1f", p.describeBusyCores(), p.clientCores)
+	if p.targetCores == 0 {
+		return text
 	}
-	if rest := c.BusyCores - c.ClientCores - c.TargetCores; c.TargetCores > 0 && rest > 0.2*c.BusyCores {
-		text += ", other programs " + coresText(rest)
+	text += fmt.Sprintf(", target %.1f", p.targetCores)
+	if others := p.load.BusyCores - p.clientCores - p.targetCores; others > noticeable*p.load.BusyCores {
+		text += fmt.Sprintf(", other programs %.1f", others)
 	}
 	return text
 }
 
-// network is the least time that round trips add to a first response, and that in words. It is 0 on a local network, where a TCP
-// connect measures scheduling.
-func (r *run) network() (least time.Duration, text string) {
-	const local = 5 * time.Millisecond
-	if r.roundTrip < local {
+// networkLatency returns the least time that round trips add to a first response in a step, and a description of them.
+// It returns 0 on a local network, where the time of a TCP connect measures only scheduling.
+func (a *analysis) networkLatency(s *stepEvidence) (latency time.Duration, roundTrips string) {
+	const localNetwork = 5 * time.Millisecond
+	if s.roundTrip < localNetwork {
 		return 0, ""
 	}
-	trips := 2 // TCP, and the request
-	if r.o.Protocol.TLS() {
+	trips := 2 // the TCP handshake and the request
+	if a.settings.tls {
 		trips++
 	}
-	return time.Duration(trips) * r.roundTrip, fmt.Sprintf("%d round trips of %s", trips, report.Micros(r.roundTrip.Microseconds()))
+	roundTrips = fmt.Sprintf("%d round trips of %s", trips, report.Micros(s.roundTrip.Microseconds()))
+	return time.Duration(trips) * s.roundTrip, roundTrips
 }
 
-// sideOf is which side the processors were busy for.
-func sideOf(s *Step) string {
-	c := s.CPU
+// busiestSide returns the side that used most of the CPU time in a slow step. With CPUs to spare, that is the target.
+func (a *analysis) busiestSide(s *stepEvidence) string {
+	cpu := &s.wholeStep
 	switch {
-	case c == nil || c.BusyCores < busyShare*float64(c.Processors):
-		return "target"
-	case c.TargetCores > 2*c.ClientCores:
-		return "target"
-	case c.ClientCores > 2*c.TargetCores:
-		return "client"
+	case isDistributed(a.workers) || !cpu.load.Saturated():
+		return sideTarget
+	case cpu.targetCores > 2*cpu.clientCores:
+		return sideTarget
+	case cpu.clientCores > 2*cpu.targetCores:
+		return sideClient
 	}
-	return "both"
-}
-
-// local tells whether a target is on this machine, as far as addresses tell.
-func (r *run) local() bool {
-	return slices.ContainsFunc(r.o.Targets, func(t Target) bool { return t.Addr.Addr().IsLoopback() })
+	return sideBoth
 }

@@ -1,8 +1,6 @@
 package connbench
 
 import (
-	"cmp"
-	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -12,268 +10,258 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// known is what a run has read of one target.
-type known struct {
-	limits *Limits // nil: its configs could not be read
-	quotas bool    // the rates of addresses were read too
-	guard  guard
-	setup  []time.Time // when the run's probe and control connected; they count towards rates
-}
+// This file matches a failed client with the target's limits. It goes by counts and by Kafka's rule for rates. It never
+// goes by how long a failure took, because that depends on the network and on the machine's load.
 
-// complete tells whether all limits that can make a client wait were read.
-func (k *known) complete() bool { return k.limits != nil && k.limits.Listener != "" }
-
-// set are the limits of these names that are set.
-func (k *known) set(names ...string) []*LimitValue {
-	if k.limits == nil {
+// limitReached finds a failed client that exactly one limit explains.
+//
+// Example: max.connections=300, and a client times out while the run holds 300 connections.
+func limitReached(a *analysis) *Verdict {
+	if len(a.limits.reached) != 1 {
 		return nil
 	}
-	var all []*LimitValue
-	for i := range k.limits.Apply {
-		if l := &k.limits.Apply[i]; slices.Contains(names, l.Name) {
-			all = append(all, l)
+	return a.limitVerdict(a.symptom(), a.limits.reached[0])
+}
+
+// limitMayBeReached finds a failed client that several limits explain, or that a limit may explain.
+//
+// Example: max.connections=300, a client times out at 250, and the broker's other clients cannot be counted.
+func limitMayBeReached(a *analysis) *Verdict {
+	if len(a.limits.reached) > 1 {
+		return a.undetermined(a.symptom(), a.limits.reached)
+	}
+	if len(a.limits.possible) == 0 {
+		return nil
+	}
+	candidates := slices.Clone(a.limits.possible)
+	if a.firstTimedOut() {
+		slow := Candidate{Name: string(EndSlow), Why: "the target or the network may be overloaded; try a longer --timeout"}
+		if shortage := a.cpuShortage(a.last); shortage != nil {
+			slow.Why = shortage.Error()
 		}
+		candidates = append(candidates, a.unreadResources()...)
+		candidates = append(candidates, slow)
 	}
-	return all
+	return a.undetermined(a.symptom(), candidates)
 }
 
-// ofAddress is the per-address limit of a name that applies to addr: its own, or else the default; nil: none.
-func (k *known) ofAddress(name string, addr netip.Addr) *LimitValue {
-	var found *LimitValue
-	for _, l := range k.set(name) {
-		if l.ownerAddr() == addr {
-			return l
+// limitVerdict returns the verdict that names the limit of c as the cause of a symptom.
+func (a *analysis) limitVerdict(symptom string, c Candidate) *Verdict {
+	v := a.certain(EndLimit, sideTarget, "limit reached at %s connections, which is %s. %s: %s",
+		number(a.connections+c.others), c.Limit, symptom, c.Why)
+	if c.Limit.isRate() {
+		v.Text = fmt.Sprintf("rate limit reached: %s. %s: %s. Use a --rate below it to measure the rest",
+			c.Limit, symptom, c.Why)
+	}
+	v.Limit = c.Limit
+	v.Others = c.others
+	return v
+}
+
+// limitMatches are the limits that can explain a symptom.
+type limitMatches struct {
+	reached  []Candidate // the evidence shows that they were reached
+	possible []Candidate // the evidence does not rule them out
+}
+
+func (m *limitMatches) addReached(l *LimitValue, format string, args ...any) {
+	m.reached = append(m.reached, newCandidate(l, format, args...))
+}
+
+func (m *limitMatches) addPossible(l *LimitValue, format string, args ...any) {
+	m.possible = append(m.possible, newCandidate(l, format, args...))
+}
+
+// addShared adds a full limit of which the run holds only so many slots.
+func (m *limitMatches) addShared(l *LimitValue, own int) {
+	others := int(l.Value) - own
+	c := newCandidate(l, "%s reached: %s of this run, %s others", number(int(l.Value)), number(own), number(others))
+	c.others = others
+	m.reached = append(m.reached, c)
+}
+
+func (m *limitMatches) addUnread(names ...string) {
+	for _, name := range names {
+		m.possible = append(m.possible, Candidate{Name: name, Why: "could not be read"})
+	}
+}
+
+func newCandidate(l *LimitValue, format string, args ...any) Candidate {
+	return Candidate{Name: l.Name, Limit: l, Why: fmt.Sprintf(format, args...)}
+}
+
+// matchLimits returns the limits that can explain a client's failure. No limit of a broker affects a client after its
+// admission.
+func matchLimits(b *brokerEvidence, failed *fleet.Record) limitMatches {
+	var m limitMatches
+	switch {
+	case failed.Outcome == fleet.TimedOut && wasAdmitted(failed): // only a proxy can explain it
+	case failed.Outcome == fleet.TimedOut:
+		m = b.matchTimeout(failed)
+	case wasClosed(failed) && !wasAdmitted(failed):
+		m = b.matchClose(failed)
+		if b.proxy != nil && len(m.reached) == 0 { // a proxy also closes a client whose connection waits too long
+			waiting := b.matchTimeout(failed)
+			m.reached = waiting.reached
+			m.possible = append(m.possible, waiting.possible...)
 		}
-		if l.owner() == "" {
-			found = l
-		}
+	default:
+		return m
 	}
-	return found
-}
-
-// evidence is what a verdict about one target rests on. It is judged by counts and by Kafka's rule for rates, never by how long a
-// failure took: that depends on the network and the machine's load.
-type evidence struct {
-	*known
-
-	records []fleet.Record // of all of the run's clients of this target
-	// beside are the records of the run's other targets on the same broker, by listener.
-	beside  map[string][]fleet.Record
-	control int     // connections that the control has open
-	rest    *others // the broker's other connections now, with the control's
-	proxy   *Proxy  // nil: none is known
-	// heldBy and heldListener are the limit that the target says the next connection waits for, see [Control.Holds].
-	heldBy, heldListener string
-}
-
-func (r *run) evidence(t *Target, records []fleet.Record) *evidence {
-	of := func(t *Target) []fleet.Record {
-		return slices.DeleteFunc(slices.Clone(records), func(rec fleet.Record) bool { return rec.Group != t.Name })
+	if b.proxy != nil {
+		why := "the limits and timeouts of " + b.proxy.Name + " cannot be read"
+		m.possible = append(m.possible, Candidate{Name: "proxy", Why: why})
 	}
-	e := &evidence{known: r.known[t.Name], records: of(t), beside: map[string][]fleet.Record{}, proxy: t.Proxy}
-	for i := range r.o.Targets {
-		if other := &r.o.Targets[i]; other.Name != t.Name && r.sameBroker(t, other) {
-			listener := r.known[other.Name].limits.Listener
-			e.beside[listener] = append(e.beside[listener], of(other)...)
-		}
-	}
-	return e
+	return m
 }
 
-// sameBroker reports whether two targets are known to be one broker.
-func (r *run) sameBroker(a, b *Target) bool {
-	la, lb := r.known[a.Name].limits, r.known[b.Name].limits
-	return la != nil && lb != nil && la.broker != brokerID{} && la.broker == lb.broker && (a.PID == b.PID || a.PID == 0 || b.PID == 0)
-}
-
-// onBroker yields the records of all of the run's clients of the broker, each with its listener.
-func (e *evidence) onBroker(yield func(string, *fleet.Record) bool) {
-	each := func(listener string, records []fleet.Record) bool {
-		for i := range records {
-			if !yield(listener, &records[i]) {
-				return false
-			}
-		}
-		return true
-	}
-	for listener, records := range e.beside {
-		if !each(listener, records) {
-			return
-		}
-	}
-	each(cmp.Or(e.limits, &Limits{}).Listener, e.records)
-}
-
-// counted adds the broker's other connections, where its sockets can be read.
-func (e *evidence) counted(t *Target) *evidence {
-	e.rest = otherSockets(t, e.limits, e.onBroker)
-	return e
-}
-
-// ask adds what the control knows now. c may be nil.
-func (e *evidence) ask(ctx context.Context, c Control) {
-	if c != nil {
-		e.heldBy, e.heldListener = c.Holds(ctx)
-		e.control = c.Connections()
-	}
-}
-
-// source is the address at which the broker sees a client, unless there is a proxy or NAT that the run does not know of.
-func (e *evidence) source(rec *fleet.Record) netip.Addr {
-	if e.proxy != nil {
-		return e.proxy.Addr
+// sourceAddr returns the address at which the broker sees a client, unless there is an unknown proxy or NAT.
+func (b *brokerEvidence) sourceAddr(rec *fleet.Record) netip.Addr {
+	if b.proxy != nil {
+		return b.proxy.Addr
 	}
 	return rec.Local.Addr()
 }
 
-func (e *evidence) count(match func(*fleet.Record) bool) int {
+func (b *brokerEvidence) countClients(match func(brokerClient) bool) int {
 	n := 0
-	for _, rec := range e.onBroker {
-		if match(rec) {
+	for _, c := range b.clients {
+		if match(c) {
 			n++
 		}
 	}
 	return n
 }
 
-// slots counts the connections that the run has open on a listener, or on the whole broker for "".
-func (e *evidence) slots(listener string) int {
-	n := e.control
-	for name, rec := range e.onBroker {
-		if rec.Outcome == fleet.Up && (listener == "" || strings.EqualFold(name, listener)) {
-			n++
+// connectedClients returns the run's open connections on a listener, or on the whole broker for "".
+func (b *brokerEvidence) connectedClients(listener string) int {
+	return b.countClients(func(c brokerClient) bool {
+		return c.Outcome == fleet.Up && (listener == "" || strings.EqualFold(c.listener, listener))
+	})
+}
+
+// matchClose matches a connection that the target closed without a response. Only per-address limits do that.
+func (b *brokerEvidence) matchClose(failed *fleet.Record) limitMatches {
+	addr := b.sourceAddr(failed)
+	precedes := func(c brokerClient) bool { return b.sourceAddr(c.Record) == addr && c.Started.Before(failed.Ended) }
+	var m limitMatches
+	if l := b.addressLimit(MaxPerIP, addr); l != nil {
+		own := b.countClients(func(c brokerClient) bool { return precedes(c) && c.Outcome == fleet.Up })
+		switch {
+		case float64(own) == l.Value:
+			m.addReached(l, "this run holds all slots of that address")
+			return m
+		case b.others != nil && float64(own+b.others.byAddress[addr]) == l.Value:
+			m.addShared(l, own)
+			return m
 		}
+		m.addPossible(l, "this run has %s connections from that address; other clients, NAT or a proxy may add to them",
+			number(own))
 	}
-	return n
-}
-
-// admittedAt is when a client first heard from the target, which shows that it had a slot; zero: never.
-func admittedAt(rec *fleet.Record) time.Time {
-	switch {
-	case rec.TLS > 0:
-		return rec.Started.Add(rec.TLS)
-	case rec.First > 0:
-		return rec.Started.Add(rec.First)
-	}
-	return time.Time{}
-}
-
-// causes are the limits that can explain what a client saw.
-type causes struct {
-	reached  []Candidate // the evidence shows that they were reached
-	possible []Candidate // it does not rule them out
-}
-
-func candidate(l *LimitValue, format string, args ...any) Candidate {
-	return Candidate{Name: l.Name, Limit: l, Why: fmt.Sprintf(format, args...)}
-}
-
-// shared is a limit that is full, and of which the run holds only open slots.
-func shared(l *LimitValue, open int) Candidate {
-	rest := int(l.Value) - open
-	c := candidate(l, "%s reached: %s of this run, %s others", number(int(l.Value)), number(open), number(rest))
-	c.others = rest
-	return c
-}
-
-func (c *causes) unread(names ...string) {
-	for _, name := range names {
-		c.possible = append(c.possible, Candidate{Name: name, Why: "could not be read"})
-	}
-}
-
-// closed finds the causes of a connection that the target closed without a response. Only per-address limits do that.
-func (e *evidence) closed(first *fleet.Record) causes {
-	var c causes
-	addr := e.source(first)
-	earlier := func(rec *fleet.Record) bool { return e.source(rec) == addr && rec.Started.Before(first.Ended) }
-	open := e.count(func(rec *fleet.Record) bool { return earlier(rec) && rec.Outcome == fleet.Up })
-	if l := e.ofAddress(MaxPerIP, addr); l != nil && float64(open) == l.Value {
-		return causes{reached: []Candidate{candidate(l, "this run holds all slots of that address")}}
-	} else if l != nil && e.rest != nil && float64(open+e.rest.byAddress[addr]) == l.Value {
-		return causes{reached: []Candidate{shared(l, open)}}
-	} else if l != nil {
-		c.possible = append(c.possible, candidate(l, "this run has %s connections from that address; other clients, NAT or a proxy may add to them", number(open)))
-	}
-	c.possible = append(c.possible, e.overrides(addr)...)
-	if l := e.ofAddress(IPCreationRate, addr); l != nil {
-		w := e.limits.Windows
-		since := first.Started.Add(-time.Duration(w.Samples+1) * w.Size)
-		recent := e.count(func(rec *fleet.Record) bool { return earlier(rec) && admittedAt(rec).After(since) })
-		// The connections that prepared the run, with the one that verified the certificate, may have come from this address.
-		if float64(recent+len(e.setup)+1) >= w.burst(l.Value) {
-			c.reached = append(c.reached, candidate(l, "that address had opened %s connections within the quota windows", number(recent)))
+	b.matchOtherHosts(&m, addr)
+	if l := b.addressLimit(IPCreationRate, addr); l != nil {
+		w := b.limits.Windows
+		windowsStart := failed.Started.Add(-time.Duration(w.Samples+1) * w.Size)
+		recent := b.countClients(func(c brokerClient) bool {
+			return precedes(c) && admittedAt(c.Record).After(windowsStart)
+		})
+		// The setup connections, and the one that verified the certificate, may have come from this address too.
+		if float64(recent+len(b.setupConnections)+1) >= w.rule(l.Value).Burst() {
+			m.addReached(l, "that address had opened %s connections within the quota windows", number(recent))
 		} else {
-			c.possible = append(c.possible, candidate(l, "this run opened only %s connections from that address; other clients may add to them", number(recent)))
+			m.addPossible(l, "this run opened only %s connections from that address; other clients may add to them",
+				number(recent))
 		}
 	}
-	if e.limits == nil {
-		c.unread(MaxPerIP)
+	if b.limits == nil {
+		m.addUnread(MaxPerIP)
 	}
-	if !e.quotas {
-		c.unread(IPCreationRate)
+	if !b.ipQuotasRead {
+		m.addUnread(IPCreationRate)
 	}
-	return c
+	return m
 }
 
-// overrides are the limits that are set for something other than addr, and may still apply to its clients.
-func (e *evidence) overrides(addr netip.Addr) []Candidate {
-	var all []Candidate
-	open := e.count(func(rec *fleet.Record) bool { return rec.Outcome == fleet.Up })
-	for _, l := range e.set(MaxPerIP, IPCreationRate) {
-		switch owner := l.ownerAddr(); {
-		case l.owner() == "" || owner == addr:
-		case !owner.IsValid():
-			all = append(all, candidate(l, "the broker may resolve that name to the client's address"))
-		case l.Name == MaxPerIP && l.Value == float64(open):
-			all = append(all, candidate(l, "the run holds exactly that many connections, so NAT or a proxy may give them that address"))
+// matchOtherHosts adds the limits that are set for a host other than addr, and may still apply to its clients.
+func (b *brokerEvidence) matchOtherHosts(m *limitMatches, addr netip.Addr) {
+	connected := b.connectedClients("")
+	for _, l := range b.limitsNamed(MaxPerIP, IPCreationRate) {
+		if l.host() == "" || l.hostAddr() == addr {
+			continue
+		}
+		if !l.hostAddr().IsValid() {
+			m.addPossible(l, "the broker may resolve that name to the client's address")
+		} else if l.Name == MaxPerIP && l.Value == float64(connected) {
+			m.addPossible(l, "the run holds exactly that many connections, so NAT or a proxy may give them that address")
 		}
 	}
-	return all
 }
 
-// waited finds the causes of a connection that got no response in time.
-func (e *evidence) waited(first *fleet.Record) causes {
-	var c causes
-	for _, l := range e.set(MaxConnections, MaxSSLConnections) {
-		switch open := e.slots(l.Listener); {
-		case float64(open) == l.Value:
-			c.reached = append(c.reached, candidate(l, "this run's connections fill the limit"))
-		case float64(open) > l.Value:
-		// The sockets may exceed the slots: an acceptor holds one that waits, and the inter-broker listener is exempt.
-		case l.Name == MaxConnections && e.rest != nil && float64(open-e.control+e.rest.on(l.Listener)) >= l.Value:
-			c.reached = append(c.reached, shared(l, open))
-		default:
-			c.possible = append(c.possible, candidate(l, "this run holds %s of the limit's slots; other clients may hold the rest", number(open)))
+// matchTimeout matches a connection that got no response in time.
+func (b *brokerEvidence) matchTimeout(failed *fleet.Record) limitMatches {
+	m := b.matchSlots()
+	// An exceeded rate delays a connection even when no slot is free, so it does not override a full limit.
+	if l := b.reportedLimit(); l != nil && (len(m.reached) == 0 || !l.isRate()) {
+		var reported limitMatches
+		if own := b.ownSlots(l); !l.isRate() && float64(own) < l.Value {
+			reported.addShared(l, own)
+		} else {
+			reported.addReached(l, "the broker reports that it waits for this limit")
 		}
+		return reported
 	}
-	// A rate that is exceeded delays a connection even when no slot is free, so it does not override a full limit.
-	if named := e.named(); named != nil && (len(c.reached) == 0 || !named.rate()) {
-		if open := e.slots(named.Listener); !named.rate() && float64(open) < named.Value {
-			return causes{reached: []Candidate{shared(named, open)}}
-		}
-		return causes{reached: []Candidate{candidate(named, "the broker reports that it waits for this limit")}}
-	}
-	if len(c.reached) == 0 {
+	if len(m.reached) == 0 {
 		const mostOfTheWait = 0.5
-		c.reached = e.replay().held(span{first.Started, first.Ended}, mostOfTheWait)
+		m.reached = b.replayCreationRate().explains(span{failed.Started, failed.Ended}, mostOfTheWait)
 	}
-	for _, l := range e.set(CreationRate) {
-		c.possible = append(c.possible, candidate(l, "this run alone did not exceed it for long enough; other clients may add to it"))
+	for _, l := range b.limitsNamed(CreationRate) {
+		m.addPossible(l, "this run alone did not exceed it for long enough; other clients may add to it")
 	}
-	if !e.complete() {
-		c.unread(MaxConnections, CreationRate)
+	if !b.waitingLimitsRead() {
+		m.addUnread(MaxConnections, CreationRate)
 	}
-	if e.limits == nil && first.Protocol.TLS() {
-		c.unread(MaxSSLConnections)
+	if b.limits == nil && failed.Protocol.TLS() {
+		m.addUnread(MaxSSLConnections)
 	}
-	return c
+	return m
 }
 
-// named is the limit that the target itself names; nil: none.
-func (e *evidence) named() *LimitValue {
-	for _, l := range e.set(e.heldBy) {
-		if strings.EqualFold(l.Listener, e.heldListener) {
+// matchSlots compares the limits on the number of connections with the open connections.
+func (b *brokerEvidence) matchSlots() limitMatches {
+	var m limitMatches
+	for _, l := range b.limitsNamed(MaxConnections, MaxSSLConnections) {
+		own := b.ownSlots(l)
+		switch {
+		case float64(own) == l.Value:
+			m.addReached(l, "this run's connections fill the limit")
+		case float64(own) > l.Value: // so the limit does not apply
+		case b.isFullWithOthers(l):
+			m.addShared(l, own)
+		default:
+			m.addPossible(l, "this run holds %s of the limit's slots; other clients may hold the rest", number(own))
+		}
+	}
+	return m
+}
+
+// ownSlots returns how many slots of a limit the run's clients and its control hold.
+func (b *brokerEvidence) ownSlots(l *LimitValue) int {
+	return b.connectedClients(l.Listener) + b.controlConnections
+}
+
+// isFullWithOthers reports whether the sockets of all clients fill a max.connections. They can exceed it, because an
+// acceptor holds one socket that waits for a slot, and the inter-broker listener is exempt.
+func (b *brokerEvidence) isFullWithOthers(l *LimitValue) bool {
+	if l.Name != MaxConnections || b.others == nil {
+		return false
+	}
+	return float64(b.connectedClients(l.Listener)+b.others.count(l.Listener)) >= l.Value
+}
+
+// reportedLimit returns the limit for which the target itself says that a connection waits, or nil.
+func (b *brokerEvidence) reportedLimit() *LimitValue {
+	for _, l := range b.limitsNamed(b.heldBy) {
+		if strings.EqualFold(l.Listener, b.heldListener) {
 			return l
 		}
 	}

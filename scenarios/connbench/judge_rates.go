@@ -1,120 +1,171 @@
 package connbench
 
 import (
-	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/scenarios/connbench/internal/raterule"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// span is a period of time.
-type span struct{ from, to time.Time }
+// This file applies Kafka's rule for creation rates to the run's own connections.
 
-func (s span) length() time.Duration { return s.to.Sub(s.from) }
-
-// overlap is how much of s lies within other.
-func (s span) overlap(other span) time.Duration {
-	return max(0, min(s.length(), other.length(), s.to.Sub(other.from), other.to.Sub(s.from)))
+// creationRateDelayedClients finds a step whose pace one creation rate set, although no client timed out.
+//
+// Example: max.connection.creation.rate=50 admits 500 connections at once, and the next 100 only ten seconds later.
+func creationRateDelayedClients(a *analysis) *Verdict {
+	if len(a.rates.reached) != 1 {
+		return nil
+	}
+	return a.limitVerdict(a.describeSlowRun(), a.rates.reached[0])
 }
 
-// markRates names a creation rate as the bottleneck of each step that it held for at least a tenth of its time. It returns as reached
-// the rates that held the last such step, and as possible those that the run came close to.
-func (r *run) markRates(records []fleet.Record) causes {
+// creationRateMayHaveDelayedClients finds a run that two equal rates delayed, or that came close to a rate.
+//
+// Example: max.connection.creation.rate=50, and a broker that manages 49 handshakes per second.
+func creationRateMayHaveDelayedClients(a *analysis) *Verdict {
+	if len(a.rates.reached) > 1 {
+		return a.undetermined(a.describeSlowRun(), a.rates.reached)
+	}
+	if len(a.rates.possible) == 0 {
+		return nil
+	}
+	slow := Candidate{Name: string(EndSlow), Why: a.bottleneck(len(a.steps) - 1)}
+	return a.undetermined(a.describeSlowRun(), append(slices.Clone(a.rates.possible), slow))
+}
+
+func (a *analysis) describeSlowRun() string {
+	return fmt.Sprintf("All %s connections were opened, but slowly", number(a.connections))
+}
+
+// matchCreationRates returns, for each step, the creation rate that explains at least a tenth of its time, or nil. The
+// reached rates are those of the last such step. The possible rates are those that the run came close to.
+func matchCreationRates(e *evidence) (m limitMatches, rateOfStep []*LimitValue) {
 	const noticeable = 0.1
-	var c causes
-	for k := range r.o.Targets {
-		t := r.evidence(&r.o.Targets[k], records).replay()
-		for i := range r.result.Steps {
-			if held := t.held(span{r.batches[i].begin, r.batches[i].end}, noticeable); len(held) > 0 {
-				c.reached = held
-				r.result.Steps[i].Bottleneck = "the creation rate " + held[0].Limit.String()
+	rateOfStep = make([]*LimitValue, len(e.steps))
+	pacePerTarget := e.settings.rate / float64(len(e.targets))
+	for _, t := range e.targets {
+		if len(t.limitsNamed(CreationRate)) == 0 {
+			continue
+		}
+		replay := e.broker(t.name).replayCreationRate()
+		for i := range e.steps {
+			if rates := replay.explains(e.steps[i].connecting, noticeable); len(rates) > 0 {
+				m.reached = rates
+				rateOfStep[i] = rates[0].Limit
 			}
 		}
-		c.possible = append(c.possible, t.near(r.o.Rate/float64(len(r.o.Targets)))...)
+		m.possible = append(m.possible, replay.cameClose(pacePerTarget)...)
 	}
-	return c
+	return m, rateOfStep
 }
 
-// throttling is what Kafka's rule for creation rates makes of a run's connections.
-type throttling struct {
-	// limits are the lowest creation rates. The broker's and the listener's rate count the same connections of a run, so only the
-	// lower can hold them; there are two if both have that value.
+// rateReplay is the result of applying Kafka's rule to a target's connections.
+type rateReplay struct {
+	// limits are the lowest creation rates. The broker's and the listener's rate count the same connections of a run,
+	// so only the lower one can delay them. There are two if both have the same value.
 	limits []*LimitValue
-	delays []span
-	peak   float64 // the highest rate that the rule measured once the run had more connections than a burst
+	// histories has the acceptor's delays for each possible alignment of the broker's quota windows.
+	histories [][]span
+	peak      float64 // the highest rate that the rule measured after the first burst
 }
 
-// held returns the limits if they delayed connections for at least a share of a period.
-func (t *throttling) held(during span, share float64) []Candidate {
-	held := time.Duration(0)
-	for _, delay := range t.delays {
-		held += delay.overlap(during)
+// replayCreationRate applies Kafka's rule to the target's connections.
+func (b *brokerEvidence) replayCreationRate() *rateReplay {
+	const alignments = 1
+	if len(b.limitsNamed(CreationRate)) == 0 {
+		return &rateReplay{}
 	}
-	if held == 0 || held.Seconds() < share*during.length().Seconds() {
+	lowest := lowestLimit(b.limits.Apply, CreationRate).Value
+	isHigher := func(l *LimitValue) bool { return l.Value > lowest }
+	replay := &rateReplay{limits: slices.DeleteFunc(b.limitsNamed(CreationRate), isHigher)}
+	rule := b.limits.Windows.rule(lowest)
+	turns := b.acceptorTurns()
+	for i := range alignments {
+		delays, peak := applyRule(rule, turns, rule.WindowSize*time.Duration(i)/alignments)
+		replay.histories = append(replay.histories, delays)
+		replay.peak = max(replay.peak, peak)
+	}
+	return replay
+}
+
+// applyRule returns the delays that the rule imposes on the turns, if one more connection came a lead time before the
+// first turn. A delay counts only as far as its client really waited. peak is the highest rate after the first burst.
+func applyRule(rule raterule.Rule, turns []span, lead time.Duration) (delays []span, peak float64) {
+	meter := rule.NewMeter()
+	meter.Record(0, 1)
+	for i, turn := range turns {
+		perSecond, delay := meter.Record(lead+turn.from.Sub(turns[0].from), 1)
+		if delay = min(delay, turn.length()); delay > 0 {
+			delays = append(delays, span{turn.from, turn.from.Add(delay)})
+		}
+		if float64(i) >= rule.Burst() {
+			peak = max(peak, perSecond)
+		}
+	}
+	return delays, peak
+}
+
+// acceptorTurns returns, for each connection to the target, the span in which it was next in line. An acceptor takes
+// one connection at a time, so a turn begins when the connection has arrived and the previous one was admitted. It ends
+// with the admission or the client's timeout.
+func (b *brokerEvidence) acceptorTurns() []span {
+	var turns []span
+	for _, at := range b.setupConnections {
+		turns = append(turns, span{at, at})
+	}
+	for _, c := range b.clients {
+		switch {
+		case c.Group != b.name: // another listener's acceptor took it
+		case wasAdmitted(c.Record):
+			turns = append(turns, span{c.Started, admittedAt(c.Record)})
+		case c.Outcome == fleet.TimedOut:
+			turns = append(turns, span{c.Started, c.Ended})
+		}
+	}
+	slices.SortFunc(turns, func(x, y span) int { return x.to.Compare(y.to) })
+	for i := 1; i < len(turns); i++ {
+		if previousEnd := turns[i-1].to; turns[i].from.Before(previousEnd) {
+			turns[i].from = previousEnd
+		}
+	}
+	return turns
+}
+
+// explains returns the limits as candidates if their delays can account for at least a share of a period.
+func (r *rateReplay) explains(period span, share float64) []Candidate {
+	var longest time.Duration
+	for _, delays := range r.histories {
+		var sum time.Duration
+		for _, delay := range delays {
+			sum += delay.overlap(period)
+		}
+		longest = max(longest, sum)
+	}
+	if longest == 0 || longest.Seconds() < share*period.length().Seconds() {
 		return nil
 	}
-	return t.candidates("by Kafka's rule it delayed the listener for an estimated %.1f of %.1f s", held.Seconds(), during.length().Seconds())
+	return r.candidates("by Kafka's rule it delayed the listener for an estimated %.1f of %.1f s",
+		longest.Seconds(), period.length().Seconds())
 }
 
-// near returns the limits if the run came close to them, unless the pace that it was given is lower. A broker that is barely faster
-// than its rate spreads many short delays over the run, and they cannot be told from its own slowness.
-func (t *throttling) near(pace float64) []Candidate {
+// cameClose returns the limits as candidates if the run came close to them, unless its requested pace is lower. A
+// broker that is barely faster than its rate spreads many short delays over the run, which look like its own slowness.
+func (r *rateReplay) cameClose(pace float64) []Candidate {
 	const closeEnough = 0.9
-	if len(t.limits) == 0 || t.peak < closeEnough*t.limits[0].Value || pace > 0 && pace < t.limits[0].Value {
+	limit := r.limits[0].Value
+	pacedBelow := pace > 0 && pace < limit
+	if r.peak < closeEnough*limit || pacedBelow {
 		return nil
 	}
-	return t.candidates("by Kafka's rule the run reached %.0f connections a second", t.peak)
+	return r.candidates("by Kafka's rule the run reached %.0f connections a second", r.peak)
 }
 
-func (t *throttling) candidates(format string, args ...any) []Candidate {
-	all := make([]Candidate, len(t.limits))
-	for i, l := range t.limits {
-		all[i] = candidate(l, format, args...)
+func (r *rateReplay) candidates(format string, args ...any) []Candidate {
+	candidates := make([]Candidate, len(r.limits))
+	for i, l := range r.limits {
+		candidates[i] = newCandidate(l, format, args...)
 	}
-	return all
-}
-
-// replay puts the run's connections through Kafka's rule. A listener takes one connection at a time, so each is counted when it has
-// arrived and the previous one was admitted. A delay counts only as far as the client really waited.
-func (e *evidence) replay() *throttling {
-	set := e.set(CreationRate)
-	if len(set) == 0 {
-		return &throttling{}
-	}
-	rate := slices.MinFunc(set, func(a, b *LimitValue) int { return cmp.Compare(a.Value, b.Value) }).Value
-	t := &throttling{limits: slices.DeleteFunc(set, func(l *LimitValue) bool { return l.Value != rate })}
-	rule := &sampledRate{w: e.limits.Windows}
-	waits := e.waits()
-	for i, w := range waits {
-		if i > 0 && w.from.Before(waits[i-1].to) {
-			w.from = waits[i-1].to
-		}
-		measured, over := rule.record(w.from.Sub(waits[0].from), 1)
-		if d := min(rule.delay(measured, rate, over), w.length()); d > 0 {
-			t.delays = append(t.delays, span{w.from, w.from.Add(d)})
-		}
-		if float64(i) >= rule.w.burst(rate) {
-			t.peak = max(t.peak, measured)
-		}
-	}
-	return t
-}
-
-// waits are the times from each connection's start to its admission or timeout, in the order of their ends.
-func (e *evidence) waits() []span {
-	waits := make([]span, 0, len(e.records)+len(e.setup))
-	for _, at := range e.setup {
-		waits = append(waits, span{at, at})
-	}
-	for i := range e.records {
-		rec := &e.records[i]
-		if at := admittedAt(rec); !at.IsZero() {
-			waits = append(waits, span{rec.Started, at})
-		} else if rec.Outcome == fleet.TimedOut {
-			waits = append(waits, span{rec.Started, rec.Ended})
-		}
-	}
-	slices.SortFunc(waits, func(a, b span) int { return a.to.Compare(b.to) })
-	return waits
+	return candidates
 }

@@ -8,72 +8,79 @@ import (
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// AtLimit is what was measured at the limit that a run came to.
-type AtLimit struct {
-	// Before and During are the answer times of clients that are connected: before the first step, and while clients wait in front of
-	// the target.
-	Before report.Latency `json:"insideBefore"`
-	During report.Latency `json:"insideDuring"`
-	Lost   int            `json:"insideLost"` // clients inside that lost their connection meanwhile
-	// Admission is from the close of one connection to the first answer to the client that waited, its handshake included.
-	Admission *report.Latency `json:"admission,omitempty"`
-	Waiting   int             `json:"waiting"`           // clients that waited meanwhile
-	Refused   int             `json:"refused,omitempty"` // of them, those that the target closed
-	NotSeen   int             `json:"notSeen,omitempty"` // slots that were freed and nobody got
-	Rate      *RateAccuracy   `json:"rate,omitempty"`    // where a rate is set
-}
-
-// How many clients measure from inside, how many wait, and how often.
 const (
-	insideClients = 16
-	insideCalls   = 20 // each
-	waiters       = 24
+	maxProbes        = 16 // connected clients that measure the request latency
+	requestsPerProbe = 20
+	waitingClients   = 24 // that queue for a slot
+	// admissionTimeout limits the wait for a waiting client to get a freed slot.
+	admissionTimeout = 10 * time.Second
 )
 
-// admissionTimeout bounds the wait for a waiter to be let in.
-const admissionTimeout = 10 * time.Second
-
-// inside are clients in this process, which keep connections that the run counts. Its methods take nil.
-type inside struct {
+// latencyProbes are the clients in this process that measure the request latency for [Options.AtLimit]. Their
+// connections count toward the steps. count and close accept a nil receiver.
+type latencyProbes struct {
 	fleet  *fleet.Fleet
-	before *hdrhistogram.Histogram
+	before *hdrhistogram.Histogram // the latencies before the first step
 }
 
-func (i *inside) count() int {
-	if i == nil {
+func (p *latencyProbes) count() int {
+	if p == nil {
 		return 0
 	}
-	return i.fleet.UpCount()
+	return p.fleet.UpCount()
 }
 
-func (i *inside) close() error {
-	if i == nil {
+func (p *latencyProbes) close() error {
+	if p == nil {
 		return nil
 	}
-	return i.fleet.Close()
+	return p.fleet.Close()
 }
 
-// openInside opens them, at most half of the first step, and measures how long answers take while nothing else happens.
-func (r *run) openInside(ctx context.Context) error {
+// measureLatency sends a series of Metadata requests from each connected probe, and returns their latencies.
+func (p *latencyProbes) measureLatency(ctx context.Context) *hdrhistogram.Histogram {
+	var mu sync.Mutex // guards histogram
+	histogram := fleet.NewHistogram()
+	var probes sync.WaitGroup
+	connected := p.fleet.Up()
+	for i := range connected {
+		probes.Go(func() {
+			for range requestsPerProbe {
+				start := time.Now()
+				if _, err := p.fleet.Call(ctx, connected[i].ID, brokersRequest()); err != nil {
+					return // the probe counts as lost
+				}
+				latency := time.Since(start)
+				mu.Lock()
+				_ = histogram.RecordValue(latency.Microseconds()) // the timeout keeps it in the histogram's range
+				mu.Unlock()
+			}
+		})
+	}
+	probes.Wait()
+	return histogram
+}
+
+// openProbes connects the latency probes, and measures the latency of the idle target. The probes take at most half of
+// the first step.
+func (r *run) openProbes(ctx context.Context) error {
 	room, fullest := r.guard.room(0)
 	if room == 0 {
-		r.full = fullest
+		r.fullProcess = fullest
 		return nil
 	}
-	n := min(insideClients, (r.o.Steps[0]+1)/2, room)
-	r.doing("connecting the latency probes", n)
-	f, err := fleet.New(r.o.Timeout)
+	n := min(maxProbes, (r.options.Steps[0]+1)/2, room)
+	r.startPhase("connecting the latency probes", n)
+	f, err := fleet.New(r.options.Timeout)
 	if err != nil {
 		return err
 	}
-	plan, err := r.ownPlan(n)
+	plan, err := r.localPlan(n)
 	if err == nil {
 		err = f.Add(ctx, plan)
 	}
@@ -81,202 +88,157 @@ func (r *run) openInside(ctx context.Context) error {
 		err = f.FirstError()
 	}
 	if err != nil {
-		_ = f.Close() // the other error says why
+		_ = f.Close() // err says why the run ends
 		return fmt.Errorf("connect the clients that measure request latency: %w", err)
 	}
-	in := &inside{fleet: f}
-	in.before = in.calls(ctx)
+	probes := &latencyProbes{fleet: f}
+	probes.before = probes.measureLatency(ctx)
 	r.mu.Lock()
-	r.inside = in
-	r.mu.Unlock()
+	defer r.mu.Unlock()
+	r.probes = probes
 	return nil
 }
 
-// ownPlan is a plan for clients in this process.
-func (r *run) ownPlan(n int) (fleet.Plan, error) {
-	p := r.plan(n)
-	p.Rate = 0
-	for i := range p.Groups {
-		g := &p.Groups[i]
-		if g.From == nil {
-			continue
-		}
-		source, err := r.o.resolve(*g.From)
-		if err != nil {
-			return p, err
-		}
-		g.Source = source
-	}
-	return p, nil
-}
-
-// calls sends Metadata requests from each client that is up, one after the other, and returns how long answers took.
-func (i *inside) calls(ctx context.Context) *hdrhistogram.Histogram {
-	var mu sync.Mutex // guards all
-	all := fleet.NewHistogram()
-	var clients sync.WaitGroup
-	up := i.fleet.Up()
-	for k := range up {
-		id := up[k].ID
-		clients.Go(func() {
-			for range insideCalls {
-				req := kmsg.NewPtrMetadataRequest()
-				req.SetVersion(9)
-				req.Topics = []kmsg.MetadataRequestTopic{}
-				start := time.Now()
-				if _, err := i.fleet.Call(ctx, id, req); err != nil {
-					return // the record says why, and it is counted as lost
-				}
-				took := time.Since(start)
-				mu.Lock()
-				_ = all.RecordValue(took.Microseconds()) // a call's time-out is below what the histogram holds
-				mu.Unlock()
-			}
-		})
-	}
-	clients.Wait()
-	return all
-}
-
-// atLimit measures at the limit that the run has come to, and the rates that are set.
-func (r *run) atLimit(ctx context.Context) {
+// measureAtLimit measures the admission of waiting clients if the target is full, and the accuracy of a creation rate
+// if one is set. It needs the verdict.
+func (r *run) measureAtLimit(ctx context.Context) {
 	v := &r.result.Verdict
-	a := &AtLimit{Before: report.NewLatency("request inside, before", r.inside.before)}
-	full := v.Kind == EndUndetermined || v.Kind == EndLimit && !v.Limit.rate()
-	if full && len(v.Failures) > 0 && v.Failures[0].Outcome == fleet.TimedOut {
-		if err := r.admission(ctx, a); err != nil {
-			r.unknown("admission at the limit: " + err.Error())
+	a := &AtLimit{Before: report.NewLatency("request inside, before", r.probes.before)}
+	mayBeFull := v.Kind == EndUndetermined || (v.Kind == EndLimit && !v.Limit.isRate())
+	clientsWait := len(v.Failures) > 0 && v.Failures[0].Outcome == fleet.TimedOut
+	if mayBeFull && clientsWait {
+		if err := r.measureAdmission(ctx, a); err != nil {
+			r.noteUnknown("admission at the limit: %v", err)
 		}
 	} else {
-		a.During = report.NewLatency("request inside, at the end", r.inside.calls(ctx))
+		a.During = report.NewLatency("request inside, at the end", r.probes.measureLatency(ctx))
 	}
-	a.Lost = r.inside.fleet.Progress().Failed
-	if r.rateLimit() != nil || r.ipRate() != nil {
-		rate, err := r.rates(ctx)
-		if err != nil {
-			r.unknown("accuracy of the rate: " + err.Error())
+	a.Lost = r.probes.fleet.Progress().Failed
+	if limit := r.rateToMeasure(); limit != nil {
+		var err error
+		if a.Rate, err = r.measureRate(ctx, limit); err != nil {
+			r.noteUnknown("accuracy of the rate: %v", err)
 		}
-		a.Rate = rate
 	}
 	r.result.AtLimit = a
 }
 
-// admission lets clients wait, and frees slots one by one.
-func (r *run) admission(ctx context.Context, a *AtLimit) error {
-	r.doing("at the limit", 0)
-	queue, err := fleet.New(time.Minute)
+// measureAdmission queues clients at the full target, frees slots one by one, and records the latencies in a.
+func (r *run) measureAdmission(ctx context.Context, a *AtLimit) error {
+	r.startPhase("at the limit", 0)
+	queue, stop, err := r.startWaitingClients(ctx)
 	if err != nil {
 		return err
 	}
-	defer queue.Close() //nolint:errcheck // what it measured is in a
-	plan, err := r.ownPlan(waiters)
-	if err != nil {
+	defer stop()
+	// The clients that timed out in the last step are still in the accept queue. One free slot lets them all pass.
+	if _, err = closeOne(r.probes.fleet); err != nil {
 		return err
 	}
-	plan.Parallel = waiters
-	waiting, stop := context.WithCancel(ctx)
-	opened := make(chan error, 1)
-	go func() { opened <- queue.Add(waiting, plan) }()
-	defer func() {
-		stop()
-		<-opened //nolint:errcheck // that it was stopped
-	}()
-	// Those that gave up during the ramp fill the accept queue. One slot is enough for them to go through, each in its turn.
-	if _, err = closeOne(r.inside.fleet); err != nil {
-		return err
-	}
-	if err := queued(ctx, queue); err != nil {
+	if err := awaitQueue(ctx, queue); err != nil {
 		return err
 	}
 	a.Waiting = queue.Stats().Connected - queue.UpCount()
-	a.During = report.NewLatency("request inside, clients waiting", r.inside.calls(ctx))
-	admitted := fleet.NewHistogram()
+	a.During = report.NewLatency("request inside, clients waiting", r.probes.measureLatency(ctx))
+	histogram := fleet.NewHistogram()
 	for range a.Waiting {
-		took, err := r.freeOne(ctx, queue)
+		latency, err := r.timeOneAdmission(ctx, queue)
 		if err != nil {
 			return err
 		}
-		if took == 0 {
+		if latency == 0 {
 			a.NotSeen++
 		} else {
-			_ = admitted.RecordValue(took.Microseconds()) // bounded by the time-out
+			_ = histogram.RecordValue(latency.Microseconds()) // the timeout keeps it in the histogram's range
 		}
 		if a.NotSeen > 1 {
 			break
 		}
 	}
 	a.Refused = queue.Progress().Failed
-	if admitted.TotalCount() > 0 {
-		a.Admission = new(report.NewLatency("slot free to first response", admitted))
+	if histogram.TotalCount() > 0 {
+		a.Admission = new(report.NewLatency("slot free to first response", histogram))
 	}
 	return nil
 }
 
-// queued waits until all clients of queue are connected and one of them was let in, or as many as come within a time.
-func queued(ctx context.Context, queue *fleet.Fleet) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*admissionTimeout)
-	defer cancel()
-	const least = 2
-	_ = until(ctx, func() bool { return queue.UpCount() > 0 && queue.Stats().Connected == waiters }) // it is looked at below
-	if s := queue.Stats(); s.Connected < least {
-		return fmt.Errorf("only %d of %d waiting clients reached the accept queue", s.Connected, waiters)
+// startWaitingClients connects clients in the background, all at once. stop closes them.
+func (r *run) startWaitingClients(ctx context.Context) (queue *fleet.Fleet, stop func(), _ error) {
+	plan, err := r.localPlan(waitingClients)
+	if err != nil {
+		return nil, nil, err
+	}
+	plan.Parallel = waitingClients
+	queue, err = fleet.New(time.Minute)
+	if err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var connecting sync.WaitGroup
+	connecting.Go(func() { _ = queue.Add(ctx, plan) }) // awaitQueue reports clients that did not connect
+	return queue, func() {
+		cancel()
+		connecting.Wait()
+		_ = queue.Close() // the measurement is complete
+	}, nil
+}
+
+// awaitQueue waits until all clients of queue have a TCP connection and one of them was admitted. After a timeout, two
+// TCP connections are enough.
+func awaitQueue(ctx context.Context, queue *fleet.Fleet) error {
+	const fewest = 2
+	poll(ctx, 2*admissionTimeout, time.Millisecond, func() bool {
+		return queue.UpCount() > 0 && queue.Stats().Connected == waitingClients
+	})
+	if connected := queue.Stats().Connected; connected < fewest {
+		return fmt.Errorf("only %d of %d waiting clients reached the accept queue", connected, waitingClients)
 	}
 	return nil
 }
 
-// closeOne closes one connection of f and returns when.
+// closeOne closes one connection of f, and returns the time just before that.
 func closeOne(f *fleet.Fleet) (time.Time, error) {
-	closed := false
 	start := time.Now()
-	n, err := f.CloseWhere(func(fleet.Record) bool {
-		first := !closed
-		closed = true
-		return first
+	seen := 0
+	closed, err := f.CloseWhere(func(fleet.Record) bool {
+		seen++
+		return seen == 1
 	}, fleet.FIN)
-	if err == nil && n == 0 {
+	if err == nil && closed == 0 {
 		err = errors.New("no connection is left to close")
 	}
 	return start, err
 }
 
-// freeOne closes a connection and returns after how long a client of queue had its first answer; 0: none had.
-func (r *run) freeOne(ctx context.Context, queue *fleet.Fleet) (time.Duration, error) {
-	before := map[int]bool{}
-	up := queue.Up()
-	for i := range up {
-		before[up[i].ID] = true
+// timeOneAdmission closes a connection, and returns the time until the next client of queue had its first response. It
+// returns 0 if no client had one within [admissionTimeout].
+func (r *run) timeOneAdmission(ctx context.Context, queue *fleet.Fleet) (time.Duration, error) {
+	upBefore := map[int]bool{}
+	admitted := queue.Up()
+	for i := range admitted {
+		upBefore[admitted[i].ID] = true
 	}
-	source := queue // who was let in a moment ago makes room for the next
-	if len(before) == 0 {
-		source = r.inside.fleet
+	slotHolders := queue // the client that was admitted last makes room for the next
+	if len(admitted) == 0 {
+		slotHolders = r.probes.fleet
 	}
-	start, err := closeOne(source)
+	closedAt, err := closeOne(slotHolders)
 	if err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, admissionTimeout)
-	defer cancel()
-	var took time.Duration
-	err = until(ctx, func() bool {
+	var latency time.Duration
+	poll(ctx, admissionTimeout, time.Millisecond, func() bool {
 		if queue.UpCount() == 0 {
 			return false
 		}
-		now := queue.Up()
-		for i := range now {
-			if !before[now[i].ID] {
-				took = now[i].Started.Add(now[i].First).Sub(start)
+		admitted = queue.Up()
+		for i := range admitted {
+			if rec := &admitted[i]; !upBefore[rec.ID] {
+				latency = rec.Started.Add(rec.First).Sub(closedAt)
 				return true
 			}
 		}
 		return false
 	})
-	if err != nil && ctx.Err() == nil {
-		return 0, err
-	}
-	return took, nil
-}
-
-// until looks every millisecond whether is has become true.
-func until(ctx context.Context, is func() bool) error {
-	return wait.Until(ctx, time.Millisecond, time.Millisecond, func() (bool, error) { return is(), nil })
+	return latency, nil
 }

@@ -12,72 +12,71 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
+// A connection is assumed to take maxDescriptorCost file descriptors, until costSample connections have shown its cost.
 const (
-	// maxCost is how many descriptors a connection is assumed to take, until costSample connections have shown it.
-	maxCost    = 4
-	costSample = 16
-	// releaseTimeout bounds the wait for a target to close its end of connections.
-	releaseTimeout = 3 * time.Second
+	maxDescriptorCost = 4
+	costSample        = 16
 )
 
-// descriptors are the file descriptors of one of the target's processes, as they were last read.
-type descriptors struct {
+// descriptorUsage holds the last reading of the file descriptors of one of the target's processes.
+type descriptorUsage struct {
 	pid    proc.PID
-	target string  // the name of its first target
-	share  float64 // of the run's connections
+	target string  // the name of the process's first target
+	share  float64 // the fraction of the run's connections that the process gets
 
 	idle        int // open before the run
 	open, limit int
-	cost        float64 // descriptors per connection
+	cost        float64 // file descriptors per connection
 }
 
-// reserve is how many descriptors a run leaves free. Apache Kafka keeps none, and exits when it cannot open a file.
-func (d *descriptors) reserve() int { return serverconfig.DescriptorReserve(d.limit) }
+// reserve returns how many file descriptors a run leaves free. Apache Kafka exits when it cannot open a file.
+func (d *descriptorUsage) reserve() int { return serverconfig.DescriptorReserve(d.limit) }
 
-// read updates the numbers. A process that cannot be read any more has ended, which the verdict reports.
-func (d *descriptors) read() {
+// read updates the numbers. They stay as they are if the process has ended, which the verdict reports.
+func (d *descriptorUsage) read() {
 	if open, limit, err := d.pid.Files(); err == nil {
 		d.open = open
 		d.limit = limit
 	}
 }
 
-// room is how many more connections the run may open, of which it holds so many.
-func (d *descriptors) room(connections int) int {
+// room returns how many more connections a run may open that has so many already. It also updates d.cost.
+func (d *descriptorUsage) room(connections int) int {
 	held := float64(connections) * d.share
 	if held >= costSample {
-		d.cost = min(max(1, float64(d.open-d.idle)/held), maxCost)
+		d.cost = min(max(1, float64(d.open-d.idle)/held), maxDescriptorCost)
 	}
 	used := max(float64(d.open), float64(d.idle)+held) // a connection in the accept queue has no descriptor yet
 	free := max(0, float64(d.limit-d.reserve())-used)
 	return int(min(math.Ceil(free/d.cost/d.share), math.MaxInt32))
 }
 
-func (d *descriptors) String() string {
-	return fmt.Sprintf("the process behind %s (%d) uses %s of its %s file descriptors (ulimit -n), and the last %s are a reserve",
-		d.target, d.pid, number(d.open), number(d.limit), number(d.reserve()))
+func (d *descriptorUsage) String() string {
+	return fmt.Sprintf("the process behind %s (%d) uses %s of its %s file descriptors (ulimit -n), "+
+		"and the last %s are a reserve", d.target, d.pid, number(d.open), number(d.limit), number(d.reserve()))
 }
 
-// descriptorGuard keeps a run below the descriptor limits of the target's processes. It is not safe for concurrent use.
+// descriptorGuard keeps a run below the file descriptor limits of the target's processes. It is not safe for concurrent
+// use.
 type descriptorGuard struct {
-	processes []*descriptors
+	processes []*descriptorUsage
 	nextCheck time.Time
 }
 
-// guardDescriptors reads the target's processes before the run connects to them, and refuses a target without room.
+// guardDescriptors reads the target's processes before the run connects to them. It returns an error if one has no room
+// for connections.
 func (r *run) guardDescriptors() error {
-	targets := r.o.Targets
+	targets := r.options.Targets
 	for _, pid := range r.result.Target.PIDs {
-		others := func(t Target) bool { return t.PID != pid }
-		served := slices.DeleteFunc(slices.Clone(targets), others)
 		open, limit, err := proc.PID(pid).Files()
 		if err != nil {
-			r.unknown("the target's file descriptor limit, which the run may reach: " + err.Error())
+			r.noteUnknown("the target's file descriptor limit, which the run may reach: %v", err)
 			continue
 		}
-		r.guard.processes = append(r.guard.processes, &descriptors{
+		served := slices.DeleteFunc(slices.Clone(targets), func(t Target) bool { return t.PID != pid })
+		r.guard.processes = append(r.guard.processes, &descriptorUsage{
 			pid: proc.PID(pid), target: served[0].Name, share: float64(len(served)) / float64(len(targets)),
-			idle: open, open: open, limit: limit, cost: maxCost,
+			idle: open, open: open, limit: limit, cost: maxDescriptorCost,
 		})
 	}
 	if room, fullest := r.guard.room(0); room == 0 {
@@ -86,8 +85,14 @@ func (r *run) guardDescriptors() error {
 	return nil
 }
 
-// room is how many more connections the run may open, of which it holds so many, and the process that allows the fewest.
-func (g *descriptorGuard) room(connections int) (room int, fullest *descriptors) {
+// guards reports whether the file descriptors of a process could be read.
+func (g *descriptorGuard) guards(pid int) bool {
+	return slices.ContainsFunc(g.processes, func(d *descriptorUsage) bool { return d.pid == proc.PID(pid) })
+}
+
+// room reads the processes again. It returns how many more connections a run may open that has so many already, and the
+// process that allows the fewest.
+func (g *descriptorGuard) room(connections int) (room int, fullest *descriptorUsage) {
 	room = math.MaxInt
 	for _, d := range g.processes {
 		d.read()
@@ -99,8 +104,9 @@ func (g *descriptorGuard) room(connections int) (room int, fullest *descriptors)
 	return room, fullest
 }
 
-// overrun returns a process that has used half of its reserve, or nil. That takes descriptors which the run did not plan for.
-func (g *descriptorGuard) overrun() *descriptors {
+// overrun returns a process that has used half of its reserve, or nil. That happens only if the process opens files
+// that the run did not plan for.
+func (g *descriptorGuard) overrun() *descriptorUsage {
 	start := time.Now()
 	if start.Before(g.nextCheck) {
 		return nil
@@ -111,29 +117,28 @@ func (g *descriptorGuard) overrun() *descriptors {
 			return d
 		}
 	}
-	const pause = 20                            // times the reading, which before Linux 6.2 lists every descriptor
-	const longestPause = 500 * time.Millisecond // a reading also takes long if this process was preempted
-	g.nextCheck = time.Now().Add(min(pause*time.Since(start), longestPause))
+	// Before Linux 6.2, a reading lists every descriptor, so the pause is a multiple of the reading's duration. The
+	// pause is capped, because a reading also takes long if this process was preempted.
+	const pauseFactor, longestPause = 20, 500 * time.Millisecond
+	g.nextCheck = time.Now().Add(min(pauseFactor*time.Since(start), longestPause))
 	return nil
 }
 
-// awaitRelease waits until the processes have closed the connections that the run has closed, so that those take no room.
+// awaitRelease waits until the processes have closed their ends of the connections that the run has closed. After three
+// seconds, the remaining descriptors count as in use.
 func (g *descriptorGuard) awaitRelease(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
-	defer cancel()
-	holding := func(d *descriptors) bool {
+	stillOpen := func(d *descriptorUsage) bool {
 		d.read()
 		return d.open > d.idle+d.reserve()/2
 	}
-	_ = wait.Until(ctx, time.Millisecond, sampleEvery, func() (bool, error) { // after the timeout they count as in use
-		return !slices.ContainsFunc(g.processes, holding), nil
-	})
+	poll(ctx, 3*time.Second, sampleEvery, func() bool { return !slices.ContainsFunc(g.processes, stillOpen) })
 }
 
-// stoppedShort is the verdict of a run that opened no more connections because of d.
-func stoppedShort(up int, d *descriptors) Verdict {
-	return Verdict{
-		Kind: EndFiles, Connections: up, Side: "target", Certain: true,
-		Text: fmt.Sprintf("stopped at %s connections: %s. Raise that limit to measure more", number(up), d),
-	}
+// poll calls done until it returns true, or until the timeout. The pause between two calls grows from a millisecond to
+// longestPause.
+func poll(ctx context.Context, timeout, longestPause time.Duration, done func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	// The only error is the end of ctx, and callers check their condition again.
+	_ = wait.Until(ctx, time.Millisecond, longestPause, func() (bool, error) { return done(), nil })
 }

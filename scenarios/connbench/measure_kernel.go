@@ -7,25 +7,26 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// kernelMemory is what the kernel of this machine holds for sockets, of all programs and both ends of local connections.
+// kernelMemory is the memory that this machine's kernel holds for the TCP sockets of all programs.
 type kernelMemory struct {
-	Slab    int64 `json:"slabBytes"`   // objects that belong to a connection
-	Buffers int64 `json:"bufferBytes"` // what is queued in sockets
-	Sockets int64 `json:"sockets"`     // of TCP, of all programs on this machine
+	Slab    int64 `json:"slabBytes"`   // the kernel objects of connections
+	Buffers int64 `json:"bufferBytes"` // the data that is queued in sockets
+	Sockets int64 `json:"sockets"`     // the number of TCP sockets
 }
 
 func (k *kernelMemory) total() int64 { return k.Slab + k.Buffers }
 
-// by is what connections cost the kernel that came since before, n of them. ok is false where other programs opened or closed sockets
-// meanwhile: then it is no connection's cost.
-func (k *kernelMemory) by(before *kernelMemory, n int) (bytes float64, ok bool) {
-	const least, most = 0.9, 2.2 // one end here, or both, and a few
-	sockets := float64(k.Sockets-before.Sockets) / float64(n)
-	bytes = float64(k.total()-before.total()) / float64(n)
-	return bytes, sockets > least && sockets < most && bytes > 0
+// perConnection returns the growth since an earlier reading, divided by the connections that were opened meanwhile. ok
+// is false if the number of sockets shows that other programs opened or closed some too.
+func (k *kernelMemory) perConnection(earlier *kernelMemory, connections int) (bytes float64, ok bool) {
+	// A connection has one socket on this machine, or two if the target is here too.
+	const fewestSockets, mostSockets = 0.9, 2.2
+	sockets := float64(k.Sockets-earlier.Sockets) / float64(connections)
+	bytes = float64(k.total()-earlier.total()) / float64(connections)
+	return bytes, sockets > fewestSockets && sockets < mostSockets && bytes > 0
 }
 
-// readKernelMemory needs root for the slabs; without them the error says so.
+// readKernelMemory reads the socket statistics and the slab caches. The latter need root.
 func readKernelMemory() (kernelMemory, error) {
 	k := kernelMemory{}
 	fs, err := procfs.NewDefaultFS()
@@ -46,7 +47,7 @@ func readKernelMemory() (kernelMemory, error) {
 		return k, fmt.Errorf("read the slab caches: %w", err)
 	}
 	for _, s := range info.Slabs {
-		if ofConnection(s.Name) {
+		if isConnectionCache(s.Name) {
 			k.Slab += s.ObjActive * s.ObjSize
 		}
 		if s.Name == "TCP" || s.Name == "TCPv6" {
@@ -56,12 +57,12 @@ func readKernelMemory() (kernelMemory, error) {
 	return k, nil
 }
 
-// ofConnection tells whether a slab cache holds what a TCP connection and its file are made of. Dentries are left out: most are of other
-// files, and come and go with everything that runs.
-func ofConnection(cache string) bool {
-	switch cache {
-	case "TCP", "TCPv6", "sock_inode_cache", "filp", "lsm_file_cache", "lsm_inode_cache", "eventpoll_epi", "eventpoll_pwq",
-		"request_sock_TCP", "request_sock_TCPv6":
+// isConnectionCache reports whether a slab cache holds parts of TCP connections and their files. The dentry cache is
+// left out, because most of its entries belong to other files.
+func isConnectionCache(name string) bool {
+	switch name {
+	case "TCP", "TCPv6", "sock_inode_cache", "filp", "lsm_file_cache", "lsm_inode_cache", "eventpoll_epi",
+		"eventpoll_pwq", "request_sock_TCP", "request_sock_TCPv6":
 		return true
 	}
 	return false

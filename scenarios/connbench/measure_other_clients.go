@@ -2,7 +2,6 @@ package connbench
 
 import (
 	"context"
-	"iter"
 	"net/netip"
 	"os"
 	"slices"
@@ -16,58 +15,39 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// others are a broker's connections that do not belong to the run. A nil *others means that they could not be counted.
-type others struct {
-	byListener map[string]int     // by name, in upper case
-	byAddress  map[netip.Addr]int // empty if the broker counted them
+// countConnectionsBeforeRun counts the connections of t's broker before the run has opened any, without the control's.
+// A brokerlab broker reports them itself. It returns nil if they cannot be counted.
+func countConnectionsBeforeRun(ctx context.Context, t *Target, limits *Limits) *otherConnections {
+	var others *otherConnections
+	if cluster, ok := t.Control.(*Cluster); ok {
+		others = cluster.countConnections(ctx)
+	}
+	if others == nil {
+		others = countOtherSockets(t, limits, nil)
+	}
+	if others != nil {
+		listener := strings.ToUpper(limits.Listener)
+		others.byListener[listener] = max(0, others.byListener[listener]-t.Control.Connections())
+	}
+	return others
 }
 
-// on counts the connections of a listener, or of all listeners for "".
-func (o *others) on(listener string) (n int) {
-	for name, count := range o.byListener {
-		if listener == "" || strings.EqualFold(name, listener) {
-			n += count
-		}
-	}
-	return n
-}
-
-// othersBefore counts the connections of t's broker before the run has any. A brokerlab broker reports them itself.
-func othersBefore(ctx context.Context, t *Target, l *Limits) *others {
-	var o *others
-	if c, ok := t.Control.(*Cluster); ok {
-		bounded, cancel := context.WithTimeout(ctx, c.Timeout)
-		defer cancel()
-		if listeners := c.describedListeners(bounded); len(listeners) > 0 {
-			o = &others{byListener: map[string]int{}}
-			for i := range listeners {
-				o.byListener[listeners[i].ListenerName] = int(listeners[i].Connections)
-			}
-		}
-	}
-	if o == nil {
-		o = otherSockets(t, l, func(func(string, *fleet.Record) bool) {})
-	}
-	if own := strings.ToUpper(l.Listener); o != nil {
-		o.byListener[own] = max(0, o.byListener[own]-t.Control.Connections())
-	}
-	return o
-}
-
-// otherSockets counts the sockets that t's process has accepted on its broker listeners, without the run's own, which own yields
-// with their listeners.
-func otherSockets(t *Target, l *Limits, own iter.Seq2[string, *fleet.Record]) *others {
-	if l == nil {
+// countOtherSockets counts the sockets that t's process has accepted on its broker listeners, without those of the
+// run's own clients. It returns nil if they cannot be counted.
+func countOtherSockets(t *Target, limits *Limits, own []brokerClient) *otherConnections {
+	if limits == nil {
 		return nil
 	}
-	sockets := acceptedBy(t)
-	names := map[uint16]string{}
-	for _, e := range l.endpoints {
-		if slices.ContainsFunc(sockets.Listeners, func(s sockdiag.Socket) bool { return int(s.Local.Port()) == e.Port }) {
-			names[uint16(e.Port)] = e.Name
+	sockets := readTargetSockets(t)
+	listenerAt := map[uint16]string{}
+	for _, endpoint := range limits.endpoints {
+		hasPort := func(s sockdiag.Socket) bool { return int(s.Local.Port()) == endpoint.Port }
+		if slices.ContainsFunc(sockets.Listeners, hasPort) {
+			listenerAt[uint16(endpoint.Port)] = endpoint.Name
 		}
 	}
-	if len(names) == 0 || len(names) != len(l.endpoints) { // a listener was not found, or two share a port
+	foundAll := len(listenerAt) == len(limits.endpoints) // also false if two listeners share a port
+	if len(listenerAt) == 0 || !foundAll {
 		return nil
 	}
 	type peer struct {
@@ -76,58 +56,63 @@ func otherSockets(t *Target, l *Limits, own iter.Seq2[string, *fleet.Record]) *o
 	}
 	peers := map[peer]bool{}
 	for i := range sockets.Connections {
-		if s := &sockets.Connections[i]; names[s.Local.Port()] != "" {
-			peers[peer{s.Remote, names[s.Local.Port()]}] = true
+		s := &sockets.Connections[i]
+		if listener := listenerAt[s.Local.Port()]; listener != "" {
+			peers[peer{s.Remote, listener}] = true
 		}
 	}
-	for listener, rec := range own {
-		if rec.Outcome == fleet.Up && !peers[peer{rec.Local, strings.ToUpper(listener)}] {
+	for _, c := range own {
+		if c.Outcome == fleet.Up && !peers[peer{c.Local, strings.ToUpper(c.listener)}] {
 			return nil // a proxy or NAT hides which sockets are the run's
 		}
 	}
-	for listener, rec := range own {
-		delete(peers, peer{rec.Local, strings.ToUpper(listener)})
+	for _, c := range own {
+		delete(peers, peer{c.Local, strings.ToUpper(c.listener)})
 	}
-	o := &others{map[string]int{}, map[netip.Addr]int{}}
+	others := &otherConnections{byListener: map[string]int{}, byAddress: map[netip.Addr]int{}}
 	for p := range peers {
-		o.byListener[p.listener]++
-		o.byAddress[p.remote.Addr()]++
+		others.byListener[p.listener]++
+		others.byAddress[p.remote.Addr()]++
 	}
-	return o
+	return others
 }
 
-// acceptedBy reads the sockets of t's process; there are none if that fails. Without a PID it looks for the JVM that listens at a
-// loopback target. Any other program there may be a tunnel or a published port, which sees only some of the broker's clients.
-func acceptedBy(t *Target) kernelsource.Accepted {
+// readTargetSockets returns the sockets of t's process, or none if they cannot be read. Without a PID, it looks for a
+// JVM that listens at a loopback target. Any other program there may be a tunnel or a published port, which sees only
+// some of the broker's clients.
+func readTargetSockets(t *Target) kernelsource.Accepted {
 	if t.PID != 0 {
-		return socketsOf(proc.PID(t.PID))
+		return readSockets(proc.PID(t.PID))
 	}
 	if !t.Addr.Addr().IsLoopback() {
 		return kernelsource.Accepted{}
 	}
-	own, _ := proc.PID(os.Getpid()).Network()
-	all, _ := procfs.AllProcs()
-	for _, one := range all {
-		p := proc.PID(one.PID)
+	servesTarget := func(s sockdiag.Socket) bool {
+		onAllAddresses := s.Local.Port() == t.Addr.Port() && s.Local.Addr().IsUnspecified()
+		return s.Local == t.Addr || onAllAddresses
+	}
+	ownNetwork, _ := proc.PID(os.Getpid()).Network() // after an error, no process matches
+	processes, _ := procfs.AllProcs()                // after an error, there are none
+	for _, process := range processes {
+		p := proc.PID(process.PID)
 		if !p.IsJava() {
 			continue
 		}
-		if network, err := p.Network(); err != nil || network != own {
+		if network, err := p.Network(); err != nil || network != ownNetwork {
 			continue
 		}
-		if sockets := socketsOf(p); slices.ContainsFunc(sockets.Listeners, func(s sockdiag.Socket) bool {
-			return s.Local == t.Addr || s.Local.Port() == t.Addr.Port() && s.Local.Addr().IsUnspecified()
-		}) {
+		if sockets := readSockets(p); slices.ContainsFunc(sockets.Listeners, servesTarget) {
 			return sockets
 		}
 	}
 	return kernelsource.Accepted{}
 }
 
-func socketsOf(p proc.PID) (sockets kernelsource.Accepted) {
+// readSockets returns the sockets of a process, or none if they cannot be read.
+func readSockets(p proc.PID) (sockets kernelsource.Accepted) {
 	if source, err := kernelsource.OpenSockets(int(p)); err == nil {
 		sockets, _ = source.Read() // empty after an error
-		_ = source.Close()         // only read
+		_ = source.Close()         // it was only read
 	}
 	return sockets
 }

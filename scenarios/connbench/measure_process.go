@@ -1,32 +1,29 @@
 package connbench
 
 import (
-	"context"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/internal/observe/jvm"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// processWatch follows the memory and the log of one of the target's processes.
+// processWatch follows the heap and the log of one of the target's processes.
 type processWatch struct {
 	*jvm.Watch
+
 	pid    int
-	target string // the name of its first target
+	target string // the name of the process's first target
 }
 
-// watchMemory begins to watch the target's processes, and records their heap. The function that it returns ends the watch.
-func (r *run) watchMemory() (stop func()) {
+// watchProcesses starts to watch the target's processes, and records their heap size and JVM options.
+func (r *run) watchProcesses() (stop func()) {
 	info := &r.result.Target
+	targets := r.options.Targets
 	for _, pid := range info.PIDs {
-		first := slices.IndexFunc(r.o.Targets, func(t Target) bool { return t.PID == pid })
-		w := processWatch{Watch: jvm.Open(pid), pid: pid, target: r.o.Targets[first].Name}
-		if start := r.o.Targets[first].OutputStart; start != nil {
-			w.IncludeOutput(*start)
+		first := &targets[slices.IndexFunc(targets, func(t Target) bool { return t.PID == pid })]
+		w := processWatch{Watch: jvm.Open(pid), pid: pid, target: first.Name}
+		if first.OutputStart != nil {
+			w.IncludeOutput(*first.OutputStart)
 		}
 		r.watches = append(r.watches, w)
 		if w.MaxHeap > 0 && (info.MaxHeap == 0 || w.MaxHeap < info.MaxHeap) {
@@ -36,7 +33,7 @@ func (r *run) watchMemory() (stop func()) {
 			info.JVMOptions = w.Options
 		}
 		if unread := w.Unread(); unread != "" {
-			r.unknown(fmt.Sprintf("whether process %d has %s", pid, unread))
+			r.noteUnknown("whether process %d has %s", pid, unread)
 		}
 	}
 	return func() {
@@ -46,76 +43,38 @@ func (r *run) watchMemory() (stop func()) {
 	}
 }
 
-// exhausted says which of the target's processes has run out of memory, and how; "" if none has. Any goroutine may call it.
-func (r *run) exhausted() string {
+// outOfMemory says which of the target's processes has run out of memory, and how. It returns "" if none has. Any
+// goroutine may call it.
+func (r *run) outOfMemory() string {
 	for _, w := range r.watches {
 		if how := w.Exhausted(); how != "" {
-			return fmt.Sprintf("in the broker behind %s (process %d), %s", w.target, w.pid, how)
+			return describeOutOfMemory(w.target, w.pid, how)
 		}
 	}
 	return ""
 }
 
-// badEnd returns the verdict of a run whose target ran out of memory, ended or stopped listening; false if it did none of these.
-func (r *run) badEnd(ctx context.Context, records []fleet.Record) (Verdict, bool) {
-	v, bad := r.gone(ctx, records)
-	if how := r.exhausted(); how != "" {
-		most := mostHeld(records)
-		text := fmt.Sprintf("out of memory at %s connections: %s", number(most), how)
-		if r.exited() != nil {
-			text += ". The process has ended"
-		}
-		v = Verdict{Kind: EndMemory, Connections: most, Side: "target", Certain: true, Text: text}
-		v.Failures = failures(failedSince(records, r.started))
-		bad = true
-	}
-	for _, w := range r.watches {
-		suspect := len(r.watches) == 1 || w.Exhausted() != "" || proc.PID(w.pid).Exited()
-		if bad && suspect {
-			v.Log = append(v.Log, w.Log()...)
-		}
-	}
-	return v, bad
+// targetExited reports whether one of the target's processes has ended.
+func (r *run) targetExited() bool {
+	return slices.ContainsFunc(r.result.Target.PIDs, func(pid int) bool { return proc.PID(pid).Exited() })
 }
 
-// endedBadly reports whether the target cannot be measured any further.
-func (v *Verdict) endedBadly() bool { return v.Kind == EndGone || v.Kind == EndMemory }
+// targetFailed reports whether one of the target's processes has ended or run out of memory.
+func (r *run) targetFailed() bool { return r.targetExited() || r.outOfMemory() != "" }
 
-// LogLines are the lines of Log as they are printed.
-func (v *Verdict) LogLines() []string {
-	lines := make([]string, len(v.Log))
-	for i, line := range v.Log {
-		lines[i] = "log: " + textfmt.Printable(line) // a saved run can have any text
-	}
-	return lines
-}
-
-// unreadShortages are the shortages of the target that look like a lack of CPU or a full accept queue, and could not be read.
-func (r *run) unreadShortages() []Candidate {
-	if slices.ContainsFunc(r.o.Targets, func(t Target) bool { return t.PID == 0 }) {
-		const why = "not read without the broker's PID"
-		return []Candidate{{Name: string(EndMemory), Why: why}, {Name: string(EndFiles), Why: why}}
-	}
-	var all []Candidate
-	for _, w := range r.watches {
-		if unread := w.Unread(); unread != "" {
-			all = append(all, Candidate{Name: string(EndMemory), Why: fmt.Sprintf("process %d may have %s", w.pid, unread)})
+// readProcesses returns the current state of the target's processes.
+func (r *run) readProcesses() []processEvidence {
+	processes := make([]processEvidence, len(r.watches))
+	for i, w := range r.watches {
+		processes[i] = processEvidence{
+			pid:             w.pid,
+			target:          w.target,
+			exited:          proc.PID(w.pid).Exited(),
+			outOfMemory:     w.Exhausted(),
+			unreadMemory:    w.Unread(),
+			descriptorsRead: r.guard.guards(w.pid),
+			log:             w.Log(),
 		}
 	}
-	if len(r.guard.processes) < len(r.watches) {
-		all = append(all, Candidate{Name: string(EndFiles), Why: "its file descriptors could not be read"})
-	}
-	return all
-}
-
-// notRuledOut continues a sentence that names another cause than [run.unreadShortages]; "" if there are none.
-func (r *run) notRuledOut() string {
-	var names []string
-	for _, c := range r.unreadShortages() {
-		names = append(names, c.Name)
-	}
-	if len(names) == 0 {
-		return ""
-	}
-	return " (not ruled out, because they could not be read: " + strings.Join(slices.Compact(names), ", ") + ")"
+	return processes
 }

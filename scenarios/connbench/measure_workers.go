@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/proc"
@@ -14,51 +13,50 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
 
-// gatherTimeout bounds the wait for workers, and for the end of another run on their topic.
+// gatherTimeout limits the wait for workers, and for the end of another run on their topic.
 const gatherTimeout = time.Minute
 
-// WorkerInfo is one of the fleet workers that made a run's load.
-type WorkerInfo struct {
-	Name  string `json:"name"`
-	CPUs  int    `json:"cpus"`            // that it may use
-	Local bool   `json:"local,omitempty"` // it ran on the coordinator's machine
-}
-
-// remote is the coordinator of a run with [Options.Workers].
-type remote struct {
+// remoteWorkers holds the state of a run with [Options.Workers].
+type remoteWorkers struct {
 	coordinator *crew.Coordinator
-	status      []fleet.Status // the latest of each worker
+	status      []fleet.Status // the last report of each worker
 }
 
-// gather gives one assignment to each worker that waits on the topic.
-func (r *run) gather(ctx context.Context) error {
-	r.doing("waiting for workers", 0)
+// close lets the next run use the workers. w may be nil.
+func (w *remoteWorkers) close() {
+	if w != nil {
+		w.coordinator.Close()
+	}
+}
+
+// gatherWorkers takes the workers that wait on the topic.
+func (r *run) gatherWorkers(ctx context.Context) error {
+	r.startPhase("waiting for workers", 0)
 	bounded, cancel := context.WithTimeoutCause(ctx, gatherTimeout, fmt.Errorf("waited for %v", gatherTimeout))
 	defer cancel()
-	c, err := crew.Gather(bounded, *r.o.Workers, 1)
+	coordinator, err := crew.Gather(bounded, *r.options.Workers, 1)
 	if err == nil {
-		r.remote = &remote{coordinator: c}
-		err = r.assign(bounded)
+		r.remote = &remoteWorkers{coordinator: coordinator}
+		err = r.assignWorkers(bounded)
 	}
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
-	case ctx.Err() != nil:
-		err = ErrInterrupted
-	default:
-		err = fmt.Errorf("workers of topic %s: %w", r.o.Workers.Topic, err)
 	}
 	if r.workers != nil {
-		_ = r.workers.Close() //nolint:contextcheck // it bounds itself, and err says why the run ends
+		_ = r.workers.Close() //nolint:contextcheck // it has its own timeout, and err says why the run ends
 	}
-	r.remote.close() //nolint:contextcheck // it bounds itself
-	return err
+	r.remote.close() //nolint:contextcheck // it has its own timeout
+	if ctx.Err() != nil {
+		return ErrInterrupted
+	}
+	return fmt.Errorf("workers of topic %s: %w", r.options.Workers.Topic, err)
 }
 
-func (r *run) assign(ctx context.Context) error {
-	c := r.remote.coordinator
-	waiting := len(c.Workers())
-	workers, names, err := c.Give(ctx, min(waiting, c.Shares()))
+// assignWorkers gives one assignment to each waiting worker, and checks where the worker runs.
+func (r *run) assignWorkers(ctx context.Context) error {
+	coordinator := r.remote.coordinator
+	waiting := len(coordinator.Workers())
+	workers, names, err := coordinator.Give(ctx, min(waiting, coordinator.Shares()))
 	if err != nil {
 		return err
 	}
@@ -70,7 +68,7 @@ func (r *run) assign(ctx context.Context) error {
 			return fmt.Errorf("read their status (each must run this release of brokerlab): %w", err)
 		}
 	}
-	machine, err := proc.BootID()
+	bootID, err := proc.BootID()
 	if err != nil {
 		return err
 	}
@@ -79,72 +77,123 @@ func (r *run) assign(ctx context.Context) error {
 		return err
 	}
 	for i, s := range r.remote.status {
-		w := WorkerInfo{Name: textfmt.Printable(names[i]), CPUs: s.Allowed, Local: s.Machine == machine}
-		if err := r.o.checkPlace(w, w.Local && s.Network == network); err != nil {
+		w := WorkerInfo{Name: textfmt.Printable(names[i]), CPUs: s.Allowed, Local: s.Machine == bootID}
+		if err := r.options.checkWorkerLocation(w, w.Local && s.Network == network); err != nil {
 			return err
 		}
 		r.result.Workers = append(r.result.Workers, w)
 	}
 	r.result.Load.Remote = true
 	r.result.Load.Processes = len(names)
-	r.unknown("CPU usage of the clients over time: workers report it once for each step")
+	r.noteUnknown("CPU usage of the clients over time: workers report it once for each step")
 	if unused := waiting - len(names); unused > 0 {
-		r.o.warn(fmt.Sprintf("%s got no clients: topic %s has only %d partitions", textfmt.Plural(unused, "worker"), c.Topic, c.Shares()))
+		r.options.warn("%s got no clients: topic %s has only %d partitions",
+			textfmt.Plural(unused, "worker"), coordinator.Topic, coordinator.Shares())
 	}
 	return nil
 }
 
-// checkPlace refuses a worker for which the run's addresses mean something else than here. It could load another broker.
-func (o *Options) checkPlace(w WorkerInfo, sameNetwork bool) error {
+// checkWorkerLocation refuses a worker for which the run's addresses have another meaning than here. Such a worker
+// could load another broker.
+func (o *Options) checkWorkerLocation(w WorkerInfo, sameNetwork bool) error {
 	inLab := slices.ContainsFunc(o.Sources, func(s fleet.SourceSpec) bool { return s.Namespace != "" })
-	loopback := slices.ContainsFunc(o.Targets, func(t Target) bool {
+	onLoopback := slices.ContainsFunc(o.Targets, func(t Target) bool {
 		return t.Addr.Addr().IsLoopback() || t.Addr.Addr().IsUnspecified()
 	})
 	switch {
 	case sameNetwork, inLab && w.Local:
 		return nil
 	case inLab:
-		return fmt.Errorf("worker %s is on another machine and cannot enter this machine's lab: use --bootstrap-server", w.Name)
-	case loopback:
-		return fmt.Errorf("worker %s does not share this process's loopback: give an address of the broker that all workers can reach", w.Name)
+		return fmt.Errorf("worker %s is on another machine and cannot enter this machine's lab: "+
+			"use --bootstrap-server", w.Name)
+	case onLoopback:
+		return fmt.Errorf("worker %s does not share this process's loopback: "+
+			"give an address of the broker that all workers can reach", w.Name)
 	case len(o.Sources) > 0:
 		return fmt.Errorf("worker %s does not have this machine's addresses: leave out --source", w.Name)
 	}
 	return nil
 }
 
-// close lets the next run use the workers. c may be nil.
-func (c *remote) close() {
-	if c != nil {
-		c.coordinator.Close()
-	}
-}
-
-// opened is when clients were being opened, within a period that the coordinator spent on it.
-func (r *run) opened(within span) span {
-	from, to := r.workers.Opened(within.from)
+// connectingSpan returns when the workers were opening clients, within the span that the coordinator waited for them.
+func (r *run) connectingSpan(waited span) span {
+	from, to := r.workers.Opened(waited.from)
 	if from.IsZero() {
-		return within
+		return waited
 	}
 	return span{from, to}
 }
 
-// clientPIDs are the client processes whose CPU time can be read here.
-func (r *run) clientPIDs() []int {
+// localClientPIDs returns the client processes that the run has started itself.
+func (r *run) localClientPIDs() []int {
 	if r.remote != nil {
 		return nil
 	}
 	return r.workers.PIDs()
 }
 
-// describeWorkers has a line for a run with fleet workers.
-func (r *Result) describeWorkers() []string {
-	if len(r.Workers) == 0 {
-		return nil
+// usesThisMachine reports whether a target or some clients are known to run on this machine.
+func (r *run) usesThisMachine() bool {
+	hasTarget := slices.ContainsFunc(r.options.Targets, func(t Target) bool { return r.targets[t.Name].isLocal() })
+	hasWorker := slices.ContainsFunc(r.result.Workers, func(w WorkerInfo) bool { return w.Local })
+	return r.remote == nil || hasTarget || hasWorker
+}
+
+// takeWorkerLoads returns the load of each fleet worker since the previous call, or nil without fleet workers.
+func (r *run) takeWorkerLoads() ([]WorkerLoad, error) {
+	if r.remote == nil {
+		return nil, nil
 	}
-	all := make([]string, len(r.Workers))
-	for i, w := range r.Workers {
-		all[i] = fmt.Sprintf("%s (%s)", w.Name, textfmt.Plural(w.CPUs, "CPU"))
+	status, err := r.workers.Status()
+	if err != nil {
+		return nil, err
 	}
-	return []string{"workers: " + strings.Join(all, ", ")}
+	loads := make([]WorkerLoad, len(status))
+	for i := range status {
+		loads[i] = newWorkerLoad(r.result.Workers[i], &r.remote.status[i], &status[i])
+	}
+	r.remote.status = status
+	return loads, nil
+}
+
+// addWorkerLoads adds the load of the fleet workers to a step whose clients have just connected. The workers are the
+// clients of the step's CPU figures.
+func (r *run) addWorkerLoads(s *stepEvidence) (err error) {
+	s.Workers, err = r.takeWorkerLoads()
+	if len(s.Workers) == 0 {
+		return err
+	}
+	s.slowWorker = s.saturatedWorker()
+	var spent time.Duration
+	busiest := &s.Workers[0]
+	for i := range s.Workers {
+		w := &s.Workers[i]
+		spent += w.cpuTime
+		s.CPU.ClientCores += w.Cores
+		if w.machineBusyShare() > busiest.machineBusyShare() {
+			busiest = w
+		}
+	}
+	s.wholeStep.clientCores = s.CPU.ClientCores
+	if s.New > 0 {
+		s.CPU.ClientMicros = float64(spent.Microseconds()) / float64(s.New)
+	}
+	if isDistributed(r.result.Workers) {
+		s.CPU.BusyCores = busiest.BusyCores
+		s.CPU.Processors = busiest.Processors
+	}
+	return nil
+}
+
+// addLaterWorkerLoads adds the load in the rest of a step, when connected clients may time out or fall behind.
+func (r *run) addLaterWorkerLoads(s *Step) error {
+	loads, err := r.takeWorkerLoads()
+	for i, later := range loads {
+		w := &s.Workers[i]
+		w.PauseSeconds = max(w.PauseSeconds, later.PauseSeconds)
+		if w.Saturated == "" && s.Requests != nil {
+			w.Saturated = later.Saturated
+		}
+	}
+	return err
 }

@@ -14,22 +14,22 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
 
-// Target is one listener that connections go to.
+// Target is one listener that the clients connect to.
 type Target struct {
-	// Name is host:port as people give it.
+	// Name is host:port as the user gave it.
 	Name string
-	// Addr is where connections go.
+	// Addr is the address that the clients connect to.
 	Addr netip.AddrPort
-	// PID is the process behind it, on this machine; 0: not known, and with it neither memory nor processor time.
+	// PID is the broker's process on this machine. If it is 0, the broker's memory and CPU time are not measured.
 	PID int
-	// OutputStart, unless nil, is the offset at which that process began to write to its standard output. An OutOfMemoryError from
-	// before the run then counts too.
+	// OutputStart, unless nil, is the offset at which that process began to write to its standard output. An
+	// OutOfMemoryError from before the run then counts too.
 	OutputStart *int64
-	// Pin is the certificate that was verified, see [fleet.TLS]; "" without TLS.
+	// Pin is the broker's verified certificate, see [fleet.TLS]. It is "" without TLS.
 	Pin string
-	// Control answers questions about the target; nil: nothing is asked.
+	// Control sends admin requests to the target. If it is nil, the target's limits stay unknown.
 	Control Control
-	// Proxy is set if Addr belongs to a TCP proxy or load balancer. PID and Control are then those of the broker behind it.
+	// Proxy is set if Addr belongs to a TCP proxy or load balancer. PID and Control then refer to the broker behind it.
 	Proxy *Proxy
 }
 
@@ -37,146 +37,147 @@ type Target struct {
 type Proxy struct {
 	Name   string     `json:"name"`
 	Addr   netip.Addr `json:"address"` // the source address of all connections, as the broker sees them
-	Broker string     `json:"broker"`  // the name of the broker behind it
+	Broker string     `json:"broker"`  // the name of the broker behind the proxy
 }
 
-// Options says what to ramp, and against what.
+// Options describes the targets of a run and its load.
 type Options struct {
-	// Product is what runs there, such as kafka:4.4.0; "" where that is not known.
+	// Product is the broker's software, such as kafka:4.4.0. It is "" if that is not known.
 	Product string
-	// Configs are those that the target was started with, beside its defaults; nil where that is not known.
+	// Configs are the non-default configs that the target was started with. They are nil if they are not known.
 	Configs map[string]string
-	// Targets take connections in turn. At least one.
+	// Targets get the connections in turn. There must be at least one.
 	Targets []Target
-	// Protocol, TLS and the credentials are those of all clients. Pin in TLS is each target's own.
+	// Protocol, TLS and the credentials apply to all clients. TLS.Pin is replaced by each target's own.
 	Protocol  fleet.Protocol
 	TLS       fleet.TLS
 	Mechanism string
 	Username  string
 	Password  string
-	// Sources are where clients come from, in turn; empty: an address of the kernel's choice.
+	// Sources are the addresses that the clients connect from, in turn. Without any, the kernel chooses the address.
 	Sources []fleet.SourceSpec
-	// Clients is what they do once they are connected. Those of AtLimit are always idle.
+	// Clients is the behaviour of connected clients. The extra clients of AtLimit are always idle.
 	Clients Clients
 
-	// Steps are numbers of connections, each more than the one before.
+	// Steps are the connection counts to reach, in increasing order.
 	Steps []int
-	// Rate is how many connections are begun a second; 0: as fast as the machine can.
+	// Rate is the number of connections to start per second. 0 means as fast as possible.
 	Rate float64
-	// Parallel bounds the clients that are connecting at a time, in all processes together.
+	// Parallel limits how many clients are connecting at one time, in all processes together.
 	Parallel int
-	// Timeout bounds each step of a client: a first response that takes longer has failed.
+	// Timeout limits each phase of a client's setup. A client whose first response takes longer has failed.
 	Timeout time.Duration
-	// MaxLatency ends the run where 99 % of first responses did not come within it; 0: no bound.
+	// MaxLatency ends the run after a step whose p99 of first responses exceeds it. 0 means no bound.
 	MaxLatency time.Duration
-	// WarmUp is how many connections come and go before the first step.
+	// WarmUp is the number of connections that are opened and closed before the first step.
 	WarmUp int
-	// Settle is how long memory may not have fallen to count as settled; 0: it is only read right after each step.
+	// Settle is how long the target's memory must not fall to count as settled. If it is 0, memory is read only right
+	// after each step.
 	Settle time.Duration
-	// PerProcess is how many connections a client process holds; 0: as many as files allow, at most 15,000.
+	// PerProcess is the number of connections per client process. 0 means as many as the file descriptor limit allows,
+	// up to 15,000.
 	PerProcess int
-	// AtLimit goes on at the limit that was reached: admission, latency inside, rates.
+	// AtLimit adds the measurements of [AtLimit] after the last step.
 	AtLimit bool
-	// Collect runs a full collection in Java processes before memory is read, with jattach or jcmd.
+	// Collect runs a full garbage collection in a JVM before its memory is read, with jattach or jcmd.
 	Collect bool
-	// RefuseEviction returns [ErrEviction] instead of loading a broker that could disconnect other clients to admit the run's.
+	// RefuseEviction makes a run return [ErrEviction] instead of loading a broker that could disconnect other clients
+	// to admit the run's.
 	RefuseEviction bool
-	// Warn, unless nil, is told before the ramp if RefuseEviction cannot check a target, or if some of Workers are not used.
+	// Warn, unless nil, is called before the first step if RefuseEviction cannot check a target, or if some of Workers
+	// are not used.
 	Warn func(string)
 
-	// Worker starts a process that ends up in [fleet.Serve].
+	// Worker returns the command of a client process, which must call [fleet.Serve].
 	Worker func(context.Context) *exec.Cmd
-	// Workers, unless nil, is the topic of the fleet workers that open the connections instead, an equal part each. Worker and
-	// PerProcess are then not used. The first connection, the control and the clients of AtLimit stay in this process.
+	// Workers, unless nil, is the topic of the fleet workers that open the connections instead, in equal parts. Worker
+	// and PerProcess are then not used. The first connection, the control and the clients of AtLimit stay in this
+	// process.
 	Workers *crew.Options
-	// Resolve makes a source in this process; nil: only those without a namespace.
+	// Resolve opens a source in this process. If it is nil, only sources without a namespace work.
 	Resolve func(fleet.SourceSpec) (fleet.Source, error)
-	// Watch, unless nil, is told several times a second how the run stands.
+	// Watch, unless nil, is called several times per second with the run's progress.
 	Watch func(Live)
 }
 
-// Live is how a run stands.
+// Live is the progress of a run.
 type Live struct {
-	Doing       string  // in a word or two
-	Want        int     // connections at the end of this step
-	Connections int     // up now
+	Doing       string  // the current phase, such as "connecting"
+	Want        int     // the connections that the current step is to reach
+	Connections int     // open now
 	Failed      int     // so far
-	PerSecond   float64 // connections that came up, on average over the current or last step
-	Memory      int64   // of the target's processes, resident; 0: unknown
-	Cores       float64 // of the target's processes, in the last moment; below 0: unknown
+	PerSecond   float64 // new connections, on average over the current or last step
+	Memory      int64   // the resident memory of the target's processes; 0 if unknown
+	Cores       float64 // the CPU usage of the target's processes in the last sample; negative if unknown
 	Elapsed     time.Duration
 }
 
-// Validate returns all that is wrong with o, joined.
+// Validate returns all mistakes in o, joined.
 func (o *Options) Validate() error {
 	errs := []error{o.Clients.Validate()}
-	note := func(wrong bool, format string, args ...any) {
+	rejectIf := func(wrong bool, format string, args ...any) {
 		if wrong {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	note(len(o.Targets) == 0, "no target")
-	note(len(o.Steps) == 0, "no steps")
-	note(len(o.Steps) > 0 && o.Steps[0] < 1, "invalid steps %v: each must be at least 1", o.Steps)
-	note(!slices.IsSorted(o.Steps) || len(slices.Compact(slices.Clone(o.Steps))) != len(o.Steps), "steps %v: each must be more than the one before", o.Steps)
-	note(o.Rate < 0, "rate %v is negative", o.Rate)
-	note(o.Parallel < 1, "invalid parallel %d: must be at least 1", o.Parallel)
-	note(o.Timeout <= 0, "invalid timeout %v: must be positive", o.Timeout)
-	note(o.MaxLatency < 0 || o.Settle < 0 || o.WarmUp < 0 || o.PerProcess < 0,
+	hasDuplicateStep := len(slices.Compact(slices.Clone(o.Steps))) != len(o.Steps)
+	rejectIf(len(o.Targets) == 0, "no target")
+	rejectIf(len(o.Steps) == 0, "no steps")
+	rejectIf(len(o.Steps) > 0 && o.Steps[0] < 1, "invalid steps %v: each must be at least 1", o.Steps)
+	rejectIf(!slices.IsSorted(o.Steps) || hasDuplicateStep, "steps %v: each must be more than the one before", o.Steps)
+	rejectIf(o.Rate < 0, "rate %v is negative", o.Rate)
+	rejectIf(o.Parallel < 1, "invalid parallel %d: must be at least 1", o.Parallel)
+	rejectIf(o.Timeout <= 0, "invalid timeout %v: must be positive", o.Timeout)
+	rejectIf(o.MaxLatency < 0 || o.Settle < 0 || o.WarmUp < 0 || o.PerProcess < 0,
 		"maximum latency (%v), settle time (%v), warm-up (%d) and connections per process (%d) must not be negative",
 		o.MaxLatency, o.Settle, o.WarmUp, o.PerProcess)
-	note(o.Worker == nil && o.Workers == nil, "no Worker to start client processes")
+	rejectIf(o.Worker == nil && o.Workers == nil, "no Worker to start client processes")
 	for i := range o.Targets {
 		t := &o.Targets[i]
-		note(!t.Addr.IsValid(), "target %s has no address", t.Name)
-		note(o.Protocol.TLS() && t.Pin == "", "target %s: no certificate was verified", t.Name)
+		rejectIf(!t.Addr.IsValid(), "target %s has no address", t.Name)
+		rejectIf(o.Protocol.TLS() && t.Pin == "", "target %s: no certificate was verified", t.Name)
 		if t.PID != 0 {
-			if err := proc.PID(t.PID).Alive(); err != nil {
-				errs = append(errs, err)
-			}
+			errs = append(errs, proc.PID(t.PID).Alive())
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// group is count clients of t from source.
-func (o *Options) group(t *Target, source *fleet.SourceSpec, count int) fleet.Group {
-	g := fleet.Group{
-		Name: t.Name, Count: count, Target: t.Addr, Protocol: o.Protocol, From: source, TLS: o.TLS,
-		Username: o.Username, Password: o.Password, Mechanism: o.Mechanism,
-		ClientID: "brokerlab-bench", Software: "brokerlab-bench", SoftwareVersion: "1.0",
-	}
-	g.TLS.Pin = t.Pin
-	return g
+// target returns the target with this name, which is also the name of its clients' group.
+func (o *Options) target(name string) *Target {
+	return &o.Targets[slices.IndexFunc(o.Targets, func(t Target) bool { return t.Name == name })]
 }
 
-// plan spreads n clients over targets and sources; turn is how many were spread before, so that small shares even out.
-func (o *Options) plan(n, turn int) fleet.Plan {
-	p := fleet.Plan{Parallel: o.Parallel, Timeout: o.Timeout, Rate: o.Rate}
-	sources := make([]*fleet.SourceSpec, 0, len(o.Sources))
-	for i := range o.Sources {
-		sources = append(sources, &o.Sources[i])
+func (o *Options) warn(format string, args ...any) {
+	if o.Warn != nil {
+		o.Warn(fmt.Sprintf(format, args...))
 	}
-	if len(sources) == 0 {
-		sources = append(sources, nil)
-	}
-	kinds := len(o.Targets) * len(sources)
-	for k := range kinds {
-		at := (k + turn) % kinds
-		count := share(n, kinds, k)
-		if count == 0 {
-			continue
-		}
-		p.Groups = append(p.Groups, o.group(&o.Targets[at%len(o.Targets)], sources[at/len(o.Targets)], count))
-	}
-	return p
 }
 
-// share is the k-th of parts equal shares of n, the first ones larger by one where it does not divide.
-func share(n, parts, k int) int {
-	s := n / parts
-	if k < n%parts {
-		s++
+// Clients is the behaviour of connected clients. The zero value leaves them idle.
+type Clients struct {
+	// Behaviour is [fleet.Idle], [fleet.Metadata] or [fleet.Produce]. All three fields are as in a [fleet.Group].
+	Behaviour fleet.Behaviour
+	Every     time.Duration
+	Topic     string
+}
+
+func (c *Clients) active() bool { return c.Behaviour != "" && c.Behaviour != fleet.Idle }
+
+// Validate returns the first mistake in c.
+func (c *Clients) Validate() error {
+	switch {
+	case !c.active():
+		return nil
+	case c.Behaviour == fleet.Silent:
+		return errors.New("behaviour silent cannot be measured: " +
+			"without a response, a client that waits for a slot looks connected")
+	case c.Behaviour != fleet.Metadata && c.Behaviour != fleet.Produce:
+		return fmt.Errorf("invalid behaviour %q: want idle, metadata or produce", c.Behaviour)
+	case c.Every <= 0:
+		return fmt.Errorf("invalid time between requests %v (--every): must be positive", c.Every)
+	case c.Behaviour == fleet.Produce && c.Topic == "":
+		return errors.New("behaviour produce needs a topic (--records-topic)")
 	}
-	return s
+	return nil
 }

@@ -3,20 +3,19 @@ package connbench
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// HTML is the run as one file that needs nothing else, compared with others where there are any.
+// HTML returns the run's report as one self-contained file. The report compares the run with the others, if any.
 func (r *Result) HTML(others []Named) ([]byte, error) {
 	return Page(append([]Named{{r.Name(), r}}, others...)).HTML()
 }
 
-// Page is the report of at least one run. Its first section holds the key figures. Several runs are compared first, and then shown
-// one by one.
+// Page returns the report of one or more runs. Its first section holds the key figures. Several runs are compared
+// first, and then shown one by one.
 func Page(runs []Named) *report.Page {
 	if len(runs) > 1 {
 		return comparisonPage(runs)
@@ -29,7 +28,7 @@ func Page(runs []Named) *report.Page {
 	return p
 }
 
-// productTitle spells out a [TargetInfo.Product], and returns any other name as it is.
+// productTitle spells out a [TargetInfo.Product], and returns any other name unchanged.
 func productTitle(name string) string {
 	if version, ok := strings.CutPrefix(name, "kafka:"); ok {
 		return "Apache Kafka " + version
@@ -37,7 +36,8 @@ func productTitle(name string) string {
 	return cmp.Or(map[string]string{"broker": "brokerlab", "kafka": "Apache Kafka"}[name], name)
 }
 
-// state is the colour of a verdict. A run without checks neither passes nor fails, but it may not have found what it looked for.
+// state returns the colour of a verdict: none if the run found what it looked for, that of a failure if the target
+// failed, and that of a skipped test otherwise.
 func (v *Verdict) state() report.State {
 	switch v.Kind {
 	case EndMax, EndLimit, EndLatency:
@@ -49,167 +49,162 @@ func (v *Verdict) state() report.State {
 	}
 }
 
-// lead says what was measured, when and where.
+// lead returns the lines that say what was measured, when and where.
 func (r *Result) lead() []string {
-	host := "clients"
+	role := "clients"
 	if r.Load.Remote {
-		host = "coordinator"
+		role = "coordinator"
 	}
+	started := r.Started.UTC().Format("2006-01-02 15:04:05 UTC")
 	return append(r.Describe(), fmt.Sprintf("%s, %.0f s, %s on Linux %s %s with %d CPUs",
-		r.Started.UTC().Format("2006-01-02 15:04:05 UTC"), r.Seconds, host, r.Host.Kernel, r.Host.Arch, r.Host.CPUs))
+		started, r.Seconds, role, r.Host.Kernel, r.Host.Arch, r.Host.CPUs))
 }
 
-// sections are what explains the verdict of one run, and its details, which are collapsed.
+// sections returns the section that explains the run's verdict, followed by collapsed sections with the details.
 func (r *Result) sections() []report.Section {
-	rows := r.Table()
-	verdict := report.Section{Name: "Result"}
-	if len(r.Verdict.Candidates) > 0 {
-		t := report.Table{Name: "candidates", Columns: []string{"cause", "evidence"}}
-		for _, c := range r.Verdict.Candidates {
-			if c.Limit != nil {
-				c.Name = c.Limit.setting()
-			}
-			t.Rows = append(t.Rows, []string{c.Name, c.Why})
-		}
-		verdict.Tables = append(verdict.Tables, t)
-	}
-	if len(r.Verdict.Failures) > 0 {
-		t := report.Table{Name: "client failures", Columns: []string{"clients", "outcome", "phase", "after", "error"}}
-		for _, f := range r.Verdict.Failures {
-			t.Rows = append(t.Rows, []string{number(f.Count), string(f.Outcome), string(f.Phase), fmt.Sprintf("%.1f s", f.After), f.Error})
-		}
-		verdict.Tables = append(verdict.Tables, t)
-	}
-	if len(r.Verdict.Log) > 0 {
-		t := report.Table{Name: "the end of the target's log", Columns: []string{"line"}}
-		for _, line := range r.Verdict.Log {
-			t.Rows = append(t.Rows, []string{line})
-		}
-		verdict.Tables = append(verdict.Tables, t)
-	}
-	steps := report.Section{Name: "Steps", Collapsed: true, Text: bottlenecks(r.Steps), Plots: r.plots()}
+	result := report.Section{Name: "Result", Tables: r.Verdict.tables()}
+	steps := report.Section{Name: "Steps", Collapsed: true, Text: bottleneckLines(r.Steps), Plots: r.plots()}
 	if len(r.Samples) > 0 {
-		verdict.Chart = new(r.connectionsChart())
-		verdict.Timelines = append(r.rateCharts(), r.memoryCharts()...)
+		result.Chart = new(r.connectionsChart())
+		result.Timelines = append(r.rateCharts(), r.memoryCharts()...)
 		steps.Timelines = r.cpuCharts()
 	}
-	if len(rows) > 0 {
+	if rows := r.Table(); len(rows) > 0 {
 		steps.Tables = []report.Table{{Name: "per step", Columns: rows[0], Rows: rows[1:]}}
 	}
 	if peak := r.Peak(); peak != nil {
-		steps.Latencies = append(peak.shown(), peak.shownRequests()...)
+		steps.Latencies = peak.namedLatencies()
 	}
-	sections := []report.Section{verdict, steps}
-	if a := r.AtLimit; a != nil {
-		sections = append(sections, a.section())
+	sections := []report.Section{result, steps}
+	if r.AtLimit != nil {
+		sections = append(sections, r.AtLimit.section())
 	}
 	return append(sections, report.Section{Name: "Notes", Collapsed: true, Text: r.Findings()})
 }
 
-// bottlenecks says of each step what kept it from being faster.
-func bottlenecks(steps []Step) []string {
+// tables returns the verdict's candidates, failures and log, if it has them.
+func (v *Verdict) tables() []report.Table {
+	candidates := report.Table{Name: "candidates", Columns: []string{"cause", "evidence"}}
+	for _, c := range v.Candidates {
+		candidates.Rows = append(candidates.Rows, []string{c.label(), c.Why})
+	}
+	failures := report.Table{Name: "client failures", Columns: []string{"clients", "outcome", "phase", "after", "error"}}
+	for _, f := range v.Failures {
+		after := fmt.Sprintf("%.1f s", f.After)
+		failures.Rows = append(failures.Rows, []string{number(f.Count), string(f.Outcome), string(f.Phase), after, f.Error})
+	}
+	log := report.Table{Name: "the end of the target's log", Columns: []string{"line"}}
+	for _, line := range v.Log {
+		log.Rows = append(log.Rows, []string{line})
+	}
+	isEmpty := func(t report.Table) bool { return len(t.Rows) == 0 }
+	return slices.DeleteFunc([]report.Table{candidates, failures, log}, isEmpty)
+}
+
+func bottleneckLines(steps []Step) []string {
 	var lines []string
 	for i := range steps {
-		lines = append(lines, fmt.Sprintf("Bottleneck of the step to %s connections: %s.", number(steps[i].Want), steps[i].Bottleneck))
+		s := &steps[i]
+		lines = append(lines, fmt.Sprintf("Bottleneck of the step to %s connections: %s.", number(s.Want), s.Bottleneck))
 	}
 	return lines
 }
 
-// shown are the latencies of a step that has any.
-func (s *Step) shown() []report.Latency {
-	all := []report.Latency{s.Connect, s.First}
-	for _, l := range []*report.Latency{s.TLS, s.SASL} {
-		if l != nil {
-			all = append(all, *l)
+// namedLatencies returns the step's latencies that have samples, with names that say which step they are from.
+func (s *Step) namedLatencies() []report.Latency {
+	inStep := fmt.Sprintf(" in the step to %s connections", number(s.Want))
+	var named []report.Latency
+	for _, l := range []*report.Latency{&s.Connect, &s.First, s.TLS, s.SASL} {
+		if l == nil || l.Count == 0 {
+			continue
 		}
-	}
-	all = slices.DeleteFunc(all, func(l report.Latency) bool { return l.Count == 0 })
-	for i := range all {
-		if all[i].Name += fmt.Sprintf(" in the step to %s connections", number(s.Want)); all[i].Count > int64(s.New) {
-			all[i].Name += ", including clients that then failed"
+		latency := *l
+		latency.Name += inStep
+		if latency.Count > int64(s.New) {
+			latency.Name += ", including clients that then failed"
 		}
+		named = append(named, latency)
 	}
-	return all
+	if l := requestLatency(s); l != nil && l.Count > 0 {
+		latency := *l
+		latency.Name = "requests" + inStep
+		named = append(named, latency)
+	}
+	return named
 }
 
-// plots are the figures of steps over the number of connections.
+// plots returns the figures of the steps, plotted against the number of connections.
 func (r *Result) plots() []report.Plot {
 	labels := make([]string, len(r.Steps))
 	for i := range r.Steps {
 		labels[i] = number(r.Steps[i].Connections)
 	}
-	line := func(name string, role report.Role, of func(*Step) float64) report.Line {
+	line := func(name string, role report.Role, value stepValue) report.Line {
 		l := report.Line{Name: name, Role: role}
 		for i := range r.Steps {
-			v := of(&r.Steps[i])
-			if math.IsNaN(v) {
-				l.Values = append(l.Values, nil)
-			} else {
-				l.Values = append(l.Values, &v)
-			}
+			l.Values = append(l.Values, orNil(value(&r.Steps[i])))
 		}
 		return l
 	}
-	millis := func(of func(*Step) int64) func(*Step) float64 {
-		return func(s *Step) float64 { return float64(of(s)) / 1e3 }
-	}
-	micros := func(of func(*CPU) float64) func(*Step) float64 {
-		return func(s *Step) float64 {
-			if s.CPU == nil || of(s.CPU) == 0 {
-				return math.NaN()
-			}
-			return of(s.CPU)
-		}
-	}
+	const memoryNote = "Growth of the broker's resident memory since before the first step. " +
+		"Kernel memory covers both ends if both are on this machine."
 	plots := []report.Plot{
 		{Name: "time to the first response", Unit: "ms", Lines: []report.Line{
-			line("p50", "", millis(func(s *Step) int64 { return s.First.P50 })),
-			line("p99", "", millis(func(s *Step) int64 { return s.First.P99 })),
+			line("p50", "", func(s *Step) float64 { return float64(s.First.P50) / 1e3 }),
+			line("p99", "", func(s *Step) float64 { return float64(s.First.P99) / 1e3 }),
 		}},
-		{Name: "new connections per second", Lines: []report.Line{line("clients", report.RoleClients, func(s *Step) float64 { return s.PerSecond })}},
-		{Name: "memory per connection", Unit: "bytes", Lines: []report.Line{
-			line("broker, right after the step", "", pointed(func(s *Step) *float64 { return s.StormBytes })),
-			line("broker, idle", report.RoleBroker, pointed(func(s *Step) *float64 { return s.SettledBytes })),
-			line("kernel", report.RoleKernel, pointed(func(s *Step) *float64 { return s.KernelBytes })),
-		}, Note: "Growth of the broker's resident memory since before the first step. Kernel memory covers both ends if both are on this machine."},
+		{Name: "new connections per second", Lines: []report.Line{line("clients", report.RoleClients, connectionRate)}},
+		{Name: "memory per connection", Unit: "bytes", Note: memoryNote, Lines: []report.Line{
+			line("broker, right after the step", "", stormBytes),
+			line("broker, idle", report.RoleBroker, settledBytes),
+			line("kernel", report.RoleKernel, kernelBytes),
+		}},
 		{Name: "CPU time per connection", Unit: "µs", Lines: []report.Line{
-			line("broker", report.RoleBroker, micros(func(c *CPU) float64 { return c.TargetMicros })),
-			line("clients", report.RoleClients, micros(func(c *CPU) float64 { return c.ClientMicros })),
+			line("broker", report.RoleBroker, targetMicros),
+			line("clients", report.RoleClients, clientMicros),
 		}},
 	}
 	for i := range plots {
-		plots[i].Labels, plots[i].Note = labels, strings.TrimSpace("By the connections at the end of each step. "+plots[i].Note)
-		plots[i].Lines = slices.DeleteFunc(plots[i].Lines, empty)
+		p := &plots[i]
+		p.Labels = labels
+		p.Note = strings.TrimSpace("By the connections at the end of each step. " + p.Note)
+		p.Lines = slices.DeleteFunc(p.Lines, hasNoValues)
 	}
-	return slices.DeleteFunc(plots, func(p report.Plot) bool { return len(p.Lines) == 0 || len(p.Labels) == 0 })
+	return slices.DeleteFunc(plots, func(p report.Plot) bool { return len(p.Lines) == 0 })
 }
 
-// empty tells whether l has no value at all.
-func empty(l report.Line) bool {
+func hasNoValues(l report.Line) bool {
 	return !slices.ContainsFunc(l.Values, func(v *float64) bool { return v != nil })
 }
 
 func (a *AtLimit) section() report.Section {
 	s := report.Section{Name: "At the limit", Collapsed: true, Text: a.findings()}
-	before, during := a.Before, a.During
-	before.Name, during.Name = "requests of connected clients, before the first step", "requests of connected clients, after the last step"
-	for _, l := range []report.Latency{before, during} {
+	addRequests := func(l report.Latency, when string) {
 		if l.Count > 0 {
+			l.Name = "requests of connected clients, " + when
 			s.Latencies = append(s.Latencies, l)
 		}
 	}
+	addRequests(a.Before, "before the first step")
+	addRequests(a.During, "after the last step")
 	if a.Admission != nil {
 		s.Latencies = append(s.Latencies, *a.Admission)
 	}
-	if a.Rate == nil {
-		return s
+	if a.Rate != nil {
+		s.Plots = []report.Plot{a.Rate.plot()}
 	}
-	plot := report.Plot{Name: "admitted per second, " + a.Rate.Limit.Key, Lines: []report.Line{{Name: "measured", Role: report.RoleClients}, {Name: "Kafka's rule"}}}
-	for i := range a.Rate.Admitted {
-		plot.Labels = append(plot.Labels, fmt.Sprintf("%d s", i))
-		plot.Lines[0].Values = append(plot.Lines[0].Values, new(float64(a.Rate.Admitted[i])))
-		plot.Lines[1].Values = append(plot.Lines[1].Values, new(float64(a.Rate.Predicted[i])))
-	}
-	s.Plots = append(s.Plots, plot)
 	return s
+}
+
+func (a *RateAccuracy) plot() report.Plot {
+	measured := report.Line{Name: "measured", Role: report.RoleClients}
+	predicted := report.Line{Name: "Kafka's rule"}
+	var labels []string
+	for second := range a.Admitted {
+		labels = append(labels, fmt.Sprintf("%d s", second))
+		measured.Values = append(measured.Values, new(float64(a.Admitted[second])))
+		predicted.Values = append(predicted.Values, new(float64(a.Predicted[second])))
+	}
+	name := "admitted per second, " + a.Limit.Key
+	return report.Plot{Name: name, Labels: labels, Lines: []report.Line{measured, predicted}}
 }

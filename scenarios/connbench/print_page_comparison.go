@@ -10,16 +10,42 @@ import (
 
 func comparisonPage(runs []Named) *report.Page {
 	c := NewComparison(runs)
-	overview := report.Section{Name: "Comparison", Headlines: headlines(runs)}
-	verdict := &report.Verdict{Text: "How each run ended"}
-	parameters := report.Table{Name: "TLS parameters", Columns: []string{"run", "negotiated"}}
-	var names, titles []string
+	var titles []string
 	for _, r := range runs {
-		names, titles = append(names, r.Name), append(titles, productTitle(r.Name))
+		titles = append(titles, productTitle(r.Name))
+	}
+	p := &report.Page{Title: "Connections: " + strings.Join(titles, " vs. "), Verdict: combinedVerdict(runs)}
+	p.Sections = []report.Section{overviewSection(runs, c), sideBySideSection(runs, c)}
+	p.Sections = append(p.Sections, memorySections(runs)...)
+	for _, r := range runs {
+		sections := r.Result.sections()
+		sections[0].Text = r.Result.lead()
+		for i := range sections {
+			sections[i].Name = r.Name + ": " + strings.ToLower(sections[i].Name)
+			sections[i].Collapsed = true
+		}
+		p.Sections = append(p.Sections, sections...)
+	}
+	return p
+}
+
+// combinedVerdict lists the verdicts of the runs, in the colour of the worst.
+func combinedVerdict(runs []Named) *report.Verdict {
+	verdict := &report.Verdict{Text: "How each run ended"}
+	for _, r := range runs {
 		verdict.Details = append(verdict.Details, r.Name+": "+r.Result.Verdict.Text)
 		if verdict.State != report.Failed {
 			verdict.State = cmp.Or(r.Result.Verdict.state(), verdict.State)
 		}
+	}
+	return verdict
+}
+
+// overviewSection returns the key figures, the settings that differ, and the charts of connections over time.
+func overviewSection(runs []Named, c *Comparison) report.Section {
+	overview := report.Section{Name: "Comparison", Headlines: headlines(runs)}
+	parameters := report.Table{Name: "TLS parameters", Columns: []string{"run", "negotiated"}}
+	for _, r := range runs {
 		if text := r.Result.TLSText(); text != "" {
 			parameters.Rows = append(parameters.Rows, []string{r.Name, text})
 		}
@@ -28,146 +54,170 @@ func comparisonPage(runs []Named) *report.Page {
 		overview.Tables = append(overview.Tables, parameters)
 	}
 	if len(c.Differences) > 0 {
-		t := report.Table{Name: "settings that differ", Columns: append([]string{"setting"}, names...)}
+		settings := report.Table{Name: "settings that differ", Columns: append([]string{"setting"}, runNames(runs)...)}
 		for _, d := range c.Differences {
-			t.Rows = append(t.Rows, append([]string{d.Setting}, d.Values...))
+			settings.Rows = append(settings.Rows, append([]string{d.Setting}, d.Values...))
 		}
-		overview.Tables = append(overview.Tables, t)
+		overview.Tables = append(overview.Tables, settings)
 	}
-	connections := overTime(runs, false, (*Result).connected)
-	connections.Name, connections.Note = "Connections over time", "Each run begins with its warm-up. Its result below marks its phases."
 	if slices.ContainsFunc(runs, func(r Named) bool { return len(r.Result.Samples) > 0 }) {
-		overview.Chart = &connections
-	}
-	if rates := overTime(runs, true, (*Result).rate); len(rates.Limits) > 0 {
-		rates.Name, rates.Unit, rates.Note = "Connection creation rate", "per second", rateNote
-		overview.Timelines = []report.Timeline{rates}
-	}
-	sideBySide := overlaid(runs, c, connections.Limits)
-	p := &report.Page{Title: "Connections: " + strings.Join(titles, " vs. "), Verdict: verdict, Sections: []report.Section{overview, sideBySide}}
-	p.Sections = append(p.Sections, comparedMemory(runs)...)
-	for _, r := range runs {
-		sections := r.Result.sections()
-		sections[0].Text = r.Result.lead()
-		for i := range sections {
-			sections[i].Name, sections[i].Collapsed = r.Name+": "+strings.ToLower(sections[i].Name), true
+		overview.Chart = &report.Timeline{
+			Name:   "Connections over time",
+			Note:   "Each run begins with its warm-up. Its result below marks its phases.",
+			Series: seriesOfRuns(runs, (*Result).connectionPoints),
+			Limits: combinedLimitLines(runs, countLimits),
 		}
-		p.Sections = append(p.Sections, sections...)
 	}
-	return p
+	if limits := combinedLimitLines(runs, rateLimits); len(limits) > 0 {
+		overview.Timelines = []report.Timeline{{
+			Name: "Connection creation rate", Unit: "per second", Note: rateNote,
+			Series: seriesOfRuns(runs, (*Result).ratePoints), Limits: limits,
+		}}
+	}
+	return overview
 }
 
-// headlines are the connections that each run reached, and the key figures of the largest step that all runs made.
+func runNames(runs []Named) []string {
+	names := make([]string, len(runs))
+	for i, r := range runs {
+		names[i] = r.Name
+	}
+	return names
+}
+
+// headlines returns the connections that each run reached, and the key figures of the largest step that all runs
+// completed.
 func headlines(runs []Named) []report.Headline {
 	const separator = " → "
-	var reached, names []string
+	var reached []string
 	for _, r := range runs {
-		reached, names = append(reached, number(r.Result.Verdict.Connections)), append(names, r.Name)
+		reached = append(reached, number(r.Result.Verdict.Connections))
 	}
 	all := []report.Headline{{Name: "connections reached", Value: strings.Join(reached, separator)}}
 	if len(runs) > 1 {
-		all[0].Note = strings.Join(names, separator)
+		all[0].Note = strings.Join(runNames(runs), separator)
 	}
-	figures := NewComparison(runs).Figures
+	compared := NewComparison(runs).Figures
 	for _, name := range []string{"rate", "response.p50", "response.p99", "broker.cpu", "broker.rss"} {
-		for _, f := range slices.Backward(figures) {
-			if f.Name != name || f.known() < len(runs) || !allCompleted(runs, f.Step) {
+		for _, f := range slices.Backward(compared) {
+			if f.Name != name || f.knownValues() < len(runs) || !allCompleted(runs, f.Step) {
 				continue
 			}
-			row, note := f.row(), "step to "+number(f.Step)
+			note := "step to " + number(f.Step)
 			if len(runs) > 1 {
-				note = "ratio " + strings.Join(row[2+len(runs):], ", ") + "; " + note
+				note = "ratio " + strings.Join(f.ratioTexts(), ", ") + "; " + note
 			}
-			all = append(all, report.Headline{Name: f.figure.label, Value: strings.Join(row[2:2+len(runs)], separator), Note: note})
+			all = append(all, report.Headline{Name: f.figure.label, Value: strings.Join(f.valueTexts(), separator), Note: note})
 			break
 		}
 	}
 	return all
 }
 
-// allCompleted reports whether every run completed its step to want connections. The figures of a step that failed measure the failure.
+// allCompleted reports whether every run completed its step to want connections. The figures of an incomplete step
+// describe its failure.
 func allCompleted(runs []Named, want int) bool {
 	completed := func(s Step) bool { return s.Want == want && s.complete() }
 	return !slices.ContainsFunc(runs, func(r Named) bool { return !slices.ContainsFunc(r.Result.Steps, completed) })
 }
 
-// overTime has a line for each run, and their limits on rates or on numbers.
-func overTime(runs []Named, rates bool, points func(*Result) []report.Point) (t report.Timeline) {
+// seriesOfRuns returns a series for each run. That of a run without samples is empty.
+func seriesOfRuns(runs []Named, points func(*Result) []report.Point) []report.Series {
+	series := make([]report.Series, len(runs))
 	for i, r := range runs {
-		t.Series = append(t.Series, report.Series{Name: r.Name})
+		series[i].Name = r.Name
 		if len(r.Result.Samples) > 0 {
-			t.Series[i].Points = points(r.Result)
+			series[i].Points = points(r.Result)
 		}
 	}
-	t.Limits = sharedLimits(runs, rates)
-	return t
+	return series
 }
 
-// overlaid returns the plots with a line for each run, and the table of all figures. limits are those on the number of connections.
-func overlaid(runs []Named, c *Comparison, limits []report.Limit) report.Section {
-	s := report.Section{Name: "Side by side", Collapsed: true, Text: []string{"Each point is a step of the ramp, above its requested connection count."}}
-	plotted := []string{"connected", "rate", "response.p50", "response.p99", "handshake.p99", "sasl.p99", "broker.cpu", "broker.rss", "bytes.idle"}
-	all := figures()
-	for _, name := range plotted {
-		f := all[slices.IndexFunc(all, func(f *figure) bool { return f.name == name })]
-		if p := overlay(runs, f); len(slices.DeleteFunc(slices.Clone(p.Lines), empty)) > 1 {
-			if name == "connected" {
-				p.Limits = limits
+// combinedLimitLines merges the limits that the runs' own charts show. A limit that only some runs have is labelled
+// with their names.
+func combinedLimitLines(runs []Named, kind limitKind) []report.Limit {
+	var lines []report.Limit
+	limitsOfRun := make([][]report.Limit, len(runs)) // also those that the run's own chart leaves out
+	for i, r := range runs {
+		charted := r.Result.chartedLimits(kind)
+		lines = appendNewLimits(lines, charted...)
+		limitsOfRun[i] = append(r.Result.limitLines(nil, kind), charted...)
+	}
+	for i := range lines {
+		line := &lines[i]
+		var names []string
+		for k := range runs {
+			if slices.Contains(limitsOfRun[k], *line) {
+				names = append(names, runs[k].Name)
 			}
-			s.Plots = append(s.Plots, p)
+		}
+		if len(names) < len(runs) {
+			line.Name = strings.Join(names, ", ") + ": " + line.Name
+		}
+		if len(names) == 1 && line.Scope == "" {
+			line.Series = names[0]
+		}
+	}
+	return lines
+}
+
+// sideBySideSection returns the plots with a line for each run, and the table of all figures.
+func sideBySideSection(runs []Named, c *Comparison) report.Section {
+	s := report.Section{
+		Name: "Side by side", Collapsed: true,
+		Text: []string{"Each point is a step of the ramp, above its requested connection count."},
+	}
+	for _, name := range []string{
+		"connected", "rate", "response.p50", "response.p99", "handshake.p99", "sasl.p99", "broker.cpu", "broker.rss",
+		"bytes.idle",
+	} {
+		plot := plotOfRuns(runs, findFigure(name))
+		if name == "connected" {
+			plot.Limits = combinedLimitLines(runs, countLimits)
+		}
+		if withValues := slices.DeleteFunc(slices.Clone(plot.Lines), hasNoValues); len(withValues) > 1 {
+			s.Plots = append(s.Plots, plot)
 		}
 	}
 	rows := c.Rows()
-	rows[0][0], rows[0][1] = "connections", "figure"
-	s.Tables = []report.Table{{Name: "all figures", Columns: rows[0], Rows: rows[1:]}}
+	columns := append([]string{"connections", "figure"}, rows[0][labelColumns:]...)
+	s.Tables = []report.Table{{Name: "all figures", Columns: columns, Rows: rows[1:]}}
 	return s
 }
 
-// sharedLimits joins the limits that each run draws. One that not all runs have, drawn or not, names its runs.
-func sharedLimits(runs []Named, rates bool) (all []report.Limit) {
-	limits := make([][]report.Limit, len(runs))
-	for k, r := range runs {
-		drawn := r.Result.drawnLimits(rates)
-		all, limits[k] = addLimits(all, drawn...), append(r.Result.limitLines(nil, rates), drawn...)
-	}
-	for i := range all {
-		var having []string
-		for k := range runs {
-			if slices.Contains(limits[k], all[i]) {
-				having = append(having, runs[k].Name)
-			}
-		}
-		if len(having) < len(runs) {
-			all[i].Name = strings.Join(having, ", ") + ": " + all[i].Name
-		}
-		if len(having) == 1 && all[i].Scope == "" {
-			all[i].Series = having[0]
-		}
-	}
-	return all
-}
-
-// overlay is one figure of each run over the steps.
-func overlay(runs []Named, f *figure) report.Plot {
-	p, divisor := report.Plot{Name: f.label, JoinGaps: true}, 1.0 // the runs may have different steps
+// plotOfRuns plots one figure of each run against the steps.
+func plotOfRuns(runs []Named, f *figure) report.Plot {
+	p := report.Plot{Name: f.label, JoinGaps: true} // the runs may have different steps
+	divisor := 1.0
 	switch {
-	case f.unit == "microseconds":
-		p.Unit, divisor = "ms", 1e3
+	case f.unit == unitMicros:
+		p.Unit = "ms"
+		divisor = 1e3
 	case f.name == "broker.rss":
-		p.Unit, divisor = "MiB", 1<<20
+		p.Unit = "MiB"
+		divisor = 1 << 20
 	}
-	steps := wants(runs)
+	steps := stepSizes(runs)
 	for _, want := range steps {
 		p.Labels = append(p.Labels, number(want))
 	}
 	for _, r := range runs {
-		l := report.Line{Name: r.Name, Values: make([]*float64, len(steps))}
+		line := report.Line{Name: r.Name, Values: make([]*float64, len(steps))}
 		for i, want := range steps {
-			if v := f.at(r.Result, want); v != nil {
-				l.Values[i] = new(*v / divisor)
+			if value := f.valueIn(r.Result, want); value != nil {
+				line.Values[i] = new(*value / divisor)
 			}
 		}
-		p.Lines = append(p.Lines, l) // also an empty one, so that each run keeps its colour
+		p.Lines = append(p.Lines, line) // also an empty one, so that each run keeps its colour
 	}
 	return p
+}
+
+// memorySections returns a section with a line for each run, if the memory of any run was sampled.
+func memorySections(runs []Named) []report.Section {
+	if !slices.ContainsFunc(runs, func(r Named) bool { return len(r.Result.residentPoints()) > 0 }) {
+		return nil
+	}
+	chart := report.Timeline{Name: residentChart, Unit: "MiB", Series: seriesOfRuns(runs, (*Result).residentPoints)}
+	return []report.Section{{Name: "Memory", Chart: &chart}}
 }

@@ -10,52 +10,75 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// drawnLimits returns the limit of the verdict or, without one, all limits that apply. The limits of several servers add up.
-func (r *Result) drawnLimits(rates bool) []report.Limit { return r.limitLines(r.Verdict.Limit, rates) }
+// limitKind selects the limits that a chart shows.
+type limitKind bool
 
-// limitLines returns the lines of a verdict's limit or, if that is nil, of all limits that apply.
-func (r *Result) limitLines(verdict *LimitValue, rates bool) (lines []report.Limit) {
+const (
+	countLimits limitKind = false
+	rateLimits  limitKind = true
+)
+
+// chartedLimits returns the lines for the verdict's limit or, without one, for all limits that apply.
+func (r *Result) chartedLimits(kind limitKind) []report.Limit {
+	return r.limitLines(r.Verdict.Limit, kind)
+}
+
+// limitLines returns the lines for the reached limit or, if that is nil, for all limits that apply.
+func (r *Result) limitLines(reached *LimitValue, kind limitKind) []report.Limit {
 	limits := r.shownLimits()
-	if verdict != nil {
-		limits = []LimitValue{*verdict}
+	if reached != nil {
+		limits = []LimitValue{*reached}
 	}
-	for _, l := range limits {
-		line, sum, servers := report.Limit{Name: l.Key, Value: l.Value}, 0.0, 0
-		for _, same := range r.Limits {
-			if same.Key == l.Key {
-				sum, servers = sum+same.Value, servers+1
-			}
-		}
-		switch {
-		case l.perAddress():
-			line.Scope, line.LegendOnly = "each address", true
-		case servers < len(r.Target.Servers):
-			line.Scope, line.LegendOnly = "server "+l.Target, true
-		case len(r.Target.Servers) > 1:
-			line.Name, line.Value = l.Key+", sum of the servers", sum
-		}
-		if exempt := r.Target.Protected && l.Listener == "" && !l.perAddress() && verdict == nil; l.rate() == rates && !exempt {
-			lines = addLimits(lines, line)
+	var lines []report.Limit
+	for i := range limits {
+		l := &limits[i]
+		isBrokerWide := l.Listener == "" && !l.isPerAddress()
+		isExempt := r.Target.Protected && isBrokerWide && reached == nil
+		if limitKind(l.isRate()) == kind && !isExempt {
+			lines = appendNewLimits(lines, r.limitLine(l))
 		}
 	}
-	if verdict != nil && verdict.Name == MaxPerIP && !rates {
-		lines = append(lines, report.Limit{Name: "total at which an address was full", Value: float64(r.Verdict.Connections)})
+	if reached != nil && reached.Name == MaxPerIP && kind == countLimits {
+		total := float64(r.Verdict.Connections)
+		lines = append(lines, report.Limit{Name: "total at which an address was full", Value: total})
 	}
 	return lines
 }
 
-// addLimits appends those of more that are not in all yet.
-func addLimits(all []report.Limit, more ...report.Limit) []report.Limit {
-	for _, l := range more {
-		if !slices.Contains(all, l) {
-			all = append(all, l)
+// limitLine returns the line for one limit. If all servers have the limit, their values add up. A limit of only some
+// servers or of each address cannot be drawn against the total, so only the legend has it.
+func (r *Result) limitLine(l *LimitValue) report.Limit {
+	sum := 0.0
+	servers := 0
+	for _, other := range r.Limits {
+		if other.Key == l.Key {
+			sum += other.Value
+			servers++
 		}
 	}
-	return all
+	switch {
+	case l.isPerAddress():
+		return report.Limit{Name: l.Key, Value: l.Value, Scope: "each address", LegendOnly: true}
+	case servers < len(r.Target.Servers):
+		return report.Limit{Name: l.Key, Value: l.Value, Scope: "server " + l.Target, LegendOnly: true}
+	case len(r.Target.Servers) > 1:
+		return report.Limit{Name: l.Key + ", sum of the servers", Value: sum}
+	}
+	return report.Limit{Name: l.Key, Value: l.Value}
 }
 
-// limiting says that the limits without a scope apply to a series.
-func limiting(series string, limits []report.Limit) []report.Limit {
+// appendNewLimits appends the limits that lines does not contain yet.
+func appendNewLimits(lines []report.Limit, limits ...report.Limit) []report.Limit {
+	for _, l := range limits {
+		if !slices.Contains(lines, l) {
+			lines = append(lines, l)
+		}
+	}
+	return lines
+}
+
+// applyToSeries assigns the limits without a scope to a series, and returns all limits.
+func applyToSeries(series string, limits []report.Limit) []report.Limit {
 	for i := range limits {
 		if limits[i].Scope == "" {
 			limits[i].Series = series
@@ -64,90 +87,108 @@ func limiting(series string, limits []report.Limit) []report.Limit {
 	return limits
 }
 
-// markers are the phases in which clients do something.
-func (r *Result) markers() (all []report.Step) {
+// phaseMarkers returns a marker for each phase in which the clients are active.
+func (r *Result) phaseMarkers() []report.Step {
+	var markers []report.Step
 	for _, p := range r.Phases {
 		name := p.Name
+		isTestConnection := name == phaseConnecting && p.Want == 0
 		switch {
-		case name == settling || name == closing || name == connecting && p.Want == 0:
+		case name == phaseSettling || name == phaseClosed || isTestConnection:
 			continue
-		case name == connecting:
+		case name == phaseConnecting:
 			name = "step to " + number(p.Want)
 		case p.Want > 0:
 			name += " (" + number(p.Want) + " connections)"
 		}
-		all = append(all, report.Step{Number: len(all) + 1, Name: name, At: p.At})
+		markers = append(markers, report.Step{Number: len(markers) + 1, Name: name, At: p.At})
 	}
-	return all
+	return markers
 }
 
-// connected is the connections at each sample and at the start of each phase. The run must have samples.
-func (r *Result) connected() (points []report.Point) {
+// connectionPoints returns the connections at each sample and at the start of each phase. The run must have samples.
+func (r *Result) connectionPoints() []report.Point {
+	var points []report.Point
 	for _, s := range r.Samples {
 		points = append(points, report.Point{At: s.At, Value: float64(s.Connections)})
 	}
 	for _, p := range r.Phases {
-		if p.Name != closing {
+		if p.Name != phaseClosed {
 			points = append(points, report.Point{At: p.At, Value: float64(p.Connections)})
 		}
 	}
 	slices.SortStableFunc(points, func(a, b report.Point) int { return cmp.Compare(a.At, b.At) })
-	if end := float64(r.Verdict.Connections); !slices.ContainsFunc(points, func(p report.Point) bool { return p.Value >= end }) {
-		points = append(points, report.Point{At: points[len(points)-1].At + sampleEvery, Value: end}) // it ended between two samples
+	final := float64(r.Verdict.Connections)
+	wasSampled := slices.ContainsFunc(points, func(p report.Point) bool { return p.Value >= final })
+	if !wasSampled { // the run ended between two samples
+		points = append(points, report.Point{At: points[len(points)-1].At + sampleEvery, Value: final})
 	}
 	return points
 }
 
 func (r *Result) connectionsChart() report.Timeline {
+	const series = "connected"
 	t := report.Timeline{
-		Name: "Connections over time", Limits: limiting("connected", r.drawnLimits(false)), Steps: r.markers(),
-		Series: []report.Series{{Name: "connected", Source: "clients", Role: report.RoleClients, Points: r.connected()}},
+		Name:   "Connections over time",
+		Series: []report.Series{{Name: series, Source: "clients", Role: report.RoleClients, Points: r.connectionPoints()}},
+		Limits: applyToSeries(series, r.chartedLimits(countLimits)),
+		Steps:  r.phaseMarkers(),
 	}
-	if n := r.Verdict.Others; n > 0 {
-		t.Note = fmt.Sprintf("Other clients hold %s slots of the limit. They are not in the line.", number(n))
+	if others := r.Verdict.Others; others > 0 {
+		t.Note = fmt.Sprintf("Other clients hold %s slots of the limit. They are not in the line.", number(others))
 	}
 	return t
 }
 
-const rateNote = "Estimated from samples, as the average over the broker's quota windows. Kafka limits that average, so it admits a burst at first."
+const rateNote = "Estimated from samples, as the average over the broker's quota windows. " +
+	"Kafka limits that average, so it admits a burst at first."
 
-// rate is the ramp's creation rate, as Kafka's rule measures it. The run must have samples.
-func (r *Result) rate() (points []report.Point) {
+// ratePoints returns the creation rate as Kafka measures it, until the last step's clients had connected. The run must
+// have samples.
+func (r *Result) ratePoints() []report.Point {
 	end := time.Duration(math.MaxInt64)
 	for _, p := range slices.Backward(r.Phases) {
-		if p.Name == connecting {
+		if p.Name == phaseConnecting {
 			break
 		}
 		end = p.At
 	}
-	rule, before := &sampledRate{w: defaultWindows()}, 0.0
+	windows := defaultWindows()
 	if w := r.Windows; w != nil && w.Samples > 0 && w.Size > 0 {
-		rule.w = *w
+		windows = *w
 	}
-	for _, p := range r.connected() {
-		if p.At <= end {
-			measured, _ := rule.record(p.At, max(p.Value-before, 0))
-			points, before = append(points, report.Point{At: p.At, Value: measured}), p.Value
+	meter := windows.rule(math.Inf(1)).NewMeter()
+	var points []report.Point
+	previous := 0.0
+	for _, p := range r.connectionPoints() {
+		if p.At > end {
+			break
 		}
+		perSecond, _ := meter.Record(p.At, max(p.Value-previous, 0))
+		points = append(points, report.Point{At: p.At, Value: perSecond})
+		previous = p.Value
 	}
 	return points
 }
 
-// rateCharts has a chart if a creation rate is set that may have ended the run.
+// rateCharts returns a chart if a creation rate is set that may have ended the run.
 func (r *Result) rateCharts() []report.Timeline {
-	limits := r.drawnLimits(true)
+	const series = "new connections"
+	limits := r.chartedLimits(rateLimits)
 	if len(limits) == 0 {
 		return nil
 	}
-	points := r.rate()
+	points := r.ratePoints()
+	isAfterTheEnd := func(s report.Step) bool { return len(points) == 0 || s.At >= points[len(points)-1].At }
 	return []report.Timeline{{
-		Name: "Connection creation rate", Unit: "per second", Limits: limiting("new connections", limits), Note: rateNote,
-		Series: []report.Series{{Name: "new connections", Source: "clients", Role: report.RoleClients, Points: points}},
-		Steps:  slices.DeleteFunc(r.markers(), func(s report.Step) bool { return len(points) == 0 || s.At >= points[len(points)-1].At }),
+		Name: "Connection creation rate", Unit: "per second", Note: rateNote,
+		Series: []report.Series{{Name: series, Source: "clients", Role: report.RoleClients, Points: points}},
+		Limits: applyToSeries(series, limits),
+		Steps:  slices.DeleteFunc(r.phaseMarkers(), isAfterTheEnd),
 	}}
 }
 
-// cpuCharts has a chart if the CPU usage of the clients or of the broker was sampled.
+// cpuCharts returns a chart if the CPU usage of the clients or of the broker was sampled.
 func (r *Result) cpuCharts() []report.Timeline {
 	const percent = 100
 	clients := report.Series{Name: "clients", Role: report.RoleClients}
@@ -163,11 +204,14 @@ func (r *Result) cpuCharts() []report.Timeline {
 	if len(clients.Points)+len(broker.Points) == 0 {
 		return nil
 	}
-	return []report.Timeline{{Name: "CPU usage", Unit: "% of one core", Series: []report.Series{clients, broker}, Steps: r.markers()}}
+	return []report.Timeline{{
+		Name: "CPU usage", Unit: "% of one core", Series: []report.Series{clients, broker}, Steps: r.phaseMarkers(),
+	}}
 }
 
-// resident is the broker's resident memory in MiB, at each sample that has it.
-func (r *Result) resident() (points []report.Point) {
+// residentPoints returns the broker's resident memory in MiB, at each sample that has it.
+func (r *Result) residentPoints() []report.Point {
+	var points []report.Point
 	for _, s := range r.Samples {
 		if s.Resident > 0 {
 			points = append(points, report.Point{At: s.At, Value: float64(s.Resident) / (1 << 20)})
@@ -178,24 +222,12 @@ func (r *Result) resident() (points []report.Point) {
 
 const residentChart = "Resident memory of the broker"
 
-// memoryCharts has a chart if the broker's memory was sampled.
+// memoryCharts returns a chart if the broker's memory was sampled.
 func (r *Result) memoryCharts() []report.Timeline {
-	points := r.resident()
+	points := r.residentPoints()
 	if len(points) == 0 {
 		return nil
 	}
 	broker := report.Series{Name: "broker", Role: report.RoleBroker, Points: points}
-	return []report.Timeline{{Name: residentChart, Unit: "MiB", Series: []report.Series{broker}, Steps: r.markers()}}
-}
-
-// comparedMemory has a section with a line for each run, if the memory of any was sampled.
-func comparedMemory(runs []Named) []report.Section {
-	if !slices.ContainsFunc(runs, func(r Named) bool { return len(r.Result.resident()) > 0 }) {
-		return nil
-	}
-	t := report.Timeline{Name: residentChart, Unit: "MiB"}
-	for _, r := range runs {
-		t.Series = append(t.Series, report.Series{Name: r.Name, Points: r.Result.resident()})
-	}
-	return []report.Section{{Name: "Memory", Chart: &t}}
+	return []report.Timeline{{Name: residentChart, Unit: "MiB", Series: []report.Series{broker}, Steps: r.phaseMarkers()}}
 }

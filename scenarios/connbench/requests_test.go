@@ -75,7 +75,7 @@ func tamper(t *testing.T, o *Options, fault func(client net.Conn)) {
 		all.Wait()
 	})
 	var held atomic.Bool
-	o.Watch = func(live Live) { held.CompareAndSwap(false, live.Doing == holding) }
+	o.Watch = func(live Live) { held.CompareAndSwap(false, live.Doing == phaseRequests) }
 	broker := o.Targets[0].Addr.String()
 	o.Targets[0].Addr = netip.MustParseAddrPort(l.Addr().String())
 	o.Targets[0].PID = 0

@@ -11,7 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
-// maxSavedBytes bounds a saved run. A run grows by about 3 MB an hour.
+// maxSavedBytes limits the size of a saved run. A run grows by about 3 MB an hour.
 const maxSavedBytes = 256 << 20
 
 // Read reads a result that was written as JSON, in UTF-8 or, with a byte order mark, in UTF-16.
@@ -58,8 +58,12 @@ func decodeResult(text []byte) (*Result, error) {
 		return nil, fmt.Errorf("its schema is %.60q, not %s", r.Schema, Schema)
 	case len(r.Target.Programs) != len(r.Target.PIDs):
 		return nil, errors.New("target.pids and target.programs differ in length: " + want)
-	case r.AtLimit != nil && r.AtLimit.Rate != nil && (len(r.AtLimit.Rate.Admitted) == 0 || len(r.AtLimit.Rate.Admitted) != len(r.AtLimit.Rate.Predicted)):
+	case r.AtLimit != nil && r.AtLimit.Rate != nil && r.AtLimit.Rate.lacksSeconds():
 		return nil, errors.New("atLimit.rate lacks the count of some seconds: " + want)
 	}
 	return &r, nil
+}
+
+func (a *RateAccuracy) lacksSeconds() bool {
+	return len(a.Admitted) == 0 || len(a.Admitted) != len(a.Predicted)
 }

@@ -21,11 +21,9 @@ type Difference struct {
 	Values  []string `json:"values"`  // for each run
 }
 
-// Informational reports whether the setting is one that a comparison shows, but that leaves a baseline comparable. A gate is how one
-// checks what a changed config or JVM option does.
-func (d *Difference) Informational() bool { return informational(d.Setting) }
-
-func informational(setting string) bool { return setting == "configs" || setting == "jvm" }
+// Informational reports whether a baseline stays comparable despite the difference. That holds for configs and JVM
+// options, because checking their effect is what a baseline is for.
+func (d *Difference) Informational() bool { return d.Setting == "configs" || d.Setting == "jvm" }
 
 // notRecorded is the value of a setting that a run does not state.
 const notRecorded = "not recorded"
@@ -36,7 +34,8 @@ type setting struct {
 	value func(*Result) string
 }
 
-// settings leave out addresses and process ids, which change from lab to lab.
+// settings returns the settings that runs are compared by. Addresses and PIDs are left out, because they change from lab
+// to lab.
 func settings() []setting {
 	return []setting{
 		{"product", func(r *Result) string { return r.Target.Product }},
@@ -63,7 +62,7 @@ func settings() []setting {
 	}
 }
 
-// SettingNames are the settings that a [Difference] can be about.
+// SettingNames returns the settings that a [Difference] can be about.
 func SettingNames() []string {
 	var names []string
 	for _, s := range settings() {
@@ -72,7 +71,7 @@ func SettingNames() []string {
 	return names
 }
 
-// UnrecordedSettings are the settings that apply to r and that it does not state.
+// UnrecordedSettings returns the settings that apply to r and that it does not state.
 func (r *Result) UnrecordedSettings() []string {
 	var names []string
 	for _, s := range settings() {
@@ -88,14 +87,15 @@ func differences(runs []Named) []Difference {
 	for _, s := range settings() {
 		d := Difference{Setting: s.name}
 		distinct := map[string]bool{}
+		// Earlier releases recorded neither the heap nor the TLS parameters.
+		mayBeUnrecorded := s.name == "heap" || (s.name == "tls" && allUseDefaultTLS(runs))
 		for _, r := range runs {
-			v := s.value(r.Result)
-			mayBeUnknown := s.name == "heap" || s.name == "tls" && allUseDefaultTLS(runs) // earlier releases recorded neither
-			assumedEqual := v == notRecorded && mayBeUnknown
-			if v != "" && !assumedEqual {
-				distinct[v] = true
+			value := s.value(r.Result)
+			assumedEqual := value == notRecorded && mayBeUnrecorded
+			if value != "" && !assumedEqual {
+				distinct[value] = true
 			}
-			d.Values = append(d.Values, cmp.Or(v, unknown))
+			d.Values = append(d.Values, cmp.Or(value, unknownValue))
 		}
 		if len(distinct) > 1 {
 			all = append(all, d)
@@ -112,7 +112,7 @@ func (r *Result) protocolSetting() string {
 	return strings.TrimSpace(text + " " + r.Target.Mechanism)
 }
 
-// tlsSetting is what was negotiated, without the counts of handshakes.
+// tlsSetting returns the negotiated parameters, without the counts of handshakes.
 func (r *Result) tlsSetting() string {
 	switch {
 	case r.TLSText() == "":
@@ -122,40 +122,33 @@ func (r *Result) tlsSetting() string {
 	}
 	var all []string
 	for _, h := range r.TLS.Handshakes {
-		all = append(all, fmt.Sprintf("%s, broker key %s, key exchange %s, %s", h.Version, h.KeyType, h.KeyExchange, h.CipherSuite))
+		all = append(all,
+			fmt.Sprintf("%s, broker key %s, key exchange %s, %s", h.Version, h.KeyType, h.KeyExchange, h.CipherSuite))
 	}
 	slices.Sort(all)
-	resumption := "off"
-	if r.TLS.Resumption {
-		resumption = "on"
-	}
-	return fmt.Sprintf("%s, client key %s, resumption %s", strings.Join(all, " and "), cmp.Or(r.TLS.ClientKeyType, "none"), resumption)
+	return fmt.Sprintf("%s, client key %s, resumption %s",
+		strings.Join(all, " and "), cmp.Or(r.TLS.ClientKeyType, "none"), r.TLS.resumptionText())
 }
 
-// allUseDefaultTLS reports whether the runs that state TLS parameters have those of the first release, which stated none.
+// allUseDefaultTLS reports whether all recorded TLS parameters are those that the first release always used.
 func allUseDefaultTLS(runs []Named) bool {
-	other := func(h fleet.Handshakes) bool {
+	isNonDefault := func(h fleet.Handshakes) bool {
 		return h.KeyType != tlsparams.DefaultKeyType || h.KeyExchange != "x25519"
 	}
 	return !slices.ContainsFunc(runs, func(r Named) bool {
 		t := r.Result.TLS
-		return t != nil && (t.Resumption || slices.ContainsFunc(t.Handshakes, other))
+		return t != nil && (t.Resumption || slices.ContainsFunc(t.Handshakes, isNonDefault))
 	})
 }
 
-// LimitsKnown reports whether [Result.Limits] is complete: all limits of the target could be read.
-func (r *Result) LimitsKnown() bool {
-	return !slices.ContainsFunc(r.Unknown, func(text string) bool { return strings.HasPrefix(text, "limits:") })
-}
-
-// shownLimits are the limits without the per-address overrides that change nothing for the clients. A lab adds such an override, so
-// that no limit keeps Kafka from its own controller.
+// shownLimits returns the limits without the per-address overrides that change nothing for the clients. A lab adds such
+// an override, so that no limit keeps Kafka from its own controller.
 func (r *Result) shownLimits() []LimitValue {
 	hasDefault := slices.ContainsFunc(r.Limits, func(l LimitValue) bool { return l.Key == MaxPerIP })
 	onLoopback := slices.ContainsFunc(r.Target.Servers, isLoopback)
 	return slices.DeleteFunc(slices.Clone(r.Limits), func(l LimitValue) bool {
 		unlimited := l.Name == MaxPerIP && l.Value >= math.MaxInt32
-		mayBeClient := onLoopback || !l.ownerAddr().IsLoopback()
+		mayBeClient := onLoopback || !l.hostAddr().IsLoopback()
 		exemptsClient := hasDefault && mayBeClient
 		return unlimited && !exemptsClient
 	})
@@ -217,7 +210,7 @@ func (r *Result) heapSetting() string {
 	return ""
 }
 
-// exactSize does not round, so that two different heaps never have the same text.
+// exactSize formats bytes without rounding, so that two different heaps never have the same text.
 func exactSize(bytes int64) string {
 	units := []string{"B", "KiB", "MiB", "GiB"}
 	for len(units) > 1 && bytes%1024 == 0 {
@@ -227,7 +220,7 @@ func exactSize(bytes int64) string {
 	return fmt.Sprintf("%d %s", bytes, units[0])
 }
 
-// configsSetting is "" for a broker that the run did not start, and for a run of an earlier release.
+// configsSetting returns "" for a broker that the run did not start, and for a run of an earlier release.
 func (r *Result) configsSetting() string {
 	if r.Target.Configs == nil {
 		return ""
@@ -245,8 +238,8 @@ func (t *TargetInfo) configsText() string {
 	return set.String()
 }
 
-// recordedConfigs are the configs without the values of secrets. nil, for configs that are not known, stays nil.
-func recordedConfigs(configs map[string]string) map[string]string {
+// hideSecrets returns a copy of the configs without the values of secrets. It returns nil for nil.
+func hideSecrets(configs map[string]string) map[string]string {
 	recorded := maps.Clone(configs)
 	for key, value := range configs {
 		recorded[key] = configset.Config{Key: key, Value: value}.Shown().Value

@@ -13,11 +13,11 @@ import (
 func TestAResultRecordsItsConfigsWithoutSecrets(t *testing.T) {
 	configs := map[string]string{"num.io.threads": "2", "ssl.key.password": "s3cret"}
 	want := map[string]string{"num.io.threads": "2", "ssl.key.password": "[hidden]"}
-	if got := recordedConfigs(configs); !maps.Equal(got, want) || configs["ssl.key.password"] != "s3cret" {
-		t.Errorf("recordedConfigs = %v and leaves %v, want %v and its input unchanged", got, configs, want)
+	if got := hideSecrets(configs); !maps.Equal(got, want) || configs["ssl.key.password"] != "s3cret" {
+		t.Errorf("hideSecrets = %v and leaves %v, want %v and its input unchanged", got, configs, want)
 	}
-	none, errNone := json.Marshal(TargetInfo{Configs: recordedConfigs(map[string]string{})})
-	notKnown, errNotKnown := json.Marshal(TargetInfo{Configs: recordedConfigs(nil)})
+	none, errNone := json.Marshal(TargetInfo{Configs: hideSecrets(map[string]string{})})
+	notKnown, errNotKnown := json.Marshal(TargetInfo{Configs: hideSecrets(nil)})
 	if err := errors.Join(errNone, errNotKnown); err != nil {
 		t.Fatal(err)
 	}

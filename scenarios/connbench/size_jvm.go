@@ -21,7 +21,7 @@ func (m *sizeMeter) readIdleJVM(ctx context.Context) error {
 	if !m.options.Collect {
 		return noProposal("the live heap of a JVM cannot be read without a garbage collection: leave out --gc=false")
 	}
-	m.doing("reading the heap", 0)
+	m.startPhase("reading the heap", 0)
 	live, err := jvm.LiveHeap(ctx, int(m.pid))
 	if err != nil {
 		return noProposal("the live heap cannot be read: %v", err)
@@ -44,7 +44,7 @@ func (m *sizeMeter) readIdleJVM(ctx context.Context) error {
 	if err != nil {
 		return noProposal("%v", err)
 	}
-	m.o.WarmUp = min(m.options.WarmUp, m.evidence.Sample)
+	m.run.options.WarmUp = min(m.options.WarmUp, m.evidence.Sample)
 	sockets, err := m.pid.Sockets()
 	m.idleSockets = len(sockets)
 	return err
@@ -58,7 +58,7 @@ func (m *sizeMeter) awaitClosedChannels(ctx context.Context) error {
 		// A network thread refers to a closed connection until its next poll, which takes up to 300 ms.
 		twoPolls = 600 * time.Millisecond
 	)
-	m.doing(settling, 0)
+	m.startPhase(phaseSettling, 0)
 	tolerated := m.evidence.Sample / 50
 	deadline := time.Now().Add(timeout)
 	err := wait.Until(ctx, sampleEvery, sampleEvery, func() (bool, error) {
@@ -95,8 +95,8 @@ func (m *sizeMeter) readOutsideHeap() error {
 func (m *sizeMeter) readKafkaConfigs(ctx context.Context) {
 	configs, err := m.describeConfigs(ctx)
 	if err != nil {
-		m.unknown("message.max.bytes, num.io.threads and the limits on requests, so Kafka's defaults are assumed: " +
-			err.Error())
+		m.noteUnknown("message.max.bytes, num.io.threads and the limits on requests, so Kafka's defaults are assumed: %v",
+			err)
 	}
 	value := func(key string) int64 {
 		config, _ := kafkaconfig.Lookup(key) // all keys below exist, and have a default
@@ -119,7 +119,7 @@ func (m *sizeMeter) describeConfigs(ctx context.Context) (kafkalimits.Configs, e
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	node, err := c.node(ctx)
+	node, err := c.nodeID(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -53,8 +53,9 @@ func (m *sizeMeter) measure(ctx context.Context) error {
 	if !m.isJava && m.options.Memory == 0 {
 		return ErrNeedsMemory
 	}
-	defer m.watchMemory()()
-	if err := m.begin(ctx); err != nil {
+	stopWatching := m.watchProcesses()
+	defer stopWatching()
+	if err := m.prepare(ctx); err != nil {
 		return err
 	}
 	m.size.Target = m.result.Target
@@ -93,9 +94,8 @@ func (m *sizeMeter) preferBrokerFailure(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ErrInterrupted
 	}
-	records, _ := m.records() // a lost worker has already failed the readings
-	verdict, failed := m.badEnd(ctx, records)
-	if !failed {
+	verdict := m.explainFailedTarget(ctx)
+	if verdict == nil {
 		return err
 	}
 	text := strings.Join(append([]string{verdict.Text}, verdict.LogLines()...), "\n")
@@ -139,7 +139,7 @@ func (m *sizeMeter) readBase(ctx context.Context) error {
 	}
 	switch open, limit, err := m.pid.Files(); {
 	case err != nil:
-		m.unknown("the target's file descriptor limit: " + err.Error())
+		m.noteUnknown("the target's file descriptor limit: %v", err)
 	case limit != proc.Unlimited:
 		m.evidence.IdleDescriptors = open
 		m.evidence.DescriptorLimit = limit
@@ -185,13 +185,13 @@ func (m *sizeMeter) measureKinds(ctx context.Context) error {
 // readWithoutConnections returns the target's memory once it has released the connections that were closed last.
 func (m *sizeMeter) readWithoutConnections(ctx context.Context) (*Memory, error) {
 	if !m.isJava {
-		reading := m.settled(ctx, settling)
+		reading := m.settledMemory(ctx, phaseSettling)
 		return reading, m.checkReading(ctx, reading)
 	}
 	if err := m.awaitClosedChannels(ctx); err != nil {
 		return nil, err
 	}
-	reading := m.memory(ctx, true)
+	reading := m.readMemory(ctx, true)
 	return reading, m.checkReading(ctx, reading)
 }
 
@@ -201,18 +201,18 @@ func (m *sizeMeter) checkReading(ctx context.Context, reading *Memory) error {
 		return errors.Join(ctx.Err(), errors.New("the target's memory cannot be read"))
 	}
 	if m.isJava && reading.Heap == nil {
-		return noProposal("the live heap could not be read at %s connections", number(m.up()))
+		return noProposal("the live heap could not be read at %s connections", number(m.connections()))
 	}
-	if m.up() == 0 {
+	if m.connections() == 0 {
 		return nil
 	}
 	activity, err := m.workers.Activity(false)
 	if err != nil {
 		return err
 	}
-	if lost := m.up() - activity.Progress.Up; lost > 0 {
+	if lost := m.connections() - activity.Progress.Up; lost > 0 {
 		return noProposal("the broker closed %s of %s connections while they were measured: is %s too low?",
-			number(lost), number(m.up()), maxIdleKey)
+			number(lost), number(m.connections()), maxIdleKey)
 	}
 	return nil
 }
@@ -249,9 +249,9 @@ func (m *sizeMeter) measureIdle(ctx context.Context) (KindSize, error) {
 			return KindSize{}, err
 		}
 		if part == parts {
-			reading = m.settled(ctx, "idle, settling")
+			reading = m.settledMemory(ctx, "idle, settling")
 		} else {
-			reading = m.memory(ctx, true)
+			reading = m.readMemory(ctx, true)
 		}
 		err = m.checkReading(ctx, reading)
 		if err != nil {
@@ -261,8 +261,8 @@ func (m *sizeMeter) measureIdle(ctx context.Context) (KindSize, error) {
 	}
 	const noise = 4 << 20 // what a broker allocates and frees for other reasons
 	if grown := reading.Growing - base.Growing; grown < noise && !m.isJava {
-		m.unknown(fmt.Sprintf("the exact size of an idle connection: %s connections took only %s, which is within "+
-			"the noise (raise --connections)", number(m.evidence.Sample), FormatSize(float64(grown))))
+		m.noteUnknown("the exact size of an idle connection: %s connections took only %s, which is within "+
+			"the noise (raise --connections)", number(m.evidence.Sample), FormatSize(float64(grown)))
 	}
 	m.recordKernelBytes(base, reading)
 	if m.isJava {
@@ -275,9 +275,9 @@ func (m *sizeMeter) recordKernelBytes(base, reading *Memory) {
 	if base.Kernel == nil || reading.Kernel == nil {
 		return
 	}
-	bothEnds, ok := reading.Kernel.by(base.Kernel, m.evidence.Sample)
+	bothEnds, ok := reading.Kernel.perConnection(base.Kernel, m.evidence.Sample)
 	if !ok {
-		m.unknown("kernel memory: other programs opened or closed sockets meanwhile")
+		m.noteUnknown("kernel memory: other programs opened or closed sockets meanwhile")
 		return
 	}
 	m.evidence.KernelBytes = bothEnds / 2 // both ends are on this machine, and have the same size
@@ -303,14 +303,14 @@ func (m *sizeMeter) measurePeak(ctx context.Context, kind string, change func(*f
 	}
 	var peak int64
 	for deadline := time.Now().Add(activeFor); time.Now().Before(deadline); {
-		if reading := m.memory(ctx, false); reading != nil {
+		if reading := m.readMemory(ctx, false); reading != nil {
 			peak = max(peak, reading.Growing)
 		}
 		if wait.Sleep(ctx, sampleEvery) != nil {
 			return KindSize{}, ctx.Err()
 		}
 	}
-	last := m.memory(ctx, true) // by now the broker has read what each client sent
+	last := m.readMemory(ctx, true) // by now the broker has read what each client sent
 	err = m.checkReading(ctx, last)
 	if err != nil {
 		return KindSize{}, err
@@ -330,22 +330,17 @@ func (m *sizeMeter) costPerConnection(kind string, base, reading *Memory) KindSi
 
 // open opens connections of one kind until want are up. It fails if any of them does not come up.
 func (m *sizeMeter) open(ctx context.Context, kind string, want int, change func(*fleet.Group)) error {
-	m.doing(kind, want)
+	m.startPhase(kind, want)
 	start := time.Now()
-	if _, err := m.connect(ctx, want-m.up(), change); err != nil {
+	if _, err := m.connect(ctx, want-m.connections(), change); err != nil {
 		return err
 	}
-	up := m.up()
-	if up >= want {
+	if m.connections() >= want {
 		return nil
 	}
-	sample := number(m.evidence.Sample)
-	if m.full != nil {
-		return fmt.Errorf("open %s connections: %s, or lower --connections", sample, stoppedShort(up, m.full).Text)
+	reason := m.explainFailedConnect(ctx, want, start).Text
+	if m.fullProcess != nil {
+		reason += ", or lower --connections"
 	}
-	records, err := m.records()
-	if err != nil {
-		return err
-	}
-	return fmt.Errorf("open %s connections: %s", sample, m.ended(ctx, records, start).Text)
+	return fmt.Errorf("open %s connections: %s", number(m.evidence.Sample), reason)
 }

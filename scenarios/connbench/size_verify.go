@@ -137,8 +137,7 @@ func (v *verifier) passText() string {
 func (v *verifier) checkOtherLimits() error {
 	for i := range v.otherLimits {
 		l := &v.otherLimits[i]
-		countsAll := !l.rate() && !l.perAddress()
-		if countsAll && l.Key != v.size.Key && l.Value < float64(v.size.Proposal) {
+		if l.isTotal() && l.Key != v.size.Key && l.Value < float64(v.size.Proposal) {
 			return fmt.Errorf("the proposal cannot be reached, because %s is lower", l.setting())
 		}
 	}
@@ -166,16 +165,16 @@ func (v *verifier) follow(pid int) {
 	options.Targets = slices.Clone(options.Targets)
 	options.Targets[0].PID = pid
 	v.run = newRun(&options)
-	v.stopWatch = v.watchMemory()
+	v.stopWatch = v.watchProcesses()
 	_ = v.guardDescriptors() // only records whether they can be read: the proposed limit protects them
 }
 
 // restart restarts the target with the proposed configs.
 func (v *verifier) restart(ctx context.Context, phase string) error {
-	v.doing(phase, 0)
+	v.startPhase(phase, 0)
 	pid, err := v.options.Restart(ctx, v.size.Configs)
 	// The new process appends to the log of the old one, and clients connect while it starts.
-	if how := v.exhausted(); how != "" {
+	if how := v.outOfMemory(); how != "" {
 		return v.failWithLog(phase + ": out of memory: " + how)
 	}
 	if err != nil {
@@ -196,7 +195,7 @@ func (v *verifier) await(ctx context.Context, state string, timeout time.Duratio
 		n, err := count()
 		v.live.Connections = v.connected
 		v.live.Cores = -1 // not sampled
-		v.tell()
+		v.reportProgress()
 		if err = cmp.Or(v.checkBroker(), err); err != nil { // a full heap explains what the clients saw
 			return false, err
 		}
@@ -214,10 +213,10 @@ func (v *verifier) await(ctx context.Context, state string, timeout time.Duratio
 
 // checkBroker fails a broker that has run out of memory or has ended.
 func (v *verifier) checkBroker() error {
-	if how := v.exhausted(); how != "" {
+	if how := v.outOfMemory(); how != "" {
 		return v.failWithLog(fmt.Sprintf("out of memory at %s connections: %s", number(v.connected), how))
 	}
-	if v.exited() != nil {
+	if v.targetExited() {
 		return v.failWithLog("the broker has ended")
 	}
 	return v.checkMemory()
@@ -225,7 +224,7 @@ func (v *verifier) checkBroker() error {
 
 // checkMemory fails a broker that has needed more than [SizeOptions.Memory]. The lab does not enforce that size.
 func (v *verifier) checkMemory() error {
-	memory, err := proc.PID(v.o.Targets[0].PID).Memory()
+	memory, err := proc.PID(v.options.Targets[0].PID).Memory()
 	if err != nil {
 		return err
 	}
@@ -255,7 +254,8 @@ func (v *verifier) failWithLog(text string) error {
 func (v *verifier) blame(symptom string, since machine.Sample) error {
 	load := machine.ReadSample().Since(since)
 	if shortage := load.Shortage(); shortage != nil {
-		return fmt.Errorf("%s, possibly for lack of CPU time%s: %w", symptom, v.notRuledOut(), shortage)
+		e := &evidence{processes: v.readProcesses()}
+		return fmt.Errorf("%s, possibly for lack of CPU time%s: %w", symptom, e.notRuledOut(), shortage)
 	}
 	if load.BusyCores == 0 {
 		return fmt.Errorf("%s, and the load of the CPUs could not be read", symptom)

@@ -53,7 +53,7 @@ func (v *verifier) runRecords(ctx context.Context) error {
 }
 
 func (c *recordClients) runPhase(ctx context.Context, name string, load func(context.Context, *round) error) error {
-	c.doing(name, c.size.Proposal)
+	c.startPhase(name, c.size.Proposal)
 	start := time.Now()
 	r := &round{since: machine.ReadSample()}
 	err := load(ctx, r)
@@ -85,8 +85,8 @@ func (c *recordClients) produce(ctx context.Context, r *round) error {
 		send()
 		return nil
 	}
-	c.doing("producers, with the broker paused", c.size.Proposal)
-	defer c.doing("producers, awaiting responses", c.size.Proposal)
+	c.startPhase("producers, with the broker paused", c.size.Proposal)
+	defer c.startPhase("producers, awaiting responses", c.size.Proposal)
 	return c.options.Pause(ctx, func() {
 		send()
 		_ = wait.Sleep(ctx, pauseFor) // the caller notices an interrupt
@@ -104,10 +104,10 @@ func (c *recordClients) consume(ctx context.Context, r *round) error {
 // fillLimit opens as many connections as the limit allows. The broker admits them as it notices that the storm's
 // clients have left.
 func (c *recordClients) fillLimit(ctx context.Context) error {
-	g := c.o.group(&c.o.Targets[0], nil, c.size.Proposal)
+	g := c.options.group(&c.options.Targets[0], nil, c.size.Proposal)
 	g.KeepAlive = c.records.keepAlive
-	if len(c.o.Sources) > 0 {
-		source, err := c.o.resolve(c.o.Sources[0])
+	if len(c.options.Sources) > 0 {
+		source, err := c.options.resolve(c.options.Sources[0])
 		if err != nil {
 			return err
 		}
@@ -115,7 +115,7 @@ func (c *recordClients) fillLimit(ctx context.Context) error {
 	}
 	r := &round{since: machine.ReadSample()}
 	c.running.Go(func() {
-		r.fail(c.fleet.Add(ctx, fleet.Plan{Groups: []fleet.Group{g}, Parallel: c.o.Parallel}))
+		r.fail(c.fleet.Add(ctx, fleet.Plan{Groups: []fleet.Group{g}, Parallel: c.options.Parallel}))
 	})
 	err := c.await(ctx, "admitted", stallTimeout, func() (int, error) {
 		progress := c.fleet.Progress()

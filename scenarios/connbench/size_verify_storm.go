@@ -25,7 +25,8 @@ func (v *verifier) runStorms(ctx context.Context) error {
 		shortestGap       = 5 * time.Second
 		requestsPerSecond = 500 // of all clients together, at most
 	)
-	workers, err := fleet.StartWorkers(context.WithoutCancel(ctx), v.stormProcesses(), v.o.Worker)
+	processes := processesFor(v.verification.Clients, v.options.PerProcess)
+	workers, err := fleet.StartWorkers(context.WithoutCancel(ctx), processes, v.options.Worker)
 	if err != nil {
 		return err
 	}
@@ -47,23 +48,13 @@ func (v *verifier) runStorms(ctx context.Context) error {
 	return s.runPhase(ctx, "after a restart")
 }
 
-// stormProcesses returns how many worker processes the storm's clients need.
-func (v *verifier) stormProcesses() int {
-	const (
-		spareDescriptors = 400
-		mostClients      = 15000 // so that a worker's garbage collections stay short
-	)
-	each := int(max(1, min(mostClients, v.machine.Descriptors-spareDescriptors)))
-	return (v.verification.Clients + each - 1) / each
-}
-
 func (s *storm) cohort() fleet.Cohort {
-	t := &s.o.Targets[0]
-	c := fleet.Cohort{Group: s.o.group(t, nil, s.verification.Clients), Reconnect: fleet.Preset("java")}
+	t := &s.options.Targets[0]
+	c := fleet.Cohort{Group: s.options.group(t, nil, s.verification.Clients), Reconnect: fleet.Preset("java")}
 	c.Behaviour = fleet.Metadata
 	c.Every = s.requestGap
-	for i := range s.o.Sources {
-		c.Origins = append(c.Origins, fleet.Origin{From: &s.o.Sources[i], Targets: []fleet.Target{{Address: t.Addr}}})
+	for i := range s.options.Sources {
+		c.Origins = append(c.Origins, fleet.Origin{From: &s.options.Sources[i], Targets: []fleet.Target{{Address: t.Addr}}})
 	}
 	return c
 }
@@ -71,7 +62,7 @@ func (s *storm) cohort() fleet.Cohort {
 // runPhase waits until the broker is full, and then until each admitted client has had a response to a new request.
 func (s *storm) runPhase(ctx context.Context, name string) error {
 	timeout := stallTimeout + s.requestGap
-	s.doing(name, s.size.Proposal)
+	s.startPhase(name, s.size.Proposal)
 	start := time.Now()
 	s.tally = fleet.NewTally()
 	err := s.await(ctx, "admitted", timeout, func() (int, error) {
@@ -84,8 +75,8 @@ func (s *storm) runPhase(ctx context.Context, name string) error {
 	if err != nil {
 		return s.addPhase(p, err)
 	}
-	s.doing(name+", awaiting responses", s.size.Proposal)
-	s.clients.Disturb(s.o.Targets[0].Name)
+	s.startPhase(name+", awaiting responses", s.size.Proposal)
+	s.clients.Disturb(s.options.Targets[0].Name)
 	whenFull := machine.ReadSample()
 	s.tally = fleet.NewTally()
 	err = s.await(ctx, "served", timeout, func() (int, error) {
@@ -104,7 +95,7 @@ func (s *storm) update() error {
 	if err != nil {
 		return err
 	}
-	s.tally.Extend(tallies[s.o.Targets[0].Name])
+	s.tally.Extend(tallies[s.options.Targets[0].Name])
 	s.connected = s.tally.Connected
 	s.lastError = s.tally.LastError
 	if s.tally.Counts[fleet.CountErrors] > 0 {

@@ -22,7 +22,7 @@ func TestAdmissionCountsQueueingAndClientsThatWereNeverAdmitted(t *testing.T) {
 	timedOut := fleet.Record{Started: second(11), Connect: time.Second, Outcome: fleet.TimedOut, Phase: fleet.Handshaking, Ended: second(15)}
 	warmUp := admitted(-5)
 	records := []fleet.Record{timedOut, admitted(2), warmUp, admitted(0), admitted(10)}
-	got := newTotals(records, []batch{{second(0), second(3), 2}, {second(10), second(16), 3}}, 0)
+	got := newTotals(records, []batch{{span{second(0), second(3)}, 2}, {span{second(10), second(16)}, 3}}, 0)
 	// Admitted after 1, 3 and 1 s. One timed out and one was never started: both have waited 6 s.
 	want := &Percentiles{Count: 5, Unfinished: 2, P50: Interval{3, new(3.0)}, P90: Interval{6, nil}, P99: Interval{6, nil}, Max: Interval{6, nil}}
 	if diff := cmp.Diff(want, got.Admission); diff != "" {
@@ -37,7 +37,7 @@ func TestAdmissionCountsQueueingAndClientsThatWereNeverAdmitted(t *testing.T) {
 }
 
 func TestWithARateClientsAreDueOneAfterAnother(t *testing.T) {
-	got := newTotals([]fleet.Record{admitted(0), admitted(1), admitted(4)}, []batch{{second(0), second(5.5), 100}}, 1).Admission
+	got := newTotals([]fleet.Record{admitted(0), admitted(1), admitted(4)}, []batch{{span{second(0), second(5.5)}, 100}}, 1).Admission
 	// The third was due at 2 s and up at 5 s. Those due at 3, 4 and 5 s are waiting, and the rest are not due yet.
 	if got.Count != 6 || got.Unfinished != 3 || got.Max.AtLeast != 3 {
 		t.Errorf("admission = %+v, want 6 clients, 3 of them waiting, and a maximum of at least 3 s", got)

@@ -8,119 +8,63 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
+// A fleet worker is saturated if it reaches one of these thresholds.
 const (
-	// shortestReading is the least time over which CPU shares mean something: the kernel counts in ticks of 10 ms.
-	shortestReading = 200 * time.Millisecond
-	// A worker that does not run for delayingPause spoils the times of a step, and for overloadingPause all of its figures.
-	delayingPause    = 250 * time.Millisecond
-	overloadingPause = time.Second
-	// lateShare is the share of the time that a worker may wait for a CPU.
-	lateShare = 0.5
+	saturatingPause     = 250 * time.Millisecond // without running
+	saturatingCPUShare  = 0.85                   // of the CPUs that the worker may use, or of its machine's
+	saturatingLateShare = 0.5                    // of the time, spent waiting for a CPU
 )
 
-// WorkerLoad is how busy one fleet worker was in a step.
+// WorkerLoad is the CPU usage of one fleet worker in a step.
 type WorkerLoad struct {
 	Name         string  `json:"name"`
-	Cores        float64 `json:"cores"`        // that it used while clients connected
-	BusyCores    float64 `json:"busyCores"`    // of its machine meanwhile, by all that runs there
+	Cores        float64 `json:"cores"`        // that the worker used while clients connected
+	BusyCores    float64 `json:"busyCores"`    // that all processes on its machine used meanwhile
 	Processors   int     `json:"processors"`   // of its machine
-	PauseSeconds float64 `json:"pauseSeconds"` // the longest time for which it did not run when it was due
-	// Saturated says how the worker lacked CPU time; absent if it did not. The step's times and rate are then partly the worker's.
+	PauseSeconds float64 `json:"pauseSeconds"` // the longest time for which the worker was due to run and did not
+	// Saturated says how the worker lacked CPU time, and is absent if it did not. The step's latencies and rate then
+	// include the worker's delays.
 	Saturated string `json:"saturated,omitempty"`
 
-	cpu time.Duration
+	cpuTime time.Duration
 }
 
-// newWorkerLoad is the load between two reports of a worker.
-func newWorkerLoad(info WorkerInfo, before, now *fleet.Status) WorkerLoad {
-	wall := max(now.Elapsed-before.Elapsed, time.Microsecond)
-	w := WorkerLoad{Name: info.Name, Processors: now.Processors, PauseSeconds: now.Pause.Seconds(), cpu: now.CPU - before.CPU}
-	w.Cores = w.cpu.Seconds() / wall.Seconds()
-	w.BusyCores = (now.Busy - before.Busy).Seconds() / wall.Seconds()
-	late := (now.Late - before.Late).Seconds() / wall.Seconds()
-	// On the coordinator's machine it may be the broker that keeps the CPUs busy, as it may without workers.
-	machineFull := !info.Local && w.BusyCores > busyShare*float64(w.Processors)
+// newWorkerLoad returns the load between two reports of a worker.
+func newWorkerLoad(info WorkerInfo, before, after *fleet.Status) WorkerLoad {
+	elapsed := max(after.Elapsed-before.Elapsed, time.Microsecond)
+	w := WorkerLoad{
+		Name:         info.Name,
+		Cores:        cores(before.CPU, after.CPU, elapsed),
+		BusyCores:    cores(before.Busy, after.Busy, elapsed),
+		Processors:   after.Processors,
+		PauseSeconds: after.Pause.Seconds(),
+		cpuTime:      after.CPU - before.CPU,
+	}
+	lateShare := (after.Late - before.Late).Seconds() / elapsed.Seconds()
+	// On the coordinator's machine, the broker may be what keeps the CPUs busy, as in a run without workers.
+	machineIsFull := !info.Local && w.machineBusyShare() > saturatingCPUShare
 	switch {
-	case now.Pause >= delayingPause:
+	case after.Pause >= saturatingPause:
 		w.Saturated = fmt.Sprintf("it did not run for %.1f s", w.PauseSeconds)
-	case wall < shortestReading:
-	case w.Cores > busyShare*float64(now.Allowed):
-		w.Saturated = fmt.Sprintf("it used %s of its %d CPUs", coresText(w.Cores), now.Allowed)
-	case machineFull:
-		w.Saturated = fmt.Sprintf("%s of its machine's %d CPUs were busy", coresText(w.BusyCores), w.Processors)
-	case late > lateShare:
-		w.Saturated = fmt.Sprintf("it waited for a CPU for %.0f %% of the time", 100*late)
+	case elapsed < shortestCPUPeriod:
+	case w.Cores > saturatingCPUShare*float64(after.Allowed):
+		w.Saturated = fmt.Sprintf("it used %.1f of its %d CPUs", w.Cores, after.Allowed)
+	case machineIsFull:
+		w.Saturated = fmt.Sprintf("%.1f of its machine's %d CPUs were busy", w.BusyCores, w.Processors)
+	case lateShare > saturatingLateShare:
+		w.Saturated = fmt.Sprintf("it waited for a CPU for %.0f %% of the time", 100*lateShare)
 	}
 	return w
 }
 
-// workerLoads are those since the previous call; nil without fleet workers.
-func (r *run) workerLoads() ([]WorkerLoad, error) {
-	if r.remote == nil {
-		return nil, nil
-	}
-	now, err := r.workers.Status()
-	if err != nil {
-		return nil, err
-	}
-	loads := make([]WorkerLoad, len(now))
-	for i := range now {
-		loads[i] = newWorkerLoad(r.result.Workers[i], &r.remote.status[i], &now[i])
-	}
-	r.remote.status = now
-	return loads, nil
+func (w *WorkerLoad) machineBusyShare() float64 { return w.BusyCores / float64(max(w.Processors, 1)) }
+
+// isDistributed reports whether some of the workers run on another machine.
+func isDistributed(workers []WorkerInfo) bool {
+	return slices.ContainsFunc(workers, func(w WorkerInfo) bool { return !w.Local })
 }
 
-// readWorkers puts the load of fleet workers into a step whose clients have just connected. They are the clients of its CPU figures.
-func (r *run) readWorkers(s *Step) (err error) {
-	s.Workers, err = r.workerLoads()
-	if len(s.Workers) == 0 {
-		return err
-	}
-	var spent time.Duration
-	cores := 0.0
-	busiest := &s.Workers[0]
-	for i := range s.Workers {
-		w := &s.Workers[i]
-		spent += w.cpu
-		cores += w.Cores
-		if w.BusyCores*float64(busiest.Processors) > busiest.BusyCores*float64(w.Processors) {
-			busiest = w
-		}
-	}
-	for _, c := range []*CPU{s.CPU, r.wholeStep} {
-		c.ClientCores = cores
-		if s.New > 0 {
-			c.ClientMicros = float64(spent.Microseconds()) / float64(s.New)
-		}
-		ofTargetsMachine := c == r.wholeStep && len(r.result.Target.PIDs) > 0 // the verdict asks whether the target lacked CPU time
-		if r.distributed() && !ofTargetsMachine {
-			c.BusyCores = busiest.BusyCores
-			c.Processors = busiest.Processors
-		}
-	}
-	return nil
-}
-
-// rereadWorkers adds the rest of a step, in which connected clients may time out or fall behind.
-func (r *run) rereadWorkers(s *Step) error {
-	loads, err := r.workerLoads()
-	for i, later := range loads {
-		w := &s.Workers[i]
-		w.PauseSeconds = max(w.PauseSeconds, later.PauseSeconds)
-		if w.Saturated == "" && s.Requests != nil {
-			w.Saturated = later.Saturated
-		}
-	}
-	return err
-}
-
-// distributed reports whether some clients are on another machine.
-func (r *run) distributed() bool {
-	return slices.ContainsFunc(r.result.Workers, func(w WorkerInfo) bool { return !w.Local })
-}
-
-// saturatedWorker names a worker that lacked CPU time, and says how; "" if there is none.
+// saturatedWorker names a worker that lacked CPU time in the step, and says how. It returns "" if there is none.
 func (s *Step) saturatedWorker() string {
 	for _, w := range s.Workers {
 		if w.Saturated != "" {
@@ -130,8 +74,8 @@ func (s *Step) saturatedWorker() string {
 	return ""
 }
 
-// SaturatedWorker names a fleet worker that lacked CPU time in some step, and says how; "" if there is none. The run's times and
-// rates are then not those of the target alone.
+// SaturatedWorker names a fleet worker that lacked CPU time in some step, and says how. The run's latencies and rates
+// are then not those of the target alone. It returns "" if there is no such worker.
 func (r *Result) SaturatedWorker() string {
 	for i := range r.Steps {
 		if text := r.Steps[i].saturatedWorker(); text != "" {
@@ -141,13 +85,14 @@ func (r *Result) SaturatedWorker() string {
 	return ""
 }
 
-// pausedWorker is saturatedWorker for a pause that is long enough to make clients time out.
-func (r *run) pausedWorker(s *Step) string {
-	longest := min(overloadingPause, r.o.Timeout/2)
-	for _, w := range s.Workers {
-		if w.PauseSeconds >= longest.Seconds() {
-			return fmt.Sprintf("worker %s (it did not run for %.1f s)", w.Name, w.PauseSeconds)
+// pausedWorker returns a worker that did not run for a second, or for half of the clients' timeout. Such a pause spoils
+// all figures of the step. It returns nil if there is no such worker.
+func (s *Step) pausedWorker(timeout time.Duration) *WorkerLoad {
+	tooLong := min(time.Second, timeout/2)
+	for i := range s.Workers {
+		if s.Workers[i].PauseSeconds >= tooLong.Seconds() {
+			return &s.Workers[i]
 		}
 	}
-	return ""
+	return nil
 }

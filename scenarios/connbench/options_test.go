@@ -1,32 +1,13 @@
 package connbench
 
 import (
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 )
-
-// What Apache Kafka 4.4.0 admitted a second at 10/s to eight clients that connected without a pause.
-func TestTheRuleGivesWhatKafkaAdmits(t *testing.T) {
-	got := perSecond(acceptorRate(Windows{11, time.Second}, 10, 8, time.Millisecond, 13), 13)
-	if got[0] < 100 || got[0] > 112 || slices.Max(got[1:11]) > 2 || got[11]+got[12] < 90 {
-		t.Errorf("with eleven windows: %v, Kafka 109, 1 (x 11), 100", got)
-	}
-	got = perSecond(acceptorRate(Windows{2, time.Second}, 10, 8, time.Millisecond, 4), 4)
-	if got[0] < 18 || got[0] > 21 || got[1] > 3 || got[2] < 15 || got[3] > 3 {
-		t.Errorf("with two windows: %v, Kafka 19, 1, 19, 1", got)
-	}
-	// Each address holds its own, and what is refused does not count.
-	got = perSecond(addressRate(Windows{11, time.Second}, 10, 8, time.Millisecond, 3), 3)
-	if got[0] < 100 || got[0] > 110 {
-		t.Errorf("an address: %v, want about 100 at first", got)
-	}
-}
 
 func TestLimitsAreReadAsKafkaAppliesThem(t *testing.T) {
 	const listeners = "listeners=PLAINTEXT://:9092,SSL://:9093,CONTROLLER://:9094 controller.listener.names=CONTROLLER "
@@ -46,7 +27,7 @@ func TestLimitsAreReadAsKafkaAppliesThem(t *testing.T) {
 			name, value, _ := strings.Cut(entry, "=")
 			configs.Configs[name] = kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value}
 		}
-		listener := configs.listenerOf(9093)
+		listener := configs.listenerAtPort(9093)
 		l := configs.limits(listener, true)
 		got := l.Listener + ":"
 		for i := range l.Apply {
@@ -75,16 +56,15 @@ func TestSizesAreRead(t *testing.T) {
 func TestClientsAreSharedOutEvenly(t *testing.T) {
 	o := &Options{Targets: []Target{{Name: "a"}, {Name: "b"}, {Name: "c"}}}
 	counts := map[string]int{}
-	turn := 0
+	planner := planner{options: o, usedAddresses: map[route]int{}}
 	for _, n := range []int{1, 1, 1, 4, 5} {
-		p := o.plan(n, turn)
+		p := planner.next(n)
 		if p.Connections() != n {
-			t.Errorf("plan(%d) has %d connections", n, p.Connections())
+			t.Errorf("next(%d) has %d connections", n, p.Connections())
 		}
 		for i := range p.Groups {
 			counts[p.Groups[i].Name] += p.Groups[i].Count
 		}
-		turn += n
 	}
 	for name, n := range counts {
 		if n != 4 {

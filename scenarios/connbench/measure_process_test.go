@@ -46,7 +46,7 @@ func killWhile(o *Options, doing string, connections int) {
 
 func TestATargetThatEndsAfterTheLastStepIsReported(t *testing.T) {
 	t.Parallel()
-	for _, doing := range []string{settling, closing} {
+	for _, doing := range []string{phaseSettling, phaseClosed} {
 		t.Run(doing, func(t *testing.T) {
 			t.Parallel()
 			o := fragile{Limit: 2000}.options(t)

@@ -24,8 +24,8 @@ func TestAWorkerIsRefusedIfTheRunsAddressesMeanSomethingElseThere(t *testing.T) 
 		"lab, this machine":         {Options{Targets: at("192.0.2.1:9092"), Sources: lab}, true, false, true},
 		"lab, another machine":      {Options{Targets: at("192.0.2.1:9092"), Sources: lab}, false, false, false},
 	} {
-		if err := c.o.checkPlace(WorkerInfo{Local: c.local}, c.same); (err == nil) != c.allowed {
-			t.Errorf("%s: checkPlace() = %v", name, err)
+		if err := c.o.checkWorkerLocation(WorkerInfo{Local: c.local}, c.same); (err == nil) != c.allowed {
+			t.Errorf("%s: checkWorkerLocation() = %v", name, err)
 		}
 	}
 }
@@ -51,44 +51,18 @@ func TestAWorkerIsSaturatedWhenItLacksCPUTime(t *testing.T) {
 	}
 }
 
-func TestTimeoutsOfASaturatedWorkerAreNotBlamedOnTheTarget(t *testing.T) {
-	timedOut := []Failure{{Outcome: fleet.TimedOut}}
-	for _, c := range []struct {
-		verdict Verdict
-		want    Kind
-	}{
-		{Verdict{Kind: EndUnexplained, Failures: timedOut}, EndWorkerOverloaded},
-		{Verdict{Kind: EndSlow, Failures: timedOut}, EndWorkerOverloaded},
-		{Verdict{Kind: EndLatency}, EndWorkerOverloaded},
-		{Verdict{Kind: EndLimit, Failures: timedOut}, EndLimit},
-		{Verdict{Kind: EndMax}, EndMax},
-	} {
-		r := newRun(&Options{Timeout: 10 * time.Second})
-		r.remote = &remote{}
-		r.batches = []batch{{}}
-		r.result.Steps = []Step{{Workers: []WorkerLoad{{Name: "north", Saturated: "it used all CPUs"}}}}
-		r.result.Verdict = c.verdict
-		r.judgeWorkers(t.Context(), nil)
-		if got := r.result.Verdict.Kind; got != c.want {
-			t.Errorf("%s with a saturated worker became %s, want %s", c.verdict.Kind, got, c.want)
-		}
-	}
-}
-
-func TestAWorkerThatCannotReachTheTargetIsNotBlamedOnIt(t *testing.T) {
+func TestAWorkerIsBlamedForARefusalOnlyIfItNeverReachedTheTarget(t *testing.T) {
 	r := newRun(against(t, fleet.Plaintext))
-	name := r.o.Targets[0].Name
-	r.known[name] = &known{}
-	r.remote = &remote{}
-	r.batches = []batch{{}}
+	name := r.options.Targets[0].Name
+	r.workers = &fleet.Workers{}
+	r.remote = &remoteWorkers{}
 	r.result.Workers = []WorkerInfo{{Name: "north"}, {Name: "south"}}
-	r.result.Steps = []Step{{Failed: 1}}
+	r.steps = []stepEvidence{{Step: Step{Failed: 1}}}
 	served := fleet.Record{Worker: 1, Group: name, Connect: time.Millisecond, Outcome: fleet.Up}
 	for worker, want := range map[int]Kind{1: EndGone, 2: EndWorkerUnconnected} {
 		refused := fleet.Record{Worker: worker, Group: name, Outcome: fleet.Refused}
-		r.result.Verdict = Verdict{Kind: EndGone}
-		r.judgeWorkers(t.Context(), []fleet.Record{served, refused})
-		if got := r.result.Verdict.Kind; got != want {
+		e := r.collectEvidence(t.Context(), []fleet.Record{served, refused}, time.Time{})
+		if got := judge(e).verdict.Kind; got != want {
 			t.Errorf("verdict after a refusal of worker %d = %s, want %s", worker, got, want)
 		}
 	}

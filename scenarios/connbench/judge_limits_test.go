@@ -2,77 +2,13 @@ package connbench
 
 import (
 	"net/netip"
-	"strconv"
-	"strings"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/scenarios/connbench/internal/raterule"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
-
-func names(candidates []Candidate) string {
-	var all []string
-	for _, c := range candidates {
-		if c.Limit != nil {
-			c.Name = c.Limit.Key
-		}
-		all = append(all, c.Name)
-	}
-	return strings.Join(all, " ")
-}
-
-// seen is the evidence of a target with these limits (key=value, separated by commas), and of clients from 10.0.0.1 that were
-// admitted at these times. Each arrived a round trip before it was admitted, or at the start if they all queued.
-func seen(limits string, admitted []time.Duration, queued bool) *evidence {
-	const roundTrip = 80 * time.Millisecond
-	e := &evidence{known: &known{quotas: true, limits: &Limits{Listener: "SSL", Windows: Windows{11, time.Second}}}}
-	for entry := range strings.FieldsFuncSeq(limits, func(r rune) bool { return r == ',' }) {
-		key, value, _ := strings.Cut(entry, "=")
-		l := LimitValue{Key: key}
-		l.Value, _ = strconv.ParseFloat(value, 64)
-		l.Name = strings.TrimSuffix(strings.Fields(key)[0], ".overrides")
-		if name, ok := strings.CutPrefix(l.Name, "listener.name.ssl."); ok {
-			l.Name, l.Listener = name, "SSL"
-		}
-		e.limits.Apply = append(e.limits.Apply, l)
-	}
-	for _, at := range admitted {
-		rec := client(fleet.Up, at, 0)
-		if rec.TLS = roundTrip; queued {
-			rec.Started, rec.TLS = rec.Started.Add(-at), at+roundTrip
-		}
-		e.records = append(e.records, *rec)
-	}
-	return e
-}
-
-func client(outcome fleet.Outcome, started, ended time.Duration) *fleet.Record {
-	zero := time.Unix(1e9, 0)
-	return &fleet.Record{
-		Outcome: outcome, Protocol: fleet.SSL, Local: netip.MustParseAddrPort("10.0.0.1:4000"), Started: zero.Add(started), Ended: zero.Add(ended),
-	}
-}
-
-// evenly is the times of n connections at a rate.
-func evenly(n int, perSecond float64) []time.Duration {
-	times := make([]time.Duration, n)
-	for i := range times {
-		times[i] = time.Duration(float64(i) / perSecond * float64(time.Second))
-	}
-	return times
-}
-
-// judged is the limit that a verdict names, or "?" and its candidates.
-func judged(c causes) string {
-	var v Verdict
-	switch {
-	case !v.attribute(c, ""):
-		return "none"
-	case v.Kind == EndLimit:
-		return v.Limit.Key
-	}
-	return "? " + names(v.Candidates)
-}
 
 func TestAClosedConnectionIsJudgedByTheCountsOfItsAddress(t *testing.T) {
 	const rate = "connection_creation_rate of ip default"
@@ -92,8 +28,9 @@ func TestAClosedConnectionIsJudgedByTheCountsOfItsAddress(t *testing.T) {
 		"max.connections.per.ip=5,max.connections.per.ip.overrides app=20":       "? " + MaxPerIP + " " + perIPOverrides + " app",
 	} {
 		for _, took := range []time.Duration{time.Millisecond, 2 * time.Second} {
-			got := judged(seen(limits, evenly(20, 100), false).closed(client(fleet.ClosedByBroker, time.Second, time.Second+took)))
-			if got != want {
+			e := newEvidence(limits, evenly(20, 100))
+			e.addFailure(fleet.ClosedByBroker, time.Second, time.Second+took)
+			if got := judgedLimit(e); got != want {
 				t.Errorf("closed after %v with 20 up and %q = %s, want %s", took, limits, got, want)
 			}
 		}
@@ -106,17 +43,18 @@ func TestAClosedConnectionIsJudgedByTheAddressThatTheBrokerSees(t *testing.T) {
 		{"max.connections.per.ip=20", MaxPerIP, "? " + MaxPerIP},
 		{override + "=20", override, "? " + override},
 		{"max.connections.per.ip=5," + override + "=20", override, "? " + MaxPerIP + " " + override},
-		{override + "=30", "? " + override, "none"},
+		{override + "=30", "? " + override + " proxy", "none"},
 	} {
-		e, first := seen(c.limits, evenly(20, 100), false), client(fleet.ClosedByBroker, time.Second, 2*time.Second)
+		e := newEvidence(c.limits, evenly(20, 100))
 		for i := range e.records {
 			e.records[i].Local = netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(1 + i)}), 4000)
 		}
-		if got := judged(e.closed(first)); got != c.unknownProxy {
+		e.addFailure(fleet.ClosedByBroker, time.Second, 2*time.Second)
+		if got := judgedLimit(e); got != c.unknownProxy {
 			t.Errorf("20 up through an unknown proxy with %q = %s, want %s", c.limits, got, c.unknownProxy)
 		}
-		e.proxy = &Proxy{Addr: netip.MustParseAddr("10.9.9.9")}
-		if got := judged(e.closed(first)); got != c.knownProxy {
+		e.targets[0].proxy = &Proxy{Addr: netip.MustParseAddr("10.9.9.9")}
+		if got := judgedLimit(e); got != c.knownProxy {
 			t.Errorf("20 up through a known proxy with %q = %s, want %s", c.limits, got, c.knownProxy)
 		}
 	}
@@ -137,21 +75,25 @@ func TestAWaitingConnectionIsJudgedByTheCountsOfTheRun(t *testing.T) {
 		{"max.connections=20,max.connection.creation.rate=1", CreationRate, MaxConnections},
 		{"max.connections=99,max.connection.creation.rate=50", "", "? " + MaxConnections + " " + CreationRate},
 	} {
-		e := seen(c.limits, evenly(20, 100), false)
-		e.heldBy = c.heldBy
-		if got := judged(e.waited(client(fleet.TimedOut, time.Second, 11*time.Second))); got != c.want {
+		e := newEvidence(c.limits, evenly(20, 100))
+		e.targets[0].heldBy = c.heldBy
+		e.addTimeout()
+		if got := judgedLimit(e); got != c.want {
 			t.Errorf("timed out with 20 up and %q, held by %q = %s, want %s", c.limits, c.heldBy, got, c.want)
 		}
 	}
-	unread := &evidence{known: &known{}}
-	if got, want := judged(unread.waited(client(fleet.TimedOut, 0, time.Second))), "? "+MaxConnections+" "+CreationRate+" "+MaxSSLConnections; got != want {
+	unread := newEvidence("", nil)
+	unread.targets[0].limits = nil
+	unread.addTimeout()
+	if got, want := judgedLimit(unread), "? "+MaxConnections+" "+CreationRate+" "+MaxSSLConnections; got != want {
 		t.Errorf("timed out with unknown limits = %s, want %s", got, want)
 	}
 }
 
 func TestARateIsNamedOnlyWhereItsRuleDelayedClients(t *testing.T) {
 	const listener = "listener.name.ssl." + CreationRate
-	throttled := acceptorRate(Windows{11, time.Second}, 50, 48, 50*time.Millisecond, 20)
+	throttled := defaultWindows().rule(50).SimulateListener(
+		raterule.Clients{Count: 48, Latency: 50 * time.Millisecond, Duration: 20 * time.Second})
 	stalled := append(evenly(100, 1000), 15*time.Second) // by something else: the burst is 500
 	for _, c := range []struct {
 		name, limits string
@@ -168,17 +110,63 @@ func TestARateIsNamedOnlyWhereItsRuleDelayedClients(t *testing.T) {
 		{"a burst just within the rate", CreationRate + "=50", evenly(490, 1000), true, "none"},
 		{"a stall within the burst", CreationRate + "=50", stalled, true, "none"},
 	} {
-		whole := client(fleet.Up, 0, 20*time.Second)
-		replay, pace := seen(c.limits, c.admitted, c.queued).replay(), 48.0
+		e := newEvidence(c.limits, c.admitted)
 		if c.queued {
-			pace = 0
+			e.queueAll()
+		} else {
+			e.settings.rate = 48
 		}
-		if got := judged(causes{replay.held(span{whole.Started, whole.Ended}, 0.1), replay.near(pace)}); got != c.want {
+		if got := judgedLimit(e); got != c.want {
 			t.Errorf("%s = %s, want %s", c.name, got, c.want)
 		}
 	}
-	e := seen("max.connections=5000,"+CreationRate+"=50", throttled, true)
-	if got := judged(e.waited(client(fleet.TimedOut, time.Second, 6*time.Second))); got != CreationRate {
+	e := newEvidence("max.connections=5000,"+CreationRate+"=50", throttled)
+	e.queueAll()
+	e.addFailure(fleet.TimedOut, time.Second, 6*time.Second)
+	if got := judgedLimit(e); got != CreationRate {
 		t.Errorf("timed out behind throttled clients = %s, want the rate", got)
+	}
+}
+
+func TestALimitThatOtherClientsHelpToFillIsNamed(t *testing.T) {
+	const listener = "listener.name.ssl.max.connections"
+	for limits, want := range map[string]struct {
+		limit  string
+		others int
+	}{
+		"max.connections=700," + listener + "=137": {listener, 20},
+		"max.connections=142," + listener + "=138": {MaxConnections, 25},
+		"max.connections=143," + listener + "=138": {"? " + MaxConnections + " " + listener, 0},
+	} {
+		e := newEvidence(limits, evenly(117, 1000))
+		e.targets[0].others = &otherConnections{byListener: map[string]int{"SSL": 20, "INTERNAL": 5}}
+		e.addTimeout()
+		if v := judge(e).verdict; judgedLimit(e) != want.limit || v.Others != want.others || v.Connections != 117 {
+			t.Errorf("verdict with %s = %+v, want %+v", limits, v, want)
+		}
+	}
+	e := newEvidence("max.connections.per.ip=9", evenly(5, 1000))
+	e.targets[0].others = &otherConnections{byAddress: map[netip.Addr]int{netip.MustParseAddr("10.0.0.1"): 4}}
+	e.addFailure(fleet.ClosedByBroker, time.Second, time.Second)
+	if got := judgedLimit(e); got != MaxPerIP {
+		t.Errorf("verdict with others at the same address = %q, want %s", got, MaxPerIP)
+	}
+}
+
+func TestTargetsOnOneBrokerShareItsLimits(t *testing.T) {
+	for _, c := range []struct{ limit, secondCluster, want string }{
+		{"max.connections=700", "one", MaxConnections},
+		{"listener.name.ssl.max.connections=350", "one", "listener.name.ssl.max.connections"},
+		{"max.connections=350", "another", MaxConnections},
+	} {
+		e := newEvidence(c.limit, evenly(350, 1000))
+		e.targets[0].limits.broker = brokerID{cluster: "one", node: 1}
+		second := &Limits{Listener: "OTHER", broker: brokerID{cluster: c.secondCluster, node: 1}}
+		e.targets = append(e.targets, &targetEvidence{name: "second", limits: second})
+		e.records = append(e.records, slices.Repeat([]fleet.Record{{Group: "second", Outcome: fleet.Up}}, 350)...)
+		e.addTimeout()
+		if v := judge(e).verdict; judgedLimit(e) != c.want || v.Others != 0 {
+			t.Errorf("verdict with %s = %+v, want %s without other clients", c.limit, v, c.want)
+		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -41,14 +40,16 @@ func TestARampIsRefusedOnlyIfItCanEvictOtherClients(t *testing.T) {
 		"configs that are hidden": {two, "INTERNAL", "", nil, 1000, "warned"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, k := "", &known{}
+			got := ""
+			var facts evictionFacts
 			r := newRun(&Options{Targets: []Target{{Name: "b"}}, Steps: []int{c.steps}, Warn: func(string) { got = "warned" }})
-			if r.known["b"] = k; c.configs != "" {
-				k.guard.limits = configsOf(c.configs+" inter.broker.listener.name=INTERNAL listeners="+c.listeners).limits(c.target, false)
+			if c.configs != "" {
+				facts.limits = configsOf(c.configs+" inter.broker.listener.name=INTERNAL listeners="+c.listeners).limits(c.target, false)
 			}
 			if c.open != nil {
-				k.guard.others = &others{byListener: c.open}
+				facts.others = &otherConnections{byListener: c.open}
 			}
+			r.eviction["b"] = facts
 			if errors.Is(r.checkEviction(), ErrEviction) {
 				got = "refused"
 			}
@@ -66,27 +67,6 @@ func configsOf(settings string) brokerConfigs {
 		b.Configs[key] = kmsg.DescribeConfigsResponseResourceConfig{Value: &value}
 	}
 	return b
-}
-
-func TestALimitThatOtherClientsHelpToFillIsNamed(t *testing.T) {
-	for limits, want := range map[string]string{
-		"max.connections=700,listener.name.ssl.max.connections=137": "137 reached: 117 of this run, 20 others",
-		"max.connections=142,listener.name.ssl.max.connections=138": "142 reached: 117 of this run, 25 others",
-		"max.connections=143,listener.name.ssl.max.connections=138": "undetermined at 117",
-	} {
-		e := seen(limits, evenly(117, 1000), false)
-		e.rest = &others{byListener: map[string]int{"SSL": 20, "INTERNAL": 5}}
-		v := Verdict{Connections: 117}
-		v.attribute(e.waited(client(fleet.TimedOut, time.Second, 2*time.Second)), "")
-		if !strings.Contains(v.Text, want) {
-			t.Errorf("verdict with %s = %q, want %q", limits, v.Text, want)
-		}
-	}
-	e := seen("max.connections.per.ip=9", evenly(5, 1000), false)
-	e.rest = &others{byAddress: map[netip.Addr]int{netip.MustParseAddr("10.0.0.1"): 4}}
-	if got := judged(e.closed(client(fleet.ClosedByBroker, time.Second, time.Second))); got != MaxPerIP {
-		t.Errorf("verdict with others at the same address = %q, want %s", got, MaxPerIP)
-	}
 }
 
 func TestOtherSocketsAreCountedOnlyIfTheRunsOwnAreRecognised(t *testing.T) {
@@ -107,16 +87,17 @@ func TestOtherSocketsAreCountedOnlyIfTheRunsOwnAreRecognised(t *testing.T) {
 	}
 	target := &Target{Addr: netip.MustParseAddrPort(l.Addr().String()), PID: os.Getpid()}
 	limits := configsOf("listeners=A://"+l.Addr().String()).limits("A", false)
-	e := &evidence{known: &known{limits: limits}, records: []fleet.Record{own}}
-	if o := e.counted(target).rest; o == nil || o.on("A") != 2 || o.byAddress[own.Local.Addr()] != 2 {
-		t.Errorf("otherSockets() = %+v, want 2", o)
+	clients := []brokerClient{{&own, "A"}}
+	if o := countOtherSockets(target, limits, clients); o == nil || o.count("A") != 2 || o.byAddress[own.Local.Addr()] != 2 {
+		t.Errorf("countOtherSockets() = %+v, want 2", o)
 	}
-	e.records[0].Local = netip.MustParseAddrPort("10.0.0.1:4000")
-	if o := e.counted(target).rest; o != nil {
-		t.Errorf("otherSockets() behind NAT = %+v, want nil", o)
+	own.Local = netip.MustParseAddrPort("10.0.0.1:4000")
+	if o := countOtherSockets(target, limits, clients); o != nil {
+		t.Errorf("countOtherSockets() behind NAT = %+v, want nil", o)
 	}
-	if target.PID, e.records = 0, nil; e.counted(target).rest != nil {
-		t.Error("otherSockets() counted a program that may be a tunnel")
+	target.PID = 0
+	if countOtherSockets(target, limits, nil) != nil {
+		t.Error("countOtherSockets() counted a program that may be a tunnel")
 	}
 }
 
@@ -139,20 +120,16 @@ func TestCPUTimeEndsAtTheLastAdmission(t *testing.T) {
 
 func TestAShortStepEndsAtItsLastAdmissionAndNotAtATick(t *testing.T) {
 	begin := time.Unix(1e9, 0)
-	clocks := []clock{{at: begin.Add(10 * time.Millisecond)}, {at: begin.Add(time.Second)}}
-	records := []fleet.Record{{Started: begin, Ready: 3 * time.Millisecond}, {Started: begin, Ready: time.Millisecond}, {Started: clocks[0].at}}
-	if last, c := lastAdmission(records, begin, clocks); last.Sub(begin) != 3*time.Millisecond || c != clocks[0] {
-		t.Errorf("lastAdmission() = %v, %v after the start, want 3ms, 10ms", last.Sub(begin), c.at.Sub(begin))
+	readings := cpuReadings{{at: begin}, {at: begin.Add(10 * time.Millisecond)}, {at: begin.Add(time.Second)}}
+	records := []fleet.Record{
+		{Started: begin, Ready: 3 * time.Millisecond}, {Started: begin, Ready: time.Millisecond}, {Started: readings[1].at},
 	}
-	if last, c := lastAdmission(nil, begin, clocks); !last.Equal(c.at) || c != clocks[1] {
-		t.Errorf("lastAdmission() without records = %v, %v after the start, want 1s", last.Sub(begin), c.at.Sub(begin))
+	last := lastAdmission(records)
+	if reading := readings.atOrAfter(last); last.Sub(begin) != 3*time.Millisecond || !reading.at.Equal(readings[1].at) {
+		t.Errorf("the step ends at %v with the reading at %v, want 3ms and 10ms", last.Sub(begin), reading.at.Sub(begin))
 	}
-	r := newRun(&Options{})
-	r.wholeStep = &CPU{BusyCores: 0.1, Processors: 2}
-	for seconds, want := range map[float64]string{0.003: "0.1 of 2 busy", 0.5: "2.0 of 2 busy"} {
-		if got := r.bottleneck(&Step{Seconds: seconds, CPU: &CPU{BusyCores: 2, Processors: 2}}); !strings.Contains(got, want) {
-			t.Errorf("bottleneck() of %v s = %q, want %q", seconds, got, want)
-		}
+	if last := lastAdmission(nil); !last.IsZero() {
+		t.Errorf("lastAdmission() without records = %v, want the zero time", last)
 	}
 }
 
@@ -180,43 +157,19 @@ func TestOneSourcePortCountsOnEachListener(t *testing.T) {
 		dialer.LocalAddr, listeners = c.LocalAddr(), append(listeners, name+"://"+l.Addr().String())
 		target = Target{Addr: netip.MustParseAddrPort(l.Addr().String()), PID: os.Getpid()}
 	}
-	e := &evidence{
-		known:   &known{limits: configsOf("listeners="+strings.Join(listeners, ",")).limits("A", false)},
-		records: []fleet.Record{{Outcome: fleet.Up, Local: netip.MustParseAddrPort(dialer.LocalAddr.String())}},
-	}
-	if o := e.counted(&target).rest; o == nil || o.on("A") != 0 || o.on("B") != 1 {
+	limits := configsOf("listeners="+strings.Join(listeners, ",")).limits("A", false)
+	own := &fleet.Record{Outcome: fleet.Up, Local: netip.MustParseAddrPort(dialer.LocalAddr.String())}
+	if o := countOtherSockets(&target, limits, []brokerClient{{own, "A"}}); o == nil || o.count("A") != 0 || o.count("B") != 1 {
 		t.Errorf("other connections = %+v, want 1 on B", o)
-	}
-}
-
-func TestTargetsOnOneBrokerShareItsLimits(t *testing.T) {
-	for _, c := range []struct{ configs, cluster, want string }{
-		{"max.connections=700", "one", "at 700 connections, which is max.connections=700 of the broker. : this run's connections fill"},
-		{"listener.name.a.max.connections=350", "one", "of listener A. : this run's connections fill"},
-		{"max.connections=350", "another", "max.connections=350 of the broker. : this run's connections fill"},
-	} {
-		r := newRun(&Options{Targets: []Target{{Name: "A"}, {Name: "B"}}})
-		var records []fleet.Record
-		for name, cluster := range map[string]string{"A": "one", "B": c.cluster} {
-			r.known[name] = &known{limits: configsOf(c.configs).limits(name, false)}
-			r.known[name].limits.broker = brokerID{cluster: cluster, node: 1}
-			records = append(records, slices.Repeat([]fleet.Record{{Group: name, Outcome: fleet.Up}}, 350)...)
-		}
-		v := Verdict{Connections: 700}
-		v.attribute(r.evidence(&r.o.Targets[0], records).waited(client(fleet.TimedOut, 0, time.Second)), "")
-		if !strings.Contains(v.Text, c.want) || v.Others != 0 {
-			t.Errorf("verdict with %s = %q, want %q", c.configs, v.Text, c.want)
-		}
 	}
 }
 
 func TestARampIsRefusedAtAnAddressThatNoBrokerAdvertises(t *testing.T) {
 	addr := netip.MustParseAddrPort("127.0.0.1:9092")
-	c := &Cluster{Name: "alias:9092", Addr: addr, Timeout: time.Minute, borrowed: secondOfTwo{}}
+	c := &Cluster{Name: "alias:9092", Addr: addr, Timeout: time.Minute, measured: secondOfTwo{}}
 	// The PID keeps the check from looking for a JVM.
 	r := newRun(&Options{Targets: []Target{{Name: c.Name, Addr: addr, Control: c, PID: os.Getpid()}}, Steps: []int{1000}})
-	r.known[c.Name] = &known{}
-	r.askLimits(t.Context(), &r.o.Targets[0])
+	r.readLimits(t.Context(), &r.options.Targets[0])
 	if err := r.checkEviction(); !errors.Is(err, ErrEviction) {
 		t.Errorf("checkEviction() = %v, want ErrEviction", err)
 	}
@@ -249,9 +202,9 @@ func (secondOfTwo) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 func TestABrokerIsRecognisedByItsIPv6Address(t *testing.T) {
 	c := &Cluster{Name: "[::1]:9093", Addr: netip.MustParseAddrPort("[::1]:9093")}
 	for _, host := range []string{"::1", "0:0:0:0:0:0:0:1", "[::1]"} {
-		c.borrowed = brokersAt{{NodeID: 1, Host: host, Port: 9092}, {NodeID: 2, Host: host, Port: 9093}}
-		if node, err := c.node(t.Context()); node != 2 || err != nil {
-			t.Errorf("node() of brokers at %s = %d, %v, want 2", host, node, err)
+		c.measured = brokersAt{{NodeID: 1, Host: host, Port: 9092}, {NodeID: 2, Host: host, Port: 9093}}
+		if node, err := c.nodeID(t.Context()); node != 2 || err != nil {
+			t.Errorf("nodeID() of brokers at %s = %d, %v, want 2", host, node, err)
 		}
 	}
 }

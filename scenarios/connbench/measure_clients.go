@@ -1,0 +1,216 @@
+package connbench
+
+import (
+	"context"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// processesFor returns how many client processes are needed for so many connections. perProcess is as in [Options].
+func processesFor(connections, perProcess int) int {
+	if perProcess == 0 {
+		perProcess = connectionsPerProcess()
+	}
+	return max(1, (connections+perProcess-1)/perProcess)
+}
+
+// connectionsPerProcess returns how many connections a client process can hold on this machine.
+func connectionsPerProcess() int {
+	const (
+		most            = 15000 // keeps garbage collections short
+		spareFiles      = 400   // file descriptors that are not for connections
+		ifLimitIsUnread = 1000
+	)
+	limits, err := machine.ReadLimits()
+	if err != nil {
+		return ifLimitIsUnread
+	}
+	return max(1, min(int(limits.Descriptors)-spareFiles, most))
+}
+
+// connect opens n more clients, and returns when each client that was started is up or has failed. change, unless nil,
+// modifies their groups. Near the target's file descriptor limit, connect opens the clients in several parts, and sets
+// r.fullProcess if not all of them fit.
+func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) (parts int, _ error) {
+	r.fullProcess = nil
+	start := time.Now()
+	before := r.progress()
+	for left := n; left > 0; parts++ {
+		room, fullest := r.guard.room(r.connections())
+		if room == 0 {
+			r.fullProcess = fullest
+			break
+		}
+		part := left
+		if left > room {
+			part = (room + 1) / 2 // the other half is for files that the target opens before the next reading
+		}
+		left -= part
+		err := r.addClients(ctx, r.workerPlans(part, change), start, before.Up)
+		clientFailed := r.progress().Failed > before.Failed
+		if err != nil || clientFailed || r.fullProcess != nil || r.outOfMemory() != "" {
+			return parts + 1, err
+		}
+	}
+	return parts, nil
+}
+
+// addClients opens the clients of plans. It abandons connecting clients only if the target runs out of file descriptors
+// or memory, so the count at any other limit is exact. The live rate counts from start, when upBefore clients were up.
+func (r *run) addClients(ctx context.Context, plans []fleet.Plan, start time.Time, upBefore int) error {
+	return r.workers.Add(ctx, plans, func(p fleet.Progress) bool {
+		if r.fullProcess == nil {
+			r.fullProcess = r.guard.overrun()
+		}
+		hasMemory := r.outOfMemory() == ""
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.workerProgress = p
+		r.live.PerSecond = float64(max(0, p.Up-upBefore)) / time.Since(start).Seconds()
+		return r.fullProcess == nil && hasMemory
+	})
+}
+
+// closeAll closes the workers' clients.
+func (r *run) closeAll() error {
+	_, err := r.workers.CloseAll(fleet.RST)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.workerProgress.Up = 0
+	return err
+}
+
+// progress returns the workers' last report.
+func (r *run) progress() fleet.Progress {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.workerProgress
+}
+
+// connections returns the number of the run's open connections, including those of the latency probes.
+func (r *run) connections() int { return r.progress().Up + r.probes.count() }
+
+// workerPlans divides n more clients among the workers. change, unless nil, modifies each group.
+func (r *run) workerPlans(n int, change func(*fleet.Group)) []fleet.Plan {
+	workers := len(r.workers.PIDs())
+	plans := make([]fleet.Plan, workers)
+	for i := range plans {
+		clients := share(n, workers, i)
+		plan := r.nextPlan(clients)
+		plan.Parallel = max(1, r.options.Parallel/workers)
+		plan.Rate = r.options.Rate * float64(clients) / float64(n)
+		plan.StopAtFailure = true
+		for k := range plan.Groups {
+			g := &plan.Groups[k]
+			g.Behaviour = r.options.Clients.Behaviour
+			g.Every = r.options.Clients.Every
+			g.Topic = r.options.Clients.Topic
+			if change != nil {
+				change(g)
+			}
+		}
+		plans[i] = plan
+	}
+	return plans
+}
+
+// localPlan returns a plan for n more idle clients in this process.
+func (r *run) localPlan(n int) (fleet.Plan, error) {
+	plan := r.nextPlan(n)
+	for i := range plan.Groups {
+		g := &plan.Groups[i]
+		if g.From == nil {
+			continue
+		}
+		source, err := r.options.resolve(*g.From)
+		if err != nil {
+			return plan, err
+		}
+		g.Source = source
+	}
+	return plan, nil
+}
+
+// nextPlan returns a plan for n more clients, which stay connected despite their target's idle timeout.
+func (r *run) nextPlan(n int) fleet.Plan {
+	plan := r.planner.next(n)
+	for i := range plan.Groups {
+		g := &plan.Groups[i]
+		g.KeepAlive = keepAliveInterval(r.targets[g.Name].maxIdle())
+	}
+	return plan
+}
+
+// keepAliveInterval returns how long a client may be idle before it sends a request: half of the broker's idle timeout.
+// It returns 0 if the broker has no idle timeout.
+func keepAliveInterval(maxIdle time.Duration) time.Duration {
+	const kafkaDefault = 10 * time.Minute
+	if maxIdle == 0 { // unknown
+		return kafkaDefault / 2
+	}
+	return max(0, maxIdle/2)
+}
+
+// planner spreads clients evenly over the targets, the sources, and the addresses of each source.
+type planner struct {
+	options       *Options
+	planned       int // the clients of all earlier plans
+	usedAddresses map[route]int
+}
+
+// route is a source and the name of a target. The source is nil if the kernel chooses the address.
+type route struct {
+	from   *fleet.SourceSpec
+	target string
+}
+
+// next returns a plan for n more clients. It continues where the last plan ended, so that small plans even out.
+func (p *planner) next(n int) fleet.Plan {
+	o := p.options
+	plan := fleet.Plan{Parallel: o.Parallel, Timeout: o.Timeout}
+	routes := len(o.Targets) * max(1, len(o.Sources))
+	for k := range min(routes, n) {
+		index := (k + p.planned) % routes
+		target := &o.Targets[index%len(o.Targets)]
+		var source *fleet.SourceSpec
+		if len(o.Sources) > 0 {
+			source = &o.Sources[index/len(o.Targets)]
+		}
+		g := o.group(target, source, share(n, routes, k))
+		key := route{source, target.Name}
+		g.FirstAddress = 1 + p.usedAddresses[key] // the test connection had address 0, whose slot may not be free yet
+		p.usedAddresses[key] += g.Count
+		plan.Groups = append(plan.Groups, g)
+	}
+	p.planned += n
+	return plan
+}
+
+// share returns the k-th of parts equal shares of n. The first shares get the remainder.
+func share(n, parts, k int) int {
+	if k < n%parts {
+		return n/parts + 1
+	}
+	return n / parts
+}
+
+// group returns a group of count clients that connect from source to t.
+func (o *Options) group(t *Target, source *fleet.SourceSpec, count int) fleet.Group {
+	g := fleet.Group{
+		Name: t.Name, Count: count, Target: t.Addr, Protocol: o.Protocol, From: source, TLS: o.TLS,
+		Username: o.Username, Password: o.Password, Mechanism: o.Mechanism,
+		ClientID: "brokerlab-bench", Software: "brokerlab-bench", SoftwareVersion: "1.0",
+	}
+	g.TLS.Pin = t.Pin
+	return g
+}
+
+// resolve opens a source in this process.
+func (o *Options) resolve(s fleet.SourceSpec) (fleet.Source, error) {
+	if o.Resolve != nil {
+		return o.Resolve(s)
+	}
+	return fleet.Loopback(s.Prefix), nil
+}

@@ -1,0 +1,120 @@
+package connbench
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// labelColumns is the number of columns before the values in a row of a comparison: the step and the figure.
+const labelColumns = 2
+
+// Text returns the value of a run with its unit. f must come from [NewComparison].
+func (f *ComparedFigure) Text(run int) string {
+	if f.Values[run] == nil {
+		return unknownValue
+	}
+	return f.figure.format(*f.Values[run])
+}
+
+// RatioText returns the ratio of a run to the first run.
+func (f *ComparedFigure) RatioText(run int) string {
+	switch ratio := f.Ratios[run]; {
+	case ratio == nil:
+		return unknownValue
+	case *ratio > 0 && *ratio < 0.1:
+		return fmt.Sprintf("%.2g", *ratio)
+	default:
+		return fmt.Sprintf("%.2f", *ratio)
+	}
+}
+
+// hasRow reports whether a comparison's table shows the figure. Two runs must have it, and a count of unconnected
+// clients must be above zero in some run.
+func (f *ComparedFigure) hasRow() bool {
+	isPositive := func(value *float64) bool { return value != nil && *value > 0 }
+	noFailures := f.Name == "unconnected" && !slices.ContainsFunc(f.Values, isPositive)
+	return f.knownValues() > 1 && !noFailures
+}
+
+func (f *ComparedFigure) valueTexts() (texts []string) {
+	for run := range f.Values {
+		texts = append(texts, f.Text(run))
+	}
+	return texts
+}
+
+// ratioTexts returns the ratios of all runs after the first.
+func (f *ComparedFigure) ratioTexts() (texts []string) {
+	for run := 1; run < len(f.Values); run++ {
+		texts = append(texts, f.RatioText(run))
+	}
+	return texts
+}
+
+func (f *ComparedFigure) row(label string) []string {
+	step := "all steps"
+	if f.Step != allSteps {
+		step = number(f.Step)
+	}
+	return slices.Concat([]string{step, label}, f.valueTexts(), f.ratioTexts())
+}
+
+func (c *Comparison) heading() []string {
+	heading := []string{"CONNECTIONS", "FIGURE"}
+	for i := range c.Runs {
+		heading = append(heading, c.Runs[i].Name)
+	}
+	for i := 1; i < len(c.Runs); i++ {
+		heading = append(heading, c.Runs[i].Name+"/"+c.Runs[0].Name)
+	}
+	return heading
+}
+
+// Rows returns the figures that at least two runs have, as text. The first row is the heading, and the last columns are
+// the ratios to the first run.
+func (c *Comparison) Rows() [][]string {
+	rows := [][]string{c.heading()}
+	for i := range c.Figures {
+		if f := &c.Figures[i]; f.hasRow() {
+			rows = append(rows, f.row(f.figure.label))
+		}
+	}
+	return rows
+}
+
+// Compare returns the [Comparison.Rows] of the steps alone, with the labels that programs read in JSON output. The row
+// "p50 / p99" of a latency has both values and the ratios of p50. The row of p99 follows it.
+func Compare(runs []Named) [][]string {
+	c := NewComparison(runs)
+	rows := [][]string{c.heading()}
+	for i := range c.Figures {
+		f := &c.Figures[i]
+		if !f.hasRow() || f.Step == allSteps {
+			continue
+		}
+		if strings.HasSuffix(f.Name, ".p99") {
+			appendP99(rows[len(rows)-1], f)
+		}
+		rows = append(rows, f.row(f.releasedLabel()))
+	}
+	return rows
+}
+
+// appendP99 adds the values of p99 to the row of the same latency's p50.
+func appendP99(p50Row []string, p99 *ComparedFigure) {
+	p50Row[labelColumns-1] += " / p99"
+	for run, text := range p99.valueTexts() {
+		if p50Row[labelColumns+run] != unknownValue {
+			p50Row[labelColumns+run] += " / " + text
+		}
+	}
+}
+
+// releasedLabel returns the label that the figure had in the first release.
+func (f *ComparedFigure) releasedLabel() string {
+	if f.Name == "unconnected" {
+		return "failed"
+	}
+	return strings.Replace(f.figure.label, " per connection", " by connection", 1)
+}
