@@ -1,5 +1,6 @@
-// Package raterule predicts what a Kafka broker does under a connection creation rate. It follows Kafka's Rate and
-// SampledStat. It shares no code with brokerlab's broker, so that a benchmark can check that broker against it.
+// Package raterule predicts what a Kafka broker does under a connection creation rate. It follows Rate and
+// SampledStat of Kafka 4.4. It shares no code with brokerlab's broker, so that a benchmark can check that broker
+// against it.
 //
 // All times are durations since an origin that the caller chooses.
 package raterule
@@ -30,8 +31,8 @@ type Meter struct {
 
 // window counts the connections since its start.
 type window struct {
-	start time.Duration
-	count float64
+	start, lastEvent time.Duration
+	count            float64
 }
 
 // NewMeter returns a meter without any connections.
@@ -60,23 +61,25 @@ func (m *Meter) add(now time.Duration, connections float64) {
 		m.windows = append(m.windows, window{start: now})
 	}
 	if now-m.windows[m.current].start >= m.rule.WindowSize {
-		m.current = (m.current + 1) % m.rule.Windows
+		m.current = (m.current + 1) % (m.rule.Windows + 1)
 		if m.current >= len(m.windows) {
 			m.windows = append(m.windows, window{})
 		}
 		m.windows[m.current] = window{start: now}
 	}
 	m.windows[m.current].count += connections
+	m.windows[m.current].lastEvent = now
 }
 
-// measure resets the expired windows, and returns the connections of the others and the period that they cover.
+// measure resets the windows whose last connection has expired. It returns the connections of the others, and the
+// period that they cover.
 func (m *Meter) measure(now time.Duration) (count float64, period time.Duration) {
 	size := m.rule.WindowSize
 	oldest := now
 	for i := range m.windows {
 		w := &m.windows[i]
-		if now-w.start >= time.Duration(m.rule.Windows)*size {
-			*w = window{start: now}
+		if now-w.lastEvent >= time.Duration(m.rule.Windows)*size {
+			*w = window{start: now, lastEvent: now}
 		}
 		oldest = min(oldest, w.start)
 		count += w.count

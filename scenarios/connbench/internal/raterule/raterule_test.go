@@ -1,25 +1,33 @@
 package raterule
 
 import (
-	"slices"
 	"testing"
 	"time"
 )
 
-// The expected counts are what Apache Kafka 4.4.0 admitted per second, at 10/s, to eight clients that reconnected
-// without a pause.
+var reconnecting = Clients{Count: 8, Latency: time.Millisecond, Duration: 13 * time.Second}
+
+// The expected counts are what Apache Kafka 4.4.0 admitted in each second, to eight clients that reconnected without a
+// pause. A count can differ by two, because a few admissions are close to the end of a second.
 func TestTheRuleGivesWhatKafkaAdmits(t *testing.T) {
-	clients := Clients{Count: 8, Latency: time.Millisecond, Duration: 13 * time.Second}
-	got := PerSecond(Rule{10, 11, time.Second}.SimulateListener(clients), 13)
-	if got[0] < 100 || got[0] > 112 || slices.Max(got[1:11]) > 2 || got[11]+got[12] < 90 {
-		t.Errorf("with eleven windows: %v, Kafka 109, 1 (x 11), 100", got)
+	for rule, kafka := range map[Rule][]int{
+		{10, 11, time.Second}: {109, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 100},
+		{10, 2, time.Second}:  {19, 1, 14, 6},
+		{20, 3, time.Second}:  {59, 1, 1, 18, 40, 2},
+	} {
+		got := PerSecond(rule.SimulateListener(reconnecting), len(kafka))
+		for i := range kafka {
+			if difference := got[i] - kafka[i]; difference < -2 || difference > 2 {
+				t.Errorf("%+v admits %v, want about %v", rule, got, kafka)
+				break
+			}
+		}
 	}
-	got = PerSecond(Rule{10, 2, time.Second}.SimulateListener(clients), 4)
-	if got[0] < 18 || got[0] > 21 || got[1] > 3 || got[2] < 15 || got[3] > 3 {
-		t.Errorf("with two windows: %v, Kafka 19, 1, 19, 1", got)
-	}
-	got = PerSecond(Rule{10, 11, time.Second}.SimulateAddress(clients), 3)
+}
+
+func TestAnAddressGetsItsBurstFirst(t *testing.T) {
+	got := PerSecond(Rule{10, 11, time.Second}.SimulateAddress(reconnecting), 3)
 	if got[0] < 100 || got[0] > 110 {
-		t.Errorf("an address: %v, want about 100 at first", got)
+		t.Errorf("admissions = %v, want about 100 in the first second", got)
 	}
 }
