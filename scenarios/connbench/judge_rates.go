@@ -72,8 +72,13 @@ type rateReplay struct {
 }
 
 // replayCreationRate applies Kafka's rule to the target's connections.
+//
+// The rule measures from the start of its oldest window, and the fraction of a window that has passed changes each
+// delay by up to a whole window. That window began with a connection that the run has not seen, such as a lab's
+// readiness check or the verification of the certificate. So the rule is applied once for each of several times at
+// which that connection may have come.
 func (b *brokerEvidence) replayCreationRate() *rateReplay {
-	const alignments = 1
+	const alignments = 10
 	if len(b.limitsNamed(CreationRate)) == 0 {
 		return &rateReplay{}
 	}
