@@ -51,7 +51,7 @@ func unfitReason(r *connbench.Result) string {
 	if mayBeDown(r) || stoppedShort(r) {
 		return r.Verdict.Text
 	}
-	return cmp.Or(voidReason(r), unservedReason(r))
+	return cmp.Or(voidReason(r), r.Verdict.CPUShortage, unservedReason(r))
 }
 
 // parseTolerances checks the key figures by default. The number of connections is not noisy, so only its own tolerance loosens it.
@@ -180,7 +180,8 @@ func (b *baseline) checkMissedStep(r *connbench.Result, step int) []Check {
 		return nil
 	}
 	name, note := fmt.Sprintf("step %d was reached", step), "the baseline made this step; "+r.Verdict.Text
-	if b.gates("connected") && !within(float64(connected(b.result)), float64(connected(r)), b.tolerances["connected"]) {
+	tooFew := !within(float64(connected(b.result)), float64(connected(r)), b.tolerances["connected"])
+	if b.gates("connected") && tooFew && r.Verdict.CPUShortage == "" {
 		return []Check{{Kind: Regression, Name: name, Outcome: condition.Failed, Observed: fmt.Sprintf("ended at %d", connected(r)), Note: note}}
 	}
 	return []Check{notMeasured(Regression, name, note)}
@@ -203,16 +204,23 @@ func (b *baseline) checkFigure(r *connbench.Result, f *connbench.ComparedFigure)
 		Observed: fmt.Sprintf("%s, baseline %s, ratio %s", f.Text(1), f.Text(0), f.RatioText(1)),
 	}
 	larger, smaller := *f.Values[1], *f.Values[0]
-	if f.Name == "connected" || f.Name == "rate" { // more is better
+	if higherIsBetter(f.Name) {
 		larger, smaller = smaller, larger
 		c.Observed += fmt.Sprintf(" (at least %.2f passes)", 100/(100+tolerance))
 	}
-	if within(larger, smaller, tolerance) {
-		if why := understated(r, f.Name); why != "" && (f.Name == "bytes.idle" || f.Name == "bytes.storm") {
-			return notMeasured(Regression, name, why)
+	if !within(larger, smaller, tolerance) {
+		if shortage := shortageBehind(r, f.Name, f.Step); shortage != "" {
+			return notMeasured(Regression, name, c.Observed+"; "+shortage)
 		}
-		c.Outcome = condition.Passed
+		return c
 	}
+	if why := understated(r, f.Name); why != "" && (f.Name == "bytes.idle" || f.Name == "bytes.storm") {
+		return notMeasured(Regression, name, why)
+	}
+	if shortage := shortageBehind(b.result, f.Name, f.Step); shortage != "" { // a slow baseline would hide a regression
+		return notMeasured(Regression, name, "save a new baseline, because in this one "+shortage)
+	}
+	c.Outcome = condition.Passed
 	return c
 }
 

@@ -20,9 +20,13 @@ func checkRequests(r *connbench.Result) []Check {
 	for i := range r.Steps {
 		q := r.Steps[i].Requests
 		step := fmt.Sprintf("step to %d connections: ", r.Steps[i].Want)
+		shortage := r.Steps[i].CPUShortage
+		onlyLate := q != nil && q.Errors+q.Dropped == 0 && (q.Stalled > 0 || q.Behind)
 		switch {
 		case q.Served():
 			responses += q.Responses
+		case onlyLate && shortage != "":
+			return []Check{notMeasured(Completion, name, step+q.String()+"; "+shortage)}
 		case q.Failed():
 			return []Check{{Kind: Completion, Name: name, Outcome: condition.Failed, Note: step + q.String()}}
 		case q != nil && q.Behind:

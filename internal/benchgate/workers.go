@@ -1,8 +1,6 @@
 package benchgate
 
 import (
-	"strings"
-
 	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
@@ -16,21 +14,17 @@ func workerFailed(r *connbench.Result) bool {
 // delayedReason is why a metric or figure of r may be a worker's and not the target's, or "". That applies to the times and rates
 // that clients measure.
 func delayedReason(r *connbench.Result, name string) string {
-	timed := name == "rate" || name == "list" || name == "request.missed"
-	for _, percentile := range []string{".p50", ".p90", ".p99", ".max"} {
-		timed = timed || strings.HasSuffix(name, percentile)
-	}
 	worker := r.SaturatedWorker()
-	if !timed || worker == "" {
+	if !isTimed(name) || worker == "" {
 		return ""
 	}
 	return "it includes the delays of " + worker + ": add workers, or lower the load with --rate"
 }
 
-// observeTarget is observe, unless a worker has spoilt the metric.
+// observeTarget is like observe, but allows for a saturated worker and for a shortage of CPU time.
 func observeTarget(r *connbench.Result, m *condition.Metric) condition.Observation {
 	if reason := delayedReason(r, m.Name); reason != "" {
 		return condition.Unavailable(reason)
 	}
-	return observe(r, m)
+	return allowForShortage(r, m, observe(r, m))
 }
