@@ -29,8 +29,8 @@ const (
 	benchJVMsAtOnce = 1
 )
 
-// benchDefaultSeeds have three kinds of limit and short waits, and do not need Kafka.
-var benchDefaultSeeds = []uint64{1, 2, 3}
+// benchDefaultSeeds have a limit, a rate and an IP quota. Their waits are short, and they do not need Kafka.
+var benchDefaultSeeds = []uint64{1, 9, 34}
 
 // benchSeeds returns BROKERLAB_BENCHES seeds from BROKERLAB_BENCHES_SEED on. By default they are 1 to count.
 func benchSeeds(t *testing.T, count uint64) []uint64 {
@@ -182,10 +182,11 @@ func (d *benchDraw) run(t *testing.T) benchOutcome {
 	}
 	lab := upBenchLabFromText(t, d.nodeKind(), t.TempDir(), d.labFile())
 	setup += fmt.Sprintf("brokerlab lab up, with this file:\nname: %s\n%s", lab.name, d.labFile())
+	var quotas strings.Builder
 	for _, address := range slices.Sorted(maps.Keys(d.ipRates)) {
-		setup += lab.setIPRate(t, address, d.ipRates[address]) + "\n"
+		fmt.Fprintln(&quotas, lab.setIPRate(t, address, d.ipRates[address]))
 	}
-	return checkBench(t, d.want, setup, d.args(lab.name))
+	return checkBench(t, d.want, setup+quotas.String(), d.args(lab.name))
 }
 
 // setIPRate sets the quota of an address, or of "default", for the life of the lab. It returns the command line.

@@ -174,7 +174,8 @@ func (d *benchDraw) args(lab string) []string {
 			args = append(args, "--set", key+"="+d.configs[key])
 		}
 	}
-	return slices.Concat(args, []string{"--listener", d.listener}, d.load, []string{"--settle", "0", "--format", "json"})
+	args = append(args, "--listener", d.listener)
+	return slices.Concat(args, d.load, []string{"--settle", "0", "--format", "json"})
 }
 
 // nodeKind returns the kind of the broker in a lab file.
