@@ -209,7 +209,7 @@ func (b *baseline) checkFigure(r *connbench.Result, f *connbench.ComparedFigure)
 		c.Observed += fmt.Sprintf(" (at least %.2f passes)", 100/(100+tolerance))
 	}
 	if !within(larger, smaller, tolerance) {
-		if shortage := shortageBehind(r, f.Name, f.Step); shortage != "" {
+		if shortage := shortageBehind(r, f.Name, f.Step); shortage != "" && !isPacedByRate(r, f.Name) {
 			return notMeasured(Regression, name, c.Observed+"; "+shortage)
 		}
 		return c

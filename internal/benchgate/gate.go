@@ -148,7 +148,6 @@ func mayBeDown(r *connbench.Result) bool {
 // checkEnd keeps a ramp that ended early from passing on the figures of fewer connections than were asked for. A check of the limit or
 // of the number of connections says whether that end was expected, and then there is nothing to add.
 func (g *Gate) checkEnd(r *connbench.Result) []Check {
-	const withinMaxLatency = "first responses stayed within --max-latency"
 	asked := slices.Max(r.Load.Steps)
 	name := fmt.Sprintf("the ramp reached %d connections", asked)
 	covered := g.baseline.checksLastStep(r) || slices.ContainsFunc(g.conditions, func(c condition.Condition) bool {
@@ -157,14 +156,12 @@ func (g *Gate) checkEnd(r *connbench.Result) []Check {
 	switch reached := connected(r); {
 	case mayBeDown(r):
 		return []Check{notMeasured(Completion, "the target stayed up", r.Verdict.Text)}
-	case r.Verdict.Kind == connbench.EndLatency && r.Verdict.CPUShortage != "":
-		return []Check{notMeasured(Completion, withinMaxLatency, r.Verdict.CPUShortage)}
+	case r.Verdict.CPUShortage != "":
+		return []Check{notMeasured(Completion, "the run had enough CPU time", r.Verdict.CPUShortage)}
 	case r.Verdict.Kind == connbench.EndLatency:
-		return []Check{{Kind: Completion, Name: withinMaxLatency, Outcome: condition.Failed, Note: r.Verdict.Text}}
+		return []Check{{Kind: Completion, Name: "first responses stayed within --max-latency", Outcome: condition.Failed, Note: r.Verdict.Text}}
 	case stoppedShort(r):
 		return []Check{notMeasured(Completion, name, r.Verdict.Text)}
-	case reached < asked && r.Verdict.CPUShortage != "":
-		return []Check{notMeasured(Completion, name, r.Verdict.CPUShortage)}
 	case reached < asked && !covered:
 		return []Check{notMeasured(Completion, name,
 			fmt.Sprintf("it ended at %d, so the other checks cover only part of it. If that is expected, assert on limit or connected", reached))}

@@ -10,7 +10,8 @@ import (
 )
 
 // This file says which figures a shortage of CPU time can have made worse. Such a figure still bounds the true value,
-// so a check that it passes stays passed, and a check that it fails is not measured.
+// so a check that it passes stays passed, and a check that it fails is not measured. If the shortage can have changed
+// the verdict too, [Gate.checkEnd] keeps the run from passing.
 
 // isTimed reports whether a metric or figure is a latency or a rate that the clients measure.
 func isTimed(name string) bool {
@@ -62,7 +63,7 @@ func shortageBehind(r *connbench.Result, name string, want int) string {
 // allowForShortage widens an observation of m to the values that m could have had with enough CPU time.
 func allowForShortage(r *connbench.Result, m *condition.Metric, o condition.Observation) condition.Observation {
 	shortage := shortageBehind(r, m.Name, allSteps)
-	if !o.Measured || shortage == "" || isWaitAtLimit(r, m, o) {
+	if !o.Measured || shortage == "" || isWaitAtLimit(r, m, o) || isPacedByRate(r, m.Name) {
 		return o
 	}
 	o.Note = shortage
@@ -72,6 +73,15 @@ func allowForShortage(r *connbench.Result, m *condition.Metric, o condition.Obse
 		o.Low = 0
 	}
 	return o
+}
+
+// isPacedByRate reports whether a creation rate explains a metric or figure. Such a rate delays connections, but not
+// the requests of connected clients.
+func isPacedByRate(r *connbench.Result, name string) bool {
+	l := r.Verdict.Limit
+	reachedRate := l != nil && l.Name == connbench.CreationRate
+	isAboutRequests := strings.HasPrefix(name, "request.") || name == "list"
+	return reachedRate && !isAboutRequests
 }
 
 // isWaitAtLimit reports whether a percentile is the wait of clients that a limit never admitted.

@@ -23,6 +23,12 @@ func endedByShortage(kind connbench.Kind) change {
 	}
 }
 
+func underRate(r *connbench.Result) {
+	complete(r)
+	r.Verdict.Kind = connbench.EndLimit
+	r.Verdict.Limit = &connbench.LimitValue{Name: connbench.CreationRate, Key: connbench.CreationRate, Value: 5}
+}
+
 func slower(r *connbench.Result) {
 	for i := range r.Steps {
 		r.Steps[i].First.P99 *= 10
@@ -51,6 +57,11 @@ func TestAShortageOfCPUTimeLeavesOnlyLateResultsUndecided(t *testing.T) {
 		{"waiting=0", stuck, shortOfCPU, failed, failed},
 		{"admission.p99<500ms", stuck, shortOfCPU, failed, failed},
 		{"limit=40", stuck, shortOfCPU, passed, passed},
+
+		{"response.p99<1us", underRate, shortOfCPU, failed, failed},
+
+		// With more CPU time, the run might have reached a rate.
+		{"connected>=100", complete, func(r *connbench.Result) { r.Verdict.CPUShortage = quota }, passed, unmeasured},
 
 		// Only timeouts or the latency bound explain these.
 		{"connected=100", stuck, endedByShortage(connbench.EndSlow), failed, unmeasured},

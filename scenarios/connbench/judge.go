@@ -108,7 +108,8 @@ func judge(e *evidence) *judgement {
 	a := analyze(e)
 	j := &judgement{verdict: a.findVerdict(), unknown: a.distortedFigures()}
 	for i := range e.steps {
-		j.steps = append(j.steps, stepJudgement{a.finalBottleneck(i, &j.verdict), a.distortingShortage(i)})
+		shortage := a.cpuShortage(&e.steps[i])
+		j.steps = append(j.steps, stepJudgement{a.finalBottleneck(i, &j.verdict), shortageText(shortage)})
 	}
 	return j
 }
@@ -154,9 +155,7 @@ func (a *analysis) addCommonFields(v *Verdict) {
 	if q := a.last.Requests; q != nil && q.String() != "" {
 		v.Text += ". Active clients: " + q.String()
 	}
-	if a.endedOnlyByDelay(v) {
-		v.CPUShortage = a.distortingShortage(len(a.steps) - 1)
-	}
+	v.CPUShortage = shortageText(a.shortageBehind(v))
 }
 
 // verdict returns a verdict at the run's final number of connections.

@@ -2,6 +2,7 @@ package connbench
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
@@ -14,8 +15,8 @@ import (
 func (a *analysis) cpuShortage(s *stepEvidence) *machine.Shortage {
 	for _, p := range s.timedPeriods {
 		ownCores := p.targetCores + p.clientCores + p.coordinatorCores
-		if a.hasUnreadLocalProcess() {
-			ownCores = p.load.BusyCores // other programs cannot be told from that process
+		if p.targetCores == 0 || a.hasUnreadProcess() {
+			ownCores = p.load.BusyCores // other programs cannot be told from a process that was not read
 		}
 		if shortage := p.load.ShortageBeside(ownCores); shortage != nil {
 			return shortage
@@ -24,47 +25,71 @@ func (a *analysis) cpuShortage(s *stepEvidence) *machine.Shortage {
 	return nil
 }
 
-// hasUnreadLocalProcess reports whether a part of the benchmark runs on this machine in a process whose CPU time the
-// run does not read: a broker without a PID, a proxy or a fleet worker.
-func (e *evidence) hasUnreadLocalProcess() bool {
-	hasUnreadTarget := slices.ContainsFunc(e.targets, func(t *targetEvidence) bool {
-		return t.isLocal() && (t.pid == 0 || t.proxy != nil)
-	})
+// hasUnreadProcess reports whether a part of the benchmark may run on this machine in a process whose CPU time the run
+// does not read: a broker without a PID, a proxy or a fleet worker.
+func (e *evidence) hasUnreadProcess() bool {
+	hasUnreadTarget := slices.ContainsFunc(e.targets, func(t *targetEvidence) bool { return t.pid == 0 || t.proxy != nil })
 	return hasUnreadTarget || slices.ContainsFunc(e.workers, func(w WorkerInfo) bool { return w.Local })
 }
 
-// slowedByShortage reports whether some step lacked CPU time, and did not keep a requested rate.
-func (a *analysis) slowedByShortage() bool {
-	for i := range a.steps {
-		if s := &a.steps[i]; a.cpuShortage(s) != nil && !a.keptRate(s) {
-			return true
-		}
-	}
-	return false
-}
-
-// distortingShortage returns the [Step.CPUShortage] of the i-th step.
-func (a *analysis) distortingShortage(i int) string {
-	shortage := a.cpuShortage(&a.steps[i])
-	if shortage == nil || a.rateOfStep[i] != nil {
+// shortageText returns the message of a shortage, or "" for nil.
+func shortageText(shortage *machine.Shortage) string {
+	if shortage == nil {
 		return ""
 	}
 	return shortage.Error()
 }
 
-// endedOnlyByDelay reports whether only timeouts or late responses ended the run, and nothing in the verdict explains
-// them.
-func (a *analysis) endedOnlyByDelay(v *Verdict) bool {
+// shortageBehind returns the shortage of CPU time without which the verdict could have been another, or nil.
+func (a *analysis) shortageBehind(v *Verdict) *machine.Shortage {
 	switch v.Kind {
 	case EndLatency:
 		networkExplainsIt := v.Side == sideNone
-		return !networkExplainsIt
-	case EndSlow, EndUndetermined, EndUnexplained:
-		onlyLateRequests := !a.incomplete && a.last.Requests.wereLate()
-		return onlyLateRequests || (a.firstTimedOut() && len(a.limits.reached) == 0)
+		rateExplainsIt := a.rateOfStep[len(a.steps)-1] != nil
+		if networkExplainsIt || rateExplainsIt {
+			return nil
+		}
+		return a.cpuShortage(a.last)
+	case EndMax, EndSlow, EndUndetermined, EndUnexplained:
+		unexplainedTimeout := a.firstTimedOut() && len(a.limits.reached) == 0
+		lateRequests := !a.incomplete && a.last.Requests.wereLate()
+		if unexplainedTimeout || lateRequests {
+			return a.cpuShortage(a.last)
+		}
+		if !a.incomplete && len(a.rates.reached) == 0 {
+			return a.shortageBelowRate()
+		}
 	default:
-		return false
 	}
+	return nil
+}
+
+// shortageBelowRate returns a shortage of CPU time that may have kept the run below a rate, or nil.
+func (a *analysis) shortageBelowRate() *machine.Shortage {
+	exceedsBurst := func(t *targetEvidence) bool { return a.broker(t.name).exceedsBurst() }
+	for i := range a.steps {
+		s := &a.steps[i]
+		shortage := a.cpuShortage(s)
+		if shortage != nil && !a.keptRate(s) && slices.ContainsFunc(a.targets, exceedsBurst) {
+			return shortage
+		}
+	}
+	return nil
+}
+
+// exceedsBurst reports whether the run's connections would have exceeded a rate, had they all come at once.
+func (b *brokerEvidence) exceedsBurst() bool {
+	clientsAt := map[netip.Addr]int{}
+	for _, c := range b.clients {
+		clientsAt[b.sourceAddr(c.Record)]++
+	}
+	for addr, clients := range clientsAt {
+		if l := b.addressLimit(IPCreationRate, addr); l != nil && b.fillsBurst(l, clients) {
+			return true
+		}
+	}
+	allFillBurst := func(l *LimitValue) bool { return b.fillsBurst(l, len(b.clients)) }
+	return slices.ContainsFunc(b.limitsNamed(CreationRate), allFillBurst)
 }
 
 // distortedFigures returns an entry of [Result.Unknown] for a saturated worker, and one for a shortage of CPU time.
@@ -78,8 +103,8 @@ func (a *analysis) distortedFigures() []string {
 		}
 	}
 	for i := range a.steps {
-		if shortage := a.distortingShortage(i); shortage != "" {
-			entries = append(entries, fmt.Sprintf("%sin the step to %s, %s", subject, number(a.steps[i].Want), shortage))
+		if shortage := a.cpuShortage(&a.steps[i]); shortage != nil {
+			entries = append(entries, fmt.Sprintf("%sin the step to %s, %v", subject, number(a.steps[i].Want), shortage))
 			break
 		}
 	}

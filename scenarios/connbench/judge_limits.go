@@ -165,8 +165,7 @@ func (b *brokerEvidence) matchClose(failed *fleet.Record) limitMatches {
 		recent := b.countClients(func(c brokerClient) bool {
 			return precedes(c) && admittedAt(c.Record).After(windowsStart)
 		})
-		// The setup connections, and the one that verified the certificate, may have come from this address too.
-		if float64(recent+len(b.setupConnections)+1) >= w.rule(l.Value).Burst() {
+		if b.fillsBurst(l, recent) {
 			m.addReached(l, "that address had opened %s connections within the quota windows", number(recent))
 		} else {
 			m.addPossible(l, "this run opened only %s connections from that address; other clients may add to them",
@@ -180,6 +179,12 @@ func (b *brokerEvidence) matchClose(failed *fleet.Record) limitMatches {
 		m.addUnread(IPCreationRate)
 	}
 	return m
+}
+
+// fillsBurst reports whether so many clients use up the burst of a rate. The setup connections, and the one that
+// verified the certificate, may count toward the rate too.
+func (b *brokerEvidence) fillsBurst(rate *LimitValue, clients int) bool {
+	return float64(clients+len(b.setupConnections)+1) >= b.limits.Windows.rule(rate.Value).Burst()
 }
 
 // matchOtherHosts adds the limits that are set for a host other than addr, and may still apply to its clients.

@@ -170,3 +170,18 @@ func TestTargetsOnOneBrokerShareItsLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestARateIsNotNamedIfNoClientWaited(t *testing.T) {
+	e := newEvidence(CreationRate+"=50", evenly(500, 1000))
+	second := span{at(550 * time.Millisecond), at(560 * time.Millisecond)}
+	for _, start := range evenly(10, 1000) {
+		e.records = append(e.records, newRecord(fleet.Up, 550*time.Millisecond+start))
+	}
+	for i := range e.records {
+		e.records[i].TLS = time.Millisecond
+	}
+	e.steps = append(e.steps, stepEvidence{Step: Step{Want: 510, Connections: 510}, connecting: second})
+	if v := judge(e).verdict; v.Kind == EndLimit {
+		t.Errorf("verdict = %+v, although every client was admitted in a millisecond", v)
+	}
+}

@@ -96,14 +96,15 @@ func (b *brokerEvidence) replayCreationRate() *rateReplay {
 }
 
 // applyRule returns the delays that the rule imposes on the turns, if one more connection came a lead time before the
-// first turn. A delay counts only as far as its client really waited. peak is the highest rate after the first burst.
+// first turn. A delay counts only as far as its client really waited, and not at all if the client waited for less than
+// half of it. peak is the highest rate after the first burst.
 func applyRule(rule raterule.Rule, turns []span, lead time.Duration) (delays []span, peak float64) {
 	meter := rule.NewMeter()
 	meter.Record(0, 1)
 	for i, turn := range turns {
 		perSecond, delay := meter.Record(lead+turn.from.Sub(turns[0].from), 1)
-		if delay = min(delay, turn.length()); delay > 0 {
-			delays = append(delays, span{turn.from, turn.from.Add(delay)})
+		if delay > 0 && turn.length() >= delay/2 {
+			delays = append(delays, span{turn.from, turn.from.Add(min(delay, turn.length()))})
 		}
 		if float64(i) >= rule.Burst() {
 			peak = max(peak, perSecond)

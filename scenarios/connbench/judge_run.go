@@ -190,8 +190,7 @@ func allConnected(a *analysis) *Verdict {
 	isFull := func(l LimitValue) bool { return l.isTotal() && l.Value == float64(a.connections) }
 	full := slices.IndexFunc(limits, isFull)
 	rate := lowestLimit(limits, CreationRate)
-	hasRate := slices.ContainsFunc(limits, func(l LimitValue) bool { return l.isRate() })
-	mayHaveMissedRate := hasRate && a.slowedByShortage()
+	mayHaveMissedRate := a.shortageBelowRate() != nil
 	aboutLimits := "no limit was reached"
 	switch {
 	case !allRead:

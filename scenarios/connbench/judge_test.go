@@ -5,7 +5,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -62,7 +61,6 @@ func cpuQuota(e *evidence) {
 
 func withoutPID(e *evidence) {
 	e.targets[0].pid = 0
-	e.targets[0].addr = netip.MustParseAddrPort("127.0.0.1:9093")
 	e.processes = nil
 }
 
@@ -76,6 +74,14 @@ func throttled(e *evidence) {
 	withLimits(CreationRate + "=1")(e)
 	for i := 10; i < 20; i++ {
 		e.records[i].TLS = time.Duration(i-9) * time.Second
+	}
+}
+
+// pacedBelowRate makes the clients slower than a rate of 1/s, whose burst is only half of them.
+func pacedBelowRate(e *evidence) {
+	withLimits(CreationRate + "=1")(e)
+	for i := range e.records {
+		e.records[i].Started = at(time.Duration(i) * 2 * time.Second)
 	}
 }
 
@@ -99,8 +105,8 @@ func TestEveryCauseIsJudgedFromEvidenceAlone(t *testing.T) {
 	}{
 		"all connected":                   {nil, EndMax, true},
 		"all, limits unread":              {[]change{func(e *evidence) { e.targets[0].limits = nil }}, EndMax, false},
-		"all, below a rate":               {[]change{withLimits(CreationRate + "=50"), ownFullLoad}, EndMax, true},
-		"all, below a rate under a quota": {[]change{withLimits(CreationRate + "=50"), cpuQuota}, EndMax, false},
+		"all, below a rate":               {[]change{pacedBelowRate, ownFullLoad}, EndMax, true},
+		"all, below a rate under a quota": {[]change{pacedBelowRate, cpuQuota}, EndMax, false},
 		"interrupted":                     {[]change{processExited, func(e *evidence) { e.interrupted = true }}, EndInterrupted, true},
 		"an error ended it":               {[]change{func(e *evidence) { e.aborted = true }}, "", false},
 		"no step":                         {[]change{func(e *evidence) { e.steps = nil }}, EndUnexplained, false},
@@ -167,23 +173,28 @@ func TestCPUTimeIsShortOnlyIfSomethingElseTookIt(t *testing.T) {
 		changes             []change
 		inStep, endedTheRun bool
 	}{
-		"the benchmark's own load":      {[]change{ownFullLoad, timeout}, false, false},
-		"a quota":                       {[]change{cpuQuota}, true, false},
-		"the host":                      {[]change{stolenCPU}, true, false},
-		"other programs":                {[]change{otherPrograms}, true, false},
-		"a broker without a PID":        {[]change{otherPrograms, withoutPID}, false, false},
-		"a quota, without a PID":        {[]change{cpuQuota, withoutPID, timeout}, true, true},
-		"a timeout":                     {[]change{cpuQuota, timeout}, true, true},
-		"a timeout below a limit":       {[]change{cpuQuota, timeout, withLimits("max.connections=30")}, true, true},
-		"a timeout at a limit":          {[]change{cpuQuota, timeout, withLimits("max.connections=20")}, true, false},
-		"a timeout at two limits":       {[]change{cpuQuota, timeout, withLimits("max.connections=20,max.ssl.connections=20")}, true, false},
-		"a closed client":               {[]change{cpuQuota, withFailure(fleet.ClosedByBroker)}, true, false},
-		"a crash":                       {[]change{cpuQuota, timeout, processExited}, true, false},
-		"slow responses":                {[]change{cpuQuota, slowResponses}, true, true},
-		"slow responses over a network": {[]change{cpuQuota, slowResponses, slowNetwork}, true, false},
-		"slow responses under a rate":   {[]change{cpuQuota, slowResponses, throttled}, false, false},
-		"late requests":                 {[]change{cpuQuota, withRequests(Requests{Behind: true})}, true, true},
-		"error codes":                   {[]change{cpuQuota, withRequests(Requests{Errors: 1, Behind: true})}, true, false},
+		"the benchmark's own load":          {[]change{ownFullLoad, timeout}, false, false},
+		"a quota":                           {[]change{cpuQuota}, true, false},
+		"the host":                          {[]change{stolenCPU}, true, false},
+		"other programs":                    {[]change{otherPrograms}, true, false},
+		"a broker without a PID":            {[]change{otherPrograms, withoutPID}, false, false},
+		"a quota, without a PID":            {[]change{cpuQuota, withoutPID, timeout}, true, true},
+		"a timeout":                         {[]change{cpuQuota, timeout}, true, true},
+		"a timeout below a limit":           {[]change{cpuQuota, timeout, withLimits("max.connections=30")}, true, true},
+		"a timeout at a limit":              {[]change{cpuQuota, timeout, withLimits("max.connections=20")}, true, false},
+		"a timeout at two limits":           {[]change{cpuQuota, timeout, withLimits("max.connections=20,max.ssl.connections=20")}, true, false},
+		"a closed client":                   {[]change{cpuQuota, withFailure(fleet.ClosedByBroker)}, true, false},
+		"a crash":                           {[]change{cpuQuota, timeout, processExited}, true, false},
+		"slow responses":                    {[]change{cpuQuota, slowResponses}, true, true},
+		"slow responses over a network":     {[]change{cpuQuota, slowResponses, slowNetwork}, true, false},
+		"slow responses under a rate":       {[]change{cpuQuota, slowResponses, throttled}, true, false},
+		"late requests under a rate":        {[]change{cpuQuota, throttled, withRequests(Requests{Behind: true})}, true, true},
+		"slower than a rate":                {[]change{cpuQuota, pacedBelowRate}, true, true},
+		"slower than an IP quota":           {[]change{cpuQuota, withLimits(IPCreationRate + " of ip default=1")}, true, true},
+		"within the burst of a rate":        {[]change{cpuQuota, withLimits(CreationRate + "=50")}, true, false},
+		"a broker whose CPU time is unread": {[]change{otherPrograms, func(e *evidence) { e.steps[0].timedPeriods[0].targetCores = 0 }}, false, false},
+		"late requests":                     {[]change{cpuQuota, withRequests(Requests{Behind: true})}, true, true},
+		"error codes":                       {[]change{cpuQuota, withRequests(Requests{Errors: 1, Behind: true})}, true, false},
 	} {
 		j := judge(evidenceWith(c.changes...))
 		inStep := j.steps[0].cpuShortage != ""

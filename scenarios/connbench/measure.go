@@ -218,7 +218,11 @@ func (r *run) finish(ctx context.Context, e *evidence) error {
 		r.result.After = r.settledMemory(ctx, phaseClosed)
 	}
 	if !isFinal && r.addLateFailures(e) {
-		judge(e).writeTo(r.result)
+		j := judge(e)
+		if j.verdict.targetFailed() {
+			j.steps = nil // the failure came after the steps, so their bottlenecks stay
+		}
+		j.writeTo(r.result)
 	}
 	return errors.Join(err, r.workers.Close()) //nolint:contextcheck // it has its own timeout
 }

@@ -160,7 +160,7 @@ type Step struct {
 
 	Bottleneck string `json:"bottleneck"` // why the step was not faster
 	// CPUShortage says how a quota, the host or other programs took CPU time during the step. Its latencies and rate
-	// may then be worse than the target's. It is absent without a shortage, and if a creation rate set the step's pace.
+	// may then be worse than the target's. It is absent without a shortage.
 	CPUShortage string `json:"cpuShortage,omitempty"`
 }
 

@@ -34,8 +34,8 @@ type setting struct {
 	value func(*Result) string
 }
 
-// settings returns the settings that runs are compared by. Addresses and PIDs are left out, because they change from lab
-// to lab.
+// settings returns the settings that runs are compared by. Addresses and PIDs are left out, because they change from
+// lab to lab.
 func settings() []setting {
 	return []setting{
 		{"product", func(r *Result) string { return r.Target.Product }},

@@ -51,8 +51,8 @@ type Verdict struct {
 	Candidates []Candidate `json:"candidates,omitempty"`
 	// Log is the end of the target's log, for [EndGone] and [EndMemory], if it could be read.
 	Log []string `json:"log,omitempty"`
-	// CPUShortage is the last step's [Step.CPUShortage], if only timeouts or late responses ended the run and no limit
-	// explains them. With more CPU time, the run might have reached more connections.
+	// CPUShortage is a [Step.CPUShortage] without which the verdict could have been another. Either a timeout or late
+	// responses ended the run and no limit explains them, or a faster run could have reached a rate.
 	CPUShortage string `json:"cpuShortage,omitempty"`
 }
 

@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -48,10 +47,8 @@ func TestLimitsThatAreSetAndNotReachedAreNotNamed(t *testing.T) {
 	t.Parallel()
 	o := against(t, fleet.Plaintext, "max.connection.creation.rate=50", "max.connections=31", "max.connections.per.ip=1")
 	o.Timeout = patient
-	r := ran(t, o)
-	hadCPUTime := !slices.ContainsFunc(r.Steps, func(s Step) bool { return s.CPUShortage != "" })
-	if v := r.Verdict; v.Kind != EndMax || v.Limit != nil || v.Certain != hadCPUTime {
-		t.Errorf("verdict = %+v, want all up and no limit, and certain if CPU time was not short", v)
+	if v := ran(t, o).Verdict; v.Kind != EndMax || v.Limit != nil || !v.Certain {
+		t.Errorf("verdict = %+v, want all up and no limit", v)
 	}
 }
 
