@@ -224,7 +224,7 @@ func (v *verifier) checkBroker() error {
 
 // checkMemory fails a broker that has needed more than [SizeOptions.Memory]. The lab does not enforce that size.
 func (v *verifier) checkMemory() error {
-	memory, err := proc.PID(v.options.Targets[0].PID).Memory()
+	memory, err := proc.PID(v.watches[0].pid).Memory()
 	if err != nil {
 		return err
 	}
