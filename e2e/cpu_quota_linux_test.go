@@ -63,6 +63,12 @@ func quotaScenario(t *testing.T, config, clients, step string) []string {
 	return []string{"run", writeFile(t, t.TempDir(), "quota.yaml", text)}
 }
 
+// quotaGate returns the arguments of a benchmark of 200 TLS clients, with more flags.
+func quotaGate(flags ...string) []string {
+	const benchmark = "bench connections --target brokerlab --listener SSL --steps 200 --settle 0 --junit="
+	return append(strings.Fields(benchmark), flags...)
+}
+
 func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
 	const (
 		percent    = 10
@@ -94,6 +100,24 @@ func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
 			name: "a latency",
 			args: quotaScenario(t, "", "count: 200", `until: {connected: 200}, assert: {admission.p99: "< 500ms"}`),
 			code: 2, names: quota,
+		},
+		{name: "a gate", args: quotaGate("--assert", "response.p99<100ms"), code: 2, names: quota},
+		{
+			name: "a gate with a latency bound", args: quotaGate("--max-latency", "100ms", "--assert", "connected=200"),
+			code: 2, names: quota,
+		},
+		{
+			name: "a gate with timeouts",
+			args: quotaGate("--parallel", "200", "--warm-up", "0", "--timeout", "1s", "--assert", "connected=200"),
+			code: 2, names: quota,
+		},
+		{
+			name: "--verify", args: strings.Fields("limits size --target brokerlab --memory 256MiB --connections 200 --verify"),
+			code: 2, names: quota,
+		},
+		{
+			name: "a gate beyond max.connections", args: quotaGate("--set", "max.connections=5", "--assert", "connected=200"),
+			code: 1, names: "max.connections=5",
 		},
 		{
 			name: "clients beyond max.connections",
