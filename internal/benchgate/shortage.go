@@ -67,9 +67,12 @@ func allowForShortage(r *connbench.Result, m *condition.Metric, o condition.Obse
 		return o
 	}
 	o.Note = shortage
-	if higherIsBetter(m.Name) {
+	switch {
+	case m.Name == "connected":
+		o.High = max(o.High, float64(slices.Max(r.Load.Steps)))
+	case higherIsBetter(m.Name):
 		o.High = math.Inf(1)
-	} else {
+	default:
 		o.Low = 0
 	}
 	return o

@@ -65,6 +65,7 @@ func TestAShortageOfCPUTimeLeavesOnlyLateResultsUndecided(t *testing.T) {
 
 		// Only timeouts or the latency bound explain these.
 		{"connected=100", stuck, endedByShortage(connbench.EndSlow), failed, unmeasured},
+		{"connected=101", stuck, endedByShortage(connbench.EndSlow), failed, failed},
 		{"connected<=40", stuck, endedByShortage(connbench.EndSlow), passed, unmeasured},
 		{"connected>=30", stuck, endedByShortage(connbench.EndSlow), passed, unmeasured},
 		{"waiting=0", stuck, endedByShortage(connbench.EndSlow), failed, unmeasured},
