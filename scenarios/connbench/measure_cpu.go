@@ -18,30 +18,22 @@ const shortestCPUPeriod = 200 * time.Millisecond
 // unknownCPUTime stands for a CPU time that could not be read.
 const unknownCPUTime time.Duration = -1
 
-// cpuReading holds the cumulative CPU times at one moment. Each can be [unknownCPUTime].
+// cpuReading holds the cumulative CPU times at one moment. That of a process can be [unknownCPUTime].
 type cpuReading struct {
 	at              time.Time
 	target, clients time.Duration
 	coordinator     time.Duration // of this process
-	host            time.Duration // of all processes on all of the machine's CPUs
-	hostCPUs        int
-	allowed         machine.Sample // of the CPUs and the quota that this process may use
+	machine         machine.Sample
 }
 
 func (r *run) readCPU() cpuReading {
-	c := cpuReading{
+	return cpuReading{
 		at:          time.Now(),
 		target:      sumCPUTime(r.result.Target.PIDs),
 		clients:     sumCPUTime(r.localClientPIDs()),
 		coordinator: sumCPUTime([]int{os.Getpid()}),
-		allowed:     machine.ReadSample(),
+		machine:     machine.ReadSample(),
 	}
-	var err error
-	if c.host, c.hostCPUs, err = proc.MachineCPU(); err != nil {
-		r.noteUnknown("%v", err)
-		c.host = unknownCPUTime
-	}
-	return c
 }
 
 // sumCPUTime returns the CPU time of all the processes. It is unknown if there are none, or if one cannot be read.
@@ -71,11 +63,12 @@ func cores(before, after, elapsed time.Duration) float64 {
 // usageSince returns the CPU usage from an earlier reading to c, in which so many connections were opened.
 func (c cpuReading) usageSince(earlier cpuReading, connections int) *CPU {
 	elapsed := c.at.Sub(earlier.at)
+	load := c.machine.Since(earlier.machine)
 	usage := &CPU{
 		TargetCores: cores(earlier.target, c.target, elapsed),
 		ClientCores: cores(earlier.clients, c.clients, elapsed),
-		BusyCores:   cores(earlier.host, c.host, elapsed),
-		Processors:  c.hostCPUs,
+		BusyCores:   load.BusyCores,
+		Processors:  load.Processors,
 	}
 	if connections > 0 {
 		microsPerConnection := float64(elapsed.Microseconds()) / float64(connections)
@@ -89,7 +82,7 @@ func (c cpuReading) usageSince(earlier cpuReading, connections int) *CPU {
 func (c cpuReading) periodSince(earlier cpuReading) cpuPeriod {
 	elapsed := c.at.Sub(earlier.at)
 	return cpuPeriod{
-		load:             c.allowed.Since(earlier.allowed),
+		load:             c.machine.Since(earlier.machine),
 		targetCores:      cores(earlier.target, c.target, elapsed),
 		clientCores:      cores(earlier.clients, c.clients, elapsed),
 		coordinatorCores: cores(earlier.coordinator, c.coordinator, elapsed),

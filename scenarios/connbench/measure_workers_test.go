@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -40,6 +41,7 @@ func TestAWorkerIsSaturatedWhenItLacksCPUTime(t *testing.T) {
 		"its machine is full":     {fleet.Status{Busy: 4 * time.Second}, false, true},
 		"beside a busy broker":    {fleet.Status{Busy: 4 * time.Second}, true, false},
 		"waits most of the time":  {fleet.Status{Late: 700 * time.Millisecond}, true, true},
+		"under a quota":           {fleet.Status{Load: machine.Load{Processors: 4, Throttled: 0.9}}, true, true},
 		"paused for half of that": {fleet.Status{Pause: 500 * time.Millisecond}, true, true},
 	} {
 		c.status.Elapsed = time.Second

@@ -181,8 +181,8 @@ type CPU struct {
 	ClientMicros float64 `json:"clientMicrosPerConnection"`
 	TargetCores  float64 `json:"targetCores,omitempty"`
 	ClientCores  float64 `json:"clientCores"`
-	BusyCores    float64 `json:"busyCores"` // of all processes on the clients' machine, or on the busiest of several
-	Processors   int     `json:"processors"`
+	BusyCores    float64 `json:"busyCores"`  // of all processes on the clients' machine, or on the busiest of several
+	Processors   int     `json:"processors"` // the CPUs of that machine that brokerlab may run on
 }
 
 // Listing is the duration and size of one request for the list of all connections.

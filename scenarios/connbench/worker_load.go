@@ -20,7 +20,7 @@ type WorkerLoad struct {
 	Name         string  `json:"name"`
 	Cores        float64 `json:"cores"`        // that the worker used while clients connected
 	BusyCores    float64 `json:"busyCores"`    // that all processes on its machine used meanwhile
-	Processors   int     `json:"processors"`   // of its machine
+	Processors   int     `json:"processors"`   // the CPUs of its machine that the worker may run on
 	PauseSeconds float64 `json:"pauseSeconds"` // the longest time for which the worker was due to run and did not
 	// Saturated says how the worker lacked CPU time, and is absent if it did not. The step's latencies and rate then
 	// include the worker's delays.
@@ -43,10 +43,13 @@ func newWorkerLoad(info WorkerInfo, before, after *fleet.Status) WorkerLoad {
 	lateShare := (after.Late - before.Late).Seconds() / elapsed.Seconds()
 	// On the coordinator's machine, the broker may be what keeps the CPUs busy, as in a run without workers.
 	machineIsFull := !info.Local && w.machineBusyShare() > saturatingCPUShare
+	takenAway := after.Load.ShortageBeside(after.Load.BusyCores) // by a quota or by the host
 	switch {
 	case after.Pause >= saturatingPause:
 		w.Saturated = fmt.Sprintf("it did not run for %.1f s", w.PauseSeconds)
 	case elapsed < shortestCPUPeriod:
+	case takenAway != nil:
+		w.Saturated = takenAway.Evidence
 	case w.Cores > saturatingCPUShare*float64(after.Allowed):
 		w.Saturated = fmt.Sprintf("it used %.1f of its %d CPUs", w.Cores, after.Allowed)
 	case machineIsFull:
