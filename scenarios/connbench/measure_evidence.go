@@ -63,9 +63,9 @@ func (r *run) checkDroppedClients(ctx context.Context, e *evidence) {
 	case len(r.result.Target.PIDs) > 0:
 		poll(ctx, exitTimeout, sampleEvery, r.targetExited)
 	default:
-		ctx, cancel := context.WithTimeout(ctx, exitTimeout)
+		bounded, cancel := context.WithTimeout(ctx, exitTimeout)
 		defer cancel()
-		err := r.connectOnce(ctx, r.options.target(dropped[0].Group), nil)
+		err := r.connectOnce(bounded, r.options.target(dropped[0].Group), nil)
 		client, ok := errors.AsType[*fleet.ClientError](err)
 		e.testRefused = ok && client.Outcome == fleet.Refused
 	}

@@ -56,9 +56,9 @@ func TestSizesAreRead(t *testing.T) {
 func TestClientsAreSharedOutEvenly(t *testing.T) {
 	o := &Options{Targets: []Target{{Name: "a"}, {Name: "b"}, {Name: "c"}}}
 	counts := map[string]int{}
-	planner := planner{options: o, usedAddresses: map[route]int{}}
+	plans := planner{options: o, usedAddresses: map[route]int{}}
 	for _, n := range []int{1, 1, 1, 4, 5} {
-		p := planner.next(n)
+		p := plans.next(n)
 		if p.Connections() != n {
 			t.Errorf("next(%d) has %d connections", n, p.Connections())
 		}
