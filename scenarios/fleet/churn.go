@@ -32,7 +32,7 @@ func (f *Fleet) Churn(ctx context.Context, churn Churn) error {
 	if churn.Rate <= 0 {
 		return errors.New("a churn needs a rate")
 	}
-	if err := errors.Join(churn.Validate(), f.checkResources(&churn.Plan)); err != nil {
+	if err := errors.Join(churn.Validate(), checkResources(&churn.Plan)); err != nil {
 		return err
 	}
 	groups, err := prepareGroups(&churn.Plan)

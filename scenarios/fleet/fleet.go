@@ -62,7 +62,6 @@ type Fleet struct {
 	activity  activityLog
 	up        atomic.Int64
 	failed    atomic.Int64
-	shortage  atomic.Pointer[ShortageError] // see [Fleet.LastShortage]
 }
 
 // preparedGroup is a [Group] with the state that its clients share, such as the TLS configuration and the SCRAM client.
@@ -117,7 +116,7 @@ func New(timeout time.Duration) (*Fleet, error) {
 // Add opens the plan's clients in addition to the existing ones, as [Open] does. They use the fleet's timeout, not the
 // plan's.
 func (f *Fleet) Add(ctx context.Context, plan Plan) error {
-	if err := errors.Join(plan.Validate(), f.checkResources(&plan)); err != nil {
+	if err := errors.Join(plan.Validate(), checkResources(&plan)); err != nil {
 		return err
 	}
 	groups, err := prepareGroups(&plan)

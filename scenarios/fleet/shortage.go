@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/scenarios/internal/refusal"
 )
 
 // ShortageError reports that the client side lacks a resource for the fleet. It is detected before the first socket is
@@ -24,12 +25,20 @@ type ShortageError struct {
 // ShortageText is the prefix of every [ShortageError] message.
 const ShortageText = "the clients need "
 
-func (e *ShortageError) Error() string { return e.Unwrap().Error() }
+func (e *ShortageError) Error() string { return e.shortage().Error() }
 
 // Unwrap returns the shortage in the form that all parts of brokerlab share, and that a worker can send.
-func (e *ShortageError) Unwrap() error {
+func (e *ShortageError) Unwrap() error { return e.shortage() }
+
+func (e *ShortageError) shortage() *machine.Shortage {
 	evidence := fmt.Sprintf(ShortageText+"%d %s, but only %d are available", e.Need, e.What, e.Have)
 	return &machine.Shortage{Kind: e.kind, Evidence: evidence, Remedy: e.Hint}
+}
+
+// refuse returns e, and tells the running spec about it, if there is one.
+func refuse(e *ShortageError) error {
+	refusal.Note(e.shortage())
+	return e
 }
 
 // shortageKind returns the resource whose lack made a system call fail with err, or "" if there is none.
@@ -57,21 +66,8 @@ const (
 
 // checkResources checks that there are enough file descriptors, memory and ports for the plan. It returns all
 // shortages, joined.
-func (f *Fleet) checkResources(plan *Plan) error {
-	err := errors.Join(CheckCapacity(plan.Connections()), checkPorts(plan))
-	if shortage, ok := errors.AsType[*ShortageError](err); ok {
-		f.shortage.Store(shortage)
-	}
-	return err
-}
-
-// LastShortage returns the [ShortageError] with which the fleet last refused a plan, or nil.
-func (f *Fleet) LastShortage() error {
-	shortage := f.shortage.Load()
-	if shortage == nil {
-		return nil
-	}
-	return shortage
+func checkResources(plan *Plan) error {
+	return errors.Join(CheckCapacity(plan.Connections()), checkPorts(plan))
 }
 
 // CheckCapacity returns a [ShortageError] if this process lacks the file descriptors or the memory for n more clients.
@@ -84,11 +80,11 @@ func checkFDs(n int) error {
 		return err
 	}
 	if int64(n) > free {
-		return &ShortageError{
+		return refuse(&ShortageError{
 			What: "file descriptors", Need: int64(n), Have: max(free, 0),
 			Hint: "raise the limit (ulimit -Hn) or split the fleet over worker processes",
 			kind: machine.Descriptors,
-		}
+		})
 	}
 	return nil
 }
@@ -110,9 +106,9 @@ func CheckMemory(n int) error {
 		return err
 	}
 	if need := int64(n) * clientBytes; need > limits.Memory {
-		return &ShortageError{
+		return refuse(&ShortageError{
 			What: "bytes of memory", Need: need, Have: limits.Memory, Hint: "use fewer clients", kind: machine.Memory,
-		}
+		})
 	}
 	return nil
 }
@@ -138,12 +134,12 @@ func checkPorts(plan *Plan) error {
 			}
 			portsNeeded[key]++
 			if portsAvailable := last - first + 1; portsNeeded[key] > portsAvailable {
-				return &ShortageError{
+				return refuse(&ShortageError{
 					What: fmt.Sprintf("ports from %v to %v", key.addr, key.target), Need: int64(g.Count),
 					Have: int64(portsAvailable),
 					Hint: "use more source addresses or widen net.ipv4.ip_local_port_range",
 					kind: machine.Ports,
-				}
+				})
 			}
 		}
 	}

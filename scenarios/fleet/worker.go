@@ -15,6 +15,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/scenarios/internal/refusal"
 )
 
 // Many machines limit a process to fewer than 20,000 sockets, so a larger fleet is split over worker processes. A
@@ -358,6 +359,9 @@ func (w *worker) roundTrip(cmd *command, resp *workerResponse, onProgress func(P
 		return w.lost
 	}
 	w.clock.convert(cmd, resp, sent, time.Now())
+	if resp.Shortage != nil {
+		refusal.Note(resp.Shortage)
+	}
 	if resp.Error != "" {
 		return fmt.Errorf("%s: %s: %w", w.Name, cmd.Op, &workerError{resp.Error, resp.Shortage})
 	}

@@ -169,7 +169,6 @@ func (s *Stage) NewFleetOf(timeout time.Duration) *fleet.Fleet {
 	defer s.mu.Unlock()
 	f := newFleet(fmt.Sprintf("clients %d", len(s.fleets)+1), timeout)
 	DeferCleanup(s.saveEvidence) // clean-ups run in reverse order, so this runs before the fleet is closed
-	DeferCleanup(func() { s.diagnosis.noteShortage(f.LastShortage()) })
 	s.fleets = append(s.fleets, f)
 	return f
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 
 	. "github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
@@ -14,18 +13,16 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
 	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/scenarios/internal/refusal"
 	"github.com/brokerlab/brokerlab/scenarios/internal/shortage"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// diagnosis determines whether the machine caused a spec's failure. Ginkgo runs a spec's body and clean-ups one
-// after another.
+// diagnosis determines whether the machine caused a spec's failure. It needs no lock, because Ginkgo runs a spec's body
+// and clean-ups one after another.
 type diagnosis struct {
 	noLab bool            // true if this machine could not build the lab
 	logs  strings.Builder // logs of the lab's nodes, collected if the spec failed
-
-	mu        sync.Mutex          // guards shortages
-	shortages []*machine.Shortage // for which a fleet or a worker refused clients
 }
 
 // start samples the CPU load until the spec ends. If the spec failed, a [report.Diagnosis] is then attached that says
@@ -33,8 +30,10 @@ type diagnosis struct {
 // so the diagnosis then covers their failures too.
 func (d *diagnosis) start() {
 	watch := machine.StartWatch()
+	refused := refusal.Collect()
 	DeferCleanup(func(ctx context.Context) {
 		watch.Stop()
+		refusals := refused.Close()
 		spec := CurrentSpecReport()
 		if !spec.State.Is(types.SpecStateFailed | types.SpecStateTimedout) {
 			return
@@ -45,7 +44,7 @@ func (d *diagnosis) start() {
 		}
 		message, shortOfResources := shortage.Failure{
 			Message:  failureMessage(&spec),
-			Refusals: d.shortages,
+			Refusals: refusals,
 			Logs:     d.logs.String(),
 			CPU:      watch.Before(spec.Failure.TimelineLocation.Time),
 			FewFiles: kernel.Require(ctx, kernel.Descriptors, nil),
@@ -70,15 +69,6 @@ func (d *diagnosis) failStart(ctx context.Context, err error) {
 		advice = machineShortage.Remedy
 	}
 	Fail(fmt.Sprintf("the lab cannot start: %s\n%v", advice, err))
-}
-
-// noteShortage keeps the shortage in err, if it has one. It counts only if the spec fails with it.
-func (d *diagnosis) noteShortage(err error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if found, ok := errors.AsType[*machine.Shortage](err); ok {
-		d.shortages = append(d.shortages, found)
-	}
 }
 
 // failureMessage returns the message of a failed spec. If the whole spec timed out, it adds the current step and the

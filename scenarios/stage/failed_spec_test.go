@@ -5,7 +5,9 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"io"
+	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -31,6 +33,30 @@ var _ = Describe("A promise", Label("broken"), func() {
 	}, SpecTimeout(time.Minute))
 })
 
+var _ = Describe("A spec with its own clients", Label("broken"), func() {
+	// One source address does not have this many ports.
+	tooMany := fleet.Plan{Groups: []fleet.Group{
+		{Count: 70_000, Target: netip.MustParseAddrPort("127.0.0.1:1"), Protocol: fleet.Plaintext},
+	}}
+	BeforeEach(stage.Alone)
+
+	It("opens too many", func(ctx SpecContext) {
+		_, err := fleet.Open(ctx, tooMany)
+		Expect(err).NotTo(HaveOccurred())
+	})
+
+	It("adds too many to a worker", func(ctx SpecContext) {
+		program, err := stage.Binary(ctx)
+		Expect(err).NotTo(HaveOccurred())
+		workers, err := fleet.StartWorkers(ctx, 1, func(ctx context.Context) *exec.Cmd {
+			return exec.CommandContext(context.WithoutCancel(ctx), program, "fleet-worker")
+		})
+		Expect(err).NotTo(HaveOccurred())
+		DeferCleanup(workers.Close)
+		Expect(workers.Add(ctx, []fleet.Plan{tooMany}, nil)).To(Succeed())
+	})
+})
+
 // Ginkgo can run only once per process, so this one test checks everything about a failed spec.
 func TestFailedSpecSavesEvidenceAndKeepsItsLab(t *testing.T) {
 	testenv.NeedRoot(t)
@@ -45,8 +71,15 @@ func TestFailedSpecSavesEvidenceAndKeepsItsLab(t *testing.T) {
 	r, err := runner.Run(runner.Options{Suites: []string{"broken"}, Folder: dir, Keep: true, Capture: true, Out: io.Discard})
 	RegisterTestingT(t) // Run replaced Gomega's fail handler
 	g.Expect(err).NotTo(HaveOccurred())
-	g.Expect(r.Specs).To(HaveLen(1))
-	spec := r.Specs[0]
+	g.Expect(r.Specs).To(HaveLen(3))
+	var spec report.Spec
+	for i := range r.Specs {
+		if strings.HasSuffix(r.Specs[i].Name, "that breaks") {
+			spec = r.Specs[i]
+		} else if !r.Specs[i].Inconclusive {
+			t.Errorf("a spec whose clients do not fit = %+v, want it inconclusive", r.Specs[i])
+		}
+	}
 	if spec.State == report.Skipped {
 		t.Skip(spec.Message)
 	}

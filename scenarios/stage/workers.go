@@ -43,7 +43,6 @@ func (s *Stage) Workers(ctx context.Context, plans ...fleet.Plan) *fleet.Workers
 	s.workerSets.Add(1)
 	DeferCleanup(func() { s.workerSets.Add(-1) })
 	w, err := openWorkers(ctx, plans)
-	s.diagnosis.noteShortage(err)
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(w.Close)
 	DeferCleanup(s.saveEvidence) // clean-ups run in reverse order, so this runs before the workers are closed
