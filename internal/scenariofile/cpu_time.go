@@ -74,13 +74,18 @@ func (r *run) measureCPU(ctx context.Context) (verdict.CPUWait, *machine.Shortag
 // excuseLateness makes the results of a failed step inconclusive that are only late or too low for lack of CPU time.
 // err is the step's error. The caller has found no other cause of the failure.
 func (r *run) excuseLateness(s *plan.Step, err error, wait verdict.CPUWait, shortage *machine.Shortage) {
-	if err != nil {
-		if failed, ok := errors.AsType[verdict.FailedError](err); ok && failed.Late && wait.IsSevere() {
-			r.step.Outcome = verdict.Inconclusive
-		}
-		return
-	}
 	conditions := slices.Concat(s.Until, s.Assert)
+	if err != nil {
+		if failed, ok := errors.AsType[verdict.FailedError](err); !ok || !failed.Late || !wait.IsSevere() {
+			return
+		}
+		conditions = nil // they were not checked, but an earlier node of the step may have ended badly
+	}
+	links := map[string]topology.Link{}
+	for i := range r.Result.Links {
+		links[r.Result.Links[i].Subnet] = r.Result.Links[i].Link
+	}
+	r.ledger.NoteLinks(links)
 	first := len(r.step.Checks) - len(conditions) // the checks of a program's ending come before them
 	for i := range r.step.Checks {
 		c := &r.step.Checks[i]
@@ -93,7 +98,9 @@ func (r *run) excuseLateness(s *plan.Step, err error, wait verdict.CPUWait, shor
 			c.Note = shortage.Evidence
 		}
 	}
-	r.step.Outcome = verdict.WorstOf(r.step.Checks)
+	if verdict.WorstOf(r.step.Checks) != verdict.Failed {
+		r.step.Outcome = verdict.Inconclusive
+	}
 }
 
 // shortageNote names a shortage in a step that did not pass. It gives advice only if the shortage is the cause.

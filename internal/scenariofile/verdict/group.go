@@ -28,6 +28,7 @@ type Group struct {
 
 	restarted     bool          // the step has ended or started a process
 	starvedBefore time.Duration // see [Ledger.starved]
+	roundTrip     time.Duration // the least that its links add to a request
 
 	lastChange  time.Time // when a step last changed the lab
 	hasNewQuota bool      // it has not run for a whole window of a new quota yet

@@ -61,6 +61,12 @@ func (g *Group) isBehind(w CPUWait) bool {
 	return g.longestWait() > 0 && g.longestWait() <= explained
 }
 
+// areBehind reports whether clients went without service, and a lack of CPU time explains that in every group.
+func (all Groups) areBehind(w CPUWait) bool {
+	waited := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool { return g.longestWait() == 0 })
+	return len(waited) > 0 && !slices.ContainsFunc(waited, func(g *Group) bool { return !g.isBehind(w) })
+}
+
 // lostConnections returns how many of the group's connections ended for another reason than a timeout.
 func (g *Group) lostConnections() int {
 	return g.Counts[fleet.CountRefused] + g.Counts[fleet.CountDropped] - g.Counts[fleet.CountTimeouts]
@@ -108,22 +114,43 @@ func (all Groups) IsOnlyLate(c *topology.Check, failed *CheckResult, w CPUWait) 
 func (all Groups) withoutWait(c *topology.Check, failed *CheckResult, w CPUWait) condition.Observation {
 	low := *failed.Value
 	high := *failed.Value
-	isBehind := slices.ContainsFunc(all, func(g *Group) bool { return g.isBehind(w) })
+	isBehind := all.areBehind(w)
 	counter := fleet.Counter(c.Metric.Name)
-	growsWithTime := failed.Kind == "until" || counter == fleet.CountResponses || counter == fleet.CountRecords
+	isThroughput := counter == fleet.CountResponses || counter == fleet.CountRecords
+	// More time does not turn clients away that were admitted and allowed.
+	isRejection := counter == fleet.CountRefused || counter == fleet.CountFailed || counter == fleet.CountDenied
 	switch {
 	case c.Metric.Latency != "":
 		for _, g := range all {
-			low = min(low, max(*failed.Value-g.heldUp(w).Seconds(), 0))
+			low = min(low, g.latencyWithoutWait(*failed.Value, w))
 		}
 	case c.Metric.Unit == condition.Bytes:
+	case isThroughput:
+		if w.IsSevere() || slices.ContainsFunc(all, func(g *Group) bool { return g.lostMuchOfStep(w) }) {
+			high = math.Inf(1)
+		}
 	case isBehind && all.countsOnlyWaits(&c.Metric):
 		low = 0
 		high = math.Inf(1)
-	case isBehind, growsWithTime && w.IsSevere():
+	case isBehind, failed.Kind == "until" && w.IsSevere() && !isRejection:
 		high = math.Inf(1)
 	}
 	return condition.Between(low, high, "")
+}
+
+// latencyWithoutWait returns the least that a latency of the group, in seconds, could have been on a faster machine.
+// No machine makes it shorter than a round trip.
+func (g *Group) latencyWithoutWait(observed float64, w CPUWait) float64 {
+	least := max(observed-g.heldUp(w).Seconds(), 0)
+	if roundTrip := g.roundTrip.Seconds(); observed >= roundTrip { // a shorter one predates the link's delay
+		return max(least, roundTrip)
+	}
+	return least
+}
+
+// lostMuchOfStep reports whether a lack of CPU time kept clients of the group waiting for a quarter of the step.
+func (g *Group) lostMuchOfStep(w CPUWait) bool {
+	return g.isBehind(w) && slowdown*g.longestWait() >= w.Elapsed
 }
 
 // countsOnlyWaits reports whether all that a metric has counted is clients that wait, or that have timed out.

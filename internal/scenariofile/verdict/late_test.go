@@ -5,15 +5,21 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // outcomeAfter judges a condition as the runner does if it has found no limit, cut or crash.
 func outcomeAfter(t *testing.T, w CPUWait, g *Group, text string) Outcome {
 	t.Helper()
+	return outcomeOf(t, w, Groups{g}, "assert", text)
+}
+
+func outcomeOf(t *testing.T, w CPUWait, groups Groups, kind, text string) Outcome {
+	t.Helper()
 	c := parseCheck(t, text)
-	result := Groups{g}.Check("assert", c)
-	if result.Outcome == Failed && (Groups{g}).IsOnlyLate(c, &result, w) {
+	result := groups.Check(kind, c)
+	if result.Outcome == Failed && groups.IsOnlyLate(c, &result, w) {
 		return Inconclusive
 	}
 	return result.Outcome
@@ -117,6 +123,58 @@ func TestARestartExplainsErrorsButNotASlowRecovery(t *testing.T) {
 	g.Counts[fleet.CountErrors] = 1
 	for text, want := range map[string]Outcome{"errors = 0": Failed, "working = 10": Inconclusive} {
 		if got := outcomeAfter(t, CPUWait{Elapsed: 4 * time.Second, Lost: 3 * time.Second}, g, text); got != want {
+			t.Errorf("%s = %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestAShortWaitDoesNotExcuseWhatItCannotHaveCaused(t *testing.T) {
+	const step = 10 * time.Second
+	waiting := func(name string, wait time.Duration) *Group {
+		return groupOf(name, &fleet.Tally{
+			Started: true, Requests: true, Connected: 9, Waiting: 1, Opening: 1,
+			Counts:  counts{fleet.CountResponses: 10},
+			Pending: samples{fleet.AdmissionLatency: {wait}},
+		})
+	}
+	brief := waiting("busy", 20*time.Millisecond)
+	for text, groups := range map[string]Groups{
+		"connected = 20":   {brief, waiting("stuck", step)},
+		"waiting = 0":      {brief, waiting("stuck", step)},
+		"responses > 1000": {brief},
+	} {
+		w := CPUWait{Elapsed: step, Lost: 100 * time.Millisecond}
+		if got := outcomeOf(t, w, groups, "assert", text); got != Failed {
+			t.Errorf("%s = %s, want it failed", text, got)
+		}
+	}
+}
+
+func TestClientsThatWereAllAdmittedAndAllowedAreNotLate(t *testing.T) {
+	g := groupOf("busy", &fleet.Tally{
+		Started: true, Requests: true, Connected: 10,
+		Counts: counts{fleet.CountAttempts: 10, fleet.CountOpened: 10, fleet.CountResponses: 500},
+	})
+	w := CPUWait{Elapsed: 10 * time.Second, Lost: 5 * time.Second}
+	for text, want := range map[string]Outcome{
+		"denied > 0": Failed, "failed = 10": Failed, "refused = 5": Failed, "responses > 600": Inconclusive,
+	} {
+		if got := outcomeOf(t, w, Groups{g}, "until", text); got != want {
+			t.Errorf("until %s = %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestAFasterMachineDoesNotShortenALink(t *testing.T) {
+	p := planSteps(t, "app: java-producer, topic: t", "{for: 1s, assert: {errors: 0}}")
+	l := NewLedger(p)
+	l.Begin(&p.Steps[0])
+	l.Tallies["a"] = apps(seconds(0.5), nil).Tally
+	subnet := p.Group("a").Origins()[0].Subnet
+	l.NoteLinks(map[string]topology.Link{subnet: {RTT: 200 * time.Millisecond}})
+	w := CPUWait{Elapsed: 30 * time.Second, Lost: time.Second}
+	for text, want := range map[string]Outcome{"delay.max < 100ms": Failed, "delay.max < 300ms": Inconclusive} {
+		if got := outcomeOf(t, w, l.Groups(), "assert", text); got != want {
 			t.Errorf("%s = %s, want %s", text, got, want)
 		}
 	}

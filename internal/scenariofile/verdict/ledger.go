@@ -7,6 +7,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/condition/health"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -24,7 +25,8 @@ type Ledger struct {
 	staleCredentials map[string]int
 	// starved holds, by group, how long a lack of CPU time held up its clients in earlier steps, if they still wait.
 	starved map[string]time.Duration
-	cpuWait CPUWait // of the step that has ended last
+	cpuWait CPUWait                  // of the step that has ended last
+	links   map[string]topology.Link // by subnet
 	// untried has, by group, the changes that it has not tried yet. See changes.go.
 	untried map[string][]*untriedChange
 	// checked has the groups that a passed condition has covered.
@@ -86,6 +88,21 @@ func (l *Ledger) Add(later Tallies) {
 // NoteCPUWait records how long a lack of CPU time has held up the current step.
 func (l *Ledger) NoteCPUWait(w CPUWait) { l.cpuWait = w }
 
+// NoteLinks records the current settings of the links, by subnet.
+func (l *Ledger) NoteLinks(links map[string]topology.Link) { l.links = links }
+
+// shortestRoundTrip returns the shortest round trip over the links of a group.
+func (l *Ledger) shortestRoundTrip(c *topology.Clients) time.Duration {
+	var shortest time.Duration
+	for i, origin := range c.Origins() {
+		link := l.links[origin.Subnet]
+		if roundTrip := max(link.RTT-link.Jitter, 0); i == 0 || roundTrip < shortest {
+			shortest = roundTrip
+		}
+	}
+	return shortest
+}
+
 // Groups returns the clients of the current step.
 func (l *Ledger) Groups() Groups {
 	var all Groups
@@ -106,6 +123,7 @@ func (l *Ledger) Groups() Groups {
 
 			restarted:     l.step.Does.Ends || l.step.Does.Starts,
 			starvedBefore: l.starved[name],
+			roundTrip:     l.shortestRoundTrip(spec),
 
 			lastChange:  l.lastChange,
 			hasNewQuota: l.awaitsQuotaWindow(name),

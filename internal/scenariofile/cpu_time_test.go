@@ -1,0 +1,26 @@
+package scenariofile
+
+import (
+	"testing"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+func TestALateNodeDoesNotExcuseTheExitStatusOfAnother(t *testing.T) {
+	for earlierNode, want := range map[verdict.Outcome]verdict.Outcome{
+		verdict.Passed: verdict.Inconclusive,
+		verdict.Failed: verdict.Failed,
+	} {
+		r := &run{Scenario: &Scenario{}, ledger: &verdict.Ledger{}}
+		r.step = &StepResult{Outcome: verdict.Failed, Checks: []verdict.CheckResult{{Outcome: earlierNode}}}
+		wait := verdict.CPUWait{Elapsed: time.Second, Lost: time.Second}
+		r.excuseLateness(&plan.Step{Step: &topology.Step{}}, verdict.Latef("still running"), wait, &machine.Shortage{})
+		if r.step.Outcome != want {
+			t.Errorf("after a node that %s, the step is %s, want %s", earlierNode, r.step.Outcome, want)
+		}
+	}
+}
