@@ -221,9 +221,10 @@ func TestAssumptionsAreNoted(t *testing.T) {
 		"super.users=User:a, User:b":                                    "separated by semicolons",
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer": "Kafka before 4.0 (from authorizer.class.name)",
 		"listeners=SSL://:1":                                            "the cluster ignores ACLs",
-		"node.id=1":                                                     "Assumed: SASL_SSL with passwords; Kafka's StandardAuthorizer; no super users; allow.everyone.if.no.acl.found=false",
-		productionProperties:                                            "Kafka 4.4 (assumed): ACLs with CIDR hosts (1) match the addresses in their ranges. Before 4.4 they match no client, which reverses 2",
-		productionProperties + "inter.broker.protocol.version=3.7":      "Kafka 3.7 (from inter.broker.protocol.version): ACLs with CIDR hosts (1) have no effect",
+		"listeners=SSL://:1\nauthorizer.class.nam=x":                    "the cluster ignores ACLs",
+		"node.id=1":          "Assumed: SASL_SSL with passwords; Kafka's StandardAuthorizer; no super users; allow.everyone.if.no.acl.found=false",
+		productionProperties: "Kafka 4.4 (assumed): ACLs with CIDR hosts (1) match the addresses in their ranges. Before 4.4 they match no client, which reverses 2",
+		productionProperties + "inter.broker.protocol.version=3.7": "Kafka 3.7 (from inter.broker.protocol.version): ACLs with CIDR hosts (1) have no effect",
 	} {
 		setup, _ := planAndOpen(t, properties, ranged)
 		if notes := strings.Join(mustParse(t, setup.YAML()).Notes, "\n"); !strings.Contains(notes, want) {

@@ -86,8 +86,10 @@ func (s *Setup) copyAccessConfig(config *serverconfig.Config) error {
 			s.Config[key] = value
 		}
 	}
-	mentionsAuthorizer := func(note string) bool { return strings.Contains(note, "authorizer.class.name") }
-	if config.Authorizer != broker.StandardAuthorizer && !slices.ContainsFunc(s.Notes, mentionsAuthorizer) {
+	hasWarning := slices.ContainsFunc(aclsource.AuthorizerWarnings(config), func(warning string) bool {
+		return slices.Contains(s.Notes, warning)
+	})
+	if config.Authorizer != broker.StandardAuthorizer && !hasWarning {
 		s.addNote("authorizer.class.name is %s: the lab has Kafka's StandardAuthorizer",
 			cmp.Or(config.Authorizer, "not set, so the cluster ignores ACLs"))
 	}

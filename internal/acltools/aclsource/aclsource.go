@@ -158,7 +158,7 @@ func (s *Setup) readSettings(o Options) (err error) {
 			return err
 		}
 	}
-	s.Warnings = slices.Concat(s.Config.Warnings, authorizerWarnings(s.Config), s.Warnings)
+	s.Warnings = slices.Concat(s.Config.Warnings, AuthorizerWarnings(s.Config), s.Warnings)
 	s.AllowEveryone = o.AllowEveryone || s.Config.AllowEveryone
 	var errs []error
 	if s.SuperUsers, err = acl.ParseSuperUsers(s.Config.SuperUsers); err != nil {
@@ -183,8 +183,8 @@ func CustomAuthorizer(c *serverconfig.Config) bool {
 const NoAuthorizer = "the properties set listeners but no authorizer.class.name: such a broker ignores ACLs and allows every request; " +
 	"the results assume Kafka's StandardAuthorizer"
 
-// authorizerWarnings warns if a broker with this configuration may not enforce ACLs as package acl does.
-func authorizerWarnings(c *serverconfig.Config) []string {
+// AuthorizerWarnings warns if a broker with this configuration may not enforce ACLs as package acl does.
+func AuthorizerWarnings(c *serverconfig.Config) []string {
 	switch {
 	case c.Authorizer == "" && c.ListenersSet: // not a fragment
 		return []string{NoAuthorizer}
