@@ -126,10 +126,11 @@ func Explain(f Feature, err error) error {
 // errUserNamespace is why eBPF fails in a user namespace: the kernel checks the capabilities that a process has outside it.
 var errUserNamespace = errors.New("eBPF is not available in a user namespace")
 
-// NeedsRoot reports whether err says that a feature does not work because this process lacks privileges.
+// NeedsRoot reports whether err says that a feature does not work because this process is not the host's root. Root
+// can lack a capability too, as in a container, and sudo does not help there.
 func NeedsRoot(err error) bool {
 	_, lacksCapability := errors.AsType[*privilegeError](err)
-	return lacksCapability || errors.Is(err, errUserNamespace)
+	return lacksCapability && os.Geteuid() != 0 || errors.Is(err, errUserNamespace)
 }
 
 // explain wraps an error that occurred while the feature was used in an [*Error], with the likely cause and a remedy.

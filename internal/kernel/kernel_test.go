@@ -132,3 +132,10 @@ func TestProbeLeaksNoDescriptors(t *testing.T) {
 		t.Logf("%-12s %v", s.Feature, s.Err)
 	}
 }
+
+func TestRootThatLacksACapabilityIsNotToldToBecomeRoot(t *testing.T) {
+	err := &Error{Feature: Accounting, Err: &privilegeError{[]string{"CAP_BPF"}, syscall.EPERM}}
+	if got, want := NeedsRoot(err), os.Geteuid() != 0; got != want {
+		t.Errorf("NeedsRoot(%v) as user %d = %v, want %v", err, os.Geteuid(), got, want)
+	}
+}
