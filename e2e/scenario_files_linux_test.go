@@ -76,7 +76,7 @@ func TestAFalseAssertionOfEachKindFailsAScenario(t *testing.T) {
 	expectScenarios(t, 1, "failed", []scenarioCase{
 		{"gauge", connectApps + "    assert: {apps.connected: 4}\n", "gauge.yaml:11:14: assert apps.connected: expected = 4, observed 5"},
 		{"counter", connectApps + "    assert: {attempts: 0}\n", "attempts: expected = 0, observed 5"},
-		{"latency", connectApps + "    assert: {admission.p50: \"< 1us\"}\n", "admission.p50: expected < 1us, observed "},
+		{"latency", connectApps + "    assert: {admission.p50: \"> 1m\"}\n", "admission.p50: expected > 1m"},
 		{"broker", connectApps + "    assert: {broker.connections: 6}\n", "broker.connections: expected = 6, observed 5"},
 		{"kernel", connectApps + "    assert: {kernel.established: 0}\n", "kernel.established: expected = 0, observed 5"},
 		{"until", "  - {connect: [apps, more], until: {connected: 10}, timeout: 500ms}\n  - exec: {in: dc, cmd: 'true'}\n", "until timed out after 500ms"},
