@@ -156,7 +156,7 @@ func TestApplicationsWithoutACPUMakeAFailureInconclusive(t *testing.T) {
 		"steps: [{connect: a, until: {working: 150}, timeout: 3m, assert: {delay.max: '< 2s'}}]\n")
 	cmd := exec.CommandContext(t.Context(), "taskset", "--cpu-list", "0", binaryPath(t), "run", "--wait", "no", file)
 	out, _ := cmd.CombinedOutput()
-	if code := cmd.ProcessState.ExitCode(); code != 2 || !strings.Contains(string(out), "no CPU") {
+	if code := cmd.ProcessState.ExitCode(); code != 2 || !strings.Contains(string(out), "short of CPU") {
 		t.Errorf("run = exit %d, want 2 and the lack of CPU time:\n%s", code, out)
 	}
 }
