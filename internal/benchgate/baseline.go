@@ -181,7 +181,7 @@ func (b *baseline) checkMissedStep(r *connbench.Result, step int) []Check {
 	}
 	name, note := fmt.Sprintf("step %d was reached", step), "the baseline made this step; "+r.Verdict.Text
 	tooFew := !within(float64(connected(b.result)), float64(connected(r)), b.tolerances["connected"])
-	if b.gates("connected") && tooFew && r.Verdict.CPUShortage == "" {
+	if b.gates("connected") && tooFew && shortageBehind(r, "connected", step) == "" {
 		return []Check{{Kind: Regression, Name: name, Outcome: condition.Failed, Observed: fmt.Sprintf("ended at %d", connected(r)), Note: note}}
 	}
 	return []Check{notMeasured(Regression, name, note)}
@@ -209,7 +209,7 @@ func (b *baseline) checkFigure(r *connbench.Result, f *connbench.ComparedFigure)
 		c.Observed += fmt.Sprintf(" (at least %.2f passes)", 100/(100+tolerance))
 	}
 	if !within(larger, smaller, tolerance) {
-		if shortage := shortageBehind(r, f.Name, f.Step); shortage != "" && !isPacedByRate(r, f.Name) {
+		if shortage := shortageBehind(r, f.Name, f.Step); shortage != "" && !isPacedByRate(r, f.Name, f.Step) {
 			return notMeasured(Regression, name, c.Observed+"; "+shortage)
 		}
 		return c
@@ -218,7 +218,7 @@ func (b *baseline) checkFigure(r *connbench.Result, f *connbench.ComparedFigure)
 		return notMeasured(Regression, name, why)
 	}
 	if shortage := shortageBehind(b.result, f.Name, f.Step); shortage != "" { // a slow baseline would hide a regression
-		return notMeasured(Regression, name, "save a new baseline, because in this one "+shortage)
+		return notMeasured(Regression, name, "save a new baseline, because the baseline lacked CPU time: "+shortage)
 	}
 	c.Outcome = condition.Passed
 	return c

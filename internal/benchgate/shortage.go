@@ -21,41 +21,44 @@ func isTimed(name string) bool {
 	return isPercentile || name == "rate" || name == "list" || name == "request.missed"
 }
 
-// higherIsBetter reports whether a shortage lowers a metric or figure. It raises the others.
-func higherIsBetter(name string) bool {
-	return name == "rate" || name == "connected" || name == "broker.connections" || name == "attempts"
+// higherIsBetter reports whether a figure of a baseline is better when it is higher.
+func higherIsBetter(name string) bool { return name == "rate" || name == "connected" }
+
+// countsClients reports whether a metric or figure counts the clients with some outcome.
+func countsClients(name string) bool {
+	return slices.Contains(
+		[]string{"connected", "broker.connections", "attempts", "waiting", "unconnected", "refused"}, name)
 }
 
-// allSteps selects every step in [stepShortage].
+// allSteps selects every step in [findStep].
 const allSteps = 0
 
-// stepShortage returns the shortage in the step of r that was to reach want connections, or the first one in any step
-// for [allSteps]. It returns "" if there was none.
-func stepShortage(r *connbench.Result, want int) string {
+// findStep returns the first step that matches, or nil. Unless want is [allSteps], it considers only the step that was
+// to reach want connections.
+func findStep(r *connbench.Result, want int, matches func(*connbench.Step) bool) *connbench.Step {
 	for i := range r.Steps {
-		if s := &r.Steps[i]; s.CPUShortage != "" && (want == allSteps || s.Want == want) {
-			return s.CPUShortage
+		if s := &r.Steps[i]; (want == allSteps || s.Want == want) && matches(s) {
+			return s
 		}
 	}
-	return ""
+	return nil
 }
 
-// shortageBehind returns the shortage that can have made a metric or figure worse in a step of r, or "". No shortage
-// affects CPU time, memory, or a count that a limit explains.
+// shortageBehind returns the shortage that can have distorted a metric or figure in a step of r, or "".
 func shortageBehind(r *connbench.Result, name string, want int) string {
-	switch name {
-	case "connected", "broker.connections", "attempts", "waiting", "unconnected":
-		return r.Verdict.CPUShortage
-	case "request.stalled":
-		return stepShortage(r, want)
-	case "overflows", "kernel.overflows":
-		if r.Verdict.Kind == connbench.EndLimit { // clients queue at a limit
-			return ""
+	atLimit := r.Verdict.Kind == connbench.EndLimit
+	isOverflow := name == "overflows" || name == "kernel.overflows"
+	isCPUTime := name == "broker.cpu" || name == "client.cpu"
+	switch {
+	case isTimed(name), name == "request.stalled", isOverflow && !atLimit:
+		if s := findStep(r, want, func(s *connbench.Step) bool { return s.CPUShortage != "" }); s != nil {
+			return s.CPUShortage
 		}
-		return stepShortage(r, want)
-	}
-	if isTimed(name) {
-		return stepShortage(r, want)
+	case atLimit: // the limit explains the counts
+	case countsClients(name):
+		return r.Verdict.CPUShortage
+	case isCPUTime && findStep(r, want, func(s *connbench.Step) bool { return s.Failed > 0 }) != nil:
+		return r.Verdict.CPUShortage // the handshakes that timed out are charged to the few that completed
 	}
 	return ""
 }
@@ -63,28 +66,28 @@ func shortageBehind(r *connbench.Result, name string, want int) string {
 // allowForShortage widens an observation of m to the values that m could have had with enough CPU time.
 func allowForShortage(r *connbench.Result, m *condition.Metric, o condition.Observation) condition.Observation {
 	shortage := shortageBehind(r, m.Name, allSteps)
-	if !o.Measured || shortage == "" || isWaitAtLimit(r, m, o) || isPacedByRate(r, m.Name) {
+	if !o.Measured || shortage == "" || isWaitAtLimit(r, m, o) || isPacedByRate(r, m.Name, allSteps) {
 		return o
 	}
-	o.Note = shortage
-	switch {
-	case m.Name == "connected":
-		o.High = max(o.High, float64(slices.Max(r.Load.Steps)))
-	case higherIsBetter(m.Name):
+	if countsClients(m.Name) { // a faster run could have connected more clients, or reached a rate that refuses some
+		return condition.Unavailable(shortage)
+	}
+	o.Note += "; " + shortage
+	if higherIsBetter(m.Name) {
 		o.High = math.Inf(1)
-	default:
+	} else {
 		o.Low = 0
 	}
 	return o
 }
 
-// isPacedByRate reports whether a creation rate explains a metric or figure. Such a rate delays connections, but not
-// the requests of connected clients.
-func isPacedByRate(r *connbench.Result, name string) bool {
-	l := r.Verdict.Limit
-	reachedRate := l != nil && l.Name == connbench.CreationRate
-	isAboutRequests := strings.HasPrefix(name, "request.") || name == "list"
-	return reachedRate && !isAboutRequests
+// isPacedByRate reports whether a creation rate explains a metric or figure in a step. Such a rate delays clients only
+// until their admission.
+func isPacedByRate(r *connbench.Result, name string, want int) bool {
+	subject, _, _ := strings.Cut(name, ".")
+	isAfterAdmission := subject == "sasl" || subject == "request" || subject == "list"
+	wasPaced := findStep(r, want, func(s *connbench.Step) bool { return s.PacedByRate }) != nil
+	return wasPaced && isTimed(name) && !isAfterAdmission
 }
 
 // isWaitAtLimit reports whether a percentile is the wait of clients that a limit never admitted.

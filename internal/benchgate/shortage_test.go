@@ -23,8 +23,12 @@ func endedByShortage(kind connbench.Kind) change {
 	}
 }
 
+func mayHaveMissedRate(r *connbench.Result) { r.Verdict.CPUShortage = quota }
+
+// underRate makes a creation rate set the pace of the second step.
 func underRate(r *connbench.Result) {
 	complete(r)
+	r.Steps[1].PacedByRate = true
 	r.Verdict.Kind = connbench.EndLimit
 	r.Verdict.Limit = &connbench.LimitValue{Name: connbench.CreationRate, Key: connbench.CreationRate, Value: 5}
 }
@@ -61,11 +65,14 @@ func TestAShortageOfCPUTimeLeavesOnlyLateResultsUndecided(t *testing.T) {
 		{"response.p99<1us", underRate, shortOfCPU, failed, failed},
 
 		// With more CPU time, the run might have reached a rate.
-		{"connected>=100", complete, func(r *connbench.Result) { r.Verdict.CPUShortage = quota }, passed, unmeasured},
+		{"connected>=100", complete, mayHaveMissedRate, passed, unmeasured},
+		{"connected<100", complete, mayHaveMissedRate, failed, unmeasured},
+		{"limit=40", stuck, mayHaveMissedRate, passed, unmeasured},
+		{"connected=100", stuck, mayHaveMissedRate, failed, failed},
 
 		// Only timeouts or the latency bound explain these.
 		{"connected=100", stuck, endedByShortage(connbench.EndSlow), failed, unmeasured},
-		{"connected=101", stuck, endedByShortage(connbench.EndSlow), failed, failed},
+		{"broker.cpu<1us", stuck, endedByShortage(connbench.EndSlow), failed, unmeasured},
 		{"connected<=40", stuck, endedByShortage(connbench.EndSlow), passed, unmeasured},
 		{"connected>=30", stuck, endedByShortage(connbench.EndSlow), passed, unmeasured},
 		{"waiting=0", stuck, endedByShortage(connbench.EndSlow), failed, unmeasured},
@@ -82,6 +89,7 @@ func TestAShortageOfCPUTimeLeavesOnlyLateResultsUndecided(t *testing.T) {
 }
 
 func TestAShortageOfCPUTimeNeverHelpsARunToPassItsBaseline(t *testing.T) {
+	slowerFirstStep := func(r *connbench.Result) { r.Steps[0].First.P99 *= 10 }
 	moreCPU := func(r *connbench.Result) { r.Steps[1].CPU.TargetMicros *= 10 }
 	for name, c := range map[string]struct {
 		baseline, run []change
@@ -93,6 +101,8 @@ func TestAShortageOfCPUTimeNeverHelpsARunToPassItsBaseline(t *testing.T) {
 		"more CPU time in a shortage":      {nil, []change{moreCPU, shortOfCPU}, failed},
 		"as slow as a starved baseline":    {[]change{slower, shortOfCPU}, []change{slower}, unmeasured},
 		"slower than a starved baseline":   {[]change{shortOfCPU}, []change{slower}, failed},
+		"slower under a rate":              {nil, []change{underRate, slower, shortOfCPU}, failed},
+		"slower before a rate":             {nil, []change{underRate, slowerFirstStep, shortOfCPU}, unmeasured},
 		"fewer connections in a shortage":  {nil, []change{fewer, endedByShortage(connbench.EndSlow)}, unmeasured},
 		"fewer connections, not explained": {nil, []change{fewer, ended(connbench.EndUnexplained)}, failed},
 	} {

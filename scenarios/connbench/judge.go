@@ -101,15 +101,21 @@ type judgement struct {
 	unknown []string // for [Result.Unknown]
 }
 
-type stepJudgement struct{ bottleneck, cpuShortage string }
+type stepJudgement struct {
+	bottleneck, cpuShortage string
+	pacedByRate             bool
+}
 
 // judge returns the verdict of a run, and the bottleneck of each step. It does not modify e.
 func judge(e *evidence) *judgement {
 	a := analyze(e)
 	j := &judgement{verdict: a.findVerdict(), unknown: a.distortedFigures()}
 	for i := range e.steps {
-		shortage := a.cpuShortage(&e.steps[i])
-		j.steps = append(j.steps, stepJudgement{a.finalBottleneck(i, &j.verdict), shortageText(shortage)})
+		j.steps = append(j.steps, stepJudgement{
+			bottleneck:  a.finalBottleneck(i, &j.verdict),
+			cpuShortage: shortageText(a.cpuShortage(&e.steps[i])),
+			pacedByRate: a.rateOfStep[i] != nil,
+		})
 	}
 	return j
 }
@@ -120,6 +126,7 @@ func (j *judgement) writeTo(r *Result) {
 	for i, s := range j.steps {
 		r.Steps[i].Bottleneck = s.bottleneck
 		r.Steps[i].CPUShortage = s.cpuShortage
+		r.Steps[i].PacedByRate = s.pacedByRate
 	}
 	for _, text := range j.unknown {
 		r.addUnknown(text)

@@ -50,6 +50,8 @@ func (a *analysis) bottleneck(i int) string {
 		return shortage.Evidence
 	case isDistributed(a.workers):
 		return fmt.Sprintf("the target, the network or --parallel %d; no worker lacked CPU time", parallel)
+	case cpu.load.Processors == 0:
+		return "unknown, because the load of this machine's CPUs could not be read"
 	case cpu.load.Saturated():
 		return cpu.describeSaturation() + a.notRuledOut()
 	case slices.ContainsFunc(a.targets, (*targetEvidence).isLocal):

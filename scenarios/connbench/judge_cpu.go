@@ -50,6 +50,10 @@ func (a *analysis) shortageBehind(v *Verdict) *machine.Shortage {
 			return nil
 		}
 		return a.cpuShortage(a.last)
+	case EndLimit:
+		if !v.Limit.isRate() {
+			return a.shortageBelowRate()
+		}
 	case EndMax, EndSlow, EndUndetermined, EndUnexplained:
 		unexplainedTimeout := a.firstTimedOut() && len(a.limits.reached) == 0
 		lateRequests := !a.incomplete && a.last.Requests.wereLate()
@@ -64,32 +68,47 @@ func (a *analysis) shortageBehind(v *Verdict) *machine.Shortage {
 	return nil
 }
 
-// shortageBelowRate returns a shortage of CPU time that may have kept the run below a rate, or nil.
+// shortageBelowRate returns a shortage of CPU time, here or on a fleet worker, that may have kept the run below a rate.
+// It returns nil if there was none. Rates that could not be read count only for a shortage here, because a worker is
+// often saturated by the run's own load.
 func (a *analysis) shortageBelowRate() *machine.Shortage {
-	exceedsBurst := func(t *targetEvidence) bool { return a.broker(t.name).exceedsBurst() }
+	hasUnreadRates := slices.ContainsFunc(a.targets, func(t *targetEvidence) bool {
+		return !t.waitingLimitsRead() || !t.ipQuotasRead
+	})
+	couldExceedRate := slices.ContainsFunc(a.targets, func(t *targetEvidence) bool {
+		return t.limits != nil && a.broker(t.name).couldExceedRate(a.settings.rate)
+	})
 	for i := range a.steps {
 		s := &a.steps[i]
-		shortage := a.cpuShortage(s)
-		if shortage != nil && !a.keptRate(s) && slices.ContainsFunc(a.targets, exceedsBurst) {
+		if a.keptRate(s) {
+			continue
+		}
+		if shortage := a.cpuShortage(s); shortage != nil && (couldExceedRate || hasUnreadRates) {
 			return shortage
+		}
+		if s.slowWorker != "" && couldExceedRate {
+			return &machine.Shortage{Kind: machine.CPU, Evidence: s.slowWorker + " was saturated", Remedy: "add workers"}
 		}
 	}
 	return nil
 }
 
-// exceedsBurst reports whether the run's connections would have exceeded a rate, had they all come at once.
-func (b *brokerEvidence) exceedsBurst() bool {
+// couldExceedRate reports whether the run's connections could have exceeded a known rate at the requested pace, or all
+// at once for pace 0.
+func (b *brokerEvidence) couldExceedRate(pace float64) bool {
+	couldExceed := func(l *LimitValue, clients int) bool {
+		return l != nil && !isPacedBelow(pace, l) && b.fillsBurst(l, clients)
+	}
 	clientsAt := map[netip.Addr]int{}
 	for _, c := range b.clients {
 		clientsAt[b.sourceAddr(c.Record)]++
 	}
 	for addr, clients := range clientsAt {
-		if l := b.addressLimit(IPCreationRate, addr); l != nil && b.fillsBurst(l, clients) {
+		if couldExceed(b.addressLimit(IPCreationRate, addr), clients) {
 			return true
 		}
 	}
-	allFillBurst := func(l *LimitValue) bool { return b.fillsBurst(l, len(b.clients)) }
-	return slices.ContainsFunc(b.limitsNamed(CreationRate), allFillBurst)
+	return couldExceed(lowestLimit(b.limits.Apply, CreationRate), len(b.clients))
 }
 
 // distortedFigures returns an entry of [Result.Unknown] for a saturated worker, and one for a shortage of CPU time.

@@ -160,13 +160,15 @@ func (r *rateReplay) explains(period span, share float64) []Candidate {
 // broker that is barely faster than its rate spreads many short delays over the run, which look like its own slowness.
 func (r *rateReplay) cameClose(pace float64) []Candidate {
 	const closeEnough = 0.9
-	limit := r.limits[0].Value
-	pacedBelow := pace > 0 && pace < limit
-	if r.peak < closeEnough*limit || pacedBelow {
+	limit := r.limits[0]
+	if r.peak < closeEnough*limit.Value || isPacedBelow(pace, limit) {
 		return nil
 	}
 	return r.candidates("by Kafka's rule the run reached %.0f connections a second", r.peak)
 }
+
+// isPacedBelow reports whether a requested pace is set, and is lower than a rate.
+func isPacedBelow(pace float64, rate *LimitValue) bool { return pace > 0 && pace < rate.Value }
 
 func (r *rateReplay) candidates(format string, args ...any) []Candidate {
 	candidates := make([]Candidate, len(r.limits))

@@ -159,6 +159,8 @@ type Step struct {
 	Workers  []WorkerLoad `json:"workers,omitempty"`  // with [Load.Remote]
 
 	Bottleneck string `json:"bottleneck"` // why the step was not faster
+	// PacedByRate is set if a creation rate explains at least a tenth of the step's time.
+	PacedByRate bool `json:"pacedByRate,omitempty"`
 	// CPUShortage says how a quota, the host or other programs took CPU time during the step. Its latencies and rate
 	// may then be worse than the target's. It is absent without a shortage.
 	CPUShortage string `json:"cpuShortage,omitempty"`

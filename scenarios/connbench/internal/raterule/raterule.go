@@ -58,17 +58,19 @@ func (m *Meter) Record(now time.Duration, connections float64) (perSecond float6
 // add counts connections in the current window, after starting a new window if the current one has ended.
 func (m *Meter) add(now time.Duration, connections float64) {
 	if len(m.windows) == 0 {
-		m.windows = append(m.windows, window{start: now})
+		m.windows = append(m.windows, window{start: now, lastEvent: now})
 	}
 	if now-m.windows[m.current].start >= m.rule.WindowSize {
 		m.current = (m.current + 1) % (m.rule.Windows + 1)
 		if m.current >= len(m.windows) {
 			m.windows = append(m.windows, window{})
 		}
-		m.windows[m.current] = window{start: now}
+		m.windows[m.current] = window{start: now, lastEvent: now}
 	}
 	m.windows[m.current].count += connections
-	m.windows[m.current].lastEvent = now
+	if connections != 0 {
+		m.windows[m.current].lastEvent = now
+	}
 }
 
 // measure resets the windows whose last connection has expired. It returns the connections of the others, and the
