@@ -129,7 +129,7 @@ func (c *sizeCase) runJavaProducers(t *testing.T, environment map[string]string,
 	}
 	const (
 		applications   = 20
-		connectionsPer = 2 // to the bootstrap server and to the leader
+		connectionsPer = 3 // to the bootstrap server, to the leader, and one while it reconnects
 		mostKiB        = 128 << 10
 	)
 	others := z.Proposal - applications*connectionsPer
@@ -147,8 +147,8 @@ clients:
     behaviour: produce, topic: orders, record-size: %[6]dKiB, every: 10s}
 steps:
   - {connect: java, until: {java.working: 100%%}, timeout: 3m}
-  - {connect: idle, until: {idle.connected: 100%%}, timeout: 20m}
-  - {connect: writers, until: {writers.connected: 100%%}, timeout: 20m}
+  - {connect: idle, until: {idle.connected: 100%%}, timeout: 8m}
+  - {connect: writers, until: {writers.connected: 100%%}, timeout: 8m}
   - {pause: kafka1, for: 8s}
   - resume: kafka1
     until: {java.working: 100%%, writers.connected: 100%%, writers.records: ">= %[9]d"}

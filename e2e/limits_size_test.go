@@ -140,8 +140,8 @@ func TestASmallHeapHoldsItsProposalAndFillsWhereItWasPredicted(t *testing.T) {
 	if z.Key != "listener.name.clients.max.connections" || len(z.Points) < 3 || z.Points[0].HeapBytes != z.Base.HeapBytes {
 		t.Errorf("result = %+v, want the TLS listener's limit and points from the idle heap on", z)
 	}
-	if largest, _ := strconv.Atoi(z.Configs["socket.request.max.bytes"]); largest <= 5000000 || len(z.Configs) != 3 {
-		t.Errorf("configs = %v, want three, with room for the file's message.max.bytes", z.Configs)
+	if largest, _ := strconv.Atoi(z.Configs["socket.request.max.bytes"]); largest <= 5000000 || len(z.Configs) != 4 {
+		t.Errorf("configs = %v, want four, with room for the file's message.max.bytes", z.Configs)
 	}
 	if !strings.Contains(strings.Join(z.Unknown, "\n"), "min.insync.replicas") {
 		t.Errorf("unknown = %q, want the configs that the lab left out", z.Unknown)
@@ -156,36 +156,40 @@ func TestASmallHeapHoldsItsProposalAndFillsWhereItWasPredicted(t *testing.T) {
 	checkCeiling(t, &z, fillHeap(t, z.Ceiling, smallHeap()...))
 }
 
-// A script in place of java changes the broker once it has the proposal. The connection limit alone is what the release
-// 25e9bcae proposed: 1,000 or 1,100 for this heap, and slightly less here.
+// alterProposal makes the lab's Kafka run a shell command at each start that has the proposal. The command finds the
+// broker's configuration in $properties, and the JVM's arguments in $@.
+func alterProposal(t *testing.T, command string) {
+	t.Helper()
+	java, _ := exec.LookPath("java")
+	home := t.TempDir()
+	if err := os.Mkdir(filepath.Join(home, "bin"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	script := writeFile(t, home, "bin/java", `#!/bin/sh
+for properties; do :; done
+if grep -qs '^listener.name.ssl.max.connections' -- "$properties"; then `+command+`; fi
+exec `+java+` "$@"
+`)
+	if err := os.Chmod(script, 0o700); err != nil { //nolint:gosec // it is a program
+		t.Fatal(err)
+	}
+	t.Setenv("JAVA_HOME", home)
+}
+
+// The release 25e9bcae proposed only a connection limit: 1,000 or 1,100 for this heap, and no fewer than here.
 func TestAVerificationFailsABrokerThatOnlyIdleClientsFit(t *testing.T) {
 	kit.Long(t, "it fills the heap and the direct memory of Apache Kafka")
 	needKafka(t, "4.4.0")
-	java, _ := exec.LookPath("java")
+	const onlyTheLimit = `sed -i '/^queued.max.request.bytes/d; /^socket.re/d' "$properties"`
 	for name, c := range map[string]struct {
 		change, recordSize string
 		passedPhases       int
 	}{
-		"producers fill the heap":      {"", "100KiB", 2},
-		"consumers fill direct memory": {`set -- -XX:MaxDirectMemorySize=24m "$@"`, "1KiB", 3},
+		"producers fill the heap":      {onlyTheLimit, "100KiB", 2},
+		"consumers fill direct memory": {onlyTheLimit + `; set -- -XX:MaxDirectMemorySize=24m "$@"`, "1KiB", 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			home := t.TempDir()
-			script := `#!/bin/sh
-for properties; do :; done
-if grep -qs '^queued.max.request.bytes' -- "$properties"; then
-	sed -i '/^queued.max.request.bytes/d; /^socket.request.max.bytes/d' "$properties"
-	` + c.change + `
-fi
-exec ` + java + ` "$@"
-`
-			if err := os.Mkdir(filepath.Join(home, "bin"), 0o700); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.Chmod(writeFile(t, home, "bin/java", script), 0o700); err != nil { //nolint:gosec // it is a program
-				t.Fatal(err)
-			}
-			t.Setenv("JAVA_HOME", home)
+			alterProposal(t, c.change)
 			z := runLimitsSize(t, 1, "--target", "kafka", "--heap", "256m", "--reserve", "0.15", "--settle", "1ms",
 				"--verify", "--record-size", c.recordSize)
 			v := z.Verification
@@ -194,6 +198,20 @@ exec ` + java + ` "$@"
 				t.Errorf("verification = %+v, want an OutOfMemoryError after %d phases", v, c.passedPhases)
 			}
 		})
+	}
+}
+
+func TestAVerificationDoesNotPassAPoolThatStallsLargeUploads(t *testing.T) {
+	kit.Long(t, "it waits until Apache Kafka has stalled")
+	needKafka(t, "4.4.0")
+	alterProposal(t, `sed -i '/^socket.receive.buffer.bytes/d' "$properties"`)
+	var z sizeResult
+	args := strings.Fields("limits size --target kafka --heap 208m --settle 1ms --verify --record-size 900KiB")
+	status := decodeRun(t, &z, args...)
+	v := z.Verification
+	t.Logf("exit %d: %+v", status, v)
+	if status == 0 || len(v.Phases) != 3 || v.Phases[2].Admitted != z.Proposal || v.Phases[2].Served == z.Proposal {
+		t.Errorf("verification = exit %d with %+v, want admitted producers that are not served", status, v)
 	}
 }
 

@@ -23,6 +23,7 @@ const DefaultRecordSize = 100 << 10
 const (
 	queuedMaxBytesKey  = "queued.max.request.bytes"
 	requestMaxBytesKey = "socket.request.max.bytes"
+	receiveBufferKey   = "socket.receive.buffer.bytes"
 )
 
 // SizeOptions says how much memory a broker may use, and how to measure the cost of its connections.
@@ -170,6 +171,7 @@ func (z *Size) judge(e *sizing.Evidence) error {
 	if r := answer.Requests; r != nil {
 		z.Configs[queuedMaxBytesKey] = strconv.FormatInt(r.QueuedMaxBytes, 10)
 		z.Configs[requestMaxBytesKey] = strconv.FormatInt(r.RequestMaxBytes, 10)
+		z.Configs[receiveBufferKey] = strconv.FormatInt(r.ReceiveBuffer, 10)
 	}
 	if z.Key != MaxSSLConnections {
 		z.Reasoning = append(z.Reasoning, "Apache Kafka has no "+MaxSSLConnections+

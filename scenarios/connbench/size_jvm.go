@@ -107,6 +107,7 @@ func (m *sizeMeter) readKafkaConfigs(ctx context.Context) {
 		MessageMaxBytes: value("message.max.bytes"),
 		RequestMaxBytes: value(requestMaxBytesKey),
 		QueuedMaxBytes:  value(queuedMaxBytesKey),
+		ReceiveBuffer:   value(receiveBufferKey),
 		IOThreads:       value("num.io.threads"),
 	}
 	m.maxIdle = time.Duration(min(value(maxIdleKey), time.Hour.Milliseconds())) * time.Millisecond

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/scenarios/connbench/internal/sizing"
@@ -83,6 +84,23 @@ func (l *recordLoad) check(limits machine.Limits) error {
 			FormatSize(float64(needed)), FormatSize(float64(limits.Memory))),
 		Remedy: "lower --record-size, or use a larger machine",
 	}
+}
+
+// javaSockets is a source whose sockets have the send buffer of a Java producer. With Linux's larger default, the
+// kernel of one machine would hand Kafka a whole large request at once, which no network does.
+type javaSockets struct{ fleet.Source }
+
+// Socket implements [fleet.Source].
+func (s javaSockets) Socket(family int) (int, error) {
+	const sendBufferBytes = 128 << 10 // the default of send.buffer.bytes
+	fd, err := s.Source.Socket(family)
+	if err != nil {
+		return fd, err
+	}
+	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF, sendBufferBytes); err != nil {
+		return -1, errors.Join(fmt.Errorf("set the send buffer: %w", err), unix.Close(fd))
+	}
+	return fd, nil
 }
 
 // fleetConnection sends requests over the connection of one of a fleet's clients.

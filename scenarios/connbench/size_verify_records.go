@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -106,13 +107,14 @@ func (c *recordClients) consume(ctx context.Context, r *round) error {
 func (c *recordClients) fillLimit(ctx context.Context) error {
 	g := c.options.group(&c.options.Targets[0], nil, c.size.Proposal)
 	g.KeepAlive = c.records.keepAlive
+	source := fleet.Loopback(netip.Prefix{})
 	if len(c.options.Sources) > 0 {
-		source, err := c.options.resolve(c.options.Sources[0])
-		if err != nil {
+		var err error
+		if source, err = c.options.resolve(c.options.Sources[0]); err != nil {
 			return err
 		}
-		g.Source = source
 	}
+	g.Source = javaSockets{source}
 	r := &round{since: machine.ReadSample()}
 	c.running.Go(func() {
 		r.fail(c.fleet.Add(ctx, fleet.Plan{Groups: []fleet.Group{g}, Parallel: c.options.Parallel}))

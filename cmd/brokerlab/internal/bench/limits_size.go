@@ -58,9 +58,10 @@ runs out, what runs out first, and the configs to set. Three kinds of connection
 in the handshake, and sending Metadata requests. The proposal counts each connection as the largest kind.
 
 For Apache Kafka, the heap (-Xmx) and direct memory decide. The proposal also has queued.max.request.bytes
-and socket.request.max.bytes, which keep requests within --reserve. Set all three configs. The live heap is
-read after a full garbage collection, which pauses the broker and needs jattach or a JDK's jcmd. --memory is
-the memory of the whole process: a JVM does not need it, other brokers do.
+and socket.request.max.bytes, which keep requests within --reserve, and a socket.receive.buffer.bytes that
+holds a whole batch. Set all four configs. The live heap is read after a full garbage collection, which
+pauses the broker and needs jattach or a JDK's jcmd. --memory is the memory of the whole process: a JVM does
+not need it, other brokers do.
 
 --properties starts Apache Kafka in a temporary lab, with the listeners and the tuning configs of your
 broker. The output names the configs that are left out. No host of the file is contacted.

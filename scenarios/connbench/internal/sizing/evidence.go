@@ -44,6 +44,7 @@ type Kafka struct {
 	MessageMaxBytes int64 // message.max.bytes
 	RequestMaxBytes int64 // socket.request.max.bytes
 	QueuedMaxBytes  int64 // queued.max.request.bytes; not positive if there is no limit
+	ReceiveBuffer   int64 // socket.receive.buffer.bytes; -1 for the default of the operating system
 	IOThreads       int64 // num.io.threads
 }
 
@@ -68,6 +69,11 @@ type Bound struct {
 type Requests struct {
 	QueuedMaxBytes  int64 // queued.max.request.bytes
 	RequestMaxBytes int64 // socket.request.max.bytes
+	// ReceiveBuffer is socket.receive.buffer.bytes, and holds the largest batch. Kafka stops reading from a connection
+	// while its pool is empty. A TLS connection can then get its buffer through the bytes that are already decrypted,
+	// and is never read again unless the rest of its request has arrived. It keeps that part of the pool until
+	// connections.max.idle.ms, so a few such connections stop the broker.
+	ReceiveBuffer int64
 }
 
 // Answer is the result of [Judge].

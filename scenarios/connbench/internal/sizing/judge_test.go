@@ -84,18 +84,19 @@ func TestRequestLimitsAreLoweredOnlyAsFarAsNeeded(t *testing.T) {
 		evidence *Evidence
 		want     Requests
 	}{
-		"a small heap":     {kafka(256), Requests{4 * mib, 4 * mib}},
-		"a large heap":     {kafka(6144), Requests{479 * mib, 100 * mib}},
-		"no reserve":       {kafka(256, func(e *Evidence) { e.Reserve = 0 }), Requests{largestBatch, largestBatch}},
-		"a larger reserve": {kafka(256, func(e *Evidence) { e.Reserve = 0.5 }), Requests{4 * mib, 4 * mib}},
+		"a small heap":     {kafka(256), Requests{4 * mib, 4 * mib, largestBatch}},
+		"a large heap":     {kafka(6144), Requests{479 * mib, 100 * mib, largestBatch}},
+		"no reserve":       {kafka(256, func(e *Evidence) { e.Reserve = 0 }), Requests{4 * mib, largestBatch, largestBatch}},
+		"a larger reserve": {kafka(256, func(e *Evidence) { e.Reserve = 0.5 }), Requests{4 * mib, 4 * mib, largestBatch}},
 		"large messages": {
 			kafka(256, func(e *Evidence) { e.Kafka.MessageMaxBytes = 10 * mib }),
-			Requests{10*mib + requestOverhead, 10*mib + requestOverhead},
+			Requests{10*mib + requestOverhead, 10*mib + requestOverhead, 10*mib + requestOverhead},
 		},
 		"the broker's limits are lower": {kafka(6144, func(e *Evidence) {
 			e.Kafka.RequestMaxBytes = 512 * kib
 			e.Kafka.QueuedMaxBytes = 8 * mib
-		}), Requests{8 * mib, 512 * kib}},
+			e.Kafka.ReceiveBuffer = 2 * mib
+		}), Requests{8 * mib, 512 * kib, 2 * mib}},
 	} {
 		if a, err := Judge(c.evidence); err != nil || *a.Requests != c.want {
 			t.Errorf("%s: requests = %+v (%v), want %+v", name, a.Requests, err, c.want)

@@ -160,8 +160,8 @@ func (j *judge) boundJavaProcess() error {
 			size(j.Memory), 100*j.Reserve, parts, wholeProcessHint)
 	}
 	j.explain("--memory %s holds %s, with %.0f %% in reserve", size(j.Memory), parts, 100*j.Reserve)
-	j.notMeasured("data that waits in sockets, which a container's limit counts: socket.receive.buffer.bytes and " +
-		"socket.send.buffer.bytes bound it for each connection")
+	j.notMeasured(fmt.Sprintf("data that waits in sockets, which a container's limit counts: for each connection, up "+
+		"to twice socket.receive.buffer.bytes (%s) and socket.send.buffer.bytes", size(j.requests.ReceiveBuffer)))
 	ceiling := 0.0
 	if j.KernelBytes > 0 {
 		ceiling = (float64(j.Memory) - idle) / j.KernelBytes

@@ -15,32 +15,38 @@ const (
 	requestOverhead = 64 << 10
 
 	mebibyte = 1 << 20
+
+	// leastPool holds a few of the largest requests of a Java producer, so that one stalled upload blocks nobody.
+	leastPool = 4 * mebibyte
 )
 
 // heap returns the most that requests can take of the heap. Kafka's pool grants a buffer of any size while it has one
 // byte left, so it can exceed its size by one request.
 func (r Requests) heap() float64 { return bufferWaste * float64(r.QueuedMaxBytes+r.RequestMaxBytes) }
 
-// fitRequests returns the largest limits that fit into this much heap. They exceed it only if the largest batch would
-// not pass otherwise. They are never above the broker's present limits.
+// fitRequests returns the largest limits that fit into this much heap. They exceed it only for the largest batch and
+// for [leastPool]. They are never above the broker's present limits.
 func (k *Kafka) fitRequests(heap float64) Requests {
 	wholeMebibytes := func(bytes int64) int64 { return bytes / mebibyte * mebibyte }
 	budget := int64(heap / bufferWaste)
 	// Kafka does not start with a pool that is smaller than one request, so a request gets at most half.
-	request := max(wholeMebibytes(budget/2), k.MessageMaxBytes+requestOverhead)
-	request = min(request, k.RequestMaxBytes)
-	pool := wholeMebibytes(budget - request)
+	oneBatch := min(k.MessageMaxBytes+requestOverhead, k.RequestMaxBytes)
+	request := wholeMebibytes(min(budget/2, budget-leastPool))
+	request = min(max(request, oneBatch), k.RequestMaxBytes)
+	pool := max(wholeMebibytes(budget-request), leastPool)
 	if k.QueuedMaxBytes > 0 {
 		pool = min(pool, k.QueuedMaxBytes)
 	}
-	return Requests{QueuedMaxBytes: max(pool, request), RequestMaxBytes: request}
+	return Requests{
+		QueuedMaxBytes: max(pool, request), RequestMaxBytes: request, ReceiveBuffer: max(oneBatch, k.ReceiveBuffer),
+	}
 }
 
 func (j *judge) explainRequests(exceedsReserve bool) {
 	r := j.requests
 	source := "of the reserve"
 	if exceedsReserve {
-		source = "to let message.max.bytes pass, which leaves less for connections"
+		source = "(more than the reserve has, which leaves less for connections)"
 	}
 	j.explain("requests get %s %s: a pool of %s and one more request of %s, doubled because a large buffer can take "+
 		"twice its size", size(r.heap()), source, size(r.QueuedMaxBytes), size(r.RequestMaxBytes))
@@ -53,8 +59,10 @@ func (j *judge) proposeRequests() {
 	a.Load = "TLS clients that all produce and fetch at once. It leaves out partitions, replication, groups, " +
 		"transactions and the connections of other listeners: raise --reserve for them"
 	a.Caution = fmt.Sprintf("all listeners share queued.max.request.bytes, so uploads that stall can block other "+
-		"clients and replication. The largest request that passes is %s. Both request limits need a restart",
+		"clients and replication. The largest request that passes is %s. These configs need a restart",
 		size(j.requests.RequestMaxBytes))
+	a.Caution += ". Kafka itself can stall a TLS upload that has not fully arrived when the pool runs empty, until " +
+		"connections.max.idle.ms. The receive buffer makes that rare if net.core.rmem_max allows its size"
 	j.notMeasured("decompressed records (bounded by max.decompressed.message.bytes, in Kafka 4.4), batches converted " +
 		"for old consumers (log.message.downconversion.enable, before 4.0), fetch sessions " +
 		"(max.incremental.fetch.session.cache.slots), producer IDs (producer.id.expiration.ms) and unfinished SASL " +
