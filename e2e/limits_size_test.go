@@ -176,7 +176,7 @@ exec `+java+` "$@"
 	t.Setenv("JAVA_HOME", home)
 }
 
-// The release 25e9bcae proposed only a connection limit: 1,000 or 1,100 for this heap, and no fewer than here.
+// The release 25e9bcae proposed only a connection limit: 1,000 or 1,100 for this heap. The reserve here gives the same.
 func TestAVerificationFailsABrokerThatOnlyIdleClientsFit(t *testing.T) {
 	kit.Long(t, "it fills the heap and the direct memory of Apache Kafka")
 	needKafka(t, "4.4.0")
@@ -194,8 +194,8 @@ func TestAVerificationFailsABrokerThatOnlyIdleClientsFit(t *testing.T) {
 				"--verify", "--record-size", c.recordSize)
 			v := z.Verification
 			t.Logf("limit of %d: %+v", z.Proposal, v)
-			if v.Outcome != "failed" || len(v.Phases) != c.passedPhases+1 || !strings.Contains(v.Text, "OutOfMemoryError") {
-				t.Errorf("verification = %+v, want an OutOfMemoryError after %d phases", v, c.passedPhases)
+			if v.Outcome != "failed" || len(v.Phases) != c.passedPhases+1 || !strings.Contains(v.Text, "out of memory") {
+				t.Errorf("verification = %+v, want it out of memory after %d phases", v, c.passedPhases)
 			}
 		})
 	}
