@@ -37,7 +37,7 @@ type sizeCase struct {
 }
 
 func drawSizeCase(seed uint64) sizeCase {
-	random := rand.New(rand.NewPCG(seed, 72)) //nolint:gosec // the cases must be repeatable
+	random := rand.New(rand.NewPCG(seed, 72))
 	number := func(values ...int) int { return values[random.IntN(len(values))] }
 	text := func(values ...string) string { return values[random.IntN(len(values))] }
 	regions := fmt.Sprintf("%s -XX:G1HeapRegionSize=%dM", kafkaDocsG1, number(2, 4, 8, 16, 16, 32))
@@ -154,10 +154,12 @@ steps:
     until: {java.working: 100%%, writers.connected: 100%%, writers.records: ">= %[9]d"}
     timeout: 3m
     assert: {idle.connected: 100%%, idle.dropped: 0, writers.dropped: 0}
-`, c.kafka, quotedYAMLMap(environment), quotedYAMLMap(z.Configs), applications, c.listener, c.recordKiB, c.compression, idle, writers))
+`, c.kafka, quotedYAMLMap(environment), quotedYAMLMap(z.Configs),
+		applications, c.listener, c.recordKiB, c.compression, idle, writers))
 	var r scenarioRun
 	status := decodeRun(t, &r, "run", "--wait", "no", file)
-	t.Logf("with %d real Java producers, %d other producers and %d idle clients: exit %d", applications, writers, idle, status)
+	t.Logf("with %d real Java producers, %d other producers and %d idle clients: exit %d",
+		applications, writers, idle, status)
 	if status != 0 {
 		t.Errorf("run = exit %d, want 0: %+v", status, r)
 	}

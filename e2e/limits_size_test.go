@@ -136,8 +136,10 @@ func TestASmallHeapHoldsItsProposalAndFillsWhereItWasPredicted(t *testing.T) {
 	dir := t.TempDir()
 	page := filepath.Join(dir, "size.html")
 	properties := writeFile(t, dir, "server.properties", smallHeapProperties)
-	z := runLimitsSize(t, 0, "--properties", properties, "--heap", "128m", "--verify", "--settle", "1ms", "--report", page)
-	if z.Key != "listener.name.clients.max.connections" || len(z.Points) < 3 || z.Points[0].HeapBytes != z.Base.HeapBytes {
+	z := runLimitsSize(t, 0, "--properties", properties, "--heap", "128m", "--verify",
+		"--settle", "1ms", "--report", page)
+	hasPoints := len(z.Points) >= 3 && z.Points[0].HeapBytes == z.Base.HeapBytes
+	if z.Key != "listener.name.clients.max.connections" || !hasPoints {
 		t.Errorf("result = %+v, want the TLS listener's limit and points from the idle heap on", z)
 	}
 	if largest, _ := strconv.Atoi(z.Configs["socket.request.max.bytes"]); largest <= 5000000 || len(z.Configs) != 4 {
@@ -170,7 +172,7 @@ for properties; do :; done
 if grep -qs '^listener.name.ssl.max.connections' -- "$properties"; then `+command+`; fi
 exec `+java+` "$@"
 `)
-	if err := os.Chmod(script, 0o700); err != nil { //nolint:gosec // it is a program
+	if err := os.Chmod(script, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("JAVA_HOME", home)
@@ -194,7 +196,8 @@ func TestAVerificationFailsABrokerThatOnlyIdleClientsFit(t *testing.T) {
 				"--verify", "--record-size", c.recordSize)
 			v := z.Verification
 			t.Logf("limit of %d: %+v", z.Proposal, v)
-			if v.Outcome != "failed" || len(v.Phases) != c.passedPhases+1 || !strings.Contains(v.Text, "out of memory") {
+			outOfMemory := v.Outcome == "failed" && strings.Contains(v.Text, "out of memory")
+			if !outOfMemory || len(v.Phases) != c.passedPhases+1 {
 				t.Errorf("verification = %+v, want it out of memory after %d phases", v, c.passedPhases)
 			}
 		})

@@ -62,7 +62,7 @@ type Size struct {
 	Key      string  `json:"key"`                // the config for Proposal: Apache Kafka has no max.ssl.connections
 	// LimitedBy is the Name of the bound that gives Proposal.
 	LimitedBy string `json:"limitedBy,omitempty"`
-	// Configs are all configs to set: Key and, for Apache Kafka, the limits on requests. Proposal is safe only with all.
+	// Configs are all configs to set: Key and, for Apache Kafka, the limits on requests. Proposal needs them all.
 	Configs map[string]string `json:"configs,omitempty"`
 	// Load says which load the proposal is for, and Caution what the limits on requests cost.
 	Load      string   `json:"load,omitempty"`

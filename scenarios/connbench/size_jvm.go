@@ -32,7 +32,8 @@ func (m *sizeMeter) readIdleJVM(ctx context.Context) error {
 	}
 	m.size.Base.Heap = &live
 	m.size.Target.MaxHeap = cmp.Or(m.size.Target.MaxHeap, sizes.MaxHeap)
-	dedupeBuffer, _ := strconv.ParseInt(m.options.Configs["log.cleaner.dedupe.buffer.size"], 10, 64) // 0 if it is not set
+	const dedupeBufferKey = "log.cleaner.dedupe.buffer.size"
+	dedupeBuffer, _ := strconv.ParseInt(m.options.Configs[dedupeBufferKey], 10, 64) // 0 if it is not set
 	m.evidence.JVM = &sizing.JVM{
 		MaxHeap: sizes.MaxHeap, OldGeneration: m.watches[0].OldGeneration, RegionSize: sizes.Region,
 		MaxDirect: sizes.MaxDirect, IdleHeap: live, DedupeBuffer: dedupeBuffer,
@@ -95,8 +96,8 @@ func (m *sizeMeter) readOutsideHeap() error {
 func (m *sizeMeter) readKafkaConfigs(ctx context.Context) {
 	configs, err := m.describeConfigs(ctx)
 	if err != nil {
-		m.noteUnknown("message.max.bytes, num.io.threads and the limits on requests, so Kafka's defaults are assumed: %v",
-			err)
+		m.noteUnknown("message.max.bytes, num.io.threads and the limits on requests, so Kafka's defaults are "+
+			"assumed: %v", err)
 	}
 	value := func(key string) int64 {
 		config, _ := kafkaconfig.Lookup(key) // all keys below exist, and have a default

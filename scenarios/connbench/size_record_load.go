@@ -156,7 +156,9 @@ func fetchBatch(ctx context.Context, broker kmsg.Requestor, offset int64, size i
 	partition.PartitionMaxBytes = int32(size)
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = 12
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: recordTopic, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	req.Topics = []kmsg.FetchRequestTopic{{
+		Topic: recordTopic, Partitions: []kmsg.FetchRequestTopicPartition{partition},
+	}}
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return err

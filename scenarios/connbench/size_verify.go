@@ -121,8 +121,8 @@ func (v *verifier) runPhases(ctx context.Context) error {
 }
 
 func (v *verifier) passText() string {
-	text := fmt.Sprintf("the broker stayed up under %s clients and served the %s that it admitted, also after a restart",
-		number(v.verification.Clients), number(v.size.Proposal))
+	text := fmt.Sprintf("the broker stayed up under %s clients and served the %s that it admitted, also after a "+
+		"restart", number(v.verification.Clients), number(v.size.Proposal))
 	if v.records == nil {
 		return text + ". No records were sent"
 	}
@@ -192,11 +192,11 @@ func (v *verifier) await(ctx context.Context, state string, timeout time.Duratio
 	progressAt := time.Now()
 	sample := machine.ReadSample()
 	return wait.Until(ctx, sampleEvery, sampleEvery, func() (bool, error) {
-		n, err := count()
+		n, clientErr := count()
 		v.live.Connections = v.connected
 		v.live.Cores = -1 // not sampled
 		v.reportProgress()
-		if err = cmp.Or(v.checkBroker(), err); err != nil { // a full heap explains what the clients saw
+		if err := cmp.Or(v.checkBroker(), clientErr); err != nil { // a full heap explains what the clients saw
 			return false, err
 		}
 		if n > most {
@@ -205,7 +205,8 @@ func (v *verifier) await(ctx context.Context, state string, timeout time.Duratio
 			sample = machine.ReadSample()
 		}
 		if time.Since(progressAt) > timeout {
-			return false, v.blame(fmt.Sprintf("only %s of %s clients were %s", number(most), number(limit), state), sample)
+			symptom := fmt.Sprintf("only %s of %s clients were %s", number(most), number(limit), state)
+			return false, v.blame(symptom, sample)
 		}
 		return n >= limit, nil
 	})

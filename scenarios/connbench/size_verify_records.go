@@ -127,8 +127,9 @@ func (c *recordClients) fillLimit(ctx context.Context) error {
 		}
 		return progress.Up, c.judgeFailure(r)
 	})
-	for _, client := range c.fleet.Up() {
-		c.ids = append(c.ids, client.ID)
+	up := c.fleet.Up()
+	for i := range up {
+		c.ids = append(c.ids, up[i].ID)
 	}
 	if err == nil && len(c.ids) < c.size.Proposal {
 		return c.blame("an admitted client lost its connection", r.since)
@@ -143,8 +144,8 @@ func (c *recordClients) createTopic(ctx context.Context) error {
 		err := createRecordTopic(ctx, c.connection(0))
 		if err == nil {
 			err = retry(ctx, r, func() error {
-				_, err := produceBatch(ctx, c.connection(0), c.records.small)
-				return err
+				_, produceErr := produceBatch(ctx, c.connection(0), c.records.small)
+				return produceErr
 			})
 		}
 		if err != nil {

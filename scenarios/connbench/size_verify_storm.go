@@ -53,8 +53,9 @@ func (s *storm) cohort() fleet.Cohort {
 	c := fleet.Cohort{Group: s.options.group(t, nil, s.verification.Clients), Reconnect: fleet.Preset("java")}
 	c.Behaviour = fleet.Metadata
 	c.Every = s.requestGap
+	targets := []fleet.Target{{Address: t.Addr}}
 	for i := range s.options.Sources {
-		c.Origins = append(c.Origins, fleet.Origin{From: &s.options.Sources[i], Targets: []fleet.Target{{Address: t.Addr}}})
+		c.Origins = append(c.Origins, fleet.Origin{From: &s.options.Sources[i], Targets: targets})
 	}
 	return c
 }
@@ -80,8 +81,8 @@ func (s *storm) runPhase(ctx context.Context, name string) error {
 	whenFull := machine.ReadSample()
 	s.tally = fleet.NewTally()
 	err = s.await(ctx, "served", timeout, func() (int, error) {
-		if err := s.update(); err != nil {
-			return 0, err
+		if updateErr := s.update(); updateErr != nil {
+			return 0, updateErr
 		}
 		p.Served = s.connected - s.tally.Unconfirmed
 		return p.Served, s.checkAdmitted(whenFull)

@@ -22,7 +22,9 @@ func TestAVerificationPassesOnlyWithEvidence(t *testing.T) {
 	}{
 		"the limit is ignored": {want: VerifyFailed, cause: "does not hold"},
 		"too much memory":      {memory: 1 << 20, want: VerifyFailed, cause: "--memory"},
-		"no restart":           {restart: errors.New("the lab is gone"), want: VerifyInconclusive, cause: "the lab is gone"},
+		"no restart": {
+			restart: errors.New("the lab is gone"), want: VerifyInconclusive, cause: "the lab is gone",
+		},
 		"a lower limit": {
 			limits: []LimitValue{{Name: MaxConnections, Key: MaxConnections, Value: 5}},
 			want:   VerifyInconclusive, cause: "max.connections=5",

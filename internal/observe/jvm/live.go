@@ -19,8 +19,9 @@ func LiveHeap(ctx context.Context, pid int) (int64, error) {
 	if options, _ := kafkaagent.JVMOptions(pid); slices.Contains(options, "-XX:+UseG1GC") {
 		return histogram(ctx, pid)
 	}
-	// To save time, other collectors leave up to 5 % of the old generation as filler objects, which a histogram counts. The parallel
-	// one removes them for GC.run, and the serial one in every fourth full collection (-XX:MarkSweepAlwaysCompactCount).
+	// To save time, other collectors leave up to 5 % of the old generation as filler objects, which a histogram
+	// counts. The parallel one removes them for GC.run, and the serial one in every fourth full collection
+	// (-XX:MarkSweepAlwaysCompactCount).
 	const collections = 4
 	if _, err := kafkaagent.Diagnose(ctx, pid, "GC.run"); err != nil {
 		return 0, err

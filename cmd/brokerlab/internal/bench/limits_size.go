@@ -53,8 +53,8 @@ func newLimitsSize(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "size (--target PRODUCT | --properties FILE | --lab LAB | --pid N ...)",
 		Short: "Find how many TLS connections a broker can hold, and propose a limit",
-		Long: `Measure what a TLS connection costs a broker on this machine. Print at how many idle connections the broker
-runs out, what runs out first, and the configs to set. Three kinds of connection are measured: idle, stalled
+		Long: `Measure what a TLS connection costs a broker on this machine. Print at how many idle connections the
+broker runs out, what runs out first, and the configs to set. Three kinds of connection are measured: idle, stalled
 in the handshake, and sending Metadata requests. The proposal counts each connection as the largest kind.
 
 For Apache Kafka, the heap (-Xmx) and direct memory decide. The proposal also has queued.max.request.bytes
@@ -87,15 +87,23 @@ is inconclusive.`,
 	o.products.addFlags(c)
 	f := c.Flags()
 	f.Lookup("listener").Usage = "`name` of the listener to size (default: the first with TLS)"
-	f.StringVar(&o.properties, "properties", "", "size the broker of this configuration `file`, such as server.properties, in a temporary lab")
-	f.StringVar(&o.service, "service", "", "the Compose service, Kafka resource or broker ID to read, by `name`, if --properties has several brokers")
-	f.StringVar(&o.memory, "memory", "", "`size` of the memory that the whole broker process may use, such as 8GiB; optional for a JVM")
-	f.Float64Var(&o.reserve, "reserve", 0.2, "`fraction` that connections do not get: of the free heap, of direct memory and of --memory")
-	f.IntVar(&o.connections, "connections", 1000, "`number` of connections of each kind to measure; a small heap gets fewer")
+	f.StringVar(&o.properties, "properties", "",
+		"size the broker of this configuration `file`, such as server.properties, in a temporary lab")
+	f.StringVar(&o.service, "service", "",
+		"the Compose service, Kafka resource or broker ID to read, by `name`, if --properties has several brokers")
+	f.StringVar(&o.memory, "memory", "",
+		"`size` of the memory that the whole broker process may use, such as 8GiB; optional for a JVM")
+	f.Float64Var(&o.reserve, "reserve", 0.2,
+		"`fraction` that connections do not get: of the free heap, of direct memory and of --memory")
+	f.IntVar(&o.connections, "connections", 1000,
+		"`number` of connections of each kind to measure; a small heap gets fewer")
 	f.DurationVar(&o.settle, "settle", 3*time.Second, "read idle memory once it has not fallen for this `time`")
-	f.BoolVar(&o.collect, "gc", true, "read a Java broker's heap after a full garbage collection; without it, a JVM gets no proposal")
-	f.BoolVar(&o.verify, "verify", false, "in a temporary lab: apply the proposal, and test it with storms, producers and consumers")
-	f.StringVar(&o.recordSize, "record-size", "", "`size` of the records that --verify sends to Apache Kafka (default 100KiB)")
+	f.BoolVar(&o.collect, "gc", true,
+		"read a Java broker's heap after a full garbage collection; without it, a JVM gets no proposal")
+	f.BoolVar(&o.verify, "verify", false,
+		"in a temporary lab: apply the proposal, and test it with storms, producers and consumers")
+	f.StringVar(&o.recordSize, "record-size", "",
+		"`size` of the records that --verify sends to Apache Kafka (default 100KiB)")
 	f.StringVar(&o.report, "report", "", "write a report with a chart of memory against connections to `FILE` (HTML)")
 	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not in a lab or on loopback")
 	cli.AddFormat(c, &o.format)
@@ -111,7 +119,8 @@ func (o *limitsSizeOptions) parseSizes() (err error) {
 	if o.recordSize != "" {
 		o.recordBytes, err = connbench.ParseSize(o.recordSize)
 		if err != nil || o.recordBytes > math.MaxInt32 {
-			return cli.Usage(fmt.Sprintf("invalid --record-size %q: want a size below 2GiB, such as 100KiB", o.recordSize))
+			return cli.Usage(fmt.Sprintf("invalid --record-size %q: want a size below 2GiB, such as 100KiB",
+				o.recordSize))
 		}
 	}
 	return nil
@@ -138,7 +147,8 @@ func (o *limitsSizeOptions) check() error {
 	case !(o.reserve >= 0 && o.reserve < 1): // also NaN
 		return cli.Usage(fmt.Sprintf("invalid --reserve %v: want a fraction of at least 0 and below 1", o.reserve))
 	case o.connections < 1 || o.settle <= 0:
-		return cli.Usage(fmt.Sprintf("--connections (%d) must be at least 1, and --settle (%v) positive", o.connections, o.settle))
+		return cli.Usage(fmt.Sprintf("--connections (%d) must be at least 1, and --settle (%v) positive",
+			o.connections, o.settle))
 	}
 	if o.report != "" {
 		err = cli.CheckNotInput("--report", o.report, []string{o.Config, o.properties})
@@ -200,7 +210,8 @@ func (o *limitsSizeOptions) measureRunning(ctx context.Context, env cli.Env) ([]
 	}
 	defer release()
 	if len(options.Targets) > 1 {
-		return nil, cli.Usage(fmt.Sprintf("the target has %d brokers: choose one with --node or --bootstrap-server", len(options.Targets)))
+		return nil, cli.Usage(fmt.Sprintf("the target has %d brokers: choose one with --node or --bootstrap-server",
+			len(options.Targets)))
 	}
 	p := cli.NewProgress(env.Stderr)
 	defer p.Stop()
@@ -224,7 +235,7 @@ func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([
 	}
 	sendsRecords := slices.ContainsFunc(variants, func(v variant) bool { return v.product.IsKafka() })
 	if o.recordSize != "" && !sendsRecords {
-		return nil, cli.Usage("--record-size needs --target kafka: the proposal for brokerlab's broker is not for records")
+		return nil, cli.Usage("--record-size needs --target kafka: brokerlab's broker is sized without records")
 	}
 	o.comparing = len(variants) > 1
 	err = o.prepareLabs(ctx)
@@ -245,7 +256,9 @@ func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([
 	return sizes, nil
 }
 
-func (o *limitsSizeOptions) measureVariant(ctx context.Context, env cli.Env, v *variant, i int) (z *connbench.Size, _ error) {
+func (o *limitsSizeOptions) measureVariant(
+	ctx context.Context, env cli.Env, v *variant, i int,
+) (z *connbench.Size, _ error) {
 	started := false
 	err := o.inLab(ctx, env, v, i, func(l *temporaryLab) (err error) {
 		started = true

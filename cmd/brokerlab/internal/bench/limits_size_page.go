@@ -66,7 +66,8 @@ func column(heading string, cells []string) [][]string {
 	return slices.Collect(slices.Chunk(append([]string{heading}, cells...), 1))
 }
 
-// plot draws the memory of idle connections: the measured points, and the line through them to the proposal and the ceiling.
+// plot draws the memory of idle connections: the measured points, and the line through them to the proposal
+// and the ceiling.
 func (z namedSize) plot() report.Plot {
 	const mib = 1 << 20
 	p := report.Plot{Name: "resident memory against idle connections", Unit: "MiB", JoinGaps: true}

@@ -58,7 +58,7 @@ func (o *limitsSizeOptions) checkListener(config *serverconfig.Config) error {
 	isChosen := func(name string) bool { return strings.EqualFold(name, o.listener) }
 	switch {
 	case len(tlsNames) == 0:
-		return cli.NotRun(fmt.Errorf("%s has no SSL or SASL_SSL listener for clients: only TLS connections are measured",
+		return cli.NotRun(fmt.Errorf("%s has no SSL or SASL_SSL listener: only TLS connections are measured",
 			o.properties))
 	case o.listener != "" && !slices.ContainsFunc(tlsNames, isChosen):
 		return cli.Usage(fmt.Sprintf("invalid --listener %q: the TLS listeners of %s are %s",

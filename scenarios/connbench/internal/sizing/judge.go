@@ -82,7 +82,8 @@ func (j *judge) boundDescriptors() {
 	const leastSpare = 256 // for log segments and the broker's own connections
 	spare := max(leastSpare, serverconfig.DescriptorReserve(j.DescriptorLimit))
 	free := j.DescriptorLimit - j.IdleDescriptors
-	why := fmt.Sprintf("limit of %s, %s in use, %d in reserve", count(j.DescriptorLimit), count(j.IdleDescriptors), spare)
+	why := fmt.Sprintf("limit of %s, %s in use, %d in reserve",
+		count(j.DescriptorLimit), count(j.IdleDescriptors), spare)
 	j.addBound(Bound{What: "files", Name: Descriptors, Why: why}, float64(free), float64(free-spare))
 }
 

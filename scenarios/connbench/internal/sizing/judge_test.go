@@ -16,7 +16,9 @@ const (
 func kafka(heapMiB int64, changes ...func(*Evidence)) *Evidence {
 	e := &Evidence{
 		Reserve: 0.2, Sample: 300, DescriptorLimit: 1 << 20, IdleDescriptors: 188,
-		Kinds: []Kind{{Name: "idle", Heap: 56_600}, {Name: "in handshake", Heap: 64_100}, {Name: "active", Heap: 56_900}},
+		Kinds: []Kind{
+			{Name: "idle", Heap: 56_600}, {Name: "in handshake", Heap: 64_100}, {Name: "active", Heap: 56_900},
+		},
 		JVM: &JVM{
 			MaxHeap: heapMiB * mib, OldGeneration: heapMiB * mib, RegionSize: mib, MaxDirect: heapMiB * mib,
 			IdleHeap: 161 * mib, OutsideHeap: 130 * mib,
@@ -44,7 +46,9 @@ func TestTheLowestBoundGivesTheProposal(t *testing.T) {
 	}{
 		"default options": {kafka(256), Heap, Heap, 990},
 		// Kafka ran out of direct memory at 812 consumers.
-		"a limit on direct memory": {kafka(256, func(e *Evidence) { e.JVM.MaxDirect = 24 * mib }), DirectMemory, Heap, 350},
+		"a limit on direct memory": {
+			kafka(256, func(e *Evidence) { e.JVM.MaxDirect = 24 * mib }), DirectMemory, Heap, 350,
+		},
 		// Kafka's heap was full at 1,352 idle clients.
 		"large regions": {kafka(320, func(e *Evidence) { e.JVM.RegionSize = 16 * mib }), Heap, Heap, 560},
 		"fixed generations": {kafka(512, func(e *Evidence) {
@@ -55,7 +59,7 @@ func TestTheLowestBoundGivesTheProposal(t *testing.T) {
 			e.JVM.OldGeneration = 0
 			e.JVM.RegionSize = 0
 		}), Heap, Heap, 2900},
-		"fetch buffers count in the process": {kafka(512, func(e *Evidence) { e.Memory = 850 * mib }), Memory, Heap, 950},
+		"fetch buffers in --memory": {kafka(512, func(e *Evidence) { e.Memory = 850 * mib }), Memory, Heap, 950},
 		"few file descriptors": {
 			kafka(512, func(e *Evidence) { e.DescriptorLimit = 1024 }), Descriptors, Descriptors, 580,
 		},
@@ -84,10 +88,14 @@ func TestRequestLimitsAreLoweredOnlyAsFarAsNeeded(t *testing.T) {
 		evidence *Evidence
 		want     Requests
 	}{
-		"a small heap":     {kafka(256), Requests{4 * mib, 4 * mib, largestBatch}},
-		"a large heap":     {kafka(6144), Requests{479 * mib, 100 * mib, largestBatch}},
-		"no reserve":       {kafka(256, func(e *Evidence) { e.Reserve = 0 }), Requests{4 * mib, largestBatch, largestBatch}},
-		"a larger reserve": {kafka(256, func(e *Evidence) { e.Reserve = 0.5 }), Requests{4 * mib, 4 * mib, largestBatch}},
+		"a small heap": {kafka(256), Requests{4 * mib, 4 * mib, largestBatch}},
+		"a large heap": {kafka(6144), Requests{479 * mib, 100 * mib, largestBatch}},
+		"no reserve": {
+			kafka(256, func(e *Evidence) { e.Reserve = 0 }), Requests{4 * mib, largestBatch, largestBatch},
+		},
+		"a larger reserve": {
+			kafka(256, func(e *Evidence) { e.Reserve = 0.5 }), Requests{4 * mib, 4 * mib, largestBatch},
+		},
 		"large messages": {
 			kafka(256, func(e *Evidence) { e.Kafka.MessageMaxBytes = 10 * mib }),
 			Requests{10*mib + requestOverhead, 10*mib + requestOverhead, 10*mib + requestOverhead},
@@ -106,7 +114,7 @@ func TestRequestLimitsAreLoweredOnlyAsFarAsNeeded(t *testing.T) {
 
 func TestEveryProposalFitsItsHeapAndDirectMemory(t *testing.T) {
 	g := NewWithT(t)
-	random := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // the cases must be repeatable
+	random := rand.New(rand.NewPCG(1, 2))
 	proposals := 0
 	for range 2000 {
 		e := kafka(200 + random.Int64N(4000))
