@@ -128,7 +128,7 @@ ssl.keystore.location=/absent/kafka.p12
 min.insync.replicas=2
 max.connections=10
 log.cleaner.dedupe.buffer.size=2000000
-message.max.bytes=5000000
+message.max.bytes=2000000
 `
 
 func TestASmallHeapHoldsItsProposalAndFillsWhereItWasPredicted(t *testing.T) {
@@ -142,7 +142,7 @@ func TestASmallHeapHoldsItsProposalAndFillsWhereItWasPredicted(t *testing.T) {
 	if z.Key != "listener.name.clients.max.connections" || !hasPoints {
 		t.Errorf("result = %+v, want the TLS listener's limit and points from the idle heap on", z)
 	}
-	if largest, _ := strconv.Atoi(z.Configs["socket.request.max.bytes"]); largest <= 5000000 || len(z.Configs) != 4 {
+	if buffer, _ := strconv.Atoi(z.Configs["socket.receive.buffer.bytes"]); buffer <= 2000000 || len(z.Configs) != 4 {
 		t.Errorf("configs = %v, want four, with room for the file's message.max.bytes", z.Configs)
 	}
 	if !strings.Contains(strings.Join(z.Unknown, "\n"), "min.insync.replicas") {

@@ -39,7 +39,8 @@ type SizeOptions struct {
 	Restart func(ctx context.Context, configs map[string]string) (pid int, _ error)
 	// Pause freezes the target while it calls during. If it is nil, the verification's producers meet no pause.
 	Pause func(ctx context.Context, during func()) error
-	// RecordSize is the size in bytes of the verification's records. 0 means [DefaultRecordSize].
+	// RecordSize is the size in bytes of the verification's records. 0 means [DefaultRecordSize], or less if
+	// message.max.bytes requires that.
 	RecordSize int
 }
 

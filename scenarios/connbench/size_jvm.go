@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -92,13 +94,9 @@ func (m *sizeMeter) readOutsideHeap() error {
 	return nil
 }
 
-// readKafkaConfigs reads the configs that bound requests. If it cannot, it assumes Kafka's defaults and says so.
+// readKafkaConfigs reads the configs that bound requests. It also reads the kernel's cap on receive buffers.
 func (m *sizeMeter) readKafkaConfigs(ctx context.Context) {
 	configs, err := m.describeConfigs(ctx)
-	if err != nil {
-		m.noteUnknown("message.max.bytes, num.io.threads and the limits on requests, so Kafka's defaults are "+
-			"assumed: %v", err)
-	}
 	value := func(key string) int64 {
 		config, _ := kafkaconfig.Lookup(key) // all keys below exist, and have a default
 		n, _ := strconv.ParseInt(cmp.Or(configs.Text(key), *config.Default), 10, 64)
@@ -111,6 +109,11 @@ func (m *sizeMeter) readKafkaConfigs(ctx context.Context) {
 		ReceiveBuffer:   value(receiveBufferKey),
 		IOThreads:       value("num.io.threads"),
 	}
+	if err != nil {
+		m.evidence.Kafka.Unread = err.Error()
+	}
+	text, _ := os.ReadFile("/proc/sys/net/core/rmem_max") // after an error, the cap stays unknown
+	m.evidence.ReceiveBufferCap, _ = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
 	m.maxIdle = time.Duration(min(value(maxIdleKey), time.Hour.Milliseconds())) * time.Millisecond
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,8 +20,8 @@ import (
 const (
 	recordTopic = "brokerlab-size"
 
-	// The records of the given size add up to at most half of the heap, which is more than a proposal with the default
-	// reserve leaves free, and to at most mostRecordBytes. The other clients send smallRecordSize.
+	// The records of the given size add up to at most half of the heap, and to at most mostRecordBytes. The other
+	// clients send smallRecordSize.
 	mostRecordBytes = 1 << 30
 	smallRecordSize = 1 << 10
 )
@@ -31,17 +32,25 @@ type recordLoad struct {
 	largeClients    int // the first clients, which send a record of recordSize
 	recordSize      int
 	messageMaxBytes int64
+	bufferCap       int64  // net.core.rmem_max; 0 if it is not known
 	large, small    []byte // the encoded batches; large is nil if the broker would not accept it
 	keepAlive       time.Duration
 }
 
+// newRecordLoad returns the load for a record size as in [SizeOptions.RecordSize].
 func newRecordLoad(e *sizing.Evidence, clients, recordSize int, maxIdle time.Duration) *recordLoad {
+	const batchOverhead = 256 // more than the headers of a batch and its request
+	messageMaxBytes := min(e.Kafka.MessageMaxBytes, e.Kafka.RequestMaxBytes)
+	if recordSize == 0 {
+		recordSize = max(1, min(DefaultRecordSize, int(messageMaxBytes)-batchOverhead))
+	}
 	budget := min(e.JVM.MaxHeap/2, mostRecordBytes)
 	l := &recordLoad{
 		clients:         clients,
 		largeClients:    min(clients, max(1, int(budget)/recordSize)),
 		recordSize:      recordSize,
-		messageMaxBytes: min(e.Kafka.MessageMaxBytes, e.Kafka.RequestMaxBytes),
+		messageMaxBytes: messageMaxBytes,
+		bufferCap:       e.ReceiveBufferCap,
 		small:           record.Batch(make([]byte, min(recordSize, smallRecordSize))),
 		keepAlive:       max(0, maxIdle/2),
 	}
@@ -72,6 +81,10 @@ func (l *recordLoad) check(limits machine.Limits) error {
 	if l.large == nil || int64(len(l.large)) > l.messageMaxBytes {
 		return fmt.Errorf("a record of %s bytes does not fit into the broker's largest batch of %s bytes: lower "+
 			"--record-size, or raise message.max.bytes", number(l.recordSize), number(int(l.messageMaxBytes)))
+	}
+	if l.bufferCap > 0 && int64(len(l.large)) > l.bufferCap {
+		return fmt.Errorf("this machine caps the receive buffer at %d bytes, so Kafka could stall the uploads: raise "+
+			"net.core.rmem_max to the proposed buffer, or lower --record-size", l.bufferCap)
 	}
 	const copies = 3 // in the clients, in the sockets, and in the lab's log directory, which may be in memory
 	needed := copies * int64(l.largeClients) * int64(len(l.large))
@@ -114,12 +127,40 @@ func (c fleetConnection) Request(ctx context.Context, req kmsg.Request) (kmsg.Re
 	return c.fleet.Call(ctx, c.id, req)
 }
 
+// countingConnection adds 1 to a counter for each request that it has encoded, which is just before it writes it.
+type countingConnection struct {
+	fleetConnection
+
+	encoded *atomic.Int64
+}
+
+// Request implements [kmsg.Requestor].
+func (c countingConnection) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return c.fleetConnection.Request(ctx, countedRequest{req, c.encoded})
+}
+
+type countedRequest struct {
+	kmsg.Request
+
+	encoded *atomic.Int64
+}
+
+// AppendTo implements [kmsg.Request].
+func (r countedRequest) AppendTo(dst []byte) []byte {
+	defer r.encoded.Add(1)
+	return r.Request.AppendTo(dst)
+}
+
 var errNoResult = errors.New("the response has no result for topic " + recordTopic)
 
 func createRecordTopic(ctx context.Context, broker kmsg.Requestor) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version = 5
-	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: recordTopic, NumPartitions: 1, ReplicationFactor: 1}}
+	req.Topics = []kmsg.CreateTopicsRequestTopic{{
+		Topic: recordTopic, NumPartitions: 1, ReplicationFactor: 1,
+		// The records have no keys, which a compacted topic would reject.
+		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: new("delete")}},
+	}}
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return err

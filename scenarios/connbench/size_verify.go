@@ -47,7 +47,7 @@ type VerifyPhase struct {
 	// been acknowledged, and a consumer must have received one.
 	Served  int     `json:"served"`
 	Seconds float64 `json:"seconds"` // until the broker was full; for producers and consumers, until all were served
-	// RecordBytes is the size of all batches that were written or fetched.
+	// RecordBytes is the size of the served clients' own batches.
 	RecordBytes int64 `json:"recordBytes,omitempty"`
 }
 
@@ -73,8 +73,7 @@ type verifier struct {
 func (m *sizeMeter) verifier() *verifier {
 	v := &verifier{options: m.options, size: m.size, otherLimits: m.result.Limits}
 	if m.isJava {
-		recordSize := cmp.Or(m.options.RecordSize, DefaultRecordSize)
-		v.records = newRecordLoad(&m.evidence, m.size.Proposal, recordSize, m.maxIdle)
+		v.records = newRecordLoad(&m.evidence, m.size.Proposal, m.options.RecordSize, m.maxIdle)
 	}
 	return v
 }

@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	// pauseFor lets the producers fill their sockets. It is shorter than the 9 s after which a broker is fenced.
-	pauseFor = 3 * time.Second
+	// The broker is paused until the producers have filled their sockets. After 9 s it would be fenced.
+	shortestPause = 3 * time.Second
+	longestPause  = 8 * time.Second
 	// recordTimeout is the timeout of the clients' own steps. It never ends a phase: [stallTimeout] does that.
 	recordTimeout = time.Hour
 )
@@ -70,16 +71,19 @@ func (c *recordClients) runPhase(ctx context.Context, name string, load func(con
 // produce fills the limit, and lets all clients send their record while the broker is paused. When it resumes, it finds
 // a request on every connection.
 func (c *recordClients) produce(ctx context.Context, r *round) error {
-	if err := c.fillLimit(ctx); err != nil {
+	err := c.fillLimit(ctx)
+	if err == nil {
+		err = c.createTopic(ctx)
+	}
+	if err != nil {
 		return err
 	}
-	if err := c.createTopic(ctx); err != nil {
-		return err
-	}
+	var sending atomic.Int64
 	send := func() {
-		c.startRound(ctx, r, func(i int) (err error) {
-			c.offsets[i], err = produceBatch(ctx, c.connection(i), c.records.batch(i))
-			return err
+		c.startRound(ctx, r, func(i int) (produceErr error) {
+			broker := countingConnection{c.connection(i), &sending}
+			c.offsets[i], produceErr = produceBatch(ctx, broker, c.records.batch(i))
+			return produceErr
 		})
 	}
 	if c.options.Pause == nil {
@@ -88,10 +92,20 @@ func (c *recordClients) produce(ctx context.Context, r *round) error {
 	}
 	c.startPhase("producers, with the broker paused", c.size.Proposal)
 	defer c.startPhase("producers, awaiting responses", c.size.Proposal)
-	return c.options.Pause(ctx, func() {
+	sentInPause := 0
+	err = c.options.Pause(ctx, func() {
+		start := time.Now()
 		send()
-		_ = wait.Sleep(ctx, pauseFor) // the caller notices an interrupt
+		poll(ctx, longestPause-time.Since(start), sampleEvery, func() bool {
+			sentInPause = int(sending.Load())
+			return sentInPause >= len(c.ids) && time.Since(start) >= shortestPause
+		})
 	})
+	if err == nil && sentInPause < len(c.ids) {
+		return fmt.Errorf("only %s of %s clients began to send within the pause of %v, so the broker met no full "+
+			"burst: lower --record-size, or use more CPUs", number(sentInPause), number(len(c.ids)), longestPause)
+	}
+	return err
 }
 
 // consume lets all clients fetch their record.

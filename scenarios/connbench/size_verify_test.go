@@ -71,6 +71,24 @@ func TestTheRecordsOfAVerificationAreBounded(t *testing.T) {
 	}
 }
 
+func TestTheDefaultRecordFitsASmallLargestBatch(t *testing.T) {
+	e := kafkaWithHeap(256 << 20)
+	e.Kafka.MessageMaxBytes = 64 << 10
+	if err := newRecordLoad(e, 1000, 0, 0).check(machine.Limits{Memory: 1 << 30}); err != nil {
+		t.Errorf("check() = %v", err)
+	}
+}
+
+func TestRecordsAboveTheKernelsCapOnReceiveBuffersAreNotSent(t *testing.T) {
+	e := kafkaWithHeap(256 << 20)
+	e.ReceiveBufferCap = 212_992
+	for recordSize, wantError := range map[int]bool{0: false, 900 << 10: true} {
+		if err := newRecordLoad(e, 1000, recordSize, 0).check(machine.Limits{Memory: 1 << 30}); (err != nil) != wantError {
+			t.Errorf("check() of %d bytes = %v", recordSize, err)
+		}
+	}
+}
+
 func TestRecordsThatCannotBeSentAreNotTheBrokersFault(t *testing.T) {
 	for name, c := range map[string]struct {
 		recordSize int

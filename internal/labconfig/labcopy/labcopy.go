@@ -6,12 +6,14 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // Broker is the configuration of the lab's broker.
@@ -19,16 +21,20 @@ type Broker struct {
 	// Listeners have the names of the real broker's client listeners, with the lab's address and ports.
 	Listeners []string
 	Configs   map[string]string
-	// LeftOut are the keys that have no effect on the lab's broker, sorted.
+	// LeftOut are the keys that have no effect on the lab's broker, sorted. Keys that do not look like the name of a
+	// config are only counted, in a last element: such a line may be part of a secret.
 	LeftOut []string
 	// Notes say what the lab runs in place of a setting.
 	Notes []string
 }
 
+var configName = regexp.MustCompile(`^[a-z]+(\.[a-z0-9_-]+)+$`)
+
 // From copies the client listeners of a configuration, and the configs that tune a single broker. It leaves out the
 // limits on connections, so that the lab's broker can be loaded beyond them.
 func From(config *serverconfig.Config) *Broker {
 	b := &Broker{Configs: map[string]string{}}
+	strayLines := 0
 	for _, key := range slices.Sorted(maps.Keys(config.Properties)) {
 		resolved, known := kafkaconfig.Resolve(key)
 		_, noListener := config.Listener(resolved.Listener)
@@ -39,9 +45,14 @@ func From(config *serverconfig.Config) *Broker {
 		case applies && describesListeners(resolved.Name): // copied below, with their effective values
 		case applies && tunesOneBroker(&resolved.Config) && !isPlaceholder && value != "":
 			b.Configs[key] = value
-		default:
+		case known || configName.MatchString(key):
 			b.LeftOut = append(b.LeftOut, key)
+		default:
+			strayLines++
 		}
+	}
+	if strayLines > 0 {
+		b.LeftOut = append(b.LeftOut, textfmt.Plural(strayLines, "line")+" without the name of a config")
 	}
 	const firstPort = 9092
 	var protocols []string

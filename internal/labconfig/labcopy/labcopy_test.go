@@ -19,6 +19,11 @@ func load(t *testing.T, properties map[string]string) *serverconfig.Config {
 	return config
 }
 
+func TestALineThatMayBePartOfASecretIsNotNamed(t *testing.T) {
+	b := From(load(t, map[string]string{"listeners": "SSL://:9093", "ssl.keystore.password": "", "Hunter2": ""}))
+	NewWithT(t).Expect(b.LeftOut).To(And(HaveLen(2), Not(ContainElement(ContainSubstring("Hunter2")))))
+}
+
 func TestListenersAndTuningAreCopiedAndTheRestIsNamed(t *testing.T) {
 	g := NewWithT(t)
 	copied := map[string]string{

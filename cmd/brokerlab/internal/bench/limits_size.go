@@ -58,7 +58,7 @@ broker runs out, what runs out first, and the configs to set. Three kinds of con
 in the handshake, and sending Metadata requests. The proposal counts each connection as the largest kind.
 
 For Apache Kafka, the heap (-Xmx) and direct memory decide. The proposal also has queued.max.request.bytes
-and socket.request.max.bytes, which keep requests within --reserve, and a socket.receive.buffer.bytes that
+and socket.request.max.bytes, which bound the heap of requests, and a socket.receive.buffer.bytes that
 holds a whole batch. Set all four configs. The live heap is read after a full garbage collection, which
 pauses the broker and needs jattach or a JDK's jcmd. --memory is the memory of the whole process: a JVM does
 not need it, other brokers do.
@@ -280,7 +280,10 @@ func (o *limitsSizeOptions) measureVariant(
 	}
 	reason := "the idle broker does not fit: it did not start, with " + thrown +
 		". Give it a larger heap, or lower log.cleaner.dedupe.buffer.size, which takes 128 MiB by default"
-	return &connbench.Size{NoProposal: reason}, nil
+	return &connbench.Size{
+		NoProposal: reason, Memory: o.memoryBytes, Reserve: o.reserve, Kinds: []connbench.KindSize{},
+		Points: []connbench.SizePoint{}, Bounds: []connbench.Bound{}, Reasoning: []string{}, Unknown: []string{},
+	}, nil
 }
 
 func needsMemory() error {

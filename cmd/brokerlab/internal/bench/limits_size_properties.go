@@ -41,20 +41,29 @@ func (o *limitsSizeOptions) loadProperties(env cli.Env) error {
 	if startsKafka && len(o.products.heaps) == 0 && os.Getenv("KAFKA_HEAP_OPTS") == "" {
 		warnings = append(warnings, "--properties does not give a heap size, so it is 1g: give yours with --heap")
 	}
+	if names := tlsListeners(config); o.listener == "" && len(names) > 1 {
+		warnings = append(warnings, fmt.Sprintf("%s is sized, because it is the first TLS listener. If your clients use "+
+			"%s, give --listener", names[0], strings.Join(names[1:], " or ")))
+	}
 	for _, w := range warnings {
 		fmt.Fprintln(env.Stderr, "brokerlab: warning: "+textfmt.Printable(w))
 	}
 	return nil
 }
 
-// checkListener refuses a configuration without a TLS listener to size, before a lab is started.
-func (o *limitsSizeOptions) checkListener(config *serverconfig.Config) error {
-	var tlsNames []string
+// tlsListeners returns the names of the listeners with TLS, in the order of the configuration.
+func tlsListeners(config *serverconfig.Config) (names []string) {
 	for _, l := range config.Listeners {
 		if l.TLS() {
-			tlsNames = append(tlsNames, l.Name)
+			names = append(names, l.Name)
 		}
 	}
+	return names
+}
+
+// checkListener refuses a configuration without a TLS listener to size, before a lab is started.
+func (o *limitsSizeOptions) checkListener(config *serverconfig.Config) error {
+	tlsNames := tlsListeners(config)
 	isChosen := func(name string) bool { return strings.EqualFold(name, o.listener) }
 	switch {
 	case len(tlsNames) == 0:

@@ -16,6 +16,9 @@ type Evidence struct {
 	DescriptorLimit int
 	IdleDescriptors int
 
+	// ReceiveBufferCap is net.core.rmem_max of the broker's machine; 0 if it is not known.
+	ReceiveBufferCap int64
+
 	JVM   *JVM  // nil for a broker that is not a JVM
 	Kafka Kafka // used only with JVM
 }
@@ -46,6 +49,8 @@ type Kafka struct {
 	QueuedMaxBytes  int64 // queued.max.request.bytes; not positive if there is no limit
 	ReceiveBuffer   int64 // socket.receive.buffer.bytes; -1 for the default of the operating system
 	IOThreads       int64 // num.io.threads
+	// Unread says why the configs could not be read, and is "" if they were. The other fields then have the defaults.
+	Unread string
 }
 
 // The names of the bounds. They are values in JSON.

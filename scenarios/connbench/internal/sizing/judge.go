@@ -103,6 +103,10 @@ func (j *judge) propose() error {
 	if lowest.Connections == 0 {
 		return fmt.Errorf("no connection fits beside the idle broker and the reserve (%s: %s)", lowest.Name, lowest.Why)
 	}
+	if j.JVM != nil && j.Kafka.Unread != "" { // limits for the default message.max.bytes could reject larger batches
+		return fmt.Errorf("message.max.bytes and the limits on requests could not be read, which needs DESCRIBE_CONFIGS "+
+			"on the cluster: %s", j.Kafka.Unread)
+	}
 	a.Connections = roundDown(lowest.Connections)
 	a.LimitedBy = lowest.Name
 	j.explain("the lowest bound is %s (%s), rounded down", count(lowest.Connections), lowest.Name)

@@ -2,6 +2,7 @@ package sizing
 
 import (
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -90,6 +91,9 @@ func TestRequestLimitsAreLoweredOnlyAsFarAsNeeded(t *testing.T) {
 	}{
 		"a small heap": {kafka(256), Requests{4 * mib, 4 * mib, largestBatch}},
 		"a large heap": {kafka(6144), Requests{479 * mib, 100 * mib, largestBatch}},
+		"autotuning": {
+			kafka(256, func(e *Evidence) { e.Kafka.ReceiveBuffer = -1 }), Requests{4 * mib, 4 * mib, largestBatch},
+		},
 		"no reserve": {
 			kafka(256, func(e *Evidence) { e.Reserve = 0 }), Requests{4 * mib, largestBatch, largestBatch},
 		},
@@ -108,6 +112,15 @@ func TestRequestLimitsAreLoweredOnlyAsFarAsNeeded(t *testing.T) {
 	} {
 		if a, err := Judge(c.evidence); err != nil || *a.Requests != c.want {
 			t.Errorf("%s: requests = %+v (%v), want %+v", name, a.Requests, err, c.want)
+		}
+	}
+}
+
+func TestACapOnTheReceiveBufferIsNamedOnlyIfItIsTooLow(t *testing.T) {
+	for limit, want := range map[int64]bool{212_992: true, 4 * mib: false, 0: false} {
+		a, err := Judge(kafka(256, func(e *Evidence) { e.ReceiveBufferCap = limit }))
+		if err != nil || strings.Contains(a.Caution, "net.core.rmem_max=1114124") != want {
+			t.Errorf("caution with a cap of %d = %q (%v), want the sysctl: %v", limit, a.Caution, err, want)
 		}
 	}
 }
@@ -155,6 +168,7 @@ func TestNoProposalWithoutRoomOrWithDisturbedReadings(t *testing.T) {
 		"the JVM exceeds the memory": kafka(512, func(e *Evidence) { e.Memory = 700 * mib }),
 		"the heap did not grow":      kafka(512, func(e *Evidence) { e.Kinds[0].Heap = -10 }),
 		"the heap shrank meanwhile":  kafka(512, func(e *Evidence) { e.Kinds[2].Heap = 9000 }),
+		"unread configs":             kafka(512, func(e *Evidence) { e.Kafka.Unread = "CLUSTER_AUTHORIZATION_FAILED" }),
 		"no descriptors to spare":    kafka(512, func(e *Evidence) { e.DescriptorLimit = 300 }),
 		"the process exceeds memory": native(32 * mib),
 	} {

@@ -94,7 +94,7 @@ func (j *judge) boundHeap() error {
 	v := j.JVM
 	if v.OldGeneration == 0 {
 		j.notMeasured("how much of the heap this garbage collector can fill: a third of the free heap is left to it, " +
-			"so the ceiling may be higher")
+			"so the ceiling is only an estimate. Check the proposal with --verify")
 	}
 	free := v.freeHeap()
 	j.explain("the idle broker takes %s of its heap of %s%s", size(v.IdleHeap), size(v.MaxHeap), v.dedupeAdvice())

@@ -16,7 +16,8 @@ const (
 
 	mebibyte = 1 << 20
 
-	// leastPool holds a few of the largest requests of a Java producer, so that one stalled upload blocks nobody.
+	// leastPool holds four requests of 1 MiB, a Java producer's largest by default, so that one such upload that stalls
+	// blocks nobody.
 	leastPool = 4 * mebibyte
 )
 
@@ -52,6 +53,20 @@ func (j *judge) explainRequests(exceedsReserve bool) {
 		"twice its size", size(r.heap()), source, size(r.QueuedMaxBytes), size(r.RequestMaxBytes))
 }
 
+// explainReceiveBuffer says why the receive buffer is proposed, and adds to the caution if Linux would cap it.
+func (j *judge) explainReceiveBuffer() {
+	buffer := j.requests.ReceiveBuffer
+	j.explain("the receive buffer holds a whole batch, because Kafka can stall a TLS upload that has not fully " +
+		"arrived when the pool runs empty. net.core.rmem_max must allow its size")
+	if j.Kafka.ReceiveBuffer < 0 {
+		j.explain("a fixed receive buffer ends the kernel's autotuning, which socket.receive.buffer.bytes=-1 selects")
+	}
+	if j.ReceiveBufferCap > 0 && j.ReceiveBufferCap < buffer {
+		j.answer.Caution += fmt.Sprintf(". This machine caps the receive buffer at %d bytes, so larger uploads can stop "+
+			"the broker: first run sysctl -w net.core.rmem_max=%d", j.ReceiveBufferCap, buffer)
+	}
+}
+
 // proposeRequests adds the limits on requests to the answer, with their price and what they do not bound.
 func (j *judge) proposeRequests() {
 	a := &j.answer
@@ -61,8 +76,7 @@ func (j *judge) proposeRequests() {
 	a.Caution = fmt.Sprintf("all listeners share queued.max.request.bytes, so uploads that stall can block other "+
 		"clients and replication. The largest request that passes is %s. These configs need a restart",
 		size(j.requests.RequestMaxBytes))
-	a.Caution += ". Kafka itself can stall a TLS upload that has not fully arrived when the pool runs empty, until " +
-		"connections.max.idle.ms. The receive buffer makes that rare if net.core.rmem_max allows its size"
+	j.explainReceiveBuffer()
 	j.notMeasured("decompressed records (bounded by max.decompressed.message.bytes, in Kafka 4.4), batches converted " +
 		"for old consumers (log.message.downconversion.enable, before 4.0), fetch sessions " +
 		"(max.incremental.fetch.session.cache.slots), producer IDs (producer.id.expiration.ms) and unfinished SASL " +
