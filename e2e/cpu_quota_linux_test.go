@@ -92,6 +92,25 @@ func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
 			code: 2, names: quota, quick: true,
 		},
 		{
+			name: "an upper bound", args: quotaScenario(t, "", "count: 300", `for: 2s, assert: {connected: "<= 250"}`),
+			code: 2, names: quota, quick: true,
+		},
+		{
+			name: "an upper bound that max.connections keeps",
+			args: quotaScenario(t, "max.connections: 5", "count: 100", `for: 3s, assert: {connected: "<= 5"}`),
+			code: 0, names: "1 passed",
+		},
+		{
+			name: "clients that fit into max.connections",
+			args: quotaScenario(t, "max.connections: 300", "count: 300", "until: {connected: 300}, timeout: 6s"),
+			code: 2, names: quota,
+		},
+		{
+			name: "enough clients that fit into max.connections",
+			args: quotaScenario(t, "max.connections: 250", "count: 300", `until: {connected: ">= 240"}, timeout: 6s`),
+			code: 2, names: quota,
+		},
+		{
 			name: "a scenario with app",
 			args: quotaScenario(t, "", producers+"count: 1000", "until: {working: 1000}, timeout: 10s"),
 			code: 2, names: quota,

@@ -206,6 +206,11 @@ func expectCauses(t *testing.T, flags ...string) {
 			"", "  - quota: {ip: 10.1.0.7, connection_creation_rate: 1}\n  - {connect: a, until: {refused: \"> 0\"}, assert: {connected: 20}}\n",
 			"group a has exceeded the quota of ip 10.1.0.7: connection_creation_rate=1",
 		},
+		"quota-early": { // it is exceeded only in the first second of the step
+			"quota.window.num: 2",
+			"  - quota: {ip: 10.1.0.7, connection_creation_rate: 2}\n  - {connect: a, for: 12s, assert: {refused: 0}}\n",
+			"group a has exceeded the quota of ip 10.1.0.7: connection_creation_rate=2",
+		},
 		"queue": {
 			"listener.name.ssl.max.connections: 5, socket.listen.backlog.size: 2", connect,
 			"SSL on broker1 is full: listener.name.ssl.max.connections=5|the accept queue of SSL on broker1 is full: socket.listen.backlog.size=2",

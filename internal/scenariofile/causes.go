@@ -19,13 +19,21 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// causes names what keeps clients out at the end of a step: stopped nodes, cuts, what the groups that suffered have met, and limits that
-// were observed to be reached. What cannot be read is left out. explained is false if there are at most full accept
-// queues, which a lack of CPU time causes too.
-func (r *run) causes(ctx context.Context, began time.Time) (lines []string, explained bool) {
+// causes is what keeps clients out at the end of a step.
+type causes struct {
+	lines []string
+	// isCertain is false if there are at most full limits and accept queues, which a lack of CPU time causes too.
+	isCertain bool
+	full      []verdict.FullLimit
+}
+
+// findCauses names what keeps clients out at the end of a step: stopped nodes, cuts, what the groups that suffered have met, and limits that
+// were observed to be reached. What cannot be read is left out.
+func (r *run) findCauses(ctx context.Context, began time.Time) causes {
 	if ctx.Err() != nil {
-		return nil, false
+		return causes{}
 	}
+	var lines []string
 	ctx, cancel := context.WithTimeout(ctx, adminTime)
 	defer cancel()
 	r.progress("looking for the cause")
@@ -47,7 +55,8 @@ func (r *run) causes(ctx context.Context, began time.Time) (lines []string, expl
 	}
 	r.sampleBrokers(ctx)
 	window := time.Duration(0)
-	fullQueues := 0
+	uncertain := 0
+	var brokers []*observe.Broker
 	for _, name := range r.lab.ClientBrokers() {
 		b, err := r.readLimits(ctx, name)
 		if err != nil {
@@ -56,12 +65,17 @@ func (r *run) causes(ctx context.Context, began time.Time) (lines []string, expl
 		full := b.full(plan.AsWritten(r.state, name, b.configs))
 		rates := b.rates(&r.sampler.arrivals, began, len(full) == 0)
 		queues := r.queueCauses(b)
-		fullQueues += len(queues)
+		uncertain += len(queues)
+		if len(r.named) == 0 && len(r.groups()) > 0 { // a program may hold any number of the slots
+			uncertain += len(full)
+		}
+		brokers = append(brokers, b.usage)
 		lines = slices.Concat(lines, full, b.fullAddresses(r.groups()), rates, queues)
 		window = max(window, b.window())
 	}
-	lines = append(lines, r.addressRates(max(window, time.Since(began)))...)
-	return lines, len(lines) > fullQueues
+	lines = append(lines, r.addressRates(began, window)...)
+	isCertain := len(lines) > uncertain || len(r.descriptors.exhausted) > 0
+	return causes{lines: lines, isCertain: isCertain, full: fullLimits(brokers, r.groups())}
 }
 
 // brokerLimits is a running broker's limits and their usage.
@@ -213,9 +227,10 @@ func (b *brokerLimits) number(key string, unset int64) int64 {
 	return unset
 }
 
-// addressRates names the connection_creation_rate quotas that refused groups exceeded over a period. The kernel has no rate per
-// address, so this takes the group's attempts as spread evenly over its addresses and the brokers.
-func (r *run) addressRates(period time.Duration) []string {
+// addressRates names the connection_creation_rate quotas that refused groups exceeded. The kernel has no rate per
+// address, so this takes the group's attempts as spread evenly over its addresses, the brokers, and the time up to its
+// last attempt, which is at least a window.
+func (r *run) addressRates(began time.Time, window time.Duration) []string {
 	quotas := map[string]float64{}
 	for q, rate := range r.state.Quotas() {
 		if q.Name == kafkalimits.IPCreationRate {
@@ -234,6 +249,7 @@ func (r *run) addressRates(period time.Duration) []string {
 			continue // some of its addresses may have a quota of their own
 		}
 		rate, set := quotas[entity]
+		period := max(window, g.LastAttempt.Sub(began))
 		reached := g.Counts[fleet.CountAttempts] - g.Counts[fleet.CountTimeouts] - max(g.Opening-g.Open, 0)
 		if set && g.Refused() && float64(reached) > rate*period.Seconds()*float64(addresses*len(r.lab.ClientBrokers())) {
 			lines = append(lines, fmt.Sprintf("group %s has exceeded the quota of ip %s: %s=%g", g.Spec.Name, entity, kafkalimits.IPCreationRate, rate))

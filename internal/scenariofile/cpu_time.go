@@ -57,6 +57,7 @@ func (r *run) measureCPU(ctx context.Context) (verdict.CPUWait, *machine.Shortag
 	if shortage != nil {
 		load := r.cpu.watch.Between(r.cpu.began, time.Now())
 		unavailable := max(load.Throttled, load.StolenCores/float64(max(load.Processors, 1)))
+		wait.Throttled = time.Duration(load.Throttled * float64(wait.Elapsed))
 		wait.Lost = time.Duration(unavailable * float64(wait.Elapsed))
 		for thread, total := range r.threadWaits(ctx) {
 			wait.Lost = max(wait.Lost, min(total-r.cpu.waits[thread], wait.Elapsed))
@@ -72,20 +73,20 @@ func (r *run) measureCPU(ctx context.Context) (verdict.CPUWait, *machine.Shortag
 }
 
 // excuseLateness makes the results of a failed step inconclusive that are only late or too low for lack of CPU time.
-// err is the step's error. The caller has found no other cause of the failure.
-func (r *run) excuseLateness(s *plan.Step, err error, wait verdict.CPUWait, shortage *machine.Shortage) {
+// err is the step's error. The caller has found no other cause of the failure than the full limits.
+func (r *run) excuseLateness(
+	s *plan.Step, err error, wait verdict.CPUWait, shortage *machine.Shortage, full []verdict.FullLimit,
+) {
 	conditions := slices.Concat(s.Until, s.Assert)
 	if err != nil {
-		if failed, ok := errors.AsType[verdict.FailedError](err); !ok || !failed.Late || !wait.IsSevere() {
+		failed, ok := errors.AsType[verdict.FailedError](err)
+		if isLate := ok && failed.Late && wait.IsSevere(); !isLate || len(full) > 0 {
 			return
 		}
 		conditions = nil // they were not checked, but an earlier node of the step may have ended badly
 	}
-	links := map[string]topology.Link{}
-	for i := range r.Result.Links {
-		links[r.Result.Links[i].Subnet] = r.Result.Links[i].Link
-	}
-	r.ledger.NoteLinks(links)
+	r.noteLinks()
+	groups := r.groups()
 	first := len(r.step.Checks) - len(conditions) // the checks of a program's ending come before them
 	for i := range r.step.Checks {
 		c := &r.step.Checks[i]
@@ -93,7 +94,8 @@ func (r *run) excuseLateness(s *plan.Step, err error, wait verdict.CPUWait, shor
 		if i >= first {
 			condition = &conditions[i-first]
 		}
-		if c.Outcome == verdict.Failed && r.groups().IsOnlyLate(condition, c, wait) {
+		isUnexplained := c.Outcome == verdict.Failed && !groups.LimitsExplain(condition, c, full)
+		if isUnexplained && groups.IsOnlyLate(condition, c, wait) {
 			c.Outcome = verdict.Inconclusive
 			c.Note = shortage.Evidence
 		}
@@ -101,6 +103,35 @@ func (r *run) excuseLateness(s *plan.Step, err error, wait verdict.CPUWait, shor
 	if verdict.WorstOf(r.step.Checks) != verdict.Failed {
 		r.step.Outcome = verdict.Inconclusive
 	}
+}
+
+// doubtPasses makes the results of a passed step inconclusive that may hold only for lack of CPU time. It looks for
+// other causes only if there is such a result, because that takes time.
+func (r *run) doubtPasses(s *plan.Step, wait verdict.CPUWait, shortage *machine.Shortage, lookForCauses func() causes) {
+	r.noteLinks()
+	groups := r.groups()
+	conditions := slices.Concat(s.Until, s.Assert)
+	checks := r.step.Checks[len(r.step.Checks)-len(conditions):] // the checks of a program's ending come before them
+	for i := range checks {
+		c := &checks[i]
+		if c.Outcome != verdict.Passed || !groups.MayHoldBySlowness(&conditions[i], c, wait, nil) {
+			continue
+		}
+		if found := lookForCauses(); !found.isCertain && groups.MayHoldBySlowness(&conditions[i], c, wait, found.full) {
+			c.Outcome = verdict.Inconclusive
+			c.Note = "it may hold only because the lab was slowed: " + shortage.Evidence
+			r.step.Outcome = verdict.Inconclusive
+		}
+	}
+}
+
+// noteLinks tells the ledger the current settings of the links.
+func (r *run) noteLinks() {
+	links := map[string]topology.Link{}
+	for i := range r.Result.Links {
+		links[r.Result.Links[i].Subnet] = r.Result.Links[i].Link
+	}
+	r.ledger.NoteLinks(links)
 }
 
 // shortageNote names a shortage in a step that did not pass. It gives advice only if the shortage is the cause.

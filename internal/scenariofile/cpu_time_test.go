@@ -18,7 +18,8 @@ func TestALateNodeDoesNotExcuseTheExitStatusOfAnother(t *testing.T) {
 		r := &run{Scenario: &Scenario{}, ledger: &verdict.Ledger{}}
 		r.step = &StepResult{Outcome: verdict.Failed, Checks: []verdict.CheckResult{{Outcome: earlierNode}}}
 		wait := verdict.CPUWait{Elapsed: time.Second, Lost: time.Second}
-		r.excuseLateness(&plan.Step{Step: &topology.Step{}}, verdict.Latef("still running"), wait, &machine.Shortage{})
+		step := &plan.Step{Step: &topology.Step{}}
+		r.excuseLateness(step, verdict.Latef("still running"), wait, &machine.Shortage{}, nil)
 		if r.step.Outcome != want {
 			t.Errorf("after a node that %s, the step is %s, want %s", earlierNode, r.step.Outcome, want)
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
@@ -56,20 +57,24 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 		r.step.undecidedModels = verdict.UndecidedModels(r.step.Checks)
 	}
 	r.step.Notes = append(r.step.Notes, r.restartNote(s)...)
+	lookForCauses := sync.OnceValue(func() causes { return r.findCauses(ctx, began) })
+	hadPassed := r.step.Outcome == verdict.Passed
+	if hadPassed && cpuShortage != nil {
+		r.doubtPasses(s, cpuWait, cpuShortage, lookForCauses)
+	}
 	if r.step.Outcome == verdict.Passed {
 		r.ledger.Pass(r.step.Checks)
 		r.step.Notes = append(r.step.Notes, r.groups().Absent()...)
 		return r.step
 	}
-	causes, explained := r.causes(ctx, began)
-	r.step.Causes = slices.Concat(full, causes)
-	explained = explained || len(full) > 0 || len(r.descriptors.exhausted) > 0
+	found := lookForCauses()
+	r.step.Causes = slices.Concat(full, found.lines)
 	if cpuShortage != nil {
 		hadFailed := r.step.Outcome == verdict.Failed
-		if hadFailed && !explained {
-			r.excuseLateness(s, err, cpuWait, cpuShortage)
+		if hadFailed && !found.isCertain && len(full) == 0 {
+			r.excuseLateness(s, err, cpuWait, cpuShortage, found.full)
 		}
-		isCause := hadFailed && r.step.Outcome == verdict.Inconclusive
+		isCause := (hadFailed || hadPassed) && r.step.Outcome == verdict.Inconclusive
 		r.step.Notes = append(r.step.Notes, shortageNote(cpuShortage, isCause))
 	}
 	r.describeProblems(lines)

@@ -17,6 +17,8 @@ type Group struct {
 	*fleet.Tally
 	Spec  *topology.Clients
 	Round time.Duration // the time in which an application sends a request to every leader
+	// LastAttempt is when one of its connection attempts last began or ended.
+	LastAttempt time.Time
 
 	gaveUp   []time.Duration // see [Groups.lostInOutage]
 	fresh    bool            // the step connected it
@@ -124,7 +126,7 @@ func (g *Group) basis(m *condition.Metric) (n int, unit string) {
 	if isErrorShare && g.Spec.App != nil { // a library can report several errors for one record or commit
 		return max(g.due(), g.Counts[name]), "due request"
 	}
-	connections := max(g.Connected, g.Open-g.Opening) + g.Counts[fleet.CountDropped]
+	connections := g.established() + g.Counts[fleet.CountDropped]
 	if g.Spec.Lifetime > 0 { // most of the opened connections are closed by now
 		connections = max(connections, g.Counts[fleet.CountOpened])
 	}

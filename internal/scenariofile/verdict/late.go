@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
-	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -18,6 +17,8 @@ import (
 type CPUWait struct {
 	Elapsed time.Duration // the measured part of the step
 	Lost    time.Duration // the longest that a process of the lab waited for a CPU; 0 unless the machine was short
+	// Throttled is the part of the step in whose periods the CPU quota ran out.
+	Throttled time.Duration
 }
 
 // slowdown relates a wait to the CPU time that was lost in it: the loss explains the wait if it is a quarter of it.
@@ -25,6 +26,9 @@ const slowdown = 4
 
 // IsSevere reports whether the lost time could explain that something did not happen within the step.
 func (w CPUWait) IsSevere() bool { return w.Lost > 0 && slowdown*w.Lost >= w.Elapsed }
+
+// isRationed reports whether the CPU quota ran out during most of the step.
+func (w CPUWait) isRationed() bool { return w.Throttled > 0 && 2*w.Throttled >= w.Elapsed }
 
 // starvation returns for how long the group's own process was starved in the step, and before it in a wait that goes
 // on. The process reports all of a starvation, also the part that lies in a step which it did not harm.
@@ -100,10 +104,7 @@ func (all Groups) IsOnlyLate(c *topology.Check, failed *CheckResult, w CPUWait) 
 	if c == nil || failed.Value == nil {
 		return false
 	}
-	isOfClients := c.Metric.Prefix == condition.GroupPrefix
-	groups := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool {
-		return isOfClients && !plan.Covers(c, g.Spec.Name)
-	})
+	groups := all.coveredBy(c)
 	if slices.ContainsFunc(groups, func(g *Group) bool { return g.wasRejected(w) }) {
 		return false
 	}

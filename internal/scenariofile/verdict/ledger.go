@@ -33,6 +33,8 @@ type Ledger struct {
 	checked map[string]bool
 	// attempts counts the connection attempts of all groups in all steps.
 	attempts int
+	// lastAttempt has, by group, when a connection attempt last began or ended.
+	lastAttempt map[string]time.Time
 	// bursts has, by group, the result of [plan.Plan.ConnectionBurst] in the current step.
 	bursts map[string]float64
 	// lastChange is when this or an earlier step last changed the lab, and hasChanged whether this step has done so.
@@ -42,7 +44,10 @@ type Ledger struct {
 
 // NewLedger returns the ledger before the first step.
 func NewLedger(p *plan.Plan) *Ledger {
-	return &Ledger{plan: p, staleCredentials: map[string]int{}, untried: map[string][]*untriedChange{}, checked: map[string]bool{}}
+	return &Ledger{
+		plan: p, staleCredentials: map[string]int{}, untried: map[string][]*untriedChange{}, checked: map[string]bool{},
+		lastAttempt: map[string]time.Time{},
+	}
 }
 
 // Begin starts a step with empty tallies, and returns the groups as the previous step has left them.
@@ -79,8 +84,11 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 // Add adds what the clients have seen since the last call to the current step.
 func (l *Ledger) Add(later Tallies) {
 	l.Tallies.Extend(later)
-	for _, t := range later {
+	for name, t := range later {
 		l.attempts += t.Counts[fleet.CountAttempts]
+		if t.Counts[fleet.CountAttempts]+t.Counts[fleet.CountOpened]+t.Counts[fleet.CountRefused] > 0 {
+			l.lastAttempt[name] = time.Now()
+		}
 	}
 	l.noteTime(time.Now())
 }
@@ -120,6 +128,8 @@ func (l *Ledger) Groups() Groups {
 			changed:  changed,
 			earlier:  earlier,
 			moved:    l.step.After.Group(name).Moved,
+
+			LastAttempt: l.lastAttempt[name],
 
 			restarted:     l.step.Does.Ends || l.step.Does.Starts,
 			starvedBefore: l.starved[name],
