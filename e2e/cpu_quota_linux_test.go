@@ -92,7 +92,7 @@ func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
 			code: 2, names: quota, quick: true,
 		},
 		{
-			name: "an upper bound", args: quotaScenario(t, "", "count: 300", `for: 2s, assert: {connected: "<= 250"}`),
+			name: "an upper bound", args: quotaScenario(t, "", "count: 500", `for: 2s, assert: {connected: "<= 450"}`),
 			code: 2, names: quota, quick: true,
 		},
 		{
