@@ -27,8 +27,8 @@ type causes struct {
 	full      []verdict.FullLimit
 }
 
-// findCauses names what keeps clients out at the end of a step: stopped nodes, cuts, what the groups that suffered have met, and limits that
-// were observed to be reached. What cannot be read is left out.
+// findCauses names what keeps clients out at the end of a step: stopped nodes, cuts, what the groups that suffered
+// have met, and limits that were observed to be reached. What cannot be read is left out.
 func (r *run) findCauses(ctx context.Context, began time.Time) causes {
 	if ctx.Err() != nil {
 		return causes{}

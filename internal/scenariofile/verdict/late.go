@@ -122,9 +122,7 @@ func (all Groups) withoutWait(c *topology.Check, failed *CheckResult, w CPUWait)
 	isRejection := counter == fleet.CountRefused || counter == fleet.CountFailed || counter == fleet.CountDenied
 	switch {
 	case c.Metric.Latency != "":
-		for _, g := range all {
-			low = min(low, g.latencyWithoutWait(*failed.Value, w))
-		}
+		low = all.latencyWithoutWait(*failed.Value, w)
 	case c.Metric.Unit == condition.Bytes:
 	case isThroughput:
 		if w.IsSevere() || slices.ContainsFunc(all, func(g *Group) bool { return g.lostMuchOfStep(w) }) {
@@ -137,6 +135,15 @@ func (all Groups) withoutWait(c *topology.Check, failed *CheckResult, w CPUWait)
 		high = math.Inf(1)
 	}
 	return condition.Between(low, high, "")
+}
+
+// latencyWithoutWait returns the least of [Group.latencyWithoutWait] over the groups.
+func (all Groups) latencyWithoutWait(observed float64, w CPUWait) float64 {
+	least := observed
+	for _, g := range all {
+		least = min(least, g.latencyWithoutWait(observed, w))
+	}
+	return least
 }
 
 // latencyWithoutWait returns the least that a latency of the group, in seconds, could have been on a faster machine.

@@ -44,7 +44,7 @@ func TestUnfinishedWaitsCountInALatency(t *testing.T) {
 }
 
 func TestClientsThatWereNotHeardFromDoNotPassACondition(t *testing.T) {
-	samples := map[fleet.Latency][]time.Duration{fleet.AdmissionLatency: {time.Millisecond}}
+	admitted := map[fleet.Latency][]time.Duration{fleet.AdmissionLatency: {time.Millisecond}}
 	for _, c := range []struct {
 		tally     fleet.Tally
 		condition string
@@ -53,8 +53,8 @@ func TestClientsThatWereNotHeardFromDoNotPassACondition(t *testing.T) {
 		{fleet.Tally{Connected: 5, Unconfirmed: 1}, "connected = 5", Inconclusive},
 		{fleet.Tally{Connected: 5, Unconfirmed: 1}, "connected >= 4", Passed},
 		{fleet.Tally{Connected: 5, Unconfirmed: 1}, "waiting = 0", Inconclusive},
-		{fleet.Tally{Connected: 1, NotDue: 9, Finished: samples}, "admission.max < 2s", Inconclusive},
-		{fleet.Tally{Connected: 1, Finished: samples}, "admission.max < 2s", Passed},
+		{fleet.Tally{Connected: 1, NotDue: 9, Finished: admitted}, "admission.max < 2s", Inconclusive},
+		{fleet.Tally{Connected: 1, Finished: admitted}, "admission.max < 2s", Passed},
 		{fleet.Tally{GaveUp: 5}, "failed = 0", Inconclusive},
 		{fleet.Tally{GaveUp: 5, Counts: map[fleet.Counter]int{fleet.CountRefused: 5}}, "failed = 0", Passed},
 	} {

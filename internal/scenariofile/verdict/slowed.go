@@ -51,10 +51,8 @@ func (b backlog) withoutWait(m *condition.Metric, observed float64, w CPUWait) c
 	waitsForCPU := (isPending || isRationed) && b.keptOut == 0
 	switch {
 	case m.Latency != "":
-		for _, g := range b.groups {
-			if waitsForCPU {
-				low = min(low, g.latencyWithoutWait(observed, w))
-			}
+		if waitsForCPU {
+			low = b.groups.latencyWithoutWait(observed, w)
 		}
 	case counter == fleet.CountTimeouts, m.Name == "kernel.overflows":
 		if waitsForCPU {
@@ -67,12 +65,12 @@ func (b backlog) withoutWait(m *condition.Metric, observed float64, w CPUWait) c
 		}
 	case isPending && (m.Counter || m.Unit == condition.Bytes):
 		high = math.Inf(1)
-		if m.Unit == condition.Share {
-			high = condition.Whole
-		}
 		if waitsForCPU && b.groups.countsOnlyWaits(m) {
 			low = 0
 		}
+	}
+	if m.Unit == condition.Share {
+		high = min(high, condition.Whole)
 	}
 	return condition.Between(low, high, "")
 }
