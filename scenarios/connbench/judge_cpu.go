@@ -51,7 +51,7 @@ func (a *analysis) shortageBehind(v *Verdict) *machine.Shortage {
 		}
 		return a.cpuShortage(a.last)
 	case EndLimit:
-		if !v.Limit.isRate() {
+		if !v.Limit.isRate() && len(a.rates.reached) == 0 {
 			return a.shortageBelowRate()
 		}
 	case EndMax, EndSlow, EndUndetermined, EndUnexplained:

@@ -192,6 +192,7 @@ func TestCPUTimeIsShortOnlyIfSomethingElseTookIt(t *testing.T) {
 		"slower than a rate":                {[]change{cpuQuota, pacedBelowRate}, true, true},
 		"slower than an IP quota":           {[]change{cpuQuota, withLimits(IPCreationRate + " of ip default=1")}, true, true},
 		"a limit, slower than an IP quota":  {[]change{cpuQuota, timeout, withLimits("max.connections=20," + IPCreationRate + " of ip default=1")}, true, true},
+		"a limit, after a rate was reached": {[]change{cpuQuota, throttled, timeout, withLimits("max.connections=20," + CreationRate + "=1")}, true, false},
 		"IP quotas that are unread":         {[]change{cpuQuota, func(e *evidence) { e.targets[0].ipQuotasRead = false }}, true, true},
 		"a --rate below the rate":           {[]change{cpuQuota, pacedBelowRate, func(e *evidence) { e.settings.rate = 0.8 }}, true, false},
 		"a worker slower than a rate":       {[]change{pacedBelowRate, func(e *evidence) { e.steps[0].slowWorker = "north" }}, false, true},

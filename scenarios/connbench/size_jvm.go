@@ -112,8 +112,13 @@ func (m *sizeMeter) readKafkaConfigs(ctx context.Context) {
 	if err != nil {
 		m.evidence.Kafka.Unread = err.Error()
 	}
-	text, _ := os.ReadFile("/proc/sys/net/core/rmem_max") // after an error, the cap stays unknown
-	m.evidence.ReceiveBufferCap, _ = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	text, err := os.ReadFile("/proc/sys/net/core/rmem_max")
+	if err == nil {
+		m.evidence.ReceiveBufferCap, err = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	}
+	if err != nil {
+		m.noteUnknown("whether net.core.rmem_max allows the proposed receive buffer: %v", err)
+	}
 	m.maxIdle = time.Duration(min(value(maxIdleKey), time.Hour.Milliseconds())) * time.Millisecond
 }
 

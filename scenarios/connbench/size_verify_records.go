@@ -1,6 +1,7 @@
 package connbench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,7 +61,7 @@ func (c *recordClients) runPhase(ctx context.Context, name string, load func(con
 	r := &round{since: machine.ReadSample()}
 	err := load(ctx, r)
 	if err == nil {
-		err = c.awaitRound(ctx, r)
+		err = cmp.Or(c.awaitRound(ctx, r), r.weakness)
 	}
 	return c.addPhase(VerifyPhase{
 		Name: name, Clients: c.size.Proposal, Admitted: c.connected, Served: int(r.served.Load()),
@@ -102,7 +103,7 @@ func (c *recordClients) produce(ctx context.Context, r *round) error {
 		})
 	})
 	if err == nil && sentInPause < len(c.ids) {
-		return fmt.Errorf("only %s of %s clients began to send within the pause of %v, so the broker met no full "+
+		r.weakness = fmt.Errorf("only %s of %s clients began to send within the pause of %v, so the broker met no full "+
 			"burst: lower --record-size, or use more CPUs", number(sentInPause), number(len(c.ids)), longestPause)
 	}
 	return err
@@ -179,6 +180,8 @@ type round struct {
 	served, bytes atomic.Int64
 	err           atomic.Pointer[error] // the first that a client did not retry
 	retried       atomic.Pointer[error] // the latest that a client retried
+	// weakness says why the load was too weak to prove anything. A broker that fails under it has still failed.
+	weakness error
 }
 
 // fail records err, unless it is nil or is not the first.
