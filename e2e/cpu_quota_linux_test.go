@@ -149,6 +149,12 @@ func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
 			code: 1, names: "max.connections=5",
 		},
 		{
+			name: "slots of vanished clients",
+			args: quotaScenario(t, "max.connections: 20", "count: 20", "until: {connected: 20}, timeout: 1m}, "+
+				"{disconnect: a, how: vanish}, {connect: a, until: {connected: 20}, timeout: 3s"),
+			code: 1, names: "max.connections=20",
+		},
+		{
 			name: "a DENY",
 			args: quotaScenario(t, authorizer, producers+"count: 50, every: 50ms", "until: {working: 50}, timeout: 15s"),
 			code: 1, names: "AUTHORIZATION_FAILED",

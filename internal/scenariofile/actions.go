@@ -87,6 +87,7 @@ func each(names []string, do func(string) error) error {
 }
 
 func (r *run) disconnect(_ context.Context, s *plan.Step) error {
+	r.vanished = r.vanished || fleet.How(s.How) == fleet.Vanish
 	return each(s.Names, func(name string) error { return r.population.Disconnect(name, fleet.How(s.How)) })
 }
 

@@ -66,7 +66,8 @@ func (r *run) findCauses(ctx context.Context, began time.Time) causes {
 		rates := b.rates(&r.sampler.arrivals, began, len(full) == 0)
 		queues := r.queueCauses(b)
 		uncertain += len(queues)
-		if len(r.named) == 0 && len(r.groups()) > 0 { // a program may hold any number of the slots
+		othersMayHoldSlots := len(r.named) > 0 || r.vanished // programs, or clients that have vanished
+		if !othersMayHoldSlots && len(r.groups()) > 0 {
 			uncertain += len(full)
 		}
 		brokers = append(brokers, b.usage)

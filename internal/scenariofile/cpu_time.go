@@ -108,6 +108,7 @@ func (r *run) excuseLateness(
 // doubtPasses makes the results of a passed step inconclusive that may hold only for lack of CPU time. It looks for
 // other causes only if there is such a result, because that takes time.
 func (r *run) doubtPasses(s *plan.Step, wait verdict.CPUWait, shortage *machine.Shortage, lookForCauses func() causes) {
+	wait.EndedByUntil = len(s.Until) > 0 && s.For == 0
 	r.noteLinks()
 	groups := r.groups()
 	conditions := slices.Concat(s.Until, s.Assert)

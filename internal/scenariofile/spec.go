@@ -88,6 +88,7 @@ type run struct {
 	finishedEarly map[string]bool             // by exec node: it exited with status 0 while no await expected that
 	endedNode     string                      // at the last inspection, a node that had ended before its await; "": none
 	stopped       map[string]bool
+	vanished      bool                 // some clients have left without a packet, so brokers may still hold their slots
 	endedAt       map[string]time.Time // by node: when a step last ended it
 	paused        sync.Map             // the names of the paused nodes; the sampler reads it too
 	moved         sync.Map             // the addresses of the nodes that a step has moved, by name; the sampler reads it too

@@ -19,6 +19,8 @@ type CPUWait struct {
 	Lost    time.Duration // the longest that a process of the lab waited for a CPU; 0 unless the machine was short
 	// Throttled is the part of the step in whose periods the CPU quota ran out.
 	Throttled time.Duration
+	// EndedByUntil is set if the step ended as soon as its until held, as it would have on a faster machine.
+	EndedByUntil bool
 }
 
 // slowdown relates a wait to the CPU time that was lost in it: the loss explains the wait if it is a quarter of it.

@@ -134,7 +134,8 @@ func (b backlog) onceAdmitted(m *condition.Metric, observed float64) (value floa
 		if hasApps && b.admitted > 0 && b.keptOut == 0 { // an application opens several connections
 			return math.Inf(1), true
 		}
-		return max(observed, float64(established+b.admitted)), true // some of the admitted are counted already
+		// Some of the admitted are counted already, and the metric may cover only some of the established.
+		return min(max(observed, float64(established+b.admitted)), observed+float64(b.admitted)), true
 	}
 	return 0, false
 }

@@ -19,7 +19,8 @@ const usualWait = time.Second
 // heldBack returns how many clients of the group a faster machine could have served by now.
 func (g *Group) heldBack(w CPUWait) int {
 	waitsLong := g.isBehind(w) && g.longestWait() >= usualWait
-	startsSlowly := g.awaitingTurn() > 0 && w.IsSevere() && w.Elapsed >= usualWait
+	ranOutOfTime := !w.EndedByUntil && w.Elapsed >= usualWait
+	startsSlowly := g.awaitingTurn() > 0 && w.IsSevere() && ranOutOfTime
 	if (waitsLong || startsSlowly) && !g.wasRejected(w) {
 		return g.unserved()
 	}

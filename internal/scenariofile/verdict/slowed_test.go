@@ -91,6 +91,20 @@ func TestClientsThatAreUnderWayCountOnlyIfOthersAwaitTheirTurn(t *testing.T) {
 		if got, want := isDoubted(t, g, "connected <= 50", w, 0), parallel > 0; got != want {
 			t.Errorf("with parallel: %d, the condition is doubted: %v, want %v", parallel, got, want)
 		}
+		untilHeld := w
+		untilHeld.EndedByUntil = true
+		if isDoubted(t, g, "failed = 0", untilHeld, 0) {
+			t.Errorf("with parallel: %d, a step that its until ended is doubted", parallel)
+		}
+	}
+}
+
+func TestAGaugeOfSomeConnectionsIsNotDoubtedIfNoClientWaits(t *testing.T) {
+	groups := Groups{groupOf("busy", &fleet.Tally{Started: true, Connected: 10, Open: 10})}
+	c := parseCheck(t, "kernel.tls = 6")
+	result := Judge("assert", c, condition.Exactly(6, ""))
+	if groups.MayHoldBySlowness(c, &result, CPUWait{Elapsed: 4 * time.Second, Lost: 4 * time.Second}, nil) {
+		t.Error("6 TLS connections among 10 connected clients are doubted")
 	}
 }
 
