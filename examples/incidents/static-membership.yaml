@@ -49,3 +49,5 @@ steps:
     connect: [dynamic2, static2]
     until: {dynamic1.rebalances: ">= 1", working: 4}
     assert: {static1.rebalances: 0, static2.delay.max: "> 1s"}
+
+  - {name: the last rebalance completes, for: 4s, assert: {working: 4}}
