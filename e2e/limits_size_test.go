@@ -131,13 +131,24 @@ log.cleaner.dedupe.buffer.size=2000000
 message.max.bytes=2000000
 `
 
+// A large reserve keeps the number of clients low.
+func TestASmallHeapHoldsItsProposal(t *testing.T) { verifySmallHeap(t, "--reserve", "0.6") }
+
 func TestASmallHeapHoldsItsProposalAndFillsWhereItWasPredicted(t *testing.T) {
+	kit.Long(t, "it loads Apache Kafka with thousands of clients, and then fills its heap")
+	z := verifySmallHeap(t)
+	checkCeiling(t, &z, fillHeap(t, z.Ceiling, smallHeap()...))
+}
+
+// verifySmallHeap sizes the broker of smallHeapProperties with more flags, and checks the verification and the report.
+func verifySmallHeap(t *testing.T, flags ...string) sizeResult {
+	t.Helper()
 	needKafka(t, "4.4.0")
 	dir := t.TempDir()
 	page := filepath.Join(dir, "size.html")
 	properties := writeFile(t, dir, "server.properties", smallHeapProperties)
-	z := runLimitsSize(t, 0, "--properties", properties, "--heap", "128m", "--verify",
-		"--settle", "1ms", "--report", page)
+	args := []string{"--properties", properties, "--heap", "128m", "--verify", "--settle", "1ms", "--report", page}
+	z := runLimitsSize(t, 0, append(args, flags...)...)
 	hasPoints := len(z.Points) >= 3 && z.Points[0].HeapBytes == z.Base.HeapBytes
 	if z.Key != "listener.name.clients.max.connections" || !hasPoints {
 		t.Errorf("result = %+v, want the TLS listener's limit and points from the idle heap on", z)
@@ -155,7 +166,7 @@ func TestASmallHeapHoldsItsProposalAndFillsWhereItWasPredicted(t *testing.T) {
 			t.Errorf("the report has no chart, or no line for %s", key)
 		}
 	}
-	checkCeiling(t, &z, fillHeap(t, z.Ceiling, smallHeap()...))
+	return z
 }
 
 // alterProposal makes the lab's Kafka run a shell command at each start that has the proposal. The command finds the
