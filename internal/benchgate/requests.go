@@ -21,7 +21,8 @@ func checkRequests(r *connbench.Result) []Check {
 		q := r.Steps[i].Requests
 		step := fmt.Sprintf("step to %d connections: ", r.Steps[i].Want)
 		shortage := r.Steps[i].CPUShortage
-		onlyLate := q != nil && q.Errors+q.Dropped == 0 && (q.Stalled > 0 || q.Behind)
+		wereLate := q != nil && (q.Stalled > 0 || q.Behind)
+		onlyLate := wereLate && q.Errors+q.Dropped == 0
 		switch {
 		case q.Served():
 			responses += q.Responses

@@ -66,7 +66,8 @@ func shortageBehind(r *connbench.Result, name string, want int) string {
 // allowForShortage widens an observation of m to the values that m could have had with enough CPU time.
 func allowForShortage(r *connbench.Result, m *condition.Metric, o condition.Observation) condition.Observation {
 	shortage := shortageBehind(r, m.Name, allSteps)
-	if !o.Measured || shortage == "" || isWaitAtLimit(r, m, o) || isPacedByRate(r, m.Name, allSteps) {
+	limitExplainsIt := isWaitAtLimit(r, m, o) || isPacedByRate(r, m.Name, allSteps)
+	if !o.Measured || shortage == "" || limitExplainsIt {
 		return o
 	}
 	if countsClients(m.Name) { // a faster run could have connected more clients, or reached a rate that refuses some

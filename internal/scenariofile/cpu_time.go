@@ -80,7 +80,9 @@ func (r *run) excuseLateness(
 	conditions := slices.Concat(s.Until, s.Assert)
 	if err != nil {
 		failed, ok := errors.AsType[verdict.FailedError](err)
-		if isLate := ok && failed.Late && wait.IsSevere(); !isLate || len(full) > 0 {
+		isOnlyLate := ok && failed.Late && wait.IsSevere()
+		hasFullLimit := len(full) > 0
+		if !isOnlyLate || hasFullLimit {
 			return
 		}
 		conditions = nil // they were not checked, but an earlier node of the step may have ended badly

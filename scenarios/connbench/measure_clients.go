@@ -50,7 +50,8 @@ func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) (pa
 		left -= part
 		err := r.addClients(ctx, r.workerPlans(part, change), start, before.Up)
 		clientFailed := r.progress().Failed > before.Failed
-		if err != nil || clientFailed || r.fullProcess != nil || r.outOfMemory() != "" {
+		targetIsFull := r.fullProcess != nil || r.outOfMemory() != ""
+		if err != nil || clientFailed || targetIsFull {
 			return parts + 1, err
 		}
 	}

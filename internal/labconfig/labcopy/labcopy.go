@@ -41,9 +41,10 @@ func From(config *serverconfig.Config) *Broker {
 		applies := known && (resolved.Listener == "" || noListener == nil)
 		value := config.Properties[key]
 		isPlaceholder := strings.ContainsAny(value, "${")
+		hasLiteralValue := value != "" && !isPlaceholder
 		switch {
 		case applies && describesListeners(resolved.Name): // copied below, with their effective values
-		case applies && tunesOneBroker(&resolved.Config) && !isPlaceholder && value != "":
+		case applies && tunesOneBroker(&resolved.Config) && hasLiteralValue:
 			b.Configs[key] = value
 		case known || configName.MatchString(key):
 			b.LeftOut = append(b.LeftOut, key)

@@ -82,7 +82,8 @@ func (r *Recorder) Add(brokers []*observe.Broker, kernelSource string) {
 	defer r.mu.Unlock()
 	s.at = time.Since(r.began)
 	r.samples = append(r.samples, s)
-	if kernelSource != "" && !r.isLowerBound && (s.kernel.Known || r.source == "") { // the weakest claim stays
+	isCountedOrFirst := s.kernel.Known || r.source == ""
+	if kernelSource != "" && isCountedOrFirst && !r.isLowerBound { // the weakest claim stays
 		r.source = kernelSource
 		r.isLowerBound = s.kernel.Lower
 	}
