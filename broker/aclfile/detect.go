@@ -27,7 +27,7 @@ func Detect(name string, head []byte) (Format, error) {
 	isSourceByName := extension == ".tf" && format != Terraform
 	isUnrecognizedSource := format == "" && (extension == ".tfvars" || terraformSource.Match(head))
 	if isSourceByName || isUnrecognizedSource {
-		return "", fmt.Errorf("%s: Terraform source files are not supported: %s", name, advicePullState)
+		return "", fmt.Errorf("%s: Terraform source files are not supported: %s", name, adviceReviewPlan)
 	}
 	if format != "" {
 		return format, nil

@@ -38,7 +38,13 @@ type confluentACL struct {
 	} `json:"kafka_cluster"`
 }
 
-const advicePullState = "save the state with `terraform state pull > acls.tfstate` and use that file"
+const (
+	advicePullState = "save the state with `terraform state pull > acls.tfstate` and use that file"
+	// adviceReviewPlan comes first where both apply, because a state does not have the change that is under review.
+	adviceReviewPlan = "to review a change, run " +
+		"`terraform plan -out=tfplan && terraform show -json tfplan > plan.json`, " +
+		"and then `brokerlab acls diff plan.json`. For the ACLs that are already applied, " + advicePullState
+)
 
 // stateReader reads the ACL resources of a Terraform state.
 type stateReader struct {
@@ -61,6 +67,9 @@ func (l *loader) readTerraform(text []byte) {
 		case "resources":
 			hasResources = true
 			s.rejectOnError(forEachElement(part, start, s.readResource))
+		case "planned_values":
+			l.rejectWithAdvice(s.lines.lineAt(start), "a Terraform plan has two sets of ACLs: compare them with "+
+				"`brokerlab acls diff plan.json`, without a second file or a cluster. For one set, %s", advicePullState)
 		case "values": // only the output of "terraform show -json" has this key
 			s.isShowOutput = true
 			s.withMember(part, start, "root_module", func(module []byte, start int) { s.readModule(module, start, 0) })

@@ -45,6 +45,9 @@ needs unless it has IDEMPOTENT_WRITE on the cluster.
 BEFORE and AFTER are files or directories in any format that acls export reads. With --bootstrap-server the cluster's ACLs are
 BEFORE, and only AFTER is given. With --base REF, BEFORE is the same path in that git revision, and is empty if REF lacks it.
 
+A Terraform plan is both sides: give only the output of terraform show -json PLAN. A value that is not known until the plan is
+applied is not compared, and neither is a changed resource of an unknown type. --exclude leaves resources out, by type or address.
+
 In a directory, a file that cannot be read and has not changed is named, and the other files are compared. The decisions are
 "the same" only if every changed file was understood in full or has no bearing on access. --exclude leaves files out.
 
