@@ -9,7 +9,8 @@ concurrency: # an older run must not overwrite the comment of a newer one
   cancel-in-progress: true
 env:
   # The .deb that brokerlab's "make release" wrote: a URL where you keep it, or a path on the runner.
-  BROKERLAB_PACKAGE: ${{ vars.BROKERLAB_PACKAGE }}
+  # Write it here, because a pull request from a fork gets no repository variables or secrets.
+  BROKERLAB_PACKAGE: ""
   ACLS: kafka # the file or directory with one cluster's ACLs and broker settings
   # Further flags for both diff and lint, such as "--exclude *.tpl --exclude staging/*".
   # They are split at white space. The shell expands no patterns and removes no quotes.
@@ -26,7 +27,7 @@ jobs:
       - name: Install brokerlab
         run: |
           package=$RUNNER_TEMP/brokerlab.deb
-          case ${BROKERLAB_PACKAGE:?set this repository variable to the URL or path of the .deb} in
+          case ${BROKERLAB_PACKAGE:?set it in the env of this workflow to the URL or path of the .deb} in
             *://*) curl --fail --silent --show-error --location --output "$package" "$BROKERLAB_PACKAGE" ;;
             *) cp "$BROKERLAB_PACKAGE" "$package" ;;
           esac

@@ -1,4 +1,5 @@
-# Runs brokerlab's suites on GitHub Actions, split over four machines. Copy it to .github/workflows/ in any repository.
+# Runs brokerlab's suites on GitHub Actions, split over four machines. Copy it to .github/workflows/ in any repository,
+# and set BROKERLAB_PACKAGE.
 name: brokerlab
 on:
   push:
@@ -7,7 +8,8 @@ permissions:
   contents: read
 env:
   # The .deb that brokerlab's "make release" wrote: a URL where you keep it, or a path on the runner.
-  BROKERLAB_PACKAGE: ${{ vars.BROKERLAB_PACKAGE }}
+  # Write it here, because a pull request from a fork gets no repository variables or secrets.
+  BROKERLAB_PACKAGE: ""
 jobs:
   suites:
     runs-on: ubuntu-24.04
@@ -23,7 +25,7 @@ jobs:
       - name: Install brokerlab
         run: |
           package=$RUNNER_TEMP/brokerlab.deb
-          case ${BROKERLAB_PACKAGE:?set this repository variable to the URL or path of the .deb} in
+          case ${BROKERLAB_PACKAGE:?set it in the env of this workflow to the URL or path of the .deb} in
             *://*) curl --fail --silent --show-error --location --output "$package" "$BROKERLAB_PACKAGE" ;;
             *) cp "$BROKERLAB_PACKAGE" "$package" ;;
           esac

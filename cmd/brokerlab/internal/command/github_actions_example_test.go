@@ -47,3 +47,16 @@ func TestCommandsOfTheGitHubActionsExampleAreValid(t *testing.T) {
 		t.Errorf("the example has %d commands of ours, want 2", n)
 	}
 }
+
+func TestTheExampleWorkflowsNeedNothingThatAForkLacks(t *testing.T) {
+	withheld := regexp.MustCompile(`\$\{\{[^}]*\b(?:vars|secrets)\b[^}]*\}\}`)
+	for _, name := range []string{"github-actions.yml", "github-actions-acls.yml"} {
+		text, err := os.ReadFile("../../../../docs/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if use := withheld.Find(text); use != nil {
+			t.Errorf("%s uses %s, which is empty for a pull request from a fork", name, use)
+		}
+	}
+}
