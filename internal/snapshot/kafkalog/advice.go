@@ -9,7 +9,8 @@ const CredentialsWarning = "The request log (" + RequestLogger + ") holds creden
 
 // enableHint is in paragraphs, so that help can fold the prose and keep the commands. Its lines fit a terminal with an indent of 4.
 const enableHint = `To log at DEBUG, use these commands on each broker, and with --bootstrap-controller on each
-controller. The node then logs every request, which can fill its disk and slow it down.
+controller. Use a super user for controllers, because they also check CLUSTER_ACTION.
+The node then logs every request, which can fill its disk and slow it down.
 
   # Read the current level.
   %[1]s --describe | grep -F %[2]s=
