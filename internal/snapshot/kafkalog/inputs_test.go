@@ -29,6 +29,15 @@ func inDirectory(t *testing.T, files map[string]string) {
 	}
 }
 
+func readPaths(t *testing.T, args ...string) *Log {
+	t.Helper()
+	log, err := Read(t.Context(), args, nil, Options{})
+	if err != nil {
+		t.Fatalf("Read(%q) = %v", args, err)
+	}
+	return log
+}
+
 func TestDirectoriesAndPatternsGiveTheLogsOfEachNode(t *testing.T) {
 	encoder, _ := zstd.NewWriter(nil)
 	inDirectory(t, map[string]string{

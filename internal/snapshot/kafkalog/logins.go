@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -22,6 +24,8 @@ type FailedLogin struct {
 	Remedy  string     `json:"remedy"`  // the usual one
 	Count   int        `json:"count"`
 	Last    string     `json:"last,omitempty"` // in the form of Seen.Last
+
+	connection uint64 // while a line is read, a hash of the connection's ID and time; 0 if Kafka does not log the ID
 }
 
 var (
@@ -39,8 +43,9 @@ type loginKey struct {
 
 // loginCounter counts the failures in a server log.
 type loginCounter struct {
-	rows   map[loginKey]*FailedLogin
-	closed *FailedLogin // the connection of the previous line, whose cause is in the exception that follows
+	rows    map[loginKey]*FailedLogin
+	counted map[uint64]bool // the hashes of at most MaxConnections connections
+	closed  *FailedLogin    // the connection of the previous line, whose cause is in the exception that follows
 }
 
 // read takes each line that is no entry of another logger.
@@ -60,6 +65,9 @@ func (c *loginCounter) read(line string) {
 	f := FailedLogin{Address: address, Port: port}
 	if at := timestamp.FindStringSubmatch(line); at != nil {
 		f.Last = writtenTime{clock: at[1], zone: at[2]}.parse().text
+	}
+	if m[channel] != "" {
+		f.connection = xxhash.Sum64String(m[channel] + " " + f.Last)
 	}
 	if strings.HasPrefix(m[message], "Unexpected") {
 		c.closed = &f
@@ -111,7 +119,14 @@ func inParentheses(text string) string {
 	return text
 }
 
+// add counts a connection once, although Kafka's root logger writes each line to both server.log and kafkaServer.out.
 func (c *loginCounter) add(f FailedLogin) {
+	if c.counted[f.connection] {
+		return
+	}
+	if f.connection != 0 && len(c.counted) < MaxConnections {
+		c.counted[f.connection] = true
+	}
 	const longestCause = 300
 	key := loginKey{f.Address, f.Port, strings.Clone(textfmt.Truncate(f.Cause, longestCause))}
 	if c.rows[key] == nil && len(c.rows) >= maxFailedLogins {

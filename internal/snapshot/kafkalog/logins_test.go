@@ -41,3 +41,25 @@ func TestOnlyFailuresOfAListenersClientsAreLogins(t *testing.T) {
 		equal(t, line, got, want)
 	}
 }
+
+func TestAFailedLoginInSeveralFilesIsCountedOnce(t *testing.T) {
+	for _, release := range []string{"3.7.2", "4.4.0"} {
+		t.Run(release, func(t *testing.T) {
+			all := sample(t, "logins-"+release)
+			_, sinceRotation, _ := strings.Cut(all, "\n")
+			inDirectory(t, map[string]string{"logs/server.log": sinceRotation, "logs/kafkaServer.out": all})
+			equal(t, "failed logins", readPaths(t, "logs").FailedLogins, read(t, all).FailedLogins)
+		})
+	}
+}
+
+func TestFailedLoginsThatOnlyLookAlikeAreAllCounted(t *testing.T) {
+	const (
+		start     = "[2026-03-02 09:15:04,120] INFO [SocketServer nodeId=1] Failed authentication with /10.0.0.7 "
+		withoutID = start + "(SSL handshake failed)\n"
+		withID    = start + "(channelId=" + client + ") (SSL handshake failed)\n"
+	)
+	for _, text := range []string{withoutID + withoutID, withID + strings.Replace(withID, "09:15", "10:15", 1)} {
+		equal(t, text, read(t, text).FailedLogins[0].Count, 2)
+	}
+}

@@ -68,7 +68,7 @@ func newReader() *reader {
 		connections:       map[uint64]int{},
 		topicNames:        map[string]string{"AAAAAAAAAAAAAAAAAAAAAQ": "__cluster_metadata"},
 		allTopicsRequests: map[call]int{},
-		logins:            loginCounter{rows: map[loginKey]*FailedLogin{}},
+		logins:            loginCounter{rows: map[loginKey]*FailedLogin{}, counted: map[uint64]bool{}},
 	}
 }
 
