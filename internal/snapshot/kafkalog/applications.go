@@ -23,9 +23,7 @@ func (r *reader) addToApplication(e *requestEntry, at moment) {
 	index := r.application(e.identity)
 	a := &r.log.Applications[index]
 	r.addNames(a, cmp.Or(topicUses[e.api], Described), "", gjson.Parse(e.body))
-	if e.forwarded == a.Forwarded { // otherwise the broker logs this request too
-		a.add(Seen{Count: 1, Last: at.text, File: r.file.Name, Line: r.file.Lines})
-	}
+	a.add(Seen{Count: 1, Last: at.text, File: r.file.Name, Line: r.file.Lines})
 	a.Versions[e.api.Int16()] = insert(r, a.Versions[e.api.Int16()], e.apiVersion, cmp.Compare)
 	if !e.forwarded { // otherwise the connection is a broker's
 		a.Addresses = insert(r, a.Addresses, e.client.WithZone(""), netip.Addr.Compare)
@@ -34,7 +32,7 @@ func (r *reader) addToApplication(e *requestEntry, at moment) {
 	}
 }
 
-// application returns an application's index. Forwarded requests name no software: they go to one with their client ID and principal.
+// application returns an application's index. Forwarded requests have an application of their own until [joinForwarded].
 func (r *reader) application(id identity) int {
 	if index, known := r.applications[id]; known {
 		return index
@@ -42,7 +40,6 @@ func (r *reader) application(id identity) int {
 	id = identity{r.keep(id.clientID), r.keep(id.principal), r.keep(id.software), r.keep(id.version), id.forwarded}
 	index := len(r.log.Applications)
 	r.applications[id] = index
-	r.applications[identity{clientID: id.clientID, principal: id.principal, forwarded: true}] = index
 	r.log.Applications = append(r.log.Applications, Application{
 		ClientID: id.clientID, Principal: id.principal, Software: id.software, SoftwareVersion: id.version, Forwarded: id.forwarded,
 		Topics: map[string]TopicUse{}, Versions: map[int16][]int16{},
@@ -142,7 +139,8 @@ func (r *reader) addMetadata(response string) {
 	}
 }
 
-// finishApplications resolves topic IDs, and drops the greetings of applications that then showed who they are.
+// finishApplications resolves topic IDs, drops the greetings of applications that then showed who they are, and joins
+// the forwarded requests.
 func (r *reader) finishApplications() []Application {
 	for i := range r.log.Applications {
 		topics := r.log.Applications[i].Topics
@@ -153,7 +151,8 @@ func (r *reader) finishApplications() []Application {
 			}
 		}
 	}
-	return slices.DeleteFunc(r.log.Applications, func(a Application) bool { return a.Connections+len(a.Topics) == 0 && !a.Forwarded })
+	isGreeting := func(a Application) bool { return a.Connections+len(a.Topics) == 0 && !a.Forwarded }
+	return joinForwarded(slices.DeleteFunc(r.log.Applications, isGreeting))
 }
 
 // insert adds a use to a sorted set.

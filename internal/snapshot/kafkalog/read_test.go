@@ -387,9 +387,33 @@ func TestAForwardedRequestDoesNotGiveTheBrokersAddressToTheClient(t *testing.T) 
 	forwarded := strings.NewReplacer(`"isForwarded":false`, `"isForwarded":true`, "sarama", "unknown", "10.0.0.7", "10.0.0.2").Replace(direct)
 	for text, want := range map[string]string{forwarded: "true 1 [] 0", direct + forwarded: "false 1 [10.0.0.7] 1", forwarded + direct: "false 1 [10.0.0.7] 1"} {
 		all := read(t, text).Applications
-		a := all[len(all)-1]
+		equal(t, "applications", len(all), 1)
+		a := all[0]
 		equal(t, "forwarded, requests, addresses and connections", fmt.Sprint(a.Forwarded, a.Count, a.Addresses, a.Connections), want)
 		equal(t, "topics", a.Topics, map[string]TopicUse{"orders": Managed})
+	}
+}
+
+func TestTheOrderOfLogsDoesNotChangeTheApplications(t *testing.T) {
+	create := func(topic string) string {
+		return apache(request(19, client, `{"topics":[{"name":"`+topic+`"}]}`, "{}"))
+	}
+	forward := strings.NewReplacer(`"isForwarded":false`, `"isForwarded":true`, "sarama", "unknown")
+	inDirectory(t, map[string]string{
+		"admin":      create("orders"),
+		"other":      strings.Replace(apache(request(3, client+"0", "{}", "{}")), "sarama", "tool", 1),
+		"controller": forward.Replace(create("orders") + create("payments")),
+	})
+	for _, order := range []string{
+		"admin other controller", "admin controller other", "other admin controller",
+		"other controller admin", "controller admin other", "controller other admin",
+	} {
+		var got []string
+		for _, a := range readPaths(t, strings.Fields(order)...).Applications {
+			got = append(got, fmt.Sprint(a.Software, " ", a.Count, len(a.Topics)))
+		}
+		slices.Sort(got)
+		equal(t, order+": software, requests and topics", got, []string{"sarama 1 2", "tool 1 0"})
 	}
 }
 
