@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
 )
 
 // restrictions are the ALLOW ACLs with a host other than *, without that host. The key is the principal in lower case: an ACL
@@ -30,33 +31,42 @@ func (r restrictions) add(b acl.Binding) {
 	r[who][b] = true
 }
 
-// addLogged adds the restrictions that a log shows, even without the ACLs: a check that one host was allowed, and another never.
+// addLogged adds the restrictions that a log shows, even without the ACLs: a check that one host was allowed, and
+// another never. One of the two decisions must depend on the host. Otherwise the ACLs changed between them.
 func (r restrictions) addLogged(t *Traffic) {
 	anyHost := func(q acl.Query) acl.Query {
 		q.Client = netip.Addr{}
 		return q
 	}
-	allowed := map[acl.Query]bool{} // it has a key only for what was also denied
+	type evidence struct{ allowed, byHost bool }
+	denied := map[acl.Query]bool{}     // true if an ACL for that host decided
+	checks := map[acl.Query]evidence{} // the denied checks, for all hosts together
 	for n := range t.Denied() {
-		allowed[n.Query] = false
-		allowed[anyHost(n.Query)] = false
+		denied[n.Query] = denied[n.Query] || isByHostACL(&n.Decision)
+		checks[anyHost(n.Query)] = evidence{}
 	}
-	if len(allowed) == 0 {
+	if len(denied) == 0 {
 		return
 	}
 	for n := range t.Allowed() {
-		if _, wasDenied := allowed[anyHost(n.Query)]; wasDenied {
-			allowed[n.Query] = true
-			allowed[anyHost(n.Query)] = true
+		if e, wasDenied := checks[anyHost(n.Query)]; wasDenied {
+			delete(denied, n.Query)
+			mayBeByHost := isByHostACL(&n.Decision) || n.Rule == "" // the ZooKeeper authorizer names no rule
+			checks[anyHost(n.Query)] = evidence{allowed: true, byHost: e.byHost || mayBeByHost}
 		}
 	}
-	for q, wasAllowed := range allowed {
-		if !wasAllowed && allowed[anyHost(q)] {
+	for q, deniedByHost := range denied {
+		e := checks[anyHost(q)]
+		dependsOnHost := e.byHost || deniedByHost
+		if e.allowed && dependsOnHost {
 			resource := acl.Pattern{Type: q.Type, Name: q.Name, Kind: acl.Literal}
 			r.add(acl.Binding{Pattern: resource, Principal: q.Principal, Operation: q.Operation, Permission: acl.Allow})
 		}
 	}
 }
+
+// isByHostACL reports whether an ACL with a host other than * decided.
+func isByHostACL(d *kafkalog.Decision) bool { return d.Rule == "MatchingAcl" && !d.AnyHost }
 
 // undoneBy reports whether an ACL for a need, on a pattern and from every host, would undo a restriction of the principal or of
 // all users: one on the same resources, or one on other resources that allows the same request.

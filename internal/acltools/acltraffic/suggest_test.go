@@ -121,3 +121,27 @@ func TestAPrincipalThatListsAndDescribesGroupsGetsAWildcardIfItHadOne(t *testing
 	prefix := Options{Prefixes: []acl.Pattern{{Type: acl.Group, Name: "g", Kind: acl.Prefixed}}}
 	checkSuggestion(t, prefix, "", "DESCRIBE GROUP:g…", "lists all groups", list, describe)
 }
+
+func TestALogShowsAHostRestrictionOnlyIfADecisionDependedOnTheHost(t *testing.T) {
+	byACL := func(host, permission string) string {
+		return " based on rule MatchingAcl(acl=StandardAcl[resourceType=TOPIC, resourceName=t, patternType=LITERAL, " +
+			"principal=User:ann, host=" + host + ", operation=ALL, permissionType=" + permission + "])"
+	}
+	const byDefault, newPod = " based on rule DefaultDeny", "10.0.0.9"
+	for _, c := range []struct{ denial, grant, want string }{
+		{byDefault, byACL("*", "ALLOW"), "*"},
+		{byDefault, " based on rule DefaultAllow", "*"},
+		{byACL("*", "DENY"), byACL("*", "ALLOW"), "*"},
+		{byDefault, byACL("10.0.0.8/30", "ALLOW"), newPod},
+		{byACL("10.0.0.5", "DENY"), byACL("*", "ALLOW"), newPod},
+		{"", "", newPod}, // the ZooKeeper authorizer
+	} {
+		text := textOf("Metadata DESCRIBE Topic:t DefaultDeny 10.0.0.5",
+			"Metadata DESCRIBE Topic:t DefaultAllow "+newPod, "Produce WRITE Topic:t DefaultAllow "+newPod)
+		text = strings.NewReplacer(byDefault, c.denial, " based on rule DefaultAllow", c.grant).Replace(text)
+		s, err := Suggest(trafficOf(t, text), setupOf(t, "", ""), Options{})
+		if err != nil || len(s.ACLs) != 1 || s.ACLs[0].Host != c.want {
+			t.Errorf("Suggest(%s) = %v, %v, want one ACL with the host %s", text, s, err, c.want)
+		}
+	}
+}

@@ -25,6 +25,7 @@ var (
 	decisionPart = regexp.MustCompile(` is (Allowed|Denied) [oO]peration = (\w{1,32}) from host = ([[:graph:]]{1,64}) on resource = (\w{1,32}):(LITERAL:|UNKNOWN:NONE|)`)
 	requestPart  = regexp.MustCompile(` for request = (\w+) with resourceRefCount = \d+`)
 	aclPart      = regexp.MustCompile(`^\((acl=\w+.resourceType=\w+, resourceName=\*, )?.*permissionType=\w+[\])]\)`)
+	anyHostPart  = regexp.MustCompile(`, host=\*, operation=\w+, permissionType=\w+[\])]\)$`)
 	loggerPart   = regexp.MustCompile(`^ \(?` + AuthorizerLogger)
 
 	errAmbiguous = errors.New("the line can be read in two ways: a name imitates part of an entry, or two entries are joined")
@@ -46,6 +47,7 @@ type tail struct {
 	request   string
 	rule      string
 	wildcard  bool
+	anyHost   bool
 	suffix    string // what the layout adds
 	err       error
 }
@@ -70,7 +72,10 @@ func (r *reader) readCheck(prefix, message string) error {
 	if h.anyTopic {
 		name = AnyTopic
 	}
-	d := Decision{Query: h.query, Allowed: h.allowed, Request: t.request, Rule: t.rule, Wildcard: t.wildcard, Trace: l.isTrace(h.allowed)}
+	d := Decision{
+		Query: h.query, Allowed: h.allowed, Request: t.request, Trace: l.isTrace(h.allowed),
+		Rule: t.rule, Wildcard: t.wildcard, AnyHost: t.anyHost,
+	}
 	if h.latest == nil || h.latest.Decision != d {
 		h.latest = r.seriesOf(d)
 	}
@@ -155,6 +160,7 @@ func (t *tail) cutRule() {
 	if m := aclPart.FindStringSubmatch(rest); found && m != nil {
 		t.rule = "MatchingAcl"
 		t.wildcard = m[1] != ""
+		t.anyHost = anyHostPart.MatchString(m[0])
 		t.suffix = rest[len(m[0]):]
 	}
 }

@@ -21,6 +21,7 @@ type Decision struct {
 
 	Rule     string // what decided: SuperUser, DefaultAllow, DefaultDeny or MatchingAcl; "" from the ZooKeeper authorizer
 	Wildcard bool   // the MatchingAcl is about all resources of its type
+	AnyHost  bool   // the MatchingAcl has the host *
 }
 
 // Caller is a principal at an address.
