@@ -67,7 +67,7 @@ func (t *Traffic) filesOf(s kafkalog.Source) string {
 	if len(files) == 1 {
 		return textfmt.Printable(files[0].Name)
 	}
-	return textfmt.Printable(s.Name)
+	return s.Title()
 }
 
 // isOfBroker reports whether only a broker logs a series. Controllers also serve some requests about the cluster and about configs.

@@ -22,6 +22,20 @@ type Source struct {
 	Requests int     `json:"requests"`
 
 	files []string // the names of the files, without rotation suffixes
+	paths []string // the files as they were given
+}
+
+// Title names the source for people. Unlike Name, it is never a file that was not read. It is safe for a terminal.
+func (s *Source) Title() string {
+	isRead := slices.ContainsFunc(s.paths, func(path string) bool { return filepath.Clean(path) == s.Name })
+	if s.Node >= 0 || isRead || len(s.paths) == 0 {
+		return textfmt.Printable(s.Name)
+	}
+	title := textfmt.Printable(s.paths[0])
+	if others := len(s.paths) - 1; others > 0 {
+		title += " (with " + textfmt.Plural(others, "more file") + ")"
+	}
+	return title
 }
 
 // LacksDecisions reports whether a node has no allowed entries. A request log alone may be of a node that another source covers.
@@ -84,6 +98,7 @@ func (s *Source) add(f *File) {
 	s.Requests += f.Requests
 	s.Periods = append(s.Periods, f.periods...).Joined()
 	s.files = append(s.files, filepath.Base(unrotated(f.Name)))
+	s.paths = append(s.paths, f.Name)
 	if f.Allowed > 0 {
 		s.Level = Debug
 	} else if f.Denied > 0 {
@@ -93,7 +108,7 @@ func (s *Source) add(f *File) {
 
 // String says at which level and when the node logged. It is safe for a terminal.
 func (s *Source) String() string {
-	name := textfmt.Printable(s.Name)
+	name := s.Title()
 	switch {
 	case s.Level == Info:
 		return "only denials in " + name

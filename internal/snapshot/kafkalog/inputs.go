@@ -24,18 +24,32 @@ import (
 const (
 	authorizerFile = "kafka-authorizer.log"
 	requestFile    = "kafka-request.log"
+
+	datePattern = `[._-]20\d\d-?\d\d-?\d\d(?:[._-]?\d\d)*`
 )
 
 var (
 	// rotation matches what log4j and logrotate add to a name: a date such as .2026-03-02-09 or -20260302, a number
 	// after ".log", or a final .gz, .bz2 or .zst. The match for a number includes ".log", as group 1.
-	rotation = regexp.MustCompile(`[._-]20\d\d-?\d\d-?\d\d(?:[._-]?\d\d)*|(\.log)\.\d{1,3}\b|\.(?:gz|bz2|zst)$`)
+	rotation = regexp.MustCompile(datePattern + `|(\.log)\.\d{1,3}\b|\.(?:gz|bz2|zst)$`)
 	number   = regexp.MustCompile(`\.log\.(\d{1,3})\b`)
+	// dateAndIndex matches Log4j 2's %d-%i, such as -2026-03-02-3.
+	dateAndIndex = regexp.MustCompile(datePattern + `[._-]\d+\b`)
+	digits       = regexp.MustCompile(`\d+`)
 )
 
-// unrotated returns the path that a file had while it was written.
+// unrotated returns the path that a file had while it was written. A number after a date can also be a node's ID, so
+// it counts as an index only if the file without it exists.
 func unrotated(path string) string {
-	return filepath.Join(filepath.Dir(path), rotation.ReplaceAllString(filepath.Base(path), "$1"))
+	directory, name := filepath.Split(path)
+	strip := func(name string) string { return filepath.Join(directory, rotation.ReplaceAllString(name, "$1")) }
+	if dateAndIndex.MatchString(name) {
+		current := strip(dateAndIndex.ReplaceAllString(name, ""))
+		if info, err := os.Stat(current); err == nil && !info.IsDir() {
+			return current
+		}
+	}
+	return strip(name)
 }
 
 // isKafkaFile reports whether Kafka gives this name to one of its logs.
@@ -46,7 +60,8 @@ func isKafkaFile(path string) bool {
 	}, filepath.Base(unrotated(path)))
 }
 
-// oldestFirst orders the files of one log: high numbers before low ones, dates in order, and then the current file.
+// oldestFirst orders the files of one log: high numbers before low ones, dates and their indexes in order, and then
+// the current file.
 func oldestFirst(a, b string) int {
 	age := func(path string) int {
 		if m := number.FindStringSubmatch(filepath.Base(path)); m != nil {
@@ -58,7 +73,15 @@ func oldestFirst(a, b string) int {
 		}
 		return 0
 	}
-	return cmp.Or(cmp.Compare(unrotated(a), unrotated(b)), age(b)-age(a), cmp.Compare(a, b))
+	if order := cmp.Or(cmp.Compare(unrotated(a), unrotated(b)), age(b)-age(a)); order != 0 {
+		return order
+	}
+	return cmp.Compare(padNumbers(a), padNumbers(b))
+}
+
+// padNumbers makes the index 9 sort before 10.
+func padNumbers(path string) string {
+	return digits.ReplaceAllStringFunc(path, func(n string) string { return fmt.Sprintf("%020s", n) })
 }
 
 // filesOf returns the files that the arguments of [Read] stand for.

@@ -148,3 +148,39 @@ func TestNoResultRefersToTheBufferOfALine(t *testing.T) {
 		equal(t, name, borrowed.finish(), copied.finish())
 	}
 }
+
+func TestFilesRotatedByDateAndIndexAreOneNode(t *testing.T) {
+	for _, pattern := range []string{
+		"kafka-authorizer-2026-12-28-%d.log.gz", "kafka-authorizer.2026-12-28-09.%d.log",
+		"kafka-authorizer.log.20261228.%d", "kafka-authorizer.log.2026-12-28-%d.gz",
+	} {
+		t.Run(pattern, func(t *testing.T) {
+			var want, got []string
+			files := map[string]string{authorizerFile: allowedAt("09:00:00", "t")}
+			for _, index := range []int{3, 10, 100} {
+				name := fmt.Sprintf(pattern, index)
+				files[name] = apache(denial)
+				want = append(want, name)
+			}
+			inDirectory(t, files)
+			log := readPaths(t, ".")
+			for _, f := range log.Files {
+				got = append(got, f.Name)
+			}
+			equal(t, "files, oldest first", got, append(want, authorizerFile))
+			equal(t, "nodes and level", fmt.Sprint(len(log.Sources), " ", log.Sources[0].Level), "1 DEBUG")
+		})
+	}
+}
+
+func TestTheTitleOfANodeIsAFileThatExists(t *testing.T) {
+	inDirectory(t, map[string]string{
+		"a.log.1": apache(denial), "a.log.2": apache(denial), "b-2026-12-28-3.log": apache(denial),
+		"c.log": apache(denial), "c.log.1": apache(denial),
+	})
+	var got []string
+	for _, s := range readPaths(t, ".").Sources {
+		got = append(got, strings.Fields(s.Title())[0])
+	}
+	equal(t, "files", got, []string{"a.log.2", "b-2026-12-28-3.log", "c.log"})
+}

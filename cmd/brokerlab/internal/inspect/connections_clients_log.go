@@ -142,7 +142,7 @@ func (r *applicationReport) checkUpgrade() (refused []*loggedApplication, result
 	}
 	for _, s := range r.Log.Sources {
 		if s.LacksRequests() {
-			r.Doubts = append(r.Doubts, textfmt.Printable(s.Name)+" has no request log")
+			r.Doubts = append(r.Doubts, s.Title()+" has no request log")
 		}
 	}
 	if r.Log.NotUnderstood > 0 {
