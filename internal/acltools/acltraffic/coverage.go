@@ -16,7 +16,12 @@ import (
 // several lines, and is safe for a terminal.
 func (t *Traffic) Gaps() (gaps []string) {
 	const level = ": Kafka logs them if " + kafkalog.AuthorizerLogger + " is at DEBUG."
+	var clientLogs []string
 	for _, s := range t.Sources {
+		if s.IsOfClient {
+			clientLogs = append(clientLogs, t.filesOf(s)+" "+kafkalog.ClientLogAdvice)
+			continue
+		}
 		if !s.LacksDecisions() {
 			continue
 		}
@@ -40,7 +45,7 @@ func (t *Traffic) Gaps() (gaps []string) {
 	if t.NotUnderstood > 0 {
 		gaps = append(gaps, textfmt.Plural(t.NotUnderstood, "log line")+" could not be understood")
 	}
-	return gaps
+	return append(clientLogs, gaps...)
 }
 
 // onlyInRequestLog names the producers and consumers that prove the authorizer's logs incomplete.

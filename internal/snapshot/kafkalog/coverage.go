@@ -20,6 +20,8 @@ type Source struct {
 	Level    string  `json:"level"`
 	Periods  Periods `json:"periods"` // the periods in which allowed checks were logged, split at long gaps
 	Requests int     `json:"requests"`
+	// IsOfClient is set if the files are a client's logs, and not a node's.
+	IsOfClient bool `json:"-"`
 
 	files []string // the names of the files, without rotation suffixes
 	paths []string // the files as they were given
@@ -63,6 +65,7 @@ const (
 // sourcesOf groups files by their node.
 func sourcesOf(files []File) (sources []Source) {
 	paths := map[string]bool{}
+	bySource := map[string][]File{}
 	for i := range files {
 		paths[unrotated(files[i].Name)] = files[i].Node < 0
 	}
@@ -75,6 +78,10 @@ func sourcesOf(files []File) (sources []Source) {
 			sources = append(sources, Source{Name: name, Node: f.Node})
 		}
 		sources[at].add(f)
+		bySource[name] = append(bySource[name], *f)
+	}
+	for i := range sources {
+		sources[i].IsOfClient = clientLog(bySource[sources[i].Name]) != ""
 	}
 	return sources
 }

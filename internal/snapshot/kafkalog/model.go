@@ -74,6 +74,7 @@ type File struct {
 	maySkip     bool    // skip the file if it is not a log, because its argument matched other files too
 	linesBefore int     // the number of lines in earlier files
 	periods     Periods // the periods in which allowed checks were logged
+	writers     writers // of the lines before the first entry
 }
 
 // Entries returns the number of entries of the authorizer and request logs.

@@ -95,6 +95,9 @@ func Read(ctx context.Context, args []string, stdin io.Reader, o Options) (*Log,
 	if log.Total().Entries()+len(log.FailedLogins) > 0 {
 		return log, nil
 	}
+	if name := clientLog(log.Files); name != "" && log.NotUnderstood == 0 {
+		return nil, errors.New(textfmt.Printable(name) + " " + ClientLogAdvice)
+	}
 	why := "it is empty or has only other messages. By default Kafka logs only denials.\n" + EnableHint(AuthorizerLogger)
 	if log.NotUnderstood > 0 {
 		why = log.Examples[0]
@@ -160,6 +163,9 @@ func (r *reader) readFile(ctx context.Context, input io.Reader, o Options) error
 		}
 		r.checkLimit(r.position(), math.MaxInt32, "lines")
 		r.countIfNotUnderstood(r.readLine(line))
+		if r.file.Entries() == 0 {
+			r.file.writers.read(line)
+		}
 	}
 	if len(r.partialLine) > 0 {
 		r.countIfNotUnderstood(errCutOff)
@@ -196,6 +202,8 @@ func (r *reader) checkIsLog(first string, hasMessage bool) error {
 		return errNotText
 	case looksLikeLog, hasLogName && r.file.isFound:
 		return nil
+	case r.file.isOfClient() && !r.file.maySkip:
+		return errors.New("it " + ClientLogAdvice)
 	}
 	return fmt.Errorf("%w: no line has %q or %q, and the first starts with %.40q", errNoLog, authorizerMark, requestMark, first)
 }

@@ -86,3 +86,10 @@ func TestAssumePrincipalsReplacesACustomPrincipalBuilder(t *testing.T) {
 		`{"connections":[{"state":"open","tls":{"version":"TLSv1.3"},"clientAddress":"10.2.0.5","listenerName":"TLS","securityProtocol":"SSL"}]}`)
 	expectACLs(t, narrowingDiffArgs(t)+anonymous+" --kafka-version 4.4 --assume-principals RULE:^ANONYMOUS$/a/", 1, "User:a: 1 connection")
 }
+
+func TestAClientsLogDoesNotCountAsANodes(t *testing.T) {
+	t.Parallel()
+	client := fileOfLines(t, "app.log", "[2026-03-02 09:15:04,120] ERROR [Producer clientId=shop] SSL handshake failed")
+	diff := strings.Replace(narrowingDiffArgs(t), "--connections", "--kafka-version 4.4 --log", 1)
+	expectACLs(t, diff+writeAuthorizerLog(t, fetchOfA)+" --log "+client, 2, "is a client's log")
+}
