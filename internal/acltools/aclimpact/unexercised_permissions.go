@@ -21,6 +21,7 @@ func (c *logCheck) checkLosses(s Sides, progress func(done, of int)) {
 	c.checkController(changes)
 	lost := newLosses(before, after, changes)
 	c.checkStarts(lost)
+	c.checkGeneratedNames(lost)
 	c.Unexercised = c.unexercised(changes)
 	for _, l := range c.traffic.Listers() {
 		hidesNew := func(op acl.Operation, r audit.Resource) bool {
@@ -107,6 +108,32 @@ func (c *logCheck) checkStarts(l *losses) {
 			c.Unproven = append(c.Unproven, loserText(u.Principal)+" loses permissions, and "+u.Why())
 		}
 	}
+}
+
+// checkGeneratedNames doubts a change that still allows a generated name of the logs, but no longer the names that may
+// follow it. It adds one line for each principal.
+func (c *logCheck) checkGeneratedNames(l *losses) {
+	const doubt = "loses the pattern that covers names which look generated, so its next name may be denied. " +
+		"If they change, keep a prefixed ACL for the fixed start of these names"
+	doubts := acltraffic.Remarks{}
+	for n := range c.traffic.Allowed() {
+		hasLosses := l.byPrincipal[n.Principal] != nil || l.byPrincipal[audit.SomebodyElse] != nil
+		if !hasLosses || c.supers[n.Principal] {
+			continue
+		}
+		for name, next := range n.Successors() {
+			if c.mayStopWorking(next) && c.after.Met(n) == acltraffic.Allowed {
+				doubts.Add(n.Principal, name, doubt)
+				break
+			}
+		}
+	}
+	c.Unproven = append(c.Unproven, doubts.Lines()...)
+}
+
+// mayStopWorking reports whether a request succeeds before the change and may fail after it.
+func (c *logCheck) mayStopWorking(n *acltraffic.Need) bool {
+	return c.after.Met(n) > acltraffic.Filtered && c.before.Met(n) == acltraffic.Allowed
 }
 
 // includes reports whether a client loses a permission that matters.

@@ -1,7 +1,6 @@
 package acltraffic
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
@@ -54,11 +53,6 @@ func timelineOf(allowed []*kafkalog.Series) timeline {
 	}
 	return t
 }
-
-// stem hides the generated parts of a group's name, which change when its application restarts.
-func stem(group string) string { return generatedPart.ReplaceAllString(group, "#") }
-
-var generatedPart = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f-]*|\d{4,}`)
 
 func (t timeline) add(a activity, position int) {
 	if t[a] == 0 || position < t[a] {

@@ -93,3 +93,37 @@ func TestAClientsLogDoesNotCountAsANodes(t *testing.T) {
 	diff := strings.Replace(narrowingDiffArgs(t), "--connections", "--kafka-version 4.4 --log", 1)
 	expectACLs(t, diff+writeAuthorizerLog(t, fetchOfA)+" --log "+client, 2, "is a client's log")
 }
+
+func TestALostPatternForGeneratedNamesDoesNotPass(t *testing.T) {
+	t.Parallel()
+	// Each pattern is a group's name, or a prefix before "…".
+	acls := func(patterns string) string {
+		lines := []string{"KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host"}
+		for pattern := range strings.FieldsSeq(patterns) {
+			name, isPrefix := strings.CutSuffix(pattern, "…")
+			kind := map[bool]string{false: "LITERAL", true: "PREFIXED"}[isPrefix]
+			lines = append(lines, "User:a,Group,"+kind+","+name+",Read,Allow,*")
+		}
+		return fileOfLines(t, "acls.csv", lines...)
+	}
+	const uuid = "app-3f2a9c1e-77b0-4c1d-9e55-0a1b2c3d4e5f"
+	for _, c := range []struct {
+		logged, before, after string
+		status                int
+	}{
+		{"app-48213 app-90417", "app-…", "app-48213 app-90417", 2},
+		{uuid, "*", uuid, 2},
+		{"app-48213", "app-…", "app-4…", 2},
+		{"app-1772442904", "app-17…", "app-1772…", 2},
+		{"app-48213 app-90417", "app-…", "app-48213", 1},
+		{"app-48213 app-90417", "*", "app-…", 0},
+		{"app-48213", "app-48213 other…", "app-48213", 0},
+		{"app-eu app-v2", "app-…", "app-eu app-v2", 0},
+	} {
+		var entries []string
+		for group := range strings.FieldsSeq(c.logged) {
+			entries = append(entries, "User:a Allowed READ 10.1.0.5 Group:LITERAL:"+group+" JoinGroup DefaultAllow")
+		}
+		expectACLs(t, "diff "+acls(c.before)+" "+acls(c.after)+" --log "+writeAuthorizerLog(t, entries...), c.status)
+	}
+}
