@@ -14,9 +14,9 @@ func TestOnlyANodesLogGetsAdviceToSwitchOnALogger(t *testing.T) {
 	for text, isOfClient := range map[string]bool{
 		producer: true,
 		"Starting\n" + at + "WARN [Consumer instanceId=a, clientId=b, groupId=c] Bootstrap broker disconnected\n": true,
-		"%3|1772442904.120|FAIL|rdkafka#producer-1| [thrd:ssl://k:9092/bootstrap]: SSL handshake failed\n":       true,
-		producer + at + "INFO [BrokerServer id=1] Transition from STARTING to STARTED\n":                         false,
-		at + "INFO Rolled new log segment (kafka.log.LocalLog)\n" + producer:                                     false,
+		"%3|1772442904.120|FAIL|rdkafka#producer-1| [thrd:ssl://k:9092/bootstrap]: SSL handshake failed\n":        true,
+		producer + at + "INFO [BrokerServer id=1] Transition from STARTING to STARTED\n":                          false,
+		at + "INFO Rolled new log segment (kafka.log.LocalLog)\n" + producer:                                      false,
 	} {
 		_, err := Read(t.Context(), []string{"-"}, strings.NewReader(text), Options{})
 		if err == nil {
