@@ -180,7 +180,7 @@ func TestCheckOfAClusterPassesOnlyIfItProvedSomething(t *testing.T) {
 		code  int
 		want  string
 	}{
-		{nil, 0, "0 of 1 ACLs exercised"},
+		{nil, 2, "0 of 1 ACLs exercised"},
 		{[]string{"--require-coverage"}, 2, "--require-coverage needs all"},
 		{[]string{"--principal", "User:nobody"}, 2, "no decision was proven"},
 	} {
@@ -192,7 +192,11 @@ func TestCheckOfAClusterPassesOnlyIfItProvedSomething(t *testing.T) {
 	head, _, _ := strings.Cut(readFile(t, file), "expect:")
 	other := writeFile(t, dir, "other.yaml", strings.Replace(head, "User:ann", "User:ANONYMOUS", 1)+
 		"expect: [{principal: 'User:ANONYMOUS', from: 203.0.113.1, resource: 'Topic:orders', operations: {DESCRIBE: allow}}]\n")
-	out := mustRun(t, "", binaryPath(t), "check", other, "--bootstrap-server", server, "--report-dir", dir)
+	lacking := brokerlab(t, "check", other, "--bootstrap-server", server, "--report-dir", dir)
+	if lacking.code != 2 {
+		t.Errorf("check of an ACL that the cluster lacks = %d, want 2", lacking.code)
+	}
+	out := lacking.stdout
 	if !strings.Contains(out, "0 of 1 ACLs exercised") || !strings.Contains(out, "the cluster does not have this ACL") || !strings.Contains(out, "came from 127.0.0.1") {
 		t.Errorf("check credits an ACL that the cluster lacks, or hides its address:\n%s", out)
 	}

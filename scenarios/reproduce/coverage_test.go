@@ -220,8 +220,8 @@ func TestAssumptionsAreNoted(t *testing.T) {
 		"super.users=User:ANONYMOUS":                                    "ACLs do not restrict them",
 		"super.users=User:a, User:b":                                    "separated by semicolons",
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer": "Kafka before 4.0 (from authorizer.class.name)",
-		"listeners=SSL://:1":                                            "the cluster ignores ACLs",
-		"listeners=SSL://:1\nauthorizer.class.nam=x":                    "the cluster ignores ACLs",
+		"listeners=SSL://:1":                                            "ACLs that the source ignores",
+		"listeners=SSL://:1\nauthorizer.class.nam=x":                    "ACLs that the source ignores",
 		"node.id=1":          "Assumed: SASL_SSL with passwords; Kafka's StandardAuthorizer; no super users; allow.everyone.if.no.acl.found=false",
 		productionProperties: "Kafka 4.4 (assumed): ACLs with CIDR hosts (1) match the addresses in their ranges. Before 4.4 they match no client, which reverses 2",
 		productionProperties + "inter.broker.protocol.version=3.7": "Kafka 3.7 (from inter.broker.protocol.version): ACLs with CIDR hosts (1) have no effect",
@@ -287,6 +287,20 @@ func TestEveryReportHasTheCoverageAndFailsARunThatProvedNothing(t *testing.T) {
 		if rep := one.Report("check"); one.Inconclusive() == nil || rep.Succeeded || rep.Totals.Failed != 1 {
 			t.Errorf("%v, %+v, want an inconclusive run and a failed report", one.Inconclusive(), rep.Totals)
 		}
+	}
+}
+
+func TestARunPassesOnlyIfItExercisedOneOfItsACLs(t *testing.T) {
+	for properties, passes := range map[string]bool{productionProperties: true, "listeners=PLAINTEXT://:9092": false} {
+		_, book := planAndOpen(t, properties, allowRead("User:shop", "*", "orders"))
+		r := &Run{Results: passingResults(book)}
+		r.Coverage = book.Coverage(r.Results)
+		if err := r.Inconclusive(); (err == nil) != passes || r.Report("check").Succeeded != passes {
+			t.Errorf("with %s, Inconclusive() = %v, want a pass to be %t", r.Coverage, err, passes)
+		}
+	}
+	if err := (&Run{Results: []Result{{Outcome: Kept}}}).Inconclusive(); err != nil {
+		t.Errorf("without ACLs, Inconclusive() = %v, want nil", err)
 	}
 }
 

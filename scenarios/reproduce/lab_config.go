@@ -44,7 +44,7 @@ func (s *Setup) assumeListeners(config *serverconfig.Config) {
 	if slices.Contains(principals, principal.Anonymous) {
 		add("PLAINTEXT", principal.ClientAuthNone, "for "+principal.Anonymous)
 	}
-	if config.Authorizer == "" {
+	if _, given := config.Properties["authorizer.class.name"]; config.Authorizer == "" && !given {
 		config.Authorizer = broker.StandardAuthorizer
 		assumed = append(assumed, "Kafka's StandardAuthorizer")
 	}
@@ -89,9 +89,11 @@ func (s *Setup) copyAccessConfig(config *serverconfig.Config) error {
 	hasWarning := slices.ContainsFunc(aclsource.AuthorizerWarnings(config), func(warning string) bool {
 		return slices.Contains(s.Notes, warning)
 	})
-	if config.Authorizer != broker.StandardAuthorizer && !hasWarning {
-		s.addNote("authorizer.class.name is %s: the lab has Kafka's StandardAuthorizer",
-			cmp.Or(config.Authorizer, "not set, so the cluster ignores ACLs"))
+	if config.Authorizer == "" {
+		others := slices.DeleteFunc(s.Notes, func(note string) bool { return note == aclsource.NoAuthorizer })
+		s.Notes = slices.Insert(others, 0, serverconfig.IgnoredACLs) // a lab file keeps only the first notes
+	} else if config.Authorizer != broker.StandardAuthorizer && !hasWarning {
+		s.addNote("authorizer.class.name is %s: the lab has Kafka's StandardAuthorizer", config.Authorizer)
 	}
 	admin := serverconfig.Listener{
 		Listener: principal.Listener{Name: adminListener, Protocol: "SASL_PLAINTEXT"}, Port: 9999,

@@ -119,14 +119,19 @@ type checkOutput struct {
 // checkLab runs "brokerlab check", and fails the test unless every decision was proven as expected.
 func checkLab(tb testing.TB, path string, flags ...string) checkOutput {
 	tb.Helper()
+	return checkLabWithStatus(tb, 0, path, flags...)
+}
+
+func checkLabWithStatus(tb testing.TB, status int, path string, flags ...string) checkOutput {
+	tb.Helper()
 	r := run(tb, binaryPath(tb), append([]string{"check", path, "--format", "json"}, flags...)...)
 	var doc checkOutput
 	if err := json.Unmarshal([]byte(r.stdout), &doc); err != nil {
 		tb.Fatalf("check: exit %d: %s", r.ExitCode(), r.stderr)
 	}
 	requireAllPassed(tb, doc.Target, doc.Results)
-	if r.ExitCode() != 0 {
-		tb.Errorf("check: exit %d: %s", r.ExitCode(), r.stderr)
+	if r.ExitCode() != status {
+		tb.Errorf("check: exit %d, want %d: %s", r.ExitCode(), status, r.stderr)
 	}
 	return doc
 }
@@ -226,7 +231,7 @@ func TestOmittedACLsStillCloseTheirResource(t *testing.T) {
 	ranged := allowOn(acl.Topic, "orders", "User:ann", acl.Read)
 	ranged.Host = "10.0.0.0/8"
 	in, _ := initLab(t, "omitted", []acl.Binding{ranged}, productionProperties+"allow.everyone.if.no.acl.found=true\ninter.broker.protocol.version=3.7\n")
-	doc := checkLab(t, in.lab)
+	doc := checkLabWithStatus(t, 2, in.lab) // its only ACL cannot be exercised
 	seen := map[string]string{}
 	for _, r := range doc.Results {
 		if r.Operation == "READ" && r.Principal != "User:kafka" {

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // Run holds the results of one check of a lab file.
@@ -39,6 +41,12 @@ func (r *Run) Inconclusive() error {
 		return fmt.Errorf("%s, and --require-coverage needs all", r.Coverage)
 	case r.RequireCoverage && r.Coverage.ACLs == 0:
 		return fmt.Errorf("%s has no ACLs, and --require-coverage needs some", r.File)
+	case r.Coverage.ACLs > 0 && r.Coverage.Exercised == 0:
+		reason := ""
+		if gaps := r.Coverage.NotExercised; len(gaps) > 0 {
+			reason = "; for the first the reason is: " + textfmt.Printable(gaps[0].Why())
+		}
+		return fmt.Errorf("%s, and a pass needs at least one%s", r.Coverage, reason)
 	}
 	return nil
 }

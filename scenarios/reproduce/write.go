@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
 // YAML returns the whole lab as one file. For a large setup, that exceeds the size that package topology accepts: use
@@ -57,9 +58,12 @@ func (s *Setup) yaml(sideFileNames map[string]string) []byte {
 
 // writeUsage writes the comment at the top of the lab file, with the commands that can run the file.
 func (s *Setup) writeUsage(line printer) {
-	if s.Replay == nil {
+	switch {
+	case s.Replay == nil && slices.Contains(s.Notes, serverconfig.IgnoredACLs):
+		line("# Written by brokerlab lab init: a lab that enforces a cluster's ACLs. The cluster itself ignores them.\n#")
+	case s.Replay == nil:
 		line("# Written by brokerlab lab init: a lab in which a cluster's ACLs decide as they do there.\n#")
-	} else {
+	default:
 		line("# Written by brokerlab lab init: a scenario with the clients of a cluster. The notes say what is not reproduced.\n#")
 		line("#   brokerlab run FILE        connects the clients and restarts a broker; --target %s does that on Apache Kafka",
 			strings.TrimSuffix("kafka:"+s.Replay.Release, ":"))

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
 func TestLabInitWritesAnExampleAndKeepsEditedFiles(t *testing.T) {
@@ -80,4 +82,25 @@ func TestLabInitTakesASnapshotWithOrWithoutACLs(t *testing.T) {
 	want(2, "only one of", "-", "--from-acls", "-")
 	want(2, "--max-clients is 0", file, "--max-clients", "0")
 	want(2, "are about ACLs", file, "--kafka-version", "3.9.1")
+}
+
+func TestLabInitEndsWithAWarningIfTheSourceIgnoresItsACLs(t *testing.T) {
+	t.Chdir(t.TempDir())
+	acls := writeReadACLs(t, "ALLOW User:shop orders *")
+	for properties, ignores := range map[string]bool{
+		"listeners=PLAINTEXT://:9092":             true,
+		"advertised.listeners=PLAINTEXT://k:9092": true,
+		"authorizer.class.name=":                  true,
+		"node.id=1":                               false, // a fragment, for which an authorizer is assumed
+		"listeners=SSL://:9092\nauthorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer": false,
+	} {
+		args := []string{"lab", "init", "--acls", acls, "--properties", fileOfLines(t, "server.properties", properties)}
+		_, _, besideFile := runWithStdin(t, "", args...)
+		code, summary, stderr := runWithStdin(t, "", append(args, "--force", "-o", "lab.yaml")...)
+		for _, text := range []string{besideFile, summary} {
+			if code != 0 || strings.HasSuffix(text, serverconfig.IgnoredACLs+"\n") != ignores {
+				t.Errorf("lab init with %s = %d, %s%s, want the warning to be %t", properties, code, stderr, text, ignores)
+			}
+		}
+	}
 }

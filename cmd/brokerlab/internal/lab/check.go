@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -58,7 +59,7 @@ With --report DIR the directory gets report.html, report.json and junit.xml. The
 coverage and a filterable grid of principals, networks and resources.
 
 Exit status: 0 every observed decision is as expected; 1 one is not; 2 the file is invalid, a decision could not be
-checked, no decision was proven, or --require-coverage is set and an ACL was not exercised.`,
+checked, no decision was proven, there are ACLs and none was exercised, or --require-coverage is set and one was not.`,
 		Example: `  brokerlab check reproduced.yaml --report report
   brokerlab check reproduced.yaml --target kafka --require-coverage
   brokerlab check reproduced.yaml --bootstrap-server kafka1:9094 --command-config alice.properties`,
@@ -93,12 +94,29 @@ func (o *checkOptions) run(ctx context.Context, env cli.Env, path string) error 
 		err = o.print(env.Stdout, run)
 	}
 	if err == nil {
-		if n := reproduce.Tally(run.Results)[reproduce.Mismatch]; n > 0 {
-			return cli.Failed(fmt.Errorf("%s of %d not as expected", textfmt.Plural(n, "decision"), len(run.Results)))
-		}
-		err = run.Inconclusive()
+		err = o.verdict(run)
 	}
 	return cli.DefaultStatus(cli.StatusNotRun, err)
+}
+
+// verdict returns why a run does not pass, or nil. That error is printed last, so it ends with the run's warning.
+func (o *checkOptions) verdict(run *reproduce.Run) error {
+	err := run.Inconclusive()
+	if n := reproduce.Tally(run.Results)[reproduce.Mismatch]; n > 0 {
+		err = cli.Failed(fmt.Errorf("%s of %d not as expected", textfmt.Plural(n, "decision"), len(run.Results)))
+	}
+	if _, warning := o.notes(run); err != nil && warning != "" {
+		return fmt.Errorf("%w\n%s", err, strings.TrimSpace(warning))
+	}
+	return err
+}
+
+// notes is [splitNotes] for a run. The check of a cluster has no lab to warn about.
+func (o *checkOptions) notes(run *reproduce.Run) (notes []string, warning string) {
+	if o.Servers != "" {
+		return run.Notes, ""
+	}
+	return splitNotes(run.Notes)
 }
 
 // check fills in the run and writes its report.

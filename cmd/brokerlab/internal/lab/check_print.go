@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
@@ -51,9 +52,10 @@ func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
 			printHanging(text, fmt.Sprintf("%7d  ", r.Count), r.Text)
 		}
 	}
-	if len(run.Notes) > 0 {
+	notes, warning := o.notes(run)
+	if len(notes) > 0 {
 		fmt.Fprintln(text)
-		addNotes(text, run.Notes)
+		addNotes(text, notes)
 	}
 	parts := []string{fmt.Sprintf("%d as expected", n[reproduce.Kept])}
 	for _, p := range []struct {
@@ -72,7 +74,18 @@ func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
 	if o.keep && o.Servers == "" {
 		fmt.Fprintf(text, "the lab is up: brokerlab lab down %s removes it\n", shellPath(run.File))
 	}
+	fmt.Fprint(text, warning)
 	return text.Flush()
+}
+
+// splitNotes takes out the note that the lab's source ignores its ACLs, and returns it as a line. That line is printed
+// last, because no result of such a lab holds for the source.
+func splitNotes(all []string) (notes []string, warning string) {
+	i := slices.Index(all, serverconfig.IgnoredACLs)
+	if i < 0 {
+		return all, ""
+	}
+	return slices.Concat(all[:i], all[i+1:]), "warning: " + all[i] + "\n"
 }
 
 // printHanging writes lead followed by text, which is wrapped with a hanging indent and has its control characters

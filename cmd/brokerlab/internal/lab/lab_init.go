@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -190,7 +191,8 @@ func (o *labInitOptions) fromCluster(ctx context.Context, env cli.Env) error {
 	}
 	var text strings.Builder
 	text.WriteString(o.summary)
-	addNotes(&text, setup.Notes)
+	notes, warning := splitNotes(setup.Notes)
+	addNotes(&text, notes)
 	total := len(setup.Rules) + len(setup.Omitted)
 	if len(setup.Gaps) > 0 {
 		fmt.Fprintf(&text, "%d of %s cannot be exercised:\n", len(setup.Gaps), textfmt.Plural(total, "ACL"))
@@ -199,17 +201,31 @@ func (o *labInitOptions) fromCluster(ctx context.Context, env cli.Env) error {
 	for _, f := range files[1:] {
 		fmt.Fprintf(&text, "wrote %s\n", textfmt.Printable(o.path(f)))
 	}
-	if _, err = fmt.Fprint(env.Stderr, text.String()); err != nil || o.output == "" {
+	if o.output == "" { // standard output has the lab file
+		_, err = fmt.Fprint(env.Stderr, text.String()+warning)
 		return err
 	}
-	if setup.Replay != nil {
-		return o.printReplay(env.Stdout, setup)
+	if _, err = fmt.Fprint(env.Stderr, text.String()); err != nil {
+		return err
 	}
+	if err = o.printWritten(env.Stdout, setup); err != nil {
+		return err
+	}
+	_, err = fmt.Fprint(env.Stdout, warning)
+	return err
+}
+
+// printWritten describes the lab file, and names the command that runs it.
+func (o *labInitOptions) printWritten(w io.Writer, setup *reproduce.Setup) error {
+	if setup.Replay != nil {
+		return o.printReplay(w, setup)
+	}
+	total := len(setup.Rules) + len(setup.Omitted)
 	decisions := 0
 	for i := range setup.Expect {
 		decisions += len(setup.Expect[i].Cells)
 	}
-	_, err = fmt.Fprintf(env.Stdout, "%s: lab %s, %s, %s, %s, %d decisions to check\n\nCheck them:  brokerlab check %s\n", o.output, setup.Name,
+	_, err := fmt.Fprintf(w, "%s: lab %s, %s, %s, %s, %d decisions to check\n\nCheck them:  brokerlab check %s\n", o.output, setup.Name,
 		textfmt.Plural(total, "ACL"), textfmt.Plural(len(setup.Users), "user"), textfmt.Plural(len(setup.Subnets), "subnet"), decisions, shellPath(o.output))
 	return err
 }
