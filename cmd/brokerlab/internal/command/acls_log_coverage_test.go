@@ -118,7 +118,8 @@ func TestALogAmongTheArgumentsIsRefused(t *testing.T) {
 
 func TestFailedLoginsAreShownAndChangeNoResult(t *testing.T) {
 	t.Parallel()
-	logins := " --log " + fileOfLines(t, "server.log", failedLogin, failedLogin)
+	later := strings.Replace(failedLogin, "09:15:04", "09:15:05", 1)
+	logins := " --log " + fileOfLines(t, "server.log", failedLogin, later)
 	checkACLCommand(t, "explain"+logins, 2, "10.0.0.9") // nothing shows that no request was denied
 	if code, out, _ := runBrokerlab(t, strings.Fields("connections clients --format json"+logins)...); code != 0 || !strings.Contains(out, `"count": 2`) {
 		t.Errorf("connections clients = status %d\n%s", code, out)

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -32,6 +33,18 @@ type generatedLog struct {
 
 func pick[T any](g *generatedLog, all ...T) T { return all[g.random.IntN(len(all))] }
 
+// generatedName looks like a name that changes at each start, so a literal ACL for it cannot replace a pattern.
+const generatedName = "x-4711"
+
+// doubtsOnlyTheGeneratedName reports whether nothing else makes the JSON result of diff inconclusive.
+func doubtsOnlyTheGeneratedName(result string) bool {
+	var r struct{ Unproven []string }
+	if json.Unmarshal([]byte(result), &r) != nil || len(r.Unproven) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(r.Unproven, func(doubt string) bool { return !strings.HasSuffix(doubt, ": "+generatedName) })
+}
+
 func generatedNames(kind acl.ResourceType) []string {
 	switch kind {
 	case acl.Cluster:
@@ -39,7 +52,7 @@ func generatedNames(kind acl.ResourceType) []string {
 	case acl.User:
 		return []string{"User:a"}
 	default:
-		return []string{"orders", "orders-2", "pay", "x-4711"}
+		return []string{"orders", "orders-2", "pay", generatedName}
 	}
 }
 
@@ -168,9 +181,10 @@ func (g *generatedLog) disagreement(t *testing.T, lines, flags []string, complet
 	const allowEveryone = "allow.everyone.if.no.acl.found="
 	code, out, errs := runBrokerlab(t, append([]string{
 		"acls", "diff", fileOfLines(t, "old.jsonl", old.String()), next,
-		"--set", fmt.Sprint(allowEveryone, g.policy.AllowEveryone), "--new-set", allowEveryone + "false",
+		"--set", fmt.Sprint(allowEveryone, g.policy.AllowEveryone), "--new-set", allowEveryone + "false", "--format", "json",
 	}, log...)...)
-	if code == 1 || code != 0 && complete || strings.Contains(out, "UNKNOWN") {
+	passes := code == 0 || doubtsOnlyTheGeneratedName(out) && strings.Contains(suggested, generatedName)
+	if code == 1 || complete && !passes || strings.Contains(out, `"effect": "unknown"`) {
 		return fmt.Sprintf("diff = status %d\n%s%s%s", code, out, errs, &old)
 	}
 	if _, out, _ = runBrokerlab(t, append([]string{"acls", "lint", next, "--format", "json"}, log...)...); strings.Contains(out, `"unused"`) {

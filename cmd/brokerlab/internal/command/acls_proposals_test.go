@@ -88,7 +88,9 @@ func TestAnAllowedAnonymousRequestKeepsItsACLWithAWarning(t *testing.T) {
 func TestSuggestKeepsAHostRestrictionThatOnlyTheLogShows(t *testing.T) {
 	t.Parallel()
 	for _, user := range []string{"User:ANONYMOUS", "User:shop"} {
-		log := writeAuthorizerLog(t, user+" Allowed WRITE 10.0.0.2 Topic:LITERAL:orders Produce DefaultAllow",
+		rule := "MatchingAcl(acl=StandardAcl[resourceType=TOPIC, resourceName=orders, patternType=LITERAL, " +
+			"principal=" + user + ", host=10.0.0.2, operation=WRITE, permissionType=ALLOW])"
+		log := writeAuthorizerLog(t, user+" Allowed WRITE 10.0.0.2 Topic:LITERAL:orders Produce "+rule,
 			user+" Denied WRITE 203.0.113.9 Topic:LITERAL:orders Produce DefaultDeny")
 		if code, rows, _ := suggestRows(t, "--log", log); code != 0 || rows != user+",Topic,LITERAL,orders,Write,Allow,10.0.0.2" {
 			t.Errorf("suggest = status %d and %q, want 0 and WRITE for %s from 10.0.0.2", code, rows, user)
