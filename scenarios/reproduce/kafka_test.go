@@ -64,15 +64,19 @@ func differential(t *testing.T, seed uint64, version string) {
 	}()
 	name := fmt.Sprintf("seed%d-%s", seed, strings.ReplaceAll(version, ".", ""))
 	in, _ := initLab(t, name, g.acls, properties, "--kafka-version", version)
-	coverage := checkLab(t, in.lab).Coverage
+	file := must(topology.Load(in.lab))(t)
+	book := must(Open(file))(t)
+	status := 0
+	if book.Coverage(passingResults(book)).Exercised == 0 { // as when no listener authenticates its clients
+		status = 2
+	}
+	coverage := checkLabWithStatus(t, status, in.lab).Coverage
 	for _, gap := range coverage.NotExercised {
 		if gap.Kind == Untested {
 			t.Errorf("%s is not exercised: %s", gap.Title(), gap.Reason)
 		}
 	}
 
-	file := must(topology.Load(in.lab))(t)
-	book := must(Open(file))(t)
 	k := startRealKafka(t, home, uniqueLab(t, "kafka-"+name), g, properties, file)
 	k.logins = findLogins(book.listeners, file.Users)
 	results := must(book.check(t.Context(), k, nil))(t)
