@@ -60,7 +60,7 @@ func (s *Setup) yaml(sideFileNames map[string]string) []byte {
 func (s *Setup) writeUsage(line printer) {
 	switch {
 	case s.Replay == nil && slices.Contains(s.Notes, serverconfig.IgnoredACLs):
-		line("# Written by brokerlab lab init: a lab that enforces a cluster's ACLs. The cluster itself ignores them.\n#")
+		line("# Written by brokerlab lab init: a lab that enforces ACLs which their cluster ignores.\n#")
 	case s.Replay == nil:
 		line("# Written by brokerlab lab init: a lab in which a cluster's ACLs decide as they do there.\n#")
 	default:

@@ -32,7 +32,8 @@ func (r *reader) addToApplication(e *requestEntry, at moment) {
 	}
 }
 
-// application returns an application's index. Forwarded requests have an application of their own until [joinForwarded].
+// application returns an application's index. Forwarded requests have an application of their own until
+// [joinForwarded].
 func (r *reader) application(id identity) int {
 	if index, known := r.applications[id]; known {
 		return index

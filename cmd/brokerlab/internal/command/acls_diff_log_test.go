@@ -13,7 +13,8 @@ func writeAuthorizerLog(t *testing.T, entries ...string) string {
 	var text strings.Builder
 	for _, entry := range entries {
 		f := strings.Fields(entry)
-		principal, decision, operation, host, resource, request, rule := f[0], f[1], f[2], f[3], f[4], f[5], strings.Join(f[6:], " ")
+		principal, decision, operation, host, resource, request := f[0], f[1], f[2], f[3], f[4], f[5]
+		rule := strings.Join(f[6:], " ")
 		logLevel := map[string]string{"Allowed": "DEBUG", "Denied": "INFO"}[decision]
 		fmt.Fprintf(&text, "[2026-03-02 09:15:04,120] %s Principal = %s is %s operation = %s from host = %s on resource = %s for request = %s "+
 			"with resourceRefCount = 1 based on rule %s (kafka.authorizer.logger)\n",

@@ -42,7 +42,8 @@ func doubtsOnlyTheGeneratedName(result string) bool {
 	if json.Unmarshal([]byte(result), &r) != nil || len(r.Unproven) == 0 {
 		return false
 	}
-	return !slices.ContainsFunc(r.Unproven, func(doubt string) bool { return !strings.HasSuffix(doubt, ": "+generatedName) })
+	isOther := func(doubt string) bool { return !strings.HasSuffix(doubt, ": "+generatedName) }
+	return !slices.ContainsFunc(r.Unproven, isOther)
 }
 
 func generatedNames(kind acl.ResourceType) []string {
@@ -181,7 +182,8 @@ func (g *generatedLog) disagreement(t *testing.T, lines, flags []string, complet
 	const allowEveryone = "allow.everyone.if.no.acl.found="
 	code, out, errs := runBrokerlab(t, append([]string{
 		"acls", "diff", fileOfLines(t, "old.jsonl", old.String()), next,
-		"--set", fmt.Sprint(allowEveryone, g.policy.AllowEveryone), "--new-set", allowEveryone + "false", "--format", "json",
+		"--set", fmt.Sprint(allowEveryone, g.policy.AllowEveryone), "--new-set", allowEveryone + "false",
+		"--format", "json",
 	}, log...)...)
 	passes := code == 0 || doubtsOnlyTheGeneratedName(out) && strings.Contains(suggested, generatedName)
 	if code == 1 || complete && !passes || strings.Contains(out, `"effect": "unknown"`) {

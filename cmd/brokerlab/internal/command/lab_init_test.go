@@ -99,7 +99,8 @@ func TestLabInitEndsWithAWarningIfTheSourceIgnoresItsACLs(t *testing.T) {
 		code, summary, stderr := runWithStdin(t, "", append(args, "--force", "-o", "lab.yaml")...)
 		for _, text := range []string{besideFile, summary} {
 			if code != 0 || strings.HasSuffix(text, serverconfig.IgnoredACLs+"\n") != ignores {
-				t.Errorf("lab init with %s = %d, %s%s, want the warning to be %t", properties, code, stderr, text, ignores)
+				t.Errorf("lab init with %s = %d, %s%s, want the warning to be %t",
+					properties, code, stderr, text, ignores)
 			}
 		}
 	}

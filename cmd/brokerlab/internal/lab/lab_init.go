@@ -225,8 +225,9 @@ func (o *labInitOptions) printWritten(w io.Writer, setup *reproduce.Setup) error
 	for i := range setup.Expect {
 		decisions += len(setup.Expect[i].Cells)
 	}
-	_, err := fmt.Fprintf(w, "%s: lab %s, %s, %s, %s, %d decisions to check\n\nCheck them:  brokerlab check %s\n", o.output, setup.Name,
-		textfmt.Plural(total, "ACL"), textfmt.Plural(len(setup.Users), "user"), textfmt.Plural(len(setup.Subnets), "subnet"), decisions, shellPath(o.output))
+	_, err := fmt.Fprintf(w, "%s: lab %s, %s, %s, %s, %d decisions to check\n\nCheck them:  brokerlab check %s\n",
+		o.output, setup.Name, textfmt.Plural(total, "ACL"), textfmt.Plural(len(setup.Users), "user"),
+		textfmt.Plural(len(setup.Subnets), "subnet"), decisions, shellPath(o.output))
 	return err
 }
 
