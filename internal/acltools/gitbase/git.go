@@ -23,7 +23,8 @@ type repository struct {
 type revision struct {
 	repository
 
-	tree string // object ID
+	tree    string          // object ID
+	changed map[string]bool // see [revision.changedPaths]
 }
 
 // findRepository looks for .git at and above path. git's own search would also accept a committed directory that looks
@@ -54,7 +55,7 @@ func (r repository) revision(ctx context.Context, ref string) (revision, error) 
 	if errors.Is(err, errUnknown) || strings.HasPrefix(id, "^") {
 		return revision{}, r.unknown(ref)
 	}
-	return revision{r, tree}, err
+	return revision{repository: r, tree: tree}, err
 }
 
 var errUnknown = errors.New("unknown git revision")

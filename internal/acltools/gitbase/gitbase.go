@@ -1,21 +1,25 @@
 // Package gitbase copies a file or a directory out of a git revision, so that it can be compared with the work tree.
 // [Open] creates the copy and [Base.Close] removes it. The package never changes the repository. It runs no checkout,
-// hook, filter or fetch, so the copy has the bytes that were committed, without conversion of line endings.
+// hook, filter or fetch. So a file that has changed is copied as it was committed, and any other from the work tree, where
+// a filter such as that of Git LFS may have given it other bytes.
 package gitbase
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
 // Base is a path as a revision has it.
 type Base struct {
-	// Path is a private temporary copy. A file is copied with the whole revision, because it may name any other file.
-	// Symbolic links are copied as they are, and may point out of the copy.
+	// Path is a private temporary copy. A file is copied with the whole revision, because it may name any other file;
+	// if that is too large or was not fetched, only with the files beside it. Symbolic links are copied as they are, and may
+	// point out of the copy.
 	Path string
 	// Missing is true if the revision lacks the path. Path is then an empty directory.
 	Missing bool
@@ -24,6 +28,13 @@ type Base struct {
 	Ignored []string
 	// Submodules lists those below the path, in the revision or in the index. They are not copied.
 	Submodules []Submodule
+
+	// Top is the root of the work tree, without links. The paths of Tracked and Changed are relative to it.
+	Top string
+	// Tracked lists the paths of git's index, in the whole repository.
+	Tracked []string
+	// Changed lists the paths that differ between the revision and the work tree, in the whole repository.
+	Changed []string
 
 	ref       string
 	temporary string // corresponds to the root of the repository
@@ -47,7 +58,7 @@ func Open(ctx context.Context, ref, path string) (*Base, error) {
 	if err != nil {
 		return nil, err
 	}
-	current, err := resolve(path, linkOnDisk)
+	current, err := Resolve(path, linkOnDisk)
 	if err != nil {
 		return nil, err
 	}
@@ -89,9 +100,8 @@ func temporaryDirectory() (string, error) {
 	return os.MkdirTemp(parent, "brokerlab-base-")
 }
 
-// fill copies path from the revision into b's temporary directory, and sets b's exported fields. If path is a file, the
-// whole revision is copied, because the file may refer to others. If the revision lacks path, the copy is an empty
-// directory. workTreePath is the location of path in the work tree.
+// fill copies path from the revision into b's temporary directory, and sets b's exported fields. If the revision lacks
+// path, the copy is an empty directory. workTreePath is the location of path in the work tree.
 func (b *Base) fill(ctx context.Context, rev revision, path, workTreePath string) error {
 	root, err := os.OpenRoot(b.temporary)
 	if err != nil {
@@ -102,8 +112,21 @@ func (b *Base) fill(ctx context.Context, rev revision, path, workTreePath string
 	if err != nil {
 		return err
 	}
-	b.Path = filepath.Join(b.temporary, found.path)
 	var entries []entry
+	if found.mode == modeDirectory {
+		if entries, err = rev.list(ctx, "-r", "-t", found.id); err != nil {
+			return err
+		}
+	}
+	pathInRepo, _ := below(rev.top, workTreePath)
+	index, err := b.listChanges(ctx, &rev)
+	if err == nil {
+		err = rev.checkSparse(pathInRepo, index)
+	}
+	if err != nil {
+		return err
+	}
+	b.Path = filepath.Join(b.temporary, found.path)
 	switch found.mode {
 	case modeMissing:
 		if _, err = os.Stat(workTreePath); err != nil {
@@ -112,25 +135,46 @@ func (b *Base) fill(ctx context.Context, rev revision, path, workTreePath string
 		b.Missing = true
 		err = root.MkdirAll(found.path, 0o700)
 	case modeDirectory:
-		entries, err = rev.copyTree(ctx, root, found.id, found.path)
+		err = rev.copyEntries(ctx, root, found.path, entries)
 	default:
-		err = b.copyFile(ctx, root, rev, path)
+		err = b.copyFile(ctx, root, rev, path, found)
 	}
 	if err != nil {
 		return err
 	}
-	pathInRepo, _ := below(rev.top, workTreePath)
 	if b.Ignored, err = rev.ignored(ctx, pathInRepo, entries, b.Missing); err != nil {
 		return err
 	}
-	b.Submodules, err = rev.submodules(ctx, pathInRepo, entries)
+	b.Submodules, err = rev.submodules(pathInRepo, entries, index)
 	return err
 }
 
-// copyFile copies the whole revision. If path is a link in the repository, b.Path becomes that link: readers take the
-// format from its name, and look for other files beside it.
-func (b *Base) copyFile(ctx context.Context, root *os.Root, rev revision, path string) error {
-	if _, err := rev.copyTree(ctx, root, rev.tree, "."); err != nil {
+// listChanges sets Top, Tracked and Changed, and the changes of rev. It returns git's index.
+func (b *Base) listChanges(ctx context.Context, rev *revision) ([]indexEntry, error) {
+	index, err := rev.index(ctx)
+	if err != nil {
+		return nil, err
+	}
+	b.Top = rev.top
+	for i := range index {
+		b.Tracked = append(b.Tracked, index[i].path)
+	}
+	rev.changed, err = rev.changedPaths(ctx, index)
+	b.Changed = slices.Sorted(maps.Keys(rev.changed))
+	return index, err
+}
+
+// copyFile copies the file found at path, with the files that it may name. If path is a link in the repository, b.Path
+// becomes that link: readers take the format from its name, and look for other files beside it.
+func (b *Base) copyFile(ctx context.Context, root *os.Root, rev revision, path string, found entry) error {
+	entries, err := rev.list(ctx, "-r", "-t", rev.tree)
+	if errors.Is(err, errTooLarge) || errors.Is(err, errNotFetched) {
+		return rev.copyFilesOf(ctx, root, filepath.Dir(found.path))
+	}
+	if err == nil {
+		err = rev.copyEntries(ctx, root, ".", entries)
+	}
+	if err != nil {
 		return fmt.Errorf("copy the whole revision, because a file may name others: %w", err)
 	}
 	directory, file := filepath.Split(path)

@@ -154,6 +154,44 @@ rm -rf kafka/absent kafka/staged`)
 	wantFiles(t, base.Path, files{"acls": "old"})
 }
 
+func TestChangedPathsAreThoseOfTheWholeRepository(t *testing.T) {
+	inRepository(t, `for f in same touched edited staged gone mode committed; do put other/$f old; done
+ln -s same other/link; ln -s same other/redirected; put .gitignore '*.tmp'; commit; git tag base
+put other/committed new; commit; git reset -q --soft base
+touch other/touched; put other/edited new; put other/staged new; git add other/staged; rm other/gone
+chmod +x other/mode; ln -sfn edited other/redirected; put other/added; put other/a.tmp`)
+	want := []string{"other/added", "other/committed", "other/edited", "other/gone", "other/mode", "other/redirected", "other/staged"}
+	if got := openHead(t, "kafka").Changed; !slices.Equal(got, want) {
+		t.Errorf("Changed = %q, want %q", got, want)
+	}
+	shell(t, "git config core.fileMode false")
+	if got := openHead(t, "kafka").Changed; slices.Contains(got, "other/mode") {
+		t.Errorf("Changed without core.fileMode = %q, want no other/mode", got)
+	}
+}
+
+func TestFilteredFileThatHasNotChangedIsCopiedFromTheWorkTree(t *testing.T) {
+	inRepository(t, `git config filter.x.clean 'tr a-z A-Z'; put .gitattributes '*.jks filter=x'
+put kafka/same.jks one; put kafka/edited.jks two; touch -d '1 hour ago' kafka/*.jks; commit
+git config filter.x.clean 'touch ../ran; cat'; cp -p kafka/edited.jks ..; put kafka/edited.jks six; touch -r ../edited.jks kafka/edited.jks`)
+	wantFiles(t, openHead(t, "kafka").Path, files{"acls": "old", "same.jks": "one", "edited.jks": "TWO"})
+	shell(t, "test ! -e ../ran")
+}
+
+func TestFileOfATooLargeRevisionIsCopiedWithTheFilesBesideIt(t *testing.T) {
+	inRepository(t, `put kafka/.env A=1; commit; t=$(tree 100644 blob $(head -c 600000 /dev/zero | blob) f)
+for i in $(seq 10); do t=$(tree 040000 tree $t a 040000 tree $t b); done
+commit_tree $(tree 040000 tree $(git rev-parse HEAD:kafka) kafka 040000 tree $t large); put kafka/acls new`)
+	wantFiles(t, filepath.Dir(openHead(t, "kafka/acls").Path), files{"acls": "old", ".env": "A=1"})
+}
+
+func TestSparseCheckoutChangesNoPathThatItLeavesOut(t *testing.T) {
+	inRepository(t, "git sparse-checkout set kafka")
+	if got := openHead(t, "kafka").Changed; len(got) > 0 {
+		t.Errorf("Changed = %q, want none", got)
+	}
+}
+
 func TestNoProgramOfTheRepositoryRuns(t *testing.T) {
 	inRepository(t, `put .gitattributes '* filter=x diff=x export-ignore'; commit; put kafka/acls new
 put ../program $'#!/bin/sh\ntouch ../ran'; chmod +x ../program; mkdir -p .git/hooks
@@ -182,6 +220,7 @@ func TestUncopyablePathIsRefusedWithAReason(t *testing.T) {
 		"subtree":          {"", "HEAD:kafka", ".", "unknown git revision"},
 		"unfetched blobs":  {partial + "blob:none", "HEAD^1", "../clone/kafka", "partial clone"},
 		"unfetched trees":  {partial + "tree:0", "HEAD^1", "../clone/kafka", "partial clone"},
+		"sparse checkout":  {"git sparse-checkout set kafka", "HEAD", ".", "sparse checkout lacks"},
 		"misspelled path":  {"", "HEAD", "kafak", "neither the revision nor the work tree"},
 		"ignored path":     {"put .gitignore out; put out/a/b/acls", "HEAD", "out/a/b", "git ignores it"},
 		"in a submodule":   {submodule + "commit", "HEAD", "sub/kafka", "is a submodule"},

@@ -31,8 +31,9 @@ func below(directory, path string) (string, bool) {
 	return name, err == nil && filepath.IsLocal(name)
 }
 
-// resolve follows the links in an absolute path, which need not exist. targetOf returns "" for anything but a link.
-func resolve(path string, targetOf func(path string) (string, error)) (string, error) {
+// Resolve follows the links in an absolute path, which need not exist. It calls targetOf for each path on the way, which
+// returns "" for anything but a link.
+func Resolve(path string, targetOf func(path string) (string, error)) (string, error) {
 	resolved := "/"
 	links := 0
 	for rest := path; rest != ""; {
@@ -69,7 +70,7 @@ func linkOnDisk(path string) (string, error) {
 // locate returns the entry that an absolute path leads to. Links inside the repository are those of the revision.
 // With the links of the work tree, a link that was pointed at other ACLs would compare as unchanged.
 func (r revision) locate(ctx context.Context, path string) (entry, error) {
-	resolved, err := resolve(path, func(path string) (string, error) { return r.linkTarget(ctx, path) })
+	resolved, err := Resolve(path, func(path string) (string, error) { return r.linkTarget(ctx, path) })
 	if err != nil {
 		return entry{}, err
 	}

@@ -30,8 +30,13 @@ const (
 	modeSubmodule  = "160000"
 )
 
-var errNotFetched = errors.New("the clone lacks objects of the revision, and brokerlab does not fetch them: " +
-	"in a partial clone, check the revision out once, or clone without --filter")
+var (
+	errNotFetched = errors.New("the clone lacks objects of the revision, and brokerlab does not fetch them: " +
+		"in a partial clone, check the revision out once, or clone without --filter " +
+		"(in actions/checkout, without filter and sparse-checkout)")
+	errTooLarge = fmt.Errorf("it exceeds the limit of %d files and directories or %d MiB: name a smaller directory",
+		maxEntries, maxBytes>>20)
+)
 
 // entry is a file, directory, link or submodule of a tree.
 type entry struct {
@@ -73,7 +78,7 @@ func (r repository) list(ctx context.Context, args ...string) ([]entry, error) {
 			return err
 		}
 		if len(entries) == maxEntries || e.size > maxBytes-size {
-			return fmt.Errorf("it exceeds the limit of %d files and directories or %d MiB: name a smaller directory", maxEntries, maxBytes>>20)
+			return errTooLarge
 		}
 		entries = append(entries, e)
 		size += e.size
@@ -94,31 +99,40 @@ func (r revision) lookup(ctx context.Context, name string) (entry, error) {
 	return entries[0], nil
 }
 
-// copyTree writes a tree to a directory of root, and returns its entries. It creates all directories first and replaces
-// nothing. So it never writes through a link, even if the tree has a name twice or the file system ignores case.
-func (r repository) copyTree(ctx context.Context, root *os.Root, tree, directory string) ([]entry, error) {
-	entries, err := r.list(ctx, "-r", "-t", tree)
+// copyFilesOf writes the files of one directory of the revision to root, without its subdirectories.
+func (r revision) copyFilesOf(ctx context.Context, root *os.Root, name string) error {
+	directory, err := r.lookup(ctx, name)
 	if err != nil {
-		return nil, err
+		return err
 	}
+	entries, err := r.list(ctx, directory.id)
+	if err != nil {
+		return err
+	}
+	return r.copyEntries(ctx, root, name, entries)
+}
+
+// copyEntries writes the entries of a directory to root. It creates all directories first and replaces nothing. So it
+// never writes through a link, even if the tree has a name twice or the file system ignores case.
+func (r revision) copyEntries(ctx context.Context, root *os.Root, directory string, entries []entry) error {
 	if err := root.MkdirAll(directory, 0o700); err != nil {
-		return nil, err
+		return err
 	}
 	var blobs []entry
 	var ids strings.Builder
 	for _, e := range entries {
 		e.path = filepath.Join(directory, e.path)
 		if err := root.MkdirAll(filepath.Dir(e.path), 0o700); err != nil {
-			return nil, err
+			return err
 		}
 		if e.isBlob() {
 			blobs = append(blobs, e)
 			fmt.Fprintln(&ids, e.id)
 		}
 	}
-	return entries, r.run(ctx, []string{"cat-file", "--batch", "--buffer"}, ids.String(), func(out *bufio.Reader) error {
+	return r.run(ctx, []string{"cat-file", "--batch", "--buffer"}, ids.String(), func(out *bufio.Reader) error {
 		for _, blob := range blobs {
-			if err := copyBlob(root, blob, out); err != nil {
+			if err := r.copyBlob(root, blob, out); err != nil {
 				return fmt.Errorf("copy %q: %w", blob.path, err)
 			}
 		}
@@ -127,7 +141,7 @@ func (r repository) copyTree(ctx context.Context, root *os.Root, tree, directory
 }
 
 // copyBlob consumes one response of cat-file --batch: a header line, the content and a newline.
-func copyBlob(root *os.Root, blob entry, from *bufio.Reader) error {
+func (r revision) copyBlob(root *os.Root, blob entry, from *bufio.Reader) error {
 	header, err := from.ReadString('\n')
 	if err != nil {
 		return err
@@ -135,15 +149,26 @@ func copyBlob(root *os.Root, blob entry, from *bufio.Reader) error {
 	if header != fmt.Sprintf("%s blob %d\n", blob.id, blob.size) {
 		return fmt.Errorf("unexpected response of git: %q", header)
 	}
-	if blob.mode == modeLink {
+	unread := 1 // the newline
+	checkedOut := filepath.Join(r.top, blob.path)
+	info, statErr := os.Lstat(checkedOut)
+	isCopyable := statErr == nil && info.Mode().IsRegular() && info.Size() <= maxBytes
+	switch {
+	case blob.mode == modeLink:
 		err = writeLink(root, blob, from)
-	} else {
-		err = writeFile(root, blob, from)
+	case isCopyable && !r.changed[blob.path]:
+		unread += int(blob.size)
+		err = writeFile(root, blob.path, info.Mode()&0o100 != 0, func(to io.Writer) error { return copyFrom(to, checkedOut) })
+	default:
+		err = writeFile(root, blob.path, blob.mode == modeExecutable, func(to io.Writer) error {
+			_, failed := io.CopyN(to, from, blob.size)
+			return failed
+		})
 	}
 	if err != nil {
 		return err
 	}
-	_, err = from.Discard(1)
+	_, err = from.Discard(unread)
 	return err
 }
 
@@ -155,15 +180,14 @@ func writeLink(root *os.Root, blob entry, from io.Reader) error {
 	return root.Symlink(string(target), blob.path)
 }
 
-func writeFile(root *os.Root, blob entry, from io.Reader) error {
+func writeFile(root *os.Root, name string, isExecutable bool, write func(io.Writer) error) error {
 	permissions := fs.FileMode(0o600)
-	if blob.mode == modeExecutable {
+	if isExecutable {
 		permissions = 0o700
 	}
-	file, err := root.OpenFile(blob.path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, permissions)
+	file, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, permissions)
 	if err != nil {
 		return err
 	}
-	_, err = io.CopyN(file, from, blob.size)
-	return errors.Join(err, file.Close())
+	return errors.Join(write(file), file.Close())
 }

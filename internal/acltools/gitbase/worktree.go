@@ -3,11 +3,12 @@ package gitbase
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 )
 
 // ignored returns [Base.Ignored] for a path of the repository. base has the revision's entries below that path.
@@ -49,47 +50,41 @@ func (r repository) ignored(ctx context.Context, path string, base []entry, miss
 }
 
 // submodules returns [Base.Submodules] for a path of the repository. base has the revision's entries below that path.
-func (r repository) submodules(ctx context.Context, path string, base []entry) ([]Submodule, error) {
-	before := map[string]string{}
+func (r revision) submodules(path string, base []entry, index []indexEntry) ([]Submodule, error) {
+	names := map[string]bool{}
 	for _, e := range base {
 		if e.mode == modeSubmodule {
-			before[e.path] = e.id
+			names[e.path] = true
 		}
 	}
-	staged, err := r.stagedSubmodules(ctx, path)
-	if err != nil {
-		return nil, err
+	for i := range index {
+		name, isBelow := below(path, index[i].path)
+		switch {
+		case !isBelow, index[i].mode != modeSubmodule:
+		case name == ".":
+			return nil, inSubmodule(path)
+		default:
+			names[name] = true
+		}
 	}
-	both := maps.Clone(before)
-	maps.Copy(both, staged)
 	var all []Submodule
-	for _, name := range slices.Sorted(maps.Keys(both)) {
-		changed := before[name] != staged[name]
-		checkout := repository{filepath.Join(r.top, path, name)}
-		if !changed && hasRepository(checkout.top) {
-			head, err := checkout.objectID(ctx, "HEAD")
-			changed = err != nil || head != before[name]
-		}
-		all = append(all, Submodule{Path: name, Changed: changed})
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		all = append(all, Submodule{Path: name, Changed: r.changed[filepath.Join(path, name)]})
 	}
 	return all, nil
 }
 
-// stagedSubmodules returns the commit of each submodule that the index has below path.
-func (r repository) stagedSubmodules(ctx context.Context, path string) (map[string]string, error) {
-	commits := map[string]string{}
-	err := r.records(ctx, []string{"ls-files", "-z", "--stage", "--", path}, func(record string) error {
-		head, listed, _ := strings.Cut(record, "\t") // "MODE ID STAGE\tPATH"
-		commit, isSubmodule := strings.CutPrefix(head, modeSubmodule+" ")
-		if !isSubmodule {
-			return nil
+// checkSparse refuses a path of the repository of which a sparse checkout has left files out. They would seem deleted.
+func (r repository) checkSparse(path string, index []indexEntry) error {
+	for i := range index {
+		e := &index[i]
+		if _, isBelow := below(path, e.path); !isBelow || !e.isSkipped {
+			continue
 		}
-		if listed == path {
-			return inSubmodule(path)
+		if _, err := os.Lstat(filepath.Join(r.top, e.path)); err != nil {
+			return fmt.Errorf("the sparse checkout lacks %q: add it with git sparse-checkout, "+
+				"or name a directory that is checked out whole", e.path)
 		}
-		name, _ := below(path, listed)
-		commits[name] = strings.TrimSuffix(commit, " 0") // a merge conflict keeps its stage, and so equals no commit
-		return nil
-	})
-	return commits, err
+	}
+	return nil
 }
