@@ -225,3 +225,8 @@ func (s *Snapshot) assignUnnamed(d *document, byLocal map[netip.AddrPort]int) {
 		r.Broker, byLocal[r.Local] = broker, broker
 	}
 }
+
+// MayHavePrincipal reports whether a connection has a principal, or one that is not known.
+func (s *Snapshot) MayHavePrincipal(name string) bool {
+	return slices.ContainsFunc(s.Connections, func(c Connection) bool { return c.Principal == name || c.KernelOnly || c.Unconfirmed })
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclcommand"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/acltools/acltraffic"
 	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
@@ -104,6 +105,6 @@ func (a *Answer) advise(n *acltraffic.Need, p acltraffic.Proposal) {
 	if n.Request == "FindCoordinator" || describesTopic {
 		a.Notes = append(a.Notes, "a consumer needs READ next, and a producer WRITE; both imply DESCRIBE")
 	}
-	a.Logged.Fix = aclsource.CommandText("--add", p.ACL)
+	a.Logged.Fix = aclcommand.Text("--add", p.ACL)
 	a.Logged.Warnings = p.Warnings
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
@@ -45,7 +46,7 @@ func LintReview(review *aclsource.Review, o ReviewOptions) Verdict {
 		for b := range old.unseen {
 			delete(v.unseen, b)
 		}
-		v.dropOld(old.Findings, review.Before.Config == after.Config)
+		v.dropOld(old.Findings, review)
 		for _, doubt := range review.Doubts {
 			if doubt.Unchecked {
 				v.Unproven = append(v.Unproven, doubt.Text)
@@ -81,29 +82,32 @@ func (v *Verdict) noteUnchecked(unchecked []string) {
 	}
 }
 
-// dropOld removes the findings that the old side has as often, wherever they are written. If one side has borrowed the settings of
+// dropOld removes the findings that the old side has as often in the same file. If one side has borrowed the settings of
 // the other, no finding about them is known to be old.
-func (v *Verdict) dropOld(old []Finding, borrowed bool) {
+func (v *Verdict) dropOld(old []Finding, review *aclsource.Review) {
 	type key struct {
-		code          audit.Code
-		subject, text string
+		code                audit.Code
+		subject, text, file string
 	}
-	keyOf := func(f Finding) key {
-		if f.Rule >= 0 { // its text may name other ACLs
-			return key{f.Code, f.Subject, ""}
+	keyOf := func(f Finding, side *aclsource.Setup) key {
+		if f.Rule < 0 {
+			return key{code: f.Code, subject: f.Subject, text: f.Text}
 		}
-		return key{f.Code, f.Subject, f.Text}
+		file, _ := filepath.Rel(side.From, f.File)               // both are relative, or both absolute
+		return key{code: f.Code, subject: f.Subject, file: file} // its text may name other ACLs
 	}
+	borrowed := review.Before.Config == review.After.Config
 	counts := map[key]int{}
 	for _, f := range old {
 		if f.Rule >= 0 || !borrowed {
-			counts[keyOf(f)]++
+			counts[keyOf(f, review.Before)]++
 		}
 	}
 	all := v.Count()
 	v.Findings = slices.DeleteFunc(v.Findings, func(f Finding) bool {
-		counts[keyOf(f)]--
-		return counts[keyOf(f)] >= 0
+		k := keyOf(f, review.After)
+		counts[k]--
+		return counts[k] >= 0
 	})
 	if n := all - v.Count(); n > 0 {
 		v.Notes = append(v.Notes, fmt.Sprintf("Not shown: %s that the base has too. lint without --base lists them.", textfmt.Plural(n, "finding")))

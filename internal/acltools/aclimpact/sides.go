@@ -13,15 +13,29 @@ import (
 type Sides aclsource.Review
 
 // Unproven says why a client may lose a permission that the sides do not show. Unlike a comparison of decisions, that also depends on
-// the files and settings that are unread and have not changed.
-func (s Sides) Unproven() (all []string) {
+// the files and settings that are unread and have not changed. isSeen reports whether a principal is among the clients.
+func (s Sides) Unproven(isSeen func(principal string) bool) (all []string) {
 	for _, doubt := range s.Doubts {
-		all = append(all, doubt.Text)
+		isUnusedLogin := len(doubt.Login) > 0 && !slices.ContainsFunc(doubt.Login, isSeen)
+		if !doubt.OnlyGains && !isUnusedLogin {
+			all = append(all, doubt.Text)
+		}
 	}
 	if len(all) == 0 {
 		all = s.After.Unchecked()
 	}
 	return all
+}
+
+// DoubtsBeside returns the doubts without the logins whose principal is among the changes, which shows them already.
+func (s Sides) DoubtsBeside(changes []audit.Change) []aclsource.Doubt {
+	isShown := map[string]bool{}
+	for i := range changes {
+		isShown[changes[i].Principal] = true
+	}
+	return slices.DeleteFunc(slices.Clone(s.Doubts), func(doubt aclsource.Doubt) bool {
+		return slices.ContainsFunc(doubt.Login, func(principal string) bool { return isShown[principal] })
+	})
 }
 
 // Upgrade returns one setup on Kafka before 4.4 and on 4.4.

@@ -7,7 +7,8 @@
 //   - It is a gap: it may hold ACLs that were not read.
 //   - It is a passage: it may affect access, and is compared only as text.
 //
-// [LoadReview] reports a [Doubt] for each gap and passage that a change touches.
+// [LoadReview] reports a [Doubt] for each passage that has changed, for any change beside a gap, and for a change of one file
+// that another may hide. docs/review-acls.md has the rule.
 package aclsource
 
 import (
@@ -94,7 +95,11 @@ type File struct {
 	Note string // what was read from it, or why it was skipped
 }
 
-const roleACLs = "ACLs"
+// What can be read from a file.
+const (
+	roleACLs     = "ACLs"
+	roleSettings = "settings"
+)
 
 // IsACLs reports whether the entry is for the ACLs of the file, and not for another part of it.
 func (f File) IsACLs() bool { return f.Note == roleACLs }
@@ -134,6 +139,7 @@ func (r *reader) read(ctx context.Context) error {
 	}
 	r.judgeSettings()
 	r.judgeUnparsed()
+	r.checkTemplates()
 	r.listFiles()
 	if len(r.Entries)+len(r.candidates)+len(r.Unread) == 0 {
 		for _, path := range o.Files {

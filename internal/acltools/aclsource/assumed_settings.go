@@ -1,6 +1,9 @@
 package aclsource
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // AllowEveryoneKey is the broker config that opens resources without ACLs.
 const AllowEveryoneKey = "allow.everyone.if.no.acl.found"
@@ -25,6 +28,19 @@ func (s *Setup) Unchecked() []string {
 		all = append(all, unclearSettings+firstLine(s.Unclear))
 	}
 	return all
+}
+
+// CheckEmpty returns an error if there is no ACL, and a file that may have some was not read.
+func (s *Setup) CheckEmpty() error {
+	i := slices.IndexFunc(s.Skipped, func(f File) bool { return f.Note == notUnderstood })
+	switch {
+	case len(s.ACLs) > 0:
+	case len(s.Unread) > 0:
+		return fmt.Errorf("no ACL was read: %s", s.Unread[0])
+	case i >= 0:
+		return fmt.Errorf("no ACL was read, and %s was not understood: name that file to see why, or use --exclude", s.Skipped[i].Path)
+	}
+	return nil
 }
 
 const unclearSettings = "the broker's settings are not known: "

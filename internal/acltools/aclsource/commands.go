@@ -52,6 +52,7 @@ func (r *reader) add(in *input, c *aclscript.Command, stored map[acl.Binding]boo
 			if refused := acl.Validate(unchecked, 0); refused != nil {
 				return fmt.Errorf("%s: a broker refuses this ACL: %s", in.place(c.Line), refused.Message)
 			}
+			in.addTarget(b, c)
 			if !stored[b] {
 				stored[b] = true
 				r.Entries = append(r.Entries, Entry{aclfile.Entry{Binding: b, Line: c.Line}, in.path})
@@ -59,6 +60,28 @@ func (r *reader) add(in *input, c *aclscript.Command, stored map[acl.Binding]boo
 		}
 	}
 	return nil
+}
+
+// addTarget records where a command of the text sends an ACL.
+func (in *input) addTarget(b acl.Binding, c *aclscript.Command) {
+	name := targetOf(c)
+	if in.isCommand() {
+		name += " " + in.starters[0].Name
+	} else if in.owner != nil {
+		name += " " + in.location
+	}
+	file := in.file()
+	if file.targets == nil {
+		file.targets = map[acl.Binding][]target{}
+	}
+	if !slices.ContainsFunc(file.targets[b], func(t target) bool { return t.name == name }) {
+		file.targets[b] = append(file.targets[b], target{name, c.Line})
+	}
+}
+
+// targetOf returns the words of a command that select its cluster. They may contain a password.
+func targetOf(c *aclscript.Command) string {
+	return fmt.Sprint(c.Prefix, c.Args["bootstrap-server"], c.Args["bootstrap-controller"], c.Args["authorizer-properties"])
 }
 
 // removal is a command with --remove.
@@ -177,7 +200,6 @@ func (r *reader) checkCluster(in *input, c *aclscript.Command) error {
 		switch {
 		case d.isSame(other):
 			if other.file != d.file && strings.Contains(d.servers, "$") {
-				r.mayMixClusters = true
 				r.warn(fmt.Sprintf("%s: %.100q is assumed to be the same cluster in all scripts: if it is not, name the scripts of one", other.place, d.servers))
 			}
 			return nil
@@ -188,7 +210,6 @@ func (r *reader) checkCluster(in *input, c *aclscript.Command) error {
 	}
 	r.destinations = append(r.destinations, d)
 	if first := r.destinations[0]; len(r.destinations) > 1 {
-		r.mayMixClusters = true
 		r.warn(fmt.Sprintf("%s: %.100q and, at %s, %.100q are assumed to be one cluster: if they are two, keep the commands of one",
 			d.place, d.servers, first.place, first.servers))
 	}

@@ -5,13 +5,11 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"fmt"
 	"io"
 	"maps"
 	"os"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
 )
@@ -24,7 +22,7 @@ type comparison struct {
 	areVersions   bool // the sides are versions of the same files, and not two forms of the same ACLs
 	pairs         []*pair
 	lostFiles     map[string]bool // the files that could be read on one side only
-	reported      map[string]int  // the index of each file's doubt
+	reported      map[string]int  // the index of each doubt, by its subject
 }
 
 // pair is a file on both sides. One of them may be nil.
@@ -36,12 +34,18 @@ type pair struct {
 // latest returns the file to name in a message.
 func (p *pair) latest() *input { return cmp.Or(p.after, p.before) }
 
+// hasOneKind reports whether both sides have the file, and it is of the same kind on both.
+func (p *pair) hasOneKind() bool {
+	return p.before != nil && p.after != nil && p.before.kind == p.after.kind
+}
+
 // sides returns the files, with an empty one for that which is missing.
 func (p *pair) sides() (before, after *input) {
 	return cmp.Or(p.before, &input{}), cmp.Or(p.after, &input{})
 }
 
-func (c *comparison) run(ctx context.Context, change Change) error {
+// run reads both sides, and applies the rule. checkOutside covers what the files refer to outside of their directory.
+func (c *comparison) run(ctx context.Context, change Change, checkOutside func()) error {
 	c.before.options.optionalService = c.IsNew
 	if len(change.Files) > 0 {
 		c.pairFiles()
@@ -61,10 +65,15 @@ func (c *comparison) run(ctx context.Context, change Change) error {
 		c.compareGaps(p)
 		c.comparePassages(p)
 	}
-	c.checkUses()
-	c.compareKafkaUsers()
+	c.checkUnread()
+	checkOutside()
 	c.dropLostFiles()
-	c.compareEntries()
+	if c.areVersions {
+		c.comparePlaces()
+		c.checkHiddenChanges()
+	}
+	c.compareKafkaUsers()
+	c.findKept()
 	slices.SortStableFunc(c.Doubts, func(a, b Doubt) int { return cmp.Compare(b.Weight, a.Weight) })
 	return c.applyChange(change)
 }
@@ -87,23 +96,29 @@ func (c *comparison) doubt(weight Weight, text string) {
 func (c *comparison) doubtFile(in *input, weight Weight, text string) *Doubt {
 	hasBroker := in.kind == filekind.Compose || in.kind == filekind.Settings
 	if in.found() && len(in.roles) == 0 && !hasBroker {
-		text += ". If nothing applies this file to the cluster, use " + in.excludeFlag()
+		text += ". If nothing applies this file to the cluster, use " + excludeFlag(in.within)
 	}
-	i, isReported := c.reported[in.within]
-	if !isReported {
-		i = len(c.Doubts)
-		c.reported[in.within] = i
-		c.doubt(weight, text)
-	}
-	d := &c.Doubts[i]
-	if weight > d.Weight {
-		d.Text = text
-		d.Weight = weight
-	}
-	return d
+	return c.addDoubt(in.within, Doubt{Text: text, Weight: weight})
 }
 
-// pairFiles pairs the files by their path in the directory, or by their text if they were renamed. Two named files are a pair.
+// addDoubt keeps the most serious doubt about a subject, such as a file.
+func (c *comparison) addDoubt(subject string, d Doubt) *Doubt {
+	i, isReported := c.reported[subject]
+	if !isReported {
+		i = len(c.Doubts)
+		c.reported[subject] = i
+		c.Doubts = append(c.Doubts, d)
+	}
+	kept := &c.Doubts[i]
+	d.Unchecked = d.Unchecked || kept.Unchecked
+	if d.Weight > kept.Weight || (kept.OnlyGains && !d.OnlyGains) {
+		*kept = d
+	}
+	kept.Unchecked = d.Unchecked
+	return kept
+}
+
+// pairFiles pairs the files by their path in the directory. Two named files are a pair.
 func (c *comparison) pairFiles() {
 	old := map[string]*input{}
 	for _, in := range c.before.inputs {
@@ -112,18 +127,11 @@ func (c *comparison) pairFiles() {
 	for _, in := range c.after.inputs {
 		before := old[in.within]
 		delete(old, in.within)
-		c.pairs = append(c.pairs, &pair{before: before, after: in, changed: before == nil || !sameContent(before, in)})
+		isSame := before != nil && sameContent(before, in) && (before.executable == in.executable || in.kind != filekind.Script)
+		c.pairs = append(c.pairs, &pair{before: before, after: in, changed: !isSame})
 	}
 	for _, within := range slices.Sorted(maps.Keys(old)) {
-		gone := old[within]
-		isNewName := func(p *pair) bool {
-			return p.before == nil && gone.isParsed() && p.after.isParsed() && sameContent(gone, p.after)
-		}
-		if i := slices.IndexFunc(c.pairs, isNewName); i >= 0 {
-			c.pairs[i].before = gone
-		} else {
-			c.pairs = append(c.pairs, &pair{before: gone, changed: true})
-		}
+		c.pairs = append(c.pairs, &pair{before: old[within], changed: true})
 	}
 }
 
@@ -150,31 +158,17 @@ func hashFile(name string) []byte {
 	return sum.Sum(nil)
 }
 
-// readChangesFirst puts the changed files with ACLs first, and then their neighbours. Of two files for different clusters the later is
-// refused, so this selects the cluster that has changed.
+// readChangesFirst puts the directories first in which a file with ACLs has changed. Of two files for different clusters the
+// later is refused, so this selects the cluster that has changed.
 func (c *comparison) readChangesFirst() {
-	hasChange := map[string]bool{}
+	rank := map[string]int{}
 	for _, p := range c.pairs {
-		in := p.latest()
-		if !p.changed || !in.found() || !in.isParsed() {
-			continue
+		if in := p.latest(); p.changed && in.found() && in.seemsToHaveACLs() {
+			rank[path.Dir(in.within)] = -1
 		}
-		if in.kind == filekind.ACLs || filekind.HasACLs(in.text[:min(len(in.text), filekind.HeadBytes)]) {
-			for name := in.within; name != "."; name = path.Dir(name) {
-				hasChange[name] = true
-			}
-		}
-	}
-	nearness := func(in *input) (shared int) {
-		for name := in.within; name != "."; name = path.Dir(name) {
-			if hasChange[name] {
-				shared++
-			}
-		}
-		return shared
 	}
 	for _, side := range []*reader{c.before, c.after} {
-		slices.SortStableFunc(side.inputs, func(a, b *input) int { return cmp.Compare(nearness(b), nearness(a)) })
+		slices.SortStableFunc(side.inputs, func(a, b *input) int { return rank[path.Dir(a.within)] - rank[path.Dir(b.within)] })
 	}
 }
 
@@ -182,34 +176,26 @@ func refusedGaps(in *input) []gap {
 	return slices.DeleteFunc(slices.Clone(in.gaps), func(g gap) bool { return !g.refused })
 }
 
-// weightOf returns the weight of a change that a gap may be about.
-func weightOf(g gap) Weight {
-	if g.refused {
-		return Unreadable
-	}
-	return Uncompared
-}
-
 // compareGaps reports a file that was not read in full, if it has changed or if another file has changed how far it is read.
 func (c *comparison) compareGaps(p *pair) {
 	before, after := p.sides()
 	gaps := slices.Concat(refusedGaps(after), refusedGaps(before), after.gaps, before.gaps)
 	isLost := len(refusedGaps(before)) != len(refusedGaps(after))
-	arePassages := !slices.ContainsFunc(gaps, func(g gap) bool { return !g.hasPassage })
-	sameCode := arePassages && slices.EqualFunc(before.gaps, after.gaps, func(a, b gap) bool { return a.code == b.code })
-	isTouched := p.changed && !sameCode
-	isSame := !isTouched && !isLost && len(before.gaps) == len(after.gaps)
+	isSame := !p.changed && !isLost && len(before.gaps) == len(after.gaps)
 	if len(gaps) == 0 || isSame {
 		return
 	}
 	in := p.latest()
 	c.lostFiles[in.within] = isLost
-	c.lostFiles[cmp.Or(p.before, in).within] = isLost
 	text := gaps[0].message
 	if p.changed {
 		text = p.describe() + ", and was not read in full. " + text
 	}
-	c.doubtFile(in, weightOf(gaps[0]), text).Unchecked = len(after.gaps) > 0
+	weight := Uncompared
+	if gaps[0].refused {
+		weight = Unreadable
+	}
+	c.doubtFile(in, weight, text).Unchecked = len(after.gaps) > 0
 }
 
 // describe says how a file has changed.
@@ -219,33 +205,14 @@ func (p *pair) describe() string {
 		return p.after.name() + " is new"
 	case p.after == nil:
 		return p.before.name() + " is gone"
-	case p.before.within != p.after.within:
-		return p.after.name() + " was " + p.before.name()
-	case p.after.text == nil, p.after.special:
-		return p.after.name() + " has changed"
 	}
-	was := strings.Split(string(p.before.text), "\n")
-	is := strings.Split(string(p.after.text), "\n")
-	shorter := min(len(was), len(is))
-	head := 0
-	for head < shorter && was[head] == is[head] {
-		head++
-	}
-	tail := 0
-	for head+tail < shorter && was[len(was)-1-tail] == is[len(is)-1-tail] {
-		tail++
-	}
-	place := p.after.place(head + 1)
-	if last := len(is) - tail; last > head+1 {
-		place += fmt.Sprint("-", last)
-	}
-	return place + " has changed"
+	return p.after.name() + " has changed"
 }
 
 // comparePassages reports the passages that only one side has.
 func (c *comparison) comparePassages(p *pair) {
 	before, after := p.sides()
-	areVersions := c.areVersions || (p.before != nil && before.kind == after.kind)
+	areVersions := c.areVersions || p.hasOneKind()
 	if c.IsNew {
 		return
 	}

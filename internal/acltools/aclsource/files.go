@@ -33,22 +33,21 @@ func Bindings(entries []Entry) []acl.Binding {
 type reader struct {
 	*Setup
 
-	options        Options
-	format         aclfile.Format
-	set            *aclfile.Set
-	inputs         []*input            // all input files, including the skipped ones
-	byName         map[string][]*input // the inputs and the texts embedded in them, by base name
-	hasDirectory   bool
-	mayMixClusters bool // the files may describe more than one cluster
-	warned         map[string]bool
+	options      Options
+	format       aclfile.Format
+	set          *aclfile.Set
+	inputs       []*input            // all input files, including the skipped ones
+	byName       map[string][]*input // the inputs and the texts embedded in them, by base name
+	hasDirectory bool
+	warned       map[string]bool
 
 	candidates []candidate // the brokers defined in the files, one of which may supply the settings
 	processes  []*process
 	project    string // the Compose file or Kubernetes namespace of the first container that adds ACLs
 	kubernetes kubernetes
-	targets    map[string]bool // the cached result of [reader.bearingTargets]
 
 	destinations []destination // the clusters that the commands in scripts are sent to
+	targetNames  []string      // the variables that may select those clusters
 	granted      map[acl.Binding]bool
 	removals     []*removal
 	comparisons  int // how many times a removal's filter was compared with an ACL
@@ -95,6 +94,14 @@ func (in *input) isApplied() bool { return in.err == nil && in.partOf == "" && i
 
 func (r *reader) applied() []*input {
 	return slices.DeleteFunc(slices.Clone(r.inputs), func(in *input) bool { return !in.isApplied() })
+}
+
+func (r *reader) byPath() map[string]*input {
+	files := map[string]*input{}
+	for _, in := range r.inputs {
+		files[in.path] = in
+	}
+	return files
 }
 
 // texts returns the files, and the texts inside of them.
@@ -218,7 +225,7 @@ func (r *reader) refuse(in *input, err error) {
 		first = in.name() + ": " + first
 	}
 	r.addUncertain(first)
-	r.addGap(in, gap{message: first, refused: true, code: string(in.text)})
+	r.addGap(in, gap{message: first, refused: true})
 }
 
 // refusals joins the errors of the files. With [Options.Review], those of a directory's files become gaps instead.
@@ -226,6 +233,9 @@ func (r *reader) refusals() error {
 	const mostShown = 20
 	var errs []error
 	for _, in := range r.inputs {
+		if in.err != nil {
+			in.err = r.adviseHelm(in, in.err)
+		}
 		switch {
 		case in.err == nil:
 		case !in.found():
@@ -233,7 +243,7 @@ func (r *reader) refusals() error {
 		case r.options.Review:
 			r.refuse(in, in.err)
 		default:
-			errs = append(errs, fmt.Errorf("%w\n%s seems to have ACLs, so it is not skipped: if it is not applied, use %s", in.err, in.path, in.excludeFlag()))
+			errs = append(errs, fmt.Errorf("%w\n%s seems to have ACLs, so it is not skipped: if it is not applied, use %s", in.err, in.path, excludeFlag(in.within)))
 		}
 	}
 	if more := len(errs) - mostShown; more > 0 {
@@ -243,8 +253,8 @@ func (r *reader) refusals() error {
 }
 
 // excludeFlag is the flag that leaves a file of a directory out.
-func (in *input) excludeFlag() string {
-	literal := strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, "{", `\{`, "}", `\}`).Replace(in.within)
+func excludeFlag(within string) string {
+	literal := strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, "{", `\{`, "}", `\}`).Replace(within)
 	if !strings.Contains(literal, "/") {
 		literal = "./" + literal
 	}

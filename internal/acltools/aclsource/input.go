@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -27,6 +28,7 @@ type input struct {
 	leftOut      map[string]string // see [Options]
 	hidden       bool              // it is in a hidden directory, and so is not applied
 	special      bool              // it is no regular file of the directory; text is the target of a link
+	executable   bool
 
 	// Of a text inside of another file: an entry of a ConfigMap, or the command of a container.
 	owner      *input
@@ -40,7 +42,9 @@ type input struct {
 	bears    bool            // see [reader.findBearing]
 	opaque   bool            // it has a gap, or is one passage, so what it does with its variables is not known
 	words    map[string]bool // see [input.mentions]
-	traced   []string        // see [input.addOrigins]
+	uses     map[string]bool // the real paths of the files that a named file has made a reader look for
+	// targets has, for each ACL that the file's commands add, the bootstrap servers and containers of those commands.
+	targets map[acl.Binding][]target
 
 	err       error // why it is refused
 	gaps      []gap
@@ -50,13 +54,16 @@ type input struct {
 	skipped   string   // why nothing was
 }
 
+// target is where a command sends an ACL.
+type target struct {
+	name string // used only to compare versions, and never shown
+	line int    // of the first such command
+}
+
 // gap is a place where ACLs may be that were not read. Any change to its file is not understood.
 type gap struct {
 	message string // begins with the place
 	refused bool   // a reader gave up there, so ACLs are certainly missing
-	code    string // the text that was not followed, which may use other files
-	// hasPassage is for a command whose words are all known and are a passage, so that other changes to its file are understood.
-	hasPassage bool
 }
 
 // passage is text that may affect access but is not evaluated. A change is fully understood only if the passages stay
@@ -139,10 +146,13 @@ func (in *input) isInside(location string) bool {
 
 // check refuses a file that one of a directory names, unless it is a regular file of that directory. Its author may not be trusted.
 func (in *input) check(name string) error {
+	location := realPath(name)
 	if !in.found() {
+		if in.uses != nil {
+			in.uses[location] = true
+		}
 		return nil
 	}
-	location := realPath(name)
 	info, err := os.Stat(name)
 	isSpecial := err == nil && !info.Mode().IsRegular()
 	if isSpecial || !in.isInside(location) || name != filepath.Clean(name) {

@@ -41,7 +41,7 @@ func (r *reader) gather() error {
 			errs = append(errs, r.walk(name))
 			continue
 		}
-		in := &input{path: name, location: realPath(name)}
+		in := &input{path: name, location: realPath(name), uses: map[string]bool{}}
 		in.text, in.err = readText(name, r.options.Stdin)
 		in.kind = r.kindOfNamed(in)
 		r.inputs = append(r.inputs, in)
@@ -93,11 +93,16 @@ func (t *tree) visit(name string, entry fs.DirEntry, err error) error {
 		}
 		return nil
 	}
-	if entry.IsDir() || t.seen[in.location] {
+	if entry.IsDir() {
 		return nil
 	}
-	in.load()
-	t.seen[in.location] = in.isParsed()
+	if t.seen[in.location] { // a link, or its target: the file is read once, but both paths may be applied
+		in.special = true
+		in.text = []byte(strings.TrimPrefix(in.location, t.root))
+	} else {
+		in.load()
+		t.seen[in.location] = in.isParsed()
+	}
 	t.size += len(in.text)
 	t.inputs = append(t.inputs, in)
 	return nil
@@ -142,6 +147,7 @@ func (in *input) load() {
 	in.hidden = hiddenDirectory.MatchString(in.within)
 	info, err := os.Stat(in.location)
 	isFile := err == nil && info.Mode().IsRegular() && in.isInside(in.location)
+	in.executable = isFile && info.Mode()&0o100 != 0
 	if !isFile {
 		target, _ := os.Readlink(in.path) // a pipe or a device has none
 		in.text = []byte(target)

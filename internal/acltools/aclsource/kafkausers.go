@@ -108,25 +108,33 @@ func (r *reader) whyIgnored(user kafkaUser, operators []userOperator) string {
 	return fmt.Sprintf("it is in the namespace %.100q, and the User Operator of %s watches %.100q", user.namespace, own[0].place, own[0].watches)
 }
 
-// compareKafkaUsers finds the users whose credentials or place changed. A user that comes or goes with its ACLs shows in those.
+// compareKafkaUsers finds the users whose credentials or place changed, and the logins that come or go. In versions of a
+// directory, a user is compared only with that of the same file.
 func (c *comparison) compareKafkaUsers() {
 	for _, sides := range [][2]*reader{{c.after, c.before}, {c.before, c.after}} {
-		others := map[string][]kafkaUser{}
+		keyOf := func(user kafkaUser) [2]string {
+			if c.areVersions {
+				return [2]string{user.name, user.file.within}
+			}
+			return [2]string{user.name}
+		}
+		others := map[[2]string][]kafkaUser{}
 		for _, user := range sides[1].kubernetes.users {
-			others[user.name] = append(others[user.name], user)
+			others[keyOf(user)] = append(others[keyOf(user)], user)
 		}
 		for _, user := range sides[0].kubernetes.users {
 			if !c.lostFiles[user.file.within] {
-				c.compareKafkaUser(user, others[user.name])
+				c.compareKafkaUser(user, others[keyOf(user)], sides[0] == c.after)
 			}
 		}
 	}
 }
 
 // compareKafkaUser compares a user with those of its name on the other side.
-func (c *comparison) compareKafkaUser(user kafkaUser, others []kafkaUser) {
-	// Files that were exported or written by hand often lack these fields.
-	agree := func(a, b string) bool { return a == b || (!c.areVersions && min(a, b) == "") }
+func (c *comparison) compareKafkaUser(user kafkaUser, others []kafkaUser, isAfter bool) {
+	// An export, or a file that is compared with another form of its ACLs, often lacks these fields.
+	areVersions := c.areVersions || (len(c.pairs) == 1 && c.pairs[0].hasOneKind())
+	agree := func(a, b string) bool { return a == b || (!areVersions && min(a, b) == "") }
 	samePlace := func(other kafkaUser) bool {
 		return agree(user.namespace, other.namespace) && agree(user.cluster, other.cluster)
 	}
@@ -136,9 +144,11 @@ func (c *comparison) compareKafkaUser(user kafkaUser, others []kafkaUser) {
 	}
 	switch {
 	case len(others) == 0:
-		isOnlyLogin := !user.hasACLs && user.authentication != ""
-		if isOnlyLogin && c.areVersions {
-			report(Minor, "is only on this side, which changes who can log in")
+		i, hasDoubt := c.reported[user.file.within]
+		isReported := hasDoubt && !c.Doubts[i].OnlyGains
+		if user.authentication != "" && areVersions && !isReported {
+			text := fmt.Sprintf("%s: the KafkaUser %.100q is only on this side, which changes who can log in", user.file.place(user.line), user.name)
+			c.addDoubt(text, Doubt{Text: text, OnlyGains: isAfter, Login: []string{"User:" + user.name, "User:CN=" + user.name}})
 		}
 	case !slices.ContainsFunc(others, samePlace):
 		report(Uncompared, "has another namespace or cluster, so another User Operator or none applies it")

@@ -22,6 +22,7 @@ type kubernetes struct {
 	users      []kafkaUser
 	clusters   []resource
 	workloads  []resource
+	unknown    []resource                   // those of a kind that is not read
 	configMaps map[string]map[string]string // nil for a name that has different definitions
 }
 
@@ -50,7 +51,7 @@ func (res resource) name() string { return res.field("metadata", "name").Value }
 var (
 	kafkaResource = regexp.MustCompile(`(?m)kind["']?: *["']?Kafka["']?\s*($|[,}#])`)
 	writtenKind   = regexp.MustCompile(`(?m)^kind: *["']?([^\s"']*)`)
-	grantingKind  = regexp.MustCompile(`(?i)acl$|accesscontrol|rolebinding$`)
+	grantingKind  = regexp.MustCompile(`(?i)acl$|accesscontrol|rolebinding$|^kafkauser`)
 	groupOfRBAC   = regexp.MustCompile(`authorization\.(k8s|openshift)\.io/`)
 )
 
@@ -103,29 +104,18 @@ func (r *reader) parseManifest(in *input) error {
 	return nil
 }
 
-// skipManifest judges a file that cannot be parsed, such as a Helm template, by its kinds. It returns err if the file has ACLs.
+// skipManifest covers a file that cannot be parsed, such as a Helm template. It returns err if the file may have ACLs.
 func (r *reader) skipManifest(in *input, err error) error {
 	if !in.found() || filekind.HasACLs(in.text) {
 		return err
 	}
-	kinds := writtenKind.FindAllStringSubmatch(string(in.text), -1)
-	arePlain := len(kinds) > 0 && !filekind.MentionsAccess(string(in.text))
-	for _, match := range kinds {
-		kind := match[1]
-		switch {
-		case filekind.IsPlainResource(kind):
-		case grantingKind.MatchString(kind), strings.HasPrefix(strings.ToLower(kind), "kafkauser"):
-			r.refuse(in, err)
-		case filekind.IsWorkload(kind):
-			in.kind = filekind.Runner
-		default:
-			arePlain = false
+	for _, match := range writtenKind.FindAllStringSubmatch(string(in.text), -1) {
+		if kind := match[1]; !filekind.IsPlainResource(kind) && grantingKind.MatchString(kind) {
+			return err
 		}
 	}
-	if !arePlain {
-		in.skipped = notUnderstood
-		in.addWhole(Uncompared, "a template or an invalid manifest (render Helm files first)")
-	}
+	in.skipped = notUnderstood
+	in.addWhole(Uncompared, "a template or an invalid manifest (render Helm files first)")
 	return nil
 }
 
@@ -145,6 +135,7 @@ func (r *reader) addResource(res resource) {
 	case grantingKind.MatchString(kind) && !groupOfRBAC.MatchString(group):
 		r.addGap(in, gap{message: fmt.Sprintf("%s: the permissions in resources of kind %.40q are not read", in.place(res.node.Line), kind)})
 	case !filekind.IsPlainResource(kind) && !filekind.IsPlainGroup(group):
+		r.kubernetes.unknown = append(r.kubernetes.unknown, res)
 		in.skipped = notUnderstood
 		in.addPassage(res.node.Line, Uncompared, fmt.Sprintf("a resource of kind %.40q, which is not read", kind), canonical(res.node))
 		r.checkFields(in, res.node)
@@ -219,7 +210,7 @@ func (r *reader) parsePods() {
 			s := &services[i]
 			s.Name = res.name() + "/" + s.Name
 			r.processes = append(r.processes, &process{
-				Service: s, file: res.file, project: fmt.Sprintf("the namespace %.100q", res.field("metadata", "namespace").Value),
+				Service: s, file: res.file, pod: res, project: fmt.Sprintf("the namespace %.100q", res.field("metadata", "namespace").Value),
 				mounted: slices.Sorted(maps.Values(s.Mounts)), settings: serverconfig.NodeSettings(s),
 			})
 		}

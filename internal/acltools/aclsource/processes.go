@@ -10,6 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/acltools/aclscript"
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+	"github.com/brokerlab/brokerlab/internal/acltools/pathrefs"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/serverconfig/container"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
@@ -20,6 +21,7 @@ type process struct {
 	*container.Service
 
 	file     *input
+	pod      resource                        // the workload that has it, in Kubernetes
 	project  string                          // its Compose file or namespace; containers of two projects may be alternatives
 	mounted  []string                        // the locations of its mounts
 	settings map[string]serverconfig.Setting // nil unless it is a Kafka node
@@ -75,6 +77,9 @@ func (r *reader) readProcesses() {
 		p.runs = append(r.filesRunBy(p), p.command)
 		for _, in := range p.runs {
 			in.starters = append(in.starters, p)
+			if in.kind == filekind.Script && p.mounts(in) {
+				in.hidden = false
+			}
 		}
 	}
 	for _, in := range r.texts() {
@@ -96,7 +101,7 @@ func (r *reader) fileOfCommand(p *process) *input {
 
 // filesRunBy returns the files that a container's command names. One that is not mounted may have been copied into its image.
 func (r *reader) filesRunBy(p *process) (files []*input) {
-	for _, word := range pathsIn(p.Written.Value) {
+	for _, word := range pathrefs.Paths(p.Written.Value) {
 		source, isMounted := p.Mounts.HostPath(word)
 		if isMounted {
 			word = source

@@ -5,46 +5,17 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+	"github.com/brokerlab/brokerlab/internal/acltools/pathrefs"
 )
 
 // This file finds how files refer to each other, and which of them bear on access.
 
 var (
-	pathWord       = regexp.MustCompile(`[\w./@+-]+`)
-	variableUse    = regexp.MustCompile(`\$[{( ]*(?:env[.:])?([A-Za-z_]\w*)`)
-	assignment     = regexp.MustCompile(`(?m)(?:^|[\s"',;{(\[])([A-Za-z_]\w*)["']? *(?:[?:+]?=|:\s)|^ENV +(\w+) `)
 	accessOption   = regexp.MustCompile(`(?i)\S*(listeners|protocol.map|login\.config|krb5\.conf|` + filekind.AccessKeys + `)\S*`)
 	credentialPath = regexp.MustCompile(`(?i)secret|jaas|trust|cert|ssl|tls|(server|kafka)\.properties`)
 )
-
-// pathsIn returns the words of a text that may be the path of a file.
-func pathsIn(text string) []string {
-	return slices.DeleteFunc(pathWord.FindAllString(text, -1), func(word string) bool { return !strings.ContainsAny(word, "./") })
-}
-
-// assignedIn returns the variables that a text may set.
-func assignedIn(text string) (names []string) {
-	for _, match := range assignment.FindAllStringSubmatch(text, -1) {
-		names = append(names, match[1]+match[2])
-	}
-	return names
-}
-
-// wordsOf returns the variables and the last parts of the paths that a text may use.
-func wordsOf(text string) map[string]bool {
-	text = filekind.WithoutComments(text)
-	words := map[string]bool{}
-	for _, word := range pathWord.FindAllString(text, -1) {
-		words[path.Base(word)] = true
-		for name := range strings.FieldsFuncSeq(word, func(r rune) bool { return strings.ContainsRune("./@+-", r) }) {
-			words[name] = true
-		}
-	}
-	return words
-}
 
 // mentions reports whether the text has the name of a variable or a file, outside of comments.
 func (in *input) mentions(name string) bool {
@@ -52,7 +23,7 @@ func (in *input) mentions(name string) bool {
 		if !bytes.Contains(in.text, []byte(name)) {
 			return false
 		}
-		in.words = wordsOf(string(in.text))
+		in.words = pathrefs.Names(string(in.text))
 	}
 	return in.words[name]
 }
@@ -93,12 +64,12 @@ func (in *input) isAboutAccess() bool {
 	case in.kind == filekind.Manifest && kafkaResource.Match(in.text):
 		return true
 	}
-	return filekind.MentionsAccess(string(in.text))
+	return filekind.MentionsAccess(string(in.text)) || (in.kind == filekind.Runner && filekind.Deploys(string(in.text)))
 }
 
 // filesNamedIn returns the files that a command of another file may name.
 func (r *reader) filesNamedIn(in *input, command string) (files []*input) {
-	for _, word := range pathsIn(command) {
+	for _, word := range pathrefs.Paths(command) {
 		files = append(files, r.byName[path.Base(word)]...)
 	}
 	return slices.DeleteFunc(files, func(file *input) bool { return file == in })

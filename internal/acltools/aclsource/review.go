@@ -35,7 +35,9 @@ const (
 type Doubt struct {
 	Text      string
 	Weight    Weight
-	Unchecked bool // the new side may have new ACLs or settings that were not read
+	Unchecked bool     // the new side may have new ACLs or settings that were not read
+	OnlyGains bool     // no client can lose a permission by it
+	Login     []string // if the doubt is only that a login comes or goes, the principals that it may give
 }
 
 // Review is a setup before and after a change.
@@ -52,7 +54,7 @@ func LoadReview(ctx context.Context, o Options, change Change) (*Review, error) 
 	if err != nil {
 		return nil, err
 	}
-	return c.Review, c.run(ctx, change)
+	return c.Review, c.run(ctx, change, c.checkLeaving)
 }
 
 // LoadReviewOfBase is [LoadReview] for one path of the work tree, whose old side is a git revision.
@@ -89,7 +91,7 @@ func LoadReviewOfBase(ctx context.Context, ref string, o Options, change Change)
 			c.doubt(Uncompared, filepath.Join(path, module.Path)+" is a submodule that has changed, and is not read: review it, or use --exclude")
 		}
 	}
-	err = c.run(ctx, change)
+	err = c.run(ctx, change, func() { c.checkOutside(base, path) })
 	if err != nil {
 		return nil, err
 	}

@@ -1,20 +1,22 @@
 package aclsource
 
 import (
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+	"github.com/brokerlab/brokerlab/internal/acltools/pathrefs"
 )
 
 var (
-	makeTarget = regexp.MustCompile(`^(\w[\w./-]*) *:($|[^=])`)
-	makeCall   = regexp.MustCompile(`\b(make|MAKE)\b`)
+	makeTarget   = regexp.MustCompile(`^(\w[\w./-]*) *:($|[^=])`)
+	makefileName = regexp.MustCompile(`(?i)makefile$|justfile$|\.mk$`)
+	makeCall     = regexp.MustCompile(`\b(make|MAKE)\b`)
 )
 
-// judgeRunner judges commands that cannot be followed. Unless they change access themselves, only some of their lines count.
+// judgeRunner judges commands that cannot be followed. If they only apply other files, those lines count, with the variables and
+// the targets of make.
 func (r *reader) judgeRunner(in *input) string {
 	text := filekind.WithoutComments(string(in.text))
 	lines := logicalLines(text)
@@ -25,76 +27,22 @@ func (r *reader) judgeRunner(in *input) string {
 		in.addWhole(Uncompared, "commands that mention access, and are not read")
 		return notUnderstood
 	}
-	for _, i := range r.bearingLines(in, lines, r.bearingTargets()) {
-		in.addPassage(in.linesAbove+i+1, Minor, "a line that may decide which files are applied", strings.Join(strings.Fields(lines[i]), " "))
+	applies := func(line string) bool { return filekind.Deploys(line) || r.usesBearingFile(in, line) }
+	callsMake := makeCall.MatchString(text) && slices.ContainsFunc(r.inputs, func(other *input) bool {
+		return other.kind == filekind.Runner && other.bears && makefileName.MatchString(other.path)
+	})
+	if !callsMake && !slices.ContainsFunc(lines, applies) {
+		return noBearing
+	}
+	used := pathrefs.Variables(text)
+	for i, line := range lines {
+		setsVariable := slices.ContainsFunc(pathrefs.Assigned(line), func(name string) bool { return used[name] })
+		isTarget := makefileName.MatchString(in.path) && makeTarget.MatchString(line)
+		if applies(line) || setsVariable || isTarget || makeCall.MatchString(line) {
+			in.addPassage(in.linesAbove+i+1, Minor, "a line that may decide which files are applied", strings.Join(strings.Fields(line), " "))
+		}
 	}
 	return noBearing
-}
-
-// bearingTargets returns the targets of all Makefiles that may apply a file which bears on access.
-func (r *reader) bearingTargets() map[string]bool {
-	if r.targets == nil {
-		r.targets = map[string]bool{}
-		for _, in := range r.inputs {
-			if in.kind == filekind.Runner {
-				r.bearingLines(in, logicalLines(filekind.WithoutComments(string(in.text))), r.targets)
-			}
-		}
-	}
-	return r.targets
-}
-
-// bearingLines returns the indexes of the lines that may apply a file which bears on access, and of those that lead to them: the
-// assignments of their variables, their targets in a Makefile, and the uses of these targets. It adds to targets.
-func (r *reader) bearingLines(in *input, lines []string, targets map[string]bool) []int {
-	var pending []int
-	assignments := map[string][]int{}
-	uses := map[string][]int{}
-	targetOf := map[int]int{} // of the lines of a recipe
-	latest := 0
-	for i, line := range lines {
-		isTarget := makeTarget.MatchString(line)
-		if isTarget {
-			latest = i
-		} else if strings.HasPrefix(line, "\t") {
-			targetOf[i] = latest
-		}
-		if filekind.Deploys(line) || r.usesBearingFile(in, line) {
-			pending = append(pending, i)
-		}
-		index(assignments, assignedIn(line), i)
-		if isTarget || makeCall.MatchString(line) {
-			index(uses, pathWord.FindAllString(line, -1), i)
-		}
-	}
-	for name := range targets {
-		pending = append(pending, uses[name]...)
-	}
-	found := map[int]bool{}
-	for k := 0; k < len(pending); k++ {
-		i := pending[k]
-		if found[i] {
-			continue
-		}
-		found[i] = true
-		if target, inRecipe := targetOf[i]; inRecipe {
-			pending = append(pending, target)
-		}
-		if match := makeTarget.FindStringSubmatch(lines[i]); match != nil {
-			targets[match[1]] = true
-			pending = append(pending, uses[match[1]]...)
-		}
-		for name := range variablesOf(lines[i]) {
-			pending = append(pending, assignments[name]...)
-		}
-	}
-	return slices.Sorted(maps.Keys(found))
-}
-
-func index(lines map[string][]int, names []string, line int) {
-	for _, name := range names {
-		lines[name] = append(lines[name], line)
-	}
 }
 
 // logicalLines moves each continuation to the line that it continues.

@@ -2,7 +2,6 @@ package aclsource
 
 import (
 	"fmt"
-	"maps"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclscript"
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+	"github.com/brokerlab/brokerlab/internal/acltools/pathrefs"
 )
 
 // ScriptFormat is the name of the input format of shell scripts with kafka-acls commands.
@@ -48,6 +48,7 @@ func (r *reader) readScript(in *input) error {
 			r.checkStart(in, run.process)
 			r.checkUnread(in, run)
 			r.checkVariables(in, run)
+			r.addTargetVariables(run)
 		}
 		if in.isCommand() {
 			r.checkSplit(in, run)
@@ -96,7 +97,6 @@ func sameChanges(a, b *aclscript.Script) bool {
 // checkStart warns of a container's ACLs that may not be applied, or not to the same cluster as the others.
 func (r *reader) checkStart(in *input, p *process) {
 	assume := func(why string) {
-		r.mayMixClusters = true
 		r.addUncertain(in.place(in.linesAbove+1) + ": these ACLs are assumed to be applied, although " + why)
 	}
 	switch {
@@ -144,7 +144,7 @@ func (r *reader) checkUnread(in *input, run scriptRun) {
 		if isCovered[note.Line] {
 			warnings = slices.DeleteFunc(warnings, func(warning string) bool { return warning == message })
 		} else {
-			r.addGap(in, gap{message: message, code: string(in.text)})
+			r.addGap(in, gap{message: message})
 		}
 	}
 	r.warn(warnings...)
@@ -171,7 +171,7 @@ func (r *reader) checkSplit(in *input, run scriptRun) {
 	isCutOff := strings.Count(p.Written.Value, "-principal") > strings.Count(string(in.text), "-principal")
 	if isCutOff || len(run.Commands) == 0 {
 		message := in.place(in.linesAbove+1) + ": not all ACL commands here reach a shell: give them to sh -c as one argument"
-		r.addGap(in, gap{message: message, code: p.Written.Value})
+		r.addGap(in, gap{message: message})
 	}
 }
 
@@ -183,8 +183,7 @@ func (r *reader) judgeCalls(in *input, run scriptRun) {
 		hasACLs := filekind.ACLLine(text) > 0 || filekind.PostsACLs(text)
 		if hasACLs {
 			message := in.place(call.Line) + ": the ACLs of this command are not read: if they are applied, use the output of kafka-acls.sh --list"
-			isKnown := !call.Conditional && !strings.ContainsAny(text, "$`")
-			r.addGap(in, gap{message: message, code: text, hasPassage: isKnown})
+			r.addGap(in, gap{message: message})
 		}
 		hasUnknownFunctions = hasUnknownFunctions || isSourcing(call)
 		weight := Minor
@@ -197,8 +196,7 @@ func (r *reader) judgeCalls(in *input, run scriptRun) {
 			continue
 		}
 		in.bears = true
-		in.addPassage(call.Line, weight, "a command that is not evaluated", fmt.Sprint(text, call.Conditional))
-		in.addOrigins(text)
+		in.addPassage(call.Line, weight, "a command that is not evaluated", fmt.Sprint(in.withOrigins(text), call.Conditional))
 	}
 }
 
@@ -207,8 +205,7 @@ func (in *input) judgeAssignments() {
 	for i, line := range logicalLines(filekind.WithoutComments(string(in.text))) {
 		setsVariable := strings.Contains(line, "KAFKA_") && strings.Contains(line, "=")
 		if setsVariable && filekind.MentionsSettings(line) {
-			in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), strings.TrimSpace(line))
-			in.addOrigins(line)
+			in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), in.withOrigins(strings.TrimSpace(line)))
 		}
 	}
 }
@@ -224,19 +221,12 @@ func (r *reader) isPlain(in *input, call aclscript.Call) bool {
 	return filekind.IsPlainCommand(call.Words)
 }
 
-// addOrigins covers the lines that may give a value to the variables of a command, which the reader could not follow.
-func (in *input) addOrigins(command string) {
-	for _, name := range slices.Sorted(maps.Keys(variablesOf(command))) {
-		if slices.Contains(in.traced, name) {
-			continue
-		}
-		in.traced = append(in.traced, name)
-		for i, line := range logicalLines(filekind.WithoutComments(string(in.text))) {
-			isLoop := strings.Contains(line, "for "+name+" ")
-			if isLoop || strings.Contains(line, name+"=") {
-				in.addPassage(in.linesAbove+i+1, Minor, "a variable of a command that is not evaluated", strings.TrimSpace(line))
-				in.addOrigins(line)
-			}
-		}
+// withOrigins returns what a passage of a script depends on. Any line may give a value to a variable that it has.
+func (in *input) withOrigins(text string) string {
+	if len(pathrefs.Variables(text)) == 0 {
+		return text
 	}
+	isOrigin := func(line string) bool { return strings.Contains(line, "=") || strings.Contains(line, "for ") }
+	lines := logicalLines(filekind.WithoutComments(string(in.text)))
+	return fmt.Sprint(text, slices.DeleteFunc(lines, func(line string) bool { return !isOrigin(line) }))
 }

@@ -93,7 +93,7 @@ func (r *reader) findSettings() error {
 	}
 	if o.IgnoreSettings {
 		for _, c := range r.candidates {
-			if len(c.roles) == 0 {
+			if len(c.roles) == 0 && c.skipped == "" {
 				c.skipped = "no ACLs"
 			}
 		}
@@ -146,7 +146,7 @@ func (r *reader) readProperties() error {
 	}
 	for _, c := range r.candidates {
 		if named(c) {
-			c.addRole("settings")
+			c.addRole(roleSettings)
 		} else {
 			c.skipped = "settings, which --properties replaces"
 		}
@@ -203,7 +203,7 @@ func (r *reader) noteUse(unused map[candidate]error, failure error) {
 		err := unused[c]
 		switch {
 		case err == nil && failure == nil:
-			c.addRole("settings")
+			c.addRole(roleSettings)
 		case c.node != nil:
 		case err != nil && c.kind == filekind.Settings && !filekind.MentionsSettings(string(c.text)):
 		default:
@@ -234,7 +234,6 @@ func (r *reader) choose(candidates []candidate, service string) (unused map[cand
 			first = c
 			r.useSettings(config, c.name())
 		case !sameAccess(r.Config, config):
-			r.mayMixClusters = true
 			return unused, fmt.Errorf("the brokers of %s and %s differ in listeners or access settings: choose one with --properties FILE or --service NAME",
 				first.title(), c.title())
 		}

@@ -82,6 +82,9 @@ func (r *reader) judgeNode(in *input, node string, settings map[string]servercon
 		if !SecurityKey.MatchString(key) && !nodeKey.MatchString(key) {
 			continue
 		}
+		if accessKey.MatchString(key) && in.kind != filekind.Compose {
+			r.checkPlaceholder(in, setting.Line, setting.Value)
+		}
 		text := fmt.Sprintln(node, key, value, setting.Unknown)
 		if value != evaluated || isSet != isEvaluated {
 			in.addPassage(setting.Line, Uncompared, fmt.Sprintf("the setting %.100s, %s", key, why), text)

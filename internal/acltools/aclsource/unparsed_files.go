@@ -2,11 +2,14 @@ package aclsource
 
 import (
 	"cmp"
+	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+	"github.com/brokerlab/brokerlab/internal/acltools/pathrefs"
 )
 
 // This file judges the files that no reader evaluates.
@@ -19,20 +22,17 @@ const (
 
 // judgeUnparsed adds the gaps and passages of the texts that no reader has evaluated.
 func (r *reader) judgeUnparsed() {
-	var variables []*input
 	for _, in := range r.texts() {
 		isRead := in.isParsed() && (in.owner == nil || in.kind == filekind.Script)
 		switch {
 		case isRead, in.err != nil:
-		case in.kind == filekind.Variables && !in.special:
-			variables = append(variables, in)
+		case in.kind == filekind.Variables && !in.special: // see judgeVariables
 		case in.partOf == "":
 			in.skipped = cmp.Or(in.skipped, r.judge(in))
 		}
 	}
 	r.judgeProcesses()
-	r.judgeVariables(variables)
-	r.judgeComposeVariables()
+	r.judgeVariables()
 }
 
 // judge returns why a text is skipped.
@@ -43,10 +43,9 @@ func (r *reader) judge(in *input) string {
 	if in.special {
 		return r.judgeSpecial(in)
 	}
-	mayBeApplied := !in.hidden || filekind.IsRunner(in.within) // a CI workflow
-	if line := in.aclLine(); line > 0 && mayBeApplied {
+	if line := in.aclLine(); line > 0 {
 		message := in.place(in.linesAbove+line) + ": the ACLs here are not read: if they are applied, use the output of kafka-acls.sh --list"
-		r.addGap(in, gap{message: message, code: string(in.text)})
+		r.addGap(in, gap{message: message})
 	}
 	why := r.judgeByKind(in)
 	if in.hidden {
@@ -71,7 +70,7 @@ func (in *input) aclLine() int {
 func (r *reader) judgeByKind(in *input) string {
 	switch in.kind {
 	case filekind.Credentials:
-		if in.owner == nil || r.mayBeSecretOfKafka(path.Base(path.Dir(in.location))) {
+		if in.owner == nil || r.isSecretOfKafka(path.Base(path.Dir(in.location))) {
 			in.addWhole(Minor, "credentials or certificates")
 		}
 		return "credentials"
@@ -94,38 +93,48 @@ func (r *reader) judgeByKind(in *input) string {
 	return notUnderstood
 }
 
-// judgeOverlay covers all of a Helm or Kustomize file, except for the lines that list a manifest without bearing or an image.
+var imageTag = regexp.MustCompile(`^[\s-]*(newTag|digest):`)
+
+// changesResources matches the fields of a Kustomization that can add or change any resource.
+var changesResources = regexp.MustCompile(`(?m)^(patches\w*|replacements|transformers|components|helmCharts):|^\W*op"?:`)
+
+// judgeOverlay covers a Helm or Kustomize file. A Kustomization that does more than list the files beside it is a gap.
 func (r *reader) judgeOverlay(in *input) {
 	const what = "a Kustomize or Helm file, which is not applied (render these first)"
 	if in.owner != nil || in.hidden || !filekind.IsKustomize(in.within, in.text) {
 		in.addWhole(Uncompared, what)
 		return
 	}
-	r.warn(in.path + " is not applied: give the output of kustomize build instead of the directory")
-	var rest []string
-	section := ""
+	warning := in.path + " is not applied: give the output of kustomize build instead of the directory"
+	r.warn(warning)
+	text := filekind.WithoutComments(string(in.text))
+	leaves := func(word string) bool { return !in.isInside(path.Join(path.Dir(in.location), word)) }
+	if changesResources.MatchString(text) || slices.ContainsFunc(pathrefs.Paths(text), leaves) {
+		r.addGap(in, gap{message: warning})
+	}
 	for i, line := range strings.Split(string(in.text), "\n") {
-		if key, _, isField := strings.Cut(line, ":"); isField && strings.IndexAny(line, " -#") != 0 {
-			section = key
+		weight := Uncompared
+		if !strings.Contains(line, ":") { // a listed file, whose ACLs the decisions show
+			weight = Minor
 		}
-		location := path.Join(path.Dir(in.location), strings.TrimPrefix(strings.TrimSpace(line), "- "))
-		files := r.byName[path.Base(location)]
-		k := slices.IndexFunc(files, func(file *input) bool { return file.location == location && file.kind == filekind.Manifest })
-		switch {
-		case section == "images" && !filekind.MentionsAccess(line):
-		case section != "resources", k < 0:
-			rest = append(rest, line)
-		case files[k].bears || len(files[k].passages)+len(files[k].gaps) > 0:
-			in.addPassage(i+1, Minor, "whether Kustomize applies "+files[k].name(), files[k].within)
+		if strings.TrimSpace(line) != "" && !imageTag.MatchString(line) {
+			in.addPassage(i+1, weight, what, line)
 		}
 	}
-	in.addPassage(1, Uncompared, what, strings.Join(rest, "\n"))
 }
 
-// mayBeSecretOfKafka reports whether a file about access names a Secret, or Strimzi would find it by its name.
-func (r *reader) mayBeSecretOfKafka(name string) bool {
-	isNamed := slices.ContainsFunc(r.inputs, func(in *input) bool { return in.bears && in.mentions(name) })
-	return isNamed || strings.Contains(name, "-ca") || strings.Contains(name, "kafka")
+// isSecretOfKafka reports whether a Secret is named by a resource or a file about access, or Strimzi finds it by its name.
+func (r *reader) isSecretOfKafka(name string) bool {
+	inFile := func(in *input) bool { return in.bears && in.kind != filekind.Manifest && in.mentions(name) }
+	inResource := func(res resource) bool { return pathrefs.Names(canonical(res.node))[name] }
+	inUser := func(user kafkaUser) bool { return user.name == name || pathrefs.Names(user.authentication)[name] }
+	inPod := func(p *process) bool {
+		return p.pod.node != nil && (p.settings != nil || p.runsBearingScript()) && inResource(p.pod)
+	}
+	isAuthority := strings.Contains(name, "-clients-ca") || strings.Contains(name, "-cluster-ca")
+	k := &r.kubernetes
+	return isAuthority || slices.ContainsFunc(r.inputs, inFile) || slices.ContainsFunc(k.users, inUser) ||
+		slices.ContainsFunc(slices.Concat(k.clusters, k.unknown), inResource) || slices.ContainsFunc(r.processes, inPod)
 }
 
 // judgeSpecial judges a pipe, a device, or a link that is not followed.
@@ -134,9 +143,11 @@ func (r *reader) judgeSpecial(in *input) string {
 		return "not a regular file"
 	}
 	in.addWhole(Uncompared, "a link that is not followed")
-	message := in.path + " is a link to nothing, to a directory or out of this one, and is not read: if it has ACLs or settings, name it too"
-	isReadAnyway := in.isInside(in.location) && isDirectory(in.location)
-	if isReadAnyway || in.hidden {
+	if _, err := os.Stat(in.location); err == nil && in.isInside(in.location) { // its target is read
+		return "link"
+	}
+	message := in.path + " is a link to nothing or out of the directory, and is not read: if it has ACLs or settings, name it too"
+	if in.hidden {
 		r.warn(message)
 	} else {
 		r.addGap(in, gap{message: message})

@@ -158,7 +158,7 @@ func TestKafkaUserThatStopsBeingAppliedIsADoubt(t *testing.T) {
 		}
 	}
 	tree(t, "old/b", kafkaUser("bob", "prod", "t"), "old/c", user, "new/b", kafkaUser("bob", "", "t"), "new/c", user)
-	if doubt := doubtOf(t, "old", "new"); !strings.HasPrefix(doubt, "new/b:") {
+	if doubt := doubtOf(t, "old", "new"); !strings.HasPrefix(doubt, "new/b ") {
 		t.Errorf("one user without a label: doubt = %q, want its file", doubt)
 	}
 	tree(t, "a", kafkaUser("x", "prdo", "t"), "b", user)

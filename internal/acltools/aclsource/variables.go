@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/acltools/aclscript"
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+	"github.com/brokerlab/brokerlab/internal/acltools/pathrefs"
 )
 
 // This file follows variables from one file to another.
@@ -22,7 +23,7 @@ func (r *reader) checkVariables(in *input, run scriptRun) {
 		message := fmt.Sprintf("%s: $%s decides an ACL, and %s may set it: set it in the script, or only in the container that runs it",
 			in.place(in.linesAbove+1), name, setter.name())
 		r.addUncertain(message)
-		r.addGap(in, gap{message: message, code: "$" + name})
+		r.addGap(in, gap{message: message})
 	}
 	for _, name := range slices.Concat(run.Assumed, slices.Sorted(maps.Keys(run.options.Env))) {
 		if !in.mentions(name) {
@@ -75,7 +76,7 @@ func (in *input) dependsOn(name string, run scriptRun) bool {
 }
 
 func (in *input) assigns(name string) bool {
-	return in.mentions(name) && slices.Contains(assignedIn(filekind.WithoutComments(string(in.text))), name)
+	return in.mentions(name) && slices.Contains(pathrefs.Assigned(filekind.WithoutComments(string(in.text))), name)
 }
 
 // setterOf returns a file that may set a variable for a script, or nil.
@@ -126,68 +127,76 @@ func (r *reader) setterForCompose(name string) *input {
 	return nil
 }
 
-// judgeVariables covers the variables of environment files that are about access, or that unevaluated text uses.
-func (r *reader) judgeVariables(files []*input) {
-	if len(files) == 0 {
-		return
-	}
-	used := r.unevaluatedVariables()
-	for _, in := range files {
-		lines := strings.Split(filekind.WithoutComments(string(in.text)), "\n")
-		isEvaluated := in.partOf != "" || r.isEnvironmentOfAProcess(in)
-		for i, line := range slices.Backward(lines) { // a variable can use earlier ones
-			name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "export "), "=")
-			namesAccess := !isEvaluated && filekind.MentionsAccess(line)
-			if used[name] || namesAccess || strings.HasPrefix(name, "COMPOSE_PROFILES") {
-				in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), line)
-				maps.Copy(used, variablesOf(line))
-			}
-		}
-	}
-}
-
 // variableTitle names the variable of a line, without its value.
 func variableTitle(line string) string {
-	if names := assignedIn(line); len(names) > 0 {
+	if names := pathrefs.Assigned(line); len(names) > 0 {
 		return fmt.Sprintf("the variable %.100s", names[0])
 	}
 	return "a variable"
 }
 
-// judgeComposeVariables covers the lines of other files that set a variable from which Compose takes an access setting or an ACL.
-// Only .env has been read, but --env-file and the caller's environment win over it.
-func (r *reader) judgeComposeVariables() {
-	names := r.composeVariables()
-	if len(names) == 0 {
-		return
+// addTargetVariables records the variables from which a script may take its bootstrap server.
+func (r *reader) addTargetVariables(run scriptRun) {
+	names := map[string]bool{}
+	for i := range run.Commands {
+		maps.Copy(names, pathrefs.Variables(targetOf(&run.Commands[i])))
 	}
-	for _, in := range r.inputs {
-		if !in.maySetForCompose() {
-			continue
-		}
-		for i, line := range strings.Split(filekind.WithoutComments(string(in.text)), "\n") {
-			if slices.ContainsFunc(assignedIn(line), func(name string) bool { return names[name] }) {
-				in.addPassage(i+1, Uncompared, variableTitle(line)+", which a Compose file uses", strings.TrimSpace(line))
-			}
-		}
-	}
+	r.targetNames = slices.Concat(r.targetNames, run.Assumed, slices.Collect(maps.Keys(names)))
 }
 
-// composeVariables returns the variables that Compose puts into an access setting, or into a variable of a script about access.
-func (r *reader) composeVariables() map[string]bool {
-	names := map[string]bool{}
+// openVariables returns the variables that may decide access, and that the caller of a file can set: those of a bootstrap
+// server, of a file that was not read in full, and those that Compose puts into an access setting or a script about access.
+func (r *reader) openVariables() map[string]bool {
+	names := slices.Clone(r.targetNames)
 	for _, p := range r.processes {
 		for name, sources := range p.Sources {
 			isSetting := p.settings != nil && filekind.MentionsAccess(name)
 			isInScript := slices.ContainsFunc(p.runs, func(in *input) bool { return in.bears && in.mentions(name) })
-			for _, source := range sources {
-				if isSetting || isInScript {
-					names[source] = true
-				}
+			if isSetting || isInScript {
+				names = append(names, sources...)
 			}
 		}
 	}
-	return names
+	open := map[string]bool{}
+	for _, name := range names {
+		open[name] = true
+	}
+	for _, in := range r.inputs {
+		if len(in.gaps) == 0 {
+			continue
+		}
+		for name := range pathrefs.Variables(string(in.text)) {
+			open[name] = open[name] || in.kind != filekind.Script || !in.assigns(name)
+		}
+	}
+	return open
+}
+
+// judgeVariables covers the lines that set an open variable, and those of environment files that are about access or that
+// a passage uses. Compose's .env has been read, but --env-file and the caller's environment win over it.
+func (r *reader) judgeVariables() {
+	open := r.openVariables()
+	inPassages := r.unevaluatedVariables()
+	for _, in := range r.texts() {
+		isEnvironment := in.kind == filekind.Variables && !in.special
+		isCaller := in.owner == nil && in.hasCommands() && (len(in.roles) == 0 || in.maySetForCompose())
+		if !isEnvironment && !isCaller {
+			continue
+		}
+		isEvaluated := in.partOf != "" || r.isEnvironmentOfAProcess(in)
+		matters := func(name string) bool {
+			isUsed := isEnvironment && (inPassages[name] || name == "COMPOSE_PROFILES")
+			return isUsed || (open[name] && !isEvaluated && !filekind.IsExample(in.within))
+		}
+		lines := strings.Split(filekind.WithoutComments(string(in.text)), "\n")
+		for i, line := range slices.Backward(lines) { // a variable can use earlier ones
+			namesAccess := isEnvironment && !isEvaluated && filekind.MentionsAccess(line)
+			if namesAccess || slices.ContainsFunc(pathrefs.Assigned(line), matters) {
+				in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), strings.TrimSpace(line))
+				maps.Copy(inPassages, pathrefs.Variables(line))
+			}
+		}
+	}
 }
 
 // isEnvironmentOfAProcess reports whether a container has the variable of a ConfigMap's entry.
@@ -206,17 +215,8 @@ func (r *reader) unevaluatedVariables() map[string]bool {
 			if p.line == 0 {
 				p.text = string(in.text)
 			}
-			maps.Copy(used, variablesOf(p.text))
+			maps.Copy(used, pathrefs.Variables(p.text))
 		}
 	}
 	return used
-}
-
-// variablesOf returns the variables that a text expands.
-func variablesOf(text string) map[string]bool {
-	names := map[string]bool{}
-	for _, match := range variableUse.FindAllStringSubmatch(text, -1) {
-		names[match[1]] = true
-	}
-	return names
 }

@@ -1,7 +1,8 @@
 // Package filekind classifies a file by its name and text, to decide whether it can affect access to Kafka.
 //
-// A file counts as harmless only if its kind is recognized. Any other file is [Unknown]. A keyword in the text can show
-// that a file of a harmless kind concerns access after all, but a lack of keywords never makes a file harmless.
+// A file counts as harmless only if its kind is recognized, by its name or by a key that only one kind of program has. Any
+// other file is [Unknown]. A keyword can show that a file of a harmless kind concerns access after all. Beside a file whose
+// ACLs were not read, only a [Document] is harmless.
 package filekind
 
 import (
@@ -116,7 +117,7 @@ func WithoutSettings(name string, text []byte) Kind {
 		return Credentials
 	case variablesName.MatchString(name):
 		return Variables
-	case otherConfigName.MatchString(name), IsApplicationConfig(name), otherConfigText.Match(text), len(bytes.TrimSpace(text)) == 0:
+	case otherConfigName.MatchString(name), applicationName.MatchString(name), otherConfigText.Match(text), len(bytes.TrimSpace(text)) == 0:
 		return OtherConfig
 	}
 	return Unknown

@@ -94,12 +94,6 @@ func IsPlainCommand(words []string) bool {
 	return plainProgram.MatchString(words[0])
 }
 
-// IsApplicationConfig reports whether a file has the settings of a Spring, Quarkus or .NET application.
-func IsApplicationConfig(name string) bool { return applicationName.MatchString(name) }
-
-// IsRunner reports whether a file has the name of a [Runner].
-func IsRunner(name string) bool { return runnerName.MatchString(name) }
-
 // IsExample reports whether a file is only a pattern for another, as .env.example is.
 func IsExample(name string) bool { return exampleName.MatchString(name) }
 

@@ -187,3 +187,8 @@ func (r *reader) cellOf(s *Series, name string) cell {
 	}
 	return cell{p, id % pageSize}
 }
+
+// HasPrincipal reports whether a check of a principal was logged.
+func (l *Log) HasPrincipal(principal string) bool {
+	return slices.ContainsFunc(l.Series, func(s *Series) bool { return s.Principal == principal })
+}

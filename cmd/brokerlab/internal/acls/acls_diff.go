@@ -49,7 +49,7 @@ A Terraform plan is both sides: give only the output of terraform show -json PLA
 applied is not compared, and neither is a changed resource of an unknown type. --exclude leaves resources out, by type or address.
 
 In a directory, a file that cannot be read and has not changed is named, and the other files are compared. The decisions are
-"the same" only if every changed file was understood in full or has no bearing on access. --exclude leaves files out.
+"the same" only if nothing has changed that may be applied: see docs/review-acls.md. --exclude leaves files out.
 
 Each side has the broker settings of its own files, such as a Strimzi Kafka resource. --properties, --set, --super-users,
 --allow-everyone and --kafka-version apply to both sides, and the --new- flags only to AFTER. With a --new- flag, AFTER may be left
@@ -193,13 +193,14 @@ func (o *aclsDiffOptions) compare(ctx context.Context, env cli.Env, args []strin
 	if err != nil {
 		return nil, err
 	}
-	r := &diffReport{same: "Every decision is the same.", settings: s.Settings(), doubts: s.Doubts, unchecked: s.After.Unchecked(), kept: s.Kept, open: s.Open()}
+	r := &diffReport{same: "Every decision is the same.", settings: s.Settings(), unchecked: s.After.Unchecked(), kept: s.Kept, open: s.Open()}
 	files := strings.NewReplacer("\nread", "; read", "\npartly", "; partly", "\nskipped", "; skipped").Replace(s.After.Summary())
 	r.inputs = append([]string{strings.Join(strings.Fields(files), " ")}, s.After.Warnings...)
 	a, b := s.Policies()
 	if r.changes, err = evaluate(ctx, env, "resources compared", a, b); err != nil {
 		return nil, err
 	}
+	r.doubts = s.DoubtsBeside(r.changes)
 	r.overrides = aclexplain.GainedOverrides(s.After, r.changes)
 	err = withProgress(ctx, env, "clients compared", func(tell func(done, of int)) (failed error) {
 		r.logins, failed = s.Logins(tell)

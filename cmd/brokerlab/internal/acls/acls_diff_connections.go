@@ -85,7 +85,7 @@ func (o *aclsDiffOptions) checkConnections(ctx context.Context, env cli.Env, arg
 	if err != nil {
 		return err
 	}
-	r.Unproven = append(r.Unproven, doubts...)
+	r.Unproven = slices.Concat(r.Unproven, s.Unproven(r.snapshot.MayHavePrincipal), doubts)
 	others := assumedSettings(s.Before, r)
 	if hasCIDR && !s.Before.Version.Known {
 		others = withEarlierKafka(others)

@@ -10,6 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclcommand"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclimpact"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/condition"
@@ -126,7 +127,7 @@ func (r *diffReport) doubtNotes() (all []string) {
 	}
 	if len(all) == 0 {
 		for _, text := range r.unchecked {
-			all = append(all, "Unchanged, and not read: "+textfmt.Printable(text)+".")
+			all = append(all, "Not read: "+textfmt.Printable(text)+".")
 		}
 	}
 	all, more := firstItems(all, listedItems, r.all)
@@ -144,7 +145,7 @@ func (r *diffReport) removals() (note, commands string) {
 	listed, more := firstItems(r.kept, listedItems, r.all)
 	var lines []string
 	for _, b := range listed {
-		lines = append(lines, textfmt.ShownLines(aclsource.CommandText("--remove --force", b))+"\n")
+		lines = append(lines, textfmt.ShownLines(aclcommand.Text("--remove --force", b))+"\n")
 	}
 	if more > 0 {
 		lines = append(lines, fmt.Sprintf("# and %d more (--all lists them)\n", more))

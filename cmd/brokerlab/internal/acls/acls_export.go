@@ -54,7 +54,7 @@ Strimzi 1.0 serves only the API version v1, and creates a user only if it has th
 --strimzi-api-version and --strimzi-cluster.
 
 Reading from a cluster needs DESCRIBE on the cluster. Exit status: 0 written, 1 the format cannot express an ACL or the
-file cannot be written, 2 the ACLs cannot be read or --output is refused.`,
+file cannot be written, 2 the ACLs cannot be read, none was read and a file was not understood, or --output is refused.`,
 		Example: withExampleFiles(`  brokerlab acls export acls.txt --to jsonl
   brokerlab acls export acls.txt --to ksm-csv --output acls.csv
   grep -v -e 'User:\*' -e auditor acls.txt |
@@ -124,6 +124,9 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 	loaded, err := o.load(ctx, env)
 	if err != nil {
 		return err
+	}
+	if err = loaded.CheckEmpty(); err != nil {
+		return cli.NotRun(err)
 	}
 	for _, f := range loaded.Read {
 		if o.files = append(o.files, f.Path); o.replaces(f.Path) && (!f.IsACLs() || strings.HasSuffix(o.output, ".tfstate")) {

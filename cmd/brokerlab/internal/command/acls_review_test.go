@@ -119,6 +119,7 @@ func TestAChangeThatIsNotUnderstoodIsInconclusive(t *testing.T) {
 	otherBroker := strings.Replace(composeBroker, "admin", "OLD", 1)
 	for name, files := range map[string]repository{
 		"an unknown kind of file": {"teams.yaml": "shop: {writes: [OLD]}\n"},
+		"a template":              {"t.yaml": "{{- if .Values.on }}\napiVersion: v1\nkind: Pod\nspec: {image: OLD}\n{{- end }}\n"},
 		"a CSV in a ConfigMap":    {"m.yaml": configMapHead + "  a.csv: |\n    KafkaPrincipal,ResourceType,Operation,PermissionType\n    User:OLD,Cluster,All,Allow\n"},
 		"Confluent's super users": {"k.yaml": "apiVersion: platform.confluent.io/v1beta1\nkind: Kafka\nspec: {authorization: {superUsers: [OLD]}}\n"},
 		"a role binding":          {"k.yaml": "apiVersion: platform.confluent.io/v1beta1\nkind: ConfluentRolebinding\nspec: {role: OLD}\n"},
@@ -174,7 +175,7 @@ func TestAChangeThatCannotAffectAccessPasses(t *testing.T) {
 		"main.go":                  "package main // the operation on a resource needs a permission: OLD\n",
 		"pom.xml":                  "<version>OLD</version>\n",
 		"client.properties":        "bootstrap.servers=OLD:9092\n",
-		"monitor.yaml":             "{{- if .Values.on }}\napiVersion: monitoring.coreos.com/v1\nkind: PodMonitor\nspec: {kind: Kafka, port: OLD}\n{{- end }}\n",
+		"monitor.yaml":             "apiVersion: monitoring.coreos.com/v1\nkind: PodMonitor\nspec: {kind: Kafka, port: OLD}\n",
 		"topic.yaml":               "apiVersion: kafka.strimzi.io/v1\nkind: KafkaTopic\nmetadata: {name: OLD}\n",
 		"topics.sh":                "# OLD\ndocker exec kafka kafka-topics --create --topic OLD\n./grant.sh\n",
 		"compose.yaml":             composeBroker + "      KAFKA_LOG_DIRS: /OLD\n  kafka2:\n" + brokerService + "  ui:\n    image: ui:${TAG}\n    command: serve OLD\n",
@@ -187,9 +188,9 @@ func TestAChangeThatCannotAffectAccessPasses(t *testing.T) {
 	expectACLs(t, "lint "+files.writeTo(t, t.TempDir()), 0)
 	expectACLs(t, files.diff(t, "User:admin", "User:eve"), 1, "User:eve on CLUSTER", "!Not compared")
 	files["unread.sh"] = fromFile
-	files["admin.py"] = "admin.create_acls(all)\n"
-	files["web.py"] = "print('OLD')\n"
-	expectACLs(t, files.diff(t, "OLD", "NEW"), 0, "unread.sh:1")
+	expectACLs(t, files.diff(t, "OLD", "NEW"), 2)
+	expectACLs(t, files.diff(t, "OLD", "NEW")+" --exclude unread.sh", 0)
+	expectACLs(t, repository{"unread.sh": fromFile, "README.md": "OLD"}.diff(t, "OLD", "NEW"), 0, "unread.sh:1")
 }
 
 func TestAFileThatBecomesUnreadableIsNotReportedAsARevocation(t *testing.T) {
@@ -307,13 +308,16 @@ func TestBaseComparesTheWorkTreeWithARevision(t *testing.T) {
 		expectACLs(t, "lint --base HEAD "+path, lint)
 	}
 	files["out/more.sh"] = grantAnn + "ignored\n"
-	expect(files.writeTo(t, dir, hostName, "\n\n"+hostName), 0, 0)
+	const onlyRead = " --exclude unread.sh"
+	expect(files.writeTo(t, dir), 0, 0)
+	expect(files.writeTo(t, dir, hostName, "\n\n"+hostName)+onlyRead, 0, 0)
+	expect(dir, 2, 2)
 	expectACLs(t, "lint "+dir, 1)
-	expect(files.writeTo(t, dir, "orders", "refunds"), 1, 0)
+	expect(files.writeTo(t, dir, "orders", "refunds")+onlyRead, 1, 0)
 	expect(filepath.Join(dir, "grant.sh"), 1, 0)
-	expect(files.writeTo(t, dir, "OLD", "NEW"), 0, 1)
+	expect(files.writeTo(t, dir, "OLD", "NEW")+onlyRead, 0, 1)
 	expect(files.writeTo(t, dir, "topic.md", "other.md"), 2, 2)
-	expect(files.writeTo(t, dir, "admin", "eve")+" --properties "+filepath.Join(dir, "compose.yaml"), 1, 0)
+	expect(files.writeTo(t, dir, "admin", "eve")+onlyRead+" --properties "+filepath.Join(dir, "compose.yaml"), 1, 0)
 	added := repository{"compose.yaml": composeBroker, "jaas.conf": "KafkaServer {};\n"}.writeTo(t, filepath.Join(root, "added"))
 	expect(added, 1, 0)
 	expectACLs(t, "diff --base HEAD "+added, 1, "!Not compared")

@@ -1,0 +1,201 @@
+package command
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// ruleHelpers are the shell functions with which a case writes its repository.
+const ruleHelpers = `
+put() { mkdir -p "$(dirname "$1")"; cat >"$1"; }
+line() { echo "$2" | put "$1"; }
+grant() { echo "kafka-acls.sh --bootstrap-server ${3:-k:9092} --add --allow-principal User:$1 --operation Write --topic $2"; }
+table() {
+  echo KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host
+  for row; do IFS=: read -r user topic op permission <<<"$row"; echo "User:$user,Topic,LITERAL,$topic,${op:-Write},${permission:-Allow},*"; done
+}
+user() { cat <<END
+---
+apiVersion: kafka.strimzi.io/v1beta2
+kind: KafkaUser
+metadata: {name: $1, labels: {strimzi.io/cluster: main}}
+spec:
+  authentication: {type: scram-sha-512}
+  authorization: {type: simple, acls: [{resource: {type: topic, name: "$2"}, operations: [Write]}]}
+END
+}
+cluster() { cat <<END
+---
+apiVersion: kafka.strimzi.io/v1beta2
+kind: Kafka
+metadata: {name: main}
+spec:
+  kafka:
+    listeners: [{name: scram, port: 9093, type: internal, tls: true, authentication: {type: scram-sha-512}}]
+    authorization: {type: simple, superUsers: ["${1:-ops}"]}
+  entityOperator: {userOperator: {}}
+END
+}
+`
+
+// changedRepository commits what one script writes, runs another, and returns the root of the work tree.
+func changedRepository(t *testing.T, base, change string) string {
+	t.Helper()
+	root := filepath.Join(t.TempDir(), "repo")
+	script := ruleHelpers + "git init -q repo; cd repo\n" + base +
+		"\ngit add -A; git -c user.name=a -c user.email=a@example.com commit -qm base\n" + change
+	cmd := exec.Command("bash", "-ec", script)
+	cmd.Dir = filepath.Dir(root)
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "GIT_CONFIG_NOSYSTEM=1"}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return root
+}
+
+func TestDiffPassesOnlyIfNothingThatMayBeAppliedHasChanged(t *testing.T) {
+	t.Parallel()
+	const (
+		plain   = "grant shop orders | put kafka/acls.sh; "
+		shared  = plain + "grant ops logs | put common/ops.sh; line web/index.js a; "
+		helm    = plain + "user shop '{{ .Values.topic }}' | sed 's/\"//g' | put kafka/templates/u.yaml; "
+		overlay = "user shop orders | put kafka/shop.yaml; user ops logs | put common/ops.yaml; " +
+			"line base/kustomization.yaml 'resources: [../common]'; line kafka/kustomization.yaml 'resources: [../base, shop.yaml]'; "
+	)
+	for name, test := range map[string]struct {
+		base, change string
+		status       int
+		names        string // a path that the output must have
+	}{
+		"a promoted grant": {
+			"table 'shop:*:All' | put kafka/dev/a.csv; table shop:orders | put kafka/prod/a.csv", "cp kafka/dev/a.csv kafka/prod", 2, "prod/a.csv",
+		},
+		"a hidden change beside another": {
+			"table shop:a | put kafka/dev.csv; table shop:b | put kafka/prod.csv", "table shop:a shop:b ann:c | put kafka/prod.csv", 1, "prod.csv:2",
+		},
+		"a DENY that another file keeps": {
+			"table 'shop:*' | put kafka/a.csv; table shop:t:Write:Deny | tee kafka/dev.csv >kafka/prod.csv", "table | put kafka/prod.csv", 2, "dev.csv",
+		},
+		"a grant for a super user":        {"cluster | put kafka/k.yaml; table ops:a | put kafka/a.csv", "table ops:b | put kafka/a.csv", 2, "k.yaml"},
+		"a rewrite beside unrelated ACLs": {"table ann:a | put kafka/a.csv; table 'shop:*' shop:b | put kafka/b.csv", "table 'shop:*' | put kafka/b.csv", 0, ""},
+		"a second server in one script":   {"(grant a t '$DEV'; grant b t '$PROD') | put kafka/a.sh", "grant a t '$PROD' >>kafka/a.sh", 2, "a.sh:3"},
+		"a bootstrap server":              {plain, "grant shop orders prod:9092 | put kafka/acls.sh", 2, "acls.sh:1"},
+		"a caller's bootstrap server":     {"grant a t '$B' | put kafka/a.sh; line kafka/Makefile 'export B=dev'", "line kafka/Makefile 'export B=prod'", 2, "Makefile"},
+		"an execute bit":                  {plain, "chmod +x kafka/acls.sh", 2, "acls.sh"},
+		"a renamed file":                  {"user shop a | put kafka/a.yaml", "mv kafka/a.yaml kafka/a.yaml.off", 2, "a.yaml.off"},
+		"moved settings":                  {plain + "cluster | put kafka/k.yaml", "cluster | put kafka/old/k.yaml; rm kafka/k.yaml", 2, "old/k.yaml"},
+		"a new link to a file":            {plain + "mkdir kafka/prod", "ln -s ../acls.sh kafka/prod", 2, "prod/acls.sh"},
+		"a super user's login":            {plain + "cluster | put kafka/k.yaml", "user ops a | put kafka/ops.yaml", 2, "ops.yaml"},
+		"a client's file beside a template": {
+			helm + "line kafka/p.yaml 'security.protocol: SSL'", "echo 'topic: x' >>kafka/p.yaml", 2, "p.yaml",
+		},
+		"documentation beside a template": {helm, "line kafka/README.md a", 0, "u.yaml"},
+		"no ACL that was read":            {helm + "rm kafka/acls.sh", "line kafka/README.md a", 2, "u.yaml"},
+		"a placeholder's variable":        {"user shop '${T}' | put kafka/u.yaml; line kafka/.env T=a", "line kafka/.env T=b", 2, ".env"},
+		"a placeholder among super users": {plain + "cluster '${S}' | put kafka/k.yaml; line kafka/.env S=a", "line kafka/.env S=b", 2, ".env"},
+		"a placeholder set outside":       {"user shop '${T}' | put kafka/u.yaml; line ci.yml 'T: a'", "line ci.yml 'T: b'", 2, "ci.yml"},
+		"a linked file":                   {shared + "ln -s ../common/ops.sh kafka", "grant ops x >common/ops.sh", 2, "common/ops.sh"},
+		"a linked directory":              {shared + "ln -s ../common kafka", "grant ann x >common/ann.sh", 2, "common/ann.sh"},
+		"a redirected link on the way":    {shared + "ln -s common live; ln -s ../live kafka", "ln -sfn web live", 2, "live"},
+		"a link out of the repository":    {plain + "ln -s ../../elsewhere kafka", "line README.md a", 2, "elsewhere"},
+		"a change beside a linked file":   {shared + "ln -s ../common/ops.sh kafka", "line web/index.js b; line common/other.sh a", 0, "ops.sh"},
+		"a file from a computed directory": {
+			shared + `echo 'source "$ROOT/common/ops.sh"' >>kafka/acls.sh`, "rm common/ops.sh", 2, "common/ops.sh",
+		},
+		"a file that a pattern names":     {shared + `echo 'source ../common/$STAGE.sh' >>kafka/acls.sh`, "line common/prod.sh T=a", 2, "prod.sh"},
+		"a script that works in the root": {shared + "sed -i '1i cd ..' kafka/acls.sh", "line web/index.js b", 0, ""},
+		"the same name elsewhere":         {shared + "line kafka/run.sh ./acls.sh; line dev/acls.sh a", "line dev/acls.sh b", 0, ""},
+		"the base of a base":              {overlay, "user ops '*' >common/ops.yaml", 2, "common/ops.yaml"},
+		"documentation in a base":         {overlay, "line base/README.md a", 0, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := filepath.Join(changedRepository(t, test.base, test.change), "kafka")
+			expectACLs(t, "diff --base HEAD "+dir, test.status, test.names)
+		})
+	}
+}
+
+func TestAChangeOutsideOfTheReviewedPathCountsForEveryForm(t *testing.T) {
+	t.Parallel()
+	root := changedRepository(t,
+		`(echo source ../lib/vars.sh; grant shop orders) | put kafka/acls.sh; line lib/vars.sh T=a; cp -r . ../old`, "line lib/vars.sh T=b")
+	dir := filepath.Join(root, "kafka")
+	expectACLs(t, "diff --base HEAD "+dir+"/acls.sh", 2, "lib/vars.sh")
+	expectACLs(t, "lint --base HEAD "+dir, 2, "lib/vars.sh")
+	expectACLs(t, "diff "+root+"/../old/kafka "+dir, 2, "vars.sh")
+	expectACLs(t, "diff --base HEAD "+dir+" --exclude lib/vars.sh", 0)
+}
+
+func TestDiffWithALogPassesOnlyAChangeThatTakesNothingFromItsClients(t *testing.T) {
+	t.Parallel()
+	log := " --log " + writeAuthorizerLog(t, "User:shop Allowed WRITE 10.2.0.1 Topic:LITERAL:orders Produce DefaultAllow")
+	const (
+		users = "cluster | put k.yaml; user shop orders | put shop.yaml; user ann a | put ann.yaml"
+		both  = "cluster | put k.yaml; table shop:orders ann:a | tee dev.csv >prod.csv"
+	)
+	for name, test := range map[string]struct {
+		base, change string
+		status       int
+	}{
+		"a new user":                 {users, "user bob b | put bob.yaml", 0},
+		"an unused user":             {users, "rm ann.yaml", 0},
+		"a new grant":                {both, "table shop:orders ann:a shop:more >prod.csv", 0},
+		"a grant that dev keeps":     {both, "table ann:a >prod.csv", 2},
+		"a moved user":               {users, "mkdir archive; mv shop.yaml archive", 2},
+		"the login of a super user":  {users + "; cluster shop >k.yaml", "rm shop.yaml", 2},
+		"a login that needs no ACLs": {users + "; table '*:orders' >all.csv; sed -i /authorization/d shop.yaml", "rm shop.yaml", 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			expectACLs(t, "diff --base HEAD "+changedRepository(t, test.base, test.change)+log, test.status)
+		})
+	}
+}
+
+func TestLintDoesNotPassWhatIsAppliedAndWasNotChecked(t *testing.T) {
+	t.Parallel()
+	const open = addACL + "--allow-principal User:* --operation All --cluster\n"
+	runsHidden := initService + "    volumes: ['./.docker/acls.sh:/acls.sh']\n    command: [bash, /acls.sh]\n"
+	expectACLs(t, "lint "+repository{".docker/acls.sh": open, "compose.yaml": runsHidden}.writeTo(t, t.TempDir()), 1)
+	expectACLs(t, "lint "+repository{".docker/acls.sh": open}.writeTo(t, t.TempDir()), 2)
+	const patch = "patches:\n- target: {kind: Kafka}\n  patch: '[{op: remove, path: /spec/kafka/authorization}]'\n"
+	expectACLs(t, "lint "+repository{"kustomization.yaml": patch}.writeTo(t, t.TempDir()), 2)
+	renamed := changedRepository(t, "grant shop 'a*' >a.sh; table 'ann:b*' >b.csv.example", "mv b.csv.example b.csv")
+	expectACLs(t, "lint --base HEAD "+renamed, 1, "b.csv", "!a.sh:")
+}
+
+func TestRenderedFilesDifferInLoginsAndInTheSecretsOfKafka(t *testing.T) {
+	t.Parallel()
+	const secret = `secret() { printf -- '---\napiVersion: v1\nkind: Secret\nmetadata: {name: %s}\nstringData: {password: %s}\n' $1 $2; }
+pod() { printf -- '---\napiVersion: v1\nkind: Pod\nmetadata: {name: ui}\nspec: {containers: [{name: ui, envFrom: [{secretRef: {name: kafka-ui}}]}]}\n'; }
+render() { cluster; user shop a | sed 's/512}/512, password: {valueFrom: {secretKeyRef: {name: own, key: password}}}}/'; pod; secret kafka-ui $1; secret own $2; }
+`
+	dir := changedRepository(t, secret+`render a a >old; render b a >other; render a b >own
+(render a a; user ops a) >login; user shop a >with; grep -v authentication with >without`, "")
+	for sides, status := range map[[2]string]int{{"old", "other"}: 0, {"old", "own"}: 2, {"old", "login"}: 2, {"with", "without"}: 2} {
+		expectACLs(t, "diff "+filepath.Join(dir, sides[0])+" "+filepath.Join(dir, sides[1]), status)
+	}
+}
+
+func TestTheValuesOfAChartGetTheAdviceToRenderIt(t *testing.T) {
+	t.Parallel()
+	files := repository{"chart/Chart.yaml": "name: a\n", "chart/values.yaml": "users:\n- name: a\n  acls:\n  - topic: OLD\n"}
+	expectACLs(t, files.diff(t, "OLD", "NEW"), 2, "helm template")
+}
+
+func TestExportFailsIfItReadNoACLAndDidNotUnderstandAFile(t *testing.T) {
+	t.Parallel()
+	for text, status := range map[string]int{
+		initService + "    command: sh -c '" + grantAnn + "$$T'\n":                           2,
+		initService + "    volumes: ['./acls.sh:/acls.sh']\n    command: [bash, /acls.sh]\n": 2,
+		initService + "    command: [\n":                                                     2,
+		composeBroker:                                                                        0,
+	} {
+		dir := repository{"grant.sh": "", "compose.yaml": text}.writeTo(t, t.TempDir())
+		expectACLs(t, "export --to jsonl "+filepath.Join(dir, "compose.yaml"), status)
+	}
+	expectACLs(t, "export --to jsonl "+repository{"grant.sh": "", "compose.yaml": initService + "    command: [\n"}.writeTo(t, t.TempDir()), 2)
+}

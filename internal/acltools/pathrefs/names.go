@@ -1,0 +1,53 @@
+package pathrefs
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+)
+
+// This file finds the names of files and variables in a text of any format.
+
+var (
+	nameWord    = regexp.MustCompile(`[\w./@+-]+`)
+	variableUse = regexp.MustCompile(`\$[{( ]*(?:env[.:])?([A-Za-z_]\w*)`)
+	assignment  = regexp.MustCompile(`(?m)(?:^|[\s"',;{(\[])([A-Za-z_]\w*)["']? *(?:[?:+]?=|:\s)|^ENV +(\w+) `)
+)
+
+// Paths returns the words of a text that may be the path of a file.
+func Paths(text string) []string {
+	return slices.DeleteFunc(nameWord.FindAllString(text, -1), func(word string) bool { return !strings.ContainsAny(word, "./") })
+}
+
+// Assigned returns the variables that a text may set.
+func Assigned(text string) (names []string) {
+	for _, match := range assignment.FindAllStringSubmatch(text, -1) {
+		names = append(names, match[1]+match[2])
+	}
+	return names
+}
+
+// Variables returns the variables that a text expands.
+func Variables(text string) map[string]bool {
+	names := map[string]bool{}
+	for _, match := range variableUse.FindAllStringSubmatch(text, -1) {
+		names[match[1]] = true
+	}
+	return names
+}
+
+// Names returns the variables and the last parts of the paths that a text may use.
+func Names(text string) map[string]bool {
+	text = filekind.WithoutComments(text)
+	words := map[string]bool{}
+	for _, word := range nameWord.FindAllString(text, -1) {
+		words[path.Base(word)] = true
+		for name := range strings.FieldsFuncSeq(word, func(r rune) bool { return strings.ContainsRune("./@+-", r) }) {
+			words[name] = true
+		}
+	}
+	return words
+}
