@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	reviewDefaultSeeds = 102 // three for each kind of change; each starts brokerlab twice
+	reviewDefaultSeeds = 204 // six for each kind of change; each starts brokerlab twice
 	reviewLongSeeds    = 5000
 	reviewWorkers      = 2
 	reviewTwinPercent  = 90 // of the twins without an unread file, this many must exit 0
-	reviewFewestTwins  = 30 // for which a share means something
+	reviewFewestTwins  = 10 // for which a share means something
 	reviewFullReports  = 3  // for each kind of miss; the later ones get one line
 )
 

@@ -69,7 +69,7 @@ func (l *loader) readTerraform(text []byte) {
 			s.rejectOnError(forEachElement(part, start, s.readResource))
 		case "planned_values":
 			l.rejectWithAdvice(s.lines.lineAt(start), "a Terraform plan has two sets of ACLs: compare them with "+
-				"`brokerlab acls diff plan.json`, without a second file or a cluster. For one set, %s", advicePullState)
+				"`brokerlab acls diff plan.json`, as the only file and not from a pipe. For one set, %s", advicePullState)
 		case "values": // only the output of "terraform show -json" has this key
 			s.isShowOutput = true
 			s.withMember(part, start, "root_module", func(module []byte, start int) { s.readModule(module, start, 0) })

@@ -113,7 +113,8 @@ func (r *reading) override(path, flag string, overrides []string) (*Config, erro
 // NoAccessSettings follows the name of a file in the warning that it has no setting which decides access.
 const NoAccessSettings = "sets no listeners, authorizer or super users, so Kafka's defaults are assumed"
 
-// IgnoredACLs is the note of a lab that reproduces the ACLs of a broker without an authorizer.
+// IgnoredACLs is the note of a lab that reproduces the ACLs of a broker without an authorizer. Lab files store
+// this text, and check finds the note by it, so it must not change.
 const IgnoredACLs = "the lab enforces ACLs that the source ignores, because it sets no authorizer.class.name"
 
 // FromMap is [Load] for properties that are not in a file. It does not test whether they are a broker's.

@@ -111,7 +111,8 @@ func (c *logCheck) checkStarts(l *losses) {
 }
 
 // checkGeneratedNames doubts a change that still allows a generated name of the logs, but no longer the names that may
-// follow it. It adds one line for each principal.
+// follow it. It adds one line for each principal. A topic that the principal only uses gets a warning, because a name such
+// as sales-2024 is usually fixed.
 func (c *logCheck) checkGeneratedNames(l *losses) {
 	const doubt = "loses the pattern that covers names which look generated, so its next name may be denied. " +
 		"If they change, keep a prefixed ACL for the fixed start of these names"
@@ -121,9 +122,13 @@ func (c *logCheck) checkGeneratedNames(l *losses) {
 		if !hasLosses || c.supers[n.Principal] {
 			continue
 		}
+		remarks := doubts
+		if n.Type == acl.Topic && n.Operation != acl.Create {
+			remarks = c.Warnings
+		}
 		for name, next := range n.Successors() {
 			if c.mayStopWorking(next) && c.after.Met(n) == acltraffic.Allowed {
-				doubts.Add(n.Principal, name, doubt)
+				remarks.Add(n.Principal, name, doubt)
 				break
 			}
 		}

@@ -82,8 +82,11 @@ func Read(r io.Reader, name string, exclude []string) (*Plan, error) {
 	p.checkDeletions()
 	p.selectClusters(d)
 	if len(p.before)+len(p.after)+len(p.doubts) == 0 {
-		p.doubt(aclsource.Uncompared, "no ACL was read: plan the configuration that has the %s resources",
-			strings.Join(aclTypes, " or "))
+		reason := fmt.Sprintf("plan the configuration that has the %s resources", strings.Join(aclTypes, " or "))
+		if len(p.unread) > 0 {
+			reason = strings.TrimPrefix(p.unread[0], name+": ")
+		}
+		p.doubt(aclsource.Uncompared, "no ACL was read: %s", reason)
 	}
 	if len(p.unread) > 0 && len(p.changedClusters) > 0 {
 		p.doubt(aclsource.Minor, "ACLs change, and their effect may depend on a resource that was not read: %s",
@@ -203,7 +206,7 @@ func (p *Plan) addUnchanged(c *resourceChange) {
 			p.after = append(p.after, a)
 		}
 	} else if _, refusal := readValues(c.Type, c.Change.Before); refusal != nil {
-		err = errors.New("it may grant permissions")
+		err = fmt.Errorf("it may grant permissions: if it grants none that matter, use --exclude %s", textfmt.ShellQuote(c.Type))
 	}
 	if err != nil {
 		p.unread = append(p.unread, fmt.Sprintf("%s: %s: %v", p.name, c.Address, err))
@@ -213,8 +216,11 @@ func (p *Plan) addUnchanged(c *resourceChange) {
 func (p *Plan) addChanged(c *resourceChange) {
 	subject := fmt.Sprintf("%s (%s)", c.Address, strings.Join(c.Change.Actions, ", "))
 	if b := p.blocks[c.blockAddress()]; b != nil && len(b.Provisioners) > 0 {
-		p.doubt(aclsource.Uncompared, "%s has a provisioner: if that does not change access, use --exclude %s",
-			subject, textfmt.ShellQuote(c.blockAddress()))
+		advice := "review what it runs" // --exclude would hide the change of the resource too
+		if !slices.Contains(aclTypes, c.Type) && !slices.Contains(loginTypes, c.Type) {
+			advice = "if that does not change access, use --exclude " + textfmt.ShellQuote(c.blockAddress())
+		}
+		p.doubt(aclsource.Uncompared, "%s has a provisioner: %s", subject, advice)
 	}
 	switch {
 	case slices.Contains(aclTypes, c.Type):
@@ -222,7 +228,10 @@ func (p *Plan) addChanged(c *resourceChange) {
 			p.doubt(aclsource.Uncompared, "%s: %v", subject, err)
 		}
 	case slices.Contains(loginTypes, c.Type):
-		p.doubt(aclsource.Minor, "%s changes who can log in", subject)
+		p.doubts = append(p.doubts, aclsource.Doubt{
+			Text:      fmt.Sprintf("%s: %s changes who can log in: review that yourself", p.name, subject),
+			OnlyGains: slices.Equal(c.Change.Actions, []string{"create"}),
+		})
 	case !slices.Contains(harmlessTypes, c.Type):
 		p.doubt(aclsource.Uncompared, "%s is not read: if it has no bearing on access, use --exclude %s",
 			subject, textfmt.ShellQuote(c.Type))

@@ -128,3 +128,13 @@ func TestALostPatternForGeneratedNamesDoesNotPass(t *testing.T) {
 		expectACLs(t, "diff "+acls(c.before)+" "+acls(c.after)+" --log "+writeAuthorizerLog(t, entries...), c.status)
 	}
 }
+
+func TestALostPatternForATopicThatIsOnlyUsedIsAWarning(t *testing.T) {
+	t.Parallel()
+	acls := func(topic string) string {
+		return fileOfLines(t, "acls.csv", "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host",
+			"User:a,Topic,LITERAL,"+topic+",Write,Allow,*")
+	}
+	log := writeAuthorizerLog(t, "User:a Allowed WRITE 10.1.0.5 Topic:LITERAL:sales-2024 Produce DefaultAllow")
+	expectACLs(t, "diff "+acls("*")+" "+acls("sales-2024")+" --log "+log, 0, "look generated")
+}

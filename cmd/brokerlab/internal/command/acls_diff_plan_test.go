@@ -151,8 +151,18 @@ func TestAPlanIsCheckedAgainstALog(t *testing.T) {
 	diff := "diff --log " + writeAuthorizerLog(t, fetchOfA) + " "
 	expectACLs(t, diff+writePlan(t, wholePlan, kept, plannedChange("kafka_acl.b", "create", "null", other)), 0)
 	expectACLs(t, diff+writePlan(t, wholePlan, plannedChange("kafka_acl.a", "delete create", read, other)), 1)
+	const login = "kafka_user_scram_credential.u"
+	expectACLs(t, diff+writePlan(t, wholePlan, kept, plannedChange(login, "create", "null", "{}")), 0)
+	expectACLs(t, diff+writePlan(t, wholePlan, kept, plannedChange(login, "delete", "{}", "null")), 2)
 	unknown := plannedChange("kafka_acl.a", "delete create", read, "{}", `"after_unknown":{"acl_principal":true}`)
 	expectACLs(t, diff+writePlan(t, wholePlan, unknown), 2, "acl_principal")
+}
+
+func TestAnACLWithAProvisionerGetsNoAdviceThatWouldHideItsChange(t *testing.T) {
+	t.Parallel()
+	members := strings.Replace(twoProviders, "kafka_topic.run", "kafka_acl.run", 1)
+	changed := plannedChange("kafka_acl.run", "delete create", plannedACL("User:a", "Read"), plannedACL("User:a", "All"))
+	expectACLs(t, "diff "+writePlan(t, members, changed), 1, "provisioner", "!--exclude kafka_acl")
 }
 
 func TestOtherTerraformFilesGetTheCommandForAPlan(t *testing.T) {
