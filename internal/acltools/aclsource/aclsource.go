@@ -56,6 +56,7 @@ type Options struct {
 	// directory then cause no error.
 	Review bool
 
+	hasBase          bool // the files are compared with a git revision
 	optionalService  bool // it is no error if Service is set but there are no broker settings
 	propertiesInside bool // Properties is relative to Files, even if the working directory has such a file
 	// the proposed change specifies new broker settings, so the settings in Files are ignored

@@ -81,7 +81,7 @@ func (in *input) addTarget(b acl.Binding, c *aclscript.Command) {
 
 // targetOf returns the words of a command that select its cluster. They may contain a password.
 func targetOf(c *aclscript.Command) string {
-	return fmt.Sprint(c.Prefix, c.Args["bootstrap-server"], c.Args["bootstrap-controller"], c.Args["authorizer-properties"])
+	return fmt.Sprint(c.Prefix, c.Args["bootstrap-server"], c.Args["bootstrap-controller"], c.Args["authorizer-properties"], c.Args["command-config"])
 }
 
 // removal is a command with --remove.
@@ -155,7 +155,7 @@ func (r *reader) checkRemovals() {
 		var e *Entry
 		e, file.err = r.firstMatch(m, false)
 		if e != nil {
-			file.err = fmt.Errorf("%s: this removes %s, and it is not known which runs first: name the script files in their order", m.place, e.Text())
+			file.err = fmt.Errorf("%s: this removes %s, and it is not known which runs first: give the scripts to acls export in their order", m.place, e.Text())
 		}
 	}
 }

@@ -209,6 +209,9 @@ func (p *pair) describe() string {
 	return p.after.name() + " has changed"
 }
 
+// reviewYourself is the step that settles a change which cannot be evaluated.
+const reviewYourself = ". Review that yourself"
+
 // comparePassages reports the passages that only one side has.
 func (c *comparison) comparePassages(p *pair) {
 	before, after := p.sides()
@@ -225,9 +228,9 @@ func (c *comparison) comparePassages(p *pair) {
 			switch {
 			case !areVersions && !mayHidePermissions:
 			case own.line == 0 && p.changed:
-				c.doubtFile(in, own.weight, p.describe()+": "+own.description)
+				c.doubtFile(in, own.weight, p.describe()+": "+own.description+reviewYourself)
 			case own.line > 0 && !others[own.text]:
-				c.doubtFile(in, own.weight, in.place(own.line)+" differs: "+own.description)
+				c.doubtFile(in, own.weight, in.place(own.line)+" differs: "+own.description+reviewYourself)
 			}
 		}
 	}

@@ -46,8 +46,8 @@ func (c *comparison) doubtChangesBeside(unread *input, changes []*pair) {
 	if len(changes) > 1 {
 		what += fmt.Sprintf(" (and %s)", textfmt.Plural(len(changes)-1, "more file"))
 	}
-	text := fmt.Sprintf("%s, and %s may use any file but was not read in full. %s. If nothing applies it to the cluster, use %s",
-		what, unread.name(), unread.gaps[0].message, excludeFlag(unread.within))
+	text := fmt.Sprintf("%s, and may be used by a file that was not read in full. %s. If nothing applies that to the cluster, use %s",
+		what, unread.gaps[0].message, excludeFlag(unread.within))
 	c.Doubts = append(c.Doubts, Doubt{Text: text, Weight: weight, Unchecked: true})
 }
 

@@ -233,9 +233,7 @@ func (r *reader) refusals() error {
 	const mostShown = 20
 	var errs []error
 	for _, in := range r.inputs {
-		if in.err != nil {
-			in.err = r.adviseHelm(in, in.err)
-		}
+		in.err = r.adviseHelm(in, in.err)
 		switch {
 		case in.err == nil:
 		case !in.found():

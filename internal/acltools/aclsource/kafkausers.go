@@ -140,7 +140,7 @@ func (c *comparison) compareKafkaUser(user kafkaUser, others []kafkaUser, isAfte
 	}
 	sameLogin := func(other kafkaUser) bool { return agree(user.authentication, other.authentication) }
 	report := func(weight Weight, what string) {
-		c.doubtFile(user.file, weight, fmt.Sprintf("%s: the KafkaUser %.100q %s", user.file.place(user.line), user.name, what))
+		c.doubtFile(user.file, weight, fmt.Sprintf("%s: the KafkaUser %.100q %s", user.file.place(user.line), user.name, what+reviewYourself))
 	}
 	switch {
 	case len(others) == 0:
@@ -148,11 +148,11 @@ func (c *comparison) compareKafkaUser(user kafkaUser, others []kafkaUser, isAfte
 		isReported := hasDoubt && !c.Doubts[i].OnlyGains
 		if user.authentication != "" && areVersions && !isReported {
 			text := fmt.Sprintf("%s: the KafkaUser %.100q is only on this side, which changes who can log in", user.file.place(user.line), user.name)
-			c.addDoubt(text, Doubt{Text: text, OnlyGains: isAfter, Login: []string{"User:" + user.name, "User:CN=" + user.name}})
+			c.addDoubt(text, Doubt{Text: text + reviewYourself, OnlyGains: isAfter, Login: []string{"User:" + user.name, "User:CN=" + user.name}})
 		}
 	case !slices.ContainsFunc(others, samePlace):
 		report(Uncompared, "has another namespace or cluster, so another User Operator or none applies it")
 	case !slices.ContainsFunc(others, sameLogin):
-		report(Minor, "has other credentials")
+		report(Minor, "has other credentials, or none")
 	}
 }

@@ -23,6 +23,7 @@ type kubernetes struct {
 	clusters   []resource
 	workloads  []resource
 	unknown    []resource                   // those of a kind that is not read
+	names      map[string]bool              // the cached words of [reader.isSecretOfKafka]
 	configMaps map[string]map[string]string // nil for a name that has different definitions
 }
 

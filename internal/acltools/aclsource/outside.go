@@ -36,6 +36,7 @@ func (c *comparison) checkOutside(base *gitbase.Base, path string) {
 		isExcluded := c.after.options.excludes(path, fromReviewed) || c.after.options.excludes(".", fromTop)
 		return filepath.IsLocal(fromReviewed) || isRead || isExcluded
 	})
+	search.AnyKind = len(c.After.Unread) > 0
 	report := func(changed, relation string) {
 		name, _ := filepath.Rel(base.Top, changed)
 		text := fmt.Sprintf("%s has changed, and %s: name a directory that has both, or use %s", name, relation, excludeFlag(name))
@@ -47,6 +48,11 @@ func (c *comparison) checkOutside(base *gitbase.Base, path string) {
 	for _, in := range slices.DeleteFunc(slices.Clone(c.after.inputs), (*input).refersToNothing) {
 		for _, changed := range search.From(in.absolutePath()) {
 			report(changed, in.name()+" refers to it")
+		}
+	}
+	if o := &c.after.options; o.Properties != "" && !o.hasPropertiesInside() && !o.replacesSettings {
+		for _, changed := range search.At(realPath(o.Properties)) {
+			report(changed, "--properties gives both sides its new settings")
 		}
 	}
 	for changed, variable := range search.Setters(c.after.openVariables()) {

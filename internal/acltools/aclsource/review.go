@@ -70,7 +70,8 @@ func LoadReviewOfBase(ctx context.Context, ref string, o Options, change Change)
 		}
 	}()
 	o.Files = []string{base.Path}
-	o.leftOut = leftOutBy(base)
+	o.hasBase = true
+	o.leftOut = base.LeftOut()
 	within, _ := filepath.Rel(realPath(path), realPath(o.Properties)) // both are absolute
 	if o.Properties != "" && filepath.IsLocal(within) {
 		o.Properties = within
@@ -101,18 +102,6 @@ func LoadReviewOfBase(ctx context.Context, ref string, o Options, change Change)
 	c.Before.rename(base.Shown)
 	c.After.rename(base.Shown)
 	return c.Review, nil
-}
-
-// leftOutBy returns the paths that only the work tree can have.
-func leftOutBy(base *gitbase.Base) map[string]string {
-	paths := map[string]string{}
-	for _, name := range base.Ignored {
-		paths[name] = "ignored by git"
-	}
-	for _, module := range base.Submodules {
-		paths[module.Path] = "submodule"
-	}
-	return paths
 }
 
 // rename changes the paths that a review prints.

@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	makeTarget   = regexp.MustCompile(`^(\w[\w./-]*) *:($|[^=])`)
+	makeTarget   = regexp.MustCompile(`^(\w[\w./-]*) *:($|[^=#][^#]*)`)
 	makefileName = regexp.MustCompile(`(?i)makefile$|justfile$|\.mk$`)
 	makeCall     = regexp.MustCompile(`\b(make|MAKE)\b`)
 )
@@ -19,7 +19,7 @@ var (
 // the targets of make.
 func (r *reader) judgeRunner(in *input) string {
 	text := filekind.WithoutComments(string(in.text))
-	lines := logicalLines(text)
+	lines := pathrefs.Lines(text)
 	mayChangeACLs := func(line string) bool {
 		return strings.Contains(line, "kafka-acls") && !strings.Contains(line, "--list")
 	}
@@ -35,27 +35,21 @@ func (r *reader) judgeRunner(in *input) string {
 		return noBearing
 	}
 	used := pathrefs.Variables(text)
+	recipe := "" // the target of make that the line belongs to
 	for i, line := range lines {
+		hasPrerequisites := false
+		if match := makeTarget.FindStringSubmatch(line); match != nil && makefileName.MatchString(in.path) {
+			recipe = match[1]
+			hasPrerequisites = strings.TrimSpace(match[2]) != ""
+		}
 		setsVariable := slices.ContainsFunc(pathrefs.Assigned(line), func(name string) bool { return used[name] })
-		isTarget := makefileName.MatchString(in.path) && makeTarget.MatchString(line)
-		if applies(line) || setsVariable || isTarget || makeCall.MatchString(line) {
-			in.addPassage(in.linesAbove+i+1, Minor, "a line that may decide which files are applied", strings.Join(strings.Fields(line), " "))
+		compared := strings.Fields(line)
+		if strings.HasPrefix(line, "\t") {
+			compared = append(compared, recipe)
+		}
+		if applies(line) || setsVariable || hasPrerequisites || makeCall.MatchString(line) {
+			in.addPassage(in.linesAbove+i+1, Minor, "a line that may decide which files are applied", strings.Join(compared, " "))
 		}
 	}
 	return noBearing
-}
-
-// logicalLines moves each continuation to the line that it continues.
-func logicalLines(text string) []string {
-	lines := strings.Split(text, "\n")
-	first := 0
-	for i, line := range lines {
-		if strings.HasSuffix(line, `\`) {
-			continue
-		}
-		lines[first] = strings.Join(lines[first:i+1], " ")
-		clear(lines[first+1 : i+1])
-		first = i + 1
-	}
-	return lines
 }

@@ -2,6 +2,7 @@ package aclsource
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -48,7 +49,7 @@ func (r *reader) readScript(in *input) error {
 			r.checkStart(in, run.process)
 			r.checkUnread(in, run)
 			r.checkVariables(in, run)
-			r.addTargetVariables(run)
+			r.coverTargets(in, run)
 		}
 		if in.isCommand() {
 			r.checkSplit(in, run)
@@ -177,7 +178,7 @@ func (r *reader) checkSplit(in *input, run scriptRun) {
 
 // judgeCalls covers the commands of a script that are not kafka-acls. One has no bearing only if its program is known.
 func (r *reader) judgeCalls(in *input, run scriptRun) {
-	hasUnknownFunctions := false
+	hasUnknownFunctions := slices.ContainsFunc(run.Others, isSourcing)
 	for _, call := range run.Others {
 		text := strings.Join(call.Words, " ") + "\n" + call.Input
 		hasACLs := filekind.ACLLine(text) > 0 || filekind.PostsACLs(text)
@@ -185,7 +186,6 @@ func (r *reader) judgeCalls(in *input, run scriptRun) {
 			message := in.place(call.Line) + ": the ACLs of this command are not read: if they are applied, use the output of kafka-acls.sh --list"
 			r.addGap(in, gap{message: message})
 		}
-		hasUnknownFunctions = hasUnknownFunctions || isSourcing(call)
 		weight := Minor
 		switch isUnknown := !r.isPlain(in, call); {
 		case hasACLs, filekind.MentionsSettings(text), isUnknown && hasUnknownFunctions:
@@ -196,16 +196,18 @@ func (r *reader) judgeCalls(in *input, run scriptRun) {
 			continue
 		}
 		in.bears = true
-		in.addPassage(call.Line, weight, "a command that is not evaluated", fmt.Sprint(in.withOrigins(text), call.Conditional))
+		in.addPassage(call.Line, weight, "a command that is not evaluated", fmt.Sprint(text, call.Conditional))
+		in.addOrigins(text)
 	}
 }
 
 // judgeAssignments covers the variables with which a script may configure a broker, such as KAFKA_SUPER_USERS.
 func (in *input) judgeAssignments() {
-	for i, line := range logicalLines(filekind.WithoutComments(string(in.text))) {
+	for i, line := range pathrefs.Lines(string(in.text)) {
 		setsVariable := strings.Contains(line, "KAFKA_") && strings.Contains(line, "=")
 		if setsVariable && filekind.MentionsSettings(line) {
-			in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), in.withOrigins(strings.TrimSpace(line)))
+			in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), strings.TrimSpace(line))
+			in.addOrigins(line)
 		}
 	}
 }
@@ -221,12 +223,19 @@ func (r *reader) isPlain(in *input, call aclscript.Call) bool {
 	return filekind.IsPlainCommand(call.Words)
 }
 
-// withOrigins returns what a passage of a script depends on. Any line may give a value to a variable that it has.
-func (in *input) withOrigins(text string) string {
-	if len(pathrefs.Variables(text)) == 0 {
-		return text
+// addOrigins covers the lines that may give a value to the variables of a command, which the reader could not follow.
+func (in *input) addOrigins(command string) {
+	for _, name := range slices.Sorted(maps.Keys(pathrefs.Variables(command))) {
+		if slices.Contains(in.traced, name) {
+			continue
+		}
+		in.traced = append(in.traced, name)
+		for i, line := range pathrefs.Lines(string(in.text)) {
+			isLoop := strings.Contains(line, "for "+name+" ")
+			if isLoop || strings.Contains(line, name+"=") {
+				in.addPassage(in.linesAbove+i+1, Minor, "a variable of a command that is not evaluated", strings.TrimSpace(line))
+				in.addOrigins(line)
+			}
+		}
 	}
-	isOrigin := func(line string) bool { return strings.Contains(line, "=") || strings.Contains(line, "for ") }
-	lines := logicalLines(filekind.WithoutComments(string(in.text)))
-	return fmt.Sprint(text, slices.DeleteFunc(lines, func(line string) bool { return !isOrigin(line) }))
 }

@@ -14,15 +14,15 @@ import (
 
 var (
 	// placeholder does not match the variables of Kafka's config providers, such as ${file:/path:key}.
-	placeholder = regexp.MustCompile(`\{\{|<%|\$\{\w+(:?[-=?][^}]*)?\}|\$\(\w+\)|\$[A-Z_]{2}`)
+	placeholder = regexp.MustCompile(`\{\{|<%|\$\{\w+(:?[-=?][^}]*)?\}|\$\(\w+\)|\$[A-Za-z_]{2}`)
 	accessKey   = regexp.MustCompile(filekind.AccessKeys)
 )
 
-// checkPlaceholder makes a gap of a file of a directory, if one of the values that were read from a line has a placeholder.
+// checkPlaceholder makes a gap of a file of a directory or a repository, if one of the values that were read from a line has a placeholder.
 func (r *reader) checkPlaceholder(in *input, line int, values ...string) {
 	for _, value := range values {
 		mayHaveOne := strings.ContainsAny(value, "${<") // much faster than the pattern
-		if mayHaveOne && in.found() && len(in.file().gaps) == 0 && placeholder.MatchString(value) {
+		if mayHaveOne && (in.found() || r.options.hasBase) && len(in.file().gaps) == 0 && placeholder.MatchString(value) {
 			message := fmt.Sprintf("%s: %.100q has a placeholder: review the rendered files", in.place(max(line, 1)), value)
 			in.opaque = true
 			in.file().gaps = append(in.file().gaps, gap{message: message})
@@ -52,7 +52,7 @@ func (r *reader) checkTemplates() {
 // adviseHelm replaces the error of a file in a Helm chart, whose format only the chart's templates know.
 func (r *reader) adviseHelm(in *input, err error) error {
 	isChart := func(chart *input) bool { return strings.HasPrefix(in.location, filepath.Dir(chart.location)+"/") }
-	if in.kind == filekind.Script || !slices.ContainsFunc(r.byName["Chart.yaml"], isChart) {
+	if err == nil || in.kind == filekind.Script || !slices.ContainsFunc(r.byName["Chart.yaml"], isChart) {
 		return err
 	}
 	return fmt.Errorf("%s: the ACLs of a Helm chart are not read: review the output of helm template", in.name())

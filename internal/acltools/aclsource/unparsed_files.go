@@ -44,8 +44,8 @@ func (r *reader) judge(in *input) string {
 		return r.judgeSpecial(in)
 	}
 	if line := in.aclLine(); line > 0 {
-		message := in.place(in.linesAbove+line) + ": the ACLs here are not read: if they are applied, use the output of kafka-acls.sh --list"
-		r.addGap(in, gap{message: message})
+		const advice = "if they are applied, use the rendered files or the output of kafka-acls.sh --list"
+		r.addGap(in, gap{message: in.place(in.linesAbove+line) + ": the ACLs here are not read: " + advice})
 	}
 	why := r.judgeByKind(in)
 	if in.hidden {
@@ -93,8 +93,6 @@ func (r *reader) judgeByKind(in *input) string {
 	return notUnderstood
 }
 
-var imageTag = regexp.MustCompile(`^[\s-]*(newTag|digest):`)
-
 // changesResources matches the fields of a Kustomization that can add or change any resource.
 var changesResources = regexp.MustCompile(`(?m)^(patches\w*|replacements|transformers|components|helmCharts):|^\W*op"?:`)
 
@@ -107,34 +105,55 @@ func (r *reader) judgeOverlay(in *input) {
 	}
 	warning := in.path + " is not applied: give the output of kustomize build instead of the directory"
 	r.warn(warning)
-	text := filekind.WithoutComments(string(in.text))
-	leaves := func(word string) bool { return !in.isInside(path.Join(path.Dir(in.location), word)) }
-	if changesResources.MatchString(text) || slices.ContainsFunc(pathrefs.Paths(text), leaves) {
-		r.addGap(in, gap{message: warning})
-	}
+	var rest []string
+	section := ""
 	for i, line := range strings.Split(string(in.text), "\n") {
-		weight := Uncompared
-		if !strings.Contains(line, ":") { // a listed file, whose ACLs the decisions show
-			weight = Minor
+		if key, _, isField := strings.Cut(line, ":"); isField && strings.IndexAny(line, " -#") != 0 {
+			section = key
 		}
-		if strings.TrimSpace(line) != "" && !imageTag.MatchString(line) {
-			in.addPassage(i+1, weight, what, line)
+		location := path.Join(path.Dir(in.location), strings.TrimPrefix(strings.TrimSpace(line), "- "))
+		files := r.byName[path.Base(location)]
+		k := slices.IndexFunc(files, func(file *input) bool { return file.location == location && file.kind == filekind.Manifest })
+		switch {
+		case section == "images" && !filekind.MentionsAccess(line):
+		case section != "resources", k < 0:
+			rest = append(rest, line)
+		case files[k].bears || len(files[k].passages)+len(files[k].gaps) > 0:
+			in.addPassage(i+1, Minor, "whether Kustomize applies "+files[k].name(), files[k].within)
 		}
+	}
+	text := strings.Join(rest, "\n")
+	in.addPassage(1, Uncompared, what, text)
+	leaves := func(word string) bool { return !in.isInside(path.Join(path.Dir(in.location), word)) }
+	if changesResources.MatchString(text) || slices.ContainsFunc(pathrefs.Paths(filekind.WithoutComments(text)), leaves) {
+		r.addGap(in, gap{message: warning})
 	}
 }
 
 // isSecretOfKafka reports whether a Secret is named by a resource or a file about access, or Strimzi finds it by its name.
 func (r *reader) isSecretOfKafka(name string) bool {
-	inFile := func(in *input) bool { return in.bears && in.kind != filekind.Manifest && in.mentions(name) }
-	inResource := func(res resource) bool { return pathrefs.Names(canonical(res.node))[name] }
-	inUser := func(user kafkaUser) bool { return user.name == name || pathrefs.Names(user.authentication)[name] }
-	inPod := func(p *process) bool {
-		return p.pod.node != nil && (p.settings != nil || p.runsBearingScript()) && inResource(p.pod)
-	}
-	isAuthority := strings.Contains(name, "-clients-ca") || strings.Contains(name, "-cluster-ca")
 	k := &r.kubernetes
-	return isAuthority || slices.ContainsFunc(r.inputs, inFile) || slices.ContainsFunc(k.users, inUser) ||
-		slices.ContainsFunc(slices.Concat(k.clusters, k.unknown), inResource) || slices.ContainsFunc(r.processes, inPod)
+	if k.names == nil {
+		var texts []string
+		for _, res := range slices.Concat(k.clusters, k.unknown) {
+			texts = append(texts, canonical(res.node))
+		}
+		for _, user := range k.users {
+			texts = append(texts, user.name, user.authentication)
+		}
+		for _, p := range r.processes {
+			if p.pod.node != nil && (p.settings != nil || p.runsBearingScript()) {
+				texts = append(texts, canonical(p.pod.node))
+			}
+		}
+		for _, in := range r.inputs {
+			if in.opaque || (in.bears && in.kind != filekind.Manifest) {
+				texts = append(texts, string(in.text))
+			}
+		}
+		k.names = pathrefs.Names(strings.Join(texts, "\n"))
+	}
+	return k.names[name] || strings.Contains(name, "-clients-ca") || strings.Contains(name, "-cluster-ca")
 }
 
 // judgeSpecial judges a pipe, a device, or a link that is not followed.
@@ -146,7 +165,8 @@ func (r *reader) judgeSpecial(in *input) string {
 	if _, err := os.Stat(in.location); err == nil && in.isInside(in.location) { // its target is read
 		return "link"
 	}
-	message := in.path + " is a link to nothing or out of the directory, and is not read: if it has ACLs or settings, name it too"
+	message := in.path + " is a link to nothing or out of the directory, and is not read: " +
+		"name a directory that has its target too, and leave other clusters out with --exclude"
 	if in.hidden {
 		r.warn(message)
 	} else {

@@ -46,21 +46,6 @@ func (r *reader) checkVariables(in *input, run scriptRun) {
 	}
 }
 
-func isArgument(name string) bool { return strings.Trim(name, "0123456789") == "" }
-
-// passesArguments reports whether a text may call a script with arguments.
-func (in *input) passesArguments(script *input) bool {
-	call := regexp.MustCompile(regexp.QuoteMeta(strings.ToValidUTF8(path.Base(script.location), "")) + `["']?[ \t]+[^\s&|;>#)]`)
-	for line := range strings.Lines(filekind.WithoutComments(string(in.text))) {
-		if call.MatchString(line) && !copiesFile.MatchString(line) {
-			return true
-		}
-	}
-	return false
-}
-
-var copiesFile = regexp.MustCompile(`^\s*(COPY|ADD|cp|docker cp) `)
-
 // dependsOn reports whether the script's ACLs are not known without the value of a variable.
 func (in *input) dependsOn(name string, run scriptRun) bool {
 	o := run.options
@@ -82,12 +67,13 @@ func (in *input) assigns(name string) bool {
 // setterOf returns a file that may set a variable for a script, or nil.
 func (r *reader) setterOf(name string, script *input, run scriptRun) *input {
 	_, isGiven := run.options.Env[name]
+	isArgument := strings.Trim(name, "0123456789") == ""
 	for _, in := range r.texts() {
 		if in == script {
 			continue
 		}
 		isCaller := in.hasCommands() && script.location != "" && in.mentions(path.Base(script.location))
-		if isArgument(name) && isCaller && in.passesArguments(script) {
+		if isArgument && isCaller && pathrefs.PassesArguments(string(in.text), path.Base(script.location)) {
 			return in
 		}
 		isEnvironment := in.kind == filekind.Variables || in.kind == filekind.Runner || in.exports(name)
@@ -135,13 +121,24 @@ func variableTitle(line string) string {
 	return "a variable"
 }
 
-// addTargetVariables records the variables from which a script may take its bootstrap server.
-func (r *reader) addTargetVariables(run scriptRun) {
-	names := map[string]bool{}
+var substitution = regexp.MustCompile("\\$\\(.*\\)|`.*`")
+
+// coverTargets covers the variables and commands from which a script may take its bootstrap server.
+func (r *reader) coverTargets(in *input, run scriptRun) {
+	r.targetNames = append(r.targetNames, run.Assumed...)
+	isComputed := false
 	for i := range run.Commands {
-		maps.Copy(names, pathrefs.Variables(targetOf(&run.Commands[i])))
+		target := targetOf(&run.Commands[i])
+		in.addOrigins(target)
+		isComputed = isComputed || strings.Contains(target, "$(")
+		r.targetNames = slices.AppendSeq(r.targetNames, maps.Keys(pathrefs.Variables(target)))
 	}
-	r.targetNames = slices.Concat(r.targetNames, run.Assumed, slices.Collect(maps.Keys(names)))
+	for i, line := range pathrefs.Lines(string(in.text)) {
+		if command := substitution.FindString(line); isComputed && command != "" {
+			in.addPassage(in.linesAbove+i+1, Minor, "a command that may compute the bootstrap server", command)
+			in.addOrigins(command)
+		}
+	}
 }
 
 // openVariables returns the variables that may decide access, and that the caller of a file can set: those of a bootstrap
@@ -184,9 +181,10 @@ func (r *reader) judgeVariables() {
 			continue
 		}
 		isEvaluated := in.partOf != "" || r.isEnvironmentOfAProcess(in)
+		isReadByCompose := isEvaluated && (in.owner != nil || path.Base(in.path) == ".env")
 		matters := func(name string) bool {
 			isUsed := isEnvironment && (inPassages[name] || name == "COMPOSE_PROFILES")
-			return isUsed || (open[name] && !isEvaluated && !filekind.IsExample(in.within))
+			return isUsed || (open[name] && !isReadByCompose && !filekind.IsExample(in.within))
 		}
 		lines := strings.Split(filekind.WithoutComments(string(in.text)), "\n")
 		for i, line := range slices.Backward(lines) { // a variable can use earlier ones

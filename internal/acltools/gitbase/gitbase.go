@@ -85,6 +85,18 @@ func (b *Base) Shown(text string) string {
 	return strings.NewReplacer(b.temporary+"/", b.ref+":", b.temporary, b.ref+":.").Replace(text)
 }
 
+// LeftOut returns the paths that only the work tree can have, each with the reason.
+func (b *Base) LeftOut() map[string]string {
+	paths := map[string]string{}
+	for _, name := range b.Ignored {
+		paths[name] = "ignored by git"
+	}
+	for _, module := range b.Submodules {
+		paths[module.Path] = "submodule"
+	}
+	return paths
+}
+
 // Close removes the copy. It is safe to call twice.
 func (b *Base) Close() error { return os.RemoveAll(b.temporary) }
 

@@ -51,3 +51,31 @@ func Names(text string) map[string]bool {
 	}
 	return words
 }
+
+// Lines returns the lines of a text without comments. Each continuation moves to the line that it continues.
+func Lines(text string) []string {
+	lines := strings.Split(filekind.WithoutComments(text), "\n")
+	first := 0
+	for i, line := range lines {
+		if strings.HasSuffix(line, `\`) {
+			continue
+		}
+		lines[first] = strings.Join(lines[first:i+1], " ")
+		clear(lines[first+1 : i+1])
+		first = i + 1
+	}
+	return lines
+}
+
+var copiesFile = regexp.MustCompile(`^\s*(COPY|ADD|cp|docker cp) `)
+
+// PassesArguments reports whether a text may call the script of a name with arguments.
+func PassesArguments(text, script string) bool {
+	call := regexp.MustCompile(regexp.QuoteMeta(strings.ToValidUTF8(script, "")) + `["']?[ \t]+[^\s&|;>#)]`)
+	for line := range strings.Lines(filekind.WithoutComments(text)) {
+		if call.MatchString(line) && !copiesFile.MatchString(line) {
+			return true
+		}
+	}
+	return false
+}

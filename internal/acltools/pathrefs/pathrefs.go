@@ -19,6 +19,9 @@ import (
 
 // Search follows references through a work tree, to the paths that have changed. Its paths are absolute.
 type Search struct {
+	// AnyKind is for files that were not read in full. A file of any kind then counts if only its name is known.
+	AnyKind bool
+
 	top, reviewed string
 	isCovered     func(path string) bool
 
@@ -59,6 +62,13 @@ func NewSearch(base *gitbase.Base, reviewed string, isCovered func(path string) 
 func (s *Search) From(file string) []string {
 	s.found = nil
 	s.followFile(file)
+	return s.found
+}
+
+// At is like [Search.From] for a path that is not reviewed, and returns that too if it has changed.
+func (s *Search) At(path string) []string {
+	s.found = nil
+	s.followPath(path)
 	return s.found
 }
 
@@ -162,9 +172,19 @@ func (s *Search) followName(word string) {
 	}
 	if !slices.ContainsFunc(best, func(path string) bool { return contains(s.reviewed, path) }) {
 		for _, path := range best {
-			s.followMember(path)
+			if s.AnyKind || !isHarmless(path) {
+				s.followMember(path)
+			}
 		}
 	}
+}
+
+// isHarmless reports whether a file is of a kind without access rules, and does not mention any.
+func isHarmless(path string) bool {
+	text := readHead(path)
+	kind := filekind.Of(path, text)
+	hasNoRules := kind == filekind.Source || kind == filekind.OtherConfig
+	return len(text) > 0 && hasNoRules && !filekind.MentionsAccess(string(text))
 }
 
 // followPath follows a file, or all files below a directory.
@@ -230,8 +250,11 @@ func below(sorted []string, directory string) []string {
 	return sorted[first:end]
 }
 
-// readHead returns the beginning of a regular text file, or nil.
+// readHead returns the beginning of a regular text file, or nil. It follows no link, which could leave the repository.
 func readHead(name string) []byte {
+	if resolved, err := filepath.EvalSymlinks(name); err != nil || resolved != name {
+		return nil
+	}
 	if info, err := os.Lstat(name); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}

@@ -83,11 +83,23 @@ func TestDiffPassesOnlyIfNothingThatMayBeAppliedHasChanged(t *testing.T) {
 		"a second server in one script":   {"(grant a t '$DEV'; grant b t '$PROD') | put kafka/a.sh", "grant a t '$PROD' >>kafka/a.sh", 2, "a.sh:3"},
 		"a bootstrap server":              {plain, "grant shop orders prod:9092 | put kafka/acls.sh", 2, "acls.sh:1"},
 		"a caller's bootstrap server":     {"grant a t '$B' | put kafka/a.sh; line kafka/Makefile 'export B=dev'", "line kafka/Makefile 'export B=prod'", 2, "Makefile"},
-		"an execute bit":                  {plain, "chmod +x kafka/acls.sh", 2, "acls.sh"},
-		"a renamed file":                  {"user shop a | put kafka/a.yaml", "mv kafka/a.yaml kafka/a.yaml.off", 2, "a.yaml.off"},
-		"moved settings":                  {plain + "cluster | put kafka/k.yaml", "cluster | put kafka/old/k.yaml; rm kafka/k.yaml", 2, "old/k.yaml"},
-		"a new link to a file":            {plain + "mkdir kafka/prod", "ln -s ../acls.sh kafka/prod", 2, "prod/acls.sh"},
-		"a super user's login":            {plain + "cluster | put kafka/k.yaml", "user ops a | put kafka/ops.yaml", 2, "ops.yaml"},
+		"a computed bootstrap server": {
+			`(echo 'B=$(cat dev.addr)'; grant a t '"$B"') | put kafka/a.sh`, "sed -i s/dev/prod/ kafka/a.sh", 2, "a.sh:1",
+		},
+		"a new target of make": {plain + `printf 'acls:\n\t./acls.sh\n' >kafka/Makefile`, `printf 'fmt:\n\tgo fmt\n' >>kafka/Makefile`, 0, ""},
+		"a file that moves into resources": {
+			`user a t | put kafka/a.yaml; printf 'crds:\n- a.yaml\nresources:\n' >kafka/kustomization.yaml`,
+			`printf 'crds:\nresources:\n- a.yaml\n' >kafka/kustomization.yaml`, 2, "kustomization.yaml",
+		},
+		"a client's file of the same name": {
+			"grant a 't --command-config /etc/client.properties' | put kafka/a.sh; line app/client.properties bootstrap.servers=a",
+			"line app/client.properties bootstrap.servers=b", 0, "",
+		},
+		"an execute bit":       {plain, "chmod +x kafka/acls.sh", 2, "acls.sh"},
+		"a renamed file":       {"user shop a | put kafka/a.yaml", "mv kafka/a.yaml kafka/a.yaml.off", 2, "a.yaml.off"},
+		"moved settings":       {plain + "cluster | put kafka/k.yaml", "cluster | put kafka/old/k.yaml; rm kafka/k.yaml", 2, "old/k.yaml"},
+		"a new link to a file": {plain + "mkdir kafka/prod", "ln -s ../acls.sh kafka/prod", 2, "prod/acls.sh"},
+		"a super user's login": {plain + "cluster | put kafka/k.yaml", "user ops a | put kafka/ops.yaml", 2, "ops.yaml"},
 		"a client's file beside a template": {
 			helm + "line kafka/p.yaml 'security.protocol: SSL'", "echo 'topic: x' >>kafka/p.yaml", 2, "p.yaml",
 		},
@@ -127,6 +139,16 @@ func TestAChangeOutsideOfTheReviewedPathCountsForEveryForm(t *testing.T) {
 	expectACLs(t, "lint --base HEAD "+dir, 2, "lib/vars.sh")
 	expectACLs(t, "diff "+root+"/../old/kafka "+dir, 2, "vars.sh")
 	expectACLs(t, "diff --base HEAD "+dir+" --exclude lib/vars.sh", 0)
+}
+
+func TestChangedPropertiesOutsideOfTheReviewedPathDoNotPass(t *testing.T) {
+	t.Parallel()
+	root := changedRepository(t, "grant shop orders | put kafka/acls.sh; cluster >a.yaml; cluster >b.yaml", "cluster eve >b.yaml")
+	for name, status := range map[string]int{"a.yaml": 0, "b.yaml": 2} {
+		for _, command := range []string{"diff", "lint"} {
+			expectACLs(t, command+" --base HEAD "+root+"/kafka --properties "+filepath.Join(root, name), status)
+		}
+	}
 }
 
 func TestDiffWithALogPassesOnlyAChangeThatTakesNothingFromItsClients(t *testing.T) {
