@@ -74,7 +74,7 @@ func (c *comparison) checkHiddenChanges() {
 		case change.Cause == aclmask.TooMany:
 			cause = "there are too many changes to tell whether another file hides that"
 		case other.File == change.File:
-			cause = fmt.Sprintf("line %d, with another bootstrap server or container, may hide that", other.Line)
+			cause = fmt.Sprintf("line %d, with another bootstrap server, container or --command-config, may hide that", other.Line)
 		}
 		verb := "gone"
 		if change.IsNew {

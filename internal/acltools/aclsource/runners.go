@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	makeTarget   = regexp.MustCompile(`^(\w[\w./-]*) *:($|[^=#][^#]*)`)
+	makeTarget   = regexp.MustCompile(`^(\w[\w ./-]*):($|[^=#][^#]*)`)
 	makefileName = regexp.MustCompile(`(?i)makefile$|justfile$|\.mk$`)
 	makeCall     = regexp.MustCompile(`\b(make|MAKE)\b`)
 )
@@ -19,7 +19,7 @@ var (
 // the targets of make.
 func (r *reader) judgeRunner(in *input) string {
 	text := filekind.WithoutComments(string(in.text))
-	lines := pathrefs.Lines(text)
+	lines := pathrefs.Lines(string(in.text))
 	mayChangeACLs := func(line string) bool {
 		return strings.Contains(line, "kafka-acls") && !strings.Contains(line, "--list")
 	}
@@ -44,7 +44,7 @@ func (r *reader) judgeRunner(in *input) string {
 		}
 		setsVariable := slices.ContainsFunc(pathrefs.Assigned(line), func(name string) bool { return used[name] })
 		compared := strings.Fields(line)
-		if strings.HasPrefix(line, "\t") {
+		if isIndented := strings.IndexAny(line, " \t") == 0; isIndented {
 			compared = append(compared, recipe)
 		}
 		if applies(line) || setsVariable || hasPrerequisites || makeCall.MatchString(line) {

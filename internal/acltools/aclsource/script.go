@@ -2,7 +2,6 @@ package aclsource
 
 import (
 	"fmt"
-	"maps"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -223,19 +222,12 @@ func (r *reader) isPlain(in *input, call aclscript.Call) bool {
 	return filekind.IsPlainCommand(call.Words)
 }
 
-// addOrigins covers the lines that may give a value to the variables of a command, which the reader could not follow.
-func (in *input) addOrigins(command string) {
-	for _, name := range slices.Sorted(maps.Keys(pathrefs.Variables(command))) {
-		if slices.Contains(in.traced, name) {
-			continue
-		}
-		in.traced = append(in.traced, name)
-		for i, line := range pathrefs.Lines(string(in.text)) {
-			isLoop := strings.Contains(line, "for "+name+" ")
-			if isLoop || strings.Contains(line, name+"=") {
-				in.addPassage(in.linesAbove+i+1, Minor, "a variable of a command that is not evaluated", strings.TrimSpace(line))
-				in.addOrigins(line)
-			}
-		}
+// addOrigins covers all commands of a script if it computes a value of a text, which the reader could not follow.
+func (in *input) addOrigins(text string) {
+	if in.computes || !pathrefs.IsComputed(text, string(in.text)) {
+		return
 	}
+	in.computes = true
+	lines := slices.DeleteFunc(pathrefs.Lines(string(in.text)), func(line string) bool { return strings.TrimSpace(line) == "" })
+	in.addPassage(in.linesAbove+1, Minor, "a script that computes a bootstrap server or a value for a command about access", strings.Join(lines, "\n"))
 }

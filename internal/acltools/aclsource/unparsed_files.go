@@ -93,6 +93,8 @@ func (r *reader) judgeByKind(in *input) string {
 	return notUnderstood
 }
 
+var topLevelKey = regexp.MustCompile(`^([^ #-][^:]*):`)
+
 // changesResources matches the fields of a Kustomization that can add or change any resource.
 var changesResources = regexp.MustCompile(`(?m)^(patches\w*|replacements|transformers|components|helmCharts):|^\W*op"?:`)
 
@@ -108,18 +110,15 @@ func (r *reader) judgeOverlay(in *input) {
 	var rest []string
 	section := ""
 	for i, line := range strings.Split(string(in.text), "\n") {
-		if key, _, isField := strings.Cut(line, ":"); isField && strings.IndexAny(line, " -#") != 0 {
-			section = key
+		if match := topLevelKey.FindStringSubmatch(line); match != nil {
+			section = match[1]
 		}
-		location := path.Join(path.Dir(in.location), strings.TrimPrefix(strings.TrimSpace(line), "- "))
-		files := r.byName[path.Base(location)]
-		k := slices.IndexFunc(files, func(file *input) bool { return file.location == location && file.kind == filekind.Manifest })
-		switch {
+		switch listed := r.listedManifest(in, line); {
 		case section == "images" && !filekind.MentionsAccess(line):
-		case section != "resources", k < 0:
+		case section != "resources", listed == nil:
 			rest = append(rest, line)
-		case files[k].bears || len(files[k].passages)+len(files[k].gaps) > 0:
-			in.addPassage(i+1, Minor, "whether Kustomize applies "+files[k].name(), files[k].within)
+		case listed.bears || len(listed.passages)+len(listed.gaps)+len(listed.embedded) > 0:
+			in.addPassage(i+1, Minor, "whether Kustomize applies "+listed.name(), listed.within)
 		}
 	}
 	text := strings.Join(rest, "\n")
@@ -128,6 +127,17 @@ func (r *reader) judgeOverlay(in *input) {
 	if changesResources.MatchString(text) || slices.ContainsFunc(pathrefs.Paths(filekind.WithoutComments(text)), leaves) {
 		r.addGap(in, gap{message: warning})
 	}
+}
+
+// listedManifest returns the manifest that an entry of a list in a Kustomization names, or nil.
+func (r *reader) listedManifest(in *input, line string) *input {
+	location := path.Join(path.Dir(in.location), strings.TrimPrefix(strings.TrimSpace(line), "- "))
+	for _, file := range r.byName[path.Base(location)] {
+		if file.location == location && file.kind == filekind.Manifest {
+			return file
+		}
+	}
+	return nil
 }
 
 // isSecretOfKafka reports whether a Secret is named by a resource or a file about access, or Strimzi finds it by its name.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -121,24 +120,16 @@ func variableTitle(line string) string {
 	return "a variable"
 }
 
-var substitution = regexp.MustCompile("\\$\\(.*\\)|`.*`")
-
 // coverTargets covers the variables and commands from which a script may take its bootstrap server.
 func (r *reader) coverTargets(in *input, run scriptRun) {
 	r.targetNames = append(r.targetNames, run.Assumed...)
-	isComputed := false
+	targets := map[string]bool{}
 	for i := range run.Commands {
-		target := targetOf(&run.Commands[i])
-		in.addOrigins(target)
-		isComputed = isComputed || strings.Contains(target, "$(")
-		r.targetNames = slices.AppendSeq(r.targetNames, maps.Keys(pathrefs.Variables(target)))
+		targets[targetOf(&run.Commands[i])] = true
 	}
-	for i, line := range pathrefs.Lines(string(in.text)) {
-		if command := substitution.FindString(line); isComputed && command != "" {
-			in.addPassage(in.linesAbove+i+1, Minor, "a command that may compute the bootstrap server", command)
-			in.addOrigins(command)
-		}
-	}
+	text := strings.Join(slices.Collect(maps.Keys(targets)), "\n")
+	in.addOrigins(text)
+	r.targetNames = slices.AppendSeq(r.targetNames, maps.Keys(pathrefs.Variables(text)))
 }
 
 // openVariables returns the variables that may decide access, and that the caller of a file can set: those of a bootstrap

@@ -79,3 +79,15 @@ func PassesArguments(text, script string) bool {
 	}
 	return false
 }
+
+// IsComputed reports whether a text has a command substitution, or a variable that a script may set.
+func IsComputed(text, script string) bool {
+	for name := range Variables(text) {
+		for _, setting := range []string{name + "=", name + "+=", name + ":=", "for " + name + " ", "read " + name, "-r " + name} {
+			if strings.Contains(script, setting) {
+				return true
+			}
+		}
+	}
+	return strings.Contains(text, "$(") || strings.Contains(text, "`")
+}

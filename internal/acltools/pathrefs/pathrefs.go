@@ -65,10 +65,11 @@ func (s *Search) From(file string) []string {
 	return s.found
 }
 
-// At is like [Search.From] for a path that is not reviewed, and returns that too if it has changed.
+// At is like [Search.From] for a path that is not reviewed. It returns that too, and the links on its way, if they have
+// changed.
 func (s *Search) At(path string) []string {
 	s.found = nil
-	s.followPath(path)
+	s.followPath(s.resolve(path))
 	return s.found
 }
 
@@ -179,12 +180,10 @@ func (s *Search) followName(word string) {
 	}
 }
 
-// isHarmless reports whether a file is of a kind without access rules, and does not mention any.
+// isHarmless reports whether a file configures a program other than a broker, and does not mention access.
 func isHarmless(path string) bool {
 	text := readHead(path)
-	kind := filekind.Of(path, text)
-	hasNoRules := kind == filekind.Source || kind == filekind.OtherConfig
-	return len(text) > 0 && hasNoRules && !filekind.MentionsAccess(string(text))
+	return len(text) > 0 && filekind.Of(path, text) == filekind.OtherConfig && !filekind.MentionsAccess(string(text))
 }
 
 // followPath follows a file, or all files below a directory.

@@ -86,6 +86,12 @@ func TestDiffPassesOnlyIfNothingThatMayBeAppliedHasChanged(t *testing.T) {
 		"a computed bootstrap server": {
 			`(echo 'B=$(cat dev.addr)'; grant a t '"$B"') | put kafka/a.sh`, "sed -i s/dev/prod/ kafka/a.sh", 2, "a.sh:1",
 		},
+		"another computed server": {
+			`(echo 'D=$(cat d); P=$(cat p)'; grant a t '"$D"') | put kafka/a.sh`, `sed -i 's/"$D"/"$P"/' kafka/a.sh`, 2, "a.sh:1",
+		},
+		"an appended super user": {
+			plain + `line kafka/up.sh 'A+=";User:a"'; echo 'export KAFKA_SUPER_USERS=$A' >>kafka/up.sh`, "sed -i s/User:a/User:b/ kafka/up.sh", 2, "up.sh",
+		},
 		"a new target of make": {plain + `printf 'acls:\n\t./acls.sh\n' >kafka/Makefile`, `printf 'fmt:\n\tgo fmt\n' >>kafka/Makefile`, 0, ""},
 		"a file that moves into resources": {
 			`user a t | put kafka/a.yaml; printf 'crds:\n- a.yaml\nresources:\n' >kafka/kustomization.yaml`,
