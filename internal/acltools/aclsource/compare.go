@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+	"github.com/brokerlab/brokerlab/internal/acltools/pathrefs"
 )
 
 // comparison finds the doubts of a [Review].
@@ -96,7 +97,7 @@ func (c *comparison) doubt(weight Weight, text string) {
 func (c *comparison) doubtFile(in *input, weight Weight, text string) *Doubt {
 	hasBroker := in.kind == filekind.Compose || in.kind == filekind.Settings
 	if in.found() && len(in.roles) == 0 && !hasBroker {
-		text += ". If nothing applies this file to the cluster, use " + excludeFlag(in.within)
+		text += ". If nothing applies this file to the cluster, use " + pathrefs.ExcludeFlag(in.within)
 	}
 	return c.addDoubt(in.within, Doubt{Text: text, Weight: weight})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+	"github.com/brokerlab/brokerlab/internal/acltools/pathrefs"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -47,7 +48,7 @@ func (c *comparison) doubtChangesBeside(unread *input, changes []*pair) {
 		what += fmt.Sprintf(" (and %s)", textfmt.Plural(len(changes)-1, "more file"))
 	}
 	text := fmt.Sprintf("%s, and may be used by a file that was not read in full. %s. If nothing applies that to the cluster, use %s",
-		what, unread.gaps[0].message, excludeFlag(unread.within))
+		what, unread.gaps[0].message, pathrefs.ExcludeFlag(unread.within))
 	c.Doubts = append(c.Doubts, Doubt{Text: text, Weight: weight, Unchecked: true})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+	"github.com/brokerlab/brokerlab/internal/acltools/pathrefs"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -241,22 +242,13 @@ func (r *reader) refusals() error {
 		case r.options.Review:
 			r.refuse(in, in.err)
 		default:
-			errs = append(errs, fmt.Errorf("%w\n%s seems to have ACLs, so it is not skipped: if it is not applied, use %s", in.err, in.path, excludeFlag(in.within)))
+			errs = append(errs, fmt.Errorf("%w\n%s seems to have ACLs, so it is not skipped: if it is not applied, use %s", in.err, in.path, pathrefs.ExcludeFlag(in.within)))
 		}
 	}
 	if more := len(errs) - mostShown; more > 0 {
 		errs = append(errs[:mostShown], fmt.Errorf("and %s that cannot be read", textfmt.Plural(more, "more file")))
 	}
 	return errors.Join(errs...)
-}
-
-// excludeFlag is the flag that leaves a file of a directory out.
-func excludeFlag(within string) string {
-	literal := strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, "{", `\{`, "}", `\}`).Replace(within)
-	if !strings.Contains(literal, "/") {
-		literal = "./" + literal
-	}
-	return "--exclude " + textfmt.ShellQuote(literal)
 }
 
 // ReadWhole reads one ACL file, and refuses it if it can be read only in part.

@@ -9,13 +9,13 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
 
 	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+	"github.com/brokerlab/brokerlab/internal/acltools/pathrefs"
 	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
@@ -119,25 +119,9 @@ func (t *tree) whyLeftOut(within string) string {
 	return t.options.leftOut[within]
 }
 
-// excludes reports whether a pattern matches a path below dir. It may match the last part of the path, all of it, or the path as
-// messages show it on either side of a change.
+// excludes reports whether --exclude matches a path below dir, as messages show it on either side of a change.
 func (o *Options) excludes(dir, within string) bool {
-	names := []string{path.Base(within), within, path.Join(dir, within)}
-	for _, other := range o.comparedFiles {
-		names = append(names, path.Join(other, within))
-	}
-	for _, pattern := range o.Exclude {
-		matches := func(name string) bool { return doublestar.MatchUnvalidated(path.Clean(pattern), name) }
-		candidates := names
-		if strings.HasPrefix(pattern, "./") {
-			candidates = names[1:]
-		}
-		if slices.ContainsFunc(candidates, matches) {
-			return true
-		}
-	}
-	parent := path.Dir(within)
-	return parent != "." && o.excludes(dir, parent)
+	return pathrefs.Excludes(o.Exclude, append([]string{dir}, o.comparedFiles...), within)
 }
 
 var hiddenDirectory = regexp.MustCompile(`(^|/)\.[^/]*/`)

@@ -33,13 +33,13 @@ func (c *comparison) checkOutside(base *gitbase.Base, path string) {
 		fromReviewed, _ := filepath.Rel(reviewed, name) // all are absolute
 		fromTop, _ := filepath.Rel(base.Top, name)
 		isRead := !c.after.hasDirectory && c.after.inputs[0].uses[name]
-		isExcluded := c.after.options.excludes(path, fromReviewed) || c.after.options.excludes(".", fromTop)
-		return filepath.IsLocal(fromReviewed) || isRead || isExcluded
+		return filepath.IsLocal(fromReviewed) || isRead || c.after.options.excludes(".", fromTop)
 	})
 	search.AnyKind = len(c.After.Unread) > 0
 	report := func(changed, relation string) {
 		name, _ := filepath.Rel(base.Top, changed)
-		text := fmt.Sprintf("%s has changed, and %s: name a directory that has both, or use %s", name, relation, excludeFlag(name))
+		text := fmt.Sprintf("%s has changed, and %s: name a directory that has both. If it cannot affect access, use %s",
+			name, relation, pathrefs.ExcludeFlag(name))
 		if !filepath.IsLocal(name) {
 			text = fmt.Sprintf("%s is outside of the repository, and %s: replace the link by a copy, or exclude it", changed, relation)
 		}
