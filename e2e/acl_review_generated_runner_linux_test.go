@@ -41,7 +41,8 @@ type reviewRunner struct {
 func runReviewCase(ctx context.Context, binary, dir string, c reviewCase) (harmful, twin reviewResult, err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	r := &reviewRunner{binary: binary, dir: dir, c: c}
-	if err = r.writeBase(ctx); err != nil {
+	err = r.writeBase(ctx)
+	if err != nil {
 		return harmful, twin, err
 	}
 	if harmful, err = r.review(ctx, c.harmful); err != nil {

@@ -53,16 +53,16 @@ type Change struct {
 }
 
 // Find returns a hidden change of each source that has one. It prefers one that may take a permission away.
-func Find(before, after []Entry, settings Settings) []Change {
+func Find(before, after []Entry, settings Settings) []*Change {
 	s := &search{Settings: settings, groups: groupsOf(slices.Concat(after, before))}
-	var found []Change
+	var found []*Change
 	indexes := map[Source]int{}
 	for _, change := range slices.Concat(missingIn(before, after, true), missingIn(after, before, false)) {
 		change.OnlyGains = change.IsNew == (change.Permission == acl.Allow) && !settings.AllowEveryone
 		i, hasOne := indexes[change.Source]
 		isWorse := hasOne && found[i].OnlyGains && !change.OnlyGains
 		switch {
-		case hasOne && !isWorse, !s.isHidden(&change):
+		case hasOne && !isWorse, !s.isHidden(change):
 		case isWorse:
 			found[i] = change
 		default:
@@ -74,7 +74,7 @@ func Find(before, after []Entry, settings Settings) []Change {
 }
 
 // missingIn returns the entries that the same source lacks on the other side.
-func missingIn(others, entries []Entry, areNew bool) (missing []Change) {
+func missingIn(others, entries []Entry, areNew bool) (missing []*Change) {
 	has := map[Source]map[acl.Binding]bool{}
 	for i := range others {
 		e := &others[i]
@@ -85,7 +85,7 @@ func missingIn(others, entries []Entry, areNew bool) (missing []Change) {
 	}
 	for i := range entries {
 		if e := &entries[i]; !has[e.Source][e.Binding] {
-			missing = append(missing, Change{Entry: *e, IsNew: areNew})
+			missing = append(missing, &Change{Entry: *e, IsNew: areNew})
 		}
 	}
 	return missing

@@ -85,12 +85,12 @@ func (c *comparison) keepACLs() {
 	c.After.ACLs = c.Before.ACLs
 	c.After.Entries = c.Before.Entries
 	for _, text := range c.Before.Unread {
-		c.doubt(Uncompared, text)
+		c.notCompared(text)
 	}
 }
 
-func (c *comparison) doubt(weight Weight, text string) {
-	c.Doubts = append(c.Doubts, Doubt{Text: text, Weight: weight})
+func (c *comparison) notCompared(text string) {
+	c.Doubts = append(c.Doubts, Doubt{Text: text, Weight: Uncompared})
 }
 
 // doubtFile reports a file once, with its most serious doubt.

@@ -31,7 +31,7 @@ func (c *comparison) checkUnread() {
 		c.doubtChangesBeside(unread[0], changes)
 	}
 	if len(c.Before.Entries)+len(c.After.Entries)+len(c.Doubts) == 0 {
-		c.doubt(Uncompared, "no ACL was read. "+unread[0].gaps[0].message)
+		c.notCompared("no ACL was read. " + unread[0].gaps[0].message)
 	}
 }
 

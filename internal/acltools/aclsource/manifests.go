@@ -95,7 +95,7 @@ func (r *reader) parseManifest(in *input) error {
 	}
 	switch {
 	case err != nil:
-		return r.skipManifest(in, err)
+		return in.skipManifest(err)
 	case len(file.Entries) > 0:
 		in.addRole(roleACLs)
 	case in.found() && len(in.roles) == 0 && !file.Partial:
@@ -106,7 +106,7 @@ func (r *reader) parseManifest(in *input) error {
 }
 
 // skipManifest covers a file that cannot be parsed, such as a Helm template. It returns err if the file may have ACLs.
-func (r *reader) skipManifest(in *input, err error) error {
+func (in *input) skipManifest(err error) error {
 	if !in.found() || filekind.HasACLs(in.text) {
 		return err
 	}

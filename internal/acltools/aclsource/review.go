@@ -89,7 +89,7 @@ func LoadReviewOfBase(ctx context.Context, ref string, o Options, change Change)
 	}
 	for _, module := range base.Submodules {
 		if module.Changed && !c.after.options.excludes(path, module.Path) {
-			c.doubt(Uncompared, filepath.Join(path, module.Path)+" is a submodule that has changed, and is not read: review it, or use --exclude")
+			c.notCompared(filepath.Join(path, module.Path) + " is a submodule that has changed, and is not read: review it, or use --exclude")
 		}
 	}
 	err = c.run(ctx, change, func() { c.checkOutside(base, path) })

@@ -106,15 +106,15 @@ func (c *comparison) shareSettings() {
 			text := "the new settings are not known, and were assumed to stay: " + firstLine(after.Unclear)
 			c.Doubts = append(c.Doubts, Doubt{Text: text, Weight: Unreadable, Unchecked: true})
 		} else if couldHaveSettings {
-			c.doubt(Uncompared, "the new files lack the settings of "+before.SettingsFrom+", which were assumed to stay: give --new-properties")
+			c.notCompared("the new files lack the settings of " + before.SettingsFrom + ", which were assumed to stay: give --new-properties")
 		}
 	case before.SettingsFrom == "" && after.SettingsFrom != "":
 		before.takeSettings(after.Setup)
 		if !c.IsNew {
-			c.doubt(Uncompared, "the old settings are not known, and were assumed to be those of "+after.SettingsFrom+": give --properties and --new-properties")
+			c.notCompared("the old settings are not known, and were assumed to be those of " + after.SettingsFrom + ": give --properties and --new-properties")
 		}
 	case !c.areVersions && !c.IsNew && (before.Unclear == nil) != (after.Unclear == nil):
-		c.doubt(Uncompared, "the settings of one side are not known: "+firstLine(cmp.Or(before.Unclear, after.Unclear)))
+		c.notCompared("the settings of one side are not known: " + firstLine(cmp.Or(before.Unclear, after.Unclear)))
 	}
 }
 
@@ -131,14 +131,14 @@ func (s *Setup) takeSettings(from *Setup) {
 func (c *comparison) checkOldValues(change Change) {
 	before := c.before
 	if change.KafkaVersion != "" && !before.Version.Known {
-		c.doubt(Uncompared, "the old Kafka version was assumed to be "+before.Version.Name+": give --kafka-version")
+		c.notCompared("the old Kafka version was assumed to be " + before.Version.Name + ": give --kafka-version")
 	}
 	byFlag := map[string]bool{"super.users": before.options.SuperUsers != "", AllowEveryoneKey: before.options.AllowEveryone}
 	for _, override := range change.Overrides {
 		key, _, _ := strings.Cut(override, "=")
 		_, given := before.Config.Properties[key]
 		if !given && !byFlag[key] && !before.WholeConfig() {
-			c.doubt(Uncompared, "the old value of "+key+" was assumed: give --properties or --set")
+			c.notCompared("the old value of " + key + " was assumed: give --properties or --set")
 		}
 	}
 }

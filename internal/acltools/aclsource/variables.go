@@ -75,7 +75,8 @@ func (r *reader) setterOf(name string, script *input, run scriptRun) *input {
 		if isArgument && isCaller && pathrefs.PassesArguments(string(in.text), path.Base(script.location)) {
 			return in
 		}
-		isEnvironment := in.kind == filekind.Variables || in.kind == filekind.Runner || in.exports(name)
+		exportsIt := in.kind == filekind.Script && bytes.Contains(in.text, []byte("export "+name))
+		isEnvironment := in.kind == filekind.Variables || in.kind == filekind.Runner || exportsIt
 		maySet := isCaller || (isEnvironment && !isGiven)
 		if maySet && in.assigns(name) {
 			return in
@@ -92,10 +93,6 @@ func (r *reader) setterOf(name string, script *input, run scriptRun) *input {
 	return nil
 }
 
-func (in *input) exports(name string) bool {
-	return in.kind == filekind.Script && bytes.Contains(in.text, []byte("export "+name))
-}
-
 func (in *input) maySetForCompose() bool {
 	startsCompose := in.hasCommands() && in.mentions("compose")
 	isOtherEnvFile := in.kind == filekind.Variables && in.partOf == "" && !filekind.IsExample(in.within)
@@ -104,10 +101,8 @@ func (in *input) maySetForCompose() bool {
 
 // setterForCompose returns a file that may start Compose with a variable, or nil.
 func (r *reader) setterForCompose(name string) *input {
-	for _, in := range r.inputs {
-		if in.maySetForCompose() && in.assigns(name) {
-			return in
-		}
+	if i := slices.IndexFunc(r.inputs, func(in *input) bool { return in.maySetForCompose() && in.assigns(name) }); i >= 0 {
+		return r.inputs[i]
 	}
 	return nil
 }
@@ -166,24 +161,28 @@ func (r *reader) judgeVariables() {
 	open := r.openVariables()
 	inPassages := r.unevaluatedVariables()
 	for _, in := range r.texts() {
-		isEnvironment := in.kind == filekind.Variables && !in.special
 		isCaller := in.owner == nil && in.hasCommands() && (len(in.roles) == 0 || in.maySetForCompose())
-		if !isEnvironment && !isCaller {
-			continue
+		if isCaller || (in.kind == filekind.Variables && !in.special) {
+			r.judgeSetter(in, open, inPassages)
 		}
-		isEvaluated := in.partOf != "" || r.isEnvironmentOfAProcess(in)
-		isReadByCompose := isEvaluated && (in.owner != nil || path.Base(in.path) == ".env")
-		matters := func(name string) bool {
-			isUsed := isEnvironment && (inPassages[name] || name == "COMPOSE_PROFILES")
-			return isUsed || (open[name] && !isReadByCompose && !filekind.IsExample(in.within))
-		}
-		lines := strings.Split(filekind.WithoutComments(string(in.text)), "\n")
-		for i, line := range slices.Backward(lines) { // a variable can use earlier ones
-			namesAccess := isEnvironment && !isEvaluated && filekind.MentionsAccess(line)
-			if namesAccess || slices.ContainsFunc(pathrefs.Assigned(line), matters) {
-				in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), strings.TrimSpace(line))
-				maps.Copy(inPassages, pathrefs.Variables(line))
-			}
+	}
+}
+
+// judgeSetter covers the lines of one file. It adds the variables that they use to inPassages.
+func (r *reader) judgeSetter(in *input, open, inPassages map[string]bool) {
+	isEnvironment := in.kind == filekind.Variables
+	isEvaluated := in.partOf != "" || r.isEnvironmentOfAProcess(in)
+	isReadByCompose := isEvaluated && (in.owner != nil || path.Base(in.path) == ".env")
+	matters := func(name string) bool {
+		isUsed := isEnvironment && (inPassages[name] || name == "COMPOSE_PROFILES")
+		return isUsed || (open[name] && !isReadByCompose && !filekind.IsExample(in.within))
+	}
+	lines := strings.Split(filekind.WithoutComments(string(in.text)), "\n")
+	for i, line := range slices.Backward(lines) { // a variable can use earlier ones
+		namesAccess := isEnvironment && !isEvaluated && filekind.MentionsAccess(line)
+		if namesAccess || slices.ContainsFunc(pathrefs.Assigned(line), matters) {
+			in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), strings.TrimSpace(line))
+			maps.Copy(inPassages, pathrefs.Variables(line))
 		}
 	}
 }

@@ -17,7 +17,8 @@ import (
 func (t *Traffic) Gaps() (gaps []string) {
 	const level = ": Kafka logs them if " + kafkalog.AuthorizerLogger + " is at DEBUG."
 	var clientLogs []string
-	for _, s := range t.Sources {
+	for i := range t.Sources {
+		s := &t.Sources[i]
 		if s.IsOfClient {
 			clientLogs = append(clientLogs, t.filesOf(s)+" "+kafkalog.ClientLogAdvice)
 			continue
@@ -67,7 +68,7 @@ func (t *Traffic) onlyInRequestLog() (gaps []string) {
 }
 
 // filesOf names a source, with the file if a node has only one.
-func (t *Traffic) filesOf(s kafkalog.Source) string {
+func (t *Traffic) filesOf(s *kafkalog.Source) string {
 	files := slices.DeleteFunc(slices.Clone(t.Files), func(f kafkalog.File) bool { return f.Node != s.Node })
 	if len(files) == 1 {
 		return textfmt.Printable(files[0].Name)

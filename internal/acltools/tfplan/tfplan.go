@@ -28,6 +28,8 @@ const Advice = "Save a plan with `terraform plan -out=tfplan && terraform show -
 var ErrNotAPlan = errors.New("not a Terraform plan")
 
 // The resource types that are known. A change to any other type may change access.
+//
+//nolint:gochecknoglobals // lists that never change
 var (
 	aclTypes      = []string{"kafka_acl", "confluent_kafka_acl"}
 	loginTypes    = []string{"kafka_user_scram_credential", "confluent_api_key", "confluent_service_account"}
@@ -76,8 +78,9 @@ func Read(r io.Reader, name string, exclude []string) (*Plan, error) {
 	d.Configuration.Root.addBlocks(p.blocks, "", false)
 	unplanned := unplannedResources(d)
 	p.checkCompleteness(d, unplanned)
-	for _, c := range slices.Concat(d.Changes, unplanned) {
-		p.addResource(&c)
+	all := slices.Concat(d.Changes, unplanned)
+	for i := range all {
+		p.addResource(&all[i])
 	}
 	p.checkDeletions()
 	p.selectClusters(d)

@@ -12,7 +12,7 @@ import (
 func plannedChange(address, actions, before, after string, more ...string) string {
 	parts := strings.Split(address, ".")
 	members := append([]string{
-		fmt.Sprintf(`"actions":["%s"],"before":%s,"after":%s`, strings.ReplaceAll(actions, " ", `","`), before, after),
+		fmt.Sprintf(`"actions":[%s],"before":%s,"after":%s`, `"`+strings.ReplaceAll(actions, " ", `","`)+`"`, before, after),
 	}, more...)
 	return fmt.Sprintf(`{"address":%q,"mode":"managed","type":%q,"provider_name":"mongey/kafka","change":{%s}}`,
 		address, parts[len(parts)-2], strings.Join(members, ","))

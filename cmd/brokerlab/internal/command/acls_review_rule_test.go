@@ -201,8 +201,8 @@ func TestRenderedFilesDifferInLoginsAndInTheSecretsOfKafka(t *testing.T) {
 pod() { printf -- '---\napiVersion: v1\nkind: Pod\nmetadata: {name: ui}\nspec: {containers: [{name: ui, envFrom: [{secretRef: {name: kafka-ui}}]}]}\n'; }
 render() { cluster; user shop a | sed 's/512}/512, password: {valueFrom: {secretKeyRef: {name: own, key: password}}}}/'; pod; secret kafka-ui $1; secret own $2; }
 `
-	dir := changedRepository(t, secret+`render a a >old; render b a >other; render a b >own
-(render a a; user ops a) >login; user shop a >with; grep -v authentication with >without`, "")
+	dir := changedRepository(t, secret+`render a b >old; render c b >other; render a c >own
+(render a b; user ops a) >login; user shop a >with; grep -v authentication with >without`, "")
 	for sides, status := range map[[2]string]int{{"old", "other"}: 0, {"old", "own"}: 2, {"old", "login"}: 2, {"with", "without"}: 2} {
 		expectACLs(t, "diff "+filepath.Join(dir, sides[0])+" "+filepath.Join(dir, sides[1]), status)
 	}

@@ -140,8 +140,8 @@ func (r *applicationReport) checkUpgrade() (refused []*loggedApplication, result
 	}) {
 		r.Doubts = append(r.Doubts, "the logs have requests of ZooKeeper mode, which Kafka 4 removed: migrate to KRaft first")
 	}
-	for _, s := range r.Log.Sources {
-		if s.LacksRequests() {
+	for i := range r.Log.Sources {
+		if s := &r.Log.Sources[i]; s.LacksRequests() {
 			r.Doubts = append(r.Doubts, s.Title()+" has no request log")
 		}
 	}

@@ -208,7 +208,8 @@ func (o *labInitOptions) fromCluster(ctx context.Context, env cli.Env) error {
 	if _, err = fmt.Fprint(env.Stderr, text.String()); err != nil {
 		return err
 	}
-	if err = o.printWritten(env.Stdout, setup); err != nil {
+	err = o.printWritten(env.Stdout, setup)
+	if err != nil {
 		return err
 	}
 	_, err = fmt.Fprint(env.Stdout, warning)
