@@ -293,6 +293,15 @@ func TestABrokerThatDoesNotFitGetsNoProposal(t *testing.T) {
 	}
 }
 
+func TestARecordThatKafkaWouldRejectIsRefusedBeforeTheMeasurement(t *testing.T) {
+	needKafka(t, "4.4.0")
+	got := brokerlab(t, "limits", "size", "--target", "kafka", "--verify", "--record-size", "2MiB", "--format", "json")
+	got.expect(t, 2, "message.max.bytes")
+	if got.stdout != "" {
+		t.Errorf("output = %s, want no result", got.stdout)
+	}
+}
+
 func TestSizingNeverRestartsARunningBroker(t *testing.T) {
 	brokerlab(t, "limits", "size", "--lab", "absent", "--verify").expect(t, 2, "--target")
 	brokerlab(t, "limits", "size", "--bootstrap-server", "127.0.0.1:1", "--pid", "1", "--verify").expect(t, 2, "--target")

@@ -275,12 +275,15 @@ func progressText(state *connbench.Live) string {
 	if state.Want > 0 {
 		text += fmt.Sprintf(" of %d", state.Want)
 	}
-	text += fmt.Sprintf(" connections, %.0f/s", state.PerSecond)
+	text += " connections"
+	if state.PerSecond > 0 {
+		text += fmt.Sprintf(", %.0f/s", state.PerSecond)
+	}
 	if state.Failed > 0 {
 		text += fmt.Sprintf(", %d failed", state.Failed)
 	}
 	if state.Memory > 0 {
-		text += fmt.Sprintf(", target %s and %.1f cores", connbench.FormatSize(float64(state.Memory)), max(0, state.Cores))
+		text += fmt.Sprintf(", the target uses %s and %.1f cores", connbench.FormatSize(float64(state.Memory)), max(0, state.Cores))
 	}
 	return text + fmt.Sprintf(", %.0f s", state.Elapsed.Seconds())
 }

@@ -9,11 +9,13 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/internal/observe/jvm"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
@@ -232,6 +234,9 @@ func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([
 		if !variants[i].product.IsKafka() && o.memory == "" {
 			return nil, needsMemory()
 		}
+		if tooLarge := o.checkRecordSize(&variants[i]); tooLarge != nil {
+			return nil, tooLarge
+		}
 	}
 	sendsRecords := slices.ContainsFunc(variants, func(v variant) bool { return v.product.IsKafka() })
 	if o.recordSize != "" && !sendsRecords {
@@ -254,6 +259,18 @@ func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([
 		}
 	}
 	return sizes, nil
+}
+
+// checkRecordSize refuses a record that Kafka would reject, before the broker is measured.
+func (o *limitsSizeOptions) checkRecordSize(v *variant) error {
+	const key = "message.max.bytes"
+	config, _ := kafkaconfig.Lookup(key) // it exists, and has a default
+	largest, err := strconv.ParseInt(cmp.Or(v.allConfigs()[key], *config.Default), 10, 64)
+	if err == nil && v.product.IsKafka() && o.recordBytes > largest {
+		return cli.Usage(fmt.Sprintf("--record-size %s is larger than %s=%d: lower it, or raise that config with --set",
+			o.recordSize, key, largest))
+	}
+	return nil
 }
 
 func (o *limitsSizeOptions) measureVariant(
