@@ -126,10 +126,10 @@ func (g *aclRepo) uses(e repoEnv, name string) {
 
 // maybeLink sometimes makes a file or directory a link, or a chain of links. It returns where the content belongs.
 func (g *aclRepo) maybeLink(e repoEnv, name string) string {
-	if !e.oneIn(7) {
+	target := e.sharedFile(path.Base(name))
+	if !e.oneIn(7) || target == name {
 		return name
 	}
-	target := e.sharedFile(path.Base(name))
 	g.uses(e, target)
 	if e.oneIn(3) {
 		middle := path.Join("current", e.name, path.Base(name))
