@@ -16,7 +16,11 @@ FEWER_GCS := GOGC=400 GOMEMLIMIT=3GiB
 RACE := -race -trimpath=false
 # Tests of concurrent packages that measure memory, which the race detector distorts, or that compute much, which it slows tenfold.
 WITHOUT_RACE := ^(TestIdleConnectionsCostLittleMemory|FuzzAnEngineOpensAgain|TestAMatrixCanBeGivenUp|TestLintTextShowsAFewFindingsOfEachKind
-WITHOUT_RACE := $(WITHOUT_RACE)|TestNoCommandDropsARepeatedInput)
+WITHOUT_RACE := $(WITHOUT_RACE)|TestNoCommandDropsARepeatedInput|TestTheGeneratedPairsCover|TestTheFilteredGrid|TestAMatrixListsTheGrants
+# Tests that only read and compare files, or that wait for a Java program.
+WITHOUT_RACE := $(WITHOUT_RACE)|TestDiffAndLintAccept|TestAChangeThat(IsNot|Cannot)|TestDiffPassesOnlyIf|TestDiffWithALogPasses|TestAPlanIs
+WITHOUT_RACE := $(WITHOUT_RACE)|TestCommandsOfContainers|TestLintDoesNotPass|TestUnusableInputIs|TestNoRequestIsReadFromACutLine
+WITHOUT_RACE := $(WITHOUT_RACE)|TestConversionHintConverts|TestStoresCreatedByInstalledKeytool|TestTheLiveHeap)
 # The black-box tests of make jobs: the README, which does each of the three jobs, and the quickest incidents.
 QUICK_INCIDENTS := cidr-deny|expired-certificate|nat-per-ip-limit
 JOB_TESTS := ^TestTheCommandsOfTheGuidesWork$$/^README.md$$|^TestIncidentsPass$$/^($(QUICK_INCIDENTS))$$

@@ -101,6 +101,7 @@ func TestABenchWithWorkersNamesTheLimitAndChecksRequests(t *testing.T) {
 }
 
 func TestAWorkerThatPausesOrDiesGivesNoPassAndIsNotBlamedOnTheBroker(t *testing.T) {
+	kit.Long(t, "it waits until the coordinator has given up a worker")
 	b := startWorkerBench(t)
 	worker := b.workers[0].cmd.Process
 	pause := func() {

@@ -282,8 +282,10 @@ func TestABrokerThatDoesNotFitGetsNoProposal(t *testing.T) {
 		"no collection":  append(smallHeap(), "--gc=false"),
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "idle process" {
+				kit.Long(t, "it starts Apache Kafka, or waits for idle connections to close")
+			}
 			if slices.Contains(args, "kafka") {
-				kit.Long(t, "it starts Apache Kafka")
 				needKafka(t, "4.4.0")
 			}
 			if z := runLimitsSize(t, 2, append(args, "--settle", "1ms")...); z.Proposal != 0 || z.NoProposal == "" {
