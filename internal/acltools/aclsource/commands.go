@@ -64,7 +64,7 @@ func (r *reader) add(in *input, c *aclscript.Command, stored map[acl.Binding]boo
 
 // addTarget records where a command of the text sends an ACL.
 func (in *input) addTarget(b acl.Binding, c *aclscript.Command) {
-	name := targetOf(c)
+	name := fmt.Sprint(targetOf(c), c.Args["command-config"])
 	if in.isCommand() {
 		name += " " + in.starters[0].Name
 	} else if in.owner != nil {
@@ -81,7 +81,7 @@ func (in *input) addTarget(b acl.Binding, c *aclscript.Command) {
 
 // targetOf returns the words of a command that select its cluster. They may contain a password.
 func targetOf(c *aclscript.Command) string {
-	return fmt.Sprint(c.Prefix, c.Args["bootstrap-server"], c.Args["bootstrap-controller"], c.Args["authorizer-properties"], c.Args["command-config"])
+	return fmt.Sprint(c.Prefix, c.Args["bootstrap-server"], c.Args["bootstrap-controller"], c.Args["authorizer-properties"])
 }
 
 // removal is a command with --remove.

@@ -51,8 +51,7 @@ func (c *comparison) checkOutside(base *gitbase.Base, path string) {
 		}
 	}
 	if o := &c.after.options; o.Properties != "" && !o.hasPropertiesInside() && !o.replacesSettings {
-		name, _ := filepath.Abs(o.Properties) // fails only without a working directory
-		for _, changed := range search.At(name) {
+		for _, changed := range search.At(realPath("."), o.Properties) {
 			report(changed, "--properties gives both sides its new settings")
 		}
 	}

@@ -178,6 +178,14 @@ git config filter.x.clean 'touch ../ran; cat'; cp -p kafka/edited.jks ..; put ka
 	shell(t, "test ! -e ../ran")
 }
 
+func TestFilteredFileThatIsAsNewAsTheIndexHasNotChanged(t *testing.T) {
+	inRepository(t, `git config filter.x.clean base64; put .gitattributes '*.jks filter=x'; put kafka/a.jks one; commit
+touch -r kafka/a.jks .git/index`)
+	if got := openHead(t, "kafka").Changed; len(got) > 0 {
+		t.Errorf("Changed = %q, want none", got)
+	}
+}
+
 func TestFileOfATooLargeRevisionIsCopiedWithTheFilesBesideIt(t *testing.T) {
 	inRepository(t, `put kafka/.env A=1; commit; t=$(tree 100644 blob $(head -c 600000 /dev/zero | blob) f)
 for i in $(seq 10); do t=$(tree 040000 tree $t a 040000 tree $t b); done

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -86,10 +87,18 @@ func (w workTree) differs(ctx context.Context, e *indexEntry) bool {
 	if !w.hasMode(info.Mode(), e.mode) {
 		return true
 	}
-	// A file that is as new as the index may have been written again in the same tick of the clock.
 	var stat unix.Stat_t
-	isUntouched := unix.Lstat(name, &stat) == nil && statText(&stat) == e.stat && stat.Mtim.Nano() < w.indexTime
-	return !isUntouched && blobID(name, info, len(e.id)) != e.id
+	isUntouched := unix.Lstat(name, &stat) == nil && statText(&stat) == e.stat
+	switch {
+	case isUntouched && stat.Mtim.Nano() < w.indexTime, blobID(name, info, len(e.id)) == e.id:
+		return false
+	case !isUntouched:
+		return true
+	}
+	// The file is as new as the index, so it may have been written again in the same tick of the clock. But if git recorded
+	// another size than that of the object, it is a filter that gives the file other bytes.
+	size, err := w.output(ctx, "cat-file", "-s", e.id)
+	return err != nil || strings.TrimSpace(size) == strconv.FormatInt(info.Size(), 10)
 }
 
 // hasMode reports whether a file has the type and the execute bit of a mode of git.

@@ -67,7 +67,10 @@ func (s *Search) From(file string) []string {
 
 // At is like [Search.From] for a path that is not reviewed. It returns that too, and the links on its way, if they have
 // changed.
-func (s *Search) At(path string) []string {
+func (s *Search) At(workingDirectory, path string) []string {
+	if !filepath.IsAbs(path) {
+		path = workingDirectory + "/" + path // not cleaned, because ".." after a link is the parent of its target
+	}
 	s.found = nil
 	s.followPath(s.resolve(path))
 	return s.found
@@ -117,19 +120,19 @@ func (s *Search) followFile(file string) {
 	name, _ := filepath.Rel(s.top, file) // both are absolute
 	kind := filekind.Of(name, text)
 	for _, word := range wordsOf(string(text)) {
-		s.followWord(filepath.Dir(file), word, usesParents(kind))
+		s.followWord(filepath.Dir(file), word, kind)
 	}
 }
 
 // followWord looks for a word from the file's directory and then from each above it, because a script may run in any of
 // those. If none has it, the word may still end in the name of a file, as a path in a container does.
-func (s *Search) followWord(directory, word string, withParents bool) {
+func (s *Search) followWord(directory, word string, from filekind.Kind) {
 	isPath := strings.ContainsAny(word, "./")
 	for dir := directory; contains(s.top, dir) && !filepath.IsAbs(word); dir = filepath.Dir(dir) {
 		if isPath && strings.Contains(word, "*") {
 			s.followPattern(dir, word)
 		} else if path := filepath.Join(dir, word); s.exists(path) && (isPath || !s.directories[path]) {
-			if path = s.resolve(path); withParents || !contains(path, s.reviewed) {
+			if path = s.resolve(path); usesParents(from) || !contains(path, s.reviewed) {
 				s.followPath(path)
 			}
 			return
@@ -138,7 +141,7 @@ func (s *Search) followWord(directory, word string, withParents bool) {
 			break
 		}
 	}
-	s.followName(filepath.Clean(word))
+	s.followName(filepath.Clean(word), from)
 }
 
 // followPattern follows the paths that a pattern matches from a directory.
@@ -158,7 +161,7 @@ func (s *Search) followPattern(directory, pattern string) {
 }
 
 // followName follows the files whose paths end most like a word, unless one of those is reviewed.
-func (s *Search) followName(word string) {
+func (s *Search) followName(word string, from filekind.Kind) {
 	var best []string
 	most := 1
 	for _, path := range s.byName[filepath.Base(word)] {
@@ -173,17 +176,21 @@ func (s *Search) followName(word string) {
 	}
 	if !slices.ContainsFunc(best, func(path string) bool { return contains(s.reviewed, path) }) {
 		for _, path := range best {
-			if s.AnyKind || !isHarmless(path) {
+			if s.AnyKind || !isHarmless(path, from) {
 				s.followMember(path)
 			}
 		}
 	}
 }
 
-// isHarmless reports whether a file configures a program other than a broker, and does not mention access.
-func isHarmless(path string) bool {
+// isHarmless reports whether a file does not mention access, and either configures a program other than a broker or is
+// the source code of a container's image. from is the kind of the file that names it.
+func isHarmless(path string, from filekind.Kind) bool {
 	text := readHead(path)
-	return len(text) > 0 && filekind.Of(path, text) == filekind.OtherConfig && !filekind.MentionsAccess(string(text))
+	kind := filekind.Of(path, text)
+	isInImage := kind == filekind.Source && (from == filekind.Compose || from == filekind.Manifest)
+	hasNoRules := kind == filekind.OtherConfig || isInImage
+	return len(text) > 0 && hasNoRules && !filekind.MentionsAccess(string(text))
 }
 
 // followPath follows a file, or all files below a directory.

@@ -86,6 +86,10 @@ func TestDiffPassesOnlyIfNothingThatMayBeAppliedHasChanged(t *testing.T) {
 		"a computed bootstrap server": {
 			`(echo 'B=$(cat dev.addr)'; grant a t '"$B"') | put kafka/a.sh`, "sed -i s/dev/prod/ kafka/a.sh", 2, "a.sh:1",
 		},
+		"a topic beside a computed client file": {
+			`(echo 'D=$(dirname "$0"); kafka-topics --create --topic a'; grant a 't --command-config "$D/c"') | put kafka/a.sh`,
+			"sed -i 's/topic a/topic b/' kafka/a.sh", 0, "",
+		},
 		"another computed server": {
 			`(echo 'D=$(cat d); P=$(cat p)'; grant a t '"$D"') | put kafka/a.sh`, `sed -i 's/"$D"/"$P"/' kafka/a.sh`, 2, "a.sh:1",
 		},
