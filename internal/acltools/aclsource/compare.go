@@ -128,7 +128,8 @@ func (c *comparison) pairFiles() {
 	for _, in := range c.after.inputs {
 		before := old[in.within]
 		delete(old, in.within)
-		isSame := before != nil && sameContent(before, in) && (before.executable == in.executable || in.kind != filekind.Script)
+		hasOtherMode := before != nil && in.kind == filekind.Script && before.executable != in.executable
+		isSame := before != nil && !hasOtherMode && sameContent(before, in)
 		c.pairs = append(c.pairs, &pair{before: before, after: in, changed: !isSame})
 	}
 	for _, within := range slices.Sorted(maps.Keys(old)) {

@@ -23,7 +23,8 @@ func (c *comparison) checkUnread() {
 	for _, p := range c.pairs {
 		in := p.latest()
 		namesIt := func(file *input) bool { return file.mentions(path.Base(in.within)) }
-		if p.changed && len(in.gaps) == 0 && (in.kind != filekind.Document || slices.ContainsFunc(unread, namesIt)) {
+		mayBeUsed := in.kind != filekind.Document || slices.ContainsFunc(unread, namesIt)
+		if p.changed && mayBeUsed && len(in.gaps) == 0 {
 			changes = append(changes, p)
 		}
 	}

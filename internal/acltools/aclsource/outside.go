@@ -65,7 +65,8 @@ func (c *comparison) checkLeaving() {
 	for _, p := range c.pairs {
 		before, after := p.sides()
 		isAboutAccess := after.bears || len(after.gaps)+len(after.passages) > 0
-		if !before.found() || !after.found() || !isAboutAccess || after.refersToNothing() {
+		isInBothDirectories := before.found() && after.found()
+		if !isInBothDirectories || !isAboutAccess || after.refersToNothing() {
 			continue
 		}
 		old := pathrefs.Leaving(before.root, before.absolutePath())

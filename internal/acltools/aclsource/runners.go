@@ -47,7 +47,8 @@ func (r *reader) judgeRunner(in *input) string {
 		if isIndented := strings.IndexAny(line, " \t") == 0; isIndented {
 			compared = append(compared, recipe)
 		}
-		if applies(line) || setsVariable || hasPrerequisites || makeCall.MatchString(line) {
+		startsTargets := hasPrerequisites || makeCall.MatchString(line)
+		if applies(line) || setsVariable || startsTargets {
 			in.addPassage(in.linesAbove+i+1, Minor, "a line that may decide which files are applied", strings.Join(compared, " "))
 		}
 	}

@@ -20,9 +20,10 @@ var (
 
 // checkPlaceholder makes a gap of a file of a directory or a repository, if one of the values that were read from a line has a placeholder.
 func (r *reader) checkPlaceholder(in *input, line int, values ...string) {
+	mayBeRendered := in.found() || r.options.hasBase
 	for _, value := range values {
-		mayHaveOne := strings.ContainsAny(value, "${<") // much faster than the pattern
-		if mayHaveOne && (in.found() || r.options.hasBase) && len(in.file().gaps) == 0 && placeholder.MatchString(value) {
+		hasOne := strings.ContainsAny(value, "${<") && placeholder.MatchString(value) // the first test is much faster
+		if hasOne && mayBeRendered && len(in.file().gaps) == 0 {
 			message := fmt.Sprintf("%s: %.100q has a placeholder: review the rendered files", in.place(max(line, 1)), value)
 			in.opaque = true
 			in.file().gaps = append(in.file().gaps, gap{message: message})

@@ -161,7 +161,8 @@ func (r *reader) judgeVariables() {
 	open := r.openVariables()
 	inPassages := r.unevaluatedVariables()
 	for _, in := range r.texts() {
-		isCaller := in.owner == nil && in.hasCommands() && (len(in.roles) == 0 || in.maySetForCompose())
+		setsForOthers := len(in.roles) == 0 || in.maySetForCompose()
+		isCaller := in.owner == nil && in.hasCommands() && setsForOthers
 		if isCaller || (in.kind == filekind.Variables && !in.special) {
 			r.judgeSetter(in, open, inPassages)
 		}
@@ -173,9 +174,10 @@ func (r *reader) judgeSetter(in *input, open, inPassages map[string]bool) {
 	isEnvironment := in.kind == filekind.Variables
 	isEvaluated := in.partOf != "" || r.isEnvironmentOfAProcess(in)
 	isReadByCompose := isEvaluated && (in.owner != nil || path.Base(in.path) == ".env")
+	mayOverride := !isReadByCompose && !filekind.IsExample(in.within)
 	matters := func(name string) bool {
 		isUsed := isEnvironment && (inPassages[name] || name == "COMPOSE_PROFILES")
-		return isUsed || (open[name] && !isReadByCompose && !filekind.IsExample(in.within))
+		return isUsed || (mayOverride && open[name])
 	}
 	lines := strings.Split(filekind.WithoutComments(string(in.text)), "\n")
 	for i, line := range slices.Backward(lines) { // a variable can use earlier ones
