@@ -43,7 +43,7 @@ type input struct {
 	opaque   bool            // it has a gap, or is one passage, so what it does with its variables is not known
 	words    map[string]bool // see [input.mentions]
 	computes bool            // see [input.addOrigins]
-	uses     map[string]bool // the real paths of the files that a named file has made a reader look for
+	uses     []string        // the real paths of the files that a named file has made a reader look for
 	// targets has, for each ACL that the file's commands add, the bootstrap servers and containers of those commands.
 	targets map[acl.Binding][]target
 
@@ -149,9 +149,7 @@ func (in *input) isInside(location string) bool {
 func (in *input) check(name string) error {
 	location := realPath(name)
 	if !in.found() {
-		if in.uses != nil {
-			in.uses[location] = true
-		}
+		in.uses = append(in.uses, location)
 		return nil
 	}
 	info, err := os.Stat(name)

@@ -41,7 +41,7 @@ func (r *reader) gather() error {
 			errs = append(errs, r.walk(name))
 			continue
 		}
-		in := &input{path: name, location: realPath(name), uses: map[string]bool{}}
+		in := &input{path: name, location: realPath(name)}
 		in.text, in.err = readText(name, r.options.Stdin)
 		in.kind = r.kindOfNamed(in)
 		r.inputs = append(r.inputs, in)

@@ -32,7 +32,7 @@ func (c *comparison) checkOutside(base *gitbase.Base, path string) {
 	search := pathrefs.NewSearch(base, reviewed, func(name string) bool {
 		fromReviewed, _ := filepath.Rel(reviewed, name) // all are absolute
 		fromTop, _ := filepath.Rel(base.Top, name)
-		isRead := !c.after.hasDirectory && c.after.inputs[0].uses[name]
+		isRead := !c.after.hasDirectory && slices.Contains(c.after.inputs[0].uses, name)
 		return filepath.IsLocal(fromReviewed) || isRead || c.after.options.excludes(".", fromTop)
 	})
 	search.AnyKind = len(c.After.Unread) > 0

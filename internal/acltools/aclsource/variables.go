@@ -129,7 +129,7 @@ func (r *reader) coverTargets(in *input, run scriptRun) {
 
 // openVariables returns the variables that may decide access, and that the caller of a file can set: those of a bootstrap
 // server, of a file that was not read in full, and those that Compose puts into an access setting or a script about access.
-func (r *reader) openVariables() map[string]bool {
+func (r *reader) openVariables() []string {
 	names := slices.Clone(r.targetNames)
 	for _, p := range r.processes {
 		for name, sources := range p.Sources {
@@ -140,19 +140,17 @@ func (r *reader) openVariables() map[string]bool {
 			}
 		}
 	}
-	open := map[string]bool{}
-	for _, name := range names {
-		open[name] = true
-	}
 	for _, in := range r.inputs {
 		if len(in.gaps) == 0 {
 			continue
 		}
 		for name := range pathrefs.Variables(string(in.text)) {
-			open[name] = open[name] || in.kind != filekind.Script || !in.assigns(name)
+			if in.kind != filekind.Script || !in.assigns(name) {
+				names = append(names, name)
+			}
 		}
 	}
-	return open
+	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
 // judgeVariables covers the lines that set an open variable, and those of environment files that are about access or that
@@ -170,14 +168,14 @@ func (r *reader) judgeVariables() {
 }
 
 // judgeSetter covers the lines of one file. It adds the variables that they use to inPassages.
-func (r *reader) judgeSetter(in *input, open, inPassages map[string]bool) {
+func (r *reader) judgeSetter(in *input, open []string, inPassages map[string]bool) {
 	isEnvironment := in.kind == filekind.Variables
 	isEvaluated := in.partOf != "" || r.isEnvironmentOfAProcess(in)
 	isReadByCompose := isEvaluated && (in.owner != nil || path.Base(in.path) == ".env")
 	mayOverride := !isReadByCompose && !filekind.IsExample(in.within)
 	matters := func(name string) bool {
 		isUsed := isEnvironment && (inPassages[name] || name == "COMPOSE_PROFILES")
-		return isUsed || (mayOverride && open[name])
+		return isUsed || (mayOverride && slices.Contains(open, name))
 	}
 	lines := strings.Split(filekind.WithoutComments(string(in.text)), "\n")
 	for i, line := range slices.Backward(lines) { // a variable can use earlier ones

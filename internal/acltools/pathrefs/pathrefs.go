@@ -77,14 +77,14 @@ func (s *Search) At(workingDirectory, path string) []string {
 }
 
 // Setters returns each changed path that may set one of the variables, with the variable.
-func (s *Search) Setters(variables map[string]bool) iter.Seq2[string, string] {
+func (s *Search) Setters(variables []string) iter.Seq2[string, string] {
 	return func(yield func(path, variable string) bool) {
 		for _, path := range s.changed {
 			if len(variables) == 0 || filekind.IsDocument(path) {
 				continue
 			}
 			names := Assigned(filekind.WithoutComments(string(readHead(path))))
-			i := slices.IndexFunc(names, func(name string) bool { return variables[name] })
+			i := slices.IndexFunc(names, func(name string) bool { return slices.Contains(variables, name) })
 			if i >= 0 && !yield(path, names[i]) {
 				return
 			}
