@@ -1,6 +1,7 @@
 package aclsource
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -27,7 +28,7 @@ func (in *input) refersToNothing() bool {
 
 // checkOutside reports each change since the base that is outside of the reviewed path, if a reviewed file refers to it or
 // may take a variable from it.
-func (c *comparison) checkOutside(base *gitbase.Base, path string) {
+func (c *comparison) checkOutside(ctx context.Context, base *gitbase.Base, path string) {
 	reviewed := realPath(path)
 	search := pathrefs.NewSearch(base, reviewed, func(name string) bool {
 		fromReviewed, _ := filepath.Rel(reviewed, name) // all are absolute
@@ -55,8 +56,8 @@ func (c *comparison) checkOutside(base *gitbase.Base, path string) {
 			report(changed, "--properties gives both sides its new settings")
 		}
 	}
-	for changed, variable := range search.Setters(c.after.openVariables()) {
-		report(changed, "it sets $"+variable+", which the reviewed files use")
+	for changed, variable := range search.Setters(ctx, c.after.openVariables()) {
+		report(changed, "one of its versions sets $"+variable+", which the reviewed files use")
 	}
 }
 

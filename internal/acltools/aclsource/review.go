@@ -92,7 +92,7 @@ func LoadReviewOfBase(ctx context.Context, ref string, o Options, change Change)
 			c.notCompared(filepath.Join(path, module.Path) + " is a submodule that has changed, and is not read: review it, or use --exclude")
 		}
 	}
-	err = c.run(ctx, change, func() { c.checkOutside(base, path) })
+	err = c.run(ctx, change, func() { c.checkOutside(ctx, base, path) })
 	if err != nil {
 		return nil, err
 	}

@@ -5,9 +5,11 @@
 package gitbase
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -37,6 +39,7 @@ type Base struct {
 	Changed []string
 
 	ref       string
+	revision  revision
 	temporary string // corresponds to the root of the repository
 }
 
@@ -95,6 +98,21 @@ func (b *Base) LeftOut() map[string]string {
 		paths[module.Path] = "submodule"
 	}
 	return paths
+}
+
+// Committed returns at most limit bytes of a file of the revision, whose name is relative to Top. It returns none if the
+// revision or the clone lacks the file.
+func (b *Base) Committed(ctx context.Context, name string, limit int64) (content []byte) {
+	read := func(out *bufio.Reader) (err error) {
+		if content, err = io.ReadAll(io.LimitReader(out, limit)); err == nil {
+			_, err = out.WriteTo(io.Discard)
+		}
+		return err
+	}
+	if b.revision.run(ctx, []string{"cat-file", "blob", b.revision.tree + ":" + name}, "", read) != nil {
+		return nil
+	}
+	return content
 }
 
 // Close removes the copy. It is safe to call twice.
@@ -168,6 +186,7 @@ func (b *Base) listChanges(ctx context.Context, rev *revision) ([]indexEntry, er
 		return nil, err
 	}
 	b.Top = rev.top
+	b.revision = *rev
 	for i := range index {
 		b.Tracked = append(b.Tracked, index[i].path)
 	}

@@ -3,6 +3,7 @@
 package pathrefs
 
 import (
+	"context"
 	"io"
 	"iter"
 	"os"
@@ -22,6 +23,7 @@ type Search struct {
 	// AnyKind is for files that were not read in full. A file of any kind then counts if only its name is known.
 	AnyKind bool
 
+	base          *gitbase.Base
 	top, reviewed string
 	isCovered     func(path string) bool
 
@@ -38,7 +40,7 @@ type Search struct {
 // path is compared anyway, or is to be left out.
 func NewSearch(base *gitbase.Base, reviewed string, isCovered func(path string) bool) *Search {
 	s := &Search{
-		top: base.Top, reviewed: reviewed, isCovered: isCovered,
+		base: base, top: base.Top, reviewed: reviewed, isCovered: isCovered,
 		directories: map[string]bool{}, byName: map[string][]string{}, visited: map[string]bool{},
 	}
 	for _, name := range base.Changed {
@@ -76,14 +78,16 @@ func (s *Search) At(workingDirectory, path string) []string {
 	return s.found
 }
 
-// Setters returns each changed path that may set one of the variables, with the variable.
-func (s *Search) Setters(variables []string) iter.Seq2[string, string] {
+// Setters returns each changed path that may set one of the variables or did so in the base, with the variable.
+func (s *Search) Setters(ctx context.Context, variables []string) iter.Seq2[string, string] {
 	return func(yield func(path, variable string) bool) {
 		for _, path := range s.changed {
 			if len(variables) == 0 || filekind.IsDocument(path) {
 				continue
 			}
-			names := Assigned(filekind.WithoutComments(string(readHead(path))))
+			fromTop, _ := filepath.Rel(s.top, path) // both are absolute
+			old := textOf(s.base.Committed(ctx, fromTop, filekind.HeadBytes))
+			names := Assigned(filekind.WithoutComments(string(readHead(path)) + "\n" + string(old)))
 			i := slices.IndexFunc(names, func(name string) bool { return slices.Contains(variables, name) })
 			if i >= 0 && !yield(path, names[i]) {
 				return
@@ -128,6 +132,7 @@ func (s *Search) followFile(file string) {
 // those. If none has it, the word may still end in the name of a file, as a path in a container does.
 func (s *Search) followWord(directory, word string, from filekind.Kind) {
 	isPath := strings.ContainsAny(word, "./")
+	isFound := false
 	for dir := directory; contains(s.top, dir) && !filepath.IsAbs(word); dir = filepath.Dir(dir) {
 		if isPath && strings.Contains(word, "*") {
 			s.followPattern(dir, word)
@@ -135,13 +140,18 @@ func (s *Search) followWord(directory, word string, from filekind.Kind) {
 			if path = s.resolve(path); usesParents(from) || !contains(path, s.reviewed) {
 				s.followPath(path)
 			}
-			return
+			if from != filekind.Script || !isPath { // only a script's path may also mean a file further up
+				return
+			}
+			isFound = true
 		}
 		if dir == filepath.Dir(dir) {
 			break
 		}
 	}
-	s.followName(filepath.Clean(word), from)
+	if !isFound {
+		s.followName(filepath.Clean(word), from)
+	}
 }
 
 // followPattern follows the paths that a pattern matches from a directory.
@@ -270,6 +280,11 @@ func readHead(name string) []byte {
 	}
 	defer file.Close()                                                 //nolint:errcheck // the file is only read
 	content, _ := io.ReadAll(io.LimitReader(file, filekind.HeadBytes)) // a part is better than nothing
+	return textOf(content)
+}
+
+// textOf decodes the content of a text file. It returns nil for a binary file.
+func textOf(content []byte) []byte {
 	if text := []byte(texttable.Text(content)); !filekind.IsBinary(text) {
 		return text
 	}

@@ -12,16 +12,19 @@ import (
 var (
 	// computedDirectory matches the end of an expression that a slash follows, as in "$ROOT"/lib or $(dirname "$0")/lib.
 	computedDirectory = regexp.MustCompile(`(^|[\s"'=(])\$\w+"?/|[)}]"?/`)
-	plainVariable     = regexp.MustCompile(`\$\w+|\$\{\w+\}`)
-	pathWord          = regexp.MustCompile(`[\pL\pN_./*][\pL\pN_./*@+-]*`)
-	hasLetter         = regexp.MustCompile(`[\pL\pN]|\.\.`)
-	quotedPath        = regexp.MustCompile(`["']([^"'\n/]*/[^"'\n]* [^"'\n]*)["']`)
+	// variableInPath matches a variable in braces that does not begin its path, as in ../${STAGE}/acls.sh.
+	variableInPath = regexp.MustCompile(`(/[\w.-]*)\$\{\w+\}`)
+	plainVariable  = regexp.MustCompile(`\$\w+|\$\{\w+\}`)
+	pathWord       = regexp.MustCompile(`[\pL\pN_./*][\pL\pN_./*@+-]*`)
+	hasLetter      = regexp.MustCompile(`[\pL\pN]|\.\.`)
+	quotedPath     = regexp.MustCompile(`["']([^"'\n/]*/[^"'\n]* [^"'\n]*)["']`)
 )
 
 // wordsOf returns the words of a text that may be paths, outside of comments. A computed directory is left out of its
 // path, and any other variable becomes *.
 func wordsOf(text string) []string {
 	text = filekind.WithoutComments(text)
+	text = variableInPath.ReplaceAllString(text, "${1}*")
 	text = computedDirectory.ReplaceAllString(text, " ./")
 	text = plainVariable.ReplaceAllString(text, "*")
 	words := pathWord.FindAllString(text, -1)

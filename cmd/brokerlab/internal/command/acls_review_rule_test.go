@@ -231,3 +231,19 @@ func TestExportFailsIfItReadNoACLAndDidNotUnderstandAFile(t *testing.T) {
 	}
 	expectACLs(t, "export --to jsonl "+repository{"grant.sh": "", "compose.yaml": initService + "    command: [\n"}.writeTo(t, t.TempDir()), 2)
 }
+
+func TestAVariableThatAnOutsideFileNoLongerSetsDoesNotPass(t *testing.T) {
+	t.Parallel()
+	const base = "grant shop '${TOPIC:-all}' | put kafka/acls.sh; line .envrc 'export TOPIC=orders'; line other.env A=b"
+	for change, status := range map[string]int{"rm .envrc": 2, "line .envrc A=b": 2, "rm other.env; line new.env A=c": 0} {
+		expectACLs(t, "diff --base HEAD "+changedRepository(t, base, change)+"/kafka", status)
+	}
+}
+
+func TestAReviewedFileDoesNotHideAnOutsideFileOfItsName(t *testing.T) {
+	t.Parallel()
+	for written, file := range map[string]string{"$ROOT/acls.sh": "acls.sh", "../${STAGE}/acls.sh": "prod/acls.sh"} {
+		base := "grant shop a | put kafka/acls.sh; line kafka/up.sh 'bash " + written + "'; grant ops a | put " + file
+		expectACLs(t, "diff --base HEAD "+changedRepository(t, base, "grant ops b >"+file)+"/kafka", 2, "up.sh")
+	}
+}
