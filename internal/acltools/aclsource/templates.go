@@ -14,7 +14,7 @@ import (
 
 var (
 	// placeholder does not match the variables of Kafka's config providers, such as ${file:/path:key}.
-	placeholder = regexp.MustCompile(`\{\{|<%|\$\{\w+(:?[-=?][^}]*)?\}|\$\(\w+\)|\$[A-Za-z_]{2}`)
+	placeholder = regexp.MustCompile(`\{\{|<%|\$\{[^:}]+(:?[-=?][^}]*)?\}|\$\(\w+\)|\$[A-Za-z_]\w`)
 	accessKey   = regexp.MustCompile(filekind.AccessKeys)
 )
 
@@ -46,7 +46,7 @@ func (r *reader) checkTemplates() {
 		}
 	}
 	for _, user := range r.kubernetes.users {
-		r.checkPlaceholder(user.file, user.line, user.name, user.namespace, user.cluster)
+		r.checkPlaceholder(user.file, user.line, user.name, user.namespace, user.cluster, user.authentication)
 	}
 }
 

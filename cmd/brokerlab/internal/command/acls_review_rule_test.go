@@ -247,3 +247,15 @@ func TestAReviewedFileDoesNotHideAnOutsideFileOfItsName(t *testing.T) {
 		expectACLs(t, "diff --base HEAD "+changedRepository(t, base, "grant ops b >"+file)+"/kafka", 2, "up.sh")
 	}
 }
+
+func TestTheValueOfAPlaceholderCountsWhateverItsNameAndField(t *testing.T) {
+	t.Parallel()
+	for _, user := range []string{
+		"user shop '$K8S_TOPIC'",
+		"user shop '${topic.name}'",
+		`user shop a | sed 's/512}/512, password: {valueFrom: {secretKeyRef: {name: "${SECRET}", key: p}}}}/'`,
+	} {
+		dir := changedRepository(t, user+" >user.yaml", "line gradle.properties topic.name=b")
+		expectACLs(t, "diff --base HEAD "+dir, 2, "gradle.properties")
+	}
+}
