@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"io"
 	"maps"
-	"os"
 	"path"
 	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+	"github.com/brokerlab/brokerlab/internal/acltools/gitbase"
 	"github.com/brokerlab/brokerlab/internal/acltools/pathrefs"
 )
 
@@ -128,8 +126,7 @@ func (c *comparison) pairFiles() {
 	for _, in := range c.after.inputs {
 		before := old[in.within]
 		delete(old, in.within)
-		hasOtherMode := before != nil && in.kind == filekind.Script && before.executable != in.executable
-		isSame := before != nil && !hasOtherMode && sameContent(before, in)
+		isSame := before != nil && !c.hasOtherMode(before, in) && sameContent(before, in)
 		c.pairs = append(c.pairs, &pair{before: before, after: in, changed: !isSame})
 	}
 	for _, within := range slices.Sorted(maps.Keys(old)) {
@@ -142,22 +139,7 @@ func sameContent(a, b *input) bool {
 	if a.text != nil || b.text != nil || !a.found() {
 		return a.special == b.special && bytes.Equal(a.text, b.text)
 	}
-	sum := hashFile(a.location)
-	return sum != nil && bytes.Equal(sum, hashFile(b.location))
-}
-
-// hashFile returns the SHA-256 hash of a file, or nil if the file cannot be read.
-func hashFile(name string) []byte {
-	file, err := os.Open(name)
-	if err != nil {
-		return nil
-	}
-	defer file.Close() //nolint:errcheck // the file is only read
-	sum := sha256.New()
-	if _, err := io.Copy(sum, file); err != nil {
-		return nil
-	}
-	return sum.Sum(nil)
+	return gitbase.SameBytes(a.location, b.location)
 }
 
 // readChangesFirst puts the directories first in which a file with ACLs has changed. Of two files for different clusters the

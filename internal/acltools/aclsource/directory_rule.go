@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+	"github.com/brokerlab/brokerlab/internal/acltools/gitbase"
 	"github.com/brokerlab/brokerlab/internal/acltools/pathrefs"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -64,14 +65,18 @@ func (c *comparison) comparePlaces() {
 	for _, p := range c.pairs {
 		in := p.latest()
 		hasBothSides := p.before != nil && p.after != nil
-		appliesAccess := in.kind == filekind.Script && in.bears
 		switch {
-		case hasBothSides && appliesAccess && p.before.executable != in.executable:
+		case hasBothSides && in.bears && c.hasOtherMode(p.before, in):
 			c.doubtFile(in, Minor, "the execute bit of "+in.name()+" has changed: check whether it still runs as before")
 		case !hasBothSides && slices.Contains(in.roles, roleSettings):
 			c.doubtFile(in, Minor, p.describe()+", and has a broker's settings: check which of those files are applied")
 		}
 	}
+}
+
+func (c *comparison) hasOtherMode(before, after *input) bool {
+	isScript := after.kind == filekind.Script
+	return c.areVersions && isScript && gitbase.IsExecutable(before.location) != gitbase.IsExecutable(after.location)
 }
 
 // checkMove makes one doubt of a file that is gone and a new one with its content.

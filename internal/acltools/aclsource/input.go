@@ -28,7 +28,6 @@ type input struct {
 	leftOut      map[string]string // see [Options]
 	hidden       bool              // it is in a hidden directory, and so is not applied
 	special      bool              // it is no regular file of the directory; text is the target of a link
-	executable   bool
 
 	// Of a text inside of another file: an entry of a ConfigMap, or the command of a container.
 	owner      *input

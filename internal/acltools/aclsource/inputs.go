@@ -131,7 +131,6 @@ func (in *input) load() {
 	in.hidden = hiddenDirectory.MatchString(in.within)
 	info, err := os.Stat(in.location)
 	isFile := err == nil && info.Mode().IsRegular() && in.isInside(in.location)
-	in.executable = isFile && info.Mode()&0o100 != 0
 	if !isFile {
 		target, _ := os.Readlink(in.path) // a pipe or a device has none
 		in.text = []byte(target)

@@ -210,8 +210,9 @@ func (r *reader) parsePods() {
 		for i := range services {
 			s := &services[i]
 			s.Name = res.name() + "/" + s.Name
+			namespace := res.field("metadata", "namespace").Value
 			r.processes = append(r.processes, &process{
-				Service: s, file: res.file, pod: res, project: fmt.Sprintf("the namespace %.100q", res.field("metadata", "namespace").Value),
+				Service: s, file: res.file, pod: res, namespace: namespace, project: fmt.Sprintf("the namespace %.100q", namespace),
 				mounted: slices.Sorted(maps.Values(s.Mounts)), settings: serverconfig.NodeSettings(s),
 			})
 		}

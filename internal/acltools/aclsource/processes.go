@@ -5,7 +5,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/acltools/aclscript"
@@ -20,13 +19,14 @@ import (
 type process struct {
 	*container.Service
 
-	file     *input
-	pod      resource                        // the workload that has it, in Kubernetes
-	project  string                          // its Compose file or namespace; containers of two projects may be alternatives
-	mounted  []string                        // the locations of its mounts
-	settings map[string]serverconfig.Setting // nil unless it is a Kafka node
-	command  *input                          // its arguments as a script
-	runs     []*input                        // that command, and the files that it names
+	file      *input
+	pod       resource                        // the workload that has it, in Kubernetes
+	namespace string                          // of pod
+	project   string                          // its Compose file or namespace; containers of two projects may be alternatives
+	mounted   []string                        // the locations of its mounts
+	settings  map[string]serverconfig.Setting // nil unless it is a Kafka node
+	command   *input                          // its arguments as a script
+	runs      []*input                        // that command, and the files that it names
 }
 
 func (p *process) mounts(in *input) bool {
@@ -135,7 +135,7 @@ func (r *reader) judgeProcesses() {
 			p.file.addPassage(p.Image.Line, Uncompared, "a patch of the "+label+", which is not merged", p.environment())
 		}
 		if p.runsBearingScript() {
-			p.file.addPassage(p.Image.Line, Minor, "whether the "+label+" runs", strconv.FormatBool(p.Optional))
+			p.file.addPassage(p.Image.Line, Minor, "where and whether the "+label+" runs", fmt.Sprint(p.Optional, p.namespace))
 		}
 		if p.Err != nil && (p.settings != nil || len(used) > 0) {
 			p.file.addPassage(p.Image.Line, Uncompared, "the environment files of the "+label, fmt.Sprint(p.EnvFiles))

@@ -115,7 +115,7 @@ func variableTitle(line string) string {
 	return "a variable"
 }
 
-// coverTargets covers the variables and commands from which a script may take its bootstrap server.
+// coverTargets covers the variables, commands and files from which a script may take its bootstrap server.
 func (r *reader) coverTargets(in *input, run scriptRun) {
 	r.targetNames = append(r.targetNames, run.Assumed...)
 	targets := map[string]bool{}
@@ -124,6 +124,13 @@ func (r *reader) coverTargets(in *input, run scriptRun) {
 	}
 	text := strings.Join(slices.Collect(maps.Keys(targets)), "\n")
 	in.addOrigins(text)
+	if pathrefs.IsComputed(text, string(in.text)) {
+		for _, file := range r.filesNamedIn(in, pathrefs.Substitutions(string(in.text))) {
+			if file.kind == filekind.OtherConfig || file.kind == filekind.Settings {
+				file.addWhole(Minor, "a file from which a script may take its bootstrap server")
+			}
+		}
+	}
 	r.targetNames = slices.AppendSeq(r.targetNames, maps.Keys(pathrefs.Variables(text)))
 }
 
@@ -159,7 +166,9 @@ func (r *reader) judgeVariables() {
 	open := r.openVariables()
 	inPassages := r.unevaluatedVariables()
 	for _, in := range r.texts() {
-		setsForOthers := len(in.roles) == 0 || in.maySetForCompose()
+		callsScript := in.hasCommands() &&
+			slices.ContainsFunc(r.filesNamedIn(in, filekind.WithoutComments(string(in.text))), (*input).hasCommands)
+		setsForOthers := len(in.roles) == 0 || callsScript || in.maySetForCompose()
 		isCaller := in.owner == nil && in.hasCommands() && setsForOthers
 		if isCaller || (in.kind == filekind.Variables && !in.special) {
 			r.judgeSetter(in, open, inPassages)
@@ -183,6 +192,7 @@ func (r *reader) judgeSetter(in *input, open []string, inPassages map[string]boo
 		if namesAccess || slices.ContainsFunc(pathrefs.Assigned(line), matters) {
 			in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), strings.TrimSpace(line))
 			maps.Copy(inPassages, pathrefs.Variables(line))
+			open = slices.AppendSeq(slices.Clip(open), maps.Keys(pathrefs.Variables(line)))
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package gitbase
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha1" //nolint:gosec // git names its objects by it
 	"crypto/sha256"
@@ -101,6 +102,12 @@ func (w workTree) differs(ctx context.Context, e *indexEntry) bool {
 	return err != nil || strings.TrimSpace(size) == strconv.FormatInt(info.Size(), 10)
 }
 
+// IsExecutable reports whether a file exists and has the execute bit that git records, which is its owner's.
+func IsExecutable(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.Mode()&0o100 != 0
+}
+
 // hasMode reports whether a file has the type and the execute bit of a mode of git.
 func (w workTree) hasMode(file fs.FileMode, mode string) bool {
 	if mode == modeLink {
@@ -124,6 +131,13 @@ func blobID(name string, info fs.FileInfo, digits int) string {
 		return ""
 	}
 	return hex.EncodeToString(sum.Sum(nil))
+}
+
+// SameBytes reports whether two files can be read and have the same content.
+func SameBytes(a, b string) bool {
+	first := sha256.New()
+	second := sha256.New()
+	return copyFrom(first, a) == nil && copyFrom(second, b) == nil && bytes.Equal(first.Sum(nil), second.Sum(nil))
 }
 
 func copyFrom(to io.Writer, name string) error {

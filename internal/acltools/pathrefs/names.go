@@ -80,6 +80,13 @@ func PassesArguments(text, script string) bool {
 	return false
 }
 
+var substitution = regexp.MustCompile("\\$\\(.*\\)|`.*`")
+
+// Substitutions returns the command substitutions of a script, from the first to the last of each line.
+func Substitutions(script string) string {
+	return strings.Join(substitution.FindAllString(strings.Join(Lines(script), "\n"), -1), "\n")
+}
+
 // IsComputed reports whether a text has a command substitution, or a variable that a script may set.
 func IsComputed(text, script string) bool {
 	for name := range Variables(text) {

@@ -259,3 +259,33 @@ func TestTheValueOfAPlaceholderCountsWhateverItsNameAndField(t *testing.T) {
 		expectACLs(t, "diff --base HEAD "+dir, 2, "gradle.properties")
 	}
 }
+
+func TestTheExecuteBitOfANamedScriptIsComparedWithTheBase(t *testing.T) {
+	t.Parallel()
+	dir := changedRepository(t, "grant shop a | tee a.sh >b.sh; chmod +x a.sh b.sh", "chmod -x a.sh")
+	expectACLs(t, "diff --base HEAD "+dir+"/a.sh", 2, "execute bit")
+	expectACLs(t, "diff --base HEAD "+dir+"/b.sh", 0)
+	expectACLs(t, "diff "+dir+"/a.sh "+dir+"/b.sh", 0)
+}
+
+func TestACallerThatSendsACLsToAnotherClusterDoesNotPass(t *testing.T) {
+	t.Parallel()
+	const script = "grant shop a '$SERVER' >acls.sh; "
+	for name, base := range map[string]string{
+		"through a second variable": script + `printf 'HOST=dev\nexport SERVER=$HOST:9092\n./acls.sh\n' >run.sh`,
+		"beside ACLs of its own":    script + "(echo export SERVER=dev:9092; grant ops b; echo ./acls.sh) >run.sh",
+		"from a client's file": `(echo 'SERVER=$(cut -d= -f2 run.properties)'; grant shop a '"$SERVER"') >acls.sh; ` +
+			"line run.properties bootstrap.servers=dev:9092",
+		"by its namespace": `put run.yaml <<END
+apiVersion: v1
+kind: Pod
+metadata: {name: acls, namespace: dev}
+spec: {containers: [{name: acls, image: apache/kafka, command: [sh, -c, "$(grant shop a)"]}]}
+END`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			expectACLs(t, "diff --base HEAD "+changedRepository(t, base, "sed -i s/dev/prod/ run.*"), 2, "run.")
+		})
+	}
+}
