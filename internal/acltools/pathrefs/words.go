@@ -20,6 +20,9 @@ var (
 	quotedPath     = regexp.MustCompile(`["']([^"'\n/]*/[^"'\n]* [^"'\n]*)["']`)
 )
 
+// maxPathBytes is Linux's PATH_MAX. A longer word, such as data in Base64, is no path, and would take long to look up.
+const maxPathBytes = 4096
+
 // wordsOf returns the words of a text that may be paths, outside of comments. A computed directory is left out of its
 // path, and any other variable becomes *.
 func wordsOf(text string) []string {
@@ -32,7 +35,9 @@ func wordsOf(text string) []string {
 		words = append(words, match[1])
 	}
 	slices.Sort(words)
-	return slices.DeleteFunc(slices.Compact(words), func(word string) bool { return !hasLetter.MatchString(word) })
+	return slices.DeleteFunc(slices.Compact(words), func(word string) bool {
+		return len(word) > maxPathBytes || !hasLetter.MatchString(word)
+	})
 }
 
 // usesParents reports whether a file of a kind takes all of a parent directory if it names one, as a Kustomization does
