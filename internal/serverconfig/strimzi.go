@@ -132,6 +132,7 @@ func (s *strimzi) read(resource yaml.Node) {
 	s.set(keyMechanisms, "", listeners)
 	s.authorization(resource, mutualTLS)
 	s.digest("strimzi.authorization", s.get(kafka, "authorization"), "type", "superUsers", "authorizerClass")
+	s.digest("strimzi.clientsCa", s.get(resource, "spec", "clientsCa"), "validityDays", "renewalDays")
 	if operator := s.get(resource, "spec", "entityOperator", "userOperator"); s.compare && operator.Kind != 0 {
 		s.set("strimzi.userOperator", "watches "+s.get(operator, "watchedNamespace").Value, operator)
 	}

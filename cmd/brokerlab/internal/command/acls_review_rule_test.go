@@ -78,6 +78,10 @@ func TestDiffPassesOnlyIfNothingThatMayBeAppliedHasChanged(t *testing.T) {
 		"a DENY that another file keeps": {
 			"table 'shop:*' | put kafka/a.csv; table shop:t:Write:Deny | tee kafka/dev.csv >kafka/prod.csv", "table | put kafka/prod.csv", 2, "dev.csv",
 		},
+		"another CA for clients": {
+			"cluster | put kafka/k.yaml; user a t | put kafka/a.yaml",
+			"echo '  clientsCa: {generateCertificateAuthority: false}' >>kafka/k.yaml", 1, "clientsCa",
+		},
 		"a grant for a super user":        {"cluster | put kafka/k.yaml; table ops:a | put kafka/a.csv", "table ops:b | put kafka/a.csv", 2, "k.yaml"},
 		"a rewrite beside unrelated ACLs": {"table ann:a | put kafka/a.csv; table 'shop:*' shop:b | put kafka/b.csv", "table 'shop:*' | put kafka/b.csv", 0, ""},
 		"a second server in one script":   {"(grant a t '$DEV'; grant b t '$PROD') | put kafka/a.sh", "grant a t '$PROD' >>kafka/a.sh", 2, "a.sh:3"},
