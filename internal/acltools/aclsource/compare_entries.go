@@ -80,7 +80,7 @@ func (c *comparison) checkHiddenChanges() {
 		if change.IsNew {
 			verb = "new"
 		}
-		text := fmt.Sprintf("%s is %s, but %s: review the files of one cluster. If these are, compare what acls export writes for each side",
+		text := fmt.Sprintf("%s is %s, but %s: review the files of one cluster. If these are, check that both places apply their ACLs to it",
 			Placed(change.Path, change.Line, Text(change.Binding)), verb, cause)
 		c.addDoubt(change.File, Doubt{Text: text, OnlyGains: change.OnlyGains})
 	}
