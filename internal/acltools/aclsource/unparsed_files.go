@@ -149,7 +149,7 @@ func (r *reader) isSecretOfKafka(name string) bool {
 			texts = append(texts, canonical(res.node))
 		}
 		for _, user := range k.users {
-			texts = append(texts, user.name, user.authentication)
+			texts = append(texts, user.authentication)
 		}
 		for _, p := range r.processes {
 			if p.pod.node != nil && (p.settings != nil || p.runsBearingScript()) {
@@ -163,7 +163,9 @@ func (r *reader) isSecretOfKafka(name string) bool {
 		}
 		k.names = pathrefs.Names(strings.Join(texts, "\n"))
 	}
-	return k.names[name] || strings.Contains(name, "-clients-ca") || strings.Contains(name, "-cluster-ca")
+	isOfUser := func(user kafkaUser) bool { return strings.HasSuffix(name, user.name) } // after the operator's secretPrefix
+	isCA := strings.Contains(name, "-clients-ca") || strings.Contains(name, "-cluster-ca")
+	return k.names[name] || isCA || slices.ContainsFunc(k.users, isOfUser)
 }
 
 // judgeSpecial judges a pipe, a device, or a link that is not followed.

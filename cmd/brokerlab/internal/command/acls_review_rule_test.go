@@ -210,8 +210,11 @@ pod() { printf -- '---\napiVersion: v1\nkind: Pod\nmetadata: {name: ui}\nspec: {
 render() { cluster; user shop a | sed 's/512}/512, password: {valueFrom: {secretKeyRef: {name: own, key: password}}}}/'; pod; secret kafka-ui $1; secret own $2; }
 `
 	dir := changedRepository(t, secret+`render a b >old; render c b >other; render a c >own
+(render a b; secret prefix-shop d) >prefixed
 (render a b; user ops a) >login; user shop a >with; grep -v authentication with >without`, "")
-	for sides, status := range map[[2]string]int{{"old", "other"}: 0, {"old", "own"}: 2, {"old", "login"}: 2, {"with", "without"}: 2} {
+	for sides, status := range map[[2]string]int{
+		{"old", "other"}: 0, {"old", "own"}: 2, {"old", "login"}: 2, {"with", "without"}: 2, {"prefixed", "old"}: 2,
+	} {
 		expectACLs(t, "diff "+filepath.Join(dir, sides[0])+" "+filepath.Join(dir, sides[1]), status)
 	}
 }
