@@ -74,7 +74,7 @@ func (c *comparison) run(ctx context.Context, change Change, checkOutside func()
 	c.compareKafkaUsers()
 	c.findKept()
 	slices.SortStableFunc(c.Doubts, func(a, b Doubt) int { return cmp.Compare(b.Weight, a.Weight) })
-	return c.applyChange(change)
+	return cmp.Or(ctx.Err(), c.applyChange(change)) // after an interrupt, doubts may be missing
 }
 
 // keepACLs gives the new side the ACLs of the old one. New settings can change what any ACL does, so all must have been read.

@@ -30,7 +30,7 @@ func (in *input) refersToNothing() bool {
 // may take a variable from it.
 func (c *comparison) checkOutside(ctx context.Context, base *gitbase.Base, path string) {
 	reviewed := realPath(path)
-	search := pathrefs.NewSearch(base, reviewed, func(name string) bool {
+	search := pathrefs.NewSearch(ctx, base, reviewed, func(name string) bool {
 		fromReviewed, _ := filepath.Rel(reviewed, name) // all are absolute
 		fromTop, _ := filepath.Rel(base.Top, name)
 		isRead := !c.after.hasDirectory && slices.Contains(c.after.inputs[0].uses, name)

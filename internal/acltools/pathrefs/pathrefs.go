@@ -26,6 +26,7 @@ type Search struct {
 	base          *gitbase.Base
 	top, reviewed string
 	isCovered     func(path string) bool
+	interrupted   func() error
 
 	known       []string            // the files and links that git tracks or that have changed, sorted
 	directories map[string]bool     // the directories of known
@@ -37,10 +38,10 @@ type Search struct {
 }
 
 // NewSearch prepares a search from the files of reviewed, a path without links. isCovered reports whether the change of a
-// path is compared anyway, or is to be left out.
-func NewSearch(base *gitbase.Base, reviewed string, isCovered func(path string) bool) *Search {
+// path is compared anyway, or is to be left out. The search stops when ctx ends, and its results are then incomplete.
+func NewSearch(ctx context.Context, base *gitbase.Base, reviewed string, isCovered func(path string) bool) *Search {
 	s := &Search{
-		base: base, top: base.Top, reviewed: reviewed, isCovered: isCovered,
+		base: base, top: base.Top, reviewed: reviewed, isCovered: isCovered, interrupted: ctx.Err,
 		directories: map[string]bool{}, byName: map[string][]string{}, visited: map[string]bool{},
 	}
 	for _, name := range base.Changed {
@@ -117,7 +118,7 @@ func (s *Search) followFile(file string) {
 		s.followPath(target)
 		return
 	}
-	if len(s.changed) == 0 {
+	if len(s.changed) == 0 || s.interrupted() != nil {
 		return
 	}
 	text := readHead(file)
