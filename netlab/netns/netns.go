@@ -19,6 +19,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 
 	cni "github.com/containernetworking/plugins/pkg/ns"
 	"github.com/vishvananda/netns"
@@ -79,15 +80,19 @@ func createAndBind(path string) error {
 	return nil
 }
 
-// Handle is an open network namespace with a dedicated thread inside it. It is safe for concurrent use. Calls that need
-// the thread run one at a time.
+// threadIdleTime is how long a handle keeps a thread that it does not use. A thread takes about 50 KB, and each worker
+// process of a large fleet visits hundreds of namespaces.
+const threadIdleTime = 5 * time.Second
+
+// Handle is an open network namespace, with a dedicated thread inside it while it is in use. It is safe for concurrent
+// use. Calls that need the thread run one at a time.
 type Handle struct {
-	path         string
-	ns           netns.NsHandle
-	ensureThread func() error // starts the thread on the first call; later calls return the same result
-	jobs         chan job
-	mu           sync.RWMutex // read-locked by Do and Start while they run, write-locked by Close
-	closed       bool
+	path       string
+	ns         netns.NsHandle
+	threadSlot chan struct{} // is full while the handle has a thread
+	jobs       chan job
+	mu         sync.RWMutex // read-locked by Do and Start while they run, write-locked by Close
+	closed     bool
 }
 
 // job is a function for the handle's thread to run, with the channel that receives its error.
@@ -96,7 +101,7 @@ type job struct {
 	result chan<- error
 }
 
-// Open opens the network namespace at path. The handle's thread starts when it is first needed.
+// Open opens the network namespace at path. The handle's thread starts when it is needed.
 func Open(path string) (*Handle, error) {
 	if err := cni.IsNSorErr(path); err != nil {
 		return nil, fmt.Errorf("open namespace: %w", err)
@@ -112,46 +117,59 @@ func Open(path string) (*Handle, error) {
 func Current() (*Handle, error) { return Open("/proc/self/ns/net") }
 
 func newHandle(path string, ns netns.NsHandle) *Handle {
-	h := &Handle{path: path, ns: ns, jobs: make(chan job)}
-	h.ensureThread = sync.OnceValue(h.startThread)
-	return h
+	return &Handle{path: path, ns: ns, threadSlot: make(chan struct{}, 1), jobs: make(chan job)}
 }
 
-// startThread starts the thread that runs the handle's jobs, and waits until it has entered the namespace.
-func (h *Handle) startThread() error {
-	entered := make(chan error, 1)
-	go func() {
-		err := runOnDisposableThread(func() error {
-			if err := netns.Set(h.ns); err != nil {
-				return fmt.Errorf("enter namespace %s: %w", h.path, err)
-			}
-			entered <- nil
-			for j := range h.jobs {
-				j.result <- j.run()
-			}
-			return nil
-		})
-		if err != nil {
-			entered <- err
+// runThread enters the namespace on a new thread, and runs first and then the handle's other jobs. It frees the
+// handle's thread slot when it returns.
+func (h *Handle) runThread(first job) {
+	defer func() { <-h.threadSlot }()
+	err := runOnDisposableThread(func() error {
+		if err := netns.Set(h.ns); err != nil {
+			return fmt.Errorf("enter namespace %s: %w", h.path, err)
 		}
-	}()
-	return <-entered
+		first.result <- first.run()
+		h.runJobs()
+		return nil
+	})
+	if err != nil {
+		first.result <- err
+	}
+}
+
+// runJobs runs jobs until the handle is closed, or none has arrived for threadIdleTime.
+func (h *Handle) runJobs() {
+	idle := time.NewTimer(threadIdleTime)
+	defer idle.Stop()
+	for {
+		select {
+		case j, isOpen := <-h.jobs:
+			if !isOpen {
+				return
+			}
+			j.result <- j.run()
+			idle.Reset(threadIdleTime)
+		case <-idle.C:
+			return
+		}
+	}
 }
 
 // Do runs f on the handle's thread, inside the namespace, and returns its error. Work that f moves to other goroutines,
 // such as a name lookup, runs outside the namespace. f must be short, because it blocks all other users of the handle,
-// and it must not call the handle's methods.
+// and it must not call the handle's methods. An idle thread exits, so two calls may run on different threads.
 func (h *Handle) Do(f func() error) error {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	if h.closed {
 		return fmt.Errorf("enter namespace %s: %w", h.path, ErrClosed)
 	}
-	if err := h.ensureThread(); err != nil {
-		return err
-	}
 	result := make(chan error, 1)
-	h.jobs <- job{f, result}
+	select {
+	case h.jobs <- job{f, result}:
+	case h.threadSlot <- struct{}{}:
+		go h.runThread(job{f, result})
+	}
 	return <-result
 }
 

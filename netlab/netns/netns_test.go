@@ -10,9 +10,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
@@ -110,6 +112,28 @@ func TestGoroutinesStayInTheProcessNamespace(t *testing.T) {
 		})
 	}
 	all.Wait()
+}
+
+func TestAnIdleThreadExitsAndTheNextCallGetsAnother(t *testing.T) {
+	t.Parallel()
+	h := openHandle(t, createNamespaces(t, 1, nil)[0])
+	want, err := h.Cookie()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var thread int
+	if err = h.Do(func() error { thread = unix.Gettid(); return nil }); err != nil {
+		t.Fatal(err)
+	}
+	hasExited, _ := wait.Poll(t.Context(), time.Minute, func() (bool, error) {
+		return unix.Tgkill(unix.Getpid(), thread, 0) != nil, nil
+	})
+	if !hasExited {
+		t.Fatal("the idle thread is still there")
+	}
+	if got, err := h.Cookie(); err != nil || got != want {
+		t.Errorf("Cookie = %d, %v, want %d", got, err, want)
+	}
 }
 
 func TestSocketBelongsToTheNamespace(t *testing.T) {
