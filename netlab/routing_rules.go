@@ -158,6 +158,7 @@ func (l *Lab) listCuts() ([]Cut, error) {
 	if err != nil {
 		return nil, err
 	}
+	rules = slices.DeleteFunc(rules, func(r netlink.Rule) bool { return r.Priority != cutPriority })
 	members := labMembers(l.state.Lab)
 	var cuts []Cut
 	for i, a := range members {
@@ -172,8 +173,8 @@ func (l *Lab) listCuts() ([]Cut, error) {
 	return cuts, nil
 }
 
-// isCutRule reports whether r drops packets from the i-th member to one of these prefixes.
+// isCutRule reports whether r, the rule of a cut, drops packets from the i-th member to one of these prefixes.
 func isCutRule(r *netlink.Rule, i int, to []netip.Prefix) bool {
-	return r.Priority == cutPriority && r.IifName == routerLinkName(i) && r.Dst != nil &&
+	return r.IifName == routerLinkName(i) && r.Dst != nil &&
 		slices.ContainsFunc(to, func(p netip.Prefix) bool { return toIPNet(p).String() == r.Dst.String() })
 }
