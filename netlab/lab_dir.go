@@ -54,6 +54,8 @@ type labState struct {
 	Creator int `json:"creator,omitempty"`
 	// CreatorNamespace identifies the PID namespace in which Creator is valid.
 	CreatorNamespace string `json:"creatorNamespace,omitempty"`
+	// Sources is the result of [topology.Lab.ClientSources]. Lab is stored without its scenario.
+	Sources int `json:"sources,omitempty"`
 }
 
 // Skipped describes an address or prefix of the lab file that was left out because IPv6 is not available.

@@ -202,7 +202,7 @@ func (dir labDir) startExisting(ctx context.Context, lab *topology.Lab, o Option
 // create creates the lab's directory, starts its owner, and waits until the owner has built the rest. Before that, it
 // drops IPv6 from the topology if IPv6 is not available, and locates the release of each Kafka node.
 func (dir labDir) create(ctx context.Context, lab *topology.Lab, o Options) error {
-	state := &labState{Asked: lab, Lab: lab, Binary: o.Binary, Since: time.Now()}
+	state := &labState{Asked: lab, Lab: lab, Binary: o.Binary, Since: time.Now(), Sources: lab.ClientSources()}
 	if o.Temporary {
 		state.Creator = os.Getpid()
 		state.CreatorNamespace = pidNamespace()

@@ -60,6 +60,8 @@ type KernelRequest struct {
 	// Cgroup is the path of the cgroup that contains every process of the lab.
 	Cgroup string
 	Log    *slog.Logger
+	// Sources is the result of [topology.Lab.ClientSources] for the lab.
+	Sources int
 }
 
 // KernelNode identifies a broker's listening sockets by network namespace and ports.
@@ -335,7 +337,7 @@ func (o *Owner) startKernelAccounting(ctx context.Context, handles []*netns.Hand
 		var listener net.Listener
 		if listener, err = config.Listen(ctx, "unix", socket); err == nil {
 			mode, stop, err = o.Kernel(ctx, KernelRequest{
-				Listener: listener, Nodes: nodes, Cgroup: string(o.state.Cgroup), Log: o.Log,
+				Listener: listener, Nodes: nodes, Cgroup: string(o.state.Cgroup), Log: o.Log, Sources: o.state.Sources,
 			})
 		}
 	}

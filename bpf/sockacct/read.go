@@ -81,16 +81,22 @@ func toGauge(g sockacctGauge) Gauge {
 
 // Sources returns the number of open connections per client address and watched listener or port, in no particular
 // order.
-func (c *Counter) Sources() ([]Source, error) { return c.readSources(false) }
+func (c *Counter) Sources() ([]Source, error) { return c.readSources(allNamespaces, false) }
+
+// SourcesIn is like [Counter.Sources], for the network namespace with this cookie.
+func (c *Counter) SourcesIn(netns uint64) ([]Source, error) { return c.readSources(netns, false) }
 
 // Opens returns how many connections each client address has opened so far, including seeded ones. It needs
 // [Options.CountOpens].
-func (c *Counter) Opens() ([]Source, error) { return c.readSources(true) }
+func (c *Counter) Opens() ([]Source, error) { return c.readSources(allNamespaces, true) }
+
+// allNamespaces selects every network namespace. No namespace has this cookie.
+const allNamespaces = 0
 
 // readSources returns one count for each combination of listener and client address. If wantOpens is true, it counts
 // all connections opened so far, and otherwise the current connections. The "sources" map can spread a current count
 // over several entries, called banks, which readSources sums.
-func (c *Counter) readSources(wantOpens bool) ([]Source, error) {
+func (c *Counter) readSources(netns uint64, wantOpens bool) ([]Source, error) {
 	const opensBank = 255 // OPENS_BANK in sockacct.h
 	type client struct {
 		listener Listener
@@ -101,7 +107,8 @@ func (c *Counter) readSources(wantOpens bool) ([]Source, error) {
 		// Skip an entry whose count is zero (the address has no connections) or negative (Sweep is deleting the entry).
 		// Also skip the banks that hold the other kind of count.
 		countsOpens := key.Bank == opensBank
-		if n > 0 && countsOpens == wantOpens {
+		isSelected := netns == allNamespaces || key.Port.Netns == netns
+		if isSelected && n > 0 && countsOpens == wantOpens {
 			counts[client{key.Port.listener(), key.Addr}] += n
 		}
 	})

@@ -17,11 +17,15 @@ import (
 // maintenanceInterval is how often the hub forgets unwatched ports and, without BPF, polls the socket table.
 const maintenanceInterval = time.Second
 
-// These are the periods of the less frequent maintenance tasks, in ticks of maintenanceInterval. A sweep removes client
-// addresses that have no connections. A drift check compares the counts with a list of the sockets.
+// ticksPerSweep is the time between two sweeps, in ticks of maintenanceInterval. A sweep removes client addresses that
+// have no connections.
+const ticksPerSweep = 10
+
+// A drift check compares a view's counts with a list of its sockets. The kernel walks the sockets of all namespaces to
+// make that list, so the hub rests after each check, in proportion to its duration.
 const (
-	ticksPerSweep      = 10
-	ticksPerDriftCheck = 30
+	driftInterval   = 30 * time.Second // between two rounds over all views
+	driftRestFactor = 100
 )
 
 // hub holds the BPF counter that all views of one process share. It is safe for concurrent use.
@@ -65,6 +69,7 @@ func newHub(o Options) (*hub, error) {
 		}
 	}
 	h.done.Go(h.runMaintenance)
+	h.done.Go(h.watchDrift)
 	return h, nil
 }
 
@@ -75,6 +80,7 @@ func (h *hub) load(o Options) error {
 	}
 	counter, subtree, err := kernel.Load(sockacct.Options{
 		NoSeeding: o.Without.Has(kernel.Seeding), NoListing: o.Without.Has(kernel.Listing), CountOpens: o.CountOpens,
+		MaxSources: max(o.Sources, sockacct.DefaultMaxSources),
 	})
 	if errors.Is(err, kernel.ErrPartialHierarchy) {
 		return kernel.Explain(kernel.Cgroup2, err)
@@ -112,28 +118,46 @@ func (h *hub) runMaintenance() {
 			if n%ticksPerSweep == 0 {
 				h.sweepAddresses()
 			}
-			if n%ticksPerDriftCheck == 0 {
-				h.checkDrift()
+		}
+	}
+}
+
+// watchDrift checks the views for drift, one after another, until h.stop is closed.
+func (h *hub) watchDrift() {
+	for h.sleep(driftInterval) {
+		for _, v := range h.allViews() {
+			began := time.Now()
+			h.checkDrift(v)
+			if !h.sleep(driftRestFactor * time.Since(began)) {
+				return
 			}
 		}
 	}
 }
 
+// sleep waits for d. It returns false if h.stop is closed first.
+func (h *hub) sleep(d time.Duration) bool {
+	select {
+	case <-h.stop:
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
 // checkDrift looks for counts that permanently differ from the kernel's list of sockets. Such drift has never been
 // observed, but it would make the high-water marks unreliable.
-func (h *hub) checkDrift() {
+func (h *hub) checkDrift(v *view) {
 	if h.counter == nil || h.counter.Listing() != nil { // Listing returns an error if sockets cannot be listed
 		return
 	}
-	for _, v := range h.allViews() {
-		drift, err := h.counter.Drift(v.netns, v.inNetns)
-		if err != nil {
-			// the namespace may just have been deleted
-			h.log.Debug("compare counts with sockets", slog.Any("error", err))
-			continue
-		}
-		v.setDrift(drift)
+	drift, err := h.counter.Drift(v.netns, v.inNetns)
+	if err != nil {
+		// the view may just have been closed
+		h.log.Debug("compare counts with sockets", slog.Any("error", err))
+		return
 	}
+	v.setDrift(drift)
 }
 
 func (h *hub) allViews() []*view {

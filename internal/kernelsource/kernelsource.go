@@ -48,6 +48,9 @@ type Options struct {
 	// other programs over time, because a listener could open and close in an unseen cgroup between two checks.
 	WholeHierarchy bool
 	CountOpens     bool // count the connections opened by each client address, for [Observer.Opens]
+	// Sources is the number of pairs of listener and client address to expect. It only matters above
+	// [sockacct.DefaultMaxSources].
+	Sources int
 }
 
 func (o *Options) log() *slog.Logger {
@@ -96,22 +99,25 @@ func newLocal(mode Mode, inNetns func(func() error) error, o Options) (*local, e
 	if err != nil {
 		return nil, errors.Join(err, h.close())
 	}
-	return &local{view: v, hub: h}, nil
+	return &local{view: v, closeHub: h.close}, nil
 }
 
 // inCurrentNetns runs f without switching namespaces. Every thread that a goroutine can be scheduled on is in the
 // process's network namespace.
 func inCurrentNetns(f func() error) error { return f() }
 
-// local is a source that owns a hub with a single view.
+// local is a source with a single view of a hub in this process.
 type local struct {
 	*view
-	hub          *hub
+	closeHub     func() error // nil if the hub is shared
 	releaseNetns func() error // releases another process's network namespace; may be nil
 }
 
 func (l *local) Close() error {
-	err := errors.Join(l.view.Close(), l.hub.close())
+	err := l.view.Close()
+	if l.closeHub != nil {
+		err = errors.Join(err, l.closeHub())
+	}
 	if l.releaseNetns != nil {
 		err = errors.Join(err, l.releaseNetns())
 	}

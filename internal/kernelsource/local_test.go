@@ -215,7 +215,7 @@ func TestDriftIsReported(t *testing.T) {
 	host.connect(t, l)
 	awaitReport(t, s, "one", func(r broker.KernelReport) bool { return r.Group.Established == 1 })
 	v := s.(*local).view
-	v.hub.checkDrift()
+	v.hub.checkDrift(v)
 	if r := mustReport(t, s); r.Exactness != broker.KernelExact || len(r.Lost) > 0 {
 		t.Errorf("after an audit = %s, lost %v, want nothing found", r.Exactness, r.Lost)
 	}

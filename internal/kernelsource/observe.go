@@ -38,6 +38,11 @@ func Observe(t Target, o Options) (*Observer, error) {
 	if err != nil {
 		return nil, err
 	}
+	return newObserver(t, source)
+}
+
+// newObserver begins to count the target. It closes source if that fails.
+func newObserver(t Target, source *local) (*Observer, error) {
 	observer := &Observer{t, source}
 	if err := observer.watch(); err != nil {
 		return nil, errors.Join(err, source.Close())

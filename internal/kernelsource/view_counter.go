@@ -172,7 +172,7 @@ func (v *view) reportFromCounter() (broker.KernelReport, error) {
 	if err := v.updateRows(v.watched); err != nil {
 		return r, err
 	}
-	sources, err := v.hub.counter.Sources()
+	sources, err := v.hub.counter.SourcesIn(v.netns)
 	if err != nil {
 		return r, err
 	}
@@ -223,7 +223,7 @@ func (v *view) reportListener(l sockacct.Listener, sources []sockacct.Source, to
 	row := v.rowFor(l)
 	bySource := map[netip.Addr]int64{}
 	for _, s := range sources {
-		if s.Netns == l.Netns && s.Port == l.Port && s.Listener == l.Addr {
+		if s.Port == l.Port && s.Listener == l.Addr {
 			bySource[s.Addr] = s.Count
 		}
 	}

@@ -223,6 +223,26 @@ func (l *Lab) ClientBrokers() []string {
 	return l.nodeNames(func(n *Node) bool { return n.Serves() && !l.Behind(n) })
 }
 
+// ClientSources returns how many pairs of listener and client address the kernel's counts need room for, or 0 without a
+// scenario. An application can be connected to every broker. Any other client has one connection, but its previous
+// pair stays for some seconds after it has moved to another broker.
+func (l *Lab) ClientSources() int {
+	if l.Scenario == nil {
+		return 0
+	}
+	const most = 1 << 24 // the kernel allocates 16 bytes for each pair in advance
+	pairs := 0
+	for i := range l.Scenario.Clients {
+		c := &l.Scenario.Clients[i]
+		perClient := 2
+		if c.App != nil {
+			perClient = len(l.ClientBrokers()) + 1 // and its bootstrap listener
+		}
+		pairs += c.Count * perClient
+	}
+	return min(pairs, most)
+}
+
 // NodeNamed returns the node with this name, or nil.
 func (l *Lab) NodeNamed(name string) *Node {
 	if i := slices.IndexFunc(l.Nodes, func(n Node) bool { return n.Name == name }); i >= 0 {

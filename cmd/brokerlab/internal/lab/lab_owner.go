@@ -44,7 +44,7 @@ func startKernelCounting(ctx context.Context, r netlab.KernelRequest) (mode stri
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan error, 1)
 	go func() {
-		serveErr := kernelsource.Serve(ctx, l, kernelsource.Options{Log: r.Log})
+		serveErr := kernelsource.Serve(ctx, l, kernelsource.Options{Log: r.Log, Sources: r.Sources})
 		if serveErr != nil {
 			r.Log.Error("count in the kernel", slog.Any("error", serveErr))
 			_ = l.Close() // make clients fail instead of waiting for a response
