@@ -174,7 +174,7 @@ func (a *application) advance(ctx context.Context) bool {
 		a.sendLeaderRequests(ctx)
 		a.update(a.publishState)
 	}
-	a.timer.Reset(time.Until(a.nextWakeup))
+	a.wakeAfter(time.Until(a.nextWakeup))
 	return true
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -137,11 +138,14 @@ func (c *client) drain() {
 
 // open connects the client and performs the setup that its behaviour requires. The result is in the client's record.
 // The caller owns the client.
-func (c *client) open(ctx context.Context) {
+func (c *client) open(ctx context.Context) { c.openFrom(ctx, c.group.source, c.group.FirstAddress) }
+
+// openFrom is like open, with another source and first address than those of the client's group.
+func (c *client) openFrom(ctx context.Context, source Source, firstAddress int) {
 	if c.group.Protocol.TLS() {
 		tlsstate.GrowStack(0)
 	}
-	err := c.connect()
+	err := c.connect(source, source.Addr(firstAddress+c.index))
 	if err == nil {
 		err = c.setUp(ctx)
 	}
@@ -169,19 +173,18 @@ func (c *client) beginStep() {
 }
 
 // connect creates the socket, registers it with the epoll loop and completes the TCP handshake.
-func (c *client) connect() error {
+func (c *client) connect(source Source, sourceAddr netip.Addr) error {
 	c.beginStep()
 	c.updateRecord(func(r *Record) {
 		r.Started = time.Now()
 		r.Phase = Connecting
 	})
-	fd, err := c.group.source.Socket(addressFamily(c.group.Target.Addr()))
+	fd, err := source.Socket(addressFamily(c.group.Target.Addr()))
 	if err != nil {
 		return err
 	}
 	c.sock.fd = fd
 	c.closed = false
-	sourceAddr := c.group.source.Addr(c.group.FirstAddress + c.index)
 	register := func() error { return c.fleet.poller.add(fd, c.id) }
 	err = c.sock.connect(sourceAddr, c.group.Target, register)
 	local := c.sock.local()
@@ -236,7 +239,8 @@ func (c *client) setUp(ctx context.Context) error {
 // handshake performs the TLS handshake, and records its duration and negotiated parameters.
 func (c *client) handshake(ctx context.Context) error {
 	c.enterPhase(Handshaking)
-	c.tls = tls.Client(&c.sock, c.group.currentTLS())
+	config := c.group.currentTLS()
+	c.tls = tls.Client(&c.sock, config)
 	if err := c.tls.HandshakeContext(context.WithoutCancel(ctx)); err != nil {
 		return err
 	}
@@ -244,6 +248,9 @@ func (c *client) handshake(ctx context.Context) error {
 	r := c.record()
 	c.fleet.recordLatency(TLSLatency, r.TLS-r.Connect)
 	c.fleet.sessions.countHandshake(new(c.tls.ConnectionState()))
+	if config.ClientSessionCache == nil { // a session's ticket arrives later, and is stored with the certificates
+		c.fleet.tlsFields.ForgetHandshake(c.tls)
+	}
 	return nil
 }
 

@@ -41,8 +41,8 @@ type member struct {
 	due        time.Time // when the next request is due or, without a connection, the next attempt
 	// savedDue keeps the next request's due time across a reconnect. It is zero until the first connection has ended.
 	savedDue  time.Time
-	expiresAt time.Time // when conn reaches the cohort's Lifetime
-	timer     *time.Timer
+	expiresAt time.Time   // when conn reaches the cohort's Lifetime
+	timer     *time.Timer // nil until wakeAfter needs it
 
 	// The population's lock guards the following fields.
 	state        memberState
@@ -87,6 +87,15 @@ func (m *member) wake() {
 	}
 }
 
+// wakeAfter makes the member wake after d, instead of any time that was set before.
+func (m *member) wakeAfter(d time.Duration) {
+	if m.timer == nil {
+		// Start with a delay that never elapses, so that the timer cannot fire before m.timer is assigned.
+		m.timer = time.AfterFunc(math.MaxInt64, m.wake)
+	}
+	m.timer.Reset(d)
+}
+
 // run is the member's goroutine. It calls advance until no further wake has arrived, or the member has stopped. A
 // stopped member leaves pendingWakes above zero, so that wake never starts it again.
 func (m *member) run(ctx context.Context) {
@@ -99,7 +108,9 @@ func (m *member) run(ctx context.Context) {
 			return
 		}
 	}
-	m.timer.Stop()
+	if m.timer != nil {
+		m.timer.Stop()
+	}
 	m.update(m.markStopped)
 	m.cohort.running.Done()
 }
@@ -123,11 +134,11 @@ func (m *member) advance(ctx context.Context) bool {
 			m.sendProbe(ctx, c)
 		case c != nil && !c.group.behaviour().isPeriodic():
 			if m.cohort.Lifetime > 0 {
-				m.timer.Reset(m.remainingLifetime())
+				m.wakeAfter(m.remainingLifetime())
 			}
 			return true
 		case time.Until(m.due) > 0:
-			m.timer.Reset(min(time.Until(m.due), m.remainingLifetime()))
+			m.wakeAfter(min(time.Until(m.due), m.remainingLifetime()))
 			return true
 		case c == nil:
 			alive = m.attemptConnection(ctx)
@@ -151,7 +162,7 @@ func (m *member) remainingLifetime() time.Duration {
 // attempt. The caller owns the client.
 func (m *member) newClient(ctx context.Context, target Target) (*client, error) {
 	target = m.applyMove(target)
-	c, err := m.population.fleet.registerClient(m.route.groupFor(target), m.index, m.id)
+	c, err := m.population.fleet.registerClient(m.cohort.groupFor(target), m.index, m.id)
 	if err != nil {
 		return nil, err
 	}
@@ -222,7 +233,7 @@ func (m *member) attemptConnection(ctx context.Context) bool {
 // open sets up the connection of a new client, releases the client, and reports whether it is up. If it is, open
 // schedules its re-authentication and counts the connection in the tally.
 func (m *member) open(ctx context.Context, c *client) bool {
-	c.open(ctx)
+	c.openFrom(ctx, m.route.source, m.route.firstAddress)
 	c.setupDeadline = time.Time{}
 	up := !c.closed
 	reauthAt := c.reauthAt

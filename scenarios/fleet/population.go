@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"iter"
-	"math"
 	"math/rand/v2"
 	"net/netip"
 	"os"
@@ -88,6 +87,8 @@ type cohortState struct {
 	cancel     context.CancelFunc
 	running    sync.WaitGroup
 	movedHosts sync.Map // the new addresses of moved hosts, by name: see [Population.Move]
+	// targetGroups caches the result of groupFor for each Target.
+	targetGroups sync.Map
 
 	members   []*member // nil after [Population.Disconnect]
 	closeMode How
@@ -195,9 +196,6 @@ func (p *Population) start(cohort *cohortState, now time.Time) {
 		if cohort.library != nil {
 			attachApplication(m)
 		}
-		// Create the timer with a delay that never elapses, so that it cannot fire before m.timer is assigned. It is
-		// reset to the real due time later.
-		m.timer = time.AfterFunc(math.MaxInt64, m.wake)
 	}
 	p.launch(cohort)
 	p.fleet.goroutines.Go(func() {

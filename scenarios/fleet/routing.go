@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -58,19 +58,19 @@ func (s listedSource) Addr(i int) netip.Addr { return s.addresses[i%len(s.addres
 
 // route holds the source and the targets of a consecutive range of a cohort's clients.
 type route struct {
-	group   *preparedGroup // the cohort's group, with the source and first address of one origin
-	targets []Target
-	groups  sync.Map // caches the result of groupFor for each Target
+	source       Source
+	firstAddress int // the index in source of the address that client 0 would have
+	targets      []Target
 }
 
-// groupFor returns a copy of the route's group with the address and the TLS server name of target.
-func (r *route) groupFor(target Target) *preparedGroup {
-	cached, ok := r.groups.Load(target)
+// groupFor returns a copy of the cohort's group with the address and the TLS server name of target.
+func (c *cohortState) groupFor(target Target) *preparedGroup {
+	cached, ok := c.targetGroups.Load(target)
 	if !ok {
-		g := *r.group
+		g := *c.prepared
 		g.Target = target.Address
 		g.config = g.tlsFor(cmp.Or(g.TLS.ServerName, target.Name, target.Address.Addr().String()))
-		cached, _ = r.groups.LoadOrStore(target, &g)
+		cached, _ = c.targetGroups.LoadOrStore(target, &g)
 	}
 	return cached.(*preparedGroup) //nolint:forcetypeassert // the map holds only *preparedGroup values
 }
@@ -79,22 +79,18 @@ func (r *route) groupFor(target Target) *preparedGroup {
 // consecutive range of clients, which take the origin's targets in turn.
 func (c *cohortState) routes() []route {
 	if len(c.Origins) == 0 {
-		return []route{{group: c.prepared, targets: c.Targets}}
+		return []route{{source: c.prepared.source, firstAddress: c.prepared.FirstAddress, targets: c.Targets}}
 	}
 	routes := make([]route, len(c.Origins))
 	for i := range c.Origins {
 		origin := &c.Origins[i]
-		group := *c.prepared
 		// firstClient is the lowest client number that Population.start assigns to this route. It is subtracted below,
 		// so that this client gets the origin's first address.
 		firstClient := (i*c.Count + len(routes) - 1) / len(routes)
-		group.source = origin.Source
-		group.FirstAddress = origin.FirstAddress - firstClient
+		routes[i] = route{source: origin.Source, firstAddress: origin.FirstAddress - firstClient, targets: origin.Targets}
 		if len(origin.Addresses) > 0 {
-			group.source = listedSource{origin.Source, origin.Addresses}
+			routes[i].source = listedSource{origin.Source, origin.Addresses}
 		}
-		routes[i].group = &group
-		routes[i].targets = origin.Targets
 	}
 	return routes
 }
@@ -147,7 +143,7 @@ func (p *Population) launch(c *cohortState) {
 	members := c.members
 	if c.Parallel <= 0 {
 		for _, m := range members {
-			m.timer.Reset(time.Until(m.due))
+			m.wakeAfter(time.Until(m.due))
 		}
 		return
 	}
@@ -191,6 +187,7 @@ func (p *Population) Connections() ([]Connection, error) {
 	defer p.mu.Unlock()
 	var connections []Connection
 	for _, c := range p.cohorts {
+		connections = slices.Grow(connections, len(c.members))
 		for m := range c.connections() {
 			if m.client == nil {
 				continue

@@ -167,11 +167,11 @@ func (p *WorkerPopulation) Take() (map[string]*Tally, error) {
 // Connections returns the [Population.Connections] of all workers.
 func (p *WorkerPopulation) Connections() ([]Connection, error) {
 	responses, err := p.call(&populationCall{Method: callConnections})
-	var connections []Connection
+	byWorker := make([][]Connection, len(responses))
 	for i := range responses {
-		connections = append(connections, responses[i].Connections...)
+		byWorker[i] = responses[i].Connections
 	}
-	return connections, err
+	return slices.Concat(byWorker...), err
 }
 
 // callPopulation executes a call from a [WorkerPopulation] in the worker.
