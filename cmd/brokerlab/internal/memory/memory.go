@@ -1,6 +1,7 @@
 // Package memory returns unused memory to the operating system after a burst of connections. Thousands of handshakes
 // leave garbage that Go would keep for minutes if nothing more is allocated, and that would look like the cost of idle
-// connections. Only commands may use it, not libraries, because it forces a garbage collection of the whole process.
+// connections. It also limits the garbage of a process that allocates slowly. Only commands may use it, not libraries,
+// because it controls the garbage collector of the whole process.
 package memory
 
 import (
@@ -45,6 +46,8 @@ func Watch(ctx context.Context, burst Burst) (stop func()) {
 func watch(ctx context.Context, burst Burst) {
 	previous := sampleAllocation()
 	var lastRelease allocationSample
+	var garbage garbageLimit
+	defer garbage.restore()
 	for {
 		select {
 		case <-ctx.Done():
@@ -53,6 +56,7 @@ func watch(ctx context.Context, burst Burst) {
 		case <-time.After(tickInterval):
 		}
 		now := sampleAllocation()
+		garbage.adjust(previous, now)
 		if now.endsBurst(previous, lastRelease, burst) {
 			// Collect twice. The first collection only moves the contents of each sync.Pool to its victim cache, and
 			// the second frees them.
