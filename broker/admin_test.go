@@ -374,6 +374,10 @@ func TestMetricsListenerServesOnlyItsOwnEndpoints(t *testing.T) {
 			t.Errorf("/metrics lacks %s", line)
 		}
 	}
+	_, body = get("/metrics?only=listeners")
+	if !strings.Contains(body, "brokerlab_connections_closed_total{") || strings.Contains(body, "clientsoftwarename") {
+		t.Errorf("/metrics?only=listeners = %s, want the close reasons, and nothing that visits the connections", body)
+	}
 	_, body = get("/metrics?only=connection_count")
 	if !strings.HasSuffix(body, "\nkafka_server_socket_server_metrics_connection_count{listener=\"PLAINTEXT\"} 1\n") || strings.Count(body, "# TYPE") != 1 {
 		t.Errorf("/metrics?only=connection_count = %s, want only that series", body)

@@ -30,7 +30,8 @@ type metricsServer struct {
 }
 
 // listenMetrics binds the metrics listener and sets up its HTTP handlers. The query /metrics?only=connection_count
-// returns just the listeners' connection counts. Requests are not served until [metricsServer.start] is called.
+// returns just the listeners' connection counts, and only=listeners their other counters too. Requests are not served
+// until [metricsServer.start] is called.
 func listenMetrics(ctx context.Context, address string, b *Broker) (*metricsServer, error) {
 	var lc net.ListenConfig
 	socket, err := lc.Listen(ctx, "tcp", address)
@@ -50,13 +51,14 @@ func listenMetrics(ctx context.Context, address string, b *Broker) (*metricsServ
 	}
 	mux := http.NewServeMux()
 	options := promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}
-	countsRegistry := prometheus.NewRegistry()
-	countsRegistry.MustRegister(&collector{broker: b, onlyCounts: true})
 	fullHandler := promhttp.HandlerFor(withAliases(registry), options)
-	countsHandler := promhttp.HandlerFor(countsRegistry, options)
+	partHandlers := map[string]http.Handler{
+		"connection_count": promhttp.HandlerFor(b.listenerRegistry(collectConnectionCount), options),
+		"listeners":        promhttp.HandlerFor(b.listenerRegistry(collectListenerMetrics), options),
+	}
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Get("only") == "connection_count" {
-			countsHandler.ServeHTTP(w, r)
+		if handler, ok := partHandlers[r.URL.Query().Get("only")]; ok {
+			handler.ServeHTTP(w, r)
 			return
 		}
 		fullHandler.ServeHTTP(w, r)
@@ -126,22 +128,27 @@ func (b *Broker) healthz(w http.ResponseWriter, _ *http.Request) {
 
 // collector is a Prometheus collector that reads the broker's counters at each scrape.
 type collector struct {
-	broker     *Broker
-	onlyCounts bool // if set, a scrape returns only the connection count of each listener
+	broker *Broker
+	only   listenerCollector // if set, a scrape returns only its series, for each listener
 }
+
+// listenerCollector sends some series of one listener.
+type listenerCollector func(chan<- prometheus.Metric, *network.ListenerCounts)
 
 // Describe sends no descriptors, which makes this an unchecked collector, because the set of series depends on the
 // current listeners.
 func (*collector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect sends the current value of every series, or only the connection counts if c.onlyCounts is set.
+// Collect sends the current value of every series, or of those that c.only selects.
 func (c *collector) Collect(out chan<- prometheus.Metric) {
 	b := c.broker
-	if c.onlyCounts {
-		b.collectConnectionCounts(out)
+	counts := b.network.Counts()
+	if c.only != nil {
+		for i := range counts {
+			c.only(out, &counts[i])
+		}
 		return
 	}
-	counts := b.network.Counts()
 	for i := range counts {
 		collectListenerMetrics(out, &counts[i])
 		collectAuthenticationMetrics(out, &counts[i], b.api.Authentications(counts[i].Listener.Name))
@@ -197,13 +204,12 @@ func sendMetric(
 	out <- m
 }
 
-// collectConnectionCounts sends only the number of connections of each listener. Unlike a full scrape, it does not
-// iterate over the connections.
-func (b *Broker) collectConnectionCounts(out chan<- prometheus.Metric) {
-	counts := b.network.Counts()
-	for i := range counts {
-		collectConnectionCount(out, &counts[i])
-	}
+// listenerRegistry returns a registry with only the series that collect sends for each listener. Unlike a full scrape,
+// it does not iterate over the connections.
+func (b *Broker) listenerRegistry(collect listenerCollector) *prometheus.Registry {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(&collector{broker: b, only: collect})
+	return registry
 }
 
 // collectConnectionCount sends the number of open connections of one listener.
