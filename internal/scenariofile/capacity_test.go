@@ -118,8 +118,11 @@ func TestAMismatchIsAConnectionThatIsNotOnceInEachSource(t *testing.T) {
 		"another port":      {one, []connection{otherPort}, one, 2},
 		"another broker":    {one, one, []connection{otherBroker}, 2},
 	} {
-		if got, note := countMismatches(c.clients, c.list, c.kernel); got != c.want {
-			t.Errorf("%s: countMismatches = %d (%s), want %d", name, got, note, c.want)
+		var found mismatches
+		found.add(c.clients, c.list, c.kernel)
+		found.add(nil, nil, nil) // a further broker hides nothing
+		if got := len(found.seen); got != c.want {
+			t.Errorf("%s: mismatches = %d (%s), want %d", name, got, found.note(), c.want)
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // connection identifies a TCP connection at a broker.
@@ -29,16 +30,21 @@ type connection struct {
 // sightings is how often each source has a connection.
 type sightings struct{ clients, list, kernel int }
 
+func (s sightings) String() string {
+	return fmt.Sprintf("clients %d, list %d, socket table %d", s.clients, s.list, s.kernel)
+}
+
 // observeMismatches compares the connections of the brokers that the condition is about, one by one.
 func (r *run) observeMismatches(ctx context.Context, c *topology.Check) condition.Observation {
 	brokers := plan.Selected(r.lab, c)
-	r.progress("comparing the connections of clients, brokers and kernel")
-	open, err := r.openConnections(brokers)
+	r.progress("listing the connections of the clients")
+	open, err := r.population.Connections()
 	if err != nil {
 		return condition.Unavailable(err.Error())
 	}
-	var listed, held []connection
-	for _, n := range brokers {
+	var found mismatches
+	for i, n := range brokers {
+		r.progress(fmt.Sprintf("comparing the connections of clients, brokers and kernel: %d of %d", i+1, len(brokers)))
 		if r.stopped[n.Name] {
 			return condition.Unavailable(n.Name + ": the broker is stopped; a node prefix selects one that runs")
 		}
@@ -47,20 +53,37 @@ func (r *run) observeMismatches(ctx context.Context, c *topology.Check) conditio
 		if err = errors.Join(errList, errSockets); err != nil {
 			return condition.Unavailable(n.Name + ": " + err.Error())
 		}
-		listed, held = append(listed, list...), append(held, sockets...)
+		found.add(connectionsTo(n, open), list, sockets)
 	}
-	n, note := countMismatches(open, listed, held)
-	if n > 0 { // the three were not read at one instant
-		later, err := r.openConnections(brokers)
-		if changed, _ := countMismatches(open, later, later); err != nil || changed > 0 {
-			return condition.Unavailable("clients connected or disconnected during the comparison")
-		}
+	// The three were not read at one instant.
+	if len(found.seen) > 0 && r.haveConnectionsChanged(brokers, open) {
+		return condition.Unavailable("clients connected or disconnected during the comparison")
 	}
-	return condition.Exactly(float64(n), note)
+	return condition.Exactly(float64(len(found.seen)), found.note())
 }
 
-// countMismatches counts the connections that are not exactly once in each source. The note has the totals and the first of them.
-func countMismatches(clients, list, kernel []connection) (mismatches int, note string) {
+// haveConnectionsChanged reports whether the clients' connections to these brokers may differ from earlier ones.
+func (r *run) haveConnectionsChanged(brokers []*topology.Node, earlier []fleet.Connection) bool {
+	open, err := r.population.Connections()
+	var changes mismatches
+	for _, n := range brokers {
+		now := connectionsTo(n, open)
+		changes.add(connectionsTo(n, earlier), now, now)
+	}
+	return err != nil || len(changes.seen) > 0
+}
+
+// mismatches holds the connections that are not exactly once in each source. The zero value has none.
+type mismatches struct {
+	seen   map[connection]sightings
+	totals sightings // of all connections that were compared
+}
+
+// add compares all connections of one broker. Only the mismatches stay in memory.
+func (m *mismatches) add(clients, list, kernel []connection) {
+	m.totals.clients += len(clients)
+	m.totals.list += len(list)
+	m.totals.kernel += len(kernel)
 	seen := make(map[connection]sightings, len(clients))
 	count := func(source []connection, one sightings) {
 		for _, c := range source {
@@ -72,26 +95,32 @@ func countMismatches(clients, list, kernel []connection) (mismatches int, note s
 	count(list, sightings{list: 1})
 	count(kernel, sightings{kernel: 1})
 	maps.DeleteFunc(seen, func(_ connection, s sightings) bool { return s == sightings{1, 1, 1} })
-	if len(seen) == 0 {
-		return 0, fmt.Sprintf("%d in clients, list and socket table", len(clients))
+	if m.seen == nil {
+		m.seen = map[connection]sightings{}
 	}
-	c := slices.MinFunc(slices.Collect(maps.Keys(seen)), func(a, b connection) int {
-		return cmp.Or(cmp.Compare(a.broker, b.broker), a.client.Compare(b.client), cmp.Compare(a.port, b.port))
-	})
-	return len(seen), fmt.Sprintf("first %s to %s:%d, with clients %d, list %d, socket table %d; in total clients %d, list %d, socket table %d",
-		c.client, c.broker, c.port, seen[c].clients, seen[c].list, seen[c].kernel, len(clients), len(list), len(kernel))
+	maps.Copy(m.seen, seen)
 }
 
-// openConnections returns what the clients have open to these brokers.
-func (r *run) openConnections(brokers []*topology.Node) ([]connection, error) {
-	open, err := r.population.Connections()
-	all := make([]connection, 0, len(open))
-	for _, c := range open {
-		if slices.ContainsFunc(brokers, func(n *topology.Node) bool { return n.Name == c.Target.Name }) {
-			all = append(all, connection{c.Target.Name, c.Target.Address.Port(), c.Local})
+// note has the totals and the first mismatch.
+func (m *mismatches) note() string {
+	if len(m.seen) == 0 {
+		return fmt.Sprintf("%d in clients, list and socket table", m.totals.clients)
+	}
+	c := slices.MinFunc(slices.Collect(maps.Keys(m.seen)), func(a, b connection) int {
+		return cmp.Or(cmp.Compare(a.broker, b.broker), a.client.Compare(b.client), cmp.Compare(a.port, b.port))
+	})
+	return fmt.Sprintf("first %s to %s:%d, with %v; in total %v", c.client, c.broker, c.port, m.seen[c], m.totals)
+}
+
+// connectionsTo returns those of the clients' connections that lead to a broker.
+func connectionsTo(broker *topology.Node, open []fleet.Connection) []connection {
+	var found []connection
+	for i := range open {
+		if c := &open[i]; c.Target.Name == broker.Name {
+			found = append(found, connection{broker.Name, c.Target.Address.Port(), c.Local})
 		}
 	}
-	return all, err
+	return found
 }
 
 // clientPorts returns the ports of a broker's listeners by their names in upper case, without the runner's.
