@@ -28,10 +28,13 @@ type scenarioRun struct {
 	Scenarios []struct {
 		File, Outcome, Message, Lab string
 		Seconds                     float64
-		Steps                       []struct{ Causes, Notes []string }
-		StepsInFile                 int
-		Unchecked                   []string
-		Repeated                    *struct{ Groups []string }
+		Steps                       []struct {
+			Causes, Notes []string
+			CloseReasons  map[string]int
+		}
+		StepsInFile int
+		Unchecked   []string
+		Repeated    *struct{ Groups []string }
 	}
 }
 

@@ -155,8 +155,9 @@ func (r *run) end(ctx context.Context, node *netlab.Node, s *plan.Step) error {
 	if err := errors.Join(r.inspect(ctx), k.closeOverflows(ctx)); err != nil {
 		return err
 	}
-	r.readDescriptors(ctx, node.Name)
-	delete(r.descriptors.pauses, node.Name) // the next process counts from 0
+	if pid, isBroker := r.brokerPIDs(ctx)[node.Name]; isBroker {
+		r.takeCounters(ctx, node.Name, pid)
+	}
 	stop := node.Stop
 	switch {
 	case s.Action == topology.ActionKill:

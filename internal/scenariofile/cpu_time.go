@@ -128,6 +128,26 @@ func (r *run) doubtPasses(s *plan.Step, wait verdict.CPUWait, shortage *machine.
 	}
 }
 
+// doubtFencing makes the results inconclusive that depend on the refusals of fenced brokers, if no step can have kept
+// those from their heartbeats. The caller has found a lack of CPU time, and has checked all of the step's conditions.
+func (r *run) doubtFencing(s *plan.Step) {
+	mayFence := func(earlier plan.Step) bool { return earlier.Does.Ends || earlier.Does.Disturbs }
+	refused := r.closes.counts[fencedReason]
+	if refused == 0 || slices.ContainsFunc(r.plan.Steps[:s.Number], mayFence) {
+		return
+	}
+	groups := r.groups()
+	conditions := slices.Concat(s.Until, s.Assert)
+	checks := r.step.Checks[len(r.step.Checks)-len(conditions):] // the checks of a program's ending come before them
+	for i := range checks {
+		if c := &checks[i]; groups.DependsOnRefusals(&conditions[i], c, refused) {
+			c.Outcome = verdict.Inconclusive
+			c.Note = "brokers were fenced while this machine was short of CPU time"
+		}
+	}
+	r.step.Outcome = verdict.WorstOf(r.step.Checks)
+}
+
 // noteLinks tells the ledger the current settings of the links.
 func (r *run) noteLinks() {
 	links := map[string]topology.Link{}

@@ -21,42 +21,15 @@ const kafkaMargin = 8
 
 // descriptors follows which brokers run out of file descriptors. That is a limit of this machine, not a fault of what is under test.
 type descriptors struct {
-	exhausted map[string]int   // the limit of each broker that reached it in this step
-	pauses    map[string]int64 // how often each broker's process had paused accepting, when last read
+	exhausted map[string]int // the limit of each broker that reached it in this step
 }
 
 // resetDescriptors begins a step. A broker that is still out of descriptors counts for this step too.
 func (r *run) resetDescriptors(ctx context.Context) {
-	if r.descriptors.pauses == nil {
-		r.descriptors = descriptors{exhausted: map[string]int{}, pauses: map[string]int64{}}
+	r.descriptors.exhausted = map[string]int{}
+	for name, pid := range r.brokerPIDs(ctx) {
+		r.countDescriptors(name, pid, false)
 	}
-	for _, name := range r.lab.ClientBrokers() {
-		r.readDescriptors(ctx, name)
-		delete(r.descriptors.exhausted, name)
-		if pid, err := r.pid(ctx, name); err == nil {
-			r.countDescriptors(name, pid, false)
-		}
-	}
-}
-
-// readDescriptors notes a broker that is out of descriptors, or has paused accepting since the last call, however briefly.
-func (r *run) readDescriptors(ctx context.Context, name string) {
-	pid, err := r.pid(ctx, name)
-	if err != nil {
-		return // it has no process
-	}
-	before := r.descriptors.pauses[name]
-	if n := r.lab.NodeNamed(name); n.Kind == topology.Broker && n.Config[plan.MetricsKey] != "" {
-		limited, cancel := context.WithTimeout(ctx, settleTime)
-		defer cancel()
-		if counts, err := r.scrape(limited, n, "", "brokerlab_accept_pauses_total"); err == nil { // otherwise /proc alone decides
-			r.descriptors.pauses[name] = 0
-			for _, count := range counts {
-				r.descriptors.pauses[name] += count
-			}
-		}
-	}
-	r.countDescriptors(name, pid, r.descriptors.pauses[name] > before)
 }
 
 // countDescriptors notes a broker that has paused, or has too many descriptors open to accept a client. It is cheap.
@@ -94,7 +67,6 @@ func (r *run) outOfDescriptors(ctx context.Context, s *plan.Step) []string {
 	}
 	ofMachine := map[string]int{}
 	for _, name := range r.lab.ClientBrokers() {
-		r.readDescriptors(ctx, name)
 		switch limit := r.descriptors.exhausted[name]; {
 		case limit == 0:
 		case r.lab.NodeNamed(name).OpenFiles > 0 || r.step.Outcome == verdict.Passed: // a limit of the file is under test

@@ -57,7 +57,14 @@ func (r *run) observe(ctx context.Context, name string) (*kernelsource.Observer,
 			target.Ports = append(target.Ports, l.Port)
 		}
 	}
-	observer, err := kernelsource.Observe(target, kernelsource.Options{})
+	if r.kernelPrograms == nil {
+		r.kernelPrograms, err = kernelsource.LoadPrograms(kernelsource.Options{Sources: r.lab.ClientSources()})
+		if err != nil {
+			return nil, fmt.Errorf("count connections in the kernel: %w", err)
+		}
+		ginkgo.DeferCleanup(r.kernelPrograms.Close)
+	}
+	observer, err := r.kernelPrograms.Observe(target)
 	if err != nil {
 		return nil, fmt.Errorf("count the connections of %s in the kernel: %w", name, err)
 	}

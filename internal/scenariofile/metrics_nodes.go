@@ -1,16 +1,10 @@
 package scenariofile
 
 import (
-	"bufio"
-	"cmp"
 	"context"
 	"fmt"
-	"net"
-	"net/http"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/condition"
@@ -113,54 +107,14 @@ func (r *run) connections(ctx context.Context, n *topology.Node) (total float64,
 
 // slots reads the size of the broker's connection table by listener from its metrics, which takes no Kafka connection.
 func (r *run) slots(ctx context.Context, n *topology.Node) (map[string]protocol.DescribeKernelResponseBroker, error) {
-	counts, err := r.scrape(ctx, n, "?only=connection_count", "kafka_server_socket_server_metrics_connection_count")
+	metrics, err := r.scrape(ctx, n, "connection_count")
 	if err != nil {
 		return nil, err
 	}
-	delete(counts, plan.RunnerListener)
 	slots := map[string]protocol.DescribeKernelResponseBroker{}
-	for listener, count := range counts {
-		slots[listener] = protocol.DescribeKernelResponseBroker{Listed: count}
+	for _, series := range metrics[connectionCountMetric].GetMetric() {
+		slots[labelOf(series, "listener")] = protocol.DescribeKernelResponseBroker{Listed: int64(series.GetGauge().GetValue())}
 	}
+	delete(slots, plan.RunnerListener)
 	return slots, nil
-}
-
-// scrape reads one of the broker's metrics by listener.
-func (r *run) scrape(ctx context.Context, n *topology.Node, query, metric string) (map[string]int64, error) {
-	if r.isPaused(n.Name) {
-		return nil, errPaused
-	}
-	subnet, err := r.live.Subnet(plan.RunnerName)
-	if err != nil {
-		return nil, err
-	}
-	_, port, err := net.SplitHostPort(n.Config[plan.MetricsKey])
-	if err != nil {
-		return nil, err
-	}
-	from, to := r.plan.Runner.Route(r.located(n.Name))
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(to.String(), port)+"/metrics"+query, http.NoBody)
-	if err != nil {
-		return nil, err
-	}
-	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: subnet.Dialer(from), DisableKeepAlives: true}}
-	resp, err := client.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close() //nolint:errcheck // only read
-	series := metric + `{listener="`
-	counts := map[string]int64{}
-	lines := bufio.NewScanner(resp.Body)
-	for lines.Scan() {
-		labels, value, _ := strings.Cut(lines.Text(), `"} `)
-		listener, isCount := strings.CutPrefix(labels, series)
-		if v, notNumber := strconv.ParseFloat(value, 64); notNumber == nil && isCount {
-			counts[listener] = int64(v)
-		}
-	}
-	if len(counts) == 0 {
-		return nil, cmp.Or(lines.Err(), fmt.Errorf("its metrics have no %s", metric))
-	}
-	return counts, lines.Err()
 }

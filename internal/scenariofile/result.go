@@ -62,6 +62,9 @@ type StepResult struct {
 	Notes   []string              `json:"notes,omitempty"`
 	// Causes are the limits that were reached, the stopped nodes and the cuts, if the step did not pass.
 	Causes []string `json:"causes,omitempty"`
+	// CloseReasons counts the connections that brokerlab's brokers refused or closed, by their reasons, if the step did
+	// not pass.
+	CloseReasons map[string]int `json:"closeReasons,omitempty"`
 	// Groups has the gauges and counters of each client group that has been connected.
 	Groups map[string]map[string]int `json:"groups"`
 

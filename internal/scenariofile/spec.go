@@ -11,6 +11,7 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/internal/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/program"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
@@ -80,6 +81,8 @@ type run struct {
 	real       *withReal             // the same value as population
 	admins     map[string]*adminConn // by node
 	kernels    map[string]*kernelCount
+	// kernelPrograms count for all brokers. They are nil until the first broker is observed.
+	kernelPrograms *kernelsource.Programs
 	// connection attempts by subnet before the step's action; nil until they are read
 	attempts      map[string]int
 	programs      []*program.Program          // the programs that run in the background
@@ -100,6 +103,8 @@ type run struct {
 	ledger      *verdict.Ledger
 	inspected   time.Time
 	descriptors descriptors
+	counters    map[string]listenerCounters // by broker, at their last reading
+	closes      closeReasons
 	cpu         cpuMeter
 	heaps       map[string]heapWatch // by Kafka node
 	sampler     *sampler
@@ -110,6 +115,7 @@ func newRun(s *Scenario, w Watcher) *run {
 		Scenario: s, watcher: w, began: time.Now(), state: s.plan.Steps[0].Before, ledger: verdict.NewLedger(s.plan),
 		stopped: map[string]bool{}, started: map[string]int{}, logStarts: map[string]int64{}, finishedEarly: map[string]bool{},
 		named: map[string]*program.Program{}, endedAt: map[string]time.Time{},
+		counters: map[string]listenerCounters{},
 	}
 }
 

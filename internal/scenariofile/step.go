@@ -1,7 +1,6 @@
 package scenariofile
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +43,9 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 			r.step.Outcome = verdict.Failed
 		}
 	}
+	for name, pid := range r.brokerPIDs(ctx) {
+		r.takeCounters(ctx, name, pid)
+	}
 	if short := r.outOfDescriptors(ctx, s); len(short) > 0 {
 		r.step.Outcome = verdict.Inconclusive
 		lines = append(short, lines...)
@@ -59,6 +61,11 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 	r.step.Notes = append(r.step.Notes, r.restartNote(s)...)
 	lookForCauses := sync.OnceValue(func() causes { return r.findCauses(ctx, began) })
 	hadPassed := r.step.Outcome == verdict.Passed
+	hadFailed := r.step.Outcome == verdict.Failed
+	isDecidedByConditions := (hadPassed || hadFailed) && len(lines) == 0
+	if isDecidedByConditions && cpuShortage != nil {
+		r.doubtFencing(s)
+	}
 	if hadPassed && cpuShortage != nil {
 		r.doubtPasses(s, cpuWait, cpuShortage, lookForCauses)
 	}
@@ -69,8 +76,11 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 	}
 	found := lookForCauses()
 	r.step.Causes = slices.Concat(full, found.lines)
+	r.step.CloseReasons = r.closes.counts
+	if len(r.closes.counts) > 0 || r.groups().LostConnections() > 0 {
+		r.step.Notes = append(r.step.Notes, r.closes.lines()...)
+	}
 	if cpuShortage != nil {
-		hadFailed := r.step.Outcome == verdict.Failed
 		if hadFailed && !found.isCertain && len(full) == 0 {
 			r.excuseLateness(s, err, cpuWait, cpuShortage, found.full)
 		}
@@ -95,6 +105,7 @@ func (r *run) describeProblems(lines []string) {
 
 // perform carries out the action, waits, and checks the conditions. It leaves them in the step's result.
 func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) error {
+	r.beginCounters(ctx)
 	r.resetDescriptors(ctx)
 	r.population.ForgetWork()
 	if s.FollowsAwaitedEnd {
@@ -155,24 +166,22 @@ func (r *run) await(ctx context.Context, s *plan.Step) ([]verdict.CheckResult, e
 	if len(s.Until) > 0 {
 		limit = s.Timeout
 	}
+	waiting := waitProgress{limit: limit}
 	var checks []verdict.CheckResult
-	_, err := wait.Poll(ctx, limit, func() (bool, error) {
+	_, err := wait.PollAt(ctx, r.pollPause(), limit, func() (bool, error) {
 		if err := r.refresh(ctx); err != nil {
 			return false, err
 		}
 		checks = r.evaluate(ctx, "until", s.Until)
-		text := fmt.Sprintf("%.0fs of %v", time.Since(began).Seconds(), limit)
-		for i := range checks {
-			if c := &checks[i]; c.Outcome != verdict.Passed && !c.NoEvidence {
-				text = fmt.Sprintf("%s is %s, waiting for %s, %s", c.Metric, cmp.Or(c.Observed, "unknown"), c.Expected, text)
-				break
-			}
-		}
-		r.progress(text)
+		r.progress(waiting.describe(s.Until, checks, time.Since(began)))
 		return len(checks) > 0 && verdict.WorstOf(checks) == verdict.Passed || isUndecidable(checks), nil
 	})
 	return checks, err
 }
+
+// pollPause returns the pause between two readings of the clients. A reading visits every client, so the pause grows
+// with their number, as that between two samples does.
+func (r *run) pollPause() time.Duration { return r.sampler.every / 2 }
 
 // evidenceTimeout returns how long a step's "assert" conditions may wait for their evidence.
 func (r *run) evidenceTimeout(s *plan.Step) time.Duration {
@@ -212,7 +221,7 @@ func (r *run) assert(ctx context.Context, conditions []topology.Check, limit tim
 	if !slices.ContainsFunc(checks, func(c verdict.CheckResult) bool { return c.Wait > 0 }) {
 		return checks, nil
 	}
-	_, err := wait.Poll(ctx, limit, func() (bool, error) {
+	_, err := wait.PollAt(ctx, r.pollPause(), limit, func() (bool, error) {
 		if err := r.refresh(ctx); err != nil {
 			return false, err
 		}

@@ -34,13 +34,18 @@ const PollEvery = 100 * time.Millisecond
 
 // Poll calls done until it reports true, and a last time when the limit has passed. If ctx ends, Poll returns its cause.
 func Poll(ctx context.Context, limit time.Duration, done func() (bool, error)) (bool, error) {
+	return PollAt(ctx, PollEvery, limit, done)
+}
+
+// PollAt is like [Poll], with another pause between two calls.
+func PollAt(ctx context.Context, pause, limit time.Duration, done func() (bool, error)) (bool, error) {
 	deadline := time.Now().Add(limit)
 	for {
 		last := !time.Now().Before(deadline)
 		if ok, err := done(); ok || err != nil || last {
 			return ok, err
 		}
-		if Sleep(ctx, min(PollEvery, time.Until(deadline))) != nil {
+		if Sleep(ctx, min(pause, time.Until(deadline))) != nil {
 			return false, context.Cause(ctx)
 		}
 	}

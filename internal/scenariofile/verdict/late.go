@@ -78,6 +78,14 @@ func (g *Group) lostConnections() int {
 	return g.Counts[fleet.CountRefused] + g.Counts[fleet.CountDropped] - g.Counts[fleet.CountTimeouts]
 }
 
+// LostConnections returns how many connections of the groups were refused or dropped without a timeout.
+func (all Groups) LostConnections() (n int) {
+	for _, g := range all {
+		n += g.lostConnections()
+	}
+	return n
+}
+
 // wasRejected reports whether the group met something that a faster machine would not have spared it.
 func (g *Group) wasRejected(w CPUWait) bool {
 	if g.Counts[fleet.CountDenied]+g.Counts[fleet.CountFailed]+g.Counts[fleet.CountThrottled]+g.Throttled > 0 {
