@@ -1,9 +1,16 @@
 package e2e
 
 import (
+	"encoding/json"
+	"fmt"
 	"maps"
+	"os/exec"
+	"runtime"
 	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 func TestAFailedStepHasTheBrokersCloseReasonsOfThatStep(t *testing.T) {
@@ -27,4 +34,48 @@ steps:
 	if got := s.Steps[2].CloseReasons; !maps.Equal(got, want) || !strings.Contains(s.Message, "per_ip_limit") {
 		t.Errorf("close reasons = %v, want %v, also in the message:\n%s", got, want, s.Message)
 	}
+}
+
+// An engine that the test stops stands for one that gets no CPU time. Either way, "refused" would hold.
+func TestRefusalsOfFencedBrokersOnABusyMachineCountOnlyIfAStepCausedThem(t *testing.T) {
+	kit.Long(t, "it keeps all CPUs busy")
+	const head = `name: test
+brokers: 2
+defaults: {broker: {config: {broker.heartbeat.interval.ms: 500, broker.session.timeout.ms: 4000}}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+clients: {apps: {count: 4, lifetime: 1s, reconnect: java}}
+steps:
+  - {connect: apps, until: {connected: 4}}
+`
+	for range runtime.NumCPU() {
+		loop := exec.CommandContext(t.Context(), "sh", "-c", "while :; do :; done")
+		if err := loop.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = loop.Wait() })
+	}
+	planned := writeFile(t, t.TempDir(), "planned.yaml", head+`  - {pause: engine, until: {refused: "> 8"}}`)
+	expectEnd(t, startWithLowLimit(t, planned), 0)
+
+	p := startWithLowLimit(t, writeFile(t, t.TempDir(), "unplanned.yaml", head+`  - {until: {refused: "> 8"}}`))
+	awaitFirstStep(t, p)
+	var lab struct {
+		Nodes []struct {
+			Kind string
+			PID  int
+		}
+	}
+	status := brokerlab(t, "lab", "inspect", fmt.Sprintf("spec-%d-1", p.cmd.Process.Pid), "--format", "json")
+	if err := json.Unmarshal([]byte(status.stdout), &lab); err != nil {
+		t.Fatalf("%v: %s", err, status.stderr)
+	}
+	for _, n := range lab.Nodes {
+		if n.Kind != "engine" || n.PID == 0 {
+			continue
+		}
+		if err := syscall.Kill(n.PID, syscall.SIGSTOP); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expectEnd(t, p, 2, "fenced", "CPU time")
 }

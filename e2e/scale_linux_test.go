@@ -73,8 +73,8 @@ func expectEnd(t *testing.T, p *process, code int, texts ...string) {
 	}
 }
 
-// awaitWorkers waits until the example's first step has passed, and returns the process IDs of the run's workers.
-func awaitWorkers(t *testing.T, p *process) []int {
+// awaitFirstStep waits until the first step of a run has passed.
+func awaitFirstStep(t *testing.T, p *process) {
 	t.Helper()
 	for !strings.Contains(p.log.String(), "✓ 1.") {
 		select {
@@ -83,6 +83,12 @@ func awaitWorkers(t *testing.T, p *process) []int {
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
+}
+
+// awaitWorkers waits until the example's first step has passed, and returns the process IDs of the run's workers.
+func awaitWorkers(t *testing.T, p *process) []int {
+	t.Helper()
+	awaitFirstStep(t, p)
 	var workers []int
 	all, _ := filepath.Glob("/proc/[0-9]*/stat")
 	for _, file := range all {

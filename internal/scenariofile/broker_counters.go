@@ -21,8 +21,6 @@ func (r *run) readCounters(ctx context.Context, name string, pid int) (listenerC
 	if n.Kind != topology.Broker {
 		return listenerCounters{}, false
 	}
-	ctx, cancel := context.WithTimeout(ctx, settleTime)
-	defer cancel()
 	metrics, err := r.scrape(ctx, n, "listeners")
 	if err != nil {
 		return listenerCounters{}, false
@@ -39,10 +37,13 @@ func (r *run) readCounters(ctx context.Context, name string, pid int) (listenerC
 	return counters, true
 }
 
-// beginCounters begins a step. What the brokers have counted so far does not belong to it.
+// beginCounters begins a step. What the brokers have counted so far does not belong to it, but a broker that is still
+// out of file descriptors does.
 func (r *run) beginCounters(ctx context.Context) {
 	r.closes = closeReasons{}
+	r.descriptors.exhausted = map[string]int{}
 	for name, pid := range r.brokerPIDs(ctx) {
+		r.countDescriptors(name, pid, false)
 		if now, ok := r.readCounters(ctx, name, pid); ok {
 			r.counters[name] = now
 		}
@@ -55,7 +56,9 @@ func (r *run) takeCounters(ctx context.Context, name string, pid int) {
 	now, ok := r.readCounters(ctx, name, pid)
 	if !ok {
 		r.countDescriptors(name, pid, false)
-		r.closes.unread = append(r.closes.unread, name)
+		if r.lab.NodeNamed(name).Kind == topology.Broker { // Apache Kafka does not count its reasons
+			r.closes.unread = append(r.closes.unread, name)
+		}
 		return
 	}
 	before := r.counters[name]

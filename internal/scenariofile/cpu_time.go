@@ -128,24 +128,15 @@ func (r *run) doubtPasses(s *plan.Step, wait verdict.CPUWait, shortage *machine.
 	}
 }
 
-// doubtFencing makes the results inconclusive that depend on the refusals of fenced brokers, if no step can have kept
-// those from their heartbeats. The caller has found a lack of CPU time, and has checked all of the step's conditions.
-func (r *run) doubtFencing(s *plan.Step) {
-	mayFence := func(earlier plan.Step) bool { return earlier.Does.Ends || earlier.Does.Disturbs }
-	refused := r.closes.counts[fencedReason]
-	if refused == 0 || slices.ContainsFunc(r.plan.Steps[:s.Number], mayFence) {
-		return
+// hasUnplannedFencing reports whether fenced brokers refused clients in this step, although no step so far has ended,
+// paused or cut off a node of the cluster. In a shortage of CPU time, the lab is then not the one that the file
+// describes, in this step and in those that follow.
+func (r *run) hasUnplannedFencing(s *plan.Step) bool {
+	isOfCluster := func(name string) bool { return r.lab.NodeNamed(name) != nil && !r.plan.IsExec(name) }
+	mayFence := func(step plan.Step) bool {
+		return (step.Does.Ends || step.Does.Disturbs) && slices.ContainsFunc(step.Names, isOfCluster)
 	}
-	groups := r.groups()
-	conditions := slices.Concat(s.Until, s.Assert)
-	checks := r.step.Checks[len(r.step.Checks)-len(conditions):] // the checks of a program's ending come before them
-	for i := range checks {
-		if c := &checks[i]; groups.DependsOnRefusals(&conditions[i], c, refused) {
-			c.Outcome = verdict.Inconclusive
-			c.Note = "brokers were fenced while this machine was short of CPU time"
-		}
-	}
-	r.step.Outcome = verdict.WorstOf(r.step.Checks)
+	return r.closes.counts[fencedReason] > 0 && !slices.ContainsFunc(r.plan.Steps[:s.Number], mayFence)
 }
 
 // noteLinks tells the ledger the current settings of the links.

@@ -24,14 +24,6 @@ type descriptors struct {
 	exhausted map[string]int // the limit of each broker that reached it in this step
 }
 
-// resetDescriptors begins a step. A broker that is still out of descriptors counts for this step too.
-func (r *run) resetDescriptors(ctx context.Context) {
-	r.descriptors.exhausted = map[string]int{}
-	for name, pid := range r.brokerPIDs(ctx) {
-		r.countDescriptors(name, pid, false)
-	}
-}
-
 // countDescriptors notes a broker that has paused, or has too many descriptors open to accept a client. It is cheap.
 func (r *run) countDescriptors(name string, pid int, paused bool) {
 	open, limit, err := proc.PID(pid).Files()

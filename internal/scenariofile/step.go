@@ -50,6 +50,11 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 		r.step.Outcome = verdict.Inconclusive
 		lines = append(short, lines...)
 	}
+	isFencedByLoad := err == nil && cpuShortage != nil && r.hasUnplannedFencing(s)
+	if isFencedByLoad {
+		r.step.Outcome = verdict.Inconclusive
+		lines = append(lines, fmt.Sprintf("%s: not measured: brokers missed their heartbeats and refused clients", s.At))
+	}
 	full := r.outOfMemory(ctx)
 	if len(full) > 0 {
 		r.step.Outcome = verdict.Failed
@@ -61,11 +66,6 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 	r.step.Notes = append(r.step.Notes, r.restartNote(s)...)
 	lookForCauses := sync.OnceValue(func() causes { return r.findCauses(ctx, began) })
 	hadPassed := r.step.Outcome == verdict.Passed
-	hadFailed := r.step.Outcome == verdict.Failed
-	isDecidedByConditions := (hadPassed || hadFailed) && len(lines) == 0
-	if isDecidedByConditions && cpuShortage != nil {
-		r.doubtFencing(s)
-	}
 	if hadPassed && cpuShortage != nil {
 		r.doubtPasses(s, cpuWait, cpuShortage, lookForCauses)
 	}
@@ -81,11 +81,12 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 		r.step.Notes = append(r.step.Notes, r.closes.lines()...)
 	}
 	if cpuShortage != nil {
+		hadFailed := r.step.Outcome == verdict.Failed
 		if hadFailed && !found.isCertain && len(full) == 0 {
 			r.excuseLateness(s, err, cpuWait, cpuShortage, found.full)
 		}
 		isCause := (hadFailed || hadPassed) && r.step.Outcome == verdict.Inconclusive
-		r.step.Notes = append(r.step.Notes, shortageNote(cpuShortage, isCause))
+		r.step.Notes = append(r.step.Notes, shortageNote(cpuShortage, isCause || isFencedByLoad))
 	}
 	r.describeProblems(lines)
 	return r.step
@@ -106,7 +107,6 @@ func (r *run) describeProblems(lines []string) {
 // perform carries out the action, waits, and checks the conditions. It leaves them in the step's result.
 func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) error {
 	r.beginCounters(ctx)
-	r.resetDescriptors(ctx)
 	r.population.ForgetWork()
 	if s.FollowsAwaitedEnd {
 		r.population.ForgetSuccesses()
