@@ -54,7 +54,8 @@ type labState struct {
 	Creator int `json:"creator,omitempty"`
 	// CreatorNamespace identifies the PID namespace in which Creator is valid.
 	CreatorNamespace string `json:"creatorNamespace,omitempty"`
-	// Sources is the result of [topology.Lab.ClientSources]. Lab is stored without its scenario.
+	// Sources is the result of [topology.Lab.ClientSources]. The owner cannot compute it, because Lab is stored
+	// without its scenario.
 	Sources int `json:"sources,omitempty"`
 }
 

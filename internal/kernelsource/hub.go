@@ -281,7 +281,7 @@ func (h *hub) countedListeners(netns uint64) []sockacct.Listener {
 // newView creates a view of a network namespace. inNetns runs a function in that namespace, and must stay valid until
 // the view is closed.
 func (h *hub) newView(inNetns func(func() error) error) (*view, error) {
-	v := &view{hub: h, inNetns: inNetns, rows: map[sockacct.Listener]*counterRow{}}
+	v := &view{hub: h, inNetns: inNetns, rows: map[sockacct.Listener]*counterRow{}, driftChecked: time.Now()}
 	err := inNetns(func() (err error) {
 		// Only the BPF counter needs the namespace's cookie, so the error is ignored without a counter.
 		if v.netns, err = sockacct.NetnsCookie(); err != nil && h.counter != nil {

@@ -2,6 +2,7 @@ package kernelsource
 
 import (
 	"context"
+	"time"
 
 	"github.com/brokerlab/brokerlab/broker"
 )
@@ -10,6 +11,18 @@ import (
 // has exactly no connections.
 func (o *Observer) Counts(ctx context.Context) (broker.KernelReport, error) {
 	return o.source.Report(ctx)
+}
+
+// VerifyMarks checks for drift, unless that was done recently. With many connections the periodic checks are minutes
+// apart, so call it before a high-water mark is taken as a proof.
+func (o *Observer) VerifyMarks() {
+	v := o.source.view
+	v.mu.Lock()
+	isDue := time.Since(v.driftChecked) > driftInterval
+	v.mu.Unlock()
+	if isDue {
+		v.hub.checkDrift(v)
+	}
 }
 
 // ResetMarks restarts the high-water marks from what is served now. The socket table has no marks, so there it does nothing.

@@ -37,6 +37,7 @@ type view struct {
 	preexisting  []sockacct.Source // one entry for each pre-existing connection that is not tracked
 	seedRefusals uint64            // how many times the kernel refused to seed a connection
 	drift        []sockacct.Drift  // the result of the last drift check
+	driftChecked time.Time         // when that was, or when the view was created
 }
 
 var errClosed = errors.New("kernel source is closed")

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/brokerlab/brokerlab/bpf/sockacct"
 	"github.com/brokerlab/brokerlab/broker"
@@ -290,6 +291,7 @@ func (v *view) StartUpGap() int64 {
 func (v *view) setDrift(drift []sockacct.Drift) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.driftChecked = time.Now()
 	v.drift = slices.DeleteFunc(drift, func(d sockacct.Drift) bool {
 		return !covers(v.watched, sockacct.Listener{Netns: v.netns, Addr: d.Addr, Port: d.Port})
 	})

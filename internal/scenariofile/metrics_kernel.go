@@ -116,6 +116,9 @@ func (k *kernelCount) observe(ctx context.Context, metric string) condition.Obse
 	if metric == overflowsMetric {
 		return k.observeOverflows()
 	}
+	if metric == servedMaxMetric {
+		k.observer.VerifyMarks()
+	}
 	counts, err := k.observer.Counts(ctx)
 	if err != nil {
 		return condition.Unavailable(err.Error())

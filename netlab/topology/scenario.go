@@ -224,18 +224,18 @@ func (l *Lab) ClientBrokers() []string {
 }
 
 // ClientSources returns how many pairs of listener and client address the kernel's counts need room for, or 0 without a
-// scenario. An application can be connected to every broker. Any other client has one connection, but its previous
-// pair stays for some seconds after it has moved to another broker.
+// scenario. A pair stays for some seconds after its last connection, so a client that reconnects can have one for every
+// broker.
 func (l *Lab) ClientSources() int {
 	if l.Scenario == nil {
 		return 0
 	}
-	const most = 1 << 24 // the kernel allocates 16 bytes for each pair in advance
+	const most = 1 << 22 // the kernel allocates 16 bytes for each pair in advance
 	pairs := 0
 	for i := range l.Scenario.Clients {
 		c := &l.Scenario.Clients[i]
-		perClient := 2
-		if c.App != nil {
+		perClient := 2 // its first broker, and the leader of its partition
+		if c.App != nil || c.Reconnect.Preset != "never" {
 			perClient = len(l.ClientBrokers()) + 1 // and its bootstrap listener
 		}
 		pairs += c.Count * perClient
