@@ -3,12 +3,11 @@ package memory
 import (
 	"os"
 	"runtime/debug"
-	"runtime/metrics"
 )
 
-// By default, Go collects when the garbage is as large as the live heap. Dozens of processes that slowly gain
-// connections would so double their memory. A process therefore gets room for a few seconds of its own allocations.
-// A busy process keeps the default.
+// By default, Go collects when the garbage is as large as the live heap. If dozens of processes slowly gain
+// connections, up to half of their memory is then garbage. So a process gets room for only a few seconds of its own
+// allocations. A busy process keeps the default.
 const (
 	garbageSeconds = 5
 	minGarbage     = 8 << 20 // bytes
@@ -26,10 +25,8 @@ func (g *garbageLimit) adjust(previous, now allocationSample) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(live)
 	bytesPerSecond := float64(now.totalBytes-previous.totalBytes) / now.takenAt.Sub(previous.takenAt).Seconds()
-	if percent := gcPercent(live[0].Value.Uint64(), bytesPerSecond); percent != g.percent {
+	if percent := gcPercent(now.liveBytes, bytesPerSecond); percent != g.percent {
 		debug.SetGCPercent(percent)
 		g.percent = percent
 	}

@@ -74,6 +74,7 @@ func watch(ctx context.Context, burst Burst) {
 type allocationSample struct {
 	takenAt                      time.Time
 	totalBytes, smallObjectBytes uint64
+	liveBytes                    uint64 // the live heap at the last collection
 }
 
 // endsBurst reports whether memory should be released now: little was allocated since the previous sample, and more
@@ -85,15 +86,20 @@ func (a allocationSample) endsBurst(previous, lastRelease allocationSample, minB
 		sinceRelease = a.totalBytes - lastRelease.totalBytes
 	}
 	isQuiet := Burst(a.totalBytes-previous.totalBytes) < minBurst/quietDivisor
-	return isQuiet && (lastRelease.takenAt.IsZero() || Burst(sinceRelease) > minBurst)
+	// A release costs two passes over the live heap, so a large heap needs a large burst.
+	isWorthIt := sinceRelease > max(uint64(minBurst), lastRelease.liveBytes)
+	return isQuiet && (lastRelease.takenAt.IsZero() || isWorthIt)
 }
 
 // sampleAllocation reads the runtime's cumulative allocation counters. It computes the bytes of small objects from the
 // histogram of allocation sizes.
 func sampleAllocation() allocationSample {
-	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/allocs-by-size:bytes"}}
+	samples := []metrics.Sample{
+		{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/allocs-by-size:bytes"}, {Name: "/gc/heap/live:bytes"},
+	}
 	metrics.Read(samples)
 	a := allocationSample{takenAt: time.Now(), totalBytes: samples[0].Value.Uint64()}
+	a.liveBytes = samples[2].Value.Uint64()
 	sizes := samples[1].Value.Float64Histogram()
 	for i, n := range sizes.Counts[:len(sizes.Counts)-1] { // skip the last bucket, which counts the objects above 32 KB
 		objectSize := uint64(sizes.Buckets[i+1] - 1) // a bucket's upper bound is exclusive
