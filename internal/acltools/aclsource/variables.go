@@ -193,6 +193,7 @@ func (r *reader) judgeSetter(in *input, open []string, inPassages map[string]boo
 			in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), strings.TrimSpace(line))
 			maps.Copy(inPassages, pathrefs.Variables(line))
 			open = slices.AppendSeq(slices.Clip(open), maps.Keys(pathrefs.Variables(line)))
+			r.targetNames = slices.AppendSeq(r.targetNames, maps.Keys(pathrefs.Variables(line)))
 		}
 	}
 }

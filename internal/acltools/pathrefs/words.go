@@ -12,8 +12,8 @@ import (
 var (
 	// computedDirectory matches the end of an expression that a slash follows, as in "$ROOT"/lib or $(dirname "$0")/lib.
 	computedDirectory = regexp.MustCompile(`(^|[\s"'=(])\$\w+"?/|[)}]"?/`)
-	// variableInPath matches a variable in braces that does not begin its path, as in ../${STAGE}/acls.sh.
-	variableInPath = regexp.MustCompile(`(/[\w.-]*)\$\{\w+\}`)
+	// variableInPath matches variables in braces that do not begin their path, as in ../${STAGE}/acls.sh.
+	variableInPath = regexp.MustCompile(`(/[\w.-]*)\$\{[^}\n]+\}([\w.-]*\$\{[^}\n]+\})*`)
 	plainVariable  = regexp.MustCompile(`\$\w+|\$\{\w+\}`)
 	pathWord       = regexp.MustCompile(`[\pL\pN_./*][\pL\pN_./*@+-]*`)
 	hasLetter      = regexp.MustCompile(`[\pL\pN]|\.\.`)

@@ -87,6 +87,10 @@ func TestDiffPassesOnlyIfNothingThatMayBeAppliedHasChanged(t *testing.T) {
 		"a second server in one script":   {"(grant a t '$DEV'; grant b t '$PROD') | put kafka/a.sh", "grant a t '$PROD' >>kafka/a.sh", 2, "a.sh:3"},
 		"a bootstrap server":              {plain, "grant shop orders prod:9092 | put kafka/acls.sh", 2, "acls.sh:1"},
 		"a caller's bootstrap server":     {"grant a t '$B' | put kafka/a.sh; line kafka/Makefile 'export B=dev'", "line kafka/Makefile 'export B=prod'", 2, "Makefile"},
+		"a caller's server from an outside variable": {
+			"grant a t '$B' | put kafka/a.sh; line kafka/run.sh 'export B=$HOST:9092'; line .envrc 'export HOST=dev'",
+			"line .envrc 'export HOST=prod'", 2, ".envrc",
+		},
 		"a computed bootstrap server": {
 			`(echo 'B=$(cat dev.addr)'; grant a t '"$B"') | put kafka/a.sh`, "sed -i s/dev/prod/ kafka/a.sh", 2, "a.sh:1",
 		},
@@ -249,7 +253,9 @@ func TestAVariableThatAnOutsideFileNoLongerSetsDoesNotPass(t *testing.T) {
 
 func TestAReviewedFileDoesNotHideAnOutsideFileOfItsName(t *testing.T) {
 	t.Parallel()
-	for written, file := range map[string]string{"$ROOT/acls.sh": "acls.sh", "../${STAGE}/acls.sh": "prod/acls.sh"} {
+	for written, file := range map[string]string{
+		"$ROOT/acls.sh": "acls.sh", "../${STAGE}/acls.sh": "prod/acls.sh", "../${A}-${B:?}/acls.sh": "a-b/acls.sh",
+	} {
 		base := "grant shop a | put kafka/acls.sh; line kafka/up.sh 'bash " + written + "'; grant ops a | put " + file
 		expectACLs(t, "diff --base HEAD "+changedRepository(t, base, "grant ops b >"+file)+"/kafka", 2, "up.sh")
 	}
