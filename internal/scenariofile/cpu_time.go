@@ -132,11 +132,7 @@ func (r *run) doubtPasses(s *plan.Step, wait verdict.CPUWait, shortage *machine.
 // paused or cut off a node of the cluster. In a shortage of CPU time, the lab is then not the one that the file
 // describes, in this step and in those that follow.
 func (r *run) hasUnplannedFencing(s *plan.Step) bool {
-	isOfCluster := func(name string) bool { return r.lab.NodeNamed(name) != nil && !r.plan.IsExec(name) }
-	mayFence := func(step plan.Step) bool {
-		return (step.Does.Ends || step.Does.Disturbs) && slices.ContainsFunc(step.Names, isOfCluster)
-	}
-	return r.closes.counts[fencedReason] > 0 && !slices.ContainsFunc(r.plan.Steps[:s.Number], mayFence)
+	return r.closes.counts[fencedReason] > 0 && !r.plan.MayFence(r.plan.Steps[:s.Number])
 }
 
 // noteLinks tells the ledger the current settings of the links.

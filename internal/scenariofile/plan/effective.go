@@ -18,7 +18,7 @@ import (
 // Configs are the configs of a broker.
 type Configs struct{ Static, Dynamic map[string]string }
 
-// Effective returns a node's configs with the runner's additions. Only this file knows which those are.
+// Effective returns a node's configs with the runner's additions. All of those are made from here.
 func (p *Plan) Effective(s *State, node string) Configs {
 	state := s.Node(node)
 	n := withSettings(state.Static, nil)
@@ -31,6 +31,7 @@ func (p *Plan) Effective(s *State, node string) Configs {
 		return c
 	}
 	own.addStatic(n)
+	p.spaceHeartbeats(n)
 	c.Static[overridesKey] = p.Runner.exempted(c.Static[overridesKey])
 	if overrides, set := c.Dynamic[overridesKey]; set {
 		c.Dynamic[overridesKey] = p.Runner.exempted(overrides)

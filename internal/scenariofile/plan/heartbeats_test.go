@@ -1,0 +1,44 @@
+package plan
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+func TestManyBrokersGetALongerSessionUnlessTheFileCouldDependOnIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		brokers            int
+		config, step, want string
+	}{
+		"few brokers":      {6, "", "for: 1s", ""},
+		"many brokers":     {30, "", "for: 1s", "45000"},
+		"a killed broker":  {30, "", "kill: broker2", ""},
+		"a paused engine":  {30, "", "pause: engine", ""},
+		"a cut":            {30, "", "cut: [broker2, engine]", ""},
+		"a program":        {30, "", "exec: {in: dc, cmd: [date]}", ""},
+		"its own session":  {30, sessionKey + ": 3000", "for: 1s", "3000"},
+		"its own interval": {30, heartbeatKey + ": 500", "for: 1s", ""},
+	} {
+		lab, err := topology.Parse("s.yaml", fmt.Appendf(nil, `name: s
+brokers: %d
+defaults: {broker: {config: {%s}}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+clients: {a: {count: 1}}
+steps: [{connect: a, until: {connected: 1}}, {%s}]
+`, c.brokers, c.config, c.step))
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		p, err := New("s.yaml", lab, nil)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		for _, broker := range p.Lab.ClientBrokers() {
+			if got := p.Lab.NodeNamed(broker).Config[sessionKey]; got != c.want {
+				t.Errorf("%s: session of %s = %q, want %q", name, broker, got, c.want)
+			}
+		}
+	}
+}
