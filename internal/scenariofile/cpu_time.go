@@ -128,11 +128,13 @@ func (r *run) doubtPasses(s *plan.Step, wait verdict.CPUWait, shortage *machine.
 	}
 }
 
-// hasUnplannedFencing reports whether fenced brokers refused clients in this step, although no step so far has ended,
-// paused or cut off a node of the cluster. In a shortage of CPU time, the lab is then not the one that the file
+// hasUnplannedFencing reports whether fenced brokers may have refused clients in this step, although no step so far has
+// ended, paused or cut off a node of the cluster. In a shortage of CPU time, the lab is then not the one that the file
 // describes, in this step and in those that follow.
 func (r *run) hasUnplannedFencing(s *plan.Step) bool {
-	return r.closes.counts[fencedReason] > 0 && !r.plan.MayFence(r.plan.Steps[:s.Number])
+	// The busiest broker is the likeliest to be fenced, and also to give no counts.
+	mayBeUnseen := len(r.closes.unread) > 0 && r.groups().LostConnections() > 0
+	return (r.closes.counts[fencedReason] > 0 || mayBeUnseen) && !r.plan.MayFence(r.plan.Steps[:s.Number])
 }
 
 // noteLinks tells the ledger the current settings of the links.

@@ -53,7 +53,7 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 	isFencedByLoad := err == nil && cpuShortage != nil && r.hasUnplannedFencing(s)
 	if isFencedByLoad {
 		r.step.Outcome = verdict.Inconclusive
-		lines = append(lines, fmt.Sprintf("%s: not measured: brokers missed their heartbeats and refused clients", s.At))
+		lines = append(lines, fmt.Sprintf("%s: not measured: brokers were too slow to send heartbeats or metrics", s.At))
 	}
 	full := r.outOfMemory(ctx)
 	if len(full) > 0 {

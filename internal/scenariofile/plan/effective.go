@@ -18,7 +18,7 @@ import (
 // Configs are the configs of a broker.
 type Configs struct{ Static, Dynamic map[string]string }
 
-// Effective returns a node's configs with the runner's additions. All of those are made from here.
+// Effective returns a node's configs with the runner's additions. Every addition goes through this function.
 func (p *Plan) Effective(s *State, node string) Configs {
 	state := s.Node(node)
 	n := withSettings(state.Static, nil)

@@ -21,8 +21,11 @@ const brokersAtDefaultHeartbeat = 6
 // MayFence reports whether one of the steps ends, pauses or cuts off a broker, a controller or an engine.
 func (p *Plan) MayFence(steps []Step) bool {
 	isOfCluster := func(name string) bool { return p.File.NodeNamed(name) != nil && !p.IsExec(name) }
+	isSubnet := func(name string) bool { return p.File.NodeNamed(name) == nil }
 	return slices.ContainsFunc(steps, func(s Step) bool {
-		return (s.Does.Ends || s.Does.Disturbs) && slices.ContainsFunc(s.Names, isOfCluster)
+		takesAway := s.Does.Ends || s.Does.Disturbs
+		isAboutClients := slices.ContainsFunc(s.Names, isSubnet) // no heartbeat passes through a subnet
+		return takesAway && !isAboutClients && slices.ContainsFunc(s.Names, isOfCluster)
 	})
 }
 

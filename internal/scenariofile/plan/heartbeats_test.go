@@ -17,6 +17,7 @@ func TestManyBrokersGetALongerSessionUnlessTheFileCouldDependOnIt(t *testing.T) 
 		"a killed broker":  {30, "", "kill: broker2", ""},
 		"a paused engine":  {30, "", "pause: engine", ""},
 		"a cut":            {30, "", "cut: [broker2, engine]", ""},
+		"a cut of clients": {30, "", "cut: [dc, broker2]", "45000"},
 		"a program":        {30, "", "exec: {in: dc, cmd: [date]}", ""},
 		"its own session":  {30, sessionKey + ": 3000", "for: 1s", "3000"},
 		"its own interval": {30, heartbeatKey + ": 500", "for: 1s", ""},
