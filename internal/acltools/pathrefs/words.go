@@ -12,8 +12,9 @@ import (
 var (
 	// computedDirectory matches the end of an expression that a slash follows, as in "$ROOT"/lib or $(dirname "$0")/lib.
 	computedDirectory = regexp.MustCompile(`(^|[\s"'=(])\$\w+"?/|[)}]"?/`)
-	// variableInPath matches variables in braces that do not begin their path, as in ../${STAGE}/acls.sh.
-	variableInPath = regexp.MustCompile(`(/[\w.-]*)\$\{[^}\n]+\}([\w.-]*\$\{[^}\n]+\})*`)
+	// variableInPath matches variables in braces that do not begin their path, as in ../${STAGE}/acls.sh. It leaves
+	// those whose default may be a path.
+	variableInPath = regexp.MustCompile(`(/[\w.-]*)\$\{[^}./\n]+\}([\w.-]*\$\{[^}./\n]+\})*`)
 	plainVariable  = regexp.MustCompile(`\$\w+|\$\{\w+\}`)
 	pathWord       = regexp.MustCompile(`[\pL\pN_./*][\pL\pN_./*@+-]*`)
 	hasLetter      = regexp.MustCompile(`[\pL\pN]|\.\.`)
