@@ -87,7 +87,7 @@ func (a allocationSample) endsBurst(previous, lastRelease allocationSample, minB
 	}
 	isQuiet := Burst(a.totalBytes-previous.totalBytes) < minBurst/quietDivisor
 	// A release costs two passes over the live heap, so a large heap needs a large burst.
-	isWorthIt := sinceRelease > max(uint64(minBurst), lastRelease.liveBytes)
+	isWorthIt := sinceRelease > max(uint64(minBurst), min(lastRelease.liveBytes, a.liveBytes))
 	return isQuiet && (lastRelease.takenAt.IsZero() || isWorthIt)
 }
 

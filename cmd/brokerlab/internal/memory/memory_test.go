@@ -32,6 +32,7 @@ func TestALargeHeapIsReleasedOnlyAfterABurstOfItsSize(t *testing.T) {
 	released := allocationSample{takenAt: time.Now(), liveBytes: 80 << 20}
 	for allocated, want := range map[uint64]bool{20 << 20: false, 90 << 20: true} {
 		quiet := allocationSample{takenAt: time.Now(), totalBytes: allocated, smallObjectBytes: allocated}
+		quiet.liveBytes = released.liveBytes
 		if got := quiet.endsBurst(quiet, released, Server); got != want {
 			t.Errorf("endsBurst after %d bytes = %t, want %t", allocated, got, want)
 		}
