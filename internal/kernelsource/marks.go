@@ -14,7 +14,8 @@ func (o *Observer) Counts(ctx context.Context) (broker.KernelReport, error) {
 }
 
 // VerifyMarks checks for drift, unless that was done recently. With many connections the periodic checks are minutes
-// apart, so call it before a high-water mark is taken as a proof.
+// apart, so call it before a high-water mark is taken as a proof. Like them, it cannot check a port on which
+// connections open or close meanwhile.
 func (o *Observer) VerifyMarks() {
 	v := o.source.view
 	v.mu.Lock()
