@@ -1,7 +1,6 @@
 package scenariofile
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"sort" //nolint:depguard // slices cannot search a range of numbers
@@ -31,6 +30,7 @@ const (
 // demand is the clients that run after a step. An application counts as one client for each of its connections.
 type demand struct {
 	total      int
+	handshakes int               // the most that the step has under way at one time
 	byBroker   map[string]int    // without the clients of exec nodes, whose brokers are not known
 	direct     []int             // the same clients by group
 	everywhere int               // the connections of applications that each broker may get, however many brokers there are
@@ -43,7 +43,9 @@ func (s *Scenario) demands() []demand {
 	for _, step := range s.plan.Connects() {
 		d := demand{byBroker: map[string]int{}, largest: s.plan.Group(step.Names[0])}
 		for _, name := range step.Names {
-			if c := s.plan.Group(name); c.Count > d.largest.Count {
+			c := s.plan.Group(name)
+			d.handshakes += mostHandshakes(c)
+			if c.Count > d.largest.Count {
 				d.largest = c
 			}
 		}
@@ -55,6 +57,22 @@ func (s *Scenario) demands() []demand {
 		all = append(all, d)
 	}
 	return all
+}
+
+// mostHandshakes returns how many clients of a group are in their first TLS handshake at one time. With a rate, it
+// assumes that a handshake takes at most a second.
+func mostHandshakes(c *topology.Clients) int {
+	if !fleet.Protocol(c.Protocol).TLS() {
+		return 0
+	}
+	most := c.Count
+	if c.Parallel > 0 {
+		most = min(most, c.Parallel)
+	}
+	if c.Rate > 0 {
+		most = min(most, int(c.Rate)+1)
+	}
+	return most
 }
 
 func (d *demand) add(c *topology.Clients, lab *topology.Lab) {
@@ -97,17 +115,16 @@ func (s *Scenario) checkCapacity() error {
 	if err != nil {
 		return err
 	}
-	return s.fit(int(limits.Descriptors), int(free))
+	if err := s.fit(int(limits.Descriptors), int(free)); err != nil {
+		return err
+	}
+	return s.checkMemory(limits)
 }
 
-// fit is checkCapacity for a descriptor limit that every process inherits, of which this one has free left for clients.
+// fit counts the workers for a descriptor limit that every process inherits, of which this one has free left for clients.
 func (s *Scenario) fit(limit, free int) error {
 	room := s.workerRoom(free)
 	for _, d := range s.demands() {
-		if short, ok := errors.AsType[*fleet.ShortageError](fleet.CheckMemory(d.total)); ok {
-			return fmt.Errorf("%s: %d clients need %d MiB of memory, and %d MiB are available: use fewer clients",
-				d.largest.At, d.total, short.Need>>20, short.Have>>20)
-		}
 		if d.total > free { // a smaller scenario may fill a broker's last descriptors, as it always could
 			if err := s.checkBrokers(&d, limit, free); err != nil {
 				return err

@@ -1,0 +1,32 @@
+package scenariofile
+
+import (
+	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// The peaks, in MiB, are from BenchmarkLargest on two cores.
+func TestTheLargeExamplesAreRefusedWithNoMoreMemoryThanTheyTook(t *testing.T) {
+	for name, peak := range map[string]int64{"100k-clients.yaml": 2301, "500k-clients.yaml": 9321} {
+		lab, err := topology.Load("../../examples/scale/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, err := plan.New(name, lab, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &Scenario{plan: p, lab: p.Lab}
+		if err := s.fit(20000, 19800); err != nil {
+			t.Fatal(err)
+		}
+		for available, fits := range map[int64]bool{peak: false, peak * 3 / 2: true} {
+			if err := s.checkMemory(machine.Limits{CPUs: 2, Memory: available << 20}); (err == nil) != fits {
+				t.Errorf("%s with %d MiB = %v, want that it fits: %t", name, available, err, fits)
+			}
+		}
+	}
+}
