@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures the figures of docs/benchmarks.md and docs/hostile-clients.md, and writes their tables. It needs 40 minutes and an idle machine.
 # A part that fails does not stop the others. Each part's output is kept in build/bench/PART.txt.
-# usage: bench.sh [PART …]     without a part, it runs all
+# usage: bench.sh [PART …]     without a part, it runs all but largest
 #        bench.sh --list       prints the parts
 #        bench.sh --compile    only compiles the benchmarks
 #        bench.sh --tables     only writes the tables again from build/bench
@@ -21,6 +21,7 @@ listing      scenarios/bench                  Listing/^(list|json)$     1x     3
 generator    scenarios/bench                  GeneratorCPU              1x     3  3
 generator    scenarios/bench                  GeneratorMemory/./mTLS    1x     1  3
 scale        scenarios/bench                  AdmissionAtScale          1x     1  8
+largest      scenarios/bench                  Largest                   1x     1  55
 applications scenarios/bench                  Applications              1x     1  8
 proxy        scenarios/bench                  FrontDoor                 1x     1  10
 ui           internal/webui                   UIRefresh                 10x    3  2
@@ -105,8 +106,8 @@ done
 mkdir -p "$out" || exit 2
 machine=$(machine) running=
 if [ $# = 0 ]; then
-	mapfile -t parts < <(column 1)
-	rm -f "$out"/*.txt
+	mapfile -t parts < <(column 1 | grep -vx largest)
+	for part in "${parts[@]}"; do rm -f "$out/$part.txt"; done
 	echo "$machine" >"$out/machine.txt"
 fi
 echo "$machine"
