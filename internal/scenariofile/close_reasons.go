@@ -53,6 +53,14 @@ func (c *closeReasons) lines() []string {
 	return lines
 }
 
+// reportCloseReasons adds the brokers' reasons to a step that did not pass.
+func (r *run) reportCloseReasons() {
+	r.step.CloseReasons = r.closes.counts
+	if len(r.closes.counts) > 0 || r.groups().LostConnections() > 0 {
+		r.step.Notes = append(r.step.Notes, r.closes.lines()...)
+	}
+}
+
 // nameBrokers lists a few brokers, or counts many.
 func nameBrokers(names []string) string {
 	const most = 3

@@ -76,10 +76,7 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 	}
 	found := lookForCauses()
 	r.step.Causes = slices.Concat(full, found.lines)
-	r.step.CloseReasons = r.closes.counts
-	if len(r.closes.counts) > 0 || r.groups().LostConnections() > 0 {
-		r.step.Notes = append(r.step.Notes, r.closes.lines()...)
-	}
+	r.reportCloseReasons()
 	if cpuShortage != nil {
 		hadFailed := r.step.Outcome == verdict.Failed
 		if hadFailed && !found.isCertain && len(full) == 0 {

@@ -53,6 +53,7 @@ var (
 	kafkaResource = regexp.MustCompile(`(?m)kind["']?: *["']?Kafka["']?\s*($|[,}#])`)
 	writtenKind   = regexp.MustCompile(`(?m)^kind: *["']?([^\s"']*)`)
 	grantingKind  = regexp.MustCompile(`(?i)acl$|accesscontrol|rolebinding$|^kafkauser`)
+	strimziCAName = regexp.MustCompile(`-(clients|cluster)-ca`)
 	groupOfRBAC   = regexp.MustCompile(`authorization\.(k8s|openshift)\.io/`)
 )
 

@@ -164,8 +164,7 @@ func (r *reader) isSecretOfKafka(name string) bool {
 		k.names = pathrefs.Names(strings.Join(texts, "\n"))
 	}
 	isOfUser := func(user kafkaUser) bool { return strings.HasSuffix(name, user.name) } // after the operator's secretPrefix
-	isCA := strings.Contains(name, "-clients-ca") || strings.Contains(name, "-cluster-ca")
-	return k.names[name] || isCA || slices.ContainsFunc(k.users, isOfUser)
+	return k.names[name] || strimziCAName.MatchString(name) || slices.ContainsFunc(k.users, isOfUser)
 }
 
 // judgeSpecial judges a pipe, a device, or a link that is not followed.
