@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 )
 
-// These are the parts of a run's peak memory, measured with mutual TLS on the whole machine, and rounded up.
+// These are the parts of a run's peak memory. Their sum is above the peaks that were measured with mutual TLS.
 const (
 	// connectionBytes is an idle connection in its client, its broker and the kernel, which has about half of it.
 	connectionBytes = 18 << 10
