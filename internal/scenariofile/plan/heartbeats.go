@@ -38,7 +38,7 @@ func (p *Plan) spaceHeartbeats(n *topology.Node) {
 	if factor == 1 || n.Kind != topology.Broker {
 		return
 	}
-	runsProgram := slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Does.Runs })
+	runsProgram := p.anyStep(func(s *Step) bool { return s.Does.Runs })
 	hasOwnSettings := slices.ContainsFunc(p.File.Nodes, func(other topology.Node) bool {
 		return other.Config[heartbeatKey] != "" || other.Config[sessionKey] != ""
 	})
