@@ -37,7 +37,7 @@ func (r *run) scrape(ctx context.Context, n *topology.Node, part string) (map[st
 	if err != nil {
 		return nil, err
 	}
-	// To compress a response, the broker would allocate about a megabyte.
+	// To compress a response, the broker would allocate the buffers of gzip.
 	transport := &http.Transport{DialContext: subnet.Dialer(from), DisableKeepAlives: true, DisableCompression: true}
 	client := http.Client{Timeout: 10 * time.Second, Transport: transport}
 	resp, err := client.Do(req)

@@ -80,7 +80,7 @@ func createAndBind(path string) error {
 	return nil
 }
 
-// threadIdleTime is how long a handle keeps a thread that it does not use. A thread takes about 50 KB, and each worker
+// threadIdleTime is how long a handle keeps a thread that it does not use. A thread has its own stacks, and each worker
 // process of a large fleet visits hundreds of namespaces.
 const threadIdleTime = 5 * time.Second
 
