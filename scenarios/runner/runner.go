@@ -25,16 +25,19 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 	"github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 // Options selects the specs to run and configures the run.
 type Options struct {
-	// Suites names the suites to run. Empty means all.
+	// Suites names the suites to run. Empty means all. The label of a KIP, such as "kip-1015" in either case, stands
+	// for the built-in specs that show the statements of that KIP.
 	Suites []string
 	// Focus selects only the specs whose name contains this plain text. Case and differences in white space are
-	// ignored. The name may be preceded by "SUITE: ", as in the progress lines.
+	// ignored. The name may be preceded by "SUITE: ", as in the progress lines. The label of a KIP also selects the
+	// specs of that KIP.
 	Focus string
 	// LabelFilter is a Ginkgo label filter, such as "!slow && (ipv6 || tls)".
 	LabelFilter string
@@ -135,6 +138,7 @@ func Run(o Options) (*report.Report, error) {
 	var recorder failureRecorder
 	ginkgo.RunSpecs(&recorder, runName, suiteConfig, reporterConfig)
 	p.stop()
+	removeKIPLabels(ginkgoReport.SpecReports)
 	r := report.New(runName, ginkgoReport)
 	r.Target = o.Target.Title()
 	r.SetScale(stage.ScaleFactor())
@@ -191,9 +195,7 @@ func (o *Options) selectSpecs(suiteConfig *types.SuiteConfig) error {
 		return err
 	}
 	if o.Focus != "" {
-		specs = slices.DeleteFunc(specs, func(spec Promise) bool {
-			return !strings.Contains(normalizeName(spec.Suite+": "+spec.Name), normalizeName(o.Focus))
-		})
+		specs = slices.DeleteFunc(specs, func(spec Promise) bool { return !matchesFocus(&spec, o.Focus) })
 		if len(specs) == 0 {
 			return &SelectionError{fmt.Sprintf("no selected spec has %q in its name", o.Focus)}
 		}
@@ -213,6 +215,13 @@ func (o *Options) selectSpecs(suiteConfig *types.SuiteConfig) error {
 	return nil
 }
 
+// matchesFocus reports whether focus is a part of the spec's name, or names a KIP that the spec shows.
+func matchesFocus(spec *Promise, focus string) bool {
+	focus = normalizeName(focus)
+	namesItsKIP := kip.IsLabel(focus) && slices.Contains(spec.Labels, focus)
+	return namesItsKIP || strings.Contains(normalizeName(spec.Suite+": "+spec.Name), focus)
+}
+
 // normalizeName converts text to lower case with single spaces, so that a name that was wrapped on a screen still
 // matches.
 func normalizeName(text string) string {
@@ -227,10 +236,9 @@ func (o *Options) combinedLabelFilter() (string, error) {
 	if _, err := types.ParseLabelFilter(o.LabelFilter); err != nil {
 		return "", &SelectionError{fmt.Sprintf("invalid label filter %q: %s", o.LabelFilter, firstLine(err))}
 	}
-	known := Suites()
 	for _, name := range o.Suites {
-		if !slices.Contains(known, name) {
-			return "", &SelectionError{fmt.Sprintf("unknown suite %q: use %s", name, strings.Join(known, ", "))}
+		if err := checkSuiteName(name); err != nil {
+			return "", err
 		}
 	}
 	filter := strings.Join(o.Suites, " || ")
@@ -243,20 +251,43 @@ func (o *Options) combinedLabelFilter() (string, error) {
 	return "(" + filter + ") && (" + o.LabelFilter + ")", nil
 }
 
+// checkSuiteName returns a [SelectionError] unless name is a suite or a KIP that has specs in this program.
+func checkSuiteName(name string) error {
+	suites := Suites()
+	if slices.Contains(suites, name) {
+		return nil
+	}
+	kips := linkedKIPs()
+	label := strings.ToLower(name)
+	switch {
+	case slices.Contains(kips, label):
+		return nil
+	case strings.HasPrefix(label, "kip") && len(kips) > 0:
+		return &SelectionError{fmt.Sprintf("unknown KIP %q: use %s", name, strings.Join(kips, ", "))}
+	}
+	allowed := strings.Join(slices.Concat(suites, kips), ", ")
+	return &SelectionError{fmt.Sprintf("unknown suite %q: use %s", name, allowed)}
+}
+
 // firstLine returns the first line of an error's message, without colour codes.
 func firstLine(err error) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(report.Clean(err.Error())), "\n")
 	return line
 }
 
-// Suites returns the sorted names of the suites that are linked into this program.
-func Suites() []string {
+// previewAll returns all specs that are linked into this program, without running them.
+func previewAll() types.SpecReports {
 	config, reporter := ginkgo.GinkgoConfiguration()
 	config.LabelFilter, config.FocusStrings = "", nil // clear the filters, which Ginkgo keeps from an earlier call
-	preview := ginkgo.PreviewSpecs(runName, config, reporter)
+	return ginkgo.PreviewSpecs(runName, config, reporter).SpecReports
+}
+
+// Suites returns the sorted names of the suites that are linked into this program.
+func Suites() []string {
+	specs := previewAll()
 	var names []string
-	for i := range preview.SpecReports {
-		if name := report.SuiteOf(&preview.SpecReports[i]); name != "" && !slices.Contains(names, name) {
+	for i := range specs {
+		if name := report.SuiteOf(&specs[i]); name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}

@@ -25,7 +25,7 @@ var _ = Describe("A toy", Label("toys"), func() {
 		attempts++
 		report.Attach(report.Figure{Name: "wheels", Value: float64(attempts)})
 	})
-	It("breaks", func() { Expect("whole").To(Equal("broken")) })
+	It("breaks", Label("kip-1015", "fragile"), func() { Expect("whole").To(Equal("broken")) })
 	It("takes its time", func(ctx SpecContext) {
 		select {
 		case <-ctx.Done():
@@ -33,7 +33,7 @@ var _ = Describe("A toy", Label("toys"), func() {
 		}
 	})
 	It("cannot be tried", func() { Skip("no batteries") })
-	It("costs a lot", Label("dear"), func() {})
+	It("costs a lot", Label("dear", "kip-1015"), func() {})
 	It("lists who plays with it", stage.Needs(stage.Listing, stage.MaxSSL), func() { Fail("it was tried") })
 })
 
@@ -59,6 +59,21 @@ func TestFocusSelectsByPlainText(t *testing.T) {
 	g.Expect(runner.List(runner.Options{Focus: "its", Shard: runner.Shard{Part: 2, Of: 2}})).To(ConsistOf(HaveField("Name", "A toy takes its time")))
 	_, err := runner.List(runner.Options{Focus: "breaks", Suites: []string{"tools"}})
 	g.Expect(err).To(MatchError(`no selected spec has "breaks" in its name`))
+}
+
+func TestAKIPSelectsItsSpecsLikeASuite(t *testing.T) {
+	g := NewWithT(t)
+	breaks := HaveField("Name", "A toy breaks")
+	costs := HaveField("Name", "A toy costs a lot")
+	list := func(focus string, suites ...string) ([]runner.Promise, error) {
+		return runner.List(runner.Options{Suites: suites, Focus: focus})
+	}
+	g.Expect(list("", "kip-1015")).To(ConsistOf(breaks, costs))
+	g.Expect(list("", "KIP-1015", "tools")).To(ConsistOf(breaks, costs, HaveField("Suite", "tools")))
+	g.Expect(list("costs", "kip-1015")).To(ConsistOf(costs))
+	g.Expect(list("KIP-1015")).To(ConsistOf(breaks, costs))
+	g.Expect(list("", "kip-1276")).Error().To(MatchError(`unknown KIP "kip-1276": use kip-1015`))
+	g.Expect(list("", "dear")).Error().To(MatchError(`unknown suite "dear": use tools, toys, kip-1015`))
 }
 
 // Ginkgo can run only once per process, so this one test checks everything about a run.
@@ -114,6 +129,8 @@ func TestRunPrintsAndReportsEachSelectedSpec(t *testing.T) {
 		g.Expect(readErr).NotTo(HaveOccurred())
 		g.Expect(string(text)).To(ContainSubstring(why), name)
 	}
+	g.Expect(os.ReadFile(filepath.Join(dir, report.JUnitFile))).
+		To(ContainSubstring(`name="[It] A toy breaks [toys, fragile]"`), "a KIP's label is not in the name")
 	for i := range r.Specs {
 		switch s := &r.Specs[i]; s.Name {
 		case "A toy keeps its promise":

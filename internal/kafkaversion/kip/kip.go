@@ -1,0 +1,28 @@
+// Package kip has the spec labels of the four Kafka Improvement Proposals that brokerlab implements.
+//
+// `brokerlab run` accepts such a label in place of a suite's name. A spec has the label if, and only if, docs/kips.md
+// cites the spec for that KIP. The label goes on the It node, and the spec must need neither Java nor Apache Kafka.
+package kip
+
+import (
+	"slices"
+	"strings"
+)
+
+// The label of each KIP.
+const (
+	TLSLimit   = "kip-1015"
+	CIDRACLs   = "kip-1276"
+	ConfigPush = "kip-1324"
+	Listing    = "kip-1329"
+)
+
+// Labels returns the labels of all KIPs, sorted.
+func Labels() []string {
+	return []string{TLSLimit, CIDRACLs, ConfigPush, Listing}
+}
+
+// IsLabel reports whether name is the label of a KIP. It ignores case, as Ginkgo's label filters do.
+func IsLabel(name string) bool {
+	return slices.Contains(Labels(), strings.ToLower(name))
+}
