@@ -6,11 +6,12 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("An exact host", Label("acl"), func() {
-	It("matches only as Java prints it: a compressed IPv6 address never matches", func(ctx SpecContext) {
+	It("matches only as Java prints it: a compressed IPv6 address never matches", Label(kip.CIDRACLs), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet("10.0.0.0/24", "2001:db8::/64"))
 		s.CreateTopic(ctx, "orders", 1)
 		v4 := connectFrom(ctx, s, "10.0.0.0/24", "alice", "10.0.0.5")

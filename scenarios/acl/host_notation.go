@@ -9,11 +9,12 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("CreateAcls", Label("acl"), func() {
-	It("accepts or refuses each ACL separately, and stores any host without a slash as it is written", func(ctx SpecContext) {
+	It("accepts or refuses each ACL separately, and stores any host without a slash as it is written", Label(kip.CIDRACLs), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer())
 
 		By("creating an invalid ACL and valid ones in one request")
@@ -36,7 +37,7 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 		Expect(describeHosts(ctx, s, "*")).To(BeEmpty(), "the refused ACL is not stored")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("accepts or refuses each CIDR notation, with Kafka's error messages", stage.Needs(stage.Ranges), func(ctx SpecContext) {
+	It("accepts or refuses each CIDR notation, with Kafka's error messages", stage.Needs(stage.Ranges), Label(kip.CIDRACLs), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 
 		By("invalid notations are refused")

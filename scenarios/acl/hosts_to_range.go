@@ -7,11 +7,12 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("Fifty ACLs for single hosts", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("can be replaced by one CIDR ACL with the same decisions inside and outside the range", func(ctx SpecContext) {
+	It("can be replaced by one CIDR ACL with the same decisions inside and outside the range", Label(kip.CIDRACLs), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		var hostRules, inside []string

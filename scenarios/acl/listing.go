@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -31,7 +32,7 @@ func listConnectionsProbe() probe {
 }
 
 var _ = Describe("Listing connections", Label("acl"), func() {
-	It("needs DESCRIBE on the cluster from the client's address; others get CLUSTER_AUTHORIZATION_FAILED (31) and an empty list", stage.Needs(stage.Listing), func(ctx SpecContext) {
+	It("needs DESCRIBE on the cluster from the client's address; others get CLUSTER_AUTHORIZATION_FAILED (31) and an empty list", stage.Needs(stage.Listing), Label(kip.Listing), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 		bothAddresses := []string{"10.1.7.0", "10.1.8.0"}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -54,7 +55,7 @@ func bindingsForHosts(hosts ...string) []acl.Binding {
 }
 
 var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("below 4.4-IV1 refuses CIDR hosts, and accepts them after an upgrade without a restart", func(ctx SpecContext) {
+	It("below 4.4-IV1 refuses CIDR hosts, and accepts them after an upgrade without a restart", Label(kip.CIDRACLs), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Broker("metadata.version=4.3-IV0"), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.255", "10.1.8.0")
@@ -86,7 +87,7 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 		stage.AllUp(alice.fleet)
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("cannot be downgraded below 4.4-IV1, safely or unsafely, with or without CIDR ACLs", func(ctx SpecContext) {
+	It("cannot be downgraded below 4.4-IV1, safely or unsafely, with or without CIDR ACLs", Label(kip.CIDRACLs), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		expectDowngradesRefused := func() {
 			GinkgoHelper()
@@ -121,6 +122,30 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 		Expect(text).To(ContainSubstring("only supports versions 7-33"))
 		Expect(dropMessage(setMetadataVersion(ctx, s, 33, safeDowngrade))).
 			To(BeZero(), "the current level is always accepted")
+	}, SpecTimeout(stage.Within(time.Minute)))
+
+	It("stays at 4.4-IV1 after the last CIDR ACL is removed", Label(kip.CIDRACLs), func(ctx SpecContext) {
+		s := stage.New(ctx, stage.Authorizer(), stage.Broker("metadata.version=4.4-IV1"))
+		const rule = "allow alice READ Topic:orders from 10.1.7.0/24"
+		expectDowngradeRefused := func() {
+			GinkgoHelper()
+			for upgradeType, reason := range map[int8]string{
+				safeDowngrade:   "might delete metadata information",
+				unsafeDowngrade: "Unsafe metadata downgrade is not supported",
+			} {
+				code, text := setMetadataVersion(ctx, s, 31, upgradeType) // level 31 is 4.4-IV0
+				Expect(code).To(Equal(kerr.InvalidUpdateVersion.Code))
+				Expect(text).To(And(HavePrefix(downgradeRefusedPrefix+"32 to 31"), ContainSubstring(reason)))
+			}
+		}
+
+		By("downgrading with a CIDR ACL")
+		s.Grant(ctx, rule)
+		expectDowngradeRefused()
+
+		By("downgrading after its removal")
+		s.Revoke(ctx, rule)
+		expectDowngradeRefused()
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("can be downgraded between levels without metadata changes", func(ctx SpecContext) {

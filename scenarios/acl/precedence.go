@@ -6,11 +6,12 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("Among ACLs for nested CIDR ranges", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("a DENY overrides every ALLOW, regardless of range size and creation order, and ALLOWs add up", func(ctx SpecContext) {
+	It("a DENY overrides every ALLOW, regardless of range size and creation order, and ALLOWs add up", Label(kip.CIDRACLs), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet("10.0.0.0/8", "2001:db8::/32"))
 		s.CreateTopic(ctx, "orders", 1)
 		s.CreateTopic(ctx, "payments", 1)
@@ -44,7 +45,7 @@ var _ = Describe("Among ACLs for nested CIDR ranges", Label("acl"), stage.Needs(
 				"ALLOW inside a wider DENY",
 				[]string{
 					"deny alice READ Topic:orders from 10.0.0.0/8", allowFrom + "10.1.0.0/24", allowFrom + "*",
-					"deny alice READ Topic:orders from 2001:db8::/32",
+					"deny alice READ Topic:orders from 2001:db8::/32", allowFrom + "2001:db8:abcd::/48",
 				},
 				nil, nil,
 			},

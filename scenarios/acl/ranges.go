@@ -10,12 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("matches all 256 addresses of an IPv4 /24 and of an IPv6 /120, and no others", Label(stage.Demo), func(ctx SpecContext) {
+	It("matches all 256 addresses of an IPv4 /24 and of an IPv6 /120, and no others", Label(stage.Demo, kip.CIDRACLs), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4, net6))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0/24",
@@ -62,7 +63,7 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		reportDecisionCount(256*4+12, "one connection each")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("matches at every prefix length, with host bits set and in any spelling, but never the other address family", func(ctx SpecContext) {
+	It("matches at every prefix length, with host bits set and in any spelling, but never the other address family", Label(kip.CIDRACLs), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4, "200.1.0.0/16", net6, "2001:db8::/32"))
 		s.CreateTopic(ctx, "orders", 1)
 		near4 := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6",
@@ -145,7 +146,7 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		Expect(consumer.CommitUncommittedOffsets(ctx)).To(Succeed())
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("matches IPv4 clients as IPv4 on both dual-stack and single-family listeners", Label("kafka"), func(ctx SpecContext) {
+	It("matches IPv4 clients as IPv4 on both dual-stack and single-family listeners", Label("kafka", kip.CIDRACLs), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4, net6),
 			stage.Listeners("PLAINTEXT://:9092", "BOTH://[::]:9094", "FOUR://0.0.0.0:9095"),
 			stage.Broker("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BOTH:SASL_PLAINTEXT,FOUR:SASL_PLAINTEXT"))

@@ -7,15 +7,16 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("For topics, groups, transactional IDs and the cluster", Label("acl"), func() {
-	It("an ALLOW admits only its exact hosts, and a DENY for them overrides an ALLOW for all hosts", func(ctx SpecContext) {
+	It("an ALLOW admits only its exact hosts, and a DENY for them overrides an ALLOW for all hosts", Label(kip.CIDRACLs), func(ctx SpecContext) {
 		checkRequests(ctx, "*", []string{"10.1.7.0", "10.1.7.255"})
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("an ALLOW admits only its CIDR range, and a DENY for it overrides an ALLOW for a wider range", stage.Needs(stage.Ranges), func(ctx SpecContext) {
+	It("an ALLOW admits only its CIDR range, and a DENY for it overrides an ALLOW for a wider range", stage.Needs(stage.Ranges), Label(kip.CIDRACLs), func(ctx SpecContext) {
 		checkRequests(ctx, "10.1.0.0/16", []string{"10.1.7.0/24"}, consumerHeartbeatProbe("g", "orders"))
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

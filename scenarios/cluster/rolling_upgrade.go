@@ -5,7 +5,9 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -44,4 +46,25 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		By("checking records, metadata and connections")
 		load.stopAndVerify(ctx)
 	}, SpecTimeout(5*time.Minute))
+
+	It("refuses CIDR ACLs until its last broker supports them", Label(kip.CIDRACLs), func(ctx SpecContext) {
+		const maxVersionKey, level = "supported.metadata.version.max", "4.3-IV0"
+		const cidrRule = "allow carol READ Topic:" + topic + " from 10.1.0.0/24"
+		s := newCluster(ctx, stage.Broker(maxVersionKey+"="+level, "metadata.version="+level))
+
+		for _, b := range s.All() {
+			By("the upgrade and the ACL are refused while " + b.Name() + " runs the older version")
+			Expect(s.Upgrade(ctx, "4.4-IV1").Code).To(Equal(kerr.InvalidUpdateVersion.Code))
+			Expect(s.Create(ctx, stage.Rule(cidrRule))[0].Code).To(Equal(kerr.UnsupportedVersion.Code))
+			b.Rewrite(maxVersionKey, "")
+			Expect(b.Node().Restart(ctx)).To(Succeed())
+			Eventually(b.Ping).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
+		}
+
+		By("both are accepted once all brokers run the newer version")
+		Eventually(func() stage.Refusal { return s.Upgrade(ctx, "4.4-IV1") }).WithContext(ctx).WithTimeout(timeout).
+			Should(BeZero())
+		s.Grant(ctx, cidrRule)
+		expectACLOnAllBrokers(ctx, s, cidrRule)
+	}, SpecTimeout(2*time.Minute))
 })

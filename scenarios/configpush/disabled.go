@@ -10,13 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/configpush/push"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("Configuration push that is off", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
-	It("is not advertised by a broker without a policy, and clients do not use it", func(ctx SpecContext) {
+	It("is not advertised by a broker without a policy, and clients do not use it", Label(kip.ConfigPush), func(ctx SpecContext) {
 		f := newFixture(ctx)
 		for _, login := range suitekit.Logins() {
 			By(login.Listener)
@@ -45,7 +46,7 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 		}
 	}, SpecTimeout(time.Minute))
 
-	It("changes nothing for a client that is too old for it, or has it switched off", func(ctx SpecContext) {
+	It("changes nothing for a client that is too old for it, or has it switched off", Label(kip.ConfigPush), func(ctx SpecContext) {
 		f := newFixture(ctx, storePolicy)
 		for _, login := range suitekit.Logins() {
 			By(login.Listener)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -91,7 +92,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		Expect(bystanders.Stats().Failures).To(BeZero())
 	}, SpecTimeout(2*time.Minute))
 
-	It("by hanging blocks only clients that push, and their connections do not leak, over each protocol", func(ctx SpecContext) {
+	It("by hanging blocks only clients that push, and their connections do not leak, over each protocol", Label(kip.ConfigPush), func(ctx SpecContext) {
 		const perProtocol = 5 // Four protocols make 20 clients in total, which is more than policyWorkers.
 		f := newFaultFixture(ctx, "max.connections=40",
 			"client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)

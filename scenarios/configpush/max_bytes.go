@@ -8,13 +8,14 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/broker/configpush"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
-	It("is exact and counts bytes, not characters, over each protocol and after it is altered", func(ctx SpecContext) {
+	It("is exact and counts bytes, not characters, over each protocol and after it is altered", Label(kip.ConfigPush), func(ctx SpecContext) {
 		const key = "ключ"
 		f := newFixture(ctx, storePolicy)
 		// configOfSize returns a config whose key and value together have the given size in bytes. Most of its

@@ -8,13 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/broker/configpush/push"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("A client's first connection", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
-	It("carries one push, after authentication and before any other request, over each protocol", func(ctx SpecContext) {
+	It("carries one push, after authentication and before any other request, over each protocol", Label(kip.ConfigPush), func(ctx SpecContext) {
 		f := newFixture(ctx, storePolicy)
 		for _, login := range suitekit.Logins() {
 			By(login.Listener)

@@ -1,17 +1,19 @@
 package limits
 
 import (
+	"fmt"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.MaxSSL, stage.Metrics), func() {
-	It("rises only for the TLS listener that waited for a slot, once the wait is over", func(ctx SpecContext) {
+	It("rises only for the TLS listener that waited for a slot, once the wait is over", Label(kip.TLSLimit), func(ctx SpecContext) {
 		f := newFixture(ctx, "max.ssl.connections=1")
 		connected := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 1))
 
@@ -37,6 +39,42 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 
 		By("disconnecting all clients")
 		disconnectAll(fleet.FIN, waitingClient)
+		f.expectNoClientsLeft(ctx)
+	}, SpecTimeout(stage.Within(time.Minute)))
+
+	It("counts waits at broker and listener limits, but not refusals at the per-IP limit", Label(kip.TLSLimit), func(ctx SpecContext) {
+		f := newFixture(ctx, "listener.name.internal.max.connections=1000")
+		for _, limit := range []struct {
+			key   string
+			value int64 // leaves one slot for the clients
+		}{
+			{"max.connections", 1 + f.adminConnections(ctx)},
+			{"listener.name.plaintext.max.connections", 1},
+		} {
+			By("a second client waits because of " + limit.key)
+			f.Set(ctx, fmt.Sprintf("%s=%d", limit.key, limit.value))
+			connected := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 1))
+			blockedBefore := f.blockedNanos(ctx, plain)
+			waitingClient := f.connectOneInBackground(ctx, clientNet, plain, stage.Nobody)
+			f.expectAcceptorBlocked(ctx, plain)
+			disconnectAll(fleet.FIN, connected)
+			expectConnected(ctx, waitingClient, 1)
+			Expect(f.blockedNanos(ctx, plain)).To(BeNumerically(">", blockedBefore))
+			disconnectAll(fleet.FIN, waitingClient)
+			f.Unset(ctx, limit.key)
+			f.expectCounts(ctx, connectionCounts{})
+		}
+
+		By("three of ten clients are refused because of max.connections.per.ip")
+		f.Set(ctx, "max.connections.per.ip=7")
+		group := f.Group(clientNet, ssl, "alice", 10)
+		group.Source = f.Network(clientNet).At("10.1.0.10")
+		clients := f.Fleet(ctx, group)
+		f.expectClosed(ctx, "per_ip_limit", 3)
+		Expect(f.blockedNanos(ctx, ssl)).To(BeZero())
+
+		By("disconnecting all clients")
+		disconnectAll(fleet.FIN, clients)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -6,12 +6,13 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), stage.Needs(stage.MaxSSL, stage.Metrics), func() {
-	It("are exact after connects, closes, resets, failed handshakes, refusals and throttling", func(ctx SpecContext) {
+	It("are exact after connects, closes, resets, failed handshakes, refusals and throttling", Label(kip.TLSLimit), func(ctx SpecContext) {
 		f := newFixture(ctx, "max.connections.per.ip.overrides=10.1.200.1:1",
 			"quota.window.num=2", "max.ssl.connections=1000")
 		f.expectCounts(ctx, connectionCounts{})

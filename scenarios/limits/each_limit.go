@@ -11,12 +11,13 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("Each limit", Label("limits"), func() {
-	It("that is set to N admits exactly N connections", func(ctx SpecContext) {
+	It("that is set to N admits exactly N connections", Label(kip.TLSLimit), func(ctx SpecContext) {
 		const maxConnections = 7
 		f := newFixture(ctx, "listener.name.internal.max.connections=1000",
 			"listener.name.internal.max.connection.creation.rate=1000", "quota.window.num=2")

@@ -6,12 +6,13 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("The inter-broker listener", Label("limits"), func() {
-	It("is exempt from max.ssl.connections, counts toward it, and evicts other connections", stage.Needs(stage.MaxSSL), func(ctx SpecContext) {
+	It("is exempt from max.ssl.connections, counts toward it, and evicts other connections", stage.Needs(stage.MaxSSL), Label(kip.TLSLimit), func(ctx SpecContext) {
 		f := newFixtureWithListeners(ctx, []string{plain + "://:9092", ssl + "://:9093", saslSSL + "://:9095"},
 			"inter.broker.listener.name=SSL", "max.ssl.connections=3")
 		monitor := f.monitorLimit(ctx, 3, saslSSL)
@@ -40,7 +41,7 @@ var _ = Describe("The inter-broker listener", Label("limits"), func() {
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 
-	It("is admitted beyond max.connections, which evicts other connections", Label("kafka"), func(ctx SpecContext) {
+	It("is admitted beyond max.connections, which evicts other connections", Label("kafka", kip.TLSLimit), func(ctx SpecContext) {
 		f := newFixture(ctx, "max.connections=20", "listener.name.internal.max.connections=1000")
 		adminCount := int(f.adminConnections(ctx))
 		monitor := f.monitorLimit(ctx, 20, plain, ssl, saslPlain, saslSSL)

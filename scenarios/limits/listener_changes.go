@@ -8,12 +8,13 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("A listener that is added and removed while max.ssl.connections is reached", Label("limits"), stage.Needs(stage.MaxSSL), func() {
-	It("keeps SslConnectionsCount exact, as SSL, then as PLAINTEXT, then as SSL again", func(ctx SpecContext) {
+	It("keeps SslConnectionsCount exact, as SSL, then as PLAINTEXT, then as SSL again", Label(kip.TLSLimit), func(ctx SpecContext) {
 		const port = 9096
 		// protocols is the config without its last word, which is the protocol of the PARTNERS listener.
 		protocols := "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL,PARTNERS:"

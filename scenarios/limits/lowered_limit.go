@@ -8,12 +8,13 @@ import (
 	. "github.com/onsi/gomega"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("A limit that is lowered", Label("limits"), func() {
-	It("closes the least recently active TLS clients but no plaintext ones, and admits again when raised", stage.Needs(stage.MaxSSL), func(ctx SpecContext) {
+	It("closes the least recently active TLS clients but no plaintext ones, and admits again when raised", stage.Needs(stage.MaxSSL), Label(kip.TLSLimit), func(ctx SpecContext) {
 		// Use one network thread, because each thread evicts its own least recently active connections, as in Kafka.
 		f := newFixture(ctx, "num.network.threads=1")
 		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 5),

@@ -6,12 +6,13 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSSL), func() {
-	It("is shared by the SSL and SASL_SSL listeners", func(ctx SpecContext) {
+	It("is shared by the SSL and SASL_SSL listeners", Label(kip.TLSLimit), func(ctx SpecContext) {
 		f := newFixture(ctx, "max.ssl.connections=4")
 		monitor := f.monitorLimit(ctx, 4, ssl, saslSSL)
 

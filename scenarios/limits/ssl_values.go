@@ -7,12 +7,13 @@ import (
 	. "github.com/onsi/gomega"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSSL), func() {
-	It("refuses invalid values, keeps its old value, and is unlimited again when it is deleted", func(ctx SpecContext) {
+	It("refuses invalid values, keeps its old value, and is unlimited again when it is deleted", Label(kip.TLSLimit), func(ctx SpecContext) {
 		f := newFixture(ctx)
 		f.Set(ctx, "max.ssl.connections=2")
 

@@ -6,12 +6,13 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSSL), func() {
-	It("makes the next TLS client wait until another disconnects, while plaintext clients are served", func(ctx SpecContext) {
+	It("makes the next TLS client wait until another disconnects, while plaintext clients are served", Label(kip.TLSLimit), func(ctx SpecContext) {
 		f := newFixture(ctx, "max.ssl.connections=2")
 		monitor := f.monitorLimit(ctx, 2, ssl, saslSSL)
 

@@ -6,12 +6,13 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("Two limits that are full", Label("limits"), stage.Needs(stage.MaxSSL), func() {
-	It("keep a TLS client waiting when a plaintext one leaves, until a TLS one does", func(ctx SpecContext) {
+	It("keep a TLS client waiting when a plaintext one leaves, until a TLS one does", Label(kip.TLSLimit), func(ctx SpecContext) {
 		f := newFixture(ctx, "listener.name.internal.max.connections=1000")
 		f.Set(ctx, fmt.Sprintf("max.connections=%d", 5+f.adminConnections(ctx)), "max.ssl.connections=2")
 		monitor := f.monitorLimit(ctx, 2, ssl, saslSSL)
@@ -46,6 +47,27 @@ var _ = Describe("Two limits that are full", Label("limits"), stage.Needs(stage.
 
 		By("disconnecting all clients")
 		disconnectAll(fleet.FIN, tlsClients, plainClients, waitingTLS, waitingPlain)
+		f.expectNoClientsLeft(ctx)
+	}, SpecTimeout(stage.Within(time.Minute)))
+})
+
+var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSSL), func() {
+	It("reserves no slots: plaintext clients can use all of max.connections", Label(kip.TLSLimit), func(ctx SpecContext) {
+		f := newFixture(ctx, "listener.name.internal.max.connections=1000")
+		f.Set(ctx, fmt.Sprintf("max.connections=%d", 10+f.adminConnections(ctx)), "max.ssl.connections=5")
+
+		By("plaintext clients take all ten slots, and the first TLS client waits")
+		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 10))
+		waitingTLS := f.connectOneInBackground(ctx, otherNet, ssl, "bob")
+		f.expectAcceptorBlocked(ctx, ssl)
+		f.expectCounts(ctx, connectionCounts{total: 10, ssl: 0})
+
+		By("a plaintext client disconnects, and the TLS client is admitted")
+		disconnect(plainClients, 1, fleet.FIN)
+		expectConnected(ctx, waitingTLS, 1)
+
+		By("disconnecting all clients")
+		disconnectAll(fleet.FIN, plainClients, waitingTLS)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -10,6 +10,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -74,7 +75,7 @@ func (s *snapshot) contradictions(clients []fleet.Record, closeLag time.Duration
 }
 
 var _ = Describe("The list of connections", Label("listing"), func() {
-	It("differs from clients and kernel only by connections in transit, at 300 new connections per second", Label(stage.Long), func(ctx SpecContext) {
+	It("differs from clients and kernel only by connections in transit, at 300 new connections per second", Label(stage.Long, kip.Listing), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet(subnets()...), stage.Broker("socket.listen.backlog.size=4096"))
 		steady := s.Fleet(ctx, mixedGroups(ctx, s, stage.Scale(200))...)
 		stage.AllUp(steady)

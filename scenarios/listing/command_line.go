@@ -9,11 +9,12 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("The command line", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("prints the list that a Go program gets, and finds nothing unexplained", func(ctx SpecContext) {
+	It("prints the list that a Go program gets, and finds nothing unexplained", Label(kip.Listing), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		clients := s.Fleet(ctx,
 			s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 5), s.Group("fd00:1::/64", "SSL", "alice", 5),

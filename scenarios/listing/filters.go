@@ -10,6 +10,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -32,7 +33,7 @@ func addressSpellings(addr netip.Addr) []string {
 }
 
 var _ = Describe("The list of connections", Label("listing"), func() {
-	It("can be filtered by principal, address in any notation, and listener, alone and combined", func(ctx SpecContext) {
+	It("can be filtered by principal, address in any notation, and listener, alone and combined", Label(kip.Listing), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		clients := s.Fleet(ctx,
 			s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 5),

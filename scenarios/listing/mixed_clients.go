@@ -9,6 +9,7 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -56,7 +57,7 @@ func mixedGroups(ctx context.Context, s *stage.Stage, clientCount int) []fleet.G
 }
 
 var _ = Describe("The list of connections", Label("listing"), func() {
-	It("matches the records of 3,000 clients of all protocols and the kernel's count", Label(stage.Demo), func(ctx SpecContext) {
+	It("matches the records of 3,000 clients of all protocols and the kernel's count", Label(stage.Demo, kip.Listing), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet(subnets()...), stage.Broker("socket.listen.backlog.size=4096"))
 		clients := s.Fleet(ctx, mixedGroups(ctx, s, stage.Scale(3000))...)
 		stage.AllUp(clients)

@@ -9,6 +9,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -24,7 +25,7 @@ type listOutput struct {
 }
 
 var _ = Describe("The list of connections", Label("listing"), func() {
-	It("of three brokers has each connection at its broker, matches the kernel, and works with one broker down", func(ctx SpecContext) {
+	It("of three brokers has each connection at its broker, matches the kernel, and works with one broker down", Label(kip.Listing), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Brokers(3), stage.Subnet("10.1.0.0/24", "fd00:1::/64"),
 			stage.Broker("broker.heartbeat.interval.ms=500", "broker.session.timeout.ms=3000"))
 		fleets := make([]*fleet.Fleet, len(s.All()))

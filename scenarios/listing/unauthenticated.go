@@ -7,6 +7,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -22,7 +23,7 @@ func principalBeforeHandshake() string {
 }
 
 var _ = Describe("The list of connections", Label("listing"), func() {
-	It("includes clients that have not authenticated yet", func(ctx SpecContext) {
+	It("includes clients that have not authenticated yet", Label(kip.Listing), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		unauthenticated := func(prefix, listener, principal string, behaviour fleet.Behaviour) fleet.Group {
 			user := stage.Nobody
