@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -20,12 +21,24 @@ func argumentCompletion(c *cobra.Command) cobra.CompletionFunc {
 	switch {
 	case strings.Contains(c.Use, "SUITE"):
 		return func(_ *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-			return wordOrFile(typed, runner.Suites()), cobra.ShellCompDirectiveDefault
+			return wordOrFile(typed, suitesAndKIPs(typed)), cobra.ShellCompDirectiveDefault
 		}
 	case strings.Contains(c.Use, "FILE|NAME"):
 		return completeLabArguments
 	}
 	return nil
+}
+
+// suitesAndKIPs returns the names that select built-in specs. The KIPs are in upper case if the typed text starts so.
+func suitesAndKIPs(typed string) []string {
+	names := runner.Suites()
+	for _, label := range kip.Labels() {
+		if strings.HasPrefix(typed, "K") {
+			label = strings.ToUpper(label)
+		}
+		names = append(names, label)
+	}
+	return names
 }
 
 func labFlagCompletion(f *pflag.Flag) cobra.CompletionFunc {

@@ -10,6 +10,8 @@ func TestTheShellCompletesValues(t *testing.T) {
 	inTree(t, map[string]string{"limit.yaml": treeLab})
 	for _, c := range []struct{ line, want string }{
 		{"run lim", "limit.yaml limits"},
+		{"run k", "kip-1015 kip-1276 kip-1324 kip-1329"},
+		{"run acl KIP-13", "KIP-1324 KIP-1329"},
 		{"run --target b", "brokerlab"},
 		{"run --format ", "json table"},
 		{"lab graph --format ", "dot mermaid"},

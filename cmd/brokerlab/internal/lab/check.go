@@ -122,6 +122,7 @@ func (o *checkOptions) notes(run *reproduce.Run) (notes []string, warning string
 // check fills in the run and writes its report.
 func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Run) error {
 	if o.reportDir != "" {
+		cli.WarnOfHTMLReportDir(env.Stderr, o.reportDir)
 		o.reportDir = outfile.Joinable(o.reportDir)
 		if err := report.Reset(o.reportDir); err != nil {
 			return err

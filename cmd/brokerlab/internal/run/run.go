@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 	_ "github.com/brokerlab/brokerlab/scenarios/accounting" // registers its specs
@@ -61,11 +62,14 @@ type runOptions struct {
 func New(env cli.Env) *cobra.Command {
 	var o runOptions
 	c := &cobra.Command{
-		Use:   "run [SUITE … | FILE|DIR …]",
+		Use:   "run [SUITE|KIP … | FILE|DIR …]",
 		Short: "Run built-in suites or scenario files against a broker in a lab",
 		Long: `Run the built-in suites. Each spec starts a broker in its own lab, connects clients from the lab's subnets, and compares
 what the clients, the broker and the kernel report. Without a SUITE, all suites run. Without root, labs are built in a user
 namespace, where the kernel's counts are lower bounds.
+
+A KIP is kip-1329 (connection listing), kip-1276 (CIDR ACLs), kip-1015 (TLS connection limit) or kip-1324 (config push).
+It selects the specs that show the statements of that proposal. docs/kips.md names the spec for each statement.
 
 A FILE is a scenario file: a lab file with the keys clients and steps (docs/scenarios.md). Each file runs as one spec, and
 --target replaces its brokers. --set gives them a config. If a key is repeated, the file runs once for each of its values, and a
@@ -76,7 +80,7 @@ Use --strict if a scenario gates a change. Open connections can hide a harmful c
 have met it. The run then lists it as not checked and names the step to add. With --strict it also exits 2.
 
 A DIR stands for the scenario files below it (*.yaml and *.yml). The run names the YAML files that it skips, such as lab files
-without steps. A suite's name wins over a directory: write ./acl for the directory.
+without steps. The name of a suite or KIP wins over a directory: write ./acl for the directory.
 
 --report DIR writes report.html, report.json and junit.xml. Each failed spec gets a directory below failed/ with the broker's
 log, its properties (passwords removed) and the clients' records. A suite's spec adds the broker's connections and the kernel's
@@ -100,7 +104,8 @@ Exit status for suites: 0 no spec failed and at least one passed; 1 a spec faile
 could not build a lab or was too small for a spec, or the run was interrupted; 3 specs passed and none failed, but some
 were skipped because a kernel feature is missing or needs root. For files: 0 all passed; 1 one
 failed; 2 one is invalid, could not run or could not be measured.`,
-		Example: `  sudo brokerlab run --report report
+		Example: `  sudo brokerlab run kip-1015
+  sudo brokerlab run --report report
   sudo brokerlab run listing --scale 0.1
   sudo brokerlab run --focus 'max.ssl.connections' --repeat 10 --keep
   sudo brokerlab run --shard 1/4 --report report --pcap
@@ -123,8 +128,9 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 			if c.Flags().Changed("focus") && strings.TrimSpace(o.focus) == "" {
 				return cli.Usage("--focus is empty: give part of a spec's name, as --list prints it")
 			}
+			cli.WarnOfHTMLReportDir(env.Stderr, o.reportDir)
 			o.reportDir = outfile.Joinable(o.reportDir)
-			if slices.ContainsFunc(suites, isFile) {
+			if namesFiles(suites) {
 				return runFiles(c.Context(), env, suites, &o, c.Flags())
 			}
 			if len(o.set) > 0 {
@@ -166,6 +172,12 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	cli.AddFormat(c, &o.format)
 	f.Lookup("format").Usage = "output format of --list and of scenario files"
 	return c
+}
+
+// namesFiles reports whether an argument is a scenario file or a directory. A KIP wins over a directory of the same
+// name, which an earlier --report may have created.
+func namesFiles(args []string) bool {
+	return slices.ContainsFunc(args, func(arg string) bool { return !kip.IsLabel(arg) && isFile(arg) })
 }
 
 // runnerOptions validates the flags and converts them to the runner's options.
