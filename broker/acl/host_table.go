@@ -300,15 +300,14 @@ func addToLayer(layer *bart.Table[rangeNode], prefix netip.Prefix, masks permiss
 	}
 	// parent is the narrowest stored range that contains prefix, and may be prefix itself.
 	parent, _ := layer.LookupPrefix(prefix)
-	const deleteNode = false
-	layer.Modify(prefix, func(node rangeNode, _ bool) (rangeNode, bool) {
+	layer.Modify(prefix, func(node rangeNode, _ bool) (rangeNode, bart.Op) {
 		node.exact = node.exact.union(masks)
 		node.effective = node.effective.union(parent.effective).union(masks)
-		return node, deleteNode
+		return node, bart.OpStore
 	})
 	for _, subrange := range subranges[:count] {
-		layer.Modify(subrange, func(node rangeNode, _ bool) (rangeNode, bool) {
-			return rangeNode{node.exact, node.effective.union(masks)}, deleteNode
+		layer.Modify(subrange, func(node rangeNode, _ bool) (rangeNode, bart.Op) {
+			return rangeNode{node.exact, node.effective.union(masks)}, bart.OpStore
 		})
 	}
 	return true

@@ -4,8 +4,8 @@ go 1.26.8
 
 require (
 	github.com/brokerlab/brokerlab v0.0.0
-	github.com/onsi/ginkgo/v2 v2.34.0
-	github.com/onsi/gomega v1.44.0
+	github.com/onsi/ginkgo/v2 v2.37.0
+	github.com/onsi/gomega v1.47.1
 )
 
 // Point this at your checkout of brokerlab, or remove it and require a released version.
