@@ -145,6 +145,21 @@ func TestBrokerJoinsAndLeaves(t *testing.T) {
 	}
 }
 
+func TestAFencedBrokerRegistersAgainWithoutWaitingForAHeartbeat(t *testing.T) {
+	t.Parallel()
+	s := open(t, remoteOptions(newSharedCluster(t, 1), 1))
+	join(t, s, JoinOptions{Heartbeat: time.Hour, Session: 5 * time.Hour})
+	before, _ := s.Image().Broker(1)
+	s.member.Load().fenced.Store(true) // as if no image had shown its last registration yet
+	if err := s.Append(testContext(t), UnregisterBroker{ID: 1}); err != nil {
+		t.Fatal(err)
+	}
+	testenv.Eventually(t, "the broker has registered again", func() bool {
+		got, ok := s.Image().Broker(1)
+		return ok && got.Epoch > before.Epoch
+	})
+}
+
 func TestLiveBrokerThatIsFencedOrUnregisteredRegistersAgain(t *testing.T) {
 	t.Parallel()
 	c := newSharedCluster(t, 1)

@@ -423,24 +423,25 @@ func (m *member) expireSession() {
 	m.updateFenced()
 }
 
-// updateFenced recomputes whether the broker is fenced. After a change, unless m.quiet is set, it logs the new state
-// and, if the broker must register again, wakes run.
+// updateFenced recomputes whether the broker is fenced. Unless m.quiet is set, it wakes run if the broker must register
+// again, and logs a change of the state.
 func (m *member) updateFenced() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	_, registered := m.registration()
 	fenced := m.sessionExpired || !registered
 	wasFenced := m.fenced.Swap(fenced)
-	if wasFenced == fenced || m.quiet {
+	if m.quiet {
 		return
 	}
-	if !registered {
+	if !registered { // also without a change: one image can hold a registration and its removal
 		select {
 		case m.wake <- struct{}{}:
 		default:
 		}
 	}
 	switch {
+	case fenced == wasFenced:
 	case !fenced:
 		m.store.logger.Info("this broker is no longer fenced")
 	case !registered:
