@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/onsi/ginkgo/v2/reporters"
 	"github.com/onsi/ginkgo/v2/types"
@@ -49,6 +50,7 @@ func (r *Report) writeJUnit(dir string) error {
 	if cases := r.cases(); len(cases) > 0 {
 		replaceCases(suites, cases)
 	}
+	adaptNames(suites.TestSuites[0].TestCases)
 	properties := &suites.TestSuites[0].Properties.Properties
 	if r.Target != "" {
 		*properties = append(*properties, reporters.JUnitProperty{Name: "Target", Value: r.Target})
@@ -63,6 +65,22 @@ func (r *Report) writeJUnit(dir string) error {
 		return fmt.Errorf("write %s: %w", JUnitFile, err)
 	}
 	return writeFile(dir, JUnitFile, slices.Concat([]byte(xml.Header), text, []byte("\n")))
+}
+
+// adaptNames changes the names that CI systems would misread. Jenkins splits a class at its last dot, so dots become
+// underscores. GitLab keeps one of the cases with the same class and name, so a repeat gets a number.
+func adaptNames(cases []reporters.JUnitTestCase) {
+	type identity struct{ class, name string }
+	isTaken := map[identity]bool{}
+	for i := range cases {
+		c := &cases[i]
+		c.Classname = strings.ReplaceAll(c.Classname, ".", "_")
+		name := c.Name
+		for n := 2; isTaken[identity{c.Classname, c.Name}]; n++ {
+			c.Name = fmt.Sprintf("%s #%d", name, n)
+		}
+		isTaken[identity{c.Classname, c.Name}] = true
+	}
 }
 
 // annotateTestCase adds to a spec's JUnit test case the details that Ginkgo does not know: the diagnosis, notes,
