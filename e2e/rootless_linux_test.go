@@ -62,6 +62,12 @@ func TestWithoutRootCheckProvesEveryDecisionOnKafka(t *testing.T) {
 	u.checkACLs(t, "kafka")
 }
 
+func TestUserIDZeroOfAUserNamespaceGetsARootlessLab(t *testing.T) {
+	u := newOrdinaryUser(t)
+	u.writeScenario(t, pollersHead)
+	u.shell(t, 0, "unshare --map-root-user brokerlab run s.yaml")
+}
+
 func TestWithoutRootALabHasIPv6WhereTheHostDisablesIt(t *testing.T) {
 	ownNetwork(t)
 	mustRun(t, "", "sh", "-c", "echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6")

@@ -15,6 +15,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/rootless"
 )
 
 // Feature names an optional kernel feature. [ParseSet] accepts these names.
@@ -137,7 +139,7 @@ func NeedsRoot(err error) bool {
 func (info featureInfo) explain(err error) *Error {
 	e := &Error{Feature: info.feature, Purpose: info.purpose, Remedy: info.remedy, Err: wrapPrivilegeError(err, info.capabilities...)}
 	switch {
-	case slices.Contains(info.capabilities, capBPF) && inUserNamespace():
+	case slices.Contains(info.capabilities, capBPF) && rootless.InUserNamespace():
 		e.Err = errUserNamespace
 		e.Remedy = "run with sudo on the host"
 	case errors.Is(err, ErrPartialHierarchy):

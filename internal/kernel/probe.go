@@ -155,13 +155,6 @@ func probeDescriptors(context.Context) error {
 	return nil
 }
 
-// inUserNamespace reports whether this process is outside the machine's initial user namespace.
-func inUserNamespace() bool {
-	const initial = 0xEFFFFFFD // PROC_USER_INIT_INO
-	var ns unix.Stat_t
-	return unix.Stat("/proc/self/ns/user", &ns) == nil && ns.Ino != initial
-}
-
 // capability is a Linux capability, as in capabilities(7).
 type capability uint
 

@@ -3,9 +3,11 @@ package rootless
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
@@ -19,6 +21,30 @@ var failure atomic.Value //nolint:gochecknoglobals // the error applies to the w
 func Inside() bool {
 	_, err := os.Stat(Dir)
 	return err == nil
+}
+
+// Needed reports whether this process must call [Run] to build a lab. So must user ID 0 of a user namespace, as in a
+// rootless container, unless it may create cgroups.
+func Needed() bool {
+	switch {
+	case Inside():
+		return false
+	case os.Geteuid() != 0:
+		return true
+	}
+	return InUserNamespace() && !mayCreateCgroups()
+}
+
+// InUserNamespace reports whether this process is outside the machine's initial user namespace.
+func InUserNamespace() bool {
+	const initial = 0xEFFFFFFD // PROC_USER_INIT_INO
+	var ns unix.Stat_t
+	return unix.Stat("/proc/self/ns/user", &ns) == nil && ns.Ino != initial
+}
+
+func mayCreateCgroups() bool {
+	mounts, _ := mountinfo.GetMounts(mountinfo.FSTypeFilter("cgroup2")) // after an error, a lab could not find them either
+	return slices.ContainsFunc(mounts, func(m *mountinfo.Info) bool { return unix.Access(m.Mountpoint, unix.W_OK) == nil })
 }
 
 // TempDir is [os.TempDir], except in the namespaces of [Run]: there it is [Dir], which not even SIGKILL leaves behind.

@@ -37,7 +37,7 @@ func runRootless() (status int, done bool) {
 	if rootless.IsInit() {
 		return rootless.Init(), true
 	}
-	if os.Geteuid() == 0 || rootless.Inside() {
+	if !rootless.Needed() {
 		return 0, false
 	}
 	c := labCommand(os.Args)
