@@ -145,9 +145,9 @@ func verifySmallHeap(t *testing.T, flags ...string) sizeResult {
 	t.Helper()
 	needKafka(t, "4.4.0")
 	dir := t.TempDir()
-	page := filepath.Join(dir, "size.html")
+	page := filepath.Join(dir, "report.html")
 	properties := writeFile(t, dir, "server.properties", smallHeapProperties)
-	args := []string{"--properties", properties, "--heap", "128m", "--verify", "--settle", "1ms", "--report", page}
+	args := []string{"--properties", properties, "--heap", "128m", "--verify", "--settle", "1ms", "--report", dir}
 	z := runLimitsSize(t, 0, append(args, flags...)...)
 	hasPoints := len(z.Points) >= 3 && z.Points[0].HeapBytes == z.Base.HeapBytes
 	if z.Key != "listener.name.clients.max.connections" || !hasPoints {

@@ -82,7 +82,7 @@ or a request that times out ends the run and fails a gate. --target creates --re
 A worker that is lost, overloaded or cannot reach the target becomes the verdict, and no check passes. See docs/scale.md.
 
 --at-limit also measures how soon a waiting connection is admitted when a slot is freed, the request latency of connected
-clients meanwhile, and whether a creation rate follows Kafka's rule. See docs/benchmark.md.
+clients meanwhile, and whether a creation rate follows Kafka's rule. See docs/benchmark-reference.md.
 
 --compare shows saved runs side by side, with a ratio for each figure. --assert and --baseline make the command a gate for CI
 and write JUnit. They check each measured run or, without a target, each run of --compare. Metrics of --assert: connected,
@@ -131,7 +131,7 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 	f.BoolVar(&o.collect, "gc", false, "run a full garbage collection in a Java target before reading memory (pauses it; needs jattach or jcmd)")
 	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not in a lab or on loopback")
 	f.StringVar(&o.save, "save", "", "write the run as JSON to `FILE`, for --compare and --baseline")
-	f.StringVar(&o.report, "report", "", "write a report with plots to `FILE` (HTML)")
+	f.StringVar(&o.report, "report", "", "write a report with plots "+reportPathHelp)
 	f.StringArrayVar(&o.compare, "compare", nil, "compare with the run saved in `FILE`; may be repeated")
 	f.BoolVar(&o.numbers, "numbers", false, "print a comparison as a JSON object with named numbers; --format json prints its table")
 	cli.AddFormat(c, &o.format)
@@ -168,17 +168,24 @@ func runBenchConnections(ctx context.Context, env cli.Env, o *benchOptions) erro
 	if o.numbers {
 		o.format = cli.FormatJSON
 	}
+	reportErr := o.useReportDirectory()
 	if err := o.checkOutputsDiffer(); err != nil {
 		return err
 	}
+	run := func() error {
+		if reportErr != nil { // reported here, so that a gate replaces its JUnit file
+			return reportErr
+		}
+		return o.run(ctx, env)
+	}
 	if o.gating() {
 		o.options.IdleClients = o.measuring() && !o.active()
-		return o.runGated(env, func() error { return o.run(ctx, env) })
+		return o.runGated(env, run)
 	}
 	if err := o.checkGateFlags(); err != nil {
 		return err
 	}
-	return o.run(ctx, env)
+	return run()
 }
 
 // measuring reports whether there is a target, and not just saved runs.

@@ -35,7 +35,8 @@ func (o *benchGate) addFlags(c *cobra.Command) {
 	f.StringSliceVar(&o.options.Tolerances, "tolerance", nil, fmt.Sprintf(
 		"how much worse than the baseline a run may be: a `PERCENT` (default %d%%), FIGURE=PERCENT or FIGURE=off; may be repeated", benchgate.DefaultTolerance))
 	f.StringSliceVar(&o.options.AllowChanges, "allow-change", nil, "`SETTINGS` that may differ from the baseline's, such as product,limits")
-	f.StringVar(&o.junit, "junit", defaultJUnit, "with --assert or --baseline: write the checks as JUnit XML to `FILE`; '' writes none")
+	f.StringVar(&o.junit, "junit", defaultJUnit, "with --assert or --baseline: write the checks as JUnit XML to `FILE`; '' writes none; "+
+		"a --report directory gets junit.xml in place of the default")
 	o.changed = f.Changed
 }
 

@@ -16,10 +16,25 @@ import (
 	"github.com/brokerlab/brokerlab/internal/benchgate"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
+	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // flagFile is a path and the flag that gave it.
 type flagFile struct{ flag, path string }
+
+// useReportDirectory puts the report into the directory that --report names, if it names one. Without --junit, a gate's
+// JUnit file goes there too, as that of run and check does.
+func (o *benchOptions) useReportDirectory() error {
+	dir, err := reportDirectory(o.report)
+	if dir == "" || err != nil {
+		return err
+	}
+	o.report = dir + report.HTMLFile
+	if !o.changed("junit") {
+		o.junit = dir + report.JUnitFile
+	}
+	return nil
+}
 
 // outputs are the files that the command will write.
 func (o *benchOptions) outputs() []flagFile {

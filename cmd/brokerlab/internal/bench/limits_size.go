@@ -106,7 +106,7 @@ is inconclusive.`,
 		"in a temporary lab: apply the proposal, and test it with storms, producers and consumers")
 	f.StringVar(&o.recordSize, "record-size", "",
 		"`size` of the records that --verify sends to Apache Kafka (default 100KiB)")
-	f.StringVar(&o.report, "report", "", "write a report with a chart of memory against connections to `FILE` (HTML)")
+	f.StringVar(&o.report, "report", "", "write a report with a chart of memory against connections "+reportPathHelp)
 	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not in a lab or on loopback")
 	cli.AddFormat(c, &o.format)
 	return c
@@ -152,10 +152,7 @@ func (o *limitsSizeOptions) check() error {
 		return cli.Usage(fmt.Sprintf("--connections (%d) must be at least 1, and --settle (%v) positive",
 			o.connections, o.settle))
 	}
-	if o.report != "" {
-		err = cli.CheckNotInput("--report", o.report, []string{o.Config, o.properties})
-	}
-	return cmp.Or(err, cli.CheckOutputPath("--report", o.report))
+	return o.prepareReport()
 }
 
 func (o *limitsSizeOptions) run(ctx context.Context, env cli.Env) error {

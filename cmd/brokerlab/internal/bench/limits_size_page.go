@@ -10,6 +10,19 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
+// prepareReport finds the file that --report means, and checks that it can be written.
+func (o *limitsSizeOptions) prepareReport() error {
+	dir, err := reportDirectory(o.report)
+	if o.report == "" || err != nil {
+		return err
+	}
+	if dir != "" {
+		o.report = dir + report.HTMLFile
+	}
+	err = cli.CheckNotInput("--report", o.report, []string{o.Config, o.properties})
+	return cmp.Or(err, cli.CheckOutputPath("--report", o.report))
+}
+
 func (o *limitsSizeOptions) writeReport(sizes []namedSize) error {
 	if o.report == "" {
 		return nil

@@ -4,8 +4,10 @@ package command
 
 import (
 	"encoding/json"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -28,6 +30,7 @@ func TestAGatedBenchSetsItsExitStatusAndAlwaysReplacesTheJUnitFile(t *testing.T)
 		{[]string{"--compare", savedBench, "--assert", "connected=100", "--assert", "denied=0"}, 1, "FAILED", `errors="1" failures="1"`},
 		{[]string{"--compare", savedBench, "--assert", "limit=40", "--assert", "denied=0"}, 2, "NOT MEASURED", `errors="1" failures="0"`},
 		{[]string{"--compare", savedBench, "--assert", "limit=40", "--report", "/nosuch/r.html"}, 2, "/nosuch does not exist", "does not exist"},
+		{[]string{"--compare", savedBench, "--assert", "limit=40", "--report", savedBench + "/r/"}, 2, "--report", "file exists"},
 		{[]string{"--compare", "nosuch.json", "--assert", "limit=40"}, 2, "nosuch.json", "nosuch.json"},
 		{[]string{"--compare", savedBench, "--assert", ""}, 2, "want METRIC OP VALUE", "want METRIC"},
 		{[]string{"--compare", savedBench, "--baseline", ""}, 2, "--baseline is empty", "--baseline is empty"},
@@ -48,6 +51,24 @@ func TestAGatedBenchSetsItsExitStatusAndAlwaysReplacesTheJUnitFile(t *testing.T)
 	}
 }
 
+func TestAReportDirectoryGetsThePageAndTheJUnitFile(t *testing.T) {
+	for _, c := range []struct {
+		dir   string
+		flags []string
+		want  []string
+	}{
+		{t.TempDir(), nil, []string{"junit.xml", "report.html"}},
+		{t.TempDir() + "/new/report/", nil, []string{"junit.xml", "report.html"}},
+		{t.TempDir(), []string{"--junit", ""}, []string{"report.html"}},
+	} {
+		got := run(t, benchArgs(append(c.flags, "--compare", savedBench, "--assert", "limit=40", "--report", c.dir)...)...)
+		files, err := fs.Glob(os.DirFS(c.dir), "*")
+		if got.code != 0 || !slices.Equal(files, c.want) {
+			t.Errorf("--report %s %v = exit %d %q, with %v (%v), want 0 and %v", c.dir, c.flags, got.code, got.errout, files, err, c.want)
+		}
+	}
+}
+
 func TestABenchChecksItsOutputPathsBeforeItConnects(t *testing.T) {
 	dir := t.TempDir()
 	kept, missing := filepath.Join(dir, "kept.json"), filepath.Join(dir, "nosuch", "out")
@@ -60,7 +81,9 @@ func TestABenchChecksItsOutputPathsBeforeItConnects(t *testing.T) {
 		want string
 	}{
 		{[]string{"--save", missing}, 1, "nosuch does not exist"},
-		{[]string{"--save", kept, "--report", dir}, 1, "is a directory"},
+		{[]string{"--save", dir, "--report", kept}, 1, "is a directory"},
+		{[]string{"--report", kept + "/"}, 1, "file exists"},
+		{[]string{"--save", dir + "/report.html", "--report", dir}, 2, "would overwrite"},
 		{[]string{"--assert", "connected=1", "--junit", missing}, 2, "--junit " + missing},
 		{[]string{"--baseline", kept, "--save", dir + "/./kept.json"}, 2, "would overwrite the file of --baseline"},
 		{[]string{"--baseline", kept, "--junit", kept}, 2, "would overwrite the file of --baseline"},
