@@ -6,17 +6,24 @@ import (
 	"testing"
 )
 
-func TestRunSelectsAKIPEvenIfADirectoryHasItsName(t *testing.T) {
+func TestRunSelectsAKIPUnlessADirectoryHasItsName(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for _, name := range []string{"kip-1015", "KIP-1015"} {
-		if err := os.MkdirAll(name, 0o700); err != nil {
-			t.Fatal(err)
-		}
-		got := run(t, "brokerlab", "run", "--list", name)
+	expectSpecs := func(selection string) {
+		got := run(t, "brokerlab", "run", "--list", selection)
 		if got.code != 0 || !strings.HasPrefix(got.out, "limits ") {
-			t.Errorf("run --list %s = %+v, want specs of the suite limits", name, got)
+			t.Errorf("run --list %s = %+v, want specs of the suite limits", selection, got)
 		}
 	}
+	expectSpecs("kip-1015")
+	expectSpecs("KIP-1015")
+
+	if err := os.Mkdir("kip-1015", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if got := run(t, "brokerlab", "run", "--list", "kip-1015"); got.code != 2 {
+		t.Errorf("run --list of an empty directory = %+v, want status 2", got)
+	}
+	expectSpecs("--focus=kip-1015")
 }
 
 func TestRunNamesTheKIPsAfterAnUnknownOne(t *testing.T) {

@@ -17,7 +17,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 	_ "github.com/brokerlab/brokerlab/scenarios/accounting" // registers its specs
@@ -80,7 +79,8 @@ Use --strict if a scenario gates a change. Open connections can hide a harmful c
 have met it. The run then lists it as not checked and names the step to add. With --strict it also exits 2.
 
 A DIR stands for the scenario files below it (*.yaml and *.yml). The run names the YAML files that it skips, such as lab files
-without steps. The name of a suite or KIP wins over a directory: write ./acl for the directory.
+without steps. A suite's name wins over a directory: write ./acl for the directory. A directory wins over a KIP: write
+--focus kip-1015 for the KIP.
 
 --report DIR writes report.html, report.json and junit.xml. Each failed spec gets a directory below failed/ with the broker's
 log, its properties (passwords removed) and the clients' records. A suite's spec adds the broker's connections and the kernel's
@@ -130,7 +130,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 			}
 			cli.WarnOfHTMLReportDir(env.Stderr, o.reportDir)
 			o.reportDir = outfile.Joinable(o.reportDir)
-			if namesFiles(suites) {
+			if slices.ContainsFunc(suites, isFile) {
 				return runFiles(c.Context(), env, suites, &o, c.Flags())
 			}
 			if len(o.set) > 0 {
@@ -172,12 +172,6 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	cli.AddFormat(c, &o.format)
 	f.Lookup("format").Usage = "output format of --list and of scenario files"
 	return c
-}
-
-// namesFiles reports whether an argument is a scenario file or a directory. A KIP wins over a directory of the same
-// name, which an earlier --report may have created.
-func namesFiles(args []string) bool {
-	return slices.ContainsFunc(args, func(arg string) bool { return !kip.IsLabel(arg) && isFile(arg) })
 }
 
 // runnerOptions validates the flags and converts them to the runner's options.
