@@ -12,9 +12,9 @@ import (
 var (
 	// computedDirectory matches the end of an expression that a slash follows, as in "$ROOT"/lib or $(dirname "$0")/lib.
 	computedDirectory = regexp.MustCompile(`(^|[\s"'=(])\$\w+"?/|[)}]"?/`)
-	// variableInPath matches variables in braces that do not begin their path, as in ../${STAGE}/acls.sh. It leaves
-	// those whose default may be a path.
-	variableInPath = regexp.MustCompile(`(/[\w.-]*)\$\{[^}./\n]+\}([\w.-]*\$\{[^}./\n]+\})*`)
+	// variableInPath matches variables in braces that do not begin their path, as in ../${STAGE}/acls.sh.
+	variableInPath = regexp.MustCompile(`(/[\w.-]*)\$\{[^}\n]+\}([\w.-]*\$\{[^}\n]+\})*`)
+	defaultPath    = regexp.MustCompile(`\$\{\w+:?[-=+]([^}\n]*[./][^}\n]*)\}`)
 	plainVariable  = regexp.MustCompile(`\$\w+|\$\{\w+\}`)
 	pathWord       = regexp.MustCompile(`[\pL\pN_./*][\pL\pN_./*@+-]*`)
 	hasLetter      = regexp.MustCompile(`[\pL\pN]|\.\.`)
@@ -28,6 +28,7 @@ const maxPathBytes = 4096
 // path, and any other variable becomes *.
 func wordsOf(text string) []string {
 	text = filekind.WithoutComments(text)
+	text = strings.Join(append(defaultPathsIn(text), text), "\n")
 	text = variableInPath.ReplaceAllString(text, "${1}*")
 	text = computedDirectory.ReplaceAllString(text, " ./")
 	text = plainVariable.ReplaceAllString(text, "*")
@@ -39,6 +40,16 @@ func wordsOf(text string) []string {
 	return slices.DeleteFunc(slices.Compact(words), func(word string) bool {
 		return len(word) > maxPathBytes || !hasLetter.MatchString(word)
 	})
+}
+
+// defaultPathsIn returns the defaults of variables that may be paths, such as ../acls.sh of ${FILE:-../acls.sh}.
+func defaultPathsIn(text string) []string {
+	matches := defaultPath.FindAllStringSubmatch(text, -1)
+	paths := make([]string, len(matches))
+	for i, match := range matches {
+		paths[i] = match[1]
+	}
+	return paths
 }
 
 // usesParents reports whether a file of a kind takes all of a parent directory if it names one, as a Kustomization does
