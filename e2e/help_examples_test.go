@@ -80,15 +80,21 @@ func TestTheHelpExamplesWork(t *testing.T) {
 }
 
 func TestTheRootHelpExamplesWorkAndTheSudoUserOwnsTheirFiles(t *testing.T) {
-	kit.Long(t, "it runs a spec, a benchmark and a check")
+	kit.Long(t, "it runs specs, a benchmark and a check")
 	needRoot(t)
 	bin := t.TempDir()
 	if err := os.Symlink(binaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
-	const sudo = `chown 1234 .; sudo() { SUDO_UID=1234 SUDO_GID=1234 "$@" --report "out/$2"; }` + "\n"
+	const sudo = `
+		chown 1234 .
+		brokerlab() {
+			[ "$1" = lab ] || set -- "$@" --report "out/$1/"
+			SUDO_UID=1234 SUDO_GID=1234 command brokerlab "$@"
+		}
+	`
 	const owners = `
-		test -f out/run/report.html -a -f out/bench -a -f out/check/junit.xml
+		test -f out/run/report.html -a -f out/bench/report.html -a -f out/check/junit.xml
 		test -z "$(find out ! -uid 1234)"`
 	runHelpExamples(t, bin, "brokerlab", sudo+helpSection(mustRun(t, "", binaryPath(t), "--help"), "Examples")+owners)
 }

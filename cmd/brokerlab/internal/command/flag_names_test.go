@@ -112,11 +112,13 @@ func TestOldSpellingsSetTheCurrentFlag(t *testing.T) {
 	}
 }
 
-func TestRootHelpGroupsEveryCommandWithTheJobsFirst(t *testing.T) {
+func TestRootHelpListsTheJobsFirstAndRareCommandsLast(t *testing.T) {
 	t.Parallel()
+	rare := []string{"cluster", "engine", "features", "fleet", "kernel", "version"}
 	for _, c := range newRoot(cli.Env{}, "brokerlab").Commands() {
-		if c.GroupID == "" && !c.Hidden && c.Name() != "version" {
-			t.Errorf("%s is in no group: add it to groupCommands", c.CommandPath())
+		isLast := c.GroupID == "" && !c.Hidden
+		if isLast != slices.Contains(rare, c.Name()) {
+			t.Errorf("%s is in the group %q: groupCommands must list all commands but %v", c.CommandPath(), c.GroupID, rare)
 		}
 	}
 	help := run(t, "brokerlab", "--help").out
@@ -124,7 +126,7 @@ func TestRootHelpGroupsEveryCommandWithTheJobsFirst(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^ {2}([a-z]+) {2}`).FindAllStringSubmatch(help, 5) {
 		names = append(names, m[1])
 	}
-	if want := []string{"run", "bench", "fleet", "acls", "check"}; !slices.Equal(names, want) {
+	if want := []string{"run", "bench", "limits", "acls", "check"}; !slices.Equal(names, want) {
 		t.Errorf("the first commands = %v, want %v, in\n%s", names, want, help)
 	}
 }

@@ -83,6 +83,9 @@ clients. It checks what a broker reports against the kernel's own counts. It has
 connection limits, and reproduce an ACL setup. Add --target kafka to do them with Apache Kafka. The jobs also run without
 sudo, in a user namespace, but the kernel's counts are then lower bounds.
 
+Its own broker implements KIP-1329 (connection listing), KIP-1276 (CIDR ACLs), KIP-1015 (max.ssl.connections) and KIP-1324
+(config push). The manual is the directory docs, which a package installs in /usr/share/doc/brokerlab.
+
 Exit status: 0 on success, 1 on failure, 2 for an invalid command line, unless a command's help says otherwise.`,
 		Version: versionLine(),
 		Example: rootExample,
@@ -97,15 +100,15 @@ Exit status: 0 on success, 1 on failure, 2 for an invalid command line, unless a
 	return finish(root, env)
 }
 
-// groupCommands sorts the commands of root into the sections of its help, the three jobs first.
+// groupCommands sorts the commands of root into the sections of its help, the three jobs first. The commands that few
+// users need have no group, so the help lists them last.
 func groupCommands(root *cobra.Command) {
 	for _, group := range [][]string{
 		{"Run test suites and scenarios", "run"},
-		{"Benchmark connection limits", "bench", "fleet"},
+		{"Benchmark and size connection limits", "bench", "limits"},
 		{"Reproduce and check ACLs", "acls", "check"},
-		{"Inspect a running cluster", "clients", "cluster", "connections", "kernel", "limits", "ui"},
-		{"Change a running cluster", "configs", "features"},
-		{"Build labs and run brokers", "broker", "doctor", "engine", "kafka", "lab"},
+		{"Inspect and change a running cluster", "clients", "configs", "connections", "ui"},
+		{"Build labs and run brokers", "broker", "doctor", "kafka", "lab"},
 	} {
 		root.AddGroup(&cobra.Group{ID: group[0], Title: group[0] + ":"})
 		for _, c := range root.Commands() {
@@ -136,8 +139,12 @@ func commands() []func(cli.Env) *cobra.Command {
 
 func newLimits(env cli.Env) *cobra.Command {
 	c := inspect.NewLimits(env)
-	for _, add := range bench.LimitsOfSystem() {
+	sizing := bench.LimitsOfSystem()
+	for _, add := range sizing {
 		c.AddCommand(add(env))
+	}
+	if len(sizing) > 0 {
+		c.Short = "Size a broker's connection limits (limits size), or show their usage"
 	}
 	return c
 }

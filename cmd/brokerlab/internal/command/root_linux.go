@@ -11,14 +11,14 @@ import (
 )
 
 // rootExample shows each of the three jobs.
-const rootExample = `  # Run the specs of a suite; run --list shows all
-  sudo brokerlab run acl --focus '256 addresses'
+const rootExample = `  # Run the specs that prove a KIP; run --list shows all specs
+  brokerlab run kip-1276
   # Open connections until a limit stops them
-  sudo brokerlab bench connections --target brokerlab --set max.connections=500 --timeout 3s
+  brokerlab bench connections --target brokerlab --set max.connections=500 --timeout 3s
   # Build a lab from a cluster's ACLs, and test them over real connections
   brokerlab lab init --example acls
   brokerlab lab init --acls acls.txt --properties server.properties --output lab.yaml
-  sudo brokerlab check lab.yaml`
+  brokerlab check lab.yaml`
 
 // systemCommands returns the constructors of the subcommands that need Linux.
 func systemCommands() []func(cli.Env) *cobra.Command {
