@@ -38,7 +38,7 @@ func packagedBinary(t *testing.T) string {
 }
 
 // packageLayout holds the paths at which a package format installs its files.
-type packageLayout struct{ binary, license, thirdParty, bash, zsh, fish string }
+type packageLayout struct{ binary, manual, license, thirdParty, bash, zsh, fish string }
 
 // check compares the files below root with the binary under test.
 func (l packageLayout) check(t *testing.T, root string) {
@@ -46,6 +46,7 @@ func (l packageLayout) check(t *testing.T, root string) {
 	program := filepath.Join(root, l.binary)
 	mustRun(t, "", "cmp", program, binaryPath(t))
 	mustRun(t, "", "cmp", filepath.Join(root, l.license), "../LICENSE")
+	checkLinks(t, filepath.Join(root, l.manual))
 	for shell, file := range map[string]string{"bash": l.bash, "zsh": l.zsh, "fish": l.fish} {
 		if readFile(t, filepath.Join(root, file)) != mustRun(t, "", program, "completion", shell) {
 			t.Errorf("%s is not the completion for %s", file, shell)
@@ -71,9 +72,10 @@ func (l packageLayout) check(t *testing.T, root string) {
 	}
 }
 
-func TestPackagesHaveTheBinaryCompletionsAndAllLicenses(t *testing.T) {
+func TestPackagesHaveTheBinaryManualCompletionsAndAllLicenses(t *testing.T) {
 	installed := packageLayout{
 		binary: "bin/brokerlab",
+		manual: "share/doc/brokerlab",
 		bash:   "share/bash-completion/completions/brokerlab",
 		fish:   "share/fish/vendor_completions.d/brokerlab.fish",
 	}
@@ -102,7 +104,7 @@ func TestPackagesHaveTheBinaryCompletionsAndAllLicenses(t *testing.T) {
 		root := t.TempDir()
 		mustRun(t, "", "tar", "-xpf", buildPackage(t, "tar.gz"), "-C", root)
 		layout := packageLayout{
-			binary: "brokerlab", license: "LICENSE", thirdParty: "THIRD-PARTY-LICENSES",
+			binary: "brokerlab", manual: ".", license: "LICENSE", thirdParty: "THIRD-PARTY-LICENSES",
 			bash: "completions/brokerlab.bash", zsh: "completions/brokerlab.zsh", fish: "completions/brokerlab.fish",
 		}
 		version := strings.Fields(mustRun(t, "", binaryPath(t), "version"))[1]

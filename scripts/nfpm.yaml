@@ -9,11 +9,11 @@ description: |-
   Testbed for Kafka connections
   Tests ACLs, connection limits and client behaviour against brokers in a lab of
   Linux network namespaces.
-overrides: # only Apache Kafka needs these
+overrides: # Apache Kafka needs the Java tools, and acls diff --base needs git
   deb:
-    suggests: [default-jdk-headless, maven, jattach, bash-completion]
+    suggests: [default-jdk-headless, maven, jattach, git, bash-completion]
   rpm:
-    suggests: [java-devel, maven, bash-completion]
+    suggests: [java-devel, maven, git, bash-completion]
 contents:
   - {src: brokerlab, dst: /usr/bin/brokerlab}
   - {src: completions/brokerlab.bash, dst: /usr/share/bash-completion/completions/brokerlab}
@@ -21,6 +21,10 @@ contents:
   - {dst: /usr/share/doc/brokerlab, type: dir}
   - {src: README.md, dst: /usr/share/doc/brokerlab/README.md}
   - {src: CHANGELOG.md, dst: /usr/share/doc/brokerlab/CHANGELOG.md}
+  - {src: ARCHITECTURE.md, dst: /usr/share/doc/brokerlab/ARCHITECTURE.md}
+  - {src: CONTRIBUTING.md, dst: /usr/share/doc/brokerlab/CONTRIBUTING.md}
+  - {src: docs, dst: /usr/share/doc/brokerlab/docs, type: tree}
+  - {src: examples, dst: /usr/share/doc/brokerlab/examples, type: tree}
 
   - {packager: deb, src: completions/brokerlab.zsh, dst: /usr/share/zsh/vendor-completions/_brokerlab}
   - {packager: deb, src: LICENSE, dst: /usr/share/doc/brokerlab/copyright}

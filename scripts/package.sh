@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Packages a binary that was built from this tree, with shell completions and licence texts, into DIR. The platform is read from the
-# binary. If that cannot run here, BROKERLAB_BINARY must name one that can: it prints the version and the completions.
+# Packages a binary that was built from this tree, with the manual, the examples, shell completions and licence texts, into DIR.
+# The platform is read from the binary. If that cannot run here, BROKERLAB_BINARY must name one that can: it prints the version and
+# the completions.
 # usage: package.sh DIR BINARY [FORMAT …]     a FORMAT is tar.gz, or for Linux deb or rpm; the default is all of them
 set -euo pipefail
 umask 022
@@ -10,6 +11,16 @@ fail() {
 	echo "package: $*" >&2
 	exit 2
 }
+
+# manual_files lists docs and examples. In a git checkout it leaves out untracked files, such as a user's keys and reports.
+manual_files() (
+	cd "$scripts/.."
+	if git ls-files --error-unmatch docs examples >/dev/null 2>&1; then
+		git ls-files -z docs examples
+	else
+		find docs examples -type f -print0
+	fi
+)
 
 [ $# -ge 2 ] || fail "usage: package.sh DIR BINARY [tar.gz|deb|rpm …]"
 out=$1
@@ -41,7 +52,9 @@ name=brokerlab-$version-$os-$arch
 content=$scratch/$name
 mkdir -p "$content/completions"
 install -m 755 "$binary" "$content/brokerlab"
-install -m 644 "$scripts"/../{LICENSE,README.md,CHANGELOG.md} "$content"
+install -m 644 "$scripts"/../{LICENSE,README.md,CHANGELOG.md,ARCHITECTURE.md,CONTRIBUTING.md} "$content"
+manual_files | tar -cf - -C "$scripts/.." --null -T - | tar -xf - -C "$content" --no-same-owner
+chmod -R u=rwX,go=rX "$content"
 "$scripts/licenses.sh" "$os/$arch" >"$content/THIRD-PARTY-LICENSES"
 for shell in bash zsh fish; do
 	"$native" completion "$shell" >"$content/completions/brokerlab.$shell"
