@@ -127,6 +127,9 @@ func (g *Group) Ended(now, began Instant, outcome Outcome, text string) {
 	if outcome != OK {
 		r.Errors++
 		r.LastError = text
+		if began < g.responsesSince {
+			r.EarlierErrors++
+		}
 	}
 	if outcome == Denied {
 		r.Denied++

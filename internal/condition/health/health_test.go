@@ -167,6 +167,20 @@ func TestAfterAChangeOnlyEarlierDecisionsOfABrokerAreLeftOut(t *testing.T) {
 	}
 }
 
+func TestErrorsOfOperationsFromBeforeAChangeAreCountedSeparately(t *testing.T) {
+	g := NewGroup(Spec{OverdueAfter: 2 * s})
+	g.ForgetResponses(start)
+	g.Ended(start+ms, start-s, GaveUp, "expired")
+	g.Ended(start+5*s, start-s, Denied, "denied")
+	g.Ended(start+5*s, start+s, Denied, "denied")
+	r := g.Take(start + 5*s)
+	var sum Details
+	sum.Extend(&r.Details)
+	if r.Errors != 3 || sum.EarlierErrors != 2 {
+		t.Errorf("%d errors, %d of them earlier, want 3 and 2", r.Errors, sum.EarlierErrors)
+	}
+}
+
 func TestAnErrorIsForgottenOnceItsRequestSucceeds(t *testing.T) {
 	g, a := started(Spec{})
 	g.Warn(start, "COORDINATOR_LOAD_IN_PROGRESS")

@@ -45,6 +45,8 @@ type Details struct {
 	// OtherErrors is how many of the errors are not counted as responses: failed logins, what a library has given up, and
 	// errors from before [Group.ForgetSuccesses].
 	OtherErrors int
+	// EarlierErrors is how many of the errors are of operations that began before [Group.ForgetResponses].
+	EarlierErrors int
 	// LastAnswered is when the newest request that got a response began. It is zero if none did.
 	LastAnswered time.Time
 	// Starved is the longest time for which the clients could not run for lack of CPU time. See [CPUWatch].
@@ -96,6 +98,7 @@ func (d *Details) Add(other *Details) {
 // ForgetResponses removes what follows from the responses so far.
 func (d *Details) ForgetResponses() {
 	d.OtherErrors = 0
+	d.EarlierErrors = 0
 	d.LastAnswered = time.Time{}
 	d.UnsureErrors = ""
 	d.Unmodelled = ""
@@ -111,6 +114,7 @@ func (d *Details) NoteResponse(began time.Time) {
 func (d *Details) addEvents(other *Details) {
 	d.NoteResponse(other.LastAnswered)
 	d.OtherErrors += other.OtherErrors
+	d.EarlierErrors += other.EarlierErrors
 	d.Starved = max(d.Starved, other.Starved)
 	if other.Unseen > d.Unseen {
 		d.Unseen = other.Unseen

@@ -90,7 +90,7 @@ func (all Groups) LastErrors() []string {
 			state = "all " + word + "; recovered from"
 		}
 		if why := g.why(); why != "" {
-			lines = append(lines, fmt.Sprintf("%s: %s: %s", g.Spec.Name, state, report.Clean(why)))
+			lines = append(lines, fmt.Sprintf("%s: %s: %s", g.Spec.Name, state, report.Clean(why))+g.earlierErrorsNote())
 		}
 	}
 	const most = 20
@@ -98,6 +98,15 @@ func (all Groups) LastErrors() []string {
 		lines = append(lines[:most], fmt.Sprintf("and %d more groups", len(lines)-most))
 	}
 	return lines
+}
+
+// earlierErrorsNote says why errors count whose operation began before the lab was changed. It is "" if there are none.
+func (g *Group) earlierErrorsNote() string {
+	if g.Health.EarlierErrors == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (errors of operations from before a change: %d; they count because they expired, or ended more "+
+		"than %v after it)", g.Health.EarlierErrors, condition.Overdue)
 }
 
 // Latencies are the fleet's names of the metrics.
