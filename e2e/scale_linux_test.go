@@ -209,7 +209,8 @@ steps:
 }
 
 func TestCtrlCEndsTheWorkersAndTheLab(t *testing.T) {
-	p := startWithLowLimit(t, smallExample(t, 400, "  - for: 10m\n"))
+	dir := t.TempDir()
+	p := startWithLowLimit(t, "--report", dir, smallExample(t, 400, "  - for: 10m\n"))
 	workers := awaitWorkers(t, p)
 	if err := syscall.Kill(-p.cmd.Process.Pid, syscall.SIGINT); err != nil {
 		t.Fatal(err)
@@ -219,6 +220,9 @@ func TestCtrlCEndsTheWorkersAndTheLab(t *testing.T) {
 		if _, err := os.Stat("/proc/" + strconv.Itoa(pid)); err == nil {
 			t.Errorf("worker %d is left", pid)
 		}
+	}
+	if files, _ := filepath.Glob(filepath.Join(dir, "*")); len(files) != 3 {
+		t.Errorf("the report = %v, want its three files, and no evidence of each connection", files)
 	}
 }
 

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"time"
 
 	. "github.com/onsi/ginkgo/v2"
+	"github.com/onsi/ginkgo/v2/types"
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
@@ -63,19 +65,32 @@ func (s *Stage) StartWorkers(ctx context.Context, n int) (*fleet.Workers, error)
 	if err != nil {
 		return nil, err
 	}
-	DeferCleanup(func() { //nolint:contextcheck // evidence is saved after the spec's context has ended
-		s.saveWorkerRecords(w)
-		// The error is ignored: a worker without clients has no latencies, and a lost worker has already failed the
-		// spec.
-		latencies, _ := w.Latencies()
-		attachLatencies("clients", latencies)
-		lost := len(w.Lost()) > 0
-		err := w.Close()
-		if !lost {
-			Expect(err).NotTo(HaveOccurred())
-		}
-	})
+	//nolint:contextcheck // evidence is saved after the spec's context has ended
+	DeferCleanup(func(SpecContext) { s.closeWorkers(w) }, NodeTimeout(workersExitTimeout))
 	return w, nil
+}
+
+// workersExitTimeout replaces the 30 seconds that Ginkgo gives a clean-up after an interrupt. The workers of a large
+// lab take longer to close their sockets.
+const workersExitTimeout = 30 * time.Minute
+
+// closeWorkers collects the workers' results, and waits until they have exited. After an interrupt it collects nothing,
+// and the spec saves no evidence: that would visit every connection while the user waits.
+func (s *Stage) closeWorkers(w *fleet.Workers) {
+	if CurrentSpecReport().State.Is(types.SpecStateInterrupted) {
+		s.evidenceOnce.Do(func() {})
+		_ = w.Close() // the run has no result that an error could change
+		return
+	}
+	s.saveWorkerRecords(w)
+	// The error is ignored: a worker without clients has no latencies, and a lost worker has already failed the spec.
+	latencies, _ := w.Latencies()
+	attachLatencies("clients", latencies)
+	lost := len(w.Lost()) > 0
+	err := w.Close()
+	if !lost {
+		Expect(err).NotTo(HaveOccurred())
+	}
 }
 
 // saveWorkerRecords saves the evidence of a failed spec, and then overwrites the evidence's clientsFile with the
