@@ -10,7 +10,7 @@ import (
 // allocations. A busy process keeps the default.
 const (
 	garbageSeconds = 5
-	minGarbage     = 8 << 20 // bytes
+	minGarbage     = 16 << 20 // bytes
 	minGCPercent   = 10
 	maxGCPercent   = 100 // Go's default
 )
