@@ -21,7 +21,7 @@ listing      scenarios/bench                  Listing/^(list|json)$     1x     3
 generator    scenarios/bench                  GeneratorCPU              1x     3  3
 generator    scenarios/bench                  GeneratorMemory/./mTLS    1x     1  3
 scale        scenarios/bench                  AdmissionAtScale          1x     1  8
-largest      scenarios/bench                  Largest                   1x     1  55
+largest      scenarios/bench                  Largest                   1x     1  120
 applications scenarios/bench                  Applications              1x     1  8
 proxy        scenarios/bench                  FrontDoor                 1x     1  10
 ui           internal/webui                   UIRefresh                 10x    3  2
@@ -67,7 +67,7 @@ bench() {
 	pattern="^Benchmark(${names%%/*})\$"
 	[[ $names != */* ]] || pattern+=/${names#*/}
 	[ -z "${BENCH_SMOKE:-}" ] || { count=1 limit=$((limit * 5)) flags=(-short); }
-	local command=("$go" test "./$package" -run '^$' -bench "$pattern" -benchtime "$time" -count "$count" -timeout 1h -v "${flags[@]}")
+	local command=("$go" test "./$package" -run '^$' -bench "$pattern" -benchtime "$time" -count "$count" -timeout 3h -v "${flags[@]}")
 	echo "== $((SECONDS / 60)) min, $part: $(sed -E "s/[^ ]*[\$][^ ]*/'&'/g" <<<"${command[*]}")" | tee -a "$out/$part.txt"
 	# timeout signals its whole process group, and so also the servers that the benchmark started.
 	timeout -k 10 "${limit}m" "${command[@]}" </dev/null >>"$out/$part.txt" 2>&1 &

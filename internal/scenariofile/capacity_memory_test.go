@@ -8,9 +8,9 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// The peaks, in MiB, are from BenchmarkLargest on two cores.
+// The peaks, in MiB, are those of docs/benchmarks.md, on two cores.
 func TestTheLargeExamplesAreRefusedWithNoMoreMemoryThanTheyTook(t *testing.T) {
-	for name, peak := range map[string]int64{"100k-clients.yaml": 2301, "500k-clients.yaml": 9321} {
+	for name, peak := range map[string]int64{"100k-clients.yaml": 2301, "1m-clients.yaml": 19279} {
 		lab, err := topology.Load("../../examples/scale/" + name)
 		if err != nil {
 			t.Fatal(err)

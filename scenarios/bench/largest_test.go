@@ -22,7 +22,7 @@ func BenchmarkLargest(b *testing.B) {
 	}
 	testenv.NeedDescriptors(b, 18000)
 	binary := brokerBinary(b)
-	sizes := []string{"100k", "500k"}
+	sizes := []string{"100k", "1m"}
 	for _, size := range sizes[:fullOrShort(len(sizes), 1)] {
 		b.Run(size, func(b *testing.B) {
 			file := "../../examples/scale/" + size + "-clients.yaml"
