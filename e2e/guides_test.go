@@ -31,7 +31,7 @@ func guides(t *testing.T) (pages []string) {
 }
 
 // The blocks of a guide run in order, in one shell, in the root of the tree, with the binary under test first in PATH.
-// The output that a guide shows is compared with the real output.
+// Those of the README run in an empty directory. The output that a guide shows is compared with the real output.
 func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 	needRoot(t)
 	needKcat(t)
@@ -73,12 +73,24 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 					needKafka(t, version)
 				}
 			}
-			runGuide(t, readFile(t, guide), bin)
+			runGuide(t, readFile(t, guide), bin, workingDirectory(t, guide))
 		})
 	}
 }
 
-func runGuide(t *testing.T, page, bin string) {
+// workingDirectory returns where a guide's commands run. The README must need neither a checkout nor hidden commands.
+func workingDirectory(t *testing.T, guide string) string {
+	t.Helper()
+	if guide != "../README.md" {
+		return ".."
+	}
+	if slices.ContainsFunc(guideBlocks(readFile(t, guide)), func(b guideBlock) bool { return b.hidden }) {
+		t.Errorf("%s has hidden commands", guide)
+	}
+	return t.TempDir()
+}
+
+func runGuide(t *testing.T, page, bin, workDir string) {
 	t.Helper()
 	blocks := guideBlocks(page)
 	if len(blocks) == 0 {
@@ -94,7 +106,9 @@ func runGuide(t *testing.T, page, bin string) {
 	}
 	defer trace.Close()
 	shell := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", guideScript(blocks, dir))
-	shell.Dir, shell.Stdout, shell.Stderr = "..", trace, trace
+	shell.Dir = workDir
+	shell.Stdout = trace
+	shell.Stderr = trace
 	shell.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
 	failure := shell.Run()
 	last := ""
