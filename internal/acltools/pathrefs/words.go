@@ -14,42 +14,38 @@ var (
 	computedDirectory = regexp.MustCompile(`(^|[\s"'=(])\$\w+"?/|[)}]"?/`)
 	// variableInPath matches variables in braces that do not begin their path, as in ../${STAGE}/acls.sh.
 	variableInPath = regexp.MustCompile(`(/[\w.-]*)\$\{[^}\n]+\}([\w.-]*\$\{[^}\n]+\})*`)
-	defaultPath    = regexp.MustCompile(`\$\{\w+:?[-=+]([^}\n]*[./][^}\n]*)\}`)
-	plainVariable  = regexp.MustCompile(`\$\w+|\$\{\w+\}`)
-	pathWord       = regexp.MustCompile(`[\pL\pN_./*][\pL\pN_./*@+-]*`)
-	hasLetter      = regexp.MustCompile(`[\pL\pN]|\.\.`)
-	quotedPath     = regexp.MustCompile(`["']([^"'\n/]*/[^"'\n]* [^"'\n]*)["']`)
+	// nameInPath matches only those of them that contain no path, and so leaves ./${FILE:-../acls.sh}.
+	nameInPath    = regexp.MustCompile(`(/[\w.-]*)\$\{[^}./\n]+\}([\w.-]*\$\{[^}./\n]+\})*`)
+	plainVariable = regexp.MustCompile(`\$\w+|\$\{\w+\}`)
+	pathWord      = regexp.MustCompile(`[\pL\pN_./*][\pL\pN_./*@+-]*`)
+	hasLetter     = regexp.MustCompile(`[\pL\pN]|\.\.`)
+	quotedPath    = regexp.MustCompile(`["']([^"'\n/]*/[^"'\n]* [^"'\n]*)["']`)
 )
 
 // maxPathBytes is Linux's PATH_MAX. A longer word, such as data in Base64, is no path, and would take long to look up.
 const maxPathBytes = 4096
 
-// wordsOf returns the words of a text that may be paths, outside of comments. A computed directory is left out of its
-// path, and any other variable becomes *.
+// wordsOf returns the words of a text that may be paths, outside of comments. A variable in a path may stand for any name,
+// or for a path that is written inside it, so it is read in both ways.
 func wordsOf(text string) []string {
 	text = filekind.WithoutComments(text)
-	text = strings.Join(append(defaultPathsIn(text), text), "\n")
-	text = variableInPath.ReplaceAllString(text, "${1}*")
-	text = computedDirectory.ReplaceAllString(text, " ./")
-	text = plainVariable.ReplaceAllString(text, "*")
-	words := pathWord.FindAllString(text, -1)
-	for _, match := range quotedPath.FindAllStringSubmatch(text, -1) { // a path with a space
-		words = append(words, match[1])
-	}
+	readings := []string{variableInPath.ReplaceAllString(text, "${1}*"), nameInPath.ReplaceAllString(text, "${1}*")}
+	words := splitWords(strings.Join(slices.Compact(readings), "\n"))
 	slices.Sort(words)
 	return slices.DeleteFunc(slices.Compact(words), func(word string) bool {
 		return len(word) > maxPathBytes || !hasLetter.MatchString(word)
 	})
 }
 
-// defaultPathsIn returns the defaults of variables that may be paths, such as ../acls.sh of ${FILE:-../acls.sh}.
-func defaultPathsIn(text string) []string {
-	matches := defaultPath.FindAllStringSubmatch(text, -1)
-	paths := make([]string, len(matches))
-	for i, match := range matches {
-		paths[i] = match[1]
+// splitWords returns the words of a text. A computed directory is left out of its path, and any other variable becomes *.
+func splitWords(text string) []string {
+	text = computedDirectory.ReplaceAllString(text, " ./")
+	text = plainVariable.ReplaceAllString(text, "*")
+	words := pathWord.FindAllString(text, -1)
+	for _, match := range quotedPath.FindAllStringSubmatch(text, -1) { // a path with a space
+		words = append(words, match[1])
 	}
-	return paths
+	return words
 }
 
 // usesParents reports whether a file of a kind takes all of a parent directory if it names one, as a Kustomization does
