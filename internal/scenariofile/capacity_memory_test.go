@@ -10,7 +10,7 @@ import (
 
 // The peaks, in MiB, are those of docs/benchmarks.md, on two cores.
 func TestTheLargeExamplesAreRefusedWithNoMoreMemoryThanTheyTook(t *testing.T) {
-	for name, peak := range map[string]int64{"100k-clients.yaml": 2301, "1m-clients.yaml": 19279} {
+	for name, peak := range map[string]int64{"100k-clients.yaml": 2263, "1m-clients.yaml": 19279} {
 		lab, err := topology.Load("../../examples/scale/" + name)
 		if err != nil {
 			t.Fatal(err)
