@@ -177,7 +177,7 @@ func (o *limitsSizeOptions) run(ctx context.Context, env cli.Env) error {
 	if len(sizes) == 0 {
 		return err
 	}
-	err = errors.Join(err, o.writeReport(sizes), o.print(env, sizes))
+	err = errors.Join(err, o.writeReport(env, sizes), o.print(env, sizes))
 	return sizeStatus(sizes, err)
 }
 

@@ -4,6 +4,7 @@ package bench
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
@@ -23,7 +24,7 @@ func (o *limitsSizeOptions) prepareReport() error {
 	return cmp.Or(err, cli.CheckOutputPath("--report", o.report))
 }
 
-func (o *limitsSizeOptions) writeReport(sizes []namedSize) error {
+func (o *limitsSizeOptions) writeReport(env cli.Env, sizes []namedSize) error {
 	if o.report == "" {
 		return nil
 	}
@@ -35,7 +36,11 @@ func (o *limitsSizeOptions) writeReport(sizes []namedSize) error {
 	if err != nil {
 		return err
 	}
-	return cli.WriteOutput("--report", o.report, text)
+	err = cli.WriteOutput("--report", o.report, text)
+	if err == nil {
+		fmt.Fprintln(env.Stderr, "report: "+o.report) // scripts take the proposal from the end of the standard output
+	}
+	return err
 }
 
 func (z namedSize) section() report.Section {

@@ -79,7 +79,7 @@ func newRoot(env cli.Env, name string) *cobra.Command {
 		Long: `Test and inspect Kafka connections, connection limits and ACLs.
 
 brokerlab builds network labs on one Linux machine, runs its own broker or Apache Kafka in them, and connects thousands of
-clients. It checks what a broker reports against the kernel's own counts. It has three jobs: run test suites, benchmark
+clients. It checks what a broker reports against the kernel's own counts. It has three jobs: run suites and scenarios, benchmark
 connection limits, and reproduce an ACL setup. Add --target kafka to do them with Apache Kafka. The jobs also run without
 sudo, in a user namespace, but the kernel's counts are then lower bounds.
 
@@ -145,6 +145,8 @@ func newLimits(env cli.Env) *cobra.Command {
 	}
 	if len(sizing) > 0 {
 		c.Short = "Size a broker's connection limits (limits size), or show their usage"
+		c.Long = "Find the connection limit that a broker's memory allows, with limits size.\n\n" + c.Long
+		c.Example += "\n  brokerlab limits size --target kafka --heap 512m"
 	}
 	return c
 }
