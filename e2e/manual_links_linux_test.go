@@ -37,7 +37,7 @@ func checkLinks(t *testing.T, root string) {
 // proseOf returns a page without its fenced code blocks.
 func proseOf(t *testing.T, page string) string {
 	t.Helper()
-	return regexp.MustCompile("(?ms)^```.*?^```$").ReplaceAllString(readFile(t, page), "")
+	return regexp.MustCompile("(?ms)^```.*?\n```$").ReplaceAllString(readFile(t, page), "")
 }
 
 // anchorsOf returns the names that GitHub gives to the headings of a page.

@@ -87,7 +87,7 @@ func TestTheKIPsPageHasEvidenceForEachImplementedStatement(t *testing.T) {
 // columns of a table of statements.
 func statementRows(t *testing.T, labels ...string) []statementRow {
 	t.Helper()
-	page := readText(t, filepath.Join(moduleRoot, "docs/kips.md"))
+	page := readText(t, filepath.Join(moduleRoot, "docs", "kips.md"))
 	var rows []statementRow
 	for _, label := range labels {
 		_, section, found := strings.Cut(page, "\n## "+strings.ToUpper(label)+": ")
