@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 // sampleLongTest is a test file of a longRepository. Its test logs that it ran, and then does what $ACTIONS says for its name.
@@ -45,6 +47,7 @@ type longRepository struct {
 
 func newLongRepository(t *testing.T) longRepository {
 	t.Helper()
+	kit.Long(t, "it runs the script of the long tier many times")
 	needRoot(t)
 	needProgram(t, "git")
 	t.Parallel()

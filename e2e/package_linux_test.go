@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
@@ -28,11 +29,17 @@ func buildPackage(t *testing.T, format string) string {
 	return strings.TrimSpace(string(file))
 }
 
+// debPackage is the content of the .deb once a test has built it, because its compression is slow.
+var debPackage atomic.Pointer[string]
+
 // packagedBinary unpacks the .deb of the binary under test outside the checkout, and returns its brokerlab. Every user can run it.
 func packagedBinary(t *testing.T) string {
 	t.Helper()
+	if debPackage.Load() == nil {
+		debPackage.Store(new(readFile(t, buildPackage(t, "deb"))))
+	}
 	root := t.TempDir()
-	mustRun(t, "", "dpkg-deb", "--extract", buildPackage(t, "deb"), root)
+	mustRun(t, *debPackage.Load(), "dpkg-deb", "--extract", "-", root)
 	mustRun(t, "", "chmod", "755", root, filepath.Dir(root))
 	return filepath.Join(root, "usr", "bin", "brokerlab")
 }
