@@ -51,11 +51,7 @@ func planFetch(e *Engine, req *kmsg.FetchRequest) (requestPlan, error) {
 	if e.remote == nil {
 		const firstVersionWithLogStart = 5 // clampLastStableOffsets needs the log start offset
 		out.Version = max(req.Version, firstVersionWithLogStart)
-		return requestPlan{req: &out, next: func(resp kmsg.Response) (requestPlan, error) {
-			r, _ := resp.(*kmsg.FetchResponse)
-			r.Version = req.Version
-			return completeFetch(&out, r), nil
-		}}, nil
+		return planKfakeFetch(&out, req.Version), nil
 	}
 	return requestPlan{req: &out, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.FetchResponse)
@@ -71,6 +67,15 @@ func planFetch(e *Engine, req *kmsg.FetchRequest) (requestPlan, error) {
 // The functions below get the missing parts with a follow-up Fetch. That request has no overall size limit. The limit
 // of the interrupted partition is the size of the records that are read again. The other partitions have a limit of 0,
 // for which kfake returns one batch at most.
+
+// planKfakeFetch returns a plan that sends req to kfake, and completes the response in the client's version.
+func planKfakeFetch(req *kmsg.FetchRequest, clientVersion int16) requestPlan {
+	return requestPlan{req: req, next: func(resp kmsg.Response) (requestPlan, error) {
+		r, _ := resp.(*kmsg.FetchResponse)
+		r.Version = clientVersion
+		return completeFetch(req, r), nil
+	}}
+}
 
 // completeFetch takes kfake's response to req, and returns a plan that fetches the partitions and aborted transactions
 // that kfake omitted. If nothing is missing, the plan just returns resp. Either way the plan applies
@@ -105,7 +110,7 @@ func completeFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) requestPlan
 		}
 	}
 	followUp.Topics[0].Partitions[0].PartitionMaxBytes = int32(rereadBytes)
-	return planFollowUpFetch(followUp, resp, rereadBytes > 0)
+	return planFollowUpFetch(req, followUp, resp, rereadBytes > 0)
 }
 
 // removePartitionToReread removes the last partition of the requested topic from resp if kfake may have omitted that
@@ -143,14 +148,21 @@ func mayLackAbortedTxns(p *kmsg.FetchResponseTopicPartition) bool {
 
 // planFollowUpFetch returns a plan that sends followUp and adds the returned partitions to resp. The plan drops their
 // records, because resp is full already. If keepFirstRecords is set, the first partition keeps its records.
-func planFollowUpFetch(followUp *kmsg.FetchRequest, resp *kmsg.FetchResponse, keepFirstRecords bool) requestPlan {
+//
+// Those records may have been deleted since the first read. Then resp is no longer full, so the plan starts again with
+// req, the original request.
+func planFollowUpFetch(req, followUp *kmsg.FetchRequest, resp *kmsg.FetchResponse, keepFirstRecords bool) requestPlan {
 	return requestPlan{req: followUp, next: func(followUpResp kmsg.Response) (requestPlan, error) {
 		r, _ := followUpResp.(*kmsg.FetchResponse)
 		returnedPartitions := 0
 		for _, t := range r.Topics {
 			for i := range t.Partitions {
 				returnedPartitions++
-				if returnedPartitions > 1 || !keepFirstRecords {
+				isReread := keepFirstRecords && returnedPartitions == 1
+				if isReread && t.Partitions[i].ErrorCode != 0 {
+					return planKfakeFetch(req, resp.Version), nil
+				}
+				if !isReread {
 					t.Partitions[i].RecordBatches, t.Partitions[i].AbortedTransactions = []byte{}, nil
 				}
 			}
@@ -160,7 +172,7 @@ func planFollowUpFetch(followUp *kmsg.FetchRequest, resp *kmsg.FetchResponse, ke
 		// response can be incomplete. Then fetch the remaining partitions too.
 		remaining := withoutFirstPartitions(followUp, returnedPartitions)
 		if returnedPartitions > 0 && len(remaining.Topics) > 0 {
-			return planFollowUpFetch(remaining, resp, false), nil
+			return planFollowUpFetch(req, remaining, resp, false), nil
 		}
 		clampLastStableOffsets(resp)
 		return requestPlan{response: resp}, nil

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
@@ -45,6 +46,40 @@ func TestAFetchIsCompletedEvenIfKfakeTruncatesItAgain(t *testing.T) {
 	req.Topics[0].Partitions = slices.Repeat(req.Topics[0].Partitions, times)
 	if got := mustRequest[*kmsg.FetchResponse](t, l.e, req).Topics[0].Partitions; len(got) != times || len(got[1].RecordBatches) != 0 {
 		t.Errorf("%d partitions, want %d with records in the first alone", len(got), times)
+	}
+}
+
+func TestRecordsDeletedDuringAFetchLeaveRoomForTheNextPartition(t *testing.T) {
+	t.Parallel()
+	l := newTestLog(t, Options{}, 2)
+	x := l.newTxnProducer()
+	x.send(0, 0, 1, 1)
+	l.requireNoError(x.end(3, false))
+
+	req := fetchRequest("t", 0)
+	req.IsolationLevel = readCommitted
+	req.MaxBytes = 1
+	req.Topics[0].Partitions = slices.Repeat(req.Topics[0].Partitions, 2)
+	req.Topics[0].Partitions[1].Partition = 1
+	plan, err := planFetch(l.e, req)
+	for err == nil && plan.response == nil {
+		resp, sendErr := l.e.rawRequest(t.Context(), plan.req)
+		if sendErr != nil {
+			t.Fatal(sendErr)
+		}
+		l.deleteBefore(1)
+		plan, err = plan.next(resp)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	got := plan.response.(*kmsg.FetchResponse).Topics[0].Partitions
+	if len(got) != 2 || got[0].ErrorCode != kerr.OffsetOutOfRange.Code {
+		t.Fatalf("partitions = %+v, want two, the first with OFFSET_OUT_OF_RANGE", got)
+	}
+	if len(got[1].RecordBatches) == 0 || len(got[1].AbortedTransactions) != 1 {
+		t.Errorf("second partition = %+v, want a batch and its aborted transaction", got[1])
 	}
 }
 
