@@ -15,21 +15,33 @@ var (
 	// variableInPath matches variables in braces that do not begin their path, as in ../${STAGE}/acls.sh.
 	variableInPath = regexp.MustCompile(`(/[\w.-]*)\$\{[^}\n]+\}([\w.-]*\$\{[^}\n]+\})*`)
 	// nameInPath matches only those of them that contain no path, and so leaves ./${FILE:-../acls.sh}.
-	nameInPath    = regexp.MustCompile(`(/[\w.-]*)\$\{[^}./\n]+\}([\w.-]*\$\{[^}./\n]+\})*`)
-	plainVariable = regexp.MustCompile(`\$\w+|\$\{\w+\}`)
-	pathWord      = regexp.MustCompile(`[\pL\pN_./*][\pL\pN_./*@+-]*`)
-	hasLetter     = regexp.MustCompile(`[\pL\pN]|\.\.`)
-	quotedPath    = regexp.MustCompile(`["']([^"'\n/]*/[^"'\n]* [^"'\n]*)["']`)
+	nameInPath = regexp.MustCompile(`(/[\w.-]*)\$\{[^}./\n]+\}([\w.-]*\$\{[^}./\n]+\})*`)
+	// variableWithDefault captures a default or alternate value: the .. of ${DIR:-..} or ${DIR+".."}.
+	variableWithDefault = regexp.MustCompile(`\$\{\w+:?[-=+]["']?((?:[^{}\n]|\$\{[^{}\n]*\})*?)["']?\}`)
+	plainVariable       = regexp.MustCompile(`\$\w+|\$\{\w+\}`)
+	pathWord            = regexp.MustCompile(`[\pL\pN_./*][\pL\pN_./*@+-]*`)
+	hasLetter           = regexp.MustCompile(`[\pL\pN]|\.\.`)
+	quotedPath          = regexp.MustCompile(`["']([^"'\n/]*/[^"'\n]* [^"'\n]*)["']`)
 )
 
 // maxPathBytes is Linux's PATH_MAX. A longer word, such as data in Base64, is no path, and would take long to look up.
 const maxPathBytes = 4096
 
+// maxNestedDefaults limits how often defaults within defaults are filled in, because each time reads the whole text.
+const maxNestedDefaults = 4
+
 // wordsOf returns the words of a text that may be paths, outside of comments. A variable in a path may stand for any name,
-// or for a path that is written inside it, so it is read in both ways.
+// for a path that is written inside it, or for its default, so it is read in each way.
 func wordsOf(text string) []string {
 	text = filekind.WithoutComments(text)
 	readings := []string{variableInPath.ReplaceAllString(text, "${1}*"), nameInPath.ReplaceAllString(text, "${1}*")}
+	for range maxNestedDefaults {
+		if !variableWithDefault.MatchString(text) {
+			break
+		}
+		text = variableWithDefault.ReplaceAllString(text, "${1}")
+		readings = append(readings, variableInPath.ReplaceAllString(text, "${1}*"))
+	}
 	words := splitWords(strings.Join(slices.Compact(readings), "\n"))
 	slices.Sort(words)
 	return slices.DeleteFunc(slices.Compact(words), func(word string) bool {

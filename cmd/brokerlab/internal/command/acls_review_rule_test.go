@@ -256,7 +256,7 @@ func TestAReviewedFileDoesNotHideAnOutsideFileOfItsName(t *testing.T) {
 	for written, file := range map[string]string{
 		"$ROOT/acls.sh": "acls.sh", "../${STAGE}/acls.sh": "prod/acls.sh", "../${A}-${B:?}/acls.sh": "a-b/acls.sh",
 		"./${S:-../ops/acls.sh}": "ops/acls.sh", "../${BRANCH##*/}/acls.sh": "prod/acls.sh", "../${f%.env}/acls.sh": "prod/acls.sh",
-		"./${S:-../ops/acls-${ENV}.sh}": "ops/acls-prod.sh", "./${D:-..}/acls.sh": "acls.sh",
+		"./${S:-../ops/acls-${ENV}.sh}": "ops/acls-prod.sh", "./${D:-..}/acls.sh": "acls.sh", "${S-../acls.sh}": "acls.sh",
 	} {
 		base := "grant shop a | put kafka/acls.sh; line kafka/up.sh 'bash " + written + "'; grant ops a | put " + file
 		expectACLs(t, "diff --base HEAD "+changedRepository(t, base, "grant ops b >"+file)+"/kafka", 2, "up.sh")
