@@ -94,7 +94,7 @@ func (r longRepository) expect(wantStatus int, wantParts string, args ...string)
 	log := writeFile(r.t, r.t.TempDir(), "log", "")
 	cmd := exec.CommandContext(r.t.Context(), script)
 	cmd.Dir = r.dir
-	cmd.Env = append(os.Environ(), "LOG="+log)
+	cmd.Env = append(os.Environ(), "LOG="+log, "FUZZTIME=", "BROKERLAB_SCALE=")
 	for _, arg := range args {
 		if strings.Contains(arg, "=") {
 			cmd.Env = append(cmd.Env, arg)
