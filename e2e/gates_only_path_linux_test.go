@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -164,7 +165,7 @@ func (c pathCase) checkOnlyPath(t *testing.T, file *gateFile, got gateResult) {
 		observed[check.Metric] = check.Observed
 	}
 	// A broker without its engine still responds, with errors that are not denials. Those two conditions are then true.
-	hasOnlyErrors := c.node == "engine" && observed["responses"] != "0" && observed["errors"] == observed["responses"]
+	hasOnlyErrors := c.node == "engine" && areAllResponsesErrors(observed)
 	var passed []string
 	for _, check := range checks {
 		isTrue := hasOnlyErrors && (check.Metric == "responses" || check.Metric == "denied")
@@ -173,8 +174,20 @@ func (c pathCase) checkOnlyPath(t *testing.T, file *gateFile, got gateResult) {
 		}
 	}
 	if len(passed) > 0 || got.code == 0 {
-		t.Errorf("false pass: %v = exit %d with %q passed, want none:\n%s", c, got.code, passed, file.text())
+		t.Errorf("false pass: %v = exit %d with %q passed, want none; observed %v:\n%s",
+			c, got.code, passed, observed, file.text())
 	}
+}
+
+// areAllResponsesErrors reports whether a step had responses, and each was an error. There can be more errors than
+// responses, because a request from before a stop or kill counts only in errors.
+func areAllResponsesErrors(observed map[string]string) bool {
+	responses, err := strconv.Atoi(observed["responses"])
+	if err != nil || responses == 0 {
+		return false
+	}
+	failed, err := strconv.Atoi(observed["errors"])
+	return err == nil && failed >= responses && observed["records"] == "0"
 }
 
 // checkSecondPath requires that the run passes.
