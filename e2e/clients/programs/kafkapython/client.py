@@ -134,27 +134,16 @@ def records(consumer, seconds):
     return [r for batch in consumer.poll(timeout_ms=int(seconds * 1000)).values() for r in batch]
 
 
-def commit(consumer: kafka.KafkaConsumer, job: contract.Job) -> None:
-    """The library refuses to commit while it rejoins its group. It keeps the positions, and asks for a poll and another attempt."""
-    while True:
-        try:
-            return consumer.commit()
-        except errors.RebalanceInProgressError:
-            if job.left() <= 0:
-                raise
-            consumer.pause(*consumer.assignment())
-            records(consumer, 0.2)
-
-
 def consume(job):
+    """Gives each poll all the time that is left: if a poll times out during a rejoin, the library may refuse every later commit."""
     consumer, seen = consuming(job, max_poll_records=min(job.count, 500)), Seen()
     try:
         subscribe(consumer, job)
         while seen.count < job.count and job.left() > 0:
-            for record in records(consumer, min(0.2, job.left())):
+            for record in records(consumer, job.left()):
                 seen.add(record.key, record.value, record.headers)
         seen.need(job.count)
-        commit(consumer, job)
+        consumer.commit()
     finally:
         consumer.close(timeout_ms=5000)
     return seen.fields()
