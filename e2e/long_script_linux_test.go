@@ -60,6 +60,7 @@ func newLongRepository(t *testing.T) longRepository {
 	r.write("broker/a_test.go", fmt.Sprintf(sampleLongTest, "TestLong", "broker"))
 	r.write("e2e/a_test.go", fmt.Sprintf(sampleLongTest, "TestLong", "e2e"))
 	r.write("e2e/guides_test.go", fmt.Sprintf(sampleLongTest, "TestTheCommandsOfTheGuidesWork", "guides"))
+	r.write("e2e/sizing_test.go", fmt.Sprintf(sampleLongTest, "TestKafkaStaysUpUnderTheProposalForDrawnBrokers", "sizing"))
 	r.commit("README.md")
 	return r
 }
@@ -113,7 +114,7 @@ func (r longRepository) expect(wantStatus int, wantParts string, args ...string)
 	}
 }
 
-const allLongParts = "broker e2e guides cross fuzz"
+const allLongParts = "broker e2e guides sizing cross fuzz"
 
 func TestTheLongTierGoesOnAfterAFailureAndRecordsOnlyPasses(t *testing.T) {
 	r := newLongRepository(t)
@@ -143,7 +144,7 @@ func TestTheLongTierRecordsNothingForAChangedWorkTree(t *testing.T) {
 	r.expect(2, allLongParts, "ACTIONS=edit guides")
 	r.expect(0, allLongParts)
 	r.git("clean", "-qf")
-	r.expect(2, "guides cross fuzz", "ACTIONS=rebuild guides")
-	r.expect(2, "guides cross fuzz", "ACTIONS=ignore guides") // no test has passed in that part
+	r.expect(2, "guides sizing cross fuzz", "ACTIONS=rebuild guides")
+	r.expect(2, "guides sizing cross fuzz", "ACTIONS=ignore guides") // no test has passed in that part
 	r.expect(0, "guides")
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the parts of make test-long: each package with long tests, the guides, the cross builds and fuzzing. It goes on after a
+# Runs the parts of make test-long: each package with long tests, the guides, sizing, the cross builds and fuzzing. It goes on after a
 # failure and repeats nothing. A part that passes on a clean commit is recorded in build/test-long, and later runs of the same code
 # leave it out. It exits 1 if a part failed, and 2 if one lacked a dependency or ran no test, or if the code changed.
 # usage: test-long.sh [PACKAGE …]     named packages are the only parts, and run even if they have a record
@@ -8,6 +8,7 @@ scripts=$(cd "$(dirname "$0")" && pwd)
 go=${GO:-go}
 records=build/test-long
 guides='^TestTheCommandsOfTheGuidesWork$'
+sizing='^TestKafkaStaysUpUnderTheProposalForDrawnBrokers$'
 export GIT_OPTIONAL_LOCKS=0 BROKERLAB_BINARY=$PWD/bin/brokerlab
 
 # make_target NAME ignores the flags of the calling make: with -i, a failure would look like a pass.
@@ -49,10 +50,10 @@ is_unchanged() {
 	[ "$(record_of "$1" "$(clean_commit)")" = "$(record_of "$1" "$commit")" ] && [ "$(cksum <"$BROKERLAB_BINARY")" = "$binary" ]
 }
 
-# parts_of PACKAGE… prints the packages that have tests, relative to the module, and "guides" after the package that runs them.
+# parts_of PACKAGE… prints the packages that have tests, relative to the module. The parts "guides" and "sizing" follow ./e2e.
 parts_of() {
 	"$go" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "$@" |
-		sed "s|^$("$go" list -m)|.|; s|^\./e2e$|&\nguides|"
+		sed "s|^$("$go" list -m)|.|; s|^\./e2e$|&\nguides\nsizing|"
 }
 
 # run_part PART prints the part's output, and writes the summary of its tests to $tmp/summary. Its status is that of this script.
@@ -63,13 +64,14 @@ run_part() {
 		make_target "$1" || return 1
 		return 0
 		;;
-	./e2e) selection=(-skip "$guides" -- ./e2e) ;;
+	./e2e) selection=(-skip "$guides|$sizing" -- ./e2e) ;;
 	guides) selection=(-run "$guides" -- ./e2e) ;;
+	sizing) selection=(-run "$sizing" -- ./e2e) ;;
 	esac
 	local results
 	results=$(mktemp -d -p "$tmp")
 	"$scripts/as-root.sh" env BROKERLAB_LONG=1 TEST_RESULTS="$results" \
-		"$scripts/gotest.sh" -count=1 -timeout 3h "${selection[@]}" || status=1
+		"$scripts/gotest.sh" -count=1 -timeout 6h "${selection[@]}" || status=1
 	"$tmp/testsummary" "$results"/*.json >"$tmp/summary" || true
 	# With CI=true the summary fails if a test was skipped for a missing dependency. It always fails if no test passed.
 	CI=true "$tmp/testsummary" "$results"/*.json >/dev/null || strict=2
