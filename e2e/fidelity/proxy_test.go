@@ -1,20 +1,17 @@
 package fidelity
 
 import (
-	"bytes"
-	"context"
-	"encoding/binary"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
@@ -32,17 +29,16 @@ func proxyProperties(kafka *brokerProcess, ca, password string) []string {
 	}
 }
 
-// This test compares nothing. It runs a brokerlab broker as a proxy in front of a Kafka that is secured as in
-// production, with certificates, passwords and expiring SASL sessions.
-func TestProxyWorksInFrontOfKafkaWithSASLSSL(t *testing.T) {
-	kit.Long(t, "it starts an Apache Kafka of its own")
+// startKafkaBehindProxy starts a Kafka whose SASL sessions expire, and a brokerlab broker in front of it.
+func startKafkaBehindProxy(t *testing.T) (kafka, proxy *brokerProcess) {
+	t.Helper()
 	needKafka(t)
-	kafka := newBrokerProcess("kafka", t.TempDir())
+	kafka = newBrokerProcess("kafka", t.TempDir())
 	t.Cleanup(func() { _ = kafka.stop() })
 	if err := kafka.start([]string{fmt.Sprint("listener.name.sasl_ssl.connections.max.reauth.ms=", saslSessionLifetime.Milliseconds())}); err != nil {
 		t.Fatal(err)
 	}
-	proxy := newBrokerProcess("ours", t.TempDir())
+	proxy = newBrokerProcess("ours", t.TempDir())
 	t.Cleanup(func() {
 		if err := proxy.stop(); err != nil {
 			t.Error(err)
@@ -51,6 +47,14 @@ func TestProxyWorksInFrontOfKafkaWithSASLSSL(t *testing.T) {
 	if err := proxy.start(proxyProperties(kafka, kafka.pki.CA, "root")); err != nil {
 		t.Fatal(err)
 	}
+	return kafka, proxy
+}
+
+// This test compares nothing. It runs a brokerlab broker as a proxy in front of a Kafka that is secured as in
+// production, with certificates, passwords and expiring SASL sessions.
+func TestProxyWorksInFrontOfKafkaWithSASLSSL(t *testing.T) {
+	kit.Long(t, "it starts an Apache Kafka of its own")
+	kafka, proxy := startKafkaBehindProxy(t)
 	proxy.createTopics(t, 1, "behind")
 
 	// A single client sends requests continuously, so that the proxy keeps using the same connection to Kafka.
@@ -65,7 +69,7 @@ func TestProxyWorksInFrontOfKafkaWithSASLSSL(t *testing.T) {
 		}
 	}
 	checkBulkTraffic(t, proxy, "bulk")
-	checkBulkTraffic(t, proxy, "unnumbered", kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()), kgo.MaxProduceRequestsInflightPerBroker(5))
+	checkBulkTraffic(t, proxy, "unnumbered", withoutIdempotence...)
 	if strings.Contains(proxy.log(), "the engine cannot be reached") || requests < 3 {
 		t.Errorf("after %d requests in more than two sessions it says:\n%s", requests, proxy.logTail())
 	}
@@ -113,44 +117,56 @@ func runUntilEngineError(t *testing.T, p *brokerProcess, file, wantError string)
 // each record at its expected offset.
 func checkBulkTraffic(t *testing.T, proxy *brokerProcess, topic string, opts ...kgo.Opt) {
 	t.Helper()
-	const partitions, recordsPerBurst, recordBytes = 4, 400, 16 << 10
-	proxy.createTopics(t, partitions, topic)
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(proxy.address("SASL_PLAINTEXT")), kgo.SASL(plain.Auth{User: "root", Pass: "root"}.AsMechanism()),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	value := func(n int64) []byte {
-		return bytes.Repeat(binary.BigEndian.AppendUint64(nil, uint64(n)), recordBytes/8)
-	}
-	var written int64
+	bulk := newBulkClient(t, proxy, topic, opts...)
+	defer bulk.client.Close()
 	tick := time.Tick(saslSessionLifetime / 10)
 	const bursts = 15 // ten bursts take one session lifetime
 	for range bursts {
 		<-tick
-		records := make([]*kgo.Record, recordsPerBurst)
-		for i := range records {
-			records[i] = &kgo.Record{Topic: topic, Partition: int32(written % partitions), Value: value(written)}
-			written++
-		}
-		if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
-			t.Fatal(err)
-		}
+		bulk.produceBurst(t)
 	}
-	client.AddConsumeTopics(topic)
-	for read := int64(0); read < written; {
-		fetches := client.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			t.Fatalf("read %d of %d records: %v", read, written, err)
-		}
-		for r := range fetches.RecordsAll() {
-			if want := r.Offset*partitions + int64(r.Partition); !bytes.Equal(r.Value, value(want)) {
-				t.Fatalf("partition %d has %.8x at %d, want record %x", r.Partition, r.Value, r.Offset, want)
+	if misplaced := bulk.consumeAll(t); misplaced > 0 {
+		t.Errorf("%s has %d records at wrong offsets, want none; %d were sent again", topic, misplaced, bulk.resent())
+	}
+}
+
+// Kafka closes a connection on which it reads a request after the session has expired, and the producer then retries.
+// That can change the order only without idempotence.
+func TestProxyLosesNoRecordWhenItsSessionExpires(t *testing.T) {
+	kit.Long(t, "it starts an Apache Kafka of its own")
+	kafka, proxy := startKafkaBehindProxy(t)
+	for topic, opts := range map[string][]kgo.Opt{"idempotent": nil, "unnumbered": withoutIdempotence} {
+		t.Run(topic, func(t *testing.T) {
+			// With small batches, more requests are in flight than the two that the proxy sends on the lost connection.
+			bulk := newBulkClient(t, proxy, topic, append([]kgo.Opt{kgo.ProducerBatchMaxBytes(128 << 10)}, opts...)...)
+			defer bulk.client.Close()
+			bulk.produceBurst(t)
+			resentBefore := bulk.resent()
+
+			// A pause that begins when the proxy is about to re-authenticate costs no request.
+			const maxPauses = 5
+			for pauses := 0; bulk.resent() == resentBefore; pauses++ {
+				if pauses == maxPauses {
+					t.Fatalf("no batch was sent again after %d pauses, want a session to expire", pauses)
+				}
+				pauseFor(t, kafka, saslSessionLifetime)
+				bulk.produceBurst(t)
 			}
-			read++
-		}
+			misplaced := bulk.consumeAll(t)
+			t.Logf("of %d records, %d were sent again and %d are at other offsets", bulk.written, bulk.resent(), misplaced)
+			if topic == "idempotent" && misplaced > 0 {
+				t.Errorf("%d records are at wrong offsets, want none", misplaced)
+			}
+		})
 	}
+}
+
+// pauseFor suspends a broker's process and returns. The process resumes after the duration.
+func pauseFor(t *testing.T, p *brokerProcess, duration time.Duration) {
+	t.Helper()
+	process := p.cmd.Process
+	if err := process.Signal(syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	time.AfterFunc(duration, func() { _ = process.Signal(syscall.SIGCONT) })
 }
