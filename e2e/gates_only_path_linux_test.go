@@ -98,6 +98,10 @@ func (c pathCase) actionKeys() string {
 	}
 }
 
+func (c pathCase) closesConnections() bool {
+	return c.action == "stop" || c.action == "kill" || c.action == "restart"
+}
+
 // route returns the group's address, its nodes, and the load balancer that broker1 advertises if there is one. With a
 // second path, the group fails over to it if it can do so at once. Otherwise it uses that path from the start.
 func (c pathCase) route(secondPath bool) (from, to, advertised string) {
@@ -105,14 +109,13 @@ func (c pathCase) route(secondPath bool) (from, to, advertised string) {
 	if c.node == "lb" {
 		entry = "lb"
 	}
-	closesConnections := c.action == "stop" || c.action == "kill" || c.action == "restart"
 	anyNodeServes := c.clients == "metadata" || c.clients == "produce" && c.node == "lb"
 	switch {
 	case !secondPath:
 		return gateAddress, entry + "1", "lb1"
 	case c.action == "link":
 		return "office", entry + "1", "lb1"
-	case closesConnections && anyNodeServes:
+	case c.closesConnections() && anyNodeServes:
 		return gateAddress, fmt.Sprintf("[%[1]s1, %[1]s2]", entry), "lb1"
 	default:
 		return gateAddress, entry + "2", "lb2"
@@ -165,7 +168,7 @@ func (c pathCase) checkOnlyPath(t *testing.T, file *gateFile, got gateResult) {
 		observed[check.Metric] = check.Observed
 	}
 	// A broker without its engine still responds, with errors that are not denials. Those two conditions are then true.
-	hasOnlyErrors := c.node == "engine" && areAllResponsesErrors(observed)
+	hasOnlyErrors := c.node == "engine" && c.hasErrorForEachResponse(observed) && observed["records"] == "0"
 	var passed []string
 	for _, check := range checks {
 		isTrue := hasOnlyErrors && (check.Metric == "responses" || check.Metric == "denied")
@@ -179,15 +182,21 @@ func (c pathCase) checkOnlyPath(t *testing.T, file *gateFile, got gateResult) {
 	}
 }
 
-// areAllResponsesErrors reports whether a step had responses, and each was an error. There can be more errors than
-// responses, because a request from before a stop or kill counts only in errors.
-func areAllResponsesErrors(observed map[string]string) bool {
+// hasErrorForEachResponse reports whether a step had responses, and as many errors. After a stop or kill it may have more,
+// because a request from before the action counts only in errors.
+func (c pathCase) hasErrorForEachResponse(observed map[string]string) bool {
 	responses, err := strconv.Atoi(observed["responses"])
 	if err != nil || responses == 0 {
 		return false
 	}
 	failed, err := strconv.Atoi(observed["errors"])
-	return err == nil && failed >= responses && observed["records"] == "0"
+	if err != nil {
+		return false
+	}
+	if c.closesConnections() {
+		return failed >= responses
+	}
+	return failed == responses
 }
 
 // checkSecondPath requires that the run passes.

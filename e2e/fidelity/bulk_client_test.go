@@ -94,9 +94,9 @@ func (b *bulkClient) consumeAll(t *testing.T) (misplaced int) {
 			t.Fatalf("read %d of %d records of %s: %v", len(seen), b.written, b.topic, err)
 		}
 		for r := range fetches.RecordsAll() {
-			number := int64(binary.BigEndian.Uint64(r.Value))
-			if number >= b.written || !bytes.Equal(r.Value, bulkValue(number)) {
-				t.Fatalf("%s-%d has %.8x at offset %d, want a record that was written", b.topic, r.Partition, r.Value, r.Offset)
+			number, isValid := b.numberOf(r)
+			if !isValid {
+				t.Fatalf("%s-%d has %.8x at offset %d, want a record that was written to it", b.topic, r.Partition, r.Value, r.Offset)
 			}
 			seen[number] = true
 			if number != r.Offset*bulkPartitions+int64(r.Partition) {
@@ -105,4 +105,15 @@ func (b *bulkClient) consumeAll(t *testing.T) (misplaced int) {
 		}
 	}
 	return misplaced
+}
+
+// numberOf returns a record's number, and whether the client wrote that record to its partition.
+func (b *bulkClient) numberOf(r *kgo.Record) (number int64, isValid bool) {
+	if len(r.Value) != bulkRecordBytes {
+		return 0, false
+	}
+	number = int64(binary.BigEndian.Uint64(r.Value))
+	wasWritten := number >= 0 && number < b.written
+	isInItsPartition := number%bulkPartitions == int64(r.Partition)
+	return number, wasWritten && isInItsPartition && bytes.Equal(r.Value, bulkValue(number))
 }

@@ -143,7 +143,7 @@ func TestProxyLosesNoRecordWhenItsSessionExpires(t *testing.T) {
 			bulk.produceBurst(t)
 			resentBefore := bulk.resent()
 
-			// A pause that begins when the proxy is about to re-authenticate costs no request.
+			// If the proxy re-authenticates first, no request fails, so pause again.
 			const maxPauses = 5
 			for pauses := 0; bulk.resent() == resentBefore; pauses++ {
 				if pauses == maxPauses {
@@ -153,7 +153,7 @@ func TestProxyLosesNoRecordWhenItsSessionExpires(t *testing.T) {
 				bulk.produceBurst(t)
 			}
 			misplaced := bulk.consumeAll(t)
-			t.Logf("of %d records, %d were sent again and %d are at other offsets", bulk.written, bulk.resent(), misplaced)
+			t.Logf("of %d records, %d were sent again and %d are at unexpected offsets", bulk.written, bulk.resent(), misplaced)
 			if topic == "idempotent" && misplaced > 0 {
 				t.Errorf("%d records are at wrong offsets, want none", misplaced)
 			}

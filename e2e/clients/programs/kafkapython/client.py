@@ -135,7 +135,7 @@ def records(consumer, seconds):
 
 
 def consume(job):
-    """Gives each poll all the time that is left: if a poll times out during a rejoin, the library may refuse every later commit."""
+    """Polls until the deadline: if a poll times out during a rejoin, the library may refuse every later commit."""
     consumer, seen = consuming(job, max_poll_records=min(job.count, 500)), Seen()
     try:
         subscribe(consumer, job)
