@@ -51,7 +51,7 @@ func underCPUQuota(t *testing.T, percent int, args ...string) result {
 }
 
 // quotaScenario returns the arguments that run a scenario with one broker, the client group a and one step.
-func quotaScenario(t *testing.T, config, clients, step string) []string {
+func quotaScenario(t *testing.T, config, clients, step string, moreLines ...string) []string {
 	t.Helper()
 	text := "name: quota\nnodes: {broker1: {kind: broker, config: {" + config + "}}}\n" +
 		"subnets: {dc: {cidr: 10.1.0.0/16}}\ntopics: {t: {}}\n" +
@@ -60,6 +60,7 @@ func quotaScenario(t *testing.T, config, clients, step string) []string {
 		text += `acls: [{principal: "User:alice", operation: ALL, resource: "Topic:t", permission: ALLOW},` +
 			`{principal: "User:alice", operation: WRITE, resource: "Topic:t", permission: DENY}]` + "\n"
 	}
+	text += strings.Join(moreLines, "\n")
 	return []string{"run", writeFile(t, t.TempDir(), "quota.yaml", text)}
 }
 
@@ -75,6 +76,9 @@ func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
 		producers  = "app: java-producer, topic: t, "
 		authorizer = "authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 		quota      = "CPU quota"
+
+		// With this key, the broker fills its slots long before the handshakes end, even on a fast CPU.
+		slowTLS = "tls: {key-type: ecdsa-p384}"
 	)
 	for _, c := range []struct {
 		name  string
@@ -102,12 +106,12 @@ func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
 		},
 		{
 			name: "clients that fit into max.connections",
-			args: quotaScenario(t, "max.connections: 300", "count: 300", "until: {connected: 300}, timeout: 6s"),
+			args: quotaScenario(t, "max.connections: 300", "count: 300", "until: {connected: 300}, timeout: 6s", slowTLS),
 			code: 2, names: quota,
 		},
 		{
 			name: "enough clients that fit into max.connections",
-			args: quotaScenario(t, "max.connections: 250", "count: 300", `until: {connected: ">= 240"}, timeout: 6s`),
+			args: quotaScenario(t, "max.connections: 250", "count: 300", `until: {connected: ">= 240"}, timeout: 6s`, slowTLS),
 			code: 2, names: quota,
 		},
 		{
