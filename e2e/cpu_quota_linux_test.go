@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -72,24 +73,25 @@ func quotaGate(flags ...string) []string {
 
 func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
 	const (
-		percent    = 10
-		producers  = "app: java-producer, topic: t, "
-		authorizer = "authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-		quota      = "CPU quota"
+		defaultPercent = 10
+		producers      = "app: java-producer, topic: t, "
+		authorizer     = "authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+		quota          = "CPU quota"
 
 		// With this key, the broker fills its slots long before the handshakes end, even on a fast CPU.
 		slowTLS = "tls: {key-type: ecdsa-p384}"
 	)
 	for _, c := range []struct {
-		name  string
-		args  []string
-		code  int
-		names string // in the output
-		quick bool
+		name    string
+		args    []string
+		code    int
+		names   string // in the output
+		quick   bool
+		percent int // of one CPU; 0 for the default
 	}{
 		{
 			name: "a suite", args: []string{"run", "limits", "--focus", "A storm of TLS clients"},
-			code: 2, names: quota,
+			code: 2, names: quota, percent: 5, // the spec can pass on a tenth of a fast CPU
 		},
 		{
 			name: "a scenario", args: quotaScenario(t, "", "count: 300", "until: {connected: 300}, timeout: 1s"),
@@ -167,9 +169,9 @@ func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			if !c.quick {
-				kit.Long(t, "it runs on a tenth of a CPU")
+				kit.Long(t, "it runs on a tenth of a CPU or less")
 			}
-			got := underCPUQuota(t, percent, c.args...)
+			got := underCPUQuota(t, cmp.Or(c.percent, defaultPercent), c.args...)
 			output := strings.Join(strings.Fields(got.stdout+got.stderr), " ")
 			if got.code != c.code || !strings.Contains(output, c.names) {
 				t.Errorf("%v = exit %d, want %d and %q", c.args, got.code, c.code, c.names)
