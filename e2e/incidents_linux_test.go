@@ -114,17 +114,17 @@ func TestIncidentsPassOnApacheKafka(t *testing.T) {
 	}
 }
 
+// The incidents run one at a time, because a Java client that starts beside other labs can be starved of CPU time. Its
+// errors may then be timeouts, so a step that expects a lockout is inconclusive.
 func TestIncidentsPassWithRealLibraries(t *testing.T) {
 	kit.Long(t, "it starts the libraries, and Apache Kafka, for each incident")
 	needRealLibraries(t)
 	for _, i := range incidents(t) {
 		if strings.Contains(i.text, "app:") && !i.needsLibraries() {
 			t.Run(i.name, func(t *testing.T) {
-				t.Parallel()
 				i.run(t, "--real")
 			})
 			t.Run(i.name+" on Kafka", func(t *testing.T) {
-				t.Parallel()
 				i.run(t, "--real", "--target", "kafka")
 			})
 		}
