@@ -78,7 +78,7 @@ func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
 		authorizer     = "authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 		quota          = "CPU quota"
 
-		// With this key, the broker fills its slots long before the handshakes end, even on a fast CPU.
+		// With P-384 keys, the broker fills its slots long before the handshakes end, even on a fast CPU.
 		slowTLS = "tls: {key-type: ecdsa-p384}"
 	)
 	for _, c := range []struct {

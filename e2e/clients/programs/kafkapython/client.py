@@ -135,7 +135,7 @@ def records(consumer, seconds):
 
 
 def consume(job):
-    """Polls until the deadline: if a poll times out during a rejoin, the library may refuse every later commit."""
+    """Each poll may take all remaining time. If one times out during a rejoin, the library may refuse later commits."""
     consumer, seen = consuming(job, max_poll_records=min(job.count, 500)), Seen()
     try:
         subscribe(consumer, job)
