@@ -25,6 +25,16 @@ func appendTestEntries(tb testing.TB, s *Store, first, n int) {
 	}
 }
 
+// appendBetweenSnapshots is like appendTestEntries, but lets a running snapshot finish before each entry. Otherwise one
+// last snapshot could cover nearly all entries, and the log is truncated only up to the snapshot before it.
+func appendBetweenSnapshots(t *testing.T, s *Store, first, n int) {
+	t.Helper()
+	for i := first; i < first+n; i++ {
+		testenv.Eventually(t, "no snapshot is running", func() bool { return !s.snapshotting.Load() })
+		appendTestEntries(t, s, i, 1)
+	}
+}
+
 // testEntryRecords returns the records of test entry number i: an ACL that is unique to the entry, one of 7 SCRAM
 // users, one of 11 configs, and a quota of that user.
 func testEntryRecords(i int) []Record {
@@ -220,11 +230,14 @@ func TestSnapshotsOfSeveralBrokersDoNotInterfere(t *testing.T) {
 		}
 	}
 	wg.Wait()
+	const lastEntries = 15 // enough for two more snapshots
+	appendBetweenSnapshots(t, stores[0], len(stores)*perStore, lastEntries)
 	testenv.Eventually(t, "the log was shortened", func() bool { return logStart(t, stores[0]) > perStore })
 	fresh := open(t, remoteOptions(c, 10))
 	waitForSameImage(t, append(stores, fresh)...)
-	if n := fresh.ACLs().Len(); n != len(stores)*perStore {
-		t.Errorf("a new broker has %d rules, want %d", n, len(stores)*perStore)
+	want := len(stores)*perStore + lastEntries
+	if n := fresh.ACLs().Len(); n != want {
+		t.Errorf("a new broker has %d rules, want %d", n, want)
 	}
 }
 
@@ -264,7 +277,7 @@ func TestAnotherBrokerTakesOverAfterAnInterruptedSnapshot(t *testing.T) {
 			if err := first.Close(); err != nil {
 				t.Fatal(err)
 			}
-			appendTestEntries(t, second, 20, 60)
+			appendBetweenSnapshots(t, second, 20, 60)
 			testenv.Eventually(t, "broker 2 has shortened the log", func() bool { return logStart(t, second) >= 30 })
 			fresh := open(t, remoteOptions(c, 3))
 			waitForSameImage(t, second, fresh)
