@@ -31,7 +31,21 @@ func appendBetweenSnapshots(t *testing.T, s *Store, first, n int) {
 	t.Helper()
 	for i := first; i < first+n; i++ {
 		testenv.Eventually(t, "no snapshot is running", func() bool { return !s.snapshotting.Load() })
-		appendTestEntries(t, s, i, 1)
+		if err := appendWithRetries(t, s, i); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// appendWithRetries appends test entry number i. With frequent snapshots, an entry may be deleted before its writer has
+// read it back. It is then appended again.
+func appendWithRetries(t *testing.T, s *Store, i int) error {
+	t.Helper()
+	for {
+		err := s.Append(testContext(t), testEntryRecords(i)...)
+		if !errors.Is(err, ErrResultLost) {
+			return err
+		}
 	}
 }
 
@@ -208,13 +222,7 @@ func TestSnapshotsOfSeveralBrokersDoNotInterfere(t *testing.T) {
 	for n, s := range stores {
 		wg.Go(func() {
 			for i := range perStore {
-				err := ErrResultLost
-				// Snapshots are so frequent here that an entry may be deleted before its writer has read it back. Retry
-				// in that case.
-				for errors.Is(err, ErrResultLost) {
-					err = s.Append(testContext(t), testEntryRecords(n*perStore+i)...)
-				}
-				if err != nil {
+				if err := appendWithRetries(t, s, n*perStore+i); err != nil {
 					t.Error(err)
 				}
 			}
@@ -230,15 +238,25 @@ func TestSnapshotsOfSeveralBrokersDoNotInterfere(t *testing.T) {
 		}
 	}
 	wg.Wait()
-	const lastEntries = 15 // enough for two more snapshots
-	appendBetweenSnapshots(t, stores[0], len(stores)*perStore, lastEntries)
-	testenv.Eventually(t, "the log was shortened", func() bool { return logStart(t, stores[0]) > perStore })
-	fresh := open(t, remoteOptions(c, 10))
-	waitForSameImage(t, append(stores, fresh)...)
-	want := len(stores)*perStore + lastEntries
-	if n := fresh.ACLs().Len(); n != want {
-		t.Errorf("a new broker has %d rules, want %d", n, want)
+	checkNewBroker := func(wantRules int) {
+		t.Helper()
+		fresh := open(t, remoteOptions(c, 10))
+		waitForSameImage(t, append(stores, fresh)...)
+		if n := fresh.ACLs().Len(); n != wantRules {
+			t.Errorf("a new broker has %d rules, want %d", n, wantRules)
+		}
+		if err := fresh.Close(); err != nil {
+			t.Fatal(err)
+		}
 	}
+	// Check the concurrent snapshots before later ones replace them.
+	appended := len(stores) * perStore
+	checkNewBroker(appended)
+
+	const lastEntries = 15 // enough for two more snapshots
+	appendBetweenSnapshots(t, stores[0], appended, lastEntries)
+	testenv.Eventually(t, "the log was shortened", func() bool { return logStart(t, stores[0]) > perStore })
+	checkNewBroker(appended + lastEntries)
 }
 
 // If a broker stops in the middle of a snapshot, another broker takes one instead.
