@@ -30,10 +30,15 @@ func appendTestEntries(tb testing.TB, s *Store, first, n int) {
 func appendBetweenSnapshots(t *testing.T, s *Store, first, n int) {
 	t.Helper()
 	for i := first; i < first+n; i++ {
+		waitForRunningSnapshots(t, s)
+		appendTestEntries(t, s, i, 1)
+	}
+}
+
+func waitForRunningSnapshots(t *testing.T, stores ...*Store) {
+	t.Helper()
+	for _, s := range stores {
 		testenv.Eventually(t, "no snapshot is running", func() bool { return !s.snapshotting.Load() })
-		if err := appendWithRetries(t, s, i); err != nil {
-			t.Fatal(err)
-		}
 	}
 }
 
@@ -240,6 +245,7 @@ func TestSnapshotsOfSeveralBrokersDoNotInterfere(t *testing.T) {
 	wg.Wait()
 	checkNewBroker := func(wantRules int) {
 		t.Helper()
+		waitForRunningSnapshots(t, stores...)
 		fresh := open(t, remoteOptions(c, 10))
 		waitForSameImage(t, append(stores, fresh)...)
 		if n := fresh.ACLs().Len(); n != wantRules {
@@ -253,10 +259,15 @@ func TestSnapshotsOfSeveralBrokersDoNotInterfere(t *testing.T) {
 	appended := len(stores) * perStore
 	checkNewBroker(appended)
 
-	const lastEntries = 15 // enough for two more snapshots
-	appendBetweenSnapshots(t, stores[0], appended, lastEntries)
-	testenv.Eventually(t, "the log was shortened", func() bool { return logStart(t, stores[0]) > perStore })
-	checkNewBroker(appended + lastEntries)
+	// The log is truncated only up to the previous snapshot, so slow snapshots need more entries.
+	testenv.Eventually(t, "the log was shortened", func() bool {
+		if err := appendWithRetries(t, stores[0], appended); err != nil {
+			t.Fatal(err)
+		}
+		appended++
+		return logStart(t, stores[0]) > perStore
+	})
+	checkNewBroker(appended)
 }
 
 // If a broker stops in the middle of a snapshot, another broker takes one instead.
