@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // appendMillionACLs appends a million ACLs to the log, 10,000 per entry.
@@ -90,7 +89,7 @@ func BenchmarkJoin(b *testing.B) {
 			first := open(b, o)
 			appendMillionACLs(b, first)
 			join(b, first, longSession)
-			testenv.Eventually(b, "snapshots are done", func() bool { return !first.snapshotting.Load() })
+			waitForRunningSnapshots(b, first)
 			want := fmt.Sprintf("%d %x", first.ACLs().Len(), first.Image().aclDigest)
 			var openMillis, joinMillis, cpuMillis, peakKB float64
 			for b.Loop() {

@@ -35,10 +35,10 @@ func appendBetweenSnapshots(t *testing.T, s *Store, first, n int) {
 	}
 }
 
-func waitForRunningSnapshots(t *testing.T, stores ...*Store) {
-	t.Helper()
+func waitForRunningSnapshots(tb testing.TB, stores ...*Store) {
+	tb.Helper()
 	for _, s := range stores {
-		testenv.Eventually(t, "no snapshot is running", func() bool { return !s.snapshotting.Load() })
+		testenv.Eventually(tb, "no snapshot is running", func() bool { return !s.snapshotting.Load() })
 	}
 }
 
