@@ -15,6 +15,8 @@ import (
 // cgroup does not have that limit.
 type cgroup string
 
+const cgroupRoot = "/sys/fs/cgroup"
+
 // ownCgroups returns this process's cgroup for a controller, and its ancestors, since a limit on any of them applies.
 func ownCgroups(controller string) []cgroup {
 	self, err := procfs.Self()
@@ -22,7 +24,7 @@ func ownCgroups(controller string) []cgroup {
 		return nil
 	}
 	memberships, _ := self.Cgroups() // a kernel without cgroups has no such limits
-	return cgroupsBelow("/sys/fs/cgroup", memberships, controller)
+	return cgroupsBelow(cgroupRoot, memberships, controller)
 }
 
 // cgroupsBelow is ownCgroups for the hierarchies that are mounted at root. It leaves out directories that do not exist:
@@ -101,24 +103,4 @@ func (c cgroup) readQuota() quota {
 		periods:   counters["nr_periods"],
 		throttled: counters["nr_throttled"],
 	}
-}
-
-// availableMemory returns how many more bytes the cgroup may use, and false if it has no limit. Memory that the kernel
-// can reclaim, such as the page cache, is available.
-func (c cgroup) availableMemory() (int64, bool) {
-	bytes := c.numbers("memory.max", "memory.current")
-	reclaimable := []string{"active_file", "inactive_file", "slab_reclaimable"}
-	if len(bytes) == 0 {
-		bytes = c.numbers("memory.limit_in_bytes", "memory.usage_in_bytes")
-		reclaimable = []string{"total_active_file", "total_inactive_file"}
-	}
-	if len(bytes) != 2 {
-		return 0, false
-	}
-	limit, used := bytes[0], bytes[1]
-	counters := c.counters("memory.stat")
-	for _, name := range reclaimable {
-		used -= counters[name]
-	}
-	return max(limit-max(used, 0), 0), true
 }

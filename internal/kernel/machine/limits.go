@@ -79,8 +79,8 @@ func (l *Limits) lowerTo(group cgroup) {
 	if cores := group.readQuota().cores; cores > 0 {
 		l.CPUs = min(l.CPUs, cores)
 	}
-	if available, limited := group.availableMemory(); limited {
-		l.Memory = min(l.Memory, available)
+	if memory := group.readMemory(); memory.Limit > 0 {
+		l.Memory = min(l.Memory, memory.Free())
 	}
 	for _, limit := range group.numbers("pids.max") {
 		l.Threads = min(l.Threads, limit)
