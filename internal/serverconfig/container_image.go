@@ -107,6 +107,7 @@ func fromContainer(s *container.Service, where string, o Options) (*File, error)
 		m.set("ssl.truststore.filename", store)
 	}
 	m.JavaOptions = m.variables["KAFKA_OPTS"].Value
+	m.resources = containerResources(s)
 	m.checkListenerNames()
 	m.useHostPaths()
 	return m.File, errors.Join(m.problems...)

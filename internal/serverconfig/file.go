@@ -22,6 +22,8 @@ type File struct {
 	JAASFile    string   // the path on the host of the container's JAAS file, if that file is mounted
 	Librdkafka  bool     // the file is a configuration of kcat or librdkafka
 	Release     Release
+
+	resources Resources
 }
 
 // Release is the Apache Kafka release that a file names. Its fields may be empty, or placeholders.

@@ -35,6 +35,7 @@ type Config struct {
 	Release       Release
 	Warnings      []string
 
+	resources Resources
 	locations map[string]string
 	unknown   map[string]string // for each key whose value is unknown, the reason
 }
@@ -84,12 +85,14 @@ func FromFile(path string, file *File, overrides []string) (*Config, error) {
 		r.Properties[key], r.locations[key], r.unknown[key] = javaprops.Trim(s.Value), s.Where, s.Unknown
 	}
 	r.Warnings, r.Release = file.Warnings, file.Release
+	r.resources = file.resources
 	return r.override(path, overrideFlag, overrides)
 }
 
 // With returns the configuration with further key=value overrides. flag is their place.
 func (c *Config) With(flag string, overrides []string) (*Config, error) {
 	r := &reading{Config: &Config{Properties: maps.Clone(c.Properties), Release: c.Release, locations: maps.Clone(c.locations), unknown: maps.Clone(c.unknown)}}
+	r.resources = c.resources
 	return r.override("", flag, overrides)
 }
 

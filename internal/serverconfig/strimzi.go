@@ -47,12 +47,12 @@ type strimzi struct {
 func parseStrimzi(name, text string, o Options) (*File, error) {
 	s := &strimzi{File: &File{Settings: map[string]Setting{}}, name: name, compare: o.Compare}
 	resources := map[string]yaml.Node{}
-	before := 0 // lines
-	for _, document := range documentStart.Split(text, -1) {
-		if kafkaKind.MatchString(document) && strings.Contains(document, "kafka.strimzi.io/") {
-			s.collect(s.parse(strings.Repeat("\n", before)+document), resources)
+	for _, n := range s.find(text, kafkaKind, "Kafka") {
+		key := s.get(*n, "metadata", "name").Value
+		if _, taken := resources[key]; taken { // the line tells resources of the same name apart
+			key = fmt.Sprintf("%s:%d", key, n.Line)
 		}
-		before += strings.Count(document, "\n")
+		resources[key] = *n
 	}
 	if s.err != nil || len(resources) == 0 {
 		return nil, s.err
@@ -62,6 +62,7 @@ func parseStrimzi(name, text string, o Options) (*File, error) {
 		return nil, err
 	}
 	s.read(resources[chosen])
+	s.resources = strimziResources(name, text, resources[chosen])
 	return s.File, s.err
 }
 
@@ -83,17 +84,20 @@ func (s *strimzi) parse(document string) (root yaml.Node) {
 	return yaml.Node{}
 }
 
-// collect adds a Kafka resource, or those of a List, by name. The line tells resources of the same name apart.
-func (s *strimzi) collect(root yaml.Node, resources map[string]yaml.Node) {
-	for _, n := range append([]*yaml.Node{&root}, s.get(root, "items").Content...) {
-		if s.get(*n, "kind").Value == "Kafka" && strings.HasPrefix(s.get(*n, "apiVersion").Value, "kafka.strimzi.io/") {
-			name := s.get(*n, "metadata", "name").Value
-			if _, taken := resources[name]; taken {
-				name = fmt.Sprintf("%s:%d", name, n.Line)
-			}
-			resources[name] = *n
+// find returns Strimzi's resources of a kind, also those in a List. It parses only the documents that mention matches.
+func (s *strimzi) find(text string, mention *regexp.Regexp, kind string) []*yaml.Node {
+	var nodes []*yaml.Node
+	before := 0 // lines
+	for _, document := range documentStart.Split(text, -1) {
+		if mention.MatchString(document) && strings.Contains(document, "kafka.strimzi.io/") {
+			root := s.parse(strings.Repeat("\n", before) + document)
+			nodes = append(append(nodes, &root), s.get(root, "items").Content...)
 		}
+		before += strings.Count(document, "\n")
 	}
+	return slices.DeleteFunc(nodes, func(n *yaml.Node) bool {
+		return s.get(*n, "kind").Value != kind || !strings.HasPrefix(s.get(*n, "apiVersion").Value, "kafka.strimzi.io/")
+	})
 }
 
 func (s *strimzi) read(resource yaml.Node) {

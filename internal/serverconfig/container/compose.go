@@ -42,6 +42,9 @@ type Service struct {
 	Interpolated []string            // the variables that Compose replaces in Args
 	EnvFiles     []string            // the sources of its variables, as they are written
 	Optional     bool                // it starts only on request: it has a profile or no replicas, or is suspended
+
+	// The limits of a Compose service, as they are written. Descriptors is the hard limit, to which a JVM raises its own.
+	Memory, Descriptors Variable
 }
 
 // Mounts are the files and directories of the host in a container, by their path in the container.
@@ -148,6 +151,7 @@ func (p *project) service(s *Service, fields any) (problems error) {
 	s.Command = strings.Trim(fmt.Sprint(cmp.Or(spec.Entrypoint, ""), " ", cmp.Or(spec.Command, "")), " []")
 	replicas := p.text(fmt.Sprint(cmp.Or(spec.Scale, spec.Deploy.Replicas)))
 	s.Optional = spec.Profiles != nil || replicas == "0" || replicas == Placeholder
+	p.addLimits(s, fields)
 	p.addArgs(s, "entrypoint", spec.Entrypoint)
 	p.addArgs(s, "command", spec.Command)
 	for _, volume := range spec.Volumes {

@@ -1,0 +1,106 @@
+package serverconfig
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func composeWith(heapOptions, fields string) string {
+	return fmt.Sprintf(`services:
+  kafka:
+    image: apache/kafka:4.4.0
+    environment: {KAFKA_LISTENERS: "SSL://:9093", KAFKA_HEAP_OPTS: %q}
+    %s
+`, heapOptions, strings.ReplaceAll(fields, "\n", "\n    "))
+}
+
+func kafkaResourceWith(fields string) string {
+	return `apiVersion: kafka.strimzi.io/v1beta2
+kind: Kafka
+metadata: {name: shop}
+spec:
+  kafka:
+    listeners: [{name: tls, port: 9093, type: internal, tls: true}]
+    ` + strings.ReplaceAll(fields, "\n", "\n    ") + "\n"
+}
+
+func nodePool(cluster, spec string) string {
+	return fmt.Sprintf(`---
+apiVersion: kafka.strimzi.io/v1beta2
+kind: KafkaNodePool
+metadata: {name: pool, labels: {strimzi.io/cluster: %s}}
+spec: {%s}
+`, cluster, spec)
+}
+
+func readResources(t *testing.T, text string) Resources {
+	t.Helper()
+	file, err := Parse("broker.yaml", []byte(text), Options{Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	config, err := FromFile("broker.yaml", file, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ResourcesOf(config)
+}
+
+func TestAStatedLimitIsReadOrIsAnError(t *testing.T) {
+	const mib, unknown = 1 << 20, -1
+	shop := kafkaResourceWith("jvmOptions: {-Xms: 320m, -Xmx: 320m}\nresources: {limits: {memory: 768Mi}}")
+	const largerPool = "roles: [broker], jvmOptions: {-Xmx: 400m}"
+	for text, want := range map[string][3]int64{ // heap, memory, descriptors
+		"listeners=SSL://:9093": {},
+		"KAFKA_LISTENERS=SSL://:9093\nKAFKA_HEAP_OPTS=-Xmx1G\nKAFKA_OPTS=-Xmx2g": {2048 * mib},
+		"KAFKA_LISTENERS=SSL://:9093\nJAVA_TOOL_OPTIONS=-Xmx8g":                  {},
+
+		composeWith("-Xms320m -Xmx320m", "mem_limit: 768m\nulimits: {nofile: 1024}"):       {320 * mib, 768 * mib, 1024},
+		composeWith("", "mem_limit: 2147483648\nulimits: {nofile: {soft: 1, hard: 4096}}"): {0, 2048 * mib, 4096},
+		composeWith("", "mem_limit: 0\nulimits: {nofile: -1}"):                             {},
+		composeWith("-Xms64m", "deploy: {resources: {limits: {memory: 1.5G}}}"):            {384 * mib, 1536 * mib},
+		composeWith("-XX:MaxRAMPercentage=75.0", "mem_limit: 1g"):                          {768 * mib, 1024 * mib},
+		composeWith("-XX:MaxRAMPercentage=75", ""):                                         {unknown},
+		composeWith("-Xmx${HEAP:-2g}", "mem_limit: ${MEMORY}"):                             {2048 * mib, unknown},
+		composeWith("${HEAP}", "mem_limit: 1g"):                                            {unknown, 1024 * mib},
+		composeWith("-Xmxlots", "mem_limit: [1]"):                                          {unknown, unknown},
+
+		shop:                  {320 * mib, 768 * mib},
+		kafkaResourceWith(""): {},
+		kafkaResourceWith("resources: {limits: {memory: 2G}}"):   {1e9, 2e9},
+		kafkaResourceWith("resources: {limits: {memory: 64Gi}}"): {5 << 30, 64 << 30},
+		kafkaResourceWith("resources: {limits: {memory: 768m}}"): {unknown, unknown},
+		kafkaResourceWith("resources: {{ .Values.resources }}"):  {unknown, unknown},
+
+		shop + nodePool("shop", largerPool):                                       {400 * mib, 768 * mib},
+		shop + nodePool("other", largerPool):                                      {320 * mib, 768 * mib},
+		shop + nodePool("shop", "roles: [controller], jvmOptions: {-Xmx: 1g}"):    {320 * mib, 768 * mib},
+		shop + nodePool("shop", largerPool) + nodePool("shop", "roles: [broker]"): {unknown, 768 * mib},
+	} {
+		r := readResources(t, text)
+		var got [3]int64
+		for i, limit := range []Limit{r.Heap, r.Memory, r.Descriptors} {
+			got[i] = limit.Value
+			if limit.Err != nil {
+				got[i] = unknown
+			}
+		}
+		if got != want {
+			t.Errorf("limits = %+v, want %v for:\n%s", r, want, text)
+		}
+	}
+}
+
+func TestOnlyOptionsThatChangeTheCapacityOfAJVMAreKept(t *testing.T) {
+	want := []string{"-XX:MaxDirectMemorySize=24m", "-XX:+UseZGC"}
+	for _, text := range []string{
+		composeWith("-Xmx1g -Dpassword=secret -XX:MaxDirectMemorySize=24m -XX:+UseZGC", ""),
+		kafkaResourceWith("jvmOptions: {-XX: {UseZGC: true, UseSerialGC: false, MaxDirectMemorySize: 24m}}"),
+	} {
+		if got := readResources(t, text).JVMOptions; !slices.Equal(got, want) {
+			t.Errorf("options = %q, want %q for:\n%s", got, want, text)
+		}
+	}
+}
