@@ -49,9 +49,10 @@ func drawSizeCase(seed uint64) sizeCase {
 			"-XX:+UseZGC", "-XX:+UseShenandoahGC", "-XX:+UseParallelGC", "-XX:+UseSerialGC"),
 		directMiB: number(0, 0, 0, 24, 48, 96),
 		listener:  text("SSL", "SSL", "SASL_SSL"),
-		recordKiB: number(1, 16, 100, 300, 520, 900), // 520 KiB wastes the most of a G1 region
 	}
-	if seed%4 == 0 {
+	// Any six seeds in a row have every record size, and Java producers three times.
+	c.recordKiB = []int{16, 900, 100, 1, 300, 520}[seed%6] // 520 KiB wastes the most of a G1 region
+	if seed%2 == 0 {
 		c.compression = text("none", "gzip", "lz4", "zstd")
 	}
 	return c
@@ -110,8 +111,8 @@ func (c *sizeCase) size(t *testing.T) (missed bool) {
 		return started
 	}
 	z.checkVerified(t, 4)
-	if hasDefaults := c.collector == "" && c.directMiB == 0; hasDefaults && 2*z.Proposal < z.Ceiling {
-		t.Errorf("proposal = %d, want at least half of the ceiling of %d", z.Proposal, z.Ceiling)
+	if hasDefaults := c.collector == "" && c.directMiB == 0; hasDefaults && 2*z.Limits[0].Connections < z.Ceiling {
+		t.Errorf("limits = %v, want at least half of the ceiling of %d for idle clients", z.Limits, z.Ceiling)
 	}
 	if c.compression != "" {
 		c.runJavaProducers(t, environment, &z)
@@ -119,47 +120,43 @@ func (c *sizeCase) size(t *testing.T) (missed bool) {
 	return false
 }
 
-// runJavaProducers gives the proposed configs to a new broker, and pauses it under real Java producers and enough other
-// clients to fill the limit. It does not rely on --verify.
+// runJavaProducers gives the proposal to a new broker, and pauses it until as many real Java producers as the answer
+// allows have a backlog. Idle clients take the other connections. It does not rely on --verify.
 func (c *sizeCase) runJavaProducers(t *testing.T, environment map[string]string, z *sizeResult) {
 	t.Helper()
 	needKafka(t, "4.4.0") // for the client library
 	for key := range environment {
 		t.Setenv(key, "") // they are for the broker only
 	}
-	const (
-		applications   = 20
-		connectionsPer = 3 // to the bootstrap server, to the leader, and one while it reconnects
-		mostKiB        = 128 << 10
-	)
-	others := z.Proposal - applications*connectionsPer
-	writers := min(others/2, mostKiB/c.recordKiB)
-	idle := others - writers
+	const connectionsPer = 2 // to the bootstrap server and to the leader
+	applications := min(z.BackloggedProducers, (z.Proposal-1)/connectionsPer)
+	if applications == 0 {
+		t.Log("the answer allows no producer with a backlog")
+		return
+	}
+	idle := z.Proposal - applications*connectionsPer
 	file := writeFile(t, t.TempDir(), "java.yaml", fmt.Sprintf(`name: java
 nodes: {kafka1: {kind: kafka, version: %s, env: %s, config: %s}}
 subnets: {dc: {cidr: 10.1.0.0/16}}
 topics: {orders: {partitions: 6}}
 clients:
   java: {count: %d, app: java-producer, real: true, rate: 4, listener: %s, user: alice, topic: orders,
-    record-size: %dKiB, every: 5s, properties: {compression.type: %s}}
+    record-size: 1000KiB, every: 4s, properties: {compression.type: %s}}
   idle: {count: %d, listener: %[5]s, user: alice, parallel: 48, setup-timeout: 2m}
-  writers: {count: %[9]d, listener: %[5]s, user: alice, parallel: 48, setup-timeout: 2m, request-timeout: 2m,
-    behaviour: produce, topic: orders, record-size: %[6]dKiB, every: 10s}
 steps:
-  - {connect: java, until: {java.working: 100%%}, timeout: 3m}
   - {connect: idle, until: {idle.connected: 100%%}, timeout: 8m}
-  - {connect: writers, until: {writers.connected: 100%%}, timeout: 8m}
+  - {connect: java, until: {java.working: 100%%}, timeout: 5m}
   - {pause: kafka1, for: 8s}
   - resume: kafka1
-    until: {java.working: 100%%, writers.connected: 100%%, writers.records: ">= %[9]d"}
+    until: {java.working: 100%%, java.records: ">= %[8]d"}
     timeout: 3m
-    assert: {idle.connected: 100%%, idle.dropped: 0, writers.dropped: 0}
+    assert: {idle.connected: 100%%, idle.dropped: 0, java.errors: 0}
 `, c.kafka, quotedYAMLMap(environment), quotedYAMLMap(z.Configs),
-		applications, c.listener, c.recordKiB, c.compression, idle, writers))
+		applications, c.listener, c.compression, idle, 3*applications))
 	var r scenarioRun
 	status := decodeRun(t, &r, "run", "--wait", "no", file)
-	t.Logf("with %d real Java producers, %d other producers and %d idle clients: exit %d",
-		applications, writers, idle, status)
+	t.Logf("with %d of %d allowed Java producers and %d idle clients: exit %d",
+		applications, z.BackloggedProducers, idle, status)
 	if status != 0 {
 		t.Errorf("run = exit %d, want 0: %+v", status, r)
 	}
@@ -194,5 +191,30 @@ func TestKafkaStaysUpUnderTheProposalForDrawnBrokers(t *testing.T) {
 	t.Logf("%d of %d cases got no proposal although their broker started: seeds %v", len(misses), cases, misses)
 	if allowed := max(cases, sizeLongSeeds) * sizeMissPercent / 100; uint64(len(misses)) > allowed {
 		t.Errorf("%d cases got no proposal, want at most %d", len(misses), allowed)
+	}
+}
+
+func TestThreeTimesTheProposalFillsTheHeap(t *testing.T) {
+	kit.Long(t, "it fills the heap of Apache Kafka with thousands of producers")
+	needKafka(t, "4.4.0")
+	z := runLimitsSize(t, 0, "--target", "kafka", "--heap", "512m", "--settle", "1ms")
+	file := writeFile(t, t.TempDir(), "triple.yaml", fmt.Sprintf(`name: triple
+nodes: {kafka1: {kind: kafka, env: {KAFKA_HEAP_OPTS: -Xms512m -Xmx512m -XX:+ExitOnOutOfMemoryError}}}
+subnets: {dc: {cidr: 10.1.0.0/16}}
+topics: {orders: {partitions: 6}}
+clients:
+  writers: {count: %d, listener: SSL, user: alice, parallel: 48, setup-timeout: 2m, request-timeout: 3m,
+    behaviour: produce, topic: orders, record-size: %d, every: 40s}
+steps:
+  - {connect: writers, until: {connected: 100%%}, timeout: 8m}
+  - {pause: kafka1, for: 40s}
+  - resume: kafka1
+  - {await: kafka1, status: 3, output: OutOfMemoryError, timeout: 2m}
+`, 3*z.Proposal, z.RecordSizeBytes))
+	var r scenarioRun
+	status := decodeRun(t, &r, "run", "--wait", "no", file)
+	t.Logf("three times %d producers: exit %d", z.Proposal, status)
+	if status != 0 {
+		t.Errorf("run = exit %d, want Kafka out of memory after the pause: %+v", status, r)
 	}
 }

@@ -27,10 +27,15 @@ type sizeResult struct {
 	Ceiling, Proposal                   int
 	RunsOut, LimitedBy, Key, NoProposal string
 	Configs                             map[string]string
-	Unknown                             []string
+	Unknown, Warnings                   []string
+	RecordSizeBytes, MemoryBytes        int
+	BackloggedProducers, Connected      int
+	StrimziListener                     string
+	Limits                              []struct{ RequestBytes, Connections int }
 	Target                              struct {
-		Listeners []string
-		Configs   map[string]string
+		Listeners    []string
+		MaxHeapBytes int
+		Configs      map[string]string
 	}
 	Base         struct{ HeapBytes int }
 	Points       []struct{ Connections, HeapBytes int }
@@ -48,7 +53,10 @@ func (z *sizeResult) checkVerified(t *testing.T, phases int) {
 	if v.Outcome != "passed" || v.Clients != 2*z.Proposal || len(v.Phases) != phases {
 		t.Fatalf("verification of %v = %+v, want %d passed phases", z.Configs, v, phases)
 	}
-	for _, p := range v.Phases {
+	for i, p := range v.Phases {
+		if hasRecords := i >= 2; hasRecords && p.RecordBytes < z.Proposal*z.RecordSizeBytes {
+			t.Errorf("phase = %+v, want %d bytes from each client", p, z.RecordSizeBytes)
+		}
 		if p.Admitted != z.Proposal || p.Served != z.Proposal {
 			t.Errorf("phase = %+v, want %d admitted and served", p, z.Proposal)
 		}
@@ -110,8 +118,8 @@ func checkCeiling(t *testing.T, result *sizeResult, filled int) {
 	if result.RunsOut != "heap" || !isWithinFraction(0.15, result.Ceiling, filled) {
 		t.Errorf("predicted that %s runs out at %d connections; the heap was full at %d", result.RunsOut, result.Ceiling, filled)
 	}
-	if result.Proposal < filled/2 || result.Proposal >= filled {
-		t.Errorf("proposal = %d, want between half of %d and all", result.Proposal, filled)
+	if idle := result.Limits[0].Connections; idle < filled/2 || idle >= filled {
+		t.Errorf("limit for idle clients = %d, want between half of %d and all", idle, filled)
 	}
 }
 
@@ -153,8 +161,11 @@ func verifySmallHeap(t *testing.T, flags ...string) sizeResult {
 	if z.Key != "listener.name.clients.max.connections" || !hasPoints {
 		t.Errorf("result = %+v, want the TLS listener's limit and points from the idle heap on", z)
 	}
-	if buffer, _ := strconv.Atoi(z.Configs["socket.receive.buffer.bytes"]); buffer <= 2000000 || len(z.Configs) != 4 {
-		t.Errorf("configs = %v, want four, with room for the file's message.max.bytes", z.Configs)
+	if len(z.Configs) != 1 || z.Configs[z.Key] != strconv.Itoa(z.Proposal) {
+		t.Errorf("configs = %v, want only the limit of %d", z.Configs, z.Proposal)
+	}
+	if got := z.Target.Configs["message.max.bytes"]; got != "2000000" {
+		t.Errorf("message.max.bytes = %q, want the file's", got)
 	}
 	if !strings.Contains(strings.Join(z.Unknown, "\n"), "min.insync.replicas") {
 		t.Errorf("unknown = %q, want the configs that the lab left out", z.Unknown)
@@ -189,21 +200,20 @@ exec `+java+` "$@"
 	t.Setenv("JAVA_HOME", home)
 }
 
-// The release 25e9bcae proposed only a connection limit: 1,000 or 1,100 for this heap. The reserve here gives the same.
+// The broker is verified with less memory than it was sized for.
 func TestAVerificationFailsABrokerThatOnlyIdleClientsFit(t *testing.T) {
 	kit.Long(t, "it fills the heap and the direct memory of Apache Kafka")
 	needKafka(t, "4.4.0")
-	const onlyTheLimit = `sed -i '/^queued.max.request.bytes/d; /^socket.re/d' "$properties"`
 	for name, c := range map[string]struct {
-		change, recordSize string
-		passedPhases       int
+		change, heap, recordSize string
+		passedPhases             int
 	}{
-		"producers fill the heap":      {onlyTheLimit, "100KiB", 2},
-		"consumers fill direct memory": {onlyTheLimit + `; set -- -XX:MaxDirectMemorySize=24m "$@"`, "1KiB", 3},
+		"producers fill the heap":      {`export _JAVA_OPTIONS="-Xms256m -Xmx256m"`, "384m", "100KiB", 2},
+		"consumers fill direct memory": {`set -- -XX:MaxDirectMemorySize=24m "$@"`, "256m", "1KiB", 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			alterProposal(t, c.change)
-			z := runLimitsSize(t, 1, "--target", "kafka", "--heap", "256m", "--reserve", "0.15", "--settle", "1ms",
+			z := runLimitsSize(t, 1, "--target", "kafka", "--heap", c.heap, "--reserve", "0.15", "--settle", "1ms",
 				"--verify", "--record-size", c.recordSize)
 			v := z.Verification
 			t.Logf("limit of %d: %+v", z.Proposal, v)
@@ -218,12 +228,15 @@ func TestAVerificationFailsABrokerThatOnlyIdleClientsFit(t *testing.T) {
 func TestAVerificationDoesNotPassAPoolThatStallsLargeUploads(t *testing.T) {
 	kit.Long(t, "it waits until Apache Kafka has stalled")
 	needKafka(t, "4.4.0")
-	alterProposal(t, `sed -i '/^socket.receive.buffer.bytes/d' "$properties"`)
 	var z sizeResult
-	args := strings.Fields("limits size --target kafka --heap 208m --settle 1ms --verify --record-size 900KiB")
+	args := strings.Fields("limits size --target kafka --heap 384m --settle 1ms --verify --record-size 900KiB " +
+		"--set queued.max.request.bytes=4194304 --set socket.request.max.bytes=4194304")
 	status := decodeRun(t, &z, args...)
 	v := z.Verification
 	t.Logf("exit %d: %+v", status, v)
+	if len(z.Warnings) != 1 {
+		t.Errorf("warnings = %q, want one for the pool", z.Warnings)
+	}
 	if status == 0 || len(v.Phases) != 3 || v.Phases[2].Admitted != z.Proposal || v.Phases[2].Served == z.Proposal {
 		t.Errorf("verification = exit %d with %+v, want admitted producers that are not served", status, v)
 	}

@@ -17,14 +17,7 @@ var ErrNoProposal = errors.New("no limit is proposed")
 var ErrNeedsMemory = errors.New("the broker is not a JVM, so no heap size bounds its memory")
 
 // DefaultRecordSize is the default of [SizeOptions.RecordSize].
-const DefaultRecordSize = 100 << 10
-
-// Kafka's configs that bound the memory of requests.
-const (
-	queuedMaxBytesKey  = "queued.max.request.bytes"
-	requestMaxBytesKey = "socket.request.max.bytes"
-	receiveBufferKey   = "socket.receive.buffer.bytes"
-)
+const DefaultRecordSize = sizing.DefaultRecordSize
 
 // SizeOptions says how much memory a broker may use, and how to measure the cost of its connections.
 type SizeOptions struct {
@@ -34,20 +27,28 @@ type SizeOptions struct {
 	Reserve     float64 // the share of Memory, and of the heap that the idle broker leaves, that connections do not get
 	Connections int     // how many of each kind are measured; fewer if a heap has too little room
 
+	// MemorySource says where Memory was found, if the user did not give it. Reserve is then a share of what the idle
+	// broker leaves of it.
+	MemorySource string
+	// If the target is a copy of another broker, these are that broker's file descriptor limit and the name of its
+	// inter-broker listener. With zero values, only the target's own count.
+	Descriptors int
+	InterBroker string
+
 	// Restart, unless nil, makes MeasureSize verify the proposal. It restarts the target with these configs added, and
 	// returns its new PID. The verification of Apache Kafka creates a topic and writes to it.
 	Restart func(ctx context.Context, configs map[string]string) (pid int, _ error)
 	// Pause freezes the target while it calls during. If it is nil, the verification's producers meet no pause.
 	Pause func(ctx context.Context, during func()) error
-	// RecordSize is the size in bytes of the verification's records. 0 means [DefaultRecordSize], or less if
-	// message.max.bytes requires that.
+	// RecordSize is the size in bytes of the request that each connection to Apache Kafka holds, in the proposal and in
+	// the verification. 0 means [DefaultRecordSize], or less if message.max.bytes requires that.
 	RecordSize int
 }
 
 // Size holds the cost of a broker's TLS connections, and the limits that its memory allows. Sizes are in bytes.
 type Size struct {
 	Target TargetInfo `json:"target"`
-	Memory int64      `json:"memoryBytes"` // 0 if it was not given
+	Memory int64      `json:"memoryBytes"` // 0 if no limit is known
 	Base   Memory     `json:"base"`        // without connections, after a warm-up
 	Kinds  []KindSize `json:"kinds"`
 	// Points are the readings with idle connections, beginning with none.
@@ -63,9 +64,18 @@ type Size struct {
 	Key      string  `json:"key"`                // the config for Proposal: Apache Kafka has no max.ssl.connections
 	// LimitedBy is the Name of the bound that gives Proposal.
 	LimitedBy string `json:"limitedBy,omitempty"`
-	// Configs are all configs to set: Key and, for Apache Kafka, the limits on requests. Proposal needs them all.
-	Configs map[string]string `json:"configs,omitempty"`
-	// Load says which load the proposal is for, and Caution what the limits on requests cost.
+	// Configs has Key with Proposal. It is empty for the inter-broker listener, where a limit can stop replication.
+	Configs map[string]string `json:"configs,omitzero"`
+	// RecordSize is the size of the request that each connection of Proposal may hold, and Limits are the limits for it
+	// and for other sizes. Backlogged is how many connections of Proposal may hold 1 MiB, if the others are idle. Only
+	// Apache Kafka has the three.
+	RecordSize int64       `json:"recordSizeBytes,omitempty"`
+	Limits     []SizeLimit `json:"limits,omitempty"`
+	Backlogged *int        `json:"backloggedProducers,omitempty"`
+	// Connected is how many connections the listener had before the measurement; absent if that is not known.
+	Connected *int     `json:"connected,omitempty"`
+	Warnings  []string `json:"warnings,omitempty"`
+	// Load says which load the proposal is for, and Caution what harm a limit can do.
 	Load      string   `json:"load,omitempty"`
 	Caution   string   `json:"caution,omitempty"`
 	Reasoning []string `json:"reasoning"`
@@ -73,6 +83,13 @@ type Size struct {
 	// NoProposal says why there is no proposal.
 	NoProposal   string        `json:"noProposal,omitempty"`
 	Verification *Verification `json:"verification,omitempty"`
+}
+
+// SizeLimit is the connection limit for clients that each hold one request of a size.
+type SizeLimit struct {
+	RequestBytes int64  `json:"requestBytes"` // 0 for idle clients
+	Connections  int    `json:"connections"`
+	LimitedBy    string `json:"limitedBy"` // the Name of a [Bound]
 }
 
 // SizePoint is the target's memory with a number of idle connections.
@@ -96,7 +113,7 @@ type Bound struct {
 	Name string `json:"name"` // heap, direct memory, memory or file descriptors
 	// Ceiling is the number of idle connections that use it up; absent if they never do, or if that is not known.
 	Ceiling     int    `json:"ceiling,omitempty"`
-	Connections int    `json:"connections"` // of the largest kind, with the reserve left free
+	Connections int    `json:"connections"` // under the proposal's load, with the reserve left free
 	Why         string `json:"why"`
 }
 
@@ -111,7 +128,7 @@ func (e *noProposalError) Error() string { return ErrNoProposal.Error() + ": " +
 
 func (*noProposalError) Unwrap() error { return ErrNoProposal }
 
-// MeasureSize measures three kinds of TLS connection to the target, one after the other, and proposes limits.
+// MeasureSize measures three kinds of TLS connection to the target, one after the other, and proposes a limit.
 func MeasureSize(ctx context.Context, o *SizeOptions) (*Size, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
@@ -128,6 +145,7 @@ func MeasureSize(ctx context.Context, o *SizeOptions) (*Size, error) {
 	if err != nil {
 		return nil, err
 	}
+	m.size.offerConfig(m.isInterBroker)
 	if o.Restart != nil {
 		m.size.Verification = m.verifier().verify(ctx)
 	}
@@ -161,6 +179,7 @@ func (z *Size) judge(e *sizing.Evidence) error {
 	z.RunsOut = answer.RunsOut
 	z.Reasoning = append(z.Reasoning, answer.Reasoning...)
 	z.Unknown = append(z.Unknown, answer.Unknown...)
+	z.Warnings = answer.Warnings
 	if err != nil {
 		return noProposal("%v", err)
 	}
@@ -168,15 +187,26 @@ func (z *Size) judge(e *sizing.Evidence) error {
 	z.LimitedBy = answer.LimitedBy
 	z.Load = answer.Load
 	z.Caution = answer.Caution
-	z.Configs = map[string]string{z.Key: strconv.Itoa(z.Proposal)}
-	if r := answer.Requests; r != nil {
-		z.Configs[queuedMaxBytesKey] = strconv.FormatInt(r.QueuedMaxBytes, 10)
-		z.Configs[requestMaxBytesKey] = strconv.FormatInt(r.RequestMaxBytes, 10)
-		z.Configs[receiveBufferKey] = strconv.FormatInt(r.ReceiveBuffer, 10)
-	}
-	if z.Key != MaxSSLConnections {
-		z.Reasoning = append(z.Reasoning, "Apache Kafka has no "+MaxSSLConnections+
-			": with several TLS listeners, divide this limit among them")
+	z.RecordSize = answer.RecordSize
+	z.Backlogged = answer.Backlogged
+	for _, limit := range answer.Limits {
+		z.Limits = append(z.Limits, SizeLimit(limit))
 	}
 	return nil
+}
+
+// limitConfig returns the config that applies the proposal.
+func (z *Size) limitConfig() map[string]string {
+	return map[string]string{z.Key: strconv.Itoa(z.Proposal)}
+}
+
+// offerConfig adds the config to set, unless other brokers use the listener.
+func (z *Size) offerConfig(isInterBroker bool) {
+	if !isInterBroker {
+		z.Configs = z.limitConfig()
+		return
+	}
+	z.Configs = map[string]string{}
+	z.Warnings = append(z.Warnings, "other brokers may use this listener. At its limit they would wait too, and "+
+		"replication could stop. Size a TLS listener other than inter.broker.listener.name")
 }

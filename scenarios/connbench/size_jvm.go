@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -94,7 +92,7 @@ func (m *sizeMeter) readOutsideHeap() error {
 	return nil
 }
 
-// readKafkaConfigs reads the configs that bound requests. It also reads the kernel's cap on receive buffers.
+// readKafkaConfigs reads the configs that bound requests.
 func (m *sizeMeter) readKafkaConfigs(ctx context.Context) {
 	configs, err := m.describeConfigs(ctx)
 	value := func(key string) int64 {
@@ -104,20 +102,12 @@ func (m *sizeMeter) readKafkaConfigs(ctx context.Context) {
 	}
 	m.evidence.Kafka = sizing.Kafka{
 		MessageMaxBytes: value("message.max.bytes"),
-		RequestMaxBytes: value(requestMaxBytesKey),
-		QueuedMaxBytes:  value(queuedMaxBytesKey),
-		ReceiveBuffer:   value(receiveBufferKey),
+		RequestMaxBytes: value("socket.request.max.bytes"),
+		QueuedMaxBytes:  value("queued.max.request.bytes"),
 		IOThreads:       value("num.io.threads"),
 	}
 	if err != nil {
 		m.evidence.Kafka.Unread = err.Error()
-	}
-	text, err := os.ReadFile("/proc/sys/net/core/rmem_max")
-	if err == nil {
-		m.evidence.ReceiveBufferCap, err = strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-	}
-	if err != nil {
-		m.noteUnknown("whether net.core.rmem_max allows the proposed receive buffer: %v", err)
 	}
 	m.maxIdle = time.Duration(min(value(maxIdleKey), time.Hour.Milliseconds())) * time.Millisecond
 }

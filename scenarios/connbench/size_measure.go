@@ -33,6 +33,9 @@ type sizeMeter struct {
 
 	idleSockets int           // of a JVM, before the first load
 	maxIdle     time.Duration // Kafka's connections.max.idle.ms
+
+	isInterBroker  bool // the limit would also apply to other brokers
+	descriptorRoom *int // the connections that the measured process's own limit allows; nil if unknown
 }
 
 func newSizeMeter(o *SizeOptions) *sizeMeter {
@@ -40,7 +43,10 @@ func newSizeMeter(o *SizeOptions) *sizeMeter {
 	pid := proc.PID(o.Targets[0].PID)
 	return &sizeMeter{
 		run: newRun(&options), options: o, pid: pid, isJava: pid.IsJava(),
-		evidence: sizing.Evidence{Memory: o.Memory, Reserve: o.Reserve, Sample: o.Connections},
+		evidence: sizing.Evidence{
+			Memory: o.Memory, MemorySource: o.MemorySource, Reserve: o.Reserve, Sample: o.Connections,
+			RecordSize: int64(o.RecordSize),
+		},
 		size: &Size{
 			Memory: o.Memory, Reserve: o.Reserve,
 			Kinds: []KindSize{}, Points: []SizePoint{}, Bounds: []Bound{}, Reasoning: []string{},
@@ -59,7 +65,7 @@ func (m *sizeMeter) measure(ctx context.Context) error {
 		return err
 	}
 	m.size.Target = m.result.Target
-	m.size.Key = m.limitKey(ctx)
+	m.readListener(ctx)
 	stopSampling := m.startSampling(ctx)
 	err := m.takeReadings(ctx)
 	stopSampling()
@@ -69,24 +75,6 @@ func (m *sizeMeter) measure(ctx context.Context) error {
 	}
 	m.size.Unknown = m.result.Unknown
 	return err
-}
-
-// limitKey returns the config that limits the target's TLS connections.
-func (m *sizeMeter) limitKey(ctx context.Context) string {
-	c, ok := m.options.Targets[0].Control.(*Cluster)
-	if !ok {
-		return MaxSSLConnections
-	}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	switch listeners := m.result.Target.Listeners; {
-	case c.isBrokerlab(ctx):
-		return MaxSSLConnections
-	case len(listeners) == 0:
-		return MaxConnections
-	default:
-		return "listener.name." + strings.ToLower(listeners[0]) + "." + MaxConnections
-	}
 }
 
 // preferBrokerFailure replaces the result of the readings if the target has run out of memory or ended meanwhile.
@@ -137,14 +125,22 @@ func (m *sizeMeter) readBase(ctx context.Context) error {
 	if m.isJava {
 		m.evidence.JVM.IdleHeap = *base.Heap
 	}
-	switch open, limit, err := m.pid.Files(); {
-	case err != nil:
+	m.readDescriptors()
+	return nil
+}
+
+func (m *sizeMeter) readDescriptors() {
+	m.evidence.DescriptorLimit = m.options.Descriptors
+	open, limit, err := m.pid.Files()
+	if err != nil {
 		m.noteUnknown("the target's file descriptor limit: %v", err)
-	case limit != proc.Unlimited:
-		m.evidence.IdleDescriptors = open
+		return
+	}
+	m.evidence.IdleDescriptors = open
+	m.descriptorRoom = new(limit - open - sizing.SpareDescriptors(limit))
+	if m.options.Descriptors == 0 && limit != proc.Unlimited {
 		m.evidence.DescriptorLimit = limit
 	}
-	return nil
 }
 
 func (m *sizeMeter) measureKinds(ctx context.Context) error {

@@ -12,82 +12,40 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
-	"github.com/brokerlab/brokerlab/scenarios/connbench/internal/sizing"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/internal/record"
 )
 
-const (
-	recordTopic = "brokerlab-size"
-
-	// The records of the given size add up to at most half of the heap, and to at most mostRecordBytes. The other
-	// clients send smallRecordSize.
-	mostRecordBytes = 1 << 30
-	smallRecordSize = 1 << 10
-)
+const recordTopic = "brokerlab-size"
 
 // recordLoad says which records a verification sends.
 type recordLoad struct {
-	clients         int
-	largeClients    int // the first clients, which send a record of recordSize
-	recordSize      int
-	messageMaxBytes int64
-	bufferCap       int64  // net.core.rmem_max; 0 if it is not known
-	large, small    []byte // the encoded batches; large is nil if the broker would not accept it
-	keepAlive       time.Duration
+	clients      int
+	recordSize   int64
+	largestBatch int64
+	batch        []byte // what each client sends; nil if the broker would not accept it
+	keepAlive    time.Duration
 }
 
-// newRecordLoad returns the load for a record size as in [SizeOptions.RecordSize].
-func newRecordLoad(e *sizing.Evidence, clients, recordSize int, maxIdle time.Duration) *recordLoad {
-	const batchOverhead = 256 // more than the headers of a batch and its request
-	messageMaxBytes := min(e.Kafka.MessageMaxBytes, e.Kafka.RequestMaxBytes)
-	if recordSize == 0 {
-		recordSize = max(1, min(DefaultRecordSize, int(messageMaxBytes)-batchOverhead))
-	}
-	budget := min(e.JVM.MaxHeap/2, mostRecordBytes)
+// newRecordLoad returns the load that a proposal is for.
+func newRecordLoad(z *Size, largestBatch int64, maxIdle time.Duration) *recordLoad {
 	l := &recordLoad{
-		clients:         clients,
-		largeClients:    min(clients, max(1, int(budget)/recordSize)),
-		recordSize:      recordSize,
-		messageMaxBytes: messageMaxBytes,
-		bufferCap:       e.ReceiveBufferCap,
-		small:           record.Batch(make([]byte, min(recordSize, smallRecordSize))),
-		keepAlive:       max(0, maxIdle/2),
+		clients: z.Proposal, recordSize: z.RecordSize, largestBatch: largestBatch, keepAlive: max(0, maxIdle/2),
 	}
-	if int64(recordSize) < l.messageMaxBytes {
-		l.large = record.Batch(make([]byte, recordSize))
+	if z.RecordSize < largestBatch {
+		l.batch = record.Batch(make([]byte, z.RecordSize))
 	}
 	return l
 }
 
-// batch returns the batch that a client produces.
-func (l *recordLoad) batch(client int) []byte {
-	if client < l.largeClients {
-		return l.large
-	}
-	return l.small
-}
-
-func (l *recordLoad) String() string {
-	text := fmt.Sprintf("%s of %s", number(l.largeClients), FormatSize(float64(l.recordSize)))
-	if others := l.clients - l.largeClients; others > 0 {
-		text += fmt.Sprintf(", and %s of %s", number(others), FormatSize(float64(min(l.recordSize, smallRecordSize))))
-	}
-	return text
-}
-
 // check returns an error if the broker would refuse the records, or if this machine cannot hold them.
 func (l *recordLoad) check(limits machine.Limits) error {
-	if l.large == nil || int64(len(l.large)) > l.messageMaxBytes {
+	if l.batch == nil || int64(len(l.batch)) > l.largestBatch {
 		return fmt.Errorf("a record of %s bytes does not fit into the broker's largest batch of %s bytes: lower "+
-			"--record-size, or raise message.max.bytes", number(l.recordSize), number(int(l.messageMaxBytes)))
+			"--record-size, or raise message.max.bytes", number(int(l.recordSize)), number(int(l.largestBatch)))
 	}
-	if l.bufferCap > 0 && int64(len(l.large)) > l.bufferCap {
-		return fmt.Errorf("this machine caps the receive buffer at %d bytes, so Kafka could stall the uploads: raise "+
-			"net.core.rmem_max to the proposed buffer, or lower --record-size", l.bufferCap)
-	}
-	const copies = 3 // in the clients, in the sockets, and in the lab's log directory, which may be in memory
-	needed := copies * int64(l.largeClients) * int64(len(l.large))
+	const copies = 4 // in the clients, the sockets, the broker's heap, and the lab's log directory, which may be in memory
+	needed := copies * int64(l.clients) * int64(len(l.batch))
 	if needed <= limits.Memory {
 		return nil
 	}
@@ -95,7 +53,7 @@ func (l *recordLoad) check(limits machine.Limits) error {
 		Kind: machine.Memory,
 		Evidence: fmt.Sprintf("the records need %s of memory, and %s are available",
 			FormatSize(float64(needed)), FormatSize(float64(limits.Memory))),
-		Remedy: "lower --record-size, or use a larger machine",
+		Remedy: "use a larger machine, or verify a smaller --heap",
 	}
 }
 

@@ -26,7 +26,7 @@ const (
 	VerifyInconclusive VerifyOutcome = "inconclusive"
 )
 
-// Verification is what happened to a broker with the proposed configs: under twice as many clients as its limit, after
+// Verification is what happened to a broker with the proposed limit: under twice as many clients as its limit, after
 // a restart and, for Apache Kafka, under producers and consumers.
 type Verification struct {
 	Outcome VerifyOutcome `json:"outcome"`
@@ -58,22 +58,23 @@ type brokerError struct{ error }
 type verifier struct {
 	*run // watches the target's current process
 
-	options      *SizeOptions
-	size         *Size
-	otherLimits  []LimitValue // the broker's limits before the proposal
-	records      *recordLoad  // nil if the proposal is for clients without records
-	machine      machine.Limits
-	verification *Verification
-	stopWatch    func()
+	options        *SizeOptions
+	size           *Size
+	otherLimits    []LimitValue // the broker's limits before the proposal
+	records        *recordLoad  // nil if the proposal is for clients without records
+	descriptorRoom *int         // as in [sizeMeter]
+	machine        machine.Limits
+	verification   *Verification
+	stopWatch      func()
 
 	connected int    // the clients that the broker has admitted in the current phase
 	lastError string // of any client
 }
 
 func (m *sizeMeter) verifier() *verifier {
-	v := &verifier{options: m.options, size: m.size, otherLimits: m.result.Limits}
+	v := &verifier{options: m.options, size: m.size, otherLimits: m.result.Limits, descriptorRoom: m.descriptorRoom}
 	if m.isJava {
-		v.records = newRecordLoad(&m.evidence, m.size.Proposal, m.options.RecordSize, m.maxIdle)
+		v.records = newRecordLoad(m.size, m.evidence.Kafka.LargestBatch(), m.maxIdle)
 	}
 	return v
 }
@@ -129,11 +130,16 @@ func (v *verifier) passText() string {
 	if v.options.Pause == nil {
 		pause = "without a pause of the broker"
 	}
-	return fmt.Sprintf("%s. Each then produced a record %s, and fetched it: %s", text, pause, v.records)
+	return fmt.Sprintf("%s. Each then produced a record of %s %s, and fetched it",
+		text, FormatSize(float64(v.size.RecordSize)), pause)
 }
 
 // checkOtherLimits returns an error if another limit of the broker would keep it from admitting the proposal.
 func (v *verifier) checkOtherLimits() error {
+	if room := v.descriptorRoom; room != nil && *room < v.size.Proposal {
+		return fmt.Errorf("the proposal cannot be reached, because this machine's file descriptor limit allows only %s "+
+			"connections: raise ulimit -n", number(max(0, *room)))
+	}
 	for i := range v.otherLimits {
 		l := &v.otherLimits[i]
 		if l.isTotal() && l.Key != v.size.Key && l.Value < float64(v.size.Proposal) {
@@ -168,10 +174,10 @@ func (v *verifier) follow(pid int) {
 	_ = v.guardDescriptors() // only records whether they can be read: the proposed limit protects them
 }
 
-// restart restarts the target with the proposed configs.
+// restart restarts the target with the proposed limit.
 func (v *verifier) restart(ctx context.Context, phase string) error {
 	v.startPhase(phase, 0)
-	pid, err := v.options.Restart(ctx, v.size.Configs)
+	pid, err := v.options.Restart(ctx, v.size.limitConfig())
 	// The new process appends to the log of the old one, and clients connect while it starts.
 	if how := v.outOfMemory(); how != "" {
 		return v.failWithLog(phase + ": out of memory: " + how)
@@ -238,8 +244,8 @@ func (v *verifier) checkMemory() error {
 	}
 	v.verification.PeakBytes = max(v.verification.PeakBytes, needed)
 	if allowed := v.options.Memory; allowed > 0 && needed > allowed {
-		return brokerError{fmt.Errorf("the broker and its sockets needed %s, which is more than --memory %s",
-			FormatSize(float64(needed)), FormatSize(float64(allowed)))}
+		return brokerError{fmt.Errorf("the broker and its sockets needed %s, which is more than its %s (%s)",
+			FormatSize(float64(needed)), FormatSize(float64(allowed)), cmp.Or(v.options.MemorySource, "--memory"))}
 	}
 	return nil
 }

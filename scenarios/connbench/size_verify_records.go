@@ -83,7 +83,7 @@ func (c *recordClients) produce(ctx context.Context, r *round) error {
 	send := func() {
 		c.startRound(ctx, r, func(i int) (produceErr error) {
 			broker := countingConnection{c.connection(i), &sending}
-			c.offsets[i], produceErr = produceBatch(ctx, broker, c.records.batch(i))
+			c.offsets[i], produceErr = produceBatch(ctx, broker, c.records.batch)
 			return produceErr
 		})
 	}
@@ -112,7 +112,7 @@ func (c *recordClients) produce(ctx context.Context, r *round) error {
 // consume lets all clients fetch their record.
 func (c *recordClients) consume(ctx context.Context, r *round) error {
 	c.startRound(ctx, r, func(i int) error {
-		return fetchBatch(ctx, c.connection(i), c.offsets[i], len(c.records.batch(i)))
+		return fetchBatch(ctx, c.connection(i), c.offsets[i], len(c.records.batch))
 	})
 	return nil
 }
@@ -159,7 +159,7 @@ func (c *recordClients) createTopic(ctx context.Context) error {
 		err := createRecordTopic(ctx, c.connection(0))
 		if err == nil {
 			err = retry(ctx, r, func() error {
-				_, produceErr := produceBatch(ctx, c.connection(0), c.records.small)
+				_, produceErr := produceBatch(ctx, c.connection(0), c.records.batch)
 				return produceErr
 			})
 		}
@@ -209,7 +209,7 @@ func (c *recordClients) startRound(ctx context.Context, r *round, request func(c
 				r.fail(err)
 				return
 			}
-			r.bytes.Add(int64(len(c.records.batch(i))))
+			r.bytes.Add(int64(len(c.records.batch)))
 			r.served.Add(1)
 		})
 	}

@@ -42,6 +42,11 @@ type limitsSizeOptions struct {
 	yes         bool
 	format      cli.Format
 	comparing   bool // several broker variants are measured, so the output compares them
+
+	stated          []statedLimit
+	warnings        []string
+	interBroker     string // the inter-broker listener of --properties
+	strimziListener string // the sized listener's name in a Kafka resource
 }
 
 // LimitsOfSystem are the commands below limits that need Linux.
@@ -55,18 +60,16 @@ func newLimitsSize(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "size (--target PRODUCT | --properties FILE | --lab LAB | --pid N ...)",
 		Short: "Find how many TLS connections a broker can hold, and propose a limit",
-		Long: `Measure what a TLS connection costs a broker on this machine. Print at how many idle connections the
-broker runs out, what runs out first, and the configs to set. Three kinds of connection are measured: idle, stalled
-in the handshake, and sending Metadata requests. The proposal counts each connection as the largest kind.
+		Long: `Measure what a TLS connection costs a broker on this machine, and propose a connection limit. The last
+line is the config to set. --report and --format json have the measurements and the reasoning.
 
-For Apache Kafka, the heap (-Xmx) and direct memory decide. The proposal also has queued.max.request.bytes
-and socket.request.max.bytes, which bound the heap of requests, and a socket.receive.buffer.bytes that
-holds a whole batch. Set all four configs. The live heap is read after a full garbage collection, which
-pauses the broker and needs jattach or a JDK's jcmd. --memory is the memory of the whole process: a JVM does
-not need it, other brokers do.
+For Apache Kafka, the limit is the number of connections that fit into the heap if each holds one request
+of --record-size. The live heap is read after a full garbage collection, which pauses the broker and needs
+jattach or a JDK's jcmd. --memory is the memory of the whole process: a JVM does not need it, other brokers do.
 
 --properties starts Apache Kafka in a temporary lab, with the listeners and the tuning configs of your
-broker. The output names the configs that are left out. No host of the file is contacted.
+broker. It uses the heap, memory and file descriptors that a Compose file or a Strimzi resource states. No
+host of the file is contacted.
 
 --verify applies the proposal to the lab's broker, connects twice as many clients, and restarts the broker so
 that all reconnect at once. Apache Kafka is then filled with producers, which all send while it is paused,
@@ -88,15 +91,16 @@ is inconclusive.`,
 	o.addFlags(c)
 	o.products.addFlags(c)
 	f := c.Flags()
-	f.Lookup("listener").Usage = "`name` of the listener to size (default: the first with TLS)"
+	f.Lookup("listener").Usage = "`name` of the listener to size (default: the first with TLS for clients)"
 	f.StringVar(&o.properties, "properties", "",
 		"size the broker of this configuration `file`, such as server.properties, in a temporary lab")
 	f.StringVar(&o.service, "service", "",
 		"the Compose service, Kafka resource or broker ID to read, by `name`, if --properties has several brokers")
 	f.StringVar(&o.memory, "memory", "",
-		"`size` of the memory that the whole broker process may use, such as 8GiB; optional for a JVM")
+		"`size` of the memory that the whole broker process may use, such as 8GiB; optional for a JVM "+
+			"(default: the limit in --properties, or of the cgroup of --pid)")
 	f.Float64Var(&o.reserve, "reserve", 0.2,
-		"`fraction` that connections do not get: of the free heap, of direct memory and of --memory")
+		"`fraction` that stays free: of the free heap, of direct memory and of --memory")
 	f.IntVar(&o.connections, "connections", 1000,
 		"`number` of connections of each kind to measure; a small heap gets fewer")
 	f.DurationVar(&o.settle, "settle", 3*time.Second, "read idle memory once it has not fallen for this `time`")
@@ -105,7 +109,7 @@ is inconclusive.`,
 	f.BoolVar(&o.verify, "verify", false,
 		"in a temporary lab: apply the proposal, and test it with storms, producers and consumers")
 	f.StringVar(&o.recordSize, "record-size", "",
-		"`size` of the records that --verify sends to Apache Kafka (default 100KiB)")
+		"`size` of the request that each connection to Apache Kafka holds (default 100KiB)")
 	f.StringVar(&o.report, "report", "", "write a report with a chart of memory against connections "+reportPathHelp)
 	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not in a lab or on loopback")
 	cli.AddFormat(c, &o.format)
@@ -142,8 +146,6 @@ func (o *limitsSizeOptions) check() error {
 		return cli.Usage("--service needs --properties")
 	case o.verify && !temporary:
 		return cli.Usage("--verify needs --target or --properties: it reconfigures and restarts the broker")
-	case o.recordSize != "" && !o.verify:
-		return cli.Usage("--record-size needs --verify: the proposal itself is for records up to message.max.bytes")
 	case o.Servers != "" && !temporary && len(o.pids) != 1:
 		return cli.Usage("--bootstrap-server needs one --pid: the broker process whose memory is measured")
 	case !(o.reserve >= 0 && o.reserve < 1): // also NaN
@@ -212,6 +214,7 @@ func (o *limitsSizeOptions) measureRunning(ctx context.Context, env cli.Env) ([]
 		return nil, cli.Usage(fmt.Sprintf("the target has %d brokers: choose one with --node or --bootstrap-server",
 			len(options.Targets)))
 	}
+	o.useCgroupLimit()
 	p := cli.NewProgress(env.Stderr)
 	defer p.Stop()
 	options.Watch = func(l connbench.Live) { p.Set(progressText(&l)) }
@@ -219,7 +222,7 @@ func (o *limitsSizeOptions) measureRunning(ctx context.Context, env cli.Env) ([]
 	if err != nil {
 		return nil, err
 	}
-	return []namedSize{{Size: z}}, nil
+	return []namedSize{o.named("", z)}, nil
 }
 
 func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([]namedSize, error) {
@@ -228,7 +231,7 @@ func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([
 		return nil, err
 	}
 	for i := range variants {
-		if !variants[i].product.IsKafka() && o.memory == "" {
+		if !variants[i].product.IsKafka() && o.memoryLimit() == 0 {
 			return nil, needsMemory()
 		}
 		if tooLarge := o.checkRecordSize(&variants[i]); tooLarge != nil {
@@ -248,7 +251,7 @@ func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([
 	for i := range variants {
 		z, err := o.measureVariant(ctx, env, &variants[i], i)
 		if z != nil {
-			sizes = append(sizes, namedSize{Name: variants[i].name, Size: z})
+			sizes = append(sizes, o.named(variants[i].name, z))
 		}
 		err = interrupted(ctx, err)
 		if err != nil {
@@ -258,8 +261,12 @@ func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([
 	return sizes, nil
 }
 
-// checkRecordSize refuses a record that Kafka would reject, before the broker is measured.
+// checkRecordSize refuses a record that Kafka would reject in --verify, before the broker is measured. A proposal can
+// be for a larger request, which may have several batches.
 func (o *limitsSizeOptions) checkRecordSize(v *variant) error {
+	if !o.verify {
+		return nil
+	}
 	const key = "message.max.bytes"
 	config, _ := kafkaconfig.Lookup(key) // it exists, and has a default
 	largest, err := strconv.ParseInt(cmp.Or(v.allConfigs()[key], *config.Default), 10, 64)
@@ -280,7 +287,6 @@ func (o *limitsSizeOptions) measureVariant(
 		if o.verify {
 			options.Restart = l.restart
 			options.Pause = l.pause
-			options.RecordSize = int(o.recordBytes)
 		}
 		z, err = o.measure(ctx, options)
 		return err
@@ -295,7 +301,7 @@ func (o *limitsSizeOptions) measureVariant(
 	reason := "the idle broker does not fit: it did not start, with " + thrown +
 		". Give it a larger heap, or lower log.cleaner.dedupe.buffer.size, which takes 128 MiB by default"
 	return &connbench.Size{
-		NoProposal: reason, Memory: o.memoryBytes, Reserve: o.reserve, Kinds: []connbench.KindSize{},
+		NoProposal: reason, Memory: o.memoryLimit(), Reserve: o.reserve, Kinds: []connbench.KindSize{},
 		Points: []connbench.SizePoint{}, Bounds: []connbench.Bound{}, Reasoning: []string{}, Unknown: []string{},
 	}, nil
 }
@@ -312,7 +318,11 @@ func (o *limitsSizeOptions) measure(ctx context.Context, options *connbench.Size
 	options.Timeout = timeout
 	options.Settle = o.settle
 	options.Collect = o.collect
-	options.Memory = o.memoryBytes
+	options.Memory = o.memoryLimit()
+	options.MemorySource = o.statedLimit(statedMemory).Source
+	options.Descriptors = int(o.statedLimit(statedDescriptors).Value)
+	options.InterBroker = o.interBroker
+	options.RecordSize = int(o.recordBytes)
 	options.Reserve = o.reserve
 	options.Connections = o.connections
 	z, err := connbench.MeasureSize(ctx, options)
@@ -322,6 +332,5 @@ func (o *limitsSizeOptions) measure(ctx context.Context, options *connbench.Size
 	case err != nil && !errors.Is(err, connbench.ErrNoProposal):
 		return nil, o.notStarted(err)
 	}
-	z.Unknown = append(z.Unknown, o.notCopied...)
 	return z, nil
 }

@@ -5,7 +5,6 @@ package bench
 import (
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -16,10 +15,27 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
+// answerLines is the height of one broker's answer. The report and the JSON have the rest.
+const answerLines = 30
+
 // namedSize is the result for one broker. Only a broker of --target has a name.
 type namedSize struct {
 	Name string `json:"name,omitempty"`
 	*connbench.Size
+	Stated []statedLimit `json:"stated,omitempty"`
+	// StrimziListener is the listener of a Kafka resource whose configuration.maxConnections takes the proposal.
+	StrimziListener string `json:"strimziListener,omitempty"`
+}
+
+// named completes a measurement with what the command knows about its broker.
+func (o *limitsSizeOptions) named(name string, z *connbench.Size) namedSize {
+	z.Unknown = append(z.Unknown, o.notCopied...)
+	z.Warnings = append(z.Warnings, o.warnings...)
+	named := namedSize{Name: name, Size: z, Stated: o.stated}
+	if len(z.Configs) > 0 && z.Key != connbench.MaxSSLConnections {
+		named.StrimziListener = o.strimziListener
+	}
+	return named
 }
 
 func (o *limitsSizeOptions) print(env cli.Env, sizes []namedSize) error {
@@ -34,7 +50,7 @@ func (o *limitsSizeOptions) print(env cli.Env, sizes []namedSize) error {
 		if i > 0 {
 			text.WriteString("\n")
 		}
-		z.print(&text)
+		text.WriteString(z.text())
 	}
 	if o.comparing {
 		text.WriteString("\n")
@@ -44,34 +60,65 @@ func (o *limitsSizeOptions) print(env cli.Env, sizes []namedSize) error {
 	return err
 }
 
-// print ends with the config lines, unless there is no proposal or it failed its verification.
-func (z namedSize) print(text *strings.Builder) {
-	text.WriteString(textfmt.Hanging("target: ", z.target()))
-	if len(z.Target.JVMOptions) > 0 {
-		text.WriteString(textfmt.Hanging("jvm: ", z.jvmOptions()))
+// text ends with the config line, unless there is no proposal or it failed its verification.
+func (z namedSize) text() string {
+	findings := z.findings()
+	conclusion := z.conclusion()
+	room := answerLines - strings.Count(findings+conclusion, "\n")
+	return findings + z.notMeasured(room) + conclusion
+}
+
+func labelled(label, text string) string { return textfmt.Hanging(label+": ", textfmt.Printable(text)) }
+
+func (z namedSize) findings() string {
+	var text strings.Builder
+	text.WriteString(labelled("target", z.target()))
+	if len(z.Stated) > 0 {
+		text.WriteString(labelled("using", textfmt.Join(z.Stated)))
 	}
-	for _, rows := range [][][]string{z.costRows(), z.boundRows(), z.phaseRows()} {
-		if len(rows) > 1 {
-			text.WriteString("\n")
-			textfmt.Columns(text, rows, 0)
+	if z.Proposal == 0 {
+		return text.String()
+	}
+	text.WriteString(labelled("ceiling", z.ceiling()))
+	if len(z.Limits) > 0 {
+		text.WriteString("\n")
+		textfmt.Columns(&text, z.limitRows(), 0)
+		text.WriteString("\n")
+	}
+	text.WriteString(labelled("proposal", z.proposal()))
+	if z.Backlogged != nil {
+		text.WriteString(labelled("backlog", z.backlog()))
+	}
+	text.WriteString(labelled("caution", z.Caution))
+	return text.String()
+}
+
+// notMeasured names as many entries of Unknown as fit into so many lines, and counts the others.
+func (z namedSize) notMeasured(lines int) string {
+	var text strings.Builder
+	omitted := 0
+	for _, unknown := range z.Unknown {
+		entry := labelled("not measured", unknown)
+		if strings.Count(text.String()+entry, "\n") < lines { // one line stays free for the count
+			text.WriteString(entry)
+		} else {
+			omitted++
 		}
 	}
-	text.WriteString("\n")
-	for _, line := range z.Reasoning {
-		text.WriteString(textfmt.Hanging("- ", line))
+	if omitted > 0 {
+		text.WriteString(labelled("not measured", textfmt.Plural(omitted, "item")+" that only --report and the JSON list"))
 	}
-	for _, line := range z.Unknown {
-		text.WriteString(textfmt.Hanging("not measured: ", textfmt.Printable(line)))
+	return text.String()
+}
+
+func (z namedSize) conclusion() string {
+	var text strings.Builder
+	for _, warning := range z.Warnings {
+		text.WriteString(labelled("warning", warning))
 	}
 	if z.Proposal == 0 {
 		reason, log, _ := strings.Cut(z.NoProposal+"\n", "\n")
-		text.WriteString(log + textfmt.Hanging("no proposal: ", reason))
-		return
-	}
-	text.WriteString("\n" + textfmt.Hanging("ceiling: ", z.ceiling()))
-	text.WriteString(textfmt.Hanging("proposal: ", z.proposal()))
-	if z.Caution != "" {
-		text.WriteString(textfmt.Hanging("caution: ", z.Caution))
+		return text.String() + log + labelled("no proposal", reason)
 	}
 	if v := z.Verification; v != nil {
 		for _, line := range v.Log {
@@ -82,6 +129,7 @@ func (z namedSize) print(text *strings.Builder) {
 	if !z.disproved() {
 		text.WriteString("\n" + strings.Join(z.configLines(), "\n") + "\n")
 	}
+	return text.String()
 }
 
 func (z namedSize) disproved() bool {
@@ -92,23 +140,38 @@ func (z namedSize) inconclusive() bool {
 	return z.Proposal == 0 || z.Verification != nil && z.Verification.Outcome == connbench.VerifyInconclusive
 }
 
-// configLines returns the proposed configs as lines of server.properties. The connection limit is the last.
+// configLines returns lines of server.properties. Scripts take the last, so it is the limit or a comment.
 func (z namedSize) configLines() []string {
+	if len(z.Configs) == 0 {
+		return []string{"# no config to set: other brokers may use this listener"}
+	}
 	var lines []string
-	for _, key := range slices.Sorted(maps.Keys(z.Configs)) {
-		if key != z.Key {
-			lines = append(lines, key+"="+z.Configs[key])
-		}
+	if z.StrimziListener != "" {
+		lines = append(lines, fmt.Sprintf("# in the Kafka resource, give listener %s configuration.maxConnections: %d",
+			textfmt.Printable(z.StrimziListener), z.Proposal))
 	}
 	return append(lines, z.Key+"="+z.Configs[z.Key])
 }
 
 func (z namedSize) proposal() string {
-	return fmt.Sprintf("%s connections, limited by %s, for %s", countText(z.Proposal), z.LimitedBy, z.Load)
+	return fmt.Sprintf("%s %s; limited by %s", countText(z.Proposal), z.Load, z.LimitedBy)
 }
 
-func (z namedSize) jvmOptions() string {
-	return textfmt.Printable(strings.Join(z.Target.JVMOptions, " "))
+func (z namedSize) backlog() string {
+	return fmt.Sprintf("a producer with a backlog sends about 1 MiB; %s of those fit if the rest are idle",
+		countText(*z.Backlogged))
+}
+
+func (z namedSize) limitRows() [][]string {
+	rows := [][]string{{"EACH CLIENT", "LIMIT", "LIMITED BY"}}
+	for _, l := range z.Limits {
+		load := "is idle"
+		if l.RequestBytes > 0 {
+			load = "sends " + connbench.FormatSize(float64(l.RequestBytes))
+		}
+		rows = append(rows, []string{load, countText(l.Connections), l.LimitedBy})
+	}
+	return rows
 }
 
 func (z namedSize) target() string {
@@ -127,48 +190,6 @@ func (z namedSize) ceiling() string {
 		return "not known"
 	}
 	return fmt.Sprintf("about %s idle connections; what runs out first: %s", countText(z.Ceiling), z.RunsOut)
-}
-
-// costRows show the live heap of a JVM, and the resident memory of another broker.
-func (z namedSize) costRows() [][]string {
-	if len(z.Kinds) == 0 {
-		return nil
-	}
-	rows := [][]string{{"WHAT", "RESIDENT BYTES"}, {"the idle broker", countText(int(z.Base.Resident))}}
-	if z.Base.Heap != nil {
-		rows = [][]string{{"WHAT", "LIVE HEAP BYTES"}, {"the idle broker", countText(int(*z.Base.Heap))}}
-	}
-	for _, k := range z.Kinds {
-		if k.Heap != nil {
-			k.Bytes = *k.Heap
-		}
-		if k.Kind == "active" { // it sends no records
-			k.Kind = "sends Metadata"
-		}
-		rows = append(rows, []string{"a connection, " + k.Kind, countText(int(k.Bytes))})
-	}
-	return rows
-}
-
-func (z namedSize) boundRows() [][]string {
-	rows := [][]string{{"BOUND", "CEILING", "WITH RESERVE", "WHY"}}
-	for _, b := range z.Bounds {
-		rows = append(rows, []string{b.Name, knownCount(b.Ceiling), countText(b.Connections), b.Why})
-	}
-	return rows
-}
-
-func (z namedSize) phaseRows() [][]string {
-	if z.Verification == nil {
-		return nil
-	}
-	rows := [][]string{{"VERIFICATION", "CLIENTS", "ADMITTED", "SERVED", "SECONDS"}}
-	for _, p := range z.Verification.Phases {
-		rows = append(rows, []string{
-			p.Name, countText(p.Clients), countText(p.Admitted), countText(p.Served), fmt.Sprintf("%.1f", p.Seconds),
-		})
-	}
-	return rows
 }
 
 func sizeComparison(sizes []namedSize) [][]string {

@@ -6,8 +6,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -44,13 +46,7 @@ func (o *limitsSizeOptions) writeReport(env cli.Env, sizes []namedSize) error {
 }
 
 func (z namedSize) section() report.Section {
-	s := report.Section{Name: cmp.Or(z.Name, "Result"), Text: []string{"Target: " + z.target()}}
-	if len(z.Target.JVMOptions) > 0 {
-		s.Text = append(s.Text, "JVM: "+z.jvmOptions())
-	}
-	if z.Caution != "" {
-		s.Text = append(s.Text, "Caution: "+z.Caution)
-	}
+	s := report.Section{Name: cmp.Or(z.Name, "Result"), Text: z.paragraphs()}
 	if z.Proposal == 0 {
 		s.Headlines = []report.Headline{{Name: "proposal", Value: "none", Note: z.NoProposal}}
 	} else {
@@ -66,8 +62,9 @@ func (z namedSize) section() report.Section {
 		}
 	}
 	if z.Proposal > 0 && !z.disproved() {
-		addTable("configs to set", column("line", z.configLines()))
+		addTable("config to set", column("line", z.configLines()))
 	}
+	addTable("limits", z.limitRows())
 	addTable("costs", z.costRows())
 	addTable("bounds", z.boundRows())
 	if v := z.Verification; v != nil {
@@ -78,6 +75,68 @@ func (z namedSize) section() report.Section {
 	addTable("method", column("step", z.Reasoning))
 	addTable("not measured", column("what", z.Unknown))
 	return s
+}
+
+func (z namedSize) paragraphs() []string {
+	text := []string{"Target: " + z.target()}
+	if len(z.Target.JVMOptions) > 0 {
+		text = append(text, "JVM: "+strings.Join(z.Target.JVMOptions, " "))
+	}
+	if len(z.Stated) > 0 {
+		text = append(text, "Using: "+textfmt.Join(z.Stated))
+	}
+	if z.Backlogged != nil {
+		text = append(text, "Backlog: "+z.backlog())
+	}
+	if z.Caution != "" {
+		text = append(text, "Caution: "+z.Caution)
+	}
+	for _, warning := range z.Warnings {
+		text = append(text, "Warning: "+warning)
+	}
+	return text
+}
+
+// costRows show the live heap of a JVM, and the resident memory of another broker.
+func (z namedSize) costRows() [][]string {
+	if len(z.Kinds) == 0 {
+		return nil
+	}
+	rows := [][]string{{"WHAT", "RESIDENT BYTES"}, {"the idle broker", countText(int(z.Base.Resident))}}
+	if z.Base.Heap != nil {
+		rows = [][]string{{"WHAT", "LIVE HEAP BYTES"}, {"the idle broker", countText(int(*z.Base.Heap))}}
+	}
+	for _, k := range z.Kinds {
+		if k.Heap != nil {
+			k.Bytes = *k.Heap
+		}
+		if k.Kind == "active" { // it sends no records
+			k.Kind = "sends Metadata"
+		}
+		rows = append(rows, []string{"a connection, " + k.Kind, countText(int(k.Bytes))})
+	}
+	return rows
+}
+
+func (z namedSize) boundRows() [][]string {
+	rows := [][]string{{"BOUND", "CEILING", "WITH RESERVE", "WHY"}}
+	for _, b := range z.Bounds {
+		rows = append(rows, []string{b.Name, knownCount(b.Ceiling), countText(b.Connections), b.Why})
+	}
+	return rows
+}
+
+func (z namedSize) phaseRows() [][]string {
+	if z.Verification == nil {
+		return nil
+	}
+	rows := [][]string{{"VERIFICATION", "CLIENTS", "ADMITTED", "SERVED", "SECONDS"}}
+	for _, p := range z.Verification.Phases {
+		rows = append(rows, []string{
+			p.Name, countText(p.Clients), countText(p.Admitted), countText(p.Served), fmt.Sprintf("%.1f", p.Seconds),
+		})
+	}
+	return rows
 }
 
 func column(heading string, cells []string) [][]string {
@@ -91,7 +150,7 @@ func (z namedSize) plot() report.Plot {
 	p := report.Plot{Name: "resident memory against idle connections", Unit: "MiB", JoinGaps: true}
 	base := float64(z.Base.Resident)
 	cost := z.Kinds[0].Bytes
-	p.Limits = []report.Limit{{Name: "--memory", Value: float64(z.Memory) / mib}}
+	p.Limits = []report.Limit{{Name: "memory limit", Value: float64(z.Memory) / mib}}
 	if z.Base.Heap != nil {
 		p.Name = "live heap against idle connections"
 		base = float64(*z.Base.Heap)

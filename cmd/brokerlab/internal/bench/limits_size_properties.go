@@ -4,7 +4,6 @@ package bench
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -24,6 +23,7 @@ func (o *limitsSizeOptions) loadProperties(env cli.Env) error {
 	if err := o.checkListener(config); err != nil {
 		return err
 	}
+	o.chooseListener(config)
 	if len(o.products.targets) == 0 {
 		o.products.targets = []string{strings.TrimSuffix("kafka:"+config.Release.Version, ":")}
 	}
@@ -36,19 +36,25 @@ func (o *limitsSizeOptions) loadProperties(env cli.Env) error {
 	for _, note := range broker.Notes {
 		o.notCopied = append(o.notCopied, "a SASL mechanism that a lab cannot run: "+note)
 	}
-	warnings := config.Warnings
-	startsKafka := slices.ContainsFunc(o.products.targets, func(t string) bool { return strings.HasPrefix(t, "kafka") })
-	if startsKafka && len(o.products.heaps) == 0 && os.Getenv("KAFKA_HEAP_OPTS") == "" {
-		warnings = append(warnings, "--properties does not give a heap size, so it is 1g: give yours with --heap")
-	}
-	if names := tlsListeners(config); o.listener == "" && len(names) > 1 {
-		warnings = append(warnings, fmt.Sprintf("%s is sized, because it is the first TLS listener. If your clients use "+
-			"%s, give --listener", names[0], strings.Join(names[1:], " or ")))
-	}
-	for _, w := range warnings {
+	for _, w := range config.Warnings {
 		fmt.Fprintln(env.Stderr, "brokerlab: warning: "+textfmt.Printable(w))
 	}
-	return nil
+	return o.useFileLimits(serverconfig.ResourcesOf(config))
+}
+
+// chooseListener gives --listener its default: the first TLS listener that only clients use, if there is one.
+func (o *limitsSizeOptions) chooseListener(config *serverconfig.Config) {
+	o.interBroker = config.InterBroker
+	forClients := slices.DeleteFunc(tlsListeners(config), func(name string) bool { return name == config.InterBroker })
+	if o.listener == "" && len(forClients) > 0 {
+		o.listener = forClients[0]
+		if len(forClients) > 1 {
+			o.warn("%s is sized. For %s, give --listener", o.listener, strings.Join(forClients[1:], " or "))
+		}
+	}
+	if isStrimzi := config.Release.Resource != ""; isStrimzi {
+		o.strimziListener, _, _ = strings.Cut(strings.ToLower(o.listener), "-") // the operator appends the port
+	}
 }
 
 // tlsListeners returns the names of the listeners with TLS, in the order of the configuration.

@@ -1,11 +1,15 @@
-// Package sizing derives a broker's connection limit, and the request limits of Apache Kafka, from what was measured.
-// It does no I/O and reads no clock. All sizes are in bytes.
+// Package sizing derives a broker's connection limit from what was measured. It does no I/O and reads no clock. All
+// sizes are in bytes.
 package sizing
 
 // Evidence is what is known about one broker.
 type Evidence struct {
 	Memory  int64   // what the whole process may use; 0 if only the heap bounds it
 	Reserve float64 // the share of Memory, and of the free heap, that connections must not take
+	// MemorySource says where Memory was found, such as "kafka.yaml:9". It is "" for --memory.
+	MemorySource string
+	RecordSize   int64 // of the request that each connection to Kafka holds; 0 for the default
+	Connected    int   // the clients that the listener had before the measurement
 
 	IdleResident int64   // the resident memory without connections
 	Sample       int     // the number of connections of each kind that were measured
@@ -15,9 +19,6 @@ type Evidence struct {
 	// DescriptorLimit is 0 if the process has no limit, or if that is not known.
 	DescriptorLimit int
 	IdleDescriptors int
-
-	// ReceiveBufferCap is net.core.rmem_max of the broker's machine; 0 if it is not known.
-	ReceiveBufferCap int64
 
 	JVM   *JVM  // nil for a broker that is not a JVM
 	Kafka Kafka // used only with JVM
@@ -47,11 +48,13 @@ type Kafka struct {
 	MessageMaxBytes int64 // message.max.bytes
 	RequestMaxBytes int64 // socket.request.max.bytes
 	QueuedMaxBytes  int64 // queued.max.request.bytes; not positive if there is no limit
-	ReceiveBuffer   int64 // socket.receive.buffer.bytes; -1 for the default of the operating system
 	IOThreads       int64 // num.io.threads
 	// Unread says why the configs could not be read, and is "" if they were. The other fields then have the defaults.
 	Unread string
 }
+
+// LargestBatch returns the size of the largest batch that the broker accepts.
+func (k *Kafka) LargestBatch() int64 { return min(k.MessageMaxBytes, k.RequestMaxBytes) }
 
 // The names of the bounds. They are values in JSON.
 const (
@@ -66,19 +69,15 @@ type Bound struct {
 	What        string
 	Name        string
 	Ceiling     int // the idle connections that use it up; 0 if they never do, or if that is not known
-	Connections int // of the most expensive kind, with the reserve left free
+	Connections int // of the most expensive kind, each with its request, and with the reserve left free
 	Why         string
 }
 
-// Requests are the proposed limits on requests.
-type Requests struct {
-	QueuedMaxBytes  int64 // queued.max.request.bytes
-	RequestMaxBytes int64 // socket.request.max.bytes
-	// ReceiveBuffer is socket.receive.buffer.bytes, and holds the largest batch. Kafka stops reading from a connection
-	// while its pool is empty. A TLS connection can then get its buffer through the bytes that are already decrypted,
-	// and is never read again unless the rest of its request has arrived. It keeps that part of the pool until
-	// connections.max.idle.ms, so a few such connections stop the broker.
-	ReceiveBuffer int64
+// Limit is the connection limit for one size of request.
+type Limit struct {
+	RequestBytes int64 // 0 for idle clients
+	Connections  int
+	LimitedBy    string
 }
 
 // Answer is the result of [Judge].
@@ -87,12 +86,17 @@ type Answer struct {
 	Ceiling int    // the lowest ceiling of the bounds
 	RunsOut string // the name of that bound
 
-	Connections int       // the proposed limit; 0 if there is none
-	LimitedBy   string    // the name of the bound that gives it
-	Requests    *Requests // nil without a proposal, or for a broker that is not a JVM
-	Load        string    // the load that the proposal is for, and what it leaves out
-	Caution     string    // the price of Requests
+	Connections int    // the proposed limit; 0 if there is none
+	LimitedBy   string // the name of the bound that gives it
+	Load        string // the load that the proposal is for
+	Caution     string // the harm that any limit can do
 
+	// These are set only with a proposal for a JVM.
+	RecordSize int64
+	Limits     []Limit
+	Backlogged *int // how many of the proposed connections can hold 1 MiB, if the others are idle
+
+	Warnings  []string // about this broker in particular
 	Reasoning []string
 	Unknown   []string // what was not measured
 }

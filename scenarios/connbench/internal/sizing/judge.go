@@ -17,7 +17,7 @@ type judge struct {
 	*Evidence
 
 	answer   Answer
-	requests Requests
+	heapRoom float64 // for connections and their requests
 }
 
 // Judge returns the bounds and the proposal. An error says why there is no proposal. The answer then has the bounds
@@ -54,13 +54,10 @@ func (j *judge) boundResident() error {
 	if largest.Resident <= 0 {
 		return fmt.Errorf("the broker's memory did not grow with %s connections: raise --connections", count(j.Sample))
 	}
-	allowed := float64(j.Memory)*(1-j.Reserve) - float64(j.IdleResident)
-	if allowed <= 0 {
-		return fmt.Errorf("the idle broker uses %s, which does not fit into --memory %s with %.0f %% in reserve",
-			size(j.IdleResident), size(j.Memory), 100*j.Reserve)
+	allowed, err := j.memoryRoom(float64(j.IdleResident), "uses "+size(j.IdleResident))
+	if err != nil {
+		return err
 	}
-	j.explain("of %s, %.0f %% is in reserve (--reserve) and the idle broker uses %s, which leaves %s for connections",
-		size(j.Memory), 100*j.Reserve, size(j.IdleResident), size(allowed))
 	kernel := "; kernel memory is not known"
 	if j.KernelBytes > 0 {
 		kernel = fmt.Sprintf(", plus %s in the kernel", count(j.KernelBytes))
@@ -75,12 +72,57 @@ func (j *judge) boundResident() error {
 	return nil
 }
 
+// memoryText names the memory limit and its source.
+func (e *Evidence) memoryText() string {
+	if e.MemorySource == "" {
+		return "--memory " + size(e.Memory)
+	}
+	return fmt.Sprintf("the memory limit of %s (%s)", size(e.Memory), e.MemorySource)
+}
+
+// memoryRoom returns what the idle broker and the reserve leave of the memory limit. usage says what idle consists of,
+// and begins with a verb. Of a limit that was found, the reserve takes only a share of the free part: the broker
+// already runs with that limit, and needs a proposal all the more if it is tight.
+func (j *judge) memoryRoom(idle float64, usage string) (float64, error) {
+	free := float64(j.Memory) - idle
+	if free <= 0 {
+		return 0, fmt.Errorf("the broker does not fit into %s: it %s. %s", j.memoryText(), usage, j.memoryRemedy())
+	}
+	reserve := j.Reserve * float64(j.Memory)
+	if j.MemorySource != "" {
+		if free < reserve {
+			j.warn("the broker leaves only %s of %s. %s", size(free), j.memoryText(), j.memoryRemedy())
+		}
+		reserve = j.Reserve * free
+	}
+	if free <= reserve {
+		return 0, fmt.Errorf("the broker does not fit into %s with %.0f %% in reserve: it %s. %s",
+			j.memoryText(), 100*j.Reserve, usage, j.memoryRemedy())
+	}
+	j.explain("of %s, the idle broker %s; %s is in reserve (--reserve), which leaves %s for connections",
+		j.memoryText(), usage, size(reserve), size(free-reserve))
+	return free - reserve, nil
+}
+
+func (e *Evidence) memoryRemedy() string {
+	if e.JVM == nil {
+		return "Give it more memory"
+	}
+	return "Give the whole process more memory, or a smaller heap"
+}
+
+// SpareDescriptors returns how many of a limit's file descriptors are left for log segments and the broker's own
+// connections.
+func SpareDescriptors(limit int) int {
+	const leastSpare = 256
+	return max(leastSpare, serverconfig.DescriptorReserve(limit))
+}
+
 func (j *judge) boundDescriptors() {
 	if j.DescriptorLimit == 0 {
 		return
 	}
-	const leastSpare = 256 // for log segments and the broker's own connections
-	spare := max(leastSpare, serverconfig.DescriptorReserve(j.DescriptorLimit))
+	spare := SpareDescriptors(j.DescriptorLimit)
 	free := j.DescriptorLimit - j.IdleDescriptors
 	why := fmt.Sprintf("limit of %s, %s in use, %d in reserve",
 		count(j.DescriptorLimit), count(j.IdleDescriptors), spare)
@@ -99,23 +141,38 @@ func (j *judge) findCeiling() {
 
 func (j *judge) propose() error {
 	a := &j.answer
-	lowest := slices.MinFunc(a.Bounds, func(a, b Bound) int { return cmp.Compare(a.Connections, b.Connections) })
+	lowest := lowestBound(a.Bounds)
 	if lowest.Connections == 0 {
 		return fmt.Errorf("no connection fits beside the idle broker and the reserve (%s: %s)", lowest.Name, lowest.Why)
 	}
-	if j.JVM != nil && j.Kafka.Unread != "" { // limits for the default message.max.bytes could reject larger batches
-		return fmt.Errorf("message.max.bytes and the limits on requests could not be read, which needs DESCRIBE_CONFIGS "+
-			"on the cluster: %s", j.Kafka.Unread)
+	if j.JVM != nil && j.Kafka.Unread != "" {
+		return fmt.Errorf("message.max.bytes and the inter-broker listener could not be read, which needs "+
+			"DESCRIBE_CONFIGS on the cluster: %s", j.Kafka.Unread)
 	}
 	a.Connections = roundDown(lowest.Connections)
 	a.LimitedBy = lowest.Name
 	j.explain("the lowest bound is %s (%s), rounded down", count(lowest.Connections), lowest.Name)
-	if j.JVM == nil {
-		a.Load = "TLS clients that send no records. Raise --reserve for records, partitions, replication and groups"
+	if j.Connected > a.Connections {
+		j.warn("the listener already has %s connections, so this limit would keep clients out. Their memory also "+
+			"lowered the limit: size the broker without clients", count(j.Connected))
+	}
+	a.Caution = "the limit counts idle connections too, and further clients wait until one closes. " +
+		"A higher peak needs more " + a.LimitedBy
+	if j.JVM != nil {
+		a.Caution += ". With several listeners for clients, divide the limit among them"
+		j.describeRequests()
 		return nil
 	}
-	j.proposeRequests()
+	a.Load = "TLS clients that send no records"
+	j.notMeasured("records, more partitions, replication and groups: raise --reserve for them")
+	if j.RecordSize > 0 {
+		j.warn("--record-size has no effect: only Apache Kafka is sized with records")
+	}
 	return nil
+}
+
+func lowestBound(bounds []Bound) Bound {
+	return slices.MinFunc(bounds, func(a, b Bound) int { return cmp.Compare(a.Connections, b.Connections) })
 }
 
 func (j *judge) largestKind(cost func(Kind) float64) Kind {
@@ -126,19 +183,25 @@ func (j *judge) explain(format string, args ...any) {
 	j.answer.Reasoning = append(j.answer.Reasoning, fmt.Sprintf(format, args...))
 }
 
+func (j *judge) warn(format string, args ...any) {
+	j.answer.Warnings = append(j.answer.Warnings, fmt.Sprintf(format, args...))
+}
+
 func (j *judge) notMeasured(text string) { j.answer.Unknown = append(j.answer.Unknown, text) }
 
 func (j *judge) addBound(b Bound, ceiling, connections float64) {
-	whole := func(n float64) int { return int(min(max(0, n), math.MaxInt32-1)) } // Kafka's limits are 32-bit numbers
 	b.Ceiling = whole(ceiling)
 	b.Connections = whole(connections)
 	j.answer.Bounds = append(j.answer.Bounds, b)
 }
 
-// roundDown keeps the first two digits of n.
+// whole rounds a number of connections down to a value that Kafka's limits can have.
+func whole(n float64) int { return int(min(max(0, n), math.MaxInt32-1)) }
+
+// roundDown keeps the first three digits of n.
 func roundDown(n int) int {
 	unit := 1
-	for n/unit >= 100 {
+	for n/unit >= 1000 {
 		unit *= 10
 	}
 	return n / unit * unit

@@ -2,7 +2,6 @@ package sizing
 
 import (
 	"math/rand/v2"
-	"strings"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -45,33 +44,33 @@ func TestTheLowestBoundGivesTheProposal(t *testing.T) {
 		limitedBy, runsOut string
 		proposal           int
 	}{
-		"default options": {kafka(256), Heap, Heap, 990},
+		"default options": {kafka(256), Heap, Heap, 377},
 		// Kafka ran out of direct memory at 812 consumers.
 		"a limit on direct memory": {
-			kafka(256, func(e *Evidence) { e.JVM.MaxDirect = 24 * mib }), DirectMemory, Heap, 350,
+			kafka(256, func(e *Evidence) { e.JVM.MaxDirect = 24 * mib }), DirectMemory, Heap, 358,
 		},
 		// Kafka's heap was full at 1,352 idle clients.
-		"large regions": {kafka(320, func(e *Evidence) { e.JVM.RegionSize = 16 * mib }), Heap, Heap, 560},
+		"large regions": {kafka(320, func(e *Evidence) { e.JVM.RegionSize = 16 * mib }), Heap, Heap, 215},
 		"fixed generations": {kafka(512, func(e *Evidence) {
 			e.JVM.OldGeneration = 341 * mib
 			e.JVM.RegionSize = 0
-		}), Heap, Heap, 2000},
+		}), Heap, Heap, 803},
 		"an unknown old generation": {kafka(512, func(e *Evidence) {
 			e.JVM.OldGeneration = 0
 			e.JVM.RegionSize = 0
-		}), Heap, Heap, 2900},
-		"fetch buffers in --memory": {kafka(512, func(e *Evidence) { e.Memory = 850 * mib }), Memory, Heap, 950},
+		}), Heap, Heap, 666},
+		"fetch buffers in --memory": {kafka(512, func(e *Evidence) { e.Memory = 850 * mib }), Memory, Heap, 959},
 		"few file descriptors": {
 			kafka(512, func(e *Evidence) { e.DescriptorLimit = 1024 }), Descriptors, Descriptors, 580,
 		},
-		"not a JVM": {native(256 * mib), Memory, Memory, 5700},
+		"not a JVM": {native(256 * mib), Memory, Memory, 5720},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := NewWithT(t)
 			a, err := Judge(c.evidence)
 			g.Expect(err).NotTo(HaveOccurred())
 			g.Expect([]any{a.Connections, a.LimitedBy, a.RunsOut}).To(Equal([]any{c.proposal, c.limitedBy, c.runsOut}))
-			g.Expect(a.Requests != nil).To(Equal(c.evidence.JVM != nil), "only Kafka gets limits on requests")
+			g.Expect(a.Limits != nil).To(Equal(c.evidence.JVM != nil), "only Kafka is sized with requests")
 			g.Expect(a.Load).NotTo(BeEmpty())
 		})
 	}
@@ -83,45 +82,63 @@ func TestTheCeilingWithLargeRegionsIsNotAboveTheMeasuredOne(t *testing.T) {
 	NewWithT(t).Expect(a.Ceiling).To(And(BeNumerically("<=", heapWasFullAt), BeNumerically(">", heapWasFullAt*0.8)))
 }
 
-func TestRequestLimitsAreLoweredOnlyAsFarAsNeeded(t *testing.T) {
-	const largestBatch = 1_048_588 + requestOverhead
-	for name, c := range map[string]struct {
-		evidence *Evidence
-		want     Requests
-	}{
-		"a small heap": {kafka(256), Requests{4 * mib, 4 * mib, largestBatch}},
-		"a large heap": {kafka(6144), Requests{479 * mib, 100 * mib, largestBatch}},
-		"autotuning": {
-			kafka(256, func(e *Evidence) { e.Kafka.ReceiveBuffer = -1 }), Requests{4 * mib, 4 * mib, largestBatch},
-		},
-		"no reserve": {
-			kafka(256, func(e *Evidence) { e.Reserve = 0 }), Requests{4 * mib, largestBatch, largestBatch},
-		},
-		"a larger reserve": {
-			kafka(256, func(e *Evidence) { e.Reserve = 0.5 }), Requests{4 * mib, 4 * mib, largestBatch},
-		},
-		"large messages": {
-			kafka(256, func(e *Evidence) { e.Kafka.MessageMaxBytes = 10 * mib }),
-			Requests{10*mib + requestOverhead, 10*mib + requestOverhead, 10*mib + requestOverhead},
-		},
-		"the broker's limits are lower": {kafka(6144, func(e *Evidence) {
-			e.Kafka.RequestMaxBytes = 512 * kib
-			e.Kafka.QueuedMaxBytes = 8 * mib
-			e.Kafka.ReceiveBuffer = 2 * mib
-		}), Requests{8 * mib, 512 * kib, 2 * mib}},
+// Kafka 4.4.0 served 1,590 producers of 100 KiB and 238 of 900 KiB with this heap.
+func TestEachConnectionHoldsOneRequest(t *testing.T) {
+	g := NewWithT(t)
+	e := kafka(512, func(e *Evidence) { e.JVM.IdleHeap = 177_235_160 })
+	a, _ := Judge(e)
+	g.Expect([]int{a.Connections, *a.Backlogged}).To(Equal([]int{1570, 78}))
+	e.RecordSize = 900 * kib
+	a, _ = Judge(e)
+	g.Expect([]int{a.Connections, *a.Backlogged}).To(Equal([]int{238, 119}))
+	g.Expect(a.Limits).To(Equal([]Limit{
+		{0, 4140, Heap}, {16 * kib, 3280, Heap}, {100 * kib, 1570, Heap}, {900 * kib, 238, Heap}, {mib, 122, Heap},
+	}))
+}
+
+func TestG1RoundsARequestUpToItsShareOfRegions(t *testing.T) {
+	for records, want := range map[int64]float64{
+		250 * kib: mib / 4, 350 * kib: mib / 2, 512 * kib: mib, 1000 * kib: mib, mib: 2 * mib,
 	} {
-		if a, err := Judge(c.evidence); err != nil || *a.Requests != c.want {
-			t.Errorf("%s: requests = %+v (%v), want %+v", name, a.Requests, err, c.want)
+		if got := kafka(512).JVM.requestHeap(records); got != want {
+			t.Errorf("requestHeap(%d) = %.0f, want %.0f", records, got, want)
 		}
 	}
 }
 
-func TestACapOnTheReceiveBufferIsNamedOnlyIfItIsTooLow(t *testing.T) {
-	for limit, want := range map[int64]bool{212_992: true, 4 * mib: false, 0: false} {
-		a, err := Judge(kafka(256, func(e *Evidence) { e.ReceiveBufferCap = limit }))
-		if err != nil || strings.Contains(a.Caution, "net.core.rmem_max=1114124") != want {
-			t.Errorf("caution with a cap of %d = %q (%v), want the sysctl: %v", limit, a.Caution, err, want)
+func TestTheDefaultRecordFitsASmallLargestBatch(t *testing.T) {
+	a, _ := Judge(kafka(256, func(e *Evidence) { e.Kafka.MessageMaxBytes = 64 * kib }))
+	NewWithT(t).Expect(a.RecordSize).To(BeEquivalentTo(64*kib - 256))
+}
+
+func TestAPoolOrMoreClientsGetAWarningAndTheSameLimit(t *testing.T) {
+	plain, _ := Judge(kafka(512))
+	for name, c := range map[string]struct {
+		change   func(*Evidence)
+		warnings int
+	}{
+		"a pool":          {func(e *Evidence) { e.Kafka.QueuedMaxBytes = 16 * mib }, 1},
+		"more clients":    {func(e *Evidence) { e.Connected = plain.Connections + 1 }, 1},
+		"as many clients": {func(e *Evidence) { e.Connected = plain.Connections }, 0},
+	} {
+		if a, _ := Judge(kafka(512, c.change)); len(a.Warnings) != c.warnings || a.Connections != plain.Connections {
+			t.Errorf("%s: limit %d with %q, want %d with %d", name, a.Connections, a.Warnings, plain.Connections, c.warnings)
 		}
+	}
+}
+
+func TestAFoundMemoryLimitPreventsAProposalOnlyIfTheProcessDoesNotFit(t *testing.T) {
+	const neededMiB = 512 + 130 + 8
+	previous := 0
+	for memoryMiB := int64(500); memoryMiB < 1000; memoryMiB++ {
+		e := kafka(512)
+		e.Memory = memoryMiB * mib
+		e.MemorySource = "compose.yaml:4"
+		a, err := Judge(e)
+		if fits := memoryMiB > neededMiB; (err == nil) != fits || a.Connections < previous {
+			t.Fatalf("%d MiB: limit = %d (%v), and %d with less memory", memoryMiB, a.Connections, err, previous)
+		}
+		previous = a.Connections
 	}
 }
 
@@ -135,27 +152,27 @@ func TestEveryProposalFitsItsHeapAndDirectMemory(t *testing.T) {
 		e.JVM.RegionSize = mib << random.IntN(6)
 		e.JVM.MaxDirect = (16 + random.Int64N(500)) * mib
 		e.Kafka.MessageMaxBytes = 1 + random.Int64N(20*mib)
+		e.RecordSize = 1 + random.Int64N(2*mib)
 		a, err := Judge(e)
 		if err != nil {
 			g.Expect(a.Connections).To(BeZero())
 			continue
 		}
 		proposals++
-		r := a.Requests
-		g.Expect(r.QueuedMaxBytes).To(BeNumerically(">=", r.RequestMaxBytes), "Kafka would not start")
-		g.Expect(r.RequestMaxBytes).To(BeNumerically(">", e.Kafka.MessageMaxBytes), "the largest batch must pass")
 		connections := int64(a.Connections)
-		heap := e.JVM.IdleHeap + connections*64_100 + 2*(r.QueuedMaxBytes+r.RequestMaxBytes) + 6*e.JVM.RegionSize
-		g.Expect(heap).To(BeNumerically("<", e.JVM.MaxHeap), "%+v", e.JVM)
+		room := (1 - e.Reserve) * float64(e.JVM.MaxHeap-e.JVM.IdleHeap-6*e.JVM.RegionSize)
+		g.Expect(connections*(64_100+e.RecordSize)).To(BeNumerically("<", room), "%+v", e.JVM)
+		g.Expect(connections*64_100+int64(*a.Backlogged)*mib).To(BeNumerically("<", room), "%+v", e.JVM)
+		g.Expect(a.Limits).To(ContainElement(Limit{e.RecordSize, a.Connections, a.LimitedBy}))
 		g.Expect(connections*32*kib + 8*e.Kafka.MessageMaxBytes).To(BeNumerically("<=", e.JVM.MaxDirect))
 	}
 	g.Expect(proposals).To(BeNumerically(">", 1000))
 }
 
-func TestDefaultOptionsGetAtLeastHalfOfTheCeiling(t *testing.T) {
+func TestIdleClientsGetAtLeastHalfOfTheCeiling(t *testing.T) {
 	for _, heapMiB := range []int64{256, 320, 512, 1024, 8192} {
-		if a, err := Judge(kafka(heapMiB)); err != nil || 2*a.Connections < a.Ceiling {
-			t.Errorf("heap of %d MiB: proposal %d, ceiling %d (%v)", heapMiB, a.Connections, a.Ceiling, err)
+		if a, err := Judge(kafka(heapMiB)); err != nil || 2*a.Limits[0].Connections < a.Ceiling {
+			t.Errorf("heap of %d MiB: limits %v, ceiling %d (%v)", heapMiB, a.Limits, a.Ceiling, err)
 		}
 	}
 }
@@ -163,7 +180,7 @@ func TestDefaultOptionsGetAtLeastHalfOfTheCeiling(t *testing.T) {
 func TestNoProposalWithoutRoomOrWithDisturbedReadings(t *testing.T) {
 	for name, e := range map[string]*Evidence{
 		"only a few regions":         kafka(256, func(e *Evidence) { e.JVM.RegionSize = 16 * mib }),
-		"messages fill the heap":     kafka(256, func(e *Evidence) { e.Kafka.MessageMaxBytes = 20 * mib }),
+		"a request fills the heap":   kafka(256, func(e *Evidence) { e.RecordSize = 80 * mib }),
 		"batches fill direct memory": kafka(256, func(e *Evidence) { e.JVM.MaxDirect = 8 * mib }),
 		"the JVM exceeds the memory": kafka(512, func(e *Evidence) { e.Memory = 700 * mib }),
 		"the heap did not grow":      kafka(512, func(e *Evidence) { e.Kinds[0].Heap = -10 }),
@@ -172,7 +189,7 @@ func TestNoProposalWithoutRoomOrWithDisturbedReadings(t *testing.T) {
 		"no descriptors to spare":    kafka(512, func(e *Evidence) { e.DescriptorLimit = 300 }),
 		"the process exceeds memory": native(32 * mib),
 	} {
-		if a, err := Judge(e); err == nil || a.Connections != 0 || a.Requests != nil {
+		if a, err := Judge(e); err == nil || a.Connections != 0 || a.Limits != nil {
 			t.Errorf("%s: answer = %+v, want no proposal", name, a)
 		}
 	}

@@ -23,8 +23,6 @@ const (
 
 	// leastSample connections stand out from the broker's other allocations.
 	leastSample = 50
-
-	wholeProcessHint = "--memory is the whole process; leave it out to size by the heap alone"
 )
 
 // collectorRoom returns the part of the heap that long-lived objects cannot fill.
@@ -39,13 +37,26 @@ func (v *JVM) collectorRoom() float64 {
 // freeHeap returns the heap that the idle broker and the collector leave.
 func (v *JVM) freeHeap() float64 { return float64(v.MaxHeap-v.IdleHeap) - v.collectorRoom() }
 
-// metadataRoom returns the heap that one more metadata buffer takes. G1 gives whole regions to an array that exceeds
-// half of one, and the array's header makes it exceed its nominal size.
-func (v *JVM) metadataRoom() float64 {
-	if v.RegionSize == 0 || metadataBuffer < v.RegionSize/2 {
-		return metadataBuffer
+// arrayHeap returns the heap that an array takes. Its size includes its header.
+func (v *JVM) arrayHeap(bytes int64) float64 {
+	switch {
+	case v.OldGeneration == 0: // ZGC and Shenandoah round up too, but the sizes of their pages are not read
+		return float64(2 * bytes)
+	case v.RegionSize == 0:
+		return float64(bytes)
+	case bytes > v.RegionSize: // it gets whole regions
+		regions := (bytes + v.RegionSize - 1) / v.RegionSize
+		return float64(regions * v.RegionSize)
+	default: // it cannot span two regions
+		perRegion := v.RegionSize / bytes
+		return float64(v.RegionSize) / float64(perRegion)
 	}
-	return float64((metadataBuffer/v.RegionSize + 1) * v.RegionSize)
+}
+
+// metadataRoom returns the heap that one more metadata buffer takes.
+func (v *JVM) metadataRoom() float64 {
+	const arrayHeader = 16
+	return v.arrayHeap(metadataBuffer + arrayHeader)
 }
 
 // dedupeAdvice names the largest part of an idle Kafka's heap. It continues a sentence.
@@ -69,8 +80,7 @@ func SafeSample(e *Evidence, wanted int) (int, error) {
 	const assumedCost = 128 << 10 // about twice the real one
 	v := e.JVM
 	if e.Memory > 0 && e.Memory <= v.MaxHeap {
-		return 0, fmt.Errorf("the heap of %s does not fit into --memory %s. %s",
-			size(v.MaxHeap), size(e.Memory), wholeProcessHint)
+		return 0, fmt.Errorf("the heap of %s does not fit into %s. %s", size(v.MaxHeap), e.memoryText(), e.memoryRemedy())
 	}
 	safe := int(v.freeHeap() / 2 / assumedCost)
 	if safe < leastSample {
@@ -100,19 +110,16 @@ func (j *judge) boundHeap() error {
 	j.explain("the idle broker takes %s of its heap of %s%s", size(v.IdleHeap), size(v.MaxHeap), v.dedupeAdvice())
 	j.explain("the garbage collector needs %s, which leaves %s", size(v.collectorRoom()), size(free))
 
-	reserve := free * j.Reserve
-	j.requests = j.Kafka.fitRequests(free * min(j.Reserve, requestShare))
-	forRequests := j.requests.heap()
-	forOthers := free * max(0, j.Reserve-requestShare)
-	allowed := free - max(reserve, forRequests+forOthers) - v.metadataRoom()
+	j.heapRoom = free*(1-j.Reserve) - v.metadataRoom()
 	j.explain("the proposal keeps %.0f %% of that in reserve (--reserve), and %s for another metadata buffer",
 		100*j.Reserve, size(v.metadataRoom()))
-	j.explainRequests(forRequests+forOthers > reserve+1)
 
-	cost := j.largestKind(func(k Kind) float64 { return k.Heap }).Heap
-	j.explain("each connection counts as the largest kind")
-	bound := Bound{What: "the heap that it has", Name: Heap, Why: division(allowed, cost)}
-	j.addBound(bound, free/j.Kinds[0].Heap, allowed/cost)
+	records := j.recordSize()
+	j.explain("each connection counts as the largest kind, and holds a request of %s, which takes %s with this collector",
+		size(records), size(v.requestHeap(records)))
+	cost := j.heapCost(records)
+	bound := Bound{What: "the heap that it has", Name: Heap, Why: division(j.heapRoom, cost)}
+	j.addBound(bound, free/j.Kinds[0].Heap, j.heapRoom/cost)
 	return nil
 }
 
@@ -135,7 +142,7 @@ func (j *judge) checkHeapReadings() error {
 // writeBuffers returns the direct memory of the request handlers. To append a batch to a log, a thread copies it into
 // a direct buffer, which it then keeps.
 func (j *judge) writeBuffers() float64 {
-	return float64(j.Kafka.IOThreads * min(j.Kafka.MessageMaxBytes, j.requests.RequestMaxBytes))
+	return float64(j.Kafka.IOThreads * j.Kafka.LargestBatch())
 }
 
 // boundDirectMemory has no ceiling, because idle connections use no direct memory.
@@ -152,16 +159,14 @@ func (j *judge) boundDirectMemory() {
 func (j *judge) boundJavaProcess() error {
 	v := j.JVM
 	idle := float64(v.MaxHeap + v.OutsideHeap)
-	allowed := float64(j.Memory)*(1-j.Reserve) - idle - j.writeBuffers()
-	parts := fmt.Sprintf("a heap of %s, %s outside it, and %s for writing batches",
+	usage := fmt.Sprintf("has a heap of %s, %s outside it, and %s for writing batches",
 		size(v.MaxHeap), size(v.OutsideHeap), size(j.writeBuffers()))
-	if allowed <= 0 {
-		return fmt.Errorf("the broker does not fit into --memory %s with %.0f %% in reserve: it has %s. %s",
-			size(j.Memory), 100*j.Reserve, parts, wholeProcessHint)
+	allowed, err := j.memoryRoom(idle+j.writeBuffers(), usage)
+	if err != nil {
+		return err
 	}
-	j.explain("--memory %s holds %s, with %.0f %% in reserve", size(j.Memory), parts, 100*j.Reserve)
-	j.notMeasured(fmt.Sprintf("data that waits in sockets, which a container's limit counts: for each connection, up "+
-		"to twice socket.receive.buffer.bytes (%s) and socket.send.buffer.bytes", size(j.requests.ReceiveBuffer)))
+	j.notMeasured("data that waits in sockets, which a container's limit counts: for each connection, up to twice " +
+		"socket.receive.buffer.bytes and socket.send.buffer.bytes")
 	ceiling := 0.0
 	if j.KernelBytes > 0 {
 		ceiling = (float64(j.Memory) - idle) / j.KernelBytes

@@ -1,84 +1,74 @@
 package sizing
 
-import "fmt"
-
-const (
-	// requestShare of the free heap is the most that requests get of the reserve. A larger reserve stays free, so that
-	// raising it makes room for partitions and not for more requests.
-	requestShare = 0.2
-
-	// bufferWaste is how many times its size a request's buffer can take of the heap. A collector gives whole regions
-	// or pages to a large array: in G1, one of 513 KiB fills a region of 1 MiB.
-	bufferWaste = 2
-
-	// requestOverhead is room for what a Produce request has beside its batch: the header, IDs and names.
-	requestOverhead = 64 << 10
-
-	mebibyte = 1 << 20
-
-	// leastPool holds four requests of 1 MiB, a Java producer's largest by default, so that one such upload that stalls
-	// blocks nobody.
-	leastPool = 4 * mebibyte
+import (
+	"fmt"
+	"slices"
 )
 
-// heap returns the most that requests can take of the heap. Kafka's pool grants a buffer of any size while it has one
-// byte left, so it can exceed its size by one request.
-func (r Requests) heap() float64 { return bufferWaste * float64(r.QueuedMaxBytes+r.RequestMaxBytes) }
+const (
+	// DefaultRecordSize is the size of the requests that a proposal is for, unless another is given.
+	DefaultRecordSize = 100 << 10
 
-// fitRequests returns the largest limits that fit into this much heap. They exceed it only for the largest batch and
-// for [leastPool]. They are never above the broker's present limits.
-func (k *Kafka) fitRequests(heap float64) Requests {
-	wholeMebibytes := func(bytes int64) int64 { return bytes / mebibyte * mebibyte }
-	budget := int64(heap / bufferWaste)
-	// Kafka does not start with a pool that is smaller than one request, so a request gets at most half.
-	oneBatch := min(k.MessageMaxBytes+requestOverhead, k.RequestMaxBytes)
-	request := wholeMebibytes(min(budget/2, budget-leastPool))
-	request = min(max(request, oneBatch), k.RequestMaxBytes)
-	pool := max(wholeMebibytes(budget-request), leastPool)
-	if k.QueuedMaxBytes > 0 {
-		pool = min(pool, k.QueuedMaxBytes)
+	// backlogRequest is the size of a request of a producer that has a backlog. It is the default of a Java producer's
+	// max.request.size.
+	backlogRequest = 1 << 20
+
+	// requestOverhead is room for the headers of a batch, of its request and of the array that holds both.
+	requestOverhead = 256
+)
+
+// recordSize returns the size of the requests that the proposal is for.
+func (e *Evidence) recordSize() int64 {
+	if e.RecordSize > 0 {
+		return e.RecordSize
 	}
-	return Requests{
-		QueuedMaxBytes: max(pool, request), RequestMaxBytes: request, ReceiveBuffer: max(oneBatch, k.ReceiveBuffer),
-	}
+	return max(1, min(DefaultRecordSize, e.Kafka.LargestBatch()-requestOverhead))
 }
 
-func (j *judge) explainRequests(exceedsReserve bool) {
-	r := j.requests
-	source := "of the reserve"
-	if exceedsReserve {
-		source = "(more than the reserve has, which leaves less for connections)"
+// requestHeap returns the heap that a request with so many bytes of records takes. Kafka allocates its whole buffer
+// when the first bytes arrive, and reads no other request of that connection until it has responded.
+func (v *JVM) requestHeap(records int64) float64 {
+	if records == 0 {
+		return 0
 	}
-	j.explain("requests get %s %s: a pool of %s and one more request of %s, doubled because a large buffer can take "+
-		"twice its size", size(r.heap()), source, size(r.QueuedMaxBytes), size(r.RequestMaxBytes))
+	return v.arrayHeap(records + requestOverhead)
 }
 
-// explainReceiveBuffer says why the receive buffer is proposed, and adds to the caution if Linux would cap it.
-func (j *judge) explainReceiveBuffer() {
-	buffer := j.requests.ReceiveBuffer
-	j.explain("the receive buffer holds a whole batch, because Kafka can stall a TLS upload that has not fully " +
-		"arrived when the pool runs empty. net.core.rmem_max must allow its size")
-	if j.Kafka.ReceiveBuffer < 0 {
-		j.explain("a fixed receive buffer ends the kernel's autotuning, which socket.receive.buffer.bytes=-1 selects")
-	}
-	if j.ReceiveBufferCap > 0 && j.ReceiveBufferCap < buffer {
-		j.answer.Caution += fmt.Sprintf(". This machine caps the receive buffer at %d bytes, so larger uploads can stop "+
-			"the broker: first run sysctl -w net.core.rmem_max=%d", j.ReceiveBufferCap, buffer)
-	}
+// heapCost returns the heap of a connection that holds a request with so many bytes of records, or none for 0.
+func (j *judge) heapCost(records int64) float64 {
+	return j.largestKind(func(k Kind) float64 { return k.Heap }).Heap + j.JVM.requestHeap(records)
 }
 
-// proposeRequests adds the limits on requests to the answer, with their price and what they do not bound.
-func (j *judge) proposeRequests() {
+// limitFor returns the limit for another size of request. Only the heap's bound depends on that.
+func (j *judge) limitFor(records int64) Limit {
+	bounds := slices.Clone(j.answer.Bounds)
+	heap := slices.IndexFunc(bounds, func(b Bound) bool { return b.Name == Heap })
+	bounds[heap].Connections = whole(j.heapRoom / j.heapCost(records))
+	lowest := lowestBound(bounds)
+	return Limit{RequestBytes: records, Connections: roundDown(lowest.Connections), LimitedBy: lowest.Name}
+}
+
+// describeRequests adds to a proposal for Kafka which requests it is for, and what other requests would allow.
+func (j *judge) describeRequests() {
 	a := &j.answer
-	a.Requests = &j.requests
-	a.Load = "TLS clients that all produce and fetch at once. It leaves out partitions, replication, groups, " +
-		"transactions and the connections of other listeners: raise --reserve for them"
-	a.Caution = fmt.Sprintf("all listeners share queued.max.request.bytes, so uploads that stall can block other "+
-		"clients and replication. The largest request that passes is %s. These configs need a restart",
-		size(j.requests.RequestMaxBytes))
-	j.explainReceiveBuffer()
-	j.notMeasured("decompressed records (bounded by max.decompressed.message.bytes, in Kafka 4.4), batches converted " +
-		"for old consumers (log.message.downconversion.enable, before 4.0), fetch sessions " +
-		"(max.incremental.fetch.session.cache.slots), producer IDs (producer.id.expiration.ms) and unfinished SASL " +
-		"logins (sasl.server.max.receive.size)")
+	a.RecordSize = j.recordSize()
+	a.Load = fmt.Sprintf("TLS clients that each hold one request of %s (--record-size)", size(a.RecordSize))
+	sizes := []int64{0, 16 << 10, DefaultRecordSize, backlogRequest, a.RecordSize}
+	slices.Sort(sizes)
+	for _, records := range slices.Compact(sizes) {
+		a.Limits = append(a.Limits, j.limitFor(records))
+	}
+
+	forRequests := j.heapRoom - float64(a.Connections)*j.heapCost(0)
+	backlogHeap := j.JVM.requestHeap(backlogRequest)
+	a.Backlogged = new(min(a.Connections, whole(forRequests/backlogHeap)))
+	j.explain("at that limit, %s of the heap are left for requests, and one of %s takes %s",
+		size(forRequests), size(int64(backlogRequest)), size(backlogHeap))
+
+	if j.Kafka.QueuedMaxBytes > 0 {
+		j.warn("queued.max.request.bytes=%d can hang this broker under large TLS requests. Set a connection limit "+
+			"first, and then remove it", j.Kafka.QueuedMaxBytes)
+	}
+	j.notMeasured("more partitions, replication, groups, transactions, decompressed or converted records, fetch " +
+		"sessions, producer IDs and unfinished SASL logins: raise --reserve for them")
 }

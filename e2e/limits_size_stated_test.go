@@ -1,0 +1,65 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+const (
+	limitedKafkaResource = `apiVersion: kafka.strimzi.io/v1beta2
+kind: Kafka
+metadata: {name: shop}
+spec:
+  kafka:
+    listeners:
+      - {name: tls, port: 9093, type: internal, tls: true, authentication: {type: scram-sha-512}}
+    jvmOptions: {-Xms: 320m, -Xmx: 320m}
+    resources: {limits: {memory: 768Mi}}
+`
+	limitedComposeService = `services:
+  kafka:
+    image: apache/kafka:4.4.0
+    mem_limit: 768m
+    ulimits: {nofile: 1024}
+    environment:
+      KAFKA_HEAP_OPTS: -Xms320m -Xmx320m
+      KAFKA_LISTENERS: SSL://:9093
+      KAFKA_INTER_BROKER_LISTENER_NAME: SSL
+`
+)
+
+func sizeFile(t *testing.T, text string, flags ...string) sizeResult {
+	t.Helper()
+	kit.Long(t, "it starts Apache Kafka")
+	needKafka(t, "4.4.0")
+	file := writeFile(t, t.TempDir(), "broker.yaml", text)
+	return runLimitsSize(t, 0, append(flags, "--properties", file, "--connections", "200", "--settle", "1ms")...)
+}
+
+func TestAKafkaResourceIsSizedWithItsLimitsAndAListenerForClients(t *testing.T) {
+	z := sizeFile(t, limitedKafkaResource)
+	if z.Target.MaxHeapBytes != 320<<20 || z.MemoryBytes != 768<<20 {
+		t.Errorf("result = %+v, want the file's heap and memory", z)
+	}
+	if z.Configs["listener.name.tls-9093.max.connections"] == "" || z.StrimziListener != "tls" {
+		t.Errorf("result = %+v, want a limit for the listener tls", z)
+	}
+}
+
+func TestFlagsReplaceStatedLimitsAndTheInterBrokerListenerGetsNoConfig(t *testing.T) {
+	z := sizeFile(t, limitedComposeService, "--heap", "384m", "--memory", "1GiB", "--record-size", "1KiB")
+	if z.Target.MaxHeapBytes != 384<<20 || z.MemoryBytes != 1<<30 || z.RecordSizeBytes != 1<<10 {
+		t.Errorf("result = %+v, want the sizes of the flags", z)
+	}
+	if z.LimitedBy != "file descriptors" || z.Proposal > 1024-256 || len(z.Configs) > 0 {
+		t.Errorf("result = %+v, want a limit below the file's descriptors, and no config", z)
+	}
+}
+
+func TestAStatedHeapThatCannotBeReadIsNotGuessed(t *testing.T) {
+	needRoot(t)
+	file := writeFile(t, t.TempDir(), "broker.yaml", strings.ReplaceAll(limitedComposeService, "320m", "${HEAP}"))
+	brokerlab(t, "limits", "size", "--properties", file).expect(t, 2, "broker.yaml:7", "--heap")
+}

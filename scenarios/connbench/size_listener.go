@@ -1,0 +1,52 @@
+package connbench
+
+import (
+	"context"
+	"strings"
+)
+
+// readListener finds the config that limits the target's listener, and who else uses that listener.
+func (m *sizeMeter) readListener(ctx context.Context) {
+	m.size.Key = m.limitKey(ctx)
+	target := &m.options.Targets[0]
+	limits := m.targets[target.Name].limits
+	if m.size.Key != MaxSSLConnections {
+		m.isInterBroker = mayBeInterBroker(limits, m.options.InterBroker)
+	}
+	others := countOtherSockets(target, limits, nil)
+	if others == nil {
+		m.noteUnknown("how many connections the listener already has")
+		return
+	}
+	m.evidence.Connected = others.count(limits.Listener)
+	m.size.Connected = new(m.evidence.Connected)
+}
+
+// mayBeInterBroker reports whether other brokers may use the listener that has these limits, which are nil if they were
+// not read. original is [SizeOptions.InterBroker].
+func mayBeInterBroker(limits *Limits, original string) bool {
+	if limits == nil {
+		return true
+	}
+	isOnlyListener := len(limits.endpoints) == 1
+	isInOriginal := original != "" && strings.EqualFold(limits.Listener, original)
+	return limits.Protected || isOnlyListener || isInOriginal
+}
+
+// limitKey returns the config that limits the target's TLS connections.
+func (m *sizeMeter) limitKey(ctx context.Context) string {
+	c, ok := m.options.Targets[0].Control.(*Cluster)
+	if !ok {
+		return MaxSSLConnections
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	switch listeners := m.result.Target.Listeners; {
+	case c.isBrokerlab(ctx):
+		return MaxSSLConnections
+	case len(listeners) == 0:
+		return MaxConnections
+	default:
+		return "listener.name." + strings.ToLower(listeners[0]) + "." + MaxConnections
+	}
+}
