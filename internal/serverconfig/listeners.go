@@ -157,6 +157,16 @@ func (r *reading) listeners() {
 	}
 }
 
+// BrokerListeners returns the listeners that other brokers, or a controller with ZooKeeper, connect to. known is false
+// if the name of one is a placeholder.
+func BrokerListeners(c *Config) (names []string, known bool) {
+	names = []string{c.InterBroker}
+	if controlPlane := c.Properties["control.plane.listener.name"]; controlPlane != "" {
+		names = append(names, strings.ToUpper(controlPlane))
+	}
+	return names, !slices.ContainsFunc(names, anyPlaceholder.MatchString)
+}
+
 func (r *reading) isController(listener string) bool {
 	return slices.ContainsFunc(kafkaconfig.SplitList(r.Properties[keyControllers]), func(n string) bool { return strings.EqualFold(n, listener) })
 }

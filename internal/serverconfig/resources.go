@@ -17,6 +17,9 @@ type Resources struct {
 	Descriptors  Limit
 	// JVMOptions are the other options that decide how much a JVM holds, such as its collector.
 	JVMOptions []string
+
+	heapPercent float64 // of Memory; 0 unless Heap follows from that
+	largestHeap int64   // that heapPercent gives; 0 for any
 }
 
 // Limit is one of [Resources]. The zero value means that the file does not state it.
@@ -30,8 +33,10 @@ type Limit struct {
 func ResourcesOf(c *Config) Resources { return c.resources }
 
 var (
-	maxHeapOption  = regexp.MustCompile(`\A(?:-Xmx|-XX:MaxHeapSize=)(.*)`)
-	capacityOption = regexp.MustCompile(`\A(-XX:\+Use(Z|Shenandoah|Parallel|Serial)GC|` +
+	maxHeapOption = regexp.MustCompile(`\A(?:-Xmx|-XX:MaxHeapSize=)(.*)`)
+	// otherHeapOption changes the largest heap of a JVM without -Xmx.
+	otherHeapOption = regexp.MustCompile(`\A(-Xms|-XX:(InitialHeapSize|MaxRAM|MaxRAMFraction)=)`)
+	capacityOption  = regexp.MustCompile(`\A(-XX:\+Use(Z|Shenandoah|Parallel|Serial)GC|` +
 		`(-Xmn|-XX:(MaxDirectMemorySize|G1HeapRegionSize|NewRatio|MaxNewSize)=)\w+)\z`)
 )
 
@@ -51,14 +56,19 @@ func unknownLimit(v container.Variable, why string) Limit {
 	return Limit{Err: fmt.Errorf("%s: %s is not known: %s", place(v), v.Name, why)}
 }
 
-// share returns a percentage of a memory limit.
-func (l Limit) share(percent float64) Limit {
-	if l.Value == 0 {
-		return l
+// SetMemory replaces the memory limit. A heap that is a share of that limit changes with it.
+func (r *Resources) SetMemory(memory Limit) {
+	r.Memory = memory
+	if r.heapPercent == 0 || memory == (Limit{}) {
+		return
 	}
-	return Limit{
-		Value:  int64(float64(l.Value) * percent / 100),
-		Source: fmt.Sprintf("%v %% of the memory in %s", percent, l.Source),
+	r.Heap = Limit{
+		Value:  int64(float64(memory.Value) * r.heapPercent / 100),
+		Source: fmt.Sprintf("%v %% of the memory in %s", r.heapPercent, memory.Source),
+		Err:    memory.Err,
+	}
+	if r.largestHeap > 0 && r.Heap.Value > r.largestHeap {
+		r.Heap = Limit{Value: r.largestHeap, Source: "Strimzi's largest default"}
 	}
 }
 
@@ -73,6 +83,7 @@ func containerResources(s *container.Service) Resources {
 		r.Descriptors = parseLimit(s.Descriptors, "65536", parseCount)
 	}
 	r.readJVMOptions(s.Variables)
+	r.SetMemory(r.Memory)
 	return r
 }
 
@@ -101,11 +112,14 @@ func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
 			if value, found := strings.CutPrefix(option, "-XX:MaxRAMPercentage="); found {
 				percentage = value
 			}
+			if other := otherHeapOption.FindString(option); other != "" {
+				heapOptions.Unknown = "the JVM has " + strings.TrimSuffix(other, "=") + " without -Xmx"
+			}
 			r.noteOption(option)
 		}
 	}
 	if r.Heap == (Limit{}) && heapOptions.Value != "" {
-		r.Heap = r.heapByPercentage(heapOptions, percentage)
+		r.setHeapPercent(heapOptions, percentage)
 	}
 }
 
@@ -115,18 +129,18 @@ func (r *Resources) noteOption(option string) {
 	}
 }
 
-// heapByPercentage returns the heap of a JVM whose options have no -Xmx.
-func (r *Resources) heapByPercentage(options container.Variable, percentage string) Limit {
+// setHeapPercent reads the heap of a JVM whose options have no -Xmx. It is unknown until there is a memory limit.
+func (r *Resources) setHeapPercent(options container.Variable, percentage string) {
 	options.Name = "the heap of " + options.Name
 	percent, err := strconv.ParseFloat(percentage, 64)
 	isPercentage := err == nil && percent > 0 && percent <= 100
 	switch {
 	case options.Unknown != "":
-		return unknownLimit(options, options.Unknown)
+		r.Heap = unknownLimit(options, options.Unknown)
 	case !isPercentage:
-		return unknownLimit(options, fmt.Sprintf("invalid MaxRAMPercentage %.40q (example: 50)", percentage))
-	case r.Memory == Limit{}:
-		return unknownLimit(options, "without -Xmx and a memory limit, it depends on the host")
+		r.Heap = unknownLimit(options, fmt.Sprintf("invalid MaxRAMPercentage %.40q (example: 50)", percentage))
+	default:
+		r.heapPercent = percent
+		r.Heap = unknownLimit(options, "without -Xmx and a memory limit, it depends on the host")
 	}
-	return r.Memory.share(percent)
 }

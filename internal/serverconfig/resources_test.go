@@ -60,7 +60,9 @@ func TestAStatedLimitIsReadOrIsAnError(t *testing.T) {
 		composeWith("-Xms320m -Xmx320m", "mem_limit: 768m\nulimits: {nofile: 1024}"):       {320 * mib, 768 * mib, 1024},
 		composeWith("", "mem_limit: 2147483648\nulimits: {nofile: {soft: 1, hard: 4096}}"): {0, 2048 * mib, 4096},
 		composeWith("", "mem_limit: 0\nulimits: {nofile: -1}"):                             {},
-		composeWith("-Xms64m", "deploy: {resources: {limits: {memory: 1.5G}}}"):            {384 * mib, 1536 * mib},
+		composeWith("-Xms2g", "mem_limit: 4g"):                                             {unknown, 4096 * mib},
+		composeWith("-XX:MaxRAM=1g", "mem_limit: 4g"):                                      {unknown, 4096 * mib},
+		composeWith("-Xss1m", "deploy: {resources: {limits: {memory: 1.5G}}}"):             {384 * mib, 1536 * mib},
 		composeWith("-XX:MaxRAMPercentage=75.0", "mem_limit: 1g"):                          {768 * mib, 1024 * mib},
 		composeWith("-XX:MaxRAMPercentage=75", ""):                                         {unknown},
 		composeWith("-Xmx${HEAP:-2g}", "mem_limit: ${MEMORY}"):                             {2048 * mib, unknown},
@@ -69,12 +71,17 @@ func TestAStatedLimitIsReadOrIsAnError(t *testing.T) {
 
 		shop:                  {320 * mib, 768 * mib},
 		kafkaResourceWith(""): {},
-		kafkaResourceWith("resources: {limits: {memory: 2G}}"):   {1e9, 2e9},
-		kafkaResourceWith("resources: {limits: {memory: 64Gi}}"): {5 << 30, 64 << 30},
-		kafkaResourceWith("resources: {limits: {memory: 768m}}"): {unknown, unknown},
-		kafkaResourceWith("resources: {{ .Values.resources }}"):  {unknown, unknown},
+		kafkaResourceWith("resources: {limits: {memory: 2G}}"):                            {1e9, 2e9},
+		kafkaResourceWith("resources: {limits: {memory: 2e9}}"):                           {1e9, 2e9},
+		kafkaResourceWith("resources: {limits: {memory: 2000000000000m}}"):                {1e9, 2e9},
+		kafkaResourceWith("jvmOptions: {-Xms: 512m}"):                                     {unknown},
+		kafkaResourceWith("template: {kafkaContainer: {env: [{name: KAFKA_HEAP_OPTS}]}}"): {unknown},
+		kafkaResourceWith("resources: {limits: {memory: 64Gi}}"):                          {5 << 30, 64 << 30},
+		kafkaResourceWith("resources: {limits: {memory: 768m}}"):                          {unknown, unknown},
+		kafkaResourceWith("resources: {{ .Values.resources }}"):                           {unknown, unknown},
 
 		shop + nodePool("shop", largerPool):                                       {400 * mib, 768 * mib},
+		shop + nodePool("'{{ .name }}'", largerPool):                              {400 * mib, 768 * mib},
 		shop + nodePool("other", largerPool):                                      {320 * mib, 768 * mib},
 		shop + nodePool("shop", "roles: [controller], jvmOptions: {-Xmx: 1g}"):    {320 * mib, 768 * mib},
 		shop + nodePool("shop", largerPool) + nodePool("shop", "roles: [broker]"): {unknown, 768 * mib},
@@ -89,6 +96,20 @@ func TestAStatedLimitIsReadOrIsAnError(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("limits = %+v, want %v for:\n%s", r, want, text)
+		}
+	}
+}
+
+func TestOnlyAHeapThatIsAShareFollowsAnotherMemoryLimit(t *testing.T) {
+	for text, want := range map[string]int64{
+		composeWith("-XX:MaxRAMPercentage=75", "mem_limit: ${MEMORY}"): 3 << 30,
+		composeWith("-Xmx1g", "mem_limit: 2g"):                         1 << 30,
+		kafkaResourceWith("resources: {limits: {memory: 8Gi}}"):        2 << 30,
+	} {
+		r := readResources(t, text)
+		r.SetMemory(Limit{Value: 4 << 30})
+		if r.Heap.Value != want || r.Heap.Err != nil {
+			t.Errorf("heap = %+v, want %d for:\n%s", r.Heap, want, text)
 		}
 	}
 }

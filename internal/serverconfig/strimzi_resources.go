@@ -2,11 +2,11 @@ package serverconfig
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/docker/go-units"
@@ -39,6 +39,7 @@ func strimziResources(name, text string, resource yaml.Node) Resources {
 		differ := fmt.Errorf("%s and %s: the brokers' node pools have different sizes", s.where(pools[0]), s.where(pools[i]))
 		r.Heap = sameLimit(r.Heap, other.Heap, differ)
 		r.Memory = sameLimit(r.Memory, other.Memory, differ)
+		r.heapPercent = min(r.heapPercent, other.heapPercent) // 0 unless all heaps follow the memory
 	}
 	if s.err != nil {
 		return Resources{Heap: Limit{Err: s.err}, Memory: Limit{Err: s.err}}
@@ -54,13 +55,16 @@ func sameLimit(a, b Limit, differ error) Limit {
 	return a
 }
 
-// brokerPools returns the specs of the node pools that have the brokers of a Kafka resource.
+// brokerPools returns the specs of the node pools that have the brokers of a Kafka resource, or may have them because
+// of a placeholder.
 func (s *strimzi) brokerPools(text string, resource yaml.Node) (specs []yaml.Node) {
 	cluster := s.get(resource, "metadata", "name").Value
-	isBroker := func(role *yaml.Node) bool { return role.Value != "controller" } // a placeholder may be
 	for _, pool := range s.find(text, poolKind, "KafkaNodePool") {
-		belongs := s.get(*pool, "metadata", "labels", "strimzi.io/cluster").Value == cluster
-		if belongs && slices.ContainsFunc(s.get(*pool, "spec", "roles").Content, isBroker) {
+		label := s.get(*pool, "metadata", "labels", "strimzi.io/cluster").Value
+		belongs := label == cluster || anyPlaceholder.MatchString(label+cluster)
+		roles := s.get(*pool, "spec", "roles").Content
+		onlyControllers := len(roles) == 1 && roles[0].Value == "controller"
+		if belongs && !onlyControllers {
 			specs = append(specs, s.get(*pool, "spec"))
 		}
 	}
@@ -81,10 +85,12 @@ func (s *strimzi) poolResources(pool, kafka yaml.Node) Resources {
 		Memory: s.limit(s.get(section("resources"), "limits"), "memory", "768Mi", parseQuantity),
 	}
 	if r.Heap == (Limit{}) {
-		r.Heap = r.Memory.share(strimziHeapPercent)
-		if r.Heap.Value > strimziMaxHeap {
-			r.Heap = Limit{Value: strimziMaxHeap, Source: "Strimzi's largest default"}
-		}
+		r.Heap.Err = s.checkDefaultHeap(jvm, section("template"))
+	}
+	if r.Heap == (Limit{}) {
+		r.heapPercent = strimziHeapPercent
+		r.largestHeap = strimziMaxHeap
+		r.SetMemory(r.Memory)
 	}
 	flags := s.mapping(s.get(jvm, "-XX"))
 	for _, flag := range slices.Sorted(maps.Keys(flags)) {
@@ -95,6 +101,19 @@ func (s *strimzi) poolResources(pool, kafka yaml.Node) Resources {
 		}
 	}
 	return r
+}
+
+// checkDefaultHeap returns an error if a broker without -Xmx does not get Strimzi's share of its memory.
+func (s *strimzi) checkDefaultHeap(jvm, template yaml.Node) error {
+	if initial := s.get(jvm, "-Xms"); initial.Kind != 0 {
+		return fmt.Errorf("%s: the heap is not known: jvmOptions has -Xms without -Xmx", s.where(initial))
+	}
+	for _, variable := range s.get(template, "kafkaContainer", "env").Content {
+		if name := s.get(*variable, "name").Value; strings.Contains(name, "HEAP") {
+			return fmt.Errorf("%s: the heap is not known: the template sets %.40q", s.where(*variable), name)
+		}
+	}
+	return nil
 }
 
 func (s *strimzi) limit(section yaml.Node, key, example string, parse func(string) (int64, error)) Limit {
@@ -111,8 +130,12 @@ func (s *strimzi) limit(section yaml.Node, key, example string, parse func(strin
 
 // parseQuantity reads a size as Kubernetes does: 1G is 10^9 bytes, and 1Gi is 2^30.
 func parseQuantity(text string) (int64, error) {
-	if strings.HasSuffix(text, "m") {
-		return 0, errors.New("m means thousandths of a byte")
+	if thousandths, found := strings.CutSuffix(text, "m"); found {
+		n, err := strconv.ParseInt(thousandths, 10, 64)
+		return n / 1000, err
+	}
+	if n, err := strconv.ParseFloat(text, 64); err == nil {
+		return int64(n), nil
 	}
 	bytes, err := humanize.ParseBytes(text)
 	return int64(bytes), err

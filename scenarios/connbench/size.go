@@ -30,10 +30,10 @@ type SizeOptions struct {
 	// MemorySource says where Memory was found, if the user did not give it. Reserve is then a share of what the idle
 	// broker leaves of it.
 	MemorySource string
-	// If the target is a copy of another broker, these are that broker's file descriptor limit and the name of its
-	// inter-broker listener. With zero values, only the target's own count.
+	// If the target is a copy of another broker, these are that broker's file descriptor limit, and whether other
+	// brokers use its listener. With zero values, only the target's own count.
 	Descriptors int
-	InterBroker string
+	InterBroker bool
 
 	// Restart, unless nil, makes MeasureSize verify the proposal. It restarts the target with these configs added, and
 	// returns its new PID. The verification of Apache Kafka creates a topic and writes to it.

@@ -104,6 +104,7 @@ func (m *sizeMeter) readKafkaConfigs(ctx context.Context) {
 		MessageMaxBytes: value("message.max.bytes"),
 		RequestMaxBytes: value("socket.request.max.bytes"),
 		QueuedMaxBytes:  value("queued.max.request.bytes"),
+		ReceiveBuffer:   value("socket.receive.buffer.bytes"),
 		IOThreads:       value("num.io.threads"),
 	}
 	if err != nil {

@@ -11,7 +11,7 @@ func (m *sizeMeter) readListener(ctx context.Context) {
 	target := &m.options.Targets[0]
 	limits := m.targets[target.Name].limits
 	if m.size.Key != MaxSSLConnections {
-		m.isInterBroker = mayBeInterBroker(limits, m.options.InterBroker)
+		m.isInterBroker = m.options.InterBroker || mayBeInterBroker(limits)
 	}
 	others := countOtherSockets(target, limits, nil)
 	if others == nil {
@@ -23,14 +23,13 @@ func (m *sizeMeter) readListener(ctx context.Context) {
 }
 
 // mayBeInterBroker reports whether other brokers may use the listener that has these limits, which are nil if they were
-// not read. original is [SizeOptions.InterBroker].
-func mayBeInterBroker(limits *Limits, original string) bool {
+// not read.
+func mayBeInterBroker(limits *Limits) bool {
 	if limits == nil {
 		return true
 	}
 	isOnlyListener := len(limits.endpoints) == 1
-	isInOriginal := original != "" && strings.EqualFold(limits.Listener, original)
-	return limits.Protected || isOnlyListener || isInOriginal
+	return limits.Protected || isOnlyListener
 }
 
 // limitKey returns the config that limits the target's TLS connections.

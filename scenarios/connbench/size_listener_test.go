@@ -9,19 +9,17 @@ import (
 func TestNoConfigIsOfferedForAListenerThatOtherBrokersMayUse(t *testing.T) {
 	two := []serverconfig.Endpoint{{Name: "INTERNAL"}, {Name: "CLIENTS"}}
 	for name, c := range map[string]struct {
-		limits   *Limits
-		original string
-		configs  int
+		limits  *Limits
+		configs int
 	}{
-		"a listener for clients":    {&Limits{Listener: "CLIENTS", endpoints: two}, "INTERNAL", 1},
-		"a broker-wide limit":       {&Limits{endpoints: two}, "", 1},
-		"the inter-broker listener": {&Limits{Listener: "INTERNAL", Protected: true, endpoints: two}, "", 0},
-		"that of the copied broker": {&Limits{Listener: "INTERNAL", endpoints: two}, "internal", 0},
-		"the only listener":         {&Limits{endpoints: two[:1]}, "", 0},
-		"unread configs":            {nil, "", 0},
+		"a listener for clients":    {&Limits{Listener: "CLIENTS", endpoints: two}, 1},
+		"a broker-wide limit":       {&Limits{endpoints: two}, 1},
+		"the inter-broker listener": {&Limits{Listener: "INTERNAL", Protected: true, endpoints: two}, 0},
+		"the only listener":         {&Limits{endpoints: two[:1]}, 0},
+		"unread configs":            {nil, 0},
 	} {
 		z := &Size{Key: MaxConnections, Proposal: 10}
-		z.offerConfig(mayBeInterBroker(c.limits, c.original))
+		z.offerConfig(mayBeInterBroker(c.limits))
 		if len(z.Configs) != c.configs || len(z.Warnings) != 1-c.configs {
 			t.Errorf("%s: configs = %v, warnings = %q, want %d configs", name, z.Configs, z.Warnings, c.configs)
 		}

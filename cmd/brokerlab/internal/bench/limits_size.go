@@ -45,7 +45,7 @@ type limitsSizeOptions struct {
 
 	stated          []statedLimit
 	warnings        []string
-	interBroker     string // the inter-broker listener of --properties
+	interBroker     bool   // in --properties, other brokers use the sized listener
 	strimziListener string // the sized listener's name in a Kafka resource
 }
 
@@ -91,7 +91,7 @@ is inconclusive.`,
 	o.addFlags(c)
 	o.products.addFlags(c)
 	f := c.Flags()
-	f.Lookup("listener").Usage = "`name` of the listener to size (default: the first with TLS for clients)"
+	f.Lookup("listener").Usage = "`name` of the listener to size (default: the first with TLS; in --properties, the first for clients)"
 	f.StringVar(&o.properties, "properties", "",
 		"size the broker of this configuration `file`, such as server.properties, in a temporary lab")
 	f.StringVar(&o.service, "service", "",

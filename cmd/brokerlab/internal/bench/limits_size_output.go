@@ -29,7 +29,7 @@ type namedSize struct {
 
 // named completes a measurement with what the command knows about its broker.
 func (o *limitsSizeOptions) named(name string, z *connbench.Size) namedSize {
-	z.Unknown = append(z.Unknown, o.notCopied...)
+	z.Unknown = slices.Insert(z.Unknown, 0, o.notCopied...)
 	z.Warnings = append(z.Warnings, o.warnings...)
 	named := namedSize{Name: name, Size: z, Stated: o.stated}
 	if len(z.Configs) > 0 && z.Key != connbench.MaxSSLConnections {

@@ -44,14 +44,16 @@ func (o *limitsSizeOptions) loadProperties(env cli.Env) error {
 
 // chooseListener gives --listener its default: the first TLS listener that only clients use, if there is one.
 func (o *limitsSizeOptions) chooseListener(config *serverconfig.Config) {
-	o.interBroker = config.InterBroker
-	forClients := slices.DeleteFunc(tlsListeners(config), func(name string) bool { return name == config.InterBroker })
-	if o.listener == "" && len(forClients) > 0 {
-		o.listener = forClients[0]
+	forBrokers, _ := serverconfig.BrokerListeners(config)
+	isForBrokers := func(name string) bool { return slices.Contains(forBrokers, strings.ToUpper(name)) }
+	forClients := slices.DeleteFunc(tlsListeners(config), isForBrokers)
+	if o.listener == "" {
+		o.listener = slices.Concat(forClients, tlsListeners(config))[0]
 		if len(forClients) > 1 {
 			o.warn("%s is sized. For %s, give --listener", o.listener, strings.Join(forClients[1:], " or "))
 		}
 	}
+	o.interBroker = isForBrokers(o.listener)
 	if isStrimzi := config.Release.Resource != ""; isStrimzi {
 		o.strimziListener, _, _ = strings.Cut(strings.ToLower(o.listener), "-") // the operator appends the port
 	}
@@ -71,10 +73,14 @@ func tlsListeners(config *serverconfig.Config) (names []string) {
 func (o *limitsSizeOptions) checkListener(config *serverconfig.Config) error {
 	tlsNames := tlsListeners(config)
 	isChosen := func(name string) bool { return strings.EqualFold(name, o.listener) }
+	_, brokersKnown := serverconfig.BrokerListeners(config)
 	switch {
 	case len(tlsNames) == 0:
 		return cli.NotRun(fmt.Errorf("%s has no SSL or SASL_SSL listener: only TLS connections are measured",
 			o.properties))
+	case o.listener == "" && !brokersKnown:
+		return cli.Usage(fmt.Sprintf("the inter-broker listener of %s is a placeholder: give --listener with one of %s "+
+			"that only clients use", o.properties, strings.Join(tlsNames, ", ")))
 	case o.listener != "" && !slices.ContainsFunc(tlsNames, isChosen):
 		return cli.Usage(fmt.Sprintf("invalid --listener %q: the TLS listeners of %s are %s",
 			o.listener, o.properties, strings.Join(tlsNames, ", ")))

@@ -66,6 +66,9 @@ func (o *limitsSizeOptions) useCgroupLimit() {
 // useFileLimits takes the limits that no flag gives from --properties. It fails if one of them cannot be read.
 func (o *limitsSizeOptions) useFileLimits(r serverconfig.Resources) error {
 	var heapErr, memoryErr error
+	if o.memory != "" {
+		r.SetMemory(serverconfig.Limit{Value: o.memoryBytes, Source: "--memory"})
+	}
 	if slices.ContainsFunc(o.products.targets, func(t string) bool { return strings.HasPrefix(t, "kafka") }) {
 		heapErr = o.useFileHeap(r.Heap)
 		o.warnOfJVMOptions(r.JVMOptions)
@@ -73,7 +76,7 @@ func (o *limitsSizeOptions) useFileLimits(r serverconfig.Resources) error {
 	if o.memory == "" {
 		memoryErr = o.useFileLimit(statedMemory, r.Memory, "Give --memory")
 	}
-	descriptorsErr := o.useFileLimit(statedDescriptors, r.Descriptors, "Write a number there")
+	descriptorsErr := o.useFileLimit(statedDescriptors, r.Descriptors, "Write a number there, or set its variable in .env")
 	if err := errors.Join(heapErr, memoryErr, descriptorsErr); err != nil {
 		return cli.NotRun(err)
 	}

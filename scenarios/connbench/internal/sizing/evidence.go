@@ -48,6 +48,7 @@ type Kafka struct {
 	MessageMaxBytes int64 // message.max.bytes
 	RequestMaxBytes int64 // socket.request.max.bytes
 	QueuedMaxBytes  int64 // queued.max.request.bytes; not positive if there is no limit
+	ReceiveBuffer   int64 // socket.receive.buffer.bytes; -1 for the default of the operating system
 	IOThreads       int64 // num.io.threads
 	// Unread says why the configs could not be read, and is "" if they were. The other fields then have the defaults.
 	Unread string

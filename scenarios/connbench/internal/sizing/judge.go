@@ -16,14 +16,18 @@ import (
 type judge struct {
 	*Evidence
 
-	answer   Answer
-	heapRoom float64 // for connections and their requests
+	answer  Answer
+	budgets map[string]budget // by the name of their bound
 }
 
 // Judge returns the bounds and the proposal. An error says why there is no proposal. The answer then has the bounds
 // and the reasoning up to that point.
 func Judge(e *Evidence) (Answer, error) {
-	j := &judge{Evidence: e}
+	j := &judge{Evidence: e, budgets: map[string]budget{}}
+	if e.Kafka.QueuedMaxBytes > 0 {
+		j.warn("queued.max.request.bytes=%d can hang this broker under large TLS requests. Remove that config once "+
+			"the heap holds a request from every client", e.Kafka.QueuedMaxBytes)
+	}
 	err := j.boundMemory()
 	if err != nil {
 		return j.answer, err
@@ -142,6 +146,9 @@ func (j *judge) findCeiling() {
 func (j *judge) propose() error {
 	a := &j.answer
 	lowest := lowestBound(a.Bounds)
+	if b, ok := j.budgets[lowest.Name]; ok && lowest.Connections == 0 && b.room > b.cost(0) {
+		return fmt.Errorf("not one request of %s (--record-size) fits (%s: %s)", size(j.recordSize()), lowest.Name, lowest.Why)
+	}
 	if lowest.Connections == 0 {
 		return fmt.Errorf("no connection fits beside the idle broker and the reserve (%s: %s)", lowest.Name, lowest.Why)
 	}
@@ -156,10 +163,9 @@ func (j *judge) propose() error {
 		j.warn("the listener already has %s connections, so this limit would keep clients out. Their memory also "+
 			"lowered the limit: size the broker without clients", count(j.Connected))
 	}
-	a.Caution = "the limit counts idle connections too, and further clients wait until one closes. " +
-		"A higher peak needs more " + a.LimitedBy
+	a.Caution = "the limit counts idle connections too, and further clients wait. A higher peak needs more " + a.LimitedBy
 	if j.JVM != nil {
-		a.Caution += ". With several listeners for clients, divide the limit among them"
+		a.Caution += ". Divide the limit among your clients' listeners"
 		j.describeRequests()
 		return nil
 	}

@@ -59,7 +59,7 @@ func TestTheLowestBoundGivesTheProposal(t *testing.T) {
 			e.JVM.OldGeneration = 0
 			e.JVM.RegionSize = 0
 		}), Heap, Heap, 666},
-		"fetch buffers in --memory": {kafka(512, func(e *Evidence) { e.Memory = 850 * mib }), Memory, Heap, 959},
+		"buffers in --memory": {kafka(512, func(e *Evidence) { e.Memory = 850 * mib }), Memory, Heap, 232},
 		"few file descriptors": {
 			kafka(512, func(e *Evidence) { e.DescriptorLimit = 1024 }), Descriptors, Descriptors, 580,
 		},
@@ -94,6 +94,18 @@ func TestEachConnectionHoldsOneRequest(t *testing.T) {
 	g.Expect(a.Limits).To(Equal([]Limit{
 		{0, 4140, Heap}, {16 * kib, 3280, Heap}, {100 * kib, 1570, Heap}, {900 * kib, 238, Heap}, {mib, 122, Heap},
 	}))
+}
+
+func TestARequestTakesAtMostItsReceiveBufferOutsideTheHeap(t *testing.T) {
+	e := kafka(512)
+	e.Memory = 830 * mib // which leaves 14 MiB
+	e.Kafka.ReceiveBuffer = 100 * kib
+	a, _ := Judge(e)
+	g := NewWithT(t)
+	g.Expect(a.Limits).To(Equal([]Limit{
+		{0, 447, Memory}, {16 * kib, 298, Memory}, {100 * kib, 108, Memory}, {mib, 61, Memory},
+	}))
+	g.Expect(*a.Backlogged).To(Equal(54))
 }
 
 func TestG1RoundsARequestUpToItsShareOfRegions(t *testing.T) {

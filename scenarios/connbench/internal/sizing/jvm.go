@@ -110,16 +110,17 @@ func (j *judge) boundHeap() error {
 	j.explain("the idle broker takes %s of its heap of %s%s", size(v.IdleHeap), size(v.MaxHeap), v.dedupeAdvice())
 	j.explain("the garbage collector needs %s, which leaves %s", size(v.collectorRoom()), size(free))
 
-	j.heapRoom = free*(1-j.Reserve) - v.metadataRoom()
+	allowed := free*(1-j.Reserve) - v.metadataRoom()
 	j.explain("the proposal keeps %.0f %% of that in reserve (--reserve), and %s for another metadata buffer",
 		100*j.Reserve, size(v.metadataRoom()))
 
 	records := j.recordSize()
 	j.explain("each connection counts as the largest kind, and holds a request of %s, which takes %s with this collector",
 		size(records), size(v.requestHeap(records)))
+	j.budgets[Heap] = budget{allowed, j.heapCost}
 	cost := j.heapCost(records)
-	bound := Bound{What: "the heap that it has", Name: Heap, Why: division(j.heapRoom, cost)}
-	j.addBound(bound, free/j.Kinds[0].Heap, j.heapRoom/cost)
+	bound := Bound{What: "the heap that it has", Name: Heap, Why: division(allowed, cost)}
+	j.addBound(bound, free/j.Kinds[0].Heap, allowed/cost)
 	return nil
 }
 
@@ -165,13 +166,14 @@ func (j *judge) boundJavaProcess() error {
 	if err != nil {
 		return err
 	}
-	j.notMeasured("data that waits in sockets, which a container's limit counts: for each connection, up to twice " +
-		"socket.receive.buffer.bytes and socket.send.buffer.bytes")
+	j.explain("outside the heap, each connection has a buffer for fetches, and a socket in which its request waits")
+	j.notMeasured("responses and further requests that wait in sockets, which a container counts")
 	ceiling := 0.0
 	if j.KernelBytes > 0 {
 		ceiling = (float64(j.Memory) - idle) / j.KernelBytes
 	}
-	cost := fetchBuffer + j.KernelBytes
+	j.budgets[Memory] = budget{allowed, j.processCost}
+	cost := j.processCost(j.recordSize())
 	why := division(allowed, cost) + " outside the heap"
 	j.addBound(Bound{What: "memory, with a heap as large as it allows", Name: Memory, Why: why}, ceiling, allowed/cost)
 	return nil

@@ -39,11 +39,39 @@ func (j *judge) heapCost(records int64) float64 {
 	return j.largestKind(func(k Kind) float64 { return k.Heap }).Heap + j.JVM.requestHeap(records)
 }
 
-// limitFor returns the limit for another size of request. Only the heap's bound depends on that.
+// processCost is like heapCost for the memory outside the heap. While the broker pauses, the request waits in the
+// socket's receive buffer, which Linux makes twice as large as configured.
+func (j *judge) processCost(records int64) float64 {
+	if j.Kafka.ReceiveBuffer > 0 {
+		records = min(records, 2*j.Kafka.ReceiveBuffer)
+	}
+	return fetchBuffer + j.KernelBytes + float64(records)
+}
+
+// budget is memory that connections and their requests share.
+type budget struct {
+	room float64
+	cost func(records int64) float64 // of one connection
+}
+
+// backlogged returns how many of so many connections can hold the request of a backlog, if the others are idle.
+func (j *judge) backlogged(connections int) int {
+	most := connections
+	for _, b := range j.budgets {
+		forRequests := b.room - float64(connections)*b.cost(0)
+		most = min(most, whole(forRequests/(b.cost(backlogRequest)-b.cost(0))))
+	}
+	return most
+}
+
+// limitFor returns the limit for another size of request.
 func (j *judge) limitFor(records int64) Limit {
 	bounds := slices.Clone(j.answer.Bounds)
-	heap := slices.IndexFunc(bounds, func(b Bound) bool { return b.Name == Heap })
-	bounds[heap].Connections = whole(j.heapRoom / j.heapCost(records))
+	for i := range bounds {
+		if b, holdsRequests := j.budgets[bounds[i].Name]; holdsRequests {
+			bounds[i].Connections = whole(b.room / b.cost(records))
+		}
+	}
 	lowest := lowestBound(bounds)
 	return Limit{RequestBytes: records, Connections: roundDown(lowest.Connections), LimitedBy: lowest.Name}
 }
@@ -58,17 +86,13 @@ func (j *judge) describeRequests() {
 	for _, records := range slices.Compact(sizes) {
 		a.Limits = append(a.Limits, j.limitFor(records))
 	}
-
-	forRequests := j.heapRoom - float64(a.Connections)*j.heapCost(0)
-	backlogHeap := j.JVM.requestHeap(backlogRequest)
-	a.Backlogged = new(min(a.Connections, whole(forRequests/backlogHeap)))
-	j.explain("at that limit, %s of the heap are left for requests, and one of %s takes %s",
-		size(forRequests), size(int64(backlogRequest)), size(backlogHeap))
-
-	if j.Kafka.QueuedMaxBytes > 0 {
-		j.warn("queued.max.request.bytes=%d can hang this broker under large TLS requests. Set a connection limit "+
-			"first, and then remove it", j.Kafka.QueuedMaxBytes)
+	a.Backlogged = new(j.backlogged(a.Connections))
+	j.explain("a producer with a backlog sends %s, which takes %s of the heap",
+		size(int64(backlogRequest)), size(j.JVM.requestHeap(backlogRequest)))
+	if a.LimitedBy == Descriptors {
+		j.warn("at this limit, only %d file descriptors stay free for more log segments, and Kafka exits without them: "+
+			"raise its limit of %s", SpareDescriptors(j.DescriptorLimit), count(j.DescriptorLimit))
 	}
-	j.notMeasured("more partitions, replication, groups, transactions, decompressed or converted records, fetch " +
-		"sessions, producer IDs and unfinished SASL logins: raise --reserve for them")
+	j.notMeasured("more partitions, replication, groups, transactions, decompression, conversion, fetch sessions, " +
+		"producer IDs and unfinished logins: raise --reserve for them")
 }

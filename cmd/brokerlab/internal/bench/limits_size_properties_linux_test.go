@@ -1,0 +1,35 @@
+package bench
+
+import (
+	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+)
+
+func TestAListenerThatOnlyClientsUseIsSized(t *testing.T) {
+	for _, c := range []struct {
+		setting, flag, want string // want is "" for a refusal
+		interBroker         bool
+	}{
+		{setting: "inter.broker.listener.name=a", want: "B"},
+		{setting: "inter.broker.listener.name=A", flag: "a", want: "a", interBroker: true},
+		{setting: "control.plane.listener.name=A", want: "B"},
+		{setting: "inter.broker.listener.name={{ name }}"},
+		{setting: "inter.broker.listener.name={{ name }}", flag: "B", want: "B"},
+	} {
+		config, err := serverconfig.Load("", []string{
+			"listeners=A://:9092,B://:9093", "listener.security.protocol.map=A:SSL,B:SSL", c.setting,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var o limitsSizeOptions
+		o.listener = c.flag
+		if o.checkListener(config) == nil {
+			o.chooseListener(config)
+		}
+		if o.listener != c.want || o.interBroker != c.interBroker {
+			t.Errorf("%+v: listener = %q, inter-broker = %v", c, o.listener, o.interBroker)
+		}
+	}
+}
