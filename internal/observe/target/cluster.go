@@ -23,7 +23,7 @@ import (
 // The software name and version that the commands send to brokers (KIP-511).
 const (
 	SoftwareName    = "brokerlab"
-	SoftwareVersion = "0.5.0"
+	SoftwareVersion = "0.6.0"
 )
 
 // MaxResponseBytes is the size limit of a response. It is large because KIP-1329's connection list has no paging, and
