@@ -9,6 +9,7 @@ apidiff=$(scripts/tool.sh apidiff)
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 commands() { "$go" test ./cmd/brokerlab/internal/command -count=1 -run '^TestCommandsAndFlagsOfTheLastRelease' "$@"; }
+exposed() { "$go" test ./internal/dev/exposed -count=1 -run '^TestExposedTypesOfTheLastRelease' "$@"; }
 
 if [ "${1:-}" = renew ]; then
 	GOFLAGS="$("$go" env GOFLAGS) -trimpath" "$apidiff" -m -w "$tmp/api.zip" "$module"
@@ -22,10 +23,12 @@ if [ "${1:-}" = renew ]; then
 	END
 	sed -i '/^[^#]/d' compat/accepted.txt
 	commands -renew-baseline
+	exposed -renew-baseline
 	exit
 fi
 
 commands
+exposed
 # apidiff exits 0 whatever it finds, and names each internal package on stderr.
 "$apidiff" -m -incompatible compat/api.zip "$module" >"$tmp/changes" 2>"$tmp/log" || { grep -v '^Ignoring internal' "$tmp/log" >&2; exit 1; }
 sed -i 's/^- //' "$tmp/changes"
