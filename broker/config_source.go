@@ -65,15 +65,14 @@ const afterAllLines = 1 << 30
 // readOverrides applies key=value overrides, which replace the file's values.
 func (l *configLoader) readOverrides(overrides []string) {
 	for i, o := range overrides {
-		key, value, ok := strings.Cut(o, "=")
-		key = strings.TrimSpace(key)
-		if !ok || key == "" {
+		key, value, ok := javaprops.CutOverride(o)
+		if !ok {
 			l.problems = append(l.problems, &PropertyError{
-				Where: "--set", Key: o, Err: errors.New("expected key=value"),
+				Where: "--set", Key: fmt.Sprintf("number %d", i+1), Err: errors.New("expected key=value"),
 			})
 			continue
 		}
-		l.settings[key] = setting{value: value, location: "--set", line: afterAllLines + i}
+		l.settings[strings.TrimSpace(key)] = setting{value: value, location: "--set", line: afterAllLines + i}
 	}
 }
 

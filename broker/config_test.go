@@ -117,7 +117,7 @@ authorizer.class.name=com.example.Authorizer
 		`server.properties:5: num.io.threads: 0: Value must be at least 1`,
 		`server.properties:7: authorizer.class.name: "com.example.Authorizer" is not supported (allowed: empty, org.apache.kafka.metadata.authorizer.StandardAuthorizer, brokerlab)`,
 		`--set: num.network.threads: none: Not a number of type INT`,
-		`--set: kernel.accounting: expected key=value`,
+		`--set: number 2: expected key=value`,
 	}
 	for _, w := range want {
 		if err == nil || !strings.Contains(err.Error(), w) {

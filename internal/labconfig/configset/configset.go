@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/configpush"
+	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
@@ -37,10 +38,10 @@ type Set []Config
 // Parse reads the values of --set.
 func Parse(texts []string) (Set, error) {
 	var set Set
-	for _, text := range texts {
-		key, value, ok := strings.Cut(text, "=")
-		if !ok || key == "" {
-			return nil, fmt.Errorf("invalid --set %q: want KEY=VALUE (example: max.connection.creation.rate=200)", text)
+	for i, text := range texts {
+		key, value, ok := javaprops.CutOverride(text)
+		if !ok {
+			return nil, fmt.Errorf("--set number %d: expected KEY=VALUE (example: max.connection.creation.rate=200)", i+1)
 		}
 		if value == Hidden {
 			return nil, fmt.Errorf("--set %s: %s stands for a secret that was not printed: put in its value", key, Hidden)

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -15,12 +15,12 @@ import (
 // parseVars reads the values of --var.
 func parseVars(texts []string) (configset.Set, error) {
 	var vars configset.Set
-	for _, text := range texts {
-		name, value, ok := strings.Cut(text, "=")
+	for i, text := range texts {
+		name, value, ok := javaprops.CutOverride(text)
 		v := configset.Config{Key: name, Value: value}
 		switch {
-		case !ok || name == "":
-			return nil, fmt.Errorf("invalid --var %q: want NAME=VALUE (example: pods=20)", text)
+		case !ok:
+			return nil, fmt.Errorf("--var number %d: expected NAME=VALUE (example: pods=20)", i+1)
 		case value == configset.Hidden:
 			return nil, fmt.Errorf("--var %s: %s stands for a secret that was not printed: put in its value", name, value)
 		case slices.Contains(vars, v):

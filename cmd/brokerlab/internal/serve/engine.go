@@ -6,13 +6,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
+	"github.com/brokerlab/brokerlab/internal/javaprops"
 )
 
 // engineOptions holds the flags of brokerlab engine.
@@ -72,10 +72,10 @@ Exit status: 0 after a clean stop, 1 if the engine failed, 2 if the command line
 
 func runEngine(ctx context.Context, env cli.Env, o engineOptions) error {
 	o.cfg.Properties = map[string]string{}
-	for _, pair := range o.overrides {
-		key, value, ok := strings.Cut(pair, "=")
+	for i, pair := range o.overrides {
+		key, value, ok := javaprops.CutOverride(pair)
 		if !ok {
-			return cli.Usage(fmt.Sprintf("invalid --set %q (expected KEY=VALUE)", pair))
+			return cli.Usage(fmt.Sprintf("--set number %d: expected KEY=VALUE", i+1))
 		}
 		o.cfg.Properties[key] = value
 	}
