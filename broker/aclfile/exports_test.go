@@ -240,6 +240,8 @@ func TestAssumptionsAboutAnExportGetAWarning(t *testing.T) {
 		"another column":  {"Owner," + csvHeader + "me," + annReadsCSV, `not part of an ACL: "Owner"`, ann},
 		"two hosts":       {csvHeader + strings.Replace(annReadsCSV, "*", "::1;::2", 1), `"::1;::2" is read as one value`, newBinding(acl.Topic, "orders", acl.Literal, "User:ann", "::1;::2", acl.Read, acl.Allow)},
 		"a filter":        {"$ kafka-acls.sh --list \\\n  --topic orders\n" + ordersHeader + annReads, "f:2: this command may print only some ACLs", ann},
+		"no prompt":       {"kafka-acls.sh --list\n" + ordersHeader + annReads, "f:1: skipped", ann},
+		"a bare filter":   {"kafka-acls --list --topic orders\n" + ordersHeader + annReads, "f:1: this command may print only some ACLs", ann},
 		"log lines":       {"SLF4J: no binding\n" + ordersHeader + "[2026-01-05 09:00:00,120] WARN unused\n" + annReads + "[kafka@k-0 kafka]$ \n", "f:1: skipped this and other lines without ACLs, such as titles, prompts and log messages (3 in all)", ann},
 		"Kafka 1.x":       {"Current ACLs for resource `Group:a:b`: \n\tUser:CN=a b has Deny permission for operations: All from hosts: ::1\n", "", newBinding(acl.Group, "a:b", acl.Literal, "User:CN=a b", "::1", acl.All, acl.Deny)},
 		"a bar in a cell": {"Principal | Permission | Operation | Host | Type  | Name | Pattern\nUser:a    | DENY       | READ      | *    | GROUP | a|b  | LITERAL\n", "", newBinding(acl.Group, "a|b", acl.Literal, "User:a", "*", acl.Read, acl.Deny)},

@@ -10,9 +10,9 @@ import (
 // noise.
 var (
 	prompt = regexp.MustCompile(`^(\(\S+\) )?(PS [A-Z/][^>]*>|[A-Z]:\\[^>]*>|(\[[^]]+@[^]]+\]|[\w.!-]+@[\w.-]+([: ]\S*)?|(ba|z)?sh-[\d.]+|[~/]\S*) ?[$#%](\s|$)|[$%>❯➜](\s|$))`)
-	// listCommand matches a command that lists ACLs and was copied without its prompt, if some text, such as bin/, comes
-	// before the name kafka-acls. It does not match a line that starts with #.
-	listCommand = regexp.MustCompile(`^[^#].*kafka-acls(\.sh|\.bat)? .*--list\b`)
+	// listCommand matches a command that lists ACLs and was copied without its prompt. It does not match a line that
+	// starts with #.
+	listCommand = regexp.MustCompile(`^([^#].*)?kafka-acls(\.sh|\.bat)? .*--list\b`)
 	logLine     = regexp.MustCompile(`^(\[?(\d{4}-\d\d-\d\d[ T])?\d\d:\d\d:\d\d\S*\s+(\[[^]]*\]\s+)?|\[[^]]*\] )\[?(TRACE|DEBUG|INFO|WARN|WARNING)\b` +
 		`|^(SLF4J(\(.\))?: |log4j:WARN |WARNING: |Warning: |(NOTE: )?Picked up \w+: |(OpenJDK|Java HotSpot).* warning: |\[[\d.]+s\]\[(warning|info))` +
 		`|^(Default(ed|ing) container |Use 'kubectl describe |Unable to use a TTY |If you don't see a command prompt|pod "[^"]+" deleted)` +
