@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
 // fanOut runs the call function concurrently for each broker in nodes, or for all brokers if nodes is empty. It returns
@@ -197,14 +199,20 @@ func (c *Client) fetchAPIVersions(ctx context.Context, b kmsg.Requestor) (*kmsg.
 }
 
 // sendWithRetry sends req to b, and retries once if the connection was closed, because brokers close idle connections.
-// Among the requests of this package, only CloseConnections is affected by a retry: if the broker executed the first
-// request and the response was lost, the retry can close further connections, up to the request's maximum.
+// It sends a request only once if that is not idempotent: the broker may have executed it before the connection closed.
 func sendWithRetry(ctx context.Context, b kmsg.Requestor, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := b.Request(ctx, req)
-	if isConnectionClosed(err) {
+	if isConnectionClosed(err) && isIdempotent(req) {
 		resp, err = b.Request(ctx, req)
 	}
 	return resp, err
+}
+
+// isIdempotent reports whether a request of this package can safely be sent twice. A second CloseConnections with a
+// maximum would close that many connections again.
+func isIdempotent(req kmsg.Request) bool {
+	closing, ok := req.(*protocol.CloseConnectionsRequest)
+	return !ok || closing.Most == 0 || closing.ValidateOnly
 }
 
 func isConnectionClosed(err error) bool {

@@ -3,6 +3,7 @@ package admin_test
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -78,6 +79,31 @@ func TestCloseConnectionsSendsAllFiltersToEveryBroker(t *testing.T) {
 	expectOnlyBroker3Fails(t, err, all[0].NodeID, all[1].NodeID)
 	if all, err = cl.CloseConnections(t.Context(), admin.CloseFilter{Nodes: []int32{1}}); len(all) != 0 || !errors.Is(err, kerr.InvalidRequest) {
 		t.Errorf("CloseConnections() = %v, %v, want the broker's error", all, err)
+	}
+}
+
+func TestALostResponseNeverClosesMoreThanTheMaximum(t *testing.T) {
+	for name, c := range map[string]struct {
+		filter       admin.CloseFilter
+		wantRequests int32
+		wantError    bool
+	}{
+		"a maximum": {admin.CloseFilter{All: true, Most: 2}, 1, true},
+		"a dry run": {admin.CloseFilter{All: true, Most: 2, DryRun: true}, 2, false},
+		"IDs":       {admin.CloseFilter{IDs: []string{"id"}}, 2, false},
+	} {
+		var requests atomic.Int32
+		cl := dialMixedCluster(t, protocol.DefaultCloseConnectionsKey, func(int32, kmsg.Request) kmsg.Response {
+			if requests.Add(1) == 1 {
+				return nil // closes the connection
+			}
+			return protocol.NewPtrCloseConnectionsResponse()
+		})
+		c.filter.Nodes = []int32{1}
+		_, err := cl.CloseConnections(t.Context(), c.filter)
+		if got := requests.Load(); got != c.wantRequests || (err != nil) != c.wantError {
+			t.Errorf("%s: CloseConnections = %v after %d requests, want error %t after %d", name, err, got, c.wantError, c.wantRequests)
+		}
 	}
 }
 
