@@ -135,6 +135,9 @@ func (b *Broker) closePolicy(ctx context.Context) error {
 	if b.policy == nil {
 		return nil
 	}
+	if faulty, ok := b.policy.(*fault.Policy); ok {
+		_ = faulty.Close() // ends its sleeps; it never fails, and can be called again
+	}
 	if _, hasDeadline := ctx.Deadline(); !hasDeadline {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, shutdownTimeout)

@@ -589,6 +589,21 @@ func TestAPolicyThatOutlastsTheShutdownIsNeverClosed(t *testing.T) {
 	}
 }
 
+func TestShutdownEndsTheSleepOfTheFaultPolicy(t *testing.T) {
+	t.Parallel()
+	b := start(t, loadConfig(t, `
+listeners=PLAINTEXT://127.0.0.1:0
+client.config.policy.class.name=fault
+client.config.policy.timeout.ms=200
+client.config.fault.sleep=*
+client.config.fault.sleep.ms=3600000
+`))
+	wantPushResult(dial(t, b.Addr("PLAINTEXT")), pushRequest("acks", "all"), -1)
+	if err := b.Shutdown(testContext(t)); err != nil {
+		t.Errorf("Shutdown = %v, want nil", err)
+	}
+}
+
 func TestThePolicyNullTurnsPushesOff(t *testing.T) {
 	t.Parallel()
 	b := start(t, loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.policy.class.name=null\n"))

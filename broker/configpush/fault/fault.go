@@ -10,8 +10,8 @@
 //	client.config.fault.sleep.ms=10000
 //
 // The faults imitate a buggy policy: the panic is a real runtime error, and a sleep continues after the push has timed
-// out. Only [Policy.Close] ends a sleep early. A broker calls Close after the last push has returned, so a sleep also
-// delays its shutdown. The policy stores nothing, and logs a warning at startup.
+// out. Only [Policy.Close] ends a sleep early. A broker calls it during shutdown, before it waits for the last push.
+// The policy stores nothing, and logs a warning at startup.
 package fault
 
 import (
