@@ -61,7 +61,7 @@ func (dir labDir) engineConfig(lab *topology.Lab, n *topology.Node) map[string]s
 
 // upstreamKafkaConfig returns the configs that connect the proxy broker n to the Kafka nodes of its cluster. It tries
 // SSL, SASL_SSL, SASL_PLAINTEXT and PLAINTEXT, and takes the first protocol for which every Kafka node has a listener.
-// If there is no such protocol, the list of servers is incomplete.
+// Package topology refuses a lab file without such a protocol.
 //
 // The broker authenticates as a super user: with its node certificate over SSL, and over SASL as the user admin, if the
 // lab has that user. metadata.bootstrap.servers is left unset, so by default the metadata log is a topic in that

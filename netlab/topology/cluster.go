@@ -69,6 +69,7 @@ func (r *resolver) resolveClusters(nodes []Node) {
 		case n.Cluster == "":
 		case n.Kind == Broker:
 			r.checkProxyBroker(path, lab, n)
+			r.checkUpstreamProtocol(path, lab, n)
 		case n.Kind == Engine:
 			brokers := lab.With(n, Broker) // the brokers in n's cluster
 			if len(brokers) == 0 {
@@ -115,5 +116,24 @@ func (r *resolver) checkProxyBroker(path string, lab *Lab, n *Node) {
 	if !slices.Contains(validIDs, id) {
 		r.errorAt(path, "invalid node.id %s: want the ID of the engine or Kafka node behind this broker, one of %s",
 			id, strings.Join(validIDs, ", "))
+	}
+}
+
+// checkUpstreamProtocol checks that the proxy broker n can reach all Kafka nodes of its cluster with one security
+// protocol. It does nothing after another problem, because an invalid listener is missing from its node.
+func (r *resolver) checkUpstreamProtocol(path string, lab *Lab, n *Node) {
+	kafkaNodes := lab.With(n, Kafka)
+	labChoosesProtocol := len(kafkaNodes) > 0 && n.Config[EngineServers] == ""
+	if !labChoosesProtocol || len(r.problems) > 0 {
+		return
+	}
+	shared := slices.Clone(kafkaNodes[0].Listeners)
+	for _, kafka := range kafkaNodes[1:] {
+		shared = slices.DeleteFunc(shared, func(l Listener) bool {
+			return !slices.ContainsFunc(kafka.Listeners, func(other Listener) bool { return other.Protocol == l.Protocol })
+		})
+	}
+	if len(shared) == 0 {
+		r.errorAt(path, "the Kafka nodes behind %s share no security protocol: give them all a listener with the same one", n.Name)
 	}
 }

@@ -129,3 +129,28 @@ func TestClusterProblemsAreReportedAtTheirPosition(t *testing.T) {
 		}
 	}
 }
+
+func TestKafkaNodesBehindProxiesNeedACommonProtocol(t *testing.T) {
+	const file = `
+name: x
+brokers: 2
+engine: kafka
+nodes: {kafka1: {listeners: '%s'}, kafka2: {listeners: '%s'}}
+defaults: {broker: {config: {%s}}}
+`
+	const ssl, plaintext = "SSL://:9093", "PLAINTEXT://:9092"
+	for _, c := range []struct {
+		first, second, config string
+		wantProblems          int
+	}{
+		{ssl, plaintext, "", 1},
+		{plaintext, ssl, "", 1},
+		{ssl + "," + plaintext, plaintext, "", 0},
+		{ssl, plaintext, "engine.bootstrap.servers: 'kafka2:9092'", 0},
+	} {
+		_, err := Parse("lab.yaml", fmt.Appendf(nil, file, c.first, c.second, c.config))
+		if problems, _ := errors.AsType[InvalidError](err); len(problems) != c.wantProblems {
+			t.Errorf("Parse with %+v = %v, want %d problems", c, err, c.wantProblems)
+		}
+	}
+}
