@@ -15,7 +15,7 @@ import (
 // Limits of a client group.
 const (
 	maxClients     = 1_000_000
-	ephemeralPorts = 28_232 // the size of Linux's default ephemeral port range, 32768 to 60999
+	ephemeralPorts = 64_512 // the size of the ephemeral port range that netlab gives a subnet, 1024 to 65535
 	maxRecordSize  = 16 << 20
 )
 

@@ -40,7 +40,7 @@ func TestClientProblemsAreReportedAtTheirPosition(t *testing.T) {
 	for group, want := range map[string]string{
 		"{cont: 1, from: dc}":                                       `6:7: unknown key "cont"`,
 		"{count: 0, from: dc}":                                      "6:7: group a needs a count from 1",
-		"{count: 60000, from: 10.1.0.1}":                            "6:7: 60000 clients do not fit 10.1.0.1",
+		"{count: 130000, from: 10.1.0.1}":                           "6:7: 130000 clients do not fit 10.1.0.1",
 		"{count: 1}":                                                "6:3: from is missing",
 		"{count: 1, from: dx}":                                      `6:17: unknown subnet "dx": did you mean "dc"?`,
 		"{count: 1, from: 10.1.0.0/16}":                             "not inside a subnet",
