@@ -336,8 +336,37 @@ func TestExposedPortOfANodeWithIPv6Only(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if got := readGreeting(t, c); got != routerV6() {
-		t.Errorf("the node sees %s, want the router %s", got, routerV6())
+	if got := readGreeting(t, c); got != routerV6(nil) {
+		t.Errorf("the node sees %s, want the router %s", got, routerV6(nil))
+	}
+}
+
+func TestAClientCanHaveTheUsualAddressOfTheRouter(t *testing.T) {
+	t.Parallel()
+	port := itoa(freePort(t))
+	lab := startLab(t, "subnets: {apps: {cidr: 'fd00:6c61:62:ffff::/64'}}\n"+
+		"nodes: {web: {kind: exec, addresses: 'fd00:9::1', SERVE \""+port+"\"], expose: ["+port+"]}}", Options{})
+	subnet, err := lab.Subnet("apps")
+	if err != nil {
+		t.Fatal(err)
+	}
+	source := routerV6(nil)
+	client, err := subnet.Dial(testContext(t), source, netip.MustParseAddrPort("[fd00:9::1]:"+port))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if got := readGreeting(t, client); got != source {
+		t.Errorf("the node sees %s, want the client %s", got, source)
+	}
+	exposed, err := net.Dial("tcp", "127.0.0.1:"+port)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer exposed.Close()
+	router := routerV6(labMembers(lab.Topology()))
+	if got := readGreeting(t, exposed); got != router {
+		t.Errorf("the node sees %s, want the router %s", got, router)
 	}
 }
 

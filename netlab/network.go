@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
@@ -34,8 +35,17 @@ const (
 // point-to-point.
 func routerV4() netip.Addr { return netip.MustParseAddr("169.254.0.1") }
 
-// routerV6 returns the source address of the router's own IPv6 connections.
-func routerV6() netip.Addr { return netip.MustParseAddr("fd00:6c61:62:ffff::1") }
+// routerV6 returns the source address of the router's own IPv6 connections. The router does not forward packets to its
+// own address. So if a member has the usual one, the router takes an address from ::/96, which no lab file can use.
+func routerV6(members []member) netip.Addr {
+	usual := netip.MustParsePrefix("fd00:6c61:62:ffff::1/128")
+	for i := range members {
+		if slices.ContainsFunc(slices.Concat(members[i].prefixes, members[i].spare), usual.Overlaps) {
+			return netip.MustParseAddr("::a9fe:1")
+		}
+	}
+	return usual.Addr()
+}
 
 // memberV4 returns the IPv4 next hop of the router's routes to nodes and subnets. It is the same on every link.
 func memberV4() netip.Addr { return netip.MustParseAddr("169.254.0.2") }
@@ -105,7 +115,7 @@ func IPv6() error {
 // cookie. The members are divided round-robin among up to eight goroutines, which call onMemberDone once per member.
 // The lab's netns directory must be mounted.
 func (dir labDir) buildNetwork(ctx context.Context, members []member, v6 bool, onMemberDone func()) error {
-	err := netns.Create([]string{dir.netnsPath(routerName)}, func(int) error { return setUpRouter(v6) })
+	err := netns.Create([]string{dir.netnsPath(routerName)}, func(int) error { return setUpRouter(members, v6) })
 	if err != nil {
 		return err
 	}
@@ -185,7 +195,7 @@ func ipv6Sysctls() []sysctlSetting {
 
 // setUpRouter enables forwarding in the calling thread's namespace, and adds the router's addresses to the loopback
 // interface. IPv6 is configured only if withIPv6 is true.
-func setUpRouter(withIPv6 bool) error {
+func setUpRouter(members []member, withIPv6 bool) error {
 	settings := []sysctlSetting{
 		{"ipv4/ip_forward", "1"}, {"ipv4/conf/all/rp_filter", "0"}, {"ipv4/conf/default/rp_filter", "0"},
 	}
@@ -208,7 +218,7 @@ func setUpRouter(withIPv6 bool) error {
 	}
 	addresses := []netip.Addr{routerV4()}
 	if withIPv6 {
-		addresses = append(addresses, routerV6())
+		addresses = append(addresses, routerV6(members))
 	}
 	return addAddresses(handle, loopbackIndex, addresses)
 }

@@ -83,7 +83,7 @@ type SubnetStatus struct {
 func (dir labDir) statusFromState(s *labState) *Status {
 	status := &Status{
 		Name: dir.name(), Folder: string(dir), State: LabOwnerless, Since: s.Since, Skipped: s.Skipped,
-		Router: []netip.Addr{routerV4(), routerV6()}, Nodes: []NodeStatus{}, Subnets: []SubnetStatus{},
+		Router: []netip.Addr{routerV4(), routerV6(labMembers(s.Lab))}, Nodes: []NodeStatus{}, Subnets: []SubnetStatus{},
 	}
 	for i := range s.Lab.Nodes {
 		n := &s.Lab.Nodes[i]

@@ -51,7 +51,7 @@ func subnetsOf(plan *topology.Lab) []Subnet {
 	}
 	cidr := netip.MustParsePrefix
 	return append(subnets,
-		Subnet{"(exposed ports)", []netip.Prefix{cidr("169.254.0.1/32"), cidr("fd00:6c61:62:ffff::1/128")}}, // the router forwards them
+		Subnet{"(exposed ports)", []netip.Prefix{cidr("169.254.0.1/32"), cidr("fd00:6c61:62:ffff::1/128"), cidr("::a9fe:1/128")}}, // the router forwards them
 		Subnet{"(lab links)", []netip.Prefix{cidr("169.254.0.0/16"), cidr("fe80::/10")}},
 		Subnet{"(loopback)", []netip.Prefix{cidr("127.0.0.0/8"), cidr("::1/128")}})
 }

@@ -56,9 +56,9 @@ func (p *Plan) administers(s *Step) bool {
 func (p *Plan) addRunner() error {
 	r := &p.Runner
 	r.v4 = freeAddress(p.File, "192.0.2.254", "198.51.100.254", "203.0.113.254", "100.127.255.254")
-	r.v6 = freeAddress(p.File, "fd00:6c61:62:ffff::1", "2001:db8:ffff:ffff::1")
+	r.v6 = freeAddress(p.File, "fd00:6c61:62:ffff::2", "2001:db8:ffff:ffff::1")
 	if !r.v4.IsValid() || !r.v6.IsValid() {
-		return errors.New("the subnets leave no address for the runner: keep 192.0.2.254 and fd00:6c61:62:ffff::1 free")
+		return errors.New("the subnets leave no address for the runner: keep 192.0.2.254 and fd00:6c61:62:ffff::2 free")
 	}
 	r.Password = rand.Text()
 	r.Connected = p.uses(MismatchesMetric) || p.anyStep(p.administers) || len(p.SCRAMUsers()) > 0
