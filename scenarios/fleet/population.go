@@ -133,7 +133,9 @@ func (p *Population) Connect(cohorts ...Cohort) error {
 			return fmt.Errorf("group %q: %w", cohorts[i].Name, err)
 		}
 		g := cohorts[i].Group
-		g.Target = cohorts[i].firstTarget()
+		if g.Target, err = cohorts[i].firstTarget(); err != nil {
+			return fmt.Errorf("group %q: %w", g.Name, err)
+		}
 		g.Count = cohorts[i].assignment.count(g.Count)
 		plan.Groups = append(plan.Groups, g)
 	}

@@ -163,3 +163,23 @@ func TestAPopulationWithoutFileDescriptorsReportsAnErrorAndNoRefusal(t *testing.
 		return err
 	}, time.Minute).Should(MatchError(ContainSubstring("too many open files")))
 }
+
+func TestACohortWithoutTargetsIsRefused(t *testing.T) {
+	g := NewWithT(t)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	g.Expect(err).NotTo(HaveOccurred())
+	defer listener.Close()
+	f, err := fleet.New(0)
+	g.Expect(err).NotTo(HaveOccurred())
+	defer f.Close()
+	address := netip.MustParseAddrPort(listener.Addr().String())
+	group := fleet.Group{Name: "c", Count: 2, Protocol: fleet.Plaintext, Target: address}
+	targets := []fleet.Target{{Address: address}}
+	for name, cohort := range map[string]*fleet.Cohort{
+		"only the group's target": {Group: group},
+		"the only origin":         {Group: group, Targets: targets, Origins: []fleet.Origin{{}}},
+		"a later origin":          {Group: group, Origins: []fleet.Origin{{Targets: targets}, {}}},
+	} {
+		g.Expect(fleet.NewPopulation(f, 1).Connect(*cohort)).NotTo(Succeed(), name)
+	}
+}

@@ -2,6 +2,8 @@ package fleet
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -95,17 +97,19 @@ func (c *cohortState) routes() []route {
 	return routes
 }
 
-// firstTarget returns the address of the cohort's first target. If the cohort has no targets, it returns the Target of
-// its group.
-func (c *Cohort) firstTarget() netip.AddrPort {
-	targets := c.Targets
+// firstTarget returns the address of the cohort's first target. It returns an error if the cohort, or any of its
+// origins, has no targets.
+func (c *Cohort) firstTarget() (netip.AddrPort, error) {
+	if i := slices.IndexFunc(c.Origins, func(o Origin) bool { return len(o.Targets) == 0 }); i >= 0 {
+		return netip.AddrPort{}, fmt.Errorf("origin %d has no targets", i)
+	}
 	if len(c.Origins) > 0 {
-		targets = c.Origins[0].Targets
+		return c.Origins[0].Targets[0].Address, nil
 	}
-	if len(targets) == 0 {
-		return c.Target
+	if len(c.Targets) == 0 {
+		return netip.AddrPort{}, errors.New("no targets: set Cohort.Targets or Cohort.Origins")
 	}
-	return targets[0].Address
+	return c.Targets[0].Address, nil
 }
 
 // followsLeaders reports whether the clients can resolve a broker's advertised address, which they need to follow a
