@@ -18,9 +18,11 @@ import (
 // internal traffic.
 var internalListener = regexp.MustCompile(`^(CONTROLLER([_-].*)?|CONTROLPLANE-9090|REPLICATION-9091|LAB_(CONTROLLERS|BROKERS|RUNNER))$`)
 
-// validSoftware matches NAME/VERSION, one of the forms that a scenario file accepts for the "software" key. It also
-// matches that form with a trailing slash, which a scenario file does not accept.
-var validSoftware = regexp.MustCompile(`^([A-Za-z0-9]([A-Za-z0-9.-]{0,200}[A-Za-z0-9])?(/|$)){2}$`)
+// softwareWord matches a software name or version that Kafka and a scenario file accept.
+const softwareWord = `[A-Za-z0-9]([A-Za-z0-9.-]{0,200}[A-Za-z0-9])?`
+
+// validSoftware matches NAME/VERSION, one of the forms that a scenario file accepts for the "software" key.
+var validSoftware = regexp.MustCompile(`^` + softwareWord + `/` + softwareWord + `$`)
 
 // seenListener holds what the snapshot shows about a listener.
 type seenListener struct {

@@ -239,3 +239,16 @@ func TestMovedClientsKeepTheirLimits(t *testing.T) {
 	}
 	wantNotes(t, lab, "keep their limits", "ACLs for the original addresses no longer apply")
 }
+
+func TestSoftwareThatKafkaWouldRefuseBecomesUnknown(t *testing.T) {
+	t.Parallel()
+	for _, version := range []string{"1.0/", "/1.0", "1/0", "1.0-", "1.0\n", "1 0"} {
+		c := connection(0, "User:a", "10.1.0.1", "SASL_SSL")
+		c.SoftwareVersion = version
+		lab, _ := replayCase{connections: []snapshot.Connection{c}}.plan(t)
+		group := &lab.Scenario.Clients[0]
+		if got := group.Software + "/" + group.SoftwareVersion; got != "unknown/unknown" {
+			t.Errorf("software for the version %q = %s, want unknown/unknown", version, got)
+		}
+	}
+}
