@@ -98,27 +98,23 @@ func inversions(rule Rule, name string) []string {
 	return append(slices.DeleteFunc(slices.Clone(all), endsEmpty), all...)
 }
 
-// replacementPart matches an escaped character, a reference to a group, or other text in Java's replacement syntax.
-// Unlike Java, it takes only one digit after a $ as the group's number.
-var replacementPart = regexp.MustCompile(`(?s)\\(.)|\$(\d)|\$\{(\w+)\}|([^\\$]+)`)
-
 // groupsOf returns what the groups of a rule's pattern must match for its replacement to be name.
 func groupsOf(rule Rule, pattern *syntax.Regexp, name string) (map[int]string, bool) {
+	parts, err := parseReplacement(rule.Replacement, rule.Pattern)
+	if err != nil {
+		return nil, false
+	}
 	var expression strings.Builder
-	for _, part := range replacementPart.FindAllStringSubmatch(rule.Replacement, -1) {
-		if literal := part[1] + part[4]; literal != "" {
-			expression.WriteString("(?i:" + regexp.QuoteMeta(literal) + ")")
+	for _, part := range parts {
+		if part.text != "" {
+			expression.WriteString("(?i:" + regexp.QuoteMeta(part.text) + ")")
 			continue
 		}
-		number, err := strconv.Atoi(part[2])
-		if err != nil {
-			number = rule.Pattern.SubexpIndex(part[3])
-		}
-		group := findGroup(pattern, number)
+		group := findGroup(pattern, part.group)
 		if group == nil {
 			return nil, false
 		}
-		expression.WriteString("(?P<group" + strconv.Itoa(number) + ">" + group.String() + ")")
+		expression.WriteString("(?P<group" + strconv.Itoa(part.group) + ">" + group.String() + ")")
 	}
 	inverse, err := regexp.Compile(`\A` + expression.String() + `\z`)
 	if err != nil {

@@ -154,7 +154,7 @@ func (r rule) apply(dn string) (name string, ok bool, err error) {
 	if !r.fullMatch.MatchString(dn) {
 		return "", false, nil
 	}
-	template, err := escapeMissingGroups(r.replacement, r.search.NumSubexp())
+	parts, err := parseReplacement(r.replacement, r.search)
 	if err != nil {
 		return "", false, err
 	}
@@ -162,9 +162,7 @@ func (r rule) apply(dn string) (name string, ok bool, err error) {
 	end := 0
 	for _, match := range r.findAll(dn) {
 		out.WriteString(dn[end:match[0]])
-		if err := appendReplacement(&out, template, dn, match, r.search.SubexpNames()); err != nil {
-			return "", false, err
-		}
+		appendReplacement(&out, parts, dn, match)
 		end = match[1]
 	}
 	out.WriteString(dn[end:])
@@ -244,34 +242,50 @@ func escapeMissingGroups(text string, groupCount int) (string, error) {
 
 func isDigit(r rune) bool { return r >= '0' && r <= '9' }
 
-// appendReplacement appends the replacement for one match, expanding template as Java's Matcher.appendReplacement does.
-// The match parameter holds the start and end offset in subject of each group.
-func appendReplacement(out *strings.Builder, template, subject string, match []int, groupNames []string) error {
-	writeGroup := func(n int) {
-		if match[2*n] >= 0 {
-			out.WriteString(subject[match[2*n]:match[2*n+1]])
-		}
+// replacementPart is literal text or, if the text is empty, a reference to a group.
+type replacementPart struct {
+	text  string
+	group int
+}
+
+// parseReplacement splits a rule's replacement as Kafka and Java's Matcher.appendReplacement read it.
+func parseReplacement(replacement string, pattern *regexp.Regexp) ([]replacementPart, error) {
+	rest, err := escapeMissingGroups(replacement, pattern.NumSubexp())
+	if err != nil {
+		return nil, err
 	}
-	for i := 0; i < len(template); i++ {
-		switch template[i] {
-		case '\\':
-			i++
-			if i == len(template) {
-				return errors.New("character to be escaped is missing")
-			}
-			out.WriteByte(template[i])
-		case '$':
-			n, width, err := parseGroupReference(template[i+1:], groupNames)
+	var parts []replacementPart
+	for rest != "" {
+		if reference, ok := strings.CutPrefix(rest, "$"); ok {
+			group, width, err := parseGroupReference(reference, pattern.SubexpNames())
 			if err != nil {
-				return err
+				return nil, err
 			}
-			writeGroup(n)
-			i += width
-		default:
-			out.WriteByte(template[i])
+			parts = append(parts, replacementPart{group: group})
+			rest = reference[width:]
+			continue
+		}
+		rest = strings.TrimPrefix(rest, `\`)
+		if rest == "" {
+			return nil, errors.New("character to be escaped is missing")
+		}
+		_, width := utf8.DecodeRuneInString(rest)
+		parts = append(parts, replacementPart{text: rest[:width]})
+		rest = rest[width:]
+	}
+	return parts, nil
+}
+
+// appendReplacement appends the replacement for one match. The match parameter holds the start and end offset in
+// subject of each group.
+func appendReplacement(out *strings.Builder, parts []replacementPart, subject string, match []int) {
+	for _, part := range parts {
+		if part.text != "" {
+			out.WriteString(part.text)
+		} else if start := match[2*part.group]; start >= 0 {
+			out.WriteString(subject[start:match[2*part.group+1]])
 		}
 	}
-	return nil
 }
 
 // parseGroupReference parses the group number or {name} after a dollar sign. It returns the group's index and the
