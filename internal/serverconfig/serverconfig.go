@@ -98,8 +98,8 @@ func (c *Config) With(flag string, overrides []string) (*Config, error) {
 
 func (r *reading) override(path, flag string, overrides []string) (*Config, error) {
 	for i, override := range overrides {
-		key, value, ok := strings.Cut(override, "=")
-		if key = javaprops.Trim(key); !ok || key == "" {
+		key, value, ok := javaprops.CutOverride(override)
+		if key = javaprops.Trim(key); !ok {
 			return nil, fmt.Errorf("%s number %d: expected KEY=VALUE", flag, i+1)
 		}
 		r.Properties[key], r.locations[key], r.unknown[key] = javaprops.Trim(value), flag, ""

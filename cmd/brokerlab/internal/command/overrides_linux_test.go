@@ -8,6 +8,8 @@ import (
 func TestAMalformedOverrideIsNamedByItsPositionAndNeverPrinted(t *testing.T) {
 	inTree(t, map[string]string{
 		"a.yaml": treeScenario,
+		"acls.csv": "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host\n" +
+			"User:ann,Topic,LITERAL,orders,Read,Allow,*\n",
 	})
 	// The broker and the engine have another error, so that they never start.
 	for _, line := range []string{
@@ -15,6 +17,7 @@ func TestAMalformedOverrideIsNamedByItsPositionAndNeverPrinted(t *testing.T) {
 		"engine --nodes 0 --set num.partitions=1 --set",
 		"run a.yaml --set max.connections=9 --set",
 		"lab validate a.yaml --var pods=5 --var",
+		"acls lint acls.csv --set super.users=User:a --set",
 	} {
 		for _, override := range []string{
 			"ssl.key.password:hunter2",
