@@ -51,3 +51,18 @@ func TestOnlyARunningProcessHasAMemoryLimitToRead(t *testing.T) {
 	g.Expect(ReadMemoryLimit(os.Getpid())).Error().NotTo(HaveOccurred())
 	g.Expect(ReadMemoryLimit(math.MaxInt32)).Error().To(HaveOccurred())
 }
+
+func TestOnlyANewOOMKillUnderTheLimitCounts(t *testing.T) {
+	for _, events := range []string{"memory.events", "memory.oom_control"} {
+		g := NewWithT(t)
+		root := t.TempDir()
+		writeFiles(t, root, map[string]string{
+			"app/memory.max": "1000", "app/memory.current": "10", "app/" + events: "oom_kill 2",
+		})
+		watch := MemoryCgroups{cgroup(root + "/app"), cgroup(root)}.WatchOOM()
+		writeFiles(t, root, map[string]string{events: "oom_kill 9"}) // in another container
+		g.Expect(watch.KilledUnder()).To(BeZero())
+		writeFiles(t, root, map[string]string{"app/" + events: "oom_kill 3"})
+		g.Expect(watch.KilledUnder()).To(BeEquivalentTo(1000))
+	}
+}

@@ -1,5 +1,6 @@
 // Package machine says what this process may use, and whether that ran short. [ReadLimits] returns the lower of the
 // host's and the cgroup's limits. A [Sample] or a [Watch] measures the CPU load. A [Shortage] names what was lacking.
+// [MemoryCgroups] give the memory limits and OOM kills of any process.
 package machine
 
 // Kind is a resource that can run short.
