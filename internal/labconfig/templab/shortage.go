@@ -5,18 +5,26 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Up is [netlab.Up] with the remedy of a [Shortage] in its error.
+// Up is [netlab.Up] with the remedy of a [Shortage] in its error, or the memory limit under which a node was killed.
 func Up(ctx context.Context, lab *topology.Lab, o netlab.Options) (*netlab.Lab, error) {
+	groups, _ := machine.FindMemoryCgroups(os.Getpid()) // without them, a kill stays unexplained
+	oom := groups.WatchOOM()
 	built, err := netlab.Up(ctx, lab, o)
+	if limit := oom.KilledUnder(); limit > 0 && errors.Is(err, netlab.ErrNodeExited) {
+		return nil, fmt.Errorf("the kernel's OOM killer ended a process in this cgroup, whose memory limit is %s "+
+			"(raise that limit): %w", textfmt.Bytes(uint64(limit)), err)
+	}
 	if shortage := Shortage(err); shortage != nil {
 		return nil, fmt.Errorf("%w (%s)", err, shortage.Remedy)
 	}
