@@ -25,6 +25,7 @@ type evidence struct {
 	processes        []processEvidence
 	stoppedFor       *descriptorUsage // the process for whose file descriptors the run opened no more connections
 	outOfDescriptors *descriptorUsage // a process that had only its reserve left after a client had failed
+	fullContainer    *containerUsage  // the cgroup for whose memory limit the run ended its load
 	testRefused      bool             // after it had dropped clients, a target refused one more connection
 
 	clientShortage error // why a client process could not start the next step
@@ -75,6 +76,7 @@ type processEvidence struct {
 	pid             int
 	target          string // the name of the process's first target
 	exited          bool
+	killedUnder     int64  // the memory limit of its cgroup, if the OOM killer ended a process there during the run
 	outOfMemory     string // how the JVM ran out of memory; "" if it did not
 	unreadMemory    string // what could not be ruled out about the JVM's memory, and why; "" if nothing
 	descriptorsRead bool

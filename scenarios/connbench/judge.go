@@ -27,6 +27,7 @@ func causes() []cause {
 		{find: targetOutOfMemory},
 		{find: targetEnded},
 		{find: targetStoppedListening},
+		{find: stoppedBelowMemoryLimit}, // it cancels the load and closes the clients
 		{find: workerLost},
 		{find: aborted},
 		{find: workerStalled},

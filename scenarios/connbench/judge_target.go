@@ -44,8 +44,30 @@ func targetEnded(a *analysis) *Verdict {
 	}
 	ofOtherProcess := func(rec fleet.Record) bool { return a.target(rec.Group).pid != p.pid }
 	most := mostConnected(slices.DeleteFunc(slices.Clone(a.records), ofOtherProcess))
-	return a.targetFailure(EndGone, fmt.Sprintf("the broker behind %s (process %d) ended after it held at most %s "+
-		"connections: check its log and the kernel's OOM messages", p.target, p.pid, number(most)))
+	why := "check its log and the kernel's OOM messages"
+	if p.killedUnder > 0 {
+		why = "the kernel's OOM killer ended a process in its cgroup, whose memory limit is " +
+			FormatSize(float64(p.killedUnder))
+	}
+	v := a.targetFailure(EndGone, fmt.Sprintf("the broker behind %s (process %d) ended after it held at most %s "+
+		"connections: %s", p.target, p.pid, number(most), why))
+	v.MemoryLimit = p.killedUnder
+	return v
+}
+
+// stoppedBelowMemoryLimit finds a run that stopped itself, to keep the kernel from killing the target.
+//
+// Example: Kafka with -XX:MaxRAMPercentage=100 in a container of 640 MiB.
+func stoppedBelowMemoryLimit(a *analysis) *Verdict {
+	c := a.fullContainer
+	if c == nil {
+		return nil
+	}
+	most := mostConnected(a.records)
+	v := a.certain(EndMemory, sideTarget, "stopped at %s connections: %s. %s", number(most), c, c.remedy())
+	v.Connections = most
+	v.MemoryLimit = c.Limit
+	return v
 }
 
 // targetStoppedListening finds a target that refuses connections, either as the first failure or after it has dropped

@@ -85,6 +85,8 @@ func pacedBelowRate(e *evidence) {
 	}
 }
 
+func stoppedForMemory(e *evidence) { e.fullContainer = &containerUsage{} }
+
 func stoppedForDescriptors(e *evidence) {
 	e.stoppedFor = &descriptorUsage{open: 340, limit: 400}
 	e.settings.largestStep = 1000
@@ -118,6 +120,8 @@ func TestEveryCauseIsJudgedFromEvidenceAlone(t *testing.T) {
 		"no ports left":             {[]change{timeout, withFailure(fleet.Shortage)}, EndShortage, true},
 		"no memory for a step":      {[]change{func(e *evidence) { e.clientShortage = &machine.Shortage{} }}, EndShortage, true},
 		"stopped for descriptors":   {[]change{stoppedForDescriptors}, EndFiles, true},
+		"stopped for memory":        {[]change{stoppedForMemory}, EndMemory, true},
+		"stopped too late":          {[]change{stoppedForMemory, processExited}, EndGone, true},
 		"timeout at the reserve":    {[]change{timeout, func(e *evidence) { e.outOfDescriptors = &descriptorUsage{} }}, EndFiles, true},
 		"a full limit":              {[]change{withLimits("max.connections=20"), timeout, ownFullLoad}, EndLimit, true},
 		"a limit that others share": {[]change{withLimits("max.connections=30"), timeout}, EndUndetermined, false},

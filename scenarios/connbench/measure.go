@@ -32,6 +32,9 @@ type run struct {
 	guard    descriptorGuard
 	watches  []processWatch
 
+	memoryGuard memoryGuard
+
+	hasClients     bool // the workers have had a plan; until then they refuse commands about clients
 	batches        []batch
 	steps          []stepEvidence
 	clientShortage error            // why the clients could not start the next step
@@ -49,7 +52,10 @@ func Run(ctx context.Context, o *Options) (*Result, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	r := newRun(o)
+	return newRun(o).execute(ctx)
+}
+
+func (r *run) execute(ctx context.Context) (*Result, error) {
 	stopWatching := r.watchProcesses()
 	defer stopWatching()
 	if err := r.prepare(ctx); err != nil {
@@ -63,7 +69,14 @@ func Run(ctx context.Context, o *Options) (*Result, error) {
 	verdict := &r.result.Verdict
 	canContinue := err == nil && ctx.Err() == nil && !verdict.targetFailed()
 	if r.probes != nil && canContinue {
-		r.measureAtLimit(ctx)
+		atLimitErr := r.guarded(ctx, func(ctx context.Context) error {
+			r.measureAtLimit(ctx)
+			return nil
+		})
+		if atLimitErr != nil {
+			r.result.AtLimit = nil // its measurements were cut off
+			r.noteUnknown("figures of --at-limit: %v", atLimitErr)
+		}
 	}
 	stopSampling()
 
@@ -167,7 +180,7 @@ func (r *Result) addUnknown(text string) {
 // measure runs the steps, and returns the evidence for the verdict. The error is set if the steps failed for a reason
 // other than an interrupt or a failed target.
 func (r *run) measure(ctx context.Context) (*evidence, error) {
-	err := r.runSteps(ctx)
+	err := r.guarded(ctx, r.runSteps)
 	if err != nil && ctx.Err() == nil && !r.targetFailed() {
 		e := r.basicEvidence()
 		e.aborted = true
@@ -228,8 +241,10 @@ func (r *run) finish(ctx context.Context, e *evidence) error {
 }
 
 // records returns the records of all clients of the run, including those of the warm-up.
-func (r *run) records() ([]fleet.Record, error) {
-	records, err := r.workers.Records()
+func (r *run) records() (records []fleet.Record, err error) {
+	if r.hasClients {
+		records, err = r.workers.Records()
+	}
 	if r.probes != nil {
 		records = append(records, r.probes.fleet.Records()...)
 	}

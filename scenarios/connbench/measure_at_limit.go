@@ -69,9 +69,8 @@ func (p *latencyProbes) measureLatency(ctx context.Context) *hdrhistogram.Histog
 // openProbes connects the latency probes, and measures the latency of the idle target. The probes take at most half of
 // the first step.
 func (r *run) openProbes(ctx context.Context) error {
-	room, fullest := r.guard.room(0)
+	room := r.room()
 	if room == 0 {
-		r.fullProcess = fullest
 		return nil
 	}
 	n := min(maxProbes, (r.options.Steps[0]+1)/2, room)

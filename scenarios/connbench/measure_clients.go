@@ -2,6 +2,7 @@ package connbench
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
@@ -31,26 +32,25 @@ func connectionsPerProcess() int {
 }
 
 // connect opens n more clients, and returns when each client that was started is up or has failed. change, unless nil,
-// modifies their groups. Near the target's file descriptor limit, connect opens the clients in several parts, and sets
-// r.fullProcess if not all of them fit.
+// modifies their groups. Near the target's limits, connect opens the clients in several parts, and stops when there is
+// no [run.room] for more.
 func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) (parts int, _ error) {
 	r.fullProcess = nil
 	start := time.Now()
 	before := r.progress()
 	for left := n; left > 0; parts++ {
-		room, fullest := r.guard.room(r.connections())
+		room := r.room()
 		if room == 0 {
-			r.fullProcess = fullest
 			break
 		}
 		part := left
 		if left > room {
-			part = (room + 1) / 2 // the other half is for files that the target opens before the next reading
+			part = (room + 1) / 2 // the other half is for what else the target takes before the next reading
 		}
 		left -= part
 		err := r.addClients(ctx, r.workerPlans(part, change), start, before.Up)
 		clientFailed := r.progress().Failed > before.Failed
-		targetIsFull := r.fullProcess != nil || r.outOfMemory() != ""
+		targetIsFull := r.fullProcess != nil || !r.hasMemory()
 		if err != nil || clientFailed || targetIsFull {
 			return parts + 1, err
 		}
@@ -61,21 +61,29 @@ func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) (pa
 // addClients opens the clients of plans. It abandons connecting clients only if the target runs out of file descriptors
 // or memory, so the count at any other limit is exact. The live rate counts from start, when upBefore clients were up.
 func (r *run) addClients(ctx context.Context, plans []fleet.Plan, start time.Time, upBefore int) error {
-	return r.workers.Add(ctx, plans, func(p fleet.Progress) bool {
+	r.hasClients = true
+	err := r.workers.Add(ctx, plans, func(p fleet.Progress) bool {
 		if r.fullProcess == nil {
 			r.fullProcess = r.guard.overrun()
 		}
-		hasMemory := r.outOfMemory() == ""
+		hasMemory := r.hasMemory()
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.workerProgress = p
 		r.live.PerSecond = float64(max(0, p.Up-upBefore)) / time.Since(start).Seconds()
 		return r.fullProcess == nil && hasMemory
 	})
+	if r.memoryGuard.stoppedFor() != nil && errors.Is(err, context.Canceled) {
+		return nil // the step keeps the figures of the clients that came up
+	}
+	return err
 }
 
 // closeAll closes the workers' clients.
 func (r *run) closeAll() error {
+	if !r.hasClients {
+		return nil
+	}
 	_, err := r.workers.CloseAll(fleet.RST)
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -48,7 +48,7 @@ func (d *descriptorUsage) room(connections int) int {
 	}
 	used := max(float64(d.open), float64(d.idle)+held) // a connection in the accept queue has no descriptor yet
 	free := max(0, float64(d.limit-d.reserve())-used)
-	return int(min(math.Ceil(free/d.cost/d.share), math.MaxInt32))
+	return connectionsIn(free, d.cost, d.share)
 }
 
 func (d *descriptorUsage) String() string {
@@ -66,16 +66,14 @@ type descriptorGuard struct {
 // guardDescriptors reads the target's processes before the run connects to them. It returns an error if one has no room
 // for connections.
 func (r *run) guardDescriptors() error {
-	targets := r.options.Targets
-	for _, pid := range r.result.Target.PIDs {
-		open, limit, err := proc.PID(pid).Files()
+	for _, w := range r.watches {
+		open, limit, err := proc.PID(w.pid).Files()
 		if err != nil {
 			r.noteUnknown("the target's file descriptor limit, which the run may reach: %v", err)
 			continue
 		}
-		served := slices.DeleteFunc(slices.Clone(targets), func(t Target) bool { return t.PID != pid })
 		r.guard.processes = append(r.guard.processes, &descriptorUsage{
-			pid: proc.PID(pid), target: served[0].Name, share: float64(len(served)) / float64(len(targets)),
+			pid: proc.PID(w.pid), target: w.target, share: r.options.shareOf(w.pid),
 			idle: open, open: open, limit: limit, cost: maxDescriptorCost,
 		})
 	}

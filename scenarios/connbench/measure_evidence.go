@@ -45,10 +45,17 @@ func (r *run) collectEvidence(ctx context.Context, records []fleet.Record, measu
 		e.interrupted = true
 		return e
 	}
-	r.checkDroppedClients(ctx, e)
-	if failed := e.failedClients(); len(failed) > 0 && !r.targetFailed() {
-		r.inspectTarget(ctx, e, &failed[0])
-		r.checkWorkerRoutes(ctx, e)
+	_ = r.guarded(ctx, func(ctx context.Context) error { // active clients are still sending; e records a stop
+		r.checkDroppedClients(ctx, e)
+		if failed := e.failedClients(); len(failed) > 0 && !r.targetFailed() {
+			r.inspectTarget(ctx, e, &failed[0])
+			r.checkWorkerRoutes(ctx, e)
+		}
+		return nil
+	})
+	e.fullContainer = r.memoryGuard.stoppedFor()
+	if e.fullContainer != nil {
+		r.checkDroppedClients(ctx, e) // the stop may have come too late
 	}
 	e.processes = r.readProcesses()
 	return e
@@ -107,6 +114,7 @@ func (r *run) checkWorkerRoutes(ctx context.Context, e *evidence) {
 func (r *run) addLateFailures(e *evidence) bool {
 	if r.targetFailed() {
 		e.records, _ = r.records() // the error of a lost worker was reported already
+		e.fullContainer = r.memoryGuard.stoppedFor()
 		e.processes = r.readProcesses()
 		return true
 	}

@@ -3,6 +3,7 @@ package connbench
 import (
 	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/internal/observe/jvm"
 )
@@ -13,6 +14,7 @@ type processWatch struct {
 
 	pid    int
 	target string // the name of the process's first target
+	oom    machine.OOMWatch
 }
 
 // watchProcesses starts to watch the target's processes, and records their heap size and JVM options.
@@ -25,6 +27,7 @@ func (r *run) watchProcesses() (stop func()) {
 		if first.OutputStart != nil {
 			w.IncludeOutput(*first.OutputStart)
 		}
+		r.guardContainer(&w)
 		r.watches = append(r.watches, w)
 		if w.MaxHeap > 0 && (info.MaxHeap == 0 || w.MaxHeap < info.MaxHeap) {
 			info.MaxHeap = w.MaxHeap
@@ -54,13 +57,16 @@ func (r *run) outOfMemory() string {
 	return ""
 }
 
+// hasMemory reports whether the target has neither run out of memory nor reached the reserve of its cgroup.
+func (r *run) hasMemory() bool { return r.outOfMemory() == "" && r.memoryGuard.stoppedFor() == nil }
+
 // targetExited reports whether one of the target's processes has ended.
 func (r *run) targetExited() bool {
 	return slices.ContainsFunc(r.result.Target.PIDs, func(pid int) bool { return proc.PID(pid).Exited() })
 }
 
-// targetFailed reports whether one of the target's processes has ended or run out of memory.
-func (r *run) targetFailed() bool { return r.targetExited() || r.outOfMemory() != "" }
+// targetFailed reports whether one of the target's processes has ended, or has no memory for more load.
+func (r *run) targetFailed() bool { return r.targetExited() || !r.hasMemory() }
 
 // readProcesses returns the current state of the target's processes.
 func (r *run) readProcesses() []processEvidence {
@@ -70,6 +76,7 @@ func (r *run) readProcesses() []processEvidence {
 			pid:             w.pid,
 			target:          w.target,
 			exited:          proc.PID(w.pid).Exited(),
+			killedUnder:     w.oom.KilledUnder(),
 			outOfMemory:     w.Exhausted(),
 			unreadMemory:    w.Unread(),
 			descriptorsRead: r.guard.guards(w.pid),

@@ -22,8 +22,7 @@ func (r *run) runStep(ctx context.Context, want int) (canContinue bool, _ error)
 	if want <= before {
 		return true, nil
 	}
-	if room, fullest := r.guard.room(before); room == 0 {
-		r.fullProcess = fullest
+	if r.room() == 0 {
 		return false, nil
 	}
 	s := stepEvidence{Step: Step{Want: want}}
@@ -52,7 +51,7 @@ func (r *run) runStep(ctx context.Context, want int) (canContinue bool, _ error)
 	r.result.Steps = append(r.result.Steps, s.Step)
 
 	tooSlow := s.exceeds(r.options.MaxLatency) || s.pausedWorker(r.options.Timeout) != nil
-	return s.complete() && !tooSlow && r.outOfMemory() == "", nil
+	return s.complete() && !tooSlow && r.hasMemory(), nil
 }
 
 // connectStep opens the clients of a step, and fills in its counts, its duration, its CPU usage and the memory right
@@ -76,7 +75,7 @@ func (r *run) connectStep(ctx context.Context, s *stepEvidence) error {
 	}
 	if parts > 1 {
 		r.noteUnknown("figures of an unbroken step to %s connections: it ran in %d parts, "+
-			"to stay below the target's file descriptor limit", number(s.Want), parts)
+			"to stay below the target's file descriptor limit or memory limit", number(s.Want), parts)
 	}
 	s.connecting = r.connectingSpan(span{readings.first().at, readings.last().at})
 	r.batches = append(r.batches, batch{s.connecting, s.Want - connectionsBefore})
@@ -162,7 +161,7 @@ func (r *run) countHandshakes(s *Step) error {
 
 // measureIdle adds the cost of the idle connections to a step. It does not disturb a target that is out of memory.
 func (r *run) measureIdle(ctx context.Context, s *Step) {
-	if r.outOfMemory() == "" {
+	if r.hasMemory() {
 		s.Settled = r.settledMemory(ctx, phaseSettling)
 		s.Listing = r.timeListing(ctx)
 	}

@@ -25,11 +25,15 @@ func (r *run) warmUp(ctx context.Context) error {
 	if _, err := r.connect(ctx, n, nil); err != nil {
 		return err
 	}
+	if r.memoryGuard.stoppedFor() != nil {
+		r.recordWarmUp(r.connections())
+		return errContainerFull
+	}
 	if r.fullProcess != nil {
 		r.recordWarmUp(r.connections())
-		r.fullProcess = nil // closing makes room again
 	}
-	r.guard.room(r.connections()) // lets the guard learn how many file descriptors a connection takes
+	r.room()            // lets the guards learn what a connection takes
+	r.fullProcess = nil // closing makes room again
 	if failed := r.progress().Failed; failed > 0 {
 		r.noteUnknown("figures of a warm target: %d connections of the warm-up failed", failed)
 	}

@@ -67,7 +67,7 @@ func (m *sizeMeter) measure(ctx context.Context) error {
 	m.size.Target = m.result.Target
 	m.readListener(ctx)
 	stopSampling := m.startSampling(ctx)
-	err := m.takeReadings(ctx)
+	err := m.guarded(ctx, m.takeReadings)
 	stopSampling()
 	err = m.preferBrokerFailure(ctx, err)
 	if closeErr := m.workers.Close(); err == nil { //nolint:contextcheck // Close has its own timeout
@@ -87,6 +87,9 @@ func (m *sizeMeter) preferBrokerFailure(ctx context.Context, err error) error {
 		return err
 	}
 	text := strings.Join(append([]string{verdict.Text}, verdict.LogLines()...), "\n")
+	if verdict.Kind == EndMemory && verdict.MemoryLimit > 0 {
+		return noProposal("the measurement %s", text)
+	}
 	if verdict.Kind == EndMemory {
 		return noProposal("the measurement ended, %s", text)
 	}

@@ -225,6 +225,9 @@ func (v *verifier) checkBroker() error {
 	if v.targetExited() {
 		return v.failWithLog("the broker has ended")
 	}
+	if full := v.memoryGuard.check(); full != nil { // a lab's cgroup is this machine's, so the broker is not at fault
+		return &machine.Shortage{Kind: machine.Memory, Evidence: full.String(), Remedy: "raise that limit"}
+	}
 	return v.checkMemory()
 }
 

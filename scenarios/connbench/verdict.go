@@ -12,7 +12,7 @@ const (
 	EndLimit        Kind = "limit"           // the target's limit in [Verdict.Limit] was reached
 	EndShortage     Kind = "client shortage" // the clients ran out of ports, file descriptors or memory
 	EndFiles        Kind = "target files"    // the target has only its reserve of file descriptors left
-	EndMemory       Kind = "target memory"   // the target's JVM filled its heap, or threw an OutOfMemoryError
+	EndMemory       Kind = "target memory"   // the target's JVM ran out of memory, or its cgroup has only a reserve left
 	EndGone         Kind = "target gone"     // the target's process ended, or stopped listening
 	EndSlow         Kind = "target slow"     // a client timed out while the target lacked CPU time
 	EndRequests     Kind = "request errors"  // active clients got responses with error codes
@@ -51,6 +51,9 @@ type Verdict struct {
 	Candidates []Candidate `json:"candidates,omitempty"`
 	// Log is the end of the target's log, for [EndGone] and [EndMemory], if it could be read.
 	Log []string `json:"log,omitempty"`
+	// MemoryLimit is the limit of the target's cgroup, in bytes. With [EndMemory], the run stopped short of it, and the
+	// target is still up. With [EndGone], the kernel's OOM killer ended a process in that cgroup. Otherwise it is 0.
+	MemoryLimit int64 `json:"memoryLimitBytes,omitempty"`
 	// CPUShortage is a [Step.CPUShortage] without which the verdict could have been another. Either a timeout or late
 	// responses ended the run and no limit explains them, or a faster run could have reached a rate.
 	CPUShortage string `json:"cpuShortage,omitempty"`
