@@ -131,10 +131,12 @@ func voidReason(r *connbench.Result) string {
 	return ""
 }
 
-// stoppedShort reports whether the benchmark itself ended the ramp before the target's descriptor limit. No client has failed then,
-// and their number is not what the target would have admitted.
+// stoppedShort reports whether the benchmark itself ended the ramp before the target's descriptor or memory limit.
+// The clients' number is not what the target would have admitted.
 func stoppedShort(r *connbench.Result) bool {
-	return r.Verdict.Kind == connbench.EndFiles && len(r.Verdict.Failures) == 0
+	v := &r.Verdict
+	forMemory := v.Kind == connbench.EndMemory && v.MemoryLimit > 0
+	return (v.Kind == connbench.EndFiles || forMemory) && len(v.Failures) == 0
 }
 
 // mayBeDown reports whether the target has ended or run out of memory, or is a JVM that stopped responding and hides its heap.
@@ -154,7 +156,7 @@ func (g *Gate) checkEnd(r *connbench.Result) []Check {
 		return c.Metric.Name == "limit" || c.Metric.Name == "connected"
 	})
 	switch reached := connected(r); {
-	case mayBeDown(r):
+	case mayBeDown(r) && !stoppedShort(r):
 		return []Check{notMeasured(Completion, "the target stayed up", r.Verdict.Text)}
 	case r.Verdict.CPUShortage != "":
 		return []Check{notMeasured(Completion, "the run had enough CPU time", r.Verdict.CPUShortage)}

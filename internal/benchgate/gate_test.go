@@ -83,6 +83,12 @@ func stoppedByTheBenchmark(r *connbench.Result) {
 	r.Steps[1].Failed = 0
 }
 
+func stoppedForMemory(r *connbench.Result) {
+	stoppedByTheBenchmark(r)
+	r.Verdict.Kind = connbench.EndMemory
+	r.Verdict.MemoryLimit = 640 << 20
+}
+
 func check(t *testing.T, o *Options, r *connbench.Result) *Report {
 	t.Helper()
 	g, err := New(o)
@@ -202,6 +208,7 @@ func TestARampThatEndedEarlyPassesOnlyIfThatWasAsserted(t *testing.T) {
 		"at the expected count":                 {"connected>30", nil, passed},
 		"a failure comes first":                 {"rate<1", nil, failed},
 		"the target ended":                      {"connected>30", ended(connbench.EndGone), unmeasured},
+		"stopped short of the memory limit":     {"connected<=40", stoppedForMemory, unmeasured},
 		"stopped short of the descriptor limit": {"connected<=40", stoppedByTheBenchmark, unmeasured},
 		"out of descriptors":                    {"connected>30", ended(connbench.EndFiles), passed},
 		"past --max-latency":                    {"connected>30", ended(connbench.EndLatency), failed},
