@@ -54,7 +54,7 @@ TLS and the first response, and CPU time and memory per connection. End with a v
 Choose one target:
 
 - --bootstrap-server: any Kafka brokers. Connections go to these addresses in turn, not to other brokers of the cluster.
---command-config sets TLS and SASL. --pid names the broker's process, for CPU time, memory and its file descriptor limit. A target that is not on
+--command-config sets TLS and SASL. --pid names the broker's process, for CPU time, memory and its limits. A target that is not on
 loopback needs --yes or a confirmation. A run that could make a broker disconnect its other clients needs --allow-eviction.
 - --lab: a broker of a running lab. --node may also name a load balancer (an exec node) that brokers advertise; memory, CPU
 time and limits are then those of the brokers behind it.
@@ -68,7 +68,7 @@ or JSON output, a repeated key keeps only its last value.
 The steps are the powers of ten up to --max, unless --steps is given. The run ends at the last step, at the first client that
 fails, or when the p99 of first responses exceeds --max-latency. At most of Kafka's limits a connection waits instead of
 failing, so a client with no response within --timeout counts as failed. With --pid, --lab or --target, the run also stops
-short of the broker's file descriptor limit, at which Apache Kafka exits.
+short of the broker's file descriptor limit, at which Apache Kafka exits, and of its container's memory limit.
 
 The verdict names the limit that was reached, from the target's configs and the clients' counts. A creation rate is also named
 when it only delays clients. A shortage of ports or file descriptors on the client side is reported as that. If the evidence

@@ -48,7 +48,7 @@ func (o *benchTarget) addFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&o.Servers, "bootstrap-server", "", "`host:port` of the brokers to load, separated by commas; IPv6 in brackets")
 	f.StringVar(&o.Config, "command-config", "", "client.properties `file` with the TLS and SASL settings")
-	f.IntSliceVar(&o.pids, "pid", nil, "`PID` of the broker on this machine, for memory, CPU time and its file descriptor limit; one, or one per server")
+	f.IntSliceVar(&o.pids, "pid", nil, "`PID` of the broker on this machine, for its memory, CPU time and limits; one, or one per server")
 	f.StringSliceVar(&o.sources, "source", nil, "local addresses or CIDR `ranges` to connect from (default 127.1.0.0/24 for a target on IPv4 loopback)")
 	f.StringVar(&o.lab, "lab", "", "connect to a node of this running `lab` (name or file) instead of --bootstrap-server")
 	f.StringVar(&o.node, "node", "", "the lab's `node` to connect to: a broker, or an exec node that is a load balancer (default: the only broker)")
