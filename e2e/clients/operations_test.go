@@ -14,9 +14,29 @@ func operations() []string {
 	return []string{"metadata", "admin", "produce", "transact", "consume", "refused"}
 }
 
-// authorizationError matches any text that contains "authoriz", or the number 29 or 30. Those are Kafka's error codes
-// for a denied topic and a denied group.
-var authorizationError = regexp.MustCompile(`(?i)authoriz|not authorized|\b(29|30)\b`)
+// authorizationError matches the error codes TOPIC_AUTHORIZATION_FAILED (29) and GROUP_AUTHORIZATION_FAILED (30): by
+// name in any library's spelling, or by number as the error's class.
+var authorizationError = regexp.MustCompile(`(?i)(topic|group)[ _]?authorization|^K?Error (29|30):`)
+
+func TestOnlyTheCodesOfDeniedAccessAreAuthorizationErrors(t *testing.T) {
+	isDenial := map[string]bool{
+		"KError 30: kafka server":                      true,
+		"timeout: no response within 30 s":             false,
+		"Timeout: consumed 29 of 50 records in time":   false,
+		"Error 3: dial 127.0.0.30":                     false,
+		"CLUSTER_AUTHORIZATION_FAILED: not authorized": false,
+	}
+	for _, c := range readResults(t).Clients {
+		for _, name := range []string{"write", "read", "group"} {
+			isDenial[c.Refusals[name].Said] = c.Refusals[name].Told
+		}
+	}
+	for text, want := range isDenial {
+		if got := authorizationError.MatchString(text); got != want {
+			t.Errorf("authorizationError matches %q = %v, want %v", text, got, want)
+		}
+	}
+}
 
 // tryOperations runs each operation over tr, and stores its result in got. It also counts the connections that each
 // operation opens, except for the "refused" operation. The recorded parameter holds the committed results of an earlier
