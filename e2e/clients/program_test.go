@@ -42,6 +42,8 @@ type request struct {
 	Compression   string `json:"compression,omitempty"`
 	GroupProtocol string `json:"group_protocol,omitempty"`
 	InstanceID    string `json:"instance_id,omitempty"`
+	// the library's own configs
+	Settings map[string]any `json:"settings,omitempty"`
 }
 
 // outputLine is one line of JSON that a program printed, and the time at which it arrived.
@@ -63,6 +65,8 @@ type outputLine struct {
 	Consumed    int     `json:"consumed"`
 	Aborted     int     `json:"aborted"`
 	Idempotent  *bool   `json:"idempotent"`
+	// the number of records that "stream" could not deliver, by error
+	Failed map[string]int `json:"failed"`
 	// how a group member's partitions changed: "assigned", "revoked" or "lost"
 	Change     string `json:"change"`
 	Partitions []int  `json:"partitions"` // the partitions that changed

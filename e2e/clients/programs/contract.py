@@ -6,6 +6,7 @@ answers in JSON lines: {"ok": true, ...} or {"error": class or code, "text": ...
 """
 
 import asyncio
+import collections
 import hashlib
 import inspect
 import json
@@ -182,6 +183,27 @@ async def tries(job, connect, attempt, gave_up=lambda error, clients: False):
         while time.monotonic() < until and not job.stdin_closed.is_set():
             await asyncio.sleep(0.02)
     return clients
+
+
+async def stream(job, send):
+    """Calls send(value, done) for one record after another until job is over, and returns the counts of their results.
+
+    send may be a coroutine function. Unless it raises, done must be called with the record's error or None, on any thread.
+    """
+    sent = 0
+    results = []
+    while not job.over():
+        _, value, _ = job.record(sent)
+        try:
+            await _value(send(value, results.append))
+        except Exception as error:  # the library did not accept the record
+            results.append(error)
+        sent += 1
+        await asyncio.sleep(job.pause_ms / 1000)
+    while len(results) < sent:
+        await asyncio.sleep(0.02)
+    failed = [failure(error)["error"] for error in results if error is not None]
+    return {"produced": sent - len(failed), "failed": collections.Counter(failed)}
 
 
 async def _value(got):

@@ -125,6 +125,17 @@ async def produce(job):
     return {"produced": produced, "idempotent": True}
 
 
+async def stream(job):
+    # A batch is retried for the request timeout.
+    async with aiokafka.AIOKafkaProducer(**settings(job, request_timeout_ms=job.timeout_ms)) as producer:
+
+        async def send_one(value, done):
+            delivery = await producer.send(job.topic, value)
+            delivery.add_done_callback(lambda _: done(delivery.exception()))
+
+        return await contract.stream(job, send_one)
+
+
 async def transact(job):
     producer = await producing(job, transactional_id=job.txid, transaction_timeout_ms=min(job.timeout_ms, 60000))
     await producer.begin_transaction()
@@ -326,5 +337,5 @@ def running(op):
 
 contract.main({"version": version, **{name: running(op) for name, op in {
     "metadata": metadata, "admin": administrate, "produce": produce, "transact": transact,
-    "consume": consume, "loop": loop, "member": member, "share": share, "manage": manage,
+    "consume": consume, "loop": loop, "stream": stream, "member": member, "share": share, "manage": manage,
 }.items()}})

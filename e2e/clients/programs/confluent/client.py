@@ -4,6 +4,7 @@ import asyncio
 import importlib.metadata
 import os
 import sys
+import threading
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -144,6 +145,20 @@ def produce(job):
         send(producing(job), job, range(job.count))
         produced += job.count
     return {"produced": produced, "idempotent": True}
+
+
+def stream(job):
+    producer = ck.Producer(settings(job))
+
+    def report_deliveries():
+        while True:
+            producer.poll(1)
+
+    def send_one(value, done):
+        producer.produce(job.topic, value, on_delivery=lambda error, _: done(error))
+
+    threading.Thread(target=report_deliveries, daemon=True).start()
+    return asyncio.run(contract.stream(job, send_one))
 
 
 def transact(job):
@@ -361,5 +376,5 @@ def manage(job):
 
 contract.main({
     "version": version, "metadata": metadata, "admin": administrate, "produce": produce, "transact": transact,
-    "consume": consume, "loop": loop, "member": member, "share": share, "manage": manage,
+    "consume": consume, "loop": loop, "stream": stream, "member": member, "share": share, "manage": manage,
 })

@@ -76,6 +76,7 @@ public final class Client {
             case "transact" -> transact();
             case "consume" -> consume();
             case "loop" -> loop(in);
+            case "stream" -> stream(in);
             default -> throw new IllegalArgumentException("there is no op " + text("op"));
         }
     }
@@ -130,12 +131,15 @@ public final class Client {
         }
     }
 
+    private String value(int i) {
+        String value = text("client_id") + "-" + i;
+        return value + " ".repeat(Math.max(0, request.path("size").asInt() - value.length()));
+    }
+
     private void send(KafkaProducer<String, String> producer, String prefix) throws Exception {
         List<Future<RecordMetadata>> sent = new ArrayList<>();
         for (int i = 0; i < count; i++) {
-            String value = text("client_id") + "-" + i;
-            value += " ".repeat(Math.max(0, request.path("size").asInt() - value.length()));
-            sent.add(producer.send(new ProducerRecord<>(text("topic"), prefix + value)));
+            sent.add(producer.send(new ProducerRecord<>(text("topic"), prefix + value(i))));
         }
         for (Future<RecordMetadata> f : sent) {
             get(f);
@@ -175,9 +179,7 @@ public final class Client {
         print(line.put("ok", true).put("consumed", read).put("aborted", aborted));
     }
 
-    // loop sends and reads one record a round. What the library throws out of poll or send leaves its client usable, unless it
-    // cannot be made.
-    private void loop(BufferedReader in) throws Exception {
+    private void watchForEnd(BufferedReader in) {
         Thread watch = new Thread(() -> {
             try {
                 while (in.readLine() != null) { }
@@ -188,6 +190,38 @@ public final class Client {
         });
         watch.setDaemon(true);
         watch.start();
+    }
+
+    private void stream(BufferedReader in) throws Exception {
+        watchForEnd(in);
+        Properties p = common(timeout);
+        p.put("enable.idempotence", false);
+        List<Future<RecordMetadata>> sent = new ArrayList<>();
+        try (var producer = new KafkaProducer<>(p, new StringSerializer(), new StringSerializer())) {
+            while (!over && System.currentTimeMillis() < deadline) {
+                sent.add(producer.send(new ProducerRecord<>(text("topic"), value(sent.size()))));
+                Thread.sleep(request.path("pause_ms").asLong(100));
+            }
+        }
+        ObjectNode line = JSON.createObjectNode();
+        ObjectNode failed = line.putObject("failed");
+        int produced = 0;
+        for (Future<RecordMetadata> f : sent) {
+            try {
+                get(f);
+                produced++;
+            } catch (ExecutionException e) {
+                String name = e.getCause().getClass().getSimpleName();
+                failed.put(name, failed.path(name).asInt() + 1);
+            }
+        }
+        print(line.put("ok", true).put("produced", produced));
+    }
+
+    // loop sends and reads one record a round. What the library throws out of poll or send leaves its client usable, unless it
+    // cannot be made.
+    private void loop(BufferedReader in) throws Exception {
+        watchForEnd(in);
         long pause = request.path("pause_ms").asLong(100);
         long pid = ProcessHandle.current().pid();
         try (KafkaProducer<String, String> producer = producer(false, 10_000); KafkaConsumer<String, String> consumer = consumer()) {

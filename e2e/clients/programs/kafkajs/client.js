@@ -180,6 +180,23 @@ async function produce (job) {
   return { produced, idempotent: true }
 }
 
+async function stream (job) {
+  const producer = connection(job).producer({ retry: { retries: 1000, maxRetryTime: 5000 } })
+  await within(left(job), 'connecting', producer.connect())
+  const counts = { produced: 0, failed: {} }
+  const countFailure = error => {
+    const name = failure(error).error
+    counts.failed[name] = (counts.failed[name] || 0) + 1
+  }
+  const sent = []
+  while (!over(job)) {
+    sent.push(producer.send(batch(job, [sent.length])).then(() => counts.produced++, countFailure))
+    await sleep(job.pause_ms)
+  }
+  await Promise.all(sent)
+  return counts
+}
+
 async function transact (job) {
   const producer = connection(job).producer({
     idempotent: true, maxInFlightRequests: 1, transactionalId: job.txid, transactionTimeout: Math.min(job.timeout_ms, 60000),
@@ -384,7 +401,7 @@ async function manageAcls (job, admin) {
     f => f.matchingAcls.map(a => [a.principal, a.host])))
 }
 
-const operations = { version, metadata, admin: administrate, produce, transact, consume, loop, member, share, manage }
+const operations = { version, metadata, admin: administrate, produce, transact, consume, loop, stream, member, share, manage }
 
 function finish () {
   say({ done: true, ms: since(began) })

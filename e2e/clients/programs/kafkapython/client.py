@@ -94,6 +94,15 @@ def produce(job):
     return {"produced": produced, "idempotent": True}
 
 
+def stream(job):
+    producer = kafka.KafkaProducer(**settings(job, enable_idempotence=False))
+
+    def send_one(value, done):
+        producer.send(job.topic, value).add_callback(lambda _: done(None)).add_errback(done)
+
+    return asyncio.run(contract.stream(job, send_one))
+
+
 def transact(job):
     producer = producing(job, transactional_id=job.txid, transaction_timeout_ms=min(job.timeout_ms, 60000))
     producer.init_transactions()
@@ -313,5 +322,5 @@ def manage_security(job, client, steps):
 
 contract.main({
     "version": version, "metadata": metadata, "admin": administrate, "produce": produce, "transact": transact,
-    "consume": consume, "loop": loop, "member": member, "share": share, "manage": manage,
+    "consume": consume, "loop": loop, "stream": stream, "member": member, "share": share, "manage": manage,
 })

@@ -20,7 +20,7 @@ func main() {
 	contract.Main(contract.Client{
 		Name: "franz-go", Version: contract.Dependency("github.com/twmb/franz-go"),
 		Metadata: metadata, Admin: admin, Produce: produce, Transact: transact, Consume: consume,
-		Open: open, Describe: describe,
+		Open: open, Stream: stream, Describe: describe,
 	})
 }
 
@@ -107,6 +107,22 @@ func produce(ctx context.Context, r contract.Request) (contract.Fields, error) {
 		return nil, err
 	}
 	return contract.Fields{"produced": r.Count, "idempotent": true}, nil
+}
+
+func stream(ctx context.Context, r contract.Request, done func(error)) (contract.Producer, error) {
+	c, err := connect(r, kgo.DisableIdempotentWrite(), kgo.DefaultProduceTopic(r.Topic))
+	if err != nil {
+		return contract.Producer{}, err
+	}
+	return contract.Producer{
+		Send: func(value string) {
+			c.Produce(ctx, kgo.StringRecord(value), func(_ *kgo.Record, err error) { done(err) })
+		},
+		Finish: func() error {
+			defer c.Close()
+			return c.Flush(ctx)
+		},
+	}, nil
 }
 
 func transact(ctx context.Context, r contract.Request) (contract.Fields, error) {

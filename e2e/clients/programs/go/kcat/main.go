@@ -19,7 +19,7 @@ import (
 func main() {
 	contract.Main(contract.Client{
 		Name: "kcat", Version: version(),
-		Metadata: metadata, Produce: produce, Transact: transact, Consume: consume, Open: open,
+		Metadata: metadata, Produce: produce, Transact: transact, Consume: consume, Open: open, Stream: stream,
 		Admin: func(context.Context, contract.Request) (contract.Fields, error) {
 			return nil, contract.UnsupportedError{Why: "kcat has no admin commands"}
 		},
@@ -109,6 +109,35 @@ func produce(ctx context.Context, r contract.Request) (contract.Fields, error) {
 		return nil, err
 	}
 	return contract.Fields{"produced": r.Count, "idempotent": true}, nil
+}
+
+// stream reports its results at the end, from the line that a verbose kcat prints for each delivered record.
+func stream(_ context.Context, r contract.Request, done func(error)) (contract.Producer, error) {
+	producer, err := pipe.Start(command(r, "-P", "-t", r.Topic, "-v", "-v")...)
+	if err != nil {
+		return contract.Producer{}, err
+	}
+	sent := 0
+	return contract.Producer{
+		Send: func(value string) {
+			_ = producer.Write(pipe.PadLine(value, blockSize)) // if kcat has exited, the record counts as failed
+			sent++
+		},
+		Finish: func() error {
+			producer.CloseStdin()
+			<-producer.Done()
+			output := producer.TakeStderr()
+			delivered := strings.Count(output, "% Message delivered")
+			for range delivered {
+				done(nil)
+			}
+			failure := errors.New(findError(output))
+			for range sent - delivered {
+				done(failure)
+			}
+			return nil
+		},
+	}, nil
 }
 
 // blockSize is the number of bytes that kcat reads at a time. It sees no line until a block is full.

@@ -17,7 +17,7 @@ func main() {
 	contract.Main(contract.Client{
 		Name: "sarama", Version: contract.Dependency("github.com/IBM/sarama"),
 		Metadata: metadata, Admin: admin, Produce: produce, Transact: transact, Consume: consume,
-		Open: open, Describe: describe,
+		Open: open, Stream: stream, Describe: describe,
 	})
 }
 
@@ -154,6 +154,42 @@ func produce(_ context.Context, r contract.Request) (contract.Fields, error) {
 		return nil, err
 	}
 	return contract.Fields{"produced": r.Count, "idempotent": true}, nil
+}
+
+func stream(_ context.Context, r contract.Request, done func(error)) (contract.Producer, error) {
+	config, err := configure(r)
+	if err != nil {
+		return contract.Producer{}, err
+	}
+	config.Producer.Idempotent = false
+	config.Net.MaxOpenRequests = sarama.NewConfig().Net.MaxOpenRequests
+	config.Producer.Retry.Max = contract.ManyRetries
+	config.Metadata.Retry.Max = contract.ManyRetries
+	p, err := sarama.NewAsyncProducer(r.Seeds(), config)
+	if err != nil {
+		return contract.Producer{}, err
+	}
+	var reporting sync.WaitGroup
+	reporting.Go(func() {
+		for range p.Successes() {
+			done(nil)
+		}
+	})
+	reporting.Go(func() {
+		for failure := range p.Errors() {
+			done(failure.Err)
+		}
+	})
+	return contract.Producer{
+		Send: func(value string) {
+			p.Input() <- &sarama.ProducerMessage{Topic: r.Topic, Value: sarama.StringEncoder(value)}
+		},
+		Finish: func() error {
+			p.AsyncClose()
+			reporting.Wait()
+			return nil
+		},
+	}, nil
 }
 
 func transact(_ context.Context, r contract.Request) (contract.Fields, error) {

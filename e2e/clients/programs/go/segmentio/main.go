@@ -19,7 +19,7 @@ func main() {
 	contract.Main(contract.Client{
 		Name: "kafka-go", Version: contract.Dependency("github.com/segmentio/kafka-go"),
 		Metadata: metadata, Admin: admin, Produce: produce, Transact: transact, Consume: consume,
-		Open: open, Describe: describe,
+		Open: open, Stream: stream, Describe: describe,
 	})
 }
 
@@ -124,6 +124,26 @@ func produce(ctx context.Context, r contract.Request) (contract.Fields, error) {
 		return nil, err
 	}
 	return contract.Fields{"produced": r.Count, "idempotent": false}, nil
+}
+
+func stream(ctx context.Context, r contract.Request, done func(error)) (contract.Producer, error) {
+	w, err := writer(r)
+	if err != nil {
+		return contract.Producer{}, err
+	}
+	w.MaxAttempts = contract.ManyRetries
+	w.Async = true
+	w.Completion = func(messages []kafka.Message, err error) {
+		for range messages {
+			done(err)
+		}
+	}
+	send := func(value string) {
+		if err := w.WriteMessages(ctx, kafka.Message{Value: []byte(value)}); err != nil {
+			done(err)
+		}
+	}
+	return contract.Producer{Send: send, Finish: w.Close}, nil
 }
 
 func transact(context.Context, contract.Request) (contract.Fields, error) {

@@ -120,6 +120,8 @@ type Client struct {
 	Consume  Op
 	// Open creates the session for the "loop" operation.
 	Open func(context.Context, Request) (Session, error)
+	// Stream creates the producer for the "stream" operation, which reports the result of each record to done.
+	Stream func(ctx context.Context, r Request, done func(error)) (Producer, error)
 	// Describe returns an error's class, and whether the library considers it retriable. If Describe is nil or returns
 	// no class, the class is "timeout" or "error".
 	Describe func(error) (class string, retriable *bool)
@@ -175,6 +177,7 @@ type runner struct {
 func (rn *runner) run(ctx context.Context, r Request, in io.Reader) {
 	c := rn.client
 	ops := map[string]Op{"metadata": c.Metadata, "admin": c.Admin, "produce": c.Produce, "transact": c.Transact, "consume": c.Consume}
+	ops["stream"] = rn.streamOp(in)
 	switch op, known := ops[r.Op]; {
 	case r.Op == "version":
 		rn.print(Fields{"name": c.Name, "version": c.Version})
@@ -221,6 +224,16 @@ func runUntilDeadline(ctx context.Context, r Request, op Op) (Fields, error) {
 	}
 }
 
+// untilEOF returns a context that also ends when the input does.
+func untilEOF(ctx context.Context, in io.Reader) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		_, _ = io.Copy(io.Discard, in)
+		cancel()
+	}()
+	return ctx, cancel
+}
+
 // roundTimeout limits the time in which the "loop" operation must produce one record and consume it, including any
 // opening of a session.
 const roundTimeout = 10 * time.Second
@@ -229,12 +242,8 @@ const roundTimeout = 10 * time.Second
 // each such round. The session is kept after an error. If the session could not be opened, or its optional Dead method
 // returns true, the next round opens a new session.
 func (rn *runner) loop(ctx context.Context, r Request, in io.Reader) {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := untilEOF(ctx, in)
 	defer cancel()
-	go func() {
-		_, _ = io.Copy(io.Discard, in)
-		cancel()
-	}()
 	var session Session
 	defer func() {
 		if session != nil {
