@@ -83,12 +83,13 @@ func hasIPv6() bool {
 	return true
 }
 
-// broker is a running `brokerlab broker`, or Apache Kafka if the -kafka flag is set. It has a listener for each
+// broker is a running `brokerlab broker`, or Apache Kafka if isKafka is set. It has a listener for each
 // transport and two more. The ADMIN listener is for the test's own admin client, which is exempt from the connection
 // limits. The OTHER listener is for a second client, so that the two clients' connections are counted separately.
 type broker struct {
 	t              *testing.T
 	env            *buildEnv
+	isKafka        bool
 	dir            string
 	port           map[string]int // the port of each listener, by listener name
 	admin          *kadm.Client
@@ -105,10 +106,28 @@ const (
 )
 
 // startBroker starts a broker with extraProperties appended to its server.properties, waits until it is ready, and
-// connects the admin client. The broker is stopped when t ends.
+// connects the admin client. The broker is stopped when t ends. With the -kafka flag, it is Apache Kafka.
 func startBroker(t *testing.T, env *buildEnv, extraProperties ...string) *broker {
 	t.Helper()
-	b := &broker{t: t, env: env, dir: t.TempDir(), port: map[string]int{}, log: &kit.Log{}}
+	b := newBroker(t, env, *kafkaFlag)
+	b.setUp(extraProperties...)
+	return b
+}
+
+// newBroker returns a broker that has its ports, but does not run before [broker.setUp].
+func newBroker(t *testing.T, env *buildEnv, isKafka bool) *broker {
+	t.Helper()
+	ports := map[string]int{"ADMIN": kit.FreePort(), "OTHER": kit.FreePort()}
+	for _, tr := range transports() {
+		ports[tr.listener()] = kit.FreePort()
+	}
+	return &broker{t: t, env: env, isKafka: isKafka, dir: t.TempDir(), port: ports, log: &kit.Log{}}
+}
+
+// setUp configures and starts a new broker, as [startBroker] describes.
+func (b *broker) setUp(extraProperties ...string) {
+	t := b.t
+	t.Helper()
 	listeners, protocolMap := []string{}, []string{"ADMIN:SASL_PLAINTEXT", "OTHER:PLAINTEXT"}
 	hostByListener := map[string]string{"ADMIN": "127.0.0.1", "OTHER": "127.0.0.1"}
 	for _, tr := range transports() {
@@ -117,7 +136,6 @@ func startBroker(t *testing.T, env *buildEnv, extraProperties ...string) *broker
 	}
 	saslProperties := []string{}
 	for name, host := range hostByListener {
-		b.port[name] = kit.FreePort()
 		listeners = append(listeners, name+"://"+net.JoinHostPort(host, strconv.Itoa(b.port[name])))
 		prefix := "listener.name." + strings.ToLower(name) + "."
 		if name == "ADMIN" || strings.HasPrefix(name, "SASL") {
@@ -130,7 +148,7 @@ func startBroker(t *testing.T, env *buildEnv, extraProperties ...string) *broker
 	}
 	b.metricsAddress = net.JoinHostPort("127.0.0.1", strconv.Itoa(kit.FreePort()))
 	var kafkaProperties []string
-	if *kafkaFlag {
+	if b.isKafka {
 		controller := "127.0.0.1:" + strconv.Itoa(kit.FreePort())
 		kafkaProperties = append(kafkaOnlyProperties(), "controller.quorum.bootstrap.servers="+controller)
 		listeners = append(listeners, "CONTROLLER://"+controller)
@@ -142,8 +160,8 @@ func startBroker(t *testing.T, env *buildEnv, extraProperties ...string) *broker
 		"listener.security.protocol.map=" + strings.Join(protocolMap, ","),
 		"inter.broker.listener.name=ADMIN",
 		"log.dirs=" + b.dir + "/data",
-		"ssl.keystore.type=PEM", "ssl.keystore.location=" + env.pki.Server,
-		"ssl.truststore.type=PEM", "ssl.truststore.location=" + env.pki.CA,
+		"ssl.keystore.type=PEM", "ssl.keystore.location=" + b.env.pki.Server,
+		"ssl.truststore.type=PEM", "ssl.truststore.location=" + b.env.pki.CA,
 		"ssl.client.auth=requested",
 		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -156,7 +174,7 @@ func startBroker(t *testing.T, env *buildEnv, extraProperties ...string) *broker
 	if err := os.WriteFile(b.dir+"/server.properties", []byte(strings.Join(config, "\n")+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if *kafkaFlag {
+	if b.isKafka {
 		formatKafkaStorage(t, b.dir)
 	}
 	b.start()
@@ -167,7 +185,6 @@ func startBroker(t *testing.T, env *buildEnv, extraProperties ...string) *broker
 		}
 	})
 	b.admin = b.newAdminClient()
-	return b
 }
 
 // newAdminClient returns a super user's client, after using it to create the SCRAM credentials of the user alice. The
@@ -210,7 +227,7 @@ func (b *broker) ctx() context.Context {
 func (b *broker) start() {
 	b.t.Helper()
 	command := []string{b.env.brokerBinary, "broker", "--config", b.dir + "/server.properties"}
-	if *kafkaFlag {
+	if b.isKafka {
 		command = kafkaCommand(b.t, "kafka.Kafka", b.dir+"/server.properties")
 		b.log = &kit.Log{}
 	}
@@ -230,7 +247,7 @@ func (b *broker) start() {
 			b.t.Fatalf("the broker ended: %s", kit.LastLines(b.log.String(), 10))
 		default:
 		}
-		if *kafkaFlag {
+		if b.isKafka {
 			return strings.Contains(b.log.String(), "Kafka Server started")
 		}
 		resp, err := http.Get("http://" + b.metricsAddress + "/healthz")
@@ -312,7 +329,7 @@ func (b *broker) setConfigs(settings ...string) {
 // returns 0 for Apache Kafka, which serves no metrics page.
 func (b *broker) sumMetric(name string, labels ...string) int {
 	b.t.Helper()
-	if *kafkaFlag {
+	if b.isKafka {
 		return 0
 	}
 	resp, err := http.Get("http://" + b.metricsAddress + "/metrics")
@@ -350,7 +367,7 @@ lines:
 // reported. It returns "" if no connected client has reported any, and for Apache Kafka.
 func (b *broker) clientSoftware(tr transport) string {
 	b.t.Helper()
-	if *kafkaFlag {
+	if b.isKafka {
 		return ""
 	}
 	resp, err := http.Get("http://" + b.metricsAddress + "/metrics")
@@ -378,7 +395,7 @@ func (b *broker) clientSoftware(tr transport) string {
 // waits one second instead.
 func (b *broker) awaitMetric(description string, condition func() bool) {
 	b.t.Helper()
-	if *kafkaFlag {
+	if b.isKafka {
 		kit.WaitFor(time.Second, func() bool { return false })
 		return
 	}
