@@ -140,6 +140,26 @@ func TestPipelinedProduceTimesOutWithThePreviousOne(t *testing.T) {
 	}
 }
 
+// plainProduce returns a Produce request with one full batch that has no producer ID.
+func plainProduce() *kmsg.ProduceRequest {
+	req := idempotentProduce(0, 0)
+	req.Topics[0].Partitions[0].Records = batch(strings.Repeat("v", fullBatch))
+	return req
+}
+
+func TestProxyKeepsServingAConnectionAfterLosingItsBatchWithoutProducerID(t *testing.T) {
+	t.Parallel()
+	k := startSlowKafka(t)
+	req := plainProduce()
+	k.dropResponses.Store(true)
+	r := k.sendWhileResponsesAreHeld(t, 1, encodeRequest(req))
+	wantProduced(r, req, kerr.RequestTimedOut.Code, 0)
+	k.dropResponses.Store(false)
+	testenv.Eventually(t, "a retry on the same connection is written", func() bool {
+		return roundTrip[*kmsg.ProduceResponse](r, req).Topics[0].Partitions[0].ErrorCode == 0
+	})
+}
+
 func TestPipelinedRequestsKeepTheirOrderAndAreAuthorized(t *testing.T) {
 	t.Parallel()
 	type step struct {

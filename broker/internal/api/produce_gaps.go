@@ -12,6 +12,9 @@ import (
 // engine is unavailable, the batches in flight behind it must not reach the engine. The engine would refuse them for
 // the gap in their sequence numbers. librdkafka would then start a new producer epoch and resend batches that may
 // already be written. So the broker fails those batches too, until the client has had time to see the first error.
+//
+// Batches without a producer ID are not held back, so they can overtake the retry of a failed batch. Closing the
+// connection would prevent that, but some clients then fail their records: see docs/internals/proxy.md.
 
 // gapTimeout is how long the broker also fails the batches that follow a failed batch.
 const gapTimeout = 2 * time.Second
