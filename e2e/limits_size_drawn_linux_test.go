@@ -131,9 +131,10 @@ func (c *sizeCase) runJavaProducers(t *testing.T, environment map[string]string,
 	const connectionsPer = 2 // to the bootstrap server and to the leader
 	applications := min(z.BackloggedProducers, (z.Proposal-1)/connectionsPer)
 	if applications == 0 {
-		t.Log("the answer allows no producer with a backlog")
-		return
+		t.Fatalf("the answer for %d KiB allows no producer with a backlog", c.recordKiB)
 	}
+	const recordsPerSecond = 20 // of all producers, which two cores can encrypt and decrypt
+	everySeconds := max(4, applications/recordsPerSecond)
 	idle := z.Proposal - applications*connectionsPer
 	file := writeFile(t, t.TempDir(), "java.yaml", fmt.Sprintf(`name: java
 nodes: {kafka1: {kind: kafka, version: %s, env: %s, config: %s}}
@@ -141,18 +142,18 @@ subnets: {dc: {cidr: 10.1.0.0/16}}
 topics: {orders: {partitions: 6}}
 clients:
   java: {count: %d, app: java-producer, real: true, rate: 4, listener: %s, user: alice, topic: orders,
-    record-size: 1000KiB, every: 4s, properties: {compression.type: %s}}
+    record-size: 1000KiB, every: %ds, properties: {compression.type: %s}}
   idle: {count: %d, listener: %[5]s, user: alice, parallel: 48, setup-timeout: 2m}
 steps:
   - {connect: idle, until: {idle.connected: 100%%}, timeout: 8m}
   - {connect: java, until: {java.working: 100%%}, timeout: 5m}
-  - {pause: kafka1, for: 8s}
+  - {pause: kafka1, for: %[9]ds}
   - resume: kafka1
-    until: {java.working: 100%%, java.records: ">= %[8]d"}
+    until: {java.working: 100%%, java.records: ">= %d"}
     timeout: 3m
     assert: {idle.connected: 100%%, idle.dropped: 0, java.errors: 0}
 `, c.kafka, quotedYAMLMap(environment), quotedYAMLMap(z.Configs),
-		applications, c.listener, c.compression, idle, 3*applications))
+		applications, c.listener, everySeconds, c.compression, idle, everySeconds+4, 3*applications))
 	var r scenarioRun
 	status := decodeRun(t, &r, "run", "--wait", "no", file)
 	t.Logf("with %d of %d allowed Java producers and %d idle clients: exit %d",
