@@ -13,7 +13,8 @@
 // Each entry carries the ID of the node that wrote it, that node's incarnation and a sequence number. So an entry that
 // is written twice after a lost response is applied only once. A record of an unknown type or version stops the store
 // permanently, with an error. It is never skipped, because brokers that know the record would then have a different
-// image. Images with equal contents have the same [Image.Hash].
+// image. Images with equal contents have the same [Image.Hash]. [Store.UpdateConfigs] uses the sequence numbers to
+// keep concurrent changes of configs from overwriting each other.
 //
 // # Location of the log
 //

@@ -447,7 +447,7 @@ func (s *Store) reload(ctx context.Context) error {
 		slog.Int64("from", nextOffset), slog.Int64("to", snapshot.offset))
 	const quotasChanged = true // any quota may differ in the new image
 	err = s.publish(b.image(), quotasChanged)
-	s.failSkippedChanges(b.writers[s.node])
+	s.failSkippedChanges(b.writers)
 	return err
 }
 
@@ -487,12 +487,12 @@ func (s *Store) replaceACLs(wanted map[acl.Binding]struct{}) {
 }
 
 // failSkippedChanges completes pending changes with ErrResultLost if the reloaded snapshot covers their entries, which
-// this store will never read. lastInSnapshot identifies the last entry of this node that the snapshot covers.
-func (s *Store) failSkippedChanges(lastInSnapshot writerMark) {
+// this store will never read. lastInSnapshot identifies the last entry of each node that the snapshot covers.
+func (s *Store) failSkippedChanges(lastInSnapshot map[int32]writerMark) {
 	s.mu.Lock()
 	var skipped []uint64
-	for sequence := range s.pending {
-		if lastInSnapshot.covers(s.incarnation, sequence) {
+	for sequence, c := range s.pending {
+		if e := s.entryHeader(c); lastInSnapshot[e.node].covers(e.incarnation, e.sequence) {
 			skipped = append(skipped, sequence)
 		}
 	}

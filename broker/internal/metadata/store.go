@@ -118,6 +118,9 @@ type change struct {
 	encoded []byte          // the encoded records
 	result  chan error      // buffered, so that sending the result never blocks
 
+	// configSequence is the entry's sequence number if it is written as [configWriter], and otherwise 0.
+	configSequence uint64
+
 	sequence uint64 // assigned by appendLoop
 	// entry is the log entry, which appendLoop builds from a header and the encoded records.
 	entry []byte
@@ -297,6 +300,11 @@ func (s *Store) ACLs() *acl.Index { return s.acls }
 // Append writes records as one atomic change, and returns once that is durable and in the image. If a record is
 // rejected, it returns a [*RejectedError] and applies nothing. After any other error, the change may still take effect.
 func (s *Store) Append(ctx context.Context, records ...Record) error {
+	return s.appendChange(ctx, 0, records)
+}
+
+// appendChange implements [Store.Append]. configSequence is the field of [change].
+func (s *Store) appendChange(ctx context.Context, configSequence uint64, records []Record) error {
 	if len(records) == 0 {
 		return nil
 	}
@@ -305,7 +313,7 @@ func (s *Store) Append(ctx context.Context, records ...Record) error {
 			return &RejectedError{Index: i, Record: r, Detail: err.Error(), Err: ErrInvalid}
 		}
 	}
-	c := &change{ctx: ctx, encoded: appendRecords(nil, records), result: make(chan error, 1)}
+	c := &change{ctx: ctx, encoded: appendRecords(nil, records), result: make(chan error, 1), configSequence: configSequence}
 	if len(c.encoded) > maxEntryBytes {
 		return &RejectedError{
 			Record: records[0], Err: ErrInvalid,
@@ -366,8 +374,8 @@ func (s *Store) appendLoop() {
 		}
 		for _, c := range batch {
 			sequence++
-			header := entry{node: s.node, incarnation: s.incarnation, sequence: sequence}
 			c.sequence = sequence
+			header := s.entryHeader(c)
 			c.entry = make([]byte, 0, len(c.encoded)+maxHeaderSize)
 			c.entry = header.appendHeader(c.entry)
 			c.entry = append(c.entry, c.encoded...)
@@ -377,6 +385,14 @@ func (s *Store) appendLoop() {
 		}
 		s.writeBatch(batch)
 	}
+}
+
+// entryHeader returns the log entry of a change, without its records.
+func (s *Store) entryHeader(c *change) entry {
+	if c.configSequence != 0 {
+		return entry{node: configWriter, sequence: c.configSequence}
+	}
+	return entry{node: s.node, incarnation: s.incarnation, sequence: c.sequence}
 }
 
 // writeBatch writes a batch of changes to the log. For a shared log it retries after retriable errors. For a private
@@ -550,6 +566,8 @@ func (s *Store) applyAll(records []*kgo.Record) (results map[uint64]error, err e
 		switch {
 		case err != nil:
 			return results, err
+		case e.node == configWriter:
+			s.addConfigResults(results, r.Value, repeated, rejected)
 		case e.node != s.node || e.incarnation != s.incarnation: // another process wrote the entry
 		case repeated:
 			// The entry is a duplicate, or a newer process has written with this node's ID. For a duplicate, the result
