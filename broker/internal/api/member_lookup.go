@@ -40,6 +40,9 @@ func (c *call) lookUpUnknownMember(req *kmsg.ConsumerGroupHeartbeatRequest) bool
 		switch {
 		case errors.Is(err, link.ErrUnavailable), errors.Is(err, link.ErrClosed):
 			c.handleError(req, err)
+		case err == nil && kerr.IsRetriable(describeError(resp)):
+			// The heartbeat could succeed a moment later, and the member would then never be looked up again.
+			c.handleError(req, describeError(resp))
 		case err == nil && subscribesByRegex(resp, req.MemberID):
 			c.respondError(req, kerr.FencedMemberEpoch, "")
 		default:
@@ -47,6 +50,15 @@ func (c *call) lookUpUnknownMember(req *kmsg.ConsumerGroupHeartbeatRequest) bool
 		}
 	})
 	return false
+}
+
+// describeError returns the error of the described group, or nil.
+func describeError(described kmsg.Response) error {
+	resp, _ := described.(*kmsg.ConsumerGroupDescribeResponse)
+	if len(resp.Groups) == 0 {
+		return nil
+	}
+	return kerr.ErrorForCode(resp.Groups[0].ErrorCode)
 }
 
 // subscribesByRegex reports whether a member of the described group subscribes by a regular expression. Kafka returns
