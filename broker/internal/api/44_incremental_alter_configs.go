@@ -1,8 +1,6 @@
 package api
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -29,9 +27,6 @@ func incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConfigsRequest) 
 	buildEngineRequest := func(indexes []int) kmsg.Request {
 		engineReq := *req
 		engineReq.Resources = pickByIndex(req.Resources, indexes)
-		for i := range engineReq.Resources {
-			c.resolveListOperations(&engineReq.Resources[i])
-		}
 		return &engineReq
 	}
 	readResult := func(engineResp kmsg.Response, i int) (code int16, message *string) {
@@ -56,72 +51,7 @@ func incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConfigsRequest) 
 	alter.run(buildEngineRequest, readResult, buildResponse)
 }
 
-// resolveListOperations rewrites each APPEND or SUBTRACT on a topic's list config as a SET of the resulting list. Like
-// Kafka's controller, it starts from the topic's override or else the topic default, ignores the broker's value, and
-// does not append an entry that is already present.
-func (c *call) resolveListOperations(r *kmsg.IncrementalAlterConfigsRequestResource) {
-	if r.ResourceType != kmsg.ConfigResourceTypeTopic {
-		return
-	}
-	var overrides map[string]string
-	r.Configs = slices.Clone(r.Configs) // The slice is shared with the client's request, which must not be modified.
-	for i := range r.Configs {
-		config := &r.Configs[i]
-		isListOperation := config.Op == kmsg.IncrementalAlterConfigOpAppend ||
-			config.Op == kmsg.IncrementalAlterConfigOpSubtract
-		if !isListOperation || config.Value == nil {
-			continue
-		}
-		list, ok := topicListDefault(config.Name)
-		if !ok {
-			continue
-		}
-		if overrides == nil {
-			overrides = c.fetchTopicOverrides(r.ResourceName)
-		}
-		if override, has := overrides[config.Name]; has {
-			list = override
-		}
-		config.Value = new(applyListOperation(list, config.Op, *config.Value))
-		config.Op = kmsg.IncrementalAlterConfigOpSet
-	}
-}
-
-// topicListDefault returns the default value of a topic config of type list. ok is false for any other config and for a
-// list without a default.
-func topicListDefault(name string) (value string, ok bool) {
-	for _, row := range kafkaconfig.Topic() {
-		if row.Name == name && row.Type == kafkaconfig.List && row.Default != nil {
-			return *row.Default, true
-		}
-	}
-	return "", false
-}
-
-// fetchTopicOverrides returns the configs that are set on the topic itself, or an empty map if the request fails. It
-// blocks until the engine responds.
-func (c *call) fetchTopicOverrides(topic string) map[string]string {
-	overrides := map[string]string{}
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Version = 4
-	resource := kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeTopic, topic
-	req.Resources = append(req.Resources, resource)
-	resp, err := c.server.opts.Engine.Request(c.ctx, req)
-	if err != nil {
-		return overrides
-	}
-	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
-		for _, config := range r.Configs {
-			if config.Source == kmsg.ConfigSourceDynamicTopicConfig && config.Value != nil {
-				overrides[config.Name] = *config.Value
-			}
-		}
-	}
-	return overrides
-}
-
-// replaceGroupConfigs replaces all configs of a group and stores the result in r. The engine does not support
+// replaceGroupConfigs replaces all configs of a group and stores the result in r. kfake does not support
 // AlterConfigs for groups, so it sends an IncrementalAlterConfigs that deletes every config that r does not name. It
 // blocks until the engine responds.
 func (c *call) replaceGroupConfigs(r *resourceChange, validateOnly bool) {

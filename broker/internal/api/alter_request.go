@@ -134,7 +134,7 @@ func (a *alterRequest) alterLocalResources() []int {
 				r.setError(kerr.InvalidConfig, "%s", errMsg)
 				continue
 			}
-			if a.replace {
+			if a.replace && !a.call.server.opts.Engine.IsKafka() {
 				a.call.replaceGroupConfigs(r, a.validateOnly)
 				continue
 			}
@@ -322,6 +322,14 @@ func (a *alterRequest) applyBrokerChange(r *resourceChange) error {
 	}
 	s.configMu.Lock()
 	defer s.configMu.Unlock()
+	return s.opts.Metadata.UpdateConfigs(a.call.ctx, func(write func([]metadata.Record) error) error {
+		return a.attemptBrokerChange(r, write)
+	})
+}
+
+// attemptBrokerChange makes one attempt of [metadata.Store.UpdateConfigs]. The caller must hold configMu.
+func (a *alterRequest) attemptBrokerChange(r *resourceChange, write func([]metadata.Record) error) error {
+	s := a.call.server
 	a.call.applyingConfigs = true
 	s.applyLatestConfigs()
 	a.call.applyingConfigs = false
@@ -343,7 +351,7 @@ func (a *alterRequest) applyBrokerChange(r *resourceChange) error {
 		prepared.Discard()
 		return err
 	}
-	if err := s.opts.Metadata.Append(a.call.ctx, records...); err != nil {
+	if err := write(records); err != nil {
 		prepared.Discard()
 		return err
 	}
@@ -508,24 +516,9 @@ func (c *configChange) apply(oldValues map[string]string) (value string, keep bo
 	if !has && definition.Default != nil {
 		current = *definition.Default
 	}
-	return applyListOperation(current, c.op, *c.value), true, nil
-}
-
-// applyListOperation appends the entries of operand to list, or subtracts them from it. Both are comma-separated. It
-// does not append an entry that is already present.
-func applyListOperation(list string, op kmsg.IncrementalAlterConfigOp, operand string) string {
-	var entries []string
-	if list != "" {
-		entries = strings.Split(list, ",")
+	value, fits := dynamicconfig.ApplyListOperation(current, c.op, *c.value)
+	if !fits {
+		return "", false, &configError{kerr.InvalidConfig, dynamicconfig.ValueTooLongMessage}
 	}
-	for e := range strings.SplitSeq(operand, ",") {
-		index := slices.Index(entries, e)
-		switch {
-		case op == kmsg.IncrementalAlterConfigOpSubtract && index >= 0:
-			entries = slices.Delete(entries, index, index+1)
-		case op == kmsg.IncrementalAlterConfigOpAppend && index < 0:
-			entries = append(entries, e)
-		}
-	}
-	return strings.Join(entries, ",")
+	return value, true, nil
 }

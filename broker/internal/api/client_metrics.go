@@ -46,17 +46,7 @@ func subscriptionResource(name string) metadata.Resource {
 // alterSubscription validates and stores a change to one client metrics subscription. It sets any error in r.
 func (a *alterRequest) alterSubscription(r *resourceChange) {
 	s := a.call.server
-	s.configMu.Lock()
-	defer s.configMu.Unlock()
-	err := s.opts.Metadata.CatchUp(a.call.ctx)
-	oldValues := s.opts.Metadata.Image().Configs(subscriptionResource(r.name))
-	var newValues map[string]string
-	if err == nil {
-		newValues, err = applySubscriptionChange(r, oldValues, a.replace)
-	}
-	if err == nil && !a.validateOnly {
-		err = s.opts.Metadata.Append(a.call.ctx, diffConfigs(subscriptionResource(r.name), oldValues, newValues)...)
-	}
+	err := a.storeSubscription(r)
 	var refused *configError
 	switch {
 	case errors.As(err, &refused):
@@ -68,6 +58,25 @@ func (a *alterRequest) alterSubscription(r *resourceChange) {
 		s.opts.Log.Info("altered client metrics",
 			slog.String("subscription", r.name), slog.String("principal", formatPrincipal(a.call.conn.Identity())))
 	}
+}
+
+// storeSubscription validates a change to a subscription and, without validateOnly, appends it to the metadata log.
+func (a *alterRequest) storeSubscription(r *resourceChange) error {
+	s := a.call.server
+	if err := s.opts.Metadata.CatchUp(a.call.ctx); err != nil {
+		return err
+	}
+	s.configMu.Lock()
+	defer s.configMu.Unlock()
+	resource := subscriptionResource(r.name)
+	return s.opts.Metadata.UpdateConfigs(a.call.ctx, func(write func([]metadata.Record) error) error {
+		oldValues := s.opts.Metadata.Image().Configs(resource)
+		newValues, err := applySubscriptionChange(r, oldValues, a.replace)
+		if err != nil || a.validateOnly {
+			return err
+		}
+		return write(diffConfigs(resource, oldValues, newValues))
+	})
 }
 
 // applySubscriptionChange returns the configs of a client metrics subscription after a change, and an error if Kafka

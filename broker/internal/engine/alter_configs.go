@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
@@ -57,7 +58,10 @@ func planIncrementalAlterConfigs(e *Engine, req *kmsg.IncrementalAlterConfigsReq
 	forwarded.Resources = make([]kmsg.IncrementalAlterConfigsRequestResource, 0, len(req.Resources))
 	refused := map[int]kmsg.IncrementalAlterConfigsResponseResource{}
 	for i := range req.Resources {
-		r, rejected := checkConfigChanges(req.Resources[i])
+		r, rejected, err := e.prepareConfigChanges(req.Resources[i])
+		if err != nil {
+			return requestPlan{}, err
+		}
 		if rejected.err == nil {
 			forwarded.Resources = append(forwarded.Resources, r)
 			continue
@@ -94,23 +98,19 @@ func checkConfigChanges(
 	values := map[string]*string{}
 	var names []string
 	for _, change := range changes {
-		config, known := configs[change.Name]
-		isListOp := change.Op == kmsg.IncrementalAlterConfigOpAppend ||
-			change.Op == kmsg.IncrementalAlterConfigOpSubtract
-		// Only topic configs can be lists: Kafka treats no group config as a list.
-		isList := config.Type == kafkaconfig.List && resource.ResourceType == kmsg.ConfigResourceTypeTopic
+		_, known := configs[change.Name]
 		switch {
 		case change.Op == kmsg.IncrementalAlterConfigOpDelete && !known:
 			continue
 		case change.Op == kmsg.IncrementalAlterConfigOpDelete: // a deletion has no value to validate
-		case isListOp && !isList:
+		// Operations on a topic's lists are resolved already, and Kafka treats no group config as a list.
+		case dynamicconfig.IsListOperation(change.Op):
 			verb := map[kmsg.IncrementalAlterConfigOp]string{
 				kmsg.IncrementalAlterConfigOpAppend: "APPEND", kmsg.IncrementalAlterConfigOpSubtract: "SUBTRACT",
 			}[change.Op]
 			return resource, rejection{
 				kerr.InvalidConfig, fmt.Sprintf("Can't %s to key %s because its type is not LIST.", verb, change.Name),
 			}
-		case change.Op == kmsg.IncrementalAlterConfigOpSubtract: // a value that is being removed needs no validation
 		default:
 			names = append(names, change.Name)
 			values[change.Name] = change.Value

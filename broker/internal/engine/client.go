@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -48,10 +49,24 @@ func (c *Client) Do(req kmsg.Request, done func(kmsg.Response, error)) { c.Relay
 // which may be nil. If relay.Begin accepts the response, done gets a decoded response without records, and the relay
 // may read the whole frame as soon as done is called. If done gets an error, the relay must not send any more of the
 // frame.
-//
-// Relay plans the request, and passes the plan's final response to done if there is one already. Otherwise it sends the
-// request, either to the controller on a new connection or on a pooled connection.
 func (c *Client) Relay(req kmsg.Request, relay link.Relay, done func(kmsg.Response, error)) {
+	if !c.engine.rules[req.Key()].exclusive {
+		c.start(req, relay, done)
+		return
+	}
+	go func() {
+		c.engine.exclusiveMu.Lock()
+		unlock := sync.OnceFunc(c.engine.exclusiveMu.Unlock)
+		c.start(req, relay, func(resp kmsg.Response, err error) {
+			unlock()
+			done(resp, err)
+		})
+	}()
+}
+
+// start plans a request, and passes the plan's final response to done if there is one already. Otherwise it sends the
+// request, either to the controller on a new connection or on a pooled connection.
+func (c *Client) start(req kmsg.Request, relay link.Relay, done func(kmsg.Response, error)) {
 	e := c.engine
 	originalDone := done // done is wrapped below
 	defer c.recoverPanic(req, nil, originalDone)
@@ -201,8 +216,8 @@ func (c *Client) forward(
 }
 
 // Close is called when the client has disconnected. An idle connection returns to the pool. A connection with a request
-// in flight or an open share session is closed, and the request fails with [link.ErrClosed], although a Produce or an
-// EndTxn may complete first. A second call does nothing.
+// in flight or an open share session is closed, and the request fails with [link.ErrClosed], although a write may
+// complete first. A second call does nothing.
 func (c *Client) Close() { c.pool.removeClient(c) }
 
 // trackShareSessions updates c.shareSessions after a ShareFetch or ShareAcknowledge response.

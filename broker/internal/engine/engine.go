@@ -84,6 +84,8 @@ type Engine struct {
 	rules          map[int16]apiRule
 	versions       atomic.Pointer[map[int16]VersionRange]
 
+	exclusiveMu sync.Mutex // held while a request with an exclusive [apiRule] runs
+
 	assignments   replicaAssignments
 	staticMembers staticMembers
 	outcomes      txnOutcomes

@@ -100,14 +100,17 @@ func (c *memConn) ShouldDiscard() bool {
 	return c.sawLargeResponse
 }
 
-// Disconnect closes the connection. If a Produce or an EndTxn is in flight, it closes only after the response, because
-// kfake may have processed the request already and the engine needs the response to record that. kfake never makes
-// these requests wait, so the response comes soon.
+// Disconnect closes the connection. If a Produce, an EndTxn or a request with an exclusive [apiRule] is in flight, it
+// closes only after the response. kfake may process the request anyway, and the engine needs the response to record
+// that, or to start the next exclusive request. kfake never makes these requests wait, so the response comes soon.
 func (c *memConn) Disconnect() {
 	c.mu.Lock()
-	_, isProduce := c.resp.(*kmsg.ProduceResponse)
-	_, isEndTxn := c.resp.(*kmsg.EndTxnResponse)
-	mustComplete := isProduce || isEndTxn
+	mustComplete := false
+	switch c.resp.(type) {
+	case *kmsg.ProduceResponse, *kmsg.EndTxnResponse,
+		*kmsg.AlterConfigsResponse, *kmsg.IncrementalAlterConfigsResponse, *kmsg.DeleteTopicsResponse:
+		mustComplete = true
+	}
 	c.closeAfterResponse = c.closeAfterResponse || mustComplete
 	c.mu.Unlock()
 	if !mustComplete {

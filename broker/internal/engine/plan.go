@@ -54,6 +54,9 @@ type apiRule struct {
 	maxVersion int16
 	// persistent is set if a response acknowledges a write to disk. See [Engine.checkPersisted].
 	persistent bool
+	// exclusive is set for the APIs that change or remove the configs of a topic. Their requests run one at a time, from
+	// planning to the response, so a plan may block and may rely on the configs that it reads.
+	exclusive bool
 	// countsOwnElements is set if the plan function enforces maxElements itself, so that planRequest can skip its
 	// slower count by reflection.
 	countsOwnElements bool

@@ -32,7 +32,7 @@ func embeddedRules() map[int16]apiRule {
 		int16(kmsg.OffsetDelete):    {persistent: true, plan: typedPlanner(planOffsetDelete)},
 
 		int16(kmsg.CreateTopics):         {persistent: true, plan: typedPlanner(planCreateTopics)},
-		int16(kmsg.DeleteTopics):         {persistent: true, plan: typedPlanner(planDeleteTopics)},
+		int16(kmsg.DeleteTopics):         {persistent: true, exclusive: true, plan: typedPlanner(planDeleteTopics)},
 		int16(kmsg.DeleteRecords):        {plan: typedPlanner(planDeleteRecords)},
 		int16(kmsg.CreatePartitions):     {persistent: true, plan: typedPlanner(planCreatePartitions)},
 		int16(kmsg.OffsetForLeaderEpoch): {plan: typedPlanner(planOffsetForLeaderEpoch)},
@@ -47,9 +47,11 @@ func embeddedRules() map[int16]apiRule {
 		int16(kmsg.DescribeTransactions): {plan: typedPlanner(planDescribeTransactions)},
 		int16(kmsg.ListTransactions):     {plan: typedPlanner(planListTransactions)},
 
-		int16(kmsg.DescribeConfigs):            {plan: typedPlanner(planDescribeConfigs)},
-		int16(kmsg.AlterConfigs):               {persistent: true, plan: typedPlanner(planAlterConfigs)},
-		int16(kmsg.IncrementalAlterConfigs):    {persistent: true, plan: typedPlanner(planIncrementalAlterConfigs)},
+		int16(kmsg.DescribeConfigs): {plan: typedPlanner(planDescribeConfigs)},
+		int16(kmsg.AlterConfigs):    {persistent: true, exclusive: true, plan: typedPlanner(planAlterConfigs)},
+		int16(kmsg.IncrementalAlterConfigs): {
+			persistent: true, exclusive: true, plan: typedPlanner(planIncrementalAlterConfigs),
+		},
 		int16(kmsg.ListConfigResources):        {plan: typedPlanner(planListConfigResources)},
 		int16(kmsg.DescribeLogDirs):            {plan: typedPlanner(planDescribeLogDirs)},
 		int16(kmsg.ElectLeaders):               {plan: typedPlanner(planElectLeaders)},

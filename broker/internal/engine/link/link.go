@@ -35,7 +35,7 @@ type Conn interface {
 	// or its next request would be delayed.
 	ShouldDiscard() bool
 	// Disconnect closes the connection. A request in flight fails with [ErrClosed], but an implementation may let a
-	// Produce or an EndTxn complete first.
+	// write complete first.
 	Disconnect()
 }
 
