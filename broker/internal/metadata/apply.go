@@ -128,6 +128,7 @@ func (b *imageBuilder) apply(e *entry) (repeated bool, rejected *RejectedError) 
 		}
 		b.clearPendingACLs()
 		rejection.Index = i
+		rejection.offset = b.offset
 		return false, rejection
 	}
 	clear(b.undo)

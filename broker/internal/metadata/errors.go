@@ -55,6 +55,8 @@ type RejectedError struct {
 	Record Record
 	Detail string
 	Err    error // ErrNotFound, ErrInvalid, ErrUnsupported, ErrDuplicateBroker or a *LevelError
+
+	offset int64 // the entry's offset in the log; 0 if the change was rejected before it was written
 }
 
 func (e *RejectedError) Error() string {

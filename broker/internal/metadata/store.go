@@ -339,9 +339,9 @@ func (s *Store) appendChange(ctx context.Context, configSequence uint64, records
 const maxUpdateAttempts = 16
 
 // Update catches up with the log ([Store.CatchUp]), calls buildRecords with the image, and appends the resulting
-// records. If the change is rejected and the log has advanced since that image, Update calls buildRecords again with
-// the new image, for up to maxUpdateAttempts attempts. A rejected entry advances the log too. An error from
-// buildRecords is returned unchanged. If there are no records, nothing is written.
+// records. If the change is rejected and another entry came between that image and the change, Update calls
+// buildRecords again with the new image, for up to maxUpdateAttempts attempts. An error from buildRecords is returned
+// unchanged. If there are no records, nothing is written.
 func (s *Store) Update(ctx context.Context, buildRecords func(*Image) ([]Record, error)) error {
 	if err := s.CatchUp(ctx); err != nil {
 		return err
@@ -354,7 +354,7 @@ func (s *Store) Update(ctx context.Context, buildRecords func(*Image) ([]Record,
 		}
 		err = s.Append(ctx, records...)
 		var rejected *RejectedError
-		if !errors.As(err, &rejected) || attempt == maxUpdateAttempts || s.Image().offset == image.offset {
+		if !errors.As(err, &rejected) || attempt == maxUpdateAttempts || rejected.offset <= image.offset {
 			return err
 		}
 	}
