@@ -125,8 +125,11 @@ func (m *member) join(ctx context.Context) error {
 			m.mu.Unlock()
 			return nil
 		}
-		if errors.Is(err, ErrLevel) || errors.Is(err, ErrInvalid) || m.store.ctx.Err() != nil {
+		if errors.Is(err, ErrLevel) || errors.Is(err, ErrInvalid) {
 			return err
+		}
+		if stopErr := m.store.stopErr(); stopErr != nil {
+			return stopErr
 		}
 		if ctx.Err() != nil {
 			return errors.Join(ctx.Err(), cmp.Or(lastErr, err))
