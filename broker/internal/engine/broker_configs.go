@@ -19,6 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
 // CheckBrokerConfigs validates the values of broker properties for the engine, and returns all problems in one error. A
@@ -152,7 +153,8 @@ func newAlterBrokerConfigsRequest(values map[string]string) *kmsg.AlterConfigsRe
 	r := kmsg.NewAlterConfigsRequestResource()
 	r.ResourceType = kmsg.ConfigResourceTypeBroker
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		r.Configs = append(r.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: name, Value: new(values[name])})
+		value := wire.ShortenList(values[name]) // earlier releases let APPEND store a list of any length
+		r.Configs = append(r.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: name, Value: &value})
 	}
 	req := kmsg.NewPtrAlterConfigsRequest()
 	req.Version, req.Resources = 1, []kmsg.AlterConfigsRequestResource{r}

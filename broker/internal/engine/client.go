@@ -71,6 +71,9 @@ func (c *Client) start(req kmsg.Request, relay link.Relay, done func(kmsg.Respon
 	originalDone := done // done is wrapped below
 	defer c.recoverPanic(req, nil, originalDone)
 	plan, err := e.planRequest(req)
+	if err == nil {
+		err = checkMemberIDFits(req, c.caller.ClientID)
+	}
 	switch {
 	case err != nil:
 		go done(nil, err)

@@ -275,7 +275,7 @@ func planConsumerGroupHeartbeat(_ *Engine, req *kmsg.ConsumerGroupHeartbeatReque
 		resp.ErrorCode, resp.ErrorMessage = rejected.err.Code, &rejected.message
 		return requestPlan{response: resp}, nil
 	}
-	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: withMemberID(req), rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
 		if r.ErrorCode != 0 {
 			r.HeartbeatIntervalMillis = 0

@@ -14,8 +14,6 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
-const groupConfigsFile = "engine.group_configs.json"
-
 // isKfakeGroupConfig reports whether kfake knows a group config and acts on it.
 func isKfakeGroupConfig(name string) bool {
 	switch name {
@@ -41,7 +39,7 @@ type groupConfigs struct {
 
 // load reads the saved configs from dir, if there are any.
 func (g *groupConfigs) load(dir string) error {
-	g.path = filepath.Join(dir, groupConfigsFile)
+	g.path = filepath.Join(dir, datadir.GroupConfigsFile)
 	if err := datadir.ReadJSON(g.path, &g.values); err != nil {
 		return fmt.Errorf("read group configs: %w", err)
 	}

@@ -30,6 +30,9 @@ const (
 	indexSuffix     = ".idx"
 )
 
+// GroupConfigsFile is the file in which the engine saves the configs of groups.
+const GroupConfigsFile = "engine.group_configs.json"
+
 // Dir is a locked data directory. An engine that keeps everything in memory has a nil Dir.
 type Dir struct {
 	// Windows holds the last batches of each producer in each partition. The caller may take ownership of them.
@@ -85,7 +88,7 @@ func checkCluster(path, clusterID string) error {
 
 // prepare reads the saved state, and repairs the files if the last stop was not clean or a partition has changed since
 // its snapshot. It then brings each partition's snapshot up to date. It also removes two files: the marker of a clean
-// stop, and kfake's saved broker configs.
+// stop, and kfake's saved broker configs. Finally it shortens the strings that kfake could not send.
 func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 	partitions, err := d.read(durable)
 	if err != nil {
@@ -114,7 +117,7 @@ func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 			return fmt.Errorf("partition %s-%d: %w", p.topic, p.id.Partition, err)
 		}
 	}
-	return nil
+	return d.shortenLongStrings(log)
 }
 
 // read loads the log start offsets and the transaction journal, and returns the partitions. It also raises and saves
