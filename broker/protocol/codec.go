@@ -97,8 +97,15 @@ func (c *codec) string(v *string) {
 	if c.reading {
 		*v = c.src.CompactString()
 	} else {
-		c.dst = kbin.AppendCompactString(c.dst, *v)
+		c.appendString(*v)
 	}
+}
+
+// appendString encodes a string of any length, and leaves it to the receiver to refuse one of more than 32,767 bytes.
+// kbin would omit such a string, and the receiver would read the next field in its place.
+func (c *codec) appendString(s string) {
+	c.dst = kbin.AppendUvarint(c.dst, uint32(len(s))+1) // a compact string stores its length plus one
+	c.dst = append(c.dst, s...)
 }
 
 // stringCacheSize is the number of strings that [codec.sharedString] caches.
@@ -109,7 +116,7 @@ const stringCacheSize = 256
 // save allocations, but a caller that kept one string would then keep the whole copy in memory.
 func (c *codec) sharedString(v *string) {
 	if !c.reading {
-		c.dst = kbin.AppendCompactString(c.dst, *v)
+		c.appendString(*v)
 		return
 	}
 	text := c.src.Span(int(c.src.Uvarint()) - 1) // a compact string stores its length plus one
@@ -139,7 +146,7 @@ func (c *codec) sharedString(v *string) {
 // hyphen. In that case, the decoded string shares the ID's memory.
 func (c *codec) clientAddress(v *string, connectionID string) {
 	if !c.reading {
-		c.dst = kbin.AppendCompactString(c.dst, *v)
+		c.appendString(*v)
 		return
 	}
 	text := c.src.Span(int(c.src.Uvarint()) - 1) // a compact string stores its length plus one
@@ -151,10 +158,13 @@ func (c *codec) clientAddress(v *string, connectionID string) {
 }
 
 func (c *codec) nullableString(v **string) {
-	if c.reading {
+	switch {
+	case c.reading:
 		*v = c.src.CompactNullableString()
-	} else {
-		c.dst = kbin.AppendCompactNullableString(c.dst, *v)
+	case *v == nil:
+		c.dst = kbin.AppendCompactNullableString(c.dst, nil)
+	default:
+		c.appendString(**v)
 	}
 }
 

@@ -189,7 +189,7 @@ func (c *conn) sendFrame(body []byte) string {
 func (c *conn) send(req kmsg.Request) string {
 	c.correlationID++
 	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("fidelity"))
-	return c.sendBytes(formatter.AppendRequest(nil, req, c.correlationID))
+	return c.sendBytes(formatter.AppendRequest(nil, uncheckedRequest{req}, c.correlationID))
 }
 
 // readFrame reads one frame and returns it without the size prefix. The second result is "" on success, and otherwise

@@ -22,11 +22,18 @@ const maxResponseSize = 64 << 20
 // SpeaksTLSText is the [Record.Error] of a plaintext client that got a TLS alert as its response.
 const SpeaksTLSText = "this port speaks TLS, and the client sent plaintext"
 
+// errLongString is the error of a request for which kmsg returns nil.
+var errLongString = errors.New("cannot encode the request: a string has more than 32767 bytes")
+
 // roundTrip sends req in the version that is set in it, and reads the response. For a Produce with acks=0 it reads
 // nothing, and returns an empty response. The caller owns the client and has set a deadline.
 func (c *client) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 	c.correlationID++
-	if _, err := c.stream().Write(c.group.formatter.AppendRequest(nil, req, c.correlationID)); err != nil {
+	encoded := c.group.formatter.AppendRequest(nil, req, c.correlationID)
+	if encoded == nil {
+		return nil, errLongString
+	}
+	if _, err := c.stream().Write(encoded); err != nil {
 		return nil, err
 	}
 	if c.group.expectsNoResponse(req.Key()) {

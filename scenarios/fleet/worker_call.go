@@ -71,9 +71,13 @@ func (s *workerServer) call(cmd *receivedCommand) (*rawMessage, error) {
 // Call sends req, in the version that is set in it, over a connection of the named group that is up. It returns the
 // response and the round-trip time. It opens no connection, so it also works with a broker that admits no new ones.
 func (w *Workers) Call(group string, req kmsg.Request) (kmsg.Response, time.Duration, error) {
+	body := req.AppendTo([]byte{}) // not nil, which would also be the result for an empty body
+	if body == nil {
+		return nil, 0, errLongString
+	}
 	cmd := command{Op: "call", Call: &groupRequest{
 		Group: group, Request: rawMessage{
-			APIKey: req.Key(), Version: req.GetVersion(), Flexible: req.IsFlexible(), Body: req.AppendTo(nil),
+			APIKey: req.Key(), Version: req.GetVersion(), Flexible: req.IsFlexible(), Body: body,
 		},
 	}}
 	for _, worker := range w.workers {

@@ -156,7 +156,9 @@ func (c *Cluster) serveOne(b *Broker, conn net.Conn) error {
 	if resp.IsFlexible() && key != int16(kmsg.ApiVersions) {
 		respFrame = append(respFrame, 0) // a flexible header ends with its number of tagged fields
 	}
-	respFrame = resp.AppendTo(respFrame)
+	if respFrame = resp.AppendTo(respFrame); respFrame == nil { // a string is too long
+		return errNoResponse
+	}
 	binary.BigEndian.PutUint32(respFrame, uint32(len(respFrame)-len(sizePrefix)))
 	_, err := conn.Write(respFrame)
 	return err

@@ -134,7 +134,11 @@ func (rc *requestConn) supportsKey(cl *kgo.Client, key int16, explicitKey bool) 
 func (rc *requestConn) roundTrip(req kmsg.Request, resp kmsg.Response) error {
 	correlationID := firstCorrelationID + rc.requestCount
 	rc.requestCount++
-	if _, err := rc.conn.Write(rc.formatter.AppendRequest(nil, req, correlationID)); err != nil {
+	frame := rc.formatter.AppendRequest(nil, req, correlationID)
+	if frame == nil {
+		return fmt.Errorf("encode the request for API key %d: a string has more than 32767 bytes", req.Key())
+	}
+	if _, err := rc.conn.Write(frame); err != nil {
 		return err
 	}
 	body, err := rc.readResponse(correlationID)
