@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"log/slog"
-	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
+	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
 // noAuthorizerMessage is the error message for a change of ACLs on a broker without an authorizer.
@@ -19,9 +19,6 @@ const noAuthorizerMessage = "No Authorizer is configured."
 
 // maxACLsPerRequest is how many ACLs one request may add or remove (Kafka's QuorumController.MAX_RECORDS_PER_USER_OP).
 const maxACLsPerRequest = 10_000
-
-// maxMessageLength is the maximum length of an error message. Before flexible versions, a string's length has 16 bits.
-const maxMessageLength = math.MaxInt16
 
 // createACLs creates ACLs. A refused entry does not affect the others.
 //
@@ -102,7 +99,9 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kms
 
 // hasOversizedMessage reports whether r has an error message that is too long to encode. In that case a Kafka broker
 // cannot read its controller's response, and the whole request fails.
-func hasOversizedMessage(r *acl.Refusal) bool { return r != nil && len(r.Message) > maxMessageLength }
+func hasOversizedMessage(r *acl.Refusal) bool {
+	return r != nil && len(r.Message) > wire.MaxStringLength
+}
 
 // newCreateACLsResponse returns a response with one result for each ACL in req. It calls fill to set the i-th result.
 func newCreateACLsResponse(

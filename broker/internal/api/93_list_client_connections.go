@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/internal/network"
+	"github.com/brokerlab/brokerlab/broker/internal/wire"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
@@ -90,7 +91,7 @@ func (r *rowBuffer) fill(conn *network.Conn) *protocol.ListClientConnectionsResp
 	joined := kbin.UnsafeString(text) // shares its memory with r.text
 	row.ConnectionID = joined[:addressOffset]
 	row.ClientAddress = joined[addressOffset:principalOffset]
-	row.Principal = joined[principalOffset:]
+	row.Principal = wire.Shorten(joined[principalOffset:])
 	row.PrincipalType = kind
 	row.ClientPort = int32(conn.Remote().Port())
 	row.ListenerName, row.SecurityProtocol = conn.Listener().Name, conn.Listener().Protocol.String()

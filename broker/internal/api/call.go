@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"time"
 	"unique"
 
@@ -147,16 +148,22 @@ func (c *call) respond(result kmsg.Response) {
 	resp := mergePartialErrors(result, c.partialErrors)
 	resp.SetVersion(c.header.Version)
 	c.setThrottleTime(resp)
-	frame, pooled := c.encode(resp)
+	frame, pooled, err := c.encode(resp)
 	// If the response exceeds the fetch quota, encode it again with the throttle time and without records.
-	if c.meteredFetch != nil && !c.reserveFetch(frame) {
+	if err == nil && c.meteredFetch != nil && !c.reserveFetch(frame) {
 		c.clearFetchResponse(resp)
 		c.setThrottleTime(resp)
 		if pooled {
 			c.server.frames.Put(frame)
 		}
 		c.sizeHint = 0
-		frame, pooled = c.encode(resp)
+		frame, pooled, err = c.encode(resp)
+	}
+	if err != nil {
+		c.server.opts.Log.Error("cannot encode a response",
+			slog.String("connection", c.conn.ID()), slog.String("api", c.api.name), slog.Any("error", err))
+		c.closeConnection(network.ReasonInternalError, err)
+		return
 	}
 	c.server.metrics.recordResponse(c.api, c.header.Version, resp, time.Since(c.received))
 	c.muteConnection(resp)
@@ -174,11 +181,11 @@ func (c *call) respond(result kmsg.Response) {
 
 // encode returns the frame for resp, or nil if the client expects no response. A pooled frame must be returned to
 // Server.frames.
-func (c *call) encode(resp kmsg.Response) (frame []byte, isPooled bool) {
+func (c *call) encode(resp kmsg.Response) (frame []byte, isPooled bool, err error) {
 	isPooled = c.sizeHint >= minPooledFrameSize && !c.closing
 	switch {
 	case c.noResponse:
-		return nil, false
+		return nil, false, nil
 	case isPooled:
 		frame = c.server.frames.Get(c.sizeHint)
 	default:
@@ -187,7 +194,17 @@ func (c *call) encode(resp kmsg.Response) (frame []byte, isPooled bool) {
 	}
 	// An ApiVersions response has the old header in every version, so that any client can parse it.
 	flexibleHeader := resp.IsFlexible() && c.header.Key != keyAPIVersions
-	return wire.AppendResponse(frame, c.header.CorrelationID, flexibleHeader, resp), isPooled
+	frame, err = wire.AppendResponse(frame, c.header.CorrelationID, flexibleHeader, resp)
+	if len(frame) > wire.MaxStringLength && !isKmsgType(resp) && wire.ShortenStrings(resp) {
+		frame, err = wire.AppendResponse(frame[:0], c.header.CorrelationID, flexibleHeader, resp)
+	}
+	return frame, isPooled, err
+}
+
+// isKmsgType reports whether kmsg encodes resp, and so checks the length of its strings. Package protocol does not. Its
+// responses describe many clients at once, so one client's long name is shortened instead of failing the response.
+func isKmsgType(resp kmsg.Response) bool {
+	return reflect.Indirect(reflect.ValueOf(resp)).Type().PkgPath() == reflect.TypeFor[kmsg.Key]().PkgPath()
 }
 
 // sendPooled sends a pooled frame and then returns it to the pool. It is a separate function so that other responses do

@@ -4,20 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math"
-	"reflect"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
-// maxStringLength is the maximum length of a string in bytes. Kafka's generated message classes enforce it in flexible
-// versions too. A group or an ACL with a longer name could not be returned in versions with 16-bit lengths.
-const maxStringLength = math.MaxInt16
-
-var (
-	errLongString = errors.New("a string has more than 32767 bytes")
-	errNullArray  = errors.New("a non-nullable array is null")
-)
+var errNullArray = errors.New("a non-nullable array is null")
 
 // maxNullCheckSize is the size of the largest request body that is checked with [hasNullArray].
 const maxNullCheckSize = 8 << 10
@@ -28,8 +21,8 @@ func (c *call) decode() (kmsg.Request, error) {
 	req := c.api.newRequest()
 	req.SetVersion(c.header.Version)
 	err := req.ReadFrom(c.body)
-	if err == nil && len(c.body) > maxStringLength && hasLongString(reflect.ValueOf(req)) {
-		err = errLongString
+	if err == nil && len(c.body) > wire.MaxStringLength && wire.HasLongString(req) {
+		err = wire.ErrLongString
 	}
 	if err == nil && len(c.body) <= maxNullCheckSize && hasNullArray(req, c.body) {
 		err = errNullArray
@@ -54,32 +47,4 @@ func hasNullArray(req kmsg.Request, body []byte) bool {
 	}
 	return bytes.HasPrefix(body[offset:], []byte{0xff, 0xff, 0xff, 0xff}) &&
 		bytes.HasPrefix(reencoded[offset:], make([]byte, 4))
-}
-
-// hasLongString reports whether v contains a string of more than maxStringLength bytes, at any depth.
-func hasLongString(v reflect.Value) bool {
-	switch v.Kind() {
-	case reflect.String:
-		return v.Len() > maxStringLength
-	case reflect.Pointer:
-		return !v.IsNil() && hasLongString(v.Elem())
-	case reflect.Struct:
-		for i := range v.NumField() { //nolint:modernize // the suggested iterator, Value.Fields, would allocate a StructField for each field
-			if hasLongString(v.Field(i)) {
-				return true
-			}
-		}
-	case reflect.Slice:
-		switch v.Type().Elem().Kind() {
-		case reflect.String, reflect.Struct, reflect.Pointer:
-			for i := range v.Len() {
-				if hasLongString(v.Index(i)) {
-					return true
-				}
-			}
-		default: // numbers and bytes contain no strings
-		}
-	default:
-	}
-	return false
 }

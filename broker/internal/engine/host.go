@@ -351,7 +351,7 @@ func (h *Host) handleRequest(client *Client, frame, out []byte, disconnected <-c
 	req.SetVersion(header.Version)
 	if header.Key == kmsg.ApiVersions.Int16() {
 		const flexibleHeader = false // an ApiVersions response never has a flexible header
-		return wire.AppendResponse(out, header.CorrelationID, flexibleHeader, h.apiVersions(header.Version)), nil
+		return wire.AppendResponse(out, header.CorrelationID, flexibleHeader, h.apiVersions(header.Version))
 	}
 	supported, ok := (*h.engine.versions.Load())[header.Key]
 	if !ok || header.Version < supported.Min || header.Version > supported.Max {
@@ -391,7 +391,7 @@ func (h *Host) handleRequest(client *Client, frame, out []byte, disconnected <-c
 		h.engine.placeNewLeaders(outcome.resp)
 		h.removeOtherNodesPartitions(client.node, outcome.resp)
 		outcome.resp.SetVersion(header.Version)
-		return wire.AppendResponse(out, header.CorrelationID, outcome.resp.IsFlexible(), outcome.resp), nil
+		return wire.AppendResponse(out, header.CorrelationID, outcome.resp.IsFlexible(), outcome.resp)
 	case <-disconnected:
 		return nil, io.EOF
 	}

@@ -63,22 +63,26 @@ func newMemConn(frames *sync.Pool, onClosed func()) *memConn {
 }
 
 // Send encodes req and wakes the Read call in which kfake is waiting. Write later passes the response to callback. If
-// the connection is closing or has a request in flight, callback gets an error instead.
+// the connection is closing or has a request in flight, or req cannot be encoded, callback gets an error instead.
 func (c *memConn) Send(caller link.Caller, req kmsg.Request, callback func(kmsg.Response, error)) {
 	frame, _ := c.frames.Get().(*[]byte)
 	c.mu.Lock()
-	if c.closed || c.closeAfterResponse || c.callback != nil {
-		err := link.ErrClosed
-		if !c.closed && !c.closeAfterResponse {
-			err = link.ErrBusy
-		}
+	var err error
+	switch {
+	case c.closed || c.closeAfterResponse:
+		err = link.ErrClosed
+	case c.callback != nil:
+		err = link.ErrBusy
+	default:
+		c.correlationID++
+		*frame, err = link.AppendRequest((*frame)[:0], c.correlationID, caller.ClientID, req)
+	}
+	if err != nil {
 		c.mu.Unlock()
 		c.frames.Put(frame)
 		go callback(nil, err)
 		return
 	}
-	c.correlationID++
-	*frame = link.AppendRequest((*frame)[:0], c.correlationID, caller.ClientID, req)
 	c.frame, c.unread = frame, *frame
 	c.remote = caller.Addr
 	c.resp = req.ResponseKind()

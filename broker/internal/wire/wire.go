@@ -55,7 +55,12 @@ func ParseHeader(frame []byte, isFlexible func(key, version int16) bool) (Header
 // AppendResponse appends a complete response frame to dst: the int32 length, the correlation ID and the body. If the
 // flexible parameter is true, it writes response header v1, which has an empty list of tagged fields before the body.
 // Pass false for ApiVersions, because the client cannot know the header version before it has read that response.
-func AppendResponse(dst []byte, correlationID int32, flexible bool, body interface{ AppendTo([]byte) []byte }) []byte {
+//
+// If the body has strings that are too long, it is changed by [fitResponse]. If that is not enough, the error is
+// [ErrLongString].
+func AppendResponse(
+	dst []byte, correlationID int32, flexible bool, body interface{ AppendTo([]byte) []byte },
+) ([]byte, error) {
 	const lengthBytes = 4
 	start := len(dst)
 	dst = binary.BigEndian.AppendUint32(dst, 0) // the length, which is filled in below
@@ -63,9 +68,16 @@ func AppendResponse(dst []byte, correlationID int32, flexible bool, body interfa
 	if flexible {
 		dst = append(dst, 0) // the number of tagged fields
 	}
-	dst = body.AppendTo(dst)
-	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-lengthBytes))
-	return dst
+	frame := body.AppendTo(dst)
+	if frame == nil { // kmsg's result for a field that is too long
+		fitResponse(body)
+		frame = body.AppendTo(dst)
+	}
+	if frame == nil {
+		return nil, ErrLongString
+	}
+	binary.BigEndian.PutUint32(frame[start:], uint32(len(frame)-start-lengthBytes))
+	return frame, nil
 }
 
 // readNullableString reads a string with an int16 length, or nil if the length is negative. It also returns the

@@ -77,8 +77,8 @@ func (b body) AppendTo(dst []byte) []byte { return append(dst, b...) }
 func TestResponseLengthExcludesLengthPrefix(t *testing.T) {
 	f := func(dst string, flexible bool, want string) {
 		t.Helper()
-		if got := AppendResponse([]byte(dst), 258, flexible, body("xy")); string(got) != want {
-			t.Errorf("AppendResponse(%q, 258, %t) = %q, want %q", dst, flexible, got, want)
+		if got, err := AppendResponse([]byte(dst), 258, flexible, body("xy")); err != nil || string(got) != want {
+			t.Errorf("AppendResponse(%q, 258, %t) = %q, %v, want %q", dst, flexible, got, err, want)
 		}
 	}
 	f("", false, "\x00\x00\x00\x06\x00\x00\x01\x02xy")

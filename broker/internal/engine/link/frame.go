@@ -5,29 +5,32 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
 // MaxFetchBytes is the upper limit for the MaxBytes of a Fetch request. The first batch of a response may exceed it.
 const MaxFetchBytes = 64 << 20
 
 // AppendRequest appends a request with its length prefix and header. A client ID that is too long for the header is
-// truncated.
-func AppendRequest(dst []byte, correlationID int32, clientID string, req kmsg.Request) []byte {
+// truncated. If a string of req is too long, the error wraps [wire.ErrLongString].
+func AppendRequest(dst []byte, correlationID int32, clientID string, req kmsg.Request) ([]byte, error) {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0) // the length prefix, which is filled in at the end
 	dst = binary.BigEndian.AppendUint16(dst, uint16(req.Key()))
 	dst = binary.BigEndian.AppendUint16(dst, uint16(req.GetVersion()))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(correlationID))
-	const maxStringLength = 1<<15 - 1
-	clientID = clientID[:min(len(clientID), maxStringLength)]
+	clientID = clientID[:min(len(clientID), wire.MaxStringLength)]
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(clientID)))
 	dst = append(dst, clientID...)
 	if req.IsFlexible() {
 		dst = append(dst, 0) // the header has no tagged fields
 	}
-	dst = req.AppendTo(dst)
+	if dst = req.AppendTo(dst); dst == nil {
+		return nil, fmt.Errorf("encode request for API key %d: %w", req.Key(), wire.ErrLongString)
+	}
 	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-SizePrefix))
-	return dst
+	return dst, nil
 }
 
 // SetCorrelationID overwrites the correlation ID in a frame built by [AppendRequest].

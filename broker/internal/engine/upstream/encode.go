@@ -3,6 +3,7 @@ package upstream
 import (
 	"encoding/binary"
 	"net"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,7 +32,7 @@ type externalRecords struct {
 
 // encodeRequest encodes a request into a buffer from pool, with correlation ID 0. The large records of a Produce
 // request are not copied, but referenced in the result.
-func encodeRequest(pool *wire.Buffers, clientID string, req kmsg.Request) encodedRequest {
+func encodeRequest(pool *wire.Buffers, clientID string, req kmsg.Request) (encodedRequest, error) {
 	const (
 		baseSize             = 1 << 10 // estimated bytes of a request without its topics
 		overheadPerElement   = 64      // estimated bytes of a topic or partition without its name or records
@@ -39,8 +40,8 @@ func encodeRequest(pool *wire.Buffers, clientID string, req kmsg.Request) encode
 	)
 	produce, ok := req.(*kmsg.ProduceRequest)
 	if !ok || produce.Version < firstZeroCopyVersion || produce.Version > link.FirstProduceByID {
-		buf := link.AppendRequest(pool.Get(baseSize), 0, clientID, req)
-		return encodedRequest{buf: buf, size: len(buf)}
+		buf, err := link.AppendRequest(pool.Get(baseSize), 0, clientID, req)
+		return encodedRequest{buf: buf, size: len(buf)}, err
 	}
 	bufferSize := baseSize
 	for i := range produce.Topics {
@@ -53,15 +54,16 @@ func encodeRequest(pool *wire.Buffers, clientID string, req kmsg.Request) encode
 		}
 	}
 	zeroCopy := &zeroCopyProduce{ProduceRequest: produce}
-	encoded := encodedRequest{
-		buf: link.AppendRequest(pool.Get(bufferSize), 0, clientID, zeroCopy), external: zeroCopy.external,
+	buf, err := link.AppendRequest(pool.Get(bufferSize), 0, clientID, zeroCopy)
+	if err != nil {
+		return encodedRequest{}, err
 	}
-	encoded.size = len(encoded.buf)
+	encoded := encodedRequest{buf: buf, external: zeroCopy.external, size: len(buf)}
 	for _, span := range encoded.external {
 		encoded.size += len(span.records)
 	}
 	binary.BigEndian.PutUint32(encoded.buf, uint32(encoded.size-link.SizePrefix))
-	return encoded
+	return encoded, nil
 }
 
 // buffers returns all parts of the request in wire order.
@@ -85,6 +87,10 @@ type zeroCopyProduce struct {
 
 // AppendTo encodes a request of version 3 to 13 as kmsg does, except that it omits the large records.
 func (req *zeroCopyProduce) AppendTo(dst []byte) []byte {
+	hasLongName := func(t kmsg.ProduceRequestTopic) bool { return len(t.Topic) > wire.MaxStringLength }
+	if len(link.Deref(req.TransactionID)) > wire.MaxStringLength || slices.ContainsFunc(req.Topics, hasLongName) {
+		return nil // kbin would leave the string out
+	}
 	flexible := req.IsFlexible()
 	appendString, appendBytes, appendLen := kbin.AppendNullableString, kbin.AppendNullableBytes, kbin.AppendArrayLen
 	if flexible {

@@ -2,8 +2,10 @@ package upstream
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,9 +40,9 @@ func TestAZeroCopyProduceEncodesLikeKmsg(t *testing.T) {
 				fill(req)
 				req.Version = version
 				var pool wire.Buffers
-				encoded := encodeRequest(&pool, "client", req)
+				encoded := mustEncode(t, &pool, "client", req)
 				got := bytes.Join(encoded.buffers(), nil)
-				if want := link.AppendRequest(nil, 0, "client", req); !bytes.Equal(got, want) || encoded.size != len(want) {
+				if want, err := link.AppendRequest(nil, 0, "client", req); err != nil || !bytes.Equal(got, want) || encoded.size != len(want) {
 					t.Errorf("the encoded request has %d bytes, size %d, want the %d of kmsg:\n%.200q\n%.200q", len(got), encoded.size, len(want), got, want)
 				}
 				if version >= 3 && len(encoded.buf) > 2000 {
@@ -63,4 +65,27 @@ func produceTopics(records ...[]byte) []kmsg.ProduceRequestTopic {
 		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: int32(i), Records: r})
 	}
 	return []kmsg.ProduceRequestTopic{topic}
+}
+
+func mustEncode(t *testing.T, pool *wire.Buffers, clientID string, req kmsg.Request) encodedRequest {
+	t.Helper()
+	encoded, err := encodeRequest(pool, clientID, req)
+	if err != nil {
+		t.Error(err)
+	}
+	return encoded
+}
+
+func TestARequestWithAnOversizedStringIsNotEncoded(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat("x", wire.MaxStringLength+1)
+	for _, req := range []kmsg.Request{
+		&kmsg.HeartbeatRequest{Group: long},
+		&kmsg.ProduceRequest{Version: 3, TransactionID: &long},
+		&kmsg.ProduceRequest{Version: 9, Topics: []kmsg.ProduceRequestTopic{{Topic: long}}},
+	} {
+		if _, err := encodeRequest(new(wire.Buffers), "", req); !errors.Is(err, wire.ErrLongString) {
+			t.Errorf("encodeRequest(%T v%d) = %v, want %v", req, req.GetVersion(), err, wire.ErrLongString)
+		}
+	}
 }

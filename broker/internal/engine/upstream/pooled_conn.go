@@ -88,7 +88,10 @@ func (c *pooledConn) SendPipelined(caller link.Caller, req kmsg.Request, callbac
 // must be idle.
 func (c *pooledConn) startRequest(request *pendingRequest, pipelined bool) (err error) {
 	cluster := c.cluster
-	request.encoded = encodeRequest(&cluster.requestBuffers, request.caller.ClientID, request.req)
+	request.encoded, err = encodeRequest(&cluster.requestBuffers, request.caller.ClientID, request.req)
+	if err != nil {
+		return err
+	}
 	request.timeout = requestTimeout(request.req)
 	pendingBytes := cluster.pendingBytes.Add(int64(request.encoded.size))
 	c.mu.Lock()

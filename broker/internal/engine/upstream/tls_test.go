@@ -103,7 +103,7 @@ func TestTLSBatchingNeverWaitsBeyondTheEndOfAMessage(t *testing.T) {
 				req := produceOfSize(size + delta)
 				req.Version = 8 // in this version, the request ends with its records
 				_, _ = rand.Read(req.Topics[0].Partitions[0].Records)
-				out := encodeRequest(c.transport.pool, "", req)
+				out := mustEncode(t, c.transport.pool, "", req)
 				if err := c.write(&out); err != nil {
 					t.Fatal(err)
 				}
@@ -131,7 +131,7 @@ func TestTLSRecordsAreWrittenInBatches(t *testing.T) {
 	c := dialTLSEchoServer(t, tls.VersionTLS13, 1<<20)
 	writes := &countedWrites{Conn: c.transport.Conn}
 	c.transport.Conn = writes
-	out := encodeRequest(c.transport.pool, "", produceOfSize(64*maxTLSRecord))
+	out := mustEncode(t, c.transport.pool, "", produceOfSize(64*maxTLSRecord))
 	if err := c.write(&out); err != nil || writes.n > 8 {
 		t.Errorf("write of 64 records = %v in %d calls, want at most 8", err, writes.n)
 	}

@@ -204,7 +204,11 @@ func (cl *Cluster) authenticate(ctx context.Context, c *wireConn) error {
 // roundTrip sends one of the broker's own requests and reads the response. The caller must have set a deadline.
 func (c *wireConn) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 	c.correlationID++
-	if _, err := c.conn.Write(link.AppendRequest(nil, c.correlationID, brokerClientID, req)); err != nil {
+	frame, err := link.AppendRequest(nil, c.correlationID, brokerClientID, req)
+	if err != nil {
+		return nil, err
+	}
+	if _, err = c.conn.Write(frame); err != nil {
 		return nil, err
 	}
 	body, err := c.readResponse()
