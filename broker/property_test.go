@@ -306,7 +306,7 @@ func (sender *requester) fill(name string, v reflect.Value) {
 }
 
 // startKafka runs one node of Apache Kafka until the test ends, and returns its address.
-func startKafka(t *testing.T) string {
+func startKafka(t *testing.T, extraProperties ...string) string {
 	t.Helper()
 	libs := filepath.Join(os.Getenv("BROKERLAB_KAFKA_DIR"), "4.4.0", "libs")
 	if _, err := os.Stat(libs); err != nil {
@@ -335,7 +335,7 @@ transaction.state.log.num.partitions=1
 share.coordinator.state.topic.replication.factor=1
 share.coordinator.state.topic.min.isr=1
 share.coordinator.state.topic.num.partitions=1
-`, addrs[0], addrs[1], t.TempDir()))
+`, addrs[0], addrs[1], t.TempDir())+strings.Join(extraProperties, "\n"))
 	java := func(args ...string) *exec.Cmd {
 		return exec.CommandContext(t.Context(), "java", append([]string{"-Xmx1g", "-XX:TieredStopAtLevel=1", "-cp", libs + "/*"}, args...)...)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/broker/internal/wire"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
@@ -162,7 +163,7 @@ func planListGroups(_ *Engine, req *kmsg.ListGroupsRequest) (requestPlan, error)
 	out.Version = 5 // the first version with group types
 	out.TypesFilter = make([]string, 0, len(req.TypesFilter))
 	for _, t := range req.TypesFilter {
-		out.TypesFilter = append(out.TypesFilter, strings.ToLower(t))
+		out.TypesFilter = append(out.TypesFilter, wire.Shorten(strings.ToLower(t))) // lower case can take more bytes
 	}
 	out.StatesFilter = make([]string, 0, len(req.StatesFilter))
 	for _, s := range req.StatesFilter {
