@@ -248,14 +248,11 @@ func topicIDField(element reflect.Value) (id [16]byte) {
 }
 
 // planRemoteOffsetFetch removes hidden topics from the results of each group for which the request asks for all topics.
-// The results for topics that the request names are not changed.
+// A hidden topic that the request names has no offsets, like a topic that does not exist.
 func planRemoteOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (requestPlan, error) {
 	const firstVersionWithGroups = 8
 	if req.Version < firstVersionWithGroups {
-		if req.Topics != nil {
-			return requestPlan{req: req}, nil
-		}
-		return planWithoutHiddenTopics(e, req)
+		return planRemoteOffsetFetchBeforeV8(e, req)
 	}
 	wantsAllTopics := map[string]bool{} // by group ID
 	for i := range req.Groups {
@@ -266,8 +263,45 @@ func planRemoteOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (requestPlan
 	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.OffsetFetchResponse)
 		for i := range r.Groups {
-			if group := &r.Groups[i]; wantsAllTopics[group.Group] {
+			group := &r.Groups[i]
+			if wantsAllTopics[group.Group] {
 				e.removeHiddenTopics(reflect.ValueOf(group).Elem())
+			}
+			e.clearHiddenOffsets(group.Topics)
+		}
+		return r, nil
+	}}, nil
+}
+
+// clearHiddenOffsets replaces the committed offsets of hidden topics with "no offset".
+func (e *Engine) clearHiddenOffsets(topics []kmsg.OffsetFetchResponseGroupTopic) {
+	for _, t := range topics {
+		if !e.isHidden(t.Topic) {
+			continue
+		}
+		for i, p := range t.Partitions {
+			t.Partitions[i] = kmsg.OffsetFetchResponseGroupTopicPartition{
+				Partition: p.Partition, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: p.ErrorCode,
+			}
+		}
+	}
+}
+
+// planRemoteOffsetFetchBeforeV8 is [planRemoteOffsetFetch] for the versions with a single group.
+func planRemoteOffsetFetchBeforeV8(e *Engine, req *kmsg.OffsetFetchRequest) (requestPlan, error) {
+	if req.Topics == nil {
+		return planWithoutHiddenTopics(e, req)
+	}
+	return requestPlan{req: req, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
+		r, _ := resp.(*kmsg.OffsetFetchResponse)
+		for _, t := range r.Topics {
+			if !e.isHidden(t.Topic) {
+				continue
+			}
+			for i, p := range t.Partitions {
+				t.Partitions[i] = kmsg.OffsetFetchResponseTopicPartition{
+					Partition: p.Partition, Offset: -1, LeaderEpoch: -1, Metadata: new(""), ErrorCode: p.ErrorCode,
+				}
 			}
 		}
 		return r, nil
