@@ -313,7 +313,9 @@ func (s *Store) appendChange(ctx context.Context, configSequence uint64, records
 			return &RejectedError{Index: i, Record: r, Detail: err.Error(), Err: ErrInvalid}
 		}
 	}
-	c := &change{ctx: ctx, encoded: appendRecords(nil, records), result: make(chan error, 1), configSequence: configSequence}
+	c := &change{
+		ctx: ctx, encoded: appendRecords(nil, records), result: make(chan error, 1), configSequence: configSequence,
+	}
 	if len(c.encoded) > maxEntryBytes {
 		return &RejectedError{
 			Record: records[0], Err: ErrInvalid,

@@ -35,8 +35,8 @@ func (s *Store) UpdateConfigs(ctx context.Context, attempt func(write func([]Rec
 	}
 }
 
-// addConfigResults adds the result of an entry of configWriter, if this store is waiting for it. The entry does not name
-// its broker, so it is recognized by its bytes. If two brokers make the same change to the same configs, both may
+// addConfigResults adds the result of an entry of configWriter, if this store is waiting for it. The entry does not
+// name its broker, so it is recognized by its bytes. If two brokers make the same change to the same configs, both may
 // succeed with one entry.
 func (s *Store) addConfigResults(results map[uint64]error, value []byte, repeated bool, rejected *RejectedError) {
 	s.mu.Lock()
