@@ -68,6 +68,8 @@ func TestClientsGetRetriableErrorsWhileEngineIsDown(t *testing.T) {
 	r := dial(t, b.Addr("PLAINTEXT"))
 	before := fetchMetadata(r, "t").Topics
 	id := before[0].TopicID
+	toOther := dial(t, other.Addr("PLAINTEXT"))
+	testenv.Eventually(t, "the other proxy knows both", func() bool { return len(fetchMetadata(toOther, "t").Brokers) == 2 })
 	stop()
 
 	if now := fetchMetadata(r, "t").Topics; !reflect.DeepEqual(now, before) {
