@@ -77,7 +77,7 @@ func TestAStatedLimitIsReadOrIsAnError(t *testing.T) {
 		kafkaResourceWith("jvmOptions: {-Xms: 512m}"):                                     {unknown},
 		kafkaResourceWith("template: {kafkaContainer: {env: [{name: KAFKA_HEAP_OPTS}]}}"): {unknown},
 		kafkaResourceWith("resources: {limits: {memory: 64Gi}}"):                          {5 << 30, 64 << 30},
-		kafkaResourceWith("resources: {limits: {memory: 768m}}"):                          {unknown, unknown},
+		kafkaResourceWith("resources: {limits: {memory: 2048m}}"):                         {unknown, unknown},
 		kafkaResourceWith("resources: {{ .Values.resources }}"):                           {unknown, unknown},
 
 		shop + nodePool("shop", largerPool):                                       {400 * mib, 768 * mib},

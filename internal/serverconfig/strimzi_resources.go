@@ -2,6 +2,7 @@ package serverconfig
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -132,7 +133,10 @@ func (s *strimzi) limit(section yaml.Node, key, example string, parse func(strin
 func parseQuantity(text string) (int64, error) {
 	if thousandths, found := strings.CutSuffix(text, "m"); found {
 		n, err := strconv.ParseInt(thousandths, 10, 64)
-		return n / 1000, err
+		if bytes := n / 1000; err == nil && bytes >= 1<<20 {
+			return bytes, nil
+		}
+		return 0, errors.New("m means thousandths of a byte")
 	}
 	if n, err := strconv.ParseFloat(text, 64); err == nil {
 		return int64(n), nil
