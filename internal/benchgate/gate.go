@@ -108,6 +108,7 @@ func (g *Gate) checkRun(run connbench.Named) []Check {
 	}
 	if void == "" {
 		checks = append(checks, g.checkEnd(run.Result)...)
+		checks = append(checks, checkParallel(run.Result)...)
 		checks = append(checks, checkRequests(run.Result)...)
 	}
 	for i := range checks {
@@ -123,7 +124,7 @@ func voidReason(r *connbench.Result) string {
 		return "the run was interrupted"
 	case kind == connbench.EndShortage:
 		return "the clients ran out of ports, file descriptors or memory"
-	case workerFailed(r):
+	case workerFailed(r), stoppedShort(r) && len(r.Steps) == 0:
 		return string(kind) + ": " + r.Verdict.Text
 	case kind == "" || len(r.Steps) == 0 || len(r.Load.Steps) == 0:
 		return "the run ended without a result"
@@ -145,6 +146,17 @@ func mayBeDown(r *connbench.Result) bool {
 	suspected := slices.ContainsFunc(v.Candidates, func(c connbench.Candidate) bool { return c.Name == string(connbench.EndMemory) })
 	isJVM := slices.Contains(r.Target.Programs, "java")
 	return v.Kind == connbench.EndGone || v.Kind == connbench.EndMemory || (suspected && isJVM)
+}
+
+// checkParallel keeps a run from passing on a smaller storm than was asked for.
+func checkParallel(r *connbench.Result) []Check {
+	i := slices.IndexFunc(r.Steps, func(s connbench.Step) bool { return s.ReducedParallel > 0 })
+	if i < 0 || stoppedShort(r) {
+		return nil
+	}
+	name := fmt.Sprintf("%d clients connected at a time", r.Load.Parallel)
+	return []Check{notMeasured(Completion, name, fmt.Sprintf("the target's file descriptors or memory allowed only %d "+
+		"in the step to %d: raise its limits, or lower --parallel", r.Steps[i].ReducedParallel, r.Steps[i].Want))}
 }
 
 // checkEnd keeps a ramp that ended early from passing on the figures of fewer connections than were asked for. A check of the limit or

@@ -210,6 +210,7 @@ func TestARampThatEndedEarlyPassesOnlyIfThatWasAsserted(t *testing.T) {
 		"the target ended":                      {"connected>30", ended(connbench.EndGone), unmeasured},
 		"stopped short of the memory limit":     {"connected<=40", stoppedForMemory, unmeasured},
 		"stopped short of the descriptor limit": {"connected<=40", stoppedByTheBenchmark, unmeasured},
+		"a reduced storm":                       {"connected>30", func(r *connbench.Result) { r.Steps[0].ReducedParallel = 2 }, unmeasured},
 		"out of descriptors":                    {"connected>30", ended(connbench.EndFiles), passed},
 		"past --max-latency":                    {"connected>30", ended(connbench.EndLatency), failed},
 	} {

@@ -33,12 +33,12 @@ func connectionsPerProcess() int {
 
 // connect opens n more clients, and returns when each client that was started is up or has failed. change, unless nil,
 // modifies their groups. Near the target's limits, connect opens the clients in several parts, and stops when there is
-// no [run.room] for more.
-func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) (parts int, _ error) {
+// no [run.room] for more. It returns the size of each part.
+func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) (parts []int, _ error) {
 	r.fullProcess = nil
 	start := time.Now()
 	before := r.progress()
-	for left := n; left > 0; parts++ {
+	for left := n; left > 0; {
 		room := r.room()
 		if room == 0 {
 			break
@@ -48,11 +48,12 @@ func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) (pa
 			part = (room + 1) / 2 // the other half is for what else the target takes before the next reading
 		}
 		left -= part
+		parts = append(parts, part)
 		err := r.addClients(ctx, r.workerPlans(part, change), start, before.Up)
 		clientFailed := r.progress().Failed > before.Failed
 		targetIsFull := r.fullProcess != nil || !r.hasMemory()
 		if err != nil || clientFailed || targetIsFull {
-			return parts + 1, err
+			return parts, err
 		}
 	}
 	return parts, nil

@@ -25,6 +25,7 @@ type containerUsage struct {
 	target string  // the name of the process's first target
 	share  float64 // the fraction of the run's connections that the process gets
 	limits func() []machine.MemoryLimit
+	shared bool // the run's own clients count toward a limit
 
 	idleFree int64   // before the run
 	cost     float64 // bytes per connection
@@ -32,6 +33,7 @@ type containerUsage struct {
 	maxHeap       int64 // 0 if the process is no JVM
 	untouchedHeap int64 // the part of maxHeap that is not resident, and so not yet charged to the cgroup
 	usedAtScan    int64 // when untouchedHeap was read
+	scanErr       error // why it could not be read
 }
 
 // reserve returns how many bytes a run leaves free. Any process needs some for its code, and to close its connections.
@@ -63,7 +65,8 @@ func (c *containerUsage) scanHeap() {
 	c.usedAtScan = c.Used
 	largestMapping, mappingErr := c.pid.LargestMapping()
 	memory, memoryErr := c.pid.Memory()
-	if mappingErr != nil || memoryErr != nil {
+	c.scanErr = cmp.Or(mappingErr, memoryErr)
+	if c.scanErr != nil {
 		return
 	}
 	const zgcViews = 3 // ZGC's heap is shared memory, which Java 17 maps up to three times
@@ -102,7 +105,14 @@ func (c *containerUsage) String() string {
 
 // remedy says how to make room.
 func (c *containerUsage) remedy() string {
-	if c.maxHeap == 0 {
+	switch {
+	case c.scanErr != nil:
+		return "The JVM's whole heap counts as unused, so run this as root or as the broker's user: " + c.scanErr.Error()
+	case c.maxHeap == math.MaxInt64:
+		return "The reserve is that large because the JVM's maximum heap is not known: start it with -Xmx"
+	case c.shared:
+		return "That use includes brokerlab's own clients: raise the limit, or run them outside that cgroup"
+	case c.maxHeap == 0:
 		return "Raise that limit to measure more"
 	}
 	return "Raise that limit, or lower the JVM's maximum heap so that the whole process fits"
@@ -113,11 +123,12 @@ func (r *run) guardContainer(w *processWatch) {
 	groups, err := machine.FindMemoryCgroups(w.pid)
 	if err != nil {
 		r.noteUnknown("the memory limit of the target's cgroup, which the run may reach: %v", err)
+		r.options.warn("this run could fill the container of %s, whose memory limit is not known: %v", w.target, err)
 	}
 	w.oom = groups.WatchOOM()
 	c := &containerUsage{
 		pid: proc.PID(w.pid), target: w.target, share: r.options.shareOf(w.pid), limits: groups.Limits,
-		cost: maxMemoryCost,
+		shared: groups.LimitsThisProcess(), cost: maxMemoryCost,
 	}
 	if c.pid.IsJava() {
 		c.maxHeap = cmp.Or(w.MaxHeap, math.MaxInt64)

@@ -80,6 +80,7 @@ func TestMemoryThatGrowsWithoutNewConnectionsEndsARun(t *testing.T) {
 		r := newRun(o)
 		fillInPhase(r, phase)
 		expectMemoryStop(t, r, connections, connections)
+		NewWithT(t).Expect(r.result.Steps).NotTo(ContainElement(HaveField("Requests", Not(BeNil()))))
 	}
 }
 
@@ -100,6 +101,25 @@ func TestAContainerWithAHighAndStableUseIsMeasured(t *testing.T) {
 	r := newRun(fragile{Limit: 2000}.options(t))
 	addContainer(r, func() int64 { return 600 << 20 })
 	NewWithT(t).Expect(r.execute(t.Context())).To(HaveField("Verdict.Kind", EndMax))
+}
+
+func TestAStepRecordsAStormThatTheGuardHasReduced(t *testing.T) {
+	t.Parallel()
+	for parallel, wantReduced := range map[int]bool{4: false, 300: true} {
+		o := fragile{Limit: 2000}.options(t)
+		o.Steps = []int{300}
+		o.WarmUp = 0
+		o.Parallel = parallel
+		r := newRun(o)
+		addContainer(r, func() int64 { return 600 << 20 })
+		result, err := r.execute(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := result.Steps[0].ReducedParallel; (got > 0) != wantReduced {
+			t.Errorf("with %d at a time: reducedParallel = %d, want one: %v", parallel, got, wantReduced)
+		}
+	}
 }
 
 func TestOnlyHeapThatIsNotResidentEnlargesTheReserve(t *testing.T) {

@@ -27,7 +27,7 @@ func (r *run) hold(ctx context.Context, s *stepEvidence, whileConnecting *hdrhis
 	if r.options.Clients.active() {
 		start := r.readCPU()
 		round, err := r.awaitRound(ctx, activity.Progress.Failed)
-		if err != nil {
+		if err != nil || r.memoryGuard.stoppedFor() != nil { // a round that the guard has cut says nothing
 			return err
 		}
 		if r.usesThisMachine() {

@@ -3,6 +3,7 @@ package connbench
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -65,7 +66,7 @@ func (r *run) connectStep(ctx context.Context, s *stepEvidence) error {
 	}
 	overflowsBefore, knownBefore := r.readOverflows()
 
-	parts := 0
+	var parts []int
 	readings, err := r.readCPUDuring(func() (err error) {
 		parts, err = r.connect(ctx, s.Want-connectionsBefore, nil)
 		return err
@@ -73,9 +74,12 @@ func (r *run) connectStep(ctx context.Context, s *stepEvidence) error {
 	if err != nil {
 		return err
 	}
-	if parts > 1 {
+	if len(parts) > 1 {
 		r.noteUnknown("figures of an unbroken step to %s connections: it ran in %d parts, "+
-			"to stay below the target's file descriptor limit or memory limit", number(s.Want), parts)
+			"to stay below the target's file descriptor limit or memory limit", number(s.Want), len(parts))
+		if largest := slices.Max(parts); largest < r.result.Load.Parallel {
+			s.ReducedParallel = largest
+		}
 	}
 	s.connecting = r.connectingSpan(span{readings.first().at, readings.last().at})
 	r.batches = append(r.batches, batch{s.connecting, s.Want - connectionsBefore})

@@ -138,6 +138,9 @@ type Step struct {
 	Seconds     float64 `json:"seconds"`           // until the last admission, or the whole step if there was none
 	PerSecond   float64 `json:"perSecond"`         // New divided by Seconds
 	Resumed     int     `json:"resumed,omitempty"` // TLS handshakes of this step that resumed a session
+	// ReducedParallel is the most clients that could connect at a time, if the target's file descriptors or memory kept
+	// that below [Load.Parallel].
+	ReducedParallel int `json:"reducedParallel,omitempty"`
 
 	Connect report.Latency  `json:"connect"`        // from socket() until established
 	TLS     *report.Latency `json:"tls,omitempty"`  // from established until the handshake was done

@@ -223,6 +223,10 @@ func (v *verifier) checkBroker() error {
 		return v.failWithLog(fmt.Sprintf("out of memory at %s connections: %s", number(v.connected), how))
 	}
 	if v.targetExited() {
+		if limit := v.watches[0].oom.KilledUnder(); limit > 0 {
+			evidence := "the kernel ended the broker at this machine's memory limit of " + FormatSize(float64(limit))
+			return &machine.Shortage{Kind: machine.Memory, Evidence: evidence, Remedy: "raise that limit"}
+		}
 		return v.failWithLog("the broker has ended")
 	}
 	if full := v.memoryGuard.check(); full != nil { // a lab's cgroup is this machine's, so the broker is not at fault

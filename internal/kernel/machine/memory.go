@@ -17,8 +17,7 @@ type MemoryLimit struct{ Limit, Used int64 }
 // Free returns how many more bytes a cgroup that has a limit may use.
 func (m MemoryLimit) Free() int64 { return max(m.Limit-m.Used, 0) }
 
-// ReadMemoryLimit returns the lowest memory limit of a process's cgroup and its ancestors. A cgroup that is not mounted
-// here, such as that of another container, counts as having no limit.
+// ReadMemoryLimit returns the lowest memory limit of a process's cgroup and its ancestors.
 func ReadMemoryLimit(pid int) (MemoryLimit, error) {
 	groups, err := FindMemoryCgroups(pid)
 	return groups.lowestLimit(), err
@@ -28,7 +27,7 @@ func ReadMemoryLimit(pid int) (MemoryLimit, error) {
 // process has ended, until they are removed.
 type MemoryCgroups []cgroup
 
-// FindMemoryCgroups returns the cgroups of a running process, or none if they are not mounted here.
+// FindMemoryCgroups returns the cgroups of a running process. It fails if they are not mounted here.
 func FindMemoryCgroups(pid int) (MemoryCgroups, error) {
 	process, err := procfs.NewProc(pid)
 	if err != nil {
@@ -38,18 +37,26 @@ func FindMemoryCgroups(pid int) (MemoryCgroups, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a kernel without cgroups has no such file
 		return nil, fmt.Errorf("read the cgroups of process %d: %w", pid, err)
 	}
-	return memoryCgroupsBelow(cgroupRoot, memberships, pid), nil
+	return memoryCgroupsBelow(cgroupRoot, memberships, pid)
 }
 
 // memoryCgroupsBelow checks that the process is a member: in a container with cgroup v1, the path of any process leads
 // to that container's own cgroup.
-func memoryCgroupsBelow(root string, memberships []procfs.Cgroup, pid int) MemoryCgroups {
+func memoryCgroupsBelow(root string, memberships []procfs.Cgroup, pid int) (MemoryCgroups, error) {
 	groups := cgroupsBelow(root, memberships, "memory")
 	hasProcess := func(c cgroup) bool { return slices.Contains(c.numbers("cgroup.procs"), int64(pid)) }
-	if !slices.ContainsFunc(groups, hasProcess) {
-		return nil
+	if len(memberships) > 0 && !slices.ContainsFunc(groups, hasProcess) {
+		return nil, errNotMounted
 	}
-	return groups
+	return groups, nil
+}
+
+var errNotMounted = errors.New("its cgroup is not mounted here; run brokerlab on the host")
+
+// LimitsThisProcess reports whether this process shares one of the cgroups that have a limit.
+func (g MemoryCgroups) LimitsThisProcess() bool {
+	isShared := func(own cgroup) bool { return slices.Contains(g, own) && own.readMemory().Limit > 0 }
+	return slices.ContainsFunc(ownCgroups("memory"), isShared)
 }
 
 // Limits reads the cgroups that have a limit. All apply, and other processes may fill an ancestor's higher limit first.

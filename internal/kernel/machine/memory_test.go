@@ -40,7 +40,11 @@ func TestAProcessHasTheLowestMemoryLimitOfItsCgroups(t *testing.T) {
 	} {
 		root := t.TempDir()
 		writeFiles(t, root, c.files)
-		if got := memoryCgroupsBelow(root, c.memberships, 7).lowestLimit(); got != c.want {
+		groups, err := memoryCgroupsBelow(root, c.memberships, 7)
+		if isHidden := name == "v1, from another container"; (err != nil) != isHidden {
+			t.Errorf("%s: error = %v", name, err)
+		}
+		if got := groups.lowestLimit(); got != c.want {
 			t.Errorf("%s: limit = %+v, want %+v", name, got, c.want)
 		}
 	}
@@ -48,7 +52,8 @@ func TestAProcessHasTheLowestMemoryLimitOfItsCgroups(t *testing.T) {
 
 func TestOnlyARunningProcessHasAMemoryLimitToRead(t *testing.T) {
 	g := NewWithT(t)
-	g.Expect(ReadMemoryLimit(os.Getpid())).Error().NotTo(HaveOccurred())
+	_, err := ReadMemoryLimit(os.Getpid())
+	g.Expect(err).To(Or(Succeed(), MatchError(errNotMounted)))
 	g.Expect(ReadMemoryLimit(math.MaxInt32)).Error().To(HaveOccurred())
 }
 

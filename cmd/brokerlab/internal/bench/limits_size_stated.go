@@ -57,8 +57,10 @@ func (o *limitsSizeOptions) useCgroupLimit() {
 	if len(o.pids) == 0 || o.memory != "" {
 		return
 	}
-	// The measurement reads it too, and reports an error as not measured.
-	if memory, err := machine.ReadMemoryLimit(o.pids[0]); err == nil && memory.Limit > 0 {
+	memory, err := machine.ReadMemoryLimit(o.pids[0])
+	if err != nil {
+		o.warn("if the broker has a memory limit, give it with --memory: %v", err)
+	} else if memory.Limit > 0 {
 		o.stated = append(o.stated, statedLimit{statedMemory, memory.Limit, "the process's cgroup"})
 	}
 }
