@@ -310,7 +310,7 @@ func TestABrokerThatDoesNotFitGetsNoProposal(t *testing.T) {
 
 func TestARecordThatKafkaWouldRejectIsRefusedBeforeTheMeasurement(t *testing.T) {
 	needKafka(t, "4.4.0")
-	got := brokerlab(t, "limits", "size", "--target", "kafka", "--verify", "--record-size", "2MiB", "--format", "json")
+	got := brokerlab(t, "limits", "size", "--target", "kafka", "--verify", "--record-size", "1MiB", "--format", "json")
 	got.expect(t, 2, "message.max.bytes")
 	if got.stdout != "" {
 		t.Errorf("output = %s, want no result", got.stdout)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/brokerlab/brokerlab/scenarios/connbench/internal/sizing"
@@ -72,7 +73,8 @@ type Size struct {
 	RecordSize int64       `json:"recordSizeBytes,omitempty"`
 	Limits     []SizeLimit `json:"limits,omitempty"`
 	Backlogged *int        `json:"backloggedProducers,omitempty"`
-	// Connected is how many connections the listener had before the measurement; absent if that is not known.
+	// Connected is how many connections the listener had before the measurement or, for Apache Kafka, all its
+	// listeners. It is absent if that is not known.
 	Connected *int     `json:"connected,omitempty"`
 	Warnings  []string `json:"warnings,omitempty"`
 	// Load says which load the proposal is for, and Caution what harm a limit can do.
@@ -178,7 +180,7 @@ func (z *Size) judge(e *sizing.Evidence) error {
 	z.Ceiling = answer.Ceiling
 	z.RunsOut = answer.RunsOut
 	z.Reasoning = append(z.Reasoning, answer.Reasoning...)
-	z.Unknown = append(z.Unknown, answer.Unknown...)
+	z.Unknown = slices.Insert(z.Unknown, 0, answer.Unknown...)
 	z.Warnings = answer.Warnings
 	if err != nil {
 		return noProposal("%v", err)

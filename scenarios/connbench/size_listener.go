@@ -15,10 +15,13 @@ func (m *sizeMeter) readListener(ctx context.Context) {
 	}
 	others := countOtherSockets(target, limits, nil)
 	if others == nil {
-		m.noteUnknown("how many connections the listener already has")
+		m.noteUnknown("how many connections the broker already has")
 		return
 	}
 	m.evidence.Connected = others.count(limits.Listener)
+	if m.isJava {
+		m.evidence.Connected = others.count("") // all listeners share the heap
+	}
 	m.size.Connected = new(m.evidence.Connected)
 }
 

@@ -268,11 +268,12 @@ func (o *limitsSizeOptions) checkRecordSize(v *variant) error {
 		return nil
 	}
 	const key = "message.max.bytes"
+	const batchHeader = 61
 	config, _ := kafkaconfig.Lookup(key) // it exists, and has a default
 	largest, err := strconv.ParseInt(cmp.Or(v.allConfigs()[key], *config.Default), 10, 64)
-	if err == nil && v.product.IsKafka() && o.recordBytes > largest {
-		return cli.Usage(fmt.Sprintf("--record-size %s is larger than %s=%d: lower it, or raise that config with --set",
-			o.recordSize, key, largest))
+	if err == nil && v.product.IsKafka() && o.recordBytes+batchHeader > largest {
+		return cli.Usage(fmt.Sprintf("--record-size %s and the header of its batch exceed %s=%d: lower it, or raise "+
+			"that config with --set", o.recordSize, key, largest))
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ type namedSize struct {
 
 // named completes a measurement with what the command knows about its broker.
 func (o *limitsSizeOptions) named(name string, z *connbench.Size) namedSize {
-	z.Unknown = slices.Insert(z.Unknown, 0, o.notCopied...)
+	z.Unknown = append(z.Unknown, o.notCopied...)
 	z.Warnings = append(z.Warnings, o.warnings...)
 	named := namedSize{Name: name, Size: z, Stated: o.stated}
 	if len(z.Configs) > 0 && z.Key != connbench.MaxSSLConnections {
@@ -74,7 +74,7 @@ func (z namedSize) findings() string {
 	var text strings.Builder
 	text.WriteString(labelled("target", z.target()))
 	if len(z.Stated) > 0 {
-		text.WriteString(labelled("using", textfmt.Join(z.Stated)))
+		text.WriteString(labelled("using", z.statedLimits()))
 	}
 	if z.Proposal == 0 {
 		return text.String()
@@ -155,6 +155,14 @@ func (z namedSize) configLines() []string {
 
 func (z namedSize) proposal() string {
 	return fmt.Sprintf("%s %s; limited by %s", countText(z.Proposal), z.Load, z.LimitedBy)
+}
+
+func (z namedSize) statedLimits() string {
+	var limits []string
+	for _, limit := range z.Stated {
+		limits = append(limits, limit.String())
+	}
+	return strings.Join(limits, "; ")
 }
 
 func (z namedSize) backlog() string {

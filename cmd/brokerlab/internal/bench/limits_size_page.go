@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -83,7 +82,7 @@ func (z namedSize) paragraphs() []string {
 		text = append(text, "JVM: "+strings.Join(z.Target.JVMOptions, " "))
 	}
 	if len(z.Stated) > 0 {
-		text = append(text, "Using: "+textfmt.Join(z.Stated))
+		text = append(text, "Using: "+z.statedLimits())
 	}
 	if z.Backlogged != nil {
 		text = append(text, "Backlog: "+z.backlog())

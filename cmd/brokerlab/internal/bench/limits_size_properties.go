@@ -50,7 +50,7 @@ func (o *limitsSizeOptions) chooseListener(config *serverconfig.Config) {
 	if o.listener == "" {
 		o.listener = slices.Concat(forClients, tlsListeners(config))[0]
 		if len(forClients) > 1 {
-			o.warn("%s is sized. For %s, give --listener", o.listener, strings.Join(forClients[1:], " or "))
+			o.warn("the limit is for %s together: divide it among them", strings.Join(forClients, " and "))
 		}
 	}
 	o.interBroker = isForBrokers(o.listener)

@@ -9,7 +9,7 @@ type Evidence struct {
 	// MemorySource says where Memory was found, such as "kafka.yaml:9". It is "" for --memory.
 	MemorySource string
 	RecordSize   int64 // of the request that each connection to Kafka holds; 0 for the default
-	Connected    int   // the clients that the listener had before the measurement
+	Connected    int   // the clients that the broker had before the measurement
 
 	IdleResident int64   // the resident memory without connections
 	Sample       int     // the number of connections of each kind that were measured

@@ -25,8 +25,8 @@ type judge struct {
 func Judge(e *Evidence) (Answer, error) {
 	j := &judge{Evidence: e, budgets: map[string]budget{}}
 	if e.Kafka.QueuedMaxBytes > 0 {
-		j.warn("queued.max.request.bytes=%d can hang this broker under large TLS requests. Remove that config once "+
-			"the heap holds a request from every client", e.Kafka.QueuedMaxBytes)
+		j.warn("queued.max.request.bytes=%d can hang this broker under large TLS requests. Remove that config, "+
+			"but only once the clients stay within a proposed limit", e.Kafka.QueuedMaxBytes)
 	}
 	err := j.boundMemory()
 	if err != nil {
@@ -160,8 +160,8 @@ func (j *judge) propose() error {
 	a.LimitedBy = lowest.Name
 	j.explain("the lowest bound is %s (%s), rounded down", count(lowest.Connections), lowest.Name)
 	if j.Connected > a.Connections {
-		j.warn("the listener already has %s connections, so this limit would keep clients out. Their memory also "+
-			"lowered the limit: size the broker without clients", count(j.Connected))
+		j.warn("the broker already has %s connections, so this limit could keep clients out: give it more %s first",
+			count(j.Connected), a.LimitedBy)
 	}
 	a.Caution = "the limit counts idle connections too, and further clients wait. A higher peak needs more " + a.LimitedBy
 	if j.JVM != nil {
@@ -193,7 +193,8 @@ func (j *judge) warn(format string, args ...any) {
 	j.answer.Warnings = append(j.answer.Warnings, fmt.Sprintf(format, args...))
 }
 
-func (j *judge) notMeasured(text string) { j.answer.Unknown = append(j.answer.Unknown, text) }
+// notMeasured adds an entry at the front: the last one, on what the load leaves out, matters most.
+func (j *judge) notMeasured(text string) { j.answer.Unknown = slices.Insert(j.answer.Unknown, 0, text) }
 
 func (j *judge) addBound(b Bound, ceiling, connections float64) {
 	b.Ceiling = whole(ceiling)
