@@ -140,7 +140,7 @@ func (a *alterRequest) alterLocalResources() []int {
 			}
 			forwarded = append(forwarded, i)
 		case kmsg.ConfigResourceTypeTopic:
-			forwarded = a.forwardUnlessHidden(forwarded, i)
+			forwarded = a.forwardTopic(forwarded, i)
 		case kmsg.ConfigResourceTypeClientMetrics:
 			a.alterSubscription(r)
 		case kmsg.ConfigResourceTypeBroker:
@@ -153,12 +153,18 @@ func (a *alterRequest) alterLocalResources() []int {
 	return forwarded
 }
 
-// forwardUnlessHidden appends a topic's index to the list of resources to forward to the engine, and returns the list.
-// A hidden topic is not appended and gets UNKNOWN_TOPIC_OR_PARTITION.
-func (a *alterRequest) forwardUnlessHidden(forwarded []int, index int) []int {
+// forwardTopic appends a topic's index to the list of resources to forward to the engine, and returns the list.
+// A hidden topic gets an error instead, and so does a change that the engine would apply wrongly.
+func (a *alterRequest) forwardTopic(forwarded []int, index int) []int {
 	r := &a.resources[index]
 	if a.call.server.isHiddenResource(r.kind, r.name) {
 		r.setError(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", r.name)
+		return forwarded
+	}
+	isListOperation := func(c configChange) bool { return dynamicconfig.IsListOperation(c.op) }
+	if slices.ContainsFunc(r.configs, isListOperation) && !a.call.server.opts.Engine.AppliesListOperations() {
+		r.setError(kerr.InvalidRequest,
+			"APPEND and SUBTRACT need brokerlab engine 0.6.0 or later. Upgrade the engine, or SET the whole list.")
 		return forwarded
 	}
 	return append(forwarded, index)
