@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -20,14 +21,22 @@ import (
 // releases stored such lists and member IDs. A legal name can grow too: JSON replaces each byte that is not UTF-8 with
 // a character of three bytes.
 
-// shortenLongStrings rewrites the files that have a string of more than [wire.MaxStringLength] bytes.
+// longString locates a stored string that is too long.
+type longString struct {
+	name string // the latest value of a key "name", which in topicsFile is the topic
+	key  string // empty unless text is the value of a key
+	text string
+}
+
+// shortenLongStrings rewrites the files that have a string of more than [wire.MaxStringLength] bytes, and keeps a copy
+// of each.
 func (d *Dir) shortenLongStrings(log *slog.Logger) error {
 	var errs []error
 	for _, name := range []string{topicsFile, sessionFile, GroupConfigsFile} {
-		errs = append(errs, shortenJSONFile(d.file(name), log.With(slog.String("file", name))))
+		errs = append(errs, shortenJSONFile(d.file(name), log))
 	}
 	for _, name := range []string{groupsFile, pidsFile} {
-		errs = append(errs, shortenStateLog(d.file(name), log.With(slog.String("file", name))))
+		errs = append(errs, shortenStateLog(d.file(name), log))
 	}
 	return errors.Join(errs...)
 }
@@ -37,8 +46,8 @@ func shortenJSONFile(file string, log *slog.Logger) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if shortened, changed := shortenJSON(raw, log); changed {
-		return WriteFile(file, shortened)
+	if shortened, found := shortenJSON(raw); len(found) > 0 {
+		return writeShortened(file, shortened, found, log)
 	}
 	return nil
 }
@@ -48,59 +57,101 @@ func shortenStateLog(file string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	anyChanged := false
+	var all []longString
 	for i, entry := range entries {
-		if shortened, changed := shortenJSON(entry, log); changed {
+		if shortened, found := shortenJSON(entry); len(found) > 0 {
 			entries[i] = shortened
-			anyChanged = true
+			all = append(all, found...)
 		}
 	}
-	if !anyChanged {
+	if len(all) == 0 {
 		return nil
 	}
 	var content []byte
 	for _, entry := range entries {
 		content = appendLogEntry(content, entry)
 	}
+	return writeShortened(file, content, all, log)
+}
+
+// writeShortened copies a file, warns of each long string, and only then replaces the file with content.
+func writeShortened(file string, content []byte, found []longString, log *slog.Logger) error {
+	original, err := keepOriginal(file)
+	if err != nil {
+		return fmt.Errorf("copy %s before shortening its strings: %w", file, err)
+	}
+	name := filepath.Base(file)
+	for _, s := range found {
+		var topic slog.Attr // handlers omit an empty attribute
+		if name == topicsFile {
+			topic = slog.String("topic", s.name)
+		}
+		log.Warn("shortening a stored string that is too long for the Kafka protocol",
+			slog.String("file", name), topic, slog.String("key", fmt.Sprintf("%.64s", s.key)),
+			slog.String("prefix", fmt.Sprintf("%.64s", s.text)), slog.Int("bytes", len(s.text)),
+			slog.String("copy", original))
+	}
 	return WriteFile(file, content)
+}
+
+// keepOriginal durably copies a file to the first free name such as topics.original-1.json, and returns that path. The
+// directory's lock keeps the name free. The extension stays last, for [TempFileTarget].
+func keepOriginal(file string) (string, error) {
+	raw, err := os.ReadFile(file)
+	if err != nil {
+		return "", err
+	}
+	extension := filepath.Ext(file)
+	for n := 1; ; n++ {
+		path := fmt.Sprintf("%s.original-%d%s", strings.TrimSuffix(file, extension), n, extension)
+		_, err = os.Lstat(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			return path, WriteFile(path, raw)
+		}
+		if err != nil {
+			return "", err
+		}
+	}
 }
 
 // shortenJSON shortens the keys and strings of a document that are too long, and keeps all its other bytes. It stops at
 // a syntax error, which is for the file's reader to handle.
-func shortenJSON(raw []byte, log *slog.Logger) (shortened []byte, changed bool) {
+func shortenJSON(raw []byte) (shortened []byte, found []longString) {
 	const base64Key = "assignment" // holds bytes, which may be longer than a string
 	if len(raw) <= wire.MaxStringLength {
-		return nil, false
+		return nil, nil
 	}
 	decoder := json.NewDecoder(bytes.NewReader(raw))
 	copied := 0    // the bytes of raw that are accounted for in shortened
 	previous := "" // the previous token, if it is a string
+	name := ""
 	for {
 		before := int(decoder.InputOffset())
 		token, err := decoder.Token()
 		if err != nil {
-			return append(shortened, raw[copied:]...), changed
+			return append(shortened, raw[copied:]...), found
 		}
 		text, _ := token.(string)
 		key := previous
 		previous = text
-		if len(text) <= wire.MaxStringLength {
+		if text == "" {
 			continue
 		}
 		start := before + bytes.IndexByte(raw[before:], '"')
 		if isValueOfKey := bytes.ContainsRune(raw[before:start], ':'); !isValueOfKey {
 			key = ""
 		}
-		if key == base64Key {
+		if key == "name" {
+			name = text
+		}
+		if len(text) <= wire.MaxStringLength || key == base64Key {
 			continue
 		}
-		log.Warn("shortened a stored string that is too long for the Kafka protocol",
-			slog.String("key", fmt.Sprintf("%.64s", key)), slog.Int("bytes", len(text)))
+		found = append(found, longString{name: name, key: key, text: text})
 		quoted, _ := json.Marshal(shortenValue(key, text)) //nolint:errchkjson // a string always encodes
 		shortened = append(shortened, raw[copied:start]...)
 		shortened = append(shortened, quoted...)
 		copied = int(decoder.InputOffset())
-		changed = true
 	}
 }
 
