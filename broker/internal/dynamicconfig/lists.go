@@ -2,7 +2,6 @@ package dynamicconfig
 
 import (
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,15 +23,41 @@ func ApplyListOperation(list string, op kmsg.IncrementalAlterConfigOp, operand s
 	if list != "" {
 		entries = strings.Split(list, ",")
 	}
-	for e := range strings.SplitSeq(operand, ",") {
-		index := slices.Index(entries, e)
-		switch {
-		case op == kmsg.IncrementalAlterConfigOpSubtract && index >= 0:
-			entries = slices.Delete(entries, index, index+1)
-		case op == kmsg.IncrementalAlterConfigOpAppend && index < 0:
-			entries = append(entries, e)
-		}
+	if op == kmsg.IncrementalAlterConfigOpAppend {
+		entries = appendMissing(entries, operand)
+	} else {
+		entries = subtract(entries, operand)
 	}
 	result = strings.Join(entries, ",")
 	return result, len(result) <= math.MaxInt16
+}
+
+func appendMissing(entries []string, operand string) []string {
+	present := make(map[string]bool, len(entries))
+	for _, e := range entries {
+		present[e] = true
+	}
+	for e := range strings.SplitSeq(operand, ",") {
+		if !present[e] {
+			present[e] = true
+			entries = append(entries, e)
+		}
+	}
+	return entries
+}
+
+// subtract removes the first remaining occurrence of each entry of operand.
+func subtract(entries []string, operand string) (kept []string) {
+	removals := map[string]int{}
+	for e := range strings.SplitSeq(operand, ",") {
+		removals[e]++
+	}
+	for _, e := range entries {
+		if removals[e] > 0 {
+			removals[e]--
+			continue
+		}
+		kept = append(kept, e)
+	}
+	return kept
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math"
 	"reflect"
-	"slices"
 	"strings"
 )
 
@@ -32,12 +31,14 @@ func ShortenList(list string) string {
 		return list
 	}
 	var kept []string
+	seen := map[string]bool{}
 	length := -1 // the first entry has no comma
 	for entry := range strings.SplitSeq(list, ",") {
 		entry = strings.TrimSpace(entry)
-		if slices.Contains(kept, entry) {
+		if seen[entry] {
 			continue
 		}
+		seen[entry] = true
 		length += 1 + len(entry)
 		if length > MaxStringLength {
 			break
