@@ -101,6 +101,15 @@ func TestADirectoryWithOversizedStringsOpens(t *testing.T) {
 	if config, described := describeBrokerConfigs(r, "")["config.providers"]; !described || config.Value != nil {
 		t.Errorf("config.providers is described: %t, as %.20s, want null", described, orNil(config.Value))
 	}
+	providers := listConfig{kmsg.ConfigResourceTypeBroker, "", "config.providers"}
+	providers.wantAppendResult(r, 1, "more", kerr.InvalidConfig)
+	for _, removed := range [][]string{entries[:1], entries[1:1000]} { // after the first, the list is still too long
+		req := providers.request(1, kmsg.IncrementalAlterConfigOpSubtract, strings.Join(removed, ","))
+		if code := roundTrip[*kmsg.IncrementalAlterConfigsResponse](r, req).Resources[0].ErrorCode; code != 0 {
+			t.Fatalf("SUBTRACT of %d entries = error %d, want 0", len(removed), code)
+		}
+	}
+	providers.awaitEntries(r, entries[1000:]...)
 	members := roundTrip[*kmsg.DescribeGroupsResponse](r, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}).Groups[0].Members
 	if len(members) != 1 || !bytes.Equal(members[0].MemberAssignment, assignment) {
 		t.Errorf("the group has %d members, want 1 with its whole assignment", len(members))

@@ -17,7 +17,8 @@ func IsListOperation(op kmsg.IncrementalAlterConfigOp) bool {
 }
 
 // ApplyListOperation appends the entries of operand to list, or subtracts them from it. Both are comma-separated. It
-// does not append an entry that is already present. fits is false if the result is too long for a config value.
+// does not append an entry that is already present. fits is false if the result is too long for a config value,
+// unless it has shrunk: the metadata log may hold a longer list from an earlier release.
 func ApplyListOperation(list string, op kmsg.IncrementalAlterConfigOp, operand string) (result string, fits bool) {
 	var entries []string
 	if list != "" {
@@ -29,7 +30,7 @@ func ApplyListOperation(list string, op kmsg.IncrementalAlterConfigOp, operand s
 		entries = subtract(entries, operand)
 	}
 	result = strings.Join(entries, ",")
-	return result, len(result) <= math.MaxInt16
+	return result, len(result) <= math.MaxInt16 || len(result) < len(list)
 }
 
 func appendMissing(entries []string, operand string) []string {
