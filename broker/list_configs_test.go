@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -149,12 +150,20 @@ func TestLongListOperationsAreAtomicAndBoundedInFrontOfKafka(t *testing.T) {
 	t.Parallel()
 	cfg := configFromProperties(t, "node.id=1", "engine.bootstrap.servers="+startKafka(t))
 	cfg.StartTimeout = 5 * time.Minute // Kafka may still be starting
-	checkListOperations(t, start(t, cfg).Addr("PLAINTEXT"))
+	addr := start(t, cfg).Addr("PLAINTEXT")
+	checkListOperations(t, addr)
+
+	req := newFilledRequest(kmsg.AlterConfigs.Int16(), 2,
+		fieldValues{"ResourceType": kmsg.ConfigResourceTypeGroupConfig, "Name": "share.auto.offset.reset", "Value": "earliest"}, "").req
+	if code := roundTrip[*kmsg.AlterConfigsResponse](dial(t, addr), req).Resources[0].ErrorCode; code != 0 {
+		t.Errorf("AlterConfigs of a group = error %d, want 0", code)
+	}
 }
 
 func TestAProxyForwardsConfigChangesUnchanged(t *testing.T) {
 	t.Parallel()
 	cluster, properties := upstreamKafka(t)
+	createTopicWithConfigs(dial(t, addrPort(t, cluster.ListenAddrs()[0])), "t")
 	received := make(chan kmsg.Request, 10)
 	for _, key := range []kmsg.Key{kmsg.DescribeConfigs, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs} {
 		cluster.ControlKey(key.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -164,14 +173,17 @@ func TestAProxyForwardsConfigChangesUnchanged(t *testing.T) {
 	}
 	r := dial(t, start(t, configFromProperties(t, properties...)).Addr("PLAINTEXT"))
 	policy := listConfig{kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy"}
-	for _, req := range []kmsg.Request{
-		policy.request(0, kmsg.IncrementalAlterConfigOpAppend, "compact"),
-		policy.request(1, kmsg.IncrementalAlterConfigOpSubtract, "delete"),
+	for req, want := range map[kmsg.Request]int16{
+		policy.request(0, kmsg.IncrementalAlterConfigOpAppend, "compact"):  0,
+		policy.request(1, kmsg.IncrementalAlterConfigOpSubtract, "delete"): 0,
 		&kmsg.AlterConfigsRequest{Version: 2, Resources: []kmsg.AlterConfigsRequestResource{{
 			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
-		}}},
+		}}}: kerr.InvalidRequest.Code, // from kfake, which stands in for Kafka and has no AlterConfigs for groups
 	} {
-		roundTrip[kmsg.Response](r, req)
+		resp := roundTrip[kmsg.Response](r, req)
+		if got := innermostErrorCodes(reflect.ValueOf(resp).Elem()); !slices.Equal(got, []int16{want}) {
+			t.Errorf("%+v = errors %v, want %d", req, got, want)
+		}
 		if len(received) != 1 {
 			t.Fatalf("Kafka got %d requests for %+v, want 1", len(received), req)
 		}
