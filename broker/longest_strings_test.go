@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -26,6 +27,13 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
+
+// storedLongStrings are the fields that must return a long string, also after a restart.
+var storedLongStrings = []string{
+	"ListGroups.Groups.Group", "ListTransactions.TransactionStates.TransactionalID", "ListConfigResources",
+	"DescribeACLs", "DescribeClientQuotas", "DescribeUserSCRAMCredentials", "DescribeConfigs.Resources.Configs.Value",
+	"DescribeGroups.Groups.Group", "ConsumerGroupDescribe.Groups.Group",
+}
 
 func TestTheLongestStringsAreAnsweredAndReadBack(t *testing.T) {
 	t.Parallel()
@@ -44,7 +52,12 @@ func TestLongTheLongestStringsAreReadBackAfterARestart(t *testing.T) {
 			names := client.sendAll(padding)
 			stop()
 			client, _ = startForLongStrings(t, dir)
-			client.readBack(names...)
+			// A name that is not UTF-8 has changed.
+			for _, group := range roundTrip[*kmsg.ListGroupsResponse](dial(t, client.addr), &kmsg.ListGroupsRequest{}).Groups {
+				names = append(names, group.Group)
+			}
+			client.readAll(names)
+			client.wantListed(storedLongStrings...)
 		})
 	}
 }
@@ -91,7 +104,7 @@ type longStringClient struct {
 	responses int
 	// readsOnlyAtEnd saves time, but misses the values that a later request replaces.
 	readsOnlyAtEnd bool
-	// listed holds the types of the read requests whose response was large enough for a long string.
+	// listed holds the APIs, and the paths of their fields, that have returned a long string.
 	listed map[string]bool
 }
 
@@ -110,7 +123,7 @@ func startForLongStrings(t *testing.T, properties ...string) (_ *longStringClien
 }
 
 // sendAll pads each string of each request to the longest legal length, one at a time, and reads what was stored. It
-// returns the names under which that is stored.
+// returns the short and the long names under which that is stored.
 func (c *longStringClient) sendAll(padding string) (names []string) {
 	c.prepare()
 	cases := 0
@@ -120,25 +133,30 @@ func (c *longStringClient) sendAll(padding string) (names []string) {
 				for i := range newFilledRequest(key, version, variant, "").strings {
 					cases++
 					name := fmt.Sprintf("n%dx", cases)
-					if c.sendPadded(newFilledRequest(key, version, variant, name), i, name, padding) {
-						names = append(names, name)
+					f := newFilledRequest(key, version, variant, name)
+					if c.sendPadded(f, i, name, padding) {
+						names = append(names, name, f.strings[i].value.String())
 					}
 				}
 			}
 		}
 	}
-	c.readBack(names...)
+	c.readAll(names)
 	c.exchange(dial(c.t, c.addr), "", protocol.NewPtrDescribeClosedConnectionsRequest())
-	c.t.Logf("%d strings in %d APIs, %d accepted changes, %d responses", cases, len(c.versions), len(names), c.responses)
-	for _, api := range []string{
-		"ListGroups", "ListTransactions", "ListConfigResources", "DescribeACLs", "DescribeClientQuotas",
-		"DescribeUserSCRAMCredentials", "DescribeConnections", "DescribeClientConfigs",
-	} {
-		if !c.listed[api+"Request"] {
-			c.t.Errorf("%s never returned a long string, want one to be stored", api)
+	c.t.Logf("%d strings in %d APIs, %d accepted changes, %d responses", cases, len(c.versions), len(names)/2, c.responses)
+	c.wantListed(storedLongStrings...)
+	c.wantListed("DescribeConnections", "DescribeClientConfigs", "DescribeGroups.Groups.Members",
+		"ConsumerGroupDescribe.Groups.Members")
+	return names
+}
+
+func (c *longStringClient) wantListed(paths ...string) {
+	c.t.Helper()
+	for _, path := range paths {
+		if !c.listed[path] {
+			c.t.Errorf("%s never returned a long string, want one to be stored", path)
 		}
 	}
-	return names
 }
 
 // prepare creates the topic "t", and waits for Kafka's coordinators.
@@ -154,6 +172,9 @@ func (c *longStringClient) prepare() {
 }
 
 func succeeded(resp kmsg.Response) bool {
+	if join, ok := resp.(*kmsg.JoinGroupResponse); ok { // its members have no error codes
+		return join.ErrorCode == 0
+	}
 	return slices.Contains(innermostErrorCodes(reflect.ValueOf(resp).Elem()), 0)
 }
 
@@ -175,22 +196,65 @@ func (c *longStringClient) sendPadded(f *filledRequest, index int, name, padding
 	if !c.readsOnlyAtEnd {
 		c.readBack(name, long)
 		r.close()
+	} else if key := kmsg.Key(f.req.Key()); key == kmsg.JoinGroup || key == kmsg.ConsumerGroupHeartbeat {
+		// The member may have expired by the end.
+		c.read(r, &kmsg.DescribeGroupsRequest{Groups: []string{name, long}})
+		c.read(r, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{name, long}})
 	}
 	return true
 }
 
-// readBack sends all [readRequests] in their oldest and newest version.
+// readAll reads back any number of names, within the broker's limit for the size of a request.
+func (c *longStringClient) readAll(names []string) {
+	for chunk := range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(names))), 100) {
+		c.readBack(chunk...)
+	}
+}
+
+// readBack sends all [readRequests].
 func (c *longStringClient) readBack(names ...string) {
 	r := dial(c.t, c.addr)
 	defer r.close()
 	for _, req := range readRequests(names...) {
-		for _, version := range c.versions[req.Key()] {
-			req.SetVersion(version)
-			resp := c.exchange(r, "", req)
-			api := reflect.TypeOf(req).Elem().Name()
-			c.listed[api] = c.listed[api] || len(resp.AppendTo(nil)) > wire.MaxStringLength
+		c.read(r, req)
+	}
+}
+
+// read sends req in its oldest and newest version.
+func (c *longStringClient) read(r *rawConn, req kmsg.Request) {
+	api := strings.TrimSuffix(reflect.TypeOf(req).Elem().Name(), "Request")
+	for _, version := range c.versions[req.Key()] {
+		req.SetVersion(version)
+		if resp := c.exchange(r, "", req); len(resp.AppendTo(nil)) > wire.MaxStringLength { // the search is slow
+			c.noteLongStrings(api, reflect.ValueOf(resp))
 		}
 	}
+}
+
+// noteLongStrings adds the paths that lead to a long string to c.listed, and reports whether v has one. It skips errors
+// and unknown groups, which only repeat the request's name.
+func (c *longStringClient) noteLongStrings(path string, v reflect.Value) (found bool) {
+	switch v = reflect.Indirect(v); v.Kind() {
+	case reflect.String:
+		found = v.Len() > wire.MaxStringLength-2*utf8.UTFMax // shortening drops the characters that it splits
+	case reflect.Struct:
+		code := v.FieldByName("ErrorCode")
+		if code.IsValid() && !code.IsZero() || v.FieldByName("State").String() == "Dead" {
+			return false
+		}
+		for field, value := range v.Fields() {
+			found = c.noteLongStrings(path+"."+field.Name, value) || found
+		}
+	case reflect.Slice:
+		for i := range v.Len() {
+			found = c.noteLongStrings(path, v.Index(i)) || found
+		}
+	default:
+	}
+	if found {
+		c.listed[path] = true
+	}
+	return found
 }
 
 // exchange sends req, and returns the response, which must be well-formed.
