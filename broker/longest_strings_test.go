@@ -193,20 +193,33 @@ func (c *longStringClient) sendPadded(f *filledRequest, index int, name, padding
 		r.close()
 		return false
 	}
+	if key := kmsg.Key(f.req.Key()); key == kmsg.JoinGroup || key == kmsg.ConsumerGroupHeartbeat {
+		// The member may have expired by the end. Each name gets its own request, for the reason in readAll.
+		for _, group := range []string{name, long} {
+			c.read(r, &kmsg.DescribeGroupsRequest{Groups: []string{group}})
+			c.read(r, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{group}})
+		}
+	}
 	if !c.readsOnlyAtEnd {
 		c.readBack(name, long)
 		r.close()
-	} else if key := kmsg.Key(f.req.Key()); key == kmsg.JoinGroup || key == kmsg.ConsumerGroupHeartbeat {
-		// The member may have expired by the end.
-		c.read(r, &kmsg.DescribeGroupsRequest{Groups: []string{name, long}})
-		c.read(r, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{name, long}})
 	}
 	return true
 }
 
-// readAll reads back any number of names, within the broker's limit for the size of a request.
+// readAll reads back any number of names, within the broker's limit for the size of a request. It reads the short names
+// apart, because Kafka fails a whole response if one error message quotes a long name.
 func (c *longStringClient) readAll(names []string) {
-	for chunk := range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(names))), 100) {
+	var short, long []string
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if len(name) < wire.MaxStringLength/2 {
+			short = append(short, name)
+		} else {
+			long = append(long, name)
+		}
+	}
+	c.readBack(short...)
+	for chunk := range slices.Chunk(long, 100) {
 		c.readBack(chunk...)
 	}
 }
