@@ -12,7 +12,7 @@ func TestAHiddenTopicHasNoCommittedOffsets(t *testing.T) {
 	t.Parallel()
 	bootstrap, _, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Nodes: 1})
 	r := dial(t, start(t, configFromProperties(t, "engine.bootstrap.servers="+bootstrap)).Addr("PLAINTEXT"))
-	createTopicWithConfigs(r, "t")
+	createTopicWithConfigs(r)
 	direct := dial(t, addrPort(t, bootstrap))
 	for topic, want := range map[string]int64{"t": 5, "__brokerlab_metadata": -1} {
 		values := fieldValues{"Topic": topic, "Group": "g", "Offset": 5, "MemberID": nil}

@@ -88,25 +88,27 @@ func replicaEntries(first, count int) []string {
 	return entries
 }
 
-func createTopicWithConfigs(r *rawConn, name string, configs ...kmsg.CreateTopicsRequestTopicConfig) {
+// createTopicWithConfigs creates the topic "t".
+func createTopicWithConfigs(r *rawConn, configs ...kmsg.CreateTopicsRequestTopicConfig) {
 	r.t.Helper()
 	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{{
-		Topic: name, NumPartitions: 1, ReplicationFactor: 1, Configs: configs,
+		Topic: "t", NumPartitions: 1, ReplicationFactor: 1, Configs: configs,
 	}}}
 	if code := roundTrip[*kmsg.CreateTopicsResponse](r, req).Topics[0].ErrorCode; code != 0 {
-		r.t.Fatalf("CreateTopics of %s = error %d, want 0", name, code)
+		r.t.Fatalf("CreateTopics = error %d, want 0", code)
 	}
 }
 
 // checkListOperations checks that APPEND and SUBTRACT are atomic and bounded, and start from the default.
 func checkListOperations(t *testing.T, brokers ...netip.AddrPort) {
 	t.Helper()
-	createTopicWithConfigs(dial(t, brokers[0]), "t")
+	createTopicWithConfigs(dial(t, brokers[0]))
 	for _, config := range []listConfig{
 		{kmsg.ConfigResourceTypeTopic, "t", throttledReplicas},
 		{kmsg.ConfigResourceTypeBroker, "", "config.providers"},
 	} {
 		t.Run(config.name, func(t *testing.T) {
+			t.Parallel()
 			r := dial(t, brokers[0])
 			entries := replicaEntries(0, 21)
 			config.alterConcurrently(t, brokers, kmsg.IncrementalAlterConfigOpSet, entries[:1])
@@ -163,7 +165,7 @@ func TestLongListOperationsAreAtomicAndBoundedInFrontOfKafka(t *testing.T) {
 func TestAProxyForwardsConfigChangesUnchanged(t *testing.T) {
 	t.Parallel()
 	cluster, properties := upstreamKafka(t)
-	createTopicWithConfigs(dial(t, addrPort(t, cluster.ListenAddrs()[0])), "t")
+	createTopicWithConfigs(dial(t, addrPort(t, cluster.ListenAddrs()[0])))
 	received := make(chan kmsg.Request, 10)
 	for _, key := range []kmsg.Key{kmsg.DescribeConfigs, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs} {
 		cluster.ControlKey(key.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {

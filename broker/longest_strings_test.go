@@ -47,6 +47,7 @@ func TestLongTheLongestStringsAreReadBackAfterARestart(t *testing.T) {
 	t.Parallel()
 	for name, padding := range map[string]string{"digits": "0", "not UTF-8": "\xff"} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			dir := "log.dirs=" + t.TempDir()
 			client, stop := startForLongStrings(t, dir)
 			names := client.sendAll(padding)
@@ -66,11 +67,13 @@ func TestLongTheLongestStringsPassThroughAProxy(t *testing.T) {
 	testenv.Long(t, "starts Apache Kafka")
 	t.Parallel()
 	t.Run("shared engine", func(t *testing.T) {
+		t.Parallel()
 		bootstrap, _, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Nodes: 1, Log: failOnEncodingErrors(t)})
 		client, _ := startForLongStrings(t, "engine.bootstrap.servers="+bootstrap)
 		client.sendAll("0")
 	})
 	t.Run("Kafka", func(t *testing.T) {
+		t.Parallel()
 		addr, checked := startKafkaBehindRequestCheck(t)
 		_, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 		client, _ := startForLongStrings(t, "engine.bootstrap.servers="+addr, "metadata.bootstrap.servers="+metadata)
@@ -162,7 +165,7 @@ func (c *longStringClient) wantListed(paths ...string) {
 // prepare creates the topic "t", and waits for Kafka's coordinators.
 func (c *longStringClient) prepare() {
 	r := dial(c.t, c.addr)
-	createTopicWithConfigs(r, "t")
+	createTopicWithConfigs(r)
 	for coordinatorType, key := range []kmsg.Key{kmsg.OffsetCommit, kmsg.InitProducerID} {
 		testenv.Eventually(c.t, "a coordinator", func() bool {
 			c.exchange(r, "", &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "first", CoordinatorType: int8(coordinatorType)})

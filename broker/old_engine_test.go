@@ -12,7 +12,7 @@ func TestListOperationsAreRefusedWithAnOldEngine(t *testing.T) {
 	t.Parallel()
 	cluster, properties := upstreamKafka(t)
 	direct := dial(t, addrPort(t, cluster.ListenAddrs()[0]))
-	createTopicWithConfigs(direct, "t")
+	createTopicWithConfigs(direct)
 	versions := roundTrip[*kmsg.ApiVersionsResponse](direct, versionsRequest(3))
 	versions.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{
 		{Name: "brokerlab.engine", MinVersion: 1, MaxVersion: 1}, // as in 0.5.0

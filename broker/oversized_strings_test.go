@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -25,7 +26,7 @@ func TestJoinGroupNeedsRoomForTheMemberID(t *testing.T) {
 	t.Parallel()
 	r := dial(t, start(t, plainConfig()).Addr("PLAINTEXT"))
 	for length, want := range map[int]int16{32_730: 0, 32_731: kerr.UnknownServerError.Code} {
-		req := classicJoin(fmt.Sprint(length))
+		req := classicJoin(strconv.Itoa(length))
 		sendAs(r, strings.Repeat("c", length), req)
 		if got := decodeResponse[*kmsg.JoinGroupResponse](r, req).ErrorCode; got != want {
 			t.Errorf("JoinGroup with a client ID of %d bytes = error %d, want %d", length, got, want)
@@ -65,7 +66,7 @@ func TestADirectoryWithOversizedStringsOpens(t *testing.T) {
 	dir := t.TempDir()
 	b, stop := startStoppable(t, configFromProperties(t, "log.dirs="+dir))
 	r := dial(t, b.Addr("PLAINTEXT"))
-	createTopicWithConfigs(r, "t", kmsg.CreateTopicsRequestTopicConfig{Name: throttledReplicas, Value: new("7:7")},
+	createTopicWithConfigs(r, kmsg.CreateTopicsRequestTopicConfig{Name: throttledReplicas, Value: new("7:7")},
 		kmsg.CreateTopicsRequestTopicConfig{Name: "cleanup.policy", Value: new("compact")})
 	member := roundTrip[*kmsg.JoinGroupResponse](r, classicJoin("g"))
 	assignment := bytes.Repeat([]byte{1}, 40_000)

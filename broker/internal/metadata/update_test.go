@@ -38,7 +38,8 @@ func TestUpdateConfigsReadsAgainAfterAnotherBrokersChange(t *testing.T) {
 	b := open(t, remoteOptions(c, 2))
 	attempts := 0
 	appendToConfig(t, a, "a", func() {
-		if attempts++; attempts <= 2 {
+		attempts++
+		if attempts <= 2 {
 			appendToConfig(t, b, fmt.Sprint("b", attempts), func() {})
 		}
 	})
