@@ -277,7 +277,10 @@ func TestHeapsFillWhereTheyWerePredicted(t *testing.T) {
 func TestAProposalHoldsUnderTwiceTheClientsAndARestart(t *testing.T) {
 	kit.Long(t, "it restarts brokers under thousands of clients")
 	needKafka(t, "4.4.0")
-	for target, phases := range map[string]int{"brokerlab --memory 96MiB": 2, "kafka --heap 256m": 4, "kafka --heap 512m": 4} {
+	for target, phases := range map[string]int{
+		"brokerlab --memory 96MiB": 2, "kafka --heap 256m": 4, "kafka --heap 512m": 4,
+		"kafka --heap 512m --record-size 900KiB": 4,
+	} {
 		t.Run(target, func(t *testing.T) {
 			z := runLimitsSize(t, 0, strings.Fields("--verify --target "+target)...)
 			z.checkVerified(t, phases)
