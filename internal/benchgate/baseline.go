@@ -51,7 +51,7 @@ func unfitReason(r *connbench.Result) string {
 	if mayBeDown(r) || stoppedShort(r) {
 		return r.Verdict.Text
 	}
-	return cmp.Or(voidReason(r), r.Verdict.CPUShortage, unservedReason(r))
+	return cmp.Or(voidReason(r), r.Verdict.CPUShortage, unservedReason(r), reducedReason(r))
 }
 
 // parseTolerances checks the key figures by default. The number of connections is not noisy, so only its own tolerance loosens it.

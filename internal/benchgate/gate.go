@@ -108,7 +108,6 @@ func (g *Gate) checkRun(run connbench.Named) []Check {
 	}
 	if void == "" {
 		checks = append(checks, g.checkEnd(run.Result)...)
-		checks = append(checks, checkParallel(run.Result)...)
 		checks = append(checks, checkRequests(run.Result)...)
 	}
 	for i := range checks {
@@ -148,15 +147,14 @@ func mayBeDown(r *connbench.Result) bool {
 	return v.Kind == connbench.EndGone || v.Kind == connbench.EndMemory || (suspected && isJVM)
 }
 
-// checkParallel keeps a run from passing on a smaller storm than was asked for.
-func checkParallel(r *connbench.Result) []Check {
+// reducedReason says how a run was a smaller storm than was asked for, or returns "".
+func reducedReason(r *connbench.Result) string {
 	i := slices.IndexFunc(r.Steps, func(s connbench.Step) bool { return s.ReducedParallel > 0 })
-	if i < 0 || stoppedShort(r) {
-		return nil
+	if i < 0 {
+		return ""
 	}
-	name := fmt.Sprintf("%d clients connected at a time", r.Load.Parallel)
-	return []Check{notMeasured(Completion, name, fmt.Sprintf("the target's file descriptors or memory allowed only %d "+
-		"in the step to %d: raise its limits, or lower --parallel", r.Steps[i].ReducedParallel, r.Steps[i].Want))}
+	return fmt.Sprintf("the target's file descriptors or memory allowed only %d clients at a time in the step to %d: "+
+		"raise its limits, or lower --parallel", r.Steps[i].ReducedParallel, r.Steps[i].Want)
 }
 
 // checkEnd keeps a ramp that ended early from passing on the figures of fewer connections than were asked for. A check of the limit or
@@ -176,6 +174,8 @@ func (g *Gate) checkEnd(r *connbench.Result) []Check {
 		return []Check{{Kind: Completion, Name: "first responses stayed within --max-latency", Outcome: condition.Failed, Note: r.Verdict.Text}}
 	case stoppedShort(r):
 		return []Check{notMeasured(Completion, name, r.Verdict.Text)}
+	case reducedReason(r) != "":
+		return []Check{notMeasured(Completion, "the run reached --parallel", reducedReason(r))}
 	case reached < asked && !covered:
 		return []Check{notMeasured(Completion, name,
 			fmt.Sprintf("it ended at %d, so the other checks cover only part of it. If that is expected, assert on limit or connected", reached))}

@@ -83,6 +83,8 @@ func stoppedByTheBenchmark(r *connbench.Result) {
 	r.Steps[1].Failed = 0
 }
 
+func reducedStorm(r *connbench.Result) { r.Steps[0].ReducedParallel = 2 }
+
 func stoppedForMemory(r *connbench.Result) {
 	stoppedByTheBenchmark(r)
 	r.Verdict.Kind = connbench.EndMemory
@@ -210,7 +212,7 @@ func TestARampThatEndedEarlyPassesOnlyIfThatWasAsserted(t *testing.T) {
 		"the target ended":                      {"connected>30", ended(connbench.EndGone), unmeasured},
 		"stopped short of the memory limit":     {"connected<=40", stoppedForMemory, unmeasured},
 		"stopped short of the descriptor limit": {"connected<=40", stoppedByTheBenchmark, unmeasured},
-		"a reduced storm":                       {"connected>30", func(r *connbench.Result) { r.Steps[0].ReducedParallel = 2 }, unmeasured},
+		"a reduced storm":                       {"connected>30", reducedStorm, unmeasured},
 		"out of descriptors":                    {"connected>30", ended(connbench.EndFiles), passed},
 		"past --max-latency":                    {"connected>30", ended(connbench.EndLatency), failed},
 	} {
@@ -293,7 +295,9 @@ func TestABaselineWithOtherTLSParametersIsNotComparable(t *testing.T) {
 }
 
 func TestInterruptedRampCannotBeABaseline(t *testing.T) {
-	for name, c := range map[string]change{"the target ended": ended(connbench.EndGone), "it stopped short": stoppedByTheBenchmark} {
+	for name, c := range map[string]change{
+		"the target ended": ended(connbench.EndGone), "it stopped short": stoppedByTheBenchmark, "reduced": reducedStorm,
+	} {
 		if _, err := New(&Options{Baseline: saveBaseline(t, run(t, c))}); err == nil {
 			t.Errorf("%s: New() = nil, want an error", name)
 		}

@@ -105,17 +105,19 @@ func (c *containerUsage) String() string {
 
 // remedy says how to make room.
 func (c *containerUsage) remedy() string {
+	text := "Raise that limit, or lower the JVM's maximum heap so that the whole process fits"
 	switch {
-	case c.scanErr != nil:
-		return "The JVM's whole heap counts as unused, so run this as root or as the broker's user: " + c.scanErr.Error()
-	case c.maxHeap == math.MaxInt64:
-		return "The reserve is that large because the JVM's maximum heap is not known: start it with -Xmx"
-	case c.shared:
-		return "That use includes brokerlab's own clients: raise the limit, or run them outside that cgroup"
 	case c.maxHeap == 0:
-		return "Raise that limit to measure more"
+		text = "Raise that limit to measure more"
+	case c.scanErr != nil:
+		text += ". Its whole heap counted as unused, so run this as root or as its user: " + c.scanErr.Error()
+	case c.maxHeap == math.MaxInt64:
+		text += ". That maximum is not known, which enlarges the reserve: start it with -Xmx"
 	}
-	return "Raise that limit, or lower the JVM's maximum heap so that the whole process fits"
+	if c.shared {
+		text += ". brokerlab's own clients count toward the limit too"
+	}
+	return text
 }
 
 // guardContainer adds a process to the memory guard if its cgroup has a limit, and starts w's watch for OOM kills.

@@ -77,9 +77,9 @@ func (r *run) connectStep(ctx context.Context, s *stepEvidence) error {
 	if len(parts) > 1 {
 		r.noteUnknown("figures of an unbroken step to %s connections: it ran in %d parts, "+
 			"to stay below the target's file descriptor limit or memory limit", number(s.Want), len(parts))
-		if largest := slices.Max(parts); largest < r.result.Load.Parallel {
-			s.ReducedParallel = largest
-		}
+	}
+	if asked := min(r.options.Parallel, s.Want-connectionsBefore); len(parts) > 0 && slices.Max(parts) < asked {
+		s.ReducedParallel = slices.Max(parts)
 	}
 	s.connecting = r.connectingSpan(span{readings.first().at, readings.last().at})
 	r.batches = append(r.batches, batch{s.connecting, s.Want - connectionsBefore})
