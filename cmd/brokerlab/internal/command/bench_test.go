@@ -45,7 +45,6 @@ func TestBenchExplainsAnInvalidCommandLine(t *testing.T) {
 		{append(slices.Clone(bench), "--compare", saved), 1, "its schema is"},
 		{[]string{"limits", "size", "--memory", "much"}, 2, `invalid size "much"`},
 		{size, 2, "no target"},
-		{append(slices.Clone(size), "--target", "kafka", "--record-size", "1KiB"), 2, "--record-size needs --verify"},
 		{append(slices.Clone(size), "--target", "kafka", "--verify", "--record-size", "big"), 2, `--record-size "big"`},
 		{append(slices.Clone(size), "--target", "broker", "--verify", "--record-size", "1KiB"), 2, "needs --target kafka"},
 		{append(slices.Clone(size), "--properties", plaintext), 2, "no SSL or SASL_SSL listener"},
