@@ -5,13 +5,11 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -35,24 +33,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// buildBinary returns the path of the brokerlab under test. That is BROKERLAB_BINARY if it is set. Otherwise the first
-// call builds brokerlab.
-var buildBinary = sync.OnceValues(func() (string, error) {
-	if path := os.Getenv("BROKERLAB_BINARY"); path != "" {
-		return filepath.Abs(path)
-	}
-	dir, err := os.MkdirTemp("", "brokerlab-e2e-")
-	if err != nil {
-		return "", err
-	}
-	path := filepath.Join(dir, "brokerlab")
-	build := exec.Command("go", "build", "-o", path, "../cmd/brokerlab")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build brokerlab: %w\n%s", err, out)
-	}
-	return path, nil
-})
+// buildBinary returns the path of the brokerlab under test.
+func buildBinary() (string, error) { return kit.FindBinary() }
 
 // result holds the output and exit status of a finished command.
 type result struct {
@@ -86,11 +68,7 @@ func brokerlab(t *testing.T, args ...string) result {
 // binaryPath returns the path of the brokerlab under test, and fails t if it cannot be built.
 func binaryPath(t *testing.T) string {
 	t.Helper()
-	p, err := buildBinary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return p
+	return kit.Binary(t)
 }
 
 // mustRun is like run, but fails t unless the exit status is 0. It returns the standard output.

@@ -77,7 +77,7 @@ var buildOnce = sync.OnceValues(func() (*buildEnv, error) {
 		dir: buildDir, cacheDir: filepath.Join(repoRoot(), "build", "clients"), sourceDir: filepath.Join(repoRoot(), "e2e", "clients", "programs"),
 		builds: map[string]buildResult{},
 	}
-	if env.brokerBinary, err = kit.Binary(env.dir); err != nil {
+	if env.brokerBinary, err = kit.FindBinary(); err != nil {
 		return nil, err
 	}
 	if env.pki, err = kit.NewPKI(env.dir, "clients"); err != nil {

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 const (
@@ -275,10 +277,7 @@ func decideWithBrokerlab(t *testing.T, s decisionSet) map[string]decision {
 			t.Fatal(err)
 		}
 	}
-	path, err := brokerlabBinary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := kit.Binary(t)
 	args := []string{
 		"acls", "explain", "--acls", filepath.Join(dir, "rules.jsonl"), "--from", "jsonl", "--batch", filepath.Join(dir, "questions.csv"),
 		"--format", "json", "--super-users", s.superUsers,

@@ -230,7 +230,7 @@ func (p *brokerProcess) propertiesText() string {
 // yet, command first formats it at the metadata.version named by release.
 func (p *brokerProcess) command(file, release string) (*exec.Cmd, error) {
 	if p.name == "ours" {
-		path, err := brokerlabBinary()
+		path, err := kit.FindBinary()
 		if err != nil {
 			return nil, err
 		}
@@ -473,7 +473,7 @@ func needKafka(t *testing.T) {
 		knownDifferences.incomplete.Store(true)
 		t.Skip("missing dependency: " + kafkaMissingReason)
 	}
-	for _, build := range []func() (string, error){brokerlabBinary, javaClassPath} {
+	for _, build := range []func() (string, error){kit.FindBinary, javaClassPath} {
 		if _, err := build(); err != nil {
 			t.Fatal(err)
 		}
@@ -494,28 +494,5 @@ var (
 			return "", fmt.Errorf("compile the Java programs: %w\n%s", err, out)
 		}
 		return classesDir + string(os.PathListSeparator) + libs, nil
-	})
-)
-
-// brokerlabBinary returns the path of the binary under test. That is BROKERLAB_BINARY if it is set. Otherwise the first
-// call builds brokerlab in binaryDir.
-var (
-	binaryDir       string
-	brokerlabBinary = sync.OnceValues(func() (string, error) {
-		if path := os.Getenv("BROKERLAB_BINARY"); path != "" {
-			return filepath.Abs(path)
-		}
-		dir, err := os.MkdirTemp("", "brokerlab-fidelity-bin-")
-		if err != nil {
-			return "", err
-		}
-		binaryDir = dir
-		path := filepath.Join(dir, "brokerlab")
-		build := exec.Command("go", "build", "-o", path, "../../cmd/brokerlab")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("build brokerlab: %w\n%s", err, out)
-		}
-		return path, nil
 	})
 )

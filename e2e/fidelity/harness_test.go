@@ -230,7 +230,6 @@ func TestMain(m *testing.M) {
 			code = max(code, 1)
 		}
 	}
-	_ = os.RemoveAll(binaryDir)
 	_ = os.RemoveAll(classesDir)
 	unfiltered := flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == ""
 	fullRun := code == 0 && kit.RunsLong() && unfiltered

@@ -1,8 +1,6 @@
 package storage
 
 import (
-	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -12,24 +10,6 @@ import (
 
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
-
-// binary is the path of the brokerlab under test. TestMain sets it.
-var binary string
-
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "brokerlab-storage-")
-	if err == nil {
-		binary, err = kit.Binary(dir)
-	}
-	code := 1
-	if err == nil {
-		code = m.Run()
-	} else {
-		fmt.Fprintln(os.Stderr, err)
-	}
-	_ = os.RemoveAll(dir)
-	os.Exit(code)
-}
 
 // process is a brokerlab command that can be stopped and started again.
 type process struct {
@@ -57,7 +37,7 @@ func (p *process) start(t *testing.T) {
 	if p.running() {
 		return
 	}
-	cmd, done := exec.Command(binary, p.args...), make(chan struct{})
+	cmd, done := exec.Command(kit.Binary(t), p.args...), make(chan struct{})
 	cmd.Stdout, cmd.Stderr = &p.log, &p.log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

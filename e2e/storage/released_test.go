@@ -190,7 +190,8 @@ func (s *stored) check(m mode, records map[string][]string) {
 }
 
 func (s *stored) pushedConfigs() string {
-	out, _ := exec.Command(binary, "clients", "show", "--bootstrap-server", s.brokerAddress, "--client-id", clientID).CombinedOutput()
+	args := []string{"clients", "show", "--bootstrap-server", s.brokerAddress, "--client-id", clientID}
+	out, _ := exec.Command(kit.Binary(s.t), args...).CombinedOutput()
 	return string(out)
 }
 

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 // contents returns every file and directory below dir.
@@ -65,6 +67,7 @@ func TestADataDirectoryOfAnUnknownVersionIsRejectedAndLeftUnchanged(t *testing.T
 			if err := os.WriteFile(filepath.Join(dir, file), later, 0o600); err != nil {
 				t.Fatal(err)
 			}
+			binary := kit.Binary(t)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			broker := exec.CommandContext(ctx, binary, "broker", "-o", "listeners=PLAINTEXT://127.0.0.1:0", "-o", "log.dirs="+dir)
