@@ -8,17 +8,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // BenchmarkKubectlList reports the peak RSS of commands that read 63 MiB of KafkaUsers.
 func BenchmarkKubectlList(b *testing.B) {
-	binary := os.Getenv("BROKERLAB_BINARY")
-	if binary == "" {
-		binary = filepath.Join(b.TempDir(), "brokerlab")
-		if out, err := exec.Command("go", "build", "-o", binary, "../../cmd/brokerlab").CombinedOutput(); err != nil {
-			b.Fatalf("go build: %v\n%s", err, out)
-		}
-	}
+	binary := testenv.Binary(b)
 	for _, output := range []string{"yaml", "json"} {
 		file := filepath.Join(b.TempDir(), "users."+output)
 		if err := os.WriteFile(file, []byte(kubectlList(b, output, 63<<20)), 0o600); err != nil {

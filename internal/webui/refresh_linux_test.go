@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -77,10 +76,7 @@ func crowdedBroker(b *testing.B, connections int) string {
 	b.Helper()
 	const spareFiles = 1000
 	testenv.NeedDescriptors(b, uint64(connections+spareFiles))
-	binary := os.Getenv("BROKERLAB_BINARY")
-	if binary == "" {
-		b.Skip("missing dependency: BROKERLAB_BINARY does not name a built brokerlab")
-	}
+	binary := testenv.Binary(b)
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		b.Fatal(err)

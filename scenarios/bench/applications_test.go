@@ -38,7 +38,7 @@ func BenchmarkApplications(b *testing.B) {
 			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 				b.Fatal(err)
 			}
-			binary := brokerBinary(b)
+			binary := testenv.Binary(b)
 			for b.Loop() {
 				began := time.Now()
 				generator, java := peakMemory(b, exec.Command(binary, append([]string{"run", file}, c.flags...)...))

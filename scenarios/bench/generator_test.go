@@ -95,7 +95,7 @@ func generatorGroup(b *testing.B, mutualTLS bool, count int) *fleet.Group {
 // startGenerator starts a fleet-worker process without clients.
 func startGenerator(b *testing.B) (*fleet.Workers, *server) {
 	b.Helper()
-	process := &server{cmd: exec.Command(brokerBinary(b), "fleet-worker")}
+	process := &server{cmd: exec.Command(testenv.Binary(b), "fleet-worker")}
 	w, err := fleet.StartWorkers(b.Context(), 1, func(context.Context) *exec.Cmd { return process.cmd })
 	if err != nil {
 		b.Fatal(err)
@@ -341,7 +341,7 @@ func measureScenario(b *testing.B, clients int, rateField string) {
 	if err := os.WriteFile(file, fmt.Appendf(nil, generatorScenario, clients, rateField), 0o600); err != nil {
 		b.Fatal(err)
 	}
-	runner := &server{cmd: exec.Command(brokerBinary(b), "run", file)}
+	runner := &server{cmd: exec.Command(testenv.Binary(b), "run", file)}
 	runner.cmd.Dir = dir
 	out, err := runner.cmd.StdoutPipe()
 	runner.cmd.Stderr = runner.cmd.Stdout

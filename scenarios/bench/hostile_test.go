@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // BenchmarkHostile runs the "hostile" suite, and prints the rows of its report's tables as Markdown for
@@ -16,7 +18,7 @@ func BenchmarkHostile(b *testing.B) {
 	if os.Geteuid() != 0 {
 		b.Skip("needs root: it builds a lab")
 	}
-	binary, dir := brokerBinary(b), b.TempDir()
+	binary, dir := testenv.Binary(b), b.TempDir()
 	for b.Loop() {
 		args := append([]string{"run", "hostile", "--report", dir}, fullOrShort(nil, []string{"--focus", "garbage"})...)
 		if out, err := exec.CommandContext(b.Context(), binary, args...).CombinedOutput(); err != nil {

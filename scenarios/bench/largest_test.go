@@ -21,7 +21,7 @@ func BenchmarkLargest(b *testing.B) {
 		b.Skip("needs root: it builds a lab")
 	}
 	testenv.NeedDescriptors(b, 18000)
-	binary := brokerBinary(b)
+	binary := testenv.Binary(b)
 	sizes := []string{"100k", "1m"}
 	for _, size := range sizes[:fullOrShort(len(sizes), 1)] {
 		b.Run(size, func(b *testing.B) {

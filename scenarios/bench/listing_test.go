@@ -27,7 +27,7 @@ type listing func(b *testing.B) (took, cpu time.Duration)
 // `connections list`. CPU times are means per listing.
 func BenchmarkListing(b *testing.B) {
 	testenv.NeedDescriptors(b, listedRows+1000)
-	binary, broker := brokerBinary(b), startBroker(b, "PLAINTEXT")
+	binary, broker := testenv.Binary(b), startBroker(b, "PLAINTEXT")
 	plan := fleet.Plan{Parallel: 48, Groups: []fleet.Group{{
 		Name: "listed", Count: listedRows, Target: broker.addr, Protocol: fleet.Plaintext,
 		From: &fleet.SourceSpec{Prefix: netip.MustParsePrefix("127.1.0.0/24")},

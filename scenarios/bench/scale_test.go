@@ -34,7 +34,7 @@ func BenchmarkAdmissionAtScale(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	binary := brokerBinary(b)
+	binary := testenv.Binary(b)
 	for b.Loop() {
 		began, percent := time.Now(), clients/100
 		at := watchScenario(b, exec.Command(binary, "run", file), percent, 10*percent, 90*percent, 99*percent)

@@ -22,6 +22,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 )
 
@@ -33,25 +34,6 @@ type server struct {
 	ca   string // the server's self-signed certificate in PEM, which clients trust
 	// workers holds the PIDs of child processes, whose CPU time and memory count as the server's.
 	workers []int
-}
-
-// brokerBinary returns the path in BROKERLAB_BINARY, or else builds brokerlab.
-func brokerBinary(b *testing.B) string {
-	b.Helper()
-	if path := os.Getenv("BROKERLAB_BINARY"); path != "" {
-		abs, err := filepath.Abs(path)
-		if err != nil {
-			b.Fatal(err)
-		}
-		return abs
-	}
-	path := filepath.Join(b.TempDir(), "brokerlab")
-	build := exec.Command("go", "build", "-o", path, "github.com/brokerlab/brokerlab/cmd/brokerlab")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		b.Fatalf("build brokerlab: %v\n%s", err, out)
-	}
-	return path
 }
 
 // startBroker starts `brokerlab broker` with one listener of this protocol on a free port of 127.0.0.1. extraProperties
@@ -80,7 +62,7 @@ func startBroker(b *testing.B, protocol string, extraProperties ...string) *serv
 // brokerCommand returns the command that runs a broker with a properties file.
 func brokerCommand(b *testing.B, config string) *exec.Cmd {
 	b.Helper()
-	return exec.Command(brokerBinary(b), "broker", "--config", config)
+	return exec.Command(testenv.Binary(b), "broker", "--config", config)
 }
 
 // startTimeout is long, because it only ends a benchmark that has already failed.

@@ -1,0 +1,76 @@
+// Package testbinary builds brokerlab for tests, and keeps `go test` from reusing a result after brokerlab has changed.
+// It serves testenv.Binary and stage.Binary. e2e/internal/kit has a copy, because it imports no brokerlab code.
+package testbinary
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+)
+
+// mainPackage is an import path, so that a test in another module builds the version that its go.mod requires.
+const mainPackage = "github.com/brokerlab/brokerlab/cmd/brokerlab"
+
+// sourcesTemplate makes `go list` print the files that a package is built from, unless the package is in the standard
+// library or the module cache, which do not change.
+const sourcesTemplate = `{{if and .Module (or .Module.Main .Module.Replace)}}{{.Module.GoMod}}
+{{range .GoFiles}}{{$.Dir}}/{{.}}
+{{end}}{{range .SFiles}}{{$.Dir}}/{{.}}
+{{end}}{{range .EmbedFiles}}{{$.Dir}}/{{.}}
+{{end}}{{end}}`
+
+// Build returns the path of a brokerlab in Go's build cache, and calls [Watch] for its sources. It compiles and links
+// only if they have changed. env holds additional variables for the go command.
+func Build(ctx context.Context, env ...string) (string, error) {
+	goCommand := func(args ...string) (string, error) {
+		var stderr strings.Builder
+		cmd := exec.CommandContext(ctx, "go", args...) //nolint:gosec // the arguments are constants
+		cmd.Env, cmd.Stderr = append(os.Environ(), env...), &stderr
+		out, err := cmd.Output()
+		if err != nil {
+			return "", fmt.Errorf("build brokerlab: %w\n%s", err, &stderr)
+		}
+		return strings.TrimSpace(string(out)), nil
+	}
+	list, err := goCommand("list", "-deps", "-f", sourcesTemplate, mainPackage)
+	if err != nil {
+		return "", err
+	}
+	sources := strings.Split(list, "\n")
+	for _, file := range sources {
+		Watch(file)
+		Watch(filepath.Dir(file)) // a new file changes only its directory
+	}
+	// Test processes take turns, so that only one links, and none runs a file that another is still writing. The lock
+	// is on the directory of mainPackage, which is listed last. The build also works without it.
+	if lock, openErr := os.Open(filepath.Dir(sources[len(sources)-1])); openErr == nil {
+		defer lock.Close() //nolint:errcheck // nothing was written
+		_ = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
+	}
+	// `go run` keeps its executables in the build cache. A run that has to link prints the path of a temporary copy,
+	// which it then deletes. The next run prints the cached path.
+	for range 2 {
+		path, runErr := goCommand("run", "-exec", "echo", mainPackage)
+		if runErr != nil {
+			return "", runErr
+		}
+		if _, err = os.Stat(path); err == nil {
+			return path, nil
+		}
+	}
+	return "", fmt.Errorf("find brokerlab in Go's build cache: %w; build it and set BROKERLAB_BINARY", err)
+}
+
+// Watch makes `go test` discard the cached result of this test process when the file at path changes. The cache knows
+// only the files that the process itself opens or stats during m.Run, and not those of its children.
+func Watch(path string) {
+	// The cache ignores a path that does not start with the module's directory, so go by way of the working directory.
+	dir, _ := os.Getwd()
+	resolved, _ := filepath.EvalSymlinks(dir)
+	path, _ = filepath.Abs(path)
+	_, _ = os.Stat(dir + strings.Repeat("/..", strings.Count(resolved, "/")) + path)
+}
