@@ -3,7 +3,6 @@ package broker_test
 import (
 	"context"
 	"log/slog"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -153,17 +152,7 @@ func guestReadACL(p acl.Permission) acl.Binding {
 // dialAsGuest returns a connection from 127.0.0.2.
 func (f *aclFixture) dialAsGuest() *rawConn {
 	f.t.Helper()
-	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
-	conn, err := d.DialContext(f.t.Context(), "tcp", f.addr.String())
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	r := &rawConn{f.t, conn}
-	f.t.Cleanup(r.close)
-	if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
-		f.t.Fatal(err)
-	}
-	return r
+	return dialFrom(f.t, "127.0.0.2", f.addr)
 }
 
 // metadataRequest returns a Metadata request for the named topics.

@@ -476,9 +476,7 @@ func responseForAlice(t *testing.T, addr netip.AddrPort, req kmsg.Request, ids m
 	t.Helper()
 	alice := login(t, addr, "alice")
 	defer alice.close()
-	if err := alice.conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
-		t.Fatal(err)
-	}
+	alice.timeout = 20 * time.Second
 	alice.send(req)
 	resp := req.ResponseKind()
 	b, err := alice.readResponse(resp.IsFlexible())

@@ -553,9 +553,7 @@ func (w *wiretap) sendAllRequests(t *testing.T, b *broker.Broker, filler *random
 		if err != nil {
 			t.Fatal(err)
 		}
-		raw := &rawConn{t, conn}
-		t.Cleanup(raw.close)
-		return raw
+		return newRawConn(t, conn)
 	}
 	current := connect()
 	for _, k := range roundTrip[*kmsg.ApiVersionsResponse](current, versionsRequest(4)).ApiKeys {
@@ -573,6 +571,7 @@ func (w *wiretap) sendAllRequests(t *testing.T, b *broker.Broker, filler *random
 					// unregistering broker 1 or 2 would make it refuse connections until it registers again
 					req.BrokerID = 3
 				}
+				current.renewDeadline()
 				if _, err := current.conn.Write(encodeFrame(req.Key(), version, req.IsFlexible(), req.AppendTo(nil))); err != nil {
 					current = connect()
 					continue

@@ -173,9 +173,7 @@ func TestProduceIsHeldWhileEngineIsDown(t *testing.T) {
 		many.Topics[i] = req.Topics[0]
 	}
 	r := dial(t, b.Addr("PLAINTEXT"))
-	if err := r.conn.SetDeadline(time.Now().Add(10 * time.Second)); err != nil { // a held request would take 15 seconds
-		t.Fatal(err)
-	}
+	r.timeout = 10 * time.Second // a held request would take 15 seconds
 	if code := roundTrip[*kmsg.ProduceResponse](r, many).Topics[0].Partitions[0].ErrorCode; code != kerr.RequestTimedOut.Code {
 		t.Errorf("a request of many parts = error %d, want REQUEST_TIMED_OUT", code)
 	}

@@ -171,7 +171,7 @@ func TestInterBrokerConnectionsEvictClientsAtTheLimit(t *testing.T) {
 }
 
 // A rate limit delays a connection by at most one quota window. The test checks a lower bound of the time with a rate
-// limit, and an upper bound without one.
+// limit. Without one, a busy machine may be slow too, so it checks the broker's own measure of delays.
 func TestConnectionRatesCanBeAlteredAtRunTime(t *testing.T) {
 	t.Parallel()
 	b := startLimitsBroker(t, "quota.window.num=2\nquota.window.size.seconds=1\n")
@@ -190,20 +190,21 @@ func TestConnectionRatesCanBeAlteredAtRunTime(t *testing.T) {
 	if took := timeConnections("CLIENT", 16); took < 2*time.Second {
 		t.Errorf("16 connections at 4 a second took %v, want 2 s at least", took)
 	}
-	if took := timeConnections("INSIDE", 100); took > 10*time.Second {
-		t.Errorf("100 inter-broker connections above the broker's rate took %v, want no delay", took)
+	// blockedShare returns the share of time for which the acceptor has been blocked. Only a delay makes it grow.
+	blockedShare := func(listener string) float64 {
+		listeners := describeLimits(admin, nil).Listeners
+		hasName := func(l protocol.DescribeLimitsResponseListener) bool { return l.ListenerName == listener }
+		return listeners[slices.IndexFunc(listeners, hasName)].Blocked
+	}
+	timeConnections("INSIDE", 100)
+	if share := blockedShare("INSIDE"); share != 0 {
+		t.Errorf("blocked share after 100 inter-broker connections above the broker's rate = %v, want 0", share)
 	}
 	mustAlter(admin, "", map[string]*string{"max.connection.creation.rate": nil, "listener.name.client.max.connection.creation.rate": nil})
-	currentDelay := func() time.Duration {
-		for _, l := range describeLimits(admin, nil).Listeners {
-			if l.ListenerName == "CLIENT" && l.Held != nil {
-				return time.Duration(l.Held.DelayMillis) * time.Millisecond
-			}
-		}
-		return 0
-	}
-	if took := timeConnections("CLIENT", 100); took > 30*time.Second || currentDelay() != 0 {
-		t.Errorf("100 connections without a rate took %v", took)
+	before := blockedShare("CLIENT")
+	timeConnections("CLIENT", 100)
+	if after := blockedShare("CLIENT"); after > before {
+		t.Errorf("blocked share after 100 connections without a rate = %v, want at most the %v before", after, before)
 	}
 }
 

@@ -105,12 +105,7 @@ func dialFrom(t *testing.T, source string, to netip.AddrPort) *rawConn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rawConn{t, conn}
-	t.Cleanup(r.close)
-	if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
-		t.Fatal(err)
-	}
-	return r
+	return newRawConn(t, conn)
 }
 
 func TestDescribeLimitsReportsValuesSourcesAndUsage(t *testing.T) {

@@ -40,6 +40,7 @@ func connect(t *testing.T, source string, to netip.AddrPort, config *tls.Config)
 // exchange sends an ApiVersions request and reads the whole response.
 func (a *connectionAttempt) exchange() error {
 	req := versionsRequest(3)
+	a.renewDeadline()
 	if _, err := a.conn.Write(encodeFrame(req.Key(), req.Version, true, req.AppendTo(nil))); err != nil {
 		return err
 	}

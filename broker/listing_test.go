@@ -48,7 +48,7 @@ func overTLS(t *testing.T, r *rawConn, config *tls.Config) *rawConn {
 	if err := c.HandshakeContext(t.Context()); err != nil {
 		t.Fatalf("handshake: %v", err)
 	}
-	return &rawConn{t, c}
+	return newRawConn(t, c)
 }
 
 func TestListShowsConnectionsInEveryAuthenticationState(t *testing.T) {

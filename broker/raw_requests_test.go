@@ -24,9 +24,20 @@ const flexibleHeaderSize = 5
 type rawConn struct {
 	t    *testing.T
 	conn net.Conn
+	// timeout limits each request with its response.
+	timeout time.Duration
 }
 
-// dial opens a connection that has a deadline of one minute and is closed when the test ends.
+// newRawConn wraps conn, with a timeout of one minute, and closes it when the test ends.
+func newRawConn(t *testing.T, conn net.Conn) *rawConn {
+	t.Helper()
+	r := &rawConn{t: t, conn: conn, timeout: time.Minute}
+	t.Cleanup(r.close)
+	r.renewDeadline()
+	return r
+}
+
+// dial opens a connection that is closed when the test ends.
 func dial(t *testing.T, addr netip.AddrPort) *rawConn {
 	t.Helper()
 	var d net.Dialer
@@ -34,13 +45,11 @@ func dial(t *testing.T, addr netip.AddrPort) *rawConn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rawConn{t, conn}
-	t.Cleanup(r.close)
-	if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
-		t.Fatal(err)
-	}
-	return r
+	return newRawConn(t, conn)
 }
+
+// renewDeadline starts the timeout again. It ignores errors, because the next read or write reports a closed connection.
+func (r *rawConn) renewDeadline() { _ = r.conn.SetDeadline(time.Now().Add(r.timeout)) }
 
 // close closes the connection. It ignores errors, because the broker may have closed it first.
 func (r *rawConn) close() { _ = r.conn.Close() }
@@ -73,6 +82,7 @@ func encodeRequest(req kmsg.Request) []byte {
 
 func (r *rawConn) sendBytes(b []byte) {
 	r.t.Helper()
+	r.renewDeadline()
 	if _, err := r.conn.Write(b); err != nil {
 		r.t.Fatalf("write: %v", err)
 	}
