@@ -1,5 +1,5 @@
-// Command testsummary prints the summary at the end of `make test`: how many tests passed, failed and were skipped, and
-// the reason for each skip. Its arguments are files of `go test -json` events.
+// Command testsummary prints the summary at the end of `make test`: the slowest tests, the reason for each skip, and how
+// many tests passed, failed and were skipped. Its arguments are files of `go test -json` events.
 //
 // It exits 1 if a test failed, or if CI=true and a test was skipped for a missing dependency. It exits 2 if no test
 // passed or a file cannot be read.

@@ -26,7 +26,8 @@ func (id testID) String() string {
 
 type result struct {
 	outcome outcome
-	reason  string // why it was skipped
+	reason  string  // why it was skipped
+	seconds float64 // the longest that it took in any run
 }
 
 type results map[testID]result
@@ -37,7 +38,10 @@ func (r results) add(events io.Reader) error {
 	ends := map[string]outcome{"skip": skipped, "pass": passed, "fail": failed}
 	running := map[testID]string{} // with the last message that each has logged
 	for decoder := json.NewDecoder(events); ; {
-		var e struct{ Action, Package, Test, Output string }
+		var e struct {
+			Action, Package, Test, Output string
+			Elapsed                       float64
+		}
 		if err := decoder.Decode(&e); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
@@ -52,9 +56,7 @@ func (r results) add(events io.Reader) error {
 			running[id] = ""
 		}
 		if end := ends[e.Action]; end != 0 {
-			if end > r[id].outcome {
-				r[id] = result{end, running[id]}
-			}
+			r.record(id, result{outcome: end, reason: running[id], seconds: e.Elapsed})
 			delete(running, id)
 		}
 	}
@@ -62,6 +64,17 @@ func (r results) add(events io.Reader) error {
 		r[id] = result{outcome: failed}
 	}
 	return nil
+}
+
+// record merges the result of one run of a test with those of its earlier runs.
+func (r results) record(id testID, latest result) {
+	merged := r[id]
+	if latest.outcome > merged.outcome {
+		merged.outcome = latest.outcome
+		merged.reason = latest.reason
+	}
+	merged.seconds = max(merged.seconds, latest.seconds)
+	r[id] = merged
 }
 
 // counted returns the tests that have no subtests, and each test or package whose failure no subtest explains.

@@ -32,6 +32,7 @@ func (r results) summary(strict bool) (text string, status int) {
 		count[res.outcome]++
 	}
 	out := &strings.Builder{}
+	out.WriteString(r.slowest())
 	for _, reason := range slices.Sorted(maps.Keys(skips)) {
 		fmt.Fprintln(out, textfmt.Wrap(reason, fmt.Sprintf("skipped %d: ", len(skips[reason])), "  ", 100))
 		for _, line := range names(skips[reason]) {
@@ -50,6 +51,25 @@ func (r results) summary(strict bool) (text string, status int) {
 		status = 2
 	}
 	return out.String(), status
+}
+
+// slowest lists the ten slowest tests among those that took a second or more. A test's subtests stand for it.
+func (r results) slowest() string {
+	const most = 10
+	counted := r.counted()
+	ids := slices.SortedFunc(maps.Keys(counted), func(a, b testID) int {
+		return cmp.Or(cmp.Compare(counted[b].seconds, counted[a].seconds), cmp.Compare(a.String(), b.String()))
+	})
+	ids = slices.DeleteFunc(ids, func(id testID) bool { return id.test == "" || counted[id].seconds < 1 })
+	if len(ids) == 0 {
+		return ""
+	}
+	out := &strings.Builder{}
+	out.WriteString("slowest tests:\n")
+	for _, id := range ids[:min(len(ids), most)] {
+		fmt.Fprintln(out, textfmt.Truncate(fmt.Sprintf("%6.0fs %s", counted[id].seconds, id), 100))
+	}
+	return out.String()
 }
 
 // groupReason gives all long tests one reason, because what makes each of them slow is of no interest here.

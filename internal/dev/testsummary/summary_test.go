@@ -2,6 +2,8 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -28,6 +30,27 @@ func events(t *testing.T, lines string) *strings.Reader {
 		emit(f[0], test, "")
 	}
 	return strings.NewReader(out.String())
+}
+
+func TestTheTenSlowestTestsAreListedWithTheirLongestRun(t *testing.T) {
+	lines := `{"Action": "pass", "Package": "p", "Elapsed": 500}
+		{"Action": "pass", "Package": "p", "Test": "Parent", "Elapsed": 400}
+		{"Action": "pass", "Package": "p", "Test": "Parent/sub", "Elapsed": 300}
+		{"Action": "pass", "Package": "p", "Test": "Parent/sub", "Elapsed": 2}`
+	want := []string{"slowest", "tests:", "300s", "p", "Parent/sub"}
+	for seconds := 20; seconds > 0; seconds-- {
+		lines += fmt.Sprintf(`{"Action": "pass", "Package": "p", "Test": "T%d", "Elapsed": %[1]d}`, seconds)
+		if seconds > 11 {
+			want = append(want, fmt.Sprint(seconds, "s"), "p", fmt.Sprint("T", seconds))
+		}
+	}
+	all := results{}
+	if err := all.add(strings.NewReader(lines)); err != nil {
+		t.Fatal(err)
+	}
+	if got := strings.Fields(all.slowest()); !slices.Equal(got, want) {
+		t.Errorf("slowest = %v, want %v", got, want)
+	}
 }
 
 func TestSummary(t *testing.T) {
