@@ -27,6 +27,10 @@ type podSpec struct {
 	Volumes        []podVolume
 }
 
+func (s *podSpec) startsNoPods() bool {
+	return s.Suspend == "true" || s.Replicas == "0" || s.Parallelism == "0"
+}
+
 type podContainer struct {
 	Name, Image   string
 	Command, Args []yaml.Node
@@ -69,9 +73,10 @@ func ParsePod(file string, resource *yaml.Node, configMaps ConfigMaps) ([]Servic
 		return nil, YAMLError(file, err)
 	}
 	spec := workload.Spec
-	stopped := spec.Suspend == "true" || spec.Replicas == "0" || spec.Parallelism == "0"
+	stopped := spec.startsNoPods()
 	if spec.JobTemplate != nil {
 		spec = spec.JobTemplate.Spec
+		stopped = stopped || spec.startsNoPods()
 	}
 	if spec.Template != nil {
 		spec = spec.Template.Spec
