@@ -3,23 +3,29 @@
 # that need root); scenarios, which are jobs and other-scenarios; or long (those with tests that need BROKERLAB_LONG=1).
 set -euo pipefail
 
-unit() {
-	go list "$@" ./... | grep -vE '^[^ ]*/(scenarios|e2e)(/| |$)'
-	go list "$@" ./scenarios/fleet/... ./scenarios/report/...
-}
+# The packages directly below scenarios run labs or brokers, except two libraries. So does authorization, which starts Kafka.
+scenarios() { go list ./scenarios/... | grep -E '/scenarios/([^/]+|internal/authorization)$' | grep -vE '/(fleet|report)$'; }
 
-scenarios() { go list ./scenarios/... | grep -vE '/scenarios/(fleet|report)(/|$)'; }
+# Every other package outside e2e is a unit, so that a new package cannot be left out.
+unit() { go list ./... | grep -vE '/e2e(/|$)' | grep -vxF "$(scenarios)"; }
 
 job_suites() { go list ./scenarios/{acl,limits,connbench,reproduce}; }
+
+# matching PATTERN FILES prints those packages of its input in which one of the FILES, a glob, matches PATTERN.
+matching() {
+	xargs go list -f '{{.ImportPath}} {{.Dir}}' | while read -r package dir; do
+		# shellcheck disable=SC2086 # the glob must expand
+		if grep -qsE "$1" "$dir"/$2; then echo "$package"; fi
+	done
+}
 
 case "$1" in
 unit) unit ;;
 race) # the package's code or tests start a goroutine or synchronize
-	unit -f '{{.ImportPath}} {{.Dir}}' | while read -r package dir; do
-		if grep -qE '^\s*go [a-zA-Z(]|\.Go\(|AfterFunc|"sync(/atomic)?"|\bchan\b' "$dir"/*.go; then echo "$package"; fi
-	done
+	{ unit; go list ./scenarios/{connbench,reproduce,stage}; } |
+		matching '^\s*go [a-zA-Z(]|\.Go\(|AfterFunc|"sync(/atomic)?"|\bchan\b' '*.go'
 	;;
-root) go list ./bpf/... ./netlab/... ./internal/... ./cmd/... ./scenarios/fleet/... ;;
+root) unit | matching 'NeedRoot\(|Gete?uid\(|Privileges\(|[Nn]eeds root' '*_test.go' ;;
 scenarios) scenarios ;;
 jobs) job_suites ;;
 other-scenarios) scenarios | grep -vxF "$(job_suites)" ;;
