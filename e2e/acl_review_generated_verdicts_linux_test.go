@@ -10,18 +10,17 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 const (
-	reviewDefaultSeeds = 204 // six for each kind of change; each starts brokerlab twice
-	reviewLongSeeds    = 5000
-	reviewWorkers      = 2
-	reviewTwinPercent  = 90 // of the twins without an unread file, this many must exit 0
-	reviewFewestTwins  = 10 // for which a share means something
-	reviewFullReports  = 3  // for each kind of miss; the later ones get one line
+	reviewWorkers     = 2
+	reviewTwinPercent = 90 // of the twins without an unread file, this many must exit 0
+	reviewFewestTwins = 10 // for which a share means something
+	reviewFullReports = 3  // for each kind of miss; the later ones get one line
 )
+
+// The short seeds are six for each kind of change. Each starts brokerlab twice.
+var reviewSeeds = seedPlan{variable: "BROKERLAB_REVIEWS", short: seedRange(1, 204), long: 1000, full: 5000}
 
 // Rows of the counts that are checked.
 const (
@@ -111,25 +110,22 @@ func (y *reviewTally) checkShare(row string) {
 
 // The generator knows that a change does harm because it chose it. To repeat one seed, set BROKERLAB_REVIEWS=1 and
 // BROKERLAB_REVIEWS_SEED.
+//
+//nolint:paralleltest // it keeps two CPUs busy
 func TestNoChangeOfAccessPassesItsReview(t *testing.T) {
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip("missing dependency: git")
 	}
-	count := uint64(reviewDefaultSeeds)
-	if kit.RunsLong() {
-		count = reviewLongSeeds
-	}
-	count = positiveFromEnv(t, "BROKERLAB_REVIEWS", count)
-	first := positiveFromEnv(t, "BROKERLAB_REVIEWS_SEED", 1)
+	seeds, isSample := reviewSeeds.seeds(t)
 	binary := binaryPath(t)
 	dir := t.TempDir()
 
 	tally := &reviewTally{t: t, exits: map[string][3]int{}, reports: map[string]int{}}
-	seeds := make(chan uint64)
+	queue := make(chan uint64)
 	var workers sync.WaitGroup
 	for range reviewWorkers {
 		workers.Go(func() {
-			for seed := range seeds {
+			for seed := range queue {
 				c := drawReviewCase(seed)
 				harmful, twin, err := runReviewCase(t.Context(), binary, filepath.Join(dir, strconv.FormatUint(seed, 10)), c)
 				if err != nil {
@@ -140,13 +136,15 @@ func TestNoChangeOfAccessPassesItsReview(t *testing.T) {
 			}
 		})
 	}
-	for i := range count {
-		seeds <- first + i
+	for _, seed := range seeds {
+		queue <- seed
 	}
-	close(seeds)
+	close(queue)
 	workers.Wait()
 
-	t.Logf("%d seeds from %d:\n%s", count, first, tally.table())
-	tally.checkShare(readTwinsRow)
-	tally.checkShare(logTwinsRow)
+	t.Logf("%d seeds from %d:\n%s", len(seeds), seeds[0], tally.table())
+	if !isSample {
+		tally.checkShare(readTwinsRow)
+		tally.checkShare(logTwinsRow)
+	}
 }

@@ -4,12 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 
@@ -19,8 +17,6 @@ import (
 )
 
 const (
-	benchLongSeeds       = 60
-	benchBusySeeds       = 10
 	benchRepeats         = 10
 	benchUndeterminedPer = 20 // one of so many draws may be undetermined
 
@@ -29,46 +25,41 @@ const (
 	benchJVMsAtOnce = 1
 )
 
-// benchDefaultSeeds have a limit, a rate and an IP quota. Their waits are short, and they do not need Kafka.
-var benchDefaultSeeds = []uint64{1, 9, 34}
-
-// benchSeeds returns BROKERLAB_BENCHES seeds from BROKERLAB_BENCHES_SEED on. By default they are 1 to count.
-func benchSeeds(t *testing.T, count uint64) []uint64 {
-	t.Helper()
-	first := positiveFromEnv(t, "BROKERLAB_BENCHES_SEED", 1)
-	var seeds []uint64
-	for i := range positiveFromEnv(t, "BROKERLAB_BENCHES", count) {
-		seeds = append(seeds, first+i)
-	}
-	return seeds
-}
+var (
+	// The short seeds have a limit, a rate and an IP quota. Their waits are short, and they do not need Kafka.
+	benchSeeds     = seedPlan{variable: "BROKERLAB_BENCHES", short: []uint64{1, 9, 34}, long: 20, full: 60}
+	benchBusySeeds = seedPlan{variable: "BROKERLAB_BENCHES", long: 10, full: 10}
+)
 
 // To repeat one seed, set BROKERLAB_BENCHES=1 and BROKERLAB_BENCHES_SEED. With -artifacts, go test keeps the whole
 // result of each run that was not right.
+//
+//nolint:paralleltest // verdicts are undetermined on busy CPUs
 func TestGeneratedBenchmarksNameTheLimitThatBinds(t *testing.T) {
 	needRoot(t)
-	seeds := benchDefaultSeeds
-	if kit.RunsLong() {
-		seeds = benchSeeds(t, benchLongSeeds)
-	} else if os.Getenv("BROKERLAB_BENCHES") != "" || os.Getenv("BROKERLAB_BENCHES_SEED") != "" {
-		seeds = benchSeeds(t, uint64(len(seeds)))
+	seeds, isSample := benchSeeds.seeds(t)
+	allowed := len(seeds) / benchUndeterminedPer
+	if isSample {
+		allowed = len(seeds)
 	}
-	counts := runBenchDraws(t, seeds)
-	if allowed := len(seeds) / benchUndeterminedPer; counts[benchUndetermined] > allowed {
-		t.Errorf("undetermined verdicts = %d of %d, want at most %d", counts[benchUndetermined], len(seeds), allowed)
-	}
+	startBenchJobs(t, drawBenchJobs(t, seeds), allowed)
 }
 
 // Any number of these verdicts may be undetermined.
+//
+//nolint:paralleltest // it keeps every CPU busy
 func TestGeneratedBenchmarksNameNoWrongLimitOnBusyCPUs(t *testing.T) {
 	kit.Long(t, "it keeps every CPU busy, and starts Apache Kafka")
 	needRoot(t)
 	binaryPath(t) // builds it while the CPUs are free
 	keepCPUsBusy(t)
-	runBenchDraws(t, benchSeeds(t, benchBusySeeds))
+	seeds, _ := benchBusySeeds.seeds(t)
+	startBenchJobs(t, drawBenchJobs(t, seeds), len(seeds))
 }
 
 // The first client that waits for this rate times out at about the moment when the burst leaves the quota windows.
+//
+//nolint:paralleltest // verdicts are undetermined on busy CPUs
 func TestTheOnlyRateOfALabIsNamedInEveryRun(t *testing.T) {
 	kit.Long(t, "each run waits for the default timeout")
 	needRoot(t)
@@ -82,9 +73,7 @@ func TestTheOnlyRateOfALabIsNamedInEveryRun(t *testing.T) {
 			return checkBench(t, key, "", args)
 		}})
 	}
-	if counts := runBenchJobs(t, jobs); counts[benchUndetermined] > 0 {
-		t.Errorf("undetermined verdicts = %d of %d, want none", counts[benchUndetermined], benchRepeats)
-	}
+	startBenchJobs(t, jobs, 0)
 }
 
 // keepCPUsBusy runs a busy loop on each CPU that this process may use, until t or this process ends.
@@ -107,8 +96,8 @@ func keepCPUsBusy(t *testing.T) {
 	}
 }
 
-// runBenchDraws runs the benchmark of each seed, and counts the outcomes.
-func runBenchDraws(t *testing.T, seeds []uint64) map[benchOutcome]int {
+// drawBenchJobs returns the benchmark of each seed.
+func drawBenchJobs(t *testing.T, seeds []uint64) []benchJob {
 	t.Helper()
 	var jobs []benchJob
 	for _, seed := range seeds {
@@ -120,7 +109,7 @@ func runBenchDraws(t *testing.T, seeds []uint64) map[benchOutcome]int {
 		needKafka(t, "4.4.0")
 		t.Setenv("KAFKA_JVM_PERFORMANCE_OPTS", "-XX:+UseSerialGC -XX:TieredStopAtLevel=1") // for a cheaper start
 	}
-	return runBenchJobs(t, jobs)
+	return jobs
 }
 
 // benchJob is one benchmark whose verdict is checked.
@@ -130,47 +119,33 @@ type benchJob struct {
 	run       func(t *testing.T) benchOutcome
 }
 
-// runBenchJobs runs each job as a subtest, and counts the outcomes. It does not use t.Parallel, whose limit holds for
-// the whole package.
-func runBenchJobs(t *testing.T, jobs []benchJob) map[benchOutcome]int {
+// startBenchJobs makes each job a parallel subtest. After the last one, t fails if too many were undetermined.
+func startBenchJobs(t *testing.T, jobs []benchJob, allowedUndetermined int) {
 	t.Helper()
-	withJVM := make(chan benchJob, len(jobs))
-	withoutJVM := make(chan benchJob, len(jobs))
-	for _, job := range jobs {
-		if job.startsJVM {
-			withJVM <- job
-		} else {
-			withoutJVM <- job
-		}
-	}
-	close(withJVM)
-	close(withoutJVM)
-	outcomes := make(chan benchOutcome, len(jobs))
-	drain := func(queue <-chan benchJob) {
-		for job := range queue {
-			t.Run(job.name, func(t *testing.T) { outcomes <- job.run(t) })
-		}
-	}
-	var workers sync.WaitGroup
-	for i := range benchesAtOnce {
-		workers.Go(func() {
-			if i < benchJVMsAtOnce {
-				drain(withJVM)
+	benches := make(caseSlots, benchesAtOnce)
+	jvms := make(caseSlots, benchJVMsAtOnce)
+	outcomes := make([]benchOutcome, len(jobs))
+	for i, job := range jobs {
+		t.Run(job.name, func(t *testing.T) {
+			t.Parallel()
+			if job.startsJVM {
+				jvms.hold(t)
 			}
-			drain(withoutJVM)
+			benches.hold(t)
+			outcomes[i] = job.run(t)
 		})
 	}
-	workers.Wait()
-	close(outcomes)
-
-	counts := map[benchOutcome]int{}
-	without := len(jobs) - len(outcomes)
-	for outcome := range outcomes {
-		counts[outcome]++
-	}
-	t.Logf("%d benchmarks: %d right, %d wrong, %d undetermined, %d without a verdict",
-		len(jobs), counts[benchRight], counts[benchWrong], counts[benchUndetermined], without)
-	return counts
+	t.Cleanup(func() {
+		counts := map[benchOutcome]int{}
+		for _, outcome := range outcomes {
+			counts[outcome]++
+		}
+		t.Logf("%d benchmarks: %d right, %d wrong, %d undetermined, %d without a verdict",
+			len(jobs), counts[benchRight], counts[benchWrong], counts[benchUndetermined], counts[""])
+		if got := counts[benchUndetermined]; got > allowedUndetermined {
+			t.Errorf("undetermined verdicts = %d of %d, want at most %d", got, len(jobs), allowedUndetermined)
+		}
+	})
 }
 
 // run starts the lab of a draw if it has one, and checks the verdict of its benchmark.

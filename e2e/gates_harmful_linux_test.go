@@ -2,14 +2,10 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 const (
@@ -17,38 +13,11 @@ const (
 	gateVerdictPercent = 90 // of the files that try their change, this many must have the right verdict
 )
 
-// gateDefaultSeeds have six kinds of change, short waits, and need neither Kafka nor a library.
-var gateDefaultSeeds = []uint64{1, 3, 14, 18, 34, 47}
-
-// gateSeeds returns BROKERLAB_GATES seeds from BROKERLAB_GATES_SEED on, or the seeds of the test tier.
-func gateSeeds(t *testing.T) []uint64 {
-	t.Helper()
-	count := uint64(len(gateDefaultSeeds))
-	if kit.RunsLong() {
-		count = gateLongSeeds
-	} else if os.Getenv("BROKERLAB_GATES") == "" && os.Getenv("BROKERLAB_GATES_SEED") == "" {
-		return gateDefaultSeeds
-	}
-	first := positiveFromEnv(t, "BROKERLAB_GATES_SEED", 1)
-	var seeds []uint64
-	for i := range positiveFromEnv(t, "BROKERLAB_GATES", count) {
-		seeds = append(seeds, first+i)
-	}
-	return seeds
-}
-
-// positiveFromEnv returns the number in an environment variable, or the fallback if that is not set.
-func positiveFromEnv(t *testing.T, name string, fallback uint64) uint64 {
-	t.Helper()
-	text := os.Getenv(name)
-	if text == "" {
-		return fallback
-	}
-	n, err := strconv.ParseUint(text, 10, 63)
-	if err != nil || n == 0 {
-		t.Fatalf("%s = %q, want a positive number", name, text)
-	}
-	return n
+// The short seeds have six kinds of change, short waits, and need neither Kafka nor a library. The long ones are fixed,
+// because 30 others could miss the share by chance.
+var gateSeeds = seedPlan{
+	variable: "BROKERLAB_GATES", short: []uint64{1, 3, 14, 18, 34, 47},
+	long: gateLongSeeds, full: gateLongSeeds, fixed: true,
 }
 
 // gateTally counts the results of the harmful files, or of the twins. mu guards all fields.
@@ -106,9 +75,11 @@ func checkGate(t *testing.T, g *gate, got gateResult, tally *gateTally, fewSeeds
 
 // The generator knows that a change does harm because it chose it. To repeat one seed, set BROKERLAB_GATES=1 and
 // BROKERLAB_GATES_SEED.
+//
+//nolint:paralleltest // its labs fill the machine, and their verdicts depend on CPU load
 func TestNoHarmfulChangePassesItsScenario(t *testing.T) {
 	needRoot(t)
-	seeds := gateSeeds(t)
+	seeds, _ := gateSeeds.seeds(t)
 	fewSeeds := len(seeds) < gateLongSeeds
 	var gates []*gate
 	for _, seed := range seeds {
@@ -121,29 +92,23 @@ func TestNoHarmfulChangePassesItsScenario(t *testing.T) {
 	}
 
 	tallies := map[bool]*gateTally{true: {}, false: {}} // by whether the file is harmful
-	var jobs []gateJob
+	jvms := make(caseSlots, gateJVMsAtOnce)
 	for _, g := range gates {
-		jobs = append(jobs, gateJob{
-			name:      fmt.Sprintf("%d-%s-%s", g.seed, g.kind, g.either("harmful", "twin")),
-			file:      &g.file,
-			flags:     g.flags(),
-			startsJVM: g.startsJVM(),
-			check: func(t *testing.T, got gateResult) {
-				t.Helper()
-				checkGate(t, g, got, tallies[g.harmful], fewSeeds)
-			},
+		t.Run(fmt.Sprintf("%d-%s-%s", g.seed, g.kind, g.either("harmful", "twin")), func(t *testing.T) {
+			t.Parallel()
+			if g.startsJVM() {
+				jvms.hold(t)
+			}
+			checkGate(t, g, runGateFile(t, &g.file, g.flags()), tallies[g.harmful], fewSeeds)
 		})
 	}
-	runGateJobs(t, jobs)
-
-	t.Logf("%d seeds from %d. Harmful: %v. Twins: %v.", len(seeds), seeds[0], tallies[true], tallies[false])
-	if fewSeeds {
-		return
-	}
-	for name, tally := range map[string]*gateTally{"harmful files": tallies[true], "twins": tallies[false]} {
-		if 100*tally.right < gateVerdictPercent*tally.tried {
-			t.Errorf("%s with the right verdict = %d of %d, want %d %%",
-				name, tally.right, tally.tried, gateVerdictPercent)
+	t.Cleanup(func() { // after the subtests
+		t.Logf("%d seeds from %d. Harmful: %v. Twins: %v.", len(seeds), seeds[0], tallies[true], tallies[false])
+		for name, tally := range map[string]*gateTally{"harmful files": tallies[true], "twins": tallies[false]} {
+			if !fewSeeds && 100*tally.right < gateVerdictPercent*tally.tried {
+				t.Errorf("%s with the right verdict = %d of %d, want %d %%",
+					name, tally.right, tally.tried, gateVerdictPercent)
+			}
 		}
-	}
+	})
 }

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	sizeLongSeeds = 20
+	sizeFullSeeds = 20
 	// sizeMissPercent of the cases may get no proposal although their broker starts.
 	sizeMissPercent = 15
 
@@ -23,6 +23,9 @@ const (
 	kafkaDocsG1 = "-XX:MetaspaceSize=96m -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 " +
 		"-XX:MinMetaspaceFreeRatio=50 -XX:MaxMetaspaceFreeRatio=80 -XX:+ExplicitGCInvokesConcurrent"
 )
+
+// The Java producers of seed 4 once overloaded the CPUs.
+var sizeSeeds = seedPlan{variable: "BROKERLAB_SIZES", long: 3, full: sizeFullSeeds, failedOnce: []uint64{4}}
 
 // sizeCase is a broker to size, and the records of its clients.
 type sizeCase struct {
@@ -174,27 +177,29 @@ func quotedYAMLMap(entries map[string]string) string {
 	return "{" + strings.Join(pairs, ", ") + "}"
 }
 
-// The test takes BROKERLAB_SIZES cases, from the seed BROKERLAB_SIZES_SEED on.
+// The test takes BROKERLAB_SIZES cases, from the seed BROKERLAB_SIZES_SEED on. make test-long records each subtest.
+//
+//nolint:paralleltest // each case loads the CPUs, and sets variables for its JVM
 func TestKafkaStaysUpUnderTheProposalForDrawnBrokers(t *testing.T) {
 	if os.Getenv("BROKERLAB_SIZES") == "" {
 		kit.Long(t, "it sizes and fills Apache Kafka for minutes in each case")
 	}
-	first := positiveFromEnv(t, "BROKERLAB_SIZES_SEED", 1)
-	cases := positiveFromEnv(t, "BROKERLAB_SIZES", sizeLongSeeds)
+	seeds, _ := sizeSeeds.seeds(t)
 	var misses []uint64
-	for seed := first; seed < first+cases; seed++ {
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			if c := drawSizeCase(seed); c.size(t) {
 				misses = append(misses, seed)
 			}
 		})
 	}
-	t.Logf("%d of %d cases got no proposal although their broker started: seeds %v", len(misses), cases, misses)
-	if allowed := max(cases, sizeLongSeeds) * sizeMissPercent / 100; uint64(len(misses)) > allowed {
+	t.Logf("%d of %d cases got no proposal although their broker started: seeds %v", len(misses), len(seeds), misses)
+	if allowed := max(len(seeds), sizeFullSeeds) * sizeMissPercent / 100; len(misses) > allowed {
 		t.Errorf("%d cases got no proposal, want at most %d", len(misses), allowed)
 	}
 }
 
+//nolint:paralleltest // thousands of producers load the CPUs
 func TestThreeTimesTheProposalFillsTheHeap(t *testing.T) {
 	kit.Long(t, "it fills the heap of Apache Kafka with thousands of producers")
 	needKafka(t, "4.4.0")

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -35,14 +36,21 @@ func TestExplainTheLabAndKafkaAgree(t *testing.T) {
 	t.Run("seed 2 on 4.3.0", func(t *testing.T) { differential(t, 2, "4.3.0") })
 }
 
+// The seeds start at BROKERLAB_SEED, or else at 1. Each runs on two releases.
 func TestLongExplainTheLabAndKafkaAgree(t *testing.T) {
-	testenv.Long(t, "starts Kafka 60 times")
+	testenv.Long(t, "starts Kafka 12 times, and 60 times in make soak")
 	t.Parallel()
-	for seed := range uint64(30) {
+	first := must(strconv.ParseUint(cmp.Or(os.Getenv("BROKERLAB_SEED"), "1"), 10, 63))(t)
+	count := uint64(6)
+	if os.Getenv("BROKERLAB_SOAK") == "1" {
+		count = 30
+	}
+	t.Logf("%d seeds from %d; to repeat one, set BROKERLAB_SEED and select its subtest", count, first)
+	for seed := first; seed < first+count; seed++ {
 		for _, version := range []string{"4.4.0", "4.3.0"} {
-			t.Run(fmt.Sprintf("seed %d on %s", seed+1, version), func(t *testing.T) {
+			t.Run(fmt.Sprintf("seed %d on %s", seed, version), func(t *testing.T) {
 				t.Parallel()
-				differential(t, seed+1, version)
+				differential(t, seed, version)
 			})
 		}
 	}
