@@ -3,6 +3,7 @@ package e2e
 import (
 	"encoding/json"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -25,25 +26,46 @@ func eachReleased(t *testing.T, pattern string, test func(t *testing.T, file str
 	}
 }
 
+// namedFiles returns the content of the files that an incident names relative to its own.
+func namedFiles(t *testing.T, file string, i incident) []string {
+	t.Helper()
+	var contents []string
+	for _, name := range regexp.MustCompile(`\.\./[\w./-]+`).FindAllString(i.text, -1) {
+		contents = append(contents, readFile(t, filepath.Join(filepath.Dir(file), name)))
+	}
+	return contents
+}
+
+//nolint:paralleltest // its incidents run side by side, and some start JVMs
 func TestIncidentsOfReleasesStillPass(t *testing.T) {
 	kit.Long(t, "it runs the incidents of every release")
 	needRoot(t)
 	needEveryFeature(t)
 	usePython(t)
+	labs := make(caseSlots, 3)
+	seen := map[string]bool{} // by the text of an incident and those of the files that it names
 	eachReleased(t, "incidents/*.yaml", func(t *testing.T, file string) {
 		t.Helper()
 		i := readIncident(t, file)
 		if slices.Contains(incidents(t), i) && !strings.Contains(i.text, "../") { // a file that it names may differ
 			t.Skip("examples/incidents has the same scenario, which TestIncidentsPass runs")
 		}
+		texts := strings.Join(append(namedFiles(t, file, i), i.text), "\x00")
+		if seen[texts] {
+			t.Skip("another release has the same scenario and files, which this test runs")
+		}
+		seen[texts] = true
+		t.Parallel()
 		i.needDependencies(t)
-		if p := runLong(t, "run", file); p.cmd.ProcessState.ExitCode() != 0 {
+		labs.hold(t)
+		if p := runLong(t, "run", "--wait", "no", file); p.cmd.ProcessState.ExitCode() != 0 {
 			t.Errorf("run %s = exit %d, want 0\n%s", file, p.cmd.ProcessState.ExitCode(), p.logTail())
 		}
 	})
 }
 
 func TestLabFilesOfReleasesStayValid(t *testing.T) {
+	t.Parallel()
 	for _, pattern := range []string{"*.yaml", "*/*.yaml"} {
 		eachReleased(t, pattern, func(t *testing.T, file string) {
 			t.Helper()
@@ -54,6 +76,7 @@ func TestLabFilesOfReleasesStayValid(t *testing.T) {
 
 // Each connection of a snapshot is already one of an application's, so an app group in its place would multiply them.
 func TestSnapshotsOfReleasesBecomeOnePlainClientPerConnection(t *testing.T) {
+	t.Parallel()
 	want := []string{
 		`anonymous-1: {count: 1, to: broker1, listener: PLAINTEXT, software: sarama/1.43, reconnect: java, addresses: [10.1.0.9]}`,
 		`alice-1: {count: 2, to: broker1, listener: SSL, user: alice, software: librdkafka/2.6.1, reconnect: librdkafka, ` +
@@ -71,6 +94,7 @@ func TestSnapshotsOfReleasesBecomeOnePlainClientPerConnection(t *testing.T) {
 }
 
 func TestSavedBenchmarksOfReleasesKeepTheirFigures(t *testing.T) {
+	t.Parallel()
 	eachReleased(t, "bench.json", func(t *testing.T, file string) {
 		t.Helper()
 		compare := []string{"bench", "connections", "--compare", file}
@@ -80,6 +104,7 @@ func TestSavedBenchmarksOfReleasesKeepTheirFigures(t *testing.T) {
 }
 
 func TestRecordingsOfReleasesKeepTheirClients(t *testing.T) {
+	t.Parallel()
 	eachReleased(t, "recording*.json", func(t *testing.T, file string) {
 		t.Helper()
 		listed := filepath.Join(filepath.Dir(file), "listed-"+filepath.Base(file))
