@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Checks Go, then installs the Debian or Ubuntu packages that the tests need and the machine lacks.
-# usage: deps.sh [go]     with "go", it only checks Go
+# usage: deps.sh          for make test
+#        deps.sh go       only checks Go
+#        deps.sh long     also installs or names all that make test-long needs, and exits 2 if something is missing
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -22,9 +24,44 @@ check_go() {
 
 has_jdk17() { [[ $(javac -version 2>&1) =~ javac\ ([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge 17 ]; }
 
+# has_java RELEASE looks where the sizing test looks.
+has_java() {
+	local java
+	for java in /usr/lib/jvm/*/bin/java; do
+		[[ $("$java" -fullversion 2>&1) != *\""$1"[.\"+]* ]] || return 0
+	done
+	return 1
+}
+
+# check_long names a missing Java before it builds or downloads anything. It installs none, because a newer JDK
+# would become the default, and the Java jars are generated with JDK 17.
+check_long() {
+	local release status=0 log=build/deps-long.log
+	for release in 17 25; do
+		has_java $release && continue
+		status=2
+		echo "deps: the sizing test needs Java $release in /usr/lib/jvm"
+		echo "deps: install openjdk-$release-jdk-headless, or unpack a JDK $release from https://adoptium.net there"
+	done >&2
+	scripts/as-root.sh || status=2
+	[ $status = 0 ] || exit $status
+	mkdir -p build
+	"${MAKE:-make}" --no-print-directory kafka kafka-3 client-libraries | tee $log
+	if grep '^not run: ' $log >&2; then
+		echo "deps: these downloads need Maven Central, PyPI and npm's registry, or their mirrors" >&2
+		exit 2
+	fi
+}
+
 # The Vagrantfile sets BROKERLAB_DEPS_GO=1 to install Go as well.
 [ "${BROKERLAB_DEPS_GO:-}" = 1 ] || check_go
 [ "${1:-}" != go ] || exit 0
+
+if [ "${1:-}" = long ]; then
+	scripts/deps.sh long-packages
+	check_long
+	exit
+fi
 
 missing=()
 want() { command -v "$1" >/dev/null || [ -x "/usr/sbin/$1" ] || missing+=("${@:2}"); }
@@ -44,6 +81,13 @@ want haproxy haproxy # the load balancer examples
 command -v chromium-browser >/dev/null || command -v google-chrome >/dev/null || want chromium chromium fonts-dejavu-core # tests of pages
 python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3 python3-venv)
 has_jdk17 || missing+=(JDK)
+if [ "${1:-}" = long-packages ]; then
+	want git git
+	want dpkg-deb dpkg
+	want mount mount
+	for program in unshare nsenter setpriv; do want $program util-linux; done
+	python3 -m pip --version >/dev/null 2>&1 || missing+=(python3-pip) # installs old releases of kafka-python
+fi
 [ "${BROKERLAB_DEPS_GO:-}" != 1 ] || want go golang-go
 [ ${#missing[@]} -gt 0 ] || exit 0
 
