@@ -29,14 +29,5 @@ root) unit | matching 'NeedRoot\(|Gete?uid\(|Privileges\(|[Nn]eeds root' '*_test
 scenarios) scenarios ;;
 jobs) job_suites ;;
 other-scenarios) scenarios | grep -vxF "$(job_suites)" ;;
-long)
-	marks='(testenv|kit)\.Long\(|stage\.Long\b|BROKERLAB_LONG|^func TestLong'
-	go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}} {{.Dir}}{{end}}' ./... | while read -r package dir; do
-		case "$package" in
-		*/e2e | */scenarios/reproduce) echo "$package" ;;
-		*/e2e/internal/kit | */internal/testenv | */scenarios/stage) ;; # they define the marks
-		*) if grep -qE "$marks" "$dir"/*.go; then echo "$package"; fi ;;
-		esac
-	done
-	;;
+long) go run ./internal/dev/longtier -list | cut -d' ' -f1 | uniq ;;
 esac
