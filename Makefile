@@ -28,6 +28,8 @@ JOB_TESTS := ^TestTheCommandsOfTheGuidesWork$$/^README.md$$|^TestIncidentsPass$$
 COMPILE := $(FEWER_GCS) $(GO) list -export -deps -test
 # With -p 1, go test runs one package at a time and compiles or links nothing beside it.
 SERIAL := -p 1 -count=1
+# Tests that mostly wait leave the CPUs idle unless several packages run at once.
+SIDE_BY_SIDE := -p 4
 
 .DEFAULT_GOAL := help
 .PHONY: help deps kafka kafka-3 client-libraries build install demo test test-more test-long quick lint vet generate fresh compat compat-baseline compile
@@ -75,9 +77,9 @@ test: ## all unit tests, and a real run of each of the three jobs; ends with the
 	@NOT_RUN="the linter, the race detector and most black-box tests (make test-more runs them)" \
 		scripts/test.sh $@ deps build compile+kafka+client-libraries fresh compat unit root jobs
 
-test-more: ## the rest of what CI runs: the linter, the race detector, the other suites, Kafka comparisons and black-box tests
-	@NOT_RUN="cross builds and fuzzing (make test-long runs them)" SKIP_JOBS=1 \
-		scripts/test.sh $@ deps build lint+kafka+client-libraries compile race scenarios peers e2e
+test-more: ## the rest of what CI runs: the linter, the race detector, the other suites, Kafka comparisons and black-box tests; PARTS="lint race" selects targets
+	@NOT_RUN="$(if $(PARTS),the parts other than $(PARTS); )cross builds and fuzzing (make test-long runs them)" SKIP_JOBS=1 \
+		scripts/test.sh $@ deps build $(if $(PARTS),kafka+client-libraries $(PARTS),lint+kafka+client-libraries compile race scenarios peers e2e)
 
 # The fuzz targets of input from untrusted clients. make fuzz runs all targets, and their seeds are unit tests.
 UNTRUSTED := ^\./(broker(/protocol|/internal/(wire|sasl|network))?|internal/principal) Fuzz
@@ -119,7 +121,7 @@ compile: build ## compile all tests, and run none
 	@$(COMPILE) ./... >/dev/null
 
 unit: build ## all unit tests; those that need root run when root runs them
-	@BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -- $$(scripts/packages.sh unit)
+	@BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SIDE_BY_SIDE) -- $$(scripts/packages.sh unit)
 
 race: build ## the unit tests of concurrent code, with the race detector
 	@CGO_ENABLED=1 $(COMPILE) $(RACE) $$(scripts/packages.sh race) >/dev/null
@@ -127,11 +129,12 @@ race: build ## the unit tests of concurrent code, with the race detector
 		scripts/gotest.sh $(RACE) -skip "$(WITHOUT_RACE)" -- $$(scripts/packages.sh race)
 
 root: build ## the unit tests that need root, if make unit ran without it
-	@[ "$$(id -u)" = 0 ] || scripts/as-root.sh --or-skip "make root" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -count=1 -- $$(scripts/packages.sh root)
+	@[ "$$(id -u)" = 0 ] || scripts/as-root.sh --or-skip "make root" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
+		scripts/gotest.sh $(SIDE_BY_SIDE) -count=1 -- $$(scripts/packages.sh root)
 
 jobs: build ## a real run of each job: the suites acl, limits, connbench and reproduce, the README and three incidents (root)
-	@scripts/as-root.sh --or-skip "make jobs (suites)" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
-		scripts/gotest.sh $(SERIAL) -timeout 20m -- $$(scripts/packages.sh jobs)
+	@scripts/as-root.sh --or-skip "make jobs (suites)" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" BROKERLAB_WAIT=no \
+		scripts/gotest.sh $(SIDE_BY_SIDE) -count=1 -timeout 20m -- $$(scripts/packages.sh jobs)
 	@scripts/as-root.sh --or-skip "make jobs (README and incidents)" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
 		scripts/gotest.sh $(SERIAL) -run '$(JOB_TESTS)' -- ./e2e
 
