@@ -1,0 +1,45 @@
+# The jobs together run what .ci/run does. The long tier runs weekly, and on request.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 3 * * 0"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    name: make ${{ matrix.make }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        make: >-
+          ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '["test-long"]' ||
+          '["test", "test-more PARTS=\"lint race\"", "test-more PARTS=\"compile scenarios peers e2e\""]') }}
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false # its cache is written once for all jobs, and they compile with different settings
+      - uses: actions/cache@v5
+        with:
+          path: |
+            ~/.cache/go-build
+            ~/.cache/golangci-lint
+            ~/go/pkg/mod
+          key: go-${{ matrix.make }}-${{ github.sha }}
+          restore-keys: go-${{ matrix.make }}-
+      - run: make ${{ matrix.make }}
+      - uses: actions/upload-artifact@v7
+        if: failure()
+        with:
+          name: test-results-${{ strategy.job-index }}
+          path: build/test-results
