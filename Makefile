@@ -85,7 +85,13 @@ test-more: ## the rest of what CI runs: the linter, the race detector, the other
 UNTRUSTED := ^\./(broker(/protocol|/internal/(wire|sasl|network))?|internal/principal) Fuzz
 LONG_PACKAGES = $(or $(PKG),$$(scripts/packages.sh long))
 
-test-long: deps build kafka kafka-3 client-libraries ## the slow tests, cross builds and a short fuzz run, except those that have passed on this code (root); PKG=./e2e or RUN=TestName selects tests, ARGS=-v adds flags
+# The whole tier starts only with everything that it needs. Selected tests may need less, and skip for what they lack.
+test-long: ## the slow tests, cross builds and a short fuzz run, except those that have passed on this code (root); PKG=./e2e or RUN=TestName selects tests, ARGS=-v adds flags
+ifeq ($(PKG)$(value RUN)$(ARGS),)
+	@scripts/deps.sh long
+else
+	@$(MAKE) --no-print-directory deps build kafka kafka-3 client-libraries
+endif
 	@$(COMPILE) $(LONG_PACKAGES) >/dev/null
 ifeq ($(value RUN)$(ARGS),)
 	@FUZZTIME="$${FUZZTIME:-2000x}" FUZZ="$${FUZZ:-$(UNTRUSTED)}" scripts/test-long.sh $(PKG)
@@ -166,7 +172,8 @@ bench-front-door: build ## only the cost of proxy mode (make kafka comes first)
 fuzz: ## run every fuzz target for FUZZTIME (30s) each, or those that match FUZZ
 	@scripts/fuzz.sh "$${FUZZTIME:-30s}" "$${FUZZ:-}"
 
-soak: build ## kill, churn and tear down for minutes: SOAK_KILLS (1000), SOAK_SEED, SOAK_LABS (50), SOAK_CONNECTIONS (1000000), SOAK_SCRIPTS (10000) (root)
+soak: ## kill, churn and tear down for minutes, then run the full counts of generated cases for hours: SOAK_KILLS (1000), SOAK_SEED, SOAK_LABS (50), SOAK_CONNECTIONS (1000000), SOAK_SCRIPTS (10000) (root)
+	@scripts/deps.sh long
 	@scripts/as-root.sh env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/soak.sh
 
 docs: build ## generate the reference pages in docs/
