@@ -1,15 +1,10 @@
 package broker_test
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -17,11 +12,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // alterationCase is a sequence of broker config changes that tests one rule, with Kafka 4.4.0's responses. The
@@ -89,26 +84,13 @@ listener.name.internal.plain.sasl.jaas.config=org.apache.kafka.common.security.p
 // writes a trust store with the certificate alone, whose name has the prefix "trust-".
 func writePEMStores(t *testing.T, path, commonName string, dnsNames []string) {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: commonName}, DNSNames: dnsNames,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	keyAndCertificate := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), certificate...)
-	for name, content := range map[string][]byte{path: keyAndCertificate, filepath.Join(filepath.Dir(path), "trust-"+filepath.Base(path)): certificate} {
-		if err := os.WriteFile(name, content, 0o600); err != nil {
+	c := testenv.Certificate(t, &x509.Certificate{
+		Subject: pkix.Name{CommonName: commonName}, DNSNames: dnsNames, IsCA: true, BasicConstraintsValid: true,
+	}, nil)
+	certificate := testenv.CertificatePEM(c.Leaf)
+	trustStore := filepath.Join(filepath.Dir(path), "trust-"+filepath.Base(path))
+	for name, content := range map[string]string{path: testenv.KeyPEM(t, c) + certificate, trustStore: certificate} {
+		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

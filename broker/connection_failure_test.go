@@ -2,9 +2,6 @@ package broker_test
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -87,23 +84,9 @@ func (fixture *failureFixture) wantFailure(t *testing.T, name string, r *rawConn
 // clientCertificate issues a client certificate for CN=alice, from a template that the change function may modify.
 func (p *pki) clientCertificate(t *testing.T, change func(*x509.Certificate)) tls.Certificate {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "alice"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-	}
+	template := &x509.Certificate{SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "alice"}}
 	change(template)
-	der, err := x509.CreateCertificate(rand.Reader, template, p.cert, &key.PublicKey, p.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	leaf, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
+	return testenv.Certificate(t, template, &p.ca)
 }
 
 // chainedCertificate issues a client certificate through an intermediate CA, whose template the change function may
@@ -116,7 +99,7 @@ func (p *pki) chainedCertificate(t *testing.T, change func(*x509.Certificate)) t
 		c.BasicConstraintsValid = true
 		change(c)
 	})
-	intermediate := &pki{cert: ca.Leaf, key: ca.PrivateKey.(*ecdsa.PrivateKey)}
+	intermediate := &pki{ca: ca}
 	cert := intermediate.clientCertificate(t, func(*x509.Certificate) {})
 	cert.Certificate = append(cert.Certificate, ca.Certificate...)
 	return cert
@@ -147,7 +130,7 @@ func TestAFailedTLSHandshakeHasACauseAndTheClaimedSubject(t *testing.T) {
 		}
 	}
 	alone, wrongKey := p.chainedCertificate(t, same), p.clientCertificate(t, same)
-	alone.Certificate, wrongKey.PrivateKey = alone.Certificate[:1], p.key
+	alone.Certificate, wrongKey.PrivateKey = alone.Certificate[:1], p.ca.PrivateKey
 	negative := p.clientCertificate(t, func(c *x509.Certificate) { c.SerialNumber.SetBytes([]byte("serial")) })
 	negative.Certificate[0] = bytes.Replace(negative.Certificate[0], []byte("serial"), []byte("\x80erial"), 1)
 	const failed, alice = "tls_failed", "subject CN=alice"

@@ -3,14 +3,10 @@ package kafkaagent
 import (
 	"bytes"
 	"cmp"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/binary"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -186,19 +182,14 @@ func (k *kafka) configure(t *testing.T) {
 	}
 	var trustedPEM, serverPEM []byte
 	for name, organization := range map[string]string{"server": "Test", "Alice": "Test", "unmapped": "Other"} {
-		key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-		template := &x509.Certificate{
-			SerialNumber: big.NewInt(4660), Subject: pkix.Name{CommonName: name, Organization: []string{organization}},
-			NotBefore: time.Now().Add(-time.Hour), NotAfter: notAfter,
-		}
-		der := must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
-		k.certificates[name] = tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
-		certPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-		trustedPEM = append(trustedPEM, certPEM...)
+		c := testenv.Certificate(t, &x509.Certificate{
+			SerialNumber: big.NewInt(4660), NotAfter: notAfter,
+			Subject: pkix.Name{CommonName: name, Organization: []string{organization}},
+		}, nil)
+		k.certificates[name] = c
+		trustedPEM = append(trustedPEM, testenv.CertificatePEM(c.Leaf)...)
 		if name == "server" {
-			keyDER := must(x509.MarshalPKCS8PrivateKey(key))
-			keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})
-			serverPEM = slices.Concat(keyPEM, certPEM)
+			serverPEM = []byte(testenv.KeyPEM(t, c) + testenv.CertificatePEM(c.Leaf))
 		}
 	}
 	config := fmt.Appendf(nil, "%slog.dirs=data\nlisteners=%s\nlistener.security.protocol.map=%s\ncontroller.quorum.voters=7@%s\n",

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -99,7 +100,7 @@ func (c *caller) verify(s tls.ConnectionState, wantResumed bool) error {
 		return fmt.Errorf("negotiated %s and %v, retried %v, resumed %v; want TLS_AES_128_GCM_SHA256 and %v, no retry, resumed %v",
 			tls.CipherSuiteName(s.CipherSuite), s.CurveID, s.HelloRetryRequest, s.DidResume, c.config.CurvePreferences[0], wantResumed)
 	}
-	if len(s.PeerCertificates) != 1 || certificatePEM(s.PeerCertificates[0].Raw) != c.peer.ca {
+	if len(s.PeerCertificates) != 1 || testenv.CertificatePEM(s.PeerCertificates[0]) != c.peer.ca {
 		return errors.New("the server did not send exactly the benchmark's certificate")
 	}
 	return nil

@@ -3,10 +3,8 @@ package bench
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -203,10 +201,6 @@ type certificate struct {
 	ca      string // the certificate in PEM
 }
 
-func certificatePEM(der []byte) string {
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-}
-
 // newCertificate creates a self-signed certificate for 127.0.0.1, and writes it with its key to a PEM key store.
 func newCertificate(b *testing.B, keyType string) certificate {
 	b.Helper()
@@ -214,25 +208,14 @@ func newCertificate(b *testing.B, keyType string) certificate {
 	if err != nil {
 		b.Fatal(err)
 	}
-	template := &x509.Certificate{
+	c, err := testenv.IssueCertificate(&x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "bench"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	}, nil, key)
 	if err != nil {
 		b.Fatal(err)
 	}
-	pkcs8, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		b.Fatal(err)
-	}
-	c := certificate{keyType: keyType, store: filepath.Join(b.TempDir(), "server.pem"), ca: certificatePEM(der)}
-	text := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8}), c.ca...)
-	if err := os.WriteFile(c.store, text, 0o600); err != nil {
-		b.Fatal(err)
-	}
-	return c
+	return certificate{keyType: keyType, store: testenv.WriteKeyStore(b, c), ca: testenv.CertificatePEM(c.Leaf)}
 }
 
 // makeCertificate gives the server a new ECDSA certificate and returns the path of its key store.

@@ -1,9 +1,7 @@
 package fleet
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
+	"crypto"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -15,32 +13,29 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 type testCertificate struct {
 	*x509.Certificate
-	key *ecdsa.PrivateKey
+	key crypto.PrivateKey
 }
 
 // issueCertificate creates a certificate for the DNS name "broker" that expires after validFor. It is a CA certificate
 // unless name is "leaf", and is self-signed if issuer is nil.
 func issueCertificate(t *testing.T, issuer *testCertificate, name string, validFor time.Duration, usage ...x509.ExtKeyUsage) *testCertificate {
 	t.Helper()
-	g := NewWithT(t)
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	g.Expect(err).NotTo(HaveOccurred())
-	c := &testCertificate{key: key, Certificate: &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, DNSNames: []string{"broker"}, NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().Add(validFor),
-		IsCA: name != "leaf", BasicConstraintsValid: true, ExtKeyUsage: usage,
-	}}
-	if issuer == nil {
-		issuer = c
+	var signer *tls.Certificate
+	if issuer != nil {
+		signer = &tls.Certificate{Leaf: issuer.Certificate, PrivateKey: issuer.key}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, c.Certificate, issuer.Certificate, key.Public(), issuer.key)
-	g.Expect(err).NotTo(HaveOccurred())
-	c.Certificate, err = x509.ParseCertificate(der)
-	g.Expect(err).NotTo(HaveOccurred())
-	return c
+	c := testenv.Certificate(t, &x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, DNSNames: []string{"broker"},
+		NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().Add(validFor),
+		IsCA: name != "leaf", BasicConstraintsValid: true, ExtKeyUsage: usage,
+	}, signer)
+	return &testCertificate{Certificate: c.Leaf, key: c.PrivateKey}
 }
 
 // groupTrusting returns a TLS group that trusts only ca, expects the server name "broker", and uses at most the given
@@ -53,7 +48,7 @@ func groupTrusting(ca *testCertificate, version uint16) Group {
 
 // handshakeErrors runs a TLS handshake between a client with the given configuration and a server that has the given
 // key and chain. It returns the errors of both sides as one string.
-func handshakeErrors(t *testing.T, client *tls.Config, key *ecdsa.PrivateKey, chain ...*testCertificate) string {
+func handshakeErrors(t *testing.T, client *tls.Config, key crypto.PrivateKey, chain ...*testCertificate) string {
 	t.Helper()
 	g := NewWithT(t)
 	serverCertificate := tls.Certificate{PrivateKey: key}
@@ -86,7 +81,7 @@ func TestACachedChainDoesNotHideABadCertificate(t *testing.T) {
 		NewWithT(t).Expect(err).NotTo(HaveOccurred())
 		for _, c := range []struct {
 			want, name string
-			key        *ecdsa.PrivateKey
+			key        crypto.PrivateKey
 			chain      []*testCertificate
 		}{
 			{"has expired", "broker", expired.key, []*testCertificate{expired, middle}},

@@ -3,16 +3,12 @@ package fleet_test
 import (
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
 	"io"
-	"math/big"
 	"net"
 	"net/netip"
 	"os"
@@ -30,6 +26,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -60,43 +57,17 @@ type testPKI struct {
 // newTestPKI creates a CA, a server certificate for the loopback addresses, and a client certificate.
 func newTestPKI(t *testing.T) testPKI {
 	t.Helper()
-	g := NewWithT(t)
-	sign := func(template, parent *x509.Certificate, key, parentKey *ecdsa.PrivateKey) (string, string, []byte) {
-		der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, parentKey)
-		g.Expect(err).NotTo(HaveOccurred())
-		raw, err := x509.MarshalPKCS8PrivateKey(key)
-		g.Expect(err).NotTo(HaveOccurred())
-		return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})),
-			string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: raw})), der
-	}
-	newKey := func() *ecdsa.PrivateKey {
-		k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-		g.Expect(err).NotTo(HaveOccurred())
-		return k
-	}
-	caKey, serverKey, clientKey := newKey(), newKey(), newKey()
-	newTemplate := func(name string) *x509.Certificate {
-		return &x509.Certificate{
-			SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name},
-			NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		}
-	}
-	caTemplate := newTemplate("test ca")
-	caTemplate.IsCA, caTemplate.BasicConstraintsValid, caTemplate.KeyUsage = true, true, x509.KeyUsageCertSign
-	caPEM, _, der := sign(caTemplate, caTemplate, caKey, caKey)
-	parent, err := x509.ParseCertificate(der)
-	g.Expect(err).NotTo(HaveOccurred())
-	serverTemplate := newTemplate("server")
-	serverTemplate.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
-	serverPEM, serverKeyPEM, _ := sign(serverTemplate, parent, serverKey, caKey)
-	serverCertificate, err := tls.X509KeyPair([]byte(serverPEM), []byte(serverKeyPEM))
-	g.Expect(err).NotTo(HaveOccurred())
-	clientPEM, clientKeyPEM, _ := sign(newTemplate("client"), parent, clientKey, caKey)
+	ca := testenv.Certificate(t, testenv.CATemplate("test ca"), nil)
+	server := testenv.Certificate(t, &x509.Certificate{
+		Subject: pkix.Name{CommonName: "server"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
+	}, &ca)
+	client := testenv.Certificate(t, &x509.Certificate{Subject: pkix.Name{CommonName: "client"}}, &ca)
 	pool := x509.NewCertPool()
-	pool.AddCert(parent)
+	pool.AddCert(ca.Leaf)
 	return testPKI{
-		ca: caPEM, server: serverCertificate, clientCert: clientPEM, clientKey: clientKeyPEM,
-		serverConfig: &tls.Config{Certificates: []tls.Certificate{serverCertificate}, ClientCAs: pool},
+		ca: testenv.CertificatePEM(ca.Leaf), server: server,
+		clientCert: testenv.CertificatePEM(client.Leaf), clientKey: testenv.KeyPEM(t, client),
+		serverConfig: &tls.Config{Certificates: []tls.Certificate{server}, ClientCAs: pool},
 	}
 }
 

@@ -6,19 +6,13 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -218,28 +212,6 @@ func sleep(ctx context.Context, d time.Duration) {
 // writeSelfSignedKeyStore writes a PEM key store with a self-signed certificate, and returns its path.
 func writeSelfSignedKeyStore(t *testing.T) string {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "broker"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})
-	certificatePEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	store := slices.Concat(keyPEM, certificatePEM)
-	path := filepath.Join(t.TempDir(), "keystore.pem")
-	if err := os.WriteFile(path, store, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: "broker"}}
+	return testenv.WriteKeyStore(t, testenv.Certificate(t, template, nil))
 }

@@ -2,55 +2,45 @@ package keystore_test
 
 import (
 	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
-	"encoding/pem"
 	"io"
 	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // issue creates a certificate with the given common name. If extensionID is not nil, the certificate has that
 // extension, with extensionDER as its value. If issuer is nil, the certificate is a self-signed CA.
 func issue(t *testing.T, commonName string, issuer *tls.Certificate, extensionID asn1.ObjectIdentifier, extensionDER string) tls.Certificate {
 	t.Helper()
-	public, key, err := ed25519.GenerateKey(nil)
+	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: commonName}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IsCA: issuer == nil, BasicConstraintsValid: true,
+		Subject: pkix.Name{CommonName: commonName}, IsCA: issuer == nil, BasicConstraintsValid: true,
 	}
 	if extensionID != nil {
 		template.ExtraExtensions = []pkix.Extension{{Id: extensionID, Value: []byte(extensionDER)}}
 	}
-	if issuer == nil {
-		issuer = &tls.Certificate{Leaf: template, PrivateKey: key}
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, issuer.Leaf, public, issuer.PrivateKey)
+	certificate, err := testenv.IssueCertificate(template, issuer, key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	leaf, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
+	return certificate
 }
 
 func serverTrusting(t *testing.T, trusted tls.Certificate, clientAuth string) *tls.Config {
 	t.Helper()
 	config, _, err := keystore.ServerConfig(keystore.Options{
 		Identity:   keystore.Store{Type: "PEM", Location: "testdata/server.pem"},
-		Trust:      keystore.Store{Type: "PEM", Certificates: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: trusted.Leaf.Raw}))},
+		Trust:      keystore.Store{Type: "PEM", Certificates: testenv.CertificatePEM(trusted.Leaf)},
 		ClientAuth: clientAuth,
 	})
 	if err != nil {

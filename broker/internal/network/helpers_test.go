@@ -3,9 +3,6 @@ package network
 import (
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -294,24 +291,12 @@ func newPKI(tb testing.TB) *pki {
 }
 
 func makePKI() (*pki, error) {
-	caKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	ca := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "ca"}, NotAfter: time.Now().Add(time.Hour),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	caDER, err := x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey)
-	if err != nil {
-		return nil, err
-	}
-	caCert, err := x509.ParseCertificate(caDER)
+	ca, err := testenv.IssueCertificate(testenv.CATemplate("ca"), nil, nil)
 	if err != nil {
 		return nil, err
 	}
 	p := &pki{pool: x509.NewCertPool()}
-	p.pool.AddCert(caCert)
+	p.pool.AddCert(ca.Leaf)
 	for _, leaf := range []struct {
 		into   *tls.Certificate
 		serial int64
@@ -320,20 +305,14 @@ func makePKI() (*pki, error) {
 		{&p.server, 2, &pkix.Name{CommonName: "broker.test"}},
 		{&p.client, 4711, &pkix.Name{CommonName: "alice", Organization: []string{"Acme, Inc."}}},
 	} {
-		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-		if err != nil {
-			return nil, err
-		}
 		template := &x509.Certificate{
 			SerialNumber: big.NewInt(leaf.serial), Subject: *leaf.name, NotAfter: time.Now().Add(time.Hour).Truncate(time.Second),
 			DNSNames: []string{"broker.test"}, KeyUsage: x509.KeyUsageDigitalSignature,
 			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		}
-		der, err := x509.CreateCertificate(rand.Reader, template, caCert, key.Public(), caKey)
-		if err != nil {
+		if *leaf.into, err = testenv.IssueCertificate(template, &ca, nil); err != nil {
 			return nil, err
 		}
-		*leaf.into = tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 	}
 	return p, nil
 }
