@@ -6,11 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -22,6 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
 )
 
 var (
@@ -308,26 +306,8 @@ func (sender *requester) fill(name string, v reflect.Value) {
 // startKafka runs one node of Apache Kafka until the test ends, and returns its address.
 func startKafka(t *testing.T, extraProperties ...string) string {
 	t.Helper()
-	libs := filepath.Join(os.Getenv("BROKERLAB_KAFKA_DIR"), "4.4.0", "libs")
-	if _, err := os.Stat(libs); err != nil {
-		t.Skipf("missing dependency: Apache Kafka in BROKERLAB_KAFKA_DIR: %v", err)
-	}
-	var addrs [2]string
-	for i := range addrs {
-		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", engineHost+":0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		addrs[i] = l.Addr().String()
-		_ = l.Close()
-	}
-	config := writeProperties(t, fmt.Sprintf(`node.id=1
-process.roles=broker,controller
-listeners=PLAINTEXT://%s,CONTROLLER://%s
-controller.listener.names=CONTROLLER
-controller.quorum.voters=1@%[2]s
-log.dirs=%s
-offsets.topic.replication.factor=1
+	kafka := testkafka.New(t, "4.4.0")
+	kafka.Start(`offsets.topic.replication.factor=1
 offsets.topic.num.partitions=1
 transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
@@ -335,17 +315,6 @@ transaction.state.log.num.partitions=1
 share.coordinator.state.topic.replication.factor=1
 share.coordinator.state.topic.min.isr=1
 share.coordinator.state.topic.num.partitions=1
-`, addrs[0], addrs[1], t.TempDir())+strings.Join(extraProperties, "\n"))
-	java := func(args ...string) *exec.Cmd {
-		return exec.CommandContext(t.Context(), "java", append([]string{"-Xmx1g", "-XX:TieredStopAtLevel=1", "-cp", libs + "/*"}, args...)...)
-	}
-	if out, err := java("kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAg", "-c", config).CombinedOutput(); err != nil {
-		t.Fatalf("format Kafka's storage: %v\n%s", err, out)
-	}
-	kafka := java("kafka.Kafka", config)
-	if err := kafka.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = kafka.Wait() })
-	return addrs[0]
+` + strings.Join(extraProperties, "\n"))
+	return kafka.Addr
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -114,11 +115,7 @@ func TestKafkaNodeUsesItsOwnJavaHome(t *testing.T) {
 func needKafka(t *testing.T, version string) kafkahome.Home {
 	t.Helper()
 	testenv.NeedRoot(t)
-	kafka, err := kafkahome.Find(version)
-	if err = errors.Join(err, kafkahome.CheckJava()); err != nil {
-		t.Skip("missing dependency:", err)
-	}
-	return kafka
+	return testkafka.Need(t, version)
 }
 
 // javaContext returns a context whose timeout is long enough for a JVM on a busy machine.

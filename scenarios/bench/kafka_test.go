@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -131,7 +132,7 @@ func timeFreedSlot(b *testing.B, admitted, waitingClients *fleet.Fleet, n int) t
 // BenchmarkKafkaAuthorizer times Kafka's StandardAuthorizer, without a broker, on the ACLs and requests that BenchmarkAuthorize in
 // broker/acl calls "ranges".
 func BenchmarkKafkaAuthorizer(b *testing.B) {
-	home := needKafka(b)
+	home := testkafka.Need(b, kafkahome.Default)
 	args := []string{
 		"-Xms1g", "-Xmx4g", "-XX:+UseParallelGC", "-Dlog4j2.configurationFile=" + writeQuietLogConfig(b, b.TempDir()),
 		"-cp", filepath.Join(home.Folder, "libs", "*"), filepath.Join("..", "..", "e2e", "java", "Authorize.java"), "--time", "ranges", "1",

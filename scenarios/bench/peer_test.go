@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -114,24 +115,11 @@ func brokerlabPeer(b *testing.B, protocol fleet.Protocol, cert certificate, more
 	return p
 }
 
-// needKafka skips b without Apache Kafka or Java.
-func needKafka(b *testing.B) kafkahome.Home {
-	b.Helper()
-	home, err := kafkahome.Find(kafkahome.Default)
-	if err == nil {
-		err = kafkahome.CheckJava()
-	}
-	if err != nil {
-		b.Skip(err)
-	}
-	return home
-}
-
 // kafkaPeer configures a Kafka broker that is also its own controller, and formats its data directory. The broker is
 // limited to the cipher suite that brokerlab chooses.
 func kafkaPeer(b *testing.B, protocol fleet.Protocol, cert certificate, extraProperties ...string) *peer {
 	b.Helper()
-	home := needKafka(b)
+	home := testkafka.Need(b, kafkahome.Default)
 	p := newPeer(b, kafkaName, cert)
 	controller := lowAddr(b).String()
 	common := p.properties(b, protocol, cert, ",CONTROLLER://"+controller)
@@ -252,7 +240,7 @@ func comparedPeers(b *testing.B, protocol fleet.Protocol, cert certificate, conn
 		peers = append(peers, nginxPeer(b, nginxPath, cert, connections))
 	}
 	if _, err := kafkahome.Find(kafkahome.Default); err != nil || kafkahome.CheckJava() != nil {
-		b.Run(kafkaName, func(b *testing.B) { needKafka(b) }) // skips, and prints the reason
+		b.Run(kafkaName, func(b *testing.B) { testkafka.Need(b, kafkahome.Default) }) // skips, and prints the reason
 		return peers
 	}
 	return append(peers, kafkaPeer(b, protocol, cert))

@@ -2,7 +2,6 @@ package aclsource_test
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,7 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/acltools/aclscript"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/testenv"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
 )
 
 const (
@@ -175,15 +174,14 @@ func TestScriptRemovesTheACLsOfEarlierFiles(t *testing.T) {
 // BROKERLAB_TEST_SCRIPTS is a pattern of other scripts to compare. No script is run: Kafka's tool gets the arguments that were read.
 func TestLongScriptsGiveTheACLsThatKafkaStores(t *testing.T) {
 	testenv.Long(t, "it starts Apache Kafka")
-	home, err := kafkahome.Find("4.4.0")
-	if err != nil || kafkahome.CheckJava() != nil {
-		t.Skip("missing dependency: Java and Kafka 4.4.0:", err)
-	}
+	kafka := testkafka.New(t, "4.4.0")
+	kafka.Start("super.users=User:ANONYMOUS",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
 	pattern, others := os.LookupEnv("BROKERLAB_TEST_SCRIPTS")
 	if !others {
 		pattern = "testdata/scripts/*.sh"
 	}
-	args, read := []string{startKafka(t, home)}, map[string]*aclsource.Setup{}
+	args, read := []string{kafka.Addr}, map[string]*aclsource.Setup{}
 	for _, path := range glob(t, pattern) {
 		s, err := aclsource.Load(t.Context(), aclsource.Options{Files: []string{path}, Format: aclsource.ScriptFormat})
 		if err != nil && others {
@@ -197,7 +195,7 @@ func TestLongScriptsGiveTheACLsThatKafkaStores(t *testing.T) {
 		file := write(t, "calls", strings.Join(lines, "\n"))
 		args, read[file] = append(args, file), s
 	}
-	java := home.JavaWith([]string{"-XX:TieredStopAtLevel=1"}, "testdata/Replay.java", args...)
+	java := kafka.Home.JavaWith([]string{"-XX:TieredStopAtLevel=1"}, "testdata/Replay.java", args...)
 	if out, err := exec.CommandContext(t.Context(), java[0], java[1:]...).CombinedOutput(); err != nil || len(read) == 0 {
 		t.Fatalf("replay %d scripts: %v\n%s", len(read), err, out[max(len(out)-3000, 0):])
 	}
@@ -213,34 +211,6 @@ func TestLongScriptsGiveTheACLsThatKafkaStores(t *testing.T) {
 		}
 		t.Logf("%s: compared %d ACLs", s.From, len(got))
 	}
-}
-
-func startKafka(t *testing.T, home kafkahome.Home) (server string) {
-	t.Helper()
-	unused := func() string {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		return l.Addr().String()
-	}
-	server, controller := unused(), unused()
-	properties := write(t, "server.properties", strings.Join([]string{
-		"process.roles=broker,controller", "node.id=1", "controller.quorum.voters=1@" + controller, "controller.listener.names=CONTROLLER",
-		"listeners=PLAINTEXT://" + server + ",CONTROLLER://" + controller, "log.dirs=" + t.TempDir(), "super.users=User:ANONYMOUS",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-	}, "\n"))
-	if err := home.Format(t.Context(), properties, "4L6g3nShT-eMCtK--X86sw", ""); err != nil {
-		t.Fatal(err)
-	}
-	java := home.JavaWith([]string{"-Xmx512m", "-XX:TieredStopAtLevel=1"}, kafkahome.Server, properties)
-	cmd := exec.CommandContext(t.Context(), java[0], java[1:]...)
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = cmd.Wait() }) // it reports the signal
-	return server
 }
 
 func TestScriptThatRunsOtherCodeIsPartial(t *testing.T) {

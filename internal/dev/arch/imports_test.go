@@ -51,6 +51,8 @@ func allowedImports() map[string][]string {
 	// them.
 	allowed["internal/kernel"] = append(lowerPackages(), "bpf")
 	allowed["internal/kernelsource"] = append(lowerPackages(), "broker", "bpf", "netlab", "internal/kernel")
+	// Tests of any part start Apache Kafka with the code that labs use for it.
+	allowed["internal/testenv/testkafka"] = []string{"netlab/kafkahome"}
 	return allowed
 }
 

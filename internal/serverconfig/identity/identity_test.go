@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
 )
 
 type api = kmsg.ApiVersionsResponseApiKey
@@ -132,10 +134,7 @@ func mutate(r *rand.Rand, resp kmsg.ApiVersionsResponse) *kmsg.ApiVersionsRespon
 }
 
 func TestTheJarIdentifiesTheSameBrokers(t *testing.T) {
-	libs := filepath.Join(os.Getenv("BROKERLAB_KAFKA_DIR"), "4.4.0", "libs")
-	if _, err := os.Stat(libs); err != nil {
-		t.Skipf("missing dependency: Apache Kafka in BROKERLAB_KAFKA_DIR: %v", err)
-	}
+	libs := filepath.Join(testkafka.Need(t, "4.4.0").Folder, "libs")
 	dir := t.TempDir()
 	classpath := strings.Join([]string{dir, "../../kafkaagent/pushjar/push.jar", libs + "/*"}, ":")
 	javac := exec.CommandContext(t.Context(), "javac", "-proc:none", "-cp", classpath, "-d", dir, "testdata/Identify.java")

@@ -7,10 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
 	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
@@ -87,14 +85,7 @@ type kafkaCluster struct {
 // test if that version or Java is not installed.
 func startKafka(t *testing.T, version string) *kafkaCluster {
 	t.Helper()
-	home, err := kafkahome.Find(version)
-	if err == nil {
-		err = kafkahome.CheckJava()
-	}
-	if err != nil {
-		t.Skip("missing dependency: " + err.Error())
-	}
-	addresses := freeAddresses(t, 3)
+	addresses := testkafka.FreeAddresses(t, testkafka.Host, 3)
 	k := &kafkaCluster{clientAddr: addresses[0], internalAddr: addresses[1]}
 	controllerAddr := addresses[2]
 	sharedProperties := strings.Join(commonProperties(), "\n") + `
@@ -127,8 +118,8 @@ share.coordinator.state.topic.min.isr=1
 	if kafkahome.Before(version, 4, 0) {
 		sharedProperties += "group.coordinator.rebalance.protocols=classic,consumer\n"
 	}
-	k.controllerLog = startNode(t, home, sharedProperties+"node.id=2\nprocess.roles=controller\nlisteners=CONTROLLER://"+controllerAddr)
-	k.brokerLog = startNode(t, home, sharedProperties+"node.id=1\nprocess.roles=broker\nlisteners=SASL_PLAINTEXT://"+k.clientAddr+",PLAINTEXT://"+k.internalAddr)
+	k.controllerLog = startNode(t, version, sharedProperties+"node.id=2\nprocess.roles=controller\nlisteners=CONTROLLER://"+controllerAddr)
+	k.brokerLog = startNode(t, version, sharedProperties+"node.id=1\nprocess.roles=broker\nlisteners=SASL_PLAINTEXT://"+k.clientAddr+",PLAINTEXT://"+k.internalAddr)
 	testenv.Eventually(t, "Kafka has started", func() bool {
 		text, err := os.ReadFile(k.brokerLog.Name())
 		must(t, err)
@@ -138,50 +129,23 @@ share.coordinator.state.topic.min.isr=1
 }
 
 // startNode runs a Kafka process until the test ends, and returns its log, open for reading.
-func startNode(t *testing.T, home kafkahome.Home, properties string) *os.File {
+func startNode(t *testing.T, version, properties string) *os.File {
 	t.Helper()
-	dir := t.TempDir()
-	config := filepath.Join(dir, "server.properties")
-	must(t, os.WriteFile(config, []byte(properties+"\nlog.dirs="+filepath.Join(dir, "data")), 0o600))
-	must(t, kafkahome.WriteDebugLogging(dir, []string{"authorizer"}))
-	const clusterID, defaultRelease = "MkU3OEVBNTcwNTJENDM2Qg", ""
-	must(t, home.Format(t.Context(), config, clusterID, defaultRelease))
-	output, err := os.Create(filepath.Join(dir, "server.log"))
+	node := testkafka.New(t, version)
+	node.DebugLoggers = []string{"authorizer"}
+	node.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	node.Start(properties)
+	log, err := os.Open(node.LogFile)
 	must(t, err)
-	defer output.Close()
-	log, err := os.Open(output.Name())
-	must(t, err)
-
-	jvmOptions := []string{"-Xmx768m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", home.LoggingOption(dir)}
-	args := home.JavaWith(jvmOptions, "kafka.Kafka", config)
-	java := exec.CommandContext(t.Context(), args[0], args[1:]...)
-	java.Stdout = output
-	java.Stderr = output
-	java.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(t, java.Start())
 	t.Cleanup(func() {
 		defer log.Close()
-		_ = java.Wait() // the end of the test's context has killed the process
-		if java.ProcessState.Exited() {
-			logText, _ := io.ReadAll(log)
-			t.Errorf("Kafka exited by itself:\n%s", logText[max(0, len(logText)-4000):])
+		select {
+		case <-node.Exited:
+			t.Error("Kafka exited by itself")
+		default:
 		}
 	})
 	return log
-}
-
-// freeAddresses returns n different host:port addresses on 127.0.0.2 that nothing listens on.
-func freeAddresses(t *testing.T, n int) (addresses []string) {
-	t.Helper()
-	for range n {
-		// Outgoing connections use 127.0.0.1 as their source address. So none of them can take a port on 127.0.0.2
-		// before Kafka binds it.
-		l, err := net.Listen("tcp", "127.0.0.2:0")
-		must(t, err)
-		defer l.Close() //nolint:gocritic // the listeners stay open until the function returns, so that their ports differ
-		addresses = append(addresses, l.Addr().String())
-	}
-	return addresses
 }
 
 // readNewLogLines returns the authorizer's log lines that a node has written since the last call. It keeps only the

@@ -21,9 +21,9 @@ func TestLongACheckOnKafkaNeedsTheInputOfItsDedicatedController(t *testing.T) {
 	broker.awaitResult("ann's topic", nil, describesOrders(broker.client(broker.apps, "ann")))
 
 	diff := "diff " + fileOfLines(t, "acls.csv", aclCSVHeader, row) + " --super-users User:ANONYMOUS --bootstrap-server " + broker.open
-	brokerLog := " --log 1=" + broker.logFile()
+	brokerLog := " --log 1=" + broker.LogFile
 	expectACLs(t, diff+brokerLog, 2, "does not cover controller 9")
 	expectACLs(t, diff+" --connections "+writeSnapshotFile(t, "", "User:ann 127.0.0.1 kgo"), 2, "does not cover controller 9")
-	expectACLs(t, diff+brokerLog+" --log 9="+controller.logFile(), 0, "PASSED")
-	expectACLs(t, diff+brokerLog+" --log 9="+controller.logFile()+" --new-set super.users=", 1, "CLUSTER_ACTION on CLUSTER kafka-cluster", "BrokerHeartbeat")
+	expectACLs(t, diff+brokerLog+" --log 9="+controller.LogFile, 0, "PASSED")
+	expectACLs(t, diff+brokerLog+" --log 9="+controller.LogFile+" --new-set super.users=", 1, "CLUSTER_ACTION on CLUSTER kafka-cluster", "BrokerHeartbeat")
 }

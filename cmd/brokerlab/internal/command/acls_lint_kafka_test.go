@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
@@ -28,40 +28,28 @@ const lintAuthorizer = "authorizer.class.name=org.apache.kafka.metadata.authoriz
 
 // lintedKafka is one node of Apache Kafka with the listeners IN (inter-broker), OPEN, APPS (SASL) and CO (controller).
 type lintedKafka struct {
-	t                               *testing.T
-	home                            kafkahome.Home
-	id                              int
-	dir, in, open, apps, controller string
-	properties                      string // the file of the last start
-	stop                            func()
-	exited                          chan struct{}
-}
+	*testkafka.Node
 
-func kafkaForLint(t *testing.T) kafkahome.Home {
-	t.Helper()
-	home, err := kafkahome.Find(kafkahome.Default)
-	if err = errors.Join(err, kafkahome.CheckJava()); err != nil {
-		t.Skip("missing dependency:", err)
-	}
-	return home
+	t                          *testing.T
+	id                         int
+	in, open, apps, controller string
 }
 
 func newLintedKafka(t *testing.T, id int) *lintedKafka {
 	t.Helper()
-	return &lintedKafka{
-		t: t, home: kafkaForLint(t), id: id, dir: t.TempDir(), stop: func() {},
-		in: unusedAddress(t), open: unusedAddress(t), apps: unusedAddress(t), controller: unusedAddress(t),
-	}
+	node := testkafka.New(t, kafkahome.Default)
+	node.DebugLoggers = []string{"authorizer"}
+	free := testkafka.FreeAddresses(t, "127.0.0.1", 4) // lint takes an inter-broker listener there as private
+	return &lintedKafka{Node: node, t: t, id: id, in: free[0], open: free[1], apps: free[2], controller: free[3]}
 }
 
 // start starts or restarts the node on its data. The settings replace those of the base.
 func (k *lintedKafka) start(settings ...string) {
 	k.t.Helper()
-	k.stop()
 	const login = `.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="p" ` +
 		`user_node="p" user_admin="p" user_ann="p" user_bob="p";`
-	k.properties = fileOfLines(k.t, "server.properties", append([]string{
-		"process.roles=broker,controller", fmt.Sprint("node.id=", k.id), "controller.quorum.voters=1@" + k.controller, "log.dirs=" + k.dir + "/data",
+	k.Start(append([]string{
+		fmt.Sprint("node.id=", k.id), "controller.quorum.voters=1@" + k.controller,
 		fmt.Sprintf("listeners=IN://%s,OPEN://%s,APPS://%s,CO://%s", k.in, k.open, k.apps, k.controller),
 		"controller.listener.names=CO", "inter.broker.listener.name=IN", "listener.security.protocol.map=IN:PLAINTEXT,OPEN:PLAINTEXT,APPS:SASL_PLAINTEXT,CO:PLAINTEXT",
 		"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.controller.protocol=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN",
@@ -69,34 +57,9 @@ func (k *lintedKafka) start(settings ...string) {
 		"offsets.topic.replication.factor=1", "offsets.topic.num.partitions=1", "transaction.state.log.replication.factor=1",
 		"transaction.state.log.min.isr=1", "transaction.state.log.num.partitions=1", "log.cleaner.dedupe.buffer.size=2097152",
 	}, settings...)...)
-	if _, err := os.Stat(k.dir + "/data"); err != nil {
-		if err := k.home.Format(k.t.Context(), k.properties, "4L6g3nShT-eMCtK--X86sw", ""); err != nil {
-			k.t.Fatal(err)
-		}
-	}
-	logging := fileOfLines(k.t, "log4j2.properties", "appender.f.type=File", "appender.f.name=f", "appender.f.append=false", "appender.f.fileName="+k.logFile(),
-		"appender.f.layout.type=PatternLayout", "appender.f.layout.pattern=[%d] %p %m (%c)%n", "rootLogger.level=INFO", "rootLogger.appenderRef.f.ref=f",
-		"logger.a.name=kafka.authorizer.logger", "logger.a.level=DEBUG")
-	args := k.home.JavaWith([]string{"-Xmx384m", "-XX:TieredStopAtLevel=1", "-Dlog4j2.configurationFile=" + logging}, kafkahome.Server, k.properties)
-	ctx, cancel := context.WithCancel(k.t.Context())
-	cmd, exited := exec.CommandContext(ctx, args[0], args[1:]...), make(chan struct{})
-	if err := errors.Join(os.WriteFile(k.logFile(), nil, 0o600), cmd.Start()); err != nil {
-		k.t.Fatal(err)
-	}
-	go func() {
-		_ = cmd.Wait() // it is killed, or fails on purpose
-		close(exited)
-	}()
-	k.exited, k.stop = exited, func() { cancel(); <-exited }
-	k.t.Cleanup(k.stop)
 }
 
-func (k *lintedKafka) logFile() string { return filepath.Join(k.dir, "server.log") }
-
-func (k *lintedKafka) logged(text string) bool {
-	content, err := os.ReadFile(k.logFile())
-	return err == nil && strings.Contains(string(content), text)
-}
+func (k *lintedKafka) logged(text string) bool { return strings.Contains(k.Log(), text) }
 
 func (k *lintedKafka) awaitLog(text string) {
 	k.t.Helper()
@@ -169,7 +132,7 @@ func (k *lintedKafka) annConsumes(options ...kgo.Opt) func(context.Context) erro
 func (k *lintedKafka) lint(rows []string, status int, texts ...string) {
 	k.t.Helper()
 	aclFile := fileOfLines(k.t, "acls.csv", append([]string{aclCSVHeader}, rows...)...)
-	checkACLCommand(k.t, "lint --properties "+k.properties+" "+aclFile, status, texts...)
+	checkACLCommand(k.t, "lint --properties "+k.PropertiesFile+" "+aclFile, status, texts...)
 }
 
 func TestLongLintRulesHoldOnKafka(t *testing.T) {
@@ -198,7 +161,7 @@ func TestLongLintRulesHoldOnKafka(t *testing.T) {
 	k.start(lintAuthorizer, "super.users=User:admin", "initial.broker.registration.timeout.ms=10000")
 	k.lint(acls, 1, "listener CO (User:ANONYMOUS) lacks CLUSTER_ACTION")
 	k.awaitLog("ClusterAuthorizationException")
-	gomega.NewWithT(t).Eventually(k.exited, 3*time.Minute).Should(gomega.BeClosed())
+	gomega.NewWithT(t).Eventually(k.Exited, 3*time.Minute).Should(gomega.BeClosed())
 	if k.logged(started) {
 		t.Error("Kafka started although its principal lacks CLUSTER_ACTION")
 	}
@@ -238,7 +201,7 @@ func TestLongLintRulesHoldOnKafka(t *testing.T) {
 	k.awaitResult("a consumer that assigns partitions", nil, k.annConsumes())
 
 	add("User:bob,Topic,LITERAL,idle,Write,Allow,*", "User:bob,Topic,LITERAL,idle,Delete,Allow,*")
-	snapshot, err := os.ReadFile(k.logFile())
+	snapshot, err := os.ReadFile(k.LogFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -276,7 +239,7 @@ func TestLongControllersOfAQuorumMustBeSuperUsers(t *testing.T) {
 	}
 	a.lint(acls, 1, "is not a super user")
 	a.awaitLog("AuthorizerNotReadyException")
-	gomega.NewWithT(t).Eventually(a.exited, 3*time.Minute).Should(gomega.BeClosed())
+	gomega.NewWithT(t).Eventually(a.Exited, 3*time.Minute).Should(gomega.BeClosed())
 	if a.logged("transition to Leader") || b.logged("transition to Leader") {
 		t.Error("the controllers elected a leader")
 	}
@@ -299,7 +262,8 @@ func TestLongKafkaGivesNoKerberosNameWithARealmOrAHost(t *testing.T) {
 				System.out.println("got " + KerberosShortNamer.fromUnparsedRules("EXAMPLE.COM", java.util.List.of(a[i])).shortName(KerberosName.parse(a[i + 1])));
 			} catch (java.io.IOException e) { System.out.println(e.getMessage()); }
 		} }`)
-	args := kafkaForLint(t).Java(program, "DEFAULT", "ann@EXAMPLE.COM", "DEFAULT", "app/host@EXAMPLE.COM",
+	home := testkafka.Need(t, kafkahome.Default)
+	args := home.Java(program, "DEFAULT", "ann@EXAMPLE.COM", "DEFAULT", "app/host@EXAMPLE.COM",
 		"RULE:[1:$1@$0]", "ann@EXAMPLE.COM", "RULE:[2:$1/$2]", "app/host@EXAMPLE.COM")
 	out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput()
 	for _, want := range []string{"got ann\n", "got app\n", "Non-simple name ann@EXAMPLE.COM", "Non-simple name app/host"} {

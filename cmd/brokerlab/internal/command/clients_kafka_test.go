@@ -3,8 +3,6 @@
 package command
 
 import (
-	"errors"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -13,22 +11,15 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/configpush/push"
 	"github.com/brokerlab/brokerlab/internal/testenv"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
 )
 
 func TestLongAClientWithThePushHookWorksOnKafka(t *testing.T) {
 	testenv.Long(t, "it starts Apache Kafka")
-	kafka, err := kafkahome.Find("4.4.0")
-	if err = errors.Join(err, kafkahome.CheckJava()); err != nil {
-		t.Skip("missing dependency:", err)
-	}
-	server, controller := unusedAddress(t), unusedAddress(t)
-	properties := fileOfLines(t, "server.properties",
-		"process.roles=broker,controller", "node.id=1", "controller.quorum.voters=1@"+controller, "controller.listener.names=CONTROLLER",
-		"listeners=PLAINTEXT://"+server+",CONTROLLER://"+controller, "log.dirs="+filepath.Join(t.TempDir(), "data"))
+	kafka := testkafka.New(t, "4.4.0")
+	kafka.Start()
+	server := kafka.Addr
 	g := gomega.NewWithT(t)
-	g.Expect(kafka.Format(t.Context(), properties, "4L6g3nShT-eMCtK--X86sw", "")).To(gomega.Succeed())
-	serveKafka(t, kafka, properties)
 	g.Eventually(func() (bool, error) { return kafkaAllowsDescribe(t.Context(), server, "orders") }).
 		WithTimeout(2 * time.Minute).WithPolling(200 * time.Millisecond).Should(gomega.BeTrue())
 

@@ -21,6 +21,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -40,10 +41,7 @@ type kafkaLab struct {
 func startKafkaLab(tb testing.TB, config, java, nodes string) *kafkaLab {
 	tb.Helper()
 	testenv.NeedRoot(tb)
-	_, err := kafkahome.Find(kafkahome.Default)
-	if err = errors.Join(err, kafkahome.CheckJava()); err != nil {
-		tb.Skip("missing dependency:", err)
-	}
+	testkafka.Need(tb, kafkahome.Default)
 	file, name := writeLabFile(tb, fmt.Sprintf(`
 nodes:
   kafka1:

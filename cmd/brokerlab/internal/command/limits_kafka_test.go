@@ -4,12 +4,9 @@ package command
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -22,7 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 	"github.com/brokerlab/brokerlab/internal/testenv"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
 )
 
 // collapseSpaces replaces each run of spaces in text by one space.
@@ -100,8 +97,10 @@ func TestLongLimitsOfKafkaAreShownWithoutAnErrorInItsLog(t *testing.T) {
 	testenv.Long(t, "it starts two releases of Apache Kafka")
 	for _, version := range []string{"4.4.0", "3.9.1"} {
 		t.Run(version, func(t *testing.T) {
-			server, apps := unusedAddress(t), unusedAddress(t)
-			pid, log := startLimitedKafka(t, version, server, apps)
+			addresses := testkafka.FreeAddresses(t, testkafka.Host, 3)
+			server, apps := addresses[0], addresses[1]
+			kafka := startLimitedKafka(t, version, server, apps, addresses[2])
+			pid := strconv.Itoa(kafka.Process.Pid)
 			show := func(args ...string) string {
 				got := run(t, append([]string{"brokerlab", "limits", "show", "--bootstrap-server", server}, args...)...)
 				return collapseSpaces(got.out + got.errout)
@@ -127,39 +126,19 @@ func TestLongLimitsOfKafkaAreShownWithoutAnErrorInItsLog(t *testing.T) {
 				g.Expect(got.code).To(gomega.Equal(1), command)
 				g.Expect(got.errout).To(gomega.ContainSubstring("connections list --pid PID"), command)
 			}
-			written, err := os.ReadFile(log)
-			g.Expect(string(written), err).To(gomega.And(gomega.ContainSubstring("Kafka Server started"), gomega.Not(gomega.ContainSubstring("ERROR"))))
+			g.Expect(kafka.Log()).To(gomega.And(
+				gomega.ContainSubstring("Kafka Server started"), gomega.Not(gomega.ContainSubstring("ERROR"))))
 		})
 	}
 }
 
-// startLimitedKafka starts a broker whose listener APPS admits three connections. It returns its process ID and its log file.
-func startLimitedKafka(t *testing.T, version, server, apps string) (pid, log string) {
+// startLimitedKafka starts a broker whose listener APPS admits three connections.
+func startLimitedKafka(t *testing.T, version, server, apps, controller string) *testkafka.Node {
 	t.Helper()
-	home, err := kafkahome.Find(version)
-	if err = errors.Join(err, kafkahome.CheckJava()); err != nil {
-		t.Skip("missing dependency:", err)
-	}
-	controller, dir := unusedAddress(t), t.TempDir()
-	properties := fileOfLines(t, "server.properties",
-		"process.roles=broker,controller", "node.id=7", "controller.quorum.voters=7@"+controller, "controller.listener.names=CONTROLLER",
-		fmt.Sprintf("listeners=PLAINTEXT://%s,APPS://%s,CONTROLLER://%s", server, apps, controller), "log.dirs="+filepath.Join(dir, "data"),
-		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,APPS:PLAINTEXT,CONTROLLER:PLAINTEXT", "listener.name.apps.max.connections=3",
-		"max.connections.per.ip.overrides=127.0.0.9:8", "max.ssl.connections=5")
-	if err = errors.Join(home.Format(t.Context(), properties, "4L6g3nShT-eMCtK--X86sw", ""), kafkahome.WriteLogging(dir)); err != nil {
-		t.Fatal(err)
-	}
-	out, err := os.Create(filepath.Join(dir, "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer out.Close()
-	args := home.JavaWith([]string{"-Xmx512m", "-XX:TieredStopAtLevel=1", home.LoggingOption(dir)}, kafkahome.Server, properties)
-	cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
-	cmd.Stdout, cmd.Stderr = out, out
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = cmd.Wait() }) // the test's context has killed it
-	return strconv.Itoa(cmd.Process.Pid), out.Name()
+	kafka := testkafka.New(t, version)
+	kafka.Start("node.id=7", "controller.quorum.voters=7@"+controller,
+		fmt.Sprintf("listeners=PLAINTEXT://%s,APPS://%s,CONTROLLER://%s", server, apps, controller),
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,APPS:PLAINTEXT,CONTROLLER:PLAINTEXT",
+		"listener.name.apps.max.connections=3", "max.connections.per.ip.overrides=127.0.0.9:8", "max.ssl.connections=5")
+	return kafka
 }
