@@ -175,7 +175,7 @@ func (b *broker) setUp(extraProperties ...string) {
 		t.Fatal(err)
 	}
 	if b.isKafka {
-		formatKafkaStorage(t, b.dir)
+		must(t, kit.NeedKafka(t, kafkaVersion).Format(t.Context(), b.dir+"/server.properties", "--standalone"))
 	}
 	b.start()
 	t.Cleanup(func() {

@@ -124,20 +124,11 @@ const kafkaVersion = "4.4.0"
 // kafkaLibs returns the directory with the jars of kafkaVersion, which `make kafka` fetches. It returns an
 // unavailableError if they are missing.
 func kafkaLibs() (string, error) {
-	dirs := []string{filepath.Join(repoRoot(), "build", "kafka")}
-	if cache, err := os.UserCacheDir(); err == nil {
-		dirs = append(dirs, filepath.Join(cache, "brokerlab", "kafka"))
+	kafka, err := kit.FindKafka(kafkaVersion)
+	if err != nil {
+		return "", unavailableError{err.Error()}
 	}
-	if dir := os.Getenv("BROKERLAB_KAFKA_DIR"); dir != "" {
-		dirs = []string{dir}
-	}
-	for _, dir := range dirs {
-		libs := filepath.Join(dir, kafkaVersion, "libs")
-		if _, err := os.Stat(filepath.Join(libs, "kafka-clients-"+kafkaVersion+".jar")); err == nil {
-			return libs, nil
-		}
-	}
-	return "", unavailableError{"Apache Kafka " + kafkaVersion + " is not in " + strings.Join(dirs, " or ") + ": make kafka fetches it"}
+	return kafka.Libs, nil
 }
 
 // javaCommand returns the start of a java command line, with options for a fast start and a small heap.

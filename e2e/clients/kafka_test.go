@@ -3,10 +3,11 @@ package clients
 import (
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 // With -kafka the tests run against Apache Kafka. It needs additional properties for KRaft, and its metrics are not
@@ -87,20 +88,7 @@ func kafkaOnlyProperties() []string {
 // kafkaCommand returns the command line that runs a main class of Apache Kafka.
 func kafkaCommand(t *testing.T, class string, args ...string) []string {
 	t.Helper()
-	libs, err := kafkaLibs()
-	if err != nil {
-		t.Skipf("missing dependency: %v", err)
-	}
 	logConfig := filepath.Join(repoRoot(), "e2e", "clients", "testdata", "kafka-log4j2.properties")
-	command := append(javaCommand(), "-Xmx512m", "-Dlog4j2.configurationFile="+logConfig, "-cp", libs+"/*", class)
-	return append(command, args...)
-}
-
-// formatKafkaStorage formats the data directory of an Apache Kafka broker.
-func formatKafkaStorage(t *testing.T, dir string) {
-	t.Helper()
-	c := kafkaCommand(t, "kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", dir+"/server.properties", "--standalone")
-	if out, err := exec.Command(c[0], c[1:]...).CombinedOutput(); err != nil {
-		t.Fatalf("format: %v\n%s", err, out)
-	}
+	options := append(kit.QuickJVM(), "-Xmx512m", "-Dlog4j2.configurationFile="+logConfig)
+	return kit.NeedKafka(t, kafkaVersion).Command(options, class, args...)
 }

@@ -42,17 +42,6 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// releaseLibs returns the directory with the jars of a release of Apache Kafka.
-func releaseLibs(t *testing.T, version string) string {
-	t.Helper()
-	current, err := kafkaLibs()
-	libs := filepath.Join(current, "..", "..", version, "libs")
-	if _, missing := os.Stat(libs); err != nil || missing != nil || requireCommands("java") != nil {
-		t.Skipf("missing dependency: Java and Apache Kafka %s", version)
-	}
-	return libs
-}
-
 // kafkaListener is a further listener of an auditedKafka. Its name is its protocol.
 type kafkaListener struct {
 	protocol string
@@ -64,8 +53,8 @@ type kafkaListener struct {
 // Each of the users can log in with PLAIN. Resources without ACLs are open to everyone.
 func startAuditedKafka(t *testing.T, env *buildEnv, version string, users []string, extraListeners ...kafkaListener) *auditedKafka {
 	t.Helper()
-	libs := releaseLibs(t, version)
-	k := &auditedKafka{env: env, dir: t.TempDir(), address: fmt.Sprint("127.0.0.1:", kit.FreePort()), log: &kit.Log{}}
+	kafka := kit.NeedKafka(t, version)
+	k := &auditedKafka{env: env, dir: t.TempDir(), address: fmt.Sprint("127.0.0.1:", kit.FreePort())}
 	controller := fmt.Sprint("127.0.0.1:", kit.FreePort())
 	var accounts strings.Builder
 	for _, user := range append(users, "admin") {
@@ -86,7 +75,7 @@ func startAuditedKafka(t *testing.T, env *buildEnv, version string, users []stri
 		"allow.everyone.if.no.acl.found=true", "group.initial.rebalance.delay.ms=0", "log.cleaner.dedupe.buffer.size=2097152", "log.dirs="+k.dir+"/data")...)
 	k.write(t, "admin.properties", loginSettings("", "admin")...)
 	const layout = "[%d] %p %m (%c)%n"
-	options := append(javaCommand(), "-Xmx512m", "-cp", libs+"/*",
+	options := append(kit.QuickJVM(), "-Xmx512m",
 		"-Dlog4j2.configurationFile="+k.write(t, "log4j2.properties", "appender.out.type=Console", "appender.out.name=out",
 			"appender.out.layout.type=PatternLayout", "appender.out.layout.pattern="+layout, "rootLogger.level=info", "rootLogger.appenderRef.out.ref=out",
 			"logger.audit.name=kafka.authorizer.logger", "logger.audit.level=debug"))
@@ -95,18 +84,8 @@ func startAuditedKafka(t *testing.T, env *buildEnv, version string, users []stri
 			"log4j.appender.out=org.apache.log4j.ConsoleAppender", "log4j.appender.out.layout=org.apache.log4j.PatternLayout",
 			"log4j.appender.out.layout.ConversionPattern="+layout, "log4j.logger.kafka.authorizer.logger=DEBUG"))
 	}
-	_, err := runBuild(k.dir, nil, slices.Concat(options, []string{"kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", config})...)
-	must(t, err)
-	cmd := exec.CommandContext(t.Context(), options[0], slices.Concat(options[1:], []string{"kafka.Kafka", config})...)
-	cmd.Stdout, cmd.Stderr = k.log, k.log
-	must(t, cmd.Start())
-	t.Cleanup(func() {
-		_ = cmd.Wait() // the test's context is cancelled before cleanups run, which kills Kafka
-		if t.Failed() {
-			t.Logf("the end of Kafka's log:\n%s", kit.LastLines(k.log.String(), kit.LogTailLines))
-		}
-	})
-	kit.Eventually(t, "Kafka starts", func() bool { return strings.Contains(k.log.String(), "Kafka Server started") })
+	_, k.log = kafka.Start(t, config, options)
+	var err error
 	k.client, err = kgo.NewClient(kgo.SeedBrokers(k.address), kgo.SASL(plain.Auth{User: "admin", Pass: password}.AsMechanism()))
 	must(t, err)
 	t.Cleanup(k.client.Close)

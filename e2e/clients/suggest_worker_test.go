@@ -26,7 +26,7 @@ type worker struct {
 // parameter names further jars from programs/jars.xml for the class path.
 func workerCommand(t *testing.T, env *buildEnv, class string, modules ...string) []string {
 	t.Helper()
-	classpath := []string{releaseLibs(t, connectVersion) + "/*"}
+	classpath := []string{kit.NeedKafka(t, connectVersion).Libs + "/*"}
 	for _, module := range modules {
 		classpath = append(classpath, mavenJar(t, env, module, connectVersion))
 	}

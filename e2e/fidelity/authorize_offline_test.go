@@ -201,7 +201,7 @@ logger.authorizer.appenderRef.out.ref=out
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := append(javaOptions(), "-Dfile.encoding=UTF-8", "-Dlog4j2.configurationFile="+log4j, "-cp", classes, "Authorize")
+	all := append(kit.QuickJVM(), "-Dfile.encoding=UTF-8", "-Dlog4j2.configurationFile="+log4j, "-cp", classes, "Authorize")
 	return exec.CommandContext(ctx, "java", append(all, args...)...)
 }
 

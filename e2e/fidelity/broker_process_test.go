@@ -25,7 +25,7 @@ import (
 
 const (
 	kafkaVersion = "4.4.0"
-	clusterID    = "MkU3OEVBNTcwNTJENDM2Qg"
+	clusterID    = kit.KafkaClusterID
 	// responseTimeout limits the wait for something that a broker does immediately on an idle machine. It is generous,
 	// because the cases compare what happens and not how soon.
 	responseTimeout = 3 * time.Minute
@@ -246,13 +246,9 @@ func (p *brokerProcess) command(file, release string) (*exec.Cmd, error) {
 	if err := os.WriteFile(log4j, []byte(log4jText), 0o600); err != nil {
 		return nil, err
 	}
-	args := append(javaOptions(), "-Xmx768m", "-Dlog4j2.configurationFile="+log4j, "-cp", filepath.Join(kafkaHome, "libs", "*"), "kafka.Kafka", file)
-	return exec.Command("java", args...), nil
-}
-
-// javaOptions returns JVM options that shorten the start and avoid extra GC and compiler work on other CPUs.
-func javaOptions() []string {
-	return []string{"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-Djava.awt.headless=true"}
+	options := append(kit.QuickJVM(), "-Xmx768m", "-Dlog4j2.configurationFile="+log4j)
+	line := kafkaRelease.Command(options, "kafka.Kafka", file)
+	return exec.Command(line[0], line[1:]...), nil
 }
 
 const log4jText = `status=error
@@ -283,12 +279,12 @@ func formatStorage(propertiesFile, dataDir, release string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), responseTimeout)
 	defer cancel()
-	args := append(javaOptions(), "-cp", filepath.Join(kafkaHome, "libs", "*"), "kafka.tools.StorageTool", "format", "-t", clusterID, "-c", propertiesFile)
+	var args []string
 	if release != "" {
 		args = append(args, "--release-version", release)
 	}
-	if out, err := exec.CommandContext(ctx, "java", args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("format Kafka's storage: %w\n%s", err, out)
+	if err := kafkaRelease.Format(ctx, propertiesFile, args...); err != nil {
+		return err
 	}
 	files := fstest.MapFS{}
 	err := filepath.WalkDir(dataDir, func(path string, entry os.DirEntry, err error) error {
@@ -430,39 +426,21 @@ func (p *brokerProcess) port(name string) int {
 	return p.ports[name]
 }
 
-// kafkaHome is the directory of the Kafka release, which contains libs/*.jar. If Kafka cannot run here,
-// kafkaMissingReason holds the reason.
-var kafkaHome, kafkaMissingReason = findKafka()
+// kafkaRelease is the release to compare with. If Kafka cannot run here, kafkaMissingReason holds the reason.
+var kafkaRelease, kafkaMissingReason = findKafka()
 
-// findKafka looks for the release in the directories that `make kafka` and `brokerlab kafka fetch` use. It returns the
-// release's directory, or the reason why Kafka cannot run.
-func findKafka() (home, reason string) {
+func findKafka() (release kit.Kafka, reason string) {
 	if _, err := exec.LookPath("java"); err != nil {
-		return "", "Kafka cannot run: java is not installed (make deps installs it)"
+		return release, "Kafka cannot run: java is not installed (make deps installs it)"
 	}
 	if _, err := exec.LookPath("javac"); err != nil {
-		return "", "javac is not installed: the comparison with Kafka needs a JDK"
+		return release, "javac is not installed: the comparison with Kafka needs a JDK"
 	}
-	var tried []string
-	candidates := []string{os.Getenv("BROKERLAB_KAFKA_DIR")}
-	if candidates[0] == "" {
-		cache, err := os.UserCacheDir()
-		if err != nil {
-			cache = "."
-		}
-		candidates = []string{filepath.Join(cache, "brokerlab", "kafka"), "../../build/kafka"}
+	release, err := kit.FindKafka(kafkaVersion)
+	if err != nil {
+		return release, err.Error()
 	}
-	for _, dir := range candidates {
-		home, err := filepath.Abs(filepath.Join(dir, kafkaVersion))
-		if err != nil {
-			return "", err.Error()
-		}
-		if jars, _ := filepath.Glob(filepath.Join(home, "libs", "kafka_*-"+kafkaVersion+".jar")); len(jars) > 0 {
-			return home, ""
-		}
-		tried = append(tried, home)
-	}
-	return "", "Apache Kafka " + kafkaVersion + " is not in " + strings.Join(tried, " or ") + " (make kafka fetches it)"
+	return release, ""
 }
 
 // needKafka skips t if Kafka cannot be started here. Its first call builds every program that a case runs, so that no
@@ -488,7 +466,7 @@ var (
 		if classesDir, err = os.MkdirTemp("", "brokerlab-fidelity-java-"); err != nil {
 			return "", err
 		}
-		libs := filepath.Join(kafkaHome, "libs", "*")
+		libs := filepath.Join(kafkaRelease.Libs, "*")
 		javac := exec.Command("javac", "-proc:none", "-encoding", "UTF-8", "-d", classesDir, "-cp", libs, "../java/Authorize.java", "testdata/Beans.java")
 		if out, err := javac.CombinedOutput(); err != nil {
 			return "", fmt.Errorf("compile the Java programs: %w\n%s", err, out)

@@ -89,7 +89,7 @@ func startJMXReader(pid int) (*jmxReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.Command("java", append(javaOptions(), "-cp", classes, "Beans", strconv.Itoa(pid))...)
+	cmd := exec.Command("java", append(kit.QuickJVM(), "-cp", classes, "Beans", strconv.Itoa(pid))...)
 	var stderr kit.Log
 	cmd.Stderr = &stderr
 	stdin, err := cmd.StdinPipe()
