@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -34,8 +33,7 @@ func upBenchLabFromText(t *testing.T, kind, dir, text string) benchLab {
 	if kind == "kafka" {
 		needKafka(t, "4.4.0")
 	}
-	// The port is not used. Its number only makes the name unique within this process.
-	l := benchLab{fmt.Sprintf("verdict-%d-%d", os.Getpid(), kit.FreePort())}
+	l := benchLab{labName("verdict")}
 	file := writeFile(t, dir, "lab.yaml", "name: "+l.name+"\n"+text)
 	t.Cleanup(func() { brokerlab(t, "lab", "down", l.name) })
 	if p := runLong(t, "lab", "up", file); p.cmd.ProcessState.ExitCode() != 0 {

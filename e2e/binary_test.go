@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,8 +20,7 @@ import (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	// Use this parallelism even on few cores, because the parallel tests spend most of their time waiting.
-	if err := flag.Set("test.parallel", "3"); err != nil {
+	if err := errors.Join(setParallelism(), setSharedEnvironment()); err != nil {
 		panic(err)
 	}
 	// Under nohup or in the background these signals are ignored, and the programs that tests start would inherit that.
@@ -63,6 +63,12 @@ func run(t *testing.T, stdin, name string, args ...string) result {
 func brokerlab(t *testing.T, args ...string) result {
 	t.Helper()
 	return run(t, "", binaryPath(t), args...)
+}
+
+// brokerlabWith is like brokerlab, with more environment variables in the form NAME=VALUE.
+func brokerlabWith(t *testing.T, env []string, args ...string) result {
+	t.Helper()
+	return run(t, "", "env", slices.Concat(env, []string{binaryPath(t)}, args)...)
 }
 
 // binaryPath returns the path of the brokerlab under test, and fails t if it cannot be built.

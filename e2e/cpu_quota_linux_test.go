@@ -47,8 +47,8 @@ func newQuotaCgroup(t *testing.T, percent int) (dir string) {
 func underCPUQuota(t *testing.T, percent int, args ...string) result {
 	t.Helper()
 	const script = `echo 0 >"$0/cgroup.procs"; exec "$@"`
-	prefix := []string{"BROKERLAB_WAIT=no", "sh", "-ec", script, newQuotaCgroup(t, percent), binaryPath(t)}
-	return run(t, "", "env", append(prefix, args...)...)
+	prefix := []string{"-ec", script, newQuotaCgroup(t, percent), binaryPath(t)}
+	return run(t, "", "sh", append(prefix, args...)...)
 }
 
 // quotaScenario returns the arguments that run a scenario with one broker, the client group a and one step.

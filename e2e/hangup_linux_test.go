@@ -57,7 +57,6 @@ func TestALabAndItsProgramsEndWithTheirRunner(t *testing.T) {
 	}{"SIGKILL": {syscall.SIGKILL, false}, "SIGHUP": {syscall.SIGHUP, false}, "closed pipe": {0, true}, "Ctrl-C on a pipeline": {syscall.SIGINT, true}} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			t.Setenv("TMPDIR", t.TempDir())
 			cmd, reader := startPiped(t, "run", "--report-dir", dir, writeFile(t, dir, "s.yaml", `name: test
 subnets: {dc: {cidr: 10.1.0.0/24}}
 steps:

@@ -89,7 +89,6 @@ func (i incident) needsLibraries() bool {
 }
 
 func TestIncidentsPass(t *testing.T) {
-	usePython(t)
 	for _, i := range incidents(t) {
 		t.Run(i.name, func(t *testing.T) {
 			t.Parallel()

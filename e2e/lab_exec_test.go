@@ -16,7 +16,7 @@ import (
 func smallLab(t *testing.T, launcher ...string) (name string) {
 	t.Helper()
 	needRoot(t)
-	name = fmt.Sprintf("e2e-exec-%d", os.Getpid())
+	name = labName("e2e-exec")
 	file := writeFile(t, t.TempDir(), "lab.yaml", "name: "+name+`
 nodes: {web: {kind: exec, cmd: "cat /sys/class/net/eth0/address; exec sleep infinity"}}
 subnets: {office: {cidr: 10.9.0.0/24}}

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,7 +14,7 @@ func onMachine(t *testing.T, change string, args ...string) result {
 	t.Helper()
 	needRoot(t)
 	script := "mount -t tmpfs none /run\nip link set lo up\n" + change + "\nexec \"$@\""
-	prefix := []string{"-mn", "env", "BROKERLAB_WAIT=no", "sh", "-ec", script, "sh", binaryPath(t)}
+	prefix := []string{"-mn", "sh", "-ec", script, "sh", binaryPath(t)}
 	return run(t, "", "unshare", append(prefix, args...)...)
 }
 
@@ -79,12 +80,12 @@ func TestDoctorAndRunGiveTheNextStepIfNoLabCanStart(t *testing.T) {
 }
 
 func TestABrokerThatExitsAtStartFailsTheSpec(t *testing.T) {
-	t.Setenv("REAL_BINARY", binaryPath(t))
-	t.Setenv("BROKEN_BINARY", writeFile(t, t.TempDir(), "broken", `#!/bin/sh
+	broken := writeFile(t, t.TempDir(), "broken", `#!/bin/sh
 [ "$1" != broker ] || exit 1
 exec "$REAL_BINARY" "$@"
-`))
-	code, spec := specOn(t, `chmod +x "$BROKEN_BINARY"; export BROKERLAB_BINARY="$BROKEN_BINARY"`, quickIPv4Spec)
+`)
+	must(t, os.Chmod(broken, 0o700))
+	code, spec := specOn(t, "export REAL_BINARY='"+binaryPath(t)+"' BROKERLAB_BINARY='"+broken+"'", quickIPv4Spec)
 	if code != 1 || spec.State != "failed" || spec.Inconclusive {
 		t.Errorf("run = exit %d, %+v, want 1 and a failed spec", code, spec)
 	}

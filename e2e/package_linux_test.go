@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
@@ -30,16 +30,27 @@ func buildPackage(t *testing.T, format string) string {
 }
 
 // debPackage is the content of the .deb once a test has built it, because its compression is slow.
-var debPackage atomic.Pointer[string]
+var debPackage struct {
+	sync.Mutex
+	content string
+}
+
+// debContent returns the content of the .deb. The first caller builds it, while the others wait.
+func debContent(t *testing.T) string {
+	t.Helper()
+	debPackage.Lock()
+	defer debPackage.Unlock()
+	if debPackage.content == "" {
+		debPackage.content = readFile(t, buildPackage(t, "deb"))
+	}
+	return debPackage.content
+}
 
 // packagedBinary unpacks the .deb of the binary under test outside the checkout, and returns its brokerlab. Every user can run it.
 func packagedBinary(t *testing.T) string {
 	t.Helper()
-	if debPackage.Load() == nil {
-		debPackage.Store(new(readFile(t, buildPackage(t, "deb"))))
-	}
 	root := t.TempDir()
-	mustRun(t, *debPackage.Load(), "dpkg-deb", "--extract", "-", root)
+	mustRun(t, debContent(t), "dpkg-deb", "--extract", "-", root)
 	mustRun(t, "", "chmod", "755", root, filepath.Dir(root))
 	return filepath.Join(root, "usr", "bin", "brokerlab")
 }

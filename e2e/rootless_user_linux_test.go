@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -24,6 +25,9 @@ type ordinaryUser struct {
 	setUp string
 }
 
+// userCount gives each test its own user ID, because a test finds its leftovers by that ID.
+var userCount atomic.Int64
+
 // newOrdinaryUser prepares a user ID without privileges, with a home directory and a copy of brokerlab. It skips t if
 // such a user cannot create user namespaces. When t ends, it checks that the user has left nothing behind.
 func newOrdinaryUser(t *testing.T) *ordinaryUser {
@@ -33,8 +37,9 @@ func newOrdinaryUser(t *testing.T) *ordinaryUser {
 	must(t, err)
 	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
 	must(t, os.Chmod(dir, 0o755))
-	const unusedIDs = 1_500_000_000
-	u := &ordinaryUser{id: strconv.Itoa(unusedIDs + os.Getpid()), dir: dir, home: filepath.Join(dir, "home")}
+	const unusedIDs, idsPerProcess = 1_500_000_000, 100
+	id := unusedIDs + os.Getpid()*idsPerProcess + int(userCount.Add(1)%idsPerProcess)
+	u := &ordinaryUser{id: strconv.Itoa(id), dir: dir, home: filepath.Join(dir, "home")}
 	mustRun(t, "", "install", "-D", binaryPath(t), filepath.Join(dir, "bin", "brokerlab"))
 	mustRun(t, "", "install", "-d", "-o", u.id, u.home)
 	mustRun(t, "", "install", "-d", "-m", "1777", filepath.Join(dir, "tmp"))

@@ -14,8 +14,8 @@ import (
 func TestARunExitsWithThreeIfTheKernelLacksAFeature(t *testing.T) {
 	needRoot(t)
 	dir := t.TempDir()
-	t.Setenv("BROKERLAB_KERNEL_OFF", "accounting")
-	got := brokerlab(t, "run", "accounting", "--shard", "1/2", "--scale", "0.05", "--report-dir", dir)
+	env := []string{"BROKERLAB_KERNEL_OFF=accounting"}
+	got := brokerlabWith(t, env, "run", "accounting", "--shard", "1/2", "--scale", "0.05", "--report-dir", dir)
 	if got.code != 3 || !strings.Contains(got.stderr, "this kernel lacks a required feature") {
 		t.Fatalf("run without kernel accounting = exit %d %q, want 3\n%s", got.code, got.stderr, got.stdout)
 	}

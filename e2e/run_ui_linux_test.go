@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"os"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -21,15 +22,16 @@ type watchedRun struct {
 	cmd            *exec.Cmd
 	stdout, stderr kit.Log
 	url            string
+	lock           []string // the variables that select its run lock
 }
 
 // startWatchedRun starts "brokerlab run --ui" with args, and waits until it prints the URL of its live page.
 func startWatchedRun(t *testing.T, args ...string) *watchedRun {
 	t.Helper()
 	needRoot(t)
-	// Runs wait for each other through a lock file in TMPDIR. This run has few clients, so it gets its own lock.
-	t.Setenv("TMPDIR", t.TempDir())
 	r := &watchedRun{cmd: exec.CommandContext(t.Context(), binaryPath(t), append([]string{"run", "--ui"}, args...)...)}
+	r.lock = ownRunLock(t) // the warning about a shared lock would be the first line
+	r.cmd.Env = append(os.Environ(), r.lock...)
 	r.cmd.Stdout, r.cmd.Stderr = &r.stdout, &r.stderr
 	r.cmd.Cancel = func() error { return r.cmd.Process.Signal(syscall.SIGTERM) }
 	must(t, r.cmd.Start())

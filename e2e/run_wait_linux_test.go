@@ -26,6 +26,7 @@ func TestARunNamesTheRunThatItWaitsForAndCanSkipTheWait(t *testing.T) {
 	file := writeFile(t, dir, "second.yaml", scenarioHead+connectApps)
 
 	second := &watchedRun{cmd: exec.CommandContext(t.Context(), binaryPath(t), "run", "--ui", file)}
+	second.cmd.Env = append(os.Environ(), first.lock...)
 	second.cmd.Stderr, second.cmd.Cancel = &second.stderr, func() error { return second.cmd.Process.Signal(syscall.SIGTERM) }
 	must(t, second.cmd.Start())
 	t.Cleanup(func() { _ = second.cmd.Wait() })
@@ -40,7 +41,7 @@ func TestARunNamesTheRunThatItWaitsForAndCanSkipTheWait(t *testing.T) {
 		"100ms": {2, "did not finish within 100ms: " + other},
 		"no":    {0, "can change the timing of both: " + other},
 	} {
-		got := brokerlab(t, "run", "--wait", wait, file)
+		got := brokerlabWith(t, first.lock, "run", "--wait", wait, file)
 		if output := strings.Join(strings.Fields(got.stderr), " "); got.code != want.code || !strings.Contains(output, want.text) {
 			t.Errorf("run --wait %s = exit %d, %q, want exit %d and %q", wait, got.code, output, want.code, want.text)
 		}

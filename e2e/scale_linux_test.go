@@ -35,10 +35,9 @@ func startWithLowLimit(t *testing.T, args ...string) *process {
 func startWithLimit(t *testing.T, limit int, args ...string) *process {
 	t.Helper()
 	needRoot(t)
-	// Runs wait for each other through a lock file in TMPDIR. This run has few clients, so it gets its own lock.
-	t.Setenv("TMPDIR", t.TempDir())
 	args = append([]string{"-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, limit), "sh", binaryPath(t), "run"}, args...)
 	p := &process{cmd: exec.Command("sh", args...), log: &kit.Log{}, done: make(chan struct{})}
+	p.cmd.Env = append(os.Environ(), ownRunLock(t)...)
 	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := p.cmd.Start(); err != nil {
@@ -114,9 +113,9 @@ func TestTheExampleWith100000ClientsPasses(t *testing.T) {
 	kit.Long(t, "it connects 100,000 TLS clients")
 	needRoot(t)
 	needEveryFeature(t)
-	t.Chdir(t.TempDir())
-	mustRun(t, "", binaryPath(t), "lab", "init", "--example", "100k-clients")
-	expectEnd(t, start(t, "run", "100k-clients.yaml"), 0, "100000 in clients, list and socket table")
+	dir := t.TempDir()
+	expectEnd(t, startIn(t, dir, "lab", "init", "--example", "100k-clients"), 0)
+	expectEnd(t, startIn(t, dir, "run", "100k-clients.yaml"), 0, "100000 in clients, list and socket table")
 }
 
 func TestWorkersFillTheBrokersToTheCapacityThatTheRunnerStates(t *testing.T) {

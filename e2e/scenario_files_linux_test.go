@@ -41,8 +41,17 @@ type scenarioRun struct {
 // runScenarios runs files, and returns the exit status and the JSON result.
 func runScenarios(t *testing.T, args ...string) (int, scenarioRun) {
 	t.Helper()
+	return runScenariosWith(t, nil, args...)
+}
+
+// withoutAccounting is the environment in which eBPF counts no connections.
+var withoutAccounting = []string{"BROKERLAB_KERNEL_OFF=accounting"}
+
+// runScenariosWith is like runScenarios, with more environment variables.
+func runScenariosWith(t *testing.T, env []string, args ...string) (int, scenarioRun) {
+	t.Helper()
 	needRoot(t)
-	got := brokerlab(t, append([]string{"run", "--wait", "no", "--format", "json"}, args...)...)
+	got := brokerlabWith(t, env, append([]string{"run", "--wait", "no", "--format", "json"}, args...)...)
 	var r scenarioRun
 	if err := json.Unmarshal([]byte(got.stdout), &r); err != nil {
 		t.Fatalf("run %v = exit %d, no JSON: %v\n%s", args, got.code, err, got.stderr)
@@ -52,15 +61,16 @@ func runScenarios(t *testing.T, args ...string) (int, scenarioRun) {
 
 type scenarioCase struct{ name, steps, message string }
 
-// expectScenarios runs each case as a file of its own, and expects the same outcome of all.
-func expectScenarios(t *testing.T, code int, outcome string, cases []scenarioCase) {
+// expectScenarios runs each case as a file of its own, and expects the same outcome of all. env has more
+// environment variables.
+func expectScenarios(t *testing.T, code int, outcome string, cases []scenarioCase, env ...string) {
 	t.Helper()
 	dir := t.TempDir()
 	args := []string{"--report-dir", dir}
 	for _, c := range cases {
 		args = append(args, writeFile(t, dir, c.name+".yaml", scenarioHead+c.steps))
 	}
-	got, r := runScenarios(t, args...)
+	got, r := runScenariosWith(t, env, args...)
 	if got != code || len(r.Scenarios) != len(cases) {
 		t.Fatalf("run = exit %d with %d scenarios, want exit %d with %d: %+v", got, len(r.Scenarios), code, len(cases), r)
 	}
@@ -122,10 +132,9 @@ func TestAConditionThatCannotBeMeasuredExitsWithTwo(t *testing.T) {
 		},
 		{"no-program", "  - exec: {in: dc, cmd: ./missing}\n", "could not run the program of line 9"},
 	})
-	t.Setenv("BROKERLAB_KERNEL_OFF", "accounting")
 	expectScenarios(t, 2, "inconclusive", []scenarioCase{
 		{"no-ebpf", connectApps + "    assert: {kernel.served.max: \"<= 6\"}\n", "eBPF does not count here"},
-	})
+	}, withoutAccounting...)
 }
 
 func TestScenariosMeasureLimitsAndRequestsExactly(t *testing.T) {

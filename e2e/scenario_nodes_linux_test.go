@@ -61,12 +61,13 @@ func TestPausedAndEndedNodesGiveNoFalsePass(t *testing.T) {
 }
 
 func TestTheReleaseOfAnUpgradeMustBePresentBeforeTheStart(t *testing.T) {
-	t.Setenv("BROKERLAB_KAFKA_DIR", t.TempDir())
+	env := []string{"BROKERLAB_KAFKA_DIR=" + t.TempDir()}
 	file := writeFile(t, t.TempDir(), "upgrade.yaml", `name: upgrade
 nodes: {k: {kind: kafka, version: 4.3.0}}
 steps: [{restart: k, with: {version: 4.4.0}, assert: {kernel.served: 0}}]
 `)
-	if code, r := runScenarios(t, file); code != 2 || !strings.Contains(r.Scenarios[0].Message, "brokerlab kafka fetch 4.4.0") {
+	code, r := runScenariosWith(t, env, file)
+	if code != 2 || !strings.Contains(r.Scenarios[0].Message, "brokerlab kafka fetch 4.4.0") {
 		t.Errorf("run = exit %d, want 2 and the command that fetches the release: %+v", code, r)
 	}
 }

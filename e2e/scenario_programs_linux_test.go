@@ -8,8 +8,7 @@ import (
 )
 
 func TestSubnetMetricsCountClientsAndProgramsWithoutEBPF(t *testing.T) {
-	t.Setenv("BROKERLAB_KERNEL_OFF", "accounting")
-	if code, r := runScenarios(t, "testdata/scenarios/subnets.yaml"); code != 0 {
+	if code, r := runScenariosWith(t, withoutAccounting, "testdata/scenarios/subnets.yaml"); code != 0 {
 		t.Errorf("run = exit %d, want 0: %+v", code, r)
 	}
 }

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,15 +13,12 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// usePython sets BROKERLAB_PYTHON to the Python of make client-libraries, unless it is set already. Parallel tests
-// cannot call it.
+// usePython checks that TestMain has set BROKERLAB_PYTHON.
 func usePython(t *testing.T) {
 	t.Helper()
-	python, err := filepath.Abs(cmp.Or(os.Getenv("BROKERLAB_PYTHON"), "../build/clients/venv/bin/python"))
-	if err != nil {
-		t.Fatal(err)
+	if os.Getenv("BROKERLAB_PYTHON") == "" {
+		t.Fatal("BROKERLAB_PYTHON is not set")
 	}
-	t.Setenv("BROKERLAB_PYTHON", python)
 }
 
 func needInstalledPython(t *testing.T) {
@@ -35,7 +31,6 @@ func needInstalledPython(t *testing.T) {
 func needLibrdkafka(t *testing.T) {
 	t.Helper()
 	needRoot(t)
-	usePython(t)
 	needInstalledPython(t)
 }
 

@@ -6,7 +6,6 @@ import (
 )
 
 func TestWithoutEBPFAStepWaitsOnlyForWhatCanBeMeasured(t *testing.T) {
-	t.Setenv("BROKERLAB_KERNEL_OFF", "accounting")
 	for until, want := range map[string]int{
 		"kernel.served: 5":      2,
 		"kernel.established: 5": 2,
@@ -14,7 +13,7 @@ func TestWithoutEBPFAStepWaitsOnlyForWhatCanBeMeasured(t *testing.T) {
 	} {
 		step := "  - {connect: apps, until: {connected: 5, " + until + "}, timeout: 1m, assert: {connected: 5}}\n"
 		began := time.Now()
-		code, r := runScenarios(t, writeFile(t, t.TempDir(), "a.yaml", scenarioHead+step), "--wait", "no")
+		code, r := runScenariosWith(t, withoutAccounting, writeFile(t, t.TempDir(), "a.yaml", scenarioHead+step))
 		if took := time.Since(began); code != want || took >= time.Minute {
 			t.Errorf("until %s = exit %d after %v, want %d before the timeout: %+v", until, code, took, want, r)
 		}

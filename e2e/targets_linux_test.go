@@ -50,10 +50,11 @@ func TestABenchRunsTheKafkaOfAnArchive(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "tar", "-czhf", archive, "-C", release, "libs").CombinedOutput(); err != nil {
 		t.Fatalf("tar: %v\n%s", err, out)
 	}
-	t.Setenv("BROKERLAB_KAFKA_DIR", filepath.Join(dir, "cache")) // no release was fetched there
+	env := []string{"BROKERLAB_KAFKA_DIR=" + filepath.Join(dir, "cache")} // no release was fetched there
 	saved := filepath.Join(dir, "run.json")
-	p := runLong(t, "bench", "connections", "--target", "kafka:"+archive, "--heap", "384m", "--max", "10", "--timeout", "60s", "--settle", "0", "--save", saved)
+	got := brokerlabWith(t, env, "bench", "connections", "--target", "kafka:"+archive, "--heap", "384m",
+		"--max", "10", "--timeout", "60s", "--settle", "0", "--save", saved)
 	if b := readBench(t, saved); b.Target.Product != "kafka:4.4.0" || len(b.Steps) != 1 || b.Steps[0].Connections != 10 {
-		t.Errorf("the bench saved %+v, want 10 connections of kafka:4.4.0\n%s", b, p.logTail())
+		t.Errorf("the bench saved %+v, want 10 connections of kafka:4.4.0\n%s%s", b, got.stdout, got.stderr)
 	}
 }

@@ -1,0 +1,81 @@
+package e2e
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+)
+
+// There are three kinds of test:
+//
+//   - A test that waits for a state calls t.Parallel. It must pass while the CPUs are saturated.
+//   - If it starts Kafka or a Java client, it also calls holdJVMSlot.
+//   - A test whose verdict depends on CPU time or on machine-wide state is serial, and says why. Go runs the serial
+//     tests first, one at a time. Their subtests may call runThreeAtOnce.
+
+// testsAtOnce is the default of -parallel. It exceeds the number of cores, because the tests mostly wait.
+const testsAtOnce = "8"
+
+var (
+	jvmSlots     = make(chan struct{}, 2)
+	subtestSlots = make(chan struct{}, 3)
+)
+
+// setParallelism applies testsAtOnce, unless the command line has -parallel.
+func setParallelism() error {
+	given := false
+	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
+	if given {
+		return nil
+	}
+	return flag.Lookup("test.parallel").Value.Set(testsAtOnce)
+}
+
+// setSharedEnvironment sets the variables that all tests need, because a parallel test cannot call t.Setenv. Runs do
+// not wait for the run lock, and real librdkafka groups default to the Python of make client-libraries.
+func setSharedEnvironment() error {
+	python, err := filepath.Abs(cmp.Or(os.Getenv("BROKERLAB_PYTHON"), "../build/clients/venv/bin/python"))
+	if err != nil {
+		return err
+	}
+	return errors.Join(os.Setenv("BROKERLAB_PYTHON", python), os.Setenv("BROKERLAB_WAIT", "no"))
+}
+
+// ownRunLock returns the variables that give runs a lock of their own, for which they wait. The lock is in TMPDIR.
+func ownRunLock(t *testing.T) []string {
+	t.Helper()
+	return []string{"TMPDIR=" + t.TempDir(), "BROKERLAB_WAIT="}
+}
+
+var labCount atomic.Int64
+
+// labName returns a name that no other lab of this machine has.
+func labName(prefix string) string {
+	return fmt.Sprintf("%s-%d-%d", prefix, os.Getpid(), labCount.Add(1))
+}
+
+// holdJVMSlot waits for one of two slots, and holds it until t ends. Call it once, after t.Parallel and before any
+// timeout starts. t must have no parallel subtests: the tests that wait for its slot could leave them no place to run.
+func holdJVMSlot(t *testing.T) {
+	t.Helper()
+	holdSlot(t, jvmSlots)
+}
+
+// runThreeAtOnce is t.Parallel for a subtest that tolerates only a little load beside it. Like holdJVMSlot, it is for
+// tests without parallel subtests.
+func runThreeAtOnce(t *testing.T) {
+	t.Helper()
+	t.Parallel()
+	holdSlot(t, subtestSlots)
+}
+
+func holdSlot(t *testing.T, slots chan struct{}) {
+	t.Helper()
+	slots <- struct{}{}
+	t.Cleanup(func() { <-slots })
+}
