@@ -8,6 +8,7 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestABenchStopsBeforeABrokerRunsOutOfDescriptors(t *testing.T) {
 	for _, kind := range []string{"broker", "kafka"} {
 		t.Run(kind, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestAGatedBenchChecksALiveRunAndThenItsSavedResult(t *testing.T) {
 	needRoot(t)
 	dir := t.TempDir()
@@ -27,6 +28,7 @@ func TestAGatedBenchChecksALiveRunAndThenItsSavedResult(t *testing.T) {
 }
 
 func TestAGatedBenchThatIsInterruptedIsNotMeasured(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	junit := filepath.Join(t.TempDir(), "junit.xml")
 	p := start(t, "bench", "connections", "--target", "broker", "--max", "2000", "--rate", "5", "--warm-up", "0", "--settle", "0",

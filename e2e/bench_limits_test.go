@@ -82,6 +82,7 @@ func (l benchLab) bench(t *testing.T, args ...string) benchResult {
 	return readBench(t, file)
 }
 
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestABenchNamesEachLimitOverTLS(t *testing.T) {
 	kit.Long(t, "it waits for timeouts and rates, and starts Apache Kafka")
 	broker, ips := []string{"--entity-type", "brokers", "--entity-name", "1"}, []string{"--entity-type", "ips", "--entity-default"}
@@ -126,10 +127,13 @@ func TestABenchNamesEachLimitOverTLS(t *testing.T) {
 }
 
 func TestABenchUsesAndStatesTheTLSParametersOfALab(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"broker", "kafka"} {
 		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
 			if kind == "kafka" {
 				kit.Long(t, "it starts Apache Kafka")
+				holdJVMSlot(t)
 			}
 			l := upBenchLab(t, kind, "tls: {key-type: rsa-2048, key-exchange: secp384r1, session-resumption: true}")
 			for want, flags := range map[string][]string{
@@ -149,10 +153,13 @@ func TestABenchUsesAndStatesTheTLSParametersOfALab(t *testing.T) {
 }
 
 func TestAWrongProtocolErrorNamesTheListenersProtocol(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"broker", "kafka"} {
 		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
 			if kind == "kafka" {
 				kit.Long(t, "it starts Apache Kafka")
+				holdJVMSlot(t)
 			}
 			l := upBenchLab(t, kind, "")
 			l.run(t, "bench", "connections", "--yes", "--bootstrap-server", "broker:9094").expect(t, 1, "this listener wants SASL", "--command-config")
@@ -171,6 +178,7 @@ func TestAWrongProtocolErrorNamesTheListenersProtocol(t *testing.T) {
 
 // A terminal sends Ctrl-C to the whole process group.
 func TestCtrlCDuringWarmUpReportsTheBenchAsInterrupted(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	log := &kit.Log{}
 	cmd := exec.CommandContext(t.Context(), binaryPath(t), "bench", "connections", "--bootstrap-server", b.address("PLAINTEXT"), "--rate", "5")

@@ -142,6 +142,7 @@ const (
 	memoryBench    = "bench connections --timeout 1m "
 )
 
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestABenchStopsShortOfTheMemoryLimitOfKafkasContainer(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	const wholeContainer = "-XX:MaxRAMPercentage=100"
@@ -168,6 +169,7 @@ func TestABenchStopsShortOfTheMemoryLimitOfKafkasContainer(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestSizingMakesNoProposalRatherThanFillKafkasContainer(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	for name, c := range map[string]struct {
@@ -190,6 +192,7 @@ func TestSizingMakesNoProposalRatherThanFillKafkasContainer(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestAContainerFullOfPageCacheAndPreTouchedHeapIsMeasured(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	g := NewWithT(t)
@@ -205,12 +208,14 @@ func TestAContainerFullOfPageCacheAndPreTouchedHeapIsMeasured(t *testing.T) {
 	g.Expect(k.measure(t, "limits size")).To(And(HaveField("Status", 0), HaveField("Proposal", BeNumerically(">", 0))))
 }
 
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestAHeapThatFitsItsContainerMayGrowToItsMaximum(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	k := startContainedKafka(t, 640, kafkaCollector+"-XX:MaxRAMPercentage=50")
 	NewWithT(t).Expect(k.measure(t, memoryBench+"--max 2000").Verdict.Kind).To(Equal("max"))
 }
 
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestABenchNamesTheMemoryLimitUnderWhichKafkaWasKilled(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	k := startContainedKafka(t, 640, kafkaCollector+"-Xmx256m")
@@ -240,7 +245,9 @@ func TestABenchNamesTheMemoryLimitUnderWhichKafkaWasKilled(t *testing.T) {
 
 func TestCheckNamesTheMemoryLimitUnderWhichKafkaWasKilled(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
+	t.Parallel()
 	needKafka(t, "4.4.0")
+	holdJVMSlot(t)
 	cgroup := newMemoryCgroup(t, 256)
 	if cgroup.limitFile == "memory.max" {
 		t.Skip("needs cgroup v1: with v2, a lab's nodes leave the test's cgroup")

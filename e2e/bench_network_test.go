@@ -55,6 +55,7 @@ func onBothBrokers(t *testing.T, test func(t *testing.T, kind string)) {
 	})
 }
 
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestABenchDoesNotMistakeLatencyForALimit(t *testing.T) {
 	onBothBrokers(t, func(t *testing.T, kind string) {
 		t.Helper()
@@ -90,6 +91,7 @@ listen small
     server broker broker:9094
 `
 
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestABenchMeasuresABrokerThroughALoadBalancer(t *testing.T) {
 	needProgram(t, "haproxy")
 	onBothBrokers(t, func(t *testing.T, kind string) {
@@ -124,6 +126,7 @@ subnets: {clients: {cidr: 10.1.0.0/29}, office: {cidr: 10.2.0.0/24}}
 }
 
 func TestABenchRefusesThePIDOfAnotherServer(t *testing.T) {
+	t.Parallel()
 	target, other := startBroker(t), startBroker(t)
 	bench := []string{"bench", "connections", "--bootstrap-server", target.address("PLAINTEXT"), "--max", "5", "--settle", "0", "--pid"}
 	brokerlab(t, append(bench, strconv.Itoa(other.cmd.Process.Pid))...).expect(t, 2, "--pid", "does not serve "+target.address("PLAINTEXT"))

@@ -15,6 +15,7 @@ import (
 )
 
 func TestLoadOnTheInterBrokerListenerNeedsConsentToEvictOtherClients(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, "max.connections=30", "inter.broker.listener.name=PLAINTEXT")
 	target := b.address("PLAINTEXT")
 	bench := []string{"bench", "connections", "--bootstrap-server", target, "--settle", "0", "--yes", "--max"}
@@ -39,6 +40,7 @@ func TestLoadOnTheInterBrokerListenerNeedsConsentToEvictOtherClients(t *testing.
 	kit.Eventually(t, "the broker has disconnected other clients", func() bool { return evicted() > 0 })
 }
 
+//nolint:paralleltest // it loads the machine with its clients
 func TestABenchNamesTheDescriptorLimitOfABrokerWithALargeReserve(t *testing.T) {
 	kit.Long(t, "it opens 20,000 connections")
 	const files = 19200 // of which the broker reserves 300

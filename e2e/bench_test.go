@@ -83,6 +83,7 @@ func expectNoBenchLab(t *testing.T, pid int) {
 	}
 }
 
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestABenchCreatesAndRemovesItsOwnLab(t *testing.T) {
 	needRoot(t)
 	dir := t.TempDir()
@@ -97,8 +98,10 @@ func TestABenchCreatesAndRemovesItsOwnLab(t *testing.T) {
 
 func TestABenchComparesKafkaWithBrokerlab(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
+	t.Parallel()
 	needRoot(t)
 	needKafka(t, "4.4.0")
+	holdJVMSlot(t)
 	dir := t.TempDir()
 	p := runLong(t, "bench", "connections", "--target", "broker", "--target", "kafka", "--max", "50", "--timeout", "60s", "--settle", "0",
 		"--save", filepath.Join(dir, "run.json"), "--report", filepath.Join(dir, "run.html"))
@@ -120,6 +123,7 @@ func TestABenchComparesKafkaWithBrokerlab(t *testing.T) {
 }
 
 func TestABenchThatIsInterruptedRemovesItsLab(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	p := start(t, "bench", "connections", "--target", "broker", "--max", "2000", "--rate", "5", "--warm-up", "0", "--settle", "0")
 	kit.Eventually(t, "the bench begins", func() bool { return strings.Contains(p.log.String(), "connecting:") })

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,13 +19,16 @@ type workerBench struct {
 	workers []*process
 	flags   []string
 	saved   string
+
+	target          *broker
+	idleDescriptors int // of target, before any run
 }
 
 func startWorkerBench(t *testing.T, configs ...string) *workerBench {
 	t.Helper()
 	topic := startBroker(t).address("PLAINTEXT")
-	target := startBroker(t, configs...).address("PLAINTEXT")
-	b := &workerBench{saved: filepath.Join(t.TempDir(), "run.json")}
+	b := &workerBench{saved: filepath.Join(t.TempDir(), "run.json"), target: startBroker(t, configs...)}
+	target := b.target.address("PLAINTEXT")
 	b.flags = []string{"bench", "connections", "--bootstrap-server", target, "--workers", "fleet@" + topic, "--save", b.saved, "--junit", ""}
 	for _, name := range []string{"north", "south"} {
 		b.workers = append(b.workers, start(t, "fleet", "worker", "--bootstrap-server", topic, "--topic", "fleet", "--name", name))
@@ -33,7 +37,16 @@ func startWorkerBench(t *testing.T, configs ...string) *workerBench {
 		return brokerlab(t, "fleet", "run", "--bootstrap-server", topic, "--topic", "fleet", "--workers", "2",
 			"--brokers", topic, "--connections", "2", "--hold", "0").code == 0
 	})
+	b.idleDescriptors = b.targetDescriptors(t)
 	return b
+}
+
+// targetDescriptors returns how many file descriptors the loaded broker has open.
+func (b *workerBench) targetDescriptors(t *testing.T) int {
+	t.Helper()
+	entries, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", b.target.cmd.Process.Pid))
+	must(t, err)
+	return len(entries)
 }
 
 // workerRun holds the fields of a saved run that these tests check.
@@ -66,7 +79,9 @@ func (b *workerBench) run(t *testing.T, status int, meanwhile func(), args ...st
 	p := start(t, slices.Concat(b.flags, args)...)
 	if meanwhile != nil {
 		kit.Eventually(t, "the worker has its assignment", func() bool { return assignments() > before })
-		<-time.After(2 * time.Second)
+		kit.Eventually(t, "20 clients are connected", func() bool {
+			return b.targetDescriptors(t) >= b.idleDescriptors+20
+		})
 		meanwhile()
 	}
 	select {
@@ -84,6 +99,7 @@ func (b *workerBench) run(t *testing.T, status int, meanwhile func(), args ...st
 	return r
 }
 
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestABenchWithWorkersNamesTheLimitAndChecksRequests(t *testing.T) {
 	b := startWorkerBench(t, "max.connections=300")
 	r := b.run(t, 0, nil, "--steps", "100,360", "--timeout", "4s", "--behaviour", "metadata", "--every", "2s",
@@ -100,6 +116,7 @@ func TestABenchWithWorkersNamesTheLimitAndChecksRequests(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestAWorkerThatPausesOrDiesGivesNoPassAndIsNotBlamedOnTheBroker(t *testing.T) {
 	kit.Long(t, "it waits until the coordinator has given up a worker")
 	b := startWorkerBench(t)
@@ -123,6 +140,7 @@ func TestAWorkerThatPausesOrDiesGivesNoPassAndIsNotBlamedOnTheBroker(t *testing.
 }
 
 func TestABenchRefusesLoadFlagsThatItCannotHonour(t *testing.T) {
+	t.Parallel()
 	target := startBroker(t).address("PLAINTEXT")
 	for _, args := range [][]string{
 		{"--workers", "fleet"},

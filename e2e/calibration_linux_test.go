@@ -173,10 +173,12 @@ func (s *situation) calibrate(t *testing.T, samples int) {
 	}
 }
 
+//nolint:paralleltest // it compares rates of connection attempts
 func TestModelsMatchTheirLibrariesOnOneBroker(t *testing.T) {
 	(&situation{name: "steady, one broker", steady: true, working: calibratedApps()}).calibrate(t, 1)
 }
 
+//nolint:paralleltest // it compares rates of connection attempts
 func TestModelsMatchTheirLibrariesInEachSituation(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka for each situation")
 	var refused []string

@@ -30,6 +30,7 @@ type checkReport struct {
 }
 
 func TestCheckTestsEveryExpectationAndRemovesItsLab(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	file := initExampleLab(t, "check-right")
 	dir := t.TempDir()
@@ -72,6 +73,7 @@ func TestCheckTestsEveryExpectationAndRemovesItsLab(t *testing.T) {
 }
 
 func TestCheckReportsAWrongExpectationWithTheDecidingACL(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	file := initExampleLab(t, "check-wrong")
 	t.Cleanup(func() { brokerlab(t, "lab", "down", "check-wrong") })
@@ -114,6 +116,7 @@ func TestCheckReportsAWrongExpectationWithTheDecidingACL(t *testing.T) {
 }
 
 func TestCheckAndInitReportEveryErrorInTheirInput(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	bad := writeFile(t, dir, "bad.yaml", "name: x\nnodes: {b: {kind: broker}}\nsubnets: {s: {cidr: 10.1.0.0/24}}\nexpect:\n- {principal: alice, from: 10.9.0.1, resource: 'Topic:t', operations: {REED: allow}}\n")
 	r := brokerlab(t, "check", bad)
@@ -141,6 +144,7 @@ func TestCheckAndInitReportEveryErrorInTheirInput(t *testing.T) {
 }
 
 func TestInitJoinsACLFilesAndQuotesTheCommandThatItPrints(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	more := writeFile(t, dir, "more.csv", "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host\nUser:*,Topic,LITERAL,news,Read,Allow,*\n")
 	args := []string{"lab", "init", "--from-acls", "../examples/acls/acls.txt", "--from-acls", more, "--properties", "../examples/acls/server.properties", "--force", "-o"}
@@ -154,6 +158,7 @@ func TestInitJoinsACLFilesAndQuotesTheCommandThatItPrints(t *testing.T) {
 }
 
 func TestInitDoesNotGuessAValueFromAConfigProvider(t *testing.T) {
+	t.Parallel()
 	properties := writeFile(t, t.TempDir(), "server.properties", "listeners=SASL_SSL://:9093\nconfig.providers=env\nsuper.users=User:${env:BOSS}\n")
 	args := []string{"lab", "init", "--from-acls", "../examples/acls/acls.txt", "--properties", properties}
 	if r := brokerlab(t, args...); r.code != 2 || !strings.Contains(r.stderr, "--set super.users=") {
@@ -165,6 +170,7 @@ func TestInitDoesNotGuessAValueFromAConfigProvider(t *testing.T) {
 }
 
 func TestCheckOfAClusterPassesOnlyIfItProvedSomething(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	server := "127.0.0.1:" + strconv.Itoa(kit.FreePort())
 	properties := writeFile(t, dir, "server.properties", "listeners=PLAINTEXT://"+server+"\n"+

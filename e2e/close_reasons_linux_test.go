@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestAFailedStepHasTheBrokersCloseReasonsOfThatStep(t *testing.T) {
 	code, r := runScenarios(t, writeFile(t, t.TempDir(), "reasons.yaml", `name: test
 brokers: 2
@@ -37,6 +38,8 @@ steps:
 }
 
 // An engine that the test stops stands for one that gets no CPU time. Either way, "refused" would hold.
+//
+//nolint:paralleltest // it saturates the CPUs
 func TestRefusalsOfFencedBrokersOnABusyMachineCountOnlyIfAStepCausedThem(t *testing.T) {
 	kit.Long(t, "it keeps all CPUs busy")
 	const head = `name: test

@@ -11,6 +11,7 @@ import (
 func itoa(port uint16) string { return strconv.Itoa(int(port)) }
 
 func TestAnInvalidConfigPreventsTheStartAndListsAllErrors(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	properties := writeFile(t, dir, "server.properties", strings.Join([]string{
 		"node.id=one",
@@ -32,6 +33,7 @@ func TestAnInvalidConfigPreventsTheStartAndListsAllErrors(t *testing.T) {
 }
 
 func TestAnUnknownKeyGivesAWarningWithASuggestion(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	properties := writeFile(t, dir, "server.properties", "node.id=1\nlisteners=PLAINTEXT://127.0.0.1:0\nnum.netwrok.threads=2\n")
 	r := brokerlab(t, "broker", "--config", properties, "--strict")
@@ -41,6 +43,7 @@ func TestAnUnknownKeyGivesAWarningWithASuggestion(t *testing.T) {
 }
 
 func TestARealKRaftConfigStarts(t *testing.T) {
+	t.Parallel()
 	port := strconv.Itoa(kit.FreePort())
 	dir := t.TempDir()
 	properties := writeFile(t, dir, "server.properties", strings.Join([]string{
@@ -74,6 +77,7 @@ func TestARealKRaftConfigStarts(t *testing.T) {
 }
 
 func TestABrokerRefusesAnEmptyConfigFile(t *testing.T) {
+	t.Parallel()
 	if r := brokerlab(t, "broker", "--config", writeFile(t, t.TempDir(), "server.properties", "# nothing\n")); r.code != 2 || !strings.Contains(r.stderr, "is empty") {
 		t.Errorf("broker = %d, %s, want 2 and the cause", r.code, r.stderr)
 	}

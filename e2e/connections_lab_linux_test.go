@@ -29,8 +29,8 @@ subnets:
 `
 
 func TestConnectionsAndLimitsQueryALabFromTheHost(t *testing.T) {
-	needRoot(t)
 	t.Parallel()
+	needRoot(t)
 	name := fmt.Sprintf("inspect%d", os.Getpid())
 	file := writeFile(t, t.TempDir(), "lab.yaml", "name: "+name+inspectedLab)
 	t.Cleanup(func() { brokerlab(t, "lab", "down", name) })
@@ -89,6 +89,7 @@ func TestConnectionsAndLimitsQueryALabFromTheHost(t *testing.T) {
 }
 
 func TestTheLabFlagRejectsInvalidUseAndNeedsRoot(t *testing.T) {
+	t.Parallel()
 	for command, want := range map[string]string{
 		"connections list --lab x --bootstrap-server 127.0.0.1:1":   "cannot be used together",
 		"limits show --node broker1 --bootstrap-server 127.0.0.1:1": "node names need --lab",

@@ -23,6 +23,7 @@ func runInBackground(t *testing.T, name string, args ...string) {
 }
 
 func TestTheClientConnectionsScriptAcceptsTheKIPsFlags(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	link := filepath.Join(t.TempDir(), "kafka-client-connections.sh")
 	if err := os.Symlink(binaryPath(t), link); err != nil {
@@ -61,6 +62,7 @@ func TestTheClientConnectionsScriptAcceptsTheKIPsFlags(t *testing.T) {
 }
 
 func TestAnUnreachableBrokerIsAClearError(t *testing.T) {
+	t.Parallel()
 	r := brokerlab(t, "connections", "list", "--bootstrap-server", "127.0.0.1:"+itoa(uint16(kit.FreePort())))
 	if r.code != 1 || !strings.Contains(r.stderr, "127.0.0.1") || r.stdout != "" {
 		t.Errorf("exit %d, stdout %q, stderr %q; want 1, nothing, and the address", r.code, r.stdout, r.stderr)

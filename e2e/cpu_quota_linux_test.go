@@ -71,6 +71,7 @@ func quotaGate(flags ...string) []string {
 	return append(strings.Fields(benchmark), flags...)
 }
 
+//nolint:paralleltest // the quota must be the only lack of CPU time
 func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
 	const (
 		defaultPercent = 10
@@ -167,7 +168,7 @@ func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
+			runThreeAtOnce(t)
 			if !c.quick {
 				kit.Long(t, "it runs on a tenth of a CPU or less")
 			}

@@ -47,6 +47,8 @@ func exampleOutputs() map[string][]string {
 
 // Each example begins with a comment that lists commands for trying the example. The last command removes the lab. This
 // test runs the commands unchanged.
+//
+//nolint:paralleltest // its labs have the same names as those of the guides
 func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 	needRoot(t)
 	needKcat(t)
@@ -64,7 +66,7 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 		name := filepath.Base(file)
 		exampleNames = append(exampleNames, name)
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // the examples share no lab name or host port, and they spend most of their time waiting
+			runThreeAtOnce(t) // the examples share no lab name or host port, and they mostly wait
 			want := exampleOutputs()[name]
 			if len(want) == 0 {
 				t.Fatal("nobody says what its commands print")

@@ -250,6 +250,7 @@ func allPathCases() []pathCase {
 }
 
 func TestEachActionTakesAPathAwayOrCannot(t *testing.T) {
+	t.Parallel()
 	var schema struct {
 		Defs map[string]struct {
 			Properties map[string]struct{ Description string }
@@ -272,6 +273,7 @@ func TestEachActionTakesAPathAwayOrCannot(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestNoConditionPassesWithoutAPath(t *testing.T) {
 	needRoot(t)
 	runPathCases(t, []pathCase{
@@ -282,6 +284,7 @@ func TestNoConditionPassesWithoutAPath(t *testing.T) {
 	})
 }
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestNoConditionPassesWithoutAPathInAnyCombination(t *testing.T) {
 	kit.Long(t, "it runs about 200 scenarios")
 	needLibrdkafka(t)

@@ -75,6 +75,7 @@ func missingLines(shown, actual string) []string {
 }
 
 func TestAGuideHasShownHiddenAndFailingBlocks(t *testing.T) {
+	t.Parallel()
 	page := "```sh\necho a\n```\n\n```text\na\n```\n<!-- test\ntrue\n-->\n```sh exit=2\nf\n```\n```text varies\nb\n```\n```yaml\nk: v\n```\n"
 	want := []guideBlock{{commands: "echo a\n", output: "a\n"}, {commands: "true\n", hidden: true}, {commands: "f\n", exit: "2"}}
 	if got := guideBlocks(page); !slices.Equal(got, want) {
@@ -83,6 +84,7 @@ func TestAGuideHasShownHiddenAndFailingBlocks(t *testing.T) {
 }
 
 func TestShownOutputMayDifferOnlyInNumbersAndSpacing(t *testing.T) {
+	t.Parallel()
 	shown := "LIMIT  USED\n3 specs in 2 s: 3 passed\n...\nreport: ...\n1 spec kept\nLIMIT\n"
 	actual := "LIMIT     USED\n3 specs in 950 ms: 3 passed\nreport: /tmp/x y\n1 spec passed\n"
 	if got, want := missingLines(shown, actual), []string{"1 spec kept", "LIMIT"}; !slices.Equal(got, want) {

@@ -32,6 +32,8 @@ func guides(t *testing.T) (pages []string) {
 
 // The blocks of a guide run in order, in one shell, in the root of the tree, with the binary under test first in PATH.
 // Those of the README run in an empty directory. The output that a guide shows is compared with the real output.
+//
+//nolint:paralleltest // the guides have benchmarks, and fixed ports and lab names
 func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 	needRoot(t)
 	needKcat(t)
@@ -62,7 +64,9 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 			name = filepath.Dir(example)
 		}
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // the guides share no lab name or port, and they spend most of their time waiting
+			if name != "bench-baselines.md" { // which compares the figures of two benchmarks, and so runs alone
+				runThreeAtOnce(t) // the guides share no lab name or port, and they spend most of their time waiting
+			}
 			if mark := longMarker.FindStringSubmatch(readFile(t, guide)); mark != nil {
 				kit.Long(t, mark[1])
 			}

@@ -33,6 +33,7 @@ func isAbsent(path string) bool {
 }
 
 func TestABrokerStopsCleanlyWithoutTheReaderOfItsLog(t *testing.T) {
+	t.Parallel()
 	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGHUP} {
 		dir, address := t.TempDir(), fmt.Sprintf("127.0.0.1:%d", kit.FreePort())
 		cmd, reader := startPiped(t, "broker", "-o", "listeners=PLAINTEXT://"+address, "-o", "log.dirs="+dir, "-o", "kernel.accounting=off")
@@ -49,6 +50,7 @@ func TestABrokerStopsCleanlyWithoutTheReaderOfItsLog(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // another run's sweep could remove the lab of the killed runner
 func TestALabAndItsProgramsEndWithTheirRunner(t *testing.T) {
 	needRoot(t)
 	for name, c := range map[string]struct {

@@ -39,6 +39,7 @@ func skippedHelpExamples() map[string]string {
 // The examples in --help must work in an empty directory as they are printed. The test replaces the broker's address,
 // and leaves out the lines that need a lab and the commands in skippedHelpExamples.
 func TestTheHelpExamplesWork(t *testing.T) {
+	t.Parallel()
 	needKcat(t)
 	b := startBroker(t, authorizerProperties()...)
 	mustRun(t, "x\n", "kcat", b.kcatArgs("PLAINTEXT", "-P", "-t", "orders")...)
@@ -79,6 +80,7 @@ func TestTheHelpExamplesWork(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestTheRootHelpExamplesWorkAndTheSudoUserOwnsTheirFiles(t *testing.T) {
 	kit.Long(t, "it runs specs, a benchmark and a check")
 	needRoot(t)

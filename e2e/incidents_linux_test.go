@@ -72,6 +72,7 @@ func (i incident) run(t *testing.T, flags ...string) {
 
 // go test passes if -run matches nothing, so a renamed incident would silently leave make test.
 func TestTheQuickIncidentsOfTheMakefileExist(t *testing.T) {
+	t.Parallel()
 	list := regexp.MustCompile(`(?m)^QUICK_INCIDENTS := (.+)$`).FindStringSubmatch(readFile(t, "../Makefile"))
 	if list == nil {
 		t.Fatal("the Makefile has no QUICK_INCIDENTS")
@@ -88,10 +89,15 @@ func (i incident) needsLibraries() bool {
 	return strings.Contains(i.text, "real: true") || strings.Contains(i.text, "subscribe: true")
 }
 
+//nolint:paralleltest // the incidents assert rates and delays, and some create load
 func TestIncidentsPass(t *testing.T) {
 	for _, i := range incidents(t) {
 		t.Run(i.name, func(t *testing.T) {
-			t.Parallel()
+			if kit.RunsLong() {
+				runThreeAtOnce(t) // some incidents then start a cluster of Kafka
+			} else {
+				t.Parallel()
+			}
 			if i.hasKafkaNodes() {
 				kit.Long(t, "it starts Apache Kafka")
 			}
@@ -100,13 +106,14 @@ func TestIncidentsPass(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // the incidents assert rates and delays, and some create load
 func TestIncidentsPassOnApacheKafka(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka for each incident")
 	needRealLibraries(t)
 	for _, i := range incidents(t) {
 		if !i.hasKafkaNodes() && !i.needsBrokerlab() {
 			t.Run(i.name, func(t *testing.T) {
-				t.Parallel()
+				runThreeAtOnce(t)
 				i.run(t, "--target", "kafka")
 			})
 		}
@@ -115,6 +122,8 @@ func TestIncidentsPassOnApacheKafka(t *testing.T) {
 
 // The incidents run one at a time, because a Java client that starts beside other labs can be starved of CPU time. Its
 // errors may then be timeouts, so a step that expects a lockout is inconclusive.
+//
+//nolint:paralleltest // the incidents assert rates and delays, and some create load
 func TestIncidentsPassWithRealLibraries(t *testing.T) {
 	kit.Long(t, "it starts the libraries, and Apache Kafka, for each incident")
 	needRealLibraries(t)
@@ -131,6 +140,7 @@ func TestIncidentsPassWithRealLibraries(t *testing.T) {
 }
 
 func TestIncidentsAreValidAndDocumented(t *testing.T) {
+	t.Parallel()
 	page := readFile(t, "../docs/scenarios.md")
 	for _, i := range incidents(t) {
 		mustRun(t, "", binaryPath(t), "lab", "validate", "../examples/incidents/"+i.name+".yaml")
@@ -148,6 +158,7 @@ func TestIncidentsAreValidAndDocumented(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestAWrongAdvertisedAddressAndAPerIPLimitFailModelsAndLibraries(t *testing.T) {
 	const head = "name: locked-out\nsubnets: {dc: {cidr: 10.1.0.0/24}}\ntopics: {t: {}}\n"
 	const localhost = "nodes: {broker1: {kind: broker, config: {advertised.listeners: 'PLAINTEXT://localhost:9092'}}}\n"
@@ -169,7 +180,7 @@ func TestAWrongAdvertisedAddressAndAPerIPLimitFailModelsAndLibraries(t *testing.
 			"max.connections.per.ip=10": perIP + "clients: {a: {count: 10, app: java-consumer, topic: t, from: 10.1.0.7}}\n",
 		} {
 			t.Run(fmt.Sprint(message, flags), func(t *testing.T) {
-				t.Parallel()
+				runThreeAtOnce(t)
 				kit.Long(t, "each case waits for a timeout")
 				needKafka(t, "4.4.0")
 				expect(t, 1, message, group+"steps: [{connect: a, until: {working: 10}, timeout: 20s}]\n", flags...)

@@ -37,6 +37,7 @@ func (r result) expect(t *testing.T, code int, texts ...string) {
 }
 
 func TestASymlinkNamedAfterAKafkaScriptActsAsThatScript(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t)
 	server := []string{"--bootstrap-server", b.address("PLAINTEXT")}
 	for name, same := range map[string]struct{ script, command []string }{
@@ -55,6 +56,7 @@ func TestASymlinkNamedAfterAKafkaScriptActsAsThatScript(t *testing.T) {
 }
 
 func TestScriptsRefuseACommandLineAsKafkaDoes(t *testing.T) {
+	t.Parallel()
 	for name, text := range map[string]string{
 		"kafka-acls.sh":     "One of --bootstrap-server or --bootstrap-controller must be specified",
 		"kafka-configs.sh":  "Command must include exactly one action: --describe, --alter",
@@ -70,6 +72,7 @@ func TestScriptsRefuseACommandLineAsKafkaDoes(t *testing.T) {
 
 // Kafka's tools ignore arguments that belong to no flag, so users often write --cluster kafka-cluster.
 func TestACLCommandsAcceptANameAfterTheClusterFlag(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, authorizerProperties()...)
 	server := []string{"--bootstrap-server", b.address("PLAINTEXT")}
 	for _, r := range []result{
@@ -82,6 +85,7 @@ func TestACLCommandsAcceptANameAfterTheClusterFlag(t *testing.T) {
 }
 
 func TestACLsAreManagedOverSASLSSLAndSurviveAKill(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, authorizerProperties()...)
 	root := []string{"--bootstrap-server", b.address("PLAINTEXT")}
 	for _, user := range []string{"admin", "bob"} {
@@ -121,6 +125,7 @@ func TestACLsAreManagedOverSASLSSLAndSurviveAKill(t *testing.T) {
 }
 
 func TestConfigsSurviveAKill(t *testing.T) {
+	t.Parallel()
 	needKcat(t)
 	b := startBroker(t)
 	configs := func(args ...string) result {
@@ -157,6 +162,7 @@ func TestConfigsSurviveAKill(t *testing.T) {
 }
 
 func TestAnUpgradeEnablesCIDRRangesAndCannotBeUndone(t *testing.T) {
+	t.Parallel()
 	b := startBroker(t, append(authorizerProperties(), "metadata.version=4.3-IV0")...)
 	features := func(args ...string) result {
 		t.Helper()
@@ -185,6 +191,7 @@ func TestAnUpgradeEnablesCIDRRangesAndCannotBeUndone(t *testing.T) {
 // A Fetch response with an authorization error must have empty records and not null ones, because null records send
 // librdkafka into a loop.
 func TestADeniedConsumerGetsAnErrorAndExits(t *testing.T) {
+	t.Parallel()
 	needKcat(t)
 	b := startBroker(t, authorizerProperties()...)
 	mustRun(t, "x\n", "kcat", b.kcatArgs("PLAINTEXT", "-P", "-t", "orders")...)

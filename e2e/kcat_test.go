@@ -10,6 +10,7 @@ import (
 )
 
 func TestKcatProducesAndConsumesOverEveryProtocol(t *testing.T) {
+	t.Parallel()
 	needKcat(t)
 	b := startBroker(t)
 	for _, protocol := range protocols() {
@@ -25,6 +26,7 @@ func TestKcatProducesAndConsumesOverEveryProtocol(t *testing.T) {
 }
 
 func TestMetadataAdvertisesTheClientsOwnListener(t *testing.T) {
+	t.Parallel()
 	needKcat(t)
 	b := startBroker(t)
 	for _, protocol := range protocols() {
@@ -42,6 +44,7 @@ func TestMetadataAdvertisesTheClientsOwnListener(t *testing.T) {
 }
 
 func TestRecordsSurviveAKill(t *testing.T) {
+	t.Parallel()
 	needKcat(t)
 	b := startBroker(t)
 	mustRun(t, "kept\n", "kcat", b.kcatArgs("PLAINTEXT", "-P", "-t", "kept")...)
@@ -53,6 +56,7 @@ func TestRecordsSurviveAKill(t *testing.T) {
 }
 
 func TestAWrongPasswordIsRefused(t *testing.T) {
+	t.Parallel()
 	needKcat(t)
 	b := startBroker(t)
 	args := b.kcatArgs("SASL_SSL", "-L", "-m", "5")
@@ -64,6 +68,7 @@ func TestAWrongPasswordIsRefused(t *testing.T) {
 }
 
 func TestAClientCertificateDeterminesThePrincipal(t *testing.T) {
+	t.Parallel()
 	needKcat(t)
 	b := startBroker(t)
 	consumer := b.kcatArgs("SSL", "-C", "-t", "held", "-X", "ssl.certificate.location="+b.pki.Client, "-X", "ssl.key.location="+b.pki.ClientKey,

@@ -41,8 +41,10 @@ func brokerAt(t *testing.T, prefix []string, address string, properties ...strin
 }
 
 func TestListenersOnOnePortAreCountedSeparately(t *testing.T) {
+	t.Parallel()
 	for mode, off := range map[string]string{"full": "", "sock_diag": "bpf"} {
 		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
 			ownNetwork(t)
 			needEveryFeature(t)
 			env := []string{"env", "BROKERLAB_KERNEL_OFF=" + off}
@@ -70,6 +72,7 @@ func TestListenersOnOnePortAreCountedSeparately(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // a count's exactness depends on the listeners of all namespaces
 func TestABrokerInAContainerIsCountedByItsProcess(t *testing.T) {
 	ownNetwork(t)
 	needEveryFeature(t)
@@ -106,6 +109,7 @@ func TestABrokerInAContainerIsCountedByItsProcess(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // another test's fork could keep a closed socket open
 func TestInACgroupNamespaceOnlyItsOwnListenersAreExact(t *testing.T) {
 	ownNetwork(t)
 	needEveryFeature(t)

@@ -42,6 +42,7 @@ func strayReset(t *testing.T, to netip.AddrPort) {
 	must(t, unix.Sendto(fd, segment, 0, sockaddr(to)))
 }
 
+//nolint:paralleltest // another test's fork could keep a closed socket open
 func TestOverflowsEqualThoseOfTheNamespaceAndLeaveOutOtherDrops(t *testing.T) {
 	needRoot(t)
 	ownNetwork(t)
@@ -74,6 +75,7 @@ func TestOverflowsEqualThoseOfTheNamespaceAndLeaveOutOtherDrops(t *testing.T) {
 	compare("with a full queue")
 }
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestClientsThatFailToAuthenticateOverflowNoQueue(t *testing.T) {
 	kit.Long(t, "clients reconnect for seconds")
 	const lab = `name: drops

@@ -19,6 +19,8 @@ import (
 // Listeners open and close, clients connect and disconnect, and observers (runs of "brokerlab kernel watch" with
 // different privileges and kernel features) start at random moments. Their counts are compared with the test's
 // own records of which listener accepted which connection.
+//
+//nolint:paralleltest // a count's exactness depends on the listeners of all namespaces
 func TestKernelCountsEqualTheClientsOwnRecords(t *testing.T) {
 	seeds := uint64(1)
 	if kit.RunsLong() {

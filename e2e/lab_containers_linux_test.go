@@ -98,6 +98,7 @@ subnets: {dc: {cidr: 10.1.0.0/24}}
 `
 
 func TestLabsOfTheSameNameInTwoContainersAreIndependent(t *testing.T) {
+	t.Parallel()
 	tree := sharedTree(t)
 	file := writeFile(t, t.TempDir(), "twin.yaml", twinFile)
 	first := newLabHost(t, tree, t.TempDir())
@@ -127,6 +128,7 @@ func TestLabsOfTheSameNameInTwoContainersAreIndependent(t *testing.T) {
 }
 
 func TestTwoContainersRunTheSameScenarioSideBySide(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		sharedRun bool
 		firstPID  string // the script that starts the first run
@@ -136,6 +138,7 @@ func TestTwoContainersRunTheSameScenarioSideBySide(t *testing.T) {
 		"an unknown PID and a shared run directory": {true, `for i in $(seq 200); do /bin/true; done; "$@"; exit $?`},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			tree := sharedTree(t)
 			dir := t.TempDir()
 			// The run that comes first waits in its step until the file "go" exists.

@@ -48,6 +48,7 @@ func startScript(t *testing.T, lab, script string) (*exec.Cmd, *bufio.Reader) {
 }
 
 func TestLabExecLeavesSignalsAndExitStatusToTheProgram(t *testing.T) {
+	t.Parallel()
 	lab := smallLab(t)
 	cmd, out := startScript(t, lab, `for s in 1 2 3 10 12 15 20 28; do trap "echo $s" $s; done; trap "exit 3" ALRM
 		sleep infinity >/dev/null & echo $$; while :; do wait; done`)
@@ -82,6 +83,7 @@ func TestLabExecLeavesSignalsAndExitStatusToTheProgram(t *testing.T) {
 }
 
 func TestProgramsInALabSeeItsInterfacesInSysfs(t *testing.T) {
+	t.Parallel()
 	lab := smallLab(t)
 	inside := func(place, script string) string {
 		return mustRun(t, "", binaryPath(t), "lab", "exec", lab, place, "--", "sh", "-c", script)
@@ -108,6 +110,7 @@ func TestProgramsInALabSeeItsInterfacesInSysfs(t *testing.T) {
 }
 
 func TestALabBuiltInAnotherMountNamespaceCanBeEntered(t *testing.T) {
+	t.Parallel()
 	lab := smallLab(t, "unshare", "--mount")
 	if got := mustRun(t, "", binaryPath(t), "lab", "exec", lab, "office", "--", "cat", "/sys/class/net/eth0/address"); got != labMAC+"\n" {
 		t.Errorf("address of eth0 = %q, want %s", got, labMAC)

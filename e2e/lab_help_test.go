@@ -12,6 +12,8 @@ import (
 )
 
 // The examples are run without sudo, since the test is root already.
+//
+//nolint:paralleltest // its labs have the same names as those of the guides
 func TestTheHelpExamplesOfLabWorkInAnEmptyDirectory(t *testing.T) {
 	needRoot(t)
 	needKcat(t)

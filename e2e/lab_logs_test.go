@@ -10,6 +10,7 @@ import (
 )
 
 func TestTheAuthorizerLogOfALabsOwnBrokerShowsWhatAClientDid(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	needKcat(t)
 	name, port := fmt.Sprint("logs-", os.Getpid()), kit.FreePort()

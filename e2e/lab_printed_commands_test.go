@@ -20,6 +20,7 @@ exec kcat -F "${4%.properties}.kcat" -P -t "$6"
 `
 
 func TestThePrintedCommandsProduceAndConsume(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	needKcat(t)
 	port := kit.FreePort()
@@ -74,6 +75,7 @@ users: {alice: {}, bob: {}}
 }
 
 func TestNodesAndSubnetsResolveNodeNames(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	file := writeFile(t, t.TempDir(), "names.yaml", `
 name: e2e-names

@@ -8,6 +8,7 @@ import (
 	"testing"
 )
 
+//nolint:paralleltest // its labs have the same names as those of the guides
 func TestTheQuickstartLabComesUpAndIsRemovedCompletely(t *testing.T) {
 	needRoot(t)
 	lab := "../examples/quickstart.yaml"
@@ -28,6 +29,7 @@ func TestTheQuickstartLabComesUpAndIsRemovedCompletely(t *testing.T) {
 }
 
 func TestEveryExampleLabIsValid(t *testing.T) {
+	t.Parallel()
 	files, err := filepath.Glob("../examples/*.yaml")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("examples = %v, %v", files, err)
@@ -38,6 +40,7 @@ func TestEveryExampleLabIsValid(t *testing.T) {
 }
 
 func TestValidateReportsEachErrorInALabFileWithItsLine(t *testing.T) {
+	t.Parallel()
 	f := writeFile(t, t.TempDir(), "bad.yaml", "name: bad\nnodes:\n  b:\n    kind: brokr\nsubnets:\n  office:\n    cidr: 10.1.0.5/24\n")
 	r := brokerlab(t, "lab", "validate", f)
 	if r.code == 0 {

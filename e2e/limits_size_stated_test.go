@@ -38,6 +38,7 @@ func sizeFile(t *testing.T, text string, flags ...string) sizeResult {
 	return runLimitsSize(t, 0, append(flags, "--properties", file, "--connections", "200", "--settle", "1ms")...)
 }
 
+//nolint:paralleltest // sizing measures a broker under load
 func TestAKafkaResourceIsSizedWithItsLimitsAndAListenerForClients(t *testing.T) {
 	z := sizeFile(t, limitedKafkaResource)
 	if z.Target.MaxHeapBytes != 320<<20 || z.MemoryBytes != 768<<20 {
@@ -48,6 +49,7 @@ func TestAKafkaResourceIsSizedWithItsLimitsAndAListenerForClients(t *testing.T) 
 	}
 }
 
+//nolint:paralleltest // sizing measures a broker under load
 func TestFlagsReplaceStatedLimitsAndTheInterBrokerListenerGetsNoConfig(t *testing.T) {
 	z := sizeFile(t, limitedComposeService, "--heap", "384m", "--memory", "1GiB", "--record-size", "1KiB")
 	if z.Target.MaxHeapBytes != 384<<20 || z.MemoryBytes != 1<<30 || z.RecordSizeBytes != 1<<10 {
@@ -59,6 +61,7 @@ func TestFlagsReplaceStatedLimitsAndTheInterBrokerListenerGetsNoConfig(t *testin
 }
 
 func TestAStatedHeapThatCannotBeReadIsNotGuessed(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	file := writeFile(t, t.TempDir(), "broker.yaml", strings.ReplaceAll(limitedComposeService, "320m", "${HEAP}"))
 	brokerlab(t, "limits", "size", "--properties", file).expect(t, 2, "broker.yaml:7", "--heap")

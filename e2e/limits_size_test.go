@@ -140,8 +140,13 @@ message.max.bytes=2000000
 `
 
 // A large reserve keeps the number of clients low.
-func TestASmallHeapHoldsItsProposal(t *testing.T) { verifySmallHeap(t, "--reserve", "0.6") }
+//
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
+func TestASmallHeapHoldsItsProposal(t *testing.T) {
+	verifySmallHeap(t, "--reserve", "0.6")
+}
 
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestASmallHeapHoldsItsProposalAndFillsWhereItWasPredicted(t *testing.T) {
 	kit.Long(t, "it loads Apache Kafka with thousands of clients, and then fills its heap")
 	z := verifySmallHeap(t)
@@ -201,6 +206,8 @@ exec `+java+` "$@"
 }
 
 // The broker is verified with less memory than it was sized for.
+//
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestAVerificationFailsABrokerThatOnlyIdleClientsFit(t *testing.T) {
 	kit.Long(t, "it fills the heap and the direct memory of Apache Kafka")
 	needKafka(t, "4.4.0")
@@ -225,6 +232,7 @@ func TestAVerificationFailsABrokerThatOnlyIdleClientsFit(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestAVerificationDoesNotPassAPoolThatStallsLargeUploads(t *testing.T) {
 	kit.Long(t, "it waits until Apache Kafka has stalled")
 	needKafka(t, "4.4.0")
@@ -242,6 +250,7 @@ func TestAVerificationDoesNotPassAPoolThatStallsLargeUploads(t *testing.T) {
 	}
 }
 
+// It is serial, because it loads Kafka with hundreds of clients.
 func TestTheHeapOfZGCDoesNotCountTwiceInTheProcess(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	needKafka(t, "4.4.0")
@@ -250,6 +259,7 @@ func TestTheHeapOfZGCDoesNotCountTwiceInTheProcess(t *testing.T) {
 	z.checkVerified(t, 4)
 }
 
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestHeapsFillWhereTheyWerePredicted(t *testing.T) {
 	kit.Long(t, "it fills five heaps of Apache Kafka")
 	for _, c := range [][3]string{
@@ -274,6 +284,7 @@ func TestHeapsFillWhereTheyWerePredicted(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestAProposalHoldsUnderTwiceTheClientsAndARestart(t *testing.T) {
 	kit.Long(t, "it restarts brokers under thousands of clients")
 	needKafka(t, "4.4.0")
@@ -288,6 +299,7 @@ func TestAProposalHoldsUnderTwiceTheClientsAndARestart(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // sizing measures a broker under load
 func TestABrokerThatDoesNotFitGetsNoProposal(t *testing.T) {
 	for name, args := range map[string][]string{
 		"idle process":   {"--target", "brokerlab", "--listener", "SSL", "--memory", "8MiB", "--connections", "100"},
@@ -312,7 +324,9 @@ func TestABrokerThatDoesNotFitGetsNoProposal(t *testing.T) {
 }
 
 func TestARecordThatKafkaWouldRejectIsRefusedBeforeTheMeasurement(t *testing.T) {
+	t.Parallel()
 	needKafka(t, "4.4.0")
+	holdJVMSlot(t)
 	got := brokerlab(t, "limits", "size", "--target", "kafka", "--verify", "--record-size", "1MiB", "--format", "json")
 	got.expect(t, 2, "message.max.bytes")
 	if got.stdout != "" {
@@ -321,10 +335,12 @@ func TestARecordThatKafkaWouldRejectIsRefusedBeforeTheMeasurement(t *testing.T) 
 }
 
 func TestSizingNeverRestartsARunningBroker(t *testing.T) {
+	t.Parallel()
 	brokerlab(t, "limits", "size", "--lab", "absent", "--verify").expect(t, 2, "--target")
 	brokerlab(t, "limits", "size", "--bootstrap-server", "127.0.0.1:1", "--pid", "1", "--verify").expect(t, 2, "--target")
 }
 
+// It is serial, because it loads Kafka with thousands of clients.
 func TestAGateDoesNotPassOnAJVMThatStallsAndHidesItsHeap(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	needKafka(t, "4.4.0")
@@ -335,6 +351,7 @@ func TestAGateDoesNotPassOnAJVMThatStallsAndHidesItsHeap(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestALabBrokerThatRanOutOfMemoryPassesNoLaterGate(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	l := upBenchLabFromText(t, "kafka", t.TempDir(), `subnets: {clients: {cidr: 10.1.0.0/24}}
@@ -353,6 +370,7 @@ nodes: {broker: {kind: kafka, env: {KAFKA_HEAP_OPTS: -Xmx64m}, config: {log.clea
 	gate().expect(t, 0)
 }
 
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestAFullHeapFailsAStepWhoseConditionsHold(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	needKafka(t, "4.4.0")

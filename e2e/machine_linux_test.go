@@ -59,6 +59,7 @@ func specOn(t *testing.T, change, focus string) (int, specResult) {
 const quickIPv4Spec = "client.config.max.bytes"
 
 func TestDoctorAndRunGiveTheNextStepIfNoLabCanStart(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct{ change, step string }{
 		"read-only cgroups": {`for m in $(findmnt -nt cgroup2 -o TARGET); do mount -o remount,bind,ro "$m"; done`, "cgroup2"},
 		"read-only sysctls": {"mount --bind -o ro /proc/sys /proc/sys", "/proc/sys"},
@@ -66,6 +67,7 @@ func TestDoctorAndRunGiveTheNextStepIfNoLabCanStart(t *testing.T) {
 		"small run":         {"mount -t tmpfs -o size=64k none /run", "/run"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			code, findings := doctorOn(t, c.change)
 			lab := findings["lab"]
 			if code != 3 || lab.Works || !strings.Contains(lab.Get, c.step) {
@@ -79,6 +81,7 @@ func TestDoctorAndRunGiveTheNextStepIfNoLabCanStart(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestABrokerThatExitsAtStartFailsTheSpec(t *testing.T) {
 	broken := writeFile(t, t.TempDir(), "broken", `#!/bin/sh
 [ "$1" != broker ] || exit 1
@@ -93,6 +96,7 @@ exec "$REAL_BINARY" "$@"
 
 // SIGKILL would leave such files behind.
 func TestSpecsCreateNothingInTheTemporaryDirectory(t *testing.T) {
+	t.Parallel()
 	t.Run("kernel counts", func(t *testing.T) {
 		needEveryFeature(t)
 		const roomForTheLockOnly = "export TMPDIR=/run/tmp; mkdir $TMPDIR; mount -t tmpfs -o nr_inodes=2 none $TMPDIR"
@@ -106,6 +110,7 @@ func TestSpecsCreateNothingInTheTemporaryDirectory(t *testing.T) {
 }
 
 func TestMissingJavaToolsDoNotChangeDoctorsStatus(t *testing.T) {
+	t.Parallel()
 	want, _ := doctorOn(t, "")
 	dir := t.TempDir()
 	mustRun(t, "", "ln", "-s", "/bin/true", dir)
@@ -121,6 +126,7 @@ func TestMissingJavaToolsDoNotChangeDoctorsStatus(t *testing.T) {
 }
 
 func TestTooFewFileDescriptorsMakeASpecInconclusive(t *testing.T) {
+	t.Parallel()
 	code, spec := specOn(t, "ulimit -n 1024", "3,000 clients")
 	if code != 2 || !spec.Inconclusive || !strings.Contains(spec.Message, "ulimit") || strings.Contains(spec.Message, "ShortageError") {
 		t.Errorf("run = exit %d, %+v, want 2 and an inconclusive spec that names ulimit", code, spec)
@@ -128,6 +134,7 @@ func TestTooFewFileDescriptorsMakeASpecInconclusive(t *testing.T) {
 }
 
 func TestWithoutIPv6OnlyTheSpecsThatNeedItAreSkipped(t *testing.T) {
+	t.Parallel()
 	const noIPv6 = "[ ! -d /proc/sys/net/ipv6 ] || echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6"
 	if code, spec := specOn(t, noIPv6, quickIPv4Spec); code != 0 || spec.State != "passed" {
 		t.Errorf("an IPv4 spec = exit %d, %+v, want it passed", code, spec)
@@ -138,6 +145,7 @@ func TestWithoutIPv6OnlyTheSpecsThatNeedItAreSkipped(t *testing.T) {
 }
 
 func TestWithoutRootARunSaysOnceHowManySpecsNeedIt(t *testing.T) {
+	t.Parallel()
 	u := newOrdinaryUser(t)
 	got := u.shell(t, 3, "brokerlab run limits --focus 'overrides' --label-filter '!long' --scale 0.05 --report report")
 	var report struct{ Specs []struct{ NeedsRoot bool } }

@@ -16,6 +16,7 @@ import (
 
 // The series that a busy broker serves at /metrics must have the names, types and labels that docs/metrics.md lists.
 func TestTheMetricsOfALiveBrokerMatchTheDocs(t *testing.T) {
+	t.Parallel()
 	needKcat(t)
 	b := startBroker(t)
 	b.stop(t, syscall.SIGTERM)

@@ -91,6 +91,7 @@ func (l packageLayout) check(t *testing.T, root string) {
 }
 
 func TestPackagesHaveTheBinaryManualCompletionsAndAllLicenses(t *testing.T) {
+	t.Parallel()
 	installed := packageLayout{
 		binary: "bin/brokerlab",
 		manual: "share/doc/brokerlab",
@@ -131,6 +132,7 @@ func TestPackagesHaveTheBinaryManualCompletionsAndAllLicenses(t *testing.T) {
 }
 
 func TestPackagingRefusesBadInputAndWritesNothing(t *testing.T) {
+	t.Parallel()
 	out := filepath.Join(t.TempDir(), "dist")
 	for _, args := range [][]string{{out}, {out, "absent"}, {out, "../LICENSE"}, {out, binaryPath(t), "deb", "zip"}} {
 		got := run(t, "", "../scripts/package.sh", args...)

@@ -149,7 +149,9 @@ func TestARecordingCountsShortAndLongLivedConnections(t *testing.T) {
 
 func TestARecordingOfKafkaShowsAJobThatAnACLChangeLocksOut(t *testing.T) {
 	kit.Long(t, "starts Apache Kafka")
+	t.Parallel()
 	needKafka(t, "4.4.0")
+	holdJVMSlot(t)
 	lab := upRecordedLab(t, "kafka")
 	kcat := kcatAsAlice(t, lab)
 	in := func(subnet, script string) {

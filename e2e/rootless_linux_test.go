@@ -49,6 +49,7 @@ func (u *ordinaryUser) checkACLs(t *testing.T, target string) {
 }
 
 func TestWithoutRootCheckProvesEveryDecision(t *testing.T) {
+	t.Parallel()
 	u := newOrdinaryUser(t)
 	u.installPackage(t)
 	u.checkACLs(t, "brokerlab")
@@ -56,6 +57,8 @@ func TestWithoutRootCheckProvesEveryDecision(t *testing.T) {
 
 func TestWithoutRootCheckProvesEveryDecisionOnKafka(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
+	t.Parallel()
+	holdJVMSlot(t)
 	u := newOrdinaryUser(t)
 	u.installPackage(t)
 	u.installKafka(t)
@@ -63,17 +66,20 @@ func TestWithoutRootCheckProvesEveryDecisionOnKafka(t *testing.T) {
 }
 
 func TestUserIDZeroOfAUserNamespaceGetsARootlessLab(t *testing.T) {
+	t.Parallel()
 	u := newOrdinaryUser(t)
 	u.writeScenario(t, pollersHead)
 	u.shell(t, 0, "unshare --map-root-user brokerlab run s.yaml")
 }
 
 func TestWithoutRootALabHasIPv6WhereTheHostDisablesIt(t *testing.T) {
+	t.Parallel()
 	ownNetwork(t)
 	mustRun(t, "", "sh", "-c", "echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6")
 	newOrdinaryUser(t).checkACLs(t, "brokerlab") // some of its clients have IPv6 addresses
 }
 
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestWithoutRootTheBenchmarkFindsTheLimit(t *testing.T) {
 	asUserOnBothBrokers(t, func(u *ordinaryUser, target string) {
 		u.shell(t, 0, "brokerlab bench connections --set listener.name.plaintext.max.connections=50 --listener PLAINTEXT "+
@@ -86,6 +92,7 @@ func TestWithoutRootTheBenchmarkFindsTheLimit(t *testing.T) {
 	})
 }
 
+//nolint:paralleltest // sizing measures a broker under load
 func TestWithoutRootLimitsSizeProposesALimit(t *testing.T) {
 	asUserOnBothBrokers(t, func(u *ordinaryUser, target string) {
 		u.shell(t, 0, "brokerlab limits size --memory 2GiB --listener SSL --connections 300 --format json >size.json --target "+target)
@@ -97,6 +104,7 @@ func TestWithoutRootLimitsSizeProposesALimit(t *testing.T) {
 	})
 }
 
+//nolint:paralleltest // sizing measures a broker under load
 func TestWithoutRootJcmdReadsTheHeapOfKafka(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	u := newOrdinaryUser(t)
@@ -105,6 +113,7 @@ func TestWithoutRootJcmdReadsTheHeapOfKafka(t *testing.T) {
 	u.shell(t, 0, "PATH=$HOME brokerlab limits size --target kafka --listener SSL --connections 300")
 }
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestWithoutRootAScenarioPausesKillsAndRestartsABroker(t *testing.T) {
 	asUserOnBothBrokers(t, func(u *ordinaryUser, target string) {
 		u.writeScenario(t, pollersHead+`  - {pause: broker1, for: 300ms, assert: {responses: 0}}
@@ -119,6 +128,7 @@ func TestWithoutRootAScenarioPausesKillsAndRestartsABroker(t *testing.T) {
 
 func TestWithoutRootPauseAndKillReachADaemonOfTheNode(t *testing.T) {
 	kit.Long(t, "it builds a lab")
+	t.Parallel()
 	u := newOrdinaryUser(t)
 	u.writeScenario(t, `name: daemon
 nodes: {job: {kind: exec, cmd: '(setsid env -i sleep 3600 & echo $! >$HOME/pid); exec sleep 3600'}}
@@ -136,6 +146,9 @@ steps:
 }
 
 func TestWithoutRootALabIsReachableAndEndsWithASignal(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka")
+	t.Parallel()
+	holdJVMSlot(t)
 	asUserOnBothBrokers(t, func(u *ordinaryUser, target string) {
 		for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGHUP, syscall.SIGKILL} {
 			u.interruptRun(t, target, signal)
@@ -172,6 +185,7 @@ func (u *ordinaryUser) interruptRun(t *testing.T, target string, signal syscall.
 	u.decode(t, "report/report.json", new(any))
 }
 
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestWithoutRootInheritedFilesAndTheStatusPassThrough(t *testing.T) {
 	kit.Long(t, "it builds a lab")
 	u := newOrdinaryUser(t)
@@ -180,6 +194,7 @@ func TestWithoutRootInheritedFilesAndTheStatusPassThrough(t *testing.T) {
 	u.shell(t, 0, initACLLab+"; brokerlab check /dev/stdin <lab.yaml")
 }
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestWithoutRootLinksNeedAccessToTheTUNDevice(t *testing.T) {
 	kit.Long(t, "it builds two labs")
 	u := newOrdinaryUser(t)
@@ -195,6 +210,7 @@ func TestWithoutRootLinksNeedAccessToTheTUNDevice(t *testing.T) {
 }
 
 func TestWithoutRootFeaturesThatNeedRootFailWithAReason(t *testing.T) {
+	t.Parallel()
 	u := newOrdinaryUser(t)
 	u.shell(t, 0, initACLLab+"; brokerlab lab init --example librdkafka-storm")
 	u.writeScenario(t, pollersHead+`  - {for: 100ms, assert: {kernel.served: "<= 100"}}`)
@@ -215,6 +231,7 @@ func TestWithoutRootFeaturesThatNeedRootFailWithAReason(t *testing.T) {
 }
 
 func TestWithoutRootAForbiddenUserNamespaceIsNamed(t *testing.T) {
+	t.Parallel()
 	u := newOrdinaryUser(t)
 	u.shell(t, 0, initACLLab)
 	// The limit is that of the user namespace of unshare.

@@ -27,6 +27,7 @@ func listACLSpecs(t *testing.T) map[string]string {
 }
 
 func TestKafka3SkipsOnlyTheACLSpecsAboutFeaturesThatItLacks(t *testing.T) {
+	t.Parallel()
 	lacked := regexp.MustCompile(`CIDR|^metadata\.version |^Listing connections needs `)
 	for name, why := range listACLSpecs(t) {
 		if why != "" && !lacked.MatchString(name) {
@@ -37,6 +38,7 @@ func TestKafka3SkipsOnlyTheACLSpecsAboutFeaturesThatItLacks(t *testing.T) {
 
 func TestTheACLSpecsWithExactHostsPassOnKafka3(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka for each spec")
+	t.Parallel()
 	needRoot(t)
 	needKafka(t, kafkaWithoutCIDR)
 	runnable := 0
@@ -47,6 +49,7 @@ func TestTheACLSpecsWithExactHostsPassOnKafka3(t *testing.T) {
 		runnable++
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			holdJVMSlot(t)
 			// A run in which no spec passed does not exit 0, so a skip fails too.
 			p := runLong(t, "run", "acl", "--wait", "no", "--target", "kafka:"+kafkaWithoutCIDR, "--focus", name)
 			if code := p.cmd.ProcessState.ExitCode(); code != 0 {

@@ -48,6 +48,7 @@ func (s workflowStep) runIn(t *testing.T, root, location string) error {
 }
 
 func TestBothActionsExamplesCheckOutAndInstallAlike(t *testing.T) {
+	t.Parallel()
 	suites := workflowSteps(t, "github-actions.yml", "suites")
 	acls := workflowSteps(t, "github-actions-acls.yml", "acls")
 	if !strings.HasPrefix(suites[0].Uses, "actions/checkout@") || suites[0] != acls[0] || suites[1] != acls[1] {
@@ -57,6 +58,7 @@ func TestBothActionsExamplesCheckOutAndInstallAlike(t *testing.T) {
 
 func TestTheActionsExampleWorksOutsideThisTree(t *testing.T) {
 	kit.Long(t, "it builds and installs a package")
+	t.Parallel()
 	needRoot(t)
 	deb := buildPackage(t, "deb")
 	store := httptest.NewServer(http.FileServer(http.Dir(filepath.Dir(deb))))

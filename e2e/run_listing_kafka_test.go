@@ -42,6 +42,7 @@ func passesOnKafka(t *testing.T, version string, args ...string) (passed []strin
 	return passed
 }
 
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestTheListOfKafkaAgreesWith3000ClientsAndTheKernel(t *testing.T) {
 	kit.Long(t, "it connects 3,000 clients to two versions of Apache Kafka")
 	for _, version := range []string{"4.4.0", "3.9.1"} {
@@ -53,6 +54,7 @@ func TestTheListOfKafkaAgreesWith3000ClientsAndTheKernel(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestTheListingSuiteRunsOnTheOldestKafka(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka for each spec")
 	needRoot(t)

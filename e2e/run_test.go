@@ -12,6 +12,7 @@ import (
 
 // A CI pipeline must be able to distinguish specs that passed from specs that could not run.
 func TestARunExitsWithThreeIfTheKernelLacksAFeature(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	dir := t.TempDir()
 	env := []string{"BROKERLAB_KERNEL_OFF=accounting"}
@@ -46,6 +47,8 @@ func TestARunExitsWithThreeIfTheKernelLacksAFeature(t *testing.T) {
 
 // If Apache Kafka has the feature that a spec tests, Kafka must pass the spec too. Otherwise the spec is wrong. This
 // test runs a few specs of several suites against Kafka.
+//
+//nolint:paralleltest // its specs measure rates and timeouts
 func TestApacheKafkaPassesTheSpecsOfItsFeatures(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka for each spec")
 	needRoot(t)

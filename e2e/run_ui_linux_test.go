@@ -82,6 +82,7 @@ func (r *watchedRun) ends(t *testing.T, verdict string, code int) {
 	}
 }
 
+//nolint:paralleltest // the page shows the verdict only for a short time
 func TestThePageFollowsAScenarioWithoutConnectingToItsBroker(t *testing.T) {
 	kit.Long(t, "it waits for the page at each step")
 	dir := t.TempDir()
@@ -123,12 +124,14 @@ func TestThePageFollowsAScenarioWithoutConnectingToItsBroker(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // the page shows the verdict only for a short time
 func TestAWatchedSpecPassesItsLeakChecks(t *testing.T) {
 	r := startWatchedRun(t, "limits", "--focus", "Clients behind one address share its limit")
 	r.ends(t, "passed", 0)
 }
 
 func TestRunRefusesAPageThatItCannotServe(t *testing.T) {
+	t.Parallel()
 	for args, want := range map[string]string{
 		"--listen 127.0.0.1:0":    "--listen needs --ui",
 		"--ui --list":             "cannot be used with --ui",

@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
+//nolint:paralleltest // the page shows the verdict only for a short time
 func TestARunNamesTheRunThatItWaitsForAndCanSkipTheWait(t *testing.T) {
 	kit.Long(t, "it builds three labs, and two pages show their verdicts")
 	dir := t.TempDir()

@@ -110,21 +110,29 @@ func expectSameCounts(t *testing.T, config, limit string, own int, flags ...stri
 const sslLimit = "listener.name.ssl.max.connections"
 
 func TestTerminalPagesAndReportAgreeOnAFullListener(t *testing.T) {
+	t.Parallel()
 	needEveryFeature(t)
-	t.Run("own limit", func(t *testing.T) { expectSameCounts(t, sslLimit+": 5", sslLimit, 0) })
+	t.Run("own limit", func(t *testing.T) {
+		t.Parallel()
+		expectSameCounts(t, sslLimit+": 5", sslLimit, 0)
+	})
 	t.Run("inter-broker listener with an inherited limit", func(t *testing.T) {
+		t.Parallel()
 		expectSameCounts(t, "max.connections: 5, inter.broker.listener.name: SSL", "max.connections", 2)
 	})
 }
 
 func TestTerminalPagesAndReportAgreeOnAFullListenerOfApacheKafka(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
+	t.Parallel()
 	needEveryFeature(t)
 	needKafka(t, "4.4.0")
+	holdJVMSlot(t)
 	expectSameCounts(t, sslLimit+": 5", sslLimit, 0, "--target", "kafka")
 }
 
 func TestTheRunnersSlotIsNotGivenToClientsOfTheInterBrokerListener(t *testing.T) {
+	t.Parallel()
 	needEveryFeature(t)
 	file := writeFile(t, t.TempDir(), "slot.yaml", `name: slot
 nodes: {broker1: {kind: broker, config: {max.connections: 5, inter.broker.listener.name: SSL}}}

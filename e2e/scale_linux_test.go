@@ -109,6 +109,7 @@ func awaitWorkers(t *testing.T, p *process) []int {
 	return workers
 }
 
+//nolint:paralleltest // it loads the machine with its clients
 func TestTheExampleWith100000ClientsPasses(t *testing.T) {
 	kit.Long(t, "it connects 100,000 TLS clients")
 	needRoot(t)
@@ -118,6 +119,7 @@ func TestTheExampleWith100000ClientsPasses(t *testing.T) {
 	expectEnd(t, startIn(t, dir, "run", "100k-clients.yaml"), 0, "100000 in clients, list and socket table")
 }
 
+//nolint:paralleltest // it loads the machine with its clients
 func TestWorkersFillTheBrokersToTheCapacityThatTheRunnerStates(t *testing.T) {
 	kit.Long(t, "it fills several brokers")
 	needRoot(t)
@@ -140,11 +142,13 @@ func TestWorkersFillTheBrokersToTheCapacityThatTheRunnerStates(t *testing.T) {
 }
 
 func TestMoreClientsThanTheBrokersHaveDescriptorsForAreRefusedBeforeTheStart(t *testing.T) {
+	t.Parallel()
 	p := startWithLowLimit(t, smallExample(t, 3*roomAtLowLimit+1, ""))
 	expectEnd(t, p, 2, "the scenario cannot run", "broker1 would get 349 clients", "room for 348", "(brokers: 4)", "ulimit -n 513")
 }
 
 func TestAScenarioPassesUnderTheLimitThatItsRefusalAdvises(t *testing.T) {
+	t.Parallel()
 	file := writeFile(t, t.TempDir(), "low.yaml", `name: test
 brokers: 3
 subnets: {sites: {count: 4, from: [10.8.0.0/16]}}
@@ -162,6 +166,8 @@ steps: [{connect: apps, until: {connected: 100}}]
 }
 
 // The broker's limit per address lets the file start, and no client reaches it.
+//
+//nolint:paralleltest // it loads the machine with its clients
 func TestAStepThatDoesNotPassIsInconclusiveOnlyIfABrokerWasOutOfDescriptorsInIt(t *testing.T) {
 	kit.Long(t, "it waits for timeouts")
 	const head = `name: test
@@ -191,6 +197,8 @@ steps:
 }
 
 // Of the five connections that their clients have closed, the acceptor holds one, and four are in the accept queue.
+//
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestMismatchesLeavesOutClosedConnectionsInTheAcceptQueue(t *testing.T) {
 	needEveryFeature(t)
 	code, r := runScenarios(t, writeFile(t, t.TempDir(), "queue.yaml", `name: test
@@ -207,6 +215,7 @@ steps:
 	}
 }
 
+//nolint:paralleltest // it loads the machine with its clients
 func TestCtrlCEndsTheWorkersAndTheLab(t *testing.T) {
 	dir := t.TempDir()
 	p := startWithLowLimit(t, "--report", dir, smallExample(t, 400, "  - for: 10m\n"))
@@ -225,6 +234,7 @@ func TestCtrlCEndsTheWorkersAndTheLab(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // it loads the machine with its clients
 func TestALostWorkerMakesAScenarioInconclusive(t *testing.T) {
 	dir := t.TempDir()
 	text, _, _ := strings.Cut(readFile(t, smallExample(t, 400, "")), "  - name: clients, brokers")
@@ -240,6 +250,8 @@ func TestALostWorkerMakesAScenarioInconclusive(t *testing.T) {
 }
 
 // The broker still lists five clients that have vanished, and five others wait for their slots.
+//
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestMismatchesFailsEvenIfTheTotalsAgree(t *testing.T) {
 	code, r := runScenarios(t, writeFile(t, t.TempDir(), "ghosts.yaml", `name: test
 nodes: {broker1: {kind: broker, config: {listener.name.ssl.max.connections: 5}}}

@@ -47,12 +47,14 @@ steps:
 
 func TestBrokersUseReplacedStoresWhenTheStepEnds(t *testing.T) {
 	kit.Long(t, "it restarts a broker, and starts Apache Kafka three times")
+	t.Parallel()
 	for _, target := range []string{"brokerlab", "kafka"} {
 		t.Run(target, func(t *testing.T) {
 			t.Parallel()
 			args := []string{writeFile(t, t.TempDir(), "stores.yaml", replacedStores)}
 			if target == "kafka" {
 				needKafka(t, "4.4.0")
+				holdJVMSlot(t)
 				args = append(args, "--target", target)
 			}
 			if code, r := runScenarios(t, args...); code != 0 {

@@ -11,6 +11,7 @@ import (
 )
 
 func TestADirectoryRunsWithEachValueOfAVariableAndJUnitHasEachStep(t *testing.T) {
+	t.Parallel()
 	needRoot(t)
 	g := gomega.NewWithT(t)
 	dir := t.TempDir()

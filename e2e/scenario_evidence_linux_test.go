@@ -31,8 +31,8 @@ func expectUnchecked(t *testing.T, text string) {
 	}
 }
 
+//nolint:paralleltest // an application that lacks CPU time counts as not working
 func TestALimitThatNoClientHasMetIsUnchecked(t *testing.T) {
-	t.Parallel()
 	limitTo := func(limit string) string {
 		return standardLab + "clients: {p: {count: 5, app: librdkafka-producer, topic: t, from: 10.1.0.7, every: 300ms}}\n" +
 			"steps:\n  - {connect: p, " + startAll +
@@ -55,6 +55,7 @@ func TestAQuotaIsJudgedAfterItsWindowAlsoInALaterStep(t *testing.T) {
 }
 
 func TestAModelThatCannotDecideIsRepeatedWithItsLibrary(t *testing.T) {
+	t.Parallel()
 	needRealLibraries(t)
 	dir := t.TempDir()
 	// The model does not measure with so short a timeout, so the first run must not wait for its "until".
@@ -102,6 +103,7 @@ func TestADelayAcrossARestartPointsToKafka(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // an application that lacks CPU time counts as not working
 func TestApplicationsAreJudgedByTheirRecords(t *testing.T) {
 	kit.Long(t, "it runs the libraries until they fall behind")
 	needRealLibraries(t)
@@ -130,12 +132,13 @@ func TestApplicationsAreJudgedByTheirRecords(t *testing.T) {
 			"  - {connect: p, for: 5s}\n  - {for: 15s, assert: {working: 100%, delay.p99: '< 2s'}}\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			runThreeAtOnce(t)
 			expectScenario(t, c.status, "", c.text)
 		})
 	}
 }
 
+//nolint:paralleltest // an application that lacks CPU time counts as not working
 func TestPartitionsThatNobodyReadsAtTheEndAreUnchecked(t *testing.T) {
 	kit.Long(t, "it waits for rebalances of a client library")
 	needRealLibraries(t)
@@ -147,6 +150,7 @@ func TestPartitionsThatNobodyReadsAtTheEndAreUnchecked(t *testing.T) {
 		"steps:\n  - {connect: [a, b], "+startAll+"  - {disconnect: a, for: 5s, assert: {working: 100%}}\n")
 }
 
+//nolint:paralleltest // an application that lacks CPU time counts as not working
 func TestAKafkaLabIsReadyForItsConsumers(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	needRealLibraries(t)

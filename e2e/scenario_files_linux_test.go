@@ -85,6 +85,7 @@ func expectScenarios(t *testing.T, code int, outcome string, cases []scenarioCas
 	}
 }
 
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestAFalseAssertionOfEachKindFailsAScenario(t *testing.T) {
 	expectScenarios(t, 1, "failed", []scenarioCase{
 		{"gauge", connectApps + "    assert: {apps.connected: 4}\n", "gauge.yaml:11:14: assert apps.connected: expected = 4, observed 5"},
@@ -97,6 +98,7 @@ func TestAFalseAssertionOfEachKindFailsAScenario(t *testing.T) {
 	})
 }
 
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestAScenarioDoesNotPassOnDeadConnectionsOrFailedPrograms(t *testing.T) {
 	expectScenarios(t, 1, "failed", []scenarioCase{
 		{
@@ -116,6 +118,7 @@ func TestAScenarioDoesNotPassOnDeadConnectionsOrFailedPrograms(t *testing.T) {
 	})
 }
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestAConditionThatCannotBeMeasuredExitsWithTwo(t *testing.T) {
 	expectScenarios(t, 2, "inconclusive", []scenarioCase{
 		{"no-samples", connectApps + "    assert: {request.p99: \"< 1s\"}\n", "not measured: no samples in this step"},
@@ -137,6 +140,7 @@ func TestAConditionThatCannotBeMeasuredExitsWithTwo(t *testing.T) {
 	}, withoutAccounting...)
 }
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestScenariosMeasureLimitsAndRequestsExactly(t *testing.T) {
 	needEveryFeature(t)
 	if code, r := runScenarios(t, "testdata/scenarios/limits.yaml", "testdata/scenarios/requests.yaml"); code != 0 {
@@ -144,6 +148,7 @@ func TestScenariosMeasureLimitsAndRequestsExactly(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestAScenarioRunsOnApacheKafka(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka twice")
 	needRoot(t)
@@ -154,6 +159,7 @@ func TestAScenarioRunsOnApacheKafka(t *testing.T) {
 }
 
 func TestSetComparesValuesAndKeepsTheLabOfTheOneThatFails(t *testing.T) {
+	t.Parallel()
 	file := writeFile(t, t.TempDir(), "set.yaml", scenarioHead+"  - {connect: more, until: {waiting: 0}, assert: {refused: 0}}\n")
 	code, r := runScenarios(t, file, "--keep", "--set", "max.connections.per.ip.overrides=10.1.0.6:0", "--set", "max.connections.per.ip.overrides=10.1.0.6:1")
 	if code != 1 || len(r.Scenarios) != 2 || r.Scenarios[0].Outcome != "failed" || r.Scenarios[1].Outcome != "passed" || r.Scenarios[1].Lab != "" {
@@ -165,6 +171,7 @@ func TestSetComparesValuesAndKeepsTheLabOfTheOneThatFails(t *testing.T) {
 }
 
 func TestAnUpperBoundWaitsForTheFirstAttemptsOfANewGroup(t *testing.T) {
+	t.Parallel()
 	code, r := runScenarios(t, writeFile(t, t.TempDir(), "a.yaml", `name: test
 nodes: {broker1: {kind: broker}}
 subnets: {dc: {cidr: 10.1.0.0/24}}
@@ -179,6 +186,7 @@ steps:
 
 func TestPeaksOfTwoBrokersAreNotAssumedToCoincide(t *testing.T) {
 	kit.Long(t, "it starts a cluster")
+	t.Parallel()
 	needEveryFeature(t)
 	code, r := runScenarios(t, writeFile(t, t.TempDir(), "a.yaml", `name: test
 nodes: {broker1: {kind: broker}, broker2: {kind: broker}}
@@ -234,7 +242,7 @@ func expectCauses(t *testing.T, flags ...string) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			runThreeAtOnce(t)
 			if name != "listener" {
 				kit.Long(t, "each case waits for its timeout")
 			}
@@ -253,11 +261,13 @@ func expectCauses(t *testing.T, flags ...string) {
 	}
 }
 
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestAFailureNamesItsCause(t *testing.T) {
 	needEveryFeature(t)
 	expectCauses(t)
 }
 
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestAFailureOnApacheKafkaNamesItsCause(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka for each limit")
 	needEveryFeature(t)

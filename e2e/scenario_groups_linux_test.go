@@ -23,6 +23,7 @@ func passesWith(t *testing.T, text string, variants ...[]string) {
 
 func TestAPasswordChangesOnEveryBrokerAndNotInTheGroups(t *testing.T) {
 	kit.Long(t, "it starts three brokers")
+	t.Parallel()
 	passesWith(t, `name: multi
 nodes:
   e: {kind: engine, cluster: m}
@@ -43,6 +44,7 @@ steps:
 `, nil)
 }
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestModelsAndLibrariesPresentTheCertificateThatTheyHadAtConnect(t *testing.T) {
 	kit.Long(t, "it starts real libraries")
 	needRealLibraries(t)
@@ -72,6 +74,7 @@ steps:
 `, nil, []string{"--real"})
 }
 
+//nolint:paralleltest // an application that lacks CPU time counts as not working
 func TestModelsAndLibrariesOutliveTheirTokens(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka and real libraries")
 	needRealLibraries(t)
@@ -94,6 +97,7 @@ steps:
 
 func TestAUserWhosePasswordAStepChangesHasAFirstCredential(t *testing.T) {
 	kit.Long(t, "it starts a real library")
+	t.Parallel()
 	needRealLibraries(t)
 	passesWith(t, `name: first
 nodes: {b: {kind: broker}}

@@ -92,10 +92,11 @@ func (c *healthCase) run(t *testing.T, flags ...string) {
 	}
 }
 
+//nolint:paralleltest // an application that lacks CPU time counts as not working
 func TestAModelShowsAnUnhealthyApplication(t *testing.T) {
 	for _, c := range healthCases() {
 		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
+			runThreeAtOnce(t)
 			if !c.quick {
 				kit.Long(t, "it waits through an outage")
 			}
@@ -104,18 +105,20 @@ func TestAModelShowsAnUnhealthyApplication(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // an application that lacks CPU time counts as not working
 func TestALibraryShowsAnUnhealthyApplication(t *testing.T) {
 	kit.Long(t, "it runs the libraries through outages")
 	needRealLibraries(t)
 	for _, c := range healthCases() {
 		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
+			runThreeAtOnce(t)
 			c.run(t, "--real")
 		})
 	}
 }
 
 func TestTheReportChartsWorkingAndDelayOfModels(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	file := writeFile(t, dir, "s.yaml", healthHead+singleBroker+plainSubnet+
 		"clients: {a: {count: 1, app: java-producer, topic: t, every: 100ms}}\nsteps:\n"+startGroup+
@@ -148,6 +151,8 @@ func TestTheReportChartsWorkingAndDelayOfModels(t *testing.T) {
 }
 
 // The JVM shares one CPU with the lab, and its 150 applications all begin with a TLS handshake.
+//
+//nolint:paralleltest // it saturates the CPUs
 func TestApplicationsWithoutACPUMakeAFailureInconclusive(t *testing.T) {
 	kit.Long(t, "it overloads a CPU")
 	needRealLibraries(t)
@@ -161,6 +166,7 @@ func TestApplicationsWithoutACPUMakeAFailureInconclusive(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestResponsesThatArriveAfterABrokersEndDoNotShowThatItWorks(t *testing.T) {
 	killBehindSlowLink := func(group string) string {
 		return healthHead + "nodes: {broker1: {kind: broker, config: {client.config.policy.class.name: log}}}\n" +

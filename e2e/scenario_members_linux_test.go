@@ -19,6 +19,7 @@ func expectScenario(t *testing.T, status int, words, text string, flags ...strin
 	}
 }
 
+//nolint:paralleltest // an application that lacks CPU time counts as not working
 func TestSubscribersShareTheirPartitionsWithEachProtocolAndAssignor(t *testing.T) {
 	kit.Long(t, "it waits for rebalances of the client libraries")
 	needRealLibraries(t)
@@ -46,13 +47,14 @@ steps:
 `, keys("a"), keys("b"))
 		for _, target := range []string{"brokerlab", "kafka"} {
 			t.Run(target+" "+group, func(t *testing.T) {
-				t.Parallel()
+				runThreeAtOnce(t)
 				expectScenario(t, 0, "", file, "--target", target)
 			})
 		}
 	}
 }
 
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestABrokerConfigThatStopsEverySubscriberFails(t *testing.T) {
 	needLibrdkafka(t)
 	expectScenario(t, 1, "session timeout", healthHead+plainSubnet+`nodes: {broker1: {kind: broker, config: {group.min.session.timeout.ms: 60000}}}
@@ -61,6 +63,7 @@ steps: [{connect: a, for: 3s, assert: {working: 2}}]
 `)
 }
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestPlainClientsProgramsAndTheRunnerFollowABrokerThatMoves(t *testing.T) {
 	const file = healthHead + `nodes: {broker1: {kind: broker, addresses: [192.0.2.10, "2001:db8:9::10"]}}
 subnets: {dc: {cidr: 10.1.0.0/24}, six: {cidr: "2001:db8:1::/64"}}
@@ -87,7 +90,7 @@ steps:
 `
 	for _, target := range []string{"brokerlab", "kafka"} {
 		t.Run(target, func(t *testing.T) {
-			t.Parallel()
+			runThreeAtOnce(t)
 			needEveryFeature(t)
 			if target == "kafka" {
 				kit.Long(t, "it starts Apache Kafka")
@@ -98,6 +101,7 @@ steps:
 	}
 }
 
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestOnlyNewLinesOfAProgramThatStillRunsCount(t *testing.T) {
 	const head = healthHead + singleBroker + plainSubnet + "steps:\n"
 	start := func(script string) string {
@@ -117,17 +121,18 @@ func TestOnlyNewLinesOfAProgramThatStillRunsCount(t *testing.T) {
 		"no output at all":     {2, "buffer", start("sleep 60") + "  - {for: 200ms, assert: {app.never-prints: ERROR}}\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			runThreeAtOnce(t)
 			expectScenario(t, c.status, c.words, c.file)
 		})
 	}
 }
 
+//nolint:paralleltest // an application that lacks CPU time counts as not working
 func TestTheExamplesOfOwnProgramsSurviveARestart(t *testing.T) {
 	needLibrdkafka(t) // the same Python has kafka-python
 	for _, name := range []string{"kafka-python-restart", "franz-go-restart"} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			runThreeAtOnce(t)
 			dir := t.TempDir()
 			if code := runLongIn(t, dir, "lab", "init", "--example", name).cmd.ProcessState.ExitCode(); code != 0 {
 				t.Fatalf("lab init = exit %d", code)
@@ -143,6 +148,7 @@ func TestTheExamplesOfOwnProgramsSurviveARestart(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestASubscriberThatMayNotReadItsTopicDoesNotWork(t *testing.T) {
 	needLibrdkafka(t)
 	expectScenario(t, 1, "assert working", healthHead+plainSubnet+`nodes:

@@ -21,6 +21,7 @@ steps:
 
 const endJob = `  - {exec: {in: dc, cmd: 'touch $BROKERLAB_LAB_DIR/nodes/job/end'}, for: 300ms}` + "\n"
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestAScenarioPausesReconfiguresAndAwaitsNodes(t *testing.T) {
 	file := writeFile(t, t.TempDir(), "nodes.yaml", nodesHead+`  - {connect: pollers, until: {connected: 2}}
   - {pause: [broker1, job], for: 100ms, assert: {responses: 0}}
@@ -38,6 +39,7 @@ func TestAScenarioPausesReconfiguresAndAwaitsNodes(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestPausedAndEndedNodesGiveNoFalsePass(t *testing.T) {
 	kit.Long(t, "it builds a lab for each case")
 	const connect, unlimited = "  - {connect: pollers, until: {connected: 2}}\n", "  - {restart: broker1, with: {config: {max.connections: ''}}}\n"
@@ -61,6 +63,7 @@ func TestPausedAndEndedNodesGiveNoFalsePass(t *testing.T) {
 }
 
 func TestTheReleaseOfAnUpgradeMustBePresentBeforeTheStart(t *testing.T) {
+	t.Parallel()
 	env := []string{"BROKERLAB_KAFKA_DIR=" + t.TempDir()}
 	file := writeFile(t, t.TempDir(), "upgrade.yaml", `name: upgrade
 nodes: {k: {kind: kafka, version: 4.3.0}}
@@ -74,6 +77,7 @@ steps: [{restart: k, with: {version: 4.4.0}, assert: {kernel.served: 0}}]
 
 func TestARestartCanTurnOnTheAuthorizer(t *testing.T) {
 	kit.Long(t, "it restarts a broker twice")
+	t.Parallel()
 	file := writeFile(t, t.TempDir(), "authorizer.yaml", `name: authorizer
 nodes: {broker1: {kind: broker}}
 subnets: {dc: {cidr: 10.1.0.0/24}}
@@ -93,6 +97,7 @@ steps:
 	}
 }
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestAwaitFailsForANodeThatFinishedLongBefore(t *testing.T) {
 	kit.Long(t, "it builds three labs")
 	head := strings.Replace(nodesHead, "exit 3", "exit 0", 1) + endJob

@@ -17,6 +17,7 @@ steps:
   - {for: 1s, assert: {connected: 5}}
 `
 
+//nolint:paralleltest // the result depends on the runner's timeouts
 func TestAConfigStepIsAppliedAfterClientsHaveEvictedTheRunner(t *testing.T) {
 	file := writeFile(t, t.TempDir(), "evicting.yaml", evictingHead+`  - {config: {broker1: {listener.name.ssl.max.connections: 20}}, until: {connected: 9}}
   - {config: {broker1: {max.connections: 50}}, for: 500ms, assert: {connected: 9, dropped: 0, kernel.served.max: 9}}
@@ -34,6 +35,7 @@ func TestAConfigStepIsAppliedAfterClientsHaveEvictedTheRunner(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // the result depends on the runner's timeouts
 func TestTheRunnerNeitherEvictsAClientNorGivesUpItsSlot(t *testing.T) {
 	kit.Long(t, "it waits for the runner's timeouts")
 	file := writeFile(t, t.TempDir(), "both.yaml", `name: both
@@ -52,6 +54,8 @@ steps:
 }
 
 // The change that lets the clients in can evict the runner before its response, so either config step may be the one that ends the run.
+//
+//nolint:paralleltest // the result depends on the runner's timeouts
 func TestARunnerThatNoListenerAdmitsReportsItImmediately(t *testing.T) {
 	kit.Long(t, "it waits for the runner's timeouts")
 	file := writeFile(t, t.TempDir(), "evicting.yaml", evictingHead+`  - {config: {broker1: {listener.name.ssl.max.connections: 9}}, until: {connected: 9}}
@@ -63,6 +67,7 @@ func TestARunnerThatNoListenerAdmitsReportsItImmediately(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestAStepThatPassesNamesABrokerAtItsDescriptorLimit(t *testing.T) {
 	file := writeFile(t, t.TempDir(), "leak.yaml", `name: leak
 nodes: {broker1: {kind: broker, open-files: 200, config: {socket.listen.backlog.size: 4096}}}
@@ -79,6 +84,7 @@ steps:
 }
 
 func TestValidateRefusesAScenarioOnlyIfNoTargetCouldRunIt(t *testing.T) {
+	t.Parallel()
 	const lab = "name: v\nsubnets: {dc: {cidr: 10.1.0.0/24}}\n"
 	const misspelled = "nodes: {b: {kind: broker, config: {max.connection.per.ip: 5}}}\n"
 	const onlyBrokerlab = "nodes: {b: {kind: kafka, config: {max.ssl.connections: 5}}}\n"

@@ -8,6 +8,7 @@ import (
 )
 
 func TestSubnetMetricsCountClientsAndProgramsWithoutEBPF(t *testing.T) {
+	t.Parallel()
 	if code, r := runScenariosWith(t, withoutAccounting, "testdata/scenarios/subnets.yaml"); code != 0 {
 		t.Errorf("run = exit %d, want 0: %+v", code, r)
 	}
@@ -37,7 +38,7 @@ func expectPrograms(t *testing.T, cases map[string]programCase) {
 	needRoot(t)
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			runThreeAtOnce(t)
 			dir := t.TempDir()
 			writeFile(t, dir, "app.sh", losingApp)
 			text := "name: test\nsubnets: {dc: {cidr: 10.1.0.0/24}}\nsteps:\n" + c.steps
@@ -56,6 +57,7 @@ func expectPrograms(t *testing.T, cases map[string]programCase) {
 }
 
 func TestANamedProgramDecidesTheVerdict(t *testing.T) {
+	t.Parallel()
 	expectPrograms(t, map[string]programCase{
 		"behind a shell and a pipe": {
 			"", startApp("sh app.sh 12 | cat; true") + awaitReady + "  - {stop: app, output: lost 0}\n",
@@ -71,6 +73,7 @@ func TestANamedProgramDecidesTheVerdict(t *testing.T) {
 	})
 }
 
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestEachWayThatAProgramEndsIsJudged(t *testing.T) {
 	kit.Long(t, "it builds a lab for each case")
 	const stop = "  - stop: app\n"

@@ -9,7 +9,9 @@ import (
 
 func TestRealJavaGroupsPushTheirConfigsIfEnabled(t *testing.T) {
 	kit.Long(t, "it starts several JVMs")
+	t.Parallel()
 	needRealLibraries(t)
+	holdJVMSlot(t)
 	file := func(config, enable string) string {
 		return writeFile(t, t.TempDir(), "s.yaml", `name: push
 nodes: {broker1: {kind: broker, config: {`+config+`}}}

@@ -83,6 +83,7 @@ steps:
 }
 
 func TestRealApplicationsConnectFromTheirOwnAddresses(t *testing.T) {
+	t.Parallel()
 	needLibrdkafka(t)
 	expectReal(t, 0, []string{"a runs librdkafka 2."}, realFile(t, "count: 3, app: librdkafka-producer, every: 100ms",
 		"  - {connect: a, until: {working: 3, connections: 3, dc.kernel.established: 3, records: '> 3'}, timeout: 1m}\n"))
@@ -90,7 +91,9 @@ func TestRealApplicationsConnectFromTheirOwnAddresses(t *testing.T) {
 
 func TestRealLibrariesRejectPropertiesBeforeTheStart(t *testing.T) {
 	kit.Long(t, "it starts several JVMs")
+	t.Parallel()
 	needRealLibraries(t)
+	holdJVMSlot(t)
 	for group, want := range map[string]string{
 		"java-producer, properties: {linger.sm: 5}":              `s.yaml:6:60: unknown java-producer property "linger.sm"`,
 		"java-producer, properties: {fetch.min.bytes: 5}":        `unknown java-producer property "fetch.min.bytes"`,
@@ -105,18 +108,19 @@ func TestRealLibrariesRejectPropertiesBeforeTheStart(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // an application that lacks CPU time counts as not working
 func TestRealApplicationsFailAndRecoverOnBothBrokers(t *testing.T) {
 	kit.Long(t, "it starts JVMs and Apache Kafka")
 	needRealLibraries(t)
 	for _, target := range []string{"broker", "kafka"} {
 		for _, name := range []string{"acls", "limit", "leaders"} {
 			t.Run(target+"/"+name, func(t *testing.T) {
-				t.Parallel()
+				runThreeAtOnce(t)
 				expectReal(t, 0, []string{"runs Apache Kafka's Java client 4.4.0"}, "--target", target, "testdata/scenarios/real-"+name+".yaml")
 			})
 		}
 		t.Run(target+"/advertised", func(t *testing.T) {
-			t.Parallel()
+			runThreeAtOnce(t)
 			args := []string{"--target", target, "testdata/scenarios/real-advertised.yaml", "--set"}
 			expectReal(t, 0, []string{"1 passed"}, append(args, "advertised.listeners=PLAINTEXT://broker1:9092")...)
 			wrong := []string{"localhost/127.0.0.1:9092"}
@@ -132,11 +136,13 @@ func TestRealApplicationsFailAndRecoverOnBothBrokers(t *testing.T) {
 const realProcess = `$(pgrep -f "^[^ ]*python[^ ]* $BROKERLAB_LAB_DIR/app-")`
 
 func TestARealGroupWhoseProcessDiesIsInconclusive(t *testing.T) {
+	t.Parallel()
 	needLibrdkafka(t)
 	expectReal(t, 2, []string{"the process of group a has ended: signal: killed"}, realFile(t, "count: 1, app: librdkafka-producer",
 		"  - {connect: a, until: {working: 1}, timeout: 1m}\n  - {exec: {in: dc, cmd: 'kill -9 "+realProcess+"'}, for: 1m, assert: {working: 0}}\n"))
 }
 
+//nolint:paralleltest // another run's sweep could remove the lab of the killed runner
 func TestARealGroupEndsWithItsRunnerAndLabDownRemovesTheRest(t *testing.T) {
 	needLibrdkafka(t)
 	note := filepath.Join(t.TempDir(), "note")

@@ -32,6 +32,7 @@ type (
 	}
 )
 
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestAScenarioReportHasThreeCountsWithLimitsStepsAndGaps(t *testing.T) {
 	g, dir := gomega.NewWithT(t), t.TempDir()
 	file := writeFile(t, dir, "a.yaml", scenarioHead+connectApps+`  - config: {broker1: {max.connections: 9}}
@@ -80,6 +81,7 @@ func TestAScenarioReportHasThreeCountsWithLimitsStepsAndGaps(t *testing.T) {
 	g.Expect(details).To(gomega.ContainSubstring("did not run"))
 }
 
+//nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestScenariosRunInOrderAndEachFailureHasTheCommandOfItsOwnFile(t *testing.T) {
 	g, dir := gomega.NewWithT(t), t.TempDir()
 	const fails = scenarioHead + "  - {connect: apps, for: 100ms, assert: {attempts: 99}}\n"
@@ -97,6 +99,7 @@ func TestScenariosRunInOrderAndEachFailureHasTheCommandOfItsOwnFile(t *testing.T
 	}
 }
 
+//nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestReportsHaveTheNotesOfStepsAndTheClientsThatNeverStarted(t *testing.T) {
 	g, dir := gomega.NewWithT(t), t.TempDir()
 	code, _ := runScenarios(t, "--report-dir", dir, writeFile(t, dir, "a.yaml", `name: test

@@ -8,7 +8,9 @@ import (
 
 func TestKafkaAppliesASecurityConfigAtTheRestartThatFollowsIt(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka twice")
+	t.Parallel()
 	needKafka(t, "4.4.0")
+	holdJVMSlot(t)
 	file := writeFile(t, t.TempDir(), "mechanisms.yaml", `name: mechanisms
 nodes: {broker1: {kind: kafka}}
 subnets: {dc: {cidr: 10.1.0.0/24}}

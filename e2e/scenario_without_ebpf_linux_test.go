@@ -6,6 +6,7 @@ import (
 )
 
 func TestWithoutEBPFAStepWaitsOnlyForWhatCanBeMeasured(t *testing.T) {
+	t.Parallel()
 	for until, want := range map[string]int{
 		"kernel.served: 5":      2,
 		"kernel.established: 5": 2,

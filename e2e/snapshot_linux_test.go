@@ -86,11 +86,14 @@ func roundTrip(t *testing.T, nodes string, args ...string) {
 }
 
 func TestAScenarioFromASnapshotHasTheSameConnections(t *testing.T) {
+	t.Parallel()
 	roundTrip(t, "brokers: 2")
 }
 
 func TestAScenarioFromASnapshotOfKafkaHasTheSameConnectionsOnKafka(t *testing.T) {
 	kit.Long(t, "starts Apache Kafka three times")
+	t.Parallel()
 	needKafka(t, "4.4.0")
+	holdJVMSlot(t)
 	roundTrip(t, "nodes: {broker1: {kind: broker}}", "--target", "kafka")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestABenchComparesTheValuesOfARepeatedKey(t *testing.T) {
 	needRoot(t)
 	bench := []string{
@@ -33,6 +34,7 @@ func TestABenchComparesTheValuesOfARepeatedKey(t *testing.T) {
 }
 
 func TestARunComparesARepeatedKeyAndAppliesTheOthersToEachRun(t *testing.T) {
+	t.Parallel()
 	file := writeFile(t, t.TempDir(), "set.yaml", scenarioHead+"  - {connect: [apps, more], until: {connected: 10}}\n") // the file admits 6
 	code, r := runScenarios(t, file, "--set", "max.connections.per.ip=5", "--set", "max.connections=20", "--set", "max.connections.per.ip=6")
 	if code != 0 || len(r.Scenarios) != 2 {
@@ -42,8 +44,10 @@ func TestARunComparesARepeatedKeyAndAppliesTheOthersToEachRun(t *testing.T) {
 
 func TestABenchRunsTheKafkaOfAnArchive(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
+	t.Parallel()
 	needRoot(t)
 	needKafka(t, "4.4.0")
+	holdJVMSlot(t)
 	release := strings.TrimSpace(brokerlab(t, "kafka", "path", "4.4.0").stdout)
 	dir := t.TempDir()
 	archive := filepath.Join(dir, "kafka.tgz")

@@ -108,6 +108,7 @@ nodes:
 	return worked, mustRun(t, "", binaryPath(t), "lab", "logs", name, "kafka"), time.Since(started)
 }
 
+//nolint:paralleltest // it runs 18 clients at once, and a slow one counts as refused
 func TestTheClientsThatAnUpgradeCheckNamesAreThoseThatFailAfterIt(t *testing.T) {
 	kit.Long(t, "installs old clients and runs them on two releases of Kafka")
 	needRoot(t)
