@@ -207,33 +207,25 @@ func (c pathCase) checkSecondPath(t *testing.T, file *gateFile, got gateResult) 
 	}
 }
 
-// job returns the run of the case with its only path, or with a second one.
-func (c pathCase) job(secondPath bool) gateJob {
-	name := c.String() + "-only"
-	check := c.checkOnlyPath
-	if secondPath {
-		name = c.String() + "-second"
-		check = c.checkSecondPath
-	}
-	job := gateJob{name: name, file: c.file(secondPath)}
-	job.check = func(t *testing.T, got gateResult) {
-		t.Helper()
-		check(t, job.file, got)
-	}
-	if c.clients == "real" {
-		job.flags = []string{"--real"}
-	}
-	return job
-}
-
-// runPathCases runs each case with its only path, and with a second one.
+// runPathCases runs each case with its only path, and with a second one, in parallel subtests.
 func runPathCases(t *testing.T, cases []pathCase) {
 	t.Helper()
-	var jobs []gateJob
 	for _, c := range cases {
-		jobs = append(jobs, c.job(false), c.job(true))
+		var flags []string
+		if c.clients == "real" {
+			flags = []string{"--real"}
+		}
+		t.Run(c.String()+"-only", func(t *testing.T) {
+			t.Parallel()
+			file := c.file(false)
+			c.checkOnlyPath(t, file, runGateFile(t, file, flags))
+		})
+		t.Run(c.String()+"-second", func(t *testing.T) {
+			t.Parallel()
+			file := c.file(true)
+			c.checkSecondPath(t, file, runGateFile(t, file, flags))
+		})
 	}
-	runGateJobs(t, jobs)
 }
 
 // allPathCases returns every valid combination.

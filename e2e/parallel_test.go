@@ -22,8 +22,8 @@ import (
 const testsAtOnce = "8"
 
 var (
-	jvmSlots     = make(chan struct{}, 2)
-	subtestSlots = make(chan struct{}, 3)
+	jvmSlots     = make(caseSlots, 2)
+	subtestSlots = make(caseSlots, 3)
 )
 
 // setParallelism applies testsAtOnce, unless the command line has -parallel.
@@ -63,7 +63,7 @@ func labName(prefix string) string {
 // timeout starts. t must have no parallel subtests: the tests that wait for its slot could leave them no place to run.
 func holdJVMSlot(t *testing.T) {
 	t.Helper()
-	holdSlot(t, jvmSlots)
+	jvmSlots.hold(t)
 }
 
 // runThreeAtOnce is t.Parallel for a subtest that tolerates only a little load beside it. Like holdJVMSlot, it is for
@@ -71,11 +71,5 @@ func holdJVMSlot(t *testing.T) {
 func runThreeAtOnce(t *testing.T) {
 	t.Helper()
 	t.Parallel()
-	holdSlot(t, subtestSlots)
-}
-
-func holdSlot(t *testing.T, slots chan struct{}) {
-	t.Helper()
-	slots <- struct{}{}
-	t.Cleanup(func() { <-slots })
+	subtestSlots.hold(t)
 }

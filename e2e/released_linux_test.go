@@ -41,7 +41,6 @@ func TestIncidentsOfReleasesStillPass(t *testing.T) {
 	kit.Long(t, "it runs the incidents of every release")
 	needRoot(t)
 	needEveryFeature(t)
-	usePython(t)
 	labs := make(caseSlots, 3)
 	seen := map[string]bool{} // by the text of an incident and those of the files that it names
 	eachReleased(t, "incidents/*.yaml", func(t *testing.T, file string) {

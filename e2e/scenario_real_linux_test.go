@@ -13,14 +13,6 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// usePython checks that TestMain has set BROKERLAB_PYTHON.
-func usePython(t *testing.T) {
-	t.Helper()
-	if os.Getenv("BROKERLAB_PYTHON") == "" {
-		t.Fatal("BROKERLAB_PYTHON is not set")
-	}
-}
-
 func needInstalledPython(t *testing.T) {
 	t.Helper()
 	if _, err := os.Stat(os.Getenv("BROKERLAB_PYTHON")); err != nil {
