@@ -93,11 +93,7 @@ func (i incident) needsLibraries() bool {
 func TestIncidentsPass(t *testing.T) {
 	for _, i := range incidents(t) {
 		t.Run(i.name, func(t *testing.T) {
-			if kit.RunsLong() {
-				runThreeAtOnce(t) // some incidents then start a cluster of Kafka
-			} else {
-				t.Parallel()
-			}
+			runThreeAtOnce(t) // more would starve the Java clients that some of them start
 			if i.hasKafkaNodes() {
 				kit.Long(t, "it starts Apache Kafka")
 			}
