@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -79,8 +78,7 @@ ssl.keystore.location=%[4]s
 
 func startContainedKafka(t *testing.T, mebibytes int, jvmOptions string) *containedKafka {
 	t.Helper()
-	const version = "4.4.0"
-	needKafka(t, version)
+	kafka := kit.NeedKafka(t, "4.4.0")
 	cgroup := newMemoryCgroup(t, mebibytes)
 	dir := t.TempDir()
 	pki, err := kit.NewPKI(dir, "shop")
@@ -91,21 +89,10 @@ func startContainedKafka(t *testing.T, mebibytes int, jvmOptions string) *contai
 	server := writeFile(t, dir, "server.properties",
 		fmt.Sprintf(containedKafkaConfig, address, controller, dir, pki.Server)+trust)
 	client := writeFile(t, dir, "client.properties", "security.protocol=SSL\n"+trust)
-	libs := strings.TrimSpace(mustRun(t, "", binaryPath(t), "kafka", "path", version)) + "/libs/*"
-	mustRun(t, "", "java", "-XX:TieredStopAtLevel=1", "-cp", libs, "kafka.tools.StorageTool", "format",
-		"-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c", server)
-
-	java := append(strings.Fields("java -Dlog4j2.level=INFO "+jvmOptions), "-cp", libs, "kafka.Kafka", server)
-	cmd := exec.CommandContext(t.Context(), "sh", cgroup.shellArgs(java...)...)
-	log := &kit.Log{}
-	cmd.Stdout = log
-	cmd.Stderr = log
-	background(t, cmd)
-	if !kit.WaitFor(3*time.Minute, func() bool { return strings.Contains(log.String(), "Kafka Server started") }) {
-		t.Fatalf("Kafka has not started:\n%s", kit.LastLines(log.String(), kit.LogTailLines))
-	}
+	inCgroup := append([]string{"sh"}, cgroup.shellArgs()...)
+	pid, _ := kafka.Start(t, server, strings.Fields("-Dlog4j2.level=INFO "+jvmOptions), inCgroup...)
 	return &containedKafka{
-		cgroup: cgroup, pid: strconv.Itoa(cmd.Process.Pid),
+		cgroup: cgroup, pid: strconv.Itoa(pid),
 		connection: []string{"--bootstrap-server", address, "--command-config", client},
 	}
 }

@@ -33,9 +33,6 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// buildBinary returns the path of the brokerlab under test.
-func buildBinary() (string, error) { return kit.FindBinary() }
-
 // result holds the output and exit status of a finished command.
 type result struct {
 	stdout, stderr string

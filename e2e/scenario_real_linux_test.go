@@ -34,11 +34,8 @@ func needRealLibraries(t *testing.T) {
 
 func realCommand(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
-	path, err := buildBinary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return exec.CommandContext(t.Context(), path, append([]string{"run", "--real", "--wait", "no"}, args...)...)
+	line := append([]string{"run", "--real", "--wait", "no"}, args...)
+	return exec.CommandContext(t.Context(), binaryPath(t), line...)
 }
 
 // runReal runs brokerlab without a time limit of its own, and returns its exit status and output.

@@ -25,6 +25,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
@@ -60,7 +61,7 @@ func TestLongExplainTheLabAndKafkaAgree(t *testing.T) {
 // lab init writes must hold on brokerlab and on that Kafka, and acls explain must agree with Kafka for random requests.
 func differential(t *testing.T, seed uint64, version string) {
 	t.Helper()
-	home := needKafka(t, version)
+	home := testkafka.Need(t, version)
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("missing dependency:", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -64,15 +65,6 @@ func writeTo(tb testing.TB, dir, name, text string) string {
 		tb.Fatal(err)
 	}
 	return path
-}
-
-func needKafka(tb testing.TB, version string) kafkahome.Home {
-	tb.Helper()
-	home, err := kafkahome.Find(version)
-	if err = errors.Join(err, kafkahome.CheckJava()); err != nil {
-		tb.Skip("missing dependency:", err)
-	}
-	return home
 }
 
 // uniqueLab returns a lab name that no other test has, and removes that lab after the test.
@@ -203,7 +195,7 @@ func TestEveryOperationIsExercised(t *testing.T) {
 
 func TestLongEveryOperationIsExercisedOnKafka(t *testing.T) {
 	testenv.Long(t, "starts Kafka")
-	needKafka(t, kafkahome.Default)
+	testkafka.Need(t, kafkahome.Default)
 	exercisesAll(t, everyOperation(), productionProperties, "kafka")
 }
 
@@ -212,7 +204,7 @@ func TestLongAProductionDumpIsExercised(t *testing.T) {
 	for _, target := range []string{"broker", "kafka"} {
 		t.Run(target, func(t *testing.T) {
 			if target == "kafka" {
-				needKafka(t, kafkahome.Default)
+				testkafka.Need(t, kafkahome.Default)
 			}
 			exercisesAll(t, companyACLs(5000), productionProperties, target)
 		})
