@@ -45,7 +45,7 @@ func inUse(admin *rawConn, name, listener string) int {
 
 // An unresponsive DNS server delays the request that sets the overrides, but not the broker's shutdown. The test is not
 // parallel, because it replaces the process's resolver.
-func TestShutdownDoesNotWaitForOverrideLookups(t *testing.T) { //nolint:paralleltest // the test replaces net.DefaultResolver
+func TestShutdownDoesNotWaitForOverrideLookups(t *testing.T) { // not parallel: the test replaces net.DefaultResolver
 	lookupStarted := make(chan struct{}, 100)
 	originalResolver := net.DefaultResolver
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {

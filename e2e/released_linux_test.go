@@ -36,7 +36,7 @@ func namedFiles(t *testing.T, file string, i incident) []string {
 	return contents
 }
 
-//nolint:paralleltest // its incidents run side by side, and some start JVMs
+// It is serial, because its incidents run side by side, and some start JVMs.
 func TestIncidentsOfReleasesStillPass(t *testing.T) {
 	kit.Long(t, "it runs the incidents of every release")
 	needRoot(t)

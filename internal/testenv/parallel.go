@@ -5,7 +5,7 @@ import "flag"
 // RunEightAtOnce lets eight parallel tests run at once, however few CPUs there are. It is for the TestMain of a package
 // whose tests mostly wait. It changes nothing if the user gave -parallel, or -fuzz, whose workers that flag counts too.
 func RunEightAtOnce() {
-	flag.Parse()
+	flag.Parse() //nolint:revive // it is part of TestMain
 	chosen := false
 	flag.Visit(func(f *flag.Flag) { chosen = chosen || f.Name == "test.parallel" || f.Name == "test.fuzz" })
 	if chosen {

@@ -94,5 +94,5 @@ func watch(path string) {
 	dir, _ := os.Getwd()
 	resolved, _ := filepath.EvalSymlinks(dir)
 	path, _ = filepath.Abs(path)
-	_, _ = os.Stat(dir + strings.Repeat("/..", strings.Count(resolved, "/")) + path)
+	_, _ = os.Stat(dir + strings.Repeat("/..", strings.Count(resolved, "/")) + path) //nolint:gosec // the result is not used
 }

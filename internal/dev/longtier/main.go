@@ -34,7 +34,7 @@ func run(out io.Writer) int {
 	flag.StringVar(&r.asRoot, "as-root", "", "the `path` of scripts/as-root.sh")
 	flag.StringVar(&r.testsummary, "testsummary", "", "the `path` of the built internal/dev/testsummary")
 	list := flag.Bool("list", false, "print the package and the name of each long test, and run none")
-	flag.Parse()
+	flag.Parse() //nolint:revive // run is main without its exit, and a wrong flag should end the process
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 

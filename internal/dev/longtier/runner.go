@@ -52,7 +52,7 @@ func (r *runner) run(ctx context.Context, checks []*check) (int, error) {
 			return 0, err
 		}
 	}
-	return r.report(ctx, checks, parts), nil
+	return r.report(ctx, checks, parts), ctx.Err()
 }
 
 // prepare builds the binary, chooses the seed, and finds the checks that have passed earlier.
@@ -61,7 +61,10 @@ func (r *runner) prepare(ctx context.Context, checks []*check) error {
 		return fmt.Errorf("make build: %w", err)
 	}
 	machine, err := describeMachine(ctx, r.asRoot)
-	if err = errors.Join(err, os.RemoveAll(eventsDir)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.RemoveAll(eventsDir); err != nil {
 		return err
 	}
 	r.start = takeSnapshot(ctx)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -33,19 +34,19 @@ func events(t *testing.T, lines string) *strings.Reader {
 }
 
 func TestTheTenSlowestTestsAreListedWithTheirLongestRun(t *testing.T) {
-	lines := `{"Action": "pass", "Package": "p", "Elapsed": 500}
+	lines := bytes.NewBufferString(`{"Action": "pass", "Package": "p", "Elapsed": 500}
 		{"Action": "pass", "Package": "p", "Test": "Parent", "Elapsed": 400}
 		{"Action": "pass", "Package": "p", "Test": "Parent/sub", "Elapsed": 300}
-		{"Action": "pass", "Package": "p", "Test": "Parent/sub", "Elapsed": 2}`
+		{"Action": "pass", "Package": "p", "Test": "Parent/sub", "Elapsed": 2}`)
 	want := []string{"slowest", "tests:", "300s", "p", "Parent/sub"}
 	for seconds := 20; seconds > 0; seconds-- {
-		lines += fmt.Sprintf(`{"Action": "pass", "Package": "p", "Test": "T%d", "Elapsed": %[1]d}`, seconds)
+		fmt.Fprintf(lines, `{"Action": "pass", "Package": "p", "Test": "T%d", "Elapsed": %[1]d}`, seconds)
 		if seconds > 11 {
 			want = append(want, fmt.Sprint(seconds, "s"), "p", fmt.Sprint("T", seconds))
 		}
 	}
 	all := results{}
-	if err := all.add(strings.NewReader(lines)); err != nil {
+	if err := all.add(lines); err != nil {
 		t.Fatal(err)
 	}
 	if got := strings.Fields(all.slowest()); !slices.Equal(got, want) {
