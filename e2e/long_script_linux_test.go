@@ -205,6 +205,20 @@ func TestTheLongTierKeepsItsPassesOnlyAcrossAChangeOfDocs(t *testing.T) {
 	}
 }
 
+func TestTheLongTierKeepsTheSeedOfAFailureUntilItsTestPasses(t *testing.T) {
+	t.Parallel()
+	r := newLongRepository(t)
+	failed := r.expect(1, "broker", "./broker", "ACTIONS=fail broker")
+	r.commit("broker/fix.txt")
+	r.expect(2, "broker", "./broker", "ACTIONS=skip broker")
+	if got := r.expect(0, "broker", "./broker"); got != failed {
+		t.Errorf("seed after a failure and a change of the product = %q, want %q as before", got, failed)
+	}
+	if got := r.expect(0, "broker", "./broker"); got == failed {
+		t.Errorf("seed after the pass = %q, want a new one", got)
+	}
+}
+
 func TestTheLongTierRepeatsOnlyTheTestsThatReachACorrection(t *testing.T) {
 	t.Parallel()
 	r := newLongRepository(t)

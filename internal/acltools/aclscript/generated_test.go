@@ -1,9 +1,12 @@
 package aclscript_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -17,20 +20,24 @@ var (
 )
 
 func TestGeneratedScriptsGiveTheACLsOfBashOrARefusal(t *testing.T) {
-	compareGenerated(t, *scriptCount)
+	compareGenerated(t, *firstSeed, *scriptCount)
 }
 
 func TestLongGeneratedScriptsGiveTheACLsOfBashOrARefusal(t *testing.T) {
 	testenv.Long(t, "it compares 10,000 scripts with bash")
-	compareGenerated(t, 10_000)
+	first, err := strconv.ParseUint(cmp.Or(os.Getenv("BROKERLAB_SEED"), strconv.FormatUint(*firstSeed, 10)), 10, 63)
+	if err != nil {
+		t.Fatalf("BROKERLAB_SEED: %v", err)
+	}
+	compareGenerated(t, first, 10_000)
 }
 
-func compareGenerated(t *testing.T, count uint64) {
+func compareGenerated(t *testing.T, first, count uint64) {
 	t.Helper()
 	const mostShown = 10
 	bash := newRealShell(t)
 	counts := map[verdict]uint64{}
-	for seed := *firstSeed; seed < *firstSeed+count; seed++ {
+	for seed := first; seed < first+count; seed++ {
 		text, options := generate(seed)
 		result, details := bash.compare(text, options)
 		counts[result]++
@@ -46,7 +53,7 @@ func compareGenerated(t *testing.T, count uint64) {
 		})
 		t.Errorf("-seed %d -scripts 1, with %+v:\n%s%s", seed, options, text, details)
 	}
-	t.Logf("%d scripts from seed %d: %v", count, *firstSeed, counts)
+	t.Logf("%d scripts from seed %d: %v", count, first, counts)
 	if count >= 300 && counts[same]*2 < count {
 		t.Errorf("%d of %d scripts are read, want at least half", counts[same], count)
 	}

@@ -13,9 +13,6 @@ import (
 	"strings"
 )
 
-// scriptsPackage takes its first seed as a flag.
-const scriptsPackage = "./internal/acltools/aclscript"
-
 // testCommand returns the go test of a part, which runs as root.
 func (r *runner) testCommand(ctx context.Context, p *part) *exec.Cmd {
 	first := p.checks[0]
@@ -36,9 +33,6 @@ func (r *runner) testCommand(ctx context.Context, p *part) *exec.Cmd {
 	}
 	if len(seeds) > 0 {
 		args = append(args, "-skip", anyOf(names)+"/"+anyOf(seeds))
-	}
-	if first.pkg == scriptsPackage {
-		args = append(args, "-seed="+r.seed)
 	}
 	cmd := command(ctx, r.asRoot, args...)
 	cmd.Stderr = os.Stderr

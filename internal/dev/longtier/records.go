@@ -12,7 +12,7 @@ import (
 
 const (
 	recordsDir  = "build/test-long/passed" // a record holds the events of a pass; its name is a hash of the inputs
-	failuresDir = "build/test-long/failed" // an empty file for each check whose last run failed
+	failuresDir = "build/test-long/failed" // for each check that has failed and not passed since, its seed
 	eventsDir   = "build/test-long/events" // the output of `go test -json` for each part of the last run
 )
 
@@ -58,12 +58,27 @@ func forget(c *check) error {
 
 func failureOf(c *check) string { return filepath.Join(failuresDir, hash(c.String())) }
 
-// noteFailure stores whether c has failed, for the order of the next run.
-func noteFailure(c *check) error {
-	if c.outcome == failed {
-		return writeFile(failureOf(c), nil)
+// noteFailure stores that c has failed with this seed, for the order and the seed of later runs. Only a pass undoes that.
+func noteFailure(c *check, seed string) error {
+	switch c.outcome {
+	case failed:
+		return writeFile(failureOf(c), []byte(seed))
+	case passed:
+		return os.RemoveAll(failureOf(c))
+	default:
+		return nil
 	}
-	return os.RemoveAll(failureOf(c))
+}
+
+// failedSeed returns the seed with which a check has failed, or "". A run keeps that seed although the product has
+// changed, because other cases could pass while the fault is still there.
+func failedSeed(checks []*check) string {
+	for _, c := range checks {
+		if seed, err := os.ReadFile(failureOf(c)); err == nil {
+			return string(seed)
+		}
+	}
+	return ""
 }
 
 func exists(name string) bool {

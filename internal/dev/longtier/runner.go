@@ -60,15 +60,15 @@ func (r *runner) prepare(ctx context.Context, checks []*check) error {
 	if err := makeCommand(ctx, "build").Run(); err != nil {
 		return fmt.Errorf("make build: %w", err)
 	}
+	if err := os.RemoveAll(eventsDir); err != nil {
+		return fmt.Errorf("remove the last run's events: %w", err)
+	}
 	machine, err := describeMachine(ctx, r.asRoot)
 	if err != nil {
 		return err
 	}
-	if err := os.RemoveAll(eventsDir); err != nil {
-		return err
-	}
 	r.start = takeSnapshot(ctx)
-	r.seed = cmp.Or(os.Getenv(seedVariable), strconv.FormatUint(uint64(r.start.seed()), 10))
+	r.seed = cmp.Or(os.Getenv(seedVariable), failedSeed(checks), strconv.FormatUint(uint64(r.start.seed()), 10))
 	r.printSeed()
 	if !r.start.clean {
 		fmt.Fprintln(r.out, "test-long: the work tree is not a clean commit, so passes are neither recorded nor reused")
@@ -106,9 +106,7 @@ func (r *runner) runPart(ctx context.Context, p *part) error {
 	}
 	r.unrecorded = nil
 	for _, c := range p.checks {
-		if c.outcome != notRun {
-			err = errors.Join(err, noteFailure(c))
-		}
+		err = errors.Join(err, noteFailure(c, r.seed))
 	}
 	return err
 }

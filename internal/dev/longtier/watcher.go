@@ -77,7 +77,7 @@ func (w *watcher) handle(ctx context.Context, line []byte) error {
 	if c.name == sizingTest && !w.seedFailed { // the seeds have failed together
 		return forget(c)
 	}
-	return noteFailure(c)
+	return noteFailure(c, w.runner.seed)
 }
 
 // show prints the output of a test when it fails, and a line of progress at the end of a test that is listed.
