@@ -40,7 +40,7 @@ func TestGeneratedBenchmarksNameTheLimitThatBinds(t *testing.T) {
 	seeds, isSample := benchSeeds.seeds(t)
 	allowed := len(seeds) / benchUndeterminedPer
 	if isSample {
-		allowed = len(seeds)
+		allowed = len(seeds) / 4 // a sample may miss the share by chance, but most of it must reach a verdict
 	}
 	startBenchJobs(t, drawBenchJobs(t, seeds), allowed)
 }

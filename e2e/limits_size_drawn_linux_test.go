@@ -184,7 +184,7 @@ func TestKafkaStaysUpUnderTheProposalForDrawnBrokers(t *testing.T) {
 	if os.Getenv("BROKERLAB_SIZES") == "" {
 		kit.Long(t, "it sizes and fills Apache Kafka for minutes in each case")
 	}
-	seeds, _ := sizeSeeds.seeds(t)
+	seeds, isSample := sizeSeeds.seeds(t)
 	var misses []uint64
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -194,7 +194,11 @@ func TestKafkaStaysUpUnderTheProposalForDrawnBrokers(t *testing.T) {
 		})
 	}
 	t.Logf("%d of %d cases got no proposal although their broker started: seeds %v", len(misses), len(seeds), misses)
-	if allowed := max(len(seeds), sizeFullSeeds) * sizeMissPercent / 100; len(misses) > allowed {
+	allowed := max(len(seeds), sizeFullSeeds) * sizeMissPercent / 100
+	if isSample {
+		allowed = len(seeds) / 2 // a sample may miss the share by chance, but half of it must try a proposal
+	}
+	if len(misses) > allowed {
 		t.Errorf("%d cases got no proposal, want at most %d", len(misses), allowed)
 	}
 }

@@ -26,6 +26,16 @@ var (
 	subtestSlots = make(caseSlots, 3)
 )
 
+// caseSlots bounds how many parallel tests run at once. Its capacity is the bound.
+type caseSlots chan struct{}
+
+// hold waits for a slot, and keeps it until t and its later cleanups have ended.
+func (s caseSlots) hold(t *testing.T) {
+	t.Helper()
+	s <- struct{}{}
+	t.Cleanup(func() { <-s })
+}
+
 // setParallelism applies testsAtOnce, unless the command line has -parallel.
 func setParallelism() error {
 	given := false

@@ -36,12 +36,11 @@ func namedFiles(t *testing.T, file string, i incident) []string {
 	return contents
 }
 
-// It is serial, because its incidents run side by side, and some start JVMs.
+//nolint:paralleltest // its incidents run side by side, and some start JVMs
 func TestIncidentsOfReleasesStillPass(t *testing.T) {
 	kit.Long(t, "it runs the incidents of every release")
 	needRoot(t)
 	needEveryFeature(t)
-	labs := make(caseSlots, 3)
 	seen := map[string]bool{} // by the text of an incident and those of the files that it names
 	eachReleased(t, "incidents/*.yaml", func(t *testing.T, file string) {
 		t.Helper()
@@ -54,10 +53,9 @@ func TestIncidentsOfReleasesStillPass(t *testing.T) {
 			t.Skip("another release has the same scenario and files, which this test runs")
 		}
 		seen[texts] = true
-		t.Parallel()
 		i.needDependencies(t)
-		labs.hold(t)
-		if p := runLong(t, "run", "--wait", "no", file); p.cmd.ProcessState.ExitCode() != 0 {
+		runThreeAtOnce(t)
+		if p := runLong(t, "run", file); p.cmd.ProcessState.ExitCode() != 0 {
 			t.Errorf("run %s = exit %d, want 0\n%s", file, p.cmd.ProcessState.ExitCode(), p.logTail())
 		}
 	})

@@ -72,16 +72,6 @@ func positiveFromEnv(t *testing.T, name string, fallback uint64) uint64 {
 	return n
 }
 
-// caseSlots bounds how many parallel cases of one test run at once. Its capacity is the bound.
-type caseSlots chan struct{}
-
-// hold waits for a slot, and keeps it until t and its later cleanups have ended.
-func (s caseSlots) hold(t *testing.T) {
-	t.Helper()
-	s <- struct{}{}
-	t.Cleanup(func() { <-s })
-}
-
 //nolint:paralleltest // it sets environment variables
 func TestEachTierTakesItsSeeds(t *testing.T) {
 	plan := seedPlan{variable: "CASES", short: []uint64{7, 9}, long: 2, full: 3, failedOnce: []uint64{2}}
