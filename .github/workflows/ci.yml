@@ -35,11 +35,13 @@ jobs:
             ~/.cache/go-build
             ~/.cache/golangci-lint
             ~/go/pkg/mod
-          key: go-${{ matrix.make }}-${{ github.sha }}
-          restore-keys: go-${{ matrix.make }}-
+          key: go-${{ matrix.make }}@${{ github.sha }}
+          restore-keys: go-${{ matrix.make }}@
       - run: make ${{ matrix.make }}
       - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: test-results-${{ strategy.job-index }}
-          path: build/test-results
+          path: |
+            build/test-results
+            build/test-long/events
