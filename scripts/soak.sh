@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Repeats for minutes what elsewhere is tested a few times, with a line of progress every few seconds and figures at the end.
 # SOAK_KILLS, SOAK_SCRIPTS, SOAK_LABS and SOAK_CONNECTIONS say how often, and SOAK_SEED where the generated tests start.
-# It then runs the full counts of the generated cases of which make test-long takes a sample. That takes hours.
+# It then runs the full counts of the generated cases of which make test-long takes a sample. That takes hours; SOAK_CASES=no leaves it out.
 # Root; wants a quiet machine.
 set -euo pipefail
 export BROKERLAB_BINARY=${BROKERLAB_BINARY:-$PWD/bin/brokerlab}
@@ -14,6 +14,7 @@ go test -C e2e/storage -count=1 -timeout 60m -run TestClusterAgreesWithModel -se
 go test -C internal/acltools/aclscript -count=1 -timeout 0 -v -run TestGeneratedScripts -seed "$seed" -scripts "${SOAK_SCRIPTS:-10000}" || status=1
 go test -tags soak ./scenarios/soak -count=1 -timeout 60m -v || status=1
 
+[ "${SOAK_CASES:-}" != no ] || exit $status
 export BROKERLAB_LONG=1 BROKERLAB_SOAK=1
 export BROKERLAB_SEED=${BROKERLAB_SEED:-$((seed % 1000000 + 1))} # names of labs contain it
 echo "generated cases: BROKERLAB_SEED=$BROKERLAB_SEED"
