@@ -444,7 +444,7 @@ func TestStaticRateAppliesFromTheFirstConnection(t *testing.T) {
 		var held *protocol.DescribeLimitsResponseHeld
 		testenv.Eventually(t, "the acceptor holds one for the rate", func() bool {
 			held = limitListener(describeLimits(admin, nil), "CLIENT").Held
-			return held != nil && held.DelayMillis > 0
+			return held != nil && held.DelayMillis > 0 && held.WaitsFor != "" // empty between the delay and the admission
 		})
 		if held.WaitsFor != "max.connection.creation.rate" || held.Scope != "listener" || held.DelayMillis > 1000 {
 			t.Errorf("held = %+v, want it for the listener's rate, for a window at most", held)

@@ -240,6 +240,7 @@ func TestEachLimitAdmitsExactlyItsValue(t *testing.T) {
 					extraProperties = "quota.window.num=2\nquota.window.size.seconds=10\n"
 				}
 				b := startLimitsBroker(t, extraProperties)
+				began := time.Now()
 				admin := dial(t, b.Addr("INSIDE"))
 				switch level {
 				case "dynamic":
@@ -247,15 +248,33 @@ func TestEachLimitAdmitsExactlyItsValue(t *testing.T) {
 				case "dynamic default":
 					mustAlter(admin, "", limit.dynamic)
 				}
-				checkLimit(t, b, &limit)
+				checkLimit(t, b, &limit, began)
 			})
 		}
 	}
 }
 
+// wantOnePerSecond checks a rate of one per second whose burst is used up: the nth further client is served no sooner
+// than n seconds after the burst began. A busy machine may have taken that long anyway, so it connects until a client
+// comes early enough to be delayed.
+func wantOnePerSecond(t *testing.T, addr netip.AddrPort, began time.Time) {
+	t.Helper()
+	const rounding = 10 * time.Millisecond // the broker counts whole milliseconds
+	for due := time.Second; ; due += time.Second {
+		isEarly := time.Since(began) < due-waitingThreshold
+		connect(t, "127.0.0.2", addr, nil).wantServed("one more, after its delay")
+		if took := time.Since(began); took < due-rounding {
+			t.Fatalf("one more was served %v after the burst began, want it delayed until %v", took, due)
+		}
+		if isEarly {
+			return
+		}
+	}
+}
+
 // checkLimit opens as many connections as a limit admits, and checks the outcome of one more. For a limit on the count,
-// it also checks that closing a connection frees a slot.
-func checkLimit(t *testing.T, b *broker.Broker, c *limitCase) {
+// it also checks that closing a connection frees a slot. The broker had no connection before began.
+func checkLimit(t *testing.T, b *broker.Broker, c *limitCase, began time.Time) {
 	t.Helper()
 	addr := b.Addr(c.listener)
 	var config *tls.Config
@@ -268,16 +287,11 @@ func checkLimit(t *testing.T, b *broker.Broker, c *limitCase) {
 		a.wantServed(fmt.Sprintf("client %d of %d", i+1, c.admittedClients))
 		admitted = append(admitted, a)
 	}
-	begin := time.Now()
-	extra := connect(t, "127.0.0.2", addr, config)
-	// measure the total time, because the delay of about a second may be over before a busy machine can observe it
 	if c.outcome == "delayed" {
-		extra.wantServed("one more, after its delay")
-		if took := time.Since(begin); took < waitingThreshold {
-			t.Errorf("one more was served after %v, want it delayed", took)
-		}
+		wantOnePerSecond(t, addr, began)
 		return
 	}
+	extra := connect(t, "127.0.0.2", addr, config)
 	if c.outcome == "refused" {
 		extra.wantRefused("one more")
 		admitted[0].close()
