@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker"
-	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // childDirEnv is the environment variable that makes this test binary run as a broker. Its value is the data directory.
@@ -33,7 +32,6 @@ func TestMain(m *testing.M) {
 	if dir := os.Getenv(childDirEnv); dir != "" {
 		os.Exit(runChildBroker(dir))
 	}
-	testenv.RunEightAtOnce()
 	os.Exit(m.Run())
 }
 

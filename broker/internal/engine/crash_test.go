@@ -21,7 +21,6 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
-	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // Environment variables of the child process that the tests kill.
@@ -38,7 +37,6 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	testenv.RunEightAtOnce()
 	goleak.VerifyTestMain(m)
 }
 

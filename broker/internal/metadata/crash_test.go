@@ -20,7 +20,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // Environment variables for a child process. If childEnv is set, the child appends changes to a log in that directory
@@ -39,7 +38,6 @@ func TestMain(m *testing.M) {
 		joinChild(strings.Split(servers, ","), os.Stdout)
 		return
 	}
-	testenv.RunEightAtOnce()
 	goleak.VerifyTestMain(m)
 }
 
