@@ -256,17 +256,18 @@ func TestEachLimitAdmitsExactlyItsValue(t *testing.T) {
 
 // wantOnePerSecond checks a rate of one per second whose burst is used up: the nth further client is served no sooner
 // than n seconds after the burst began. A busy machine may have taken that long anyway, so it connects until a client
-// comes early enough to be delayed.
+// has to wait.
 func wantOnePerSecond(t *testing.T, addr netip.AddrPort, began time.Time) {
 	t.Helper()
 	const rounding = 10 * time.Millisecond // the broker counts whole milliseconds
 	for due := time.Second; ; due += time.Second {
-		isEarly := time.Since(began) < due-waitingThreshold
+		asked := time.Since(began)
 		connect(t, "127.0.0.2", addr, nil).wantServed("one more, after its delay")
-		if took := time.Since(began); took < due-rounding {
-			t.Fatalf("one more was served %v after the burst began, want it delayed until %v", took, due)
+		served := time.Since(began)
+		if served < due-rounding {
+			t.Fatalf("one more was served %v after the burst began, want it delayed until %v", served, due)
 		}
-		if isEarly {
+		if served-asked >= waitingThreshold {
 			return
 		}
 	}
