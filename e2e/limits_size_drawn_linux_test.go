@@ -190,6 +190,7 @@ func TestKafkaStaysUpUnderTheProposalForDrawnBrokers(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			if c := drawSizeCase(seed); c.size(t) {
 				misses = append(misses, seed)
+				t.Skip("it got no proposal") // so it has no record, and counts again in a resumed run
 			}
 		})
 	}

@@ -211,6 +211,7 @@ func TestTheLongTierKeepsTheSeedOfAFailureUntilItsTestPasses(t *testing.T) {
 	failed := r.expect(1, "broker", "./broker", "ACTIONS=fail broker")
 	r.commit("broker/fix.txt")
 	r.expect(2, "broker", "./broker", "ACTIONS=skip broker")
+	r.expect(0, "broker", "./broker", "BROKERLAB_SEED=7")
 	if got := r.expect(0, "broker", "./broker"); got != failed {
 		t.Errorf("seed after a failure and a change of the product = %q, want %q as before", got, failed)
 	}

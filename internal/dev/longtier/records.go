@@ -58,16 +58,16 @@ func forget(c *check) error {
 
 func failureOf(c *check) string { return filepath.Join(failuresDir, hash(c.String())) }
 
-// noteFailure stores that c has failed with this seed, for the order and the seed of later runs. Only a pass undoes that.
+// noteFailure stores that c has failed with this seed, for the order and the seed of later runs. Only a pass with the
+// same seed undoes that.
 func noteFailure(c *check, seed string) error {
-	switch c.outcome {
-	case failed:
+	if c.outcome == failed {
 		return writeFile(failureOf(c), []byte(seed))
-	case passed:
-		return os.RemoveAll(failureOf(c))
-	default:
-		return nil
 	}
+	if c.outcome == passed && failedSeed([]*check{c}) == seed {
+		return os.RemoveAll(failureOf(c))
+	}
+	return nil
 }
 
 // failedSeed returns the seed with which a check has failed, or "". A run keeps that seed although the product has

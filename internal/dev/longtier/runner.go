@@ -78,7 +78,7 @@ func (r *runner) prepare(ctx context.Context, checks []*check) error {
 		c.record = recordOf(c, r.start, machine)
 		if r.named {
 			err = errors.Join(err, forget(c))
-		} else if exists(c.record) {
+		} else if exists(c.record) && !exists(failureOf(c)) {
 			c.outcome = passedEarlier
 			r.eventFiles = append(r.eventFiles, c.record)
 		}
