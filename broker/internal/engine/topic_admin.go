@@ -84,6 +84,8 @@ func (e *Engine) recordCreatedTopic(t *kmsg.CreateTopicsResponseTopic, validateO
 		if !validateOnly {
 			e.policies.invalidate(t.Topic)
 			e.topics.add(t.Topic, t.TopicID, int(t.NumPartitions))
+			// The first call may have woken the retention goroutine before it could see the topic.
+			e.policies.invalidate(t.Topic)
 		}
 	case kerr.TopicAlreadyExists.Code:
 		t.ErrorMessage = new(fmt.Sprintf("Topic '%s' already exists.", t.Topic))
