@@ -88,18 +88,18 @@ func Find(version string) (Home, error) {
 // error says so and does not wrap [ErrNotFetched].
 func findIn(dir, version string) (Home, error) {
 	homeDir := filepath.Join(dir, version)
+	// Look for the directory before its content: a concurrent fetch can rename a whole home into place in between.
+	if _, err := os.Lstat(homeDir); errors.Is(err, fs.ErrNotExist) {
+		return Home{}, fmt.Errorf("Kafka %s is %w: %s does not exist (download it with brokerlab kafka fetch %s)", version, ErrNotFetched, homeDir, version) //nolint:staticcheck // Kafka is a proper noun
+	}
 	h, err := At(homeDir)
-	_, statErr := os.Lstat(homeDir)
 	remedy := "remove it and run brokerlab kafka fetch " + version
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && statErr == nil:
-		// The directory exists but has no libs. Do not wrap ErrNotFetched, because Fetch could not replace the
-		// directory.
+	case errors.Is(err, fs.ErrNotExist):
+		// Do not wrap ErrNotFetched, because Fetch could not replace the directory.
 		return Home{}, fmt.Errorf("%s has no libs: %s", homeDir, remedy)
 	case errors.Is(err, errNoServer):
 		return Home{}, fmt.Errorf("%w: %s", err, remedy)
-	case errors.Is(err, fs.ErrNotExist):
-		return Home{}, fmt.Errorf("Kafka %s is %w: %s does not exist (download it with brokerlab kafka fetch %s)", version, ErrNotFetched, homeDir, version) //nolint:staticcheck // Kafka is a proper noun
 	case err != nil:
 		return Home{}, err
 	case h.Version != version:

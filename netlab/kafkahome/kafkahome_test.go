@@ -134,6 +134,25 @@ func fakeMaven(t *testing.T, script string) {
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 }
 
+func TestAHomeThatIsBeingInstalledIsMissingOrWhole(t *testing.T) {
+	for range 200 {
+		dir := t.TempDir()
+		download := fakeRelease(t, filepath.Join(dir, "download"), "kafka_2.13-4.4.0.jar")
+		renamed := make(chan error, 1)
+		go func() { renamed <- os.Rename(download, filepath.Join(dir, "4.4.0")) }()
+		err := ErrNotFetched
+		for len(renamed) == 0 && errors.Is(err, ErrNotFetched) {
+			_, err = findIn(dir, "4.4.0")
+		}
+		if renameErr := <-renamed; renameErr != nil {
+			t.Fatal(renameErr)
+		}
+		if err != nil && !errors.Is(err, ErrNotFetched) {
+			t.Fatalf("findIn = %v, want the home or ErrNotFetched", err)
+		}
+	}
+}
+
 func TestFetchInstallsAHomeAtomically(t *testing.T) {
 	fakeMaven(t, `mkdir -p $out; touch $out/kafka_2.13-4.4.0.jar
 		echo 'Downloaded from central: https://repo/kafka/4.4.0/kafka_2.13-4.4.0.jar (5 MB at 1 MB/s)'`)
