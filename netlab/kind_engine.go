@@ -3,12 +3,14 @@ package netlab
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig/engineconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -18,15 +20,25 @@ type engineKind struct{}
 
 func (engineKind) prepare(labDir, *labState, *topology.Node, string) error { return nil }
 
-// command returns the "brokerlab engine" command line, with one engine node for each broker of the cluster.
+// command returns the "brokerlab engine" command line, with one engine node for each broker of the cluster. The
+// engine gets the topic and group configs on which those brokers agree, and keeps them when a broker restarts.
 func (engineKind) command(dir labDir, s *labState, n *topology.Node) (program, error) {
 	brokers := s.Lab.With(n, topology.Broker) // the brokers in n's cluster
-	return program{args: []string{
+	args := []string{
 		s.Binary, "engine", "--nodes", strconv.Itoa(len(brokers)),
 		"--listen", engineAddress(s.Lab, n, topology.EnginePort), "--metadata",
 		engineAddress(s.Lab, n, topology.EngineMetadataPort),
 		"--data", dir.path("nodes", n.Name, "data"),
-	}}, nil
+	}
+	var brokerConfigs []map[string]string
+	for _, b := range brokers {
+		brokerConfigs = append(brokerConfigs, b.Config)
+	}
+	shared := engineconfig.Shared(brokerConfigs...)
+	for _, key := range slices.Sorted(maps.Keys(shared)) {
+		args = append(args, "--set", key+"="+shared[key])
+	}
+	return program{args: args}, nil
 }
 
 // engineAddress returns the address at which brokers reach a port of the engine node n. It uses IPv4 if the engine and

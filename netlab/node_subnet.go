@@ -94,7 +94,8 @@ func (n *Node) RestartKafka(ctx context.Context, kafka kafkahome.Home) error {
 
 // RestartWith restarts a broker with config merged into its static configs, where an empty value removes a key. If
 // version is not empty, the node must be an Apache Kafka node, and it also switches to that release. The node keeps its
-// data. The configs are not validated, and the fields of n are not updated.
+// data. The configs are not validated, and the fields of n are not updated. A cluster's engine keeps the topic and
+// group configs that it got when the lab was built.
 func (n *Node) RestartWith(ctx context.Context, version string, config map[string]string) error {
 	req := controlRequest{Op: opRestart, Node: n.Name, Config: config}
 	if version != "" {
