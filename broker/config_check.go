@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/broker/internal/engine"
 	"github.com/brokerlab/brokerlab/broker/internal/provider"
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
@@ -13,7 +14,7 @@ import (
 // CheckProperties returns the warnings and problems that [LoadConfig] would find, for a broker that will run later or
 // on another machine. It therefore reports no problems with key and trust stores, looks up no host names and resolves
 // no config providers. It also warns of invalid values of properties that brokerlab ignores, with which Apache Kafka
-// would not start.
+// would not start. Without a remote engine, it checks the values of the topic and group configs too.
 //
 // The where function returns the location of a key for messages, such as "lab.yaml:7". The error joins all problems,
 // each a [*PropertyError].
@@ -39,6 +40,9 @@ func checkForBrokerlab(properties map[string]string, where func(key string) stri
 	providerKeys := l.warnOfProviderKeys()
 	const strict = false
 	c := l.load(strict)
+	if c.Engine == nil {
+		l.checkEngineValues()
+	}
 	l.problems = slices.DeleteFunc(l.problems, func(p *PropertyError) bool {
 		return isStoreKey(p.Key) || slices.Contains(providerKeys, p.Key)
 	})
@@ -48,6 +52,19 @@ func checkForBrokerlab(properties map[string]string, where func(key string) stri
 		}
 	}
 	return l
+}
+
+// checkEngineValues records a problem for each topic or group config with which the embedded engine would not start.
+func (l *configLoader) checkEngineValues() {
+	values := engine.FilterSupportedConfigs(l.values())
+	if engine.CheckBrokerConfigs(values) == nil { // some values are valid only together with another config
+		return
+	}
+	for key, value := range values {
+		if err := engine.CheckBrokerConfigs(map[string]string{key: value}); err != nil {
+			l.addProblem(key, "%s", strings.TrimPrefix(err.Error(), key+"="))
+		}
+	}
 }
 
 // CheckKafkaProperties is like [CheckProperties], for properties of an Apache Kafka broker, which may be incomplete. An
