@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig/engineconfig"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -46,6 +47,10 @@ func CheckNode(lab *topology.Lab, n *topology.Node) (warnings []string, err erro
 		err = errors.Join(err, checkRelease(n))
 	} else {
 		warnings, err = broker.CheckProperties(netlab.BrokerProperties(lab, n), placeIn(n))
+	}
+	if err == nil && reasonOfUpstream(lab, n) == notByEngine {
+		// A shared engine accepts the same values as a standalone broker.
+		_, err = broker.CheckProperties(engineconfig.Shared(n.Config), placeIn(n))
 	}
 	return slices.Concat(sourceOf(n).Warnings, warnings), err
 }

@@ -16,7 +16,7 @@ import (
 // checkConfigs prints the warnings about the node names and broker properties of a lab to standard error. Properties that a
 // broker would refuse are an error with exit status 2.
 func checkConfigs(env cli.Env, lab *topology.Lab) error {
-	warnings, err := labconfig.Check(lab)
+	warnings, err := checkBrokers(lab)
 	printWarnings(env, slices.Concat(lab.NameWarnings(), lab.VarWarnings, warnings))
 	if err != nil {
 		return cli.NotRun(fmt.Errorf("lab file cannot be used:\n%w", err))
@@ -24,9 +24,16 @@ func checkConfigs(env cli.Env, lab *topology.Lab) error {
 	return nil
 }
 
+// checkBrokers is [labconfig.Check], with further warnings that name the configs that the lab does not apply.
+func checkBrokers(lab *topology.Lab) (warnings []string, err error) {
+	warnings, err = labconfig.Check(lab)
+	affecting, others := labconfig.Unapplied(lab)
+	return slices.Concat(warnings, affecting, others), err
+}
+
 // checkFile checks the broker properties of a lab, and for a file with steps also refuses what no run could use.
 func checkFile(path string, lab *topology.Lab) (warnings []string, err error) {
-	warnings, err = labconfig.Check(lab)
+	warnings, err = checkBrokers(lab)
 	if err != nil || lab.Scenario == nil {
 		return warnings, err
 	}
