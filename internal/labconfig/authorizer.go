@@ -1,0 +1,48 @@
+package labconfig
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+const authorizerKey = "authorizer.class.name"
+
+// checkAuthorizer refuses a lab whose ACLs cannot be created. The error has the place of the first ACL.
+func checkAuthorizer(lab *topology.Lab) error {
+	lacking := withoutAuthorizer(lab)
+	if len(lacking) == 0 {
+		return nil
+	}
+	acls, _, err := aclsource.LabEntries(lab)
+	if err != nil || len(acls) == 0 {
+		return err
+	}
+	place := acls[0].File
+	if acls[0].Line > 0 {
+		place = fmt.Sprintf("%s:%d", place, acls[0].Line)
+	}
+	return fmt.Errorf("%s: the lab has ACLs, but no authorizer on %s: add %s: %s to the brokers' config",
+		place, strings.Join(lacking, ", "), authorizerKey, broker.StandardAuthorizer)
+}
+
+// withoutAuthorizer returns the brokers that lack an authorizer, in the clusters that cannot create ACLs. A cluster
+// creates them through the first broker that clients connect to, so Kafka nodes behind proxy brokers need none.
+func withoutAuthorizer(lab *topology.Lab) []string {
+	var lacking []string
+	createsACLs := map[string]bool{} // by cluster
+	for _, name := range lab.ClientBrokers() {
+		n := lab.NodeNamed(name)
+		hasAuthorizer := strings.TrimSpace(n.Config[authorizerKey]) != ""
+		if _, seen := createsACLs[n.ClusterName()]; !seen {
+			createsACLs[n.ClusterName()] = hasAuthorizer
+		}
+		if !hasAuthorizer && !createsACLs[n.ClusterName()] {
+			lacking = append(lacking, name)
+		}
+	}
+	return lacking
+}
