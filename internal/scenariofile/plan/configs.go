@@ -12,7 +12,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/labconfig"
 	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
-	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -40,7 +39,10 @@ func (p *checker) checkConfigs() error {
 			if invalid[name] {
 				continue
 			}
-			err := check(s, name)
+			err := p.checkReaches(s, name)
+			if err == nil {
+				err = check(s, name)
+			}
 			if err != nil {
 				_, refused := labconfig.CheckNode(p.File, s.After.Node(name).inEffect())
 				invalid[name] = refused != nil
@@ -61,12 +63,12 @@ func sortedLines(err error) error {
 	return errors.New(strings.Join(slices.Compact(lines), "\n"))
 }
 
-// checkStatic refuses the keys in the scenario file that no broker would use. One that only Apache Kafka uses is a warning: the file
-// may be meant for both.
+// checkStatic refuses the keys in the scenario file that no broker would use. It accepts one that only Apache Kafka
+// uses, because the file may be meant for both: [labconfig.Unapplied] names those.
 func (p *checker) checkStatic(n *topology.Node) error {
 	var problems []error
 	ineffective := labconfig.Ineffective(p.File, n)
-	ignored := ignoredConfigs(p.File, n)
+	unapplied := labconfig.UnappliedByKey(p.File, n)
 	for _, key := range slices.Sorted(maps.Keys(n.Config)) {
 		where := placeOf(n, key)
 		inScenario := strings.HasPrefix(where, p.path+":") // a production server.properties has many keys that do not matter here
@@ -77,10 +79,8 @@ func (p *checker) checkStatic(n *topology.Node) error {
 		case !inScenario:
 		case ineffective[key] != "":
 			problems = append(problems, errors.New(ineffective[key]))
-		case ignored[key] != "" && !known: // such as a key that Kafka 4 has removed
-			problems = append(problems, errors.New(ignored[key]))
-		case ignored[key] != "" && !slices.Contains(p.warnings, ignored[key]):
-			p.warn("%s", ignored[key])
+		case unapplied[key] != "" && !known: // such as a key that Kafka 4 has removed
+			problems = append(problems, errors.New(unapplied[key]))
 		}
 	}
 	return errors.Join(problems...)
@@ -90,23 +90,22 @@ func placeOf(n *topology.Node, key string) string {
 	return cmp.Or(n.ConfigSource, &topology.ConfigSource{}).Places[key]
 }
 
-// ignoredConfigs has, by key, a message for each config of a brokerlab broker that only Apache Kafka uses.
-func ignoredConfigs(lab *topology.Lab, n *topology.Node) map[string]string {
-	if n.Kind != topology.Broker {
-		return nil
-	}
-	all := map[string]string{}
-	for _, key := range broker.IgnoredProperties(netlab.BrokerProperties(lab, n)) {
-		all[key] = fmt.Sprintf("%s: %s: has no effect on a brokerlab broker; Apache Kafka uses it (--target kafka)", placeOf(n, key), key)
-	}
-	return all
-}
-
 func missingInKafka(n *topology.Node, key string) error {
 	if n.Kind == topology.Kafka && (key == "max.ssl.connections" || strings.HasPrefix(key, "client.config.")) {
 		return fmt.Errorf("%s is Apache Kafka, which has no %s and would ignore it", n.Name, key)
 	}
 	return nil
+}
+
+// checkReaches refuses the configs of a step that belong to the engine or Kafka nodes behind a broker.
+func (p *checker) checkReaches(s *Step, node string) error {
+	var problems []error
+	for _, c := range s.settings(node) {
+		if err := labconfig.CheckChange(p.File, p.File.NodeNamed(node), c.key); err != nil {
+			problems = append(problems, fmt.Errorf("%s: %w", c.where, err))
+		}
+	}
+	return errors.Join(problems...)
 }
 
 // checkAlter returns why a broker would refuse or ignore a config step. The broker gets the step's keys in one request, so only their
@@ -143,10 +142,13 @@ func Set(path string, lab *topology.Lab, configs configset.Set) error {
 	}
 	for _, name := range lab.ClientBrokers() {
 		n := lab.NodeNamed(name)
-		if err := checkSettings(lab, n, where, settings); err != nil {
+		*n = *withSettings(n, settings)
+	}
+	// An engine applies a config only once all its brokers have it.
+	for _, name := range lab.ClientBrokers() {
+		if err := checkSettings(lab, lab.NodeNamed(name), where, settings); err != nil {
 			return err
 		}
-		*n = *withSettings(n, settings)
 	}
 	return nil
 }
@@ -168,11 +170,11 @@ func checkSettings(lab *topology.Lab, n *topology.Node, place string, settings [
 	}
 	var problems []error
 	ineffective := labconfig.Ineffective(lab, changed)
-	ignored := ignoredConfigs(lab, changed)
+	unapplied := labconfig.UnappliedByKey(lab, changed)
 	for _, c := range settings {
 		_, known := kafkaconfig.Resolve(c.key)
 		uncheckable := n.Kind == topology.Kafka || c.deleted // for an unknown key, these give no warning
-		if why := cmp.Or(ineffective[c.key], ignored[c.key]); why != "" {
+		if why := cmp.Or(ineffective[c.key], unapplied[c.key]); why != "" {
 			problems = append(problems, errors.New(why))
 		} else if !known && uncheckable {
 			problems = append(problems, fmt.Errorf("%s: unknown broker config %s", c.where, c.key))

@@ -21,6 +21,9 @@ type Plan struct {
 	Steps    []Step
 	Runner   Runner
 	Warnings []string
+	// Unapplied names the configs that the lab does not apply, although they could affect clients. A run leaves them
+	// unchecked. Warnings has these lines too.
+	Unapplied []string
 
 	path string
 	set  map[string]string
@@ -65,7 +68,9 @@ func New(path string, lab *topology.Lab, set map[string]string) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Warnings = c.warnings
+	affecting, others := labconfig.Unapplied(lab)
+	p.Unapplied = affecting
+	p.Warnings = slices.Concat(c.warnings, affecting, others)
 	if err := p.addRunner(); err != nil {
 		return nil, err
 	}
