@@ -66,7 +66,10 @@ const otherPropertiesSection = "\n## Other Kafka properties\n\n" +
 
 // writeEngineProperties writes the section on the properties that the broker passes to its engine without reading them.
 func writeEngineProperties(b *strings.Builder) {
-	b.WriteString("\n## Topics and groups\n\nTopic defaults and limits for groups and transactions. They have the same meaning as in Kafka.\n\n")
+	b.WriteString("\n## Topics and groups\n\n" +
+		"Topic defaults and limits for groups and transactions. They have the same meaning as in Kafka, except that\n" +
+		"`compression.type`, `log.message.timestamp.type` and `min.insync.replicas` are not applied to Produce, and\n" +
+		"topics are never compacted. In a cluster, [the engine applies them](cluster.md#topic-defaults).\n\n")
 	for _, name := range engine.SupportedConfigNames() {
 		if _, readByBroker := lookupProperty(name); readByBroker {
 			continue

@@ -29,7 +29,8 @@ For one FILE, --format json prints the lab with all defaults applied. For severa
 prints the lists files and skipped.
 
 The config of each broker is checked too: an invalid value is an error, and a key that has no effect, such as a misspelled one,
-is a warning on standard error. Key stores and host names are checked only when the broker starts.
+is a warning on standard error. So are the Kafka configs that the lab would not apply. ACLs without an authorizer are an
+error. Key stores and host names are checked only when the broker starts.
 
 A file with steps is planned as "brokerlab run" plans it. It is invalid if run would refuse it on every target and machine, as for
 a misspelled key. A step or group that only some targets refuse is a warning.
