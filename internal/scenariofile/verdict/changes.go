@@ -26,10 +26,14 @@ type untriedChange struct {
 	// applies is set for a changed setting. Any other change, such as an outage, applies once the group runs.
 	applies bool
 	checked bool // a condition has passed since the group met the change
+
+	// awaitsLogin is set for a change of a certificate, trust or password, until a step in which an attempt has met it.
+	awaitsLogin bool
+	earlier     int // how many of the attempts that end in the current step began before that change
 }
 
 // isMet reports whether the change has taken effect for the group, with no quota window or reconnect outstanding.
-func (c *untriedChange) isMet() bool { return c.needs.Window == 0 && !c.needs.Reconnects }
+func (c *untriedChange) isMet() bool { return c.state() >= awaitsCondition }
 
 // noteChange records the change of the current step for each group that it affects, running or not.
 func (l *Ledger) noteChange() {
@@ -39,7 +43,34 @@ func (l *Ledger) noteChange() {
 			change := &untriedChange{step: l.step, since: time.Now(), needs: needs}
 			isSetting := !change.isMet() && !needs.LostBootstrap && !l.step.Does.Connects
 			change.applies = isSetting || l.step.After.Group(spec.Name).Running
+			if tally := l.Tallies[spec.Name]; tally != nil && slices.Contains(l.step.Affected, spec.Name) {
+				change.awaitsLogin = true
+				change.earlier = (&Group{Tally: tally, Spec: spec}).judgedAttempts() + tally.Opening
+			}
 			l.untried[spec.Name] = append(l.untried[spec.Name], change)
+		}
+	}
+}
+
+// untriedCredentials reports whether a group began the step with credentials that it has not tried, or has got such
+// credentials since. earlier is how many of the attempts that end in the step began before the latest change.
+func (l *Ledger) untriedCredentials(group string) (earlier int, changed bool) {
+	for _, c := range l.untried[group] {
+		if c.awaitsLogin {
+			earlier = c.earlier
+			changed = true
+		}
+	}
+	return earlier, changed
+}
+
+// carryAttempts notes which groups have tried their credentials in the step that has ended. For the others it keeps
+// the attempts from before the change that are still under way.
+func (l *Ledger) carryAttempts(ended Groups) {
+	for _, g := range ended {
+		for _, c := range l.untried[g.Spec.Name] {
+			c.awaitsLogin = c.awaitsLogin && g.judgedAttempts() <= c.earlier
+			c.earlier = min(c.earlier-g.judgedAttempts(), g.Opening) // the others were refused
 		}
 	}
 }

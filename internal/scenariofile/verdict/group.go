@@ -24,7 +24,7 @@ type Group struct {
 	fresh    bool            // the step connected it
 	hasUntil bool            // the step has "until" conditions
 	stopped  bool            // a step has disconnected it
-	changed  bool            // its credentials have changed; see [Ledger.staleCredentials]
+	changed  bool            // its credentials have changed; see [Ledger.untriedCredentials]
 	earlier  int             // how many of the attempts that end in this step began before the change of credentials
 	moved    string          // a broker that has moved since the group was connected
 

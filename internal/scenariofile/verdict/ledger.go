@@ -19,10 +19,6 @@ type Ledger struct {
 	step *plan.Step
 	// lost has, by group, the admission waits of the clients that gave up earlier in an outage that goes on.
 	lost map[string][]time.Duration
-	// staleCredentials holds the groups that have not tried their credentials since a change of a certificate, trust or
-	// password that they depend on. The value is how many of the attempts that end in this step began before the
-	// change.
-	staleCredentials map[string]int
 	// starved holds, by group, how long a lack of CPU time held up its clients in earlier steps, if they still wait.
 	starved map[string]time.Duration
 	cpuWait CPUWait                  // of the step that has ended last
@@ -45,8 +41,7 @@ type Ledger struct {
 // NewLedger returns the ledger before the first step.
 func NewLedger(p *plan.Plan) *Ledger {
 	return &Ledger{
-		plan: p, staleCredentials: map[string]int{}, untried: map[string][]*untriedChange{}, checked: map[string]bool{},
-		lastAttempt: map[string]time.Time{},
+		plan: p, untried: map[string][]*untriedChange{}, checked: map[string]bool{}, lastAttempt: map[string]time.Time{},
 	}
 }
 
@@ -54,7 +49,7 @@ func NewLedger(p *plan.Plan) *Ledger {
 func (l *Ledger) Begin(s *plan.Step) Groups {
 	before := l.Groups()
 	l.lost = before.lostInOutage()
-	l.carryStaleCredentials(before)
+	l.carryAttempts(before)
 	l.starved = map[string]time.Duration{}
 	for _, g := range before {
 		stillWaits := g.isWaiting() || g.Waiting > 0
@@ -116,7 +111,7 @@ func (l *Ledger) Groups() Groups {
 	var all Groups
 	for _, name := range slices.Sorted(maps.Keys(l.Tallies)) {
 		spec := l.plan.Group(name)
-		earlier, changed := l.staleCredentials[name]
+		earlier, changed := l.untriedCredentials(name)
 		all = append(all, &Group{
 			Tally:    l.Tallies[name],
 			Spec:     spec,
@@ -153,9 +148,6 @@ func (l *Ledger) MarkChange() (isFirst bool) {
 	l.hasChanged = true
 	l.noteChange()
 	for _, g := range l.Groups() {
-		if slices.Contains(l.step.Affected, g.Spec.Name) {
-			l.staleCredentials[g.Spec.Name] = g.judgedAttempts() + g.Opening
-		}
 		if l.step.Does.KeepsErrors {
 			g.ForgetSuccesses()
 		} else {
@@ -163,16 +155,6 @@ func (l *Ledger) MarkChange() (isFirst bool) {
 		}
 	}
 	return true
-}
-
-// carryStaleCredentials keeps, for the next step, the groups that have still not met a change.
-func (l *Ledger) carryStaleCredentials(ended Groups) {
-	for _, g := range ended {
-		delete(l.staleCredentials, g.Spec.Name)
-		if g.changed && g.judgedAttempts() <= g.earlier {
-			l.staleCredentials[g.Spec.Name] = min(g.earlier-g.judgedAttempts(), g.Opening) // the others were refused
-		}
-	}
 }
 
 // AtStart returns the groups as they are when the current step has just started those that it names. before is the result of

@@ -105,9 +105,10 @@ func TestDoubtsAboutSeveralGroupsWithALifetimeAddUp(t *testing.T) {
 func TestAttemptsFromBeforeAChangeAreForgottenOnceRefused(t *testing.T) {
 	l := NewLedger(nil)
 	tally := &fleet.Tally{Opening: 3, Counts: counts{fleet.CountRefused: 7}}
-	l.carryStaleCredentials(Groups{{Tally: tally, Spec: &topology.Clients{Name: "a"}, changed: true, earlier: 10}})
-	if l.staleCredentials["a"] != 3 {
-		t.Errorf("untested = %v, want the 3 attempts that are under way", l.staleCredentials)
+	l.untried["a"] = []*untriedChange{{awaitsLogin: true, earlier: 10}}
+	l.carryAttempts(Groups{{Tally: tally, Spec: &topology.Clients{Name: "a"}}})
+	if earlier, changed := l.untriedCredentials("a"); earlier != 3 || !changed {
+		t.Errorf("untriedCredentials = %d, %t, want the 3 attempts that are under way", earlier, changed)
 	}
 }
 

@@ -55,39 +55,48 @@ func (l *Ledger) worstUntried(group string) *untriedChange {
 	if len(changes) == 0 {
 		return nil
 	}
-	return slices.MinFunc(changes, func(a, b *untriedChange) int { return cmp.Compare(a.progress(), b.progress()) })
+	return slices.MinFunc(changes, func(a, b *untriedChange) int { return cmp.Compare(a.state(), b.state()) })
 }
 
-// progress returns a number that grows as the group gets closer to having tried the change.
-func (c *untriedChange) progress() int {
+// changeState says what a group has to do next to try a change. The states are in the order in which it passes them.
+type changeState int
+
+const (
+	awaitsReconnect changeState = iota
+	awaitsWindow
+	awaitsCondition
+	awaitsRecovery
+)
+
+func (c *untriedChange) state() changeState {
 	switch {
 	case c.needs.Reconnects:
-		return 0
+		return awaitsReconnect
 	case c.needs.Window > 0:
-		return 1
+		return awaitsWindow
 	case !c.checked:
-		return 2
+		return awaitsCondition
 	}
-	return 3
+	return awaitsRecovery
 }
 
 // explain returns why the group has not tried the change, and which steps would make it do so.
 func (c *untriedChange) explain(g *Group) (problem, remedy string) {
 	healthy := g.healthyCondition()
 	connect := fmt.Sprintf("{connect: GROUPS, %s}", healthy)
-	switch {
+	switch state := c.state(); {
 	case g.stopped:
 		return "it is disconnected, and has not tried the change", "add the step " + connect
-	case c.needs.Reconnects:
+	case state == awaitsReconnect:
 		return "its clients have not connected since", "add the steps {disconnect: GROUPS} and " + connect
-	case c.needs.Window > 0:
+	case state == awaitsWindow:
 		bound := "throttled: 0"
 		if g.Spec.App != nil {
 			bound = "working: 100%"
 		}
 		return "it has not run for a whole quota window",
 			fmt.Sprintf("add the step {for: %v, assert: {%s}}", c.needs.Window, bound)
-	case !c.checked:
+	case state == awaitsCondition:
 		return "no condition has covered it since", fmt.Sprintf("add the step {%s}", healthy)
 	}
 	return cmp.Or(g.harm(nil), "it had not recovered") + " afterwards, and no condition says so",
