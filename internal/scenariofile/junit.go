@@ -39,6 +39,9 @@ func (r *Result) cases(spec *report.Spec) []report.Case {
 		all = append(all, r.newCase(name, r.Outcome, r.Message))
 	}
 	last := &all[len(all)-1]
+	if r.AfterLastChange != nil {
+		last.Output += "Observed: " + r.AfterLastChange.String() + "\n"
+	}
 	for _, what := range spec.Unchecked {
 		last.Output += "Not checked: " + what + "\n"
 	}

@@ -90,6 +90,9 @@ func (r *run) attachNotes() {
 	if r.Result.Repeated != nil {
 		all = append(all, "The run was "+r.Result.Repeated.String())
 	}
+	if reach := r.Result.AfterLastChange; reach != nil {
+		all = append(all, "Observed: "+reach.String())
+	}
 	for i := range r.Result.Steps {
 		if s := &r.Result.Steps[i]; s.Outcome == verdict.Passed {
 			for _, note := range s.Notes {

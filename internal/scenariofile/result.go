@@ -22,9 +22,11 @@ type Result struct {
 	Message string          `json:"message,omitempty"` // why it did not pass
 	Seconds float64         `json:"seconds"`
 	Steps   []StepResult    `json:"steps"` // the steps that ran
-	// Unchecked describes what a run whose steps all passed has left open: untried changes, partitions that nobody reads,
-	// and clients that no condition has covered.
+	// Unchecked describes what a run whose steps all passed has left open: unexpected harm, untried changes, partitions
+	// that nobody reads, and clients that no condition has covered.
 	Unchecked []string `json:"unchecked,omitempty"`
+	// AfterLastChange says how long the clients ran after the last change, if all steps passed.
+	AfterLastChange *verdict.Reach `json:"afterLastChange,omitempty"`
 	// Repeated is set if this is a second run, with libraries in place of models that could not decide the first.
 	Repeated *Repetition `json:"repeated,omitempty"`
 	// Links has the packets that each link delivered, lost as configured, and dropped for lack of CPU time.

@@ -59,6 +59,7 @@ func (s *Scenario) runSpec(ctx context.Context, w Watcher) {
 	s.Result.Outcome = verdict.Inconclusive
 	s.Result.Steps = []StepResult{}
 	s.Result.Unchecked = nil
+	s.Result.AfterLastChange = nil
 	w.Began(&s.Result)
 	s.Result.Outcome, s.Result.Message = r.all(ctx)
 	s.Result.Seconds = time.Since(r.began).Seconds()

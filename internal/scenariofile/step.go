@@ -173,7 +173,20 @@ func (r *run) await(ctx context.Context, s *plan.Step) ([]verdict.CheckResult, e
 		r.progress(waiting.describe(s.Until, checks, time.Since(began)))
 		return len(checks) > 0 && verdict.WorstOf(checks) == verdict.Passed || isUndecidable(checks), nil
 	})
+	if time.Since(began) >= s.Timeout {
+		r.stopWaiting(ctx, s.Until, checks)
+	}
 	return checks, err
+}
+
+// stopWaiting judges the conditions that still wait for the first response to some clients on what has arrived.
+func (r *run) stopWaiting(ctx context.Context, conditions []topology.Check, checks []verdict.CheckResult) {
+	for i := range checks {
+		if c := &checks[i]; c.AwaitsClients {
+			r.ledger.StopWaiting(&conditions[i])
+			*c = r.check(ctx, c.Kind, &conditions[i], r.groups())
+		}
+	}
 }
 
 // pollPause returns the pause between two readings of the clients. A reading visits every client, so the pause grows
@@ -210,7 +223,7 @@ func isUndecidable(checks []verdict.CheckResult) bool {
 func (r *run) assert(ctx context.Context, conditions []topology.Check, limit time.Duration) ([]verdict.CheckResult, error) {
 	checks, began := r.evaluate(ctx, "assert", conditions), time.Now()
 	again := make([]bool, len(checks))
-	long := slices.ContainsFunc(checks, func(c verdict.CheckResult) bool { return c.Wait > settleTime })
+	long := slices.ContainsFunc(checks, func(c verdict.CheckResult) bool { return c.Wait > settleTime && !c.AwaitsClients })
 	for i := range checks { // a counter that is 0 must stay so during a long wait, which no other step covers
 		isZero := checks[i].Value != nil && *checks[i].Value == 0
 		again[i] = long && conditions[i].Metric.Counter && checks[i].Outcome != verdict.Failed && isZero
@@ -234,6 +247,7 @@ func (r *run) assert(ctx context.Context, conditions []topology.Check, limit tim
 		}
 		return done, nil
 	})
+	r.stopWaiting(ctx, conditions, checks)
 	return checks, err
 }
 

@@ -19,6 +19,7 @@ func (r *run) finish(ctx context.Context) (verdict.Outcome, string) {
 	}
 	r.Result.Unchecked = slices.Concat(r.ledger.Unchecked(), r.unstarted(), r.groups().NotWorkingAfter(r.planned),
 		unread, r.plan.Unapplied)
+	r.Result.AfterLastChange = r.ledger.Reach()
 	if !r.options.Strict || len(r.Result.Unchecked) == 0 {
 		return verdict.Passed, ""
 	}

@@ -66,6 +66,8 @@ type application struct {
 	hidesLoginFailures bool
 	// backlogged is the latest result of [application.outrunsLibrary].
 	backlogged bool
+	// unused is set while the application knows its brokers, and has not needed a connection to one of them yet.
+	unused bool
 }
 
 // job tracks a request that an application has to send: when it is due, whether it is in flight, and its retries.

@@ -40,6 +40,17 @@ func (a *application) publishState(tally *Tally) {
 	case a.state == waiting && hasConnections && a.hasBroker():
 		a.admit(tally)
 	}
+	a.unused = a.state == waiting && hasConnections && !a.hadConnectionFailure
+}
+
+// addStateToHealth counts the application by the state of its latest pass.
+func (a *application) addStateToHealth(details *health.Details) {
+	if a.backlogged {
+		details.Backlogged++
+	}
+	if a.unused && a.state == waiting {
+		details.Unused++
+	}
 }
 
 // countPeerResponse counts a response on one of the application's connections. A retriable error is not counted,

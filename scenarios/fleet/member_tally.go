@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/brokerlab/brokerlab/internal/condition/health"
 )
 
 // The methods in this file record a member's events in its group's tally. Their callers hold the population's lock.
@@ -95,6 +97,7 @@ func (m *member) countResponse(tally *Tally, summary *responseSummary) {
 	sent := m.sentAt
 	m.sentAt = time.Time{}
 	m.throttled = summary.throttle > 0
+	m.postponed = summary.throttle > m.cohort.Every
 	if summary.noResponse {
 		return
 	}
@@ -115,6 +118,11 @@ func (m *member) countResponse(tally *Tally, summary *responseSummary) {
 		return // an application counts only the results that its library would report
 	}
 	m.addResponse(tally, sent, summary)
+	m.answered = m.answered || !sent.Before(m.population.successesFrom)
+	m.failing = summary.code != 0 && !isRetriable(summary.code)
+	if m.failing {
+		tally.Health.Rejected++
+	}
 	if summary.code != 0 {
 		tally.Counts[CountErrors]++
 		tally.LastError = kerr.TypedErrorForCode(summary.code).Message
@@ -212,8 +220,10 @@ func (m *member) markStopped(tally *Tally) {
 // addStateToTally counts the member in the tally's field for its current state, such as Connected or Waiting. For a
 // waiting member it also adds the time waited so far to Pending.
 func (m *member) addStateToTally(tally *Tally, now time.Time) {
-	if m.app != nil && m.app.backlogged {
-		tally.Health.Backlogged++
+	if m.app != nil {
+		m.app.addStateToHealth(&tally.Health)
+	} else {
+		m.addResponsesToHealth(&tally.Health, now)
 	}
 	switch {
 	case m.state == stopped:
@@ -230,6 +240,21 @@ func (m *member) addStateToTally(tally *Tally, now time.Time) {
 		if m.cohort.behaviour().completesSetup() {
 			tally.Pending[AdmissionLatency] = append(tally.Pending[AdmissionLatency], now.Sub(m.waitingSince))
 		}
+	}
+}
+
+// addResponsesToHealth counts a client without an application by its latest response.
+func (m *member) addResponsesToHealth(details *health.Details, now time.Time) {
+	getsResponses := m.cohort.behaviour().isPeriodic() && m.cohort.Acks != "0"
+	isNotDue := m.state == waiting && m.waitingSince.After(now)
+	if getsResponses && !m.answered && (m.state == connected || isNotDue) {
+		details.Unanswered++
+	}
+	if m.failing && m.state != stopped {
+		details.Failing++
+	}
+	if m.throttled && m.postponed {
+		details.Postponed++
 	}
 }
 

@@ -111,6 +111,13 @@ func (c *cohortState) connections() iter.Seq[*member] {
 	}
 }
 
+// forgetAnswers makes each client need a new response. The caller holds the population's lock.
+func (c *cohortState) forgetAnswers() {
+	for _, m := range c.members {
+		m.answered = false
+	}
+}
+
 // NewPopulation returns a population without clients. It stops when the fleet is closed. The seed determines all
 // jitter.
 func NewPopulation(f *Fleet, seed int64) *Population {
@@ -281,6 +288,7 @@ func (p *Population) ForgetResponses() {
 	p.countFrom = time.Now()
 	for _, c := range p.cohorts {
 		c.tally.ForgetResponses()
+		c.forgetAnswers()
 		if c.health != nil {
 			c.health.ForgetResponses(p.instant(p.countFrom))
 		}
@@ -295,6 +303,7 @@ func (p *Population) ForgetSuccesses() {
 	p.successesFrom = time.Now()
 	for _, c := range p.cohorts {
 		c.tally.ForgetSuccesses()
+		c.forgetAnswers()
 		if c.health != nil {
 			c.health.ForgetSuccesses(p.instant(p.successesFrom))
 		}

@@ -153,6 +153,16 @@ func (a *App) state(now Instant) state {
 	return worst
 }
 
+// hasResultsSince reports whether each lane has finished an operation that began after a time.
+func (a *App) hasResultsSince(since Instant) bool {
+	for _, l := range a.lanes() {
+		if l.shows(since) == undecided {
+			return false
+		}
+	}
+	return true
+}
+
 // operation describes a lane's request.
 func (a *App) operation(partition int, broker string, wait time.Duration) Operation {
 	o := Operation{Request: "Produce", Partition: partition, Broker: broker, Wait: wait}

@@ -189,6 +189,9 @@ func (g *Group) Take(now Instant) *Report {
 			r.Working++
 		case undecided:
 			r.Undecided++
+			if !a.hasResultsSince(max(g.responsesSince, g.successesSince)) {
+				r.Unanswered++
+			}
 		case notWorking:
 			g.noteBroken(now, a)
 		case stopped:

@@ -34,6 +34,16 @@ type Details struct {
 	Unread int
 	// Backlogged is how many models are sending more records at once than their library can.
 	Backlogged int
+	// Unanswered is how many clients expect a response, and have had none since their start or since responses were
+	// last forgotten. It includes those that are not due to start, and leaves out those that are kept out.
+	Unanswered int
+	// Unused is how many producers have no connection to a broker only because their first record is not due yet.
+	Unused int
+	// Failing is how many clients without an application had an error in their latest response that no library would
+	// retry. Rejected counts such responses.
+	Failing, Rejected int
+	// Postponed is how many clients without an application are throttled for longer than the time between two requests.
+	Postponed int
 	// Oldest is the operation that has been waiting longest, among the applications that do not work.
 	Oldest Operation
 	// Problem is the latest error or warning since the request of Oldest last succeeded.
@@ -77,6 +87,10 @@ func (d *Details) Extend(later *Details) {
 	d.Unheard = later.Unheard
 	d.Unread = later.Unread
 	d.Backlogged = later.Backlogged
+	d.Unanswered = later.Unanswered
+	d.Unused = later.Unused
+	d.Failing = later.Failing
+	d.Postponed = later.Postponed
 	d.Oldest = later.Oldest
 	d.Problem = later.Problem
 	d.addEvents(later)
@@ -88,6 +102,10 @@ func (d *Details) Add(other *Details) {
 	d.Unheard += other.Unheard
 	d.Unread += other.Unread
 	d.Backlogged += other.Backlogged
+	d.Unanswered += other.Unanswered
+	d.Unused += other.Unused
+	d.Failing += other.Failing
+	d.Postponed += other.Postponed
 	if other.Oldest.Wait > d.Oldest.Wait {
 		d.Oldest = other.Oldest
 		d.Problem = other.Problem
@@ -97,6 +115,7 @@ func (d *Details) Add(other *Details) {
 
 // ForgetResponses removes what follows from the responses so far.
 func (d *Details) ForgetResponses() {
+	d.Rejected = 0
 	d.OtherErrors = 0
 	d.EarlierErrors = 0
 	d.LastAnswered = time.Time{}
@@ -113,6 +132,7 @@ func (d *Details) NoteResponse(began time.Time) {
 
 func (d *Details) addEvents(other *Details) {
 	d.NoteResponse(other.LastAnswered)
+	d.Rejected += other.Rejected
 	d.OtherErrors += other.OtherErrors
 	d.EarlierErrors += other.EarlierErrors
 	d.Starved = max(d.Starved, other.Starved)

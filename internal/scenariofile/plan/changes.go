@@ -1,7 +1,9 @@
 package plan
 
 import (
+	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition/action"
@@ -52,6 +54,46 @@ func (p *Plan) NeedsOf(s *Step, c *topology.Clients) (_ Needs, ok bool) {
 		return Needs{Reconnects: !sendsRequests(c), Brokers: brokers}, s.Disturbs(c, p.File)
 	}
 	return Needs{}, true
+}
+
+// ChangesAccess reports whether a step can change who a client is, or what it may do.
+func (s *Step) ChangesAccess() bool {
+	startsChanged := s.Does.Starts && (len(s.Configs) > 0 || s.Version != "")
+	return len(s.AddACLs)+len(s.RemoveACLs) > 0 || s.Does.ChangesCredentials || startsChanged
+}
+
+// Interrupts reports whether a step injects a fault that can fail a group's requests: it ends, starts or pauses a node
+// that the group depends on, disturbs its path, or makes its consumer group rebalance.
+func (p *Plan) Interrupts(s *Step, c *topology.Clients) bool {
+	dependsOn := func(node string) bool { return p.DependsOn(c, node) }
+	isFellowMember := func(name string) bool {
+		other := p.Group(name)
+		return name != c.Name && Subscribes(other) && other.App.GroupID == c.App.GroupID
+	}
+	switch does := s.Does; {
+	case slices.ContainsFunc(s.MayEnd, dependsOn):
+		return true
+	case does.Ends, does.Starts, does.Pauses, does.Resumes:
+		return slices.ContainsFunc(s.Names, dependsOn)
+	case does.Connects, does.Disconnects:
+		return Subscribes(c) && slices.ContainsFunc(s.Names, isFellowMember)
+	}
+	return s.Disturbs(c, p.File)
+}
+
+// DependsOn reports whether a group's clients connect to a node, or their brokers need it.
+func (p *Plan) DependsOn(c *topology.Clients, node string) bool {
+	if slices.Contains(bootstrapNodes(c), node) || slices.Contains(p.brokersOf(c), node) {
+		return true
+	}
+	n := p.File.NodeNamed(node)
+	broker := p.File.NodeNamed(c.Broker)
+	if n.Kind == topology.Exec {
+		host, _ := advertisedAt(broker, c.Listener.Name)
+		isAddress := func(a netip.Addr) bool { return a.String() == host }
+		return movesRecords(c) && (strings.EqualFold(host, node) || slices.ContainsFunc(n.Addresses, isAddress))
+	}
+	return n.ClusterName() == broker.ClusterName() && !slices.Contains(p.File.ClientBrokers(), node)
 }
 
 // windowOfNewRecords returns the window of a consumer group's quota if a step connects a producer of the group's topic,

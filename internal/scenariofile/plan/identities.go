@@ -50,6 +50,13 @@ func (p *Plan) brokerConfigs() []map[string]string {
 	return all
 }
 
+// Principal returns the principal that a group has at its broker in a state, or "" if that is not known.
+func (p *Plan) Principal(s *State, c *topology.Clients) string {
+	id := identity{Clients: c}
+	id.authenticate(netlab.BrokerProperties(p.File, s.Node(c.Broker).inEffect()))
+	return cmp.Or(id.principals...)
+}
+
 // authenticate adds the principal that a broker with this configuration gives the group, unless it refuses the group.
 func (id *identity) authenticate(config map[string]string) {
 	l := principal.Listener{Name: id.Listener.Name, Protocol: id.Listener.Protocol}

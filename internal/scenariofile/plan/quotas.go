@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/realapp"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -19,9 +19,7 @@ func (p *Plan) ByteRateQuota(s *State, c *topology.Clients) (_ Quota, rate float
 	if fleet.Behaviour(c.Behaviour) == fleet.Consume {
 		name = "consumer_byte_rate"
 	}
-	id := identity{Clients: c}
-	id.authenticate(netlab.BrokerProperties(p.File, s.Node(c.Broker).inEffect()))
-	user := strings.TrimPrefix(cmp.Or(id.principals...), "User:")
+	user := strings.TrimPrefix(p.Principal(s, c), "User:")
 	quotas := s.Quotas()
 	for _, user := range []string{user, topology.DefaultEntity, ""} {
 		for _, clientID := range []string{c.ClientID, topology.DefaultEntity, ""} {
@@ -32,6 +30,52 @@ func (p *Plan) ByteRateQuota(s *State, c *topology.Clients) (_ Quota, rate float
 		}
 	}
 	return Quota{}, 0, false
+}
+
+// ByteRateDemand returns the bytes a second in the records that count against a group's quota, by the file's counts,
+// sizes and intervals. It includes the running groups that share the quota. overhead is added to each record.
+func (p *Plan) ByteRateDemand(s *State, c *topology.Clients, overhead int) float64 {
+	quota, _, _ := p.ByteRateQuota(s, c)
+	total := 0.0
+	for _, other := range p.groups() {
+		if !s.Group(other.Name).Running || other.Behaviour != c.Behaviour {
+			continue
+		}
+		otherQuota, _, _ := p.ByteRateQuota(s, other)
+		sameUser := quota.User == "" || p.Principal(s, other) == p.Principal(s, c)
+		sameClientID := quota.ClientID == "" || other.ClientID == c.ClientID
+		if otherQuota == quota && sameUser && sameClientID {
+			total += p.byteRate(s, other, overhead)
+		}
+	}
+	return total
+}
+
+// byteRate returns the bytes a second that a group writes, or that it has to read.
+func (p *Plan) byteRate(s *State, c *topology.Clients, overhead int) float64 {
+	if fleet.Behaviour(c.Behaviour) == fleet.Produce {
+		return float64(c.Count*(c.RecordSize+overhead)) / c.Every.Seconds()
+	}
+	written := 0.0
+	for _, other := range p.groups() {
+		if s.Group(other.Name).Running && fleet.Behaviour(other.Behaviour) == fleet.Produce && other.Topic == c.Topic {
+			written += p.byteRate(s, other, overhead)
+		}
+	}
+	switch {
+	case written == 0, Subscribes(c): // its members share the partitions
+		return written
+	case c.App != nil: // each reads all partitions
+		return written * float64(c.Count)
+	}
+	return written * float64(c.Count) / float64(realapp.Partitions(p.File, c.Topic))
+}
+
+// ExceedsQuota reports whether a group's records, with their headers, may need more than its byte rate quota.
+func (p *Plan) ExceedsQuota(s *State, c *topology.Clients) bool {
+	const headers = 150 // bytes, of a request with a batch of one record
+	_, rate, isSet := p.ByteRateQuota(s, c)
+	return isSet && p.ByteRateDemand(s, c, headers) > rate
 }
 
 // Entity names the user and the client ID of a quota.

@@ -142,6 +142,10 @@ func (l *Ledger) Pass(results []CheckResult) {
 		}
 	}
 	l.forgetTried(passed)
+	l.judgeHarms(passed)
+	for _, g := range l.Groups() {
+		l.history(g.Spec.Name).endStep(g, l.step.Number)
+	}
 }
 
 // Recheck forgets the changes that were checked earlier, if their groups are now unharmed.
@@ -185,38 +189,6 @@ func (g *Group) isMeasuredBy(c *topology.Check) bool {
 	return plan.Covers(c, g.Spec.Name) && g.source(c.Metric.Name) != ""
 }
 
-// expectsHarm reports whether a condition would be false if all of a group's clients were served, whatever happens to
-// the other groups. NAME.denied: "> 0" is an example. Dropped connections and timeouts do not count: they pass as soon
-// as an action takes effect, whatever follows.
-func (all Groups) expectsHarm(c *topology.Check, g *Group) bool {
-	others := 0.0 // the clients of the other groups that the condition covers
-	for _, other := range all {
-		if other != g && other.isMeasuredBy(c) && !other.stopped {
-			others += float64(other.Spec.Count)
-		}
-	}
-	var low, high float64 // the values that the metric can have if g is served
-	switch c.Metric.Name {
-	case "waiting", "refused", "failed", "errors", "denied", "throttled":
-		if others > 0 {
-			high = math.Inf(1)
-		}
-	case "records", "responses":
-		low = math.MaxInt
-		high = low
-	case "connected", "working":
-		low = float64(g.Spec.Count)
-		high = low + others
-		if c.Metric.Unit == condition.Share {
-			low = condition.Whole * low / high
-			high = condition.Whole
-		}
-	default:
-		return false
-	}
-	return c.Check(condition.Between(low, high, "")).Outcome == condition.Failed
-}
-
 // harm describes what is or may be wrong with the group now, or returns "". It leaves out errors and throttling that one
 // of the passed conditions has bounded.
 func (g *Group) harm(passed []topology.Check) string {
@@ -241,7 +213,7 @@ func (g *Group) harm(passed []topology.Check) string {
 		return "not all clients were connected"
 	case errorCount > 0 && !isBounded("errors"):
 		return "clients got errors"
-	case g.Throttled+g.Counts[fleet.CountThrottled] > 0 && !isBounded("throttled", "request"):
+	case g.WasThrottled() && !isBounded("throttled", "request"):
 		return "clients were throttled"
 	case !isApp && getsResponses && g.Counts[fleet.CountResponses] < g.Spec.Count:
 		return "not all clients got a response"

@@ -164,7 +164,7 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	case m.Name == "working":
 		o = condition.Between(float64(t.Working), float64(t.Working+t.Undecided), measured.sources(m.Name))
 	default:
-		o = gauge(t, m.Name, until)
+		o = measured.withUnused(gauge(t, m.Name, until), m.Name)
 	}
 	if why := covered.cannotMeasure(m); why != "" {
 		return unmeasurable(kind, c, why, nil)
@@ -177,6 +177,7 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	result := Judge(kind, c, q.inUnit(o))
 	if result.Outcome == Inconclusive {
 		result.Models, result.Final = q.undecidedModels(q.inUnit(o))
+		result.Final = result.Final || q.outlastsTimeout()
 	}
 	return result
 }

@@ -61,7 +61,7 @@ func (q *evaluation) gaps() []condition.Gap {
 	ofEachGroup := []func(*evaluation, *Group) *condition.Gap{
 		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled,
 		quotaIsUntried, modelMayNotKeepUp, aLeaderIsUntried, recordsStillWait, aDelayMayBeUnseen, isHiddenByOthers, libraryMayHaveMoreErrors,
-		membersAreUnheard, responsesPredateTheChange,
+		membersAreUnheard, responsesPredateTheChange, clientsAreUnanswered,
 	}
 	ofAllGroups := []func(*evaluation) *condition.Gap{
 		neverConnected, applicationsAreUndecided, clientsAreNotDue, shareIsDiluted, gotNoResponse, allGaveUp,
@@ -194,7 +194,7 @@ func modelMayNotKeepUp(q *evaluation, g *Group) *condition.Gap {
 	}
 	gap := &condition.Gap{High: q.observed.High, Wait: SettleTime, Model: g.Spec.Name}
 	switch {
-	case g.Throttled+g.Counts[fleet.CountThrottled] > 0:
+	case g.WasThrottled():
 		gap.Why = fmt.Sprintf("group %s is a model that a quota throttles", g.Spec.Name)
 		gap.Final = g.Counts[fleet.CountThrottled] > 0
 	case g.Health.Backlogged > 0:
@@ -331,6 +331,7 @@ func applicationsAreUndecided(q *evaluation) *condition.Gap {
 			gap.Wait = max(gap.Wait, g.Round+SettleTime)
 		}
 	}
+	gap.Why += q.groups.rareRequests()
 	return gap
 }
 

@@ -19,6 +19,7 @@ type Group struct {
 	Round time.Duration // the time in which an application sends a request to every leader
 	// LastAttempt is when one of its connection attempts last began or ended.
 	LastAttempt time.Time
+	History     History
 
 	gaveUp   []time.Duration // see [Groups.lostInOutage]
 	fresh    bool            // the step connected it
@@ -31,6 +32,9 @@ type Group struct {
 	restarted     bool          // the step has ended or started a process
 	starvedBefore time.Duration // see [Ledger.starved]
 	roundTrip     time.Duration // the least that its links add to a request
+
+	timeout time.Duration // of the step
+	answers answers
 
 	lastChange  time.Time // when a step last changed the lab
 	hasNewQuota bool      // it has not run for a whole window of a new quota yet

@@ -25,6 +25,13 @@ type Ledger struct {
 	links   map[string]topology.Link // by subnet
 	// untried has, by group, the changes that it has not tried yet. See changes.go.
 	untried map[string][]*untriedChange
+	// answers has, by group, whether each client has had a response since the last change of access. See answers.go.
+	answers    map[string]answers
+	unanswered []string // what earlier changes of access have left unchecked
+	// harms has, by group, the harm that the run has seen. See harm.go.
+	harms map[string]*harmLog
+	// histories has, by group, what the causes of a failure and the summary of a pass need from earlier steps.
+	histories map[string]*History
 	// checked has the groups that a passed condition has covered.
 	checked map[string]bool
 	// attempts counts the connection attempts of all groups in all steps.
@@ -36,12 +43,14 @@ type Ledger struct {
 	// lastChange is when this or an earlier step last changed the lab, and hasChanged whether this step has done so.
 	lastChange time.Time
 	hasChanged bool
+	changeStep int // the number of the step that has last changed the lab
 }
 
 // NewLedger returns the ledger before the first step.
 func NewLedger(p *plan.Plan) *Ledger {
 	return &Ledger{
 		plan: p, untried: map[string][]*untriedChange{}, checked: map[string]bool{}, lastAttempt: map[string]time.Time{},
+		answers: map[string]answers{}, harms: map[string]*harmLog{}, histories: map[string]*History{},
 	}
 }
 
@@ -61,7 +70,10 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 	l.hasChanged = false
 	if s.FollowsAwaitedEnd {
 		l.lastChange = time.Now()
+		l.changeStep = s.Number - 1
 	}
+	l.beginHarms()
+	l.beginHistories()
 	if s.Does.Connects { // new producers put a new load on the quotas of their consumers
 		l.noteChange()
 	}
@@ -79,13 +91,18 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 // Add adds what the clients have seen since the last call to the current step.
 func (l *Ledger) Add(later Tallies) {
 	l.Tallies.Extend(later)
+	now := time.Now()
 	for name, t := range later {
+		period := &Group{Tally: t, Spec: l.plan.Group(name), stopped: l.step.After.Group(name).Disconnected}
+		l.noteAnswers(period)
+		l.noteHarm(period, now)
+		l.history(name).add(period, now)
 		l.attempts += t.Counts[fleet.CountAttempts]
 		if t.Counts[fleet.CountAttempts]+t.Counts[fleet.CountOpened]+t.Counts[fleet.CountRefused] > 0 {
-			l.lastAttempt[name] = time.Now()
+			l.lastAttempt[name] = now
 		}
 	}
-	l.noteTime(time.Now())
+	l.noteTime(now)
 }
 
 // NoteCPUWait records how long a lack of CPU time has held up the current step.
@@ -125,6 +142,10 @@ func (l *Ledger) Groups() Groups {
 			moved:    l.step.After.Group(name).Moved,
 
 			LastAttempt: l.lastAttempt[name],
+			History:     *l.history(name),
+
+			timeout: l.step.Timeout,
+			answers: l.answers[name],
 
 			restarted:     l.step.Does.Ends || l.step.Does.Starts,
 			starvedBefore: l.starved[name],
@@ -142,11 +163,13 @@ func (l *Ledger) Groups() Groups {
 // change discards the responses so far, or only the successes if the action keeps errors.
 func (l *Ledger) MarkChange() (isFirst bool) {
 	l.lastChange = time.Now()
+	l.changeStep = l.step.Number
 	if l.hasChanged {
 		return false
 	}
 	l.hasChanged = true
 	l.noteChange()
+	l.forgetAnswers()
 	for _, g := range l.Groups() {
 		if l.step.Does.KeepsErrors {
 			g.ForgetSuccesses()

@@ -60,6 +60,8 @@ type CheckResult struct {
 
 	// Wait is how long the evidence that decides the condition may still take.
 	Wait time.Duration `json:"-"`
+	// AwaitsClients is set if that evidence is the first response to some clients. See [Ledger.StopWaiting].
+	AwaitsClients bool `json:"-"`
 	// Late is set for a condition on a program that was still running, and so could have met it later.
 	Late bool `json:"-"`
 	// Final is set if the condition cannot be measured for the rest of its step.
@@ -89,6 +91,7 @@ func Judge(kind string, c *topology.Check, o condition.Observation) CheckResult 
 		r.NoEvidence, r.Note = true, "no evidence: "+r.Note
 	case checked.Gap != nil:
 		r.Wait = checked.Gap.Wait
+		r.AwaitsClients = checked.Gap.OfClients
 	case o.Measured: // a bound, which may become exact
 		r.Wait = SettleTime
 	}

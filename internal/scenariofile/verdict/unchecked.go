@@ -11,19 +11,26 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Unchecked describes the changes that groups have not tried, and the groups that no condition has covered. Each line
-// names the step to add. Call it after the last step.
+// Unchecked describes the harm that no condition has expected, the changes that groups have not tried, and the clients
+// that no condition has covered. Each line names what to add. Call it after the last step.
 func (l *Ledger) Unchecked() []string {
 	type finding struct {
 		step    *plan.Step // nil if the group was never checked
 		problem string
 		remedy  string // with GROUPS in place of the names
 	}
+	var lines []string
 	var findings []finding
 	groups := map[finding][]string{}
 	for _, g := range l.Groups() {
 		var f finding
-		if change := l.worstUntried(g.Spec.Name); change != nil {
+		change := l.worstUntried(g.Spec.Name)
+		harm := l.unexpectedHarm(g)
+		lines = append(lines, harm...)
+		if change != nil && change.state() == awaitsRecovery && len(harm) > 0 {
+			continue // that harm is why the change is untried
+		}
+		if change != nil {
 			f.step = change.step
 			f.problem, f.remedy = change.explain(g)
 		} else if !l.checked[g.Spec.Name] {
@@ -37,7 +44,6 @@ func (l *Ledger) Unchecked() []string {
 		}
 		groups[f] = append(groups[f], g.Spec.Name)
 	}
-	var lines []string
 	for _, f := range findings {
 		subject := "group " + textfmt.Truncate(strings.Join(groups[f], ", "), 200)
 		if f.step != nil {
@@ -46,7 +52,7 @@ func (l *Ledger) Unchecked() []string {
 		remedy := strings.ReplaceAll(f.remedy, "GROUPS", "["+strings.Join(groups[f], ", ")+"]")
 		lines = append(lines, fmt.Sprintf("%s: %s; %s", subject, f.problem, remedy))
 	}
-	return lines
+	return append(lines, l.unansweredClients()...)
 }
 
 // worstUntried returns the untried change that a group is furthest from trying, or nil. The earliest change wins a tie.

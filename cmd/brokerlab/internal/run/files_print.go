@@ -70,6 +70,7 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 		counts[result.Outcome]++
 		unchecked += len(result.WithoutEvidence())
 		if result.Outcome == verdict.Passed {
+			addReach(&text, result)
 			addNotChecked(&text, result)
 			continue
 		}
@@ -100,6 +101,14 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
+}
+
+// addReach says how long the clients of a scenario that passed were observed.
+func addReach(text *strings.Builder, result *scenariofile.Result) {
+	if result.AfterLastChange != nil {
+		line := fmt.Sprintf("PASSED: %s: %v", textfmt.Printable(result.Title()), result.AfterLastChange)
+		text.WriteString("\n" + textfmt.Hanging("", line))
+	}
 }
 
 // addNotChecked lists what a scenario that passed has not checked.
