@@ -146,10 +146,7 @@ func (r *run) noteLinks() {
 	r.ledger.NoteLinks(links)
 }
 
-// shortageNote names a shortage in a step that did not pass. It gives advice only if the shortage is the cause.
-func shortageNote(shortage *machine.Shortage, isCause bool) string {
-	if !isCause {
-		return "meanwhile, " + shortage.Evidence
-	}
+// shortageNote names a shortage that is why a step is inconclusive.
+func shortageNote(shortage *machine.Shortage) string {
 	return fmt.Sprintf("this machine was short of CPU time: %v, or use fewer clients or a rate", shortage)
 }

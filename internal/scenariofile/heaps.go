@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/observe/jvm"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -55,36 +56,38 @@ func (r *run) closeHeaps() {
 
 // outOfMemory names the brokers that have run out of memory, and adds the end of their logs to the step's notes. A scenario expects
 // that of a broker whose end it awaits.
-func (r *run) outOfMemory(ctx context.Context) []string {
+func (r *run) outOfMemory(ctx context.Context) []finding {
 	if ctx.Err() != nil {
 		return nil
 	}
-	var lines []string
+	var found []finding
 	for _, name := range slices.Sorted(maps.Keys(r.heaps)) {
 		w := r.heaps[name]
 		how := w.Exhausted()
 		switch {
 		case how == "":
 		case !r.expectsEnd(name):
-			lines = append(lines, fmt.Sprintf("%s is out of memory: %s", name, how))
+			found = append(found, newFinding(verdict.CauseMemory, name, nil, nil, fmt.Sprintf("%s is out of memory: %s", name, how)))
 			r.step.Notes = append(r.step.Notes, strings.Join(append([]string{"the end of the log of " + name + ":"}, w.Log()...), "\n| "))
 		case r.ended(ctx, name):
 			w.Close()
 			delete(r.heaps, name)
 		}
 	}
-	return lines
+	return found
 }
 
 // queueCauses names a broker's full accept queues, unless they follow from its lack of memory or file descriptors.
-func (r *run) queueCauses(b *brokerLimits) []string {
+func (r *run) queueCauses(b *brokerLimits) []reachedLimit {
 	w, watched := r.heaps[b.name]
 	if watched && w.Exhausted() != "" || r.descriptors.exhausted[b.name] > 0 {
 		return nil
 	}
-	lines := b.fullQueues()
-	if len(lines) > 0 && watched && w.Unread() != "" {
-		lines = append(lines, fmt.Sprintf("not ruled out on %s: %s", b.name, w.Unread()))
+	queues := b.fullQueues()
+	if watched && w.Unread() != "" {
+		for i := range queues {
+			queues[i].note = fmt.Sprintf("Not ruled out on %s: %s", b.name, w.Unread())
+		}
 	}
-	return lines
+	return queues
 }

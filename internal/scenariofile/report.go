@@ -37,6 +37,9 @@ func (s *StepResult) table() report.Table {
 // attachStep adds a step's conditions and latencies to the report.
 func (r *run) attachStep(s *StepResult) {
 	report.Attach(s.table())
+	if len(s.explanation) > 0 {
+		report.Attach(report.Causes(s.explanation))
+	}
 	for i := range r.lab.Scenario.Clients {
 		group := r.lab.Scenario.Clients[i].Name
 		for _, name := range []string{"admission", "request", "delay"} {
@@ -59,6 +62,7 @@ func (r *run) attachChecks() {
 	for i := range r.Result.Steps {
 		s := &r.Result.Steps[i]
 		step := fmt.Sprintf("%d. %s (%.1f\u00a0s)", s.Number, s.Name, s.Seconds)
+		first := len(all)
 		for k := range s.Checks {
 			c := &s.Checks[k]
 			all = append(all, report.Check{
@@ -70,6 +74,9 @@ func (r *run) attachChecks() {
 			all = append(all, report.Check{Step: step, Name: "step " + string(s.Outcome), State: states[s.Outcome]})
 		case len(s.Checks) == 0:
 			all = append(all, report.Check{Step: step, State: report.Passed})
+		}
+		for k := first; k < len(all); k++ {
+			all[k].Change = s.Change
 		}
 	}
 	for i := len(r.Result.Steps); i < len(r.plan.Steps); i++ {

@@ -62,14 +62,18 @@ type StepResult struct {
 	Seconds float64               `json:"seconds"`
 	Checks  []verdict.CheckResult `json:"checks"`
 	Notes   []string              `json:"notes,omitempty"`
-	// Causes are the limits that were reached, the stopped nodes and the cuts, if the step did not pass.
-	Causes []string `json:"causes,omitempty"`
+	// Change describes what the step has changed.
+	Change string `json:"change,omitempty"`
+	// CauseDetails explain a step that did not pass, the likeliest first. Causes has their texts.
+	CauseDetails []verdict.Cause `json:"causeDetails,omitempty"`
+	Causes       []string        `json:"causes,omitempty"`
 	// CloseReasons counts the connections that brokerlab's brokers refused or closed, by their reasons, if the step did
 	// not pass.
 	CloseReasons map[string]int `json:"closeReasons,omitempty"`
 	// Groups has the gauges and counters of each client group that has been connected.
 	Groups map[string]map[string]int `json:"groups"`
 
+	explanation     []string      // the first causes, or that none was found
 	undecidedModels []string      // see [verdict.UndecidedModels]
 	downtime        time.Duration // the longest downtime of the brokerlab brokers that the step has started
 }

@@ -101,6 +101,8 @@ type run struct {
 	planned     *plan.Step
 	state       *plan.State // the state after the planned step's action, set as soon as that action starts
 	step        *StepResult
+	stepStarts  []time.Time            // of the steps so far
+	stepLogs    map[string]program.Log // by broker: its output in this step
 	ledger      *verdict.Ledger
 	inspected   time.Time
 	descriptors descriptors

@@ -24,7 +24,9 @@ const (
 func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 	began := time.Now()
 	r.planned = s
-	r.step = &StepResult{Number: s.Number, Name: s.Name, Line: s.At.Line, Checks: []verdict.CheckResult{}}
+	r.step = &StepResult{Number: s.Number, Name: s.Name, Line: s.At.Line, Change: s.Change(), Checks: []verdict.CheckResult{}}
+	r.stepStarts = append(r.stepStarts, began)
+	r.markLogs()
 	r.progress(s.Name)
 	r.resetCPU(ctx)
 	err := r.perform(ctx, s, r.ledger.Begin(s))
@@ -75,15 +77,20 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 		return r.step
 	}
 	found := lookForCauses()
-	r.step.Causes = slices.Concat(full, found.lines)
 	r.reportCloseReasons()
-	if cpuShortage != nil {
-		hadFailed := r.step.Outcome == verdict.Failed
-		if hadFailed && !found.isCertain && len(full) == 0 {
-			r.excuseLateness(s, err, cpuWait, cpuShortage, found.full)
-		}
-		isCause := (hadFailed || hadPassed) && r.step.Outcome == verdict.Inconclusive
-		r.step.Notes = append(r.step.Notes, shortageNote(cpuShortage, isCause || isFencedByLoad))
+	hadFailed := r.step.Outcome == verdict.Failed
+	if cpuShortage != nil && hadFailed && !found.isCertain && len(full) == 0 {
+		r.excuseLateness(s, err, cpuWait, cpuShortage, found.full)
+	}
+	others := r.reportCauses(slices.Concat(full, found.findings))
+	groups := r.groups()
+	r.step.Notes = slices.Concat(groups.LastErrors(), groups.SlowestRequests(r.step.Checks), r.step.Notes, others)
+	switch isExcused := (hadFailed || hadPassed) && r.step.Outcome == verdict.Inconclusive; {
+	case cpuShortage == nil:
+	case isExcused || isFencedByLoad:
+		r.step.Notes = slices.Insert(r.step.Notes, 0, shortageNote(cpuShortage))
+	case len(r.step.Causes) == 0 && groups.MayLackCPU(cpuWait):
+		r.step.Notes = append(r.step.Notes, "meanwhile, "+cpuShortage.Evidence)
 	}
 	r.describeProblems(lines)
 	return r.step
@@ -97,8 +104,8 @@ func (r *run) describeProblems(lines []string) {
 			lines = append(lines, c.Problem(r.Result.File))
 		}
 	}
-	r.step.Notes = slices.Concat(r.step.Notes, r.groups().LastErrors(), r.groups().SlowestRequests(r.step.Checks))
-	r.step.Message = strings.Join(slices.Concat(lines, r.step.Causes, r.step.Notes), "\n")
+	r.step.explanation = slices.Concat(firstLines(r.step.Causes, "causes"), r.withoutCause())
+	r.step.Message = strings.Join(slices.Concat(lines, r.step.explanation, r.step.Notes), "\n")
 }
 
 // perform carries out the action, waits, and checks the conditions. It leaves them in the step's result.

@@ -42,6 +42,7 @@ type sampler struct {
 	connected, waiting report.Series
 	groups             groupLines
 	apps               map[string]*appLines // by group
+	metrics            metricLines
 	steps              []report.Step
 }
 
@@ -61,6 +62,7 @@ func (r *run) startSampling(ctx context.Context) {
 	}
 	s := &sampler{every: max(sampleEvery, time.Duration(clients)*perClient), observers: map[string]*kernelsource.Observer{}}
 	s.apps = newAppLines(r.lab.Scenario.Clients)
+	s.metrics = newMetricLines(r.plan)
 	s.uncounted = each(r.lab.ClientBrokers(), func(name string) (err error) {
 		s.observers[name], err = r.observer(ctx, name)
 		return err
@@ -164,6 +166,7 @@ func (r *run) sampleClients(groups verdict.Tallies, now bool) {
 	at := s.At(time.Now())
 	if !now {
 		r.noteDelays(groups)
+		s.metrics.add(groups)
 	}
 	if !now && at-s.connected.Points[len(s.connected.Points)-1].At < sampleEvery {
 		return
@@ -174,6 +177,7 @@ func (r *run) sampleClients(groups verdict.Tallies, now bool) {
 	}
 	s.connected.Points, s.waiting.Points = append(s.connected.Points, connected), append(s.waiting.Points, waiting)
 	r.sampleApps(at, groups)
+	s.metrics.sample(at)
 	r.sampleGroups(at, groups)
 }
 
@@ -227,5 +231,7 @@ func (r *run) attachTimeline() {
 		t.Note += fmt.Sprintf(" Only the first %d of %d groups by name have a line.", groupsShown, n)
 	}
 	report.Attach(t)
-	r.attachApps()
+	failed := r.failedMetric()
+	r.attachApps(failed)
+	r.attachMetric(failed)
 }

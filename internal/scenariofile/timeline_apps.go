@@ -66,15 +66,15 @@ func (r *run) sampleApps(at time.Duration, now verdict.Tallies) {
 	}
 }
 
-// attachApps adds the charts of working and delay.
-func (r *run) attachApps() {
+// attachApps adds the charts of working and delay. That of the failed metric leads.
+func (r *run) attachApps(failed string) {
 	s := r.sampler
 	working := report.Timeline{
-		Name: "Working applications", Steps: s.steps,
+		Name: "Working applications", Steps: s.steps, Lead: failed == "working",
 		Note: fmt.Sprintf("An application that gets no response counts until its request is %v overdue.", condition.Overdue),
 	}
 	delay := report.Timeline{
-		Name: "Delay of applications", Unit: "s", Steps: s.steps,
+		Name: "Delay of applications", Unit: "s", Steps: s.steps, Lead: failed == "delay",
 		Note: "Each point is the longest delay that has ended since the previous one, or the age of the oldest record or commit that waits.",
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.apps)) {

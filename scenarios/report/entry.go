@@ -96,7 +96,11 @@ type Check struct {
 	Observed string `json:"observed,omitempty"` // "" if nothing was measured
 	Source   string `json:"source,omitempty"`   // where the value comes from, or why there is none
 	State    State  `json:"state"`              // [Skipped] if the check did not run or could not be decided
+	Change   string `json:"change,omitempty"`   // what the step changed
 }
+
+// Causes holds the sentences that explain why a spec failed, the likeliest first. The page begins with them.
+type Causes []string
 
 // Checks lists all conditions of a spec, in order.
 type Checks []Check
@@ -152,7 +156,7 @@ type Unchecked string
 type Notes []string
 
 // Entry is a value that a spec can attach to its report: [Figure], [Latency], [Timeline], [Table], [Checks], [Notes],
-// [Evidence], [Diagnosis], [Lack] or [Unchecked].
+// [Causes], [Evidence], [Diagnosis], [Lack] or [Unchecked].
 type Entry interface{ entryName() string }
 
 func (f Figure) entryName() string   { return f.Name }
@@ -160,6 +164,7 @@ func (l Latency) entryName() string  { return l.Name }
 func (t Timeline) entryName() string { return t.Name }
 func (t Table) entryName() string    { return t.Name }
 func (Checks) entryName() string     { return "checks" }
+func (Causes) entryName() string     { return "causes" }
 func (Notes) entryName() string      { return "notes" }
 func (Evidence) entryName() string   { return "evidence" }
 func (Unchecked) entryName() string  { return "unchecked" }

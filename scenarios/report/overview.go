@@ -119,6 +119,9 @@ func newSpecRow(s *Spec, index int) *specRow {
 		keepIfFlat := s.State == Failed || len(s.Checks) > 0
 		return t.end() == 0 || (!keepIfFlat && t.isFlat())
 	})
+	if i := slices.IndexFunc(r.Charts, func(t Timeline) bool { return t.Lead }); i > 0 {
+		r.Charts = slices.Concat(r.Charts[i:i+1], r.Charts[:i], r.Charts[i+1:])
+	}
 	// Drop histograms with too few samples or bars. Of two equal histograms keep the earlier, which is the spec's own,
 	// because fleets attach their histograms when the spec ends.
 	for _, l := range s.Latencies {

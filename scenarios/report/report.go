@@ -117,6 +117,7 @@ type Spec struct {
 	Plots     []Plot     `json:"-"` // always empty, because specs cannot attach plots
 	Checks    Checks     `json:"checks,omitempty"`
 	Notes     Notes      `json:"notes,omitempty"`
+	Causes    Causes     `json:"causes,omitempty"`
 	// Inconclusive is true if a failed spec could not run or could not be measured.
 	Inconclusive bool `json:"inconclusive,omitempty"`
 	// NeedsRoot is true if a skipped spec has the mark [NeedsRoot].
@@ -267,11 +268,13 @@ func (s *Spec) add(entry any) {
 		s.Checks = nil
 		for _, c := range v {
 			s.Checks = append(s.Checks, Check{
-				Clean(c.Step), Clean(c.Name), Clean(c.Expected), Clean(c.Observed), Clean(c.Source), c.State,
+				Clean(c.Step), Clean(c.Name), Clean(c.Expected), Clean(c.Observed), Clean(c.Source), c.State, Clean(c.Change),
 			})
 		}
 	case Notes:
 		s.Notes = cleanAll(v)
+	case Causes:
+		s.Causes = cleanAll(v)
 	case Table:
 		v.Name = Clean(v.Name)
 		v.Columns = cleanAll(v.Columns)

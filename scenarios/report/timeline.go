@@ -17,6 +17,8 @@ type Timeline struct {
 	Limits []Limit  `json:"limits,omitempty"`
 	Steps  []Step   `json:"steps,omitempty"` // sorted by time
 	Note   string   `json:"note,omitempty"`  // explains how to read the chart
+	// Lead draws the chart before the spec's others, because it shows what failed.
+	Lead bool `json:"-"`
 }
 
 // Series is one line of a timeline.

@@ -121,7 +121,7 @@ func (p *checker) checkAffected(step *Step, name string) string {
 		switch c := &groups[i]; {
 		case IsReal(c) && ownStore(c.App.Properties) != "":
 			return fmt.Sprintf("group %s has the property %.100q, which overrides the lab's stores", c.Name, ownStore(c.App.Properties))
-		case otherCA && p.clientAuth(step, c.Broker, c.Listener) == "requested":
+		case otherCA && p.clientAuth(step.Before, c.Broker, c.Listener) == "requested":
 			p.warn("%s: if its CA is not trusted, group %s can connect without a certificate: "+
 				"set %sssl.client.auth to required to see a failure", step.At, c.Name, serverconfig.Prefix(c.Listener.Name))
 		}
@@ -150,17 +150,17 @@ func (p *Plan) affects(step *Step, name string, c *topology.Clients) bool {
 	case step.Action == topology.ActionPassword:
 		return c.User.Name == name && isSCRAM(p.Mechanism(c))
 	case step.Certificate.User != "":
-		return c.User.Name == name && tls && p.clientAuth(step, c.Broker, c.Listener) != "none"
+		return c.User.Name == name && tls && p.clientAuth(step.Before, c.Broker, c.Listener) != "none"
 	case step.Certificate.Node != "", step.Action == topology.ActionTrust && n != nil:
 		direct := slices.ContainsFunc(c.To, func(to topology.Endpoint) bool { return to.Node == name })
 		sentOn := (c.Topic != "" || p.Pinned(c)) && p.File.NodeNamed(c.Broker).ClusterName() == n.ClusterName() // to a leader, or by an exec node
-		return tls && (direct || sentOn) && (step.Certificate.Node != "" || p.clientAuth(step, name, c.Listener) != "none")
+		return tls && (direct || sentOn) && (step.Certificate.Node != "" || p.clientAuth(step.Before, name, c.Listener) != "none")
 	}
 	return c.Name == name // its own trust or password
 }
 
-// clientAuth returns the ssl.client.auth that a broker's listener has at a step.
-func (p *Plan) clientAuth(at *Step, broker string, l topology.Listener) string {
-	config := netlab.BrokerProperties(p.File, at.Before.Node(broker).inEffect())
+// clientAuth returns the ssl.client.auth that a broker's listener has in a state.
+func (p *Plan) clientAuth(s *State, broker string, l topology.Listener) string {
+	config := netlab.BrokerProperties(p.File, s.Node(broker).inEffect())
 	return strings.ToLower(cmp.Or(config[serverconfig.ClientAuthKey(config, l.Name, l.Protocol)], "none"))
 }

@@ -86,30 +86,34 @@ func credential(u *topology.User) principal.Credential {
 
 // comesFrom reports whether a broker can see a client of the group at an address in the range.
 func (p *Plan) comesFrom(c *topology.Clients, hosts netip.Prefix) bool {
+	return slices.ContainsFunc(p.Addresses(c), hosts.Contains)
+}
+
+// Addresses returns the addresses at which a broker can see the group's clients.
+func (p *Plan) Addresses(c *topology.Clients) []netip.Addr {
+	var all []netip.Addr
 	direct := c.App != nil // an application leaves an exec node for the advertised addresses
 	for _, to := range c.To {
-		n := p.File.NodeNamed(to.Node)
-		if n.Kind == topology.Exec && slices.ContainsFunc(n.Addresses, hosts.Contains) {
-			return true
+		if p.IsExec(to.Node) {
+			all = append(all, p.File.NodeNamed(to.Node).Addresses...)
+		} else {
+			direct = true
 		}
-		direct = direct || n.Kind != topology.Exec
 	}
-	if !direct || len(c.Addresses) > 0 {
-		return direct && slices.ContainsFunc(c.Addresses[:min(c.Count, len(c.Addresses))], hosts.Contains)
+	if !direct {
+		return all
+	}
+	if len(c.Addresses) > 0 {
+		return append(all, c.Addresses[:min(c.Count, len(c.Addresses))]...)
 	}
 	origins := c.Origins()
 	for _, o := range origins {
-		if !o.From.Overlaps(hosts) {
-			continue
-		}
 		first := p.FirstAddress(c, o.From)
 		for i := range DivideUp(c.Count, len(origins)) {
-			if hosts.Contains(fleet.Nth(o.From, first+i)) {
-				return true
-			}
+			all = append(all, fleet.Nth(o.From, first+i))
 		}
 	}
-	return false
+	return all
 }
 
 // FirstAddress returns the index of a group's first address in a prefix: groups share one in the order of their names.

@@ -67,9 +67,8 @@ steps:
   - quota: {user: alice, producer_byte_rate: 2, consumer_byte_rate: 3}
 `)
 	a := p.Group("a")
-	for i, want := range []string{"", "", "", "broker1 does not trust the CA new", "", "group a does not trust the CA new"} {
-		got := strings.Join(p.UnknownCAs(&p.Steps[i], a), "\n")
-		g.Expect(strings.Split(got, ",")[0]).To(Equal(want), "step %d", i+1)
+	for i, want := range [][]string{nil, nil, nil, {"ca:new since 2"}, nil, {"ca:new since 6"}} {
+		g.Expect(obstaclesAfter(p, i+1)).To(Equal(want), "step %d", i+1)
 	}
 	for step, want := range map[int]float64{5: 0, 6: 1, 7: 2} {
 		_, rate, _ := p.ByteRateQuota(p.Steps[step].After, a)

@@ -78,7 +78,7 @@ func (p *Plan) ExceedsQuota(s *State, c *topology.Clients) bool {
 	return isSet && p.ByteRateDemand(s, c, headers) > rate
 }
 
-// Entity names the user and the client ID of a quota.
+// Entity names the user and the client ID of a quota, or its address.
 func (q Quota) Entity() string {
 	var parts []string
 	if q.User != "" {
@@ -86,6 +86,9 @@ func (q Quota) Entity() string {
 	}
 	if q.ClientID != "" {
 		parts = append(parts, "client-id "+q.ClientID)
+	}
+	if q.IP != "" {
+		parts = append(parts, "ip "+q.IP)
 	}
 	return strings.Join(parts, " with ")
 }

@@ -80,6 +80,8 @@ type Group struct {
 
 	stores stores // the group's stores as the steps so far have changed them
 	loaded stores // the stores as they were when the group was last connected
+	// loadedPassword is the password that it had then.
+	loadedPassword string
 	// unloaded has, by action, the step whose change of the group's own credentials its applications have not loaded yet.
 	unloaded map[topology.Action]*Step
 }
@@ -181,6 +183,7 @@ func (s *State) changeGroups(step *Step) {
 			if step.Does.Connects {
 				g.unloaded = nil
 				g.loaded = g.stores
+				g.loadedPassword = g.Password
 				g.Moved = ""
 			}
 			s.groups.set(name, step.Number, g)

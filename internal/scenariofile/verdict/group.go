@@ -59,6 +59,9 @@ func (all Groups) lostInOutage() map[string][]time.Duration {
 	return lost
 }
 
+// IsStopped reports whether a step has disconnected the group.
+func (g *Group) IsStopped() bool { return g.stopped }
+
 func (g *Group) isReal() bool { return plan.IsReal(g.Spec) }
 
 // running returns how many clients are due, and have neither given up nor been disconnected.

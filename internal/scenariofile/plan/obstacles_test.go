@@ -1,0 +1,80 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// obstaclesAfter returns what keeps the group a out after a step, and since which. Every short certificate has expired.
+func obstaclesAfter(p *Plan, step int) []string {
+	var found []string
+	for _, o := range p.Obstacles(&p.Steps[step-1], p.Group("a"), func(s *Step) bool { return s.Certificate.ValidFor > 0 }) {
+		switch {
+		case o.IsRepaired:
+			found = append(found, o.By+" repaired")
+		case o.Step == nil:
+			found = append(found, o.By+" from the start")
+		default:
+			found = append(found, fmt.Sprintf("%s since %d", o.By, o.Step.Number))
+		}
+	}
+	return found
+}
+
+func planOneGroup(t *testing.T, group, steps string) *Plan {
+	t.Helper()
+	return mustPlan(t, "name: s\nnodes: {b: {kind: broker}}\nsubnets: {dc: {cidr: 10.1.0.0/24, link: {}}}\ntopics: {t: {}}\n"+
+		"clients: {a: {count: 1, "+group+"}}\nsteps: [{connect: a, until: {connected: 1}}, "+steps+"]\n")
+}
+
+func TestAFailedLoginHasItsReasonAndItsStep(t *testing.T) {
+	const scram = "listener: SASL_SSL, user: alice, mechanism: SCRAM-SHA-256"
+	const app = ", app: java-producer, topic: t"
+	const rotate = "{for: 1s}, {password: {alice: x}}"
+	restartWith := func(config string) string { return "{restart: b, with: {config: {" + config + "}}}" }
+	for _, c := range []struct{ group, steps, want string }{
+		{scram, "{for: 1s}", ""},
+		{scram, rotate, "password since 3"},
+		{scram, rotate + ", {use-password: {a: x}}", ""},
+		{scram, rotate + ", {use-password: {a: y}}", "password since 3"},
+		{scram, "{use-password: {a: y}}", "password since 2"},
+		{scram + app, rotate + ", {use-password: {a: x}}", "password repaired"},
+		{scram + app, rotate + ", {use-password: {a: x}}, {disconnect: a}, {connect: a}", ""},
+		{scram + ", password: wrong", "{for: 1s}", "password from the start"},
+		{scram, rotate + ", {certificate: {node: b, ca: new}}", "ca:new since 4"},
+		{"listener: SSL", restartWith("ssl.client.auth: required"), "listener.name.ssl.ssl.client.auth since 2"},
+		{"listener: SSL, user: alice", restartWith("ssl.client.auth: required"), ""},
+		{"listener: SSL, user: alice", "{certificate: {user: alice, valid-for: 5s}}", "expiry since 2"},
+		{"listener: SSL", restartWith("ssl.cipher.suites: TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"), "ssl.cipher.suites since 2"},
+		{"listener: SSL", restartWith("ssl.cipher.suites: TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"), ""},
+		{"listener: SSL, protocol: PLAINTEXT", "{for: 1s}", "protocol from the start"},
+	} {
+		p := planOneGroup(t, c.group, c.steps)
+		if got := strings.Join(obstaclesAfter(p, len(p.Steps)), "|"); got != c.want {
+			t.Errorf("%s; %s: obstacles = %q, want %q", c.group, c.steps, got, c.want)
+		}
+	}
+}
+
+func TestEachChangeIsDescribedWithItsValuesAndWithoutSecrets(t *testing.T) {
+	const scram = "listener: SASL_SSL, user: alice, mechanism: SCRAM-SHA-256"
+	for step, values := range map[string][]string{
+		"{config: {b: {max.connections: 7}}}":                       {"max.connections=7", "b"},
+		"{restart: b, with: {config: {ssl.key.password: made-up}}}": {"ssl.key.password"},
+		"{password: {alice: made-up}}":                              {"alice"},
+		"{use-password: {a: made-up}}":                              {"a"},
+		"{quota: {ip: 10.1.0.1, connection_creation_rate: 3}}":      {"connection_creation_rate=3", "10.1.0.1"},
+		"{link: {dc: {loss: 5%, rtt: 20ms}}}":                       {"5%", "20ms", "dc"},
+		"{cut: [dc, b]}":                                            {"dc", "b"},
+		"{certificate: {node: b, ca: new, valid-for: 1m}}":          {"new", "1m"},
+		"{trust: {a: [lab]}}":                                       {"lab"},
+	} {
+		got := planOneGroup(t, scram, step).Steps[1].Change()
+		isMissing := func(value string) bool { return !strings.Contains(got, value) }
+		if slices.ContainsFunc(values, isMissing) || strings.Contains(got, "made-up") {
+			t.Errorf("%s: Change = %q, want %q and no secret", step, got, values)
+		}
+	}
+}
