@@ -111,7 +111,7 @@ func (r *run) reportCauses(found []finding) (others []string) {
 		case explains(f) && !(f.isWeak && hasStrong):
 			r.step.CauseDetails = append(r.step.CauseDetails, f.Cause)
 			r.step.Causes = append(r.step.Causes, f.Text)
-		case !f.isWeak || f.Kind == verdict.CauseQueue:
+		case !f.isWeak, f.isCertain, f.Kind == verdict.CauseQueue: // it was observed, but is not the cause
 			others = append(others, "also: "+f.Text)
 		}
 	}

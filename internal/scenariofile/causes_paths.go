@@ -44,7 +44,7 @@ func (r *run) harmedSince(since *plan.Step, uses func(*topology.Clients) bool) v
 // lostPath returns a finding on a node or a network that a step has taken away.
 func lostPath(kind verdict.CauseKind, by string, harmed verdict.Groups, since *plan.Step, what string) finding {
 	if len(harmed) > 0 {
-		what = fmt.Sprintf("%s lost service: %s", harmed.Who(), what)
+		what = fmt.Sprintf("%s lost service because %s", harmed.Who(), what)
 	}
 	f := newFinding(kind, by, harmed, since, what, stepSentence(since))
 	f.isCertain = true
@@ -113,11 +113,11 @@ func (r *run) linkFindings(l *netlab.LinkStatus) []finding {
 	}
 	if l.LossPercent > 0 && l.In.Lost+l.Out.Lost > 0 {
 		const heavyLoss = 20 // percent; TCP hides less
-		add(fmt.Sprintf("loses %g%% of its packets", l.LossPercent), l.LossPercent < heavyLoss,
+		add(fmt.Sprintf("loses packets: loss %g%%", l.LossPercent), l.LossPercent < heavyLoss,
 			func(c topology.LinkChange) bool { return c.LossPercent != nil })
 	}
 	if l.IdleTimeout > 0 && l.In.Idle+l.Out.Idle > 0 {
-		add(fmt.Sprintf("has dropped connections that were idle for %v", l.IdleTimeout), false,
+		add(fmt.Sprintf("has dropped idle connections: idle-timeout %v", l.IdleTimeout), false,
 			func(c topology.LinkChange) bool { return c.IdleTimeout != nil })
 	}
 	return found

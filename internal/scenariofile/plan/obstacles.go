@@ -151,6 +151,6 @@ func (a attempt) loginObstacles() []Obstacle {
 	if a.password == expected {
 		return nil
 	}
-	text := fmt.Sprintf("their %s password is not the one that the broker has for %s", mechanism, c.User.Name)
+	text := fmt.Sprintf("the clients' %s password is not the one that the broker has for %s", mechanism, c.User.Name)
 	return []Obstacle{{By: "password", Text: text}}
 }

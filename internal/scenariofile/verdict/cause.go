@@ -145,5 +145,8 @@ func needsLessHarm(c *topology.Check, result *CheckResult) bool {
 
 // MayLackCPU reports whether none of the groups has met something that a faster machine would not have spared it.
 func (all Groups) MayLackCPU(w CPUWait) bool {
-	return !slices.ContainsFunc(all, func(g *Group) bool { return g.wasRejected(w) })
+	return !slices.ContainsFunc(all, func(g *Group) bool {
+		hasErrors := g.Counts[fleet.CountErrors] > 0 && g.starvation(w) == 0
+		return hasErrors || g.wasRejected(w)
+	})
 }

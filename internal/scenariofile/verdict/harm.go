@@ -180,9 +180,9 @@ func (l *Ledger) unexpectedHarm(g *Group) []string {
 	var lines []string
 	describe := func(s stretch, noun, metric string) {
 		if s.count > 0 {
-			lines = append(lines, fmt.Sprintf("%s of group %s from step %d (line %d) on (%s), ",
-				textfmt.Plural(s.count, noun), name, s.from.Number, s.from.At.Line, report.Clean(s.lastError))+
-				fmt.Sprintf(remedy, name, metric, "there"))
+			lines = append(lines, fmt.Sprintf("group %s had %s, the first in step %d (line %d) and the last with %s, ",
+				name, textfmt.Plural(s.count, noun), s.from.Number, s.from.At.Line, report.Clean(s.lastError))+
+				fmt.Sprintf(remedy, name, metric, "in that step"))
 		}
 	}
 	describe(log.unexpected(denials), "denied request", "denied")
