@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -67,11 +68,21 @@ func (g *gate) drawACL() {
 		target = unneeded
 	}
 	action := fmt.Sprintf("acls: {add: [%s]}", target.acl("DENY"))
+	repair := fmt.Sprintf("acls: {remove: [%s]}", target.acl("DENY"))
 	if !deniesDescribe && g.oneIn(2) {
 		action = fmt.Sprintf("acls: {remove: [%s]}", target.acl("ALLOW"))
+		repair = fmt.Sprintf("acls: {add: [%s]}", target.acl("ALLOW"))
 	}
+	resourceType, name, _ := strings.Cut(target.resource, ":")
+	g.cause = gateCause{Kind: "acl", By: fmt.Sprintf("%s %s:%s", target.operation, strings.ToUpper(resourceType), name)}
 
 	g.drawConnectionForm(!deniesDescribe) // a library keeps its metadata while the broker restarts
+	deniesRecords := !deniesDescribe && !onGroup
+	if !g.form.triesChange() && deniesRecords && g.oneIn(2) {
+		g.form = formRepaired
+		g.addRepairedChange(action, repair)
+		return
+	}
 	g.addChange(g.aclBounds(onGroup), action)
 }
 
@@ -98,8 +109,10 @@ func (g *gate) drawCredential() {
 	restartTriesIt := !g.group.client.isApp() // an application keeps its own credentials until it is connected again
 	issuer := g.either("new", "lab")
 	var actions []string
+	g.cause = gateCause{Kind: "certificate", By: "ca:new"}
 	switch pick(g.rand, "password", "client certificate", "broker certificate") {
 	case "password":
+		g.cause = gateCause{Kind: "login", By: "password"}
 		g.group.listener = pick(g.rand, "SASL_PLAINTEXT", "SASL_SSL")
 		g.group.otherKeys = []string{"mechanism: " + pick(g.rand, "SCRAM-SHA-256", "SCRAM-SHA-512")}
 		actions = []string{"password: {alice: rotated}"}

@@ -11,13 +11,15 @@ type gateFile struct {
 	name    string
 	config  []string // of broker1, which every file has
 	cluster string   // of broker1, if it has an engine
-	nodes   []string // beside broker1
-	subnets []string
-	users   []string
-	topics  []string
-	acls    []string
-	clients []string
-	steps   []string
+	// isCluster adds broker2 with the same config, and an engine for both.
+	isCluster bool
+	nodes     []string // beside broker1
+	subnets   []string
+	users     []string
+	topics    []string
+	acls      []string
+	clients   []string
+	steps     []string
 }
 
 // gateBalancerConfig is lb.cfg, which forwards the four default listeners to broker1.
@@ -61,7 +63,11 @@ func (f *gateFile) text() string {
 	}
 	broker := flowMap("kind: broker", keyIfSet("cluster", f.cluster), mapIfSet("config", f.config...))
 	fmt.Fprintf(&text, "name: %s\n", f.name)
-	section("nodes", "  ", append([]string{"broker1: " + broker}, f.nodes...))
+	if f.isCluster {
+		fmt.Fprintf(&text, "brokers: 2\ndefaults: {broker: %s}\n", flowMap(mapIfSet("config", f.config...)))
+	} else {
+		section("nodes", "  ", append([]string{"broker1: " + broker}, f.nodes...))
+	}
 	section("subnets", "  ", f.subnets)
 	section("users", "  ", f.users)
 	section("topics", "  ", f.topics)

@@ -79,7 +79,9 @@ type gate struct {
 	harmful bool
 	real    bool // run with --real
 	onKafka bool // run with --target kafka
-	rand    *rand.Rand
+	// onCluster gives the lab two brokers and an engine.
+	onCluster bool
+	rand      *rand.Rand
 
 	group   gateGroup
 	timeout time.Duration // of an until after the change
@@ -88,7 +90,8 @@ type gate struct {
 	file       gateFile
 	kind       string
 	form       gateForm
-	changeStep int // the number of the first step that makes the change
+	changeStep int       // the number of the first step that makes the change
+	cause      gateCause // that a failure of the harmful file must name, with changeStep
 }
 
 const (
@@ -107,6 +110,8 @@ func newGate(seed uint64, harmful bool) *gate {
 		rand:    rand.New(rand.NewPCG(seed, 0)),
 		kind:    kind.name,
 	}
+	g.onCluster = (seed%10 == 5 || seed%10 == 6) && kind.name != "path" // a path's second broker is on its own
+	g.file.isCluster = g.onCluster
 	g.file.name = fmt.Sprintf("gate%d-%s", seed, g.either("harm", "twin"))
 	kind.draw(g)
 	g.addClients()
@@ -154,6 +159,9 @@ func (g *gate) drawGroup(clients []gateClient) {
 		every:      pick(g.rand, 200*time.Millisecond, 500*time.Millisecond),
 		recordSize: 100,
 		partitions: 1 + g.rand.IntN(2),
+	}
+	if g.onCluster { // so that all clients need one broker
+		g.group.partitions = 1
 	}
 	if g.group.client.isApp() {
 		g.group.count = 2 + g.rand.IntN(3)

@@ -16,6 +16,7 @@ func (g *gate) listenerConfig(key string) string {
 func (g *gate) drawConnectionLimit() {
 	g.drawGroup(gateClients)
 	g.drawConnectionForm(true)
+	g.cause.Kind = "limit"
 	limit := g.either(strconv.Itoa(g.group.count/2), "100")
 	config := pick(g.rand,
 		"max.connections: "+limit,
@@ -57,6 +58,7 @@ func (g *gate) drawConnectionRate() {
 		bounds = append(bounds, g.latencyBound(), g.latencyBound())
 	}
 	rate := g.either("1", "500")
+	g.cause = gateCause{Kind: "rate", By: "connection_creation_rate"}
 	switch pick(g.rand, "broker", "listener", "address") {
 	case "broker":
 		g.addConfigChange(bounds, "max.connection.creation.rate: "+rate)

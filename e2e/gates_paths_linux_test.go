@@ -29,13 +29,16 @@ func (g *gate) drawLostPath() {
 	switch fault {
 	case "cut":
 		action = fmt.Sprintf("cut: [%s, broker1]", subnet)
+		g.cause = gateCause{Kind: "network", By: "broker1,dc"}
 	case "loss":
 		g.group.link = cmp.Or(g.group.link, "loss: 0%")
 		action = fmt.Sprintf("link: {%s: {loss: 100%%}}", subnet)
+		g.cause = gateCause{Kind: "network", By: "dc"}
 	default:
 		var node string
 		node, failsOver = g.drawLostNode(!silent && g.form.triesChange())
 		action = fault + ": " + node
+		g.cause = gateCause{Kind: "node", By: node}
 	}
 
 	bounds := g.lostPathBounds(silent, failsOver)

@@ -23,6 +23,7 @@ func (g *gate) drawConsumerQuota() {
 // drawByteRate sets a quota for a group in which each client needs one record per interval. The twin's quota is ten
 // times the need.
 func (g *gate) drawByteRate(key string, interval time.Duration) {
+	g.cause = gateCause{Kind: "quota", By: key}
 	g.group.count = 2 + g.rand.IntN(2)
 	g.group.partitions = 1 // so every consumer reads every record
 	g.group.recordSize = pick(g.rand, 1024, 4096)

@@ -14,12 +14,19 @@ const gateJVMsAtOnce = 2
 // gateLogLines is enough of a run's output to show its last step.
 const gateLogLines = 8
 
+// gateCause is a cause of a failed step.
+type gateCause struct {
+	Kind, By string
+	Step     int
+}
+
 // gateResult is the exit status of a run, and the JSON result of its scenario.
 type gateResult struct {
 	code    int
 	Message string
 	Steps   []struct {
-		Checks []struct{ Metric, Observed, Outcome, Note string }
+		Checks       []struct{ Metric, Observed, Outcome, Note string }
+		CauseDetails []gateCause
 	}
 	log string
 }

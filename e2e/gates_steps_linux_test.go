@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -22,6 +23,7 @@ const (
 	formShortWait   gateForm = "short wait"
 	formNoCondition gateForm = "reconnect without a condition"
 	formLastStep    gateForm = "change as the last step"
+	formRepaired    gateForm = "repaired before a condition"
 )
 
 func (f gateForm) triesChange() bool {
@@ -43,7 +45,7 @@ func (g *gate) drawForm(full []gateForm, short ...gateForm) {
 // drawConnectionForm draws the form for a change that only a new connection meets.
 func (g *gate) drawConnectionForm(restartTriesIt bool) {
 	full := []gateForm{formReconnect}
-	if restartTriesIt {
+	if restartTriesIt && !g.onCluster {
 		full = append(full, formRestart)
 	}
 	g.drawForm(full, formNoReconnect, formNoReconnect, formNoCondition, formLastStep)
@@ -138,12 +140,27 @@ func (g *gate) addChange(bounds []gateBound, actions ...string) {
 		g.file.addStep("restart: broker1", conditions)
 	case formNoCondition:
 		g.file.addStep(action)
-		g.addReconnect(shortWait)
+		g.addReconnect(pick(g.rand, shortWait, g.looseBound()))
 	case formLastStep:
 		g.file.addStep(action, shortWait)
 	default:
 		g.file.addStep(action, conditions)
 	}
+}
+
+// looseBound returns the keys of a step whose condition also holds for the twin, and so expects no harm.
+func (g *gate) looseBound() string {
+	metric := pick(g.rand, "responses", "records", "errors", "denied")
+	return joinEntries("for: 2s", mapIfSet("assert", "orders."+metric+`: "< 100000"`))
+}
+
+// addRepairedChange adds a change without a condition, its repair, and steps that find the clients healthy.
+func (g *gate) addRepairedChange(change, repair string) {
+	g.addHealthyStart()
+	g.changeStep = len(g.file.steps) + 1
+	g.file.addStep(change, "for: "+g.wait.String())
+	g.file.addStep(repair)
+	g.addReconnect(g.boundKeys(gateBound{until: g.allHealthy()}))
 }
 
 // addReconnect adds the steps that disconnect and connect all groups. The second has these keys.
@@ -154,6 +171,11 @@ func (g *gate) addReconnect(keys string) {
 
 // addConfigChange is addChange for a broker config. It is set dynamically, or by the restart that also tries it.
 func (g *gate) addConfigChange(bounds []gateBound, config string) {
+	g.cause.By, _, _ = strings.Cut(config, ":")
+	if g.onCluster {
+		g.addChange(bounds, fmt.Sprintf("config: {broker1: {%[1]s}, broker2: {%[1]s}}", config))
+		return
+	}
 	if g.form != formRestart || g.oneIn(3) {
 		g.addChange(bounds, fmt.Sprintf("config: {broker1: {%s}}", config))
 		return

@@ -30,11 +30,16 @@ type scenarioRun struct {
 		Seconds                     float64
 		Steps                       []struct {
 			Causes, Notes []string
+			CauseDetails  []gateCause
 			CloseReasons  map[string]int
 		}
-		StepsInFile int
-		Unchecked   []string
-		Repeated    *struct{ Groups []string }
+		StepsInFile     int
+		Unchecked       []string
+		AfterLastChange *struct {
+			Step    int
+			Seconds map[string]float64
+		}
+		Repeated *struct{ Groups []string }
 	}
 }
 
@@ -207,36 +212,38 @@ steps:
 func expectCauses(t *testing.T, flags ...string) {
 	t.Helper()
 	const connect = "  - {connect: a, until: {connected: 20}, timeout: 1s}\n"
-	for name, c := range map[string]struct{ config, steps, cause string }{
-		"listener": {"listener.name.ssl.max.connections: 5, max.connections: 6", connect, "SSL on broker1 is full: listener.name.ssl.max.connections=5"},
+	for name, c := range map[string]struct {
+		config, steps string
+		cause         gateCause
+	}{
+		"listener": {"listener.name.ssl.max.connections: 5, max.connections: 6", connect, gateCause{"limit", "listener.name.ssl.max.connections", 0}},
 		"altered": {
-			"max.connections: 50, max.connections.per.ip: 30", "  - config: {broker1: {max.connections: 5}}\n" + connect, "broker1 is full: max.connections=5",
+			"max.connections: 50, max.connections.per.ip: 30", "  - config: {broker1: {max.connections: 5}}\n" + connect,
+			gateCause{"limit", "max.connections", 1},
 		},
-		"inter-broker": {
-			"max.connections: 5, inter.broker.listener.name: SSL", connect, "broker1 is full: max.connections=5|SSL on broker1 is full: max.connections=5",
-		},
-		"tls":    {"max.ssl.connections: 5", connect, "the TLS listeners of broker1 are full: max.ssl.connections=5"},
-		"per-ip": {"max.connections.per.ip: 5", connect, "10.1.0.7 is at its limit on broker1: max.connections.per.ip=5"},
+		"inter-broker": {"max.connections: 5, inter.broker.listener.name: SSL", connect, gateCause{"limit", "max.connections", 0}},
+		"tls":          {"max.ssl.connections: 5", connect, gateCause{"limit", "max.ssl.connections", 0}},
+		"per-ip":       {"max.connections.per.ip: 5", connect, gateCause{"limit", "max.connections.per.ip", 0}},
 		"override": {
 			`max.connections.per.ip: 5, max.connections.per.ip.overrides: "10.1.0.7:0"`, connect,
-			"10.1.0.7 is at its limit on broker1: max.connections.per.ip.overrides=10.1.0.7:0",
+			gateCause{"limit", "max.connections.per.ip.overrides", 0},
 		},
-		"rate": {"max.connection.creation.rate: 1", connect, "broker1 has reached its connection rate: max.connection.creation.rate=1"},
+		"rate": {"max.connection.creation.rate: 1", connect, gateCause{"rate", "max.connection.creation.rate", 0}},
 		"quota": {
 			"", "  - quota: {ip: 10.1.0.7, connection_creation_rate: 1}\n  - {connect: a, until: {refused: \"> 0\"}, assert: {connected: 20}}\n",
-			"group a has exceeded the quota of ip 10.1.0.7: connection_creation_rate=1",
+			gateCause{"rate", "connection_creation_rate", 1},
 		},
 		"quota-early": { // it is exceeded only in the first second of the step
 			"quota.window.num: 2",
 			"  - quota: {ip: 10.1.0.7, connection_creation_rate: 2}\n  - {connect: a, for: 12s, assert: {refused: 0}}\n",
-			"group a has exceeded the quota of ip 10.1.0.7: connection_creation_rate=2",
+			gateCause{"rate", "connection_creation_rate", 1},
 		},
-		"queue": {
+		"queue": { // which is full only because of the limit
 			"listener.name.ssl.max.connections: 5, socket.listen.backlog.size: 2", connect,
-			"SSL on broker1 is full: listener.name.ssl.max.connections=5|the accept queue of SSL on broker1 is full: socket.listen.backlog.size=2",
+			gateCause{"limit", "listener.name.ssl.max.connections", 0},
 		},
-		"stopped": {"", "  - stop: broker1\n" + connect, "broker1 is stopped"},
-		"cut":     {"max.connections: 5", "  - cut: [dc, broker1]\n" + connect, "the network between broker1 and dc is cut"},
+		"stopped": {"", "  - stop: broker1\n" + connect, gateCause{"node", "broker1", 1}},
+		"cut":     {"max.connections: 5", "  - cut: [dc, broker1]\n" + connect, gateCause{"network", "broker1,dc", 1}},
 	} {
 		if len(flags) > 0 && (name == "tls" || name == "inter-broker" || name == "stopped" || name == "cut") {
 			continue
@@ -253,9 +260,9 @@ func expectCauses(t *testing.T, flags ...string) {
 			file := writeFile(t, t.TempDir(), "a.yaml", "name: test\nnodes: {broker1: {kind: broker, config: {"+c.config+"}}}\n"+
 				"subnets: {dc: {cidr: 10.1.0.0/24}}\nclients: {a: {count: 20, from: 10.1.0.7, listener: SSL, user: alice}}\nsteps:\n"+steps)
 			code, r := runScenarios(t, append([]string{file}, flags...)...)
-			if s := r.Scenarios[0]; code != 1 || strings.Join(s.Steps[len(s.Steps)-1].Causes, "|") != c.cause ||
-				!strings.Contains(s.Message, strings.ReplaceAll(c.cause, "|", "\n")) {
-				t.Errorf("run = exit %d %+v, want exit 1 and the causes %q", code, s, c.cause)
+			expectOnlyCause(t, code, r, c.cause)
+			if message := r.Scenarios[0].Message; name == "queue" && !strings.Contains(message, "socket.listen.backlog.size=2") {
+				t.Errorf("message = %q, want the full queue too", message)
 			}
 		})
 	}
