@@ -76,7 +76,8 @@ table compares the runs. Other keys apply to every run. --var sets a variable th
 repeated values in the same way.
 
 Use --strict if a scenario gates a change. Open connections can hide a harmful change, so a file can end before its clients
-have met it. The run then lists it as not checked and names the step to add. With --strict it also exits 2.
+have met it. The run then lists it as not checked and names the step to add, as it does for denied or failed records that no
+condition expects. With --strict it also exits 2. A pass covers only the time that the clients ran.
 
 A DIR stands for the scenario files below it (*.yaml and *.yml). The run names the YAML files that it skips, such as lab files
 without steps. A suite's name wins over a directory: write ./acl for the directory. A directory wins over a KIP: write
