@@ -32,7 +32,7 @@ func expectOnlyCause(t *testing.T, code int, r scenarioRun, want gateCause) {
 	}
 }
 
-func TestAFailedACLOrLoginGateNamesItsCause(t *testing.T) {
+func TestAFailedGateNamesOnlyItsCause(t *testing.T) {
 	t.Parallel()
 	const reconnect = "  - {disconnect: a}\n  - {connect: a, until: {connected: 100%}, timeout: 2m, assert: {errors: 0}}\n"
 	const healthy = "steps:\n  - {connect: a, until: {connected: 100%}, timeout: 2m}\n"
@@ -68,6 +68,21 @@ func TestAFailedACLOrLoginGateNamesItsCause(t *testing.T) {
 				`  - {acls: {add: [{principal: "User:alice", operation: READ, resource: "Group:orders-", pattern: PREFIXED}], ` +
 				"remove: [" + readGroup + "]}, until: {denied: '> 0'}, timeout: 2m, assert: {errors: 0}}\n",
 			gateCause{"acl", "READ GROUP:orders", 2},
+		},
+		"a restart that changes the principal": {
+			aliceMayWrite + "clients: {a: {count: 1, behaviour: produce, every: 100ms, reconnect: java, " + asAlice + "}}\n" + healthy +
+				"  - {restart: broker1, with: {config: {ssl.client.auth: none}}, until: {denied: '> 0'}, timeout: 2m, assert: {denied: 0}}\n",
+			gateCause{"acl", "WRITE TOPIC:t", 2},
+		},
+		"a stop after a rotated password": {
+			standardLab + "clients: {a: {count: 2, listener: SASL_SSL, user: alice, mechanism: SCRAM-SHA-256, reconnect: java}}\n" + healthy +
+				"  - password: {alice: rotated}\n  - {stop: broker1, for: 1s, assert: {connected: 100%}}\n",
+			gateCause{"node", "broker1", 3},
+		},
+		"a restart under a limit that fits": {
+			strings.Replace(tlsClient, "kind: broker", "kind: broker, config: {listener.name.ssl.max.connections: 2}", 1) +
+				"  - {restart: broker1, until: {connected: 100%}, timeout: 2m, assert: {dropped: 0}}\n",
+			gateCause{"node", "broker1", 2},
 		},
 		"a rotated password": {
 			standardLab + "clients: {a: {count: 2, listener: SASL_SSL, user: alice, mechanism: SCRAM-SHA-256, reconnect: java}}\n" + healthy +
@@ -106,7 +121,7 @@ func TestHarmThatCannotExplainAFailureIsNotItsCause(t *testing.T) {
 	code, r := runScenarios(t, writeFile(t, t.TempDir(), "s.yaml", withSpare+
 		"clients:\n  a: {count: 1, to: broker1, behaviour: produce, every: 100ms, "+asAlice+"}\n"+
 		"  guests: {count: 1, to: broker1, behaviour: produce, every: 100ms, topic: t, listener: SSL, user: bob}\nsteps:\n  - stop: spare\n"+
-		"  - {connect: [a, guests], until: {a.records: '> 0', guests.denied: '> 0'}, timeout: 2m, assert: {a.records: 0, guests.denied: '> 999'}}\n"))
+		"  - {connect: [a, guests], until: {a.records: '> 0', guests.denied: '> 0'}, timeout: 2m, assert: {a.records: 0, guests.denied: '> 999', kernel.established: 99}}\n"))
 	if causes := r.Scenarios[0].Steps[1].CauseDetails; code != 1 || len(causes) > 0 {
 		t.Errorf("run = exit %d with the causes %+v, want exit 1 and none", code, causes)
 	}

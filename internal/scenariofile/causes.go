@@ -52,6 +52,17 @@ type causes struct {
 	full      []verdict.FullLimit
 }
 
+// markStart notes what findings need to tell this step from earlier ones.
+func (r *run) markStart(began time.Time) {
+	r.stepStarts = append(r.stepStarts, began)
+	r.markLogs()
+	r.idleDrops = map[string]uint64{}
+	for i := range r.Result.Links {
+		l := &r.Result.Links[i]
+		r.idleDrops[l.Subnet] = l.In.Idle + l.Out.Idle
+	}
+}
+
 // findCauses looks at the brokers' logs and limits, the lab, and what the clients have reported. What cannot be read is
 // left out.
 func (r *run) findCauses(ctx context.Context, began time.Time) causes {
@@ -98,7 +109,7 @@ func (r *run) unmetChecks() []unmet {
 func (r *run) reportCauses(found []finding) (others []string) {
 	groups := r.groups()
 	checks := r.unmetChecks()
-	if len(checks) == 0 { // the step has ended with an error
+	if len(checks) == 0 && r.planned.Does.Waits && r.step.Outcome == verdict.Failed { // a program has not ended in time
 		checks = []unmet{{}}
 	}
 	explains := func(f finding) bool {
@@ -134,18 +145,16 @@ func (r *run) withoutCause() []string {
 		return nil
 	}
 	lines := []string{"no cause was found: no denial, failed login, limit, quota or lost path explains this"}
-	harmed := r.groups().Where(func(g *verdict.Group) bool {
-		isCovered := slices.ContainsFunc(checks, func(u unmet) bool { return plan.Covers(u.condition, g.Spec.Name) })
-		return isCovered && g.History.ServedIn > 0 && g.Reported() != ""
-	})
-	if len(harmed) == 0 {
-		return lines
+	servedIn := r.planned.Number - 1
+	for _, g := range r.groups() {
+		if slices.ContainsFunc(checks, func(u unmet) bool { return plan.Covers(u.condition, g.Spec.Name) }) {
+			servedIn = min(servedIn, g.History.ServedIn)
+		}
 	}
-	g := harmed[0]
 	var changes []string
-	for i := g.History.ServedIn; i < r.planned.Number; i++ {
+	for i := r.planned.Number - 1; i >= servedIn; i-- {
 		if s := &r.plan.Steps[i]; !s.Does.KeepsResponses {
-			changes = append(changes, fmt.Sprintf("since group %s was last served, step %d %s", g.Spec.Name, s.Number, s.Change()))
+			changes = append(changes, fmt.Sprintf("a recent change: step %d %s", s.Number, s.Change()))
 		}
 	}
 	return append(lines, firstLines(changes, "changes")...)

@@ -98,7 +98,7 @@ func (r *run) unloggedRequests(c *topology.Clients) []denial.Request {
 		return nil
 	}
 	var requests []denial.Request
-	for _, address := range r.plan.Addresses(c) {
+	for address := range r.plan.Addresses(c) {
 		requests = append(requests, requestsFor(c, c.Broker, principal, address)...)
 	}
 	return requests
@@ -127,7 +127,7 @@ func (r *run) callers(groups verdict.Groups) callers {
 		all := map[netip.Addr]verdict.Groups{}
 		for _, g := range groups {
 			principals[g] = r.plan.Principal(r.state, g.Spec)
-			for _, address := range r.plan.Addresses(g.Spec) {
+			for address := range r.plan.Addresses(g.Spec) {
 				if !slices.Contains(all[address], g) {
 					all[address] = append(all[address], g)
 				}

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/observe"
@@ -61,7 +60,8 @@ func (r *run) limitFinding(same []reachedLimit) finding {
 		return slices.ContainsFunc(same, func(l reachedLimit) bool { return r.plan.DependsOn(g.Spec, l.broker) && l.counts(g) })
 	})
 	harmed := users.Where(func(g *verdict.Group) bool {
-		return g.LacksConnections() || l.kind == verdict.CauseRate || r.waitedForAdmission(g)
+		waits := g.Lacking() > 0 || l.isPerAddress // an address at its limit is refused instead
+		return l.kind == verdict.CauseRate || waits && g.LacksConnections()
 	})
 	what := fmt.Sprintf("%s is reached %s", l.setting(), placeOf(same))
 	if l.kind == verdict.CauseQueue {
@@ -84,14 +84,6 @@ func (r *run) limitFinding(same []reachedLimit) finding {
 	f.isCertain = l.kind == verdict.CauseRate || l.isPerAddress || l.kind == verdict.CauseLimit && othersMayHoldSlots
 	f.isWeak = l.kind == verdict.CauseQueue
 	return f
-}
-
-// waitedForAdmission reports whether a condition on the time that the group took to connect did not pass.
-func (r *run) waitedForAdmission(g *verdict.Group) bool {
-	return slices.ContainsFunc(r.step.Checks, func(c verdict.CheckResult) bool {
-		metric := strings.TrimPrefix(c.Metric, g.Spec.Name+".")
-		return c.Outcome != verdict.Passed && plan.Family(metric) == "admission"
-	})
 }
 
 // placeOf names the brokers on which a limit is reached, with its listener or its addresses.

@@ -21,7 +21,7 @@ func (r *run) loginFindings() []finding {
 	harmed := map[plan.Obstacle]verdict.Groups{}
 	var unexplained []finding
 	for _, g := range r.groups() {
-		hasFailed := g.History.LoginError != "" || plan.IsReal(g.Spec) && libraryLoginError.MatchString(g.Reported())
+		hasFailed := reportsFailedLogin(g)
 		if !hasFailed && !g.LacksConnections() {
 			continue
 		}
@@ -41,6 +41,10 @@ func (r *run) loginFindings() []finding {
 		found = append(found, r.obstacleFinding(o, harmed[o]))
 	}
 	return append(found, unexplained...)
+}
+
+func reportsFailedLogin(g *verdict.Group) bool {
+	return g.History.LoginError != "" || plan.IsReal(g.Spec) && libraryLoginError.MatchString(g.Reported())
 }
 
 // hasExpired reports whether the certificate that a step has issued is past its time.
@@ -65,7 +69,8 @@ func (r *run) obstacleFinding(o plan.Obstacle, harmed verdict.Groups) finding {
 		origin += r.newPasswordOf(harmed[0].Spec.Name, o.Step)
 	}
 	f := newFinding(kind, o.By, harmed, o.Step, fmt.Sprintf("%s %s: %s", harmed.Who(), what, o.Text), origin)
-	f.isCertain = slices.ContainsFunc(harmed, r.hasSuffered)
+	f.isWeak = !slices.ContainsFunc(harmed, reportsFailedLogin) // they may not have got that far, or see only a close
+	f.isCertain = !f.isWeak && slices.ContainsFunc(harmed, r.hasSuffered)
 	return f
 }
 
@@ -83,7 +88,8 @@ func (r *run) newPasswordOf(group string, changed *plan.Step) string {
 // reportedLogin returns a failed login in the words of the clients, with the latest change of TLS or SASL configs.
 func (r *run) reportedLogin(g *verdict.Group) finding {
 	isOnLogins := func(c topology.ConfigChange) bool {
-		return strings.Contains(c.Key, "ssl.") || strings.Contains(c.Key, "sasl.")
+		isLimit := strings.Contains(c.Key, "connection") // as listener.name.ssl.max.connections is
+		return !isLimit && (strings.Contains(c.Key, "ssl.") || strings.Contains(c.Key, "sasl."))
 	}
 	since := r.plan.Latest(r.planned, func(s *plan.Step) bool { return slices.ContainsFunc(s.Configs, isOnLogins) })
 	harmed := verdict.Groups{g}
@@ -92,6 +98,6 @@ func (r *run) reportedLogin(g *verdict.Group) finding {
 		what += " as " + user
 	}
 	f := newFinding(verdict.CauseLogin, "error", harmed, since, what+": "+strings.TrimSuffix(g.Reported(), "."), stepSentence(since))
-	f.isWeak = g.Lacking() == 0 || plan.IsReal(g.Spec) // a library also reports a lost connection in these words
+	f.isWeak = true // it may be over, and a library also reports a lost connection in such words
 	return f
 }

@@ -31,13 +31,22 @@ func (r *run) pathFindings(ctx context.Context) (lost, links []finding) {
 	return append(lost, r.withoutFailover(status.Cuts)...), links
 }
 
-// harmedSince returns the groups that use something, and have not been served since a step broke it. since may be nil.
-func (r *run) harmedSince(since *plan.Step, uses func(*topology.Clients) bool) verdict.Groups {
-	return r.groups().Where(func(g *verdict.Group) bool {
-		wasServed := since != nil && g.History.Served && g.History.ServedIn >= since.Number
-		isHarmed := g.Lacking() > 0 || g.Suffered() || g.Counts[fleet.CountErrors] > g.Counts[fleet.CountDenied] ||
-			slices.ContainsFunc(r.step.Checks, g.IsLateIn)
-		return uses(g.Spec) && (g.LacksConnections() || isHarmed && !wasServed)
+// harmedUsers returns the groups that use something, and show harm other than denials.
+func (r *run) harmedUsers(uses func(*topology.Clients) bool) verdict.Groups {
+	return r.groups().Where(func(g *verdict.Group) bool { return uses(g.Spec) && (g.Lacking() > 0 || r.wasDisturbed(g)) })
+}
+
+// wasDisturbed reports whether a group has lost connections, requests or time in the step.
+func (r *run) wasDisturbed(g *verdict.Group) bool {
+	hasErrors := g.Counts[fleet.CountErrors] > g.Counts[fleet.CountDenied]
+	return g.LacksConnections() || hasErrors || g.Counts[fleet.CountDenied] == 0 && r.hasSuffered(g)
+}
+
+// wereServedSince reports whether all groups have got along with a step's fault for a time. since may be nil.
+func wereServedSince(groups verdict.Groups, since *plan.Step) bool {
+	return since != nil && !slices.ContainsFunc(groups, func(g *verdict.Group) bool {
+		couldNotice := g.Requests || !since.Does.Disturbs
+		return !couldNotice || g.History.ServedIn < since.Number
 	})
 }
 
@@ -48,6 +57,7 @@ func lostPath(kind verdict.CauseKind, by string, harmed verdict.Groups, since *p
 	}
 	f := newFinding(kind, by, harmed, since, what, stepSentence(since))
 	f.isCertain = true
+	f.isWeak = wereServedSince(harmed, since)
 	return f
 }
 
@@ -58,7 +68,7 @@ func (r *run) nodeFindings(name string) []finding {
 		if holds(r.planned.After.Node(name)) {
 			since = r.plan.Since(r.planned, func(s *plan.State) bool { return holds(s.Node(name)) })
 		}
-		harmed := r.harmedSince(since, func(c *topology.Clients) bool { return r.plan.DependsOn(c, name) })
+		harmed := r.harmedUsers(func(c *topology.Clients) bool { return r.plan.DependsOn(c, name) })
 		found = append(found, lostPath(verdict.CauseNode, name, harmed, since, name+" "+what))
 	}
 	if r.stopped[name] {
@@ -77,7 +87,7 @@ func (r *run) cutFinding(cut netlab.Cut) finding {
 	since := r.plan.Latest(r.planned, func(s *plan.Step) bool {
 		return s.Action == topology.ActionCut && s.IsAbout(cut.A) && s.IsAbout(cut.B)
 	})
-	harmed := r.harmedSince(since, func(c *topology.Clients) bool {
+	harmed := r.harmedUsers(func(c *topology.Clients) bool {
 		uses := func(end string) bool {
 			if r.lab.NodeNamed(end) != nil {
 				return r.plan.DependsOn(c, end)
@@ -102,7 +112,7 @@ func (r *run) linkFindings(l *netlab.LinkStatus) []finding {
 	var found []finding
 	add := func(what string, isWeak bool, sets func(topology.LinkChange) bool) {
 		since := r.plan.Latest(r.planned, func(s *plan.Step) bool { return sets(s.Links[l.Subnet]) })
-		harmed := r.harmedSince(nil, func(c *topology.Clients) bool { return isFrom(c, l.Subnet) })
+		harmed := r.harmedUsers(func(c *topology.Clients) bool { return isFrom(c, l.Subnet) })
 		if len(harmed) == 0 && len(r.groups()) > 0 {
 			return
 		}
@@ -116,8 +126,8 @@ func (r *run) linkFindings(l *netlab.LinkStatus) []finding {
 		add(fmt.Sprintf("loses packets: loss %g%%", l.LossPercent), l.LossPercent < heavyLoss,
 			func(c topology.LinkChange) bool { return c.LossPercent != nil })
 	}
-	if l.IdleTimeout > 0 && l.In.Idle+l.Out.Idle > 0 {
-		add(fmt.Sprintf("has dropped idle connections: idle-timeout %v", l.IdleTimeout), false,
+	if idle := l.In.Idle + l.Out.Idle; l.IdleTimeout > 0 && idle > 0 {
+		add(fmt.Sprintf("has dropped idle connections: idle-timeout %v", l.IdleTimeout), idle == r.idleDrops[l.Subnet],
 			func(c topology.LinkChange) bool { return c.IdleTimeout != nil })
 	}
 	return found
@@ -152,11 +162,13 @@ func (r *run) withoutFailover(cuts []netlab.Cut) []finding {
 	since := r.plan.Latest(r.planned, func(s *plan.Step) bool {
 		return (s.Does.Ends || s.Does.Disturbs) && slices.ContainsFunc(lost, s.IsAbout)
 	})
-	f := newFinding(verdict.CauseNode, lost[0], r.harmedSince(since, needsLeaders), since, fmt.Sprintf(
+	harmed := r.harmedUsers(needsLeaders)
+	f := newFinding(verdict.CauseNode, lost[0], harmed, since, fmt.Sprintf(
 		"brokerlab's engine has no failover, so no other broker leads the partitions of %s: test that with --target kafka",
 		strings.Join(lost, " and ")))
 	f.isCertain = true
-	f.isWeak = true
+	isBack := since != nil && since.Does.Ends && !slices.ContainsFunc(lost, func(name string) bool { return r.stopped[name] })
+	f.isWeak = isBack || wereServedSince(harmed, since)
 	return []finding{f}
 }
 
@@ -167,10 +179,10 @@ func (r *run) interruptionFindings() []finding {
 	for _, g := range r.groups() {
 		since := r.plan.Latest(r.planned, func(s *plan.Step) bool {
 			isRepair := s.Does.Resumes || s.Does.Starts && !s.Does.Ends
-			return s.Number > g.History.ServedIn && !isRepair && r.plan.Interrupts(s, g.Spec)
+			return s.Number > g.History.ServedIn && !isRepair && !s.Does.KeepsResponses && r.plan.Interrupts(s, g.Spec)
 		})
 		hasRecovered := g.Lacking() == 0
-		if since == nil || !hasRecovered {
+		if since == nil || !hasRecovered || !r.wasDisturbed(g) {
 			continue
 		}
 		if harmed[since] == nil {
@@ -185,7 +197,7 @@ func (r *run) interruptionFindings() []finding {
 			kind = verdict.CauseNode
 		}
 		groups := harmed[since]
-		f := newFinding(kind, strings.Join(since.Names, ","), groups, since, groups.Title()+" met a disturbance", stepSentence(since))
+		f := newFinding(kind, strings.Join(since.Names, ","), groups, since, groups.Title()+" lost service for a time", stepSentence(since))
 		f.isWeak = true
 		found = append(found, f)
 	}

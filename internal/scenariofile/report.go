@@ -37,8 +37,8 @@ func (s *StepResult) table() report.Table {
 // attachStep adds a step's conditions and latencies to the report.
 func (r *run) attachStep(s *StepResult) {
 	report.Attach(s.table())
-	if len(s.explanation) > 0 {
-		report.Attach(report.Causes(s.explanation))
+	if len(s.Causes) > 0 {
+		report.Attach(report.Causes(s.Causes))
 	}
 	for i := range r.lab.Scenario.Clients {
 		group := r.lab.Scenario.Clients[i].Name

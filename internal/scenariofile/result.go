@@ -73,7 +73,6 @@ type StepResult struct {
 	// Groups has the gauges and counters of each client group that has been connected.
 	Groups map[string]map[string]int `json:"groups"`
 
-	explanation     []string      // the first causes, or that none was found
 	undecidedModels []string      // see [verdict.UndecidedModels]
 	downtime        time.Duration // the longest downtime of the brokerlab brokers that the step has started
 }

@@ -25,8 +25,7 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 	began := time.Now()
 	r.planned = s
 	r.step = &StepResult{Number: s.Number, Name: s.Name, Line: s.At.Line, Change: s.Change(), Checks: []verdict.CheckResult{}}
-	r.stepStarts = append(r.stepStarts, began)
-	r.markLogs()
+	r.markStart(began)
 	r.progress(s.Name)
 	r.resetCPU(ctx)
 	err := r.perform(ctx, s, r.ledger.Begin(s))
@@ -104,8 +103,8 @@ func (r *run) describeProblems(lines []string) {
 			lines = append(lines, c.Problem(r.Result.File))
 		}
 	}
-	r.step.explanation = slices.Concat(firstLines(r.step.Causes, "causes"), r.withoutCause())
-	r.step.Message = strings.Join(slices.Concat(lines, r.step.explanation, r.step.Notes), "\n")
+	explanation := slices.Concat(firstLines(r.step.Causes, "causes"), r.withoutCause())
+	r.step.Message = strings.Join(slices.Concat(lines, explanation, r.step.Notes), "\n")
 }
 
 // perform carries out the action, waits, and checks the conditions. It leaves them in the step's result.

@@ -247,8 +247,12 @@ func (m *member) addStateToTally(tally *Tally, now time.Time) {
 func (m *member) addResponsesToHealth(details *health.Details, now time.Time) {
 	getsResponses := m.cohort.behaviour().isPeriodic() && m.cohort.Acks != "0"
 	isNotDue := m.state == waiting && m.waitingSince.After(now)
-	if getsResponses && !m.answered && (m.state == connected || isNotDue) {
+	switch {
+	case !getsResponses || m.answered:
+	case m.state == connected || isNotDue:
 		details.Unanswered++
+	default:
+		details.Unserved++
 	}
 	if m.failing && m.state != stopped {
 		details.Failing++

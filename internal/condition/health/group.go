@@ -184,16 +184,20 @@ func (g *Group) Take(now Instant) *Report {
 		g.reportMembers(now)
 	}
 	for _, a := range g.apps {
+		lacksResults := !a.hasResultsSince(max(g.responsesSince, g.successesSince))
 		switch a.state(now) {
 		case working:
 			r.Working++
 		case undecided:
 			r.Undecided++
-			if !a.hasResultsSince(max(g.responsesSince, g.successesSince)) {
+			if lacksResults {
 				r.Unanswered++
 			}
 		case notWorking:
 			g.noteBroken(now, a)
+			if lacksResults {
+				r.Unserved++
+			}
 		case stopped:
 			continue
 		}

@@ -35,8 +35,9 @@ type Details struct {
 	// Backlogged is how many models are sending more records at once than their library can.
 	Backlogged int
 	// Unanswered is how many clients expect a response, and have had none since their start or since responses were
-	// last forgotten. It includes those that are not due to start, and leaves out those that are kept out.
-	Unanswered int
+	// last forgotten. It includes those that are not due to start. Unserved is how many more have had none, because
+	// they are not connected or do not work.
+	Unanswered, Unserved int
 	// Unused is how many producers have no connection to a broker only because their first record is not due yet.
 	Unused int
 	// Failing is how many clients without an application had an error in their latest response that no library would
@@ -88,6 +89,7 @@ func (d *Details) Extend(later *Details) {
 	d.Unread = later.Unread
 	d.Backlogged = later.Backlogged
 	d.Unanswered = later.Unanswered
+	d.Unserved = later.Unserved
 	d.Unused = later.Unused
 	d.Failing = later.Failing
 	d.Postponed = later.Postponed
@@ -103,6 +105,7 @@ func (d *Details) Add(other *Details) {
 	d.Unread += other.Unread
 	d.Backlogged += other.Backlogged
 	d.Unanswered += other.Unanswered
+	d.Unserved += other.Unserved
 	d.Unused += other.Unused
 	d.Failing += other.Failing
 	d.Postponed += other.Postponed

@@ -47,7 +47,7 @@ type reason struct {
 // Explain returns the denials among the requests, under the ACLs after a step. It leaves out a logged denial that the
 // step has repaired, and a missing DESCRIBE that follows from another missing permission.
 func Explain(p *plan.Plan, last *plan.Step, requests []Request) []Denial {
-	h := &history{plan: p, last: last, setups: map[setupKey]*setup{}}
+	h := &history{plan: p, last: last, setups: map[setupKey]*setup{}, principals: map[principalKey][2]string{}}
 	var reasons []reason
 	denied := map[reason][]Request{}
 	for _, r := range requests {
@@ -76,6 +76,13 @@ type history struct {
 	plan   *plan.Plan
 	last   *plan.Step
 	setups map[setupKey]*setup
+	// principals has a group's principal before and after a step.
+	principals map[principalKey][2]string
+}
+
+type principalKey struct {
+	step  *plan.Step
+	group string
 }
 
 type setupKey struct {
@@ -128,8 +135,23 @@ func (h *history) reasonFor(r Request) (_ reason, isDenied bool) {
 	if now.Deciding != nil {
 		why.deciding = *now.Deciding
 	}
-	why.step = h.plan.Latest(h.last, func(s *plan.Step) bool { return s.ChangesAccess() && h.decide(s.Number-1, r).Allowed })
+	why.step = h.plan.Latest(h.last, func(s *plan.Step) bool { return s.ChangesAccess() && h.wasAllowedBefore(s, r) })
 	return why, true
+}
+
+// wasAllowedBefore decides a request before a step, with the principal that its group had then.
+func (h *history) wasAllowedBefore(s *plan.Step, r Request) bool {
+	if s.Does.Starts && r.Group != "" {
+		key := principalKey{s, r.Group}
+		if _, known := h.principals[key]; !known {
+			c := h.plan.Group(r.Group)
+			h.principals[key] = [2]string{h.plan.Principal(s.Before, c), h.plan.Principal(s.After, c)}
+		}
+		if before, after := h.principals[key][0], h.principals[key][1]; after == r.Principal && before != "" {
+			r.Principal = before
+		}
+	}
+	return h.decide(s.Number-1, r).Allowed
 }
 
 func (h *history) describe(why reason, requests []Request) Denial {

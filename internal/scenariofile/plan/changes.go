@@ -68,7 +68,8 @@ func (p *Plan) Interrupts(s *Step, c *topology.Clients) bool {
 	dependsOn := func(node string) bool { return p.DependsOn(c, node) }
 	isFellowMember := func(name string) bool {
 		other := p.Group(name)
-		return name != c.Name && Subscribes(other) && other.App.GroupID == c.App.GroupID
+		hasFellows := name != c.Name || c.Count > 1
+		return hasFellows && Subscribes(other) && other.App.GroupID == c.App.GroupID
 	}
 	switch does := s.Does; {
 	case slices.ContainsFunc(s.MayEnd, dependsOn):

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"iter"
 	"net/netip"
 	"slices"
 	"strings"
@@ -86,34 +87,51 @@ func credential(u *topology.User) principal.Credential {
 
 // comesFrom reports whether a broker can see a client of the group at an address in the range.
 func (p *Plan) comesFrom(c *topology.Clients, hosts netip.Prefix) bool {
-	return slices.ContainsFunc(p.Addresses(c), hosts.Contains)
+	for address := range p.addresses(c, hosts.Overlaps) {
+		if hosts.Contains(address) {
+			return true
+		}
+	}
+	return false
 }
 
 // Addresses returns the addresses at which a broker can see the group's clients.
-func (p *Plan) Addresses(c *topology.Clients) []netip.Addr {
-	var all []netip.Addr
+func (p *Plan) Addresses(c *topology.Clients) iter.Seq[netip.Addr] {
+	return p.addresses(c, netip.Prefix.IsValid)
+}
+
+// addresses is like [Plan.Addresses], but skips the source ranges that do not matter.
+func (p *Plan) addresses(c *topology.Clients, matters func(netip.Prefix) bool) iter.Seq[netip.Addr] {
+	var listed []netip.Addr
 	direct := c.App != nil // an application leaves an exec node for the advertised addresses
 	for _, to := range c.To {
 		if p.IsExec(to.Node) {
-			all = append(all, p.File.NodeNamed(to.Node).Addresses...)
+			listed = append(listed, p.File.NodeNamed(to.Node).Addresses...)
 		} else {
 			direct = true
 		}
 	}
-	if !direct {
-		return all
+	if direct {
+		listed = append(listed, c.Addresses[:min(c.Count, len(c.Addresses))]...)
 	}
-	if len(c.Addresses) > 0 {
-		return append(all, c.Addresses[:min(c.Count, len(c.Addresses))]...)
-	}
-	origins := c.Origins()
-	for _, o := range origins {
-		first := p.FirstAddress(c, o.From)
-		for i := range DivideUp(c.Count, len(origins)) {
-			all = append(all, fleet.Nth(o.From, first+i))
+	return func(yield func(netip.Addr) bool) {
+		stops := func(address netip.Addr) bool { return !yield(address) }
+		if slices.ContainsFunc(listed, stops) || !direct || len(c.Addresses) > 0 {
+			return
+		}
+		origins := c.Origins()
+		for _, o := range origins {
+			if !matters(o.From) {
+				continue
+			}
+			first := p.FirstAddress(c, o.From)
+			for i := range DivideUp(c.Count, len(origins)) {
+				if stops(fleet.Nth(o.From, first+i)) {
+					return
+				}
+			}
 		}
 	}
-	return all
 }
 
 // FirstAddress returns the index of a group's first address in a prefix: groups share one in the order of their names.

@@ -16,8 +16,11 @@ import (
 // answers says whether each client of a group has had a response. The zero value means that some have not.
 type answers struct {
 	complete bool
-	// unchecked is set once a condition has stopped waiting for clients that were not due. It describes them.
+	// unchecked describes the clients without which a bound has passed, or is "".
 	unchecked string
+	isNotDue  bool // a bound has stopped waiting for them, and no later one waits again
+	// isLockoutExpected is set once a condition has expected that clients are kept out. They need no response.
+	isLockoutExpected bool
 }
 
 // clientsAreUnanswered returns a gap with no upper bound for the metrics errors and denied, if clients of the group
@@ -25,7 +28,7 @@ type answers struct {
 //
 // Example: {connect: a, until: {connected: 100%}, assert: {denied: 0}}. Only two of 30 clients have sent a record.
 func clientsAreUnanswered(q *evaluation, g *Group) *condition.Gap {
-	isAwaited := g.Health.Unanswered > 0 && g.answers == answers{}
+	isAwaited := g.Health.Unanswered > 0 && !g.answers.complete && !g.answers.isNotDue
 	if !q.counts(fleet.CountErrors, fleet.CountDenied) || !isAwaited {
 		return nil
 	}
@@ -35,23 +38,44 @@ func clientsAreUnanswered(q *evaluation, g *Group) *condition.Gap {
 	return gap
 }
 
-// noteAnswers records a group whose clients have all had a response. One that is kept out still needs its own.
+// noteAnswers records a group whose clients have all had a response.
 func (l *Ledger) noteAnswers(g *Group) {
-	isKeptOut := g.Connected < g.Spec.Count
-	if g.Spec.App != nil {
-		isKeptOut = g.Working+g.Undecided < g.Spec.Count
-	}
-	if !isKeptOut && g.Health.Unanswered == 0 {
+	if !g.stopped && g.Health.Unanswered+g.Health.Unserved == 0 {
 		l.answers[g.Spec.Name] = answers{complete: true}
 	}
 }
 
-// forgetAnswers makes all clients need a new response, if the step changes what they may do.
-func (l *Ledger) forgetAnswers() {
-	if l.step.ChangesAccess() {
-		l.unanswered = l.unansweredClients()
-		clear(l.answers)
+// judgeAnswers records the clients that the passed bounds of a step have not covered, because they were kept out.
+func (l *Ledger) judgeAnswers(passed []topology.Check) {
+	all := l.Groups()
+	for _, g := range all {
+		a := l.answers[g.Spec.Name]
+		a.isLockoutExpected = a.isLockoutExpected || all.anyExpects(passed, failures.expectedBy(), g)
+		bound := slices.IndexFunc(passed, func(c topology.Check) bool {
+			return slices.Contains(denials.boundedBy(), c.Metric.Name) && g.isMeasuredBy(&c) && c.HoldsAtZero()
+		})
+		switch {
+		case a.complete, a.isNotDue:
+		case a.isLockoutExpected:
+			a.unchecked = ""
+		case bound >= 0 && g.Health.Unserved > 0:
+			a.unchecked = l.withoutClients(&passed[bound], g, g.Health.Unserved) +
+				"they were not served; add " + g.healthyCondition() + " to that step"
+		}
+		l.answers[g.Spec.Name] = a
 	}
+}
+
+// withoutClients returns the start of a line on a bound that has passed without some clients of a group.
+func (l *Ledger) withoutClients(c *topology.Check, g *Group, n int) string {
+	return fmt.Sprintf("%s in step %d (line %d) for %d of %d clients of group %s: ",
+		c.Metric.Name, l.step.Number, c.At.Line, n, g.Spec.Count, g.Spec.Name)
+}
+
+// forgetAnswers makes all clients need a new response.
+func (l *Ledger) forgetAnswers() {
+	l.unanswered = l.unansweredClients()
+	clear(l.answers)
 }
 
 // StopWaiting records that a condition has waited for the step's timeout. The clients that may not have been due in
@@ -59,17 +83,15 @@ func (l *Ledger) forgetAnswers() {
 func (l *Ledger) StopWaiting(c *topology.Check) {
 	for _, g := range l.Groups().coveredBy(c) {
 		mayNotBeDue := g.NotDue > 0 || g.Round+SettleTime > g.timeout
-		if !mayNotBeDue || g.Health.Unanswered == 0 || g.answers != (answers{}) {
+		if !mayNotBeDue || g.Health.Unanswered == 0 || g.answers.complete || g.answers.isNotDue {
 			continue
 		}
-		l.answers[g.Spec.Name] = answers{unchecked: fmt.Sprintf(
-			"%s in step %d (line %d) for %d of %d clients of group %s: their first request was not due within %v; "+
-				"shorten every, or give the step a longer for",
-			c.Metric.Name, l.step.Number, c.At.Line, g.Health.Unanswered, g.Spec.Count, g.Spec.Name, g.timeout)}
+		l.answers[g.Spec.Name] = answers{isNotDue: true, unchecked: l.withoutClients(c, g, g.Health.Unanswered) +
+			fmt.Sprintf("their first request was not due within %v; shorten every, or give the step a longer for", g.timeout)}
 	}
 }
 
-// unansweredClients describes the clients that a condition has stopped waiting for, and that have had no response since.
+// unansweredClients describes the clients without which a bound has passed, and that have had no response since.
 func (l *Ledger) unansweredClients() []string {
 	lines := slices.Clone(l.unanswered)
 	for _, group := range slices.Sorted(maps.Keys(l.answers)) {

@@ -104,12 +104,20 @@ func (all Groups) Explains(cause *Cause, c *topology.Check, result *CheckResult)
 	if c == nil || c.Metric.Prefix == condition.ProgramPrefix {
 		return len(cause.Groups) == 0 || cause.isOfLab()
 	}
-	harmed := all.coveredBy(c).Where(func(g *Group) bool { return slices.Contains(cause.Groups, g.Spec.Name) })
 	if c.Metric.Prefix != condition.GroupPrefix {
-		return cause.Kind != CauseACL && cause.Kind != CauseQuota
+		isOfNode := cause.Kind == CauseNode && c.Prefix == cause.By
+		keepsClientsOut := len(cause.Groups) > 0 || len(all) == 0 // without groups, the clients are programs
+		return isOfNode || keepsClientsOut && cause.Kind != CauseACL && cause.Kind != CauseQuota
 	}
+	harmed := all.coveredBy(c).Where(func(g *Group) bool { return slices.Contains(cause.Groups, g.Spec.Name) })
 	if len(harmed) == 0 {
 		return false
+	}
+	raisedBy := map[string][]CauseKind{
+		"denied": {CauseACL}, "throttled": {CauseQuota}, "failed": {CauseCertificate, CauseLogin},
+	}[c.Metric.Name]
+	if raisedBy != nil && needsLessHarm(c, result) && result.Outcome == Failed {
+		return slices.Contains(raisedBy, cause.Kind)
 	}
 	var metrics []string
 	switch cause.Kind { //nolint:exhaustive // the others keep connections out, which changes every metric
@@ -120,6 +128,8 @@ func (all Groups) Explains(cause *Cause, c *topology.Check, result *CheckResult)
 		}
 	case CauseQuota:
 		metrics = []string{"throttled", "errors", "working", "records", "delay", "responses", "request", "timeouts", "dropped"}
+	case CauseRate:
+		return c.Metric.Name != "dropped"
 	default:
 		return true
 	}

@@ -134,15 +134,18 @@ func (l *Ledger) awaitsQuotaWindow(group string) bool {
 // those of the step's "until" and then its "assert" conditions. The checks of a program's exit may come before them.
 func (l *Ledger) Pass(results []CheckResult) {
 	var passed []topology.Check
+	var passedResults []CheckResult
 	checks := slices.Concat(l.step.Until, l.step.Assert)
 	results = results[len(results)-len(checks):]
 	for i := range results {
 		if results[i].Outcome == Passed && checks[i].Metric.Prefix == condition.GroupPrefix {
 			passed = append(passed, checks[i])
+			passedResults = append(passedResults, results[i])
 		}
 	}
 	l.forgetTried(passed)
-	l.judgeHarms(passed)
+	l.judgeHarms(passed, passedResults)
+	l.judgeAnswers(passed)
 	for _, g := range l.Groups() {
 		l.history(g.Spec.Name).endStep(g, l.step.Number)
 	}
@@ -173,11 +176,13 @@ func (l *Ledger) forgetTried(passed []topology.Check) {
 }
 
 // RecoveryTimeout returns how long the running groups may need to show that they are unharmed. Only groups with an
-// untried change that a passed condition has already covered count. Without such a group, it returns 0.
+// untried change or an unanswered client that a passed condition has already covered count. Without such a group, it
+// returns 0.
 func (l *Ledger) RecoveryTimeout() (wait time.Duration) {
-	for group, changes := range l.untried {
-		isChecked := slices.ContainsFunc(changes, func(c *untriedChange) bool { return c.checked })
-		if isChecked && l.step.After.Group(group).Running {
+	for group := range l.histories {
+		isChecked := slices.ContainsFunc(l.untried[group], func(c *untriedChange) bool { return c.checked })
+		isConnecting := l.answers[group].unchecked != "" && !l.answers[group].isNotDue
+		if (isChecked || isConnecting) && l.step.After.Group(group).Running {
 			wait = max(wait, l.plan.Round(l.plan.Group(group))+SettleTime)
 		}
 	}

@@ -59,18 +59,28 @@ func (all Groups) leastIfServed(m *condition.Metric, g *Group) int {
 	return 0
 }
 
-// tolerates reports whether a condition is an upper bound that would be false if the metric counted all of a group's
-// requests in the step. errors: "< 1%" is an example. errors: "< 100000" for 75 requests says nothing about them.
-func (all Groups) tolerates(c *topology.Check, g *Group) bool {
-	own, _ := g.basis(&c.Metric)
-	worst := float64(own)
+// anyExpects reports whether a condition on one of some metrics expects harm to a running group.
+func (all Groups) anyExpects(passed []topology.Check, metrics []string, g *Group) bool {
+	return !g.stopped && slices.ContainsFunc(passed, func(c topology.Check) bool {
+		return slices.Contains(metrics, c.Metric.Name) && g.isMeasuredBy(&c) && all.expectsHarm(&c, g)
+	})
+}
+
+// tolerated returns how many events a passed upper bound has counted, if it would be false with all of a group's
+// requests among them. errors: "< 1%" is an example. errors: "< 100000" for 75 requests says nothing about them.
+func (all Groups) tolerated(c *topology.Check, passed *CheckResult, g *Group) int {
+	perEvent := 1.0 // in the condition's unit
 	if c.Metric.Unit == condition.Share {
 		total := 0
 		for _, other := range all.coveredBy(c) {
 			n, _ := other.basis(&c.Metric)
 			total += n
 		}
-		worst = condition.Whole * worst / float64(max(total, 1))
+		perEvent = condition.Whole / float64(max(total, 1))
 	}
-	return c.Check(condition.AtLeast(worst, "")).Outcome == condition.Failed
+	requests, _ := g.basis(&c.Metric)
+	if passed.Value == nil || c.Check(condition.AtLeast(float64(requests)*perEvent, "")).Outcome != condition.Failed {
+		return 0
+	}
+	return int(math.Round(*passed.Value / perEvent))
 }

@@ -16,8 +16,8 @@ import (
 // This file has the rule that harm which the run has seen is unchecked, unless the file expects it.
 //
 // Harm comes in stretches. A stretch lasts until the end of a step at which its group has recovered. A passed condition
-// that expects the harm covers the whole stretch, and so does a fault that the file injects, except for denials. An
-// upper bound covers only the events that it has counted.
+// that expects the harm covers the whole stretch. A fault that the file injects covers the rest of it, except for
+// denials. An upper bound covers only the events that it has counted.
 
 // harmKind is a kind of harm. Each kind has its own stretches, because expecting one says nothing about the others.
 type harmKind int
@@ -63,6 +63,7 @@ type stretch struct {
 	from      *plan.Step // the step of the first of them
 	lastError string
 	expected  bool
+	injected  bool // a fault explains what follows
 }
 
 // harmLog is the harm to one group.
@@ -70,7 +71,7 @@ type harmLog struct {
 	current [harmKinds]stretch
 	// first has the first stretch that has ended although nothing expected it.
 	first [harmKinds]stretch
-	// tolerated is set from a passed upper bound until the next step begins.
+	// tolerated is set from a passed upper bound that has counted some of the harm, until the next step begins.
 	tolerated [harmKinds]bool
 	isBehind  bool // the group was throttled and behind at behindAt, and that is recent
 	behindAt  time.Time
@@ -83,9 +84,15 @@ func (l *Ledger) harmOf(group string) *harmLog {
 	return l.harms[group]
 }
 
+// beginHarms ends the upper bounds of the previous step, and notes the fault that this one injects.
 func (l *Ledger) beginHarms() {
-	for _, log := range l.harms {
+	for i := range l.plan.File.Scenario.Clients {
+		c := &l.plan.File.Scenario.Clients[i]
+		log := l.harmOf(c.Name)
 		log.tolerated = [harmKinds]bool{}
+		if l.step.After.Group(c.Name).Running && l.plan.Interrupts(l.step, c) {
+			log.current[failures].injected = true
+		}
 	}
 }
 
@@ -94,10 +101,10 @@ func (l *Ledger) noteHarm(period *Group, now time.Time) {
 	log := l.harmOf(period.Spec.Name)
 	for kind := range harmKinds {
 		n := kind.countIn(period)
-		if n <= 0 || log.tolerated[kind] {
+		s := &log.current[kind]
+		if n <= 0 || log.tolerated[kind] || s.injected {
 			continue
 		}
-		s := &log.current[kind]
 		if s.count == 0 {
 			s.from = l.step
 		}
@@ -129,23 +136,21 @@ func (l *Ledger) isThrottled(g *Group) bool {
 }
 
 // judgeHarms applies the passed conditions of a step to its stretches, and ends those of the groups that have recovered.
-func (l *Ledger) judgeHarms(passed []topology.Check) {
+func (l *Ledger) judgeHarms(passed []topology.Check, results []CheckResult) {
 	all := l.Groups()
 	for _, g := range all {
 		log := l.harmOf(g.Spec.Name)
-		anyOn := func(metrics []string, says func(*topology.Check, *Group) bool) bool {
-			return slices.ContainsFunc(passed, func(c topology.Check) bool {
-				return slices.Contains(metrics, c.Metric.Name) && g.isMeasuredBy(&c) && !g.stopped && says(&c, g)
-			})
-		}
 		for kind := range harmKinds {
 			s := &log.current[kind]
-			isInjected := kind == failures && l.plan.Interrupts(l.step, g.Spec)
-			s.expected = s.expected || isInjected || anyOn(kind.expectedBy(), all.expectsHarm)
-			log.tolerated[kind] = anyOn(kind.boundedBy(), all.tolerates)
-			if log.tolerated[kind] {
-				s.count = max(s.count-kind.countIn(g), 0)
+			s.expected = s.expected || all.anyExpects(passed, kind.expectedBy(), g)
+			tolerated := 0
+			for i := range passed {
+				if c := &passed[i]; slices.Contains(kind.boundedBy(), c.Metric.Name) && g.isMeasuredBy(c) {
+					tolerated = max(tolerated, all.tolerated(c, &results[i], g))
+				}
 			}
+			log.tolerated[kind] = tolerated > 0
+			s.count = max(s.count-min(tolerated, kind.countIn(g)), 0)
 			lasts := kind == backlogs && (log.isBehind || g.WasThrottled())
 			if g.hasRecovered() && !lasts {
 				log.first[kind] = log.unexpected(kind)

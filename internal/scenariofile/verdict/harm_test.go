@@ -6,12 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/condition/health"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // periodOf returns what one client sees in a step of 20 requests. The letters are: s for served, d for denied, e for
-// errors, 1 for one error and then success, b for throttled and behind, t for only throttled, and u for no response yet.
+// errors, 1 for one error and then success, b for throttled and behind, t for only throttled, u for no response yet,
+// and k for kept out.
 func periodOf(letter rune) *fleet.Tally {
 	t := fleet.NewTally()
 	t.Started, t.Requests, t.Connected, t.Working = true, true, 1, 1
@@ -33,6 +35,8 @@ func periodOf(letter rune) *fleet.Tally {
 		if letter == 'b' {
 			t.Health.Postponed = 1
 		}
+	case 'k':
+		t.Connected, t.Working, t.Waiting, t.Health.Unserved = 0, 0, 1, 1
 	case 'u':
 		t.Working, t.Undecided, t.Health.Unanswered = 0, 1, 1
 		t.Counts = counts{}
@@ -52,7 +56,16 @@ func ledgerAfter(t *testing.T, group, steps, letters string) *Ledger {
 			l.MarkChange()
 		}
 		l.Add(Tallies{"a": periodOf(letter)})
-		l.Pass(slices.Repeat([]CheckResult{{Outcome: Passed}}, len(s.Until)+len(s.Assert)))
+		var results []CheckResult
+		for _, c := range slices.Concat(s.Until, s.Assert) {
+			result := l.Groups().Check("assert", &c)
+			result.Outcome = Passed
+			if c.Op == condition.Equal { // it may have been judged before the step's end
+				result.Value = &c.Value
+			}
+			results = append(results, result)
+		}
+		l.Pass(results)
 	}
 	return l
 }
@@ -84,6 +97,8 @@ func TestHarmIsUncheckedUnlessTheFileExpectsItsStretch(t *testing.T) {
 		{[]string{assert("errors: '< 5'")}, "s1", 0},
 		{[]string{assert("errors: '< 5'"), wait}, "s11", 1},
 		{[]string{assert("denied: 0")}, "s1", 1},
+		{[]string{assert("errors: 0")}, "s1", 1},
+		{[]string{"{restart: b}"}, "es", 1},
 		{[]string{"{kill: b}", "{start: b}", wait, wait}, "seees", 0},
 		{[]string{"{restart: b}", wait, wait}, "sese", 1},
 		{[]string{"{restart: b}", wait}, "sds", 1},
@@ -140,6 +155,35 @@ func TestOnlyClientsThatWereNotDueAreUncheckedAfterTheTimeout(t *testing.T) {
 		l.Add(Tallies{"a": periodOf('s')})
 		if unchecked := l.unansweredClients(); len(unchecked) > 0 {
 			t.Errorf("every %s: after a response, unchecked = %q", every, unchecked)
+		}
+	}
+}
+
+func TestABoundThatPassesWithoutClientsThatAreKeptOutLeavesThemUnchecked(t *testing.T) {
+	for _, c := range []struct {
+		steps, letters string
+		unchecked      int
+	}{
+		{"{for: 1s, assert: {denied: 0}}", "kk", 1},
+		{"{for: 1s, assert: {denied: 0}}", "sk", 0},
+		{"{for: 1s, assert: {denied: 0}}, {for: 1s}", "kks", 0},
+		{"{for: 1s, assert: {denied: 0, connected: 0}}", "kk", 0},
+		{"{for: 1s, assert: {dropped: 0}}", "kk", 0},
+	} {
+		if got := ledgerAfter(t, producer, c.steps, c.letters).unansweredClients(); len(got) != c.unchecked {
+			t.Errorf("%+v: unchecked = %q", c, got)
+		}
+	}
+}
+
+func TestUntilEndsAtOnceOnlyIfTooFewFirstRecordsAreDueInTime(t *testing.T) {
+	for unused, isFinal := range map[int]bool{99: true, 33: false} {
+		g := groupOf("busy", &fleet.Tally{Started: true, Connected: 100 - unused, Waiting: unused, Health: health.Details{Unused: unused}})
+		g.Spec.Count = 100
+		g.Spec.Every = time.Minute
+		g.timeout = 30 * time.Second
+		if got := (Groups{g}).Check("until", parseCheck(t, "connected = 100")); got.Outcome != Inconclusive || got.Final != isFinal {
+			t.Errorf("with %d unused, check = %+v, want it inconclusive and final: %t", unused, got, isFinal)
 		}
 	}
 }

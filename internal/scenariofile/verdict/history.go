@@ -17,7 +17,7 @@ type History struct {
 	Served   bool
 	// Connections is how many connections they had then.
 	Connections int
-	// LoginError is the latest failed TLS handshake or SASL login since then, or "".
+	// LoginError is the latest failed TLS handshake or SASL login since then and since the last change of access, or "".
 	LoginError string
 
 	ranFrom, ranUntil time.Time // its latest run, as far as it was observed
@@ -38,6 +38,12 @@ func (l *Ledger) beginHistories() {
 	for _, name := range l.step.Names {
 		h := l.history(name)
 		*h = History{ServedIn: h.ServedIn, Connections: h.Connections}
+	}
+}
+
+func (l *Ledger) forgetLoginErrors() {
+	for _, h := range l.histories {
+		h.LoginError = ""
 	}
 }
 

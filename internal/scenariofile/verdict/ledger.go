@@ -169,7 +169,10 @@ func (l *Ledger) MarkChange() (isFirst bool) {
 	}
 	l.hasChanged = true
 	l.noteChange()
-	l.forgetAnswers()
+	if l.step.ChangesAccess() {
+		l.forgetAnswers()
+		l.forgetLoginErrors()
+	}
 	for _, g := range l.Groups() {
 		if l.step.Does.KeepsErrors {
 			g.ForgetSuccesses()

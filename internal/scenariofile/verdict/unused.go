@@ -43,7 +43,7 @@ func (q *evaluation) outlastsTimeout() bool {
 		if g.Health.Unused > 0 && g.timeout > 0 {
 			const slack = 2 // the records are not spread quite evenly
 			due := slack + math.Ceil(float64(g.Spec.Count)*g.timeout.Seconds()/g.Spec.Every.Seconds())
-			late += max(min(float64(g.Spec.Count)-due, float64(g.Health.Unused)), 0)
+			late += max(float64(g.Health.Unused)-due, 0)
 		}
 	}
 	if !q.isUntil || late == 0 {
