@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -75,7 +76,9 @@ func (r *run) attachChecks() {
 		case len(s.Checks) == 0:
 			all = append(all, report.Check{Step: step, State: report.Passed})
 		}
-		for k := first; k < len(all); k++ {
+		planned := &r.plan.Steps[i]
+		nameSaysAll := planned.Does.KeepsResponses && strings.HasPrefix(s.Name, string(planned.Action)+" ") // as "connect a" does
+		for k := first; k < len(all) && !nameSaysAll; k++ {
 			all[k].Change = s.Change
 		}
 	}
