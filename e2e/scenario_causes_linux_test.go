@@ -12,6 +12,7 @@ import (
 
 const (
 	aliceWrites    = `{principal: "User:alice", operation: WRITE, resource: "Topic:t"}`
+	aliceIsDenied  = `{principal: "User:alice", permission: DENY, operation: WRITE, resource: "Topic:t"}`
 	withAuthorizer = oneTopic + plainSubnet +
 		"nodes: {broker1: {kind: broker, config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}}}\n"
 	aliceMayWrite = withAuthorizer + "acls: [" + aliceWrites + "]\n"
@@ -57,7 +58,7 @@ func TestAFailedGateNamesOnlyItsCause(t *testing.T) {
 			gateCause{"acl", "WRITE TOPIC:t", 0},
 		},
 		"a denial that no broker logs": {
-			withAuthorizer + "acls: [" + aliceWrites + `, {principal: "User:alice", permission: DENY, operation: WRITE, resource: "Topic:t"}]` +
+			withAuthorizer + "acls: [" + aliceWrites + ", " + aliceIsDenied + "]" +
 				"\nclients: {a: {count: 1, app: java-producer, every: 100ms, " + asAlice + "}}\n" +
 				"steps: [{connect: a, until: {errors: '> 0'}, timeout: 2m, assert: {working: 1}}]\n",
 			gateCause{"acl", "WRITE TOPIC:t", 0},
@@ -83,6 +84,17 @@ func TestAFailedGateNamesOnlyItsCause(t *testing.T) {
 			strings.Replace(tlsClient, "kind: broker", "kind: broker, config: {listener.name.ssl.max.connections: 2}", 1) +
 				"  - {restart: broker1, until: {connected: 100%}, timeout: 2m, assert: {dropped: 0}}\n",
 			gateCause{"node", "broker1", 2},
+		},
+		"a record limit before a restart": {
+			standardLab + "clients: {a: {count: 1, behaviour: produce, topic: t, every: 100ms, record-size: 50KiB, reconnect: java}}\n" + healthy +
+				"  - config: {broker1: {message.max.bytes: 20000}}\n" +
+				"  - {restart: broker1, until: {responses: '> 3'}, timeout: 2m, assert: {errors: 0}}\n",
+			gateCause{"config", "message.max.bytes", 2},
+		},
+		"a certificate that is not sent": {
+			aliceMayWrite + "clients: {a: {count: 1, behaviour: produce, " + asAlice + "}}\n" + healthy +
+				"  - certificate: {user: alice, ca: new}\n" + reconnect,
+			gateCause{"acl", "WRITE TOPIC:t", 2},
 		},
 		"a rotated password": {
 			standardLab + "clients: {a: {count: 2, listener: SASL_SSL, user: alice, mechanism: SCRAM-SHA-256, reconnect: java}}\n" + healthy +

@@ -59,3 +59,25 @@ func TestAPassSaysHowLongTheClientsRanAfterTheLastChange(t *testing.T) {
 		t.Errorf("afterLastChange = %+v of %.1f s, want the time since step 2", s.AfterLastChange, s.Seconds)
 	}
 }
+
+func TestHarmThatNoResponseReportsIsUnchecked(t *testing.T) {
+	t.Parallel()
+	for name, text := range map[string]string{
+		"records without acks are denied": aliceMayWrite +
+			"clients: {a: {count: 1, behaviour: produce, acks: 0, every: 100ms, reconnect: java, " + asAlice + "}}\nsteps:\n" +
+			"  - {connect: a, until: {connected: 1}, timeout: 2m}\n  - acls: {add: [" + aliceIsDenied + "]}\n" +
+			"  - {until: {attempts: '> 1'}, timeout: 2m}\n  - acls: {remove: [" + aliceIsDenied + "]}\n" +
+			"  - {disconnect: a}\n  - {connect: a, until: {connected: 1}, timeout: 2m}\n",
+		"a consumer gets fewer records": shortWindow + "clients:\n  p: {count: 2, behaviour: produce, topic: t, every: 100ms, record-size: 5KiB}\n" +
+			"  c: {count: 1, behaviour: consume, topic: t, every: 3s}\nsteps:\n  - {connect: [p, c], until: {connected: 100%}, timeout: 2m}\n" +
+			"  - {quota: {client-id: c, consumer_byte_rate: 20000}, for: 7s, assert: {connected: 100%, errors: 0}}\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			code, r := runScenarios(t, "--strict", writeFile(t, t.TempDir(), "s.yaml", text))
+			if s := r.Scenarios[0]; code != 2 || len(s.Unchecked) != 1 {
+				t.Errorf("run = exit %d with %q and unchecked %q, want exit 2 and one entry", code, s.Message, s.Unchecked)
+			}
+		})
+	}
+}

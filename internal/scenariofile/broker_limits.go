@@ -33,6 +33,12 @@ type reachedLimit struct {
 
 func (l *reachedLimit) setting() string { return l.key + "=" + l.value }
 
+// slots returns the number in the value, which for an override follows an address.
+func (l *reachedLimit) slots() int {
+	n, _ := strconv.Atoi(l.value[strings.LastIndex(l.value, ":")+1:]) // the broker has accepted it
+	return n
+}
+
 // onListeners returns a function that reports whether a group uses one of the listeners.
 func onListeners(names ...string) func(*verdict.Group) bool {
 	return func(g *verdict.Group) bool {

@@ -74,8 +74,8 @@ func (r *run) findCauses(ctx context.Context, began time.Time) causes {
 	r.progress("looking for the cause")
 	paths, links := r.pathFindings(ctx)
 	limits, full := r.limitFindings(ctx, began)
-	found := slices.Concat(r.denialFindings(ctx), r.loginFindings(), paths, limits, r.quotaFindings(), links,
-		r.interruptionFindings(), r.addressFindings())
+	found := slices.Concat(r.denialFindings(ctx), r.loginFindings(), paths, limits, r.quotaFindings(),
+		r.configFindings(), links, r.interruptionFindings(), r.addressFindings())
 	isCertain := slices.ContainsFunc(found, func(f finding) bool { return f.isCertain })
 	return causes{findings: found, isCertain: isCertain || len(r.descriptors.exhausted) > 0, full: full}
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/denial"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/program"
@@ -78,11 +79,22 @@ func (r *run) denialFindings(ctx context.Context) []finding {
 		who := ""
 		if len(harmed) > 0 {
 			who = " (" + harmed.Title() + ")"
+			r.explainAnonymous(&d, harmed[0].Spec)
 		}
 		found = append(found, newFinding(verdict.CauseACL, d.Permission, harmed, d.Step,
 			append([]string{d.Caller + who + " " + d.What}, d.Details...)...))
 	}
 	return found
+}
+
+// explainAnonymous adds why a group has connected without its certificate, as ssl.client.auth=requested allows.
+func (r *run) explainAnonymous(d *denial.Denial, c *topology.Clients) {
+	obstacles := r.plan.Obstacles(r.planned, c, r.hasExpired)
+	if d.Principal != principal.Anonymous || d.Step != nil || len(obstacles) == 0 {
+		return
+	}
+	d.Step = obstacles[0].Step
+	d.Details = append(d.Details, "The clients are anonymous because "+obstacles[0].Text, stepSentence(d.Step))
 }
 
 func reportsDenial(g *verdict.Group) bool {
@@ -92,23 +104,23 @@ func reportsDenial(g *verdict.Group) bool {
 // unloggedRequests returns what a group needs from each of its addresses. Brokers do not log every denial: an
 // idempotent producer that may write to no topic fails at InitProducerId.
 func (r *run) unloggedRequests(c *topology.Clients) []denial.Request {
-	principal := r.plan.Principal(r.state, c)
+	name := r.plan.Principal(r.state, c)
 	mayBeBehindNode := slices.ContainsFunc(c.To, func(to topology.Endpoint) bool { return r.plan.IsExec(to.Node) })
-	if principal == "" || mayBeBehindNode {
+	if name == "" || mayBeBehindNode {
 		return nil
 	}
 	var requests []denial.Request
 	for address := range r.plan.Addresses(c) {
-		requests = append(requests, requestsFor(c, c.Broker, principal, address)...)
+		requests = append(requests, requestsFor(c, c.Broker, name, address)...)
 	}
 	return requests
 }
 
 // requestsFor returns the permissions that a client of a group needs.
-func requestsFor(c *topology.Clients, broker, principal string, from netip.Addr) []denial.Request {
+func requestsFor(c *topology.Clients, broker, name string, from netip.Addr) []denial.Request {
 	var requests []denial.Request
 	for _, q := range plan.Permissions(c) {
-		q.Principal = principal
+		q.Principal = name
 		q.Client = from
 		requests = append(requests, denial.Request{Query: q, Broker: broker, Group: c.Name})
 	}

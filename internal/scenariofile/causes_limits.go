@@ -63,17 +63,19 @@ func (r *run) limitFinding(same []reachedLimit) finding {
 		waits := g.Lacking() > 0 || l.isPerAddress // an address at its limit is refused instead
 		return l.kind == verdict.CauseRate || waits && g.LacksConnections()
 	})
+	demand := l.note
+	fits := false
+	if needed := connectionDemand(users, l); l.kind == verdict.CauseLimit && needed > 0 {
+		demand = describeDemand(users, needed)
+		fits = needed <= l.slots() // then something else holds its slots, as a rate does
+	}
 	what := fmt.Sprintf("%s is reached %s", l.setting(), placeOf(same))
 	if l.kind == verdict.CauseQueue {
 		what = fmt.Sprintf("the accept queue is full %s, with %s", placeOf(same), l.setting())
 	}
-	if len(harmed) > 0 {
+	if len(harmed) > 0 && !fits {
 		verb := map[bool]string{true: "had to wait", false: "could not connect"}[l.kind == verdict.CauseRate]
 		what = fmt.Sprintf("%s %s: %s", harmed.Who(), verb, what)
-	}
-	demand := l.note
-	if l.kind == verdict.CauseLimit {
-		demand = connectionDemand(users, same)
 	}
 	since, origin := r.originOf(l.broker, l.key)
 	if since != nil {
@@ -82,7 +84,7 @@ func (r *run) limitFinding(same []reachedLimit) finding {
 	f := newFinding(l.kind, l.key, harmed, since, what, demand, origin)
 	othersMayHoldSlots := len(r.named) > 0 || r.vanished || len(r.groups()) == 0 // programs, or clients that have vanished
 	f.isCertain = l.kind == verdict.CauseRate || l.isPerAddress || l.kind == verdict.CauseLimit && othersMayHoldSlots
-	f.isWeak = l.kind == verdict.CauseQueue
+	f.isWeak = l.kind == verdict.CauseQueue || fits
 	return f
 }
 
@@ -112,27 +114,27 @@ func placeOf(same []reachedLimit) string {
 	return place
 }
 
-// connectionDemand says how many connections the groups under a limit need, or returns "" if the run has not counted
-// that. An application's need is known once all of its group have worked.
-func connectionDemand(users verdict.Groups, same []reachedLimit) string {
-	address := same[0].address
+// connectionDemand returns how many connections the groups under a limit need, or 0 if the run has not counted that.
+// An application's need is known once all of its group have worked.
+func connectionDemand(users verdict.Groups, l *reachedLimit) int {
 	total := 0
 	for _, g := range users {
-		isFromOthers := same[0].isPerAddress && !onlyFrom(g, []netip.Addr{address})
+		isFromOthers := l.isPerAddress && !onlyFrom(g, []netip.Addr{l.address})
 		switch {
 		case g.IsStopped():
 		case isFromOthers, g.Spec.App != nil && g.History.Connections == 0:
-			return ""
+			return 0
 		case g.Spec.App != nil:
 			total += g.History.Connections
 		default:
 			total += g.Spec.Count
 		}
 	}
-	if total == 0 {
-		return ""
-	}
-	connections := textfmt.Plural(total, "connection")
+	return total
+}
+
+func describeDemand(users verdict.Groups, needed int) string {
+	connections := textfmt.Plural(needed, "connection")
 	if slices.ContainsFunc(users, func(g *verdict.Group) bool { return g.Spec.App != nil }) {
 		return fmt.Sprintf("The clients had %s in all when they last worked", connections)
 	}

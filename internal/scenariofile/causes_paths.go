@@ -181,7 +181,7 @@ func (r *run) interruptionFindings() []finding {
 			isRepair := s.Does.Resumes || s.Does.Starts && !s.Does.Ends
 			return s.Number > g.History.ServedIn && !isRepair && !s.Does.KeepsResponses && r.plan.Interrupts(s, g.Spec)
 		})
-		hasRecovered := g.Lacking() == 0
+		hasRecovered := g.Lacking()+g.Health.Failing == 0
 		if since == nil || !hasRecovered || !r.wasDisturbed(g) {
 			continue
 		}

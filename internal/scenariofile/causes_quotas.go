@@ -21,7 +21,8 @@ func (r *run) quotaFindings() []finding {
 	harmed := map[use]verdict.Groups{}
 	for _, g := range r.groups() {
 		quota, rate, isSet := r.plan.ByteRateQuota(r.state, g.Spec)
-		mayBeThrottled := g.WasThrottled() || plan.IsReal(g.Spec) && (r.hasSuffered(g) || r.plan.ExceedsQuota(r.state, g.Spec))
+		needsMore := g.HidesThrottling() && r.plan.ExceedsQuota(r.state, g.Spec)
+		mayBeThrottled := g.WasThrottled() || needsMore || plan.IsReal(g.Spec) && r.hasSuffered(g)
 		if !isSet || !mayBeThrottled {
 			continue
 		}

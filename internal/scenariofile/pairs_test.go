@@ -29,13 +29,13 @@ const (
 	libraryFails = "fails for the library"
 )
 
-// finding is a pair's condition in a step, and how its verdicts relate.
-type finding struct {
+// pairFinding is a pair's condition in a step, and how its verdicts relate.
+type pairFinding struct {
 	pair, step   int
 	metric, kind string
 }
 
-// relate returns the kinds of finding of a condition.
+// relate returns the kinds of pairFinding of a condition.
 func relate(model, library verdict.Outcome) []string {
 	var kinds []string
 	if library == verdict.Failed {
@@ -61,7 +61,7 @@ func (quietWatcher) Progress(string)       {}
 func (quietWatcher) StepEnded(*StepResult) {}
 
 // runPairs runs every step, also after one that has failed, and returns the findings with their descriptions.
-func runPairs(ctx context.Context, l *pairLab, s *Scenario) map[finding]string {
+func runPairs(ctx context.Context, l *pairLab, s *Scenario) map[pairFinding]string {
 	r := newRun(s, quietWatcher{})
 	if err := r.setUp(ctx); err != nil {
 		ginkgo.Fail(err.Error())
@@ -70,7 +70,7 @@ func runPairs(ctx context.Context, l *pairLab, s *Scenario) map[finding]string {
 	defer r.sampler.stop()
 	defer r.closeHeaps()
 	defer r.closePrograms(ctx)
-	found := map[finding]string{}
+	found := map[pairFinding]string{}
 	for i := range s.plan.Steps {
 		planned := &s.plan.Steps[i]
 		step := r.runStep(ctx, planned)
@@ -90,7 +90,7 @@ func runPairs(ctx context.Context, l *pairLab, s *Scenario) map[finding]string {
 					kinds = slices.DeleteFunc(kinds, func(kind string) bool { return kind == unmeasured })
 				}
 				for _, kind := range kinds {
-					found[finding{k, i, c[0], kind}] = fmt.Sprintf("step %d (%.40s), %s %s\n  {%s}\n  model %s (%s) %s\n  library %s (%s) %s",
+					found[pairFinding{k, i, c[0], kind}] = fmt.Sprintf("step %d (%.40s), %s %s\n  {%s}\n  model %s (%s) %s\n  library %s (%s) %s",
 						step.Number, step.Name, c[0], kind, p.keys,
 						model.Observed, model.Note, notesOf(step, "model", k), library.Observed, library.Note, notesOf(step, "library", k))
 				}
@@ -105,11 +105,11 @@ func notesOf(step *StepResult, side string, pair int) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(step.Notes), ofOther), "; ")
 }
 
-// pairCounts counts the pairs that have a finding of some kinds.
+// pairCounts counts the pairs that have a pairFinding of some kinds.
 type pairCounts struct{ all, onKafka, libraryFails, falsePasses, differedOnce, imprecise, unverified int }
 
-func (c *pairCounts) add(l *pairLab, found, repeated map[finding]string) {
-	pairsWith := func(findings map[finding]string, kinds ...string) int {
+func (c *pairCounts) add(l *pairLab, found, repeated map[pairFinding]string) {
+	pairsWith := func(findings map[pairFinding]string, kinds ...string) int {
 		pairs := map[int]bool{}
 		for f := range findings {
 			if slices.Contains(kinds, f.kind) {
@@ -172,17 +172,17 @@ func TestModelsPassNothingThatTheirLibrariesFail(t *testing.T) {
 func describePairs(t *testing.T, l *pairLab, counts *pairCounts) {
 	t.Helper()
 	ginkgo.Describe(l.title(), ginkgo.Ordered, func() {
-		var found map[finding]string
+		var found map[pairFinding]string
 		ginkgo.It("runs", func(ctx ginkgo.SpecContext) { found = runPairs(ctx, l, planPairs(t, l)) })
 		ginkgo.It("has no false pass that repeats", func(ctx ginkgo.SpecContext) {
 			repeated := maps.Clone(found)
-			maps.DeleteFunc(repeated, func(f finding, _ string) bool { return f.kind == libraryFails })
+			maps.DeleteFunc(repeated, func(f pairFinding, _ string) bool { return f.kind == libraryFails })
 			for _, text := range slices.Sorted(maps.Values(repeated)) {
 				t.Logf("%s: %s", l.title(), text)
 			}
 			if len(repeated) > 0 {
 				again := runPairs(ctx, l, planPairs(t, l))
-				maps.DeleteFunc(repeated, func(f finding, _ string) bool { return again[f] == "" })
+				maps.DeleteFunc(repeated, func(f pairFinding, _ string) bool { return again[f] == "" })
 			}
 			counts.add(l, found, repeated)
 			for f, text := range repeated {

@@ -57,7 +57,7 @@ type member struct {
 	sampledPhase      Phase // the connection's latest phase whose latency has been added to the tally
 	admissionRecorded bool  // the AdmissionLatency of the current connection has been recorded
 	throttled         bool  // the latest response on the connection had a throttle time
-	postponed         bool  // that throttle time was longer than the time between two requests
+	postponed         bool  // that throttle time was longer than the time between two requests, or records were left unread
 	admitted          bool  // the member has been connected, and has not lost a connection since
 	answered          bool  // a response has counted since the population last forgot responses or successes
 	failing           bool  // the latest response that counted had an error that no library would retry

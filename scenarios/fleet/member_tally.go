@@ -97,7 +97,7 @@ func (m *member) countResponse(tally *Tally, summary *responseSummary) {
 	sent := m.sentAt
 	m.sentAt = time.Time{}
 	m.throttled = summary.throttle > 0
-	m.postponed = summary.throttle > m.cohort.Every
+	m.postponed = summary.throttle > m.cohort.Every || summary.hasMore
 	if summary.noResponse {
 		return
 	}
@@ -257,7 +257,7 @@ func (m *member) addResponsesToHealth(details *health.Details, now time.Time) {
 	if m.failing && m.state != stopped {
 		details.Failing++
 	}
-	if m.throttled && m.postponed {
+	if m.postponed && m.state != stopped {
 		details.Postponed++
 	}
 }

@@ -43,7 +43,8 @@ type Details struct {
 	// Failing is how many clients without an application had an error in their latest response that no library would
 	// retry. Rejected counts such responses.
 	Failing, Rejected int
-	// Postponed is how many clients without an application are throttled for longer than the time between two requests.
+	// Postponed is how many clients without an application are throttled for longer than the time between two
+	// requests, or have left records unread in their latest fetch.
 	Postponed int
 	// Oldest is the operation that has been waiting longest, among the applications that do not work.
 	Oldest Operation

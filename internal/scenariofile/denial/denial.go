@@ -27,6 +27,7 @@ type Request struct {
 // Denial is the requests of one principal for one permission that are denied for one reason.
 type Denial struct {
 	Groups     []string
+	Principal  string
 	Permission string     // such as WRITE Topic:orders
 	Step       *plan.Step // since which they are denied; nil if no step has changed that
 
@@ -155,7 +156,8 @@ func (h *history) wasAllowedBefore(s *plan.Step, r Request) bool {
 }
 
 func (h *history) describe(why reason, requests []Request) Denial {
-	d := Denial{Permission: fmt.Sprintf("%s %s:%s", why.Operation, why.Type, why.Name), Step: why.step}
+	d := Denial{Principal: why.Principal, Step: why.step}
+	d.Permission = fmt.Sprintf("%s %s:%s", why.Operation, why.Type, why.Name)
 	var addresses []netip.Addr
 	for _, r := range requests {
 		addresses = append(addresses, r.Client)

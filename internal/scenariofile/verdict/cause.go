@@ -27,6 +27,7 @@ const (
 	CauseLimit       CauseKind = "limit"
 	CauseRate        CauseKind = "rate"
 	CauseQuota       CauseKind = "quota"
+	CauseConfig      CauseKind = "config"
 	CauseQueue       CauseKind = "queue"
 	CauseAddress     CauseKind = "address"
 )
@@ -120,17 +121,17 @@ func (all Groups) Explains(cause *Cause, c *topology.Check, result *CheckResult)
 		return slices.Contains(raisedBy, cause.Kind)
 	}
 	var metrics []string
-	switch cause.Kind { //nolint:exhaustive // the others keep connections out, which changes every metric
-	case CauseACL:
+	switch {
+	case cause.Kind == CauseACL, cause.By == "message.max.bytes": // these fail requests on a connection that stays
 		metrics = []string{"denied", "errors", "working", "records", "delay", "rebalances"}
 		if slices.ContainsFunc(harmed, func(g *Group) bool { return g.Spec.Acks == "0" }) { // the broker closes them
 			metrics = []string{"dropped", "connected", "waiting", "attempts"}
 		}
-	case CauseQuota:
+	case cause.Kind == CauseQuota:
 		metrics = []string{"throttled", "errors", "working", "records", "delay", "responses", "request", "timeouts", "dropped"}
-	case CauseRate:
+	case cause.Kind == CauseRate:
 		return c.Metric.Name != "dropped"
-	default:
+	default: // the others keep connections out, which changes every metric
 		return true
 	}
 	return slices.Contains(metrics, plan.Family(c.Metric.Name)) && needsLessHarm(c, result)

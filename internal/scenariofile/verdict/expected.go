@@ -66,6 +66,13 @@ func (all Groups) anyExpects(passed []topology.Check, metrics []string, g *Group
 	})
 }
 
+// expectsDrops reports whether a condition on the group's dropped connections has passed although it had some.
+func (g *Group) expectsDrops(passed []topology.Check) bool {
+	return g.Counts[fleet.CountDropped] > 0 && slices.ContainsFunc(passed, func(c topology.Check) bool {
+		return c.Metric.Name == string(fleet.CountDropped) && g.isMeasuredBy(&c)
+	})
+}
+
 // tolerated returns how many events a passed upper bound has counted, if it would be false with all of a group's
 // requests among them. errors: "< 1%" is an example. errors: "< 100000" for 75 requests says nothing about them.
 func (all Groups) tolerated(c *topology.Check, passed *CheckResult, g *Group) int {

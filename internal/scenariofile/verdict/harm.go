@@ -53,6 +53,8 @@ func (k harmKind) countIn(g *Group) int {
 		return 0
 	case g.Spec.App != nil:
 		return g.Counts[fleet.CountErrors] - denied
+	case g.Spec.Acks == "0": // a broker closes the connection in place of an error
+		return max(g.Counts[fleet.CountDropped], g.Health.Rejected-denied)
 	}
 	return max(g.Health.Rejected-denied, 0)
 }
@@ -117,7 +119,7 @@ func (l *Ledger) noteHarm(period *Group, now time.Time) {
 	log.isBehind = !period.stopped && now.Sub(log.behindAt) < condition.Overdue // a backlog is sent in bursts
 }
 
-// isLate reports whether a client of the group has skipped a request, or an application has waited for long.
+// isLate reports whether a client of the group has skipped a request or left records unread, or an application has waited for long.
 func (g *Group) isLate() bool {
 	const late = condition.Overdue / 4
 	isLong := func(wait time.Duration) bool { return wait > late }
@@ -127,12 +129,15 @@ func (g *Group) isLate() bool {
 // WasThrottled reports whether a response to the group had a throttle time. A library does not tell.
 func (g *Group) WasThrottled() bool { return g.Throttled+g.Counts[fleet.CountThrottled] > 0 }
 
-// isThrottled is like [Group.WasThrottled], but takes a library as throttled if it needs more than its quota.
+// HidesThrottling reports whether a quota can hold the group back without a throttle time that it reports. A broker
+// may just return fewer records to a consumer.
+func (g *Group) HidesThrottling() bool {
+	return g.isReal() || fleet.Behaviour(g.Spec.Behaviour) == fleet.Consume
+}
+
+// isThrottled reports whether a group was throttled, or hides that and needs more than its quota.
 func (l *Ledger) isThrottled(g *Group) bool {
-	if g.isReal() {
-		return l.plan.ExceedsQuota(l.step.After, g.Spec)
-	}
-	return g.WasThrottled()
+	return g.WasThrottled() || g.HidesThrottling() && l.plan.ExceedsQuota(l.step.After, g.Spec)
 }
 
 // judgeHarms applies the passed conditions of a step to its stretches, and ends those of the groups that have recovered.
@@ -143,6 +148,7 @@ func (l *Ledger) judgeHarms(passed []topology.Check, results []CheckResult) {
 		for kind := range harmKinds {
 			s := &log.current[kind]
 			s.expected = s.expected || all.anyExpects(passed, kind.expectedBy(), g)
+			s.expected = s.expected || g.Spec.Acks == "0" && g.expectsDrops(passed)
 			tolerated := 0
 			for i := range passed {
 				if c := &passed[i]; slices.Contains(kind.boundedBy(), c.Metric.Name) && g.isMeasuredBy(c) {
@@ -165,7 +171,7 @@ func (g *Group) hasRecovered() bool {
 	if g.Spec.App != nil {
 		return g.Working == g.Spec.Count
 	}
-	return g.Connected > 0 && g.Health.Failing+g.Health.Unanswered == 0
+	return g.Connected > 0 && g.Health.Failing+g.Health.Unanswered+g.Unconfirmed == 0
 }
 
 // unexpected returns the first stretch of a kind that nothing has covered, or one with the count 0.
@@ -187,14 +193,19 @@ func (l *Ledger) unexpectedHarm(g *Group) []string {
 		if s.count > 0 {
 			lines = append(lines, fmt.Sprintf("group %s had %s, the first in step %d (line %d) and the last with %s, ",
 				name, textfmt.Plural(s.count, noun), s.from.Number, s.from.At.Line, report.Clean(s.lastError))+
-				fmt.Sprintf(remedy, name, metric, "in that step"))
+				fmt.Sprintf(remedy, name, metric, "in a step that waits"))
 		}
 	}
-	describe(log.unexpected(denials), "denied request", "denied")
-	describe(log.unexpected(failures), "error", "errors")
+	if g.Spec.Acks == "0" {
+		describe(log.unexpected(denials), "denied request", "dropped")
+		describe(log.unexpected(failures), "dropped connection", "dropped")
+	} else {
+		describe(log.unexpected(denials), "denied request", "denied")
+		describe(log.unexpected(failures), "error", "errors")
+	}
 	if log.isBehind && !log.current[backlogs].expected && !log.tolerated[backlogs] {
-		advice := "and no condition expects that; give the last step a longer for, to see whether it keeps up"
-		if g.Spec.App == nil {
+		advice := "and no condition expects that; give the last step a longer for, and a condition on working or records"
+		if g.Spec.App == nil && g.WasThrottled() {
 			advice = fmt.Sprintf(remedy, name, "throttled", "in the last step")
 		}
 		lines = append(lines, fmt.Sprintf("group %s is throttled and behind at the end, %s", name, advice))

@@ -137,7 +137,7 @@ func (all Groups) NotWorkingAfter(last *plan.Step) []string {
 		})
 		if n := g.NotWorking(); n > 0 && !isChecked {
 			lines = append(lines, fmt.Sprintf("%d of %d applications of group %s, not working at the end; "+
-				"add a condition on working to the last step", n, g.Spec.Count, g.Spec.Name))
+				"add a condition on %[3]s.working to the last step", n, g.Spec.Count, g.Spec.Name))
 		}
 	}
 	return lines
