@@ -119,7 +119,7 @@ func (r *run) reportCauses(found []finding) (others []string) {
 	hasStrong := slices.ContainsFunc(found, func(f finding) bool { return !f.isWeak && explains(f) })
 	for _, f := range found {
 		switch {
-		case explains(f) && !(f.isWeak && hasStrong):
+		case explains(f) && (!f.isWeak || !hasStrong):
 			r.step.CauseDetails = append(r.step.CauseDetails, f.Cause)
 			r.step.Causes = append(r.step.Causes, f.Text)
 		case !f.isWeak, f.isCertain, f.Kind == verdict.CauseQueue: // it was observed, but is not the cause

@@ -60,7 +60,8 @@ func Explain(p *plan.Plan, last *plan.Step, requests []Request) []Denial {
 		}
 	}
 	var all []Denial
-	for _, why := range reasons {
+	for i := range reasons {
+		why := reasons[i]
 		follows := func(other reason) bool {
 			isSameResource := other.Principal == why.Principal && other.Type == why.Type && other.Name == why.Name
 			return isSameResource && other.Operation != acl.Describe && other.deciding == why.deciding

@@ -57,8 +57,10 @@ func ledgerAfter(t *testing.T, group, steps, letters string) *Ledger {
 		}
 		l.Add(Tallies{"a": periodOf(letter)})
 		var results []CheckResult
-		for _, c := range slices.Concat(s.Until, s.Assert) {
-			result := l.Groups().Check("assert", &c)
+		checks := slices.Concat(s.Until, s.Assert)
+		for k := range checks {
+			c := &checks[k]
+			result := l.Groups().Check("assert", c)
 			result.Outcome = Passed
 			if c.Op == condition.Equal { // it may have been judged before the step's end
 				result.Value = &c.Value

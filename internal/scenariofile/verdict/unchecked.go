@@ -27,16 +27,16 @@ func (l *Ledger) Unchecked() []string {
 		change := l.worstUntried(g.Spec.Name)
 		harm := l.unexpectedHarm(g)
 		lines = append(lines, harm...)
-		if change != nil && change.state() == awaitsRecovery && len(harm) > 0 {
+		switch {
+		case change != nil && change.state() == awaitsRecovery && len(harm) > 0:
 			continue // that harm is why the change is untried
-		}
-		if change != nil {
+		case change != nil:
 			f.step = change.step
 			f.problem, f.remedy = change.explain(g)
-		} else if !l.checked[g.Spec.Name] {
+		case !l.checked[g.Spec.Name]:
 			f.problem = "no condition covers it"
 			f.remedy = fmt.Sprintf("add %s to a step in which it runs", g.healthyCondition())
-		} else {
+		default:
 			continue
 		}
 		if groups[f] == nil {
