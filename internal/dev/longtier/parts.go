@@ -48,5 +48,9 @@ func (p *part) outcome() outcome {
 	for _, c := range p.checks {
 		highest = max(highest, c.outcome)
 	}
+	wasInterrupted := highest != notRun && slices.ContainsFunc(p.checks, func(c *check) bool { return c.outcome == notRun })
+	if wasInterrupted {
+		return max(highest, incomplete)
+	}
 	return highest
 }
