@@ -116,10 +116,18 @@ func (r *run) reportCauses(found []finding) (others []string) {
 		explainsCheck := func(u unmet) bool { return groups.Explains(&f.Cause, u.condition, u.result) }
 		return f.Kind == verdict.CauseMemory || slices.ContainsFunc(checks, explainsCheck)
 	}
-	hasStrong := slices.ContainsFunc(found, func(f finding) bool { return !f.isWeak && explains(f) })
+	hasStrong := false
+	latestWeak := 0
 	for _, f := range found {
+		if explains(f) {
+			hasStrong = hasStrong || !f.isWeak
+			latestWeak = max(latestWeak, f.Step)
+		}
+	}
+	for _, f := range found {
+		isBest := !f.isWeak || !hasStrong && f.Step == latestWeak
 		switch {
-		case explains(f) && (!f.isWeak || !hasStrong):
+		case isBest && explains(f):
 			r.step.CauseDetails = append(r.step.CauseDetails, f.Cause)
 			r.step.Causes = append(r.step.Causes, f.Text)
 		case !f.isWeak, f.isCertain, f.Kind == verdict.CauseQueue: // it was observed, but is not the cause

@@ -3,43 +3,71 @@ package scenariofile
 import (
 	"fmt"
 	"regexp"
+	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// The errors of models and libraries that stand for a config.
+var (
+	recordTooLarge = regexp.MustCompile(`MESSAGE_TOO_LARGE|size too large|larger than the max message size`)
+	groupTooLarge  = regexp.MustCompile(`GROUP_MAX_SIZE_REACHED|GroupMaxSizeReached|reached (its )?max`)
 )
 
 // configFindings names the broker configs that the clients' errors and the brokers' close reasons stand for.
 func (r *run) configFindings() []finding {
-	var found []finding
-	add := func(key string, harmed verdict.Groups, what string) {
-		if len(harmed) == 0 {
-			return
-		}
-		broker := harmed[0].Spec.Broker
-		setting := "the default of " + key
-		if value := r.state.Node(broker).Config(key); value != "" {
-			setting = key + "=" + value
-		}
-		since, origin := r.originOf(broker, key)
-		f := newFinding(verdict.CauseConfig, key, harmed, since, fmt.Sprintf("%s %s %s", harmed.Title(), what, setting), origin)
-		f.isCertain = key != idleKey // a lack of CPU time can make a connection idle
-		found = append(found, f)
+	const libraryLimit = 1_000_000 // bytes; librdkafka refuses a larger record itself, in the broker's words
+	hasLargeRecords := func(g *verdict.Group) bool {
+		mayBeOwnLimit := plan.IsReal(g.Spec) && g.Spec.RecordSize >= libraryLimit
+		return recordTooLarge.MatchString(g.Reported()) && !mayBeOwnLimit
 	}
-	for _, e := range []struct{ key, pattern, what string }{
-		{"message.max.bytes", `MESSAGE_TOO_LARGE|size too large|larger than the max message size`, "had records refused by"},
-		{"group.max.size", `GROUP_MAX_SIZE_REACHED|GroupMaxSizeReached|reached (its )?max`, "could not join because of"},
-	} {
-		isError := regexp.MustCompile(e.pattern).MatchString
-		add(e.key, r.groups().Where(func(g *verdict.Group) bool { return isError(g.Reported()) }), e.what)
-	}
-	for _, c := range []struct{ key, reason string }{
-		{"socket.request.max.bytes", "oversize_frame"}, {idleKey, "idle"}, {"connections.max.reauth.ms", "session_expired"},
-	} {
-		if r.closes.counts[c.reason] > 0 {
-			add(c.key, r.groups().Where(func(g *verdict.Group) bool { return g.Counts[fleet.CountDropped] > 0 }), "lost connections to")
-		}
-	}
-	return found
+	cannotJoin := func(g *verdict.Group) bool { return groupTooLarge.MatchString(g.Reported()) }
+	produces := func(g *verdict.Group) bool { return fleet.Behaviour(g.Spec.Behaviour) == fleet.Produce }
+	anyGroup := func(*verdict.Group) bool { return true }
+	return slices.Concat(
+		r.errorFindings("message.max.bytes", "had records refused by", hasLargeRecords),
+		r.errorFindings("group.max.size", "could not join because of", cannotJoin),
+		r.closeFindings("socket.request.max.bytes", "oversize_frame", produces),
+		r.closeFindings("connections.max.idle.ms", "idle", anyGroup),
+		r.closeFindings("connections.max.reauth.ms", "session_expired", anyGroup),
+	)
 }
 
-const idleKey = "connections.max.idle.ms"
+// errorFindings names a topic or group config, if some groups have its error. Behind proxies it is Kafka's.
+func (r *run) errorFindings(key, verb string, hasError func(*verdict.Group) bool) []finding {
+	harmed := r.groups().Where(hasError)
+	if len(harmed) == 0 {
+		return nil
+	}
+	broker := r.lab.NodeNamed(harmed[0].Spec.Broker)
+	if kafka := r.lab.With(broker, topology.Kafka); broker.Kind == topology.Broker && len(kafka) > 0 {
+		broker = kafka[0]
+	}
+	f := r.configFinding(broker.Name, key, verb, harmed)
+	f.isCertain = true
+	return []finding{f}
+}
+
+// closeFindings names the config behind a close reason, if some of the groups that it can hit were dropped.
+func (r *run) closeFindings(key, reason string, canHit func(*verdict.Group) bool) []finding {
+	harmed := r.groups().Where(func(g *verdict.Group) bool { return canHit(g) && g.Counts[fleet.CountDropped] > 0 })
+	if len(harmed) == 0 || r.closes.counts[reason] == 0 {
+		return nil
+	}
+	f := r.configFinding(harmed[0].Spec.Broker, key, "lost connections to", harmed)
+	f.isCertain = reason != "idle" // a lack of CPU time can make a connection idle
+	f.isWeak = slices.ContainsFunc(harmed, func(g *verdict.Group) bool { return r.plan.Interrupts(r.planned, g.Spec) })
+	return []finding{f}
+}
+
+func (r *run) configFinding(broker, key, verb string, harmed verdict.Groups) finding {
+	setting := "the default of " + key
+	if value := r.state.Node(broker).Config(key); value != "" {
+		setting = key + "=" + value
+	}
+	since, origin := r.originOf(broker, key)
+	return newFinding(verdict.CauseConfig, key, harmed, since, fmt.Sprintf("%s %s %s", harmed.Title(), verb, setting), origin)
+}

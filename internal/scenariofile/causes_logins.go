@@ -98,6 +98,6 @@ func (r *run) reportedLogin(g *verdict.Group) finding {
 		what += " as " + user
 	}
 	f := newFinding(verdict.CauseLogin, "error", harmed, since, what+": "+strings.TrimSuffix(g.Reported(), "."), stepSentence(since))
-	f.isWeak = true // it may be over, and a library also reports a lost connection in such words
+	f.isWeak = g.Lacking() == 0 || plan.IsReal(g.Spec) // a library also reports a lost connection in such words
 	return f
 }

@@ -35,9 +35,7 @@ func (r *run) quotaFindings() []finding {
 	var found []finding
 	for _, u := range uses {
 		groups := harmed[u]
-		isKnown := slices.ContainsFunc(groups, func(g *verdict.Group) bool {
-			return g.WasThrottled() || r.plan.ExceedsQuota(r.state, g.Spec)
-		})
+		isKnown := u.demand > u.rate || slices.ContainsFunc(groups, (*verdict.Group).WasThrottled)
 		verb := "ran into"
 		if !isKnown {
 			verb = "may have run into"

@@ -66,11 +66,10 @@ func (all Groups) anyExpects(passed []topology.Check, metrics []string, g *Group
 	})
 }
 
-// expectsDrops reports whether a condition on the group's dropped connections has passed although it had some.
-func (g *Group) expectsDrops(passed []topology.Check) bool {
-	return g.Counts[fleet.CountDropped] > 0 && slices.ContainsFunc(passed, func(c topology.Check) bool {
-		return c.Metric.Name == string(fleet.CountDropped) && g.isMeasuredBy(&c)
-	})
+// countsDrops reports whether a passed condition has counted dropped connections, and covers the group.
+func (g *Group) countsDrops(c *topology.Check, passed *CheckResult) bool {
+	isOnDrops := c.Metric.Name == string(fleet.CountDropped) && g.isMeasuredBy(c)
+	return isOnDrops && passed.Value != nil && *passed.Value > 0
 }
 
 // tolerated returns how many events a passed upper bound has counted, if it would be false with all of a group's

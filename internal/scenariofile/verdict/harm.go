@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -65,7 +66,8 @@ type stretch struct {
 	from      *plan.Step // the step of the first of them
 	lastError string
 	expected  bool
-	injected  bool // a fault explains what follows
+	inStep    int // how many of count are from the current step
+	excused   int // how many further events a fault explains
 }
 
 // harmLog is the harm to one group.
@@ -92,8 +94,15 @@ func (l *Ledger) beginHarms() {
 		c := &l.plan.File.Scenario.Clients[i]
 		log := l.harmOf(c.Name)
 		log.tolerated = [harmKinds]bool{}
-		if l.step.After.Group(c.Name).Running && l.plan.Interrupts(l.step, c) {
-			log.current[failures].injected = true
+		for kind := range harmKinds {
+			log.current[kind].inStep = 0
+		}
+		switch s := &log.current[failures]; {
+		case !l.step.After.Group(c.Name).Running || !l.plan.Interrupts(l.step, c):
+		case c.Acks == "0": // its denials are dropped connections too, and a fault drops each connection once
+			s.excused += c.Count * max(len(l.step.Names), 1)
+		default:
+			s.excused = math.MaxInt
 		}
 	}
 }
@@ -104,16 +113,22 @@ func (l *Ledger) noteHarm(period *Group, now time.Time) {
 	for kind := range harmKinds {
 		n := kind.countIn(period)
 		s := &log.current[kind]
-		if n <= 0 || log.tolerated[kind] || s.injected {
+		excused := min(max(n, 0), s.excused)
+		s.excused -= excused
+		n -= excused
+		if n <= 0 || log.tolerated[kind] {
 			continue
 		}
 		if s.count == 0 {
 			s.from = l.step
 		}
 		s.count += n
+		s.inStep += n
 		s.lastError = period.LastError
 	}
-	if period.isLate() && l.isThrottled(period) {
+	isInOutage := log.current[failures].excused > 0
+	needsMore := period.HidesThrottling() && !isInOutage && l.plan.ExceedsQuota(l.step.After, period.Spec)
+	if period.isLate() && (period.WasThrottled() || needsMore) {
 		log.behindAt = now
 	}
 	log.isBehind = !period.stopped && now.Sub(log.behindAt) < condition.Overdue // a backlog is sent in bursts
@@ -129,15 +144,10 @@ func (g *Group) isLate() bool {
 // WasThrottled reports whether a response to the group had a throttle time. A library does not tell.
 func (g *Group) WasThrottled() bool { return g.Throttled+g.Counts[fleet.CountThrottled] > 0 }
 
-// HidesThrottling reports whether a quota can hold the group back without a throttle time that it reports. A broker
+// HidesThrottling reports whether a quota may hold the group back without a throttle time that it reports. A broker
 // may just return fewer records to a consumer.
 func (g *Group) HidesThrottling() bool {
-	return g.isReal() || fleet.Behaviour(g.Spec.Behaviour) == fleet.Consume
-}
-
-// isThrottled reports whether a group was throttled, or hides that and needs more than its quota.
-func (l *Ledger) isThrottled(g *Group) bool {
-	return g.WasThrottled() || g.HidesThrottling() && l.plan.ExceedsQuota(l.step.After, g.Spec)
+	return g.isReal() || g.Health.Postponed > 0 || g.Health.Oldest.Behind
 }
 
 // judgeHarms applies the passed conditions of a step to its stretches, and ends those of the groups that have recovered.
@@ -148,15 +158,16 @@ func (l *Ledger) judgeHarms(passed []topology.Check, results []CheckResult) {
 		for kind := range harmKinds {
 			s := &log.current[kind]
 			s.expected = s.expected || all.anyExpects(passed, kind.expectedBy(), g)
-			s.expected = s.expected || g.Spec.Acks == "0" && g.expectsDrops(passed)
 			tolerated := 0
 			for i := range passed {
-				if c := &passed[i]; slices.Contains(kind.boundedBy(), c.Metric.Name) && g.isMeasuredBy(c) {
+				c := &passed[i]
+				s.expected = s.expected || g.Spec.Acks == "0" && g.countsDrops(c, &results[i])
+				if slices.Contains(kind.boundedBy(), c.Metric.Name) && g.isMeasuredBy(c) {
 					tolerated = max(tolerated, all.tolerated(c, &results[i], g))
 				}
 			}
 			log.tolerated[kind] = tolerated > 0
-			s.count = max(s.count-min(tolerated, kind.countIn(g)), 0)
+			s.count -= min(tolerated, s.inStep)
 			lasts := kind == backlogs && (log.isBehind || g.WasThrottled())
 			if g.hasRecovered() && !lasts {
 				log.first[kind] = log.unexpected(kind)

@@ -13,7 +13,7 @@ import (
 
 // periodOf returns what one client sees in a step of 20 requests. The letters are: s for served, d for denied, e for
 // errors, 1 for one error and then success, b for throttled and behind, t for only throttled, u for no response yet,
-// and k for kept out.
+// f for one error at the end, x for a dropped connection, and k for kept out.
 func periodOf(letter rune) *fleet.Tally {
 	t := fleet.NewTally()
 	t.Started, t.Requests, t.Connected, t.Working = true, true, 1, 1
@@ -35,6 +35,11 @@ func periodOf(letter rune) *fleet.Tally {
 		if letter == 'b' {
 			t.Health.Postponed = 1
 		}
+	case 'f':
+		t.Working, t.Counts[fleet.CountErrors], t.Health.Rejected, t.Health.Failing = 0, 1, 1, 1
+	case 'x':
+		t.Counts = counts{fleet.CountDropped: 1}
+		t.Unconfirmed = 1
 	case 'k':
 		t.Connected, t.Working, t.Waiting, t.Health.Unserved = 0, 0, 1, 1
 	case 'u':
@@ -101,6 +106,7 @@ func TestHarmIsUncheckedUnlessTheFileExpectsItsStretch(t *testing.T) {
 		{[]string{assert("denied: 0")}, "s1", 1},
 		{[]string{assert("errors: 0")}, "s1", 1},
 		{[]string{"{restart: b}"}, "es", 1},
+		{[]string{"{restart: b, for: 1s, assert: {errors: '< 5'}}"}, "f1", 1},
 		{[]string{"{kill: b}", "{start: b}", wait, wait}, "seees", 0},
 		{[]string{"{restart: b}", wait, wait}, "sese", 1},
 		{[]string{"{restart: b}", wait}, "sds", 1},
@@ -186,6 +192,23 @@ func TestUntilEndsAtOnceOnlyIfTooFewFirstRecordsAreDueInTime(t *testing.T) {
 		g.timeout = 30 * time.Second
 		if got := (Groups{g}).Check("until", parseCheck(t, "connected = 100")); got.Outcome != Inconclusive || got.Final != isFinal {
 			t.Errorf("with %d unused, check = %+v, want it inconclusive and final: %t", unused, got, isFinal)
+		}
+	}
+}
+
+func TestAFaultExplainsOneDropOfEachProducerWithoutAcks(t *testing.T) {
+	for _, c := range []struct {
+		steps, letters string
+		unchecked      int
+	}{
+		{"{restart: b}", "sx", 0},
+		{"{restart: b}, {for: 1s}", "sxx", 1},
+		{"{for: 1s, assert: {a.dropped: 0}}", "sx", 1},
+		{"{for: 1s, assert: {a.dropped: '> 0'}}", "sx", 0},
+	} {
+		l := ledgerAfter(t, producer+", acks: 0", c.steps, c.letters)
+		if got := l.unexpectedHarm(l.Groups()[0]); len(got) != c.unchecked {
+			t.Errorf("%+v: harm = %q", c, got)
 		}
 	}
 }
