@@ -42,7 +42,7 @@ func (r *run) quotaFindings() []finding {
 		}
 		demand := ""
 		if u.demand > 0 {
-			demand = fmt.Sprintf("By the file's sizes and intervals, the records under it need %.0f bytes a second", u.demand)
+			demand = fmt.Sprintf("The file's records need %.0f bytes a second of it, without headers", u.demand)
 		}
 		since := r.quotaSince(u.quota)
 		f := newFinding(verdict.CauseQuota, u.quota.Name, groups, since, fmt.Sprintf("%s %s the quota of %s: %s=%s",

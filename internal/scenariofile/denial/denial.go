@@ -169,8 +169,8 @@ func (h *history) describe(why reason, requests []Request) Denial {
 	slices.SortFunc(addresses, netip.Addr.Compare)
 	addresses = slices.Compact(addresses)
 	d.Caller = fmt.Sprintf("%s from %s", why.Principal, addresses[0])
-	if more := len(addresses) - 1; more > 0 {
-		d.Caller += fmt.Sprintf(" and %d more", more)
+	if len(addresses) > 1 {
+		d.Caller = fmt.Sprintf("%s from %d addresses, such as %s", why.Principal, len(addresses), addresses[0])
 	}
 	d.What = fmt.Sprintf("was denied %s on %s %s: ", why.Operation, strings.ToLower(why.Type.String()), why.Name)
 	first := slices.MinFunc(requests, func(a, b Request) int { return a.Client.Compare(b.Client) })
