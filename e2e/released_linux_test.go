@@ -48,15 +48,20 @@ func TestIncidentsOfReleasesStillPass(t *testing.T) {
 		if slices.Contains(incidents(t), i) && !strings.Contains(i.text, "../") { // a file that it names may differ
 			t.Skip("examples/incidents has the same scenario, which TestIncidentsPass runs")
 		}
+		isStrict := strings.Contains(file, "/d52a7934/") // the files of earlier releases leave changes untried
 		texts := strings.Join(append(namedFiles(t, file, i), i.text), "\x00")
-		if seen[texts] {
+		if seen[texts] && !isStrict {
 			t.Skip("another release has the same scenario and files, which this test runs")
 		}
 		seen[texts] = true
 		i.needDependencies(t)
 		runThreeAtOnce(t)
-		if p := runLong(t, "run", file); p.cmd.ProcessState.ExitCode() != 0 {
-			t.Errorf("run %s = exit %d, want 0\n%s", file, p.cmd.ProcessState.ExitCode(), p.logTail())
+		args := []string{"run", file}
+		if isStrict {
+			args = append(args, "--strict")
+		}
+		if p := runLong(t, args...); p.cmd.ProcessState.ExitCode() != 0 {
+			t.Errorf("%v = exit %d, want 0\n%s", args, p.cmd.ProcessState.ExitCode(), p.logTail())
 		}
 	})
 }
