@@ -128,6 +128,7 @@ func TestRefusalNamesItsCause(t *testing.T) {
 		{`N=0; GRANT $((N++ + $N))`, "is not known"},
 		{`f() { GRANT $2; }; f $MAYBE_EMPTY a b`, "$2 is not known"},
 		{`for f in topic-*.json; do GRANT ${f%.json}; done`, "depends on line 1"},
+		{`f() { for x; do GRANT t; done; }; f a "$MAYBE_EMPTY"*`, "depends on line 1"},
 		{`f() { declare -r T=b; }; T=a f; T=c; GRANT $T`, "declaring a variable"},
 		{`g() { readonly T; }; f() { local T=b; g; }; T=c; T=a f; GRANT $T`, "declaring a variable"},
 		{`set -e; readonly _=5; GRANT t`, "own variables"},

@@ -106,7 +106,8 @@ func isASCII(text string) bool {
 // fileNames follows a word that bash replaces by the names of the files that match it. Those are unknown. But User:* is assumed
 // to match no file, and so is orders-* unless it is an item of a list.
 func (s *shell) fileNames(w word, inList bool) word {
-	matchesMuch := strings.IndexAny(w.text, "*?") == 0 || strings.Contains(w.text, "/")
+	certainStart := strings.TrimLeftFunc(w.text, isMarker) // an unknown piece may be empty
+	matchesMuch := strings.IndexAny(certainStart, "*?") == 0 || strings.Contains(w.text, "/")
 	listsFiles := inList && !strings.Contains(w.text, ":")
 	mayVanish := s.options["nullglob"].or(s.options["failglob"]) != no
 	if matchesMuch || listsFiles || mayVanish {
