@@ -127,6 +127,44 @@ func TestAFailedGateNamesOnlyItsCause(t *testing.T) {
 	}
 }
 
+func TestAFaultAndAnotherCauseAreToldApart(t *testing.T) {
+	t.Parallel()
+	withConfig := func(config string) string {
+		return strings.Replace(standardLab, "kind: broker", "kind: broker, config: {"+config+"}", 1)
+	}
+	const healthy = "steps:\n  - {connect: a, until: {connected: 100%}, timeout: 2m}\n"
+	for name, c := range map[string]struct {
+		text  string
+		cause gateCause
+	}{
+		"a cut that ends a re-authentication": {
+			withConfig("connections.max.reauth.ms: 3000") +
+				"clients: {a: {count: 2, listener: SASL_SSL, user: alice, mechanism: PLAIN, behaviour: metadata, every: 1m}}\n" + healthy +
+				"  - {cut: [dc, broker1], until: {connected: 0}, timeout: 2m, assert: {connected: 100%}}\n",
+			gateCause{"network", "broker1,dc", 2},
+		},
+		"an idle timeout on a lossy link": {
+			withConfig("connections.max.idle.ms: 2000") + "clients: {a: {count: 2, reconnect: java}}\n" + healthy +
+				"  - {link: {dc: {loss: 0.1%}}, until: {dropped: '> 1', connected: 100%}, timeout: 2m, assert: {dropped: 0}}\n",
+			gateCause{"config", "connections.max.idle.ms", 0},
+		},
+		"a wrong protocol on a lossy link": {
+			standardLab + "clients: {a: {count: 20, listener: SSL, protocol: PLAINTEXT}}\n" +
+				"steps:\n  - link: {dc: {loss: 15%}}\n  - {connect: a, until: {refused: 20}, timeout: 2m, assert: {connected: 100%}}\n",
+			gateCause{"login", "protocol", 0},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if strings.Contains(c.text, "cut:") {
+				kit.Long(t, "it waits for the clients' timeout")
+			}
+			code, r := runScenarios(t, writeFile(t, t.TempDir(), "s.yaml", c.text))
+			expectOnlyCause(t, code, r, c.cause)
+		})
+	}
+}
+
 func TestHarmThatCannotExplainAFailureIsNotItsCause(t *testing.T) {
 	t.Parallel()
 	withSpare := strings.Replace(aliceMayWrite, "nodes: {", "nodes: {spare: {kind: exec, cmd: [sleep, '600']}, ", 1)

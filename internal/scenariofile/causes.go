@@ -3,6 +3,7 @@ package scenariofile
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +25,16 @@ type finding struct {
 	isCertain bool
 	// isWeak is set if it is a cause only for lack of a better one, because it may be harmless or a consequence.
 	isWeak bool
+	// isLasting is set if it keeps clients out whenever they get that far, however long ago it began.
+	isLasting bool
+}
+
+// rank orders weak findings. Those with the highest rank are the cause.
+func (f *finding) rank() int {
+	if f.isLasting {
+		return math.MaxInt
+	}
+	return f.Step
 }
 
 // newFinding returns a finding whose text has these sentences, without the empty ones. since may be nil.
@@ -117,15 +128,15 @@ func (r *run) reportCauses(found []finding) (others []string) {
 		return f.Kind == verdict.CauseMemory || slices.ContainsFunc(checks, explainsCheck)
 	}
 	hasStrong := false
-	latestWeak := 0
+	highestRank := 0
 	for _, f := range found {
 		if explains(f) {
 			hasStrong = hasStrong || !f.isWeak
-			latestWeak = max(latestWeak, f.Step)
+			highestRank = max(highestRank, f.rank())
 		}
 	}
 	for _, f := range found {
-		isBest := !f.isWeak || !hasStrong && f.Step == latestWeak
+		isBest := !f.isWeak || !hasStrong && f.rank() == highestRank
 		switch {
 		case isBest && explains(f):
 			r.step.CauseDetails = append(r.step.CauseDetails, f.Cause)

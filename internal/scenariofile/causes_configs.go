@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -21,7 +21,7 @@ var (
 func (r *run) configFindings() []finding {
 	const libraryLimit = 1_000_000 // bytes; librdkafka refuses a larger record itself, in the broker's words
 	hasLargeRecords := func(g *verdict.Group) bool {
-		mayBeOwnLimit := plan.IsReal(g.Spec) && g.Spec.RecordSize >= libraryLimit
+		mayBeOwnLimit := g.Spec.RecordSize >= libraryLimit && strings.Contains(g.Reported(), "size too large")
 		return recordTooLarge.MatchString(g.Reported()) && !mayBeOwnLimit
 	}
 	cannotJoin := func(g *verdict.Group) bool { return groupTooLarge.MatchString(g.Reported()) }
@@ -59,7 +59,12 @@ func (r *run) closeFindings(key, reason string, canHit func(*verdict.Group) bool
 	}
 	f := r.configFinding(harmed[0].Spec.Broker, key, "lost connections to", harmed)
 	f.isCertain = reason != "idle" // a lack of CPU time can make a connection idle
-	f.isWeak = slices.ContainsFunc(harmed, func(g *verdict.Group) bool { return r.plan.Interrupts(r.planned, g.Spec) })
+	drops := 0
+	for _, g := range harmed {
+		drops += g.Counts[fleet.CountDropped]
+	}
+	hasFault := slices.ContainsFunc(harmed, func(g *verdict.Group) bool { return r.plan.Interrupts(r.planned, g.Spec) })
+	f.isWeak = hasFault && 2*r.closes.counts[reason] < drops
 	return []finding{f}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // libraryLoginError matches the errors with which the client libraries report a failed handshake or login.
@@ -71,6 +72,7 @@ func (r *run) obstacleFinding(o plan.Obstacle, harmed verdict.Groups) finding {
 	f := newFinding(kind, o.By, harmed, o.Step, fmt.Sprintf("%s %s: %s", harmed.Who(), what, o.Text), origin)
 	f.isWeak = !slices.ContainsFunc(harmed, reportsFailedLogin) // they may not have got that far, or see only a close
 	f.isCertain = !f.isWeak && slices.ContainsFunc(harmed, r.hasSuffered)
+	f.isLasting = true
 	return f
 }
 
@@ -98,6 +100,7 @@ func (r *run) reportedLogin(g *verdict.Group) finding {
 		what += " as " + user
 	}
 	f := newFinding(verdict.CauseLogin, "error", harmed, since, what+": "+strings.TrimSuffix(g.Reported(), "."), stepSentence(since))
-	f.isWeak = g.Lacking() == 0 || plan.IsReal(g.Spec) // a library also reports a lost connection in such words
+	mayBeLostConnection := plan.IsReal(g.Spec) || strings.HasPrefix(g.Reported(), string(fleet.ReauthFailed))
+	f.isWeak = g.Lacking() == 0 || mayBeLostConnection
 	return f
 }

@@ -66,10 +66,11 @@ func (all Groups) anyExpects(passed []topology.Check, metrics []string, g *Group
 	})
 }
 
-// countsDrops reports whether a passed condition has counted dropped connections, and covers the group.
+// countsDrops reports whether a passed condition has counted dropped connections, and covers the group, which has some.
 func (g *Group) countsDrops(c *topology.Check, passed *CheckResult) bool {
 	isOnDrops := c.Metric.Name == string(fleet.CountDropped) && g.isMeasuredBy(c)
-	return isOnDrops && passed.Value != nil && *passed.Value > 0
+	hasCounted := passed.Value != nil && *passed.Value > 0
+	return isOnDrops && hasCounted && g.Counts[fleet.CountDropped] > 0
 }
 
 // tolerated returns how many events a passed upper bound has counted, if it would be false with all of a group's

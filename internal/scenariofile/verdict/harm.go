@@ -100,11 +100,22 @@ func (l *Ledger) beginHarms() {
 		switch s := &log.current[failures]; {
 		case !l.step.After.Group(c.Name).Running || !l.plan.Interrupts(l.step, c):
 		case c.Acks == "0": // its denials are dropped connections too, and a fault drops each connection once
-			s.excused += c.Count * max(len(l.step.Names), 1)
+			s.excused += c.Count * dropsPerClient(l.step)
 		default:
 			s.excused = math.MaxInt
 		}
 	}
+}
+
+// dropsPerClient returns how many connections a fault can cost a client that has one at a time.
+func dropsPerClient(fault *plan.Step) int {
+	switch does := fault.Does; {
+	case does.Ends, does.Pauses:
+		return len(fault.Names)
+	case does.Starts, does.Resumes:
+		return 0
+	}
+	return 1
 }
 
 // noteHarm adds what a group has seen in a period that ends now.
@@ -126,7 +137,7 @@ func (l *Ledger) noteHarm(period *Group, now time.Time) {
 		s.inStep += n
 		s.lastError = period.LastError
 	}
-	isInOutage := log.current[failures].excused > 0
+	isInOutage := log.current[failures].excused > 0 && !period.hasRecovered()
 	needsMore := period.HidesThrottling() && !isInOutage && l.plan.ExceedsQuota(l.step.After, period.Spec)
 	if period.isLate() && (period.WasThrottled() || needsMore) {
 		log.behindAt = now

@@ -13,7 +13,7 @@ import (
 
 // periodOf returns what one client sees in a step of 20 requests. The letters are: s for served, d for denied, e for
 // errors, 1 for one error and then success, b for throttled and behind, t for only throttled, u for no response yet,
-// f for one error at the end, x for a dropped connection, and k for kept out.
+// f for one error at the end, x for a dropped connection, k for kept out, and l for late without a throttle time.
 func periodOf(letter rune) *fleet.Tally {
 	t := fleet.NewTally()
 	t.Started, t.Requests, t.Connected, t.Working = true, true, 1, 1
@@ -35,6 +35,8 @@ func periodOf(letter rune) *fleet.Tally {
 		if letter == 'b' {
 			t.Health.Postponed = 1
 		}
+	case 'l':
+		t.Health.Postponed = 1
 	case 'f':
 		t.Working, t.Counts[fleet.CountErrors], t.Health.Rejected, t.Health.Failing = 0, 1, 1, 1
 	case 'x':
@@ -196,6 +198,16 @@ func TestUntilEndsAtOnceOnlyIfTooFewFirstRecordsAreDueInTime(t *testing.T) {
 	}
 }
 
+func TestAFaultDoesNotExplainAQuotaThatHoldsARecoveredGroupBack(t *testing.T) {
+	const quota = "{quota: {client-id: a, producer_byte_rate: 1}}, "
+	for _, last := range []string{"{for: 1s}", "{restart: b, for: 1s}"} {
+		l := ledgerAfter(t, producer, quota+last, "ssl")
+		if got := l.unexpectedHarm(l.Groups()[0]); len(got) != 1 {
+			t.Errorf("%s: harm = %q, want 1 entry", last, got)
+		}
+	}
+}
+
 func TestAFaultExplainsOneDropOfEachProducerWithoutAcks(t *testing.T) {
 	for _, c := range []struct {
 		steps, letters string
@@ -203,7 +215,10 @@ func TestAFaultExplainsOneDropOfEachProducerWithoutAcks(t *testing.T) {
 	}{
 		{"{restart: b}", "sx", 0},
 		{"{restart: b}, {for: 1s}", "sxx", 1},
+		{"{kill: b}, {start: b}", "sxx", 1},
+		{"{cut: [dc, b]}, {heal: [dc, b]}", "sxx", 1},
 		{"{for: 1s, assert: {a.dropped: 0}}", "sx", 1},
+		{"{for: 1s, assert: {dropped: 1}}, {for: 1s}", "sux", 1}, // the first drop is another group's
 		{"{for: 1s, assert: {a.dropped: '> 0'}}", "sx", 0},
 	} {
 		l := ledgerAfter(t, producer+", acks: 0", c.steps, c.letters)
