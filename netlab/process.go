@@ -327,7 +327,7 @@ func logTail(path string) string {
 }
 
 // formatTail formats the last lines of text as a suffix for an error message, in which label names their source. It
-// omits the frames of Java stack traces.
+// omits the frames of Java stack traces, and starts at Kafka's fatal error if the lines of its shutdown would hide that.
 func formatTail(text []byte, label string) string {
 	const maxBytes, maxLines = 16 << 10, 12
 	if len(text) == 0 {
@@ -336,7 +336,12 @@ func formatTail(text []byte, label string) string {
 	tail := string(text[max(0, len(text)-maxBytes):])
 	lines := strings.Split(strings.TrimSpace(tail), "\n")
 	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(line, "\tat ") })
-	lines = lines[max(0, len(lines)-maxLines):]
+	first := max(0, len(lines)-maxLines)
+	isFatal := func(line string) bool { return strings.Contains(line, "ERROR Exiting Kafka due to fatal exception") }
+	if fatal := slices.IndexFunc(lines[:first], isFatal); fatal >= 0 {
+		first = fatal
+	}
+	lines = lines[first:min(first+maxLines, len(lines))]
 	return fmt.Sprintf("; the end of %s:\n  %s", label, strings.Join(lines, "\n  "))
 }
 
