@@ -105,9 +105,10 @@ func TestAFailedGateNamesOnlyItsCause(t *testing.T) {
 			tlsClient + "  - {restart: broker1, with: {config: {ssl.client.auth: required}}, " + loginFails,
 			gateCause{"certificate", "listener.name.ssl.ssl.client.auth", 2},
 		},
-		"a cipher suite for another key": {
-			tlsClient + "  - {restart: broker1, with: {config: {ssl.cipher.suites: TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}}, " + loginFails,
-			gateCause{"certificate", "ssl.cipher.suites", 2},
+		"a cipher suite for another key": { // on all listeners, it would keep Kafka from starting
+			tlsClient + "  - {restart: broker1, with: {config: {listener.name.ssl.ssl.cipher.suites: TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}}, " +
+				loginFails,
+			gateCause{"certificate", "listener.name.ssl.ssl.cipher.suites", 2},
 		},
 	} {
 		file := writeFile(t, t.TempDir(), "s.yaml", c.text)
