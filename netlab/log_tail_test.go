@@ -1,6 +1,8 @@
 package netlab
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -13,5 +15,12 @@ func TestTheEndOfALogShowsKafkasFatalError(t *testing.T) {
 	}
 	if got := formatTail([]byte(shutdown), "log"); !strings.HasSuffix(got, "last") {
 		t.Errorf("the end of another log = %q, want its last line", got)
+	}
+	path := filepath.Join(t.TempDir(), "log")
+	if err := os.WriteFile(path, []byte(fatal+shutdown), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := logTailFrom(path, int64(len(fatal))); !strings.HasSuffix(got, "last") {
+		t.Errorf("the end of a log after an earlier start's fatal error = %q, want its last line", got)
 	}
 }

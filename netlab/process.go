@@ -236,7 +236,7 @@ func (p *nodeProcess) waitUntilReady(ctx context.Context) error {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			return false, fmt.Errorf("node %s %w (%s)%s",
-				p.node.Name, ErrNodeExited, p.exitReason, logTail(p.logPath()))
+				p.node.Name, ErrNodeExited, p.exitReason, logTailFrom(p.logPath(), logStart))
 		}
 		openPorts, err := listeningPorts(p.ns)
 		missingPorts = slices.DeleteFunc(slices.Clone(p.node.Ports), func(port uint16) bool { return openPorts[port] })
@@ -248,10 +248,10 @@ func (p *nodeProcess) waitUntilReady(ctx context.Context) error {
 	switch {
 	case err != nil && ctx.Err() != nil && len(missingPorts) == 0:
 		return fmt.Errorf("node %s is listening but has not finished starting: %w%s",
-			p.node.Name, err, logTail(p.logPath()))
+			p.node.Name, err, logTailFrom(p.logPath(), logStart))
 	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("node %s does not listen on %v yet: %w%s",
-			p.node.Name, missingPorts, err, logTail(p.logPath()))
+			p.node.Name, missingPorts, err, logTailFrom(p.logPath(), logStart))
 	}
 	return err
 }
@@ -318,11 +318,15 @@ func (p *nodeProcess) terminate(ctx context.Context, finalState string, sendSign
 
 // logTail returns the last lines of a log file, formatted as a suffix for an error message. It returns "" if the file
 // is empty or cannot be read.
-func logTail(path string) string {
+func logTail(path string) string { return logTailFrom(path, 0) }
+
+// logTailFrom is like logTail, without what comes before offset, such as the output of earlier starts.
+func logTailFrom(path string, offset int64) string {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return ""
 	}
+	text = text[min(offset, int64(len(text))):]
 	return formatTail(text, filepath.Base(filepath.Dir(path))+"/"+filepath.Base(path))
 }
 
