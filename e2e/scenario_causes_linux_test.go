@@ -130,6 +130,7 @@ func TestAFailedGateNamesOnlyItsCause(t *testing.T) {
 
 func TestAFaultAndAnotherCauseAreToldApart(t *testing.T) {
 	t.Parallel()
+	kit.Long(t, "it waits for the clients' timeouts and for retransmissions")
 	withConfig := func(config string) string {
 		return strings.Replace(standardLab, "kind: broker", "kind: broker, config: {"+config+"}", 1)
 	}
@@ -149,6 +150,17 @@ func TestAFaultAndAnotherCauseAreToldApart(t *testing.T) {
 				"  - {link: {dc: {loss: 0.1%}}, until: {dropped: '> 1', connected: 100%}, timeout: 2m, assert: {dropped: 0}}\n",
 			gateCause{"config", "connections.max.idle.ms", 0},
 		},
+		"a dead link that makes connections idle": {
+			withConfig("connections.max.idle.ms: 5000") + "clients: {a: {count: 2, behaviour: metadata, every: 100ms}}\n" + healthy +
+				"  - {link: {dc: {loss: 100%}}, until: {connected: 0}, timeout: 2m, assert: {connected: 100%}}\n",
+			gateCause{"network", "dc", 2},
+		},
+		"a restart beside a group with a wrong protocol": {
+			standardLab + "clients: {a: {count: 2, reconnect: java}, old: {count: 1, listener: SSL, protocol: PLAINTEXT}}\n" +
+				"steps:\n  - {connect: [a, old], until: {a.connected: 100%, old.refused: 1}, timeout: 2m}\n" +
+				"  - {restart: broker1, until: {a.connected: 100%}, timeout: 2m, assert: {dropped: 0}}\n",
+			gateCause{"node", "broker1", 2},
+		},
 		"a wrong protocol on a lossy link": {
 			standardLab + "clients: {a: {count: 20, listener: SSL, protocol: PLAINTEXT}}\n" +
 				"steps:\n  - link: {dc: {loss: 15%}}\n  - {connect: a, until: {refused: 20}, timeout: 2m, assert: {connected: 100%}}\n",
@@ -157,9 +169,6 @@ func TestAFaultAndAnotherCauseAreToldApart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if strings.Contains(c.text, "cut:") {
-				kit.Long(t, "it waits for the clients' timeout")
-			}
 			code, r := runScenarios(t, writeFile(t, t.TempDir(), "s.yaml", c.text))
 			expectOnlyCause(t, code, r, c.cause)
 		})

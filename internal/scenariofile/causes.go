@@ -25,7 +25,7 @@ type finding struct {
 	isCertain bool
 	// isWeak is set if it is a cause only for lack of a better one, because it may be harmless or a consequence.
 	isWeak bool
-	// isLasting is set if it keeps clients out whenever they get that far, however long ago it began.
+	// isLasting is set if it harms clients now, however long ago it began.
 	isLasting bool
 }
 

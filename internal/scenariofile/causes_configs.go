@@ -63,8 +63,8 @@ func (r *run) closeFindings(key, reason string, canHit func(*verdict.Group) bool
 	for _, g := range harmed {
 		drops += g.Counts[fleet.CountDropped]
 	}
-	hasFault := slices.ContainsFunc(harmed, func(g *verdict.Group) bool { return r.plan.Interrupts(r.planned, g.Spec) })
-	f.isWeak = hasFault && 2*r.closes.counts[reason] < drops
+	f.isWeak = slices.ContainsFunc(harmed, func(g *verdict.Group) bool { return r.plan.Interrupts(r.planned, g.Spec) })
+	f.isLasting = 2*r.closes.counts[reason] >= drops
 	return []finding{f}
 }
 

@@ -120,6 +120,8 @@ func (all Groups) Explains(cause *Cause, c *topology.Check, result *CheckResult)
 	if raisedBy != nil && needsLessHarm(c, result) && result.Outcome == Failed {
 		return slices.Contains(raisedBy, cause.Kind)
 	}
+	failsLogins := cause.Kind == CauseLogin || cause.Kind == CauseCertificate
+	hasTooManyDrops := c.Metric.Name == "dropped" && needsLessHarm(c, result)
 	var metrics []string
 	switch {
 	case cause.Kind == CauseACL, cause.By == "message.max.bytes": // these fail requests on a connection that stays
@@ -131,6 +133,8 @@ func (all Groups) Explains(cause *Cause, c *topology.Check, result *CheckResult)
 		metrics = []string{"throttled", "errors", "working", "records", "delay", "responses", "request", "timeouts", "dropped"}
 	case cause.Kind == CauseRate:
 		return c.Metric.Name != "dropped"
+	case failsLogins && hasTooManyDrops:
+		return slices.ContainsFunc(harmed, func(g *Group) bool { return g.Counts[fleet.CountDropped] > 0 })
 	default: // the others keep connections out, which changes every metric
 		return true
 	}
