@@ -150,7 +150,8 @@ func (b *brokerLimits) fullAddresses(clients verdict.Groups) []reachedLimit {
 		if override {
 			own = append(own, addr)
 		}
-		if err != nil || a.Connections < a.Max || named && !override { // an override for a host name may be that of any address
+		mayHaveOtherLimit := named && !override // an override for a host name may be that of any address
+		if err != nil || a.Connections < a.Max || mayHaveOtherLimit {
 			continue
 		}
 		isFromThere := func(g *verdict.Group) bool { return comesFrom(g, addr) || b.isBehind(g, addr) }
@@ -185,7 +186,9 @@ func (b *brokerLimits) rates(seen *arrivals, began time.Time, accepting bool) []
 	var reached []reachedLimit
 	for i := range b.Limits {
 		l := &b.Limits[i]
-		if l.Name != kafkalimits.CreationRate || l.Value == protocol.NoLimit || l.Scope == protocol.ScopeListener && l.SetBy == l.Name {
+		limitsRate := l.Name == kafkalimits.CreationRate && l.Value != protocol.NoLimit
+		isInherited := l.Scope == protocol.ScopeListener && l.SetBy == l.Name
+		if !limitsRate || isInherited {
 			continue
 		}
 		var ports []uint16

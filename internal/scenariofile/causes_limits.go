@@ -83,7 +83,8 @@ func (r *run) limitFinding(same []reachedLimit) finding {
 	}
 	f := newFinding(l.kind, l.key, harmed, since, what, demand, origin)
 	othersMayHoldSlots := len(r.named) > 0 || r.vanished || len(r.groups()) == 0 // programs, or clients that have vanished
-	f.isCertain = l.kind == verdict.CauseRate || l.isPerAddress || l.kind == verdict.CauseLimit && othersMayHoldSlots
+	mayBeFilledByOthers := l.kind == verdict.CauseLimit && othersMayHoldSlots
+	f.isCertain = l.kind == verdict.CauseRate || l.isPerAddress || mayBeFilledByOthers
 	f.isWeak = l.kind == verdict.CauseQueue || fits
 	return f
 }

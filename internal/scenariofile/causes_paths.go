@@ -39,7 +39,8 @@ func (r *run) harmedUsers(uses func(*topology.Clients) bool) verdict.Groups {
 // wasDisturbed reports whether a group has lost connections, requests or time in the step.
 func (r *run) wasDisturbed(g *verdict.Group) bool {
 	hasErrors := g.Counts[fleet.CountErrors] > g.Counts[fleet.CountDenied]
-	return g.LacksConnections() || hasErrors || g.Counts[fleet.CountDenied] == 0 && r.hasSuffered(g)
+	sufferedWithoutDenials := g.Counts[fleet.CountDenied] == 0 && r.hasSuffered(g)
+	return g.LacksConnections() || hasErrors || sufferedWithoutDenials
 }
 
 // wereServedSince reports whether all groups have got along with a step's fault for a time. since may be nil.
@@ -94,13 +95,20 @@ func (r *run) cutFinding(cut netlab.Cut) finding {
 			}
 			return isFrom(c, end)
 		}
-		areNodes := r.lab.NodeNamed(cut.A) != nil && r.lab.NodeNamed(cut.B) != nil
-		return uses(cut.A) && uses(cut.B) || areNodes && (uses(cut.A) || uses(cut.B))
+		if r.separatesNodes(cut) {
+			return uses(cut.A) || uses(cut.B)
+		}
+		return uses(cut.A) && uses(cut.B)
 	})
 	first := min(cut.A, cut.B)
 	second := max(cut.A, cut.B)
 	what := fmt.Sprintf("the network between %s and %s is cut", first, second)
 	return lostPath(verdict.CauseNetwork, first+","+second, harmed, since, what)
+}
+
+// separatesNodes reports whether both ends of a cut are nodes, and neither is a subnet.
+func (r *run) separatesNodes(cut netlab.Cut) bool {
+	return r.lab.NodeNamed(cut.A) != nil && r.lab.NodeNamed(cut.B) != nil
 }
 
 func isFrom(c *topology.Clients, subnet string) bool {
@@ -150,7 +158,7 @@ func (r *run) withoutFailover(cuts []netlab.Cut) []finding {
 		sharesEngine := len(r.lab.With(n, topology.Engine)) > 0 && len(r.lab.With(n, topology.Broker)) > 1
 		wasDown := r.planned.Before.Node(name).Stopped || r.planned.Does.Ends && r.planned.IsAbout(name)
 		isCut := slices.ContainsFunc(cuts, func(c netlab.Cut) bool {
-			return c.A == name && r.lab.NodeNamed(c.B) != nil || c.B == name && r.lab.NodeNamed(c.A) != nil
+			return r.separatesNodes(c) && (c.A == name || c.B == name)
 		})
 		if sharesEngine && (wasDown || isCut || r.isPaused(name)) {
 			lost = append(lost, name)
@@ -179,7 +187,8 @@ func (r *run) interruptionFindings() []finding {
 	for _, g := range r.groups() {
 		since := r.plan.Latest(r.planned, func(s *plan.Step) bool {
 			isRepair := s.Does.Resumes || s.Does.Starts && !s.Does.Ends
-			return s.Number > g.History.ServedIn && !isRepair && !s.Does.KeepsResponses && r.plan.Interrupts(s, g.Spec)
+			isFault := !isRepair && !s.Does.KeepsResponses && r.plan.Interrupts(s, g.Spec)
+			return isFault && s.Number > g.History.ServedIn
 		})
 		hasRecovered := g.Lacking()+g.Health.Failing == 0
 		if since == nil || !hasRecovered || !r.wasDisturbed(g) {
