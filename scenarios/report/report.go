@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
+	"github.com/brokerlab/brokerlab/scenarios/internal/failure"
 )
 
 // Schema identifies the format of report.json. It changes when a field is removed or changes its meaning, but not when
@@ -211,9 +212,11 @@ func newSpec(s *types.SpecReport) Spec {
 	if spec.State == Failed {
 		spec.Location = fmt.Sprintf("%s:%d", filepath.Base(s.Failure.Location.FileName), s.Failure.Location.LineNumber)
 		spec.diagnose(s.ReportEntries)
+		// A diagnosis quotes the failure.
+		spec.Message = strings.Replace(spec.Message, Clean(s.Failure.Message), Clean(failure.Describe(s)), 1)
 	}
 	for i := range s.AdditionalFailures {
-		if text := Clean(s.AdditionalFailures[i].Failure.Message); !strings.Contains(spec.Message, text) {
+		if text := Clean(failure.Restate(s.AdditionalFailures[i].Failure.Message)); !strings.Contains(spec.Message, text) {
 			spec.Message = strings.TrimSpace(spec.Message + "\n\nalso failed: " + text)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernel/machine"
 	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
 	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/scenarios/internal/failure"
 	"github.com/brokerlab/brokerlab/scenarios/internal/refusal"
 	"github.com/brokerlab/brokerlab/scenarios/internal/shortage"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -71,19 +72,16 @@ func (d *diagnosis) failStart(ctx context.Context, err error) {
 	Fail(fmt.Sprintf("the lab cannot start: %s\n%v", advice, err))
 }
 
-// failureMessage returns the message of a failed spec. If the whole spec timed out, it adds the current step and the
-// assertion that the spec was waiting for.
+// failureMessage returns the message of a failed spec. If the whole spec timed out, it adds the assertion that the
+// spec was waiting for.
 func failureMessage(spec *SpecReport) string {
 	message := spec.Failure.Message
 	if spec.State != types.SpecStateTimedout {
 		return message
 	}
-	if step := spec.Failure.ProgressReport.CurrentStepText; step != "" {
-		message += " in the step: " + step
-	}
 	if pending := spec.Failure.AdditionalFailure; pending != nil {
 		_, detail, _ := strings.Cut(pending.Failure.Message, "\n") // the first line repeats the timeout
-		message += "\nat " + pending.Failure.Location.String() + "\n" + detail
+		message += "\nwhile waiting: " + failure.Restate(detail)
 	}
 	return message
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/failure"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -106,7 +107,7 @@ func (s *Stage) writeEvidence(dir string) error {
 		write(name, append(text, '\n'), err)
 	}
 	spec := CurrentSpecReport()
-	summary := fmt.Sprintf("%s\n%s\n\n%s\n", spec.FullText(), spec.Failure.Location, spec.Failure.Message)
+	summary := fmt.Sprintf("%s\n%s\n\n%s\n", spec.FullText(), spec.Failure.Location, failure.Describe(&spec))
 	write(specFile, []byte(report.Clean(summary)), nil)
 	s.mu.Lock()
 	var clients []fleet.Record

@@ -27,6 +27,7 @@ const (
 	maxFiguresPerSpec   = 3  // the number of measurements shown for one spec
 	// the number of skipped specs that are listed by name; if there are more, they are counted by reason
 	maxSkippedNamed = 4
+	maxFailureLines = 8 // the number of lines to which the first line of a failure is wrapped
 )
 
 // printSummary prints the summary of a run: the results per suite, the measurements, what was not checked or was
@@ -220,7 +221,7 @@ func addFailures(text *strings.Builder, heading string, r *report.Report, report
 		text.WriteString("  " + textfmt.Truncate(spec.Suite+": "+spec.Name, cli.SummaryWidth-specIndent) + "\n")
 		// an inconclusive spec's message is kept whole, because it ends with advice on what to do next
 		if !spec.Inconclusive {
-			message = textfmt.Truncate(message, cli.SummaryWidth-detailIndent)
+			message = textfmt.Truncate(message, maxFailureLines*(cli.SummaryWidth-detailIndent))
 		}
 		text.WriteString(textfmt.Wrap(message, "      ", "      ", cli.SummaryWidth) + "\n")
 		if spec.Attempts > 1 {
