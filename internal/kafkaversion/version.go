@@ -15,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 // Values of [Version.Source]. That of a live cluster is "the cluster at " and its name; that of a release
@@ -131,6 +132,16 @@ func ForFiles(flag string, config *serverconfig.Config) (Version, error) {
 		return Version{}, fmt.Errorf("invalid %s %q (examples: 3.7, 3.7-IV4): correct it or use %s", FromProtocol, protocol, FromFlag)
 	}
 	return Default(), nil
+}
+
+// ForNode returns the version of a lab's node, whose Kafka build may have any name, such as 4.5.0-SNAPSHOT. A brokerlab
+// broker has none, and gets [Default].
+func ForNode(build string) Version {
+	if build == "" {
+		return Default()
+	}
+	release, _, _ := strings.Cut(build, "-")
+	return Version{Name: release, CIDR: !kafkahome.Before(build, 4, 4), Known: true, Source: FromFlag}
 }
 
 func parseFlag(flag string) (Version, error) {

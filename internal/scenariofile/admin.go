@@ -57,6 +57,9 @@ func (r *run) connectAdmins(ctx context.Context) error {
 		if err == nil {
 			err = a.await(ctx)
 		}
+		if err == nil {
+			err = r.plan.Implemented.Verify(ctx, a, a.node.Config["node.id"])
+		}
 		a.detour = r.detourTo(a.node)
 		return err
 	})

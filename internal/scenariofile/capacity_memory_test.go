@@ -15,7 +15,7 @@ func TestTheLargeExamplesAreRefusedWithNoMoreMemoryThanTheyTook(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := plan.New(name, lab, nil)
+		p, err := plan.New(name, lab, plan.Flags{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -139,7 +139,7 @@ func TestApplicationsGetWorkersForAllTheirConnections(t *testing.T) {
 
 func planned(t *testing.T, lab *topology.Lab) *Scenario {
 	t.Helper()
-	p, err := plan.New("s.yaml", lab, nil)
+	p, err := plan.New("s.yaml", lab, plan.Flags{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/inputs"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
@@ -21,6 +22,8 @@ import (
 type Options struct {
 	// Target replaces the file's brokers; nil leaves them as they are.
 	Target *stage.Product
+	// Implemented has the KIPs that all brokers, which must be Apache Kafka, have beyond their release.
+	Implemented kip.Implemented
 	// Set has the configs that all brokers get.
 	Set configset.Run
 	// Real runs every app group with its library, as if it had real: true.
@@ -96,6 +99,10 @@ func Validate(path string, lab *topology.Lab) (warnings []string, _ error) {
 			}
 		}
 	}
+	build := Options{Target: &stage.Product{Kafka: kafkahome.Default}, Implemented: kip.Implemented{TLSLimit: true, ListingKey: 95}}
+	if _, err := newPlan(path, lab, build); err == nil {
+		return append(strings.Split(refusal.Error(), "\n"), path+": runs only on a build of Kafka, with --implements"), nil
+	}
 	return nil, refusal
 }
 
@@ -122,7 +129,7 @@ func newPlan(path string, lab *topology.Lab, o Options) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := plan.New(path, lab, o.Set.Configs.Shown().Map())
+	p, err := plan.New(path, lab, plan.Flags{Set: o.Set.Configs.Shown().Map(), Implemented: o.Implemented})
 	if err == nil && reproduce.Wants(lab) {
 		_, err = reproduce.Open(lab)
 	}
@@ -186,7 +193,8 @@ func title(p *plan.Plan) string {
 	products := func(s *plan.State) string {
 		var all []string
 		for _, name := range p.Lab.ClientBrokers() {
-			all = append(all, stage.Product{Kafka: s.Node(name).Static.Version}.Title())
+			product := stage.Product{Kafka: s.Node(name).Static.Version, Implements: p.Implemented.String()}
+			all = append(all, product.Title())
 		}
 		slices.Sort(all)
 		return strings.Join(slices.Compact(all), " and ")

@@ -142,7 +142,7 @@ func (r *run) listedConnections(ctx context.Context, n *topology.Node) ([]connec
 	if !r.admins[n.Name].mayBeUsed() { // a connection to a client listener would be in the list
 		return nil, r.admins[n.Name].evicted()
 	}
-	resp, err := r.admins[n.Name].Request(ctx, protocol.NewPtrListClientConnectionsRequest())
+	resp, err := r.admins[n.Name].Request(ctx, r.plan.Implemented.ListRequest())
 	if err != nil {
 		return nil, err
 	}

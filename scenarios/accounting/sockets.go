@@ -56,7 +56,7 @@ var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
 
 		By("the kernel counts each client under its own address")
 		Expect(s.KernelByClient(ctx)).To(Equal(stage.CountByClient(clients.Up())))
-		if !stage.Checks("the sockets in the broker's list of connections", stage.Listing) {
+		if !suitekit.ChecksListExtension("the sockets in the broker's list of connections") {
 			return
 		}
 

@@ -11,7 +11,7 @@ import (
 )
 
 var _ = Describe("An exact host", Label("acl"), func() {
-	It("matches only as Java prints it: a compressed IPv6 address never matches", Label(kip.CIDRACLs), func(ctx SpecContext) {
+	It("matches only as Java prints it: a compressed IPv6 address never matches", Label(kip.CIDRACLs, kip.Beyond(kip.CIDRACLs)), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet("10.0.0.0/24", "2001:db8::/64"))
 		s.CreateTopic(ctx, "orders", 1)
 		v4 := connectFrom(ctx, s, "10.0.0.0/24", "alice", "10.0.0.5")

@@ -10,6 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -54,10 +55,19 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 			"::ffff:c0a8:100/120":   "Could not parse [::ffff:c0a8:100] - not an IPv6 address",
 			"g::/32":                "Could not parse [g::]", "[::1]:80/64": "Could not parse [[::1]:80]",
 		}
+		checksKafkasChoices := suitekit.ChecksBeyond(kip.CIDRACLs, "error codes, messages and unusual notations")
 		for host, reason := range refusals {
-			Expect(s.Create(ctx, bindingsForHosts(host)...)).To(Equal([]stage.Refusal{
-				{Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation '" + host + "': " + reason},
-			}), "%q", host)
+			result := s.Create(ctx, bindingsForHosts(host)...)[0]
+			Expect(result.Code).NotTo(BeZero(), "error code of CreateAcls for the invalid host %q", host)
+			if checksKafkasChoices {
+				want := stage.Refusal{Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation '" + host + "': " + reason}
+				Expect(result).To(Equal(want), "result of CreateAcls for the invalid host %q", host)
+			}
+		}
+		if !checksKafkasChoices {
+			By("valid ranges are accepted")
+			s.Grant(ctx, "allow alice READ Topic:orders from 10.0.0.0/8", "allow alice READ Topic:orders from 2001:db8::/32")
+			return
 		}
 
 		By("valid notations are accepted")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -26,7 +27,7 @@ func supportedProbes(probes ...probe) []probe {
 // cluster.
 func listConnectionsProbe() probe {
 	return probe{
-		protocol.NewPtrListClientConnectionsRequest(),
+		suitekit.Implemented().ListRequest(),
 		typedCode(func(r *protocol.ListClientConnectionsResponse) int16 { return r.ErrorCode }),
 	}
 }

@@ -55,7 +55,7 @@ func bindingsForHosts(hosts ...string) []acl.Binding {
 }
 
 var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("below 4.4-IV1 refuses CIDR hosts, and accepts them after an upgrade without a restart", Label(kip.CIDRACLs), func(ctx SpecContext) {
+	It("below 4.4-IV1 refuses CIDR hosts, and accepts them after an upgrade without a restart", Label(kip.CIDRACLs, kip.Beyond(kip.CIDRACLs)), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Broker("metadata.version=4.3-IV0"), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.255", "10.1.8.0")
@@ -87,7 +87,7 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 		stage.AllUp(alice.fleet)
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("cannot be downgraded below 4.4-IV1, safely or unsafely, with or without CIDR ACLs", Label(kip.CIDRACLs), func(ctx SpecContext) {
+	It("cannot be downgraded below 4.4-IV1, safely or unsafely, with or without CIDR ACLs", Label(kip.CIDRACLs, kip.Beyond(kip.CIDRACLs)), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		expectDowngradesRefused := func() {
 			GinkgoHelper()
@@ -124,7 +124,7 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 			To(BeZero(), "the current level is always accepted")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("stays at 4.4-IV1 after the last CIDR ACL is removed", Label(kip.CIDRACLs), func(ctx SpecContext) {
+	It("stays at 4.4-IV1 after the last CIDR ACL is removed", Label(kip.CIDRACLs, kip.Beyond(kip.CIDRACLs)), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Broker("metadata.version=4.4-IV1"))
 		const rule = "allow alice READ Topic:orders from 10.1.7.0/24"
 		expectDowngradeRefused := func() {
@@ -148,7 +148,7 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 		expectDowngradeRefused()
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("can be downgraded between levels without metadata changes", func(ctx SpecContext) {
+	It("can be downgraded between levels without metadata changes", Label(kip.Beyond(kip.CIDRACLs)), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Broker("metadata.version=4.4-IV0"), stage.Subnet(net4))
 		// The broker starts at feature level 31. It can go down to level 30 (4.3-IV0), but not to level 29.
 		Expect(dropMessage(setMetadataVersion(ctx, s, 30, safeDowngrade))).To(BeZero())

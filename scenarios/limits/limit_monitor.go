@@ -143,9 +143,9 @@ func (m *limitMonitor) check(counts *protocol.DescribeKernelResponse) []string {
 			violations = append(violations, fmt.Sprintf("accept queue of %s: %d with a backlog of %d",
 				port.ListenerName, port.AcceptQueue, port.Backlog))
 		}
-		// Check the length of the list only on a target with the listing API. Other targets are inspected from outside,
-		// piece by piece while their connections change, so a count above the limit proves nothing there.
-		if port.Broker.Listed > int64(m.limit) && stage.Has(stage.Listing) {
+		// Check the length of the list only on brokerlab's broker. Apache Kafka is inspected from outside,
+		// piece by piece while its connections change, so a count above the limit proves nothing there.
+		if port.Broker.Listed > int64(m.limit) && !stage.Target().IsKafka() {
 			violations = append(violations, fmt.Sprintf("list of %s: %d over a limit of %d",
 				port.ListenerName, port.Broker.Listed, m.limit))
 		}

@@ -31,8 +31,7 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		f.Set(ctx, "max.ssl.connections=1")
 		expectConnected(ctx, tlsClients, 1)
 		Expect(tlsClients.Up()[0].ID).To(Equal(1), "the most recently active client stays")
-		Eventually(f.Closed).WithContext(ctx).WithTimeout(timeout).
-			Should(HaveKeyWithValue("evicted_max_ssl_connections", 2))
+		f.expectClosed(ctx, "evicted_max_ssl_connections", 2)
 		stage.AllUp(plainClients)
 
 		By("a new TLS client waits")

@@ -144,7 +144,7 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 		By("one client disconnects, and the waiting one is admitted")
 		disconnect(connected, 1, fleet.FIN)
 		expectConnected(ctx, waitingClient, 1)
-		if !stage.Checks("what the connection waited for", stage.Listing) {
+		if !suitekit.ChecksListExtension("what the connection waited for") {
 			disconnectAll(fleet.FIN, connected, waitingClient)
 			f.expectNoClientsLeft(ctx)
 			return

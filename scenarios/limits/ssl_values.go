@@ -9,6 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -18,16 +19,23 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		f.Set(ctx, "max.ssl.connections=2")
 
 		By("invalid values are refused")
-		for value, message := range map[string]string{
-			"-1":         "Invalid value -1 for configuration max.ssl.connections: Value must be at least 0",
-			"abc":        "Invalid value abc for configuration max.ssl.connections: Not a number of type INT",
-			"2147483648": "Invalid value 2147483648 for configuration max.ssl.connections: Not a number of type INT",
-		} {
-			Expect(f.TrySet(ctx, "max.ssl.connections="+value)).
-				To(Equal(stage.Refusal{Code: kerr.InvalidRequest.Code, Text: message}))
+		for _, value := range []string{"abc", "2147483648"} {
+			Expect(f.TrySet(ctx, "max.ssl.connections="+value).Code).
+				NotTo(BeZero(), "error code of setting max.ssl.connections to %s, which is not an INT", value)
 		}
-		Expect(f.TrySet(ctx, "max.ssl.connections=0").Code).To(BeEquivalentTo(kerr.InvalidRequest.Code),
-			"0 would lock everybody out")
+		if suitekit.ChecksBeyond(kip.TLSLimit, "the refusal of 0 and -1, and the errors for invalid values") {
+			for value, message := range map[string]string{
+				"-1":         "Invalid value -1 for configuration max.ssl.connections: Value must be at least 0",
+				"abc":        "Invalid value abc for configuration max.ssl.connections: Not a number of type INT",
+				"2147483648": "Invalid value 2147483648 for configuration max.ssl.connections: Not a number of type INT",
+			} {
+				Expect(f.TrySet(ctx, "max.ssl.connections="+value)).To(
+					Equal(stage.Refusal{Code: kerr.InvalidRequest.Code, Text: message}),
+					"result of setting max.ssl.connections to %s", value)
+			}
+			Expect(f.TrySet(ctx, "max.ssl.connections=0").Code).To(BeEquivalentTo(kerr.InvalidRequest.Code),
+				"error code of setting max.ssl.connections to 0, which would lock every TLS client out")
+		}
 
 		By("the old limit of 2 still applies")
 		connected := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 2))

@@ -29,7 +29,7 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 		vanished := f.Connect(ctx, silent, f.Group(clientNet, ssl, "alice", 10))
 		f.CutOff(ctx, clientNet)
 		f.expectCounts(ctx, connectionCounts{total: count, ssl: count})
-		if stage.Checks("the connect times of vanished clients", stage.Listing) {
+		if suitekit.ChecksListExtension("the connect times of vanished clients") {
 			rows := f.Describe(ctx, admin.DescribeFilter{})
 			Expect(rows).To(HaveLen(count))
 			Expect(rows).To(HaveEach(HaveField("ConnectedSince", BeNumerically(">", 0))))

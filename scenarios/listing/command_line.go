@@ -14,7 +14,7 @@ import (
 )
 
 var _ = Describe("The command line", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("prints the list that a Go program gets, and finds nothing unexplained", Label(kip.Listing), func(ctx SpecContext) {
+	It("prints the list that a Go program gets, and finds nothing unexplained", Label(kip.Listing, kip.Beyond(kip.Listing)), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		clients := s.Fleet(ctx,
 			s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 5), s.Group("fd00:1::/64", "SSL", "alice", 5),

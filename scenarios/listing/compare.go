@@ -73,7 +73,7 @@ func fieldDifferences(client *fleet.Record, row *admin.ClientConnection) []strin
 	compare("protocol", row.SecurityProtocol, string(client.Protocol))
 	compare("software name", row.SoftwareName, client.Software)
 	compare("software version", row.SoftwareVersion, client.SoftwareVersion)
-	if row.ConnectedSince == 0 && !stage.Checks("connect times that eBPF did not see", stage.History) {
+	if row.ConnectedSince == 0 && !stage.Checks("connect times that the list lacks", stage.History) {
 		return problems
 	}
 	// The listed connect time must lie between the client's SYN and the end of its setup, with a second of tolerance on

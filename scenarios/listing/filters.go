@@ -32,6 +32,20 @@ func addressSpellings(addr netip.Addr) []string {
 	return []string{addr.String(), addr.StringExpanded(), java, strings.ToUpper(java)}
 }
 
+// describeFilter names the filters that are set, with the names of the request's fields.
+func describeFilter(f admin.ListFilter) string {
+	var parts []string
+	add := func(name string, value *string) {
+		if value != nil {
+			parts = append(parts, fmt.Sprintf("%s %q", name, *value))
+		}
+	}
+	add("PrincipalFilter", f.Principal)
+	add("ClientAddressFilter", f.ClientAddress)
+	add("ListenerFilter", f.Listener)
+	return strings.Join(parts, " and ")
+}
+
 var _ = Describe("The list of connections", Label("listing"), func() {
 	It("can be filtered by principal, address in any notation, and listener, alone and combined", Label(kip.Listing), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
@@ -45,33 +59,48 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		stage.AllUp(clients)
 		records := clients.Up()
 
+		// Another implementation may compare addresses as text, so its filters get the notation of its own list.
+		listedAs := map[netip.Addr]string{}
+		for _, row := range s.Connections(ctx) {
+			address, err := clientAddress(&row)
+			Expect(err).NotTo(HaveOccurred())
+			listedAs[address.Addr()] = row.ClientAddress
+		}
 		expectListed := func(filter admin.ListFilter, match func(*fleet.Record) bool) {
 			GinkgoHelper()
 			got := listedAddresses(s.ListWhere(ctx, filter))
 			want := suitekit.LocalAddresses(filterRecords(records, match))
-			Expect(got).To(Equal(want))
+			subject := "connections that are listed with " + describeFilter(filter)
+			Expect(got).To(HaveLen(len(want)), "%s, of %d in all", subject, len(records))
+			Expect(got).To(Equal(want), subject)
 		}
 		matchNone := func(*fleet.Record) bool { return false }
+		checksSpellings := suitekit.ChecksBeyond(kip.Listing, "filters in another notation or case, and empty ones")
 
 		By("filtering by principal")
-		for _, p := range []string{"User:alice", "User:bob", stage.Anonymous} {
-			expectListed(admin.ListFilter{Principal: &p}, func(r *fleet.Record) bool { return r.Principal == p })
+		principals := []string{"User:alice", "User:bob", stage.Anonymous, "User:carol"}
+		if checksSpellings {
+			principals = append(principals, "alice", "User:Alice", "user:alice", "User:", "User:*", "", "User:alice ")
 		}
-		for _, p := range []string{"alice", "User:Alice", "user:alice", "User:", "User:*", "", "User:alice "} {
-			expectListed(admin.ListFilter{Principal: &p}, matchNone)
+		for _, p := range principals {
+			expectListed(admin.ListFilter{Principal: &p}, func(r *fleet.Record) bool { return r.Principal == p })
 		}
 
 		By("filtering by address")
 		for i := range records {
 			addr := records[i].Local.Addr()
-			for _, text := range addressSpellings(addr) {
+			spellings := []string{listedAs[addr]}
+			if checksSpellings {
+				spellings = addressSpellings(addr)
+			}
+			for _, text := range spellings {
 				expectListed(admin.ListFilter{ClientAddress: &text}, func(r *fleet.Record) bool {
 					return r.Local.Addr() == addr
 				})
 			}
 		}
 		unmatched := []string{"10.1.0.200", "::"}
-		if stage.Checks("address filters that are not addresses", stage.Listing) {
+		if suitekit.ChecksListExtension("address filters that are not addresses") {
 			unmatched = append(unmatched, "10.1.0", "10.1.0.0/24", "broker", "", "fd00:1::zz", "10.1.0.01")
 		}
 		for _, text := range unmatched {
@@ -79,22 +108,27 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		}
 
 		By("filtering by listener")
-		for _, l := range []string{"PLAINTEXT", "SSL", "SASL_SSL", "SASL_PLAINTEXT", "sasl_ssl", "Ssl"} {
+		listeners := []string{"PLAINTEXT", "SSL", "SASL_SSL", "SASL_PLAINTEXT", "NOSUCH"}
+		if checksSpellings {
+			listeners = append(listeners, "sasl_ssl", "Ssl", "", "SSL ")
+		}
+		for _, l := range listeners {
 			expectListed(admin.ListFilter{Listener: &l}, func(r *fleet.Record) bool {
 				return strings.EqualFold(r.Listener, l)
 			})
-		}
-		for _, l := range []string{"NOSUCH", "", "SSL "} {
-			expectListed(admin.ListFilter{Listener: &l}, matchNone)
 		}
 
 		By("combining all three filters")
 		alice, ssl := "User:alice", "SSL"
 		for i := range records {
-			addr := records[i].Local.Addr().String()
-			filter := admin.ListFilter{Principal: &alice, ClientAddress: &addr, Listener: &ssl}
+			addr := records[i].Local.Addr()
+			text := listedAs[addr]
+			if checksSpellings {
+				text = addr.String()
+			}
+			filter := admin.ListFilter{Principal: &alice, ClientAddress: &text, Listener: &ssl}
 			expectListed(filter, func(r *fleet.Record) bool {
-				return r.Principal == alice && r.Local.Addr().String() == addr && r.Listener == ssl
+				return r.Principal == alice && r.Local.Addr() == addr && r.Listener == ssl
 			})
 		}
 	}, SpecTimeout(stage.Within(2*time.Minute)))
@@ -154,7 +188,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			})
 		}
 
-		if stage.Checks("paging", stage.Listing) {
+		if suitekit.ChecksListExtension("paging") {
 			By("reading the list in pages")
 			for _, size := range []int32{1, 7, 1000} {
 				expectDescribed(admin.DescribeFilter{PageSize: size}, func(*fleet.Record) bool { return true })

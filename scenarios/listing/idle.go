@@ -9,6 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -100,7 +101,7 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		Expect(time.Since(partitionedAt)).To(BeNumerically(">", time.Second))
 		stage.AllUp(reachableClients)
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
-		if s.KernelExact(ctx) && stage.Checks("kernel reconcile --bootstrap-server", stage.Listing) {
+		if s.KernelExact(ctx) && suitekit.ChecksListExtension("kernel reconcile --bootstrap-server") {
 			By("brokerlab kernel reconcile explains sockets whose close is not acknowledged")
 			Expect(s.Command(ctx, "kernel", "reconcile", "--bootstrap-server", "broker:9092")).
 				To(ContainSubstring("CLOSING"))

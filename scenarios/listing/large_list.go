@@ -61,7 +61,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		Expect(producers.Stats().Failures).To(BeZero())
 		// Apache Kafka has no listing API, so there the time would measure the Java agent and the kernel queries that
 		// replace it.
-		if stage.Checks("the time limit", stage.Listing) {
+		if suitekit.ChecksListExtension("the time limit") {
 			Expect(time.Duration(listLatency.ValueAtQuantile(50))*time.Microsecond).To(BeNumerically("<",
 				time.Second), "the median list")
 		}

@@ -1,6 +1,8 @@
 package listing
 
 import (
+	"cmp"
+	"fmt"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -22,14 +24,25 @@ var _ = Describe("ListClientConnections", Label("listing"), stage.Needs(stage.Li
 
 		By("ApiVersions lists version 0")
 		req := suitekit.APIVersionsRequest(3, fleet.DefaultSoftware, fleet.DefaultSoftwareVersion)
-		Expect(client.Call(ctx, 0, req)).To(HaveField("ApiKeys",
-			ContainElement(kmsg.ApiVersionsResponseApiKey{ApiKey: 93, MinVersion: 0, MaxVersion: 0})))
+		resp, err := client.Call(ctx, 0, req)
+		Expect(err).NotTo(HaveOccurred())
+		versions := map[int16]string{}
+		for _, api := range resp.(*kmsg.ApiVersionsResponse).ApiKeys { //nolint:forcetypeassert // the request's response kind
+			versions[api.ApiKey] = fmt.Sprintf("%d to %d", api.MinVersion, api.MaxVersion)
+		}
+		key := cmp.Or(suitekit.Implemented().ListingKey, 93)
+		Expect(versions[key]).To(Equal("0 to 0"), "versions that ApiVersions lists for the API key %d", key)
 
-		By("the ID has the broker's address, the client's address, a network thread and an index")
-		Expect(s.Connections(ctx)).To(ConsistOf(And(
-			HaveField("ConnectionID", MatchRegexp(`^\Q%s-%s\E-\d+-\d+$`, group.Target, client.Up()[0].Local)),
-			HaveField("Principal", "User:alice"),
-			HaveField("PrincipalType", "User"),
-		)))
+		By("the list has the client's principal and an ID")
+		rows := s.Connections(ctx)
+		Expect(rows).To(HaveLen(1), "listed connections")
+		Expect(rows[0].Principal).To(Equal("User:alice"), "Principal of the listed connection")
+		Expect(rows[0].PrincipalType).To(Equal("User"), "PrincipalType of the listed connection")
+		Expect(rows[0].ConnectionID).NotTo(BeEmpty(), "ConnectionId of the listed connection")
+		if suitekit.ChecksBeyond(kip.Listing, "the form of a connection ID") {
+			By("the ID has the broker's address, the client's address, a network thread and an index")
+			Expect(rows[0].ConnectionID).To(MatchRegexp(`^\Q%s-%s\E-\d+-\d+$`, group.Target, client.Up()[0].Local),
+				"ConnectionId of the listed connection")
+		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -62,9 +62,11 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 			Expect(listedSoftware(client)).To(Equal("/"), "after name %q version %q", bad.name, bad.version)
 		}
 
-		By("ApiVersions v2 carries no name")
-		Expect(errorCode(client, suitekit.APIVersionsRequest(2, "", ""))).To(BeZero())
-		Expect(listedSoftware(client)).To(Equal("/"), "after ApiVersions v2")
+		if suitekit.ChecksBeyond(kip.Listing, "the software name after ApiVersions v2") {
+			By("ApiVersions v2 carries no name")
+			Expect(errorCode(client, suitekit.APIVersionsRequest(2, "", ""))).To(BeZero())
+			Expect(listedSoftware(client)).To(Equal("/"), "after ApiVersions v2")
+		}
 
 		By("valid names are listed")
 		longName := strings.Repeat("x", 10<<10)

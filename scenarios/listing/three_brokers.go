@@ -53,6 +53,10 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			Expect(listedAddresses(rows)).To(Equal(suitekit.LocalAddresses(want)))
 		}
 
+		if !suitekit.ChecksBeyond(kip.Listing, "brokerlab's command, and a broker that is down") {
+			return
+		}
+
 		By("listing all brokers with one command")
 		command := []string{"connections", "list", "--format", "json", "--bootstrap-server", s.Bootstrap("PLAINTEXT")}
 		if !stage.Has(stage.Listing) {

@@ -22,6 +22,17 @@ func principalBeforeHandshake() string {
 	return stage.Anonymous
 }
 
+// withoutPrincipals clears the principals on both sides of a comparison.
+func withoutPrincipals(clients []fleet.Record, rows []admin.ClientConnection) ([]fleet.Record, []admin.ClientConnection) {
+	for i := range clients {
+		clients[i].Principal = ""
+	}
+	for i := range rows {
+		rows[i].Principal = ""
+	}
+	return clients, rows
+}
+
 var _ = Describe("The list of connections", Label("listing"), func() {
 	It("includes clients that have not authenticated yet", Label(kip.Listing), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
@@ -52,10 +63,18 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			s.Group("10.1.0.0/24", "SASL_SSL", "alice", 5),
 		)
 		stage.AllUp(clients)
-		Eventually(func() []string { return differences(clients.Up(), s.Connections(ctx)) }).
-			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
+		checksPrincipals := suitekit.ChecksBeyond(kip.Listing, "the principal of a client that has not authenticated")
+		Eventually(func() []string {
+			if !checksPrincipals {
+				return differences(withoutPrincipals(clients.Up(), s.Connections(ctx)))
+			}
+			return differences(clients.Up(), s.Connections(ctx))
+		}).WithContext(ctx).WithTimeout(20*time.Second).Should(BeEmpty(), "differences between the list and the clients")
 		Expect(s.Connections(ctx)).To(HaveLen(45)) // nine groups of five clients
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
+		if !checksPrincipals {
+			return
+		}
 
 		By("filtering by principal: clients without one match only the empty principal")
 		for _, principal := range []string{"", "User:alice", stage.Anonymous, "User:"} {

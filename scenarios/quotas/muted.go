@@ -6,6 +6,7 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -13,7 +14,7 @@ import (
 // A connection is muted while the broker does not read from it because of throttling. This spec cannot run against
 // Apache Kafka, which notices that such a connection has closed only when its throttle time ends.
 var _ = Describe("A muted connection", Label("quotas"), stage.Needs(stage.Listing), func() {
-	It("stays listed, and frees its slot as soon as its client closes", func(ctx SpecContext) {
+	It("stays listed, and frees its slot as soon as its client closes", Label(kip.Beyond(kip.Listing)), func(ctx SpecContext) {
 		count := stage.Scale(50)
 		f := newFixture(ctx, 2)
 		f.setQuota(ctx, produceQuota, 1) // At one byte per second, a single record mutes its connection for hours.

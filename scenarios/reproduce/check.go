@@ -91,10 +91,7 @@ func (b *Book) CheckLab(ctx context.Context, lab *netlab.Lab, progress func(done
 		return nil, err
 	}
 	target := newLabTarget(lab, broker, b.listeners)
-	release, _, _ := strings.Cut(b.Node.Version, "-")
-	if version, errVersion := kafkaversion.ForFiles(release, nil); errVersion == nil {
-		b.observeVersion(version)
-	}
+	b.observeVersion(kafkaversion.ForNode(b.Node.Version))
 	return b.check(ctx, target, progress)
 }
 

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/onsi/ginkgo/v2/types"
 
@@ -21,7 +22,8 @@ func linkedKIPs() []string {
 // removeKIPLabels removes the labels of KIPs from the results of a run. Ginkgo appends a spec's labels to its name in
 // junit.xml, and CI systems track a test by that name. It must not change when docs/kips.md cites the spec.
 func removeKIPLabels(specs types.SpecReports) {
+	isAboutKIP := func(label string) bool { return kip.IsLabel(strings.TrimPrefix(label, kip.BeyondPrefix)) }
 	for i := range specs {
-		specs[i].LeafNodeLabels = slices.DeleteFunc(slices.Clone(specs[i].LeafNodeLabels), kip.IsLabel)
+		specs[i].LeafNodeLabels = slices.DeleteFunc(slices.Clone(specs[i].LeafNodeLabels), isAboutKIP)
 	}
 }

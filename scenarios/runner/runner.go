@@ -24,6 +24,7 @@ import (
 	"github.com/onsi/ginkgo/v2/formatter"
 	"github.com/onsi/ginkgo/v2/types"
 	"github.com/onsi/gomega"
+	"github.com/onsi/gomega/format"
 
 	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -129,6 +130,7 @@ func Run(o Options) (*report.Report, error) {
 	}
 	p := &progress{out: o.Out, total: total, heartbeat: o.Heartbeat, live: o.Live}
 	gomega.RegisterFailHandler(ginkgo.Fail)
+	format.UseStringerRepresentation = true // print addresses and durations as text
 	ginkgo.BeforeEach(stage.SkipForTarget)
 	ginkgo.ReportBeforeEach(p.beginSpec)
 	ginkgo.ReportAfterEach(p.endSpec)
@@ -148,7 +150,7 @@ func Run(o Options) (*report.Report, error) {
 
 // setStageEnv passes the options to package stage, by setting environment variables of this process.
 func (o *Options) setStageEnv() error {
-	variables := map[string]string{stage.TargetVariable: o.Target.String()}
+	variables := map[string]string{stage.TargetVariable: o.Target.String(), stage.ImplementsVariable: o.Target.Implements}
 	if o.Workers != "" {
 		if _, _, err := stage.ParseWorkers(o.Workers); err != nil {
 			return &SelectionError{"workers " + err.Error()}

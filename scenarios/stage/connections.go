@@ -22,7 +22,8 @@ import (
 
 // Connections returns the broker's connection list (ListClientConnections), without the stage's admin connections.
 // Apache Kafka lacks that request, so Kafka's connections are read through a Java agent. Their connect times come from
-// the kernel, and are 0 without eBPF.
+// the kernel, and are 0 without eBPF. A build with KIP-1329 ([Product.WithKIPs]) gets the request if the spec [Needs]
+// [Listing].
 func (s *Stage) Connections(ctx context.Context) []admin.ClientConnection {
 	GinkgoHelper()
 	return s.ListWhere(ctx, admin.ListFilter{})
@@ -33,13 +34,16 @@ func (s *Stage) listWithAdmin(ctx context.Context, f admin.ListFilter) []admin.C
 	GinkgoHelper()
 	var rows []admin.ClientConnection
 	var err error
-	if s.kafkaObserver != nil {
-		rows, err = s.listKafkaConnections(ctx, f)
-	} else {
+	switch {
+	case s.kafkaObserver == nil:
 		f.Nodes = s.nodeFilter()
 		rows, err = s.admin.ListClientConnections(ctx, f)
+	case testsTargetsList():
+		rows, err = s.requestTargetsList(ctx, f)
+	default:
+		rows, err = s.listKafkaConnections(ctx, f)
 	}
-	Expect(err).NotTo(HaveOccurred())
+	Expect(err).NotTo(HaveOccurred(), "ListClientConnections")
 	return rows
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -151,6 +152,7 @@ func New(ctx SpecContext, options ...Option) *Stage {
 	s.connectAdmin(ctx)
 	s.startSampling()
 	DeferCleanup(s.saveEvidence)
+	s.verifyKIPs(ctx)
 	return s
 }
 
@@ -265,12 +267,14 @@ func (s *Stage) printLogs() {
 func (s *Stage) connectAdmin(ctx context.Context) {
 	GinkgoHelper()
 	seeds := strings.Split(s.Bootstrap(s.plaintextListener()), ",")
+	keys := protocol.DefaultKeys()
+	keys.ListClientConnections = Target().kips().ListRequest().Key()
 	var err error
 	s.client, err = kgo.NewClient(
 		kgo.SeedBrokers(seeds...),
 		kgo.Dialer(s.adminSubnet.Dialer(netip.Addr{})),
 		kgo.ClientID("stage"),
-		admin.Versions(),
+		admin.Versions(protocol.DefaultKeys(), keys),
 	)
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(s.client.Close)

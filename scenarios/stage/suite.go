@@ -54,6 +54,9 @@ func RunSuite(t Tester, name string) {
 	if err != nil {
 		t.Fatalf("%s: %v", TargetVariable, err)
 	}
+	if _, err = target.WithKIPs(os.Getenv(ImplementsVariable)); err != nil {
+		t.Fatalf("%s: %v", ImplementsVariable, err)
+	}
 	RegisterFailHandler(Fail)
 	release, err := Prepare(t.Context(), nil)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -29,6 +30,8 @@ type Product struct {
 	Kafka string
 	// Home is the absolute path of that release's directory. It is empty for a release that brokerlab has fetched.
 	Home string
+	// Implements lists the KIPs that this build of Apache Kafka has beyond its release. Set it with [Product.WithKIPs].
+	Implements string
 }
 
 // ErrTarget is wrapped by the errors that [ParseTarget] returns for an invalid target.
@@ -85,14 +88,15 @@ func (e *releaseError) Error() string { return fmt.Sprintf("invalid target %q: %
 
 func (e *releaseError) Unwrap() []error { return []error{ErrTarget, e.cause} }
 
-// Target returns the product that specs run against, as selected by [TargetVariable]. An invalid value selects
-// brokerlab's broker; the runner and [RunSuite] have validated it already. If the release has been removed since then,
-// Target still returns Apache Kafka, and [Product.Find] fails for it.
+// Target returns the product that specs run against, as selected by [TargetVariable] and [ImplementsVariable]. An
+// invalid value selects brokerlab's broker; the runner and [RunSuite] have validated it already. If the release has
+// been removed since then, Target still returns Apache Kafka, and [Product.Find] fails for it.
 func Target() Product {
 	p, err := ParseTarget(os.Getenv(TargetVariable))
 	if releaseErr, ok := errors.AsType[*releaseError](err); ok {
-		return Product{Kafka: kafkahome.Default, Home: strings.TrimPrefix(releaseErr.target, topology.Kafka+":")}
+		p = Product{Kafka: kafkahome.Default, Home: strings.TrimPrefix(releaseErr.target, topology.Kafka+":")}
 	}
+	p, _ = p.WithKIPs(os.Getenv(ImplementsVariable))
 	return p
 }
 
@@ -118,7 +122,7 @@ func (p Product) Name() string {
 // Title returns the name of p for display, such as "Apache Kafka 4.4.0".
 func (p Product) Title() string {
 	if p.IsKafka() {
-		return "Apache Kafka " + p.Kafka
+		return "Apache Kafka " + p.Kafka + p.kipsSuffix()
 	}
 	return "brokerlab's broker"
 }
@@ -266,15 +270,24 @@ func (p Product) Lacks(labels []string) string {
 			}
 		}
 	}
-	if len(missing) == 0 {
-		return ""
+	if len(missing) > 0 {
+		return p.Title() + " has no " + strings.Join(missing, " and no ")
 	}
-	return p.Title() + " has no " + strings.Join(missing, " and no ")
+	for _, label := range p.kips().Labels() {
+		if slices.Contains(labels, kip.Beyond(label)) {
+			return "this spec tests what is " + kip.Unspecified(label)
+		}
+	}
+	return ""
 }
 
 // missingFeature returns a description of the feature if p lacks it, and "" if p has it.
 func (p Product) missingFeature(need Ability) string {
 	if !p.IsKafka() && need != FetchSessions {
+		return ""
+	}
+	kips := map[Ability]string{Listing: kip.Listing, MaxSSL: kip.TLSLimit, Ranges: kip.CIDRACLs}
+	if p.kips().Has(kips[need]) {
 		return ""
 	}
 	switch need {

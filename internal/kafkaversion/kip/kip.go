@@ -1,4 +1,5 @@
-// Package kip has the spec labels of the four Kafka Improvement Proposals that brokerlab implements.
+// Package kip has the spec labels of the four Kafka Improvement Proposals that brokerlab implements, and says which of
+// them a user's build of Apache Kafka has.
 //
 // `brokerlab run` accepts such a label in place of a suite's name. A spec has the label if, and only if, docs/kips.md
 // cites the spec for that KIP. The label goes on the It node, and the spec must need neither Java nor Apache Kafka.
@@ -26,3 +27,13 @@ func Labels() []string {
 func IsLabel(name string) bool {
 	return slices.Contains(Labels(), strings.ToLower(name))
 }
+
+// BeyondPrefix starts the labels that [Beyond] returns.
+const BeyondPrefix = "beyond:"
+
+// Beyond returns the label of a spec that tests what a KIP does not specify. Such a spec is skipped on a build that has
+// its own implementation of the KIP. The label goes on the It node.
+func Beyond(label string) string { return BeyondPrefix + label }
+
+// Unspecified is the reason why a check is left out on another implementation of a KIP.
+func Unspecified(label string) string { return "not specified by " + strings.ToUpper(label) }

@@ -80,11 +80,12 @@ func (c Configs) Source(name string) string {
 	return ""
 }
 
-// Brokerlab reports whether the configs are a brokerlab broker's. Apache Kafka has no max.ssl.connections, and hides its value
-// if it is set anyway.
+// Brokerlab reports whether the configs are a brokerlab broker's. It has the configs of both KIP-1015 and KIP-1324, and a
+// build of Apache Kafka at most one of them. Kafka hides the value of an unknown config that is set anyway.
 func (c Configs) Brokerlab() bool {
-	_, known := c.Number(MaxSSLConnections)
-	return known
+	_, limitsTLS := c.Number(MaxSSLConnections)
+	_, takesPushes := c.Number("client.config.max.bytes")
+	return limitsTLS && takesPushes
 }
 
 // InterBroker returns the name of the inter-broker listener.

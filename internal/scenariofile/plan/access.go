@@ -19,10 +19,8 @@ func (p *Plan) Access(s *State, broker string) (*aclsource.Setup, error) {
 	if err != nil {
 		return nil, err
 	}
-	setup := &aclsource.Setup{Config: config, AllowEveryone: config.AllowEveryone}
-	if setup.Version, err = kafkaversion.ForFiles(n.Version, nil); err != nil {
-		return nil, err
-	}
+	setup := &aclsource.Setup{Config: config, AllowEveryone: config.AllowEveryone, Version: kafkaversion.ForNode(n.Version)}
+	setup.Version.CIDR = setup.Version.CIDR || p.Implemented.CIDRACLs
 	if setup.SuperUsers, err = acl.ParseSuperUsers(config.SuperUsers); err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ func TestApplicationsLackABootstrapServerWhileNoneCanBeReached(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := New("s.yaml", lab, nil)
+		p, err := New("s.yaml", lab, Flags{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -47,7 +47,7 @@ func TestAnEarlierCutDoesNotHideTheLossOfTheBootstrapServer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := New("s.yaml", lab, nil)
+		p, err := New("s.yaml", lab, Flags{})
 		if err != nil {
 			t.Fatal(err)
 		}

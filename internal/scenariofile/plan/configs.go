@@ -10,6 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/internal/labconfig"
 	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -73,7 +74,7 @@ func (p *checker) checkStatic(n *topology.Node) error {
 		where := placeOf(n, key)
 		inScenario := strings.HasPrefix(where, p.path+":") // a production server.properties has many keys that do not matter here
 		_, known := kafkaconfig.Resolve(key)
-		switch err := missingInKafka(n, key); {
+		switch err := p.missingInKafka(n, key); {
 		case err != nil:
 			problems = append(problems, fmt.Errorf("%s: %w", where, err))
 		case !inScenario:
@@ -90,18 +91,43 @@ func placeOf(n *topology.Node, key string) string {
 	return cmp.Or(n.ConfigSource, &topology.ConfigSource{}).Places[key]
 }
 
-func missingInKafka(n *topology.Node, key string) error {
-	if n.Kind == topology.Kafka && (key == "max.ssl.connections" || strings.HasPrefix(key, "client.config.")) {
-		return fmt.Errorf("%s is Apache Kafka, which has no %s and would ignore it", n.Name, key)
+// missingInKafka refuses a config of a KIP that a Kafka node does not have.
+func (p *checker) missingInKafka(n *topology.Node, key string) error {
+	const ignored = "%s is Apache Kafka, which has no %s and would ignore it%s"
+	switch {
+	case n.Kind != topology.Kafka:
+	case key == "max.ssl.connections" && !p.Implemented.TLSLimit:
+		return fmt.Errorf(ignored, n.Name, key, "; if your build has it, add --implements "+kip.TLSLimit)
+	case strings.HasPrefix(key, "client.config."):
+		return fmt.Errorf(ignored, n.Name, key, "")
 	}
 	return nil
 }
 
-// checkReaches refuses the configs of a step that belong to the engine or Kafka nodes behind a broker.
+// checkImplemented refuses --implements unless the clients' brokers are Apache Kafka, and keep their build throughout.
+func (p *checker) checkImplemented() error {
+	if p.Implemented == (kip.Implemented{}) {
+		return nil
+	}
+	isKafka := func(name string) bool { return p.File.NodeNamed(name).Kind == topology.Kafka }
+	brokers := p.File.ClientBrokers()
+	if len(brokers) == 0 || slices.ContainsFunc(brokers, func(name string) bool { return !isKafka(name) }) {
+		return fmt.Errorf("%s: --implements needs Apache Kafka for all brokers: add --target kafka:DIR", p.path)
+	}
+	for i := range p.Steps {
+		if s := &p.Steps[i]; s.Version != "" {
+			return fmt.Errorf("%s: --implements describes one build, but this step starts Kafka %s", s.At, s.Version)
+		}
+	}
+	return nil
+}
+
+// checkReaches refuses the configs of a step that Kafka lacks, or that belong to the engine or Kafka nodes behind a broker.
 func (p *checker) checkReaches(s *Step, node string) error {
 	var problems []error
 	for _, c := range s.settings(node) {
-		if err := labconfig.CheckChange(p.File, p.File.NodeNamed(node), c.key); err != nil {
+		n := p.File.NodeNamed(node)
+		if err := cmp.Or(p.missingInKafka(n, c.key), labconfig.CheckChange(p.File, n, c.key)); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", c.where, err))
 		}
 	}
@@ -155,11 +181,6 @@ func Set(path string, lab *topology.Lab, configs configset.Set) error {
 
 // checkSettings returns why a node would refuse or ignore a change of its configs, which is at a place.
 func checkSettings(lab *topology.Lab, n *topology.Node, place string, settings []setting) error {
-	for _, c := range settings {
-		if err := missingInKafka(n, c.key); err != nil {
-			return fmt.Errorf("%s: %w", c.where, err)
-		}
-	}
 	changed := withSettings(n, settings)
 	if _, err := labconfig.CheckNode(lab, changed); err != nil {
 		refused, _ := errors.AsType[*broker.PropertyError](err)

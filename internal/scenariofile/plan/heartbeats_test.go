@@ -32,7 +32,7 @@ steps: [{connect: a, until: {connected: 1}}, {%s}]
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		p, err := New("s.yaml", lab, nil)
+		p, err := New("s.yaml", lab, Flags{})
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}

@@ -3,16 +3,18 @@ package plan
 import (
 	"testing"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// Options are --target and --set.
+// Options are --target, --implements and --set.
 type Options struct {
-	Target *stage.Product
-	Set    configset.Set
+	Implemented kip.Implemented
+	Target      *stage.Product
+	Set         configset.Set
 }
 
 func withSet(t *testing.T, texts ...string) Options {
@@ -36,7 +38,7 @@ func Load(path string, o Options) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return New(path, lab, o.Set.Map())
+	return New(path, lab, Flags{Set: o.Set.Map(), Implemented: o.Implemented})
 }
 
 // mustPlan plans the text of a file.
@@ -46,7 +48,7 @@ func mustPlan(t *testing.T, text string) *Plan {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := New("s.yaml", lab, nil)
+	p, err := New("s.yaml", lab, Flags{})
 	if err != nil {
 		t.Fatal(err)
 	}

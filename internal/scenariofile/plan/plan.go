@@ -8,12 +8,15 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/condition/action"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/internal/labconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // Plan is a scenario with the state of its lab at each step. It does not change once it is made.
 type Plan struct {
+	// Implemented has the KIPs that the brokers, which are then all Apache Kafka, have beyond their release.
+	Implemented kip.Implemented
 	// File is the lab as the file, --target and --set describe it.
 	File *topology.Lab
 	// Lab is the lab to build: File with the runner's additions.
@@ -55,15 +58,15 @@ func (s *Step) awaitsNodes() bool { return s.Does.Ends && s.Does.Waits && len(s.
 
 // New plans the scenario of a lab that was read from path. set has the configs of --set, which the lab's brokers already have. The
 // error has one line for each problem, with its place in the file.
-func New(path string, lab *topology.Lab, set map[string]string) (*Plan, error) {
+func New(path string, lab *topology.Lab, o Flags) (*Plan, error) {
 	warnings, err := labconfig.Check(lab)
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{File: lab, path: path, set: set}
+	p := &Plan{File: lab, Implemented: o.Implemented, path: path, set: o.Set}
 	p.planSteps()
 	c := &checker{Plan: p, warnings: warnings}
-	err = errors.Join(c.checkConfigs(), c.checkSteps(), c.checkEntities(), c.checkPush(), c.checkApps(), c.checkReal(),
+	err = errors.Join(c.checkImplemented(), c.checkConfigs(), c.checkSteps(), c.checkEntities(), c.checkPush(), c.checkApps(), c.checkReal(),
 		c.checkCertificates(), c.checkLogins(), c.checkSubscribers())
 	if err != nil {
 		return nil, err
@@ -75,6 +78,12 @@ func New(path string, lab *topology.Lab, set map[string]string) (*Plan, error) {
 		return nil, err
 	}
 	return p, nil
+}
+
+// Flags holds what the command line adds to a file.
+type Flags struct {
+	Set         map[string]string // the configs of --set, which the lab has already
+	Implemented kip.Implemented
 }
 
 // checker refuses what a plan cannot test, and collects warnings. It does not change the plan.

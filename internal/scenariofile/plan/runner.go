@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/condition/action"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -30,8 +31,8 @@ const (
 // Runner is how the runner reaches the brokers.
 type Runner struct {
 	Password string
-	// Connected is set if the runner changes configs, ACLs, quotas or credentials, or lists connections. It then holds one connection
-	// to each broker from the start, because a full broker would admit none later, or close a client for it.
+	// Connected is set if the runner changes configs, ACLs, quotas or credentials, lists connections or verifies a KIP. It then
+	// holds one connection to each broker from the start, because a full broker would admit none later, or close a client for it.
 	Connected bool
 
 	v4, v6  netip.Addr
@@ -61,7 +62,8 @@ func (p *Plan) addRunner() error {
 		return errors.New("the subnets leave no address for the runner: keep 192.0.2.254 and fd00:6c61:62:ffff::2 free")
 	}
 	r.Password = rand.Text()
-	r.Connected = p.uses(MismatchesMetric) || p.anyStep(p.administers) || len(p.SCRAMUsers()) > 0
+	verifiesKIP := p.Implemented.TLSLimit || p.Implemented.Has(kip.Listing)
+	r.Connected = verifiesKIP || p.uses(MismatchesMetric) || p.anyStep(p.administers) || len(p.SCRAMUsers()) > 0
 	r.brokers = map[string]*brokerAccess{}
 
 	lab := *p.File

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/realapp"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -77,8 +78,8 @@ func (p *checker) checkListing(c *topology.Check) error {
 		return fmt.Errorf(noList, c.At, c.Metric.Name, brokers[kafka].Name, "; use kernel.served")
 	case c.Metric.Name != MismatchesMetric:
 		return nil
-	case kafka >= 0:
-		return fmt.Errorf(noList, c.At, c.Metric.Name, brokers[kafka].Name, "")
+	case kafka >= 0 && !p.Implemented.Has(kip.Listing):
+		return fmt.Errorf(noList, c.At, c.Metric.Name, brokers[kafka].Name, "; if your build does, add --implements "+kip.Listing+"=KEY")
 	}
 	for _, g := range p.groups() {
 		for _, to := range g.To {

@@ -24,7 +24,7 @@ func planSteps(t *testing.T, group, steps string) *plan.Plan {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := plan.New("s.yaml", lab, nil)
+	p, err := plan.New("s.yaml", lab, plan.Flags{})
 	if err != nil {
 		t.Fatal(err)
 	}

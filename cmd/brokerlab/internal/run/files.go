@@ -16,6 +16,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/internal/scenariofile"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/inputs"
@@ -143,6 +144,10 @@ func (o *runOptions) load(env cli.Env, files []string, target *stage.Product) ([
 	if err != nil {
 		return nil, err
 	}
+	kips, err := kip.ParseImplemented(o.implements())
+	if err != nil {
+		return nil, fmt.Errorf("--implements: %w", err)
+	}
 	variants, warnings, err := inputs.Read(files, o.vars)
 	if err != nil {
 		return nil, err
@@ -151,7 +156,8 @@ func (o *runOptions) load(env cli.Env, files []string, target *stage.Product) ([
 	var problems []error
 	for i := range variants {
 		for _, run := range set.Runs() {
-			s, err := scenariofile.New(&variants[i], scenariofile.Options{Target: target, Set: run, Real: o.real, Strict: o.strict})
+			options := scenariofile.Options{Target: target, Implemented: kips, Set: run, Real: o.real, Strict: o.strict}
+			s, err := scenariofile.New(&variants[i], options)
 			if err != nil {
 				problems = append(problems, variants[i].Explain(err))
 				break
@@ -188,6 +194,9 @@ func (o *runOptions) rerunFile(result *scenariofile.Result, r *report.Report, fl
 	}
 	if flags.Changed("target") {
 		words = append(words, "--target", textfmt.ShellQuote(o.rerunTarget()))
+	}
+	if len(o.kips) > 0 {
+		words = append(words, "--implements", textfmt.ShellQuote(o.implements()))
 	}
 	return strings.Join(words, " ")
 }

@@ -51,6 +51,7 @@ type runOptions struct {
 	wait      string
 	set       []string
 	vars      []string
+	kips      []string
 
 	workers, workersConfig string
 
@@ -91,6 +92,9 @@ counts. --keep leaves the lab of a failed spec running: examine it with lab exec
 a release's directory or archive, as in kafka:DIR. Specs are skipped if they need a feature that the version lacks (such as
 configuration push, max.ssl.connections or CIDR ranges in ACLs) or if they start no broker. --list shows which, and why.
 
+--implements says that your build of Kafka has a KIP, so that its specs and scenario files test that implementation. They
+assert only what the KIP says. KIP-1329 needs the API key of its request, as in kip-1329=95. KIP-1324 cannot be tested so.
+
 --ui serves a read-only web page that follows the run: the current spec or step, its lab and the lab's connections. The page never
 connects to a broker, so it takes no connection slot, and it cannot show principals or client IDs. It ends with the run.
 
@@ -129,6 +133,9 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 			if c.Flags().Changed("focus") && strings.TrimSpace(o.focus) == "" {
 				return cli.Usage("--focus is empty: give part of a spec's name, as --list prints it")
 			}
+			if c.Flags().Changed("implements") && o.implements() == "" {
+				return cli.Usage("--implements is empty: name a KIP, such as kip-1015")
+			}
 			cli.WarnOfHTMLReportDir(env.Stderr, o.reportDir)
 			o.reportDir = outfile.Joinable(o.reportDir)
 			if slices.ContainsFunc(suites, isFile) {
@@ -158,6 +165,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	f.Float64Var(&o.scale, "scale", 1, "multiply the number of clients by `F`")
 	f.BoolVar(&o.list, "list", false, "list the specs without running them")
 	f.StringVar(&o.target, "target", "brokerlab", "the `PRODUCT` to test: brokerlab, kafka, kafka:VERSION, kafka:DIR or kafka:FILE.tgz, such as kafka:3.9")
+	f.StringSliceVar(&o.kips, "implements", nil, "the target, a Kafka build, has this `KIP`: kip-1015, kip-1276 or kip-1329=KEY; repeat it for several")
 	f.StringVar(&o.shard, "shard", "", "run one of several equal parts, as `PART/OF`, such as 1/4")
 	f.IntVar(&o.repeat, "repeat", 1, "run each spec up to `N` times; stop at its first failure")
 	f.BoolVar(&o.keep, "keep", false, "leave the lab of a failed spec running")
@@ -225,6 +233,10 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	if err != nil {
 		return err
 	}
+	options.Target, err = options.Target.WithKIPs(o.implements())
+	if err != nil {
+		return fmt.Errorf("--implements: %w", err)
+	}
 	specs, err := runner.List(options)
 	if err != nil {
 		return err
@@ -257,6 +269,8 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	}
 	o.addRerun(r)
 	err = printSummary(env.Stdout, r)
+	untested := untestedKIPs(options.Target, append(suites, o.focus))
+	r.Notes = append(r.Notes, untested...)
 	if o.reportDir != "" { // write the report even if printing failed, as after the terminal has closed
 		err = errors.Join(err, r.Write(o.reportDir))
 	}
@@ -266,7 +280,12 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	if err := printFailures(env.Stdout, r, o.reportDir); err != nil {
 		return err
 	}
-	switch err := runner.Verdict(r); {
+	return exitStatus(endWithNotes(env.Stdout, runner.Verdict(r), untested))
+}
+
+// exitStatus gives the runner's verdict its exit status.
+func exitStatus(err error) error {
+	switch {
 	case errors.Is(err, runner.ErrNothingTried), errors.Is(err, runner.ErrInconclusive), errors.Is(err, runner.ErrInterrupted):
 		return err
 	case errors.Is(err, runner.ErrKernelLacks):
@@ -283,6 +302,7 @@ func (o *runOptions) addRerun(r *report.Report) {
 	for _, f := range []struct{ name, value, usual string }{
 		{"--scale", strconv.FormatFloat(o.scale, 'g', -1, 64), "1"},
 		{"--target", o.rerunTarget(), "brokerlab"},
+		{"--implements", o.implements(), ""},
 		{"--repeat", strconv.Itoa(o.repeat), "1"},
 		{"--workers", o.workers, ""},
 		{"--workers-config", o.workersConfig, ""},
