@@ -39,8 +39,9 @@ func Rule(text string) acl.Binding {
 	if len(words) == 4 {
 		words = append(words, "from", "*")
 	}
-	Expect(words).To(HaveLen(6), "invalid ACL %q (example: allow alice READ Topic:orders from 10.1.0.0/24)", text)
-	Expect(words[4]).To(Equal("from"), "invalid ACL %q (example: allow alice READ Topic:orders from 10.1.0.0/24)", text)
+	const example = "allow alice READ Topic:orders from 10.1.0.0/24"
+	Expect(words).To(HaveLen(6), "words in the ACL %q (example: %s)", text, example)
+	Expect(words[4]).To(Equal("from"), "fifth word of the ACL %q (example: %s)", text, example)
 	binding := acl.Binding{Principal: "User:" + words[1], Host: words[5], Pattern: acl.Pattern{Kind: acl.Literal}}
 	resourceType, name, _ := strings.Cut(words[3], ":")
 	var err error
@@ -79,7 +80,7 @@ func (s *Stage) Create(ctx context.Context, rules ...acl.Binding) []Refusal {
 			results[i] = Refusal{Code: e.Code, Text: stringOrEmpty(e.Message)}
 			continue
 		}
-		s.awaitApplied(ctx, "the ACL", func() bool { return s.hasACLs(ctx, b.Filter()) })
+		s.awaitApplied(ctx, "the ACL "+b.String(), func() bool { return s.hasACLs(ctx, b.Filter()) })
 	}
 	return results
 }
@@ -100,7 +101,7 @@ func (s *Stage) Grant(ctx context.Context, rules ...string) {
 		bindings[i] = Rule(text)
 	}
 	for i, r := range s.Create(ctx, bindings...) {
-		Expect(r).To(Equal(Refusal{}), "create: %s", rules[i])
+		Expect(r).To(Equal(Refusal{}), "error of CreateAcls for %q", rules[i])
 	}
 }
 
@@ -112,9 +113,9 @@ func (s *Stage) Revoke(ctx context.Context, rules ...string) {
 		bindings[i] = Rule(text)
 		filters[i] = bindings[i].Filter()
 	}
-	Expect(admin.ACLs(s.requestor()).Delete(ctx, filters...)).To(ConsistOf(bindings), "the deleted ACLs")
-	for _, f := range filters {
-		s.awaitApplied(ctx, "the deletion", func() bool { return !s.hasACLs(ctx, f) })
+	Expect(admin.ACLs(s.requestor()).Delete(ctx, filters...)).To(ConsistOf(bindings), "ACLs that DeleteAcls deleted")
+	for i, f := range filters {
+		s.awaitApplied(ctx, "the deletion of the ACL "+rules[i], func() bool { return !s.hasACLs(ctx, f) })
 	}
 }
 
@@ -122,7 +123,7 @@ func (s *Stage) Revoke(ctx context.Context, rules ...string) {
 func (s *Stage) RevokeAll(ctx context.Context) {
 	GinkgoHelper()
 	Expect(admin.ACLs(s.requestor()).Delete(ctx, acl.AnyFilter())).Error().NotTo(HaveOccurred())
-	s.awaitApplied(ctx, "the deletion", func() bool { return !s.hasACLs(ctx, acl.AnyFilter()) })
+	s.awaitApplied(ctx, "the deletion of all ACLs", func() bool { return !s.hasACLs(ctx, acl.AnyFilter()) })
 }
 
 // Ask sends a request to this broker through the stage's admin client, which is a super user with [Authorizer]. It
@@ -171,7 +172,8 @@ func (s *Stage) Client(prefix, addr, listener, user string, options ...kgo.Opt) 
 func (n *Network) Every(prefix string) fleet.Source {
 	GinkgoHelper()
 	p := netip.MustParsePrefix(prefix)
-	Expect(n.prefix.Overlaps(p) && n.prefix.Bits() <= p.Bits()).To(BeTrue(), "%s is not within %s", prefix, n.prefix)
+	Expect(n.prefix.Overlaps(p) && n.prefix.Bits() <= p.Bits()).To(BeTrue(),
+		"whether the CIDR range %s is within the subnet %s", prefix, n.prefix)
 	return &prefixSource{n, p}
 }
 

@@ -26,7 +26,7 @@ func (*Stage) awaitApplied(ctx context.Context, change string, isApplied func() 
 	GinkgoHelper()
 	if Target().IsKafka() {
 		Eventually(isApplied).WithContext(ctx).WithTimeout(applyTimeout).WithPolling(10*time.Millisecond).
-			Should(BeTrue(), "the broker has not applied %s", change)
+			Should(BeTrue(), "whether the broker has applied %s", change)
 	}
 }
 
@@ -56,12 +56,13 @@ func (s *Stage) hasConfigs(ctx context.Context, changes []labclient.Config) bool
 // broker. isDescribed reports whether DescribeClientQuotas returns the new quotas. Waiting for isDescribed is not
 // enough, because Kafka describes quotas as soon as it starts to apply their metadata batch. But Kafka applies batches
 // in order, so awaitQuotas then sets and deletes a harmless config, and waits until both changes are applied.
-func (s *Stage) awaitQuotas(ctx context.Context, isDescribed func() bool) {
+// The change parameter names the quotas in the failure message.
+func (s *Stage) awaitQuotas(ctx context.Context, change string, isDescribed func() bool) {
 	GinkgoHelper()
 	if !Target().IsKafka() {
 		return
 	}
-	s.awaitApplied(ctx, "the quota", isDescribed)
+	s.awaitApplied(ctx, change, isDescribed)
 	const markerConfig = "leader.replication.throttled.rate" // has no effect in a cluster of one broker
 	s.Set(ctx, markerConfig+"=1000000000")
 	s.Unset(ctx, markerConfig)
@@ -71,7 +72,7 @@ func (s *Stage) awaitQuotas(ctx context.Context, isDescribed func() bool) {
 // broker.
 func (s *Stage) awaitTopic(ctx context.Context, name string, partitions int32) {
 	GinkgoHelper()
-	s.awaitApplied(ctx, "topic "+name, func() bool {
+	s.awaitApplied(ctx, "the creation of topic "+name+", with a leader for each partition", func() bool {
 		topics, err := s.kadm.ListTopics(ctx, name)
 		if err != nil || topics[name].Err != nil {
 			return false
@@ -90,17 +91,18 @@ func (s *Stage) awaitTopic(ctx context.Context, name string, partitions int32) {
 // topics on the first FindCoordinator request.
 func (s *Stage) Coordinators(ctx context.Context) {
 	GinkgoHelper()
-	for _, coordinatorType := range []int8{0, 1} { // 0 is the group coordinator, 1 the transaction coordinator
+	for coordinatorType, kind := range []string{0: "group", 1: "transaction"} {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		// Old request versions take one key, and new ones a list.
 		req.CoordinatorKey, req.CoordinatorKeys = "any", []string{"any"}
-		req.CoordinatorType = coordinatorType
+		req.CoordinatorType = int8(coordinatorType)
 		Eventually(func(eventually Gomega) {
 			resp, err := req.RequestWith(ctx, s.client)
 			eventually.Expect(err).NotTo(HaveOccurred())
-			eventually.Expect(resp.ErrorCode).To(BeZero())
+			eventually.Expect(resp.ErrorCode).To(BeZero(), "error code of FindCoordinator for a %s", kind)
 			for i := range resp.Coordinators {
-				eventually.Expect(resp.Coordinators[i].ErrorCode).To(BeZero())
+				eventually.Expect(resp.Coordinators[i].ErrorCode).To(BeZero(),
+					"error code of FindCoordinator for the %s key %q", kind, resp.Coordinators[i].Key)
 			}
 		}).WithContext(ctx).WithTimeout(applyTimeout).Should(Succeed())
 	}

@@ -42,7 +42,7 @@ func (s *Stage) Held(ctx context.Context) []string {
 	GinkgoHelper()
 	responses, err := s.admin.DescribeLimits(ctx, admin.LimitsFilter{Nodes: s.nodeFilter()})
 	Expect(err).NotTo(HaveOccurred())
-	Expect(responses).To(HaveLen(1))
+	Expect(responses).To(HaveLen(1), "responses to DescribeLimits from %s", s.node.Name)
 	var messages []string
 	for i := range responses[0].Addresses {
 		if address := &responses[0].Addresses[i]; address.Connections != 0 && !isAdminAddress(address.Address) {

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -206,8 +207,31 @@ func AllUp(f *fleet.Fleet) {
 	GinkgoHelper()
 	Expect(f.FirstError()).NotTo(HaveOccurred())
 	stats := f.Stats()
-	Expect(stats.Begun).To(BeNumerically(">", 0), "the fleet has no clients")
-	Expect(stats.Up).To(Equal(stats.Begun), "%v", stats.Outcomes)
+	Expect(stats.Begun).To(BeNumerically(">", 0), "clients that the fleet has started")
+	// Package shortage recognizes this failure by the map at the end of the description.
+	Expect(stats.Up).To(Equal(stats.Begun), func() string {
+		return fmt.Sprintf("connected clients of %s, given the outcomes %v", GroupNames(f), stats.Outcomes)
+	})
+}
+
+// GroupNames names the groups of a fleet's clients for a failure message, as in "SSL from 10.1.0.0/16 as alice". Of
+// more than three groups, it names only the first two.
+func GroupNames(f *fleet.Fleet) string {
+	var names []string
+	records := f.Records()
+	for i := range records {
+		if !slices.Contains(names, records[i].Group) {
+			names = append(names, records[i].Group)
+		}
+	}
+	switch {
+	case len(names) == 0:
+		return "an empty fleet"
+	case len(names) > 3:
+		return fmt.Sprintf("%s, %s and %d other groups", names[0], names[1], len(names)-2)
+	default:
+		return strings.Join(names, " and ")
+	}
 }
 
 // Network is a client subnet of the stage. It implements [fleet.Source], so fleets can create their sockets in it.
@@ -283,7 +307,7 @@ func (n *Network) SetPortRange(_ context.Context, first, last int) {
 // Listen opens a TCP listener on an IPv4 address of the network. The caller must close it.
 func (n *Network) Listen(addr netip.AddrPort) net.Listener {
 	GinkgoHelper()
-	Expect(addr.Addr().Is4()).To(BeTrue(), "%v is not IPv4", addr)
+	Expect(addr.Addr().Is4()).To(BeTrue(), "whether the address to listen on, %v, is IPv4", addr)
 	fd, err := n.subnet.Socket(unix.AF_INET)
 	Expect(err).NotTo(HaveOccurred())
 	f := os.NewFile(uintptr(fd), "listen")

@@ -85,7 +85,8 @@ func (s *settings) skipIfKafkaMissing() {
 // client groups concern only that broker. The lab, the subnets and the fleets are shared.
 func (s *Stage) Broker(id int) *Stage {
 	GinkgoHelper()
-	Expect(id).To(And(BeNumerically(">", 0), BeNumerically("<=", len(s.brokers))), "the stage has no broker %d", id)
+	Expect(id).To(And(BeNumerically(">", 0), BeNumerically("<=", len(s.brokers))),
+		"node.id of the broker that the spec requests from the stage")
 	return s.brokers[id-1]
 }
 

@@ -17,7 +17,8 @@ import (
 // them. It fails the spec if the broker rejects the change.
 func (s *Stage) Set(ctx context.Context, properties ...string) {
 	GinkgoHelper()
-	Expect(s.TrySet(ctx, properties...)).To(Equal(Refusal{}), "alter %s", strings.Join(properties, ", "))
+	Expect(s.TrySet(ctx, properties...)).To(Equal(Refusal{}),
+		"error of IncrementalAlterConfigs for %s", strings.Join(properties, ", "))
 }
 
 // TrySet is like [Stage.Set], but returns the broker's error instead of failing the spec. The zero [Refusal] means
@@ -27,7 +28,7 @@ func (s *Stage) TrySet(ctx context.Context, properties ...string) Refusal {
 	var changes []labclient.Config
 	for _, property := range properties {
 		key, value, ok := strings.Cut(property, "=")
-		Expect(ok).To(BeTrue(), "%q is not key=value", property)
+		Expect(ok).To(BeTrue(), "whether the config %q has the form key=value", property)
 		changes = append(changes, labclient.Config{Key: key, Value: &value})
 	}
 	return s.alterConfigs(ctx, changes)
@@ -40,7 +41,8 @@ func (s *Stage) Unset(ctx context.Context, keys ...string) {
 	for _, key := range keys {
 		changes = append(changes, labclient.Config{Key: key})
 	}
-	Expect(s.alterConfigs(ctx, changes)).To(Equal(Refusal{}), "delete %s", strings.Join(keys, ", "))
+	Expect(s.alterConfigs(ctx, changes)).To(Equal(Refusal{}),
+		"error of IncrementalAlterConfigs for the deletion of %s", strings.Join(keys, ", "))
 }
 
 // alterConfigs sends config changes to the broker. If the broker accepts them, alterConfigs waits until they are
@@ -50,10 +52,13 @@ func (s *Stage) alterConfigs(ctx context.Context, changes []labclient.Config) Re
 	refusal, err := labclient.AlterConfigs(ctx, s.requestor(), &s.node.Node, changes)
 	Expect(err).NotTo(HaveOccurred())
 	if refusal.Code == 0 {
+		keys := make([]string, len(changes))
 		for i := range changes {
+			keys[i] = changes[i].Key
 			s.timeline.Configure(s.node.Name, changes[i].Key, changes[i].Value)
 		}
-		s.awaitApplied(ctx, "the altered configs", func() bool { return s.hasConfigs(ctx, changes) })
+		change := "the change of " + strings.Join(keys, ", ")
+		s.awaitApplied(ctx, change, func() bool { return s.hasConfigs(ctx, changes) })
 		for i := range changes {
 			labfeed.SetConfig(s.lab.Name(), s.node.Name, changes[i].Key, changes[i].Value)
 		}
@@ -69,9 +74,13 @@ const EachIP = ""
 // quota of its "ip" entity. A negative rate removes the quota. SetIPRate returns once the broker enforces the change.
 func (s *Stage) SetIPRate(ctx context.Context, address string, rate float64) {
 	GinkgoHelper()
-	quota := labclient.Quota("ip", cmp.Or(address, topology.DefaultEntity), "connection_creation_rate", rate)
-	Expect(labclient.AlterQuota(ctx, s.requestor(), quota)).To(HaveField("Code", BeZero()))
-	s.awaitQuotas(ctx, func() bool {
+	entity := cmp.Or(address, topology.DefaultEntity)
+	quota := labclient.Quota("ip", entity, "connection_creation_rate", rate)
+	refusal, alterErr := labclient.AlterQuota(ctx, s.requestor(), quota)
+	Expect(alterErr).NotTo(HaveOccurred())
+	Expect(refusal.Code).To(BeZero(),
+		"error code of AlterClientQuotas for the connection_creation_rate of ip %s (message %q)", entity, refusal.Text)
+	s.awaitQuotas(ctx, "the connection_creation_rate of ip "+entity, func() bool {
 		has, err := labclient.HasQuota(ctx, s.requestor(), quota)
 		Expect(err).NotTo(HaveOccurred())
 		return has

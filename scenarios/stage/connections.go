@@ -80,7 +80,7 @@ func (s *Stage) ClientConfigs(
 	f.Nodes = s.nodeFilter()
 	responses, err := s.admin.DescribeClientConfigs(ctx, f)
 	Expect(err).NotTo(HaveOccurred())
-	Expect(responses).To(HaveLen(1))
+	Expect(responses).To(HaveLen(1), "responses to DescribeClientConfigs from %s", s.node.Name)
 	return responses[0].Clients
 }
 
@@ -153,7 +153,8 @@ func (s *Stage) Port(ctx context.Context, listener string) protocol.DescribeKern
 	i := slices.IndexFunc(ports, func(p protocol.DescribeKernelResponsePort) bool {
 		return strings.EqualFold(p.ListenerName, listener)
 	})
-	Expect(i).To(BeNumerically(">=", 0), "the kernel has no count for listener %s", listener)
+	found := i >= 0
+	Expect(found).To(BeTrue(), "whether the kernel counts the connections of listener %s", listener)
 	return ports[i]
 }
 
@@ -223,7 +224,7 @@ func (s *Stage) Metrics(ctx context.Context) map[string]float64 {
 	resp, err := (&http.Client{Transport: transport}).Do(req)
 	Expect(err).NotTo(HaveOccurred())
 	defer func() { _ = resp.Body.Close() }()
-	Expect(resp).To(HaveHTTPStatus(http.StatusOK))
+	Expect(resp).To(HaveHTTPStatus(http.StatusOK), "response to GET %s", url)
 	series := map[string]float64{}
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
 		line := lines.Text()

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -183,7 +182,8 @@ func (c *Counter) Port(ctx context.Context, p *Program) broker.KernelPort {
 	GinkgoHelper()
 	ports := c.Report(ctx).Ports
 	i := slices.IndexFunc(ports, func(k broker.KernelPort) bool { return k.Port == p.Port() })
-	Expect(i).To(BeNumerically(">=", 0), "no count for port "+strconv.Itoa(int(p.Port())))
+	found := i >= 0
+	Expect(found).To(BeTrue(), "whether the kernel counts the connections of port %d", p.Port())
 	return ports[i]
 }
 

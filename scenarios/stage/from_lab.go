@@ -124,5 +124,5 @@ func (s *Stage) tearDown(ctx SpecContext) {
 		return
 	}
 	Expect(s.lab.Down(ctx)).To(Succeed())
-	Expect(s.lab.Leaks()).To(BeEmpty(), "the lab leaked resources")
+	Expect(s.lab.Leaks()).To(BeEmpty(), "resources that the lab leaked")
 }

@@ -41,8 +41,8 @@ func (s *Stage) Job(ctx context.Context, prefix string, c netlab.Command) *Job {
 	DeferCleanup(func(ctx SpecContext) { //nolint:contextcheck // the spec's context has ended when clean-ups run
 		j.Kill()
 		j.HangUp()
-		Eventually(j.ended).WithContext(ctx).WithTimeout(teardownTimeout).
-			Should(BeClosed(), "%s is still running", c.Args[0])
+		Eventually(j.hasEnded).WithContext(ctx).WithTimeout(teardownTimeout).
+			Should(BeTrue(), "whether %s has exited after SIGKILL", c.Args[0])
 	})
 	select {
 	case j.process = <-started:
@@ -71,13 +71,23 @@ func (j *Job) Kill() {
 // Ended returns a channel that is closed when the program has exited.
 func (j *Job) Ended() <-chan struct{} { return j.ended }
 
+// hasEnded reports whether the program has exited.
+func (j *Job) hasEnded() bool {
+	select {
+	case <-j.ended:
+		return true
+	default:
+		return false
+	}
+}
+
 // Code waits for the program to exit and returns its exit status, or -1 if a signal killed it.
 func (j *Job) Code(ctx context.Context) int {
 	GinkgoHelper()
 	select {
 	case <-j.ended:
 	case <-ctx.Done():
-		Expect(ctx.Err()).NotTo(HaveOccurred(), "the program has not ended")
+		Expect(ctx.Err()).NotTo(HaveOccurred(), "wait for the program to exit")
 	}
 	if exitErr, ok := errors.AsType[*exec.ExitError](j.err); ok {
 		return exitErr.ExitCode()

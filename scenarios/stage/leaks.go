@@ -35,9 +35,10 @@ func (b leakBaseline) expectNoLeaks() {
 			delete(leaked, id)
 		}
 		return leaked
-	}).WithTimeout(10*time.Second).Should(BeEmpty(), "the spec leaked goroutines")
+	}).WithTimeout(10*time.Second).Should(BeEmpty(), "goroutines that the spec leaked")
 	Eventually(countDescriptors).WithTimeout(10*time.Second).
-		Should(BeNumerically("<=", b.descriptors), "the spec leaked file descriptors")
+		Should(BeNumerically("<=", b.descriptors),
+			"open file descriptors of brokerlab after the spec (any more have leaked)")
 }
 
 // countDescriptors returns the number of this process's open file descriptors, or -1 if there is no /proc.

@@ -23,7 +23,7 @@ import (
 func (s *Stage) pid(ctx context.Context) int {
 	GinkgoHelper()
 	pid, err := s.lookupPID(ctx)
-	Expect(err).NotTo(HaveOccurred(), "the broker is not running")
+	Expect(err).NotTo(HaveOccurred(), "process ID of %s, which should be running", s.node.Name)
 	return pid
 }
 
@@ -36,7 +36,7 @@ func (s *Stage) Freeze(ctx context.Context) (thaw func()) {
 	s.frozen.Store(true)
 	Expect(unix.Kill(pid, unix.SIGSTOP)).To(Succeed())
 	Eventually(func() []string { return unstoppedThreadStates(pid) }).WithContext(ctx).
-		Should(BeEmpty(), "threads are still running after SIGSTOP")
+		Should(BeEmpty(), "states of the broker's threads that still run after SIGSTOP")
 	thaw = sync.OnceFunc(func() {
 		Expect(unix.Kill(pid, unix.SIGCONT)).To(Succeed())
 		s.frozen.Store(false)
@@ -92,7 +92,7 @@ func (s *Stage) Listener(_ context.Context, name string) Queue {
 	port := s.listener(name).Port
 	sockets, err := s.sockets(port, sockdiag.Set(sockdiag.Listen))
 	Expect(err).NotTo(HaveOccurred())
-	Expect(sockets).NotTo(BeEmpty(), "nothing listens on port %d", port)
+	Expect(sockets).NotTo(BeEmpty(), "listening sockets of listener %s on port %d", name, port)
 	return Queue{int64(sockets[0].Queue), int64(sockets[0].Backlog), int64(sockets[0].Drops)}
 }
 

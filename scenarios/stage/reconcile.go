@@ -25,7 +25,8 @@ func (s *Stage) Reconcile(ctx context.Context) []reconcile.Result {
 	const readings, pause = 2, 0
 	brokers, err := reconcile.Cluster(ctx, s.admin, readings, pause)
 	i := slices.IndexFunc(brokers, func(b reconcile.Broker) bool { return len(s.brokers) == 1 || b.Node == s.id })
-	Expect(i).To(BeNumerically(">=", 0), "%s did not respond: %v", s.node.Name, err)
+	responded := i >= 0
+	Expect(responded).To(BeTrue(), "whether %s returned its connection counts (error: %v)", s.node.Name, err)
 	if len(brokers[i].Listeners) == 0 {
 		s.KernelExact(ctx) // called for its side effect: it notes in the report that nothing was compared
 	}
@@ -41,7 +42,7 @@ func (s *Stage) reconcileKafka(ctx context.Context) []reconcile.Result {
 		return first
 	}
 	second := s.compareKafka(ctx)
-	Expect(second).To(HaveLen(len(first)), "listeners that the kernel counts")
+	Expect(second).To(HaveLen(len(first)), "listeners that the kernel counts in a second reading")
 	for i := range second {
 		second[i] = reconcile.Confirm(&first[i], &second[i])
 	}
@@ -65,7 +66,7 @@ func (s *Stage) compareKafka(ctx context.Context) []reconcile.Result {
 	for i := range earlier.Ports {
 		before := &earlier.Ports[i]
 		after := findPort(laterPorts, before.Port)
-		Expect(after).NotTo(BeNil(), "the kernel no longer counts listener %s", before.ListenerName)
+		Expect(after).NotTo(BeNil(), "the kernel's counts for listener %s in a second reading", before.ListenerName)
 		results[i] = reconcile.Compare(&reconcile.Counts{
 			Listener: before.ListenerName, Port: uint16(before.Port), Kernel: after.Gauge.Established,
 			Broker: before.Broker.Listed,

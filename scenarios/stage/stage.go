@@ -315,7 +315,7 @@ func (s *Stage) listener(name string) topology.Listener {
 func (s *Stage) Address(v6 bool) netip.Addr {
 	GinkgoHelper()
 	a := s.node.Addr(v6)
-	Expect(a.IsValid()).To(BeTrue(), "the broker has no address of that family")
+	Expect(a.IsValid()).To(BeTrue(), "whether %s has an address of the clients' family (IPv6: %t)", s.node.Name, v6)
 	return a
 }
 

@@ -124,6 +124,6 @@ func (w *Witness) Report(ctx context.Context) broker.KernelReport {
 	defer w.mu.Unlock()
 	r, err := w.client.Report(ctx)
 	Expect(err).NotTo(HaveOccurred())
-	Expect(r.Exactness).To(Equal(broker.KernelExact), r.Why)
+	Expect(r.Exactness).To(Equal(broker.KernelExact), "exactness of the kernel's counts (reason %q)", r.Why)
 	return r
 }
