@@ -2,6 +2,7 @@ package suitekit
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"sync"
@@ -31,4 +32,25 @@ func LocalAddresses(clients []fleet.Record) []netip.AddrPort {
 	}
 	slices.SortFunc(addresses, netip.AddrPort.Compare)
 	return addresses
+}
+
+// DescribeClient names a client for a failure message, with its address and with its error if it has one.
+func DescribeClient(r *fleet.Record) string {
+	if err := r.Err(); err != nil {
+		return fmt.Sprintf("client %d of %s (%v, %v)", r.Index, r.Group, r.Local, err)
+	}
+	return fmt.Sprintf("client %d of %s (%v)", r.Index, r.Group, r.Local)
+}
+
+// FewestResponses returns the lowest number of completed requests among the clients, or 0 if there are no clients.
+func FewestResponses(clients *fleet.Fleet) int64 {
+	records := clients.Records()
+	if len(records) == 0 {
+		return 0
+	}
+	fewest := records[0].Requests
+	for i := range records {
+		fewest = min(fewest, records[i].Requests)
+	}
+	return fewest
 }
