@@ -25,16 +25,17 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 50),
 			f.Group(clientNet, saslPlain, "alice", 10))
 		disconnectAll(fleet.FIN, plainClients)
-		Expect(f.blockedNanos(ctx, ssl)).To(BeZero(), "it still waits")
+		f.expectBlockedTime(ctx, ssl, BeZero(), "before the wait is over")
 		waited := time.Since(blockedAt)
 
 		By("the first client disconnects, and the wait is added to the SSL listener's metric")
 		disconnectAll(fleet.FIN, connected)
 		expectConnected(ctx, waitingClient, 1)
 		Expect(f.blockedNanos(ctx, ssl)).
-			To(And(BeNumerically(">=", waited.Nanoseconds()), BeNumerically("<=", time.Since(begin).Nanoseconds())))
+			To(And(BeNumerically(">=", waited.Nanoseconds()), BeNumerically("<=", time.Since(begin).Nanoseconds())),
+				"nanoseconds for which the acceptor of listener SSL was blocked (AcceptorBlockedPercent) by one wait")
 		for _, otherListener := range []string{internal, plain, saslPlain, saslSSL} {
-			Expect(f.blockedNanos(ctx, otherListener)).To(BeZero(), otherListener)
+			f.expectBlockedTime(ctx, otherListener, BeZero(), "although only a client of SSL waited")
 		}
 
 		By("disconnecting all clients")
@@ -57,9 +58,13 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 			blockedBefore := f.blockedNanos(ctx, plain)
 			waitingClient := f.connectOneInBackground(ctx, clientNet, plain, stage.Nobody)
 			f.expectAcceptorBlocked(ctx, plain)
+
+			By("the first client disconnects, and the wait because of " + limit.key + " is added to the metric")
 			disconnectAll(fleet.FIN, connected)
 			expectConnected(ctx, waitingClient, 1)
-			Expect(f.blockedNanos(ctx, plain)).To(BeNumerically(">", blockedBefore))
+			f.expectBlockedTime(ctx, plain, BeNumerically(">", blockedBefore), "after a wait for a connection slot")
+
+			By("disconnecting the second client, and deleting " + limit.key)
 			disconnectAll(fleet.FIN, waitingClient)
 			f.Unset(ctx, limit.key)
 			f.expectCounts(ctx, connectionCounts{})
@@ -71,7 +76,7 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 		group.Source = f.Network(clientNet).At("10.1.0.10")
 		clients := f.Fleet(ctx, group)
 		f.expectClosed(ctx, "per_ip_limit", 3)
-		Expect(f.blockedNanos(ctx, ssl)).To(BeZero())
+		f.expectBlockedTime(ctx, ssl, BeZero(), "after refusals at max.connections.per.ip")
 
 		By("disconnecting all clients")
 		disconnectAll(fleet.FIN, clients)

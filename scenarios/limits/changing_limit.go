@@ -11,6 +11,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -72,11 +73,12 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 			}
 			servedBefore := f.Kernel(ctx).Group.ServedTotal
 			Eventually(func() int64 { return monitor.maxServed(ctx) }).WithContext(ctx).WithTimeout(timeout).
-				Should(BeNumerically(">=", limit), "the storm reaches it")
+				Should(BeNumerically(">=", limit),
+					"most connections served at once under %s (kernel's count)", limitKey)
 			Eventually(func() uint64 { return f.Kernel(ctx).Group.ServedTotal - servedBefore }).
 				WithContext(ctx).WithTimeout(timeout).
-				Should(BeNumerically(">", 2*limit), "clients are still admitted at the limit")
-			Expect(monitor.allViolations(ctx)).To(BeEmpty())
+				Should(BeNumerically(">", 2*limit), "clients admitted at this value of %s (kernel's count)", limitKey)
+			Expect(monitor.allViolations(ctx)).To(BeEmpty(), "violations of %s", limitKey)
 			report.Attach(report.Figure{
 				Name:  "limit " + strconv.Itoa(limit) + ": most connections served at once",
 				Value: float64(monitor.maxServed(ctx)),
@@ -120,15 +122,18 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 		refused := 0
 		for _, r := range storm.Records() {
 			if r.Err() != nil {
-				Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
+				Expect(r.Outcome).To(BeElementOf(fleet.ClosedByBroker, fleet.Reset),
+					"outcome of %s", suitekit.DescribeClient(&r))
 				refused++
 			}
 		}
-		Expect(refused).To(BeNumerically(">", 0), "clients that were refused")
+		Expect(refused).To(BeNumerically(">", 0), "clients that max.connections.per.ip refused")
 		f.expectClosed(ctx, "per_ip_limit", BeNumerically(">=", refused))
 		loggedLimits := f.logMatches(`address already has the configured maximum of (\d+) connections`)
-		Expect(loggedLimits).NotTo(BeEmpty())
-		Expect(loggedLimits).To(HaveEach(Or(Equal("1"), Equal("100"))))
+		Expect(loggedLimits).NotTo(BeEmpty(), "refusals at max.connections.per.ip in the broker's log")
+		for _, logged := range loggedLimits {
+			Expect(logged).To(BeElementOf("1", "100"), "max.connections.per.ip in a refusal in the broker's log")
+		}
 		report.Attach(report.Figure{Name: "clients", Value: float64(storm.Stats().Begun)})
 		report.Attach(report.Figure{Name: "refused", Value: float64(refused)})
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -38,9 +39,10 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		garbage.Behaviour = fleet.Raw
 		garbage.Payload = []byte("GET / HTTP/1.1\r\n\r\n")
 		failing := f.Fleet(ctx, wrongServerName, garbage)
-		Eventually(failing.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+		Eventually(failing.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero(), describeConnected(failing))
 		Eventually(f.Closed).WithContext(ctx).WithTimeout(timeout).Should(And(
-			HaveKeyWithValue("tls_failed", 5), HaveKeyWithValue("plaintext_on_tls", 5)))
+			HaveKeyWithValue("tls_failed", 5), HaveKeyWithValue("plaintext_on_tls", 5)),
+			"the broker's counts of connections per close reason")
 		f.expectCounts(ctx, connectionCounts{total: 6, ssl: 3})
 
 		By("an address reaches its limit")
@@ -50,8 +52,12 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		f.expectCounts(ctx, connectionCounts{total: 7, ssl: 4})
 		limitedGroup.Count = 3
 		refused := f.Fleet(ctx, limitedGroup)
-		Expect(refused.Records()).
-			To(HaveEach(HaveField("Outcome", Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)))))
+		records := refused.Records()
+		Expect(records).NotTo(BeEmpty(), "further clients from 10.1.200.1 that tried to connect")
+		for _, r := range records {
+			Expect(r.Outcome).To(BeElementOf(fleet.ClosedByBroker, fleet.Reset),
+				"outcome of %s, which is over max.connections.per.ip.overrides", suitekit.DescribeClient(&r))
+		}
 		f.expectClosed(ctx, "per_ip_limit", 3)
 		f.expectCounts(ctx, connectionCounts{total: 7, ssl: 4})
 		disconnectAll(fleet.FIN, admittedClient)
@@ -65,9 +71,11 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		Eventually(func(eventually Gomega) {
 			port := f.Port(ctx, saslSSL)
 			current := f.readCounts(ctx)
-			eventually.Expect(port.Broker.Held).To(BeNumerically(">", 0))
+			eventually.Expect(port.Broker.Held).To(BeNumerically(">", 0),
+				"throttled connections that the acceptor of listener SASL_SSL holds")
 			// Three earlier TLS clients remain, and the rate admits at most two more.
-			eventually.Expect(current.ssl).To(BeNumerically("<=", 3+2), "with %d held", port.Broker.Held)
+			eventually.Expect(current.ssl).To(BeNumerically("<=", 3+2),
+				"SslConnectionsCount while %d connections are throttled", port.Broker.Held)
 		}).WithContext(ctx).WithTimeout(timeout).WithPolling(5 * time.Millisecond).Should(Succeed())
 		admittedCount := 0
 		Eventually(func() int {
@@ -75,8 +83,9 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 			admittedCount = stats.Up
 			return stats.Up + stats.Outcomes[fleet.ClosedByBroker] + stats.Outcomes[fleet.Reset]
 		}).WithContext(ctx).WithTimeout(timeout).
-			Should(Equal(8), "each client is admitted, or was throttled and closed")
-		Expect(admittedCount).To(BeNumerically("<=", 2), "at 1 per second with two quota windows")
+			Should(Equal(8), "clients from 10.1.200.2 that were either admitted, or throttled and closed")
+		Expect(admittedCount).To(BeNumerically("<=", 2),
+			"clients admitted from 10.1.200.2 at a connection_creation_rate of 1 with two quota windows")
 		f.expectClosed(ctx, "per_ip_rate", 8-admittedCount)
 		f.expectCounts(ctx, connectionCounts{total: 6 + admittedCount, ssl: 3 + admittedCount})
 

@@ -54,7 +54,7 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			if limit.key == "max.ssl.connections" && !stage.Checks(limit.key, stage.MaxSSL) {
 				continue
 			}
-			By(limit.key)
+			By(fmt.Sprintf("%s admits %d clients, and not one more", limit.key, maxConnections))
 			f.Set(ctx, limit.key+"="+limit.value)
 			f.waitUntilApplied(ctx, limit.key, limit.value)
 			connected := f.Connect(ctx, groupFrom("10.1.0.10", limit.listener, limit.user, maxConnections))
@@ -63,13 +63,16 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			})
 
 			if limit.closes {
-				Eventually(extraClient.FirstError).WithContext(ctx).WithTimeout(timeout).Should(HaveOccurred())
+				Eventually(extraClient.FirstError).WithContext(ctx).WithTimeout(timeout).Should(HaveOccurred(),
+					"error of the extra client of listener %s, which the broker should refuse", limit.listener)
 			} else {
 				f.expectAcceptorBlocked(ctx, limit.listener)
 				expectWaiting(ctx, extraClient, 1)
 			}
-			Expect(f.readCounts(ctx).total).To(Equal(maxConnections))
+			Expect(f.readCounts(ctx).total).To(Equal(maxConnections),
+				"client connections that the broker counts with %s=%s", limit.key, limit.value)
 
+			By("one client disconnects, and " + limit.key + " admits another")
 			disconnect(connected, 1, fleet.FIN)
 			if limit.closes {
 				f.expectCounts(ctx, connectionCounts{total: maxConnections - 1, ssl: countTLS(connected.Up())})
@@ -78,6 +81,7 @@ var _ = Describe("Each limit", Label("limits"), func() {
 				expectConnected(ctx, extraClient, 1)
 			}
 
+			By("disconnecting all clients, and deleting " + limit.key)
 			disconnectAll(fleet.FIN, connected, extraClient)
 			f.Unset(ctx, limit.key)
 			f.expectCounts(ctx, connectionCounts{})
@@ -98,7 +102,7 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			// wait.
 			clients := f.Fleet(ctx, f.Group(otherNet, listener, "alice", 4))
 			Expect(clients.FirstError()).NotTo(HaveOccurred())
-			f.expectBlockedTime(ctx, listener, BeNumerically(">", blockedBefore), key)
+			f.expectBlockedTime(ctx, listener, BeNumerically(">", blockedBefore), "with "+key+"=1")
 			f.Unset(ctx, key)
 			disconnectAll(fleet.FIN, clients)
 		}
@@ -106,8 +110,11 @@ var _ = Describe("Each limit", Label("limits"), func() {
 		By("an address's rate closes the excess connections")
 		f.limitIPRate(ctx, "10.1.0.11", 1)
 		clients := f.Fleet(ctx, groupFrom("10.1.0.11", plain, stage.Nobody, 4))
-		Expect(clients.FirstError()).To(HaveOccurred())
+		Expect(clients.FirstError()).To(HaveOccurred(),
+			"first error of four clients from 10.1.0.11, whose connection_creation_rate is 1")
 		f.expectClosed(ctx, "per_ip_rate", BeNumerically(">", 0))
+
+		By("disconnecting all clients")
 		disconnectAll(fleet.FIN, clients)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
@@ -121,7 +128,7 @@ func (f *fixture) waitUntilApplied(ctx context.Context, key, value string) {
 		return
 	}
 	Eventually(func() []string { return f.describeLimits(ctx) }).WithContext(ctx).WithTimeout(timeout).
-		Should(ContainElement(key + "=" + value))
+		Should(ContainElement(key+"="+value), "limits that the broker applies (DescribeLimits)")
 }
 
 // describeLimits returns the limits that the broker currently applies, each as key=value. The value of a limit for a
@@ -131,8 +138,8 @@ func (f *fixture) describeLimits(ctx context.Context) []string {
 	req := protocol.NewPtrDescribeLimitsRequest()
 	req.AddressLimit = 1000
 	resp, ok := f.Ask(ctx, req).(*protocol.DescribeLimitsResponse)
-	Expect(ok).To(BeTrue())
-	Expect(resp.ErrorCode).To(BeZero(), "%v", resp.ErrorMessage)
+	Expect(ok).To(BeTrue(), "whether the response is a DescribeLimits response")
+	Expect(resp.ErrorCode).To(BeZero(), "error code of DescribeLimits (message %q)", errorText(resp.ErrorMessage))
 	var limits []string
 	for i := range resp.Limits {
 		l := &resp.Limits[i]

@@ -121,7 +121,9 @@ func disconnect(clients *fleet.Fleet, n int, how fleet.How) {
 		return remaining >= 0
 	}, how)
 	Expect(err).NotTo(HaveOccurred())
-	Expect(closed).To(Equal(n))
+	Expect(closed).To(Equal(n), func() string {
+		return "clients of " + stage.GroupNames(clients) + " that were still connected for the spec to disconnect"
+	})
 }
 
 // disconnectAll closes every connected client of the fleets.
@@ -137,7 +139,8 @@ func disconnectAll(how fleet.How, fleets ...*fleet.Fleet) {
 func (f *fixture) expectAcceptorBlocked(ctx context.Context, listener string) {
 	GinkgoHelper()
 	Eventually(func() int64 { return f.Port(ctx, listener).Broker.Held }).WithContext(ctx).WithTimeout(timeout).
-		Should(BeNumerically("==", 1), "the acceptor of %s holds a client", listener)
+		Should(BeNumerically("==", 1),
+			"clients that the acceptor of listener %s keeps waiting for a connection slot", listener)
 }
 
 // expectWaiting waits until all n clients have a TCP connection. It then fails the spec unless all of them are still
@@ -145,25 +148,53 @@ func (f *fixture) expectAcceptorBlocked(ctx context.Context, listener string) {
 func expectWaiting(ctx context.Context, clients *fleet.Fleet, n int) {
 	GinkgoHelper()
 	var records []fleet.Record
-	Eventually(func() []fleet.Record {
+	Eventually(func(eventually Gomega) {
 		records = clients.Records()
-		return records
-	}).WithContext(ctx).WithTimeout(timeout).Should(And(HaveLen(n),
-		HaveEach(HaveField("Connect", BeNumerically(">", 0)))),
-		"all %d clients have a TCP connection", n)
+		eventually.Expect(records).To(HaveLen(n), "clients that have started to connect")
+		stats := fleet.Count(records)
+		eventually.Expect(stats.Connected).To(Equal(n), func() string {
+			return fmt.Sprintf("clients of %s that have a TCP connection (outcomes: %v)",
+				stage.GroupNames(clients), stats.Outcomes)
+		})
+	}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 	for i := range records {
 		r := &records[i]
-		Expect(r.Outcome).To(Equal(fleet.Opening), "%+v", r)
-		// r.TLS is the time until the handshake finished.
-		Expect(r.TLS).To(BeZero(), "no handshake yet: %+v", r)
-		Expect(r.Requests).To(BeZero(), "%+v", r)
+		Expect(admissionState(r)).To(Equal(waitingForSlot),
+			"state of %s, which is over the limit", suitekit.DescribeClient(r))
+	}
+}
+
+// waitingForSlot is the [admissionState] of a client that the broker has neither served nor closed.
+const waitingForSlot = "waiting for a connection slot"
+
+// admissionState says what the broker has done with a client that has a TCP connection.
+func admissionState(r *fleet.Record) string {
+	switch {
+	case r.Outcome == fleet.Up:
+		return "served by the broker"
+	case r.Outcome != fleet.Opening:
+		return string(r.Outcome)
+	case r.Requests != 0:
+		return "served by the broker (it has a response)"
+	case r.TLS != 0: // the time until the handshake finished
+		return "served by the broker (its TLS handshake is done)"
+	default:
+		return waitingForSlot
 	}
 }
 
 // expectConnected waits until exactly n of the clients are up.
 func expectConnected(ctx context.Context, clients *fleet.Fleet, n int) {
 	GinkgoHelper()
-	Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(Equal(n))
+	Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(Equal(n), describeConnected(clients))
+}
+
+// describeConnected returns the description of an assertion on how many of the clients are up.
+func describeConnected(clients *fleet.Fleet) func() string {
+	return func() string {
+		return fmt.Sprintf("clients of %s that are connected (%d in all)",
+			stage.GroupNames(clients), clients.Stats().Begun)
+	}
 }
 
 // connectionCounts holds the broker's number of connections, and how many of them use TLS.
@@ -197,6 +228,14 @@ func (f *fixture) readCounts(ctx context.Context) connectionCounts {
 	}
 }
 
+// describeCounts names the values that [fixture.readCounts] returns.
+func describeCounts() string {
+	if !stage.Has(stage.Metrics) {
+		return "client connections that the broker lists (in total, and on TLS listeners)"
+	}
+	return "client connections in the broker's metrics ConnectionsCount (total) and SslConnectionsCount (ssl)"
+}
+
 // adminConnections returns how many connections the stage itself has to the broker.
 func (f *fixture) adminConnections(ctx context.Context) int64 {
 	GinkgoHelper()
@@ -210,7 +249,7 @@ func (f *fixture) adminConnections(ctx context.Context) int64 {
 // expectCounts waits until [fixture.readCounts] returns the wanted counts.
 func (f *fixture) expectCounts(ctx context.Context, want connectionCounts) {
 	GinkgoHelper()
-	Eventually(f.readCounts).WithContext(ctx).WithTimeout(timeout).Should(Equal(want))
+	Eventually(f.readCounts).WithContext(ctx).WithTimeout(timeout).Should(Equal(want), describeCounts)
 }
 
 // expectCountsMatch waits until the broker's counts match the clients that are up in these fleets. Use it after
@@ -224,7 +263,8 @@ func (f *fixture) expectCountsMatch(ctx context.Context, fleets ...*fleet.Fleet)
 			clientCounts.total += len(records)
 			clientCounts.ssl += countTLS(records)
 		}
-		eventually.Expect(f.readCounts(ctx)).To(Equal(clientCounts))
+		eventually.Expect(f.readCounts(ctx)).To(Equal(clientCounts),
+			"%s, compared with the connected clients", describeCounts())
 	}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 }
 
@@ -245,13 +285,16 @@ func canCheckMetrics(part string) bool {
 }
 
 // expectBlockedTime fails the spec unless the matcher accepts the time for which the listener's acceptor has been
-// blocked, in nanoseconds. It skips the check if the target has no metrics.
+// blocked, in nanoseconds. It skips the check if the target has no metrics. The circumstances end the description of a
+// failure, as in "with max.connections=1".
 func (f *fixture) expectBlockedTime(
-	ctx context.Context, listener string, want types.GomegaMatcher, description ...any,
+	ctx context.Context, listener string, want types.GomegaMatcher, circumstances string,
 ) {
 	GinkgoHelper()
 	if canCheckMetrics("AcceptorBlockedPercent") {
-		Expect(f.blockedNanos(ctx, listener)).To(want, description...)
+		Expect(f.blockedNanos(ctx, listener)).To(want,
+			"nanoseconds for which the acceptor of listener %s was blocked (AcceptorBlockedPercent) %s",
+			listener, circumstances)
 	}
 }
 
@@ -260,7 +303,7 @@ func (f *fixture) expectBlockedTime(
 func (f *fixture) expectClosed(ctx context.Context, reason string, want any) {
 	GinkgoHelper()
 	if canCheckMetrics("close reasons") {
-		Eventually(f.Closed).WithContext(ctx).WithTimeout(timeout).Should(HaveKeyWithValue(reason, want))
+		suitekit.AwaitClosed(ctx, f.Stage, reason, want, timeout)
 	}
 }
 
@@ -295,7 +338,7 @@ func tlsListeners() []string {
 func (f *fixture) metric(ctx context.Context, series string) float64 {
 	GinkgoHelper()
 	v, ok := f.Metrics(ctx)[series]
-	Expect(ok).To(BeTrue(), "the broker's metrics have no %s", series)
+	Expect(ok).To(BeTrue(), "whether the broker has the metric %s", series)
 	return v
 }
 
@@ -305,10 +348,11 @@ func (f *fixture) metric(ctx context.Context, series string) float64 {
 func (f *fixture) expectNoClientsLeft(ctx context.Context) {
 	GinkgoHelper()
 	Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(timeout).
-		Should(BeZero(), "listed")
+		Should(BeZero(), "connections that the broker still lists after all clients have left")
 	f.expectCounts(ctx, connectionCounts{})
 	Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).
-		Should(BeNumerically("<=", f.baseDescriptors+2), "files")
+		Should(BeNumerically("<=", f.baseDescriptors+2),
+			"the broker's open file descriptors after all clients have left (%d at its start)", f.baseDescriptors)
 	if f.KernelExact(ctx) {
 		// Ignore sockets that the broker has closed but TCP has not yet torn down.
 		Eventually(func() int64 {
@@ -318,12 +362,22 @@ func (f *fixture) expectNoClientsLeft(ctx context.Context) {
 				n += ports[i].Gauge.Established - ports[i].Closing
 			}
 			return n - f.adminConnections(ctx)
-		}).WithContext(ctx).WithTimeout(timeout).Should(BeZero(), "established")
+		}).WithContext(ctx).WithTimeout(timeout).Should(BeZero(),
+			"established client connections that the kernel still counts after all clients have left")
 		Eventually(func() int64 {
 			return f.Kernel(ctx).Group.Served - f.adminConnections(ctx)
-		}).WithContext(ctx).WithTimeout(timeout).Should(BeZero(), "served")
+		}).WithContext(ctx).WithTimeout(timeout).Should(BeZero(),
+			"served client connections that the kernel still counts after all clients have left")
 	}
 	Expect(f.Reconcile(ctx)).To(stage.BeExplained())
+}
+
+// errorText returns a response's error message, or "" if it has none.
+func errorText(message *string) string {
+	if message == nil {
+		return ""
+	}
+	return *message
 }
 
 // expectAllSlotsFree checks that no connection slot has leaked. It connects all clients of the group, disconnects them,

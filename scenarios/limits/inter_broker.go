@@ -53,11 +53,13 @@ var _ = Describe("The inter-broker listener", Label("limits"), func() {
 		By("five inter-broker connections evict clients")
 		brokers := f.Connect(ctx, f.Group(otherNet, internal, stage.Nobody, 5))
 		// The five inter-broker connections leave 15 of the 20 slots.
-		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<=", 15-adminCount))
+		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).
+			Should(BeNumerically("<=", 15-adminCount), describeConnected(clients))
 		f.expectCountsMatch(ctx, clients, brokers)
 		stage.AllUp(brokers)
 		// The margin of 3 is the number of network threads, which evict independently of each other.
-		Expect(clients.UpCount()).To(BeNumerically(">", 15-adminCount-3), "a thread evicts one at a time")
+		Expect(clients.UpCount()).To(BeNumerically(">", 15-adminCount-3),
+			"clients of PLAINTEXT that were not evicted (each network thread evicts one at a time)")
 		monitor.finish(ctx, "clients")
 
 		By("disconnecting all clients")

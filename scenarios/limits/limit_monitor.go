@@ -183,7 +183,8 @@ func (m *limitMonitor) setLimit(ctx context.Context, limit int) {
 	m.limit = limit
 	Eventually(func() int64 { return max(m.witness.Report(ctx).Group.Served, m.listedConnections(ctx)) }).
 		WithContext(ctx).WithTimeout(timeout).
-		Should(BeNumerically("<=", limit))
+		Should(BeNumerically("<=", limit), "connections served or listed on %s after the limit changed from %d to %d",
+			strings.Join(m.listenerNames, ", "), oldLimit, limit)
 	maxServed := m.maxServed(ctx)
 	if maxServed > int64(max(oldLimit, limit)) {
 		m.mu.Lock()
@@ -243,7 +244,9 @@ func (m *limitMonitor) finish(ctx context.Context, label string) {
 		Note:  fmt.Sprintf("kernel, %d samples", samples),
 	})
 	report.Attach(report.Figure{Name: label + "most connections in accept queues", Value: float64(maxQueued)})
-	Expect(m.allViolations(ctx)).To(BeEmpty())
+	Expect(m.allViolations(ctx)).To(BeEmpty(),
+		"violations of the limit of %d connections on %s since the monitoring began",
+		m.limit, strings.Join(m.listenerNames, ", "))
 	m.witness.Close()
 }
 

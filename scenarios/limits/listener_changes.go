@@ -66,11 +66,13 @@ var _ = Describe("A listener that is added and removed while max.ssl.connections
 			By("removing the listener closes its connections")
 			f.Unset(ctx, "listeners")
 			Eventually(partnerClients.UpCount).WithContext(ctx).WithTimeout(timeout).
-				Should(BeZero(), "its connections end with it")
+				Should(BeZero(), "clients of the removed listener PARTNERS that are still connected")
 			if waitingClient != nil {
 				Eventually(func() error { return waitingClient.FirstError() }).WithContext(ctx).WithTimeout(timeout).
-					Should(HaveOccurred(), "the waiting client is closed too")
+					Should(HaveOccurred(), "error of the client that waited on the removed listener PARTNERS")
 			}
+
+			By("without the listener, the next TLS client is served, and the first two stay connected")
 			expectConnected(ctx, nextTLSClient, 1)
 			disconnectAll(fleet.FIN, nextTLSClient)
 			f.expectCounts(ctx, connectionCounts{total: 2, ssl: 2})
@@ -96,6 +98,7 @@ func (f *fixture) describedConfig(ctx context.Context, key string) string {
 	Expect(err).NotTo(HaveOccurred())
 	Expect(resp.Resources).To(HaveLen(1), "resources in the DescribeConfigs response")
 	configs := resp.Resources[0].Configs
-	Expect(configs).To(ConsistOf(HaveField("Value", Not(BeNil()))), "configs that DescribeConfigs returns for %s", key)
+	Expect(configs).To(HaveLen(1), "configs that DescribeConfigs returns for %s", key)
+	Expect(configs[0].Value).NotTo(BeNil(), "value that DescribeConfigs returns for %s", key)
 	return *configs[0].Value
 }

@@ -30,7 +30,8 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		By("lowering the limit to 1 evicts the other two")
 		f.Set(ctx, "max.ssl.connections=1")
 		expectConnected(ctx, tlsClients, 1)
-		Expect(tlsClients.Up()[0].ID).To(Equal(1), "the most recently active client stays")
+		Expect(tlsClients.Up()[0].ID).To(Equal(1),
+			"ID of the TLS client that stays connected (client 1 was active most recently)")
 		f.expectClosed(ctx, "evicted_max_ssl_connections", 2)
 		stage.AllUp(plainClients)
 
@@ -64,6 +65,8 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		expectWaiting(ctx, waitingClient, 1)
 		stage.AllUp(clients)
 		f.expectCounts(ctx, connectionCounts{total: 100, ssl: 60})
+
+		By("deleting the listener's limit admits the waiting client, which then disconnects")
 		f.Unset(ctx, "listener.name.ssl.max.connections")
 		expectConnected(ctx, waitingClient, 1)
 		disconnectAll(fleet.FIN, waitingClient)
@@ -72,13 +75,14 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		By("lowering the broker-wide limit evicts clients")
 		adminCount := int(f.adminConnections(ctx))
 		f.Set(ctx, "max.connections=50")
-		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<=", 50-adminCount))
+		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).
+			Should(BeNumerically("<=", 50-adminCount), describeConnected(clients))
 		f.expectCountsMatch(ctx, clients)
 		// Slightly too many clients may be evicted. As in Kafka, several network threads can see the last excess
 		// connection at the same time, and each then evicts a connection. The margin allows for three threads
 		// on each of four listeners.
-		Expect(clients.UpCount()).To(BeNumerically(">",
-			50-adminCount-4*3), "no more are evicted than there are threads")
+		Expect(clients.UpCount()).To(BeNumerically(">", 50-adminCount-4*3),
+			"clients that max.connections=50 did not evict (each network thread may evict one too many)")
 		f.expectClosed(ctx, "evicted_max_connections", 100-clients.UpCount())
 
 		By("disconnecting all clients")
@@ -107,7 +111,8 @@ var _ = Describe("max.connections that is lowered", Label("limits"), func() {
 		}{{4, []int{3, 5, 2, 1}}, {2, []int{2, 1}}} {
 			f.Set(ctx, "max.connections="+strconv.Itoa(step.limit+adminCount))
 			expectConnected(ctx, clients, step.limit)
-			Expect(connectedIDs(clients)).To(ConsistOf(step.stay), "with %d", step.limit)
+			Expect(connectedIDs(clients)).To(ConsistOf(step.stay),
+				"IDs of the clients that stay connected when max.connections leaves %d slots", step.limit)
 		}
 		f.expectClosed(ctx, "evicted_max_connections", 4)
 

@@ -2,10 +2,10 @@ package limits
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -14,6 +14,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -98,22 +99,25 @@ var _ = Describe("Clients behind one address", Label("limits"), func() {
 		refusedAddresses := map[netip.Addr]bool{}
 		for _, r := range behindNAT.Records() {
 			if r.Outcome != fleet.Up {
-				Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
+				Expect(r.Outcome).To(BeElementOf(fleet.ClosedByBroker, fleet.Reset),
+					"outcome of %s", suitekit.DescribeClient(&r))
 				refusedAddresses[r.Local.Addr()] = true
 			}
 		}
-		Expect(behindNAT.UpCount()).To(Equal(100))
-		Expect(refusedAddresses).To(HaveLen(50), "refused clients, by their address behind the NAT")
+		Expect(behindNAT.UpCount()).To(Equal(100), "clients behind the NAT that are connected (150 in all)")
+		Expect(refusedAddresses).To(HaveLen(50), "addresses behind the NAT whose client was refused")
 
 		By("the broker's list and log show only the NAT's address")
 		rows := map[string]int{}
 		for _, row := range f.Connections(ctx) {
 			rows[row.ClientAddress]++
 		}
-		Expect(rows).To(HaveKeyWithValue(natAddress, 100))
-		Expect(rows).To(HaveLen(1+10), "the broker sees no address behind the NAT")
+		Expect(rows[natAddress]).To(Equal(100),
+			"listed connections from the NAT's address %s (all addresses: %v)", natAddress, rows)
+		Expect(rows).To(HaveLen(1+10), "client addresses in the broker's list (the NAT and 10 direct clients)")
 		loggedAddresses := f.logMatches(`Rejected connection from (/\S+), address already has the configured maximum of 100 connections`)
-		Expect(loggedAddresses).To(HaveEach("/" + natAddress))
+		Expect(slices.Compact(loggedAddresses)).To(Equal([]string{"/" + natAddress}),
+			"addresses that the broker's log names in refusals at max.connections.per.ip")
 		f.expectClosed(ctx, "per_ip_limit", 50)
 		report.Attach(report.Table{
 			Name: "Clients behind one address", Columns: []string{
@@ -129,7 +133,8 @@ var _ = Describe("Clients behind one address", Label("limits"), func() {
 		twoMore := group
 		twoMore.Count = 2
 		lateClients := f.Fleet(ctx, twoMore)
-		Expect(lateClients.UpCount()).To(Equal(1), fmt.Sprint(lateClients.Stats().Outcomes))
+		Expect(lateClients.UpCount()).To(Equal(1),
+			"connected clients of two more behind the NAT, given the outcomes %v", lateClients.Stats().Outcomes)
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")

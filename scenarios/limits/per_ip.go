@@ -24,10 +24,12 @@ var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 		stage.Alone() // This spec needs no lab, only the checks for leaks.
 		out, err := runBroker(ctx, "max.connections.per.ip=0")
 		exit, failed := errors.AsType[*exec.ExitError](err)
-		Expect(failed).To(BeTrue(), "%v: %s", err, out)
-		Expect(exit.ExitCode()).NotTo(BeZero())
-		Expect(out).
-			To(ContainSubstring("max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set."))
+		Expect(failed).To(BeTrue(),
+			"whether the broker exits with a failure at max.connections.per.ip=0 (error: %v, output: %q)", err, out)
+		Expect(exit.ExitCode()).NotTo(BeZero(), "exit status of a broker with max.connections.per.ip=0")
+		const message = "max.connections.per.ip can be set to zero only if " +
+			"max.connections.per.ip.overrides property is set."
+		Expect(out).To(ContainSubstring(message), "output of a broker with max.connections.per.ip=0")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("admits only the addresses that have overrides", func(ctx SpecContext) {
@@ -45,17 +47,20 @@ var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 		withoutOverride := f.Group(clientNet, plain, stage.Nobody, 1)
 		withoutOverride.Source = f.Network(clientNet).At("10.1.0.11")
 		Eventually(func() error { return f.Fleet(ctx, withoutOverride).FirstError() }).
-			WithContext(ctx).WithTimeout(timeout).Should(HaveOccurred())
+			WithContext(ctx).WithTimeout(timeout).
+			Should(HaveOccurred(), "error of a client from 10.1.0.11, which the broker should refuse")
 
 		By("an address with an override of 3 gets three connections")
 		withOverride := f.Group(clientNet, ssl, "alice", 5)
 		withOverride.Source = f.Network(clientNet).At("10.1.0.10")
 		clients := f.Fleet(ctx, withOverride)
-		Expect(clients.UpCount()).To(Equal(3), "%v", clients.Stats().Outcomes)
+		Expect(clients.UpCount()).To(Equal(3),
+			"connected clients from 10.1.0.10, given the outcomes %v", clients.Stats().Outcomes)
 
 		By("the overrides cannot be removed")
-		Expect(f.TrySet(ctx, "max.connections.per.ip.overrides=")).To(HaveField("Code",
-			BeEquivalentTo(kerr.InvalidRequest.Code)))
+		refusal := f.TrySet(ctx, "max.connections.per.ip.overrides=")
+		Expect(refusal.Code).To(BeEquivalentTo(kerr.InvalidRequest.Code),
+			"error code of emptying max.connections.per.ip.overrides (42 is INVALID_REQUEST; message %q)", refusal.Text)
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -60,14 +61,16 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 			Groups: []fleet.Group{f.Group(clientNet, saslPlain, "alice", 50)},
 		})
 		unlimitedClients := f.Connect(ctx, f.Group(otherNet, plain, stage.Nobody, 50))
-		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(Equal(50))
+		expectConnected(ctx, clients, 50)
 
 		By("only the limited listener delays its clients")
 		times := admissionTimes(clients)
 		Expect(checkRate(rate, windows*rate, times)).To(Succeed())
-		Expect(clients.FirstError()).NotTo(HaveOccurred(), "a listener's rate delays clients and refuses none")
-		f.expectBlockedTime(ctx, saslPlain, BeNumerically(">", time.Second.Nanoseconds()))
-		f.expectBlockedTime(ctx, plain, BeZero())
+		Expect(clients.FirstError()).NotTo(HaveOccurred(),
+			"clients of SASL_PLAINTEXT, whose rate should only delay them")
+		f.expectBlockedTime(ctx, saslPlain, BeNumerically(">", time.Second.Nanoseconds()),
+			"with 50 clients at a max.connection.creation.rate of 10")
+		f.expectBlockedTime(ctx, plain, BeZero(), "although only SASL_PLAINTEXT has a rate limit")
 		report.Attach(report.Figure{
 			Name:  "time to admit 50 clients at 10 per second with two quota windows",
 			Value: suitekit.Round(times[49].Seconds()),
@@ -96,7 +99,7 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 			batch := f.Connect(ctx, f.Group(clientNet, saslPlain, "alice", 45))
 			disconnectAll(fleet.FIN, batch)
 		}
-		f.expectBlockedTime(ctx, saslPlain, BeZero())
+		f.expectBlockedTime(ctx, saslPlain, BeZero(), "although 90 clients are within the burst")
 		f.expectNoClientsLeft(ctx)
 
 		By("clients that run out of ports report it")
@@ -107,8 +110,9 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		group.From = nil
 		err := f.NewFleet().Add(ctx, fleet.Plan{Groups: []fleet.Group{group}})
 		shortage, ok := errors.AsType[*fleet.ShortageError](err)
-		Expect(ok).To(BeTrue(), "%v", err)
-		Expect(shortage.Error()).To(ContainSubstring("ports from 10.2.0.7"))
+		Expect(ok).To(BeTrue(), "whether 1,000 clients with 40 source ports fail with a shortage (error: %v)", err)
+		Expect(shortage.Error()).To(ContainSubstring("ports from 10.2.0.7"),
+			"error of 1,000 clients with 40 source ports")
 		// Unlike Add above, a churn cannot know in advance how many ports it needs. So it starts, and each client that
 		// gets no port ends with the Shortage outcome.
 		group.Count = 1
@@ -117,11 +121,18 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 			Plan: fleet.Plan{Groups: []fleet.Group{group}, Rate: 200}, Hold: time.Hour,
 		}, timeout)
 		Eventually(func() int { return storm.Stats().Begun }).WithContext(ctx).WithTimeout(timeout).
-			Should(BeNumerically(">=", 60))
-		Eventually(func() map[fleet.Outcome]int { return storm.Stats().Outcomes }).
-			WithContext(ctx).WithTimeout(timeout).
-			Should(And(HaveKeyWithValue(fleet.Up, 40), HaveKeyWithValue(fleet.Shortage, BeNumerically(">=", 20))))
-		Expect(f.openedConnections(ctx, plain) - openedBefore).To(BeEquivalentTo(40))
+			Should(BeNumerically(">=", 60), "clients from 10.2.0.7 that have tried to connect")
+		Eventually(func(eventually Gomega) {
+			outcomes := storm.Stats().Outcomes
+			eventually.Expect(outcomes[fleet.Up]).To(Equal(40),
+				"connected clients from 10.2.0.7, which has 40 source ports (outcomes: %v)", outcomes)
+			eventually.Expect(outcomes[fleet.Shortage]).To(BeNumerically(">=", 20),
+				"clients from 10.2.0.7 that got no source port (outcomes: %v)", outcomes)
+		}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
+		Expect(f.openedConnections(ctx, plain)-openedBefore).To(BeEquivalentTo(40),
+			"connections that the clients from 10.2.0.7 opened on listener PLAINTEXT")
+
+		By("disconnecting all clients")
 		stop()
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
@@ -138,13 +149,15 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 		waitingClient := f.connectOneInBackground(ctx, otherNet, plain, stage.Nobody)
 		f.expectAcceptorBlocked(ctx, plain)
 		begin := time.Now()
-		Consistently(waitingClient.UpCount).WithContext(ctx).WithTimeout(1500 * time.Millisecond).Should(BeZero())
+		Consistently(waitingClient.UpCount).WithContext(ctx).WithTimeout(1500*time.Millisecond).
+			Should(BeZero(), "clients that were served beyond max.connections instead of waiting for a slot")
 		waited := time.Since(begin)
 
 		By("one client disconnects, and the waiting one is admitted")
 		disconnect(connected, 1, fleet.FIN)
 		expectConnected(ctx, waitingClient, 1)
 		if !suitekit.ChecksListExtension("what the connection waited for") {
+			By("disconnecting all clients")
 			disconnectAll(fleet.FIN, connected, waitingClient)
 			f.expectNoClientsLeft(ctx)
 			return
@@ -152,11 +165,14 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 
 		By("its timeline shows a wait for a slot, and none for the rate")
 		events := f.timeline(ctx, waitingClient.Records()[0])
-		Expect(events).NotTo(HaveKey(protocol.EventWaitedRate), "ten connections are within the burst at 5 per second")
-		Expect(events).To(HaveKey(protocol.EventWaitedSlot))
+		eventNames := slices.Sorted(maps.Keys(events))
+		Expect(eventNames).NotTo(ContainElement(protocol.EventWaitedRate),
+			"events in the client's timeline (ten connections are within the burst at 5 per second)")
+		Expect(eventNames).To(ContainElement(protocol.EventWaitedSlot), "events in the client's timeline")
 		slotWait := events[protocol.EventWaitedSlot]
-		Expect(slotWait.Limit).To(Equal("max.connections"))
-		Expect(time.Duration(slotWait.Micros) * time.Microsecond).To(BeNumerically(">=", waited))
+		Expect(slotWait.Limit).To(Equal("max.connections"), "limit for which the client waited, in its timeline")
+		Expect(time.Duration(slotWait.Micros)*time.Microsecond).To(BeNumerically(">=", waited),
+			"time for which the client waited for a slot, in its timeline")
 		report.Attach(report.Figure{
 			Name:  "waited for a slot",
 			Value: float64(slotWait.Micros / 1000),
@@ -187,15 +203,16 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 			return s.Outcomes[fleet.ClosedByBroker] + s.Outcomes[fleet.Reset]
 		}
 		Eventually(func() int { return clients.UpCount() + closedCount() }).WithContext(ctx).WithTimeout(timeout).
-			Should(Equal(30))
+			Should(Equal(30), "clients from 10.1.0.10 that were either admitted or closed by the broker")
 
 		By("only the limited address loses connections")
-		Expect(clients.UpCount()).To(And(BeNumerically(">=", rate), BeNumerically("<", 30)))
+		Expect(clients.UpCount()).To(And(BeNumerically(">=", rate), BeNumerically("<", 30)),
+			"clients admitted from 10.1.0.10 at a connection_creation_rate of %d (30 in all)", rate)
 		Expect(checkRate(rate, windows*rate, admissionTimes(clients))).To(Succeed())
 		f.expectClosed(ctx, "per_ip_rate", closedCount())
 		f.expectCounts(ctx, connectionCounts{total: 30 + clients.UpCount(), ssl: 0})
 		stage.AllUp(unlimitedClients)
-		f.expectBlockedTime(ctx, plain, BeZero(), "an address's rate never blocks the acceptor")
+		f.expectBlockedTime(ctx, plain, BeZero(), "although an address's rate should never block it")
 		report.Attach(report.Figure{
 			Name:  "admitted of 30 simultaneous clients",
 			Value: float64(clients.UpCount()),
@@ -209,7 +226,7 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 			Expect(lateClients.Add(ctx, fleet.Plan{Groups: []fleet.Group{tooFast}})).To(Succeed())
 			defer disconnectAll(fleet.FIN, lateClients)
 			return lateClients.FirstError()
-		}).WithContext(ctx).WithTimeout(timeout).Should(Succeed(), "all of them, at once")
+		}).WithContext(ctx).WithTimeout(timeout).Should(Succeed(), "30 simultaneous clients from 10.1.0.10")
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")
@@ -248,9 +265,10 @@ func (f *fixture) timeline(
 	req.ClientPort = int32(r.Local.Port())
 	req.Most = 1 // return at most one connection
 	resp, ok := f.Ask(ctx, req).(*protocol.DescribeConnectionTimelineResponse)
-	Expect(ok).To(BeTrue())
-	Expect(resp.ErrorCode).To(BeZero(), "%v", resp.ErrorMessage)
-	Expect(resp.Connections).To(HaveLen(1))
+	Expect(ok).To(BeTrue(), "whether the response is a DescribeConnectionTimeline response")
+	Expect(resp.ErrorCode).To(BeZero(),
+		"error code of DescribeConnectionTimeline for %v (message %q)", r.Local, errorText(resp.ErrorMessage))
+	Expect(resp.Connections).To(HaveLen(1), "connections that DescribeConnectionTimeline returns for %v", r.Local)
 	events := map[string]protocol.DescribeConnectionTimelineResponseEvent{}
 	for _, e := range resp.Connections[0].Events {
 		events[e.Name] = e

@@ -39,10 +39,12 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 				lowest.ssl = min(lowest.ssl, int(m[sslSeries]))
 			}
 			return storm.Stats().Connected
-		}).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically(">", stage.Scale(2000)))
+		}).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically(">", stage.Scale(2000)),
+			"TCP connections that the clients from 10.1.0.10 have opened")
 		stop()
 		waitForChurn()
-		Expect(lowest).To(Equal(connectionCounts{}), "a count was negative")
+		Expect(lowest).To(Equal(connectionCounts{}),
+			"lowest values of the metrics ConnectionsCount (total) and SslConnectionsCount (ssl)")
 		report.Attach(report.Figure{Name: "connections that were reset", Value: float64(storm.Stats().Connected)})
 
 		By("no slot has leaked")
@@ -69,12 +71,15 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 			disconnectAll(how, unaccepted)
 		}
 		Eventually(func() int64 { return f.Listener(ctx, ssl).Queue }).WithContext(ctx).WithTimeout(timeout).
-			Should(BeNumerically("==", 40), "nobody was accepted")
+			Should(BeNumerically("==", 40), "connections in the accept queue of listener SSL")
 
 		By("the broker resumes and closes all of their sockets")
 		thaw()
 		f.expectNoClientsLeft(ctx)
-		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero(),
+			"the broker's sockets in CLOSE_WAIT")
+
+		By("no slot has leaked")
 		f.expectAllSlotsFree(ctx, f.Group(otherNet, ssl, "alice", 5))
 	}, SpecTimeout(stage.Within(time.Minute)))
 
@@ -93,7 +98,8 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		By("half of them disconnect, and the broker closes its side")
 		begin := time.Now()
 		disconnect(stalled, stalled.UpCount()/2, fleet.FIN)
-		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero(),
+			"the broker's sockets in CLOSE_WAIT")
 		report.Attach(report.Figure{
 			Name:  "time until no CLOSE_WAIT socket was left",
 			Value: suitekit.Round(time.Since(begin).Seconds() * 1000),
@@ -101,7 +107,8 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		})
 
 		By("the rest reach the idle timeout, and the steady clients were served throughout")
-		Eventually(stalled.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(BeZero(), "the others idle out")
+		Eventually(stalled.UpCount).WithContext(ctx).WithTimeout(time.Minute).
+			Should(BeZero(), "stalled clients that are still connected with connections.max.idle.ms=5000")
 		steady.expectServed()
 		monitor.finish(ctx, "")
 

@@ -25,7 +25,7 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 		}
 		var overflows []int64
 		for _, backlog := range []int{50, 4096} {
-			By("socket.listen.backlog.size=" + strconv.Itoa(backlog))
+			By("clients connect to a broker with socket.listen.backlog.size=" + strconv.Itoa(backlog))
 			limit := count + 100
 			f := newFixture(ctx, "socket.listen.backlog.size="+strconv.Itoa(backlog),
 				"max.connections="+strconv.Itoa(limit))
@@ -34,7 +34,8 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 
 			By("killing and restarting the broker")
 			Expect(f.Node().Kill(ctx)).To(Succeed())
-			Eventually(oldClients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+			Eventually(oldClients.UpCount).WithContext(ctx).WithTimeout(timeout).
+				Should(BeZero(), "clients that are still connected to the killed broker")
 			Expect(f.Node().Start(ctx)).To(Succeed())
 			Eventually(f.Ping).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 			monitor := f.monitorLimit(ctx, limit, plain)
@@ -45,16 +46,17 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 			thaw := f.Freeze(ctx)
 			reconnecting := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{group}})
 			Eventually(func() int { return reconnecting.Stats().Begun }).WithContext(ctx).WithTimeout(timeout).
-				Should(Equal(count))
+				Should(Equal(count), "clients that have started to reconnect")
 			Eventually(func() bool {
 				overflowsNow, _ := f.Overflows(ctx)
 				return overflowsNow > overflowsBefore || reconnecting.Stats().Connected == count
-			}).WithContext(ctx).WithTimeout(timeout).Should(BeTrue(), "the queue is full, or has room for all")
+			}).WithContext(ctx).WithTimeout(timeout).Should(BeTrue(),
+				"whether the accept queue (backlog %d) has overflowed or holds all %d clients", backlog, count)
 
 			By("the broker resumes and serves them all")
 			thaw()
 			Eventually(reconnecting.UpCount).WithContext(ctx).WithTimeout(time.Minute).
-				Should(Equal(count), "every client has reconnected")
+				Should(Equal(count), "clients that have reconnected with socket.listen.backlog.size=%d", backlog)
 			overflowsAfter, dropsAfter := f.Overflows(ctx)
 			overflows = append(overflows, overflowsAfter-overflowsBefore)
 			readyLatency := reconnecting.Latencies()[fleet.ReadyLatency]
@@ -68,6 +70,8 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 			})
 
 			monitor.finish(ctx, "backlog "+strconv.Itoa(backlog))
+
+			By("disconnecting all clients")
 			disconnectAll(fleet.FIN, reconnecting)
 			f.expectNoClientsLeft(ctx)
 		}
@@ -75,8 +79,10 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 		By("comparing the overflows of the two backlogs")
 		report.Attach(table)
 		if count > 200 { // Fewer clients may not overflow even the small backlog.
-			Expect(overflows[0]).To(BeNumerically(">", 0), "a backlog of 50 overflows")
-			Expect(overflows[1]).To(BeNumerically("<", overflows[0]))
+			Expect(overflows[0]).To(BeNumerically(">", 0),
+				"accept queue overflows (ListenOverflows) with socket.listen.backlog.size=50")
+			Expect(overflows[1]).To(BeNumerically("<", overflows[0]),
+				"accept queue overflows (ListenOverflows) with socket.listen.backlog.size=4096, compared with 50")
 		} else {
 			report.Attach(report.Unchecked("overflows: too few clients at this scale"))
 		}

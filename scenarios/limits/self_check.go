@@ -55,16 +55,17 @@ var _ = Describe("A broker that admits one connection too many", Label("limits")
 				expectConnected(ctx, clients, slots)
 
 				if slots == monitoredLimit {
-					Expect(monitor.allViolations(ctx)).To(BeEmpty())
+					Expect(monitor.allViolations(ctx)).To(BeEmpty(), "violations that the monitor found")
 				} else {
 					Expect(monitor.allViolations(ctx)).
 						To(ContainElement(fmt.Sprintf("served: the kernel saw %d at one instant over a limit of %d",
-							monitoredLimit+1, monitoredLimit)))
+							monitoredLimit+1, monitoredLimit)), "violations that the monitor found")
 				}
 
+				By("disconnecting all clients, and deleting " + limit.key)
 				monitor.stopSampling()
 				monitor.witness.Close()
-				Expect(clients.Close()).To(Succeed(), "waiting clients count too")
+				Expect(clients.Close()).To(Succeed(), "closing of the connected and the waiting clients")
 				f.Unset(ctx, limit.key)
 				f.expectNoClientsLeft(ctx)
 			}

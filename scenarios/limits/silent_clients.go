@@ -10,6 +10,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -38,10 +39,14 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 		for _, r := range waitingClients.Records() {
 			handshakeDone := r.Started.Add(r.TLS)
 			Expect(handshakeDone.Sub(begin)).To(BeNumerically(">=", idleTimeout),
-				"admitted before a slot was free: %+v", r)
+				"time until %s was admitted (no slot is free before connections.max.idle.ms)",
+				suitekit.DescribeClient(&r))
 		}
-		Eventually(quietClients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+		Eventually(quietClients.UpCount).WithContext(ctx).WithTimeout(timeout).
+			Should(BeZero(), "silent clients that are still connected after connections.max.idle.ms")
 		f.expectClosed(ctx, "idle", BeNumerically(">=", 30))
+
+		By("disconnecting all clients")
 		disconnectAll(fleet.FIN, waitingClients)
 		f.expectNoClientsLeft(ctx)
 
@@ -55,7 +60,7 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 		for _, c := range halfClosed {
 			Expect(c.SetReadDeadline(time.Now().Add(timeout))).To(Succeed())
 			_, err := c.Read(make([]byte, 1))
-			Expect(err).To(HaveOccurred(), "the broker closes its side too")
+			Expect(err).To(HaveOccurred(), "error of a read after a half-close, when the broker should close too")
 			Expect(c.Close()).To(Succeed())
 		}
 		monitor.finish(ctx, "")

@@ -24,16 +24,17 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		f.expectAcceptorBlocked(ctx, ssl)
 		f.expectAcceptorBlocked(ctx, saslSSL)
 		f.expectCounts(ctx, connectionCounts{total: 4, ssl: 4})
-		Expect(f.Reconcile(ctx)).To(stage.BeExplained(), "waiting connections are explained")
+		Expect(f.Reconcile(ctx)).To(stage.BeExplained(), "connection counts while two clients wait for a slot")
 
 		By("a client of either listener disconnects, and a waiting one is admitted")
 		disconnect(sslClients, 1, fleet.FIN)
+		const admitted = "waiting TLS clients that were admitted after %s disconnected"
 		newlyAdmitted := func() int { return waitingSSL.UpCount() + waitingSASL.UpCount() }
-		Eventually(newlyAdmitted).WithContext(ctx).WithTimeout(timeout).Should(Equal(1))
+		Eventually(newlyAdmitted).WithContext(ctx).WithTimeout(timeout).Should(Equal(1), admitted, "one client")
 		f.expectCounts(ctx, connectionCounts{total: 4, ssl: 4})
-		Expect(newlyAdmitted()).To(Equal(1))
+		Expect(newlyAdmitted()).To(Equal(1), admitted, "one client")
 		disconnect(saslClients, 1, fleet.RST)
-		Eventually(newlyAdmitted).WithContext(ctx).WithTimeout(timeout).Should(Equal(2))
+		Eventually(newlyAdmitted).WithContext(ctx).WithTimeout(timeout).Should(Equal(2), admitted, "two clients")
 		f.expectCounts(ctx, connectionCounts{total: 4, ssl: 4})
 		monitor.finish(ctx, "")
 

@@ -31,10 +31,11 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 			} {
 				Expect(f.TrySet(ctx, "max.ssl.connections="+value)).To(
 					Equal(stage.Refusal{Code: kerr.InvalidRequest.Code, Text: message}),
-					"result of setting max.ssl.connections to %s", value)
+					"error of setting max.ssl.connections to %s (42 is INVALID_REQUEST)", value)
 			}
 			Expect(f.TrySet(ctx, "max.ssl.connections=0").Code).To(BeEquivalentTo(kerr.InvalidRequest.Code),
-				"error code of setting max.ssl.connections to 0, which would lock every TLS client out")
+				"error code of setting max.ssl.connections to 0, which would lock every TLS client out "+
+					"(42 is INVALID_REQUEST)")
 		}
 
 		By("the old limit of 2 still applies")

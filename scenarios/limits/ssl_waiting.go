@@ -33,7 +33,8 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		By("one TLS client disconnects, and the third is admitted")
 		disconnect(connected, 1, fleet.FIN)
 		expectConnected(ctx, waitingClient, 1)
-		Expect(waitingClient.Records()[0].TLS).To(BeNumerically(">", 0))
+		Expect(waitingClient.Records()[0].TLS).To(BeNumerically(">", 0),
+			"time until the third client's TLS handshake was done (0 means never)")
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")

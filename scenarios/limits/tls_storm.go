@@ -28,8 +28,8 @@ func (f *fixture) startSteadyClients(ctx context.Context, name, listener, user s
 	GinkgoHelper()
 	group := f.SteadyGroup(otherNet, listener, user, count)
 	steady := &steadyClients{name: name, fleet: f.Connect(ctx, group)}
-	Eventually(steady.fleet.Records).WithContext(ctx).WithTimeout(timeout).
-		Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
+	Eventually(func() int64 { return suitekit.FewestResponses(steady.fleet) }).WithContext(ctx).WithTimeout(timeout).
+		Should(BeNumerically(">", 20), "fewest responses that a client of %s got before the storm", group.Name)
 	steady.baseline = steady.fleet.Latencies()[fleet.RequestLatency]
 	return steady
 }
@@ -39,9 +39,10 @@ func (f *fixture) startSteadyClients(ctx context.Context, name, listener, user s
 func (s *steadyClients) expectServed() {
 	GinkgoHelper()
 	stage.AllUp(s.fleet)
-	Expect(s.fleet.Stats().Failures).To(BeZero())
+	Expect(s.fleet.Stats().Failures).To(BeZero(), "%s requests that got an error code", s.name)
 	stormLatency := stage.Since(s.fleet.Latencies()[fleet.RequestLatency], s.baseline)
-	Expect(stormLatency.TotalCount()).To(BeNumerically(">=", s.fleet.UpCount()), "%s", s.name)
+	Expect(stormLatency.TotalCount()).To(BeNumerically(">=", s.fleet.UpCount()),
+		"%s requests that got a response during the storm", s.name)
 	report.Attach(report.NewLatency(s.name+" requests before", s.baseline))
 	report.Attach(report.NewLatency(s.name+" requests during the storm", stormLatency))
 	for name, h := range map[string]*hdrhistogram.Histogram{"before": s.baseline, "during the storm": stormLatency} {
@@ -101,21 +102,22 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 		})
 
 		By("exactly the limit is admitted, and the other clients wait")
-		Expect(storm.Up).To(Equal(limit), "%v", storm.Outcomes)
-		Expect(monitor.maxServed(ctx)).To(BeEquivalentTo(limit), "the storm reached the limit")
+		Expect(storm.Up).To(Equal(limit),
+			"TLS clients admitted with %s=%d, given the outcomes %v", tlsLimitKey(), limit, storm.Outcomes)
+		Expect(monitor.maxServed(ctx)).To(BeEquivalentTo(limit), "most TLS connections served at once (kernel's count)")
 		// A reset client counts as having waited, because the kernel may reset clients that the accept queue has no
 		// room for. The check of the close reasons below shows that the broker itself refused none of them.
 		notAdmitted := storm.Outcomes[fleet.TimedOut] + storm.Outcomes[fleet.Reset]
 		if canCheckMetrics("close reasons") {
 			for reason, n := range f.Closed(ctx) {
-				Expect(reason).To(BeElementOf("client_closed", "client_reset",
-					"tls_failed"), "the broker closed %d connections in the storm", n)
+				Expect(reason).To(BeElementOf("client_closed", "client_reset", "tls_failed"),
+					"close reason of %d connections in the storm", n)
 			}
 		}
-		Expect(notAdmitted).To(Equal(storm.Begun-limit), "the other clients waited and were not refused: %v",
-			storm.Outcomes)
+		Expect(notAdmitted).To(Equal(storm.Begun-limit),
+			"TLS clients over the limit that waited and were not refused, given the outcomes %v", storm.Outcomes)
 
-		Expect(f.Reconcile(ctx)).To(stage.BeExplained(), "every difference is explained")
+		Expect(f.Reconcile(ctx)).To(stage.BeExplained())
 
 		By("clients connect and disconnect at the limit")
 		churns := make([]fleet.Churn, processes)

@@ -31,14 +31,18 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 		f.expectCounts(ctx, connectionCounts{total: count, ssl: count})
 		if suitekit.ChecksListExtension("the connect times of vanished clients") {
 			rows := f.Describe(ctx, admin.DescribeFilter{})
-			Expect(rows).To(HaveLen(count))
-			Expect(rows).To(HaveEach(HaveField("ConnectedSince", BeNumerically(">", 0))))
+			Expect(rows).To(HaveLen(count), "connections that DescribeConnections returns")
+			for i := range rows {
+				Expect(rows[i].ConnectedSince).To(BeNumerically(">", 0),
+					"ConnectedSince of the connection %s", rows[i].ConnectionID)
+			}
 		}
 
 		By("other clients are admitted after the idle timeout")
 		begin := time.Now()
 		newClients := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(otherNet, ssl, "bob", 50)}})
-		Eventually(newClients.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(50))
+		Eventually(newClients.UpCount).WithContext(ctx).WithTimeout(time.Minute).
+			Should(Equal(50), describeConnected(newClients))
 		report.Attach(report.Figure{
 			Name:  "time until other clients had their slots",
 			Value: suitekit.Round(time.Since(begin).Seconds()),
@@ -55,7 +59,7 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 		// connection per poll, and an idle thread polls every 300 ms.
 		if stage.Target().IsKafka() {
 			Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(5*time.Minute).
-				Should(BeZero(), "idled out")
+				Should(BeZero(), "connections of vanished clients that are still listed after connections.max.idle.ms")
 		}
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
