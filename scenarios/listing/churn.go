@@ -110,24 +110,30 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		})
 		report.Attach(report.Figure{Name: "lists compared", Value: float64(len(snapshots))})
 		report.Attach(report.Figure{Name: "reconciliations with the kernel", Value: float64(reconciled)})
-		Expect(stats.Connected).To(BeNumerically(">", stage.Scale(100)))
+		Expect(stats.Connected).To(BeNumerically(">", stage.Scale(100)), "connections opened in %v of churn", duration)
 		for i := range snapshots {
-			Expect(snapshots[i].contradictions(clients, lag)).To(BeEmpty(), "list %d of %d", i+1, len(snapshots))
+			Expect(snapshots[i].contradictions(clients, lag)).To(BeEmpty(),
+				"differences between list %d of %d and the clients of that moment", i+1, len(snapshots))
 		}
 
 		By("after the churn, only the steady clients are listed and counted")
 		Eventually(func() []string { return differences(append(steady.Up(), churning.Up()...), s.Connections(ctx)) }).
-			WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
-		Eventually(churning.Stats).WithContext(ctx).WithTimeout(30 * time.Second).Should(HaveField("Up", 0))
+			WithContext(ctx).WithTimeout(30*time.Second).
+			Should(BeEmpty(), "differences between the list and the connected clients")
+		Eventually(func() int { return churning.Stats().Up }).WithContext(ctx).WithTimeout(30*time.Second).
+			Should(BeZero(), "clients of the churn that are still connected")
 		Eventually(func() []string { return differences(steady.Up(), s.Connections(ctx)) }).
-			WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
+			WithContext(ctx).WithTimeout(30*time.Second).
+			Should(BeEmpty(), "differences between the list and the steady clients")
 		stage.AllUp(steady)
 		for _, r := range churning.Records() {
-			Expect(r.Err()).NotTo(HaveOccurred())
+			Expect(r.Err()).NotTo(HaveOccurred(), "client %d of %s", r.Index, r.Group)
 		}
 		if s.KernelExact(ctx) {
-			Eventually(s.KernelByClient).WithContext(ctx).WithTimeout(30 * time.Second).
-				Should(Equal(stage.CountByClient(steady.Up())))
+			staying := steady.Up()
+			Eventually(func() []string { return countDifferences(staying, s.KernelByClient(ctx)) }).
+				WithContext(ctx).WithTimeout(30*time.Second).
+				Should(BeEmpty(), "differences between the kernel's counts and the steady clients")
 		}
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 	}, SpecTimeout(stage.Within(3*time.Minute)))

@@ -2,8 +2,10 @@ package listing
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -71,7 +73,7 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 
 		By("the list has each client with its close reason")
 		got := map[netip.AddrPort][3]string{}
-		listClosed := func() map[netip.AddrPort][3]string {
+		closedListDifferences := func() []string {
 			GinkgoHelper()
 			var doc struct{ Connections []closedRow }
 			out := s.Command(ctx, "connections",
@@ -83,20 +85,33 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 				Expect(err).NotTo(HaveOccurred())
 				client := netip.AddrPortFrom(addr, c.ClientPort)
 				if _, expected := want[client]; expected {
-					Expect(c.BytesIn).To(BeNumerically(">", 0), "%+v", c)
+					Expect(c.BytesIn).To(BeNumerically(">", 0),
+						"bytesIn of the closed connection of %v on %s (%s)", client, c.ListenerName, c.Reason)
 					got[client] = [3]string{c.Principal, c.ListenerName, c.Reason}
 				}
 			}
-			return got
+			var problems []string
+			for client, fields := range want {
+				switch listed, ok := got[client]; {
+				case !ok:
+					problems = append(problems, fmt.Sprintf("%v is not listed, want %q", client, fields))
+				case listed != fields:
+					problems = append(problems, fmt.Sprintf("%v is listed with %q, want %q", client, listed, fields))
+				}
+			}
+			slices.Sort(problems)
+			return problems
 		}
-		Eventually(listClosed).WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(want))
+		Eventually(closedListDifferences).WithContext(ctx).WithTimeout(30*time.Second).Should(BeEmpty(),
+			"differences in principal, listener and close reason between `connections list --closed` and the clients")
 
 		By("filtering the table by one reason")
 		table := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--closed", "--reason",
 			"authentication_failed")
 		for _, text := range []string{"authentication_failed", "wrong_password", `unverified user "bob"`} {
-			Expect(strings.Count(table, text)).To(Equal(3), "%s in\n%s", text, table)
+			Expect(strings.Count(table, text)).To(Equal(3), "occurrences of %q in the table %q", text, table)
 		}
-		Expect(table).NotTo(ContainSubstring("client_closed"))
+		Expect(table).NotTo(ContainSubstring("client_closed"),
+			"output of `connections list --closed --reason authentication_failed`")
 	}, SpecTimeout(2*time.Minute))
 })

@@ -1,10 +1,13 @@
 package listing
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
 	"time"
+
+	. "github.com/onsi/ginkgo/v2"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -87,6 +90,26 @@ func fieldDifferences(client *fleet.Record, row *admin.ClientConnection) []strin
 	return problems
 }
 
+// countDifferences compares the kernel's count of established connections with the records of the connected clients. It
+// returns one line for each client address at which they differ. The lines are sorted.
+func countDifferences(clients []fleet.Record, kernel map[netip.Addr]int64) []string {
+	var problems []string
+	connected := stage.CountByClient(clients)
+	for address, n := range connected {
+		if kernel[address] != n {
+			problems = append(problems,
+				fmt.Sprintf("%v has %d connections, but the kernel counts %d", address, n, kernel[address]))
+		}
+	}
+	for address, n := range kernel {
+		if connected[address] == 0 {
+			problems = append(problems, fmt.Sprintf("%v has no connection, but the kernel counts %d", address, n))
+		}
+	}
+	slices.Sort(problems)
+	return problems
+}
+
 // clientAddress parses the client's address and port in a row.
 func clientAddress(row *admin.ClientConnection) (netip.AddrPort, error) {
 	addr, err := netip.ParseAddr(row.ClientAddress)
@@ -118,6 +141,12 @@ func filterRecords(clients []fleet.Record, match func(*fleet.Record) bool) []fle
 		}
 	}
 	return matching
+}
+
+// listedIDs returns the IDs of the connections that the broker lists. An ID includes the client's address and port.
+func listedIDs(ctx context.Context, s *stage.Stage) []string {
+	GinkgoHelper()
+	return connectionIDs(s.Connections(ctx))
 }
 
 func connectionIDs(rows []admin.ClientConnection) []string {

@@ -27,17 +27,20 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			By("half of the clients disconnect")
 			n, err := clients.CloseWhere(func(r fleet.Record) bool { return r.Index%2 == 0 }, how)
 			Expect(err).NotTo(HaveOccurred())
-			Expect(n).To(Equal(40))
+			Expect(n).To(Equal(40), "clients that were still connected for the spec to disconnect")
 			Eventually(func() []string { return differences(clients.Up(), s.Connections(ctx)) }).
-				WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
-			Expect(clients.Up()).To(HaveLen(40))
+				WithContext(ctx).WithTimeout(20*time.Second).
+				Should(BeEmpty(), "differences between the list and the connected clients")
+			Expect(clients.Up()).To(HaveLen(40), "clients that are still connected")
 
 			By("the other half disconnect")
 			_, err = clients.CloseWhere(nil, how)
 			Expect(err).NotTo(HaveOccurred())
-			Eventually(s.Connections).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
+			Eventually(listedIDs).WithContext(ctx).WithArguments(s).WithTimeout(20*time.Second).
+				Should(BeEmpty(), "connections that are still listed")
 			if s.KernelExact(ctx) {
-				Eventually(s.KernelByClient).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
+				Eventually(s.KernelByClient).WithContext(ctx).WithTimeout(20*time.Second).Should(BeEmpty(),
+					"established connections per client address that the kernel still counts")
 			}
 			Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 		}, SpecTimeout(stage.Within(2*time.Minute)))

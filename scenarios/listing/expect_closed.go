@@ -5,8 +5,8 @@ import (
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
-	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -18,6 +18,6 @@ const closeReasonsCheck = "close reasons"
 func expectClosed(ctx context.Context, s *stage.Stage, reason string, count any) {
 	GinkgoHelper()
 	if stage.Checks(closeReasonsCheck, stage.Metrics) {
-		Eventually(s.Closed).WithContext(ctx).WithTimeout(20 * time.Second).Should(HaveKeyWithValue(reason, count))
+		suitekit.AwaitClosed(ctx, s, reason, count, 20*time.Second)
 	}
 }

@@ -72,7 +72,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			want := suitekit.LocalAddresses(filterRecords(records, match))
 			subject := "connections that are listed with " + describeFilter(filter)
 			Expect(got).To(HaveLen(len(want)), "%s, of %d in all", subject, len(records))
-			Expect(got).To(Equal(want), subject)
+			Expect(got).To(Equal(want), "client addresses of the %s", subject)
 		}
 		matchNone := func(*fleet.Record) bool { return false }
 		checksSpellings := suitekit.ChecksBeyond(kip.Listing, "filters in another notation or case, and empty ones")
@@ -150,7 +150,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		stage.AllUp(clients)
 		records := clients.Up()
 
-		expectDescribed := func(filter admin.DescribeFilter, match func(*fleet.Record) bool) {
+		// selection names the filter in the description of a failure.
+		expectDescribed := func(selection string, filter admin.DescribeFilter, match func(*fleet.Record) bool) {
 			GinkgoHelper()
 			rows := s.Describe(ctx, filter)
 			want := filterRecords(records, match)
@@ -160,7 +161,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 				Expect(err).NotTo(HaveOccurred())
 				got[i] = netip.AddrPortFrom(addr, uint16(rows[i].ClientPort))
 			}
-			Expect(got).To(ConsistOf(suitekit.LocalAddresses(want)))
+			Expect(got).To(ConsistOf(suitekit.LocalAddresses(want)),
+				"client addresses that DescribeConnections returns for %s", selection)
 		}
 
 		By("filtering by network")
@@ -169,21 +171,23 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			"::/0", "fd00:1::/64", "fd00:1::4/126", "10.9.0.0/16",
 		} {
 			prefix := netip.MustParsePrefix(cidr)
-			expectDescribed(admin.DescribeFilter{Address: &cidr}, func(r *fleet.Record) bool {
+			expectDescribed("the network "+cidr, admin.DescribeFilter{Address: &cidr}, func(r *fleet.Record) bool {
 				return prefix.Contains(r.Local.Addr())
 			})
 		}
 
 		By("filtering by protocol")
 		for _, protocol := range []string{"PLAINTEXT", "SSL", "SASL_SSL", "SASL_PLAINTEXT"} {
-			expectDescribed(admin.DescribeFilter{Protocol: &protocol}, func(r *fleet.Record) bool {
+			filter := admin.DescribeFilter{Protocol: &protocol}
+			expectDescribed("the protocol "+protocol, filter, func(r *fleet.Record) bool {
 				return string(r.Protocol) == protocol
 			})
 		}
 
 		By("filtering by software")
 		for _, software := range []string{"tool-0", "tool-1", "tool-2", "tool", ""} {
-			expectDescribed(admin.DescribeFilter{Software: &software}, func(r *fleet.Record) bool {
+			filter := admin.DescribeFilter{Software: &software}
+			expectDescribed(fmt.Sprintf("the software %q", software), filter, func(r *fleet.Record) bool {
 				return r.Software == software
 			})
 		}
@@ -191,7 +195,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		if suitekit.ChecksListExtension("paging") {
 			By("reading the list in pages")
 			for _, size := range []int32{1, 7, 1000} {
-				expectDescribed(admin.DescribeFilter{PageSize: size}, func(*fleet.Record) bool { return true })
+				filter := admin.DescribeFilter{PageSize: size}
+				expectDescribed(fmt.Sprintf("pages of %d", size), filter, func(*fleet.Record) bool { return true })
 			}
 		}
 
@@ -199,16 +204,21 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		exact := s.KernelExact(ctx)
 		clientIDs := stage.Checks("client IDs", stage.ClientIDs)
 		for _, row := range s.Describe(ctx, admin.DescribeFilter{Kernel: true}) {
+			connection := fmt.Sprintf("the connection %s on %s", row.ConnectionID, row.ListenerName)
 			if clientIDs {
-				Expect(row.ClientID).To(HaveValue(Equal("who-" + row.ListenerName)))
+				Expect(row.ClientID).To(HaveValue(Equal("who-"+row.ListenerName)), "client ID of %s", connection)
 			}
-			Expect(row.State).To(Equal("open"))
-			Expect(row.TLS != nil).To(Equal(strings.HasSuffix(row.ListenerName, "SSL")), row.ConnectionID)
-			Expect(row.SASL != nil).To(Equal(strings.HasPrefix(row.ListenerName, "SASL")), row.ConnectionID)
+			Expect(row.State).To(Equal("open"), "state of %s", connection)
+			Expect(row.TLS != nil).To(Equal(strings.HasSuffix(row.ListenerName, "SSL")),
+				"whether %s has TLS details", connection)
+			Expect(row.SASL != nil).To(Equal(strings.HasPrefix(row.ListenerName, "SASL")),
+				"whether %s has SASL details", connection)
 			if exact {
-				Expect(row.Kernel).NotTo(BeNil(), row.ConnectionID)
-				Expect(row.Kernel.State).To(Equal("ESTAB"))
-				Expect(row.Kernel.Protocol == "tls").To(Equal(row.TLS != nil)) //nolint:ginkgolinter // this compares two conditions, so BeTrue and BeFalse do not fit
+				Expect(row.Kernel).NotTo(BeNil(), "kernel details of %s", connection)
+				Expect(row.Kernel.State).To(Equal("ESTAB"), "TCP state of %s", connection)
+				kernelSeesTLS := row.Kernel.Protocol == "tls"
+				Expect(kernelSeesTLS).To(Equal(row.TLS != nil),
+					"whether the kernel sees TLS on %s (protocol %q)", connection, row.Kernel.Protocol)
 			}
 		}
 	}, SpecTimeout(stage.Within(2*time.Minute)))

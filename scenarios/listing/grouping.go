@@ -40,7 +40,8 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 			s.Group("fd00:1::/64", "SASL_SSL", "alice", stage.Scale(100)),
 		)
 		stage.AllUp(usualClients)
-		Expect(groupBy("subnet")[1][:2]).To(Equal([]string{"10.1.0.0/24 clients-1", strconv.Itoa(stage.Scale(200))}))
+		Expect(groupBy("subnet")[1][:2]).To(Equal([]string{"10.1.0.0/24 clients-1", strconv.Itoa(stage.Scale(200))}),
+			"name and connections of the first group of `--group-by subnet`")
 
 		By("one application opens 500 extra sockets, and tops every grouping")
 		leakyGroup := s.Group("10.3.0.0/24", "SASL_PLAINTEXT", "bob", stage.Scale(500))
@@ -56,9 +57,10 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 			rows := groupBy(field)
 			Expect(rows[0]).To(Equal([]string{
 				strings.ToUpper(field), "CONNECTIONS", "OPENED/MIN", "CLOSED/MIN", "MEDIAN-LIFETIME", "REFUSED/MIN",
-			}))
-			Expect(rows[1][:2]).To(Equal([]string{name, strconv.Itoa(stage.Scale(500))}))
-			Expect(len(rows)).To(BeNumerically("<=", 4))
+			}), "header of `--group-by %s`", field)
+			Expect(rows[1][:2]).To(Equal([]string{name, strconv.Itoa(stage.Scale(500))}),
+				"name and connections of the first group of `--group-by %s`", field)
+			Expect(len(rows)).To(BeNumerically("<=", 4), "lines of `--group-by %s --limit 3`, with the header", field)
 		}
 
 		By("it closes them, and tops the grouping by closed connections")
@@ -76,11 +78,11 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 			out := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--group-by", "subnet",
 				"--sort", "closed:desc", "--format", "json")
 			g.Expect(json.Unmarshal([]byte(out), &doc)).To(Succeed())
-			g.Expect(doc.Groups[0].Group).To(Equal("10.3.0.0/24 clients-3"))
-			g.Expect(doc.Groups[0].ClosedLastMinute).To(Equal(stage.Scale(500)))
-			g.Expect(doc.Groups[0].Connections).To(BeZero())
+			g.Expect(doc.Groups[0].Group).To(Equal("10.3.0.0/24 clients-3"), "first subnet of `--sort closed:desc`")
+			g.Expect(doc.Groups[0].ClosedLastMinute).To(Equal(stage.Scale(500)), "closedLastMinute of 10.3.0.0/24")
+			g.Expect(doc.Groups[0].Connections).To(BeZero(), "open connections of 10.3.0.0/24")
 		}).WithContext(ctx).WithTimeout(30 * time.Second).Should(Succeed())
-		Expect(doc.Exactness).To(Equal("exact"))
-		Expect(doc.Groups[0].MedianLifetimeMs).NotTo(BeNil())
+		Expect(doc.Exactness).To(Equal("exact"), "exactness of the groups")
+		Expect(doc.Groups[0].MedianLifetimeMs).NotTo(BeNil(), "medianLifetimeMs of 10.3.0.0/24")
 	}, SpecTimeout(2*time.Minute))
 })

@@ -29,15 +29,18 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		Expect(idle.FirstError()).NotTo(HaveOccurred())
 
 		By("the broker closes the idle clients")
-		Eventually(idle.Stats).WithContext(ctx).WithTimeout(30 * time.Second).Should(HaveField("Up", 0))
+		Eventually(func() int { return idle.Stats().Up }).WithContext(ctx).WithTimeout(30*time.Second).
+			Should(BeZero(), "idle clients that are still connected with connections.max.idle.ms=2000")
 		for _, r := range idle.Records() {
-			Expect(r.Outcome).To(Equal(fleet.ClosedByBroker), "%+v", r)
-			Expect(r.Ended.Sub(r.Started)).To(BeNumerically(">=", 2*time.Second), "%+v", r)
+			Expect(r.Outcome).To(Equal(fleet.ClosedByBroker), "outcome of %s", suitekit.DescribeClient(&r))
+			Expect(r.Ended.Sub(r.Started)).To(BeNumerically(">=", 2*time.Second),
+				"time for which %s was connected", suitekit.DescribeClient(&r))
 		}
 
 		By("only the busy clients are still listed")
 		Eventually(func() []string { return differences(busyClients.Up(), s.Connections(ctx)) }).
-			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
+			WithContext(ctx).WithTimeout(20*time.Second).
+			Should(BeEmpty(), "differences between the list and the busy clients")
 		stage.AllUp(busyClients)
 		expectClosed(ctx, s, "idle", BeNumerically(">=", 30))
 	}, SpecTimeout(stage.Within(2*time.Minute)))
@@ -54,11 +57,13 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		By("the clients disappear, and are still listed")
 		n, err := clients.CloseWhere(nil, fleet.Vanish)
 		Expect(err).NotTo(HaveOccurred())
-		Expect(n).To(Equal(20))
-		Expect(differences(records, s.Connections(ctx))).To(BeEmpty(), "nobody can know yet that they are gone")
+		Expect(n).To(Equal(20), "clients that were still connected before they disappeared")
+		Expect(differences(records, s.Connections(ctx))).To(BeEmpty(),
+			"differences between the list and the clients, which the broker cannot know to be gone yet")
 
 		By("the idle timeout removes them")
-		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
+		Eventually(listedIDs).WithContext(ctx).WithArguments(s).WithTimeout(30*time.Second).
+			Should(BeEmpty(), "connections that are still listed with connections.max.idle.ms=3000")
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 		expectClosed(ctx, s, "idle", BeNumerically(">=", 20))
 	}, SpecTimeout(stage.Within(2*time.Minute)))
@@ -81,7 +86,8 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 
 		By("partitioning one subnet: its clients stay listed, with their idle time")
 		s.CutOff(ctx, "10.1.0.0/24")
-		Expect(differences(append(records, reachableClients.Up()...), s.Connections(ctx))).To(BeEmpty())
+		Expect(differences(append(records, reachableClients.Up()...), s.Connections(ctx))).To(BeEmpty(),
+			"differences between the list and the partitioned and reachable clients")
 		partitionedAt := time.Now()
 		Eventually(func() int64 {
 			rows := s.Describe(ctx, admin.DescribeFilter{Address: new("10.1.0.0/24")})
@@ -93,19 +99,24 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 				minIdleMillis = min(minIdleMillis, rows[i].IdleMillis)
 			}
 			return minIdleMillis
-		}).WithContext(ctx).WithTimeout(30*time.Second).Should(BeNumerically(">", 1000), "each is shown with its age")
+		}).WithContext(ctx).WithTimeout(30*time.Second).Should(BeNumerically(">", 1000),
+			"shortest idle time in ms of the listed connections from 10.1.0.0/24 (0 if none is listed)")
 
 		By("the idle timeout removes them, and the other clients stay")
 		Eventually(func() []string { return differences(reachableClients.Up(), s.Connections(ctx)) }).
-			WithContext(ctx).WithTimeout(60 * time.Second).Should(BeEmpty())
-		Expect(time.Since(partitionedAt)).To(BeNumerically(">", time.Second))
+			WithContext(ctx).WithTimeout(60*time.Second).
+			Should(BeEmpty(), "differences between the list and the reachable clients")
+		Expect(time.Since(partitionedAt)).To(BeNumerically(">", time.Second),
+			"time from the partition until its clients were no longer listed")
 		stage.AllUp(reachableClients)
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 		if s.KernelExact(ctx) && suitekit.ChecksListExtension("kernel reconcile --bootstrap-server") {
 			By("brokerlab kernel reconcile explains sockets whose close is not acknowledged")
 			Expect(s.Command(ctx, "kernel", "reconcile", "--bootstrap-server", "broker:9092")).
-				To(ContainSubstring("CLOSING"))
+				To(ContainSubstring("CLOSING"), "output of `kernel reconcile`")
 		}
+
+		By("the broker counts the partitioned clients as idle")
 		expectClosed(ctx, s, "idle", BeNumerically(">=", count))
 	}, SpecTimeout(stage.Within(3*time.Minute)))
 })

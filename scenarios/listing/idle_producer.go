@@ -32,22 +32,26 @@ var _ = Describe("A producer that is idle for too long", Label("listing"), func(
 		By("producing one record")
 		produce("first")
 		before := s.Connections(ctx)
-		Expect(before).NotTo(BeEmpty())
+		Expect(before).NotTo(BeEmpty(), "listed connections of the producer")
 
 		By("the broker closes the idle connections")
 		begin := time.Now()
-		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
-		Expect(time.Since(begin)).To(BeNumerically(">", idleTimeout/2), "it is not closed at once")
+		Eventually(listedIDs).WithContext(ctx).WithArguments(s).WithTimeout(30*time.Second).
+			Should(BeEmpty(), "connections of the idle producer that are still listed")
+		Expect(time.Since(begin)).To(BeNumerically(">", idleTimeout/2),
+			"time until the idle connections were closed, with connections.max.idle.ms=%d", idleTimeout.Milliseconds())
 		expectClosed(ctx, s, "idle", BeNumerically(">=", len(before)))
 
 		By("the next record uses a new connection")
 		produce("second")
 		for _, row := range s.Connections(ctx) {
-			Expect(row.ClientAddress).To(Equal("10.1.0.77"))
-			Expect(connectionIDs(before)).NotTo(ContainElement(row.ConnectionID), "a new connection")
+			Expect(row.ClientAddress).To(Equal("10.1.0.77"),
+				"client address of the listed connection %s", row.ConnectionID)
+			Expect(connectionIDs(before)).NotTo(ContainElement(row.ConnectionID),
+				"IDs of the producer's closed connections, which a new connection must not have")
 		}
 		endOffset, err := s.EndOffset(ctx, "slow", 0)
 		Expect(err).NotTo(HaveOccurred())
-		Expect(endOffset).To(BeEquivalentTo(2), "each record once")
+		Expect(endOffset).To(BeEquivalentTo(2), "end offset of the topic after two records")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -27,15 +27,19 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		)
 		workerRecords, err := workers.Records()
 		Expect(err).NotTo(HaveOccurred())
-		Expect(workerRecords).To(HaveEach(HaveField("Outcome", fleet.Up)))
+		Expect(workerRecords).NotTo(BeEmpty(), "clients of the worker processes")
+		workerStats := fleet.Count(workerRecords)
+		Expect(workerStats.Up).To(Equal(workerStats.Begun),
+			"connected clients of the worker processes, given the outcomes %v", workerStats.Outcomes)
 		load := s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, stage.Scale(1000))
 		load.Behaviour = fleet.Produce
 		load.Every = 2 * time.Second
 		load.Topic = "load"
 		producers := s.Fleet(ctx, load)
 		stage.AllUp(producers)
-		Eventually(producers.Records).WithContext(ctx).WithTimeout(time.Minute).
-			Should(HaveEach(HaveField("Requests", BeNumerically(">=", 2))))
+		Eventually(func() int64 { return suitekit.FewestResponses(producers) }).
+			WithContext(ctx).WithTimeout(time.Minute).
+			Should(BeNumerically(">=", 2), "fewest responses that a producer got")
 
 		By("listing all connections ten times")
 		baseline := producers.Latencies()[fleet.RequestLatency]
@@ -44,7 +48,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			begin := time.Now()
 			rows := s.Connections(ctx)
 			Expect(listLatency.RecordValue(time.Since(begin).Microseconds())).To(Succeed())
-			Expect(differences(slices.Concat(idleClients.Up(), producers.Up(), workerRecords), rows)).To(BeEmpty())
+			Expect(differences(slices.Concat(idleClients.Up(), producers.Up(), workerRecords), rows)).To(BeEmpty(),
+				"differences between the list and the connected clients")
 		}
 		after := producers.Latencies()[fleet.RequestLatency]
 		report.Attach(report.NewLatency("one list of all connections", listLatency))
@@ -58,12 +63,12 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 
 		By("the producers were not disturbed, and listing was fast")
 		stage.AllUp(producers)
-		Expect(producers.Stats().Failures).To(BeZero())
+		Expect(producers.Stats().Failures).To(BeZero(), "Produce requests that got an error code")
 		// Apache Kafka has no listing API, so there the time would measure the Java agent and the kernel queries that
 		// replace it.
 		if suitekit.ChecksListExtension("the time limit") {
-			Expect(time.Duration(listLatency.ValueAtQuantile(50))*time.Microsecond).To(BeNumerically("<",
-				time.Second), "the median list")
+			Expect(time.Duration(listLatency.ValueAtQuantile(50))*time.Microsecond).To(BeNumerically("<", time.Second),
+				"median time to list all connections")
 		}
 	}, SpecTimeout(stage.Within(4*time.Minute)))
 })

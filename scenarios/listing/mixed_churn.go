@@ -70,11 +70,14 @@ func expectSteadyClientsMatch(
 		from, _ := clientAddress(&r) // A row with an invalid address is kept, so that the comparison below reports it.
 		return isChurnAddress(from.Addr())
 	})
-	Expect(differences(steady, rows)).To(BeEmpty())
+	Expect(differences(steady, rows)).To(BeEmpty(), "differences between the list and the steady clients")
 	kernelCounts := s.KernelByClient(ctx)
 	maps.DeleteFunc(kernelCounts, func(a netip.Addr, _ int64) bool { return isChurnAddress(a) })
-	Expect(kernelCounts).To(Equal(stage.CountByClient(steady)), "connections by client address, kernel against clients")
-	Expect(s.Reconcile(ctx)).To(And(Not(BeEmpty()), stage.BeExplained()))
+	Expect(countDifferences(steady, kernelCounts)).To(BeEmpty(),
+		"differences between the kernel's counts and the steady clients")
+	reconciled := s.Reconcile(ctx)
+	Expect(reconciled).NotTo(BeEmpty(), "listeners whose connections were compared with the kernel's count")
+	Expect(reconciled).To(stage.BeExplained())
 }
 
 var _ = Describe("The list of connections", Label("listing"), func() {
@@ -95,8 +98,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		stage.AllUp(steady)
 		staying := steady.Up()
 		listDifferences := func() []string { return differences(staying, s.Connections(ctx)) }
+		// A silent client is up before it is accepted.
 		Eventually(listDifferences).WithContext(ctx).WithTimeout(30*time.Second).
-			Should(BeEmpty(), "a silent client is up before it is accepted")
+			Should(BeEmpty(), "differences between the list and the steady clients")
 		expectSteadyClientsMatch(ctx, s, staying, s.Connections(ctx))
 
 		By("listing while other clients come and go")
@@ -136,14 +140,17 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		By("comparing each list with the clients' records")
 		clients := append(steady.Records(), churning.Records()...)
 		for i := range snapshots {
-			Expect(snapshots[i].contradictions(clients, lag)).To(BeEmpty(), "list %d of %d", i+1, len(snapshots))
+			Expect(snapshots[i].contradictions(clients, lag)).To(BeEmpty(),
+				"differences between list %d of %d and the clients of that moment", i+1, len(snapshots))
 		}
-		Expect(churnRows).To(BeNumerically(">", 0), "rows of clients that came and went")
+		Expect(churnRows).To(BeNumerically(">", 0), "listed connections of clients that came and went, over all lists")
 
 		By("after the churn, only the steady clients are listed and counted")
-		Eventually(listDifferences).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
-		Eventually(s.KernelByClient).WithContext(ctx).WithTimeout(30 * time.Second).
-			Should(Equal(stage.CountByClient(staying)))
+		Eventually(listDifferences).WithContext(ctx).WithTimeout(30*time.Second).
+			Should(BeEmpty(), "differences between the list and the steady clients")
+		Eventually(func() []string { return countDifferences(staying, s.KernelByClient(ctx)) }).
+			WithContext(ctx).WithTimeout(30*time.Second).
+			Should(BeEmpty(), "differences between the kernel's counts and the steady clients")
 		stage.AllUp(steady)
 		report.Attach(report.Figure{
 			Name: "clients that stayed", Value: float64(len(staying)), Note: "each compared with every list",

@@ -76,7 +76,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			Value: float64(len(rows)),
 			Note:  fmt.Sprintf("broker; in %d ms", time.Since(begin).Milliseconds()),
 		})
-		Expect(differences(records, rows)).To(BeEmpty())
+		Expect(differences(records, rows)).To(BeEmpty(), "differences between the list and the connected clients")
 		if !s.KernelExact(ctx) {
 			// The remaining steps need exact kernel counts. KernelExact has noted in the report that they were not
 			// checked.
@@ -94,8 +94,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			Value: float64(counted),
 			Note:  fmt.Sprintf("kernel, exact; compared for each of %d addresses", len(byClient)),
 		})
-		Expect(byClient).
-			To(Equal(stage.CountByClient(records)), "connections by client address, kernel against clients")
+		Expect(countDifferences(records, byClient)).To(BeEmpty(),
+			"differences between the kernel's counts and the connected clients")
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 
 		By("comparing the kernel's count of TLS and plaintext connections for each listener")
@@ -110,8 +110,11 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			}
 			// Own is the number of the stage's own admin connections.
 			Expect(matching-s.Own(ctx, port.ListenerName)).
-				To(BeEquivalentTo(len(onListener)), "connections of %s by their first bytes", port.ListenerName)
-			Expect(mismatched).To(BeZero(), "connections of %s that speak the wrong protocol", port.ListenerName)
+				To(BeEquivalentTo(len(onListener)),
+					"connections of %s whose first bytes the kernel recognizes as the listener's protocol",
+					port.ListenerName)
+			Expect(mismatched).To(BeZero(),
+				"connections of %s whose first bytes the kernel recognizes as the wrong protocol", port.ListenerName)
 		}
 	}, SpecTimeout(stage.Within(3*time.Minute)))
 })

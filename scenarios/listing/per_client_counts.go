@@ -71,7 +71,7 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 			connections = 0
 			out := s.Command(ctx, "connections",
 				"clients", "--format", "json", "--bootstrap-server", s.Bootstrap("PLAINTEXT"))
-			Expect(json.Unmarshal([]byte(out), &output)).To(Succeed(), out)
+			Expect(json.Unmarshal([]byte(out), &output)).To(Succeed(), "output %q", out)
 			members := 0
 			for _, c := range output.Clients {
 				if c.Role == "consumer" {
@@ -84,24 +84,27 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 			}
 			return members
 		}).WithContext(ctx).WithTimeout(time.Minute).WithPolling(time.Second).
-			Should(Equal(consumers), "members of the group")
+			Should(Equal(consumers), "clients that `connections clients` shows as consumers")
 		report.Attach(report.Figure{Name: "clients", Value: float64(len(summaries))})
 		report.Attach(report.Figure{Name: "their connections", Value: float64(connections)})
 
 		By("only the duplicated producer has excess connections")
-		Expect(summaries).To(HaveLen(producers + consumers))
-		Expect(output.Clients[0].ClientID).To(Equal(duplicateID), "the greatest excess comes first: %v",
-			output.Clients[0])
+		Expect(summaries).To(HaveLen(producers+consumers), "producers and consumers that `connections clients` shows")
+		Expect(output.Clients[0].ClientID).To(Equal(duplicateID),
+			"client ID in the first row, which has the greatest excess (%+v)", output.Clients[0])
 		Expect(output.Clients[0].Excess).
-			To(And(BeNumerically(">", 0), Equal(output.Clients[0].Actual-output.Clients[0].Bound)))
+			To(And(BeNumerically(">", 0), Equal(output.Clients[0].Actual-output.Clients[0].Bound)),
+				"excess connections of %s, which has %d and may have %d",
+				duplicateID, output.Clients[0].Actual, output.Clients[0].Bound)
 		for id, c := range summaries {
 			// A client ID starts with the client's role, as in "producer-7".
-			Expect(c.Role).To(Equal(strings.SplitN(id, "-", 2)[0]), id)
+			Expect(c.Role).To(Equal(strings.SplitN(id, "-", 2)[0]), "role of the client %s", id)
 			if c.Role == "producer" {
-				Expect(c.Actual).To(BeNumerically(">=", 3), "%s is connected to every broker", id)
+				Expect(c.Actual).To(BeNumerically(">=", 3), "connections of %s, which writes to three brokers", id)
 			}
 			if id != duplicateID {
-				Expect(c.Excess).To(BeZero(), "%s has %d connections, and may have %d", id, c.Actual, c.Bound)
+				Expect(c.Excess).To(BeZero(),
+					"excess connections of %s, which has %d and may have %d", id, c.Actual, c.Bound)
 			}
 		}
 	}, SpecTimeout(3*time.Minute))

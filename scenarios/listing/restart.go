@@ -23,17 +23,19 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		By("killing and restarting the broker: the list is empty")
 		Expect(s.Node().Kill(ctx)).To(Succeed())
 		Eventually(oldClients.UpCount).WithContext(ctx).WithTimeout(20*time.Second).
-			Should(BeZero(), "every client notices")
+			Should(BeZero(), "clients that are still connected to the killed broker")
 		Expect(s.Node().Start(ctx)).To(Succeed())
 		Eventually(s.Ping).WithContext(ctx).WithTimeout(30 * time.Second).Should(Succeed())
-		Expect(s.Connections(ctx)).To(BeEmpty())
+		Expect(listedIDs(ctx, s)).To(BeEmpty(), "connections that the restarted broker lists")
 
 		By("only new clients are listed and counted")
 		newClients := s.Fleet(ctx, groups...)
 		stage.AllUp(newClients)
-		Expect(differences(newClients.Up(), s.Connections(ctx))).To(BeEmpty())
+		Expect(differences(newClients.Up(), s.Connections(ctx))).To(BeEmpty(),
+			"differences between the list and the new clients")
 		if s.KernelExact(ctx) {
-			Expect(s.KernelByClient(ctx)).To(Equal(stage.CountByClient(newClients.Up())))
+			Expect(countDifferences(newClients.Up(), s.KernelByClient(ctx))).To(BeEmpty(),
+				"differences between the kernel's counts and the new clients")
 		}
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 	}, SpecTimeout(stage.Within(time.Minute)))

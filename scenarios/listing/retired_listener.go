@@ -27,11 +27,13 @@ var _ = Describe("The listener filter", Label("listing"), func() {
 		retired := "SASL_PLAINTEXT"
 		rows := s.ListWhere(ctx, admin.ListFilter{Listener: &retired})
 		stragglers := filterRecords(clients.Up(), func(r *fleet.Record) bool { return r.Listener == retired })
-		Expect(differences(stragglers, rows)).To(BeEmpty())
+		Expect(differences(stragglers, rows)).To(BeEmpty(),
+			"differences between the list of %s and that listener's clients", retired)
 		principals := make([]string, len(rows))
 		for i := range rows {
 			principals[i] = rows[i].Principal
 		}
-		Expect(principals).To(ConsistOf("User:alice", "User:alice", "User:bob"))
+		Expect(principals).To(ConsistOf("User:alice", "User:alice", "User:bob"),
+			"principals that are listed on %s", retired)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -7,6 +7,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -26,16 +27,20 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		Expect(sessions.FirstError()).NotTo(HaveOccurred())
 
 		By("the broker closes each SASL connection when its session expires")
-		Eventually(sessions.UpCount).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeZero())
+		Eventually(sessions.UpCount).WithContext(ctx).WithTimeout(30*time.Second).
+			Should(BeZero(), "SASL clients that are still connected with connections.max.reauth.ms=2000")
 		for _, r := range sessions.Records() {
-			Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
-			Expect(r.Ended.Sub(r.Started)).To(BeNumerically(">=", 1500*time.Millisecond), "%+v", r)
-			Expect(r.Requests).To(BeNumerically(">", 3), "it was served before: %+v", r)
+			client := suitekit.DescribeClient(&r)
+			Expect(r.Outcome).To(BeElementOf(fleet.ClosedByBroker, fleet.Reset), "outcome of %s", client)
+			Expect(r.Ended.Sub(r.Started)).To(BeNumerically(">=", 1500*time.Millisecond),
+				"time for which %s was connected", client)
+			Expect(r.Requests).To(BeNumerically(">", 3), "responses that %s got before its session expired", client)
 		}
 
 		By("only the clients without SASL are still listed")
 		Eventually(func() []string { return differences(clientsWithoutSASL.Up(), s.Connections(ctx)) }).
-			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
+			WithContext(ctx).WithTimeout(20*time.Second).
+			Should(BeEmpty(), "differences between the list and the clients without SASL")
 		stage.AllUp(clientsWithoutSASL)
 		expectClosed(ctx, s, "session_expired", 100)
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())

@@ -26,8 +26,8 @@ func authenticate(ctx context.Context, clients *fleet.Fleet, id int, version int
 	raw, err := clients.Call(ctx, id, req)
 	Expect(err).NotTo(HaveOccurred())
 	resp, ok := raw.(*kmsg.SASLAuthenticateResponse)
-	Expect(ok).To(BeTrue())
-	Expect(resp.ErrorCode).To(BeZero())
+	Expect(ok).To(BeTrue(), "whether the response is a SaslAuthenticate response")
+	Expect(resp.ErrorCode).To(BeZero(), "error code of SaslAuthenticate v%d for %s", version, user)
 	return time.Duration(resp.SessionLifetimeMillis) * time.Millisecond
 }
 
@@ -37,8 +37,8 @@ func startReauthentication(ctx context.Context, clients *fleet.Fleet, id int) {
 	raw, err := clients.Call(ctx, id, suitekit.PlainHandshakeRequest())
 	Expect(err).NotTo(HaveOccurred())
 	resp, ok := raw.(*kmsg.SASLHandshakeResponse)
-	Expect(ok).To(BeTrue())
-	Expect(resp.ErrorCode).To(BeZero())
+	Expect(ok).To(BeTrue(), "whether the response is a SaslHandshake response")
+	Expect(resp.ErrorCode).To(BeZero(), "error code of the SaslHandshake that starts a re-authentication")
 }
 
 // requestUntilClosed sends Metadata every 50 ms until a request fails, which happens when the broker closes the
@@ -75,7 +75,8 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		stage.AllUp(reauthClient)
 		reauthID := reauthClient.Records()[0].ID
 		Expect(authenticate(ctx, reauthClient, reauthID, 2, "alice")).
-			To(And(BeNumerically(">", 0), BeNumerically("<=", lifetime)))
+			To(And(BeNumerically(">", 0), BeNumerically("<=", lifetime)),
+				"session lifetime in the SaslAuthenticate v2 response, with connections.max.reauth.ms=1500")
 		table := report.Table{
 			Name:    "A SaslAuthenticate v0 client that sends 20 requests per second",
 			Columns: []string{"connection", "lifetime in the response", "lived", "answers", "how it ended"},
@@ -88,14 +89,18 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			id := v0Client.Records()[0].ID
 			begin := time.Now()
 			reportedLifetime := authenticate(ctx, v0Client, id, 0, "alice")
-			Expect(reportedLifetime).To(BeZero(), "v0 has no field for it")
-			Expect(s.Connections(ctx)).To(HaveLen(2))
+			Expect(reportedLifetime).To(BeZero(),
+				"session lifetime in the SaslAuthenticate v0 response, which has no field for it")
+			Expect(s.Connections(ctx)).To(HaveLen(2), "listed connections of the two clients")
 			responses := requestUntilClosed(ctx, v0Client, id, begin.Add(10*lifetime))
 			lived := time.Since(begin)
 			r := v0Client.Records()[0]
-			Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
-			Expect(lived).To(BeNumerically(">=", lifetime), "connection %d", i+1)
-			Expect(responses).To(BeNumerically(">", 3))
+			Expect(r.Outcome).To(BeElementOf(fleet.ClosedByBroker, fleet.Reset),
+				"outcome of %s", suitekit.DescribeClient(&r))
+			Expect(lived).To(BeNumerically(">=", lifetime),
+				"time from the login of v0 client %d until its connection ended", i+1)
+			Expect(responses).To(BeNumerically(">", 3),
+				"responses that v0 client %d got before its session expired", i+1)
 			table.Rows = append(table.Rows, []string{
 				strconv.Itoa(i + 1), "none", fmt.Sprintf("%d ms", lived.Milliseconds()), strconv.Itoa(responses),
 				string(r.Outcome),
@@ -103,10 +108,13 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 
 			By("the first client re-authenticates and stays listed")
 			startReauthentication(ctx, reauthClient, reauthID)
-			Expect(authenticate(ctx, reauthClient, reauthID, 2, "alice")).To(BeNumerically(">", 0))
-			Eventually(s.Connections).WithContext(ctx).WithTimeout(10 * time.Second).Should(HaveLen(1))
+			Expect(authenticate(ctx, reauthClient, reauthID, 2, "alice")).To(BeNumerically(">", 0),
+				"session lifetime in the response to the re-authentication")
+			Eventually(s.Connections).WithContext(ctx).WithTimeout(10*time.Second).
+				Should(HaveLen(1), "listed connections after the v0 client's session has expired")
 		}
 
+		By("the first client is still connected, and the broker has counted each expired session")
 		report.Attach(table)
 		stage.AllUp(reauthClient)
 		expectClosed(ctx, s, "session_expired", sessionCount)

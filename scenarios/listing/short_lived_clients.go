@@ -23,7 +23,7 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 		adminClient.ClientID = "reconciler"
 		adminClient.Software = "adminclient"
 		before := s.Port(ctx, "SASL_PLAINTEXT")
-		Expect(before.Broker).NotTo(BeNil())
+		Expect(before.Broker).NotTo(BeNil(), "the broker's own counts for listener SASL_PLAINTEXT")
 
 		By("clients connect, authenticate and disconnect, for five seconds")
 		shortLived := s.NewFleet()
@@ -35,34 +35,37 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 			Hold: time.Nanosecond, How: []fleet.How{fleet.FIN}, Seed: uint64(GinkgoRandomSeed()),
 		})).To(Succeed())
 		took := time.Since(begin)
-		Eventually(shortLived.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
-		Eventually(s.Connections).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
+		Eventually(shortLived.UpCount).WithContext(ctx).WithTimeout(20*time.Second).
+			Should(BeZero(), "short-lived clients that are still connected")
+		Eventually(listedIDs).WithContext(ctx).WithArguments(s).WithTimeout(20*time.Second).
+			Should(BeEmpty(), "connections that are still listed")
 
 		By("the kernel and the broker count each connection")
 		var lifetimes []time.Duration
 		for _, r := range shortLived.Records() {
-			Expect(r.Err()).NotTo(HaveOccurred())
+			Expect(r.Err()).NotTo(HaveOccurred(), "client %d of %s", r.Index, r.Group)
 			lifetimes = append(lifetimes, r.Ended.Sub(r.Started))
 		}
 		slices.Sort(lifetimes)
 		Eventually(func() uint64 { return s.Port(ctx, "SASL_PLAINTEXT").Gauge.Closed - before.Gauge.Closed }).
 			WithContext(ctx).WithTimeout(20*time.Second).
-			Should(BeNumerically(">=", len(lifetimes)), "closed, as the kernel counts")
+			Should(BeNumerically(">=", len(lifetimes)), "connections closed on SASL_PLAINTEXT (kernel's count)")
 		after := s.Port(ctx, "SASL_PLAINTEXT")
 		opened, closed := after.Gauge.Opened-before.Gauge.Opened, after.Gauge.Closed-before.Gauge.Closed
-		Expect(after.Broker).NotTo(BeNil())
-		Expect(opened).To(BeEquivalentTo(len(lifetimes)), "opened, as the kernel counts")
-		Expect(closed).To(BeEquivalentTo(len(lifetimes)), "closed, as the kernel counts")
+		Expect(after.Broker).NotTo(BeNil(), "the broker's own counts for listener SASL_PLAINTEXT")
+		Expect(opened).To(BeEquivalentTo(len(lifetimes)), "connections opened on SASL_PLAINTEXT (kernel's count)")
+		Expect(closed).To(BeEquivalentTo(len(lifetimes)), "connections closed on SASL_PLAINTEXT (kernel's count)")
 		if stage.Checks("the broker's count of accepted connections", stage.History) {
 			Expect(after.Broker.Accepted-before.Broker.Accepted).
-				To(BeEquivalentTo(len(lifetimes)), "accepted by the broker")
+				To(BeEquivalentTo(len(lifetimes)), "connections accepted on SASL_PLAINTEXT (broker's count)")
 		}
-		Expect(len(lifetimes)).To(BeNumerically(">", stage.Scale(100)))
+		Expect(len(lifetimes)).To(BeNumerically(">", stage.Scale(100)), "clients that connected in %v", duration)
 
 		By("the TIME_WAIT sockets are on the clients' side")
 		brokerTimeWait, clientTimeWait := s.TimeWait(ctx, network, "SASL_PLAINTEXT")
-		Expect(brokerTimeWait).To(BeZero(), "the clients closed first")
-		Expect(clientTimeWait).To(BeNumerically(">", len(lifetimes)/2), "none expires within a minute")
+		Expect(brokerTimeWait).To(BeZero(), "TIME_WAIT sockets on the broker's side, although the clients closed first")
+		Expect(clientTimeWait).To(BeNumerically(">", len(lifetimes)/2),
+			"TIME_WAIT sockets on the clients' side, which last for a minute")
 
 		report.Attach(report.Figure{Name: "opens", Value: suitekit.Round(float64(opened) / took.Seconds()), Unit: "/s"})
 		report.Attach(report.Figure{

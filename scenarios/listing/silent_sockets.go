@@ -35,14 +35,16 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		Eventually(func() []string {
 			return differences(append(hostile.Up(), steadyClients.Up()...), s.Connections(ctx))
 		}).
-			WithContext(ctx).WithTimeout(30*time.Second).Should(BeEmpty(), "all are accepted and listed")
+			WithContext(ctx).WithTimeout(30*time.Second).
+			Should(BeEmpty(), "differences between the list and the silent and steady clients")
 		report.Attach(report.Figure{Name: "listed at once", Value: float64(hostile.UpCount())})
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 		lateClients := s.Fleet(ctx, s.Group("10.2.0.0/24", "SSL", "bob", 20))
-		Expect(lateClients.FirstError()).NotTo(HaveOccurred(), "clients that come now are served")
+		Expect(lateClients.FirstError()).NotTo(HaveOccurred(), "new clients of SSL, while the silent sockets are open")
 
 		By("the idle timeout closes them, and the steady clients stay")
-		Eventually(hostile.UpCount).WithContext(ctx).WithTimeout(60 * time.Second).Should(BeZero())
+		Eventually(hostile.UpCount).WithContext(ctx).WithTimeout(60*time.Second).
+			Should(BeZero(), "silent sockets that are still connected with connections.max.idle.ms=8000")
 		stage.AllUp(steadyClients)
 		report.Attach(report.Figure{Name: "silent sockets", Value: float64(hostile.Stats().Connected)})
 		report.Attach(report.Figure{
@@ -54,11 +56,11 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			Unit:  "ms",
 		})
 		for _, r := range hostile.Records() {
-			Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
+			Expect(r.Outcome).To(BeElementOf(fleet.ClosedByBroker, fleet.Reset),
+				"outcome of %s", suitekit.DescribeClient(&r))
 		}
 		expectClosed(ctx, s, "idle", BeNumerically(">=", hostile.Stats().Connected))
-		// At most the 20 steady and the 20 late clients remain.
-		Eventually(func() int { return len(s.Connections(ctx)) }).WithContext(ctx).WithTimeout(30 * time.Second).
-			Should(BeNumerically("<=", 40))
+		Eventually(func() int { return len(s.Connections(ctx)) }).WithContext(ctx).WithTimeout(30*time.Second).
+			Should(BeNumerically("<=", 40), "listed connections (at most the 20 steady and the 20 late clients remain)")
 	}, SpecTimeout(stage.Within(3*time.Minute)))
 })

@@ -24,8 +24,8 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 		listedSoftware := func(client *fleet.Fleet) string {
 			GinkgoHelper()
 			rows := s.Connections(ctx)
-			Expect(rows).To(HaveLen(1))
-			Expect(client.Up()).To(HaveLen(1))
+			Expect(rows).To(HaveLen(1), "listed connections")
+			Expect(client.Up()).To(HaveLen(1), "clients that are still connected")
 			return rows[0].SoftwareName + "/" + rows[0].SoftwareVersion
 		}
 		errorCode := func(client *fleet.Fleet, req *kmsg.ApiVersionsRequest) int16 {
@@ -38,7 +38,7 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 		By("a client that has not sent ApiVersions has no software name")
 		client := s.Fleet(ctx, group)
 		stage.AllUp(client)
-		Expect(listedSoftware(client)).To(Equal("/"), "without ApiVersions")
+		Expect(listedSoftware(client)).To(Equal("/"), "listed software name/version without ApiVersions")
 
 		By("invalid names get an error and are not listed")
 		for _, bad := range []struct{ name, version string }{
@@ -58,14 +58,18 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 			{strings.Repeat("x", 10<<10) + "_", "1"},
 		} {
 			Expect(errorCode(client, suitekit.APIVersionsRequest(3, bad.name, bad.version))).
-				To(BeEquivalentTo(kerr.InvalidRequest.Code), "name %q version %q", bad.name, bad.version)
-			Expect(listedSoftware(client)).To(Equal("/"), "after name %q version %q", bad.name, bad.version)
+				To(BeEquivalentTo(kerr.InvalidRequest.Code),
+					"error code of ApiVersions for the software name %.40q and version %q (42 is INVALID_REQUEST)",
+					bad.name, bad.version)
+			Expect(listedSoftware(client)).To(Equal("/"),
+				"listed software name/version after the invalid name %.40q and version %q", bad.name, bad.version)
 		}
 
 		if suitekit.ChecksBeyond(kip.Listing, "the software name after ApiVersions v2") {
 			By("ApiVersions v2 carries no name")
-			Expect(errorCode(client, suitekit.APIVersionsRequest(2, "", ""))).To(BeZero())
-			Expect(listedSoftware(client)).To(Equal("/"), "after ApiVersions v2")
+			Expect(errorCode(client, suitekit.APIVersionsRequest(2, "", ""))).To(BeZero(),
+				"error code of ApiVersions v2")
+			Expect(listedSoftware(client)).To(Equal("/"), "listed software name/version after ApiVersions v2")
 		}
 
 		By("valid names are listed")
@@ -76,11 +80,15 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 		for _, good := range []struct{ name, version string }{
 			{"apache-kafka-java", "4.4.0"}, {"a", "1"}, {"a.b-c", "1-2.3"}, {longName, "1"}, {"librdkafka", "2.16.0"},
 		} {
-			Expect(errorCode(client, suitekit.APIVersionsRequest(3, good.name, good.version))).To(BeZero())
-			Expect(listedSoftware(client)).To(Equal(good.name + "/" + good.version))
+			Expect(errorCode(client, suitekit.APIVersionsRequest(3, good.name, good.version))).To(BeZero(),
+				"error code of ApiVersions for the software name %.40q and version %q", good.name, good.version)
+			Expect(listedSoftware(client)).To(Equal(good.name+"/"+good.version), "listed software name/version")
 		}
+
+		By("an invalid name does not replace a valid one")
 		Expect(errorCode(client, suitekit.APIVersionsRequest(3, "a_b", "1"))).
-			To(BeEquivalentTo(kerr.InvalidRequest.Code))
-		Expect(listedSoftware(client)).To(Equal("librdkafka/2.16.0"), "an invalid name does not replace a valid one")
+			To(BeEquivalentTo(kerr.InvalidRequest.Code),
+				"error code of ApiVersions for the software name %q (42 is INVALID_REQUEST)", "a_b")
+		Expect(listedSoftware(client)).To(Equal("librdkafka/2.16.0"), "listed software name/version")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

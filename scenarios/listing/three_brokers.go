@@ -3,6 +3,7 @@ package listing
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -39,10 +40,11 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		for i, b := range s.All() {
 			By("comparing the list of " + b.Name() + " with its clients and the kernel")
 			clients := fleets[i].Up()
-			Expect(differences(clients, b.Connections(ctx))).To(BeEmpty())
+			Expect(differences(clients, b.Connections(ctx))).To(BeEmpty(),
+				"differences between the list of %s and its clients", b.Name())
 			if b.KernelExact(ctx) {
-				Expect(b.KernelByClient(ctx)).
-					To(Equal(stage.CountByClient(clients)), "connections by client address, kernel against clients")
+				Expect(countDifferences(clients, b.KernelByClient(ctx))).To(BeEmpty(),
+					"differences between the kernel's counts for %s and its clients", b.Name())
 			}
 			Expect(b.Reconcile(ctx)).To(stage.BeExplained())
 			alice, ssl := "User:alice", "SSL"
@@ -50,7 +52,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			want := filterRecords(clients, func(r *fleet.Record) bool {
 				return r.Principal == alice && r.Listener == ssl
 			})
-			Expect(listedAddresses(rows)).To(Equal(suitekit.LocalAddresses(want)))
+			Expect(listedAddresses(rows)).To(Equal(suitekit.LocalAddresses(want)),
+				"client addresses that %s lists for User:alice on SSL", b.Name())
 		}
 
 		if !suitekit.ChecksBeyond(kip.Listing, "brokerlab's command, and a broker that is down") {
@@ -64,32 +67,37 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		}
 		runList := func(wantExitCode int, args ...string) listOutput {
 			GinkgoHelper()
-			out, stderr, code := s.TryCommand(ctx, slices.Concat(command, args)...)
-			Expect(code).To(Equal(wantExitCode), stderr)
+			args = slices.Concat(command, args)
+			out, stderr, code := s.TryCommand(ctx, args...)
+			Expect(code).To(Equal(wantExitCode),
+				"exit status of `brokerlab %s` (stderr: %q)", strings.Join(args, " "), stderr)
 			var output listOutput
-			Expect(json.Unmarshal([]byte(out), &output)).To(Succeed(), out)
+			Expect(json.Unmarshal([]byte(out), &output)).To(Succeed(), "output %q", out)
 			return output
 		}
 		expectClientsOfNode := func(output listOutput, node int) {
 			GinkgoHelper()
-			listedPorts := map[uint16]bool{}
+			var listedPorts []uint16
 			for _, c := range output.Connections {
 				if c.NodeID == node {
-					listedPorts[c.Port] = true
+					listedPorts = append(listedPorts, c.Port)
 				}
 			}
 			for _, r := range fleets[node-1].Up() {
-				Expect(listedPorts).To(HaveKey(r.Local.Port()), "a client of broker %d", node)
+				Expect(listedPorts).To(ContainElement(r.Local.Port()),
+					"client ports that the command lists for broker %d", node)
 			}
 		}
 		allBrokersList := runList(0)
 		for node := range fleets {
 			expectClientsOfNode(allBrokersList, node+1)
 		}
+
+		By("listing only broker 2")
 		broker2List := runList(0, "--node", "2")
 		expectClientsOfNode(broker2List, 2)
 		for _, c := range broker2List.Connections {
-			Expect(c.NodeID).To(Equal(2))
+			Expect(c.NodeID).To(Equal(2), "nodeId of a connection that `--node 2` lists")
 		}
 
 		By("with one broker down, the command lists the others and reports the failure")
@@ -97,6 +105,10 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		partialList := runList(1)
 		expectClientsOfNode(partialList, 1)
 		expectClientsOfNode(partialList, 2)
-		Expect(partialList.Errors).To(ConsistOf(HaveField("NodeID", 3)))
+		failedNodes := make([]int, len(partialList.Errors))
+		for i, failure := range partialList.Errors {
+			failedNodes[i] = failure.NodeID
+		}
+		Expect(failedNodes).To(Equal([]int{3}), "IDs of the brokers for which the command reports an error")
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

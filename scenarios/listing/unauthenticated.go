@@ -70,7 +70,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			}
 			return differences(clients.Up(), s.Connections(ctx))
 		}).WithContext(ctx).WithTimeout(20*time.Second).Should(BeEmpty(), "differences between the list and the clients")
-		Expect(s.Connections(ctx)).To(HaveLen(45)) // nine groups of five clients
+		Expect(s.Connections(ctx)).To(HaveLen(45), "listed connections (nine groups of five clients)")
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 		if !checksPrincipals {
 			return
@@ -79,7 +79,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		By("filtering by principal: clients without one match only the empty principal")
 		for _, principal := range []string{"", "User:alice", stage.Anonymous, "User:"} {
 			want := filterRecords(clients.Up(), func(r *fleet.Record) bool { return r.Principal == principal })
-			Expect(differences(want, s.ListWhere(ctx, admin.ListFilter{Principal: &principal}))).To(BeEmpty())
+			Expect(differences(want, s.ListWhere(ctx, admin.ListFilter{Principal: &principal}))).To(BeEmpty(),
+				"differences between the list for the principal %q and its clients", principal)
 		}
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 
@@ -93,6 +94,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			_, err := clients.Call(ctx, r.ID, suitekit.PlainHandshakeRequest())
 			Expect(err).NotTo(HaveOccurred())
 		}
-		Expect(differences(clients.Up(), s.Connections(ctx))).To(BeEmpty())
+		Expect(differences(clients.Up(), s.Connections(ctx))).To(BeEmpty(),
+			"differences between the list and the re-authenticating clients")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -27,7 +27,7 @@ import (
 func forgeCertificate(trustedCA string) (certificate, key string) {
 	GinkgoHelper()
 	block, _ := pem.Decode([]byte(trustedCA))
-	Expect(block).NotTo(BeNil())
+	Expect(block).NotTo(BeNil(), "PEM block of the lab's CA certificate")
 	ca, err := x509.ParseCertificate(block.Bytes)
 	Expect(err).NotTo(HaveOccurred())
 	privateKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -55,8 +55,9 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		good.Every = 100 * time.Millisecond
 		goodClients := s.Fleet(ctx, good)
 		stage.AllUp(goodClients)
-		Eventually(goodClients.Records).WithContext(ctx).WithTimeout(time.Minute).
-			Should(HaveEach(HaveField("Requests", BeNumerically(">", 10))))
+		Eventually(func() int64 { return suitekit.FewestResponses(goodClients) }).
+			WithContext(ctx).WithTimeout(time.Minute).
+			Should(BeNumerically(">", 10), "fewest responses that a client of %s got", good.Name)
 		baseline := stage.Since(goodClients.Latencies()[fleet.RequestLatency], nil)
 
 		By("other clients retry with a forged certificate, and the good ones stay listed")
@@ -74,7 +75,8 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		})
 		tick := time.NewTicker(200 * time.Millisecond)
 		for churnCtx.Err() == nil {
-			Expect(s.ListWhere(ctx, admin.ListFilter{Principal: new("User:alice")})).To(HaveLen(20))
+			Expect(s.ListWhere(ctx, admin.ListFilter{Principal: new("User:alice")})).To(HaveLen(20),
+				"listed connections of User:alice")
 			<-tick.C
 		}
 		waitForChurn()
@@ -87,23 +89,27 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		delays := fleet.NewHistogram()
 		for i := range refused {
 			r := &refused[i]
-			Expect(r.Outcome).To(Or(Equal(fleet.TLSFailed), Equal(fleet.Reset), Equal(fleet.ClosedByBroker)), "%+v", r)
+			Expect(r.Outcome).To(BeElementOf(fleet.TLSFailed, fleet.Reset, fleet.ClosedByBroker),
+				"outcome of %s", suitekit.DescribeClient(r))
 			Expect(delays.RecordValue(r.Ended.Sub(r.Started).Microseconds())).To(Succeed())
 		}
-		Expect(len(refused)).To(BeNumerically(">", stage.Scale(100)))
+		Expect(len(refused)).To(BeNumerically(">", stage.Scale(100)),
+			"handshakes with the forged certificate in %v", duration)
 		expectClosed(ctx, s, "tls_failed", len(refused))
 
 		By("the good clients were served throughout")
 		stage.AllUp(goodClients)
-		Expect(goodClients.Stats().Failures).To(BeZero())
+		Expect(goodClients.Stats().Failures).To(BeZero(), "requests of the good clients that got an error code")
 		minResponses := baseline.TotalCount()
 		if stage.Target().IsKafka() {
 			// Kafka's network threads also run the TLS handshakes, so the good clients get fewer responses there.
 			minResponses = int64(good.Count)
 		}
-		Expect(duringRetries.TotalCount()).To(BeNumerically(">", minResponses), "they were served all the time")
+		Expect(duringRetries.TotalCount()).To(BeNumerically(">", minResponses),
+			"responses that the good clients got during the retries")
 		Eventually(func() []string { return differences(goodClients.Up(), s.Connections(ctx)) }).
-			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
+			WithContext(ctx).WithTimeout(20*time.Second).
+			Should(BeEmpty(), "differences between the list and the good clients")
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 
 		report.Attach(report.Figure{
