@@ -26,7 +26,10 @@ var _ = Describe("The acls command", Label("acl"), stage.Needs(stage.Ranges), fu
 		// Apache Kafka can respond before its broker has applied the ACLs.
 		Eventually(func() []string {
 			fetch := fetchProbe("orders")
-			return append(v4.allowedAddresses(ctx, fetch), v6.allowedAddresses(ctx, fetch)...)
-		}).WithContext(ctx).WithTimeout(10 * time.Second).Should(ConsistOf("10.1.7.1", "fd00:1::701"))
+			allowed := append(v4.allowedAddresses(ctx, fetch), v6.allowedAddresses(ctx, fetch)...)
+			return wrongDecisions(allowed, []string{"10.1.7.1", "fd00:1::701"})
+		}).WithContext(ctx).WithTimeout(10*time.Second).Should(BeEmpty(),
+			"wrong decisions on Fetch for topic orders as User:alice (ACLs: ALLOW from 10.1.7.0/24 and "+
+				"fd00:1::700/120, DENY from 10.1.7.128/25 and fd00:1::780/121)")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

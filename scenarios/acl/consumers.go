@@ -27,7 +27,7 @@ var _ = Describe("A consumer group", Label("acl"), func() {
 		By("a consumer on the allowed host reads and commits")
 		consumer := s.Client(net4, "10.1.7.0",
 			"SASL_PLAINTEXT", "alice", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
-		Expect(pollFirstValue(ctx, consumer)).To(Equal("a"))
+		Expect(pollFirstValue(ctx, consumer)).To(Equal("a"), "value of the first record that User:alice consumed")
 		Expect(consumer.CommitUncommittedOffsets(ctx)).To(Succeed())
 
 		By("group requests are denied from another host, and for another group")
@@ -35,13 +35,13 @@ var _ = Describe("A consumer group", Label("acl"), func() {
 		onlyFirstHostGets := func(code int16) map[string]int16 {
 			return map[string]int16{"10.1.7.0": code, "10.1.8.0": kerr.GroupAuthorizationFailed.Code}
 		}
-		Expect(alice.allowedAddresses(ctx, joinGroupProbe("billing"))).To(Equal([]string{"10.1.7.0"}))
-		Expect(alice.errorCodes(ctx, heartbeatProbe("billing"))).To(Equal(onlyFirstHostGets(kerr.UnknownMemberID.Code)))
-		Expect(alice.errorCodes(ctx, offsetFetchProbe("billing"))).To(Equal(onlyFirstHostGets(noError)))
-		Expect(alice.errorCodes(ctx, describeGroupProbe("billing"))).To(Equal(onlyFirstHostGets(noError)))
-		Expect(alice.errorCodes(ctx, joinGroupProbe("other"))).To(Equal(map[string]int16{
+		alice.expectAllowed(ctx, "READ on group billing from 10.1.7.0", joinGroupProbe("billing"), "10.1.7.0")
+		alice.expectCodes(ctx, heartbeatProbe("billing"), onlyFirstHostGets(kerr.UnknownMemberID.Code))
+		alice.expectCodes(ctx, offsetFetchProbe("billing"), onlyFirstHostGets(noError))
+		alice.expectCodes(ctx, describeGroupProbe("billing"), onlyFirstHostGets(noError))
+		alice.expectCodes(ctx, joinGroupProbe("other"), map[string]int16{
 			"10.1.7.0": kerr.GroupAuthorizationFailed.Code, "10.1.8.0": kerr.GroupAuthorizationFailed.Code,
-		}))
+		})
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("with the consumer protocol admits members only from an allowed host, and only for topics that they may describe", func(ctx SpecContext) {
@@ -56,8 +56,8 @@ var _ = Describe("A consumer group", Label("acl"), func() {
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 
 		By("joining from the allowed host and from another")
-		Expect(alice.errorCodes(ctx, consumerHeartbeatProbe("billing", "orders"))).
-			To(Equal(map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.GroupAuthorizationFailed.Code}))
+		alice.expectCodes(ctx, consumerHeartbeatProbe("billing", "orders"),
+			map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.GroupAuthorizationFailed.Code})
 		if isEarlyAccess() {
 			report.Attach(report.Unchecked("DESCRIBE on subscribed topics: " + stage.Target().Title() +
 				" has only an early-access consumer protocol (KIP-848)"))
@@ -65,9 +65,9 @@ var _ = Describe("A consumer group", Label("acl"), func() {
 		}
 
 		By("subscribing to a topic without DESCRIBE")
-		Expect(alice.errorCodes(ctx, consumerHeartbeatProbe("billing", "secret"))).To(Equal(map[string]int16{
+		alice.expectCodes(ctx, consumerHeartbeatProbe("billing", "secret"), map[string]int16{
 			"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": kerr.GroupAuthorizationFailed.Code,
-		}))
+		})
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
@@ -77,7 +77,7 @@ func pollFirstValue(ctx context.Context, c *kgo.Client) string {
 	GinkgoHelper()
 	fetches := c.PollFetches(ctx)
 	Expect(fetches.Err()).NotTo(HaveOccurred())
-	Expect(fetches.NumRecords()).To(BeNumerically(">", 0))
+	Expect(fetches.NumRecords()).To(BeNumerically(">", 0), "records in the consumer's first poll")
 	return string(fetches.Records()[0].Value)
 }
 
@@ -89,7 +89,9 @@ func heartbeatProbe(group string) probe {
 	req.Group = group
 	req.MemberID = "nobody"
 	req.Generation = 1
-	return probe{req, typedCode(func(r *kmsg.HeartbeatResponse) int16 { return r.ErrorCode })}
+	return newProbe("Heartbeat for group "+group, req, func(r *kmsg.HeartbeatResponse) int16 {
+		return r.ErrorCode
+	})
 }
 
 // offsetFetchProbe returns a probe that fetches all of a group's committed offsets. The request needs DESCRIBE on the
@@ -98,7 +100,9 @@ func offsetFetchProbe(group string) probe {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Version = 7
 	req.Group = group
-	return probe{req, typedCode(func(r *kmsg.OffsetFetchResponse) int16 { return r.ErrorCode })}
+	return newProbe("OffsetFetch for group "+group, req, func(r *kmsg.OffsetFetchResponse) int16 {
+		return r.ErrorCode
+	})
 }
 
 // consumerHeartbeatProbe returns a probe that joins a group with the consumer protocol (KIP-848) and subscribes to a
@@ -114,7 +118,8 @@ func consumerHeartbeatProbe(group, topic string) probe {
 	}
 	req.SubscribedTopicNames = []string{topic}
 	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	return probe{req, typedCode(func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode })}
+	name := "ConsumerGroupHeartbeat for group " + group + " and topic " + topic
+	return newProbe(name, req, func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode })
 }
 
 // isEarlyAccess reports whether the target is Kafka 3, where the consumer protocol is off by default and has only

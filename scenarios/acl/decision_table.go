@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	. "github.com/onsi/ginkgo/v2"
-	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -23,7 +22,7 @@ func (table *decisionTable) check(
 	table.rows = append(table.rows, []string{
 		description, strings.Join(clients.addresses, " "), strings.Join(want, " "), strings.Join(got, " "),
 	})
-	Expect(got).To(ConsistOf(asAny(want)...), "%s: the allowed addresses among %v", description, clients.addresses)
+	clients.expectDecisions(description, p, got, want)
 }
 
 // attach adds the table to the report.
@@ -35,13 +34,14 @@ func (table *decisionTable) attach() {
 	})
 }
 
-// asAny converts strings to the []any that Gomega's variadic matchers take.
-func asAny(texts []string) []any {
-	values := make([]any, len(texts))
-	for i := range texts {
-		values[i] = texts[i]
+// byACLs starts a step that names the ACLs in force, which are written in the syntax of stage.Rule.
+func byACLs(rules ...string) {
+	GinkgoHelper()
+	if len(rules) == 0 {
+		By("sending requests without any ACL")
+		return
 	}
-	return values
+	By("sending requests with these ACLs: " + strings.Join(rules, "; "))
 }
 
 // reportDecisionCount adds a figure to the report: the number of authorization decisions that the spec checked.

@@ -37,6 +37,7 @@ var _ = Describe("An exact host", Label("acl"), func() {
 			{"localhost", false, v4},
 		} {
 			rule := "allow alice READ Topic:orders from " + test.host
+			byACLs(rule)
 			s.Grant(ctx, rule)
 			var want []string
 			if test.matches {
@@ -54,14 +55,14 @@ var _ = Describe("An exact host", Label("acl"), func() {
 
 		By("only the address in the ACL is allowed")
 		v4 := connectFrom(ctx, s, "10.0.0.0/24", "alice", "10.0.0.5", "10.0.0.6")
-		Expect(v4.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal([]string{"10.0.0.5"}))
+		v4.expectAllowed(ctx, "READ from 10.0.0.5", fetchProbe("orders"), "10.0.0.5")
 		v6 := connectFrom(ctx, s, "2001:db8::/64", "alice", "2001:db8::1")
-		Expect(v6.allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty())
+		v6.expectAllowed(ctx, "READ from 10.0.0.5", fetchProbe("orders"))
 
 		By("the log names the denied addresses")
-		Eventually(s.LogText).WithContext(ctx).WithTimeout(10 * time.Second).Should(And(
+		Eventually(s.LogText).WithContext(ctx).WithTimeout(10*time.Second).Should(And(
 			ContainSubstring("Principal = User:alice is Denied operation = READ from host = 10.0.0.6 on resource = Topic:LITERAL:orders for request = Fetch with resourceRefCount = 1 based on rule DefaultDeny"),
 			ContainSubstring("from host = 2001:db8:0:0:0:0:0:1 on resource"),
-		))
+		), "the broker's log")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -26,16 +26,23 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 		results := s.Create(ctx, bindings...)
 		Expect(results[0]).To(Equal(stage.Refusal{
 			Code: kerr.InvalidRequest.Code, Text: "The only valid name for the CLUSTER resource is kafka-cluster",
-		}))
-		Expect(results[1:]).To(HaveEach(stage.Refusal{}))
+		}), "result of CreateAcls for a cluster resource with the wrong name (INVALID_REQUEST expected)")
+		for i, host := range validHosts {
+			Expect(results[1+i]).To(Equal(stage.Refusal{}), "result of CreateAcls for the host %q", host)
+		}
+
+		By("creating an existing ACL succeeds")
 		Expect(s.Create(ctx, bindingsForHosts(validHosts[0], validHosts[0])...)).
-			To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
+			To(Equal([]stage.Refusal{{}, {}}),
+				"results of CreateAcls for two copies of the existing ACL for %q", validHosts[0])
 
 		By("each valid host is stored as it was written")
 		for _, host := range validHosts {
-			Expect(describeHosts(ctx, s, host)).To(Equal([]string{host}))
+			Expect(describeHosts(ctx, s, host)).To(Equal([]string{host}), "hosts in DescribeAcls for the host %q", host)
 		}
-		Expect(describeHosts(ctx, s, "*")).To(BeEmpty(), "the refused ACL is not stored")
+
+		By("the refused ACL is not stored")
+		Expect(describeHosts(ctx, s, "*")).To(BeEmpty(), "hosts in DescribeAcls for *, the host of the refused ACL")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("accepts or refuses each CIDR notation, with Kafka's error messages", stage.Needs(stage.Ranges), Label(kip.CIDRACLs), func(ctx SpecContext) {
@@ -61,7 +68,8 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 			Expect(result.Code).NotTo(BeZero(), "error code of CreateAcls for the invalid host %q", host)
 			if checksKafkasChoices {
 				want := stage.Refusal{Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation '" + host + "': " + reason}
-				Expect(result).To(Equal(want), "result of CreateAcls for the invalid host %q", host)
+				Expect(result).
+					To(Equal(want), "result of CreateAcls for the invalid host %q (INVALID_REQUEST expected)", host)
 			}
 		}
 		if !checksKafkasChoices {
@@ -76,26 +84,34 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 			"::/0", "fe80::1%1/64", "[2001:db8::]/32", "2001:db8::/+64", "badhost", "10.0.0.1-10.0.0.9",
 		}
 		for i, r := range s.Create(ctx, bindingsForHosts(validHosts...)...) {
-			Expect(r).To(Equal(stage.Refusal{}), validHosts[i])
+			Expect(r).To(Equal(stage.Refusal{}), "result of CreateAcls for the host %q", validHosts[i])
 		}
+
+		By("a principal without a type is refused")
 		untypedPrincipalACL := stage.Rule("allow alice READ Topic:orders")
 		// This case is in the spec that needs CIDR support, because Kafka 3.7 accepts a principal without a type such
 		// as "User:".
 		untypedPrincipalACL.Principal = "alice"
-		Expect(s.Create(ctx, untypedPrincipalACL)[0].Code).To(BeEquivalentTo(kerr.InvalidRequest.Code))
+		Expect(s.Create(ctx, untypedPrincipalACL)[0].Code).To(BeEquivalentTo(kerr.InvalidRequest.Code),
+			"error code of CreateAcls for the principal %q (INVALID_REQUEST expected)", untypedPrincipalACL.Principal)
 
 		By("each spelling of a CIDR range is a separate ACL, found only by that spelling")
 		for _, host := range validHosts {
-			Expect(describeHosts(ctx, s, host)).To(Equal([]string{host}))
+			Expect(describeHosts(ctx, s, host)).To(Equal([]string{host}), "hosts in DescribeAcls for the host %q", host)
 		}
 		for _, host := range []string{"10.0.0.1", "*", "10.0.0.0/08"} {
-			Expect(describeHosts(ctx, s, host)).To(BeEmpty(), host)
+			Expect(describeHosts(ctx, s, host)).
+				To(BeEmpty(), "hosts in DescribeAcls for the host %q, which has no ACL", host)
 		}
 		s.Revoke(ctx, "allow alice READ Topic:orders from 10.0.0.0/8")
-		Expect(describeHosts(ctx, s, "10.0.0.5/8")).To(HaveLen(1))
+		Expect(describeHosts(ctx, s, "10.0.0.5/8")).
+			To(HaveLen(1), "ACLs for 10.0.0.5/8 after the one for 10.0.0.0/8 was deleted")
+
+		By("creating an existing ACL succeeds, and adds no copy")
 		Expect(s.Create(ctx, bindingsForHosts("10.0.0.5/8", "10.0.0.5/8")...)).
-			To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
-		Expect(describeHosts(ctx, s, "10.0.0.5/8")).To(HaveLen(1))
+			To(Equal([]stage.Refusal{{}, {}}),
+				"results of CreateAcls for two copies of the existing ACL for 10.0.0.5/8")
+		Expect(describeHosts(ctx, s, "10.0.0.5/8")).To(HaveLen(1), "ACLs for the host 10.0.0.5/8")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 

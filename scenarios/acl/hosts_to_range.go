@@ -2,6 +2,7 @@ package acl
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -26,11 +27,16 @@ var _ = Describe("Fifty ACLs for single hosts", Label("acl"), stage.Needs(stage.
 		bob := connectFrom(ctx, s, net4, "bob", inside...)
 		probes := supportedProbes(fetchProbe("orders"), produceProbe("orders"), describeTopicProbe("orders"),
 			createTopicProbe("orders"), joinGroupProbe("g"), idempotenceProbe(), listConnectionsProbe())
-		allDecisions := func() []map[string]int16 {
+		// allDecisions returns the error code of each request, by request, user and address.
+		allDecisions := func() map[string]int16 {
 			GinkgoHelper()
-			var decisions []map[string]int16
+			decisions := map[string]int16{}
 			for _, p := range probes {
-				decisions = append(decisions, alice.errorCodes(ctx, p), bob.errorCodes(ctx, p))
+				for _, clients := range []*userClients{alice, bob} {
+					for address, code := range clients.errorCodes(ctx, p) {
+						decisions[clients.describe(p)+" from "+address] = code
+					}
+				}
 			}
 			return decisions
 		}
@@ -38,14 +44,27 @@ var _ = Describe("Fifty ACLs for single hosts", Label("acl"), stage.Needs(stage.
 		By("recording the decisions with fifty ACLs")
 		s.Grant(ctx, hostRules...)
 		before := allDecisions()
-		Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal(inside))
+		alice.expectAllowed(ctx, "READ from each of 10.1.7.65 to 10.1.7.114", fetchProbe("orders"), inside...)
 
 		By("replacing them with one CIDR ACL changes no decision")
 		s.Grant(ctx, rangeRule)
 		s.Revoke(ctx, hostRules...)
-		Expect(allDecisions()).To(Equal(before))
-		Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal(inside))
+		Expect(changedCodes(before, allDecisions())).To(BeEmpty(), "error codes that the ACL %q changed", rangeRule)
+		alice.expectAllowed(ctx, rangeRule, fetchProbe("orders"), inside...)
 		reportDecisionCount(2*len(probes)*(len(alice.addresses)+len(bob.addresses)),
 			"every request from every address, before and after")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
+
+// changedCodes compares the error codes of the same requests at two times. It returns one text for each code that
+// differs, sorted.
+func changedCodes(before, after map[string]int16) []string {
+	var changes []string
+	for request, code := range before {
+		if after[request] != code {
+			changes = append(changes, request+": "+codeName(code)+" became "+codeName(after[request]))
+		}
+	}
+	slices.Sort(changes)
+	return changes
+}

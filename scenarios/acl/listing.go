@@ -26,10 +26,8 @@ func supportedProbes(probes ...probe) []probe {
 // listConnectionsProbe returns a probe that sends ListClientConnections (KIP-1329). The request needs DESCRIBE on the
 // cluster.
 func listConnectionsProbe() probe {
-	return probe{
-		suitekit.Implemented().ListRequest(),
-		typedCode(func(r *protocol.ListClientConnectionsResponse) int16 { return r.ErrorCode }),
-	}
+	return newProbe("ListClientConnections", suitekit.Implemented().ListRequest(),
+		func(r *protocol.ListClientConnectionsResponse) int16 { return r.ErrorCode })
 }
 
 var _ = Describe("Listing connections", Label("acl"), func() {
@@ -63,6 +61,7 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 			{"CREATE does not imply it", []string{"allow alice CREATE Cluster"}, nil},
 			{"DESCRIBE for another principal", []string{"allow bob DESCRIBE Cluster"}, nil},
 		} {
+			byACLs(test.rules...)
 			if test.rules != nil {
 				s.Grant(ctx, test.rules...)
 			}
@@ -72,12 +71,14 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 				Expect(err).NotTo(HaveOccurred())
 				list := resp.(*protocol.ListClientConnectionsResponse) //nolint:forcetypeassert // the response type matches the request
 				if list.ErrorCode != 0 {
-					Expect(list.ErrorCode).To(BeEquivalentTo(kerr.ClusterAuthorizationFailed.Code), "%s from %s",
-						test.name, address)
-					Expect(list.Connections).To(BeEmpty(), "%s from %s", test.name, address)
+					Expect(list.ErrorCode).To(BeEquivalentTo(kerr.ClusterAuthorizationFailed.Code),
+						"error code of ListClientConnections from %s (CLUSTER_AUTHORIZATION_FAILED expected)", address)
+					Expect(list.Connections).
+						To(BeEmpty(), "connections in the denied ListClientConnections from %s", address)
 					continue
 				}
-				Expect(len(list.Connections)).To(BeNumerically(">=", 2), "%s from %s", test.name, address)
+				Expect(len(list.Connections)).
+					To(BeNumerically(">=", 2), "connections in the allowed ListClientConnections from %s", address)
 			}
 			s.RevokeAll(ctx)
 		}
@@ -94,8 +95,8 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 
 		for _, p := range allProbes() {
-			Expect(admin.allowedAddresses(ctx, p)).To(Equal(admin.addresses))
-			Expect(alice.allowedAddresses(ctx, p)).To(BeEmpty())
+			admin.expectAllowed(ctx, "DENY for all users, but admin is a super user", p, admin.addresses...)
+			alice.expectAllowed(ctx, "DENY for all users, and ALLOW on topic orders for alice", p)
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

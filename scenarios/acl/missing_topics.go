@@ -30,31 +30,29 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 				"allow bob DESCRIBE Topic:new* from *", "allow bob CREATE Cluster from "+bobHost)
 
 			By("auto-creation by Metadata, with CREATE from " + aliceHost + " and " + bobHost)
-			Expect(alice.errorCodes(ctx, metadataProbe("secret", true))).To(Equal(map[string]int16{
+			alice.expectCodes(ctx, metadataProbe("secret", true), map[string]int16{
 				"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": kerr.TopicAuthorizationFailed.Code,
-			}))
+			})
 			Expect(metadataCode("secret")).To(BeEquivalentTo(kerr.UnknownTopicOrPartition.Code),
-				"a refused request creates nothing")
-			Expect(alice.errorCodes(ctx, metadataProbe("new-1"+topicSuffix, false))).To(Equal(map[string]int16{
+				"error code of a super user's Metadata for topic secret, whose auto-creation was denied "+
+					"(UNKNOWN_TOPIC_OR_PARTITION expected)")
+			alice.expectCodes(ctx, metadataProbe("new-1"+topicSuffix, false), map[string]int16{
 				"10.1.8.0": kerr.UnknownTopicOrPartition.Code, "10.1.7.0": kerr.UnknownTopicOrPartition.Code,
-			}))
+			})
 			// alice's denied address sends first, so its request arrives while the topic does not exist yet.
-			codes := alice.errorCodes(ctx, metadataProbe("new-1"+topicSuffix, true))
-			Expect(codes["10.1.8.0"]).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code))
-			Expect(isDenied(codes["10.1.7.0"])).To(BeFalse())
-			Eventually(func() int16 { return metadataCode("new-1" + topicSuffix) }).WithContext(ctx).Should(BeZero())
-			codes = bob.errorCodes(ctx, metadataProbe("new-2"+topicSuffix, true))
-			Expect(codes["10.1.7.0"]).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code))
-			Expect(isDenied(codes["10.1.8.0"])).To(BeFalse())
+			expectAutoCreation(ctx, alice, "new-1"+topicSuffix, "10.1.7.0", "10.1.8.0")
+			Eventually(func() int16 { return metadataCode("new-1" + topicSuffix) }).WithContext(ctx).Should(BeZero(),
+				"error code of a super user's Metadata for the auto-created topic new-1%s", topicSuffix)
+			expectAutoCreation(ctx, bob, "new-2"+topicSuffix, "10.1.8.0", "10.1.7.0")
 
-			By("CreateTopics")
-			Expect(alice.errorCodes(ctx, createTopicProbe("new-3"+topicSuffix))).
-				To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": noError}))
-			Expect(alice.errorCodes(ctx, createTopicProbe("other"+topicSuffix))).To(Equal(map[string]int16{
+			By("CreateTopics, with CREATE from " + aliceHost + " and " + bobHost)
+			alice.expectCodes(ctx, createTopicProbe("new-3"+topicSuffix),
+				map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": noError})
+			alice.expectCodes(ctx, createTopicProbe("other"+topicSuffix), map[string]int16{
 				"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": kerr.TopicAuthorizationFailed.Code,
-			}))
-			Expect(bob.errorCodes(ctx, createTopicProbe("other"+topicSuffix))).
-				To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": noError}))
+			})
+			bob.expectCodes(ctx, createTopicProbe("other"+topicSuffix),
+				map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": noError})
 			s.RevokeAll(ctx)
 		}
 
@@ -77,15 +75,15 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 			produceProbe("there"), produceProbe("missing"),
 			fetchProbe("there"), fetchProbe("missing"),
 		} {
-			Expect(alice.errorCodes(ctx, p)).To(Equal(map[string]int16{
+			alice.expectCodes(ctx, p, map[string]int16{
 				"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": kerr.TopicAuthorizationFailed.Code,
-			}))
+			})
 		}
 
 		By("only a client with DESCRIBE learns that a topic is missing")
-		Expect(alice.errorCodes(ctx, describeTopicProbe("gone"))).To(Equal(map[string]int16{
+		alice.expectCodes(ctx, describeTopicProbe("gone"), map[string]int16{
 			"10.1.7.0": kerr.UnknownTopicOrPartition.Code, "10.1.8.0": kerr.TopicAuthorizationFailed.Code,
-		}))
+		})
 
 		By("a request for all topics returns only those with DESCRIBE")
 		allTopicsRequest := kmsg.NewPtrMetadataRequest()
@@ -98,10 +96,23 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 			for _, t := range resp.(*kmsg.MetadataResponse).Topics { //nolint:forcetypeassert // the response type matches the request
 				names = append(names, *t.Topic)
 			}
-			Expect(names).To(Equal(want), "all topics, from %s", alice.addresses[id])
+			Expect(names).
+				To(Equal(want), "topics in Metadata for all topics as User:alice from %s", alice.addresses[id])
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
+
+// expectAutoCreation sends Metadata with auto-creation from the clients' two addresses. It fails the spec unless one
+// gets TOPIC_AUTHORIZATION_FAILED and the other gets no authorization error.
+func expectAutoCreation(ctx SpecContext, clients *userClients, topic, allowedAddress, deniedAddress string) {
+	GinkgoHelper()
+	p := metadataProbe(topic, true)
+	codes := clients.errorCodes(ctx, p)
+	Expect(codeName(codes[deniedAddress])).To(Equal(codeName(kerr.TopicAuthorizationFailed.Code)),
+		"error code of %s from %s", clients.describe(p), deniedAddress)
+	Expect(isDenied(codes[allowedAddress])).To(BeFalse(), "whether %s from %s is denied, with the error code %s",
+		clients.describe(p), allowedAddress, codeName(codes[allowedAddress]))
+}
 
 // createTopicProbe returns a probe that creates a topic. The request needs CREATE on the cluster or on the topic.
 func createTopicProbe(topic string) probe {
@@ -113,5 +124,7 @@ func createTopicProbe(topic string) probe {
 	t.NumPartitions = 1
 	t.ReplicationFactor = 1
 	req.Topics = append(req.Topics, t)
-	return probe{req, typedCode(func(r *kmsg.CreateTopicsResponse) int16 { return r.Topics[0].ErrorCode })}
+	return newProbe("CreateTopics for topic "+topic, req, func(r *kmsg.CreateTopicsResponse) int16 {
+		return r.Topics[0].ErrorCode
+	})
 }

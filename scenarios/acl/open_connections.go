@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"strings"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -20,14 +21,16 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		// checkChanges grants the rules, adds a DENY and revokes everything, 20 times over. It checks the broker's
 		// decisions after each change.
 		checkChanges := func(allowRules ...string) {
+			granted := strings.Join(allowRules, "; ")
+			const denyRule = "deny alice READ Topic:orders from 10.1.7.255"
+			By("granting, partly denying and revoking 20 times: " + granted)
 			for range 20 {
-				Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty(), "%v", allowRules)
+				alice.expectAllowed(ctx, "none", fetchProbe("orders"))
 				s.Grant(ctx, allowRules...)
-				Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal(inside), "%v", allowRules)
-				Expect(alice.allowedAddresses(ctx, produceProbe("orders"))).To(Equal(inside), "%v", allowRules)
-				s.Grant(ctx, "deny alice READ Topic:orders from 10.1.7.255")
-				Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).
-					To(Equal([]string{"10.1.7.0"}), "%v", allowRules)
+				alice.expectAllowed(ctx, granted, fetchProbe("orders"), inside...)
+				alice.expectAllowed(ctx, granted, produceProbe("orders"), inside...)
+				s.Grant(ctx, denyRule)
+				alice.expectAllowed(ctx, granted+"; "+denyRule, fetchProbe("orders"), "10.1.7.0")
 				s.RevokeAll(ctx)
 			}
 		}
@@ -36,8 +39,10 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		if stage.Checks("changes of CIDR ACLs", stage.Ranges) {
 			checkChanges("allow alice ALL Topic:orders from 10.1.7.0/24")
 		}
+
+		By("no connection was closed")
 		stage.AllUp(alice.fleet)
-		Expect(s.Connections(ctx)).To(HaveLen(3), "no connection was closed")
+		Expect(s.Connections(ctx)).To(HaveLen(3), "listed connections")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("applies to the next fetch of an existing fetch session", stage.Needs(stage.FetchSessions), func(ctx SpecContext) {
@@ -53,8 +58,8 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		resp, err := alice.fleet.Call(ctx, 0, firstFetch)
 		Expect(err).NotTo(HaveOccurred())
 		session := resp.(*kmsg.FetchResponse) //nolint:forcetypeassert // the response type matches the request
-		Expect(fetchErrorCode(session)).To(BeZero())
-		Expect(session.SessionID).NotTo(BeZero(), "the broker did not create a fetch session")
+		Expect(fetchErrorCode(session)).To(BeZero(), "error code of the Fetch that creates the session")
+		Expect(session.SessionID).NotTo(BeZero(), "session ID in the Fetch response (0 means no session)")
 
 		By("removing the ACL denies the session's next fetch")
 		s.Revoke(ctx, rule)
@@ -65,7 +70,9 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		nextFetch.Topics = nil
 		resp, err = alice.fleet.Call(ctx, 0, nextFetch)
 		Expect(err).NotTo(HaveOccurred())
-		Expect(fetchErrorCode(resp.(*kmsg.FetchResponse))).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code)) //nolint:forcetypeassert // the response type matches the request
+		session = resp.(*kmsg.FetchResponse) //nolint:forcetypeassert // the response type matches the request
+		Expect(fetchErrorCode(session)).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code),
+			"error code of the session's next Fetch (TOPIC_AUTHORIZATION_FAILED expected)")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("keeps the connection of a waiting fetch open, and denies the next fetch", func(ctx SpecContext) {
@@ -76,7 +83,7 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		producer := connectFrom(ctx, s, net4, "bob", "10.1.9.1")
 		// checkRemoval grants the rule, and revokes it while one of alice's fetches is waiting for records.
 		checkRemoval := func(rule string) {
-			By("starting a fetch that waits for records")
+			By("starting a fetch that waits for records, with the ACL " + rule)
 			s.Grant(ctx, rule)
 			waitingFetch := fetchRequest("orders", 20*time.Second)
 			endOffset, err := s.EndOffset(ctx, "orders", 0)
@@ -88,21 +95,26 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 				_, err := alice.fleet.Call(ctx, 0, waitingFetch)
 				fetchDone <- err
 			}()
-			Consistently(fetchDone).WithTimeout(200*time.Millisecond).ShouldNot(Receive(), rule)
+			hasReturned := func() bool { return len(fetchDone) > 0 }
+			Consistently(hasReturned).WithTimeout(200*time.Millisecond).
+				Should(BeFalse(), "whether the Fetch has returned before a new record was produced")
 
-			By("removing the ACL and producing a record: the fetch returns, and the next is denied")
+			By("removing the ACL " + rule + " and producing a record: the fetch returns, and the next is denied")
 			s.Revoke(ctx, rule)
-			Expect(producer.errorCodes(ctx, produceProbe("orders"))).To(HaveKeyWithValue("10.1.9.1", int16(noError)))
-			Eventually(fetchDone).WithContext(ctx).WithTimeout(15*time.Second).
-				Should(Receive(Not(HaveOccurred())), rule)
-			Expect(alice.errorCodes(ctx, fetchProbe("orders"))).To(HaveKeyWithValue("10.1.7.1",
-				kerr.TopicAuthorizationFailed.Code), rule)
+			producer.expectCodes(ctx, produceProbe("orders"), map[string]int16{"10.1.9.1": noError})
+			Eventually(hasReturned).WithContext(ctx).WithTimeout(15*time.Second).
+				Should(BeTrue(), "whether the waiting Fetch has returned")
+			Expect(<-fetchDone).NotTo(HaveOccurred(), "the waiting Fetch")
+			alice.expectCodes(ctx, fetchProbe("orders"),
+				map[string]int16{"10.1.7.1": kerr.TopicAuthorizationFailed.Code})
 		}
 
 		checkRemoval("allow alice READ Topic:orders from 10.1.7.1")
 		if stage.Checks("the removal of a CIDR ACL", stage.Ranges) {
 			checkRemoval("allow alice READ Topic:orders from 10.1.7.0/24")
 		}
+
+		By("the consumer's connection is still open")
 		stage.AllUp(alice.fleet)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -116,6 +116,7 @@ var _ = Describe("Among ACLs for nested CIDR ranges", Label("acl"), stage.Needs(
 				if order != "" {
 					slices.Reverse(rules)
 				}
+				byACLs(rules...)
 				for _, rule := range rules { // one request per ACL, so that the broker creates them in this order
 					s.Grant(ctx, rule)
 				}
@@ -124,6 +125,7 @@ var _ = Describe("Among ACLs for nested CIDR ranges", Label("acl"), stage.Needs(
 				s.RevokeAll(ctx)
 			}
 		}
+		byACLs()
 		table.check(ctx, "no ACL", v4, fetchProbe("orders"))
 		reportDecisionCount(len(table.rows), "one per group of connections, which stay open")
 	}, SpecTimeout(stage.Within(time.Minute)))

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -13,6 +14,17 @@ import (
 // noError is the error code of a successful response.
 const noError = 0
 
+// codeName returns the name and the number of an error code, such as "TOPIC_AUTHORIZATION_FAILED (29)".
+func codeName(code int16) string {
+	if code == noError {
+		return "NONE (0)"
+	}
+	if known := kerr.TypedErrorForCode(code); known.Code == code {
+		return fmt.Sprintf("%s (%d)", known.Message, code)
+	}
+	return fmt.Sprintf("unknown error (%d)", code)
+}
+
 // isDenied reports whether code is one of Kafka's authorization errors.
 func isDenied(code int16) bool {
 	return slices.Contains([]int16{
@@ -24,13 +36,16 @@ func isDenied(code int16) bool {
 // A probe is a request that needs a permission, together with a function that extracts the relevant error code from the
 // response.
 type probe struct {
+	name      string // the request and its resource, such as "Fetch for topic orders"
 	request   kmsg.Request
 	errorCode func(kmsg.Response) int16
 }
 
-// typedCode adapts a function on a concrete response type to the signature of probe.errorCode.
-func typedCode[R kmsg.Response](extractCode func(R) int16) func(kmsg.Response) int16 {
-	return func(resp kmsg.Response) int16 { return extractCode(resp.(R)) } //nolint:forcetypeassert // the response type matches the request
+// newProbe returns a probe whose error code is extracted from the concrete type of the response.
+func newProbe[R kmsg.Response](name string, req kmsg.Request, extractCode func(R) int16) probe {
+	return probe{name, req, func(resp kmsg.Response) int16 {
+		return extractCode(resp.(R)) //nolint:forcetypeassert // the response type matches the request
+	}}
 }
 
 // firstErrorCode returns the first code that is not 0, or 0 if there is none.
@@ -55,12 +70,14 @@ func produceProbe(topic string) probe {
 	partition.Records = record.Batch([]byte("x"))
 	t.Partitions = append(t.Partitions, partition)
 	req.Topics = append(req.Topics, t)
-	return probe{req, typedCode(func(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })}
+	return newProbe("Produce for topic "+topic, req, func(r *kmsg.ProduceResponse) int16 {
+		return r.Topics[0].Partitions[0].ErrorCode
+	})
 }
 
 // fetchProbe returns a probe that fetches from the start of partition 0. The request needs READ on the topic.
 func fetchProbe(topic string) probe {
-	return probe{fetchRequest(topic, 0), typedCode(fetchErrorCode)}
+	return newProbe("Fetch for topic "+topic, fetchRequest(topic, 0), fetchErrorCode)
 }
 
 // fetchErrorCode returns the response's top-level error code or, if that is 0, the first error code of a partition.
@@ -107,7 +124,13 @@ func metadataProbe(topic string, autoCreate bool) probe {
 	t := kmsg.NewMetadataRequestTopic()
 	t.Topic = &topic
 	req.Topics = append(req.Topics, t)
-	return probe{req, typedCode(func(r *kmsg.MetadataResponse) int16 { return r.Topics[0].ErrorCode })}
+	name := "Metadata for topic " + topic
+	if autoCreate {
+		name += " with auto-creation"
+	}
+	return newProbe(name, req, func(r *kmsg.MetadataResponse) int16 {
+		return r.Topics[0].ErrorCode
+	})
 }
 
 // joinGroupProbe returns a probe that sends the first JoinGroup of the classic protocol, which does not yet make the
@@ -122,7 +145,9 @@ func joinGroupProbe(group string) probe {
 	p := kmsg.NewJoinGroupRequestProtocol()
 	p.Name = "range"
 	req.Protocols = append(req.Protocols, p)
-	return probe{req, typedCode(func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode })}
+	return newProbe("JoinGroup for group "+group, req, func(r *kmsg.JoinGroupResponse) int16 {
+		return r.ErrorCode
+	})
 }
 
 // describeGroupProbe returns a probe that describes a group. The request needs DESCRIBE on the group.
@@ -130,7 +155,9 @@ func describeGroupProbe(group string) probe {
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Version = 4
 	req.Groups = []string{group}
-	return probe{req, typedCode(func(r *kmsg.DescribeGroupsResponse) int16 { return r.Groups[0].ErrorCode })}
+	return newProbe("DescribeGroups for group "+group, req, func(r *kmsg.DescribeGroupsResponse) int16 {
+		return r.Groups[0].ErrorCode
+	})
 }
 
 // idempotenceProbe returns a probe that requests a producer ID without a transactional ID. The request needs
@@ -140,13 +167,16 @@ func idempotenceProbe() probe {
 	req.Version = 4
 	req.ProducerID = -1 // The producer has no ID or epoch yet.
 	req.ProducerEpoch = -1
-	return probe{req, typedCode(func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })}
+	return newProbe("InitProducerId without a transactional ID", req, func(r *kmsg.InitProducerIDResponse) int16 {
+		return r.ErrorCode
+	})
 }
 
 // transactionProbe returns a probe that requests the producer ID of a transactional ID. The request needs WRITE on that
 // transactional ID.
 func transactionProbe(id string) probe {
 	p := idempotenceProbe()
+	p.name = "InitProducerId for transactional ID " + id
 	req := p.request.(*kmsg.InitProducerIDRequest) //nolint:forcetypeassert // idempotenceProbe builds this type
 	req.TransactionalID = &id
 	req.TransactionTimeoutMillis = 10_000

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"errors"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -21,28 +22,30 @@ var _ = Describe("A producer", Label("acl"), func() {
 		allowedProducer := s.Client(net4, "10.1.7.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"))
 		Expect(allowedProducer.ProduceSync(ctx, kgo.StringRecord("a"), kgo.StringRecord("b")).FirstErr()).
 			NotTo(HaveOccurred())
-		Expect(s.EndOffset(ctx, "orders", 0)).To(BeEquivalentTo(2))
+		Expect(s.EndOffset(ctx, "orders", 0)).To(BeEquivalentTo(2), "end offset of orders-0 after two allowed records")
 		deniedProducer := s.Client(net4, "10.1.8.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"),
 			kgo.RecordRetries(0))
-		Expect(deniedProducer.ProduceSync(ctx, kgo.StringRecord("c")).FirstErr()).To(Or(
-			MatchError(kerr.TopicAuthorizationFailed), MatchError(kerr.ClusterAuthorizationFailed)))
-		Expect(s.EndOffset(ctx, "orders", 0)).To(BeEquivalentTo(2))
+		err := deniedProducer.ProduceSync(ctx, kgo.StringRecord("c")).FirstErr()
+		denied := errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed)
+		Expect(denied).To(BeTrue(), "whether the producer on 10.1.8.0 gets TOPIC_AUTHORIZATION_FAILED or "+
+			"CLUSTER_AUTHORIZATION_FAILED (its error: %v)", err)
+		Expect(s.EndOffset(ctx, "orders", 0)).To(BeEquivalentTo(2), "end offset of orders-0 after the denied record")
 
 		By("only the allowed host gets a producer ID")
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
-		Expect(alice.errorCodes(ctx, idempotenceProbe())).
-			To(Equal(map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.ClusterAuthorizationFailed.Code}))
+		alice.expectCodes(ctx, idempotenceProbe(),
+			map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.ClusterAuthorizationFailed.Code})
 
-		By("a DENY for all topics takes that away")
+		By("with a DENY of WRITE on all topics, no host gets a producer ID")
 		s.Grant(ctx, "deny alice WRITE Topic:* from 10.1.7.0")
-		Expect(alice.errorCodes(ctx, idempotenceProbe())).To(Equal(map[string]int16{
+		alice.expectCodes(ctx, idempotenceProbe(), map[string]int16{
 			"10.1.7.0": kerr.ClusterAuthorizationFailed.Code, "10.1.8.0": kerr.ClusterAuthorizationFailed.Code,
-		}))
+		})
 
 		By("IDEMPOTENT_WRITE on the cluster is enough for the other host")
 		s.Grant(ctx, "allow alice IDEMPOTENT_WRITE Cluster from 10.1.8.0")
-		Expect(alice.errorCodes(ctx, idempotenceProbe())).
-			To(Equal(map[string]int16{"10.1.7.0": kerr.ClusterAuthorizationFailed.Code, "10.1.8.0": noError}))
+		alice.expectCodes(ctx, idempotenceProbe(),
+			map[string]int16{"10.1.7.0": kerr.ClusterAuthorizationFailed.Code, "10.1.8.0": noError})
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("is idempotent unless a DENY covers every topic that it may write to", func(ctx SpecContext) {
@@ -93,11 +96,11 @@ var _ = Describe("A producer", Label("acl"), func() {
 				{[]string{"allow * WRITE Topic:* from " + clientHost}, noError},
 				{[]string{"allow * ALL Topic:x* from " + clientHost}, noError},
 			} {
+				byACLs(test.rules...)
 				if test.rules != nil {
 					s.Grant(ctx, test.rules...)
 				}
-				Expect(alice.errorCodes(ctx, idempotenceProbe())).To(HaveKeyWithValue("10.1.7.1",
-					test.code), "%v", test.rules)
+				alice.expectCodes(ctx, idempotenceProbe(), map[string]int16{"10.1.7.1": test.code})
 				s.RevokeAll(ctx)
 			}
 		}
@@ -124,12 +127,12 @@ var _ = Describe("A producer", Label("acl"), func() {
 
 		By("another host, or another transactional ID, is denied")
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
-		Expect(alice.errorCodes(ctx, transactionProbe("pay-1"))).
-			To(Equal(map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.TransactionalIDAuthorizationFailed.Code}))
-		Expect(alice.errorCodes(ctx, transactionProbe("refunds"))).To(Equal(map[string]int16{
+		alice.expectCodes(ctx, transactionProbe("pay-1"),
+			map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.TransactionalIDAuthorizationFailed.Code})
+		alice.expectCodes(ctx, transactionProbe("refunds"), map[string]int16{
 			"10.1.7.0": kerr.TransactionalIDAuthorizationFailed.Code,
 			"10.1.8.0": kerr.TransactionalIDAuthorizationFailed.Code,
-		}))
+		})
 		deniedProducer := s.Client(net4, "10.1.8.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"),
 			kgo.TransactionalID("payments"))
 		// The client may request its producer ID here or on the first produce, so either call can return the
@@ -138,6 +141,8 @@ var _ = Describe("A producer", Label("acl"), func() {
 		if err == nil {
 			err = deniedProducer.ProduceSync(ctx, kgo.StringRecord("b")).FirstErr()
 		}
-		Expect(err).To(MatchError(kerr.TransactionalIDAuthorizationFailed))
+		denied := errors.Is(err, kerr.TransactionalIDAuthorizationFailed)
+		Expect(denied).To(BeTrue(),
+			"whether the producer on 10.1.8.0 gets TRANSACTIONAL_ID_AUTHORIZATION_FAILED (its error: %v)", err)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

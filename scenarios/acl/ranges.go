@@ -31,10 +31,12 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 			"fd00:1::7", "fd00:1:0:0:1::700")
 		bob := connectFromRange(ctx, s, net4, "10.1.7.0/24", "bob", 256)
 
-		Expect(slices.Equal(inside4.addresses, numberedAddresses("10.1.7.", "%d", 0, 255))).To(BeTrue())
-		Expect(slices.Equal(inside6.addresses, numberedAddresses("fd00:1::", "%x", 0x700, 0x7ff))).To(BeTrue())
+		Expect(slices.Equal(inside4.addresses, numberedAddresses("10.1.7.", "%d", 0, 255))).
+			To(BeTrue(), "whether the IPv4 clients have the addresses 10.1.7.0 to 10.1.7.255")
+		Expect(slices.Equal(inside6.addresses, numberedAddresses("fd00:1::", "%x", 0x700, 0x7ff))).
+			To(BeTrue(), "whether the IPv6 clients have the addresses fd00:1::700 to fd00:1::7ff")
 
-		By("only the addresses inside the ranges may read")
+		By("only the addresses inside 10.1.7.0/24 and fd00:1::700/120 may read")
 		for _, c := range []struct {
 			where   string
 			clients []*userClients
@@ -53,12 +55,13 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 				Name: "addresses allowed to read " + c.where, Value: float64(len(allowed)),
 				Note: fmt.Sprintf("clients; %d tried", len(tried)),
 			})
-			Expect(allowed).To(Equal(c.want), c.where)
+			Expect(wrongDecisions(allowed, c.want)).To(BeEmpty(),
+				"wrong decisions on Fetch for topic orders as User:alice from %d addresses %s", len(tried), c.where)
 		}
 
 		By("the ACLs allow no other user and no other operation")
-		Expect(bob.allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty(), "the ACL allows only alice")
-		Expect(inside4.allowedAddresses(ctx, produceProbe("orders"))).To(BeEmpty(), "the ACL allows only READ")
+		bob.expectAllowed(ctx, "READ from 10.1.7.0/24, only for alice", fetchProbe("orders"))
+		inside4.expectAllowed(ctx, "only READ from 10.1.7.0/24", produceProbe("orders"))
 		// The spec sent four probes from 256 addresses each, and one probe from the 12 addresses outside the ranges.
 		reportDecisionCount(256*4+12, "one connection each")
 	}, SpecTimeout(stage.Within(time.Minute)))
@@ -107,20 +110,21 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 			{"::10.1.7.0/120", nil}, // an IPv6 range, which does not contain the IPv4 addresses
 			{"::/96", nil},
 		} {
-			rule := stage.Rule("allow alice READ Topic:orders from " + test.host)
-			refusal := s.Create(ctx, rule)[0]
+			rule := "allow alice READ Topic:orders from " + test.host
+			By("creating and trying the ACL " + rule)
+			refusal := s.Create(ctx, stage.Rule(rule))[0]
 			if test.host == "10.1.7.0/023" {
 				Expect(refusal).To(Equal(stage.Refusal{
 					Code: kerr.InvalidRequest.Code,
 					Text: "Invalid CIDR notation '10.1.7.0/023': Could not parse [10.1.7.0/023]",
-				}))
+				}), "result of CreateAcls for the invalid host %q (INVALID_REQUEST expected)", test.host)
 				continue
 			}
-			Expect(refusal).To(Equal(stage.Refusal{}), test.host)
+			Expect(refusal).To(Equal(stage.Refusal{}), "result of CreateAcls for the host %q", test.host)
 			for _, group := range []*userClients{near4, far4, near6, far6} {
 				table.check(ctx, test.host, group, fetchProbe("orders"), intersect(group.addresses, test.want)...)
 			}
-			s.Revoke(ctx, "allow alice READ Topic:orders from "+test.host)
+			s.Revoke(ctx, rule)
 		}
 		reportDecisionCount(len(table.rows), "one per group of connections, which stay open")
 	}, SpecTimeout(stage.Within(time.Minute)))
@@ -142,7 +146,7 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		By("a consumer group reads it")
 		consumer := s.Client(net4, "10.1.8.9",
 			"SASL_PLAINTEXT", "bob", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
-		Expect(pollFirstValue(ctx, consumer)).To(Equal("a"))
+		Expect(pollFirstValue(ctx, consumer)).To(Equal("a"), "value of the first record that User:bob consumed")
 		Expect(consumer.CommitUncommittedOffsets(ctx)).To(Succeed())
 	}, SpecTimeout(stage.Within(time.Minute)))
 
@@ -153,25 +157,27 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0/24", "allow alice WRITE Topic:orders from ::/0")
 
-		By("IPv4 clients match only the IPv4 range, on both listeners")
+		const acls = "READ from 10.1.7.0/24, WRITE from ::/0"
 		for _, listener := range []string{"BOTH", "FOUR"} {
+			By("IPv4 clients match only the IPv4 range, on the listener " + listener)
 			g := s.Group(net4, listener, "alice", 2)
 			g.Source = s.Network(net4).These("10.1.7.1", "10.1.8.1")
 			g.From = nil // From describes the default source addresses, which no longer apply.
 			v4 := connect(ctx, s, g)
-			Expect(v4.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal([]string{"10.1.7.1"}), listener)
-			Expect(v4.allowedAddresses(ctx, produceProbe("orders"))).To(BeEmpty(), "%s: ::/0 is IPv6 only", listener)
+			v4.expectAllowed(ctx, acls, fetchProbe("orders"), "10.1.7.1")
+			v4.expectAllowed(ctx, acls, produceProbe("orders"))
 		}
 
 		By("an IPv6 client matches only the IPv6 range")
 		g := s.Group(net6, "BOTH", "alice", 1)
 		v6 := connect(ctx, s, g)
-		Expect(v6.allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty())
-		Expect(v6.allowedAddresses(ctx, produceProbe("orders"))).To(HaveLen(1))
+		v6.expectAllowed(ctx, acls, fetchProbe("orders"))
+		v6.expectAllowed(ctx, acls, produceProbe("orders"), v6.addresses...)
 
 		By("the list shows IPv4 clients with IPv4 addresses")
 		for _, row := range s.Connections(ctx) {
-			Expect(row.ClientAddress).NotTo(ContainSubstring("ffff"), "a mapped address is printed as IPv4")
+			Expect(row.ClientAddress).NotTo(ContainSubstring("ffff"),
+				"listed client address on the listener %s (not to be shown as IPv4-mapped)", row.ListenerName)
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -2,10 +2,10 @@ package acl
 
 import (
 	"reflect"
+	"strings"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
-	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -53,11 +53,12 @@ func checkRequests(ctx SpecContext, wideHost string, narrowHosts []string, extra
 		}
 	}
 
-	By("an ALLOW for the narrow hosts")
+	narrow := strings.Join(narrowHosts, " and ")
+	By("an ALLOW from " + narrow)
 	grant("allow alice", narrowHosts...)
 	check("ALLOW", inside)
 
-	By("a DENY for the narrow hosts inside a wider ALLOW")
+	By("a DENY from " + narrow + " inside an ALLOW from " + wideHost)
 	s.RevokeAll(ctx)
 	grant("allow alice", wideHost)
 	grant("deny *", narrowHosts...)
@@ -65,6 +66,6 @@ func checkRequests(ctx SpecContext, wideHost string, narrowHosts []string, extra
 
 	By("a super user is allowed despite the DENY")
 	for _, p := range probes {
-		Expect(admin.allowedAddresses(ctx, p)).To(Equal(inside), "a super user's %T", p.request)
+		admin.expectAllowed(ctx, "DENY for all users from "+narrow, p, inside...)
 	}
 }

@@ -30,7 +30,7 @@ var _ = Describe("This suite", Label("acl"), func() {
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 		for _, p := range allProbes() {
 			Expect(collectCheckFailures(ctx, alice, p, "10.1.7.0")).To(ContainElement(ContainSubstring("10.1.8.0")),
-				"%T", p.request)
+				"failures of the suite's check that only 10.1.7.0 may send %s, without an authorizer", p.name)
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 
@@ -41,17 +41,19 @@ var _ = Describe("This suite", Label("acl"), func() {
 
 		By("without ACLs, every check that expects an allowed address fails")
 		for _, p := range allProbes() {
-			Expect(collectCheckFailures(ctx, alice, p, "10.1.7.0")).NotTo(BeEmpty(), "%T", p.request)
+			Expect(collectCheckFailures(ctx, alice, p, "10.1.7.0")).
+				NotTo(BeEmpty(), "failures of the suite's check that 10.1.7.0 may send %s", p.name)
 		}
 
 		By("with ACLs, only the correct expectation passes")
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0", "allow alice WRITE Topic:orders")
 		for _, wrong := range [][]string{{"10.1.7.0", "10.1.8.0"}, {}, {"10.1.8.0"}} {
-			Expect(collectCheckFailures(ctx, alice, fetchProbe("orders"), wrong...)).NotTo(BeEmpty(), "%v", wrong)
+			Expect(collectCheckFailures(ctx, alice, fetchProbe("orders"), wrong...)).NotTo(BeEmpty(),
+				"failures of the suite's check with the wrong expectation that exactly %v may fetch", wrong)
 		}
 		Expect(collectCheckFailures(ctx, alice, produceProbe("orders"), "10.1.7.0")).
-			NotTo(BeEmpty(), "this ACL matches every address")
+			NotTo(BeEmpty(), "failures of the suite's check that only 10.1.7.0 may produce, although every address may")
 		Expect(collectCheckFailures(ctx, alice, fetchProbe("orders"), "10.1.7.0")).
-			To(BeEmpty(), "this expectation is correct")
+			To(BeEmpty(), "failures of the suite's check with the correct expectation that only 10.1.7.0 may fetch")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
