@@ -20,30 +20,36 @@ var _ = Describe("A client with config.push.allowed.keys", Label("configpush"), 
 		f := newFixture(ctx, storePolicy)
 
 		By("the list replaces the built-in one, and is not pushed itself")
-		Expect(f.pushAllowedKeys(ctx, "acks,linger.ms").storedKeys).To(ConsistOf("acks", "linger.ms"))
+		Expect(f.pushAllowedKeys(ctx, "acks,linger.ms").storedKeys).
+			To(ConsistOf("acks", "linger.ms"), "keys stored with config.push.allowed.keys=acks,linger.ms")
 
 		By("a list that names itself is pushed")
 		Expect(f.pushAllowedKeys(ctx, "acks,config.push.allowed.keys").storedKeys).
-			To(ConsistOf("acks", "config.push.allowed.keys"))
+			To(ConsistOf("acks", "config.push.allowed.keys"),
+				"keys stored with config.push.allowed.keys=acks,config.push.allowed.keys")
 
 		By("a sensitive key and a sensitive value are left out")
 		attempt := f.pushAllowedKeys(ctx, "acks,bootstrap.servers,client.rack", kgo.Rack("a password=hunter2"))
-		Expect(attempt.storedKeys).To(ConsistOf("acks"))
-		Expect(attempt.warnings).To(And(ContainSubstring("bootstrap.servers"), ContainSubstring("client.rack")))
+		Expect(attempt.storedKeys).
+			To(ConsistOf("acks"), "keys stored with config.push.allowed.keys=acks,bootstrap.servers,client.rack")
+		Expect(attempt.warnings).To(And(ContainSubstring("bootstrap.servers"), ContainSubstring("client.rack")),
+			"warnings in the client's log")
 	}, SpecTimeout(time.Minute))
 
 	It("sends no push if all keys are sensitive, or if it would be too large", Label(kip.ConfigPush), func(ctx SpecContext) {
 		f := newFixture(ctx, storePolicy)
-		Expect(f.pushAllowedKeys(ctx, "acks").requests).To(Equal(1))
+		Expect(f.pushAllowedKeys(ctx, "acks").requests).
+			To(Equal(1), "PushConfig requests sent with config.push.allowed.keys=acks")
 
 		By("all keys are sensitive")
-		Expect(f.pushAllowedKeys(ctx, "bootstrap.servers,sasl.jaas.config").requests).To(BeZero())
+		Expect(f.pushAllowedKeys(ctx, "bootstrap.servers,sasl.jaas.config").requests).
+			To(BeZero(), "PushConfig requests sent with config.push.allowed.keys=bootstrap.servers,sasl.jaas.config")
 
 		By("the key and its value exceed the broker's default limit")
 		longID := strings.Repeat("x", configpush.DefaultMaxBytes)
 		attempt := f.pushAllowedKeys(ctx, "transactional.id", kgo.TransactionalID(longID))
-		Expect(attempt.requests).To(BeZero())
-		Expect(attempt.warnings).To(ContainSubstring("too large"))
+		Expect(attempt.requests).To(BeZero(), "PushConfig requests sent with an oversized transactional.id")
+		Expect(attempt.warnings).To(ContainSubstring("too large"), "warnings in the client's log")
 	}, SpecTimeout(time.Minute))
 })
 

@@ -20,38 +20,41 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 	It("is not advertised by a broker without a policy, and clients do not use it", Label(kip.ConfigPush), func(ctx SpecContext) {
 		f := newFixture(ctx)
 		for _, login := range suitekit.Logins() {
-			By(login.Listener)
+			By("connecting over " + login.Listener + " to a broker without a policy")
 			g := f.pushingClient(login.Listener, login.User)
 			g.HelloVersion = -1 // The client sends no ApiVersions request while it connects.
 			// On a listener without SASL, also check an ApiVersions request that is the very first request of its
 			// connection.
 			if !g.Protocol.SASL() {
 				clients := f.Connect(ctx, g)
-				Expect(advertisesPushConfig(ctx, clients)).To(BeFalse())
+				Expect(advertisesPushConfig(ctx, clients)).
+					To(BeFalse(), "whether the broker advertises PushConfig in a connection's first response")
 			}
 
 			// A client that pushes anyway gets an error and keeps its connection.
 			clients := f.Connect(ctx,
 				f.pushingClient(login.Listener, login.User, fleet.Config{Key: "acks", Value: "1"}))
-			Expect(clients.Records()[0].Push).To(BeEquivalentTo(kerr.UnsupportedVersion.Code))
-			Expect(advertisesPushConfig(ctx, clients)).To(BeFalse())
+			Expect(clients.Records()[0].Push).To(BeEquivalentTo(kerr.UnsupportedVersion.Code),
+				"error code of PushConfig (UNSUPPORTED_VERSION expected)")
+			Expect(advertisesPushConfig(ctx, clients)).
+				To(BeFalse(), "whether the broker advertises PushConfig after a refused push")
 
 			traffic := &recorder{}
 			hook := push.New(push.Config{})
 			c := f.newRecordedClient(login.Listener, login.User, traffic, kgo.WithHooks(hook))
 			Expect(c.Ping(ctx)).To(Succeed())
 			result, _ := hook.Result()
-			Expect(result.Outcome).To(Equal(push.Unsupported))
-			Expect(traffic.pushCount()).To(BeZero())
+			Expect(result.Outcome).To(Equal(push.Unsupported), "outcome of the franz-go client's push")
+			Expect(traffic.pushCount()).To(BeZero(), "PushConfig requests that the franz-go client sent")
 		}
 	}, SpecTimeout(time.Minute))
 
 	It("changes nothing for a client that is too old for it, or has it switched off", Label(kip.ConfigPush), func(ctx SpecContext) {
 		f := newFixture(ctx, storePolicy)
 		for _, login := range suitekit.Logins() {
-			By(login.Listener)
+			By("connecting clients that do not push over " + login.Listener)
 			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User))
-			Expect(advertisesPushConfig(ctx, clients)).To(BeTrue())
+			Expect(advertisesPushConfig(ctx, clients)).To(BeTrue(), "whether the broker advertises PushConfig")
 			withoutHook, withDisabledHook := &recorder{}, &recorder{}
 			hook := push.New(push.Config{Disable: true})
 			optionsByRecorder := map[*recorder][]kgo.Opt{withoutHook: nil, withDisabledHook: {kgo.WithHooks(hook)}}
@@ -59,11 +62,15 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 				options = append(options, kgo.DisableClientMetrics())
 				client := f.newRecordedClient(login.Listener, login.User, traffic, options...)
 				Expect(client.Ping(ctx)).To(Succeed())
-				Expect(traffic.pushCount()).To(BeZero())
+				Expect(traffic.pushCount()).
+					To(BeZero(), "PushConfig requests of a client that lacks the feature or has it switched off")
 			}
-			Expect(withDisabledHook.allEvents()).To(Equal(withoutHook.allEvents()), "both look the same to the broker")
+			Expect(withDisabledHook.allEvents()).To(Equal(withoutHook.allEvents()),
+				"requests and responses of a client with pushes switched off, compared with one that lacks the feature")
 		}
-		Expect(f.storedConfigs(ctx)).To(BeEmpty())
+
+		By("the broker stored nothing")
+		Expect(f.storedConfigs(ctx)).To(BeEmpty(), "clients with a stored configuration")
 	}, SpecTimeout(time.Minute))
 })
 
@@ -75,7 +82,7 @@ func advertisesPushConfig(ctx SpecContext, clients *fleet.Fleet) bool {
 	resp, err := clients.Call(ctx, 0, req)
 	Expect(err).NotTo(HaveOccurred())
 	keys := resp.(*kmsg.ApiVersionsResponse).ApiKeys //nolint:forcetypeassert // the response type matches the request
-	Expect(keys).NotTo(BeEmpty())
+	Expect(keys).NotTo(BeEmpty(), "APIs in the ApiVersions response")
 	for i := range keys {
 		if keys[i].ApiKey == keyPushConfig {
 			return true

@@ -45,30 +45,38 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		startTime := f.Metrics(ctx)["process_start_time_seconds"]
 
 		for _, login := range suitekit.Logins() {
-			By(login.Listener)
+			By("making the policy panic, fail and accept over " + login.Listener)
 			clients := f.Connect(ctx,
 				f.pushingClient(login.Listener, login.User, faultTrigger("panic")),
 				f.pushingClient(login.Listener, login.User, faultTrigger("fail")),
 				f.pushingClient(login.Listener, login.User, faultTrigger("none")))
-			for i, want := range []int16{kerr.UnknownServerError.Code, kerr.UnknownServerError.Code, 0} {
-				Expect(clients.Records()[i].Push).To(Equal(want))
-			}
+			records := clients.Records()
+			Expect(records[0].Push).To(Equal(kerr.UnknownServerError.Code),
+				"error code of a PushConfig on which the policy panics (UNKNOWN_SERVER_ERROR expected)")
+			Expect(records[1].Push).To(Equal(kerr.UnknownServerError.Code),
+				"error code of a PushConfig on which the policy fails (UNKNOWN_SERVER_ERROR expected)")
+			Expect(records[2].Push).To(BeZero(), "error code of a PushConfig that the policy accepts")
 			resp := sendPush(ctx, clients, faultTrigger("panic"))
-			Expect(stringOrEmpty(resp.ErrorMessage)).To(Equal("The client config policy failed."))
-			Expect(sendPush(ctx, clients, faultTrigger("none")).ErrorCode).To(BeZero(), "the connection stays open")
+			Expect(stringOrEmpty(resp.ErrorMessage)).To(Equal("The client config policy failed."),
+				"error message of a PushConfig on which the policy panics")
+			Expect(sendPush(ctx, clients, faultTrigger("none")).ErrorCode).
+				To(BeZero(), "error code of a valid PushConfig on the same connection after the panic")
 			stage.AllUp(clients)
 		}
 
 		By("the broker counted and logged each failure, and other clients were served")
 		listenerCount := len(suitekit.Logins())
 		// On each listener, two pushes panicked, one failed and two were accepted.
-		Expect(f.pushCount(ctx, "policy_panic")).To(Equal(2 * listenerCount))
-		Expect(f.pushCount(ctx, "policy_error")).To(Equal(listenerCount))
-		Expect(f.pushCount(ctx, "accepted")).To(Equal(2 * listenerCount))
-		Expect(f.Metrics(ctx)["process_start_time_seconds"]).To(Equal(startTime), "it is the same process")
-		Expect(f.LogText()).To(And(ContainSubstring("panic: runtime error"), ContainSubstring("failure injected")))
-		stage.AllUp(bystanders)
-		Expect(bystanders.Stats().Failures).To(BeZero())
+		Expect(f.pushCount(ctx, "policy_panic")).
+			To(Equal(2*listenerCount), "pushes that the broker counted as policy_panic")
+		Expect(f.pushCount(ctx, "policy_error")).
+			To(Equal(listenerCount), "pushes that the broker counted as policy_error")
+		Expect(f.pushCount(ctx, "accepted")).To(Equal(2*listenerCount), "pushes that the broker counted as accepted")
+		Expect(f.Metrics(ctx)["process_start_time_seconds"]).
+			To(Equal(startTime), "the broker's process_start_time_seconds, which a restart changes")
+		Expect(f.LogText()).
+			To(And(ContainSubstring("panic: runtime error"), ContainSubstring("failure injected")), "the broker's log")
+		expectServed(bystanders)
 	}, SpecTimeout(2*time.Minute))
 
 	It("by being slow makes the push time out, and works again afterwards, over each protocol", func(ctx SpecContext) {
@@ -76,20 +84,23 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		bystanders := f.ConnectBystanders(ctx, otherNet, 2)
 
 		for _, login := range suitekit.Logins() {
-			By(login.Listener)
+			By("pushing over " + login.Listener + " to a policy that sleeps for 900 ms, and then does not")
 			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, faultTrigger("sleep")))
-			Expect(clients.Records()[0].Push).To(BeEquivalentTo(kerr.UnknownServerError.Code))
+			Expect(clients.Records()[0].Push).To(BeEquivalentTo(kerr.UnknownServerError.Code),
+				"error code of a push slower than client.config.policy.timeout.ms (UNKNOWN_SERVER_ERROR expected)")
 			resp := sendPush(ctx, clients, faultTrigger("sleep"))
-			Expect(stringOrEmpty(resp.ErrorMessage)).To(Equal("The client config policy took longer than 400ms."))
+			Expect(stringOrEmpty(resp.ErrorMessage)).To(Equal("The client config policy took longer than 400ms."),
+				"error message of a push slower than client.config.policy.timeout.ms")
 			Eventually(func() int16 { return sendPush(ctx, clients, faultTrigger("none")).ErrorCode }).
-				WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+				WithContext(ctx).WithTimeout(timeout).Should(BeZero(),
+				"error code of a valid PushConfig after the slow ones")
 		}
 
 		By("the broker counted the timeouts, and other clients were served")
-		Expect(f.pushCount(ctx, "timeout")).To(BeNumerically(">=", 2*len(suitekit.Logins())))
-		Expect(f.pushCount(ctx, "policy_error")).To(BeZero())
-		stage.AllUp(bystanders)
-		Expect(bystanders.Stats().Failures).To(BeZero())
+		Expect(f.pushCount(ctx, "timeout")).
+			To(BeNumerically(">=", 2*len(suitekit.Logins())), "pushes that the broker counted as timeout")
+		Expect(f.pushCount(ctx, "policy_error")).To(BeZero(), "pushes that the broker counted as policy_error")
+		expectServed(bystanders)
 	}, SpecTimeout(2*time.Minute))
 
 	It("by hanging blocks only clients that push, and their connections do not leak, over each protocol", Label(kip.ConfigPush), func(ctx SpecContext) {
@@ -104,7 +115,8 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		sleepers := f.Connect(ctx, groups...)
 		sleeperCount := len(sleepers.Records())
 		// Listing also opens an admin connection that stays open, so it must come before the baselines below.
-		Expect(f.Connections(ctx)).To(HaveLen(sleeperCount + len(bystanders.Records())))
+		Expect(f.Connections(ctx)).
+			To(HaveLen(sleeperCount+len(bystanders.Records())), "listed connections before any push")
 		metricsBefore := f.Metrics(ctx)
 		descriptors := f.BrokerFiles(ctx)
 
@@ -115,7 +127,8 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		}
 		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).
 			WithContext(ctx).WithTimeout(timeout).
-			Should(BeEquivalentTo(sleeperCount-policyWorkers), "four sleep, and the others wait")
+			Should(BeEquivalentTo(sleeperCount-policyWorkers),
+				"pushes that wait for the policy (brokerlab_config_push_queue), while it hangs on %d", policyWorkers)
 
 		By("the broker still serves clients that do not push")
 		for _, login := range suitekit.Logins() {
@@ -125,8 +138,9 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		}
 		requestsBefore := bystanders.Stats().Requests
 		Eventually(func() int64 { return bystanders.Stats().Requests }).WithContext(ctx).WithTimeout(timeout).
-			Should(BeNumerically(">", requestsBefore+100))
-		Expect(results).NotTo(Receive(), "clients that push are waiting")
+			Should(BeNumerically(">", requestsBefore+100), "completed requests of the clients that do not push")
+		ended := len(results)
+		Expect(ended).To(BeZero(), "pushes that have ended although the policy hangs")
 
 		By("closing the waiting clients with FIN and RST")
 		evenID := func(r fleet.Record) bool { return r.ID%2 == 0 }
@@ -134,24 +148,30 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		Expect(err).NotTo(HaveOccurred())
 		_, err = sleepers.CloseWhere(nil, fleet.RST)
 		Expect(err).NotTo(HaveOccurred())
-		Expect(sleepers.UpCount()).To(BeZero())
-		for range sleeperCount {
-			Eventually(results).WithContext(ctx).WithTimeout(timeout).Should(Receive(HaveOccurred()))
+		Expect(sleepers.UpCount()).To(BeZero(), "pushing clients that are still connected")
+		nextPushFailed := func() bool { return len(results) > 0 && <-results != nil }
+		for i := range sleeperCount {
+			Eventually(nextPushFailed).WithContext(ctx).WithTimeout(timeout).
+				Should(BeTrue(), "whether %d of the %d waiting pushes have ended with an error", i+1, sleeperCount)
 		}
 
 		By("their connections, file descriptors and goroutines are released")
 		Eventually(func() int {
 			return len(f.Connections(ctx))
-		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(len(bystanders.Records())), "none of them is listed")
-		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
-		Eventually(func() int {
-			return f.BrokerFiles(ctx)
-		}).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<",
-			descriptors-sleeperCount/2), "their file descriptors are closed; other clients' may vary")
+		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(len(bystanders.Records())),
+			"listed connections, with only the clients that do not push left")
+		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero(),
+			"the broker's sockets in CLOSE_WAIT")
+		// The descriptors of other clients may vary.
+		Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).
+			Should(BeNumerically("<", descriptors-sleeperCount/2),
+				"the broker's file descriptors (%d before %d clients closed)", descriptors, sleeperCount)
+		// Some workers start on first use, so the bound is one more goroutine per client.
 		Eventually(func() float64 { return f.Metrics(ctx)["go_goroutines"] }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeNumerically("<", metricsBefore["go_goroutines"]+float64(sleeperCount)),
-				"fewer goroutines than one per client; some workers start on first use")
-		Expect(f.Metrics(ctx)["brokerlab_config_push_queue"]).To(BeNumerically("<=", sleeperCount-policyWorkers))
+				"the broker's goroutines (%.0f before %d clients pushed)", metricsBefore["go_goroutines"], sleeperCount)
+		Expect(f.Metrics(ctx)["brokerlab_config_push_queue"]).To(BeNumerically("<=", sleeperCount-policyWorkers),
+			"pushes that wait for the policy (brokerlab_config_push_queue)")
 
 		By("their slots are free again")
 		for range 2 { // If the slots had leaked, these 20 new clients would exceed max.connections.
@@ -159,10 +179,12 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			_, err = clients.CloseWhere(nil, fleet.FIN)
 			Expect(err).NotTo(HaveOccurred())
 			Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(timeout).
-				Should(Equal(len(bystanders.Records())))
+				Should(Equal(len(bystanders.Records())),
+					"listed connections after %d new clients have connected and closed", sleeperCount)
 		}
-		stage.AllUp(bystanders)
-		Expect(bystanders.Stats().Failures).To(BeZero())
+
+		By("other clients were served throughout")
+		expectServed(bystanders)
 	}, SpecTimeout(3*time.Minute))
 
 	It("by hanging makes pushes fail once its queue is full, over each protocol", func(ctx SpecContext) {
@@ -185,31 +207,38 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		}
 		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_bytes_total"] }).
 			WithContext(ctx).WithTimeout(timeout).
-			Should(BeEquivalentTo(policyWorkers * len("fatesleep"))) // the key and value of each push
+			Should(BeEquivalentTo(policyWorkers*len("fatesleep")),
+				"bytes of the pushed keys and values (brokerlab_config_push_bytes_total)")
 		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).
-			WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+			WithContext(ctx).WithTimeout(timeout).Should(BeZero(),
+			"pushes that wait for the policy (brokerlab_config_push_queue)")
 
 		By("four large pushes fill its queue")
 		for i := range queued {
 			pushInBackground(ctx, sleepers, policyWorkers+i, results, largeConfigs...)
 			Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).
-				WithContext(ctx).WithTimeout(timeout).Should(BeEquivalentTo(i + 1))
+				WithContext(ctx).WithTimeout(timeout).Should(BeEquivalentTo(i+1),
+				"pushes that wait for the policy (brokerlab_config_push_queue)")
 		}
 
 		for _, login := range suitekit.Logins() {
 			By("one more push fails over " + login.Listener)
 			clients := f.Connect(ctx, f.Group(clientNet, login.Listener, login.User, 1))
 			resp := sendPush(ctx, clients, largeConfigs...)
-			Expect(resp.ErrorCode).To(BeEquivalentTo(kerr.UnknownServerError.Code))
-			Expect(stringOrEmpty(resp.ErrorMessage)).To(Equal("The client config policy is overloaded."))
-			Expect(advertisesPushConfig(ctx, clients)).To(BeTrue(), "the connection stays open")
+			Expect(resp.ErrorCode).To(BeEquivalentTo(kerr.UnknownServerError.Code),
+				"error code of PushConfig while the policy's queue is full (UNKNOWN_SERVER_ERROR expected)")
+			Expect(stringOrEmpty(resp.ErrorMessage)).To(Equal("The client config policy is overloaded."),
+				"error message of PushConfig while the policy's queue is full")
+			Expect(advertisesPushConfig(ctx, clients)).
+				To(BeTrue(), "whether the broker advertises PushConfig on the same connection afterwards")
 		}
 
 		By("the earlier pushes still wait, and other clients were served")
-		Expect(f.pushCount(ctx, "overload")).To(Equal(len(suitekit.Logins())))
-		Expect(results).NotTo(Receive(), "earlier pushes are still waiting")
-		stage.AllUp(bystanders)
-		Expect(bystanders.Stats().Failures).To(BeZero())
+		Expect(f.pushCount(ctx, "overload")).
+			To(Equal(len(suitekit.Logins())), "pushes that the broker counted as overload")
+		ended := len(results)
+		Expect(ended).To(BeZero(), "earlier pushes that have ended although the policy hangs")
+		expectServed(bystanders)
 		Expect(sleepers.Close()).To(Succeed())
 	}, SpecTimeout(3*time.Minute))
 })

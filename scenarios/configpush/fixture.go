@@ -75,6 +75,13 @@ func sendPush(ctx context.Context, clients *fleet.Fleet, configs ...fleet.Config
 	return resp.(*protocol.PushConfigResponse) //nolint:forcetypeassert // the response type matches the request
 }
 
+// expectServed fails the spec unless all of these clients, which do not push, are connected and have had no error.
+func expectServed(bystanders *fleet.Fleet) {
+	GinkgoHelper()
+	stage.AllUp(bystanders)
+	Expect(bystanders.Stats().Failures).To(BeZero(), "failed Metadata requests of the clients that do not push")
+}
+
 // stringOrEmpty returns the string that text points to, or "" if text is nil.
 func stringOrEmpty(text *string) string {
 	if text == nil {

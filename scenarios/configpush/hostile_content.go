@@ -34,29 +34,32 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 		g := f.pushingClient("SASL_SSL", "alice", hostileConfigs...)
 		g.ClientID = "\x1b[31m\u202ered"
 		client := f.Connect(ctx, g)
-		Expect(client.Records()[0].Push).To(BeZero())
+		Expect(client.Records()[0].Push).To(BeZero(), "error code of PushConfig")
 
 		By("everything is stored and shown as printable text, and the secrets are redacted")
 		rows := f.storedConfigs(ctx)
-		Expect(rows).To(HaveLen(1))
-		Expect(rows[0].ClientID).To(Equal(`\x1b[31m\u202ered`))
+		Expect(rows).To(HaveLen(1), "clients with a stored configuration")
+		Expect(rows[0].ClientID).To(Equal(`\x1b[31m\u202ered`), "client ID in DescribeClientConfigs")
 		entries := rows[0].Configurations[0].Entries
-		Expect(entries).To(HaveLen(len(hostileConfigs)))
+		Expect(entries).To(HaveLen(len(hostileConfigs)), "stored config entries")
 		for i := range entries {
 			e := &entries[i]
-			Expect(e.Key).To(Equal(configpush.Printable(hostileConfigs[i].Key)))
+			Expect(e.Key).To(Equal(configpush.Printable(hostileConfigs[i].Key)), "key of stored entry %d", i)
 			for _, text := range []string{e.Key, e.Value} {
-				Expect(utf8.ValidString(text)).To(BeTrue(), "%q", text)
+				Expect(utf8.ValidString(text)).To(BeTrue(), "whether the stored text %q is valid UTF-8", text)
 				for _, r := range text {
-					Expect(unicode.IsPrint(r)).To(BeTrue(), "%q", text)
+					Expect(unicode.IsPrint(r)).To(BeTrue(), "whether %U in the stored text %q is printable", r, text)
 				}
 			}
-			Expect(e.Type).To(Equal(hostileConfigs[i].Type))
+			Expect(e.Type).To(Equal(hostileConfigs[i].Type), "config type of the stored key %q", e.Key)
 			// Only the last three configs contain secrets.
-			Expect(e.Redacted).To(Equal(i >= len(hostileConfigs)-3), "%s", e.Key)
+			Expect(e.Redacted).
+				To(Equal(i >= len(hostileConfigs)-3), "whether the value of the key %q is redacted", e.Key)
 		}
-		Expect(f.LogText()).NotTo(ContainSubstring("hunter2"))
-		Expect(fmt.Sprint(rows)).NotTo(ContainSubstring("hunter2"))
+		Expect(f.LogText()).
+			NotTo(ContainSubstring("hunter2"), "the broker's log, which must not show a pushed password")
+		Expect(fmt.Sprint(rows)).NotTo(ContainSubstring("hunter2"),
+			"the DescribeClientConfigs response, which must not show a pushed password")
 	}, SpecTimeout(time.Minute))
 
 	It("with 100,000 keys is refused by default, and stored whole if the limit allows it", func(ctx SpecContext) {
@@ -69,7 +72,8 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 		By("the default limit refuses the push")
 		begin := time.Now()
 		client := f.Connect(ctx, f.pushingClient("SASL_PLAINTEXT", "alice", manyConfigs...))
-		Expect(client.Records()[0].Push).To(Equal(codeTooLarge))
+		Expect(client.Records()[0].Push).To(Equal(codeTooLarge),
+			"error code of PushConfig with %d keys (CONFIG_TOO_LARGE expected)", len(manyConfigs))
 		report.Attach(report.Figure{
 			Name:  fmt.Sprintf("time to refuse %d keys", len(manyConfigs)),
 			Value: milliseconds(time.Since(begin)), Unit: "ms",
@@ -78,11 +82,12 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 		By("a higher limit lets the broker store all of it")
 		f.Set(ctx, "client.config.max.bytes=100000000")
 		begin = time.Now()
-		Expect(sendPush(ctx, client, manyConfigs...).ErrorCode).To(BeZero())
+		Expect(sendPush(ctx, client, manyConfigs...).ErrorCode).To(BeZero(),
+			"error code of PushConfig with %d keys and client.config.max.bytes=100000000", len(manyConfigs))
 		report.Attach(report.Figure{Name: "time to store them", Value: milliseconds(time.Since(begin)), Unit: "ms"})
 		rows := f.storedConfigs(ctx)
-		Expect(rows).To(HaveLen(1))
-		Expect(rows[0].Configurations[0].Entries).To(HaveLen(len(manyConfigs)))
+		Expect(rows).To(HaveLen(1), "clients with a stored configuration")
+		Expect(rows[0].Configurations[0].Entries).To(HaveLen(len(manyConfigs)), "stored config entries")
 		Expect(f.Ping(ctx)).To(Succeed())
 	}, SpecTimeout(2*time.Minute))
 })

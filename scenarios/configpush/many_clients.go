@@ -1,8 +1,11 @@
 package configpush
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -46,8 +49,11 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		steady := f.SteadyGroup(otherNet, "SASL_SSL", "alice", 20)
 		// The bystanders run in a separate process, so that the pushing clients in this process do not delay them.
 		bystanders := f.Workers(ctx, fleet.Plan{Groups: []fleet.Group{steady}})
-		Eventually(bystanders.Records).WithContext(ctx).WithTimeout(timeout).
-			Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
+		Eventually(func() (int64, error) {
+			records, err := bystanders.Records()
+			return fewestRequests(records), err
+		}).WithContext(ctx).WithTimeout(timeout).
+			Should(BeNumerically(">", 20), "fewest completed requests among the clients that do not push")
 		baseline, err := bystanders.Latencies()
 		Expect(err).NotTo(HaveOccurred())
 
@@ -90,29 +96,48 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		})
 		report.Attach(report.Figure{Name: "slowest push", Value: float64(latency.Max()) / 1e6, Unit: "s"})
 		report.Attach(report.NewLatency("config push", latency))
-		Expect(codes).To(Equal(map[int16]int{0: count}), "every push is accepted in time")
+		Expect(codes).To(Equal(map[int16]int{0: count}), "PushConfig responses per error code")
 
 		By("the other clients were served meanwhile")
-		Expect(bystanders.Records()).To(HaveEach(And(HaveField("Outcome", fleet.Up), HaveField("Failures", BeZero()))))
-		Expect(latenciesDuring).To(HaveKey(fleet.RequestLatency), "the others were served meanwhile")
+		others, err := bystanders.Records()
+		Expect(err).NotTo(HaveOccurred())
+		Expect(others).NotTo(BeEmpty(), "clients that do not push")
+		for i := range others {
+			other := &others[i]
+			Expect(other.Outcome).To(Equal(fleet.Up), "state of the client at %s, which does not push", other.Local)
+			Expect(other.Failures).
+				To(BeZero(), "failed Metadata requests of the client at %s, which does not push", other.Local)
+		}
+		Expect(slices.Collect(maps.Keys(latenciesDuring))).To(ContainElement(fleet.RequestLatency),
+			"kinds of latency that the other clients measured during the pushes")
 		report.Attach(report.NewLatency("other clients' requests before the pushes", baseline[fleet.RequestLatency]))
 		report.Attach(report.NewLatency("other clients' requests during the pushes",
 			latenciesDuring[fleet.RequestLatency]))
 
 		By("each client's configuration is stored")
-		Expect(f.pushCount(ctx, "accepted")).To(Equal(count))
-		Expect(rows).To(HaveLen(count))
+		Expect(f.pushCount(ctx, "accepted")).To(Equal(count), "pushes that the broker counted as accepted")
+		Expect(rows).To(HaveLen(count), "clients with a stored configuration")
 		distinctConfigs := map[string]int{}
 		for i := range rows {
-			Expect(rows[i].Configurations).To(HaveLen(1))
+			Expect(rows[i].Configurations).
+				To(HaveLen(1), "stored configurations of a client on %s", rows[i].ListenerName)
 			entries := rows[i].Configurations[0].Entries
-			Expect(entries).To(HaveLen(len(applicationConfigs())))
+			Expect(entries).
+				To(HaveLen(len(applicationConfigs())), "stored config entries of a client on %s", rows[i].ListenerName)
 			// Entry 0 is client.id, and entry 2 is linger.ms.
 			distinctConfigs[rows[i].ListenerName+" "+entries[0].Value+" "+entries[2].Value]++
 		}
-		Expect(distinctConfigs).To(HaveLen(count), "each client's configuration is distinct")
+		Expect(distinctConfigs).To(HaveLen(count), "distinct stored configurations")
 	}, SpecTimeout(3*time.Minute))
 })
+
+// fewestRequests returns the number of requests of the client that has completed the fewest, or 0 without clients.
+func fewestRequests(clients []fleet.Record) int64 {
+	if len(clients) == 0 {
+		return 0
+	}
+	return slices.MinFunc(clients, func(a, b fleet.Record) int { return cmp.Compare(a.Requests, b.Requests) }).Requests
+}
 
 // pushRequests builds the push request of each connected client, keyed by its ID in the fleet.
 func pushRequests(clients *fleet.Fleet) map[int]*protocol.PushConfigRequest {

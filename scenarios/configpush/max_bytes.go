@@ -1,6 +1,7 @@
 package configpush
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -28,28 +29,41 @@ var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(sta
 		const maxBytes = configpush.DefaultMaxBytes
 
 		for _, login := range suitekit.Logins() {
-			By(login.Listener)
+			By(fmt.Sprintf("pushing over %s with client.config.max.bytes=%d", login.Listener, maxBytes))
 			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, configOfSize(maxBytes)),
 				f.pushingClient(login.Listener, login.User, configOfSize(maxBytes+1)))
-			Expect(clients.Records()[0].Push).To(BeZero())
-			Expect(clients.Records()[1].Push).To(Equal(codeTooLarge))
+			Expect(clients.Records()[0].Push).To(BeZero(), "error code of a PushConfig of %d bytes", maxBytes)
+			Expect(clients.Records()[1].Push).To(Equal(codeTooLarge),
+				"error code of a first PushConfig of %d bytes (CONFIG_TOO_LARGE expected)", maxBytes+1)
 			resp := sendPush(ctx, clients, configOfSize(maxBytes+1))
-			Expect(resp.ErrorCode).To(Equal(codeTooLarge))
-			Expect(stringOrEmpty(resp.ErrorMessage)).To(And(ContainSubstring("10241"), ContainSubstring("10240")))
+			Expect(resp.ErrorCode).To(Equal(codeTooLarge),
+				"error code of a second PushConfig of %d bytes (CONFIG_TOO_LARGE expected)", maxBytes+1)
+			Expect(stringOrEmpty(resp.ErrorMessage)).To(And(ContainSubstring("10241"), ContainSubstring("10240")),
+				"error message of a PushConfig of %d bytes", maxBytes+1)
 			// Both entries have the same key, and each counts in full toward the size of the push.
 			resp = sendPush(ctx, clients, configOfSize(maxBytes/2+1), configOfSize(maxBytes/2))
-			Expect(resp.ErrorCode).To(Equal(codeTooLarge), stringOrEmpty(resp.ErrorMessage))
+			Expect(resp.ErrorCode).To(Equal(codeTooLarge),
+				"error code of a PushConfig of %d bytes in two entries (CONFIG_TOO_LARGE expected; error message %q)",
+				maxBytes+1, stringOrEmpty(resp.ErrorMessage))
 		}
-		Expect(f.pushCount(ctx, "accepted")).
-			To(Equal(len(suitekit.Logins())), "the policy never sees an oversized push")
-		Expect(f.pushCount(ctx, "too_large")).To(Equal(3 * len(suitekit.Logins())))
 
-		By("changing the limit, then deleting it")
+		By("the broker counted the pushes, and passed no oversized one to the policy")
+		Expect(f.pushCount(ctx, "accepted")).
+			To(Equal(len(suitekit.Logins())), "pushes that the broker counted as accepted")
+		Expect(f.pushCount(ctx, "too_large")).
+			To(Equal(3*len(suitekit.Logins())), "pushes that the broker counted as too_large")
+
+		By("setting client.config.max.bytes=100")
 		f.Set(ctx, "client.config.max.bytes=100")
 		clients := f.Connect(ctx, f.pushingClient("PLAINTEXT", stage.Nobody, configOfSize(101)))
-		Expect(clients.Records()[0].Push).To(Equal(codeTooLarge))
-		Expect(sendPush(ctx, clients, configOfSize(100)).ErrorCode).To(BeZero())
+		Expect(clients.Records()[0].Push).
+			To(Equal(codeTooLarge), "error code of a PushConfig of 101 bytes (CONFIG_TOO_LARGE expected)")
+		Expect(sendPush(ctx, clients, configOfSize(100)).ErrorCode).
+			To(BeZero(), "error code of a PushConfig of 100 bytes")
+
+		By("deleting client.config.max.bytes restores the default")
 		f.Unset(ctx, "client.config.max.bytes")
-		Expect(sendPush(ctx, clients, configOfSize(maxBytes)).ErrorCode).To(BeZero())
+		Expect(sendPush(ctx, clients, configOfSize(maxBytes)).ErrorCode).
+			To(BeZero(), "error code of a PushConfig of %d bytes", maxBytes)
 	}, SpecTimeout(2*time.Minute))
 })

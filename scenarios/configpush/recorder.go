@@ -2,9 +2,12 @@ package configpush
 
 import (
 	"encoding/binary"
+	"fmt"
 	"net"
 	"slices"
 	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // event is a request that a client wrote, or a response that it read.
@@ -13,6 +16,21 @@ type event struct {
 	connection int
 	apiKey     int16
 	isResponse bool
+}
+
+// String describes the event for a failure message. It names the connection unless that is the first.
+func (e event) String() string {
+	text := kmsg.NameForKey(e.apiKey)
+	if e.apiKey == keyPushConfig {
+		text = "PushConfig"
+	}
+	if e.isResponse {
+		text += " response"
+	}
+	if e.connection > 0 {
+		text += fmt.Sprintf(" on connection %d", e.connection+1)
+	}
+	return text
 }
 
 // recorder records a client's requests and responses on all of its connections. It is safe for concurrent use.

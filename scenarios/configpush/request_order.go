@@ -1,6 +1,7 @@
 package configpush
 
 import (
+	"slices"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -18,7 +19,7 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 	It("carries one push, after authentication and before any other request, over each protocol", Label(kip.ConfigPush), func(ctx SpecContext) {
 		f := newFixture(ctx, storePolicy)
 		for _, login := range suitekit.Logins() {
-			By(login.Listener)
+			By("producing and consuming over " + login.Listener + " with a client that pushes")
 			traffic := &recorder{}
 			hook := push.New(push.Config{})
 			c := f.newRecordedClient(login.Listener, login.User, traffic, kgo.WithHooks(hook))
@@ -27,8 +28,10 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 			Expect(c.PollFetches(ctx).Err()).NotTo(HaveOccurred())
 
 			result, decided := hook.Result()
-			Expect(decided).To(BeTrue())
-			Expect(result.Outcome).To(Equal(push.Accepted), "%+v", result)
+			Expect(decided).To(BeTrue(), "whether the client's push has an outcome")
+			Expect(result.Outcome).To(Equal(push.Accepted),
+				"outcome of the client's push of %d bytes (error code %d, error message %q, client error %v)",
+				result.Bytes, result.Code, result.Message, result.Err)
 			report.Attach(report.Figure{
 				Name:  "latency added to the first request over " + login.Listener,
 				Value: milliseconds(result.Took),
@@ -40,22 +43,31 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 			}
 			want = append(want, exchangeEvents(keyAPIVersions, keyPushConfig)...)
 			firstConnection := eventsOfFirstConnection(traffic.allEvents())
-			Expect(firstConnection[:len(want)]).To(Equal(want))
-			Expect(traffic.allEvents()).To(ContainElement(Satisfy(func(e event) bool { return e.connection > 1 })),
-				"it has several connections")
-			Expect(traffic.pushCount()).To(Equal(1))
+			Expect(firstConnection[:min(len(want), len(firstConnection))]).
+				To(Equal(want), "first requests and responses on the client's first connection")
+			usesSeveral := slices.ContainsFunc(traffic.allEvents(), func(e event) bool { return e.connection > 1 })
+			Expect(usesSeveral).To(BeTrue(), "whether the client has sent a request on a third or later connection")
+			Expect(traffic.pushCount()).To(Equal(1), "PushConfig requests on all connections of the client")
 		}
 
 		By("the broker stored one configuration for each client")
 		rows := f.storedConfigs(ctx)
-		Expect(rows).To(HaveLen(len(suitekit.Logins())))
+		Expect(rows).To(HaveLen(len(suitekit.Logins())), "clients with a stored configuration")
 		for i, login := range suitekit.Logins() {
-			Expect(rows[i].ListenerName).To(Equal(login.Listener))
-			Expect(rows[i].ClientID).To(Equal("of " + login.Listener))
-			Expect(rows[i].Principal).To(Equal(f.Group(clientNet, login.Listener, login.User, 1).Principal))
-			Expect(rows[i].Configurations).To(HaveLen(1))
-			Expect(rows[i].Configurations[0].Entries).To(ContainElement(And(
-				HaveField("Key", "client.id"), HaveField("Value", "of "+login.Listener), HaveField("Default", false))))
+			Expect(rows[i].ListenerName).To(Equal(login.Listener), "listener of stored client %d", i+1)
+			Expect(rows[i].ClientID).
+				To(Equal("of "+login.Listener), "stored client ID of the %s client", login.Listener)
+			Expect(rows[i].Principal).To(Equal(f.Group(clientNet, login.Listener, login.User, 1).Principal),
+				"stored principal of the %s client", login.Listener)
+			Expect(rows[i].Configurations).To(HaveLen(1), "stored configurations of the %s client", login.Listener)
+			var clientIDs []string
+			for _, entry := range rows[i].Configurations[0].Entries {
+				if entry.Key == "client.id" && !entry.Default {
+					clientIDs = append(clientIDs, entry.Value)
+				}
+			}
+			Expect(clientIDs).To(ContainElement("of "+login.Listener),
+				"stored values of client.id of the %s client that are not marked as a default", login.Listener)
 		}
 	}, SpecTimeout(2*time.Minute))
 })
