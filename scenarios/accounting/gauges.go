@@ -6,7 +6,6 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
-	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -43,26 +42,33 @@ var _ = Describe("Every gauge of the kernel's count", Label("accounting"), func(
 		}
 
 		By("the broker closes the rest at the idle timeout")
-		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(40 * time.Second).Should(BeZero())
+		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(40*time.Second).Should(BeZero(),
+			"clients that are still connected, with connections.max.idle.ms=3000")
 
 		By("the gauges count only the stage's admin connections")
+		type gauges struct{ established, tls, plaintext, undecided, unknown, served, servedTLS int64 }
 		for listener := range users {
 			adminCount := s.Own(ctx, listener) // the stage's own admin connections
-			Eventually(func() protocol.DescribeKernelResponseGauge {
+			Eventually(func() gauges {
 				g := s.Port(ctx, listener).Gauge
-				return protocol.DescribeKernelResponseGauge{
-					Established: g.Established, TLS: g.TLS, Plaintext: g.Plaintext, Undecided: g.Undecided,
-					Unknown: g.Unknown, Served: g.Served, ServedTLS: g.ServedTLS,
+				return gauges{
+					established: g.Established, tls: g.TLS, plaintext: g.Plaintext, undecided: g.Undecided,
+					unknown: g.Unknown, served: g.Served, servedTLS: g.ServedTLS,
 				}
-			}).WithContext(ctx).WithTimeout(40*time.Second).Should(Equal(protocol.DescribeKernelResponseGauge{
-				Established: adminCount, Plaintext: adminCount, Served: adminCount,
-			}), listener)
+			}).WithContext(ctx).WithTimeout(40*time.Second).
+				Should(Equal(gauges{established: adminCount, plaintext: adminCount, served: adminCount}),
+					"the kernel's connection counts for the %s listener", listener)
 		}
+
+		By("the kernel counted every client as closed, and missed no event")
 		kernel := s.Kernel(ctx)
 		adminCount := kernel.Group.Established
-		Expect(kernel.Group.Opened - kernel.Group.Closed).To(BeEquivalentTo(adminCount))
-		Expect(kernel.Group.Closed).To(BeNumerically(">=", connected))
-		Expect(s.KernelByClient(ctx)).To(BeEmpty())
-		Expect(kernel.Lost).To(BeEmpty())
+		Expect(kernel.Group.Opened-kernel.Group.Closed).To(BeEquivalentTo(adminCount),
+			"opened (%d) minus closed (%d) connections on all listeners, compared with the established ones",
+			kernel.Group.Opened, kernel.Group.Closed)
+		Expect(kernel.Group.Closed).
+			To(BeNumerically(">=", connected), "connections that the kernel counted as closed on all listeners")
+		Expect(s.KernelByClient(ctx)).To(BeEmpty(), "established connections per client address in the kernel's count")
+		Expect(kernel.Lost).To(BeEmpty(), "events that the kernel's count missed, per cause")
 	}, SpecTimeout(stage.Within(3*time.Minute)))
 })

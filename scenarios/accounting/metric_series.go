@@ -28,7 +28,7 @@ var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.
 		firstClient := s.Fleet(ctx, uniqueClient(0))
 		stage.AllUp(firstClient)
 		before := s.Metrics(ctx)
-		Expect(before).NotTo(BeEmpty())
+		Expect(before).NotTo(BeEmpty(), "series in the broker's metrics")
 
 		By("connecting many clients, each with its own ID, address and software name")
 		groups := make([]fleet.Group, 0, stage.Scale(1000))
@@ -45,6 +45,6 @@ var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.
 		const maxSoftwareNames = 100
 		const otherNewSeries = 16 // a margin for series that appear on first use
 		Expect(len(after)-len(before)).To(BeNumerically("<=", maxSoftwareNames+otherNewSeries),
-			"new series: only for software names and the first use of a reason or an API")
+			"new metric series (only software names and the first use of a close reason or an API may add one)")
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -71,10 +71,11 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 			hostCount := int64(len(target.hosts))
 			Eventually(protocolCounts(target.program)).WithContext(ctx).WithTimeout(20*time.Second).
 				Should(Equal([4]int64{18 * hostCount, 10 * hostCount, 10 * hostCount, 0}),
-					"TLS, plaintext, undecided, unknown")
-			Expect(counter.Port(ctx, target.program).Established).To(Equal(38 * hostCount))
+					"TLS, plaintext, undecided and unknown connections to %s", target.program.Addr)
+			Expect(counter.Port(ctx, target.program).Established).
+				To(Equal(38*hostCount), "established connections to %s", target.program.Addr)
 		}
-		Expect(counter.Report(ctx).Exactness).To(Equal(broker.KernelExact))
+		Expect(counter.Report(ctx).Exactness).To(Equal(broker.KernelExact), "exactness of the kernel's count")
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 
 	It("agrees with the security protocol of each listener of a broker", Label("kafka"), func(ctx SpecContext) {
@@ -101,10 +102,14 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 			if fleet.Protocol(listener).TLS() {
 				rightProtocol, wrongProtocol = wrongProtocol, rightProtocol
 			}
-			Expect(rightProtocol-adminCount).To(BeEquivalentTo(25), listener)
-			Expect(wrongProtocol).To(BeZero(), listener)
-			Expect(port.Gauge.Undecided).To(BeZero(), listener)
-			Expect(port.Gauge.Served-adminCount).To(BeEquivalentTo(25), "%s: each client got a response", listener)
+			Expect(rightProtocol-adminCount).To(BeEquivalentTo(25),
+				"clients of %s that the kernel counts under the listener's protocol (TLS or plaintext)", listener)
+			Expect(wrongProtocol).To(BeZero(),
+				"connections to %s that the kernel counts under the wrong protocol (TLS or plaintext)", listener)
+			Expect(port.Gauge.Undecided).
+				To(BeZero(), "connections to %s whose protocol the kernel has not decided", listener)
+			Expect(port.Gauge.Served-adminCount).
+				To(BeEquivalentTo(25), "clients of %s that the kernel counts as served (sent a response)", listener)
 		}
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

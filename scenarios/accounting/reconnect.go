@@ -37,7 +37,8 @@ func reconnectAfterRestart(ctx SpecContext, backlog, clientCount int, frozenFor 
 
 	By("killing and restarting the broker")
 	Expect(s.Node().Kill(ctx)).To(Succeed())
-	Eventually(oldClients.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
+	Eventually(oldClients.UpCount).WithContext(ctx).WithTimeout(20*time.Second).Should(BeZero(),
+		"clients that are still connected to the killed broker")
 	Expect(s.Node().Start(ctx)).To(Succeed())
 	Eventually(s.Ping).WithContext(ctx).WithTimeout(30 * time.Second).Should(Succeed())
 
@@ -62,7 +63,7 @@ func reconnectAfterRestart(ctx SpecContext, backlog, clientCount int, frozenFor 
 		overflowsNow, _ := s.Overflows(ctx)
 		return overflowsNow > overflowsBefore || reconnecting.Stats().Connected >= min(clientCount, plan.Parallel)
 	}).WithContext(ctx).WithTimeout(20*time.Second).
-		Should(BeTrue(), "the accept queue has overflowed, or holds every client that has started")
+		Should(BeTrue(), "whether the accept queue has overflowed or holds every client that has started")
 	select {
 	case <-freezeTimer.C:
 	case <-ctx.Done():
@@ -72,8 +73,9 @@ func reconnectAfterRestart(ctx SpecContext, backlog, clientCount int, frozenFor 
 	thaw()
 	opening.Wait()
 	Eventually(reconnecting.UpCount).WithContext(ctx).WithTimeout(time.Minute).
-		Should(Equal(clientCount), "every client reconnects")
+		Should(Equal(clientCount), "clients that have reconnected")
 
+	By("counting the overflows and drops of the accept queue")
 	overflowsAfter, dropsAfter := s.Overflows(ctx)
 	readyLatency := reconnecting.Latencies()[fleet.ReadyLatency]
 	label := fmt.Sprintf("backlog %d: ", backlog)
@@ -102,20 +104,22 @@ var _ = Describe("After a restart", Label("accounting"), func() {
 		result := reconnectAfterRestart(ctx, 50, count, 500*time.Millisecond)
 		// An overflow is certain only if there are enough clients to keep 300 connecting at a time.
 		if count > 300 {
-			Expect(result.overflows).To(BeNumerically(">", 0))
+			Expect(result.overflows).To(BeNumerically(">", 0), "new ListenOverflows with a backlog of 50")
 		} else if result.overflows == 0 {
 			report.Attach(report.Unchecked("overflows: too few clients at this scale"))
 		}
-		Expect(result.drops).To(BeNumerically(">=", result.overflows))
+		Expect(result.drops).
+			To(BeNumerically(">=", result.overflows), "new ListenDrops, which must include the new ListenOverflows")
 		// The listener may count more than the namespace, because the namespace's counters can lose an increment to a
 		// concurrent increment on the same CPU. The listener's counter loses none.
 		Expect(result.listenerDrops).To(BeNumerically(">=",
-			result.overflows), "the listener's drops must include all overflows of its network namespace")
+			result.overflows),
+			"new drops of the PLAINTEXT listener, which must include its network namespace's new ListenOverflows")
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 
 	It("2,000 clients that reconnect, 300 at a time, do not overflow a backlog of 4,096", func(ctx SpecContext) {
 		result := reconnectAfterRestart(ctx, 4096, stage.Scale(2000), 500*time.Millisecond)
-		Expect(result.overflows).To(BeZero())
-		Expect(result.listenerDrops).To(BeZero())
+		Expect(result.overflows).To(BeZero(), "new ListenOverflows with a backlog of 4,096")
+		Expect(result.listenerDrops).To(BeZero(), "new drops of the PLAINTEXT listener with a backlog of 4,096")
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -47,7 +47,13 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 			return served
 		}
 
-		By("comparing a broker with eBPF to one without")
-		Expect(countServedClients("")).To(Equal(countServedClients("bpf")))
+		By("connecting TLS clients to a broker with eBPF")
+		withBPF := countServedClients("")
+
+		By("connecting TLS clients to a broker without eBPF")
+		withoutBPF := countServedClients("bpf")
+
+		By("comparing the two brokers")
+		Expect(withBPF).To(Equal(withoutBPF), "served clients per group with eBPF, compared with those without")
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })
