@@ -109,8 +109,9 @@ func (w *adminWriter) finish(ctx context.Context) {
 	report.Attach(report.Figure{
 		Name: "ACLs and users acknowledged", Value: float64(len(w.ackedACLTopics) + len(w.ackedUsers)),
 	})
-	Expect(w.ackedACLTopics).NotTo(BeEmpty())
-	Expect(w.ackedUsers).NotTo(BeEmpty())
+	Expect(w.ackedACLTopics).NotTo(BeEmpty(), "acknowledged CreateAcls requests of the background admin client")
+	Expect(w.ackedUsers).
+		NotTo(BeEmpty(), "acknowledged AlterUserScramCredentials requests of the background admin client")
 	for _, b := range w.stage.All() {
 		Eventually(func() []string { return missingNames(w.ackedACLTopics, describeACLTopics(ctx, b)) }).
 			WithContext(ctx).WithTimeout(timeout).
@@ -148,8 +149,8 @@ func describeUsers(ctx context.Context, b *stage.Stage) map[string]bool {
 	GinkgoHelper()
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	resp, ok := b.Ask(ctx, req).(*kmsg.DescribeUserSCRAMCredentialsResponse)
-	Expect(ok).To(BeTrue())
-	Expect(errorForCode(resp.ErrorCode)).To(Succeed())
+	Expect(ok).To(BeTrue(), "whether the response of %s has the type of DescribeUserScramCredentials", b.Name())
+	Expect(errorForCode(resp.ErrorCode)).To(Succeed(), "DescribeUserScramCredentials at %s", b.Name())
 	names := map[string]bool{}
 	for i := range resp.Results {
 		names[resp.Results[i].User] = true

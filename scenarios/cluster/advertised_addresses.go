@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,10 +27,11 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 				}
 			}
 		}
-		Expect(advertised).To(And(HaveLen(12), HaveKey("broker2:9093")),
-			"advertised addresses: one per broker and listener")
-		for host := range advertised {
-			Expect(host).To(HavePrefix("broker"))
+		addresses := slices.Sorted(maps.Keys(advertised))
+		Expect(addresses).To(HaveLen(12), "advertised addresses, one per broker and listener, in %v", addresses)
+		Expect(addresses).To(ContainElement("broker2:9093"), "advertised addresses")
+		for _, host := range addresses {
+			Expect(host).To(HavePrefix("broker"), "an advertised address")
 		}
 
 		By("connecting to the engine from a client subnet")
@@ -37,8 +40,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		for _, port := range s.Part("engine").Ports {
 			dialing.Go(func() {
 				defer GinkgoRecover()
-				Expect(s.Reach(ctx, clientNet, "engine", port)).
-					NotTo(Succeed(), "a client at port %d of the engine", port)
+				reachable := s.Reach(ctx, clientNet, "engine", port) == nil
+				Expect(reachable).To(BeFalse(), "whether a client can connect to port %d of the engine", port)
 			})
 		}
 		dialing.Wait()

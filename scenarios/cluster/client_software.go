@@ -32,7 +32,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 				return softwareByPrincipal
 			}).WithContext(ctx).WithTimeout(timeout).Should(Equal(map[string]string{
 				"User:alice": softwareNames[lib], "User:bob": softwareNames[lib],
-			}), "client software per principal")
+			}), "listed client software name per principal")
 
 			By("checking records, metadata and connections")
 			load.stopAndVerify(ctx)

@@ -3,8 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -32,14 +30,18 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		s := newCluster(ctx, stage.Broker("metadata.version="+oldVersion))
 
 		By("creating CIDR ACLs on two brokers while the third upgrades metadata.version")
-		upgrade := func() { Expect(s.Broker(3).Upgrade(ctx, newVersion)).To(BeZero()) }
+		upgrade := func() {
+			Expect(s.Broker(3).Upgrade(ctx, newVersion)).
+				To(Equal(stage.Refusal{}), "result of UpdateFeatures to metadata.version %s at broker 3", newVersion)
+		}
 		created, refused := createCIDRACLs(ctx, s, upgrade)
 		expectSameMetadata(ctx, s)
 		for _, b := range s.All() {
-			storedTopics := slices.Collect(maps.Keys(describeACLTopics(ctx, b)))
-			createdTopics := slices.Collect(maps.Keys(created))
-			Expect(storedTopics).To(ConsistOf(createdTopics),
-				"ACLs on %s: all that were created, and none that was refused", b.Name())
+			stored := describeACLTopics(ctx, b)
+			Expect(missingNames(created, stored)).
+				To(BeEmpty(), "topics of created CIDR ACLs that %s does not have", b.Name())
+			Expect(missingNames(stored, created)).
+				To(BeEmpty(), "topics of CIDR ACLs that %s has although they were refused", b.Name())
 		}
 		report.Attach(report.Figure{Name: "CIDR ACLs refused before the upgrade", Value: float64(refused)})
 		report.Attach(report.Figure{Name: "CIDR ACLs created after the upgrade", Value: float64(len(created))})
@@ -80,7 +82,7 @@ func runWriters(s *stage.Stage, write func(i int, w writer) error) {
 	}
 	running.Wait()
 	for i, err := range errs {
-		Expect(err).NotTo(HaveOccurred(), "writer %d", i)
+		Expect(err).NotTo(HaveOccurred(), "concurrent admin client %d", i)
 	}
 }
 

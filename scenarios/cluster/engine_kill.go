@@ -28,7 +28,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		for range 3 { // Kill the engine several times, because each kill interrupts different batches.
 			Expect(engine.Kill(ctx)).To(Succeed())
 			for _, b := range s.All() {
-				Expect(b.PID(ctx)).NotTo(BeZero(), "%s must keep running", b.Name())
+				Expect(b.PID(ctx)).
+					NotTo(BeZero(), "process ID of %s while the engine is down (0 means not running)", b.Name())
 			}
 			Expect(engine.Start(ctx)).To(Succeed())
 			start := time.Now()
@@ -45,7 +46,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		}
 		expectACLOnAllBrokers(ctx, s, earlierRule)
 		expectACLOnAllBrokers(ctx, s, createMarkerACL(ctx, s.Broker(2), "after-the-kill"))
-		Expect(s.HasUser(ctx, "dave")).To(BeTrue())
+		Expect(s.HasUser(ctx, "dave")).To(BeTrue(), "whether the SCRAM user dave still exists")
 
 		By("checking records, metadata and connections")
 		load.stopAndVerify(ctx)

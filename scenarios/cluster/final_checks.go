@@ -2,11 +2,11 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
-	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -16,9 +16,12 @@ func expectSameMetadata(ctx context.Context, s *stage.Stage) {
 	GinkgoHelper()
 	Eventually(func(g Gomega) {
 		images := s.Images(ctx)
-		g.Expect(images).To(HaveLen(len(s.All())), "brokers that respond")
+		g.Expect(images).To(HaveLen(len(s.All())),
+			"brokers that respond, are connected to the metadata log and are not fenced")
 		for i := range images {
-			g.Expect(images[i]).To(Equal(images[0]), "each broker's metadata")
+			g.Expect(images[i]).To(Equal(images[0]),
+				"metadata log offset, hash and metadata.version level of %s, compared with %s",
+				s.All()[i].Name(), s.All()[0].Name())
 		}
 	}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 }
@@ -28,7 +31,7 @@ func expectSameMetadata(ctx context.Context, s *stage.Stage) {
 func expectNoClientsLeft(ctx context.Context, s *stage.Stage) {
 	GinkgoHelper()
 	for _, b := range s.All() {
-		Eventually(func() []admin.ClientConnection { return b.Connections(ctx) }).WithContext(ctx).WithTimeout(timeout).
+		Eventually(func() []string { return listedClients(ctx, b) }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeEmpty(), "clients that %s still lists", b.Name())
 		Eventually(func() []string { return b.Held(ctx) }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeEmpty(), "slots that %s still holds for disconnected clients", b.Name())
@@ -38,4 +41,17 @@ func expectNoClientsLeft(ctx context.Context, s *stage.Stage) {
 		}
 		Expect(b.Reconcile(ctx)).To(stage.BeExplained(), "at %s", b.Name())
 	}
+}
+
+// listedClients returns one text for each connection that a broker lists.
+func listedClients(ctx context.Context, b *stage.Stage) []string {
+	GinkgoHelper()
+	connections := b.Connections(ctx)
+	texts := make([]string, 0, len(connections))
+	for i := range connections {
+		c := &connections[i]
+		texts = append(texts, fmt.Sprintf("%s from %s port %d on %s (%s)",
+			c.Principal, c.ClientAddress, c.ClientPort, c.ListenerName, c.SoftwareName))
+	}
+	return texts
 }

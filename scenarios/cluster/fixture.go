@@ -41,7 +41,7 @@ func expectACLOnAllBrokers(ctx context.Context, s *stage.Stage, rule string) {
 	for _, b := range s.All() {
 		Eventually(func() bool { return b.HasRule(ctx, rule) }).
 			WithContext(ctx).WithTimeout(timeout).WithPolling(10*time.Millisecond).
-			Should(BeTrue(), "%s must have the ACL %q", b.Name(), rule)
+			Should(BeTrue(), "whether %s has the ACL %q", b.Name(), rule)
 	}
 }
 

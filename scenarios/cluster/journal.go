@@ -13,6 +13,8 @@ type stream struct {
 	partition int32
 }
 
+func (s stream) String() string { return fmt.Sprintf("partition %d from %s", s.partition, s.library) }
+
 // position is a record's stream and offset.
 type position struct {
 	stream

@@ -74,8 +74,9 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 				}
 			}
 			return bySubnet[clientNet] + bySubnet[otherNet]
-		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(connections), "clients of the fleet")
-		Expect(bySubnet).To(HaveLen(2), "source subnets")
+		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(connections),
+			"clients of the fleet run that the brokers list")
+		Expect(bySubnet).To(HaveLen(2), "subnets with clients of the fleet run, in %v", bySubnet)
 
 		By("killing one worker")
 		victim.Kill()
@@ -83,12 +84,12 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		Expect(run.Code(ctx)).To(Equal(1), "exit status of a run that lost a worker")
 
 		By("the run reports that worker's clients as lost, and the others as connected")
-		Expect(json.Unmarshal(stdout, &result)).To(Succeed(), "%s", stdout)
+		Expect(json.Unmarshal(stdout, &result)).To(Succeed(), "parsing the output of fleet run, %q", stdout)
 		GinkgoWriter.Printf("%+v\n", result)
-		Expect(result.Lost).To(Equal(bySubnet[otherNet]), "lost clients")
-		Expect(result.Up).To(Equal(bySubnet[clientNet]), "clients still connected")
-		Expect(result.Failed).To(BeZero())
-		Expect(result.LostShares).NotTo(BeEmpty())
+		Expect(result.Lost).To(Equal(bySubnet[otherNet]), "clients that the run reports as lost")
+		Expect(result.Up).To(Equal(bySubnet[clientNet]), "clients that the run reports as connected")
+		Expect(result.Failed).To(BeZero(), "clients that the run reports as failed")
+		Expect(result.LostShares).NotTo(BeEmpty(), "assignments that the run reports as lost")
 		for _, assignment := range result.LostShares {
 			Expect(assignment.Worker).To(Equal("dies"), "worker of the lost assignment")
 		}
@@ -98,10 +99,21 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 					"assigned, connected and lost clients of the surviving worker")
 			}
 		}
-		Expect(survivor.Ended()).NotTo(BeClosed(), "the surviving worker must wait for the next run")
+		Expect(hasEnded(survivor)).
+			To(BeFalse(), "whether the surviving worker has exited instead of waiting for the next run")
 
 		By("stopping the other worker")
 		survivor.Kill()
 		expectNoClientsLeft(ctx, s)
 	}, SpecTimeout(4*time.Minute))
 })
+
+// hasEnded reports whether a job's process has exited.
+func hasEnded(job *stage.Job) bool {
+	select {
+	case <-job.Ended():
+		return true
+	default:
+		return false
+	}
+}

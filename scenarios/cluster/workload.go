@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -94,7 +95,8 @@ func (w *workload) expectProgress(ctx context.Context) {
 	since := time.Now()
 	Eventually(func() []stream { return w.stalledStreams(w.libraries, since) }).WithContext(ctx).WithTimeout(timeout).
 		Should(BeEmpty(), func() string {
-			return "partitions without acknowledgements; errors so far: " + formatCounts(w.failureCounts())
+			failures := cmp.Or(formatCounts(w.failureCounts()), "none")
+			return "partitions without a newly acknowledged record (producer errors so far: " + failures + ")"
 		})
 }
 
@@ -121,7 +123,7 @@ func (w *workload) stopAndVerify(ctx context.Context) {
 	flushCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for i, c := range w.clients {
-		Expect(c.flush(flushCtx)).To(Succeed(), "%s clients", w.libraries[i])
+		Expect(c.flush(flushCtx)).To(Succeed(), "flushing the %s producers", w.libraries[i])
 	}
 	w.expectExactlyOnce(w.readTopic(ctx))
 	for _, lib := range w.libraries {
@@ -158,8 +160,8 @@ func (w *workload) expectExactlyOnce(positionsByValue map[string][]position) {
 	}
 	report.Attach(report.Figure{Name: "records not acknowledged", Value: float64(sum(w.failureCounts()))})
 	GinkgoWriter.Printf("not acknowledged: %s\n", formatCounts(w.failureCounts()))
-	Expect(lost).To(BeEmpty(), "acknowledged records that are missing")
-	Expect(duplicated).To(BeEmpty(), "duplicate records from idempotent producers")
+	Expect(lost).To(BeEmpty(), "acknowledged records that are missing from topic %s (%d in all)", topic, len(lost))
+	Expect(duplicated).To(BeEmpty(), "duplicate records from idempotent producers (%d in all)", len(duplicated))
 }
 
 // readTopic reads the topic from its start to its current end, and returns the partitions and offsets at which each
@@ -174,7 +176,7 @@ func (w *workload) readTopic(ctx context.Context) map[string][]position {
 		Eventually(func() (err error) {
 			end, err = w.stage.EndOffset(ctx, topic, p)
 			return err
-		}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
+		}).WithContext(ctx).WithTimeout(timeout).Should(Succeed(), "ListOffsets for %s-%d", topic, p)
 		if end > 0 {
 			unreadEndOffsets[p] = end
 		}
@@ -187,7 +189,8 @@ func (w *workload) readTopic(ctx context.Context) map[string][]position {
 	defer cancel()
 	for len(unreadEndOffsets) > 0 {
 		fetches := consumer.PollFetches(timeoutCtx)
-		Expect(timeoutCtx.Err()).NotTo(HaveOccurred(), "read %s to its end: %v are left", topic, unreadEndOffsets)
+		Expect(timeoutCtx.Err()).NotTo(HaveOccurred(),
+			"reading %s up to the end offsets of its remaining partitions, %v", topic, unreadEndOffsets)
 		fetches.EachRecord(func(r *kgo.Record) {
 			value := string(r.Value)
 			foundAt := position{stream: stream{partition: r.Partition}, offset: r.Offset}
