@@ -1,10 +1,12 @@
 package hostile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -91,10 +93,16 @@ func newFixture(ctx SpecContext, properties ...string) *fixture {
 	const clientsPerListener = 5
 	f.goodClients = f.ConnectBystanders(ctx, goodNet, clientsPerListener)
 	// Wait for enough requests to measure a latency.
-	Eventually(f.goodClients.Records).WithContext(ctx).WithTimeout(timeout).
-		Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
+	Eventually(f.fewestRequests).WithContext(ctx).WithTimeout(timeout).
+		Should(BeNumerically(">", 20), "fewest completed requests among the well-behaved clients before any attack")
 	f.addRow("no attack", 0, 0, 0, f.goodClients.Latencies()[fleet.RequestLatency], "")
 	return f
+}
+
+// fewestRequests returns the number of requests of the well-behaved client that has completed the fewest.
+func (f *fixture) fewestRequests() int64 {
+	byRequests := func(a, b fleet.Record) int { return cmp.Compare(a.Requests, b.Requests) }
+	return slices.MinFunc(f.goodClients.Records(), byRequests).Requests
 }
 
 // addRow adds the cost of one attack to the report's table. The histogram holds the latencies of the well-behaved
@@ -121,21 +129,24 @@ func (f *fixture) runAttacks(ctx context.Context, attacks ...attack) {
 			report.Attach(report.Unchecked(a.name + ", because " + a.skipOnKafka))
 			continue
 		}
-		By(a.name)
+		By(fmt.Sprintf("attacking the %s listener with %d connections: %s", a.listener, a.connections, a.name))
 		f.runAttack(ctx, a)
 	}
 	By("checking for leaks")
 	// Up to two more file descriptors than at the start are tolerated.
 	Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).
-		Should(BeNumerically("<=", descriptorsBefore+2))
+		Should(BeNumerically("<=", descriptorsBefore+2),
+			"the broker's file descriptors (%d before the attacks)", descriptorsBefore)
 	if stage.Target().IsKafka() {
 		report.Attach(report.Unchecked("memory bounds and close reasons: a JVM keeps its heap, and Kafka reports no reasons"))
 	} else {
 		Eventually(func() int64 { return f.Memory(ctx).Resident - residentBefore }).
 			WithContext(ctx).WithTimeout(time.Minute).
-			Should(BeNumerically("<", allowedGrowth), "memory was not released")
+			Should(BeNumerically("<", allowedGrowth),
+				"bytes of resident memory that the broker has not released after the attacks")
 	}
-	Expect(f.Connections(ctx)).To(HaveLen(f.goodClients.UpCount()))
+	Expect(f.Connections(ctx)).
+		To(HaveLen(f.goodClients.UpCount()), "listed connections, with only the well-behaved clients left")
 	Expect(f.Reconcile(ctx)).To(stage.BeExplained())
 	report.Attach(report.Table{
 		Name: "Cost of each attack",
@@ -164,7 +175,7 @@ func (f *fixture) runAttack(ctx context.Context, a attack) {
 		latencyDuring = stage.Since(f.goodClients.Latencies()[fleet.RequestLatency], latencyBefore)
 		return latencyDuring.TotalCount()
 	}).WithContext(ctx).WithTimeout(timeout).
-		Should(BeNumerically(">=", 100), "%s: good clients are no longer served", a.name)
+		Should(BeNumerically(">=", 100), "responses to the well-behaved clients since the attack began")
 	reason := a.closeReason
 	if !stage.Has(stage.Metrics) {
 		reason = "not reported"
@@ -172,11 +183,11 @@ func (f *fixture) runAttack(ctx context.Context, a attack) {
 	f.addRow(a.name, a.connections, sent, growth, latencyDuring, reason)
 	// Kafka's memory is not checked, because a JVM's size depends on when it collects garbage.
 	if !stage.Target().IsKafka() {
-		Expect(growth).To(BeNumerically("<",
-			allowedGrowth+a.extraGrowth+growthPerByte*sent), "%s: memory for %d bytes", a.name, sent)
+		Expect(growth).To(BeNumerically("<", allowedGrowth+a.extraGrowth+growthPerByte*sent),
+			"peak growth of the broker's memory in bytes, for %d bytes sent", sent)
 	}
 	stage.AllUp(f.goodClients)
-	Expect(f.goodClients.Stats().Failures).To(BeZero(), "%s: a good client was not served", a.name)
+	Expect(f.goodClients.Stats().Failures).To(BeZero(), "failed Metadata requests of the well-behaved clients")
 }
 
 // watchCloses returns a function that waits until all of an attack's connections have closed. If the target has
@@ -188,7 +199,8 @@ func (f *fixture) watchCloses(ctx context.Context, a *attack) func() {
 		return func() {
 			GinkgoHelper()
 			Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(timeout).
-				Should(BeNumerically("<=", f.goodClients.UpCount()), "the connections have ended")
+				Should(BeNumerically("<=", f.goodClients.UpCount()),
+					"listed connections, with only the well-behaved clients left")
 		}
 	}
 	closesBefore := f.Closed(ctx)
@@ -197,10 +209,21 @@ func (f *fixture) watchCloses(ctx context.Context, a *attack) func() {
 		Eventually(func() int { return f.Closed(ctx)[a.closeReason] - closesBefore[a.closeReason] }).
 			WithContext(ctx).WithTimeout(timeout).
 			Should(BeNumerically(">=", a.connections), func() string {
-				return fmt.Sprintf("each connection closes with reason %s; counts before: %v, now: %v",
-					a.closeReason, closesBefore, f.Closed(ctx))
+				return fmt.Sprintf("connections closed with the reason %s during the attack (all reasons: %v)",
+					a.closeReason, increases(closesBefore, f.Closed(ctx)))
 			})
 	}
+}
+
+// increases returns by how much each count has grown. It leaves out the counts that have not changed.
+func increases(before, now map[string]int) map[string]int {
+	changed := map[string]int{}
+	for key, count := range now {
+		if count != before[key] {
+			changed[key] = count - before[key]
+		}
+	}
+	return changed
 }
 
 // runConnections runs all connections of an attack concurrently, and returns how many bytes they sent. It fails the
@@ -226,7 +249,7 @@ func (f *fixture) runConnections(ctx context.Context, a *attack) int64 {
 	running.Wait()
 	close(errs)
 	// This receives the first error, or nil if the closed channel is empty.
-	Expect(<-errs).NotTo(HaveOccurred(), a.name)
+	Expect(<-errs).NotTo(HaveOccurred(), "an attacking client")
 	return sent.Load()
 }
 
