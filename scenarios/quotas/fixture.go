@@ -3,6 +3,8 @@ package quotas
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -76,7 +78,7 @@ func (f *fixture) connect(ctx context.Context, group clientGroup) {
 		Reconnect: fleet.Reconnect{Setup: timeout, Request: timeout},
 	})).To(Succeed())
 	Eventually(ctx, func() int { return f.tally(group.name).Connected }).WithTimeout(timeout).WithPolling(pollInterval).
-		Should(Equal(group.count), "connected clients of "+group.name)
+		Should(Equal(group.count), "connected clients of the group %q", group.name)
 }
 
 // tally collects the latest counters of all groups, and returns the named group's totals since the last call of
@@ -91,7 +93,7 @@ func (f *fixture) tally(group string) *fleet.Tally {
 		}
 		f.tallies[name].Extend(tally)
 	}
-	Expect(f.tallies).To(HaveKey(group))
+	Expect(slices.Sorted(maps.Keys(f.tallies))).To(ContainElement(group), "client groups that have counters")
 	return f.tallies[group]
 }
 
@@ -109,7 +111,15 @@ func (f *fixture) waitForCount(ctx context.Context, group string, counter fleet.
 	Eventually(ctx, func() int {
 		return f.tally(group).Counts[counter]
 	}).WithTimeout(timeout).WithPolling(pollInterval).
-		Should(BeNumerically(">=", n), "%s of %s", counter, group)
+		Should(BeNumerically(">=", n), "%s of the group %q", counterName(counter), group)
+}
+
+// counterName returns the noun for what a counter counts.
+func counterName(counter fleet.Counter) string {
+	if counter == fleet.CountThrottled {
+		return "throttled responses"
+	}
+	return string(counter)
 }
 
 // runWithoutErrors lets the clients run for d. It fails the spec if one of the groups has had an error or lost a
@@ -119,8 +129,8 @@ func (f *fixture) runWithoutErrors(ctx context.Context, d time.Duration, groups 
 	Consistently(ctx, func(g Gomega) {
 		for _, group := range groups {
 			tally := f.tally(group)
-			g.Expect(tally.Counts[fleet.CountErrors]+tally.Counts[fleet.CountDropped]).To(BeZero(), "%s: %s",
-				group, tally.LastError)
+			g.Expect(tally.Counts[fleet.CountErrors]+tally.Counts[fleet.CountDropped]).To(BeZero(),
+				"error responses and lost connections of the group %q (last error: %q)", group, tally.LastError)
 		}
 	}).WithTimeout(d).WithPolling(pollInterval).Should(Succeed())
 }
@@ -130,6 +140,8 @@ func (f *fixture) runWithoutErrors(ctx context.Context, d time.Duration, groups 
 func (f *fixture) setQuota(ctx context.Context, quotaKey string, rate float64) {
 	GinkgoHelper()
 	// Of(nil) sends the request through the stage's admin client.
-	Expect(labclient.AlterQuota(ctx, f.Of(nil), labclient.Quota("user", limitedUser, quotaKey, rate))).
-		To(HaveField("Code", BeZero()))
+	result, err := labclient.AlterQuota(ctx, f.Of(nil), labclient.Quota("user", limitedUser, quotaKey, rate))
+	Expect(err).NotTo(HaveOccurred())
+	Expect(result.Code).To(BeZero(), "error code of AlterClientQuotas for %s=%.0f of user %s (error message %q)",
+		quotaKey, rate, limitedUser, result.Text)
 }

@@ -27,15 +27,17 @@ var _ = Describe("A muted connection", Label("quotas"), stage.Needs(stage.Listin
 			})
 			f.waitForCount(ctx, name, fleet.CountThrottled, count)
 		}
-		Expect(f.Connections(ctx)).To(HaveLen(2 * count))
+		Expect(f.Connections(ctx)).To(HaveLen(2*count), "listed connections of the muted producers")
 		Expect(f.Reconcile(ctx)).To(stage.BeExplained())
 
 		By("one group closes its connections, and the other resets them")
 		Expect(f.clients.Disconnect("closing", fleet.FIN)).To(Succeed())
 		Expect(f.clients.Disconnect("resetting", fleet.RST)).To(Succeed())
-		Eventually(ctx, f.Connections).WithTimeout(timeout).WithPolling(pollInterval).Should(BeEmpty())
-		Eventually(ctx, f.Held).WithTimeout(timeout).WithPolling(pollInterval).Should(BeEmpty())
-		Expect(f.CloseWait(ctx)).To(BeZero())
+		Eventually(ctx, func() int { return len(f.Connections(ctx)) }).WithTimeout(timeout).WithPolling(pollInterval).
+			Should(BeZero(), "listed connections")
+		Eventually(ctx, f.Held).WithTimeout(timeout).WithPolling(pollInterval).Should(BeEmpty(),
+			"connection slots that the broker still holds")
+		Expect(f.CloseWait(ctx)).To(BeZero(), "the broker's sockets in CLOSE_WAIT")
 		Expect(f.Reconcile(ctx)).To(stage.BeExplained())
 	}, SpecTimeout(3*time.Minute))
 })

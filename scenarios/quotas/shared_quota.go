@@ -70,9 +70,10 @@ func checkSharedQuota(ctx SpecContext, w workload, options ...stage.Option) {
 	By("the limited user's clients use up their first quota window and are throttled")
 	f.waitForCount(ctx, limitedUser, fleet.CountThrottled, clientCount)
 	f.runWithoutErrors(ctx, window, limitedUser, otherUser)
-	Expect(f.tally(otherUser).Counts[fleet.CountThrottled]).To(BeZero(), "throttled responses of the other user")
+	Expect(f.tally(otherUser).Counts[fleet.CountThrottled]).
+		To(BeZero(), "throttled responses of %s, who has no quota", otherUser)
 
-	By("their sustained rate is the quota, and the other user is never throttled")
+	By("the limited user's sustained rate is the quota, and the other user is never throttled")
 	f.resetTallies()
 	began := time.Now()
 	f.runWithoutErrors(ctx, w.measureFor, limitedUser, otherUser)
@@ -94,11 +95,14 @@ func checkSharedQuota(ctx SpecContext, w workload, options ...stage.Option) {
 		Note:  "acknowledged record values; it offers four times the quota",
 	})
 	Expect(rate/quota).To(And(BeNumerically(">", 0.5), BeNumerically("<", 1.5)),
-		"rate of the crowd divided by its quota")
-	Expect(limitedTally.Counts[fleet.CountThrottled]).To(BeNumerically(">", 0))
-	Expect(limitedTally.Connected).To(Equal(clientCount))
-	Expect(otherTally.Counts[fleet.CountThrottled]).To(BeZero(), "throttled responses of the other user")
-	Expect(otherRate).To(BeNumerically(">", 0), "rate of the other user")
+		"produce rate of %s's %d clients (%.0f B/s) divided by the producer_byte_rate (%.0f B/s)",
+		limitedUser, clientCount, rate, quota)
+	Expect(limitedTally.Counts[fleet.CountThrottled]).
+		To(BeNumerically(">", 0), "throttled responses of %s", limitedUser)
+	Expect(limitedTally.Connected).To(Equal(clientCount), "connected clients of %s", limitedUser)
+	Expect(otherTally.Counts[fleet.CountThrottled]).
+		To(BeZero(), "throttled responses of %s, who has no quota", otherUser)
+	Expect(otherRate).To(BeNumerically(">", 0), "produce rate in B/s of %s, who has no quota", otherUser)
 
 	By("removing the quota ends the throttling of the open connections")
 	f.setQuota(ctx, produceQuota, -1) // -1 removes the quota
@@ -106,8 +110,8 @@ func checkSharedQuota(ctx SpecContext, w workload, options ...stage.Option) {
 		f.resetTallies()
 		f.waitForCount(ctx, limitedUser, fleet.CountResponses, 3*clientCount)
 		return f.tally(limitedUser).Counts[fleet.CountThrottled]
-	}).WithTimeout(timeout).Should(BeZero(), "throttled responses")
-	Expect(f.tally(limitedUser).Connected).To(Equal(clientCount))
+	}).WithTimeout(timeout).Should(BeZero(), "throttled responses among the latest responses of %s", limitedUser)
+	Expect(f.tally(limitedUser).Connected).To(Equal(clientCount), "connected clients of %s", limitedUser)
 }
 
 var _ = Describe("A user's consumer_byte_rate", Label("quotas"), func() {
@@ -144,11 +148,15 @@ var _ = Describe("A user's consumer_byte_rate", Label("quotas"), func() {
 		By("the throttled consumers keep making progress")
 		f.waitForCount(ctx, limitedUser, fleet.CountRecords, 3*quota/recordSize)
 		limitedTally := f.tally(limitedUser)
-		Expect(limitedTally.Counts[fleet.CountThrottled]).To(BeNumerically(">", 0))
-		Expect(limitedTally.Counts[fleet.CountErrors]).To(BeZero(), limitedTally.LastError)
+		Expect(limitedTally.Counts[fleet.CountThrottled]).
+			To(BeNumerically(">", 0), "throttled Fetch responses of %s", limitedUser)
+		Expect(limitedTally.Counts[fleet.CountErrors]).
+			To(BeZero(), "error responses of %s (last error: %q)", limitedUser, limitedTally.LastError)
 		// The bound is the quota for the elapsed time plus one quota window, with a margin of 50%.
 		Expect(limitedTally.Counts[fleet.CountRecords]*recordSize).To(BeNumerically("<",
-			1.5*quota*(time.Since(began).Seconds()+samples)), "bytes read")
-		Expect(f.tally(otherUser).Counts[fleet.CountThrottled]).To(BeZero(), "throttled responses of the other user")
+			1.5*quota*(time.Since(began).Seconds()+samples)),
+			"bytes that %s has consumed with consumer_byte_rate=%d", limitedUser, quota)
+		Expect(f.tally(otherUser).Counts[fleet.CountThrottled]).
+			To(BeZero(), "throttled responses of %s, who has no quota", otherUser)
 	}, SpecTimeout(stage.Within(3*time.Minute)))
 })
