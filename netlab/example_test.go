@@ -11,7 +11,7 @@ import (
 )
 
 // Build a lab, connect to its broker from a chosen address, and remove the lab. This needs root.
-func ExampleUp() {
+func Example() {
 	ctx := context.Background()
 	file, err := topology.Parse("lab.yaml", []byte(`
 name: example

@@ -13,6 +13,7 @@ import (
 	"github.com/onsi/gomega/types"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/groupnames"
 	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -122,7 +123,7 @@ func disconnect(clients *fleet.Fleet, n int, how fleet.How) {
 	}, how)
 	Expect(err).NotTo(HaveOccurred())
 	Expect(closed).To(Equal(n), func() string {
-		return "clients of " + stage.GroupNames(clients) + " that were still connected for the spec to disconnect"
+		return "clients of " + groupnames.Of(clients) + " that were still connected for the spec to disconnect"
 	})
 }
 
@@ -154,7 +155,7 @@ func expectWaiting(ctx context.Context, clients *fleet.Fleet, n int) {
 		stats := fleet.Count(records)
 		eventually.Expect(stats.Connected).To(Equal(n), func() string {
 			return fmt.Sprintf("clients of %s that have a TCP connection (outcomes: %v)",
-				stage.GroupNames(clients), stats.Outcomes)
+				groupnames.Of(clients), stats.Outcomes)
 		})
 	}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 	for i := range records {
@@ -193,7 +194,7 @@ func expectConnected(ctx context.Context, clients *fleet.Fleet, n int) {
 func describeConnected(clients *fleet.Fleet) func() string {
 	return func() string {
 		return fmt.Sprintf("clients of %s that are connected (%d in all)",
-			stage.GroupNames(clients), clients.Stats().Begun)
+			groupnames.Of(clients), clients.Stats().Begun)
 	}
 }
 

@@ -223,6 +223,7 @@ func (m *limitMonitor) maxServed(ctx context.Context) int64 {
 func (m *limitMonitor) finish(ctx context.Context, label string) {
 	GinkgoHelper()
 	m.stopSampling()
+	m.sample(ctx) // a short spec may have had no sample yet
 	kernel := m.witness.Report(ctx)
 	m.mu.Lock()
 	maxEstablished, maxQueued, samples := m.maxEstablished, m.maxQueued, m.samples

@@ -2,7 +2,9 @@ package limits
 
 import (
 	"context"
+	"errors"
 	"net"
+	"os"
 	"strconv"
 	"time"
 
@@ -60,7 +62,8 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 		for _, c := range halfClosed {
 			Expect(c.SetReadDeadline(time.Now().Add(timeout))).To(Succeed())
 			_, err := c.Read(make([]byte, 1))
-			Expect(err).To(HaveOccurred(), "error of a read after a half-close, when the broker should close too")
+			isClosed := err != nil && !errors.Is(err, os.ErrDeadlineExceeded)
+			Expect(isClosed).To(BeTrue(), "whether the broker closed its side after the client's half-close")
 			Expect(c.Close()).To(Succeed())
 		}
 		monitor.finish(ctx, "")

@@ -10,7 +10,9 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -76,7 +78,7 @@ func fieldDifferences(client *fleet.Record, row *admin.ClientConnection) []strin
 	compare("protocol", row.SecurityProtocol, string(client.Protocol))
 	compare("software name", row.SoftwareName, client.Software)
 	compare("software version", row.SoftwareVersion, client.SoftwareVersion)
-	if row.ConnectedSince == 0 && !stage.Checks("connect times that the list lacks", stage.History) {
+	if row.ConnectedSince == 0 && !needsConnectTimes() {
 		return problems
 	}
 	// The listed connect time must lie between the client's SYN and the end of its setup, with a second of tolerance on
@@ -108,6 +110,12 @@ func countDifferences(clients []fleet.Record, kernel map[netip.Addr]int64) []str
 	}
 	slices.Sort(problems)
 	return problems
+}
+
+// needsConnectTimes reports whether every row must have a connect time. KIP-1329 allows 0 in a first implementation.
+func needsConnectTimes() bool {
+	return suitekit.ChecksBeyond(kip.Listing, "connect times of 0") &&
+		stage.Checks("connect times that eBPF did not see", stage.History)
 }
 
 // clientAddress parses the client's address and port in a row.

@@ -44,7 +44,9 @@ var _ = Describe("A producer that is idle for too long", Label("listing"), func(
 
 		By("the next record uses a new connection")
 		produce("second")
-		for _, row := range s.Connections(ctx) {
+		after := s.Connections(ctx)
+		Expect(after).NotTo(BeEmpty(), "listed connections of the producer")
+		for _, row := range after {
 			Expect(row.ClientAddress).To(Equal("10.1.0.77"),
 				"client address of the listed connection %s", row.ConnectionID)
 			Expect(connectionIDs(before)).NotTo(ContainElement(row.ConnectionID),

@@ -39,6 +39,8 @@ var _ = Describe("ListClientConnections", Label("listing"), stage.Needs(stage.Li
 		Expect(rows[0].Principal).To(Equal("User:alice"), "Principal of the listed connection")
 		Expect(rows[0].PrincipalType).To(Equal("User"), "PrincipalType of the listed connection")
 		Expect(rows[0].ConnectionID).NotTo(BeEmpty(), "ConnectionId of the listed connection")
+		Expect(client.Call(ctx, 0, suitekit.Implemented().ListRequest())).To(HaveField("ThrottleMillis", BeZero()),
+			"the response to a client without a quota")
 		if suitekit.ChecksBeyond(kip.Listing, "the form of a connection ID") {
 			By("the ID has the broker's address, the client's address, a network thread and an index")
 			Expect(rows[0].ConnectionID).To(MatchRegexp(`^\Q%s-%s\E-\d+-\d+$`, group.Target, client.Up()[0].Local),

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/groupnames"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -210,28 +210,8 @@ func AllUp(f *fleet.Fleet) {
 	Expect(stats.Begun).To(BeNumerically(">", 0), "clients that the fleet has started")
 	// Package shortage recognizes this failure by the map at the end of the description.
 	Expect(stats.Up).To(Equal(stats.Begun), func() string {
-		return fmt.Sprintf("connected clients of %s, given the outcomes %v", GroupNames(f), stats.Outcomes)
+		return fmt.Sprintf("connected clients of %s, given the outcomes %v", groupnames.Of(f), stats.Outcomes)
 	})
-}
-
-// GroupNames names the groups of a fleet's clients for a failure message, as in "SSL from 10.1.0.0/16 as alice". Of
-// more than three groups, it names only the first two.
-func GroupNames(f *fleet.Fleet) string {
-	var names []string
-	records := f.Records()
-	for i := range records {
-		if !slices.Contains(names, records[i].Group) {
-			names = append(names, records[i].Group)
-		}
-	}
-	switch {
-	case len(names) == 0:
-		return "an empty fleet"
-	case len(names) > 3:
-		return fmt.Sprintf("%s, %s and %d other groups", names[0], names[1], len(names)-2)
-	default:
-		return strings.Join(names, " and ")
-	}
 }
 
 // Network is a client subnet of the stage. It implements [fleet.Source], so fleets can create their sockets in it.

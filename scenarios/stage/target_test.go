@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
@@ -108,5 +109,23 @@ func TestAReleaseThatIsRemovedDuringARunIsNotReplacedByAnotherBroker(t *testing.
 	t.Setenv(TargetVariable, "kafka:"+filepath.Join(t.TempDir(), "removed"))
 	if p := Target(); !p.IsKafka() || p.Find() == nil {
 		t.Errorf("Target() = %#v, want an Apache Kafka that cannot be found", p)
+	}
+}
+
+func TestABuildHasOnlyTheKIPsThatItIsSaidToHave(t *testing.T) {
+	t.Setenv(TargetVariable, "kafka:4.3.0")
+	t.Setenv(ImplementsVariable, "kip-1015,kip-1276")
+	for need, want := range map[Ability]bool{MaxSSL: true, Ranges: true, Listing: false, ConfigPush: false, Metrics: false} {
+		if got := Has(need); got != want {
+			t.Errorf("Has(%s) = %v, want %v", need, got, want)
+		}
+	}
+	for label, wantSkip := range map[string]bool{kip.TLSLimit: true, kip.Listing: false} {
+		if reason := Target().Lacks([]string{kip.Beyond(label)}); (reason != "") != wantSkip {
+			t.Errorf("Lacks(beyond %s) = %q, want a reason: %v", label, reason, wantSkip)
+		}
+	}
+	if p, err := (Product{}).WithKIPs(kip.TLSLimit); err == nil {
+		t.Errorf("WithKIPs() of brokerlab's broker = %v, want an error", p)
 	}
 }

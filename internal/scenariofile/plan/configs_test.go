@@ -7,6 +7,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/internal/labconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -105,6 +106,52 @@ func TestTheExamplesAndThoseOfReleasesApplyAllTheirConfigs(t *testing.T) {
 			if lab.Scenario != nil && len(lab.Scenario.Steps) > 0 {
 				g.Expect(New(file, lab, nil)).To(HaveField("Unapplied", BeEmpty()), file)
 			}
+		}
+	}
+}
+
+func TestAKafkaBuildMayUseOnlyTheKIPsThatItIsSaidToHave(t *testing.T) {
+	const (
+		kafkaLab = "nodes: {broker1: {kind: kafka}}\n"
+		limit    = "{config: {broker1: {max.ssl.connections: 5}}}"
+		restart  = "{restart: broker1, with: {config: {max.ssl.connections: 5}}}"
+		list     = "{assert: {mismatches: 0}}"
+		check    = "{assert: {connected: 1}}"
+	)
+	tlsLimit := Options{Implemented: kip.Implemented{TLSLimit: true}}
+	listing := Options{Implemented: kip.Implemented{ListingKey: 95}}
+	set := withSet(t, "max.ssl.connections=5")
+	for _, c := range []struct {
+		lab, step string
+		options   Options
+		valid     bool
+	}{
+		{kafkaLab, limit, tlsLimit, true},
+		{kafkaLab, limit, listing, false},
+		{kafkaLab, restart, tlsLimit, true},
+		{kafkaLab, restart, Options{}, false},
+		{kafkaLab, list, listing, true},
+		{kafkaLab, list, tlsLimit, false},
+		{kafkaLab, check, Options{Set: set.Set, Implemented: tlsLimit.Implemented}, true},
+		{kafkaLab, check, set, false},
+		{kafkaLab, "{restart: broker1, with: {version: 4.3.0}}", tlsLimit, false},
+		{standaloneLab, limit, tlsLimit, false},
+		{proxyLab, limit, tlsLimit, false},
+	} {
+		if _, err := loadWithStep(t, c.lab, c.step, c.options); (err == nil) != c.valid {
+			t.Errorf("%s with %s and %+v: error = %v, want valid: %v", c.step, c.lab, c.options, err, c.valid)
+		}
+	}
+}
+
+func TestTheACLsOfASnapshotBuildCanBeExplained(t *testing.T) {
+	for version, wantCIDR := range map[string]bool{"3.7.1-SNAPSHOT": false, "4.5.0-SNAPSHOT": true, "5.0.0-SNAPSHOT": true} {
+		p, err := loadWithStep(t, standaloneLab, "{assert: {connected: 1}}", Options{Target: &stage.Product{Kafka: version}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if setup, err := p.Access(p.Steps[0].Before, "broker1"); err != nil || setup.Version.CIDR != wantCIDR {
+			t.Errorf("Access() on %s = %+v, %v, want CIDR: %v", version, setup, err, wantCIDR)
 		}
 	}
 }

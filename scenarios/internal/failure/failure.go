@@ -74,6 +74,9 @@ func Restate(message string) string {
 		cause = strings.ReplaceAll(strings.TrimSpace(cause), "\n    ", "\n")
 		return subject(text[:at[0]]) + "error" + duration + ": " + cause
 	}
+	if before, _, found := strings.Cut(text, "Expected an error to have occurred."); found {
+		return subject(before) + "saw no error, expected one" + duration
+	}
 	at := comparison.FindStringSubmatchIndex(text)
 	if at == nil {
 		return message

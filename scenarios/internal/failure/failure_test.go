@@ -25,6 +25,7 @@ func TestAFailureHasItsSubjectAndBothValuesOnOneLine(t *testing.T) {
 	type counts struct{ total, ssl int }
 	for want, assert := range map[string]func(Gomega){
 		"clients: saw 3, expected 1":                   func(g Gomega) { g.Expect(3).To(Equal(1), "clients") },
+		"read: saw no error, expected one":             func(g Gomega) { g.Expect(nil).To(HaveOccurred(), "read") },
 		"clients: saw 3, expected 0":                   func(g Gomega) { g.Expect(int64(3)).To(BeZero(), "clients") },
 		"clients: saw 3, expected <= 1":                func(g Gomega) { g.Expect(3).To(BeNumerically("<=", 1), "clients") },
 		"clients: saw 3, expected > 5":                 func(g Gomega) { g.Expect(3).To(BeNumerically(">", 5), "clients") },

@@ -32,3 +32,26 @@ func TestRunNamesTheKIPsAfterAnUnknownOne(t *testing.T) {
 		t.Errorf("run kip-9 = %+v, want status 2 and %q", got, want)
 	}
 }
+
+func TestImplementsRunsTheSpecsOfAKIPOnKafka(t *testing.T) {
+	countSkipped := func(args ...string) int {
+		got := run(t, append([]string{"brokerlab", "run", "--list", "--format=json", "--target=kafka", "kip-1015"}, args...)...)
+		if got.code != 0 {
+			t.Fatalf("run --list %v = %+v, want status 0", args, got)
+		}
+		return strings.Count(got.out, `"skips"`)
+	}
+	if without, with := countSkipped(), countSkipped("--implements=kip-1015"); without != 11 || with != 3 {
+		t.Errorf("%d specs are skipped without --implements and %d with it, want 11 and 3", without, with)
+	}
+	for _, args := range [][]string{
+		{"--implements=kip-1015"},
+		{"--target=kafka", "--implements=kip-1324"},
+		{"--target=kafka", "--implements=kip-1329"},
+		{"--target=kafka", "--implements="},
+	} {
+		if got := run(t, append([]string{"brokerlab", "run", "--list"}, args...)...); got.code != 2 {
+			t.Errorf("run --list %v = %+v, want status 2", args, got)
+		}
+	}
+}

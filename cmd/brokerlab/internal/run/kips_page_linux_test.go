@@ -70,12 +70,12 @@ func TestTheKIPsPageNamesOnlyPackagesAndTestsThatExist(t *testing.T) {
 }
 
 func TestTheKIPsPageHasEvidenceForEachImplementedStatement(t *testing.T) {
-	validState := regexp.MustCompile(`^(holds$|holds[.,] |\*\*(differs|not implemented)\*\*: \S)`)
+	validState := regexp.MustCompile(`^(holds$|holds[.,] |\*\*(differs|not applicable)\*\*: \S)`)
 	for _, row := range statementRows(t, kip.Labels()...) {
 		if !validState.MatchString(row.state) {
 			t.Errorf("%q: state = %q, want a match of %s", row.statement, row.state, validState)
 		}
-		isImplemented := !strings.HasPrefix(row.state, "**not implemented")
+		isImplemented := !strings.HasPrefix(row.state, "**not applicable**: the KIP itself rejects")
 		hasEvidence := len(row.packages) > 0 && len(row.specs)+len(row.tests) > 0
 		if isImplemented && !hasEvidence {
 			t.Errorf("%q: want a package, and a spec or test", row.statement)
