@@ -34,7 +34,7 @@ steps: [{connect: few, until: {connected: 2}}]
 		{"--focus=is admitted beyond max.connections", "4.4.0", "kip-1015", 1, "max.ssl.connections"},
 		{"--focus=can be filtered by principal", "4.4.0", "kip-1329=95", 1, "KIP-1329"},
 		{"--focus=can be filtered by principal", "4.4.0", "kip-1329=88", 1, "KIP-1329"}, // StreamsGroupHeartbeat
-		{"--focus=matches all 256 addresses", "4.3.0", "kip-1276", 1, "/24"},
+		{"--focus=matches all 256 addresses", "4.3.0", "kip-1276", 1, "KIP-1276"},
 		{scenario, "4.4.0", "kip-1015", 2, "DescribeConfigs"},
 	} {
 		p := runLong(t, "run", c.selection, "--target", "kafka:"+c.version, "--implements", c.kip, "--wait", "no")

@@ -14,6 +14,9 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
+// kafkasChoices names what Kafka 4.4 decides beyond the text of KIP-1276.
+const kafkasChoices = "error codes, messages and unusual notations"
+
 var _ = Describe("CreateAcls", Label("acl"), func() {
 	It("accepts or refuses each ACL separately, and stores any host without a slash as it is written", Label(kip.CIDRACLs), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer())
@@ -62,7 +65,7 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 			"::ffff:c0a8:100/120":   "Could not parse [::ffff:c0a8:100] - not an IPv6 address",
 			"g::/32":                "Could not parse [g::]", "[::1]:80/64": "Could not parse [[::1]:80]",
 		}
-		checksKafkasChoices := suitekit.ChecksBeyond(kip.CIDRACLs, "error codes, messages and unusual notations")
+		checksKafkasChoices := suitekit.ChecksBeyond(kip.CIDRACLs, kafkasChoices)
 		for host, reason := range refusals {
 			result := s.Create(ctx, bindingsForHosts(host)...)[0]
 			Expect(result.Code).NotTo(BeZero(), "error code of CreateAcls for the invalid host %q", host)

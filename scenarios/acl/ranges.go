@@ -2,6 +2,7 @@ package acl
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -80,6 +82,8 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		// inSlash24 holds the addresses of near4 that are within 10.1.7.0/24.
 		inSlash24 := []string{"10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6", "10.1.7.255"}
 
+		checksUnusualNotations := suitekit.ChecksBeyond(kip.CIDRACLs, kafkasChoices)
+
 		var table decisionTable
 		defer table.attach()
 		for _, test := range []struct {
@@ -110,6 +114,9 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 			{"::10.1.7.0/120", nil}, // an IPv6 range, which does not contain the IPv4 addresses
 			{"::/96", nil},
 		} {
+			if _, err := netip.ParsePrefix(test.host); err != nil && !checksUnusualNotations {
+				continue
+			}
 			rule := "allow alice READ Topic:orders from " + test.host
 			By("creating and trying the ACL " + rule)
 			refusal := s.Create(ctx, stage.Rule(rule))[0]

@@ -24,7 +24,7 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		f.expectAcceptorBlocked(ctx, ssl)
 		f.expectAcceptorBlocked(ctx, saslSSL)
 		f.expectCounts(ctx, connectionCounts{total: 4, ssl: 4})
-		Expect(f.Reconcile(ctx)).To(stage.BeExplained(), "connection counts while two clients wait for a slot")
+		Expect(f.Reconcile(ctx)).To(stage.BeExplained())
 
 		By("a client of either listener disconnects, and a waiting one is admitted")
 		disconnect(sslClients, 1, fleet.FIN)

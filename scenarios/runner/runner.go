@@ -24,9 +24,9 @@ import (
 	"github.com/onsi/ginkgo/v2/formatter"
 	"github.com/onsi/ginkgo/v2/types"
 	"github.com/onsi/gomega"
-	"github.com/onsi/gomega/format"
 
 	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
+	"github.com/brokerlab/brokerlab/scenarios/internal/failure"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -130,7 +130,7 @@ func Run(o Options) (*report.Report, error) {
 	}
 	p := &progress{out: o.Out, total: total, heartbeat: o.Heartbeat, live: o.Live}
 	gomega.RegisterFailHandler(ginkgo.Fail)
-	format.UseStringerRepresentation = true // print addresses and durations as text
+	failure.PrintAsText()
 	ginkgo.BeforeEach(stage.SkipForTarget)
 	ginkgo.ReportBeforeEach(p.beginSpec)
 	ginkgo.ReportAfterEach(p.endSpec)
@@ -150,6 +150,9 @@ func Run(o Options) (*report.Report, error) {
 
 // setStageEnv passes the options to package stage, by setting environment variables of this process.
 func (o *Options) setStageEnv() error {
+	if _, err := o.Target.WithKIPs(o.Target.Implements); err != nil {
+		return &SelectionError{"the target's KIPs: " + err.Error()}
+	}
 	variables := map[string]string{stage.TargetVariable: o.Target.String(), stage.ImplementsVariable: o.Target.Implements}
 	if o.Workers != "" {
 		if _, _, err := stage.ParseWorkers(o.Workers); err != nil {

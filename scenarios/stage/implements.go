@@ -13,6 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // ImplementsVariable is the environment variable with the KIPs that the target has beyond its release of Apache Kafka,
@@ -24,12 +26,13 @@ const ImplementsVariable = "BROKERLAB_IMPLEMENTS"
 func (p Product) WithKIPs(list string) (Product, error) {
 	kips, err := kip.ParseImplemented(list)
 	if err != nil {
-		return Product{}, err
+		return p, err
 	}
 	if list != "" && !p.IsKafka() {
-		return Product{}, errors.New("the target is brokerlab's broker, which has all four KIPs: " +
+		return p, errors.New("the target is brokerlab's broker, which has all four KIPs: " +
 			"name your build as the target, such as kafka:DIR")
 	}
+	kips.CIDRACLs = kips.CIDRACLs && kafkahome.Before(p.Kafka, 4, 4) // later releases have it, and all its specs hold
 	p.Implements = kips.String()
 	return p, nil
 }
@@ -49,11 +52,18 @@ func (s *Stage) verifyKIPs(ctx context.Context) {
 }
 
 // testsTargetsList reports whether the current spec gets its lists from a Kafka build's own KIP-1329. Other specs only
-// observe connections, and rely on what the KIP leaves open, so the Java agent serves them.
+// observe connections, and rely on what the KIP leaves open, so the Java agent serves them. The report says so for the
+// listing suite.
 func testsTargetsList() bool {
+	if !Target().kips().Has(kip.Listing) {
+		return false
+	}
 	labels := CurrentSpecReport().Labels()
-	testsListing := slices.Contains(labels, kip.Listing) || slices.Contains(labels, needLabelPrefix+string(Listing))
-	return testsListing && Target().kips().Has(kip.Listing)
+	testsKIP := slices.Contains(labels, kip.Listing) || slices.Contains(labels, needLabelPrefix+string(Listing))
+	if !testsKIP && slices.Contains(labels, "listing") {
+		report.Attach(report.Unchecked("the target's own list: only the specs of kip-1329 request it"))
+	}
+	return testsKIP
 }
 
 // requestTargetsList sends ListClientConnections to a Kafka build. It does not use package admin, which refuses a key

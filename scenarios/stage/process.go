@@ -140,6 +140,8 @@ func (s *Stage) Command(ctx context.Context, args ...string) string {
 	err = s.lab.Exec(ctx, adminSubnetName, netlab.Command{
 		Args: append([]string{binary}, args...), Stdout: &stdout, Stderr: &stderr,
 	})
-	Expect(err).NotTo(HaveOccurred(), "brokerlab %s\n%s%s", strings.Join(args, " "), stdout.String(), stderr.String())
+	if err != nil {
+		Fail(fmt.Sprintf("brokerlab %s: %v\n%s%s", strings.Join(args, " "), err, stderr.String(), stdout.String()))
+	}
 	return stdout.String()
 }

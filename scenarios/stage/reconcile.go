@@ -97,9 +97,11 @@ func (explainedMatcher) Match(actual any) (bool, error) {
 	return !slices.ContainsFunc(results, func(r reconcile.Result) bool { return !r.Explained() }), nil
 }
 
-// FailureMessage lists the result of every listener.
+// FailureMessage names the first listener with an unexplained difference, and then lists the result of every listener.
 func (explainedMatcher) FailureMessage(actual any) string {
-	return "Expected every difference between broker and kernel to be explained:\n" + Explain(actual.([]reconcile.Result)) //nolint:forcetypeassert // Match has checked the type
+	results := actual.([]reconcile.Result) //nolint:forcetypeassert // Match has checked the type
+	first := slices.IndexFunc(results, func(r reconcile.Result) bool { return !r.Explained() })
+	return "the broker and the kernel count differently: " + results[max(first, 0)].String() + "\n" + Explain(results)
 }
 
 // NegatedFailureMessage lists the result of every listener.

@@ -11,6 +11,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/scenarios/internal/failure"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -58,6 +59,7 @@ func RunSuite(t Tester, name string) {
 		t.Fatalf("%s: %v", ImplementsVariable, err)
 	}
 	RegisterFailHandler(Fail)
+	failure.PrintAsText()
 	release, err := Prepare(t.Context(), nil)
 	if err != nil {
 		t.Fatalf("%v", err)

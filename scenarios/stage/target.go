@@ -275,7 +275,7 @@ func (p Product) Lacks(labels []string) string {
 	}
 	for _, label := range p.kips().Labels() {
 		if slices.Contains(labels, kip.Beyond(label)) {
-			return "this spec tests what is " + kip.Unspecified(label)
+			return "this spec needs brokerlab's own tools, or details that " + strings.ToUpper(label) + " leaves open"
 		}
 	}
 	return ""

@@ -9,16 +9,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 )
 
-// Verify returns an error if a lab's broker lacks the config or the request of a KIP that it is said to have. Kafka
-// ignores an unknown config, so a limit would otherwise go untested. KIP-1276 adds neither a config nor a request.
+// Verify returns an error if a lab's broker lacks a KIP that it is said to have. Kafka ignores an unknown config, and
+// stores an ACL with any host, so a limit or a DENY would otherwise go untested.
 func (i Implemented) Verify(ctx context.Context, broker kmsg.Requestor, nodeID string) error {
 	var problems []error
 	if i.TLSLimit {
 		problems = append(problems, verifyTLSLimit(ctx, broker, nodeID))
+	}
+	if i.CIDRACLs {
+		problems = append(problems, verifyCIDRACLs(ctx, broker))
 	}
 	if i.ListingKey != 0 {
 		problems = append(problems, i.verifyListing(ctx, broker))
@@ -47,6 +52,23 @@ func verifyTLSLimit(ctx context.Context, broker kmsg.Requestor, nodeID string) e
 		}
 	}
 	return fmt.Errorf("this Kafka does not have KIP-1015: DescribeConfigs returns no value for %s", config)
+}
+
+// verifyCIDRACLs tries to create an ACL with an invalid range, which KIP-1276 refuses. So does a broker without an
+// authorizer, where the KIP has no effect.
+func verifyCIDRACLs(ctx context.Context, broker kmsg.Requestor) error {
+	invalid := acl.Binding{
+		Principal: "User:nobody", Host: "10.0.0.0/33", Operation: acl.Describe, Permission: acl.Deny,
+		Pattern: acl.Pattern{Type: acl.Topic, Name: "none", Kind: acl.Literal},
+	}
+	refusals, err := admin.ACLs(broker).Create(ctx, invalid)
+	switch {
+	case err != nil:
+		return fmt.Errorf("create an ACL: %w", err)
+	case refusals[0] == nil:
+		return fmt.Errorf("this Kafka does not have KIP-1276: it stores an ACL with the invalid host %s", invalid.Host)
+	}
+	return nil
 }
 
 func (i Implemented) verifyListing(ctx context.Context, broker kmsg.Requestor) error {

@@ -62,7 +62,7 @@ func (p *Plan) addRunner() error {
 		return errors.New("the subnets leave no address for the runner: keep 192.0.2.254 and fd00:6c61:62:ffff::2 free")
 	}
 	r.Password = rand.Text()
-	verifiesKIP := p.Implemented.TLSLimit || p.Implemented.Has(kip.Listing)
+	verifiesKIP := p.Implemented != (kip.Implemented{})
 	r.Connected = verifiesKIP || p.uses(MismatchesMetric) || p.anyStep(p.administers) || len(p.SCRAMUsers()) > 0
 	r.brokers = map[string]*brokerAccess{}
 

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/onsi/ginkgo/v2/types"
+	"github.com/onsi/gomega/format"
 
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -34,9 +35,16 @@ var (
 	length    = regexp.MustCompile(`^ *<[^\n>]* \| len:(\d+)`)
 )
 
+// PrintAsText makes Gomega print values such as addresses and durations as text. Without their types, their fields
+// would mean nothing.
+func PrintAsText() { format.UseStringerRepresentation = true }
+
 // Describe returns the restated message of a failed spec, with its last step.
 func Describe(spec *types.SpecReport) string {
 	headline, details, hasDetails := strings.Cut(Restate(spec.Failure.Message), "\n")
+	if cause := spec.Failure.ForwardedPanic; cause != "" {
+		headline += ": " + cause
+	}
 	if step := lastStep(spec); step != "" {
 		headline += " (in the step: " + step + ")"
 	}
@@ -134,5 +142,8 @@ func plain(value string) string {
 		lines[i] = strings.TrimSpace(lines[i])
 	}
 	text := strings.Join(lines, " ")
+	if text == "" || text == "to equal " {
+		return text + `""`
+	}
 	return strings.NewReplacer(", ]", "]", "[ ", "[", ", }", "}", "{ ", "{").Replace(text)
 }

@@ -26,6 +26,8 @@ func TestAFailureHasItsSubjectAndBothValuesOnOneLine(t *testing.T) {
 	for want, assert := range map[string]func(Gomega){
 		"clients: saw 3, expected 1":                   func(g Gomega) { g.Expect(3).To(Equal(1), "clients") },
 		"read: saw no error, expected one":             func(g Gomega) { g.Expect(nil).To(HaveOccurred(), "read") },
+		`saw "", expected a`:                           func(g Gomega) { g.Expect("").To(Equal("a")) },
+		`saw a, expected ""`:                           func(g Gomega) { g.Expect("a").To(Equal("")) },
 		"clients: saw 3, expected 0":                   func(g Gomega) { g.Expect(int64(3)).To(BeZero(), "clients") },
 		"clients: saw 3, expected <= 1":                func(g Gomega) { g.Expect(3).To(BeNumerically("<=", 1), "clients") },
 		"clients: saw 3, expected > 5":                 func(g Gomega) { g.Expect(3).To(BeNumerically(">", 5), "clients") },
