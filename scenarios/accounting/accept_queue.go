@@ -51,7 +51,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 			To(BeEquivalentTo(clients.Stats().Connected), "connections to SSL that the kernel counted as closed")
 		Eventually(func() int { return len(s.Connections(ctx)) }).WithContext(ctx).WithTimeout(30*time.Second).
 			Should(BeZero(), "listed connections")
-		Eventually(s.BrokerFiles).WithContext(ctx).WithTimeout(30*time.Second).
+		Eventually(s.BrokerFiles).WithArguments(ctx).WithContext(ctx).WithTimeout(30*time.Second).
 			Should(BeNumerically("<=", descriptors),
 				"the broker's file descriptors, compared with before the clients connected")
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())

@@ -160,7 +160,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			return len(f.Connections(ctx))
 		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(len(bystanders.Records())),
 			"listed connections, with only the clients that do not push left")
-		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero(),
+		Eventually(f.CloseWait).WithArguments(ctx).WithContext(ctx).WithTimeout(timeout).Should(BeZero(),
 			"the broker's sockets in CLOSE_WAIT")
 		// The descriptors of other clients may vary.
 		Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).

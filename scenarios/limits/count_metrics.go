@@ -40,7 +40,7 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		garbage.Payload = []byte("GET / HTTP/1.1\r\n\r\n")
 		failing := f.Fleet(ctx, wrongServerName, garbage)
 		Eventually(failing.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero(), describeConnected(failing))
-		Eventually(f.Closed).WithContext(ctx).WithTimeout(timeout).Should(And(
+		Eventually(f.Closed).WithArguments(ctx).WithContext(ctx).WithTimeout(timeout).Should(And(
 			HaveKeyWithValue("tls_failed", 5), HaveKeyWithValue("plaintext_on_tls", 5)),
 			"the broker's counts of connections per close reason")
 		f.expectCounts(ctx, connectionCounts{total: 6, ssl: 3})

@@ -250,7 +250,7 @@ func (f *fixture) adminConnections(ctx context.Context) int64 {
 // expectCounts waits until [fixture.readCounts] returns the wanted counts.
 func (f *fixture) expectCounts(ctx context.Context, want connectionCounts) {
 	GinkgoHelper()
-	Eventually(f.readCounts).WithContext(ctx).WithTimeout(timeout).Should(Equal(want), describeCounts)
+	Eventually(f.readCounts).WithArguments(ctx).WithContext(ctx).WithTimeout(timeout).Should(Equal(want), describeCounts)
 }
 
 // expectCountsMatch waits until the broker's counts match the clients that are up in these fleets. Use it after

@@ -76,7 +76,7 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		By("the broker resumes and closes all of their sockets")
 		thaw()
 		f.expectNoClientsLeft(ctx)
-		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero(),
+		Eventually(f.CloseWait).WithArguments(ctx).WithContext(ctx).WithTimeout(timeout).Should(BeZero(),
 			"the broker's sockets in CLOSE_WAIT")
 
 		By("no slot has leaked")
@@ -98,7 +98,7 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		By("half of them disconnect, and the broker closes its side")
 		begin := time.Now()
 		disconnect(stalled, stalled.UpCount()/2, fleet.FIN)
-		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero(),
+		Eventually(f.CloseWait).WithArguments(ctx).WithContext(ctx).WithTimeout(timeout).Should(BeZero(),
 			"the broker's sockets in CLOSE_WAIT")
 		report.Attach(report.Figure{
 			Name:  "time until no CLOSE_WAIT socket was left",

@@ -36,10 +36,10 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			By("the other half disconnect")
 			_, err = clients.CloseWhere(nil, how)
 			Expect(err).NotTo(HaveOccurred())
-			Eventually(listedIDs).WithContext(ctx).WithArguments(s).WithTimeout(20*time.Second).
+			Eventually(listedIDs).WithContext(ctx).WithArguments(ctx, s).WithTimeout(20*time.Second).
 				Should(BeEmpty(), "connections that are still listed")
 			if s.KernelExact(ctx) {
-				Eventually(s.KernelByClient).WithContext(ctx).WithTimeout(20*time.Second).Should(BeEmpty(),
+				Eventually(s.KernelByClient).WithArguments(ctx).WithContext(ctx).WithTimeout(20*time.Second).Should(BeEmpty(),
 					"established connections per client address that the kernel still counts")
 			}
 			Expect(s.Reconcile(ctx)).To(stage.BeExplained())

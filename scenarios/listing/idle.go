@@ -62,7 +62,7 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			"differences between the list and the clients, which the broker cannot know to be gone yet")
 
 		By("the idle timeout removes them")
-		Eventually(listedIDs).WithContext(ctx).WithArguments(s).WithTimeout(30*time.Second).
+		Eventually(listedIDs).WithContext(ctx).WithArguments(ctx, s).WithTimeout(30*time.Second).
 			Should(BeEmpty(), "connections that are still listed with connections.max.idle.ms=3000")
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 		expectClosed(ctx, s, "idle", BeNumerically(">=", 20))

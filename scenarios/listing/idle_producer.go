@@ -36,7 +36,7 @@ var _ = Describe("A producer that is idle for too long", Label("listing"), func(
 
 		By("the broker closes the idle connections")
 		begin := time.Now()
-		Eventually(listedIDs).WithContext(ctx).WithArguments(s).WithTimeout(30*time.Second).
+		Eventually(listedIDs).WithContext(ctx).WithArguments(ctx, s).WithTimeout(30*time.Second).
 			Should(BeEmpty(), "connections of the idle producer that are still listed")
 		Expect(time.Since(begin)).To(BeNumerically(">", idleTimeout/2),
 			"time until the idle connections were closed, with connections.max.idle.ms=%d", idleTimeout.Milliseconds())

@@ -110,7 +110,7 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			startReauthentication(ctx, reauthClient, reauthID)
 			Expect(authenticate(ctx, reauthClient, reauthID, 2, "alice")).To(BeNumerically(">", 0),
 				"session lifetime in the response to the re-authentication")
-			Eventually(s.Connections).WithContext(ctx).WithTimeout(10*time.Second).
+			Eventually(s.Connections).WithArguments(ctx).WithContext(ctx).WithTimeout(10*time.Second).
 				Should(HaveLen(1), "listed connections after the v0 client's session has expired")
 		}
 

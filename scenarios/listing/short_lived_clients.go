@@ -37,7 +37,7 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 		took := time.Since(begin)
 		Eventually(shortLived.UpCount).WithContext(ctx).WithTimeout(20*time.Second).
 			Should(BeZero(), "short-lived clients that are still connected")
-		Eventually(listedIDs).WithContext(ctx).WithArguments(s).WithTimeout(20*time.Second).
+		Eventually(listedIDs).WithContext(ctx).WithArguments(ctx, s).WithTimeout(20*time.Second).
 			Should(BeEmpty(), "connections that are still listed")
 
 		By("the kernel and the broker count each connection")

@@ -142,7 +142,7 @@ func TestRunPrintsAndReportsEachSelectedSpec(t *testing.T) {
 	}
 	g.Expect(attempts).To(Equal(3))
 	for _, line := range []string{
-		"] toys: A toy keeps its promise", "✓ [", "] toys: A toy breaks", "✗ [", "to equal", "] toys: A toy cannot be tried", "– [", "skipped: no batteries",
+		"] toys: A toy keeps its promise", "✓ [", "] toys: A toy breaks", "✗ [", "saw whole, expected broken", "] toys: A toy cannot be tried", "– [", "skipped: no batteries",
 		"… A toy takes its time", "[5/5] ", "skipped: Apache Kafka 4.4.0 has no request that lists",
 	} {
 		g.Expect(out.String()).To(ContainSubstring(line))
