@@ -42,10 +42,12 @@ const (
 	Cancelled Code = "cancelled"
 	// Implied reports a harmless ALLOW of DESCRIBE or DESCRIBE_CONFIGS that another ACL already implies.
 	Implied Code = "implied"
+	// WildcardSubject reports the subject of a wildcard certificate, which matches only that certificate.
+	WildcardSubject Code = "wildcard-subject"
 )
 
 // IsRemark reports whether findings of this kind are information only and need no change.
-func (c Code) IsRemark() bool { return c == Implied }
+func (c Code) IsRemark() bool { return c == Implied || c == WildcardSubject }
 
 // Finding is a problem with an ACL, or a remark on it.
 type Finding struct {
@@ -191,6 +193,10 @@ func (l *linter) checkName(i int) {
 func (l *linter) checkPrincipal(i int) {
 	b := l.acls[i]
 	kind, name, _ := acl.SplitPrincipal(b.Principal)
+	isWildcardSubject := strings.Count(name, "*") == 1 && strings.Contains(name, "CN=*.")
+	if isWildcardSubject {
+		l.report(WildcardSubject, i, "the asterisk is not a wildcard: only a certificate with exactly this subject matches", "")
+	}
 	// WhoPattern is the code of all findings about a principal.
 	switch {
 	case kind != "User" && strings.EqualFold(strings.Trim(kind, quotes), "User"):
@@ -203,7 +209,7 @@ func (l *linter) checkPrincipal(i int) {
 		l.report(WhoPattern, i, text, "")
 	case name == "":
 		l.report(WhoPattern, i, "no client has an empty name", "")
-	case name != "*" && strings.Contains(name, "*"):
+	case name != "*" && strings.Contains(name, "*") && !isWildcardSubject:
 		l.report(WhoPattern, i, "an asterisk inside a principal is not a wildcard: only User:* matches everybody", "")
 	case strings.TrimSpace(name) != name:
 		l.report(WhoPattern, i, "the spaces around the name are part of it", "User:"+strings.TrimSpace(name))
@@ -231,6 +237,8 @@ const (
 // checkHost reports a host that never matches, or that may not match the intended clients.
 func (l *linter) checkHost(i int) {
 	b, h := l.acls[i], l.hosts[i]
+	address, _ := netip.ParseAddr(b.Host) // an invalid address is not the unspecified one
+	isUnspecified := address.IsUnspecified()
 	switch {
 	case h.kind == exactHost && h.addr.Zone() != "":
 		suggestion := h.prefix.String() + ", which matches in any zone"
@@ -239,6 +247,8 @@ func (l *linter) checkHost(i int) {
 		}
 		l.report(HostZone,
 			i, "the zone is the index of the broker's interface, which may change after a restart", suggestion)
+	case isUnspecified:
+		l.report(HostPattern, i, "no client has this address: it does not stand for every address", acl.AnyHost)
 	case h.kind == anyHost || h.kind == exactHost:
 	case h.kind == cidrHost:
 		l.checkValidCIDR(i, h.prefix)
