@@ -129,7 +129,8 @@ func FromMap(properties map[string]string) (*Config, error) {
 	return r.resolve()
 }
 
-// Listener finds a listener by its name, in any case.
+// Listener finds a listener by its name, in any case. One of Strimzi's, such as TLS-9093, also has the name of the
+// Kafka resource, without the port.
 func (c *Config) Listener(name string) (Listener, error) {
 	names := make([]string, len(c.Listeners))
 	for i, l := range c.Listeners {
@@ -137,6 +138,10 @@ func (c *Config) Listener(name string) (Listener, error) {
 			return l, nil
 		}
 		names[i] = l.Name
+	}
+	hasNameWithPort := func(l Listener) bool { return strings.EqualFold(l.Name, fmt.Sprint(name, "-", l.Port)) }
+	if i := slices.IndexFunc(c.Listeners, hasNameWithPort); i >= 0 {
+		return c.Listeners[i], nil
 	}
 	return Listener{}, fmt.Errorf("no listener %q for clients (listeners: %s)", name, strings.Join(names, ", "))
 }

@@ -135,7 +135,7 @@ func explainOmittedACL(b acl.Binding) Gap {
 	case isKerberosName:
 		reason = aclexplain.KerberosNamesAreShort
 	default:
-		return Gap{Kind: Untested, Reason: "the lab file omits it"}.forACL(0, b)
+		return Gap{Kind: Untested, Reason: "the lab file omits it: see the notes"}.forACL(0, b)
 	}
 	return unmatchable("has no effect: "+reason).forACL(0, b)
 }

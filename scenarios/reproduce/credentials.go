@@ -21,10 +21,10 @@ type identity struct {
 }
 
 // findIdentity finds a credential and a listener for a principal. It prefers a password on a SASL listener, and
-// otherwise uses a certificate that the listener's mapping rules map to the name. If the name is a distinguished name
-// and any listener has the protocol SSL, only a certificate is considered. If there is no credential, the gap explains
-// why.
-func findIdentity(listeners []principal.Listener, name string) (identity, *Gap) {
+// otherwise uses a certificate that the listener's mapping rules map to the name. If the name is a distinguished name,
+// only a certificate is considered, unless a custom principal builder may give it and no listener has the protocol SSL.
+// If there is no credential, the gap explains why.
+func (p *policy) findIdentity(listeners []principal.Listener, name string) (identity, *Gap) {
 	kind, user, _ := acl.SplitPrincipal(name)
 	if kind != "User" {
 		return identity{}, unobservable("every client of a lab has a principal of type User; only a custom principal builder or authorizer matches other types")
@@ -36,9 +36,8 @@ func findIdentity(listeners []principal.Listener, name string) (identity, *Gap) 
 		return identity{}, unmatchable("no listener admits anonymous clients")
 	}
 	canonicalSubject, err := principal.Canonical(user)
-	needsCertificate := err == nil && slices.ContainsFunc(listeners, func(l principal.Listener) bool {
-		return l.Protocol == "SSL"
-	})
+	hasSSL := slices.ContainsFunc(listeners, func(l principal.Listener) bool { return l.Protocol == "SSL" })
+	needsCertificate := err == nil && (hasSSL || !p.hasCustomBuilder)
 	for _, l := range listeners {
 		if l.SASL() && !needsCertificate && canLogIn(l, user) {
 			return identity{principal.Credential{User: user}, name, l.Name}, nil

@@ -216,7 +216,8 @@ func TestKerberosPrincipalsLogInByPassword(t *testing.T) {
 	for _, name := range []string{"etl/worker1@EXAMPLE.COM", "ann@example.com", strings.Repeat("long-", 20), "Zoë", `a "b\c`, "anonymous", "1:2+3=4"} {
 		acls = append(acls, allowOn(acl.Topic, "orders", "User:"+name, acl.Read))
 	}
-	exercisesAll(t, acls, "listeners=SASL_SSL://:9093\nsasl.enabled.mechanisms=GSSAPI,OAUTHBEARER\nlistener.name.sasl_ssl.ssl.client.auth=required\nsuper.users=User:Zo\\u00eb2\n", "broker")
+	exercisesAll(t, acls, "listeners=SASL_SSL://:9093\nsasl.enabled.mechanisms=GSSAPI,OAUTHBEARER\nlistener.name.sasl_ssl.ssl.client.auth=required\nsuper.users=User:Zo\\u00eb2\n"+
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n", "broker")
 }
 
 func TestOmittedACLsStillCloseTheirResource(t *testing.T) {

@@ -27,6 +27,10 @@ type Source struct {
 	// ACLs.
 	RulesFile string
 
+	// Unapplied lists those of the Rules that the cluster does not apply, such as the ACLs of a paused KafkaUser. The lab
+	// omits them.
+	Unapplied []acl.Binding
+
 	// KafkaVersion is the release that the cluster runs, such as 3.9.1. If it is empty, it is inferred from the
 	// properties, or 4.4 is assumed.
 	KafkaVersion string
@@ -48,7 +52,7 @@ type Setup struct {
 	Expect    []Row
 	Notes     []string // assumptions, and how the lab differs from the cluster
 
-	Omitted []acl.Binding // ACLs with a CIDR host or a full Kerberos name that match no client of the cluster
+	Omitted []acl.Binding // ACLs that the cluster does not apply, or whose CIDR host or full Kerberos name matches no client
 	Gaps    []Gap         // the ACLs that no decision in the Expect field exercises
 
 	Replay *Replay // set only by [PlanReplay]
@@ -113,7 +117,7 @@ func withSourceProblems(source Source, err error) error {
 func PlanFor(
 	source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string,
 ) (*Setup, error) {
-	return planWithClients(source, config, version, warnings, nil)
+	return planWithClients(source, config.ForUsers(), version, warnings, nil)
 }
 
 // planWithClients is like [PlanFor], and also gives the lab a user for each of the given client identities.
@@ -206,14 +210,18 @@ func checkACLs(acls []acl.Binding) error {
 
 // splitACLs removes duplicates, and divides the source's ACLs into s.Rules and s.Omitted. An ACL is omitted if it
 // matches no client of the cluster: its host has a slash but is not a CIDR range that this Kafka version supports, or
-// its principal is a full Kerberos name. The lab's broker would apply or reject such an ACL. The setup refers to the
-// source's ACL file only if nothing was removed or omitted.
+// its principal is a full Kerberos name. The lab's broker would apply or reject such an ACL. An ACL that the cluster does
+// not apply is omitted too. The setup refers to the source's ACL file only if nothing was removed or omitted.
 func (s *Setup) splitACLs(source Source, config *serverconfig.Config, version kafkaversion.Version) {
 	distinct := make(map[acl.Binding]bool, len(source.Rules))
+	isUnapplied := map[acl.Binding]bool{}
+	for _, b := range source.Unapplied {
+		isUnapplied[b] = true
+	}
 	for _, b := range source.Rules {
 		switch {
 		case distinct[b]: // a cluster stores a repeated ACL once
-		case acl.IsCIDR(b.Host) && (!version.CIDR || !b.HasRange()), aclexplain.IsLongKerberosName(config, b.Principal):
+		case isUnapplied[b], acl.IsCIDR(b.Host) && (!version.CIDR || !b.HasRange()), aclexplain.IsLongKerberosName(config, b.Principal):
 			s.Omitted = append(s.Omitted, b)
 		default:
 			s.Rules = append(s.Rules, b)

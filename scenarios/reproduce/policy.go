@@ -15,12 +15,13 @@ type policy struct {
 	acls    []acl.Binding
 	omitted []acl.Binding // ACLs that match no client, and matter only for allow.everyone.if.no.acl.found
 	// number maps each ACL to its position in the acls field, starting at 1. A repeated ACL has its first position.
-	number      map[acl.Binding]int
-	entries     []aclsource.Entry // the ACLs and then the omitted ACLs, with their files and lines; set only by Open
-	superUsers  map[string]struct{}
-	listeners   []principal.Listener
-	interBroker string          // the name of the inter-broker listener, which may be missing from the listeners field
-	authorizer  *acl.Authorizer // nil if the broker has no authorizer, and so allows everything
+	number           map[acl.Binding]int
+	entries          []aclsource.Entry // the ACLs and then the omitted ACLs, with their files and lines; set only by Open
+	superUsers       map[string]struct{}
+	listeners        []principal.Listener
+	interBroker      string          // the name of the inter-broker listener, which may be missing from the listeners field
+	hasCustomBuilder bool            // principal.builder.class may give a client any principal
+	authorizer       *acl.Authorizer // nil if the broker has no authorizer, and so allows everything
 }
 
 // newPolicy returns the policy of a broker with the given config and ACLs. It fails if super.users is invalid.
@@ -30,11 +31,12 @@ func newPolicy(config *serverconfig.Config, acls, omitted []acl.Binding) (*polic
 		return nil, fmt.Errorf("super.users: %w", err)
 	}
 	p := &policy{
-		acls:        acls,
-		omitted:     omitted,
-		number:      make(map[acl.Binding]int, len(acls)),
-		superUsers:  superUsers,
-		interBroker: config.InterBroker,
+		acls:             acls,
+		omitted:          omitted,
+		number:           make(map[acl.Binding]int, len(acls)),
+		superUsers:       superUsers,
+		interBroker:      config.InterBroker,
+		hasCustomBuilder: config.HasCustomBuilder(),
 	}
 	for i, b := range slices.Backward(acls) {
 		p.number[b] = i + 1

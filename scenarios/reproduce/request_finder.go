@@ -52,11 +52,11 @@ func newRequestFinder(p *policy, listeners []principal.Listener) *requestFinder 
 		listeners = append(slices.Clip(withoutInterBroker), listeners[i])
 	}
 	for name := range principals {
-		id, gap := findIdentity(listeners, name)
+		id, gap := p.findIdentity(listeners, name)
 		// findIdentity prefers a password to a certificate, even if only the inter-broker listener takes passwords. In
 		// that case, look for a certificate on another listener.
 		if id.listener == p.interBroker && id.User != "" {
-			if alternative, alternativeGap := findIdentity(withoutInterBroker, name); alternativeGap == nil {
+			if alternative, alternativeGap := p.findIdentity(withoutInterBroker, name); alternativeGap == nil {
 				id = alternative
 			}
 		}

@@ -2,11 +2,14 @@ package reproduce
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -19,6 +22,7 @@ type Run struct {
 	Notes    []string // assumptions that the results depend on
 	Started  time.Time
 
+	OnCluster       bool // a running cluster was checked, and not a lab
 	RequireCoverage bool // if set, an ACL that is not exercised makes the run inconclusive
 }
 
@@ -30,6 +34,9 @@ func (r *Run) Inconclusive() error {
 		first := slices.IndexFunc(r.Results, func(result Result) bool { return result.Outcome == Failed })
 		return fmt.Errorf("%d of %d decisions could not be checked; the first error: %s",
 			counts[Failed], len(r.Results), r.Results[first].Why)
+	case !r.OnCluster && slices.Contains(r.Notes, serverconfig.IgnoredACLs):
+		return errors.New("no result holds for the source, which has no authorizer and allows every request: " +
+			"to test the ACLs before you enable one, give lab init --set authorizer.class.name=" + broker.StandardAuthorizer)
 	case counts[Kept]+counts[Mismatch] == 0:
 		var reason Reason
 		if reasons := r.Unproven(); len(reasons) > 0 {

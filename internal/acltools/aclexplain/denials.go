@@ -37,6 +37,9 @@ func (e *Explainer) Denials(t *acltraffic.Traffic, hasACLs bool) (answers []Answ
 		a.Logged = &Logged{Request: n.Request, Count: n.Count, Rule: n.Rule, WithoutACLs: !hasACLs, position: n.Position}
 		request := cmp.Or(n.Request, "an unnamed request, possibly only for a list of all topics or groups,")
 		a.Notes = []string{fmt.Sprintf("%s was denied %s, first at %s", request, textfmt.Plural(n.Count, "time"), t.Place(n.Position))}
+		if !a.Allowed {
+			a.Notes = append(a.Notes, e.nearPrincipals(n.Query)...)
+		}
 		if a.judge(n, proposer) == acltraffic.Unknown {
 			err = errors.New("a denial may have been only a filter: add the request log, which shows whether the request failed")
 		}

@@ -14,7 +14,7 @@ import (
 // A name that looks like a subject is taken to mean a certificate, although a SASL user could have it.
 func Impossible(c *serverconfig.Config, who string) (why, instead string) {
 	name, isUser := strings.CutPrefix(who, "User:")
-	if !isUser || name == "*" || who == principal.Anonymous || hasCustomBuilder(c) {
+	if !isUser || name == "*" || who == principal.Anonymous || c.HasCustomBuilder() {
 		return "", ""
 	}
 	_, _, err := readSubject(name)
@@ -60,7 +60,7 @@ func IsLongKerberosName(c *serverconfig.Config, who string) bool {
 		return l.SASL() && !slices.Equal(l.Mechanisms, []string{"GSSAPI"}) || l.UsesCertificate() && l.Rules.MayProduce(name)
 	}
 	return isUser && strings.ContainsAny(name, "@/") && !strings.Contains(name, "=") &&
-		slices.ContainsFunc(c.Listeners, serverconfig.Listener.SASL) && !slices.ContainsFunc(c.Listeners, otherwise) && !hasCustomBuilder(c)
+		slices.ContainsFunc(c.Listeners, serverconfig.Listener.SASL) && !slices.ContainsFunc(c.Listeners, otherwise) && !c.HasCustomBuilder()
 }
 
 // mappingRules returns the rules of every listener on which a certificate decides the principal.
@@ -84,14 +84,4 @@ func certificatePrincipal(rules *principal.Rules, dn string) string {
 		return ""
 	}
 	return "User:" + name
-}
-
-// hasCustomBuilder reports whether a principal.builder.class other than Kafka's is set, which can produce any principal.
-func hasCustomBuilder(c *serverconfig.Config) bool {
-	for key, value := range c.Properties {
-		if strings.HasSuffix(key, "principal.builder.class") && value != "" && value != serverconfig.DefaultPrincipalBuilder {
-			return true
-		}
-	}
-	return false
 }

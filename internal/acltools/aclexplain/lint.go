@@ -92,7 +92,7 @@ func Lint(s *aclsource.Setup, dualStack bool, progress func(done, of int)) LintR
 		Progress:       progress,
 	})
 	l := linter{Setup: s, LintResult: LintSettings(s)}
-	custom := hasCustomBuilder(s.Config) || s.Config.Authorizer != "" && !isKafkaClass(s.Config.Authorizer)
+	custom := s.Config.HasCustomBuilder() || s.Config.Authorizer != "" && !isKafkaClass(s.Config.Authorizer)
 	const otherTypes = "Not checked: principals of other types than User, which the custom authorizer or principal builder may match."
 	for _, f := range findings {
 		switch {
@@ -142,27 +142,31 @@ func listensOnBothFamilies(c *serverconfig.Config) bool {
 
 // principalCheck returns a cached check for principals that no client can have.
 func principalCheck(c *serverconfig.Config) func(acl.Binding) (why, instead string) {
-	// Brokers and administrators also connect to controller listeners, which Config does not describe.
-	hasControllers := c.Properties["controller.listener.names"] != ""
-	anyListener := *c
-	anyListener.ListenersSet = false
-	cache := map[string][2]string{}
+	cache := map[client][2]string{}
 	return func(b acl.Binding) (why, instead string) {
-		verdict, ok := cache[b.Principal]
+		key := client{principal: b.Principal, isNode: b.Type == acl.Cluster}
+		verdict, ok := cache[key]
 		if !ok {
-			if why, instead = mistyped("User:", strings.TrimPrefix(b.Principal, "User:")); why != "" {
-				return why, instead
+			if verdict[0], verdict[1] = mistyped("User:", strings.TrimPrefix(b.Principal, "User:")); verdict[0] == "" {
+				verdict[0], verdict[1] = impossibleFor(c, b)
 			}
-			verdict[0], verdict[1] = Impossible(c, b.Principal)
-			cache[b.Principal] = verdict
-		}
-		if verdict[0] != "" && hasControllers && b.Type == acl.Cluster {
-			if why, _ := Impossible(&anyListener, b.Principal); why == "" {
-				return "", ""
-			}
+			cache[key] = verdict
 		}
 		return verdict[0], verdict[1]
 	}
+}
+
+// impossibleFor is [Impossible] for the principal of an ACL. One on the cluster may be for brokers and administrators, who
+// also connect to controller listeners, and Config does not describe all of those.
+func impossibleFor(c *serverconfig.Config, b acl.Binding) (why, instead string) {
+	if b.Type == acl.Cluster && c.Properties["controller.listener.names"] != "" {
+		anyListener := *c
+		anyListener.ListenersSet = false
+		if why, _ = Impossible(&anyListener, b.Principal); why == "" {
+			return "", ""
+		}
+	}
+	return Impossible(c, b.Principal)
 }
 
 func versionNote(s *aclsource.Setup, findings []audit.Finding) string {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclimpact"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/acltools/acltraffic"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
@@ -52,6 +53,9 @@ func LintReview(review *aclsource.Review, o ReviewOptions) Verdict {
 				v.Unproven = append(v.Unproven, doubt.Text)
 			}
 		}
+		if hasNewRange(review) && !after.Version.Known {
+			v.Unproven = append(v.Unproven, "whether the new CIDR hosts match anybody, which needs Kafka 4.4: give --kafka-version")
+		}
 		if len(v.Unproven) > 0 {
 			unchecked = v.Unproven
 		}
@@ -66,10 +70,16 @@ func LintReview(review *aclsource.Review, o ReviewOptions) Verdict {
 		unchecked = append(unchecked, none)
 	}
 	v.noteUnchecked(unchecked)
+	v.Notes = append(v.Notes, review.Notes...)
 	if len(v.unseen) > 0 {
 		v.Unproven = append(slices.Clip(v.Unproven), "the logs could not show the use of "+textfmt.Plural(len(v.unseen), "ACL"))
 	}
 	return v
+}
+
+// hasNewRange reports whether a change adds an ACL with a CIDR host.
+func hasNewRange(review *aclsource.Review) bool {
+	return len(aclimpact.Sides(*review).AddedRanges()) > 0
 }
 
 func (v *Verdict) noteUnchecked(unchecked []string) {

@@ -26,7 +26,7 @@ func LintSettings(s *aclsource.Setup) LintResult {
 	switch {
 	case !c.ListenersSet:
 		l.note("Not checked without the listeners of --properties: the authorizer, the permissions of brokers, and which principals clients can have.")
-	case c.Authorizer == "" && c.Where("listeners") != "--set":
+	case c.IgnoresACLs():
 		l.ofSetting(OpenCluster, "authorizer.class.name", "is not set, so the broker ignores all ACLs and allows every request",
 			"set it to org.apache.kafka.metadata.authorizer.StandardAuthorizer (in Strimzi, authorization type simple)")
 	case !isKafkaClass(c.Authorizer):
@@ -97,7 +97,7 @@ func (l *linter) lockout(name, key, mechanismKey, effect string) {
 	login := jaasUser.FindStringSubmatch(p[serverconfig.Prefix(name)+strings.ToLower(p[mechanismKey])+".sasl.jaas.config"])
 	for _, o := range slices.Concat(l.Config.Listeners, l.Config.Controllers) {
 		switch {
-		case o.Name != name || hasCustomBuilder(l.Config):
+		case o.Name != name || l.Config.HasCustomBuilder():
 		case o.SASL() && login != nil:
 			who = "User:" + login[1]
 		case !o.SASL() && !o.UsesCertificate() && (!o.TLS() || !remote): // a broker's file does not have a controller's ssl.client.auth

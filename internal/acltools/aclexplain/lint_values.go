@@ -1,6 +1,7 @@
 package aclexplain
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -36,7 +37,7 @@ func mistyped(prefix, name string) (why, instead string) {
 	return "", ""
 }
 
-// superUserNames reports mistyped entries of super.users.
+// superUserNames reports the entries of super.users that are mistyped, or that no client can be.
 func (l *linter) superUserNames() {
 	for _, who := range slices.Sorted(maps.Keys(l.SuperUsers)) {
 		kind, name, _ := acl.SplitPrincipal(who)
@@ -47,6 +48,12 @@ func (l *linter) superUserNames() {
 		if why != "" {
 			l.ofSetting(audit.WhoPattern, "super.users", fmt.Sprintf("has %q, which matches no client: %s", who, why),
 				"User:name entries between semicolons, without quotes (in Strimzi, names without User:)")
+			continue
+		}
+		asNode := acl.Binding{Principal: who, Pattern: acl.Pattern{Type: acl.Cluster}}
+		if why, instead := impossibleFor(l.Config.ForClient(who), asNode); why != "" && l.Config.ListenersSet {
+			l.ofSetting(audit.WhoPattern, "super.users", fmt.Sprintf("has %q, which matches no client: %s", who, why),
+				cmp.Or(instead, "the principal that the client gets on its listener"))
 		}
 	}
 }

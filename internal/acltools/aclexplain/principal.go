@@ -32,6 +32,7 @@ func Identify(c *serverconfig.Config, who, listener string) (Identity, error) {
 	case !typed && !strings.Contains(who, "="):
 		return Identity{}, fmt.Errorf("invalid principal %q: give Type:name, such as User:%s, or the distinguished name of a certificate", who, who)
 	}
+	c = c.ForClient(who)
 	var chosen []serverconfig.Listener
 	if listener != "" {
 		if !c.ListenersSet {
@@ -63,7 +64,7 @@ func identifyName(c *serverconfig.Config, who string, chosen []serverconfig.List
 	kind, name, _ := acl.SplitPrincipal(who)
 	var why string
 	switch {
-	case hasCustomBuilder(c):
+	case c.HasCustomBuilder():
 	case who == principal.Anonymous:
 		if _, err := l.Principal(principal.Credential{}); err != nil {
 			why = err.Error()

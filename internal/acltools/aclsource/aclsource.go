@@ -79,7 +79,8 @@ type Setup struct {
 	Unclear      error  // set if the files define a broker but its settings cannot be determined
 	SettingsFrom string // the file that Config is from, or ""
 
-	KafkaUsers aclfile.KafkaUsers // the fields of Strimzi KafkaUser resources other than their ACLs
+	KafkaUsers   aclfile.KafkaUsers // the fields of Strimzi KafkaUser resources other than their ACLs
+	IgnoredUsers []IgnoredUser
 
 	Config        *serverconfig.Config // never nil; holds Kafka's defaults if no broker properties were given
 	SuperUsers    map[string]struct{}  // from Config and from the options
@@ -87,6 +88,7 @@ type Setup struct {
 	Version       kafkaversion.Version
 	Warnings      []string // messages for the caller to print on standard error
 
+	isLive      bool   // the ACLs are a running cluster's
 	settingsDir string // the absolute directory of SettingsFrom
 }
 
@@ -179,22 +181,25 @@ func (s *Setup) readSettings(o Options) (err error) {
 	return errors.Join(errs...)
 }
 
+const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
 // CustomAuthorizer reports whether a broker has an authorizer that is not one of Kafka's own.
 func CustomAuthorizer(c *serverconfig.Config) bool {
 	return !slices.Contains([]string{
-		"", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer",
+		"", standardAuthorizer, "kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer",
 	}, c.Authorizer)
 }
 
 // NoAuthorizer is the warning for a broker without an authorizer.
-const NoAuthorizer = "the properties set listeners but no authorizer.class.name: such a broker ignores ACLs and allows every request; " +
-	"the results assume Kafka's StandardAuthorizer"
+const NoAuthorizer = "the properties set listeners but no authorizer.class.name: such a broker ignores ACLs and allows every request"
 
 // AuthorizerWarnings warns if a broker with this configuration may not enforce ACLs as package acl does.
 func AuthorizerWarnings(c *serverconfig.Config) []string {
 	switch {
-	case c.Authorizer == "" && c.ListenersSet: // not a fragment
+	case c.ListenersSet && c.IgnoresACLs():
 		return []string{NoAuthorizer}
+	case c.ListenersSet && c.Authorizer == "":
+		return []string{"--set gives listeners but no authorizer.class.name: the results assume Kafka's StandardAuthorizer"}
 	case !CustomAuthorizer(c):
 		return nil
 	}
@@ -203,6 +208,7 @@ func AuthorizerWarnings(c *serverconfig.Config) []string {
 
 func (s *Setup) readCluster(ctx context.Context, o Options) (err error) {
 	s.From = o.ClusterName
+	s.isLive = true
 	if s.ACLs, err = admin.New(o.Cluster).DescribeACLs(ctx); err != nil {
 		return fmt.Errorf("list the ACLs of %s: %w", o.ClusterName, err)
 	}

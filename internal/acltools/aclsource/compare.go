@@ -73,6 +73,9 @@ func (c *comparison) run(ctx context.Context, change Change, checkOutside func()
 	}
 	c.compareKafkaUsers()
 	c.findKept()
+	if c.areVersions && c.After.SettingsFrom == "" && c.After.Unclear == nil {
+		c.Notes = append(c.Notes, "No broker settings were compared: give them with --properties, or review a directory that has them.")
+	}
 	slices.SortStableFunc(c.Doubts, func(a, b Doubt) int { return cmp.Compare(b.Weight, a.Weight) })
 	return cmp.Or(ctx.Err(), c.applyChange(change)) // after an interrupt, doubts may be missing
 }

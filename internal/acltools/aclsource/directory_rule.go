@@ -16,7 +16,7 @@ import (
 // checkUnread reports any change beside a file that was not read in full, because that may use any other. Only
 // documentation that it does not name may change. Without any ACL that was read, not even that shows anything.
 func (c *comparison) checkUnread() {
-	unread := slices.DeleteFunc(slices.Clone(c.after.inputs), func(in *input) bool { return len(in.gaps) == 0 })
+	unread := slices.DeleteFunc(slices.Clone(c.after.inputs), func(in *input) bool { return !in.mayUseAnyFile() })
 	if len(unread) == 0 {
 		return
 	}

@@ -64,6 +64,8 @@ type target struct {
 type gap struct {
 	message string // begins with the place
 	refused bool   // a reader gave up there, so ACLs are certainly missing
+	// isSelfContained means that the place was read, and uses no other file. Only its effect is not known.
+	isSelfContained bool
 }
 
 // passage is text that may affect access but is not evaluated. A change is fully understood only if the passages stay
@@ -79,6 +81,11 @@ type passage struct {
 func (in *input) file() *input { return cmp.Or(in.owner, in) }
 
 func (in *input) found() bool { return in.root != "" }
+
+// mayUseAnyFile reports whether a part of the file was not read, so that it is not known which other files it uses.
+func (in *input) mayUseAnyFile() bool {
+	return slices.ContainsFunc(in.gaps, func(g gap) bool { return !g.isSelfContained })
+}
 
 // isNamed reports whether the text is a whole file that the user has named.
 func (in *input) isNamed() bool { return !in.found() && in.owner == nil }

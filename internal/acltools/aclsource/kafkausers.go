@@ -45,6 +45,9 @@ func kafkaUserOf(res resource) kafkaUser {
 	return user
 }
 
+// principals returns those that the user may have, with a password and with a certificate.
+func (u kafkaUser) principals() []string { return []string{"User:" + u.name, "User:CN=" + u.name} }
+
 // userOperator is the User Operator of a Kafka resource.
 type userOperator struct {
 	place, cluster string
@@ -62,21 +65,33 @@ func userOperatorOf(res resource) userOperator {
 	return o
 }
 
-// checkKafkaUsers makes a gap of the first KafkaUser of each file whose ACLs Strimzi would not apply.
+// checkKafkaUsers finds the KafkaUsers that Strimzi would not apply, and makes a gap of each file's first that has ACLs.
 func (r *reader) checkKafkaUsers() {
 	var operators []userOperator
 	for _, res := range r.kubernetes.clusters {
 		operators = append(operators, userOperatorOf(res))
 	}
 	reported := map[*input]bool{}
+	appliedIn := map[string]*input{} // by the user's name
 	for _, user := range r.kubernetes.users {
-		if !user.hasACLs || reported[user.file] {
+		if r.whyIgnored(user, operators) == "" {
+			appliedIn[user.name] = user.file
+		}
+	}
+	for _, user := range r.kubernetes.users {
+		why := r.whyIgnored(user, operators)
+		if why == "" {
 			continue
 		}
-		if why := r.whyIgnored(user, operators); why != "" {
+		message := fmt.Sprintf("%s: Strimzi ignores the KafkaUser %.100q: %s", user.file.place(user.line), user.name, why)
+		twin := appliedIn[user.name]
+		r.IgnoredUsers = append(r.IgnoredUsers, IgnoredUser{
+			File: user.file.path, Principals: user.principals(), Why: message, IsPaused: user.paused,
+			HasTwin: twin != nil && twin != user.file,
+		})
+		if user.hasACLs && !reported[user.file] {
 			reported[user.file] = true
-			message := fmt.Sprintf("%s: Strimzi ignores the KafkaUser %.100q: %s", user.file.place(user.line), user.name, why)
-			r.addGap(user.file, gap{message: message})
+			r.addGap(user.file, gap{message: message, isSelfContained: true})
 		}
 	}
 	own := operatorsOf(r.set.StrimziCluster(), operators)
@@ -148,7 +163,7 @@ func (c *comparison) compareKafkaUser(user kafkaUser, others []kafkaUser, isAfte
 		isReported := hasDoubt && !c.Doubts[i].OnlyGains
 		if user.authentication != "" && areVersions && !isReported {
 			text := fmt.Sprintf("%s: the KafkaUser %.100q is only on this side, which changes who can log in", user.file.place(user.line), user.name)
-			c.addDoubt(text, Doubt{Text: text + reviewYourself, OnlyGains: isAfter, Login: []string{"User:" + user.name, "User:CN=" + user.name}})
+			c.addDoubt(text, Doubt{Text: text + reviewYourself, OnlyGains: isAfter, Login: user.principals()})
 		}
 	case !slices.ContainsFunc(others, samePlace):
 		report(Uncompared, "has another namespace or cluster, so another User Operator or none applies it")

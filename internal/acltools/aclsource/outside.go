@@ -1,14 +1,18 @@
 package aclsource
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
 	"github.com/brokerlab/brokerlab/internal/acltools/gitbase"
 	"github.com/brokerlab/brokerlab/internal/acltools/pathrefs"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // This file covers what the files of a review refer to outside of their directory.
@@ -26,19 +30,29 @@ func (in *input) refersToNothing() bool {
 	return in.kind == filekind.Document || (in.kind == filekind.ACLs && len(in.gaps) == 0)
 }
 
-// checkOutside reports each change since the base that is outside of the reviewed path, if a reviewed file refers to it or
-// may take a variable from it.
+// checkOutside starts from the changes since the base that are outside of the reviewed path. It reports one that matters if
+// a reviewed file may refer to it, or take a variable from it.
 func (c *comparison) checkOutside(ctx context.Context, base *gitbase.Base, path string) {
 	reviewed := realPath(path)
-	search := pathrefs.NewSearch(ctx, base, reviewed, func(name string) bool {
+	isCovered := func(name string) bool {
 		fromReviewed, _ := filepath.Rel(reviewed, name) // all are absolute
 		fromTop, _ := filepath.Rel(base.Top, name)
 		isRead := !c.after.hasDirectory && slices.Contains(c.after.inputs[0].uses, name)
 		return filepath.IsLocal(fromReviewed) || isRead || c.after.options.excludes(".", fromTop)
-	})
-	search.AnyKind = len(c.After.Unread) > 0
-	report := func(changed, relation string) {
+	}
+	changes := pathrefs.FindChanges(ctx, base, isCovered, c.after.unevaluatedNames())
+	relations := c.relationsTo(pathrefs.NewSearch(base, changes, reviewed, isCovered), changes)
+	var unreviewed []string
+	for _, changed := range slices.Sorted(maps.Keys(changes)) {
 		name, _ := filepath.Rel(base.Top, changed)
+		if relations[changed] == "" && hasACLsOrSettings(name, changes[changed]) {
+			unreviewed = append(unreviewed, name)
+		}
+	}
+	c.noteUnreviewed(unreviewed)
+	for _, changed := range slices.Sorted(maps.Keys(relations)) {
+		name, _ := filepath.Rel(base.Top, changed)
+		relation := strings.ReplaceAll(relations[changed], base.Top+"/", "")
 		text := fmt.Sprintf("%s has changed, and %s: name a directory that has both. If it cannot affect access, use %s",
 			name, relation, pathrefs.ExcludeFlag(name))
 		if !filepath.IsLocal(name) {
@@ -46,19 +60,83 @@ func (c *comparison) checkOutside(ctx context.Context, base *gitbase.Base, path 
 		}
 		c.addDoubt(changed, Doubt{Text: text, Weight: Uncompared, Unchecked: true})
 	}
+}
+
+// unevaluatedNames returns a test for the paths that are named by a file whose effect is not known. Such a file may take
+// ACLs or a bootstrap server from a file of any kind.
+func (r *reader) unevaluatedNames() func(path string) bool {
+	files := slices.DeleteFunc(slices.Clone(r.inputs), func(in *input) bool { return !in.mayUseAnyFile() && !in.computes })
+	return func(path string) bool {
+		return slices.ContainsFunc(files, func(in *input) bool { return in.mentions(filepath.Base(path)) })
+	}
+}
+
+// relationsTo says how the reviewed files may depend on each of the changes, by its path.
+func (c *comparison) relationsTo(search *pathrefs.Search, changes pathrefs.Changes) map[string]string {
+	relations := map[string]string{}
+	relate := func(path, relation string) { relations[path] = cmp.Or(relations[path], relation) }
 	for _, in := range slices.DeleteFunc(slices.Clone(c.after.inputs), (*input).refersToNothing) {
-		for _, changed := range search.From(in.absolutePath()) {
-			report(changed, in.name()+" refers to it")
+		for changed, last := range search.From(in.absolutePath()) {
+			if last == in.absolutePath() {
+				relate(changed, in.name()+" refers to it")
+			} else {
+				relate(changed, in.name()+" refers to it through "+last)
+			}
 		}
 	}
 	if o := &c.after.options; o.Properties != "" && !o.hasPropertiesInside() && !o.replacesSettings {
-		for _, changed := range search.At(realPath("."), o.Properties) {
-			report(changed, "--properties gives both sides its new settings")
+		properties := o.Properties
+		if !filepath.IsAbs(properties) {
+			properties = realPath(".") + "/" + properties // not cleaned, because ".." after a link is the parent of its target
+		}
+		for changed := range search.From(properties) {
+			relate(changed, "--properties gives both sides its new settings")
 		}
 	}
-	for changed, variable := range search.Setters(ctx, c.after.openVariables()) {
-		report(changed, "one of its versions sets $"+variable+", which the reviewed files use")
+	variables := c.after.openVariables()
+	for changed, versions := range changes {
+		if name := assignedBy(versions, variables); name != "" {
+			relate(changed, "one of its versions sets $"+name+", which the reviewed files use")
+		}
+		if search.GaveUp {
+			relate(changed, fmt.Sprintf("the reviewed files may refer to it, because they lead to more than %d others", pathrefs.MaxFollowed))
+		}
 	}
+	return relations
+}
+
+// assignedBy returns one of the variables that a version of a changed file may set, or "".
+func assignedBy(versions [][]byte, variables []string) string {
+	for _, text := range versions {
+		if len(variables) == 0 || filekind.IsBinary(text) {
+			continue
+		}
+		names := pathrefs.Assigned(filekind.WithoutComments(string(text)))
+		if i := slices.IndexFunc(names, func(name string) bool { return slices.Contains(variables, name) }); i >= 0 {
+			return names[i]
+		}
+	}
+	return ""
+}
+
+func hasACLsOrSettings(name string, versions [][]byte) bool {
+	return slices.ContainsFunc(versions, func(text []byte) bool {
+		isACLFile := filekind.Of(name, text) == filekind.ACLs
+		return isACLFile || filekind.HasACLs(text) || filekind.MentionsSettings(string(text)) || kafkaResource.Match(text)
+	})
+}
+
+// noteUnreviewed names changed files with ACLs or settings that the reviewed files do not refer to.
+func (c *comparison) noteUnreviewed(names []string) {
+	const most = 3
+	if len(names) == 0 {
+		return
+	}
+	listed := strings.Join(names[:min(len(names), most)], ", ")
+	if len(names) > most {
+		listed += " and " + textfmt.Plural(len(names)-most, "more file")
+	}
+	c.Notes = append(c.Notes, "Not reviewed: the ACLs or broker settings in "+listed+", which changed outside of the reviewed path.")
 }
 
 // checkLeaving reports each file about access whose two versions refer to different places outside of their directories.

@@ -45,6 +45,7 @@ type Review struct {
 	Before, After *Setup
 	IsNew         bool          // the base revision has no such path
 	Doubts        []Doubt       // the most serious first
+	Notes         []string      // sentences about what was not reviewed, which do not change the result
 	Kept          []acl.Binding // ACLs that a script no longer adds and none removes, so that a running cluster keeps them
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -224,10 +225,21 @@ func (r *reader) isPlain(in *input, call aclscript.Call) bool {
 
 // addOrigins covers all commands of a script if it computes a value of a text, which the reader could not follow.
 func (in *input) addOrigins(text string) {
-	if in.computes || !pathrefs.IsComputed(text, string(in.text)) {
+	script := ownDirectory.ReplaceAllString(string(in.text), "") // no other command of the script can change that
+	if !strings.Contains(script, "$(") && !strings.Contains(script, "`") {
+		text = strings.ReplaceAll(text, "$(", "")
+	}
+	if in.computes || !pathrefs.IsComputed(text, script) {
 		return
 	}
 	in.computes = true
 	lines := slices.DeleteFunc(pathrefs.Lines(string(in.text)), func(line string) bool { return strings.TrimSpace(line) == "" })
 	in.addPassage(in.linesAbove+1, Minor, "a script that computes a bootstrap server or a value for a command about access", strings.Join(lines, "\n"))
 }
+
+// ownDirectory matches the usual expressions for the directory of a script, and a line that only assigns one.
+var ownDirectory = func() *regexp.Regexp {
+	const dirname = `\$\(dirname "?\$(0|\{0\}|\{BASH_SOURCE(\[0\])?\})"?\)`
+	const expression = `(\$\(cd "?` + dirname + `"? *(&&|;) *pwd\)|` + dirname + `)`
+	return regexp.MustCompile(`(?m)^\w+="?` + expression + `"?$|` + expression)
+}()

@@ -8,6 +8,7 @@ package filekind
 import (
 	"bytes"
 	"io/fs"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -125,6 +126,11 @@ func WithoutSettings(name string, text []byte) Kind {
 
 // IsDocument reports whether the name alone makes a file a [Document].
 func IsDocument(name string) bool { return documentName.MatchString(name) }
+
+// IsDocumentOrSource reports whether the name alone makes a file a [Document] or [Source].
+func IsDocumentOrSource(name string) bool {
+	return sourceName.MatchString(path.Base(name)) || IsDocument(name)
+}
 
 // IsBinary reports whether a file is not text.
 func IsBinary(head []byte) bool {

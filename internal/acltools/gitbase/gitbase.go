@@ -5,11 +5,9 @@
 package gitbase
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -40,7 +38,8 @@ type Base struct {
 
 	ref       string
 	revision  revision
-	temporary string // corresponds to the root of the repository
+	temporary string   // corresponds to the root of the repository
+	root      *os.Root // of temporary
 }
 
 // Submodule is a submodule below the compared path.
@@ -77,6 +76,9 @@ func Open(ctx context.Context, ref, path string) (*Base, error) {
 	if base.temporary, err = temporaryDirectory(); err != nil {
 		return nil, err
 	}
+	if base.root, err = os.OpenRoot(base.temporary); err != nil {
+		return nil, errors.Join(err, os.Remove(base.temporary))
+	}
 	if err = base.fill(ctx, rev, path, current); err != nil {
 		return nil, errors.Join(fmt.Errorf("read %s at %s: %w", path, ref, err), base.Close())
 	}
@@ -100,23 +102,18 @@ func (b *Base) LeftOut() map[string]string {
 	return paths
 }
 
-// Committed returns at most limit bytes of a file of the revision, whose name is relative to Top. It returns none if the
-// revision or the clone lacks the file.
-func (b *Base) Committed(ctx context.Context, name string, limit int64) (content []byte) {
-	read := func(out *bufio.Reader) (err error) {
-		if content, err = io.ReadAll(io.LimitReader(out, limit)); err == nil {
-			_, err = out.WriteTo(io.Discard)
-		}
-		return err
+// CopyCommitted copies the revision's versions of paths that are relative to Top, and returns the root of that copy.
+func (b *Base) CopyCommitted(ctx context.Context, names []string) (_ string, err error) {
+	const directory, pathsPerCommand = ".git", 500 // no revision has that directory
+	for paths := range slices.Chunk(names, pathsPerCommand) {
+		entries, failed := b.revision.list(ctx, append([]string{b.revision.tree, "--"}, paths...)...)
+		err = errors.Join(err, failed, b.revision.copyEntries(ctx, b.root, directory, entries))
 	}
-	if b.revision.run(ctx, []string{"cat-file", "blob", b.revision.tree + ":" + name}, "", read) != nil {
-		return nil
-	}
-	return content
+	return filepath.Join(b.temporary, directory), err
 }
 
 // Close removes the copy. It is safe to call twice.
-func (b *Base) Close() error { return os.RemoveAll(b.temporary) }
+func (b *Base) Close() error { return errors.Join(b.root.Close(), os.RemoveAll(b.temporary)) }
 
 // temporaryDirectory returns a path without links, so that [Base.Shown] also finds it after a reader resolved it.
 func temporaryDirectory() (string, error) {
@@ -133,11 +130,6 @@ func temporaryDirectory() (string, error) {
 // fill copies path from the revision into b's temporary directory, and sets b's exported fields. If the revision lacks
 // path, the copy is an empty directory. workTreePath is the location of path in the work tree.
 func (b *Base) fill(ctx context.Context, rev revision, path, workTreePath string) error {
-	root, err := os.OpenRoot(b.temporary)
-	if err != nil {
-		return err
-	}
-	defer root.Close() //nolint:errcheck // each file in the directory is closed after it is written
 	found, err := rev.locate(ctx, path)
 	if err != nil {
 		return err
@@ -163,11 +155,11 @@ func (b *Base) fill(ctx context.Context, rev revision, path, workTreePath string
 			return fmt.Errorf("neither the revision nor the work tree has it: %w", err)
 		}
 		b.Missing = true
-		err = root.MkdirAll(found.path, 0o700)
+		err = b.root.MkdirAll(found.path, 0o700)
 	case modeDirectory:
-		err = rev.copyEntries(ctx, root, found.path, entries)
+		err = rev.copyEntries(ctx, b.root, found.path, entries)
 	default:
-		err = b.copyFile(ctx, root, rev, path, found)
+		err = b.copyFile(ctx, rev, path, found)
 	}
 	if err != nil {
 		return err
@@ -197,13 +189,13 @@ func (b *Base) listChanges(ctx context.Context, rev *revision) ([]indexEntry, er
 
 // copyFile copies the file found at path, with the files that it may name. If path is a link in the repository, b.Path
 // becomes that link: readers take the format from its name, and look for other files beside it.
-func (b *Base) copyFile(ctx context.Context, root *os.Root, rev revision, path string, found entry) error {
+func (b *Base) copyFile(ctx context.Context, rev revision, path string, found entry) error {
 	entries, err := rev.list(ctx, "-r", "-t", rev.tree)
 	if errors.Is(err, errTooLarge) || errors.Is(err, errNotFetched) {
-		return rev.copyFilesOf(ctx, root, filepath.Dir(found.path))
+		return rev.copyFilesOf(ctx, b.root, filepath.Dir(found.path))
 	}
 	if err == nil {
-		err = rev.copyEntries(ctx, root, ".", entries)
+		err = rev.copyEntries(ctx, b.root, ".", entries)
 	}
 	if err != nil {
 		return fmt.Errorf("copy the whole revision, because a file may name others: %w", err)
@@ -217,7 +209,7 @@ func (b *Base) copyFile(ctx context.Context, root *os.Root, rev revision, path s
 		return err
 	}
 	name := filepath.Join(parent.path, file)
-	if _, err = root.Stat(name); err != nil {
+	if _, err = b.root.Stat(name); err != nil {
 		return fmt.Errorf("%w: %w", errOutside, err)
 	}
 	b.Path = filepath.Join(b.temporary, name)

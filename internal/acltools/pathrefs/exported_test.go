@@ -1,6 +1,7 @@
 package pathrefs_test
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -41,6 +42,15 @@ func TestSearchFindsAChangedFileOnlyIfAScriptMayUseIt(t *testing.T) {
 		"bash /mnt/team-1.sh":                        true, // in a container
 		"run-parts ../shared":                        true,
 		"bash ../lib/all.sh":                         true,
+		"bash ../shared/team-?.sh":                   true,
+		"bash ../shared/team-[0-9].sh":               true,
+		"bash ../shared/team-{1,2}.sh":               true,
+		"bash ../shared/team-$(N).sh":                true,
+		`bash "../shared/team-"$N.sh`:                true,
+		`run("../shared/team-%d.sh")`:                true,
+		"bash ../{shared,lib}/team-1.sh":             true,
+		"bash ../shared/other-?.sh":                  false,
+		"go run ../app/main.go":                      false, // source code is not followed
 		"bash ../shared/other.sh":                    false,
 		"bash ../shared/other*.sh":                   false,
 		"# bash ../shared/team-1.sh":                 false,
@@ -48,16 +58,16 @@ func TestSearchFindsAChangedFileOnlyIfAScriptMayUseIt(t *testing.T) {
 	} {
 		base := workTree(t, map[string]string{
 			"prod/run.sh": script, "lib/all.sh": "bash ../shared/team-1.sh", "README.md": "Run shared/team-1.sh",
-			"shared/team-1.sh": "echo", "shared/other.sh": "echo",
+			"shared/team-1.sh": "echo", "shared/other.sh": "echo", "app/main.go": `var x = "../shared/team-1.sh"`,
 		})
-		base.Changed = []string{"shared/team-1.sh"}
+		changed := filepath.Join(base.Top, "shared", "team-1.sh")
 		var want []string
 		if isUsed {
-			want = []string{filepath.Join(base.Top, "shared", "team-1.sh")}
+			want = []string{changed}
 		}
 		prod := filepath.Join(base.Top, "prod")
-		search := pathrefs.NewSearch(t.Context(), base, prod, func(string) bool { return false })
-		if got := search.From(filepath.Join(prod, "run.sh")); !slices.Equal(got, want) {
+		search := pathrefs.NewSearch(base, pathrefs.Changes{changed: {nil, nil}}, prod, func(string) bool { return false })
+		if got := slices.Collect(maps.Keys(search.From(filepath.Join(prod, "run.sh")))); !slices.Equal(got, want) {
 			t.Errorf("From(%q) = %q, want %q", script, got, want)
 		}
 	}

@@ -14,8 +14,8 @@ var (
 	computedDirectory = regexp.MustCompile(`(^|[\s"'=(])\$\w+"?/|[)}]"?/`)
 	// variableInPath matches variables in braces that do not begin their path, as in ../${STAGE}/acls.sh.
 	variableInPath = regexp.MustCompile(`(/[\w.-]*)\$\{[^}\n]+\}([\w.-]*\$\{[^}\n]+\})*`)
-	// nameInPath matches only those of them that contain no path, and so leaves ./${FILE:-../acls.sh}.
-	nameInPath = regexp.MustCompile(`(/[\w.-]*)\$\{[^}./\n]+\}([\w.-]*\$\{[^}./\n]+\})*`)
+	// cutPath matches the end of a path at a character that neither belongs to it nor ends it, as in ../team-?.sh.
+	cutPath = regexp.MustCompile(`(/[\pL\pN_.*@+-]*)[^\pL\pN_./*@+\s"'\x60:;,)\]}|&<>=#\\-]`)
 	// variableWithDefault captures a default or alternate value: the .. of ${DIR:-..} or ${DIR+".."}.
 	variableWithDefault = regexp.MustCompile(`\$\{\w+:?[-=+]["']?((?:[^{}\n]|\$\{[^{}\n]*\})*?)["']?\}`)
 	plainVariable       = regexp.MustCompile(`\$\w+|\$\{\w+\}`)
@@ -30,15 +30,15 @@ const maxPathBytes = 4096
 // maxNestedDefaults limits how often defaults within defaults are filled in, because each time reads the whole text.
 const maxNestedDefaults = 4
 
-// wordsOf returns the words of a text that may be paths, outside of comments. A variable in a path may stand for any name,
-// for a path that is written inside it, or for its default, so it is read in each way.
-func wordsOf(text string) []string {
-	text = filekind.WithoutComments(text)
-	readings := []string{variableInPath.ReplaceAllString(text, "${1}*"), nameInPath.ReplaceAllString(text, "${1}*")}
-	for range maxNestedDefaults {
-		if !variableWithDefault.MatchString(text) {
-			break
-		}
+// wordsOf returns the words of a text that may be paths, outside of comments. A variable in a path may stand for any name or
+// for its default, so it is read in each way. A binary file has none.
+func wordsOf(content []byte) []string {
+	if filekind.IsBinary(content) {
+		return nil
+	}
+	text := filekind.WithoutComments(string(content))
+	readings := []string{variableInPath.ReplaceAllString(text, "${1}*")}
+	for depth := 0; depth < maxNestedDefaults && variableWithDefault.MatchString(text); depth++ {
 		text = variableWithDefault.ReplaceAllString(text, "${1}")
 		readings = append(readings, variableInPath.ReplaceAllString(text, "${1}*"))
 	}
@@ -50,10 +50,11 @@ func wordsOf(text string) []string {
 }
 
 // splitWords returns the words of a text. A computed directory is left out of its path, and any other variable becomes *.
+// So does the rest of a path that is cut.
 func splitWords(text string) []string {
 	text = computedDirectory.ReplaceAllString(text, " ./")
 	text = plainVariable.ReplaceAllString(text, "*")
-	words := pathWord.FindAllString(text, -1)
+	words := pathWord.FindAllString(cutPath.ReplaceAllString(text, "${1}* "), -1)
 	for _, match := range quotedPath.FindAllStringSubmatch(text, -1) { // a path with a space
 		words = append(words, match[1])
 	}

@@ -8,7 +8,7 @@ import (
 
 func TestEncodedDataIsNoPath(t *testing.T) {
 	text := "source ../lib/vars.sh\necho " + strings.Repeat("QUJD/", 200_000)
-	if got, want := wordsOf(text), []string{"../lib/vars.sh", "echo", "source"}; !slices.Equal(got, want) {
+	if got, want := wordsOf([]byte(text)), []string{"../lib/vars.sh", "echo", "source"}; !slices.Equal(got, want) {
 		t.Errorf("wordsOf = %.40q, want %q", got, want)
 	}
 }
@@ -23,7 +23,7 @@ func TestTheDefaultOfAVariableIsPartOfItsPath(t *testing.T) {
 		"bash ${D-../${STAGE}}/acls.sh":     "../*/acls.sh",
 		"bash ../${STAGE:-dev}/acls.sh":     "../*/acls.sh",
 	} {
-		if got := wordsOf(text); !slices.Contains(got, want) {
+		if got := wordsOf([]byte(text)); !slices.Contains(got, want) {
 			t.Errorf("wordsOf(%q) = %q, want %q among them", text, got, want)
 		}
 	}

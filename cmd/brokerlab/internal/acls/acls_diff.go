@@ -54,7 +54,7 @@ In a directory, a file that cannot be read and has not changed is named, and the
 Each side has the broker settings of its own files, such as a Strimzi Kafka resource. --properties, --set, --super-users,
 --allow-everyone and --kafka-version apply to both sides, and the --new- flags only to AFTER. With a --new- flag, AFTER may be left
 out. If only BEFORE has settings, they stay. A changed listener or mapping rule shows the clients that get another principal.
-The output says where an assumed Kafka version or allow.everyone.if.no.acl.found changes the result.
+The output says where an assumed Kafka version or allow.everyone.if.no.acl.found changes the result, which is then never "the same".
 
 --upgrade takes one set of ACLs, from files or from a cluster. It shows the decisions that change with an upgrade to Kafka 4.4,
 where CIDR hosts begin to match.
@@ -74,13 +74,13 @@ controller: with --bootstrap-server, a missing one makes a pass inconclusive.
 
 Exit status with --connections or --log: 0 no client is affected, 1 some are, 2 that is not proven; the output says why.`,
 		Example: withExampleFiles(`  brokerlab acls fold acls.txt > folded.txt
-  brokerlab acls diff acls.txt folded.txt
+  brokerlab acls diff acls.txt folded.txt --kafka-version 4.4
   brokerlab acls diff --upgrade acls.txt || true
   brokerlab acls diff acls.txt --properties server.properties \
     --new-set allow.everyone.if.no.acl.found=true --format markdown || true
   brokerlab acls diff --bootstrap-server localhost:9092 acls.txt || true
   brokerlab connections list --bootstrap-server localhost:9092 --format json > clients.json
-  brokerlab acls diff acls.txt folded.txt --connections clients.json || true`),
+  brokerlab acls diff acls.txt folded.txt --kafka-version 4.4 --connections clients.json || true`),
 		RunE: func(c *cobra.Command, args []string) error {
 			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env, args))
 		},
@@ -201,6 +201,7 @@ func (o *aclsDiffOptions) compare(ctx context.Context, env cli.Env, args []strin
 		return nil, err
 	}
 	r.doubts = s.DoubtsBeside(r.changes)
+	r.scope = s.Notes
 	r.overrides = aclexplain.GainedOverrides(s.After, r.changes)
 	err = withProgress(ctx, env, "clients compared", func(tell func(done, of int)) (failed error) {
 		r.logins, failed = s.Logins(tell)
@@ -226,7 +227,37 @@ func (o *aclsDiffOptions) compare(ctx context.Context, env cli.Env, args []strin
 	case ranges+acl.CountCIDR(s.After.ACLs) > 0:
 		err = r.noteVersion(ctx, env, s)
 	}
-	return r, err
+	if err != nil || r.hasChanges() {
+		return r, err
+	}
+	return r, r.doubtAssumptions(ctx, env, s)
+}
+
+// doubtAssumptions keeps a result without changes from being "the same" if another value of an assumed setting gives some.
+func (r *diffReport) doubtAssumptions(ctx context.Context, env cli.Env, s aclimpact.Sides) error {
+	var others []alternative
+	if s.Before.AllowEveryoneAssumed() {
+		others = append(others, allowingEveryone())
+	}
+	if !s.After.Version.Known && acl.CountCIDR(s.Before.ACLs)+acl.CountCIDR(s.After.ACLs) > 0 {
+		others = withEarlierKafka(others)
+	}
+	known := len(r.doubts)
+	for _, other := range others {
+		if other.combined && len(r.doubts) > known {
+			break
+		}
+		before, after := other.apply(s).Policies()
+		changes, err := evaluate(ctx, env, "resources compared "+other.when, before, after)
+		if err != nil {
+			return err
+		}
+		if len(changes) > 0 {
+			text := fmt.Sprintf("%s, the decisions differ: %s", other.when, other.remedy)
+			r.doubts = append(r.doubts, aclsource.Doubt{Text: text, Weight: aclsource.Uncompared})
+		}
+	}
+	return nil
 }
 
 // noteVersion names the Kafka version, unless it is assumed and earlier ones give the same result.

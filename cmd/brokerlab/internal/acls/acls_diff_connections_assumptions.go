@@ -21,6 +21,11 @@ type alternative struct {
 	combined     bool // of others, which come first; it matters only if the result would still pass
 }
 
+// allowingEveryone is the alternative in which resources without ACLs are open.
+func allowingEveryone() alternative {
+	return alternative{when: "with " + aclsource.AllowEveryoneKey + "=true", remedy: aclsource.AllowEveryoneRemedy, apply: aclimpact.Sides.AllowingEveryone}
+}
+
 // assumedSettings notes the broker settings that nothing gives, and returns the alternatives under which clients could lose more.
 func assumedSettings(s *aclsource.Setup, r *impactReport) []alternative {
 	var assumed []string
@@ -30,7 +35,7 @@ func assumedSettings(s *aclsource.Setup, r *impactReport) []alternative {
 	}
 	if s.AllowEveryoneAssumed() {
 		assumed = append(assumed, aclsource.AllowEveryoneKey+"=false")
-		others = append(others, alternative{when: "with " + aclsource.AllowEveryoneKey + "=true", remedy: aclsource.AllowEveryoneRemedy, apply: aclimpact.Sides.AllowingEveryone})
+		others = append(others, allowingEveryone())
 	}
 	if len(assumed) > 0 {
 		r.notes = append(r.notes, "Assumed without --properties: "+strings.Join(assumed, ", and ")+".")

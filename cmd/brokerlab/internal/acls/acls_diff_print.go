@@ -29,6 +29,7 @@ type diffReport struct {
 	open          [2]bool           // before and after, the broker has no authorizer
 	doubts        []aclsource.Doubt // why the absence of changes would not show that nothing changes
 	unchecked     []string          // what could not be read of the new side
+	scope         []string          // what the review did not cover
 	kept          []acl.Binding     // see [aclsource.Review]
 	overrides     []string          // what new permissions on the cluster do to topics
 	allowEveryone string            // how the result differs if that setting, which was assumed, is true
@@ -164,6 +165,9 @@ func (r *diffReport) printRemovals(w wrapped) {
 // notes returns what the result assumes.
 func (r *diffReport) notes() []string {
 	all := append(r.doubtNotes(), r.overrides...)
+	for _, note := range r.scope {
+		all = append(all, textfmt.Printable(note))
+	}
 	all = append(all, r.allowEveryone, r.note)
 	if r.open == [2]bool{true, true} {
 		all = append(all, "Neither side has an authorizer, so Kafka ignores these ACLs. They were compared as if it had one.")

@@ -32,15 +32,18 @@ type explainOptions struct {
 func newACLsExplain(env cli.Env) *cobra.Command {
 	var o explainOptions
 	c := &cobra.Command{
-		Use:   "explain [FILE …] --principal NAME --host IP --operation OP --topic NAME",
+		Use:   "explain [FILE …] --principal NAME [--host IP] --operation OP --topic NAME",
 		Short: "Show whether a request is allowed, and which ACL decides",
 		Long: `Show whether a principal may perform an operation on a resource from an address, which ACL decides, and why the other
 ACLs do not apply. The ACLs come from a cluster or from files (- is standard input). Nothing is changed, and the request is not sent.
 
 --principal is Type:name or the subject of a client certificate, as in RFC 2253 or keytool (CN=ann, O=Example) or as for openssl
 -subj (/O=Example/CN=ann). A subject gets the principal that Kafka gives it on --listener, by that listener's ssl.client.auth and
-mapping rules in --properties. Without --listener, all SSL listeners must agree. A principal that no client can have on
---listener is an error.
+mapping rules in --properties. Without --listener, all SSL listeners must agree. --host is needed only if it can
+change the answer.
+
+With the broker's settings, the answer is that cluster's. Without an authorizer, it allows every request. It is an error if no
+client listener gives the principal, or if Strimzi ignores its KafkaUser.
 
 CIDR hosts match addresses only from Kafka 4.4 on. When one affects the decision, the output names the Kafka version. The address
 is shown as Kafka prints it, because exact hosts are compared with that text.
@@ -87,7 +90,7 @@ cannot be read, no such client can connect, or the log cannot tell.`,
 func (o *explainOptions) run(ctx context.Context, env cli.Env) error {
 	single := o.principal != "" || o.host != "" || o.operation != "" || o.cluster || o.topic+o.group+o.transactionalID+o.token+o.userOf != ""
 	if single == (o.batch != "" || o.logs != nil) || o.batch != "" && o.logs != nil {
-		return cli.Usage("give one request with --principal, --host, --operation and a resource, or many with --batch or --log")
+		return cli.Usage("give one request with --principal, --operation and a resource, or many with --batch or --log")
 	}
 	if err := o.logs.RefuseAmong(o.files); err != nil {
 		return err
@@ -100,7 +103,11 @@ func (o *explainOptions) run(ctx context.Context, env cli.Env) error {
 	if o.logs != nil {
 		return o.explainLog(ctx, env, setup, nil)
 	}
-	answers, err := o.decideRequests(aclexplain.New(setup))
+	explainer, err := aclexplain.ForCluster(setup)
+	if err != nil {
+		return err
+	}
+	answers, err := o.decideRequests(explainer)
 	if info, _ := os.Stat(o.batch); err != nil && info != nil && info.Mode().IsRegular() { // it may be a log; a pipe cannot be read again
 		o.logs = cli.Logs{o.batch}
 		return o.explainLog(ctx, env, setup, err)
@@ -172,7 +179,7 @@ func (o *explainOptions) decideRequests(explainer *aclexplain.Explainer) ([]acle
 
 // request is the request of the flags.
 func (o *explainOptions) request() (aclexplain.Request, error) {
-	r := aclexplain.Request{Principal: o.principal, Listener: o.listener, Host: o.host, Operation: o.operation}
+	r := aclexplain.Request{Principal: o.principal, Listener: o.listener, Host: o.host, Operation: o.operation, MayLackHost: true}
 	resources := map[acl.ResourceType]string{
 		acl.Topic: o.topic, acl.Group: o.group, acl.TransactionalID: o.transactionalID, acl.DelegationToken: o.token, acl.User: o.userOf,
 	}
@@ -192,7 +199,9 @@ func (o *explainOptions) request() (aclexplain.Request, error) {
 func (o *explainOptions) print(env cli.Env, setup *aclsource.Setup, answers []aclexplain.Answer) error {
 	switch {
 	case o.format == cli.FormatJSON && o.batch == "" && o.logs == nil:
-		return cli.PrintJSON(env.Stdout, explanationOf(setup.Version, &answers[0]))
+		explanation := explanationOf(setup.Version, &answers[0])
+		explanation.Warnings = setup.Warnings
+		return cli.PrintJSON(env.Stdout, explanation)
 	case o.format == cli.FormatJSON:
 		rows := make([]JSONExplanation, len(answers))
 		for i := range answers {

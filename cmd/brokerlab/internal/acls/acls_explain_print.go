@@ -24,9 +24,24 @@ func decisionText(allowed bool) string {
 	return "DENIED"
 }
 
-func queryText(q acl.Query) string {
-	return fmt.Sprintf("%s from %s: %s on %s %s", textfmt.Printable(q.Principal), textfmt.Printable(acl.HostText(q.Client)), q.Operation, q.Type, textfmt.Printable(q.Name))
+func queryText(q *aclexplain.Query) string {
+	from := textfmt.Printable(acl.HostText(q.Client))
+	if q.AnyAddress {
+		from = "any address"
+	}
+	return fmt.Sprintf("%s from %s: %s on %s %s", textfmt.Printable(q.Principal), from, q.Operation, q.Type, textfmt.Printable(q.Name))
 }
+
+// causeText describes what decided an answer.
+func causeText(a *aclexplain.Answer) string {
+	if a.NoAuthorizer {
+		return noAuthorizerRule + ": the broker has no authorizer, so it ignores all ACLs"
+	}
+	return decidingRuleText(a.Reason)
+}
+
+// noAuthorizerRule stands where an authorizer would log its rule.
+const noAuthorizerRule = "NoAuthorizer"
 
 // decidingRuleText describes the ACL or the default rule that decided a request.
 func decidingRuleText(r acl.Reason) string {
@@ -91,9 +106,9 @@ func printBatch(out io.Writer, v kafkaversion.Version, answers []aclexplain.Answ
 	indent := strings.Repeat(" ", labelWidth)
 	for i := range answers {
 		a := &answers[i]
-		w.line(textfmt.Pad(decisionText(a.Allowed), 9), queryText(a.Query.Query))
+		w.line(textfmt.Pad(decisionText(a.Allowed), 9), queryText(&a.Query))
 		if a.Logged == nil || !a.Logged.WithoutACLs {
-			w.line(indent, "by "+decidingRuleText(a.Reason))
+			w.line(indent, "by "+causeText(a))
 		}
 		for _, r := range contextRows(v, a) {
 			w.line(indent+r.lead+": ", r.text)
@@ -113,15 +128,15 @@ func printBatch(out io.Writer, v kafkaversion.Version, answers []aclexplain.Answ
 }
 
 func printExplanation(out io.Writer, v kafkaversion.Version, a *aclexplain.Answer) error {
-	rows := slices.Concat([]textRow{
-		{decisionText(a.Allowed), queryText(a.Query.Query)},
-		{"decided by", decidingRuleText(a.Reason)},
-		{"address", textfmt.Printable(acl.HostText(a.Client)) + ", as Kafka prints it"},
-	}, contextRows(v, a))
+	rows := []textRow{{decisionText(a.Allowed), queryText(&a.Query)}, {"decided by", causeText(a)}}
+	if !a.AnyAddress {
+		rows = append(rows, textRow{"address", textfmt.Printable(acl.HostText(a.Client)) + ", as Kafka prints it"})
+	}
+	rows = append(rows, contextRows(v, a)...)
 	if changesOnUpgrade(v, a) {
 		rows = append(rows, textRow{"note", upgradeHint})
 	}
-	if len(a.Candidates) == 0 {
+	if len(a.Candidates) == 0 && !a.NoAuthorizer {
 		rows = append(rows, textRow{"ACLs", "none for the resource, and none for the principal on this type of resource"})
 	}
 	w := newWrapped(out)
@@ -166,12 +181,12 @@ type JSONExplanation struct {
 	Subject   string `json:"subject,omitempty"` // the certificate's subject, as Kafka prints it
 	// the listener's name, or several names separated by commas
 	Listener     string             `json:"listener,omitempty"`
-	Address      string             `json:"address"` // formatted as Kafka prints addresses
+	Address      string             `json:"address"` // formatted as Kafka prints addresses; * without --host
 	Operation    string             `json:"operation"`
 	ResourceType string             `json:"resourceType"`
 	ResourceName string             `json:"resourceName"`
 	Allowed      bool               `json:"allowed"`
-	Rule         string             `json:"rule"` // the deciding rule, as Kafka's authorizer logs it
+	Rule         string             `json:"rule"` // the deciding rule, as Kafka's authorizer logs it, or NoAuthorizer
 	Deciding     *kafkatools.ACLRow `json:"deciding"`
 	Version      JSONVersion        `json:"kafkaVersion"`
 	// Before44 is the decision that versions before Kafka 4.4 would make. It is set if Version is 4.4 or later and an
@@ -181,6 +196,7 @@ type JSONExplanation struct {
 	// host would decide after an upgrade.
 	From44     *JSONDecision      `json:"from44,omitempty"`
 	Notes      []string           `json:"notes,omitempty"`
+	Warnings   []string           `json:"warnings,omitempty"`   // those about the files; omitted with --batch
 	Candidates []jsonCandidate    `json:"candidates,omitempty"` // the ACLs that were considered; omitted with --batch
 	More       int                `json:"more,omitempty"`
 	Logged     *aclexplain.Logged `json:"logged,omitempty"`
@@ -216,6 +232,12 @@ func explanationOf(v kafkaversion.Version, a *aclexplain.Answer) JSONExplanation
 		Principal: a.Principal, Subject: a.Identity.Subject, Listener: strings.Join(a.Identity.Listeners, ","), Notes: a.Notes,
 		Address: acl.HostText(a.Client), Operation: a.Operation.String(), ResourceType: a.Type.String(), ResourceName: a.Name,
 		Allowed: a.Allowed, Rule: a.String(), Version: versionOf(v), More: a.More, Logged: a.Logged,
+	}
+	if a.NoAuthorizer {
+		j.Rule = noAuthorizerRule
+	}
+	if a.AnyAddress {
+		j.Address = acl.AnyHost
 	}
 	if a.Deciding != nil {
 		row := aclRowOf(*a.Deciding)

@@ -122,6 +122,10 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
+	s, err = s.Enforced()
+	if err != nil {
+		return err
+	}
 	want, err := o.selection(env, s)
 	if err != nil {
 		return err
@@ -165,7 +169,7 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 	if asJSON {
 		return errors.Join(printMatrixJSON(env.Stdout, cells, s), warn(env, exceptions...))
 	}
-	report := &matrixReport{Summary: summary, Want: want, Exceptions: exceptions, Assumed: s.AllowEveryoneAssumed()}
+	report := &matrixReport{Summary: summary, Want: want, Exceptions: exceptions, IsOpen: s.IgnoresACLs(), Assumed: s.AllowEveryoneAssumed()}
 	if s.Version.Known && acl.CountCIDR(s.ACLs) > 0 || slices.ContainsFunc(summary.Entries, func(e audit.Entry) bool { return e.Differs }) {
 		report.Version = cidrNote(s.Version)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/dev/browsertest"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
 func openMatrix(t *testing.T, b *browsertest.Browser, s *aclsource.Setup, width int64) {
@@ -40,7 +41,7 @@ func randomClient(r *rand.Rand) netip.Addr {
 }
 
 func randomSetup(r *rand.Rand) *aclsource.Setup {
-	s := &aclsource.Setup{AllowEveryone: r.IntN(3) == 0, SuperUsers: map[string]struct{}{oneOf(r, "User:root", "User:root", "User:b"): {}}}
+	s := &aclsource.Setup{Config: &serverconfig.Config{}, AllowEveryone: r.IntN(3) == 0, SuperUsers: map[string]struct{}{oneOf(r, "User:root", "User:root", "User:b"): {}}}
 	for range 5 + r.IntN(40) {
 		a, name := randomClient(r), oneOf(r, "a", "ab", "abc", "b", "*")
 		cidr := netip.PrefixFrom(a, a.BitLen()-r.IntN(5)).Masked()
@@ -111,7 +112,7 @@ func TestAMatrixPageFiltersAndExplainsACellByKeyboard(t *testing.T) {
 		pattern := acl.Pattern{Type: acl.Topic, Name: topic, Kind: acl.Literal}
 		return acl.Binding{Pattern: pattern, Principal: who, Host: host, Operation: acl.Read, Permission: permission}
 	}
-	s := &aclsource.Setup{ACLs: []acl.Binding{
+	s := &aclsource.Setup{Config: &serverconfig.Config{}, ACLs: []acl.Binding{
 		read(acl.Allow, "User:ann", "*", "10.20.0.0/16"), read(acl.Deny, "User:ann", "orders", "10.20.99.0/24"),
 		read(acl.Allow, "User:"+hostile, hostile, "2001:db8:20:30::/64"), read(acl.Allow, "User:bob", "orders", "2001:db8::17"),
 	}}

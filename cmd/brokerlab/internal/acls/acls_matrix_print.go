@@ -19,13 +19,20 @@ type matrixReport struct {
 
 	Want    audit.Want
 	Version string // a note on how the Kafka version treats CIDR hosts; empty if that does not matter
+	IsOpen  bool   // the broker has no authorizer
 	Assumed bool   // allow.everyone.if.no.acl.found is not known, and is assumed to be false
 
-	Exceptions []string // notes on principals that can do more than the matrix shows; see [overrideNotes]
+	Exceptions []string // notes on principals for which the entries do not tell all; see [overrideNotes]
 }
 
-// overrideNotes names the principals that can do more to topics than their entries show.
+// overrideNotes names the principals that can do more to topics than their entries show, and those that no client has.
 func overrideNotes(s *aclsource.Setup, want audit.Want) (notes []string, err error) {
+	for _, note := range aclexplain.AbsentClients(s, want.Principal) {
+		notes = append(notes, textfmt.Printable(note))
+	}
+	if s.IgnoresACLs() {
+		return append(notes, "The broker has no authorizer, so it ignores all ACLs and allows every request."), nil
+	}
 	overrides, err := aclexplain.Overrides(s, want)
 	for _, o := range overrides {
 		var names []string
@@ -70,6 +77,8 @@ func (m *matrixReport) rest() string {
 		scope = " on " + m.Want.Type.String() + " " + listedName(audit.Resource{Name: m.Want.Name})
 	}
 	switch {
+	case m.IsOpen:
+		return ""
 	case m.Want.Principal == "" && len(m.Entries) == 0:
 		return "Nobody but super users may do anything" + scope + "."
 	case m.Want.Principal == "":

@@ -37,7 +37,8 @@ func TestACLToolsExitWithDocumentedStatusAndFitATerminal(t *testing.T) {
 		code int
 		want string
 	}{
-		{"diff " + hosts + " " + folded, 0, "Every decision is the same."},
+		{"diff " + hosts + " " + folded, 2, "--kafka-version"},
+		{"diff --kafka-version 4.4 " + hosts + " " + folded, 0, "Every decision is the same."},
 		{"diff " + hosts + " " + wider, 1, "10.0.0.4/30"},
 		{"diff " + hosts + " " + wider + " --format json", 1, `"witness": "10.0.0.4"`},
 		{"diff " + hosts, 2, ""},

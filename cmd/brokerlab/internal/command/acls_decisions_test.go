@@ -110,7 +110,7 @@ func TestEmptyFilesAreNotReportedAsEqual(t *testing.T) {
 	expectACLs(t, "diff "+empty+" "+empty, 2, "nothing was compared", "!is the same")
 	expectACLs(t, "diff --upgrade "+empty, 2, "nothing was compared")
 	expectACLs(t, "diff - -", 2, "only one of the two")
-	expectACLs(t, "diff "+writeReadACLs(t, "DENY User:a t *")+" "+empty, 0, "has no ACLs")
+	expectACLs(t, "diff "+writeReadACLs(t, "DENY User:a t *")+" "+empty+" --set allow.everyone.if.no.acl.found=false", 0, "has no ACLs")
 	expectACLs(t, "export --to jsonl --acls "+empty, 0, "has no ACLs")
 }
 
@@ -129,8 +129,8 @@ func TestADiffHonoursTheKafkaVersion(t *testing.T) {
 	t.Parallel()
 	hosts, folded := writeReadACLs(t, "ALLOW User:a t 10.0.0.0", "ALLOW User:a t 10.0.0.1"), writeReadACLs(t, "ALLOW User:a t 10.0.0.0/31")
 	diff := "diff " + hosts + " " + folded
-	expectACLs(t, diff, 0, "Every decision is the same. Kafka 4.4 is assumed", "Before Kafka 4.4 the decisions are not the same: 1 change. User:a on TOPIC t denied now")
-	expectACLs(t, diff+" --format json", 0, "[]", "Before Kafka 4.4 the decisions are not the same")
+	expectACLs(t, diff, 2, "!is the same.", "Kafka 4.4 is assumed", "Before Kafka 4.4 the decisions are not the same: 1 change. User:a on TOPIC t denied now")
+	expectACLs(t, diff+" --format json", 2, "[]", "Before Kafka 4.4 the decisions are not the same")
 	expectACLs(t, diff+" --kafka-version 4.4", 0, "Kafka 4.4 (from --kafka-version)", "!Before")
 	expectACLs(t, diff+" --kafka-version 4.3", 1, "denied now READ, DESCRIBE from 10.0.0.0/31", "Kafka 4.3")
 	expectACLs(t, "diff "+folded+" "+folded, 0, "!4.4")

@@ -93,7 +93,7 @@ func TestADiffTakesNewSettingsFromFlags(t *testing.T) {
 func TestDiffReportsWhenAnAssumedAllowEveryoneChangesItsResult(t *testing.T) {
 	t.Parallel()
 	diff := "diff " + writeReadACLs(t, "ALLOW User:a t *") + " " + writeReadACLs(t, "ALLOW User:a t *", "DENY User:b payments *")
-	expectACLs(t, diff, 0, "Every decision is the same", "allow.everyone.if.no.acl.found=false is assumed", "on TOPIC payments")
+	expectACLs(t, diff, 2, "!is the same", "--allow-everyone", "allow.everyone.if.no.acl.found=false is assumed", "on TOPIC payments")
 	expectACLs(t, diff+" --set allow.everyone.if.no.acl.found=false", 0, "!assumed")
 	expectACLs(t, diff+" --allow-everyone", 1, "!assumed")
 }

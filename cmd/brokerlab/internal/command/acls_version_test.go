@@ -71,12 +71,13 @@ func TestExplainBatchUsesEachRowsListener(t *testing.T) {
 	t.Parallel()
 	explain := "explain --acls " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:ann,Topic,LITERAL,t,Read,Allow,*") + " --properties " +
 		fileOfLines(t, "server.properties", "listeners=A://:1,B://:2", "listener.security.protocol.map=A:SSL,B:SSL",
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 			"listener.name.a.ssl.client.auth=required", "listener.name.a.ssl.principal.mapping.rules=RULE:^CN=([^,]*).*$/$1/") + " --batch "
 	const header = "principal,host,operation,resourceType,resourceName"
 	batch := fileOfLines(t, "batch.csv", header+",listener", `"CN=ann, O=x",::1,Read,Topic,t,A`, `"CN=ann, O=x",::1,Read,Topic,t,`)
 	code, out, errs := runBrokerlab(t, strings.Fields("acls "+explain+batch+" --listener b --format json")...)
 	var answers []acls.JSONExplanation
-	if err := json.Unmarshal([]byte(out), &answers); err != nil || code != 1 || len(answers) != 2 || !strings.Contains(errs, "no authorizer.class.name") {
+	if err := json.Unmarshal([]byte(out), &answers); err != nil || code != 1 || len(answers) != 2 {
 		t.Fatalf("status %d, %v\n%s%s", code, err, out, errs)
 	}
 	for i, want := range []string{"A CN=ann,O=x User:ann true", "B CN=ann,O=x User:ANONYMOUS false"} {

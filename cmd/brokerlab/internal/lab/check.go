@@ -59,7 +59,8 @@ With --report DIR the directory gets report.html, report.json and junit.xml. The
 coverage and a filterable grid of principals, networks and resources.
 
 Exit status: 0 every observed decision is as expected; 1 one is not; 2 the file is invalid, a decision could not be
-checked, no decision was proven, there are ACLs and none was exercised, or --require-coverage is set and one was not.`,
+checked, no decision was proven, there are ACLs and none was exercised, --require-coverage is set and one was not, or the
+cluster that the lab reproduces has no authorizer.`,
 		Example: `  brokerlab check reproduced.yaml --report report
   brokerlab check reproduced.yaml --target kafka --require-coverage
   brokerlab check reproduced.yaml --bootstrap-server kafka1:9094 --command-config alice.properties`,
@@ -88,7 +89,7 @@ checked, no decision was proven, there are ACLs and none was exercised, or --req
 }
 
 func (o *checkOptions) run(ctx context.Context, env cli.Env, path string) error {
-	run := &reproduce.Run{File: path, Started: time.Now(), RequireCoverage: o.requireCoverage}
+	run := &reproduce.Run{File: path, Started: time.Now(), RequireCoverage: o.requireCoverage, OnCluster: o.Servers != ""}
 	err := o.check(ctx, env, run)
 	if err == nil {
 		err = o.print(env.Stdout, run)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestCheckEndsWithTheWarningThatTheSourceIgnoresACLs(t *testing.T) {
-	for exercised, passes := range []bool{false, true} {
+	for exercised := range 2 {
 		run := &reproduce.Run{
 			Results:  []reproduce.Result{{Outcome: reproduce.Kept}},
 			Coverage: reproduce.Coverage{ACLs: 1, Exercised: exercised},
@@ -23,8 +23,12 @@ func TestCheckEndsWithTheWarningThatTheSourceIgnoresACLs(t *testing.T) {
 			t.Errorf("print = %v, %s, want the warning last", err, &out)
 		}
 		err := o.verdict(run)
-		if (err == nil) != passes || err != nil && !strings.HasSuffix(err.Error(), serverconfig.IgnoredACLs) {
-			t.Errorf("with %s, verdict = %v, want a pass to be %t, and the warning last", run.Coverage, err, passes)
+		if err == nil || !strings.HasSuffix(err.Error(), serverconfig.IgnoredACLs) {
+			t.Errorf("with %s, verdict = %v, want no pass, and the warning last", run.Coverage, err)
+		}
+		run.OnCluster = true
+		if err := run.Inconclusive(); (err == nil) != (exercised == 1) {
+			t.Errorf("on a cluster with %s, Inconclusive() = %v, want the note not to count", run.Coverage, err)
 		}
 	}
 }

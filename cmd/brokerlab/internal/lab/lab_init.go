@@ -245,7 +245,15 @@ func (o *labInitOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress)
 	if o.hasACLs() {
 		loaded.Warnings = append(loaded.Warnings, settingsFindings(loaded)...)
 	}
-	source := reproduce.Source{Name: cmp.Or(o.name, nameFromFile(o.output)), Rules: loaded.ACLs, Properties: loaded.Config.Properties}
+	if err = loaded.CheckAuthorizer(); err != nil && o.hasACLs() {
+		return nil, nil, err
+	}
+	source := reproduce.Source{
+		Name: cmp.Or(o.name, nameFromFile(o.output)), Rules: loaded.ACLs, Unapplied: loaded.Unapplied(), Properties: loaded.Config.Properties,
+	}
+	if loaded.AllowEveryone { // an omitted ACL would close its resource
+		source.Rules = loaded.Stored().ACLs
+	}
 	var setup *reproduce.Setup
 	if len(o.connections) > 0 {
 		setup, err = o.planReplay(env, p, source, loaded)

@@ -1,0 +1,108 @@
+package command
+
+import (
+	"strings"
+	"testing"
+)
+
+const ownKafka = `apiVersion: kafka.strimzi.io/v1beta2
+kind: Kafka
+metadata: {name: main}
+spec:
+  kafka:
+    version: 4.1.0
+    listeners:
+      - {name: tls, port: 9093, type: internal, tls: true, authentication: {type: tls}}
+    authorization: {type: simple}
+  entityOperator: {userOperator: {}}
+`
+
+const ownUser = `apiVersion: kafka.strimzi.io/v1beta2
+kind: KafkaUser
+metadata:
+  name: shop
+  labels: {strimzi.io/cluster: main}
+spec:
+  authentication: {type: tls}
+  authorization:
+    type: simple
+    acls:
+      - resource: {type: topic, name: orders}
+        operations: [Write]
+`
+
+// ownCluster writes a Strimzi cluster with one user, after replacing pairs of texts.
+func ownCluster(t *testing.T, replacements ...string) string {
+	t.Helper()
+	edit := strings.NewReplacer(replacements...).Replace
+	return directoryWith(t, "kafka.yaml", edit(ownKafka), "shop.yaml", edit(ownUser))
+}
+
+const shopWrites = " --principal User:CN=shop --operation Write --topic orders"
+
+func TestExplainAndMatrixDescribeTheGivenCluster(t *testing.T) {
+	t.Parallel()
+	anonymous := ownCluster(t, ", authentication: {type: tls}", "")
+	expectACLs(t, "explain "+anonymous+shopWrites, 2, "User:ANONYMOUS")
+	expectACLs(t, "explain "+anonymous+shopWrites+" --listener REPLICATION-9091", 2)
+	expectACLs(t, "explain "+anonymous+" --principal CN=shop --operation Write --topic orders --format json", 1, `"principal": "User:ANONYMOUS"`)
+	expectACLs(t, "explain "+anonymous+" --principal User:CN=main-kafka,O=io.strimzi --operation Write --topic orders", 0)
+	expectACLs(t, "matrix "+anonymous, 0, "No client is User:CN=shop")
+
+	otherLabel := ownCluster(t, "cluster: main", "cluster: old")
+	expectACLs(t, "explain "+otherLabel+shopWrites, 2, "strimzi.io/cluster")
+	expectACLs(t, "explain "+otherLabel+shopWrites+" --listener tls", 2, "strimzi.io/cluster")
+	expectACLs(t, "matrix "+otherLabel+" --format json", 0, `!"principal": "User:CN=shop"`)
+
+	open := ownCluster(t, "    authorization: {type: simple}\n", "")
+	expectACLs(t, "explain "+open+" --principal User:CN=shop --operation Read --topic orders --format json", 0,
+		`"allowed": true`, `"rule": "NoAuthorizer"`, `"warnings"`)
+	expectACLs(t, "matrix "+open, 0, "no authorizer", "!is denied")
+
+	expectACLs(t, "explain "+ownCluster(t)+" --principal User:ANONYMOUS --operation Read --topic orders", 2, "authentication")
+	expectACLs(t, "explain "+ownCluster(t, "{type: simple}", "{type: opa}")+shopWrites, 2, "OpaAuthorizer")
+}
+
+func TestExplainNeedsAHostOnlyIfItChangesTheAnswer(t *testing.T) {
+	t.Parallel()
+	expectACLs(t, "explain "+ownCluster(t)+shopWrites+" --listener tls --format json", 0, `"address": "*"`, `"listener": "TLS-9093"`)
+	explain := "explain " + writeReadACLs(t, "ALLOW User:a t *", "ALLOW User:a t 10.0.0.1", "ALLOW User:b t 10.0.0.1",
+		"ALLOW User:c t *", "DENY User:c t 0.0.0.0/0", "DENY User:c t ::/0") + " --operation Read --topic t --principal "
+	expectACLs(t, explain+"User:a", 0)
+	expectACLs(t, explain+"User:b", 2, "--host")
+	expectACLs(t, explain+"User:c", 1, "before 4.4")
+	expectACLs(t, explain+"User:d", 1)
+}
+
+func TestAPrincipalThatNearlyMatchesIsNamed(t *testing.T) {
+	t.Parallel()
+	scram := ownCluster(t, "{type: tls}", "{type: scram-sha-512}", "{type: simple}", "{type: simple, superUsers: [CN=admin]}")
+	expectACLs(t, "lint "+scram+" --format json", 1, `"setting": "super.users"`, "User:CN=admin")
+	expectACLs(t, "explain "+scram+" --principal User:admin --operation Write --topic orders", 1, "User:CN=admin")
+	expectACLs(t, "lint "+ownCluster(t, "{type: tls}", "{type: scram-sha-512}"), 0)
+
+	ask := "explain " + ownCluster(t) + " --super-users User:CN=ops,O=Example --operation Write --topic orders --format json --principal "
+	expectACLs(t, ask+"User:CN=ops,OU=IT,O=Example", 1, "super.users has User:CN=ops,O=Example")
+	expectACLs(t, ask+"User:CN=shop,O=Example", 1, "an ACL allows User:CN=shop,")
+	expectACLs(t, ask+"User:CN=other", 1, `!"notes"`)
+}
+
+func TestLintTellsAWildcardCertificateFromAHostThatMatchesNobody(t *testing.T) {
+	t.Parallel()
+	lint := func(principal, host string) string {
+		return "lint --format json " + fileOfLines(t, "acls.csv", aclCSVHeader, principal+",Topic,LITERAL,t,Write,Allow,"+host)
+	}
+	expectACLs(t, lint("User:CN=*.apps.example.com", "*"), 0, `"remark": true`)
+	expectACLs(t, lint("User:CN=apps*", "*"), 1, `"code": "principal"`)
+	for _, host := range []string{"0.0.0.0", "::", "0:0:0:0:0:0:0:0"} {
+		expectACLs(t, lint("User:a", host), 1, `"instead": "*"`)
+	}
+}
+
+func TestTheFiltersOfRpkAreNotReadAsACLs(t *testing.T) {
+	t.Parallel()
+	const header = "PRINCIPAL  HOST  RESOURCE-TYPE  RESOURCE-NAME  RESOURCE-PATTERN-TYPE  OPERATION  PERMISSION  ERROR"
+	file := fileOfLines(t, "acls.txt", "FILTERS", "=======", header, "User:a     *     TOPIC                         ANY                    ANY        ANY", "",
+		"MATCHES", "=======", header, "User:a     *     TOPIC          t              LITERAL                READ       ALLOW")
+	expectACLs(t, "lint "+file, 2, "--print-filters")
+}

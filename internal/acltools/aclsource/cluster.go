@@ -1,0 +1,96 @@
+package aclsource
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+)
+
+// This file says what the cluster would really have of a setup's files.
+
+// IgnoredUser is a KafkaUser that Strimzi does not apply.
+type IgnoredUser struct {
+	File       string
+	Principals []string // those that its kind of authentication may give
+	Why        string   // a message with the place
+	// IsPaused means that the cluster keeps whatever the user had before the pause. Otherwise it has neither the user nor
+	// its ACLs.
+	IsPaused bool
+	// HasTwin means that another file has a user of this name which is applied.
+	HasTwin bool
+}
+
+// ignoredUserOf returns the KafkaUser of an ACL if Strimzi does not apply it, and otherwise nil.
+func (s *Setup) ignoredUserOf(e *Entry) *IgnoredUser {
+	for i := range s.IgnoredUsers {
+		if u := &s.IgnoredUsers[i]; u.File == e.File && slices.Contains(u.Principals, e.Principal) {
+			return u
+		}
+	}
+	return nil
+}
+
+// WhyIgnored says why the files do not show what the cluster has for a principal, or returns "".
+func (s *Setup) WhyIgnored(principal string) string {
+	for _, u := range s.IgnoredUsers {
+		if !u.HasTwin && slices.Contains(u.Principals, principal) {
+			return u.Why
+		}
+	}
+	return ""
+}
+
+// Unapplied returns the ACLs that only ignored KafkaUsers have.
+func (s *Setup) Unapplied() []acl.Binding {
+	isApplied := map[acl.Binding]bool{}
+	for i := range s.Entries {
+		if s.ignoredUserOf(&s.Entries[i]) == nil {
+			isApplied[s.Entries[i].Binding] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(s.ACLs), func(b acl.Binding) bool { return isApplied[b] })
+}
+
+// Stored returns the setup without the ACLs that the cluster would not have. Those of a paused user stay: the cluster
+// may have them, and they then close their resources to others.
+func (s *Setup) Stored() *Setup {
+	stored := *s
+	stored.Entries = slices.DeleteFunc(slices.Clone(s.Entries), func(e Entry) bool {
+		u := s.ignoredUserOf(&e)
+		return u != nil && !u.IsPaused
+	})
+	stored.ACLs = Bindings(stored.Entries)
+	return &stored
+}
+
+// IgnoresACLs reports whether the cluster has no authorizer. One that has listed its ACLs has one.
+func (s *Setup) IgnoresACLs() bool { return s.Config.IgnoresACLs() && !s.isLive }
+
+// Enforced returns the setup by which the cluster decides. Without an authorizer, it has no ACLs and allows everything.
+// It is an error if the authorizer is known to decide by other rules.
+func (s *Setup) Enforced() (*Setup, error) {
+	if err := s.CheckAuthorizer(); err != nil {
+		return nil, err
+	}
+	enforced := s.Stored()
+	if s.IgnoresACLs() {
+		enforced.ACLs = nil
+		enforced.Entries = nil
+		enforced.SuperUsers = nil
+		enforced.AllowEveryone = true
+	}
+	return enforced, nil
+}
+
+// CheckAuthorizer returns an error for the authorizers of Keycloak and Open Policy Agent, which have policies of their own.
+func (s *Setup) CheckAuthorizer() error {
+	const key = "authorizer.class.name"
+	class := s.Config.Authorizer
+	if strings.Contains(class, ".Keycloak") || strings.HasSuffix(class, ".OpaAuthorizer") {
+		return fmt.Errorf("%s: %.100s decides by policies that are not in these files. To see what the ACLs alone allow, add --set %s=%s",
+			s.Config.Where(key), class, key, standardAuthorizer)
+	}
+	return nil
+}
