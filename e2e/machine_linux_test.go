@@ -61,7 +61,6 @@ const quickIPv4Spec = "client.config.max.bytes"
 func TestDoctorAndRunGiveTheNextStepIfNoLabCanStart(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ change, step string }{
-		"read-only cgroups": {`for m in $(findmnt -nt cgroup2 -o TARGET); do mount -o remount,bind,ro "$m"; done`, "cgroup2"},
 		"read-only sysctls": {"mount --bind -o ro /proc/sys /proc/sys", "/proc/sys"},
 		"read-only run":     {"mount -t tmpfs -o ro none /run", "/run"},
 		"small run":         {"mount -t tmpfs -o size=64k none /run", "/run"},
@@ -76,6 +75,38 @@ func TestDoctorAndRunGiveTheNextStepIfNoLabCanStart(t *testing.T) {
 			code, spec := specOn(t, c.change, quickIPv4Spec)
 			if code != 2 || !spec.Inconclusive || !strings.Contains(spec.Message, lab.Get) {
 				t.Errorf("run = exit %d, %+v, want 2 and an inconclusive spec with doctor's step", code, spec)
+			}
+		})
+	}
+}
+
+// limitScenario needs no kernel counts.
+const limitScenario = `name: unprivileged
+nodes: {broker1: {kind: broker, config: {max.ssl.connections: 10}}}
+subnets: {office: {cidr: [10.1.0.0/24]}}
+clients: {apps: {count: 12, from: office, listener: SSL, user: alice}}
+steps:
+  - {connect: apps, until: {connected: 10}}
+  - {for: 1s, assert: {connected: 10, waiting: 2}}
+`
+
+func TestRootWithoutCgroupsOrCapabilitiesGetsALabInAUserNamespace(t *testing.T) {
+	t.Parallel()
+	scenario := writeFile(t, t.TempDir(), "limit.yaml", limitScenario)
+	for name, change := range map[string]string{
+		"read-only cgroups": `for m in $(findmnt -nt cgroup2 -o TARGET); do mount -o remount,bind,ro "$m"; done`,
+		"hidden cgroups":    "mount -t tmpfs none /sys/fs/cgroup; export TMPDIR=/none",
+		"no capabilities":   `set -- setpriv --bounding-set -sys_admin,-net_admin "$@"`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if got := onMachine(t, change, "run", scenario, "--wait", "no"); got.code != 0 || !strings.Contains(got.stderr, "user namespace") {
+				t.Errorf("run = %+v, want a pass and a note on the user namespace", got)
+			}
+			for _, args := range [][]string{{"run", scenario, "--keep", "--wait", "no"}, {"lab", "up", scenario}} {
+				if got := onMachine(t, change, args...); got.code == 0 || strings.Contains(got.stderr, "user namespace") {
+					t.Errorf("%v = %+v, want a refusal, and no user namespace", args, got)
+				}
 			}
 		})
 	}

@@ -238,9 +238,12 @@ func TestWithoutRootAForbiddenUserNamespaceIsNamed(t *testing.T) {
 	limited := u.shell(t, 2, "unshare -Uc --keep-caps sh -ec 'echo 0 >/proc/sys/user/max_user_namespaces; brokerlab check lab.yaml'")
 	u.setUp = "mount --bind /dev/null /proc/version" // as a container masks parts of /proc
 	masked := u.shell(t, 2, "brokerlab check lab.yaml")
-	for cause, message := range map[string]string{"user.max_user_namespaces=0": limited.stderr, "mount /proc": masked.stderr} {
-		if !strings.Contains(message, cause) || !strings.Contains(message, "sudo") {
-			t.Errorf("check = %q, want %s and sudo", message, cause)
+	for message, want := range map[string][2]string{
+		limited.stderr: {"user.max_user_namespaces=0", "sudo"},
+		masked.stderr:  {"mount /proc", "unmask=/proc/*"},
+	} {
+		if !strings.Contains(message, want[0]) || !strings.Contains(message, want[1]) {
+			t.Errorf("check = %q, want the cause and the remedy %q", message, want)
 		}
 	}
 }

@@ -58,30 +58,12 @@ func (o Options) reportProgress(format string, args ...any) {
 
 // Privileges returns an error if this process lacks the privileges to build, enter and remove labs.
 func Privileges() error {
-	text, err := os.ReadFile("/proc/thread-self/status")
-	if err != nil {
-		return fmt.Errorf("read the process's capabilities: %w", err)
-	}
-	_, afterLabel, _ := strings.Cut(string(text), "\nCapEff:")
-	hexMask, _, _ := strings.Cut(strings.TrimSpace(afterLabel), "\n")
-	effective, err := strconv.ParseUint(hexMask, 16, 64)
-	if err != nil {
-		return fmt.Errorf("read the process's capabilities: %w", err)
-	}
-	var missing []string
-	for _, c := range []struct {
-		bit  uint
-		name string
-	}{{unix.CAP_SYS_ADMIN, "CAP_SYS_ADMIN"}, {unix.CAP_NET_ADMIN, "CAP_NET_ADMIN"}, {unix.CAP_KILL, "CAP_KILL"}} {
-		if effective&(1<<c.bit) == 0 {
-			missing = append(missing, c.name)
-		}
-	}
+	missing := rootless.MissingCapabilities()
 	switch {
 	case rootless.Failure() != nil:
 		return rootless.Failure()
 	case os.Geteuid() != 0 && !rootless.Inside():
-		return errors.New("labs need root to create network namespaces: run the command with sudo")
+		return errors.New("labs need root to create network namespaces: " + rootless.HowToBeRoot())
 	case len(missing) > 0:
 		return fmt.Errorf("labs need %s, which this process lacks: start the container with --privileged",
 			strings.Join(missing, ", "))

@@ -1,4 +1,4 @@
-// Package rootless gives a command of an ordinary user the privileges to build temporary labs.
+// Package rootless gives a command the privileges to build temporary labs, if its user is not root or lacks them.
 //
 // [Run] starts the program again in new user, mount and PID namespaces. There, [Init] is process 1: it mounts /proc and a private
 // /run, starts the command, and relays signals to it. It exits with the command or with the caller of Run. The kernel then kills all

@@ -1,6 +1,7 @@
 package rootless
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -23,16 +24,39 @@ func Inside() bool {
 	return err == nil
 }
 
-// Needed reports whether this process must call [Run] to build a lab. So must user ID 0 of a user namespace, as in a
-// rootless container, unless it may create cgroups.
-func Needed() bool {
-	switch {
+// Lacks returns what this process lacks to build a lab without [Run], or "".
+func Lacks() string {
+	switch missing := MissingCapabilities(); {
 	case Inside():
-		return false
+		return ""
 	case os.Geteuid() != 0:
-		return true
+		return "root"
+	case len(missing) > 0:
+		return strings.Join(missing, ", ")
+	case !mayCreateCgroups():
+		return "a writable cgroup v2"
 	}
-	return InUserNamespace() && !mayCreateCgroups()
+	return ""
+}
+
+// MissingCapabilities returns the capabilities that labs need and the calling thread lacks.
+func MissingCapabilities() (missing []string) {
+	for _, c := range []struct {
+		bit  int
+		name string
+	}{{unix.CAP_SYS_ADMIN, "CAP_SYS_ADMIN"}, {unix.CAP_NET_ADMIN, "CAP_NET_ADMIN"}, {unix.CAP_KILL, "CAP_KILL"}} {
+		if !hasCapability(c.bit) {
+			missing = append(missing, c.name)
+		}
+	}
+	return missing
+}
+
+// hasCapability takes one of the first 32 capabilities.
+func hasCapability(bit int) bool {
+	var sets [2]unix.CapUserData
+	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0])
+	return err == nil && sets[0].Effective&(1<<bit) != 0
 }
 
 // InUserNamespace reports whether this process is outside the machine's initial user namespace.
@@ -44,7 +68,10 @@ func InUserNamespace() bool {
 
 func mayCreateCgroups() bool {
 	mounts, _ := mountinfo.GetMounts(mountinfo.FSTypeFilter("cgroup2")) // after an error, a lab could not find them either
-	return slices.ContainsFunc(mounts, func(m *mountinfo.Info) bool { return unix.Access(m.Mountpoint, unix.W_OK) == nil })
+	return slices.ContainsFunc(mounts, func(m *mountinfo.Info) bool {
+		isVisible := unix.Access(m.Mountpoint+"/cgroup.controllers", unix.F_OK) == nil // a later mount may hide it
+		return isVisible && unix.Access(m.Mountpoint, unix.W_OK) == nil
+	})
 }
 
 // TempDir is [os.TempDir], except in the namespaces of [Run]: there it is [Dir], which not even SIGKILL leaves behind.
@@ -63,25 +90,12 @@ func Failure() error {
 
 // fail explains why the namespaces could not be set up, and records that for [Failure].
 func fail(cause error) error {
-	err := fmt.Errorf("labs need root or a user namespace, and %s (%w): run the command with sudo", obstacle(), cause)
+	what, remedy := obstacle(!errors.Is(cause, errNotCreated))
+	needed := "root"
+	if os.Geteuid() == 0 {
+		needed = "more privileges"
+	}
+	err := fmt.Errorf("labs need %s or a user namespace, and %s (%w): %s", needed, what, cause, remedy)
 	failure.Store(err)
 	return err
-}
-
-// obstacle names what is known to prevent the use of a user namespace.
-func obstacle() string {
-	for _, setting := range []struct{ name, forbids string }{
-		{"user.max_user_namespaces", "0"},
-		{"kernel.unprivileged_userns_clone", "0"},
-		{"kernel.apparmor_restrict_unprivileged_userns", "1"},
-	} {
-		value, _ := os.ReadFile("/proc/sys/" + strings.ReplaceAll(setting.name, ".", "/")) // not every kernel has it
-		if strings.TrimSpace(string(value)) == setting.forbids {
-			return fmt.Sprintf("%s=%s forbids one", setting.name, setting.forbids)
-		}
-	}
-	if _, err := unix.Getxattr("/proc/self/exe", "security.capability", nil); err == nil {
-		return "a binary with file capabilities (setcap) cannot use one"
-	}
-	return "this machine or container does not allow one"
 }

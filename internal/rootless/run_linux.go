@@ -12,10 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+var errNotCreated = errors.New("create the namespaces")
+
 // Run runs this program again in new namespaces, with the same arguments and open files, and returns its exit status. The caller
 // must then exit. After an error the command has not started, and the caller may run it without privileges.
-func Run() (status int, _ error) {
-	status, err := run()
+// Otherwise Run calls started as soon as it has.
+func Run(started func()) (status int, _ error) {
+	status, err := run(started)
 	if err != nil {
 		return 0, fail(err)
 	}
@@ -24,7 +27,7 @@ func Run() (status int, _ error) {
 
 // run starts process 1 in new namespaces, relays signals to it, and returns its exit status. It returns an error if the
 // command could not be started.
-func run() (int, error) {
+func run(started func()) (int, error) {
 	// The socket pair carries signal numbers to process 1, and a startup error back. It also lets either side detect
 	// that the other has exited.
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
@@ -37,13 +40,14 @@ func run() (int, error) {
 	initPID, err := startInit(pair[1])
 	_ = unix.Close(pair[1]) // process 1 has inherited its own copy of this end
 	if err != nil {
-		return 0, fmt.Errorf("create the namespaces: %w", err)
+		return 0, fmt.Errorf("%w: %w", errNotCreated, err)
 	}
 	// Process 1 shuts down its sending side once the command has started. Signals are relayed only after that, so an
 	// earlier signal terminates this process.
 	startError, _ := io.ReadAll(control) // if process 1 was killed, its exit status shows that
 	if len(startError) == 0 {
 		go sendSignals(catchSignals(), control)
+		started()
 	}
 	status := await(initPID, initPID) // wait for process 1, and reap no other child
 	if len(startError) > 0 {

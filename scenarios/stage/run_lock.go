@@ -124,8 +124,11 @@ func acquireRunLock(ctx context.Context, waiting func()) (release func() error, 
 }
 
 // openLock opens the file on which the run lock is taken. In a user namespace it opens the temporary directory itself,
-// so that no file is left behind.
+// so that no file is left behind. Without a writable one, it opens the root directory.
 func openLock() (*os.File, error) {
+	if unix.Access(os.TempDir(), unix.W_OK) != nil {
+		return os.Open("/")
+	}
 	if rootless.Inside() {
 		return os.Open(os.TempDir())
 	}

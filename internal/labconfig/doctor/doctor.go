@@ -48,7 +48,7 @@ func labStatus(ctx context.Context, off kernel.Set) kernel.Status {
 		s.Err = kernel.ErrForcedOff
 		s.Remedy = "unset " + kernel.EnvOff
 	} else if s.Err = tryLab(ctx); s.Err != nil {
-		s.Remedy = "run with sudo; start a container with --privileged"
+		s.Remedy = "run with sudo; in a container, see docs/containers.md"
 		if shortage := templab.Shortage(s.Err); shortage != nil {
 			s.Remedy = shortage.Remedy
 		}

@@ -25,6 +25,7 @@ import (
 // Main runs the command line of this process and returns the exit code. SIGINT and SIGTERM cancel the command, except lab exec:
 // its program replaces the process, and must find these signals as the caller left them.
 func Main() int {
+	replaceUnusableTempDir()
 	if status, done := runRootless(); done {
 		return status
 	}

@@ -19,7 +19,7 @@ type labFlags struct {
 	without []string
 }
 
-// rootlessCommands are the commands that build their temporary labs in a user namespace, for a user who is not root.
+// rootlessCommands are the commands that build their temporary labs in a user namespace, if the user lacks the privileges.
 func rootlessCommands() map[string]labFlags {
 	outside := []string{"bootstrap-server", "lab", "pid"}
 	return map[string]labFlags{
@@ -37,11 +37,14 @@ func runRootless() (status int, done bool) {
 	if rootless.IsInit() {
 		return rootless.Init(), true
 	}
-	if !rootless.Needed() {
-		return 0, false
-	}
 	c := labCommand(os.Args)
 	if c == nil {
+		return 0, false
+	}
+	lacks := rootless.Lacks()
+	isRoot := os.Geteuid() == 0
+	needsRealLab := isSet(c, "keep") || isSet(c, "workers") || isSet(c, "real")
+	if lacks == "" || isRoot && needsRealLab && !rootless.InUserNamespace() {
 		return 0, false
 	}
 	for _, flag := range []struct{ name, why string }{
@@ -49,11 +52,16 @@ func runRootless() (status int, done bool) {
 		{"workers", "workers cannot enter a lab in a user namespace"},
 	} {
 		if isSet(c, flag.name) {
-			fmt.Fprintf(os.Stderr, "brokerlab: --%s needs root, because %s: run the command with sudo\n", flag.name, flag.why)
+			fmt.Fprintf(os.Stderr, "brokerlab: --%s needs root, because %s: %s\n", flag.name, flag.why, rootless.HowToBeRoot())
 			return cli.StatusNotRun, true
 		}
 	}
-	status, err := rootless.Run()
+	status, err := rootless.Run(func() {
+		if isRoot {
+			fmt.Fprintf(os.Stderr, "brokerlab: root lacks %s here.\n"+
+				"brokerlab: the lab runs in a user namespace, where kernel counts are lower bounds.\n", lacks)
+		}
+	})
 	return status, err == nil
 }
 
