@@ -17,7 +17,7 @@ type Limits struct {
 	CPUs        float64 // the CPUs that this process may run on, or its CPU quota if that is lower
 	Memory      int64   // the bytes that are still available
 	Descriptors int64   // per process: the hard limit, to which Go and Java raise the soft limit
-	Threads     int64   // of all processes together
+	Threads     int64   // of all processes together; of a cgroup's limit, those that are still free
 }
 
 // ReadLimits reads the current limits.
@@ -79,11 +79,14 @@ func (l *Limits) lowerTo(group cgroup) {
 	if cores := group.readQuota().cores; cores > 0 {
 		l.CPUs = min(l.CPUs, cores)
 	}
-	if memory := group.readMemory(); memory.Limit > 0 {
-		l.Memory = min(l.Memory, memory.Free())
+	// Above memory.high the kernel kills nothing, but slows the processes down until they are of no use.
+	for _, memory := range []MemoryLimit{group.readMemory(), group.readMemoryBelow("memory.high")} {
+		if memory.Limit > 0 {
+			l.Memory = min(l.Memory, memory.Free())
+		}
 	}
-	for _, limit := range group.numbers("pids.max") {
-		l.Threads = min(l.Threads, limit)
+	if pids := group.numbers("pids.max", "pids.current"); len(pids) == 2 {
+		l.Threads = min(l.Threads, max(pids[0]-pids[1], 0))
 	}
 }
 

@@ -36,14 +36,18 @@ func TestTheLowestLimitOfTheHostAndTheCgroupsApplies(t *testing.T) {
 	}{
 		"v2, in an ancestor": {v2, map[string]string{
 			"pod/app/cpu.max": "max 100000", "pod/app/memory.max": "max", "pod/app/memory.current": "10",
-			"pod/cpu.max": "50000 100000", "pod/pids.max": "64", "pod/memory.max": "1000", "pod/memory.current": "900",
+			"pod/cpu.max": "50000 100000", "pod/pids.max": "200", "pod/pids.current": "136",
+			"pod/memory.max": "1000", "pod/memory.current": "900",
 			"pod/memory.stat": "anon 300\nactive_file 100\ninactive_file 450\nslab_reclaimable 50",
+		}, limited},
+		"v2, with memory.high below memory.max": {v2, map[string]string{
+			"cpu.max": "50000 100000", "pids.max": "64", "pids.current": "0", "memory.max": "3000", "memory.high": "800", "memory.current": "100",
 		}, limited},
 		"v2, above the host's": {v2, map[string]string{
 			"cpu.max": "800000 100000", "memory.max": "9000", "memory.current": "10", "pids.max": "max",
 		}, host},
 		"v1, with only the container's cgroup mounted": {v1, map[string]string{
-			"cpu/cpu.cfs_quota_us": "50000", "cpu/cpu.cfs_period_us": "100000", "pids/pids.max": "64",
+			"cpu/cpu.cfs_quota_us": "50000", "cpu/cpu.cfs_period_us": "100000", "pids/pids.max": "65", "pids/pids.current": "1",
 			"memory/memory.limit_in_bytes": "1000", "memory/memory.usage_in_bytes": "900",
 			"memory/memory.stat": "inactive_file 1\ntotal_active_file 100\ntotal_inactive_file 500",
 		}, limited},

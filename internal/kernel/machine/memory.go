@@ -81,8 +81,11 @@ func (g MemoryCgroups) lowestLimit() MemoryLimit {
 // noMemoryLimit is below the value with which cgroup v1 shows that there is no limit, whatever the page size.
 const noMemoryLimit = 1 << 62
 
-func (c cgroup) readMemory() MemoryLimit {
-	bytes := c.numbers("memory.max", "memory.current")
+func (c cgroup) readMemory() MemoryLimit { return c.readMemoryBelow("memory.max") }
+
+// readMemoryBelow reads a limit of cgroup v2, or the only one of cgroup v1.
+func (c cgroup) readMemoryBelow(limitFile string) MemoryLimit {
+	bytes := c.numbers(limitFile, "memory.current")
 	reclaimable := []string{"active_file", "inactive_file", "slab_reclaimable"}
 	if len(bytes) == 0 {
 		bytes = c.numbers("memory.limit_in_bytes", "memory.usage_in_bytes")
