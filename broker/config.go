@@ -140,6 +140,16 @@ func LoadConfig(path string, overrides []string, strict bool) (*Config, error) {
 // LoadServiceConfig is like [LoadConfig], for a file with several brokers. service is the name of a Compose service, or
 // a broker ID in the output of kafka-configs.sh.
 func LoadServiceConfig(path, service string, overrides []string, strict bool) (*Config, error) {
+	return loadConfig(path, service, overrides, strict, false)
+}
+
+// LoadEnvironmentConfig is like [LoadServiceConfig], and also reads this process's KAFKA_* variables as Apache's
+// container image does. They replace the values of the file, and the overrides replace both.
+func LoadEnvironmentConfig(path, service string, overrides []string, strict bool) (*Config, error) {
+	return loadConfig(path, service, overrides, strict, true)
+}
+
+func loadConfig(path, service string, overrides []string, strict, withEnvironment bool) (*Config, error) {
 	l := &configLoader{settings: map[string]setting{}}
 	emptyFile := false
 	if path != "" {
@@ -148,6 +158,11 @@ func LoadServiceConfig(path, service string, overrides []string, strict bool) (*
 			emptyFile = true
 			l.warnings = append(l.warnings, l.file+" has no properties: only the overrides and the defaults apply")
 		} else if err != nil {
+			return nil, err
+		}
+	}
+	if withEnvironment {
+		if err := l.readEnvironment(); err != nil {
 			return nil, err
 		}
 	}

@@ -36,12 +36,29 @@ func (l *configLoader) readFile(path, service string) error {
 	if err != nil {
 		return err
 	}
+	l.addSettings(file)
+	l.jaas = sasl.OpenJAASFile(file.JavaOptions, file.JAASFile)
+	return nil
+}
+
+// readEnvironment reads this process's KAFKA_* variables, which replace the file's values.
+func (l *configLoader) readEnvironment() error {
+	file, err := serverconfig.FromEnvironment()
+	if err != nil {
+		return err
+	}
+	if len(file.Settings) == 0 {
+		l.warnings = append(l.warnings, "no KAFKA_* variable sets a broker config")
+	}
+	l.addSettings(file)
+	return nil
+}
+
+func (l *configLoader) addSettings(file *serverconfig.File) {
 	l.warnings = append(l.warnings, file.Warnings...)
 	for key, s := range file.Settings {
 		l.settings[key] = setting{value: s.Value, location: s.Where, line: s.Line, unknownReason: s.Unknown}
 	}
-	l.jaas = sasl.OpenJAASFile(file.JavaOptions, file.JAASFile)
-	return nil
 }
 
 // readJavaOptions opens the JAAS file that this process's KAFKA_OPTS names, if any. If a container's configuration

@@ -115,7 +115,12 @@ func fromContainer(s *container.Service, where string, o Options) (*File, error)
 
 func (m *image) names() []string { return slices.Sorted(maps.Keys(m.variables)) }
 
-func place(v container.Variable) string { return fmt.Sprintf("%s:%d", v.File, v.Line) }
+func place(v container.Variable) string {
+	if v.File == "$"+v.Name { // a variable of this process
+		return v.File
+	}
+	return fmt.Sprintf("%s:%d", v.File, v.Line)
+}
 
 // set reads a variable as Kafka reads the line key=value that the image writes, with its escapes and continuation lines.
 func (m *image) set(key string, v container.Variable) {

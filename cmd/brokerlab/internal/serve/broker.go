@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/kernelcount"
 )
 
@@ -22,6 +23,7 @@ type brokerOptions struct {
 	config    string
 	service   string
 	overrides []string
+	fromEnv   bool
 	strict    bool
 	level     slog.Level
 	json      bool
@@ -40,13 +42,17 @@ Compose file, or the output of kafka-configs.sh --describe --all. The broker res
 and directory config providers, and reads the JAAS file that KAFKA_OPTS names with
 -Djava.security.auth.login.config=FILE.
 
+With --from-env, the broker's own KAFKA_* variables set configs, as in Apache's container image.
+They replace the values of --properties, and --set replaces both.
+
 If the configuration is invalid, the broker prints every problem with its file and line, and does
 not start. It also refuses a file that is not a broker configuration, such as client properties or
 an empty file without --set. The log goes to standard error.
 
 Exit status: 0 after a clean stop, 1 if the broker failed, 2 if it could not start.`,
 		Example: `  brokerlab broker --set node.id=1 --set listeners=PLAINTEXT://127.0.0.1:9092
-  brokerlab broker --properties server.properties --set log.dirs=/var/lib/brokerlab`,
+  brokerlab broker --properties server.properties --set log.dirs=/var/lib/brokerlab
+  KAFKA_NODE_ID=7 KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:9092 brokerlab broker --from-env`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runBroker(c.Context(), env, o) },
 	}
@@ -56,6 +62,7 @@ Exit status: 0 after a clean stop, 1 if the broker failed, 2 if it could not sta
 	f.StringVar(&o.service, "service", "", "the Compose service or broker ID to read, by `name`, if the file has several brokers")
 	f.StringArrayVar(&o.overrides, "set", nil, "set a broker config, as `KEY=VALUE`, in place of the value in --properties; may be repeated")
 	cli.Alias(c, "set", "override", "o")
+	f.BoolVar(&o.fromEnv, "from-env", false, "also read configs from KAFKA_* variables, as Apache's container image does")
 	f.BoolVar(&o.strict, "strict", false, "treat unknown properties as errors instead of warnings")
 	f.TextVar(&o.level, "log-level", slog.LevelInfo, "minimum log `level`: DEBUG, INFO, WARN or ERROR")
 	f.BoolVar(&o.json, "log-json", false, "log one JSON object per line")
@@ -67,12 +74,19 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 	if o.service != "" && o.config == "" {
 		return cli.Usage("--service needs --properties")
 	}
-	cfg, err := broker.LoadServiceConfig(o.config, o.service, o.overrides, o.strict) //nolint:contextcheck // loading may resolve host names, but that has its own timeout
+	load := broker.LoadServiceConfig
+	if o.fromEnv {
+		load = broker.LoadEnvironmentConfig
+	}
+	cfg, err := load(o.config, o.service, o.overrides, o.strict)
 	if err == nil && cfg.EmptyFile && len(o.overrides) == 0 {
 		err = fmt.Errorf("%s is empty, which would start a broker that is open to everyone: omit --properties if you want the defaults", o.config)
 	}
 	if err != nil {
 		return cli.NotRun(listErrors("invalid configuration", err))
+	}
+	if unused := serverconfig.UnusedVariables(cfg.Properties); len(unused) > 0 && !o.fromEnv {
+		cfg.Warnings = append(cfg.Warnings, "these variables are not used without --from-env: "+strings.Join(unused, ", "))
 	}
 	log := newServerLogger(env, o.level, o.json)
 	b, err := broker.New(cfg, broker.WithLog(log), broker.WithStart(ctx), kernelcount.Option(cfg, log)) //nolint:contextcheck // the broker runs until its Shutdown is called, not until a context ends
