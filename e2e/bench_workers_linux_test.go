@@ -145,7 +145,9 @@ func TestABenchRefusesLoadFlagsThatItCannotHonour(t *testing.T) {
 	for _, args := range [][]string{
 		{"--workers", "fleet"},
 		{"--workers", ""},
-		{"--workers", "fleet@" + target}, // no worker is waiting
+		{"--workers", "fleet@" + target, "--wait", "1s"}, // no worker is waiting
+		{"--workers", "fleet@" + target, "--min-workers", "0"},
+		{"--min-workers", "2"},
 		{"--workers-config", "client.properties"},
 		{"--behaviour", "silent"},
 		{"--behaviour", "produce"},
@@ -154,5 +156,29 @@ func TestABenchRefusesLoadFlagsThatItCannotHonour(t *testing.T) {
 	} {
 		line := []string{"bench", "connections", "--bootstrap-server", target, "--max", "5", "--assert", "connected=5", "--junit", ""}
 		brokerlab(t, append(line, args...)...).expect(t, 2)
+	}
+}
+
+func TestABenchWaitsForItsWorkersAndUsesMoreThanTwelve(t *testing.T) {
+	t.Parallel()
+	const workers = 14
+	topic := fmt.Sprint("127.0.0.1:", kit.FreePort())
+	b := &workerBench{saved: filepath.Join(t.TempDir(), "run.json")}
+	bench := start(t, "bench", "connections", "--bootstrap-server", startBroker(t).address("PLAINTEXT"), "--workers", "fleet@"+topic,
+		"--min-workers", fmt.Sprint(workers), "--wait", "3m", "--steps", "28", "--settle", "0", "--save", b.saved)
+	for range workers {
+		b.workers = append(b.workers, start(t, "fleet", "worker", "--bootstrap-server", topic, "--topic", "fleet", "--wait", "3m"))
+	}
+	kit.Eventually(t, "a worker has missed the broker", func() bool { return strings.Contains(b.workers[0].log.String(), "trying again") })
+	start(t, "broker", "--set", "listeners=PLAINTEXT://"+topic)
+	<-bench.done
+	var r workerRun
+	must(t, json.Unmarshal([]byte(readFile(t, b.saved)), &r))
+	names := map[string]bool{}
+	for _, w := range r.Steps[0].Workers {
+		names[w.Name] = true
+	}
+	if len(names) != workers || r.Totals.Connected != 28 {
+		t.Errorf("saved %+v, want 28 connections from %d workers", r, workers)
 	}
 }

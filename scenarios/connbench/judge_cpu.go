@@ -111,19 +111,21 @@ func (b *brokerEvidence) couldExceedRate(pace float64) bool {
 	return couldExceed(lowestLimit(b.limits.Apply, CreationRate), len(b.clients))
 }
 
+// distorted begins the entries of [Result.Unknown] that make latencies and rates unreliable.
+const distorted = "latency and rate of the target alone: "
+
 // distortedFigures returns an entry of [Result.Unknown] for a saturated worker, and one for a shortage of CPU time.
 func (a *analysis) distortedFigures() []string {
-	const subject = "latency and rate of the target alone: "
 	var entries []string
 	for i := range a.steps {
 		if worker := a.steps[i].saturatedWorker(); worker != "" {
-			entries = append(entries, subject+"they include the delays of "+worker)
+			entries = append(entries, distorted+"they include the delays of "+worker)
 			break
 		}
 	}
 	for i := range a.steps {
 		if shortage := a.cpuShortage(&a.steps[i]); shortage != nil {
-			entries = append(entries, fmt.Sprintf("%sin the step to %s, %v", subject, number(a.steps[i].Want), shortage))
+			entries = append(entries, fmt.Sprintf("%sin the step to %s, %v", distorted, number(a.steps[i].Want), shortage))
 			break
 		}
 	}

@@ -1,7 +1,10 @@
 package connbench
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -202,8 +205,32 @@ func allConnected(a *analysis) *Verdict {
 	case rate != nil:
 		aboutLimits = "and this run alone stayed below " + rate.String()
 	}
-	v := a.verdict(EndMax, sideNone, "all %s connections are up, %s. Bottleneck: %s",
-		number(a.connections), aboutLimits, a.bottleneck(len(a.steps)-1))
+	v := a.verdict(EndMax, sideNone, "all %s connections are up, %s. %sBottleneck: %s",
+		number(a.connections), aboutLimits, a.aboutAddresses(limits), a.bottleneck(len(a.steps)-1))
 	v.Certain = allRead && !mayHaveMissedRate
 	return v
+}
+
+// aboutAddresses returns a sentence on the clients' addresses if one of the limits counts each address, and otherwise "".
+func (a *analysis) aboutAddresses(limits []LimitValue) string {
+	limit := cmp.Or(lowestLimit(limits, MaxPerIP), lowestLimit(limits, IPCreationRate))
+	addresses := map[netip.Addr]bool{}
+	for i := range a.records {
+		if rec := &a.records[i]; rec.Outcome == fleet.Up {
+			addresses[rec.Local.Addr()] = true
+		}
+	}
+	isBehindProxy := slices.ContainsFunc(a.targets, func(t *targetEvidence) bool { return t.proxy != nil })
+	if limit == nil || len(addresses) == 0 || isBehindProxy {
+		return ""
+	}
+	text := fmt.Sprintf("The limit %s counts each address, and the clients had %s", limit.setting(), number(len(addresses)))
+	switch {
+	case len(addresses) == 1:
+	case isDistributed(a.workers):
+		text += ": for one, use one worker"
+	default:
+		text += ": for one, give --source " + slices.MinFunc(slices.Collect(maps.Keys(addresses)), netip.Addr.Compare).String()
+	}
+	return text + ". "
 }

@@ -16,6 +16,8 @@ import (
 // gatherTimeout limits the wait for workers, and for the end of another run on their topic.
 const gatherTimeout = time.Minute
 
+const morePartitions = "add partitions, or grant ALTER on the topic"
+
 // remoteWorkers holds the state of a run with [Options.Workers].
 type remoteWorkers struct {
 	coordinator *crew.Coordinator
@@ -34,7 +36,7 @@ func (r *run) gatherWorkers(ctx context.Context) error {
 	r.startPhase("waiting for workers", 0)
 	bounded, cancel := context.WithTimeoutCause(ctx, gatherTimeout, fmt.Errorf("waited for %v", gatherTimeout))
 	defer cancel()
-	coordinator, err := crew.Gather(bounded, *r.options.Workers, 1)
+	coordinator, err := crew.Gather(bounded, *r.options.Workers, max(r.options.MinWorkers, 1))
 	if err == nil {
 		r.remote = &remoteWorkers{coordinator: coordinator}
 		err = r.assignWorkers(bounded)
@@ -56,6 +58,9 @@ func (r *run) gatherWorkers(ctx context.Context) error {
 func (r *run) assignWorkers(ctx context.Context) error {
 	coordinator := r.remote.coordinator
 	waiting := len(coordinator.Workers())
+	if coordinator.Shares() < r.options.MinWorkers {
+		return fmt.Errorf("it has %d partitions, and %d workers need one each: %s", coordinator.Shares(), r.options.MinWorkers, morePartitions)
+	}
 	workers, names, err := coordinator.Give(ctx, min(waiting, coordinator.Shares()))
 	if err != nil {
 		return err
@@ -87,8 +92,8 @@ func (r *run) assignWorkers(ctx context.Context) error {
 	r.result.Load.Processes = len(names)
 	r.noteUnknown("CPU usage of the clients over time: workers report it once for each step")
 	if unused := waiting - len(names); unused > 0 {
-		r.options.warn("%s got no clients: topic %s has only %d partitions",
-			textfmt.Plural(unused, "worker"), coordinator.Topic, coordinator.Shares())
+		r.options.warn("%s got no clients: topic %s has only %d partitions: %s",
+			textfmt.Plural(unused, "worker"), coordinator.Topic, coordinator.Shares(), morePartitions)
 	}
 	return nil
 }

@@ -94,6 +94,8 @@ type Options struct {
 	// and PerProcess are then not used. The first connection, the control and the clients of AtLimit stay in this
 	// process.
 	Workers *crew.Options
+	// MinWorkers is the fewest of those workers that must take part. 0 means 1.
+	MinWorkers int
 	// Resolve opens a source in this process. If it is nil, only sources without a namespace work.
 	Resolve func(fleet.SourceSpec) (fleet.Source, error)
 	// Watch, unless nil, is called several times per second with the run's progress.

@@ -25,6 +25,7 @@ func Page(runs []Named) *report.Page {
 	p := &report.Page{Title: "Connections: " + target, Lead: r.lead(), Sections: r.sections()}
 	p.Verdict = &report.Verdict{State: r.Verdict.state(), Text: r.Verdict.Text}
 	p.Sections[0].Headlines = headlines(runs)
+	p.Sections[0].Warnings = distortions(runs)
 	return p
 }
 

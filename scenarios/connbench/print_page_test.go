@@ -3,6 +3,7 @@ package connbench
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -45,6 +46,34 @@ func TestAChartOfMemoryIsInViewWhenThePageOpens(t *testing.T) {
 		}
 		if !slices.ContainsFunc(Page(runs).Sections, shown) {
 			t.Errorf("the page of %d runs has no open section with a chart of memory", len(runs))
+		}
+	}
+}
+
+func TestAPageWarnsOfUnreliableFiguresBeforeItsFirstChart(t *testing.T) {
+	r := savedRun(t)
+	r.Samples = []Sample{{Resident: 1 << 20}, {At: sampleEvery, Resident: 2 << 20}}
+	if warnings := Page([]Named{{"calm", r}}).Sections[0].Warnings; len(warnings) > 0 {
+		t.Errorf("warnings = %q, want none", warnings)
+	}
+	r.Unknown = append(r.Unknown, distorted+"other programs used the CPUs")
+	for _, runs := range [][]Named{{{"busy", r}}, {{"busy", r}, {"calm", savedRun(t)}}} {
+		page, err := Page(runs).HTML()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, afterTiles, _ := strings.Cut(string(page), `class="totals headlines"`)
+		beforeCharts, charts, _ := strings.Cut(afterTiles, `<div class="card"><h4>`)
+		if strings.Count(beforeCharts, "other programs used the CPUs") != 1 || !strings.HasPrefix(charts, "Connections over time") {
+			t.Errorf("the page has %q and then %.40q, want the warning and then the chart of connections", beforeCharts, charts)
+		}
+	}
+}
+
+func TestAnOddHeapIsShownWithAUnitAndExactly(t *testing.T) {
+	for bytes, want := range map[int64]string{640 << 20: "640 MiB", 671088648: "640.0 MiB (671,088,648 B)", 196608000: "187.5 MiB (192,000 KiB)"} {
+		if got := exactSize(bytes); got != want {
+			t.Errorf("exactSize(%d) = %q, want %q", bytes, got, want)
 		}
 	}
 }

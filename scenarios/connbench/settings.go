@@ -212,10 +212,14 @@ func (r *Result) heapSetting() string {
 
 // exactSize formats bytes without rounding, so that two different heaps never have the same text.
 func exactSize(bytes int64) string {
+	rounded := FormatSize(float64(bytes))
 	units := []string{"B", "KiB", "MiB", "GiB"}
 	for len(units) > 1 && bytes%1024 == 0 {
 		bytes /= 1024
 		units = units[1:]
+	}
+	if units[0] == "B" || units[0] == "KiB" && bytes > 1024 {
+		return fmt.Sprintf("%s (%s %s)", rounded, number(int(bytes)), units[0])
 	}
 	return fmt.Sprintf("%d %s", bytes, units[0])
 }

@@ -29,12 +29,13 @@ type Section struct {
 	Collapsed bool     // only the name shows until it is opened
 
 	Headlines []Headline
+	Warnings  []string // about the headlines, and shown with them
 	Figures   []Figure
 	Plots     []Plot
 	Timelines []Timeline
 	Latencies []Latency
 	Tables    []Table
-	Chart     *Timeline // shown last, in full width; may be nil
+	Chart     *Timeline // shown before the other charts, in full width; may be nil
 	Grid      *Grid     // shown after Text; may be nil
 }
 

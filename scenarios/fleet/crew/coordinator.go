@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -47,8 +48,8 @@ type assignment struct {
 }
 
 // Gather returns a [Coordinator] for a new run. It waits until no other coordinator uses the topic, at least the given
-// number of workers have joined, and every partition is assigned to a worker. No work is offered until
-// [Coordinator.Give]. The caller must close the coordinator.
+// number of workers have joined, and every partition is assigned to a worker. If it may, it adds partitions until
+// each worker has one. No work is offered until [Coordinator.Give]. The caller must close the coordinator.
 func Gather(ctx context.Context, o Options, workers int) (*Coordinator, error) {
 	tc, err := joinTopic(ctx, o, o.coordinatorGroup(), o.reportsTopic())
 	if err != nil {
@@ -117,6 +118,12 @@ func (c *Coordinator) checkWorkers(ctx context.Context, minWorkers int, waitReas
 	}
 	if group.State != "Stable" {
 		return errors.New("the worker group is not stable: " + group.State)
+	}
+	err = c.growTopic(ctx, len(group.Members))
+	if refusal, ok := errors.AsType[*kerr.Error](err); ok && !refusal.Retriable {
+		c.logf("topic %s has only %d partitions for %d workers, and adding more was refused: %v", c.Topic, c.partitions, len(group.Members), err)
+	} else if err != nil {
+		return err
 	}
 	var perWorker [][]int32
 	for i := range group.Members {

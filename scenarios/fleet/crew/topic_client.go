@@ -29,6 +29,7 @@ type Options struct {
 }
 
 // Partitions is the number of partitions with which the topic is created. A run can have one assignment per partition.
+// A coordinator adds partitions for further workers.
 const Partitions = 12
 
 // reportsPartition is the only partition of the reports topic. Its owner is the coordinator.
@@ -196,7 +197,8 @@ func (c *topicClient) createTopics(ctx context.Context) error {
 // more records, and the group's partitions are gone.
 var errTopicRecreated = errors.New("it was deleted or re-created")
 
-// checkTopicUnchanged returns errTopicRecreated if the topic no longer exists or has a different topic ID.
+// checkTopicUnchanged returns errTopicRecreated if the topic no longer exists or has a different topic ID. It starts to
+// consume the partitions that were added.
 func (c *topicClient) checkTopicUnchanged(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, sessionTimeout)
 	defer cancel()
@@ -208,7 +210,31 @@ func (c *topicClient) checkTopicUnchanged(ctx context.Context) error {
 		topics[c.Topic].Err == nil && topics[c.Topic].ID != c.topicID:
 		return errTopicRecreated
 	}
+	for ; c.partitions < len(topics[c.Topic].Partitions); c.partitions++ {
+		c.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{c.Topic: {int32(c.partitions): kgo.NewOffset().AtStart()}})
+		c.groupClient.ForceMetadataRefresh() // the group's leader then assigns the partition
+	}
 	return topics[c.Topic].Err
+}
+
+// growTopic gives the topic at least n partitions, and updates c.partitions.
+func (c *topicClient) growTopic(ctx context.Context, n int) error {
+	topics, err := c.admin.ListTopics(ctx, c.Topic)
+	if err != nil {
+		return err
+	}
+	c.partitions = max(c.partitions, len(topics[c.Topic].Partitions))
+	if n <= c.partitions {
+		return nil
+	}
+	results, err := c.admin.UpdatePartitions(ctx, n, c.Topic)
+	if err == nil {
+		err = results.Error()
+	}
+	if err == nil {
+		c.partitions = n
+	}
+	return err
 }
 
 // retryUntilSuccess calls the try function four times a second until it returns nil. If ctx is done first, the error

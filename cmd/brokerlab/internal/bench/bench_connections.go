@@ -79,7 +79,7 @@ Clients are idle, apart from a request after half of connections.max.idle.ms. Wi
 or a request that times out ends the run and fails a gate. --target creates --records-topic; elsewhere it must exist.
 
 --workers opens the connections from all "brokerlab fleet worker" processes that are waiting on a topic, an equal part each.
-A worker that is lost, overloaded or cannot reach the target becomes the verdict, and no check passes. See docs/scale.md.
+The run starts when --min-workers have joined, or fails after --wait. A worker that is lost, overloaded or cannot reach the target becomes the verdict, and no check passes. See docs/scale.md.
 
 --at-limit also measures how soon a waiting connection is admitted when a slot is freed, the request latency of connected
 clients meanwhile, and whether a creation rate follows Kafka's rule. See docs/benchmark-reference.md.
@@ -269,6 +269,7 @@ func (o *benchOptions) applyLoadFlags(ctx context.Context, options *connbench.Op
 		options.WarmUp = min(slices.Max(steps)/warmUpDivisor, maxWarmUp)
 	}
 	options.Workers = o.crew
+	options.MinWorkers = o.minWorkers
 	options.Clients = *o.clientBehaviour()
 	if len(o.targets) > 0 {
 		return o.createTopic(ctx, options)

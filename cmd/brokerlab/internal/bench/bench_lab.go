@@ -14,6 +14,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
@@ -23,8 +24,8 @@ import (
 // openLab opens the lab of --lab, and adds the brokers that --node and --listener select to t. It also makes the
 // clients connect from the lab's subnets.
 func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *loadTarget) error {
-	if len(o.pids) > 0 || len(o.sources) > 0 || o.Config != "" {
-		return cli.Usage("--pid, --source and --command-config need --bootstrap-server: with --lab they come from the lab")
+	if len(o.pids) > 0 || o.Config != "" {
+		return cli.Usage("--pid and --command-config need --bootstrap-server: with --lab or --target they come from the lab")
 	}
 	if err := netlab.Privileges(); err != nil {
 		return err
@@ -223,5 +224,27 @@ func (o *benchTarget) useLabSubnets(t *loadTarget, lab *netlab.Lab, status *netl
 	if t.dial == nil {
 		return cli.Usage(fmt.Sprintf("--subnet: choose a subnet of lab %s (%s) with the node's address family", status.Name, strings.Join(subnetNames, ", ")))
 	}
+	return o.narrowSources(t)
+}
+
+// narrowSources replaces the lab's subnets in t by those parts of them that --source names, if it is given.
+func (o *benchTarget) narrowSources(t *loadTarget) error {
+	wanted, err := parseSources(o.sources)
+	if len(wanted) == 0 {
+		return err
+	}
+	subnets := t.options.Sources
+	var ranges []netip.Prefix
+	for _, subnet := range subnets {
+		ranges = append(ranges, subnet.Prefix)
+	}
+	for i, source := range wanted {
+		k := slices.IndexFunc(ranges, func(p netip.Prefix) bool { return p.Overlaps(source.Prefix) && p.Bits() <= source.Prefix.Bits() })
+		if k < 0 {
+			return cli.Usage(fmt.Sprintf("invalid --source %q: the lab's clients have the addresses %s", o.sources[i], textfmt.Join(ranges)))
+		}
+		wanted[i].Namespace = subnets[k].Namespace
+	}
+	t.options.Sources = wanted
 	return nil
 }

@@ -49,7 +49,7 @@ func (o *benchTarget) addFlags(c *cobra.Command) {
 	f.StringVar(&o.Servers, "bootstrap-server", "", "`host:port` of the brokers to load, separated by commas; IPv6 in brackets")
 	f.StringVar(&o.Config, "command-config", "", "client.properties `file` with the TLS and SASL settings")
 	f.IntSliceVar(&o.pids, "pid", nil, "`PID` of the broker on this machine, for its memory, CPU time and limits; one, or one per server")
-	f.StringSliceVar(&o.sources, "source", nil, "local addresses or CIDR `ranges` to connect from (default 127.1.0.0/24 for a target on IPv4 loopback)")
+	f.StringSliceVar(&o.sources, "source", nil, "local addresses or CIDR `ranges` to connect from (default: a lab's subnets, or 127.1.0.0/24 for IPv4 loopback)")
 	f.StringVar(&o.lab, "lab", "", "connect to a node of this running `lab` (name or file) instead of --bootstrap-server")
 	f.StringVar(&o.node, "node", "", "the lab's `node` to connect to: a broker, or an exec node that is a load balancer (default: the only broker)")
 	f.StringVar(&o.listener, "listener", "", "`name` of the listener to connect to (default: the first)")
@@ -228,18 +228,24 @@ func (o *benchTarget) setSources(t *loadTarget) error {
 	if len(texts) == 0 && !slices.ContainsFunc(t.options.Targets, isOutsideIPv4Loopback) {
 		texts = []string{defaultSource}
 	}
+	var err error
+	t.options.Sources, err = parseSources(texts)
+	return err
+}
+
+func parseSources(texts []string) (sources []fleet.SourceSpec, _ error) {
 	for _, text := range texts {
 		p, err := netip.ParsePrefix(text)
 		if err != nil {
 			addr, addrErr := netip.ParseAddr(text)
 			if addrErr != nil {
-				return cli.Usage(fmt.Sprintf("invalid --source %q: want an IP address or a CIDR range", text))
+				return nil, cli.Usage(fmt.Sprintf("invalid --source %q: want an IP address or a CIDR range", text))
 			}
 			p = netip.PrefixFrom(addr, addr.BitLen())
 		}
-		t.options.Sources = append(t.options.Sources, fleet.SourceSpec{Prefix: p})
+		sources = append(sources, fleet.SourceSpec{Prefix: p})
 	}
-	return nil
+	return sources, nil
 }
 
 // addServer adds one broker to the targets, and copies the security settings of config into the benchmark options. With

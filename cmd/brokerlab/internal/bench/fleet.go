@@ -5,10 +5,13 @@ package bench
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"regexp"
+	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
@@ -26,7 +29,7 @@ topic in any Kafka cluster, and collects their results. See docs/scale.md.
 
 Protect the topic with ACLs: anyone who can write to it can make the workers connect anywhere, and anyone who can read it sees
 the clients' credentials. Workers and the coordinator need CREATE, DESCRIBE, READ and WRITE on the topics TOPIC and
-TOPIC-reports, and READ on the groups TOPIC-workers and TOPIC-coordinator.`,
+TOPIC-reports, and READ on the groups TOPIC-workers and TOPIC-coordinator. More than 12 workers also need ALTER on TOPIC.`,
 		Example: `  brokerlab fleet worker --bootstrap-server localhost:9092 --topic fleet
   brokerlab fleet run --bootstrap-server localhost:9092 --topic fleet --brokers localhost:9092`,
 		Args: cobra.NoArgs,
@@ -79,4 +82,13 @@ func (o *topicOptions) crewOptions(env cli.Env, report func(string)) (crew.Optio
 	}
 	options := append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.SoftwareNameAndVersion(target.SoftwareName, target.SoftwareVersion)}, config.Options...)
 	return crew.Options{Topic: o.topic, Client: options, Name: o.name, Say: report}, nil
+}
+
+// retryInterval is the pause between two attempts to reach the topic's cluster.
+const retryInterval = time.Second
+
+// mayBeStarting reports whether an error of the topic's cluster may end once that has started. A refused login does not.
+func mayBeStarting(err error) bool {
+	failed, isNetwork := errors.AsType[*net.OpError](err)
+	return isNetwork && failed.Op == "dial" || kerr.IsRetriable(err)
 }

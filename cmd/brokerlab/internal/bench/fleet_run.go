@@ -51,7 +51,7 @@ func newFleetRun(env cli.Env) *cobra.Command {
 		Long: `Assign clients to the workers on a topic (see brokerlab fleet worker). The workers open their clients at the same time, hold
 them for --hold and close them. The command then shows each worker's results.
 
-Each partition of the topic is one assignment. A topic that brokerlab creates has 12 partitions, enough for 12 workers. Only
+Each partition of the topic is one assignment. A topic that brokerlab creates has 12 partitions, or one for each worker. Only
 one run uses a topic at a time; another waits up to --wait for it to end. If a worker dies, its assignments are reported as
 LOST and are not reassigned. A worker that joins during a run takes part in the next one.
 

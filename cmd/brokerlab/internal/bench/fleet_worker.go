@@ -38,6 +38,7 @@ func NewFleetWorker(env cli.Env) *cobra.Command {
 // newFleetTopicWorker returns the command brokerlab fleet worker, which receives its assignments through a topic.
 func newFleetTopicWorker(env cli.Env) *cobra.Command {
 	var o topicOptions
+	var patience time.Duration
 	c := &cobra.Command{
 		Use:   "worker --bootstrap-server host:port --topic TOPIC",
 		Short: "Run the clients that a coordinator assigns through a topic",
@@ -48,7 +49,7 @@ member of a consumer group. The topic's cluster need not be the one that the cli
 The worker closes its clients when the run ends, when the coordinator is gone, or when the topic has been unreachable for 30
 seconds. It logs the start and end of each assignment.
 
-Exit status: 0 interrupted; 1 the topic was unreachable at startup. After startup the worker logs the error and reconnects.`,
+Exit status: 0 interrupted; 1 the topic was unreachable at startup, and for --wait. After startup the worker logs the error and reconnects.`,
 		Example: `  brokerlab fleet worker --bootstrap-server localhost:9092 --topic fleet
   brokerlab fleet worker --bootstrap-server kafka:9093 --command-config worker.properties \
       --topic fleet --name rack7`,
@@ -68,10 +69,19 @@ Exit status: 0 interrupted; 1 the topic was unreachable at startup. After startu
 			defer namespaces.close()
 			stopReleasingMemory := memory.Watch(c.Context(), memory.Clients)
 			defer stopReleasingMemory()
-			return crew.Work(c.Context(), options, namespaces.resolve)
+			deadline := time.Now().Add(patience)
+			for {
+				err := crew.Work(c.Context(), options, namespaces.resolve)
+				if !mayBeStarting(err) || time.Now().After(deadline) {
+					return err
+				}
+				options.Say(err.Error() + "; trying again")
+				time.Sleep(retryInterval)
+			}
 		},
 	}
 	o.addFlags(c)
+	c.Flags().DurationVar(&patience, "wait", 0, "how long to keep trying if the topic's cluster is unreachable at startup")
 	return c
 }
 
