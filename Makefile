@@ -33,7 +33,7 @@ SIDE_BY_SIDE := -p 4
 
 .DEFAULT_GOAL := help
 .PHONY: help deps kafka kafka-3 client-libraries build install demo test test-more test-long quick lint vet generate fresh compat compat-baseline compile
-.PHONY: unit race root jobs scenarios peers e2e clients bench bench-kafka bench-front-door docs fuzz soak cross package release clean FORCE
+.PHONY: unit race root jobs scenarios peers e2e clients bench bench-kafka bench-front-door docs fuzz soak cross package image release clean FORCE
 
 help: ## print the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{ line = sprintf("  make %-17s", $$1); n = split($$2, word, " "); \
@@ -184,6 +184,11 @@ cross: build ## vet and build for Linux on arm64, build for macOS
 
 package: build ## package bin/brokerlab for this machine, in dist/; FORMATS=deb selects among tar.gz, deb and rpm
 	@scripts/package.sh dist $(BIN) $(FORMATS)
+
+image: ## build a container image with podman or Docker, and pull nothing; IMAGE=localhost/brokerlab:latest names it
+	@scripts/deps.sh go
+	GOOS=linux CGO_ENABLED=0 $(FEWER_GCS) $(GO) build -trimpath -o build/image/brokerlab ./cmd/brokerlab
+	@scripts/image.sh build/image/brokerlab "$(or $(IMAGE),localhost/brokerlab:latest)"
 
 release: build ## write binaries, archives, .deb and .rpm files for Linux and macOS, amd64 and arm64, to dist/; PLATFORMS=linux/amd64 selects
 	@scripts/release.sh dist $(PLATFORMS)

@@ -83,6 +83,7 @@ python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3 python3-venv)
 has_jdk17 || missing+=(JDK)
 if [ "${1:-}" = long-packages ]; then
 	want git git
+	want podman podman runc # runs the image
 	want dpkg-deb dpkg
 	want mount mount
 	for program in unshare nsenter setpriv; do want $program util-linux; done
