@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // This file says what a configuration means for the cluster's clients.
@@ -52,4 +54,12 @@ func (c *Config) HasCustomBuilder() bool {
 		}
 	}
 	return false
+}
+
+// KnowsControllers reports whether Controllers shows who can connect to the controllers. A broker's settings do not say
+// whether a controller asks for certificates.
+func (c *Config) KnowsControllers() bool {
+	mayAskForCertificates := func(l Listener) bool { return l.Protocol == "SSL" && !l.UsesCertificate() }
+	hasAll := len(c.Controllers) == len(kafkaconfig.SplitList(c.Properties[keyControllers]))
+	return hasAll && c.Properties[keyProtocolMap] != "" && !slices.ContainsFunc(c.Controllers, mayAskForCertificates)
 }

@@ -239,7 +239,7 @@ func TestTheBottleneckOfAStepIsNamed(t *testing.T) {
 }
 
 func TestTheJudgeDoesNoIOAndReadsNoClock(t *testing.T) {
-	allowed := []string{"fmt", "slices", "strings", "netip", "time", "fleet", "machine", "raterule", "report", "textfmt"}
+	allowed := []string{"cmp", "maps", "fmt", "slices", "strings", "netip", "time", "fleet", "machine", "raterule", "report", "textfmt"}
 	forbidden := []string{"Now", "Since", "Until", "Sleep", "ReadSample", "ReadLimits"}
 	paths, _ := filepath.Glob("judge*.go")
 	paths = slices.DeleteFunc(paths, func(path string) bool { return strings.HasSuffix(path, "_test.go") })

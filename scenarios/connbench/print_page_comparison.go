@@ -44,14 +44,10 @@ func combinedVerdict(runs []Named) *report.Verdict {
 // overviewSection returns the key figures, the settings that differ, and the charts of connections over time.
 func overviewSection(runs []Named, c *Comparison) report.Section {
 	overview := report.Section{Name: "Comparison", Headlines: headlines(runs), Warnings: distortions(runs)}
-	parameters := report.Table{Name: "TLS parameters", Columns: []string{"run", "negotiated"}}
 	for _, r := range runs {
 		if text := r.Result.TLSText(); text != "" {
-			parameters.Rows = append(parameters.Rows, []string{r.Name, text})
+			overview.Text = append(overview.Text, r.Name+": "+text)
 		}
-	}
-	if len(parameters.Rows) > 0 {
-		overview.Tables = append(overview.Tables, parameters)
 	}
 	if len(c.Differences) > 0 {
 		settings := report.Table{Name: "settings that differ", Columns: append([]string{"setting"}, runNames(runs)...)}

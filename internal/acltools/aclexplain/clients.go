@@ -1,6 +1,7 @@
 package aclexplain
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -29,11 +30,15 @@ func NoSuchClient(s *aclsource.Setup, who string, isNode bool) string {
 	case who == principal.Anonymous && !admitsAnonymous && !mayUseController && !c.HasCustomBuilder():
 		return "every client listener requires authentication (" + describeListeners(c.Listeners) + ")"
 	}
-	asked := acl.Binding{Principal: who}
-	if isNode {
-		asked.Type = acl.Cluster
+	return withAdvice(impossibleFor(c, who, isNode))
+}
+
+// absence begins a message with a reason of [NoSuchClient].
+func absence(s *aclsource.Setup, who string) string {
+	if s.WhyIgnored(who) != "" {
+		return "the files do not show what the cluster has for " + who
 	}
-	return withAdvice(impossibleFor(c, asked))
+	return "no client is " + who
 }
 
 // AbsentClients returns a note for each principal of the ACLs that no client of the cluster has. If selected is not empty,
@@ -50,7 +55,7 @@ func AbsentClients(s *aclsource.Setup, selected string) (notes []string) {
 	for _, who := range slices.Sorted(maps.Keys(isNode)) {
 		_, isSuper := s.SuperUsers[who]
 		if why := NoSuchClient(s, who, isNode[who] || isSuper); why != "" {
-			notes = append(notes, fmt.Sprintf("No client is %s: %s.", who, why))
+			notes = append(notes, fmt.Sprintf("Note: %s: %s.", absence(s, who), why))
 		}
 	}
 	if more := len(notes) - most; more > 0 {
@@ -72,11 +77,9 @@ func (e *Explainer) chooseAddress(q *Query) error {
 			return fmt.Errorf("give the client's address with --host: %w", err)
 		}
 		allows := func(c audit.Cell) bool { return slices.Contains(c.Allowed, q.Operation) }
-		allowed := slices.IndexFunc(cells, allows)
-		denied := slices.IndexFunc(cells, func(c audit.Cell) bool { return !allows(c) })
-		if allowed >= 0 && denied >= 0 {
-			return fmt.Errorf("the answer depends on the client's address: give it with --host. For example, %s is allowed and %s is denied",
-				acl.HostText(cells[allowed].Witness), acl.HostText(cells[denied].Witness))
+		denies := func(c audit.Cell) bool { return !allows(c) }
+		if slices.ContainsFunc(cells, allows) && slices.ContainsFunc(cells, denies) {
+			return errors.New("the answer depends on the client's address: give it with --host. brokerlab acls matrix shows from where it is allowed")
 		}
 		if len(cells) > 0 && !q.Client.IsValid() {
 			q.Client = cells[0].Witness

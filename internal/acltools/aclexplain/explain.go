@@ -136,7 +136,7 @@ func (e *Explainer) checkClient(q *Query) error {
 		e.absences[c] = why
 	}
 	if why != "" {
-		return fmt.Errorf("no client is %q: %s", c.principal, why)
+		return fmt.Errorf("%s: %s", textfmt.Printable(absence(e.setup, c.principal)), why)
 	}
 	return nil
 }

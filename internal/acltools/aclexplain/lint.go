@@ -148,7 +148,7 @@ func principalCheck(c *serverconfig.Config) func(acl.Binding) (why, instead stri
 		verdict, ok := cache[key]
 		if !ok {
 			if verdict[0], verdict[1] = mistyped("User:", strings.TrimPrefix(b.Principal, "User:")); verdict[0] == "" {
-				verdict[0], verdict[1] = impossibleFor(c, b)
+				verdict[0], verdict[1] = impossibleFor(c, key.principal, key.isNode)
 			}
 			cache[key] = verdict
 		}
@@ -156,17 +156,18 @@ func principalCheck(c *serverconfig.Config) func(acl.Binding) (why, instead stri
 	}
 }
 
-// impossibleFor is [Impossible] for the principal of an ACL. One on the cluster may be for brokers and administrators, who
-// also connect to controller listeners, and Config does not describe all of those.
-func impossibleFor(c *serverconfig.Config, b acl.Binding) (why, instead string) {
-	if b.Type == acl.Cluster && c.Properties["controller.listener.names"] != "" {
-		anyListener := *c
-		anyListener.ListenersSet = false
-		if why, _ = Impossible(&anyListener, b.Principal); why == "" {
+// impossibleFor is [Impossible] for a client that may be a broker or an administrator, if isNode is set. Those also connect to
+// the controller listeners, whose settings may not be known.
+func impossibleFor(c *serverconfig.Config, who string, isNode bool) (why, instead string) {
+	if isNode && c.Properties["controller.listener.names"] != "" {
+		controllers := *c
+		controllers.Listeners = c.Controllers
+		controllers.ListenersSet = c.KnowsControllers()
+		if why, _ = Impossible(&controllers, who); why == "" {
 			return "", ""
 		}
 	}
-	return Impossible(c, b.Principal)
+	return Impossible(c, who)
 }
 
 func versionNote(s *aclsource.Setup, findings []audit.Finding) string {

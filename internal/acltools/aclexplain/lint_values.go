@@ -50,8 +50,7 @@ func (l *linter) superUserNames() {
 				"User:name entries between semicolons, without quotes (in Strimzi, names without User:)")
 			continue
 		}
-		asNode := acl.Binding{Principal: who, Pattern: acl.Pattern{Type: acl.Cluster}}
-		if why, instead := impossibleFor(l.Config.ForClient(who), asNode); why != "" && l.Config.ListenersSet {
+		if why, instead := impossibleFor(l.Config.ForClient(who), who, true); why != "" && l.Config.ListenersSet {
 			l.ofSetting(audit.WhoPattern, "super.users", fmt.Sprintf("has %q, which matches no client: %s", who, why),
 				cmp.Or(instead, "the principal that the client gets on its listener"))
 		}

@@ -72,6 +72,9 @@ func identifyName(c *serverconfig.Config, who string, chosen []serverconfig.List
 	case kind != "User":
 		why = "Kafka's principals have the type User"
 	case l.SASL():
+		alone := *c
+		alone.Listeners = chosen
+		why = withAdvice(Impossible(&alone, who))
 	case !l.UsesCertificate():
 		why = anonymousOnly(l)
 	case !l.Rules.MayProduce(name):

@@ -85,10 +85,12 @@ func (r *reader) checkKafkaUsers() {
 		}
 		message := fmt.Sprintf("%s: Strimzi ignores the KafkaUser %.100q: %s", user.file.place(user.line), user.name, why)
 		twin := appliedIn[user.name]
-		r.IgnoredUsers = append(r.IgnoredUsers, IgnoredUser{
-			File: user.file.path, Principals: user.principals(), Why: message, IsPaused: user.paused,
-			HasTwin: twin != nil && twin != user.file,
-		})
+		if len(operators) > 0 { // users alone describe no cluster
+			r.IgnoredUsers = append(r.IgnoredUsers, IgnoredUser{
+				File: user.file.path, Principals: user.principals(), Why: message, IsPaused: user.paused,
+				HasTwin: twin != nil && twin != user.file,
+			})
+		}
 		if user.hasACLs && !reported[user.file] {
 			reported[user.file] = true
 			r.addGap(user.file, gap{message: message, isSelfContained: true})

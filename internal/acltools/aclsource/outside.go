@@ -41,7 +41,12 @@ func (c *comparison) checkOutside(ctx context.Context, base *gitbase.Base, path 
 		return filepath.IsLocal(fromReviewed) || isRead || c.after.options.excludes(".", fromTop)
 	}
 	changes := pathrefs.FindChanges(ctx, base, isCovered, c.after.unevaluatedNames())
-	relations := c.relationsTo(pathrefs.NewSearch(base, changes, reviewed, isCovered), changes)
+	search := pathrefs.NewSearch(base, changes, reviewed, isCovered)
+	changes = maps.Clone(changes)
+	maps.DeleteFunc(changes, func(path string, _ [][]byte) bool { // a document counts only where a path names it
+		return filekind.IsDocument(strings.TrimPrefix(path, base.Top+"/"))
+	})
+	relations := c.relationsTo(search, changes)
 	var unreviewed []string
 	for _, changed := range slices.Sorted(maps.Keys(changes)) {
 		name, _ := filepath.Rel(base.Top, changed)

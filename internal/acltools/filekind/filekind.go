@@ -8,7 +8,6 @@ package filekind
 import (
 	"bytes"
 	"io/fs"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -127,10 +126,8 @@ func WithoutSettings(name string, text []byte) Kind {
 // IsDocument reports whether the name alone makes a file a [Document].
 func IsDocument(name string) bool { return documentName.MatchString(name) }
 
-// IsDocumentOrSource reports whether the name alone makes a file a [Document] or [Source].
-func IsDocumentOrSource(name string) bool {
-	return sourceName.MatchString(path.Base(name)) || IsDocument(name)
-}
+// IsNamedForACLs reports whether a file of data has "acl" as a word of its name.
+func IsNamedForACLs(name string) bool { return aclName.MatchString(name) }
 
 // IsBinary reports whether a file is not text.
 func IsBinary(head []byte) bool {

@@ -61,10 +61,8 @@ func Resolve(path string, targetOf func(path string) (string, error)) (string, e
 }
 
 func linkOnDisk(path string) (string, error) {
-	if info, err := os.Lstat(path); err == nil && info.Mode()&os.ModeSymlink != 0 {
-		return os.Readlink(path)
-	}
-	return "", nil
+	target, _ := os.Readlink(path) // what is no link has no target
+	return target, nil
 }
 
 // locate returns the entry that an absolute path leads to. Links inside the repository are those of the revision.

@@ -42,9 +42,14 @@ func inspect(top, name string) (text []byte, matters bool) {
 		_, err := os.Lstat(path)
 		return nil, !os.IsNotExist(err)
 	}
-	kind := filekind.Of(name, text)
-	isHarmlessKind := kind == filekind.Source || kind == filekind.OtherConfig
-	return text, kind != filekind.Document && (!isHarmlessKind || filekind.CodeMentionsAccess(string(text)))
+	switch filekind.Of(name, text) {
+	case filekind.Document:
+		return text, filekind.ACLLine(string(text)) > 0
+	case filekind.Source, filekind.OtherConfig:
+		return text, filekind.IsNamedForACLs(name) || filekind.CodeMentionsAccess(string(text))
+	default:
+		return text, true
+	}
 }
 
 // readHead returns the decoded beginning of a regular file, or nil. It follows no link, which could leave the repository.

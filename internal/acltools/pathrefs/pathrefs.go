@@ -15,7 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/acltools/gitbase"
 )
 
-// MaxFollowed is the most files outside of the reviewed directory that a search reads.
+// MaxFollowed is the most files outside of the reviewed directory whose words a search follows.
 const MaxFollowed = 500
 
 // Search follows references through the files of a work tree that matter, to the changes. Its paths are absolute.
@@ -88,25 +88,26 @@ func (s *Search) followFile(file string) {
 	name, _ := filepath.Rel(s.top, file) // both are absolute
 	text, matters := inspect(s.top, name)
 	if !contains(s.reviewed, file) {
-		s.followed++
-		s.GaveUp = s.followed > MaxFollowed
 		if !matters {
 			return
 		}
+		s.followed++
+		s.GaveUp = s.followed > MaxFollowed
 	}
 	kind := filekind.Of(name, text)
 	for _, word := range wordsOf(text) {
-		s.followWord(filepath.Dir(file), word, kind)
+		s.followWord(file, word, kind)
 	}
 }
 
 // followWord looks for a word from the file's directory and then from each above it, because a script may run in any of
 // those. A path that names nothing may have been cut, so it stands for all that begin with it. If no directory has the
 // word, it may still end in the name of a file, as a path in a container does.
-func (s *Search) followWord(directory, word string, from filekind.Kind) {
+func (s *Search) followWord(file, word string, from filekind.Kind) {
 	isPath := strings.ContainsAny(word, "./")
 	isFound := false
-	for dir := directory; contains(s.top, dir) && !filepath.IsAbs(word); dir = filepath.Dir(dir) {
+	for child := file; child != s.top && contains(s.top, child) && !filepath.IsAbs(word); child = filepath.Dir(child) {
+		dir := filepath.Dir(child)
 		switch path := filepath.Join(dir, word); {
 		case isPath && strings.Contains(word, "*"):
 			s.followPattern(dir, word)
@@ -121,11 +122,10 @@ func (s *Search) followWord(directory, word string, from filekind.Kind) {
 		case strings.Contains(word, "/") && !isFound:
 			s.followPattern(dir, word+"*")
 		}
-		if dir == filepath.Dir(dir) {
-			break
-		}
 	}
-	if !isFound {
+	if parent, name := filepath.Split(word); filepath.IsAbs(word) && strings.Contains(name, "*") {
+		s.followPattern(s.top, "**/"+strings.TrimPrefix(filepath.Base(parent), "/")+"/"+name)
+	} else if !isFound {
 		s.followName(filepath.Clean(word))
 	}
 }
@@ -167,7 +167,7 @@ func (s *Search) followPath(path string) {
 	if s.changed[path] != nil {
 		s.found[path] = s.current
 	}
-	if has(s.known, path) && !s.isCovered(path) {
+	if s.isKnown(path) && !s.isCovered(path) {
 		s.followFile(path)
 	}
 	if s.directories[path] && !s.visited[path] {
@@ -178,9 +178,9 @@ func (s *Search) followPath(path string) {
 	}
 }
 
-// followMember follows a file that is referred to as one of many. Unchanged documentation and source code are not read.
+// followMember follows a file that is referred to as one of many. Documentation is not used in that way.
 func (s *Search) followMember(path string) {
-	if s.changed[path] != nil || !s.visited[path] && !filekind.IsDocumentOrSource(path) {
+	if !filekind.IsDocument(strings.TrimPrefix(path, s.top+"/")) {
 		s.followPath(path)
 	}
 }
@@ -188,7 +188,7 @@ func (s *Search) followMember(path string) {
 // exists reports whether git knows a path, or a link or submodule on the way to it.
 func (s *Search) exists(path string) bool {
 	for step := path; contains(s.top, step) && !s.directories[step]; step = filepath.Dir(step) {
-		if has(s.known, step) {
+		if s.isKnown(step) {
 			return true
 		}
 	}
@@ -207,9 +207,8 @@ func (s *Search) resolve(path string) string {
 	return cmp.Or(resolved, path) // a loop of links stays as it is
 }
 
-func has(sorted []string, path string) bool {
-	_, found := slices.BinarySearch(sorted, path)
-	return found
+func (s *Search) isKnown(path string) bool {
+	return slices.Contains(s.byName[filepath.Base(path)], path)
 }
 
 // below returns the paths of a sorted list that are below a directory.

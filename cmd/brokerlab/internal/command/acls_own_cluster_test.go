@@ -47,7 +47,7 @@ func TestExplainAndMatrixDescribeTheGivenCluster(t *testing.T) {
 	expectACLs(t, "explain "+anonymous+shopWrites+" --listener REPLICATION-9091", 2)
 	expectACLs(t, "explain "+anonymous+" --principal CN=shop --operation Write --topic orders --format json", 1, `"principal": "User:ANONYMOUS"`)
 	expectACLs(t, "explain "+anonymous+" --principal User:CN=main-kafka,O=io.strimzi --operation Write --topic orders", 0)
-	expectACLs(t, "matrix "+anonymous, 0, "No client is User:CN=shop")
+	expectACLs(t, "matrix "+anonymous, 0, "no client is User:CN=shop")
 
 	otherLabel := ownCluster(t, "cluster: main", "cluster: old")
 	expectACLs(t, "explain "+otherLabel+shopWrites, 2, "strimzi.io/cluster")
@@ -105,4 +105,25 @@ func TestTheFiltersOfRpkAreNotReadAsACLs(t *testing.T) {
 	file := fileOfLines(t, "acls.txt", "FILTERS", "=======", header, "User:a     *     TOPIC                         ANY                    ANY        ANY", "",
 		"MATCHES", "=======", header, "User:a     *     TOPIC          t              LITERAL                READ       ALLOW")
 	expectACLs(t, "lint "+file, 2, "--print-filters")
+}
+
+func TestNeitherAListenerNorAControllerAdmitsAPrincipalThatItCannotGive(t *testing.T) {
+	t.Parallel()
+	scram := ownCluster(t, "tls: true, authentication: {type: tls}", "tls: true, authentication: {type: scram-sha-512}")
+	expectACLs(t, "explain "+scram+shopWrites+" --listener tls", 2, "certificate")
+
+	const settings = "listeners=PLAINTEXT://:9092,CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\nsuper.users=User:admin\n" +
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n" +
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:"
+	for protocol, status := range map[string]int{"PLAINTEXT": 2, "SASL_PLAINTEXT": 0, "SSL": 0} {
+		dir := directoryWith(t, "server.properties", settings+protocol, "a.csv", aclCSVHeader+"\nUser:a,Topic,LITERAL,t,Read,Allow,*\n")
+		expectACLs(t, "explain "+dir+" --principal User:admin --operation Alter --cluster", status)
+	}
+}
+
+func TestAPausedUserWithoutItsClusterIsExplainedAsWritten(t *testing.T) {
+	t.Parallel()
+	paused := strings.Replace(ownUser, "  labels:", "  annotations: {strimzi.io/pause-reconciliation: 'true'}\n  labels:", 1)
+	expectACLs(t, "explain "+directoryWith(t, "shop.yaml", paused)+shopWrites, 0, "paused")
+	expectACLs(t, "explain "+directoryWith(t, "shop.yaml", paused, "kafka.yaml", ownKafka)+shopWrites, 2, "paused")
 }

@@ -31,6 +31,23 @@ line app/main.go 'package main'; line go.sum 'example.com/a v1.0.0 h1:a='; `
 		"a deleted script":              {tools, "rm tools/more.sh", 2, "more.sh"},
 		"another overlay of the base":   {overlays, "user shop '*' >dev/shop.yaml", 0, "dev/shop.yaml"},
 		"the base of both overlays":     {overlays, "user ops '*' >base/ops.yaml", 2, "base/ops.yaml"},
+		"data of code that a pattern names": {
+			users + `line kafka/up.sh 'python3 ../tools/*.py'; line tools/a.py 'admin.create_acls(load("../g.yaml"))'; line g.yaml 'shop: read'`,
+			"line g.yaml 'shop: all'", 2, "g.yaml",
+		},
+		"a backup that is run":             {users + "line kafka/up.sh 'bash ../a.sh.orig'; grant ops a >a.sh.orig", "grant ops b >a.sh.orig", 2, "a.sh.orig"},
+		"a manual with commands in a base": {overlays + "grant ops a >base/README.md", "grant ops b >base/README.md", 0, "!README.md"},
+		"a client's file that is named for ACLs": {
+			users + "line kafka/up.sh 'apply ../acls.yaml'; line acls.yaml 'bootstrap.servers: a'", "echo 'shop: all' >>acls.yaml", 2, "acls.yaml",
+		},
+		"a pattern in a container": {
+			users + "line kafka/up.sh 'docker run i bash /repo/shared/team-?.sh'; grant ops a | put shared/team-1.sh",
+			"grant ops b >shared/team-1.sh", 2, "team-1.sh",
+		},
+		"many harmless files": {
+			overlays + "line kafka/up.sh 'go test ../svc/'; mkdir svc; for i in {1..600}; do echo server.port=1 >svc/application-$i.properties; done",
+			"user shop '*' >dev/shop.yaml", 0, "dev/shop.yaml",
+		},
 		"settings beside the directory": {
 			"grant shop a | put kafka/acls.sh; printf 'services:\\n  k:\\n    environment:\\n      KAFKA_SUPER_USERS: User:ops\\n' >compose.yaml",
 			"sed -i 's/User:ops/User:ops;User:shop/' compose.yaml", 0, "compose.yaml",
