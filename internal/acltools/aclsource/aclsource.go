@@ -136,6 +136,7 @@ func (r *reader) read(ctx context.Context) error {
 	if settingsErr == nil {
 		settingsErr = r.readSettings(o)
 	}
+	r.checkKafkaUsers()
 	err := errors.Join(settingsErr, r.refusals())
 	if err != nil {
 		return err

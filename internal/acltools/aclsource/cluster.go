@@ -22,9 +22,17 @@ type IgnoredUser struct {
 	HasTwin bool
 }
 
+// ignoredUsers returns none without broker settings, because users alone describe no cluster.
+func (s *Setup) ignoredUsers() []IgnoredUser {
+	if len(s.IgnoredUsers) == 0 || !s.Config.ListenersSet {
+		return nil
+	}
+	return s.IgnoredUsers
+}
+
 // ignoredUserOf returns the KafkaUser of an ACL if Strimzi does not apply it, and otherwise nil.
 func (s *Setup) ignoredUserOf(e *Entry) *IgnoredUser {
-	for i := range s.IgnoredUsers {
+	for i := range s.ignoredUsers() {
 		if u := &s.IgnoredUsers[i]; u.File == e.File && slices.Contains(u.Principals, e.Principal) {
 			return u
 		}
@@ -34,7 +42,7 @@ func (s *Setup) ignoredUserOf(e *Entry) *IgnoredUser {
 
 // WhyIgnored says why the files do not show what the cluster has for a principal, or returns "".
 func (s *Setup) WhyIgnored(principal string) string {
-	for _, u := range s.IgnoredUsers {
+	for _, u := range s.ignoredUsers() {
 		if !u.HasTwin && slices.Contains(u.Principals, principal) {
 			return u.Why
 		}

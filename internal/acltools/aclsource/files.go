@@ -87,7 +87,6 @@ func (r *reader) readFiles() {
 		r.readEmbeddedScripts(in)
 	}
 	r.checkRemovals()
-	r.checkKafkaUsers()
 }
 
 // isApplied reports whether a file is read by itself, and has not been refused.

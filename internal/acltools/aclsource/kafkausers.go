@@ -71,6 +71,9 @@ func (r *reader) checkKafkaUsers() {
 	for _, res := range r.kubernetes.clusters {
 		operators = append(operators, userOperatorOf(res))
 	}
+	if len(operators) == 0 && r.Config != nil && r.Config.Release.Resource != "" { // from --properties
+		operators = append(operators, userOperator{place: r.SettingsFrom, cluster: r.Config.Release.Resource, deployed: true})
+	}
 	reported := map[*input]bool{}
 	appliedIn := map[string]*input{} // by the user's name
 	for _, user := range r.kubernetes.users {
@@ -85,12 +88,10 @@ func (r *reader) checkKafkaUsers() {
 		}
 		message := fmt.Sprintf("%s: Strimzi ignores the KafkaUser %.100q: %s", user.file.place(user.line), user.name, why)
 		twin := appliedIn[user.name]
-		if len(operators) > 0 { // users alone describe no cluster
-			r.IgnoredUsers = append(r.IgnoredUsers, IgnoredUser{
-				File: user.file.path, Principals: user.principals(), Why: message, IsPaused: user.paused,
-				HasTwin: twin != nil && twin != user.file,
-			})
-		}
+		r.IgnoredUsers = append(r.IgnoredUsers, IgnoredUser{
+			File: user.file.path, Principals: user.principals(), Why: message, IsPaused: user.paused,
+			HasTwin: twin != nil && twin != user.file,
+		})
 		if user.hasACLs && !reported[user.file] {
 			reported[user.file] = true
 			r.addGap(user.file, gap{message: message, isSelfContained: true})

@@ -157,7 +157,7 @@ func (s *Search) followName(word string) {
 	best := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return sharedEnd(word, path) < most })
 	if !slices.ContainsFunc(best, func(path string) bool { return contains(s.reviewed, path) }) {
 		for _, path := range best {
-			s.followMember(path)
+			s.followPath(path)
 		}
 	}
 }

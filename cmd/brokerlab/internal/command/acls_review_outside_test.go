@@ -35,7 +35,10 @@ line app/main.go 'package main'; line go.sum 'example.com/a v1.0.0 h1:a='; `
 			users + `line kafka/up.sh 'python3 ../tools/*.py'; line tools/a.py 'admin.create_acls(load("../g.yaml"))'; line g.yaml 'shop: read'`,
 			"line g.yaml 'shop: all'", 2, "g.yaml",
 		},
-		"a backup that is run":             {users + "line kafka/up.sh 'bash ../a.sh.orig'; grant ops a >a.sh.orig", "grant ops b >a.sh.orig", 2, "a.sh.orig"},
+		"a backup that is run": {users + "line kafka/up.sh 'bash ../a.sh.orig'; grant ops a >a.sh.orig", "grant ops b >a.sh.orig", 2, "a.sh.orig"},
+		"a backup that a container runs": {
+			users + "line kafka/up.sh 'docker exec k bash /repo/a.sh.orig'; grant ops a >a.sh.orig", "grant ops b >a.sh.orig", 2, "a.sh.orig",
+		},
 		"a manual with commands in a base": {overlays + "grant ops a >base/README.md", "grant ops b >base/README.md", 0, "!README.md"},
 		"a client's file that is named for ACLs": {
 			users + "line kafka/up.sh 'apply ../acls.yaml'; line acls.yaml 'bootstrap.servers: a'", "echo 'shop: all' >>acls.yaml", 2, "acls.yaml",
