@@ -18,7 +18,7 @@ func TestABenchSaysHowToReachAPerIPLimit(t *testing.T) {
 		}
 	}
 	must(t, json.Unmarshal([]byte(mustRun(t, "", binaryPath(t), args...)), &r))
-	advice := regexp.MustCompile(`\b30: .*(--source) ([\d.]+\d)`).FindStringSubmatch(r.Verdict.Text)
+	advice := regexp.MustCompile(`\b30 of .*(--source) ([\d.]+\d)`).FindStringSubmatch(r.Verdict.Text)
 	if advice == nil {
 		t.Fatalf("verdict = %+v, want the number of addresses and a value for --source", r.Verdict)
 	}

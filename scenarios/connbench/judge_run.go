@@ -224,13 +224,13 @@ func (a *analysis) aboutAddresses(limits []LimitValue) string {
 	if limit == nil || len(addresses) == 0 || isBehindProxy {
 		return ""
 	}
-	text := fmt.Sprintf("The limit %s counts each address, and the clients had %s", limit.setting(), number(len(addresses)))
+	text := fmt.Sprintf("%s applies to each client address; the run used %s of them", limit.setting(), number(len(addresses)))
 	switch {
 	case len(addresses) == 1:
 	case isDistributed(a.workers):
-		text += ": for one, use one worker"
+		text += ". To use only one, run one worker"
 	default:
-		text += ": for one, give --source " + slices.MinFunc(slices.Collect(maps.Keys(addresses)), netip.Addr.Compare).String()
+		text += ". To use only one, give --source " + slices.MinFunc(slices.Collect(maps.Keys(addresses)), netip.Addr.Compare).String()
 	}
 	return text + ". "
 }

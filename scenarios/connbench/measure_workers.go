@@ -16,7 +16,7 @@ import (
 // gatherTimeout limits the wait for workers, and for the end of another run on their topic.
 const gatherTimeout = time.Minute
 
-const morePartitions = "add partitions, or grant ALTER on the topic"
+const morePartitions = "add partitions. A topic with 12 gets them by itself, with ALTER on it"
 
 // remoteWorkers holds the state of a run with [Options.Workers].
 type remoteWorkers struct {
@@ -66,6 +66,9 @@ func (r *run) assignWorkers(ctx context.Context) error {
 		return err
 	}
 	r.workers = workers
+	if n := countHolders(coordinator.Workers(), names); n < r.options.MinWorkers {
+		return fmt.Errorf("only %d of %d workers took part, because another has just died or left: run again", n, r.options.MinWorkers)
+	}
 	const exchanges = 3 // each makes the conversion of the workers' clocks more exact
 	for range exchanges {
 		r.remote.status, err = workers.Status()
@@ -96,6 +99,18 @@ func (r *run) assignWorkers(ctx context.Context) error {
 			textfmt.Plural(unused, "worker"), coordinator.Topic, coordinator.Shares(), morePartitions)
 	}
 	return nil
+}
+
+// countHolders returns how many of the joined workers hold an assignment. Several workers may have the same name.
+func countHolders(joined, holders []string) (n int) {
+	unmatched := slices.Clone(holders)
+	for _, name := range joined {
+		if i := slices.Index(unmatched, name); i >= 0 {
+			unmatched = slices.Delete(unmatched, i, i+1)
+			n++
+		}
+	}
+	return n
 }
 
 // checkWorkerLocation refuses a worker for which the run's addresses have another meaning than here. Such a worker

@@ -69,3 +69,18 @@ func TestAWorkerIsBlamedForARefusalOnlyIfItNeverReachedTheTarget(t *testing.T) {
 		}
 	}
 }
+
+func TestAWorkerWithTwoAssignmentsCountsOnce(t *testing.T) {
+	for _, c := range []struct {
+		joined, holders []string
+		want            int
+	}{
+		{[]string{"a", "b"}, []string{"b", "a"}, 2},
+		{[]string{"a", "b"}, []string{"a", "a"}, 1},
+		{[]string{"a", "a"}, []string{"a", "a"}, 2},
+	} {
+		if got := countHolders(c.joined, c.holders); got != c.want {
+			t.Errorf("countHolders(%q, %q) = %d, want %d", c.joined, c.holders, got, c.want)
+		}
+	}
+}

@@ -121,7 +121,7 @@ func (c *Coordinator) checkWorkers(ctx context.Context, minWorkers int, waitReas
 	}
 	err = c.growTopic(ctx, len(group.Members))
 	if refusal, ok := errors.AsType[*kerr.Error](err); ok && !refusal.Retriable {
-		c.logf("topic %s has only %d partitions for %d workers, and adding more was refused: %v", c.Topic, c.partitions, len(group.Members), err)
+		_ = waitReason(fmt.Sprintf("topic %s cannot get a partition for each worker: %v", c.Topic, err)) // only logs it, once
 	} else if err != nil {
 		return err
 	}

@@ -217,14 +217,15 @@ func (c *topicClient) checkTopicUnchanged(ctx context.Context) error {
 	return topics[c.Topic].Err
 }
 
-// growTopic gives the topic at least n partitions, and updates c.partitions.
+// growTopic gives the topic at least n partitions, and updates c.partitions. It leaves a topic alone that has fewer
+// than [Partitions], because somebody else created that.
 func (c *topicClient) growTopic(ctx context.Context, n int) error {
 	topics, err := c.admin.ListTopics(ctx, c.Topic)
 	if err != nil {
 		return err
 	}
 	c.partitions = max(c.partitions, len(topics[c.Topic].Partitions))
-	if n <= c.partitions {
+	if n <= c.partitions || c.partitions < Partitions {
 		return nil
 	}
 	results, err := c.admin.UpdatePartitions(ctx, n, c.Topic)
@@ -232,6 +233,7 @@ func (c *topicClient) growTopic(ctx context.Context, n int) error {
 		err = results.Error()
 	}
 	if err == nil {
+		c.logf("topic %s now has %d partitions, one for each worker", c.Topic, n)
 		c.partitions = n
 	}
 	return err

@@ -86,6 +86,10 @@ func (o *benchWorkers) awaitWorkers(ctx context.Context, env cli.Env, options cr
 	progress.Set("waiting for workers")
 	ctx, cancel := context.WithTimeout(ctx, o.wait)
 	defer cancel()
+	configFlag := ""
+	if o.workersConfig != "" {
+		configFlag = " --command-config " + textfmt.ShellQuote(o.workersConfig)
+	}
 	reason := errors.New("their cluster did not respond")
 	err := wait.Until(ctx, retryInterval, retryInterval, func() (bool, error) {
 		names, err := crew.Waiting(ctx, options)
@@ -93,8 +97,8 @@ func (o *benchWorkers) awaitWorkers(ctx context.Context, env cli.Env, options cr
 		case ctx.Err() != nil:
 		case err == nil:
 			progress.Set(fmt.Sprintf("waiting for workers: %d of %d have joined", len(names), o.minWorkers))
-			reason = fmt.Errorf("%d of %d have joined; start one: brokerlab fleet worker --bootstrap-server %s --topic %s",
-				len(names), o.minWorkers, servers, options.Topic)
+			reason = fmt.Errorf("%d of %d have joined; start one: brokerlab fleet worker --bootstrap-server %s --topic %s%s",
+				len(names), o.minWorkers, servers, options.Topic, configFlag)
 		case mayBeStarting(err):
 			progress.Set("waiting for the cluster of the workers: " + textfmt.Printable(err.Error()))
 			reason = err

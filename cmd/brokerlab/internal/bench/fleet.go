@@ -3,11 +3,14 @@
 package bench
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"regexp"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -90,5 +93,7 @@ const retryInterval = time.Second
 // mayBeStarting reports whether an error of the topic's cluster may end once that has started. A refused login does not.
 func mayBeStarting(err error) bool {
 	failed, isNetwork := errors.AsType[*net.OpError](err)
-	return isNetwork && failed.Op == "dial" || kerr.IsRetriable(err)
+	isUnreachable := isNetwork && failed.Op == "dial" || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+	_, isUnanswered := errors.AsType[*kgo.ErrFirstReadEOF](err) // as by a published port or a sidecar
+	return isUnreachable || isUnanswered || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || kerr.IsRetriable(err)
 }

@@ -49,7 +49,7 @@ member of a consumer group. The topic's cluster need not be the one that the cli
 The worker closes its clients when the run ends, when the coordinator is gone, or when the topic has been unreachable for 30
 seconds. It logs the start and end of each assignment.
 
-Exit status: 0 interrupted; 1 the topic was unreachable at startup, and for --wait. After startup the worker logs the error and reconnects.`,
+Exit status: 0 interrupted; 1 the topic could not be reached within --wait. After startup the worker logs the error and reconnects.`,
 		Example: `  brokerlab fleet worker --bootstrap-server localhost:9092 --topic fleet
   brokerlab fleet worker --bootstrap-server kafka:9093 --command-config worker.properties \
       --topic fleet --name rack7`,
