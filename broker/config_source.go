@@ -47,6 +47,9 @@ func (l *configLoader) readEnvironment() error {
 	if err != nil {
 		return err
 	}
+	if _, isInFile := l.settings["listeners"]; isInFile && os.Getenv("KAFKA_LISTENERS") == "" {
+		delete(file.Settings, "listeners") // it was only derived from the advertised listeners
+	}
 	if len(file.Settings) == 0 {
 		l.warnings = append(l.warnings, "no KAFKA_* variable sets a broker config")
 	}

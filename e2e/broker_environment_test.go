@@ -38,3 +38,10 @@ func TestTheBrokerReadsKafkaVariablesOrNamesThemAsUnused(t *testing.T) {
 		t.Errorf("broker with an invalid variable = %+v, want exit 2 and its name", got)
 	}
 }
+
+func TestAnAdvertisedListenerDoesNotReplaceTheListenersOfTheFile(t *testing.T) {
+	address := fmt.Sprint("127.0.0.1:", kit.FreePort())
+	t.Setenv("KAFKA_ADVERTISED_LISTENERS", "PLAINTEXT://"+address)
+	b := start(t, "broker", "--from-env", "--properties", writeFile(t, t.TempDir(), "server.properties", "listeners=PLAINTEXT://"+address))
+	kit.Eventually(t, "the broker listens only on loopback", func() bool { return strings.Contains(b.log.String(), "address="+address) })
+}

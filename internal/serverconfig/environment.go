@@ -23,7 +23,7 @@ func FromEnvironment() (*File, error) {
 func UnusedVariables(properties map[string]string) (names []string) {
 	for _, entry := range os.Environ() {
 		name, value, _ := strings.Cut(entry, "=")
-		if key := anyImageKey(name); IsBrokerKey(key) && properties[key] != strings.TrimSpace(value) {
+		if key := apacheKey(name); IsBrokerKey(key) && properties[key] != strings.TrimSpace(value) {
 			names = append(names, name)
 		}
 	}
