@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"regexp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -75,6 +76,9 @@ func TestTheImageDoesTheThreeJobsWithoutCapabilitiesOrANetwork(t *testing.T) {
 	} {
 		in(locked+unmasked, command).expect(t, 0)
 	}
+	if got := in(locked+unmasked, "doctor"); !regexp.MustCompile(`(?m)^namespaces +works`).MatchString(got.stdout) {
+		t.Errorf("doctor = %+v, want namespaces that work", got)
+	}
 	for _, c := range []struct {
 		options, flag string
 		status        int
@@ -85,7 +89,7 @@ func TestTheImageDoesTheThreeJobsWithoutCapabilitiesOrANetwork(t *testing.T) {
 		{"--user root " + unmasked, "", 0, "user namespace"},
 		{"--user root " + locked + unmasked, "", 2, "--user 1000"},
 		{"--user root " + unmasked, "--keep", 2, "--privileged"},
-		{unmasked, "--keep", 2, "--user root --privileged"},
+		{locked + unmasked, "--keep", 2, "--user root --privileged"},
 	} {
 		if got := in(c.options, "check sample.yaml "+c.flag); got.code != c.status || !strings.Contains(got.stderr, c.says) {
 			t.Errorf("check %s with %q = %+v, want exit %d and %q", c.flag, c.options, got, c.status, c.says)

@@ -14,7 +14,7 @@ import (
 func (b *memberBuilder) createTUNPair(i, routerIfIndex int, m *member) error {
 	memberDevice, err := tunlink.Open(uplinkName, firstIndex)
 	if err != nil {
-		return fmt.Errorf("%w (a subnet with a link needs TUN devices: see brokerlab doctor)", err)
+		return fmt.Errorf("%w (a subnet with a link needs TUN devices: see brokerlab doctor; a container needs --device /dev/net/tun)", err)
 	}
 	var routerDevice *tunlink.Device
 	err = b.router.Do(func() (err error) {

@@ -142,6 +142,9 @@ func (info featureInfo) explain(err error) *Error {
 	case slices.Contains(info.capabilities, capBPF) && rootless.InUserNamespace():
 		e.Err = errUserNamespace
 		e.Remedy = "run with sudo on the host"
+		if os.Geteuid() == 0 && rootless.Inside() {
+			e.Remedy = "run as the host's root, with its capabilities and a mounted cgroup v2; start a container with --privileged"
+		}
 	case errors.Is(err, ErrPartialHierarchy):
 		e.Remedy = getHierarchy
 	}

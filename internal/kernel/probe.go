@@ -124,11 +124,15 @@ func seedPort(counter *sockacct.Counter, addr net.Addr) error {
 	return nil
 }
 
-// probeNamespaces runs the program "true" in a new network namespace.
+// probeNamespaces starts a process in a new network namespace. An image may have no program to run, so the process only
+// gets as far as to find that its program is missing.
 func probeNamespaces(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, "true")
+	cmd := exec.CommandContext(ctx, "/proc/self/no-program")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
-	return cmd.Run()
+	if err := cmd.Run(); !errors.Is(err, unix.ENOENT) {
+		return err
+	}
+	return nil
 }
 
 func probeRepair(context.Context) error {

@@ -26,7 +26,9 @@ func HowToBeRoot() string {
 }
 
 func inContainer() bool {
-	return slices.ContainsFunc([]string{"/run/.containerenv", "/.dockerenv"}, func(mark string) bool { return unix.Access(mark, unix.F_OK) == nil })
+	hasVariable := os.Getenv("container") != "" // podman's file is missing under a read-only root
+	exists := func(mark string) bool { return unix.Access(mark, unix.F_OK) == nil }
+	return hasVariable || slices.ContainsFunc([]string{"/run/.containerenv", "/.dockerenv"}, exists)
 }
 
 // obstacle names what is known to prevent the use of a user namespace, and the smallest change that removes it.

@@ -59,7 +59,7 @@ func runRootless() (status int, done bool) {
 	status, err := rootless.Run(func() {
 		if isRoot {
 			fmt.Fprintf(os.Stderr, "brokerlab: root lacks %s here.\n"+
-				"brokerlab: the lab runs in a user namespace, where kernel counts are lower bounds.\n", lacks)
+				"brokerlab: the lab runs in a user namespace, without eBPF or access to other users' private files.\n", lacks)
 		}
 	})
 	return status, err == nil
