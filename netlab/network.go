@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"strings"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
@@ -148,11 +149,25 @@ func (dir labDir) buildNetwork(ctx context.Context, members []member, v6 bool, o
 				}
 				err := builder.setUpMember(memberIndexes[k], &members[memberIndexes[k]])
 				onMemberDone()
+				if next := k + 1; next < len(paths) && !members[memberIndexes[next]].isSubnet {
+					giveChildrenTheirOwnSocketTable()
+				}
 				return err
 			})
 		})
 	}
 	return tasks.Wait()
+}
+
+// giveChildrenTheirOwnSocketTable applies to the namespaces that are created from the calling thread's. Listing the sockets
+// of a namespace walks its whole table, so with one shared table, listing all nodes takes time in proportion to nodes times
+// connections. The new table has the size of the machine's, from which the kernel derives other limits.
+//
+// Only speed depends on it: Linux before 6.1 shares the table, and so does the first member of each goroutine.
+func giveChildrenTheirOwnSocketTable() {
+	if size, err := os.ReadFile("/proc/sys/net/ipv4/tcp_ehash_entries"); err == nil {
+		_ = writeSysctl("ipv4/tcp_child_ehash_entries", strings.Trim(string(size), "-\n")) // a shared table has a negative size
+	}
 }
 
 // writeSysctl sets a sysctl below /proc/sys/net in the calling thread's network namespace. It ignores a setting that

@@ -19,7 +19,7 @@ subnets:
   sites: {count: 200, from: [10.8.0.0/16, "fd00:8::/48"]} # each has a /24 and a /64
 
 clients:
-  apps: {count: 1000000, from: sites, listener: SSL, user: alice, parallel: 200}
+  apps: {count: 1000000, from: sites, listener: SSL, user: alice, parallel: 200, order: by-broker}
   late: {count: 200, from: sites, to: broker1, listener: SSL, user: alice, reconnect: java}
 
 steps:

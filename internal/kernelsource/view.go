@@ -139,6 +139,11 @@ func (v *view) poll() error {
 
 // Report returns the counts of the watched listeners and ports.
 func (v *view) Report(ctx context.Context) (broker.KernelReport, error) {
+	return v.report(ctx, true)
+}
+
+// report may leave out the counts by client address, for which the counter reads those of all namespaces.
+func (v *view) report(ctx context.Context, withSources bool) (broker.KernelReport, error) {
 	if err := ctx.Err(); err != nil {
 		return broker.KernelReport{}, err
 	}
@@ -158,7 +163,7 @@ func (v *view) Report(ctx context.Context) (broker.KernelReport, error) {
 	if v.poller != nil {
 		r, err = v.poller.report(v.watched)
 	} else {
-		r, err = v.reportFromCounter()
+		r, err = v.reportFromCounter(withSources)
 	}
 	v.overflows.addToReport(&r, listeners)
 	return r, err

@@ -168,16 +168,16 @@ func (v *view) countedFor(watched []sockacct.Listener) []sockacct.Listener {
 }
 
 // reportFromCounter builds a report from the BPF counter. The caller holds v.mu.
-func (v *view) reportFromCounter() (broker.KernelReport, error) {
+func (v *view) reportFromCounter(withSources bool) (broker.KernelReport, error) {
 	r := broker.KernelReport{Mode: broker.KernelModeFull, Ports: make([]broker.KernelPort, 0, len(v.watched))}
 	if err := v.updateRows(v.watched); err != nil {
 		return r, err
 	}
-	sources, err := v.hub.counter.SourcesIn(v.netns)
-	if err != nil {
-		return r, err
-	}
+	var sources []sockacct.Source
 	listeners, err := dumpListeners(v.diag)
+	if err == nil && withSources {
+		sources, err = v.hub.counter.SourcesIn(v.netns)
+	}
 	if err != nil {
 		return r, err
 	}

@@ -67,6 +67,7 @@ func (r *run) cohort(c *topology.Clients) (fleet.Cohort, error) {
 		Behaviour: fleet.Behaviour(c.Behaviour), Every: c.Every, Topic: c.Topic, RecordSize: c.RecordSize,
 	}}
 	cohort.Lifetime, cohort.Acks = c.Lifetime, c.Acks
+	cohort.ByTarget = c.ByBroker
 	cohort.SkipSASL = fleet.Protocol(c.Listener.Protocol).SASL() && !cohort.Protocol.SASL() // ApiVersions alone would look like success
 	for _, key := range slices.Sorted(maps.Keys(c.Push)) {
 		cohort.Push = append(cohort.Push, fleet.Config{Key: key, Value: c.Push[key]})

@@ -17,7 +17,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab/topology"
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // connection identifies a TCP connection at a broker.
@@ -38,7 +37,7 @@ func (s sightings) String() string {
 func (r *run) observeMismatches(ctx context.Context, c *topology.Check) condition.Observation {
 	brokers := plan.Selected(r.lab, c)
 	r.progress("listing the connections of the clients")
-	open, err := r.population.Connections()
+	open, err := r.clientConnections()
 	if err != nil {
 		return condition.Unavailable(err.Error())
 	}
@@ -53,7 +52,7 @@ func (r *run) observeMismatches(ctx context.Context, c *topology.Check) conditio
 		if err = errors.Join(errList, errSockets); err != nil {
 			return condition.Unavailable(n.Name + ": " + err.Error())
 		}
-		found.add(connectionsTo(n, open), list, sockets)
+		found.add(open[n.Name], list, sockets)
 	}
 	// The three were not read at one instant.
 	if len(found.seen) > 0 && r.haveConnectionsChanged(brokers, open) {
@@ -63,12 +62,11 @@ func (r *run) observeMismatches(ctx context.Context, c *topology.Check) conditio
 }
 
 // haveConnectionsChanged reports whether the clients' connections to these brokers may differ from earlier ones.
-func (r *run) haveConnectionsChanged(brokers []*topology.Node, earlier []fleet.Connection) bool {
-	open, err := r.population.Connections()
+func (r *run) haveConnectionsChanged(brokers []*topology.Node, earlier map[string][]connection) bool {
+	open, err := r.clientConnections()
 	var changes mismatches
 	for _, n := range brokers {
-		now := connectionsTo(n, open)
-		changes.add(connectionsTo(n, earlier), now, now)
+		changes.add(earlier[n.Name], open[n.Name], open[n.Name])
 	}
 	return err != nil || len(changes.seen) > 0
 }
@@ -112,15 +110,15 @@ func (m *mismatches) note() string {
 	return fmt.Sprintf("first %s to %s:%d, with %v; in total %v", c.client, c.broker, c.port, m.seen[c], m.totals)
 }
 
-// connectionsTo returns those of the clients' connections that lead to a broker.
-func connectionsTo(broker *topology.Node, open []fleet.Connection) []connection {
-	var found []connection
+// clientConnections returns the clients' open connections by the node that they lead to.
+func (r *run) clientConnections() (map[string][]connection, error) {
+	open, err := r.population.Connections()
+	byNode := map[string][]connection{}
 	for i := range open {
-		if c := &open[i]; c.Target.Name == broker.Name {
-			found = append(found, connection{broker.Name, c.Target.Address.Port(), c.Local})
-		}
+		to := &open[i].Target
+		byNode[to.Name] = append(byNode[to.Name], connection{to.Name, to.Address.Port(), open[i].Local})
 	}
-	return found
+	return byNode, err
 }
 
 // clientPorts returns the ports of a broker's listeners by their names in upper case, without the runner's.

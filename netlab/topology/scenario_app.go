@@ -52,6 +52,7 @@ func (r *resolver) resolveClientApp(path string, f *FileClients, group *Clients)
 		"reconnect": f.Reconnect != FileReconnect{},
 		"software":  f.Software != "",
 		"push":      len(f.Push) > 0,
+		"order":     f.Order != "",
 	}
 	forEachSetKey(libraryKeys, func(key string) {
 		r.errorAt(path+"."+key, "the library of app decides %s: remove it, or remove app", key)

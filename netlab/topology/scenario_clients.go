@@ -47,6 +47,7 @@ func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Cli
 	if hasParallel && (f.Parallel < 1 || f.Parallel > maxClients) {
 		r.errorAt(path+".parallel", "parallel is %d: want 1 to %d", f.Parallel, maxClients)
 	}
+	group.ByBroker = r.optionalEnum(path, "order", f.Order, "by-broker") != ""
 	r.resolveClientOrigin(path, f, &group, lab)
 	r.resolveClientTargets(path, f, &group, lab)
 	r.resolveExtraOriginTargets(path, &group, lab)

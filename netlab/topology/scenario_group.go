@@ -60,6 +60,9 @@ type FileClients struct {
 	// The maximum number of clients that are in their first connection attempt at one time. The others start as these
 	// finish. Default: no limit.
 	Parallel int `json:"parallel,omitempty" jsonschema:"minimum=1,maximum=1000000"`
+	// With by-broker, plain clients fill one broker after another, from one worker process after another. That takes
+	// less CPU time in a lab with many brokers. Default: the clients take the brokers in turn.
+	Order string `json:"order,omitempty" jsonschema:"enum=by-broker"`
 	// What a client does with its connection. Default: idle.
 	Behaviour string `json:"behaviour,omitempty" jsonschema:"enum=idle,enum=metadata,enum=produce,enum=consume,enum=silent,enum=half-hello,enum=half-sasl"`
 	// The time between two requests of a metadata, produce or consume client. Default: 1s.
@@ -113,6 +116,7 @@ type Clients struct {
 	User     User    // the zero value for anonymous clients
 	Rate     float64 // first connection attempts per second; 0 for no limit
 	Parallel int     // the maximum number of first connection attempts in progress at a time; 0 for no limit
+	ByBroker bool    // all clients of one target start before those of the next
 
 	Protocol      string        // the clients' security protocol, which may differ from the listener's
 	Mechanism     string        // the SASL mechanism; "" to choose one that the listener has

@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
@@ -35,6 +36,9 @@ type Cohort struct {
 	// Parallel limits the number of clients that are in their first attempt at the same time. Each worker process
 	// allows at least one. 0 means no limit.
 	Parallel int
+	// ByTarget starts all clients of one target before those of the next, and those of one worker process before those of
+	// the next. Each client has the same address and target as without it.
+	ByTarget bool
 	// Origins, if there are any, replace Source, FirstAddress and Targets. The clients are spread evenly over them.
 	Origins []Origin
 	Hosts   []Host
@@ -89,6 +93,8 @@ type cohortState struct {
 	movedHosts sync.Map // the new addresses of moved hosts, by name: see [Population.Move]
 	// targetGroups caches the result of groupFor for each Target.
 	targetGroups sync.Map
+	slots        chan struct{} // the semaphore for Parallel, or nil
+	allLaunched  atomic.Bool   // every member has had its slot
 
 	members   []*member // nil after [Population.Disconnect]
 	closeMode How
@@ -188,7 +194,8 @@ func (p *Population) start(cohort *cohortState, now time.Time) {
 	}
 	cohort.running.Add(len(members))
 	for k := range members {
-		clientNumber := cohort.assignment.clientNumber(k)
+		turn := cohort.turn(k)
+		clientNumber := cohort.clientInTurn(turn, len(routes[0].targets))
 		memberRoute := &routes[clientNumber*len(routes)/cohort.Count]
 		m := &member{
 			population: p, cohort: cohort, route: memberRoute, index: clientNumber, id: -1, waitingSince: now,
@@ -196,7 +203,7 @@ func (p *Population) start(cohort *cohortState, now time.Time) {
 			nextTarget: memberRoute.targets[clientNumber%len(memberRoute.targets)],
 		}
 		if cohort.Rate > 0 {
-			m.waitingSince = now.Add(time.Duration(float64(clientNumber) / cohort.Rate * float64(time.Second)))
+			m.waitingSince = now.Add(time.Duration(float64(turn) / cohort.Rate * float64(time.Second)))
 		}
 		jitterSource := rand.NewPCG(uint64(p.seed), nameHash.Sum64()+uint64(clientNumber))
 		m.backoff = backoff{Reconnect: &cohort.Reconnect, random: rand.New(jitterSource)} //nolint:gosec // the jitter must be repeatable from the seed

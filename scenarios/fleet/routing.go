@@ -39,7 +39,9 @@ type Connection struct {
 
 // assignment selects the clients of a cohort that one process runs. First is the number of its first client, and Of is
 // the number of processes, so it runs the clients First, First+Of, First+2*Of and so on. The zero value selects all.
-type assignment struct{ First, Of int }
+//
+// With [Cohort.ByTarget] it runs as many clients, which start one after another. Earlier is how many start before them.
+type assignment struct{ First, Of, Earlier int }
 
 // count returns how many of the client numbers below n belong to the assignment.
 func (a assignment) count(n int) int {
@@ -156,7 +158,8 @@ func (p *Population) launch(c *cohortState) {
 		// a member counts as not due, rather than as waiting, until it has a slot
 		m.waitingSince = m.waitingSince.Add(farFuture)
 	}
-	slots := make(chan struct{}, max(c.assignment.count(c.Parallel), 1))
+	slots := c.newSlots()
+	c.slots = slots
 	p.fleet.goroutines.Go(func() {
 		for _, m := range members {
 			select {
@@ -173,6 +176,7 @@ func (p *Population) launch(c *cohortState) {
 			m.update(func(*Tally) { m.waitingSince = time.Now() })
 			m.wake()
 		}
+		c.allLaunched.Store(true)
 	})
 }
 

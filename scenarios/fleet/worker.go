@@ -313,9 +313,10 @@ func (e *LostError) Unwrap() error { return e.Err }
 type worker struct {
 	Pipe
 
-	decoder *json.Decoder
-	clients int        // the number of clients that the worker was to open
-	lost    *LostError // nil while the worker is reachable
+	exchange sync.Mutex // is held from a command to its response, and guards the next three fields
+	decoder  *json.Decoder
+	clients  int        // the number of clients that the worker was to open
+	lost     *LostError // nil while the worker is reachable
 
 	progress Progress // the latest progress that the worker reported
 	clock    workerClock
@@ -333,6 +334,8 @@ func (w *worker) send(cmd *command) error {
 // roundTrip sends a command and reads its final response into resp. It calls onProgress for each progress report, and
 // converts the times in the response to this process's clock. An I/O error marks the worker as lost.
 func (w *worker) roundTrip(cmd *command, resp *workerResponse, onProgress func(Progress)) error {
+	w.exchange.Lock()
+	defer w.exchange.Unlock()
 	if w.lost != nil {
 		return w.lost
 	}
@@ -595,9 +598,11 @@ func (w *Workers) Stats() ([]Stats, error) {
 func (w *Workers) Lost() map[int]*LostError {
 	lost := map[int]*LostError{}
 	for i, worker := range w.workers {
+		worker.exchange.Lock()
 		if worker.lost != nil {
 			lost[i] = worker.lost
 		}
+		worker.exchange.Unlock()
 	}
 	return lost
 }

@@ -7,21 +7,22 @@ import (
 	"slices"
 )
 
-// WorkerPopulation runs a [Population] in worker processes, and has the same methods. With n workers, each runs every
-// n-th client of each cohort. If a method has no error result, the next [WorkerPopulation.Take] returns its error. It
+// WorkerPopulation runs a [Population] in worker processes, and has the same methods. With n workers, each runs an
+// n-th of the clients of each cohort. If a method has no error result, the next [WorkerPopulation.Take] returns its error. It
 // is not safe for concurrent use.
 type WorkerPopulation struct {
 	workers    *Workers
 	seed       int64
-	nextWorker int             // the worker that gets the next cohort's first client
-	names      map[string]bool // the names of the cohorts' targets and hosts, which Doubt matches against
-	err        error           // the first error of a method that has no error result
+	nextWorker int               // the worker that gets the next cohort's first client
+	names      map[string]bool   // the names of the cohorts' targets and hosts, which Doubt matches against
+	stopRelay  map[string]func() // by cohort: see [WorkerPopulation.startRelay]
+	err        error             // the first error of a method that has no error result
 }
 
 // NewWorkerPopulation returns a population without clients. It stops when the workers exit. The seed determines all
 // jitter.
 func NewWorkerPopulation(w *Workers, seed int64) *WorkerPopulation {
-	return &WorkerPopulation{workers: w, seed: seed, names: map[string]bool{}}
+	return &WorkerPopulation{workers: w, seed: seed, names: map[string]bool{}, stopRelay: map[string]func(){}}
 }
 
 // populationCall names a method of a worker's population, and holds its arguments.
@@ -35,6 +36,7 @@ type populationCall struct {
 	Targets []string     `json:"targets,omitempty"`
 	Probe   bool         `json:"probe,omitempty"`
 	Host    Host         `json:"host,omitzero"`
+	Slots   int          `json:"slots,omitempty"`
 	Renewed Group        `json:"renewed,omitzero"`
 }
 
@@ -51,6 +53,7 @@ const (
 	callForgetWork      = "forget-work"
 	callTake            = "take"
 	callConnections     = "connections"
+	callPassSlots       = "pass-slots"
 )
 
 const opPopulation = "population"
@@ -77,11 +80,15 @@ func (p *WorkerPopulation) Connect(cohorts ...Cohort) error {
 		if len(c.Origins) == 0 || slices.ContainsFunc(c.Origins, func(o Origin) bool { return o.From == nil }) {
 			return fmt.Errorf("group %q does not describe its origins to worker processes", c.Name)
 		}
+		earlier := 0
 		for k, w := range p.workers.workers {
 			firstClient := (k - p.nextWorker + workerCount) % workerCount // nextWorker gets client 0
-			assigned := assignment{First: firstClient, Of: workerCount}
+			assigned := assignment{First: firstClient, Of: workerCount, Earlier: earlier}
+			earlier += assigned.count(c.Count)
 			assignments[k] = append(assignments[k], assigned)
+			w.exchange.Lock()
 			w.clients += assigned.count(c.Count)
+			w.exchange.Unlock()
 		}
 		p.nextWorker = (p.nextWorker + c.Count) % workerCount
 		for _, t := range c.Origins[0].Targets {
@@ -97,11 +104,20 @@ func (p *WorkerPopulation) Connect(cohorts ...Cohort) error {
 			Population: &populationCall{Method: callConnect, Seed: p.seed, Cohorts: cohorts, Shares: assignments[k]},
 		}
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	for i := range cohorts {
+		p.startRelay(&cohorts[i])
+	}
+	return nil
 }
 
 // Disconnect calls [Population.Disconnect] in every worker.
 func (p *WorkerPopulation) Disconnect(name string, closeMode How) error {
+	if stop := p.stopRelay[name]; stop != nil {
+		stop()
+	}
 	_, err := p.call(&populationCall{Method: callDisconnect, Group: name, How: closeMode})
 	return err
 }
@@ -208,6 +224,8 @@ func (s *workerServer) callPopulation(c *populationCall, resp *workerResponse) e
 		resp.Tallies, err = p.Take()
 	case callConnections:
 		resp.Connections, err = p.Connections()
+	case callPassSlots:
+		resp.Count = p.passSlots(c.Group, c.Slots)
 	default:
 		err = fmt.Errorf("unknown method %q", c.Method)
 	}

@@ -266,6 +266,7 @@ func ReadWhole(path string) ([]Entry, error) {
 	}
 	r.inputs = []*input{in}
 	r.readFiles()
+	r.checkKafkaUsers()
 	r.judgeUnparsed()
 	if in.err == nil && len(in.gaps) > 0 {
 		return r.Entries, errors.New(strings.Join(r.Warnings, "\n"))
