@@ -92,13 +92,15 @@ func (c drawnCluster) strimziFiles() map[string]string {
 	kafka := "apiVersion: kafka.strimzi.io/v1beta2\nkind: Kafka\nmetadata: {name: main, namespace: kafka}\nspec:\n" +
 		"  entityOperator: {userOperator: {}}\n  kafka:\n    version: 4.1.0\n" +
 		fmt.Sprintf("    config: {allow.everyone.if.no.acl.found: %t}\n    listeners:\n", c.allowEveryone)
+	var listeners []string
 	for i, kind := range c.listeners {
-		kafka += fmt.Sprintf("      - {name: l%d, port: %d, type: internal, tls: %t", i, 9092+i, kind != anonymousText)
+		login := ""
 		if kind == byCertificate || kind == byPassword {
-			kafka += ", authentication: {type: " + kind + "}"
+			login = ", authentication: {type: " + kind + "}"
 		}
-		kafka += "}\n"
+		listeners = append(listeners, fmt.Sprintf("      - {name: l%d, port: %d, type: internal, tls: %t%s}\n", i, 9092+i, kind != anonymousText, login))
 	}
+	kafka += strings.Join(listeners, "")
 	if c.hasAuthorizer {
 		kafka += fmt.Sprintf("    authorization: {type: simple, superUsers: [%s]}\n", c.superUser)
 	}
@@ -120,26 +122,27 @@ func (c drawnCluster) strimziFiles() map[string]string {
 
 func (c drawnCluster) propertiesFiles() map[string]string {
 	protocolOf := map[string]string{byCertificate: "SSL", byPassword: "SASL_SSL", anonymousTLS: "SSL", anonymousText: "PLAINTEXT"}
-	var listeners, protocols []string
+	var listeners, protocols, clientAuth []string
 	properties := fmt.Sprintf("allow.everyone.if.no.acl.found=%t\nsuper.users=User:%s\n", c.allowEveryone, c.superUser) +
 		"inter.broker.listener.name=L0\nsasl.enabled.mechanisms=SCRAM-SHA-512\nsasl.mechanism.inter.broker.protocol=SCRAM-SHA-512\n"
 	for i, kind := range c.listeners {
 		listeners = append(listeners, fmt.Sprintf("L%d://:%d", i, 9092+i))
 		protocols = append(protocols, fmt.Sprintf("L%d:%s", i, protocolOf[kind]))
 		if kind == byCertificate {
-			properties += fmt.Sprintf("listener.name.l%d.ssl.client.auth=required\n", i)
+			clientAuth = append(clientAuth, fmt.Sprintf("listener.name.l%d.ssl.client.auth=required\n", i))
 		}
 	}
+	properties += strings.Join(clientAuth, "")
 	properties += "listeners=" + strings.Join(listeners, ",") + "\nlistener.security.protocol.map=" + strings.Join(protocols, ",") + "\n"
 	if c.hasAuthorizer {
 		properties += "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
 	}
-	acls := "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host\n"
+	acls := []string{"KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host\n"}
 	for _, client := range c.clients {
 		operation, topic, _ := strings.Cut(client.grant, " ")
-		acls += fmt.Sprintf("%s,Topic,LITERAL,%s,%s,Allow,*\n", client.principal(), topic, operation)
+		acls = append(acls, fmt.Sprintf("%s,Topic,LITERAL,%s,%s,Allow,*\n", client.principal(), topic, operation))
 	}
-	return map[string]string{"server.properties": properties, "acls.csv": acls}
+	return map[string]string{"server.properties": properties, "acls.csv": strings.Join(acls, "")}
 }
 
 // write saves the cluster's files in a new directory.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -165,7 +166,7 @@ func TestABenchWaitsForItsWorkersAndUsesMoreThanTwelve(t *testing.T) {
 	topic := fmt.Sprint("127.0.0.1:", kit.FreePort())
 	b := &workerBench{saved: filepath.Join(t.TempDir(), "run.json")}
 	bench := start(t, "bench", "connections", "--bootstrap-server", startBroker(t).address("PLAINTEXT"), "--workers", "fleet@"+topic,
-		"--min-workers", fmt.Sprint(workers), "--wait", "3m", "--steps", "28", "--settle", "0", "--save", b.saved)
+		"--min-workers", strconv.Itoa(workers), "--wait", "3m", "--steps", "28", "--settle", "0", "--save", b.saved)
 	for range workers {
 		b.workers = append(b.workers, start(t, "fleet", "worker", "--bootstrap-server", topic, "--topic", "fleet", "--wait", "3m"))
 	}

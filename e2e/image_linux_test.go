@@ -1,10 +1,10 @@
 package e2e
 
 import (
-	"regexp"
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"

@@ -96,12 +96,12 @@ func newPodCluster(t *testing.T) *podCluster {
 			}
 		}
 	}
-	c.addNamespace(c.name(0))
-	c.ip(c.name(0), "link add br0 up type bridge")
+	c.addNamespace(podName(0))
+	c.ip(podName(0), "link add br0 up type bridge")
 	return c
 }
 
-func (c *podCluster) name(pod int) string { return fmt.Sprintf("e2e-pod-%d-%d", os.Getpid(), pod) }
+func podName(pod int) string { return fmt.Sprintf("e2e-pod-%d-%d", os.Getpid(), pod) }
 
 func (c *podCluster) addNamespace(name string) {
 	mustRun(c.T, "", "ip", "netns", "add", name)
@@ -115,9 +115,9 @@ func (c *podCluster) ip(namespace, command string) {
 // startPod returns the name of a new pod and of its namespace. Its address ends with its number.
 func (c *podCluster) startPod(options, args []string) string {
 	c.pods++
-	name := c.name(c.pods)
+	name := podName(c.pods)
 	c.addNamespace(name)
-	c.ip(c.name(0), fmt.Sprintf("link add pod%d up master br0 type veth peer name eth0 netns %s", c.pods, name))
+	c.ip(podName(0), fmt.Sprintf("link add pod%d up master br0 type veth peer name eth0 netns %s", c.pods, name))
 	c.ip(name, fmt.Sprintf("address add 10.87.0.%d/24 dev eth0", c.pods))
 	c.ip(name, "link set eth0 up")
 	c.ip(name, "link set lo up")

@@ -173,7 +173,7 @@ func giveChildrenTheirOwnSocketTable() {
 // writeSysctl sets a sysctl below /proc/sys/net in the calling thread's network namespace. It ignores a setting that
 // this kernel lacks.
 func writeSysctl(name, value string) error {
-	err := os.WriteFile("/proc/sys/net/"+name, []byte(value), 0)
+	err := os.WriteFile("/proc/sys/net/"+name, []byte(value), 0) //nolint:gosec // the names are constants
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 // Counts is [Observer.Report] for a caller that knows the program to be in the observed network namespace: a port without a listener
 // has exactly no connections. The counts by client address may be missing.
 func (o *Observer) Counts(ctx context.Context) (broker.KernelReport, error) {
-	return o.source.view.report(ctx, false)
+	return o.source.report(ctx, false)
 }
 
 // VerifyMarks checks for drift, unless that was done recently. With many connections the periodic checks are minutes

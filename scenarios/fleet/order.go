@@ -1,8 +1,8 @@
 package fleet
 
 import (
-	"context"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -66,9 +66,9 @@ const relayInterval = 20 * time.Millisecond
 
 // relaySlots lends the slots of a cohort's Parallel to the first worker, and passes each on when that worker has started
 // all its clients. A client that waits for its broker therefore holds one slot, as it does in a single process.
-func relaySlots(ctx context.Context, name string, slots int, workers []*worker) {
+func relaySlots(stop <-chan struct{}, name string, slots int, workers []*worker) {
 	held := make([]int, len(workers))
-	for ; ctx.Err() == nil; time.Sleep(relayInterval) {
+	for {
 		for k, w := range workers {
 			if slots+held[k] == 0 {
 				continue
@@ -84,6 +84,11 @@ func relaySlots(ctx context.Context, name string, slots int, workers []*worker) 
 		if slots > 0 { // the last worker has started all its clients
 			return
 		}
+		select {
+		case <-stop:
+			return
+		case <-time.After(relayInterval):
+		}
 	}
 }
 
@@ -92,17 +97,17 @@ func (p *WorkerPopulation) startRelay(c *Cohort) {
 	if !c.ByTarget || c.Parallel <= 0 {
 		return
 	}
-	ctx, cancel := context.WithCancel(context.Background())
+	stop := make(chan struct{})
 	done := make(chan struct{})
 	name := c.Name
 	slots := c.Parallel
 	workers := slices.Clone(p.workers.workers)
 	go func() {
 		defer close(done)
-		relaySlots(ctx, name, slots, workers)
+		relaySlots(stop, name, slots, workers)
 	}()
-	p.stopRelay[c.Name] = func() {
-		cancel()
+	p.stopRelay[name] = sync.OnceFunc(func() {
+		close(stop)
 		<-done
-	}
+	})
 }

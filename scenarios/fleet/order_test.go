@@ -46,7 +46,7 @@ func connectByTarget(t *testing.T, parallel int, rate float64) (*fleet.WorkerPop
 	g.Expect(err).NotTo(HaveOccurred())
 	t.Cleanup(func() { g.Expect(w.Close()).To(Succeed()) })
 	c := fleet.Cohort{
-		Group: fleet.Group{Name: "c", Count: 11}, ByTarget: true, Parallel: parallel, Rate: rate,
+		Group: fleet.Group{Name: "c", Count: 11, Protocol: fleet.Plaintext}, ByTarget: true, Parallel: parallel, Rate: rate,
 		Reconnect: fleet.Reconnect{Setup: time.Hour, Request: time.Hour},
 	}
 	for _, prefix := range []string{"127.2.0.0/24", "127.3.0.0/24"} {

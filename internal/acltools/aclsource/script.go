@@ -237,9 +237,11 @@ func (in *input) addOrigins(text string) {
 	in.addPassage(in.linesAbove+1, Minor, "a script that computes a bootstrap server or a value for a command about access", strings.Join(lines, "\n"))
 }
 
-// ownDirectory matches the usual expressions for the directory of a script, and a line that only assigns one.
-var ownDirectory = func() *regexp.Regexp {
-	const dirname = `\$\(dirname "?\$(0|\{0\}|\{BASH_SOURCE(\[0\])?\})"?\)`
-	const expression = `(\$\(cd "?` + dirname + `"? *(&&|;) *pwd\)|` + dirname + `)`
-	return regexp.MustCompile(`(?m)^\w+="?` + expression + `"?$|` + expression)
-}()
+// The usual expressions for the directory of a script.
+const (
+	ownDirname    = `\$\(dirname "?\$(0|\{0\}|\{BASH_SOURCE(\[0\])?\})"?\)`
+	ownExpression = `(\$\(cd "?` + ownDirname + `"? *(&&|;) *pwd\)|` + ownDirname + `)`
+)
+
+// ownDirectory matches such an expression, and a line that only assigns one.
+var ownDirectory = regexp.MustCompile(`(?m)^\w+="?` + ownExpression + `"?$|` + ownExpression)

@@ -22,7 +22,7 @@ func ParseImplemented(text string) (Implemented, error) {
 		return all, nil
 	}
 	for item := range strings.SplitSeq(text, ",") {
-		if err := all.add(strings.TrimSpace(item)); err != nil {
+		if err := addKIP(&all, strings.TrimSpace(item)); err != nil {
 			return Implemented{}, err
 		}
 	}
@@ -32,13 +32,13 @@ func ParseImplemented(text string) (Implemented, error) {
 // ErrConfigPush is the reason why no other implementation of KIP-1324 can be tested.
 var ErrConfigPush = errors.New("the interface of its policy is not settled, so brokerlab cannot give Kafka one")
 
-func (i *Implemented) add(item string) error {
+func addKIP(i *Implemented, item string) error {
 	name, key, hasKey := strings.Cut(strings.ToLower(item), "=")
 	switch {
 	case name == ConfigPush:
 		return fmt.Errorf("%s cannot be tested on another implementation: %w", ConfigPush, ErrConfigPush)
 	case name == Listing:
-		return i.setListingKey(key)
+		return setListingKey(i, key)
 	case name == TLSLimit && !hasKey:
 		i.TLSLimit = true
 	case name == CIDRACLs && !hasKey:
@@ -49,7 +49,7 @@ func (i *Implemented) add(item string) error {
 	return nil
 }
 
-func (i *Implemented) setListingKey(text string) error {
+func setListingKey(i *Implemented, text string) error {
 	// lowestKey follows the last key of Kafka 3.7, the oldest release that a lab runs.
 	const lowestKey = 75
 	key, err := strconv.ParseInt(text, 10, 16)
@@ -58,7 +58,7 @@ func (i *Implemented) setListingKey(text string) error {
 		return fmt.Errorf("%[1]s needs the apiKey of the build's ListClientConnectionsRequest.json, as in %[1]s=95", Listing)
 	case err != nil || key < lowestKey:
 		return fmt.Errorf("invalid API key %.40q of %s (allowed: %d to 32767)", text, Listing, lowestKey)
-	case i.ListingKey != 0 && i.ListingKey != int16(key):
+	case i.ListingKey != 0 && int64(i.ListingKey) != key:
 		return fmt.Errorf("%s has two API keys, %d and %d", Listing, i.ListingKey, key)
 	}
 	i.ListingKey = int16(key)

@@ -104,7 +104,7 @@ func TestTheExamplesAndThoseOfReleasesApplyAllTheirConfigs(t *testing.T) {
 			g.Expect(labconfig.Check(lab)).Error().NotTo(HaveOccurred())
 			g.Expect(labconfig.Unapplied(lab)).To(BeEmpty(), file)
 			if lab.Scenario != nil && len(lab.Scenario.Steps) > 0 {
-				g.Expect(New(file, lab, nil)).To(HaveField("Unapplied", BeEmpty()), file)
+				g.Expect(New(file, lab, Flags{})).To(HaveField("Unapplied", BeEmpty()), file)
 			}
 		}
 	}

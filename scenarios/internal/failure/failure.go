@@ -30,7 +30,7 @@ var (
 	comparison   = regexp.MustCompile(`(?ms)^Expected\n(.*?)\n((?:not )?to .*)`)
 	errorHeader  = regexp.MustCompile(`(?m)^(?:Unexpected error|Expected success, but got an error):\n +<.*>: *\n`)
 	// errorDump is the error's Go value, which follows its text.
-	errorDump = regexp.MustCompile(`(?s)\n    (?:[{\[]|0x).*|\noccurred$`)
+	errorDump = regexp.MustCompile(`(?s)\n {4}(?:[{\[]|0x).*|\noccurred$`)
 	goType    = regexp.MustCompile(`(?m)^ *<[^\s=>][^\n>]*>: |<[\w*\[][^\n>]*\.[^\n>]*>`)
 	length    = regexp.MustCompile(`^ *<[^\n>]* \| len:(\d+)`)
 )

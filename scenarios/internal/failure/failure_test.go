@@ -25,7 +25,7 @@ func TestAFailureHasItsSubjectAndBothValuesOnOneLine(t *testing.T) {
 	type counts struct{ total, ssl int }
 	for want, assert := range map[string]func(Gomega){
 		"clients: saw 3, expected 1":                   func(g Gomega) { g.Expect(3).To(Equal(1), "clients") },
-		"read: saw no error, expected one":             func(g Gomega) { g.Expect(nil).To(HaveOccurred(), "read") },
+		"read: saw no error, expected one":             func(g Gomega) { g.Expect(errors.Join()).To(HaveOccurred(), "read") },
 		`saw "", expected a`:                           func(g Gomega) { g.Expect("").To(Equal("a")) },
 		`saw a, expected ""`:                           func(g Gomega) { g.Expect("a").To(Equal("")) },
 		"clients: saw 3, expected 0":                   func(g Gomega) { g.Expect(int64(3)).To(BeZero(), "clients") },

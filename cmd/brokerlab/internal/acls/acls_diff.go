@@ -230,7 +230,8 @@ func (o *aclsDiffOptions) compare(ctx context.Context, env cli.Env, args []strin
 	if err != nil || r.hasChanges() {
 		return r, err
 	}
-	return r, r.doubtAssumptions(ctx, env, s)
+	err = r.doubtAssumptions(ctx, env, s)
+	return r, err
 }
 
 // doubtAssumptions keeps a result without changes from being "the same" if another value of an assumed setting gives some.

@@ -62,8 +62,8 @@ func (o *benchOptions) variantFiles() []string {
 		return nil
 	}
 	var paths []string
-	for _, v := range variants {
-		paths = append(paths, runFilePath(o.save, v.name))
+	for i := range variants {
+		paths = append(paths, runFilePath(o.save, variants[i].name))
 	}
 	return paths
 }

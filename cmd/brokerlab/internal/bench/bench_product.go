@@ -143,7 +143,8 @@ func (v *variant) buildTopology(name string) (*topology.Lab, error) {
 // checkConfigs prints the warnings about --set, and refuses what a product would refuse, before anything is measured.
 func checkConfigs(env cli.Env, variants []variant) error {
 	var warned []string
-	for _, v := range variants {
+	for i := range variants {
+		v := &variants[i]
 		p := v.product.Name()
 		lab, err := v.buildTopology("bench")
 		if err != nil {

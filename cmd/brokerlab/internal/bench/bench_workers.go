@@ -105,7 +105,7 @@ func (o *benchWorkers) awaitWorkers(ctx context.Context, env cli.Env, options cr
 		default:
 			return false, err
 		}
-		return len(names) >= o.minWorkers, nil
+		return len(names) >= o.minWorkers, nil //nolint:nilerr // the cluster may still be starting
 	})
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("waited for %v (--wait): %w", o.wait, reason)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
@@ -76,7 +77,7 @@ Exit status: 0 interrupted; 1 the topic could not be reached within --wait. Afte
 					return err
 				}
 				options.Say(err.Error() + "; trying again")
-				time.Sleep(retryInterval)
+				_ = wait.Sleep(c.Context(), retryInterval) // after an interrupt, Work returns at once
 			}
 		},
 	}

@@ -102,7 +102,7 @@ func TestLintTellsAWildcardCertificateFromAHostThatMatchesNobody(t *testing.T) {
 func TestTheFiltersOfRpkAreNotReadAsACLs(t *testing.T) {
 	t.Parallel()
 	const header = "PRINCIPAL  HOST  RESOURCE-TYPE  RESOURCE-NAME  RESOURCE-PATTERN-TYPE  OPERATION  PERMISSION  ERROR"
-	file := fileOfLines(t, "acls.txt", "FILTERS", "=======", header, "User:a     *     TOPIC                         ANY                    ANY        ANY", "",
+	file := fileOfLines(t, "acls.txt", "FILTERS", "=======", header, "User:a     *     TOPIC                         ANY                    READ       ANY", "",
 		"MATCHES", "=======", header, "User:a     *     TOPIC          t              LITERAL                READ       ALLOW")
 	expectACLs(t, "lint "+file, 2, "--print-filters")
 }

@@ -141,17 +141,8 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 			if slices.ContainsFunc(suites, isFile) {
 				return runFiles(c.Context(), env, suites, &o, c.Flags())
 			}
-			if len(o.set) > 0 {
-				return cli.Usage("--set needs a scenario file, such as storm.yaml")
-			}
-			if len(o.vars) > 0 {
-				return cli.Usage("--var needs a scenario file, such as storm.yaml")
-			}
-			if o.real {
-				return cli.Usage("--real needs a scenario file with app groups, such as storm.yaml")
-			}
-			if o.strict {
-				return cli.Usage("--strict needs a scenario file, such as storm.yaml")
+			if problem := o.fileOnlyFlag(); problem != "" {
+				return cli.Usage(problem + ", such as storm.yaml")
 			}
 			return cli.DefaultStatus(cli.StatusNotRun, runSuites(c.Context(), env, suites, &o))
 		},
@@ -363,3 +354,18 @@ func printSpecs(w io.Writer, specs []runner.Promise) error {
 
 // columnGap is the number of spaces between two columns.
 const columnGap = 2
+
+// fileOnlyFlag says which of the given flags does not apply to suites, or returns "".
+func (o *runOptions) fileOnlyFlag() string {
+	switch {
+	case len(o.set) > 0:
+		return "--set needs a scenario file"
+	case len(o.vars) > 0:
+		return "--var needs a scenario file"
+	case o.real:
+		return "--real needs a scenario file with app groups"
+	case o.strict:
+		return "--strict needs a scenario file"
+	}
+	return ""
+}
