@@ -32,6 +32,8 @@ type Release struct {
 	Metadata string // the metadata.version, such as 3.9 or 3.9-IV0
 	Source   string // for messages, such as "the Kafka resource, kafka.yaml:6"
 	Resource string // the name of that Kafka resource
+	// UserNamespace is the namespace whose KafkaUsers apply to that resource, or "" if that is not known.
+	UserNamespace string
 }
 
 // Setting is the value of one property.

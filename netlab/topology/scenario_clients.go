@@ -48,6 +48,9 @@ func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Cli
 		r.errorAt(path+".parallel", "parallel is %d: want 1 to %d", f.Parallel, maxClients)
 	}
 	group.ByBroker = r.optionalEnum(path, "order", f.Order, "by-broker") != ""
+	if group.ByBroker && group.Rate == 0 && !hasParallel {
+		r.errorAt(path+".order", "order needs parallel or rate: without them, all clients start at once")
+	}
 	r.resolveClientOrigin(path, f, &group, lab)
 	r.resolveClientTargets(path, f, &group, lab)
 	r.resolveExtraOriginTargets(path, &group, lab)

@@ -24,11 +24,12 @@ func (c *cohortState) clientInTurn(turn, targets int) int {
 	}
 	fewest := c.Count / targets
 	fuller := c.Count % targets // the first targets have one client more
-	if turn < fuller*(fewest+1) {
-		return turn/(fewest+1) + turn%(fewest+1)*targets
+	target := turn / (fewest + 1)
+	if target >= fuller {
+		target = (turn - fuller) / fewest
 	}
-	turn -= fuller * (fewest + 1)
-	return fuller + turn/fewest + turn%fewest*targets
+	earlier := target*fewest + min(target, fuller) // the clients of the targets before it
+	return target + (turn-earlier)*targets
 }
 
 // newSlots returns the semaphore for [Cohort.Parallel]. A worker that waits for its turn has none of the slots yet.
@@ -51,7 +52,10 @@ func (p *Population) passSlots(name string, given int) (spare int) {
 	if c == nil || c.slots == nil {
 		return given
 	}
-	for range given {
+	kept := min(given, len(c.members)-c.slotsKept) // more than one for each client would only delay the next worker
+	c.slotsKept += kept
+	spare = given - kept
+	for range kept {
 		<-c.slots
 	}
 	for c.allLaunched.Load() && len(c.slots) < cap(c.slots) { // nothing else takes a slot then
@@ -76,7 +80,7 @@ func relaySlots(stop <-chan struct{}, name string, slots int, workers []*worker)
 			var response workerResponse
 			call := command{Op: opPopulation, Population: &populationCall{Method: callPassSlots, Group: name, Slots: slots}}
 			if w.roundTrip(&call, &response, func(Progress) {}) != nil {
-				return // the worker is lost, which the next Take reports
+				return // the call itself cannot fail, so the worker is lost, which the next Take reports
 			}
 			held[k] += slots - response.Count
 			slots = response.Count

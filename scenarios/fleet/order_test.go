@@ -99,3 +99,8 @@ func TestByTargetKeepsTheRateAcrossWorkers(t *testing.T) {
 	g.Expect(nextArrival(t, arrivals).target).To(BeZero())
 	g.Consistently(p.Take).Should(HaveKeyWithValue("c", And(HaveField("Waiting", 1), HaveField("NotDue", 10))))
 }
+
+func TestByTargetLendsSlotsThatOneWorkerCannotUseToTheNext(t *testing.T) {
+	p, _ := connectByTarget(t, 9, 0)
+	NewWithT(t).Eventually(p.Take, time.Minute).Should(HaveKeyWithValue("c", And(HaveField("Waiting", 9), HaveField("NotDue", 2))))
+}

@@ -37,7 +37,7 @@ type Cohort struct {
 	// allows at least one. 0 means no limit.
 	Parallel int
 	// ByTarget starts all clients of one target before those of the next, and those of one worker process before those of
-	// the next. Each client has the same address and target as without it.
+	// the next, at the pace of Rate and Parallel. Each client has the same address and target as without it.
 	ByTarget bool
 	// Origins, if there are any, replace Source, FirstAddress and Targets. The clients are spread evenly over them.
 	Origins []Origin
@@ -94,6 +94,7 @@ type cohortState struct {
 	// targetGroups caches the result of groupFor for each Target.
 	targetGroups sync.Map
 	slots        chan struct{} // the semaphore for Parallel, or nil
+	slotsKept    int           // how many slots a worker has taken from the one before it
 	allLaunched  atomic.Bool   // every member has had its slot
 
 	members   []*member // nil after [Population.Disconnect]

@@ -22,17 +22,9 @@ type IgnoredUser struct {
 	HasTwin bool
 }
 
-// ignoredUsers returns none without broker settings, because users alone describe no cluster.
-func (s *Setup) ignoredUsers() []IgnoredUser {
-	if len(s.IgnoredUsers) == 0 || !s.Config.ListenersSet {
-		return nil
-	}
-	return s.IgnoredUsers
-}
-
 // ignoredUserOf returns the KafkaUser of an ACL if Strimzi does not apply it, and otherwise nil.
 func (s *Setup) ignoredUserOf(e *Entry) *IgnoredUser {
-	for i := range s.ignoredUsers() {
+	for i := range s.IgnoredUsers {
 		if u := &s.IgnoredUsers[i]; u.File == e.File && slices.Contains(u.Principals, e.Principal) {
 			return u
 		}
@@ -42,7 +34,7 @@ func (s *Setup) ignoredUserOf(e *Entry) *IgnoredUser {
 
 // WhyIgnored says why the files do not show what the cluster has for a principal, or returns "".
 func (s *Setup) WhyIgnored(principal string) string {
-	for _, u := range s.ignoredUsers() {
+	for _, u := range s.IgnoredUsers {
 		if !u.HasTwin && slices.Contains(u.Principals, principal) {
 			return u.Why
 		}

@@ -71,8 +71,12 @@ func (r *reader) checkKafkaUsers() {
 	for _, res := range r.kubernetes.clusters {
 		operators = append(operators, userOperatorOf(res))
 	}
-	if len(operators) == 0 && r.Config != nil && r.Config.Release.Resource != "" { // from --properties
-		operators = append(operators, userOperator{place: r.SettingsFrom, cluster: r.Config.Release.Resource, deployed: true})
+	hasSettings := r.Config != nil && r.WholeConfig()
+	if hasSettings && r.options.Properties != "" && r.Config.Release.Resource != "" {
+		given := r.Config.Release
+		if operators = operatorsOf(given.Resource, operators); len(operators) == 0 {
+			operators = []userOperator{{place: r.SettingsFrom, cluster: given.Resource, deployed: true, watches: given.UserNamespace}}
+		}
 	}
 	reported := map[*input]bool{}
 	appliedIn := map[string]*input{} // by the user's name
@@ -88,10 +92,12 @@ func (r *reader) checkKafkaUsers() {
 		}
 		message := fmt.Sprintf("%s: Strimzi ignores the KafkaUser %.100q: %s", user.file.place(user.line), user.name, why)
 		twin := appliedIn[user.name]
-		r.IgnoredUsers = append(r.IgnoredUsers, IgnoredUser{
-			File: user.file.path, Principals: user.principals(), Why: message, IsPaused: user.paused,
-			HasTwin: twin != nil && twin != user.file,
-		})
+		if hasSettings { // users alone describe no cluster
+			r.IgnoredUsers = append(r.IgnoredUsers, IgnoredUser{
+				File: user.file.path, Principals: user.principals(), Why: message, IsPaused: user.paused,
+				HasTwin: twin != nil && twin != user.file,
+			})
+		}
 		if user.hasACLs && !reported[user.file] {
 			reported[user.file] = true
 			r.addGap(user.file, gap{message: message, isSelfContained: true})

@@ -61,7 +61,7 @@ func (q *evaluation) gaps() []condition.Gap {
 	ofEachGroup := []func(*evaluation, *Group) *condition.Gap{
 		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled,
 		quotaIsUntried, modelMayNotKeepUp, aLeaderIsUntried, recordsStillWait, aDelayMayBeUnseen, isHiddenByOthers, libraryMayHaveMoreErrors,
-		membersAreUnheard, responsesPredateTheChange, clientsAreUnanswered,
+		membersAreUnheard, responsesPredateTheChange, clientsAreUnanswered, aBrokerIsUntried,
 	}
 	ofAllGroups := []func(*evaluation) *condition.Gap{
 		neverConnected, applicationsAreUndecided, clientsAreNotDue, shareIsDiluted, gotNoResponse, allGaveUp,
@@ -95,6 +95,21 @@ func noAttemptHasEnded(q *evaluation, g *Group) *condition.Gap {
 		return nil
 	}
 	return q.mayBeHigher(untilTimeout, "no attempt of group %s has ended yet", g.Spec.Name)
+}
+
+// aBrokerIsUntried returns a gap with no upper bound while a group with order: by-broker has not reached its last broker.
+// The rule applies to a condition that holds at 0.
+//
+// Example: {connect: apps, for: 5s, assert: {refused: 0}} with rate: 100. Only the third broker refuses clients.
+func aBrokerIsUntried(q *evaluation, g *Group) *condition.Gap {
+	if !g.Spec.ByBroker || len(g.Spec.To) < 2 || !q.HoldsAtZero() {
+		return nil
+	}
+	ofLastBroker := max(g.Spec.Count/len(g.Spec.To), 1)
+	if g.NotDue < ofLastBroker {
+		return nil
+	}
+	return q.mayBeHigher(untilTimeout, "group %s fills one broker after another, and has not reached the last", g.Spec.Name)
 }
 
 const noNewConnection = "no client of group %s has connected since the change: connect it again, or check dropped for its open connections"

@@ -29,6 +29,10 @@ func TestEachRuleWithholdsAPassUntilItsEvidenceHasCome(t *testing.T) {
 		"no attempt has ended": {
 			rule: each(noAttemptHasEnded), condition: "failed = 0", group: Group{fresh: true, hasUntil: true}, evidence: connects,
 		},
+		"an untried broker": {
+			rule: each(aBrokerIsUntried), condition: "failed = 0", tally: fleet.Tally{Connected: 5, NotDue: 5},
+			spec: topology.Clients{Count: 10, ByBroker: true, To: make([]topology.Endpoint, 2)}, evidence: func(g *Group) { g.NotDue = 4 },
+		},
 		"untried credentials": {
 			rule: each(credentialsAreUntried), condition: "failed = 0", tally: fleet.Tally{Connected: 5}, group: Group{changed: true}, evidence: connects,
 		},

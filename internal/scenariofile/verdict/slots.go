@@ -90,7 +90,11 @@ func (all Groups) backlogOf(groups Groups, unserved func(*Group) int, full []Ful
 	}
 	b := backlog{groups: groups}
 	for _, g := range groups {
-		admitted := unserved(g)
+		later := 0 // clients that may be for a broker with room
+		if g.Spec.ByBroker {
+			later = min(g.awaitingTurn(), unserved(g))
+		}
+		admitted := unserved(g) - later
 		for i, limit := range full {
 			if slices.Contains(limit.Groups, g.Spec.Name) {
 				admitted = min(admitted, max(room[i], 0))
@@ -101,8 +105,8 @@ func (all Groups) backlogOf(groups Groups, unserved func(*Group) int, full []Ful
 				room[i] -= admitted
 			}
 		}
-		b.admitted += admitted
-		b.keptOut += unserved(g) - admitted
+		b.admitted += admitted + later
+		b.keptOut += unserved(g) - admitted - later
 	}
 	return b
 }

@@ -82,7 +82,7 @@ Exit status: 0 interrupted; 1 the topic could not be reached within --wait. Afte
 		},
 	}
 	o.addFlags(c)
-	c.Flags().DurationVar(&patience, "wait", 0, "how long to keep trying if the topic's cluster is unreachable at startup")
+	c.Flags().DurationVar(&patience, "wait", 0, "how long to keep trying if the topic's cluster is unreachable at startup, or closes connections")
 	return c
 }
 

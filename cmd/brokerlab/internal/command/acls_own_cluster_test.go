@@ -129,4 +129,6 @@ func TestAPausedUserWithoutItsClusterIsExplainedAsWritten(t *testing.T) {
 	settings := " --properties " + ownCluster(t) + "/kafka.yaml"
 	expectACLs(t, "explain "+directoryWith(t, "shop.yaml", paused)+shopWrites+settings, 2, "paused")
 	expectACLs(t, "explain "+ownCluster(t, "cluster: main", "cluster: old")+"/shop.yaml"+shopWrites+settings, 2, "label")
+	apart := ownCluster(t, "{name: main}", "{name: main, namespace: kafka}", "  name: shop", "  name: shop\n  namespace: apps")
+	expectACLs(t, "explain "+apart+"/shop.yaml"+shopWrites+" --properties "+apart+"/kafka.yaml", 2, "namespace")
 }
