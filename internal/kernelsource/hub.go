@@ -38,6 +38,8 @@ type hub struct {
 	stop chan struct{}
 	done sync.WaitGroup
 
+	closedAtSweep uint64 // the connections that had closed at the last sweep; only runMaintenance uses it
+
 	mu          sync.Mutex
 	ports       map[sockacct.Listener]*portUse
 	lastGroupID uint32 // the most recently assigned group ID
@@ -171,6 +173,15 @@ func (h *hub) sweepAddresses() {
 	if h.counter == nil {
 		return
 	}
+	ports, err := h.counter.Ports()
+	var closed uint64
+	for i := range ports {
+		closed += ports[i].Closed
+	}
+	if err == nil && closed == h.closedAtSweep { // a sweep reads every address, and would find none to remove
+		return
+	}
+	h.closedAtSweep = closed
 	if _, err := h.counter.Sweep(); err != nil {
 		h.log.Warn("sweep client addresses", slog.Any("error", err))
 	}
