@@ -60,7 +60,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		Eventually(churning.UpCount).WithContext(ctx).WithTimeout(20*time.Second).Should(BeZero(),
 			"short connections that are still open")
 		clientCount := existing.Stats().Up
-		Eventually(server.Held).WithArguments(ctx).WithContext(ctx).WithTimeout(20*time.Second).Should(Equal(clientCount),
+		Eventually(server.Held).WithContext(ctx).WithTimeout(20*time.Second).Should(Equal(clientCount),
 			"connections that the server has open")
 		Eventually(func() int64 { return counter.Port(ctx, server).Established }).
 			WithContext(ctx).WithTimeout(20*time.Second).Should(BeEquivalentTo(clientCount),
