@@ -38,7 +38,9 @@ type hub struct {
 	stop chan struct{}
 	done sync.WaitGroup
 
-	closedAtSweep uint64 // the connections that had closed at the last sweep; only runMaintenance uses it
+	// Only runMaintenance uses these.
+	closedAtSweep uint64 // the connections that had closed at the last sweep
+	forgotPort    bool   // a port was forgotten since then, with its count of those
 
 	mu          sync.Mutex
 	ports       map[sockacct.Listener]*portUse
@@ -178,13 +180,15 @@ func (h *hub) sweepAddresses() {
 	for i := range ports {
 		closed += ports[i].Closed
 	}
-	if err == nil && closed == h.closedAtSweep { // a sweep reads every address, and would find none to remove
+	if err == nil && closed == h.closedAtSweep && !h.forgotPort { // a sweep reads every address, and would find none to remove
+		return
+	}
+	if _, err := h.counter.Sweep(); err != nil {
+		h.log.Warn("sweep client addresses", slog.Any("error", err))
 		return
 	}
 	h.closedAtSweep = closed
-	if _, err := h.counter.Sweep(); err != nil {
-		h.log.Warn("sweep client addresses", slog.Any("error", err))
-	}
+	h.forgotPort = false
 }
 
 // pollViews polls the socket table for each view that relies on it. If the BPF programs see only some cgroups, the
@@ -211,6 +215,7 @@ func (h *hub) forgetUnwatched() {
 		err := h.counter.ForgetListener(l)
 		if err == nil {
 			delete(h.ports, l)
+			h.forgotPort = true
 		} else if !errors.Is(err, sockacct.ErrBusy) {
 			h.log.Warn("forget a port", slog.Any("error", err))
 		}
