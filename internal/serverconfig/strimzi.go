@@ -111,8 +111,9 @@ func (s *strimzi) read(resource yaml.Node) {
 		return
 	}
 	s.Release = Release{Version: s.get(kafka, "version").Value, Metadata: s.get(kafka, "metadataVersion").Value, Resource: s.get(resource, "metadata", "name").Value}
-	watched := s.get(resource, "spec", "entityOperator", "userOperator", "watchedNamespace")
-	s.Release.UserNamespace = cmp.Or(watched.Value, s.get(resource, "metadata", "namespace").Value)
+	if operator := s.get(resource, "spec", "entityOperator", "userOperator"); operator.Kind != 0 {
+		s.Release.UserNamespace = cmp.Or(s.get(operator, "watchedNamespace").Value, s.get(resource, "metadata", "namespace").Value)
+	}
 	s.Release.Source = "the Kafka resource, " + s.where(s.get(kafka, "version"), s.get(kafka, "metadataVersion"))
 	s.copy("", s.get(kafka, "config"), func(key string) bool { return forbiddenKey.MatchString(key) && !allowedKey.MatchString(key) })
 

@@ -74,7 +74,8 @@ func (r *reader) checkKafkaUsers() {
 	hasSettings := r.Config != nil && r.WholeConfig()
 	if hasSettings && r.options.Properties != "" && r.Config.Release.Resource != "" {
 		given := r.Config.Release
-		if operators = operatorsOf(given.Resource, operators); len(operators) == 0 {
+		isAnother := func(o userOperator) bool { return o.cluster != given.Resource || o.watches != given.UserNamespace }
+		if operators = slices.DeleteFunc(operators, isAnother); len(operators) == 0 {
 			operators = []userOperator{{place: r.SettingsFrom, cluster: given.Resource, deployed: true, watches: given.UserNamespace}}
 		}
 	}
