@@ -97,19 +97,17 @@ func noAttemptHasEnded(q *evaluation, g *Group) *condition.Gap {
 	return q.mayBeHigher(untilTimeout, "no attempt of group %s has ended yet", g.Spec.Name)
 }
 
-// aBrokerIsUntried returns a gap with no upper bound while a group with order: by-broker has not reached its last broker.
-// The rule applies to a condition that holds at 0.
+// aBrokerIsUntried returns a gap with no upper bound until all clients of a group with order: by-broker have started,
+// because its first clients say nothing about the later brokers. The rule applies to a condition on a counter, a
+// latency or waiting that holds at 0.
 //
 // Example: {connect: apps, for: 5s, assert: {refused: 0}} with rate: 100. Only the third broker refuses clients.
 func aBrokerIsUntried(q *evaluation, g *Group) *condition.Gap {
-	if !g.Spec.ByBroker || len(g.Spec.To) < 2 || !q.HoldsAtZero() {
+	dependsOnBroker := q.Metric.Counter || q.Metric.Latency != "" || q.Metric.Name == "waiting"
+	if !g.fillsBrokersInTurn() || g.NotDue == 0 || !dependsOnBroker || !q.HoldsAtZero() {
 		return nil
 	}
-	ofLastBroker := max(g.Spec.Count/len(g.Spec.To), 1)
-	if g.NotDue < ofLastBroker {
-		return nil
-	}
-	return q.mayBeHigher(untilTimeout, "group %s fills one broker after another, and has not reached the last", g.Spec.Name)
+	return q.mayBeHigher(untilTimeout, "group %s fills one broker after another, and %d of its clients have not started", g.Spec.Name, g.NotDue)
 }
 
 const noNewConnection = "no client of group %s has connected since the change: connect it again, or check dropped for its open connections"

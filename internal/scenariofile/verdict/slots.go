@@ -22,6 +22,9 @@ type FullLimit struct {
 // established returns how many connections of the group have completed their setup.
 func (g *Group) established() int { return max(g.Connected, g.Open-g.Opening) }
 
+// fillsBrokersInTurn reports whether the clients that have not started may be for brokers that no client has tried.
+func (g *Group) fillsBrokersInTurn() bool { return g.Spec.ByBroker && len(g.Spec.To) > 1 }
+
 // awaitingTurn returns how many clients have not started because the group's parallel holds them back.
 func (g *Group) awaitingTurn() int {
 	followsRate := g.Spec.Rate > 0 && g.Waiting < g.Spec.Parallel
@@ -91,7 +94,7 @@ func (all Groups) backlogOf(groups Groups, unserved func(*Group) int, full []Ful
 	b := backlog{groups: groups}
 	for _, g := range groups {
 		later := 0 // clients that may be for a broker with room
-		if g.Spec.ByBroker {
+		if g.fillsBrokersInTurn() {
 			later = min(g.awaitingTurn(), unserved(g))
 		}
 		admitted := unserved(g) - later
