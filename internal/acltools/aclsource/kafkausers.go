@@ -65,20 +65,26 @@ func userOperatorOf(res resource) userOperator {
 	return o
 }
 
-// checkKafkaUsers finds the KafkaUsers that Strimzi would not apply, and makes a gap of each file's first that has ACLs.
-func (r *reader) checkKafkaUsers() {
-	var operators []userOperator
+// userOperators returns those of the files, or only that of the Kafka resource which --properties names.
+func (r *reader) userOperators() (operators []userOperator) {
 	for _, res := range r.kubernetes.clusters {
 		operators = append(operators, userOperatorOf(res))
 	}
-	hasSettings := r.Config != nil && r.WholeConfig()
-	if hasSettings && r.options.Properties != "" && r.Config.Release.Resource != "" {
-		given := r.Config.Release
-		isAnother := func(o userOperator) bool { return o.cluster != given.Resource || o.watches != given.UserNamespace }
-		if operators = slices.DeleteFunc(operators, isAnother); len(operators) == 0 {
-			operators = []userOperator{{place: r.SettingsFrom, cluster: given.Resource, deployed: true, watches: given.UserNamespace}}
-		}
+	if r.options.Properties == "" || r.Config == nil || r.Config.Release.Resource == "" {
+		return operators
 	}
+	given := r.Config.Release
+	isAnother := func(o userOperator) bool { return o.cluster != given.Resource || o.watches != given.UserNamespace }
+	if operators = slices.DeleteFunc(operators, isAnother); len(operators) > 0 {
+		return operators
+	}
+	return []userOperator{{place: r.SettingsFrom, cluster: given.Resource, deployed: true, watches: given.UserNamespace}}
+}
+
+// checkKafkaUsers finds the KafkaUsers that Strimzi would not apply, and makes a gap of each file's first that has ACLs.
+func (r *reader) checkKafkaUsers() {
+	operators := r.userOperators()
+	hasSettings := r.Config != nil && r.WholeConfig()
 	reported := map[*input]bool{}
 	appliedIn := map[string]*input{} // by the user's name
 	for _, user := range r.kubernetes.users {
