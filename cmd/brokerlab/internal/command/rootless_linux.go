@@ -37,14 +37,18 @@ func runRootless() (status int, done bool) {
 	if rootless.IsInit() {
 		return rootless.Init(), true
 	}
+	lacks := rootless.Lacks()
+	if lacks == "" {
+		return 0, false
+	}
 	c := labCommand(os.Args)
 	if c == nil {
 		return 0, false
 	}
-	lacks := rootless.Lacks()
 	isRoot := os.Geteuid() == 0
+	isRootOfMachine := isRoot && !rootless.InUserNamespace()
 	needsRealLab := isSet(c, "keep") || isSet(c, "workers") || isSet(c, "real")
-	if lacks == "" || isRoot && needsRealLab && !rootless.InUserNamespace() {
+	if isRootOfMachine && needsRealLab {
 		return 0, false
 	}
 	for _, flag := range []struct{ name, why string }{
