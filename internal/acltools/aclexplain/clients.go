@@ -20,6 +20,7 @@ func NoSuchClient(s *aclsource.Setup, who string, isNode bool) string {
 	c := s.Config.ForClient(who)
 	admitsAnonymous := slices.ContainsFunc(c.Listeners, serverconfig.Listener.AdmitsAnonymous)
 	mayUseController := isNode && c.Properties["controller.listener.names"] != ""
+	mayBeAnonymous := admitsAnonymous || mayUseController || c.HasCustomBuilder()
 	switch {
 	case s.IgnoresACLs() && admitsAnonymous: // whoever the client is, it can connect and do everything
 		return ""
@@ -27,7 +28,7 @@ func NoSuchClient(s *aclsource.Setup, who string, isNode bool) string {
 		return s.WhyIgnored(who)
 	case !c.ListenersSet:
 		return ""
-	case who == principal.Anonymous && !admitsAnonymous && !mayUseController && !c.HasCustomBuilder():
+	case who == principal.Anonymous && !mayBeAnonymous:
 		return "every client listener requires authentication (" + describeListeners(c.Listeners) + ")"
 	}
 	return withAdvice(impossibleFor(c, who, isNode))

@@ -14,7 +14,8 @@ import (
 // A name that looks like a subject is taken to mean a certificate, although a SASL user could have it.
 func Impossible(c *serverconfig.Config, who string) (why, instead string) {
 	name, isUser := strings.CutPrefix(who, "User:")
-	if !isUser || name == "*" || who == principal.Anonymous || c.HasCustomBuilder() {
+	isNamedUser := isUser && name != "*" && who != principal.Anonymous
+	if !isNamedUser || c.HasCustomBuilder() {
 		return "", ""
 	}
 	_, _, err := readSubject(name)

@@ -126,8 +126,10 @@ func assignedBy(versions [][]byte, variables []string) string {
 
 func hasACLsOrSettings(name string, versions [][]byte) bool {
 	return slices.ContainsFunc(versions, func(text []byte) bool {
-		isACLFile := filekind.Of(name, text) == filekind.ACLs
-		return isACLFile || filekind.HasACLs(text) || filekind.MentionsSettings(string(text)) || kafkaResource.Match(text)
+		if filekind.Of(name, text) == filekind.ACLs || filekind.HasACLs(text) {
+			return true
+		}
+		return filekind.MentionsSettings(string(text)) || kafkaResource.Match(text)
 	})
 }
 

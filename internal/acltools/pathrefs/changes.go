@@ -26,7 +26,8 @@ func FindChanges(ctx context.Context, base *gitbase.Base, isCovered, isNeeded fu
 		old, oldMatters := inspect(oldTop, name)
 		now, nowMatters := inspect(base.Top, name)
 		isUnknown := err != nil || old == nil && now == nil // such as a submodule that is gone
-		if oldMatters || nowMatters || isUnknown || isNeeded(path) {
+		matters := oldMatters || nowMatters
+		if matters || isUnknown || isNeeded(path) {
 			changes[path] = [][]byte{old, now}
 		}
 	}

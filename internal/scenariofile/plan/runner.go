@@ -63,7 +63,9 @@ func (p *Plan) addRunner() error {
 	}
 	r.Password = rand.Text()
 	verifiesKIP := p.Implemented != (kip.Implemented{})
-	r.Connected = verifiesKIP || p.uses(MismatchesMetric) || p.anyStep(p.administers) || len(p.SCRAMUsers()) > 0
+	readsBrokers := verifiesKIP || p.uses(MismatchesMetric)
+	changesBrokers := p.anyStep(p.administers) || len(p.SCRAMUsers()) > 0
+	r.Connected = readsBrokers || changesBrokers
 	r.brokers = map[string]*brokerAccess{}
 
 	lab := *p.File

@@ -93,7 +93,10 @@ const retryInterval = time.Second
 // mayBeStarting reports whether an error of the topic's cluster may end once that has started. A refused login does not.
 func mayBeStarting(err error) bool {
 	failed, isNetwork := errors.AsType[*net.OpError](err)
-	isUnreachable := isNetwork && failed.Op == "dial" || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
-	_, isUnanswered := errors.AsType[*kgo.ErrFirstReadEOF](err) // as by a published port or a sidecar
-	return isUnreachable || isUnanswered || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || kerr.IsRetriable(err)
+	isUnreachable := isNetwork && failed.Op == "dial"
+	timedOut := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+	_, closedAtOnce := errors.AsType[*kgo.ErrFirstReadEOF](err) // as by a published port or a sidecar
+	wasClosed := closedAtOnce || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	noResponse := isUnreachable || timedOut || wasClosed
+	return noResponse || kerr.IsRetriable(err)
 }
