@@ -77,14 +77,29 @@ func proxyConfig(t *testing.T, node int, bootstrap, metadata string, extraProper
 }
 
 // startThreeProxies starts an engine and the proxy brokers 1, 2 and 3 in front of it. It returns the brokers and, at
-// the same indexes, the functions that stop them.
+// the same indexes, the functions that stop them. Each broker knows the others by then.
 func startThreeProxies(t *testing.T) (brokers [3]*broker.Broker, stops [3]func()) {
 	t.Helper()
 	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	for i := range brokers {
 		brokers[i], stops[i] = startStoppable(t, proxyConfig(t, i+1, bootstrap, metadata))
 	}
+	awaitEachOther(t, brokers[:]...)
 	return brokers, stops
+}
+
+// awaitEachOther waits until each broker lists all of them. A broker is ready before the others have read its
+// registration from the metadata log.
+func awaitEachOther(t *testing.T, brokers ...*broker.Broker) {
+	t.Helper()
+	noTopics := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{}}
+	for _, b := range brokers {
+		r := dial(t, b.Addr("PLAINTEXT"))
+		testenv.Eventually(t, "each broker to list the others", func() bool {
+			return len(roundTrip[*kmsg.MetadataResponse](r, noTopics).Brokers) == len(brokers)
+		})
+		r.close()
+	}
 }
 
 // startStoppable is like start, but also returns a function that stops the broker before the test ends.
@@ -499,6 +514,7 @@ func TestNoResponseRevealsTheEngineAddress(t *testing.T) {
 		// A fenced broker would refuse the connections whose responses this test reads.
 		brokers[i], stops[i] = startStoppable(t, proxyConfig(t, i+1, bootstrap, metadata, "broker.session.timeout.ms=300000"))
 	}
+	awaitEachOther(t, brokers[:]...)
 	var capture wiretap
 	ctx := testContext(t)
 	c := client(t, brokers[0].Addr("PLAINTEXT"), kgo.Dialer(capture.dial), kgo.ConsumeTopics("t"), kgo.ConsumerGroup("consumer"), admin.Versions(),

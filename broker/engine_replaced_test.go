@@ -88,6 +88,7 @@ func TestBrokersAreFencedWhileEngineServesAnotherCluster(t *testing.T) {
 				brokers[i] = start(t, proxyConfig(t, i+1, bootstrap, metadata, "authorizer.class.name="+broker.StandardAuthorizer, "super.users=User:ANONYMOUS"),
 					broker.WithLog(slog.New(slog.NewTextHandler(&logs[i], nil))))
 			}
+			awaitEachOther(t, brokers[:]...)
 			ctx := testContext(t)
 			rule := kadm.NewACLs().Allow("User:alice").AllowHosts("*").Topics("orders").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
 			if _, err := kadm.NewClient(client(t, brokers[0].Addr("PLAINTEXT"))).CreateACLs(ctx, rule); err != nil {

@@ -6,8 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func TestLeaderHintsAreSentOnlyInVersionsThatSupportThem(t *testing.T) {
@@ -18,7 +16,6 @@ func TestLeaderHintsAreSentOnlyInVersionsThatSupportThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := dial(t, proxies[0].Addr("PLAINTEXT"))
-	testenv.Eventually(t, "broker 1 knows the others", func() bool { return len(fetchMetadata(r, "spread").Brokers) == len(proxies) })
 	described := fetchMetadata(r, "spread").Topics[0]
 	for _, p := range described.Partitions {
 		if p.Leader == 1 {

@@ -22,6 +22,7 @@ func TestTopicJustCreatedByAnotherBrokerIsAuthorizedByID(t *testing.T) {
 	authorizer := "authorizer.class.name=" + broker.StandardAuthorizer
 	broker1, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, metadata, authorizer, "super.users=User:ANONYMOUS"))
 	broker2, _ := startStoppable(t, proxyConfig(t, 2, bootstrap, metadata, authorizer, "super.users=User:nobody"))
+	awaitEachOther(t, broker1, broker2)
 	ctx := testContext(t)
 	adm := kadm.NewClient(client(t, broker1.Addr("PLAINTEXT")))
 	allow := kadm.NewACLs().Allow("User:ANONYMOUS").AllowHosts("*").Groups("*").Topics("*").Operations(kadm.OpDescribe, kadm.OpRead)
