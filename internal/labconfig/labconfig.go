@@ -16,8 +16,7 @@ import (
 )
 
 // Check returns what the lab's brokers would warn of, and as the error what they would refuse, one line each, with file and line
-// where those are known. What several nodes have from the same place is reported once. ACLs without an
-// authorizer are an error too.
+// where those are known. What several nodes have from the same place is reported once.
 func Check(lab *topology.Lab) (warnings []string, err error) {
 	var problems []string
 	for i := range lab.Nodes {
@@ -30,9 +29,6 @@ func Check(lab *topology.Lab) (warnings []string, err error) {
 		if refused != nil {
 			problems = appendNew(problems, strings.Split(refused.Error(), "\n"))
 		}
-	}
-	if refused := checkAuthorizer(lab); refused != nil {
-		problems = append(problems, refused.Error())
 	}
 	if len(problems) > 0 {
 		return warnings, errors.New(strings.Join(problems, "\n"))

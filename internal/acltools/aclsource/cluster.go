@@ -86,11 +86,10 @@ func (s *Setup) Enforced() (*Setup, error) {
 
 // CheckAuthorizer returns an error for the authorizers of Keycloak and Open Policy Agent, which have policies of their own.
 func (s *Setup) CheckAuthorizer() error {
-	const key = "authorizer.class.name"
 	class := s.Config.Authorizer
 	if strings.Contains(class, ".Keycloak") || strings.HasSuffix(class, ".OpaAuthorizer") {
 		return fmt.Errorf("%s: %.100s decides by policies that are not in these files. To see what the ACLs alone allow, add --set %s=%s",
-			s.Config.Where(key), class, key, standardAuthorizer)
+			s.Config.Where(authorizerKey), class, authorizerKey, standardAuthorizer)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/condition/action"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
 	"github.com/brokerlab/brokerlab/internal/labconfig"
@@ -60,6 +61,7 @@ func (s *Step) awaitsNodes() bool { return s.Does.Ends && s.Does.Waits && len(s.
 // error has one line for each problem, with its place in the file.
 func New(path string, lab *topology.Lab, o Flags) (*Plan, error) {
 	warnings, err := labconfig.Check(lab)
+	err = errors.Join(err, aclsource.CheckLab(lab))
 	if err != nil {
 		return nil, err
 	}

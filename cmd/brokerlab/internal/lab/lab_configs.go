@@ -3,10 +3,12 @@
 package lab
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/labconfig"
 	"github.com/brokerlab/brokerlab/internal/scenariofile"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
@@ -24,11 +26,12 @@ func checkConfigs(env cli.Env, lab *topology.Lab) error {
 	return nil
 }
 
-// checkBrokers is [labconfig.Check], with further warnings that name the configs that the lab does not apply.
+// checkBrokers is [labconfig.Check] and [aclsource.CheckLab]. Further warnings name the configs that the lab does not
+// apply.
 func checkBrokers(lab *topology.Lab) (warnings []string, err error) {
 	warnings, err = labconfig.Check(lab)
 	affecting, others := labconfig.Unapplied(lab)
-	return slices.Concat(warnings, affecting, others), err
+	return slices.Concat(warnings, affecting, others), errors.Join(err, aclsource.CheckLab(lab))
 }
 
 // checkFile checks the broker properties of a lab, and for a file with steps also refuses what no run could use.

@@ -1,23 +1,21 @@
-package labconfig
+package aclsource
 
 import (
 	"fmt"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/broker"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 const authorizerKey = "authorizer.class.name"
 
-// checkAuthorizer refuses a lab whose ACLs cannot be created. The error has the place of the first ACL.
-func checkAuthorizer(lab *topology.Lab) error {
+// CheckLab refuses a lab whose ACLs cannot be created. The error has the place of the first ACL.
+func CheckLab(lab *topology.Lab) error {
 	lacking := withoutAuthorizer(lab)
 	if len(lacking) == 0 {
 		return nil
 	}
-	acls, _, err := aclsource.LabEntries(lab)
+	acls, _, err := LabEntries(lab)
 	if err != nil || len(acls) == 0 {
 		return err
 	}
@@ -26,7 +24,7 @@ func checkAuthorizer(lab *topology.Lab) error {
 		place = fmt.Sprintf("%s:%d", place, acls[0].Line)
 	}
 	return fmt.Errorf("%s: the lab has ACLs, but no authorizer on %s: add %s: %s to the brokers' config",
-		place, strings.Join(lacking, ", "), authorizerKey, broker.StandardAuthorizer)
+		place, strings.Join(lacking, ", "), authorizerKey, standardAuthorizer)
 }
 
 // withoutAuthorizer returns the brokers that lack an authorizer, in the clusters that cannot create ACLs. A cluster

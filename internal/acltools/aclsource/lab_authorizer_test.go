@@ -1,16 +1,16 @@
 //go:build linux
 
-package labconfig_test
+package aclsource_test
 
 import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/labconfig"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 func TestACLsAreRefusedOnlyIfAClusterCannotCreateThem(t *testing.T) {
-	t.Parallel()
 	const (
 		acl        = `{"principal": "User:alice", "operation": "READ", "resource": "Topic:t"}`
 		acls       = "acls: [" + acl + "]\n"
@@ -32,13 +32,18 @@ func TestACLsAreRefusedOnlyIfAClusterCannotCreateThem(t *testing.T) {
 		"no ACLs":                 {"brokers: 1", ""},
 		"only omitted ACLs":       {"omitted-" + acls + "brokers: 1", ""},
 	} {
-		_, err := labconfig.Check(loadLab(t, c.text, aclFile))
+		tree(t, "lab.yaml", "name: x\n"+c.text, "side", aclFile)
+		lab, err := topology.Load("lab.yaml")
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = aclsource.CheckLab(lab)
 		if (err != nil) != (c.place != "") {
-			t.Errorf("%s: Check = %v, want refused: %t", name, err, c.place != "")
+			t.Errorf("%s: CheckLab = %v, want refused: %t", name, err, c.place != "")
 		}
 		for _, want := range []string{c.place, "authorizer.class.name"} {
 			if err != nil && !strings.Contains(err.Error(), want) {
-				t.Errorf("%s: Check = %v, want an error with %q", name, err, want)
+				t.Errorf("%s: CheckLab = %v, want an error with %q", name, err, want)
 			}
 		}
 	}
