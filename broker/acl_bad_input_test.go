@@ -11,7 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // Strings are limited to 32767 bytes in every version. A single ACL or group with a longer name would corrupt the

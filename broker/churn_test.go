@@ -10,7 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/brokerlab/brokerlab/broker"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // A listing is not an atomic snapshot, but it contains each connection that stays open throughout exactly once.

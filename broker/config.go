@@ -16,7 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/provider"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/broker/quota"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // Protocol is the name of a security protocol, as in Kafka's listener.security.protocol.map.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 	"github.com/brokerlab/brokerlab/broker/internal/provider"
-	"github.com/brokerlab/brokerlab/internal/javaprops"
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
 // CheckProperties returns the warnings and problems that [LoadConfig] would find, for a broker that will run later or

@@ -11,10 +11,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush"
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
-	"github.com/brokerlab/brokerlab/internal/javaprops"
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // classifyKeys checks every key that is set. An unsupported key that would change who can connect is an error. A known

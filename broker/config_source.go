@@ -12,9 +12,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 	"github.com/brokerlab/brokerlab/broker/internal/provider"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
-	"github.com/brokerlab/brokerlab/internal/javaprops"
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // readFile reads a broker's configuration in any supported format into l.settings, and opens the JAAS file that the

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 const storesDir = "internal/keystore/testdata/"

@@ -15,8 +15,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig/engineconfig"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/engineconfig"
 )
 
 // engineConfigCase has properties, and a check that fails if one of them is missing. The broker has the topic "t".

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // connectionAttempt is a client that connects, runs a TLS handshake if needed, and sends one request. The done channel

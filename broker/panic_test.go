@@ -14,7 +14,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/internal/panics"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // logFunc is a [slog.Handler] that calls the function for each record.

@@ -7,7 +7,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // pki is a certificate authority for one test.

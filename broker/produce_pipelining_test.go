@@ -17,7 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // slowKafka is a fake Kafka cluster whose responses can be delayed or dropped, with a proxy broker in front of it. The

@@ -14,7 +14,7 @@ import (
 )
 
 // The calibration runs each model beside its library on Apache Kafka. Each group has a subnet of its own, in which the kernel counts
-// its connections and attempts. With -v it prints them. The verdicts of single applications are compared in internal/scenariofile.
+// its connections and attempts. With -v it prints them. The verdicts of single applications are compared in internal/jobs/scenariofile.
 
 // calibrated is the number of applications in each group.
 const calibrated = 10

@@ -9,7 +9,7 @@ import (
 	"log/slog"
 
 	"github.com/brokerlab/brokerlab/broker"
-	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
 )
 
 // Option returns an option that makes [broker.New] count connections according to cfg.KernelAccounting

@@ -4,8 +4,8 @@ import (
 	"crypto/x509"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/principal"
-	"github.com/brokerlab/brokerlab/internal/tlsparams"
+	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

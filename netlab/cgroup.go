@@ -17,8 +17,8 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/internal/condition/wait"
-	"github.com/brokerlab/brokerlab/internal/rootless"
+	"github.com/brokerlab/brokerlab/internal/base/rootless"
+	"github.com/brokerlab/brokerlab/internal/base/wait"
 )
 
 // cgroup is the path of a directory in the cgroup v2 hierarchy or, in a rootless lab, of a plain directory below

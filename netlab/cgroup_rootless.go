@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/internal/rootless"
+	"github.com/brokerlab/brokerlab/internal/base/rootless"
 )
 
 // An ordinary user may have no writable cgroup, so a rootless lab emulates cgroups with plain directories below

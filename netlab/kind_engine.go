@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig/engineconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/engineconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

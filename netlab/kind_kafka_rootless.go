@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/internal/rootless"
+	"github.com/brokerlab/brokerlab/internal/base/rootless"
 )
 
 // isolateJVM gives a JVM in a rootless lab its own /tmp. The JVM names files there after its PID, which is not unique

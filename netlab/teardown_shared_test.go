@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // writeOldLab writes the journal of a lab as release 0.3.0 did, where the cgroup has the lab's name without an ID.

@@ -20,12 +20,12 @@ else
 	echo "not run: comparison of the BPF objects with their source (needs clang-14, llvm-14 and libbpf-dev)"
 fi
 if [[ $(javac -version 2>/dev/null) == "javac 17"* ]]; then
-	go -C internal/kafkaagent run ./jargen "$tmp/agent.jar"
-	cmp internal/kafkaagent/agent.jar "$tmp/agent.jar" || { echo "fresh: the Java agent is stale: run go generate ./internal/kafkaagent" >&2; exit 1; }
+	go -C internal/kafka/kafkaagent run ../../dev/jargen "$tmp/agent.jar"
+	cmp internal/kafka/kafkaagent/agent.jar "$tmp/agent.jar" || { echo "fresh: the Java agent is stale: run go generate ./internal/kafka/kafkaagent" >&2; exit 1; }
 	libs=$(realpath -m "${BROKERLAB_KAFKA_DIR:-build/kafka}/4.4.0/libs")
 	if [ -d "$libs" ]; then
-		go -C internal/kafkaagent/pushjar run ../jargen "$tmp/push.jar" "$libs"
-		cmp internal/kafkaagent/pushjar/push.jar "$tmp/push.jar" || { echo "fresh: the config push jar is stale: run make generate" >&2; exit 1; }
+		go -C internal/kafka/pushjar run ../../dev/jargen "$tmp/push.jar" "$libs"
+		cmp internal/kafka/pushjar/push.jar "$tmp/push.jar" || { echo "fresh: the config push jar is stale: run make generate" >&2; exit 1; }
 	else
 		echo "not run: comparison of the config push jar with its source (needs make kafka)"
 	fi

@@ -11,7 +11,7 @@ echo "model: first seed $seed"
 status=0
 # Without a package argument, go test shows progress as it is printed.
 go test -C e2e/storage -count=1 -timeout 60m -run TestClusterAgreesWithModel -seed "$seed" -kills "${SOAK_KILLS:-1000}" || status=1
-go test -C internal/acltools/aclscript -count=1 -timeout 0 -v -run TestGeneratedScripts -seed "$seed" -scripts "${SOAK_SCRIPTS:-10000}" || status=1
+go test -C internal/jobs/acl/aclscript -count=1 -timeout 0 -v -run TestGeneratedScripts -seed "$seed" -scripts "${SOAK_SCRIPTS:-10000}" || status=1
 go test -tags soak ./scenarios/soak -count=1 -timeout 60m -v || status=1
 
 [ "${SOAK_CASES:-}" != no ] || exit $status

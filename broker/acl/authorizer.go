@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/aclneeds"
+	"github.com/brokerlab/brokerlab/internal/kafka/aclneeds"
 )
 
 // Everybody is the wildcard principal: an ACL for it applies to clients of any name, except to a user who is really

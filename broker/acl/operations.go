@@ -1,6 +1,6 @@
 package acl
 
-import "github.com/brokerlab/brokerlab/internal/aclneeds"
+import "github.com/brokerlab/brokerlab/internal/kafka/aclneeds"
 
 // operationMask is a set of operations, in which bit n stands for the operation with code n.
 type operationMask uint16

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
 // column identifies the meaning of a table column or an object field: a part of an ACL, or extra data such as its

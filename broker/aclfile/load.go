@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
 // The limits for one file: the number of ACLs, the size in bytes, and the size in bytes if the file is YAML.

@@ -3,7 +3,7 @@ package aclfile
 import (
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
 // readTable reads a CSV file or a terminal table by the names of its columns.

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
+	"github.com/brokerlab/brokerlab/internal/kafka/identity"
 )
 
 // checkOffered returns nil if req may be sent to the broker whose ApiVersions response is versions. The broker must

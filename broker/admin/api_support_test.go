@@ -11,8 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
-	"github.com/brokerlab/brokerlab/internal/testenv/vendormock"
+	"github.com/brokerlab/brokerlab/internal/dev/vendormock"
+	"github.com/brokerlab/brokerlab/internal/kafka/identity"
 )
 
 // errorOnly drops the first of a call's two results and returns the error.

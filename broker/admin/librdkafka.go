@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 )
 
 // translateLibrdkafka copies the settings of kcat and librdkafka to the keys of the Java client. If a file has both,

@@ -3,7 +3,7 @@ package admin
 import (
 	"crypto/x509"
 
-	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 )
 
 // PrincipalRules map the distinguished names of certificates to principal names, like ssl.principal.mapping.rules. They

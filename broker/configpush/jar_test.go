@@ -13,7 +13,7 @@ import (
 // The sample keys and values are built from the words in both the Go and the Java source, so the test fails if a rule
 // is added to or removed from only one of them.
 func TestTheJarHasTheSameRulesForSecrets(t *testing.T) {
-	javaSource, goSource := readSource(t, "../../internal/kafkaagent/pushjar/Client.java"), readSource(t, "sensitive.go")
+	javaSource, goSource := readSource(t, "../../internal/kafka/pushjar/Client.java"), readSource(t, "sensitive.go")
 	key, value := javaPattern(t, javaSource, "SECRET_KEY"), javaPattern(t, javaSource, "SECRET_VALUE")
 	words := regexp.MustCompile(`[\w.-]+`).FindAllString(goSource+strings.ReplaceAll(key.String()+value.String(), `\.`, "."), -1)
 	for _, word := range words {

@@ -15,7 +15,7 @@ const Redacted = "redacted"
 //
 // The rules are those of KIP-1324's first implementation, plus other words that are common in the names of secrets.
 // Configs of type CLASS are included because a class name can cause code to be loaded. Client.java in
-// internal/kafkaagent/pushjar repeats these rules and those of [SensitiveValue].
+// internal/kafka/pushjar repeats these rules and those of [SensitiveValue].
 func Sensitive(key string, typ int8) bool {
 	if typ == protocol.ConfigTypePassword || typ == protocol.ConfigTypeClass {
 		return true

@@ -12,10 +12,10 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // brokerLink is a [Watcher]'s connection to one broker. Each broker has its own client, so that a failure of one broker

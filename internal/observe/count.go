@@ -4,8 +4,8 @@ import (
 	"strconv"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // Count is a number of connections. The zero value is unknown.

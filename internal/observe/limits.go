@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // FindLimit returns the named limit of a listener, or of the whole broker if listener is "". It returns nil if there is

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // kernelFull is the mode of DescribeKernel in which eBPF counts. Package broker, which names it, needs Linux.

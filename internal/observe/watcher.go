@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // Watcher takes samples of all selected brokers over long-lived connections. A broker that hangs delays only one

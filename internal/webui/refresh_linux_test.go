@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
-	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // BenchmarkUIRefresh measures one refresh with 15,000 connections: a sample of a real broker, and the page over HTTP. The broker is

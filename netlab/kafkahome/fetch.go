@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
+	"github.com/brokerlab/brokerlab/internal/base/outfile"
 )
 
 // ErrNoRelease is wrapped by the error of [Fetch] if none of Maven's repositories has the version.

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/internal/condition/wait"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/base/wait"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // createNamespaces creates n namespaces, which are unmounted when the test ends, and returns their paths.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
 // Limits of topics, ACLs and expectations in a lab file.

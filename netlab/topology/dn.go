@@ -3,7 +3,7 @@ package topology
 import (
 	"crypto/x509/pkix"
 
-	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 )
 
 // ParseDN parses a distinguished name in RFC 2253 form, with the most specific part first, as Kafka prints a

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"errors"
 
-	"github.com/brokerlab/brokerlab/internal/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
 // checkEncoding returns an error, and the line number, if decoded text shows that the file has an unsupported encoding

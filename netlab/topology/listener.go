@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // securityProtocols returns the names of Kafka's security protocols.

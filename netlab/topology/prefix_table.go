@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/brokerlab/brokerlab/internal/principal/cidr"
+	"github.com/brokerlab/brokerlab/internal/base/cidr"
 )
 
 // prefixClaim is a CIDR range, with a description of the node, subnet or purpose that uses it.

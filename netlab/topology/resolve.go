@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/principal/cidr"
+	"github.com/brokerlab/brokerlab/internal/base/cidr"
 )
 
 // Limits of a lab.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition"
-	"github.com/brokerlab/brokerlab/internal/condition/action"
+	"github.com/brokerlab/brokerlab/internal/step/action"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // Scenario holds the client groups and steps of a lab file, validated and with all defaults applied.

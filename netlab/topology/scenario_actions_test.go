@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/condition/action"
+	"github.com/brokerlab/brokerlab/internal/step/action"
 )
 
 func TestEachActionHasARowOfTraits(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // Limits of a client group.

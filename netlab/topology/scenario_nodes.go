@@ -3,7 +3,7 @@ package topology
 import (
 	"slices"
 
-	"github.com/brokerlab/brokerlab/internal/condition/action"
+	"github.com/brokerlab/brokerlab/internal/step/action"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 

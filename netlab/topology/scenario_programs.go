@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // resolveExecAction resolves an "exec" action. If the program has a name, it is recorded for later steps.

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
 // Limits of one JSON-lines file.

@@ -3,7 +3,7 @@ package topology
 import (
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/tlsparams"
+	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 )
 
 // resolveTLS resolves the "tls" key.

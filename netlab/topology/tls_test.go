@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/tlsparams"
+	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 )
 
 func TestTLSParametersAreReadOrRefusedAtTheirLine(t *testing.T) {

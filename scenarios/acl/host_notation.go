@@ -9,7 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
+	"github.com/brokerlab/brokerlab/internal/observe/kip"
 	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/internal/observe/jvm"
-	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 

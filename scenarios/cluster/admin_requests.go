@@ -10,7 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/internal/labclient"
+	"github.com/brokerlab/brokerlab/internal/lab/labclient"
 )
 
 // The stage's helpers fail the spec if a request gets no response. The requests in this file may go to a broker that is

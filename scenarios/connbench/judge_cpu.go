@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/internal/base/machine"
 )
 
 // This file decides whether the machine was too small. The benchmark's own load on free CPUs is the measurement. CPU

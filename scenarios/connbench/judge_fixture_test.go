@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 

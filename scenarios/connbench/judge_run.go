@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/scenarios/connbench/internal/raterule"
 )
 

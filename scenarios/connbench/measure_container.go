@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/brokerlab/brokerlab/internal/kernel/machine"
-	"github.com/brokerlab/brokerlab/internal/kernel/proc"
+	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
 )
 
 // The bounds of the memory that a connection is assumed to take. The upper one covers the garbage of a TLS handshake in

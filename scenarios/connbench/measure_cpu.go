@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition/wait"
-	"github.com/brokerlab/brokerlab/internal/kernel/machine"
-	"github.com/brokerlab/brokerlab/internal/kernel/proc"
+	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
+	"github.com/brokerlab/brokerlab/internal/base/wait"
 )
 
 // shortestCPUPeriod is the least time over which a share of CPU time is reliable. The kernel counts CPU time in ticks

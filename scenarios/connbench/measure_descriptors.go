@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition/wait"
-	"github.com/brokerlab/brokerlab/internal/kernel/proc"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
+	"github.com/brokerlab/brokerlab/internal/base/wait"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // A connection is assumed to take maxDescriptorCost file descriptors, until costSample connections have shown its cost.

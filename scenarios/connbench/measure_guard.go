@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition/wait"
+	"github.com/brokerlab/brokerlab/internal/base/wait"
 )
 
 // This file keeps a load within the target's file descriptors and the memory of its cgroups. Both limit how many

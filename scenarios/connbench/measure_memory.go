@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition/wait"
-	"github.com/brokerlab/brokerlab/internal/kernel/proc"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
+	"github.com/brokerlab/brokerlab/internal/base/wait"
 	"github.com/brokerlab/brokerlab/internal/observe/jvm"
 )
 

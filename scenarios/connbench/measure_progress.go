@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/kernel/proc"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
 )
 
 // sampleEvery is the time between two samples.

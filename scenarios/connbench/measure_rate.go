@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition/wait"
+	"github.com/brokerlab/brokerlab/internal/base/wait"
 	"github.com/brokerlab/brokerlab/scenarios/connbench/internal/raterule"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/brokerlab/brokerlab/internal/kernel/proc"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 

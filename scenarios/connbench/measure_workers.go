@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/kernel/proc"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )

@@ -8,7 +8,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/brokerlab/brokerlab/internal/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
 // maxSavedBytes limits the size of a saved run. A run grows by about 3 MB an hour.

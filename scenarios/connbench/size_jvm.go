@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/internal/condition/wait"
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/base/wait"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/jvm"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/scenarios/connbench/internal/sizing"

@@ -3,7 +3,7 @@ package connbench
 import (
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 func TestNoConfigIsOfferedForAListenerThatOtherBrokersMayUse(t *testing.T) {

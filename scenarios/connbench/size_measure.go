@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition/wait"
-	"github.com/brokerlab/brokerlab/internal/kernel/proc"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
+	"github.com/brokerlab/brokerlab/internal/base/wait"
 	"github.com/brokerlab/brokerlab/scenarios/connbench/internal/sizing"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition/wait"
-	"github.com/brokerlab/brokerlab/internal/kernel/machine"
-	"github.com/brokerlab/brokerlab/internal/kernel/proc"
+	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
+	"github.com/brokerlab/brokerlab/internal/base/wait"
 )
 
 // stallTimeout ends a phase that has made no progress for this long. It exceeds a Java client's longest setup timeout.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/tlsparams"
+	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 

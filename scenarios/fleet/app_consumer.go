@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/internal/condition/health"
+	"github.com/brokerlab/brokerlab/internal/step/health"
 )
 
 // This file holds the consumer's part of an application: its poll schedule, its coordinator, and the errors that it

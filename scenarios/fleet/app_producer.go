@@ -3,7 +3,7 @@ package fleet
 import (
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition/health"
+	"github.com/brokerlab/brokerlab/internal/step/health"
 )
 
 // backlog tracks a producer's records that are neither acknowledged nor failed. Records that have a partition are in

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // A model accepts the same property values as its library. A test in package realapp checks each limit in this file

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition/health"
+	"github.com/brokerlab/brokerlab/internal/step/health"
 )
 
 // The methods in this file record an application's events in its group's tally. Their callers hold the population's

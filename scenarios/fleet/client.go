@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/internal/tlsparams/tlsstate"
+	"github.com/brokerlab/brokerlab/internal/base/tlsstate"
 )
 
 // client is one connection. It has one owner at a time, the goroutine that holds sem. The owner may be opening the

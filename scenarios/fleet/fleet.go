@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
 
-	"github.com/brokerlab/brokerlab/internal/tlsparams/tlsstate"
+	"github.com/brokerlab/brokerlab/internal/base/tlsstate"
 )
 
 // Latency names a measured duration, such as a histogram of [Fleet.Latencies].

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/brokerlab/brokerlab/internal/condition/health"
+	"github.com/brokerlab/brokerlab/internal/step/health"
 )
 
 // The methods in this file record a member's events in its group's tally. Their callers hold the population's lock.

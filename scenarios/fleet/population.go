@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition"
-	"github.com/brokerlab/brokerlab/internal/condition/health"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/internal/step/health"
 )
 
 // Cohort describes one group of clients in a [Population]: a [Group], plus where its clients connect and how they

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
+	"github.com/brokerlab/brokerlab/internal/kafka/identity"
 )
 
 // Number is a placeholder in the values of [Group.Push]. It is replaced with the client's index in its group.

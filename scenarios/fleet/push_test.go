@@ -15,7 +15,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/configpush"
-	"github.com/brokerlab/brokerlab/internal/testenv/vendormock"
+	"github.com/brokerlab/brokerlab/internal/dev/vendormock"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/internal/nonblock"
+	"github.com/brokerlab/brokerlab/internal/base/nonblock"
 )
 
 // sock wraps a non-blocking socket as a [net.Conn] for crypto/tls. It blocks by waiting for the fleet's epoll loop, so

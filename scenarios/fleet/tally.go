@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition/health"
+	"github.com/brokerlab/brokerlab/internal/step/health"
 )
 
 // Counter names a kind of event that the clients of a [Population] count.

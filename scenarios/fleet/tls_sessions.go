@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/brokerlab/brokerlab/internal/tlsparams"
+	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 )
 
 // KeyExchanges returns the key exchange groups that clients offer, in order of preference.

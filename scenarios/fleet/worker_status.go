@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/kernel/machine"
-	"github.com/brokerlab/brokerlab/internal/kernel/proc"
+	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
 )
 
 const opStatus = "status"

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/principal/cidr"
+	"github.com/brokerlab/brokerlab/internal/base/cidr"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

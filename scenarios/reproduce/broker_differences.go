@@ -10,7 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/internal/kafkaversion"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 )
 
 // brokerDifferences records how the checked broker turned out to differ from the lab file.

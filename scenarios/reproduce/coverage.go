@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclexplain"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 )
 
 // Coverage counts how many of a lab file's ACLs a run exercised. An ACL is exercised when a request that it matches was

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 )
 
 // subject is a certificate subject as openssl takes it, and names that ACLs might have for it, right or wrong.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
-	"github.com/brokerlab/brokerlab/internal/principal"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // The listener and the super user with which the lab creates its ACLs.

@@ -4,7 +4,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
 // patternSet is the set of the ACLs' resource patterns.

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
-	"github.com/brokerlab/brokerlab/internal/principal"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // policy holds everything that decides access on one broker. It is not modified once it is in use.

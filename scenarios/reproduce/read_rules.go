@@ -2,7 +2,7 @@ package reproduce
 
 import (
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 )
 
 // ReadRules reads a file of ACLs in any format of package aclfile, and detects the format. It returns an error if it

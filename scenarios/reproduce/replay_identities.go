@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 )
 
 // fallbackUser is the user of clients whose own principal is unknown, or cannot be reproduced in a lab.

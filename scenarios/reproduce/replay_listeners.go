@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/principal"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 var listenerName = regexp.MustCompile(`^[A-Z0-9_.-]{1,100}$`)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 )
 
 // requestPlanner collects the requests that a lab checks. Their number grows with the number of ACLs, not with the

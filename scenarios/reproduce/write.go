@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // YAML returns the whole lab as one file. For a large setup, that exceeds the size that package topology accepts: use

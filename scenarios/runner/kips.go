@@ -6,7 +6,7 @@ import (
 
 	"github.com/onsi/ginkgo/v2/types"
 
-	"github.com/brokerlab/brokerlab/internal/kafkaversion/kip"
+	"github.com/brokerlab/brokerlab/internal/observe/kip"
 )
 
 // linkedKIPs returns the sorted labels of the KIPs that have specs in this program.

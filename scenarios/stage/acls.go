@@ -15,7 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/internal/labclient"
+	"github.com/brokerlab/brokerlab/internal/lab/labclient"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/internal/labclient"
+	"github.com/brokerlab/brokerlab/internal/lab/labclient"
 )
 
 // brokerlab's broker responds to a change after it has applied it. Apache Kafka responds when its controller has stored

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/brokerlab/brokerlab/internal/testenv/testbinary"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv/testbinary"
 )
 
 // BinaryVariable is the environment variable with the path of the brokerlab binary that runs brokers and lab owner

@@ -8,7 +8,7 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
-	"github.com/brokerlab/brokerlab/internal/labclient"
+	"github.com/brokerlab/brokerlab/internal/lab/labclient"
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 // describeLockHolder returns the PID and command of the process that has locked a file, or a text saying that the

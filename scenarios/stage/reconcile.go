@@ -11,7 +11,7 @@ import (
 	"github.com/onsi/gomega/types"
 
 	"github.com/brokerlab/brokerlab/broker"
-	"github.com/brokerlab/brokerlab/internal/reconcile"
+	"github.com/brokerlab/brokerlab/internal/observe/reconcile"
 )
 
 // Reconcile compares the broker's connection list with the kernel's count, for each listener, including the stage's

@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
+	"github.com/brokerlab/brokerlab/internal/base/rootless"
+	"github.com/brokerlab/brokerlab/internal/lab/templab"
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
-	"github.com/brokerlab/brokerlab/internal/rootless"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 

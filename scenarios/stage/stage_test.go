@@ -7,7 +7,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"github.com/brokerlab/brokerlab/internal/reconcile"
+	"github.com/brokerlab/brokerlab/internal/observe/reconcile"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 

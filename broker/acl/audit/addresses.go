@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/principal/cidr"
+	"github.com/brokerlab/brokerlab/internal/base/cidr"
 )
 
 // Range is a contiguous range of addresses of one family, including First and Last. It need not be a CIDR range.

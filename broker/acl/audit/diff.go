@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/aclneeds"
+	"github.com/brokerlab/brokerlab/internal/kafka/aclneeds"
 )
 
 // Change describes the decisions for one principal and resource that differ between two policies. They differ in the

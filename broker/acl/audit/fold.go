@@ -6,7 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/principal/cidr"
+	"github.com/brokerlab/brokerlab/internal/base/cidr"
 )
 
 // Proof describes the check that ACLs match the same clients after their hosts were rewritten as before. Groups is the

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
 // lintTopicName checks a pattern without an asterisk against Kafka's rules for topic names (Topic.validate). If no

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
+	"github.com/brokerlab/brokerlab/internal/kafka/identity"
 )
 
 // Broker is one fake broker. Its fields must not be changed while it runs.

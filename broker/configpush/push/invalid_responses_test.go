@@ -17,7 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/configpush/push"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
+	"github.com/brokerlab/brokerlab/internal/kafka/identity"
 )
 
 // withBody returns a copy of a response frame in which body replaces everything after the correlation ID.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/configpush/push"
-	"github.com/brokerlab/brokerlab/internal/testenv/vendormock"
+	"github.com/brokerlab/brokerlab/internal/dev/vendormock"
 )
 
 func TestAnotherVendorGetsAPushOnlyWithANamedKey(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/configpush"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
+	"github.com/brokerlab/brokerlab/internal/kafka/identity"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
-	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
+	"github.com/brokerlab/brokerlab/internal/kafka/identity"
 )
 
 const keyAPIVersions = 18

@@ -16,7 +16,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
 // clientMetricsSource is Kafka's config source DYNAMIC_CLIENT_METRICS_CONFIG, for a value that is set on a

@@ -23,7 +23,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	principals "github.com/brokerlab/brokerlab/internal/principal"
+	principals "github.com/brokerlab/brokerlab/internal/kafka/principal"
 )
 
 // Endpoint is an address that is advertised to clients.

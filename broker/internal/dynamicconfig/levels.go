@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
 // Levels holds a broker's configs by the level at which they were set. The maps must not be modified.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
 // CheckNames validates the names and value types of the dynamic configs that a resource will have after a change. The

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
 // configValidator checks a value as Kafka's ConfigDef does. It returns an error message, or "" if the value is valid.

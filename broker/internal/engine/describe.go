@@ -10,7 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
 // planMetadata turns off automatic topic creation, which the API layer does with CreateTopics instead. It builds the

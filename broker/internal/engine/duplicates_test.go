@@ -13,7 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 const testPID = 77

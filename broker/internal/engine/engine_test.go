@@ -17,7 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 func TestAClientProducesAndConsumesInAGroup(t *testing.T) {

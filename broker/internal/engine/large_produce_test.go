@@ -16,7 +16,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 func TestLargeRecordsPassThroughAProxy(t *testing.T) {

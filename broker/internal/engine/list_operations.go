@@ -10,7 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
 // prepareConfigChanges returns the changes to one resource as kfake must get them, or the reason to reject them. The

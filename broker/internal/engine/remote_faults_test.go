@@ -23,7 +23,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // faultyNetwork connects a proxy broker to its upstream cluster and can be partitioned. As with a pulled cable, data is

@@ -16,7 +16,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // partialWriteConn simulates a failing connection: while its halt flag is set, Write writes only half of the buffer and

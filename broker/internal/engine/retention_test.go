@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // applyRetention runs one retention check on the current engine, as if at the given time.

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
 // planCreateTopics validates the names, counts, assignments and configs that kfake would accept unchecked, and adds the

@@ -3,7 +3,7 @@ package keystore
 import (
 	"crypto/x509"
 
-	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 )
 
 // DistinguishedName returns the certificate's subject as Kafka prints it: see [principal.Subject].

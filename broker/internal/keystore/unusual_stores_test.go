@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
-	"github.com/brokerlab/brokerlab/internal/tlsparams"
+	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 )
 
 // unusualPath returns the path of a file in testdata/unusual.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // issue creates a certificate with the given common name. If extensionID is not nil, the certificate has that

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // startWithBlockedLoop starts a server whose only loop is blocked in the handler until unblock is called. The loop's

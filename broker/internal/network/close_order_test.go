@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // quotaMutex returns the mutex under which q acquires and releases slots. The field is unexported, so it is reached by

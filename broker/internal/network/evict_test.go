@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // addListener adds another listener to the same server, and returns a testServer that dials it.

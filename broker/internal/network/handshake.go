@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/broker/internal/panics"
-	"github.com/brokerlab/brokerlab/internal/tlsparams/tlsstate"
+	"github.com/brokerlab/brokerlab/internal/base/tlsstate"
 )
 
 var errNoTLSConfig = errors.New("listener has no TLS configuration")

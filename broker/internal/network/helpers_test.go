@@ -23,7 +23,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // testTimeout is how long a test waits for an expected event.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // runOverPlaintextAndTLS runs test on a plaintext and on a TLS listener. Each run has its own server, with a new

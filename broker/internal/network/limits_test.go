@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 func TestSlotIsAcquiredBeforeAnyIOAndReleasedAfterTheClose(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // mutingHandler returns a handler that echoes each frame and mutes its connection for d.

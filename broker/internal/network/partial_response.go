@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/internal/nonblock"
+	"github.com/brokerlab/brokerlab/internal/base/nonblock"
 )
 
 // ReplyInParts is like [Conn.ReplyFrom] for a response that is not filled in yet. The caller then supplies it piece by

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 func TestResizeClosesOnlyTheConnectionsOfRetiredLoops(t *testing.T) {

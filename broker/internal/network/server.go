@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
-	"github.com/brokerlab/brokerlab/internal/tlsparams/tlsstate"
+	"github.com/brokerlab/brokerlab/internal/base/tlsstate"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // Server holds the listeners and connections of one broker. Its methods are

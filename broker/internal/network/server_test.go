@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 func TestConnReportsItsAddressesAndCounters(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // tryDialFrom connects from a local address. It returns nil on failure, which is expected under load.

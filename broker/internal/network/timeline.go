@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
-	"github.com/brokerlab/brokerlab/internal/nonblock"
+	"github.com/brokerlab/brokerlab/internal/base/nonblock"
 )
 
 // Timeline holds the times at which a connection reached each stage. A stage that it has not reached, or that does not

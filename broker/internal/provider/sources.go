@@ -9,8 +9,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/brokerlab/brokerlab/internal/javaprops"
-	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 )
 
 const javaPackage = "org.apache.kafka.common.config.provider."

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 )
 
 // JAASProperty is the Java system property that names a JAAS file.

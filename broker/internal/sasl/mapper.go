@@ -1,6 +1,6 @@
 package sasl
 
-import "github.com/brokerlab/brokerlab/internal/principal"
+import "github.com/brokerlab/brokerlab/internal/kafka/principal"
 
 // Mapper holds a listener's parsed ssl.principal.mapping.rules. The broker's exported configuration uses this type for
 // the rules.

@@ -46,7 +46,7 @@ const sourcesTemplate = `{{if and .Module (or .Module.Main .Module.Replace)}}{{.
 {{end}}{{end}}`
 
 // build returns the path of a brokerlab in Go's build cache, and watches its sources. It compiles and links only if
-// they have changed. internal/testenv/testbinary does the same for the tests outside e2e.
+// they have changed. internal/dev/testenv/testbinary does the same for the tests outside e2e.
 func build(ctx context.Context) (string, error) {
 	goCommand := func(args ...string) (string, error) {
 		var stderr strings.Builder

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 // missingDependency is in the skip message of a test that lacks Kafka, Java or a client library.

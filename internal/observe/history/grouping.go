@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // The keys that connections can be grouped by.

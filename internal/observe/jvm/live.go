@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/brokerlab/brokerlab/internal/kafkaagent"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaagent"
 )
 
 var histogramTotal = regexp.MustCompile(`(?m)^Total +\d+ +(\d+)\s*$`)

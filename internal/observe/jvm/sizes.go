@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/kafkaagent"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaagent"
 )
 
 // Sizes are the limits of a JVM's memory, in bytes.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/brokerlab/brokerlab/internal/kafkaagent"
-	"github.com/brokerlab/brokerlab/internal/kernel/proc"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaagent"
 )
 
 // A heap is full if so many full collections in a row have left this share of the old generation in use. A JVM can spend minutes

@@ -20,8 +20,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
 // Unknown is a count that could not be read.

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
 // usage is the kernel's count of the sockets that a broker has accepted on its listeners. Its methods accept nil, which knows nothing.

@@ -3,8 +3,8 @@ package kafkalist
 import (
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/kafkaagent"
-	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaagent"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 )
 
 // SourceAssumed is the PrincipalSource of a principal that the user's rules gave in place of a custom principal builder.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/kafkaagent"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaagent"
 )
 
 // agentReads is the most readings of the agent in one listing.

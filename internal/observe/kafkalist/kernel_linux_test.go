@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // TestMain turns the test binary into a process to list where BROKERLAB_TEST_SERVER is set.

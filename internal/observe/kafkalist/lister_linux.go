@@ -12,9 +12,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/kafkaagent"
-	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
-	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/base/sockdiag"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaagent"
+	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
 )
 
 // Accounting is eBPF accounting of the process's network namespace. It returns an error for a port that it does not count.

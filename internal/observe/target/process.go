@@ -7,8 +7,8 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
-	"github.com/brokerlab/brokerlab/internal/principal"
 )
 
 // Process stands for an Apache Kafka process whose connections can be listed. For a node of a lab, it follows the node

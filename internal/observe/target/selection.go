@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 )
 
 // KafkaUse says what a command can do with Apache Kafka.

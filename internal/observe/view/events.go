@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // EventDetail describes event e of connection c for display next to the event's time and name. previousTime is the time

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/history"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // The columns of [Groups] and [Clients] that each table has, or can be sorted by.

@@ -12,12 +12,12 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/history"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/snapshot"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
-	"github.com/brokerlab/brokerlab/internal/snapshot"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // Query selects, groups and sorts connections. It is filled from the flags of `brokerlab connections list` or from the

@@ -23,8 +23,8 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
 
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile"
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
-	"github.com/brokerlab/brokerlab/internal/scenariofile"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/aclneeds"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
+	"github.com/brokerlab/brokerlab/internal/kafka/aclneeds"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
@@ -51,14 +51,14 @@ func TestNoOtherACLDecidesARequest(t *testing.T) {
 	})
 }
 
-// comparison checks whether brokers authorize requests as the table in internal/aclneeds predicts. It is used for one
+// comparison checks whether brokers authorize requests as the table in internal/kafka/aclneeds predicts. It is used for one
 // broker after another.
 type comparison struct {
 	permissionsFor permissionChooser
 	reference      map[string]results // results of the default Kafka version, keyed by the name of the table's row
 }
 
-// runKafka starts this version of Apache Kafka, and checks the table in internal/aclneeds and the ACL tools against
+// runKafka starts this version of Apache Kafka, and checks the table in internal/kafka/aclneeds and the ACL tools against
 // Kafka's results. It stores the results of the default version in c.reference.
 func (c comparison) runKafka(t *testing.T, version string) {
 	t.Helper()
@@ -77,7 +77,7 @@ func (c comparison) runKafka(t *testing.T, version string) {
 }
 
 // runBrokerlab starts brokerlab's broker with these properties, and compares the broker's results with the table in
-// internal/aclneeds and with Kafka's results in c.reference.
+// internal/kafka/aclneeds and with Kafka's results in c.reference.
 func (c comparison) runBrokerlab(t *testing.T, properties ...string) {
 	t.Helper()
 	cl := newClient(t, startBrokerlab(t, properties...))
@@ -95,7 +95,7 @@ func (c comparison) runBrokerlab(t *testing.T, properties ...string) {
 	})
 }
 
-// run sends the request of each row of the table in internal/aclneeds to a broker under generated ACL sets, and
+// run sends the request of each row of the table in internal/kafka/aclneeds to a broker under generated ACL sets, and
 // compares the outcomes with the table. It then passes each row's results to extraCheck. It logs the rows that it could
 // not check, and fails if the broker advertises an API that the table lacks. version is the Kafka version that the
 // broker should behave like.

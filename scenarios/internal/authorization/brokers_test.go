@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker"
-	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
-	"github.com/brokerlab/brokerlab/internal/testenv"
-	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv/testkafka"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalog"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 

@@ -1,4 +1,4 @@
-// Package authorization has only tests. They send each request of the table in internal/aclneeds under generated sets
+// Package authorization has only tests. They send each request of the table in internal/kafka/aclneeds under generated sets
 // of ACLs, to Apache Kafka and to brokerlab's broker. They compare the outcomes with the table and with what the ACL
 // tools conclude.
 //

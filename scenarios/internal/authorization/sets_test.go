@@ -11,7 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
-	"github.com/brokerlab/brokerlab/internal/aclneeds"
+	"github.com/brokerlab/brokerlab/internal/kafka/aclneeds"
 )
 
 // sender is the principal of every set. On a broker, each set has its own user instead.

@@ -9,12 +9,12 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
-	"github.com/brokerlab/brokerlab/internal/aclneeds"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
-	"github.com/brokerlab/brokerlab/internal/acltools/acltraffic"
-	"github.com/brokerlab/brokerlab/internal/kafkaversion"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclexplain"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/acltraffic"
+	"github.com/brokerlab/brokerlab/internal/kafka/aclneeds"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 )
 
 // kafkaObservation holds Kafka's results and log lines for one row's request. Its methods check the ACL tools against
@@ -30,7 +30,7 @@ func (s aclSet) setup() *aclsource.Setup {
 	return &aclsource.Setup{ACLs: s, Version: kafkaversion.Default(), Config: &serverconfig.Config{}}
 }
 
-// rowsForAPI returns the rows of the table in internal/aclneeds that describe the API with this name.
+// rowsForAPI returns the rows of the table in internal/kafka/aclneeds that describe the API with this name.
 func rowsForAPI(api string) (rows []aclneeds.Request) {
 	if api == "ListClientMetricsResources" { // the name of ListConfigResources in Kafka 3.9
 		api = "ListConfigResources"
@@ -43,7 +43,7 @@ func rowsForAPI(api string) (rows []aclneeds.Request) {
 	return rows
 }
 
-// checkLogs reads Kafka's new log lines into o.logged. It verifies three things about the table in internal/aclneeds:
+// checkLogs reads Kafka's new log lines into o.logged. It verifies three things about the table in internal/kafka/aclneeds:
 // the table lists every authorization check that Kafka logged, is right about whether the controller performs checks,
 // and is right about which denials are logged.
 func (o *kafkaObservation) checkLogs(t *testing.T, k *kafkaCluster) {

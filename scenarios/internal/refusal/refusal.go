@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/internal/base/machine"
 )
 
 //nolint:gochecknoglobals // a fleet has no reference to the spec that uses it

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/kernel/machine"
+	"github.com/brokerlab/brokerlab/internal/base/machine"
 )
 
 // Patterns that recognize symptoms in Gomega's messages and in the logs of nodes. In the log of brokerlab's broker they

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
 // kfake ends the process if a response has a string that is too long for the protocol, so it must not load one. Earlier

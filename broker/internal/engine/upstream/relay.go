@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
-	"github.com/brokerlab/brokerlab/internal/nonblock"
+	"github.com/brokerlab/brokerlab/internal/base/nonblock"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
-	"github.com/brokerlab/brokerlab/internal/nonblock"
+	"github.com/brokerlab/brokerlab/internal/base/nonblock"
 )
 
 // fakeRelay is a [link.Relay] that collects the bytes that a client would receive in its "got" field.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
-	"github.com/brokerlab/brokerlab/internal/tlsparams"
+	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
-	"github.com/brokerlab/brokerlab/internal/nonblock"
+	"github.com/brokerlab/brokerlab/internal/base/nonblock"
 )
 
 const (

@@ -6,10 +6,10 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclimpact"
-	"github.com/brokerlab/brokerlab/internal/condition"
-	"github.com/brokerlab/brokerlab/internal/snapshot"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclimpact"
+	"github.com/brokerlab/brokerlab/internal/observe/snapshot"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // impactReport is the result of acls diff --connections.

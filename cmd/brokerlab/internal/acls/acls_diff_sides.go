@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclimpact"
-	"github.com/brokerlab/brokerlab/internal/acltools/tfplan"
-	"github.com/brokerlab/brokerlab/internal/snapshot"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclimpact"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/tfplan"
+	"github.com/brokerlab/brokerlab/internal/observe/snapshot"
 )
 
 // newSettings reports whether a flag gives settings that apply only after the change.

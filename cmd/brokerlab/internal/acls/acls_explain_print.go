@@ -8,10 +8,10 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
-	"github.com/brokerlab/brokerlab/internal/kafkaversion"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclexplain"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 )
 
 // textRow is a text that is wrapped to the right of its lead.

@@ -14,10 +14,10 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/dev/browsertest"
-	"github.com/brokerlab/brokerlab/internal/kafkaversion"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 )
 
 func openMatrix(t *testing.T, b *browsertest.Browser, s *aclsource.Setup, width int64) {

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/labconfig/labcopy"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/labcopy"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // loadProperties makes the broker of --properties the base of the brokers to start. Without --target, that is Apache

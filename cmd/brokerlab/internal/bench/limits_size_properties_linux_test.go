@@ -3,7 +3,7 @@ package bench
 import (
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 func TestAListenerThatOnlyClientsUseIsSized(t *testing.T) {

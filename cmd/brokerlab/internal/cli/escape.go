@@ -3,7 +3,7 @@ package cli
 import (
 	"io"
 
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 // Escaping returns w, or for a terminal a writer that applies [ShownLines] to each write. Scripts get the bytes unchanged.

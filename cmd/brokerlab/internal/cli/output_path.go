@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/internal/javaprops"
-	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
+	"github.com/brokerlab/brokerlab/internal/base/outfile"
+	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 )
 
 // CheckOutputPath returns an error if the file that flag names cannot be written. Commands call it before they start their work.

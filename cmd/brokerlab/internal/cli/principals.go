@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 )
 
 // AddAssumedPrincipals adds the flag that states what a custom principal builder does. Without it, rules stays nil.

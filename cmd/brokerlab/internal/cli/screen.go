@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 // screenHeight is the height of a terminal that does not report its size.

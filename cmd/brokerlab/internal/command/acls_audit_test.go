@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 func TestACLToolsExitWithDocumentedStatusAndFitATerminal(t *testing.T) {

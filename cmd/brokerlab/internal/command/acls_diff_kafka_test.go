@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 func TestLongACheckOnKafkaNeedsTheInputOfItsDedicatedController(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
-	"github.com/brokerlab/brokerlab/internal/aclneeds"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
+	"github.com/brokerlab/brokerlab/internal/kafka/aclneeds"
 )
 
 // generatedLog is an authorizer log of random requests from the table of package aclneeds, decided by random ACLs. If

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/internal/testenv"
-	"github.com/brokerlab/brokerlab/internal/testenv/testkafka"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv/testkafka"
 )
 
 // The ACLs are created on Kafka 4.3.0. Then 4.4.0 runs on the same data, first at the old metadata.version and then at its own.

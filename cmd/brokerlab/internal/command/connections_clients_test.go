@@ -11,8 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/history"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // brokerWithClients returns one of three fake brokers, with the connections of 900 producers and of 40 consumers in

@@ -14,8 +14,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/brokerlab/brokerlab/internal/kafkaagent"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaagent"
 	"github.com/brokerlab/brokerlab/netlab/netns"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 func TestHelpFitsATerminal(t *testing.T) {

@@ -25,10 +25,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
-	"github.com/brokerlab/brokerlab/internal/kernel"
-	"github.com/brokerlab/brokerlab/internal/kernelsource"
-	"github.com/brokerlab/brokerlab/internal/reconcile"
-	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
+	"github.com/brokerlab/brokerlab/internal/observe/kernel"
+	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/observe/reconcile"
 )
 
 func needSeeding(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/rootless"
+	"github.com/brokerlab/brokerlab/internal/base/rootless"
 )
 
 // labFlags says with which flags a command builds a temporary lab.

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/kafkaagent/pushjar"
-	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
+	"github.com/brokerlab/brokerlab/internal/base/outfile"
+	"github.com/brokerlab/brokerlab/internal/kafka/pushjar"
 )
 
 func newClientsJar(env cli.Env) *cobra.Command {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/configpush/advice"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 type clientsLintOptions struct {

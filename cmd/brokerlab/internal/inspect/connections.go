@@ -10,8 +10,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/snapshot"
 	"github.com/brokerlab/brokerlab/internal/observe/view"
-	"github.com/brokerlab/brokerlab/internal/snapshot"
 )
 
 // connectionsOptions holds the flags of brokerlab connections list.

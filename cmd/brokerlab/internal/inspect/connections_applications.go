@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/kafkaversion"
-	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalog"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 )
 
 // loggedApplication is an entry of connections clients --log. Without Requests it is a principal of the authorizer log.

@@ -15,11 +15,11 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/condition"
-	"github.com/brokerlab/brokerlab/internal/kafkaversion"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
-	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalog"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // applicationReport is the document of connections clients --log.

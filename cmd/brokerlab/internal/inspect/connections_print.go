@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/snapshot"
 	"github.com/brokerlab/brokerlab/internal/observe/view"
-	"github.com/brokerlab/brokerlab/internal/snapshot"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // jsonList is the output of connections list --format json. Errors lists the brokers that failed.

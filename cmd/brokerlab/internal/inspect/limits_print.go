@@ -11,9 +11,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // JSONLimits is the output of limits show --format json. Errors lists the brokers that failed.

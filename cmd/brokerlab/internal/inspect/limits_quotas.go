@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 // Quotas that were read from Apache Kafka have no usage: InUse is NaN, and ThrottledCount is negative.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 // printedQuotas returns the tables and the JSON.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 func newLimitsWatch(env cli.Env) *cobra.Command {

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // listenersHelp describes the table of [listenerScreen].

@@ -13,9 +13,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/kernel"
-	"github.com/brokerlab/brokerlab/internal/labconfig/doctor"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/lab/doctor"
+	"github.com/brokerlab/brokerlab/internal/observe/kernel"
 )
 
 // NewDoctor returns the command brokerlab doctor.

@@ -19,10 +19,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/observe/reconcile"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
-	"github.com/brokerlab/brokerlab/internal/reconcile"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/brokerlab/brokerlab"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/examples"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
-	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
+	"github.com/brokerlab/brokerlab/internal/base/outfile"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 func listExamples(w io.Writer, f cli.Format) error {

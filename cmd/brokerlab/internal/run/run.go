@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
-	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
+	"github.com/brokerlab/brokerlab/internal/base/outfile"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	_ "github.com/brokerlab/brokerlab/scenarios/accounting" // registers its specs
 	_ "github.com/brokerlab/brokerlab/scenarios/acl"        // registers its specs
 	_ "github.com/brokerlab/brokerlab/scenarios/cluster"    // registers its specs

@@ -1,0 +1,125 @@
+package aclexplain
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclimpact"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/acltraffic"
+)
+
+// ReviewOptions are the options of [LintReview].
+type ReviewOptions struct {
+	DualStack bool
+	Traffic   *acltraffic.Traffic // nil does not look for unused ACLs
+	IsCluster bool                // the ACLs are a cluster's, so none is a result too
+	Progress  func(done, of int)
+}
+
+// Verdict holds the result of reviewing a change: the lint findings, and any reasons why the review is incomplete.
+type Verdict struct {
+	LintResult
+
+	Unproven []string // why the review cannot pass even without findings
+}
+
+// LintReview checks the new side of a review. If there is an old side, what that has too does not count.
+func LintReview(review *aclsource.Review, o ReviewOptions) Verdict {
+	lint := func(s *aclsource.Setup) LintResult {
+		result := Lint(s, o.DualStack, o.Progress)
+		if o.Traffic != nil {
+			result = result.WithUnused(s, o.Traffic)
+		}
+		return result
+	}
+	after := review.After
+	v := Verdict{LintResult: lint(after)}
+	unchecked := after.Unchecked()
+	switch {
+	case review.Before != nil && !review.IsNew:
+		old := lint(review.Before)
+		for b := range old.unseen {
+			delete(v.unseen, b)
+		}
+		v.dropOld(old.Findings, review)
+		for _, doubt := range review.Doubts {
+			if doubt.Unchecked {
+				v.Unproven = append(v.Unproven, doubt.Text)
+			}
+		}
+		if hasNewRange(review) && !after.Version.Known {
+			v.Unproven = append(v.Unproven, "whether the new CIDR hosts match anybody, which needs Kafka 4.4: give --kafka-version")
+		}
+		if len(v.Unproven) > 0 {
+			unchecked = v.Unproven
+		}
+	case errors.Is(after.Unclear, fs.ErrNotExist): // a checkout has no env_file, so the settings are absent rather than wrong
+		v.Unproven = after.Unread
+	default:
+		v.Unproven = unchecked
+	}
+	if len(after.ACLs)+len(after.Unread) == 0 && !o.IsCluster {
+		const none = "the files have no ACLs: name those that do, or check the command that wrote them"
+		v.Unproven = append(v.Unproven, none)
+		unchecked = append(unchecked, none)
+	}
+	v.noteUnchecked(unchecked)
+	v.Notes = append(v.Notes, review.Notes...)
+	if len(v.unseen) > 0 {
+		v.Unproven = append(slices.Clip(v.Unproven), "the logs could not show the use of "+textfmt.Plural(len(v.unseen), "ACL"))
+	}
+	return v
+}
+
+// hasNewRange reports whether a change adds an ACL with a CIDR host.
+func hasNewRange(review *aclsource.Review) bool {
+	return len(aclimpact.Sides(*review).AddedRanges()) > 0
+}
+
+func (v *Verdict) noteUnchecked(unchecked []string) {
+	const most = 10
+	for _, text := range unchecked[:min(len(unchecked), most)] {
+		v.Notes = append(v.Notes, "Not checked: "+text+".")
+	}
+	if more := len(unchecked) - most; more > 0 {
+		v.Notes = append(v.Notes, "Not checked: "+textfmt.Plural(more, "more file")+", which the warnings name.")
+	}
+}
+
+// dropOld removes the findings that the old side has as often in the same file. If one side has borrowed the settings of
+// the other, no finding about them is known to be old.
+func (v *Verdict) dropOld(old []Finding, review *aclsource.Review) {
+	type key struct {
+		code                audit.Code
+		subject, text, file string
+	}
+	keyOf := func(f Finding, side *aclsource.Setup) key {
+		if f.Rule < 0 {
+			return key{code: f.Code, subject: f.Subject, text: f.Text}
+		}
+		file, _ := filepath.Rel(side.From, f.File)               // both are relative, or both absolute
+		return key{code: f.Code, subject: f.Subject, file: file} // its text may name other ACLs
+	}
+	borrowed := review.Before.Config == review.After.Config
+	counts := map[key]int{}
+	for _, f := range old {
+		if f.Rule >= 0 || !borrowed {
+			counts[keyOf(f, review.Before)]++
+		}
+	}
+	all := v.Count()
+	v.Findings = slices.DeleteFunc(v.Findings, func(f Finding) bool {
+		k := keyOf(f, review.After)
+		counts[k]--
+		return counts[k] >= 0
+	})
+	if n := all - v.Count(); n > 0 {
+		v.Notes = append(v.Notes, fmt.Sprintf("Not shown: %s that the base has too. lint without --base lists them.", textfmt.Plural(n, "finding")))
+	}
+}

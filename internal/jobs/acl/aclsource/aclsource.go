@@ -1,0 +1,234 @@
+// Package aclsource loads everything that decides access: ACLs from files or from a live cluster, the broker properties
+// and the Kafka version. It never runs a file.
+//
+// Each part of a file falls into one of four classes:
+//   - It is evaluated, as ACLs or settings.
+//   - It does not affect access. Package filekind must know that from the file's kind.
+//   - It is a gap: it may hold ACLs that were not read.
+//   - It is a passage: it may affect access, and is compared only as text.
+//
+// [LoadReview] reports a [Doubt] for each passage that has changed, for any change beside a gap, and for a change of one file
+// that another may hide. docs/review-acls.md has the rule.
+package aclsource
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
+)
+
+// Options selects the sources of a [Setup]. At most one of Files and Cluster may be set.
+type Options struct {
+	Files   []string  // files and directories; "-" stands for Stdin
+	Format  string    // the format of all files; "" detects each file's format
+	Exclude []string  // patterns for files to skip in directories
+	Stdin   io.Reader // used only if Files contains "-"
+
+	// a live cluster to read; the caller closes the client, and sets a timeout through the context
+	Cluster     *kgo.Client
+	ClusterName string // for messages, usually the bootstrap servers
+
+	Properties    string   // the path of a broker's config file; "" uses the config file among Files, if there is one
+	Service       string   // selects a broker if Properties defines several
+	Overrides     []string // KEY=VALUE pairs that replace values of the Properties file
+	SuperUsers    string   // added to super.users
+	AllowEveryone bool     // sets allow.everyone.if.no.acl.found
+	KafkaVersion  string   // the value of --kafka-version, or ""
+
+	// CopyOnly is for callers that do not depend on the Kafka version of a live cluster, which is then not requested.
+	CopyOnly bool
+	// IgnoreSettings disables the search for broker settings in Files.
+	IgnoreSettings bool
+	// Review is set by callers that report [Setup.Unread] and [Setup.Unclear] themselves. Problems with the files in a
+	// directory then cause no error.
+	Review bool
+
+	hasBase          bool // the files are compared with a git revision
+	optionalService  bool // it is no error if Service is set but there are no broker settings
+	propertiesInside bool // Properties is relative to Files, even if the working directory has such a file
+	// the proposed change specifies new broker settings, so the settings in Files are ignored
+	replacesSettings bool
+	comparedFiles    []string          // in a comparison, the Files of the other side
+	leftOut          map[string]string // paths below the directory that are treated as absent, each with the reason
+}
+
+// Setup holds everything that decides access to a cluster: its ACLs, broker settings and Kafka version.
+type Setup struct {
+	From    string        // the names of the files or of the cluster, for messages
+	ACLs    []acl.Binding // as stored, in the order of the files; evaluate them through [Setup.Policy]
+	Entries []Entry       // the same ACLs with their files and lines
+
+	Read, ReadInPart, Skipped []File // the input files, by how much of each was read; see [Setup.Summary]
+	// one message, with location and reason, for each file that may hold ACLs that were not read
+	Unread []string
+	// reasons why the ACLs read may allow more than applying the files would; if any, do not copy them to a cluster
+	Uncertain    []string
+	Unclear      error  // set if the files define a broker but its settings cannot be determined
+	SettingsFrom string // the file that Config is from, or ""
+
+	KafkaUsers   aclfile.KafkaUsers // the fields of Strimzi KafkaUser resources other than their ACLs
+	IgnoredUsers []IgnoredUser
+
+	Config        *serverconfig.Config // never nil; holds Kafka's defaults if no broker properties were given
+	SuperUsers    map[string]struct{}  // from Config and from the options
+	AllowEveryone bool                 // set by Config or by the options
+	Version       kafkaversion.Version
+	Warnings      []string // messages for the caller to print on standard error
+
+	isLive      bool   // the ACLs are a running cluster's
+	settingsDir string // the absolute directory of SettingsFrom
+}
+
+// File is a file of a setup.
+type File struct {
+	Path string
+	Note string // what was read from it, or why it was skipped
+}
+
+// What can be read from a file.
+const (
+	roleACLs     = "ACLs"
+	roleSettings = "settings"
+)
+
+// IsACLs reports whether the entry is for the ACLs of the file, and not for another part of it.
+func (f File) IsACLs() bool { return f.Note == roleACLs }
+
+// Policy returns the setup for evaluation under its Kafka version. Before 4.4 the CIDR hosts of the policy are marked: see
+// [acl.WithoutCIDRMatching].
+func (s *Setup) Policy() *audit.Policy {
+	return &audit.Policy{Rules: s.Version.Effective(s.ACLs), SuperUsers: s.SuperUsers, AllowEveryone: s.AllowEveryone}
+}
+
+// Load reads a setup. The error joins the problems of all files.
+func Load(ctx context.Context, o Options) (*Setup, error) {
+	if o.Cluster != nil && len(o.Files) > 0 {
+		return nil, errors.New("the ACLs must come from either files or a cluster")
+	}
+	r, err := newReader(o)
+	if err == nil {
+		err = r.read(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r.Setup, nil
+}
+
+// read fills the setup.
+func (r *reader) read(ctx context.Context) error {
+	o := r.options
+	r.readFiles()
+	settingsErr := r.findSettings()
+	if settingsErr == nil {
+		settingsErr = r.readSettings(o)
+	}
+	r.checkKafkaUsers()
+	err := errors.Join(settingsErr, r.refusals())
+	if err != nil {
+		return err
+	}
+	r.judgeSettings()
+	r.judgeUnparsed()
+	r.checkTemplates()
+	r.listFiles()
+	if len(r.Entries)+len(r.candidates)+len(r.Unread) == 0 {
+		for _, path := range o.Files {
+			r.warn((&input{path: path}).name() + " has no ACLs")
+		}
+	}
+	if o.Cluster != nil {
+		return r.readCluster(ctx, o)
+	}
+	r.ACLs = Bindings(r.Entries)
+	r.Version, err = kafkaversion.ForFiles(o.KafkaVersion, r.Config)
+	return err
+}
+
+// readSettings applies Config and the options. Without a Config, it takes Kafka's defaults.
+func (s *Setup) readSettings(o Options) (err error) {
+	if s.Config == nil {
+		if o.optionalService || s.Unclear != nil {
+			o.Service = ""
+		}
+		if s.Config, err = serverconfig.LoadService("", o.Service, o.Overrides); err != nil {
+			return err
+		}
+	}
+	s.Warnings = slices.Concat(s.Config.Warnings, AuthorizerWarnings(s.Config), s.Warnings)
+	s.AllowEveryone = o.AllowEveryone || s.Config.AllowEveryone
+	var errs []error
+	if s.SuperUsers, err = acl.ParseSuperUsers(s.Config.SuperUsers); err != nil {
+		errs = append(errs, fmt.Errorf("%s: super.users: %w", s.Config.Where("super.users"), err))
+	}
+	more, err := acl.ParseSuperUsers(o.SuperUsers)
+	if err != nil {
+		errs = append(errs, fmt.Errorf("--super-users: %w", err))
+	}
+	maps.Copy(s.SuperUsers, more)
+	return errors.Join(errs...)
+}
+
+const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+// CustomAuthorizer reports whether a broker has an authorizer that is not one of Kafka's own.
+func CustomAuthorizer(c *serverconfig.Config) bool {
+	return !slices.Contains([]string{
+		"", standardAuthorizer, "kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer",
+	}, c.Authorizer)
+}
+
+// NoAuthorizer is the warning for a broker without an authorizer.
+const NoAuthorizer = "the properties set listeners but no authorizer.class.name: such a broker ignores ACLs and allows every request"
+
+// AuthorizerWarnings warns if a broker with this configuration may not enforce ACLs as package acl does.
+func AuthorizerWarnings(c *serverconfig.Config) []string {
+	switch {
+	case c.ListenersSet && c.IgnoresACLs():
+		return []string{NoAuthorizer}
+	case c.ListenersSet && c.Authorizer == "":
+		return []string{"--set gives listeners but no authorizer.class.name: the results assume Kafka's StandardAuthorizer"}
+	case !CustomAuthorizer(c):
+		return nil
+	}
+	return []string{fmt.Sprintf("authorizer.class.name is %.100q, which may decide differently: the results assume Kafka's StandardAuthorizer", c.Authorizer)}
+}
+
+func (s *Setup) readCluster(ctx context.Context, o Options) (err error) {
+	s.From = o.ClusterName
+	s.isLive = true
+	if s.ACLs, err = admin.New(o.Cluster).DescribeACLs(ctx); err != nil {
+		return fmt.Errorf("list the ACLs of %s: %w", o.ClusterName, err)
+	}
+	s.Entries = make([]Entry, len(s.ACLs))
+	for i, b := range s.ACLs {
+		s.Entries[i].Binding = b
+	}
+	if o.CopyOnly {
+		s.Version = kafkaversion.Default()
+		return nil
+	}
+	version, warnings, err := kafkaversion.ForCluster(ctx, o.Cluster, o.ClusterName, o.KafkaVersion)
+	if err != nil {
+		return err
+	}
+	if version.Mixed && o.KafkaVersion == "" && acl.CountCIDR(s.ACLs) > 0 {
+		return fmt.Errorf("%s; the cluster has CIDR ACLs, so decisions depend on the broker: select one side with --kafka-version",
+			strings.Join(warnings, "; "))
+	}
+	s.Version, s.Warnings = version, append(s.Warnings, warnings...)
+	return nil
+}

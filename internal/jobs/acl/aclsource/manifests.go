@@ -1,0 +1,221 @@
+package aclsource
+
+import (
+	"bytes"
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
+)
+
+// kubernetes is the resources that refer to each other across files.
+type kubernetes struct {
+	users      []kafkaUser
+	clusters   []resource
+	workloads  []resource
+	unknown    []resource                   // those of a kind that is not read
+	names      map[string]bool              // the cached words of [reader.isSecretOfKafka]
+	configMaps map[string]map[string]string // nil for a name that has different definitions
+}
+
+// resource is a Kubernetes resource.
+type resource struct {
+	file *input
+	node *yaml.Node
+}
+
+// field returns the node at a path of keys. It is the zero node if there is none.
+func (res resource) field(keys ...string) *yaml.Node {
+	n := res.node
+	for _, key := range keys {
+		var fields map[string]yaml.Node
+		_ = n.Decode(&fields) // what is no mapping has no fields
+		n = new(fields[key])
+		if n.Alias != nil {
+			n = n.Alias
+		}
+	}
+	return n
+}
+
+func (res resource) name() string { return res.field("metadata", "name").Value }
+
+var (
+	kafkaResource = regexp.MustCompile(`(?m)kind["']?: *["']?Kafka["']?\s*($|[,}#])`)
+	writtenKind   = regexp.MustCompile(`(?m)^kind: *["']?([^\s"']*)`)
+	grantingKind  = regexp.MustCompile(`(?i)acl$|accesscontrol|rolebinding$|^kafkauser`)
+	strimziCAName = regexp.MustCompile(`-(clients|cluster)-ca`)
+	groupOfRBAC   = regexp.MustCompile(`authorization\.(k8s|openshift)\.io/`)
+)
+
+// loadACLs reads a file with package aclfile, and accounts for each Kubernetes resource in it.
+func (r *reader) loadACLs(in *input, format aclfile.Format) (*aclfile.File, error) {
+	var users []kafkaUser
+	var others []resource
+	r.set.Visit = func(n *yaml.Node) {
+		if res := (resource{in, n}); res.field("kind").Value == "KafkaUser" {
+			users = append(users, kafkaUserOf(res))
+		} else {
+			others = append(others, res)
+		}
+	}
+	file, err := r.set.Load(bytes.NewReader(in.text), in.name(), format)
+	r.set.Visit = nil
+	if err != nil {
+		return nil, err
+	}
+	if len(users) > 0 {
+		in.addRole(roleACLs)
+	}
+	r.kubernetes.users = append(r.kubernetes.users, users...)
+	for _, res := range others {
+		r.addResource(res)
+	}
+	return file, nil
+}
+
+func (r *reader) parseManifest(in *input) error {
+	known := len(r.kubernetes.clusters)
+	var format aclfile.Format // a Terraform state can have manifests too
+	if r.format == aclfile.Strimzi {
+		format = r.format
+	}
+	file, err := r.loadACLs(in, format)
+	mayHaveCluster := err != nil && bytes.Contains(in.text, []byte("kafka.strimzi.io/")) && kafkaResource.Match(in.text)
+	if mayHaveCluster || len(r.kubernetes.clusters) > known {
+		r.addCandidates(in)
+	}
+	switch {
+	case err != nil:
+		return in.skipManifest(err)
+	case len(file.Entries) > 0:
+		in.addRole(roleACLs)
+	case in.found() && len(in.roles) == 0 && !file.Partial:
+		file.Warnings = nil // the summary names the file
+	}
+	r.keepACLs(in, file)
+	return nil
+}
+
+// skipManifest covers a file that cannot be parsed, such as a Helm template. It returns err if the file may have ACLs.
+func (in *input) skipManifest(err error) error {
+	if !in.found() || filekind.HasACLs(in.text) {
+		return err
+	}
+	for _, match := range writtenKind.FindAllStringSubmatch(string(in.text), -1) {
+		if kind := match[1]; !filekind.IsPlainResource(kind) && grantingKind.MatchString(kind) {
+			return err
+		}
+	}
+	in.skipped = notUnderstood
+	in.addWhole(Uncompared, "a template or an invalid manifest (render Helm files first)")
+	return nil
+}
+
+// addResource accounts for a resource that is no KafkaUser.
+func (r *reader) addResource(res resource) {
+	in := res.file
+	kind := res.field("kind").Value
+	group := res.field("apiVersion").Value
+	switch {
+	case kind == "Kafka" && strings.HasPrefix(group, "kafka.strimzi.io/"):
+		r.kubernetes.clusters = append(r.kubernetes.clusters, res)
+	case kind == "ConfigMap", kind == "Secret":
+		r.addData(res, kind == "Secret")
+	case filekind.IsWorkload(kind):
+		r.kubernetes.workloads = append(r.kubernetes.workloads, res)
+		r.checkFields(in, res.field("spec"), "containers.command", "containers.args", "initContainers.command", "initContainers.args")
+	case grantingKind.MatchString(kind) && !groupOfRBAC.MatchString(group):
+		r.addGap(in, gap{message: fmt.Sprintf("%s: the permissions in resources of kind %.40q are not read", in.place(res.node.Line), kind)})
+	case !filekind.IsPlainResource(kind) && !filekind.IsPlainGroup(group):
+		r.kubernetes.unknown = append(r.kubernetes.unknown, res)
+		in.skipped = notUnderstood
+		in.addPassage(res.node.Line, Uncompared, fmt.Sprintf("a resource of kind %.40q, which is not read", kind), canonical(res.node))
+		r.checkFields(in, res.node)
+	}
+}
+
+// addData treats each entry of a ConfigMap or Secret as a file, or as a variable if it is one short line.
+func (r *reader) addData(res resource, isSecret bool) {
+	values := map[string]string{}
+	for _, section := range []string{"data", "stringData", "binaryData"} {
+		isEncoded := section == "binaryData" || (isSecret && section == "data")
+		var entries map[string]yaml.Node
+		if n := res.field(section); n.Decode(&entries) != nil {
+			r.addGap(res.file, gap{message: fmt.Sprintf("%s: %s is not read: want a mapping with each key once", res.file.place(n.Line), section)})
+		}
+		for _, key := range slices.Sorted(maps.Keys(entries)) {
+			n := new(entries[key])
+			if n.Alias != nil {
+				n = n.Alias
+			}
+			values[key] = n.Value
+			if decoded, err := base64.StdEncoding.DecodeString(n.Value); isEncoded && err == nil {
+				values[key] = string(decoded)
+			}
+			res.embedEntry(n, key, values[key], isSecret)
+		}
+	}
+	if !isSecret {
+		r.kubernetes.addConfigMap(res.name(), values)
+	}
+}
+
+var fileExtension = regexp.MustCompile(`\.(sh|py|ya?ml|json|csv|txt|conf|properties)$`)
+
+func (res resource) embedEntry(n *yaml.Node, key, text string, isSecret bool) {
+	line := n.Line
+	if n.Style == yaml.LiteralStyle || n.Style == yaml.FoldedStyle {
+		line++
+	}
+	kind := filekind.Of(key, []byte(text))
+	isFile := strings.Contains(strings.TrimSpace(text), "\n") || fileExtension.MatchString(key)
+	switch {
+	case kind == filekind.Script, kind == filekind.ACLs:
+	case isSecret && (kind == filekind.Unknown || !isFile):
+		kind = filekind.Credentials
+	case !isFile:
+		kind = filekind.Variables
+		text = key + "=" + text
+	}
+	res.file.embed(line, container.ConfigMapPath(res.name(), key), text, kind)
+}
+
+func (k *kubernetes) addConfigMap(name string, values map[string]string) {
+	if k.configMaps == nil {
+		k.configMaps = map[string]map[string]string{}
+	}
+	if first, twice := k.configMaps[name]; name == "" || (twice && !maps.Equal(first, values)) {
+		values = nil
+	}
+	k.configMaps[name] = values
+}
+
+// parsePods adds the containers of the workloads, once all ConfigMaps are known.
+func (r *reader) parsePods() {
+	configMaps := func(name string) map[string]string { return r.kubernetes.configMaps[name] }
+	for _, res := range r.kubernetes.workloads {
+		services, err := container.ParsePod(res.file.name(), res.node, configMaps)
+		if err != nil {
+			res.file.embed(res.node.Line, "", canonical(res.node), filekind.Runner)
+		}
+		for i := range services {
+			s := &services[i]
+			s.Name = res.name() + "/" + s.Name
+			namespace := res.field("metadata", "namespace").Value
+			r.processes = append(r.processes, &process{
+				Service: s, file: res.file, pod: res, namespace: namespace, project: fmt.Sprintf("the namespace %.100q", namespace),
+				mounted: slices.Sorted(maps.Values(s.Mounts)), settings: serverconfig.NodeSettings(s),
+			})
+		}
+	}
+}

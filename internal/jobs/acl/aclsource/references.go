@@ -1,0 +1,81 @@
+package aclsource
+
+import (
+	"bytes"
+	"path"
+	"regexp"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/pathrefs"
+)
+
+// This file finds how files refer to each other, and which of them bear on access.
+
+var (
+	accessOption   = regexp.MustCompile(`(?i)\S*(listeners|protocol.map|login\.config|krb5\.conf|` + filekind.AccessKeys + `)\S*`)
+	credentialPath = regexp.MustCompile(`(?i)secret|jaas|trust|cert|ssl|tls|(server|kafka)\.properties`)
+)
+
+// mentions reports whether the text has the name of a variable or a file, outside of comments.
+func (in *input) mentions(name string) bool {
+	if in.words == nil {
+		if !bytes.Contains(in.text, []byte(name)) {
+			return false
+		}
+		in.words = pathrefs.Names(string(in.text))
+	}
+	return in.words[name]
+}
+
+func (in *input) hasCommands() bool { return in.kind == filekind.Script || in.kind == filekind.Runner }
+
+// findBearing marks the files whose use bears on access: those that are about it, and the scripts that lead to them.
+func (r *reader) findBearing() {
+	r.byName = map[string][]*input{}
+	var callers, pending []*input
+	for _, in := range r.texts() {
+		name := path.Base(in.location)
+		r.byName[name] = append(r.byName[name], in)
+		in.bears = in.isAboutAccess()
+		if in.bears {
+			pending = append(pending, in)
+		} else if in.hasCommands() || in.kind == filekind.Source {
+			callers = append(callers, in)
+		}
+	}
+	for i := 0; i < len(pending); i++ {
+		for _, caller := range callers {
+			mayApply := pending[i].kind == filekind.Script || (caller.hasCommands() && pending[i].kind != filekind.Credentials)
+			if !caller.bears && mayApply && caller.mentions(path.Base(pending[i].location)) {
+				caller.bears = true
+				pending = append(pending, caller)
+			}
+		}
+	}
+}
+
+func (in *input) isAboutAccess() bool {
+	switch {
+	case len(in.roles) > 0, in.kind == filekind.ACLs, in.kind == filekind.Credentials:
+		return true
+	case in.kind == filekind.Source:
+		return filekind.CodeMentionsAccess(string(in.text))
+	case in.kind == filekind.Manifest && kafkaResource.Match(in.text):
+		return true
+	}
+	return filekind.MentionsAccess(string(in.text)) || (in.kind == filekind.Runner && filekind.Deploys(string(in.text)))
+}
+
+// filesNamedIn returns the files that a command of another file may name.
+func (r *reader) filesNamedIn(in *input, command string) (files []*input) {
+	for _, word := range pathrefs.Paths(command) {
+		files = append(files, r.byName[path.Base(word)]...)
+	}
+	return slices.DeleteFunc(files, func(file *input) bool { return file == in })
+}
+
+// usesBearingFile reports whether a command names a file that bears on access.
+func (r *reader) usesBearingFile(in *input, command string) bool {
+	return slices.ContainsFunc(r.filesNamedIn(in, command), func(file *input) bool { return file.bears })
+}

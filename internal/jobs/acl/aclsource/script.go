@@ -1,0 +1,247 @@
+package aclsource
+
+import (
+	"fmt"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclscript"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/pathrefs"
+)
+
+// ScriptFormat is the name of the input format of shell scripts with kafka-acls commands.
+const ScriptFormat = "script"
+
+// scriptRun is a script with one environment.
+type scriptRun struct {
+	*aclscript.Script
+
+	options aclscript.Options
+	process *process // nil outside of a container
+}
+
+// readScript applies a script's commands to the ACLs of the files before it, and accounts for all else that the script does.
+func (r *reader) readScript(in *input) error {
+	runs, err := in.scriptRuns()
+	if err != nil && !in.isNamed() && !filekind.HasACLs(in.text) {
+		in.bears = in.bears || in.isAboutAccess()
+		in.addWhole(Uncompared, "a script that cannot be followed")
+		in.skipped = notUnderstood
+		return nil
+	}
+	if err != nil {
+		in.bears = true
+		return err
+	}
+	stored := map[acl.Binding]bool{}
+	for _, run := range runs {
+		if err := r.applyCommands(in, run.Commands, stored); err != nil {
+			return err
+		}
+		if len(run.Commands) > 0 || in.isNamed() {
+			in.bears = true
+			in.addRole("script")
+			r.checkStart(in, run.process)
+			r.checkUnread(in, run)
+			r.checkVariables(in, run)
+			r.coverTargets(in, run)
+		}
+		if in.isCommand() {
+			r.checkSplit(in, run)
+			r.checkMountedCode(in, run)
+		}
+		r.judgeCalls(in, run)
+	}
+	in.judgeAssignments()
+	return nil
+}
+
+// scriptRuns follows a script once for each container that runs it. Containers that only mount it must agree, and so must those of
+// different projects.
+func (in *input) scriptRuns() (runs []scriptRun, err error) {
+	starters := in.starters
+	if len(starters) == 0 {
+		starters = []*process{nil}
+	}
+	for _, p := range starters {
+		run := scriptRun{process: p}
+		if p != nil {
+			run.options = p.scriptOptions()
+		}
+		run.options.LinesAbove = in.linesAbove
+		if run.Script, err = aclscript.ReadWith(in.name(), string(in.text), run.options); err != nil {
+			return nil, err
+		}
+		mustAgree := len(runs) > 0 && (!slices.Contains(p.runs, in) || p.project != starters[0].project)
+		if mustAgree && !sameChanges(runs[0].Script, run.Script) {
+			return nil, fmt.Errorf("%s: the variables of the containers %.100q in %s and %.100q in %s give this script different ACLs: "+
+				"run it in the command of one, or leave a file out with --exclude",
+				in.place(in.linesAbove+1), starters[0].Name, starters[0].file.name(), p.Name, p.file.name())
+		}
+		if mustAgree {
+			run.Commands = nil
+		}
+		runs = append(runs, run)
+	}
+	return runs, nil
+}
+
+func sameChanges(a, b *aclscript.Script) bool {
+	return slices.EqualFunc(a.Commands, b.Commands, func(x, y aclscript.Command) bool { return reflect.DeepEqual(x.Changes, y.Changes) })
+}
+
+// checkStart warns of a container's ACLs that may not be applied, or not to the same cluster as the others.
+func (r *reader) checkStart(in *input, p *process) {
+	assume := func(why string) {
+		r.addUncertain(in.place(in.linesAbove+1) + ": these ACLs are assumed to be applied, although " + why)
+	}
+	switch {
+	case p == nil && in.owner != nil:
+		assume("no container among the files mounts their script")
+	case p == nil, !slices.Contains(p.runs, in):
+	case p.Optional:
+		assume(fmt.Sprintf("the container %.100q starts only on request", p.Name))
+	case r.project == "":
+		r.project = p.project
+	case r.project != p.project:
+		assume("they belong to " + p.project + ", and others to " + r.project)
+	}
+}
+
+// checkMountedCode makes a gap of a script that a container runs, and mounts from outside of the files.
+func (r *reader) checkMountedCode(in *input, run scriptRun) {
+	for _, call := range run.Others {
+		for _, word := range call.Words[:min(len(call.Words), 2)] { // the program, or the script of a shell
+			source, isMounted := run.process.Mounts.HostPath(word)
+			if !call.RunsCode || !isMounted || !filepath.IsAbs(source) {
+				continue
+			}
+			location := realPath(source)
+			isLoaded := slices.ContainsFunc(r.byName[filepath.Base(location)], func(file *input) bool { return file.location == location })
+			if !isLoaded && !in.isInside(location) {
+				message := fmt.Sprintf("%s: %.100q is mounted from a file that is not read: name a directory that has both", in.place(call.Line), word)
+				r.addGap(in, gap{message: message})
+			}
+		}
+	}
+}
+
+// checkUnread passes on the warnings of a script, and makes gaps of the code that it runs. A script of the directory is read by itself.
+func (r *reader) checkUnread(in *input, run scriptRun) {
+	isCovered := map[int]bool{}
+	for _, call := range run.Others {
+		if covered, seen := isCovered[call.Line]; call.RunsCode && (covered || !seen) {
+			isCovered[call.Line] = r.runsKnownScript(in, call)
+		}
+	}
+	warnings := slices.Clone(run.Warnings)
+	for _, note := range run.Unread {
+		message := in.place(note.Line) + ": " + note.Text
+		if isCovered[note.Line] {
+			warnings = slices.DeleteFunc(warnings, func(warning string) bool { return warning == message })
+		} else {
+			r.addGap(in, gap{message: message})
+		}
+	}
+	r.warn(warnings...)
+}
+
+func isSourcing(call aclscript.Call) bool {
+	return len(call.Words) > 0 && slices.Contains([]string{"source", ".", "eval"}, call.Words[0])
+}
+
+// runsKnownScript reports whether a call starts a script that is read by itself.
+func (r *reader) runsKnownScript(in *input, call aclscript.Call) bool {
+	files := r.filesNamedIn(in, strings.Join(call.Words, " "))
+	isUnread := func(file *input) bool { return file.kind != filekind.Script || !file.isParsed() }
+	return len(files) > 0 && !isSourcing(call) && !slices.ContainsFunc(files, isUnread)
+}
+
+// checkSplit makes a gap of ACL options that are written in a container's command, but do not reach its script. Compose ends a
+// command at an unquoted && or semicolon, and sh -c runs only one argument.
+func (r *reader) checkSplit(in *input, run scriptRun) {
+	p := run.process
+	if filekind.ACLLine(p.Written.Value) == 0 {
+		return
+	}
+	isCutOff := strings.Count(p.Written.Value, "-principal") > strings.Count(string(in.text), "-principal")
+	if isCutOff || len(run.Commands) == 0 {
+		message := in.place(in.linesAbove+1) + ": not all ACL commands here reach a shell: give them to sh -c as one argument"
+		r.addGap(in, gap{message: message})
+	}
+}
+
+// judgeCalls covers the commands of a script that are not kafka-acls. One has no bearing only if its program is known.
+func (r *reader) judgeCalls(in *input, run scriptRun) {
+	hasUnknownFunctions := slices.ContainsFunc(run.Others, isSourcing)
+	for _, call := range run.Others {
+		text := strings.Join(call.Words, " ") + "\n" + call.Input
+		hasACLs := filekind.ACLLine(text) > 0 || filekind.PostsACLs(text)
+		if hasACLs {
+			message := in.place(call.Line) + ": the ACLs of this command are not read: if they are applied, use the output of kafka-acls.sh --list"
+			r.addGap(in, gap{message: message})
+		}
+		weight := Minor
+		switch isUnknown := !r.isPlain(in, call); {
+		case hasACLs, filekind.MentionsSettings(text), isUnknown && hasUnknownFunctions:
+			weight = Uncompared
+		case filekind.ChangesAccess(text), r.usesBearingFile(in, text):
+		case isUnknown && !in.isCommand(): // what a container runs is a part of its image
+		default:
+			continue
+		}
+		in.bears = true
+		in.addPassage(call.Line, weight, "a command that is not evaluated", fmt.Sprint(text, call.Conditional))
+		in.addOrigins(text)
+	}
+}
+
+// judgeAssignments covers the variables with which a script may configure a broker, such as KAFKA_SUPER_USERS.
+func (in *input) judgeAssignments() {
+	for i, line := range pathrefs.Lines(string(in.text)) {
+		setsVariable := strings.Contains(line, "KAFKA_") && strings.Contains(line, "=")
+		if setsVariable && filekind.MentionsSettings(line) {
+			in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), strings.TrimSpace(line))
+			in.addOrigins(line)
+		}
+	}
+}
+
+// isPlain reports whether a call changes no access, unless its arguments say so.
+func (r *reader) isPlain(in *input, call aclscript.Call) bool {
+	if len(call.Words) == 0 {
+		return true
+	}
+	if files := r.filesNamedIn(in, strings.Join(call.Words, " ")); call.RunsCode {
+		return len(files) > 0 && !slices.ContainsFunc(files, func(file *input) bool { return file.bears })
+	}
+	return filekind.IsPlainCommand(call.Words)
+}
+
+// addOrigins covers all commands of a script if it computes a value of a text, which the reader could not follow.
+func (in *input) addOrigins(text string) {
+	script := ownDirectory.ReplaceAllString(string(in.text), "") // no other command of the script can change that
+	if !strings.Contains(script, "$(") && !strings.Contains(script, "`") {
+		text = strings.ReplaceAll(text, "$(", "")
+	}
+	if in.computes || !pathrefs.IsComputed(text, script) {
+		return
+	}
+	in.computes = true
+	lines := slices.DeleteFunc(pathrefs.Lines(string(in.text)), func(line string) bool { return strings.TrimSpace(line) == "" })
+	in.addPassage(in.linesAbove+1, Minor, "a script that computes a bootstrap server or a value for a command about access", strings.Join(lines, "\n"))
+}
+
+// The usual expressions for the directory of a script.
+const (
+	ownDirname    = `\$\(dirname "?\$(0|\{0\}|\{BASH_SOURCE(\[0\])?\})"?\)`
+	ownExpression = `(\$\(cd "?` + ownDirname + `"? *(&&|;) *pwd\)|` + ownDirname + `)`
+)
+
+// ownDirectory matches such an expression, and a line that only assigns one.
+var ownDirectory = regexp.MustCompile(`(?m)^\w+="?` + ownExpression + `"?$|` + ownExpression)

@@ -1,0 +1,101 @@
+package aclsource
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+)
+
+// Text is an ACL on one line, as every command prints it. Control characters are escaped.
+func Text(b acl.Binding) string {
+	return fmt.Sprintf("%s %s from %s: %s on %s", b.Permission, textfmt.Printable(b.Principal), textfmt.Printable(b.Host), b.Operation, patternText(b.Pattern))
+}
+
+// patternText formats the resource pattern of an ACL, as [Text] does.
+func patternText(p acl.Pattern) string {
+	text := p.Type.String() + " " + textfmt.Printable(p.Name)
+	if p.Kind == acl.Prefixed {
+		text += "… (prefixed)"
+	}
+	return text
+}
+
+// Text is the ACL after its place.
+func (e *Entry) Text() string { return Placed(e.File, e.Line, Text(e.Binding)) }
+
+// Placed puts file:line before the [Text] of an ACL, unless line is 0.
+func Placed(file string, line int, text string) string {
+	if line == 0 {
+		return text
+	}
+	return fmt.Sprintf("%s:%d: %s", textfmt.Printable(file), line, text)
+}
+
+func firstLine(err error) string {
+	first, _, _ := strings.Cut(err.Error(), "\n")
+	return first
+}
+
+// listFiles records what became of each file. One is listed as read only if all of it was.
+func (r *reader) listFiles() {
+	inputs := slices.Clone(r.inputs)
+	if r.hasDirectory {
+		slices.SortStableFunc(inputs, func(a, b *input) int { return strings.Compare(a.path, b.path) })
+	}
+	for _, in := range inputs {
+		if len(in.gaps) > 0 {
+			r.Unread = append(r.Unread, in.gaps[0].message)
+		}
+		if in.partOf != "" {
+			in.addRole("part of " + in.partOf)
+		}
+		hasUnreadPart := slices.ContainsFunc(in.embedded, func(part *input) bool { return part.skipped == notUnderstood })
+		if len(in.gaps) > 0 || hasUnreadPart {
+			in.skipped = notUnderstood
+		}
+		if len(in.roles) == 0 {
+			r.Skipped = append(r.Skipped, File{in.path, cmp.Or(in.skipped, noBearing)})
+		}
+		for _, role := range in.roles {
+			if in.skipped == "" {
+				r.Read = append(r.Read, File{in.path, role})
+			} else {
+				r.ReadInPart = append(r.ReadInPart, File{in.path, role})
+			}
+		}
+	}
+}
+
+// Summary says which files were read and which were skipped, for standard error. It is empty if the arguments say it all.
+func (s *Setup) Summary() string {
+	const most = 5
+	var text strings.Builder
+	list := func(verb string, files []File) {
+		var notes []string
+		paths := map[string][]string{}
+		for _, f := range files {
+			if paths[f.Note] = append(paths[f.Note], textfmt.Printable(f.Path)); !slices.Contains(notes, f.Note) {
+				notes = append(notes, f.Note)
+			}
+		}
+		for _, note := range notes {
+			names := slices.Compact(paths[note])
+			line := strings.Join(names[:min(len(names), most)], ", ")
+			if len(names) > most {
+				line += fmt.Sprintf(" and %d more", len(names)-most)
+			}
+			text.WriteString(textfmt.Hanging(verb+" ("+note+"): ", line))
+		}
+	}
+	list("read", s.Read)
+	list("partly understood", s.ReadInPart)
+	if len(s.Skipped) == 0 && text.String() == textfmt.Hanging("read (ACLs): ", textfmt.Printable(s.From)) {
+		return ""
+	}
+	list("skipped", s.Skipped)
+	return text.String()
+}

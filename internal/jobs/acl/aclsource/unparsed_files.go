@@ -1,0 +1,187 @@
+package aclsource
+
+import (
+	"cmp"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/pathrefs"
+)
+
+// This file judges the files that no reader evaluates.
+
+// Why a file is skipped.
+const (
+	noBearing     = "no ACLs or broker settings"
+	notUnderstood = "not understood"
+)
+
+// judgeUnparsed adds the gaps and passages of the texts that no reader has evaluated.
+func (r *reader) judgeUnparsed() {
+	for _, in := range r.texts() {
+		isRead := in.isParsed() && (in.owner == nil || in.kind == filekind.Script)
+		switch {
+		case isRead, in.err != nil:
+		case in.kind == filekind.Variables && !in.special: // see judgeVariables
+		case in.partOf == "":
+			in.skipped = cmp.Or(in.skipped, r.judge(in))
+		}
+	}
+	r.judgeProcesses()
+	r.judgeVariables()
+}
+
+// judge returns why a text is skipped.
+func (r *reader) judge(in *input) string {
+	if in.kind == filekind.Document {
+		return "documentation, log or backup"
+	}
+	if in.special {
+		return r.judgeSpecial(in)
+	}
+	if line := in.aclLine(); line > 0 {
+		const advice = "if they are applied, use the rendered files or the output of kafka-acls.sh --list"
+		r.addGap(in, gap{message: in.place(in.linesAbove+line) + ": the ACLs here are not read: " + advice})
+	}
+	why := r.judgeByKind(in)
+	if in.hidden {
+		return "in a hidden directory"
+	}
+	return why
+}
+
+// aclLine returns a line with ACLs of a text that is not parsed, or 0.
+func (in *input) aclLine() int {
+	switch {
+	case !in.bears:
+		return 0
+	case in.kind == filekind.Source, in.kind == filekind.Runner:
+		return filekind.ACLCallLine(string(in.text))
+	case in.kind == filekind.ACLs:
+		return max(filekind.ACLLine(string(in.text)), 1)
+	}
+	return filekind.ACLLine(string(in.text))
+}
+
+func (r *reader) judgeByKind(in *input) string {
+	switch in.kind {
+	case filekind.Credentials:
+		if in.owner == nil || r.isSecretOfKafka(path.Base(path.Dir(in.location))) {
+			in.addWhole(Minor, "credentials or certificates")
+		}
+		return "credentials"
+	case filekind.Overlay:
+		r.judgeOverlay(in)
+		return "Kustomize or Helm"
+	case filekind.Runner, filekind.Script:
+		return r.judgeRunner(in)
+	case filekind.Source, filekind.OtherConfig:
+		if !in.bears {
+			return noBearing
+		}
+	default:
+	}
+	if in.bears {
+		in.addWhole(Uncompared, "a file that mentions access, and is not read")
+	} else {
+		in.addWhole(Uncompared, "a file of an unknown kind, from which a tool may derive access")
+	}
+	return notUnderstood
+}
+
+var topLevelKey = regexp.MustCompile(`^([^ #-][^:]*):`)
+
+// changesResources matches the fields of a Kustomization that can add or change any resource.
+var changesResources = regexp.MustCompile(`(?m)^(patches\w*|replacements|transformers|components|helmCharts):|^\W*op"?:`)
+
+// judgeOverlay covers a Helm or Kustomize file. A Kustomization that does more than list the files beside it is a gap.
+func (r *reader) judgeOverlay(in *input) {
+	const what = "a Kustomize or Helm file, which is not applied (render these first)"
+	if in.owner != nil || in.hidden || !filekind.IsKustomize(in.within, in.text) {
+		in.addWhole(Uncompared, what)
+		return
+	}
+	warning := in.path + " is not applied: give the output of kustomize build instead of the directory"
+	r.warn(warning)
+	var rest []string
+	section := ""
+	for i, line := range strings.Split(string(in.text), "\n") {
+		if match := topLevelKey.FindStringSubmatch(line); match != nil {
+			section = match[1]
+		}
+		switch listed := r.listedManifest(in, line); {
+		case section == "images" && !filekind.MentionsAccess(line):
+		case section != "resources", listed == nil:
+			rest = append(rest, line)
+		case listed.bears || len(listed.passages)+len(listed.gaps)+len(listed.embedded) > 0:
+			in.addPassage(i+1, Minor, "whether Kustomize applies "+listed.name(), listed.within)
+		}
+	}
+	text := strings.Join(rest, "\n")
+	in.addPassage(1, Uncompared, what, text)
+	leaves := func(word string) bool { return !in.isInside(path.Join(path.Dir(in.location), word)) }
+	if changesResources.MatchString(text) || slices.ContainsFunc(pathrefs.Paths(filekind.WithoutComments(text)), leaves) {
+		r.addGap(in, gap{message: warning})
+	}
+}
+
+// listedManifest returns the manifest that an entry of a list in a Kustomization names, or nil.
+func (r *reader) listedManifest(in *input, line string) *input {
+	location := path.Join(path.Dir(in.location), strings.TrimPrefix(strings.TrimSpace(line), "- "))
+	for _, file := range r.byName[path.Base(location)] {
+		if file.location == location && file.kind == filekind.Manifest {
+			return file
+		}
+	}
+	return nil
+}
+
+// isSecretOfKafka reports whether a Secret is named by a resource or a file about access, or Strimzi finds it by its name.
+func (r *reader) isSecretOfKafka(name string) bool {
+	k := &r.kubernetes
+	if k.names == nil {
+		var texts []string
+		for _, res := range slices.Concat(k.clusters, k.unknown) {
+			texts = append(texts, canonical(res.node))
+		}
+		for _, user := range k.users {
+			texts = append(texts, user.authentication)
+		}
+		for _, p := range r.processes {
+			if p.pod.node != nil && (p.settings != nil || p.runsBearingScript()) {
+				texts = append(texts, canonical(p.pod.node))
+			}
+		}
+		for _, in := range r.inputs {
+			if in.opaque || (in.bears && in.kind != filekind.Manifest) {
+				texts = append(texts, string(in.text))
+			}
+		}
+		k.names = pathrefs.Names(strings.Join(texts, "\n"))
+	}
+	isOfUser := func(user kafkaUser) bool { return strings.HasSuffix(name, user.name) } // after the operator's secretPrefix
+	return k.names[name] || strimziCAName.MatchString(name) || slices.ContainsFunc(k.users, isOfUser)
+}
+
+// judgeSpecial judges a pipe, a device, or a link that is not followed.
+func (r *reader) judgeSpecial(in *input) string {
+	if len(in.text) == 0 {
+		return "not a regular file"
+	}
+	in.addWhole(Uncompared, "a link that is not followed")
+	if _, err := os.Stat(in.location); err == nil && in.isInside(in.location) { // its target is read
+		return "link"
+	}
+	message := in.path + " is a link to nothing or out of the directory, and is not read: " +
+		"name a directory that has its target too, and leave other clusters out with --exclude"
+	if in.hidden {
+		r.warn(message)
+	} else {
+		r.addGap(in, gap{message: message})
+	}
+	return "link"
+}

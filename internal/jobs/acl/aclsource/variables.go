@@ -1,0 +1,221 @@
+package aclsource
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclscript"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/pathrefs"
+)
+
+// This file follows variables from one file to another.
+
+// checkVariables makes a gap of a variable that decides an ACL, if another file may give it a value that the script was not read with.
+func (r *reader) checkVariables(in *input, run scriptRun) {
+	report := func(name string, setter *input) {
+		message := fmt.Sprintf("%s: $%s decides an ACL, and %s may set it: set it in the script, or only in the container that runs it",
+			in.place(in.linesAbove+1), name, setter.name())
+		r.addUncertain(message)
+		r.addGap(in, gap{message: message})
+	}
+	for _, name := range slices.Concat(run.Assumed, slices.Sorted(maps.Keys(run.options.Env))) {
+		if !in.mentions(name) {
+			continue
+		}
+		if setter := r.setterOf(name, in, run); setter != nil && in.dependsOn(name, run) {
+			report(name, setter)
+		}
+	}
+	if !in.isCommand() {
+		return
+	}
+	if name := run.process.Written.Assumed; name != "" {
+		r.warn(fmt.Sprintf("%s: $%s is assumed not to be set when Compose starts, so its default applies", in.place(in.linesAbove+1), name))
+	}
+	for _, name := range run.process.Interpolated {
+		if setter := r.setterForCompose(name); setter != nil {
+			report(name, setter)
+		}
+	}
+}
+
+// dependsOn reports whether the script's ACLs are not known without the value of a variable.
+func (in *input) dependsOn(name string, run scriptRun) bool {
+	o := run.options
+	o.Env = maps.Clone(o.Env)
+	delete(o.Env, name)
+	o.Unknown = []string{name}
+	if position, err := strconv.ParseUint(name, 10, 8); err == nil {
+		o.HasArgs = true
+		o.Args = slices.Repeat([]string{aclscript.Unknown("$" + name)}, int(position))
+	}
+	without, err := aclscript.ReadWith(in.name(), string(in.text), o)
+	return err != nil || !sameChanges(run.Script, without)
+}
+
+func (in *input) assigns(name string) bool {
+	return in.mentions(name) && slices.Contains(pathrefs.Assigned(filekind.WithoutComments(string(in.text))), name)
+}
+
+// setterOf returns a file that may set a variable for a script, or nil.
+func (r *reader) setterOf(name string, script *input, run scriptRun) *input {
+	_, isGiven := run.options.Env[name]
+	isArgument := strings.Trim(name, "0123456789") == ""
+	for _, in := range r.texts() {
+		if in == script {
+			continue
+		}
+		isCaller := in.hasCommands() && script.location != "" && in.mentions(path.Base(script.location))
+		if isArgument && isCaller && pathrefs.PassesArguments(string(in.text), path.Base(script.location)) {
+			return in
+		}
+		exportsIt := in.kind == filekind.Script && bytes.Contains(in.text, []byte("export "+name))
+		isEnvironment := in.kind == filekind.Variables || in.kind == filekind.Runner || exportsIt
+		maySet := isCaller || (isEnvironment && !isGiven)
+		if maySet && in.assigns(name) {
+			return in
+		}
+	}
+	if isGiven {
+		return r.setterForCompose(run.process.Variables[name].Assumed)
+	}
+	for _, p := range r.processes {
+		if _, isSet := p.Variables[name]; isSet && run.process == nil {
+			return p.file
+		}
+	}
+	return nil
+}
+
+func (in *input) maySetForCompose() bool {
+	startsCompose := in.hasCommands() && in.mentions("compose")
+	isOtherEnvFile := in.kind == filekind.Variables && in.partOf == "" && !filekind.IsExample(in.within)
+	return startsCompose || isOtherEnvFile
+}
+
+// setterForCompose returns a file that may start Compose with a variable, or nil.
+func (r *reader) setterForCompose(name string) *input {
+	if i := slices.IndexFunc(r.inputs, func(in *input) bool { return in.maySetForCompose() && in.assigns(name) }); i >= 0 {
+		return r.inputs[i]
+	}
+	return nil
+}
+
+// variableTitle names the variable of a line, without its value.
+func variableTitle(line string) string {
+	if names := pathrefs.Assigned(line); len(names) > 0 {
+		return fmt.Sprintf("the variable %.100s", names[0])
+	}
+	return "a variable"
+}
+
+// coverTargets covers the variables, commands and files from which a script may take its bootstrap server.
+func (r *reader) coverTargets(in *input, run scriptRun) {
+	r.targetNames = append(r.targetNames, run.Assumed...)
+	targets := map[string]bool{}
+	for i := range run.Commands {
+		targets[targetOf(&run.Commands[i])] = true
+	}
+	text := strings.Join(slices.Collect(maps.Keys(targets)), "\n")
+	in.addOrigins(text)
+	if pathrefs.IsComputed(text, string(in.text)) {
+		for _, file := range r.filesNamedIn(in, pathrefs.Substitutions(string(in.text))) {
+			if file.kind == filekind.OtherConfig || file.kind == filekind.Settings {
+				file.addWhole(Minor, "a file from which a script may take its bootstrap server")
+			}
+		}
+	}
+	r.targetNames = slices.AppendSeq(r.targetNames, maps.Keys(pathrefs.Variables(text)))
+}
+
+// openVariables returns the variables that may decide access, and that the caller of a file can set: those of a bootstrap
+// server, of a file that was not read in full, and those that Compose puts into an access setting or a script about access.
+func (r *reader) openVariables() []string {
+	names := slices.Clone(r.targetNames)
+	for _, p := range r.processes {
+		for name, sources := range p.Sources {
+			isSetting := p.settings != nil && filekind.MentionsAccess(name)
+			isInScript := slices.ContainsFunc(p.runs, func(in *input) bool { return in.bears && in.mentions(name) })
+			if isSetting || isInScript {
+				names = append(names, sources...)
+			}
+		}
+	}
+	for _, in := range r.inputs {
+		if len(in.gaps) == 0 {
+			continue
+		}
+		for name := range pathrefs.Variables(string(in.text)) {
+			if in.kind != filekind.Script || !in.assigns(name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
+}
+
+// judgeVariables covers the lines that set an open variable, and those of environment files that are about access or that
+// a passage uses. Compose's .env has been read, but --env-file and the caller's environment win over it.
+func (r *reader) judgeVariables() {
+	open := r.openVariables()
+	inPassages := r.unevaluatedVariables()
+	for _, in := range r.texts() {
+		callsScript := in.hasCommands() &&
+			slices.ContainsFunc(r.filesNamedIn(in, filekind.WithoutComments(string(in.text))), (*input).hasCommands)
+		setsForOthers := len(in.roles) == 0 || callsScript || in.maySetForCompose()
+		isCaller := in.owner == nil && in.hasCommands() && setsForOthers
+		if isCaller || (in.kind == filekind.Variables && !in.special) {
+			r.judgeSetter(in, open, inPassages)
+		}
+	}
+}
+
+// judgeSetter covers the lines of one file. It adds the variables that they use to inPassages.
+func (r *reader) judgeSetter(in *input, open []string, inPassages map[string]bool) {
+	isEnvironment := in.kind == filekind.Variables
+	isEvaluated := in.partOf != "" || r.isEnvironmentOfAProcess(in)
+	isReadByCompose := isEvaluated && (in.owner != nil || path.Base(in.path) == ".env")
+	mayOverride := !isReadByCompose && !filekind.IsExample(in.within)
+	matters := func(name string) bool {
+		isUsed := isEnvironment && (inPassages[name] || name == "COMPOSE_PROFILES")
+		return isUsed || (mayOverride && slices.Contains(open, name))
+	}
+	lines := strings.Split(filekind.WithoutComments(string(in.text)), "\n")
+	for i, line := range slices.Backward(lines) { // a variable can use earlier ones
+		namesAccess := isEnvironment && !isEvaluated && filekind.MentionsAccess(line)
+		if namesAccess || slices.ContainsFunc(pathrefs.Assigned(line), matters) {
+			in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), strings.TrimSpace(line))
+			maps.Copy(inPassages, pathrefs.Variables(line))
+			open = slices.AppendSeq(slices.Clip(open), maps.Keys(pathrefs.Variables(line)))
+			r.targetNames = slices.AppendSeq(r.targetNames, maps.Keys(pathrefs.Variables(line)))
+		}
+	}
+}
+
+// isEnvironmentOfAProcess reports whether a container has the variable of a ConfigMap's entry.
+func (r *reader) isEnvironmentOfAProcess(in *input) bool {
+	return slices.ContainsFunc(r.processes, func(p *process) bool {
+		v := p.Variables[path.Base(in.location)]
+		return fmt.Sprint(v.Name, "=", v.Value) == string(in.text)
+	})
+}
+
+// unevaluatedVariables returns the variables that passages use.
+func (r *reader) unevaluatedVariables() map[string]bool {
+	used := map[string]bool{}
+	for _, in := range r.inputs {
+		for _, p := range in.passages {
+			if p.line == 0 {
+				p.text = string(in.text)
+			}
+			maps.Copy(used, pathrefs.Variables(p.text))
+		}
+	}
+	return used
+}

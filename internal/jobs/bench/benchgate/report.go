@@ -1,0 +1,157 @@
+package benchgate
+
+import (
+	"encoding/xml"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/onsi/ginkgo/v2/reporters"
+
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// Kind is where a check comes from.
+type Kind string
+
+// The kinds of checks.
+const (
+	Assertion  Kind = "assert"
+	Regression Kind = "baseline"
+	Completion Kind = "run" // present only where a run ended early, or had active clients
+)
+
+// Check is the outcome of one assertion, or of one figure against the baseline.
+type Check struct {
+	Run      string            `json:"run,omitempty"`
+	Kind     Kind              `json:"kind"`
+	Name     string            `json:"name"`
+	Outcome  condition.Outcome `json:"outcome"`
+	Observed string            `json:"observed,omitempty"`
+	Note     string            `json:"note,omitempty"` // the source of the value, or why there is none
+	// Value is set where it is exact. Assertions give times in seconds; Value and Baseline of a figure have the comparison's unit.
+	Value    *float64 `json:"value,omitempty"`
+	Baseline *float64 `json:"baseline,omitempty"`
+	Ratio    *float64 `json:"ratio,omitempty"`
+}
+
+func notMeasured(kind Kind, name, reason string) Check {
+	return Check{Kind: kind, Name: name, Outcome: condition.NotMeasured, Note: reason}
+}
+
+// Detail is what was observed, and the note.
+func (c *Check) Detail() string {
+	if c.Observed != "" && c.Note != "" {
+		return c.Observed + " (" + c.Note + ")"
+	}
+	return c.Observed + c.Note
+}
+
+// Report is the outcome of all checks.
+type Report struct {
+	// Outcome is "failed" if any check failed, otherwise "not measured" if any check was not measured, and otherwise
+	// "passed".
+	Outcome condition.Outcome `json:"outcome"`
+	Checks  []Check           `json:"checks"`
+
+	seconds float64
+}
+
+// Abort adds a check that says why the benchmark did not complete, in place of that of an earlier call.
+func (r *Report) Abort(cause error) {
+	const name = "the benchmark completed"
+	r.Checks = slices.DeleteFunc(r.Checks, func(c Check) bool { return c.Name == name })
+	r.Checks = append(r.Checks, notMeasured(Completion, name, cause.Error()))
+	r.conclude()
+}
+
+func (r *Report) conclude() {
+	r.Outcome = condition.Passed
+	if len(r.Checks) == 0 {
+		r.Outcome = condition.NotMeasured
+	}
+	for i := range r.Checks {
+		r.Outcome = condition.Worst(r.Outcome, r.Checks[i].Outcome)
+	}
+}
+
+func (r *Report) count(o condition.Outcome) int {
+	n := 0
+	for i := range r.Checks {
+		if r.Checks[i].Outcome == o {
+			n++
+		}
+	}
+	return n
+}
+
+// Summary counts the checks by outcome.
+func (r *Report) Summary() string {
+	return fmt.Sprintf("%d passed, %d failed, %d not measured", r.count(condition.Passed), r.count(condition.Failed), r.count(condition.NotMeasured))
+}
+
+// JUnit is the checks as JUnit XML. A check that was not measured is an error, because CI systems count a skipped test as success.
+func (r *Report) JUnit() ([]byte, error) {
+	suite := reporters.JUnitTestSuite{
+		Name: "brokerlab bench connections", Tests: len(r.Checks), Time: r.seconds, Timestamp: time.Now().Format("2006-01-02T15:04:05"),
+		Failures: r.count(condition.Failed), Errors: r.count(condition.NotMeasured),
+	}
+	for i := range r.Checks {
+		c := &r.Checks[i]
+		detail := report.Clean(c.Detail())
+		test := reporters.JUnitTestCase{
+			Name: report.Clean(c.Name), Classname: report.Clean(strings.TrimPrefix(c.Run+"."+string(c.Kind), ".")), Status: string(c.Outcome),
+		}
+		switch c.Outcome {
+		case condition.Passed:
+			test.SystemOut = detail
+		case condition.Failed:
+			test.Failure = &reporters.JUnitFailure{Type: string(c.Outcome), Message: "observed " + detail, Description: "expected " + test.Name}
+		case condition.NotMeasured, condition.NoEvidence:
+			test.Error = &reporters.JUnitError{Type: string(c.Outcome), Message: "not measured: " + detail}
+		}
+		suite.TestCases = append(suite.TestCases, test)
+	}
+	text, err := xml.MarshalIndent(reporters.JUnitTestSuites{
+		Tests: suite.Tests, Failures: suite.Failures, Errors: suite.Errors, Time: suite.Time, TestSuites: []reporters.JUnitTestSuite{suite},
+	}, "", "  ")
+	if err != nil {
+		return nil, fmt.Errorf("encode the checks as JUnit: %w", err)
+	}
+	return slices.Concat([]byte(xml.Header), text, []byte("\n")), nil
+}
+
+// AddTo makes the outcome the verdict of p, with the checks that did not pass below it. The others are collapsed at its end.
+func (r *Report) AddTo(p *report.Page) {
+	p.Title += " (checks " + string(r.Outcome) + ")"
+	states := map[condition.Outcome]report.State{condition.Passed: report.Passed, condition.Failed: report.Failed, condition.NotMeasured: report.Skipped}
+	verdict := &report.Verdict{State: states[r.Outcome], Text: "Checks: " + r.Summary() + "."}
+	if ramp := p.Verdict; ramp != nil {
+		if verdict.Details = ramp.Details; len(ramp.Details) == 0 {
+			verdict.Details = []string{ramp.Text}
+		}
+	}
+	p.Verdict = verdict
+	if unmet := slices.Concat(r.table(condition.Failed, report.Failed), r.table(condition.NotMeasured, report.Skipped)); unmet != nil {
+		p.Sections = slices.Insert(p.Sections, 0, report.Section{Name: "Checks that did not pass", Tables: unmet})
+	}
+	if passed := r.table(condition.Passed, report.Passed); passed != nil {
+		p.Sections = append(p.Sections, report.Section{Name: "Checks that passed", Collapsed: true, Tables: passed})
+	}
+}
+
+// table lists the checks with an outcome in the colour of a state. It is nil if there are none.
+func (r *Report) table(outcome condition.Outcome, colour report.State) []report.Table {
+	t := report.Table{Name: string(outcome), Columns: []string{"run", "expected", "observed (source)"}}
+	for i := range r.Checks {
+		if c := &r.Checks[i]; c.Outcome == outcome {
+			t.Rows, t.States = append(t.Rows, []string{c.Run, c.Name, c.Detail()}), append(t.States, colour)
+		}
+	}
+	if len(t.Rows) == 0 {
+		return nil
+	}
+	return []report.Table{t}
+}

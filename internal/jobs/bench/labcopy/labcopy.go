@@ -1,0 +1,111 @@
+// Package labcopy selects the part of a real broker's configuration that a lab's single broker can run with. No host
+// name, path, class or secret is selected, so the lab's broker contacts nothing that the configuration names.
+package labcopy
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+)
+
+// Broker is the configuration of the lab's broker.
+type Broker struct {
+	// Listeners have the names of the real broker's client listeners, with the lab's address and ports.
+	Listeners []string
+	Configs   map[string]string
+	// LeftOut are the keys that have no effect on the lab's broker, sorted. Keys that do not look like the name of a
+	// config are only counted, in a last element: such a line may be part of a secret.
+	LeftOut []string
+	// Notes say what the lab runs in place of a setting.
+	Notes []string
+}
+
+var configName = regexp.MustCompile(`^[a-z]+(\.[a-z0-9_-]+)+$`)
+
+// From copies the client listeners of a configuration, and the configs that tune a single broker. It leaves out the
+// limits on connections, so that the lab's broker can be loaded beyond them.
+func From(config *serverconfig.Config) *Broker {
+	b := &Broker{Configs: map[string]string{}}
+	strayLines := 0
+	for _, key := range slices.Sorted(maps.Keys(config.Properties)) {
+		resolved, known := kafkaconfig.Resolve(key)
+		_, noListener := config.Listener(resolved.Listener)
+		applies := known && (resolved.Listener == "" || noListener == nil)
+		value := config.Properties[key]
+		isPlaceholder := strings.ContainsAny(value, "${")
+		hasLiteralValue := value != "" && !isPlaceholder
+		switch {
+		case applies && describesListeners(resolved.Name): // copied below, with their effective values
+		case applies && tunesOneBroker(&resolved.Config) && hasLiteralValue:
+			b.Configs[key] = value
+		case known || configName.MatchString(key):
+			b.LeftOut = append(b.LeftOut, key)
+		default:
+			strayLines++
+		}
+	}
+	if strayLines > 0 {
+		b.LeftOut = append(b.LeftOut, textfmt.Plural(strayLines, "line")+" without the name of a config")
+	}
+	const firstPort = 9092
+	var protocols []string
+	for i, l := range config.Listeners {
+		b.Listeners = append(b.Listeners, fmt.Sprintf("%s://:%d", l.Name, firstPort+i))
+		protocols = append(protocols, l.Name+":"+l.Protocol)
+		b.copySecurity(l.Listener)
+	}
+	b.Configs["listener.security.protocol.map"] = strings.Join(protocols, ",")
+	return b
+}
+
+// copySecurity copies how a listener authenticates clients. The certificates and the users are the lab's.
+func (b *Broker) copySecurity(l principal.Listener) {
+	prefix := serverconfig.Prefix(l.Name)
+	if l.TLS() {
+		b.Configs[prefix+"ssl.client.auth"] = cmp.Or(l.ClientAuth, principal.ClientAuthNone)
+	}
+	if !l.SASL() {
+		return
+	}
+	mechanisms := l.LabMechanisms()
+	b.Configs[prefix+"sasl.enabled.mechanisms"] = strings.Join(mechanisms, ",")
+	for _, m := range l.Mechanisms {
+		if !slices.Contains(mechanisms, m) {
+			b.Notes = append(b.Notes, fmt.Sprintf("listener %s has PLAIN in place of %.40s", l.Name, m))
+		}
+	}
+}
+
+func describesListeners(name string) bool {
+	return slices.Contains([]string{
+		"listeners", "listener.security.protocol.map", "ssl.client.auth", "sasl.enabled.mechanisms",
+	}, name)
+}
+
+// tunesOneBroker reports whether a config is a number, a switch or a choice that needs no other node and no plugin.
+func tunesOneBroker(c *kafkaconfig.Config) bool {
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(c.Name, prefix) }
+	hasSuffix := func(suffix string) bool { return strings.HasSuffix(c.Name, suffix) }
+	identifiesNode := slices.Contains([]string{"node.id", "broker.id", "process.roles"}, c.Name)
+	needsCluster := slices.ContainsFunc([]string{"controller.", "security.inter.broker."}, hasPrefix) ||
+		slices.ContainsFunc([]string{".replication.factor", ".min.isr", "min.insync.replicas"}, hasSuffix)
+	needsPlugin := slices.ContainsFunc([]string{"remote.", "sasl.kerberos.", "sasl.oauthbearer."}, hasPrefix)
+	limitsConnections := slices.ContainsFunc([]string{"max.connection", "max.ssl.connections"}, hasPrefix)
+	if identifiesNode || needsCluster || needsPlugin || limitsConnections {
+		return false
+	}
+	switch c.Type {
+	case kafkaconfig.Boolean, kafkaconfig.Short, kafkaconfig.Int, kafkaconfig.Long, kafkaconfig.Double:
+		return true
+	default:
+		return len(c.Choices) > 0 || c.Name == "ssl.enabled.protocols"
+	}
+}

@@ -1,0 +1,105 @@
+package scenariofile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/lab/labclient"
+	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
+	"github.com/brokerlab/brokerlab/scenarios/reproduce"
+)
+
+// changeConfigs carries out a config step.
+func (r *run) changeConfigs(ctx context.Context, s *plan.Step) error {
+	return each(s.Names, func(name string) error { return r.alterConfigs(ctx, name, r.plan.Changes(s, name).Dynamic) })
+}
+
+// alterConfigs changes dynamic configs of a node in one request. "" deletes a key.
+func (r *run) alterConfigs(ctx context.Context, node string, changes map[string]string) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	a := r.admins[node]
+	var configs []labclient.Config
+	for _, key := range slices.Sorted(maps.Keys(changes)) {
+		one := labclient.Config{Key: key}
+		if value := changes[key]; value != "" {
+			one.Value = &value
+		}
+		configs = append(configs, one)
+	}
+	refusal, err := labclient.AlterConfigs(ctx, a, a.node, configs)
+	if refusal.Code != 0 {
+		return fmt.Errorf("%s refused the config change: %w", node, refusal.Err())
+	}
+	if err != nil {
+		return err
+	}
+	for _, c := range configs {
+		r.sampler.Configure(node, c.Key, c.Value)
+		labfeed.SetConfig(r.live.Name(), node, c.Key, c.Value)
+	}
+	return a.applied(ctx, func() (bool, error) { return labclient.HasConfigs(ctx, a, a.node, configs) })
+}
+
+func (r *run) alterACLs(ctx context.Context, s *plan.Step) error {
+	add, errAdd := reproduce.Bindings(s.AddACLs)
+	remove, errRemove := reproduce.Bindings(s.RemoveACLs)
+	if err := errors.Join(errAdd, errRemove); err != nil {
+		return err
+	}
+	change := func(a *adminConn) error { return errors.Join(a.createACLs(ctx, add), a.deleteACLs(ctx, remove)) }
+	return r.changeClusters(ctx, change, func(a *adminConn) (bool, error) {
+		for _, b := range slices.Concat(add, remove) {
+			found, err := admin.ACLs(a).Describe(ctx, b.Filter())
+			if err != nil || len(found) > 0 == slices.Contains(remove, b) {
+				return false, err
+			}
+		}
+		return true, nil
+	})
+}
+
+func (a *adminConn) createACLs(ctx context.Context, acls []acl.Binding) error {
+	if len(acls) == 0 {
+		return nil
+	}
+	refused, err := admin.ACLs(a).Create(ctx, acls...)
+	for i := range refused {
+		if refused[i] != nil {
+			return fmt.Errorf("%s refused ACL %d of add: %w", a.node.Name, i+1, refused[i])
+		}
+	}
+	return err
+}
+
+func (a *adminConn) deleteACLs(ctx context.Context, acls []acl.Binding) error {
+	for i, b := range acls {
+		deleted, err := admin.ACLs(a).Delete(ctx, b.Filter())
+		if err != nil {
+			return fmt.Errorf("delete ACL %d of remove: %w", i+1, err)
+		}
+		if len(deleted) == 0 {
+			return fmt.Errorf("ACL %d of remove does not exist: write it exactly as it was created", i+1)
+		}
+	}
+	return nil
+}
+
+func (r *run) alterQuota(ctx context.Context, s *plan.Step) error {
+	q := &s.Quota
+	change := func(a *adminConn) error {
+		refusal, err := labclient.AlterQuota(ctx, a, q)
+		if refusal.Code != 0 {
+			return fmt.Errorf("%s refused the quota: %w", a.node.Name, refusal.Err())
+		}
+		return err
+	}
+	return r.changeClusters(ctx, change, func(a *adminConn) (bool, error) { return labclient.HasQuota(ctx, a, q) })
+}

@@ -1,0 +1,224 @@
+package scenariofile
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// reachedLimit is a limit, a rate or an accept queue that is exhausted on one broker.
+type reachedLimit struct {
+	kind               verdict.CauseKind
+	broker, key, value string
+
+	listener     string // if it is of one listener
+	isPerAddress bool
+	address      netip.Addr // not valid if every address is at the limit
+
+	counts func(*verdict.Group) bool // reports whether a group's connections count against it
+	note   string                    // a sentence on what else was observed
+}
+
+func (l *reachedLimit) setting() string { return l.key + "=" + l.value }
+
+// slots returns the number in the value, which for an override follows an address.
+func (l *reachedLimit) slots() int {
+	n, _ := strconv.Atoi(l.value[strings.LastIndex(l.value, ":")+1:]) // the broker has accepted it
+	return n
+}
+
+// onListeners returns a function that reports whether a group uses one of the listeners.
+func onListeners(names ...string) func(*verdict.Group) bool {
+	return func(g *verdict.Group) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, g.Spec.Listener.Name) })
+	}
+}
+
+// brokerLimits is a running broker's limits and their usage.
+type brokerLimits struct {
+	*protocol.DescribeLimitsResponse
+	usage   *observe.Broker
+	lab     *topology.Lab
+	name    string
+	configs map[string]string // in effect, with the runner's additions
+}
+
+// readLimits opens no Kafka connection, which a full broker would not admit.
+func (r *run) readLimits(ctx context.Context, name string) (*brokerLimits, error) {
+	pid, err := r.pid(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	n := r.lab.NodeNamed(name)
+	configs, err := observe.NodeConfigs(r.live, n, r.sampler.Dynamic(name))
+	if err != nil {
+		return nil, err
+	}
+	lister, err := kafkalist.Open(ctx, pid, kafkalist.Options{})
+	if err != nil {
+		return nil, err
+	}
+	defer lister.Close() //nolint:errcheck // only read
+	listing, err := lister.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	reading := observe.Reading{Limits: kafkalimits.WithAddresses(configs, &listing), Process: &listing}
+	if n.Kind == topology.Broker {
+		reading.Slots, _ = r.slots(ctx, n) // without them, the sockets count
+	}
+	return &brokerLimits{reading.Limits, reading.Broker(), r.lab, name, configs}, nil
+}
+
+// full returns the limits on open connections that have no free slot, with the keys and values of the written configs.
+func (b *brokerLimits) full(written map[string]string) []reachedLimit {
+	var reached []reachedLimit
+	add := func(key, listener string, listeners ...string) {
+		if written[key] == "" { // the listener inherits it
+			key = kafkalimits.MaxConnections
+		}
+		reached = append(reached, reachedLimit{
+			kind: verdict.CauseLimit, broker: b.name, key: key, value: strings.TrimSpace(written[key]),
+			listener: listener, counts: onListeners(listeners...),
+		})
+	}
+	for i := range b.usage.Totals {
+		total := &b.usage.Totals[i]
+		var listeners []string
+		for k := range b.usage.Listeners {
+			if l := &b.usage.Listeners[k]; l.Shares(total) {
+				listeners = append(listeners, l.Name)
+			}
+		}
+		if total.Full != "" {
+			add(total.Limit.Name, "", listeners...)
+		}
+	}
+	for i := range b.usage.Listeners {
+		l := &b.usage.Listeners[i]
+		if l.Full != "" && l.Name != plan.RunnerListener && observe.Tightest(l, b.usage.Totals) == l {
+			add(l.Limit.Name, l.Name, l.Name)
+		}
+	}
+	return reached
+}
+
+func (b *brokerLimits) fullQueues() []reachedLimit {
+	var reached []reachedLimit
+	for i := range b.Listeners {
+		l := &b.Listeners[i]
+		if q := &l.AcceptQueue; q.Backlog > 0 && q.Length > q.Backlog { // Linux admits one more than the backlog
+			key := "socket.listen.backlog.size"
+			if b.number(key, q.Backlog) > q.Backlog {
+				key = "net.core.somaxconn"
+			}
+			reached = append(reached, reachedLimit{
+				kind: verdict.CauseQueue, broker: b.name, key: key, value: strconv.FormatInt(q.Backlog, 10),
+				listener: l.ListenerName, counts: onListeners(l.ListenerName),
+			})
+		}
+	}
+	return reached
+}
+
+// fullAddresses returns the client addresses that are at their limit, unless their groups were not refused.
+func (b *brokerLimits) fullAddresses(clients verdict.Groups) []reachedLimit {
+	var reached []reachedLimit
+	add := func(key, value string, address netip.Addr, counts func(*verdict.Group) bool) {
+		reached = append(reached, reachedLimit{
+			kind: verdict.CauseLimit, broker: b.name, key: key, value: value, isPerAddress: true, address: address, counts: counts,
+		})
+	}
+	named := slices.ContainsFunc(b.Addresses, func(a protocol.DescribeLimitsResponseAddress) bool { return kafkalimits.IsHostName(a.Address) })
+	var own []netip.Addr // with an override
+	for i := range b.Addresses {
+		a := &b.Addresses[i]
+		addr, err := netip.ParseAddr(a.Address)
+		override := a.MaxSetBy == kafkalimits.PerIPOverrides
+		if override {
+			own = append(own, addr)
+		}
+		mayHaveOtherLimit := named && !override // an override for a host name may be that of any address
+		if err != nil || a.Connections < a.Max || mayHaveOtherLimit {
+			continue
+		}
+		isFromThere := func(g *verdict.Group) bool { return comesFrom(g, addr) || b.isBehind(g, addr) }
+		from := clients.Where(isFromThere)
+		if !slices.ContainsFunc(from, (*verdict.Group).Refused) && (len(from) > 0 || a.Connections == 0) { // without a group, it is a program's
+			continue
+		}
+		value := strconv.FormatInt(a.Max, 10)
+		if override {
+			value = addr.String() + ":" + value
+		}
+		add(a.MaxSetBy, value, addr, isFromThere)
+	}
+	lacksOverride := func(g *verdict.Group) bool { return g.Refused() && !onlyFrom(g, own) }
+	if b.number(kafkalimits.MaxPerIP, 1) == 0 && slices.ContainsFunc(clients, lacksOverride) {
+		add(kafkalimits.MaxPerIP, "0", netip.Addr{}, lacksOverride)
+	}
+	return reached
+}
+
+// isBehind reports whether a group connects through an exec node with this address.
+func (b *brokerLimits) isBehind(g *verdict.Group, addr netip.Addr) bool {
+	return slices.ContainsFunc(g.Spec.To, func(to topology.Endpoint) bool {
+		n := b.lab.NodeNamed(to.Node)
+		return n.Kind == topology.Exec && slices.Contains(n.Addresses, addr)
+	})
+}
+
+// rates returns the creation rates that new connections exceeded during the step. accepting says that no other limit held them in the
+// accept queue, where a rate does not count them.
+func (b *brokerLimits) rates(seen *arrivals, began time.Time, accepting bool) []reachedLimit {
+	var reached []reachedLimit
+	for i := range b.Limits {
+		l := &b.Limits[i]
+		limitsRate := l.Name == kafkalimits.CreationRate && l.Value != protocol.NoLimit
+		isInherited := l.Scope == protocol.ScopeListener && l.SetBy == l.Name
+		if !limitsRate || isInherited {
+			continue
+		}
+		var ports []uint16
+		var listeners []string
+		for k := range b.Listeners {
+			listener := &b.Listeners[k]
+			if listener.ListenerName == l.ListenerName || l.Scope == protocol.ScopeBroker && !listener.Protected {
+				ports = append(ports, uint16(listener.Port))
+				listeners = append(listeners, listener.ListenerName)
+			}
+		}
+		if most := seen.most(b.name, ports, began, b.window(), accepting); float64(most) > float64(l.Value)*b.window().Seconds() {
+			reached = append(reached, reachedLimit{
+				kind: verdict.CauseRate, broker: b.name, key: l.SetBy, value: strconv.FormatInt(l.Value, 10),
+				listener: l.ListenerName, counts: onListeners(listeners...),
+				note: fmt.Sprintf("%d connections arrived at %s within %v", most, b.name, b.window()),
+			})
+		}
+	}
+	return reached
+}
+
+// window is the shortest time over which the broker measures a rate.
+func (b *brokerLimits) window() time.Duration {
+	return time.Duration(max(b.number("quota.window.num", 11)-1, 1)*b.number("quota.window.size.seconds", 1)) * time.Second
+}
+
+func (b *brokerLimits) number(key string, unset int64) int64 {
+	if n, err := strconv.ParseInt(b.configs[key], 10, 64); err == nil {
+		return n
+	}
+	return unset
+}

@@ -1,0 +1,32 @@
+package scenariofile
+
+import (
+	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// The peaks, in MiB, are those of docs/benchmarks.md, on two cores.
+func TestTheLargeExamplesAreRefusedWithNoMoreMemoryThanTheyTook(t *testing.T) {
+	for name, peak := range map[string]int64{"100k-clients.yaml": 2263, "1m-clients.yaml": 19279} {
+		lab, err := topology.Load("../../../examples/scale/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, err := plan.New(name, lab, plan.Flags{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &Scenario{plan: p, lab: p.Lab}
+		if err := s.fit(20000, 19800); err != nil {
+			t.Fatal(err)
+		}
+		for available, fits := range map[int64]bool{peak: false, peak * 3 / 2: true} {
+			if err := s.checkMemory(machine.Limits{CPUs: 2, Memory: available << 20}); (err == nil) != fits {
+				t.Errorf("%s with %d MiB = %v, want that it fits: %t", name, available, err, fits)
+			}
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package scenariofile
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// The errors of models and libraries that stand for a config.
+var (
+	recordTooLarge = regexp.MustCompile(`MESSAGE_TOO_LARGE|size too large|larger than the max message size`)
+	groupTooLarge  = regexp.MustCompile(`GROUP_MAX_SIZE_REACHED|GroupMaxSizeReached|reached (its )?max`)
+)
+
+// configFindings names the broker configs that the clients' errors and the brokers' close reasons stand for.
+func (r *run) configFindings() []finding {
+	const libraryLimit = 1_000_000 // bytes; librdkafka refuses a larger record itself, in the broker's words
+	hasLargeRecords := func(g *verdict.Group) bool {
+		mayBeOwnLimit := g.Spec.RecordSize >= libraryLimit && strings.Contains(g.Reported(), "size too large")
+		return recordTooLarge.MatchString(g.Reported()) && !mayBeOwnLimit
+	}
+	cannotJoin := func(g *verdict.Group) bool { return groupTooLarge.MatchString(g.Reported()) }
+	produces := func(g *verdict.Group) bool { return fleet.Behaviour(g.Spec.Behaviour) == fleet.Produce }
+	anyGroup := func(*verdict.Group) bool { return true }
+	return slices.Concat(
+		r.errorFindings("message.max.bytes", "had records refused by", hasLargeRecords),
+		r.errorFindings("group.max.size", "could not join because of", cannotJoin),
+		r.closeFindings("socket.request.max.bytes", "oversize_frame", produces),
+		r.closeFindings("connections.max.idle.ms", "idle", anyGroup),
+		r.closeFindings("connections.max.reauth.ms", "session_expired", anyGroup),
+	)
+}
+
+// errorFindings names a topic or group config, if some groups have its error. Behind proxies it is Kafka's.
+func (r *run) errorFindings(key, verb string, hasError func(*verdict.Group) bool) []finding {
+	harmed := r.groups().Where(hasError)
+	if len(harmed) == 0 {
+		return nil
+	}
+	broker := r.lab.NodeNamed(harmed[0].Spec.Broker)
+	if kafka := r.lab.With(broker, topology.Kafka); broker.Kind == topology.Broker && len(kafka) > 0 {
+		broker = kafka[0]
+	}
+	f := r.configFinding(broker.Name, key, verb, harmed)
+	f.isCertain = true
+	return []finding{f}
+}
+
+// closeFindings names the config behind a close reason, if some of the groups that it can hit were dropped.
+func (r *run) closeFindings(key, reason string, canHit func(*verdict.Group) bool) []finding {
+	harmed := r.groups().Where(func(g *verdict.Group) bool { return canHit(g) && g.Counts[fleet.CountDropped] > 0 })
+	if len(harmed) == 0 || r.closes.counts[reason] == 0 {
+		return nil
+	}
+	f := r.configFinding(harmed[0].Spec.Broker, key, "lost connections to", harmed)
+	f.isCertain = reason != "idle" // a lack of CPU time can make a connection idle
+	drops := 0
+	for _, g := range harmed {
+		drops += g.Counts[fleet.CountDropped]
+	}
+	f.isWeak = slices.ContainsFunc(harmed, func(g *verdict.Group) bool { return r.plan.Interrupts(r.planned, g.Spec) })
+	f.isLasting = 2*r.closes.counts[reason] >= drops
+	return []finding{f}
+}
+
+func (r *run) configFinding(broker, key, verb string, harmed verdict.Groups) finding {
+	setting := "the default of " + key
+	if value := r.state.Node(broker).Config(key); value != "" {
+		setting = key + "=" + value
+	}
+	since, origin := r.originOf(broker, key)
+	return newFinding(verdict.CauseConfig, key, harmed, since, fmt.Sprintf("%s %s %s", harmed.Title(), verb, setting), origin)
+}

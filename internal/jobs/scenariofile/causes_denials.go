@@ -1,0 +1,175 @@
+package scenariofile
+
+import (
+	"context"
+	"io"
+	"net/netip"
+	"os"
+	"regexp"
+	"slices"
+	"sync"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/denial"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/program"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalog"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// authorizationError matches the names of Kafka's authorization errors, and their texts in the client libraries.
+var authorizationError = regexp.MustCompile(`(?i)authorization|not authorized`)
+
+// markLogs notes where the brokers' output of a step begins.
+func (r *run) markLogs() {
+	r.stepLogs = map[string]program.Log{}
+	for _, n := range r.live.Nodes() {
+		if slices.Contains(r.lab.ClientBrokers(), n.Name) {
+			log := program.Log{Path: n.LogPath()}
+			log.From = log.End()
+			r.stepLogs[n.Name] = log
+		}
+	}
+}
+
+// loggedDenials returns what a broker's authorizer has denied in this step, as far as the end of its log shows.
+func (r *run) loggedDenials(ctx context.Context, broker string) []acl.Query {
+	const mostBytes = 8 << 20
+	output := r.stepLogs[broker]
+	f, err := os.Open(output.Path)
+	if err != nil {
+		return nil
+	}
+	defer f.Close() //nolint:errcheck // only read
+	tail := io.NewSectionReader(f, max(output.From, output.End()-mostBytes), mostBytes)
+	log, err := kafkalog.Read(ctx, []string{"-"}, tail, kafkalog.Options{})
+	if err != nil {
+		return nil // it has no entry
+	}
+	var denied []acl.Query
+	for check := range log.Checks() {
+		if !check.Allowed && !check.Trace {
+			denied = append(denied, check.Query)
+		}
+	}
+	return denied
+}
+
+// denialFindings names who was denied what, and by which ACL.
+func (r *run) denialFindings(ctx context.Context) []finding {
+	groups := r.groups()
+	var requests []denial.Request
+	callers := r.callers(groups)
+	for _, broker := range r.lab.ClientBrokers() {
+		for _, q := range r.loggedDenials(ctx, broker) {
+			requests = append(requests, callers.requestsOf(broker, q)...)
+		}
+	}
+	for _, g := range groups.Where(reportsDenial) {
+		if !slices.ContainsFunc(requests, func(q denial.Request) bool { return q.Group == g.Spec.Name }) {
+			requests = append(requests, r.unloggedRequests(g.Spec)...)
+		}
+	}
+	var found []finding
+	for _, d := range denial.Explain(r.plan, r.planned, requests) {
+		harmed := groups.Where(func(g *verdict.Group) bool { return slices.Contains(d.Groups, g.Spec.Name) })
+		who := ""
+		if len(harmed) > 0 {
+			who = " (" + harmed.Title() + ")"
+			r.explainAnonymous(&d, harmed[0].Spec)
+		}
+		found = append(found, newFinding(verdict.CauseACL, d.Permission, harmed, d.Step,
+			append([]string{d.Caller + who + " " + d.What}, d.Details...)...))
+	}
+	return found
+}
+
+// explainAnonymous adds why a group has connected without its certificate, as ssl.client.auth=requested allows.
+func (r *run) explainAnonymous(d *denial.Denial, c *topology.Clients) {
+	obstacles := r.plan.Obstacles(r.planned, c, r.hasExpired)
+	if d.Principal != principal.Anonymous || d.Step != nil || len(obstacles) == 0 {
+		return
+	}
+	d.Step = obstacles[0].Step
+	d.Details = append(d.Details, "The clients are anonymous because "+obstacles[0].Text, stepSentence(d.Step))
+}
+
+func reportsDenial(g *verdict.Group) bool {
+	return g.Counts[fleet.CountDenied] > 0 || g.Lacking() > 0 && authorizationError.MatchString(g.Reported())
+}
+
+// unloggedRequests returns what a group needs from each of its addresses. Brokers do not log every denial: an
+// idempotent producer that may write to no topic fails at InitProducerId.
+func (r *run) unloggedRequests(c *topology.Clients) []denial.Request {
+	name := r.plan.Principal(r.state, c)
+	mayBeBehindNode := slices.ContainsFunc(c.To, func(to topology.Endpoint) bool { return r.plan.IsExec(to.Node) })
+	if name == "" || mayBeBehindNode {
+		return nil
+	}
+	var requests []denial.Request
+	for address := range r.plan.Addresses(c) {
+		requests = append(requests, requestsFor(c, c.Broker, name, address)...)
+	}
+	return requests
+}
+
+// requestsFor returns the permissions that a client of a group needs.
+func requestsFor(c *topology.Clients, broker, name string, from netip.Addr) []denial.Request {
+	var requests []denial.Request
+	for _, q := range plan.Permissions(c) {
+		q.Principal = name
+		q.Client = from
+		requests = append(requests, denial.Request{Query: q, Broker: broker, Group: c.Name})
+	}
+	return requests
+}
+
+// callers finds the groups behind the entries of a log.
+type callers struct {
+	byAddress  func() map[netip.Addr]verdict.Groups
+	principals map[*verdict.Group]string
+}
+
+func (r *run) callers(groups verdict.Groups) callers {
+	principals := map[*verdict.Group]string{}
+	byAddress := sync.OnceValue(func() map[netip.Addr]verdict.Groups { // it is costly for many clients
+		all := map[netip.Addr]verdict.Groups{}
+		for _, g := range groups {
+			principals[g] = r.plan.Principal(r.state, g.Spec)
+			for address := range r.plan.Addresses(g.Spec) {
+				if !slices.Contains(all[address], g) {
+					all[address] = append(all[address], g)
+				}
+			}
+		}
+		return all
+	})
+	return callers{byAddress: byAddress, principals: principals}
+}
+
+// requestsOf returns a logged denial for each group that may have sent it, with what else that group needs. A client
+// that may not describe its topic never gets to write to it.
+func (c callers) requestsOf(broker string, logged acl.Query) []denial.Request {
+	permission := acl.Query{Operation: logged.Operation, Type: logged.Type, Name: logged.Name}
+	possible := c.byAddress()[logged.Client].Where(func(g *verdict.Group) bool {
+		return slices.Contains(plan.Permissions(g.Spec), permission)
+	})
+	senders := possible.Where(func(g *verdict.Group) bool { return c.principals[g] == logged.Principal })
+	if len(senders) == 0 { // the broker knows them by another name, as without their certificate
+		senders = possible.Where(reportsDenial)
+	}
+	if len(senders) == 0 {
+		return []denial.Request{{Query: logged, Broker: broker, IsLogged: true}}
+	}
+	var requests []denial.Request
+	for _, g := range senders {
+		for _, needed := range requestsFor(g.Spec, broker, logged.Principal, logged.Client) {
+			needed.IsLogged = needed.Query == logged
+			requests = append(requests, needed)
+		}
+	}
+	return requests
+}

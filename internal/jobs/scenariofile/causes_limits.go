@@ -1,0 +1,213 @@
+package scenariofile
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// limitFindings names the connection limits and rates that were reached, and then the full accept queues. It also
+// returns the slots of the full limits.
+func (r *run) limitFindings(ctx context.Context, began time.Time) ([]finding, []verdict.FullLimit) {
+	r.sampleBrokers(ctx)
+	groups := r.groups()
+	var window time.Duration
+	var brokers []*observe.Broker
+	var reached, queues []reachedLimit
+	for _, name := range r.lab.ClientBrokers() {
+		b, err := r.readLimits(ctx, name)
+		if err != nil {
+			continue
+		}
+		full := b.full(plan.AsWritten(r.state, name, b.configs))
+		rates := b.rates(&r.sampler.arrivals, began, len(full) == 0)
+		reached = slices.Concat(reached, full, b.fullAddresses(groups), rates)
+		queues = append(queues, r.queueCauses(b)...)
+		brokers = append(brokers, b.usage)
+		window = max(window, b.window())
+	}
+	found := slices.Concat(r.describeLimits(reached), r.addressRates(began, window), r.describeLimits(queues))
+	return found, fullLimits(brokers, groups)
+}
+
+// describeLimits returns one finding for each setting, however many brokers and addresses have reached it.
+func (r *run) describeLimits(reached []reachedLimit) []finding {
+	var found []finding
+	for len(reached) > 0 {
+		first := reached[0]
+		isSame := func(l reachedLimit) bool { return l.setting() == first.setting() && l.listener == first.listener }
+		same := slices.DeleteFunc(slices.Clone(reached), func(l reachedLimit) bool { return !isSame(l) })
+		found = append(found, r.limitFinding(same))
+		reached = slices.DeleteFunc(reached, isSame)
+	}
+	return found
+}
+
+func (r *run) limitFinding(same []reachedLimit) finding {
+	l := &same[0]
+	users := r.groups().Where(func(g *verdict.Group) bool {
+		return slices.ContainsFunc(same, func(l reachedLimit) bool { return r.plan.DependsOn(g.Spec, l.broker) && l.counts(g) })
+	})
+	harmed := users.Where(func(g *verdict.Group) bool {
+		waits := g.Lacking() > 0 || l.isPerAddress // an address at its limit is refused instead
+		return l.kind == verdict.CauseRate || waits && g.LacksConnections()
+	})
+	demand := l.note
+	fits := false
+	if needed := connectionDemand(users, l); l.kind == verdict.CauseLimit && needed > 0 {
+		demand = describeDemand(users, needed)
+		fits = needed <= l.slots() // then something else holds its slots, as a rate does
+	}
+	what := fmt.Sprintf("%s is reached %s", l.setting(), placeOf(same))
+	if l.kind == verdict.CauseQueue {
+		what = fmt.Sprintf("the accept queue is full %s, with %s", placeOf(same), l.setting())
+	}
+	if len(harmed) > 0 && !fits {
+		verb := map[bool]string{true: "had to wait", false: "could not connect"}[l.kind == verdict.CauseRate]
+		what = fmt.Sprintf("%s %s: %s", harmed.Who(), verb, what)
+	}
+	since, origin := r.originOf(l.broker, l.key)
+	if since != nil {
+		origin = setBy(since)
+	}
+	f := newFinding(l.kind, l.key, harmed, since, what, demand, origin)
+	othersMayHoldSlots := len(r.named) > 0 || r.vanished || len(r.groups()) == 0 // programs, or clients that have vanished
+	mayBeFilledByOthers := l.kind == verdict.CauseLimit && othersMayHoldSlots
+	f.isCertain = l.kind == verdict.CauseRate || l.isPerAddress || mayBeFilledByOthers
+	f.isWeak = l.kind == verdict.CauseQueue || fits
+	return f
+}
+
+// placeOf names the brokers on which a limit is reached, with its listener or its addresses.
+func placeOf(same []reachedLimit) string {
+	var brokers []string
+	var addresses []netip.Addr
+	for i := range same {
+		brokers = append(brokers, same[i].broker)
+		if address := same[i].address; address.IsValid() {
+			addresses = append(addresses, address)
+		}
+	}
+	slices.SortFunc(addresses, netip.Addr.Compare)
+	addresses = slices.Compact(addresses)
+	place := "on " + nameBrokers(brokers)
+	switch l := &same[0]; {
+	case l.listener != "":
+		return fmt.Sprintf("for listener %s %s", l.listener, place)
+	case len(addresses) > 1:
+		return fmt.Sprintf("for %s and %d more %s", addresses[0], len(addresses)-1, place)
+	case len(addresses) == 1:
+		return fmt.Sprintf("for %s %s", addresses[0], place)
+	case l.isPerAddress:
+		return "for every address without an override " + place
+	}
+	return place
+}
+
+// connectionDemand returns how many connections the groups under a limit need, or 0 if the run has not counted that.
+// An application's need is known once all of its group have worked.
+func connectionDemand(users verdict.Groups, l *reachedLimit) int {
+	total := 0
+	for _, g := range users {
+		isFromOthers := l.isPerAddress && !onlyFrom(g, []netip.Addr{l.address})
+		switch {
+		case g.IsStopped():
+		case isFromOthers, g.Spec.App != nil && g.History.Connections == 0:
+			return 0
+		case g.Spec.App != nil:
+			total += g.History.Connections
+		default:
+			total += g.Spec.Count
+		}
+	}
+	return total
+}
+
+func describeDemand(users verdict.Groups, needed int) string {
+	connections := textfmt.Plural(needed, "connection")
+	if slices.ContainsFunc(users, func(g *verdict.Group) bool { return g.Spec.App != nil }) {
+		return fmt.Sprintf("The clients had %s in all when they last worked", connections)
+	}
+	return fmt.Sprintf("The clients need %s in all", connections)
+}
+
+// originOf returns the step that gave a broker's config its value, or nil, and a sentence on where that is set. The
+// sentence is "" if the scenario does not set the config.
+func (r *run) originOf(broker, key string) (*plan.Step, string) {
+	value := r.state.Node(broker).Config(key)
+	if value == "" {
+		return nil, ""
+	}
+	if since := r.plan.Since(r.planned, func(s *plan.State) bool { return s.Node(broker).Config(key) == value }); since != nil {
+		return since, stepSentence(since)
+	}
+	if place := r.plan.Place(broker, key); place != "" {
+		return nil, "That config is from " + place
+	}
+	return nil, ""
+}
+
+// addressRates names the connection_creation_rate quotas that refused groups exceeded. The kernel has no rate per
+// address, so this takes the group's attempts as spread evenly over its addresses, the brokers, and the time up to its
+// last attempt, which is at least a window.
+func (r *run) addressRates(began time.Time, window time.Duration) []finding {
+	quotas := map[string]float64{}
+	for q, rate := range r.state.Quotas() {
+		if q.Name == kafkalimits.IPCreationRate {
+			quotas[q.IP] = rate
+		}
+	}
+	var found []finding
+	for _, g := range r.groups() {
+		quota := plan.Quota{IP: topology.DefaultEntity, Name: kafkalimits.IPCreationRate}
+		addresses := g.Spec.Count
+		if from := g.Spec.From.Addr(); onlyFrom(g, []netip.Addr{from}) {
+			addresses = 1
+			if _, own := quotas[from.String()]; own {
+				quota.IP = from.String()
+			}
+		} else if len(quotas) > 1 {
+			continue // some of its addresses may have a quota of their own
+		}
+		rate, set := quotas[quota.IP]
+		period := max(window, g.LastAttempt.Sub(began))
+		reached := g.Counts[fleet.CountAttempts] - g.Counts[fleet.CountTimeouts] - max(g.Opening-g.Open, 0)
+		admitted := rate * period.Seconds() * float64(addresses*len(r.lab.ClientBrokers()))
+		if !set || !g.Refused() || float64(reached) <= admitted {
+			continue
+		}
+		harmed := verdict.Groups{g}
+		since := r.quotaSince(quota)
+		f := newFinding(verdict.CauseRate, quota.Name, harmed, since,
+			fmt.Sprintf("%s ran into the quota of %s: %s=%s", harmed.Who(), quota.Entity(), quota.Name, strconv.FormatFloat(rate, 'f', -1, 64)),
+			fmt.Sprintf("The clients made %s within %.0f s", textfmt.Plural(reached, "attempt"), period.Seconds()), setBy(since))
+		f.isCertain = true
+		found = append(found, f)
+	}
+	return found
+}
+
+func comesFrom(g *verdict.Group, addr netip.Addr) bool {
+	if len(g.Spec.Addresses) > 0 {
+		return slices.Contains(g.Spec.Addresses, addr)
+	}
+	return slices.ContainsFunc(g.Spec.Origins(), func(o topology.Origin) bool { return o.From.Contains(addr) })
+}
+
+// onlyFrom reports whether all of the group's addresses are among these.
+func onlyFrom(g *verdict.Group, addresses []netip.Addr) bool {
+	other := func(a netip.Addr) bool { return !slices.Contains(addresses, a) }
+	return !slices.ContainsFunc(g.Spec.Addresses, other) &&
+		!slices.ContainsFunc(g.Spec.Origins(), func(o topology.Origin) bool { return !o.From.IsSingleIP() || other(o.From.Addr()) })
+}

@@ -1,0 +1,106 @@
+package scenariofile
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// libraryLoginError matches the errors with which the client libraries report a failed handshake or login.
+var libraryLoginError = regexp.MustCompile(`(?i)authentication|handshake fail|ssl error|sslexception|certificate`)
+
+// loginFindings names what fails the TLS handshakes and SASL logins of the groups that lack connections.
+func (r *run) loginFindings() []finding {
+	var obstacles []plan.Obstacle
+	harmed := map[plan.Obstacle]verdict.Groups{}
+	var unexplained []finding
+	for _, g := range r.groups() {
+		hasFailed := reportsFailedLogin(g)
+		if !hasFailed && !g.LacksConnections() {
+			continue
+		}
+		own := r.plan.Obstacles(r.planned, g.Spec, r.hasExpired)
+		for _, o := range own {
+			if harmed[o] == nil {
+				obstacles = append(obstacles, o)
+			}
+			harmed[o] = append(harmed[o], g)
+		}
+		if hasFailed && len(own) == 0 {
+			unexplained = append(unexplained, r.reportedLogin(g))
+		}
+	}
+	var found []finding
+	for _, o := range obstacles {
+		found = append(found, r.obstacleFinding(o, harmed[o]))
+	}
+	return append(found, unexplained...)
+}
+
+func reportsFailedLogin(g *verdict.Group) bool {
+	return g.History.LoginError != "" || plan.IsReal(g.Spec) && libraryLoginError.MatchString(g.Reported())
+}
+
+// hasExpired reports whether the certificate that a step has issued is past its time.
+func (r *run) hasExpired(s *plan.Step) bool {
+	const rounding = time.Second // a certificate's times are in whole seconds
+	validFor := s.Certificate.ValidFor
+	return validFor > 0 && time.Since(r.stepStarts[s.Number-1]) > validFor-rounding
+}
+
+func (r *run) obstacleFinding(o plan.Obstacle, harmed verdict.Groups) finding {
+	kind := verdict.CauseLogin
+	what := "could not log in"
+	if o.IsTLS {
+		kind = verdict.CauseCertificate
+		what = "failed the TLS handshake"
+	}
+	origin := stepSentence(o.Step)
+	switch {
+	case o.IsRepaired:
+		origin = "A later step corrects that, but applications load their credentials only at connect"
+	case o.By == "password" && o.Step != nil && o.Step.Action == topology.ActionPassword:
+		origin += r.newPasswordOf(harmed[0].Spec.Name, o.Step)
+	}
+	f := newFinding(kind, o.By, harmed, o.Step, fmt.Sprintf("%s %s: %s", harmed.Who(), what, o.Text), origin)
+	f.isWeak = !slices.ContainsFunc(harmed, reportsFailedLogin) // they may not have got that far, or see only a close
+	f.isCertain = !f.isWeak && slices.ContainsFunc(harmed, r.hasSuffered)
+	f.isLasting = true
+	return f
+}
+
+// newPasswordOf says which password a group got after its user's was changed, as the end of a sentence.
+func (r *run) newPasswordOf(group string, changed *plan.Step) string {
+	given := r.plan.Latest(r.planned, func(s *plan.Step) bool {
+		return s.Number > changed.Number && s.Action == topology.ActionUsePassword && s.IsAbout(group)
+	})
+	if given == nil {
+		return ", and no use-password step gave it to group " + group
+	}
+	return fmt.Sprintf(", and step %d gave group %s a different one", given.Number, group)
+}
+
+// reportedLogin returns a failed login in the words of the clients, with the latest change of TLS or SASL configs.
+func (r *run) reportedLogin(g *verdict.Group) finding {
+	isOnLogins := func(c topology.ConfigChange) bool {
+		isLimit := strings.Contains(c.Key, "connection") // as listener.name.ssl.max.connections is
+		return !isLimit && (strings.Contains(c.Key, "ssl.") || strings.Contains(c.Key, "sasl."))
+	}
+	since := r.plan.Latest(r.planned, func(s *plan.Step) bool { return slices.ContainsFunc(s.Configs, isOnLogins) })
+	harmed := verdict.Groups{g}
+	what := harmed.Who() + " could not log in"
+	if user := g.Spec.User.Name; user != "" {
+		what += " as " + user
+	}
+	f := newFinding(verdict.CauseLogin, "error", harmed, since, what+": "+strings.TrimSuffix(g.Reported(), "."), stepSentence(since))
+	mayBeLostConnection := plan.IsReal(g.Spec) || strings.HasPrefix(g.Reported(), string(fleet.ReauthFailed))
+	f.isWeak = g.Lacking() == 0 || mayBeLostConnection
+	return f
+}

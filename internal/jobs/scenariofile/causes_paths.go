@@ -1,0 +1,234 @@
+package scenariofile
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// pathFindings names the nodes that are out of reach, and then the links that have dropped packets.
+func (r *run) pathFindings(ctx context.Context) (lost, links []finding) {
+	for _, n := range r.live.Nodes() {
+		lost = append(lost, r.nodeFindings(n.Name)...)
+	}
+	status, err := r.live.Inspect(ctx)
+	if err != nil {
+		return lost, nil
+	}
+	for _, c := range status.Cuts {
+		lost = append(lost, r.cutFinding(c))
+	}
+	for i := range status.Links {
+		links = append(links, r.linkFindings(&status.Links[i])...)
+	}
+	return append(lost, r.withoutFailover(status.Cuts)...), links
+}
+
+// harmedUsers returns the groups that use something, and show harm other than denials.
+func (r *run) harmedUsers(uses func(*topology.Clients) bool) verdict.Groups {
+	return r.groups().Where(func(g *verdict.Group) bool { return uses(g.Spec) && (g.Lacking() > 0 || r.wasDisturbed(g)) })
+}
+
+// wasDisturbed reports whether a group has lost connections, requests or time in the step.
+func (r *run) wasDisturbed(g *verdict.Group) bool {
+	hasErrors := g.Counts[fleet.CountErrors] > g.Counts[fleet.CountDenied]
+	sufferedWithoutDenials := g.Counts[fleet.CountDenied] == 0 && r.hasSuffered(g)
+	return g.LacksConnections() || hasErrors || sufferedWithoutDenials
+}
+
+// wereServedSince reports whether all groups have got along with a step's fault for a time. since may be nil.
+func wereServedSince(groups verdict.Groups, since *plan.Step) bool {
+	return since != nil && !slices.ContainsFunc(groups, func(g *verdict.Group) bool {
+		couldNotice := g.Requests || !since.Does.Disturbs
+		return !couldNotice || g.History.ServedIn < since.Number
+	})
+}
+
+// lostPath returns a finding on a node or a network that a step has taken away.
+func lostPath(kind verdict.CauseKind, by string, harmed verdict.Groups, since *plan.Step, what string) finding {
+	if len(harmed) > 0 {
+		what = fmt.Sprintf("%s lost service because %s", harmed.Who(), what)
+	}
+	f := newFinding(kind, by, harmed, since, what, stepSentence(since))
+	f.isCertain = true
+	f.isWeak = wereServedSince(harmed, since)
+	return f
+}
+
+func (r *run) nodeFindings(name string) []finding {
+	var found []finding
+	add := func(what string, holds func(plan.Node) bool) {
+		var since *plan.Step
+		if holds(r.planned.After.Node(name)) {
+			since = r.plan.Since(r.planned, func(s *plan.State) bool { return holds(s.Node(name)) })
+		}
+		harmed := r.harmedUsers(func(c *topology.Clients) bool { return r.plan.DependsOn(c, name) })
+		found = append(found, lostPath(verdict.CauseNode, name, harmed, since, name+" "+what))
+	}
+	if r.stopped[name] {
+		add("is stopped", func(n plan.Node) bool { return n.Stopped })
+	} else if r.isPaused(name) {
+		add("is paused", func(n plan.Node) bool { return n.Paused })
+	}
+	if now := r.located(name).Addresses; !slices.Equal(now, r.lab.NodeNamed(name).Addresses) {
+		add(fmt.Sprintf("has moved to %s, and its old address is silent", now[0]),
+			func(n plan.Node) bool { return slices.Equal(n.Static.Addresses, now) })
+	}
+	return found
+}
+
+func (r *run) cutFinding(cut netlab.Cut) finding {
+	since := r.plan.Latest(r.planned, func(s *plan.Step) bool {
+		return s.Action == topology.ActionCut && s.IsAbout(cut.A) && s.IsAbout(cut.B)
+	})
+	harmed := r.harmedUsers(func(c *topology.Clients) bool {
+		uses := func(end string) bool {
+			if r.lab.NodeNamed(end) != nil {
+				return r.plan.DependsOn(c, end)
+			}
+			return isFrom(c, end)
+		}
+		if r.separatesNodes(cut) {
+			return uses(cut.A) || uses(cut.B)
+		}
+		return uses(cut.A) && uses(cut.B)
+	})
+	first := min(cut.A, cut.B)
+	second := max(cut.A, cut.B)
+	what := fmt.Sprintf("the network between %s and %s is cut", first, second)
+	return lostPath(verdict.CauseNetwork, first+","+second, harmed, since, what)
+}
+
+// separatesNodes reports whether both ends of a cut are nodes, and neither is a subnet.
+func (r *run) separatesNodes(cut netlab.Cut) bool {
+	return r.lab.NodeNamed(cut.A) != nil && r.lab.NodeNamed(cut.B) != nil
+}
+
+func isFrom(c *topology.Clients, subnet string) bool {
+	return slices.ContainsFunc(c.Origins(), func(o topology.Origin) bool { return o.Subnet == subnet })
+}
+
+// linkFindings names the settings with which a link has dropped packets.
+func (r *run) linkFindings(l *netlab.LinkStatus) []finding {
+	var found []finding
+	add := func(what string, isWeak bool, sets func(topology.LinkChange) bool) {
+		since := r.plan.Latest(r.planned, func(s *plan.Step) bool { return sets(s.Links[l.Subnet]) })
+		harmed := r.harmedUsers(func(c *topology.Clients) bool { return isFrom(c, l.Subnet) })
+		if len(harmed) == 0 && len(r.groups()) > 0 {
+			return
+		}
+		f := lostPath(verdict.CauseNetwork, l.Subnet, harmed, since, fmt.Sprintf("the link of %s %s", l.Subnet, what))
+		f.isCertain = slices.ContainsFunc(harmed, r.hasSuffered)
+		f.isWeak = isWeak
+		found = append(found, f)
+	}
+	if l.LossPercent > 0 && l.In.Lost+l.Out.Lost > 0 {
+		const heavyLoss = 20 // percent; TCP hides less
+		add(fmt.Sprintf("loses packets: loss %g%%", l.LossPercent), l.LossPercent < heavyLoss,
+			func(c topology.LinkChange) bool { return c.LossPercent != nil })
+	}
+	if idle := l.In.Idle + l.Out.Idle; l.IdleTimeout > 0 && idle > 0 {
+		add(fmt.Sprintf("has dropped idle connections: idle-timeout %v", l.IdleTimeout), idle == r.idleDrops[l.Subnet],
+			func(c topology.LinkChange) bool { return c.IdleTimeout != nil })
+	}
+	return found
+}
+
+// hasSuffered reports whether a group went without service in the step, or is too late for one of its conditions.
+func (r *run) hasSuffered(g *verdict.Group) bool {
+	return g.Suffered() || slices.ContainsFunc(r.step.Checks, g.IsLateIn)
+}
+
+// withoutFailover says that the partitions of a broker in front of an engine have no other leader, if one is out of reach.
+func (r *run) withoutFailover(cuts []netlab.Cut) []finding {
+	needsLeaders := func(c *topology.Clients) bool { return c.Topic != "" }
+	if !slices.ContainsFunc(r.groups(), func(g *verdict.Group) bool { return needsLeaders(g.Spec) }) {
+		return nil
+	}
+	var lost []string
+	for _, name := range r.lab.ClientBrokers() {
+		n := r.lab.NodeNamed(name)
+		sharesEngine := len(r.lab.With(n, topology.Engine)) > 0 && len(r.lab.With(n, topology.Broker)) > 1
+		wasDown := r.planned.Before.Node(name).Stopped || r.planned.Does.Ends && r.planned.IsAbout(name)
+		isCut := slices.ContainsFunc(cuts, func(c netlab.Cut) bool {
+			return r.separatesNodes(c) && (c.A == name || c.B == name)
+		})
+		if sharesEngine && (wasDown || isCut || r.isPaused(name)) {
+			lost = append(lost, name)
+		}
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	since := r.plan.Latest(r.planned, func(s *plan.Step) bool {
+		return (s.Does.Ends || s.Does.Disturbs) && slices.ContainsFunc(lost, s.IsAbout)
+	})
+	harmed := r.harmedUsers(needsLeaders)
+	f := newFinding(verdict.CauseNode, lost[0], harmed, since, fmt.Sprintf(
+		"brokerlab's engine has no failover, so no other broker leads the partitions of %s: test that with --target kafka",
+		strings.Join(lost, " and ")))
+	f.isCertain = true
+	isBack := since != nil && since.Does.Ends && !slices.ContainsFunc(lost, func(name string) bool { return r.stopped[name] })
+	f.isWeak = isBack || wereServedSince(harmed, since)
+	return []finding{f}
+}
+
+// interruptionFindings names the fault that has harmed groups in this step, although it is over.
+func (r *run) interruptionFindings() []finding {
+	var steps []*plan.Step
+	harmed := map[*plan.Step]verdict.Groups{}
+	for _, g := range r.groups() {
+		since := r.plan.Latest(r.planned, func(s *plan.Step) bool {
+			isRepair := s.Does.Resumes || s.Does.Starts && !s.Does.Ends
+			isFault := !isRepair && !s.Does.KeepsResponses && r.plan.Interrupts(s, g.Spec)
+			return isFault && s.Number > g.History.ServedIn
+		})
+		hasRecovered := g.Lacking()+g.Health.Failing == 0
+		if since == nil || !hasRecovered || !r.wasDisturbed(g) {
+			continue
+		}
+		if harmed[since] == nil {
+			steps = append(steps, since)
+		}
+		harmed[since] = append(harmed[since], g)
+	}
+	var found []finding
+	for _, since := range steps {
+		kind := verdict.CauseNetwork
+		if !since.Does.Disturbs || since.Does.Pauses {
+			kind = verdict.CauseNode
+		}
+		groups := harmed[since]
+		f := newFinding(kind, strings.Join(since.Names, ","), groups, since, groups.Title()+" lost service for a time", stepSentence(since))
+		f.isWeak = true
+		found = append(found, f)
+	}
+	return found
+}
+
+// addressFindings names the groups whose last error was at an address that a broker advertises.
+func (r *run) addressFindings() []finding {
+	var found []finding
+	for _, g := range r.groups() {
+		if g.Lacking() == 0 || !strings.Contains(g.Reported(), " advertise") {
+			continue
+		}
+		const key = "advertised.listeners"
+		since, origin := r.originOf(g.Spec.Broker, key)
+		harmed := verdict.Groups{g}
+		f := newFinding(verdict.CauseAddress, key, harmed, since,
+			fmt.Sprintf("%s could not use an address of %s: %s", harmed.Who(), key, g.Reported()), origin)
+		f.isWeak = true
+		if origin != "" { // otherwise the broker advertises itself
+			found = append(found, f)
+		}
+	}
+	return found
+}

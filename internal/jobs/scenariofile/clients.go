@@ -1,0 +1,116 @@
+package scenariofile
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// source makes sockets in a subnet, from the addresses of a prefix.
+type source struct {
+	*netlab.Subnet
+	prefix netip.Prefix
+}
+
+func (s source) Addr(i int) netip.Addr { return fleet.Nth(s.prefix, i) }
+
+// origins returns the sources of a group's clients.
+func (r *run) origins(c *topology.Clients) ([]fleet.Origin, error) {
+	var all []fleet.Origin
+	for _, o := range c.Origins() {
+		subnet, err := r.live.Subnet(o.Subnet)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(subnet.Prefixes, o.From.Overlaps) {
+			return nil, fmt.Errorf("%s needs IPv6, which this machine does not have", o.From)
+		}
+		ns, err := subnet.Netns()
+		if err != nil {
+			return nil, err
+		}
+		origin := fleet.Origin{
+			Source: source{subnet, o.From}, From: &fleet.SourceSpec{Namespace: ns.Path(), Prefix: o.From},
+			Addresses: c.Addresses,
+		}
+		if len(c.Addresses) == 0 {
+			origin.FirstAddress = r.plan.FirstAddress(c, o.From)
+		}
+		for _, to := range o.To {
+			now := r.located(to.Node).Addr(to.Address.Addr().Is6())
+			origin.Targets = append(origin.Targets, fleet.Target{Name: to.Node, Address: netip.AddrPortFrom(now, to.Address.Port())})
+		}
+		all = append(all, origin)
+	}
+	return all, nil
+}
+
+func (r *run) cohort(c *topology.Clients) (fleet.Cohort, error) {
+	origins, err := r.origins(c)
+	if err != nil {
+		return fleet.Cohort{}, err
+	}
+	cohort := fleet.Cohort{Origins: origins, Rate: c.Rate, Parallel: c.Parallel, Reconnect: reconnect(c), Group: fleet.Group{
+		Name: c.Name, Count: c.Count, Protocol: fleet.Protocol(c.Protocol), Listener: c.Listener.Name,
+		Username: c.User.SASLName(), Password: r.state.Group(c.Name).Password,
+		Mechanism: r.plan.Mechanism(c), TokenLifetime: c.TokenLifetime, NoReauth: c.NoReauth,
+		ClientID: c.ClientID, Software: c.Software, SoftwareVersion: c.SoftwareVersion,
+		Behaviour: fleet.Behaviour(c.Behaviour), Every: c.Every, Topic: c.Topic, RecordSize: c.RecordSize,
+	}}
+	cohort.Lifetime, cohort.Acks = c.Lifetime, c.Acks
+	cohort.ByTarget = c.ByBroker
+	cohort.SkipSASL = fleet.Protocol(c.Listener.Protocol).SASL() && !cohort.Protocol.SASL() // ApiVersions alone would look like success
+	for _, key := range slices.Sorted(maps.Keys(c.Push)) {
+		cohort.Push = append(cohort.Push, fleet.Config{Key: key, Value: c.Push[key]})
+	}
+	for i := range r.lab.Nodes {
+		n := r.located(r.lab.Nodes[i].Name)
+		cohort.Hosts = append(cohort.Hosts, fleet.Host{Name: n.Name, Addresses: n.Addresses})
+	}
+	loopback := fleet.Host{Name: "localhost", Addresses: []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}}
+	cohort.Hosts, cohort.App, cohort.Pinned = append(cohort.Hosts, loopback), plan.ModelOf(c), r.plan.Pinned(c)
+	cohort.TLS, err = r.tls(c)
+	return cohort, err
+}
+
+// tls returns the group's certificates. Pinned clients accept any broker, since they cannot know which one they get.
+func (r *run) tls(c *topology.Clients) (fleet.TLS, error) {
+	t := fleet.TLS{Resume: r.lab.TLS.SessionResumption, KeyExchange: tlsparams.Group(r.lab.TLS.KeyExchange)}
+	if !r.plan.Pinned(c) {
+		ca, err := os.ReadFile(r.groupTrust(c.Name))
+		if err != nil {
+			return t, err
+		}
+		t.CA = string(ca)
+	}
+	if c.User.Name != "" && fleet.Protocol(c.Protocol).TLS() {
+		pem, err := os.ReadFile(r.live.UserPEM(c.User.Name))
+		if err != nil {
+			return t, err
+		}
+		t.Certificate, t.Key = string(pem), string(pem)
+	}
+	return t, nil
+}
+
+func reconnect(c *topology.Clients) fleet.Reconnect {
+	given := c.Reconnect
+	r := fleet.Preset(given.Preset)
+	if given.Preset == "" {
+		r = fleet.Reconnect{Backoff: given.Backoff, Max: given.Max, JitterDown: given.Jitter, JitterUp: given.Jitter}
+	}
+	if c.SetupTimeout > 0 {
+		r.Setup, r.SetupMax = c.SetupTimeout, 0
+	}
+	r.Request = cmp.Or(c.RequestTimeout, r.Request)
+	return r
+}

@@ -1,0 +1,27 @@
+package scenariofile
+
+import (
+	"testing"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+func TestALateNodeDoesNotExcuseTheExitStatusOfAnother(t *testing.T) {
+	for earlierNode, want := range map[verdict.Outcome]verdict.Outcome{
+		verdict.Passed: verdict.Inconclusive,
+		verdict.Failed: verdict.Failed,
+	} {
+		r := &run{Scenario: &Scenario{}, ledger: &verdict.Ledger{}}
+		r.step = &StepResult{Outcome: verdict.Failed, Checks: []verdict.CheckResult{{Outcome: earlierNode}}}
+		wait := verdict.CPUWait{Elapsed: time.Second, Lost: time.Second}
+		step := &plan.Step{Step: &topology.Step{}}
+		r.excuseLateness(step, verdict.Latef("still running"), wait, &machine.Shortage{}, nil)
+		if r.step.Outcome != want {
+			t.Errorf("after a node that %s, the step is %s, want %s", earlierNode, r.step.Outcome, want)
+		}
+	}
+}

@@ -1,0 +1,95 @@
+package scenariofile
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// kafkaMargin allows for the files that Apache Kafka opens and closes while it is at its descriptor limit.
+const kafkaMargin = 8
+
+// descriptors follows which brokers run out of file descriptors. That is a limit of this machine, not a fault of what is under test.
+type descriptors struct {
+	exhausted map[string]int // the limit of each broker that reached it in this step
+}
+
+// countDescriptors notes a broker that has paused, or has too many descriptors open to accept a client. It is cheap.
+func (r *run) countDescriptors(name string, pid int, paused bool) {
+	open, limit, err := proc.PID(pid).Files()
+	if err != nil || !slices.Contains(r.lab.ClientBrokers(), name) {
+		return // inspect reports a process that has ended
+	}
+	margin := serverconfig.DescriptorReserve(limit)
+	if r.lab.NodeNamed(name).Kind == topology.Kafka {
+		margin = kafkaMargin
+	}
+	if paused || open >= limit-margin {
+		r.descriptors.exhausted[name] = limit
+	}
+}
+
+// noteEnd notes a broker that has ended for lack of descriptors. Apache Kafka can do so before it is seen at its limit.
+func (r *run) noteEnd(name, logFile string) {
+	const last = 64 << 10 // of the log
+	log, err := os.ReadFile(logFile)
+	if err != nil || !slices.Contains(r.lab.ClientBrokers(), name) || !bytes.Contains(log[max(len(log)-last, 0):], []byte("Too many open files")) {
+		return
+	}
+	if inherited, err := machine.ReadLimits(); err == nil {
+		r.descriptors.exhausted[name] = int(inherited.Descriptors)
+	}
+}
+
+// outOfDescriptors reports the brokers that were out of descriptors in this step, whether it has passed or not. If the limit is this
+// machine's and may be why the step did not pass, it returns a line for each and one with the remedy. Otherwise it adds a note.
+func (r *run) outOfDescriptors(ctx context.Context, s *plan.Step) []string {
+	if ctx.Err() != nil {
+		return nil
+	}
+	ofMachine := map[string]int{}
+	for _, name := range r.lab.ClientBrokers() {
+		switch limit := r.descriptors.exhausted[name]; {
+		case limit == 0:
+		case r.lab.NodeNamed(name).OpenFiles > 0 || r.step.Outcome == verdict.Passed: // a limit of the file is under test
+			r.step.Notes = append(r.step.Notes, descriptorNote(r.lab.NodeNamed(name), limit))
+		default:
+			ofMachine[name] = limit
+		}
+	}
+	if len(ofMachine) == 0 {
+		return nil
+	}
+	most := 0
+	for _, d := range r.demands() {
+		most = max(most, d.total)
+	}
+	var lines []string
+	remedy := fmt.Sprintf("raise the limit (with ulimit -n %d, one broker has room for all %d clients)", limitFor(most), most)
+	for _, name := range slices.Sorted(maps.Keys(ofMachine)) {
+		limit := ofMachine[name]
+		lines = append(lines, fmt.Sprintf("%s: not measured: %s ran out of file descriptors (limit %d)", s.At, name, limit))
+		if r.lab.NodeNamed(name).Kind == topology.Kafka || limit >= limitFor(most) { // the number of clients does not tell the need
+			remedy = "raise the limit (ulimit -n)"
+		}
+	}
+	return append(lines, remedy+", or use more brokers or fewer clients")
+}
+
+func descriptorNote(n *topology.Node, limit int) string {
+	note := fmt.Sprintf("%s ran out of file descriptors: the limit of this machine is %d", n.Name, limit)
+	if n.OpenFiles > 0 {
+		note = fmt.Sprintf("%s ran out of file descriptors: open-files is %d", n.Name, n.OpenFiles)
+	}
+	return note + ". Apache Kafka can exit there"
+}

@@ -1,0 +1,54 @@
+package scenariofile
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/program"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// inspect returns an error if a node or a background program has died, or a link has dropped packets that it was not told to.
+func (r *run) inspect(ctx context.Context) error {
+	r.inspected, r.endedNode = time.Now(), ""
+	status, err := r.live.Inspect(ctx)
+	if err != nil {
+		return err
+	}
+	if status.State != netlab.LabUp {
+		return fmt.Errorf("the lab is %s %s", status.State, status.Error)
+	}
+	r.Result.Links = status.Links
+	if err := checkLinks(status.Links); err != nil {
+		return err
+	}
+	for i := range status.Nodes {
+		n := &status.Nodes[i]
+		r.countDescriptors(n.Name, n.PID, false)
+		r.watchHeap(n)
+		switch {
+		case n.PID != 0 || r.stopped[n.Name]:
+		case n.Kind == topology.Exec && len(n.Ports) == 0 && program.Finished(n): // a job that has finished
+			r.finishedEarly[n.Name] = r.finishedEarly[n.Name] || !r.expectsEnd(n.Name)
+		case r.expectsEnd(n.Name):
+			r.endedNode = n.Name
+		default:
+			r.noteEnd(n.Name, n.Log)
+			return verdict.Failf("node %s has ended, and no step stopped it: %s%s", n.Name, n.Reason, program.Log{Path: n.Log}.Tail())
+		}
+	}
+	return r.checkPrograms()
+}
+
+func checkLinks(links []netlab.LinkStatus) error {
+	for i := range links {
+		if n := links[i].Overloaded(); n > 0 {
+			return fmt.Errorf("not measured: the link of %s dropped %d packets for lack of CPU time or queue space: use fewer clients, "+
+				"a rate, or a faster machine", links[i].Subnet, n)
+		}
+	}
+	return nil
+}

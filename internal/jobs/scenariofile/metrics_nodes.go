@@ -1,0 +1,120 @@
+package scenariofile
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+const (
+	servedMaxMetric   = "kernel.served.max"
+	overflowsMetric   = "kernel.overflows"
+	establishedMetric = "kernel.established"
+)
+
+// observeNodes reads a broker or kernel metric, summed over the brokers that the condition is about.
+func (r *run) observeNodes(ctx context.Context, c *topology.Check) condition.Observation {
+	if o, ok := r.observeSubnet(ctx, c); ok {
+		return o
+	}
+	if c.Metric.Name == plan.MismatchesMetric {
+		return r.observeMismatches(ctx, c)
+	}
+	brokers := plan.Selected(r.lab, c)
+	running := slices.ContainsFunc(brokers, func(n *topology.Node) bool { return !r.stopped[n.Name] })
+	if !running && (c.Metric.Name == servedMaxMetric || c.Metric.Name == overflowsMetric) {
+		return condition.Unavailable("the broker is stopped")
+	}
+	sum, highest := r.sumNodes(ctx, brokers, c.Metric.Name)
+	if c.Metric.Name == servedMaxMetric && sum.Low > highest { // the brokers may have had their peaks at different times
+		now, _ := r.sumNodes(ctx, brokers, "kernel.served")
+		sum.Low = min(sum.Low, max(highest, now.Low))
+		if sum.Low < sum.High {
+			sum.Note += ", at most the sum of the brokers' peaks; a node prefix selects one"
+		}
+	}
+	return sum
+}
+
+// sumNodes adds a metric over brokers. highest is the largest value that one of them is known to have.
+func (r *run) sumNodes(ctx context.Context, brokers []*topology.Node, metric string) (sum condition.Observation, highest float64) {
+	sum = condition.Exactly(0, "")
+	for _, n := range brokers {
+		o := r.observeNode(ctx, n, metric)
+		if !o.Measured {
+			return condition.Unavailable(n.Name + ": " + o.Note), 0
+		}
+		if sum.Low == sum.High { // the note of a bound stays
+			sum.Note = o.Note
+		}
+		sum.Low, sum.High, highest = sum.Low+o.Low, sum.High+o.High, max(highest, o.Low)
+	}
+	return sum, highest
+}
+
+func (r *run) observeNode(ctx context.Context, n *topology.Node, metric string) condition.Observation {
+	read, source := r.connections, "the broker's connection table"
+	switch {
+	case strings.HasPrefix(metric, "kernel."):
+		return r.kernels[n.Name].observe(ctx, metric)
+	case r.stopped[n.Name]:
+		return condition.Unavailable("the broker is stopped; a node prefix selects one that runs")
+	case metric == "broker.rss":
+		read, source = r.rss, "the broker's process"
+	}
+	v, err := read(ctx, n)
+	if err != nil {
+		return condition.Unavailable(err.Error())
+	}
+	return condition.Exactly(v, source)
+}
+
+func (r *run) pid(ctx context.Context, name string) (int, error) {
+	node, err := r.live.Node(name)
+	if err != nil {
+		return 0, err
+	}
+	status, err := node.Status(ctx)
+	if err == nil && status.PID == 0 {
+		err = fmt.Errorf("node %s is not running: %s", name, status.Reason)
+	}
+	return status.PID, err
+}
+
+func (r *run) rss(ctx context.Context, n *topology.Node) (float64, error) {
+	pid, err := r.pid(ctx, n.Name)
+	if err != nil {
+		return 0, err
+	}
+	memory, err := proc.PID(pid).Memory()
+	return float64(memory.Resident), err
+}
+
+func (r *run) connections(ctx context.Context, n *topology.Node) (total float64, err error) {
+	slots, err := r.slots(ctx, n)
+	for _, slot := range slots {
+		total += float64(slot.Listed)
+	}
+	return total, err
+}
+
+// slots reads the size of the broker's connection table by listener from its metrics, which takes no Kafka connection.
+func (r *run) slots(ctx context.Context, n *topology.Node) (map[string]protocol.DescribeKernelResponseBroker, error) {
+	metrics, err := r.scrape(ctx, n, "connection_count")
+	if err != nil {
+		return nil, err
+	}
+	slots := map[string]protocol.DescribeKernelResponseBroker{}
+	for _, series := range metrics[connectionCountMetric].GetMetric() {
+		slots[labelOf(series, "listener")] = protocol.DescribeKernelResponseBroker{Listed: int64(series.GetGauge().GetValue())}
+	}
+	delete(slots, plan.RunnerListener)
+	return slots, nil
+}

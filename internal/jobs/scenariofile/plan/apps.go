@@ -1,0 +1,167 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/realapp"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// IsReal reports whether a group runs a real library.
+func IsReal(c *topology.Clients) bool { return c.App != nil && c.App.Real }
+
+// Family returns the name of a client metric without its percentile.
+func Family(metric string) string {
+	name, _, _ := strings.Cut(metric, ".")
+	return name
+}
+
+// AppMetrics are the families that follow from what an application sees, whether it is a model or a real library.
+func AppMetrics() []string {
+	return []string{"working", "delay", "responses", "errors", "denied", "records"}
+}
+
+// NeedsApp reports whether only applications have a metric.
+func NeedsApp(metric string) bool { return metric == "working" || Family(metric) == "delay" }
+
+// ModelOf returns the model of a group's application, or nil if the group has none.
+func ModelOf(c *topology.Clients) *fleet.App {
+	if c.App == nil {
+		return nil
+	}
+	return &fleet.App{Name: c.App.Name, GroupID: c.App.GroupID, Properties: c.App.Properties}
+}
+
+// Pinned reports whether a plain group connects through an exec node.
+func (p *Plan) Pinned(c *topology.Clients) bool {
+	return c.App == nil && slices.ContainsFunc(c.To, func(e topology.Endpoint) bool { return p.IsExec(e.Node) })
+}
+
+// Round returns the time in which each of a group's applications sends a request to every leader. A producer takes the partitions in turn.
+// A consumer that subscribes also gets its partitions in it, which takes up to three heartbeats.
+func (p *Plan) Round(c *topology.Clients) time.Duration {
+	if Subscribes(c) {
+		return max(c.Every, 3*(&realapp.Spec{Clients: c, Lab: p.File}).Heartbeat())
+	}
+	if c.App == nil || c.App.Consumer() || len(p.File.ClientBrokers()) == 1 {
+		return c.Every
+	}
+	return c.Every * time.Duration(realapp.Partitions(p.File, c.Topic))
+}
+
+// checkApps refuses what a model would ignore, and warns of plain groups that do not go where applications would.
+func (p *checker) checkApps() error {
+	var problems []error
+	for _, c := range p.groups() {
+		if c.App == nil {
+			p.warnOfRoute(c)
+			continue
+		}
+		if !c.App.Real {
+			problems = append(problems, checkModel(c))
+			p.warnOfIdleModel(c)
+		}
+		p.warnOfKeptCredentials(c)
+	}
+	for _, check := range p.Checks() {
+		p.warnOfSparseRecords(check)
+		covered := func(c topology.Clients) bool { return c.App != nil && Covers(check, c.Name) }
+		if name := Family(check.Metric.Name); NeedsApp(name) && !slices.ContainsFunc(p.File.Scenario.Clients, covered) {
+			instead := map[string]string{"working": "connected", "delay": "request"}[name]
+			problems = append(problems, fmt.Errorf("%s: %s is a metric of applications, and this condition covers no group with the key app: "+
+				"add app, or use %s", check.At, name, instead))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+// warnOfSparseRecords warns if a bound on delay.max is below the time between two requests to one broker.
+func (p *checker) warnOfSparseRecords(check *topology.Check) {
+	if check.Metric.Name != "delay.max" || !check.HoldsAtZero() {
+		return
+	}
+	for _, c := range p.groups() {
+		if c.App == nil || !Covers(check, c.Name) {
+			continue
+		}
+		between := c.Every
+		if !c.App.Consumer() {
+			between = min(p.Round(c), c.Every*time.Duration(len(p.File.ClientBrokers())))
+		}
+		if between.Seconds() > check.Value {
+			p.warn("%s: group %s reaches a broker only every %v, so delay.max can miss an outage of that length: shorten every", check.At, c.Name, between)
+		}
+	}
+}
+
+// warnOfKeptCredentials warns of each certificate, trust or password that a group's applications never load. They read these when
+// they start, so a change is lost if another replaces it before the next connect, or if no connect follows.
+func (p *checker) warnOfKeptCredentials(c *topology.Clients) {
+	var lost []*Step
+	for i := range p.Steps {
+		step := &p.Steps[i]
+		earlier := step.Before.Group(c.Name).unloaded[step.Action]
+		if earlier != nil && step.changesOwnCredentials(c.Name) && !step.repeats(earlier, c.Name) {
+			lost = append(lost, earlier)
+		}
+	}
+	lost = slices.AppendSeq(lost, maps.Values(p.Steps[len(p.Steps)-1].After.Group(c.Name).unloaded))
+	slices.SortFunc(lost, func(a, b *Step) int { return a.Number - b.Number })
+	for _, step := range lost {
+		p.warn("%s: the applications of group %s never load this change: disconnect and connect them", step.At, c.Name)
+	}
+}
+
+// repeats reports whether the step gives a group the same trust or password as an earlier step. Each certificate is a new one.
+func (s *Step) repeats(earlier *Step, group string) bool {
+	sameTrust := slices.Equal(s.Trust[group], earlier.Trust[group])
+	return s.Certificate.User == "" && sameTrust && s.Passwords[group] == earlier.Passwords[group]
+}
+
+// warnOfRoute warns if a plain group stays at its targets, while a broker advertises another address.
+func (p *checker) warnOfRoute(c *topology.Clients) {
+	broker := p.File.NodeNamed(c.Broker)
+	switch fleet.Behaviour(c.Behaviour) {
+	case fleet.Produce, fleet.Consume:
+		if !p.Pinned(c) || len(p.File.With(broker, broker.Kind)) > 1 {
+			return // they follow their leader
+		}
+	case fleet.Idle, fleet.Metadata:
+	default:
+		return // they stand for no application
+	}
+	for _, to := range c.To {
+		if !p.IsExec(to.Node) {
+			broker = p.File.NodeNamed(to.Node)
+		}
+		host, port := advertisedAt(broker, c.Listener.Name)
+		if !slices.ContainsFunc(c.To, func(e topology.Endpoint) bool {
+			return int(e.Address.Port()) == port && (strings.EqualFold(e.Node, host) || e.Address.Addr().String() == host)
+		}) {
+			p.warn("%s: group %s stays at %s, but real clients would go on to %s, which %s advertises: "+
+				"give the group an app to test that", c.At, c.Name, to.Node, net.JoinHostPort(host, strconv.Itoa(port)), broker.Name)
+			return
+		}
+	}
+}
+
+// advertisedAt returns the address that a broker advertises for a listener.
+func advertisedAt(n *topology.Node, listener string) (host string, port int) {
+	endpoints := serverconfig.AdvertisedEndpoints(n.Config)
+	for _, l := range n.Listeners {
+		endpoints = append(endpoints, serverconfig.Endpoint{Name: l.Name, Host: serverconfig.AdvertisedHost(l.Host, n.Name), Port: int(l.Port)})
+	}
+	if i := slices.IndexFunc(endpoints, func(e serverconfig.Endpoint) bool { return strings.EqualFold(e.Name, listener) }); i >= 0 {
+		return endpoints[i].Host, endpoints[i].Port
+	}
+	return n.Name, 0
+}

@@ -1,0 +1,166 @@
+package plan
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// storeConfig matches the configs with which a listener or a library may ignore the stores that the steps replace.
+var storeConfig = regexp.MustCompile(`^(listener\.name\..+\.|enable\.)?ssl\.(keystore|truststore|engine\.factory|ca|certificate)\.`)
+
+// ownStore returns the first key that matches storeConfig, or "".
+func ownStore(config map[string]string) string {
+	return cmp.Or(slices.DeleteFunc(slices.Sorted(maps.Keys(config)), func(key string) bool { return !storeConfig.MatchString(key) })...)
+}
+
+// changesTLS reports whether the step replaces a certificate or the CAs that someone trusts.
+func (s *Step) changesTLS() bool { return s.Certificate.CA != "" || len(s.Trust) > 0 }
+
+// ChangesStores reports whether the step replaces the certificate or the trust of a node.
+func (s *Step) ChangesStores(node string) bool {
+	return s.Certificate.Node == node || s.Trust[node] != nil
+}
+
+// changesOwnCredentials reports whether the step changes what a group itself presents or trusts, rather than what a broker does.
+func (s *Step) changesOwnCredentials(group string) bool {
+	ownSide := s.Certificate.User != "" || s.Trust[group] != nil || s.Action == topology.ActionUsePassword
+	return ownSide && slices.Contains(s.Affected, group)
+}
+
+// checkCertificates refuses certificate and trust steps that could have no effect.
+func (p *checker) checkCertificates() error {
+	issuers := map[string]bool{topology.FirstCA: true}
+	ownStores := map[string]string{}
+	for _, name := range p.File.ClientBrokers() {
+		ownStores[name] = ownStore(p.File.NodeNamed(name).Config)
+	}
+	for i := range p.Steps {
+		issuers[p.Steps[i].Certificate.CA] = true
+		for _, c := range p.Steps[i].Configs {
+			if c.Key == "listeners" || strings.Contains(c.Key, "inter.broker.") || storeConfig.MatchString(c.Key) {
+				ownStores[c.Node] = c.Key
+			}
+		}
+	}
+	var problems []error
+	for i := range p.Steps {
+		step := &p.Steps[i]
+		if !step.changesTLS() {
+			continue
+		}
+		problems = append(problems, p.checkTLSStep(step, issuers, ownStores))
+		if c := step.Certificate; c.User != "" && c.ValidFor > 0 && p.File.TLS.SessionResumption {
+			p.warn("%s: Apache Kafka resumes TLS sessions after the client's certificate has expired, and brokerlab's broker does not", step.At)
+		}
+	}
+	return errors.Join(problems...)
+}
+
+func (p *checker) checkTLSStep(step *Step, issuers map[string]bool, ownStores map[string]string) error {
+	for _, name := range step.Names {
+		var why string
+		switch unknown := slices.IndexFunc(step.Trust[name], func(ca string) bool { return !issuers[ca] }); {
+		case unknown >= 0:
+			return fmt.Errorf("%s: unknown CA %q: want %s, or the ca of a certificate step", step.At, step.Trust[name][unknown], topology.FirstCA)
+		case step.Certificate.User != "":
+		case ownStores[name] != "":
+			why = "the file sets or changes its " + ownStores[name]
+		case p.File.NodeNamed(name) != nil:
+			why = p.whyStoresAreUnnoticed(p.File.NodeNamed(name), step)
+		case !fleet.Protocol(p.Group(name).Protocol).TLS():
+			why = "the group does not use TLS"
+		case p.Pinned(p.Group(name)):
+			why = "without app, clients of an exec node accept any certificate"
+		}
+		if why = cmp.Or(why, p.checkAffected(step, name)); why != "" {
+			return fmt.Errorf("%s: %s would have no effect for %s: %s", step.At, step.Action, name, why)
+		}
+	}
+	return nil
+}
+
+// whyStoresAreUnnoticed returns why clients would not notice that a step replaces a broker's stores, or "".
+func (p *Plan) whyStoresAreUnnoticed(n *topology.Node, step *Step) string {
+	listeners := netlab.SeparateStores(withSettings(n, nil))
+	for i := range p.File.Scenario.Clients {
+		switch c := &p.File.Scenario.Clients[i]; {
+		case !fleet.Protocol(c.Listener.Protocol).TLS():
+		case slices.Contains(n.Listeners, c.Listener) && !slices.Contains(listeners, c.Listener):
+			return fmt.Sprintf("group %s uses the inter-broker listener %s, which keeps its stores", c.Name, c.Listener.Name)
+		case step.Certificate.Node != "" && p.Pinned(c):
+			return fmt.Sprintf("group %s has no app and connects to an exec node, so it accepts any certificate", c.Name)
+		}
+	}
+	if len(listeners) == 0 {
+		return "it has no TLS listener for clients"
+	}
+	return ""
+}
+
+// checkAffected returns why neither the groups nor a program would notice what a step changes for a name, or "". It warns of groups
+// that can connect without their certificate.
+func (p *checker) checkAffected(step *Step, name string) string {
+	groups := slices.DeleteFunc(slices.Clone(p.File.Scenario.Clients), func(c topology.Clients) bool { return !p.affects(step, name, &c) })
+	if len(groups) == 0 && !p.RunsPrograms() {
+		return "no group's connections depend on it: that needs a TLS listener, and ssl.client.auth for a user's certificate or a broker's trust"
+	}
+	userOfOtherCA := step.Certificate.User != "" && step.Certificate.CA != topology.FirstCA
+	brokersTrust := step.Trust[name] != nil && p.File.NodeNamed(name) != nil
+	otherCA := userOfOtherCA || (brokersTrust && !slices.Contains(step.Trust[name], topology.FirstCA))
+	for i := range groups {
+		switch c := &groups[i]; {
+		case IsReal(c) && ownStore(c.App.Properties) != "":
+			return fmt.Sprintf("group %s has the property %.100q, which overrides the lab's stores", c.Name, ownStore(c.App.Properties))
+		case otherCA && p.clientAuth(step.Before, c.Broker, c.Listener) == "requested":
+			p.warn("%s: if its CA is not trusted, group %s can connect without a certificate: "+
+				"set %sssl.client.auth to required to see a failure", step.At, c.Name, serverconfig.Prefix(c.Listener.Name))
+		}
+	}
+	return ""
+}
+
+// affectedGroups returns the groups whose next connection depends on what a step changes.
+func (p *Plan) affectedGroups(step *Step) []string {
+	if !step.Does.ChangesCredentials {
+		return nil
+	}
+	var names []string
+	for _, c := range p.groups() {
+		if slices.ContainsFunc(step.Names, func(name string) bool { return p.affects(step, name, c) }) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// affects reports whether a group's next connection depends on the certificate, trust or password that a step changes for a name.
+func (p *Plan) affects(step *Step, name string, c *topology.Clients) bool {
+	tls, n := fleet.Protocol(c.Protocol).TLS(), p.File.NodeNamed(name)
+	switch {
+	case step.Action == topology.ActionPassword:
+		return c.User.Name == name && isSCRAM(p.Mechanism(c))
+	case step.Certificate.User != "":
+		return c.User.Name == name && tls && p.clientAuth(step.Before, c.Broker, c.Listener) != "none"
+	case step.Certificate.Node != "", step.Action == topology.ActionTrust && n != nil:
+		direct := slices.ContainsFunc(c.To, func(to topology.Endpoint) bool { return to.Node == name })
+		sentOn := (c.Topic != "" || p.Pinned(c)) && p.File.NodeNamed(c.Broker).ClusterName() == n.ClusterName() // to a leader, or by an exec node
+		return tls && (direct || sentOn) && (step.Certificate.Node != "" || p.clientAuth(step.Before, name, c.Listener) != "none")
+	}
+	return c.Name == name // its own trust or password
+}
+
+// clientAuth returns the ssl.client.auth that a broker's listener has in a state.
+func (p *Plan) clientAuth(s *State, broker string, l topology.Listener) string {
+	config := netlab.BrokerProperties(p.File, s.Node(broker).inEffect())
+	return strings.ToLower(cmp.Or(config[serverconfig.ClientAuthKey(config, l.Name, l.Protocol)], "none"))
+}

@@ -1,0 +1,164 @@
+package plan
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/step/action"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// Needs describes what a client group must do before a step's change takes effect for the group. The zero value means
+// that the change takes effect immediately, as the stop of a broker does.
+type Needs struct {
+	// Window is how long the group must run under a new quota. A broker throttles nobody before its window has filled.
+	Window time.Duration
+	// Reconnects is set if open connections hide the change, so that all clients must connect again.
+	Reconnects bool
+	// Brokers are the nodes that apply such a change. Once all of them have ended, the clients have to connect again.
+	// It is empty if only a new start of the applications makes them load the change.
+	Brokers []string
+	// LostBootstrap is set if the change took the applications' last bootstrap server. They need not connect again once
+	// it is back: see [Plan.LacksBootstrap].
+	LostBootstrap bool
+}
+
+// NeedsOf returns what a group must do before a step's change takes effect for the group. ok is false if the step
+// changes nothing for the group.
+func (p *Plan) NeedsOf(s *Step, c *topology.Clients) (_ Needs, ok bool) {
+	brokers := p.brokersOf(c)
+	switch {
+	case s.Does.Connects:
+		window := p.windowOfNewRecords(s, c)
+		return Needs{Window: window}, window > 0
+	case s.Does.KeepsResponses, len(s.Programs) > 0:
+		return Needs{}, false
+	case s.Does.ChangesCredentials && !slices.Contains(s.Affected, c.Name):
+		return Needs{}, false
+	case c.App != nil && s.changesOwnCredentials(c.Name):
+		return Needs{Reconnects: true}, true
+	case s.Quota.Entity != nil && s.Quota.Entity["ip"] == "":
+		window := p.newQuotaWindow(s, c)
+		return Needs{Window: window}, window > 0
+	case s.Does.Administers == action.NamedBrokers && slices.ContainsFunc(p.File.ClientBrokers(), s.IsAbout):
+		named := slices.DeleteFunc(slices.Clone(brokers), func(name string) bool { return !s.IsAbout(name) })
+		return Needs{Reconnects: true, Brokers: named}, len(named) > 0
+	case s.Does.Administers != action.NoBroker, s.Does.ChangesCredentials:
+		return Needs{Reconnects: true, Brokers: brokers}, true
+	case p.losesBootstrap(s, c):
+		return Needs{Reconnects: true, LostBootstrap: true}, true
+	case s.Does.Disturbs: // a client that sends nothing cannot notice that its path is lost
+		return Needs{Reconnects: !sendsRequests(c), Brokers: brokers}, s.Disturbs(c, p.File)
+	}
+	return Needs{}, true
+}
+
+// ChangesAccess reports whether a step can change who a client is, or what it may do.
+func (s *Step) ChangesAccess() bool {
+	startsChanged := s.Does.Starts && (len(s.Configs) > 0 || s.Version != "")
+	return len(s.AddACLs)+len(s.RemoveACLs) > 0 || s.Does.ChangesCredentials || startsChanged
+}
+
+// Interrupts reports whether a step injects a fault that can fail a group's requests: it ends, starts or pauses a node
+// that the group depends on, disturbs its path, or makes its consumer group rebalance.
+func (p *Plan) Interrupts(s *Step, c *topology.Clients) bool {
+	dependsOn := func(node string) bool { return p.DependsOn(c, node) }
+	isFellowMember := func(name string) bool {
+		other := p.Group(name)
+		hasFellows := name != c.Name || c.Count > 1
+		return hasFellows && Subscribes(other) && other.App.GroupID == c.App.GroupID
+	}
+	switch does := s.Does; {
+	case slices.ContainsFunc(s.MayEnd, dependsOn):
+		return true
+	case does.Ends, does.Starts, does.Pauses, does.Resumes:
+		return slices.ContainsFunc(s.Names, dependsOn)
+	case does.Connects, does.Disconnects:
+		return Subscribes(c) && slices.ContainsFunc(s.Names, isFellowMember)
+	}
+	return s.Disturbs(c, p.File)
+}
+
+// DependsOn reports whether a group's clients connect to a node, or their brokers need it.
+func (p *Plan) DependsOn(c *topology.Clients, node string) bool {
+	if slices.Contains(bootstrapNodes(c), node) || slices.Contains(p.brokersOf(c), node) {
+		return true
+	}
+	n := p.File.NodeNamed(node)
+	broker := p.File.NodeNamed(c.Broker)
+	if n.Kind == topology.Exec {
+		host, _ := advertisedAt(broker, c.Listener.Name)
+		isAddress := func(a netip.Addr) bool { return a.String() == host }
+		return movesRecords(c) && (strings.EqualFold(host, node) || slices.ContainsFunc(n.Addresses, isAddress))
+	}
+	return n.ClusterName() == broker.ClusterName() && !slices.Contains(p.File.ClientBrokers(), node)
+}
+
+// windowOfNewRecords returns the window of a consumer group's quota if a step connects a producer of the group's topic,
+// and otherwise 0. The quota has not been tried while there was little to read.
+func (p *Plan) windowOfNewRecords(s *Step, c *topology.Clients) time.Duration {
+	addsRecords := slices.ContainsFunc(s.Names, func(name string) bool {
+		other := p.Group(name)
+		return fleet.Behaviour(other.Behaviour) == fleet.Produce && other.Topic == c.Topic
+	})
+	if !addsRecords || fleet.Behaviour(c.Behaviour) != fleet.Consume {
+		return 0
+	}
+	if _, _, hasQuota := p.ByteRateQuota(s.After, c); !hasQuota {
+		return 0
+	}
+	samples, size := s.After.Node(c.Broker).quotaWindow()
+	return time.Duration(samples) * size
+}
+
+// losesBootstrap reports whether a step takes the last bootstrap server from a group's applications. A server can be lost
+// twice: an earlier cut counts as a loss even if some clients of the group could still reach the server.
+func (p *Plan) losesBootstrap(s *Step, c *topology.Clients) bool {
+	cutsPath := s.Action == topology.ActionCut && s.Disturbs(c, p.File)
+	takesNode := s.Does.Stops() || s.Does.Pauses || cutsPath
+	takesBootstrap := takesNode && slices.ContainsFunc(bootstrapNodes(c), s.IsAbout)
+	return p.LacksBootstrap(s.After, c) && (takesBootstrap || !p.LacksBootstrap(s.Before, c))
+}
+
+// LacksBootstrap reports whether a group's applications can reach none of their bootstrap servers, although they may use
+// other brokers. They then go on working until they start again.
+func (p *Plan) LacksBootstrap(s *State, c *topology.Clients) bool {
+	bootstrap := bootstrapNodes(c)
+	isReachable := func(name string) bool {
+		isCut := slices.ContainsFunc(s.cuts, func(cut *Step) bool { return cut.IsAbout(name) && cut.Disturbs(c, p.File) })
+		return !isCut && !s.Node(name).Stopped && !s.Node(name).Paused
+	}
+	isOtherBroker := func(name string) bool { return !slices.Contains(bootstrap, name) }
+	return c.App != nil && !slices.ContainsFunc(bootstrap, isReachable) && slices.ContainsFunc(p.brokersOf(c), isOtherBroker)
+}
+
+func bootstrapNodes(c *topology.Clients) []string {
+	var names []string
+	for _, to := range c.To {
+		names = append(names, to.Node)
+	}
+	return names
+}
+
+// brokersOf returns the brokers that a group's clients can reach: the group's targets, and the whole cluster if
+// Metadata or an exec node directs the clients to other brokers.
+func (p *Plan) brokersOf(c *topology.Clients) []string {
+	cluster := p.File.NodeNamed(c.Broker).ClusterName()
+	isRedirected := c.Topic != "" || p.Pinned(c)
+	return slices.DeleteFunc(p.File.ClientBrokers(), func(name string) bool {
+		isTarget := slices.Contains(bootstrapNodes(c), name)
+		isReachable := isTarget || isRedirected && p.File.NodeNamed(name).ClusterName() == cluster
+		return !isReachable
+	})
+}
+
+func sendsRequests(c *topology.Clients) bool {
+	return fleet.Behaviour(c.Behaviour) == fleet.Metadata || movesRecords(c)
+}
+
+func movesRecords(c *topology.Clients) bool {
+	return slices.Contains([]fleet.Behaviour{fleet.Produce, fleet.Consume}, fleet.Behaviour(c.Behaviour))
+}

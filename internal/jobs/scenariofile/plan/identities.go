@@ -1,0 +1,150 @@
+package plan
+
+import (
+	"cmp"
+	"iter"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// identity holds a client group's principals, as the brokers see them.
+type identity struct {
+	*topology.Clients
+
+	principals []string // on any broker, before or after any step
+	uncertain  bool     // it may have another principal or client ID
+}
+
+// identities returns the identity of each group.
+func (p *Plan) identities() []identity {
+	configs := p.brokerConfigs()
+	all := make([]identity, len(p.File.Scenario.Clients))
+	for i := range all {
+		id := &all[i]
+		id.Clients = &p.File.Scenario.Clients[i]
+		id.uncertain = id.App != nil && len(id.App.Properties) > 0
+		for _, config := range configs {
+			id.authenticate(config)
+		}
+	}
+	return all
+}
+
+// brokerConfigs returns every configuration that a broker has during the scenario. Both products get the same access settings.
+func (p *Plan) brokerConfigs() []map[string]string {
+	var all []map[string]string
+	for _, name := range p.File.ClientBrokers() {
+		all = append(all, netlab.BrokerProperties(p.File, p.File.NodeNamed(name)))
+		for i := range p.Steps {
+			if s := &p.Steps[i]; len(s.settings(name)) > 0 {
+				all = append(all, netlab.BrokerProperties(p.File, s.After.Node(name).inEffect()))
+			}
+		}
+	}
+	return all
+}
+
+// Principal returns the principal that a group has at its broker in a state, or "" if that is not known.
+func (p *Plan) Principal(s *State, c *topology.Clients) string {
+	id := identity{Clients: c}
+	id.authenticate(netlab.BrokerProperties(p.File, s.Node(c.Broker).inEffect()))
+	return cmp.Or(id.principals...)
+}
+
+// authenticate adds the principal that a broker with this configuration gives the group, unless it refuses the group.
+func (id *identity) authenticate(config map[string]string) {
+	l := principal.Listener{Name: id.Listener.Name, Protocol: id.Listener.Protocol}
+	l.ClientAuth = strings.ToLower(strings.TrimSpace(config[serverconfig.ClientAuthKey(config, l.Name, l.Protocol)]))
+	var err error
+	if rules, set := config[serverconfig.ListenerKey(config, l.Name, "ssl.principal.mapping.rules")]; set && l.UsesCertificate() {
+		l.Rules, err = principal.ParseRules(rules)
+	}
+	builder := config[serverconfig.ListenerKey(config, l.Name, "principal.builder.class")]
+	if err != nil || builder != "" && builder != serverconfig.DefaultPrincipalBuilder {
+		id.uncertain = true
+		return
+	}
+	if name, err := l.Principal(credential(&id.User)); err == nil && !slices.Contains(id.principals, name) {
+		id.principals = append(id.principals, name)
+	}
+}
+
+// credential returns what a user authenticates with.
+func credential(u *topology.User) principal.Credential {
+	if u.Name == "" {
+		return principal.Credential{}
+	}
+	subject, _ := principal.Canonical(cmp.Or(u.DN, "CN="+u.Name)) // package topology has checked it
+	return principal.Credential{Subject: subject, User: u.SASLName()}
+}
+
+// comesFrom reports whether a broker can see a client of the group at an address in the range.
+func (p *Plan) comesFrom(c *topology.Clients, hosts netip.Prefix) bool {
+	for address := range p.addresses(c, hosts.Overlaps) {
+		if hosts.Contains(address) {
+			return true
+		}
+	}
+	return false
+}
+
+// Addresses returns the addresses at which a broker can see the group's clients.
+func (p *Plan) Addresses(c *topology.Clients) iter.Seq[netip.Addr] {
+	return p.addresses(c, netip.Prefix.IsValid)
+}
+
+// addresses is like [Plan.Addresses], but skips the source ranges that do not matter.
+func (p *Plan) addresses(c *topology.Clients, matters func(netip.Prefix) bool) iter.Seq[netip.Addr] {
+	var listed []netip.Addr
+	direct := c.App != nil // an application leaves an exec node for the advertised addresses
+	for _, to := range c.To {
+		if p.IsExec(to.Node) {
+			listed = append(listed, p.File.NodeNamed(to.Node).Addresses...)
+		} else {
+			direct = true
+		}
+	}
+	if direct {
+		listed = append(listed, c.Addresses[:min(c.Count, len(c.Addresses))]...)
+	}
+	return func(yield func(netip.Addr) bool) {
+		stops := func(address netip.Addr) bool { return !yield(address) }
+		if slices.ContainsFunc(listed, stops) || !direct || len(c.Addresses) > 0 {
+			return
+		}
+		origins := c.Origins()
+		for _, o := range origins {
+			if !matters(o.From) {
+				continue
+			}
+			first := p.FirstAddress(c, o.From)
+			for i := range DivideUp(c.Count, len(origins)) {
+				if stops(fleet.Nth(o.From, first+i)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// FirstAddress returns the index of a group's first address in a prefix: groups share one in the order of their names.
+func (p *Plan) FirstAddress(c *topology.Clients, from netip.Prefix) (first int) {
+	for i := range p.File.Scenario.Clients {
+		other := &p.File.Scenario.Clients[i]
+		origins := other.Origins()
+		if other.Name < c.Name && slices.ContainsFunc(origins, func(o topology.Origin) bool { return o.From == from }) {
+			first += DivideUp(other.Count, len(origins))
+		}
+	}
+	return first
+}
+
+// DivideUp divides and rounds up.
+func DivideUp(n, by int) int { return (n + by - 1) / by }

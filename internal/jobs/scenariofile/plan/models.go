@@ -1,0 +1,87 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// checkModel refuses what the model of a group's library cannot run.
+func checkModel(c *topology.Clients) error {
+	var problems []error
+	app := c.App
+	if limit, config := ModelOf(c).MaxRecordSize(); c.RecordSize > limit {
+		problems = append(problems, fmt.Errorf("%s: record-size is %d bytes, and the default %s of %s leaves room for %d: "+
+			"use smaller records, or real: true with that property", c.At, c.RecordSize, config, app.Name, limit))
+	}
+	if app.Version != "" {
+		problems = append(problems, fmt.Errorf("%s: version chooses the release of a real library: add real: true, or remove version", app.Places["version"]))
+	}
+	return errors.Join(append(problems, checkProperties(app)...)...)
+}
+
+// checkProperties returns what the model or its library rejects, each at its property.
+func checkProperties(app *topology.App) []error {
+	var problems []error
+	model := fleet.App{Name: app.Name, Properties: maps.Clone(app.Properties)}
+	for {
+		err := model.Validate()
+		invalid, ok := errors.AsType[*condition.KeyError](err)
+		if !ok {
+			return append(problems, err)
+		}
+		if app.Consumer() && isMemberProperty(invalid.Key) {
+			err = fmt.Errorf("%s is for consumers that join their group: add subscribe: true", invalid.Key)
+		}
+		problems = append(problems, fmt.Errorf("%s: %w", app.Places["properties."+invalid.Key], err))
+		delete(model.Properties, invalid.Key)
+	}
+}
+
+// warnOfIdleModel warns if a modelled consumer is idle for longer than a link or a broker allows. A real one never is.
+func (p *checker) warnOfIdleModel(c *topology.Clients) {
+	if !c.App.Consumer() {
+		return
+	}
+	if timeout, of := p.shortestIdleTimeout(c); timeout > 0 && c.Every >= timeout {
+		p.warn("%s: the model of group %s sends nothing for %v, which reaches %s. A real consumer fetches every 500 ms, and one that "+
+			"subscribes also sends heartbeats: shorten every, or add real: true", c.At, c.Name, c.Every, of)
+	}
+}
+
+// shortestIdleTimeout returns the least idle timeout that a group's connections meet in any step, and whose it is; 0 if there is none.
+func (p *Plan) shortestIdleTimeout(c *topology.Clients) (shortest time.Duration, of string) {
+	consider := func(timeout time.Duration, format, name string) {
+		if timeout > 0 && (shortest == 0 || timeout < shortest) {
+			shortest = timeout
+			of = fmt.Sprintf(format, name, timeout)
+		}
+	}
+	const ofLink = "the idle-timeout of %s, %v"
+	for _, subnet := range p.File.Subnets {
+		if !slices.ContainsFunc(c.Origins(), func(o topology.Origin) bool { return o.Subnet == subnet.Name }) {
+			continue
+		}
+		if subnet.Link != nil {
+			consider(subnet.Link.IdleTimeout, ofLink, subnet.Name)
+		}
+		for i := range p.Steps {
+			if timeout := p.Steps[i].Links[subnet.Name].IdleTimeout; timeout != nil {
+				consider(*timeout, ofLink, subnet.Name)
+			}
+		}
+	}
+	for _, state := range p.States() {
+		ms, _ := strconv.ParseInt(strings.TrimSpace(state.Node(c.Broker).Config("connections.max.idle.ms")), 10, 32) // 0 if it is not set
+		consider(time.Duration(ms)*time.Millisecond, "the connections.max.idle.ms of %s, %v", c.Broker)
+	}
+	return shortest, of
+}

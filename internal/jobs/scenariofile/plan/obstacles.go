@@ -1,0 +1,156 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// Obstacle is a reason why a group's TLS handshakes or SASL logins cannot succeed.
+type Obstacle struct {
+	IsTLS bool
+	By    string // a config key, "password", "protocol", "expiry", or "ca:" and the name of a CA
+	Text  string
+	Step  *Step // since which it exists; nil for one of the file
+	// IsRepaired is set if a later step has removed it, but the group's applications have not loaded that change.
+	IsRepaired bool
+}
+
+// attempt is what a new connection of a group meets in a state.
+type attempt struct {
+	*Plan
+	state    *State
+	group    *topology.Clients
+	stores   stores
+	password string
+}
+
+// Obstacles returns why new connections of a group fail after a step. hasExpired reports whether the certificate that
+// a step has issued is no longer valid.
+func (p *Plan) Obstacles(last *Step, c *topology.Clients, hasExpired func(*Step) bool) []Obstacle {
+	afterRestart := func(s *State) attempt {
+		return attempt{Plan: p, state: s, group: c, stores: s.Group(c.Name).stores, password: s.Group(c.Name).Password}
+	}
+	now := afterRestart(last.After)
+	if g := last.After.Group(c.Name); c.App != nil {
+		now.stores = g.loaded
+		now.password = g.loadedPassword
+	}
+	found := now.obstacles(hasExpired)
+	for i := range found {
+		o := &found[i]
+		exists := func(s *State) bool {
+			isSame := func(other Obstacle) bool { return other.By == o.By && other.IsTLS == o.IsTLS }
+			return slices.ContainsFunc(afterRestart(s).obstacles(hasExpired), isSame)
+		}
+		if o.IsRepaired = !exists(last.After); !o.IsRepaired {
+			o.Step = p.Since(last, exists)
+		}
+	}
+	return found
+}
+
+func (a attempt) obstacles(hasExpired func(*Step) bool) []Obstacle {
+	c := a.group
+	if c.Protocol != c.Listener.Protocol {
+		text := fmt.Sprintf("the clients use %s, and listener %s has %s", c.Protocol, c.Listener.Name, c.Listener.Protocol)
+		return []Obstacle{{By: "protocol", Text: text}}
+	}
+	var found []Obstacle
+	for _, broker := range a.brokersOf(c) {
+		for _, o := range a.handshakeObstacles(broker, hasExpired) {
+			o.IsTLS = true
+			if !slices.ContainsFunc(found, func(earlier Obstacle) bool { return earlier.By == o.By }) {
+				found = append(found, o)
+			}
+		}
+	}
+	if len(found) > 0 { // the login comes after the handshake
+		return found
+	}
+	return a.loginObstacles()
+}
+
+func (a attempt) handshakeObstacles(broker string, hasExpired func(*Step) bool) []Obstacle {
+	c := a.group
+	if !fleet.Protocol(c.Protocol).TLS() {
+		return nil
+	}
+	var found []Obstacle
+	add := func(by, format string, args ...any) {
+		found = append(found, Obstacle{By: by, Text: fmt.Sprintf(format, args...)})
+	}
+	isExpired := func(s stores) bool { return s.issued != nil && hasExpired(s.issued) }
+	config := netlab.BrokerProperties(a.File, a.state.Node(broker).inEffect())
+	brokers := a.state.Node(broker).stores
+	clientAuth := a.clientAuth(a.state, broker, c.Listener)
+	verifies := !a.Pinned(c)
+	presents := c.User.Name != "" && clientAuth != "none"
+
+	suitesKey := serverconfig.ListenerKey(config, c.Listener.Name, "ssl.cipher.suites")
+	if key := a.keyAlgorithm(); !hasSuiteFor(key, kafkaconfig.SplitList(config[suitesKey])) {
+		add(suitesKey, "%s of %s has no suite for the %s key of its certificate", suitesKey, broker, key)
+	}
+	if verifies && !a.stores.trusts(brokers) {
+		ca := brokers.issuerName()
+		add("ca:"+ca, "the clients do not trust the CA %s, which issued the certificate of %s", ca, broker)
+	}
+	if verifies && isExpired(brokers) {
+		add("expiry", "the certificate of %s has expired", broker)
+	}
+	if c.User.Name == "" && clientAuth == "required" {
+		key := serverconfig.ClientAuthKey(config, c.Listener.Name, c.Listener.Protocol)
+		add(key, "%s has %s=required, and the clients have no certificate, because their group has no user", broker, key)
+	}
+	if presents && !brokers.trusts(a.stores) {
+		ca := a.stores.issuerName()
+		add("ca:"+ca, "%s does not trust the CA %s, which issued the certificate of %s", broker, ca, c.User.Name)
+	}
+	if presents && isExpired(a.stores) {
+		add("expiry", "the certificate of %s has expired", c.User.Name)
+	}
+	return found
+}
+
+// keyAlgorithm returns the algorithm of the lab's keys, as the names of cipher suites spell it.
+func (p *Plan) keyAlgorithm() string {
+	if strings.HasPrefix(p.File.TLS.KeyType, "rsa") {
+		return "RSA"
+	}
+	return "ECDSA"
+}
+
+// hasSuiteFor reports whether a list of cipher suites is empty, or has one for a key. Those of TLS 1.3 fit any key.
+func hasSuiteFor(algorithm string, suites []string) bool {
+	fits := func(suite string) bool {
+		return !strings.Contains(suite, "_WITH_") || strings.Contains(suite, "_"+algorithm+"_")
+	}
+	return len(suites) == 0 || slices.ContainsFunc(suites, fits)
+}
+
+func (a attempt) loginObstacles() []Obstacle {
+	c := a.group
+	mechanism := a.Mechanism(c)
+	user := slices.IndexFunc(a.File.Users, func(u topology.User) bool { return u.Name == c.User.Name })
+	if mechanism == "" || mechanism == fleet.OAuthBearer || user < 0 {
+		return nil
+	}
+	expected := a.File.Users[user].Password
+	for i := range a.state.steps {
+		if s := &a.Steps[i]; s.Action == topology.ActionPassword && isSCRAM(mechanism) {
+			expected = cmp.Or(s.Passwords[c.User.Name], expected)
+		}
+	}
+	if a.password == expected {
+		return nil
+	}
+	text := fmt.Sprintf("the clients' %s password is not the one that the broker has for %s", mechanism, c.User.Name)
+	return []Obstacle{{By: "password", Text: text}}
+}

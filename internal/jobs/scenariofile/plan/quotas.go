@@ -1,0 +1,141 @@
+package plan
+
+import (
+	"cmp"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/realapp"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// ByteRateQuota returns the byte rate quota that applies to a group's records in a state. Of several, the broker takes the one whose
+// user, and then whose client ID, is the most specific.
+func (p *Plan) ByteRateQuota(s *State, c *topology.Clients) (_ Quota, rate float64, ok bool) {
+	name := "producer_byte_rate"
+	if fleet.Behaviour(c.Behaviour) == fleet.Consume {
+		name = "consumer_byte_rate"
+	}
+	user := strings.TrimPrefix(p.Principal(s, c), "User:")
+	quotas := s.Quotas()
+	for _, user := range []string{user, topology.DefaultEntity, ""} {
+		for _, clientID := range []string{c.ClientID, topology.DefaultEntity, ""} {
+			q := Quota{User: user, ClientID: clientID, Name: name}
+			if rate, ok = quotas[q]; ok {
+				return q, rate, true
+			}
+		}
+	}
+	return Quota{}, 0, false
+}
+
+// ByteRateDemand returns the bytes a second in the records that count against a group's quota, by the file's counts,
+// sizes and intervals. It includes the running groups that share the quota. overhead is added to each record.
+func (p *Plan) ByteRateDemand(s *State, c *topology.Clients, overhead int) float64 {
+	quota, _, _ := p.ByteRateQuota(s, c)
+	total := 0.0
+	for _, other := range p.groups() {
+		if !s.Group(other.Name).Running || other.Behaviour != c.Behaviour {
+			continue
+		}
+		otherQuota, _, _ := p.ByteRateQuota(s, other)
+		sameUser := quota.User == "" || p.Principal(s, other) == p.Principal(s, c)
+		sameClientID := quota.ClientID == "" || other.ClientID == c.ClientID
+		if otherQuota == quota && sameUser && sameClientID {
+			total += p.byteRate(s, other, overhead)
+		}
+	}
+	return total
+}
+
+// byteRate returns the bytes a second that a group writes, or that it has to read.
+func (p *Plan) byteRate(s *State, c *topology.Clients, overhead int) float64 {
+	if fleet.Behaviour(c.Behaviour) == fleet.Produce {
+		return float64(c.Count*(c.RecordSize+overhead)) / c.Every.Seconds()
+	}
+	written := 0.0
+	for _, other := range p.groups() {
+		if s.Group(other.Name).Running && fleet.Behaviour(other.Behaviour) == fleet.Produce && other.Topic == c.Topic {
+			written += p.byteRate(s, other, overhead)
+		}
+	}
+	switch {
+	case written == 0, Subscribes(c): // its members share the partitions
+		return written
+	case c.App != nil: // each reads all partitions
+		return written * float64(c.Count)
+	}
+	return written * float64(c.Count) / float64(realapp.Partitions(p.File, c.Topic))
+}
+
+// ExceedsQuota reports whether a group's records, with their headers, may need more than its byte rate quota.
+func (p *Plan) ExceedsQuota(s *State, c *topology.Clients) bool {
+	const headers = 150 // bytes, of a request with a batch of one record
+	_, rate, isSet := p.ByteRateQuota(s, c)
+	return isSet && p.ByteRateDemand(s, c, headers) > rate
+}
+
+// Entity names the user and the client ID of a quota, or its address.
+func (q Quota) Entity() string {
+	var parts []string
+	if q.User != "" {
+		parts = append(parts, "user "+q.User)
+	}
+	if q.ClientID != "" {
+		parts = append(parts, "client-id "+q.ClientID)
+	}
+	if q.IP != "" {
+		parts = append(parts, "ip "+q.IP)
+	}
+	return strings.Join(parts, " with ")
+}
+
+// newQuotaWindow returns the time over which the broker measures the quota that a step has changed for a group, or 0 if
+// it has changed none. Removing a quota changes it too, if a less specific one then applies.
+func (p *Plan) newQuotaWindow(step *Step, c *topology.Clients) time.Duration {
+	oldQuota, oldRate, _ := p.ByteRateQuota(step.Before, c)
+	newQuota, newRate, isSet := p.ByteRateQuota(step.After, c)
+	hasNewByteRate := movesRecords(c) && isSet && (newQuota != oldQuota || newRate != oldRate)
+	_, limitsRequests := step.Quota.Set["request_percentage"]
+	if hasNewByteRate || limitsRequests && sendsRequests(c) {
+		samples, size := step.After.Node(c.Broker).quotaWindow()
+		return time.Duration(samples) * size
+	}
+	return 0
+}
+
+// quotaWindow returns the number and the length of the samples over which a broker measures rates. Kafka's defaults are
+// 11 samples of 1 second.
+func (n Node) quotaWindow() (samples int, size time.Duration) {
+	return cmp.Or(n.number("quota.window.num"), 11), time.Duration(cmp.Or(n.number("quota.window.size.seconds"), 1)) * time.Second
+}
+
+// number returns the value of a numeric config, or 0 if it is not set.
+func (n Node) number(key string) int {
+	value, _ := strconv.Atoi(strings.TrimSpace(n.Config(key)))
+	return value
+}
+
+// ConnectionBurst returns how many new connections the lowest connection rate that may apply to a group admits without
+// delay. It is +Inf if there is no such rate.
+func (p *Plan) ConnectionBurst(s *State, c *topology.Clients) float64 {
+	const key = "max.connection.creation.rate"
+	lowest := math.Inf(1)
+	for q, rate := range s.Quotas() {
+		if q.IP != "" {
+			lowest = min(lowest, rate)
+		}
+	}
+	for _, name := range p.brokersOf(c) {
+		for _, key := range []string{key, "listener.name." + strings.ToLower(c.Listener.Name) + "." + key} {
+			if rate := s.Node(name).number(key); rate > 0 {
+				lowest = min(lowest, float64(rate))
+			}
+		}
+	}
+	samples, size := s.Node(c.Broker).quotaWindow()
+	return lowest * float64(max(samples-1, 1)) * size.Seconds()
+}

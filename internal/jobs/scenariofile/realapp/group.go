@@ -1,0 +1,297 @@
+package realapp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/bpf/source"
+	"github.com/brokerlab/brokerlab/internal/step/health"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// Group manages the processes of a client group, from [Launch] until [Group.Stop]. Its methods must be called one at a
+// time.
+type Group struct {
+	// Library is the name and release of the library, once [Group.Ready] has returned.
+	Library string
+
+	spec    *Spec
+	dir     string // the directory with its program and certificates
+	parts   []*part
+	stop    context.CancelFunc // stops the goroutine that starts the applications
+	running sync.WaitGroup
+	stopped bool
+	tally   *fleet.Tally // the initial counts for the next Take
+
+	health     *health.Group
+	partitions int
+	brokers    map[string]string // the names of the cluster's brokers, by node.id
+
+	mu  sync.Mutex // guards err
+	err error
+}
+
+// application is one thread of a process.
+type application struct {
+	*health.App
+	started atomic.Bool
+}
+
+// part holds the applications that come from one subnet and address family, and their process.
+type part struct {
+	*process
+	group    *Group
+	first    int // the index of its first application in the group
+	servers  []string
+	apps     []application
+	kernel   *source.Clients // set before the process starts
+	attempts int             // the attempts that have already been added to a tally
+	pid      atomic.Int64    // 0 until the process has started
+	cpu      health.CPUWatch
+}
+
+// now reads CLOCK_MONOTONIC, which the programs share with this process.
+func now() health.Instant {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &t) // this clock always exists
+	return health.Instant(t.Nano())
+}
+
+func newGroup(s *Spec) *Group {
+	g := &Group{spec: s, stop: func() {}, tally: fleet.NewTally(), partitions: Partitions(s.Lab, s.Topic), brokers: map[string]string{}}
+	g.health = health.NewGroup(health.Spec{
+		Epoch:    time.Now().Add(-now()),
+		Consumer: s.App.Consumer(), Every: s.Every, OverdueAfter: s.overdueAfter(), FetchWait: s.fetchWait(), Owners: s.Owners, Heartbeat: s.Heartbeat(),
+	})
+	for _, name := range s.Lab.ClientBrokers() {
+		if n := s.Lab.NodeNamed(name); n.ClusterName() == s.Lab.NodeNamed(s.Broker).ClusterName() {
+			g.brokers[n.Config["node.id"]] = name
+		}
+	}
+	return g
+}
+
+// Launch starts the group's processes, without applications. model is the group as a fleet would run it.
+func Launch(ctx context.Context, lab *netlab.Lab, s *Spec, model *fleet.Cohort) (*Group, error) {
+	dir, err := os.MkdirTemp(lab.Folder(), "app-")
+	if err != nil {
+		return nil, err
+	}
+	args, err := s.command(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	config, err := s.configWith(&model.Group, dir)
+	if err != nil {
+		return nil, err
+	}
+	g, origins := newGroup(s), model.Origins
+	g.dir = dir
+	for i, o := range s.Origins() {
+		first := firstOf(i, s.Count, len(origins))
+		addresses := make([]netip.Addr, firstOf(i+1, s.Count, len(origins))-first)
+		for k := range addresses {
+			if addresses[k] = fleet.Nth(o.From, origins[i].FirstAddress+k); len(s.Addresses) > 0 {
+				addresses[k] = s.Addresses[k%len(s.Addresses)]
+			}
+		}
+		if len(addresses) == 0 {
+			continue
+		}
+		p := g.newPart(first, len(addresses), o.To)
+		p.process, err = s.startProcess(ctx, config, p, func(ctx context.Context, c netlab.Command) error {
+			c.Args, c.Family = args, addresses[0]
+			c.Started = func(process *os.Process) { p.pid.Store(int64(process.Pid)) }
+			c.Cgroup = func(dir string) (failed error) {
+				p.kernel, failed = source.Attach(dir, addresses)
+				return failed
+			}
+			return lab.Exec(ctx, o.Subnet, c)
+		})
+		if err != nil {
+			return nil, errors.Join(err, g.Stop())
+		}
+		g.parts = append(g.parts, p)
+	}
+	return g, nil
+}
+
+// firstOf returns the first application of an origin. Origins get consecutive applications, as in a fleet.
+func firstOf(origin, count, origins int) int { return (origin*count + origins - 1) / origins }
+
+func (g *Group) newPart(first, count int, to []topology.Endpoint) *part {
+	p := &part{group: g, first: first, apps: make([]application, count)}
+	for _, e := range to {
+		p.servers = append(p.servers, net.JoinHostPort(e.Node, strconv.Itoa(int(e.Address.Port()))))
+	}
+	for i := range p.apps {
+		p.apps[i].App = g.health.Add(first + i)
+		p.apps[i].SetPartitions(g.partitions)
+		for partition := range g.partitions {
+			if len(g.brokers) == 1 { // whatever the library reports
+				p.apps[i].Route(now(), partition, g.spec.Broker)
+			}
+		}
+	}
+	return p
+}
+
+// Ready waits until the processes have loaded the library, and it has accepted the configs.
+func (g *Group) Ready(ctx context.Context) (err error) {
+	for _, p := range g.parts {
+		if g.Library, err = p.ready(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Start starts the applications at the group's rate, and returns at once. They outlive ctx, and keep the credentials of login.
+func (g *Group) Start(ctx context.Context, login *fleet.Group) error {
+	s, began := g.spec, time.Now()
+	config, err := s.configWith(login, g.dir)
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	g.stop = stop
+	for _, p := range g.parts {
+		p.configure(config)
+		g.running.Go(func() {
+			for k := range p.apps {
+				index, due := p.first+k, began
+				if s.Rate > 0 {
+					due = began.Add(time.Duration(float64(index) / s.Rate * float64(time.Second)))
+				}
+				select {
+				case <-time.After(time.Until(due)):
+				case <-ctx.Done():
+					return
+				}
+				p.apps[k].started.Store(true)
+				p.send("start", k, index, int64(s.Every)/int64(s.Count)*int64(index), strings.Join(p.servers, ","))
+			}
+		})
+	}
+	return nil
+}
+
+// Stop ends the processes, and returns when their sockets are closed. The next Take has their last events. It may be called twice.
+func (g *Group) Stop() error {
+	if g.stopped {
+		return nil
+	}
+	g.stop()
+	var problems []error
+	for _, p := range g.parts {
+		problems = append(problems, p.check())
+		p.close()
+	}
+	g.running.Wait()
+	for _, p := range g.parts {
+		for i := range p.apps {
+			p.apps[i].Stop(now())
+		}
+		if p.kernel != nil {
+			_, err := p.count(g.tally)
+			problems = append(problems, err, p.kernel.Close())
+		}
+	}
+	g.stopped, g.parts = true, nil
+	return errors.Join(problems...)
+}
+
+// ForgetResponses is [fleet.Population.ForgetResponses].
+func (g *Group) ForgetResponses() { g.health.ForgetResponses(now()) }
+
+// ForgetSuccesses is [fleet.Population.ForgetSuccesses].
+func (g *Group) ForgetSuccesses() { g.health.ForgetSuccesses(now()) }
+
+// ForgetWork is [fleet.Population.ForgetWork].
+func (g *Group) ForgetWork() { g.health.ForgetWork(now()) }
+
+// Take returns the events since the last call and the current state. After an error, such as a process that has died, the tally
+// says nothing about the brokers.
+func (g *Group) Take() (*fleet.Tally, error) {
+	g.mu.Lock()
+	problems := []error{g.err}
+	g.mu.Unlock()
+	t := g.tally
+	g.tally = fleet.NewTally()
+	t.Started = true
+	t.Requests = true
+	t.AddHealth(g.health.Take(now()))
+	if wait := g.spec.fetchWait(); wait > usualFetchWait {
+		t.Health.Unseen = wait
+		t.Health.UnseenWhy = fmt.Sprintf("a fetch may be held for %v, which hides a shorter outage: shorten the fetch wait", wait)
+	}
+	for _, p := range g.parts {
+		counts, err := p.count(t)
+		problems = append(problems, p.check(), err)
+		t.Health.Starved = max(t.Health.Starved, p.cpu.Take(now(), int(p.pid.Load())))
+		for i, count := range counts {
+			a := &p.apps[i]
+			t.Open += count.Open
+			switch {
+			case !a.started.Load():
+				t.NotDue++
+			case count.Open > 0 || a.Works(now()):
+				t.Connected++
+			default:
+				t.Waiting++
+			}
+		}
+	}
+	return t, errors.Join(problems...)
+}
+
+// count returns the kernel's count for each application, and adds the new attempts to t.
+func (p *part) count(t *fleet.Tally) ([]source.Count, error) {
+	counts, err := p.kernel.Counts()
+	attempts := 0
+	for _, c := range counts {
+		attempts += c.Attempts
+	}
+	if attempts > p.attempts {
+		t.Counts[fleet.CountAttempts] += attempts - p.attempts
+		p.attempts = attempts
+	}
+	return counts, err
+}
+
+// check returns an error if the process has ended.
+func (p *part) check() error {
+	select {
+	case <-p.ended:
+		return p.died()
+	default:
+		return nil
+	}
+}
+
+// join gives an application's thread its address, and lets it go on.
+func (p *part) join(app, thread int) {
+	err := p.kernel.Join(app, thread)
+	if err == nil {
+		p.send("joined", app)
+		return
+	}
+	p.group.mu.Lock()
+	defer p.group.mu.Unlock()
+	if !errors.Is(err, unix.ESRCH) && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.ENODEV) { // the process is ending
+		p.group.err = fmt.Errorf("group %s: give an application its source address: %w", p.spec.Name, err)
+	}
+}

@@ -1,0 +1,131 @@
+package scenariofile
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// table is the step as a report entry.
+func (s *StepResult) table() report.Table {
+	t := report.Table{
+		Name:     fmt.Sprintf("Step %d: %s (%s, %.1f s)", s.Number, s.Name, s.Outcome, s.Seconds),
+		Columns:  []string{"line", "condition", "expected", "observed", "result", "source"},
+		OnlyJSON: true,
+	}
+	for i := range s.Checks {
+		c, state := &s.Checks[i], report.Failed
+		switch {
+		case c.Outcome == verdict.Passed:
+			state = report.Passed
+		case c.NoEvidence:
+			state = report.Skipped
+		}
+		t.Rows = append(t.Rows, []string{strconv.Itoa(c.Line), c.Kind + " " + c.Metric, c.Expected, c.Observed, string(c.Outcome), c.Note})
+		t.States = append(t.States, state)
+	}
+	if len(t.Rows) == 0 {
+		t.Rows = append(t.Rows, []string{strconv.Itoa(s.Line), "no conditions", "", "", string(s.Outcome), ""})
+	}
+	return t
+}
+
+// attachStep adds a step's conditions and latencies to the report.
+func (r *run) attachStep(s *StepResult) {
+	report.Attach(s.table())
+	if len(s.Causes) > 0 {
+		report.Attach(report.Causes(s.Causes))
+	}
+	for i := range r.lab.Scenario.Clients {
+		group := r.lab.Scenario.Clients[i].Name
+		for _, name := range []string{"admission", "request", "delay"} {
+			h := fleet.NewHistogram()
+			for _, d := range r.ledger.Tallies.Sum(group).Finished[verdict.Latencies()[name]] {
+				// cannot fail: the value is clamped to the histogram's range
+				_ = h.RecordValue(min(d.Microseconds(), h.HighestTrackableValue()))
+			}
+			if h.TotalCount() > 0 {
+				report.Attach(report.NewLatency(fmt.Sprintf("step %d, %s: %s (finished)", s.Number, group, name), h))
+			}
+		}
+	}
+}
+
+// attachChecks adds the conditions of all steps as one table, with the steps that did not run.
+func (r *run) attachChecks() {
+	states := map[verdict.Outcome]report.State{verdict.Passed: report.Passed, verdict.Failed: report.Failed, verdict.Inconclusive: report.Skipped}
+	var all report.Checks
+	for i := range r.Result.Steps {
+		s := &r.Result.Steps[i]
+		step := fmt.Sprintf("%d. %s (%.1f\u00a0s)", s.Number, s.Name, s.Seconds)
+		first := len(all)
+		for k := range s.Checks {
+			c := &s.Checks[k]
+			all = append(all, report.Check{
+				Step: step, Name: c.Kind + " " + c.Metric, Expected: c.Expected, Observed: c.Observed, Source: c.Note, State: states[c.Outcome],
+			})
+		}
+		switch {
+		case s.Outcome != verdict.WorstOf(s.Checks):
+			all = append(all, report.Check{Step: step, Name: "step " + string(s.Outcome), State: states[s.Outcome]})
+		case len(s.Checks) == 0:
+			all = append(all, report.Check{Step: step, State: report.Passed})
+		}
+		planned := &r.plan.Steps[i]
+		nameSaysAll := planned.Does.KeepsResponses && strings.HasPrefix(s.Name, string(planned.Action)+" ") // as "connect a" does
+		for k := first; k < len(all) && !nameSaysAll; k++ {
+			all[k].Change = s.Change
+		}
+	}
+	for i := len(r.Result.Steps); i < len(r.plan.Steps); i++ {
+		all = append(all, report.Check{Step: fmt.Sprintf("%d. %s", i+1, r.plan.Steps[i].Name), Name: "did not run", State: report.Skipped})
+	}
+	report.Attach(all)
+	for _, what := range slices.Concat(r.Result.WithoutEvidence(), r.Result.Unchecked) {
+		report.Attach(report.Unchecked(what))
+	}
+	if len(r.plan.Checks()) == 0 && !r.plan.RunsPrograms() {
+		report.Attach(report.Unchecked("the clients and brokers: no step has until or assert"))
+	}
+}
+
+// attachNotes adds the notes of the steps that passed to the report. Any other step has its notes in its message.
+func (r *run) attachNotes() {
+	var all report.Notes
+	if r.Result.Repeated != nil {
+		all = append(all, "The run was "+r.Result.Repeated.String())
+	}
+	if reach := r.Result.AfterLastChange; reach != nil {
+		all = append(all, "Observed: "+reach.String())
+	}
+	for i := range r.Result.Steps {
+		if s := &r.Result.Steps[i]; s.Outcome == verdict.Passed {
+			for _, note := range s.Notes {
+				all = append(all, fmt.Sprintf("Step %d: %s", s.Number, note))
+			}
+		}
+	}
+	if len(all) > 0 {
+		report.Attach(all)
+	}
+}
+
+func (r *run) attachLinks() {
+	t := report.Table{Name: "Packets on links", Columns: []string{"subnet", "delivered", "configured loss", "idle timeout", "overload", "late"}}
+	for i := range r.Result.Links {
+		l := &r.Result.Links[i]
+		row := []string{l.Subnet}
+		for _, n := range []uint64{l.In.Delivered + l.Out.Delivered, l.In.Lost + l.Out.Lost, l.In.Idle + l.Out.Idle, l.Overloaded(), l.In.Late + l.Out.Late} {
+			row = append(row, strconv.FormatUint(n, 10))
+		}
+		t.Rows = append(t.Rows, row)
+	}
+	if len(t.Rows) > 0 {
+		report.Attach(t)
+	}
+}

@@ -1,0 +1,110 @@
+package scenariofile
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/lab/configset"
+	"github.com/brokerlab/brokerlab/netlab"
+)
+
+// Result is one run of a scenario file.
+type Result struct {
+	File    string          `json:"file"`
+	Name    string          `json:"name"`
+	Set     string          `json:"set,omitempty"` // KEY=VALUE of the compared configs or, without a comparison, of all Configs
+	Target  string          `json:"target"`
+	Outcome verdict.Outcome `json:"outcome"`
+	Message string          `json:"message,omitempty"` // why it did not pass
+	Seconds float64         `json:"seconds"`
+	Steps   []StepResult    `json:"steps"` // the steps that ran
+	// Unchecked describes what a run whose steps all passed has left open: unexpected harm, untried changes, partitions
+	// that nobody reads, and clients that no condition has covered.
+	Unchecked []string `json:"unchecked,omitempty"`
+	// AfterLastChange says how long the clients ran after the last change, if all steps passed.
+	AfterLastChange *verdict.Reach `json:"afterLastChange,omitempty"`
+	// Repeated is set if this is a second run, with libraries in place of models that could not decide the first.
+	Repeated *Repetition `json:"repeated,omitempty"`
+	// Links has the packets that each link delivered, lost as configured, and dropped for lack of CPU time.
+	Links []netlab.LinkStatus `json:"links,omitempty"`
+	// StepsInFile is more than len(Steps) if a step ended the scenario.
+	StepsInFile int    `json:"stepsInFile"`
+	Evidence    string `json:"evidence,omitempty"` // the directory with logs and client records
+	Lab         string `json:"lab,omitempty"`      // the lab's name, if it was kept
+	// Configs holds the values of --set, with secrets hidden.
+	Configs map[string]string `json:"configs,omitempty"`
+	// Vars holds the values of --var that the file declares, with secrets hidden.
+	Vars map[string]string `json:"vars,omitempty"`
+
+	label             configset.Set // the compared variables and configs
+	settings          string        // label or, without a comparison, all Vars and Configs
+	interrupted       bool
+	isRefusedByStrict bool     // all steps passed, but something is unchecked
+	stepNames         []string // the names of all steps in the file
+}
+
+// Title is the name of the scenario's spec.
+func (r *Result) Title() string {
+	return strings.TrimSuffix(fmt.Sprintf("%s (%s) with %s", r.Name, r.File, r.settings), " with ")
+}
+
+// StepResult is one step that ran.
+type StepResult struct {
+	Number  int                   `json:"number"` // from 1
+	Name    string                `json:"name"`
+	Line    int                   `json:"line"`
+	Outcome verdict.Outcome       `json:"outcome"`
+	Message string                `json:"message,omitempty"` // why it did not pass
+	Seconds float64               `json:"seconds"`
+	Checks  []verdict.CheckResult `json:"checks"`
+	Notes   []string              `json:"notes,omitempty"`
+	// Change describes what the step has changed.
+	Change string `json:"change,omitempty"`
+	// CauseDetails explain a step that did not pass, the likeliest first. Causes has their texts.
+	CauseDetails []verdict.Cause `json:"causeDetails,omitempty"`
+	Causes       []string        `json:"causes,omitempty"`
+	// CloseReasons counts the connections that brokerlab's brokers refused or closed, by their reasons, if the step did
+	// not pass.
+	CloseReasons map[string]int `json:"closeReasons,omitempty"`
+	// Groups has the gauges and counters of each client group that has been connected.
+	Groups map[string]map[string]int `json:"groups"`
+
+	undecidedModels []string      // see [verdict.UndecidedModels]
+	downtime        time.Duration // the longest downtime of the brokerlab brokers that the step has started
+}
+
+// Text is the step as the terminal shows it. The notes of a step that did not pass are in its message instead.
+func (s *StepResult) Text() string {
+	var text strings.Builder // it never fails
+	_ = textfmt.PrintHanging(&text, s.Outcome.Mark()+" ", fmt.Sprintf("%d. %s (%.1fs)", s.Number, textfmt.Printable(s.Name), s.Seconds))
+	rows := make([][]string, len(s.Checks))
+	for i := range s.Checks {
+		c := &s.Checks[i]
+		rows[i] = []string{"    " + c.Outcome.Mark() + " " + c.Kind, c.Metric + " " + c.Expected, cmp.Or(c.Observed, "not measured"), c.Note}
+	}
+	_ = textfmt.PrintTable(&text, rows, 3)
+	if s.Outcome == verdict.Passed {
+		for _, note := range s.Notes {
+			_ = textfmt.PrintHanging(&text, "    ", note)
+		}
+	}
+	return text.String()
+}
+
+// WithoutEvidence describes the conditions without evidence in the steps that passed.
+func (r *Result) WithoutEvidence() []string {
+	var all []string
+	for i := range r.Steps {
+		s := &r.Steps[i]
+		for k := range s.Checks {
+			if c := &s.Checks[k]; c.NoEvidence && s.Outcome == verdict.Passed {
+				all = append(all, fmt.Sprintf("%s %s in step %d (%s)", c.Metric, c.Expected, s.Number, c.Note))
+			}
+		}
+	}
+	return all
+}

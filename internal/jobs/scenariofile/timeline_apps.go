@@ -1,0 +1,95 @@
+package scenariofile
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// appLines is the history of a group of applications.
+type appLines struct {
+	working, delay []report.Point
+	longest        time.Duration // of the delays that have ended since the last sample
+}
+
+// workingNow returns the working applications of the latest sample.
+func (l *appLines) workingNow() int {
+	if len(l.working) == 0 {
+		return 0
+	}
+	return int(l.working[len(l.working)-1].Value)
+}
+
+func newAppLines(clients []topology.Clients) map[string]*appLines {
+	all := map[string]*appLines{}
+	for i := range clients {
+		if clients[i].App != nil {
+			all[clients[i].Name] = &appLines{}
+		}
+	}
+	return all
+}
+
+// noteDelays keeps the longest delays of a period for the next sample.
+func (r *run) noteDelays(period verdict.Tallies) {
+	for name, lines := range r.sampler.apps {
+		if t := period[name]; t != nil {
+			lines.longest = max(lines.longest, t.Health.Slowest.Wait)
+		}
+	}
+}
+
+// sampleApps adds a point to the lines of each group that has been connected.
+func (r *run) sampleApps(at time.Duration, now verdict.Tallies) {
+	for name, lines := range r.sampler.apps {
+		t := now[name]
+		if t == nil {
+			continue
+		}
+		mayWork := t.Working + max(t.Undecided-t.NotDue, 0)
+		working := min(max(lines.workingNow(), t.Working), mayWork) // each step forgets who works, which is no outage
+		delay := slices.Max(append([]time.Duration{lines.longest}, t.Pending[fleet.DelayLatency]...))
+		movedModel := r.state.Group(name).Moved != "" && !plan.IsReal(r.plan.Group(name))
+		unknown := t.Health.Unmodelled != "" || movedModel
+		lines.working = append(lines.working, report.Point{At: at, Value: float64(working), Unknown: unknown})
+		lines.delay = append(lines.delay, report.Point{At: at, Value: delay.Round(time.Millisecond).Seconds(), Unknown: unknown})
+		lines.longest = 0
+	}
+}
+
+// attachApps adds the charts of working and delay. That of the failed metric leads.
+func (r *run) attachApps(failed string) {
+	s := r.sampler
+	working := report.Timeline{
+		Name: "Working applications", Steps: s.steps, Lead: failed == "working",
+		Note: fmt.Sprintf("An application that gets no response counts until its request is %v overdue.", condition.Overdue),
+	}
+	delay := report.Timeline{
+		Name: "Delay of applications", Unit: "s", Steps: s.steps, Lead: failed == "delay",
+		Note: "Each point is the longest delay that has ended since the previous one, or the age of the oldest record or commit that waits.",
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.apps)) {
+		lines := s.apps[name]
+		source := "model"
+		if plan.IsReal(r.plan.Group(name)) {
+			source = "library"
+		}
+		if len(lines.working) > 0 {
+			working.Series = append(working.Series, report.Series{Name: name, Source: source, Points: conntimeline.WithGaps(lines.working, s.silence())})
+			delay.Series = append(delay.Series, report.Series{Name: name, Source: source, Points: conntimeline.WithGaps(lines.delay, s.silence())})
+		}
+	}
+	if len(working.Series) > 0 {
+		report.Attach(working)
+		report.Attach(delay)
+	}
+}

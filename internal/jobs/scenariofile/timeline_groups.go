@@ -1,0 +1,82 @@
+package scenariofile
+
+import (
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// groupsShown is how many groups the timeline and the page of a run show.
+const groupsShown = 16
+
+// groupLines is the history of the client groups, and their latest state. It belongs to the spec's goroutine.
+type groupLines struct {
+	lines              []report.Series
+	latest             []labfeed.Group
+	resumed            time.Duration // the first sample after the latest gap
+	admission, request [groupsShown]stepLatency
+}
+
+// stepLatency is a latency of one group in the latest step that had samples.
+type stepLatency struct {
+	histogram  *hdrhistogram.Histogram
+	step, seen int
+	latest     labfeed.Latency
+}
+
+// update returns the median and the 99th percentile of the latest step that has samples. samples holds all of the
+// step's samples so far, of which only the new ones are added to the histogram.
+func (l *stepLatency) update(step int, samples []time.Duration) labfeed.Latency {
+	if len(samples) > 0 && step != l.step {
+		*l = stepLatency{histogram: fleet.NewHistogram(), step: step}
+	}
+	if len(samples) > l.seen {
+		for _, d := range samples[l.seen:] {
+			// cannot fail: the value is clamped to the histogram's range
+			_ = l.histogram.RecordValue(min(d.Microseconds(), l.histogram.HighestTrackableValue()))
+		}
+		l.seen, l.latest = len(samples), labfeed.Latency{P50: l.histogram.ValueAtQuantile(50), P99: l.histogram.ValueAtQuantile(99)}
+	}
+	return l.latest
+}
+
+func (r *run) sampleGroups(at time.Duration, now verdict.Tallies) {
+	all, clients := &r.sampler.groups, r.lab.Scenario.Clients
+	all.latest = make([]labfeed.Group, min(len(clients), groupsShown))
+	for i := range all.latest {
+		c, g := &clients[i], &all.latest[i]
+		t := now.Sum(c.Name)
+		*g = labfeed.Group{Name: c.Name, Count: c.Count, Connected: t.Connected, Waiting: t.Waiting, GaveUp: t.GaveUp}
+		if g.Real = c.App != nil && c.App.Real; g.Real {
+			g.Connected = r.sampler.apps[c.Name].workingNow()
+		} else if step := r.ledger.Tallies[c.Name]; step != nil {
+			g.Admission = all.admission[i].update(r.step.Number, step.Finished[fleet.AdmissionLatency])
+			g.Request = all.request[i].update(r.step.Number, step.Finished[fleet.RequestLatency])
+		}
+	}
+	if len(all.lines) > 0 {
+		if last := all.lines[0].Points[len(all.lines[0].Points)-1]; last.Unknown || at-last.At > r.sampler.silence() {
+			all.resumed = at
+		}
+	}
+	all.lines = labfeed.Record(all.lines, at, all.latest)
+	r.publish()
+}
+
+// publish tells the page of the run how far the scenario has come.
+func (r *run) publish() {
+	s, file := r.sampler, r.lab.Scenario
+	now := &labfeed.Scenario{
+		Title: r.Result.Title(), At: s.At(time.Now()), Resumed: s.groups.resumed, Ended: s.steps,
+		Groups: s.groups.latest, Omitted: len(file.Clients) - len(s.groups.latest),
+	}
+	for i := len(s.steps); i < len(r.plan.Steps); i++ {
+		now.Planned = append(now.Planned, r.plan.Steps[i].Name)
+	}
+	labfeed.SetScenario(r.live.Name(), now)
+}

@@ -1,0 +1,109 @@
+package scenariofile
+
+import (
+	"slices"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// metricLines is the history of the client metrics that conditions name and no other chart shows. A failed step gets the
+// chart of its metric.
+type metricLines []*metricLine
+
+// metricLine is one metric of one group.
+type metricLine struct {
+	metric *condition.Metric
+	group  string
+	value  float64 // for the next sample
+	points []report.Point
+}
+
+func newMetricLines(p *plan.Plan) metricLines {
+	var all metricLines
+	clients := p.File.Scenario.Clients
+	for _, c := range p.Checks() {
+		family := plan.Family(c.Metric.Name)
+		if c.Metric.Prefix != condition.GroupPrefix || slices.Contains([]string{"connected", "waiting", "working", "delay"}, family) {
+			continue
+		}
+		for i := range clients[:min(len(clients), groupsShown)] {
+			group := clients[i].Name
+			isKnown := func(l *metricLine) bool { return l.group == group && plan.Family(l.metric.Name) == family }
+			if plan.Covers(c, group) && !plan.Unacknowledged(&clients[i], family) && !slices.ContainsFunc(all, isKnown) {
+				all = append(all, &metricLine{metric: &c.Metric, group: group})
+			}
+		}
+	}
+	return all
+}
+
+// add takes the events of a period.
+func (all metricLines) add(period verdict.Tallies) {
+	for _, l := range all {
+		switch t := period[l.group]; {
+		case t == nil:
+		case l.metric.Counter:
+			l.value += float64(t.Counts[fleet.Counter(l.metric.Name)])
+		case l.metric.Latency != "":
+			name := verdict.Latencies()[l.metric.Latency]
+			for _, samples := range [][]time.Duration{t.Finished[name], t.Pending[name], t.GivenUp[name]} {
+				if len(samples) > 0 {
+					l.value = max(l.value, slices.Max(samples).Seconds())
+				}
+			}
+		default:
+			l.value = float64(t.Open)
+		}
+	}
+}
+
+// sample adds a point to each line.
+func (all metricLines) sample(at time.Duration) {
+	for _, l := range all {
+		l.points = append(l.points, report.Point{At: at, Value: l.value})
+		if l.metric.Latency != "" {
+			l.value = 0
+		}
+	}
+}
+
+// failedMetric returns the family of the first client metric that is why the last step did not pass, or "".
+func (r *run) failedMetric() string {
+	if r.step == nil || r.step.Outcome == verdict.Passed {
+		return ""
+	}
+	for _, u := range r.unmetChecks() {
+		if u.condition != nil && u.condition.Metric.Prefix == condition.GroupPrefix {
+			return plan.Family(u.condition.Metric.Name)
+		}
+	}
+	return ""
+}
+
+// attachMetric adds the chart of a family of metrics, if it has lines.
+func (r *run) attachMetric(family string) {
+	s := r.sampler
+	chart := report.Timeline{Name: "The metric " + family, Steps: s.steps, Lead: true}
+	for _, l := range s.metrics {
+		if plan.Family(l.metric.Name) != family {
+			continue
+		}
+		chart.Series = append(chart.Series, report.Series{Name: l.group, Points: conntimeline.WithGaps(l.points, s.silence())})
+		if l.metric.Counter {
+			chart.Note = "Each point is the count since the start of the run. A condition counts only its own step."
+		}
+		if l.metric.Latency != "" {
+			chart.Unit = "s"
+			chart.Note = "Each point is the longest time that has ended since the previous one, or that still lasts."
+		}
+	}
+	if len(chart.Series) > 0 {
+		report.Attach(chart)
+	}
+}

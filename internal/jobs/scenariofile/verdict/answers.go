@@ -1,0 +1,103 @@
+package verdict
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// This file has the rule that an upper bound on denied or errors needs a response to each client, because a broker may
+// treat each address differently. Responses count from the start, or from the last change of access.
+
+// answers says whether each client of a group has had a response. The zero value means that some have not.
+type answers struct {
+	complete bool
+	// unchecked describes the clients without which a bound has passed, or is "".
+	unchecked string
+	isNotDue  bool // a bound has stopped waiting for them, and no later one waits again
+	// isLockoutExpected is set once a condition has expected that clients are kept out. They need no response.
+	isLockoutExpected bool
+}
+
+// clientsAreUnanswered returns a gap with no upper bound for the metrics errors and denied, if clients of the group
+// still expect their first response.
+//
+// Example: {connect: a, until: {connected: 100%}, assert: {denied: 0}}. Only two of 30 clients have sent a record.
+func clientsAreUnanswered(q *evaluation, g *Group) *condition.Gap {
+	isAwaited := g.Health.Unanswered > 0 && !g.answers.complete && !g.answers.isNotDue
+	if !q.counts(fleet.CountErrors, fleet.CountDenied) || !isAwaited {
+		return nil
+	}
+	gap := q.mayBeHigher(g.timeout, "%d of %d clients of group %s have had no response yet",
+		g.Health.Unanswered, g.Spec.Count, g.Spec.Name)
+	gap.OfClients = true
+	return gap
+}
+
+// noteAnswers records a group whose clients have all had a response.
+func (l *Ledger) noteAnswers(g *Group) {
+	if !g.stopped && g.Health.Unanswered+g.Health.Unserved == 0 {
+		l.answers[g.Spec.Name] = answers{complete: true}
+	}
+}
+
+// judgeAnswers records the clients that the passed bounds of a step have not covered, because they were kept out.
+func (l *Ledger) judgeAnswers(passed []topology.Check) {
+	all := l.Groups()
+	for _, g := range all {
+		a := l.answers[g.Spec.Name]
+		a.isLockoutExpected = a.isLockoutExpected || all.anyExpects(passed, failures.expectedBy(), g)
+		bound := slices.IndexFunc(passed, func(c topology.Check) bool {
+			return slices.Contains(denials.boundedBy(), c.Metric.Name) && g.isMeasuredBy(&c) && c.HoldsAtZero()
+		})
+		switch {
+		case a.complete, a.isNotDue:
+		case a.isLockoutExpected:
+			a.unchecked = ""
+		case bound >= 0 && g.Health.Unserved > 0:
+			a.unchecked = l.withoutClients(&passed[bound], g, g.Health.Unserved) +
+				"they were not served; add " + g.healthyCondition() + " to that step, or a lower number for that group"
+		}
+		l.answers[g.Spec.Name] = a
+	}
+}
+
+// withoutClients returns the start of a line on a bound that has passed without some clients of a group.
+func (l *Ledger) withoutClients(c *topology.Check, g *Group, n int) string {
+	return fmt.Sprintf("%s in step %d (line %d) for %d of %d clients of group %s: ",
+		c.Metric.Name, l.step.Number, c.At.Line, n, g.Spec.Count, g.Spec.Name)
+}
+
+// forgetAnswers makes all clients need a new response.
+func (l *Ledger) forgetAnswers() {
+	l.unanswered = l.unansweredClients()
+	clear(l.answers)
+}
+
+// StopWaiting records that a condition has waited for the step's timeout. The clients that may not have been due in
+// that time are unchecked until they get a response, and no later condition waits for them.
+func (l *Ledger) StopWaiting(c *topology.Check) {
+	for _, g := range l.Groups().coveredBy(c) {
+		mayNotBeDue := g.NotDue > 0 || g.Round+SettleTime > g.timeout
+		if !mayNotBeDue || g.Health.Unanswered == 0 || g.answers.complete || g.answers.isNotDue {
+			continue
+		}
+		l.answers[g.Spec.Name] = answers{isNotDue: true, unchecked: l.withoutClients(c, g, g.Health.Unanswered) +
+			fmt.Sprintf("their first request was not due within %v; shorten every, or give the step a longer for", g.timeout)}
+	}
+}
+
+// unansweredClients describes the clients without which a bound has passed, and that have had no response since.
+func (l *Ledger) unansweredClients() []string {
+	lines := slices.Clone(l.unanswered)
+	for _, group := range slices.Sorted(maps.Keys(l.answers)) {
+		if line := l.answers[group].unchecked; line != "" {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}

@@ -1,0 +1,279 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// Tallies is what the clients saw in a period, by group.
+type Tallies map[string]*fleet.Tally
+
+// Extend adds a later period.
+func (all Tallies) Extend(later Tallies) {
+	for name, t := range later {
+		if all[name] == nil {
+			all[name] = fleet.NewTally()
+		}
+		all[name].Extend(t)
+	}
+}
+
+// Sum returns the tally of one group, or of all if group is "".
+func (all Tallies) Sum(group string) *fleet.Tally {
+	if t := all[group]; t != nil {
+		return t
+	}
+	total := fleet.NewTally()
+	for _, t := range all {
+		if group == "" {
+			total.Add(t)
+		}
+	}
+	return total
+}
+
+// Figures returns the gauges and counters by group, as far as each measures them.
+func (all Groups) Figures() map[string]map[string]int {
+	figures := map[string]map[string]int{}
+	for _, g := range all {
+		own := map[string]int{"connected": g.Connected, "waiting": g.Waiting, "connections": g.Open, "working": g.Working}
+		for _, m := range condition.ScenarioMetrics() {
+			if m.Counter && m.Prefix == condition.GroupPrefix {
+				own[m.Name] = g.Counts[fleet.Counter(m.Name)]
+			}
+		}
+		maps.DeleteFunc(own, func(metric string, _ int) bool { return g.source(metric) == "" })
+		figures[g.Spec.Name] = own
+	}
+	return figures
+}
+
+// source returns what measures a metric for the group, or "" if nothing does.
+func (g *Group) source(metric string) string {
+	switch {
+	case metric == plan.RebalancesMetric && plan.Subscribes(g.Spec):
+		return "library"
+	case metric == plan.RebalancesMetric, g.Spec.App == nil && plan.NeedsApp(metric), plan.Unacknowledged(g.Spec, metric):
+		return ""
+	case !g.isReal():
+		return "clients"
+	case metric == "connections" || metric == "attempts":
+		return "kernel"
+	case slices.Contains(plan.AppMetrics(), plan.Family(metric)):
+		return "library"
+	}
+	return ""
+}
+
+// LastErrors explains a step that did not pass by the groups that met an error. It says so if a group has recovered since.
+func (all Groups) LastErrors() []string {
+	var lines []string
+	for _, g := range all {
+		well, word, state := g.Connected, "connected", fmt.Sprintf("%d connected, %d waiting; last error", g.Connected, g.Waiting)
+		if g.Spec.App != nil {
+			well, word, state = g.Working, "working", fmt.Sprintf("%d of %d working; last error", g.Working, g.Spec.Count)
+		}
+		if g.isWaiting() {
+			state = strings.TrimSuffix(state, "; last error")
+		}
+		if well == g.Spec.Count && g.Counts[fleet.CountErrors] == 0 {
+			state = "all " + word + "; recovered from"
+		}
+		if why := g.why(); why != "" {
+			lines = append(lines, fmt.Sprintf("%s: %s: %s", g.Spec.Name, state, report.Clean(why))+g.earlierErrorsNote())
+		}
+	}
+	const most = 20
+	if len(lines) > most {
+		lines = append(lines[:most], fmt.Sprintf("and %d more groups", len(lines)-most))
+	}
+	return lines
+}
+
+// earlierErrorsNote says why errors count whose operation began before the lab was changed. It is "" if there are none.
+func (g *Group) earlierErrorsNote() string {
+	if g.Health.EarlierErrors == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (errors of operations from before a change: %d; they count because they expired, or ended more "+
+		"than %v after it)", g.Health.EarlierErrors, condition.Overdue)
+}
+
+// Latencies are the fleet's names of the metrics.
+func Latencies() map[string]fleet.Latency {
+	return map[string]fleet.Latency{
+		"connect": fleet.ConnectLatency, "handshake": fleet.TLSLatency, "admission": fleet.AdmissionLatency, "request": fleet.RequestLatency,
+		"delay": fleet.DelayLatency,
+	}
+}
+
+// Absent names the clients that the step's conditions may not cover, although it passed.
+func (all Groups) Absent() []string {
+	var lines []string
+	for _, g := range all {
+		say := func(n int, text, lastError string) {
+			if n > 0 {
+				lines = append(lines, strings.TrimSuffix(fmt.Sprintf("%s: %d of %d %s: %s", g.Spec.Name, n, g.Spec.Count, text, report.Clean(lastError)), ": "))
+			}
+		}
+		pace := "rate"
+		if g.Spec.Parallel > 0 {
+			pace = "rate or parallel"
+		}
+		say(g.NotDue, "clients have not started yet, because of their "+pace, "")
+		if g.predatesChange() {
+			say(g.running(), "clients have not connected since the change", "")
+		}
+		switch {
+		case g.Spec.App != nil:
+			say(g.NotWorking(), "applications are not working", g.why())
+			lines = slices.Concat(lines, g.outage(), g.unowned(), g.raceForSlots())
+		case g.GaveUp > 0 && g.LastError != "":
+			say(g.GaveUp, "clients have given up", g.LastError)
+		case g.fresh && g.Connected == 0 && g.hasUntil, g.fresh && g.Requests:
+			say(g.Waiting, "clients are not connected", g.LastError)
+		}
+	}
+	return lines
+}
+
+// Check judges a condition on a client metric.
+func (all Groups) Check(kind string, c *topology.Check) CheckResult {
+	m, until := &c.Metric, kind == "until"
+	covered := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool { return !plan.Covers(c, g.Spec.Name) })
+	measured := slices.DeleteFunc(slices.Clone(covered), func(g *Group) bool { return g.source(m.Name) == "" })
+	t := measured.sum(m.Latency != "")
+	var o condition.Observation
+	switch {
+	case m.Latency != "":
+		o = percentile(t, m, measured.sources(m.Name))
+	case m.Counter:
+		o = measured.count(m)
+	case m.Name == "connections":
+		o = condition.Exactly(float64(t.Open), measured.sources(m.Name))
+	case m.Name == "working":
+		o = condition.Between(float64(t.Working), float64(t.Working+t.Undecided), measured.sources(m.Name))
+	default:
+		o = measured.withUnused(gauge(t, m.Name, until), m.Name)
+	}
+	if why := covered.cannotMeasure(m); why != "" {
+		return unmeasurable(kind, c, why, nil)
+	}
+	if models, why := covered.unmodelled(m.Name); why != "" {
+		return unmeasurable(kind, c, why, models)
+	}
+	q := evaluation{Check: c, observed: &o, isUntil: until, groups: measured, total: t}
+	o.Gaps = q.gaps()
+	result := Judge(kind, c, q.inUnit(o))
+	if result.Outcome == Inconclusive {
+		result.Models, result.Final = q.undecidedModels(q.inUnit(o))
+		result.Final = result.Final || q.outlastsTimeout()
+	}
+	return result
+}
+
+// unmeasurable returns the result of a condition that no wait can decide. models names the groups whose real libraries
+// could decide the condition.
+func unmeasurable(kind string, c *topology.Check, why string, models []string) CheckResult {
+	result := Judge(kind, c, condition.Unavailable(why))
+	result.Models = models
+	result.Final = true
+	return result
+}
+
+// cannotMeasure returns why one of the groups does not report a metric, or "".
+func (all Groups) cannotMeasure(m *condition.Metric) string {
+	for _, g := range all {
+		if g.isReal() && g.source(m.Name) == "" && m.Name != plan.RebalancesMetric {
+			return fmt.Sprintf("the library of group %s does not report %s", g.Spec.Name, m.Name)
+		}
+		if g.Spec.App != nil && m.Name == string(fleet.CountThrottled) && m.Unit == condition.Share {
+			return "applications count throttled requests, but not all requests: compare throttled with a number"
+		}
+	}
+	return ""
+}
+
+// sum adds the groups' tallies. Latencies are costly to sum, and are left out unless samples is set.
+func (all Groups) sum(samples bool) *fleet.Tally {
+	total := fleet.NewTally()
+	for _, g := range all {
+		t := *g.Tally
+		t.Health.Outages = nil // they are by group
+		if samples {
+			total.GivenUp[fleet.AdmissionLatency] = append(total.GivenUp[fleet.AdmissionLatency], g.gaveUp...)
+		} else {
+			t.Finished, t.Pending, t.GivenUp = nil, nil, nil
+		}
+		total.Add(&t)
+	}
+	return total
+}
+
+// sources names what measures a metric for the groups.
+func (all Groups) sources(metric string) string {
+	var names []string
+	for _, g := range all {
+		names = append(names, g.source(metric))
+	}
+	slices.Sort(names)
+	return cmp.Or(strings.Join(slices.Compact(names), " and "), "clients")
+}
+
+// gauge reads connected or waiting.
+func gauge(t *fleet.Tally, name string, until bool) condition.Observation {
+	low, high, note := t.Connected-t.Unconfirmed, t.Connected, "clients"
+	if name == "waiting" {
+		low, high = t.Waiting, t.Waiting+t.Unconfirmed
+	}
+	if t.Unconfirmed > 0 {
+		note = fmt.Sprintf("%d clients have had no response since their network path changed or a node was paused", t.Unconfirmed)
+	}
+	if name == "waiting" && until && t.NotDue > 0 { // between two arrivals nobody is waiting
+		high, note = high+t.NotDue, fmt.Sprintf("%d clients are not due yet", t.NotDue)
+	}
+	return condition.Between(float64(low), float64(high), note)
+}
+
+// percentile counts what has not finished with its wait so far, as a lower bound. Some connect, handshake or request is always under
+// way: it is left to the next step, unless it has already taken longer than all that finished.
+func percentile(t *fleet.Tally, m *condition.Metric, source string) condition.Observation {
+	name := Latencies()[m.Latency]
+	pending, finished := t.Pending[name], t.Finished[name]
+	if name != fleet.AdmissionLatency && len(finished) > 0 {
+		usual := slices.Max(finished)
+		if name == fleet.DelayLatency { // a backlog is no request that happens to be under way
+			usual = min(usual, condition.Overdue)
+		}
+		if name == fleet.DelayLatency && t.Health.Oldest.Request != "" { // nor is one that has failed
+			usual = 0
+		}
+		pending = slices.DeleteFunc(slices.Clone(pending), func(d time.Duration) bool { return d <= usual })
+	}
+	samples := condition.Samples{Finished: finished, Waiting: slices.Concat(pending, t.GivenUp[name])}
+	if name == fleet.DelayLatency && len(samples.Waiting) > 0 {
+		samples.Unlisted = t.Health.Unlisted
+	}
+	o := samples.Quantile(m.PerMillion)
+	switch n := len(samples.Waiting) + samples.Unlisted; {
+	case !o.Measured:
+		o.Note = "no samples in this step"
+	case n > 0:
+		o.Note = fmt.Sprintf("%s: %d of %d samples did not finish", source, n, n+len(finished))
+	case m.TooFewSamples(len(finished)):
+		o.Note = fmt.Sprintf("%s: %d samples (the slowest)", source, len(finished))
+	default:
+		o.Note = fmt.Sprintf("%s: %d samples", source, len(finished))
+	}
+	return o
+}

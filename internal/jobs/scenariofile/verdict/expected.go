@@ -1,0 +1,93 @@
+package verdict
+
+import (
+	"math"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// This file decides what a passed condition says about harm to one group.
+
+// expectsHarm reports whether a condition would be false if all of a group's clients were served, whatever happens to
+// the other groups. NAME.denied: "> 0" is an example. Dropped connections and timeouts do not count: they pass as soon
+// as an action takes effect, whatever follows.
+func (all Groups) expectsHarm(c *topology.Check, g *Group) bool {
+	others := 0.0 // the clients of the other groups that the condition covers
+	for _, other := range all {
+		if other != g && other.isMeasuredBy(c) && !other.stopped {
+			others += float64(other.Spec.Count)
+		}
+	}
+	var low, high float64 // the values that the metric can have if g is served
+	switch c.Metric.Name {
+	case "waiting", "refused", "failed", "errors", "denied", "throttled":
+		if others > 0 {
+			high = math.Inf(1)
+		}
+	case "records", "responses":
+		low = float64(all.leastIfServed(&c.Metric, g))
+		high = math.Inf(1)
+	case "connected", "working":
+		low = float64(g.Spec.Count)
+		high = low + others
+		if c.Metric.Unit == condition.Share {
+			low = condition.Whole * low / high
+			high = condition.Whole
+		}
+	default:
+		return false
+	}
+	return c.Check(condition.Between(low, high, "")).Outcome == condition.Failed
+}
+
+// leastIfServed returns how many records or responses a group would have had at least in the step, without harm.
+func (all Groups) leastIfServed(m *condition.Metric, g *Group) int {
+	readsRecords := m.Name == string(fleet.CountRecords) && fleet.Behaviour(g.Spec.Behaviour) == fleet.Consume
+	if !readsRecords {
+		due, _ := g.basis(m)
+		return max(due, g.due())
+	}
+	isFeeder := func(other *Group) bool {
+		return fleet.Behaviour(other.Spec.Behaviour) == fleet.Produce && other.Spec.Topic == g.Spec.Topic && !other.stopped
+	}
+	if slices.ContainsFunc(all, isFeeder) {
+		return 1
+	}
+	return 0
+}
+
+// anyExpects reports whether a condition on one of some metrics expects harm to a running group.
+func (all Groups) anyExpects(passed []topology.Check, metrics []string, g *Group) bool {
+	return !g.stopped && slices.ContainsFunc(passed, func(c topology.Check) bool {
+		return slices.Contains(metrics, c.Metric.Name) && g.isMeasuredBy(&c) && all.expectsHarm(&c, g)
+	})
+}
+
+// countsDrops reports whether a passed condition has counted dropped connections, and covers the group, which has some.
+func (g *Group) countsDrops(c *topology.Check, passed *CheckResult) bool {
+	isOnDrops := c.Metric.Name == string(fleet.CountDropped) && g.isMeasuredBy(c)
+	hasCounted := passed.Value != nil && *passed.Value > 0
+	return isOnDrops && hasCounted && g.Counts[fleet.CountDropped] > 0
+}
+
+// tolerated returns how many events a passed upper bound has counted, if it would be false with all of a group's
+// requests among them. errors: "< 1%" is an example. errors: "< 100000" for 75 requests says nothing about them.
+func (all Groups) tolerated(c *topology.Check, passed *CheckResult, g *Group) int {
+	perEvent := 1.0 // in the condition's unit
+	if c.Metric.Unit == condition.Share {
+		total := 0
+		for _, other := range all.coveredBy(c) {
+			n, _ := other.basis(&c.Metric)
+			total += n
+		}
+		perEvent = condition.Whole / float64(max(total, 1))
+	}
+	requests, _ := g.basis(&c.Metric)
+	if passed.Value == nil || c.Check(condition.AtLeast(float64(requests)*perEvent, "")).Outcome != condition.Failed {
+		return 0
+	}
+	return int(math.Round(*passed.Value / perEvent))
+}

@@ -1,0 +1,236 @@
+package verdict
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// This file has the rule that harm which the run has seen is unchecked, unless the file expects it.
+//
+// Harm comes in stretches. A stretch lasts until the end of a step at which its group has recovered. A passed condition
+// that expects the harm covers the whole stretch. A fault that the file injects covers the rest of it, except for
+// denials. An upper bound covers only the events that it has counted.
+
+// harmKind is a kind of harm. Each kind has its own stretches, because expecting one says nothing about the others.
+type harmKind int
+
+const (
+	denials  harmKind = iota
+	failures          // errors that an application saw or would see, other than denials
+	backlogs          // a group is throttled and behind, which is harm only at the end of the run
+	harmKinds
+)
+
+// expectedBy returns the metrics with which a condition can expect the harm.
+func (k harmKind) expectedBy() []string {
+	return [harmKinds][]string{
+		denials:  {"denied", "errors", "working", "records"},
+		failures: {"denied", "errors", "working", "records", "responses", "connected", "waiting", "refused", "failed"},
+		backlogs: {"throttled", "working", "records", "responses"},
+	}[k]
+}
+
+// boundedBy returns the metrics that count the harm.
+func (k harmKind) boundedBy() []string {
+	return [harmKinds][]string{denials: {"denied", "errors"}, failures: {"errors"}, backlogs: {"throttled"}}[k]
+}
+
+// countIn returns the denials or failures in a group's tally.
+func (k harmKind) countIn(g *Group) int {
+	denied := g.Counts[fleet.CountDenied]
+	switch {
+	case k == denials:
+		return denied
+	case k == backlogs, g.stopped: // an application that a step ends may fail what is under way
+		return 0
+	case g.Spec.App != nil:
+		return g.Counts[fleet.CountErrors] - denied
+	case g.Spec.Acks == "0": // a broker closes the connection in place of an error
+		return max(g.Counts[fleet.CountDropped], g.Health.Rejected-denied)
+	}
+	return max(g.Health.Rejected-denied, 0)
+}
+
+// stretch is harm of one kind to one group, without a recovery in between.
+type stretch struct {
+	count     int        // the events that no upper bound has covered
+	from      *plan.Step // the step of the first of them
+	lastError string
+	expected  bool
+	inStep    int // how many of count are from the current step
+	excused   int // how many further events a fault explains
+}
+
+// harmLog is the harm to one group.
+type harmLog struct {
+	current [harmKinds]stretch
+	// first has the first stretch that has ended although nothing expected it.
+	first [harmKinds]stretch
+	// tolerated is set from a passed upper bound that has counted some of the harm, until the next step begins.
+	tolerated [harmKinds]bool
+	isBehind  bool // the group was throttled and behind at behindAt, and that is recent
+	behindAt  time.Time
+}
+
+func (l *Ledger) harmOf(group string) *harmLog {
+	if l.harms[group] == nil {
+		l.harms[group] = &harmLog{}
+	}
+	return l.harms[group]
+}
+
+// beginHarms ends the upper bounds of the previous step, and notes the fault that this one injects.
+func (l *Ledger) beginHarms() {
+	for i := range l.plan.File.Scenario.Clients {
+		c := &l.plan.File.Scenario.Clients[i]
+		log := l.harmOf(c.Name)
+		log.tolerated = [harmKinds]bool{}
+		for kind := range harmKinds {
+			log.current[kind].inStep = 0
+		}
+		switch s := &log.current[failures]; {
+		case !l.step.After.Group(c.Name).Running || !l.plan.Interrupts(l.step, c):
+		case c.Acks == "0": // its denials are dropped connections too, and a fault drops each connection once
+			s.excused += c.Count * dropsPerClient(l.step)
+		default:
+			s.excused = math.MaxInt
+		}
+	}
+}
+
+// dropsPerClient returns how many connections a fault can cost a client that has one at a time.
+func dropsPerClient(fault *plan.Step) int {
+	switch does := fault.Does; {
+	case does.Ends, does.Pauses:
+		return len(fault.Names)
+	case does.Starts, does.Resumes:
+		return 0
+	}
+	return 1
+}
+
+// noteHarm adds what a group has seen in a period that ends now.
+func (l *Ledger) noteHarm(period *Group, now time.Time) {
+	log := l.harmOf(period.Spec.Name)
+	for kind := range harmKinds {
+		n := kind.countIn(period)
+		s := &log.current[kind]
+		excused := min(max(n, 0), s.excused)
+		s.excused -= excused
+		n -= excused
+		if n <= 0 || log.tolerated[kind] {
+			continue
+		}
+		if s.count == 0 {
+			s.from = l.step
+		}
+		s.count += n
+		s.inStep += n
+		s.lastError = period.LastError
+	}
+	isInOutage := log.current[failures].excused > 0 && !period.hasRecovered()
+	needsMore := period.HidesThrottling() && !isInOutage && l.plan.ExceedsQuota(l.step.After, period.Spec)
+	if period.isLate() && (period.WasThrottled() || needsMore) {
+		log.behindAt = now
+	}
+	log.isBehind = !period.stopped && now.Sub(log.behindAt) < condition.Overdue // a backlog is sent in bursts
+}
+
+// isLate reports whether a client of the group has skipped a request or left records unread, or an application has waited for long.
+func (g *Group) isLate() bool {
+	const late = condition.Overdue / 4
+	isLong := func(wait time.Duration) bool { return wait > late }
+	return g.Health.Postponed > 0 || isLong(g.Health.Slowest.Wait) || slices.ContainsFunc(g.Pending[fleet.DelayLatency], isLong)
+}
+
+// WasThrottled reports whether a response to the group had a throttle time. A library does not tell.
+func (g *Group) WasThrottled() bool { return g.Throttled+g.Counts[fleet.CountThrottled] > 0 }
+
+// HidesThrottling reports whether a quota may hold the group back without a throttle time that it reports. A broker
+// may just return fewer records to a consumer.
+func (g *Group) HidesThrottling() bool {
+	return g.isReal() || g.Health.Postponed > 0 || g.Health.Oldest.Behind
+}
+
+// judgeHarms applies the passed conditions of a step to its stretches, and ends those of the groups that have recovered.
+func (l *Ledger) judgeHarms(passed []topology.Check, results []CheckResult) {
+	all := l.Groups()
+	for _, g := range all {
+		log := l.harmOf(g.Spec.Name)
+		for kind := range harmKinds {
+			s := &log.current[kind]
+			s.expected = s.expected || all.anyExpects(passed, kind.expectedBy(), g)
+			tolerated := 0
+			for i := range passed {
+				c := &passed[i]
+				s.expected = s.expected || g.Spec.Acks == "0" && g.countsDrops(c, &results[i])
+				if slices.Contains(kind.boundedBy(), c.Metric.Name) && g.isMeasuredBy(c) {
+					tolerated = max(tolerated, all.tolerated(c, &results[i], g))
+				}
+			}
+			log.tolerated[kind] = tolerated > 0
+			s.count -= min(tolerated, s.inStep)
+			lasts := kind == backlogs && (log.isBehind || g.WasThrottled())
+			if g.hasRecovered() && !lasts {
+				log.first[kind] = log.unexpected(kind)
+				*s = stretch{}
+			}
+		}
+	}
+}
+
+// hasRecovered reports whether the group's latest requests have all succeeded.
+func (g *Group) hasRecovered() bool {
+	if g.Spec.App != nil {
+		return g.Working == g.Spec.Count
+	}
+	return g.Connected > 0 && g.Health.Failing+g.Health.Unanswered+g.Unconfirmed == 0
+}
+
+// unexpected returns the first stretch of a kind that nothing has covered, or one with the count 0.
+func (log *harmLog) unexpected(kind harmKind) stretch {
+	if log.first[kind].count > 0 || log.current[kind].expected {
+		return log.first[kind]
+	}
+	return log.current[kind]
+}
+
+// unexpectedHarm describes the harm to a group that the file does not expect.
+func (l *Ledger) unexpectedHarm(g *Group) []string {
+	const remedy = "and no condition expects that; assert {%[1]s.%[2]s: 0} %[3]s to fail on it, " +
+		`or {%[1]s.%[2]s: "> 0"} to expect it`
+	name := g.Spec.Name
+	log := l.harmOf(name)
+	var lines []string
+	describe := func(s stretch, noun, metric string) {
+		if s.count > 0 {
+			lines = append(lines, fmt.Sprintf("group %s had %s, the first in step %d (line %d) and the last with %s, ",
+				name, textfmt.Plural(s.count, noun), s.from.Number, s.from.At.Line, report.Clean(s.lastError))+
+				fmt.Sprintf(remedy, name, metric, "in a step that waits"))
+		}
+	}
+	if g.Spec.Acks == "0" {
+		describe(log.unexpected(denials), "denied request", "dropped")
+		describe(log.unexpected(failures), "dropped connection", "dropped")
+	} else {
+		describe(log.unexpected(denials), "denied request", "denied")
+		describe(log.unexpected(failures), "error", "errors")
+	}
+	if log.isBehind && !log.current[backlogs].expected && !log.tolerated[backlogs] {
+		advice := "and no condition expects that; give the last step a longer for, and a condition on working or records"
+		if g.Spec.App == nil && g.WasThrottled() {
+			advice = fmt.Sprintf(remedy, name, "throttled", "in the last step")
+		}
+		lines = append(lines, fmt.Sprintf("group %s is throttled and behind at the end, %s", name, advice))
+	}
+	return lines
+}

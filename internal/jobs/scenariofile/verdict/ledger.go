@@ -1,0 +1,212 @@
+package verdict
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/step/health"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// Ledger holds what the clients saw in the current step, and what earlier steps have left unchecked.
+type Ledger struct {
+	Tallies Tallies
+
+	plan *plan.Plan
+	step *plan.Step
+	// lost has, by group, the admission waits of the clients that gave up earlier in an outage that goes on.
+	lost map[string][]time.Duration
+	// starved holds, by group, how long a lack of CPU time held up its clients in earlier steps, if they still wait.
+	starved map[string]time.Duration
+	cpuWait CPUWait                  // of the step that has ended last
+	links   map[string]topology.Link // by subnet
+	// untried has, by group, the changes that it has not tried yet. See changes.go.
+	untried map[string][]*untriedChange
+	// answers has, by group, whether each client has had a response since the last change of access. See answers.go.
+	answers    map[string]answers
+	unanswered []string // what earlier changes of access have left unchecked
+	// harms has, by group, the harm that the run has seen. See harm.go.
+	harms map[string]*harmLog
+	// histories has, by group, what the causes of a failure and the summary of a pass need from earlier steps.
+	histories map[string]*History
+	// checked has the groups that a passed condition has covered.
+	checked map[string]bool
+	// attempts counts the connection attempts of all groups in all steps.
+	attempts int
+	// lastAttempt has, by group, when a connection attempt last began or ended.
+	lastAttempt map[string]time.Time
+	// bursts has, by group, the result of [plan.Plan.ConnectionBurst] in the current step.
+	bursts map[string]float64
+	// lastChange is when this or an earlier step last changed the lab, and hasChanged whether this step has done so.
+	lastChange time.Time
+	hasChanged bool
+	changeStep int // the number of the step that has last changed the lab
+}
+
+// NewLedger returns the ledger before the first step.
+func NewLedger(p *plan.Plan) *Ledger {
+	return &Ledger{
+		plan: p, untried: map[string][]*untriedChange{}, checked: map[string]bool{}, lastAttempt: map[string]time.Time{},
+		answers: map[string]answers{}, harms: map[string]*harmLog{}, histories: map[string]*History{},
+	}
+}
+
+// Begin starts a step with empty tallies, and returns the groups as the previous step has left them.
+func (l *Ledger) Begin(s *plan.Step) Groups {
+	before := l.Groups()
+	l.lost = before.lostInOutage()
+	l.carryAttempts(before)
+	l.starved = map[string]time.Duration{}
+	for _, g := range before {
+		stillWaits := g.isWaiting() || g.Waiting > 0
+		if stillWaits && g.isBehind(l.cpuWait) && !g.wasRejected(l.cpuWait) {
+			l.starved[g.Spec.Name] = g.heldUp(l.cpuWait)
+		}
+	}
+	l.step = s
+	l.hasChanged = false
+	if s.FollowsAwaitedEnd {
+		l.lastChange = time.Now()
+		l.changeStep = s.Number - 1
+	}
+	l.beginHarms()
+	l.beginHistories()
+	if s.Does.Connects { // new producers put a new load on the quotas of their consumers
+		l.noteChange()
+	}
+	l.noteNewConnections()
+	l.bursts = map[string]float64{}
+	for i := range l.plan.File.Scenario.Clients {
+		if c := &l.plan.File.Scenario.Clients[i]; c.App != nil {
+			l.bursts[c.Name] = min(l.plan.ConnectionBurst(s.Before, c), l.plan.ConnectionBurst(s.After, c))
+		}
+	}
+	l.Tallies = Tallies{}
+	return before
+}
+
+// Add adds what the clients have seen since the last call to the current step.
+func (l *Ledger) Add(later Tallies) {
+	l.Tallies.Extend(later)
+	now := time.Now()
+	for name, t := range later {
+		period := &Group{Tally: t, Spec: l.plan.Group(name), stopped: l.step.After.Group(name).Disconnected}
+		l.noteAnswers(period)
+		l.noteHarm(period, now)
+		l.history(name).add(period, now)
+		l.attempts += t.Counts[fleet.CountAttempts]
+		if t.Counts[fleet.CountAttempts]+t.Counts[fleet.CountOpened]+t.Counts[fleet.CountRefused] > 0 {
+			l.lastAttempt[name] = now
+		}
+	}
+	l.noteTime(now)
+}
+
+// NoteCPUWait records how long a lack of CPU time has held up the current step.
+func (l *Ledger) NoteCPUWait(w CPUWait) { l.cpuWait = w }
+
+// NoteLinks records the current settings of the links, by subnet.
+func (l *Ledger) NoteLinks(links map[string]topology.Link) { l.links = links }
+
+// shortestRoundTrip returns the shortest round trip over the links of a group.
+func (l *Ledger) shortestRoundTrip(c *topology.Clients) time.Duration {
+	var shortest time.Duration
+	for i, origin := range c.Origins() {
+		link := l.links[origin.Subnet]
+		if roundTrip := max(link.RTT-link.Jitter, 0); i == 0 || roundTrip < shortest {
+			shortest = roundTrip
+		}
+	}
+	return shortest
+}
+
+// Groups returns the clients of the current step.
+func (l *Ledger) Groups() Groups {
+	var all Groups
+	for _, name := range slices.Sorted(maps.Keys(l.Tallies)) {
+		spec := l.plan.Group(name)
+		earlier, changed := l.untriedCredentials(name)
+		all = append(all, &Group{
+			Tally:    l.Tallies[name],
+			Spec:     spec,
+			Round:    l.plan.Round(spec),
+			gaveUp:   l.lost[name],
+			stopped:  l.step.After.Group(name).Disconnected,
+			fresh:    l.step.Does.Connects && l.step.IsAbout(name),
+			hasUntil: len(l.step.Until) > 0,
+			changed:  changed,
+			earlier:  earlier,
+			moved:    l.step.After.Group(name).Moved,
+
+			LastAttempt: l.lastAttempt[name],
+			History:     *l.history(name),
+
+			timeout: l.step.Timeout,
+			answers: l.answers[name],
+
+			restarted:     l.step.Does.Ends || l.step.Does.Starts,
+			starvedBefore: l.starved[name],
+			roundTrip:     l.shortestRoundTrip(spec),
+
+			lastChange:  l.lastChange,
+			hasNewQuota: l.awaitsQuotaWindow(name),
+			exceedsRate: float64(l.attempts) > l.bursts[name],
+		})
+	}
+	return all
+}
+
+// MarkChange records that the step has just changed the lab, and reports whether that is its first change. The first
+// change discards the responses so far, or only the successes if the action keeps errors.
+func (l *Ledger) MarkChange() (isFirst bool) {
+	l.lastChange = time.Now()
+	l.changeStep = l.step.Number
+	if l.hasChanged {
+		return false
+	}
+	l.hasChanged = true
+	l.noteChange()
+	if l.step.ChangesAccess() {
+		l.forgetAnswers()
+		l.forgetLoginErrors()
+	}
+	for _, g := range l.Groups() {
+		if l.step.Does.KeepsErrors {
+			g.ForgetSuccesses()
+		} else {
+			g.ForgetResponses()
+		}
+	}
+	return true
+}
+
+// AtStart returns the groups as they are when the current step has just started those that it names. before is the result of
+// [Ledger.Begin].
+func (l *Ledger) AtStart(before Groups) Groups {
+	var start Groups
+	for _, g := range before {
+		if l.step.IsAbout(g.Spec.Name) {
+			continue
+		}
+		state := *g.Tally
+		state.Counts = nil
+		state.Finished = nil
+		state.Pending = nil
+		state.GivenUp = nil
+		state.Health = health.Details{Unmodelled: g.Health.Unmodelled}
+		start = append(start, &Group{Tally: &state, Spec: g.Spec, stopped: g.stopped, moved: g.moved})
+	}
+	for _, name := range l.step.Names {
+		c := l.plan.Group(name)
+		t := &fleet.Tally{Started: true, Waiting: c.Count}
+		if c.Rate > 0 || c.Parallel > 0 {
+			t.Waiting = 1
+			t.NotDue = c.Count - 1
+		}
+		start = append(start, &Group{Tally: t, Spec: c, fresh: true, hasUntil: true})
+	}
+	return start
+}

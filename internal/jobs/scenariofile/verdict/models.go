@@ -1,0 +1,71 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// This file finds the conditions that a model cannot decide, although its library could.
+
+// unmodelled returns the groups whose models cannot predict a metric, and the reason for the first such group in all.
+func (all Groups) unmodelled(metric string) (groups []string, why string) {
+	for _, g := range slices.Backward(all) {
+		if reason := g.unmodelled(metric); reason != "" {
+			groups = append(groups, g.Spec.Name)
+			why = fmt.Sprintf("group %s: %s", g.Spec.Name, reason)
+		}
+	}
+	return groups, why
+}
+
+// unmodelled returns why a metric of the group's models says nothing about their library, or "".
+func (g *Group) unmodelled(metric string) string {
+	runsModels := g.Spec.App != nil && !g.isReal() && !g.stopped
+	isHeldBack := g.exceedsRate && g.Counts[fleet.CountAttempts] > 0
+	switch {
+	case runsModels && g.moved != "":
+		return g.moved + " has moved, and a model does not cache names as its library does"
+	case runsModels && isHeldBack && plan.Family(metric) == "delay":
+		return "a connection rate may hold the model back, and its library retries at other times"
+	case slices.Contains(plan.AppMetrics(), plan.Family(metric)):
+		return g.Health.Unmodelled
+	}
+	return ""
+}
+
+// undecidedModels returns the groups whose models cause the gaps that keep the condition from being decided, or nil if
+// such a gap has another cause. final reports whether one of those gaps stays for the rest of the step.
+func (q *evaluation) undecidedModels(o condition.Observation) (groups []string, final bool) {
+	for _, gap := range o.Gaps {
+		alone := o
+		alone.Gaps = []condition.Gap{gap}
+		if q.Check.Check(alone).Gap == nil {
+			continue // the condition holds despite this gap
+		}
+		if gap.Model == "" {
+			return nil, false
+		}
+		groups = append(groups, gap.Model)
+		final = final || gap.Final
+	}
+	return groups, final
+}
+
+// UndecidedModels returns the sorted names of the groups whose libraries could decide the conditions. It returns nil
+// unless models are the only reason why the conditions have not all passed.
+func UndecidedModels(checks []CheckResult) []string {
+	var groups []string
+	for i := range checks {
+		c := &checks[i]
+		if c.Outcome != Passed && !c.NoEvidence && len(c.Models) == 0 {
+			return nil
+		}
+		groups = append(groups, c.Models...)
+	}
+	slices.Sort(groups)
+	return slices.Compact(groups)
+}

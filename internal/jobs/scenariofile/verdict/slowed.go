@@ -1,0 +1,77 @@
+package verdict
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// This file is the mirror image of late.go. It decides whether a condition may hold only because a lack of CPU time
+// slowed the lab. The runner rules out rates, cuts and crashes.
+
+// usualWait is the longest wait of a client that is merely under way. Some client always is, in a ramp or a churn.
+const usualWait = time.Second
+
+// heldBack returns how many clients of the group a faster machine could have served by now.
+func (g *Group) heldBack(w CPUWait) int {
+	waitsLong := g.isBehind(w) && g.longestWait() >= usualWait
+	ranOutOfTime := !w.EndedByUntil && w.Elapsed >= usualWait
+	startsSlowly := g.awaitingTurn() > 0 && w.IsSevere() && ranOutOfTime
+	if (waitsLong || startsSlowly) && !g.wasRejected(w) {
+		return g.unserved()
+	}
+	return 0
+}
+
+// MayHoldBySlowness reports whether a passed condition could have been false without the wait for CPUs.
+//
+// Example: connected: <= 150 for 200 TLS clients, of which 130 are still in their handshake under a CPU quota.
+func (all Groups) MayHoldBySlowness(c *topology.Check, passed *CheckResult, w CPUWait, full []FullLimit) bool {
+	if passed.Value == nil || c.Metric.Prefix == condition.ProgramPrefix {
+		return false
+	}
+	b := all.backlogOf(all.coveredBy(c), func(g *Group) int { return g.heldBack(w) }, full)
+	return c.Check(b.withoutWait(&c.Metric, *passed.Value, w)).Outcome != condition.Passed
+}
+
+// withoutWait returns the values that the metric of a passed condition could have had on a faster machine.
+func (b backlog) withoutWait(m *condition.Metric, observed float64, w CPUWait) condition.Observation {
+	if value, isGauge := b.onceAdmitted(m, observed); isGauge {
+		return condition.Between(min(observed, value), max(observed, value), "")
+	}
+	low := observed
+	high := observed
+	counter := fleet.Counter(m.Name)
+	isPending := b.admitted > 0
+	// A busy machine is no reason to doubt clients that have all been served. A quota that ran out is.
+	isRationed := w.isRationed() && !slices.ContainsFunc(b.groups, func(g *Group) bool { return g.wasRejected(w) })
+	waitsForCPU := (isPending || isRationed) && b.keptOut == 0
+	switch {
+	case m.Latency != "":
+		if waitsForCPU {
+			low = b.groups.latencyWithoutWait(observed, w)
+		}
+	case counter == fleet.CountTimeouts, m.Name == "kernel.overflows":
+		if waitsForCPU {
+			low = 0
+		}
+	case counter == fleet.CountResponses, counter == fleet.CountRecords:
+		sends := slices.ContainsFunc(b.groups, func(g *Group) bool { return g.Requests && g.Connected > 0 })
+		if isPending || isRationed && sends {
+			high = math.Inf(1)
+		}
+	case isPending && (m.Counter || m.Unit == condition.Bytes):
+		high = math.Inf(1)
+		if waitsForCPU && b.groups.countsOnlyWaits(m) {
+			low = 0
+		}
+	}
+	if m.Unit == condition.Share {
+		high = min(high, condition.Whole)
+	}
+	return condition.Between(low, high, "")
+}

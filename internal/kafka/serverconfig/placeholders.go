@@ -1,0 +1,85 @@
+package serverconfig
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+)
+
+const (
+	// sureForms are config provider references and the placeholders of shells and template engines.
+	sureForms = `\$\{[^}]*\}?|\{\{.*?(?:\}\}|\z)|\{%.*?(?:%\}|\z)|<%.*?(?:%>|\z)|\$\([^)]*\)`
+	// likelyForms could also be literal text, so they are accepted from an override.
+	likelyForms = `\$[A-Z_][A-Z0-9_]+|%[A-Z_][A-Z0-9_]{2,}%|@[A-Z_][A-Z0-9_]{2,}@|__[A-Z][A-Z0-9_]+__|#\{[^}]*\}|<[A-Za-z][\w .-]*>`
+)
+
+var (
+	surePlaceholder = regexp.MustCompile(sureForms)
+	anyPlaceholder  = regexp.MustCompile(sureForms + "|" + likelyForms)
+	providerForm    = regexp.MustCompile(`\A\$\{[\w.-]+:[^-=?+]`)
+	namedGroup      = regexp.MustCompile(`\(\?<([A-Za-z][A-Za-z0-9]*)>`)
+	// secretAssignment matches the end of a secret's key and the equals sign, such as ".password=". In a value, it
+	// shows that a stray backslash has joined the next line to that value.
+	secretAssignment = regexp.MustCompile(`\.(password|secret|jaas\.config|secret\.key|keystore\.key)\s*=`)
+	// maskedHost matches a listener from "://" on, if its host has a placeholder that was replaced by NUL and its port
+	// is a number. Group 1 holds the colon, the port and any comma that follows.
+	maskedHost = regexp.MustCompile(`://[^,/\x00]*\x00[^,/]*(:\d+\s*(?:,|\z))`)
+)
+
+// checkPlaceholders refuses values that decide access and are known only where the broker runs, or contain a secret.
+func (r *reading) checkPlaceholders() {
+	for _, key := range slices.Sorted(maps.Keys(r.Properties)) {
+		listener, name, prefixed := kafkaconfig.SplitListener(key)
+		if !decidesAccess(name) || prefixed && (!perListener(name) || r.isController(listener)) {
+			continue
+		}
+		if secretAssignment.MatchString(r.Properties[key]) {
+			r.problem(key, "the value runs into the next property; remove the backslash at the end of its line")
+			continue
+		}
+		found := r.placeholder(key, name)
+		if found == "" {
+			continue
+		}
+		if why := r.unknown[key]; why != "" {
+			r.problem(key, "the value decides access and is not known: %s; supply the value with %s %s=VALUE", why, overrideFlag, key)
+			continue
+		}
+		what := "an unexpanded placeholder, as in a template"
+		if providerForm.MatchString(found) {
+			what = "a config provider reference, whose value is not known outside the broker's host"
+		}
+		// The placeholder is not quoted: its default may be a secret.
+		r.problem(key, "the value decides access and contains %s; supply the value with %s %s=VALUE", what, overrideFlag, key)
+	}
+}
+
+// placeholder is the first placeholder in the part of a value that decides access, or "".
+func (r *reading) placeholder(key, name string) string {
+	value := r.Properties[key]
+	switch name {
+	case keyListeners:
+		value = withoutHostPlaceholders(value)
+	case keyRules: // (?<name>…) and ${name} are the syntax of a rule
+		for _, group := range namedGroup.FindAllStringSubmatch(value, -1) {
+			value = strings.NewReplacer(group[0], "(", "${"+group[1]+"}", "").Replace(value)
+		}
+	}
+	if where := r.locations[key]; where == "" || where == overrideFlag {
+		return surePlaceholder.FindString(value)
+	}
+	return anyPlaceholder.FindString(value)
+}
+
+// withoutHostPlaceholders empties each host of a list of listeners that has a placeholder. If there are placeholders elsewhere,
+// it returns the list as it is.
+func withoutHostPlaceholders(listeners string) string {
+	cleared := maskedHost.ReplaceAllString(anyPlaceholder.ReplaceAllString(listeners, "\x00"), "://$1")
+	if strings.ContainsRune(cleared, 0) {
+		return listeners
+	}
+	return cleared
+}

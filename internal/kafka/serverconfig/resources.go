@@ -1,0 +1,146 @@
+package serverconfig
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/docker/go-units"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
+)
+
+// Resources are the limits that a file states for a broker's process.
+type Resources struct {
+	Heap, Memory Limit // in bytes
+	Descriptors  Limit
+	// JVMOptions are the other options that decide how much a JVM holds, such as its collector.
+	JVMOptions []string
+
+	heapPercent float64 // of Memory; 0 unless Heap follows from that
+	largestHeap int64   // that heapPercent gives; 0 for any
+}
+
+// Limit is one of [Resources]. The zero value means that the file does not state it.
+type Limit struct {
+	Value  int64
+	Source string // "file:line", or how Value follows from that line
+	Err    error  // why a stated limit is not known; it matters only to a caller that needs the limit
+}
+
+// ResourcesOf returns the limits that the file of a configuration states.
+func ResourcesOf(c *Config) Resources { return c.resources }
+
+var (
+	maxHeapOption = regexp.MustCompile(`\A(?:-Xmx|-XX:MaxHeapSize=)(.*)`)
+	// otherHeapOption changes the largest heap of a JVM without -Xmx.
+	otherHeapOption = regexp.MustCompile(`\A(-Xms|-XX:(InitialHeapSize|MaxRAM|MaxRAMFraction)=)`)
+	capacityOption  = regexp.MustCompile(`\A(-XX:\+Use(Z|Shenandoah|Parallel|Serial)GC|` +
+		`(-Xmn|-XX:(MaxDirectMemorySize|G1HeapRegionSize|NewRatio|MaxNewSize)=)\w+)\z`)
+)
+
+// parseLimit reads the value of a variable or a field. example is a valid value, for the error.
+func parseLimit(v container.Variable, example string, parse func(string) (int64, error)) Limit {
+	n, err := parse(v.Value)
+	switch {
+	case err == nil && n > 0:
+		return Limit{Value: n, Source: place(v)}
+	case v.Unknown != "":
+		return unknownLimit(v, v.Unknown)
+	}
+	return Limit{Err: fmt.Errorf("%s: invalid %s %.40q (example: %s)", place(v), v.Name, v.Value, example)}
+}
+
+func unknownLimit(v container.Variable, why string) Limit {
+	return Limit{Err: fmt.Errorf("%s: %s is not known: %s", place(v), v.Name, why)}
+}
+
+// SetMemory replaces the memory limit. A heap that is a share of that limit changes with it.
+func (r *Resources) SetMemory(memory Limit) {
+	r.Memory = memory
+	if r.heapPercent == 0 || memory == (Limit{}) {
+		return
+	}
+	r.Heap = Limit{
+		Value:  int64(float64(memory.Value) * r.heapPercent / 100),
+		Source: fmt.Sprintf("%v %% of the memory in %s", r.heapPercent, memory.Source),
+		Err:    memory.Err,
+	}
+	if r.largestHeap > 0 && r.Heap.Value > r.largestHeap {
+		r.Heap = Limit{Value: r.largestHeap, Source: "Strimzi's largest default"}
+	}
+}
+
+// containerResources reads the limits of a Compose service, or of an environment file.
+func containerResources(s *container.Service) Resources {
+	var r Resources
+	if isLimited(s.Memory) {
+		r.Memory = parseLimit(s.Memory, "768m", units.RAMInBytes)
+	}
+	if isLimited(s.Descriptors) {
+		parseCount := func(text string) (int64, error) { return strconv.ParseInt(text, 10, 64) }
+		r.Descriptors = parseLimit(s.Descriptors, "65536", parseCount)
+	}
+	r.readJVMOptions(s.Variables)
+	r.SetMemory(r.Memory)
+	return r
+}
+
+// isLimited is false for a limit that is absent, or has one of Docker's values for none.
+func isLimited(v container.Variable) bool { return v.Value != "" && v.Value != "0" && v.Value != "-1" }
+
+// readJVMOptions reads the variables in the order of the JVM's command line, where the last option wins.
+func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
+	heapOptions := variables["KAFKA_HEAP_OPTS"]
+	percentage := "25" // the JVM's default
+	for _, name := range []string{
+		"JAVA_TOOL_OPTIONS", "KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_OPTS", "_JAVA_OPTIONS",
+	} {
+		v := variables[name]
+		if name == "KAFKA_HEAP_OPTS" && v.Value == "" { // Kafka's script puts its own -Xmx here
+			r.Heap = Limit{}
+		}
+		for option := range strings.FieldsSeq(v.Value) {
+			option = strings.Trim(option, `"'`)
+			if match := maxHeapOption.FindStringSubmatch(option); match != nil {
+				size := v
+				size.Name = "-Xmx"
+				size.Value = match[1]
+				r.Heap = parseLimit(size, "512m", units.RAMInBytes)
+			}
+			if value, found := strings.CutPrefix(option, "-XX:MaxRAMPercentage="); found {
+				percentage = value
+			}
+			if other := otherHeapOption.FindString(option); other != "" {
+				heapOptions.Unknown = "the JVM has " + strings.TrimSuffix(other, "=") + " without -Xmx"
+			}
+			r.noteOption(option)
+		}
+	}
+	if r.Heap == (Limit{}) && heapOptions.Value != "" {
+		r.setHeapPercent(heapOptions, percentage)
+	}
+}
+
+func (r *Resources) noteOption(option string) {
+	if capacityOption.MatchString(option) {
+		r.JVMOptions = append(r.JVMOptions, option)
+	}
+}
+
+// setHeapPercent reads the heap of a JVM whose options have no -Xmx. It is unknown until there is a memory limit.
+func (r *Resources) setHeapPercent(options container.Variable, percentage string) {
+	options.Name = "the heap of " + options.Name
+	percent, err := strconv.ParseFloat(percentage, 64)
+	isPercentage := err == nil && percent > 0 && percent <= 100
+	switch {
+	case options.Unknown != "":
+		r.Heap = unknownLimit(options, options.Unknown)
+	case !isPercentage:
+		r.Heap = unknownLimit(options, fmt.Sprintf("invalid MaxRAMPercentage %.40q (example: 50)", percentage))
+	default:
+		r.heapPercent = percent
+		r.Heap = unknownLimit(options, "without -Xmx and a memory limit, it depends on the host")
+	}
+}

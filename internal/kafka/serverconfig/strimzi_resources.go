@@ -1,0 +1,146 @@
+package serverconfig
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/docker/go-units"
+	"github.com/dustin/go-humanize"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
+)
+
+// Without -Xmx, Strimzi gives a broker's heap a share of its memory limit, up to a maximum.
+const (
+	strimziHeapPercent = 50
+	strimziMaxHeap     = 5 << 30
+)
+
+var poolKind = regexp.MustCompile(`\bkind["']?:\s*["']?KafkaNodePool\b`)
+
+// strimziResources reads the limits of the brokers of a Kafka resource. text is the whole file, whose node pools may
+// have limits of their own. A problem stays in the limits, because it does not concern access.
+func strimziResources(name, text string, resource yaml.Node) Resources {
+	s := &strimzi{name: name}
+	kafka := s.get(resource, "spec", "kafka")
+	pools := s.brokerPools(text, resource)
+	if len(pools) == 0 {
+		pools = []yaml.Node{kafka}
+	}
+	r := s.poolResources(pools[0], kafka)
+	for i := 1; i < len(pools); i++ {
+		other := s.poolResources(pools[i], kafka)
+		differ := fmt.Errorf("%s and %s: the brokers' node pools have different sizes", s.where(pools[0]), s.where(pools[i]))
+		r.Heap = sameLimit(r.Heap, other.Heap, differ)
+		r.Memory = sameLimit(r.Memory, other.Memory, differ)
+		r.heapPercent = min(r.heapPercent, other.heapPercent) // 0 unless all heaps follow the memory
+	}
+	if s.err != nil {
+		return Resources{Heap: Limit{Err: s.err}, Memory: Limit{Err: s.err}}
+	}
+	return r
+}
+
+// sameLimit returns a, if both limits are known and equal.
+func sameLimit(a, b Limit, differ error) Limit {
+	if err := cmp.Or(a.Err, b.Err); err != nil || a.Value != b.Value {
+		return Limit{Err: cmp.Or(err, differ)}
+	}
+	return a
+}
+
+// brokerPools returns the specs of the node pools that have the brokers of a Kafka resource, or may have them because
+// of a placeholder.
+func (s *strimzi) brokerPools(text string, resource yaml.Node) (specs []yaml.Node) {
+	cluster := s.get(resource, "metadata", "name").Value
+	for _, pool := range s.find(text, poolKind, "KafkaNodePool") {
+		label := s.get(*pool, "metadata", "labels", "strimzi.io/cluster").Value
+		belongs := label == cluster || anyPlaceholder.MatchString(label+cluster)
+		roles := s.get(*pool, "spec", "roles").Content
+		onlyControllers := len(roles) == 1 && roles[0].Value == "controller"
+		if belongs && !onlyControllers {
+			specs = append(specs, s.get(*pool, "spec"))
+		}
+	}
+	return specs
+}
+
+// poolResources reads the spec of a node pool. It inherits each whole section that it lacks from spec.kafka.
+func (s *strimzi) poolResources(pool, kafka yaml.Node) Resources {
+	section := func(key string) yaml.Node {
+		if own := s.get(pool, key); own.Kind != 0 {
+			return own
+		}
+		return s.get(kafka, key)
+	}
+	jvm := section("jvmOptions")
+	r := Resources{
+		Heap:   s.limit(jvm, "-Xmx", "512m", units.RAMInBytes),
+		Memory: s.limit(s.get(section("resources"), "limits"), "memory", "768Mi", parseQuantity),
+	}
+	if r.Heap == (Limit{}) {
+		r.Heap.Err = s.checkDefaultHeap(jvm, section("template"))
+	}
+	if r.Heap == (Limit{}) {
+		r.heapPercent = strimziHeapPercent
+		r.largestHeap = strimziMaxHeap
+		r.SetMemory(r.Memory)
+	}
+	flags := s.mapping(s.get(jvm, "-XX"))
+	for _, flag := range slices.Sorted(maps.Keys(flags)) {
+		if value := flags[flag].Value; value == "true" {
+			r.noteOption("-XX:+" + flag)
+		} else {
+			r.noteOption("-XX:" + flag + "=" + value)
+		}
+	}
+	return r
+}
+
+// checkDefaultHeap returns an error if a broker without -Xmx does not get Strimzi's share of its memory.
+func (s *strimzi) checkDefaultHeap(jvm, template yaml.Node) error {
+	if initial := s.get(jvm, "-Xms"); initial.Kind != 0 {
+		return fmt.Errorf("%s: the heap is not known: jvmOptions has -Xms without -Xmx", s.where(initial))
+	}
+	for _, variable := range s.get(template, "kafkaContainer", "env").Content {
+		if name := s.get(*variable, "name").Value; strings.Contains(name, "HEAP") {
+			return fmt.Errorf("%s: the heap is not known: the template sets %.40q", s.where(*variable), name)
+		}
+	}
+	return nil
+}
+
+func (s *strimzi) limit(section yaml.Node, key, example string, parse func(string) (int64, error)) Limit {
+	n := s.get(section, key)
+	if n.Kind == 0 {
+		return Limit{}
+	}
+	v := container.Variable{Name: key, Value: n.Value, File: s.name, Line: n.Line}
+	if anyPlaceholder.MatchString(n.Value) {
+		v.Unknown = "it is a placeholder; " + render
+	}
+	return parseLimit(v, example, parse)
+}
+
+// parseQuantity reads a size as Kubernetes does: 1G is 10^9 bytes, and 1Gi is 2^30.
+func parseQuantity(text string) (int64, error) {
+	if thousandths, found := strings.CutSuffix(text, "m"); found {
+		n, err := strconv.ParseInt(thousandths, 10, 64)
+		if bytes := n / 1000; err == nil && bytes >= 1<<20 {
+			return bytes, nil
+		}
+		return 0, errors.New("m means thousandths of a byte")
+	}
+	if n, err := strconv.ParseFloat(text, 64); err == nil {
+		return int64(n), nil
+	}
+	bytes, err := humanize.ParseBytes(text)
+	return int64(bytes), err
+}

@@ -1,0 +1,86 @@
+// Package labconfig validates the broker properties of a lab's nodes before the lab is built. It takes each node's
+// properties from netlab, and the validation rules from broker.
+package labconfig
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/engineconfig"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// Check returns what the lab's brokers would warn of, and as the error what they would refuse, one line each, with file and line
+// where those are known. What several nodes have from the same place is reported once.
+func Check(lab *topology.Lab) (warnings []string, err error) {
+	var problems []string
+	for i := range lab.Nodes {
+		n := &lab.Nodes[i]
+		if !n.Serves() {
+			continue
+		}
+		found, refused := CheckNode(lab, n)
+		warnings = appendNew(warnings, found)
+		if refused != nil {
+			problems = appendNew(problems, strings.Split(refused.Error(), "\n"))
+		}
+	}
+	if len(problems) > 0 {
+		return warnings, errors.New(strings.Join(problems, "\n"))
+	}
+	return warnings, nil
+}
+
+// CheckNode is [Check] for one node, which may differ from the lab's node of that name.
+func CheckNode(lab *topology.Lab, n *topology.Node) (warnings []string, err error) {
+	if n.Kind == topology.Kafka {
+		config, ignored := asInKafka44(n, placeIn(n))
+		warnings, err = broker.CheckKafkaProperties(config, netlab.KafkaListenerNames(n), placeIn(n))
+		for _, key := range slices.Sorted(maps.Keys(ignored)) {
+			warnings = append(warnings, ignored[key])
+		}
+		err = errors.Join(err, checkRelease(n))
+	} else {
+		warnings, err = broker.CheckProperties(netlab.BrokerProperties(lab, n), placeIn(n))
+	}
+	if err == nil && reasonOfUpstream(lab, n) == notByEngine {
+		// A shared engine accepts the same values as a standalone broker.
+		_, err = broker.CheckProperties(engineconfig.Shared(n.Config), placeIn(n))
+	}
+	return slices.Concat(sourceOf(n).Warnings, warnings), err
+}
+
+// Ineffective returns, by key, the warnings of [CheckNode] that say that the key is unknown or has no effect at all.
+func Ineffective(lab *topology.Lab, n *topology.Node) map[string]string {
+	if n.Kind != topology.Kafka {
+		return broker.IneffectiveProperties(netlab.BrokerProperties(lab, n), nil, placeIn(n))
+	}
+	config, ignored := asInKafka44(n, placeIn(n))
+	all := map[string]string{}
+	maps.Copy(all, broker.IneffectiveProperties(config, append([]string{}, netlab.KafkaListenerNames(n)...), placeIn(n)))
+	maps.Copy(all, ignored)
+	return all
+}
+
+func sourceOf(n *topology.Node) *topology.ConfigSource {
+	return cmp.Or(n.ConfigSource, &topology.ConfigSource{})
+}
+
+// placeIn returns a function that says where a key of the node was set.
+func placeIn(n *topology.Node) func(key string) string {
+	return func(key string) string { return cmp.Or(sourceOf(n).Places[key], "node "+n.Name) }
+}
+
+func appendNew(all, more []string) []string {
+	for _, text := range more {
+		if !slices.Contains(all, text) {
+			all = append(all, text)
+		}
+	}
+	return all
+}

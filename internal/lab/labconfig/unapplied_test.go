@@ -1,0 +1,153 @@
+//go:build linux
+
+package labconfig_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// loadLab loads a lab file, whose text starts on line 2. Beside it is a file named "side" with the given content.
+func loadLab(t *testing.T, text, side string) *topology.Lab {
+	t.Helper()
+	dir := t.TempDir()
+	for name, content := range map[string]string{"lab.yaml": "name: x\n" + text, "side": side} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	lab, err := topology.Load(filepath.Join(dir, "lab.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return lab
+}
+
+// listedKeys returns the list of keys in each line of [labconfig.Unapplied].
+func listedKeys(lines []string) []string {
+	var lists []string
+	for _, line := range lines {
+		lists = append(lists, strings.Split(line, ": ")[1])
+	}
+	return lists
+}
+
+func TestAConfigThatIsNotAppliedIsNamedOnOneBrokerAndOnACluster(t *testing.T) {
+	t.Parallel()
+	const applied, harmless, affecting = "applied", "harmless", "affecting"
+	for property, want := range map[string]string{
+		"max.connections: 5":                        applied,
+		"message.max.bytes: 500":                    applied,
+		"group.max.session.timeout.ms: 30000":       applied,
+		"min.insync.replicas: 1":                    applied,
+		"log.cleanup.policy: delete":                applied,
+		"log.flush.interval.messages: 1":            applied,
+		"queued.max.request.bytes: ''":              applied,
+		"num.replica.fetchers: 4":                   harmless,
+		"metric.reporters: com.example.Jmx":         harmless,
+		"zookeeper.session.timeout.ms: 5":           harmless,
+		"socket.send.buffer.bytes: 102400":          harmless,
+		"group.initial.rebalance.delay.ms: 0":       harmless,
+		"group.initial.rebalance.delay.ms: 3000":    affecting,
+		"socket.send.buffer.bytes: 1024":            affecting,
+		"queued.max.request.bytes: 1000":            affecting,
+		"group.consumer.max.size: 2":                affecting,
+		"listener.name.ssl.ssl.provider: BCJSSE":    affecting,
+		"delete.topic.enable: false":                affecting,
+		"min.insync.replicas: 2":                    affecting,
+		"compression.type: zstd":                    affecting,
+		"log.message.timestamp.type: LogAppendTime": affecting,
+		"log.cleanup.policy: 'delete, compact'":     affecting,
+	} {
+		key, _, _ := strings.Cut(property, ":")
+		wantKeys := map[string][]string{want: {key}}
+		for _, nodes := range []string{"nodes: {b: {kind: broker}}", "brokers: 3"} {
+			lab := loadLab(t, "defaults: {broker: {config: {"+property+"}}}\n"+nodes, "")
+			noticed, others := labconfig.Unapplied(lab)
+			if !slices.Equal(listedKeys(noticed), wantKeys[affecting]) ||
+				!slices.Equal(listedKeys(others), wantKeys[harmless]) {
+				t.Errorf("Unapplied with %s and %s = %q, %q, want it %s", nodes, property, noticed, others, want)
+			}
+			for _, line := range slices.Concat(noticed, others) {
+				if !strings.Contains(line, "lab.yaml:2: ") {
+					t.Errorf("Unapplied with %s = %q, want its line", property, line)
+				}
+			}
+		}
+	}
+}
+
+func TestAConfigThatDoesNotReachTheEngineOrKafkaIsNamedWithItsRemedy(t *testing.T) {
+	t.Parallel()
+	const proxies = "brokers: 2\nengine: kafka\n"
+	const limit = "{config: {message.max.bytes: 500}}"
+	const buffer = "{config: {socket.send.buffer.bytes: 500}}"
+	const usual = "{config: {message.max.bytes: 1048588}}"
+	for _, c := range []struct{ text, remedy string }{
+		{"brokers: 2\nnodes: {broker1: " + limit + "}", "--target kafka"},
+		{"brokers: 2\nnodes: {broker1: " + limit + ", broker2: " + usual + "}", "--target kafka"},
+		{"brokers: 2\nnodes: {broker1: " + limit + ", broker2: " + limit + "}", ""},
+		{"brokers: 2\nnodes: {broker1: " + usual + "}", ""},
+		{"brokers: 1\nnodes: {broker1: {config: {message.max.bytes: '${env:MAX}'}}}", "--target kafka"},
+		{proxies + "defaults: {broker: " + limit + "}", "Kafka nodes"},
+		{proxies + "defaults: {broker: " + limit + "}\nnodes: {kafka1: " + limit + "}", "Kafka nodes"},
+		{proxies + "defaults: {broker: " + usual + ", kafka: " + limit + "}", "Kafka nodes"},
+		{proxies + "defaults: {broker: " + limit + ", kafka: " + limit + "}", ""},
+		{proxies + "defaults: {kafka: " + limit + "}", ""},
+		{proxies + "defaults: {broker: " + buffer + ", kafka: " + buffer + "}", "kind: kafka"},
+		{"nodes: {b: {kind: broker, config: {engine.bootstrap.servers: 'e:1', group.max.size: 5}}}", "that server"},
+	} {
+		affecting, others := labconfig.Unapplied(loadLab(t, c.text, ""))
+		wantLines := min(len(c.remedy), 1)
+		if len(affecting) != wantLines || len(others) > 0 || !strings.Contains(strings.Join(affecting, ""), c.remedy) {
+			t.Errorf("Unapplied of\n%s\n= %q, %q, want %d with %q", c.text, affecting, others, wantLines, c.remedy)
+		}
+	}
+}
+
+func TestAProductionConfigGivesOneLineOfEachKind(t *testing.T) {
+	t.Parallel()
+	const properties = `controller.listener.names=CONTROLLER
+listener.name.controller.max.connections=100
+controller.quorum.voters=1@controller1:9093
+num.replica.fetchers=4
+offsets.topic.replication.factor=2
+socket.send.buffer.bytes=1048576
+min.insync.replicas=2
+unclean.leader.election.enable=true
+log.retention.hours=72
+`
+	lab := loadLab(t, "brokers: 3\ndefaults: {broker: {config-file: side}}", properties)
+	affecting, others := labconfig.Unapplied(lab)
+	want := []string{
+		"min.insync.replicas, socket.send.buffer.bytes, unclean.leader.election.enable",
+		"controller.quorum.voters, listener.name.controller.max.connections, num.replica.fetchers, " +
+			"offsets.topic.replication.factor",
+	}
+	if got := listedKeys(slices.Concat(affecting, others)); len(affecting) != 1 || !slices.Equal(got, want) {
+		t.Errorf("Unapplied = %q, %q, want the keys %q", affecting, others, want)
+	}
+}
+
+func TestAValueThatTheEngineRefusesIsOneProblemWithItsLine(t *testing.T) {
+	t.Parallel()
+	for config, refused := range map[string]bool{
+		"message.max.bytes: many":                     true,
+		"log.segment.bytes: 1000":                     true,
+		"log.retention.hours: 0":                      true,
+		"log.retention.hours: 0, log.retention.ms: 5": false,
+	} {
+		for _, nodes := range []string{"nodes: {b: {kind: broker}}", "brokers: 3"} {
+			_, err := labconfig.Check(loadLab(t, "defaults: {broker: {config: {"+config+"}}}\n"+nodes, ""))
+			if (err != nil) != refused || refused && strings.Count(err.Error(), "lab.yaml:2: ") != 1 {
+				t.Errorf("Check with %s and %s = %v, want one problem at line 2: %t", nodes, config, err, refused)
+			}
+		}
+	}
+}
