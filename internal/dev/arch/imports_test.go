@@ -6,65 +6,83 @@ import (
 	"testing"
 )
 
-// lowerPackages returns the directories below internal that broker and netlab may import. Within this module, they may
-// import only each other.
-func lowerPackages() []string {
-	return underInternal("aclneeds", "condition", "javaprops", "kafkaagent", "kafkaconfig", "nonblock", "principal", "rootless", "serverconfig",
-		"testenv", "textfmt", "texttable", "tlsparams")
+// layers returns the folders of the module from the top down, as ARCHITECTURE.md draws them. A folder may import the
+// folders after it. A package belongs to the longest folder that contains it, so "scenarios" stands for the suites.
+func layers() []string {
+	return []string{
+		"cmd", "examples", "kernelcount", "internal/dev",
+		"internal/webui",
+		"internal/jobs/scenariofile", "scenarios",
+		"internal/jobs/bench", "scenarios/connbench",
+		"scenarios/reproduce", "internal/jobs/acl",
+		"scenarios/stage",
+		"internal/lab", "internal/observe",
+		"scenarios/fleet", "scenarios/report",
+		"broker", "netlab", "bpf",
+		"internal/kafka", "internal/step",
+		"internal/base",
+	}
 }
 
-// upperPackages returns the directories below internal that build on broker, bpf and netlab.
-func upperPackages() []string {
-	return underInternal("acltools", "benchgate", "dev", "kafkaversion", "kernel", "kernelsource", "labclient", "labconfig", "observe", "reconcile",
-		"scenariofile", "snapshot", "webui")
+// layerOf returns the index of a directory's folder in [layers], or -1.
+func layerOf(dir string) int {
+	all := layers()
+	found := -1
+	for i, folder := range all {
+		if isUnder(dir, folder) && (found < 0 || len(folder) > len(all[found])) {
+			found = i
+		}
+	}
+	return found
 }
 
-// underInternal prefixes each directory with "internal/", in place, and returns the slice.
-func underInternal(dirs ...string) []string {
-	for i := range dirs {
-		dirs[i] = "internal/" + dirs[i]
+// narrowerRules maps directories to the only ones that they may import besides their own.
+func narrowerRules() map[string][]string {
+	lowest := []string{"internal/kafka", "internal/step", "internal/base"}
+	return map[string][]string{
+		"broker":   lowest,
+		"netlab":   lowest,
+		"bpf":      {},
+		"e2e":      {},            // black-box tests
+		"examples": {"scenarios"}, // they show how another module uses brokerlab
+
+		// Programs that embed the broker link these.
+		"kernelcount":                   {"broker", "internal/observe/kernelsource"},
+		"internal/observe/kernel":       slices.Concat(lowest, []string{"bpf"}),
+		"internal/observe/kernelsource": slices.Concat(lowest, []string{"broker", "netlab", "bpf", "internal/observe/kernel"}),
 	}
-	return dirs
 }
 
-// allowedImports maps each part of the module to the other parts that it may import. A directory belongs to the part
-// that is its longest matching prefix.
-func allowedImports() map[string][]string {
-	product := []string{"broker", "bpf", "netlab", "kernelcount", "scenarios", "internal"}
-	allowed := map[string][]string{
-		"cmd":         {"*"},
-		"scenarios":   product,
-		"broker":      lowerPackages(),
-		"netlab":      lowerPackages(),
-		"bpf":         {},
-		"kernelcount": {"broker", "internal/kernelsource"},
-		"e2e":         {},
-		"examples":    {"scenarios"}, // the examples show how another module would use brokerlab
+// mayImport reports whether a file may import a directory of this module.
+func mayImport(f sourceFile, dir string) bool {
+	if isUnder(dir, "internal/dev") && !isUnder(f.dir, "internal/dev") {
+		isUnitTest := f.isTest && !isUnder(f.dir, "e2e")
+		buildsTheBinary := f.dir == "scenarios/stage" && dir == "internal/dev/testenv/testbinary" // for suites under go test
+		return isUnitTest || buildsTheBinary
 	}
-	for _, dir := range lowerPackages() {
-		allowed[dir] = lowerPackages()
+	for folder, allowed := range narrowerRules() {
+		if isUnder(f.dir, folder) {
+			return isUnder(dir, folder) || slices.ContainsFunc(allowed, func(a string) bool { return isUnder(dir, a) })
+		}
 	}
-	for _, dir := range upperPackages() {
-		allowed[dir] = product
+	if isUnder(f.dir, "scenarios") {
+		// Packages of several layers share scenarios/internal, and their tests run as specs.
+		if isUnder(dir, "scenarios/internal") || f.isTest && isUnder(dir, "scenarios") {
+			return true
+		}
 	}
-	// These two packages may import less than the other upper packages, because programs that embed the broker link
-	// them.
-	allowed["internal/kernel"] = append(lowerPackages(), "bpf")
-	allowed["internal/kernelsource"] = append(lowerPackages(), "broker", "bpf", "netlab", "internal/kernel")
-	// Tests of any part start Apache Kafka with the code that labs use for it.
-	allowed["internal/testenv/testkafka"] = []string{"netlab/kafkahome"}
-	return allowed
+	return layerOf(f.dir) >= 0 && layerOf(dir) >= layerOf(f.dir)
 }
 
 // purePackages returns the packages that only compute, or that other programs build on. Each may import only the
 // standard library and the packages listed for it.
 func purePackages() map[string][]string {
 	return map[string][]string{
-		"broker/acl":     {"github.com/gaissmai/bart", module + "/internal/aclneeds"},
+		"broker/acl":     {"github.com/gaissmai/bart", module + "/internal/kafka/aclneeds"},
 		"broker/quota":   {},
 		"broker/feature": {},
 
-		"internal/aclneeds": {},
+		"internal/kafka/aclneeds": {},
 
 		"broker/configpush":       {module + "/broker/protocol"},
 		"broker/configpush/log":   {module + "/broker/configpush"},
@@ -75,39 +93,40 @@ func purePackages() map[string][]string {
 
 func TestPackagesFollowTheImportRules(t *testing.T) {
 	for _, f := range parseModule(t) {
-		part, allowed := findPart(f.dir)
-		if part == "" {
-			if f.dir != "." {
-				t.Errorf("%s/%s belongs to no part: name it in below(), above() or parts()", f.dir, f.name)
-			}
-			continue
-		}
-		if slices.Contains(allowed, "*") {
+		if layerOf(f.dir) < 0 && f.dir != "." && !isUnder(f.dir, "e2e") {
+			t.Errorf("%s/%s is in none of the layers of ARCHITECTURE.md", f.dir, f.name)
 			continue
 		}
 		for _, dir := range f.moduleImports() {
-			ok := isUnder(dir, part)
-			for _, a := range allowed {
-				ok = ok || isUnder(dir, a)
-			}
-			// A test may use the helpers for tests, and probe the kernel.
-			ok = ok || f.isTest && !isUnder(f.dir, "e2e") && (dir == "internal/testenv" || dir == "internal/kernel")
-			ok = ok || f.isTest && dir == "internal/dev/browsertest"
-			if !ok {
-				t.Errorf("%s/%s imports %s, which %s must not know", f.dir, f.name, dir, part)
+			if !mayImport(f, dir) {
+				t.Errorf("%s/%s imports %s, against the layers of ARCHITECTURE.md", f.dir, f.name, dir)
 			}
 		}
 	}
 }
 
-// findPart returns the longest key of allowedImports that contains dir, and the parts that dir may therefore import.
-func findPart(dir string) (part string, allowed []string) {
-	for candidate, imports := range allowedImports() {
-		if isUnder(dir, candidate) && len(candidate) > len(part) {
-			part, allowed = candidate, imports
+func TestImportsAgainstTheLayersAreRefused(t *testing.T) {
+	for _, c := range []struct {
+		from, to string
+		want     bool
+	}{
+		{"internal/lab/new", "internal/observe/snapshot", true},
+		{"internal/observe/new", "internal/lab/labconfig", false},
+		{"internal/lab/labconfig", "internal/jobs/acl/aclsource", false},
+		{"internal/base/wait", "internal/kafka/principal", false},
+		{"scenarios/limits", "scenarios/stage", true},
+		{"scenarios/fleet", "scenarios/stage", false},
+		{"broker", "netlab/topology", false},
+		{"netlab", "bpf/sockacct", false},
+		{"bpf/sockacct", "internal/base/wait", false},
+		{"e2e", "broker/admin", false},
+		{"cmd/brokerlab", "internal/dev/testenv", false},
+		{"internal/observe/kernel", "internal/observe/target", false},
+	} {
+		if got := mayImport(sourceFile{dir: c.from}, c.to); got != c.want {
+			t.Errorf("mayImport(%s, %s) = %t, want %t", c.from, c.to, got, c.want)
 		}
 	}
-	return part, allowed
 }
 
 func TestPurePackagesImportOnlyTheStandardLibrary(t *testing.T) {
