@@ -17,13 +17,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/software"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
-)
-
-// The software name and version that the commands send to brokers (KIP-511).
-const (
-	SoftwareName    = "brokerlab"
-	SoftwareVersion = "0.6.0"
 )
 
 // MaxResponseBytes is the size limit of a response. It is large because KIP-1329's connection list has no paging, and
@@ -72,9 +67,9 @@ func (o *Options) Dial(stderr io.Writer, timeouts ...func(requestTimeout time.Du
 	own := &OwnConnections{ports: map[int32]bool{}, reached: map[int32]bool{}}
 	options := []kgo.Opt{
 		kgo.WithHooks(own),
-		kgo.ClientID(SoftwareName), // the client's config file can override this
+		kgo.ClientID(software.Name), // the client's config file can override this
 		kgo.SeedBrokers(seeds...),
-		kgo.SoftwareNameAndVersion(SoftwareName, SoftwareVersion),
+		kgo.SoftwareNameAndVersion(software.Name, software.Version),
 		kgo.RequestRetries(2),
 		kgo.BrokerMaxReadBytes(MaxResponseBytes),
 		admin.Versions(keys),
@@ -252,7 +247,7 @@ func (o *OwnConnections) Reached(port int32) bool {
 
 // Is reports whether a listed connection is one of this command's own.
 func (o *OwnConnections) Is(row *kafkalist.Row) bool {
-	return row.SoftwareName == SoftwareName && o.Has(row.ClientPort)
+	return row.SoftwareName == software.Name && o.Has(row.ClientPort)
 }
 
 // Has reports whether one of the connections is from this port.

@@ -19,6 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/software"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
@@ -269,9 +270,9 @@ func (t *loadTarget) addServer(ctx context.Context, config *admin.ClientConfig, 
 		}
 	}
 	clientOptions := []kgo.Opt{
-		kgo.ClientID(target.SoftwareName),
+		kgo.ClientID(software.Name),
 		kgo.SeedBrokers(server.Name),
-		kgo.SoftwareNameAndVersion(target.SoftwareName, target.SoftwareVersion),
+		kgo.SoftwareNameAndVersion(software.Name, software.Version),
 		kgo.RequestRetries(2),
 		kgo.BrokerMaxReadBytes(target.MaxResponseBytes),
 		admin.Versions(protocol.DefaultKeys()),

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/base/software"
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
 
@@ -83,7 +83,7 @@ func (o *topicOptions) crewOptions(env cli.Env, report func(string)) (crew.Optio
 		}
 		o.name = fmt.Sprintf("%s/%d", host, os.Getpid())
 	}
-	options := append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.SoftwareNameAndVersion(target.SoftwareName, target.SoftwareVersion)}, config.Options...)
+	options := append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.SoftwareNameAndVersion(software.Name, software.Version)}, config.Options...)
 	return crew.Options{Topic: o.topic, Client: options, Name: o.name, Say: report}, nil
 }
 

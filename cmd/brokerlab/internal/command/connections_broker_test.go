@@ -13,7 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
-	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/base/software"
 )
 
 func writeProperties(t *testing.T, lines ...string) string {
@@ -71,7 +71,7 @@ func TestARealBrokerListsTheCallerAndASilentSocket(t *testing.T) {
 	if f := strings.Fields(silentLine); len(f) != 8 || f[1] != "-" || f[2] != "0:0:0:0:0:0:0:1" || f[4] != "INSIDE" || f[5] != "SASL_PLAINTEXT" || f[6] != "-" || f[7] == "-" {
 		t.Errorf("silent socket = %q", silentLine)
 	}
-	if f := strings.Fields(ownLine); len(f) != 8 || f[6] != target.SoftwareName+"/"+target.SoftwareVersion || !strings.HasSuffix(f[7], "Z") {
+	if f := strings.Fields(ownLine); len(f) != 8 || f[6] != software.Name+"/"+software.Version || !strings.HasSuffix(f[7], "Z") {
 		t.Errorf("own connection = %q", ownLine)
 	}
 

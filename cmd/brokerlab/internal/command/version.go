@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/base/software"
 )
 
 // buildInfo describes this binary and the system that it runs on, for bug reports.
@@ -48,7 +48,7 @@ func newVersion(env cli.Env) *cobra.Command {
 // readBuildInfo returns the version and Git commit of this binary, and the system that it runs on. Details that are not
 // available stay empty.
 func readBuildInfo() buildInfo {
-	b := buildInfo{Version: target.SoftwareVersion, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
+	b := buildInfo{Version: software.Version, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {
 			switch s.Key {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/base/software"
 )
 
 func TestVersionPrintsTheDetailsForABugReport(t *testing.T) {
@@ -15,11 +15,11 @@ func TestVersionPrintsTheDetailsForABugReport(t *testing.T) {
 	if err := json.Unmarshal([]byte(got.out), &b); err != nil || got.code != 0 {
 		t.Fatalf("version = exit %d, %v, %s%s", got.code, err, got.out, got.errout)
 	}
-	if b.Version != target.SoftwareVersion || b.Go != runtime.Version() || b.OS != runtime.GOOS || b.Arch != runtime.GOARCH || b.Kernel == "" {
+	if b.Version != software.Version || b.Go != runtime.Version() || b.OS != runtime.GOOS || b.Arch != runtime.GOARCH || b.Kernel == "" {
 		t.Errorf("version = %+v, want this build and kernel", b)
 	}
 	got = run(t, "brokerlab", "version")
-	for _, want := range []string{"brokerlab " + target.SoftwareVersion + "\n", "commit    ", runtime.Version(), b.Kernel} {
+	for _, want := range []string{"brokerlab " + software.Version + "\n", "commit    ", runtime.Version(), b.Kernel} {
 		if !strings.Contains(got.out, want) {
 			t.Errorf("version prints %q, want %q in it", got.out, want)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/software"
 	"github.com/brokerlab/brokerlab/internal/kafka/identity"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
@@ -27,7 +28,7 @@ func warnUnenforced(ctx context.Context, env cli.Env, cl *target.Cluster, set ma
 // isBrokerlab asks the cluster for its ApiVersions. The change has been made by now, so an error only costs the warning.
 func isBrokerlab(ctx context.Context, cl *target.Cluster) bool {
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = target.SoftwareName, target.SoftwareVersion
+	req.ClientSoftwareName, req.ClientSoftwareVersion = software.Name, software.Version
 	resp, err := target.Ask[*kmsg.ApiVersionsResponse](ctx, cl, req)
 	return err == nil && identity.IsBrokerlab(resp)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/software"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
@@ -160,7 +161,7 @@ type featureRow struct {
 // connected to controllers, the request goes to the broker with the ID node.
 func describeFeatures(ctx context.Context, env cli.Env, cl *target.Cluster, node int32, hasNode bool, format cli.Format) error {
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = target.SoftwareName, target.SoftwareVersion
+	req.ClientSoftwareName, req.ClientSoftwareVersion = software.Name, software.Version
 	var resp *kmsg.ApiVersionsResponse
 	var err error
 	if hasNode && !cl.Controllers {
