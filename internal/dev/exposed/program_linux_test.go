@@ -44,7 +44,7 @@ func TestAProgramChecksAConditionWithoutNamingItsTypes(t *testing.T) {
 }
 
 func TestAProgramAddsHealthWithoutNamingItsTypes(t *testing.T) {
-	var tally fleet.Tally
+	tally := fleet.NewTally()
 	report := newArgumentOf(tally.AddHealth)
 	report.Unread = 2
 	tally.AddHealth(report)
@@ -55,7 +55,7 @@ func TestAProgramAddsHealthWithoutNamingItsTypes(t *testing.T) {
 
 // These calls need a lab or a cluster's settings, so they are only compiled.
 var _ = func(ctx context.Context, s *stage.Stage, status *fleet.Status, setup *reproduce.Setup) (float64, string) {
-	stage.Need(ctx, "sock_diag")
+	stage.Need(ctx, "bpf")
 	results := s.Reconcile(ctx)
 
 	entry := elementOf(setup.Locate)
