@@ -46,6 +46,20 @@ const (
 	NoEvidence  Outcome = "no evidence" // the condition holds, but only for an [Observation.Empty]
 )
 
+// Inconclusive is the outcome of a review that found nothing wrong, but could not check everything.
+const Inconclusive Outcome = "inconclusive"
+
+// OfReview returns the outcome of a review from the number of its findings and what it could not check.
+func OfReview(failures int, doubts []string) Outcome {
+	switch {
+	case failures > 0:
+		return Failed
+	case len(doubts) > 0:
+		return Inconclusive
+	}
+	return Passed
+}
+
 // Worst returns failed if any outcome is, else the first that is not passed, else passed. Each report has its own word for what
 // could not be decided, and all share the words of [Passed] and [Failed].
 func Worst[O ~string](outcomes ...O) O {

@@ -17,7 +17,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalog"
-	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 type aclsDiffOptions struct {
@@ -140,19 +139,6 @@ func (o *aclsDiffOptions) run(ctx context.Context, env cli.Env, args []string) e
 	return cli.Verdict(report.outcome(), nil)
 }
 
-const inconclusive condition.Outcome = "inconclusive"
-
-// outcomeOf returns the result of a check.
-func outcomeOf(failures int, unproven []string) condition.Outcome {
-	switch {
-	case failures > 0:
-		return condition.Failed
-	case len(unproven) > 0:
-		return inconclusive
-	}
-	return condition.Passed
-}
-
 // errNothingCompared keeps empty files, such as a failed kafka-acls.sh --list leaves, from passing as equal.
 var errNothingCompared = errors.New("no file has any ACLs, so nothing was compared: check the command that wrote them")
 
@@ -224,41 +210,17 @@ func (o *aclsDiffOptions) compare(ctx context.Context, env cli.Env, args []strin
 		r.note = fmt.Sprintf("Compared Kafka before 4.4, where CIDR hosts match nobody, with 4.4. ACLs with a CIDR host: %d of %d.", ranges, len(s.Before.ACLs))
 	case len(s.Before.ACLs)+len(s.After.ACLs)+len(r.settings)+len(r.unchecked) == 0:
 		r.same = "Neither the cluster nor the file has any ACLs."
-	case ranges+acl.CountCIDR(s.After.ACLs) > 0:
+	case s.HasCIDR():
 		err = r.noteVersion(ctx, env, s)
 	}
 	if err != nil || r.hasChanges() {
 		return r, err
 	}
-	err = r.doubtAssumptions(ctx, env, s)
+	doubts, err := s.AssumedSame(func(when string, before, after *audit.Policy) ([]audit.Change, error) {
+		return evaluate(ctx, env, "resources compared "+when, before, after)
+	})
+	r.doubts = append(r.doubts, doubts...)
 	return r, err
-}
-
-// doubtAssumptions keeps a result without changes from being "the same" if another value of an assumed setting gives some.
-func (r *diffReport) doubtAssumptions(ctx context.Context, env cli.Env, s aclimpact.Sides) error {
-	var others []alternative
-	if s.Before.AllowEveryoneAssumed() {
-		others = append(others, allowingEveryone())
-	}
-	if !s.After.Version.Known && acl.CountCIDR(s.Before.ACLs)+acl.CountCIDR(s.After.ACLs) > 0 {
-		others = withEarlierKafka(others)
-	}
-	known := len(r.doubts)
-	for _, other := range others {
-		if other.combined && len(r.doubts) > known {
-			break
-		}
-		before, after := other.apply(s).Policies()
-		changes, err := evaluate(ctx, env, "resources compared "+other.when, before, after)
-		if err != nil {
-			return err
-		}
-		if len(changes) > 0 {
-			text := fmt.Sprintf("%s, the decisions differ: %s", other.when, other.remedy)
-			r.doubts = append(r.doubts, aclsource.Doubt{Text: text, Weight: aclsource.Uncompared})
-		}
-	}
-	return nil
 }
 
 // noteVersion names the Kafka version, unless it is assumed and earlier ones give the same result.

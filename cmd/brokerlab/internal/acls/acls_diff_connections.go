@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclimpact"
@@ -23,7 +22,7 @@ type impactReport struct {
 }
 
 // outcome returns the result as a word.
-func (r *impactReport) outcome() condition.Outcome { return outcomeOf(r.Losing, r.Unproven) }
+func (r *impactReport) outcome() condition.Outcome { return condition.OfReview(r.Losing, r.Unproven) }
 
 // runImpact is --connections.
 func (o *aclsDiffOptions) runImpact(ctx context.Context, env cli.Env, args []string) error {
@@ -59,7 +58,6 @@ func (o *aclsDiffOptions) checkConnections(ctx context.Context, env cli.Env, arg
 	if err != nil {
 		return err
 	}
-	hasCIDR := acl.CountCIDR(s.Before.ACLs)+acl.CountCIDR(s.After.ACLs) > 0
 	var warning string
 	if o.upgrade {
 		r.notes = append(r.notes, "Compared Kafka before 4.4, where CIDR hosts match nobody, with 4.4.")
@@ -72,7 +70,7 @@ func (o *aclsDiffOptions) checkConnections(ctx context.Context, env cli.Env, arg
 	if r.Result, err = checkImpact(ctx, env, s, r.snapshot); err != nil {
 		return err
 	}
-	if hasCIDR && !o.upgrade {
+	if s.HasCIDR() && !o.upgrade {
 		r.version, r.notes = new(versionOf(s.After.Version)), append(r.notes, cidrNote(s.After.Version))
 		if warning != "" {
 			r.Unproven = append(r.Unproven, warning)
@@ -86,11 +84,12 @@ func (o *aclsDiffOptions) checkConnections(ctx context.Context, env cli.Env, arg
 		return err
 	}
 	r.Unproven = slices.Concat(r.Unproven, s.Unproven(r.snapshot.MayHavePrincipal), doubts)
-	others := assumedSettings(s.Before, r)
-	if hasCIDR && !s.Before.Version.Known {
-		others = withEarlierKafka(others)
+	if assumed := s.AssumedSettings(); assumed != "" {
+		r.notes = append(r.notes, "Assumed without --properties: "+assumed+".")
 	}
-	return r.checkAssumptions(ctx, env, s, others)
+	return r.DoubtAssumptions(s, func(other aclimpact.Sides) (*aclimpact.Result, error) {
+		return checkImpact(ctx, env, other, r.snapshot)
+	})
 }
 
 func checkImpact(ctx context.Context, env cli.Env, sides aclimpact.Sides, s *snapshot.Snapshot) (*aclimpact.Result, error) {

@@ -83,7 +83,7 @@ func (o *aclsDiffOptions) runLog(ctx context.Context, env cli.Env, args []string
 	r := newLogReport(result, traffic.Log)
 	r.all = o.all
 	r.Unproven = append(r.Unproven, shownAll(slices.Concat(sides.Unproven(traffic.HasPrincipal), doubts, sides.CreationProblems()))...)
-	r.Outcome = outcomeOf(r.Denied, r.Unproven)
+	r.Outcome = condition.OfReview(r.Denied, r.Unproven)
 	return cli.Verdict(r.Outcome, o.printCheck(env.Stdout, r.Outcome, r.print, func(out io.Writer) error { return cli.PrintJSON(out, r) }))
 }
 

@@ -90,14 +90,14 @@ func (r *diffReport) outcome() condition.Outcome {
 	case r.hasChanges() && !isUnreadable:
 		return condition.Failed
 	case len(r.doubts) > 0:
-		return inconclusive
+		return condition.Inconclusive
 	}
 	return condition.Passed
 }
 
 func (r *diffReport) summary() string {
 	var parts []string
-	if r.hasChanges() && r.outcome() == inconclusive {
+	if r.hasChanges() && r.outcome() == condition.Inconclusive {
 		parts = append(parts, "INCONCLUSIVE: not all of the change could be read.")
 	}
 	switch groups := len(r.groups(r.changes)); {

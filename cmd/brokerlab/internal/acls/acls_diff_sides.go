@@ -93,12 +93,7 @@ func (o *aclsDiffOptions) readPlan(env cli.Env, path string) (*tfplan.Plan, erro
 
 // doubts says why an input of clients without losses does not show that the change is safe. controller is whether it has one.
 func (o *aclsDiffOptions) doubts(ctx context.Context, env cli.Env, s aclimpact.Sides, input snapshot.Coverage, controller bool) ([]string, error) {
-	var all []string
-	for _, setting := range s.Settings() {
-		if !setting.Evaluated || s.Open() == [2]bool{false, true} {
-			all = append(all, setting.String()+": diff without --connections and --log shows who is affected")
-		}
-	}
+	all := s.UncheckedSettings()
 	if o.Servers == "" {
 		if text := aclimpact.NoController(s.Policies()); text != "" && !controller {
 			all = append(all, text)

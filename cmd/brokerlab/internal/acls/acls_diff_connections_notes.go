@@ -1,0 +1,33 @@
+package acls
+
+import (
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/feature"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclimpact"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+)
+
+// checkCreation makes the result inconclusive if the change adds CIDR ACLs that the cluster refuses.
+func (r *impactReport) checkCreation(s aclimpact.Sides) {
+	r.Unproven = append(r.Unproven, s.CreationProblems()...)
+	if v := s.After.Version; v.CIDR && v.MetadataVersion == 0 && len(s.AddedRanges()) > 0 {
+		r.notes = append(r.notes, "metadata.version was not checked (--bootstrap-server does that): the new CIDR ACLs need "+feature.Name(feature.CIDR)+" or later.")
+	}
+}
+
+// noteInvalidCIDR names the ACLs whose host has a slash but is not a CIDR range.
+func (r *impactReport) noteInvalidCIDR(entries []aclsource.Entry) {
+	var invalid []string
+	for i := range entries {
+		e := &entries[i]
+		if !acl.IsCIDR(e.Host) || e.HasRange() {
+			continue
+		}
+		invalid = append(invalid, e.Text())
+	}
+	if len(invalid) > 0 {
+		r.notes = append(r.notes, "ACLs with an invalid CIDR host match nobody, and Kafka 4.4 refuses to create them: "+r.joinFirst(invalid, strings.Clone)+".")
+	}
+}
