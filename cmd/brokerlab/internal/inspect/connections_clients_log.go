@@ -4,18 +4,17 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/observe/applications"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalog"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
@@ -24,13 +23,13 @@ import (
 
 // applicationReport is the document of connections clients --log.
 type applicationReport struct {
-	Log          *kafkalog.Log          `json:"log"`
-	Applications []*loggedApplication   `json:"applications"`
-	FailedLogins []kafkalog.FailedLogin `json:"failedLogins"`
-	Hidden       int                    `json:"hiddenNodeClients"` // the clients within brokers and controllers
-	UpgradeTo    string                 `json:"upgradeTo,omitempty"`
-	Outcome      condition.Outcome      `json:"outcome,omitempty"`
-	Doubts       []string               `json:"doubts,omitempty"` // each prevents a pass
+	Log          *kafkalog.Log               `json:"log"`
+	Applications []*applications.Application `json:"applications"`
+	FailedLogins []kafkalog.FailedLogin      `json:"failedLogins"`
+	Hidden       int                         `json:"hiddenNodeClients"` // the clients within brokers and controllers
+	UpgradeTo    string                      `json:"upgradeTo,omitempty"`
+	Outcome      condition.Outcome           `json:"outcome,omitempty"`
+	Doubts       []string                    `json:"doubts,omitempty"` // each prevents a pass
 }
 
 // addClientLogs gives connections clients the alternative --log, with --upgrade-to.
@@ -86,10 +85,10 @@ func (o *connectionsOptions) printApplications(env cli.Env, log *kafkalog.Log, t
 	case total.Requests == 0:
 		cli.Noting(env.Stderr)("client IDs, software and request versions need " + kafkalog.RequestLogger + " at DEBUG\n" + kafkalog.EnableHint(kafkalog.RequestLogger))
 	}
-	r := applicationReport{Log: log, UpgradeTo: target.Name, Applications: slices.DeleteFunc(applicationsOf(log, target), o.excludes)}
+	r := applicationReport{Log: log, UpgradeTo: target.Name, Applications: slices.DeleteFunc(applications.Of(log, target), o.excludes)}
 	r.FailedLogins = slices.DeleteFunc(log.FailedLogins, func(f kafkalog.FailedLogin) bool { return !o.selectsAddress(f.Address) })
 	selected := len(r.Applications)
-	r.Applications = slices.DeleteFunc(r.Applications, func(a *loggedApplication) bool { return a.node })
+	r.Applications = slices.DeleteFunc(r.Applications, func(a *applications.Application) bool { return a.IsNode })
 	if r.Hidden = selected - len(r.Applications); r.Hidden > 0 {
 		cli.Noting(env.Stderr)("not listed: " + textfmt.Plural(r.Hidden, "client") + " with requests that only brokers and controllers send")
 	}
@@ -102,7 +101,7 @@ func (o *connectionsOptions) printApplications(env cli.Env, log *kafkalog.Log, t
 	} else {
 		cli.PrintFailedLogins(env.Stdout, r.FailedLogins)
 		doubts := mapSlice(r.Doubts, func(doubt string) string { return textfmt.Hanging("Not checked: ", doubt+".") })
-		_, err = fmt.Fprint(env.Stdout, strings.Join(mapSlice(shown, (*loggedApplication).text), ""), result, "\n", strings.Join(doubts, ""), textfmt.Hanging("Logs: ", log.Summary()+"."))
+		_, err = fmt.Fprint(env.Stdout, strings.Join(mapSlice(shown, applicationText), ""), result, "\n", strings.Join(doubts, ""), textfmt.Hanging("Logs: ", log.Summary()+"."))
 	}
 	return cli.Verdict(cmp.Or(r.Outcome, condition.Passed), err)
 }
@@ -114,52 +113,29 @@ func (o *connectionsOptions) selectsAddress(address netip.Addr) bool {
 }
 
 // excludes reports whether the filters, which are valid, leave an application out.
-func (o *connectionsOptions) excludes(a *loggedApplication) bool {
+func (o *connectionsOptions) excludes(a *applications.Application) bool {
 	return o.query.Principal != nil && *o.query.Principal != a.Principal || !kafkalist.IsSoftware(o.query.Software, a.Software, a.SoftwareVersion) ||
 		o.query.Address != nil && !slices.ContainsFunc(a.Addresses, o.selectsAddress) ||
 		o.query.Listener != nil && !slices.ContainsFunc(a.Listeners, func(name string) bool { return strings.EqualFold(name, *o.query.Listener) })
 }
 
-// checkUpgrade sets the outcome and the doubts.
-func (r *applicationReport) checkUpgrade() (refused []*loggedApplication, result string) {
-	for _, a := range r.Applications {
-		if len(a.Refused) > 0 {
-			refused = append(refused, a)
-		} else if len(a.Requests) == 0 {
-			r.Doubts = append(r.Doubts, textfmt.Printable(a.Principal)+" is in an authorizer log, but in no request log from "+a.Addresses[0].String())
-		}
-	}
-	if !slices.ContainsFunc(r.Applications, func(a *loggedApplication) bool { return len(a.Listeners) > 0 }) { // a forwarded request has no listener
-		r.Doubts = append(r.Doubts, "no selected application is in a broker's request log")
-	}
-	zooKeeper := func(key int16) bool {
-		return key >= kmsg.LeaderAndISR.Int16() && key <= kmsg.ControlledShutdown.Int16()
-	}
-	if slices.ContainsFunc(r.Log.Applications, func(a kafkalog.Application) bool {
-		return slices.ContainsFunc(slices.Collect(maps.Keys(a.Versions)), zooKeeper)
-	}) {
-		r.Doubts = append(r.Doubts, "the logs have requests of ZooKeeper mode, which Kafka 4 removed: migrate to KRaft first")
-	}
-	for i := range r.Log.Sources {
-		if s := &r.Log.Sources[i]; s.LacksRequests() {
-			r.Doubts = append(r.Doubts, s.Title()+" has no request log")
-		}
-	}
-	if r.Log.NotUnderstood > 0 {
-		r.Doubts = append(r.Doubts, textfmt.Plural(r.Log.NotUnderstood, "line")+" could not be understood")
-	}
+// checkUpgrade sets the outcome and the doubts, and returns what is printed of them.
+func (r *applicationReport) checkUpgrade() (refused []*applications.Application, result string) {
+	refused, r.Doubts = applications.CheckUpgrade(r.Log, r.Applications)
+	r.Outcome = condition.OfReview(len(refused), r.Doubts)
 	all := textfmt.Plural(len(r.Applications), "application")
-	r.Outcome, result = condition.Passed, fmt.Sprintf("Kafka %s accepts the request versions of %s. This holds for these logs only.", r.UpgradeTo, all)
-	if len(refused) > 0 {
-		r.Outcome, result = condition.Failed, fmt.Sprintf("Kafka %s would refuse %d of %s.", r.UpgradeTo, len(refused), all)
-	} else if len(r.Doubts) > 0 {
-		r.Outcome, result = "inconclusive", "Inconclusive: the logs do not show whether Kafka "+r.UpgradeTo+" would refuse an application."
+	switch r.Outcome {
+	case condition.Passed:
+		return nil, fmt.Sprintf("Kafka %s accepts the request versions of %s. This holds for these logs only.", r.UpgradeTo, all)
+	case condition.Failed:
+		return refused, fmt.Sprintf("Kafka %s would refuse %d of %s.", r.UpgradeTo, len(refused), all)
+	default:
+		return nil, "Inconclusive: the logs do not show whether Kafka " + r.UpgradeTo + " would refuse an application."
 	}
-	return refused, result
 }
 
-// text is a block of labelled lines, without those that would be empty.
-func (a *loggedApplication) text() string {
+// applicationText is a block of labelled lines, without those that would be empty.
+func applicationText(a *applications.Application) string {
 	line := func(label string, values ...string) string {
 		return textfmt.Hanging(textfmt.Pad(label, 16), strings.Join(mapSlice(values, textfmt.ShownName), ", "))
 	}
@@ -170,10 +146,10 @@ func (a *loggedApplication) text() string {
 	text += line("  addresses", mapSlice(a.Addresses, netip.Addr.String)...) + line("  listeners", a.Listeners...)
 	topics := mapSlice([]string{"produces", "consumes", "manages", "describes"}, func(use string) string { return line("  "+use, a.Topics[use]...) })
 	return text + strings.Join(topics, "") + line("  groups", a.Groups...) + line("  transactions", a.TransactionalIDs...) +
-		line("  requests", mapSlice(a.Requests, applicationRequest.text)...) + line("  refused", mapSlice(a.Refused, applicationRequest.text)...) + "\n"
+		line("  requests", mapSlice(a.Requests, requestText)...) + line("  refused", mapSlice(a.Refused, requestText)...) + "\n"
 }
 
-func (r applicationRequest) text() string {
+func requestText(r applications.Request) string {
 	text := r.Name + " " + strings.Join(mapSlice(r.Versions, func(v int16) string { return fmt.Sprintf("v%d", v) }), "/")
 	if r.Oldest > 0 {
 		text += fmt.Sprintf(" (needs v%d)", r.Oldest)

@@ -1,4 +1,6 @@
-package inspect
+// Package applications finds the applications in Kafka's request and authorizer logs, and decides whether a later Kafka
+// release would accept their requests.
+package applications
 
 import (
 	"cmp"
@@ -13,25 +15,27 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 )
 
-// loggedApplication is an entry of connections clients --log. Without Requests it is a principal of the authorizer log.
-type loggedApplication struct {
-	ClientID         string               `json:"clientId,omitempty"`
-	Principal        string               `json:"principal"`
-	Software         string               `json:"softwareName,omitempty"`
-	SoftwareVersion  string               `json:"softwareVersion,omitempty"`
-	Addresses        []netip.Addr         `json:"clientAddresses,omitempty"`
-	Listeners        []string             `json:"listeners,omitempty"`
-	LastSeen         string               `json:"lastSeen,omitempty"`
-	Topics           map[string][]string  `json:"topics,omitempty"` // by use
-	Groups           []string             `json:"groups,omitempty"`
-	TransactionalIDs []string             `json:"transactionalIds,omitempty"`
-	Requests         []applicationRequest `json:"requests,omitempty"`
-	Refused          []applicationRequest `json:"refused,omitempty"`
+// Application is a client of the request logs. Without Requests it is a principal of the authorizer log.
+type Application struct {
+	ClientID         string              `json:"clientId,omitempty"`
+	Principal        string              `json:"principal"`
+	Software         string              `json:"softwareName,omitempty"`
+	SoftwareVersion  string              `json:"softwareVersion,omitempty"`
+	Addresses        []netip.Addr        `json:"clientAddresses,omitempty"`
+	Listeners        []string            `json:"listeners,omitempty"`
+	LastSeen         string              `json:"lastSeen,omitempty"`
+	Topics           map[string][]string `json:"topics,omitempty"` // by use
+	Groups           []string            `json:"groups,omitempty"`
+	TransactionalIDs []string            `json:"transactionalIds,omitempty"`
+	Requests         []Request           `json:"requests,omitempty"`
+	Refused          []Request           `json:"refused,omitempty"`
 
-	node bool // it sent what only brokers and controllers send, and neither produces nor has a group
+	// IsNode is set if it sent what only brokers and controllers send, and neither produces nor has a group.
+	IsNode bool `json:"-"`
 }
 
-type applicationRequest struct {
+// Request has the versions in which an application sent one API's requests.
+type Request struct {
 	Name     string  `json:"name"`
 	Versions []int16 `json:"versions"`
 	Oldest   int16   `json:"oldestAccepted,omitempty"`
@@ -39,8 +43,8 @@ type applicationRequest struct {
 
 // newApplication counts every version that target refuses, not only the highest: instances of different age can share a client
 // ID. Version probes need no exception: those that reach a broker of 2.8 or later are ApiVersions and Metadata, which keep v0.
-func newApplication(from *kafkalog.Application, target kafkaversion.Release) *loggedApplication {
-	a := &loggedApplication{
+func newApplication(from *kafkalog.Application, target kafkaversion.Release) *Application {
+	a := &Application{
 		ClientID: from.ClientID, Principal: from.Principal, Software: from.Software, SoftwareVersion: from.SoftwareVersion, Addresses: from.Addresses,
 		Listeners: from.Listeners, LastSeen: from.Last, Topics: map[string][]string{}, Groups: from.Groups, TransactionalIDs: from.TransactionalIDs,
 	}
@@ -58,19 +62,19 @@ func newApplication(from *kafkalog.Application, target kafkaversion.Release) *lo
 	}
 	for _, key := range slices.Sorted(maps.Keys(from.Versions)) {
 		api, versions := kmsg.Key(key), from.Versions[key]
-		a.node = a.node || kafkaversion.NodesOnly(api)
-		a.Requests = append(a.Requests, applicationRequest{kafkaversion.RequestName(api), versions, 0})
+		a.IsNode = a.IsNode || kafkaversion.NodesOnly(api)
+		a.Requests = append(a.Requests, Request{kafkaversion.RequestName(api), versions, 0})
 		if old, _ := slices.BinarySearch(versions, target.Oldest[api]); old > 0 {
-			a.Refused = append(a.Refused, applicationRequest{kafkaversion.RequestName(api), versions[:old], target.Oldest[api]})
+			a.Refused = append(a.Refused, Request{kafkaversion.RequestName(api), versions[:old], target.Oldest[api]})
 		}
 	}
-	a.node = a.node && len(a.Topics["produces"])+len(a.Groups)+len(a.Refused) == 0
+	a.IsNode = a.IsNode && len(a.Topics["produces"])+len(a.Groups)+len(a.Refused) == 0
 	return a
 }
 
-// applicationsOf returns the applications of the request logs, and for each principal its checks from the addresses that those lack.
-func applicationsOf(log *kafkalog.Log, target kafkaversion.Release) []*loggedApplication {
-	all := []*loggedApplication{}
+// Of returns the applications of the request logs, and for each principal its checks from the addresses that those lack.
+func Of(log *kafkalog.Log, target kafkaversion.Release) []*Application {
+	all := []*Application{}
 	checks := map[string][]*kafkalog.Series{}
 	known := map[[2]any]bool{} // by principal and address
 	for i := range log.Applications {
@@ -87,7 +91,7 @@ func applicationsOf(log *kafkalog.Log, target kafkaversion.Release) []*loggedApp
 	for principal, own := range checks {
 		all = append(all, newApplication(applicationOfChecks(principal, own), target))
 	}
-	slices.SortStableFunc(all, func(a, b *loggedApplication) int {
+	slices.SortStableFunc(all, func(a, b *Application) int {
 		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.ClientID, b.ClientID))
 	})
 	return all
