@@ -63,7 +63,7 @@ func (o *benchOptions) variantFiles() []string {
 	}
 	var paths []string
 	for i := range variants {
-		paths = append(paths, runFilePath(o.save, variants[i].name))
+		paths = append(paths, runFilePath(o.save, variants[i].Name))
 	}
 	return paths
 }

@@ -3,10 +3,8 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -15,10 +13,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchlab"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
-	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
-	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -28,16 +25,9 @@ type benchProducts struct {
 	targets []string
 	configs []string
 	heaps   []string
-	base    baseBroker
+	base    benchlab.Base
 
 	parsed []stage.Product // the parsed targets, cached because reading an archive is slow
-}
-
-// baseBroker is the configuration to which --set is added. The zero value is a lab's default broker.
-type baseBroker struct {
-	listeners []string
-	configs   map[string]string
-	where     func(key string) string // returns the file and line of one of configs
 }
 
 func (o *benchProducts) addFlags(c *cobra.Command) {
@@ -93,78 +83,21 @@ func (o *benchProducts) checkHeaps(products []stage.Product) error {
 	return nil
 }
 
-// variant is one broker to measure: a product with its configs and heap.
-type variant struct {
-	name    string // among the command's runs
-	product stage.Product
-	configs map[string]string // of --set
-	heap    string            // of --heap, or ""
-	base    baseBroker
-}
-
-// allConfigs returns the base's configs, with those of --set added.
-func (v *variant) allConfigs() map[string]string {
-	all := map[string]string{}
-	maps.Copy(all, v.base.configs)
-	maps.Copy(all, v.configs)
-	return all
-}
-
-// place says where a config was set, for messages.
-func (v *variant) place(key string) string {
-	if _, set := v.configs[key]; set || v.base.where == nil {
-		return "--set"
-	}
-	return cmp.Or(v.base.where(key), "--properties")
-}
-
-// buildTopology returns the topology of the temporary lab for a variant: one broker and one client subnet.
-func (v *variant) buildTopology(name string) (*topology.Lab, error) {
-	product := v.product
-	config := map[string]topology.Text{}
-	for key, value := range v.allConfigs() {
-		config[key] = topology.Text(value)
-	}
-	const nodeName = "broker"
-	node := product.Node(config, v.base.listeners)
-	if product.IsKafka() && os.Getenv("KAFKA_HEAP_OPTS") == "" {
-		node.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": "-Xms1G -Xmx1G"} // the default of kafka-server-start.sh
-	}
-	if product.IsKafka() && v.heap != "" {
-		node.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": topology.Text("-Xms" + v.heap + " -Xmx" + v.heap)}
-	}
-	file := &topology.File{
-		Name: name, Nodes: map[string]topology.FileNode{nodeName: node},
-		Subnets: map[string]topology.FileSubnet{"clients": {CIDR: topology.Strings{"10.1.0.0/16"}}},
-	}
-	return file.Resolve("")
-}
-
 // checkConfigs prints the warnings about --set, and refuses what a product would refuse, before anything is measured.
-func checkConfigs(env cli.Env, variants []variant) error {
+func checkConfigs(env cli.Env, variants []benchlab.Variant) error {
 	var warned []string
 	for i := range variants {
 		v := &variants[i]
-		p := v.product.Name()
-		lab, err := v.buildTopology("bench")
-		if err != nil {
-			return err
-		}
-		if source := lab.Nodes[0].ConfigSource; source != nil {
-			for key := range source.Places {
-				source.Places[key] = v.place(key)
-			}
-		}
-		warnings, err := labconfig.Check(lab)
+		warnings, err := v.Check()
 		for _, w := range warnings {
-			line := fmt.Sprintf("brokerlab: warning: --target %s: %s", p, textfmt.Printable(w))
+			line := fmt.Sprintf("brokerlab: warning: --target %s: %s", v.Product.Name(), textfmt.Printable(w))
 			if !slices.Contains(warned, line) {
 				warned = append(warned, line)
 				fmt.Fprintln(env.Stderr, line)
 			}
 		}
 		if err != nil {
-			return cli.NotRun(fmt.Errorf("--target %s cannot start:\n%w", p, err))
+			return choiceAsUsage(err)
 		}
 	}
 	return nil
@@ -172,7 +105,7 @@ func checkConfigs(env cli.Env, variants []variant) error {
 
 // variants returns a variant for each combination of --target, --heap and the values of --set. It refuses what a product would refuse,
 // before anything is measured.
-func (o *benchProducts) variants(env cli.Env) ([]variant, error) {
+func (o *benchProducts) variants(env cli.Env) ([]benchlab.Variant, error) {
 	set, err := configset.Parse(o.configs)
 	if err != nil {
 		return nil, cli.NotRun(err)
@@ -180,7 +113,7 @@ func (o *benchProducts) variants(env cli.Env) ([]variant, error) {
 	return o.checkedVariants(env, set)
 }
 
-func (o *benchProducts) checkedVariants(env cli.Env, set configset.Set) ([]variant, error) {
+func (o *benchProducts) checkedVariants(env cli.Env, set configset.Set) ([]benchlab.Variant, error) {
 	all, err := o.combine(set)
 	if err != nil {
 		return nil, err
@@ -194,7 +127,7 @@ func (o *benchProducts) checkedVariants(env cli.Env, set configset.Set) ([]varia
 }
 
 // combine returns the variants, each with a name that says what differs from the others.
-func (o *benchProducts) combine(set configset.Set) ([]variant, error) {
+func (o *benchProducts) combine(set configset.Set) ([]benchlab.Variant, error) {
 	products, err := o.products()
 	if err != nil {
 		return nil, err
@@ -203,7 +136,7 @@ func (o *benchProducts) combine(set configset.Set) ([]variant, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []variant
+	var all []benchlab.Variant
 	for i, p := range products {
 		heaps := []string{""}
 		if p.IsKafka() && len(o.heaps) > 0 {
@@ -211,8 +144,8 @@ func (o *benchProducts) combine(set configset.Set) ([]variant, error) {
 		}
 		for _, heap := range heaps {
 			for _, run := range set.Runs() {
-				all = append(all, variant{
-					name: o.variantName(i, heap, run.Label), product: p, configs: run.Configs.Map(), heap: heap, base: o.base,
+				all = append(all, benchlab.Variant{
+					Name: o.variantName(i, heap, run.Label), Product: p, Configs: run.Configs.Map(), Heap: heap, Base: o.base,
 				})
 			}
 		}
@@ -314,14 +247,14 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 	for i := range variants {
 		v := &variants[i]
 		var result *connbench.Result
-		err := o.inLab(ctx, env, v, i, func(l *temporaryLab) (err error) {
-			if err = o.applyLoadFlags(ctx, l.options); err == nil {
-				result, err = connbench.Run(ctx, l.options)
+		err := o.inLab(ctx, env, v, i, func(_ *benchlab.Temporary, options *connbench.Options) (err error) {
+			if err = o.applyLoadFlags(ctx, options); err == nil {
+				result, err = connbench.Run(ctx, options)
 			}
 			return err
 		})
 		if result != nil {
-			runs = append(runs, connbench.Named{Name: v.name, Result: result})
+			runs = append(runs, connbench.Named{Name: v.Name, Result: result})
 		}
 		if err != nil {
 			return o.finish(env, runs, others, err)

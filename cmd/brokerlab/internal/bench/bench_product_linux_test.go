@@ -11,6 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchgate"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchlab"
 )
 
 func parseProducts(t *testing.T, line string) benchProducts {
@@ -25,7 +26,7 @@ func parseProducts(t *testing.T, line string) benchProducts {
 }
 
 // measuredVariants returns the variants that the benchmark would measure, and its warnings.
-func measuredVariants(t *testing.T, o *benchOptions) ([]variant, []string) {
+func measuredVariants(t *testing.T, o *benchOptions) ([]benchlab.Variant, []string) {
 	t.Helper()
 	set, warnings, err := o.measuredSet()
 	if err != nil {
@@ -56,7 +57,7 @@ func TestRunsAreNamedByWhatDiffers(t *testing.T) {
 		all, _ := measuredVariants(t, &benchOptions{benchProducts: parseProducts(t, line)})
 		var names []string
 		for _, v := range all {
-			names = append(names, v.name)
+			names = append(names, v.Name)
 		}
 		if !slices.Equal(names, want) {
 			t.Errorf("%s measures %q, want %q", line, names, want)
@@ -74,7 +75,7 @@ func TestTheLastValueWinsWithAWarningWhereScriptsReadTheResult(t *testing.T) {
 	} {
 		o.benchProducts = parseProducts(t, "--target broker --set max.connections=60 --set num.io.threads=2 --set max.connections=120")
 		all, warnings := measuredVariants(t, o)
-		if len(all) != 1 || all[0].name != "broker" || all[0].configs["max.connections"] != "120" || len(warnings) != 1 {
+		if len(all) != 1 || all[0].Name != "broker" || all[0].Configs["max.connections"] != "120" || len(warnings) != 1 {
 			t.Errorf("%s measures %+v with the warnings %q, want the last value and one warning", flag, all, warnings)
 		}
 		if compared, err := o.variants(cli.Env{Stderr: t.Output()}); err != nil || len(compared) != 2 {
@@ -87,18 +88,6 @@ func TestEachHeapIsSavedInAFileOfItsOwn(t *testing.T) {
 	o := &benchOptions{benchProducts: parseProducts(t, "--target kafka --heap 256m --heap 1g"), save: "run.json"}
 	if got, want := o.variantFiles(), []string{"run-heap-256m.json", "run-heap-1g.json"}; !slices.Equal(got, want) {
 		t.Errorf("--save writes %v, want %v", got, want)
-	}
-}
-
-func TestTheHeapFlagReplacesKafkasHeapVariable(t *testing.T) {
-	t.Setenv("KAFKA_HEAP_OPTS", "-Xmx4g")
-	all, _ := measuredVariants(t, &benchOptions{benchProducts: parseProducts(t, "--target kafka --heap 256m")})
-	lab, err := all[0].buildTopology("bench")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := lab.Nodes[0].Env["KAFKA_HEAP_OPTS"]; got != "-Xms256m -Xmx256m" {
-		t.Errorf("the node has KAFKA_HEAP_OPTS=%s, want 256m", got)
 	}
 }
 

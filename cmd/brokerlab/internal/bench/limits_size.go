@@ -16,6 +16,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchlab"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/jvm"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
@@ -231,14 +232,14 @@ func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([
 		return nil, err
 	}
 	for i := range variants {
-		if !variants[i].product.IsKafka() && o.memoryLimit() == 0 {
+		if !variants[i].Product.IsKafka() && o.memoryLimit() == 0 {
 			return nil, needsMemory()
 		}
 		if tooLarge := o.checkRecordSize(&variants[i]); tooLarge != nil {
 			return nil, tooLarge
 		}
 	}
-	sendsRecords := slices.ContainsFunc(variants, func(v variant) bool { return v.product.IsKafka() })
+	sendsRecords := slices.ContainsFunc(variants, func(v benchlab.Variant) bool { return v.Product.IsKafka() })
 	if o.recordSize != "" && !sendsRecords {
 		return nil, cli.Usage("--record-size needs --target kafka: brokerlab's broker is sized without records")
 	}
@@ -251,7 +252,7 @@ func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([
 	for i := range variants {
 		z, err := o.measureVariant(ctx, env, &variants[i], i)
 		if z != nil {
-			sizes = append(sizes, o.named(variants[i].name, z))
+			sizes = append(sizes, o.named(variants[i].Name, z))
 		}
 		err = interrupted(ctx, err)
 		if err != nil {
@@ -263,15 +264,15 @@ func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([
 
 // checkRecordSize refuses a record that Kafka would reject in --verify, before the broker is measured. A proposal can
 // be for a larger request, which may have several batches.
-func (o *limitsSizeOptions) checkRecordSize(v *variant) error {
+func (o *limitsSizeOptions) checkRecordSize(v *benchlab.Variant) error {
 	if !o.verify {
 		return nil
 	}
 	const key = "message.max.bytes"
 	const batchHeader = 61
 	config, _ := kafkaconfig.Lookup(key) // it exists, and has a default
-	largest, err := strconv.ParseInt(cmp.Or(v.allConfigs()[key], *config.Default), 10, 64)
-	if err == nil && v.product.IsKafka() && o.recordBytes+batchHeader > largest {
+	largest, err := strconv.ParseInt(cmp.Or(v.AllConfigs()[key], *config.Default), 10, 64)
+	if err == nil && v.Product.IsKafka() && o.recordBytes+batchHeader > largest {
 		return cli.Usage(fmt.Sprintf("--record-size %s and the header of its batch exceed %s=%d: lower it, or raise "+
 			"that config with --set", o.recordSize, key, largest))
 	}
@@ -279,15 +280,15 @@ func (o *limitsSizeOptions) checkRecordSize(v *variant) error {
 }
 
 func (o *limitsSizeOptions) measureVariant(
-	ctx context.Context, env cli.Env, v *variant, i int,
+	ctx context.Context, env cli.Env, v *benchlab.Variant, i int,
 ) (z *connbench.Size, _ error) {
 	started := false
-	err := o.inLab(ctx, env, v, i, func(l *temporaryLab) (err error) {
+	err := o.inLab(ctx, env, v, i, func(lab *benchlab.Temporary, load *connbench.Options) (err error) {
 		started = true
-		options := &connbench.SizeOptions{Options: *l.options}
+		options := &connbench.SizeOptions{Options: *load}
 		if o.verify {
-			options.Restart = l.restart
-			options.Pause = l.pause
+			options.Restart = lab.Restart
+			options.Pause = lab.Pause
 		}
 		z, err = o.measure(ctx, options)
 		return err

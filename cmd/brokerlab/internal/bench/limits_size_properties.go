@@ -9,6 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchlab"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/labcopy"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
@@ -28,7 +29,7 @@ func (o *limitsSizeOptions) loadProperties(env cli.Env) error {
 		o.products.targets = []string{strings.TrimSuffix("kafka:"+config.Release.Version, ":")}
 	}
 	broker := labcopy.From(config)
-	o.products.base = baseBroker{listeners: broker.Listeners, configs: broker.Configs, where: config.Where}
+	o.products.base = benchlab.Base{Listeners: broker.Listeners, Configs: broker.Configs, Where: config.Where}
 	if len(broker.LeftOut) > 0 {
 		o.notCopied = append(o.notCopied, fmt.Sprintf("these configs of %s, which the lab leaves out or has its own "+
 			"values for: %s", o.properties, strings.Join(broker.LeftOut, ", ")))

@@ -1,0 +1,87 @@
+//go:build linux
+
+package benchlab
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// Variant is one broker to measure: a product with its configs and heap.
+type Variant struct {
+	Name    string // among the command's runs
+	Product stage.Product
+	Configs map[string]string // of --set
+	Heap    string            // of --heap, or ""
+	Base    Base
+}
+
+// AllConfigs returns the base's configs, with those of --set added.
+func (v *Variant) AllConfigs() map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, v.Base.Configs)
+	maps.Copy(all, v.Configs)
+	return all
+}
+
+// place says where a config was set, for messages.
+func (v *Variant) place(key string) string {
+	if _, set := v.Configs[key]; set || v.Base.Where == nil {
+		return "--set"
+	}
+	return cmp.Or(v.Base.Where(key), "--properties")
+}
+
+// buildTopology returns the topology of the temporary lab for a variant: one broker and one client subnet.
+func (v *Variant) buildTopology(name string) (*topology.Lab, error) {
+	product := v.Product
+	config := map[string]topology.Text{}
+	for key, value := range v.AllConfigs() {
+		config[key] = topology.Text(value)
+	}
+	const nodeName = "broker"
+	node := product.Node(config, v.Base.Listeners)
+	if product.IsKafka() && os.Getenv("KAFKA_HEAP_OPTS") == "" {
+		node.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": "-Xms1G -Xmx1G"} // the default of kafka-server-start.sh
+	}
+	if product.IsKafka() && v.Heap != "" {
+		node.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": topology.Text("-Xms" + v.Heap + " -Xmx" + v.Heap)}
+	}
+	file := &topology.File{
+		Name: name, Nodes: map[string]topology.FileNode{nodeName: node},
+		Subnets: map[string]topology.FileSubnet{"clients": {CIDR: topology.Strings{"10.1.0.0/16"}}},
+	}
+	return file.Resolve("")
+}
+
+// Base is the configuration to which --set is added. The zero value is a lab's default broker.
+type Base struct {
+	Listeners []string
+	Configs   map[string]string
+	Where     func(key string) string // returns the file and line of one of Configs
+}
+
+// Check returns what the variant's product would warn of, and as the error what it would refuse. Each names the flag or
+// the line that set the config.
+func (v *Variant) Check() (warnings []string, _ error) {
+	lab, err := v.buildTopology("bench")
+	if err != nil {
+		return nil, err
+	}
+	if source := lab.Nodes[0].ConfigSource; source != nil {
+		for key := range source.Places {
+			source.Places[key] = v.place(key)
+		}
+	}
+	warnings, err = labconfig.Check(lab)
+	if err != nil {
+		return warnings, ChoiceError(fmt.Sprintf("--target %s cannot start:\n%v", v.Product.Name(), err))
+	}
+	return warnings, nil
+}
