@@ -2,6 +2,9 @@
 
 GO ?= go
 BIN := bin/brokerlab
+# The Go that builds releases and the image: the newest patch release of the Go in go.mod. The go command downloads it.
+# RELEASE_GO=local takes the installed one.
+RELEASE_GO ?= go1.26.12
 PREFIX ?= /usr/local
 # Where Apache Kafka is that tests and benchmarks compare with: see make kafka.
 export BROKERLAB_KAFKA_DIR ?= $(CURDIR)/build/kafka
@@ -185,13 +188,13 @@ cross: build ## vet and build for Linux on arm64, build for macOS
 package: build ## package bin/brokerlab for this machine, in dist/; FORMATS=deb selects among tar.gz, deb and rpm
 	@scripts/package.sh dist $(BIN) $(FORMATS)
 
-image: ## build a container image with podman or Docker, and pull nothing; IMAGE=localhost/brokerlab:latest names it
+image: ## build a container image with podman or Docker, and pull no image; IMAGE=localhost/brokerlab:latest names it
 	@scripts/deps.sh go
-	GOOS=linux CGO_ENABLED=0 $(FEWER_GCS) $(GO) build -trimpath -o build/image/brokerlab ./cmd/brokerlab
+	GOTOOLCHAIN=$(RELEASE_GO) GOOS=linux CGO_ENABLED=0 $(FEWER_GCS) $(GO) build -trimpath -o build/image/brokerlab ./cmd/brokerlab
 	@scripts/image.sh build/image/brokerlab "$(or $(IMAGE),localhost/brokerlab:latest)"
 
 release: build ## write binaries, archives, .deb and .rpm files for Linux and macOS, amd64 and arm64, to dist/; PLATFORMS=linux/amd64 selects
-	@scripts/release.sh dist $(PLATFORMS)
+	@GOTOOLCHAIN=$(RELEASE_GO) scripts/release.sh dist $(PLATFORMS)
 
 clean: ## remove what was built
 	rm -rf bin build dist reports
