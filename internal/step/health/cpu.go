@@ -48,8 +48,11 @@ func (w *CPUWatch) Take(now Instant, pid int) time.Duration {
 func ThreadWaits(pids ...int) map[string]time.Duration {
 	var paths []string
 	for _, pid := range pids {
-		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid)) // the pattern is valid
-		paths = append(paths, threads...)
+		dir := fmt.Sprintf("/proc/%d/task", pid)
+		threads, _ := os.ReadDir(dir) // the process may have ended
+		for _, thread := range threads {
+			paths = append(paths, filepath.Join(dir, thread.Name(), "schedstat"))
+		}
 	}
 	waits := map[string]time.Duration{}
 	for _, path := range paths {
