@@ -48,9 +48,13 @@ func (r *run) connectAdmins(ctx context.Context) error {
 		ginkgo.DeferCleanup(a.fleet.Close)
 		r.admins[name] = a
 		a.client = fleet.NewPopulation(a.fleet, 0)
-		const retry, keepAlive = 5 * time.Millisecond, 250 * time.Millisecond
+		const retry = 5 * time.Millisecond
+		detour := r.detourTo(a.node)
 		group.Behaviour = fleet.Metadata
-		group.Every = keepAlive
+		group.Every = r.plan.KeepAlive(name)
+		if detour != nil { // clients may evict the connection
+			group.Every = plan.QuickKeepAlive
+		}
 		err = a.client.Connect(fleet.Cohort{
 			Group: group, Targets: []fleet.Target{{Name: name, Address: group.Target}}, Reconnect: fleet.Reconnect{Backoff: retry, Max: retry},
 		})
@@ -60,7 +64,7 @@ func (r *run) connectAdmins(ctx context.Context) error {
 		if err == nil {
 			err = r.plan.Implemented.Verify(ctx, a, a.node.Config["node.id"])
 		}
-		a.detour = r.detourTo(a.node)
+		a.detour = detour
 		return err
 	})
 }

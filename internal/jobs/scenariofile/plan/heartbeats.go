@@ -3,6 +3,8 @@ package plan
 import (
 	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -29,22 +31,45 @@ func (p *Plan) MayFence(steps []Step) bool {
 	})
 }
 
-// spaceHeartbeats lengthens the heartbeat interval and the session of a brokerlab broker in proportion to the number of
-// brokers. They share this machine's CPUs and one engine, which syncs each heartbeat to disk, so dozens of busy brokers
-// would fence themselves. The defaults stay if the file could depend on them: if a step or a program may take a node
-// away, or if a node sets one of the two configs.
-func (p *Plan) spaceHeartbeats(n *topology.Node) {
-	factor := DivideUp(len(p.File.ClientBrokers()), brokersAtDefaultHeartbeat)
-	if factor == 1 || n.Kind != topology.Broker {
-		return
-	}
+// spacing returns the factor by which periodic requests are spaced out, in proportion to the number of brokers. Each
+// heartbeat reaches all brokers, and each Metadata response lists them all, so their cost grows with the square of that
+// number. The factor is 1 if the file could depend on the timing: if a step or a program may take a node away, or if a
+// node sets a config of its heartbeats.
+func (p *Plan) spacing() int {
 	runsProgram := p.anyStep(func(s *Step) bool { return s.Does.Runs })
-	hasOwnSettings := slices.ContainsFunc(p.File.Nodes, func(other topology.Node) bool {
-		return other.Config[heartbeatKey] != "" || other.Config[sessionKey] != ""
+	hasOwnSettings := slices.ContainsFunc(p.File.Nodes, func(n topology.Node) bool {
+		return n.Config[heartbeatKey] != "" || n.Config[sessionKey] != ""
 	})
 	if p.MayFence(p.Steps) || runsProgram || hasOwnSettings {
+		return 1
+	}
+	return DivideUp(len(p.File.ClientBrokers()), brokersAtDefaultHeartbeat)
+}
+
+// spaceHeartbeats lengthens the heartbeat interval and the session of a brokerlab broker. The brokers share this
+// machine's CPUs and one engine, which syncs each heartbeat to disk, so dozens of busy brokers would fence themselves.
+func (p *Plan) spaceHeartbeats(n *topology.Node) {
+	factor := p.spacing()
+	if factor <= 1 || n.Kind != topology.Broker {
 		return
 	}
 	n.Config[heartbeatKey] = strconv.Itoa(factor * defaultHeartbeat)
 	n.Config[sessionKey] = strconv.Itoa(factor * defaultSession)
+}
+
+// QuickKeepAlive is the interval between the runner's requests to a broker that may close its connection. The runner
+// must be back before a client takes its slot.
+const QuickKeepAlive = 250 * time.Millisecond
+
+// KeepAlive returns the interval between the requests that keep the runner's connection to a broker open.
+func (p *Plan) KeepAlive(broker string) time.Duration {
+	hasShortTimeout := func(s *State) bool {
+		ms, err := strconv.ParseInt(strings.TrimSpace(s.Node(broker).Config("connections.max.idle.ms")), 10, 64)
+		return err == nil && ms < time.Minute.Milliseconds()
+	}
+	if slices.ContainsFunc(p.States(), hasShortTimeout) {
+		return QuickKeepAlive
+	}
+	const longest = 10 * time.Second
+	return min(time.Duration(p.spacing())*QuickKeepAlive, longest)
 }
