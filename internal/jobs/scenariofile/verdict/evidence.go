@@ -98,12 +98,13 @@ func noAttemptHasEnded(q *evaluation, g *Group) *condition.Gap {
 }
 
 // aBrokerIsUntried returns a gap with no upper bound until all clients of a group with order: by-broker have started,
-// because its first clients say nothing about the later brokers. The rule applies to a condition on a counter, a
-// latency or waiting that holds at 0.
+// because its first clients say nothing about the later brokers. The rule applies to a condition that holds at 0: on a
+// counter, a latency or waiting, or one that expects no connection. A higher bound on connections may be about the rate.
 //
 // Example: {connect: apps, for: 5s, assert: {refused: 0}} with rate: 100. Only the third broker refuses clients.
 func aBrokerIsUntried(q *evaluation, g *Group) *condition.Gap {
-	dependsOnBroker := q.Metric.Counter || q.Metric.Latency != "" || q.Metric.Name == "waiting"
+	expectsNone := q.Value <= 1 // as in "= 0" and "< 1"
+	dependsOnBroker := q.Metric.Counter || q.Metric.Latency != "" || q.Metric.Name == "waiting" || expectsNone
 	if !g.fillsBrokersInTurn() || g.NotDue == 0 || !dependsOnBroker || !q.HoldsAtZero() {
 		return nil
 	}

@@ -33,6 +33,10 @@ func TestEachRuleWithholdsAPassUntilItsEvidenceHasCome(t *testing.T) {
 			rule: each(aBrokerIsUntried), condition: "failed = 0", tally: fleet.Tally{Connected: 5, NotDue: 5},
 			spec: topology.Clients{Count: 10, ByBroker: true, To: make([]topology.Endpoint, 2)}, evidence: func(g *Group) { g.NotDue = 0 },
 		},
+		"a broker that may admit clients": {
+			rule: each(aBrokerIsUntried), condition: "busy.connected = 0", tally: fleet.Tally{GaveUp: 5, NotDue: 5},
+			spec: topology.Clients{Count: 10, ByBroker: true, To: make([]topology.Endpoint, 2)}, evidence: func(g *Group) { g.NotDue = 0 },
+		},
 		"untried credentials": {
 			rule: each(credentialsAreUntried), condition: "failed = 0", tally: fleet.Tally{Connected: 5}, group: Group{changed: true}, evidence: connects,
 		},
