@@ -46,6 +46,9 @@ func narrowerRules() map[string][]string {
 		"e2e":      {},            // black-box tests
 		"examples": {"scenarios"}, // they show how another module uses brokerlab
 
+		// Suites under go test link this one.
+		"internal/dev/testenv/testbinary": lowest,
+
 		// Programs that embed the broker link these.
 		"kernelcount":                   {"broker", "internal/observe/kernelsource"},
 		"internal/observe/kernel":       slices.Concat(lowest, []string{"bpf"}),
@@ -120,6 +123,7 @@ func TestImportsAgainstTheLayersAreRefused(t *testing.T) {
 		{"netlab", "bpf/sockacct", false},
 		{"bpf/sockacct", "internal/base/wait", false},
 		{"e2e", "broker/admin", false},
+		{"internal/dev/testenv/testbinary", "internal/webui", false},
 		{"cmd/brokerlab", "internal/dev/testenv", false},
 		{"internal/observe/kernel", "internal/observe/target", false},
 	} {
