@@ -49,12 +49,8 @@ func (r *run) connectAdmins(ctx context.Context) error {
 		r.admins[name] = a
 		a.client = fleet.NewPopulation(a.fleet, 0)
 		const retry = 5 * time.Millisecond
-		detour := r.detourTo(a.node)
 		group.Behaviour = fleet.Metadata
 		group.Every = r.plan.KeepAlive(name)
-		if detour != nil { // clients may evict the connection
-			group.Every = plan.QuickKeepAlive
-		}
 		err = a.client.Connect(fleet.Cohort{
 			Group: group, Targets: []fleet.Target{{Name: name, Address: group.Target}}, Reconnect: fleet.Reconnect{Backoff: retry, Max: retry},
 		})
@@ -64,7 +60,7 @@ func (r *run) connectAdmins(ctx context.Context) error {
 		if err == nil {
 			err = r.plan.Implemented.Verify(ctx, a, a.node.Config["node.id"])
 		}
-		a.detour = detour
+		a.detour = r.detourTo(a.node)
 		return err
 	})
 }

@@ -57,19 +57,19 @@ func (p *Plan) spaceHeartbeats(n *topology.Node) {
 	n.Config[sessionKey] = strconv.Itoa(factor * defaultSession)
 }
 
-// QuickKeepAlive is the interval between the runner's requests to a broker that may close its connection. The runner
-// must be back before a client takes its slot.
-const QuickKeepAlive = 250 * time.Millisecond
+// quickKeepAlive is the shortest interval between the runner's requests to a broker.
+const quickKeepAlive = 250 * time.Millisecond
 
-// KeepAlive returns the interval between the requests that keep the runner's connection to a broker open.
+// KeepAlive returns the interval between the requests that keep the runner's connection to a broker from
+// becoming idle, and that show whether it still works.
 func (p *Plan) KeepAlive(broker string) time.Duration {
 	hasShortTimeout := func(s *State) bool {
 		ms, err := strconv.ParseInt(strings.TrimSpace(s.Node(broker).Config("connections.max.idle.ms")), 10, 64)
 		return err == nil && ms < time.Minute.Milliseconds()
 	}
 	if slices.ContainsFunc(p.States(), hasShortTimeout) {
-		return QuickKeepAlive
+		return quickKeepAlive
 	}
 	const longest = 10 * time.Second
-	return min(time.Duration(p.spacing())*QuickKeepAlive, longest)
+	return min(time.Duration(p.spacing())*quickKeepAlive, longest)
 }

@@ -58,11 +58,11 @@ func TestTheRunnerAsksManyBrokersLessOftenUnlessOneMayCloseItsConnection(t *test
 		config, step string
 		want         time.Duration
 	}{
-		"few brokers":          {6, "", "for: 1s", QuickKeepAlive},
-		"many brokers":         {30, "", "for: 1s", 5 * QuickKeepAlive},
-		"a long idle timeout":  {30, "connections.max.idle.ms: 7200000", "for: 1s", 5 * QuickKeepAlive},
-		"a short idle timeout": {30, "connections.max.idle.ms: 1000", "for: 1s", QuickKeepAlive},
-		"a killed broker":      {30, "", "kill: broker2", QuickKeepAlive},
+		"few brokers":          {6, "", "for: 1s", quickKeepAlive},
+		"many brokers":         {30, "", "for: 1s", 5 * quickKeepAlive},
+		"a long idle timeout":  {30, "connections.max.idle.ms: 7200000", "for: 1s", 5 * quickKeepAlive},
+		"a short idle timeout": {30, "connections.max.idle.ms: 1000", "for: 1s", quickKeepAlive},
+		"a killed broker":      {30, "", "kill: broker2", quickKeepAlive},
 	} {
 		if got := planOfBrokers(t, c.brokers, c.config, c.step).KeepAlive("broker1"); got != c.want {
 			t.Errorf("%s: KeepAlive() = %v, want %v", name, got, c.want)
