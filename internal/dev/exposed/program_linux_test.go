@@ -28,7 +28,8 @@ func TestAProgramChecksAConditionWithoutNamingItsTypes(t *testing.T) {
 	var check topology.Check
 	check.Metric.Name = "connected"
 	check.Op = ">="
-	check.Condition.Value = 3
+	threshold := &check.Condition
+	threshold.Value = 3
 	observation := argumentOf(check.Check)
 	observation.Measured = true
 	for _, c := range []struct {

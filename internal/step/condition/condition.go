@@ -46,8 +46,9 @@ const (
 	NoEvidence  Outcome = "no evidence" // the condition holds, but only for an [Observation.Empty]
 )
 
-// Inconclusive is the outcome of a review that found nothing wrong, but could not check everything.
-const Inconclusive Outcome = "inconclusive"
+// Inconclusive is the outcome of a review that found nothing wrong, but could not check everything. No
+// condition has it.
+const Inconclusive = "inconclusive"
 
 // OfReview returns the outcome of a review from the number of its findings and what it could not check.
 func OfReview(failures int, doubts []string) Outcome {

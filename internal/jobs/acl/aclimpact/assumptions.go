@@ -21,25 +21,25 @@ type alternative struct {
 
 // alternatives returns the sides with the other value of each assumed setting, alone and combined. version is that of
 // the side whose release may be assumed.
-func (s Sides) alternatives(version kafkaversion.Version) []alternative {
-	var all []alternative
+func (s Sides) alternatives(version kafkaversion.Version) []*alternative {
+	var all []*alternative
 	if s.Before.AllowEveryoneAssumed() {
-		all = append(all, alternative{
+		all = append(all, &alternative{
 			when: "with " + aclsource.AllowEveryoneKey + "=true", remedy: aclsource.AllowEveryoneRemedy, sides: s.AllowingEveryone(),
 		})
 	}
 	if version.Known || !s.HasCIDR() {
 		return all
 	}
-	earlier := alternative{when: "before Kafka 4.4", remedy: "give the cluster's version with --kafka-version", sides: s.Before44()}
-	var combined []alternative
+	earlier := &alternative{when: "before Kafka 4.4", remedy: "give the cluster's version with --kafka-version", sides: s.Before44()}
+	var combined []*alternative
 	for _, a := range all {
-		combined = append(combined, alternative{
+		combined = append(combined, &alternative{
 			when: earlier.when + " and " + a.when, remedy: earlier.remedy + ", and " + a.remedy,
 			sides: a.sides.Before44(), combined: true,
 		})
 	}
-	return slices.Concat(all, []alternative{earlier}, combined)
+	return slices.Concat(all, []*alternative{earlier}, combined)
 }
 
 // HasCIDR reports whether an ACL of either side has a CIDR host.
