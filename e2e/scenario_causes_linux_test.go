@@ -175,6 +175,21 @@ func TestAFaultAndAnotherCauseAreToldApart(t *testing.T) {
 	}
 }
 
+func TestACauseHasTheConfigOfTheBrokerThatClosedTheConnections(t *testing.T) {
+	t.Parallel()
+	code, r := runScenarios(t, writeFile(t, t.TempDir(), "s.yaml", `name: idle
+brokers: 2
+nodes: {broker2: {kind: broker, config: {connections.max.idle.ms: 2000}}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+clients: {a: {count: 4, from: dc, parallel: 2, order: by-broker}}
+steps: [{connect: a, until: {dropped: 2}, timeout: 2m, assert: {connected: 100%}}]
+`))
+	causes := strings.Join(r.Scenarios[0].Steps[0].Causes, "\n")
+	if code != 1 || !strings.Contains(causes, "connections.max.idle.ms=2000") {
+		t.Errorf("run = exit %d with the causes %q, want exit 1 and the value of broker2", code, causes)
+	}
+}
+
 func TestHarmThatCannotExplainAFailureIsNotItsCause(t *testing.T) {
 	t.Parallel()
 	withSpare := strings.Replace(aliceMayWrite, "nodes: {", "nodes: {spare: {kind: exec, cmd: [sleep, '600']}, ", 1)
