@@ -296,7 +296,7 @@ func (r *run) check(ctx context.Context, kind string, c *topology.Check, clients
 		return r.named[c.Prefix].CheckOutput(kind, c)
 	}
 	observed := r.observeNodes(ctx, c)
-	result := verdict.Judge(kind, c, observed)
+	result := clients.CheckNodes(kind, c, observed)
 	isStopped := func(n *topology.Node) bool { return r.stopped[n.Name] }
 	result.Final = !observed.Measured && slices.ContainsFunc(plan.Selected(r.lab, c), isStopped)
 	return result

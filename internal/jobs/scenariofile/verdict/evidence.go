@@ -105,10 +105,35 @@ func noAttemptHasEnded(q *evaluation, g *Group) *condition.Gap {
 func aBrokerIsUntried(q *evaluation, g *Group) *condition.Gap {
 	expectsNone := q.Value <= 1 // as in "= 0" and "< 1"
 	dependsOnBroker := q.Metric.Counter || q.Metric.Latency != "" || q.Metric.Name == "waiting" || expectsNone
-	if !g.fillsBrokersInTurn() || g.NotDue == 0 || !dependsOnBroker || !q.HoldsAtZero() {
+	if !dependsOnBroker {
+		return nil
+	}
+	return q.untilAllHaveStarted(g)
+}
+
+// untilAllHaveStarted returns the gap of [aBrokerIsUntried] for any condition that holds at 0.
+func (q *evaluation) untilAllHaveStarted(g *Group) *condition.Gap {
+	if !g.fillsBrokersInTurn() || g.NotDue == 0 || !q.HoldsAtZero() {
 		return nil
 	}
 	return q.mayBeHigher(untilTimeout, "group %s fills one broker after another, and %d of its clients have not started", g.Spec.Name, g.NotDue)
+}
+
+// CheckNodes judges a condition on a broker or kernel metric. As in [aBrokerIsUntried], a bound on a broker proves
+// nothing before its clients have started.
+//
+// Example: {connect: apps, for: 1s, assert: {broker3.kernel.served.max: "<= 5"}}, while apps still fills broker1.
+func (all Groups) CheckNodes(kind string, c *topology.Check, o condition.Observation) CheckResult {
+	if !o.Measured || c.Metric.Prefix == condition.SubnetPrefix {
+		return Judge(kind, c, o)
+	}
+	q := evaluation{Check: c, observed: &o}
+	for _, g := range all {
+		if gap := q.untilAllHaveStarted(g); gap != nil {
+			o.Gaps = append(o.Gaps, *gap)
+		}
+	}
+	return Judge(kind, c, o)
 }
 
 const noNewConnection = "no client of group %s has connected since the change: connect it again, or check dropped for its open connections"

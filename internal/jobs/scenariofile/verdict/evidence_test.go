@@ -112,3 +112,27 @@ func TestEachRuleWithholdsAPassUntilItsEvidenceHasCome(t *testing.T) {
 		}
 	}
 }
+
+func TestABoundOnABrokerWaitsForTheClientsThatFillBrokersInTurn(t *testing.T) {
+	for name, c := range map[string]struct {
+		condition string
+		byBroker  bool
+		notDue    int
+		observed  float64
+		want      Outcome
+	}{
+		"clients have not started": {"kernel.served.max <= 5", true, 20, 0, Inconclusive},
+		"all have started":         {"kernel.served.max <= 5", true, 0, 5, Passed},
+		"the bound is exceeded":    {"broker.connections <= 5", true, 20, 6, Failed},
+		"a lower bound":            {"broker.connections >= 5", true, 20, 6, Passed},
+		"the default order":        {"kernel.served.max <= 5", false, 20, 5, Passed},
+	} {
+		g := groupOf("apps", &fleet.Tally{Started: true, NotDue: c.notDue})
+		g.Spec.ByBroker = c.byBroker
+		g.Spec.To = make([]topology.Endpoint, 3)
+		got := Groups{g}.CheckNodes("assert", parseCheck(t, c.condition), condition.Exactly(c.observed, ""))
+		if got.Outcome != c.want {
+			t.Errorf("%s: %s = %+v, want %s", name, c.condition, got, c.want)
+		}
+	}
+}
