@@ -57,7 +57,11 @@ func (r *run) closeFindings(key, reason string, canHit func(*verdict.Group) bool
 	if len(harmed) == 0 || r.closes.counts[reason] == 0 {
 		return nil
 	}
-	f := r.configFinding(r.closes.brokers[reason][0], key, "lost connections to", harmed)
+	broker := harmed[0].Spec.Broker
+	if closing := r.closes.brokers[reason]; !slices.Contains(closing, broker) {
+		broker = slices.Min(closing)
+	}
+	f := r.configFinding(broker, key, "lost connections to", harmed)
 	f.isCertain = reason != "idle" // a lack of CPU time can make a connection idle
 	drops := 0
 	for _, g := range harmed {

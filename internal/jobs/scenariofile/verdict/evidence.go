@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -124,7 +125,8 @@ func (q *evaluation) untilAllHaveStarted(g *Group) *condition.Gap {
 //
 // Example: {connect: apps, for: 1s, assert: {broker3.kernel.served.max: "<= 5"}}, while apps still fills broker1.
 func (all Groups) CheckNodes(kind string, c *topology.Check, o condition.Observation) CheckResult {
-	if !o.Measured || c.Metric.Prefix == condition.SubnetPrefix {
+	boundsABroker := c.Metric.Prefix != condition.SubnetPrefix && c.Metric.Name != plan.MismatchesMetric
+	if !o.Measured || !boundsABroker {
 		return Judge(kind, c, o)
 	}
 	q := evaluation{Check: c, observed: &o}

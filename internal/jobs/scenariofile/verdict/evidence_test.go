@@ -125,6 +125,7 @@ func TestABoundOnABrokerWaitsForTheClientsThatFillBrokersInTurn(t *testing.T) {
 		"all have started":         {"kernel.served.max <= 5", true, 0, 5, Passed},
 		"the bound is exceeded":    {"broker.connections <= 5", true, 20, 6, Failed},
 		"a lower bound":            {"broker.connections >= 5", true, 20, 6, Passed},
+		"a comparison":             {"mismatches = 0", true, 20, 0, Passed},
 		"the default order":        {"kernel.served.max <= 5", false, 20, 5, Passed},
 	} {
 		g := groupOf("apps", &fleet.Tally{Started: true, NotDue: c.notDue})
