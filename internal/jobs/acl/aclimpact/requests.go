@@ -57,7 +57,7 @@ type logCheck struct {
 // for [audit.Diff].
 func (s Sides) CheckLog(t *acltraffic.Traffic, progress func(done, of int)) *LogResult {
 	c := s.checkRequests(t)
-	if !s.Before.Version.Known && acl.CountCIDR(s.Before.ACLs)+acl.CountCIDR(s.After.ACLs) > 0 {
+	if !s.Before.Version.Known && s.HasCIDR() {
 		c.Notes = append(c.Notes, "Kafka 4.4 is assumed (set --kafka-version): CIDR hosts match nobody before 4.4.")
 		if earlier := s.Before44().checkRequests(t); len(c.Unproven) == 0 && earlier.Denied+len(earlier.Unproven) > 0 {
 			c.Unproven = append(c.Unproven, "before Kafka 4.4, requests may be denied: give the cluster's version with --kafka-version")

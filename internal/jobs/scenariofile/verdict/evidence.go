@@ -105,7 +105,8 @@ func noAttemptHasEnded(q *evaluation, g *Group) *condition.Gap {
 // Example: {connect: apps, for: 5s, assert: {refused: 0}} with rate: 100. Only the third broker refuses clients.
 func aBrokerIsUntried(q *evaluation, g *Group) *condition.Gap {
 	expectsNone := q.Value <= 1 // as in "= 0" and "< 1"
-	dependsOnBroker := q.Metric.Counter || q.Metric.Latency != "" || q.Metric.Name == "waiting" || expectsNone
+	coversTheStep := q.Metric.Counter || q.Metric.Latency != ""
+	dependsOnBroker := coversTheStep || q.Metric.Name == "waiting" || expectsNone
 	if !dependsOnBroker {
 		return nil
 	}
