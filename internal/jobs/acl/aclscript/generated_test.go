@@ -24,12 +24,12 @@ func TestGeneratedScriptsGiveTheACLsOfBashOrARefusal(t *testing.T) {
 }
 
 func TestLongGeneratedScriptsGiveTheACLsOfBashOrARefusal(t *testing.T) {
-	testenv.Long(t, "it compares 10,000 scripts with bash")
+	testenv.Long(t, "it compares 2,000 scripts with bash, and make soak 10,000")
 	first, err := strconv.ParseUint(cmp.Or(os.Getenv("BROKERLAB_SEED"), strconv.FormatUint(*firstSeed, 10)), 10, 63)
 	if err != nil {
 		t.Fatalf("BROKERLAB_SEED: %v", err)
 	}
-	compareGenerated(t, first, 10_000)
+	compareGenerated(t, first, 2000)
 }
 
 func compareGenerated(t *testing.T, first, count uint64) {
