@@ -89,7 +89,7 @@ func startContainedKafka(t *testing.T, mebibytes int, jvmOptions string) *contai
 	server := writeFile(t, dir, "server.properties",
 		fmt.Sprintf(containedKafkaConfig, address, controller, dir, pki.Server)+trust)
 	client := writeFile(t, dir, "client.properties", "security.protocol=SSL\n"+trust)
-	inCgroup := append([]string{"sh"}, cgroup.shellArgs()...)
+	inCgroup := append(withDefaultJVMs("sh"), cgroup.shellArgs()...)
 	pid, _ := kafka.Start(t, server, strings.Fields("-Dlog4j2.level=INFO "+jvmOptions), inCgroup...)
 	return &containedKafka{
 		cgroup: cgroup, pid: strconv.Itoa(pid),

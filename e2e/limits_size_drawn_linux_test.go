@@ -103,10 +103,11 @@ func (c *sizeCase) size(t *testing.T) (missed bool) {
 		"--record-size", strconv.Itoa(c.recordKiB) + "KiB",
 	}
 	environment := c.environment(t)
+	var variables []string
 	for key, value := range environment {
-		t.Setenv(key, value)
+		variables = append(variables, key+"="+value)
 	}
-	status := decodeRun(t, &z, args...)
+	status := decodeRunWith(t, variables, &z, args...)
 	t.Logf("%v: exit %d, idle heap %d, ceiling %d, limited by %q, configs %v, verification %+v %s",
 		c, status, z.Base.HeapBytes, z.Ceiling, z.LimitedBy, z.Configs, z.Verification, z.NoProposal)
 	if z.Proposal == 0 && status == 2 {
@@ -127,10 +128,7 @@ func (c *sizeCase) size(t *testing.T) (missed bool) {
 // allows have a backlog. Idle clients take the other connections. It does not rely on --verify.
 func (c *sizeCase) runJavaProducers(t *testing.T, environment map[string]string, z *sizeResult) {
 	t.Helper()
-	needKafka(t, "4.4.0") // for the client library
-	for key := range environment {
-		t.Setenv(key, "") // they are for the broker only
-	}
+	needKafka(t, "4.4.0")    // for the client library
 	const connectionsPer = 2 // to the bootstrap server and to the leader
 	applications := min(z.BackloggedProducers, (z.Proposal-1)/connectionsPer)
 	if applications == 0 {
@@ -179,20 +177,35 @@ func quotedYAMLMap(entries map[string]string) string {
 
 // The test takes BROKERLAB_SIZES cases, from the seed BROKERLAB_SIZES_SEED on. make test-long records each subtest.
 //
-//nolint:paralleltest // each case loads the CPUs, and sets variables for its JVM
+//nolint:paralleltest // two cases at once fill the CPUs for minutes
 func TestKafkaStaysUpUnderTheProposalForDrawnBrokers(t *testing.T) {
 	if os.Getenv("BROKERLAB_SIZES") == "" {
 		kit.Long(t, "it sizes and fills Apache Kafka for minutes in each case")
 	}
 	seeds, isSample := sizeSeeds.seeds(t)
-	var misses []uint64
-	for _, seed := range seeds {
+	missed := make([]bool, len(seeds))
+	for i, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			if c := drawSizeCase(seed); c.size(t) {
-				misses = append(misses, seed)
+			t.Parallel()
+			holdJVMSlot(t)
+			c := drawSizeCase(seed)
+			missed[i] = c.size(t)
+			if missed[i] {
 				t.Skip("it got no proposal") // so it has no record, and counts again in a resumed run
 			}
 		})
+	}
+	t.Cleanup(func() { checkMisses(t, seeds, missed, isSample) }) // after the subtests
+}
+
+// checkMisses fails t if too many seeds got no proposal.
+func checkMisses(t *testing.T, seeds []uint64, missed []bool, isSample bool) {
+	t.Helper()
+	var misses []uint64
+	for i, seed := range seeds {
+		if missed[i] {
+			misses = append(misses, seed)
+		}
 	}
 	t.Logf("%d of %d cases got no proposal although their broker started: seeds %v", len(misses), len(seeds), misses)
 	allowed := max(len(seeds), sizeFullSeeds) * sizeMissPercent / 100
@@ -204,9 +217,10 @@ func TestKafkaStaysUpUnderTheProposalForDrawnBrokers(t *testing.T) {
 	}
 }
 
-//nolint:paralleltest // thousands of producers load the CPUs
 func TestThreeTimesTheProposalFillsTheHeap(t *testing.T) {
 	kit.Long(t, "it fills the heap of Apache Kafka with thousands of producers")
+	t.Parallel()
+	holdJVMSlot(t)
 	needKafka(t, "4.4.0")
 	z := runLimitsSize(t, 0, "--target", "kafka", "--heap", "512m", "--settle", "1ms")
 	file := writeFile(t, t.TempDir(), "triple.yaml", fmt.Sprintf(`name: triple

@@ -66,9 +66,16 @@ func (z *sizeResult) checkVerified(t *testing.T, phases int) {
 // decodeRun runs a command that may take minutes, decodes its JSON, and returns its exit status.
 func decodeRun(t *testing.T, document any, args ...string) int {
 	t.Helper()
+	return decodeRunWith(t, nil, document, args...)
+}
+
+// decodeRunWith is like decodeRun, with more environment variables in the form NAME=VALUE.
+func decodeRunWith(t *testing.T, env []string, document any, args ...string) int {
+	t.Helper()
 	needRoot(t)
 	var stderr strings.Builder
-	cmd := exec.CommandContext(t.Context(), binaryPath(t), append(args, "--format", "json")...)
+	line := withDefaultJVMs(slices.Concat(env, []string{binaryPath(t)}, args, []string{"--format", "json"})...)
+	cmd := exec.CommandContext(t.Context(), line[0], line[1:]...)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited {
@@ -85,8 +92,14 @@ func decodeRun(t *testing.T, document any, args ...string) int {
 // wantStatus.
 func runLimitsSize(t *testing.T, wantStatus int, args ...string) sizeResult {
 	t.Helper()
+	return runLimitsSizeWith(t, nil, wantStatus, args...)
+}
+
+// runLimitsSizeWith is like runLimitsSize, with more environment variables.
+func runLimitsSizeWith(t *testing.T, env []string, wantStatus int, args ...string) sizeResult {
+	t.Helper()
 	var result sizeResult
-	if status := decodeRun(t, &result, append([]string{"limits", "size"}, args...)...); status != wantStatus {
+	if status := decodeRunWith(t, env, &result, append([]string{"limits", "size"}, args...)...); status != wantStatus {
 		t.Fatalf("limits size %s = exit %d, want %d: %+v", args, status, wantStatus, result)
 	}
 	return result
@@ -146,9 +159,10 @@ func TestASmallHeapHoldsItsProposal(t *testing.T) {
 	verifySmallHeap(t, "--reserve", "0.6")
 }
 
-//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestASmallHeapHoldsItsProposalAndFillsWhereItWasPredicted(t *testing.T) {
 	kit.Long(t, "it loads Apache Kafka with thousands of clients, and then fills its heap")
+	t.Parallel()
+	holdJVMSlot(t)
 	z := verifySmallHeap(t)
 	checkCeiling(t, &z, fillHeap(t, z.Ceiling, smallHeap()...))
 }
@@ -185,9 +199,9 @@ func verifySmallHeap(t *testing.T, flags ...string) sizeResult {
 	return z
 }
 
-// alterProposal makes the lab's Kafka run a shell command at each start that has the proposal. The command finds the
-// broker's configuration in $properties, and the JVM's arguments in $@.
-func alterProposal(t *testing.T, command string) {
+// alterProposal returns the variables that make the lab's Kafka run a shell command at each start that has the
+// proposal. The command finds the broker's configuration in $properties, and the JVM's arguments in $@.
+func alterProposal(t *testing.T, command string) []string {
 	t.Helper()
 	java, _ := exec.LookPath("java")
 	home := t.TempDir()
@@ -202,14 +216,13 @@ exec `+java+` "$@"
 	if err := os.Chmod(script, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("JAVA_HOME", home)
+	return []string{"JAVA_HOME=" + home}
 }
 
 // The broker is verified with less memory than it was sized for.
-//
-//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestAVerificationFailsABrokerThatOnlyIdleClientsFit(t *testing.T) {
 	kit.Long(t, "it fills the heap and the direct memory of Apache Kafka")
+	t.Parallel()
 	needKafka(t, "4.4.0")
 	for name, c := range map[string]struct {
 		change, heap, recordSize string
@@ -219,9 +232,10 @@ func TestAVerificationFailsABrokerThatOnlyIdleClientsFit(t *testing.T) {
 		"consumers fill direct memory": {`set -- -XX:MaxDirectMemorySize=24m "$@"`, "256m", "1KiB", 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			alterProposal(t, c.change)
-			z := runLimitsSize(t, 1, "--target", "kafka", "--heap", c.heap, "--reserve", "0.15", "--settle", "1ms",
-				"--verify", "--record-size", c.recordSize)
+			t.Parallel()
+			holdJVMSlot(t)
+			z := runLimitsSizeWith(t, alterProposal(t, c.change), 1, "--target", "kafka", "--heap", c.heap,
+				"--reserve", "0.15", "--settle", "1ms", "--verify", "--record-size", c.recordSize)
 			v := z.Verification
 			t.Logf("limit of %d: %+v", z.Proposal, v)
 			outOfMemory := v.Outcome == "failed" && strings.Contains(v.Text, "out of memory")
@@ -232,9 +246,10 @@ func TestAVerificationFailsABrokerThatOnlyIdleClientsFit(t *testing.T) {
 	}
 }
 
-//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestAVerificationDoesNotPassAPoolThatStallsLargeUploads(t *testing.T) {
 	kit.Long(t, "it waits until Apache Kafka has stalled")
+	t.Parallel()
+	holdJVMSlot(t)
 	needKafka(t, "4.4.0")
 	var z sizeResult
 	args := strings.Fields("limits size --target kafka --heap 384m --settle 1ms --verify --record-size 900KiB " +
@@ -250,22 +265,25 @@ func TestAVerificationDoesNotPassAPoolThatStallsLargeUploads(t *testing.T) {
 	}
 }
 
-// It is serial, because it loads Kafka with hundreds of clients.
 func TestTheHeapOfZGCDoesNotCountTwiceInTheProcess(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
+	t.Parallel()
+	holdJVMSlot(t)
 	needKafka(t, "4.4.0")
-	t.Setenv("KAFKA_JVM_PERFORMANCE_OPTS", "-XX:+UseZGC")
-	z := runLimitsSize(t, 0, "--target", "kafka", "--heap", "320m", "--memory", "768MiB", "--settle", "1ms", "--verify")
+	zgc := []string{"KAFKA_JVM_PERFORMANCE_OPTS=-XX:+UseZGC"}
+	z := runLimitsSizeWith(t, zgc, 0, "--target", "kafka", "--heap", "320m", "--memory", "768MiB", "--settle", "1ms", "--verify")
 	z.checkVerified(t, 4)
 }
 
-//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestHeapsFillWhereTheyWerePredicted(t *testing.T) {
 	kit.Long(t, "it fills five heaps of Apache Kafka")
+	t.Parallel()
 	for _, c := range [][3]string{
 		{"4.4.0", "256m", "SSL"}, {"4.4.0", "512m", "SSL"}, {"4.4.0", "1g", "SSL"}, {"4.4.0", "512m", "SASL_SSL"}, {"3.9.1", "512m", "SSL"},
 	} {
 		t.Run(strings.Join(c[:], "-"), func(t *testing.T) {
+			t.Parallel()
+			holdJVMSlot(t)
 			needKafka(t, c[0])
 			target := []string{"--target", "kafka:" + c[0], "--heap", c[1], "--listener", c[2]}
 			start := time.Now()
@@ -284,15 +302,17 @@ func TestHeapsFillWhereTheyWerePredicted(t *testing.T) {
 	}
 }
 
-//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestAProposalHoldsUnderTwiceTheClientsAndARestart(t *testing.T) {
 	kit.Long(t, "it restarts brokers under thousands of clients")
+	t.Parallel()
 	needKafka(t, "4.4.0")
 	for target, phases := range map[string]int{
 		"brokerlab --memory 96MiB": 2, "kafka --heap 256m": 4, "kafka --heap 512m": 4,
 		"kafka --heap 512m --record-size 900KiB": 4,
 	} {
 		t.Run(target, func(t *testing.T) {
+			t.Parallel()
+			holdJVMSlot(t)
 			z := runLimitsSize(t, 0, strings.Fields("--verify --target "+target)...)
 			z.checkVerified(t, phases)
 		})

@@ -47,13 +47,21 @@ func setParallelism() error {
 }
 
 // setSharedEnvironment sets the variables that all tests need, because a parallel test cannot call t.Setenv. Runs do
-// not wait for the run lock, and real librdkafka groups default to the Python of make client-libraries.
+// not wait for the run lock, and real librdkafka groups default to the Python of make client-libraries. JVMs leave out
+// their optimizing compiler, which takes much of the CPU time of one that runs for a minute.
 func setSharedEnvironment() error {
 	python, err := filepath.Abs(cmp.Or(os.Getenv("BROKERLAB_PYTHON"), "../build/clients/venv/bin/python"))
 	if err != nil {
 		return err
 	}
-	return errors.Join(os.Setenv("BROKERLAB_PYTHON", python), os.Setenv("BROKERLAB_WAIT", "no"))
+	return errors.Join(os.Setenv("BROKERLAB_PYTHON", python), os.Setenv("BROKERLAB_WAIT", "no"),
+		os.Setenv("JAVA_TOOL_OPTIONS", "-XX:TieredStopAtLevel=1"))
+}
+
+// withDefaultJVMs returns a command line in which JVMs have their optimizing compiler, as in production. It is for
+// tests that depend on a JVM's speed or memory. The arguments may start with variables, as NAME=VALUE.
+func withDefaultJVMs(args ...string) []string {
+	return append([]string{"env", "-u", "JAVA_TOOL_OPTIONS"}, args...)
 }
 
 // ownRunLock returns the variables that give runs a lock of their own, for which they wait. The lock is in TMPDIR.
