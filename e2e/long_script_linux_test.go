@@ -45,6 +45,14 @@ func act(t *testing.T, name string) {
 		os.WriteFile(os.Getenv("BROKERLAB_BINARY"), nil, 0o600)
 	case strings.Contains(actions, "ignore "+name):
 		t.Skip("not today")
+	case strings.Contains(actions, "meet "+name): // until another test with this name has started
+		for end := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Millisecond) {
+			if names, _ := os.ReadFile(os.Getenv("LOG")); strings.Count(string(names), name) == 2 {
+				break
+			} else if time.Now().After(end) {
+				t.Fatal("it ran alone")
+			}
+		}
 	case strings.Contains(actions, "interrupt "+name): // as Ctrl-C does, once a seed has its record
 		for seeds := []string{}; len(seeds) == 0; time.Sleep(time.Millisecond) {
 			seeds, _ = filepath.Glob("../build/test-long/passed/*/seed*")
@@ -187,6 +195,20 @@ func TestTheLongTierGoesOnAfterAFailureAndRecordsOnlyPasses(t *testing.T) {
 	r.expect(1, "broker", "./broker", "ACTIONS=fail broker")
 	r.expect(1, "broker", "ACTIONS=leak") // the test passes, and then its package fails
 	r.expect(0, "broker")
+}
+
+func TestTheLongTierRunsWaitingPackagesSideBySideAndRecordsEach(t *testing.T) {
+	t.Parallel()
+	r := newLongRepository(t)
+	r.write("netlab/helper_test.go", sampleHelper)
+	const failsIfAsked = `func TestLong(t *testing.T) {
+		act(t, "broker")
+		if os.Getenv("NETLAB") == "fail" { t.Fail() }
+	}`
+	r.commitText("netlab/a_test.go", sampleHeader+"import \"os\"\n"+failsIfAsked)
+	r.expect(1, "broker "+allLongParts, "ACTIONS=meet broker", "NETLAB=fail")
+	r.expect(0, "broker") // only that of netlab
+	r.expect(0, "")
 }
 
 func TestTheLongTierKeepsItsPassesOnlyAcrossAChangeOfDocs(t *testing.T) {

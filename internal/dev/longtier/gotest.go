@@ -18,6 +18,7 @@ func (r *runner) testCommand(ctx context.Context, p *part) *exec.Cmd {
 	first := p.checks[0]
 	args := []string{
 		"env", longVariable + "=1", seedVariable + "=" + r.seed,
+		"BROKERLAB_WAIT=no", // suites would wait for those beside them
 		goProgram(), "test", "-json", "-count=1", "-timeout=6h", first.pkg,
 	}
 	var names, seeds []string
@@ -61,7 +62,9 @@ func (r *runner) runTests(ctx context.Context, p *part) (*exec.Cmd, error) {
 	}
 	defer file.Close() //nolint:errcheck // each write is checked
 	seeds := recordedSeeds(p.checks[0])
+	r.mu.Lock()
 	r.eventFiles = append(append(r.eventFiles, seeds...), name)
+	r.mu.Unlock()
 	w, err := newWatcher(r, p, seeds)
 	if err != nil {
 		return nil, err

@@ -13,17 +13,37 @@ type part struct {
 	wall, cpu time.Duration // cpu lacks the processes that nobody waited for, such as the nodes of `lab up`
 }
 
-// plan puts the checks that have no outcome into parts. Those that failed in their last run come first, and sizing
-// comes last.
-func plan(checks []*check) []*part {
+// A batch is the parts that may run side by side, partsAtOnce at a time. Nothing else runs beside a batch.
+type batch []*part
+
+// partsAtOnce exceeds the cores of a small machine, because these parts mostly wait.
+const partsAtOnce = 3
+
+// sideBySide returns the packages whose long tests pass on busy CPUs, the slowest first. Every other part runs alone.
+func sideBySide() []string {
+	return []string{
+		"./e2e/clients", "./scenarios/reproduce", "./cmd/brokerlab/internal/command", "./scenarios/cluster",
+		"./internal/kafka/kafkaagent", "./scenarios/internal/authorization", "./broker", "./netlab", "./e2e/storage",
+		"./internal/jobs/acl/aclscript", "./internal/jobs/scenariofile/realapp", "./scenarios/runner",
+		"./scenarios/fleet/crew", "./internal/jobs/acl/aclsource", "./broker/internal/engine",
+		"./scenarios/configpush", "./internal/observe/kafkalog",
+	}
+}
+
+// plan puts the checks that have no outcome into parts, and those into batches. The checks that failed in their last
+// run come first, then the packages that run side by side, and sizing comes last.
+func plan(checks []*check) []batch {
+	shared := sideBySide()
 	rank := func(c *check) int {
 		switch {
 		case exists(failureOf(c)):
 			return -1
+		case slices.Contains(shared, c.pkg):
+			return slices.Index(shared, c.pkg)
 		case c.name == sizingTest:
-			return 1
+			return len(shared) + 1
 		}
-		return 0
+		return len(shared)
 	}
 	due := slices.DeleteFunc(slices.Clone(checks), func(c *check) bool { return c.outcome != notRun })
 	slices.SortStableFunc(due, func(a, b *check) int { return cmp.Compare(rank(a), rank(b)) })
@@ -40,7 +60,15 @@ func plan(checks []*check) []*part {
 		}
 		parts[i].checks = append(parts[i].checks, c)
 	}
-	return parts
+	var batches []batch
+	for i, p := range parts {
+		joinsLast := i > 0 && slices.Contains(shared, p.name) && slices.Contains(shared, parts[i-1].name)
+		if !joinsLast {
+			batches = append(batches, nil)
+		}
+		batches[len(batches)-1] = append(batches[len(batches)-1], p)
+	}
+	return batches
 }
 
 func (p *part) outcome() outcome {

@@ -58,12 +58,12 @@ func (r *runner) report(ctx context.Context, checks []*check, parts []*part) int
 func (r *runner) printTimes(parts []*part) {
 	table := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "\npart\tresult\twall\tCPU")
-	var wall, cpu time.Duration
+	var cpu time.Duration
 	for _, p := range parts {
 		fmt.Fprintf(table, "%s\t%v\t%v\t%v\n", p.name, p.outcome(), p.wall.Round(time.Second), p.cpu.Round(time.Second))
-		wall += p.wall
 		cpu += p.cpu
 	}
+	wall := time.Since(r.begun) // parts overlap
 	fmt.Fprintf(table, "total\t\t%v\t%v\n\n", wall.Round(time.Second), cpu.Round(time.Second))
 	_ = table.Flush() // there is nobody to tell
 }

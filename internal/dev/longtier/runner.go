@@ -8,24 +8,32 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // seedVariable holds the first seed of the generated tests that take new seeds.
 const seedVariable = "BROKERLAB_SEED"
 
-// A runner runs the parts one after another, and records their passes.
+// A runner runs the batches one after another, and records their passes.
 type runner struct {
 	out                 io.Writer
 	asRoot, testsummary string // paths of programs
 	named               bool   // the command line has named the packages
 
 	start      snapshot // when the run began
-	partStart  snapshot // when the present part began
+	batchStart snapshot // when the present batch began
 	seed       string
-	unrecorded []pass   // of the present part
-	eventFiles []string // for the summary
+	begun      time.Time
+
+	mu         sync.Mutex // guards out, the files in build/test-long and the fields below, while a batch runs
+	unrecorded []pass     // of the present batch
+	eventFiles []string   // for the summary
+	started    int        // parts
 }
 
 // A pass is a check that has passed, with the events of its tests.
@@ -42,13 +50,14 @@ func (r *runner) run(ctx context.Context, checks []*check) (int, error) {
 	if err := r.prepare(ctx, checks); err != nil {
 		return 0, err
 	}
-	parts := plan(checks)
-	for i, p := range parts {
+	r.begun = time.Now()
+	batches := plan(checks)
+	parts := slices.Concat(batches...)
+	for _, b := range batches {
 		if ctx.Err() != nil {
 			break
 		}
-		fmt.Fprintf(r.out, "test-long: %s (%d of %d)\n", p.name, i+1, len(parts))
-		if err := r.runPart(ctx, p); err != nil {
+		if err := r.runBatch(ctx, b, len(parts)); err != nil {
 			return 0, err
 		}
 	}
@@ -86,9 +95,41 @@ func (r *runner) prepare(ctx context.Context, checks []*check) error {
 	return err
 }
 
+// runBatch runs the parts of a batch, and records their passes. allParts is the number of parts in the whole run.
+func (r *runner) runBatch(ctx context.Context, b batch, allParts int) error {
+	r.batchStart = takeSnapshot(ctx)
+	var running errgroup.Group
+	running.SetLimit(partsAtOnce)
+	for _, p := range b {
+		running.Go(func() error {
+			if ctx.Err() != nil {
+				return nil //nolint:nilerr // run reports the interrupt
+			}
+			r.mu.Lock()
+			r.started++
+			fmt.Fprintf(r.out, "test-long: %s (%d of %d)\n", p.name, r.started, allParts)
+			r.mu.Unlock()
+			return r.runPart(ctx, p)
+		})
+	}
+	if err := running.Wait(); err != nil {
+		return err
+	}
+	err := r.recordPasses(ctx)
+	for _, late := range r.unrecorded {
+		late.check.markIncomplete("the work tree or the binary changed during the run")
+	}
+	r.unrecorded = nil
+	for _, p := range b {
+		for _, c := range p.checks {
+			err = errors.Join(err, noteFailure(c, r.seed))
+		}
+	}
+	return err
+}
+
 func (r *runner) runPart(ctx context.Context, p *part) error {
 	begun := time.Now()
-	r.partStart = takeSnapshot(ctx)
 	var cmd *exec.Cmd
 	var err error
 	if c := p.checks[0]; c.pkg == "" {
@@ -100,18 +141,10 @@ func (r *runner) runPart(ctx context.Context, p *part) error {
 	if state := cmd.ProcessState; state != nil {
 		p.cpu = state.UserTime() + state.SystemTime()
 	}
-	err = r.recordPasses(ctx)
-	for _, late := range r.unrecorded {
-		late.check.markIncomplete("the work tree or the binary changed during the run")
-	}
-	r.unrecorded = nil
-	for _, c := range p.checks {
-		err = errors.Join(err, noteFailure(c, r.seed))
-	}
-	return err
+	return nil
 }
 
-// runTarget runs a make target, and returns its command.
+// runTarget runs a make target, which is alone in its batch, and returns its command.
 func (r *runner) runTarget(ctx context.Context, c *check) *exec.Cmd {
 	cmd := makeCommand(ctx, c.name)
 	cmd.Stdout = r.out
@@ -137,7 +170,7 @@ func (r *runner) recordPasses(ctx context.Context) error {
 	for _, p := range passes {
 		switch {
 		case p.check.outcome != passed: // its package has failed since
-		case r.start.sameFor(p.check, r.partStart) && r.start.sameFor(p.check, now):
+		case r.start.sameFor(p.check, r.batchStart) && r.start.sameFor(p.check, now):
 			err = errors.Join(err, writeFile(p.check.record, p.events))
 		default:
 			r.unrecorded = append(r.unrecorded, p)

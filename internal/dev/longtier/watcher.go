@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -47,6 +48,8 @@ func newWatcher(r *runner, p *part, seeds []string) (*watcher, error) {
 }
 
 func (w *watcher) handle(ctx context.Context, line []byte) error {
+	w.runner.mu.Lock()
+	defer w.runner.mu.Unlock()
 	var e event
 	if err := json.Unmarshal(line, &e); err != nil {
 		return fmt.Errorf("read the event %q: %w", line, err)
@@ -99,7 +102,7 @@ func (w *watcher) show(e event, isEnd, listed bool) {
 	var progress string
 	if w.part.checks[0].name != "" && !strings.Contains(e.Test, "/") {
 		w.ended++
-		progress = fmt.Sprintf(", %d of %d", w.ended, len(w.part.checks))
+		progress = fmt.Sprintf(", %d of %d in %s", w.ended, len(w.part.checks), path.Base(w.part.name))
 	}
 	elapsed := e.Time.Sub(w.begun[e.Test]).Round(time.Second)
 	fmt.Fprintf(w.runner.out, "  %s %s (%v%s)\n", e.Action, e.Test, elapsed, progress)
@@ -132,6 +135,8 @@ func (w *watcher) judge(ctx context.Context, c *check) error {
 
 // finish decides the remaining outcomes when go test has exited.
 func (w *watcher) finish(succeeded bool) error {
+	w.runner.mu.Lock()
+	defer w.runner.mu.Unlock()
 	for _, test := range slices.Sorted(maps.Keys(w.output)) { // a crash or a timeout has stopped these
 		fmt.Fprint(w.runner.out, strings.Join(w.output[test], ""))
 	}
