@@ -155,10 +155,11 @@ scenarios: build client-libraries ## the scenario suites, each against real brok
 peers: build ## the same cases on Apache Kafka, compared, then real clients against the broker (root)
 	@scripts/as-root.sh --or-skip "make peers" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e/clients ./e2e/fidelity
 
+# Without -run, e2e skips the tests that need an idle machine.
 e2e: build client-libraries ## black-box tests of the binary, the guides and the examples, with kcat (root)
 	@$(FEWER_GCS) scripts/tool.sh nfpm >/dev/null
 	@scripts/as-root.sh --or-skip "make e2e" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
-		scripts/gotest.sh $(SERIAL) -timeout 30m $(if $(SKIP_JOBS),-skip '$(JOB_TESTS)') -- ./e2e ./e2e/storage ./e2e/internal/...
+		scripts/gotest.sh $(SERIAL) -timeout 30m -run . $(if $(SKIP_JOBS),-skip '$(JOB_TESTS)') -- ./e2e ./e2e/storage ./e2e/internal/...
 
 clients: build kafka ## run every client over every protocol and address family; writes docs/clients.md (10 minutes)
 	BROKERLAB_BINARY="$(CURDIR)/$(BIN)" $(GO) test -count=1 -timeout 60m -v ./e2e/clients -matrix -update

@@ -10,6 +10,7 @@ import (
 
 //nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestABenchStopsBeforeABrokerRunsOutOfDescriptors(t *testing.T) {
+	needIdleMachine(t)
 	for _, kind := range []string{"broker", "kafka"} {
 		t.Run(kind, func(t *testing.T) {
 			if kind == "kafka" {

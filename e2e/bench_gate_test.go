@@ -12,6 +12,7 @@ import (
 
 //nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestAGatedBenchChecksALiveRunAndThenItsSavedResult(t *testing.T) {
+	needIdleMachine(t)
 	needRoot(t)
 	dir := t.TempDir()
 	saved, junit := filepath.Join(dir, "run.json"), filepath.Join(dir, "junit.xml")

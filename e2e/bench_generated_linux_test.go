@@ -36,6 +36,7 @@ var (
 //
 //nolint:paralleltest // verdicts are undetermined on busy CPUs
 func TestGeneratedBenchmarksNameTheLimitThatBinds(t *testing.T) {
+	needIdleMachine(t)
 	needRoot(t)
 	seeds, isSample := benchSeeds.seeds(t)
 	allowed := len(seeds) / benchUndeterminedPer

@@ -57,6 +57,7 @@ func onBothBrokers(t *testing.T, test func(t *testing.T, kind string)) {
 
 //nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestABenchDoesNotMistakeLatencyForALimit(t *testing.T) {
+	needIdleMachine(t)
 	onBothBrokers(t, func(t *testing.T, kind string) {
 		t.Helper()
 		l := upBenchLabFromText(t, kind, t.TempDir(), fmt.Sprintf(`nodes: {broker: {kind: %s, config: {node.id: 1, quota.window.num: 3}}}
@@ -93,6 +94,7 @@ listen small
 
 //nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestABenchMeasuresABrokerThroughALoadBalancer(t *testing.T) {
+	needIdleMachine(t)
 	needProgram(t, "haproxy")
 	onBothBrokers(t, func(t *testing.T, kind string) {
 		t.Helper()

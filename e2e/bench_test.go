@@ -85,6 +85,7 @@ func expectNoBenchLab(t *testing.T, pid int) {
 
 //nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestABenchCreatesAndRemovesItsOwnLab(t *testing.T) {
+	needIdleMachine(t)
 	needRoot(t)
 	dir := t.TempDir()
 	p := runLong(t, "bench", "connections", "--target", "broker", "--config", "max.connections=20", "--listener", "SSL", "--steps", "10,50",

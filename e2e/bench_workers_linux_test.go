@@ -102,6 +102,7 @@ func (b *workerBench) run(t *testing.T, status int, meanwhile func(), args ...st
 
 //nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestABenchWithWorkersNamesTheLimitAndChecksRequests(t *testing.T) {
+	needIdleMachine(t)
 	b := startWorkerBench(t, "max.connections=300")
 	r := b.run(t, 0, nil, "--steps", "100,360", "--timeout", "4s", "--behaviour", "metadata", "--every", "2s",
 		"--assert", "limit=max.connections", "--assert", "connected=300", "--report", filepath.Join(t.TempDir(), "run.html"))

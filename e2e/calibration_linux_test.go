@@ -175,6 +175,7 @@ func (s *situation) calibrate(t *testing.T, samples int) {
 
 //nolint:paralleltest // it compares rates of connection attempts
 func TestModelsMatchTheirLibrariesOnOneBroker(t *testing.T) {
+	needIdleMachine(t)
 	(&situation{name: "steady, one broker", steady: true, working: calibratedApps()}).calibrate(t, 1)
 }
 

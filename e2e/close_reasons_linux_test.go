@@ -15,6 +15,7 @@ import (
 
 //nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestAFailedStepHasTheBrokersCloseReasonsOfThatStep(t *testing.T) {
+	needIdleMachine(t)
 	code, r := runScenarios(t, writeFile(t, t.TempDir(), "reasons.yaml", `name: test
 brokers: 2
 defaults: {broker: {config: {max.connections.per.ip.overrides: "10.1.0.9:0"}}}

@@ -73,6 +73,7 @@ func quotaGate(flags ...string) []string {
 
 //nolint:paralleltest // the quota must be the only lack of CPU time
 func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
+	needIdleMachine(t)
 	const (
 		defaultPercent = 10
 		producers      = "app: java-producer, topic: t, "

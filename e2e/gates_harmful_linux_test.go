@@ -118,6 +118,7 @@ func checkGate(t *testing.T, g *gate, got gateResult, tally *gateTally, fewSeeds
 //
 //nolint:paralleltest // its labs fill the machine, and their verdicts depend on CPU load
 func TestNoHarmfulChangePassesItsScenario(t *testing.T) {
+	needIdleMachine(t)
 	needRoot(t)
 	seeds, _ := gateSeeds.seeds(t)
 	fewSeeds := len(seeds) < gateLongSeeds

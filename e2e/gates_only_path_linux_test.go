@@ -267,6 +267,7 @@ func TestEachActionTakesAPathAwayOrCannot(t *testing.T) {
 
 //nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestNoConditionPassesWithoutAPath(t *testing.T) {
+	needIdleMachine(t)
 	needRoot(t)
 	runPathCases(t, []pathCase{
 		{"stop", "lb", "metadata", "0"},

@@ -35,6 +35,7 @@ func guides(t *testing.T) (pages []string) {
 //
 //nolint:paralleltest // the guides have benchmarks, and fixed ports and lab names
 func TestTheCommandsOfTheGuidesWork(t *testing.T) {
+	needIdleMachine(t)
 	needRoot(t)
 	needKcat(t)
 	guides := guides(t)

@@ -52,6 +52,7 @@ func TestABrokerStopsCleanlyWithoutTheReaderOfItsLog(t *testing.T) {
 
 //nolint:paralleltest // another run's sweep could remove the lab of the killed runner
 func TestALabAndItsProgramsEndWithTheirRunner(t *testing.T) {
+	needIdleMachine(t)
 	needRoot(t)
 	for name, c := range map[string]struct {
 		signal    syscall.Signal

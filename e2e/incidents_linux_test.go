@@ -91,6 +91,7 @@ func (i incident) needsLibraries() bool {
 
 //nolint:paralleltest // the incidents assert rates and delays, and some create load
 func TestIncidentsPass(t *testing.T) {
+	needIdleMachine(t)
 	for _, i := range incidents(t) {
 		t.Run(i.name, func(t *testing.T) {
 			runThreeAtOnce(t) // more would starve the Java clients that some of them start
@@ -156,6 +157,7 @@ func TestIncidentsAreValidAndDocumented(t *testing.T) {
 
 //nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestAWrongAdvertisedAddressAndAPerIPLimitFailModelsAndLibraries(t *testing.T) {
+	needIdleMachine(t)
 	const head = "name: locked-out\nsubnets: {dc: {cidr: 10.1.0.0/24}}\ntopics: {t: {}}\n"
 	const localhost = "nodes: {broker1: {kind: broker, config: {advertised.listeners: 'PLAINTEXT://localhost:9092'}}}\n"
 	const perIP = "nodes: {broker1: {kind: broker, config: {max.connections.per.ip: 10}}}\n"

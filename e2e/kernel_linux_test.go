@@ -74,6 +74,7 @@ func TestListenersOnOnePortAreCountedSeparately(t *testing.T) {
 
 //nolint:paralleltest // a count's exactness depends on the listeners of all namespaces
 func TestABrokerInAContainerIsCountedByItsProcess(t *testing.T) {
+	needIdleMachine(t)
 	ownNetwork(t)
 	needEveryFeature(t)
 	pid := brokerAt(t, nil, "127.0.0.1:19192", "kernel.accounting=off")

@@ -22,6 +22,7 @@ import (
 //
 //nolint:paralleltest // a count's exactness depends on the listeners of all namespaces
 func TestKernelCountsEqualTheClientsOwnRecords(t *testing.T) {
+	needIdleMachine(t)
 	seeds := uint64(1)
 	if kit.RunsLong() {
 		seeds = 10

@@ -188,6 +188,7 @@ func fleetSecret(t *testing.T) map[string]string {
 
 //nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestTheManifestsFindALimitFromTwoWorkersWhateverStartsFirst(t *testing.T) {
+	needIdleMachine(t)
 	c := newPodCluster(t)
 	c.startPod([]string{"--env", "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://10.87.0.1:9092", "--env", "KAFKA_MAX_CONNECTIONS=600"},
 		[]string{"broker", "--from-env"})

@@ -156,6 +156,7 @@ message.max.bytes=2000000
 //
 //nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestASmallHeapHoldsItsProposal(t *testing.T) {
+	needIdleMachine(t)
 	verifySmallHeap(t, "--reserve", "0.6")
 }
 
@@ -321,6 +322,7 @@ func TestAProposalHoldsUnderTwiceTheClientsAndARestart(t *testing.T) {
 
 //nolint:paralleltest // sizing measures a broker under load
 func TestABrokerThatDoesNotFitGetsNoProposal(t *testing.T) {
+	needIdleMachine(t)
 	for name, args := range map[string][]string{
 		"idle process":   {"--target", "brokerlab", "--listener", "SSL", "--memory", "8MiB", "--connections", "100"},
 		"idle heap":      {"--target", "kafka", "--listener", "SSL", "--heap", "176m"},

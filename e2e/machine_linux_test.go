@@ -114,6 +114,7 @@ func TestRootWithoutCgroupsOrCapabilitiesGetsALabInAUserNamespace(t *testing.T) 
 
 //nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestABrokerThatExitsAtStartFailsTheSpec(t *testing.T) {
+	needIdleMachine(t)
 	broken := writeFile(t, t.TempDir(), "broken", `#!/bin/sh
 [ "$1" != broker ] || exit 1
 exec "$REAL_BINARY" "$@"

@@ -16,7 +16,7 @@ import (
 //   - A test that waits for a state calls t.Parallel. It must pass while the CPUs are saturated.
 //   - If it starts Kafka or a Java client, it also calls holdJVMSlot.
 //   - A test whose verdict depends on CPU time or on machine-wide state is serial, and says why. Go runs the serial
-//     tests first, one at a time. Their subtests may call runThreeAtOnce.
+//     tests first, one at a time. Their subtests may call runThreeAtOnce. Unless it is long, it calls needIdleMachine.
 
 // testsAtOnce is the default of -parallel. It exceeds the number of cores, because the tests mostly wait.
 const testsAtOnce = "8"
@@ -82,6 +82,15 @@ func labName(prefix string) string {
 func holdJVMSlot(t *testing.T) {
 	t.Helper()
 	jvmSlots.hold(t)
+}
+
+// needIdleMachine skips t unless -run selects it, as all make targets do. go test ./... runs and compiles other
+// packages beside this one, and its default timeout is too short for these tests.
+func needIdleMachine(t *testing.T) {
+	t.Helper()
+	if flag.Lookup("test.run").Value.String() == "" {
+		t.Skip("missing dependency: an idle machine: run make e2e, or select the test with -run")
+	}
 }
 
 // runThreeAtOnce is t.Parallel for a subtest that tolerates only a little load beside it. Like holdJVMSlot, it is for

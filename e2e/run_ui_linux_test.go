@@ -126,6 +126,7 @@ func TestThePageFollowsAScenarioWithoutConnectingToItsBroker(t *testing.T) {
 
 //nolint:paralleltest // the page shows the verdict only for a short time
 func TestAWatchedSpecPassesItsLeakChecks(t *testing.T) {
+	needIdleMachine(t)
 	r := startWatchedRun(t, "limits", "--focus", "Clients behind one address share its limit")
 	r.ends(t, "passed", 0)
 }

@@ -200,6 +200,7 @@ steps:
 //
 //nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestMismatchesLeavesOutClosedConnectionsInTheAcceptQueue(t *testing.T) {
+	needIdleMachine(t)
 	needEveryFeature(t)
 	code, r := runScenarios(t, writeFile(t, t.TempDir(), "queue.yaml", `name: test
 nodes: {broker1: {kind: broker, config: {listener.name.ssl.max.connections: 5}}}
@@ -217,6 +218,7 @@ steps:
 
 //nolint:paralleltest // it loads the machine with its clients
 func TestCtrlCEndsTheWorkersAndTheLab(t *testing.T) {
+	needIdleMachine(t)
 	dir := t.TempDir()
 	p := startWithLowLimit(t, "--report", dir, smallExample(t, 400, "  - for: 10m\n"))
 	workers := awaitWorkers(t, p)
@@ -236,6 +238,7 @@ func TestCtrlCEndsTheWorkersAndTheLab(t *testing.T) {
 
 //nolint:paralleltest // it loads the machine with its clients
 func TestALostWorkerMakesAScenarioInconclusive(t *testing.T) {
+	needIdleMachine(t)
 	dir := t.TempDir()
 	text, _, _ := strings.Cut(readFile(t, smallExample(t, 400, "")), "  - name: clients, brokers")
 	p := startWithLowLimit(t, "--report-dir", dir, writeFile(t, dir, "lost.yaml", text+"  - {for: 10m, assert: {dropped: 0}}\n"))
@@ -253,6 +256,7 @@ func TestALostWorkerMakesAScenarioInconclusive(t *testing.T) {
 //
 //nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestMismatchesFailsEvenIfTheTotalsAgree(t *testing.T) {
+	needIdleMachine(t)
 	code, r := runScenarios(t, writeFile(t, t.TempDir(), "ghosts.yaml", `name: test
 nodes: {broker1: {kind: broker, config: {listener.name.ssl.max.connections: 5}}}
 subnets: {dc: {cidr: 10.1.0.0/24}}

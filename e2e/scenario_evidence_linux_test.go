@@ -33,6 +33,7 @@ func expectUnchecked(t *testing.T, text string) {
 
 //nolint:paralleltest // an application that lacks CPU time counts as not working
 func TestALimitThatNoClientHasMetIsUnchecked(t *testing.T) {
+	needIdleMachine(t)
 	limitTo := func(limit string) string {
 		return standardLab + "clients: {p: {count: 5, app: librdkafka-producer, topic: t, from: 10.1.0.7, every: 300ms}}\n" +
 			"steps:\n  - {connect: p, " + startAll +

@@ -92,6 +92,7 @@ func expectScenarios(t *testing.T, code int, outcome string, cases []scenarioCas
 
 //nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestAFalseAssertionOfEachKindFailsAScenario(t *testing.T) {
+	needIdleMachine(t)
 	expectScenarios(t, 1, "failed", []scenarioCase{
 		{"gauge", connectApps + "    assert: {apps.connected: 4}\n", "gauge.yaml:11:14: assert apps.connected: expected = 4, observed 5"},
 		{"counter", connectApps + "    assert: {attempts: 0}\n", "attempts: expected = 0, observed 5"},
@@ -105,6 +106,7 @@ func TestAFalseAssertionOfEachKindFailsAScenario(t *testing.T) {
 
 //nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestAScenarioDoesNotPassOnDeadConnectionsOrFailedPrograms(t *testing.T) {
+	needIdleMachine(t)
 	expectScenarios(t, 1, "failed", []scenarioCase{
 		{
 			"old-connections", connectApps + "  - cut: [dc, broker1]\n  - {restart: broker1, until: {connected: 5, kernel.established: 5}, timeout: 200ms}\n",
@@ -125,6 +127,7 @@ func TestAScenarioDoesNotPassOnDeadConnectionsOrFailedPrograms(t *testing.T) {
 
 //nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestAConditionThatCannotBeMeasuredExitsWithTwo(t *testing.T) {
+	needIdleMachine(t)
 	expectScenarios(t, 2, "inconclusive", []scenarioCase{
 		{"no-samples", connectApps + "    assert: {request.p99: \"< 1s\"}\n", "not measured: no samples in this step"},
 		{"still-waiting", "  - {connect: [apps, more], until: {connected: 6}, assert: {admission.max: \"< 1h\"}}\n", "4 of 10 samples did not finish"},
@@ -147,6 +150,7 @@ func TestAConditionThatCannotBeMeasuredExitsWithTwo(t *testing.T) {
 
 //nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestScenariosMeasureLimitsAndRequestsExactly(t *testing.T) {
+	needIdleMachine(t)
 	needEveryFeature(t)
 	if code, r := runScenarios(t, "testdata/scenarios/limits.yaml", "testdata/scenarios/requests.yaml"); code != 0 {
 		t.Errorf("run = exit %d, want 0: %+v", code, r)
@@ -270,6 +274,7 @@ func expectCauses(t *testing.T, flags ...string) {
 
 //nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestAFailureNamesItsCause(t *testing.T) {
+	needIdleMachine(t)
 	needEveryFeature(t)
 	expectCauses(t)
 }

@@ -7,6 +7,7 @@ import (
 
 //nolint:paralleltest // an application that lacks CPU time counts as not working
 func TestDeniedRecordsAreUncheckedUnlessAConditionExpectsThem(t *testing.T) {
+	needIdleMachine(t)
 	repaired := func(keys string) string {
 		return aliceMayWrite + "clients: {a: {count: 3, app: java-producer, every: 100ms, " + asAlice + "}}\nsteps:\n  - {connect: a, " + startAll +
 			"  - {acls: {remove: [" + aliceWrites + "]}, " + keys + "}\n  - acls: {add: [" + aliceWrites + "]}\n" +

@@ -94,6 +94,7 @@ func (c *healthCase) run(t *testing.T, flags ...string) {
 
 //nolint:paralleltest // an application that lacks CPU time counts as not working
 func TestAModelShowsAnUnhealthyApplication(t *testing.T) {
+	needIdleMachine(t)
 	for _, c := range healthCases() {
 		t.Run(c.name, func(t *testing.T) {
 			runThreeAtOnce(t)
@@ -168,6 +169,7 @@ func TestApplicationsWithoutACPUMakeAFailureInconclusive(t *testing.T) {
 
 //nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestResponsesThatArriveAfterABrokersEndDoNotShowThatItWorks(t *testing.T) {
+	needIdleMachine(t)
 	killBehindSlowLink := func(group string) string {
 		return healthHead + "nodes: {broker1: {kind: broker, config: {client.config.policy.class.name: log}}}\n" +
 			"subnets: {dc: {cidr: 10.1.0.0/24, link: {rtt: 400ms}}}\n" +

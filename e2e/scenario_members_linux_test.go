@@ -56,6 +56,7 @@ steps:
 
 //nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestABrokerConfigThatStopsEverySubscriberFails(t *testing.T) {
+	needIdleMachine(t)
 	needLibrdkafka(t)
 	expectScenario(t, 1, "session timeout", healthHead+plainSubnet+`nodes: {broker1: {kind: broker, config: {group.min.session.timeout.ms: 60000}}}
 clients: {a: {count: 2, app: librdkafka-consumer, subscribe: true, topic: t}}
@@ -65,6 +66,7 @@ steps: [{connect: a, for: 3s, assert: {working: 2}}]
 
 //nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestPlainClientsProgramsAndTheRunnerFollowABrokerThatMoves(t *testing.T) {
+	needIdleMachine(t)
 	const file = healthHead + `nodes: {broker1: {kind: broker, addresses: [192.0.2.10, "2001:db8:9::10"]}}
 subnets: {dc: {cidr: 10.1.0.0/24}, six: {cidr: "2001:db8:1::/64"}}
 clients:
@@ -103,6 +105,7 @@ steps:
 
 //nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestOnlyNewLinesOfAProgramThatStillRunsCount(t *testing.T) {
+	needIdleMachine(t)
 	const head = healthHead + singleBroker + plainSubnet + "steps:\n"
 	start := func(script string) string {
 		return head + "  - exec: {name: app, in: dc, background: true, cmd: [bash, -c, '" + script + "']}\n"
@@ -129,6 +132,7 @@ func TestOnlyNewLinesOfAProgramThatStillRunsCount(t *testing.T) {
 
 //nolint:paralleltest // an application that lacks CPU time counts as not working
 func TestTheExamplesOfOwnProgramsSurviveARestart(t *testing.T) {
+	needIdleMachine(t)
 	needLibrdkafka(t) // the same Python has kafka-python
 	for _, name := range []string{"kafka-python-restart", "franz-go-restart"} {
 		t.Run(name, func(t *testing.T) {
@@ -150,6 +154,7 @@ func TestTheExamplesOfOwnProgramsSurviveARestart(t *testing.T) {
 
 //nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestASubscriberThatMayNotReadItsTopicDoesNotWork(t *testing.T) {
+	needIdleMachine(t)
 	needLibrdkafka(t)
 	expectScenario(t, 1, "assert working", healthHead+plainSubnet+`nodes:
   broker1: {kind: broker, config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}}

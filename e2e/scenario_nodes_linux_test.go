@@ -23,6 +23,7 @@ const endJob = `  - {exec: {in: dc, cmd: 'touch $BROKERLAB_LAB_DIR/nodes/job/end
 
 //nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestAScenarioPausesReconfiguresAndAwaitsNodes(t *testing.T) {
+	needIdleMachine(t)
 	file := writeFile(t, t.TempDir(), "nodes.yaml", nodesHead+`  - {connect: pollers, until: {connected: 2}}
   - {pause: [broker1, job], for: 100ms, assert: {responses: 0}}
   - {restart: broker1, with: {config: {max.connections: 3}}, until: {connected: 3, broker.connections: 3}}

@@ -19,6 +19,7 @@ steps:
 
 //nolint:paralleltest // the result depends on the runner's timeouts
 func TestAConfigStepIsAppliedAfterClientsHaveEvictedTheRunner(t *testing.T) {
+	needIdleMachine(t)
 	file := writeFile(t, t.TempDir(), "evicting.yaml", evictingHead+`  - {config: {broker1: {listener.name.ssl.max.connections: 20}}, until: {connected: 9}}
   - {config: {broker1: {max.connections: 50}}, for: 500ms, assert: {connected: 9, dropped: 0, kernel.served.max: 9}}
 `)
@@ -69,6 +70,7 @@ func TestARunnerThatNoListenerAdmitsReportsItImmediately(t *testing.T) {
 
 //nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestAStepThatPassesNamesABrokerAtItsDescriptorLimit(t *testing.T) {
+	needIdleMachine(t)
 	file := writeFile(t, t.TempDir(), "leak.yaml", `name: leak
 nodes: {broker1: {kind: broker, open-files: 200, config: {socket.listen.backlog.size: 4096}}}
 subnets: {dc: {cidr: 10.1.0.0/24}}

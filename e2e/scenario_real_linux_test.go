@@ -133,6 +133,7 @@ func TestARealGroupWhoseProcessDiesIsInconclusive(t *testing.T) {
 
 //nolint:paralleltest // another run's sweep could remove the lab of the killed runner
 func TestARealGroupEndsWithItsRunnerAndLabDownRemovesTheRest(t *testing.T) {
+	needIdleMachine(t)
 	needLibrdkafka(t)
 	note := filepath.Join(t.TempDir(), "note")
 	runner := realCommand(t, realFile(t, "count: 2, app: librdkafka-producer",

@@ -34,6 +34,7 @@ type (
 
 //nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestAScenarioReportHasThreeCountsWithLimitsStepsAndGaps(t *testing.T) {
+	needIdleMachine(t)
 	g, dir := gomega.NewWithT(t), t.TempDir()
 	file := writeFile(t, dir, "a.yaml", scenarioHead+connectApps+`  - config: {broker1: {max.connections: 9}}
   - {kill: broker1, until: {connected: 0}}
@@ -83,6 +84,7 @@ func TestAScenarioReportHasThreeCountsWithLimitsStepsAndGaps(t *testing.T) {
 
 //nolint:paralleltest // on busy CPUs, the expected failure can be inconclusive
 func TestScenariosRunInOrderAndEachFailureHasTheCommandOfItsOwnFile(t *testing.T) {
+	needIdleMachine(t)
 	g, dir := gomega.NewWithT(t), t.TempDir()
 	const fails = scenarioHead + "  - {connect: apps, for: 100ms, assert: {attempts: 99}}\n"
 	runScenarios(t, writeFile(t, dir, "b.yaml", fails), writeFile(t, dir, "a.yaml", fails), "--report-dir", dir)
@@ -101,6 +103,7 @@ func TestScenariosRunInOrderAndEachFailureHasTheCommandOfItsOwnFile(t *testing.T
 
 //nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestReportsHaveTheNotesOfStepsAndTheClientsThatNeverStarted(t *testing.T) {
+	needIdleMachine(t)
 	g, dir := gomega.NewWithT(t), t.TempDir()
 	code, _ := runScenarios(t, "--report-dir", dir, writeFile(t, dir, "a.yaml", `name: test
 nodes: {broker1: {kind: broker, config: {listener.name.ssl.max.connections: 2}}}

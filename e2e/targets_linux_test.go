@@ -12,6 +12,7 @@ import (
 
 //nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestABenchComparesTheValuesOfARepeatedKey(t *testing.T) {
+	needIdleMachine(t)
 	needRoot(t)
 	bench := []string{
 		"bench", "connections", "--target", "broker", "--steps", "30", "--timeout", "1s", "--settle", "0", "--warm-up", "0",
