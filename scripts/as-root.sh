@@ -45,6 +45,6 @@ started=$(mktemp)
 trap 'rm -f "$started"' EXIT
 status=0
 sudo env "${variables[@]}" "$@" || status=$?
-# The files that root has just created in the tree and the caches belong to the user.
-sudo find "$PWD" "${caches[@]}" -xdev -uid 0 -cnewer "$started" -exec chown -h "$(id -u):$(id -g)" {} +
+# The files that root has just created in the tree and the caches belong to the user. Another command may remove some meanwhile.
+sudo find "$PWD" "${caches[@]}" -ignore_readdir_race -xdev -uid 0 -cnewer "$started" -exec chown -h "$(id -u):$(id -g)" {} + || true
 exit $status

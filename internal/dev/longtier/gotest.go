@@ -16,11 +16,11 @@ import (
 // testCommand returns the go test of a part, which runs as root.
 func (r *runner) testCommand(ctx context.Context, p *part) *exec.Cmd {
 	first := p.checks[0]
-	args := []string{
-		"env", longVariable + "=1", seedVariable + "=" + r.seed,
-		"BROKERLAB_WAIT=no", // suites would wait for those beside them
-		goProgram(), "test", "-json", "-count=1", "-timeout=6h", first.pkg,
+	args := []string{"env", longVariable + "=1", seedVariable + "=" + r.seed}
+	if p.sharesMachine() {
+		args = append(args, "BROKERLAB_WAIT=no") // suites would wait for those beside them
 	}
+	args = append(args, goProgram(), "test", "-json", "-count=1", "-timeout=6h", first.pkg)
 	var names, seeds []string
 	for _, c := range p.checks {
 		names = append(names, c.name)

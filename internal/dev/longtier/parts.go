@@ -11,7 +11,13 @@ type part struct {
 	name      string
 	checks    []*check
 	wall, cpu time.Duration // cpu lacks the processes that nobody waited for, such as the nodes of `lab up`
+
+	start      snapshot // when it began
+	unrecorded []pass
 }
+
+// sharesMachine reports whether other parts may run beside p.
+func (p *part) sharesMachine() bool { return slices.Contains(sideBySide(), p.name) }
 
 // A batch is the parts that may run side by side, partsAtOnce at a time. Nothing else runs beside a batch.
 type batch []*part
@@ -22,7 +28,7 @@ const partsAtOnce = 3
 // sideBySide returns the packages whose long tests pass on busy CPUs, the slowest first. Every other part runs alone.
 func sideBySide() []string {
 	return []string{
-		"./e2e/clients", "./scenarios/reproduce", "./cmd/brokerlab/internal/command", "./scenarios/cluster",
+		"./scenarios/reproduce", "./cmd/brokerlab/internal/command", "./scenarios/cluster",
 		"./internal/kafka/kafkaagent", "./scenarios/internal/authorization", "./broker", "./netlab", "./e2e/storage",
 		"./internal/jobs/acl/aclscript", "./internal/jobs/scenariofile/realapp", "./scenarios/runner",
 		"./scenarios/fleet/crew", "./internal/jobs/acl/aclsource", "./broker/internal/engine",
@@ -62,7 +68,7 @@ func plan(checks []*check) []batch {
 	}
 	var batches []batch
 	for i, p := range parts {
-		joinsLast := i > 0 && slices.Contains(shared, p.name) && slices.Contains(shared, parts[i-1].name)
+		joinsLast := i > 0 && p.sharesMachine() && parts[i-1].sharesMachine()
 		if !joinsLast {
 			batches = append(batches, nil)
 		}

@@ -27,7 +27,7 @@ func requireAPassPerGroup(checks []*check) {
 }
 
 // report prints the summary of all tests, the result and the times of each part, and returns the exit status.
-func (r *runner) report(ctx context.Context, checks []*check, parts []*part) int {
+func (r *runner) report(ctx context.Context, checks []*check) int {
 	requireAPassPerGroup(checks)
 	fmt.Fprintln(r.out)
 	summary := command(ctx, r.testsummary, r.eventFiles...)
@@ -35,7 +35,7 @@ func (r *runner) report(ctx context.Context, checks []*check, parts []*part) int
 	summary.Stderr = os.Stderr
 	_ = summary.Run() // the outcomes of the checks decide the status
 
-	r.printTimes(parts)
+	r.printTimes()
 	count := map[outcome]int{}
 	for _, c := range checks {
 		count[c.outcome]++
@@ -55,11 +55,11 @@ func (r *runner) report(ctx context.Context, checks []*check, parts []*part) int
 	return 0
 }
 
-func (r *runner) printTimes(parts []*part) {
+func (r *runner) printTimes() {
 	table := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "\npart\tresult\twall\tCPU")
 	var cpu time.Duration
-	for _, p := range parts {
+	for _, p := range r.parts {
 		fmt.Fprintf(table, "%s\t%v\t%v\t%v\n", p.name, p.outcome(), p.wall.Round(time.Second), p.cpu.Round(time.Second))
 		cpu += p.cpu
 	}

@@ -25,15 +25,13 @@ type runner struct {
 	asRoot, testsummary string // paths of programs
 	named               bool   // the command line has named the packages
 
-	start      snapshot // when the run began
-	batchStart snapshot // when the present batch began
-	seed       string
-	begun      time.Time
+	start snapshot // when the run began
+	begun time.Time
+	seed  string
+	parts []*part
 
-	mu         sync.Mutex // guards out, the files in build/test-long and the fields below, while a batch runs
-	unrecorded []pass     // of the present batch
+	mu         sync.Mutex // guards out, the files in build/test-long and eventFiles, while a batch runs
 	eventFiles []string   // for the summary
-	started    int        // parts
 }
 
 // A pass is a check that has passed, with the events of its tests.
@@ -52,16 +50,16 @@ func (r *runner) run(ctx context.Context, checks []*check) (int, error) {
 	}
 	r.begun = time.Now()
 	batches := plan(checks)
-	parts := slices.Concat(batches...)
+	r.parts = slices.Concat(batches...)
 	for _, b := range batches {
 		if ctx.Err() != nil {
 			break
 		}
-		if err := r.runBatch(ctx, b, len(parts)); err != nil {
+		if err := r.runBatch(ctx, b); err != nil {
 			return 0, err
 		}
 	}
-	return r.report(ctx, checks, parts), ctx.Err()
+	return r.report(ctx, checks), ctx.Err()
 }
 
 // prepare builds the binary, chooses the seed, and finds the checks that have passed earlier.
@@ -95,45 +93,31 @@ func (r *runner) prepare(ctx context.Context, checks []*check) error {
 	return err
 }
 
-// runBatch runs the parts of a batch, and records their passes. allParts is the number of parts in the whole run.
-func (r *runner) runBatch(ctx context.Context, b batch, allParts int) error {
-	r.batchStart = takeSnapshot(ctx)
-	var running errgroup.Group
+// runBatch runs the parts of a batch. It starts no further part after an error or an interrupt.
+func (r *runner) runBatch(ctx context.Context, b batch) error {
+	running, stopping := errgroup.WithContext(ctx)
 	running.SetLimit(partsAtOnce)
 	for _, p := range b {
 		running.Go(func() error {
-			if ctx.Err() != nil {
-				return nil //nolint:nilerr // run reports the interrupt
+			if stopping.Err() != nil {
+				return nil //nolint:nilerr // Wait or the caller reports the cause
 			}
-			r.mu.Lock()
-			r.started++
-			fmt.Fprintf(r.out, "test-long: %s (%d of %d)\n", p.name, r.started, allParts)
-			r.mu.Unlock()
 			return r.runPart(ctx, p)
 		})
 	}
-	if err := running.Wait(); err != nil {
-		return err
-	}
-	err := r.recordPasses(ctx)
-	for _, late := range r.unrecorded {
-		late.check.markIncomplete("the work tree or the binary changed during the run")
-	}
-	r.unrecorded = nil
-	for _, p := range b {
-		for _, c := range p.checks {
-			err = errors.Join(err, noteFailure(c, r.seed))
-		}
-	}
-	return err
+	return running.Wait()
 }
 
 func (r *runner) runPart(ctx context.Context, p *part) error {
+	r.mu.Lock()
+	fmt.Fprintf(r.out, "test-long: %s (%d of %d)\n", p.name, slices.Index(r.parts, p)+1, len(r.parts))
+	r.mu.Unlock()
 	begun := time.Now()
+	p.start = takeSnapshot(ctx)
 	var cmd *exec.Cmd
 	var err error
-	if c := p.checks[0]; c.pkg == "" {
-		cmd = r.runTarget(ctx, c)
+	if p.checks[0].pkg == "" {
+		cmd = r.runTarget(ctx, p)
 	} else if cmd, err = r.runTests(ctx, p); err != nil {
 		return err
 	}
@@ -141,27 +125,37 @@ func (r *runner) runPart(ctx context.Context, p *part) error {
 	if state := cmd.ProcessState; state != nil {
 		p.cpu = state.UserTime() + state.SystemTime()
 	}
-	return nil
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	err = r.recordPasses(ctx, p)
+	for _, late := range p.unrecorded {
+		late.check.markIncomplete("the work tree or the binary changed during the run")
+	}
+	for _, c := range p.checks {
+		err = errors.Join(err, noteFailure(c, r.seed))
+	}
+	return err
 }
 
-// runTarget runs a make target, which is alone in its batch, and returns its command.
-func (r *runner) runTarget(ctx context.Context, c *check) *exec.Cmd {
+// runTarget runs a part that is a make target, and returns its command.
+func (r *runner) runTarget(ctx context.Context, p *part) *exec.Cmd {
+	c := p.checks[0]
 	cmd := makeCommand(ctx, c.name)
 	cmd.Stdout = r.out
 	if cmd.Run() == nil {
 		c.outcome = passed
-		r.unrecorded = append(r.unrecorded, pass{check: c})
+		p.unrecorded = append(p.unrecorded, pass{check: c})
 	} else if ctx.Err() == nil {
 		c.outcome = failed
 	}
 	return cmd
 }
 
-// recordPasses records the passes whose inputs are still those that the run began with. The others wait for a later
-// call, because a test that is still running may have a temporary file in the work tree.
-func (r *runner) recordPasses(ctx context.Context) error {
-	passes := r.unrecorded
-	r.unrecorded = nil
+// recordPasses records the passes of a part whose inputs are still those that the run began with. The others wait for
+// a later call, because a test that is still running may have a temporary file in the work tree.
+func (r *runner) recordPasses(ctx context.Context, of *part) error {
+	passes := of.unrecorded
+	of.unrecorded = nil
 	if !r.start.clean || len(passes) == 0 {
 		return nil
 	}
@@ -170,10 +164,10 @@ func (r *runner) recordPasses(ctx context.Context) error {
 	for _, p := range passes {
 		switch {
 		case p.check.outcome != passed: // its package has failed since
-		case r.start.sameFor(p.check, r.batchStart) && r.start.sameFor(p.check, now):
+		case r.start.sameFor(p.check, of.start) && r.start.sameFor(p.check, now):
 			err = errors.Join(err, writeFile(p.check.record, p.events))
 		default:
-			r.unrecorded = append(r.unrecorded, p)
+			of.unrecorded = append(of.unrecorded, p)
 		}
 	}
 	return err

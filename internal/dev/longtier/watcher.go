@@ -121,8 +121,8 @@ func (w *watcher) judge(ctx context.Context, c *check) error {
 	switch summary.ProcessState.ExitCode() {
 	case 0:
 		c.outcome = passed
-		w.runner.unrecorded = append(w.runner.unrecorded, pass{c, w.events[c.name]})
-		return w.runner.recordPasses(ctx)
+		w.part.unrecorded = append(w.part.unrecorded, pass{c, w.events[c.name]})
+		return w.runner.recordPasses(ctx, w.part)
 	case 1:
 		c.markIncomplete("a dependency is missing")
 	case 2:
