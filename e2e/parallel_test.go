@@ -16,7 +16,8 @@ import (
 //   - A test that waits for a state calls t.Parallel. It must pass while the CPUs are saturated.
 //   - If it starts Kafka or a Java client, it also calls holdJVMSlot.
 //   - A test whose verdict depends on CPU time or on machine-wide state is serial, and says why. Go runs the serial
-//     tests first, one at a time. Their subtests may call runThreeAtOnce. Unless it is long, it calls needIdleMachine.
+//     tests first, one at a time. Their subtests may call runThreeAtOnce. If other packages would disturb it too,
+//     and it is not long, it calls needIdleMachine.
 
 // testsAtOnce is the default of -parallel. It exceeds the number of cores, because the tests mostly wait.
 const testsAtOnce = "8"
@@ -38,12 +39,16 @@ func (s caseSlots) hold(t *testing.T) {
 
 // setParallelism applies testsAtOnce, unless the command line has -parallel.
 func setParallelism() error {
-	given := false
-	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
-	if given {
+	if isFlagGiven("test.parallel") {
 		return nil
 	}
 	return flag.Lookup("test.parallel").Value.Set(testsAtOnce)
+}
+
+func isFlagGiven(name string) bool {
+	given := false
+	flag.Visit(func(f *flag.Flag) { given = given || f.Name == name })
+	return given
 }
 
 // setSharedEnvironment sets the variables that all tests need, because a parallel test cannot call t.Setenv. Runs do
@@ -84,11 +89,11 @@ func holdJVMSlot(t *testing.T) {
 	jvmSlots.hold(t)
 }
 
-// needIdleMachine skips t unless -run selects it, as all make targets do. go test ./... runs and compiles other
+// needIdleMachine skips t unless the command line has -run, as in all make targets. go test ./... runs and compiles other
 // packages beside this one, and its default timeout is too short for these tests.
 func needIdleMachine(t *testing.T) {
 	t.Helper()
-	if flag.Lookup("test.run").Value.String() == "" {
+	if !isFlagGiven("test.run") {
 		t.Skip("missing dependency: an idle machine: run make e2e, or select the test with -run")
 	}
 }
