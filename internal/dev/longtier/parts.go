@@ -28,11 +28,11 @@ const partsAtOnce = 3
 // sideBySide returns the packages whose long tests pass on busy CPUs, the slowest first. Every other part runs alone.
 func sideBySide() []string {
 	return []string{
-		"./scenarios/reproduce", "./cmd/brokerlab/internal/command", "./scenarios/cluster",
-		"./internal/kafka/kafkaagent", "./scenarios/internal/authorization", "./broker", "./netlab", "./e2e/storage",
-		"./internal/jobs/acl/aclscript", "./internal/jobs/scenariofile/realapp", "./scenarios/runner",
-		"./scenarios/fleet/crew", "./internal/jobs/acl/aclsource", "./broker/internal/engine",
-		"./scenarios/configpush", "./internal/observe/kafkalog",
+		"./cmd/brokerlab/internal/command", "./scenarios/internal/authorization", "./scenarios/reproduce",
+		"./internal/kafka/kafkaagent", "./scenarios/cluster", "./broker", "./netlab",
+		"./internal/jobs/scenariofile/realapp", "./scenarios/runner", "./internal/jobs/acl/aclscript", "./e2e/storage",
+		"./internal/jobs/acl/aclsource", "./scenarios/fleet/crew", "./broker/internal/engine", "./scenarios/configpush",
+		"./internal/observe/kafkalog",
 	}
 }
 
