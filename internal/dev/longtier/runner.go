@@ -114,6 +114,9 @@ func (r *runner) runPart(ctx context.Context, p *part) error {
 	r.mu.Unlock()
 	begun := time.Now()
 	p.start = takeSnapshot(ctx)
+	if ctx.Err() != nil { // a command that started now would miss the interrupt
+		return nil //nolint:nilerr // run reports it
+	}
 	var cmd *exec.Cmd
 	var err error
 	if p.checks[0].pkg == "" {
