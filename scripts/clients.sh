@@ -37,9 +37,9 @@ python_clients() {
 	python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))' || { echo "$(python3 --version) is older than 3.10"; return 1; }
 	# Tests take the folder for a complete installation, so it gets its name last. Its python survives that, but not its scripts.
 	local work=$into/venv.partial
-	python3 -m venv --clear "$work" || return 1
+	python3 -m venv --clear "$work" || { rm -rf "$work"; return 1; }
 	"$work/bin/python" -m pip install --quiet --no-input --disable-pip-version-check --retries 2 --timeout 20 \
-		--only-binary :all: --requirement "$programs/requirements.txt" || return 1
+		--only-binary :all: --requirement "$programs/requirements.txt" || { rm -rf "$work"; return 1; }
 	mv "$work" "$into/venv"
 }
 
