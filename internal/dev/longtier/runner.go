@@ -115,7 +115,7 @@ func (r *runner) runPart(ctx context.Context, p *part) error {
 	begun := time.Now()
 	p.start = takeSnapshot(ctx)
 	if ctx.Err() != nil { // a command that started now would miss the interrupt
-		return nil //nolint:nilerr // run reports it
+		return nil
 	}
 	var cmd *exec.Cmd
 	var err error
