@@ -136,7 +136,11 @@ func TestServerClosedConnectionsCountAsClosingUntilTheClientCloses(t *testing.T)
 	if p := readCounts(t, c, ns, port); p.Established != 1 || p.Closing != 0 {
 		t.Errorf("open = %+v, want one connection that is not closing", p)
 	}
-	closeQuietly(conn)
+	// After Close, the kernel would drop the socket as soon as the client acknowledges the FIN, which takes milliseconds.
+	defer closeQuietly(conn)
+	if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
 	waitForCounts(t, c, ns, port, "closed by the server", func(p Port) bool { return p.Established == 1 && p.Closing == 1 })
 	closeFD(client)
 	waitForCounts(t, c, ns, port, "closed by both", func(p Port) bool { return p.Established == 0 && p.Closing == 0 })
