@@ -219,13 +219,15 @@ static __always_inline void count_opened(struct conn *c, struct port_count *port
 	__sync_lock_test_and_set(&c->phase, PHASE_COUNTED | verdict);
 }
 
-/* Moves an undecided connection to the counts of its verdict. */
+/* Moves an undecided connection to the counts of its verdict. UNKNOWN also counts as a loss. */
 static __always_inline void count_verdict(struct conn *c, __u8 verdict)
 {
 	__u32 old_phase = change_phase(&c->phase, PHASE_COUNTED, PHASE_VERDICT, 0, verdict);
 	struct port_count *port = old_phase ? lookup_counts(c) : 0;
 	if (!port)
 		return;
+	if (verdict == UNKNOWN)
+		count_loss(LOST_VERDICT);
 	atomic_add(&port->undecided, -1);
 	atomic_add(verdict_counter(port, verdict), 1);
 	if (!(old_phase & PHASE_SERVED))

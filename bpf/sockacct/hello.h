@@ -115,17 +115,18 @@ static __always_inline int find_payload(struct __sk_buff *skb, struct payload *p
 }
 
 /*
- * Matches the payload of a SYN or of the handshake's last packet against a ClientHello. The
- * connection has no full socket yet, so the result is saved in the "early" map, under the addresses
- * and ports.
+ * Matches payload that arrives during the TCP handshake against a ClientHello. The connection may
+ * have no struct conn yet, so the result is saved in the "early" map.
  */
 static __always_inline void save_early_hello(struct __sk_buff *skb, __u64 netns)
 {
 	struct payload p;
 	if (!find_payload(skb, &p))
 		return;
-	struct early_key key = {
-		.netns = netns, .remote_port = p.source_port, .local_port = p.dest_port};
+	struct early_key key = {.netns = netns,
+				.remote_port = p.source_port,
+				.local_port = p.dest_port,
+				.seq = p.seq};
 	if (p.ipv6) {
 		bpf_skb_load_bytes(skb, 8, key.remote, ADDR_LEN);
 		bpf_skb_load_bytes(skb, 24, key.local, ADDR_LEN);
@@ -136,30 +137,29 @@ static __always_inline void save_early_hello(struct __sk_buff *skb, __u64 netns)
 		map_ipv4(key.remote, addr[0]);
 		map_ipv4(key.local, addr[1]);
 	}
-	struct early_hello saved = {.seq = p.seq};
+	struct early_hello saved = {};
 	saved.verdict = match_hello(skb, p.off, p.len, &saved.hello);
 	bpf_map_update_elem(&early, &key, &saved, BPF_ANY);
 }
 
 /*
- * Removes the entry that save_early_hello made for this connection, copies its number of matched
- * bytes to c, and returns its verdict. Returns UNDECIDED if there is no entry, or if the entry is
- * left from an earlier connection with the same addresses and ports.
+ * Removes the entry that save_early_hello made for this connection's first segment, copies its
+ * number of matched bytes to c, and returns its verdict. Returns UNDECIDED if there is no entry.
  */
 static __always_inline __u8 take_early_hello(struct conn *c, const struct bpf_sock_ops *ctx)
 {
-	struct early_key key = {
-		.netns = c->netns, .remote_port = c->remote_port, .local_port = c->local_port};
+	struct early_key key = {.netns = c->netns,
+				.remote_port = c->remote_port,
+				.local_port = c->local_port,
+				.seq = ctx->rcv_nxt};
 	__builtin_memcpy(key.remote, c->remote, ADDR_LEN);
 	__builtin_memcpy(key.local, c->local, ADDR_LEN);
 	struct early_hello *saved = bpf_map_lookup_elem(&early, &key);
 	if (!saved)
 		return UNDECIDED;
-	__u8 verdict = UNDECIDED;
-	if (saved->seq == ctx->rcv_nxt) {
+	if (saved->hello > c->hello) /* read_hello may be ahead, on another CPU */
 		c->hello = saved->hello;
-		verdict = saved->verdict;
-	}
+	__u8 verdict = saved->verdict;
 	bpf_map_delete_elem(&early, &key);
 	return verdict;
 }
@@ -183,7 +183,6 @@ static __always_inline void read_hello(struct __sk_buff *skb, struct bpf_sock *s
 		if (tp->bytes_received <= hello)
 			return; /* out of order: the earlier bytes have not arrived yet */
 		/* TCP has received bytes that this program never matched. */
-		count_loss(LOST_VERDICT);
 		count_verdict(c, UNKNOWN);
 		return;
 	}

@@ -42,7 +42,14 @@ static __always_inline void on_established(struct bpf_sock_ops *ctx, struct bpf_
 	fill_conn(c, tp);
 	c->by_listener = key.by_listener;
 	c->cookie = bpf_get_socket_cookie(ctx);
-	count_opened(c, counts, take_early_hello(c, ctx));
+	/*
+	 * Set the phase before taking the early entry. on_ingress saves the entry before it reads
+	 * the phase, so at least one of the two sees a packet that arrives on another CPU.
+	 */
+	count_opened(c, counts, UNDECIDED);
+	__u8 verdict = take_early_hello(c, ctx);
+	if (verdict)
+		count_verdict(c, verdict);
 }
 
 /*
@@ -94,15 +101,20 @@ int on_ingress(struct __sk_buff *skb)
 	sk = bpf_sk_fullsock(sk);
 	if (!sk || sk->protocol != IPPROTO_TCP)
 		return 1;
-	if (sk->state == BPF_TCP_LISTEN) {
+	__u32 state = sk->state;
+	if (state == BPF_TCP_LISTEN || state == BPF_TCP_SYN_RECV) {
 		struct tcp_sock *tp = bpf_skc_to_tcp_sock(sk);
 		struct port_key key;
 		if (tp && lookup_watched(&key, tp))
 			save_early_hello(skb, key.netns);
-		return 1;
 	}
 	struct conn *c = bpf_sk_storage_get(&conns, sk, 0, 0);
-	if (c && (c->phase & (PHASE_COUNTED | PHASE_VERDICT)) == PHASE_COUNTED)
+	if (!c)
+		return 1;
+	__u32 phase = c->phase;
+	if (state == BPF_TCP_SYN_RECV) /* an atomic read, which cannot overtake the save above */
+		phase = __sync_val_compare_and_swap(&c->phase, 0, 0);
+	if ((phase & (PHASE_COUNTED | PHASE_VERDICT)) == PHASE_COUNTED)
 		read_hello(skb, sk, c);
 	return 1;
 }

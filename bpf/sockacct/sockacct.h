@@ -113,19 +113,18 @@ struct source_key {
 	__u8 pad[7];
 };
 
-/* Identifies a connection that is still in its TCP handshake, in the "early" map. */
+/* Identifies a segment of a connection that is still in its TCP handshake, in the "early" map. */
 struct early_key {
 	__u64 netns;
 	__u8 remote[ADDR_LEN] ALIGN8;
 	__u8 local[ADDR_LEN] ALIGN8;
 	__u16 remote_port;
 	__u16 local_port;
-	__u32 pad;
+	__u32 seq; /* sequence number of the first payload byte */
 };
 
 /* The state of TLS detection for a connection that is still in its TCP handshake. */
 struct early_hello {
-	__u32 seq; /* sequence number of the first payload byte, to detect a stale entry */
 	__u8 hello;
 	__u8 verdict;
 	__u8 pad[2];
@@ -224,12 +223,13 @@ struct {
 } sources SEC(".maps");
 
 /*
- * early: the result of matching payload that arrived in the SYN or in the handshake's last packet,
- * before the connection had a socket to store it in.
- * Inserted: when a watched listener receives a packet with payload.
- * Deleted: when the connection is established and takes the entry.
- * Full when: never. The least recently used entry is evicted. Its connection gets the verdict
- * UNKNOWN (LOST_VERDICT) when more payload arrives.
+ * early: the result of matching payload that arrived before the connection was established: in the
+ * SYN, in the handshake's last packet, or while another CPU processed that packet.
+ * Inserted: when a watched listener, or its socket in the state SYN_RECV, receives payload.
+ * Deleted: when the connection is established and takes the entry of its first segment. Other
+ * entries stay until they are evicted.
+ * Full when: never. The least recently used entry is evicted. If its connection still needed it,
+ * that gets the verdict UNKNOWN (LOST_VERDICT) when more payload arrives.
  */
 struct {
 	__uint(type, BPF_MAP_TYPE_LRU_HASH);

@@ -43,7 +43,6 @@ type sockacctConnRow struct {
 
 type sockacctEarlyHello struct {
 	_       structs.HostLayout
-	Seq     uint32
 	Hello   uint8
 	Verdict uint8
 	Pad     [2]uint8
@@ -56,7 +55,7 @@ type sockacctEarlyKey struct {
 	Local      [16]uint8
 	RemotePort uint16
 	LocalPort  uint16
-	Pad        uint32
+	Seq        uint32
 }
 
 type sockacctGauge struct {
