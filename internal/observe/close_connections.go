@@ -130,8 +130,9 @@ func closeBatch(ctx context.Context, cl *target.Cluster, node int32, batch []*Se
 	for _, resp := range responses {
 		pending += resp.Pending
 		for i := range resp.Connections {
-			closed[resp.Connections[i].ConnectionID] = true
-			if cl.Own.Has(resp.Connections[i].ClientPort) && resp.Pending > 0 {
+			row := kafkalist.Closing(resp.NodeID, &resp.Connections[i])
+			closed[row.ConnectionID] = true
+			if cl.Own.Is(&row) && resp.Pending > 0 {
 				pending-- // this command's own connection stays open until the command exits
 			}
 		}

@@ -247,14 +247,9 @@ func (o *OwnConnections) Reached(port int32) bool {
 
 // Is reports whether a listed connection is one of this command's own.
 func (o *OwnConnections) Is(row *kafkalist.Row) bool {
-	return row.SoftwareName == software.Name && o.Has(row.ClientPort)
-}
-
-// Has reports whether one of the connections is from this port.
-func (o *OwnConnections) Has(port int32) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.ports[port]
+	return row.SoftwareName == software.Name && o.ports[row.ClientPort]
 }
 
 // IsTotalFailure reports whether err is a failure of the whole call rather than of individual brokers, so that there is no

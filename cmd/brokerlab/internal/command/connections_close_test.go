@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -154,5 +156,40 @@ func TestConnectionsAreClosedByTheIDsThatWereShown(t *testing.T) {
 	var doc inspect.JSONClosing
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil || len(doc.Connections) != 2 || doc.Connections[0].IdleMillis != (connectionCount-1)*10 || doc.Closed || doc.Connections[0].Outcome != "would be closed" {
 		t.Errorf("close --limit 2 = %v, %+v", err, doc)
+	}
+}
+
+// Clients of another host use every port, so one of them has the port of the command's own connection.
+func TestAConnectionThatStaysOpenIsPendingWhateverItsPort(t *testing.T) {
+	t.Parallel()
+	const connectionCount = math.MaxUint16
+	var ids []string
+	for port := 1; port <= connectionCount; port++ {
+		ids = append(ids, strconv.Itoa(port))
+	}
+	c := admintest.Start(t, brokerWithAPI(1, protocol.DefaultCloseConnectionsKey, func(req kmsg.Request) kmsg.Response {
+		r := req.(*protocol.CloseConnectionsRequest)
+		resp := protocol.NewPtrCloseConnectionsResponse()
+		resp.NodeID = 1
+		selected := ids
+		if !r.ValidateOnly {
+			selected = r.ConnectionIDs
+			resp.Pending = int64(len(selected))
+		}
+		for _, id := range selected {
+			port, _ := strconv.Atoi(id)
+			resp.Connections = append(resp.Connections, protocol.CloseConnectionsResponseConnection{
+				ConnectionID: id, ClientAddress: "10.0.0.1", ClientPort: int32(port), SoftwareName: "apache-kafka-java",
+			})
+		}
+		return resp
+	}))
+	got := run(t, "brokerlab", "connections", "close", "--bootstrap-server", c.Addr(0), "--all", "--yes", "--format", "json")
+	var doc inspect.JSONClosing
+	if err := json.Unmarshal([]byte(got.out), &doc); err != nil {
+		t.Fatalf("%v: %s", err, got.errout)
+	}
+	if got.code == 0 || doc.StillOpen != connectionCount {
+		t.Errorf("exit status %d with %d pending, want a failure with %d", got.code, doc.StillOpen, connectionCount)
 	}
 }
