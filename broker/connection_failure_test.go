@@ -54,7 +54,8 @@ func (fixture *failureFixture) wantFailure(t *testing.T, name string, r *rawConn
 	req.Most = 1 // return at most one connection
 	var timeline protocol.DescribeConnectionTimelineResponseConnection
 	testenv.Eventually(t, name+" to close", func() bool {
-		if timelines := roundTrip[*protocol.DescribeConnectionTimelineResponse](fixture.operator, req).Connections; len(timelines) > 0 {
+		timelines := roundTrip[*protocol.DescribeConnectionTimelineResponse](fixture.operator, req).Connections
+		if len(timelines) > 0 && isIDOf(timelines[0].ConnectionID, r) {
 			timeline = timelines[0]
 		}
 		return timeline.State == protocol.StateClosed

@@ -462,12 +462,7 @@ func TestTimelineDistinguishesSlotWaitFromRateWait(t *testing.T) {
 	waiting.wantWaiting("one more")
 	inside[0].close()
 	waiting.wantServed("one more, when one has gone")
-	req := protocol.NewPtrDescribeConnectionTimelineRequest()
-	req.ClientPort = int32(localAddr(waiting.rawConn).Port())
-	got := roundTrip[*protocol.DescribeConnectionTimelineResponse](admin, req).Connections
-	if len(got) != 1 {
-		t.Fatalf("timelines = %+v, want one", got)
-	}
+	got := timelineOf(admin, waiting.rawConn).Connections
 	slot, rate := findEvent(got[0], protocol.EventWaitedSlot), findEvent(got[0], protocol.EventWaitedRate)
 	if slot.Limit != "max.connections" || time.Duration(slot.Micros)*time.Microsecond < waitingThreshold/2 || rate.Name != "" {
 		t.Errorf("events = %+v, want a wait for a slot and none for a rate, which is cold", got[0].Events)

@@ -108,6 +108,22 @@ func dialFrom(t *testing.T, source string, to netip.AddrPort) *rawConn {
 	return newRawConn(t, conn)
 }
 
+// timelineOf asks for the timelines with the client port of r, and drops those of other connections from that port. It
+// fails the test unless exactly one remains.
+func timelineOf(operator, r *rawConn) *protocol.DescribeConnectionTimelineResponse {
+	operator.t.Helper()
+	req := protocol.NewPtrDescribeConnectionTimelineRequest()
+	req.ClientPort = int32(localAddr(r).Port())
+	resp := roundTrip[*protocol.DescribeConnectionTimelineResponse](operator, req)
+	resp.Connections = slices.DeleteFunc(resp.Connections, func(c protocol.DescribeConnectionTimelineResponseConnection) bool {
+		return c.ClientPort == req.ClientPort && !isIDOf(c.ConnectionID, r)
+	})
+	if len(resp.Connections) != 1 {
+		operator.t.Fatalf("timelines of %s = %+v, want one", localAddr(r), resp.Connections)
+	}
+	return resp
+}
+
 func TestDescribeLimitsReportsValuesSourcesAndUsage(t *testing.T) {
 	t.Parallel()
 	b := startTwoListenerBroker(t, nil, "max.connections=50", "listener.name.client.max.connections=3", "max.connections.per.ip=40", "max.connections.per.ip.overrides=127.0.0.9:2")
@@ -275,9 +291,7 @@ func TestDescribeLimitsPredictsRateDelayOfNextConnection(t *testing.T) {
 	if _, err := waiter.readResponse(false); err != nil {
 		t.Fatal(err)
 	}
-	timeline := protocol.NewPtrDescribeConnectionTimelineRequest()
-	timeline.ClientPort = int32(localAddr(waiter).Port())
-	got := roundTrip[*protocol.DescribeConnectionTimelineResponse](operator, timeline).Connections[0]
+	got := timelineOf(operator, waiter).Connections[0]
 	rate := findEvent(got, protocol.EventWaitedRate)
 	if rate.Limit != "max.connection.creation.rate" || rate.Scope != "listener" || rate.Micros <= 0 || findEvent(got, protocol.EventWaitedSlot).Name != "" {
 		t.Errorf("events = %+v, want a wait for the listener's rate alone", got.Events)
@@ -313,9 +327,7 @@ func TestRateWaitFollowedBySlotWaitIsReportedSeparately(t *testing.T) {
 	if _, err := waiter.readResponse(false); err != nil {
 		t.Fatal(err)
 	}
-	timeline := protocol.NewPtrDescribeConnectionTimelineRequest()
-	timeline.ClientPort = int32(localAddr(waiter).Port())
-	got := roundTrip[*protocol.DescribeConnectionTimelineResponse](operator, timeline).Connections[0]
+	got := timelineOf(operator, waiter).Connections[0]
 	rate, slot := findEvent(got, protocol.EventWaitedRate), findEvent(got, protocol.EventWaitedSlot)
 	if rate.Limit != "max.connection.creation.rate" || rate.Micros != heldForRate.DelayMillis*1000 || slot.Limit != "max.connections" || slot.Scope != "listener" ||
 		slot.Micros <= 0 || slot.At-slot.Micros != rate.At {
@@ -481,9 +493,7 @@ func TestTimelineUsesKernelTimeIfAvailable(t *testing.T) {
 	b := startTwoListenerBroker(t, []broker.Option{broker.WithKernel(kernel)})
 	operator := dial(t, b.Addr("INSIDE"))
 	firstEvent := func() (protocol.DescribeConnectionTimelineResponseEvent, string) {
-		req := protocol.NewPtrDescribeConnectionTimelineRequest()
-		req.ClientPort = int32(localAddr(operator).Port())
-		resp := roundTrip[*protocol.DescribeConnectionTimelineResponse](operator, req)
+		resp := timelineOf(operator, operator)
 		return resp.Connections[0].Events[0], resp.KernelWhy
 	}
 	if q := limitListener(describeLimits(operator, nil), "CLIENT").AcceptQueue; q.Overflows != 4 || q.Exactness != "exact" {
@@ -505,9 +515,7 @@ func TestTimelineUsesKernelTimeIfAvailable(t *testing.T) {
 func TestTimelineHasTheStagesOfItsListenersProtocol(t *testing.T) {
 	t.Parallel()
 	eventNames := func(r *rawConn) (all []string) {
-		req := protocol.NewPtrDescribeConnectionTimelineRequest()
-		req.ClientPort = int32(localAddr(r).Port())
-		resp := roundTrip[*protocol.DescribeConnectionTimelineResponse](r, req)
+		resp := timelineOf(r, r)
 		for i := range resp.Connections[0].Events {
 			all = append(all, resp.Connections[0].Events[i].Name)
 		}

@@ -3,6 +3,7 @@ package broker_test
 import (
 	"crypto/tls"
 	"crypto/x509/pkix"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
@@ -30,10 +32,19 @@ func listConnections(r *rawConn, principal, address, listener *string) *protocol
 
 func localAddr(r *rawConn) netip.AddrPort { return r.conn.LocalAddr().(*net.TCPAddr).AddrPort() }
 
-// findConnection returns the row whose client port is the local port of r, or nil if there is none.
+// isIDOf reports whether id is the connection ID of r. The client port alone does not identify a connection, because
+// the kernel can give the same port to connections to different listeners.
+func isIDOf(id string, r *rawConn) bool {
+	server := r.conn.RemoteAddr().(*net.TCPAddr).AddrPort()
+	client := localAddr(r)
+	prefix := fmt.Sprintf("%s:%d-%s:%d-", acl.HostText(server.Addr()), server.Port(), acl.HostText(client.Addr()), client.Port())
+	return strings.HasPrefix(id, prefix)
+}
+
+// findConnection returns the row of r, or nil if there is none.
 func findConnection(rows []protocol.ListClientConnectionsResponseConnection, r *rawConn) *protocol.ListClientConnectionsResponseConnection {
 	for i := range rows {
-		if rows[i].ClientPort == int32(localAddr(r).Port()) {
+		if isIDOf(rows[i].ConnectionID, r) {
 			return &rows[i]
 		}
 	}
@@ -85,6 +96,11 @@ func TestListShowsConnectionsInEveryAuthenticationState(t *testing.T) {
 		halfway:     {"", "SASL_PLAINTEXT_V4", "raw-test"},
 	}
 	var rows []protocol.ListClientConnectionsResponseConnection
+	defer func() {
+		if t.Failed() {
+			t.Logf("listed: %+v", rows)
+		}
+	}()
 	testenv.Eventually(t, "all six connections are listed as they should be", func() bool {
 		resp := listConnections(operator, nil, nil, nil)
 		rows = resp.Connections
@@ -100,6 +116,9 @@ func TestListShowsConnectionsInEveryAuthenticationState(t *testing.T) {
 		row := findConnection(rows, r)
 		if since := time.UnixMilli(row.ConnectedSince); since.Before(began.Add(-time.Second)) || since.After(time.Now().Add(time.Second)) {
 			t.Errorf("%s is connected since %v, want about %v", row.ConnectionID, since, began)
+		}
+		if row.ClientPort != int32(localAddr(r).Port()) {
+			t.Errorf("row %+v: want the port of %s", row, localAddr(r))
 		}
 		remote := strings.ReplaceAll(localAddr(r).Addr().String(), "::1", "0:0:0:0:0:0:0:1")
 		if row.ClientAddress != remote || !strings.Contains(row.ConnectionID, "-"+remote+":") || strings.Count(row.ConnectionID, "-") != 3 {
@@ -186,7 +205,7 @@ func TestReauthenticationKeepsThePreviousPrincipal(t *testing.T) {
 	}
 	state := func() (principal, state string) {
 		for _, row := range describeConnections(operator, nil).Connections {
-			if row.ClientPort == int32(localAddr(alice).Port()) {
+			if isIDOf(row.ConnectionID, alice) {
 				return row.Principal, row.State
 			}
 		}

@@ -133,8 +133,14 @@ func TestLoweredTLSLimitEvictsOnlyTLSConnections(t *testing.T) {
 	if len(evicted) != 2 {
 		t.Errorf("%d connections were evicted, want 2", len(evicted))
 	}
+	records, _, _ := s.ClosedConnections(0)
 	for _, conn := range tlsConns {
-		if !slices.Contains(evicted, portOf(conn)) {
+		// Connections to two listeners can have the same client port.
+		wasEvicted := slices.ContainsFunc(records, func(r Closed) bool {
+			isConn := r.Remote.Port() == portOf(conn) && r.Local.String() == conn.RemoteAddr().String()
+			return isConn && r.Reason == ReasonEvictedSSLConnections
+		})
+		if !wasEvicted {
 			roundTrip(t, conn, []byte("stays"))
 		} else if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 			t.Errorf("an evicted client reads %v, want close_notify", err)
