@@ -1,9 +1,12 @@
 """kafka-python, spoken to as ../contract.py says."""
 
 import asyncio
+import contextlib
 import importlib.metadata
 import os
+import signal
 import sys
+import threading
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -175,8 +178,8 @@ def loop(job):
         key, value, headers = job.record(i)
         want = producer.send(job.topic, value=value, key=key, headers=headers).get(timeout=patience).offset
         until = time.monotonic() + patience
-        while time.monotonic() < until:
-            if any(r.offset >= want for r in records(consumer, 0.2)):
+        while (left := until - time.monotonic()) > 0:  # a short poll could time out during a rejoin, as in member
+            if any(r.offset >= want for r in records(consumer, left)):
                 return want
         raise Timeout("record %d was produced at offset %d but not consumed in %d ms" % (i, want, job.try_ms))
 
@@ -193,11 +196,24 @@ class Tell(kafka.ConsumerRebalanceListener):
         say(ok=True, change="revoked", partitions=sorted(p.partition for p in revoked))
 
 
+def interrupt_when_stdin_closes(job: contract.Job) -> None:
+    """Raises KeyboardInterrupt in the main thread, because the library has no call that ends a poll."""
+    def watch() -> None:
+        job.stdin_closed.wait()
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    threading.Thread(target=watch, daemon=True).start()
+
+
 def member(job):
+    """Each poll may take all remaining time. If one times out during a rejoin, the library may stop its heartbeats."""
     consumer = consuming(job)
     subscribe(consumer, job, listener=Tell())
-    while not job.over():
-        records(consumer, 0.1)
+    with contextlib.suppress(KeyboardInterrupt):
+        interrupt_when_stdin_closes(job)
+        while job.left() > 0:
+            records(consumer, job.left())
     consumer.close()
 
 
