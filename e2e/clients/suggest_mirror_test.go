@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"regexp"
 	"slices"
 	"testing"
 
@@ -31,7 +32,7 @@ func TestLongMirrorMakerFollowsNewGroupsAndTopicsUnderSuggestedACLs(t *testing.T
 	p.stop(t)
 
 	// The first start finds no checkpoints to read. suggest warns of that, and a second start shows the need.
-	firstStart := saveLog(t, "mirror-target-first-start", target.logged(), requestLogger)
+	firstStart := saveLog(t, "mirror-target-first-start", beforeCheckpointsAreRead(target.logged()), requestLogger)
 	target.suggest(t, firstStart).checkWarning(t, "writer", keepsState, true)
 	p = startWorker(t, command, config, source, target)
 	mustMirror(p, "orders", "restart-group")
@@ -56,6 +57,16 @@ func TestLongMirrorMakerFollowsNewGroupsAndTopicsUnderSuggestedACLs(t *testing.T
 	source.addTopicAndGroup(t, "payments")
 	mustMirror(p, "payments", "group-of-new-topic")
 	p.stop(t)
+}
+
+// beforeCheckpointsAreRead returns the log up to MirrorMaker's first read of its checkpoints. A first start usually has
+// none, but a task that is restarted reads those written so far.
+func beforeCheckpointsAreRead(log string) string {
+	read := regexp.MustCompile(`(?m)^.*User:writer is Allowed operation = READ .* Topic:LITERAL:A\.checkpoints\.internal `)
+	if found := read.FindStringIndex(log); found != nil {
+		return log[:found[0]]
+	}
+	return log
 }
 
 // mirrorSettings keeps MirrorMaker's defaults, except for intervals and replication factors.
