@@ -276,6 +276,22 @@ func TestTheHeapOfZGCDoesNotCountTwiceInTheProcess(t *testing.T) {
 	z.checkVerified(t, 4)
 }
 
+// runsAgree reports whether two runs have the same ceiling and proposal, within 10 %. By chance, Kafka's controller
+// keeps one more buffer for metadata, which is 8 % of what a heap of 256 MiB has free. If the idle heaps differ by
+// that much, the second run's figures are scaled by one buffer.
+func runsAgree(first, second *sizeResult) bool {
+	const controllerBuffer = 8 << 20
+	moreBuffers := math.Round(float64(second.Base.HeapBytes-first.Base.HeapBytes) / controllerBuffer)
+	moreBuffers = min(max(moreBuffers, -1), 1)
+	freeHeap := float64(second.Target.MaxHeapBytes - second.Base.HeapBytes)
+	scale := 1 + moreBuffers*controllerBuffer/freeHeap
+	agree := func(ofFirst, ofSecond int) bool {
+		scaled := int(scale * float64(ofSecond))
+		return isWithinFraction(0.10, min(ofFirst, scaled), max(ofFirst, scaled))
+	}
+	return agree(first.Ceiling, second.Ceiling) && agree(first.Proposal, second.Proposal)
+}
+
 func TestHeapsFillWhereTheyWerePredicted(t *testing.T) {
 	kit.Long(t, "it fills five heaps of Apache Kafka")
 	t.Parallel()
@@ -291,12 +307,12 @@ func TestHeapsFillWhereTheyWerePredicted(t *testing.T) {
 			first := runLimitsSize(t, 0, target...)
 			took := time.Since(start)
 			second := runLimitsSize(t, 0, target...)
-			agree := func(a, b int) bool { return isWithinFraction(0.10, min(a, b), max(a, b)) }
-			if !agree(first.Ceiling, second.Ceiling) || !agree(first.Proposal, second.Proposal) {
+			if !runsAgree(&first, &second) {
 				t.Errorf("two runs differ: %+v and %+v", first, second)
 			}
 			filled := fillHeap(t, first.Ceiling, target...)
 			checkCeiling(t, &first, filled)
+			checkCeiling(t, &second, filled)
 			t.Logf("idle heap %d bytes; ceilings %d and %d; full at %d; proposals %d and %d; %.0f s",
 				first.Base.HeapBytes, first.Ceiling, second.Ceiling, filled, first.Proposal, second.Proposal, took.Seconds())
 		})
