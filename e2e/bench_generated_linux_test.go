@@ -108,7 +108,7 @@ func drawBenchJobs(t *testing.T, seeds []uint64) []benchJob {
 	}
 	if slices.ContainsFunc(jobs, func(job benchJob) bool { return job.startsJVM }) {
 		needKafka(t, "4.4.0")
-		t.Setenv("KAFKA_JVM_PERFORMANCE_OPTS", "-XX:+UseSerialGC -XX:TieredStopAtLevel=1") // for a cheaper start
+		t.Setenv("KAFKA_JVM_PERFORMANCE_OPTS", "-XX:+UseSerialGC") // for a cheaper start
 	}
 	return jobs
 }

@@ -86,7 +86,7 @@ func (s *situation) file(samples int) string {
 defaults:
   kafka:
     config: {socket.listen.backlog.size: 4096, offsets.topic.num.partitions: 3, %s}
-    env: {KAFKA_HEAP_OPTS: -Xmx384m, KAFKA_JVM_PERFORMANCE_OPTS: "-XX:+UseSerialGC -XX:TieredStopAtLevel=1"}
+    env: {KAFKA_HEAP_OPTS: -Xmx384m, KAFKA_JVM_PERFORMANCE_OPTS: -XX:+UseSerialGC}
 nodes: {%s}
 subnets: {%s}
 topics: {t: {partitions: 6}}

@@ -128,7 +128,7 @@ func TestNoHarmfulChangePassesItsScenario(t *testing.T) {
 	}
 	if slices.ContainsFunc(gates, func(g *gate) bool { return g.real || g.onKafka }) {
 		needRealLibraries(t)
-		t.Setenv("KAFKA_JVM_PERFORMANCE_OPTS", "-XX:+UseSerialGC -XX:TieredStopAtLevel=1") // for a cheaper start
+		t.Setenv("KAFKA_JVM_PERFORMANCE_OPTS", "-XX:+UseSerialGC") // for a cheaper start
 	}
 
 	tallies := map[bool]*gateTally{true: {}, false: {}} // by whether the file is harmful

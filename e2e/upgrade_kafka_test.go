@@ -40,7 +40,7 @@ func agedClients(t *testing.T) []agedClient {
 		if version != "3.9.1" {
 			install("mvn -q -B dependency:copy -Dartifact=org.apache.kafka:kafka-clients:" + version + " -DoutputDirectory=" + dir + "/" + version)
 		}
-		return "java -XX:TieredStopAtLevel=1 -cp " + dir + "/" + version + "/*:" + libs + " testdata/upgrade/Client.java SERVER NAME"
+		return "java -cp " + dir + "/" + version + "/*:" + libs + " testdata/upgrade/Client.java SERVER NAME"
 	}
 	old, current := python("2.0.2"), python("3.0.12")
 	const kcat, fallback = "kcat -b SERVER -X client.id=NAME ", "-X api.version.request=false -X broker.version.fallback=0.9.0 "
