@@ -19,7 +19,7 @@ export BROKERLAB_LONG=1 BROKERLAB_SOAK=1
 export BROKERLAB_SEED=${BROKERLAB_SEED:-$((seed % 1000000 + 1))} # names of labs contain it
 echo "generated cases: BROKERLAB_SEED=$BROKERLAB_SEED"
 go test -C scenarios/reproduce -count=1 -timeout 0 -v -run '^TestLongExplainTheLabAndKafkaAgree$' || status=1
-for test in NoChangeOfAccessPassesItsReview GeneratedBenchmarksNameTheLimitThatBinds \
+for test in NoChangeOfAccessPassesItsReview NoHarmfulChangePassesItsScenario GeneratedBenchmarksNameTheLimitThatBinds \
 	KafkaStaysUpUnderTheProposalForDrawnBrokers ExplainAndCheckAnswerAsTheGivenCluster; do
 	go test -C e2e -count=1 -timeout 0 -v -run "^Test$test\$" || status=1
 done
