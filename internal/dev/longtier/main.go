@@ -4,7 +4,8 @@
 //
 // Its arguments are packages. Their long tests then run even if they have a record, and nothing else runs.
 //
-// It exits 1 if a test failed. It exits 2 if a test lacked a dependency, a package ran no test, or the code changed.
+// It exits 1 if a test failed. It exits 2 if a test lacked a dependency, a package ran no test, or the code changed
+// after a start on a clean commit.
 package main
 
 import (
