@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"slices"
 	"sync"
 	"time"
@@ -14,8 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
 // fanOut runs the call function concurrently for each broker in nodes, or for all brokers if nodes is empty. It returns
@@ -196,27 +192,6 @@ func (c *Client) fetchAPIVersions(ctx context.Context, b kmsg.Requestor) (*kmsg.
 		return nil, fmt.Errorf("unexpected %T in response to ApiVersions", rawResp)
 	}
 	return resp, responseError(resp.ErrorCode, nil)
-}
-
-// sendWithRetry sends req to b, and retries once if the connection was closed, because brokers close idle connections.
-// It sends a request only once if that is not idempotent: the broker may have executed it before the connection closed.
-func sendWithRetry(ctx context.Context, b kmsg.Requestor, req kmsg.Request) (kmsg.Response, error) {
-	resp, err := b.Request(ctx, req)
-	if isConnectionClosed(err) && isIdempotent(req) {
-		resp, err = b.Request(ctx, req)
-	}
-	return resp, err
-}
-
-// isIdempotent reports whether a request of this package can safely be sent twice. A second CloseConnections with a
-// maximum would close that many connections again.
-func isIdempotent(req kmsg.Request) bool {
-	closing, ok := req.(*protocol.CloseConnectionsRequest)
-	return !ok || closing.Most == 0 || closing.ValidateOnly
-}
-
-func isConnectionClosed(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed)
 }
 
 // responseError converts a response's error code and message to an error. It returns nil for code 0.

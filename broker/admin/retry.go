@@ -1,0 +1,49 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+)
+
+// sendWithRetry sends req to b, and retries on a new connection if the connection was closed, because brokers close idle
+// connections. It sends a request only once if that is not idempotent: the broker may have executed it before the
+// connection closed.
+func sendWithRetry(ctx context.Context, b kmsg.Requestor, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := b.Request(ctx, req)
+	if !isIdempotent(req) {
+		return resp, err
+	}
+	if isConnectionClosed(err) {
+		resp, err = b.Request(ctx, req)
+	}
+	// kgo reports a closed connection before it discards it, so even the retry can have been queued on that connection.
+	if isConnectionDiscarded(err) {
+		resp, err = b.Request(ctx, req)
+	}
+	return resp, err
+}
+
+// isIdempotent reports whether a request of this package can safely be sent twice. A second CloseConnections with a
+// maximum would close that many connections again.
+func isIdempotent(req kmsg.Request) bool {
+	closing, ok := req.(*protocol.CloseConnectionsRequest)
+	return !ok || closing.Most == 0 || closing.ValidateOnly
+}
+
+func isConnectionClosed(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed)
+}
+
+// isConnectionDiscarded reports whether kgo dropped a request because an earlier one on its connection had failed. kgo
+// does not export that error, so this matches the retryable errors that do not come from the network or a timeout.
+func isConnectionDiscarded(err error) bool {
+	_, isNetworkError := errors.AsType[net.Error](err)
+	return kgo.IsRetryableBrokerErr(err) && !isNetworkError && !isConnectionClosed(err)
+}
