@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -43,10 +42,6 @@ func TestARealBrokerListsTheCallerAndASilentSocket(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = silent.Close() })
 	silentPort := silent.LocalAddr().(*net.TCPAddr).Port
-	// The command's own connection can have the same port.
-	isSilent := func(line string) bool {
-		return strings.Contains(line, fmt.Sprint("  ", silentPort, "  ")) && !strings.Contains(line, "User:alice")
-	}
 
 	properties := writeProperties(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "client.id=operator",
 		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="secret";`)
@@ -57,7 +52,7 @@ func TestARealBrokerListsTheCallerAndASilentSocket(t *testing.T) {
 		if got.code != 0 {
 			t.Fatalf("list = %+v", got)
 		}
-		if slices.ContainsFunc(strings.Split(got.out, "\n"), isSilent) {
+		if strings.Contains(got.out, fmt.Sprint("  ", silentPort, "  ")) {
 			break
 		}
 		if time.Now().After(deadline) {
@@ -67,7 +62,7 @@ func TestARealBrokerListsTheCallerAndASilentSocket(t *testing.T) {
 	silentLine, ownLine := "", ""
 	for line := range strings.Lines(got.out) {
 		switch {
-		case isSilent(line):
+		case strings.Contains(line, fmt.Sprint("  ", silentPort, "  ")):
 			silentLine = line
 		case strings.Contains(line, "User:alice"):
 			ownLine = line
