@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,11 +39,14 @@ func isIdempotent(req kmsg.Request) bool {
 }
 
 func isConnectionClosed(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed)
+	isEOF := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	isReset := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) // closed with the request unread
+	return isEOF || isReset || errors.Is(err, net.ErrClosed)
 }
 
 // isConnectionDiscarded reports whether kgo dropped a request because an earlier one on its connection had failed. kgo
 // does not export that error, so this matches the retryable errors that do not come from the network or a timeout.
+// Those include a failed callback for credentials and a wrong correlation ID, but not a login that the broker refused.
 func isConnectionDiscarded(err error) bool {
 	_, isNetworkError := errors.AsType[net.Error](err)
 	return kgo.IsRetryableBrokerErr(err) && !isNetworkError && !isConnectionClosed(err)

@@ -3,10 +3,14 @@ package admin_test
 import (
 	"context"
 	"io"
+	"net"
+	"os"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -24,29 +28,57 @@ func (w closeRequestWrites) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int
 	}
 }
 
-// closedOnce reports a closed connection for its first request, and sends the others.
-type closedOnce struct {
-	kmsg.Requestor
-	reported bool
+func (w closeRequestWrites) wait(ctx context.Context) {
+	select {
+	case <-w:
+	case <-ctx.Done():
+	}
 }
 
-func (c *closedOnce) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	if !c.reported {
-		c.reported = true
-		return nil, io.EOF
+// failsOnce returns err, if it is set, for its first request. It sends the others.
+type failsOnce struct {
+	kmsg.Requestor
+	err error
+}
+
+func (f *failsOnce) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if err := f.err; err != nil {
+		f.err = nil
+		return nil, err
 	}
-	return c.Requestor.Request(ctx, req)
+	return f.Requestor.Request(ctx, req)
+}
+
+func TestOnlyALostConnectionIsRetried(t *testing.T) {
+	cl := dialBroker(t, admintest.Start(t, &admintest.Broker{NodeID: 1}).Addr(0))
+	for _, c := range []struct {
+		err       error
+		wantRetry bool
+	}{
+		{io.EOF, true},
+		{&net.OpError{Op: "read", Err: os.NewSyscallError("read", syscall.ECONNRESET)}, true},
+		{&net.OpError{Op: "write", Err: os.NewSyscallError("write", syscall.EPIPE)}, true},
+		{&net.OpError{Op: "dial", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}, false},
+		{&net.OpError{Op: "read", Err: os.ErrDeadlineExceeded}, false},
+		{context.DeadlineExceeded, false},
+		{kerr.SaslAuthenticationFailed, false},
+	} {
+		seed := &failsOnce{Requestor: cl.SeedBrokers()[0], err: c.err}
+		if _, err := admin.SendWithRetry(t.Context(), seed, kmsg.NewPtrMetadataRequest()); (err == nil) != c.wantRetry {
+			t.Errorf("after %v: error %v, want a retry: %t", c.err, err, c.wantRetry)
+		}
+	}
 }
 
 func TestARequestQueuedOnAClosedConnectionIsRepeatedIfThatIsSafe(t *testing.T) {
 	for name, c := range map[string]struct {
 		most         int32
-		isRetry      bool
+		firstError   error
 		wantRequests int32
 		wantError    bool
 	}{
 		"a first attempt": {wantRequests: 2},
-		"a retry":         {isRetry: true, wantRequests: 2},
+		"a retry":         {firstError: io.EOF, wantRequests: 2},
 		"a maximum":       {most: 2, wantRequests: 1, wantError: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -60,9 +92,9 @@ func TestARequestQueuedOnAClosedConnectionIsRepeatedIfThatIsSafe(t *testing.T) {
 					if requests.Add(1) > 1 {
 						return protocol.NewPtrCloseConnectionsResponse()
 					}
-					<-writes
+					writes.wait(t.Context())
 					close(firstArrived)
-					<-writes
+					writes.wait(t.Context())
 					return nil // closes the connection, with the second request queued on it
 				},
 			})
@@ -72,12 +104,20 @@ func TestARequestQueuedOnAClosedConnectionIsRepeatedIfThatIsSafe(t *testing.T) {
 			}
 			t.Cleanup(cl.Close)
 			seed := cl.SeedBrokers()[0]
-			go func() { _, _ = seed.Request(t.Context(), protocol.NewPtrCloseConnectionsRequest()) }()
-			<-firstArrived
+			firstResult := make(chan error, 1)
+			go func() {
+				_, err := seed.Request(t.Context(), protocol.NewPtrCloseConnectionsRequest())
+				firstResult <- err
+			}()
+			select {
+			case <-firstArrived:
+			case err := <-firstResult:
+				t.Fatalf("the first request did not arrive: %v", err)
+			}
 
 			req := protocol.NewPtrCloseConnectionsRequest()
 			req.Most = c.most
-			_, err = admin.SendWithRetry(t.Context(), &closedOnce{Requestor: seed, reported: !c.isRetry}, req)
+			_, err = admin.SendWithRetry(t.Context(), &failsOnce{Requestor: seed, err: c.firstError}, req)
 			if got := requests.Load(); got != c.wantRequests || (err != nil) != c.wantError {
 				t.Errorf("error %v after %d requests, want error %t after %d", err, got, c.wantError, c.wantRequests)
 			}
