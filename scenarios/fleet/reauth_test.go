@@ -121,15 +121,6 @@ func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 	g.Expect(f.FirstError()).NotTo(HaveOccurred())
 	g.Expect(f.Add(t.Context(), fleet.Plan{Groups: []fleet.Group{withoutReauth}})).To(Succeed())
 
-	reauthsByListener := func() map[string]int64 {
-		counts := map[string]int64{}
-		for _, r := range f.Records() {
-			if r.Reauths > 0 {
-				counts[r.Listener] += r.Reauths
-			}
-		}
-		return counts
-	}
 	g.Eventually(func() bool {
 		for _, r := range f.Records() {
 			if r.Outcome == fleet.Up && r.Reauths < minReauths {
@@ -147,9 +138,6 @@ func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 			t.Errorf("%s client %d = %s (%s), %d failures, %d re-authentications; want up, 0, at most %d", r.Group, r.Index, r.Outcome, r.Error, r.Failures, r.Reauths, maxReauths)
 		}
 	}
-	g.Eventually(func(g Gomega) {
-		g.Expect(metricByListener(t, b, "kafka_server_socket_server_metrics_successful_reauthentication_total")).To(Equal(reauthsByListener()))
-	}, time.Minute, 10*time.Millisecond).Should(Succeed())
 	g.Expect(f.Latencies()[fleet.ReauthLatency].TotalCount()).To(BeNumerically(">=", minReauths*290))
 
 	// After two passwords are changed, exactly the clients that use the old ones fail their next re-authentication.
@@ -164,6 +152,17 @@ func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 	}
 	g.Expect(f.Stats().Outcomes).To(And(HaveKeyWithValue(fleet.ReauthFailed, 200), HaveKeyWithValue(fleet.Up, 90)))
 	g.Expect(metricByListener(t, b, "kafka_server_socket_server_metrics_failed_reauthentication_total")).To(Equal(map[string]int64{"SASL_PLAINTEXT": 100, "SASL_SSL": 100}))
+
+	// The broker and the clients count the same successes. Their counts stand still only when no client is up.
+	alterBrokerConfig(t, adm, "listener.name.sasl_ssl.plain.sasl.jaas.config", plainJAASConfig("alice", "other"))
+	setSCRAMPassword("other", kadm.ScramSha256, "dave")
+	setSCRAMPassword("other", kadm.ScramSha512, "carol")
+	g.Eventually(f.UpCount, time.Minute, 10*time.Millisecond).Should(BeZero())
+	reauthsByListener := map[string]int64{}
+	for _, r := range f.Records() {
+		reauthsByListener[r.Listener] += r.Reauths
+	}
+	g.Expect(metricByListener(t, b, "kafka_server_socket_server_metrics_successful_reauthentication_total")).To(Equal(reauthsByListener))
 }
 
 // alterBrokerConfig sets a dynamic config of broker 1.
