@@ -27,8 +27,8 @@ type CloseFilter struct {
 // slots of the closed connections are free, except for connections that a response counts as Pending. The connections
 // that carry the request stay open, unless f.IDs names them. The responses are sorted by node ID, and errors are as for
 // [Client.ListClientConnections]. If a broker did not respond, it is unknown which connections that broker closed. The
-// call can be repeated, but the maximum in f.Most applies to each request separately. Without a maximum, a request that
-// loses its connection is sent again, and the response covers only the last attempt.
+// call can be repeated, but the maximum in f.Most applies to each request separately. A request that loses its connection
+// is sent again if it is a dry run, or has IDs and no maximum. The response then covers only the last attempt.
 //
 // The call needs ALTER on the cluster, even for a dry run. The broker logs which principal closed which connections.
 func (c *Client) CloseConnections(ctx context.Context, f CloseFilter) ([]*protocol.CloseConnectionsResponse, error) {

@@ -89,6 +89,7 @@ func TestALostResponseNeverClosesMoreThanTheMaximum(t *testing.T) {
 		wantError    bool
 	}{
 		"a maximum": {admin.CloseFilter{All: true, Most: 2}, 1, true},
+		"a filter":  {admin.CloseFilter{Listener: new("x")}, 1, true},
 		"a dry run": {admin.CloseFilter{All: true, Most: 2, DryRun: true}, 2, false},
 		"IDs":       {admin.CloseFilter{IDs: []string{"id"}}, 2, false},
 	} {

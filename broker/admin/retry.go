@@ -31,16 +31,19 @@ func sendWithRetry(ctx context.Context, b kmsg.Requestor, req kmsg.Request) (kms
 	return resp, err
 }
 
-// isIdempotent reports whether a request of this package can safely be sent twice. A second CloseConnections with a
-// maximum would close that many connections again.
+// isIdempotent reports whether a request of this package can safely be sent twice. A second CloseConnections could
+// close further connections: as many as its maximum again, or those of clients that match its filter and have reconnected.
 func isIdempotent(req kmsg.Request) bool {
 	closing, ok := req.(*protocol.CloseConnectionsRequest)
-	return !ok || closing.Most == 0 || closing.ValidateOnly
+	if !ok || closing.ValidateOnly {
+		return true
+	}
+	return len(closing.ConnectionIDs) > 0 && closing.Most == 0
 }
 
 func isConnectionClosed(err error) bool {
 	isEOF := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-	isReset := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) // closed with the request unread
+	isReset := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 	return isEOF || isReset || errors.Is(err, net.ErrClosed)
 }
 

@@ -116,6 +116,7 @@ func TestARequestQueuedOnAClosedConnectionIsRepeatedIfThatIsSafe(t *testing.T) {
 			}
 
 			req := protocol.NewPtrCloseConnectionsRequest()
+			req.ConnectionIDs = []string{"id"}
 			req.Most = c.most
 			_, err = admin.SendWithRetry(t.Context(), &failsOnce{Requestor: seed, err: c.firstError}, req)
 			if got := requests.Load(); got != c.wantRequests || (err != nil) != c.wantError {
