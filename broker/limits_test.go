@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
@@ -242,6 +244,7 @@ func TestEachLimitAdmitsExactlyItsValue(t *testing.T) {
 				b := startLimitsBroker(t, extraProperties)
 				began := time.Now()
 				admin := dial(t, b.Addr("INSIDE"))
+				roundTrip[*kmsg.ApiVersionsResponse](admin, versionsRequest(3)) // it counts only once it is accepted
 				switch level {
 				case "dynamic":
 					mustAlter(admin, "1", limit.dynamic)
