@@ -45,7 +45,7 @@ func TestTimelineStartsAtTheTCPHandshakeNotAtAccept(t *testing.T) {
 	first := s.dial(t)
 	roundTrip(t, first, []byte("in"))
 	held := s.dial(t)
-	testenv.Eventually(t, "the acceptor to hold one", func() bool { return s.counts().Held == 1 })
+	s.wantBlockedAcceptor(t, 0)
 	before := time.Now()
 	queued := s.dial(t)
 	after := time.Now()

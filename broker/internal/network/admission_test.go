@@ -2,7 +2,6 @@ package network
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"slices"
 	"sync"
@@ -126,7 +125,7 @@ func TestFullListenerCanBeRemovedAndAddedWithAnotherProtocol(t *testing.T) {
 	secure.Name, secure.Host = "X", "127.0.0.1"
 	var finishes []func()
 	slots, ssl := 0, 0
-	for round, l := range []Listener{plain, secure, plain, secure} {
+	for _, l := range []Listener{plain, secure, plain, secure} {
 		added := s.addListener(t, l)
 		for range 2 {
 			if l.Protocol.TLS() {
@@ -138,7 +137,7 @@ func TestFullListenerCanBeRemovedAndAddedWithAnotherProtocol(t *testing.T) {
 			slots++
 		}
 		held, queued := added.dial(t), added.dial(t)
-		testenv.Eventually(t, fmt.Sprintf("the acceptor to hold one in round %d", round), func() bool { return s.Counts()[1].Held == 1 })
+		s.wantBlockedAcceptor(t, 1)
 		s.wantSlots(t, slots, ssl) // the connections of earlier rounds are still open
 		finish, err := s.Remove("X")
 		if err != nil {

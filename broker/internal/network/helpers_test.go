@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -176,6 +177,16 @@ func (s *testServer) wantSlots(t *testing.T, total, ssl int) {
 	testenv.Eventually(t, fmt.Sprintf("%d slots to be taken, %d of them by TLS; there are %+v", total, ssl, s.limits.State()), func() bool {
 		state := s.limits.State()
 		return state.Connections == total && state.SSL == ssl
+	})
+}
+
+// wantBlockedAcceptor waits until the acceptor of the listener at this index holds a connection that waits for a limit.
+// Held alone is also 1 while the acceptor admits a connection without waiting.
+func (s *testServer) wantBlockedAcceptor(t *testing.T, index int) {
+	t.Helper()
+	isWaiting := func(l quota.ListenerState) bool { return l.Waiting != nil }
+	testenv.Eventually(t, "the acceptor to wait for a limit", func() bool {
+		return slices.ContainsFunc(s.limits.State().Listeners, isWaiting) && s.Counts()[index].Held == 1
 	})
 }
 

@@ -25,7 +25,7 @@ func TestSlotIsAcquiredBeforeAnyIOAndReleasedAfterTheClose(t *testing.T) {
 	}
 	waiting := s.dial(t)
 	send(t, waiting, framed([]byte("early")))
-	testenv.Eventually(t, "the acceptor to hold one", func() bool { return s.counts().Held == 1 })
+	s.wantBlockedAcceptor(t, 0)
 	if got := s.counts(); got.Established != 3 || got.BytesIn != 3*6 {
 		t.Errorf("counts = %+v, want 3 established and nothing read of the fourth", got)
 	}
@@ -33,7 +33,7 @@ func TestSlotIsAcquiredBeforeAnyIOAndReleasedAfterTheClose(t *testing.T) {
 	wantFrame(t, waiting, []byte("early"))
 	s.wantSlots(t, 3, 0)
 	s.dial(t) // the acceptor is still waiting for a slot for this connection when the server shuts down
-	testenv.Eventually(t, "the acceptor to hold one", func() bool { return s.counts().Held == 1 })
+	s.wantBlockedAcceptor(t, 0)
 }
 
 // As in Kafka's own tests, connections beyond an address's maximum are closed, and an override takes precedence over
@@ -85,7 +85,7 @@ func TestTimelineRecordsWaitsAndStageTimes(t *testing.T) {
 	first := s.dialTLS(t, keys.clientConfig())
 	s.wantSlots(t, 1, 1)
 	second := tls.Client(s.dial(t), keys.clientConfig())
-	testenv.Eventually(t, "the acceptor to hold one", func() bool { return s.counts().Held == 1 })
+	s.wantBlockedAcceptor(t, 0)
 	_ = first.Close()
 	roundTrip(t, second, []byte("authenticates"))
 

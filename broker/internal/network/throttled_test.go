@@ -140,7 +140,7 @@ func TestHeldSocketsAreClosedWhileTheAcceptorWaits(t *testing.T) {
 	s.wantThrottled(t, 1)
 	roundTrip(t, s.dial(t), []byte("takes the slot"))
 	s.dial(t) // the acceptor blocks, waiting for a slot for this connection
-	testenv.Eventually(t, "the acceptor to hold one", func() bool { return s.counts().Held == 1 })
+	s.wantBlockedAcceptor(t, 0)
 	wantEnd(t, held, "")
 	if n := s.counts(); n.Held != 1 {
 		t.Errorf("counts = %+v, want the acceptor to wait still", n)
