@@ -437,12 +437,17 @@ func TestValidateReportsAllErrorsOfAPlan(t *testing.T) {
 
 func TestCancellingOpenAbandonsTheConnectingClients(t *testing.T) {
 	g := NewWithT(t)
-	// The listener never accepts, so the clients wait for a response and the rest of the plan is never started.
+	// The listener never responds, so the clients wait and the rest of the plan is never started.
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	g.Expect(err).NotTo(HaveOccurred())
 	defer func() { _ = l.Close() }()
 	ctx, cancel := context.WithCancel(t.Context())
-	time.AfterFunc(100*time.Millisecond, cancel)
+	go func() {
+		defer cancel()
+		if first, err := l.Accept(); err == nil {
+			context.AfterFunc(t.Context(), func() { _ = first.Close() })
+		}
+	}()
 	f, err := fleet.Open(ctx, fleet.Plan{Groups: []fleet.Group{{Count: 300, Target: netip.MustParseAddrPort(l.Addr().String()), Protocol: fleet.Plaintext}}})
 	g.Expect(err).To(MatchError(context.Canceled))
 	g.Expect(f.Stats().Outcomes).To(HaveKey(fleet.Abandoned))

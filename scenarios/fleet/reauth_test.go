@@ -138,7 +138,6 @@ func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 			t.Errorf("%s client %d = %s (%s), %d failures, %d re-authentications; want up, 0, at most %d", r.Group, r.Index, r.Outcome, r.Error, r.Failures, r.Reauths, maxReauths)
 		}
 	}
-	g.Expect(f.Latencies()[fleet.ReauthLatency].TotalCount()).To(BeNumerically(">=", minReauths*290))
 
 	// After two passwords are changed, exactly the clients that use the old ones fail their next re-authentication.
 	alterBrokerConfig(t, adm, "listener.name.sasl_plaintext.plain.sasl.jaas.config", plainJAASConfig("alice", "other"))
@@ -163,6 +162,7 @@ func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 		reauthsByListener[r.Listener] += r.Reauths
 	}
 	g.Expect(metricByListener(t, b, "kafka_server_socket_server_metrics_successful_reauthentication_total")).To(Equal(reauthsByListener))
+	g.Expect(f.Latencies()[fleet.ReauthLatency].TotalCount()).To(BeEquivalentTo(f.Stats().Reauths))
 }
 
 // alterBrokerConfig sets a dynamic config of broker 1.
