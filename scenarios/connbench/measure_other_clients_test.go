@@ -101,8 +101,8 @@ func TestOtherSocketsAreCountedOnlyIfTheRunsOwnAreRecognised(t *testing.T) {
 	}
 }
 
+// The test is not parallel, because its clients must be admitted within their timeout.
 func TestCPUTimeEndsAtTheLastAdmission(t *testing.T) {
-	t.Parallel()
 	o := against(t, fleet.Plaintext, "max.connections=10")
 	o.Steps, o.Timeout = []int{20}, 2*time.Second
 	s := ran(t, o).Steps[0]
