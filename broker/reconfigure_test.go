@@ -182,9 +182,10 @@ func TestClientsKeepWorkingWhileThreadCountsChange(t *testing.T) {
 		}
 		got += f.NumRecords()
 	}
-	if used := processorIDs(listConnections(dial(t, b.Addr("PLAINTEXT")), nil, nil, nil).Connections); len(used) > 2 {
-		t.Errorf("connections are served by loops %v, want two at most", used)
-	}
+	operator := dial(t, b.Addr("PLAINTEXT"))
+	testenv.Eventually(t, "the surplus network threads to close their connections", func() bool {
+		return len(processorIDs(listConnections(operator, nil, nil, nil).Connections)) <= 2
+	})
 }
 
 // processorIDs returns the distinct IDs of the network threads that serve the connections.
