@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -20,7 +21,7 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 		By("a second TLS client waits for a slot, while plaintext clients come and go")
 		begin := time.Now()
 		waitingClient := f.connectOneInBackground(ctx, clientNet, ssl, "bob")
-		f.expectAcceptorBlocked(ctx, ssl)
+		f.expectWaitBegun(ctx, ssl)
 		blockedAt := time.Now()
 		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 50),
 			f.Group(clientNet, saslPlain, "alice", 10))
@@ -57,7 +58,7 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 			connected := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 1))
 			blockedBefore := f.blockedNanos(ctx, plain)
 			waitingClient := f.connectOneInBackground(ctx, clientNet, plain, stage.Nobody)
-			f.expectAcceptorBlocked(ctx, plain)
+			f.expectWaitBegun(ctx, plain)
 
 			By("the first client disconnects, and the wait because of " + limit.key + " is added to the metric")
 			disconnectAll(fleet.FIN, connected)
@@ -83,3 +84,19 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
+
+// expectWaitBegun waits until the listener's acceptor has asked for a slot and got none. Only then does its blocked time
+// run: [fixture.expectAcceptorBlocked] can already return between the accept and that request.
+func (f *fixture) expectWaitBegun(ctx context.Context, listener string) {
+	GinkgoHelper()
+	f.expectAcceptorBlocked(ctx, listener)
+	Eventually(func() (waiting []string) {
+		for _, l := range f.askForLimits(ctx).Listeners {
+			if l.Held != nil {
+				waiting = append(waiting, l.ListenerName)
+			}
+		}
+		return waiting
+	}).WithContext(ctx).WithTimeout(timeout).
+		Should(ContainElement(listener), "listeners whose acceptor waits for a limit (DescribeLimits)")
+}

@@ -65,6 +65,8 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			if limit.closes {
 				Eventually(extraClient.FirstError).WithContext(ctx).WithTimeout(timeout).Should(HaveOccurred(),
 					"error of the extra client of listener %s, which the broker should refuse", limit.listener)
+				// The broker may count the refused connection until just after it has closed it.
+				f.expectCounts(ctx, connectionCounts{total: maxConnections, ssl: countTLS(connected.Up())})
 			} else {
 				f.expectAcceptorBlocked(ctx, limit.listener)
 				expectWaiting(ctx, extraClient, 1)
@@ -131,15 +133,22 @@ func (f *fixture) waitUntilApplied(ctx context.Context, key, value string) {
 		Should(ContainElement(key+"="+value), "limits that the broker applies (DescribeLimits)")
 }
 
-// describeLimits returns the limits that the broker currently applies, each as key=value. The value of a limit for a
-// single address has the form address:number.
-func (f *fixture) describeLimits(ctx context.Context) []string {
+// askForLimits returns the broker's response to DescribeLimits.
+func (f *fixture) askForLimits(ctx context.Context) *protocol.DescribeLimitsResponse {
 	GinkgoHelper()
 	req := protocol.NewPtrDescribeLimitsRequest()
 	req.AddressLimit = 1000
 	resp, ok := f.Ask(ctx, req).(*protocol.DescribeLimitsResponse)
 	Expect(ok).To(BeTrue(), "whether the response is a DescribeLimits response")
 	Expect(resp.ErrorCode).To(BeZero(), "error code of DescribeLimits (message %q)", errorText(resp.ErrorMessage))
+	return resp
+}
+
+// describeLimits returns the limits that the broker currently applies, each as key=value. The value of a limit for a
+// single address has the form address:number.
+func (f *fixture) describeLimits(ctx context.Context) []string {
+	GinkgoHelper()
+	resp := f.askForLimits(ctx)
 	var limits []string
 	for i := range resp.Limits {
 		l := &resp.Limits[i]

@@ -38,6 +38,9 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 		By("a client that has not sent ApiVersions has no software name")
 		client := s.Fleet(ctx, group)
 		stage.AllUp(client)
+		// The client has had no response, so the broker may not have accepted it yet.
+		Eventually(s.Connections).WithArguments(ctx).WithContext(ctx).WithTimeout(10*time.Second).
+			Should(HaveLen(1), "listed connections")
 		Expect(listedSoftware(client)).To(Equal("/"), "listed software name/version without ApiVersions")
 
 		By("invalid names get an error and are not listed")
