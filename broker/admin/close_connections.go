@@ -26,9 +26,10 @@ type CloseFilter struct {
 // CloseConnections closes the connections that f selects on every broker, and returns them. When the call returns, the
 // slots of the closed connections are free, except for connections that a response counts as Pending. The connections
 // that carry the request stay open, unless f.IDs names them. The responses are sorted by node ID, and errors are as for
-// [Client.ListClientConnections]. If a broker did not respond, it is unknown which connections that broker closed. The
-// call can be repeated, but the maximum in f.Most applies to each request separately. A request that loses its connection
-// is sent again if it is a dry run, or has IDs and no maximum. The response then covers only the last attempt.
+// [Client.ListClientConnections]. If a broker did not respond, it is unknown which connections that broker closed.
+// Repeating the call can close further connections: up to f.Most again, and those of matching clients that have
+// reconnected. A request that loses its connection is therefore sent again only if it is a dry run, or has IDs and no
+// maximum. The response then covers only the last attempt.
 //
 // The call needs ALTER on the cluster, even for a dry run. The broker logs which principal closed which connections.
 func (c *Client) CloseConnections(ctx context.Context, f CloseFilter) ([]*protocol.CloseConnectionsResponse, error) {

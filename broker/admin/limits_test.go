@@ -90,6 +90,7 @@ func TestALostResponseNeverClosesMoreThanTheMaximum(t *testing.T) {
 	}{
 		"a maximum": {admin.CloseFilter{All: true, Most: 2}, 1, true},
 		"a filter":  {admin.CloseFilter{Listener: new("x")}, 1, true},
+		"all":       {admin.CloseFilter{All: true}, 1, true},
 		"a dry run": {admin.CloseFilter{All: true, Most: 2, DryRun: true}, 2, false},
 		"IDs":       {admin.CloseFilter{IDs: []string{"id"}}, 2, false},
 	} {

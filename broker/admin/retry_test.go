@@ -125,3 +125,18 @@ func TestARequestQueuedOnAClosedConnectionIsRepeatedIfThatIsSafe(t *testing.T) {
 		})
 	}
 }
+
+// A close by filter is never repeated, so an earlier request must find out that its connection is gone.
+func TestACloseByFilterWorksAfterTheBrokerClosedTheClientsConnections(t *testing.T) {
+	addr := startBroker(t)
+	clients := []*admin.Client{admin.New(dialBroker(t, addr)), admin.New(dialBroker(t, addr))}
+	for round := range 4 {
+		responses, err := clients[round%2].CloseConnections(t.Context(), admin.CloseFilter{All: true})
+		if err != nil {
+			t.Fatalf("round %d: %v", round, err)
+		}
+		if round > 0 && len(responses[0].Connections) == 0 {
+			t.Fatalf("round %d closed no connection of the other client", round)
+		}
+	}
+}
