@@ -140,8 +140,9 @@ func TestClientsKeepWorkingWhileThreadCountsChange(t *testing.T) {
 	producingCtx, cancel := context.WithCancel(ctx)
 	var producing sync.WaitGroup
 	sent := make([]int, clients)
+	stayConnected := kgo.ConnIdleTimeout(2 * testenv.Timeout) // so that only the broker empties a surplus thread
 	for i := range clients {
-		c := client(t, b.Addr("PLAINTEXT"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("carried"), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
+		c := client(t, b.Addr("PLAINTEXT"), stayConnected, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("carried"), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
 		producing.Go(func() {
 			for producingCtx.Err() == nil {
 				// If a connection closes before its first response, franz-go assumes that SASL or TLS is missing and
@@ -173,7 +174,7 @@ func TestClientsKeepWorkingWhileThreadCountsChange(t *testing.T) {
 	if total == 0 {
 		t.Error("nothing was produced")
 	}
-	consumer := client(t, b.Addr("PLAINTEXT"), kgo.ConsumeTopics("carried"))
+	consumer := client(t, b.Addr("PLAINTEXT"), stayConnected, kgo.ConsumeTopics("carried"))
 	got := 0
 	for got < total {
 		f := consumer.PollFetches(ctx)

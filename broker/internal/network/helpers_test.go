@@ -184,7 +184,8 @@ func (s *testServer) wantSlots(t *testing.T, total, ssl int) {
 // Held alone is also 1 while the acceptor admits a connection without waiting.
 func (s *testServer) wantBlockedAcceptor(t *testing.T, index int) {
 	t.Helper()
-	isWaiting := func(l quota.ListenerState) bool { return l.Waiting != nil }
+	name := s.Counts()[index].Listener.Name
+	isWaiting := func(l quota.ListenerState) bool { return l.Name == name && l.Waiting != nil }
 	testenv.Eventually(t, "the acceptor to wait for a limit", func() bool {
 		return slices.ContainsFunc(s.limits.State().Listeners, isWaiting) && s.Counts()[index].Held == 1
 	})
