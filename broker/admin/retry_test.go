@@ -106,12 +106,12 @@ func TestARequestQueuedOnAClosedConnectionIsRepeatedIfThatIsSafe(t *testing.T) {
 			seed := cl.SeedBrokers()[0]
 			firstResult := make(chan error, 1)
 			go func() {
-				_, err := seed.Request(t.Context(), protocol.NewPtrCloseConnectionsRequest())
-				firstResult <- err
+				_, firstErr := seed.Request(t.Context(), protocol.NewPtrCloseConnectionsRequest())
+				firstResult <- firstErr
 			}()
 			select {
 			case <-firstArrived:
-			case err := <-firstResult:
+			case err = <-firstResult:
 				t.Fatalf("the first request did not arrive: %v", err)
 			}
 

@@ -444,7 +444,7 @@ func TestCancellingOpenAbandonsTheConnectingClients(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
 		defer cancel()
-		if first, err := l.Accept(); err == nil {
+		if first, acceptErr := l.Accept(); acceptErr == nil {
 			context.AfterFunc(t.Context(), func() { _ = first.Close() })
 		}
 	}()

@@ -22,9 +22,9 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// plainJAASConfig returns a sasl.jaas.config for PLAIN with one user.
-func plainJAASConfig(name, password string) string {
-	return fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required user_%s=%q;", name, password)
+// plainJAASConfig returns a sasl.jaas.config for PLAIN with the one user alice.
+func plainJAASConfig(password string) string {
+	return fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=%q;", password)
 }
 
 // startBrokerWithReauth starts a brokerlab broker whose SASL sessions expire after lifetime. It returns the broker and
@@ -43,8 +43,8 @@ func startBrokerWithReauth(t *testing.T, lifetime time.Duration) (*broker.Broker
 		"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0", "log.dirs=" + t.TempDir(),
 		"metrics.listener=127.0.0.1:0", "ssl.keystore.type=PEM", "ssl.keystore.location=" + keystorePath,
 		fmt.Sprint("connections.max.reauth.ms=", lifetime.Milliseconds()), "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
-		"listener.name.sasl_plaintext.plain.sasl.jaas.config=" + plainJAASConfig("alice", "a"),
-		"listener.name.sasl_ssl.plain.sasl.jaas.config=" + plainJAASConfig("alice", "a"),
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config=" + plainJAASConfig("a"),
+		"listener.name.sasl_ssl.plain.sasl.jaas.config=" + plainJAASConfig("a"),
 	})
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr("PLAINTEXT").String()))
 	g.Expect(err).NotTo(HaveOccurred())
@@ -140,7 +140,7 @@ func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 	}
 
 	// After two passwords are changed, exactly the clients that use the old ones fail their next re-authentication.
-	alterBrokerConfig(t, adm, "listener.name.sasl_plaintext.plain.sasl.jaas.config", plainJAASConfig("alice", "other"))
+	alterBrokerConfig(t, adm, "listener.name.sasl_plaintext.plain.sasl.jaas.config", plainJAASConfig("other"))
 	setSCRAMPassword("other", kadm.ScramSha256, "bob")
 	g.Eventually(f.UpCount, time.Minute, 10*time.Millisecond).Should(Equal(90))
 	for _, r := range f.Records() {
@@ -153,7 +153,7 @@ func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 	g.Expect(metricByListener(t, b, "kafka_server_socket_server_metrics_failed_reauthentication_total")).To(Equal(map[string]int64{"SASL_PLAINTEXT": 100, "SASL_SSL": 100}))
 
 	// The broker and the clients count the same successes. Their counts stand still only when no client is up.
-	alterBrokerConfig(t, adm, "listener.name.sasl_ssl.plain.sasl.jaas.config", plainJAASConfig("alice", "other"))
+	alterBrokerConfig(t, adm, "listener.name.sasl_ssl.plain.sasl.jaas.config", plainJAASConfig("other"))
 	setSCRAMPassword("other", kadm.ScramSha256, "dave")
 	setSCRAMPassword("other", kadm.ScramSha512, "carol")
 	g.Eventually(f.UpCount, time.Minute, 10*time.Millisecond).Should(BeZero())

@@ -91,9 +91,10 @@ func (f *fixture) expectWaitBegun(ctx context.Context, listener string) {
 	GinkgoHelper()
 	f.expectAcceptorBlocked(ctx, listener)
 	Eventually(func() (waiting []string) {
-		for _, l := range f.askForLimits(ctx).Listeners {
-			if l.Held != nil {
-				waiting = append(waiting, l.ListenerName)
+		listeners := f.askForLimits(ctx).Listeners
+		for i := range listeners {
+			if listeners[i].Held != nil {
+				waiting = append(waiting, listeners[i].ListenerName)
 			}
 		}
 		return waiting
