@@ -90,6 +90,9 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 func (f *fixture) expectWaitBegun(ctx context.Context, listener string) {
 	GinkgoHelper()
 	f.expectAcceptorBlocked(ctx, listener)
+	if stage.Target().IsKafka() {
+		return // it has no DescribeLimits
+	}
 	Eventually(func() (waiting []string) {
 		listeners := f.askForLimits(ctx).Listeners
 		for i := range listeners {

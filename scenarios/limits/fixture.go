@@ -136,7 +136,7 @@ func disconnectAll(how fleet.How, fleets ...*fleet.Fleet) {
 	}
 }
 
-// expectAcceptorBlocked waits until the listener's acceptor holds an accepted connection for which there is no slot.
+// expectAcceptorBlocked waits until the listener's acceptor holds an accepted connection that has no slot yet.
 func (f *fixture) expectAcceptorBlocked(ctx context.Context, listener string) {
 	GinkgoHelper()
 	Eventually(func() int64 { return f.Port(ctx, listener).Broker.Held }).WithContext(ctx).WithTimeout(timeout).

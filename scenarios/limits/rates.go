@@ -147,7 +147,7 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 		By("clients fill max.connections, and one more waits")
 		connected := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 10))
 		waitingClient := f.connectOneInBackground(ctx, otherNet, plain, stage.Nobody)
-		f.expectAcceptorBlocked(ctx, plain)
+		f.expectWaitBegun(ctx, plain)
 		begin := time.Now()
 		Consistently(waitingClient.UpCount).WithContext(ctx).WithTimeout(1500*time.Millisecond).
 			Should(BeZero(), "clients that were served beyond max.connections instead of waiting for a slot")

@@ -39,7 +39,7 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 		client := s.Fleet(ctx, group)
 		stage.AllUp(client)
 		// The client has had no response, so the broker may not have accepted it yet.
-		Eventually(s.Connections).WithArguments(ctx).WithContext(ctx).WithTimeout(10*time.Second).
+		Eventually(s.Connections).WithArguments(ctx).WithContext(ctx).WithTimeout(suitekit.Timeout).
 			Should(HaveLen(1), "listed connections")
 		Expect(listedSoftware(client)).To(Equal("/"), "listed software name/version without ApiVersions")
 
