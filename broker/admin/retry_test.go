@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -129,13 +130,25 @@ func TestARequestQueuedOnAClosedConnectionIsRepeatedIfThatIsSafe(t *testing.T) {
 // A close by filter is never repeated, so an earlier request must find out that its connection is gone.
 func TestACloseByFilterWorksAfterTheBrokerClosedTheClientsConnections(t *testing.T) {
 	addr := startBroker(t)
-	clients := []*admin.Client{admin.New(dialBroker(t, addr)), admin.New(dialBroker(t, addr))}
+	var clients []*admin.Client
+	names := []string{"first", "second"}
+	for _, name := range names {
+		cl, err := kgo.NewClient(kgo.SeedBrokers(addr), admin.Versions(), kgo.ClientID(name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(cl.Close)
+		clients = append(clients, admin.New(cl))
+	}
 	for round := range 4 {
 		responses, err := clients[round%2].CloseConnections(t.Context(), admin.CloseFilter{All: true})
 		if err != nil {
 			t.Fatalf("round %d: %v", round, err)
 		}
-		if round > 0 && len(responses[0].Connections) == 0 {
+		isOfOtherClient := func(c protocol.CloseConnectionsResponseConnection) bool {
+			return c.ClientID != nil && *c.ClientID != names[round%2]
+		}
+		if round > 0 && !slices.ContainsFunc(responses[0].Connections, isOfOtherClient) {
 			t.Fatalf("round %d closed no connection of the other client", round)
 		}
 	}
