@@ -19,9 +19,9 @@ func startBroker(t *testing.T) string {
 	return admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0"}).Addr("PLAINTEXT").String()
 }
 
-func dialBroker(t *testing.T, addr string) *kgo.Client {
+func dialBroker(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), admin.Versions())
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addr), admin.Versions())...)
 	if err != nil {
 		t.Fatal(err)
 	}

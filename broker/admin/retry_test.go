@@ -99,12 +99,7 @@ func TestARequestQueuedOnAClosedConnectionIsRepeatedIfThatIsSafe(t *testing.T) {
 					return nil // closes the connection, with the second request queued on it
 				},
 			})
-			cl, err := kgo.NewClient(kgo.SeedBrokers(cluster.Addr(0)), admin.Versions(), kgo.WithHooks(writes))
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(cl.Close)
-			seed := cl.SeedBrokers()[0]
+			seed := dialBroker(t, cluster.Addr(0), kgo.WithHooks(writes)).SeedBrokers()[0]
 			firstResult := make(chan error, 1)
 			go func() {
 				_, firstErr := seed.Request(t.Context(), protocol.NewPtrCloseConnectionsRequest())
@@ -112,14 +107,14 @@ func TestARequestQueuedOnAClosedConnectionIsRepeatedIfThatIsSafe(t *testing.T) {
 			}()
 			select {
 			case <-firstArrived:
-			case err = <-firstResult:
+			case err := <-firstResult:
 				t.Fatalf("the first request did not arrive: %v", err)
 			}
 
 			req := protocol.NewPtrCloseConnectionsRequest()
 			req.ConnectionIDs = []string{"id"}
 			req.Most = c.most
-			_, err = admin.SendWithRetry(t.Context(), &failsOnce{Requestor: seed, err: c.firstError}, req)
+			_, err := admin.SendWithRetry(t.Context(), &failsOnce{Requestor: seed, err: c.firstError}, req)
 			if got := requests.Load(); got != c.wantRequests || (err != nil) != c.wantError {
 				t.Errorf("error %v after %d requests, want error %t after %d", err, got, c.wantError, c.wantRequests)
 			}
@@ -133,12 +128,7 @@ func TestACloseByFilterWorksAfterTheBrokerClosedTheClientsConnections(t *testing
 	var clients []*admin.Client
 	names := []string{"first", "second"}
 	for _, name := range names {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(addr), admin.Versions(), kgo.ClientID(name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(cl.Close)
-		clients = append(clients, admin.New(cl))
+		clients = append(clients, admin.New(dialBroker(t, addr, kgo.ClientID(name))))
 	}
 	for round := range 4 {
 		responses, err := clients[round%2].CloseConnections(t.Context(), admin.CloseFilter{All: true})

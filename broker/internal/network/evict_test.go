@@ -129,16 +129,15 @@ func TestLoweredTLSLimitEvictsOnlyTLSConnections(t *testing.T) {
 	s.limits.Configure(c)
 	s.wantSlots(t, 2, 1)
 	roundTrip(t, oldest, []byte("stays"))
-	evicted := s.portsClosedFor(ReasonEvictedSSLConnections)
+	records, _, _ := s.ClosedConnections(0)
+	evicted := slices.DeleteFunc(records, func(r Closed) bool { return r.Reason != ReasonEvictedSSLConnections })
 	if len(evicted) != 2 {
 		t.Errorf("%d connections were evicted, want 2", len(evicted))
 	}
-	records, _, _ := s.ClosedConnections(0)
 	for _, conn := range tlsConns {
 		// Connections to two listeners can have the same client port.
-		wasEvicted := slices.ContainsFunc(records, func(r Closed) bool {
-			isConn := r.Remote.Port() == portOf(conn) && r.Local.String() == conn.RemoteAddr().String()
-			return isConn && r.Reason == ReasonEvictedSSLConnections
+		wasEvicted := slices.ContainsFunc(evicted, func(r Closed) bool {
+			return r.Remote.Port() == portOf(conn) && r.Local.String() == conn.RemoteAddr().String()
 		})
 		if !wasEvicted {
 			roundTrip(t, conn, []byte("stays"))
