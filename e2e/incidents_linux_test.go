@@ -56,6 +56,18 @@ func (i incident) needDependencies(t *testing.T) {
 	}
 }
 
+// takeTurn lets the incident run beside two others: more would starve the Java clients that some of them start. An incident
+// that fills a heap needs default JVMs: on busy CPUs, the heap of a Kafka without its optimizing compiler does not fill.
+// That incident runs alone, as t.Setenv requires, and t's parent must be serial.
+func (i incident) takeTurn(t *testing.T) {
+	t.Helper()
+	if strings.Contains(i.text, "OutOfMemoryError") {
+		t.Setenv("JAVA_TOOL_OPTIONS", "")
+		return
+	}
+	runThreeAtOnce(t)
+}
+
 // run writes the incident into an empty directory, as a user without the source tree does, and expects it to pass there.
 func (i incident) run(t *testing.T, flags ...string) {
 	t.Helper()
@@ -94,7 +106,7 @@ func TestIncidentsPass(t *testing.T) {
 	needIdleMachine(t)
 	for _, i := range incidents(t) {
 		t.Run(i.name, func(t *testing.T) {
-			runThreeAtOnce(t) // more would starve the Java clients that some of them start
+			i.takeTurn(t)
 			if i.hasKafkaNodes() {
 				kit.Long(t, "it starts Apache Kafka")
 			}
@@ -110,7 +122,7 @@ func TestIncidentsPassOnApacheKafka(t *testing.T) {
 	for _, i := range incidents(t) {
 		if !i.hasKafkaNodes() && !i.needsBrokerlab() {
 			t.Run(i.name, func(t *testing.T) {
-				runThreeAtOnce(t)
+				i.takeTurn(t)
 				i.run(t, "--target", "kafka")
 			})
 		}

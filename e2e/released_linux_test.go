@@ -55,7 +55,7 @@ func TestIncidentsOfReleasesStillPass(t *testing.T) {
 		}
 		seen[texts] = true
 		i.needDependencies(t)
-		runThreeAtOnce(t)
+		i.takeTurn(t)
 		args := []string{"run", file}
 		if isStrict {
 			args = append(args, "--strict")
