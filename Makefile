@@ -100,7 +100,7 @@ ifeq ($(value RUN)$(ARGS),)
 	@FUZZTIME="$${FUZZTIME:-2000x}" FUZZ="$${FUZZ:-$(UNTRUSTED)}" scripts/test-long.sh $(PKG)
 else
 	@scripts/as-root.sh env BROKERLAB_LONG=1 BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
-		$(GO) test $(SERIAL) -timeout 12h -run '$(value RUN)' $(LONG_PACKAGES) $(ARGS)
+		GO="$(GO)" scripts/test-selected.sh $(SERIAL) -timeout 12h -run '$(value RUN)' $(LONG_PACKAGES) $(ARGS)
 endif
 
 quick: build vet ## the two-minute subset: vet and short unit tests
