@@ -5,8 +5,9 @@ set -euo pipefail
 output=$(mktemp)
 trap 'rm -f "$output"' EXIT
 
-"${GO:-go}" test "$@" | tee "$output"
-if ! awk '/ok  / && !/\[no tests to run\]/ { ran = 1 } END { exit !ran }' "$output"; then
+# With -i, go test can still print and clean up after Ctrl-C.
+"${GO:-go}" test "$@" | tee -i "$output"
+if ! awk '/(^|"Output":")ok  / && !/\[no tests to run\]/ { ran = 1 } END { exit !ran }' "$output"; then
 	echo "no test ran: check the test's name in RUN, and its package in PKG" >&2
 	exit 2
 fi
