@@ -19,6 +19,7 @@ func FuzzSeeded(f *testing.F) {
 `
 
 func TestAFuzzRunThatTriedNoNewInputFails(t *testing.T) {
+	needIdleMachine(t) // with a cold build cache, instrumenting the standard library takes minutes
 	t.Parallel()
 	script, err := filepath.Abs("../scripts/fuzz.sh")
 	must(t, err)

@@ -16,6 +16,7 @@ import (
 // buildPackage packages the binary under test in a format of scripts/package.sh, and returns the file.
 func buildPackage(t *testing.T, format string) string {
 	t.Helper()
+	needIdleMachine(t) // with a cold build cache, compiling nfpm takes minutes
 	if _, err := exec.LookPath("dpkg-deb"); err != nil && format == "deb" {
 		t.Skip("missing dependency: dpkg-deb")
 	}
