@@ -13,7 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// buildPackage packages the binary under test in a format of scripts/package.sh, and returns the file.
+// buildPackage packages the binary under test in a format of scripts/package.sh, and returns the file. It skips
+// the test unless go test has -run.
 func buildPackage(t *testing.T, format string) string {
 	t.Helper()
 	needIdleMachine(t) // with a cold build cache, compiling nfpm takes minutes

@@ -90,7 +90,8 @@ func holdJVMSlot(t *testing.T) {
 }
 
 // needIdleMachine skips t unless the command line has -run, as in all make targets. go test ./... runs and compiles other
-// packages beside this one, and its default timeout is too short for these tests.
+// packages beside this one, and its default timeout is too short for these tests. A short test of any kind calls it before it
+// compiles another program.
 func needIdleMachine(t *testing.T) {
 	t.Helper()
 	if !isFlagGiven("test.run") {
