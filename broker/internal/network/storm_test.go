@@ -67,6 +67,10 @@ func TestSlotsAreExactAfterAThousandConnectionsThatAreReset(t *testing.T) {
 	storm.Wait()
 	stopWatching()
 	watch.Wait()
+	// Reset connections can still be in the accept queue, and each takes a slot for a moment. This one is accepted after them.
+	last := s.dialTLS(t, keys.clientConfig())
+	roundTrip(t, last, []byte("last"))
+	_ = last.Close()
 	s.wantSlots(t, 1, 1)
 	if n := s.limits.IP(netip.MustParseAddr("127.0.0.1")).Connections; n != 1 {
 		t.Errorf("the address has %d slots, want 1", n)
