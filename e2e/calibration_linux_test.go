@@ -69,7 +69,12 @@ func (s *situation) file(samples int) string {
 		}
 	}
 	assert := "assert: {" + strings.Join(measures, ", ") + "}"
-	steps := []string{fmt.Sprintf("{connect: [%s], until: {%s}, timeout: 5m, %s}", strings.Join(groups, ", "), strings.Join(started, ", "), assert)}
+	start := fmt.Sprintf("connect: [%s], until: {%s}, timeout: 5m", strings.Join(groups, ", "), strings.Join(started, ", "))
+	// Starting JVMs keep the CPUs busy. A sample taken then is inconclusive unless all applications work.
+	if s.steady {
+		start += ", " + assert
+	}
+	steps := []string{"{" + start + "}"}
 	if s.action != "" {
 		steps = append(steps, s.action)
 	}
