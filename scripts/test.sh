@@ -31,7 +31,8 @@ while [ $# -gt 0 ] && [ $status = 0 ]; do
 	shift
 	IFS=+ read -ra targets <<<"$part"
 	# Not a pipe, whose end would wait for whatever a failed test has left running.
-	if ! "${MAKE:-make}" --no-print-directory -j "${#targets[@]}" "${targets[@]}" > >(tee "$log") 2>&1; then
+	# With -i, the part can still print and clean up after Ctrl-C.
+	if ! "${MAKE:-make}" --no-print-directory -j "${#targets[@]}" "${targets[@]}" > >(tee -i "$log") 2>&1; then
 		status=1
 		sleep 1 # tee may still have something to write
 		printf '\nmake %s: %s failed:\n' "$tier" "$part"

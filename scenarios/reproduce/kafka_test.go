@@ -152,7 +152,7 @@ func startRealKafka(t *testing.T, home kafkahome.Home, name string, g *generated
 		node.Ports = append(node.Ports, l.port)
 	}
 	network := &topology.Lab{Name: name, Nodes: []topology.Node{node}, Subnets: labFile.Subnets}
-	k.lab = must(netlab.Up(t.Context(), network, netlab.Options{Binary: binaryPath(t)}))(t)
+	k.lab = must(netlab.Up(t.Context(), network, netlab.Options{Binary: binaryPath(t), Temporary: true}))(t)
 	t.Cleanup(func() { _ = k.lab.Close() })
 	k.seed()
 	return k

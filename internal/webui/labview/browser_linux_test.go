@@ -42,7 +42,7 @@ func upLab(t *testing.T) *netlab.Lab {
 	g.Expect(err).NotTo(HaveOccurred())
 	binary, err := stage.Binary(t.Context())
 	g.Expect(err).NotTo(HaveOccurred())
-	lab, err := netlab.Up(t.Context(), file, netlab.Options{Binary: binary})
+	lab, err := netlab.Up(t.Context(), file, netlab.Options{Binary: binary, Temporary: true})
 	g.Expect(err).NotTo(HaveOccurred())
 	t.Cleanup(func() { _ = lab.Down(context.WithoutCancel(t.Context())) }) // a test that passes has done it
 	return lab
