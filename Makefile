@@ -99,6 +99,7 @@ endif
 ifeq ($(value RUN)$(ARGS),)
 	@FUZZTIME="$${FUZZTIME:-2000x}" FUZZ="$${FUZZ:-$(UNTRUSTED)}" scripts/test-long.sh $(PKG)
 else
+	@scripts/tool.sh gotestsum >/dev/null
 	@scripts/as-root.sh env BROKERLAB_LONG=1 BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
 		GO="$(GO)" scripts/test-selected.sh $(SERIAL) -timeout 12h -run '$(value RUN)' $(LONG_PACKAGES) $(ARGS)
 endif
