@@ -42,6 +42,8 @@ type brokerProcess struct {
 	pki  kit.PKI // the broker's CA and certificate, and a client certificate for the user carol
 	pid  int     // valid while the process runs
 
+	jvmOptions []string // for Kafka; they override those of [kit.QuickJVM]
+
 	properties    map[string]string // the contents of server.properties, by key
 	propertyOrder []string          // the keys of properties, in the order in which they were first set
 	ports         map[string]int    // by listener name; kept across restarts
@@ -247,7 +249,7 @@ func (p *brokerProcess) command(file, release string) (*exec.Cmd, error) {
 		return nil, err
 	}
 	options := append(kit.QuickJVM(), "-Xmx768m", "-Dlog4j2.configurationFile="+log4j)
-	line := kafkaRelease.Command(options, "kafka.Kafka", file)
+	line := kafkaRelease.Command(append(options, p.jvmOptions...), "kafka.Kafka", file)
 	return exec.Command(line[0], line[1:]...), nil
 }
 

@@ -34,6 +34,8 @@ func startKafkaBehindProxy(t *testing.T) (kafka, proxy *brokerProcess) {
 	t.Helper()
 	needKafka(t)
 	kafka = newBrokerProcess("kafka", t.TempDir())
+	// Without the optimizing compiler, Kafka reads bulk traffic over TLS so slowly that the session can expire meanwhile.
+	kafka.jvmOptions = []string{"-XX:TieredStopAtLevel=4"}
 	t.Cleanup(func() { _ = kafka.stop() })
 	if err := kafka.start([]string{fmt.Sprint("listener.name.sasl_ssl.connections.max.reauth.ms=", saslSessionLifetime.Milliseconds())}); err != nil {
 		t.Fatal(err)
