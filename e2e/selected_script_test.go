@@ -3,7 +3,6 @@ package e2e
 import (
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -29,20 +28,22 @@ func TestASelectionPassesOnlyIfATestPassed(t *testing.T) {
 	writeFile(t, dir, "go.mod", "module selected\n\ngo 1.22\n")
 	writeFile(t, dir, "selected_test.go", testsToSelect)
 	statuses := map[string]int{
-		"-run Passes/case -v":        0,
-		"-run Passes|Skips -v=false": 0,
-		"-run Fails":                 1,
-		"-run Misspelt":              2,
-		"-run Passes/misspelt -v":    2,
-		"-run Skips -v":              2,
-		"-run ItsCaseIsSkipped":      2,
+		"Passes/case":      0,
+		"Passes|Skips":     0,
+		"Fails":            1,
+		"Misspelt":         2,
+		"Passes/misspelt":  2,
+		"Skips":            2,
+		"ItsCaseIsSkipped": 2,
 	}
-	for arguments, want := range statuses {
-		cmd := exec.CommandContext(t.Context(), script, strings.Fields(arguments+" .")...)
-		cmd.Dir = dir
-		out, err := cmd.CombinedOutput()
-		if got := cmd.ProcessState.ExitCode(); got != want {
-			t.Errorf("test-selected.sh %s = exit %d (%v), want %d\n%s", arguments, got, err, want, out)
+	for pattern, want := range statuses {
+		for _, verbose := range []string{"-v=false", "-v"} {
+			cmd := exec.CommandContext(t.Context(), script, "-count=1", "-run", pattern, ".", verbose)
+			cmd.Dir = dir
+			out, err := cmd.CombinedOutput()
+			if got := cmd.ProcessState.ExitCode(); got != want {
+				t.Errorf("test-selected.sh -run %s %s = exit %d (%v), want %d\n%s", pattern, verbose, got, err, want, out)
+			}
 		}
 	}
 }
