@@ -11,7 +11,9 @@ import (
 )
 
 // Each seed starts brokerlab for each client, and builds one lab.
-var clusterSeeds = seedPlan{variable: "BROKERLAB_CLUSTERS", short: seedRange(1, 12), long: 100, full: 1000}
+var clusterSeeds = seedPlan{
+	variable: "BROKERLAB_CLUSTERS", short: seedRange(1, 12), long: 100, full: 1000, failedOnce: []uint64{29375},
+}
 
 // The kinds of listener. Clients have one of the first two.
 const (
@@ -232,10 +234,14 @@ func (c drawnCluster) expectChecked(t *testing.T, dir, name string) {
 		t.Errorf("check of %+v exercised %d ACLs, want those of the %d users who can log in", c, n, exercised)
 	}
 	for _, client := range c.clients {
+		// The lab gives each super user a login of its own, whether or not Strimzi applies a KafkaUser of that name.
+		isSuperUser := client.principal() == "User:"+c.superUser
+		hasListener := slices.Contains(c.listeners, client.login)
+		want := c.allows(client) || isSuperUser && hasListener
 		for _, result := range run.Results {
 			isAsked := result.Principal == client.principal() && result.Operation == "WRITE" && strings.HasSuffix(result.Resource, "orders")
-			if isAsked && result.Seen != "" && (result.Seen == "allow") != c.allows(client) {
-				t.Errorf("check of %+v saw %+v, want allowed: %t", c, result, c.allows(client))
+			if isAsked && result.Seen != "" && (result.Seen == "allow") != want {
+				t.Errorf("check of %+v saw %+v, want allowed: %t", c, result, want)
 			}
 		}
 	}
