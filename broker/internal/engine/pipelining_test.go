@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
@@ -131,5 +132,58 @@ func TestALargeProduceReachesKafkaAsOneRequest(t *testing.T) {
 	}
 	if n := whole.Load(); n != requests {
 		t.Errorf("%d of %d requests arrived with both partitions", n, requests)
+	}
+}
+
+// A SASL exchange reads from the connection, so it must wait for the response to the request in flight.
+func TestASessionIsRenewedBetweenPipelinedRequests(t *testing.T) {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	// The cluster announces short sessions but never ends one, so a slow machine cannot lose the connection.
+	const lifetime = time.Millisecond
+	var handshakes atomic.Int32
+	cluster.ControlKey(kmsg.SASLHandshake.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		handshakes.Add(1)
+		return req.ResponseKind(), nil, true
+	})
+	cluster.ControlKey(kmsg.SASLAuthenticate.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
+		resp.SessionLifetimeMillis = lifetime.Milliseconds()
+		return resp, nil, true
+	})
+	config := upstream.Config{Seeds: cluster.ListenAddrs(), SASL: plain.Auth{User: "us", Pass: "secret"}.AsMechanism()}
+	client := openProxyEngine(t, 0, config).Client(netip.AddrPort{}, "")
+	defer client.Close()
+	done := make(chan error, 2)
+	onResponse := func(_ kmsg.Response, err error) { done <- err }
+
+	for range 50 {
+		var handshakesBefore atomic.Int32
+		var pipelined atomic.Bool
+		cluster.ControlKey(kmsg.Produce.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			handshakesBefore.Store(handshakes.Load())
+			<-time.After(lifetime) // the renewal is due
+			pipelined.Store(client.SendPipelined(produceOfSize(10), onResponse))
+			<-time.After(lifetime) // a renewal that does not wait begins to read
+			return req.ResponseKind(), nil, true
+		})
+		client.Do(produceOfSize(10), onResponse)
+		if err := <-done; err != nil {
+			t.Fatalf("first Produce = %v, want a response", err)
+		}
+		if !pipelined.Load() {
+			t.Fatal("SendPipelined = false, want true")
+		}
+		if err := <-done; err != nil {
+			t.Fatalf("pipelined Produce = %v, want a response", err)
+		}
+		if handshakes.Load() == handshakesBefore.Load() {
+			t.Fatal("no SASL handshake between the two requests, want a renewal")
+		}
 	}
 }
