@@ -70,9 +70,17 @@ func drawCluster(seed uint64) drawnCluster {
 	return c
 }
 
+func (c drawnCluster) isSuperUser(client drawnClient) bool {
+	return client.principal() == "User:"+c.superUser
+}
+
+func (c drawnCluster) hasListenerFor(client drawnClient) bool {
+	return slices.Contains(c.listeners, client.login)
+}
+
 // canLogIn reports whether a client is known to get its own principal.
 func (c drawnCluster) canLogIn(client drawnClient) bool {
-	return client.flaw == "" && slices.Contains(c.listeners, client.login)
+	return client.flaw == "" && c.hasListenerFor(client)
 }
 
 // allows reports whether a client is known to be able to write to orders.
@@ -86,7 +94,7 @@ func (c drawnCluster) allows(client drawnClient) bool {
 		return isStored && strings.HasSuffix(other.grant, "orders")
 	}
 	isOpen := c.allowEveryone && !slices.ContainsFunc(c.clients, closesOrders)
-	isGranted := client.grant == "Write orders" || client.principal() == "User:"+c.superUser
+	isGranted := client.grant == "Write orders" || c.isSuperUser(client)
 	return c.canLogIn(client) && (isOpen || isGranted)
 }
 
@@ -215,7 +223,7 @@ func (c drawnCluster) expectChecked(t *testing.T, dir, name string) {
 	t.Logf("check: exit %d", got.code)
 	exercised := 0
 	for _, client := range c.clients {
-		if c.hasAuthorizer && c.canLogIn(client) && client.principal() != "User:"+c.superUser {
+		if c.hasAuthorizer && c.canLogIn(client) && !c.isSuperUser(client) {
 			exercised++
 		}
 	}
@@ -235,9 +243,7 @@ func (c drawnCluster) expectChecked(t *testing.T, dir, name string) {
 	}
 	for _, client := range c.clients {
 		// The lab gives each super user a login of its own, whether or not Strimzi applies a KafkaUser of that name.
-		isSuperUser := client.principal() == "User:"+c.superUser
-		hasListener := slices.Contains(c.listeners, client.login)
-		want := c.allows(client) || isSuperUser && hasListener
+		want := c.allows(client) || c.isSuperUser(client) && c.hasListenerFor(client)
 		for _, result := range run.Results {
 			isAsked := result.Principal == client.principal() && result.Operation == "WRITE" && strings.HasSuffix(result.Resource, "orders")
 			if isAsked && result.Seen != "" && (result.Seen == "allow") != want {
