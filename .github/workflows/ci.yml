@@ -16,7 +16,7 @@ jobs:
   test:
     name: make ${{ matrix.make }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: ${{ matrix.make == 'test-long' && 360 || 180 }} # on two cores, the long tier can take four hours
     strategy:
       fail-fast: false
       matrix:
