@@ -41,19 +41,21 @@ func TestIncidentsOfReleasesStillPass(t *testing.T) {
 	kit.Long(t, "it runs the incidents of every release")
 	needRoot(t)
 	needEveryFeature(t)
-	seen := map[string]bool{} // by the text of an incident and those of the files that it names
+	// The files of these releases leave changes untried.
+	beforeStrict := regexp.MustCompile(`/(a018c49|49d8f6e7|25e9bcae)/`)
+	ranStrictly := map[string]bool{} // by the text of an incident that ran and those of the files that it names
 	eachReleased(t, "incidents/*.yaml", func(t *testing.T, file string) {
 		t.Helper()
 		i := readIncident(t, file)
 		if slices.Contains(incidents(t), i) && !strings.Contains(i.text, "../") { // a file that it names may differ
 			t.Skip("examples/incidents has the same scenario, which TestIncidentsPass runs")
 		}
-		isStrict := strings.Contains(file, "/d52a7934/") // the files of earlier releases leave changes untried
+		isStrict := !beforeStrict.MatchString(file)
 		texts := strings.Join(append(namedFiles(t, file, i), i.text), "\x00")
-		if seen[texts] && !isStrict {
+		if wasStrict, ran := ranStrictly[texts]; ran && (wasStrict || !isStrict) {
 			t.Skip("another release has the same scenario and files, which this test runs")
 		}
-		seen[texts] = true
+		ranStrictly[texts] = isStrict
 		i.needDependencies(t)
 		i.takeTurn(t)
 		args := []string{"run", file}
