@@ -1,0 +1,45 @@
+package keyclass
+
+import (
+	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+)
+
+func TestEveryKeyOfTheConfigTableHasAClass(t *testing.T) {
+	t.Parallel()
+	for c := range kafkaconfig.All() {
+		class := Of(c.Name).Class()
+		if class == "" {
+			t.Errorf("%s has no class: add it to a row", c.Name)
+		}
+		if c.Sensitive() && class == Clients {
+			t.Errorf("the secret %s has the class %s", c.Name, class)
+		}
+		if key := "listener.name.apps." + c.Name; c.PerListener() && Of(key) != Of(c.Name) {
+			t.Errorf("Of(%s) = %q, want %q", key, Of(key), Of(c.Name))
+		}
+	}
+}
+
+func TestPrefixedAndRemovedKeysHaveTheirSubjects(t *testing.T) {
+	t.Parallel()
+	for key, want := range map[string]Subject{
+		"listener.name.a.plain.sasl.jaas.config":                         Secrets,
+		"listener.name.a.gssapi.sasl.jaas.config":                        Kerberos,
+		"listener.name.a.plain.sasl.server.callback.handler.class":       AccessPlugins,
+		"listener.name.a.oauthbearer.sasl.server.callback.handler.class": OAuth,
+		"listener.name.a.oauthbearer.connections.max.reauth.ms":          Tuning,
+		"confluent.license.topic.replication.factor":                     VendorSettings,
+		"kafka.csv.metrics.dir":                                          Directories,
+		"num.recovery.threads.per.data.dir":                              Tuning,
+		"zookeeper.ssl.keystore.location":                                ZooKeeper,
+		"max.conections":                                                 Unknown,
+		"max.connections.per.ipp":                                        Unknown,
+		"advertised.listener":                                            Unknown,
+	} {
+		if got := Of(key); got != want {
+			t.Errorf("Of(%s) = %q, want %q", key, got, want)
+		}
+	}
+}
