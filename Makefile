@@ -85,7 +85,7 @@ test-more: ## the rest of what CI runs: the linter, the race detector, the other
 		scripts/test.sh $@ deps build $(if $(PARTS),kafka+client-libraries $(PARTS),lint+kafka+client-libraries compile race scenarios peers e2e)
 
 # The fuzz targets of input from untrusted clients. make fuzz runs all targets, and their seeds are unit tests.
-UNTRUSTED := ^\./(broker(/protocol|/internal/(wire|sasl|network))?|internal/kafka/principal) Fuzz
+UNTRUSTED := ^\./(broker(/protocol|/internal/(wire|sasl|network))?|internal/kafka/(principal|jaas)) Fuzz
 LONG_PACKAGES = $(or $(PKG),$$(scripts/packages.sh long))
 
 # The whole tier starts only with everything that it needs. Selected tests may need less, and skip for what they lack.

@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/provider"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
@@ -87,7 +88,7 @@ type Config struct {
 	Warnings   []string          // logged when the broker starts
 	EmptyFile  bool              // whether a configuration file was read and contained no properties
 
-	jaas *sasl.JAASFile // the JAAS file, kept for listeners that are changed or added later; may be nil
+	jaas *jaas.File // the JAAS file, kept for listeners that are changed or added later; may be nil
 }
 
 // ListenerConfig is the configuration of one listener, with its listener.name.<name>.* overrides applied.
@@ -188,7 +189,7 @@ type configLoader struct {
 	warnings []string
 	noEffect map[string]string // maps each key that has no effect to the text of the warning about it
 	offline  bool              // if set, host names are not looked up
-	jaas     *sasl.JAASFile    // the JAAS file, or nil
+	jaas     *jaas.File        // the JAAS file, or nil
 	resolved *provider.Result  // the result of resolving config providers, or nil
 }
 

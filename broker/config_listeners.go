@@ -13,6 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
+	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
@@ -333,18 +334,18 @@ func (l *configLoader) loadMechanism(c *ListenerConfig, mechanism string) {
 		}
 		return
 	}
-	modules, err := sasl.ParseJAAS(jaasConfig.value)
-	wantModule := sasl.LoginModuleFor(mechanism)
+	modules, err := jaas.Parse(jaasConfig.value)
+	wantModule := jaas.LoginModuleFor(mechanism)
 	switch {
 	case err != nil:
-		l.addProblem(key, "%s", sasl.WithoutSecrets(err.Error()))
+		l.addProblem(key, "%s", jaas.WithoutSecrets(err.Error()))
 	case len(modules) != 1:
 		l.addProblem(key, "JAAS config property contains %d login modules, should be 1 module", len(modules))
 	case modules[0].Class != wantModule:
 		l.addProblem(key, "login module %s is not supported for %s (allowed: %s)",
 			modules[0].Class, mechanism, wantModule)
 	case mechanism == sasl.Plain:
-		c.Plain = sasl.PlainUsers(modules)
+		c.Plain = jaas.PlainUsers(modules)
 	}
 }
 
@@ -356,18 +357,18 @@ func (l *configLoader) loadUsersFromJAASFile(c *ListenerConfig) {
 	if l.jaas == nil {
 		l.addProblem(key,
 			"PLAIN on listener %s has no users: define them in this property, or in a JAAS file that KAFKA_OPTS names with -D%s=FILE",
-			c.Name, sasl.JAASProperty)
+			c.Name, jaas.FileProperty)
 		return
 	}
 	modules, err := l.jaas.Section(strings.ToLower(c.Name)+".KafkaServer", "KafkaServer")
-	isPlainModule := func(m sasl.LoginModule) bool { return m.Class == sasl.PlainLoginModule }
+	isPlainModule := func(m jaas.LoginModule) bool { return m.Class == jaas.PlainLoginModule }
 	if err == nil && !slices.ContainsFunc(modules, isPlainModule) {
-		err = fmt.Errorf("its section of %s has no %s", l.jaas.Path, sasl.PlainLoginModule)
+		err = fmt.Errorf("its section of %s has no %s", l.jaas.Path, jaas.PlainLoginModule)
 	}
 	if err != nil {
 		l.addProblem(key, "not set, and PLAIN on listener %s needs users; %w", c.Name, err)
 	}
-	c.Plain = sasl.PlainUsers(modules)
+	c.Plain = jaas.PlainUsers(modules)
 }
 
 // checkAddress checks that value is empty or has the form host:port.

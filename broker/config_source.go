@@ -11,7 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 	"github.com/brokerlab/brokerlab/broker/internal/provider"
-	"github.com/brokerlab/brokerlab/broker/internal/sasl"
+	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
@@ -37,7 +37,7 @@ func (l *configLoader) readFile(path, service string) error {
 		return err
 	}
 	l.addSettings(file)
-	l.jaas = sasl.OpenJAASFile(file.JavaOptions, file.JAASFile)
+	l.jaas = jaas.OpenFile(file.JavaOptions, file.JAASFile)
 	return nil
 }
 
@@ -67,7 +67,7 @@ func (l *configLoader) addSettings(file *serverconfig.File) {
 // readJavaOptions opens the JAAS file that this process's KAFKA_OPTS names, if any. If a container's configuration
 // names a JAAS file too, the file of this process replaces the container's, with a warning if the paths differ.
 func (l *configLoader) readJavaOptions() {
-	jaasFile := sasl.OpenJAASFile(os.Getenv("KAFKA_OPTS"), "")
+	jaasFile := jaas.OpenFile(os.Getenv("KAFKA_OPTS"), "")
 	if jaasFile == nil {
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
+	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
 )
 
 // readSASL reads the sasl.* keys, stores the credentials in c, and returns the mechanism. It returns nil if usesSASL is
@@ -65,9 +66,9 @@ func (r *propertyReader) readLoginOptions(mechanism string) (map[string]string, 
 		}
 		return map[string]string{"username": user, "password": password}, nil
 	case inline != "":
-		modules, err := sasl.ParseJAAS(inline)
+		modules, err := jaas.Parse(inline)
 		if err != nil {
-			return nil, errors.New(sasl.WithoutSecrets(err.Error()))
+			return nil, errors.New(jaas.WithoutSecrets(err.Error()))
 		}
 		if len(modules) != 1 {
 			return nil, fmt.Errorf("has %d login modules, and a client needs one", len(modules))
@@ -75,7 +76,7 @@ func (r *propertyReader) readLoginOptions(mechanism string) (map[string]string, 
 		return findCredentials(modules, mechanism)
 	case r.jaas == nil:
 		return nil, fmt.Errorf("must be set, with a %s, unless KAFKA_OPTS names a JAAS file with -D%s=FILE",
-			sasl.LoginModuleFor(mechanism), sasl.JAASProperty)
+			jaas.LoginModuleFor(mechanism), jaas.FileProperty)
 	}
 	modules, err := r.jaas.Section("KafkaClient")
 	if err != nil {
@@ -91,13 +92,13 @@ func (r *propertyReader) readLoginOptions(mechanism string) (map[string]string, 
 // findCredentials returns the options of the first login module that has a user name. It returns an error if no module
 // has a user name, or if a module is neither a PlainLoginModule nor a ScramLoginModule. As in Java, PLAIN works with
 // either class, but SCRAM needs at least one ScramLoginModule.
-func findCredentials(modules []sasl.LoginModule, mechanism string) (map[string]string, error) {
+func findCredentials(modules []jaas.LoginModule, mechanism string) (map[string]string, error) {
 	supportsMechanism := mechanism == sasl.Plain ||
-		slices.ContainsFunc(modules, func(m sasl.LoginModule) bool { return m.Class == sasl.ScramLoginModule })
+		slices.ContainsFunc(modules, func(m jaas.LoginModule) bool { return m.Class == jaas.ScramLoginModule })
 	for _, m := range modules {
-		isKnownModule := m.Class == sasl.PlainLoginModule || m.Class == sasl.ScramLoginModule
+		isKnownModule := m.Class == jaas.PlainLoginModule || m.Class == jaas.ScramLoginModule
 		if !supportsMechanism || !isKnownModule {
-			return nil, fmt.Errorf("has a %s, and %s needs a %s", m.Class, mechanism, sasl.LoginModuleFor(mechanism))
+			return nil, fmt.Errorf("has a %s, and %s needs a %s", m.Class, mechanism, jaas.LoginModuleFor(mechanism))
 		}
 	}
 	for _, m := range modules {

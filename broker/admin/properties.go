@@ -18,8 +18,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 	"github.com/brokerlab/brokerlab/broker/internal/provider"
-	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
@@ -110,8 +110,8 @@ func newFileReader(path string, file *serverconfig.File) *propertyReader {
 		r.warnings = append(r.warnings, p.Key+": "+p.Err.Error())
 	}
 	r.props, r.resolved = resolved.Values, resolved
-	jaasFromEnv := sasl.OpenJAASFile(os.Getenv("KAFKA_OPTS"), "")
-	jaasFromFile := sasl.OpenJAASFile(file.JavaOptions, "")
+	jaasFromEnv := jaas.OpenFile(os.Getenv("KAFKA_OPTS"), "")
+	jaasFromFile := jaas.OpenFile(file.JavaOptions, "")
 	r.jaas = cmp.Or(jaasFromEnv, jaasFromFile)
 	return r
 }
@@ -155,7 +155,7 @@ type propertyReader struct {
 	originalKeys map[string]string // maps a Java key to the librdkafka key that its value came from
 	strict       bool              // treat an unknown security setting as an error, as librdkafka does
 	resolved     *provider.Result  // the values from config providers, for hiding them in messages; may be nil
-	jaas         *sasl.JAASFile    // the JAAS file that the Java options name; may be nil
+	jaas         *jaas.File        // the JAAS file that the Java options name; may be nil
 }
 
 // buildConfig converts the properties to a [ClientConfig], or returns all problems as one error.

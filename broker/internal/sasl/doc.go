@@ -6,5 +6,4 @@
 // clock, so table tests can cover every rule of Kafka's protocol.
 //
 // A [Mapper] converts the subject of a client certificate to a principal name with ssl.principal.mapping.rules.
-// [ParseJAAS] and [JAASFile] parse the login modules in which Kafka's users are configured.
 package sasl

@@ -570,19 +570,6 @@ func scramLogin(t *testing.T, session *sasl.Session) {
 	}
 }
 
-func TestUsersOfAPlainLoginModule(t *testing.T) {
-	t.Parallel()
-	modules, err := sasl.ParseJAAS(`org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="x" user_admin="x" "user_with space"="y";
-		com.example.Other required user_eve="z";`)
-	if err != nil {
-		t.Fatal(err)
-	}
-	users := sasl.PlainUsers(modules)
-	if len(users) != 2 || users["admin"] != "x" || users["with space"] != "y" {
-		t.Errorf("PlainUsers = %v, want admin and with space", users)
-	}
-}
-
 // No sequence of bytes or requests authenticates a client that lacks the secret.
 func FuzzSessionNeverAuthenticatesWithoutTheSecret(f *testing.F) {
 	f.Add(uint8(0), []byte("\x00alice\x00wrong"), []byte("x"))
@@ -609,26 +596,6 @@ func FuzzSessionNeverAuthenticatesWithoutTheSecret(f *testing.F) {
 			}
 			if (r.Code != 0) != r.Close {
 				t.Fatalf("Token(%q) = %+v: an error without a close, or a close without an error", token, r)
-			}
-		}
-	})
-}
-
-// ParseJAAS never panics, and any text that it accepts has modules with a class and a known flag.
-func FuzzJAAS(f *testing.F) {
-	f.Add(`org.apache.kafka.common.security.plain.PlainLoginModule required user_a="b\"\101" /* c */ x='y';`)
-	f.Add("a required b=c;//\nd optional;")
-	f.Fuzz(func(t *testing.T, text string) {
-		modules, err := sasl.ParseJAAS(text)
-		if err != nil {
-			return
-		}
-		if len(modules) == 0 {
-			t.Fatalf("ParseJAAS(%q) has no modules and no error", text)
-		}
-		for _, m := range modules {
-			if m.Class == "" || !slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, m.Flag) {
-				t.Fatalf("ParseJAAS(%q) = %+v", text, m)
 			}
 		}
 	})

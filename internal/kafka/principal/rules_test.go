@@ -22,7 +22,7 @@ func readGolden(t *testing.T, name string, into any) {
 	}
 }
 
-// goldenSubjects are the subjects that broker/internal/sasl/testdata/Golden.java maps.
+// goldenSubjects are the subjects that internal/kafka/jaas/testdata/Golden.java maps.
 var goldenSubjects = []string{
 	"CN=kafka.example.com,OU=Eng,O=Acme,L=SF,ST=CA,C=US", "CN=Alice", "CN=alice,CN=bob,DC=x", "", `CN=a/b,O=\,x`, "CN=Ärgerß,O=ΣΣ", "aXbXc",
 }

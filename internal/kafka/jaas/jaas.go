@@ -1,4 +1,6 @@
-package sasl
+// Package jaas parses the login modules in which Kafka's users are configured: the value of sasl.jaas.config, and a
+// JVM's JAAS file.
+package jaas
 
 import (
 	"errors"
@@ -22,7 +24,7 @@ const (
 
 // LoginModuleFor returns the login module of a supported mechanism.
 func LoginModuleFor(mechanism string) string {
-	if mechanism == Plain {
+	if mechanism == "PLAIN" {
 		return PlainLoginModule
 	}
 	return ScramLoginModule
@@ -47,9 +49,9 @@ func PlainUsers(modules []LoginModule) map[string]string {
 	return users
 }
 
-// ParseJAAS parses the value of a sasl.jaas.config property as Kafka does, with Kafka's error messages. The value is a
+// Parse parses the value of a sasl.jaas.config property as Kafka does, with Kafka's error messages. The value is a
 // sequence of login modules, each with a class, a control flag, options and a closing semicolon.
-func ParseJAAS(text string) ([]LoginModule, error) {
+func Parse(text string) ([]LoginModule, error) {
 	t := &tokenizer{input: []rune(text)}
 	var modules []LoginModule
 	for t.next(); t.kind != tokenEOF; t.next() {

@@ -1,4 +1,4 @@
-package sasl_test
+package jaas_test
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/broker/internal/sasl"
+	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
 )
 
 // Java 17's ConfigFile accepts the files that give options here, and finds no section K in the others.
@@ -33,7 +33,7 @@ func TestAJAASFileIsReadAsJavaReadsIt(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		modules, err := sasl.OpenJAASFile("-Xmx1G -Djava.security.auth.login.config=first -Dx=y -Djava.security.auth.login.config==file:"+path, "").Section("K")
+		modules, err := jaas.OpenFile("-Xmx1G -Djava.security.auth.login.config=first -Dx=y -Djava.security.auth.login.config==file:"+path, "").Section("K")
 		if got := fmt.Sprint(modules, err); !strings.Contains(got, want) || strings.Contains(got, "hunter2") {
 			t.Errorf("%q = %s, want %q and no secret", text, got, want)
 		}

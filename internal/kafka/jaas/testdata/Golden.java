@@ -2,7 +2,7 @@
 // (rules.json) and JAAS texts (jaas.json), partly composed at random from a fixed
 // seed. With org.apache.kafka:kafka_2.13:4.4.0 on the class path:
 //
-//   java -cp "$CP" Golden.java rules > ../../../../internal/kafka/principal/testdata/rules.json
+//   java -cp "$CP" Golden.java rules > ../../principal/testdata/rules.json
 //   java -cp "$CP" Golden.java jaas > jaas.json
 import java.lang.reflect.*;
 import java.util.*;

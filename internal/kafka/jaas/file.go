@@ -1,4 +1,4 @@
-package sasl
+package jaas
 
 import (
 	"errors"
@@ -13,12 +13,12 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 )
 
-// JAASProperty is the Java system property that names a JAAS file.
-const JAASProperty = "java.security.auth.login.config"
+// FileProperty is the Java system property that names a JAAS file.
+const FileProperty = "java.security.auth.login.config"
 
-// JAASFile is the login configuration of a JVM. As in Kafka, a file that cannot be read or parsed causes an error only
-// when a section is needed: see [JAASFile.Section].
-type JAASFile struct {
+// File is the login configuration of a JVM. As in Kafka, a file that cannot be read or parsed causes an error only
+// when a section is needed: see [File.Section].
+type File struct {
 	Path string
 
 	systemProperties map[string]string // Java's system properties
@@ -26,10 +26,10 @@ type JAASFile struct {
 	err              error
 }
 
-// OpenJAASFile reads a JAAS file. If path is "", it reads the file that -Djava.security.auth.login.config names in
+// OpenFile reads a JAAS file. If path is "", it reads the file that -Djava.security.auth.login.config names in
 // javaOptions, which are the options of a JVM, such as KAFKA_OPTS. It returns nil if neither names a file.
-func OpenJAASFile(javaOptions, path string) *JAASFile {
-	f := &JAASFile{Path: path, systemProperties: map[string]string{"/": "/", "file.separator": "/"}}
+func OpenFile(javaOptions, path string) *File {
+	f := &File{Path: path, systemProperties: map[string]string{"/": "/", "file.separator": "/"}}
 	f.systemProperties["user.home"], _ = os.UserHomeDir()
 	f.systemProperties["user.dir"], _ = os.Getwd()
 	for option := range strings.FieldsSeq(javaOptions) {
@@ -39,7 +39,7 @@ func OpenJAASFile(javaOptions, path string) *JAASFile {
 		}
 	}
 	if path == "" {
-		configuredPath, isSet := f.systemProperties[JAASProperty]
+		configuredPath, isSet := f.systemProperties[FileProperty]
 		if !isSet {
 			return nil
 		}
@@ -59,10 +59,10 @@ func OpenJAASFile(javaOptions, path string) *JAASFile {
 
 // Section returns the login modules of the first named section that exists in the file and is not empty, with system
 // properties expanded in their options. It returns an error if the file could not be read or has no such section.
-func (f *JAASFile) Section(names ...string) ([]LoginModule, error) {
+func (f *File) Section(names ...string) ([]LoginModule, error) {
 	if errors.Is(f.err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("the JAAS file %s does not exist: name this machine's copy with KAFKA_OPTS=-D%s=FILE",
-			f.Path, JAASProperty)
+			f.Path, FileProperty)
 	}
 	if f.err != nil {
 		return nil, fmt.Errorf("read the JAAS file: %w", f.err)
@@ -84,7 +84,7 @@ func (f *JAASFile) Section(names ...string) ([]LoginModule, error) {
 
 // expandOptions returns a copy of modules with system properties expanded in the option values. It returns an error if
 // a property is not set, or if a value expands to nothing.
-func (f *JAASFile) expandOptions(section string, modules []LoginModule) ([]LoginModule, error) {
+func (f *File) expandOptions(section string, modules []LoginModule) ([]LoginModule, error) {
 	modules = slices.Clone(modules)
 	for i, m := range modules {
 		modules[i].Options = map[string]string{}
@@ -104,7 +104,7 @@ var systemProperty = regexp.MustCompile(`\$\{\{.*?(\}\}|\z)|\$\{[^}]*\}`)
 
 // expand replaces each ${name} with a system property, and leaves ${{…}} unchanged. ok is false if a property is not
 // set.
-func (f *JAASFile) expand(text string) (expanded string, ok bool) {
+func (f *File) expand(text string) (expanded string, ok bool) {
 	ok = true
 	expanded = systemProperty.ReplaceAllStringFunc(text, func(reference string) string {
 		name := reference[len("${") : len(reference)-len("}")]
