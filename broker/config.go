@@ -402,7 +402,7 @@ func (l *configLoader) parseAuthorizer(class string) string {
 	case StandardAuthorizer, "brokerlab":
 		return StandardAuthorizer
 	}
-	if isZooKeeperAuthorizer(class) {
+	if serverconfig.IsZooKeeperAuthorizer(class) {
 		l.warn("authorizer.class.name", "%s was removed in Kafka 4.0; the broker uses %s", class, StandardAuthorizer)
 		return StandardAuthorizer
 	}

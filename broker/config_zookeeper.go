@@ -5,11 +5,6 @@ import (
 	"strings"
 )
 
-// isZooKeeperAuthorizer reports whether class is one of the authorizers that Kafka removed together with ZooKeeper.
-func isZooKeeperAuthorizer(class string) bool {
-	return class == "kafka.security.authorizer.AclAuthorizer" || class == "kafka.security.auth.SimpleAclAuthorizer"
-}
-
 // isZooKeeperEraKey reports whether key is one of the properties that Kafka removed in 3.0, or in 4.0 together with
 // ZooKeeper. Like Kafka 4, the broker ignores such properties.
 func isZooKeeperEraKey(key string) bool {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab/internal/endpoint"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -14,29 +15,10 @@ import (
 // overrides the address. The listener of an exposed port advertises 127.0.0.1.
 func defaultAdvertisedAddress(n *topology.Node, l topology.Listener) string {
 	host := serverconfig.AdvertisedHost(l.Host, n.Name)
-	if slices.ContainsFunc(n.Expose, func(e topology.Expose) bool { return exposedListenerName(e) == l.Name }) {
+	if slices.ContainsFunc(n.Expose, func(e topology.Expose) bool { return endpoint.ExposedName(e) == l.Name }) {
 		host = "127.0.0.1"
 	}
 	return net.JoinHostPort(host, strconv.Itoa(int(l.Port)))
-}
-
-// findNodeByHost returns the node that has host as its name or address, or nil.
-func findNodeByHost(lab *topology.Lab, host string) *topology.Node {
-	for i := range lab.Nodes {
-		if slices.Contains(nodeHosts(&lab.Nodes[i]), strings.ToLower(host)) {
-			return &lab.Nodes[i]
-		}
-	}
-	return nil
-}
-
-// nodeHosts returns a node's name in lower case, followed by its addresses, including the spare ones.
-func nodeHosts(n *topology.Node) []string {
-	hosts := []string{strings.ToLower(n.Name)}
-	for _, a := range slices.Concat(n.Addresses, n.Spare) {
-		hosts = append(hosts, a.String())
-	}
-	return hosts
 }
 
 // bootstrapAddress returns the host:port at which clients reach a listener. If advertised.listeners points the listener
@@ -44,7 +26,7 @@ func nodeHosts(n *topology.Node) []string {
 // from inside, so in all other cases it returns [defaultAdvertisedAddress].
 func bootstrapAddress(lab *topology.Lab, n *topology.Node, l topology.Listener) string {
 	for _, e := range serverconfig.AdvertisedEndpoints(n.Config) {
-		if e.Name == l.Name && findNodeByHost(lab, e.Host) != nil {
+		if e.Name == l.Name && endpoint.FindNode(lab, e.Host) != nil {
 			return net.JoinHostPort(e.Host, strconv.Itoa(e.Port))
 		}
 	}
@@ -55,11 +37,11 @@ func bootstrapAddress(lab *topology.Lab, n *topology.Node, l topology.Listener) 
 // exposed ports, and the hosts that it advertises. If an advertised host is another node, that node's name and all its
 // addresses are included.
 func certificateHosts(lab *topology.Lab, n *topology.Node) []string {
-	hosts := append(nodeHosts(n), "localhost", "127.0.0.1", "::1")
+	hosts := append(endpoint.Hosts(n), "localhost", "127.0.0.1", "::1")
 	for _, e := range serverconfig.AdvertisedEndpoints(n.Config) {
 		candidates := []string{strings.ToLower(e.Host)}
-		if advertisedNode := findNodeByHost(lab, e.Host); advertisedNode != nil {
-			candidates = nodeHosts(advertisedNode)
+		if advertisedNode := endpoint.FindNode(lab, e.Host); advertisedNode != nil {
+			candidates = endpoint.Hosts(advertisedNode)
 		}
 		for _, host := range candidates {
 			if !serverconfig.Wildcard(host) && !slices.Contains(hosts, host) {

@@ -15,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 	"github.com/brokerlab/brokerlab/internal/base/wait"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab/internal/endpoint"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -27,7 +28,7 @@ const keystoreFile, truststoreFile = "keystore.pem", "truststore.pem"
 // and connections to an engine keep the original certificate and CA. Call it before [Up].
 func SeparateStores(n *topology.Node) []topology.Listener {
 	interBroker := cmp.Or(n.Config["inter.broker.listener.name"], n.Config["security.inter.broker.protocol"])
-	listeners := slices.DeleteFunc(allListeners(n), func(l topology.Listener) bool {
+	listeners := slices.DeleteFunc(endpoint.Listeners(n), func(l topology.Listener) bool {
 		return !usesTLS(l.Protocol) || strings.EqualFold(l.Name, interBroker)
 	})
 	for _, l := range listeners {

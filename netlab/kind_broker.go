@@ -9,7 +9,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab/internal/endpoint"
+	"github.com/brokerlab/brokerlab/netlab/internal/localize"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -54,7 +59,7 @@ func (dir labDir) brokerConfig(lab *topology.Lab, n *topology.Node, kernelSocket
 	}
 	maps.Copy(config, dir.engineConfig(lab, n))
 	maps.Copy(config, n.Config)
-	addListenerConfigs(config, n, allListeners(n))
+	addListenerConfigs(config, n, endpoint.Listeners(n))
 	return config
 }
 
@@ -95,28 +100,47 @@ func (dir labDir) serverDefaults(lab *topology.Lab, n *topology.Node) map[string
 		"advertised.listeners":           "",
 		"listener.security.protocol.map": "",
 	}
-	var plainJAAS strings.Builder
-	plainJAAS.WriteString(plainModule + " required")
-	for _, u := range lab.Users {
-		option := "user_" + u.SASLName()
-		if strings.Contains(u.Name, "@") || u.Login != "" { // The JAAS parser would not read such a name as one word.
-			option = quoteJAAS(option)
-		}
-		fmt.Fprintf(&plainJAAS, " %s=%s", option, quoteJAAS(u.Password))
+	clientAuth := principal.ClientAuthRequested
+	if n.KafkaDefaults {
+		clientAuth = principal.ClientAuthNone
+		delete(config, "ssl.principal.mapping.rules")
 	}
-	for _, l := range allListeners(n) {
+	plainJAAS := localize.PlainLogins(lab.Users)
+	for _, l := range endpoint.Listeners(n) {
 		prefix := "listener.name." + strings.ToLower(l.Name) + "."
 		if l.Protocol == "SSL" {
-			config[prefix+"ssl.client.auth"] = cmp.Or(n.Config["ssl.client.auth"], "requested")
+			config[prefix+"ssl.client.auth"] = cmp.Or(n.Config["ssl.client.auth"], clientAuth)
 		}
 		if !strings.HasPrefix(l.Protocol, "SASL") {
 			continue
 		}
-		config[prefix+"plain.sasl.jaas.config"] = plainJAAS.String() + ";"
-		config[prefix+"scram-sha-256.sasl.jaas.config"] = scramModule + " required;"
-		config[prefix+"scram-sha-512.sasl.jaas.config"] = scramModule + " required;"
+		config[prefix+"plain.sasl.jaas.config"] = plainJAAS
+		config[prefix+"scram-sha-256.sasl.jaas.config"] = jaas.ScramLoginModule + " required;"
+		config[prefix+"scram-sha-512.sasl.jaas.config"] = jaas.ScramLoginModule + " required;"
 	}
+	avoidInlineStores(config, n, "ssl.keystore.location", "ssl.keystore.key")
+	avoidInlineStores(config, n, "ssl.truststore.location", "ssl.truststore.certificates")
 	return config
+}
+
+// avoidInlineStores moves the default location of a store to the listeners that need it, if another listener has that
+// store as PEM text. Kafka refuses a location beside such a store.
+func avoidInlineStores(defaults map[string]string, n *topology.Node, location, inline string) {
+	var names []string
+	for _, l := range endpoint.Listeners(n) {
+		names = append(names, l.Name)
+	}
+	if n.Kind == topology.Kafka {
+		names = KafkaListenerNames(n)
+	}
+	isInline := func(listener string) bool { return n.Config[serverconfig.Prefix(listener)+inline] != "" }
+	if n.Config[location]+n.Config[inline] != "" || !slices.ContainsFunc(names, isInline) {
+		return
+	}
+	for _, name := range slices.DeleteFunc(names, isInline) {
+		defaults[serverconfig.Prefix(name)+location] = defaults[location]
+	}
+	delete(defaults, location)
 }
 
 // addListenerConfigs sets the "listeners" config, and adds each listener to advertised.listeners and

@@ -1,7 +1,6 @@
 package netlab
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"net"
@@ -10,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/engineconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -112,7 +112,7 @@ func (dir labDir) upstreamKafkaConfig(lab *topology.Lab, n *topology.Node) map[s
 		if i := slices.IndexFunc(lab.Users, isSuperUser); i >= 0 {
 			config["engine.sasl.mechanism"] = "PLAIN"
 			config["engine.sasl.jaas.config"] = fmt.Sprintf("%s required username=%s password=%s;",
-				plainModule, quoteJAAS(lab.Users[i].Name), quoteJAAS(lab.Users[i].Password))
+				jaas.PlainLoginModule, jaas.Quote(lab.Users[i].Name), jaas.Quote(lab.Users[i].Password))
 		}
 	}
 	return config
@@ -121,7 +121,8 @@ func (dir labDir) upstreamKafkaConfig(lab *topology.Lab, n *topology.Node) map[s
 // proxyPrincipal returns the principal that a Kafka node derives from a proxy broker's certificate. With mapping rules
 // other than the lab's default, it assumes that the subject is left unchanged.
 func proxyPrincipal(kafka, proxy *topology.Node) string {
-	if cmp.Or(kafka.Config["ssl.principal.mapping.rules"], PrincipalRules) == PrincipalRules {
+	rules := kafka.Config["ssl.principal.mapping.rules"]
+	if rules == PrincipalRules || rules == "" && !kafka.KafkaDefaults {
 		return "User:" + proxy.Name
 	}
 	return "User:CN=" + proxy.Name

@@ -20,6 +20,8 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaagent"
+	"github.com/brokerlab/brokerlab/netlab/internal/endpoint"
+	"github.com/brokerlab/brokerlab/netlab/internal/localize"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -35,7 +37,7 @@ const (
 // KafkaListenerNames returns the names of the listeners of a node of kind kafka, including those that the lab adds.
 func KafkaListenerNames(n *topology.Node) []string {
 	names := []string{controllersListener, brokersListener}
-	for _, l := range allListeners(n) {
+	for _, l := range endpoint.Listeners(n) {
 		names = append(names, l.Name)
 	}
 	return names
@@ -58,7 +60,7 @@ func (kafkaKind) prepare(dir labDir, s *labState, n *topology.Node, _ string) er
 	cluster := newKafkaCluster(s.Lab, n)
 	maps.Copy(config, cluster.defaultConfig(n))
 	maps.Copy(config, n.Config)
-	listeners := allListeners(n)
+	listeners := endpoint.Listeners(n)
 	if config["inter.broker.listener.name"] == brokersListener && n.Config["security.inter.broker.protocol"] == "" {
 		listeners = append(listeners, cluster.internalListener(n, brokersListener))
 	}
@@ -149,7 +151,8 @@ func scramFormatArgs(lab *topology.Lab) ([]string, error) {
 	const iterations, saltBytes = 4096, 16
 	var args []string
 	for _, u := range lab.Users {
-		if u.Login != "" || lab.UserFile != "" {
+		mayBeInUserFile := lab.UserFile != "" && u.Name != localize.NodeUser
+		if u.Login != "" || mayBeInUserFile {
 			// kafka-storage cannot parse arbitrary login names, or take the thousands of users that a user file may
 			// hold. These users get their credentials once the lab is up.
 			continue
@@ -276,7 +279,7 @@ func (c kafkaCluster) addRequiredConfigs(config map[string]string, n *topology.N
 	protocols := splitList(config["listener.security.protocol.map"])
 	protocols = appendIfMissing(protocols, controllerListener.Name+":", controllerListener.Protocol)
 	config["listener.security.protocol.map"] = strings.Join(protocols, ",")
-	superUsers := strings.Split(config["super.users"], ";")
+	superUsers := append(strings.Split(config["super.users"], ";"), n.Peers...)
 	overrides := splitList(config["max.connections.per.ip.overrides"])
 	exemptFromLimit := func(a netip.Addr) {
 		overrides = appendIfMissing(overrides, strings.ToUpper(a.String())+":", strconv.Itoa(math.MaxInt32))

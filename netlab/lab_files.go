@@ -11,8 +11,10 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
+	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab/internal/endpoint"
 	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -208,7 +210,7 @@ func (dir labDir) writeClientProperties(lab *topology.Lab) error {
 		if !n.Serves() { // Only brokers and Kafka nodes have listeners.
 			continue
 		}
-		for _, l := range allListeners(n) {
+		for _, l := range endpoint.Listeners(n) {
 			group := groupsByListener[l.Name]
 			if group == nil {
 				group = &listenerGroup{clientAccess: clientAccessFor(n, l), first: n}
@@ -315,13 +317,10 @@ func (dir labDir) formatClientProperties(
 	}
 	fmt.Fprintf(&b, "bootstrap.servers=%s\nsecurity.protocol=%s\n", servers, access.protocol)
 	if strings.HasPrefix(access.protocol, "SASL") {
-		module := plainModule
-		if access.mechanism != "PLAIN" {
-			module = scramModule
-		}
-		jaas := fmt.Sprintf(`%s required username=%s password=%s;`,
-			module, quoteJAAS(u.SASLName()), quoteJAAS(u.Password))
-		fmt.Fprintf(&b, "sasl.mechanism=%s\nsasl.jaas.config=%s\n", access.mechanism, javaprops.EscapeValue(jaas))
+		module := jaas.LoginModuleFor(access.mechanism)
+		login := fmt.Sprintf(`%s required username=%s password=%s;`,
+			module, jaas.Quote(u.SASLName()), jaas.Quote(u.Password))
+		fmt.Fprintf(&b, "sasl.mechanism=%s\nsasl.jaas.config=%s\n", access.mechanism, javaprops.EscapeValue(login))
 	}
 	if usesTLS(access.protocol) {
 		writeStore("truststore", trustFile)
@@ -350,16 +349,6 @@ func (dir labDir) formatKcatConfig(access clientAccess, servers string, u topolo
 	return b.String()
 }
 
-const (
-	plainModule = "org.apache.kafka.common.security.plain.PlainLoginModule"
-	scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
-)
-
-// quoteJAAS returns s as a quoted JAAS string.
-func quoteJAAS(s string) string {
-	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(s) + `"`
-}
-
 // chownToSudoUser makes the user who ran sudo the owner of tls/ and properties/, so that this user's clients on the
 // host can read them. The nodes' keys stay with root. Without sudo it does nothing.
 func (dir labDir) chownToSudoUser() error {
@@ -380,16 +369,3 @@ func (dir labDir) chownToSudoUser() error {
 	}
 	return nil
 }
-
-// allListeners returns a broker's configured listeners, followed by one for each exposed port.
-func allListeners(n *topology.Node) []topology.Listener {
-	listeners := slices.Clone(n.Listeners)
-	for _, e := range n.Expose {
-		listeners = append(listeners, topology.Listener{
-			Name: exposedListenerName(e), Protocol: e.Protocol, Port: e.Port,
-		})
-	}
-	return listeners
-}
-
-func exposedListenerName(e topology.Expose) string { return fmt.Sprintf("EXPOSED_%d", e.Port) }

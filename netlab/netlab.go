@@ -83,7 +83,7 @@ type Lab struct {
 // Up builds the lab and waits until all its nodes are ready. If a lab with the same name is already up, Up only starts
 // the nodes that are not running, or returns an error if that lab was built from a different topology. The remains of a
 // lab whose owner was killed or whose build failed are removed first. If Up fails or ctx ends, it removes the lab that
-// it began to build.
+// it began to build. Nodes get the configs of [Localize].
 func Up(ctx context.Context, lab *topology.Lab, o Options) (*Lab, error) {
 	if err := Privileges(); err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func Up(ctx context.Context, lab *topology.Lab, o Options) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	result, err := upLocked(ctx, dir, lab, o)
+	result, err := upLocked(ctx, dir, Localize(lab), o)
 	removeLockFile := !dir.exists()
 	if unlockErr := unlock(removeLockFile); unlockErr != nil {
 		return nil, errors.Join(err, unlockErr)

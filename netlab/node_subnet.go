@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/brokerlab/brokerlab/netlab/internal/endpoint"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -146,11 +147,11 @@ func (n *Node) Status(ctx context.Context) (NodeStatus, error) {
 func (n *Node) LogPath() string { return n.lab.dir.path("nodes", n.Name, "log") }
 
 // AllListeners returns a broker's configured listeners, followed by one for each exposed port.
-func (n *Node) AllListeners() []topology.Listener { return allListeners(&n.Node) }
+func (n *Node) AllListeners() []topology.Listener { return endpoint.Listeners(&n.Node) }
 
 // Port returns the port of the broker's listener with this name, ignoring case.
 func (n *Node) Port(listener string) (uint16, error) {
-	for _, l := range allListeners(&n.Node) {
+	for _, l := range endpoint.Listeners(&n.Node) {
 		if strings.EqualFold(l.Name, listener) {
 			return l.Port, nil
 		}

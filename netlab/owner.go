@@ -382,8 +382,7 @@ func (o *Owner) startAll(ctx context.Context, nodes []*nodeProcess) error {
 		}
 	}
 	for _, p := range nodes {
-		o.setProgress("waiting for %s", p.node.Name)
-		if err := p.waitUntilReady(ctx); err != nil {
+		if err := p.waitUntilReady(ctx, func(text string) { o.setProgress("%s", text) }); err != nil {
 			return err
 		}
 	}
@@ -498,7 +497,7 @@ func (o *Owner) handleNodeRequest(ctx context.Context, i int, req controlRequest
 	if err := process.start(ctx); err != nil {
 		return err
 	}
-	return process.waitUntilReady(ctx)
+	return process.waitUntilReady(ctx, func(string) {})
 }
 
 // checkRestart returns an error if the node cannot restart with the configs or the Kafka release in req.

@@ -222,8 +222,8 @@ func isClosed(c <-chan struct{}) bool {
 }
 
 // waitUntilReady waits until the program listens on all its ports and has logged its ready message, if it has one. It
-// returns an error if the program exits first.
-func (p *nodeProcess) waitUntilReady(ctx context.Context) error {
+// returns an error if the program exits first. It calls progress whenever it waits for something else than before.
+func (p *nodeProcess) waitUntilReady(ctx context.Context, progress func(string)) error {
 	p.mu.Lock()
 	exited, logStart := p.exited, p.logStart
 	p.mu.Unlock()
@@ -231,6 +231,7 @@ func (p *nodeProcess) waitUntilReady(ctx context.Context) error {
 	readyMessage := p.program.readyMessage
 	p.opMu.Unlock()
 	var missingPorts []uint16
+	var reported string
 	err := pollUntil(ctx, func() (bool, error) {
 		if exited == nil || isClosed(exited) {
 			p.mu.Lock()
@@ -240,6 +241,10 @@ func (p *nodeProcess) waitUntilReady(ctx context.Context) error {
 		}
 		openPorts, err := listeningPorts(p.ns)
 		missingPorts = slices.DeleteFunc(slices.Clone(p.node.Ports), func(port uint16) bool { return openPorts[port] })
+		if text := waitingText(p.node.Name, missingPorts); text != reported {
+			reported = text
+			progress(text)
+		}
 		if err != nil || len(missingPorts) > 0 || readyMessage == "" {
 			return len(missingPorts) == 0, err
 		}
@@ -254,6 +259,13 @@ func (p *nodeProcess) waitUntilReady(ctx context.Context) error {
 			p.node.Name, missingPorts, err, logTailFrom(p.logPath(), logStart))
 	}
 	return err
+}
+
+func waitingText(node string, missingPorts []uint16) string {
+	if len(missingPorts) == 0 {
+		return fmt.Sprintf("waiting for %s to finish starting", node)
+	}
+	return fmt.Sprintf("waiting for %s to listen on port %d", node, missingPorts[0])
 }
 
 // logContains reports whether the file at path contains text at or after offset. The file may still be growing.

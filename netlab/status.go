@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/brokerlab/brokerlab/netlab/internal/endpoint"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -96,7 +97,7 @@ func (dir labDir) statusFromState(s *labState) *Status {
 			nodeStatus.Exposed = append(nodeStatus.Exposed, e.Port)
 		}
 		if n.Serves() { // a broker or a Kafka node
-			for _, l := range allListeners(n) {
+			for _, l := range endpoint.Listeners(n) {
 				nodeStatus.Listeners = append(nodeStatus.Listeners, dir.listenerStatus(s.Lab, n, l))
 			}
 		}

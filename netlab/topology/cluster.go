@@ -12,38 +12,6 @@ const (
 	EnginePort         = 9192 // the bootstrap port; the engine's node N listens on EnginePort+N
 )
 
-// nodeIDs tracks the node.id values in use. A proxy broker has the same node.id as the engine or Kafka node behind it,
-// so in a cluster with brokerlab brokers each kind of node is numbered separately. All other nodes share one numbering.
-type nodeIDs struct {
-	hasBrokers map[string]bool // by cluster name: whether the cluster has brokerlab brokers
-	// maps a numbering (see takenFor) and a node.id to the name of the node that has that ID
-	taken map[string]map[string]string
-}
-
-// newNodeIDs returns a tracker with no IDs in use, which knows the clusters of f that have brokerlab brokers.
-func newNodeIDs(f *File) *nodeIDs {
-	result := &nodeIDs{hasBrokers: map[string]bool{}, taken: map[string]map[string]string{}}
-	for name := range f.Nodes {
-		if n := f.Nodes[name]; n.Kind == Broker && n.Cluster != "" {
-			result.hasBrokers[n.Cluster] = true
-		}
-	}
-	return result
-}
-
-// takenFor returns the IDs that n must not share, as a map from node.id to node name. In a cluster with brokerlab
-// brokers, these are the IDs of the cluster's nodes of the same kind. The caller adds n to the map.
-func (ids *nodeIDs) takenFor(n *Node) map[string]string {
-	numbering := ""
-	if ids.hasBrokers[n.Cluster] {
-		numbering = n.Kind + " " + n.Cluster
-	}
-	if ids.taken[numbering] == nil {
-		ids.taken[numbering] = map[string]string{}
-	}
-	return ids.taken[numbering]
-}
-
 // checkEngineNode validates an engine node. The node needs the "cluster" key and accepts few others, because its
 // configuration follows from the number of its brokers.
 func (r *resolver) checkEngineNode(path string, n FileNode) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/texttable"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
@@ -30,6 +31,7 @@ func (r *resolver) resolveConfig(path string, fileNode FileNode, node *Node) {
 	}
 	for key, value := range fileNode.Config {
 		node.Config[key] = string(value)
+		delete(node.ConfigSource.FileValues, key)
 		node.ConfigSource.Places[key] = r.file
 		if pos, known := r.positions[path+".config."+key]; known {
 			node.ConfigSource.Places[key] = fmt.Sprintf("%s:%d", r.file, pos.line)
@@ -42,7 +44,7 @@ func (r *resolver) resolveConfig(path string, fileNode FileNode, node *Node) {
 
 // readConfigFile reads a node's "config-file" into node.Config. It also accepts a UTF-16 file, which Kafka itself
 // cannot read, and an empty file. It takes no values from this process's environment. A broker config whose value the
-// file does not reveal is an error, unless the node's "config" key sets it.
+// file does not reveal is an error, unless the node's "config" key sets it or the lab has its own.
 func (r *resolver) readConfigFile(fileNode FileNode, node *Node) error {
 	name := fileNode.ConfigFile
 	if !filepath.IsAbs(name) {
@@ -71,12 +73,15 @@ func (r *resolver) readConfigFile(fileNode FileNode, node *Node) error {
 		return err
 	}
 	node.ConfigSource.Warnings = file.Warnings
+	node.ConfigSource.FileValues = map[string]string{}
+	_, node.KafkaDefaults = file.Settings["listeners"]
 	var unknownValues []error
 	for _, key := range slices.Sorted(maps.Keys(file.Settings)) {
 		setting := file.Settings[key]
 		_, overridden := fileNode.Config[key]
-		if setting.Unknown == "" { // Unknown is the reason why the file does not reveal the value.
+		if setting.Unknown == "" || labSupplies(key, setting.Value) { // Unknown is why the file does not reveal the value.
 			node.Config[key] = javaprops.Trim(setting.Value)
+			node.ConfigSource.FileValues[key] = node.Config[key]
 			node.ConfigSource.Places[key] = setting.Where
 		} else if !overridden && serverconfig.IsBrokerKey(key) {
 			unknownValues = append(unknownValues, fmt.Errorf("%s: %s: the value is not known: %s; give it under config",
@@ -86,10 +91,54 @@ func (r *resolver) readConfigFile(fileNode FileNode, node *Node) error {
 	return errors.Join(unknownValues...)
 }
 
+// labSupplies reports whether a lab can do without the unknown parts of a config-file's value.
+func labSupplies(key, value string) bool {
+	if key == "listeners" {
+		return serverconfig.WithoutHostPlaceholders(value) != value
+	}
+	class := keyclass.Of(key).Class()
+	selectsListeners := key == "controller.listener.names"
+	return (class == keyclass.Machine || class == keyclass.External) && !selectsListeners
+}
+
+// IsFromFile reports whether a key of Config still has the value of the node's config-file.
+func (n *Node) IsFromFile(key string) bool {
+	if n.ConfigSource == nil {
+		return false
+	}
+	fileValue, inFile := n.ConfigSource.FileValues[key]
+	value, isSet := n.Config[key]
+	return inFile && isSet && value == fileValue
+}
+
 // ConfigSource records where the values in a node's Config came from.
 type ConfigSource struct {
 	// Places maps a config key to "file:line" in the lab file or the config-file, or as much of that as is known.
 	Places   map[string]string
 	Vars     map[string][]string // by config key: the variables that its value uses
 	Warnings []string            // warnings about the text of the config-file, such as its encoding
+
+	// FileValues are the values of the config-file that nothing overrides, and nil without such a file. A part that the
+	// file does not reveal is written ${...}.
+	FileValues map[string]string
+	// Local is nil until netlab.Localize has adapted the config-file's values to the lab.
+	Local *LocalConfig
+}
+
+// LocalConfig records how a node's configuration differs from its config-file.
+type LocalConfig struct {
+	Replaced []Replacement // sorted by key
+	// Stores has the file's own TLS stores that are in use: by listener name, the keys that select them.
+	Stores map[string][]string
+}
+
+// Replacement is a key of a config-file that a lab leaves out, or has its own value for. It never holds a secret.
+type Replacement struct {
+	Key   string `json:"key"`
+	Place string `json:"place"` // "file:line"
+	// Class is "machine" for a value of another machine or cluster, and "external" for one that cannot run in the lab.
+	Class   string `json:"class"`
+	Subject string `json:"subject"` // such as "directories"
+	// Unchecked says how clients could fare differently with the file's value. It is "" if the lab's value is equivalent.
+	Unchecked string `json:"unchecked,omitempty"`
 }

@@ -14,9 +14,9 @@ func kafkaOnlyKeys(n FileNode) map[string]bool {
 }
 
 // resolveKafkaNode resolves a node of kind kafka.
-func (r *resolver) resolveKafkaNode(path string, fileNode FileNode, node *Node, ids *nodeIDs) {
+func (r *resolver) resolveKafkaNode(path string, fileNode FileNode, node *Node) {
 	r.refuseKeys(path, Kafka, map[string]bool{"cmd": len(fileNode.Cmd) > 0, "ports": len(fileNode.Ports) > 0})
-	r.resolveServerKeys(path, fileNode, node, ids)
+	r.resolveServerKeys(path, fileNode, node)
 	var err error
 	if node.Version, err = kafkahome.ParseVersion(cmp.Or(fileNode.Version, kafkahome.Default)); err != nil {
 		r.errorAt(path+".version", "%v", err)

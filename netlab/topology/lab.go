@@ -79,6 +79,13 @@ type Node struct {
 	// start, but are not reachable before the move.
 	Spare []netip.Addr `json:"spare,omitempty"`
 
+	// KafkaDefaults is set if the node's config-file defines listeners. Kafka's defaults of ssl.client.auth and
+	// ssl.principal.mapping.rules then apply in place of the lab's.
+	KafkaDefaults bool `json:"kafkaDefaults,omitempty"`
+	// Peers are the principals of a Kafka cluster's nodes on a config-file's inter-broker listener. netlab sets them,
+	// and makes them super users.
+	Peers []string `json:"peers,omitempty"`
+
 	// ConfigSource records where Config came from, for error messages. It is nil if the file sets no config, and in a
 	// lab that was read back from state.json.
 	ConfigSource *ConfigSource `json:"-"`

@@ -13,9 +13,16 @@ import (
 // securityProtocols returns the names of Kafka's security protocols.
 func securityProtocols() []string { return []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} }
 
-// parseProtocolMap parses listener.security.protocol.map. It ignores errors, which the broker reports.
-func parseProtocolMap(text string) map[string]string {
+// listenerProtocols parses listener.security.protocol.map. It ignores errors, which the broker reports. As in Kafka, a
+// controller listener defaults to PLAINTEXT if there is no map.
+func listenerProtocols(config map[string]string) map[string]string {
+	text, hasMap := config["listener.security.protocol.map"]
 	protocols, _ := serverconfig.ParseProtocolMap(text)
+	for _, name := range serverconfig.ControllerNames(config) {
+		if !hasMap && !slices.Contains(securityProtocols(), name) {
+			protocols[name] = "PLAINTEXT"
+		}
+	}
 	return protocols
 }
 

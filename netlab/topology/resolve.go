@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/cidr"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // Limits of a lab.
@@ -326,7 +327,6 @@ func (r *resolver) generateSubnets(path, name string, s FileSubnet) []Subnet {
 func (r *resolver) resolveNodes(f *File) []Node {
 	r.exposedBy = map[Port]string{}
 	nodes := make([]Node, 0, len(f.Nodes))
-	ids := newNodeIDs(f)
 	for _, name := range naturalKeys(f.Nodes) {
 		path, fileNode := "nodes."+name, f.Nodes[name]
 		node := Node{
@@ -344,11 +344,11 @@ func (r *resolver) resolveNodes(f *File) []Node {
 		}
 		switch fileNode.Kind {
 		case Broker:
-			r.resolveBrokerNode(path, fileNode, &node, ids)
+			r.resolveBrokerNode(path, fileNode, &node)
 		case Engine:
 			r.checkEngineNode(path, fileNode)
 		case Kafka:
-			r.resolveKafkaNode(path, fileNode, &node, ids)
+			r.resolveKafkaNode(path, fileNode, &node)
 		case Exec:
 			r.resolveExecNode(path, fileNode, &node)
 		case "":
@@ -361,6 +361,7 @@ func (r *resolver) resolveNodes(f *File) []Node {
 		node.Ports = slices.Compact(node.Ports)
 		nodes = append(nodes, node)
 	}
+	r.resolveNodeIDs(nodes)
 	r.checkMetadataVersions(nodes)
 	r.resolveClusters(nodes)
 	return nodes
@@ -394,17 +395,16 @@ func (r *resolver) resolveAddresses(path string, n FileNode) []netip.Addr {
 }
 
 // resolveBrokerNode resolves a node of kind broker.
-func (r *resolver) resolveBrokerNode(path string, fileNode FileNode, node *Node, ids *nodeIDs) {
+func (r *resolver) resolveBrokerNode(path string, fileNode FileNode, node *Node) {
 	r.refuseKeys(path, "broker", kafkaOnlyKeys(fileNode), map[string]bool{
 		"cmd": len(fileNode.Cmd) > 0, "env": len(fileNode.Env) > 0, "ports": len(fileNode.Ports) > 0,
 	})
-	r.resolveServerKeys(path, fileNode, node, ids)
+	r.resolveServerKeys(path, fileNode, node)
 }
 
 // resolveServerKeys resolves the settings that brokerlab brokers and Kafka nodes have in common: the "config", "logs"
-// and "listeners" keys, and node.id. Listeners may also come from the config, and default to one per security protocol.
-// node.id defaults to broker.id, or else to the node's position in its numbering (see [nodeIDs]).
-func (r *resolver) resolveServerKeys(path string, fileNode FileNode, node *Node, ids *nodeIDs) {
+// and "listeners" keys. Listeners may also come from the config, and default to one per security protocol.
+func (r *resolver) resolveServerKeys(path string, fileNode FileNode, node *Node) {
 	r.resolveConfig(path, fileNode, node)
 	r.resolveLogs(path+".logs", fileNode, node)
 	keyPath := path + ".listeners"
@@ -417,13 +417,16 @@ func (r *resolver) resolveServerKeys(path string, fileNode FileNode, node *Node,
 			r.errorAt(keyPath, "listeners are also in config or config-file: keep one of them")
 		}
 		keyPath = path + ".config.listeners"
+		if node.IsFromFile("listeners") {
+			configured = serverconfig.WithoutHostPlaceholders(configured)
+		}
 		listenerTexts = strings.Split(configured, ",")
 		delete(node.Config, "listeners")
 	}
 	if len(listenerTexts) == 0 {
 		listenerTexts = []string{"PLAINTEXT://:9092", "SSL://:9093", "SASL_PLAINTEXT://:9094", "SASL_SSL://:9095"}
 	}
-	protocols := parseProtocolMap(node.Config["listener.security.protocol.map"])
+	protocols := listenerProtocols(node.Config)
 	listenerNames := map[string]bool{}
 	for _, text := range listenerTexts {
 		l, err := parseListener(strings.TrimSpace(text), protocols)
@@ -441,13 +444,6 @@ func (r *resolver) resolveServerKeys(path string, fileNode FileNode, node *Node,
 			node.Ports = append(node.Ports, l.Port)
 		}
 	}
-	nodesByID := ids.takenFor(node)
-	id := cmp.Or(node.Config["node.id"], node.Config["broker.id"], strconv.Itoa(len(nodesByID)+1))
-	if otherNode, used := nodesByID[id]; used {
-		r.errorAt(path, "node.id %s is already used by %s", id, otherNode)
-	}
-	nodesByID[id] = node.Name
-	node.Config["node.id"] = id
 }
 
 // resolveExecNode resolves a node that runs an arbitrary program: its command, environment, working directory and

@@ -63,7 +63,6 @@ func (r *resolver) resolveClientApp(path string, f *FileClients, group *Clients)
 	})
 	plainClientKeys := map[string]bool{
 		"lifetime":       f.Lifetime != "",
-		"protocol":       f.Protocol != "",
 		"reauthenticate": f.Reauthenticate != "",
 		"acks":           f.Acks != "",
 	}
@@ -71,6 +70,10 @@ func (r *resolver) resolveClientApp(path string, f *FileClients, group *Clients)
 		r.errorAt(path+"."+key,
 			"%s is for groups without app: replace app by keys such as behaviour: produce and reconnect: java", key)
 	})
+	if group.Broker != "" && group.Protocol != group.Listener.Protocol {
+		r.errorAt(path+".protocol", "the applications use %s, but listener %s has %s, so they could not connect; only a group "+
+			"without app can try that", group.Protocol, group.Listener.Name, group.Listener.Protocol)
+	}
 	app := &App{
 		Name:       f.App,
 		Version:    f.Version,

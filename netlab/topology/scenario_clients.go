@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
@@ -155,10 +156,14 @@ func (r *resolver) resolveClientTargets(path string, f *FileClients, group *Clie
 }
 
 // findClientListener returns the broker's listener with this name, ignoring case, or its first listener if name is
-// empty. If there is none, it reports a problem and returns false.
+// empty. Controller listeners do not count. If there is none, it reports a problem and returns false.
 func (r *resolver) findClientListener(path, name string, broker *Node) (Listener, bool) {
 	var listenerNames []string
+	controllers := serverconfig.ControllerNames(broker.Config)
 	for _, l := range broker.Listeners {
+		if slices.Contains(controllers, l.Name) {
+			continue
+		}
 		if name == "" || strings.EqualFold(l.Name, name) {
 			return l, true
 		}

@@ -22,12 +22,20 @@ const (
 	ScramLoginModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
 )
 
+// OAuthBearerLoginModule is the login module of OAUTHBEARER, which only Apache Kafka has.
+const OAuthBearerLoginModule = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
+
 // LoginModuleFor returns the login module of a supported mechanism.
 func LoginModuleFor(mechanism string) string {
 	if mechanism == "PLAIN" {
 		return PlainLoginModule
 	}
 	return ScramLoginModule
+}
+
+// Quote returns s as a quoted JAAS string.
+func Quote(s string) string {
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(s) + `"`
 }
 
 // PlainUsers returns the passwords by user name from the user_<name>="<password>" options of PlainLoginModule entries.

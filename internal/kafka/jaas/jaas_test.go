@@ -3,6 +3,7 @@ package jaas_test
 import (
 	"encoding/json"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 

@@ -12,6 +12,14 @@ import (
 // DefaultPrincipalBuilder is Kafka's default of principal.builder.class.
 const DefaultPrincipalBuilder = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
 
+// StandardAuthorizer is the class of Kafka's authorizer.
+const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+// IsZooKeeperAuthorizer reports whether class is one of the authorizers that Kafka removed together with ZooKeeper.
+func IsZooKeeperAuthorizer(class string) bool {
+	return class == "kafka.security.authorizer.AclAuthorizer" || class == "kafka.security.auth.SimpleAclAuthorizer"
+}
+
 // The keys that decide access.
 const (
 	keySuperUsers    = "super.users"

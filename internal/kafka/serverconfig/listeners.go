@@ -120,7 +120,7 @@ func ClientAuthKey(properties map[string]string, listener, protocol string) stri
 
 func (r *reading) listeners() {
 	_, r.ListenersSet = r.Properties[keyListeners]
-	endpoints, problems := ParseEndpoints(kafkaconfig.SplitList(withoutHostPlaceholders(r.value(keyListeners))))
+	endpoints, problems := ParseEndpoints(kafkaconfig.SplitList(WithoutHostPlaceholders(r.value(keyListeners))))
 	for _, err := range problems {
 		r.problem(keyListeners, "%v", err)
 	}
@@ -145,7 +145,7 @@ func (r *reading) listeners() {
 		r.Listeners = append(r.Listeners, Listener{Listener: r.security(e.Name, protocol), Host: e.Host, Port: e.Port})
 	}
 	r.InterBroker = strings.ToUpper(cmp.Or(r.Properties[keyInterBroker], r.Properties["security.inter.broker.protocol"], "PLAINTEXT"))
-	for _, name := range kafkaconfig.SplitList(strings.ToUpper(r.Properties[keyControllers])) {
+	for _, name := range ControllerNames(r.Properties) {
 		if _, mapped := r.Properties[keyProtocolMap]; !mapped {
 			protocols[name] = cmp.Or(protocols[name], "PLAINTEXT")
 		}
@@ -167,8 +167,13 @@ func BrokerListeners(c *Config) (names []string, known bool) {
 	return names, !slices.ContainsFunc(names, anyPlaceholder.MatchString)
 }
 
+// ControllerNames returns the names of a config's controller listeners, in upper case.
+func ControllerNames(config map[string]string) []string {
+	return kafkaconfig.SplitList(strings.ToUpper(config[keyControllers]))
+}
+
 func (r *reading) isController(listener string) bool {
-	return slices.ContainsFunc(kafkaconfig.SplitList(r.Properties[keyControllers]), func(n string) bool { return strings.EqualFold(n, listener) })
+	return slices.Contains(ControllerNames(r.Properties), strings.ToUpper(listener))
 }
 
 // security resolves how a listener authenticates its clients.

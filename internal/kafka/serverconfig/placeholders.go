@@ -62,7 +62,7 @@ func (r *reading) placeholder(key, name string) string {
 	value := r.Properties[key]
 	switch name {
 	case keyListeners:
-		value = withoutHostPlaceholders(value)
+		value = WithoutHostPlaceholders(value)
 	case keyRules: // (?<name>…) and ${name} are the syntax of a rule
 		for _, group := range namedGroup.FindAllStringSubmatch(value, -1) {
 			value = strings.NewReplacer(group[0], "(", "${"+group[1]+"}", "").Replace(value)
@@ -74,12 +74,15 @@ func (r *reading) placeholder(key, name string) string {
 	return anyPlaceholder.FindString(value)
 }
 
-// withoutHostPlaceholders empties each host of a list of listeners that has a placeholder. If there are placeholders elsewhere,
+// WithoutHostPlaceholders empties each host of a list of listeners that has a placeholder. If there are placeholders elsewhere,
 // it returns the list as it is.
-func withoutHostPlaceholders(listeners string) string {
+func WithoutHostPlaceholders(listeners string) string {
 	cleared := maskedHost.ReplaceAllString(anyPlaceholder.ReplaceAllString(listeners, "\x00"), "://$1")
 	if strings.ContainsRune(cleared, 0) {
 		return listeners
 	}
 	return cleared
 }
+
+// HasPlaceholder reports whether text seems to have a part that a template, a shell or a config provider fills in.
+func HasPlaceholder(text string) bool { return anyPlaceholder.MatchString(text) }

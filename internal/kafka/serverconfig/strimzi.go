@@ -214,7 +214,7 @@ func (s *strimzi) listener(l yaml.Node) {
 
 func (s *strimzi) authorization(resource yaml.Node, mutualTLS bool) {
 	n := s.get(resource, "spec", "kafka", "authorization")
-	class := "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	class := StandardAuthorizer
 	switch s.oneOf(n, "type", "simple", "custom", "keycloak", "opa") {
 	case "":
 		return
