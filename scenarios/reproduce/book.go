@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -129,7 +130,9 @@ func findLogins(listeners []principal.Listener, users []topology.User) logins {
 	for _, l := range listeners {
 		add(l, nil, principal.Credential{})
 		for i, c := range credentials {
-			add(l, &users[i], c)
+			if l.Name != labconfig.AdminListener || users[i].Name == labconfig.AdminUser { // no real client has that listener
+				add(l, &users[i], c)
+			}
 		}
 	}
 	return result

@@ -11,8 +11,11 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 )
 
 // The listener and the super user with which the lab creates its ACLs.
@@ -63,7 +66,7 @@ func (s *Setup) assumeListeners(config *serverconfig.Config) {
 
 // copyAccessConfig copies the settings that decide access to the setup, with each listener's effective values, and adds
 // the lab's admin listener and user. A listener whose port is 0 or taken gets another port. Besides these settings it
-// copies only auto.create.topics.enable and metadata.version, so no secret reaches the lab file.
+// copies only the keys of [keyclass.Features], so no secret reaches the lab file.
 func (s *Setup) copyAccessConfig(config *serverconfig.Config) error {
 	if !config.ListenersSet {
 		advertised := strings.ToUpper(config.Properties["advertised.listeners"])
@@ -81,8 +84,10 @@ func (s *Setup) copyAccessConfig(config *serverconfig.Config) error {
 	if config.AllowEveryone {
 		s.Config["allow.everyone.if.no.acl.found"] = "true"
 	}
-	for _, key := range []string{"auto.create.topics.enable", "metadata.version"} {
-		if value := config.Properties[key]; value != "" && !strings.ContainsAny(value, "${") {
+	for key, value := range config.Properties {
+		_, _, isPerListener := kafkaconfig.SplitListener(key)
+		isLiteral := value != "" && !strings.ContainsAny(value, "${")
+		if keyclass.Of(key) == keyclass.Features && !isPerListener && isLiteral {
 			s.Config[key] = value
 		}
 	}
@@ -144,10 +149,11 @@ func (s *Setup) copyListenerConfig(l principal.Listener) {
 	}
 }
 
-// clientListeners returns all listeners except the admin listener, which [Plan] adds for the lab's own use.
+// clientListeners returns all listeners except the admin listener, which is for the lab's own use.
 func (p *policy) clientListeners() []principal.Listener {
 	for i, l := range slices.Backward(p.listeners) {
-		if p.isSuperUser("User:"+adminUser) && strings.TrimRight(l.Name, "_") == adminListener {
+		isOfPlan := p.isSuperUser("User:"+adminUser) && strings.TrimRight(l.Name, "_") == adminListener
+		if isOfPlan || l.Name == labconfig.AdminListener {
 			return slices.Delete(slices.Clone(p.listeners), i, i+1)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
@@ -119,10 +121,12 @@ func (r *replayPlanner) adjustListener(l *principal.Listener) {
 	}
 }
 
-// limitKey matches the configs that limit the number and the rate of connections, the listen backlog's size, and the
-// quota window's configs. It does not match [overridesKey].
-var limitKey = regexp.MustCompile(`^((listener\.name\.([^.]+)\.)?(max\.connections|max\.connection\.creation\.rate)|max\.connections\.per\.ip|` +
-	`socket\.listen\.backlog\.size|quota\.window\.num|quota\.window\.size\.seconds)$`)
+// isNumericLimit reports whether a key is a number that decides which connections Apache Kafka admits.
+func isNumericLimit(key string) bool {
+	subject := keyclass.Of(key)
+	isLimit := subject == keyclass.Limits || subject == keyclass.LimitSettings
+	return isLimit && key != overridesKey && key != "max.ssl.connections"
+}
 
 const overridesKey = "max.connections.per.ip.overrides"
 
@@ -156,10 +160,9 @@ func (r *replayPlanner) addressLimits() (limits []addressLimit, unusableCount in
 func (r *replayPlanner) copyLimits(s *Setup) {
 	var unusable []string
 	for key, value := range r.config.Properties {
-		const listenerGroup = 3 // the submatch of limitKey that holds a listener's name
-		switch m := limitKey.FindStringSubmatch(key); {
-		case m == nil: // not a connection limit
-		case m[listenerGroup] != "" && r.listener(strings.ToUpper(m[listenerGroup])) == nil: // no such listener
+		switch config, known := kafkaconfig.Resolve(key); {
+		case !known || !isNumericLimit(key):
+		case config.Listener != "" && r.listener(strings.ToUpper(config.Listener)) == nil: // no such listener
 		case isNumber(value):
 			s.Config[key] = value
 		default:

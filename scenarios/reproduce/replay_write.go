@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 )
 
@@ -88,7 +89,7 @@ func (s *Setup) writeCluster(line printer) {
 	line("\nnodes:")
 	for _, b := range s.Replay.brokers {
 		line("  %s: {kind: broker, cluster: main, addresses: [%s]} # %s",
-			b.name, quoteAll(b.addresses), quote(b.origin.String()))
+			b.name, quoteAll(b.addresses), textfmt.YAMLQuote(b.origin.String()))
 	}
 	line("  engine: {kind: engine, cluster: main, addresses: [%s]}", quoteAll(s.Replay.engine))
 }
@@ -98,7 +99,7 @@ func (r *Replay) write(line printer) {
 	line("\n# One client for each connection. ADDRESS*N is N clients from one address.\nclients:")
 	names := make([]string, len(r.groups))
 	for i := range r.groups {
-		names[i] = quote(r.groups[i].name)
+		names[i] = textfmt.YAMLQuote(r.groups[i].name)
 		line("  %s: {%s}", names[i], r.groups[i].fields(float64(r.Clients)/initialConnectRate))
 	}
 	timeoutMinutes := 3 + r.Clients/2000 // one more minute for every 2,000 clients
@@ -140,13 +141,13 @@ func (g *clientGroup) fields(connectSeconds float64) string {
 			text += fmt.Sprintf("*%d", n)
 		}
 		if a.Is6() {
-			text = quote(text)
+			text = textfmt.YAMLQuote(text)
 		}
 		addresses = append(addresses, text)
 	}
 	optional := ""
 	if g.user != "" {
-		optional = ", user: " + quote(g.user)
+		optional = ", user: " + textfmt.YAMLQuote(g.user)
 	}
 	if connectSeconds > 1 && g.count > 1 {
 		const minRate = 0.001 // clients per second
@@ -154,5 +155,5 @@ func (g *clientGroup) fields(connectSeconds float64) string {
 	}
 	preset, _ := reconnectPreset(g.software)
 	return fmt.Sprintf("count: %d, to: %s, listener: %s%s, software: %s, reconnect: %s, addresses: [%s]",
-		g.count, g.node, quote(g.listener), optional, quote(g.software), preset, strings.Join(addresses, ", "))
+		g.count, g.node, textfmt.YAMLQuote(g.listener), optional, textfmt.YAMLQuote(g.software), preset, strings.Join(addresses, ", "))
 }

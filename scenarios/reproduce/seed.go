@@ -21,6 +21,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/lab/labclient"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -32,12 +33,18 @@ func Wants(lab *topology.Lab) bool {
 		slices.ContainsFunc(lab.Users, func(u topology.User) bool { return u.Login != "" }) || needsSCRAM(lab)
 }
 
-// needsSCRAM reports whether clients of a scenario log in on a listener that has SCRAM and no PLAIN.
+// needsSCRAM reports whether a listener has SCRAM and no PLAIN, and is a config-file's or has clients in the scenario.
 func needsSCRAM(lab *topology.Lab) bool {
-	return lab.Scenario != nil && slices.ContainsFunc(lab.Scenario.Clients, func(c topology.Clients) bool {
-		return strings.HasPrefix(c.Listener.Protocol, "SASL") &&
-			netlab.Mechanism(lab.NodeNamed(c.Broker), c.Listener) != "PLAIN"
+	hasOnlySCRAM := func(n *topology.Node, l topology.Listener) bool {
+		return strings.HasPrefix(l.Protocol, "SASL") && netlab.Mechanism(n, l) != "PLAIN"
+	}
+	isInConfigFile := slices.ContainsFunc(lab.Nodes, func(n topology.Node) bool {
+		return n.KafkaDefaults && slices.ContainsFunc(n.Listeners, func(l topology.Listener) bool { return hasOnlySCRAM(&n, l) })
 	})
+	hasClients := lab.Scenario != nil && slices.ContainsFunc(lab.Scenario.Clients, func(c topology.Clients) bool {
+		return hasOnlySCRAM(lab.NodeNamed(c.Broker), c.Listener)
+	})
+	return hasClients || isInConfigFile && len(lab.Subnets) > 0
 }
 
 // Seed creates the file's topics, ACLs and SCRAM users in a running lab, through the first broker of each cluster.
@@ -113,21 +120,31 @@ func (t *labTarget) adminClient(pol *policy) (*kgo.Client, error) {
 			candidates = append(candidates, "User:"+u.SASLName())
 		}
 	}
+	// A listener that brokerlab has added is tried first, because those of a config-file may refuse the lab's users.
+	for listener, user := range map[string]string{labconfig.AdminListener: labconfig.AdminUser, labconfig.RunnerListener: labconfig.RunnerUser} {
+		if found, err := t.logins.find("User:"+user, listener); err == nil {
+			return t.clientAs(found, from)
+		}
+	}
 	for _, name := range candidates {
 		for _, l := range pol.listeners {
 			found, err := t.logins.find(name, l.Name)
 			if err != nil || l.SASL() && t.mechanismName(l) != "PLAIN" {
 				continue // no such login, or it would need SCRAM credentials, which do not exist yet
 			}
-			options, err := t.clientOptions(found, from)
-			if err != nil {
-				return nil, err
-			}
-			return kgo.NewClient(append(options, kgo.DisableClientMetrics())...)
+			return t.clientAs(found, from)
 		}
 	}
 	return nil, fmt.Errorf("none of the super users (%s) can log in to create topics and ACLs: add one to users, and a listener with SASL PLAIN or client certificates",
 		strings.Join(candidates, ", "))
+}
+
+func (t *labTarget) clientAs(l login, from netip.Addr) (*kgo.Client, error) {
+	options, err := t.clientOptions(l, from)
+	if err != nil {
+		return nil, err
+	}
+	return kgo.NewClient(append(options, kgo.DisableClientMetrics())...)
 }
 
 // anyAddress returns a client address from which the broker can be reached.

@@ -4,12 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
@@ -27,23 +26,23 @@ func (s *Setup) yaml(sideFileNames map[string]string) []byte {
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("# yaml-language-server: $schema=https://raw.githubusercontent.com/brokerlab/brokerlab/main/docs/lab.schema.json")
 	s.writeUsage(line)
-	line("name: %s", quote(s.Name))
+	line("name: %s", textfmt.YAMLQuote(s.Name))
 	s.writeNotes(line)
 	s.writeNode(line)
 	s.writeSubnets(line)
 	if len(s.Topics) > 0 {
 		line("\ntopics:")
 		for _, t := range s.Topics {
-			line("  %s: {partitions: %d}", quote(t.Name), t.Partitions)
+			line("  %s: {partitions: %d}", textfmt.YAMLQuote(t.Name), t.Partitions)
 		}
 	}
 	if s.RulesFile != "" {
-		line("\nacl-file: %s", quote(s.RulesFile))
+		line("\nacl-file: %s", textfmt.YAMLQuote(s.RulesFile))
 	}
 	if len(sideFileNames) > 0 {
 		line("\n# JSON lines. The number of an ACL is its line in acl-file.")
 		for _, key := range slices.Sorted(maps.Keys(sideFileNames)) {
-			line("%s: %s", key, quote(sideFileNames[key]))
+			line("%s: %s", key, textfmt.YAMLQuote(sideFileNames[key]))
 		}
 	} else {
 		s.writeUsers(line)
@@ -80,7 +79,7 @@ func (s *Setup) writeNotes(line printer) {
 		line("\nnotes:")
 	}
 	for _, note := range s.Notes[:min(len(s.Notes), maxNotes)] {
-		line("  - %s", quote(note))
+		line("  - %s", textfmt.YAMLQuote(note))
 	}
 	if len(s.Notes) > maxNotes {
 		line("  - lab init printed %d more notes", len(s.Notes)-maxNotes)
@@ -105,14 +104,14 @@ func (s *Setup) writeBroker(line printer) {
 	line("    listeners:")
 	for i, l := range s.Listeners {
 		if i == len(s.Listeners)-1 && strings.HasPrefix(l, adminListener) {
-			line("      - %s # the lab's own, for %s", quote(l), adminUser)
+			line("      - %s # the lab's own, for %s", textfmt.YAMLQuote(l), adminUser)
 			continue
 		}
-		line("      - %s", quote(l))
+		line("      - %s", textfmt.YAMLQuote(l))
 	}
 	line("    config:")
 	for _, key := range slices.Sorted(maps.Keys(s.Config)) {
-		line("      %s: %s", quote(key), quote(s.Config[key]))
+		line("      %s: %s", textfmt.YAMLQuote(key), textfmt.YAMLQuote(s.Config[key]))
 	}
 }
 
@@ -134,12 +133,12 @@ func (s *Setup) writeUsers(line printer) {
 	for _, u := range s.Users {
 		var parts []string
 		if u.DN != "" {
-			parts = append(parts, "dn: "+quote(u.DN))
+			parts = append(parts, "dn: "+textfmt.YAMLQuote(u.DN))
 		}
 		if u.Login != "" {
-			parts = append(parts, "login: "+quote(u.Login))
+			parts = append(parts, "login: "+textfmt.YAMLQuote(u.Login))
 		}
-		line("  %s: {%s}", quote(u.Name), strings.Join(parts, ", "))
+		line("  %s: {%s}", textfmt.YAMLQuote(u.Name), strings.Join(parts, ", "))
 	}
 }
 
@@ -161,12 +160,12 @@ func (s *Setup) writeACLs(line printer) {
 // aclFields formats an ACL as the fields of a YAML flow mapping, without the braces.
 func aclFields(b acl.Binding) string {
 	parts := []string{
-		"principal: " + quote(b.Principal), "host: " + quote(b.Host), "operation: " + b.Operation.String(),
+		"principal: " + textfmt.YAMLQuote(b.Principal), "host: " + textfmt.YAMLQuote(b.Host), "operation: " + b.Operation.String(),
 	}
 	if b.Permission == acl.Deny {
 		parts = append(parts, "permission: DENY")
 	}
-	parts = append(parts, "resource: "+quote(resourceText(b.Type, b.Name)))
+	parts = append(parts, "resource: "+textfmt.YAMLQuote(resourceText(b.Type, b.Name)))
 	if b.Kind == acl.Prefixed {
 		parts = append(parts, "pattern: PREFIXED")
 	}
@@ -184,8 +183,8 @@ func (s *Setup) writeExpect(line printer) {
 			cells[k] = c.Operation.String() + ": " + decisionText(c.Allow)
 		}
 		line("  - {principal: %s, from: %s, resource: %s, listener: %s, operations: {%s}}",
-			quote(r.Principal), quote(r.From.String()),
-			quote(resourceText(r.Type, r.Name)), quote(r.Listener), strings.Join(cells, ", "))
+			textfmt.YAMLQuote(r.Principal), textfmt.YAMLQuote(r.From.String()),
+			textfmt.YAMLQuote(resourceText(r.Type, r.Name)), textfmt.YAMLQuote(r.Listener), strings.Join(cells, ", "))
 	}
 }
 
@@ -193,14 +192,10 @@ func (s *Setup) writeExpect(line printer) {
 func quoteAll[T fmt.Stringer](values []T) string {
 	quoted := make([]string, len(values))
 	for i, v := range values {
-		quoted[i] = quote(v.String())
+		quoted[i] = textfmt.YAMLQuote(v.String())
 	}
 	return strings.Join(quoted, ", ")
 }
-
-// plainScalar matches the names, paths and IPv4 addresses or ranges that need no quotes in YAML. It also matches
-// keywords such as true and null, which do need them; [quote] checks for those separately.
-var plainScalar = regexp.MustCompile(`^[A-Za-z/][A-Za-z0-9_./-]*$|^\d+\.\d+\.\d+\.\d+(/\d+)?$`)
 
 // resourceText formats a resource as in a lab file.
 func resourceText(t acl.ResourceType, name string) string {
@@ -215,31 +210,4 @@ func resourceText(t acl.ResourceType, name string) string {
 		return "Cluster"
 	}
 	return typeNames[t] + ":" + name
-}
-
-// quote returns text as a YAML scalar, quoted and escaped if necessary, so that any text is read back unchanged.
-func quote(text string) string {
-	yamlKeywords := []string{"true", "false", "null", "yes", "no", "on", "off", "y", "n"}
-	if plainScalar.MatchString(text) && !slices.Contains(yamlKeywords, strings.ToLower(text)) {
-		return text
-	}
-	var b strings.Builder
-	b.WriteByte('"')
-	for _, r := range text {
-		switch {
-		case r == '"' || r == '\\':
-			b.WriteByte('\\')
-			b.WriteRune(r)
-		case r < 0x100 && !unicode.IsPrint(r):
-			fmt.Fprintf(&b, `\x%02x`, r)
-		case r < 0x10000 && !unicode.IsPrint(r):
-			fmt.Fprintf(&b, `\u%04x`, r)
-		case !unicode.IsPrint(r):
-			fmt.Fprintf(&b, `\U%08x`, r)
-		default:
-			b.WriteRune(r)
-		}
-	}
-	b.WriteByte('"')
-	return b.String()
 }

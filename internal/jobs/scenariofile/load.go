@@ -65,6 +65,7 @@ func New(file *inputs.Variant, o Options) (*Scenario, error) {
 	shown := o.Set.Configs.Shown()
 	s := &Scenario{file: file, options: o, plan: p, lab: p.Lab, Warnings: slices.Concat(file.Lab.VarWarnings, p.Warnings)}
 	s.Result = Result{File: file.File, Name: p.Lab.Name, Target: title(p), Outcome: verdict.Inconclusive, Steps: []StepResult{}}
+	s.Result.Replaced = p.Replaced
 	s.Result.StepsInFile = len(p.Steps)
 	s.Result.label = slices.Concat(file.Vars.Label, o.Set.Label)
 	s.Result.Vars = file.Vars.Configs.Shown().Map()
@@ -130,8 +131,8 @@ func newPlan(path string, lab *topology.Lab, o Options) (*plan.Plan, error) {
 		return nil, err
 	}
 	p, err := plan.New(path, lab, plan.Flags{Set: o.Set.Configs.Shown().Map(), Implemented: o.Implemented})
-	if err == nil && reproduce.Wants(lab) {
-		_, err = reproduce.Open(lab)
+	if err == nil && reproduce.Wants(p.File) {
+		_, err = reproduce.Open(p.File)
 	}
 	return p, err
 }

@@ -115,6 +115,16 @@ func (r *run) attachNotes() {
 	}
 }
 
+func (r *run) attachReplaced() {
+	t := report.Table{Name: "Keys of the config-file that the lab replaced, and so did not test", Columns: []string{"key", "place", "subject"}}
+	for _, key := range r.Result.Replaced {
+		t.Rows = append(t.Rows, []string{key.Key, key.Place, key.Subject})
+	}
+	if len(t.Rows) > 0 {
+		report.Attach(t)
+	}
+}
+
 func (r *run) attachLinks() {
 	t := report.Table{Name: "Packets on links", Columns: []string{"subnet", "delivered", "configured loss", "idle timeout", "overload", "late"}}
 	for i := range r.Result.Links {

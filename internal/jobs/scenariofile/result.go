@@ -9,6 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -25,6 +26,8 @@ type Result struct {
 	// Unchecked describes what a run whose steps all passed has left open: unexpected harm, untried changes, partitions
 	// that nobody reads, and clients that no condition has covered.
 	Unchecked []string `json:"unchecked,omitempty"`
+	// Replaced lists the keys of config-files that were not tested, because the lab has its own values or leaves them out.
+	Replaced labconfig.Replacements `json:"replaced,omitempty"`
 	// AfterLastChange says how long the clients ran after the last change, if all steps passed.
 	AfterLastChange *verdict.Reach `json:"afterLastChange,omitempty"`
 	// Repeated is set if this is a second run, with libraries in place of models that could not decide the first.

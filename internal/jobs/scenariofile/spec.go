@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/program"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
@@ -125,11 +126,12 @@ func newRun(s *Scenario, w Watcher) *run {
 
 // all builds the lab and runs the steps until one does not pass.
 func (r *run) all(ctx context.Context) (verdict.Outcome, string) {
+	defer r.attachReplaced()
 	watch := machine.StartWatch()
 	err := r.setUp(ctx)
 	watch.Stop()
 	if err != nil {
-		message := fmt.Sprintf("%s: could not run: %v", r.Result.File, err)
+		message := fmt.Sprintf("%s: could not run: %v", r.Result.File, labconfig.WithStoreAdvice(r.lab, err))
 		if load := watch.Before(time.Now()); load.Saturated() && time.Since(r.began) > settleTime {
 			message += fmt.Sprintf("\nmeanwhile, %v", load)
 		}

@@ -6,11 +6,13 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/engineconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -22,24 +24,21 @@ const (
 	notByBroker reason = "not applied by brokerlab's broker; use Apache Kafka (--target kafka, or kind: kafka)"
 	notByEngine reason = "not applied, because a cluster's engine has one fixed value for all brokers; " +
 		"give them all the same literal value from the start (defaults, or --set), or use --target kafka"
-	notByProxy  reason = "not applied by a proxy broker; set the same value on the Kafka nodes behind it"
-	notByRemote reason = "not applied by a broker with " + topology.EngineServers + "; configure that server instead"
+	notByProxy    reason = "not applied by a proxy broker; set the same value on the Kafka nodes behind it"
+	notByRemote   reason = "not applied by a broker with " + topology.EngineServers + "; configure that server instead"
+	tooFewBrokers reason = "above the number of brokers, so Kafka could not replicate as it says; lower it, or add brokers"
 	// harmless replaces the other reasons in [Unapplied] if clients cannot notice that a config is not applied.
 	harmless reason = "not applied by brokerlab's broker; no effect on clients, or the same as the default"
 )
 
-// Unapplied names the configs that the lab's brokerlab brokers accept but do not apply. Each line lists all keys with
-// the same reason, so a production server.properties gives few lines. The lines in affecting are about configs that
+// Unapplied names the configs that the lab's brokerlab brokers accept but do not apply, and replica counts that a
+// cluster is too small for. Each line lists all keys with the same reason, so a production server.properties gives few lines. The lines in affecting are about configs that
 // could affect clients, and end with a remedy. others has at most one line, for the remaining configs.
 func Unapplied(lab *topology.Lab) (affecting, others []string) {
 	lists := map[reason]*keyList{}
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
-		for key, why := range findUnapplied(lab, n) {
-			isAsIfUnset := why == notByBroker && isDefault(key, n.Config[key])
-			if isAsIfUnset || !mayAffectClients(n, key) {
-				why = harmless
-			}
+		for key, why := range reasonsToList(lab, n) {
 			if lists[why] == nil {
 				lists[why] = &keyList{}
 			}
@@ -55,6 +54,36 @@ func Unapplied(lab *topology.Lab) (affecting, others []string) {
 		}
 	}
 	return affecting, others
+}
+
+// reasonsToList returns the reason under which [Unapplied] lists each config of a node.
+func reasonsToList(lab *topology.Lab, n *topology.Node) map[string]reason {
+	reasons := map[string]reason{}
+	for key, why := range findUnapplied(lab, n) {
+		isAsIfUnset := why == notByBroker && isDefault(key, n.Config[key])
+		if isAsIfUnset || !mayAffectClients(n, key) {
+			why = harmless
+		}
+		reasons[key] = why
+	}
+	for key := range n.Config {
+		if needsMoreBrokers(lab, n, key) {
+			reasons[key] = tooFewBrokers
+		}
+	}
+	return reasons
+}
+
+// needsMoreBrokers reports whether a config asks for more replicas than the node's cluster has brokers. That leaves out
+// min.insync.replicas, which Kafka caps at a topic's replication factor.
+func needsMoreBrokers(lab *topology.Lab, n *topology.Node, key string) bool {
+	_, known := kafkaconfig.Lookup(key)
+	countsReplicas := known && keyclass.Of(key) == keyclass.Replicas && key != "min.insync.replicas"
+	if !countsReplicas || reasonOfUpstream(lab, n) == notByRemote {
+		return false
+	}
+	count, _ := strconv.Atoi(n.Config[key]) // [Check] reports an invalid value
+	return count > max(len(lab.With(n, topology.Broker)), len(lab.With(n, topology.Kafka)))
 }
 
 // UnappliedByKey returns a message for each config of a node that the lab does not apply, whether or not it could

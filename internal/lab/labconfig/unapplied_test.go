@@ -151,3 +151,18 @@ func TestAValueThatTheEngineRefusesIsOneProblemWithItsLine(t *testing.T) {
 		}
 	}
 }
+
+func TestMoreReplicasThanBrokersAffectClients(t *testing.T) {
+	t.Parallel()
+	const config = "config: {offsets.topic.replication.factor: 3}"
+	for text, want := range map[string]int{
+		"nodes: {b: {kind: broker, " + config + "}}":       1,
+		"nodes: {b: {kind: kafka, " + config + "}}":        1,
+		"brokers: 2\ndefaults: {broker: {" + config + "}}": 1,
+		"brokers: 3\ndefaults: {broker: {" + config + "}}": 0,
+	} {
+		if affecting, _ := labconfig.Unapplied(loadLab(t, text, "")); len(affecting) != want {
+			t.Errorf("Unapplied(%s) = %q, want %d lines", text, affecting, want)
+		}
+	}
+}

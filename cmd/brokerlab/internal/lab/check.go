@@ -17,6 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/templab"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -36,6 +37,9 @@ type checkOptions struct {
 	requireCoverage bool
 	wait            time.Duration
 	format          cli.Format
+
+	lab       *topology.Lab // the lab to build; it has no nodes if a cluster is checked
+	unchecked []string      // what the lab does not show about its config-files
 }
 
 // NewCheck returns the command brokerlab check.
@@ -102,7 +106,7 @@ func (o *checkOptions) run(ctx context.Context, env cli.Env, path string) error 
 
 // verdict returns why a run does not pass, or nil. That error is printed last, so it ends with the run's warning.
 func (o *checkOptions) verdict(run *reproduce.Run) error {
-	err := run.Inconclusive()
+	err := labconfig.WithStoreAdvice(o.lab, run.Inconclusive())
 	if n := reproduce.Tally(run.Results)[reproduce.Mismatch]; n > 0 {
 		err = cli.Failed(fmt.Errorf("%s of %d not as expected", textfmt.Plural(n, "decision"), len(run.Results)))
 	}
@@ -144,14 +148,21 @@ func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Ru
 		run.Results, err = o.checkLab(ctx, file, book, p, tell)
 	}
 	if err != nil {
-		return err
+		return labconfig.WithStoreAdvice(o.lab, err)
 	}
 	run.Coverage, run.Notes = book.Coverage(run.Results), slices.Concat(file.Notes, book.Notes())
+	for _, line := range o.unchecked {
+		run.Notes = append(run.Notes, "not checked: "+line)
+	}
 	if o.reportDir == "" {
 		return nil
 	}
 	p.Set("writing the report")
-	return run.Report("brokerlab check " + run.File).Write(o.reportDir)
+	reported := *run
+	if replaced := labconfig.Replaced(o.lab); len(replaced) > 0 {
+		reported.Notes = append(slices.Clone(run.Notes), "replaced by the lab, and so not tested: "+replaced.String())
+	}
+	return reported.Report("brokerlab check " + run.File).Write(o.reportDir)
 }
 
 // open reads the lab file, and finds what is wrong before anything starts.
@@ -172,6 +183,12 @@ func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*top
 	file, err := topology.Load(path)
 	if err == nil && o.target != "" {
 		file, err = reproduce.Retarget(file, product)
+	}
+	o.lab = &topology.Lab{}
+	if err == nil && o.Servers == "" {
+		o.unchecked = labconfig.Unchecked(file)
+		file = labconfig.WithAdmin(file)
+		o.lab = file
 	}
 	var book *reproduce.Book
 	if err == nil {

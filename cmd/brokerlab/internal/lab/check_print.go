@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )
@@ -28,13 +29,15 @@ func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
 	n := reproduce.Tally(run.Results)
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(w, struct {
-			File     string                    `json:"file"`
-			Target   string                    `json:"target"`
-			Results  []reproduce.Result        `json:"results"`
-			Totals   map[reproduce.Outcome]int `json:"totals"`
-			Coverage reproduce.Coverage        `json:"coverage"`
-			Notes    []string                  `json:"notes,omitempty"`
-		}{run.File, run.Target, run.Results, n, run.Coverage, run.Notes})
+			File      string                    `json:"file"`
+			Target    string                    `json:"target"`
+			Results   []reproduce.Result        `json:"results"`
+			Totals    map[reproduce.Outcome]int `json:"totals"`
+			Coverage  reproduce.Coverage        `json:"coverage"`
+			Notes     []string                  `json:"notes,omitempty"`
+			Replaced  labconfig.Replacements    `json:"replaced,omitempty"`
+			Unchecked []string                  `json:"unchecked,omitempty"`
+		}{run.File, run.Target, run.Results, n, run.Coverage, run.Notes, labconfig.Replaced(o.lab), o.unchecked})
 	}
 	text, most := bufio.NewWriter(w), briefly
 	if o.details {

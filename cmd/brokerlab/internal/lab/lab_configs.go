@@ -12,10 +12,11 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
+	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// checkConfigs prints the warnings about the node names and broker properties of a lab to standard error. Properties that a
+// checkConfigs prints the warnings about the node names and broker properties of a localized lab to standard error. Properties that a
 // broker would refuse are an error with exit status 2.
 func checkConfigs(env cli.Env, lab *topology.Lab) error {
 	warnings, err := checkBrokers(lab)
@@ -23,7 +24,14 @@ func checkConfigs(env cli.Env, lab *topology.Lab) error {
 	if err != nil {
 		return cli.NotRun(fmt.Errorf("lab file cannot be used:\n%w", err))
 	}
+	printReplaced(env, labconfig.Replaced(lab))
 	return nil
+}
+
+func printReplaced(env cli.Env, replaced labconfig.Replacements) {
+	if note := replaced.Note(); note != "" {
+		printHanging(env.Stderr, "note: ", note)
+	}
 }
 
 // checkBrokers is [labconfig.Check] and [aclsource.CheckLab]. Further warnings name the configs that the lab does not
@@ -31,12 +39,12 @@ func checkConfigs(env cli.Env, lab *topology.Lab) error {
 func checkBrokers(lab *topology.Lab) (warnings []string, err error) {
 	warnings, err = labconfig.Check(lab)
 	affecting, others := labconfig.Unapplied(lab)
-	return slices.Concat(warnings, affecting, others), errors.Join(err, aclsource.CheckLab(lab))
+	return slices.Concat(warnings, affecting, labconfig.Replaced(lab).Unchecked(), others), errors.Join(err, aclsource.CheckLab(lab))
 }
 
 // checkFile checks the broker properties of a lab, and for a file with steps also refuses what no run could use.
 func checkFile(path string, lab *topology.Lab) (warnings []string, err error) {
-	warnings, err = checkBrokers(lab)
+	warnings, err = checkBrokers(netlab.Localize(lab))
 	if err != nil || lab.Scenario == nil {
 		return warnings, err
 	}

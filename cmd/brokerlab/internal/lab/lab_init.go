@@ -46,10 +46,14 @@ type labInitOptions struct {
 func newLabInit(env cli.Env) *cobra.Command {
 	var o labInitOptions
 	c := &cobra.Command{
-		Use:   "init (--example NAME | --list | --acls FILE | --from-connections FILE)",
-		Short: "Write an example lab file, or one that reproduces a cluster's ACLs or clients",
+		Use:   "init (--example NAME | --list | --properties FILE | --acls FILE | --from-connections FILE)",
+		Short: "Write an example lab file, or one for a cluster's config, ACLs or clients",
 		Long: fmt.Sprintf(`With --example, write an example into the current directory, with the files that it needs and the JSON
 schema of lab files. --list shows the examples. A file that exists with other content is replaced only with --force.
+
+With --properties alone, write a scenario for brokerlab run that refers to your broker's configuration. It has made-up
+producers and consumers on each client listener, with the users and ACLs that they need. They connect, the broker restarts, and
+they must work again. Edit their counts, and run it whenever the configuration changes. See docs/own-config.md.
 
 With --acls, write a lab file from a cluster's ACLs and the settings of one of its brokers. The ACLs come from files or
 directories (the output of kafka-acls.sh --list, or another format that acls import reads) or from the cluster itself. The
@@ -80,6 +84,7 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 		Example: `  brokerlab lab init --list
   brokerlab lab init --example quickstart
   brokerlab lab init --example acls
+  brokerlab lab init --properties server.properties -o gate.yaml
   brokerlab lab init --acls acls.txt --properties server.properties`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 && len(o.connections) > 0 {
@@ -112,7 +117,7 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 	cli.Alias(c, "set", "override", "")
 	f.StringVar(&o.source.KafkaVersion, "kafka-version", "", "the Kafka `VERSION` that the cluster runs, such as 3.9 or 3.9.1")
 	f.StringVarP(&o.output, "output", "o", "", "write the lab file to `FILE` instead of standard output")
-	f.StringVar(&o.name, "name", "", "the lab's `name` (default: that of the output file, or reproduced)")
+	f.StringVar(&o.name, "name", "", "the lab's `name` (default: that of the output file, else gate or reproduced)")
 	f.BoolVar(&o.force, "force", false, "replace the output files if they exist")
 	return c
 }
@@ -135,6 +140,9 @@ func (o *labInitOptions) run(c *cobra.Command, env cli.Env) error {
 	if err := o.checkSources(c); err != nil {
 		return err
 	}
+	if !o.hasACLs() && len(o.connections) == 0 {
+		return o.fromProperties(env)
+	}
 	return o.fromCluster(c.Context(), env)
 }
 
@@ -146,8 +154,8 @@ func (o *labInitOptions) checkSources(c *cobra.Command) error {
 	case !replay && (c.Flags().Changed("max-clients") || c.Flags().Changed("max-brokers")):
 		return errors.New("--max-clients and --max-brokers work only with --from-connections")
 	case !replay && !o.hasACLs() && o.source.Properties == "":
-		return errors.New("give --example NAME (--list shows the names), --from-connections SNAPSHOT, or a cluster's ACLs with --acls FILE")
-	case o.Servers != "" && len(o.source.Files) > 0, !replay && !o.hasACLs():
+		return errors.New("give --example NAME (--list shows the names), --properties FILE, --from-connections SNAPSHOT, or a cluster's ACLs with --acls FILE")
+	case o.Servers != "" && len(o.source.Files) > 0:
 		return errors.New("give the ACLs with either --acls FILE or --bootstrap-server HOST:PORT")
 	case !o.hasACLs() && (o.source.KafkaVersion != "" || o.source.Format != "" || o.Config != ""):
 		return errors.New("--kafka-version, --from and --command-config are about ACLs: add --acls FILE, or choose a Kafka release with brokerlab run --target")

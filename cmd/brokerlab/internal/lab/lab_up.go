@@ -13,6 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
@@ -46,6 +47,9 @@ Exit status: 0 if the lab is up, 1 if it could not be built, 2 if the file is in
 
 func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error {
 	topo, err := topology.Load(file)
+	if err == nil {
+		topo = labconfig.WithAdmin(topo)
+	}
 	if err == nil && reproduce.Wants(topo) {
 		_, err = reproduce.Open(topo)
 	}
@@ -74,14 +78,18 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	}
 	p.Stop()
 	if err != nil {
-		return err
+		return labconfig.WithStoreAdvice(topo, err)
 	}
 	st, err := lab.Inspect(ctx)
 	if err != nil {
 		return err
 	}
 	if o.format == cli.FormatJSON {
-		return cli.PrintJSON(env.Stdout, st)
+		return cli.PrintJSON(env.Stdout, struct {
+			*netlab.Status
+
+			Replaced labconfig.Replacements `json:"replaced,omitempty"`
+		}{st, labconfig.Replaced(topo)})
 	}
 	return printUp(env.Stdout, lab, st)
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/inputs"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
+	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -59,9 +61,16 @@ type validatedFile struct {
 	Vars  map[string]string `json:"vars,omitempty"`
 	Valid bool              `json:"valid"`
 	Error string            `json:"error,omitempty"`
-	Lab   *topology.Lab     `json:"lab,omitempty"`
+	Lab   *validatedLab     `json:"lab,omitempty"`
 
 	title string
+}
+
+// validatedLab is a lab with the values of its files, and the keys that get others when it is built.
+type validatedLab struct {
+	*topology.Lab
+
+	Replaced labconfig.Replacements `json:"replaced,omitempty"`
 }
 
 func labValidate(env cli.Env, paths, vars []string, f cli.Format) error {
@@ -89,7 +98,7 @@ func labValidate(env cli.Env, paths, vars []string, f cli.Format) error {
 	case len(variants) > 1 || inputs.IsDirectory(paths[0]):
 		err = cli.PrintJSON(env.Stdout, result)
 	case len(problems) == 0:
-		err = cli.PrintJSON(env.Stdout, variants[0].Lab)
+		err = cli.PrintJSON(env.Stdout, result.Files[0].Lab)
 	}
 	if len(problems) > 0 {
 		return fmt.Errorf("lab file cannot be used:\n%s", strings.Join(problems, "\n"))
@@ -111,7 +120,8 @@ func validate(env cli.Env, v *inputs.Variant) validatedFile {
 		return file
 	}
 	file.Valid = true
-	file.Lab = v.Lab
+	file.Lab = &validatedLab{Lab: v.Lab, Replaced: labconfig.Replaced(netlab.Localize(v.Lab))}
+	printReplaced(env, file.Lab.Replaced)
 	return file
 }
 

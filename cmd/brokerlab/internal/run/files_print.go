@@ -31,6 +31,9 @@ func (p *stepPrinter) Began(r *scenariofile.Result) {
 	}
 	p.began = true
 	_ = textfmt.PrintHanging(p.out, "", r.Title()+" on "+cmp.Or(r.Target, "a lab without brokers"))
+	if note := r.Replaced.Note(); note != "" {
+		_ = textfmt.PrintHanging(p.out, "note: ", note)
+	}
 	if r.Repeated != nil {
 		_ = textfmt.PrintHanging(p.out, "", r.Repeated.String())
 	}

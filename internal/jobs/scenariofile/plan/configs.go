@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
+	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -151,7 +152,7 @@ func (p *checker) checkAlter(s *Step, node string) error {
 	return errors.Join(append(problems, checkSettings(p.File, s.Before.Node(node).inEffect(), s.At.String(), checkable))...)
 }
 
-// Set gives all brokers of a lab the configs of --set. Only their combined result must be valid.
+// Set gives all brokers of a lab the configs of --set, and then localizes the lab. Only their combined result must be valid.
 func Set(path string, lab *topology.Lab, configs configset.Set) error {
 	const where = "--set"
 	var settings []setting
@@ -170,6 +171,7 @@ func Set(path string, lab *topology.Lab, configs configset.Set) error {
 		n := lab.NodeNamed(name)
 		*n = *withSettings(n, settings)
 	}
+	*lab = *netlab.Localize(lab)
 	// An engine applies a config only once all its brokers have it.
 	for _, name := range lab.ClientBrokers() {
 		if err := checkSettings(lab, lab.NodeNamed(name), where, settings); err != nil {

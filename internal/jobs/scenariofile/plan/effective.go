@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -54,15 +55,9 @@ func (b *brokerAccess) addStatic(n *topology.Node) {
 	if b.metrics != "" {
 		n.Config[MetricsKey] = b.metrics
 	}
-	if !fleet.Protocol(b.listener.Protocol).SASL() {
-		return
+	if fleet.Protocol(b.listener.Protocol).SASL() {
+		labconfig.AdmitSuperUser(n, RunnerListener, RunnerName)
 	}
-	n.Config[serverconfig.Prefix(RunnerListener)+"sasl.enabled.mechanisms"] = fleet.Plain
-	super, set := n.Config["super.users"]
-	if !set {
-		super = netlab.SuperUsers
-	}
-	n.Config["super.users"] = strings.TrimPrefix(super+";User:"+RunnerName, ";")
 }
 
 // exempted returns a value of max.connections.per.ip.overrides that also has the runner's addresses.

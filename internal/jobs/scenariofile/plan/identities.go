@@ -9,6 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -56,6 +57,21 @@ func (p *Plan) Principal(s *State, c *topology.Clients) string {
 	id := identity{Clients: c}
 	id.authenticate(netlab.BrokerProperties(p.File, s.Node(c.Broker).inEffect()))
 	return cmp.Or(id.principals...)
+}
+
+// defaultSuperUsers names the groups that at some time bypass the ACLs only because of a default of the lab.
+func (p *Plan) defaultSuperUsers() []string {
+	var lines []string
+	for _, c := range p.groups() {
+		for _, s := range p.States() {
+			line := labconfig.DefaultSuperUser(s.Node(c.Broker).Static, netlab.SuperUsers)
+			if line != "" && p.Principal(s, c) == netlab.SuperUsers {
+				lines = append(lines, "the ACLs of group "+c.Name+": "+line)
+				break
+			}
+		}
+	}
+	return lines
 }
 
 // authenticate adds the principal that a broker with this configuration gives the group, unless it refuses the group.

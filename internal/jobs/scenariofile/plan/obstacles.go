@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -97,6 +98,14 @@ func (a attempt) handshakeObstacles(broker string, hasExpired func(*Step) bool) 
 	suitesKey := serverconfig.ListenerKey(config, c.Listener.Name, "ssl.cipher.suites")
 	if key := a.keyAlgorithm(); !hasSuiteFor(key, kafkaconfig.SplitList(config[suitesKey])) {
 		add(suitesKey, "%s of %s has no suite for the %s key of its certificate", suitesKey, broker, key)
+	}
+	n := a.File.NodeNamed(broker)
+	for _, key := range labconfig.FileStores(n, c.Listener) {
+		isKeyStore := strings.Contains(key, "ssl.keystore.")
+		if isKeyStore && verifies || !isKeyStore && presents {
+			add(key, "%s", labconfig.StoreAdvice(n, c.Listener))
+			break
+		}
 	}
 	if verifies && !a.stores.trusts(brokers) {
 		ca := brokers.issuerName()

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -80,7 +81,7 @@ func (p *checker) checkMechanism(c *topology.Clients) error {
 func acceptTokens(n *topology.Node) {
 	for _, l := range n.Listeners {
 		if key := serverconfig.Prefix(l.Name) + "oauthbearer.sasl.jaas.config"; slices.Contains(enabledMechanisms(n, l.Name), fleet.OAuthBearer) {
-			n.Config[key] = cmp.Or(n.Config[key], "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;")
+			n.Config[key] = cmp.Or(n.Config[key], jaas.OAuthBearerLoginModule+" required;")
 		}
 	}
 }

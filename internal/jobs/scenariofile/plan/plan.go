@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
 	"github.com/brokerlab/brokerlab/internal/step/action"
+	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -18,7 +19,7 @@ import (
 type Plan struct {
 	// Implemented has the KIPs that the brokers, which are then all Apache Kafka, have beyond their release.
 	Implemented kip.Implemented
-	// File is the lab as the file, --target and --set describe it.
+	// File is the lab as the file, --target and --set describe it, after [netlab.Localize].
 	File *topology.Lab
 	// Lab is the lab to build: File with the runner's additions.
 	Lab      *topology.Lab
@@ -26,8 +27,10 @@ type Plan struct {
 	Runner   Runner
 	Warnings []string
 	// Unapplied names the configs that the lab does not apply, although they could affect clients. A run leaves them
-	// unchecked. Warnings has these lines too.
+	// unchecked. Warnings has these lines too, except for those of Replaced.
 	Unapplied []string
+	// Replaced lists the keys of config-files that the lab has its own values for, or leaves out.
+	Replaced labconfig.Replacements
 
 	path string
 	set  map[string]string
@@ -60,6 +63,7 @@ func (s *Step) awaitsNodes() bool { return s.Does.Ends && s.Does.Waits && len(s.
 // New plans the scenario of a lab that was read from path. set has the configs of --set, which the lab's brokers already have. The
 // error has one line for each problem, with its place in the file.
 func New(path string, lab *topology.Lab, o Flags) (*Plan, error) {
+	lab = netlab.Localize(lab)
 	warnings, err := labconfig.Check(lab)
 	err = errors.Join(err, aclsource.CheckLab(lab))
 	if err != nil {
@@ -74,7 +78,9 @@ func New(path string, lab *topology.Lab, o Flags) (*Plan, error) {
 		return nil, err
 	}
 	affecting, others := labconfig.Unapplied(lab)
-	p.Unapplied = affecting
+	p.Replaced = labconfig.Replaced(lab)
+	affecting = append(affecting, p.defaultSuperUsers()...)
+	p.Unapplied = slices.Concat(affecting, p.Replaced.Unchecked())
 	p.Warnings = slices.Concat(c.warnings, affecting, others)
 	if err := p.addRunner(); err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
 	"github.com/brokerlab/brokerlab/internal/step/action"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -15,8 +16,8 @@ import (
 
 // The runner reaches brokers from a subnet and over a listener of its own, so that it is neither counted nor limited with the clients.
 const (
-	RunnerName     = "brokerlab-runner" // of the subnet and of the user
-	RunnerListener = "LAB_RUNNER"
+	RunnerName     = labconfig.RunnerUser // of the subnet and of the user
+	RunnerListener = labconfig.RunnerListener
 )
 
 // MetricsKey is the config with the address of a brokerlab broker's metrics.
@@ -87,12 +88,12 @@ func (p *Plan) addRunner() error {
 }
 
 func (p *Plan) accessTo(n *topology.Node) *brokerAccess {
-	b := &brokerAccess{listener: topology.Listener{Name: RunnerListener, Protocol: "PLAINTEXT", Port: freePort(n.Ports)}}
+	b := &brokerAccess{listener: topology.Listener{Name: RunnerListener, Protocol: "PLAINTEXT", Port: labconfig.FreePort(n.Ports)}}
 	if slices.ContainsFunc(p.States(), func(s *State) bool { return s.Node(n.Name).Config(authorizerKey) != "" }) {
 		b.listener.Protocol = "SASL_PLAINTEXT"
 	}
 	if n.Config[MetricsKey] == "" && n.Kind == topology.Broker {
-		b.metrics = fmt.Sprintf(":%d", freePort(slices.Concat(n.Ports, []uint16{b.listener.Port})))
+		b.metrics = fmt.Sprintf(":%d", labconfig.FreePort(slices.Concat(n.Ports, []uint16{b.listener.Port})))
 	}
 	b.separateStores = p.anyStep(func(s *Step) bool { return s.ChangesStores(n.Name) })
 	b.snapshots = p.anyStep(func(s *Step) bool { return p.needsSnapshot(s, n.Name) })
@@ -106,14 +107,6 @@ func (r *Runner) Route(n *topology.Node) (from, to netip.Addr) {
 		return r.v6, to
 	}
 	return r.v4, to
-}
-
-func freePort(taken []uint16) uint16 {
-	port := uint16(9970)
-	for slices.Contains(taken, port) {
-		port++
-	}
-	return port
 }
 
 // freeAddress returns the first candidate that no subnet or node has.

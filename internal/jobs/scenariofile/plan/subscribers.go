@@ -66,7 +66,7 @@ func (p *checker) warnOfGroupConfigs() {
 	for _, name := range p.File.ClientBrokers() {
 		n := p.File.NodeNamed(name)
 		for key := range n.Config {
-			if n.ConfigSource != nil {
+			if n.ConfigSource != nil && !n.IsFromFile(key) { // a production file has keys that no scenario is about
 				places[key] = cmp.Or(places[key], n.ConfigSource.Places[key])
 			}
 		}

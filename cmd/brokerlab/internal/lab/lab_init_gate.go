@@ -1,0 +1,44 @@
+//go:build linux
+
+package lab
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/outfile"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gatefile"
+	"github.com/brokerlab/brokerlab/scenarios/reproduce"
+)
+
+// fromProperties writes the scenario of --properties alone.
+func (o *labInitOptions) fromProperties(env cli.Env) error {
+	source := gatefile.Source{
+		Properties: o.source.Properties, Service: o.source.Service, Overrides: o.source.Overrides,
+		Name: cmp.Or(o.name, nameFromFile(cmp.Or(o.output, "gate"))),
+	}
+	if outfile.IsStream(source.Properties) {
+		return fmt.Errorf("--properties %s is not a regular file: the scenario refers to it, so save it first", source.Properties)
+	}
+	if !outfile.IsStream(o.output) {
+		source.Path = o.output
+	}
+	gate, err := gatefile.New(source)
+	if err != nil {
+		return err
+	}
+	if err = o.write(env, []reproduce.File{{Name: filepath.Base(o.output), Content: gate.Text}}); err != nil {
+		return err
+	}
+	addNotes(env.Stderr, gate.Notes)
+	if source.Path == "" {
+		return nil
+	}
+	_, err = fmt.Fprintf(env.Stdout, "%s: made-up producers and consumers on %s\n\nEdit their counts, then run it:  brokerlab run %s\n",
+		textfmt.Printable(o.output), strings.Join(gate.Listeners, ", "), shellPath(o.output))
+	return err
+}

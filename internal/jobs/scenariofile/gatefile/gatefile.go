@@ -1,0 +1,196 @@
+// Package gatefile writes a first scenario for a user's own broker config. The scenario refers to that file and copies
+// nothing from it but names, so it can run again whenever the file changes.
+package gatefile
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile"
+	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/lab/configset"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// Source names a broker's configuration, and the scenario to write for it.
+type Source struct {
+	Properties, Service string
+	Overrides           []string // as KEY=VALUE
+	Name                string
+	Path                string // where the scenario will be saved; "" if that is not known
+}
+
+// Gate is a scenario that [New] has written and validated.
+type Gate struct {
+	Text      []byte
+	Listeners []string // those that have clients
+	Notes     []string
+}
+
+// application is the made-up producers and consumers of one listener. Each has its own topic, so that the ACLs for one
+// listener's anonymous clients do not cover another's.
+type application struct {
+	name      string
+	listener  string
+	protocol  string        // stated, as the mechanism is, because real clients would not follow a change in the file
+	mechanism string        // "" if the listener has none with passwords
+	user      topology.User // the zero value for anonymous clients
+	principal string
+}
+
+// draft holds what the scenario's text is made from.
+type draft struct {
+	Source
+
+	configFile   string // as the scenario refers to it
+	config       configset.Set
+	stores       []string // the keys of the file's stores, which the scenario turns off
+	applications []application
+	hasACLs      bool
+}
+
+// New writes the scenario. It returns an error if no target could run it.
+func New(source Source) (*Gate, error) {
+	config, err := serverconfig.LoadService(source.Properties, source.Service, source.Overrides)
+	if err != nil {
+		return nil, err
+	}
+	d := &draft{Source: source, hasACLs: config.Authorizer != ""}
+	var errSet, errPath error
+	d.config, errSet = configset.Parse(source.Overrides)
+	d.configFile, errPath = source.reference()
+	if err = errors.Join(errSet, errPath, d.addApplications(config)); err != nil {
+		return nil, err
+	}
+	lab, err := d.load()
+	if err != nil {
+		return nil, err
+	}
+	node := &netlab.Localize(lab).Nodes[0]
+	d.stores = labconfig.FileStores(node, node.Listeners...)
+	if lab, err = d.load(); err != nil {
+		return nil, err
+	}
+	if _, err = scenariofile.Validate(d.shownPath(), lab); err != nil {
+		return nil, err
+	}
+	gate := &Gate{Text: d.text()}
+	for _, a := range d.applications {
+		gate.Listeners = append(gate.Listeners, a.listener)
+	}
+	if !config.ListenersSet {
+		gate.Notes = append(gate.Notes, "the file sets no listeners, so the broker has the lab's, and the clients use PLAINTEXT")
+	}
+	return gate, nil
+}
+
+// reference returns the path of the properties from the scenario's directory, or the absolute one.
+func (s *Source) reference() (string, error) {
+	properties, err := filepath.Abs(s.Properties)
+	if err != nil || s.Path == "" || filepath.IsAbs(s.Properties) {
+		return properties, err
+	}
+	dir, err := filepath.Abs(filepath.Dir(s.Path))
+	if err != nil {
+		return "", err
+	}
+	return filepath.Rel(dir, properties)
+}
+
+func (d *draft) shownPath() string {
+	if d.Path == "" {
+		return d.Name + ".yaml"
+	}
+	return d.Path
+}
+
+// load reads the text as brokerlab run will. Its problems have no place in the scenario, which is not saved yet.
+func (d *draft) load() (*topology.Lab, error) {
+	lab, err := topology.Parse(d.shownPath(), d.text())
+	if problems, isInvalid := errors.AsType[topology.InvalidError](err); isInvalid {
+		return nil, errors.New(strings.ReplaceAll(problems[0].Text, "give it under config", "give it with --set"))
+	}
+	return lab, err
+}
+
+var notInName = regexp.MustCompile(`[^a-z0-9]+`)
+
+// addApplications adds an application for each client listener.
+func (d *draft) addApplications(config *serverconfig.Config) error {
+	const maxLength = 26 // leaves room for a number and "-consumers" in the name of a group
+	for i, l := range config.ForUsers().Listeners {
+		if strings.EqualFold(l.Name, config.Properties["control.plane.listener.name"]) {
+			continue
+		}
+		name := notInName.ReplaceAllString(strings.ToLower(l.Name), "-")
+		name = strings.Trim(name[:min(len(name), maxLength)], "-")
+		if name == "" || slices.ContainsFunc(d.applications, func(a application) bool { return a.name == name }) {
+			name += fmt.Sprint(i + 1)
+		}
+		a := application{name: name, listener: l.Name, protocol: l.Protocol}
+		if err := a.authenticate(config, l.Listener); err != nil {
+			return err
+		}
+		d.applications = append(d.applications, a)
+	}
+	return nil
+}
+
+// authenticate gives the application a user that the listener accepts, and that user's principal.
+func (a *application) authenticate(config *serverconfig.Config, l principal.Listener) error {
+	madeUp := a.name + "-app"
+	switch {
+	case l.SASL():
+		a.user.Name = madeUp
+		if i := slices.IndexFunc(l.Mechanisms, func(m string) bool { return slices.Contains(l.LabMechanisms(), m) }); i >= 0 {
+			a.mechanism = l.Mechanisms[i]
+		}
+		if login := plainUser(config, l); a.mechanism == "PLAIN" && topology.ValidUserName(login) {
+			a.user.Name = login
+		}
+		a.principal = "User:" + a.user.Name
+		return nil
+	case !l.UsesCertificate():
+		a.principal = principal.Anonymous
+		return nil
+	}
+	for subject := range l.Rules.SampleSubjects(madeUp) {
+		if name, err := l.Principal(principal.Credential{Subject: subject}); err == nil {
+			a.user = topology.User{Name: madeUp, DN: subject}
+			a.principal = name
+			return nil
+		}
+	}
+	key := serverconfig.ListenerKey(config.Properties, l.Name, "ssl.principal.mapping.rules")
+	return fmt.Errorf("%s: %s: found no certificate subject that these rules accept; give other rules with --set", config.Where(key), key)
+}
+
+// plainUser returns a user to whom the file gives a PLAIN password on a listener, or "". It prefers one that ACLs apply
+// to.
+func plainUser(config *serverconfig.Config, l principal.Listener) string {
+	text := config.Properties[serverconfig.ListenerKey(config.Properties, l.Name, "plain.sasl.jaas.config")]
+	modules, _ := jaas.Parse(text) // validating the scenario reports these errors
+	superUsers, _ := acl.ParseSuperUsers(config.SuperUsers)
+	passwords := jaas.PlainUsers(modules)
+	found := ""
+	for _, name := range slices.Sorted(maps.Keys(passwords)) {
+		if strings.Contains(passwords[name], "${") {
+			continue
+		}
+		found = name
+		if _, isSuperUser := superUsers["User:"+name]; !isSuperUser {
+			break
+		}
+	}
+	return found
+}
