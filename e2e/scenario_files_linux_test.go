@@ -35,6 +35,7 @@ type scenarioRun struct {
 		}
 		StepsInFile     int
 		Unchecked       []string
+		Replaced        []replacedKey
 		AfterLastChange *struct {
 			Step    int
 			Seconds map[string]float64
@@ -42,6 +43,8 @@ type scenarioRun struct {
 		Repeated *struct{ Groups []string }
 	}
 }
+
+type replacedKey struct{ Key, Place, Class string }
 
 // runScenarios runs files, and returns the exit status and the JSON result.
 func runScenarios(t *testing.T, args ...string) (int, scenarioRun) {

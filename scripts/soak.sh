@@ -20,7 +20,8 @@ export BROKERLAB_SEED=${BROKERLAB_SEED:-$((seed % 1000000 + 1))} # names of labs
 echo "generated cases: BROKERLAB_SEED=$BROKERLAB_SEED"
 go test -C scenarios/reproduce -count=1 -timeout 0 -v -run '^TestLongExplainTheLabAndKafkaAgree$' || status=1
 for test in NoChangeOfAccessPassesItsReview NoHarmfulChangePassesItsScenario GeneratedBenchmarksNameTheLimitThatBinds \
-	KafkaStaysUpUnderTheProposalForDrawnBrokers ExplainAndCheckAnswerAsTheGivenCluster; do
+	KafkaStaysUpUnderTheProposalForDrawnBrokers ExplainAndCheckAnswerAsTheGivenCluster \
+	RunAndExplainAgreeOnThePrincipalsOfGeneratedConfigs; do
 	go test -C e2e -count=1 -timeout 0 -v -run "^Test$test\$" || status=1
 done
 exit $status
