@@ -101,6 +101,7 @@ func treeOf(t *testing.T, dir string) map[string]string {
 func TestTheGateOfAProductionConfigPassesAndListsKeysWithoutSecrets(t *testing.T) {
 	t.Parallel()
 	onBothTargets(t, func(t *testing.T, target string) {
+		t.Helper()
 		gate, text := initGate(t, productionProperties)
 		reports := t.TempDir()
 		code, r := runScenarios(t, gate, target, "--strict", "--report", reports)
@@ -121,6 +122,7 @@ func TestTheGateOfAProductionConfigPassesAndListsKeysWithoutSecrets(t *testing.T
 func TestOneConfigFileServesACluster(t *testing.T) {
 	t.Parallel()
 	onBothTargets(t, func(t *testing.T, target string) {
+		t.Helper()
 		properties := strings.ReplaceAll(productionProperties, "factor=3", "factor=2")
 		if target == "--target=kafka" { // so that no record is acknowledged unless the brokers replicate
 			properties += "min.insync.replicas=2\n"
@@ -137,6 +139,7 @@ func TestOneConfigFileServesACluster(t *testing.T) {
 func TestALimitInTheConfigFileFailsItsGateWithItsLine(t *testing.T) {
 	t.Parallel()
 	onBothTargets(t, func(t *testing.T, target string) {
+		t.Helper()
 		keys := []string{"max.connections"}
 		if target == "--target=brokerlab" { // the only listener is not exempt, although it is the inter-broker listener
 			keys = append(keys, "max.ssl.connections")
@@ -190,6 +193,7 @@ func pathKeys(t *testing.T) []string {
 func TestALabWritesToNoPathOfItsConfigFile(t *testing.T) {
 	t.Parallel()
 	onBothTargets(t, func(t *testing.T, target string) {
+		t.Helper()
 		data := t.TempDir()
 		writeFile(t, data, ".lock", "")
 		properties := onlySSL + "kafka.metrics.reporters=kafka.metrics.KafkaCSVMetricsReporter\nkafka.csv.metrics.reporter.enabled=true\n" +
@@ -218,6 +222,7 @@ func TestADirectoryOfSetIsUsedAlthoughTheConfigFileHasItToo(t *testing.T) {
 func TestAControllerListenerUnderConfigIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	onBothTargets(t, func(t *testing.T, target string) {
+		t.Helper()
 		lab := writeFile(t, t.TempDir(), "s.yaml", oneTopic+plainSubnet+
 			"nodes: {b: {kind: broker, config: {listeners: 'PLAINTEXT://:9092,CONTROLLER://:9093', controller.listener.names: CONTROLLER,\n"+
 			"  listener.security.protocol.map: 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT'}}}\n"+
@@ -237,7 +242,7 @@ func TestTheLabsDefaultsGiveNoAccessUnderAConfigFile(t *testing.T) {
 		t.Errorf("run without ssl.client.auth = exit %d, want 1 for User:ANONYMOUS: %+v", code, r)
 	}
 	for superUsers, want := range map[string]int{"": 2, "super.users=User:admin": 0} {
-		admin := besideProperties(t, "listeners=SASL_SSL://:9093\nsasl.enabled.mechanisms=PLAIN\n"+authorizerProperty+superUsers,
+		admin := besideProperties(t, "listeners=SASL_SSL://:9093,PLAINTEXT://:9092\nsasl.enabled.mechanisms=PLAIN\n"+authorizerProperty+superUsers,
 			nodeWithFile+"clients: {a: {count: 1, app: java-producer, topic: t, user: admin}}\n"+untilWorking)
 		if code, r := runScenarios(t, admin, "--strict"); code != want || len(r.Scenarios[0].Unchecked) != want/2 {
 			t.Errorf("run as admin with %q = exit %d, want %d: %+v", superUsers, code, want, r)
@@ -248,6 +253,7 @@ func TestTheLabsDefaultsGiveNoAccessUnderAConfigFile(t *testing.T) {
 func TestAReadableStoreStaysUntilItsKeyIsEmptied(t *testing.T) {
 	t.Parallel()
 	onBothTargets(t, func(t *testing.T, target string) {
+		t.Helper()
 		pki, err := kit.NewPKI(t.TempDir(), "Example")
 		if err != nil {
 			t.Fatal(err)
@@ -266,6 +272,7 @@ func TestAReadableStoreStaysUntilItsKeyIsEmptied(t *testing.T) {
 func TestCheckLogsInOnlyOnTheListenersOfTheConfigFile(t *testing.T) {
 	t.Parallel()
 	onBothTargets(t, func(t *testing.T, target string) {
+		t.Helper()
 		for properties, want := range map[string]int{productionProperties: 0, onlySSL + authorizerProperty: 2} {
 			lab := besideProperties(t, properties, "name: "+labName("own")+"\n"+plainSubnet+"topics: {t: {}}\nacls: ["+aliceWrites+"]\n"+
 				"nodes: {b: {kind: broker, config-file: server.properties}}\n"+

@@ -13,7 +13,10 @@ import (
 func drawIdentityConfig(seed uint64) (properties string, protocols []string) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	pick := func(values ...string) string { return values[r.IntN(len(values))] }
-	lines := []string{authorizerProperty, "sasl.enabled.mechanisms=" + pick("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")}
+	mechanism := pick("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
+	lines := []string{
+		authorizerProperty, "inter.broker.listener.name=L0", "sasl.enabled.mechanisms=" + mechanism, "sasl.mechanism.inter.broker.protocol=" + mechanism,
+	}
 	prefixes := []string{""}
 	var listeners, mapped []string
 	for i := range 4 {
@@ -39,6 +42,7 @@ func drawIdentityConfig(seed uint64) (properties string, protocols []string) {
 func TestRunAndExplainAgreeOnThePrincipalsOfGeneratedConfigs(t *testing.T) {
 	t.Parallel()
 	onBothTargets(t, func(t *testing.T, target string) {
+		t.Helper()
 		const subject = "CN=ann,OU=Billing,O=Example"
 		plan := seedPlan{variable: "BROKERLAB_CONFIGS", short: []uint64{1, 2, 3}, long: 8, full: 100}
 		seeds, _ := plan.seeds(t)

@@ -56,7 +56,7 @@ func loadWithFile(t *testing.T, lab, file string) *topology.Lab {
 func TestALabKeepsWhatWorksHereAndReplacesTheRest(t *testing.T) {
 	t.Parallel()
 	const controller = "listeners=PLAINTEXT://:9092,CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\n"
-	const oauth = "listeners=SASL_SSL://:1\nsasl.enabled.mechanisms=OAUTHBEARER\n"
+	const oauth = "listeners=SASL_SSL://:1,PLAINTEXT://:9\nsasl.enabled.mechanisms=OAUTHBEARER\n"
 	const provider = "config.providers=f\nconfig.providers.f.class=org.apache.kafka.common.config.provider.FileConfigProvider\n"
 	for name, c := range map[string]struct {
 		lab, file string
@@ -77,7 +77,8 @@ func TestALabKeepsWhatWorksHereAndReplacesTheRest(t *testing.T) {
 			"advertised.listeners listeners max.connections.per.ip.overrides",
 		},
 		"hidden values": {
-			oneBroker, "KAFKA_LISTENERS=SSL://$H:1\nKAFKA_ADVERTISED_LISTENERS=SSL://$H:$P\nKAFKA_SSL_KEYSTORE_CREDENTIALS=c\nKAFKA_NODE_ID=$N",
+			oneBroker, "KAFKA_LISTENERS=SSL://$H:1\nKAFKA_ADVERTISED_LISTENERS=SSL://$H:$P\nKAFKA_SSL_KEYSTORE_CREDENTIALS=c\nKAFKA_NODE_ID=$N\n" +
+				"KAFKA_INTER_BROKER_LISTENER_NAME=SSL",
 			"advertised.listeners=SSL://b:1 node.id=1 ssl.keystore.password=", "advertised.listeners node.id ssl.keystore.password",
 		},
 		"a unique ID": {oneBroker, "broker.id=7", "node.id=7", ""},
@@ -94,15 +95,15 @@ func TestALabKeepsWhatWorksHereAndReplacesTheRest(t *testing.T) {
 			"ssl.keystore.type=PEM ssl.keystore.password=", "ssl.keystore.location ssl.keystore.password ssl.keystore.type",
 		},
 		"a readable store": {
-			oneBroker, provider + "listeners=SSL://:1\nssl.keystore.location=DIR/store\nssl.keystore.password=${f:DIR/store:p}",
+			oneBroker, provider + "listeners=SSL://:1,PLAINTEXT://:9\nssl.keystore.location=DIR/store\nssl.keystore.password=${f:DIR/store:p}",
 			"listener.name.ssl.ssl.keystore.type=JKS ssl.keystore.password=", "",
 		},
 		"a store without its password": {
-			oneBroker, provider + "listeners=SSL://:1\nssl.keystore.location=DIR/store\nssl.keystore.password=${f:/nowhere:p}",
+			oneBroker, provider + "listeners=SSL://:1,PLAINTEXT://:9\nssl.keystore.location=DIR/store\nssl.keystore.password=${f:/nowhere:p}",
 			"listener.name.ssl.ssl.keystore.location=", "ssl.keystore.location ssl.keystore.password",
 		},
 		"an inline store": {
-			oneBroker, "listeners=SSL://:1,A://:2\nlistener.security.protocol.map=SSL:SSL,A:SSL\nlistener.name.a.ssl.keystore.key=k",
+			oneBroker, "listeners=SSL://:1,A://:2\ninter.broker.listener.name=A\nlistener.security.protocol.map=SSL:SSL,A:SSL\nlistener.name.a.ssl.keystore.key=k",
 			"ssl.keystore.location= listener.name.a.ssl.keystore.key=k listener.name.ssl.ssl.keystore.location=x/tls/node-b.pem", "",
 		},
 		"ZooKeeper": {oneKafka, "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nzookeeper.connect=z", "authorizer.class.name=" + standardAuthorizer, "authorizer.class.name zookeeper.connect"},
@@ -112,15 +113,31 @@ func TestALabKeepsWhatWorksHereAndReplacesTheRest(t *testing.T) {
 		},
 		"a plugin on brokerlab": {oneBroker, "authorizer.class.name=com.acme.Present", "authorizer.class.name=" + standardAuthorizer, "authorizer.class.name?"},
 		"Kerberos": {
-			oneKafka, "listeners=SASL_SSL://:1\nsasl.enabled.mechanisms=GSSAPI\nsasl.kerberos.service.name=k",
+			oneKafka, "listeners=SASL_SSL://:1,PLAINTEXT://:9\nsasl.enabled.mechanisms=GSSAPI\nsasl.kerberos.service.name=k",
 			"sasl.enabled.mechanisms=PLAIN", "sasl.enabled.mechanisms? sasl.kerberos.service.name",
 		},
-		"Kerberos by default":      {oneBroker, "listeners=SASL_SSL://:1", "", "sasl.enabled.mechanisms?"},
-		"OAUTHBEARER on Kafka":     {oneKafka, oauth, "sasl.enabled.mechanisms=OAUTHBEARER", ""},
-		"OAUTHBEARER on brokerlab": {oneBroker, oauth, "sasl.enabled.mechanisms=PLAIN", "sasl.enabled.mechanisms?"},
-		"an OAuth provider":        {oneKafka, oauth + "sasl.oauthbearer.jwks.endpoint.url=https://idp.invalid/k", "sasl.oauthbearer.jwks.endpoint.url=", "sasl.oauthbearer.jwks.endpoint.url?"},
+		"Kerberos by default":         {oneBroker, "listeners=SASL_SSL://:1,PLAINTEXT://:9", "", "sasl.enabled.mechanisms?"},
+		"OAUTHBEARER on Kafka":        {oneKafka, oauth, "sasl.enabled.mechanisms=OAUTHBEARER", ""},
+		"OAUTHBEARER on brokerlab":    {oneBroker, oauth, "sasl.enabled.mechanisms=PLAIN", "sasl.enabled.mechanisms?"},
+		"an OAuth provider":           {oneKafka, oauth + "sasl.oauthbearer.jwks.endpoint.url=https://idp.invalid/k", "sasl.oauthbearer.jwks.endpoint.url=", "sasl.oauthbearer.jwks.endpoint.url?"},
+		"an invalid override":         {oneBroker, "max.connections.per.ip.overrides=10.1.0.0/24:0,nat:x", "max.connections.per.ip.overrides=10.1.0.0/24:0,nat:x", ""},
+		"only named overrides":        {oneBroker, "max.connections.per.ip.overrides=nat:9", "max.connections.per.ip.overrides=0.0.0.0:0", "max.connections.per.ip.overrides"},
+		"a listener advertised twice": {oneBroker, "advertised.listeners=SSL://x:1,SSL://y:2", "", ""},
+		"no inter-broker listener":    {oneBroker, "listeners=SSL://:1", "", "inter.broker.listener.name?"},
+		"no inter-broker mechanism": {
+			oneBroker, "listeners=SASL_SSL://:1\ninter.broker.listener.name=SASL_SSL\nsasl.enabled.mechanisms=PLAIN", "", "sasl.mechanism.inter.broker.protocol?",
+		},
+		"the password of an absent store": {
+			"nodes: {b: {kind: broker, config-file: file, config: {ssl.keystore.password: p}}}", "log.roll.ms=1\nssl.keystore.location=/nowhere",
+			"ssl.keystore.password=", "ssl.keystore.location",
+		},
+		"anonymous brokers with their ACL": {
+			twoKafkas + "\nacls: [{principal: 'User:ANONYMOUS', operation: ClusterAction, resource: Cluster}]",
+			"listeners=PLAINTEXT://:1\nauthorizer.class.name=" + standardAuthorizer, "", "",
+		},
 		"anonymous brokers": {
-			twoKafkas, "listeners=SSL://:1\ninter.broker.listener.name=SSL\nauthorizer.class.name=" + standardAuthorizer, "super.users=User:admin", "inter.broker.listener.name?",
+			twoKafkas + "\nacls: [{principal: 'User:alice', operation: ALL, resource: Cluster}]",
+			"listeners=SSL://:1\ninter.broker.listener.name=SSL\nauthorizer.class.name=" + standardAuthorizer, "super.users=User:admin", "inter.broker.listener.name?",
 		},
 	} {
 		written := loadWithFile(t, c.lab, c.file)
@@ -156,15 +173,15 @@ func TestTheFilesPasswordsStayAndOnlyUsersWithoutOneAreAdded(t *testing.T) {
 	const key = "listener.name.sasl_ssl.plain.sasl.jaas.config"
 	lab := netlab.Localize(loadWithFile(t, oneBroker+`
 subnets: {dc: {cidr: 10.1.0.0/24}}
-users: {listed: {}, wrong: {password: w}, added: {}, removed: {password: r}}
+users: {listed: {}, wrong: {password: wrong-secret}, added: {}, removed: {password: r}}
 clients: {a: {count: 1, user: listed}, c: {count: 1, user: wrong}, d: {count: 1, user: added}}
-`, "listeners=SASL_SSL://:1\nsasl.enabled.mechanisms=PLAIN\n"+key+"="+jaas.PlainLoginModule+` required user_listed="a;b" user_wrong="c";`))
+`, "listeners=SASL_SSL://:1,PLAINTEXT://:9\nsasl.enabled.mechanisms=PLAIN\n"+key+"="+jaas.PlainLoginModule+` required user_listed="a;b" user_wrong="c";`))
 	modules, err := jaas.Parse(lab.Nodes[0].Config[key])
 	want := map[string]string{"listed": "a;b", "wrong": "c", "added": "added-secret"}
 	if got := jaas.PlainUsers(modules); err != nil || !maps.Equal(got, want) {
 		t.Errorf("the broker's users = %v, %v, want %v", got, err, want)
 	}
-	for i, password := range []string{"a;b", "w", "added-secret"} {
+	for i, password := range []string{"a;b", "wrong-secret", "added-secret"} {
 		if got := lab.Scenario.Clients[i].User; got.Password != password {
 			t.Errorf("%s sends %q, want %q", got.Name, got.Password, password)
 		}

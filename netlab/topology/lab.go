@@ -25,6 +25,8 @@ type Lab struct {
 
 	// ACLPositions holds the position of each entry of ACLs, followed by those of OmittedACLs.
 	ACLPositions []Position `json:"-"`
+	// StatedPasswords holds the names of the users whose password the file states, even if it is the default one.
+	StatedPasswords map[string]bool `json:"-"`
 	// Vars are the variables that the file declares, by name.
 	Vars map[string]Variable `json:"-"`
 	// VarWarnings describe references that look like misspelled variables, and were not replaced.

@@ -61,7 +61,7 @@ func (f *File) resolve(r *reporter, dir string) *Lab {
 	lab.Subnets = res.resolveSubnets(f)
 	lab.Nodes = res.resolveNodes(f)
 	lab.UserFile = res.resolveSideFile("user-file", f.UserFile)
-	lab.Users = res.resolveUsers(f, lab.UserFile)
+	lab.Users, lab.StatedPasswords = res.resolveUsers(f, lab.UserFile)
 	lab.TLS = res.resolveTLS(f.TLS)
 	lab.Topics = res.resolveTopics(f)
 	lab.ACLs = res.resolveACLs("acls", f.ACLs)

@@ -35,7 +35,8 @@ type userLine struct {
 
 // resolveUsers returns the users under the "users" key and in the file at userFile, sorted by name. A lab with neither
 // gets admin, alice and bob. Names and SASL user names must be unique.
-func (r *resolver) resolveUsers(f *File, userFile string) []User {
+func (r *resolver) resolveUsers(f *File, userFile string) (_ []User, statedPasswords map[string]bool) {
+	statedPasswords = map[string]bool{}
 	users := f.Users
 	if users == nil && f.UserFile == "" {
 		users = map[string]FileUser{"admin": {}, "alice": {}, "bob": {}}
@@ -52,6 +53,9 @@ func (r *resolver) resolveUsers(f *File, userFile string) []User {
 			res.errorAt(path, "users %s and %s have the same SASL user name %.100q", otherUser, name, u.SASLName())
 		}
 		names[name] = true
+		if fileUser.Password != "" {
+			statedPasswords[name] = true
+		}
 		usersByLogin[u.SASLName()] = name
 		resolved = append(resolved, u)
 	}
@@ -62,7 +66,7 @@ func (r *resolver) resolveUsers(f *File, userFile string) []User {
 		add(res, "", u.Name, u.FileUser)
 	})
 	slices.SortFunc(resolved, func(a, b User) int { return compareNatural(a.Name, b.Name) })
-	return resolved
+	return resolved, statedPasswords
 }
 
 // resolveUser validates one user. The password defaults to NAME-secret.

@@ -2,9 +2,8 @@ package localize
 
 import (
 	"net"
-	"net/netip"
+	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
@@ -23,11 +22,16 @@ func (n *node) replaceHosts() {
 	if n.hasFileListeners() {
 		n.bindListeners()
 	}
-	if n.written.IsFromFile(advertisedKey) {
+	_, problems := serverconfig.ParseEndpoints(kafkaconfig.SplitList(n.Config[advertisedKey]))
+	isInvalid := len(problems) > 0 && !serverconfig.HasPlaceholder(n.Config[advertisedKey]) // the broker reports that
+	if n.written.IsFromFile(advertisedKey) && !isInvalid {
 		n.filter(advertisedKey, keyclass.Hosts, n.keepsAdvertised)
 	}
 	if n.IsFromFile(overridesKey) && !reference.MatchString(n.Config[overridesKey]) {
 		n.filter(overridesKey, keyclass.Hosts, n.keepsOverride)
+		if _, isReplaced := n.replaced[overridesKey]; isReplaced && n.Config[overridesKey] == "" {
+			n.Config[overridesKey] = "0.0.0.0:0" // matches no client; max.connections.per.ip=0 needs an entry
+		}
 	}
 	for _, key := range n.fileKeys(keyclass.Hosts) {
 		if key != advertisedKey && slices.ContainsFunc(kafkaconfig.SplitList(n.Config[key]), n.lacksAddress) {
@@ -76,15 +80,13 @@ func (n *node) keepsAdvertised(entry string) bool {
 	return !sharesFile
 }
 
-// keepsOverride reports whether an entry of max.connections.per.ip.overrides needs no name server.
+// namedOverride matches a valid entry of max.connections.per.ip.overrides for a host name.
+var namedOverride = regexp.MustCompile(`^([\w.-]*[A-Za-z][\w.-]*)\s*:\s*\d+$`)
+
+// keepsOverride reports whether such an entry needs no name server. An invalid one stays, for the broker to refuse.
 func (n *node) keepsOverride(entry string) bool {
-	colon := strings.LastIndexByte(entry, ':')
-	if colon < 0 {
-		return true
-	}
-	host := strings.Trim(entry[:colon], "[] ")
-	_, notAnAddress := netip.ParseAddr(host)
-	return notAnAddress == nil || host == "localhost" || endpoint.FindNode(n.lab, host) != nil
+	match := namedOverride.FindStringSubmatch(entry)
+	return match == nil || match[1] == "localhost" || endpoint.FindNode(n.lab, match[1]) != nil
 }
 
 // lacksAddress reports whether text is anything but a host:port of the lab.

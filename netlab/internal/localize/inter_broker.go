@@ -37,7 +37,7 @@ func (n *node) connectBrokers() {
 	}
 	i := slices.IndexFunc(n.Listeners, func(l topology.Listener) bool { return l.Name == name })
 	if i < 0 && isDefault {
-		n.warn("listeners", "Kafka would not start: none is named PLAINTEXT, and "+interBrokerKey+" is not set")
+		n.leaveUnchecked(key, keyclass.Quorum, "Kafka would not start, because this is not set and no listener is named PLAINTEXT")
 	}
 	hasBothKeys := n.Config[interBrokerKey] != "" && key == interBrokerProtocol
 	if i < 0 || n.isLiteral(key) || hasBothKeys {
@@ -45,6 +45,7 @@ func (n *node) connectBrokers() {
 	}
 	l := n.Listeners[i]
 	n.Config[key] = name
+	n.checkMechanism(l)
 	switch {
 	case len(n.Listeners) == 1 && (!n.isKafka() || n.isAlone()):
 		// Kafka does not exempt its only listener, but it would once the lab has added one.
@@ -55,7 +56,18 @@ func (n *node) connectBrokers() {
 	case !n.identifyPeers(l) && !n.isAlone():
 		delete(n.Config, key)
 		n.leaveUnchecked(key, keyclass.Quorum, "the nodes replicate over the lab's listener, because they would not be "+
-			"authorized on "+name+"; add the brokers' ACLs or mapping rule")
+			"authorized on "+name+"; add the brokers' CLUSTER_ACTION under acls, or a mapping rule")
+	}
+}
+
+// checkMechanism notices that the file's brokers could not log in to each other, which a lab may never try.
+func (n *node) checkMechanism(l topology.Listener) {
+	written := n.written.Config
+	enabled := written[serverconfig.ListenerKey(written, l.Name, mechanismsKey)]
+	mechanism := cmp.Or(written[interBrokerMechanism], gssapi)
+	isKnown := enabled != "" && !reference.MatchString(enabled+mechanism)
+	if strings.HasPrefix(l.Protocol, "SASL") && isKnown && !slices.Contains(kafkaconfig.SplitList(enabled), mechanism) {
+		n.leaveUnchecked(interBrokerMechanism, keyclass.Quorum, "Kafka would not start, because listener "+l.Name+" lacks this mechanism")
 	}
 }
 
@@ -115,12 +127,13 @@ func (n *node) identifyPeers(l topology.Listener) bool {
 	return true
 }
 
-// mayAuthorize reports whether the config or the lab's ACLs could let a principal act as a broker.
+// mayAuthorize reports whether the config or the lab file's own ACLs could let a principal act as a broker.
 func (n *node) mayAuthorize(name string) bool {
 	isOpen := n.Config[authorizerKey] == "" || strings.EqualFold(n.Config["allow.everyone.if.no.acl.found"], "true")
 	isSuperUser := slices.Contains(kafkaconfig.SplitList(strings.ReplaceAll(n.Config["super.users"], ";", ",")), name)
-	hasClusterACLs := n.lab.ACLFile != "" || slices.ContainsFunc(n.lab.ACLs, func(a topology.ACL) bool {
-		return a.Resource.Type == "CLUSTER"
+	hasACL := slices.ContainsFunc(n.lab.ACLs, func(a topology.ACL) bool {
+		isForBrokers := a.Resource.Type == "CLUSTER" && (a.Operation == "CLUSTER_ACTION" || a.Operation == "ALL")
+		return isForBrokers && a.Permission == "ALLOW" && (a.Principal == name || a.Principal == "User:*")
 	})
-	return isOpen || isSuperUser || hasClusterACLs
+	return isOpen || isSuperUser || hasACL
 }

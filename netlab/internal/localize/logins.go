@@ -72,8 +72,10 @@ func (n *node) filePasswords(l topology.Listener) map[string]string {
 
 const plainHandler = "plain.sasl.server.callback.handler.class"
 
-// hasOwnPassword reports whether the lab file gives a user another password than the default.
-func hasOwnPassword(u topology.User) bool { return u.Password != u.Name+"-secret" }
+// hasOwnPassword reports whether a user has a password from the lab file, or from a config-file.
+func (n *node) hasOwnPassword(u topology.User) bool {
+	return n.lab.StatedPasswords[u.Name] || u.Password != u.Name+"-secret"
+}
 
 // takePasswords gives the lab's users the file's passwords, unless the lab file states others.
 func (n *node) takePasswords() {
@@ -81,7 +83,7 @@ func (n *node) takePasswords() {
 		n.dropForeignModules(l)
 		passwords := n.filePasswords(l)
 		for i, u := range n.lab.Users {
-			if password := passwords[u.SASLName()]; isPassword(password) && !hasOwnPassword(u) {
+			if password := passwords[u.SASLName()]; isPassword(password) && !n.hasOwnPassword(u) {
 				n.setPassword(i, password)
 			}
 		}
@@ -140,7 +142,7 @@ func (n *node) addPlainUsers(l topology.Listener, passwords map[string]string) {
 		password, isListed := passwords[u.SASLName()]
 		groups := n.plainGroups(l, u)
 		switch {
-		case hasOwnPassword(written):
+		case n.hasOwnPassword(written):
 		case !isListed:
 			added = append(added, u)
 			if len(groups) > 0 || n.isExpected(l, u) {

@@ -43,12 +43,12 @@ func (n *node) replaceStores() {
 			}
 		}
 	}
-	for key, value := range n.Config {
+	for key := range n.Config {
 		switch {
 		case keyclass.Of(key) != keyclass.Stores:
 		case n.isLiteral(key):
-			if value == "" && !isUsed[key] { // it has removed the file's store, and must not remove the lab's too
-				delete(n.Config, key)
+			if !isUsed[key] {
+				n.spareLabStore(key)
 			}
 		case isUsed[key]:
 			delete(n.Config, key)
@@ -58,6 +58,17 @@ func (n *node) replaceStores() {
 	}
 	maps.Copy(n.Config, kept)
 	n.fitCertificates()
+}
+
+// spareLabStore removes a value of the lab file that is meant for the file's store, and would break the lab's: an empty
+// one, or a password.
+func (n *node) spareLabStore(key string) {
+	if n.Config[key] == "" {
+		delete(n.Config, key)
+	} else if strings.HasSuffix(key, ".password") {
+		delete(n.Config, key)
+		n.warn(key, "has no effect: the node uses the lab's store, which has no password")
+	}
 }
 
 // storeKeys returns the keys that are set for a listener's store, by the names of their configs.

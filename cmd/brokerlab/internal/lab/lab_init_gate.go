@@ -31,7 +31,8 @@ func (o *labInitOptions) fromProperties(env cli.Env) error {
 	if err != nil {
 		return err
 	}
-	if err = o.write(env, []reproduce.File{{Name: filepath.Base(o.output), Content: gate.Text}}); err != nil {
+	err = o.write(env, []reproduce.File{{Name: filepath.Base(o.output), Content: gate.Text}})
+	if err != nil {
 		return err
 	}
 	addNotes(env.Stderr, gate.Notes)

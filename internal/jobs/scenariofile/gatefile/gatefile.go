@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
@@ -55,7 +56,7 @@ type draft struct {
 	configFile   string // as the scenario refers to it
 	config       configset.Set
 	stores       []string // the keys of the file's stores, which the scenario turns off
-	applications []application
+	applications []*application
 	hasACLs      bool
 }
 
@@ -69,7 +70,8 @@ func New(source Source) (*Gate, error) {
 	var errSet, errPath error
 	d.config, errSet = configset.Parse(source.Overrides)
 	d.configFile, errPath = source.reference()
-	if err = errors.Join(errSet, errPath, d.addApplications(config)); err != nil {
+	err = errors.Join(errSet, errPath, d.addApplications(config))
+	if err != nil {
 		return nil, err
 	}
 	lab, err := d.load()
@@ -87,6 +89,11 @@ func New(source Source) (*Gate, error) {
 	gate := &Gate{Text: d.text()}
 	for _, a := range d.applications {
 		gate.Listeners = append(gate.Listeners, a.listener)
+	}
+	for _, c := range d.config {
+		if c.Value != "" && c.Shown() != c {
+			gate.Notes = append(gate.Notes, "the scenario holds the secret of --set "+c.Key+": remove it before you share the file")
+		}
 	}
 	if !config.ListenersSet {
 		gate.Notes = append(gate.Notes, "the file sets no listeners, so the broker has the lab's, and the clients use PLAINTEXT")
@@ -134,10 +141,10 @@ func (d *draft) addApplications(config *serverconfig.Config) error {
 		}
 		name := notInName.ReplaceAllString(strings.ToLower(l.Name), "-")
 		name = strings.Trim(name[:min(len(name), maxLength)], "-")
-		if name == "" || slices.ContainsFunc(d.applications, func(a application) bool { return a.name == name }) {
-			name += fmt.Sprint(i + 1)
+		if name == "" || slices.ContainsFunc(d.applications, func(a *application) bool { return a.name == name }) {
+			name += strconv.Itoa(i + 1)
 		}
-		a := application{name: name, listener: l.Name, protocol: l.Protocol}
+		a := &application{name: name, listener: l.Name, protocol: l.Protocol}
 		if err := a.authenticate(config, l.Listener); err != nil {
 			return err
 		}

@@ -73,7 +73,8 @@ func rows() []row {
 		{Machine, Directories, `*.dir *.dirs *.directory`},
 		{Machine, Hosts, `advertised.listeners advertised.host.name advertised.port host.name port metrics.listener
 			engine.bootstrap.servers metadata.bootstrap.servers`},
-		{Machine, Stores, `ssl.keystore.* ssl.truststore.* ssl.key.password`},
+		{Machine, Stores, `ssl.*store.location ssl.*store.password ssl.*store.type ssl.*store.filename ssl.*store.credentials
+			ssl.key.password ssl.keystore.key ssl.keystore.certificate.chain ssl.truststore.certificates`},
 		{Machine, NodeID, `node.id broker.id`},
 		{Machine, Quorum, `cluster.id process.roles controller.listener.names controller.quorum.voters early.start.listeners
 			controller.quorum.bootstrap.servers controller.quorum.auto.join.enable sasl.mechanism.controller.protocol`},

@@ -34,6 +34,7 @@ func TestPrefixedAndRemovedKeysHaveTheirSubjects(t *testing.T) {
 		"kafka.csv.metrics.dir":                                          Directories,
 		"num.recovery.threads.per.data.dir":                              Tuning,
 		"zookeeper.ssl.keystore.location":                                ZooKeeper,
+		"ssl.keystore.locaton":                                           Unknown,
 		"max.conections":                                                 Unknown,
 		"max.connections.per.ipp":                                        Unknown,
 		"advertised.listener":                                            Unknown,
