@@ -101,13 +101,13 @@ type properties struct {
 	SuperUsers string `property:"super.users" default:""`
 	// AllowEveryone allows all access to a resource that has no ACL for any principal.
 	AllowEveryone bool `property:"allow.everyone.if.no.acl.found" default:"false"`
-	// AutoCreateTopics creates a missing topic when a client requests it.
+	// AutoCreateTopics creates a missing topic when a client requests it. In proxy mode, Kafka's own setting must allow
+	// that too.
 	AutoCreateTopics bool `property:"auto.create.topics.enable"`
-	// NumPartitions is the default number of partitions of a new topic.
+	// NumPartitions is the default number of partitions of a new topic. In proxy mode, Kafka's value applies instead.
 	NumPartitions int32 `property:"num.partitions"`
-	// DefaultReplicationFactor is the replication factor of a topic that is created without one in brokerlab engine, or
-	// auto-created in Apache Kafka (where Kafka's own default applies if this is not set). A standalone broker warns if
-	// it is not 1, and uses 1.
+	// DefaultReplicationFactor is the replication factor of a topic that is created without one in brokerlab engine. In
+	// proxy mode, Kafka's value applies instead. A standalone broker warns if it is not 1, and uses 1.
 	DefaultReplicationFactor int32 `property:"default.replication.factor"`
 
 	// EngineServers are the host:port addresses of a remote engine: brokerlab engine or Apache Kafka. This broker

@@ -19,7 +19,7 @@ import (
 // Needs: DESCRIBE on each TOPIC; to create a missing one, CREATE on CLUSTER or TOPIC.
 // Differs from Kafka: an auto-created topic is already in the first response, where Kafka returns
 // UNKNOWN_TOPIC_OR_PARTITION. Internal topics such as __consumer_offsets exist only after a client requests them, and
-// stay empty.
+// stay empty. In proxy mode, Kafka decides whether and how a topic is created.
 func describeMetadata(c *call, req *kmsg.MetadataRequest) {
 	version := req.Version
 	if err := normalizeMetadataTopics(req); err != nil {
@@ -37,7 +37,7 @@ func describeMetadata(c *call, req *kmsg.MetadataRequest) {
 		return
 	}
 	engineReq := *req
-	// The broker creates missing topics itself, because a topic that the engine auto-creates would be lost in a crash.
+	// Missing topics are created by a second request, once the client is authorized to create them.
 	engineReq.AllowAutoTopicCreation = false
 	const firstVersionWithAutoCreateFlag = 4 // older versions always allow auto-creation
 	if version < firstVersionWithAutoCreateFlag {
@@ -177,15 +177,12 @@ func (c *call) respondMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataRes
 	c.respond(resp)
 }
 
-// missingTopics returns the topics that resp reports as unknown and that have a legal name and are not hidden. If the
-// engine is Apache Kafka, it omits internal topics: Kafka creates them itself, with its own configs, when a coordinator
-// is first needed.
+// missingTopics returns the topics that resp reports as unknown and that have a legal name and are not hidden.
 func (c *call) missingTopics(resp *kmsg.MetadataResponse) []string {
 	var missing []string
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		if t.Topic == nil || t.ErrorCode != kerr.UnknownTopicOrPartition.Code ||
-			engine.IsInternalTopic(*t.Topic) && c.server.opts.Engine.IsKafka() {
+		if t.Topic == nil || t.ErrorCode != kerr.UnknownTopicOrPartition.Code {
 			continue
 		}
 		if kafkaconfig.CheckTopicName(*t.Topic) == "" && !c.server.isHidden(*t.Topic) {
@@ -199,18 +196,16 @@ func (c *call) missingTopics(resp *kmsg.MetadataResponse) []string {
 // fails, the error is logged and the topic stays missing in the Metadata response.
 func (c *call) autoCreateTopics(names []string) {
 	opts := &c.server.opts
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version = 7
-	req.TimeoutMillis = 30_000
-	for _, name := range names {
-		req.Topics = append(req.Topics, c.server.autoCreatedTopic(name))
-	}
-	resp, err := opts.Engine.Request(c.server.ctx, req)
+	resp, err := opts.Engine.Request(c.server.ctx, c.server.autoCreateRequest(names))
 	if err != nil {
 		opts.Log.Warn("auto-creation of topics failed", slog.Any("topics", names), slog.Any("error", err))
 		return
 	}
-	for _, t := range resp.(*kmsg.CreateTopicsResponse).Topics {
+	created, hasResults := resp.(*kmsg.CreateTopicsResponse)
+	if !hasResults {
+		return // Kafka creates topics in the background, and logs the results itself
+	}
+	for _, t := range created.Topics {
 		switch t.ErrorCode {
 		case 0:
 			opts.Log.Info("created topic", slog.String("topic", t.Topic), slog.Int("partitions", int(t.NumPartitions)),

@@ -30,6 +30,28 @@ func (s *Server) applyTopicDefaults(req *kmsg.CreateTopicsRequest) {
 	}
 }
 
+// autoCreateRequest returns the request that auto-creates topics. Apache Kafka gets a Metadata request, so that its own
+// auto.create.topics.enable and defaults apply. brokerlab's engine gets CreateTopics with this broker's defaults,
+// because a topic that kfake auto-creates would be lost in a crash.
+func (s *Server) autoCreateRequest(names []string) kmsg.Request {
+	if s.opts.Engine.IsKafka() {
+		req := kmsg.NewPtrMetadataRequest()
+		req.Version = 10 // the first with topic IDs, which every supported Kafka has
+		req.AllowAutoTopicCreation = true
+		for _, name := range names {
+			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+		}
+		return req
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Version = 7
+	req.TimeoutMillis = 30_000
+	for _, name := range names {
+		req.Topics = append(req.Topics, s.autoCreatedTopic(name))
+	}
+	return req
+}
+
 // autoCreatedTopic returns the CreateTopics entry for a topic that auto.create.topics.enable creates. An internal topic
 // gets the partitions and configs that Kafka gives it, and the default replication factor.
 func (s *Server) autoCreatedTopic(name string) kmsg.CreateTopicsRequestTopic {

@@ -10,7 +10,7 @@ import (
 
 // remoteRules returns the rules for an upstream cluster, which is Kafka or a [Host] that applies [embeddedRules]
 // itself. Requests are forwarded unchanged, except as needed for these guarantees of the broker:
-//   - Metadata never creates a topic.
+//   - Metadata creates a topic only if the request explicitly allows that.
 //   - Fetch sessions are disabled.
 //   - acks=0 is sent as acks=1, so that errors are noticed.
 //   - The size of a request is limited.
@@ -79,12 +79,11 @@ func planRemoteShareFetch(e *Engine, req *kmsg.ShareFetchRequest) (requestPlan, 
 	return planShareFetch(e, req)
 }
 
-// planRemoteMetadata turns off automatic topic creation, which needs version 4 or later. It updates the topic index
-// from the response, and conceals hidden topics.
+// planRemoteMetadata sends version 4 or later, because older versions always allow topic creation. It updates the topic
+// index from the response, and conceals hidden topics.
 func planRemoteMetadata(e *Engine, req *kmsg.MetadataRequest) (requestPlan, error) {
 	const firstVersionWithAutoCreateFlag = 4
 	out := *req
-	out.AllowAutoTopicCreation = false
 	out.Version = max(req.Version, firstVersionWithAutoCreateFlag)
 	if req.Version == 0 && len(req.Topics) == 0 { // all topics, for which later versions need a null list
 		out.Topics = nil
