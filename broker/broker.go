@@ -161,6 +161,9 @@ func (b *Broker) open() error {
 	if openErr := errors.Join(err, kernelErr); openErr != nil {
 		return openErr
 	}
+	if b.isProxy() {
+		b.warnOfKafkaConfigs()
+	}
 	return b.openListeners(ctx, clusterID)
 }
 
@@ -227,6 +230,9 @@ func (b *Broker) openMetadata(ctx context.Context, clusterID string) error {
 		NodeID: b.cfg.NodeID, ClusterID: clusterID, Log: b.log, Panics: b.panics, Supported: b.cfg.supportedLevels(),
 		Bootstrap:     api.Bootstrap(level, minInSyncReplicas),
 		QuotasChanged: b.applyQuotas, Changed: b.imageChanged,
+	}
+	if b.isProxy() { // the other features and min.insync.replicas are Kafka's
+		options.Bootstrap = []metadata.Record{metadata.SetFeature{Name: feature.MetadataVersion, Level: level}}
 	}
 	if b.cfg.Metadata == nil {
 		options.Dir = b.dir.subdir("metadata")
@@ -302,10 +308,11 @@ func (b *Broker) openListeners(ctx context.Context, clusterID string) error {
 		Replication: b.cfg.DefaultReplicationFactor,
 		OwnAPIs:     b.cfg.APIsEnabled, Keys: keys,
 		Properties: api.Properties{
-			Static:      b.cfg.Properties,
-			InterBroker: b.cfg.InterBrokerListener,
-			Fixed:       isBrokerlabOnlyProperty,
-			Prepare:     b.prepareReconfiguration,
+			Static:         b.cfg.Properties,
+			InterBroker:    b.cfg.InterBrokerListener,
+			Fixed:          isBrokerlabOnlyProperty,
+			AppliedByProxy: b.cfg.isAppliedByProxy,
+			Prepare:        b.prepareReconfiguration,
 		},
 	}
 	if b.cfg.Authorizer != "" {

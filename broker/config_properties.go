@@ -3,9 +3,9 @@ package broker
 import (
 	"errors"
 	"reflect"
-	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
@@ -274,12 +274,21 @@ func listProperties(t reflect.Type) []property {
 // lookupProperty looks for the named property among the fields of [properties] and [listenerProperties]. The ok result
 // reports whether the property was found, and perListener whether the property can be set per listener.
 func lookupProperty(name string) (perListener, ok bool) {
-	hasName := func(p property) bool { return p.name == name }
-	if slices.ContainsFunc(listProperties(reflect.TypeFor[listenerProperties]()), hasName) {
-		return true, true
-	}
-	return false, slices.ContainsFunc(listProperties(reflect.TypeFor[properties]()), hasName)
+	perListener, ok = perListenerByProperty()[name]
+	return perListener, ok
 }
+
+//nolint:gochecknoglobals // the table is built once and never modified
+var perListenerByProperty = sync.OnceValue(func() map[string]bool {
+	table := map[string]bool{}
+	for _, p := range listProperties(reflect.TypeFor[properties]()) {
+		table[p.name] = false
+	}
+	for _, p := range listProperties(reflect.TypeFor[listenerProperties]()) {
+		table[p.name] = true
+	}
+	return table
+})
 
 // decode fills target, a pointer to [properties] or [listenerProperties], from the settings in a scope. A property that
 // is not set gets its default. An invalid value is recorded as a problem. If Kafka's rules reject the value, the field

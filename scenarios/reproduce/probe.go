@@ -351,7 +351,7 @@ func clusterProbe(op acl.Operation, brokerID int32) *probe {
 	case acl.DescribeConfigs:
 		return describeConfigsProbe(kmsg.ConfigResourceTypeBroker, brokerResourceName)
 	case acl.AlterConfigs:
-		return alterConfigsProbe(kmsg.ConfigResourceTypeBroker, brokerResourceName, "log.cleaner.threads")
+		return alterConfigsProbe(kmsg.ConfigResourceTypeBroker, brokerResourceName, "max.connections")
 	case acl.IdempotentWrite:
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.ProducerID, req.ProducerEpoch = -1, -1 // a new producer

@@ -13,7 +13,8 @@ import (
 //
 // Versions: 1-4.
 // Needs: DESCRIBE_CONFIGS on CLUSTER (brokers, loggers, client metrics), on each TOPIC, on each GROUP.
-// Differs from Kafka: there are no broker loggers to describe.
+// Differs from Kafka: there are no broker loggers to describe. A proxy omits the broker configs that only Kafka can
+// apply.
 func describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	resp.Resources = make([]kmsg.DescribeConfigsResponseResource, len(req.Resources))
@@ -140,6 +141,9 @@ func (c *call) describeLocalResource(
 			}
 		}
 		out.Configs = c.server.brokerConfigs().describe(resource, req.IncludeSynonyms, req.IncludeDocumentation)
+		out.Configs = slices.DeleteFunc(out.Configs, func(config kmsg.DescribeConfigsResponseResourceConfig) bool {
+			return c.server.isLeftToKafka(config.Name)
+		})
 	case kmsg.ConfigResourceTypeClientMetrics:
 		c.server.describeSubscription(&out, resource, req.IncludeSynonyms, req.IncludeDocumentation)
 	case kmsg.ConfigResourceTypeBrokerLogger:

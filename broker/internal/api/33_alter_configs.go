@@ -10,7 +10,8 @@ import (
 // Versions: 0-2.
 // Needs: ALTER_CONFIGS on CLUSTER (brokers), on each TOPIC, on each GROUP.
 // Differs from Kafka: listener settings (SASL mechanisms, users, client authentication, session lifetimes) apply
-// immediately, where Kafka needs a restart. Values that cannot be applied are therefore refused.
+// immediately, where Kafka needs a restart. Values that cannot be applied are therefore refused. A proxy refuses the
+// broker configs that only Kafka can apply.
 func alterConfigs(c *call, req *kmsg.AlterConfigsRequest) {
 	alter := alterRequest{call: c, validateOnly: req.ValidateOnly, replace: true}
 	for i := range req.Resources {

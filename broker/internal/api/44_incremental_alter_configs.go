@@ -13,7 +13,8 @@ import (
 // Needs: ALTER_CONFIGS on CLUSTER (brokers, loggers, client metrics), on each TOPIC, on each GROUP.
 // Differs from Kafka: listener settings (SASL mechanisms, users, client authentication, session lifetimes) apply
 // immediately, where Kafka needs a restart. Values that cannot be applied are therefore refused. There are no broker
-// loggers to alter. Client metrics subscriptions are stored, but clients are never asked for metrics.
+// loggers to alter. Client metrics subscriptions are stored, but clients are never asked for metrics. A proxy refuses
+// the broker configs that only Kafka can apply.
 func incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConfigsRequest) {
 	alter := alterRequest{call: c, validateOnly: req.ValidateOnly}
 	for i := range req.Resources {

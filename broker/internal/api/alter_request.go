@@ -283,7 +283,8 @@ func (c *call) logAltered(r *resourceChange) {
 	var names, ineffective []string
 	for _, config := range r.configs {
 		names = append(names, config.name)
-		if !c.server.configHasEffect(config.name) {
+		isDeleted := config.op == kmsg.IncrementalAlterConfigOpDelete
+		if !isDeleted && !configHasEffect(config.name) {
 			ineffective = append(ineffective, config.name)
 		}
 	}
@@ -296,7 +297,7 @@ func (c *call) logAltered(r *resourceChange) {
 }
 
 // configHasEffect reports whether brokerlab applies a dynamic config, rather than only storing it.
-func (s *Server) configHasEffect(name string) bool {
+func configHasEffect(name string) bool {
 	definition, ok := kafkaconfig.Resolve(name)
 	switch {
 	case !ok:
@@ -305,7 +306,7 @@ func (s *Server) configHasEffect(name string) bool {
 		return true
 	case slices.Contains(engine.SupportedConfigNames(), definition.Name) && definition.Listener == "" &&
 		definition.Name != "log.cleaner.backoff.ms":
-		return !s.opts.Engine.IsKafka()
+		return true
 	}
 	switch definition.Name {
 	case dynamicconfig.MaxConnections, dynamicconfig.ConnectionRate, dynamicconfig.MaxPerIP,
@@ -340,6 +341,9 @@ func (a *alterRequest) attemptBrokerChange(r *resourceChange, write func([]metad
 	s.applyLatestConfigs()
 	a.call.applyingConfigs = false
 	current := s.brokerConfigs()
+	if err := s.validateForProxy(r, current); err != nil {
+		return err
+	}
 	records, next, err := current.planChange(r, a.replace, s.opts.Properties.Fixed)
 	if err != nil {
 		return err
@@ -389,7 +393,7 @@ func (s *Server) validateForSharedEngine(current, next *brokerConfigs) error {
 // checks. While eligible leader replicas (ELR) are enabled, the config cannot be altered for one broker, even to the
 // same value, and its cluster-wide value cannot be removed.
 func (s *Server) validateMinISRChange(r *resourceChange, records []metadata.Record) error {
-	if s.opts.Metadata.Image().Feature(eligibleLeaderReplicas) < 1 {
+	if s.isLeftToKafka(minInsyncReplicas) || s.opts.Metadata.Image().Feature(eligibleLeaderReplicas) < 1 {
 		return nil
 	}
 	namesMinISR := slices.ContainsFunc(r.configs, func(c configChange) bool { return c.name == minInsyncReplicas })

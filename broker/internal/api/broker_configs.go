@@ -26,6 +26,8 @@ type Properties struct {
 	InterBroker string
 	// Fixed reports whether a config is read-only. It is called only for names that Kafka does not define.
 	Fixed func(name string) bool
+	// AppliedByProxy reports whether a proxy applies a config itself. It is called only if the engine is Apache Kafka.
+	AppliedByProxy func(name string) bool
 	// Prepare makes the checks that need the broker's other components, and acquires the resources for a change: it
 	// binds the ports of new listeners and loads key stores. If it is nil, changes are not applied to those components.
 	Prepare func(Alteration) (Prepared, error)
@@ -206,7 +208,7 @@ func (s *Server) Config(listener, name string) string {
 // to the engine and to the broker's other components.
 func (s *Server) prepare(current, next *brokerConfigs, namedConfigs map[string]bool) (Prepared, error) {
 	change := dynamicconfig.Change{
-		Now: current.allValues(), Next: next.allValues(), InterBroker: s.opts.Properties.InterBroker,
+		Now: s.ownValues(current), Next: s.ownValues(next), InterBroker: s.opts.Properties.InterBroker,
 	}
 	if err := change.Check(); err != nil {
 		return Prepared{}, invalidRequest("%s", err)

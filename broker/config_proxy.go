@@ -1,0 +1,53 @@
+package broker
+
+import (
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/configpush"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+)
+
+// isProxy reports whether the broker's engine is Apache Kafka. A remote engine must be connected already.
+func (b *Broker) isProxy() bool { return b.cfg.Engine != nil && b.engine.IsKafka() }
+
+// isAppliedByProxy reports whether a broker in front of Apache Kafka applies a config itself. All other configs are
+// Kafka's, including unknown ones, which may belong to a plugin or to a later version.
+func (c *Config) isAppliedByProxy(key string) bool {
+	_, unprefixed, _ := kafkaconfig.SplitListener(key)
+	name, _ := splitMechanism(unprefixed)
+	switch name {
+	case "num.partitions", "default.replication.factor", "log.flush.interval.messages":
+		return false // the broker reads these only for brokerlab's engine
+	case "auto.create.topics.enable":
+		return !c.AutoCreateTopics // a proxy can forbid creation, but only Kafka can allow it
+	}
+	_, readByBroker := lookupProperty(name)
+	readByPolicy := slices.Contains(configpush.DeclaredKeys(), key)
+	readByProvider := strings.HasPrefix(key, "config.providers")
+	return readByBroker || readByPolicy || readByProvider || isRemoteClientKey(key)
+}
+
+// warnOfKafkaConfigs warns of a proxy's static and stored configs that only Kafka can apply.
+func (b *Broker) warnOfKafkaConfigs() {
+	warn := func(configs map[string]string, remedy string) {
+		names := slices.DeleteFunc(slices.Sorted(maps.Keys(configs)), b.cfg.isAppliedByProxy)
+		if len(names) > 0 {
+			b.log.Warn("these configs have no effect on a proxy broker: check their values on Kafka, and "+remedy,
+				slog.Any("configs", names))
+		}
+	}
+	static := maps.Clone(b.cfg.Properties)
+	for _, key := range b.cfg.Ignored {
+		delete(static, key) // these were logged already
+	}
+	warn(static, "remove them from the proxy's properties")
+
+	const deleteCommand = "delete them on the proxy with brokerlab configs --alter --delete-config NAMES --entity-type brokers"
+	stored := b.storedConfigs()
+	warn(stored.ClusterWide, deleteCommand+" --entity-default")
+	warn(stored.PerBroker, fmt.Sprintf("%s --entity-name %d", deleteCommand, b.cfg.NodeID))
+}
