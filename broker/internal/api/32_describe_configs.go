@@ -39,6 +39,11 @@ func describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) {
 			out.ErrorMessage = new(authorizationMessage(kind))
 			continue
 		}
+		if c.server.isForwardedUnchecked(resource.ResourceType) {
+			engineReq.Resources = append(engineReq.Resources, *resource)
+			indexes = append(indexes, i)
+			continue
+		}
 		switch resource.ResourceType {
 		case kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeGroupConfig:
 			if c.server.isHiddenResource(resource.ResourceType, resource.ResourceName) {

@@ -18,6 +18,9 @@ func listConfigResources() forwardHooks[*kmsg.ListConfigResourcesRequest, *kmsg.
 	return forwardHooks[*kmsg.ListConfigResourcesRequest, *kmsg.ListConfigResourcesResponse]{
 		permissions: []permission{clusterPermission(acl.DescribeConfigs)},
 		after: func(c *call, req *kmsg.ListConfigResourcesRequest, resp *kmsg.ListConfigResourcesResponse) {
+			if c.server.isForwardedUnchecked(kmsg.ConfigResourceTypeClientMetrics) {
+				return
+			}
 			// The broker stores client metrics subscriptions, so it adds them unless the request excludes their type.
 			const kind = int8(metadata.ResourceClientMetrics)
 			filtersByType := req.Version > 0 && len(req.ResourceTypes) > 0

@@ -128,13 +128,17 @@ func (a *alterRequest) alterLocalResources() []int {
 			}
 			continue
 		}
+		if a.call.server.isForwardedUnchecked(r.kind) {
+			forwarded = append(forwarded, i)
+			continue
+		}
 		switch r.kind {
 		case kmsg.ConfigResourceTypeGroupConfig:
 			if errMsg := a.call.server.brokerConfigs().validateGroupConfigs(r.configs); errMsg != "" && r.name != "" {
 				r.setError(kerr.InvalidConfig, "%s", errMsg)
 				continue
 			}
-			if a.replace && !a.call.server.opts.Engine.IsKafka() {
+			if a.replace {
 				a.call.replaceGroupConfigs(r, a.validateOnly)
 				continue
 			}

@@ -18,6 +18,13 @@ func (s *Server) isLeftToKafka(name string) bool {
 	return s.opts.Engine.IsKafka() && !s.opts.Properties.AppliedByProxy(name)
 }
 
+// isForwardedUnchecked reports whether this broker is a proxy that leaves all configs of a resource type to Kafka,
+// including their validation. Topics are not such a type, because some are hidden.
+func (s *Server) isForwardedUnchecked(kind kmsg.ConfigResourceType) bool {
+	isKafkaResource := kind == kmsg.ConfigResourceTypeGroupConfig || kind == kmsg.ConfigResourceTypeClientMetrics
+	return isKafkaResource && s.opts.Engine.IsKafka()
+}
+
 // ownValues returns the configs that are set and are not left to Kafka.
 func (s *Server) ownValues(configs *brokerConfigs) dynamicconfig.Values {
 	values := configs.allValues()
