@@ -86,7 +86,7 @@ func (s *Server) addFeatures(version int16, resp *kmsg.ApiVersionsResponse) {
 		return
 	}
 	for _, f := range s.supportedFeatures() {
-		if version < 4 && f.Min == 0 {
+		if s.isKafkaFeature(f.Name) {
 			continue
 		}
 		supported := kmsg.NewApiVersionsResponseSupportedFeature()
@@ -96,9 +96,19 @@ func (s *Server) addFeatures(version int16, resp *kmsg.ApiVersionsResponse) {
 	image := s.opts.Metadata.Image()
 	resp.FinalizedFeaturesEpoch = image.FeatureEpoch()
 	for name, level := range sortedFeatures(image) {
+		if s.isKafkaFeature(name) {
+			continue
+		}
 		finalized := kmsg.NewApiVersionsResponseFinalizedFeature()
 		finalized.Name, finalized.MinVersionLevel, finalized.MaxVersionLevel = name, level, level
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, finalized)
+	}
+	if s.opts.Engine.IsKafka() {
+		s.addKafkaFeatures(resp)
+	}
+	if version < 4 {
+		startsAtZero := func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.MinVersion == 0 }
+		resp.SupportedFeatures = slices.DeleteFunc(resp.SupportedFeatures, startsAtZero)
 	}
 }
 

@@ -28,7 +28,8 @@ const (
 // Needs: ALTER on CLUSTER.
 // Differs from Kafka: only metadata.version has an effect. Other features are stored and reported, but do not change
 // the engine. Only live brokers must support the new level, where Kafka also checks fenced ones. A returning broker
-// that does not support it is rejected.
+// that does not support it is rejected. A proxy reports Kafka's levels of the other features, and refuses to update
+// them.
 func updateFeatures(
 	ctx context.Context, c *call, req *kmsg.UpdateFeaturesRequest,
 ) (*kmsg.UpdateFeaturesResponse, error) {
@@ -141,6 +142,9 @@ func checkBrokerSupport(image *metadata.Image, name string, level int16) string 
 func (s *Server) validateFeatureUpdate(image *metadata.Image, name string, level int16, upgradeType int8) error {
 	refuse := func(format string, args ...any) error {
 		return &featureError{feature: name, level: level, reason: fmt.Sprintf(format, args...)}
+	}
+	if s.isKafkaFeature(name) {
+		return refuse("A brokerlab proxy has only its own metadata.version. Update this feature directly on Kafka.")
 	}
 	current := image.Feature(name)
 	supported := s.supportedFeatures()

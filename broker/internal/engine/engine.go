@@ -83,6 +83,7 @@ type Engine struct {
 	rebalances     rebalanceHeartbeats
 	rules          map[int16]apiRule
 	versions       atomic.Pointer[map[int16]VersionRange]
+	remoteVersions atomic.Pointer[kmsg.ApiVersionsResponse] // see [Engine.RemoteAPIVersions]
 
 	exclusiveMu sync.Mutex // held while a request with an exclusive [apiRule] runs
 

@@ -47,12 +47,17 @@ func openRemote(ctx context.Context, o *Options) (*Engine, error) {
 // If they differ from the versions recorded before, it calls onChange on a new goroutine, unless onChange is nil or
 // this is the first call.
 func (e *Engine) updateVersions(versions *kmsg.ApiVersionsResponse, onChange func()) {
+	e.remoteVersions.Store(versions)
 	current := e.supportedVersions(versions)
 	previous := *e.versions.Swap(&current)
 	if onChange != nil && len(previous) > 0 && !maps.Equal(previous, current) {
 		go onChange()
 	}
 }
+
+// RemoteAPIVersions returns the upstream node's latest ApiVersions response, or nil for an embedded engine. The caller
+// must not modify it.
+func (e *Engine) RemoteAPIVersions() *kmsg.ApiVersionsResponse { return e.remoteVersions.Load() }
 
 // IsRemote reports whether the backend is an upstream cluster. Responses then name all of its nodes, not only NodeID.
 func (e *Engine) IsRemote() bool { return e.remote != nil }

@@ -484,8 +484,8 @@ func (cl *Cluster) markAvailable(
 	}
 }
 
-// refreshLoop refreshes the topics and nodes periodically and on request. It returns an error when the node is
-// unreachable or has moved, or when the Cluster is closed.
+// refreshLoop refreshes the topics, nodes and features periodically and on request. It returns an error when the node
+// is unreachable or has moved, or when the Cluster is closed.
 func (cl *Cluster) refreshLoop(c *wireConn) error {
 	interval := refreshInterval
 	for {
@@ -507,7 +507,24 @@ func (cl *Cluster) refreshLoop(c *wireConn) error {
 		if err := cl.updateNodes(metadata); err != nil {
 			return err
 		}
+		if err := cl.refreshFeatures(c); err != nil {
+			return err
+		}
 	}
+}
+
+// refreshFeatures passes a new ApiVersions response to the observer if the cluster is Apache Kafka, whose feature
+// levels change without a restart.
+func (cl *Cluster) refreshFeatures(c *wireConn) error {
+	if !cl.IsKafka() {
+		return nil
+	}
+	versions, err := cl.requestAPIVersions(c)
+	if err != nil {
+		return err
+	}
+	cl.onVersions(versions)
+	return nil
 }
 
 // updateTopics passes the topics of a Metadata response to the observer, and caches them.
