@@ -238,6 +238,7 @@ func (b *Broker) openMetadata(ctx context.Context, clusterID string) error {
 		options.Dir = b.dir.subdir("metadata")
 	} else {
 		options.Remote = b.cfg.remoteMetadataLog()
+		options.Remote.IsKafka = b.hasMetadataLogInKafka()
 	}
 	if b.meta, err = metadata.Open(ctx, options); err != nil {
 		return fmt.Errorf("open metadata: %w", err)

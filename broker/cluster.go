@@ -61,14 +61,16 @@ func (b *Broker) connectRemoteEngine(ctx context.Context) (clusterID string, err
 			id, engineServersKey, b.cfg.Engine.Servers, clusterID)
 	}
 	session := cmp.Or(b.cfg.Session, defaultSession)
-	metadataLogInKafka := b.engine.IsKafka() && b.cfg.Metadata == b.cfg.Engine
-	if metadataLogInKafka && session <= defaultSession {
+	if b.hasMetadataLogInKafka() && session <= defaultSession {
 		b.log.WarnContext(ctx, "broker.session.timeout.ms is too short for a leader election of the metadata topic: this broker may be fenced "+
 			"briefly when a Kafka broker fails; use 30000",
 			slog.Int64(sessionKey, session.Milliseconds()))
 	}
 	return clusterID, nil
 }
+
+// hasMetadataLogInKafka reports whether the broker is a proxy whose Kafka cluster also stores the metadata log.
+func (b *Broker) hasMetadataLogInKafka() bool { return b.isProxy() && b.cfg.Metadata == b.cfg.Engine }
 
 // engineChanged is called when the remote engine's API versions change. It updates the versions that the broker
 // advertises. It does nothing before the API server is created.

@@ -22,6 +22,8 @@ import (
 // cluster is unreachable. It is safe for concurrent use.
 type kafkaClient struct {
 	client *kgo.Client
+	// onResponse, if not nil, is called with each response of a topic's leader. It is set before the first request.
+	onResponse func(kmsg.Response)
 
 	mu        sync.Mutex // guards the fields below
 	clusterID string     // from the first Metadata response; responses of any other cluster are rejected
@@ -31,8 +33,9 @@ type kafkaClient struct {
 // partitionLeader holds the leader of a topic's only partition, and the topic's ID. node is -1 if the leader must be
 // looked up again.
 type partitionLeader struct {
-	node    int32
-	topicID [16]byte
+	node     int32
+	topicID  [16]byte
+	replicas int // the partition's replication factor
 }
 
 // Request timeouts.
@@ -103,7 +106,7 @@ func (k *kafkaClient) findLeader(ctx context.Context, topic string) (partitionLe
 		return partitionLeader{}, fmt.Errorf("find leader of topic %s: %w",
 			topic, errors.Join(kerr.ErrorForCode(p.ErrorCode), kerr.LeaderNotAvailable))
 	}
-	found := partitionLeader{node: p.Leader, topicID: topicMetadata.TopicID}
+	found := partitionLeader{node: p.Leader, topicID: topicMetadata.TopicID, replicas: len(p.Replicas)}
 	k.mu.Lock()
 	k.leaders[topic] = found
 	k.mu.Unlock()
@@ -207,8 +210,12 @@ func (k *kafkaClient) sendToLeader(
 	resp, err := k.client.Broker(int(leader.node)).Request(ctx, req)
 	if err != nil {
 		k.invalidateLeader(topic)
+		return nil, err
 	}
-	return resp, err
+	if k.onResponse != nil {
+		k.onResponse(resp)
+	}
+	return resp, nil
 }
 
 // produce appends values to a topic in one batch. Once they are durable, it returns the offset of the first one. After

@@ -83,6 +83,8 @@ func (s *Store) Join(ctx context.Context, b Broker, o JoinOptions) error {
 	if err != nil {
 		return fmt.Errorf("join cluster: %w", err)
 	}
+	throttling := &throttleWarning{log: s.logger}
+	client.onResponse = throttling.observe
 	m := &member{
 		store: s, kafka: client, topic: s.log.heartbeatTopic(), JoinOptions: o,
 		id: b.ID, incarnation: b.Incarnation,

@@ -26,6 +26,8 @@ type Remote struct {
 	Topic string
 	// Client holds the options for connecting, such as TLS, SASL or a dialer.
 	Client []kgo.Opt
+	// IsKafka is set if the cluster is known to be Apache Kafka. A topic with one replica then causes a warning.
+	IsKafka bool
 }
 
 func (r *Remote) connect() (*kafkaClient, error) {
@@ -105,6 +107,7 @@ func heartbeatTopicConfigs() map[string]string {
 // ensureTopics creates the missing topics, with one replica per broker up to three, and finds their leaders. Other
 // brokers may do the same concurrently.
 func (l *topicLog) ensureTopics(ctx context.Context, log *slog.Logger) error {
+	var unreplicated []string
 	for _, t := range []struct {
 		name    string
 		configs map[string]string
@@ -117,9 +120,17 @@ func (l *topicLog) ensureTopics(ctx context.Context, log *slog.Logger) error {
 		if err != nil {
 			return err
 		}
-		if _, err := l.kafka.findLeader(ctx, t.name); err != nil {
+		leader, err := l.kafka.findLeader(ctx, t.name)
+		if err != nil {
 			return err
 		}
+		if leader.replicas == 1 {
+			unreplicated = append(unreplicated, t.name)
+		}
+	}
+	if l.remote.IsKafka && len(unreplicated) > 0 {
+		log.Warn("metadata topics have one replica, so all proxy brokers depend on one Kafka broker: "+
+			"if Kafka has more, add replicas there with kafka-reassign-partitions.sh", slog.Any("topics", unreplicated))
 	}
 	return nil
 }
