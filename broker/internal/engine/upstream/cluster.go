@@ -155,7 +155,7 @@ var _ link.Backend = (*Cluster)(nil)
 
 // Observer receives the upstream cluster's API versions and topics. Each time the watcher has connected to the node,
 // both callbacks run before requests are accepted. Topics also runs after each refresh, and with other nodes' metadata
-// during an outage.
+// during an outage. For Apache Kafka, Versions runs after each refresh too.
 type Observer struct {
 	Versions func(*kmsg.ApiVersionsResponse)
 	Topics   func(*kmsg.MetadataResponse)
