@@ -14,6 +14,7 @@ import (
 	"net"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -239,32 +240,31 @@ func (c *conn) receive(req kmsg.Request, timeout time.Duration) (kmsg.Response, 
 	if err := resp.ReadFrom(b); err != nil {
 		return nil, fmt.Sprintf("an answer that cannot be read: %v: %x", err, b[:min(len(b), 64)])
 	}
-	if timedOut(reflect.ValueOf(resp)) {
+	if slices.Contains(responseErrors(reflect.ValueOf(resp)), error(kerr.RequestTimedOut)) {
 		c.broker.timeouts.Add(1)
 	}
 	return resp, ""
 }
 
-// timedOut reports whether a response has the error REQUEST_TIMED_OUT at any depth.
-func timedOut(v reflect.Value) bool {
+// responseErrors returns the errors of a response, at all depths.
+func responseErrors(v reflect.Value) (errs []error) {
 	switch v.Kind() {
 	case reflect.Pointer:
-		return !v.IsNil() && timedOut(v.Elem())
+		return responseErrors(v.Elem())
 	case reflect.Slice:
 		for i := 0; i < v.Len() && v.Type().Elem().Kind() == reflect.Struct; i++ {
-			if timedOut(v.Index(i)) {
-				return true
-			}
+			errs = append(errs, responseErrors(v.Index(i))...)
 		}
 	case reflect.Struct:
 		for field, value := range v.Fields() {
-			if field.Name == "ErrorCode" && value.CanInt() && value.Int() == int64(kerr.RequestTimedOut.Code) || timedOut(value) {
-				return true
+			if field.Name == "ErrorCode" && value.CanInt() && value.Int() != 0 {
+				errs = append(errs, kerr.ErrorForCode(int16(value.Int())))
 			}
+			errs = append(errs, responseErrors(value)...)
 		}
 	default:
 	}
-	return false
+	return errs
 }
 
 // exchange sends req and reads its response. The second result is "" on success, and otherwise describes the failure.

@@ -40,16 +40,22 @@ func startKafkaBehindProxy(t *testing.T) (kafka, proxy *brokerProcess) {
 	if err := kafka.start([]string{fmt.Sprint("listener.name.sasl_ssl.connections.max.reauth.ms=", saslSessionLifetime.Milliseconds())}); err != nil {
 		t.Fatal(err)
 	}
-	proxy = newBrokerProcess("ours", t.TempDir())
+	return kafka, startForTest(t, "ours", proxyProperties(kafka, kafka.pki.CA, "root"))
+}
+
+// startForTest starts a broker that runs until the test ends. See [newBrokerProcess] for the name.
+func startForTest(t *testing.T, name string, properties []string) *brokerProcess {
+	t.Helper()
+	p := newBrokerProcess(name, t.TempDir())
 	t.Cleanup(func() {
-		if err := proxy.stop(); err != nil {
+		if err := p.stop(); err != nil {
 			t.Error(err)
 		}
 	})
-	if err := proxy.start(proxyProperties(kafka, kafka.pki.CA, "root")); err != nil {
+	if err := p.start(properties); err != nil {
 		t.Fatal(err)
 	}
-	return kafka, proxy
+	return p
 }
 
 // This test compares nothing. It runs a brokerlab broker as a proxy in front of a Kafka that is secured as in
