@@ -2,6 +2,7 @@ package fidelity
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -57,7 +58,7 @@ func (p *brokerProcess) readFeatures(t *testing.T) kafkaState {
 	t.Helper()
 	state := kafkaState{}
 	for _, f := range p.readAPIVersions(t).FinalizedFeatures {
-		state["feature "+f.Name] = fmt.Sprint(f.MaxVersionLevel)
+		state["feature "+f.Name] = strconv.Itoa(int(f.MaxVersionLevel))
 	}
 	return state
 }
@@ -77,7 +78,7 @@ func (p *brokerProcess) readTopics(t *testing.T, state kafkaState) {
 		p.mu.Lock()
 		p.topics[topic.TopicID] = name
 		p.mu.Unlock()
-		state["partitions of "+name] = fmt.Sprint(len(topic.Partitions))
+		state["partitions of "+name] = strconv.Itoa(len(topic.Partitions))
 		if topic.IsInternal {
 			continue // its records have IDs and times
 		}
@@ -117,7 +118,7 @@ func (p *brokerProcess) readGroups(t *testing.T, state kafkaState) {
 	for _, group := range p.requestWhenReady(t, &kmsg.ListGroupsRequest{Version: 5}).(*kmsg.ListGroupsResponse).Groups {
 		state["group "+group.Group] = group.GroupType + ", " + group.GroupState
 		addOffset := func(topic string, partition int32, offset int64) {
-			state[fmt.Sprintf("offset of %s in %s-%d", group.Group, topic, partition)] = fmt.Sprint(offset)
+			state[fmt.Sprintf("offset of %s in %s-%d", group.Group, topic, partition)] = strconv.FormatInt(offset, 10)
 		}
 		if group.GroupType == "share" {
 			req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group.Group}}}
@@ -126,7 +127,7 @@ func (p *brokerProcess) readGroups(t *testing.T, state kafkaState) {
 				for _, partition := range topic.Partitions {
 					addOffset(topic.Topic, partition.Partition, partition.StartOffset)
 					// An acknowledgement shows in the lag before Kafka stores the new start offset.
-					state[fmt.Sprintf("lag of %s in %s-%d", group.Group, topic.Topic, partition.Partition)] = fmt.Sprint(partition.Lag)
+					state[fmt.Sprintf("lag of %s in %s-%d", group.Group, topic.Topic, partition.Partition)] = strconv.FormatInt(partition.Lag, 10)
 				}
 			}
 			continue

@@ -3,6 +3,7 @@ package fidelity
 import (
 	"fmt"
 	"maps"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -125,7 +126,7 @@ func configSteps() []proxyStep {
 	)
 	var steps []proxyStep
 	for i, api := range []string{"AlterConfigs", "IncrementalAlterConfigs"} {
-		value := fmt.Sprint(700_000 + i)
+		value := strconv.Itoa(700_000 + i)
 		steps = append(steps, []proxyStep{
 			{api, "of a topic", changesBoth, setConfigBody(topic, "one", "max.message.bytes", value)},
 			{api, "of a group within Kafka's bounds", changesBoth, setConfigBody(group, "configured", session, value)},
