@@ -36,17 +36,17 @@ func (b *Broker) warnOfKafkaConfigs() {
 	warn := func(configs map[string]string, remedy string) {
 		names := slices.DeleteFunc(slices.Sorted(maps.Keys(configs)), b.cfg.isAppliedByProxy)
 		if len(names) > 0 {
-			b.log.Warn("these configs have no effect on a proxy broker: check their values on Kafka, and "+remedy,
-				slog.Any("configs", names))
+			b.log.Warn("these configs have no effect on a proxy broker: check their values on Kafka, and remove them here",
+				slog.Any("configs", names), slog.String("remedy", remedy))
 		}
 	}
 	static := maps.Clone(b.cfg.Properties)
 	for _, key := range b.cfg.Ignored {
 		delete(static, key) // these were logged already
 	}
-	warn(static, "remove them from the proxy's properties")
+	warn(static, "edit the proxy's properties")
 
-	const deleteCommand = "delete them on the proxy with brokerlab configs --alter --delete-config NAMES --entity-type brokers"
+	const deleteCommand = "brokerlab configs --bootstrap-server PROXY --alter --delete-config NAMES --entity-type brokers"
 	stored := b.storedConfigs()
 	warn(stored.ClusterWide, deleteCommand+" --entity-default")
 	warn(stored.PerBroker, fmt.Sprintf("%s --entity-name %d", deleteCommand, b.cfg.NodeID))

@@ -28,41 +28,19 @@ func describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) {
 	var indexes []int // positions in resp of the resources that the engine describes
 	for i := range req.Resources {
 		resource := &req.Resources[i]
-		// Authorize first, so that the response does not reveal whether the resource exists.
 		kind, name := aclResourceForConfigs(resource.ResourceType, resource.ResourceName)
-		if !c.isAuthorized(acl.DescribeConfigs, kind, name) {
-			out := &resp.Resources[i]
-			*out = kmsg.NewDescribeConfigsResponseResource()
-			out.ResourceType = resource.ResourceType
-			out.ResourceName = resource.ResourceName
-			out.ErrorCode = authorizationError(kind).Code
-			out.ErrorMessage = new(authorizationMessage(kind))
-			continue
-		}
-		if c.server.isForwardedUnchecked(resource.ResourceType) {
-			engineReq.Resources = append(engineReq.Resources, *resource)
-			indexes = append(indexes, i)
-			continue
-		}
-		switch resource.ResourceType {
-		case kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeGroupConfig:
-			if c.server.isHiddenResource(resource.ResourceType, resource.ResourceName) {
-				out := &resp.Resources[i]
-				*out = kmsg.NewDescribeConfigsResponseResource()
-				out.ResourceType = resource.ResourceType
-				out.ResourceName = resource.ResourceName
-				out.ErrorCode = kerr.UnknownTopicOrPartition.Code
-				out.ErrorMessage = new(kerr.UnknownTopicOrPartition.Description)
-				continue
-			}
-			if resource.ResourceType == kmsg.ConfigResourceTypeGroupConfig && resource.ResourceName == "" {
-				out := &resp.Resources[i]
-				*out = kmsg.NewDescribeConfigsResponseResource()
-				out.ResourceType = resource.ResourceType
-				out.ErrorCode = kerr.InvalidRequest.Code
-				out.ErrorMessage = new("Group name must not be empty")
-				continue
-			}
+		isTopic := resource.ResourceType == kmsg.ConfigResourceTypeTopic
+		isGroup := resource.ResourceType == kmsg.ConfigResourceTypeGroupConfig
+		switch {
+		// Authorize first, so that the response does not reveal whether the resource exists.
+		case !c.isAuthorized(acl.DescribeConfigs, kind, name):
+			resp.Resources[i] = refusedDescription(resource, authorizationError(kind), authorizationMessage(kind))
+		case c.server.isHiddenResource(resource.ResourceType, resource.ResourceName):
+			unknown := kerr.UnknownTopicOrPartition
+			resp.Resources[i] = refusedDescription(resource, unknown, unknown.Description)
+		case isGroup && resource.ResourceName == "":
+			resp.Resources[i] = refusedDescription(resource, kerr.InvalidRequest, "Group name must not be empty")
+		case isTopic, isGroup, c.server.isForwardedUnchecked(resource.ResourceType):
 			engineReq.Resources = append(engineReq.Resources, *resource)
 			indexes = append(indexes, i)
 		default:
@@ -83,6 +61,16 @@ func describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) {
 		}
 		respondDescribeConfigs(c, resp)
 	})
+}
+
+// refusedDescription returns the result for a resource that is not described.
+func refusedDescription(
+	resource *kmsg.DescribeConfigsRequestResource, err *kerr.Error, message string,
+) kmsg.DescribeConfigsResponseResource {
+	return kmsg.DescribeConfigsResponseResource{
+		ResourceType: resource.ResourceType, ResourceName: resource.ResourceName,
+		ErrorCode: err.Code, ErrorMessage: &message,
+	}
 }
 
 // respondDescribeConfigs replaces null error messages with empty strings and sends resp.
@@ -134,8 +122,7 @@ func (c *call) describeLocalResource(
 	out := kmsg.NewDescribeConfigsResponseResource()
 	out.ResourceType, out.ResourceName = resource.ResourceType, resource.ResourceName
 	refuse := func(message string) kmsg.DescribeConfigsResponseResource {
-		out.ErrorCode, out.ErrorMessage = kerr.InvalidRequest.Code, &message
-		return out
+		return refusedDescription(resource, kerr.InvalidRequest, message)
 	}
 	switch resource.ResourceType {
 	case kmsg.ConfigResourceTypeBroker:

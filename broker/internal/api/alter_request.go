@@ -134,15 +134,7 @@ func (a *alterRequest) alterLocalResources() []int {
 		}
 		switch r.kind {
 		case kmsg.ConfigResourceTypeGroupConfig:
-			if errMsg := a.call.server.brokerConfigs().validateGroupConfigs(r.configs); errMsg != "" && r.name != "" {
-				r.setError(kerr.InvalidConfig, "%s", errMsg)
-				continue
-			}
-			if a.replace {
-				a.call.replaceGroupConfigs(r, a.validateOnly)
-				continue
-			}
-			forwarded = append(forwarded, i)
+			forwarded = a.forwardGroup(forwarded, i)
 		case kmsg.ConfigResourceTypeTopic:
 			forwarded = a.forwardTopic(forwarded, i)
 		case kmsg.ConfigResourceTypeClientMetrics:
@@ -155,6 +147,21 @@ func (a *alterRequest) alterLocalResources() []int {
 		}
 	}
 	return forwarded
+}
+
+// forwardGroup is like [alterRequest.forwardTopic], for a group in brokerlab's engine. A value outside the broker's
+// bounds gets an error instead, and a replacement of all configs is sent separately.
+func (a *alterRequest) forwardGroup(forwarded []int, index int) []int {
+	r := &a.resources[index]
+	if errMsg := a.call.server.brokerConfigs().validateGroupConfigs(r.configs); errMsg != "" && r.name != "" {
+		r.setError(kerr.InvalidConfig, "%s", errMsg)
+		return forwarded
+	}
+	if a.replace {
+		a.call.replaceGroupConfigs(r, a.validateOnly)
+		return forwarded
+	}
+	return append(forwarded, index)
 }
 
 // forwardTopic appends a topic's index to the list of resources to forward to the engine, and returns the list.
