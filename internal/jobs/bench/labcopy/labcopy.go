@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
@@ -43,7 +44,7 @@ func From(config *serverconfig.Config) *Broker {
 		isPlaceholder := strings.ContainsAny(value, "${")
 		hasLiteralValue := value != "" && !isPlaceholder
 		switch {
-		case applies && describesListeners(resolved.Name): // copied below, with their effective values
+		case applies && keyclass.Of(key) == keyclass.Listeners: // copied below, with their effective values
 		case applies && tunesOneBroker(&resolved.Config) && hasLiteralValue:
 			b.Configs[key] = value
 		case known || configName.MatchString(key):
@@ -84,28 +85,9 @@ func (b *Broker) copySecurity(l principal.Listener) {
 	}
 }
 
-func describesListeners(name string) bool {
-	return slices.Contains([]string{
-		"listeners", "listener.security.protocol.map", "ssl.client.auth", "sasl.enabled.mechanisms",
-	}, name)
-}
-
 // tunesOneBroker reports whether a config is a number, a switch or a choice that needs no other node and no plugin.
 func tunesOneBroker(c *kafkaconfig.Config) bool {
-	hasPrefix := func(prefix string) bool { return strings.HasPrefix(c.Name, prefix) }
-	hasSuffix := func(suffix string) bool { return strings.HasSuffix(c.Name, suffix) }
-	identifiesNode := slices.Contains([]string{"node.id", "broker.id", "process.roles"}, c.Name)
-	needsCluster := slices.ContainsFunc([]string{"controller.", "security.inter.broker."}, hasPrefix) ||
-		slices.ContainsFunc([]string{".replication.factor", ".min.isr", "min.insync.replicas"}, hasSuffix)
-	needsPlugin := slices.ContainsFunc([]string{"remote.", "sasl.kerberos.", "sasl.oauthbearer."}, hasPrefix)
-	limitsConnections := slices.ContainsFunc([]string{"max.connection", "max.ssl.connections"}, hasPrefix)
-	if identifiesNode || needsCluster || needsPlugin || limitsConnections {
-		return false
-	}
-	switch c.Type {
-	case kafkaconfig.Boolean, kafkaconfig.Short, kafkaconfig.Int, kafkaconfig.Long, kafkaconfig.Double:
-		return true
-	default:
-		return len(c.Choices) > 0 || c.Name == "ssl.enabled.protocols"
-	}
+	subjects := []keyclass.Subject{keyclass.Tuning, keyclass.LimitSettings, keyclass.Features, keyclass.Access}
+	hasFixedValues := !keyclass.IsFreeText(c) || c.Name == "ssl.enabled.protocols"
+	return hasFixedValues && slices.Contains(subjects, keyclass.Of(c.Name))
 }
