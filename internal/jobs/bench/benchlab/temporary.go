@@ -4,6 +4,7 @@ package benchlab
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -43,7 +44,13 @@ func (v *Variant) Up(ctx context.Context, i int, keyType string, progress func(l
 	if err != nil {
 		return nil, err
 	}
-	return &Temporary{Name: name, lab: lab}, nil
+	temporary := &Temporary{Name: name, lab: lab}
+	if v.needsSCRAM() {
+		if err := temporary.createSCRAMUsers(ctx); err != nil {
+			return nil, errors.Join(fmt.Errorf("create the lab's SCRAM users: %w", err), temporary.Down(ctx))
+		}
+	}
+	return temporary, nil
 }
 
 // Down removes the lab, even if ctx has ended.

@@ -47,6 +47,9 @@ func (v *Variant) buildTopology(name string) (*topology.Lab, error) {
 	}
 	const nodeName = "broker"
 	node := product.Node(config, v.Base.Listeners)
+	if v.needsSCRAM() {
+		addSetupListener(&node)
+	}
 	if product.IsKafka() && os.Getenv("KAFKA_HEAP_OPTS") == "" {
 		node.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": "-Xms1G -Xmx1G"} // the default of kafka-server-start.sh
 	}
