@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -21,6 +22,7 @@ import (
 type benchOptions struct {
 	benchTarget
 	benchProducts
+	brokerFile
 	benchGate
 	benchWorkers
 	behaviourFlags
@@ -46,7 +48,7 @@ type benchOptions struct {
 func newBenchConnections(env cli.Env) *cobra.Command {
 	var o benchOptions
 	c := &cobra.Command{
-		Use:   "connections (--bootstrap-server HOST:PORT | --lab LAB | --target PRODUCT)",
+		Use:   "connections (--bootstrap-server HOST:PORT | --lab LAB | --target PRODUCT | --properties FILE)",
 		Short: "Find a broker's connection limit and the cost per connection",
 		Long: `Open connections to a Kafka broker in steps and hold them. After each step, report the connection rate, the latency of TCP,
 TLS and the first response, and CPU time and memory per connection. End with a verdict that says why the run stopped.
@@ -60,6 +62,8 @@ loopback needs --yes or a confirmation. A run that could make a broker disconnec
 time and limits are then those of the brokers behind it.
 - --target: brokerlab or Apache Kafka in a temporary lab. Kafka is a release of "brokerlab kafka fetch", kafka:DIR or
 kafka:FILE.tgz. Its heap is that of --heap, or else of KAFKA_HEAP_OPTS, or else 1 GB.
+- --properties: a temporary lab with the listeners, tuning, connection limits and heap of your broker's configuration. It runs
+Apache Kafka, unless --target is given. No host or path of the file is used.
 
 Several targets, several heaps and the values of a repeated key of --set are measured one after another and compared. Other keys
 apply to every run. --save run.json writes a file for each run, such as run-kafka-4.4.0.json. With --save, --assert, --baseline
@@ -104,6 +108,7 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
   brokerlab bench connections --target brokerlab --target kafka --listener SSL --max 1000 \
       --gc --report run.html
   brokerlab bench connections --target kafka --set max.connections=200 --at-limit
+  brokerlab bench connections --properties server.properties --max 1000
   brokerlab bench connections --bootstrap-server broker1:9092 --workers fleet@kafka:9092 \
       --max 50000 --behaviour metadata --every 10s --yes
   brokerlab bench connections --compare before.json --compare after.json
@@ -115,10 +120,12 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 	}
 	o.benchTarget.addFlags(c)
 	o.benchProducts.addFlags(c)
+	o.addFileFlags(c, "benchmark")
 	o.benchGate.addFlags(c)
 	o.benchWorkers.addFlags(c)
 	o.behaviourFlags.addFlags(c, "idle, metadata or produce")
 	f := c.Flags()
+	f.Lookup("listener").Usage = "`name` of the listener to connect to (default: the first; in --properties, the first for clients)"
 	f.IntSliceVar(&o.steps, "steps", nil, "connection `counts` to measure at, such as 100,1000,5000")
 	f.IntVar(&o.maxConnections, "max", 0, "`connections` at the last step (10000 unless --steps are given)")
 	f.Float64Var(&o.rate, "rate", 0, "connections to start per second; 0: as fast as possible")
@@ -168,13 +175,13 @@ func runBenchConnections(ctx context.Context, env cli.Env, o *benchOptions) erro
 	if o.numbers {
 		o.format = cli.FormatJSON
 	}
-	reportErr := o.useReportDirectory()
+	setupErr := cmp.Or(o.useReportDirectory(), o.loadProperties(env)) // both decide the names of the outputs
 	if err := o.checkOutputsDiffer(); err != nil {
 		return err
 	}
 	run := func() error {
-		if reportErr != nil { // reported here, so that a gate replaces its JUnit file
-			return reportErr
+		if setupErr != nil { // reported here, so that a gate replaces its JUnit file
+			return setupErr
 		}
 		return o.run(ctx, env)
 	}
@@ -209,7 +216,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	if !o.measuring() {
 		if len(others) == 0 {
-			return cli.Usage("no target: give --bootstrap-server, --lab or --target, or saved runs with --compare")
+			return cli.Usage("no target: give --bootstrap-server, --lab, --target or --properties, or saved runs with --compare")
 		}
 		return o.finish(env, others, nil, nil)
 	}

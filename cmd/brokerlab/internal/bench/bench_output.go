@@ -75,7 +75,7 @@ func (o *benchOptions) checkOutputsDiffer() error {
 		taken = append(taken, flagFile{"--compare", path})
 	}
 	for _, out := range o.outputs() {
-		if err := cli.CheckNotInput(out.flag, out.path, []string{o.Config, o.workersConfig}); err != nil {
+		if err := cli.CheckNotInput(out.flag, out.path, []string{o.Config, o.workersConfig, o.properties}); err != nil {
 			return err
 		}
 		for _, other := range taken {

@@ -34,7 +34,7 @@ func (o *benchProducts) addFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringArrayVar(&o.targets, "target", nil,
 		"start this `PRODUCT` in a temporary lab: brokerlab, kafka, kafka:VERSION, kafka:DIR or kafka:FILE.tgz; may be repeated")
-	f.StringArrayVar(&o.configs, "set", nil, "with --target: set a broker config, as `KEY=VALUE`; repeat a key to compare its values")
+	f.StringArrayVar(&o.configs, "set", nil, "in a temporary lab: set a broker config, as `KEY=VALUE`; repeat a key to compare its values")
 	f.StringArrayVar(&o.heaps, "heap", nil,
 		"with --target kafka: the `SIZE` of its heap, such as 512m (default: KAFKA_HEAP_OPTS, or 1g); repeat it to compare sizes")
 	cli.Alias(c, "set", "config", "")
@@ -232,9 +232,7 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 	if err != nil {
 		return err
 	}
-	for _, w := range warnings {
-		fmt.Fprintln(env.Stderr, "brokerlab: warning: "+textfmt.Printable(w))
-	}
+	printWarnings(env, warnings)
 	variants, err := o.checkedVariants(env, set)
 	if err != nil {
 		return err
@@ -254,6 +252,7 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 			return err
 		})
 		if result != nil {
+			result.Unknown = append(result.Unknown, o.notCopied...)
 			runs = append(runs, connbench.Named{Name: v.Name, Result: result})
 		}
 		if err != nil {

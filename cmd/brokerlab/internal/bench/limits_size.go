@@ -25,11 +25,9 @@ import (
 // limitsSizeOptions holds the flags of brokerlab limits size.
 type limitsSizeOptions struct {
 	benchTarget
+	brokerFile
 
 	products    benchProducts
-	properties  string
-	service     string
-	notCopied   []string // what the lab does not take from --properties
 	memory      string
 	memoryBytes int64
 	reserve     float64
@@ -44,8 +42,6 @@ type limitsSizeOptions struct {
 	format      cli.Format
 	comparing   bool // several broker variants are measured, so the output compares them
 
-	stated          []statedLimit
-	warnings        []string
 	interBroker     bool   // in --properties, other brokers use the sized listener
 	strimziListener string // the sized listener's name in a Kafka resource
 }
@@ -91,12 +87,9 @@ is inconclusive.`,
 	}
 	o.addFlags(c)
 	o.products.addFlags(c)
+	o.addFileFlags(c, "size")
 	f := c.Flags()
 	f.Lookup("listener").Usage = "`name` of the listener to size (default: the first with TLS; in --properties, the first for clients)"
-	f.StringVar(&o.properties, "properties", "",
-		"size the broker of this configuration `file`, such as server.properties, in a temporary lab")
-	f.StringVar(&o.service, "service", "",
-		"the Compose service, Kafka resource or broker ID to read, by `name`, if --properties has several brokers")
 	f.StringVar(&o.memory, "memory", "",
 		"`size` of the memory that the whole broker process may use, such as 8GiB; optional for a JVM "+
 			"(default: the limit in --properties, or of the cgroup of --pid)")
@@ -141,10 +134,6 @@ func (o *limitsSizeOptions) check() error {
 		return err
 	case !o.given() && !temporary:
 		return cli.Usage("no target: give --target, --properties, --lab or --bootstrap-server")
-	case o.given() && o.properties != "":
-		return cli.Usage("--properties starts its own lab and cannot be combined with --bootstrap-server or --lab")
-	case o.service != "" && o.properties == "":
-		return cli.Usage("--service needs --properties")
 	case o.verify && !temporary:
 		return cli.Usage("--verify needs --target or --properties: it reconfigures and restarts the broker")
 	case o.Servers != "" && !temporary && len(o.pids) != 1:
@@ -162,7 +151,7 @@ func (o *limitsSizeOptions) run(ctx context.Context, env cli.Env) error {
 	if err := o.check(); err != nil {
 		return err
 	}
-	if o.properties != "" {
+	if o.hasFile() {
 		if err := o.loadProperties(env); err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ func TestAListenerThatOnlyClientsUseIsSized(t *testing.T) {
 		interBroker         bool
 	}{
 		{setting: "inter.broker.listener.name=a", want: "B"},
-		{setting: "inter.broker.listener.name=A", flag: "a", want: "a", interBroker: true},
+		{setting: "inter.broker.listener.name=A", flag: "a", want: "A", interBroker: true},
 		{setting: "control.plane.listener.name=A", want: "B"},
 		{setting: "inter.broker.listener.name={{ name }}"},
 		{setting: "inter.broker.listener.name={{ name }}", flag: "B", want: "B"},
@@ -25,8 +25,8 @@ func TestAListenerThatOnlyClientsUseIsSized(t *testing.T) {
 		}
 		var o limitsSizeOptions
 		o.listener = c.flag
-		if o.checkListener(config) == nil {
-			o.chooseListener(config)
+		if err := o.chooseListener(config); (err != nil) != (c.want == "") {
+			t.Errorf("%+v: chooseListener() = %v", c, err)
 		}
 		if o.listener != c.want || o.interBroker != c.interBroker {
 			t.Errorf("%+v: listener = %q, inter-broker = %v", c, o.listener, o.interBroker)

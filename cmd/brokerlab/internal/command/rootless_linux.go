@@ -23,7 +23,7 @@ type labFlags struct {
 func rootlessCommands() map[string]labFlags {
 	outside := []string{"bootstrap-server", "lab", "pid"}
 	return map[string]labFlags{
-		"brokerlab bench connections": {with: []string{"target"}, without: outside},
+		"brokerlab bench connections": {with: []string{"target", "properties"}, without: outside},
 		"brokerlab check":             {without: outside},
 		"brokerlab doctor":            {},
 		"brokerlab limits size":       {with: []string{"target", "properties"}, without: outside},

@@ -13,6 +13,7 @@ func TestOnlyCommandsWithATemporaryLabEnterAUserNamespace(t *testing.T) {
 		"check lab.yaml":                   true,
 		"doctor":                           true,
 		"bench connections --target kafka": true,
+		"bench connections --properties f": true,
 		"limits size --target=brokerlab":   true,
 		"limits size --properties f":       true,
 

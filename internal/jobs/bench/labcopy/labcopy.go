@@ -38,8 +38,7 @@ func From(config *serverconfig.Config) *Broker {
 	strayLines := 0
 	for _, key := range slices.Sorted(maps.Keys(config.Properties)) {
 		resolved, known := kafkaconfig.Resolve(key)
-		_, noListener := config.Listener(resolved.Listener)
-		applies := known && (resolved.Listener == "" || noListener == nil)
+		applies := appliesToClients(config, key)
 		value := config.Properties[key]
 		isPlaceholder := strings.ContainsAny(value, "${")
 		hasLiteralValue := value != "" && !isPlaceholder
@@ -56,15 +55,40 @@ func From(config *serverconfig.Config) *Broker {
 	if strayLines > 0 {
 		b.LeftOut = append(b.LeftOut, textfmt.Plural(strayLines, "line")+" without the name of a config")
 	}
-	const firstPort = 9092
-	var protocols []string
-	for i, l := range config.Listeners {
-		b.Listeners = append(b.Listeners, fmt.Sprintf("%s://:%d", l.Name, firstPort+i))
-		protocols = append(protocols, l.Name+":"+l.Protocol)
+	for _, l := range config.Listeners {
+		b.addListener(l.Name, l.Protocol)
 		b.copySecurity(l.Listener)
 	}
-	b.Configs["listener.security.protocol.map"] = strings.Join(protocols, ",")
 	return b
+}
+
+// LeftOutSubjects is a short form of LeftOut. It names only the keys that clients meet, and the subjects of the others.
+func (b *Broker) LeftOutSubjects() []string {
+	var names []string
+	for _, key := range b.LeftOut {
+		switch subject := keyclass.Of(key); {
+		case subject == keyclass.Listeners: // of a listener that is not for clients
+		case subject.Class() == keyclass.Clients && subject != keyclass.Access:
+			names = append(names, key)
+		default:
+			names = append(names, cmp.Or(string(subject), "unknown keys"))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// appliesToClients reports whether Kafka knows a key, and it is for the whole broker or for one of its client listeners.
+func appliesToClients(config *serverconfig.Config, key string) bool {
+	resolved, known := kafkaconfig.Resolve(key)
+	_, noListener := config.Listener(resolved.Listener)
+	return known && (resolved.Listener == "" || noListener == nil)
+}
+
+func (b *Broker) addListener(name, protocol string) {
+	const firstPort, mapKey = 9092, "listener.security.protocol.map"
+	b.Listeners = append(b.Listeners, fmt.Sprintf("%s://:%d", name, firstPort+len(b.Listeners)))
+	b.Configs[mapKey] = strings.TrimPrefix(b.Configs[mapKey]+","+name+":"+protocol, ",")
 }
 
 // copySecurity copies how a listener authenticates clients. The certificates and the users are the lab's.

@@ -67,14 +67,11 @@ func (o *limitsSizeOptions) useCgroupLimit() {
 
 // useFileLimits takes the limits that no flag gives from --properties. It fails if one of them cannot be read.
 func (o *limitsSizeOptions) useFileLimits(r serverconfig.Resources) error {
-	var heapErr, memoryErr error
+	var memoryErr error
 	if o.memory != "" {
 		r.SetMemory(serverconfig.Limit{Value: o.memoryBytes, Source: "--memory"})
 	}
-	if slices.ContainsFunc(o.products.targets, func(t string) bool { return strings.HasPrefix(t, "kafka") }) {
-		heapErr = o.useFileHeap(r.Heap)
-		o.warnOfJVMOptions(r.JVMOptions)
-	}
+	heapErr := o.useFileJVM(&o.products, r)
 	if o.memory == "" {
 		memoryErr = o.useFileLimit(statedMemory, r.Memory, "Give --memory")
 	}
@@ -85,7 +82,7 @@ func (o *limitsSizeOptions) useFileLimits(r serverconfig.Resources) error {
 	return nil
 }
 
-func (o *limitsSizeOptions) useFileLimit(name string, limit serverconfig.Limit, remedy string) error {
+func (o *brokerFile) useFileLimit(name string, limit serverconfig.Limit, remedy string) error {
 	if limit.Err != nil {
 		return fmt.Errorf("%w. %s", limit.Err, remedy)
 	}
@@ -95,20 +92,30 @@ func (o *limitsSizeOptions) useFileLimit(name string, limit serverconfig.Limit, 
 	return nil
 }
 
+// useFileJVM gives the file's heap to those of the products that are Apache Kafka.
+func (o *brokerFile) useFileJVM(products *benchProducts, r serverconfig.Resources) error {
+	if !slices.ContainsFunc(products.targets, func(t string) bool { return strings.HasPrefix(t, "kafka") }) {
+		return nil
+	}
+	err := o.useFileHeap(products, r.Heap)
+	o.warnOfJVMOptions(r.JVMOptions)
+	return err
+}
+
 // useFileHeap makes the file's heap the default for --heap, unless a variable of this process chooses the heap.
-func (o *limitsSizeOptions) useFileHeap(heap serverconfig.Limit) error {
+func (o *brokerFile) useFileHeap(products *benchProducts, heap serverconfig.Limit) error {
 	variable := kafkahome.HeapOverride(os.Getenv)
 	if variable == "" && os.Getenv("KAFKA_HEAP_OPTS") != "" {
 		variable = "KAFKA_HEAP_OPTS"
 	}
 	isStated := heap != serverconfig.Limit{}
 	switch {
-	case len(o.products.heaps) > 0:
+	case len(products.heaps) > 0:
 	case variable != "" && isStated:
-		o.warn("%s of this shell replaces the heap that %s states: unset it to size that heap", variable, o.properties)
+		o.warn("%s of this shell replaces the heap that %s states: unset it to use that heap", variable, o.properties)
 	case variable != "":
 	case isStated:
-		o.products.heaps = []string{fmt.Sprintf("%dk", heap.Value>>10)}
+		products.heaps = []string{fmt.Sprintf("%dk", heap.Value>>10)}
 		return o.useFileLimit(statedHeap, heap, "Give --heap")
 	default:
 		o.warn("%s states no heap size, so 1g is assumed: give yours with --heap", o.properties)
@@ -117,16 +124,15 @@ func (o *limitsSizeOptions) useFileHeap(heap serverconfig.Limit) error {
 }
 
 // warnOfJVMOptions names those of the file's options that the lab's JVM does not get.
-func (o *limitsSizeOptions) warnOfJVMOptions(options []string) {
+func (o *brokerFile) warnOfJVMOptions(options []string) {
 	applied := kafkahome.Options(os.Getenv)
 	missing := slices.DeleteFunc(options, func(option string) bool { return slices.Contains(applied, option) })
 	if len(missing) > 0 {
-		o.warn("the limit may be too high without the file's %s: put that into KAFKA_JVM_PERFORMANCE_OPTS, and size again",
+		o.warn("the limit may be too high without the file's %s: put that into KAFKA_JVM_PERFORMANCE_OPTS, and run again",
 			strings.Join(missing, " "))
 	}
 }
 
-// warn adds a warning to each answer.
-func (o *limitsSizeOptions) warn(format string, args ...any) {
+func (o *brokerFile) warn(format string, args ...any) {
 	o.warnings = append(o.warnings, fmt.Sprintf(format, args...))
 }
