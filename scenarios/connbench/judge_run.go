@@ -213,6 +213,7 @@ func allConnected(a *analysis) *Verdict {
 
 // aboutAddresses returns a sentence on the clients' addresses if one of the limits counts each address, and otherwise "".
 func (a *analysis) aboutAddresses(limits []LimitValue) string {
+	limits = slices.DeleteFunc(slices.Clone(limits), func(l LimitValue) bool { return l.host() != "" })
 	limit := cmp.Or(lowestLimit(limits, MaxPerIP), lowestLimit(limits, IPCreationRate))
 	addresses := map[netip.Addr]bool{}
 	for i := range a.records {
