@@ -2,7 +2,9 @@ package serverconfig
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -30,13 +32,19 @@ type Limit struct {
 }
 
 // ResourcesOf returns the limits that the file of a configuration states.
-func ResourcesOf(c *Config) Resources { return c.resources }
+func ResourcesOf(c *Config) Resources {
+	r := c.resources
+	if r.Heap == (Limit{}) {
+		for _, key := range slices.Sorted(maps.Keys(c.Properties)) {
+			r.checkUnread(c.Where(key), key+"="+c.Properties[key])
+		}
+	}
+	return r
+}
 
 var (
-	maxHeapOption = regexp.MustCompile(`\A(?:-Xmx|-XX:MaxHeapSize=)(.*)`)
-	// otherHeapOption changes the largest heap of a JVM without -Xmx.
-	otherHeapOption = regexp.MustCompile(`\A(-Xms|-XX:(InitialHeapSize|MaxRAM|MaxRAMFraction)=)`)
-	capacityOption  = regexp.MustCompile(`\A(-XX:\+Use(Z|Shenandoah|Parallel|Serial)GC|` +
+	maxHeapOption  = regexp.MustCompile(`\A(?:-Xmx|-XX:MaxHeapSize=)(.*)`)
+	capacityOption = regexp.MustCompile(`\A(-XX:\+Use(Z|Shenandoah|Parallel|Serial)GC|` +
 		`(-Xmn|-XX:(MaxDirectMemorySize|G1HeapRegionSize|NewRatio|MaxNewSize)=)\w+)\z`)
 )
 
@@ -83,6 +91,7 @@ func containerResources(s *container.Service) Resources {
 		r.Descriptors = parseLimit(s.Descriptors, "65536", parseCount)
 	}
 	r.readJVMOptions(s.Variables)
+	r.checkUnreadOfService(s)
 	r.SetMemory(r.Memory)
 	return r
 }
@@ -90,13 +99,17 @@ func containerResources(s *container.Service) Resources {
 // isLimited is false for a limit that is absent, or has one of Docker's values for none.
 func isLimited(v container.Variable) bool { return v.Value != "" && v.Value != "0" && v.Value != "-1" }
 
-// readJVMOptions reads the variables in the order of the JVM's command line, where the last option wins.
+// jvmVariables returns the variables with options of the JVM, in the order of its command line.
+func jvmVariables() []string {
+	return []string{"JAVA_TOOL_OPTIONS", "KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_OPTS", "_JAVA_OPTIONS"}
+}
+
+// readJVMOptions reads the heap and the other options. The last of a kind wins.
 func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
 	heapOptions := variables["KAFKA_HEAP_OPTS"]
 	percentage := "25" // the JVM's default
-	for _, name := range []string{
-		"JAVA_TOOL_OPTIONS", "KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_OPTS", "_JAVA_OPTIONS",
-	} {
+	var unread []container.Variable
+	for _, name := range jvmVariables() {
 		v := variables[name]
 		if name == "KAFKA_HEAP_OPTS" && v.Value == "" { // Kafka's script puts its own -Xmx here
 			r.Heap = Limit{}
@@ -108,18 +121,19 @@ func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
 				size.Name = "-Xmx"
 				size.Value = match[1]
 				r.Heap = parseLimit(size, "512m", units.RAMInBytes)
-			}
-			if value, found := strings.CutPrefix(option, "-XX:MaxRAMPercentage="); found {
+			} else if value, found := strings.CutPrefix(option, "-XX:MaxRAMPercentage="); found {
 				percentage = value
-			}
-			if other := otherHeapOption.FindString(option); other != "" {
-				heapOptions.Unknown = "the JVM has " + strings.TrimSuffix(other, "=") + " without -Xmx"
+			} else if !strings.HasPrefix(option, "-XX:InitialRAMPercentage=") { // the largest heap caps that one
+				unread = append(unread, container.Variable{Name: name, Value: option, File: v.File, Line: v.Line})
 			}
 			r.noteOption(option)
 		}
 	}
 	if r.Heap == (Limit{}) && heapOptions.Value != "" {
 		r.setHeapPercent(heapOptions, percentage)
+	}
+	for _, option := range unread {
+		r.checkUnread(place(option), option.Value)
 	}
 }
 

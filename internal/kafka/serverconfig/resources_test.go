@@ -125,3 +125,42 @@ func TestOnlyOptionsThatChangeTheCapacityOfAJVMAreKept(t *testing.T) {
 		}
 	}
 }
+
+func TestAHeapThatIsStatedInAnotherWayIsNotAssumed(t *testing.T) {
+	const environment = "KAFKA_LISTENERS=SSL://:9093\n"
+	strimzi := func(fields string) string { return kafkaResourceWith("resources: {limits: {memory: 2Gi}}\n" + fields) }
+	for wantKnown, texts := range map[bool][]string{
+		false: {
+			strimzi(`jvmOptions: {-XX: {MaxRAMPercentage: "20"}}`),
+			strimzi("jvmOptions: {-XX: {InitialRAMPercentage: 20}}"),
+			strimzi("jvmOptions: {-XX: {UseContainerSupport: false}}"),
+			strimzi("jvmOptions: {-Xmx: 1g, -XX: {MaxHeapSize: 300m}}"),
+			strimzi("jvmOptions: {xmx: 300m}"),
+			strimzi("template: {kafkaContainer: {env: [{name: _JAVA_OPTIONS, value: -Xmx300m}]}}"),
+			strimzi("template: {kafkaContainer: {env: [{name: STRIMZI_DYNAMIC_HEAP_MAX, value: '1'}]}}"),
+			strimzi("") + nodePool("shop", "roles: [broker], jvmOptions: {-XX: {MaxRAMFraction: 8}}"),
+			composeWith("-mx300m", "mem_limit: 4g"),
+			composeWith("@/etc/jvm.options", "mem_limit: 4g"),
+			composeWith("-Xmx1g", "command: sh -c 'KAFKA_HEAP_OPTS=-Xmx300m /run.sh'"),
+			strings.Replace(composeWith("", ""), `""`, "null", 1),
+			environment + "JAVA_OPTS=-Xmx300m",
+			environment + "KAFKA_HEAP_SIZE=300",
+			"listeners=SSL://:9093\nkafka.heap.opts=-Xmx300m",
+		},
+		true: {
+			strimzi("jvmOptions: {-Xmx: 1g, -Xms: 1g, -XX: {MaxRAMPercentage: 20}}"),
+			strimzi("jvmOptions: {-XX: {G1HeapRegionSize: 16m, InitiatingHeapOccupancyPercent: 35}}"),
+			composeWith("-XX:MaxRAMPercentage=75 -XX:MaxHeapFreeRatio=20 -XX:+UseContainerSupport", "mem_limit: 4g"),
+			composeWith("-XX:InitialRAMPercentage=75 -XX:MaxRAMPercentage=75", "mem_limit: 4g"),
+			environment + "KAFKA_OPTS=-XX:+HeapDumpOnOutOfMemoryError\nKAFKA_BROKER_RACK=rack-mx1",
+		},
+	} {
+		for _, text := range texts {
+			r := readResources(t, text)
+			r.SetMemory(Limit{Value: 4 << 30})
+			if known := r.Heap.Err == nil; known != wantKnown {
+				t.Errorf("heap = %+v, want known = %v for:\n%s", r.Heap, wantKnown, text)
+			}
+		}
+	}
+}

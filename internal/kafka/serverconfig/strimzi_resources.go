@@ -86,35 +86,41 @@ func (s *strimzi) poolResources(pool, kafka yaml.Node) Resources {
 		Memory: s.limit(s.get(section("resources"), "limits"), "memory", "768Mi", parseQuantity),
 	}
 	if r.Heap == (Limit{}) {
-		r.Heap.Err = s.checkDefaultHeap(jvm, section("template"))
-	}
-	if r.Heap == (Limit{}) {
 		r.heapPercent = strimziHeapPercent
 		r.largestHeap = strimziMaxHeap
 		r.SetMemory(r.Memory)
 	}
-	flags := s.mapping(s.get(jvm, "-XX"))
-	for _, flag := range slices.Sorted(maps.Keys(flags)) {
-		if value := flags[flag].Value; value == "true" {
-			r.noteOption("-XX:+" + flag)
-		} else {
-			r.noteOption("-XX:" + flag + "=" + value)
-		}
-	}
+	s.readOtherOptions(&r, jvm)
+	s.checkTemplate(&r, section("template"))
 	return r
 }
 
-// checkDefaultHeap returns an error if a broker without -Xmx does not get Strimzi's share of its memory.
-func (s *strimzi) checkDefaultHeap(jvm, template yaml.Node) error {
-	if initial := s.get(jvm, "-Xms"); initial.Kind != 0 {
-		return fmt.Errorf("%s: the heap is not known: jvmOptions has -Xms without -Xmx", s.where(initial))
-	}
-	for _, variable := range s.get(template, "kafkaContainer", "env").Content {
-		if name := s.get(*variable, "name").Value; strings.Contains(name, "HEAP") {
-			return fmt.Errorf("%s: the heap is not known: the template sets %.40q", s.where(*variable), name)
+// readOtherOptions reads jvmOptions apart from -Xmx. MaxRAMPercentage gives no heap: whether it replaces Strimzi's own
+// share depends on the operator's version, which the file does not have.
+func (s *strimzi) readOtherOptions(r *Resources, jvm yaml.Node) {
+	options := s.mapping(jvm)
+	for _, key := range slices.Sorted(maps.Keys(options)) {
+		if key != "-Xmx" {
+			r.checkUnread(s.where(options[key]), key)
 		}
 	}
-	return nil
+	flags := s.mapping(s.get(jvm, "-XX"))
+	for _, flag := range slices.Sorted(maps.Keys(flags)) {
+		value := flags[flag].Value
+		option := "-XX:" + flag + "=" + value
+		if sign, isSwitch := map[string]string{"true": "+", "false": "-"}[value]; isSwitch {
+			option = "-XX:" + sign + flag
+		}
+		r.noteOption(option)
+		r.checkUnread(s.where(flags[flag]), option)
+	}
+}
+
+// checkTemplate checks the variables that a template gives the broker's container.
+func (s *strimzi) checkTemplate(r *Resources, template yaml.Node) {
+	for _, variable := range s.get(template, "kafkaContainer", "env").Content {
+		r.checkUnread(s.where(*variable), s.get(*variable, "name").Value+"="+s.get(*variable, "value").Value)
+	}
 }
 
 func (s *strimzi) limit(section yaml.Node, key, example string, parse func(string) (int64, error)) Limit {
