@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"encoding/json"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -65,4 +67,31 @@ func TestAStatedHeapThatCannotBeReadIsNotGuessed(t *testing.T) {
 	needRoot(t)
 	file := writeFile(t, t.TempDir(), "broker.yaml", strings.ReplaceAll(limitedComposeService, "320m", "${HEAP}"))
 	brokerlab(t, "limits", "size", "--properties", file).expect(t, 2, "broker.yaml:7", "--heap")
+}
+
+//nolint:paralleltest // sizing measures a broker under load
+func TestPresentLimitsThatFitAreNotAppliedToTheLabAndGetNoConfig(t *testing.T) {
+	z := sizeFile(t, smallHeapProperties+"max.connections=10\n", "--heap", "128m")
+	if z.Proposal <= 10 || z.PresentLimit != 10 || z.NoConfig != "fits" || len(z.Configs) > 0 {
+		t.Errorf("result = %+v, want a proposal above the file's limit, and no config", z)
+	}
+}
+
+//nolint:paralleltest // sizing measures a broker under load
+func TestTheShellsDescriptorLimitBoundsOnlyTheVerification(t *testing.T) {
+	needRoot(t)
+	needIdleMachine(t)
+	const script = `ulimit -n 4096 && exec "$0" limits size --target brokerlab --memory 8GiB --connections 300 ` +
+		`--settle 1ms --verify --format json`
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", script, binaryPath(t))
+	out, _ := cmd.Output() // the status is checked below
+	var z sizeResult
+	must(t, json.Unmarshal(out, &z))
+	isUnbounded := z.LimitedBy == "memory" && z.RunsOut != "file descriptors" && z.Proposal > 4096
+	if !isUnbounded || z.DescriptorsNeeded <= z.Proposal {
+		t.Errorf("result = %+v, want a limit by memory, and the descriptors for it", z)
+	}
+	if v := z.Verification; cmd.ProcessState.ExitCode() != 2 || v.Outcome != "inconclusive" || len(v.Phases) > 0 {
+		t.Errorf("verification = %v with %+v, want it inconclusive before any load", cmd.ProcessState, v)
+	}
 }

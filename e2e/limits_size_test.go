@@ -30,7 +30,8 @@ type sizeResult struct {
 	Unknown, Warnings                   []string
 	RecordSizeBytes, MemoryBytes        int
 	BackloggedProducers, Connected      int
-	StrimziListener                     string
+	DescriptorsNeeded, PresentLimit     int
+	StrimziListener, NoConfig           string
 	Limits                              []struct{ RequestBytes, Connections int }
 	Target                              struct {
 		Listeners    []string
@@ -147,7 +148,8 @@ inter.broker.listener.name=INTERNAL
 ssl.client.auth=required
 ssl.keystore.location=/absent/kafka.p12
 min.insync.replicas=2
-max.connections=10
+max.connections=100000
+max.connection.creation.rate=1
 log.cleaner.dedupe.buffer.size=2000000
 message.max.bytes=2000000
 `

@@ -77,7 +77,7 @@ type brokerConfigs struct{ kafkalimits.Configs }
 func (b brokerConfigs) limits(listener string, tls bool) *Limits {
 	l := &Limits{
 		Listener: listener, Protected: b.Protects(listener), Windows: b.windows(),
-		endpoints: b.Endpoints("listeners"), maxIdle: b.maxIdle(),
+		endpoints: b.Endpoints("listeners"), maxIdle: b.maxIdle(), configs: b,
 	}
 	if value, ok := b.limit(MaxConnections); ok {
 		l.brokerMax = max(value, 1)

@@ -94,6 +94,7 @@ type Limits struct {
 	Apply     []LimitValue // the limits that are set and apply to the listener
 	Windows   Windows
 
+	configs   brokerConfigs
 	broker    brokerID
 	brokerMax float64                 // the broker-wide max.connections, whether it applies or not; 0 if not set
 	endpoints []serverconfig.Endpoint // the broker's listeners

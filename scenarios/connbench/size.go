@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/brokerlab/brokerlab/scenarios/connbench/internal/sizing"
 )
@@ -35,6 +34,10 @@ type SizeOptions struct {
 	// brokers use its listener. With zero values, only the target's own count.
 	Descriptors int
 	InterBroker bool
+	// StandIn says that the target was started only to be measured, so its file descriptor limit, its other listeners
+	// and its connection limits say nothing about the user's broker. Original has that broker's configs, if known.
+	StandIn  bool
+	Original map[string]string
 
 	// Restart, unless nil, makes MeasureSize verify the proposal. It restarts the target with these configs added, and
 	// returns its new PID. The verification of Apache Kafka creates a topic and writes to it.
@@ -65,8 +68,13 @@ type Size struct {
 	Key      string  `json:"key"`                // the config for Proposal: Apache Kafka has no max.ssl.connections
 	// LimitedBy is the Name of the bound that gives Proposal.
 	LimitedBy string `json:"limitedBy,omitempty"`
-	// Configs has Key with Proposal. It is empty for the inter-broker listener, where a limit can stop replication.
-	Configs map[string]string `json:"configs,omitzero"`
+	// Configs has Key with Proposal. It is empty if that should not be set, and NoConfig then says why.
+	Configs  map[string]string `json:"configs,omitzero"`
+	NoConfig string            `json:"noConfig,omitempty"`
+	// PresentLimit is how many connections the user's broker admits on its TLS listeners for clients; absent for any.
+	PresentLimit *int `json:"presentLimit,omitempty"`
+	// DescriptorsNeeded is the lowest file descriptor limit that has room for Proposal; absent if that is not known.
+	DescriptorsNeeded int `json:"descriptorsNeeded,omitempty"`
 	// RecordSize is the size of the request that each connection of Proposal may hold, and Limits are the limits for it
 	// and for other sizes. Backlogged is how many connections of Proposal may hold 1 MiB, if the others are idle. Only
 	// Apache Kafka has the three.
@@ -75,8 +83,10 @@ type Size struct {
 	Backlogged *int        `json:"backloggedProducers,omitempty"`
 	// Connected is how many connections the listener had before the measurement or, for Apache Kafka, all its
 	// listeners. It is absent if that is not known.
-	Connected *int     `json:"connected,omitempty"`
-	Warnings  []string `json:"warnings,omitempty"`
+	Connected *int `json:"connected,omitempty"`
+	// ConnectedTLS is how many the TLS listeners for clients had. Ceilings and limits include them; Points do not.
+	ConnectedTLS int      `json:"connectedTls,omitempty"`
+	Warnings     []string `json:"warnings,omitempty"`
 	// Load says which load the proposal is for, and Caution what harm a limit can do.
 	Load      string   `json:"load,omitempty"`
 	Caution   string   `json:"caution,omitempty"`
@@ -87,9 +97,9 @@ type Size struct {
 	Verification *Verification `json:"verification,omitempty"`
 }
 
-// SizeLimit is the connection limit for clients that each hold one request of a size.
+// SizeLimit is the limit for connections that each hold one request of a size.
 type SizeLimit struct {
-	RequestBytes int64  `json:"requestBytes"` // 0 for idle clients
+	RequestBytes int64  `json:"requestBytes"` // 0 for idle connections
 	Connections  int    `json:"connections"`
 	LimitedBy    string `json:"limitedBy"` // the Name of a [Bound]
 }
@@ -147,7 +157,7 @@ func MeasureSize(ctx context.Context, o *SizeOptions) (*Size, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.size.offerConfig(m.isInterBroker)
+	m.size.offerConfig(m.isInterBroker, m.ownConfigs)
 	if o.Restart != nil {
 		m.size.Verification = m.verifier().verify(ctx)
 	}
@@ -187,6 +197,7 @@ func (z *Size) judge(e *sizing.Evidence) error {
 	}
 	z.Proposal = answer.Connections
 	z.LimitedBy = answer.LimitedBy
+	z.DescriptorsNeeded = answer.DescriptorsNeeded
 	z.Load = answer.Load
 	z.Caution = answer.Caution
 	z.RecordSize = answer.RecordSize
@@ -195,20 +206,4 @@ func (z *Size) judge(e *sizing.Evidence) error {
 		z.Limits = append(z.Limits, SizeLimit(limit))
 	}
 	return nil
-}
-
-// limitConfig returns the config that applies the proposal.
-func (z *Size) limitConfig() map[string]string {
-	return map[string]string{z.Key: strconv.Itoa(z.Proposal)}
-}
-
-// offerConfig adds the config to set, unless other brokers use the listener.
-func (z *Size) offerConfig(isInterBroker bool) {
-	if !isInterBroker {
-		z.Configs = z.limitConfig()
-		return
-	}
-	z.Configs = map[string]string{}
-	z.Warnings = append(z.Warnings, "other brokers may use this listener. At its limit they would wait too, and "+
-		"replication could stop. Size a TLS listener other than inter.broker.listener.name")
 }

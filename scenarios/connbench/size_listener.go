@@ -13,6 +13,11 @@ func (m *sizeMeter) readListener(ctx context.Context) {
 	if m.size.Key != MaxSSLConnections {
 		m.isInterBroker = m.options.InterBroker || mayBeInterBroker(limits)
 	}
+	if m.options.StandIn {
+		m.ownConfigs = describedConfigs(m.options.Original)
+	} else if limits != nil {
+		m.ownConfigs = limits.configs
+	}
 	others := countOtherSockets(target, limits, nil)
 	if others == nil {
 		m.noteUnknown("how many connections the broker already has")
@@ -23,6 +28,10 @@ func (m *sizeMeter) readListener(ctx context.Context) {
 		m.evidence.Connected = others.count("") // all listeners share the heap
 	}
 	m.size.Connected = new(m.evidence.Connected)
+	for _, name := range limits.configs.tlsClientListeners() {
+		m.size.ConnectedTLS += others.count(name)
+	}
+	m.evidence.ConnectedTLS = m.size.ConnectedTLS
 }
 
 // mayBeInterBroker reports whether other brokers may use the listener that has these limits, which are nil if they were

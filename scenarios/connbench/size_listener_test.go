@@ -19,7 +19,7 @@ func TestNoConfigIsOfferedForAListenerThatOtherBrokersMayUse(t *testing.T) {
 		"unread configs":            {nil, 0},
 	} {
 		z := &Size{Key: MaxConnections, Proposal: 10}
-		z.offerConfig(mayBeInterBroker(c.limits))
+		z.offerConfig(mayBeInterBroker(c.limits), brokerConfigs{})
 		if len(z.Configs) != c.configs || len(z.Warnings) != 1-c.configs {
 			t.Errorf("%s: configs = %v, warnings = %q, want %d configs", name, z.Configs, z.Warnings, c.configs)
 		}

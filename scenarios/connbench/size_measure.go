@@ -34,8 +34,9 @@ type sizeMeter struct {
 	idleSockets int           // of a JVM, before the first load
 	maxIdle     time.Duration // Kafka's connections.max.idle.ms
 
-	isInterBroker  bool // the limit would also apply to other brokers
-	descriptorRoom *int // the connections that the measured process's own limit allows; nil if unknown
+	ownConfigs     brokerConfigs // of the user's broker; empty if there is none, or they are not known
+	isInterBroker  bool          // the limit would also apply to other brokers
+	descriptorRoom *int          // the connections that the measured process's own limit allows; nil if unknown
 }
 
 func newSizeMeter(o *SizeOptions) *sizeMeter {
@@ -141,7 +142,8 @@ func (m *sizeMeter) readDescriptors() {
 	}
 	m.evidence.IdleDescriptors = open
 	m.descriptorRoom = new(limit - open - sizing.SpareDescriptors(limit))
-	if m.options.Descriptors == 0 && limit != proc.Unlimited {
+	ownLimitCounts := m.options.Descriptors == 0 && !m.options.StandIn
+	if ownLimitCounts && limit != proc.Unlimited {
 		m.evidence.DescriptorLimit = limit
 	}
 }

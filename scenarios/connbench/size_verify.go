@@ -121,7 +121,7 @@ func (v *verifier) runPhases(ctx context.Context) error {
 }
 
 func (v *verifier) passText() string {
-	text := fmt.Sprintf("the broker stayed up under %s clients and served the %s that it admitted, also after a "+
+	text := fmt.Sprintf("the broker stayed up under %s connections and served the %s that it admitted, also after a "+
 		"restart", number(v.verification.Clients), number(v.size.Proposal))
 	if v.records == nil {
 		return text + ". No records were sent"
@@ -210,7 +210,7 @@ func (v *verifier) await(ctx context.Context, state string, timeout time.Duratio
 			sample = machine.ReadSample()
 		}
 		if time.Since(progressAt) > timeout {
-			symptom := fmt.Sprintf("only %s of %s clients were %s", number(most), number(limit), state)
+			symptom := fmt.Sprintf("only %s of %s connections were %s", number(most), number(limit), state)
 			return false, v.blame(symptom, sample)
 		}
 		return n >= limit, nil

@@ -103,7 +103,7 @@ func (c *recordClients) produce(ctx context.Context, r *round) error {
 		})
 	})
 	if err == nil && sentInPause < len(c.ids) {
-		r.weakness = fmt.Errorf("only %s of %s clients began to send within the pause of %v, so the broker met no full "+
+		r.weakness = fmt.Errorf("only %s of %s connections began to send within the pause of %v, so the broker met no full "+
 			"burst: lower --record-size, or use more CPUs", number(sentInPause), number(len(c.ids)), longestPause)
 	}
 	return err

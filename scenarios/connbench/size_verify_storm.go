@@ -108,11 +108,11 @@ func (s *storm) update() error {
 // checkAdmitted checks that a full broker keeps its clients, and admits no more.
 func (s *storm) checkAdmitted(since machine.Sample) error {
 	if s.connected > s.size.Proposal {
-		return brokerError{fmt.Errorf("the broker admitted %s clients, so the limit does not hold on this listener",
+		return brokerError{fmt.Errorf("the broker admitted %s connections, so the limit does not hold on this listener",
 			number(s.connected))}
 	}
 	if dropped := s.tally.Counts[fleet.CountDropped]; dropped > 0 {
-		return s.blame(number(dropped)+" admitted clients lost their connection", since)
+		return s.blame(number(dropped)+" admitted connections were lost", since)
 	}
 	return nil
 }

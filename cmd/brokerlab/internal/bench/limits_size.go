@@ -42,8 +42,9 @@ type limitsSizeOptions struct {
 	format      cli.Format
 	comparing   bool // several broker variants are measured, so the output compares them
 
-	interBroker     bool   // in --properties, other brokers use the sized listener
-	strimziListener string // the sized listener's name in a Kafka resource
+	original        map[string]string // all configs of --properties
+	interBroker     bool              // in --properties, other brokers use the sized listener
+	strimziListener string            // the sized listener's name in a Kafka resource
 }
 
 // LimitsOfSystem are the commands below limits that need Linux.
@@ -57,8 +58,10 @@ func newLimitsSize(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "size (--target PRODUCT | --properties FILE | --lab LAB | --pid N ...)",
 		Short: "Find how many TLS connections a broker can hold, and propose a limit",
-		Long: `Measure what a TLS connection costs a broker on this machine, and propose a connection limit. The last
-line is the config to set. --report and --format json have the measurements and the reasoning.
+		Long: `Measure what a TLS connection costs a broker on this machine, and propose a connection limit. It is an
+upper bound: set it only if your peak of connections is lower. A Java producer holds up to two connections on
+a broker, and a consumer three. The last line is the config, or a comment that says why there is none to set.
+--report and --format json have the measurements and the reasoning.
 
 For Apache Kafka, the limit is the number of connections that fit into the heap if each holds one request
 of --record-size. The live heap is read after a full garbage collection, which pauses the broker and needs
@@ -66,11 +69,11 @@ jattach or a JDK's jcmd. --memory is the memory of the whole process: a JVM does
 
 --properties starts Apache Kafka in a temporary lab, with the listeners and the tuning configs of your
 broker. It uses the heap, memory and file descriptors that a Compose file or a Strimzi resource states. No
-host of the file is contacted.
+host of the file is contacted. This shell's ulimit -n does not bound the answer.
 
---verify applies the proposal to the lab's broker, connects twice as many clients, and restarts the broker so
+--verify applies the proposal to the lab's broker, opens twice as many connections, and restarts the broker so
 that all reconnect at once. Apache Kafka is then filled with producers, which all send while it is paused,
-and with consumers. The broker must stay up and serve every client that it admits.
+and with consumers. The broker must stay up and serve every connection that it admits.
 
 Use an otherwise idle broker: the memory used by other clients is counted too.
 
@@ -274,7 +277,7 @@ func (o *limitsSizeOptions) measureVariant(
 	started := false
 	err := o.inLab(ctx, env, v, i, func(lab *benchlab.Temporary, load *connbench.Options) (err error) {
 		started = true
-		options := &connbench.SizeOptions{Options: *load}
+		options := &connbench.SizeOptions{Options: *load, StandIn: true, Original: o.originalOf(v)}
 		if o.verify {
 			options.Restart = lab.Restart
 			options.Pause = lab.Pause

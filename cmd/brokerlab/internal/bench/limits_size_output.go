@@ -18,6 +18,8 @@ import (
 // answerLines is the height of one broker's answer. The report and the JSON have the rest.
 const answerLines = 30
 
+const connectionsPerApplication = "a Java producer holds up to two connections on a broker, and a consumer three"
+
 // namedSize is the result for one broker. Only a broker of --target has a name.
 type namedSize struct {
 	Name string `json:"name,omitempty"`
@@ -86,6 +88,10 @@ func (z namedSize) findings() string {
 		text.WriteString("\n")
 	}
 	text.WriteString(labelled("proposal", z.proposal()))
+	text.WriteString(labelled("applications", connectionsPerApplication))
+	if z.DescriptorsNeeded > 0 {
+		text.WriteString(labelled("file descriptors", z.descriptors()))
+	}
 	if z.Backlogged != nil {
 		text.WriteString(labelled("backlog", z.backlog()))
 	}
@@ -143,14 +149,32 @@ func (z namedSize) inconclusive() bool {
 // configLines returns lines of server.properties. Scripts take the last, so it is the limit or a comment.
 func (z namedSize) configLines() []string {
 	if len(z.Configs) == 0 {
-		return []string{"# no config to set: other brokers may use this listener"}
+		return []string{"# no config to set: " + z.noConfigReason()}
 	}
 	var lines []string
 	if z.StrimziListener != "" {
 		lines = append(lines, fmt.Sprintf("# in the Kafka resource, give listener %s configuration.maxConnections: %d",
 			textfmt.Printable(z.StrimziListener), z.Proposal))
 	}
-	return append(lines, z.Key+"="+z.Configs[z.Key])
+	advice := "# set this only if your peak of connections is lower; otherwise raise the " + z.LimitedBy
+	return append(lines, advice, z.Key+"="+z.Configs[z.Key])
+}
+
+func (z namedSize) noConfigReason() string {
+	switch z.NoConfig {
+	case connbench.NoConfigConnected:
+		return "the broker already has more connections; raise the " + z.LimitedBy
+	case connbench.NoConfigFits:
+		return fmt.Sprintf("the present limits already fit; they admit %s TLS connections", countText(*z.PresentLimit))
+	case connbench.NoConfigShared:
+		return fmt.Sprintf("several TLS listeners must share the %s connections", countText(z.Proposal))
+	default:
+		return "other brokers may use this listener"
+	}
+}
+
+func (z namedSize) descriptors() string {
+	return fmt.Sprintf("the broker needs at least %s, and more for further log segments", countText(z.DescriptorsNeeded))
 }
 
 func (z namedSize) proposal() string {
@@ -166,12 +190,12 @@ func (z namedSize) statedLimits() string {
 }
 
 func (z namedSize) backlog() string {
-	return fmt.Sprintf("a producer with a backlog sends about 1 MiB; %s of those fit if the rest are idle",
+	return fmt.Sprintf("a producer with a backlog sends about 1 MiB; %s such connections fit if the rest are idle",
 		countText(*z.Backlogged))
 }
 
 func (z namedSize) limitRows() [][]string {
-	rows := [][]string{{"EACH CLIENT", "LIMIT", "LIMITED BY"}}
+	rows := [][]string{{"EACH CONNECTION", "LIMIT", "LIMITED BY"}}
 	for _, l := range z.Limits {
 		load := "is idle"
 		if l.RequestBytes > 0 {

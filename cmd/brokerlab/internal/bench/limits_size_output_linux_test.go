@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	. "github.com/onsi/gomega"
+
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
@@ -15,7 +17,7 @@ func TestAnAnswerFitsThirtyLinesAndEndsWithALineOfProperties(t *testing.T) {
 		"#":                    {},
 	} {
 		z := namedSize{Size: &connbench.Size{
-			Key: "max.connections", Proposal: 1570, Configs: configs, Backlogged: new(78),
+			Key: "max.connections", Proposal: 1570, Configs: configs, Backlogged: new(78), DescriptorsNeeded: 2014,
 			Limits: make([]connbench.SizeLimit, 5), Load: twoLines, Caution: twoLines,
 			Warnings: []string{twoLines, twoLines}, Unknown: slices.Repeat([]string{twoLines}, 20),
 			Verification: &connbench.Verification{Outcome: connbench.VerifyPassed, Text: twoLines},
@@ -25,4 +27,35 @@ func TestAnAnswerFitsThirtyLinesAndEndsWithALineOfProperties(t *testing.T) {
 			t.Errorf("got %d lines, want at most 30 that end with %s:\n%s", len(lines), lastLine, z.text())
 		}
 	}
+}
+
+func TestTheConfigFollowsACommentOnThePeakAndEachRefusalHasItsOwn(t *testing.T) {
+	g := NewWithT(t)
+	z := namedSize{StrimziListener: "tls", Size: &connbench.Size{
+		Key: "k", Proposal: 122, Configs: map[string]string{"k": "122"}, LimitedBy: "heap", PresentLimit: new(100),
+	}}
+	g.Expect(z.text()).To(MatchRegexp(`\n#.*peak.*heap\nk=122\n\z`))
+	z.Configs = nil
+	var comments []string
+	for _, z.NoConfig = range []string{
+		connbench.NoConfigInterBroker, connbench.NoConfigConnected, connbench.NoConfigFits, connbench.NoConfigShared,
+	} {
+		g.Expect(z.configLines()).To(ConsistOf(And(HavePrefix("# "), Not(BeElementOf(comments)))))
+		comments = append(comments, z.configLines()...)
+	}
+}
+
+func TestThePageShowsWarningsApartAndSizesWithUnits(t *testing.T) {
+	g := NewWithT(t)
+	s := namedSize{Size: &connbench.Size{
+		Proposal: 19_400, Ceiling: 19_790, RunsOut: "file descriptors", Warnings: []string{"Kafka can exit"},
+		Bounds: []connbench.Bound{{Name: "heap", Ceiling: 106_519}},
+		Base:   connbench.Memory{Heap: new(int64(169_394_136))},
+		Kinds:  []connbench.KindSize{{Kind: "idle", Heap: new(56_600.0)}},
+	}}.section()
+	g.Expect(s.Warnings).To(ConsistOf(ContainSubstring("Kafka can exit")))
+	g.Expect(s.Headlines[0].Note).To(ContainSubstring("106,519"))
+	g.Expect(s.Tables).To(ContainElement(HaveField("Rows", HaveExactElements(
+		ContainElement("161.5 MiB"), ContainElement("55.3 KiB"),
+	))))
 }

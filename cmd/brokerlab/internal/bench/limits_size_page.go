@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -46,11 +47,14 @@ func (o *limitsSizeOptions) writeReport(env cli.Env, sizes []namedSize) error {
 
 func (z namedSize) section() report.Section {
 	s := report.Section{Name: cmp.Or(z.Name, "Result"), Text: z.paragraphs()}
+	for _, warning := range z.Warnings {
+		s.Warnings = append(s.Warnings, "Warning: "+warning)
+	}
 	if z.Proposal == 0 {
 		s.Headlines = []report.Headline{{Name: "proposal", Value: "none", Note: z.NoProposal}}
 	} else {
 		s.Headlines = []report.Headline{
-			{Name: "ceiling", Value: knownCount(z.Ceiling), Note: z.ceiling()},
+			{Name: "ceiling", Value: knownCount(z.Ceiling), Note: z.ceiling() + z.heapCeiling()},
 			{Name: "proposal", Value: countText(z.Proposal), Note: z.proposal()},
 		}
 		s.Plots = []report.Plot{z.plot()}
@@ -76,6 +80,16 @@ func (z namedSize) section() report.Section {
 	return s
 }
 
+// heapCeiling continues the text of a ceiling that is not the heap's.
+func (z namedSize) heapCeiling() string {
+	for _, b := range z.Bounds {
+		if b.Name == statedHeap && b.Ceiling > z.Ceiling {
+			return "; the heap would hold " + countText(b.Ceiling)
+		}
+	}
+	return ""
+}
+
 func (z namedSize) paragraphs() []string {
 	text := []string{"Target: " + z.target()}
 	if len(z.Target.JVMOptions) > 0 {
@@ -84,14 +98,17 @@ func (z namedSize) paragraphs() []string {
 	if len(z.Stated) > 0 {
 		text = append(text, "Using: "+z.statedLimits())
 	}
+	if z.Proposal > 0 {
+		text = append(text, "Applications: "+connectionsPerApplication)
+	}
+	if z.DescriptorsNeeded > 0 {
+		text = append(text, "File descriptors: "+z.descriptors())
+	}
 	if z.Backlogged != nil {
 		text = append(text, "Backlog: "+z.backlog())
 	}
 	if z.Caution != "" {
 		text = append(text, "Caution: "+z.Caution)
-	}
-	for _, warning := range z.Warnings {
-		text = append(text, "Warning: "+warning)
 	}
 	return text
 }
@@ -101,9 +118,9 @@ func (z namedSize) costRows() [][]string {
 	if len(z.Kinds) == 0 {
 		return nil
 	}
-	rows := [][]string{{"WHAT", "RESIDENT BYTES"}, {"the idle broker", countText(int(z.Base.Resident))}}
+	rows := [][]string{{"WHAT", "RESIDENT MEMORY"}, {"the idle broker", connbench.FormatSize(float64(z.Base.Resident))}}
 	if z.Base.Heap != nil {
-		rows = [][]string{{"WHAT", "LIVE HEAP BYTES"}, {"the idle broker", countText(int(*z.Base.Heap))}}
+		rows = [][]string{{"WHAT", "LIVE HEAP"}, {"the idle broker", connbench.FormatSize(float64(*z.Base.Heap))}}
 	}
 	for _, k := range z.Kinds {
 		if k.Heap != nil {
@@ -112,7 +129,7 @@ func (z namedSize) costRows() [][]string {
 		if k.Kind == "active" { // it sends no records
 			k.Kind = "sends Metadata"
 		}
-		rows = append(rows, []string{"a connection, " + k.Kind, countText(int(k.Bytes))})
+		rows = append(rows, []string{"a connection, " + k.Kind, connbench.FormatSize(k.Bytes)})
 	}
 	return rows
 }
@@ -129,7 +146,7 @@ func (z namedSize) phaseRows() [][]string {
 	if z.Verification == nil {
 		return nil
 	}
-	rows := [][]string{{"VERIFICATION", "CLIENTS", "ADMITTED", "SERVED", "SECONDS"}}
+	rows := [][]string{{"VERIFICATION", "CONNECTIONS", "ADMITTED", "SERVED", "SECONDS"}}
 	for _, p := range z.Verification.Phases {
 		rows = append(rows, []string{
 			p.Name, countText(p.Clients), countText(p.Admitted), countText(p.Served), fmt.Sprintf("%.1f", p.Seconds),
@@ -157,10 +174,11 @@ func (z namedSize) plot() report.Plot {
 		p.Limits = []report.Limit{{Name: "heap size", Value: float64(z.Target.MaxHeap) / mib}}
 	}
 	measured := map[int]float64{}
-	p.At = []int{z.Proposal, z.Ceiling}
+	p.At = []int{0, z.Proposal, z.Ceiling}
 	for _, point := range z.Points {
-		measured[point.Connections] = float64(*cmp.Or(point.Heap, &point.Resident))
-		p.At = append(p.At, point.Connections)
+		connections := z.ConnectedTLS + point.Connections
+		measured[connections] = float64(*cmp.Or(point.Heap, &point.Resident))
+		p.At = append(p.At, connections)
 	}
 	slices.Sort(p.At)
 	p.At = slices.Compact(p.At)
@@ -170,7 +188,7 @@ func (z namedSize) plot() report.Plot {
 	predicted := func(counts ...int) map[int]float64 {
 		bytes := map[int]float64{}
 		for _, n := range counts {
-			bytes[n] = base + cost*float64(n)
+			bytes[n] = max(0, base+cost*float64(n-z.ConnectedTLS))
 		}
 		return bytes
 	}

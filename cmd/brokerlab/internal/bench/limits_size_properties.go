@@ -4,10 +4,12 @@ package bench
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchlab"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/labcopy"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
@@ -23,6 +25,7 @@ func (o *limitsSizeOptions) loadProperties(env cli.Env) error {
 	}
 	broker := labcopy.From(config)
 	o.products.useCopy(config, broker)
+	o.original = config.Properties
 	if len(broker.LeftOut) > 0 {
 		o.notCopied = append(o.notCopied, fmt.Sprintf("these configs of %s, which the lab leaves out or has its own "+
 			"values for: %s", o.properties, strings.Join(broker.LeftOut, ", ")))
@@ -31,6 +34,17 @@ func (o *limitsSizeOptions) loadProperties(env cli.Env) error {
 		o.notCopied = append(o.notCopied, "a SASL mechanism that a lab cannot run: "+note)
 	}
 	return o.useFileLimits(serverconfig.ResourcesOf(config))
+}
+
+// originalOf returns the configs of the real broker that a variant stands for, or nil without --properties.
+func (o *limitsSizeOptions) originalOf(v *benchlab.Variant) map[string]string {
+	if o.original == nil {
+		return nil
+	}
+	configs := maps.Clone(o.original)
+	maps.Copy(configs, v.AllConfigs())
+	configs["listeners"] = strings.Join(v.Base.Listeners, ",") // the file's hosts may be placeholders
+	return configs
 }
 
 // chooseListener finds the TLS listener to size, before a lab is started.
@@ -45,10 +59,6 @@ func (o *limitsSizeOptions) chooseListener(config *serverconfig.Config) error {
 		return err
 	}
 	forBrokers, _ := serverconfig.BrokerListeners(config)
-	forClients := slices.DeleteFunc(names, func(name string) bool { return slices.Contains(forBrokers, name) })
-	if o.listener == "" && len(forClients) > 1 {
-		o.warn("the limit is for %s together: divide it among them", strings.Join(forClients, " and "))
-	}
 	o.listener = listener
 	o.interBroker = slices.Contains(forBrokers, listener)
 	if isStrimzi := config.Release.Resource != ""; isStrimzi {

@@ -9,7 +9,9 @@ type Evidence struct {
 	// MemorySource says where Memory was found, such as "kafka.yaml:9". It is "" for --memory.
 	MemorySource string
 	RecordSize   int64 // of the request that each connection to Kafka holds; 0 for the default
-	Connected    int   // the clients that the broker had before the measurement
+	Connected    int   // the connections that the broker had before the measurement
+	// ConnectedTLS are those that count against the proposal. The idle readings below include their cost.
+	ConnectedTLS int
 
 	IdleResident int64   // the resident memory without connections
 	Sample       int     // the number of connections of each kind that were measured
@@ -91,6 +93,8 @@ type Answer struct {
 	LimitedBy   string // the name of the bound that gives it
 	Load        string // the load that the proposal is for
 	Caution     string // the harm that any limit can do
+
+	DescriptorsNeeded int // the lowest file descriptor limit with room for Connections; 0 if it is not known
 
 	// These are set only with a proposal for a JVM.
 	RecordSize int64

@@ -23,7 +23,11 @@ type judge struct {
 // Judge returns the bounds and the proposal. An error says why there is no proposal. The answer then has the bounds
 // and the reasoning up to that point.
 func Judge(e *Evidence) (Answer, error) {
-	j := &judge{Evidence: e, budgets: map[string]budget{}}
+	j := &judge{Evidence: e.withoutConnected(), budgets: map[string]budget{}}
+	if e.ConnectedTLS > 0 {
+		j.explain("all counts include the %s open TLS connections, so the idle broker is taken without their cost",
+			count(e.ConnectedTLS))
+	}
 	if e.Kafka.QueuedMaxBytes > 0 {
 		j.warn("queued.max.request.bytes=%d can hang this broker under large TLS requests. Remove that config, "+
 			"but only once the clients stay within a proposed limit", e.Kafka.QueuedMaxBytes)
@@ -36,6 +40,25 @@ func Judge(e *Evidence) (Answer, error) {
 	j.findCeiling()
 	err = j.propose()
 	return j.answer, err
+}
+
+// withoutConnected returns a copy whose idle readings lack the open TLS connections, because a limit counts those too.
+// Each is taken to be idle. Whatever else they hold stays a part of the idle broker.
+func (e *Evidence) withoutConnected() *Evidence {
+	without := func(reading int64, cost float64) int64 {
+		if rest := reading - int64(max(0, cost)*float64(e.ConnectedTLS)); rest > 0 {
+			return rest
+		}
+		return reading // they cost less than the measured ones
+	}
+	empty := *e
+	empty.IdleDescriptors = int(without(int64(e.IdleDescriptors), 1))
+	empty.IdleResident = without(e.IdleResident, e.Kinds[0].Resident)
+	if e.JVM != nil {
+		empty.JVM = new(*e.JVM)
+		empty.JVM.IdleHeap = without(e.JVM.IdleHeap, e.Kinds[0].Heap)
+	}
+	return &empty
 }
 
 func (j *judge) boundMemory() error {
@@ -133,6 +156,18 @@ func (j *judge) boundDescriptors() {
 	j.addBound(Bound{What: "files", Name: Descriptors, Why: why}, float64(free), float64(free-spare))
 }
 
+func (j *judge) descriptorsNeeded() int {
+	if j.IdleDescriptors == 0 {
+		return 0
+	}
+	used := j.IdleDescriptors + j.answer.Connections
+	limit := used
+	for limit < used+SpareDescriptors(limit) { // the spare ones grow with the limit
+		limit = used + SpareDescriptors(limit)
+	}
+	return limit
+}
+
 func (j *judge) findCeiling() {
 	a := &j.answer
 	for _, b := range a.Bounds {
@@ -159,17 +194,18 @@ func (j *judge) propose() error {
 	a.Connections = roundDown(lowest.Connections)
 	a.LimitedBy = lowest.Name
 	j.explain("the lowest bound is %s (%s), rounded down", count(lowest.Connections), lowest.Name)
-	if j.Connected > a.Connections {
+	if connected := max(j.Connected, j.ConnectedTLS); connected > a.Connections {
 		j.warn("the broker already has %s connections, so this limit could keep clients out: give it more %s first",
-			count(j.Connected), a.LimitedBy)
+			count(connected), a.LimitedBy)
 	}
-	a.Caution = "the limit counts idle connections too, and further clients wait. A higher peak needs more " + a.LimitedBy
+	a.DescriptorsNeeded = j.descriptorsNeeded()
+	a.Caution = "this is an upper bound. The limit counts idle connections too, and further ones wait"
 	if j.JVM != nil {
-		a.Caution += ". Divide the limit among your clients' listeners"
+		a.Caution += ". All listeners for clients must share it"
 		j.describeRequests()
 		return nil
 	}
-	a.Load = "TLS clients that send no records"
+	a.Load = "TLS connections that send no records"
 	j.notMeasured("records, more partitions, replication and groups: raise --reserve for them")
 	if j.RecordSize > 0 {
 		j.warn("--record-size has no effect: only Apache Kafka is sized with records")
@@ -216,7 +252,7 @@ func roundDown(n int) int {
 
 // division says how a bound was computed.
 func division(room, cost float64) string {
-	return fmt.Sprintf("%s at %s bytes each", size(room), count(cost))
+	return fmt.Sprintf("%s at %s each", size(room), size(cost))
 }
 
 func size[N int64 | float64](bytes N) string { return textfmt.Bytes(uint64(max(0, bytes))) }

@@ -223,3 +223,35 @@ func TestTheSampleTakesOnlyAPartOfTheFreeHeap(t *testing.T) {
 		}
 	}
 }
+
+func TestOpenConnectionsCountInTheCeilingAndTheLimits(t *testing.T) {
+	const open = 3800
+	g := NewWithT(t)
+	for _, e := range []*Evidence{kafka(1024), kafka(6144), native(256 * mib)} {
+		e.DescriptorLimit = 20_000
+		e.IdleDescriptors = 188
+		want, _ := Judge(e)
+		e.ConnectedTLS = open
+		e.IdleDescriptors += open
+		e.IdleResident += int64(open * e.Kinds[0].Resident)
+		if e.JVM != nil {
+			e.JVM.IdleHeap += int64(open * e.Kinds[0].Heap)
+		}
+		g.Expect(Judge(e)).To(And(
+			HaveField("Ceiling", want.Ceiling), HaveField("Limits", want.Limits), HaveField("Connections", want.Connections),
+		))
+	}
+}
+
+func TestTheNeededDescriptorsAreTheFewestThatKeepTheProposal(t *testing.T) {
+	for _, heapMiB := range []int64{256, 6144} {
+		under := func(limit int) Answer {
+			a, _ := Judge(kafka(heapMiB, func(e *Evidence) { e.DescriptorLimit = limit }))
+			return a
+		}
+		a := under(0)
+		g := NewWithT(t)
+		g.Expect(under(a.DescriptorsNeeded).Connections).To(Equal(a.Connections))
+		g.Expect(under(a.DescriptorsNeeded - 1).Connections).To(BeNumerically("<", a.Connections))
+	}
+}

@@ -80,7 +80,7 @@ func (j *judge) limitFor(records int64) Limit {
 func (j *judge) describeRequests() {
 	a := &j.answer
 	a.RecordSize = j.recordSize()
-	a.Load = fmt.Sprintf("TLS clients that each hold one request of %s (--record-size)", size(a.RecordSize))
+	a.Load = fmt.Sprintf("TLS connections that each hold one request of %s (--record-size)", size(a.RecordSize))
 	sizes := []int64{0, 16 << 10, DefaultRecordSize, backlogRequest, a.RecordSize}
 	slices.Sort(sizes)
 	for _, records := range slices.Compact(sizes) {
