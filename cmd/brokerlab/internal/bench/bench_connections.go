@@ -48,7 +48,7 @@ type benchOptions struct {
 func newBenchConnections(env cli.Env) *cobra.Command {
 	var o benchOptions
 	c := &cobra.Command{
-		Use:   "connections (--bootstrap-server HOST:PORT | --lab LAB | --target PRODUCT | --properties FILE)",
+		Use:   "connections (--target PRODUCT | --properties FILE | --lab LAB | ...)",
 		Short: "Find a broker's connection limit and the cost per connection",
 		Long: `Open connections to a Kafka broker in steps and hold them. After each step, report the connection rate, the latency of TCP,
 TLS and the first response, and CPU time and memory per connection. End with a verdict that says why the run stopped.
