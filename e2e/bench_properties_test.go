@@ -66,3 +66,10 @@ func TestABenchRefusesFlagsThatConflictWithItsFile(t *testing.T) {
 	}
 	brokerlab(t, "bench", "connections", "--target", "brokerlab", "--service", "kafka").expect(t, 2, "--properties")
 }
+
+func TestAVersionThatALabCannotRunIsRefusedWithItsLine(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	file := writeFile(t, t.TempDir(), "kafka.yaml", limitedKafkaResource+"    version: 3.4.0\n")
+	brokerlab(t, "bench", "connections", "--properties", file).expect(t, 2, "kafka.yaml:10", "--target kafka")
+}

@@ -37,7 +37,9 @@ func (o *benchOptions) loadProperties(env cli.Env) error {
 	if err != nil {
 		return cli.NotRun(err)
 	}
-	o.useCopy(config, broker)
+	if err := o.useCopy(config, broker); err != nil {
+		return err
+	}
 	resources := serverconfig.ResourcesOf(config)
 	if err := o.useFileJVM(&o.benchProducts, resources); err != nil {
 		return cli.NotRun(err)

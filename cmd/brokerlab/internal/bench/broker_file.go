@@ -57,11 +57,18 @@ func printWarnings(env cli.Env, warnings []string) {
 }
 
 // useCopy makes the copy of a configuration the base of the brokers to start. Without --target, that is Apache Kafka.
-func (o *benchProducts) useCopy(config *serverconfig.Config, broker *labcopy.Broker) {
-	if len(o.targets) == 0 {
-		o.targets = []string{strings.TrimSuffix("kafka:"+config.Release.Version, ":")}
-	}
+func (o *benchProducts) useCopy(config *serverconfig.Config, broker *labcopy.Broker) error {
 	o.base = benchlab.Base{Listeners: broker.Listeners, Configs: broker.Configs, Where: config.Where}
+	if len(o.targets) > 0 {
+		return nil
+	}
+	o.targets = []string{strings.TrimSuffix("kafka:"+config.Release.Version, ":")}
+	_, err := o.products()
+	if err != nil && config.Release.Version != "" {
+		return cli.Usage(fmt.Sprintf("a lab cannot run Kafka %.40q (%s): choose another release, as with --target kafka",
+			config.Release.Version, config.Release.Source))
+	}
+	return err
 }
 
 // pickListener returns the one of names that --listener means. The default is the first that only clients use, if

@@ -24,7 +24,9 @@ func (o *limitsSizeOptions) loadProperties(env cli.Env) error {
 		return err
 	}
 	broker := labcopy.From(config)
-	o.products.useCopy(config, broker)
+	if err := o.products.useCopy(config, broker); err != nil {
+		return err
+	}
 	o.original = config.Properties
 	if len(broker.LeftOut) > 0 {
 		o.notCopied = append(o.notCopied, fmt.Sprintf("these configs of %s, which the lab leaves out or has its own "+
