@@ -173,6 +173,22 @@ func TestAGateDoesNotFollowAChangeThatRealClientsWouldNotFollow(t *testing.T) {
 	}
 }
 
+func TestAGateNoticesAChangedMappingRule(t *testing.T) {
+	t.Parallel()
+	const properties = onlySSL + authorizerProperty + "ssl.client.auth=required\nssl.principal.mapping.rules="
+	for rules, cause := range map[string]gateCause{
+		"RULE:^CN=([^,]+),OU=oops$/$1/,DEFAULT": {"acl", "WRITE TOPIC:ssl-events", 0},
+		"RULE:^CN=([^,]+),OU=oops$/$1/":         {"certificate", "ssl.principal.mapping.rules", 0},
+	} {
+		gate, text := initGate(t, properties+"RULE:^CN=([^,]+),OU=apps$/$1/,DEFAULT")
+		writeFile(t, filepath.Dir(gate), "server.properties", properties+rules)
+		writeFile(t, filepath.Dir(gate), "gate.yaml", strings.Replace(text, "100%}", "100%}\n    timeout: 10s", 1))
+		if code, r := runScenarios(t, gate); code != 1 || !slices.Contains(r.Scenarios[0].Steps[0].CauseDetails, cause) {
+			t.Errorf("run with %s = exit %d, want 1 and the cause %v: %+v", rules, code, cause, r)
+		}
+	}
+}
+
 // pathKeys returns the keys of Kafka's config table that name a file or a directory, and those of its bundled plugins.
 func pathKeys(t *testing.T) []string {
 	t.Helper()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -131,7 +132,8 @@ func (r *run) all(ctx context.Context) (verdict.Outcome, string) {
 	err := r.setUp(ctx)
 	watch.Stop()
 	if err != nil {
-		message := fmt.Sprintf("%s: could not run: %v", r.Result.File, labconfig.WithStoreAdvice(r.lab, err))
+		message := fmt.Sprintf("%s: could not run: %v", r.Result.File, err)
+		message = strings.Join(append([]string{message}, labconfig.StoreNotes(r.lab)...), "\nnote: ")
 		if load := watch.Before(time.Now()); load.Saturated() && time.Since(r.began) > settleTime {
 			message += fmt.Sprintf("\nmeanwhile, %v", load)
 		}

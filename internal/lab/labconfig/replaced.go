@@ -84,13 +84,14 @@ func StoreAdvice(n *topology.Node, listeners ...topology.Listener) string {
 		n.Name, placeIn(n)(keys[0]), strings.Join(keys, `: "", `))
 }
 
-// WithStoreAdvice adds the [StoreAdvice] of a lab's nodes to an error, unless that is nil.
-func WithStoreAdvice(lab *topology.Lab, err error) error {
+// StoreNotes returns the [StoreAdvice] of each node that has some.
+func StoreNotes(lab *topology.Lab) []string {
+	var notes []string
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
-		if advice := StoreAdvice(n, n.Listeners...); advice != "" && err != nil {
-			return fmt.Errorf("%w\nnote: %s", err, advice)
+		if advice := StoreAdvice(n, n.Listeners...); advice != "" {
+			notes = append(notes, advice)
 		}
 	}
-	return err
+	return notes
 }

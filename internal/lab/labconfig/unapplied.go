@@ -118,7 +118,8 @@ func findUnapplied(lab *topology.Lab, n *topology.Node) map[string]reason {
 	isProxy := upstream == notByProxy || upstream == notByRemote
 	found := map[string]reason{}
 	for key, value := range n.Config {
-		isIgnored := slices.Contains(ignored, key) || isUnenforced(key, value)
+		isTopicDefault := upstream == notByProxy && (key == "num.partitions" || key == "default.replication.factor")
+		isIgnored := slices.Contains(ignored, key) || isUnenforced(key, value) || isTopicDefault
 		isLeftToKafka := isProxy && !isAboutConnections(key)
 		switch {
 		case value == "": // the file removes the key

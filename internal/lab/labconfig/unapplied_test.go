@@ -166,3 +166,14 @@ func TestMoreReplicasThanBrokersAffectClients(t *testing.T) {
 		}
 	}
 }
+
+func TestTheTopicDefaultsOfAProxyApplyOnlyIfKafkaHasThem(t *testing.T) {
+	t.Parallel()
+	for onKafka, want := range map[string]int{"1": 1, "6": 0} {
+		lab := loadLab(t, "brokers: 1\nengine: kafka\n"+
+			"defaults: {broker: {config: {num.partitions: 6}}, kafka: {config: {num.partitions: "+onKafka+"}}}", "")
+		if affecting, _ := labconfig.Unapplied(lab); len(affecting) != want {
+			t.Errorf("Unapplied with %s on Kafka = %q, want %d lines", onKafka, affecting, want)
+		}
+	}
+}

@@ -56,7 +56,11 @@ func (n *node) dropController(name string) {
 	if i >= 0 {
 		port := n.Listeners[i].Port
 		n.Listeners = slices.Delete(n.Listeners, i, i+1)
-		n.Ports = slices.DeleteFunc(n.Ports, func(p uint16) bool { return p == port })
+		if slices.ContainsFunc(n.Listeners, func(l topology.Listener) bool { return l.Port == port }) {
+			n.leaveUnchecked("listeners", keyclass.Quorum, "the lab does not open "+name+", whose port another listener has too")
+		} else {
+			n.Ports = slices.DeleteFunc(n.Ports, func(p uint16) bool { return p == port })
+		}
 		n.drop("controller.listener.names", "early.start.listeners")
 		n.filter(advertisedKey, keyclass.Hosts, func(entry string) bool {
 			return !strings.HasPrefix(strings.ToUpper(entry), name+":")

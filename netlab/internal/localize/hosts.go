@@ -4,6 +4,7 @@ import (
 	"net"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
@@ -21,6 +22,7 @@ const (
 func (n *node) replaceHosts() {
 	if n.hasFileListeners() {
 		n.bindListeners()
+		n.checkAdvertised()
 	}
 	_, problems := serverconfig.ParseEndpoints(kafkaconfig.SplitList(n.Config[advertisedKey]))
 	isInvalid := len(problems) > 0 && !serverconfig.HasPlaceholder(n.Config[advertisedKey]) // the broker reports that
@@ -56,6 +58,22 @@ func (n *node) bindListeners() {
 		n.record("listeners", keyclass.Hosts)
 		for _, c := range n.groups(*l) {
 			c.Listener = *l
+		}
+	}
+}
+
+// checkAdvertised notices a group's listener that the file does not advertise. The lab advertises them all.
+func (n *node) checkAdvertised() {
+	advertised := strings.ToUpper(n.ConfigSource.FileValues[advertisedKey])
+	if !strings.Contains(advertised, "://") { // Kafka advertises all listeners, or the names are not known
+		return
+	}
+	for _, l := range n.Listeners {
+		isAdvertised := slices.ContainsFunc(kafkaconfig.SplitList(advertised), func(entry string) bool {
+			return strings.HasPrefix(entry, l.Name+"://")
+		})
+		if !isAdvertised && len(n.groups(l)) > 0 {
+			n.leaveUnchecked(advertisedKey, keyclass.Hosts, "it lacks "+l.Name+", so Kafka would name no broker to its clients")
 		}
 	}
 }

@@ -38,8 +38,8 @@ type checkOptions struct {
 	wait            time.Duration
 	format          cli.Format
 
-	lab       *topology.Lab // the lab to build; it has no nodes if a cluster is checked
-	unchecked []string      // what the lab does not show about its config-files
+	replaced  labconfig.Replacements
+	unchecked []string // what the lab does not show about its config-files
 }
 
 // NewCheck returns the command brokerlab check.
@@ -106,7 +106,7 @@ func (o *checkOptions) run(ctx context.Context, env cli.Env, path string) error 
 
 // verdict returns why a run does not pass, or nil. That error is printed last, so it ends with the run's warning.
 func (o *checkOptions) verdict(run *reproduce.Run) error {
-	err := labconfig.WithStoreAdvice(o.lab, run.Inconclusive())
+	err := run.Inconclusive()
 	if n := reproduce.Tally(run.Results)[reproduce.Mismatch]; n > 0 {
 		err = cli.Failed(fmt.Errorf("%s of %d not as expected", textfmt.Plural(n, "decision"), len(run.Results)))
 	}
@@ -148,7 +148,7 @@ func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Ru
 		run.Results, err = o.checkLab(ctx, file, book, p, tell)
 	}
 	if err != nil {
-		return labconfig.WithStoreAdvice(o.lab, err)
+		return err
 	}
 	run.Coverage, run.Notes = book.Coverage(run.Results), slices.Concat(file.Notes, book.Notes())
 	for _, line := range o.unchecked {
@@ -159,8 +159,8 @@ func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Ru
 	}
 	p.Set("writing the report")
 	reported := *run
-	if replaced := labconfig.Replaced(o.lab); len(replaced) > 0 {
-		reported.Notes = append(slices.Clone(run.Notes), "replaced by the lab, and so not tested: "+replaced.String())
+	if len(o.replaced) > 0 {
+		reported.Notes = append(slices.Clone(run.Notes), "replaced by the lab, and so not tested: "+o.replaced.String())
 	}
 	return reported.Report("brokerlab check " + run.File).Write(o.reportDir)
 }
@@ -184,11 +184,10 @@ func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*top
 	if err == nil && o.target != "" {
 		file, err = reproduce.Retarget(file, product)
 	}
-	o.lab = &topology.Lab{}
 	if err == nil && o.Servers == "" {
 		o.unchecked = labconfig.Unchecked(file)
 		file = labconfig.WithAdmin(file)
-		o.lab = file
+		o.replaced = labconfig.Replaced(file)
 	}
 	var book *reproduce.Book
 	if err == nil {
@@ -201,7 +200,7 @@ func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*top
 	case err != nil:
 		return nil, nil, fmt.Errorf("lab file cannot be used:\n%w", err)
 	case len(file.Expect) == 0:
-		return nil, nil, errors.New("the lab file has no expected decisions: add the key expect (brokerlab lab init writes it)")
+		return nil, nil, errors.New("the lab file has no expected decisions: add the key expect (brokerlab lab init --acls writes it)")
 	case o.Servers == "":
 		if err = checkConfigs(env, file); err == nil {
 			err = fetchMissingKafkas(ctx, env, file)

@@ -37,7 +37,7 @@ func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
 			Notes     []string                  `json:"notes,omitempty"`
 			Replaced  labconfig.Replacements    `json:"replaced,omitempty"`
 			Unchecked []string                  `json:"unchecked,omitempty"`
-		}{run.File, run.Target, run.Results, n, run.Coverage, run.Notes, labconfig.Replaced(o.lab), o.unchecked})
+		}{run.File, run.Target, run.Results, n, run.Coverage, run.Notes, o.replaced, o.unchecked})
 	}
 	text, most := bufio.NewWriter(w), briefly
 	if o.details {

@@ -25,6 +25,7 @@ func checkConfigs(env cli.Env, lab *topology.Lab) error {
 		return cli.NotRun(fmt.Errorf("lab file cannot be used:\n%w", err))
 	}
 	printReplaced(env, labconfig.Replaced(lab))
+	addNotes(env.Stderr, labconfig.StoreNotes(lab))
 	return nil
 }
 

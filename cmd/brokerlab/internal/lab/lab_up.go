@@ -78,7 +78,7 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	}
 	p.Stop()
 	if err != nil {
-		return labconfig.WithStoreAdvice(topo, err)
+		return err
 	}
 	st, err := lab.Inspect(ctx)
 	if err != nil {

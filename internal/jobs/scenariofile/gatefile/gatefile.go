@@ -172,11 +172,21 @@ func (a *application) authenticate(config *serverconfig.Config, l principal.List
 		return nil
 	}
 	for subject := range l.Rules.SampleSubjects(madeUp) {
-		if name, err := l.Principal(principal.Credential{Subject: subject}); err == nil {
+		name, err := l.Principal(principal.Credential{Subject: subject})
+		if err != nil {
+			continue
+		}
+		matchesRule := name != "User:"+subject // only such a subject notices a change of that rule
+		if matchesRule || a.principal == "" {
 			a.user = topology.User{Name: madeUp, DN: subject}
 			a.principal = name
-			return nil
 		}
+		if matchesRule {
+			break
+		}
+	}
+	if a.principal != "" {
+		return nil
 	}
 	key := serverconfig.ListenerKey(config.Properties, l.Name, "ssl.principal.mapping.rules")
 	return fmt.Errorf("%s: %s: found no certificate subject that these rules accept; give other rules with --set", config.Where(key), key)

@@ -99,14 +99,7 @@ func (a attempt) handshakeObstacles(broker string, hasExpired func(*Step) bool) 
 	if key := a.keyAlgorithm(); !hasSuiteFor(key, kafkaconfig.SplitList(config[suitesKey])) {
 		add(suitesKey, "%s of %s has no suite for the %s key of its certificate", suitesKey, broker, key)
 	}
-	n := a.File.NodeNamed(broker)
-	for _, key := range labconfig.FileStores(n, c.Listener) {
-		isKeyStore := strings.Contains(key, "ssl.keystore.")
-		if isKeyStore && verifies || !isKeyStore && presents {
-			add(key, "%s", labconfig.StoreAdvice(n, c.Listener))
-			break
-		}
-	}
+	found = append(found, a.fileStoreObstacles(broker, verifies, presents)...)
 	if verifies && !a.stores.trusts(brokers) {
 		ca := brokers.issuerName()
 		add("ca:"+ca, "the clients do not trust the CA %s, which issued the certificate of %s", ca, broker)
@@ -125,7 +118,34 @@ func (a attempt) handshakeObstacles(broker string, hasExpired func(*Step) bool) 
 	if presents && isExpired(a.stores) {
 		add("expiry", "the certificate of %s has expired", c.User.Name)
 	}
+	if len(found) == 0 && presents {
+		return a.mappingObstacles(broker, config)
+	}
 	return found
+}
+
+// fileStoreObstacles names a store of the broker's config-file that the group's handshakes depend on.
+func (a attempt) fileStoreObstacles(broker string, verifies, presents bool) []Obstacle {
+	n := a.File.NodeNamed(broker)
+	for _, key := range labconfig.FileStores(n, a.group.Listener) {
+		isKeyStore := strings.Contains(key, "ssl.keystore.")
+		if isKeyStore && verifies || !isKeyStore && presents {
+			return []Obstacle{{By: key, Text: labconfig.StoreAdvice(n, a.group.Listener)}}
+		}
+	}
+	return nil
+}
+
+// mappingObstacles names the mapping rules of an SSL listener, if they give the group's certificate no principal.
+func (a attempt) mappingObstacles(broker string, config map[string]string) []Obstacle {
+	id := identity{Clients: a.group}
+	id.authenticate(config)
+	if a.group.Protocol != "SSL" || id.uncertain || len(id.principals) > 0 {
+		return nil
+	}
+	key := serverconfig.ListenerKey(config, a.group.Listener.Name, "ssl.principal.mapping.rules")
+	place := cmp.Or(placeOf(a.state.Node(broker).Static, key), broker)
+	return []Obstacle{{By: key, Text: fmt.Sprintf("%s of %s has no rule for %s", key, place, credential(&a.group.User).Subject)}}
 }
 
 // keyAlgorithm returns the algorithm of the lab's keys, as the names of cipher suites spell it.
