@@ -41,9 +41,11 @@ func (b *Broker) warnOfKafkaConfigs() {
 		}
 	}
 	static := maps.Clone(b.cfg.Properties)
-	for _, key := range b.cfg.Ignored {
-		delete(static, key) // these were logged already
-	}
+	maps.DeleteFunc(static, func(key, _ string) bool {
+		_, known := kafkaconfig.Resolve(key) // an unknown key may be a piece of a secret
+		wasLogged := slices.Contains(b.cfg.Ignored, key)
+		return !known || wasLogged
+	})
 	warn(static, "edit the proxy's properties")
 
 	const deleteCommand = "brokerlab configs --bootstrap-server PROXY --alter --delete-config NAMES --entity-type brokers"

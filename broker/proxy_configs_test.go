@@ -21,6 +21,7 @@ func startProxyOf(t *testing.T, upstream string, properties ...string) (*rawConn
 	warnings := &searchableLog{}
 	log := slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	cfg := configFromProperties(t, append(properties, "engine.bootstrap.servers="+upstream)...)
+	cfg.Properties["c2VjcmV0"] = "" // a stray line of a secret, which no warning may list
 	return dial(t, start(t, cfg, broker.WithLog(log)).Addr("PLAINTEXT")), warnings
 }
 

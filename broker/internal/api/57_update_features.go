@@ -144,7 +144,8 @@ func (s *Server) validateFeatureUpdate(image *metadata.Image, name string, level
 		return &featureError{feature: name, level: level, reason: fmt.Sprintf(format, args...)}
 	}
 	if s.isKafkaFeature(name) {
-		return refuse("A brokerlab proxy has only its own metadata.version. Update this feature directly on Kafka.")
+		return refuse("A brokerlab proxy has only its own metadata.version: update that alone, with --feature metadata.version=LEVEL. " +
+			"Update other features directly on Kafka.")
 	}
 	current := image.Feature(name)
 	supported := s.supportedFeatures()
