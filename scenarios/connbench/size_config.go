@@ -45,7 +45,7 @@ func (z *Size) offerConfig(isInterBroker bool, own brokerConfigs) {
 	case limitsOneListener && len(listeners) > 1:
 		z.NoConfig = NoConfigShared
 		z.Warnings = append(z.Warnings, fmt.Sprintf("the limit is for %s together: divide it so that each stays above "+
-			"its peak", strings.Join(listeners, " and ")))
+			"its peak, and never limit the inter-broker listener", strings.Join(listeners, " and ")))
 	default:
 		z.Configs = z.limitConfig()
 	}

@@ -56,7 +56,7 @@ func (o *benchOptions) noteNotCopied(broker *labcopy.Broker, resources servercon
 		leftOut = append(leftOut, "the memory limit")
 	}
 	if resources.Descriptors != (serverconfig.Limit{}) {
-		leftOut = append(leftOut, "the file descriptor limit")
+		leftOut = append(leftOut, "the file descriptor limit, which may admit fewer connections")
 	}
 	differences := broker.Notes
 	if len(leftOut) > 0 {

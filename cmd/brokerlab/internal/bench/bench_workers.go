@@ -51,7 +51,7 @@ func (o *benchOptions) findWorkers(ctx context.Context, env cli.Env) error {
 	case o.workers == "":
 		return nil
 	case !o.measuring():
-		return cli.Usage("--workers needs a target: give --bootstrap-server, --lab or --target")
+		return cli.Usage("--workers needs a target: give --bootstrap-server, --lab, --target or --properties")
 	}
 	topic, seeds, err := stage.ParseWorkers(o.workers)
 	if err != nil {

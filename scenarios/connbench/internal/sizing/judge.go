@@ -199,9 +199,10 @@ func (j *judge) propose() error {
 			count(connected), a.LimitedBy)
 	}
 	a.DescriptorsNeeded = j.descriptorsNeeded()
-	a.Caution = "this is an upper bound. The limit counts idle connections too, and further ones wait"
+	a.Caution = "this is an upper bound. The limit counts idle connections too, and further ones wait. " +
+		"A higher peak needs more " + a.LimitedBy
 	if j.JVM != nil {
-		a.Caution += ". All listeners for clients must share it"
+		a.Caution += ". All listeners for clients, also plaintext ones, must share it"
 		j.describeRequests()
 		return nil
 	}
