@@ -175,7 +175,8 @@ func TestAGateDoesNotFollowAChangeThatRealClientsWouldNotFollow(t *testing.T) {
 
 func TestAGateNoticesAChangedMappingRule(t *testing.T) {
 	t.Parallel()
-	const properties = onlySSL + authorizerProperty + "ssl.client.auth=required\nssl.principal.mapping.rules="
+	const properties = onlySSL + authorizerProperty + "ssl.client.auth=required\nsuper.users=User:kafka\n" +
+		"ssl.principal.mapping.rules=RULE:^CN=broker.*$/kafka/,"
 	for rules, cause := range map[string]gateCause{
 		"RULE:^CN=([^,]+),OU=oops$/$1/,DEFAULT": {"acl", "WRITE TOPIC:ssl-events", 0},
 		"RULE:^CN=([^,]+),OU=oops$/$1/":         {"certificate", "ssl.principal.mapping.rules", 0},

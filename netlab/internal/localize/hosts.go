@@ -62,17 +62,19 @@ func (n *node) bindListeners() {
 	}
 }
 
-// checkAdvertised notices a group's listener that the file does not advertise. The lab advertises them all.
+// checkAdvertised notices a listener in use that the file does not advertise. The lab advertises them all.
 func (n *node) checkAdvertised() {
-	advertised := strings.ToUpper(n.ConfigSource.FileValues[advertisedKey])
-	if !strings.Contains(advertised, "://") { // Kafka advertises all listeners, or the names are not known
+	var names []string
+	for _, entry := range kafkaconfig.SplitList(n.ConfigSource.FileValues[advertisedKey]) {
+		name, _, _ := strings.Cut(entry, "://")
+		names = append(names, strings.ToUpper(name))
+	}
+	if len(names) == 0 || slices.ContainsFunc(names, serverconfig.HasPlaceholder) { // all are advertised, or may be
 		return
 	}
 	for _, l := range n.Listeners {
-		isAdvertised := slices.ContainsFunc(kafkaconfig.SplitList(advertised), func(entry string) bool {
-			return strings.HasPrefix(entry, l.Name+"://")
-		})
-		if !isAdvertised && len(n.groups(l)) > 0 {
+		mayBeUsed := len(n.groups(l)) > 0 || len(n.lab.Expect) > 0
+		if mayBeUsed && !slices.Contains(names, l.Name) {
 			n.leaveUnchecked(advertisedKey, keyclass.Hosts, "it lacks "+l.Name+", so Kafka would name no broker to its clients")
 		}
 	}
@@ -104,7 +106,7 @@ var namedOverride = regexp.MustCompile(`^([\w.-]*[A-Za-z][\w.-]*)\s*:\s*\d+$`)
 // keepsOverride reports whether such an entry needs no name server. An invalid one stays, for the broker to refuse.
 func (n *node) keepsOverride(entry string) bool {
 	match := namedOverride.FindStringSubmatch(entry)
-	return match == nil || match[1] == "localhost" || endpoint.FindNode(n.lab, match[1]) != nil
+	return len(match) == 0 || match[1] == "localhost" || endpoint.FindNode(n.lab, match[1]) != nil
 }
 
 // lacksAddress reports whether text is anything but a host:port of the lab.

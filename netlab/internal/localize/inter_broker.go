@@ -39,13 +39,15 @@ func (n *node) connectBrokers() {
 	if i < 0 && isDefault {
 		n.leaveUnchecked(key, keyclass.Quorum, "Kafka would not start, because this is not set and no listener is named PLAINTEXT")
 	}
+	if i >= 0 {
+		n.checkMechanism(n.Listeners[i])
+	}
 	hasBothKeys := n.Config[interBrokerKey] != "" && key == interBrokerProtocol
 	if i < 0 || n.isLiteral(key) || hasBothKeys {
 		return
 	}
 	l := n.Listeners[i]
 	n.Config[key] = name
-	n.checkMechanism(l)
 	switch {
 	case len(n.Listeners) == 1 && (!n.isKafka() || n.isAlone()):
 		// Kafka does not exempt its only listener, but it would once the lab has added one.
@@ -55,8 +57,8 @@ func (n *node) connectBrokers() {
 		n.logIn(l)
 	case !n.identifyPeers(l) && !n.isAlone():
 		delete(n.Config, key)
-		n.leaveUnchecked(key, keyclass.Quorum, "the nodes replicate over the lab's listener, because they would not be "+
-			"authorized on "+name+"; add the brokers' CLUSTER_ACTION under acls, or a mapping rule")
+		n.leaveUnchecked(key, keyclass.Quorum, "the nodes replicate over the lab's listener, because they may not be "+
+			"authorized on "+name+"; add the brokers' CLUSTER_ACTION under acls (not acl-file), or a mapping rule")
 	}
 }
 

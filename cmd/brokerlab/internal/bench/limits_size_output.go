@@ -165,7 +165,7 @@ func (z namedSize) noConfigReason() string {
 	case connbench.NoConfigConnected:
 		return "the broker already has more connections; raise the " + z.LimitedBy
 	case connbench.NoConfigFits:
-		return fmt.Sprintf("the present TLS limits fit; check that your peak is below their %s", countText(*z.PresentLimit))
+		return "the present TLS limits fit; check that your peak is below their " + countText(*z.PresentLimit)
 	case connbench.NoConfigShared:
 		return fmt.Sprintf("several TLS listeners must share the %s connections", countText(z.Proposal))
 	default:

@@ -46,7 +46,7 @@ type labInitOptions struct {
 func newLabInit(env cli.Env) *cobra.Command {
 	var o labInitOptions
 	c := &cobra.Command{
-		Use:   "init (--example NAME | --list | --properties FILE | --acls FILE | --from-connections FILE)",
+		Use:   "init (--example | --list | --properties | --acls | --from-connections)",
 		Short: "Write an example lab file, or one for a cluster's config, ACLs or clients",
 		Long: fmt.Sprintf(`With --example, write an example into the current directory, with the files that it needs and the JSON
 schema of lab files. --list shows the examples. A file that exists with other content is replaced only with --force.

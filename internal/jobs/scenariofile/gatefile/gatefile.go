@@ -171,17 +171,19 @@ func (a *application) authenticate(config *serverconfig.Config, l principal.List
 		a.principal = principal.Anonymous
 		return nil
 	}
+	superUsers, _ := acl.ParseSuperUsers(config.SuperUsers) // validating the scenario reports the error
 	for subject := range l.Rules.SampleSubjects(madeUp) {
 		name, err := l.Principal(principal.Credential{Subject: subject})
 		if err != nil {
 			continue
 		}
-		matchesRule := name != "User:"+subject // only such a subject notices a change of that rule
-		if matchesRule || a.principal == "" {
+		_, isSuperUser := superUsers[name]
+		testsRule := name != "User:"+subject && !isSuperUser // its ACLs stop matching if that rule changes
+		if testsRule || a.principal == "" {
 			a.user = topology.User{Name: madeUp, DN: subject}
 			a.principal = name
 		}
-		if matchesRule {
+		if testsRule {
 			break
 		}
 	}
