@@ -322,16 +322,20 @@ func TestAWideRangeCostsNoMoreThanANarrowOne(t *testing.T) {
 		x.Add(topicACL("t", Literal, 1, address(i*2).String()+"/32", Read, Allow))
 	}
 	nsPerAddAndRemove := func(hosts ...string) float64 {
-		began := time.Now()
+		var times []time.Duration
 		for range repetitions {
+			began := time.Now()
 			for _, h := range hosts {
 				x.Add(topicACL("t", Literal, 1, h, Read, Deny))
 			}
 			for _, h := range slices.Backward(hosts) {
 				x.Remove(topicACL("t", Literal, 1, h, Read, Deny))
 			}
+			times = append(times, time.Since(began))
 		}
-		return float64(time.Since(began).Nanoseconds()) / float64(repetitions*len(hosts))
+		slices.Sort(times)
+		median := times[repetitions/2] // one preemption can take longer than all repetitions together
+		return float64(median.Nanoseconds()) / float64(len(hosts))
 	}
 	narrow := nsPerAddAndRemove("10.0.0.1/32", "10.0.1.1/32", "10.0.2.1/32")
 	// The factor 50 allows for noise. Updating all 100,000 subranges would cost many thousand times as much.
