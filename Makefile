@@ -37,6 +37,7 @@ SIDE_BY_SIDE := -p 4
 .DEFAULT_GOAL := help
 .PHONY: help deps kafka kafka-3 client-libraries build install demo test test-more test-long quick lint vet generate fresh compat compat-baseline compile
 .PHONY: unit race root jobs scenarios peers e2e clients bench bench-kafka bench-front-door docs fuzz soak cross package image release clean FORCE
+.PHONY: long/cross long/fuzz long-deps
 
 help: ## print the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{ line = sprintf("  make %-17s", $$1); n = split($$2, word, " "); \
@@ -86,23 +87,40 @@ test-more: ## the rest of what CI runs: the linter, the race detector, the other
 
 # The fuzz targets of input from untrusted clients. make fuzz runs all targets, and their seeds are unit tests.
 UNTRUSTED := ^\./(broker(/protocol|/internal/(wire|sasl|network))?|internal/kafka/(principal|jaas)) Fuzz
-LONG_PACKAGES = $(or $(PKG),$$(scripts/packages.sh long))
+# The parts of the long tier. .github/workflows/long.yml has a job for each.
+LONG_PARTS := broker cmd internal netlab scenarios e2e e2e/acl e2e/bench e2e/clients e2e/fidelity e2e/gates e2e/incidents
+LONG_PARTS += e2e/lab e2e/scenario e2e/sizing e2e/storage cross fuzz
+LONG_TEST = scripts/as-root.sh env BROKERLAB_LONG=1 BROKERLAB_BINARY="$(CURDIR)/$(BIN)" GO="$(GO)" scripts/test-selected.sh $(SERIAL)
+# A part includes its subdirectories, except e2e, whose subdirectories are parts themselves.
+PART_PACKAGES = $(patsubst ./e2e/...,./e2e,./$*/...)
+SELECTED_PACKAGES = $(patsubst ./e2e,./e2e/...,$(or $(PKG),./...))
 
 # The whole tier starts only with everything that it needs. Selected tests may need less, and skip for what they lack.
-test-long: ## the slow tests, cross builds and a short fuzz run, except those that have passed on this code (root); PKG=./e2e or RUN=TestName selects tests, ARGS=-v adds flags
+test-long: ## every part of the long tier, for hours (root); make long/e2e/sizing runs one part; PKG=./e2e or RUN=TestName selects tests, ARGS=-v adds flags
 ifeq ($(PKG)$(value RUN)$(ARGS),)
 	@scripts/deps.sh long
+	@scripts/as-root.sh --keep >/dev/null 2>&1 & $(MAKE) --no-print-directory -k -j1 $(addprefix long/,$(LONG_PARTS))
 else
 	@$(MAKE) --no-print-directory deps build kafka kafka-3 client-libraries
-endif
-	@$(COMPILE) $(LONG_PACKAGES) >/dev/null
-ifeq ($(value RUN)$(ARGS),)
-	@FUZZTIME="$${FUZZTIME:-2000x}" FUZZ="$${FUZZ:-$(UNTRUSTED)}" scripts/test-long.sh $(PKG)
-else
+	@$(COMPILE) $(SELECTED_PACKAGES) >/dev/null
 	@scripts/tool.sh gotestsum >/dev/null
-	@scripts/as-root.sh env BROKERLAB_LONG=1 BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
-		GO="$(GO)" scripts/test-selected.sh $(SERIAL) -timeout 12h -run '$(value RUN)' $(LONG_PACKAGES) $(ARGS)
+	@$(LONG_TEST) -timeout 12h -run '$(value RUN)' $(SELECTED_PACKAGES) $(ARGS)
 endif
+
+# Without -run, e2e skips the tests that need an idle machine. With a pattern, e2e/fidelity misses stale differences.
+long/%: long-deps
+	@$(COMPILE) $(PART_PACKAGES) >/dev/null
+	CI=true $(LONG_TEST) -timeout 60m -run '' $(PART_PACKAGES)
+
+long/cross: cross
+
+long/fuzz:
+	@scripts/fuzz.sh "$${FUZZTIME:-2000x}" "$${FUZZ:-$(UNTRUSTED)}"
+
+long-deps:
+	@scripts/deps.sh long-packages
+	@$(MAKE) --no-print-directory build kafka kafka-3 client-libraries
+	@scripts/tool.sh gotestsum >/dev/null
 
 quick: build vet ## the two-minute subset: vet and short unit tests
 	$(GO) test -short $$(scripts/packages.sh unit)

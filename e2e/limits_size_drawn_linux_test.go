@@ -175,7 +175,7 @@ func quotedYAMLMap(entries map[string]string) string {
 	return "{" + strings.Join(pairs, ", ") + "}"
 }
 
-// The test takes BROKERLAB_SIZES cases, from the seed BROKERLAB_SIZES_SEED on. make test-long records each subtest.
+// The test takes BROKERLAB_SIZES cases, from the seed BROKERLAB_SIZES_SEED on.
 //
 //nolint:paralleltest // two cases at once fill the CPUs for minutes
 func TestKafkaStaysUpUnderTheProposalForDrawnBrokers(t *testing.T) {

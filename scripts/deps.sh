@@ -3,6 +3,7 @@
 # usage: deps.sh          for make test
 #        deps.sh go       only checks Go
 #        deps.sh long     also installs or names all that make test-long needs, and exits 2 if something is missing
+#        deps.sh long-packages     only installs the packages of the long tier
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

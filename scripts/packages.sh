@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Prints the packages of one kind of test: unit; race (the unit tests that also run with the race detector); root (those with tests
-# that need root); scenarios, which are jobs and other-scenarios; or long (those with tests that need BROKERLAB_LONG=1).
+# that need root); or scenarios, which are jobs and other-scenarios.
 set -euo pipefail
 
 # The packages directly below scenarios run labs or brokers, except two libraries. So does authorization, which starts Kafka.
@@ -29,5 +29,4 @@ root) unit | matching 'NeedRoot\(|Gete?uid\(|Privileges\(|[Nn]eeds root' '*_test
 scenarios) scenarios ;;
 jobs) job_suites ;;
 other-scenarios) scenarios | grep -vxF "$(job_suites)" ;;
-long) go run ./internal/dev/longtier -list | cut -d' ' -f1 | uniq ;;
 esac

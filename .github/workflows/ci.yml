@@ -1,13 +1,10 @@
-# The jobs together run what .ci/run does. The long tier runs weekly, and on request.
+# The jobs together run what .ci/run does.
 name: CI
 
 on:
   push:
     branches: [main]
   pull_request:
-  schedule:
-    - cron: "17 3 * * 0"
-  workflow_dispatch:
 
 permissions:
   contents: read
@@ -16,13 +13,14 @@ jobs:
   test:
     name: make ${{ matrix.make }}
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ matrix.make == 'test-long' && 360 || 180 }} # on two cores, the long tier can take four hours
+    timeout-minutes: 180
     strategy:
       fail-fast: false
       matrix:
-        make: >-
-          ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '["test-long"]' ||
-          '["test", "test-more PARTS=\"lint race\"", "test-more PARTS=\"compile scenarios peers e2e\""]') }}
+        make:
+          - test
+          - test-more PARTS="lint race"
+          - test-more PARTS="compile scenarios peers e2e"
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v6
@@ -42,6 +40,4 @@ jobs:
         if: failure()
         with:
           name: test-results-${{ strategy.job-index }}
-          path: |
-            build/test-results
-            build/test-long/events
+          path: build/test-results
