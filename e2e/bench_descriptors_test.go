@@ -16,9 +16,9 @@ func TestABenchStopsBeforeABrokerRunsOutOfDescriptors(t *testing.T) {
 			if kind == "kafka" {
 				kit.Long(t, "it starts Apache Kafka")
 			}
-			l := upBenchLabFromText(t, kind, t.TempDir(), fmt.Sprintf(`nodes: {broker: {kind: %s, open-files: 600}}
+			l := benchLab{upLab(t, kind, t.TempDir(), fmt.Sprintf(`nodes: {broker: {kind: %s, open-files: 600}}
 subnets: {clients: {cidr: 10.1.0.0/24}}
-`, kind))
+`, kind))}
 			v := l.bench(t, "--listener", "PLAINTEXT", "--steps", "100,1000").Verdict
 			named := strings.Contains(v.Text, "600 file descriptors")
 			if v.Kind != "target files" || v.Connections <= 100 || !named {

@@ -156,7 +156,7 @@ func (d *benchDraw) run(t *testing.T) benchOutcome {
 	if d.subnet == "" {
 		return checkBench(t, d.want, setup, d.args(""))
 	}
-	lab := upBenchLabFromText(t, d.nodeKind(), t.TempDir(), d.labFile())
+	lab := benchLab{upLab(t, d.nodeKind(), t.TempDir(), d.labFile())}
 	setup += fmt.Sprintf("brokerlab lab up, with this file:\nname: %s\n%s", lab.name, d.labFile())
 	var quotas strings.Builder
 	for _, address := range slices.Sorted(maps.Keys(d.ipRates)) {

@@ -19,27 +19,27 @@ type benchLab struct{ name string }
 // resumes a TLS session only on the thread that created it.
 func upBenchLab(t *testing.T, kind, more string) benchLab {
 	t.Helper()
-	return upBenchLabFromText(t, kind, t.TempDir(), fmt.Sprintf(`nodes: {broker: {kind: %s, config: {node.id: 1, quota.window.num: 3, num.network.threads: 1}}}
+	return benchLab{upLab(t, kind, t.TempDir(), fmt.Sprintf(`nodes: {broker: {kind: %s, config: {node.id: 1, quota.window.num: 3, num.network.threads: 1}}}
 subnets: {clients: {cidr: 10.1.0.0/29}, office: {cidr: 10.2.0.0/24}}
-%s`, kind, more))
+%s`, kind, more))}
 }
 
-// upBenchLabFromText brings up the lab that text describes under a unique name, and removes it when t ends. It writes
+// upLab brings up the lab that text describes under a unique name, and removes it when t ends. It writes
 // the lab file to dir. kind is the kind of the lab's broker node: for "kafka", t is skipped unless Apache Kafka is
 // installed.
-func upBenchLabFromText(t *testing.T, kind, dir, text string) benchLab {
+func upLab(t *testing.T, kind, dir, text string) (name string) {
 	t.Helper()
 	needRoot(t)
 	if kind == "kafka" {
 		needKafka(t, "4.4.0")
 	}
-	l := benchLab{labName("verdict")}
-	file := writeFile(t, dir, "lab.yaml", "name: "+l.name+"\n"+text)
-	t.Cleanup(func() { brokerlab(t, "lab", "down", l.name) })
+	name = labName("verdict")
+	file := writeFile(t, dir, "lab.yaml", "name: "+name+"\n"+text)
+	t.Cleanup(func() { brokerlab(t, "lab", "down", name) })
 	if p := runLong(t, "lab", "up", file); p.cmd.ProcessState.ExitCode() != 0 {
 		t.Fatalf("lab up:\n%s", p.logTail())
 	}
-	return l
+	return name
 }
 
 // run runs a command of the binary in the office network.

@@ -60,9 +60,9 @@ func TestABenchDoesNotMistakeLatencyForALimit(t *testing.T) {
 	needIdleMachine(t)
 	onBothBrokers(t, func(t *testing.T, kind string) {
 		t.Helper()
-		l := upBenchLabFromText(t, kind, t.TempDir(), fmt.Sprintf(`nodes: {broker: {kind: %s, config: {node.id: 1, quota.window.num: 3}}}
+		l := benchLab{upLab(t, kind, t.TempDir(), fmt.Sprintf(`nodes: {broker: {kind: %s, config: {node.id: 1, quota.window.num: 3}}}
 subnets: {clients: {cidr: 10.1.0.0/29, link: {rtt: 80ms}}, office: {cidr: 10.2.0.0/24}}
-`, kind))
+`, kind))}
 		l.checkVerdicts(t, []verdictCase{
 			{"", "", "max", "no limit was reached", 100, false},
 			{"", "--max-latency 200ms", "latency bound", "The network alone exceeds it: 3 round trips", 100, false},
@@ -100,11 +100,11 @@ func TestABenchMeasuresABrokerThroughALoadBalancer(t *testing.T) {
 		t.Helper()
 		dir := t.TempDir()
 		writeFile(t, dir, "lb.cfg", benchBalancer)
-		l := upBenchLabFromText(t, kind, dir, fmt.Sprintf(`nodes:
+		l := benchLab{upLab(t, kind, dir, fmt.Sprintf(`nodes:
   broker: {kind: %s, config: {node.id: 1, quota.window.num: 3, advertised.listeners: "SSL://lb:9092,SASL_PLAINTEXT://lb:7000"}}
   lb: {kind: exec, addresses: [192.0.2.20], cmd: [haproxy, -db, -f, lb.cfg], ports: [9092, 7000]}
 subnets: {clients: {cidr: 10.1.0.0/29}, office: {cidr: 10.2.0.0/24}}
-`, kind))
+`, kind))}
 		through := l.bench(t, "--node", "lb", "--max", "20", "--timeout", "60s")
 		target, step := &through.Target, through.Steps[0]
 		if got := fmt.Sprint(target.Servers, target.Listeners, target.Proxies); got != "[lb:9092] [SSL] [{lb 192.0.2.20 broker}]" {

@@ -394,17 +394,17 @@ func TestAGateDoesNotPassOnAJVMThatStallsAndHidesItsHeap(t *testing.T) {
 //nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestALabBrokerThatRanOutOfMemoryPassesNoLaterGate(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
-	l := upBenchLabFromText(t, "kafka", t.TempDir(), `subnets: {clients: {cidr: 10.1.0.0/24}}
+	lab := upLab(t, "kafka", t.TempDir(), `subnets: {clients: {cidr: 10.1.0.0/24}}
 nodes: {broker: {kind: kafka, env: {KAFKA_HEAP_OPTS: -Xmx64m}, config: {log.cleaner.dedupe.buffer.size: 2000000}}}
 `)
 	gate := func() result {
-		return brokerlab(t, "bench", "connections", "--lab", l.name, "--steps", "10", "--settle", "0", "--junit", "", "--assert", "connected=10")
+		return brokerlab(t, "bench", "connections", "--lab", lab, "--steps", "10", "--settle", "0", "--junit", "", "--assert", "connected=10")
 	}
 	gate().expect(t, 0)
 	// Kafka allocates a buffer for a request as soon as it has the size: here, 96 MiB.
-	brokerlab(t, "lab", "exec", l.name, "clients", "--", "bash", "-c", `exec 3<>/dev/tcp/broker/9092; printf '\x06\0\0\0' >&3`)
+	brokerlab(t, "lab", "exec", lab, "clients", "--", "bash", "-c", `exec 3<>/dev/tcp/broker/9092; printf '\x06\0\0\0' >&3`)
 	kit.Eventually(t, "the gate refuses the broker", func() bool { return gate().code == 2 })
-	if p := runLong(t, "lab", "restart", l.name, "broker"); p.cmd.ProcessState.ExitCode() != 0 {
+	if p := runLong(t, "lab", "restart", lab, "broker"); p.cmd.ProcessState.ExitCode() != 0 {
 		t.Fatalf("lab restart:\n%s", p.logTail())
 	}
 	gate().expect(t, 0)

@@ -96,7 +96,7 @@ func TestWithoutRootTheBenchmarkFindsTheLimit(t *testing.T) {
 func TestWithoutRootLimitsSizeProposesALimit(t *testing.T) {
 	asUserOnBothBrokers(t, func(u *ordinaryUser, target string) {
 		u.shell(t, 0, "brokerlab limits size --memory 2GiB --listener SSL --connections 300 --format json >size.json --target "+target)
-		var z sizeResult
+		var z struct{ Proposal int }
 		u.decode(t, "size.json", &z)
 		if z.Proposal == 0 {
 			t.Errorf("limits size = %+v, want a proposal", z)
