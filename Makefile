@@ -164,7 +164,7 @@ jobs: build ## a real run of each job: the suites acl, limits, connbench and rep
 	@scripts/as-root.sh --or-skip "make jobs (suites)" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" BROKERLAB_WAIT=no \
 		scripts/gotest.sh $(SIDE_BY_SIDE) -count=1 -timeout 20m -- $$(scripts/packages.sh jobs)
 	@scripts/as-root.sh --or-skip "make jobs (README and incidents)" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
-		scripts/gotest.sh $(SERIAL) -run '$(JOB_TESTS)' -- ./e2e
+		scripts/gotest.sh $(SERIAL) -run '$(JOB_TESTS)' -- ./e2e ./e2e/incidents
 
 # With SKIP_JOBS=1, scenarios and e2e leave out what make jobs runs.
 scenarios: build client-libraries ## the scenario suites, each against real brokers in a lab of namespaces (root)
@@ -178,7 +178,7 @@ peers: build ## the same cases on Apache Kafka, compared, then real clients agai
 e2e: build client-libraries ## black-box tests of the binary, the guides and the examples, with kcat (root)
 	@$(FEWER_GCS) scripts/tool.sh nfpm >/dev/null
 	@scripts/as-root.sh --or-skip "make e2e" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
-		scripts/gotest.sh $(SERIAL) -timeout 30m -run . $(if $(SKIP_JOBS),-skip '$(JOB_TESTS)') -- ./e2e ./e2e/storage ./e2e/internal/...
+		scripts/gotest.sh $(SERIAL) -timeout 30m -run . $(if $(SKIP_JOBS),-skip '$(JOB_TESTS)') -- $$(scripts/packages.sh e2e)
 
 clients: build kafka ## run every client over every protocol and address family; writes docs/clients.md (10 minutes)
 	BROKERLAB_BINARY="$(CURDIR)/$(BIN)" $(GO) test -count=1 -timeout 60m -v ./e2e/clients -matrix -update

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
@@ -50,14 +51,14 @@ func exampleOutputs() map[string][]string {
 //
 //nolint:paralleltest // its labs have the same names as those of the guides
 func TestTheCommandsOfTheExamplesWork(t *testing.T) {
-	needRoot(t)
-	needKcat(t)
+	harness.NeedRoot(t)
+	harness.NeedKcat(t)
 	files, err := filepath.Glob("../examples/*.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
 	bin := t.TempDir()
-	if err := os.Symlink(binaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
+	if err := os.Symlink(harness.BinaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
 	commandLine := regexp.MustCompile(`(?m)^# {3}(.*)$`)
@@ -66,23 +67,23 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 		name := filepath.Base(file)
 		exampleNames = append(exampleNames, name)
 		t.Run(name, func(t *testing.T) {
-			runThreeAtOnce(t) // the examples share no lab name or host port, and they mostly wait
+			harness.RunThreeAtOnce(t) // the examples share no lab name or host port, and they mostly wait
 			want := exampleOutputs()[name]
 			if len(want) == 0 {
 				t.Fatal("nobody says what its commands print")
 			}
-			text := readFile(t, file)
+			text := harness.ReadFile(t, file)
 			if strings.Contains(text, "python3") {
-				needProgram(t, "python3")
+				harness.NeedProgram(t, "python3")
 			}
 			if strings.Contains(text, "haproxy") {
-				needProgram(t, "haproxy")
+				harness.NeedProgram(t, "haproxy")
 			}
 			for _, version := range kafkaVersions(text) {
 				kit.Long(t, "it starts Apache Kafka")
-				needKafka(t, version)
+				harness.NeedKafka(t, version)
 			}
-			t.Cleanup(func() { brokerlab(t, "lab", "down", file) }) // in case a command fails and leaves the lab up
+			t.Cleanup(func() { harness.Brokerlab(t, "lab", "down", file) }) // in case a command fails and leaves the lab up
 			script := &strings.Builder{}
 			for _, m := range commandLine.FindAllStringSubmatch(text, -1) {
 				script.WriteString(m[1] + "\n")
@@ -115,14 +116,6 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 	}
 }
 
-// needProgram skips t if a program that an example runs as a node is missing.
-func needProgram(t *testing.T, name string) {
-	t.Helper()
-	if _, err := exec.LookPath(name); err != nil {
-		t.Skip("missing dependency: " + name + " is not installed")
-	}
-}
-
 // kafkaVersions returns the versions of Apache Kafka that an example or a guide uses.
 func kafkaVersions(text string) []string {
 	var versions []string
@@ -133,15 +126,4 @@ func kafkaVersions(text string) []string {
 	}
 	slices.Sort(versions)
 	return slices.Compact(versions)
-}
-
-// needKafka skips t unless Java and the given version of Apache Kafka are installed.
-func needKafka(t *testing.T, version string) {
-	t.Helper()
-	if r := brokerlab(t, "kafka", "path", version); r.code != 0 {
-		t.Skip("missing dependency:", strings.TrimSpace(r.stderr))
-	}
-	if _, err := exec.LookPath("java"); err != nil {
-		t.Skip("missing dependency: java is not installed")
-	}
 }

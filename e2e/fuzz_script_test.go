@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
 )
 
 const targetWithFiveSeeds = `package seeded
@@ -19,13 +21,13 @@ func FuzzSeeded(f *testing.F) {
 `
 
 func TestAFuzzRunThatTriedNoNewInputFails(t *testing.T) {
-	needIdleMachine(t) // with a cold build cache, instrumenting the standard library takes minutes
+	harness.NeedIdleMachine(t) // with a cold build cache, instrumenting the standard library takes minutes
 	t.Parallel()
 	script, err := filepath.Abs("../scripts/fuzz.sh")
-	must(t, err)
+	harness.Must(t, err)
 	dir := t.TempDir()
-	writeFile(t, dir, "go.mod", "module seeded\n\ngo 1.22\n")
-	writeFile(t, dir, "seeded_test.go", targetWithFiveSeeds)
+	harness.WriteFile(t, dir, "go.mod", "module seeded\n\ngo 1.22\n")
+	harness.WriteFile(t, dir, "seeded_test.go", targetWithFiveSeeds)
 	for inputs, passes := range map[string]bool{"3x": false, "5x": false, "50x": true} {
 		cmd := exec.CommandContext(t.Context(), script, inputs)
 		cmd.Dir = dir

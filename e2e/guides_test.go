@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
@@ -22,7 +23,7 @@ func guides(t *testing.T) (pages []string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		pages = append(pages, slices.DeleteFunc(found, func(page string) bool { return len(guideBlocks(readFile(t, page))) == 0 })...)
+		pages = append(pages, slices.DeleteFunc(found, func(page string) bool { return len(guideBlocks(harness.ReadFile(t, page))) == 0 })...)
 	}
 	if len(pages) < 10 {
 		t.Fatalf("pages with commands = %v, want the whole manual", pages)
@@ -35,13 +36,13 @@ func guides(t *testing.T) (pages []string) {
 //
 //nolint:paralleltest // the guides have benchmarks, and fixed ports and lab names
 func TestTheCommandsOfTheGuidesWork(t *testing.T) {
-	needIdleMachine(t)
-	needRoot(t)
-	needKcat(t)
+	harness.NeedIdleMachine(t)
+	harness.NeedRoot(t)
+	harness.NeedKcat(t)
 	guides := guides(t)
 	longMarker := regexp.MustCompile(`(?m)^<!-- long: (.+) -->$`)
 	bin := t.TempDir()
-	if err := os.Symlink(binaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
+	if err := os.Symlink(harness.BinaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
 	// The test is root already, and the real sudo would not search this PATH.
@@ -52,7 +53,7 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 	portPattern := regexp.MustCompile(`\b(?:1[89]|2\d)\d{3}\b`)
 	portOwner := map[string]string{}
 	for _, guide := range guides {
-		for _, p := range portPattern.FindAllString(readFile(t, guide), -1) {
+		for _, p := range portPattern.FindAllString(harness.ReadFile(t, guide), -1) {
 			if other := portOwner[p]; other != "" && other != guide {
 				t.Errorf("%s and %s both use port %s, and run side by side", other, guide, p)
 			}
@@ -66,19 +67,19 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			if name != "bench-baselines.md" { // which compares the figures of two benchmarks, and so runs alone
-				runThreeAtOnce(t) // the guides share no lab name or port, and they spend most of their time waiting
+				harness.RunThreeAtOnce(t) // the guides share no lab name or port, and they spend most of their time waiting
 			}
-			if mark := longMarker.FindStringSubmatch(readFile(t, guide)); mark != nil {
+			if mark := longMarker.FindStringSubmatch(harness.ReadFile(t, guide)); mark != nil {
 				kit.Long(t, mark[1])
 			}
 			// Search only the command blocks for Kafka versions, because the prose may name releases that the test does
 			// not run.
-			for _, block := range guideBlocks(readFile(t, guide)) {
+			for _, block := range guideBlocks(harness.ReadFile(t, guide)) {
 				for _, version := range kafkaVersions(block.commands) {
-					needKafka(t, version)
+					harness.NeedKafka(t, version)
 				}
 			}
-			runGuide(t, readFile(t, guide), bin, workingDirectory(t, guide))
+			runGuide(t, harness.ReadFile(t, guide), bin, workingDirectory(t, guide))
 		})
 	}
 }
@@ -89,7 +90,7 @@ func workingDirectory(t *testing.T, guide string) string {
 	if guide != "../README.md" {
 		return ".."
 	}
-	if slices.ContainsFunc(guideBlocks(readFile(t, guide)), func(b guideBlock) bool { return b.hidden }) {
+	if slices.ContainsFunc(guideBlocks(harness.ReadFile(t, guide)), func(b guideBlock) bool { return b.hidden }) {
 		t.Errorf("%s has hidden commands", guide)
 	}
 	return t.TempDir()
@@ -128,6 +129,6 @@ func runGuide(t *testing.T, page, bin, workDir string) {
 		}
 	}
 	if failure != nil {
-		t.Errorf("%v; the last commands:\n%s\nthe output of the last shown block:\n%s", failure, kit.LastLines(readFile(t, trace.Name()), kit.LogTailLines), last)
+		t.Errorf("%v; the last commands:\n%s\nthe output of the last shown block:\n%s", failure, kit.LastLines(harness.ReadFile(t, trace.Name()), kit.LogTailLines), last)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
@@ -40,11 +41,11 @@ func skippedHelpExamples() map[string]string {
 // and leaves out the lines that need a lab and the commands in skippedHelpExamples.
 func TestTheHelpExamplesWork(t *testing.T) {
 	t.Parallel()
-	needKcat(t)
-	b := startBroker(t, authorizerProperties()...)
-	mustRun(t, "x\n", "kcat", b.kcatArgs("PLAINTEXT", "-P", "-t", "orders")...)
+	harness.NeedKcat(t)
+	b := harness.StartBroker(t, harness.AuthorizerProperties()...)
+	harness.MustRun(t, "x\n", "kcat", b.KcatArgs("PLAINTEXT", "-P", "-t", "orders")...)
 	bin := t.TempDir()
-	if err := os.Symlink(binaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
+	if err := os.Symlink(harness.BinaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
 	needsLab := regexp.MustCompile(`(?m)^ *sudo .* --lab .*$`) // the tests of the --lab flag cover these example lines
@@ -55,16 +56,16 @@ func TestTheHelpExamplesWork(t *testing.T) {
 		if _, ok := skippedHelpExamples()[name]; ok {
 			return
 		}
-		help := mustRun(t, "", binaryPath(t), append(command[1:], "--help")...)
-		commands := helpSection(help, "Available Commands")
+		help := harness.MustRun(t, "", harness.BinaryPath(t), append(command[1:], "--help")...)
+		commands := harness.HelpSection(help, "Available Commands")
 		// The root command lists its subcommands in several groups, below its examples. A separate test runs the root
 		// command's examples.
 		if len(command) == 1 {
-			_, commands, _ = strings.Cut(help, helpSection(help, "Examples"))
-		} else if examples := helpSection(help, "Examples"); examples != "" {
+			_, commands, _ = strings.Cut(help, harness.HelpSection(help, "Examples"))
+		} else if examples := harness.HelpSection(help, "Examples"); examples != "" {
 			commandsWithExamples++
 			examples = needsLab.ReplaceAllString(examples, "")
-			runHelpExamples(t, bin, name, strings.ReplaceAll(examples, "localhost:9092", b.address("PLAINTEXT")))
+			runHelpExamples(t, bin, name, strings.ReplaceAll(examples, "localhost:9092", b.Address("PLAINTEXT")))
 		}
 		for _, m := range regexp.MustCompile(`(?m)^ {2}([a-z][a-z-]*) `).FindAllStringSubmatch(commands, -1) {
 			if m[1] != "help" && m[1] != "completion" {
@@ -83,9 +84,9 @@ func TestTheHelpExamplesWork(t *testing.T) {
 //nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestTheRootHelpExamplesWorkAndTheSudoUserOwnsTheirFiles(t *testing.T) {
 	kit.Long(t, "it runs specs, a benchmark and a check")
-	needRoot(t)
+	harness.NeedRoot(t)
 	bin := t.TempDir()
-	if err := os.Symlink(binaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
+	if err := os.Symlink(harness.BinaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
 	const sudo = `
@@ -98,14 +99,7 @@ func TestTheRootHelpExamplesWorkAndTheSudoUserOwnsTheirFiles(t *testing.T) {
 	const owners = `
 		test -f out/run/report.html -a -f out/bench/report.html -a -f out/check/junit.xml
 		test -z "$(find out ! -uid 1234)"`
-	runHelpExamples(t, bin, "brokerlab", sudo+helpSection(mustRun(t, "", binaryPath(t), "--help"), "Examples")+owners)
-}
-
-// helpSection returns the section of a --help text that has the given heading.
-func helpSection(help, name string) string {
-	_, rest, _ := strings.Cut(help, "\n"+name+":\n")
-	text, _, _ := strings.Cut(rest, "\n\n")
-	return text
+	runHelpExamples(t, bin, "brokerlab", sudo+harness.HelpSection(harness.MustRun(t, "", harness.BinaryPath(t), "--help"), "Examples")+owners)
 }
 
 // runHelpExamples runs the examples of the command name as a shell script in an empty directory, with the directory bin

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
@@ -19,15 +20,15 @@ type image string
 func buildImage(t *testing.T, name string) image {
 	t.Helper()
 	kit.Long(t, "it needs a container runtime")
-	needRoot(t)
+	harness.NeedRoot(t)
 	for _, program := range []string{"podman", "runc"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skipf("%s is not installed", program)
 		}
 	}
 	tag := fmt.Sprintf("localhost/brokerlab-test:%s-%d", name, os.Getpid())
-	mustRun(t, "", "../scripts/image.sh", binaryPath(t), tag)
-	t.Cleanup(func() { mustRun(t, "", "podman", "rmi", tag) })
+	harness.MustRun(t, "", "../scripts/image.sh", harness.BinaryPath(t), tag)
+	t.Cleanup(func() { harness.MustRun(t, "", "podman", "rmi", tag) })
 	return image(tag)
 }
 
@@ -40,7 +41,7 @@ func podman(args ...string) []string {
 func (i image) runArguments(t *testing.T, options, args []string) []string {
 	t.Helper()
 	var files syscall.Rlimit
-	must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files))
+	harness.Must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files))
 	limits := []string{"--ulimit", fmt.Sprintf("nofile=%d:%[1]d", files.Max), "--ulimit", "nproc=4096:4096"}
 	return slices.Concat(podman("run", "--pull", "never"), limits, options, []string{string(i)}, args)
 }
@@ -49,7 +50,7 @@ func (i image) runArguments(t *testing.T, options, args []string) []string {
 func sharedDirectory(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	must(t, os.Chmod(dir, 0o777))
+	harness.Must(t, os.Chmod(dir, 0o777))
 	return dir
 }
 
@@ -62,10 +63,10 @@ func TestTheImageDoesTheThreeJobsWithoutCapabilitiesOrANetwork(t *testing.T) {
 	t.Parallel()
 	i := buildImage(t, "jobs")
 	dir := sharedDirectory(t)
-	must(t, os.Chmod(writeFile(t, dir, "limit.yaml", limitScenario), 0o644))
-	in := func(options, command string) result {
+	harness.Must(t, os.Chmod(harness.WriteFile(t, dir, "limit.yaml", harness.LimitScenario), 0o644))
+	in := func(options, command string) harness.Result {
 		t.Helper()
-		return run(t, "", "podman", i.runArguments(t, strings.Fields("--rm --network none -v "+dir+":/work "+options), strings.Fields(command))...)
+		return harness.Run(t, "", "podman", i.runArguments(t, strings.Fields("--rm --network none -v "+dir+":/work "+options), strings.Fields(command))...)
 	}
 	for _, command := range []string{
 		"run limit.yaml",
@@ -74,9 +75,9 @@ func TestTheImageDoesTheThreeJobsWithoutCapabilitiesOrANetwork(t *testing.T) {
 		"lab init --acls acls.txt --properties server.properties -o sample.yaml",
 		"check sample.yaml",
 	} {
-		in(locked+unmasked, command).expect(t, 0)
+		in(locked+unmasked, command).Expect(t, 0)
 	}
-	if got := in(locked+unmasked, "doctor"); !regexp.MustCompile(`(?m)^namespaces +works`).MatchString(got.stdout) {
+	if got := in(locked+unmasked, "doctor"); !regexp.MustCompile(`(?m)^namespaces +works`).MatchString(got.Stdout) {
 		t.Errorf("doctor = %+v, want namespaces that work", got)
 	}
 	for _, c := range []struct {
@@ -91,7 +92,7 @@ func TestTheImageDoesTheThreeJobsWithoutCapabilitiesOrANetwork(t *testing.T) {
 		{"--user root " + unmasked, "--keep", 2, "--privileged"},
 		{locked + unmasked, "--keep", 2, "--user root --privileged"},
 	} {
-		if got := in(c.options, "check sample.yaml "+c.flag); got.code != c.status || !strings.Contains(got.stderr, c.says) {
+		if got := in(c.options, "check sample.yaml "+c.flag); got.Code != c.status || !strings.Contains(got.Stderr, c.says) {
 			t.Errorf("check %s with %q = %+v, want exit %d and %q", c.flag, c.options, got, c.status, c.says)
 		}
 	}

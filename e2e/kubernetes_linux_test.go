@@ -14,6 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
@@ -80,15 +81,15 @@ func newPodCluster(t *testing.T) *podCluster {
 	t.Helper()
 	c := &podCluster{T: t, image: buildImage(t, "pods"), workloads: map[string]*manifest{}, data: map[string]map[string]string{}}
 	files, err := filepath.Glob("../examples/kubernetes/*.yml")
-	must(t, err)
+	harness.Must(t, err)
 	for _, file := range files {
-		for decoder := yaml.NewDecoder(strings.NewReader(readFile(t, file))); ; {
+		for decoder := yaml.NewDecoder(strings.NewReader(harness.ReadFile(t, file))); ; {
 			m := &manifest{}
 			err := decoder.Decode(m)
 			if errors.Is(err, io.EOF) {
 				break
 			}
-			must(t, err)
+			harness.Must(t, err)
 			if m.Kind == "ConfigMap" {
 				c.data[m.Metadata.Name] = m.Data
 			} else if m.Kind != "Service" {
@@ -104,12 +105,12 @@ func newPodCluster(t *testing.T) *podCluster {
 func podName(pod int) string { return fmt.Sprintf("e2e-pod-%d-%d", os.Getpid(), pod) }
 
 func (c *podCluster) addNamespace(name string) {
-	mustRun(c.T, "", "ip", "netns", "add", name)
-	c.Cleanup(func() { mustRun(c.T, "", "ip", "netns", "delete", name) })
+	harness.MustRun(c.T, "", "ip", "netns", "add", name)
+	c.Cleanup(func() { harness.MustRun(c.T, "", "ip", "netns", "delete", name) })
 }
 
 func (c *podCluster) ip(namespace, command string) {
-	mustRun(c.T, "", "ip", append([]string{"-n", namespace}, strings.Fields(command)...)...)
+	harness.MustRun(c.T, "", "ip", append([]string{"-n", namespace}, strings.Fields(command)...)...)
 }
 
 // startPod returns the name of a new pod and of its namespace. Its address ends with its number.
@@ -123,12 +124,12 @@ func (c *podCluster) startPod(options, args []string) string {
 	c.ip(name, "link set lo up")
 	options = slices.Concat(options, strings.Fields(locked+"--security-opt no-new-privileges --detach --name "+name),
 		[]string{"--network", "ns:/run/netns/" + name, "--add-host", "fleet-broker:" + serviceAddress})
-	mustRun(c.T, "", "podman", c.image.runArguments(c.T, options, args)...)
+	harness.MustRun(c.T, "", "podman", c.image.runArguments(c.T, options, args)...)
 	c.Cleanup(func() {
 		if c.Failed() {
-			c.Logf("%v: %+v", args, run(c.T, "", "podman", "logs", "--tail", "30", name))
+			c.Logf("%v: %+v", args, harness.Run(c.T, "", "podman", "logs", "--tail", "30", name))
 		}
-		mustRun(c.T, "", "podman", podman("rm", "--force", "--time", "0", name)...)
+		harness.MustRun(c.T, "", "podman", podman("rm", "--force", "--time", "0", name)...)
 	})
 	return name
 }
@@ -164,31 +165,31 @@ func (c *podCluster) writeVolume(v podVolume) string {
 	}
 	dir := sharedDirectory(c.T)
 	for name, text := range files {
-		must(c.T, os.Chmod(writeFile(c.T, dir, name, text), 0o644))
+		harness.Must(c.T, os.Chmod(harness.WriteFile(c.T, dir, name, text), 0o644))
 	}
 	return dir
 }
 
-func (c *podCluster) exec(pod string, command ...string) result {
-	return run(c.T, "", "podman", append(podman("exec", pod), command...)...)
+func (c *podCluster) exec(pod string, command ...string) harness.Result {
+	return harness.Run(c.T, "", "podman", append(podman("exec", pod), command...)...)
 }
 
 // fleetSecret makes the Secret of the workers' topic as the manual does.
 func fleetSecret(t *testing.T) map[string]string {
 	t.Helper()
 	dir := t.TempDir()
-	mustRun(t, "", "openssl", strings.Fields("req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=fleet-broker "+
+	harness.MustRun(t, "", "openssl", strings.Fields("req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=fleet-broker "+
 		"-addext subjectAltName=DNS:fleet-broker -keyout "+dir+"/tls.key -out "+dir+"/tls.crt")...)
 	return map[string]string{
-		"password": strings.TrimSpace(mustRun(t, "", "openssl", "rand", "-hex", "24")),
-		"tls.key":  readFile(t, dir+"/tls.key"),
-		"tls.crt":  readFile(t, dir+"/tls.crt"),
+		"password": strings.TrimSpace(harness.MustRun(t, "", "openssl", "rand", "-hex", "24")),
+		"tls.key":  harness.ReadFile(t, dir+"/tls.key"),
+		"tls.crt":  harness.ReadFile(t, dir+"/tls.crt"),
 	}
 }
 
 //nolint:paralleltest // a benchmark's verdict depends on the free CPU time
 func TestTheManifestsFindALimitFromTwoWorkersWhateverStartsFirst(t *testing.T) {
-	needIdleMachine(t)
+	harness.NeedIdleMachine(t)
 	c := newPodCluster(t)
 	c.startPod([]string{"--env", "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://10.87.0.1:9092", "--env", "KAFKA_MAX_CONNECTIONS=600"},
 		[]string{"broker", "--from-env"})
@@ -199,26 +200,26 @@ func TestTheManifestsFindALimitFromTwoWorkersWhateverStartsFirst(t *testing.T) {
 	worker := c.start("fleet-worker")
 	broker := c.start("fleet-broker")
 	probe := c.workloads["fleet-broker"].Spec.Template.Spec.Containers[0].StartupProbe.Exec.Command
-	kit.Eventually(t, "the broker's startup probe passes", func() bool { return c.exec(broker, probe...).code == 0 })
+	kit.Eventually(t, "the broker's startup probe passes", func() bool { return c.exec(broker, probe...).Code == 0 })
 	c.ip(broker, "address add "+serviceAddress+"/24 dev eth0")
 	kit.Eventually(t, "the first worker has joined", func() bool {
-		return strings.Contains(run(t, "", "podman", "logs", job).stderr, "1 of 2")
+		return strings.Contains(harness.Run(t, "", "podman", "logs", job).Stderr, "1 of 2")
 	})
 	for range c.workloads["fleet-worker"].Spec.Replicas - 1 {
 		c.start("fleet-worker")
 	}
 
-	status := strings.TrimSpace(mustRun(t, "", "podman", podman("wait", job)...))
-	var r workerRun
-	must(t, json.Unmarshal([]byte(mustRun(t, "", "podman", "logs", job)), &r))
+	status := strings.TrimSpace(harness.MustRun(t, "", "podman", podman("wait", job)...))
+	var r harness.WorkerRun
+	harness.Must(t, json.Unmarshal([]byte(harness.MustRun(t, "", "podman", "logs", job)), &r))
 	if status != "0" || r.Verdict.Limit.Name != "max.connections" || r.Verdict.Connections != 600 || r.Load.Processes != 2 {
 		t.Errorf("the Job = exit %s, %+v, want max.connections at 600 from two workers", status, r)
 	}
 
 	show := []string{"brokerlab", "configs", "--describe", "--topic", "fleet", "--bootstrap-server", "fleet-broker:9093", "--command-config"}
-	c.exec(worker, append(show, "/etc/fleet/client.properties")...).expect(t, 0)
+	c.exec(worker, append(show, "/etc/fleet/client.properties")...).Expect(t, 0)
 	if got := c.exec(worker, "brokerlab", "acls", "--list", "--bootstrap-server", "fleet-broker:9093", "--command-config",
-		"/etc/fleet/client.properties"); got.code == 0 || !strings.Contains(got.stdout, "ClusterAuthorizationException") {
+		"/etc/fleet/client.properties"); got.Code == 0 || !strings.Contains(got.Stdout, "ClusterAuthorizationException") {
 		t.Errorf("acls --list as the workers' user = %+v, want a denial", got)
 	}
 	trusting := "ssl.truststore.type=PEM\nssl.truststore.location=/etc/fleet/tls.crt\n"
@@ -227,10 +228,10 @@ func TestTheManifestsFindALimitFromTwoWorkersWhateverStartsFirst(t *testing.T) {
 		"wrong_password": trusting + "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n" +
 			`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="fleet" password="guess";`,
 	} {
-		run(t, properties, "podman", slices.Concat(podman("exec", "--interactive", worker), show, []string{"/dev/stdin"})...).expect(t, 1)
+		harness.Run(t, properties, "podman", slices.Concat(podman("exec", "--interactive", worker), show, []string{"/dev/stdin"})...).Expect(t, 1)
 		kit.Eventually(t, "the broker logs the cause "+cause, func() bool {
-			return strings.Contains(run(t, "", "podman", "logs", broker).stderr, "cause="+cause)
+			return strings.Contains(harness.Run(t, "", "podman", "logs", broker).Stderr, "cause="+cause)
 		})
 	}
-	c.exec(worker, "brokerlab", "cluster", "show", "--bootstrap-server", "fleet-broker:9092").expect(t, 1)
+	c.exec(worker, "brokerlab", "cluster", "show", "--bootstrap-server", "fleet-broker:9092").Expect(t, 1)
 }

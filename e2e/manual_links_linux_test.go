@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
 )
 
 // checkLinks follows each relative link of the Markdown pages below root to its file and its heading.
@@ -14,7 +16,7 @@ func checkLinks(t *testing.T, root string) {
 	t.Helper()
 	relativeLink := regexp.MustCompile(`\]\(([^:#)\s]*)#?([^:)\s]*)\)`)
 	links := 0
-	for line := range strings.Lines(mustRun(t, "", "find", root, "-name", "*.md")) {
+	for line := range strings.Lines(harness.MustRun(t, "", "find", root, "-name", "*.md")) {
 		page := strings.TrimSuffix(line, "\n")
 		for _, link := range relativeLink.FindAllStringSubmatch(proseOf(t, page), -1) {
 			links++
@@ -37,7 +39,7 @@ func checkLinks(t *testing.T, root string) {
 // proseOf returns a page without its fenced code blocks.
 func proseOf(t *testing.T, page string) string {
 	t.Helper()
-	return regexp.MustCompile("(?ms)^```.*?\n```$").ReplaceAllString(readFile(t, page), "")
+	return regexp.MustCompile("(?ms)^```.*?\n```$").ReplaceAllString(harness.ReadFile(t, page), "")
 }
 
 // anchorsOf returns the names that GitHub gives to the headings of a page.

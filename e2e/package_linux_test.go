@@ -7,55 +7,11 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"sync"
 	"testing"
 
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
-
-// buildPackage packages the binary under test in a format of scripts/package.sh, and returns the file. It skips
-// the test unless go test has -run.
-func buildPackage(t *testing.T, format string) string {
-	t.Helper()
-	needIdleMachine(t) // with a cold build cache, compiling nfpm takes minutes
-	if _, err := exec.LookPath("dpkg-deb"); err != nil && format == "deb" {
-		t.Skip("missing dependency: dpkg-deb")
-	}
-	var problems strings.Builder
-	cmd := exec.CommandContext(t.Context(), "../scripts/package.sh", t.TempDir(), binaryPath(t), format) // no timeout: it may compile nfpm
-	cmd.Stderr = &problems
-	file, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("package.sh %s: %v\n%s", format, err, &problems)
-	}
-	return strings.TrimSpace(string(file))
-}
-
-// debPackage is the content of the .deb once a test has built it, because its compression is slow.
-var debPackage struct {
-	sync.Mutex
-	content string
-}
-
-// debContent returns the content of the .deb. The first caller builds it, while the others wait.
-func debContent(t *testing.T) string {
-	t.Helper()
-	debPackage.Lock()
-	defer debPackage.Unlock()
-	if debPackage.content == "" {
-		debPackage.content = readFile(t, buildPackage(t, "deb"))
-	}
-	return debPackage.content
-}
-
-// packagedBinary unpacks the .deb of the binary under test outside the checkout, and returns its brokerlab. Every user can run it.
-func packagedBinary(t *testing.T) string {
-	t.Helper()
-	root := t.TempDir()
-	mustRun(t, debContent(t), "dpkg-deb", "--extract", "-", root)
-	mustRun(t, "", "chmod", "755", root, filepath.Dir(root))
-	return filepath.Join(root, "usr", "bin", "brokerlab")
-}
 
 // packageLayout holds the paths at which a package format installs its files.
 type packageLayout struct{ binary, manual, license, thirdParty, bash, zsh, fish string }
@@ -64,15 +20,15 @@ type packageLayout struct{ binary, manual, license, thirdParty, bash, zsh, fish 
 func (l packageLayout) check(t *testing.T, root string) {
 	t.Helper()
 	program := filepath.Join(root, l.binary)
-	mustRun(t, "", "cmp", program, binaryPath(t))
-	mustRun(t, "", "cmp", filepath.Join(root, l.license), "../LICENSE")
+	harness.MustRun(t, "", "cmp", program, harness.BinaryPath(t))
+	harness.MustRun(t, "", "cmp", filepath.Join(root, l.license), "../LICENSE")
 	checkLinks(t, filepath.Join(root, l.manual))
 	for shell, file := range map[string]string{"bash": l.bash, "zsh": l.zsh, "fish": l.fish} {
-		if readFile(t, filepath.Join(root, file)) != mustRun(t, "", program, "completion", shell) {
+		if harness.ReadFile(t, filepath.Join(root, file)) != harness.MustRun(t, "", program, "completion", shell) {
 			t.Errorf("%s is not the completion for %s", file, shell)
 		}
 	}
-	if odd := mustRun(t, "", "find", root, "-type", "f", "!", "-perm", "644", "!", "-perm", "755"); odd != "" {
+	if odd := harness.MustRun(t, "", "find", root, "-type", "f", "!", "-perm", "644", "!", "-perm", "755"); odd != "" {
 		t.Errorf("these files have neither mode 644 nor 755:\n%s", odd)
 	}
 
@@ -84,7 +40,7 @@ func (l packageLayout) check(t *testing.T, root string) {
 	for _, module := range info.Deps {
 		wanted = append(wanted, "== "+module.Path+" "+module.Version+": ")
 	}
-	texts := readFile(t, filepath.Join(root, l.thirdParty))
+	texts := harness.ReadFile(t, filepath.Join(root, l.thirdParty))
 	for _, want := range wanted {
 		if !strings.Contains(texts, want) {
 			t.Errorf("%s lacks %q", l.thirdParty, want)
@@ -105,7 +61,7 @@ func TestPackagesHaveTheBinaryManualCompletionsAndAllLicenses(t *testing.T) {
 		layout.license = "share/doc/brokerlab/copyright"
 		layout.thirdParty = "share/doc/brokerlab/THIRD-PARTY-LICENSES"
 		layout.zsh = "share/zsh/vendor-completions/_brokerlab"
-		layout.check(t, strings.TrimSuffix(packagedBinary(t), layout.binary))
+		layout.check(t, strings.TrimSuffix(harness.PackagedBinary(t), layout.binary))
 	})
 	t.Run("rpm", func(t *testing.T) {
 		kit.Long(t, "it compresses the binary again")
@@ -113,7 +69,7 @@ func TestPackagesHaveTheBinaryManualCompletionsAndAllLicenses(t *testing.T) {
 			t.Skip("missing dependency: bsdtar is not installed: make deps installs it")
 		}
 		root := t.TempDir()
-		mustRun(t, "", "bsdtar", "-xpf", buildPackage(t, "rpm"), "-C", root)
+		harness.MustRun(t, "", "bsdtar", "-xpf", harness.BuildPackage(t, "rpm"), "-C", root)
 		layout := installed
 		layout.license = "share/licenses/brokerlab/LICENSE"
 		layout.thirdParty = "share/licenses/brokerlab/THIRD-PARTY-LICENSES"
@@ -123,12 +79,12 @@ func TestPackagesHaveTheBinaryManualCompletionsAndAllLicenses(t *testing.T) {
 	t.Run("tar.gz", func(t *testing.T) {
 		kit.Long(t, "it compresses the binary again")
 		root := t.TempDir()
-		mustRun(t, "", "tar", "-xpf", buildPackage(t, "tar.gz"), "-C", root)
+		harness.MustRun(t, "", "tar", "-xpf", harness.BuildPackage(t, "tar.gz"), "-C", root)
 		layout := packageLayout{
 			binary: "brokerlab", manual: ".", license: "LICENSE", thirdParty: "THIRD-PARTY-LICENSES",
 			bash: "completions/brokerlab.bash", zsh: "completions/brokerlab.zsh", fish: "completions/brokerlab.fish",
 		}
-		version := strings.Fields(mustRun(t, "", binaryPath(t), "version"))[1]
+		version := strings.Fields(harness.MustRun(t, "", harness.BinaryPath(t), "version"))[1]
 		layout.check(t, filepath.Join(root, "brokerlab-"+version+"-linux-"+runtime.GOARCH))
 	})
 }
@@ -136,9 +92,9 @@ func TestPackagesHaveTheBinaryManualCompletionsAndAllLicenses(t *testing.T) {
 func TestPackagingRefusesBadInputAndWritesNothing(t *testing.T) {
 	t.Parallel()
 	out := filepath.Join(t.TempDir(), "dist")
-	for _, args := range [][]string{{out}, {out, "absent"}, {out, "../LICENSE"}, {out, binaryPath(t), "deb", "zip"}} {
-		got := run(t, "", "../scripts/package.sh", args...)
-		if _, err := os.Stat(out); got.code != 2 || err == nil {
+	for _, args := range [][]string{{out}, {out, "absent"}, {out, "../LICENSE"}, {out, harness.BinaryPath(t), "deb", "zip"}} {
+		got := harness.Run(t, "", "../scripts/package.sh", args...)
+		if _, err := os.Stat(out); got.Code != 2 || err == nil {
 			t.Errorf("package.sh %v = %+v, want exit status 2 and no directory", args, got)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
@@ -22,7 +23,7 @@ func workflowSteps(t *testing.T, file, job string) []workflowStep {
 	var workflow struct {
 		Jobs map[string]struct{ Steps []workflowStep }
 	}
-	if err := yaml.Unmarshal([]byte(readFile(t, "../docs/"+file)), &workflow); err != nil {
+	if err := yaml.Unmarshal([]byte(harness.ReadFile(t, "../docs/"+file)), &workflow); err != nil {
 		t.Fatal(err)
 	}
 	return workflow.Jobs[job].Steps
@@ -59,8 +60,8 @@ func TestBothActionsExamplesCheckOutAndInstallAlike(t *testing.T) {
 func TestTheActionsExampleWorksOutsideThisTree(t *testing.T) {
 	kit.Long(t, "it builds and installs a package")
 	t.Parallel()
-	needRoot(t)
-	deb := buildPackage(t, "deb")
+	harness.NeedRoot(t)
+	deb := harness.BuildPackage(t, "deb")
 	store := httptest.NewServer(http.FileServer(http.Dir(filepath.Dir(deb))))
 	defer store.Close()
 	steps := workflowSteps(t, "github-actions.yml", "suites")
@@ -78,7 +79,7 @@ func TestTheActionsExampleWorksOutsideThisTree(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if junit := readFile(t, filepath.Join(root, "report", "junit.xml")); !strings.Contains(junit, `classname="configpush" status="passed"`) {
+	if junit := harness.ReadFile(t, filepath.Join(root, "report", "junit.xml")); !strings.Contains(junit, `classname="configpush" status="passed"`) {
 		t.Errorf("junit.xml has no passed spec:\n%s", junit)
 	}
 }

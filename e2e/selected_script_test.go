@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
 )
 
 const testsToSelect = `package selected
@@ -20,13 +22,13 @@ func TestItsCaseIsSkipped(t *testing.T) { t.Run("case", TestSkips) }
 `
 
 func TestASelectionPassesOnlyIfATestPassed(t *testing.T) {
-	needIdleMachine(t)
+	harness.NeedIdleMachine(t)
 	t.Parallel()
 	script, err := filepath.Abs("../scripts/test-selected.sh")
-	must(t, err)
+	harness.Must(t, err)
 	dir := t.TempDir()
-	writeFile(t, dir, "go.mod", "module selected\n\ngo 1.22\n")
-	writeFile(t, dir, "selected_test.go", testsToSelect)
+	harness.WriteFile(t, dir, "go.mod", "module selected\n\ngo 1.22\n")
+	harness.WriteFile(t, dir, "selected_test.go", testsToSelect)
 	statuses := map[string]int{
 		"Passes/case":      0,
 		"Passes|Skips":     0,

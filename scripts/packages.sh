@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Prints the packages of one kind of test: unit; race (the unit tests that also run with the race detector); root (those with tests
-# that need root); or scenarios, which are jobs and other-scenarios.
+# that need root); scenarios, which are jobs and other-scenarios; or e2e (without the packages of make peers).
 set -euo pipefail
 
 # The packages directly below scenarios run labs or brokers, except two libraries. So does authorization, which starts Kafka.
@@ -29,4 +29,5 @@ root) unit | matching 'NeedRoot\(|Gete?uid\(|Privileges\(|[Nn]eeds root' '*_test
 scenarios) scenarios ;;
 jobs) job_suites ;;
 other-scenarios) scenarios | grep -vxF "$(job_suites)" ;;
+e2e) go list ./e2e/... | grep -vE '/e2e/(clients|fidelity)(/|$)' ;;
 esac

@@ -19,9 +19,9 @@ export BROKERLAB_LONG=1 BROKERLAB_SOAK=1
 export BROKERLAB_SEED=${BROKERLAB_SEED:-$((seed % 1000000 + 1))} # names of labs contain it
 echo "generated cases: BROKERLAB_SEED=$BROKERLAB_SEED"
 go test -C scenarios/reproduce -count=1 -timeout 0 -v -run '^TestLongExplainTheLabAndKafkaAgree$' || status=1
-for test in NoChangeOfAccessPassesItsReview NoHarmfulChangePassesItsScenario GeneratedBenchmarksNameTheLimitThatBinds \
-	KafkaStaysUpUnderTheProposalForDrawnBrokers ExplainAndCheckAnswerAsTheGivenCluster \
-	RunAndExplainAgreeOnThePrincipalsOfGeneratedConfigs; do
-	go test -C e2e -count=1 -timeout 0 -v -run "^Test$test\$" || status=1
+for test in acl/NoChangeOfAccessPassesItsReview acl/ExplainAndCheckAnswerAsTheGivenCluster \
+	bench/GeneratedBenchmarksNameTheLimitThatBinds gates/NoHarmfulChangePassesItsScenario \
+	scenario/RunAndExplainAgreeOnThePrincipalsOfGeneratedConfigs sizing/KafkaStaysUpUnderTheProposalForDrawnBrokers; do
+	scripts/test-selected.sh -count=1 -timeout 0 -v -run "^Test${test#*/}\$" "./e2e/${test%/*}" || status=1
 done
 exit $status

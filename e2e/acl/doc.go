@@ -1,0 +1,2 @@
+// Package acl tests ACL reviews, acls explain and check.
+package acl

@@ -1,0 +1,76 @@
+package bench
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// limitedProperties has its clients' listener first, where a lab would put the inter-broker listener.
+const limitedProperties = `listeners=CLIENTS://kafka.invalid:443,INTERNAL://kafka.invalid:9092
+listener.security.protocol.map=CLIENTS:SASL_SSL,INTERNAL:SASL_PLAINTEXT
+inter.broker.listener.name=INTERNAL
+sasl.enabled.mechanisms=SCRAM-SHA-512
+sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512
+ssl.keystore.location=/absent/kafka.p12
+max.connections=12
+listener.name.internal.max.connections=20
+max.connections.per.ip.overrides=app.invalid:100,127.0.0.1:0
+`
+
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
+func TestABenchMeetsTheLimitsOfAFileAsItsBrokerHasThem(t *testing.T) {
+	harness.NeedIdleMachine(t)
+	onlyListener := limitedProperties + "listeners=INTERNAL://:9092\n"
+	strimzi := strings.Replace(harness.LimitedKafkaResource, "tls: true,", "tls: true, configuration: {maxConnections: 15},", 1)
+	for _, c := range []struct {
+		name, file, flags, key string
+		connections            int
+	}{
+		{"clients", limitedProperties, "", "max.connections", 12},
+		{"brokers", limitedProperties, "--listener internal", "listener.name.internal.max.connections", 20},
+		{"only listener", onlyListener, "", "max.connections", 12},
+		{"strimzi", strimzi, "", "listener.name.tls-9093.max.connections", 15},
+		{"fragment", "listeners=SSL://:1,SASL_SSL://:2\nmax.connections=${N}", "--set max.connections=9", "max.connections", 9},
+	} {
+		for _, target := range []string{"brokerlab", "kafka"} {
+			t.Run(c.name+"-"+target, func(t *testing.T) {
+				if target == "kafka" {
+					kit.Long(t, "it starts Apache Kafka")
+					harness.NeedKafka(t, "4.4.0")
+				}
+				var got struct {
+					Verdict struct {
+						Connections int
+						Limit       struct{ Key string }
+					}
+				}
+				args := strings.Fields("bench connections --steps 30 --timeout 5s --settle 0 " + c.flags)
+				args = append(args, "--target", target, "--properties", harness.WriteFile(t, t.TempDir(), "broker", c.file))
+				status := harness.DecodeRun(t, &got, args...)
+				if v := got.Verdict; status != 0 || v.Limit.Key != c.key || v.Connections != c.connections {
+					t.Errorf("bench = exit %d with %+v, want %s at %d", status, v, c.key, c.connections)
+				}
+			})
+		}
+	}
+}
+
+func TestABenchRefusesFlagsThatConflictWithItsFile(t *testing.T) {
+	t.Parallel()
+	harness.NeedRoot(t)
+	file := harness.WriteFile(t, t.TempDir(), "server.properties", limitedProperties)
+	for flag, value := range map[string]string{"--save": file, "--lab": "absent", "--listener": "absent"} {
+		harness.Brokerlab(t, "bench", "connections", "--properties", file, flag, value).Expect(t, 2, flag)
+	}
+	harness.Brokerlab(t, "bench", "connections", "--target", "brokerlab", "--service", "kafka").Expect(t, 2, "--properties")
+}
+
+func TestAVersionThatALabCannotRunIsRefusedWithItsLine(t *testing.T) {
+	t.Parallel()
+	harness.NeedRoot(t)
+	file := harness.WriteFile(t, t.TempDir(), "kafka.yaml", harness.LimitedKafkaResource+"    version: 3.4.0\n")
+	harness.Brokerlab(t, "bench", "connections", "--properties", file).Expect(t, 2, "kafka.yaml:10", "--target kafka")
+}

@@ -1,0 +1,2 @@
+// Package bench tests the benchmarks, and scenarios with many clients.
+package bench

@@ -1,0 +1,2 @@
+// Package gates tests that a scenario fails after a harmful change, and names the cause.
+package gates

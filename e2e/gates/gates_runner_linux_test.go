@@ -1,0 +1,61 @@
+package gates
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// gateJVMsAtOnce is lower than the number of labs at once, because a JVM does not wait while it starts.
+const gateJVMsAtOnce = 2
+
+// gateLogLines is enough of a run's output to show its last step.
+const gateLogLines = 8
+
+// gateResult is the exit status of a run, and the JSON result of its scenario.
+type gateResult struct {
+	code    int
+	Message string
+	Steps   []struct {
+		Checks       []struct{ Metric, Observed, Outcome, Note string }
+		CauseDetails []harness.Cause
+	}
+	log string
+}
+
+// explanation returns the scenario's message, or the end of the run's output if it has none.
+func (r gateResult) explanation() string {
+	if r.Message != "" {
+		return r.Message
+	}
+	return r.log
+}
+
+// runGateFile runs a file with --strict. It fails t if no step ran, because such a file tests nothing.
+func runGateFile(t *testing.T, file *gateFile, flags []string) gateResult {
+	t.Helper()
+	text := file.text()
+	if strings.Contains(text, "haproxy") {
+		harness.NeedProgram(t, "haproxy")
+	}
+	dir := t.TempDir()
+	harness.WriteFile(t, dir, "lb.cfg", gateBalancerConfig)
+	args := []string{"run", "--strict", "--wait", "no", "--format", "json", harness.WriteFile(t, dir, "gate.yaml", text)}
+	got := harness.Brokerlab(t, append(args, flags...)...)
+
+	var output struct{ Scenarios []gateResult }
+	if err := json.Unmarshal([]byte(got.Stdout), &output); err != nil || len(output.Scenarios) == 0 {
+		t.Fatalf("run %v = exit %d without a result, want a valid file:\n%s%s", flags, got.Code, text, got.Stderr)
+	}
+	last := output.Scenarios[len(output.Scenarios)-1]
+	if len(last.Steps) == 0 {
+		t.Fatalf("run %v = exit %d before the first step, want it to run:\n%s%s", flags, got.Code, text, last.Message)
+	}
+	last.code = got.Code
+	last.log = kit.LastLines(strings.ReplaceAll(got.Stderr, dir+"/", ""), gateLogLines)
+	last.Message = strings.ReplaceAll(last.Message, dir+"/", "")
+	return last
+}

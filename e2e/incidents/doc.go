@@ -1,0 +1,2 @@
+// Package incidents runs the example incidents, and the files of earlier releases.
+package incidents

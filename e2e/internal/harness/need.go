@@ -1,0 +1,77 @@
+package harness
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// NeedKcat skips t if kcat is not installed.
+func NeedKcat(t *testing.T) {
+	t.Helper()
+	if _, err := exec.LookPath("kcat"); err != nil {
+		t.Skip("missing dependency: kcat is not installed: make deps installs it")
+	}
+}
+
+// NeedRoot skips t unless the tests run as root.
+func NeedRoot(t *testing.T) {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Skip("needs root: it makes network namespaces")
+	}
+}
+
+// NeedProgram skips t if a program that an example runs as a node is missing.
+func NeedProgram(t *testing.T, name string) {
+	t.Helper()
+	if _, err := exec.LookPath(name); err != nil {
+		t.Skip("missing dependency: " + name + " is not installed")
+	}
+}
+
+// NeedKafka skips t unless Java and the given version of Apache Kafka are installed.
+func NeedKafka(t *testing.T, version string) {
+	t.Helper()
+	if r := Brokerlab(t, "kafka", "path", version); r.Code != 0 {
+		t.Skip("missing dependency:", strings.TrimSpace(r.Stderr))
+	}
+	if _, err := exec.LookPath("java"); err != nil {
+		t.Skip("missing dependency: java is not installed")
+	}
+}
+
+// NeedEveryFeature skips t if brokerlab doctor reports a missing feature.
+func NeedEveryFeature(t *testing.T) {
+	t.Helper()
+	switch r := Brokerlab(t, "doctor"); r.Code {
+	case 0:
+	case 3: // a feature is missing
+		t.Skip(r.Stdout)
+	default:
+		t.Fatalf("doctor: exit %d\n%s%s", r.Code, r.Stdout, r.Stderr)
+	}
+}
+
+// NeedInstalledPython skips t unless the Python with confluent-kafka is installed.
+func NeedInstalledPython(t *testing.T) {
+	t.Helper()
+	if _, err := os.Stat(os.Getenv("BROKERLAB_PYTHON")); err != nil {
+		t.Skip("missing dependency: confluent-kafka is not installed: make client-libraries installs it")
+	}
+}
+
+// NeedLibrdkafka skips t unless a scenario can run real librdkafka groups.
+func NeedLibrdkafka(t *testing.T) {
+	t.Helper()
+	NeedRoot(t)
+	NeedInstalledPython(t)
+}
+
+// NeedRealLibraries skips t unless a scenario can run real librdkafka and Java groups.
+func NeedRealLibraries(t *testing.T) {
+	t.Helper()
+	NeedLibrdkafka(t)
+	NeedKafka(t, "4.4.0")
+}

@@ -1,0 +1,66 @@
+package lab
+
+import (
+	"encoding/json"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
+func TestABenchComparesTheValuesOfARepeatedKey(t *testing.T) {
+	harness.NeedIdleMachine(t)
+	harness.NeedRoot(t)
+	bench := []string{
+		"bench", "connections", "--target", "broker", "--steps", "30", "--timeout", "1s", "--settle", "0", "--warm-up", "0",
+		"--set", "max.connections.per.ip=900", "--set", "max.connections=10", "--set", "max.connections=20",
+	}
+	got := harness.Brokerlab(t, bench...)
+	if got.Code != 0 || !strings.Contains(got.Stdout, "max.connections=10") || !strings.Contains(got.Stdout, "max.connections=20") {
+		t.Errorf("bench = exit %d, want 0 and both values\n%s%s", got.Code, got.Stdout, got.Stderr)
+	}
+	got = harness.Brokerlab(t, append(bench, "--format", "json")...)
+	var one struct {
+		Target struct{ Configs map[string]string }
+	}
+	if err := json.Unmarshal([]byte(got.Stdout), &one); err != nil || got.Code != 0 {
+		t.Fatalf("bench --format json = exit %d, %v, want one run\n%s", got.Code, err, got.Stderr)
+	}
+	if c := one.Target.Configs; c["max.connections"] != "20" || c["max.connections.per.ip"] != "900" || !strings.Contains(got.Stderr, "warning") {
+		t.Errorf("bench --format json measured %v, want the last value and a warning\n%s", c, got.Stderr)
+	}
+}
+
+func TestARunComparesARepeatedKeyAndAppliesTheOthersToEachRun(t *testing.T) {
+	t.Parallel()
+	file := harness.WriteFile(t, t.TempDir(), "set.yaml", harness.ScenarioHead+"  - {connect: [apps, more], until: {connected: 10}}\n") // the file admits 6
+	code, r := harness.RunScenarios(t, file, "--set", "max.connections.per.ip=5", "--set", "max.connections=20", "--set", "max.connections.per.ip=6")
+	if code != 0 || len(r.Scenarios) != 2 {
+		t.Errorf("run = exit %d %+v, want exit 0 and two runs", code, r)
+	}
+}
+
+func TestABenchRunsTheKafkaOfAnArchive(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka")
+	t.Parallel()
+	harness.NeedRoot(t)
+	harness.NeedKafka(t, "4.4.0")
+	harness.HoldJVMSlot(t)
+	release := strings.TrimSpace(harness.Brokerlab(t, "kafka", "path", "4.4.0").Stdout)
+	dir := t.TempDir()
+	archive := filepath.Join(dir, "kafka.tgz")
+	if out, err := exec.CommandContext(t.Context(), "tar", "-czhf", archive, "-C", release, "libs").CombinedOutput(); err != nil {
+		t.Fatalf("tar: %v\n%s", err, out)
+	}
+	env := []string{"BROKERLAB_KAFKA_DIR=" + filepath.Join(dir, "cache")} // no release was fetched there
+	saved := filepath.Join(dir, "run.json")
+	got := harness.BrokerlabWith(t, env, "bench", "connections", "--target", "kafka:"+archive, "--heap", "384m",
+		"--max", "10", "--timeout", "60s", "--settle", "0", "--save", saved)
+	if b := harness.ReadBench(t, saved); b.Target.Product != "kafka:4.4.0" || len(b.Steps) != 1 || b.Steps[0].Connections != 10 {
+		t.Errorf("the bench saved %+v, want 10 connections of kafka:4.4.0\n%s%s", b, got.Stdout, got.Stderr)
+	}
+}

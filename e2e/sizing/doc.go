@@ -1,0 +1,2 @@
+// Package sizing tests brokerlab limits size, and loads brokers to check its proposals.
+package sizing

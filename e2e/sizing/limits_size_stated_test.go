@@ -1,0 +1,75 @@
+package sizing
+
+import (
+	"encoding/json"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+func sizeFile(t *testing.T, text string, flags ...string) sizeResult {
+	t.Helper()
+	kit.Long(t, "it starts Apache Kafka")
+	harness.NeedKafka(t, "4.4.0")
+	file := harness.WriteFile(t, t.TempDir(), "broker.yaml", text)
+	return runLimitsSize(t, 0, append(flags, "--properties", file, "--connections", "200", "--settle", "1ms")...)
+}
+
+//nolint:paralleltest // sizing measures a broker under load
+func TestAKafkaResourceIsSizedWithItsLimitsAndAListenerForClients(t *testing.T) {
+	z := sizeFile(t, harness.LimitedKafkaResource)
+	if z.Target.MaxHeapBytes != 320<<20 || z.MemoryBytes != 768<<20 {
+		t.Errorf("result = %+v, want the file's heap and memory", z)
+	}
+	if z.Configs["listener.name.tls-9093.max.connections"] == "" || z.StrimziListener != "tls" {
+		t.Errorf("result = %+v, want a limit for the listener tls", z)
+	}
+}
+
+//nolint:paralleltest // sizing measures a broker under load
+func TestFlagsReplaceStatedLimitsAndTheInterBrokerListenerGetsNoConfig(t *testing.T) {
+	z := sizeFile(t, harness.LimitedComposeService, "--heap", "384m", "--memory", "1GiB", "--record-size", "1KiB")
+	if z.Target.MaxHeapBytes != 384<<20 || z.MemoryBytes != 1<<30 || z.RecordSizeBytes != 1<<10 {
+		t.Errorf("result = %+v, want the sizes of the flags", z)
+	}
+	if z.LimitedBy != "file descriptors" || z.Proposal > 1024-256 || len(z.Configs) > 0 {
+		t.Errorf("result = %+v, want a limit below the file's descriptors, and no config", z)
+	}
+}
+
+func TestAStatedHeapThatCannotBeReadIsNotGuessed(t *testing.T) {
+	t.Parallel()
+	harness.NeedRoot(t)
+	file := harness.WriteFile(t, t.TempDir(), "broker.yaml", strings.ReplaceAll(harness.LimitedComposeService, "320m", "${HEAP}"))
+	harness.Brokerlab(t, "limits", "size", "--properties", file).Expect(t, 2, "broker.yaml:7", "--heap")
+}
+
+//nolint:paralleltest // sizing measures a broker under load
+func TestPresentLimitsThatFitAreNotAppliedToTheLabAndGetNoConfig(t *testing.T) {
+	z := sizeFile(t, smallHeapProperties+"max.connections=10\n", "--heap", "128m")
+	if z.Proposal <= 10 || z.PresentLimit != 10 || z.NoConfig != "fits" || len(z.Configs) > 0 {
+		t.Errorf("result = %+v, want a proposal above the file's limit, and no config", z)
+	}
+}
+
+//nolint:paralleltest // sizing measures a broker under load
+func TestTheShellsDescriptorLimitBoundsOnlyTheVerification(t *testing.T) {
+	harness.NeedRoot(t)
+	harness.NeedIdleMachine(t)
+	const script = `ulimit -n 4096 && exec "$0" limits size --target brokerlab --memory 8GiB --connections 300 ` +
+		`--settle 1ms --verify --format json`
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", script, harness.BinaryPath(t))
+	out, _ := cmd.Output() // the status is checked below
+	var z sizeResult
+	harness.Must(t, json.Unmarshal(out, &z))
+	isUnbounded := z.LimitedBy == "memory" && z.RunsOut != "file descriptors" && z.Proposal > 4096
+	if !isUnbounded || z.DescriptorsNeeded <= z.Proposal {
+		t.Errorf("result = %+v, want a limit by memory, and the descriptors for it", z)
+	}
+	if v := z.Verification; cmd.ProcessState.ExitCode() != 2 || v.Outcome != "inconclusive" || len(v.Phases) > 0 {
+		t.Errorf("verification = %v with %+v, want it inconclusive before any load", cmd.ProcessState, v)
+	}
+}
