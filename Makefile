@@ -195,7 +195,7 @@ bench-front-door: build ## only the cost of proxy mode (make kafka comes first)
 fuzz: ## run every fuzz target for FUZZTIME (30s) each, or those that match FUZZ
 	@scripts/fuzz.sh "$${FUZZTIME:-30s}" "$${FUZZ:-}"
 
-soak: build ## kill, churn and tear down for minutes, then run the full counts of generated cases for hours: SOAK_KILLS (1000), SOAK_SEED, SOAK_LABS (50), SOAK_CONNECTIONS (1000000), SOAK_SCRIPTS (10000); SOAK_CASES=no leaves out the hours (root)
+soak: build ## kill, churn and tear down for minutes, then run all cases that the long tier samples, for hours: SOAK_KILLS (1000), SOAK_SEED, SOAK_LABS (50), SOAK_CONNECTIONS (1000000), SOAK_SCRIPTS (10000); SOAK_CASES=no leaves out the hours (root)
 	@[ "$$SOAK_CASES" = no ] || scripts/deps.sh long
 	@scripts/as-root.sh env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/soak.sh
 

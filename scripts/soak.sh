@@ -21,6 +21,7 @@ echo "generated cases: BROKERLAB_SEED=$BROKERLAB_SEED"
 go test -C scenarios/reproduce -count=1 -timeout 0 -v -run '^TestLongExplainTheLabAndKafkaAgree$' || status=1
 for test in acl/NoChangeOfAccessPassesItsReview acl/ExplainAndCheckAnswerAsTheGivenCluster \
 	bench/GeneratedBenchmarksNameTheLimitThatBinds gates/NoHarmfulChangePassesItsScenario \
+	gates/NoConditionPassesWithoutAPathInAnyCombination \
 	scenario/RunAndExplainAgreeOnThePrincipalsOfGeneratedConfigs sizing/KafkaStaysUpUnderTheProposalForDrawnBrokers; do
 	scripts/test-selected.sh -count=1 -timeout 0 -v -run "^Test${test#*/}\$" "./e2e/${test%/*}" || status=1
 done

@@ -280,7 +280,11 @@ func TestNoConditionPassesWithoutAPath(t *testing.T) {
 
 //nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestNoConditionPassesWithoutAPathInAnyCombination(t *testing.T) {
-	kit.Long(t, "it runs about 200 scenarios")
+	kit.Long(t, "it runs over 100 scenarios")
 	harness.NeedLibrdkafka(t)
-	runPathCases(t, allPathCases())
+	cases := allPathCases()
+	if !kit.RunsSoak() {
+		cases = slices.DeleteFunc(cases, func(c pathCase) bool { return c.rtt == "0" })
+	}
+	runPathCases(t, cases)
 }

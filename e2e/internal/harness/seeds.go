@@ -35,7 +35,7 @@ func (p SeedPlan) Seeds(t *testing.T) (seeds []uint64, isSample bool) {
 		return p.Short, false
 	case !kit.RunsLong():
 		count = uint64(len(p.Short))
-	case os.Getenv("BROKERLAB_SOAK") == "1":
+	case kit.RunsSoak():
 		count = p.Full
 	default:
 		isSample = !hasCount && p.Long < p.Full

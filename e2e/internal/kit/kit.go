@@ -30,6 +30,18 @@ func Long(tb testing.TB, reason string) {
 	}
 }
 
+// RunsSoak reports whether this run includes the repeats and full counts of make soak.
+func RunsSoak() bool { return os.Getenv("BROKERLAB_SOAK") == "1" }
+
+// Soak skips tb unless BROKERLAB_SOAK=1. It is for a long case that is much like another one. scripts/soak.sh must
+// name its test.
+func Soak(tb testing.TB) {
+	tb.Helper()
+	if !RunsSoak() {
+		tb.Skip("the long tier has a similar case: run make soak, or set BROKERLAB_SOAK=1")
+	}
+}
+
 // Eventually polls until condition returns true. After [Timeout] it fails tb with the description.
 func Eventually(tb testing.TB, description string, condition func() bool) {
 	tb.Helper()
