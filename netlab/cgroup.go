@@ -217,22 +217,11 @@ func (c cgroup) kill(ctx context.Context) error {
 		return c.killMembers(ctx)
 	}
 	err := os.WriteFile(filepath.Join(string(c), "cgroup.kill"), []byte("1"), 0)
-	noKillFile := errors.Is(err, fs.ErrNotExist) // cgroup.kill was added in Linux 5.14
-	if err != nil && !noKillFile {
+	if err != nil && c.exists() { // another process may have just removed it
 		return fmt.Errorf("kill the processes of %s: %w", c, err)
 	}
 	return pollUntil(ctx, func() (bool, error) {
 		pids, err := c.pids()
-		if noKillFile {
-			for _, pid := range pids {
-				if pid == outsidePID {
-					return false, fmt.Errorf("kill the processes of %s: they run in another container", c)
-				}
-				if killErr := unix.Kill(pid, unix.SIGKILL); killErr != nil && !errors.Is(killErr, unix.ESRCH) {
-					return false, fmt.Errorf("kill process %d: %w", pid, killErr)
-				}
-			}
-		}
 		return len(pids) == 0, err
 	})
 }

@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/base/rootless"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -56,8 +57,12 @@ func (o Options) reportProgress(format string, args ...any) {
 	}
 }
 
-// Privileges returns an error if this process lacks the privileges to build, enter and remove labs.
+// Privileges returns an error if this process lacks the privileges to build, enter and remove labs, or if the kernel is
+// too old for them.
 func Privileges() error {
+	if err := machine.CheckKernel(); err != nil {
+		return err
+	}
 	missing := rootless.MissingCapabilities()
 	switch {
 	case rootless.Failure() != nil:

@@ -19,6 +19,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -121,6 +122,9 @@ var labCounter atomic.Int64 //nolint:gochecknoglobals // one counter per process
 // the spec if this process lacks the privileges for labs, or if the [Target] is not installed.
 func New(ctx SpecContext, options ...Option) *Stage {
 	GinkgoHelper()
+	if err := machine.CheckKernel(); err != nil {
+		skip(report.LackKernel, err.Error())
+	}
 	if err := netlab.Privileges(); err != nil {
 		skip(report.LackPrivileges, err.Error())
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/lab/templab"
 	"github.com/brokerlab/brokerlab/internal/observe/kernel"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -23,6 +24,8 @@ const (
 	// labTimeout bounds the start of the lab, and again its removal.
 	labTimeout = 2 * time.Minute
 )
+
+var errLabTimeout = errors.New("the lab timed out")
 
 // Features tries the kernel's features, links, IPv6 and a whole lab. The running program must be brokerlab.
 func Features(ctx context.Context, off kernel.Set) []kernel.Status {
@@ -48,12 +51,32 @@ func labStatus(ctx context.Context, off kernel.Set) kernel.Status {
 		s.Err = kernel.ErrForcedOff
 		s.Remedy = "unset " + kernel.EnvOff
 	} else if s.Err = tryLab(ctx); s.Err != nil {
-		s.Remedy = "run with sudo; in a container, see docs/containers.md"
-		if shortage := templab.Shortage(s.Err); shortage != nil {
-			s.Remedy = shortage.Remedy
-		}
+		s.Remedy = labRemedy(s.Err)
 	}
 	return s
+}
+
+// labRemedy returns the advice for an error of tryLab.
+func labRemedy(err error) string {
+	switch shortage := templab.Shortage(err); {
+	case errors.Is(err, machine.ErrOldKernel):
+		return machine.OldKernelRemedy
+	case shortage != nil:
+		return shortage.Remedy
+	case errors.Is(err, errLabTimeout):
+		return "try again when the machine is less busy, or use a faster one"
+	}
+	return "run with sudo; in a container, see docs/containers.md"
+}
+
+// markTimeout wraps err in errLabTimeout if a deadline has passed.
+func markTimeout(ctx context.Context, err error) error {
+	timedOut := errors.Is(ctx.Err(), context.DeadlineExceeded) || errors.Is(err, context.DeadlineExceeded) ||
+		errors.Is(err, os.ErrDeadlineExceeded)
+	if err != nil && timedOut {
+		return fmt.Errorf("%w: %w", errLabTimeout, err)
+	}
+	return err
 }
 
 func tryLab(ctx context.Context) error {
@@ -70,9 +93,9 @@ func tryLab(ctx context.Context) error {
 	defer cancel()
 	lab, err := netlab.Up(ctx, resolved, netlab.Options{Temporary: true})
 	if err != nil {
-		return err
+		return markTimeout(ctx, err)
 	}
-	err = ping(ctx, lab)
+	err = markTimeout(ctx, ping(ctx, lab))
 	removal, cancelRemoval := context.WithTimeout(context.WithoutCancel(ctx), labTimeout)
 	defer cancelRemoval()
 	return errors.Join(err, lab.Down(removal))

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/base/rootless"
 )
 
@@ -73,7 +74,10 @@ func featureTable() []featureInfo {
 			"run as root on Linux 6.12 or later", probeSeeding, bpf,
 		},
 		{Listing, "listing connections with their bytes and round-trip times", getPrivileges, probeListing, bpf},
-		{Namespaces, "labs", "run as root (CAP_SYS_ADMIN), on a kernel with CONFIG_NET_NS", probeNamespaces, []capability{capSysAdmin}},
+		{
+			Namespaces, "labs, on Linux 5.14 or later",
+			"run as root (CAP_SYS_ADMIN), on a kernel with CONFIG_NET_NS", probeNamespaces, []capability{capSysAdmin},
+		},
 		{Repair, "clients that disappear without FIN or RST", "run as root (CAP_NET_ADMIN)", probeRepair, []capability{capNetAdmin}},
 		{
 			Descriptors, "thousands of connections in one process",
@@ -138,7 +142,11 @@ func NeedsRoot(err error) bool {
 // explain wraps an error that occurred while the feature was used in an [*Error], with the likely cause and a remedy.
 func (info featureInfo) explain(err error) *Error {
 	e := &Error{Feature: info.feature, Purpose: info.purpose, Remedy: info.remedy, Err: wrapPrivilegeError(err, info.capabilities...)}
+	needsNetnsCookie := slices.Contains([]Feature{Accounting, Seeding, Listing, Namespaces}, info.feature)
 	switch {
+	case needsNetnsCookie && machine.CheckKernel() != nil:
+		e.Err = machine.ErrOldKernel
+		e.Remedy = machine.OldKernelRemedy
 	case slices.Contains(info.capabilities, capBPF) && rootless.InUserNamespace():
 		e.Err = errUserNamespace
 		e.Remedy = "run with sudo on the host"

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/bpf/sockacct"
+	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/base/rootless"
 	"github.com/brokerlab/brokerlab/internal/base/sockdiag"
 )
@@ -132,7 +133,7 @@ func probeNamespaces(ctx context.Context) error {
 	if err := cmd.Run(); !errors.Is(err, unix.ENOENT) {
 		return err
 	}
-	return nil
+	return machine.CheckKernel()
 }
 
 func probeRepair(context.Context) error {
