@@ -55,7 +55,8 @@ func startKernelCounting(ctx context.Context, r netlab.KernelRequest) (mode stri
 		cancel()
 		return <-done
 	}
-	client, err := kernelsource.Dial(l.Addr().String(), nil) //nolint:contextcheck // it connects to this process, which is already listening
+	// The owner's own network namespace is the host's, which a user namespace may not enter.
+	client, err := target.WatchInNamespace(l.Addr().String(), r.Nodes[0].Netns.Path(), nil) //nolint:contextcheck // it connects to this process, which is already listening
 	if err != nil {
 		return "", nil, errors.Join(err, stop())
 	}
