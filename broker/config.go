@@ -144,8 +144,8 @@ func LoadServiceConfig(path, service string, overrides []string, strict bool) (*
 	return loadConfig(path, service, overrides, strict, false)
 }
 
-// LoadEnvironmentConfig is like [LoadServiceConfig], and also reads this process's KAFKA_* variables as Apache's
-// container image does. They replace the values of the file, and the overrides replace both.
+// LoadEnvironmentConfig is like [LoadServiceConfig], and also reads this process's KAFKA_* variables as Apache's or
+// Bitnami's container image does. They replace the values of the file, and the overrides replace both.
 func LoadEnvironmentConfig(path, service string, overrides []string, strict bool) (*Config, error) {
 	return loadConfig(path, service, overrides, strict, true)
 }

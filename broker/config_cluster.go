@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -59,12 +60,32 @@ func (c *Config) loadCluster(l *configLoader, p properties) {
 		l.addProblem(heartbeatKey, "%d must be less than %s, which is %d", p.Heartbeat, sessionKey, p.Session)
 	}
 	c.loadLevels(l, p)
+	if c.Engine == nil && !l.offline { // a lab adds its engine after the offline check
+		l.warnOfOtherVoters(c.NodeID)
+	}
 	if c.Engine == nil {
 		return
 	}
 	c.DefaultReplicationFactor = -1 // -1 selects the engine's default
 	if _, factorSet := l.settings["default.replication.factor"]; factorSet {
 		c.DefaultReplicationFactor = int16(p.DefaultReplicationFactor)
+	}
+}
+
+// warnOfOtherVoters warns a broker without a remote engine if its configuration is that of one node among several.
+func (l *configLoader) warnOfOtherVoters(nodeID int32) {
+	const votersKey, serversKey = "controller.quorum.voters", "controller.quorum.bootstrap.servers"
+	const warning = "names other nodes, but this broker forms a cluster of its own: brokers share topics only with " +
+		engineServersKey
+	voters := kafkaconfig.SplitList(l.settings[votersKey].value)
+	isOther := func(voter string) bool { return !strings.HasPrefix(voter, fmt.Sprint(nodeID, "@")) }
+	servers := kafkaconfig.SplitList(l.settings[serversKey].value)
+	isOnlyBroker := l.settings["process.roles"].value == "broker"
+	switch {
+	case slices.ContainsFunc(voters, isOther):
+		l.warn(votersKey, warning)
+	case len(servers) > 1, len(servers) == 1 && isOnlyBroker:
+		l.warn(serversKey, warning)
 	}
 }
 

@@ -47,8 +47,14 @@ func (l *configLoader) readEnvironment() error {
 	if err != nil {
 		return err
 	}
-	if _, isInFile := l.settings["listeners"]; isInFile && os.Getenv("KAFKA_LISTENERS") == "" {
+	hasVariable := os.Getenv("KAFKA_LISTENERS") != "" || os.Getenv("KAFKA_CFG_LISTENERS") != ""
+	if _, isInFile := l.settings["listeners"]; isInFile && !hasVariable {
 		delete(file.Settings, "listeners") // it was only derived from the advertised listeners
+	}
+	for key := range l.settings {
+		if file.Settings[key].IsImageDefault {
+			delete(file.Settings, key)
+		}
 	}
 	if len(file.Settings) == 0 {
 		l.warnings = append(l.warnings, "no KAFKA_* variable sets a broker config")

@@ -79,7 +79,7 @@ func (m *image) fallback(key, variable, standard string) {
 		return
 	}
 	if standard != "" {
-		m.Settings[key] = Setting{Value: standard, Where: m.where + " (default of Bitnami's image)"}
+		m.Settings[key] = Setting{Value: standard, Where: m.where + " (default of Bitnami's image)", IsImageDefault: true}
 	}
 	m.derive(key, variable)
 }

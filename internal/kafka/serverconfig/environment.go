@@ -8,9 +8,10 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
-// FromEnvironment reads this process's variables as the start script of Apache's image does.
+// FromEnvironment reads this process's variables like an environment file: as Apache's image does, or as Bitnami's if
+// there are KAFKA_CFG_* variables.
 func FromEnvironment() (*File, error) {
-	service := &container.Service{Image: container.Variable{Value: "apache/kafka"}, Variables: map[string]container.Variable{}}
+	service := &container.Service{Variables: map[string]container.Variable{}}
 	for _, entry := range os.Environ() {
 		name, value, _ := strings.Cut(entry, "=")
 		service.Variables[name] = container.Variable{Name: name, Value: value, File: "$" + name}
@@ -23,7 +24,7 @@ func FromEnvironment() (*File, error) {
 func UnusedVariables(properties map[string]string) (names []string) {
 	for _, entry := range os.Environ() {
 		name, value, _ := strings.Cut(entry, "=")
-		if key := apacheKey(name); IsBrokerKey(key) && properties[key] != strings.TrimSpace(value) {
+		if key := anyImageKey(name); IsBrokerKey(key) && properties[key] != strings.TrimSpace(value) {
 			names = append(names, name)
 		}
 	}

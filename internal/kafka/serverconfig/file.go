@@ -42,6 +42,8 @@ type Setting struct {
 	Where   string // "file:line"
 	Line    int
 	Unknown string // why the value is not known, or ""
+
+	IsImageDefault bool // no variable sets it: it is a default of Bitnami's image
 }
 
 // Options controls how a file is read.

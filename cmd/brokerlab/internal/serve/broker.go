@@ -42,8 +42,8 @@ Compose file, or the output of kafka-configs.sh --describe --all. The broker res
 and directory config providers, and reads the JAAS file that KAFKA_OPTS names with
 -Djava.security.auth.login.config=FILE.
 
-With --from-env, the broker's own KAFKA_* variables set configs, as in Apache's container image.
-They replace the values of --properties, and --set replaces both.
+With --from-env, the broker's own KAFKA_* variables set configs, as in Apache's or Bitnami's
+container image. They replace the values of --properties, and --set replaces both.
 
 If the configuration is invalid, the broker prints every problem with its file and line, and does
 not start. It also refuses a file that is not a broker configuration, such as client properties or
@@ -62,7 +62,7 @@ Exit status: 0 after a clean stop, 1 if the broker failed, 2 if it could not sta
 	f.StringVar(&o.service, "service", "", "the Compose service or broker ID to read, by `name`, if the file has several brokers")
 	f.StringArrayVar(&o.overrides, "set", nil, "set a broker config, as `KEY=VALUE`, in place of the value in --properties; may be repeated")
 	cli.Alias(c, "set", "override", "o")
-	f.BoolVar(&o.fromEnv, "from-env", false, "also read configs from KAFKA_* variables, as Apache's container image does")
+	f.BoolVar(&o.fromEnv, "from-env", false, "also read configs from KAFKA_* variables, as Kafka's container images do")
 	f.BoolVar(&o.strict, "strict", false, "treat unknown properties as errors instead of warnings")
 	f.TextVar(&o.level, "log-level", slog.LevelInfo, "minimum log `level`: DEBUG, INFO, WARN or ERROR")
 	f.BoolVar(&o.json, "log-json", false, "log one JSON object per line")
