@@ -19,9 +19,7 @@ import (
 // BenchmarkApplications runs the example 5000-consumers with the real binary, and then the same file with 50 real consumers. Both
 // must pass. It reports the sum of the peak resident sizes of the processes that hold the clients: runner, workers and JVM.
 func BenchmarkApplications(b *testing.B) {
-	if os.Geteuid() != 0 {
-		b.Skip("needs root: it builds a lab")
-	}
+	testenv.NeedRoot(b)
 	testenv.NeedDescriptors(b, 18000)
 	example, err := os.ReadFile("../../examples/scale/5000-consumers.yaml")
 	if err != nil {

@@ -295,9 +295,7 @@ func BenchmarkGeneratorMemory(b *testing.B) {
 	// rateField is added to the clients' definition in the scenario file.
 	for _, arrival := range []struct{ name, rateField string }{{"paced", ", rate: 1000"}, {"at-once", ""}} {
 		b.Run("scenario/mTLS-"+arrival.name, func(b *testing.B) {
-			if os.Geteuid() != 0 {
-				b.Skip("a lab needs root")
-			}
+			testenv.NeedRoot(b)
 			for b.Loop() {
 				measureScenario(b, clients, arrival.rateField)
 			}

@@ -15,9 +15,7 @@ import (
 // BenchmarkHostile runs the "hostile" suite, and prints the rows of its report's tables as Markdown for
 // docs/hostile-clients.md.
 func BenchmarkHostile(b *testing.B) {
-	if os.Geteuid() != 0 {
-		b.Skip("needs root: it builds a lab")
-	}
+	testenv.NeedRoot(b)
 	binary, dir := testenv.Binary(b), b.TempDir()
 	for b.Loop() {
 		args := append([]string{"run", "hostile", "--report", dir}, fullOrShort(nil, []string{"--focus", "garbage"})...)

@@ -17,9 +17,7 @@ const memoryFloor = 1200 << 20
 // BenchmarkLargest runs the largest example with the real binary, and 100k-clients for comparison. It measures the
 // whole machine, so that the kernel's memory and CPU time count. With -short it runs only the smaller one.
 func BenchmarkLargest(b *testing.B) {
-	if os.Geteuid() != 0 {
-		b.Skip("needs root: it builds a lab")
-	}
+	testenv.NeedRoot(b)
 	testenv.NeedDescriptors(b, 18000)
 	binary := testenv.Binary(b)
 	sizes := []string{"100k", "1m"}

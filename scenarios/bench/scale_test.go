@@ -21,9 +21,7 @@ import (
 // connections from the 1,000th to the 10,000th (early) with those from the 90,000th to the 99,000th (late). Connections are counted
 // in the brokers' network namespaces, and CPU time is that of all processes of the run. With -short there are a tenth as many.
 func BenchmarkAdmissionAtScale(b *testing.B) {
-	if os.Geteuid() != 0 {
-		b.Skip("needs root: it builds a lab")
-	}
+	testenv.NeedRoot(b)
 	testenv.NeedDescriptors(b, 18000)
 	clients := fullOrShort(100000, 10000)
 	text, err := os.ReadFile("../../examples/scale/100k-clients.yaml")

@@ -259,8 +259,8 @@ func TestABrokersFINOrRSTIsRecorded(t *testing.T) {
 func TestAClientClosesInTheChosenWay(t *testing.T) {
 	for _, closeMode := range []fleet.How{fleet.FIN, fleet.RST, fleet.Vanish} {
 		t.Run(string(closeMode), func(t *testing.T) {
-			if closeMode == fleet.Vanish && os.Geteuid() != 0 {
-				t.Skip("TCP_REPAIR needs CAP_NET_ADMIN")
+			if closeMode == fleet.Vanish {
+				testenv.NeedRoot(t) // for TCP_REPAIR
 			}
 			g := NewWithT(t)
 			held := make(chan *net.TCPConn, 1)

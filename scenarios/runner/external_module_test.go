@@ -35,9 +35,10 @@ func TestSuiteInAnotherModuleCompilesAndRuns(t *testing.T) {
 	}
 	run("mod", "edit", "-replace", "github.com/brokerlab/brokerlab="+root)
 	run("vet", ".")
-	if testing.Short() || os.Geteuid() != 0 {
-		t.Skip("it compiles; to run it takes root, and is not short")
+	if testing.Short() {
+		t.Skip("it compiles a module")
 	}
+	testenv.NeedRoot(t)
 	run("test", "-count=1", ".")
 	for _, name := range []string{report.HTMLFile, report.JSONFile, report.JUnitFile} {
 		_, err = os.Stat(filepath.Join(reports, name))

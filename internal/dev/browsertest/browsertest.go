@@ -40,9 +40,8 @@ func Start(t *testing.T) *Browser {
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(find(t)), chromedp.UserDataDir(t.TempDir()),
 		chromedp.WSURLReadTimeout(time.Minute), chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1, EXCLUDE ::1"))
-	if os.Geteuid() == 0 { // Chromium's sandbox does not start as root
-		options = append(options, chromedp.NoSandbox)
-	}
+	// The sandbox starts neither as root nor without user namespaces. The browser loads only the test's own pages.
+	options = append(options, chromedp.NoSandbox)
 	allocator, stop := chromedp.NewExecAllocator(context.WithoutCancel(t.Context()), options...)
 	t.Cleanup(stop)
 	tab, _ := chromedp.NewContext(allocator)

@@ -8,14 +8,6 @@ import (
 	"testing"
 )
 
-// NeedRoot skips tb unless it runs as root, which is needed to create namespaces and load BPF programs.
-func NeedRoot(tb testing.TB) {
-	tb.Helper()
-	if os.Geteuid() != 0 {
-		tb.Skip("needs root: it makes network namespaces or loads BPF programs")
-	}
-}
-
 // Long skips tb unless BROKERLAB_LONG=1, which make test-long sets. The reason says what makes the test slow.
 func Long(tb testing.TB, reason string) {
 	tb.Helper()

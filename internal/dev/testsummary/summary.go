@@ -72,8 +72,12 @@ func (r results) slowest() string {
 	return out.String()
 }
 
-// groupReason gives all long tests one reason, because what makes each of them slow is of no interest here.
+// groupReason gives all long tests one reason, because what makes each of them slow is of no interest here. So do
+// the tests that an ordinary container forbids.
 func groupReason(reason string) string {
+	if strings.HasSuffix(reason, "start the container with --privileged") {
+		return "needs the privileges of the host's root: start the container with --privileged"
+	}
 	if strings.Contains(reason, "BROKERLAB_LONG") {
 		return "long test: make test-long runs it"
 	}

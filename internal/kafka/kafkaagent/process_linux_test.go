@@ -21,6 +21,7 @@ import (
 var shared string
 
 func TestMain(m *testing.M) {
+	syscall.Umask(0o022) // the JVMs of other users read the files that the tests and javac write
 	var err error
 	if shared, err = os.MkdirTemp("", "kafkaagent"); err == nil {
 		err = errors.Join(os.Chmod(shared, 0o755), os.WriteFile(filepath.Join(shared, "agent.jar"), Jar(), 0o644))

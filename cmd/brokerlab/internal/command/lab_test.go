@@ -55,7 +55,7 @@ func writeLabFile(tb testing.TB, text string) (path, name string) {
 	if err := os.WriteFile(path, []byte("name: "+name+"\n"+text), 0o600); err != nil {
 		tb.Fatal(err)
 	}
-	if os.Geteuid() != 0 {
+	if netlab.Privileges() != nil {
 		return path, name
 	}
 	tb.Cleanup(func() {
