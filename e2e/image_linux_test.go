@@ -97,3 +97,14 @@ func TestTheImageDoesTheThreeJobsWithoutCapabilitiesOrANetwork(t *testing.T) {
 		}
 	}
 }
+
+func TestTheImagesUserCanWriteToItsDataDirectories(t *testing.T) {
+	t.Parallel()
+	i := buildImage(t, "data")
+	for _, dir := range []string{"/data", "/var/lib/kafka/data"} {
+		options := strings.Fields("--rm --network none --cap-drop all --workdir " + dir)
+		if got := harness.Run(t, "", "podman", i.runArguments(t, options, strings.Fields("lab init --example acls"))...); got.Code != 0 {
+			t.Errorf("lab init in %s = %+v, want exit 0", dir, got)
+		}
+	}
+}

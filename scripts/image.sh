@@ -23,14 +23,15 @@ platform=linux/$(setting GOARCH)
 context=$(mktemp -d)
 trap 'rm -rf "$context"' EXIT
 root=$context/root
-mkdir -p "$root"/{etc,run,usr/bin,usr/share/licenses/brokerlab}
-mkdir -m 1777 "$root"/{tmp,work}
+mkdir -p "$root"/{etc,run,usr/bin,usr/share/licenses/brokerlab,var/lib/kafka}
+# Docker gives a new volume the mode of its mount point, or gives it to root if the image has none.
+mkdir -m 1777 "$root"/{data,tmp,var/lib/kafka/data,work}
 install -m 755 "$binary" "$root/usr/bin/brokerlab"
 install -m 644 "$scripts/../LICENSE" "$root/usr/share/licenses/brokerlab"
 "$scripts/licenses.sh" "$platform" >"$root/usr/share/licenses/brokerlab/THIRD-PARTY-LICENSES"
 printf '%s\n' root:x:0:0::/tmp:/sbin/nologin brokerlab:x:1000:1000::/tmp:/sbin/nologin >"$root/etc/passwd"
 printf '%s\n' root:x:0: brokerlab:x:1000: >"$root/etc/group"
-tar -cf "$context/root.tar" --owner=0 --group=0 --numeric-owner -C "$root" etc run tmp usr work
+tar -cf "$context/root.tar" --owner=0 --group=0 --numeric-owner -C "$root" data etc run tmp usr var work
 rm -r "$root"
 
 # Kubernetes can tell that the user is not root only from its number.
