@@ -35,6 +35,8 @@ jobs:
             ~/go/pkg/mod
           key: go-${{ matrix.make }}@${{ github.sha }}
           restore-keys: go-${{ matrix.make }}@
+      - name: Allow user namespaces, for the tests of labs without root
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: make ${{ matrix.make }}
       - uses: actions/upload-artifact@v7
         if: failure()
